@@ -2,6 +2,7 @@
 import json
 import os
 import signal
+from pathlib import Path
 from typing import Any
 
 from backups import copies
@@ -98,6 +99,7 @@ def an_encrypted_crd_returns_as_it_was_before_its_deletion() -> None:
     has(site.restore("--crd=widgets.example.com", "--etcd-prefix=k/", "--yes"), f"with revision {began}.", "inferred",
         "second: its namespace was deleted", "perhaps-owned: it was deleted too")
     expect_equal(site.written(began), [CRD, first], "what was written")
+    expect_equal(site.written(site.member.revision() - 1), [first], "the last write, which must follow that of the CRD")
     expect_equal(site.member.contents()[CRD], "k8s:enc:alive", "the CRD")
 
 
@@ -152,6 +154,24 @@ def the_log_lists_what_changed_and_who_changed_it() -> None:
     late = [json.loads(line) for line in run(*log, "--contains=p/a", f"--since={rows[3][0]}", "-w", "json").splitlines()]
     expect_equal([(row.get("prev_value"), row.get("value")) for row in late], [("1", "2"), ("2", None)], "the values")
     expect_equal(attempt(*log, "--since=soon").returncode, 128, "the status for an invalid time")
+
+
+@test
+def the_log_names_a_gap_and_continues_after_it() -> None:
+    site = Site()
+    site.member.put("before", "")
+    site.member.restart()
+    lost = site.member.put("lost", "")
+    site.member.restart("--backup-copy-interval=1s")
+    until(lambda: copies(site.member) > 0, "a later base backup")
+    site.member.put("after", "")
+    site.member.stop()
+    middle = sorted({path.parent for path in Path(site.target.removeprefix("file://")).glob("*/*/log-*")})[1]
+    for path in middle.glob("log-*"):
+        path.unlink()
+    done = attempt(ORLOPUTL, "backup", "log", f"--target={site.target}")
+    expect_equal([line.split(", ")[-1] for line in done.stdout.splitlines()], ["before", "after"], f"the keys of {done}")
+    has(done.stderr, f"lacks the changes after revision {lost - 1}, until revision {lost}")
 
 
 @test

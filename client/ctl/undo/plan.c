@@ -288,6 +288,9 @@ static void place(const struct plan *p, struct plan_object *o)
         }
         o->depth = owner->depth >= o->depth ? owner->depth + 1 : o->depth;
     }
+    o->wave = o->depth < 2 ? 1 : o->depth;
+    if (p->subject->resource.len > 0 && bytes_eq(o->key, p->subject->key))
+        o->wave = 0;
 }
 
 static int by_order(const void *left, const void *right)
@@ -295,8 +298,8 @@ static int by_order(const void *left, const void *right)
     const struct plan_object *a = *(const struct plan_object *const *)left,
                              *b = *(const struct plan_object *const *)right;
 
-    if (plan_wave(a) != plan_wave(b))
-        return plan_wave(a) < plan_wave(b) ? -1 : 1;
+    if (a->wave != b->wave)
+        return a->wave < b->wave ? -1 : 1;
     if (by_family(a, b) != 0)
         return by_family(a, b);
     return a->depth != b->depth ? (a->depth > b->depth) - (a->depth < b->depth) : (a > b) - (a < b);

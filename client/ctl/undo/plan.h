@@ -9,7 +9,8 @@
  *   3. Dependents directly follow their owners, so that they exist before a controller misses them.
  *   4. Opaque objects come last, because their owners are not known.
  *   5. The garbage collector remembers deleted owners. If it sees a dependent before its owner, it checks that owner's
- *      owner against this memory. So each further generation is a wave of its own, which is written after a pause. */
+ *      owner against this memory. So each further generation is a wave of its own, which is written after a pause.
+ *   6. So is a CRD: until the API server has seen it, the garbage collector is told that its objects do not exist. */
 #ifndef ORLOP_CLIENT_CTL_UNDO_PLAN_H
 #define ORLOP_CLIENT_CTL_UNDO_PLAN_H
 
@@ -33,6 +34,7 @@ struct plan_object {
     } now;
     unsigned rank, depth; /* of its family's root; its generations of owners that are written too */
     const struct plan_object *root;
+    unsigned wave;
 };
 
 struct plan {
@@ -50,10 +52,6 @@ struct plan {
 /* Ends the program if the subject cannot be restored. */
 void plan_make(struct plan *p, struct past *past);
 void plan_deinit(struct plan *p);
-static inline unsigned plan_wave(const struct plan_object *o)
-{
-    return o->depth < 2 ? 0 : o->depth - 1;
-}
 
 bool plan_key_exists(const struct plan *p, struct bytes key);
 struct bytes plan_key(const struct plan *p, const char *resource, struct bytes name);

@@ -202,7 +202,7 @@ static uint64_t write_objects(const struct plan *p)
 
         batch_add(&batch, &(struct batch_change){.key = o->key, .value = o->value, .guard = o->now.mod_revision});
         progress_show(&progress, NULL, (double)i / (double)p->write_count);
-        if (i + 1 == p->write_count || plan_wave(p->writes[i + 1]) != plan_wave(o)) {
+        if (i + 1 == p->write_count || p->writes[i + 1]->wave != o->wave) {
             batch_flush(&batch);
             settle();
         }

@@ -128,6 +128,7 @@ var alone = []test{
 	{"full-quota", testFullQuota, true},
 	{"undo", testUndo, true},
 	{"undo-all-encrypted", testUndoAllEncrypted, false},
+	{"undo-stuck", testUndoStuck, false},
 }
 
 // Six tests at a time keep two cores busy: most of a test is waiting for a controller.

@@ -152,19 +152,41 @@ func (t undoTest) undoCRD(readable bool) {
 	t.wantEqual("the UIDs", uids(), before)
 }
 
-// runUndo deletes a namespace and a CRD, and restores each from the backup while the controllers run.
-func runUndo(plain *T, encryption string) {
+// undoStuck cancels a deletion that a finalizer holds up. The widget now owns the Deployment, so there are three generations.
+func (t undoTest) undoStuck() {
+	widget := t.get(t.path("example.com/v1", "widgets", "first"))
+	t.mustObject(t.admin.patch(t.path("apps/v1", "deployments", "web"), object{"metadata": object{"ownerReferences": []object{
+		{"apiVersion": "example.com/v1", "kind": "Widget", "name": "first", "uid": widget.text("metadata.uid")}}}}))
+	t.mustObject(t.admin.patch(t.path("v1", "secrets", "password"), object{"metadata": object{"finalizers": []string{"example.com/hold"}}}))
+	uids := t.fields("shop", "uid")
+	t.kubectl("delete", "namespace", "shop", "--wait=false")
+	t.gone(t.path("apps/v1", "deployments", "web"))
+	t.gone(t.path("v1", "persistentvolumeclaims", "data"))
+
+	t.undo("--namespace=shop", "--overwrite")
+	t.waitPods("app=web", 2, "")
+	t.wantEqual("the UIDs", t.fields("shop", "uid"), uids)
+	t.wantEqual("the namespace's phase", t.get("/api/v1/namespaces/shop").text("status.phase"), "Active")
+	t.wantEqual("the Secret's deletion", t.get(t.path("v1", "secrets", "password")).text("metadata.deletionTimestamp"), "")
+}
+
+// runUndo runs its steps while the controllers run. No process may end meanwhile.
+func runUndo(plain *T, encryption string, steps func(undoTest)) {
 	t := undoTest{plain, "file://" + filepath.Join(plain.own, "backup")}
 	defer func() { t.cluster.stop() }()
 	t.start(encryption)
-	t.fill("shop")
 	t.fill("shop-2")
-	t.namespace = "shop"
-	t.undoNamespace(encryption == "[secrets]")
-	t.undoCRD(encryption == "[secrets]")
+	t.fill("shop")
+	steps(t)
 	t.must(t.check())
 }
 
-func testUndo(t *T) { runUndo(t, "[secrets]") }
+func testUndo(t *T) {
+	runUndo(t, "[secrets]", func(t undoTest) { t.undoNamespace(true); t.undoCRD(true) })
+}
 
-func testUndoAllEncrypted(t *T) { runUndo(t, `["*.*"]`) }
+func testUndoAllEncrypted(t *T) {
+	runUndo(t, `["*.*"]`, func(t undoTest) { t.undoNamespace(false); t.undoCRD(false) })
+}
+
+func testUndoStuck(t *T) { runUndo(t, "[secrets]", undoTest.undoStuck) }
