@@ -5,3 +5,6 @@ recovery_dep = declare_dependency(link_with: recovery_lib, dependencies: json_re
 health_lib = static_library('health', 'health/hour.c', 'health/report.c', 'health/trend.c', 'health/verdict.c',
     'health/verdict_links.c', 'health/verdict_proofs.c', 'health/verdict_resources.c', dependencies: json_read_dep)
 health_dep = declare_dependency(link_with: health_lib, dependencies: json_read_dep)
+
+quota_rule_lib = static_library('quota_rule', 'quota/quota_rule.c', dependencies: base_dep)
+quota_rule_dep = declare_dependency(link_with: quota_rule_lib, dependencies: base_dep)

@@ -1,7 +1,7 @@
 protoc = find_program('protoc')
 protoc_gen_c = find_program('protoc-gen-c')
 pb_sources = []
-foreach name : ['auth', 'election', 'health', 'internal', 'kv', 'lock', 'pages', 'raft', 'rpc', 'trace']
+foreach name : ['auth', 'clients', 'election', 'health', 'internal', 'kv', 'lock', 'pages', 'raft', 'rpc', 'trace']
     pb_sources += custom_target(name + '_pb',
         input: name + '.proto', # named as the folder is, or protoc does not find the one in the other
         output: [name + '.pb-c.c', name + '.pb-c.h'],

@@ -1,4 +1,4 @@
-server_base_lib = static_library('server_base', 'main/signals.c', 'pages/endpoints.c', 'metrics/metrics.c', 'metrics/metrics_peers.c', 'metrics/metrics_text.c',
+server_base_lib = static_library('server_base', 'main/signals.c', 'pages/client_table.c', 'pages/endpoints.c', 'metrics/metrics.c', 'metrics/metrics_peers.c', 'metrics/metrics_text.c',
     'metrics/process_stats.c', 'metrics/snapshot_stats.c', 'pages/usage_pages.c', dependencies: [config_dep, net_dep, usage_dep, json_read_dep])
 server_base_dep = declare_dependency(link_with: server_base_lib, dependencies: config_dep)
 failpoint_http_sources = get_option('failpoints') ? files('main/failpoint_http.c') : []

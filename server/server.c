@@ -20,6 +20,7 @@
 #include "server/drivers/server_peers.h"
 #include "server/drivers/server_recover.h"
 #include "server/drivers/server_usage.h"
+#include "server/log/audit_log.h"
 #include "server/net/grpc/embedded_calls.h"
 #include "server/node/witness/node_witness.h"
 #include "server/publisher/publisher.h"
@@ -50,6 +51,7 @@ struct server {
     struct logger *logger;
     struct runtime *runtime;
     struct memory_account clients;
+    struct client_accounts *accounts;
     struct server_store store;
     struct node *node; /* exists whenever the loop runs */
     struct rpc_server *rpc;
@@ -66,6 +68,8 @@ struct server {
     struct tracing *tracing;            /* likewise */
     struct usage *usage;                /* likewise */
     struct slow_calls *slow;            /* likewise */
+    struct audit_log *audit;            /* likewise */
+    struct prefix_quotas *quotas;
     struct server_usage *counting;
     struct server_recover recover;
     struct shared_ca shared_ca;
@@ -232,6 +236,7 @@ static void sample_dashboard(void *ctx)
 {
     struct server *s = ctx;
 
+    client_accounts_sample(s->accounts, runtime_now_ms(s->runtime));
     server_http_sample(s->http);
     runtime_timer_set(s->sample_timer, runtime_now_ms(s->runtime) + SERVER_HTTP_SAMPLE_MS);
 }
@@ -328,6 +333,8 @@ static struct grpc_options grpc_of(struct server *s)
         .histograms = strcmp(c->metrics, "extensive") == 0,
         .slow = report_slow_call,
         .slow_ctx = s,
+        .ended = request_log_ended,
+        .keeps_requests = s->audit != NULL,
         .tracer = tracing_tracer(s->tracing),
     };
 
@@ -446,7 +453,10 @@ static void checked(void *ctx, bool differs)
 
 static void users_changed(void *const ctx)
 {
-    rpc_server_users_changed(((const struct server *)ctx)->rpc);
+    const struct server *s = ctx;
+
+    rpc_server_users_changed(s->rpc);
+    server_usage_read_rules(s->counting);
 }
 
 static void node_ready(void *ctx)
@@ -761,7 +771,7 @@ static struct net_memory net_memory_of(struct server *s, const struct config *c)
 {
     const struct memory_shares memory = config_memory(c);
 
-    return (struct net_memory){memory.requests, memory.responses, &s->clients};
+    return (struct net_memory){memory.requests, memory.responses, &s->clients, s->accounts};
 }
 
 /* An embedding program brings its own publisher, which outlives restarts of the member. */
@@ -808,6 +818,7 @@ static struct rpc_options rpc_options_of(const struct server *s)
                                 .write_bytes_max = memory.large_write + memory.run,
                                 /* The rest is for writes that do not wait, such as those of locks. */
                                 .writes_bytes_max = memory.proposals / 8 * 7,
+                                .lease_bytes_max = memory.leases,
                                 .key_bytes_max = memory.key_bytes,
                                 .request_bytes_max = clamp_size(c->max_request_bytes),
                                 .quota_shown = c->quota_backend_bytes,
@@ -819,6 +830,9 @@ static struct rpc_options rpc_options_of(const struct server *s)
                                 .certificate_users = c->client_cert_auth,
                                 .logger = s->logger,
                                 .usage = s->usage,
+                                .quotas = s->quotas,
+                                .audit = s->audit == NULL ? NULL : audit_log_write,
+                                .audit_ctx = s->audit,
                                 .jwt = s->jwt,
                                 .runtime = s->runtime};
 }
@@ -847,11 +861,12 @@ static err_t open_services(struct server *s, char *report, size_t size)
     s->slow = c->enable_dashboard ? slow_calls_new() : NULL;
     s->tracing = tracing_open(c, s->logger);
     s->usage = c->usage_prefix_depth > 0 ? usage_new((unsigned)c->usage_prefix_depth) : NULL;
+    s->quotas = prefix_quotas_new(c->quota_backend_bytes < 0 ? QUOTA_NO_LIMIT : (uint64_t)c->quota_backend_bytes);
     rpc = rpc_options_of(s);
     s->rpc = rpc_server_new(&rpc);
-    s->http =
-        server_http_new(&(struct server_http_options){c, s->runtime, s->o.snapshots, s->o.host.publisher, grpc_of(s),
-                                                      s->tracing, s->usage, s->slow, &s->shared_ca, s->o.tls, s->jwt});
+    s->http = server_http_new(&(struct server_http_options){c, s->runtime, s->o.snapshots, s->o.host.publisher,
+                                                            grpc_of(s), s->tracing, s->usage, s->slow, &s->shared_ca,
+                                                            s->o.tls, s->jwt, s->accounts, s->quotas});
     err = server_peers_open(&peers, report, size, &s->peers);
     if (err == OK)
         err = server_backup_open(c, s->runtime, s->logger, report, size, &s->backup);
@@ -868,14 +883,13 @@ err_t server_open(const struct server_options *o, char *report, size_t report_si
 {
     struct server *s = mem_zalloc(sizeof *s);
     const struct config *c = o->host.config;
-    const struct runtime_options runtime = {.logger = o->host.logger,
-                                            .worker = {stage_batch, stage_brief, works_done, s},
-                                            .turn = turn,
-                                            .paused = paused,
-                                            .turn_ctx = s,
-                                            .share = {o->host.thread, o->host.ctx},
-                                            .memory = net_memory_of(s, c),
-                                            .loops = (size_t)c->io_threads};
+    struct runtime_options runtime = {.logger = o->host.logger,
+                                      .worker = {stage_batch, stage_brief, works_done, s},
+                                      .turn = turn,
+                                      .paused = paused,
+                                      .turn_ctx = s,
+                                      .share = {o->host.thread, o->host.ctx},
+                                      .loops = (size_t)c->io_threads};
     err_t err = OK;
 
     s->o = *o;
@@ -883,10 +897,14 @@ err_t server_open(const struct server_options *o, char *report, size_t report_si
     s->logger = o->host.logger;
     s->shared_ca = (struct shared_ca){.config = c, .logger = s->logger};
     s->clients.limit = (int64_t)config_memory(c).clients;
+    s->accounts = client_accounts_new();
+    runtime.memory = net_memory_of(s, c);
     s->stop.run = stop_asked;
     open_publisher(s);
     if (strncmp(c->auth_token, "jwt", 3) == 0)
         err = jwt_open(c->auth_token + 3, s->logger, report, report_size, &s->jwt);
+    if (err == OK && *c->audit_log != '\0')
+        err = audit_log_open(c->audit_log, s->logger, report, report_size, &s->audit);
     if (err == OK)
         err = runtime_new(&runtime, &s->runtime);
     if (err == OK)
@@ -906,9 +924,8 @@ static void start_services(struct server *s)
     rpc_server_attach(s->rpc, s->node);
     server_http_attach(s->http, s->node, s->rpc, &s->store);
     server_http_attach_peers(s->http, transport);
-    if (s->usage != NULL)
-        s->counting = server_usage_start(
-            &(struct server_usage_options){s->usage, s->runtime, s->node, s->store.booted.store, s->logger});
+    s->counting = server_usage_start(
+        &(struct server_usage_options){s->usage, s->quotas, s->runtime, s->node, s->store.booted.store, s->logger});
     server_peers_start(s->peers, s->node, s->rpc, &s->store);
     s->recover = (struct server_recover){s->config,    s->runtime, s->logger,          s->node, &s->shared_ca,
                                          s->o.recover, &s->ended,  restart_to_recover, s};
@@ -916,7 +933,7 @@ static void start_services(struct server *s)
     s->check = server_check_new(&(struct server_check_options){s->config, s->runtime, transport, s->node, s->logger});
     server_backup_start(s->backup, s->node, &s->store, transport);
     server_peers_attach_backup(s->peers, s->backup);
-    server_peers_attach_report(s->peers, server_http_report, s->http);
+    server_peers_attach_pages(s->peers, server_http_peer_page, s->http);
     server_http_attach_backup(s->http, s->backup);
     if (s->o.host.embedded != NULL)
         embedded_calls_attach(s->o.host.embedded, s->runtime, &grpc);
@@ -1026,6 +1043,9 @@ void server_close(struct server *s)
     server_backup_free(s->backup);
     server_store_close(&s->store, clean);
     usage_free(s->usage);
+    prefix_quotas_free(s->quotas);
+    client_accounts_free(s->accounts);
+    audit_log_close(s->audit);
     slow_calls_free(s->slow);
     shared_ca_deinit(&s->shared_ca);
     publisher_deinit(&s->own_publisher);

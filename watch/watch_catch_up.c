@@ -1,5 +1,5 @@
-/* Old revisions to the watchers that are behind: streams in turn, and the watchers of a stream in
- * turn.
+/* Old revisions to the watchers that are behind: clients take turns by the bytes that they cost, and
+ * the streams of a connection and the watchers of a stream one by one.
  *
  * A turn gathers one response: up to 1000 of the watcher's revisions, however many slices of
  * history they are spread over, because where responses end is something clients see. It goes on
@@ -33,7 +33,7 @@ static size_t response_bytes_max(const struct watch_hub *h)
  * queues. */
 static void turn_begin(struct watch_hub *h)
 {
-    struct watch_stream *s = LIST_ENTRY(h->ready.next, struct watch_stream, in_ready);
+    struct watch_stream *s = LIST_ENTRY(fair_queue_first(&h->ready), struct watch_stream, in_ready);
     struct watcher *w = LIST_ENTRY(s->behind.next, struct watcher, place);
 
     if (s->sink.full(s->sink.ctx)) {
@@ -41,7 +41,7 @@ static void turn_begin(struct watch_hub *h)
         return;
     }
     list_remove(&s->in_ready);
-    list_add_tail(&h->ready, &s->in_ready);
+    fair_queue_add(&h->ready, s->client, &s->in_ready);
     if (w->next_rev < h->o.source.compact_rev(h->o.source.ctx)) {
         watcher_go_compacted(w);
         return;
@@ -164,6 +164,7 @@ static size_t turn_step(struct watch_hub *h, uint64_t now_ms)
 {
     const size_t gathered = h->turn.frames.bytes.len;
     struct watch_slice *slice = watch_tail_slice(h, h->turn.rev, h->turn.watcher->prev_kv);
+    const struct fair_key client = h->turn.watcher->stream->client;
     size_t cost = TURN_COST;
     bool ends = false;
     err_t err = slice != NULL ? OK : watch_history_slice(h, h->turn.watcher, h->turn.rev, &slice, &cost);
@@ -174,7 +175,9 @@ static size_t turn_step(struct watch_hub *h, uint64_t now_ms)
         turn_fail(h, err, now_ms);
     else if (ends)
         turn_end(h);
-    return cost + h->turn.frames.bytes.len - gathered;
+    cost += h->turn.frames.bytes.len - gathered;
+    fair_queue_charge(&h->ready, client, cost);
+    return cost;
 }
 
 bool watch_hub_step(struct watch_hub *h, uint64_t now_ms, size_t bytes_max)
@@ -184,11 +187,11 @@ bool watch_hub_step(struct watch_hub *h, uint64_t now_ms, size_t bytes_max)
     if (now_ms < h->retry_ms)
         return false;
     h->retry_ms = 0;
-    if (!list_empty(&h->ready))
+    if (h->ready_count > 0)
         FAILPOINT(beforeSyncWatchers);
     if (h->turn.watcher != NULL && h->turn.watcher->stream->blocked)
         h->turn.watcher = NULL; /* it cannot take the response now */
-    while (!list_empty(&h->ready) && spent < bytes_max && h->retry_ms == 0) {
+    while (h->ready_count > 0 && spent < bytes_max && h->retry_ms == 0) {
         if (h->turn.watcher == NULL)
             turn_begin(h);
         else
@@ -197,10 +200,10 @@ bool watch_hub_step(struct watch_hub *h, uint64_t now_ms, size_t bytes_max)
     watch_scratch_trim(h);
     if (h->behind_count == 0)
         watch_slices_drop(h);
-    return !list_empty(&h->ready) && h->retry_ms == 0;
+    return h->ready_count > 0 && h->retry_ms == 0;
 }
 
 bool watch_hub_behind(const struct watch_hub *h)
 {
-    return !list_empty(&h->ready);
+    return h->ready_count > 0;
 }

@@ -31,7 +31,6 @@ struct watch_hub *watch_hub_new(const struct watch_hub_options *o)
     prng_init(&h->prng, o->seed);
     watch_index_init(&h->index, prng_next(&h->prng));
     list_init(&h->streams);
-    list_init(&h->ready);
     list_init(&h->tail);
     list_init(&h->followers);
     h->rev = o->source.revision(o->source.ctx);
@@ -46,6 +45,7 @@ void watch_hub_free(struct watch_hub *h)
     watch_slices_drop(h);
     watch_index_deinit(&h->index);
     heap_deinit(&h->ticks);
+    fair_queue_deinit(&h->ready);
     for (size_t i = 0; i < ARRAY_LEN(h->frames); i++)
         watch_frames_deinit(&h->frames[i]);
     watch_frames_deinit(&h->turn.frames);
@@ -139,10 +139,13 @@ void watch_stream_refresh(struct watch_stream *s)
 {
     bool ready = !s->blocked && !list_empty(&s->behind), is_in = !list_empty(&s->in_ready);
 
-    if (ready && !is_in)
-        list_add_tail(&s->hub->ready, &s->in_ready);
-    else if (!ready && is_in)
+    if (ready && !is_in) {
+        fair_queue_add(&s->hub->ready, s->client, &s->in_ready);
+        s->hub->ready_count++;
+    } else if (!ready && is_in) {
         list_remove(&s->in_ready);
+        s->hub->ready_count--;
+    }
 }
 
 void watch_stream_block(struct watch_stream *s)
@@ -275,12 +278,13 @@ static void check_watcher(const struct watch_hub *h, const struct watcher *w, st
 void watch_hub_check(const struct watch_hub *h)
 {
     struct counted sum = {0};
-    size_t streams = 0;
+    size_t streams = 0, ready = 0;
 
     LIST_EACH(it, &h->streams) {
         const struct watch_stream *s = LIST_ENTRY(it, struct watch_stream, in_hub);
         struct counted before = sum;
         streams++;
+        ready += !list_empty(&s->in_ready);
         LIST_EACH(at, &s->watchers)
             check_watcher(h, LIST_ENTRY(at, struct watcher, in_stream), &sum);
         assert(sum.watchers - before.watchers == s->watcher_count);
@@ -288,7 +292,7 @@ void watch_hub_check(const struct watch_hub *h)
         assert((sum.behind > before.behind) == !list_empty(&s->behind));
         assert((!s->blocked && !list_empty(&s->behind)) == !list_empty(&s->in_ready));
     }
-    assert(streams == h->stream_count);
+    assert(streams == h->stream_count && ready == h->ready_count);
     assert(sum.watchers == h->watcher_count);
     assert(sum.live == h->live_count && sum.behind == h->behind_count && sum.prev == h->prev_count);
     assert(sum.behind_rev_sum == h->behind_rev_sum);

@@ -25,6 +25,7 @@
 #include "base/arena.h"
 #include "base/buf.h"
 #include "base/err.h"
+#include "base/fair_queue.h"
 #include "base/list.h"
 #include "watch/watch_index.h"
 
@@ -139,6 +140,7 @@ enum { WATCH_NOTHING, WATCH_EVENTS, WATCH_EVENTS_WITH_PREV };
 int watch_hub_demand(const struct watch_hub *h);
 
 struct watch_stream *watch_stream_open(struct watch_hub *h, const struct watch_sink *sink, uint64_t now_ms);
+void watch_stream_set_client(struct watch_stream *s, struct fair_key client); /* whose turns it uses to catch up */
 void watch_stream_close(struct watch_stream *s);
 void watch_stream_writable(struct watch_stream *s); /* the sink is no longer full */
 
@@ -154,6 +156,7 @@ void watch_stream_create(struct watch_stream *s, const struct watch_create *c);
 void watch_stream_cancel(struct watch_stream *s, int64_t watch_id);
 void watch_stream_progress(struct watch_stream *s);
 size_t watch_stream_bytes(const struct watch_stream *s); /* of its watchers, as if none shared its range */
+size_t watch_stream_watchers(const struct watch_stream *s);
 /* Ends the watchers whose ranges somebody may not read any more: `denied` gives the cancel_reason,
  * or NULL. */
 void watch_stream_expel(struct watch_stream *s, const char *(*denied)(void *ctx, struct bytes key, struct bytes end),

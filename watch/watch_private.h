@@ -45,6 +45,7 @@ struct watcher {
 struct watch_stream {
     struct watch_hub *hub;
     struct watch_sink sink;
+    struct fair_key client;
     struct list in_hub, in_ready;
     struct list watchers, behind;
     struct heap_entry tick; /* .tie is the stream's serial number */
@@ -80,7 +81,9 @@ struct watch_hub {
     struct watch_index index;
     struct watcher **ids; /* buckets by (stream, id) */
     size_t id_bucket_count;
-    struct list streams, ready;
+    struct list streams;
+    struct fair_queue ready;
+    size_t ready_count;
     struct heap ticks;
     uint64_t stream_serial;
     size_t stream_count, watcher_count, live_count, behind_count;

@@ -89,6 +89,11 @@ struct watch_stream *watch_stream_open(struct watch_hub *h, const struct watch_s
     return s;
 }
 
+void watch_stream_set_client(struct watch_stream *s, struct fair_key client)
+{
+    s->client = client;
+}
+
 static size_t watcher_bytes(const struct watcher *const w)
 {
     enum { SLOT_BYTES = 64 }; /* in two hash tables, and of malloc */
@@ -99,6 +104,11 @@ static size_t watcher_bytes(const struct watcher *const w)
 size_t watch_stream_bytes(const struct watch_stream *const s)
 {
     return s->bytes;
+}
+
+size_t watch_stream_watchers(const struct watch_stream *const s)
+{
+    return s->watcher_count;
 }
 
 static void watcher_free(struct watcher *w)

@@ -25,7 +25,8 @@ static const struct field report_fields[] = {
     R(force_new_cluster), R(force_names_nobody), R(auto_join), R(auto_restore), R(token_hash), R(split_members),
     R(peer_port_admits_clients), R(auth_enabled),
     R(urls_pending), R(has_witness), R(one_copy), R(lacks_writes), R(witness_age_s), R(free_inodes),
-    R(quota_left_s), R(disk_left_s), R(has_proofs), R(compacts_at_quota),
+    R(quota_left_s), R(disk_left_s), R(has_proofs), R(compacts_at_quota), R(prefix_quota_percent),
+    R(has_uncounted_prefixes),
 };
 static const struct field link_fields[] = {L(connected), L(silent_s), L(lag), L(data)};
 static const struct field proof_fields[] = {P(age_ms), P(took_ms)};

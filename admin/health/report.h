@@ -58,6 +58,8 @@ struct report {
     struct report_proof proofs[REPORT_OWN_PROOFS];
     int64_t certificate_left_s[REPORT_CERTIFICATES]; /* 0: it has expired; unknown: that file is not in use */
     char start_problem[REPORT_REASON_BYTES];         /* which changed files a start could not load; may be empty */
+    int64_t prefix_quota_percent;                    /* used by the fullest prefix */
+    int64_t has_uncounted_prefixes;                  /* the quota rules match too many */
     int64_t watchers, slow_watchers;
     int64_t other_history_peers; /* callers with this cluster's ID but other data */
     int64_t has_backup, backup_age_s, backup_failing, backup_verified_unix_s, backup_shares_disk;

@@ -19,6 +19,8 @@ RULE(inodes_low, WARN, OTHER, "Delete other files on that file system; df -i sho
 RULE(disk_slow, WARN, OTHER, "Use a dedicated SSD for the data directory, or only for the WAL: stop the member, move "
      "the files in member/wal to a directory on the SSD, and start it with that as --wal-dir.");
 RULE(quota_high, WARN, OTHER, NULL);
+RULE(prefix_quota_high, WARN, OTHER, "orlopctl quota list names it, and orlopctl top --by client shows who writes.");
+RULE(prefixes_uncounted, WARN, OTHER, "orlopctl quota list names the rule. Replace it by one that matches fewer prefixes.");
 RULE(files_high, WARN, OTHER, "Raise LimitNOFILE in its systemd unit, or find the client with so many connections.");
 RULE(slow_watchers, NOTE, OTHER, "Their clients read slowly, or are catching up on history.");
 RULE(certificate_expires, WARN, OTHER, NULL);
@@ -108,6 +110,12 @@ void verdict_check_resources(const struct verdict_member *m, struct verdict *v)
 
     check_disks(m, r, v);
     check_quota(m, r, v);
+    if (r->prefix_quota_percent >= VERDICT_QUOTA_PERCENT)
+        verdict_addf(v, prefix_quota_high_rule, m, "a prefix has used %" PRId64 " %% of its quota%s",
+                     r->prefix_quota_percent, r->prefix_quota_percent >= 100 ? ", and takes no new keys" : "");
+    if (r->has_uncounted_prefixes == 1)
+        verdict_addf(v, prefixes_uncounted_rule, m,
+                     "the quota rules match too many prefixes, so new ones are not limited");
     for (enum report_certificate i = 0; i < REPORT_CERTIFICATES; i++)
         if (r->certificate_left_s[i] > 0 && r->certificate_left_s[i] < VERDICT_CERTIFICATE_DAYS * DAY_S)
             add_certificate(m, i, v);

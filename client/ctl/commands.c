@@ -230,7 +230,13 @@ static const struct flag du_flags[] = {
     REVISION("read at this revision or time (10m, 14:30)"),
     END,
 };
+static const struct flag quota_flags[] = {
+    TEXT("bytes", NULL, "limit of live keys and values: a size, or a percentage of --quota-backend-bytes"),
+    INT("keys", NULL, "limit of the number of keys"),
+    END,
+};
 static const struct flag top_flags[] = {
+    TEXT("by", "prefix", "group by prefix or by client"),
     TEXT("separator", "/", "separator between the levels of a key"),
     INT("depth", "2", "group by this many levels below PREFIX"),
     {"interval", 0, FLAG_DURATION, "2s", "refresh interval"},
@@ -332,10 +338,28 @@ static const struct command commands[] = {
     WITH("du", "[PREFIX]", "show key count and size by prefix", ctl_du, du_flags,
          "Uses the counters of the server's --usage-prefix-depth, which need read permission on all keys. Without\n"
          "them, it reads every key.\n"),
-    WITH("top", "[PREFIX]", "show the busiest prefixes live; q quits", ctl_top, top_flags,
-         "Shows writes and reads per second, keys and bytes, from the counters of the server's\n"
-         "--usage-prefix-depth, and adds up the reads of all endpoints. Without the counters, it uses a watch and\n"
-         "shows only writes. In a pipe it prints --count pages, by default one.\n"),
+    WITH(
+        "top", "[PREFIX]", "show the busiest prefixes or clients live; q quits", ctl_top, top_flags,
+        "Shows writes and reads per second, keys and bytes, from the counters of the server's\n"
+        "--usage-prefix-depth, and adds up the reads of all endpoints. Without the counters, it uses a watch and\n"
+        "shows only writes. In a pipe it prints --count pages, by default one.\n"
+        "--by client shows the last two seconds of the whole cluster: each user, certificate name or host, and below "
+        "it\n"
+        "its busiest connections with one of their requests. WORK is server time, partly estimated, as a share of one\n"
+        "CPU. LEASES counts the grants. It needs read permission on all keys.\n"),
+    GROUP("client", "manage the connections of clients"),
+    WITH("client disconnect", "NAME|ADDRESS", "close a client's connections to all members", ctl_client_disconnect,
+         NULL,
+         "Takes a name, a host, or a host and port, as `top --by client` shows them. It needs root.\n"
+         "To keep the client out, first change its password or revoke its certificate.\n"),
+    GROUP("quota", "limit the keys under a prefix"),
+    WITH("quota set", "PREFIX", "set the limits of a prefix", ctl_quota_set, quota_flags,
+         "  orlopctl quota set '/registry/*/' --bytes 25%\n"
+         "  orlopctl quota set /tenants/a/ --bytes 500MB --keys 100000\n"
+         "A * stands for one segment, and each match has its own allowance. It replaces both limits of an earlier\n"
+         "rule for the same PREFIX, and needs root.\n"),
+    PLAIN("quota list", "", "show the rules and their fullest prefixes", ctl_quota_list),
+    PLAIN("quota remove", "PREFIX", "remove the rule for a prefix", ctl_quota_remove),
 
     GROUP("lease", "manage leases, which make keys expire"),
     PLAIN("lease grant", "SECONDS", "create a lease", ctl_lease_grant),

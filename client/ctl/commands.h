@@ -57,6 +57,13 @@ void ctl_du(struct ctl *c);
 const char *ctl_usage_prefix(const struct ctl *c, const char *name); /* the one argument, or "" */
 void ctl_top(struct ctl *c);                                         /* top.c */
 
+void ctl_client_disconnect(struct ctl *c); /* clients.c */
+
+/* quota.c */
+void ctl_quota_set(struct ctl *c);
+void ctl_quota_list(struct ctl *c);
+void ctl_quota_remove(struct ctl *c);
+
 /* lease.c */
 void ctl_lease_grant(struct ctl *c);
 void ctl_lease_revoke(struct ctl *c);

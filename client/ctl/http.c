@@ -6,6 +6,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "base/json/read.h"
 #include "base/os/proxy.h"
 #include "base/os/unreadable.h"
 #include "base/tls/trust.h"
@@ -255,4 +256,50 @@ const char *http_get(struct ctl *c, const char *endpoint, const char *path, stru
     if (facts.status != 200)
         page->data[0] = '\0';
     return why;
+}
+
+void http_log_in(struct ctl *c)
+{
+    Etcdserverpb__AuthenticateRequest q = ETCDSERVERPB__AUTHENTICATE_REQUEST__INIT;
+    struct orlop_client *client = ctl_client(c);
+    const Etcdserverpb__AuthenticateResponse *reply;
+    const char *why;
+
+    if (line_has(&c->line, "auth-jwt-token")) {
+        c->token = line_text(&c->line, "auth-jwt-token");
+        return;
+    }
+    if (c->token != NULL || c->user == NULL || *c->user == '\0')
+        return;
+    q.name = (char *)(uintptr_t)c->user;
+    q.password = (char *)(uintptr_t)(c->password == NULL ? "" : c->password);
+    reply = ctl_try(c, ctl_raw(client, "/etcdserverpb.Auth/Authenticate", &q.base),
+                    (const ProtobufCMessageDescriptor *)&etcdserverpb__authenticate_response__descriptor, &why);
+    if (reply != NULL)
+        c->token = reply->token;
+}
+
+struct json_object *http_json(struct ctl *c, const char *path, const char *what, struct buf *page)
+{
+    const char *why = NULL;
+
+    http_log_in(c);
+    for (const char **endpoint = ctl_endpoints(c); *endpoint != NULL; endpoint++) {
+        struct http_facts facts;
+        struct json_object *json;
+
+        buf_clear(page);
+        why = http_read(c, *endpoint, path, page, &facts);
+        json = why == NULL && facts.status == 200 ? json_read_large(bytes_str((const char *)page->data)) : NULL;
+        if (why == NULL && facts.status == 404)
+            why = "that needs orlop 0.5.0 or later";
+        else if (facts.status == 401 || facts.status == 403)
+            why = ctl_text(c, "%.200s; use a user who may read every key", page->data);
+        else if (why == NULL)
+            why = ctl_text(c, "HTTP status %ld", facts.status);
+        if (json != NULL)
+            return json;
+        why = ctl_text(c, "%s: %s", *endpoint, why);
+    }
+    ctl_fail(CTL_ERROR, "cannot read %s from %s", what, why);
 }

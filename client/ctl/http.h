@@ -22,6 +22,12 @@ const char *http_read(struct ctl *c, const char *endpoint, const char *path, str
 /* The same, but the page is "" unless its status is 200. */
 const char *http_get(struct ctl *c, const char *endpoint, const char *path, struct buf *page);
 
+/* Gets a token for the pages that need a user, if --user is given. */
+void http_log_in(struct ctl *c);
+/* Logs in, and returns the JSON page of the first endpoint that has it, for json_read_free(), with its text in
+ * `page`. Otherwise it ends the program with a message about `what`. */
+struct json_object *http_json(struct ctl *c, const char *path, const char *what, struct buf *page);
+
 struct http_request {
     const char *path;
     const char *body; /* of a POST; NULL: a GET */

@@ -181,3 +181,18 @@ tests:
               summary: A certificate in --peer-cert-file of 1 expires within 30 days
               description: Open connections outlive it, but new ones then fail.
               runbook_url: docs/operate/alerts.md#orlopcertificateexpires
+  - name: the fullest prefix gives one alert for the cluster
+    interval: 1m
+    input_series:
+      - {series: 'orlop_prefix_quota_used_percent{job="a", instance="1"}', values: 85x5}
+      - {series: 'orlop_prefix_quota_used_percent{job="a", instance="2"}', values: 84x5}
+      - {series: 'orlop_prefix_quota_used_percent{job="b", instance="1"}', values: 79x5}
+    alert_rule_test:
+      - eval_time: 5m
+        alertname: OrlopPrefixQuotaNearlyReached
+        exp_alerts:
+          - exp_labels: {severity: warning, job: a}
+            exp_annotations:
+              summary: A prefix has used 85% of its quota
+              description: At 100% it takes no new keys. `orlopctl quota list` names it.
+              runbook_url: docs/operate/alerts.md#orlopprefixquotanearlyreached

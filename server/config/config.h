@@ -126,6 +126,7 @@ struct config {
     const char *logger, *log_level_text, *log_format, *log_rotation_config_json;
     enum log_level log_level;
     struct config_list log_outputs;
+    const char *audit_log; /* our own; "": there is none */
     bool enable_log_rotation;
     bool enable_distributed_tracing;
     const char *distributed_tracing_address, *distributed_tracing_service_name, *distributed_tracing_instance_id;

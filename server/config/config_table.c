@@ -292,6 +292,9 @@ const struct config_flag config_table[] = {
     OPERATION("log-rotation-config-json", TYPE_STR, log_rotation_config_json,
               "{\"maxsize\": 100, \"maxage\": 0, \"maxbackups\": 0, \"localtime\": false, \"compress\": false}", false,
               "Log rotation settings as JSON: maxsize in MB, maxage in days, maxbackups, localtime, compress."),
+    OPERATION("audit-log", TYPE_STR, audit_log, "", false,
+              "orlop: append a JSON line to this file for each write, denial and administrative call. A file that is "
+              "renamed is recreated."),
     OPERATION("enable-grpc-gateway", TYPE_BOOL, enable_grpc_gateway, "true", false,
               "Serve the JSON gateway under /v3/."),
     OPERATION("enable-pprof", TYPE_BOOL, enable_pprof, "false", false, "Serve Go runtime profiles.",

@@ -14,6 +14,7 @@
 #include "server/drivers/shared_ca.h"
 #include "server/metrics/process_stats.h"
 #include "server/node/health/node_proofs.h"
+#include "server/usage/prefix_quotas.h"
 
 enum { POLL_TIMEOUT_MS = 5000, REPORT_AGE_MS_MAX = 10000, HEX_BYTES = 17 };
 
@@ -74,6 +75,7 @@ void dashboard_cluster_report(const struct dashboard_facts *f, struct report *ou
 {
     const struct dashboard_disks disks = dashboard_disks(f->config, f->store);
     const uint64_t resident_bytes = process_stats_resident_bytes();
+    const struct quota_summary quotas = prefix_quotas_summary(f->quotas);
     struct watch_hub_stats hub;
 
     node_report(f->node, out);
@@ -85,6 +87,8 @@ void dashboard_cluster_report(const struct dashboard_facts *f, struct report *ou
     out->wal_disk_free_bytes = disks.are_separate ? disks.wal_free_bytes : REPORT_UNKNOWN;
     out->free_inodes = disks.free_inodes;
     out->fsync_p99_us = hour_sync_p99_us(f->hour, &stage_stats(f->store->booted.stage)->fsync_seconds);
+    out->prefix_quota_percent = (int64_t)quotas.fullest_percent;
+    out->has_uncounted_prefixes = quotas.has_uncounted;
     out->watchers = (int64_t)hub.watchers;
     out->slow_watchers = (int64_t)hub.slow_watchers;
     out->other_history_peers = f->peers == NULL ? 0 : (int64_t)peers_strangers(f->peers);

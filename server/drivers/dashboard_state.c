@@ -284,6 +284,7 @@ void dashboard_state(const struct dashboard_facts *f, const struct auth_user *us
     json_write_int(out, "term", (int64_t)raft.term);
     json_write_bool(out, "has_leader", raft.leader != 0);
     json_write_bool(out, "shows_keys", f->shows_keys);
+    json_write_bool(out, "shows_clients", f->shows_keys && reads_all);
     json_write_bool(out, "auth", node_auth(f->node)->enabled);
     add_members(out, f, &view, &raft);
     add_health(out, &view, &arena);

@@ -11,6 +11,7 @@
 
 struct auth_user;
 struct outlook;
+struct prefix_quotas;
 struct server_auto_join;
 struct server_backup;
 struct shared_ca;
@@ -27,6 +28,7 @@ struct dashboard_facts { /* all borrowed */
     const struct server_auto_join *auto_join; /* NULL: the flag is not set */
     struct shared_ca *shared_ca;
     struct outlook *outlook;
+    struct prefix_quotas *quotas;
     /* Filled in by server_dashboard.c: */
     uint64_t started_ms;
     const struct hour *hour, *cluster_hour;

@@ -130,7 +130,7 @@ static bool all_secure(const struct config_list *urls)
     return true;
 }
 
-static bool shows_keys(const struct config *c)
+bool server_dashboard_shows_keys(const struct config *c)
 {
     return all_secure(&c->listen_metrics_urls) || (!c->client_cert_auth && *c->trusted_ca_file == '\0');
 }
@@ -178,7 +178,7 @@ static void state_page(const struct server_dashboard *d, const struct dashboard_
         refuse(r, 401, status_text(status));
         return;
     }
-    f.shows_keys = shows_keys(d->o.config);
+    f.shows_keys = server_dashboard_shows_keys(d->o.config);
     dashboard_state(&f, user, &body);
     http_reply(r, 200, "application/json", "Cache-Control: no-store\r\n", buf_bytes(&body));
     buf_deinit(&body);
@@ -186,7 +186,7 @@ static void state_page(const struct server_dashboard *d, const struct dashboard_
 
 static void key_page(const struct server_dashboard *d, struct http_request *r)
 {
-    if (shows_keys(d->o.config))
+    if (server_dashboard_shows_keys(d->o.config))
         gateway_handle(d->gateway, r);
     else
         refuse(r, 403, "keys are hidden because clients need a certificate: use https in every --listen-metrics-urls");

@@ -35,5 +35,7 @@ bool server_dashboard_page(struct server_dashboard *d, const struct dashboard_fa
                            struct http_request *r);
 /* Whether a request to a metrics listener may see keys or their prefixes, by the rule against DNS rebinding above. */
 bool server_dashboard_host_is_safe(const struct config *c, struct bytes host);
+/* False: the metrics listeners lack the client certificates that protect the keys. */
+bool server_dashboard_shows_keys(const struct config *c);
 
 #endif

@@ -6,6 +6,7 @@
 #include "base/mem.h"
 #include "base/os/clock.h"
 #include "base/version.h"
+#include "server/drivers/clients_page.h"
 #include "server/drivers/ignored_flags.h"
 #include "server/drivers/io_loops.h"
 #include "server/drivers/outlook.h"
@@ -42,6 +43,7 @@ struct server_http {
     uint64_t known_gets;       /* cache hits of publisher_get(), noted already */
     char version_shown[16];    /* of the cluster */
     struct revision_page revision_page;
+    struct clients_page clients_page;
     struct outlook outlook;
     uint64_t peer_wait_ends_ms;
 };
@@ -592,6 +594,7 @@ static void render(void *ctx, bool client, struct buf *out)
         set_proofs(h);
         set_certificates(h);
         set_rpc(h);
+        set(h, METRIC_PREFIX_QUOTA_PERCENT, prefix_quotas_summary(h->o.quotas).fullest_percent);
         show_times(h);
         if (h->peers != NULL)
             set_peers(h);
@@ -645,23 +648,38 @@ static struct dashboard_facts facts(struct server_http *h)
         .auto_join = h->auto_join,
         .shared_ca = h->o.shared_ca,
         .outlook = &h->outlook,
+        .quotas = h->o.quotas,
     };
+}
+
+/* On a metrics listener it is part of the dashboard. */
+static bool clients_page(struct server_http *h, bool client, const struct dashboard_facts *f, struct http_request *r)
+{
+    if (h->node == NULL || !bytes_eq(r->path, BYTES_LIT("/orlop/clients")) ||
+        !(client || (h->o.config->enable_dashboard && server_dashboard_shows_keys(h->o.config))))
+        return false;
+    if ((client || !refuses(h, false, r)) && !refuses(h, true, r))
+        clients_page_serve(&h->clients_page, f, r);
+    return true;
 }
 
 static bool own_page(void *ctx, bool client, struct http_request *r)
 {
     struct server_http *h = ctx;
     const struct dashboard_facts f = facts(h);
+    const bool of_quotas = client && bytes_eq(r->path, BYTES_LIT("/orlop/quotas"));
     struct buf body = {0};
 
-    if (!client && server_dashboard_page(h->dashboard, &f, h->rpc, r))
+    if (clients_page(h, client, &f, r) || (!client && server_dashboard_page(h->dashboard, &f, h->rpc, r)))
         return true;
     if (client && h->node != NULL && bytes_eq(r->path, BYTES_LIT("/orlop/status")))
         server_dashboard_report(h->dashboard, &f, true, &body);
-    else if (h->o.usage == NULL || !bytes_eq(r->path, BYTES_LIT("/orlop/usage")))
+    else if (!of_quotas && (h->o.usage == NULL || !bytes_eq(r->path, BYTES_LIT("/orlop/usage"))))
         return false;
     else if (refuses(h, client, r))
         return true;
+    else if (of_quotas)
+        quotas_json(h->o.quotas, &body);
     else
         usage_json(h->o.usage, &body);
     http_reply(r, 200, "application/json", "Cache-Control: no-store\r\n", buf_bytes(&body));
@@ -693,12 +711,18 @@ void server_http_sample(struct server_http *h)
     server_dashboard_sample(h->dashboard, &f);
 }
 
-void server_http_report(void *ctx, struct buf *out)
+bool server_http_peer_page(void *ctx, struct bytes path, struct buf *out)
 {
     struct server_http *h = ctx;
     const struct dashboard_facts f = facts(h);
 
-    server_dashboard_report(h->dashboard, &f, false, out);
+    if (bytes_eq(path, BYTES_LIT("/orlop/status")))
+        server_dashboard_report(h->dashboard, &f, false, out);
+    else if (bytes_eq(path, BYTES_LIT("/orlop/clients")))
+        clients_page_for_peer(&h->clients_page, &f, out);
+    else
+        return false;
+    return true;
 }
 
 /* --- life ------------------------------------------------------------------------------------------------------------ */
@@ -724,6 +748,7 @@ struct server_http *server_http_new(const struct server_http_options *o)
 
     h->o = *o;
     h->revision_page.runtime = o->runtime;
+    h->clients_page.accounts = o->accounts;
     h->outlook = (struct outlook){.tls = o->tls, .jwt = o->jwt};
     outlook_read_certificates(&h->outlook);
     if (o->config->enable_grpc_gateway) {

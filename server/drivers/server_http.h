@@ -15,6 +15,7 @@ struct server_auto_join;
 struct server_backup;
 struct server_http;
 struct server_tls;
+struct prefix_quotas;
 struct publisher;
 struct shared_ca;
 struct slow_calls;
@@ -33,6 +34,8 @@ struct server_http_options {
     struct shared_ca *shared_ca;            /* borrowed */
     const struct server_tls *tls;           /* borrowed */
     struct jwt *jwt;                        /* borrowed; NULL: none */
+    struct client_accounts *accounts;       /* borrowed */
+    struct prefix_quotas *quotas;           /* borrowed */
 };
 
 /* Made before the listeners; says "no leader" until it is attached. */
@@ -47,8 +50,8 @@ void server_http_attach_auto_join(struct server_http *h, const struct server_aut
 /* Samples the load and polls the other members for the dashboard; call it every SERVER_HTTP_SAMPLE_MS. */
 enum { SERVER_HTTP_SAMPLE_MS = 2000 };
 void server_http_sample(struct server_http *h);
-/* For server_peers_attach_report(); `ctx` is the server_http. */
-void server_http_report(void *ctx, struct buf *out);
+/* For server_peers_attach_pages(); `ctx` is the server_http. */
+bool server_http_peer_page(void *ctx, struct bytes path, struct buf *out);
 void server_http_free(struct server_http *h); /* NULL is fine */
 struct http_options server_http_client(struct server_http *h);
 struct http_options server_http_metrics(struct server_http *h);

@@ -37,8 +37,8 @@ struct server_peers {
     bool uses_witness;
     void (*removed)(void *ctx);
     void *ctx;
-    void (*report)(void *report_ctx, struct buf *out);
-    void *report_ctx;
+    bool (*page)(void *page_ctx, struct bytes path, struct buf *out);
+    void *page_ctx;
 };
 
 /* --- questions of ours -------------------------------------------------------------------------------------------- */
@@ -445,18 +445,21 @@ static void backup_page(const struct server_peers *p, struct peer_request *r)
     buf_deinit(&health);
 }
 
-void server_peers_attach_report(struct server_peers *p, void (*report)(void *ctx, struct buf *out), void *ctx)
+void server_peers_attach_pages(struct server_peers *p, bool (*page)(void *ctx, struct bytes path, struct buf *out),
+                               void *ctx)
 {
-    p->report = report;
-    p->report_ctx = ctx;
+    p->page = page;
+    p->page_ctx = ctx;
 }
 
-static void status_page(const struct server_peers *p, struct peer_request *r)
+static void attached_page(const struct server_peers *p, struct peer_request *r)
 {
     struct buf json = {0};
 
-    p->report(p->report_ctx, &json);
-    reply_json(r, &json);
+    if (p->page(p->page_ctx, r->path, &json))
+        reply_json(r, &json);
+    else
+        reply_text(r, 404, "404 page not found");
 }
 
 static void handle_own(struct server_peers *p, struct peer_request *r)
@@ -473,14 +476,12 @@ static void handle_own(struct server_peers *p, struct peer_request *r)
         question(p, r, ASK_SNAPSHOT_CHUNK, r->body);
     else if (is(r->path, "/orlop/backup"))
         backup_page(p, r);
-    else if (is(r->path, "/orlop/status"))
-        status_page(p, r);
     else if (is(r->path, "/orlop/state-marks"))
         question(p, r, ASK_MARKS, r->body);
     else if (is(r->path, "/orlop/marks"))
         question(p, r, ASK_CHAIN, r->body);
     else
-        reply_text(r, 404, "404 page not found");
+        attached_page(p, r);
 }
 
 static const char promote_path[] = "/members/promote/";

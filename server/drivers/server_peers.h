@@ -41,8 +41,9 @@ void server_peers_start(struct server_peers *p, struct node *node, struct rpc_se
 void server_peers_attach_auto_join(struct server_peers *p, struct server_auto_join *a);      /* borrowed, or NULL */
 void server_peers_attach_backup(struct server_peers *p, const struct server_backup *backup); /* borrowed, or NULL */
 void server_peers_attach_recover(struct server_peers *p, const struct server_recover *r);    /* borrowed */
-/* `report` appends the response to POST /orlop/status. Attach it before the loop runs. */
-void server_peers_attach_report(struct server_peers *p, void (*report)(void *ctx, struct buf *out), void *ctx);
+/* `page` appends the JSON response to a member's POST of that path, or returns false. Attach it before the loop runs. */
+void server_peers_attach_pages(struct server_peers *p, bool (*page)(void *ctx, struct bytes path, struct buf *out),
+                               void *ctx);
 void server_peers_stop(struct server_peers *p);  /* everything is dropped; the node may go */
 void server_peers_close(struct server_peers *p); /* NULL is fine */
 

@@ -203,17 +203,19 @@ static void take_order(const struct server_recover *s, struct peer_request *r)
 {
     struct arena arena = {0};
     const struct survivor self = node_survivor(s->node, &arena);
+    char address[PEER_ADDRESS_BYTES];
     struct recover_order order;
     const bool valid = recover_order_decode(r->body, &order);
     const char *why = valid ? why_refused(s, &self, &order) : "invalid order";
 
+    peer_request_address(r, address);
     reply_text(r, why == NULL ? 202 : valid ? 409 : 400, why == NULL ? "" : why);
     arena_deinit(&arena);
     if (why != NULL)
         return;
     log_warn(s->logger, "recovering from lost quorum, as an operator has ordered: restarting as a cluster of one",
              F_UINT("last-entry-term", order.end.term), F_UINT("last-entry-index", order.end.index),
-             F_UINT("backup-index", order.backup.index));
+             F_UINT("backup-index", order.backup.index), F_STR("remote", address));
     *s->attempt = (struct recover_attempt){.config = s->config, .order = order};
     s->restart(s->ctx);
 }

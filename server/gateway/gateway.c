@@ -232,7 +232,7 @@ static void start_call(struct exchange *x, const struct grpc_method *method, uin
         .common_name = x->g->o.passes_certificate ? http_caller_name(r) : (struct bytes){0},
         .traceparent = headers[HTTP_METADATA_TRACEPARENT],
         .tracestate = headers[HTTP_METADATA_TRACESTATE],
-        .client_fd = http_client_fd(r),
+        .account = http_client_account(r),
         .message = on_message,
         .closed = on_closed,
         .unread = on_unread,

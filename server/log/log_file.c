@@ -316,13 +316,18 @@ err_t log_file_open(const char *path, const struct log_rotation *rotation, char 
     return OK;
 }
 
-void log_file_write(struct log_file *f, struct bytes line)
+size_t log_file_write(struct log_file *f, struct bytes line)
 {
+    ssize_t written;
+
     follow_name(f);
     if (f->rotation.bytes_max > 0 && f->bytes > 0 && f->bytes + line.len > f->rotation.bytes_max)
         rotate(f);
-    if (f->fd >= 0 && write(f->fd, line.data, line.len) == (ssize_t)line.len)
-        f->bytes += line.len;
+    written = f->fd < 0 ? -1 : write(f->fd, line.data, line.len);
+    if (written < 0)
+        return 0;
+    f->bytes += (size_t)written;
+    return (size_t)written;
 }
 
 void log_file_close(struct log_file *f)

@@ -2,7 +2,7 @@
  * renamed or removed it.
  *
  * The full file is renamed to name-TIME.ext; old ones are compressed and removed as told.
- * Compressing runs on a thread of its own, at most one at a time. Used under the lock of log.c. */
+ * Compressing runs on a thread of its own, at most one at a time. For one thread at a time. */
 #ifndef ORLOP_SERVER_LOG_LOG_FILE_H
 #define ORLOP_SERVER_LOG_LOG_FILE_H
 
@@ -24,7 +24,7 @@ MUST_CHECK err_t log_rotation_parse(const char *json, struct log_rotation *out, 
 /* Missing folders are made. `rotation` may be NULL. Later files get the mode of this one. */
 MUST_CHECK err_t log_file_open(const char *path, const struct log_rotation *rotation, char *report, size_t report_size,
                                struct log_file **out);
-void log_file_write(struct log_file *f, struct bytes line);
-void log_file_close(struct log_file *f); /* NULL is fine */
+size_t log_file_write(struct log_file *f, struct bytes line); /* returns the bytes that were written */
+void log_file_close(struct log_file *f);                      /* NULL is fine */
 
 #endif

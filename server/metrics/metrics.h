@@ -159,6 +159,8 @@ enum metric_type { METRIC_COUNTER, METRIC_GAUGE, METRIC_HISTOGRAM };
       "Proposals that were lost in a leader change and submitted again.")                                              \
     X(READ_BLOCK_BYTES, "orlop_read_block_bytes_total", COUNTER, 0, 0,                                                 \
       "Compressed bytes of the SST blocks that scans and value reads have loaded.")                                    \
+    X(PREFIX_QUOTA_PERCENT, "orlop_prefix_quota_used_percent", GAUGE, 0, 0,                                            \
+      "How much of its quota the fullest prefix has used; 0 without quota rules.")                                     \
     X(PROOF_FAILING, "orlop_proof_failing", GAUGE, 0, 0,                                                               \
       "1 while a proof of health fails: writes, reads, leases, calls, or messages or dial to a connected member.")     \
     X(READ_FALLBACKS, "orlop_read_fallbacks_total", COUNTER, 0, 0,                                                     \

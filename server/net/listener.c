@@ -24,6 +24,8 @@
 enum {
     ACCEPTS_PER_TURN = 64, /* then the connections there are have their turn */
     ACCEPT_RETRY_MS = 100,
+    CRL_CHECK_MS = 2000,
+    MAKE_ROOM_MS = 1000,
     PROBE_CONNECTIONS = 8,
     TCP_KEEPALIVE_SECONDS = 30,
     TCP_KEEPALIVE_PROBES = 9,
@@ -97,6 +99,24 @@ static void warn_of_waiting(const struct listener *const l)
                                  : "raise the open file limit (ulimit -n, LimitNOFILE)"));
 }
 
+/* A client that leaks connections must not keep the others waiting. One that has sent nothing gets a deadline. */
+static void make_room(struct net_timer *t)
+{
+    struct listener *l = LIST_ENTRY(t, struct listener, make_room);
+    const uint64_t next_ms = uv_now(&l->r->loop) + MAKE_ROOM_MS;
+
+    if (l->port.closing || !listener_is_full(l))
+        return;
+    LIST_EACH(it, &l->port.conns) {
+        struct conn *c = LIST_ENTRY(it, struct conn, link);
+
+        if (c->state == CONN_SNIFF && c->timer.entry.place == 0)
+            net_timer_set(l->r, &c->timer, next_ms);
+    }
+    client_accounts_drain_idle(l->port.loop->accounts);
+    net_timer_set(l->r, t, next_ms);
+}
+
 static void on_acceptable(uv_poll_t *handle, int status, int events)
 {
     struct listener *l = LIST_ENTRY(handle, struct listener, poll);
@@ -125,6 +145,8 @@ static void on_acceptable(uv_poll_t *handle, int status, int events)
     }
     if (listener_is_full(l))
         warn_of_waiting(l);
+    if (listener_is_full(l) && l->make_room.entry.place == 0)
+        net_timer_set(r, &l->make_room, uv_now(&r->loop) + MAKE_ROOM_MS);
     if (l->io_listener_count > 0 && listener_is_full(l)) /* other loops do not say when there is room again */
         net_timer_set(r, &l->retry, uv_now(&r->loop) + ACCEPT_RETRY_MS);
     update_poll(l); /* the cap may be reached */
@@ -137,6 +159,38 @@ static void on_retry(struct net_timer *t)
     if (l->io_listener_count > 0 && !l->port.closing && listener_is_full(l))
         net_timer_set(l->r, &l->retry, uv_now(&l->r->loop) + ACCEPT_RETRY_MS);
     update_poll(l);
+}
+
+/* --- revoked certificates ------------------------------------------------------------------------------------ */
+
+/* False: a handshake is under way, perhaps with the previous CRL. */
+static bool close_revoked(struct listener *l)
+{
+    bool checked_all = true;
+
+    LIST_EACH(it, &l->port.conns) {
+        struct conn *c = LIST_ENTRY(it, struct conn, link);
+        char name[CLIENT_NAME_BYTES];
+
+        checked_all &= c->state != CONN_TLS;
+        if (c->state != CONN_OPEN || c->tls == NULL || !tls_is_revoked(l->port.tls, c->tls))
+            continue;
+        log_warn(l->r->options.logger, "closed a connection: its client certificate has been revoked",
+                 F_STR("client", client_account_name(c->account, name)),
+                 F_STR("remote", client_account_address(c->account)));
+        conn_fail(c);
+    }
+    return checked_all;
+}
+
+static void check_crl(struct net_timer *t)
+{
+    struct listener *l = LIST_ENTRY(t, struct listener, crl_check);
+    const uint64_t crl = tls_refresh(l->port.tls);
+
+    if (crl != l->checked_crl && close_revoked(l))
+        l->checked_crl = crl;
+    net_timer_set(l->r, t, uv_now(&l->r->loop) + CRL_CHECK_MS);
 }
 
 /* --- life ---------------------------------------------------------------------------------------------------- */
@@ -225,6 +279,8 @@ static void finish_closing(struct listener *l)
     l->handle_open = false;
     net_timer_off(l->r, &l->retry);
     net_timer_off(l->r, &l->grace);
+    net_timer_off(l->r, &l->make_room);
+    net_timer_off(l->r, &l->crl_check);
     uv_close((uv_handle_t *)&l->poll, on_listener_closed);
 }
 
@@ -384,6 +440,7 @@ static err_t open_listener(struct runtime *r, const struct listener_options *o, 
     list_init(&l->link);
     net_timer_init(r, &l->retry, on_retry);
     net_timer_init(r, &l->grace, on_grace_over);
+    net_timer_init(r, &l->make_room, make_room);
     copy_options(l, o);
     init_port(l, url.secure);
     if (of != NULL && of->port.tls != NULL)
@@ -400,6 +457,9 @@ static err_t open_listener(struct runtime *r, const struct listener_options *o, 
         method_table_init(&l->grpc.methods, o->grpc.methods, o->grpc.method_count);
         grpc_loop_share_methods(l->grpc.loop, &o->grpc);
     }
+    net_timer_init(r, &l->crl_check, check_crl);
+    if (l->port.tls != NULL && tls_has_crl(l->port.tls))
+        net_timer_set(r, &l->crl_check, uv_now(&r->loop) + CRL_CHECK_MS);
     close_on_fork(l->fd);
     l->handle_open = true;
     list_add_tail(&l->loop->listeners, &l->link);

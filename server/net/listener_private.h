@@ -41,6 +41,9 @@ struct listener {
     bool polling, handle_open;
     struct net_timer retry; /* accept again after the process ran out of descriptors */
     struct net_timer grace;
+    struct net_timer make_room; /* while the connection limit is reached */
+    struct net_timer crl_check;
+    uint64_t checked_crl;                            /* tls_refresh() when the connections were last checked */
     struct listener *io_listeners[IO_LISTENERS_MAX]; /* only their loops are used from here */
     size_t io_listener_count;
     char *unix_path; /* unlinked at the end */

@@ -92,3 +92,44 @@ void usage_json(struct usage *u, struct buf *out)
     json_end_object(out);
     arena_deinit(&arena);
 }
+
+static void write_rule(const struct quota_line *line, struct buf *out)
+{
+    json_begin_object(out, NULL);
+    json_write_styled(out, "rule", line->rule.pattern, JSON_STYLE_LOG);
+    if (line->rule.is_percent)
+        json_write_uint(out, "limit_percent", line->rule.bytes);
+    if (line->limit_bytes != QUOTA_NO_LIMIT)
+        json_write_uint(out, "limit_bytes", line->limit_bytes);
+    if (line->rule.keys != QUOTA_NO_LIMIT)
+        json_write_uint(out, "limit_keys", line->rule.keys);
+    json_write_uint(out, "prefixes", line->match_count);
+    json_write_bool(out, "has_uncounted_prefixes", line->has_uncounted);
+    json_begin_array(out, "fullest");
+    for (const struct quota_use *use = line->fullest; use < line->fullest + line->fullest_count; use++) {
+        json_begin_object(out, NULL);
+        json_write_styled(out, "prefix", use->prefix, JSON_STYLE_LOG);
+        json_write_uint(out, "keys", use->keys);
+        json_write_uint(out, "bytes", use->bytes);
+        json_write_uint(out, "used_percent", use->percent);
+        json_end_object(out);
+    }
+    json_end_array(out);
+    json_end_object(out);
+}
+
+void quotas_json(struct prefix_quotas *q, struct buf *out)
+{
+    enum { FULLEST_MAX = 20 };
+    struct arena arena = {0};
+    const struct quota_lines lines = prefix_quotas_read(q, FULLEST_MAX, &arena);
+
+    json_begin_object(out, NULL);
+    json_write_bool(out, "counted", lines.counted);
+    json_begin_array(out, "rules");
+    for (size_t i = 0; i < lines.count; i++)
+        write_rule(&lines.items[i], out);
+    json_end_array(out);
+    json_end_object(out);
+    arena_deinit(&arena);
+}

@@ -420,6 +420,11 @@ struct tls_session *peer_request_tls(struct peer_request *r)
     return LIST_ENTRY(r, struct inbound_request, request)->in->l->tls;
 }
 
+void peer_request_address(struct peer_request *r, char out[PEER_ADDRESS_BYTES])
+{
+    peer_address(LIST_ENTRY(r, struct inbound_request, request)->in->l->fd, out);
+}
+
 void peer_request_resume(struct peer_request *r)
 {
     struct inbound *in = LIST_ENTRY(r, struct inbound_request, request)->in;

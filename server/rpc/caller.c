@@ -126,8 +126,7 @@ static enum status check_token_owner(const struct auth_state *auth, struct auth_
     return STATUS_OK;
 }
 
-/* While authentication is on. */
-static enum status identify(struct grpc_call *call, struct rpc_server *s, struct rpc_identity *out)
+static enum status find_identity(struct grpc_call *call, struct rpc_server *s, struct rpc_identity *out)
 {
     const struct rpc_identity *known;
     struct bytes token;
@@ -154,6 +153,16 @@ static enum status identify(struct grpc_call *call, struct rpc_server *s, struct
     if (grpc_call_metadata(call, "grpcgateway-accept").data == NULL) /* a gateway's certificate is not its caller's */
         out->who = caller_of_certificate(s, grpc_call_tls_common_name(call));
     return STATUS_OK;
+}
+
+/* While authentication is on. */
+static enum status identify(struct grpc_call *call, struct rpc_server *s, struct rpc_identity *out)
+{
+    const enum status status = find_identity(call, s, out);
+
+    if (status == STATUS_OK)
+        grpc_call_set_user(call, out->who.name);
+    return status;
 }
 
 enum status rpc_caller(struct grpc_call *call, struct rpc_server *s, struct auth_caller *out)

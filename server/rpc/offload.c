@@ -4,7 +4,7 @@
 #include "server/rpc/rpc_private.h"
 
 /* What takes a processor for long goes in turns: half of the processors, and never more than half
- * of the pool. */
+ * of the pool. When many wait, a connection may add only its first. */
 enum { TURNS_MAX = 2, TURNS_WAITING_MAX = 1000 };
 
 struct offload_state {
@@ -23,7 +23,10 @@ static void offload_free(struct rpc_offload *o)
 static void work(void *ctx)
 {
     struct rpc_offload *o = ctx;
+    const uint64_t started_ns = runtime_fresh_ns();
+
     o->work(o);
+    o->took_ns = runtime_fresh_ns() - started_ns;
 }
 
 static void after(void *ctx);
@@ -37,8 +40,10 @@ static bool has_turn(const struct rpc_server *s)
 
 static void give_turns(struct rpc_server *s)
 {
-    while (!list_empty(&s->turns) && has_turn(s)) {
-        struct rpc_offload *o = LIST_ENTRY(s->turns.next, struct rpc_offload, link);
+    struct list *first;
+
+    while ((first = fair_queue_first(&s->turns)) != NULL && has_turn(s)) {
+        struct rpc_offload *o = LIST_ENTRY(first, struct rpc_offload, link);
 
         list_remove(&o->link);
         s->turns_waiting--;
@@ -57,7 +62,10 @@ static void after(void *ctx)
     struct rpc_server *s = o->server;
     bool in_turn = o->in_turn;
 
+    if (in_turn)
+        fair_queue_charge(&s->turns, o->turn, o->took_ns);
     if (o->call != NULL) {
+        client_account_add(grpc_call_client(o->call), CLIENT_WORK_US, (int64_t)(o->took_ns / 1000));
         grpc_call_set_state(o->call, NULL);
         if (o->err != OK)
             rpc_finish(o->call, status_of_err(o->err));
@@ -76,7 +84,9 @@ void rpc_offload(struct grpc_call *call, struct rpc_server *s, const struct rpc_
 
     *o = *what;
     o->server = s;
-    if (o->in_turn && s->turns_waiting == TURNS_WAITING_MAX) {
+    o->turn = client_account_key(grpc_call_client(call));
+    if (o->in_turn && s->turns_waiting >= TURNS_WAITING_MAX &&
+        (fair_queue_has(&s->turns, o->turn) || s->turns_waiting >= 2 * TURNS_WAITING_MAX)) {
         offload_free(o);
         rpc_finish(call, STATUS_TOO_MANY_REQUESTS);
         return;
@@ -86,7 +96,7 @@ void rpc_offload(struct grpc_call *call, struct rpc_server *s, const struct rpc_
     state->o = o;
     grpc_call_set_state(call, &state->state);
     if (o->in_turn) {
-        list_add_tail(&s->turns, &o->link);
+        fair_queue_add(&s->turns, o->turn, &o->link);
         s->turns_waiting++;
         give_turns(s);
     } else {

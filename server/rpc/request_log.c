@@ -4,6 +4,7 @@
 
 #include "base/min.h"
 #include "server/auth/auth_log_name.h"
+#include "server/rpc/audit.h"
 #include "server/rpc/caller.h"
 
 enum { METHOD_BYTES = 128 };
@@ -56,7 +57,7 @@ static const char *method_text(const struct grpc_method *method, char out[METHOD
     return out;
 }
 
-/* The message and the names of the fields are etcd's, apart from the last two. */
+/* The message and the names of the fields are etcd's, apart from the last three. */
 void request_log_slow(struct logger *logger, const struct grpc_slow_call *call)
 {
     char method[METHOD_BYTES], key[AUTH_LOG_NAME_BYTES], name[AUTH_LOG_NAME_BYTES];
@@ -65,23 +66,85 @@ void request_log_slow(struct logger *logger, const struct grpc_slow_call *call)
              F_STR("response type", method_text(call->method, method)), F_UINT("request size", call->request_bytes),
              F_UINT("response size", call->response_bytes),
              F_STR("key", auth_log_name(request_log_key(call->method, call->head).bytes, key)),
-             F_STR("common-name", auth_log_name(call->common_name, name)));
+             F_STR("common-name", auth_log_name(call->common_name, name)), F_STR("client", call->client));
 }
 
-static const char *user_text(struct grpc_call *call, struct rpc_server *s, char out[AUTH_LOG_NAME_BYTES])
-{
-    struct auth_caller who;
-
-    return rpc_caller(call, s, &who) == STATUS_OK ? auth_log_name(who.name, out) : "";
-}
-
-void request_log_denial(struct grpc_call *call, struct rpc_server *s)
+void request_log_example(struct grpc_call *call, struct bytes key)
 {
     const struct grpc_method *m = grpc_call_method(call);
-    char method[METHOD_BYTES], key[AUTH_LOG_NAME_BYTES], user[AUTH_LOG_NAME_BYTES];
+    char text[CLIENT_EXAMPLE_BYTES + AUTH_LOG_NAME_BYTES], shown[AUTH_LOG_NAME_BYTES];
 
-    log_warn_limited(s->o.logger, &s->denials, rpc_server_now_ms(s), "refused a request: permission denied",
-                     F_STR("user", user_text(call, s, user)), F_STR("remote", grpc_call_remote(call)),
-                     F_STR("method", method_text(m, method)),
-                     F_STR("key", auth_log_name(request_log_key(m, grpc_call_head(call)).bytes, key)));
+    if (!client_account_wants_example(grpc_call_client(call)))
+        return;
+    key = key.len > 0 ? key : request_log_key(m, grpc_call_head(call)).bytes;
+    snprintf(text, sizeof text, "%s%s%s", m->name, key.len > 0 ? " " : "", auth_log_name(key, shown));
+    client_account_set_example(grpc_call_client(call), text);
+}
+
+struct caller_texts {
+    char method[METHOD_BYTES], user[AUTH_LOG_NAME_BYTES], client[CLIENT_NAME_BYTES];
+};
+#define CALLER_FIELDS(call, texts)                                                                                     \
+    F_STR("user", auth_log_name(grpc_call_user(call), (texts).user)),                                                  \
+        F_STR("client", client_account_name(grpc_call_client(call), (texts).client)),                                  \
+        F_STR("remote", client_account_address(grpc_call_client(call))),                                               \
+        F_STR("method", method_text(grpc_call_method(call), (texts).method))
+
+static void note_refusal(struct grpc_call *call, bool is_denial, struct bytes key, const char *text)
+{
+    struct rpc_server *s = grpc_call_server_ctx(call);
+    struct caller_texts texts;
+    char shown[AUTH_LOG_NAME_BYTES];
+
+    client_account_add(grpc_call_client(call), CLIENT_REFUSALS, 1);
+    log_warn_limited(s->o.logger, is_denial ? &s->denials : &s->refusals, rpc_server_now_ms(s),
+                     is_denial ? "refused a request: permission denied" : "refused a request: a limit is reached",
+                     CALLER_FIELDS(call, texts), F_STR("key", auth_log_name(key, shown)), F_STR("error", text));
+}
+
+/* Lock and Election give every error the same code. */
+static bool is_denial(const char *text)
+{
+    return strcmp(text, status_text(STATUS_AUTH_DENIED)) == 0;
+}
+
+static bool is_limit(enum grpc_code code, const char *text)
+{
+    return code == GRPC_RESOURCE_EXHAUSTED || strcmp(text, status_text(STATUS_TOO_MANY_REQUESTS)) == 0;
+}
+
+static bool is_costly_administration(const struct grpc_method *m)
+{
+    static const char *const names[] = {"Snapshot", "Compact", "Defragment", "Disconnect"};
+
+    for (size_t i = 0; i < ARRAY_LEN(names) && ((const struct rpc_row *)m->rpc)->auth == AUTH_ROOT; i++)
+        if (strcmp(m->name, names[i]) == 0)
+            return true;
+    return false;
+}
+
+void request_log_ended(struct grpc_call *call, enum grpc_code code, const char *text)
+{
+    const struct rpc_server *s = grpc_call_server_ctx(call);
+    const struct grpc_method *m = grpc_call_method(call);
+    struct caller_texts texts;
+
+    if (code != GRPC_OK && (is_denial(text) || is_limit(code, text)))
+        note_refusal(call, is_denial(text), request_log_key(m, grpc_call_head(call)).bytes, text);
+    else if (is_costly_administration(m))
+        log_info(s->o.logger, "served an administrative request", CALLER_FIELDS(call, texts), F_STR("error", text));
+    if (s->o.audit != NULL)
+        audit_call(call, code, text);
+}
+
+void request_log_watch(struct grpc_call *call, struct bytes key, struct bytes end, enum status status,
+                       const char *refusal)
+{
+    const struct rpc_server *s = grpc_call_server_ctx(call);
+
+    request_log_example(call, key);
+    if (refusal != NULL && (status == STATUS_OK || status == STATUS_AUTH_DENIED))
+        note_refusal(call, status != STATUS_OK, key, status == STATUS_OK ? refusal : status_text(status));
+    if (status != STATUS_OK && s->o.audit != NULL)
+        audit_denied_watch(call, key, end, status);
 }

@@ -68,7 +68,7 @@ struct rpc_server *rpc_server_new(const struct rpc_options *o)
     struct rpc_server *s = mem_zalloc(sizeof *s);
 
     s->o = *o;
-    s->writes.limit = (int64_t)o->writes_bytes_max;
+    s->writes.memory.limit = (int64_t)o->writes_bytes_max;
     list_init(&s->jobs);
     list_init(&s->leader_wishes);
     list_init(&s->change_waiters);
@@ -76,7 +76,6 @@ struct rpc_server *rpc_server_new(const struct rpc_options *o)
     list_init(&s->crowded);
     list_init(&s->entering);
     list_init(&s->leaving);
-    list_init(&s->turns);
     list_init(&s->watches);
     rpc_io_loop_open(s);
     histogram_init(&s->times.defragment_seconds, 100000000, 13, HISTOGRAM_SECONDS);
@@ -112,6 +111,9 @@ void rpc_server_free(struct rpc_server *s)
     rpc_io_loop_close(s);
     known_callers_forget(&s->callers);
     u64_map_deinit(&s->leases.full);
+    fair_queue_deinit(&s->job_queue);
+    fair_queue_deinit(&s->turns);
+    write_turns_deinit(&s->writes);
     mem_free(s);
 }
 
@@ -129,15 +131,15 @@ struct rpc_times *rpc_server_times(struct rpc_server *s)
 
 void rpc_finish(struct grpc_call *call, enum status status)
 {
-    if (status == STATUS_AUTH_DENIED)
-        request_log_denial(call, server_of(call));
     grpc_call_finish(call, (enum grpc_code)status_code(status), status_text(status));
 }
 
 void rpc_reply(struct grpc_call *call, struct bytes message)
 {
+    server_of(call)->response = message;
     grpc_call_send(call, message);
     grpc_call_finish(call, GRPC_OK, "");
+    server_of(call)->response = (struct bytes){0};
 }
 
 void rpc_reply_pb(struct grpc_call *call, const ProtobufCMessage *message)
@@ -203,131 +205,6 @@ ProtobufCMessage *rpc_decode_write(struct grpc_call *const call, const ProtobufC
     return decode(call, kind, true, message);
 }
 
-/* --- writes ------------------------------------------------------------------------------------------------------ */
-
-struct waiting_write {
-    struct bytes message;
-    void (*handle)(struct grpc_call *call, struct rpc_server *s, struct bytes message);
-};
-
-static size_t write_charge(struct bytes message)
-{
-    enum { ENVELOPE_BYTES = 512 }; /* the entry's header and the node's record of the request */
-
-    return message.len + ENVELOPE_BYTES;
-}
-
-static void start_waiting_write(struct grpc_call *call, void *arg)
-{
-    const struct waiting_write *w = arg;
-
-    w->handle(call, server_of(call), w->message);
-}
-
-static void charge_waiting_write(struct grpc_call *call, void *arg)
-{
-    const struct waiting_write *w = arg;
-    struct memory_account *writes = &server_of(call)->writes;
-
-    if (grpc_call_try_charge(call, writes, write_charge(w->message)))
-        start_waiting_write(call, arg);
-    else
-        grpc_call_wait_for_charge(call, writes, write_charge(w->message), start_waiting_write, arg);
-}
-
-/* Other clients' unread responses do not hold up the writes of a client that reads its own. */
-void rpc_admit_write(struct grpc_call *call, struct rpc_server *s, struct bytes message,
-                     void (*handle)(struct grpc_call *call, struct rpc_server *s, struct bytes message))
-{
-    const bool may_respond = grpc_call_is_caught_up(call) || grpc_call_has_response_room(call);
-    struct waiting_write *w;
-
-    if (may_respond && grpc_call_try_charge(call, &s->writes, write_charge(message))) {
-        handle(call, s, message);
-        return;
-    }
-    w = arena_alloc(grpc_call_arena(call), sizeof *w);
-    *w = (struct waiting_write){arena_copy(grpc_call_arena(call), message), handle};
-    if (may_respond)
-        charge_waiting_write(call, w);
-    else
-        grpc_call_wait_for_response_room(call, charge_waiting_write, w);
-}
-
-struct write {
-    struct rpc_state state;
-    struct node_request request;
-    struct grpc_call *call;
-    enum request_kind kind;
-    struct bytes body; /* .data NULL: not kept */
-    int64_t cost;
-    bool reserve;
-};
-
-/* The users changed on the way. A simple token is as good as before, or not: it is looked at
- * again. */
-static bool try_again(const struct write *w, enum status status)
-{
-    struct rpc_server *s = server_of(w->call);
-
-    if (status != STATUS_AUTH_OLD_REVISION || s->o.jwt != NULL || w->body.data == NULL)
-        return false;
-    rpc_propose(w->call, s, w->kind, w->body, w->cost, w->reserve);
-    return true;
-}
-
-static void write_done(struct node_request *request, enum status status, struct bytes reply)
-{
-    struct write *w = LIST_ENTRY(request, struct write, request);
-    struct grpc_call *call = w->call;
-
-    grpc_call_set_state(call, NULL); /* nothing to forget any more */
-    if (status == STATUS_OK)
-        rpc_reply(call, reply);
-    else if (!try_again(w, status))
-        rpc_finish(call, status);
-}
-
-static void propose(struct write *w, struct rpc_server *s, struct bytes body)
-{
-    enum status status;
-
-    w->state.kind = RPC_STATE_WRITE;
-    w->request.done = write_done;
-    w->request.only_reply = !request_is_auth(w->kind); /* who has a token uses it at once */
-    status = node_propose(s->node, &w->request, w->kind, body, w->cost, w->reserve);
-    if (status != STATUS_OK)
-        rpc_finish(w->call, status);
-    else
-        grpc_call_set_state(w->call, &w->state);
-}
-
-void rpc_propose(struct grpc_call *call, struct rpc_server *s, enum request_kind kind, struct bytes body, int64_t cost,
-                 bool reserve)
-{
-    struct write *w = arena_alloc(grpc_call_arena(call), sizeof *w);
-    enum status status;
-
-    *w = (struct write){.call = call, .kind = kind, .cost = cost, .reserve = reserve};
-    status = rpc_caller(call, s, &w->request.by);
-    if (status != STATUS_OK) {
-        rpc_finish(call, status);
-        return;
-    }
-    if (w->request.by.revision != 0)
-        w->body = arena_copy(grpc_call_arena(call), body);
-    propose(w, s, body);
-}
-
-void rpc_propose_as(struct grpc_call *call, struct rpc_server *s, struct auth_caller who, enum request_kind kind,
-                    struct bytes body)
-{
-    struct write *w = arena_alloc(grpc_call_arena(call), sizeof *w);
-
-    *w = (struct write){.call = call, .request.by = who, .kind = kind, .reserve = true};
-    propose(w, s, body);
-}
-
 /* --- reads ------------------------------------------------------------------------------------------------------- */
 
 struct read {
@@ -391,54 +268,18 @@ void rpc_read(struct grpc_call *call, struct rpc_server *s, bool serializable,
         node_read(s->node, &r->read);
 }
 
-/* --- jobs -------------------------------------------------------------------------------------------------------- */
-
-struct job_state {
-    struct rpc_state state;
-    struct rpc_job *job;
-};
-
-void rpc_job_start(struct rpc_server *s, struct grpc_call *call, struct rpc_job *job)
-{
-    struct job_state *state = arena_alloc(grpc_call_arena(call), sizeof *state);
-
-    state->state.kind = RPC_STATE_JOB;
-    state->job = job;
-    job->call = call;
-    grpc_call_set_state(call, &state->state);
-    list_add_tail(&s->jobs, &job->link);
-    runtime_wake(s->o.runtime);
-}
-
-/* Some in each turn: hundreds of long lists must not keep a put waiting. */
-enum { SLICES_PER_TURN = 4 };
-
-static bool step_jobs(struct rpc_server *s)
-{
-    int busy = 0;
-
-    LIST_EACH_SAFE(it, next, &s->jobs) {
-        struct rpc_job *job = LIST_ENTRY(it, struct rpc_job, link);
-        busy += job->slice(job);
-        if (busy < SLICES_PER_TURN || next == &s->jobs)
-            continue;
-        list_remove(&s->jobs); /* the next turn goes on where this one ends */
-        list_add_tail(next, &s->jobs);
-        break;
-    }
-    return busy > 0;
-}
+/* --- a step of the loop ------------------------------------------------------------------------------------------ */
 
 static bool step_on_io_loop(struct rpc_server *s)
 {
     bool more;
 
-    if (!list_empty(&s->jobs) || !list_empty(&s->watches))
+    if (!list_empty(&s->jobs) || fair_queue_first(&s->job_queue) != NULL || !list_empty(&s->watches))
         rpc_io_loop_refresh(s);
     if (s->io_loop.read_state != NULL)
         rpc_waiters_turn(s);
     more = rpc_watch_turn(s);
-    more = step_jobs(s) || more;
+    more = rpc_jobs_step(s) || more;
     more = rpc_io_loop_turn(s) || more;
     rpc_io_loop_release(s);
     return more;
@@ -457,8 +298,9 @@ bool rpc_server_step(struct rpc_server *s)
         return step_on_io_loop(s);
     rpc_waiters_turn(s);
     health_turn(s);
+    write_turns_step(s);
     more = rpc_watch_turn(s);
-    return step_jobs(s) || more;
+    return rpc_jobs_step(s) || more;
 }
 
 /* --- what every call passes ------------------------------------------------------------------------------------------ */
@@ -499,6 +341,8 @@ static void count_request(struct grpc_call *call, struct rpc_server *s)
 {
     struct rpc_version *v = version_row(&s->stats, grpc_call_metadata(call, "client-api-version"));
 
+    if (grpc_call_method(call)->kind != GRPC_BIDI)
+        request_log_example(call, (struct bytes){0});
     if (grpc_call_method(call)->kind == GRPC_UNARY)
         __atomic_store_n(&v->unary, v->unary + 1, __ATOMIC_RELAXED);
     else
@@ -590,8 +434,11 @@ static void on_closed(struct grpc_call *call)
     if (state == NULL)
         return;
     switch (state->kind) {
+    case RPC_STATE_WRITE_TURN:
+        write_turn_closed(state);
+        break;
     case RPC_STATE_WRITE:
-        node_forget(server_of(call)->node, &LIST_ENTRY(state, struct write, state)->request);
+        rpc_propose_closed(state);
         break;
     case RPC_STATE_READ:
         node_read_forget(&LIST_ENTRY(state, struct read, state)->read);
@@ -605,12 +452,9 @@ static void on_closed(struct grpc_call *call)
     case RPC_STATE_MEMBER:
         cluster_change_closed(state);
         break;
-    case RPC_STATE_JOB: {
-        struct rpc_job *job = LIST_ENTRY(state, struct job_state, state)->job;
-        list_remove(&job->link);
-        job->deinit(job);
+    case RPC_STATE_JOB:
+        rpc_job_closed(state);
         break;
-    }
     case RPC_STATE_OFFLOAD:
         rpc_offload_closed(state);
         break;

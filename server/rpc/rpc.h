@@ -14,6 +14,7 @@
 #include "server/node/node.h"
 
 struct jwt;
+struct prefix_quotas;
 struct publisher;
 struct relay;
 struct rpc_server;
@@ -26,17 +27,22 @@ struct rpc_options {
     size_t held_answer_bytes_max;
     uint64_t write_bytes_max;   /* of memory, for what writes find in the store: server/apply/write_estimate.h */
     size_t writes_bytes_max;    /* of the writes in flight; further ones wait */
+    size_t lease_bytes_max;     /* as the node has it */
     size_t key_bytes_max;       /* of a put */
     uint64_t request_bytes_max; /* --max-request-bytes */
     int64_t quota_shown;        /* Status.dbSizeQuota */
     uint64_t leaderless_ms;     /* without a leader for so long, streams that want one are ended */
     unsigned bcrypt_cost;
-    bool simple_tokens;     /* --auth-token=simple */
-    uint64_t token_ttl_ms;  /* of those */
-    struct jwt *jwt;        /* --auth-token=jwt; borrowed, of this loop alone; NULL: not */
-    bool certificate_users; /* --client-cert-auth: without a token, the certificate's name is the user's */
-    struct usage *usage;    /* counts reads; borrowed; NULL: nobody does */
-    bool unreachable;       /* by other members: none may be added, the cluster would stand still */
+    bool simple_tokens;           /* --auth-token=simple */
+    uint64_t token_ttl_ms;        /* of those */
+    struct jwt *jwt;              /* --auth-token=jwt; borrowed, of this loop alone; NULL: not */
+    bool certificate_users;       /* --client-cert-auth: without a token, the certificate's name is the user's */
+    struct usage *usage;          /* counts reads; borrowed; NULL: nobody does */
+    struct prefix_quotas *quotas; /* borrowed */
+    /* Takes a line of the audit log, on any thread; NULL: there is no such log. Needs grpc_options.keeps_requests. */
+    void (*audit)(void *audit_ctx, struct bytes line);
+    void *audit_ctx;
+    bool unreachable; /* by other members: none may be added, the cluster would stand still */
     struct logger *logger;
     /* On an I/O loop: where it gets its read_state. NULL on the main loop. */
     struct publisher *publisher;

@@ -11,6 +11,7 @@
 #include "server/rpc/io/prefetch.h"
 #include "server/rpc/known_caller.h"
 #include "server/rpc/rpc.h"
+#include "server/rpc/write_turns.h"
 
 /* write_admission.c: when the keys of a lease are counted again. */
 enum { LEASE_BUCKETS = 256 };
@@ -23,13 +24,15 @@ struct rpc_server {
     struct rpc_options o;
     struct node *node;
     struct http_options pages;
-    struct list jobs;           /* struct rpc_job, served in turn */
-    struct list leader_wishes;  /* struct rpc_waiter */
-    struct list change_waiters; /* likewise */
-    struct list health_watches; /* struct rpc_job */
-    bool told_not_serving;      /* to those */
-    struct list entering;       /* lock_waiters.c: places whose key is on its way */
-    struct list leaving;        /* lock_waiters.c: places of callers that went away */
+    struct list jobs;            /* struct rpc_job that get a slice in the next step */
+    struct fair_queue job_queue; /* those that the last step had no time for */
+    uint64_t scanned_ns;         /* by reads that did not wait, since the last step */
+    struct list leader_wishes;   /* struct rpc_waiter */
+    struct list change_waiters;  /* likewise */
+    struct list health_watches;  /* struct rpc_job */
+    bool told_not_serving;       /* to those */
+    struct list entering;        /* lock_waiters.c: places whose key is on its way */
+    struct list leaving;         /* lock_waiters.c: places of callers that went away */
     int64_t told[64]; /* lock_waiters.c: a ring of the create revisions of the last keys that got their turn */
     size_t told_count;
     struct { /* who makes the call that is at its handler; .call NULL: none is */
@@ -41,14 +44,15 @@ struct rpc_server {
     struct list crowded;      /* struct rpc_watch: too much of others is unread */
     uint64_t rights_revision; /* of the users, when the rights of watchers were looked at last, */
     bool rights_asked;        /* and whether authentication was on */
-    struct list turns;        /* struct rpc_offload that wait for theirs */
+    struct fair_queue turns;  /* struct rpc_offload that wait for theirs */
     size_t turns_waiting, turns_taken;
     struct prefetcher prefetcher;
-    struct memory_account writes; /* in flight, or in write admission */
+    struct write_turns writes;
     struct lease_estimates leases;
     size_t kept_list_bytes;  /* services/range.c */
     uint32_t snapshot_count; /* being sent */
-    struct log_limit denials;
+    struct log_limit denials, refusals;
+    struct bytes response; /* of the call that rpc_reply() is finishing */
     struct rpc_stats stats;
     struct rpc_times times;
     struct rpc_io_loop io_loop;
@@ -97,13 +101,11 @@ Etcdserverpb__ResponseHeader *rpc_header(struct grpc_call *call, struct rpc_serv
 /* False: decoding would take too much memory, and the call is ended. */
 bool rpc_may_decode(struct grpc_call *call, const ProtobufCMessageDescriptor *kind, struct bytes message);
 
-/* Proposes and answers the call with whatever comes of it. */
-void rpc_propose(struct grpc_call *call, struct rpc_server *s, enum request_kind kind, struct bytes body, int64_t cost,
-                 bool reserve);
-
-/* Calls `handle` once there is memory for one more write and its response. */
-void rpc_admit_write(struct grpc_call *call, struct rpc_server *s, struct bytes message,
-                     void (*handle)(struct grpc_call *call, struct rpc_server *s, struct bytes message));
+/* propose.c. Proposes, and answers the call with whatever comes of it. The first is for administrative requests, which pass
+ * a full budget. The second takes over the turn, and keeps it until the write has a result, even if the client leaves. */
+void rpc_propose(struct grpc_call *call, struct rpc_server *s, enum request_kind kind, struct bytes body);
+void rpc_propose_write(struct grpc_call *call, struct rpc_server *s, enum request_kind kind, struct bytes body,
+                       int64_t cost, struct write_turn *turn);
 
 /* waiters.c. On an I/O loop both need a read_state. */
 bool rpc_lacks_leader(const struct grpc_call *call, const struct rpc_server *s); /* and its client requires one */
@@ -126,10 +128,14 @@ struct key_write {
     struct bytes message;
     const ProtobufCMessage *decoded;
     int64_t cost;
+    struct write_turn *turn;
 };
-/* write_admission.c. Charges the call for the keys that the write puts on leases. False: the write, or the later expiry of such a
+/* write_quota.c. False: a quota of a prefix refuses it, and the call is ended. */
+bool write_quota_allows(struct grpc_call *call, struct rpc_server *s, const struct key_write *w);
+bool write_quota_allows_put(struct grpc_call *call, struct rpc_server *s, struct bytes key, size_t value_bytes);
+/* write_admission.c. Charges the turn for the keys that the write puts on leases. False: the write, or the later expiry of such a
  * lease, may exceed the memory limit of a write. Pass it to write_admission_check_and_propose(), which rejects it if it does. */
-bool write_admission_is_small(struct grpc_call *call, struct rpc_server *s, const struct key_write *w);
+bool write_admission_is_small(struct rpc_server *s, const struct key_write *w);
 void write_admission_check_and_propose(struct grpc_call *call, struct rpc_server *s, const struct key_write *w);
 
 /* On behalf of somebody else than the caller. */
@@ -140,6 +146,9 @@ void rpc_propose_as(struct grpc_call *call, struct rpc_server *s, struct auth_ca
  * `serializable`), and there is memory for a response. */
 void rpc_read(struct grpc_call *call, struct rpc_server *s, bool serializable,
               void (*go)(struct grpc_call *call, struct rpc_server *s, void *q), void *q);
+/* jobs.c. The same for a read of a range. While the loop is short of time, such reads wait for their client's turn. */
+void rpc_read_range(struct grpc_call *call, struct rpc_server *s, bool serializable,
+                    void (*go)(struct grpc_call *call, struct rpc_server *s, void *q), void *q);
 
 /* On an I/O loop: whether more has to be known before the caller is judged. */
 bool rpc_must_ask(const struct grpc_call *call, struct rpc_server *s);
@@ -153,15 +162,19 @@ bool rpc_look(struct rpc_server *s);
 struct rpc_job {
     struct list link;
     struct grpc_call *call;
+    struct fair_key turn;          /* the next two are set by rpc_job_start() */
+    struct client_account *client; /* NULL: the call has closed */
     /* Does a bounded amount of work. false: nothing to do until the client's window opens (or it is
      * finished). */
     bool (*slice)(struct rpc_job *job);
     void (*deinit)(struct rpc_job *job); /* the call closed */
 };
 void rpc_job_start(struct rpc_server *s, struct grpc_call *call, struct rpc_job *job);
+bool rpc_jobs_step(struct rpc_server *s); /* true: more can be done now */
 
 /* Called from the shared `closed`: what is hung on the call. */
 enum rpc_state_kind {
+    RPC_STATE_WRITE_TURN,
     RPC_STATE_WRITE,
     RPC_STATE_READ,
     RPC_STATE_LEASE,
@@ -175,6 +188,9 @@ enum rpc_state_kind {
 struct rpc_state { /* head of everything given to grpc_call_set_state() by unary and server-stream calls */
     enum rpc_state_kind kind;
 };
+void write_turn_closed(struct rpc_state *state);
+void rpc_propose_closed(struct rpc_state *state);
+void rpc_job_closed(struct rpc_state *state);
 
 /* A long computation on the pool, for an unary call. The job is its own allocation, because it may
  * outlive the call. */
@@ -182,6 +198,8 @@ struct rpc_offload {
     struct grpc_call *call; /* NULL once the call is gone */
     struct rpc_server *server;
     struct list link;
+    struct fair_key turn;
+    uint64_t took_ns;
     bool in_turn;                          /* few of these run at a time, and so many wait; then calls are refused */
     void (*work)(struct rpc_offload *o);   /* on a pool thread */
     void (*answer)(struct rpc_offload *o); /* on the loop, if the call is still there */
@@ -240,6 +258,7 @@ void election_leader(struct grpc_call *call, struct rpc_server *s, struct bytes 
 void election_resign(struct grpc_call *call, struct rpc_server *s, struct bytes message);
 void pages_get(struct grpc_call *call, struct rpc_server *s, struct bytes message);
 void pages_get_closed(struct rpc_state *state);
+void clients_disconnect(struct grpc_call *call, struct rpc_server *s, struct bytes message);
 void health_check(struct grpc_call *call, struct rpc_server *s, struct bytes message);
 void health_list(struct grpc_call *call, struct rpc_server *s, struct bytes message);
 void health_watch(struct grpc_call *call, struct rpc_server *s, struct bytes message);

@@ -22,7 +22,8 @@ struct admission {
     struct rpc_server *server;
     struct arena arena;
     struct key_write write; /* without what is decoded */
-    struct buf parts;       /* struct write_estimate_part */
+    struct write_turn turn;
+    struct buf parts; /* struct write_estimate_part */
     struct u64_map by_lease;
     struct buf leases; /* pointers to struct estimated_lease, which are in the arena */
     uint64_t bytes, bytes_max;
@@ -91,13 +92,13 @@ static void add_bound(void *ctx, const struct write_estimate_part *p)
     g->lease_is_due = g->lease_is_due || lease_is_due(g->server, p->lease);
 }
 
-bool write_admission_is_small(struct grpc_call *call, struct rpc_server *s, const struct key_write *w)
+bool write_admission_is_small(struct rpc_server *s, const struct key_write *w)
 {
     struct bound g = {.server = s};
 
     walk(w, &(struct write_estimate_walk){.prev_events = wants_prev_events(s), .each = add_bound, .ctx = &g});
-    grpc_call_charge(call, &s->writes,
-                     clamp_size(g.leased_bytes)); /* bounds the keys in flight, which no estimate includes */
+    /* This bounds the keys in flight, which no estimate includes. */
+    write_turn_charge(s, w->turn, clamp_size(g.leased_bytes));
     return g.bytes <= write_bytes_max(s) && !g.lease_is_due;
 }
 
@@ -182,14 +183,14 @@ static bool has_full_lease(const struct admission *w)
 
 static void judge(struct rpc_offload *o)
 {
-    const struct admission *const w = o->ctx;
+    struct admission *const w = o->ctx;
 
     if (note_leases(o->server, w))
         rpc_finish(o->call, STATUS_LEASE_TOO_LARGE);
     else if (w->bytes > w->bytes_max)
         rpc_finish(o->call, STATUS_WRITE_TOO_LARGE);
     else
-        rpc_propose(o->call, o->server, w->write.kind, w->write.message, w->write.cost, false);
+        rpc_propose_write(o->call, o->server, w->write.kind, w->write.message, w->write.cost, &w->turn);
 }
 
 /* Charged apart from the call, which it outlives if the client cancels. */
@@ -202,8 +203,8 @@ static void admission_free(void *ctx)
 {
     struct admission *const w = ctx;
 
-    memory_charge(&w->server->writes, -held_bytes(w));
-    runtime_memory_released(w->server->o.runtime);
+    memory_charge(&w->server->writes.memory, -held_bytes(w));
+    write_turn_release(w->server, &w->turn);
     arena_deinit(&w->arena);
     buf_deinit(&w->parts);
     buf_deinit(&w->leases);
@@ -217,19 +218,20 @@ void write_admission_check_and_propose(struct grpc_call *call, struct rpc_server
     struct admission *w;
 
     if (rpc_user(call, s, &by.user) != STATUS_OK) { /* the normal path reports the auth error */
-        rpc_propose(call, s, write->kind, write->message, write->cost, false);
+        rpc_propose_write(call, s, write->kind, write->message, write->cost, write->turn);
         return;
     }
     by.ctx = w = mem_zalloc(sizeof *w);
     w->server = s;
     w->write =
         (struct key_write){.kind = write->kind, .message = arena_copy(&w->arena, write->message), .cost = write->cost};
+    w->turn = write_turn_move(write->turn);
     w->bytes_max = write_bytes_max(s);
     w->epoch = epoch_of(s);
     walk(write, &by);
     for (size_t i = 0; i < w->by_lease.count; i++)
         *bucket_of(s, lease_at(w, i)->part.lease) = 0;
-    memory_charge(&s->writes, held_bytes(w));
+    memory_charge(&s->writes.memory, held_bytes(w));
     if (has_full_lease(w)) {
         admission_free(w);
         rpc_finish(call, STATUS_LEASE_TOO_LARGE);

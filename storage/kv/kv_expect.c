@@ -256,6 +256,17 @@ err_t kv_view_count(struct kv_view *v, struct kv_range range, int64_t rev, int64
     return err == OK ? kv_count_keys(&from, range, rev, count) : err;
 }
 
+int64_t kv_view_count_at_least(struct kv_view *v, struct kv_range range)
+{
+    struct buf bounds = {0};
+    struct bytes lower, upper;
+    const int64_t count =
+        kv_range_bounds(range, &bounds, &lower, &upper) ? kv_count_at_least(v->counts, lower, upper) : 0;
+
+    buf_deinit(&bounds);
+    return count;
+}
+
 /* --- other rows ------------------------------------------------------------------------------------------ */
 
 err_t kv_damaged(struct kv_store *s)

@@ -122,9 +122,11 @@ struct kv_store {
     atomic_bool prevs_wanted;            /* by the last put: a key that is compared first is read only once */
     struct kv_compaction run_compaction; /* begins with the commit */
     struct buf row, version_key, record; /* scratch */
-    /* kv_store_tell_changes(); may be NULL */
-    void (*changed)(void *ctx, const struct kv_key_change *c);
-    void *changed_ctx;
+    struct kv_listener {                 /* kv_store_tell_changes() */
+        void (*changed)(void *ctx, const struct kv_key_change *c);
+        void *ctx;
+    } listeners[2];
+    size_t listener_count;
 
     /* Compaction; writer thread only. */
     struct kv_compaction compaction;

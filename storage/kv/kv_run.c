@@ -170,15 +170,19 @@ static void tell_changes(struct kv_store *s)
         for (; o != NULL && o->v.main > s->committed.revision; o = o->older)
             change.writes++;
         change.before = pair_bytes(e->key, o);
-        if (change.writes > 0)
-            s->changed(s->changed_ctx, &change);
+        for (size_t k = 0; k < s->listener_count && change.writes > 0; k++)
+            s->listeners[k].changed(s->listeners[k].ctx, &change);
     }
 }
 
 void kv_store_tell_changes(struct kv_store *s, void (*changed)(void *ctx, const struct kv_key_change *c), void *ctx)
 {
-    s->changed = changed;
-    s->changed_ctx = ctx;
+    for (size_t i = 0; i < s->listener_count; i++)
+        if (s->listeners[i].ctx == ctx)
+            s->listeners[i] = s->listeners[--s->listener_count];
+    assert(changed == NULL || s->listener_count < ARRAY_LEN(s->listeners));
+    if (changed != NULL)
+        s->listeners[s->listener_count++] = (struct kv_listener){changed, ctx};
 }
 
 /* A compaction takes effect with the batch of its run. */
@@ -216,7 +220,7 @@ err_t kv_run_commit(struct kv_store *s, uint64_t applied_index, uint64_t term, s
     err = write_run(s);
     if (err != OK)
         return err;
-    if (s->changed != NULL)
+    if (s->listener_count > 0)
         tell_changes(s);
     s->committed = s->run;
     s->run_open = false;

@@ -228,7 +228,7 @@ struct kv_key_change {
     uint32_t writes;       /* puts and deletes */
 };
 /* From the next run on, `changed` is called for every key that a run has changed, after the commit and on the
- * committing thread. NULL turns that off. */
+ * committing thread. Two listeners with different `ctx` may be set; `changed` NULL removes one. */
 void kv_store_tell_changes(struct kv_store *s, void (*changed)(void *ctx, const struct kv_key_change *c), void *ctx);
 
 /* Removes a bounded amount (about `rows_max` rows examined); outside runs only. *done: nothing is left to remove up to
@@ -292,6 +292,8 @@ MUST_CHECK err_t kv_view_find(struct kv_view *v, struct bytes key, int64_t rev, 
                               struct kv_pair *out);
 /* Number of keys in the range at `rev`, without scanning it (kv_count.h). */
 MUST_CHECK err_t kv_view_count(struct kv_view *v, struct kv_range range, int64_t rev, int64_t *count);
+/* A lower bound for the newest revision, from memory alone. It misses at most 1024 keys. */
+int64_t kv_view_count_at_least(struct kv_view *v, struct kv_range range);
 
 /* As kv_txn_visit(). */
 MUST_CHECK err_t kv_view_visit(struct kv_view *view, struct kv_range range, int64_t rev, const struct kv_visit *v,

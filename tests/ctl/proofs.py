@@ -1,6 +1,5 @@
 """What a member proves and foresees, as doctor, the metrics and the probes show it."""
 import contextlib
-import itertools
 import json
 import shutil
 import socket
@@ -9,9 +8,9 @@ import time
 from pathlib import Path
 
 from common import has, lacks
-from testlib import (ETCD, ORLOPUTL, VERSIONS, Authority, Clock, Member, at_end, attempt, expect, expect_equal, folder, get_text, metric,
-                     released, run, served, skip, test, until)
-from testlib.http2 import DATA, END_HEADERS, HEADERS, Connection, field, frame, message, request
+from testlib import (ETCD, ORLOPUTL, VERSIONS, Authority, Clock, Member, at_end, attempt, expect, expect_equal, folder, free_port, get_text,
+                     metric, port_of, released, run, served, skip, test, until)
+from testlib.http2 import END_HEADERS, HEADERS, Connection, frame, request
 
 
 def with_peer_tls(identity, **options):
@@ -86,26 +85,18 @@ def expect_alive(member):
     expect_equal(json.loads(get_text(f"{member.url}/health?serializable=true"))["health"], "true", "the serializable /health")
 
 
-def leak_watches(connection):
-    """Until the member refuses one."""
-    connection.send(frame(HEADERS, END_HEADERS, 1, request("/etcdserverpb.Watch/Watch")))
-    responses = (payload for kind, _, _, payload in connection.frames() if kind == DATA or (kind == HEADERS and "grpc-status" in payload))
-    for count in itertools.count():
-        connection.send(frame(DATA, 0, 1, message(field(1, field(1, b"%016000d" % count)))))
-        if "too much" in str(next(responses)):
-            return
-
-
 @test
 def a_member_without_room_for_clients_is_alive_but_not_ready():
-    member = Member("--memory-budget=64MiB", "--heartbeat-interval=10", "--election-timeout=100").start()
-    with contextlib.ExitStack() as leaks:
-        for _ in range(60):  # the share's reserve outlasts about 40
-            leak_watches(leaks.enter_context(Connection(int(member.url.rpartition(":")[2]))))
-        get_text(f"{member.url}/orlop/status")  # repeats the proofs now
+    probes = f"http://127.0.0.1:{free_port()}"
+    member = Member("--heartbeat-interval=10", "--election-timeout=100", f"--listen-metrics-urls={probes}")
+    member.start(wrap=["prlimit", "--nofile=256"])
+    with contextlib.ExitStack() as busy:
+        for _ in range(150):
+            watch = frame(HEADERS, END_HEADERS, 1, request("/etcdserverpb.Watch/Watch"))
+            busy.enter_context(Connection(port_of(member.server))).send(watch)
         for page in "health", "readyz?verbose":
-            until(lambda page=page: "new clients are refused" in get_text(f"{member.url}/{page}"), f"/{page} to fail")
-        expect_alive(member)
+            until(lambda page=page: "new clients are refused" in get_text(f"{probes}/{page}"), f"/{page} to fail")
+        expect_equal(get_text(f"{probes}/livez"), "ok\n", "/livez")
     until(lambda: get_text(f"{member.url}/readyz") == "ok\n", "the member to be ready again")
 
 

@@ -13,6 +13,7 @@ ALERTS, BACKUP, RESTORE = "docs/operate/alerts.md", "docs/operate/backup.md", "d
 AUTO_RESTORE = "docs/operate/auto-restore.md"
 FROM_ETCD, ROLL_BACK = "docs/migrate/from-etcd.md", "docs/migrate/roll-back.md"
 TWO_SERVERS = "docs/deploy/two-servers.md"
+CLIENTS = "docs/operate/clients.md"
 CERTIFICATES = "--cacert ca.crt --cert root.crt --key root.key"
 
 
@@ -213,13 +214,15 @@ def rolling_upgrade_from_the_last_release(site: Site) -> None:
     expect_everywhere(site, {"greeting": "hello", "upgraded": "yes"})
 
 
-@procedure((DEPLOY,), ("docs/deploy/systemd.md",), ("docs/operate/security.md",), (RESTORE, "Restore keys"))
+@procedure((DEPLOY,), ("docs/deploy/systemd.md",), ("docs/operate/security.md",), (CLIENTS,), (RESTORE, "Restore keys"))
 def deploy_and_secure_a_cluster(site: Site) -> None:
     deploy(site)
     put(site, "app/newer-than-revision-2", "1")
     site.follow(RESTORE, "Restore keys")
     expect_everywhere(site, {"greeting": "hello"})
     site.follow("docs/operate/security.md", "Enable authentication")
+    site.follow(CLIENTS, "Stop a runaway client")
+    site.follow(CLIENTS, "Set quotas by prefix")
     report = site.shell("orlopctl doctor || true")
     expect("members are reachable" in report and "peer port" not in report, f"doctor: {report}")
     serials = re.findall(r"^serial=(\w+)$", site.follow("docs/operate/security.md", "Renew certificates"), re.M)

@@ -57,7 +57,7 @@ ALLOWED: dict[str, list[str]] = {
     "server/peers": [*BASE, "proto", "raft", *NET],
     "server/log": BASE,
     "server/config": [*BASE, "base/cli", "server/log"],
-    "server/usage": [*BASE, *STORAGE],
+    "server/usage": [*BASE, *STORAGE, "admin"],
     "server/dashboard": [*BASE, "proto", *NET],
     "server/metrics": [*BASE, *NET, "server/peers"],
     "server/pages": [*BASE, *NET, "server/config", "server/metrics", "server/usage"],

@@ -47,6 +47,7 @@ ELSEWHERE = {
     "witness/pairs.py": "witness",
     "compat/storage_format.py": "storage-format",
     "recovery/disk_space.py": "max-wals",
+    "security/audit.py": "audit-log",
     "etcdctl/cases.go": "auth-token",
     "resources/quota.py": "auto-compaction-at-quota",
     "process/limits.py": "memory-budget-bytes",

@@ -93,9 +93,23 @@ def refuses_watch(c: Connection, key: bytes) -> bool:
 
 
 @test
+def the_largest_holder_loses_streams_when_many_newcomers_need_room() -> None:
+    with started([*urls(), BUDGET]) as server, contextlib.ExitStack() as open_now:
+        leaks = [open_now.enter_context(Connection(port_of(server))) for _ in range(3)]
+        for c in leaks:
+            c.send(frame(HEADERS, END_HEADERS, 1, request(WATCH)))
+            expect(any(refuses_watch(c, b"%08000d" % n) for n in range(10000)), "no watch is refused")
+        for _ in range(250):  # together they need more than the reserve
+            calm = open_now.enter_context(Connection(port_of(server)))
+            calm.send(frame(HEADERS, END_HEADERS, 1, request(WATCH)))
+            expect(not refuses_watch(calm, b"k"), "a newcomer's watch is refused")
+        expect(REFUSAL in next_end(leaks[0])["grpc-message"], "the largest holder's stream ends otherwise")
+
+
+@test
 def clients_that_leak_watches_are_refused_before_the_others() -> None:
     with started([*urls(), BUDGET]) as server, contextlib.ExitStack() as open_now:
-        *leaks, calm = (open_now.enter_context(Connection(port_of(server))) for _ in range(11))
+        *leaks, calm = (open_now.enter_context(Connection(port_of(server))) for _ in range(61))
         for c in leaks:
             c.send(frame(HEADERS, END_HEADERS, 1, request(WATCH)))
             expect(any(refuses_watch(c, b"%08000d" % n) for n in range(10000)), "no watch is refused")

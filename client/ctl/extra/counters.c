@@ -8,28 +8,6 @@
 
 static const char page_path[] = "/orlop/usage";
 
-/* With authentication enabled, only users who may read every key see the prefixes. */
-static void log_in(struct ctl *c)
-{
-    Etcdserverpb__AuthenticateRequest q = ETCDSERVERPB__AUTHENTICATE_REQUEST__INIT;
-    struct orlop_client *client = ctl_client(c);
-    const Etcdserverpb__AuthenticateResponse *reply;
-    const char *why;
-
-    if (line_has(&c->line, "auth-jwt-token")) {
-        c->token = line_text(&c->line, "auth-jwt-token");
-        return;
-    }
-    if (c->token != NULL || c->user == NULL || *c->user == '\0')
-        return;
-    q.name = (char *)(uintptr_t)c->user;
-    q.password = (char *)(uintptr_t)(c->password == NULL ? "" : c->password);
-    reply = ctl_try(c, ctl_raw(client, "/etcdserverpb.Auth/Authenticate", &q.base),
-                    (const ProtobufCMessageDescriptor *)&etcdserverpb__authenticate_response__descriptor, &why);
-    if (reply != NULL)
-        c->token = reply->token;
-}
-
 static bool read_numbers(const struct json_object *object, struct counter *out)
 {
     return json_as_uint(json_get(object, "keys"), &out->keys) && json_as_uint(json_get(object, "bytes"), &out->bytes) &&
@@ -87,7 +65,7 @@ bool counters_read(struct ctl *c, struct arena *arena, struct counters *out)
     const char **endpoints = ctl_endpoints(c);
     bool good = true;
 
-    log_in(c);
+    http_log_in(c);
     for (size_t i = 0; good && endpoints[i] != NULL; i++) {
         struct counters one;
         struct buf page = {0};

@@ -13,6 +13,7 @@
 #include "base/mem.h"
 #include "client/ctl/commands.h"
 #include "client/ctl/extra/counters.h"
+#include "client/ctl/http.h"
 #include "client/ctl/print/print.h"
 
 enum { ROWS = 20, FIRST_PAGE_MS = 500 };
@@ -192,6 +193,17 @@ static void listen_for_q(struct ctl *c)
     c->quits_on_q = tcsetattr(STDIN_FILENO, TCSANOW, &keys) == 0;
 }
 
+static bool is_by_client(const struct ctl *c, struct bytes prefix)
+{
+    const char *by = line_text(&c->line, "by");
+
+    if (strcmp(by, "client") != 0 && strcmp(by, "prefix") != 0)
+        ctl_fail(CTL_BAD_ARGUMENTS, "--by must be prefix or client");
+    if (*by == 'c' && prefix.len > 0)
+        ctl_fail(CTL_BAD_ARGUMENTS, "top --by client takes no prefix");
+    return *by == 'c';
+}
+
 void ctl_top(struct ctl *c)
 {
     struct bytes prefix = bytes_str(ctl_usage_prefix(c, "top"));
@@ -205,6 +217,12 @@ void ctl_top(struct ctl *c)
     if (!isatty(STDOUT_FILENO) && !line_given(&c->line, "count") && !line_given(&c->line, "interval"))
         left = 1;
     ctl_catch_signals(c);
+    if (is_by_client(c, prefix)) {
+        http_log_in(c);
+        listen_for_q(c);
+        top_of_clients(c, interval_ms, left);
+        return;
+    }
     has_counters =
         look(c, &looks[0]) && counters_tell(&looks[0].all, prefix, least_depth, line_text(&c->line, "separator"));
     listen_for_q(c); /* only now: look() may have asked for a password */

@@ -9,5 +9,6 @@ const char *top_begin(void); /* the escape sequence that clears a terminal, or "
 
 /* Shows `left` pages; 0: until a signal arrives. */
 void top_of_changes(struct ctl *c, struct bytes prefix, int64_t interval_ms, int64_t left);
+void top_of_clients(struct ctl *c, int64_t interval_ms, int64_t left); /* clients.c */
 
 #endif

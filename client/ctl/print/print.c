@@ -247,3 +247,12 @@ void fields_delete(struct ctl *c, const void *message)
     for (size_t i = 0; i < m->n_prev_kvs; i++)
         field_kv(c, "Prev", m->prev_kvs[i]);
 }
+
+const char *print_harmless(struct arena *arena, struct bytes text)
+{
+    char *out = arena_zalloc(arena, text.len + 1);
+
+    for (size_t i = 0; i < text.len; i++)
+        out[i] = text.data[i] < 0x20 || text.data[i] == 0x7f ? '?' : (char)text.data[i];
+    return out;
+}

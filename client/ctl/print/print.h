@@ -23,6 +23,8 @@ void print_kv(const struct ctl *c, const Mvccpb__KeyValue *kv, bool with_value);
 /* "20 kB", "2.1 GB", as etcdctl rounds. */
 const char *print_size(struct arena *arena, uint64_t bytes);
 
+/* Text from a server for a terminal: control characters become "?". */
+const char *print_harmless(struct arena *arena, struct bytes text);
 /* Appends the bytes in quotes, with everything that is no text escaped. */
 void print_quote(struct buf *out, struct bytes b);
 /* Whether a terminal shows it as it is: UTF-8 with no control characters other than newline and tab. */

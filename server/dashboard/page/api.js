@@ -32,7 +32,10 @@ async function ask(path, options) {
 
 const post = (path, body) => ask(path, { method: "POST", body: JSON.stringify(body) });
 
-export const state = () => ask("/dashboard.json");
+export async function state() {
+  const s = await ask("/dashboard.json");
+  return { ...s, clients: s.shows_clients ? await ask("/orlop/clients") : null };
+}
 
 export async function logIn(name, password) {
   token = null;

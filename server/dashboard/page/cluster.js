@@ -1,6 +1,7 @@
 // The cluster view: health, totals, members, requests and prefixes.
 
 import { fromBase64, show, toPath } from "/dashboard/bytes.js";
+import { busiestClients } from "/dashboard/clients.js";
 import { chart } from "/dashboard/chart.js";
 import { choice, count, duration, el, meter, rate, size, table } from "/dashboard/dom.js";
 import { headline, quorumIsLost } from "/dashboard/health.js";
@@ -86,7 +87,7 @@ function prefixes(s, again) {
 export function showCluster(view, s) {
   const focused = document.activeElement?.id, moved = new Map([...view.querySelectorAll(".scroll")].map((node) => [node.getAttribute("aria-labelledby"), node.scrollLeft]));
   const again = () => showCluster(view, s);
-  view.replaceChildren(headline(s), tiles(s), members(s), charts(s, again), sizeChart(s), prefixes(s, again), slowRequests(s));
+  view.replaceChildren(headline(s), tiles(s), members(s), charts(s, again), sizeChart(s), prefixes(s, again), busiestClients(s.clients), slowRequests(s));
   for (const node of view.querySelectorAll(".scroll")) node.scrollLeft = moved.get(node.getAttribute("aria-labelledby")) ?? 0;
   if (focused) document.getElementById(focused)?.focus({ preventScroll: true });
 }

@@ -103,8 +103,34 @@ void conn_finish(struct conn *c)
 
 /* --- input --------------------------------------------------------------------------------------------------- */
 
+static void obey(void *ctx, unsigned orders)
+{
+    struct conn *c = ctx;
+
+    if ((orders & CLIENT_DISCONNECT) != 0 || ((orders & CLIENT_SHED) != 0 && !is_multiplexed(c)))
+        conn_fail(c);
+    else if ((orders & CLIENT_SHED) != 0)
+        c->protocol->shed(c);
+    else
+        c->protocol->shutdown(c);
+}
+
+static void open_client_account(struct conn *c)
+{
+    char address[PEER_ADDRESS_BYTES];
+    const struct client_account_options o = {.address = peer_address(c->fd, address),
+                                             .name = c->tls == NULL ? (struct bytes){0} : tls_common_name(c->tls),
+                                             .calls = &c->calls,
+                                             .runtime = c->r,
+                                             .obey = obey,
+                                             .ctx = c};
+
+    c->account = client_account_open(c->loop->accounts, &o);
+}
+
 void conn_start(struct conn *c, const struct conn_protocol *protocol)
 {
+    open_client_account(c);
     net_timer_off(c->r, &c->timer);
     c->state = CONN_OPEN;
     c->protocol = protocol;
@@ -473,6 +499,7 @@ static void free_loop(struct runtime_part *part)
 
     buf_deinit(&loop->gather);
     buf_deinit(&loop->sealed);
+    client_accounts_free(loop->own_accounts);
     mem_free(loop);
 }
 
@@ -495,6 +522,9 @@ struct conn_loop *conn_loop_of(struct runtime *r)
     loop = mem_zalloc(sizeof *loop);
     list_init(&loop->dirty);
     reservations_init(&loop->reservations, r);
+    loop->accounts = r->options.memory.accounts;
+    if (loop->accounts == NULL)
+        loop->accounts = loop->own_accounts = client_accounts_new();
     loop->flusher.flush = flush_dirty;
     r->output = &loop->flusher;
     runtime_add_part(r, &loop->part, &loop_ops);
@@ -582,8 +612,11 @@ void conn_close(struct conn *c)
 
     if (c->state == CONN_CLOSED)
         return;
-    if (c->state == CONN_OPEN)
+    if (c->state == CONN_OPEN) {
         c->protocol->close(c);
+        client_account_close(c->account);
+    }
+    c->account = NULL;
     c->protocol = NULL;
     c->input_held = false;
     c->state = CONN_CLOSED;

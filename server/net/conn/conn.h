@@ -18,6 +18,7 @@
 #ifndef ORLOP_SERVER_NET_CONN_H
 #define ORLOP_SERVER_NET_CONN_H
 
+#include "server/net/conn/client_account.h"
 #include "server/net/conn/reservation.h"
 #include "server/net/loop/runtime_private.h"
 
@@ -69,6 +70,7 @@ struct conn_protocol {
     bool (*has_backlog)(const struct conn *c); /* the client must read before it may send more */
     bool (*suspect)(const struct conn *c);     /* the client mostly causes useless work */
     bool (*finished)(const struct conn *c);
+    void (*shed)(struct conn *c);  /* end some calls, to free their memory */
     void (*timer)(struct conn *c); /* conn.timer has fired */
 };
 
@@ -81,6 +83,7 @@ struct conn_loop {
     struct buf gather;         /* one connection's output in one iteration, */
     struct buf sealed;         /* and the same encrypted */
     struct reservations reservations;
+    struct client_accounts *accounts, *own_accounts;
 };
 struct conn_loop *conn_loop_of(struct runtime *r);               /* added on first use */
 const struct conn_loop *conn_loop_find(const struct runtime *r); /* any thread; or NULL */
@@ -109,6 +112,7 @@ struct conn {
     struct conn_loop *loop;
     struct conn_port *port;
     const struct conn_protocol *protocol; /* set in CONN_OPEN only */
+    struct client_account *account;       /* likewise */
     uv_poll_t poll;
     int fd, poll_events;
     enum conn_state state;

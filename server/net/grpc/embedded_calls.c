@@ -239,7 +239,7 @@ static void deliver(struct grpc_call *call, const struct request *q)
 /* Its time runs, also while it is held. */
 static void accept_call(struct embedded_calls *p, struct embedded_call *c)
 {
-    c->call = grpc_call_new_inside(&c->taker, p->serving, &p->options);
+    c->call = grpc_call_new_inside(&c->taker, p->serving, &p->options, NULL);
     atomic_fetch_add(&c->refs, 1);
     list_add_tail(&p->calls, &c->link);
     if (c->o.timeout_ms > 0)

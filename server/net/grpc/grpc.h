@@ -17,7 +17,7 @@
 #include "base/arena.h"
 #include "base/buf.h"
 #include "base/grpc_code.h"
-#include "base/memory_account.h"
+#include "server/net/conn/client_account.h"
 
 enum { GRPC_NOTE_BYTES = 64 };
 enum grpc_kind { GRPC_UNARY, GRPC_SERVER_STREAM, GRPC_BIDI };
@@ -54,9 +54,12 @@ void *grpc_call_token_note(const struct grpc_call *c);
 bool grpc_call_finished(const struct grpc_call *c);
 /* The socket of the client's connection; -1: an in-process call. */
 int grpc_call_fd(const struct grpc_call *c);
-/* The client's address, borrowed for the call; "": an embedded client. */
-const char *grpc_call_remote(struct grpc_call *c);
-/* The first GRPC_HEAD_BYTES of a unary request. They may hold secrets. */
+struct client_account *grpc_call_client(const struct grpc_call *c); /* borrowed for the call */
+/* The authenticated user, as the RPC layer has set it; empty: there is none, or it is not known yet. */
+struct bytes grpc_call_user(const struct grpc_call *c);
+void grpc_call_set_user(struct grpc_call *c, struct bytes name); /* copies; only the first name counts */
+/* The first GRPC_HEAD_BYTES of the request, or with `keeps_requests` all of it. They may hold secrets. Empty for a
+ * bidirectional stream. */
 struct bytes grpc_call_head(const struct grpc_call *c);
 /* The verified client certificate's CN, or {NULL, 0}. */
 struct bytes grpc_call_tls_common_name(const struct grpc_call *c);
@@ -82,25 +85,19 @@ size_t grpc_call_room(const struct grpc_call *c);
 /* Unread responses of all clients take so much memory that this client must read all of its own before it gets more.
  * For messages that cannot be sent in parts. */
 bool grpc_call_crowded(const struct grpc_call *c);
-/* Backpressure. A call waits for one thing at a time; `resume` is not called if the call ends first, which it does when its
+/* Backpressure. `resume` is not called if the call ends first, which it does when its
  * queue stalls. */
 bool grpc_call_has_response_room(const struct grpc_call *c);
 bool grpc_call_is_caught_up(const struct grpc_call *c); /* its connection has no unread unary response */
 void grpc_call_wait_for_response_room(struct grpc_call *c, void (*resume)(struct grpc_call *, void *), void *arg);
-/* Charges an account of this loop until the call is finished. A call uses one account. try: false if that does not fit or other
- * calls wait. wait: in order of arrival; `resume` finds the charge made. */
-void grpc_call_charge(struct grpc_call *c, struct memory_account *account, size_t bytes);
-void grpc_call_keeps_response(struct grpc_call *c, size_t bytes); /* charges the account of unread responses */
-bool grpc_call_try_charge(struct grpc_call *c, struct memory_account *account, size_t bytes);
-void grpc_call_wait_for_charge(struct grpc_call *c, struct memory_account *account, size_t bytes,
-                               void (*resume)(struct grpc_call *, void *), void *arg);
+/* Charges the account of unread responses until the call is finished. */
+void grpc_call_keeps_response(struct grpc_call *c, size_t bytes);
 
 enum { GRPC_CALL_BYTES = 5 * 1024 }; /* the base cost of a call: its struct, an arena block, its nghttp2 stream */
 /* Sets the memory that the handler holds for the call, outside its arena. Streams report it themselves; other calls are
  * charged the size of their request. */
 void grpc_call_keeps(struct grpc_call *c, size_t bytes);
-/* False: open calls have reached their memory limit, per connection or in total. This is logged, and
- * grpc_too_much_held is the error. */
+/* False: open calls have reached their memory limit, per connection or in total. grpc_too_much_held is the error. */
 bool grpc_call_may_keep_more(struct grpc_call *c);
 extern const char grpc_too_much_held[];
 bool grpc_call_gzip(const struct grpc_call *c); /* the response will be compressed */
@@ -123,9 +120,9 @@ enum { GRPC_HEAD_BYTES = 256 };
 struct grpc_slow_call { /* all borrowed */
     const struct grpc_method *method;
     uint64_t took_ns, request_bytes, response_bytes;
-    struct bytes head;        /* grpc_call_head() */
-    const char *remote;       /* grpc_call_remote() */
-    struct bytes common_name; /* of the client's certificate */
+    struct bytes head;           /* grpc_call_head() */
+    const char *remote, *client; /* the address and the name of its account */
+    struct bytes common_name;    /* of the client's certificate */
 };
 
 struct grpc_options {
@@ -139,6 +136,9 @@ struct grpc_options {
     /* Called for unary calls that take longer than that, on the call's thread. */
     void (*slow)(void *slow_ctx, const struct grpc_slow_call *call);
     void *slow_ctx;
+    /* Called once for each call, on the loop of its handler, when its status is known. May be NULL. */
+    void (*ended)(struct grpc_call *call, enum grpc_code code, const char *text);
+    bool keeps_requests;
     bool histograms;                  /* record latencies in grpc_method_stats; two clock readings per call */
     const struct grpc_tracer *tracer; /* NULL: no tracing */
 };

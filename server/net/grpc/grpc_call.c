@@ -44,7 +44,6 @@ static struct grpc_call *new_call(struct grpc_loop *g, const struct grpc_options
     call->loop = g;
     call->options = options;
     call->deadline_ms = UINT64_MAX;
-    call->gateway_fd = -1;
     net_timer_init(g->r, &call->deadline, on_deadline);
     list_init(&call->link);
     list_init(&call->writable);
@@ -57,18 +56,30 @@ struct grpc_call *grpc_call_new(struct conn *c, int32_t stream_id)
     struct grpc_call *call = new_call(c->port->grpc->loop, &c->port->grpc->options);
 
     call->c = c;
+    call->client = c->account;
     call->stream_id = stream_id;
     list_add_tail(&c->h2->calls, &call->link);
     c->h2->call_count++;
     return call;
 }
 
-struct grpc_call *grpc_call_new_inside(struct grpc_taker *taker, struct runtime *r, const struct grpc_options *options)
+struct grpc_call *grpc_call_new_inside(struct grpc_taker *taker, struct runtime *r, const struct grpc_options *options,
+                                       struct client_account *client)
 {
     struct grpc_call *call = new_call(grpc_loop_of(r), options);
 
+    if (client == NULL && call->loop->inside == NULL)
+        call->loop->inside = client_account_open(
+            conn_loop_of(r)->accounts, &(struct client_account_options){.address = "", .name = BYTES_LIT("embedded")});
+    call->client = client_account_ref(client != NULL ? client : call->loop->inside);
     call->taker = taker;
     return call;
+}
+
+static void count_for_client(const struct grpc_call *call, enum client_counter which, uint64_t amount)
+{
+    if (!call->is_main_half)
+        client_account_add(call->client, which, (int64_t)amount);
 }
 
 /* Empties a queue's buffer; a large one goes to the spares, or back to the allocator. */
@@ -155,6 +166,7 @@ static void report_if_slow(struct grpc_call *call, const uint64_t took_ns)
 {
     static const char own[] = "etcdserverpb.";
     const uint64_t limit_ns = call->options->slow_unary_ns;
+    char client[CLIENT_NAME_BYTES];
 
     if (call->method->kind != GRPC_UNARY || limit_ns == 0 || took_ns <= limit_ns ||
         strncmp(call->method->service, own, sizeof own - 1) != 0)
@@ -165,7 +177,8 @@ static void report_if_slow(struct grpc_call *call, const uint64_t took_ns)
                                                  .request_bytes = call->message_len,
                                                  .response_bytes = call->response_bytes,
                                                  .head = call->head,
-                                                 .remote = grpc_call_remote(call),
+                                                 .remote = client_account_address(call->client),
+                                                 .client = client_account_name(call->client, client),
                                                  .common_name = grpc_call_tls_common_name(call)});
 }
 
@@ -184,6 +197,8 @@ static void count_handled(struct grpc_call *call, enum grpc_code code, const cha
                  1); /* etcd's interceptor counts the answer of every unary call, also one that is only a status */
     took_ns = now_ns(call) - call->started_ns;
     report_if_slow(call, took_ns);
+    if (call->options->ended != NULL && call->relayed == NULL)
+        call->options->ended(call, code, text == NULL ? "" : text);
     if (call->span != NULL)
         call->options->tracer->end(call->span, code, text == NULL ? "" : text);
     if (!call->options->histograms)
@@ -225,6 +240,8 @@ void grpc_call_closed(struct grpc_call *call)
         leave_connection(call);
     if (call->engaged && call->method->closed != NULL)
         call->method->closed(call);
+    if (call->c == NULL)
+        client_account_unref(call->client);
     kept_token_unref(call->token);
     free_call(g, call);
 }
@@ -254,11 +271,15 @@ void grpc_call_hand_over(struct grpc_call *const call, const struct bytes messag
 {
     const bool is_request = call->method->kind != GRPC_BIDI;
 
+    count_for_client(call, CLIENT_REQUESTS, 1);
+    count_for_client(call, CLIENT_RECEIVED_BYTES, message.len);
     if (is_request && !reservation_is_granted(&call->reservation) && !grpc_call_fits(call))
         return;
     grpc_call_set_working(call, call->c != NULL && call->method->is_prompt);
-    if (call->method->kind == GRPC_UNARY)
-        call->head = arena_copy(&call->arena, bytes_of(message.data, min_size(message.len, GRPC_HEAD_BYTES)));
+    if (is_request)
+        call->head = arena_copy(&call->arena, bytes_of(message.data, call->options->keeps_requests
+                                                                         ? message.len
+                                                                         : min_size(message.len, GRPC_HEAD_BYTES)));
     if (call->span != NULL)
         call->options->tracer->message(call->span, call, message);
     call->method->message(call, message);
@@ -511,6 +532,7 @@ static bool begin_message(struct grpc_call *call, uint64_t bytes)
     }
     stat_add(&call->stats->sent, 1);
     stat_add(&call->stats->sent_bytes, bytes);
+    count_for_client(call, CLIENT_SENT_BYTES, bytes);
     call->response_bytes += bytes;
     if (call->c != NULL && !call->headers_sent)
         start_answer(call);
@@ -793,13 +815,22 @@ int grpc_call_fd(const struct grpc_call *call)
     return call->c == NULL ? -1 : call->c->fd;
 }
 
-const char *grpc_call_remote(struct grpc_call *call)
+struct client_account *grpc_call_client(const struct grpc_call *call)
 {
-    if (call->c != NULL)
-        return call->c->h2->remote[0] != '\0' ? call->c->h2->remote : peer_address(call->c->fd, call->c->h2->remote);
-    if (call->remote == NULL && call->gateway_fd >= 0)
-        call->remote = peer_address(call->gateway_fd, arena_alloc(&call->arena, PEER_ADDRESS_BYTES));
-    return call->remote == NULL ? "" : call->remote;
+    return call->client;
+}
+
+struct bytes grpc_call_user(const struct grpc_call *call)
+{
+    return call->user;
+}
+
+void grpc_call_set_user(struct grpc_call *call, struct bytes name)
+{
+    if (call->user.len > 0 || name.len == 0)
+        return;
+    call->user = arena_copy(&call->arena, name);
+    client_account_set_user(call->client, name);
 }
 
 struct bytes grpc_call_head(const struct grpc_call *call)

@@ -13,6 +13,8 @@ static void hold(struct grpc_call *const call, const size_t bytes)
     call->held_bytes = bytes;
     if (call->c != NULL)
         memory_charge(&call->c->calls, more);
+    else if (!call->prepaid)
+        client_account_add(call->client, CLIENT_HELD_BYTES, more);
     runtime_charge_clients(call->r, more);
 }
 
@@ -52,33 +54,43 @@ void grpc_call_set_working(struct grpc_call *const call, const bool working)
         h2_call_stopped_working(call->c->h2);
 }
 
-/* The last eighth of the share is a reserve for prompt calls, and for connections that hold little. So a client that
- * leaks watches is refused before the others. What counts as little shrinks with the reserve, so that it lasts for
- * dozens of leaking connections. */
-static bool would_take_the_reserve(const struct grpc_call *const call, const struct memory_account *const all)
-{
-    enum { UNRESERVED_EIGHTHS = 7, RESERVE_PARTS = 16 };
-
-    return call->method != NULL && !call->method->is_prompt && memory_is_above(all, UNRESERVED_EIGHTHS) &&
-           memory_used(&call->c->calls) > (all->limit - memory_used(all)) / RESERVE_PARTS;
-}
-
+/* The last eighth of the share is kept from the largest holders, except for their prompt calls. When half of that is used
+ * too, each call of another client costs the largest holder some of its own. */
 bool grpc_call_may_keep_more(struct grpc_call *const call)
 {
     const struct memory_account *const all = call->r->options.memory.clients;
+    const bool is_prompt = call->method == NULL || call->method->is_prompt;
+    bool is_short;
 
     if (all == NULL || call->prepaid)
         return true;
-    if (!memory_is_over(all) &&
-        (call->c == NULL || (!memory_is_over(&call->c->calls) && !would_take_the_reserve(call, all))))
+    if (call->c != NULL && memory_is_over(&call->c->calls))
+        return false;
+    if (!memory_is_above(all, 7))
         return true;
-    log_warn_limited(call->r->options.logger, &call->loop->refusals, runtime_now_ms(call->r),
-                     "refused a call or watch: open calls and watchers hold too much memory",
-                     F_STR("remote", grpc_call_remote(call)),
-                     F_INT("connection-bytes", call->c == NULL ? 0 : memory_used(&call->c->calls)),
-                     F_INT("all-bytes", memory_used(all)), F_INT("limit-bytes", all->limit),
-                     F_STR("advice", "check this client for watches that it never cancels, or raise --memory-budget"));
-    return false;
+    is_short = memory_used(all) > all->limit / 16 * 15;
+    if (client_account_holds_most(call->client, runtime_now_ms(call->r), is_short) && !is_prompt)
+        return false;
+    return !memory_is_over(all);
+}
+
+/* Ends a quarter of the calls that will not end by themselves soon, the newest first. */
+void grpc_calls_shed(struct conn *const c)
+{
+    const struct list *const calls = &c->h2->calls;
+    size_t left = (c->h2->call_count - c->h2->working_count + 3) / 4;
+
+    for (struct list *it = calls->prev; it != calls && left > 0; it = it->prev) {
+        struct grpc_call *const call = LIST_ENTRY(it, struct grpc_call, link);
+
+        if (call->working)
+            continue;
+        if (call->finished || call->method == NULL || grpc_call_queued(call) > 0)
+            grpc_call_reset(call, NGHTTP2_CANCEL);
+        else
+            grpc_call_finish(call, GRPC_RESOURCE_EXHAUSTED, grpc_too_much_held);
+        left--;
+    }
 }
 
 bool grpc_call_fits(struct grpc_call *const call)

@@ -17,6 +17,8 @@ static void free_loop(struct runtime_part *part)
 
     h2_loop_deinit(g);
     grpc_calls_free(g);
+    if (g->inside != NULL)
+        client_account_close(g->inside);
     mem_free(g->method_stats);
     mem_free(g);
 }

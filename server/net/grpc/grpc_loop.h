@@ -18,12 +18,12 @@ struct grpc_loop {
 
     struct grpc_call *calls_free; /* kept for reuse */
     size_t calls_free_count, call_count, calls_max;
-    size_t collecting_count;   /* calls that hold a whole JSON response: grpc_held.c */
-    struct log_limit refusals; /* grpc_held.c */
+    size_t collecting_count;       /* calls that hold a whole JSON response: grpc_held.c */
+    struct client_account *inside; /* of the calls without a connection; NULL: there was none yet */
 
     /* grpc_wait.c */
-    struct memory_queue for_responses, for_account;
-    uint64_t responses_moved_ms, account_moved_ms;
+    struct memory_queue for_responses;
+    uint64_t responses_moved_ms;
     struct net_timer waits_timer;
 
     const struct grpc_method *methods;

@@ -59,23 +59,22 @@ struct grpc_call {
     struct grpc_method_stats *stats; /* set before the call begins; a relayed call counts on its I/O loop */
     struct relay_call *relayed;      /* relay.c: NULL: it is answered on this loop */
     struct bytes common_name;        /* of a relayed or local call: from the client's verified certificate */
-    struct bytes head;               /* of a unary request */
-    const char *remote;              /* of a relayed or gateway call; NULL: not known yet */
+    struct client_account *client;   /* a reference, unless the call has a connection */
+    struct bytes head, user;
     uint64_t response_bytes;
-    int gateway_fd; /* of a gateway call: the socket of its HTTP client; else -1 */
     void *state;
     void *span; /* the tracer's; NULL: none */
     struct arena arena;
     size_t held_bytes, kept_bytes, collected_bytes; /* grpc_held.c: the total, and two parts of it */
     struct grpc_wait *wait;                         /* grpc_wait.c; NULL: it does not wait */
-    struct memory_account *account;                 /* grpc_call_charge(); NULL: none */
-    size_t account_bytes;
+    size_t kept_response_bytes;
     struct net_timer deadline;
     uint64_t deadline_ms, started_ns;
     struct http_exchange *http; /* until it is answered */
     struct buf body;            /* of an HTTP request */
 
     bool by_master;     /* see embedded_call_is_by_master() */
+    bool is_main_half;  /* of a relayed call, whose other half counts the messages */
     bool prepaid;       /* another loop has admitted its request, and accounts for it */
     bool working;       /* counted in h2's working_count */
     bool is_http;       /* the response is plain HTTP: no gRPC trailers */
@@ -122,7 +121,9 @@ void kept_token_unref(struct kept_token *t); /* NULL is fine */
 /* grpc_call.c */
 void grpc_calls_free(struct grpc_loop *g); /* those kept for reuse */
 struct grpc_call *grpc_call_new(struct conn *c, int32_t stream_id);
-struct grpc_call *grpc_call_new_inside(struct grpc_taker *taker, struct runtime *r, const struct grpc_options *options);
+/* `client` NULL: the call comes from inside the process. */
+struct grpc_call *grpc_call_new_inside(struct grpc_taker *taker, struct runtime *r, const struct grpc_options *options,
+                                       struct client_account *client);
 /* Input of an in-process call: one message, and the end of its messages. */
 void grpc_call_receive(struct grpc_call *call, struct bytes message);
 void grpc_call_receive_end(struct grpc_call *call);
@@ -153,12 +154,13 @@ bool grpc_call_fits(struct grpc_call *call); /* as grpc_call_may_keep_more(); fa
 bool grpc_call_collects(struct grpc_call *call, uint64_t bytes);
 void grpc_call_recharge(struct grpc_call *call); /* after its input, arena or reservation has changed */
 void grpc_call_release(struct grpc_call *call);
+void grpc_calls_shed(struct conn *c);
 /* A prompt call is working from its request until its response begins. */
 void grpc_call_set_working(struct grpc_call *call, bool working);
 
 /* grpc_wait.c */
 void grpc_waits_init(struct grpc_loop *g);
-void grpc_call_end_waiting(struct grpc_call *call); /* and releases what grpc_call_charge() took */
+void grpc_call_end_waiting(struct grpc_call *call); /* and releases what grpc_call_keeps_response() took */
 
 /* grpc_message.c */
 void grpc_call_input(struct grpc_call *call, struct bytes in);

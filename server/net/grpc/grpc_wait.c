@@ -1,6 +1,5 @@
-/* Backpressure for calls whose request has arrived: they wait until there is memory for their response, or in an account of
- * the handler's. Only a client that does not read, or a member that applies nothing, keeps that memory for long. So a call
- * fails if its queue has not moved for STALL_MS. */
+/* Backpressure for calls whose request has arrived: they wait until there is memory for their response. Only a client that
+ * does not read keeps that memory for long. So a call fails if the queue has not moved for STALL_MS. */
 #include <assert.h>
 
 #include "server/net/grpc/grpc_private.h"
@@ -8,8 +7,6 @@
 struct grpc_wait { /* in the call's arena */
     struct list link;
     struct grpc_call *call;
-    struct memory_account *account; /* NULL: it waits for response memory */
-    size_t bytes;
     void (*resume)(struct grpc_call *call, void *arg);
     void *arg;
     uint64_t moved_ms; /* when it began to wait, or last saw progress */
@@ -35,56 +32,27 @@ bool grpc_call_has_response_room(const struct grpc_call *call)
     return !memory_is_above(&call->r->responses, 4) && !memory_is_over(&call->c->unary_responses);
 }
 
-void grpc_call_charge(struct grpc_call *call, struct memory_account *account, size_t bytes)
-{
-    assert(call->account == NULL || call->account == account);
-    call->account = account;
-    call->account_bytes += bytes;
-    memory_charge(account, (int64_t)bytes);
-}
-
 void grpc_call_keeps_response(struct grpc_call *call, size_t bytes)
 {
-    grpc_call_charge(call, &call->r->responses, bytes);
-}
-
-bool grpc_call_try_charge(struct grpc_call *call, struct memory_account *account, size_t bytes)
-{
-    if (!list_empty(&call->loop->for_account.waiting) || !memory_admits(account, bytes))
-        return false;
-    grpc_call_charge(call, account, bytes);
-    return true;
-}
-
-static void enqueue(struct list *queue, const struct grpc_wait *what)
-{
-    struct grpc_call *call = what->call;
-    struct runtime *r = call->r;
-    struct grpc_wait *w = arena_alloc(&call->arena, sizeof *w);
-
-    assert(call->wait == NULL);
-    if (call->finished)
-        return;
-    *w = *what;
-    w->moved_ms = uv_now(&r->loop);
-    w->written = call->c == NULL ? 0 : call->c->written;
-    call->wait = w;
-    list_add_tail(queue, &w->link);
-    if (call->loop->waits_timer.entry.place == 0)
-        net_timer_set(r, &call->loop->waits_timer, w->moved_ms + STALL_MS);
+    call->kept_response_bytes += bytes;
+    memory_charge(&call->r->responses, (int64_t)bytes);
 }
 
 void grpc_call_wait_for_response_room(struct grpc_call *call, void (*resume)(struct grpc_call *, void *), void *arg)
 {
-    grpc_call_set_working(call, false); /* it needs the client's WINDOW_UPDATEs */
-    enqueue(&call->loop->for_responses.waiting, &(struct grpc_wait){.call = call, .resume = resume, .arg = arg});
-}
+    struct runtime *r = call->r;
+    struct grpc_wait *w = arena_alloc(&call->arena, sizeof *w);
 
-void grpc_call_wait_for_charge(struct grpc_call *call, struct memory_account *account, size_t bytes,
-                               void (*resume)(struct grpc_call *, void *), void *arg)
-{
-    enqueue(&call->loop->for_account.waiting,
-            &(struct grpc_wait){.call = call, .account = account, .bytes = bytes, .resume = resume, .arg = arg});
+    grpc_call_set_working(call, false); /* it needs the client's WINDOW_UPDATEs */
+    assert(call->wait == NULL);
+    if (call->finished)
+        return;
+    *w = (struct grpc_wait){.call = call, .resume = resume, .arg = arg, .moved_ms = uv_now(&r->loop)};
+    w->written = call->c == NULL ? 0 : call->c->written;
+    call->wait = w;
+    list_add_tail(&call->loop->for_responses.waiting, &w->link);
+    if (call->loop->waits_timer.entry.place == 0)
+        net_timer_set(r, &call->loop->waits_timer, w->moved_ms + STALL_MS);
 }
 
 static void dequeue(struct grpc_wait *w)
@@ -95,14 +63,12 @@ static void dequeue(struct grpc_wait *w)
 
 void grpc_call_end_waiting(struct grpc_call *call)
 {
-    if (call->wait == NULL && call->account == NULL)
+    if (call->wait == NULL && call->kept_response_bytes == 0)
         return;
     if (call->wait != NULL)
         dequeue(call->wait);
-    if (call->account != NULL)
-        memory_charge(call->account, -(int64_t)call->account_bytes);
-    call->account = NULL;
-    call->account_bytes = 0;
+    memory_charge(&call->r->responses, -(int64_t)call->kept_response_bytes);
+    call->kept_response_bytes = 0;
     runtime_memory_released(call->r);
 }
 
@@ -128,43 +94,17 @@ static void step_responses(struct memory_queue *q)
     }
 }
 
-static void step_account(struct memory_queue *q)
-{
-    struct grpc_loop *g = LIST_ENTRY(q, struct grpc_loop, for_account);
-
-    while (!list_empty(&g->for_account.waiting)) {
-        struct grpc_wait *w = wait_of(g->for_account.waiting.next);
-
-        if (!memory_admits(w->account, w->bytes))
-            return;
-        dequeue(w);
-        grpc_call_charge(w->call, w->account, w->bytes);
-        g->account_moved_ms = uv_now(&g->r->loop);
-        w->resume(w->call, w->arg);
-    }
-}
-
 static bool has_stalled(struct grpc_wait *w, uint64_t queue_moved_ms, uint64_t now)
 {
     const struct grpc_call *call = w->call;
 
     if (queue_moved_ms > w->moved_ms)
         w->moved_ms = queue_moved_ms;
-    if (w->account == NULL && call->c != NULL && !grpc_call_is_caught_up(call) && call->c->written != w->written) {
+    if (call->c != NULL && !grpc_call_is_caught_up(call) && call->c->written != w->written) {
         w->written = call->c->written; /* a slow reader */
         w->moved_ms = now;
     }
     return now - w->moved_ms >= STALL_MS;
-}
-
-static void fail_stalled(struct runtime *r, struct list *queue, uint64_t moved_ms, const char *text)
-{
-    LIST_EACH_SAFE(it, next, queue) {
-        struct grpc_wait *w = wait_of(it);
-
-        if (has_stalled(w, moved_ms, uv_now(&r->loop)))
-            grpc_call_finish(w->call, GRPC_RESOURCE_EXHAUSTED, text);
-    }
 }
 
 static void on_timer(struct net_timer *t)
@@ -173,16 +113,20 @@ static void on_timer(struct net_timer *t)
     struct grpc_loop *g = LIST_ENTRY(t, struct grpc_loop, waits_timer);
     struct runtime *r = g->r;
 
-    fail_stalled(r, &g->for_responses.waiting, g->responses_moved_ms,
-                 "orlop: too many unread answers: clients have stopped reading their responses; try again later");
-    fail_stalled(r, &g->for_account.waiting, g->account_moved_ms, "etcdserver: too many requests");
-    if (!list_empty(&g->for_responses.waiting) || !list_empty(&g->for_account.waiting))
+    LIST_EACH_SAFE(it, next, &g->for_responses.waiting) {
+        struct grpc_wait *w = wait_of(it);
+
+        if (has_stalled(w, g->responses_moved_ms, uv_now(&r->loop)))
+            grpc_call_finish(
+                w->call, GRPC_RESOURCE_EXHAUSTED,
+                "orlop: too many unread answers: clients have stopped reading their responses; try again later");
+    }
+    if (!list_empty(&g->for_responses.waiting))
         net_timer_set(r, t, uv_now(&r->loop) + CHECK_MS);
 }
 
 void grpc_waits_init(struct grpc_loop *g)
 {
-    runtime_add_memory_queue(g->r, &g->for_account, step_account);
     runtime_add_memory_queue(g->r, &g->for_responses, step_responses);
     net_timer_init(g->r, &g->waits_timer, on_timer);
 }

@@ -691,6 +691,7 @@ const struct conn_protocol h2_protocol = {
     .has_backlog = h2_has_backlog,
     .suspect = h2_suspect,
     .finished = h2_finished,
+    .shed = grpc_calls_shed,
     .timer = h2_timer,
     .cut_off = h2_http_cut_off,
 };

@@ -17,7 +17,6 @@
 #ifndef ORLOP_SERVER_NET_H2_H
 #define ORLOP_SERVER_NET_H2_H
 
-#include "base/os/peer_address.h"
 #include "server/net/conn/conn.h"
 #include "server/net/grpc/grpc_loop.h"
 #include "server/net/grpc/h2_request.h"
@@ -60,7 +59,6 @@ struct h2 {
     uint64_t last_ping_ms, last_input_ms;
     struct conn_progress progress; /* when we last looked, beginning with the PING */
     struct bucket resets, idle_frames;
-    char remote[PEER_ADDRESS_BYTES]; /* "" until grpc_call_remote() needs it */
 };
 
 extern const struct conn_protocol h2_protocol;

@@ -102,7 +102,7 @@ static void set_metadata(struct grpc_call *call, enum grpc_meta which, struct by
 
 struct local_call *local_call_start(struct local_calls *p, const struct local_call_options *o)
 {
-    struct grpc_call *call = grpc_call_new_inside(NULL, p->r, &p->options);
+    struct grpc_call *call = grpc_call_new_inside(NULL, p->r, &p->options, o->account);
     struct local_call *c = arena_alloc(&call->arena, sizeof *c);
 
     *c = (struct local_call){
@@ -111,7 +111,6 @@ struct local_call *local_call_start(struct local_calls *p, const struct local_ca
         .o = *o,
         .call = call};
     call->taker = &c->taker;
-    call->gateway_fd = o->client_fd;
     call->common_name = arena_copy(&call->arena, o->common_name);
     list_init(&c->ended);
     set_metadata(call, META_TOKEN, o->token);

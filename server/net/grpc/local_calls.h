@@ -19,9 +19,9 @@ const struct grpc_method *local_calls_method(const struct local_calls *p, const 
 
 struct local_call_options {
     const struct grpc_method *method;
-    uint64_t timeout_ms;      /* UINT64_MAX: none */
-    int client_fd;            /* names the client of a slow call; -1: unknown */
-    struct bytes common_name; /* for grpc_call_tls_common_name(); copied */
+    uint64_t timeout_ms;            /* UINT64_MAX: none */
+    struct client_account *account; /* NULL: that of the clients inside the process */
+    struct bytes common_name;       /* for grpc_call_tls_common_name(); copied */
     /* Metadata, copied; data NULL: absent. */
     struct bytes token, authorization, hasleader, client_api_version, traceparent, tracestate;
     void (*message)(void *ctx, struct bytes message); /* borrowed for the call */

@@ -13,6 +13,8 @@
 #include "base/arena.h"
 #include "base/buf.h"
 
+struct client_account;
+
 /* The request headers that handlers need (http_header_find()). */
 enum http_header {
     HTTP_AUTHORIZATION,
@@ -64,7 +66,7 @@ struct bytes http_tls_common_name(const struct http_request *r);
 /* That name, if the certificate's holder made the request. Otherwise {NULL, 0}: a browser also sends its certificate for
  * the pages of other sites, whatever --cors allows, and a reverse proxy sends its own for every visitor. */
 struct bytes http_caller_name(const struct http_request *r);
-int http_client_fd(const struct http_request *r); /* -1: the connection is closed, or on another loop */
+struct client_account *http_client_account(const struct http_request *r); /* borrowed; NULL: it has no connection */
 
 /* False: it is a cross-origin request from an origin that --cors does not allow. */
 bool http_origin_allowed(const struct http_request *r);

@@ -55,12 +55,14 @@ struct http_exchange *http_exchange_new(struct conn *c)
     struct http_exchange *x = mem_zalloc(sizeof *x);
 
     x->c = c;
+    x->account = c == NULL ? NULL : client_account_ref(c->account);
     x->request.arena = &x->arena;
     return x;
 }
 
 static void free_exchange(struct http_exchange *x)
 {
+    client_account_unref(x->account);
     arena_deinit(&x->arena);
     mem_free(x);
 }
@@ -179,11 +181,9 @@ size_t http_stream_queued(const struct http_request *r)
     return x->call != NULL ? x->stream->queued(x->call) : http1_queued(x->c);
 }
 
-int http_client_fd(const struct http_request *r)
+struct client_account *http_client_account(const struct http_request *r)
 {
-    const struct http_exchange *x = LIST_ENTRY(r, const struct http_exchange, request);
-
-    return x->c == NULL ? -1 : x->c->fd;
+    return LIST_ENTRY(r, const struct http_exchange, request)->account;
 }
 
 struct bytes http_tls_common_name(const struct http_request *r)

@@ -43,6 +43,7 @@ struct http_stream_ops {
 struct http_exchange {
     struct http_request request; /* what handlers hold */
     struct arena arena;
+    struct client_account *account;
     struct conn *c; /* NULL: the connection went away, or is on another loop: */
     struct http_taker *taker;
     struct grpc_call *call;               /* HTTP/2; NULL: HTTP/1 */

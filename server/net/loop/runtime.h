@@ -11,6 +11,7 @@
 #include "base/logger.h"
 #include "base/memory_account.h"
 
+struct client_accounts;
 struct runtime;
 
 /* --- the worker thread -------------------------------------------------------------------------------------- */
@@ -42,6 +43,7 @@ struct net_memory {
     size_t response_bytes; /* responses that clients have not read */
     /* Connections, open calls and watchers. Beyond the limit new ones are refused. Borrowed; NULL: there is no limit. */
     struct memory_account *clients;
+    struct client_accounts *accounts; /* who holds it; borrowed. NULL: the loop has a table of its own */
 };
 
 struct runtime_options {

@@ -17,7 +17,7 @@ struct relay_call {
     const struct grpc_method *method; /* the main loop's */
     /* Set before the first item: */
     struct bytes meta[META_COUNT], common_name;
-    const char *remote;
+    struct client_account *account;
     bool gzip;
     /* The I/O loop's. */
     struct list link;
@@ -270,13 +270,13 @@ static bool flush(struct net_flusher *f)
 
 static void begin(struct relay_call *c)
 {
-    struct grpc_call *call = grpc_call_new_inside(&c->taker, c->relay->o.main_loop, &c->relay->asked);
+    struct grpc_call *call = grpc_call_new_inside(&c->taker, c->relay->o.main_loop, &c->relay->asked, c->account);
 
     c->begun = true;
     c->main_call = call;
     memcpy(call->meta, c->meta, sizeof call->meta); /* the values outlive the call */
     call->common_name = c->common_name;
-    call->remote = c->remote;
+    call->is_main_half = true;
     call->gzip_out = c->gzip;
     call->prepaid = c->method->is_prompt;
     call->stats = &c->relay->uncounted;
@@ -338,6 +338,7 @@ static void client_is_gone(struct relay_item *l)
 static void free_call(struct relay_call *c)
 {
     list_remove(&c->link);
+    client_account_unref(c->account);
     relay_unref(&c->both);
 }
 
@@ -423,8 +424,7 @@ static struct relay_call *new_call(struct grpc_call *io_call, size_t more, void 
 {
     struct relay *r = io_call->loop->relay;
     struct bytes name = grpc_call_tls_common_name(io_call);
-    const struct bytes remote = bytes_str(grpc_call_remote(io_call));
-    size_t bytes = sizeof(struct relay_call) + name.len + remote.len + 1;
+    size_t bytes = sizeof(struct relay_call) + name.len;
     struct relay_call *c;
     uint8_t *to;
 
@@ -444,7 +444,7 @@ static struct relay_call *new_call(struct grpc_call *io_call, size_t more, void 
     for (size_t i = 0; i < META_COUNT; i++)
         c->meta[i] = copy_text(&to, io_call->meta[i]);
     c->common_name = copy_text(&to, name);
-    c->remote = (const char *)copy_text(&to, remote).data; /* the block's next byte is zero */
+    c->account = client_account_ref(io_call->client);
     list_init(&c->ended);
     list_add_tail(&r->calls, &c->link);
     io_call->relayed = c;
@@ -600,6 +600,7 @@ struct grpc_options relay_grpc(struct relay *r)
 
     o.methods = r->methods;
     o.ctx = r->o.ctx;
+    o.keeps_requests = false; /* only reads are served here */
     return o;
 }
 

@@ -12,6 +12,7 @@ struct relay_page {
     /* Set before the first item: */
     struct arena text;
     struct http_request asked;
+    struct client_account *account;
     /* The I/O loop's. */
     struct list link;
     struct http_request *io_request; /* NULL: answered, or the client is gone */
@@ -39,6 +40,7 @@ static void free_page(struct relay_page *p)
 {
     list_remove(&p->link);
     arena_deinit(&p->text);
+    client_account_unref(p->account);
     relay_unref(&p->both);
 }
 
@@ -193,6 +195,7 @@ static void request_came(struct relay_item *l)
     struct http_exchange *x = http_exchange_new(NULL);
 
     copy_request(&x->arena, &p->asked, &x->request); /* a handler may respond long after the client is gone */
+    x->account = client_account_ref(p->account);
     x->taker = &p->taker;
     x->dispatched = true;
     p->main_exchange = x;
@@ -259,6 +262,7 @@ static void handle(void *ctx, struct http_request *r)
         .origin_allowed = http_origin_allowed(r),
     };
     copy_request(&p->text, r, &p->asked);
+    p->account = client_account_ref(http_client_account(r));
     p->relay = relay;
     p->io_request = r;
     list_add_tail(&relay->pages, &p->link);

@@ -30,6 +30,12 @@ struct tls_stamps tls_files_stamps(const struct tls_options *o);
 /* Whether tls_context_new() could load the files now. */
 MUST_CHECK err_t tls_files_try(const struct tls_options *o, char *report, size_t report_size);
 
+bool tls_has_crl(const struct tls_context *t);
+/* Reloads the files if they have changed. Returns a number that changes whenever the CRL may have. */
+uint64_t tls_refresh(struct tls_context *t);
+/* Whether the newest CRL lists a certificate of this established session. */
+bool tls_is_revoked(struct tls_context *t, const struct tls_session *s);
+
 /* Starts the handshake of an accepted connection. NULL: OpenSSL failed. */
 struct tls_session *tls_session_new(struct tls_context *t);
 void tls_session_prefer_http1(

@@ -307,6 +307,7 @@ void tls_reload_if_changed(struct tls_context *t)
     if (!same_trust || !renew(t->loaded->ssl, fresh->ssl)) {
         struct tls_loaded *before = t->loaded;
         t->loaded = fresh;
+        t->reloads++;
         fresh = before;
     }
     tls_loaded_free(fresh);

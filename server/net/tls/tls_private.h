@@ -29,6 +29,7 @@ struct tls_context {
     struct logger *logger;
     pthread_mutex_t lock; /* for the rest */
     struct tls_loaded *loaded;
+    uint64_t reloads;         /* of `loaded` */
     struct tls_stamps stamps; /* of the files as they were loaded, or tried */
 };
 

@@ -139,11 +139,10 @@ static bool is_listed(X509_CRL *crl, const X509 *x)
 
 /* Checks every certificate that was sent, by serial number. The trusted CA itself is not checked: a CA's serial number
  * often equals that of a certificate from another issuer. */
-static bool is_revoked(const struct tls_session *s)
+static bool is_revoked(const struct tls_session *s, X509_CRL *crl)
 {
     const STACK_OF(X509) *sent = SSL_get_peer_cert_chain(s->ssl); /* a client's chain excludes the leaf */
     const X509 *first = SSL_get0_peer_certificate(s->ssl);
-    X509_CRL *crl = s->loaded->crl;
     bool revoked = crl != NULL && first != NULL && is_listed(crl, first);
 
     for (int i = 0; crl != NULL && i < sk_X509_num(sent); i++)
@@ -151,9 +150,35 @@ static bool is_revoked(const struct tls_session *s)
     return revoked;
 }
 
+bool tls_has_crl(const struct tls_context *const t)
+{
+    return t->options.crl_file != NULL && t->options.crl_file[0] != '\0';
+}
+
+uint64_t tls_refresh(struct tls_context *const t)
+{
+    uint64_t reloads;
+
+    pthread_mutex_lock(&t->lock);
+    tls_reload_if_changed(t);
+    reloads = t->reloads;
+    pthread_mutex_unlock(&t->lock);
+    return reloads;
+}
+
+bool tls_is_revoked(struct tls_context *const t, const struct tls_session *const s)
+{
+    bool revoked;
+
+    pthread_mutex_lock(&t->lock);
+    revoked = is_revoked(s, t->loaded->crl);
+    pthread_mutex_unlock(&t->lock);
+    return revoked;
+}
+
 const char *tls_refused(struct tls_session *const s)
 {
-    if (is_revoked(s))
+    if (is_revoked(s, s->loaded->crl))
         return "tls: the remote certificate has been revoked";
     /* The common name is checked even if the dial verifies nothing else. */
     return !s->dialled || is_common_name_allowed(tls_common_name(s), s->options) ? NULL : tls_name_refused_text;

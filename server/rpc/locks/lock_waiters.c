@@ -508,11 +508,26 @@ static void take_over(struct place *p)
     }
 }
 
+static bool quota_allows(struct grpc_call *call, struct rpc_server *s, const struct lock_request *want)
+{
+    struct buf key = {0};
+    bool allows;
+
+    buf_append_bytes(&key, want->name);
+    buf_append_byte(&key, '/');
+    allows = write_quota_allows_put(call, s, buf_bytes(&key), want->value.len);
+    buf_deinit(&key);
+    return allows;
+}
+
 void lock_waiters_enter(struct grpc_call *call, struct rpc_server *s, const struct lock_request *want)
 {
-    struct place *p = mem_zalloc(sizeof *p);
+    struct place *p;
     enum status status;
 
+    if (!quota_allows(call, s, want))
+        return;
+    p = mem_zalloc(sizeof *p);
     p->job.slice = slice;
     p->job.deinit = caller_left;
     p->server = s;

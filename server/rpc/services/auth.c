@@ -53,7 +53,7 @@ static void go_on(struct node_users_wait *wait, bool known)
 
     grpc_call_set_state(h->call, NULL); /* nothing is left to cancel */
     if (status == STATUS_OK)
-        rpc_propose(h->call, h->server, h->kind, h->message, 0, true);
+        rpc_propose(h->call, h->server, h->kind, h->message);
     else
         rpc_finish(h->call, status);
 }
@@ -68,7 +68,7 @@ void auth_propose(struct grpc_call *call, struct rpc_server *s, enum request_kin
     struct held_change *h;
 
     if (node_members_know_users(s->node)) {
-        rpc_propose(call, s, kind, message, 0, true);
+        rpc_propose(call, s, kind, message);
         return;
     }
     h = arena_alloc(grpc_call_arena(call), sizeof *h);

@@ -2,21 +2,24 @@
 #include "server/apply/rights.h"
 #include "server/apply/txn.h"
 #include "server/apply/txn_check.h"
+#include "server/apply/write_work.h"
 #include "server/rpc/caller.h"
 
 /* `key`: the first key that the write will read; empty: unknown. Nothing is prefetched for a rejected write. */
 static void propose_write(struct grpc_call *call, struct rpc_server *s, const struct key_write *w, struct bytes key)
 {
-    if (!write_admission_is_small(call, s, w)) {
+    if (!write_quota_allows(call, s, w))
+        return;
+    if (!write_admission_is_small(s, w)) {
         write_admission_check_and_propose(call, s, w);
         return;
     }
-    rpc_propose(call, s, w->kind, w->message, w->cost, false);
+    rpc_propose_write(call, s, w->kind, w->message, w->cost, w->turn);
     if (key.len > 0 && !grpc_call_finished(call))
         prefetch_for_write(call, s, key);
 }
 
-static void start_put(struct grpc_call *call, struct rpc_server *s, struct bytes message)
+static void start_put(struct grpc_call *call, struct rpc_server *s, struct bytes message, struct write_turn *turn)
 {
     Etcdserverpb__PutRequest *q =
         (Etcdserverpb__PutRequest *)rpc_decode_write(call, &etcdserverpb__put_request__descriptor, &message);
@@ -29,11 +32,13 @@ static void start_put(struct grpc_call *call, struct rpc_server *s, struct bytes
         status = STATUS_KEY_TOO_LONG;
     if (status != STATUS_OK)
         rpc_finish(call, status);
-    else
-        propose_write(call, s, &(struct key_write){REQUEST_PUT, message, &q->base, put_cost(q)}, pb_bytes(q->key));
+    else if (write_turn_take(call, s, turn, message, write_work_of_bytes(message.len), start_put))
+        propose_write(call, s, &(struct key_write){REQUEST_PUT, message, &q->base, put_cost(q), turn},
+                      pb_bytes(q->key));
 }
 
-static void start_delete_range(struct grpc_call *call, struct rpc_server *s, struct bytes message)
+static void start_delete_range(struct grpc_call *call, struct rpc_server *s, struct bytes message,
+                               struct write_turn *turn)
 {
     Etcdserverpb__DeleteRangeRequest *q = (Etcdserverpb__DeleteRangeRequest *)rpc_decode_write(
         call, &etcdserverpb__delete_range_request__descriptor, &message);
@@ -42,8 +47,10 @@ static void start_delete_range(struct grpc_call *call, struct rpc_server *s, str
         return;
     if (q->key.len == 0)
         rpc_finish(call, STATUS_EMPTY_KEY);
-    else
-        propose_write(call, s, &(struct key_write){REQUEST_DELETE_RANGE, message, &q->base, 0}, pb_bytes(q->key));
+    else if (write_turn_take(call, s, turn, message,
+                             write_work_of_bytes(message.len) + write_work_of_delete(rpc_view(s), q),
+                             start_delete_range))
+        propose_write(call, s, &(struct key_write){REQUEST_DELETE_RANGE, message, &q->base, 0, turn}, pb_bytes(q->key));
 }
 
 static enum status may_read(struct grpc_call *call, struct rpc_server *s, const Etcdserverpb__TxnRequest *q)
@@ -71,7 +78,7 @@ static struct bytes first_compared(const Etcdserverpb__TxnRequest *q)
     return q->n_compare == 0 ? (struct bytes){0} : pb_bytes(q->compare[0]->key);
 }
 
-static void start_txn(struct grpc_call *call, struct rpc_server *s, struct bytes message)
+static void start_txn(struct grpc_call *call, struct rpc_server *s, struct bytes message, struct write_turn *turn)
 {
     Etcdserverpb__TxnRequest *q =
         (Etcdserverpb__TxnRequest *)rpc_decode_write(call, &etcdserverpb__txn_request__descriptor, &message);
@@ -84,30 +91,35 @@ static void start_txn(struct grpc_call *call, struct rpc_server *s, struct bytes
         status = STATUS_KEY_TOO_LONG;
     if (status != STATUS_OK)
         rpc_finish(call, status);
-    else if (!txn_is_read_only(q))
-        propose_write(call, s, &(struct key_write){REQUEST_TXN, message, &q->base, txn_cost(q)}, first_compared(q));
-    else /* the read may have to wait, so it needs its own decoded copy */
-        rpc_read(call, s, txn_is_serializable(q), read_txn,
-                 rpc_decode(call, &etcdserverpb__txn_request__descriptor, message));
+    else if (txn_is_read_only(q)) /* the read may have to wait, so it needs its own decoded copy */
+        rpc_read_range(call, s, txn_is_serializable(q), read_txn,
+                       rpc_decode(call, &etcdserverpb__txn_request__descriptor, message));
+    else if (write_turn_take(call, s, turn, message,
+                             write_work_of_bytes(message.len) + write_work_of_txn(rpc_view(s), q), start_txn))
+        propose_write(call, s, &(struct key_write){REQUEST_TXN, message, &q->base, txn_cost(q), turn},
+                      first_compared(q));
 }
 
 void kv_put(struct grpc_call *call, struct rpc_server *s, struct bytes message)
 {
-    rpc_admit_write(call, s, message, start_put);
+    (void)s;
+    write_turns_admit(call, message, start_put);
 }
 
 void kv_delete_range(struct grpc_call *call, struct rpc_server *s, struct bytes message)
 {
-    rpc_admit_write(call, s, message, start_delete_range);
+    (void)s;
+    write_turns_admit(call, message, start_delete_range);
 }
 
 void kv_txn(struct grpc_call *call, struct rpc_server *s, struct bytes message)
 {
-    rpc_admit_write(call, s, message, start_txn);
+    (void)s;
+    write_turns_admit(call, message, start_txn);
 }
 
 void kv_compact(struct grpc_call *call, struct rpc_server *s, struct bytes message)
 {
     if (rpc_decode_write(call, &etcdserverpb__compaction_request__descriptor, &message) != NULL)
-        rpc_propose(call, s, REQUEST_COMPACTION, message, 0, true);
+        rpc_propose(call, s, REQUEST_COMPACTION, message);
 }

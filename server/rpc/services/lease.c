@@ -1,31 +1,48 @@
 #include "base/mem.h"
 #include "server/apply/rights.h"
 #include "server/apply/txn_check.h"
+#include "server/apply/write_work.h"
 #include "server/rpc/caller.h"
 
-static void start_grant(struct grpc_call *call, struct rpc_server *s, struct bytes message)
+/* The last eighth of the memory for leases is kept from a connection that was granted many of them. */
+static bool would_take_the_reserve(struct grpc_call *call, struct rpc_server *s)
+{
+    enum { LARGE_HOLDER_PARTS = 64 };
+    const uint64_t granted = (uint64_t)client_account_get(grpc_call_client(call), CLIENT_LEASES);
+
+    return s->o.lease_bytes_max > 0 && node_lease_bytes(s->node) > s->o.lease_bytes_max / 8 * 7 &&
+           granted > lessor_count(node_lessor(s->node)) / LARGE_HOLDER_PARTS;
+}
+
+static void start_grant(struct grpc_call *call, struct rpc_server *s, struct bytes message, struct write_turn *turn)
 {
     Etcdserverpb__LeaseGrantRequest *q = (Etcdserverpb__LeaseGrantRequest *)rpc_decode_write(
         call, &etcdserverpb__lease_grant_request__descriptor, &message);
 
-    if (q == NULL)
+    if (q == NULL || !write_turn_take(call, s, turn, message, write_work_of_bytes(message.len), start_grant))
         return;
+    if (would_take_the_reserve(call, s)) {
+        rpc_finish(call, STATUS_TOO_MANY_LEASES);
+        return;
+    }
     if (q->id == 0) { /* every member must record the same one */
         q->id = node_next_lease_id(s->node);
         message = pb_encode_arena(&q->base, grpc_call_arena(call));
     }
-    rpc_propose(call, s, REQUEST_LEASE_GRANT, message, LEASE_GRANT_COST, false);
+    rpc_propose_write(call, s, REQUEST_LEASE_GRANT, message, LEASE_GRANT_COST, turn);
+    client_account_add(grpc_call_client(call), CLIENT_LEASES, !grpc_call_finished(call));
 }
 
 void lease_grant(struct grpc_call *call, struct rpc_server *s, struct bytes message)
 {
-    rpc_admit_write(call, s, message, start_grant);
+    (void)s;
+    write_turns_admit(call, message, start_grant);
 }
 
 void lease_revoke(struct grpc_call *call, struct rpc_server *s, struct bytes message)
 {
     if (rpc_decode_write(call, &etcdserverpb__lease_revoke_request__descriptor, &message) != NULL)
-        rpc_propose(call, s, REQUEST_LEASE_REVOKE, message, 0, true);
+        rpc_propose(call, s, REQUEST_LEASE_REVOKE, message);
 }
 
 /* --- the keys of leases ---------------------------------------------------------------------------------------------- */

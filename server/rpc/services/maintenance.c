@@ -40,7 +40,7 @@ void maintenance_alarm(struct grpc_call *call, struct rpc_server *s, struct byte
     if (q->action == ETCDSERVERPB__ALARM_REQUEST__ALARM_ACTION__GET)
         rpc_read(call, s, false, list_alarms, q);
     else
-        rpc_propose(call, s, REQUEST_ALARM, message, 0, true);
+        rpc_propose(call, s, REQUEST_ALARM, message);
 }
 
 /* --- status ------------------------------------------------------------------------------------------------------ */

@@ -11,9 +11,9 @@ static const struct page {
     const char *path;
     bool needs_root;
 } pages[] = {
-    {"/version", false},        {"/readyz", false},      {"/orlop/status", false},
-    {"/orlop/revision", false}, {"/orlop/usage", false}, /* checks the user itself */
-    {"/metrics", true},         {"/debug/vars", true},
+    {"/version", false},       {"/readyz", false},       {"/orlop/status", false}, {"/orlop/revision", false},
+    {"/orlop/usage", false}, /* these three check the user themselves */
+    {"/orlop/clients", false}, {"/orlop/quotas", false}, {"/metrics", true},       {"/debug/vars", true},
 };
 
 struct page_call {

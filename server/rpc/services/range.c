@@ -570,7 +570,7 @@ void kv_range(struct grpc_call *call, struct rpc_server *s, struct bytes message
     Etcdserverpb__RangeRequest *q = prepare(call, s, message);
 
     if (q != NULL)
-        rpc_read(call, s, q->serializable, answer_range, q);
+        (q->range_end.len == 0 ? rpc_read : rpc_read_range)(call, s, q->serializable, answer_range, q);
 }
 
 /* --- RangeStream ------------------------------------------------------------------------------------------------------ */
@@ -714,5 +714,5 @@ void kv_range_stream(struct grpc_call *call, struct rpc_server *s, struct bytes 
     else if (range_has_filter(q))
         rpc_finish(call, STATUS_STREAM_FILTER);
     else
-        rpc_read(call, s, q->serializable, start_stream, q);
+        rpc_read_range(call, s, q->serializable, start_stream, q);
 }

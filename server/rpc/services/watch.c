@@ -3,6 +3,7 @@
 #include "base/mem.h"
 #include "proto/pb.h"
 #include "server/rpc/caller.h"
+#include "server/rpc/request_log.h"
 #include "server/rpc/services/watch_rights.h"
 
 /* Responses to requests are queued however full the queue is, so a client that sends without reading would make it
@@ -23,7 +24,8 @@ struct rpc_watch {
     struct node_read read;    /* linked while a newer auth state is awaited, */
     struct list held;         /* and meanwhile these requests wait: struct held */
     size_t held_count, held_bytes;
-    enum knowledge known; /* for the first of them */
+    size_t counted_watchers; /* in the account of its client */
+    enum knowledge known;    /* for the first of them */
 };
 
 struct held { /* a request */
@@ -131,6 +133,7 @@ static void ask(struct rpc_watch *w, enum knowledge k)
 static bool try_create(struct rpc_watch *w, const Etcdserverpb__WatchCreateRequest *r)
 {
     struct rpc_server *s = grpc_call_server_ctx(w->call);
+    const char *denied;
     enum status status;
 
     if (w->known == KNOWN_HERE && rpc_must_ask(w->call, s)) {
@@ -142,8 +145,10 @@ static bool try_create(struct rpc_watch *w, const Etcdserverpb__WatchCreateReque
         ask(w, KNOWN_TO_ALL);
         return false;
     }
-    create(w->stream, r,
-           status == STATUS_OK && !grpc_call_may_keep_more(w->call) ? grpc_too_much_held : watch_denial_text(status));
+    denied = status == STATUS_OK && !grpc_call_may_keep_more(w->call) ? grpc_too_much_held : watch_denial_text(status);
+    request_log_watch(w->call, pb_bytes(r->key), pb_bytes(r->range_end), status, denied);
+    watch_stream_set_client(w->stream, client_account_key(grpc_call_client(w->call)));
+    create(w->stream, r, denied);
     return true;
 }
 
@@ -163,8 +168,15 @@ static bool dispatch(struct rpc_watch *w, const Etcdserverpb__WatchRequest *r)
     }
 }
 
+static void count_watchers(struct rpc_watch *const w, const size_t count)
+{
+    client_account_add(grpc_call_client(w->call), CLIENT_WATCHES, (int64_t)count - (int64_t)w->counted_watchers);
+    w->counted_watchers = count;
+}
+
 static void note_kept(struct rpc_watch *const w)
 {
+    count_watchers(w, watch_stream_watchers(w->stream));
     grpc_call_keeps(w->call, watch_stream_bytes(w->stream) + w->held_bytes);
 }
 
@@ -284,6 +296,7 @@ void rpc_watch_closed(struct grpc_call *call)
     node_read_forget(&w->read);
     while (!list_empty(&w->held))
         drop_first_held(w);
+    count_watchers(w, 0);
     watch_stream_close(w->stream);
     arena_deinit(&w->arena);
     mem_free(w);

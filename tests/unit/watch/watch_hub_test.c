@@ -1345,6 +1345,28 @@ Test(watch_hub, streams_take_turns)
     teardown(f);
 }
 
+Test(watch_hub, a_client_does_not_wait_for_every_stream_of_another)
+{
+    struct fixture *f = setup_with(4, 1 << 20);
+    size_t others = 0;
+
+    while (f->store.rev < 8001)
+        put(f, "a", "value");
+    watch_hub_advance(f->hub);
+    for (uint64_t i = 0; i < 4; i++)
+        watch_stream_set_client(f->clients[i].stream, (struct fair_key){.client = i / 3, .connection = i});
+    for (size_t i = 0; i < 3; i++)
+        create(&f->clients[i], (struct watch_create){KEY("a"), .start_rev = 2});
+    create(&f->clients[3], (struct watch_create){KEY("a"), .start_rev = 7900});
+    while (events_of(&f->clients[3]) == 0)
+        cr_assert(watch_hub_step(f->hub, 0, 1));
+    for (size_t i = 0; i < 3; i++)
+        others += events_of(&f->clients[i]);
+    cr_expect_leq(others, 1000, "one response, and not one for each stream");
+    run(f);
+    teardown(f);
+}
+
 /* --- progress (2.5), cancel (2.6), demand -------------------------------------------------------------------- */
 
 static void expect_progress(struct client *c, int64_t id, int64_t rev)

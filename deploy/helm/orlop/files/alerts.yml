@@ -94,6 +94,14 @@ groups:
           summary: "{{ $labels.instance }} has used {{ $value | humanizePercentage }} of its quota"
           description: "At 100% writes are rejected. `orlopctl du` shows the usage. Compact, or raise --quota-backend-bytes."
           runbook_url: docs/operate/alerts.md#orlopquotanearlyreached
+      - alert: OrlopPrefixQuotaNearlyReached
+        expr: max by (job) (orlop_prefix_quota_used_percent) >= 80
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "A prefix has used {{ $value }}% of its quota"
+          description: "At 100% it takes no new keys. `orlopctl quota list` names it."
+          runbook_url: docs/operate/alerts.md#orlopprefixquotanearlyreached
       - alert: OrlopDiskSlow
         expr: histogram_quantile(0.99, sum by (job, instance, le) (rate(etcd_disk_wal_fsync_duration_seconds_bucket[5m]))) > 0.064
         for: 10m

@@ -139,6 +139,12 @@ void rpc_read(struct grpc_call *c, struct rpc_server *s, bool serializable,
     go(c, s, q);
 }
 
+void rpc_read_range(struct grpc_call *c, struct rpc_server *s, bool serializable,
+                    void (*go)(struct grpc_call *call, struct rpc_server *server, void *q), void *q)
+{
+    rpc_read(c, s, serializable, go, q);
+}
+
 void held_read_answer(struct grpc_call *c, struct rpc_server *s, struct held_request request)
 {
     (void)c, (void)s, (void)request;

@@ -78,6 +78,30 @@ bool grpc_call_crowded(const struct grpc_call *c)
     return false; /* tests/process/memory.py has many that do not read */
 }
 
+/* Accounts and logs are the subject of tests/resources/clients.py. */
+struct client_account *grpc_call_client(const struct grpc_call *c)
+{
+    (void)c;
+    return NULL;
+}
+
+void client_account_add(struct client_account *a, enum client_counter which, int64_t amount)
+{
+    (void)a, (void)which, (void)amount;
+}
+
+struct fair_key client_account_key(const struct client_account *a)
+{
+    (void)a;
+    return (struct fair_key){0};
+}
+
+void request_log_watch(struct grpc_call *call, struct bytes key, struct bytes end, enum status status,
+                       const char *refusal)
+{
+    (void)call, (void)key, (void)end, (void)status, (void)refusal;
+}
+
 const char grpc_too_much_held[] = "too much";
 
 void grpc_call_keeps(struct grpc_call *const c, const size_t bytes)

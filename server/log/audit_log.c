@@ -1,0 +1,172 @@
+#include "server/log/audit_log.h"
+
+#include <fcntl.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <unistd.h>
+
+#include "base/buf.h"
+#include "base/mem.h"
+#include "base/os/clock.h"
+#include "base/os/folders.h"
+#include "base/os/thread.h"
+#include "server/log/log_file.h"
+
+enum { BUFFER_BYTES_MAX = 2 << 20, GATHER_US = 5000 };
+
+struct audit_log {
+    struct log_file *file;
+    struct logger *logger;
+    pthread_t thread;
+    pthread_mutex_t lock; /* guards the rest */
+    pthread_cond_t wake;
+    struct buf lines;
+    uint64_t count, dropped; /* in `lines`, and after them */
+    bool stops;
+};
+
+static void append_line(struct buf *out, struct bytes object)
+{
+    const struct timespec now = clock_unix();
+    char time[32];
+    struct tm utc;
+
+    strftime(time, sizeof time, "%FT%T", gmtime_r(&now.tv_sec, &utc));
+    buf_printf(out, "{\"time\":\"%s.%06ldZ\",", time, (long)now.tv_nsec / 1000);
+    buf_append(out, object.data + 1, object.len - 1);
+    buf_append_byte(out, '\n');
+}
+
+void audit_log_write(void *log, struct bytes object)
+{
+    struct audit_log *l = log;
+
+    pthread_mutex_lock(&l->lock);
+    if (l->lines.len == 0)
+        pthread_cond_signal(&l->wake);
+    if (l->lines.len < BUFFER_BYTES_MAX) {
+        append_line(&l->lines, object);
+        l->count++;
+    } else {
+        l->dropped++;
+    }
+    pthread_mutex_unlock(&l->lock);
+}
+
+struct writer {
+    struct audit_log *log;
+    uint64_t lost; /* and not yet reported in the file */
+    bool is_torn;  /* the file ends within a line */
+    struct log_limit failures;
+};
+
+/* Returns the number of whole lines that were written. */
+static uint64_t write_lines(struct writer *w, struct bytes lines)
+{
+    uint64_t count = 0;
+    size_t written;
+
+    if (lines.len == 0 || (w->is_torn && log_file_write(w->log->file, BYTES_LIT("\n")) == 0))
+        return 0;
+    written = log_file_write(w->log->file, lines);
+    w->is_torn = written > 0 && lines.data[written - 1] != '\n';
+    for (size_t i = 0; i < written; i++)
+        count += lines.data[i] == '\n';
+    return count;
+}
+
+static void report_lost(struct writer *w)
+{
+    char object[64];
+    struct buf line = {0};
+
+    if (w->lost == 0)
+        return;
+    log_warn_limited(w->log->logger, &w->failures, clock_unix_ms(),
+                     "lost lines of the audit log; check the space and speed of its disk", F_UINT("lines", w->lost));
+    snprintf(object, sizeof object, "{\"event\":\"lost\",\"lines\":%" PRIu64 "}", w->lost);
+    append_line(&line, bytes_str(object));
+    if (write_lines(w, buf_bytes(&line)) == 1)
+        w->lost = 0;
+    buf_deinit(&line);
+}
+
+static void *run(void *log)
+{
+    struct audit_log *l = log;
+    struct writer w = {.log = l};
+
+    for (bool stops = false; !stops;) {
+        uint64_t count;
+        struct buf lines;
+
+        pthread_mutex_lock(&l->lock);
+        while (l->lines.len == 0 && !l->stops)
+            pthread_cond_wait(&l->wake, &l->lock);
+        lines = buf_take(&l->lines);
+        count = l->count + l->dropped;
+        l->count = l->dropped = 0;
+        stops = l->stops;
+        pthread_mutex_unlock(&l->lock);
+        w.lost += count - write_lines(&w, buf_bytes(&lines));
+        report_lost(&w);
+        buf_deinit(&lines);
+        usleep(GATHER_US);
+    }
+    return NULL;
+}
+
+/* Key names are not for everybody. An existing file keeps its mode. */
+static void create_private(const char *path)
+{
+    const int fd =
+        folders_make_above(path, 0755) == OK ? open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600) : -1;
+
+    if (fd >= 0)
+        close(fd);
+}
+
+static void free_log(struct audit_log *l)
+{
+    log_file_close(l->file);
+    buf_deinit(&l->lines);
+    pthread_cond_destroy(&l->wake);
+    pthread_mutex_destroy(&l->lock);
+    mem_free(l);
+}
+
+err_t audit_log_open(const char *path, struct logger *logger, char *report, size_t report_size, struct audit_log **out)
+{
+    struct audit_log *l = mem_zalloc(sizeof *l);
+    char why[400] = "cannot start a thread";
+    err_t err;
+
+    l->logger = logger;
+    pthread_mutex_init(&l->lock, NULL);
+    thread_cond_init(&l->wake);
+    audit_log_write(l, BYTES_LIT("{\"event\":\"start\"}"));
+    create_private(path);
+    err = log_file_open(path, NULL, why, sizeof why, &l->file);
+    if (err == OK)
+        err = thread_start(&l->thread, run, l);
+    if (err != OK) {
+        snprintf(report, report_size, "--audit-log: %s", why);
+        free_log(l);
+        return err;
+    }
+    *out = l;
+    return OK;
+}
+
+void audit_log_close(struct audit_log *l)
+{
+    if (l == NULL)
+        return;
+    audit_log_write(l, BYTES_LIT("{\"event\":\"stop\"}"));
+    pthread_mutex_lock(&l->lock);
+    l->stops = true;
+    pthread_cond_signal(&l->wake);
+    pthread_mutex_unlock(&l->lock);
+    pthread_join(l->thread, NULL);
+    free_log(l);
+}

@@ -1,0 +1,88 @@
+/* client_account -- what each client connection costs, and the table of all such accounts.
+ *
+ * A client is its user, or else the name in its certificate, or else its host. A connection belongs to the user of its
+ * latest request. The table holds the open connections, whose number is limited, and a bounded number of rows for
+ * those that have closed since the previous sample. Any thread may call every function, except where noted. */
+#ifndef ORLOP_SERVER_NET_CLIENT_ACCOUNT_H
+#define ORLOP_SERVER_NET_CLIENT_ACCOUNT_H
+
+#include "base/arena.h"
+#include "base/fair_queue.h"
+#include "base/memory_account.h"
+#include "base/os/peer_address.h"
+
+struct client_account;
+struct client_accounts;
+struct runtime;
+
+enum client_counter {
+    /* Reported for the last interval: */
+    CLIENT_REQUESTS,
+    CLIENT_WORK_US, /* measured for scans, and estimated for the rest */
+    CLIENT_RECEIVED_BYTES,
+    CLIENT_SENT_BYTES,
+    CLIENT_REFUSALS,
+    /* Reported as they stand: */
+    CLIENT_LEASES, /* granted */
+    CLIENT_WATCHES,
+    CLIENT_HELD_BYTES, /* by open calls */
+    CLIENT_COUNTERS,
+    CLIENT_RATES = CLIENT_LEASES
+};
+enum { CLIENT_NAME_BYTES = 80, CLIENT_EXAMPLE_BYTES = 96 };
+enum client_order {
+    CLIENT_DISCONNECT = 1,
+    CLIENT_SHED = 2,  /* end some of its calls */
+    CLIENT_DRAIN = 4, /* close it gracefully */
+};
+
+struct client_accounts *client_accounts_new(void);
+void client_accounts_free(struct client_accounts *all); /* all accounts are closed; NULL is fine */
+
+struct client_account_options {
+    const char *address; /* as by peer_address() */
+    struct bytes name;   /* empty: its host */
+    /* The rest is zero for the clients inside the process. */
+    const struct memory_account *calls; /* held on the connection's own loop, and not counted otherwise */
+    struct runtime *runtime;
+    void (*obey)(void *ctx, unsigned orders); /* on that loop */
+    void *ctx;
+};
+/* Both on the connection's loop. Closing releases the reference that opening returned. */
+struct client_account *client_account_open(struct client_accounts *all, const struct client_account_options *o);
+void client_account_close(struct client_account *a);
+struct client_account *client_account_ref(struct client_account *a); /* NULL is fine */
+void client_account_unref(struct client_account *a);                 /* likewise */
+
+void client_account_add(struct client_account *a, enum client_counter which, int64_t amount);
+int64_t client_account_get(const struct client_account *a, enum client_counter which); /* since it was opened */
+void client_account_set_user(struct client_account *a, struct bytes name);
+const char *client_account_name(const struct client_account *a, char out[CLIENT_NAME_BYTES]);
+const char *client_account_address(const struct client_account *a);
+struct fair_key client_account_key(const struct client_account *a);
+/* One request of each interval is kept as an example. */
+bool client_account_wants_example(const struct client_account *a);
+void client_account_set_example(struct client_account *a, const char *text);
+
+/* For when the memory of open calls is short. True: no other client or connection holds much more than this one.
+ * Otherwise, with `shed`, the largest holder is told to end some calls. */
+bool client_account_holds_most(struct client_account *a, uint64_t now_ms, bool shed);
+/* Closes the connections with that name, host or address, except the caller's own. Returns their number. */
+size_t client_account_disconnect_others(const struct client_account *caller, const char *which);
+/* For when connections are short. Drains up to an eighth of them: the newest of those without a call or a recent request. */
+void client_accounts_drain_idle(struct client_accounts *all);
+
+struct client_line {
+    char name[CLIENT_NAME_BYTES], address[PEER_ADDRESS_BYTES], example[CLIENT_EXAMPLE_BYTES];
+    bool is_closed; /* the line sums up closed connections, and the address is their host */
+    uint64_t values[CLIENT_COUNTERS];
+};
+struct client_lines {
+    struct client_line *items;
+    size_t count;
+    uint64_t interval_ms; /* 0: none has ended yet */
+};
+void client_accounts_sample(struct client_accounts *all, uint64_t now_ms); /* ends an interval */
+struct client_lines client_accounts_read(struct client_accounts *all, struct arena *arena);
+
+#endif

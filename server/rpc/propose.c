@@ -1,0 +1,114 @@
+/* Proposes the request of a call, and responds with its result. */
+#include "base/mem.h"
+#include "server/rpc/caller.h"
+
+struct write { /* with a turn it is on the heap and may outlive its call; else it is in the call's arena */
+    struct rpc_state state;
+    struct node_request request;
+    struct rpc_server *server;
+    struct grpc_call *call; /* NULL: the client has left */
+    enum request_kind kind;
+    struct bytes body; /* .data NULL: not kept */
+    int64_t cost;
+    struct write_turn turn;
+};
+
+static void end(struct write *w, enum status status, struct bytes reply)
+{
+    if (w->call != NULL) {
+        grpc_call_set_state(w->call, NULL);
+        if (status == STATUS_OK)
+            rpc_reply(w->call, reply);
+        else
+            rpc_finish(w->call, status);
+    }
+    if (w->turn.lane == NULL)
+        return;
+    write_turn_release(w->server, &w->turn);
+    mem_free(w);
+}
+
+static void write_done(struct node_request *request, enum status status, struct bytes reply);
+
+static void propose(struct write *w, struct bytes body)
+{
+    enum status status;
+
+    w->state.kind = RPC_STATE_WRITE;
+    w->request.done = write_done;
+    w->request.only_reply = !request_is_auth(w->kind); /* who has a token uses it at once */
+    status = node_propose(w->server->node, &w->request, w->kind, body, w->cost, w->turn.lane == NULL);
+    if (status != STATUS_OK)
+        end(w, status, (struct bytes){0});
+    else
+        grpc_call_set_state(w->call, &w->state);
+}
+
+static void propose_as_caller(struct write *w, struct bytes body)
+{
+    enum status status;
+
+    w->request = (struct node_request){0};
+    status = rpc_caller(w->call, w->server, &w->request.by);
+    if (status != STATUS_OK) {
+        end(w, status, (struct bytes){0});
+        return;
+    }
+    if (w->request.by.revision != 0 && w->body.data == NULL)
+        w->body = arena_copy(grpc_call_arena(w->call), body);
+    propose(w, body);
+}
+
+static bool is_timeout(enum status status)
+{
+    return status_code(status) == GRPC_UNAVAILABLE || status == STATUS_DEADLINE;
+}
+
+/* If the users have changed on the way, a simple token may be as good as before, so it is checked again. */
+static void write_done(struct node_request *request, enum status status, struct bytes reply)
+{
+    struct write *w = LIST_ENTRY(request, struct write, request);
+
+    if (w->turn.lane != NULL && !is_timeout(status))
+        write_turn_applied(w->server, &w->turn);
+    if (status == STATUS_AUTH_OLD_REVISION && w->call != NULL && w->server->o.jwt == NULL && w->body.data != NULL)
+        propose_as_caller(w, w->body);
+    else
+        end(w, status, reply);
+}
+
+void rpc_propose(struct grpc_call *call, struct rpc_server *s, enum request_kind kind, struct bytes body)
+{
+    struct write *w = arena_alloc(grpc_call_arena(call), sizeof *w);
+
+    *w = (struct write){.server = s, .call = call, .kind = kind};
+    propose_as_caller(w, body);
+}
+
+void rpc_propose_write(struct grpc_call *call, struct rpc_server *s, enum request_kind kind, struct bytes body,
+                       int64_t cost, struct write_turn *turn)
+{
+    struct write *w = mem_alloc(sizeof *w);
+
+    *w = (struct write){.server = s, .call = call, .kind = kind, .cost = cost, .turn = write_turn_move(turn)};
+    propose_as_caller(w, body);
+}
+
+void rpc_propose_as(struct grpc_call *call, struct rpc_server *s, struct auth_caller who, enum request_kind kind,
+                    struct bytes body)
+{
+    struct write *w = arena_alloc(grpc_call_arena(call), sizeof *w);
+
+    *w = (struct write){.server = s, .call = call, .request.by = who, .kind = kind};
+    propose(w, body);
+}
+
+/* The entry stays in the log. If its turn ended now, a client that gives up early could fill the log without limit. */
+void rpc_propose_closed(struct rpc_state *state)
+{
+    struct write *w = LIST_ENTRY(state, struct write, state);
+
+    w->call = NULL;
+    if (w->turn.lane == NULL)
+        node_forget(w->server->node, &w->request);
+}
