@@ -21,6 +21,8 @@ func testFullQuota(t *T) {
 	t.must(c.startAPIServerOn(append(c.apiserverArgs(), "--etcd-compaction-interval=0")))
 	t.namespace = "kube-system"
 
+	floodCustomResources(t)
+
 	path := t.path("v1", "configmaps")
 	configMap := func(name string, version int) object {
 		return object{"kind": "ConfigMap", "apiVersion": "v1", "metadata": object{"name": name},
