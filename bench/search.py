@@ -11,12 +11,13 @@ import time
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
 
+import floods
 from pair import Cost, Pair, loaded
 from report import figure, table
 from scenarios import KINDS, NAMED, Effect, Scenario, draw_scenarios, scenario_of
 from servers import BUILD, Server, say
 
-SCENARIOS, PER_STORE, WORST_ROWS, NAMED_KIND = 300, 25, 15, "named"
+SCENARIOS, FLOODS, PER_STORE, WORST_ROWS, NAMED_KIND = 300, 16, 25, 15, "named"
 ENOUGH_S, AGAIN_S, PROFILE_S = 0.1, 0.25, 3  # of CPU time: for a first measurement, a further one, and a profile
 
 
@@ -174,7 +175,8 @@ def scenarios_of(text: str) -> list[Scenario]:
 def add_options(parser: argparse.ArgumentParser) -> None:
     group = parser.add_argument_group("search")
     group.add_argument("--seed", type=int, default=random.randrange(1, 10000), help="by default a random one")
-    group.add_argument("--scenarios", type=int, help=f"how many to draw; by default {SCENARIOS}")
+    group.add_argument("--scenarios", type=int, help=f"how many to draw; by default {SCENARIOS}; 0: only floods")
+    group.add_argument("--floods", type=int, default=FLOODS, help="how many floods to run beside a quiet client; the first four are fixed")
     group.add_argument("--kinds", type=kinds_of, default=[NAMED_KIND, *KINDS], help=f"some of {', '.join((NAMED_KIND, *KINDS))}")
     group.add_argument("--id", type=scenarios_of, help="only these scenarios, separated by commas")
     group.add_argument("--perf", action="store_true", help="with --id: profile orlop with `perf record`")
@@ -185,6 +187,8 @@ def search(o: argparse.Namespace) -> list[str]:
         if not o.id:
             raise SystemExit("bench: --perf needs --id, the scenario to profile")
         return [line for scenario in o.id for line in profile(scenario)]
-    if not o.id:
-        say(f"seed {o.seed}")
-    return report(run_all(o.id or chosen(o.seed, o.scenarios or SCENARIOS, o.kinds)))
+    if o.id:
+        return report(run_all(o.id))
+    say(f"seed {o.seed}")
+    costs = [] if o.scenarios == 0 else [*report(run_all(chosen(o.seed, o.scenarios or SCENARIOS, o.kinds))), ""]
+    return [*costs, *(floods.run(floods.chosen(o.seed, o.floods)) if o.floods > 0 else [])]

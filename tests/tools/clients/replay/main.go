@@ -35,19 +35,22 @@ type job struct {
 	Watches   [][]watch // each stream has these watches
 	Pipelined bool      // a client sends without waiting for responses
 	Probe     bool      // another client sends small puts meanwhile
+	Probes    []call    // what that client sends instead, in turn
 	Idle      float64   // seconds to wait at the end
+	Flood     *flood    // repeat the work for a time
 }
 
 type result struct {
 	Seconds float64   `json:"seconds"`
 	Amount  amount    `json:"amount"`
-	Probes  []float64 `json:"probes"` // the latency of each concurrent put, in seconds
+	Probes  []float64 `json:"probes"` // the latency of each concurrent request, in seconds
 	Error   string    `json:"error"`
+	Rounds  int64     `json:"rounds"` // of a flood, by all clients and streams that had no error
 }
 
 type server struct {
 	connections []*grpc.ClientConn
-	probe       pb.KVClient
+	probe       *grpc.ClientConn
 }
 
 func must(err error) {
@@ -117,7 +120,15 @@ func (s *server) work(ctx context.Context, j *job) (amount, error) {
 	return sum, errors.Join(err, watchErr)
 }
 
-func (s *server) probeUntil(ctx context.Context, done <-chan struct{}) ([]float64, error) {
+func (s *server) probeOnce(ctx context.Context, calls []call, n int) error {
+	if len(calls) > 0 {
+		return calls[n%len(calls)].do(ctx, s.probe, &amount{})
+	}
+	_, err := pb.NewKVClient(s.probe).Put(ctx, &pb.PutRequest{Key: []byte("probe"), Value: []byte("probe")})
+	return err
+}
+
+func (s *server) probeUntil(ctx context.Context, calls []call, done <-chan struct{}) ([]float64, error) {
 	latencies := []float64{}
 	for pause := firstProbeAfter; ; pause = probeInterval {
 		select {
@@ -126,8 +137,8 @@ func (s *server) probeUntil(ctx context.Context, done <-chan struct{}) ([]float6
 		case <-time.After(pause):
 		}
 		began := time.Now()
-		if _, err := s.probe.Put(ctx, &pb.PutRequest{Key: []byte("probe"), Value: []byte("probe")}); err != nil {
-			return latencies, fmt.Errorf("the concurrent put: %w", err)
+		if err := s.probeOnce(ctx, calls, len(latencies)); err != nil {
+			return latencies, fmt.Errorf("the concurrent request: %w", err)
 		}
 		latencies = append(latencies, time.Since(began).Seconds())
 	}
@@ -141,10 +152,14 @@ func (s *server) run(j *job) result {
 	var err, probeErr error
 	done := make(chan struct{})
 	if j.Probe {
-		probing.Go(func() { r.Probes, probeErr = s.probeUntil(ctx, done) })
+		probing.Go(func() { r.Probes, probeErr = s.probeUntil(ctx, j.Probes, done) })
 	}
 	began := time.Now()
-	r.Amount, err = s.work(ctx, j)
+	if j.Flood != nil {
+		r.Rounds = j.Flood.run(os.Args[1], j)
+	} else {
+		r.Amount, err = s.work(ctx, j)
+	}
 	r.Seconds = time.Since(began).Seconds()
 	time.Sleep(time.Duration(j.Idle * float64(time.Second)))
 	close(done)
@@ -160,7 +175,7 @@ func main() {
 		must(errors.New("usage: replay HOST:PORT"))
 	}
 	debug.SetGCPercent(400) // the servers share the processors with this program
-	s := server{probe: pb.NewKVClient(connect(os.Args[1]))}
+	s := server{probe: connect(os.Args[1])}
 	for range connectionCount {
 		s.connections = append(s.connections, connect(os.Args[1]))
 	}
