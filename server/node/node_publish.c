@@ -124,6 +124,13 @@ static void applied(struct node *n, const struct applied_run *run)
     go_on(n);
 }
 
+/* A follower that has missed nothing applies nothing, and would wait for its next timeout. */
+static void leader_changed(struct node *n)
+{
+    if (!publish_of(n)->published)
+        go_on(n);
+}
+
 static void deinit(struct node *n)
 {
     struct publish *p = publish_of(n);
@@ -139,5 +146,6 @@ const struct node_part node_publish_part = {
     .init = init,
     .applied = applied,
     .timeout = go_on,
+    .leader_changed = leader_changed,
     .deinit = deinit,
 };
