@@ -72,6 +72,15 @@ struct orlop_client *handle_over(struct transport *t, const struct orlop_options
     return c;
 }
 
+struct orlop_client *handle_over_socket(const struct shared_store *store, const struct orlop_options *o)
+{
+    struct orlop_client *c = handle_new(o);
+    MEMORY_OF(c);
+
+    c->transport = remote_new(c, &(struct orlop_options){.endpoints = store->url}, store);
+    return c;
+}
+
 struct orlop_client *orlop_connect(const struct orlop_options *options)
 {
     struct orlop_options o = {0};
@@ -88,7 +97,7 @@ struct orlop_client *orlop_connect(const struct orlop_options *options)
     MEMORY_OF(c);
     options_refuse(c, &wrong);
     options_warn_of_plaintext(c, &o);
-    c->transport = remote_new(c, &o);
+    c->transport = remote_new(c, &o, NULL);
     return c;
 }
 

@@ -1,11 +1,12 @@
 # liborlop: orlop.h.
-liborlop_sources = files('auth.c', 'embedded/load.c', 'endpoints.c', 'follow.c', 'forks.c', 'hold.c', 'lease.c', 'lifecycle.c', 'list.c', 'lock.c', 'lock_withdraw.c', 'log.c', 'mem_caller.c', 'options.c', 'orlop.c', 'puts.c', 'remote.c', 'reply.c', 'request.c', 'run.c', 'server_flags.c', 'snapshot_file.c', 'strings.c', 'users.c', 'view.c', 'watch.c', 'watch_history.c')
+liborlop_sources = files('auth.c', 'embedded/exit_guard.c', 'embedded/load.c', 'endpoints.c', 'follow.c', 'forks.c', 'hold.c', 'lease.c', 'lifecycle.c', 'list.c', 'lock.c', 'lock_withdraw.c', 'log.c', 'mem_caller.c', 'options.c', 'orlop.c', 'puts.c', 'release.c', 'remote.c', 'reply.c', 'request.c', 'run.c', 'server_flags.c', 'snapshot_file.c', 'strings.c', 'users.c', 'view.c', 'watch.c', 'watch_history.c')
 liborlop_parts = static_library('orlop_parts', liborlop_sources, dependencies: [client_dep, proto_dep, nghttp2_dep, ssl_dep],
     gnu_symbol_visibility: 'hidden')
 liborlop_parts_dep = declare_dependency(link_with: liborlop_parts, dependencies: [client_dep, proto_dep])
 
 # The member inside a process, which embedded/load.c opens: beside liborlop.so, so that it is found before it is installed, too.
-liborlop_server = shared_library('orlop-server', 'embedded/client.c', 'embedded/endpoint.c', 'embedded/server.c', 'mem_caller.c',
+liborlop_server = shared_library('orlop-server', 'embedded/client.c', 'embedded/endpoint.c', 'embedded/server.c', 'embedded/shared.c', 'embedded/sharing.c',
+    'mem_caller.c',
     dependencies: [start_dep, proto_dep, thread_dep], version: meson.project_version(), soversion: '0', gnu_symbol_visibility: 'hidden',
     link_args: ['-Wl,--version-script=' + meson.current_source_dir() / 'orlop.map', '-Wl,--gc-sections'],
     link_depends: 'orlop.map', install: true)

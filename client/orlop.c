@@ -53,11 +53,21 @@ struct sleeper {
     bool wants_turn;
 };
 
-void handle_wake_sleepers(struct orlop_client *c, const struct orlop_stream *s)
+static bool has_callback(const struct orlop_stream *s)
 {
+    return s->each != NULL || s->changed != NULL;
+}
+
+void handle_wake_sleepers(struct orlop_client *c, struct orlop_stream *s)
+{
+    if (s != NULL && s->changed != NULL && list_empty(&s->owed)) {
+        list_add_tail(&c->owed, &s->owed);
+        if (c->stepping)
+            client_loop_wake(c->loop);
+    }
     LIST_EACH(it, &c->sleepers) {
         struct sleeper *sleeper = LIST_ENTRY(it, struct sleeper, link);
-        if (sleeper->s == s || (sleeper->s == NULL && s->each != NULL)) /* NULL: the client's own thread */
+        if (sleeper->s == s || (sleeper->s == NULL && has_callback(s))) /* NULL: the client's own thread */
             pthread_cond_signal(&sleeper->wake);
     }
 }
@@ -164,15 +174,21 @@ void handle_pay(struct orlop_client *c)
 {
     while (!list_empty(&c->owed) && !c->paying) {
         struct orlop_stream *s = LIST_ENTRY(c->owed.next, struct orlop_stream, owed);
-        struct orlop_reply *reply = s->closing || s->paused ? NULL : run_take_answer(s);
-        if (reply == NULL) {
+        struct orlop_reply *reply = s->closing || s->paused || s->each == NULL ? NULL : run_take_answer(s);
+        void (*const changed)(void *ctx) = s->closing ? NULL : s->changed;
+        void *const ctx = s->ctx;
+
+        if (reply == NULL)
             list_remove(&s->owed);
+        if (reply == NULL && changed == NULL)
             continue;
-        }
         s->calling = c->paying = true;
         c->payer = pthread_self();
         pthread_mutex_unlock(&c->lock);
-        s->each(s->ctx, reply);
+        if (reply != NULL)
+            s->each(ctx, reply);
+        else
+            changed(ctx);
         handle_lock(c);
         s->calling = c->paying = false;
         if (s->has_closer)
@@ -287,7 +303,7 @@ static struct orlop_reply *inherited_error(void)
 static struct orlop_stream *begin(struct orlop_client *c, struct orlop_request *r, const struct runner *runner,
                                   void (*each)(void *ctx, struct orlop_reply *reply), void *ctx)
 {
-    struct orlop_stream *s = run_new(r, runner != NULL ? runner : &run_call);
+    struct orlop_stream *s = run_new(r, runner != NULL ? runner : r->is_release ? &run_release : &run_call);
 
     s->each = each;
     s->ctx = ctx;
@@ -515,6 +531,22 @@ void orlop_pause(struct orlop_stream *s, bool paused)
         list_add_tail(&c->owed, &s->owed);
         handle_wake_sleepers(c, s);
         flush(c);
+    }
+    pthread_mutex_unlock(&c->lock);
+}
+
+void orlop_notify(struct orlop_stream *s, void (*changed)(void *ctx), void *ctx)
+{
+    struct orlop_client *c = s->client;
+    MEMORY_OF(c);
+
+    if (handle_is_inherited(c))
+        return;
+    handle_lock(c);
+    if (s->each == NULL) {
+        s->changed = changed;
+        s->ctx = ctx;
+        need_thread(c);
     }
     pthread_mutex_unlock(&c->lock);
 }

@@ -48,8 +48,8 @@
  *
  * fork(). In the child, a request on an inherited handle fails with ORLOP_FAILED_PRECONDITION, and
  * closing one does nothing: the parent keeps its connections, leases and locks. The child can
- * connect again. If the parent has started a server, the child cannot start one, and its exit()
- * skips the exit handlers that were registered before that server.
+ * connect again. If the parent has started a server, the child cannot start one (but see `shared`),
+ * and its exit() skips the exit handlers that were registered before that server.
  *
  * The library installs no signal handler and does not write to stdout or stderr; its sockets do not
  * raise SIGPIPE. Revisions, lease IDs and server error texts are the same as etcd's. */
@@ -348,8 +348,9 @@ ORLOP_API struct orlop_request *orlop_hold_leadership(struct orlop_client *c, st
 
 /* Given an ownership key and its create revision, these change the leader's value, or release the
  * lock or leadership. They fail with ORLOP_NOT_FOUND if it was lost before. If the client has no
- * call timeout, orlop_release() times out after 10 seconds. A failed release never affects a new
- * holder, but the key may stay until the TTL expires. */
+ * call timeout, orlop_release() times out after 10 seconds. It fails earlier if the cluster has had
+ * no leader for a second. A failed release never affects a new holder, but the key may stay until
+ * the TTL expires. */
 ORLOP_API struct orlop_request *orlop_proclaim(struct orlop_client *c, struct orlop_bytes key, int64_t create_revision,
                                                struct orlop_bytes value);
 ORLOP_API struct orlop_request *orlop_release(struct orlop_client *c, struct orlop_bytes key, int64_t create_revision);
@@ -432,6 +433,10 @@ ORLOP_API struct orlop_reply *orlop_read(struct orlop_stream *s, int64_t timeout
  * then the error. Returns false if neither happened within `timeout_ms` (-1: no timeout). Returns
  * true immediately for other streams. */
 ORLOP_API bool orlop_wait_ready(struct orlop_stream *s, int64_t timeout_ms);
+/* For a stream without `each`, to wait without a thread of your own: `changed` is called like a
+ * callback whenever orlop_read(), orlop_wait_ready() or orlop_view() may have a new result. Ask them
+ * with a timeout of 0, also once after this call. */
+ORLOP_API void orlop_notify(struct orlop_stream *s, void (*changed)(void *ctx), void *ctx);
 /* Backpressure for a stream with `each`: the callback is not called while the stream is paused. */
 ORLOP_API void orlop_pause(struct orlop_stream *s, bool paused);
 /* Requests a progress notification for a watch: a response without events. ORLOP_PROGRESS is not
@@ -455,8 +460,8 @@ ORLOP_API void orlop_cancel(struct orlop_stream *s);
 /* Lets the stream outlive its client: orlop_client_free() ends it, but only orlop_close() frees it.
  * Returns `s`. */
 ORLOP_API struct orlop_stream *orlop_retain(struct orlop_stream *s);
-/* Cancels the stream if it is still running, and frees it. `each` is not called after this returns.
- * May be called from inside `each`. */
+/* Cancels the stream if it is still running, and frees it. Its callback is not called after this
+ * returns. May be called from inside the callback. */
 ORLOP_API void orlop_close(struct orlop_stream *s);
 
 /* --- responses -------------------------------------------------------------------------------- */
@@ -574,6 +579,18 @@ struct orlop_server_options {
     const char *ca_file, *cert_file, *key_file;
     const char *backup_target; /* --backup-target: file:///DIR or s3://BUCKET/PREFIX */
     uint64_t memory_budget;    /* --memory-budget, in bytes */
+    /* Several processes on this machine may open `data_dir` at once, all with this option. One runs
+     * the member, and the clients of all reach it through the socket `orlop.sock` in the directory.
+     * Permission to write the directory gives root access. When that process stops or dies, another
+     * takes over: requests wait, and watches, leases and locks continue. A write that was in flight
+     * fails with ORLOP_UNAVAILABLE, and is not sent again.
+     *
+     * The start fails if a process has the store open with other options or flags, apart from those
+     * of the log. A process whose member had a fatal error does not take over again. Nor does the
+     * child of a fork() after a server was started, which can only join a running store. Requests
+     * fail while no process can run the member. exit() on the main thread stops the member before
+     * any exit handler runs; before an exit() on another thread, stop the server. */
+    bool shared;
 };
 #define ORLOP_SERVER_OPTIONS .struct_size = sizeof(struct orlop_server_options)
 
@@ -592,11 +609,13 @@ ORLOP_API struct orlop_server *orlop_server_start(const struct orlop_server_opti
 /* Waits until the member has joined its cluster and begun to serve, for at most `timeout_ms` (0: it
  * only asks; -1: no timeout). After ORLOP_DEADLINE_EXCEEDED, `why` (if not NULL) says what it waits
  * for, and it goes on trying. ORLOP_UNAVAILABLE: it has failed, or was shut down, which any thread
- * may do to cancel the start. Requests that are made earlier wait, up to their own timeouts. */
+ * may do to cancel the start. Requests that are made earlier wait, up to their own timeouts, whose
+ * errors give the same reason. With `shared`, it reports on the member in whichever process. */
 ORLOP_API enum orlop_code orlop_server_wait(struct orlop_server *s, int64_t timeout_ms, char *why, size_t why_size);
 /* Returns an in-process client, which uses no socket. It is shut down with the server. It has root
  * access, even with authentication enabled. A single-key get runs on the calling thread, waits for
- * no other request, and sees every acknowledged put. */
+ * no other request, and sees every acknowledged put. With `shared`, it uses the store's socket,
+ * except for those gets in the process that runs the member. */
 ORLOP_API struct orlop_client *orlop_server_client(struct orlop_server *s);
 /* Returns an in-process client that has only one user's permissions. Set `user` and `password`, or
  * `token`, in the options. Endpoint and connection options are rejected. With authentication
@@ -610,7 +629,9 @@ ORLOP_API struct orlop_client *orlop_server_client_with(struct orlop_server *s, 
  * listener for clients, that is its advertised URL. Otherwise the first call opens a free port on
  * 127.0.0.1, without TLS, which every local user can reach until the server is shut down. On error
  * returns NULL and writes the reason to `why` (if not NULL). Thread-safe; must not be called from
- * the server's callbacks. The member list does not contain that port. */
+ * the server's callbacks. The member list does not contain that port. A `shared` store opens no
+ * port, and returns its unix:// socket instead; if that path is too long, the URL works only in this
+ * process. */
 ORLOP_API const char *orlop_server_endpoint(struct orlop_server *s, char *why, size_t why_size);
 /* Shuts the server's clients down, transfers leadership, syncs and closes the data directory.
  * Acknowledged writes are durable whether or not this is called. */

@@ -7,7 +7,7 @@
  *   lifecycle.c  creates, shuts down and frees the handle; forks.c detects an inherited one
  *
  * A request knows how it runs (`struct runner`): most are one call, the others (watch.c, list.c,
- * lease.c, lock.c, hold.c, follow.c, puts.c) are small state machines over calls. */
+ * lease.c, lock.c, hold.c, release.c, follow.c, puts.c) are small state machines over calls. */
 #ifndef ORLOP_CLIENT_ORLOP_PRIVATE_H
 #define ORLOP_CLIENT_ORLOP_PRIVATE_H
 
@@ -109,6 +109,7 @@ struct orlop_request {
     uint64_t progress_ms;  /* watch: how often the server is asked how far it is; 0: seldom */
     bool no_resume;        /* watch: ends with ORLOP_OUT_OF_RANGE when it has reconnected */
     bool no_wait, unary;   /* ORLOP_NO_WAIT, ORLOP_UNARY */
+    bool is_release;       /* txn: it runs as run_release */
     bool private_lease;    /* lock: no other request uses its lease, which is revoked afterwards */
     const char *not_found; /* txn: a false comparison is ORLOP_NOT_FOUND with this text; NULL: no error */
     struct bytes raw;      /* orlop_raw(): its message */
@@ -225,10 +226,13 @@ struct runner {
     void (*expire)(struct orlop_stream *s);  /* before a reader looks: ends it if it is overdue; may be NULL */
     void (*stop)(struct orlop_stream *s);    /* gives back what `state` holds; may be NULL */
 };
-/* one answer; every message of a server stream */
-extern const struct runner run_call, run_messages;
+/* one answer; the same, but only from a member with a leader; every message of a server stream */
+extern const struct runner run_call, run_leader_call, run_messages;
+struct one_answer {            /* the state of run_call */
+    struct orlop_reply *reply; /* until the call has ended well */
+};
 extern const struct runner run_list, run_watch, run_lease_keep, run_session, run_lock, run_leader, run_observe,
-    run_follow, run_puts, run_hold, run_lease_renew;
+    run_follow, run_puts, run_hold, run_lease_renew, run_release;
 
 /* Of run_watch. */
 void watch_ask_progress(struct orlop_stream *s);
@@ -271,8 +275,9 @@ struct orlop_stream {
      * orlop_next(). */
     void (*each)(void *ctx, struct orlop_reply *reply);
     void (*sink)(void *ctx, struct orlop_stream *s, struct orlop_reply *reply);
+    void (*changed)(void *ctx); /* of orlop_notify(), which is called as `each` is */
     void *ctx;
-    struct list owed; /* in the client's `owed`: `each` is to be called */
+    struct list owed; /* in the client's `owed`: `each` or `changed` is to be called */
     bool paused;      /* by orlop_pause() */
     bool calling;     /* `each` runs */
     bool closing;     /* orlop_close() was called: from inside `each`, unless `has_closer` */
@@ -373,13 +378,14 @@ struct orlop_client {
 /* For threads of the user: pthread_mutex_lock(&c->lock), after a member's loop that waits for it. */
 void handle_lock(struct orlop_client *c);
 /* Something came for `s`: whoever waits for it goes on. */
-void handle_wake_sleepers(struct orlop_client *c, const struct orlop_stream *s);
+void handle_wake_sleepers(struct orlop_client *c, struct orlop_stream *s);
 /* With the lock held. */
 void handle_sleep(struct orlop_client *c); /* until handle_wake_sleepers(c, NULL) */
 void handle_step(struct orlop_client *c, int timeout_ms);
 void handle_pay(struct orlop_client *c); /* calls `each` for everything owed, without the lock */
 uint64_t handle_limit_ms(uint64_t ms);
-struct transport *remote_new(struct orlop_client *c, const struct orlop_options *o);
+/* `store`: NULL, unless the endpoint is the socket of a shared store */
+struct transport *remote_new(struct orlop_client *c, const struct orlop_options *o, const struct shared_store *store);
 void handle_log(struct orlop_client *c, enum orlop_level level, const char *message, const char *key,
                 const char *value);
 

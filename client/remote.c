@@ -3,7 +3,10 @@
  * Which member is asked is for endpoints.h to say. All calls go to one, until its connection is
  * lost or refuses new calls, or the member says that it cannot serve. Calls under way on a
  * connection that is merely left go on there, except that what only reads is asked again elsewhere
- * when a member says nothing at all. */
+ * when a member says nothing at all.
+ *
+ * The socket of a shared store is the only endpoint, and its member moves between processes. Calls
+ * wait for a connection for as long as a process may yet serve it. */
 #include "base/mem.h"
 #include "client/endpoints.h"
 #include "client/orlop_private.h"
@@ -13,18 +16,25 @@ enum {
     KEEPALIVE_MS = 30000,
     KEEPALIVE_MIN_MS = 10000,
     KEEPALIVE_TIMEOUT_MS = 20000,
-    SILENCE_MS = 1000
+    SILENCE_MS = 1000,
+    RECONNECT_MS = 20, /* to a shared store */
+    /* Its member serves, but takes no connection: the socket was deleted, or the process hangs. */
+    UNREACHABLE_MS = 5000,
+    WHY_BYTES = 1200,
 };
 
 struct remote {
     struct transport transport;
     struct orlop_client *owner;
     struct endpoints *endpoints;
-    struct list waiting; /* struct transport_call */
-    bool met;            /* a member was reached once: one that is gone comes back */
-    bool absent;         /* what waits ends because nobody listens */
-    char *strings[5];    /* what the options point to */
-    char **urls;         /* ends with NULL */
+    struct list waiting;       /* struct transport_call */
+    bool met;                  /* a member was reached once: one that is gone comes back */
+    bool absent;               /* what waits ends because nobody listens */
+    char *strings[5];          /* what the options point to */
+    char **urls;               /* ends with NULL */
+    struct shared_store store; /* zeroed: none */
+    struct client_timer reconnect;
+    uint64_t unreachable_ms; /* since when; 0: it is not */
 };
 
 struct transport_call {
@@ -60,20 +70,42 @@ static bool blames_member(const struct transport_call *t, const struct client_st
            bytes_eq(status->text, BYTES_LIT("etcdserver: rpc not supported for learner"));
 }
 
+static bool is_shared(const struct remote *r)
+{
+    return r->store.url != NULL;
+}
+
+static bool ends_by_handover(const struct transport_call *t, const struct client_status *status)
+{
+    return is_shared(t->remote) && status->code == GRPC_UNAVAILABLE && t->connection != NULL &&
+           client_is_retired(t->connection);
+}
+
+static const char *obstacle(const struct remote *r, char why[WHY_BYTES])
+{
+    return is_shared(r) && r->store.state(r->store.ctx, why, WHY_BYTES) != ORLOP_OK ? why
+                                                                                    : endpoints_obstacle(r->endpoints);
+}
+
 static void on_closed(void *ctx, struct client_call *call, const struct client_status *status)
 {
     struct transport_call *t = ctx;
     struct client_status told = *status;
     struct buf text = {0};
+    char why[WHY_BYTES];
 
     (void)call;
     list_remove(&t->waits);
+    told.handover = ends_by_handover(t, status);
+    if (told.handover && !status->unprocessed)
+        told.text = BYTES_LIT("the process that ran the shared store stopped before it responded: a write may or may "
+                              "not have been applied");
     if (t->connection != NULL) {
         endpoints_give_back(t->remote->endpoints, t->connection, blames_member(t, status));
     } else if (status->code == GRPC_DEADLINE_EXCEEDED) { /* what it has waited for */
         buf_append_bytes(&text, status->text);
         buf_append_str(&text, ": ");
-        buf_append_str(&text, endpoints_obstacle(t->remote->endpoints));
+        buf_append_str(&text, obstacle(t->remote, why));
         told.text = buf_bytes(&text);
     }
     told.absent = t->connection == NULL && t->remote->absent;
@@ -96,16 +128,48 @@ static void ready(void *ctx)
     struct client *c;
 
     r->met = true;
+    r->unreachable_ms = 0;
     r->transport.choices = endpoints_choices(r->endpoints);
     while (!list_empty(&r->waiting) && (c = endpoints_take(r->endpoints)) != NULL)
         join(LIST_ENTRY(r->waiting.next, struct transport_call, waits), c);
 }
 
+static void reconnect(struct client_timer *t)
+{
+    struct remote *r = LIST_ENTRY(t, struct remote, reconnect);
+
+    if (list_empty(&r->waiting))
+        r->unreachable_ms = 0;
+    else if (endpoints_take(r->endpoints) != NULL)
+        ready(r);
+}
+
+/* False: calls fail, for the reason in `*why`, which may point to `buffer`. */
+static bool awaits_owner(struct remote *r, char buffer[WHY_BYTES], const char **why)
+{
+    const enum orlop_code state = r->store.state(r->store.ctx, buffer, WHY_BYTES);
+    const uint64_t now = client_now_ms();
+
+    if (state == ORLOP_UNAVAILABLE) {
+        *why = buffer;
+        return false;
+    }
+    if (state != ORLOP_OK || r->unreachable_ms == 0)
+        r->unreachable_ms = now;
+    return now - r->unreachable_ms < UNREACHABLE_MS;
+}
+
 static void failed(void *ctx, uint32_t code, bool absent, const char *why)
 {
     struct remote *r = ctx;
+    char buffer[WHY_BYTES];
     struct list ends;
 
+    if (is_shared(r) && awaits_owner(r, buffer, &why)) {
+        client_timer_set(r->owner->loop, &r->reconnect, client_now_ms() + RECONNECT_MS);
+        return;
+    }
+    r->unreachable_ms = 0;
     r->transport.choices = endpoints_choices(r->endpoints);
     list_init(&ends);
     list_move_all(&ends, &r->waiting);
@@ -119,7 +183,8 @@ static void trouble(void *ctx, const char *why)
 {
     struct remote *r = ctx;
 
-    handle_log(r->owner, ORLOP_WARN, "the connection to the endpoint was lost", "error", why);
+    if (!is_shared(r))
+        handle_log(r->owner, ORLOP_WARN, "the connection to the endpoint was lost", "error", why);
 }
 
 static struct transport_call *start(struct transport *transport, const struct transport_call_options *o)
@@ -134,6 +199,8 @@ static struct transport_call *start(struct transport *transport, const struct tr
     if (o->token != NULL) {
         t->token = c == NULL ? mem_strdup(o->token) : NULL;
         t->headers[count++] = (struct client_header){"token", c == NULL ? t->token : o->token};
+    } else if (is_shared(r) && !o->by_master) { /* without any token it would have root access */
+        t->headers[count++] = (struct client_header){"token", "none"};
     }
     if (o->needs_leader)
         t->headers[count++] = (struct client_header){"hasleader", "true"};
@@ -168,13 +235,24 @@ static void pause_call(struct transport_call *t, bool on)
     client_call_pause(t->call, on);
 }
 
+static bool get(struct transport *transport, bool by_master, const Etcdserverpb__RangeRequest *q, struct arena *arena,
+                struct transport_pair *out)
+{
+    const struct remote *r = LIST_ENTRY(transport, struct remote, transport);
+
+    return r->store.get(r->store.ctx, by_master, q, arena, out);
+}
+
 /* --- life ------------------------------------------------------------------------------------- */
 
 static void stop(struct transport *transport)
 {
     struct remote *r = LIST_ENTRY(transport, struct remote, transport);
 
+    client_timer_clear(r->owner->loop, &r->reconnect);
     endpoints_free(r->endpoints);
+    if (is_shared(r))
+        r->store.stopped(r->store.ctx);
 }
 
 static void free_remote(struct transport *transport)
@@ -184,6 +262,8 @@ static void free_remote(struct transport *transport)
     for (size_t i = 0; i < ARRAY_LEN(r->strings); i++)
         mem_free(r->strings[i]);
     options_free_urls(r->urls);
+    if (is_shared(r))
+        r->store.freed(r->store.ctx);
     mem_free(r);
 }
 
@@ -193,7 +273,7 @@ static const char *own(struct remote *r, int i, const char *s)
     return r->strings[i];
 }
 
-struct transport *remote_new(struct orlop_client *c, const struct orlop_options *o)
+struct transport *remote_new(struct orlop_client *c, const struct orlop_options *o, const struct shared_store *store)
 {
     struct remote *r = mem_zalloc(sizeof *r);
     struct endpoints_options options = {
@@ -218,6 +298,8 @@ struct transport *remote_new(struct orlop_client *c, const struct orlop_options 
     };
 
     r->owner = c;
+    r->store = store != NULL ? *store : (struct shared_store){0};
+    r->reconnect.due = reconnect;
     list_init(&r->waiting);
     r->urls = options_urls(o);
     options.urls = r->urls;
@@ -228,6 +310,7 @@ struct transport *remote_new(struct orlop_client *c, const struct orlop_options 
                                       .send = send_message,
                                       .cancel = cancel,
                                       .pause = pause_call,
+                                      .get = store != NULL ? get : NULL,
                                       .stop = stop,
                                       .free = free_remote,
                                       .choices = options.count};

@@ -139,7 +139,7 @@ static bool has_a_try_left(const struct orlop_stream *s, const struct client_sta
 {
     size_t round = s->client->transport->choices;
 
-    if (s->lasting)
+    if (s->lasting || status->handover)
         return true;
     if (mending > 0)
         return s->refusals < round + mending;
@@ -220,6 +220,21 @@ static void call_message(void *ctx, struct bytes message)
     s->runner->message(s, message);
 }
 
+static void tell_closed(struct orlop_stream *s, const struct client_status *status)
+{
+    struct transport *t = s->client->transport;
+    struct client_status told = *status;
+    struct buf text = {0};
+
+    if (status->code == GRPC_DEADLINE_EXCEEDED && t->explain != NULL) {
+        buf_append_bytes(&text, status->text);
+        t->explain(t, &text);
+        told.text = buf_bytes(&text);
+    }
+    s->runner->closed(s, &told);
+    buf_deinit(&text);
+}
+
 static void call_closed(void *ctx, const struct client_status *status)
 {
     static const struct client_status no_answer = {
@@ -231,7 +246,7 @@ static void call_closed(void *ctx, const struct client_status *status)
         return; /* cancelled by us */
     s->call = NULL;
     client_timer_clear(s->client->loop, &s->call_timer);
-    s->runner->closed(s, status->code == GRPC_OK && !s->heard && must_answer ? &no_answer : status);
+    tell_closed(s, status->code == GRPC_OK && !s->heard && must_answer ? &no_answer : status);
 }
 
 static void call_overdue(struct client_timer *t)
@@ -241,7 +256,7 @@ static void call_overdue(struct client_timer *t)
     struct orlop_stream *s = LIST_ENTRY(t, struct orlop_stream, call_timer);
 
     run_cancel_call(s);
-    s->runner->closed(s, &overdue);
+    tell_closed(s, &overdue);
 }
 
 /* By path, because nothing else is known about a request from orlop_raw(). */
@@ -317,10 +332,6 @@ static void send_request(struct orlop_stream *s)
     buf_deinit(&message);
 }
 
-struct one_answer {
-    struct orlop_reply *reply; /* until the call has ended well */
-};
-
 static void keep_answer(struct orlop_stream *s, struct bytes message)
 {
     struct one_answer *one = s->state;
@@ -362,6 +373,13 @@ const struct runner run_call = {.state_bytes = sizeof(struct one_answer),
                                 .message = keep_answer,
                                 .closed = one_closed,
                                 .stop = one_stop};
+
+const struct runner run_leader_call = {.state_bytes = sizeof(struct one_answer),
+                                       .needs_leader = true,
+                                       .start = send_request,
+                                       .message = keep_answer,
+                                       .closed = one_closed,
+                                       .stop = one_stop};
 
 struct messages {
     bool began; /* something was handed out: not to be repeated */

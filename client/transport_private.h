@@ -12,6 +12,7 @@
  *   pause    the reader is slow: hold back what has not been given yet, with bounded memory, until it is taken back.
  *   get      optional; makes gets inside a process cheap: answers one at once, on the caller's thread, and nothing is
  *            encoded. False: not this one; it then comes by `start`.
+ *   explain  optional; appends to the text of a timeout why the member does not serve, if that is known.
  *   stop     no callback comes after it returns. Every call was cancelled before. Only `get` may still be called.
  *   free     optional; after `stop`, when the handle is freed.
  *
@@ -60,6 +61,7 @@ struct transport {
     /* What `out` points to is in `arena`. `by_master`: as in the options of a call. */
     bool (*get)(struct transport *t, bool by_master, const Etcdserverpb__RangeRequest *q, struct arena *arena,
                 struct transport_pair *out);
+    void (*explain)(struct transport *t, struct buf *text);
     void (*stop)(struct transport *t);
     void (*free)(struct transport *t);
     /* members that can be asked: so often is a failed call tried at least */
@@ -72,6 +74,18 @@ struct transport {
 /* A handle over `t`, which it owns and stops. `o` as in orlop_connect(); what speaks of endpoints
  * is not read. */
 struct orlop_client *handle_over(struct transport *t, const struct orlop_options *o);
+/* The embedded server of a shared store, for a client that reaches the member through its socket. The functions are those
+ * of a transport, and `state` is orlop_server_wait() without a wait. */
+struct shared_store {
+    const char *url;
+    enum orlop_code (*state)(void *ctx, char *why, size_t why_size);
+    bool (*get)(void *ctx, bool by_master, const Etcdserverpb__RangeRequest *q, struct arena *arena,
+                struct transport_pair *out);
+    void (*stopped)(void *ctx);
+    void (*freed)(void *ctx);
+    void *ctx;
+};
+struct orlop_client *handle_over_socket(const struct shared_store *store, const struct orlop_options *o);
 void handle_enter(struct orlop_client *c);
 void handle_leave(struct orlop_client *c);
 /* For an embedded server that shuts down before its client. A reference keeps the handle's memory;

@@ -32,6 +32,7 @@
 
 enum {
     STOP_GRACE_MS = 1000,         /* for open calls, when the member stops */
+    TRUSTED_GRACE_MS = 200,       /* on the socket of a shared store, whose open watches delay the next owner */
     PREPARE_STEP_BYTES = 1 << 20, /* of WAL preallocation; takes less than a millisecond */
     PREPARE_EVERY_MS = 250,
     REMOVED_GRACE_MS = 1000,    /* from the member's removal to its stop, as in etcd */
@@ -349,6 +350,7 @@ static err_t open_listener(struct server *s, struct server_port port, const int 
     err_t err;
 
     o.grpc = grpc_of(s);
+    o.grpc.trusted = port.trusted;
     o.http = port.use == PORT_METRICS ? server_http_metrics(s->http) : server_http_client(s->http);
     err = listener_open(s->runtime, &o, report, size, &served->listener);
     if (err == OK && port.use != PORT_METRICS && s->node == NULL) /* later the I/O loops already run */
@@ -390,7 +392,7 @@ static void serve_probes(void *ctx)
 static void adopt_socket(struct runtime_task *t)
 {
     struct server *s = LIST_ENTRY(t, struct server, adopt);
-    const struct server_port port = {.url = s->adopted.url, .use = PORT_GRPC_AND_HTTP};
+    const struct server_port port = {.url = s->adopted.url, .use = PORT_GRPC_AND_HTTP, .trusted = s->adopted.trusted};
     char report[256];
     err_t err = OK;
 
@@ -609,7 +611,8 @@ static void stop_now(struct server *s)
     runtime_timer_set(s->stop_timer, UINT64_MAX);
     s->closing = s->served_count + 1; /* and the other loops */
     for (size_t i = 0; i < s->served_count; i++)
-        listener_close(s->served[i].listener, STOP_GRACE_MS, listener_closed, s);
+        listener_close(s->served[i].listener, s->served[i].port.trusted ? TRUSTED_GRACE_MS : STOP_GRACE_MS,
+                       listener_closed, s);
     io_loops_close(s->loops, STOP_GRACE_MS, listener_closed, s);
 }
 

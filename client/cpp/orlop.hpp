@@ -300,6 +300,7 @@ struct server_options {
     std::string backup_target;       ///< Of the continuous backup: `file:///DIR` or `s3://BUCKET/PREFIX`.
     std::uint64_t memory_budget = 0; ///< In bytes.
     std::vector<std::string> flags;  ///< Any server flags, which override the options other than data_dir.
+    bool shared = false; ///< Several processes may open data_dir at once: see orlop_server_options.
 };
 
 /// An embedded server. Closing or destroying it closes its clients.
@@ -331,6 +332,7 @@ class server
         o.key_file = text(options.key_file);
         o.backup_target = text(options.backup_target);
         o.memory_budget = options.memory_budget;
+        o.shared = options.shared;
         start(o, {"--log-level=error"}, options.flags);
     }
     operator orlop_server *() const noexcept { return s_.get(); }

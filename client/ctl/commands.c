@@ -23,7 +23,7 @@
     }
 
 static const struct flag global_flags[] = {
-    {"endpoints", 0, FLAG_LIST, "127.0.0.1:2379", "client addresses of members, separated by commas"},
+    {"endpoints", 0, FLAG_LIST, "127.0.0.1:2379", "comma-separated addresses, or the directory of a shared store"},
     {"cluster-name", 'c', FLAG_TEXT, NULL, "use a cluster saved with `orlopctl cluster add`"},
     {"write-out", 'w', FLAG_TEXT, "simple", "output format: simple, fields, json, jsonl, protobuf or table"},
     SWITCH("hex", "print keys, values and IDs in hex"),

@@ -1,6 +1,9 @@
 /* connect -- from the flags to clients, and from requests to answers. */
 #include "client/ctl/ctl.h"
 
+#include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
 #include <poll.h>
 #include <signal.h>
 #include <stdio.h>
@@ -9,6 +12,7 @@
 #include <termios.h>
 #include <unistd.h>
 
+#include "base/os/shared_socket.h"
 #include "client/ctl/discovery.h"
 
 enum { START_WAIT_MS = 1000 };
@@ -111,6 +115,33 @@ static void check_file(const char *file)
         ctl_fail(CTL_BAD_ARGUMENTS, "open %s: no such file or directory", file);
 }
 
+struct ctl_store {
+    struct ctl_store *next;
+    char dir[PATH_MAX], url[SHARED_SOCKET_URL_BYTES]; /* the URL may need a descriptor, which stays open */
+};
+
+/* The socket of the shared store in this directory. NULL: the endpoint is no directory, or is written as an address. */
+static const char *store_url(struct ctl *c, struct bytes endpoint)
+{
+    struct ctl_store found = {.next = c->stores};
+    int fd;
+
+    if (!bytes_to_str(endpoint, found.dir, sizeof found.dir) || found.dir[strcspn(found.dir, ":/")] == ':')
+        return NULL;
+    for (const struct ctl_store *s = c->stores; s != NULL; s = s->next)
+        if (strcmp(s->dir, found.dir) == 0)
+            return s->url;
+    fd = open(found.dir, O_PATH | O_DIRECTORY | O_CLOEXEC);
+    if (fd < 0)
+        return NULL;
+    if (faccessat(fd, SHARED_FILE_NAME, F_OK, 0) != 0 && errno == ENOENT)
+        ctl_fail(CTL_BAD_CONNECTION, "%s holds no shared store: open it with the option `shared`, or pass a client URL",
+                 found.dir);
+    shared_socket_url(found.dir, fd, found.url);
+    c->stores = memcpy(arena_alloc(&c->arena, sizeof found), &found, sizeof found);
+    return c->stores->url;
+}
+
 /* With certificates, or without --insecure-transport, an endpoint that says nothing about it is
  * meant with TLS. */
 const char *ctl_with_scheme(struct ctl *c, const char *endpoints, bool tls)
@@ -119,13 +150,15 @@ const char *ctl_with_scheme(struct ctl *c, const char *endpoints, bool tls)
     struct bytes copy;
 
     for (const char *p = endpoints; *p != '\0';) {
+        const char *store;
         size_t len;
 
         p += strspn(p, " \t");
         len = strcspn(p, ",");
-        if (tls && len > 0 && memmem(p, len, "://", 3) == NULL)
+        store = store_url(c, bytes_of(p, len));
+        if (store == NULL && tls && len > 0 && memmem(p, len, "://", 3) == NULL)
             buf_append_str(&out, "https://");
-        buf_append(&out, p, len);
+        buf_append_bytes(&out, store != NULL ? bytes_str(store) : bytes_of(p, len));
         p += len;
         if (*p != '\0')
             buf_append_byte(&out, (uint8_t)*p++);

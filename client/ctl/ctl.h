@@ -40,11 +40,12 @@ struct ctl {
     struct orlop_client *client; /* of all endpoints; NULL until ctl_client() */
     bool knows_user;             /* these are read from --user and --password, or asked for */
     const char *user, *password;
-    const char *token;     /* for pages that only users see; NULL: nobody has logged in there */
-    int signal, signal_fd; /* see ctl_catch_signals() */
-    bool quits_on_q;       /* the key q ends the waits below, as SIGINT does */
-    bool seeks_the_dead;   /* who does not listen is not waited for: it is what the command wants to know */
-    bool limits_calls;     /* --command-timeout also limits the calls that liborlop makes for a stream */
+    const char *token;        /* for pages that only users see; NULL: nobody has logged in there */
+    int signal, signal_fd;    /* see ctl_catch_signals() */
+    bool quits_on_q;          /* the key q ends the waits below, as SIGINT does */
+    bool seeks_the_dead;      /* who does not listen is not waited for: it is what the command wants to know */
+    bool limits_calls;        /* --command-timeout also limits the calls that liborlop makes for a stream */
+    struct ctl_store *stores; /* the endpoints so far that are directories */
     struct arena arena;
 };
 
@@ -68,7 +69,7 @@ void ctl_credentials(struct ctl *c, const char *user, const char *password, stru
 void ctl_set_proxy(struct orlop_options *o); /* from HTTPS_PROXY and NO_PROXY */
 /* How long a server that is not there yet is waited for; 0: as long as the command may take. */
 uint64_t ctl_start_wait_ms(const struct ctl *c);
-/* The endpoints, those without a scheme with https:// if `tls`. */
+/* The endpoints, those without a scheme with https:// if `tls`, and the directory of a shared store as its socket. */
 const char *ctl_with_scheme(struct ctl *c, const char *endpoints, bool tls);
 bool ctl_uses_tls(const struct line *l); /* where an endpoint has no scheme */
 /* --endpoints one by one. Ends with NULL. */

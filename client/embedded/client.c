@@ -88,10 +88,10 @@ static void pause_call(struct transport_call *call, bool on)
 
 /* The everyday get. Whatever is not as usual goes the way of all calls, errors too, so that there
  * is one place that words them. */
-static bool get(struct transport *base, bool by_master, const Etcdserverpb__RangeRequest *q, struct arena *arena,
-                struct transport_pair *out)
+static bool get_pair(void *ctx, bool by_master, const Etcdserverpb__RangeRequest *q, struct arena *arena,
+                     struct transport_pair *out)
 {
-    struct embedded_transport *t = (struct embedded_transport *)(void *)base;
+    struct embedded_transport *t = ctx;
     MEMORY_OF(t);
     struct kv_pair pair;
     err_t err;
@@ -106,6 +106,36 @@ static bool get(struct transport *base, bool by_master, const Etcdserverpb__Rang
     return err == OK || err == ERR_NOT_FOUND;
 }
 
+static bool get(struct transport *base, bool by_master, const Etcdserverpb__RangeRequest *q, struct arena *arena,
+                struct transport_pair *out)
+{
+    return get_pair(base, by_master, q, arena, out);
+}
+
+static enum orlop_code state(void *ctx, char *why, size_t why_size)
+{
+    const struct embedded_transport *t = ctx;
+
+    return t->o.state(t->o.ctx, why, why_size);
+}
+
+static void explain(struct transport *base, struct buf *text)
+{
+    struct embedded_transport *t = (struct embedded_transport *)(void *)base;
+    MEMORY_OF(t);
+    char why[1200];
+
+    if (state(t, why, sizeof why) == ORLOP_DEADLINE_EXCEEDED)
+        buf_printf(text, ": %s", why);
+}
+
+static void stopped(void *ctx)
+{
+    const struct embedded_transport *t = ctx;
+
+    t->o.stopped(t->o.ctx);
+}
+
 /* With the client's lock held, which the loop may be waiting for to hand over what was
  * cancelled. */
 static void stop(struct transport *base)
@@ -116,32 +146,41 @@ static void stop(struct transport *base)
     leave(t);
     embedded_caller_free(t->caller);
     enter(t);
-    t->o.stopped(t->o.ctx);
+    stopped(t);
+}
+
+static void freed(void *ctx)
+{
+    struct embedded_transport *t = ctx;
+
+    t->o.freed(t->o.ctx);
+    mem_free(t);
 }
 
 static void free_transport(struct transport *base)
 {
-    struct embedded_transport *t = (struct embedded_transport *)(void *)base;
-
-    t->o.freed(t->o.ctx);
-    mem_free(t);
+    freed(base);
 }
 
 struct orlop_client *embedded_client(const struct embedded_client_options *o)
 {
     struct embedded_transport *t = mem_zalloc(sizeof *t);
 
+    t->o = *o;
+    t->allocator = *o->client.allocator;
+    if (o->shared_url != NULL)
+        return o->host->handle_over_socket(&(struct shared_store){o->shared_url, state, get_pair, stopped, freed, t},
+                                           &o->client);
     t->transport = (struct transport){.start = start,
                                       .send = send_message,
                                       .cancel = cancel,
                                       .pause = pause_call,
                                       .get = get,
+                                      .explain = explain,
                                       .stop = stop,
                                       .free = free_transport,
                                       .choices = 1,
                                       .overdue_ms = OVERDUE_MS};
-    t->o = *o;
-    t->allocator = *o->client.allocator;
     t->caller = embedded_caller_new(o->embedded, &(struct embedded_caller_options){enter, leave, t});
     t->client = o->host->handle_over(&t->transport, &o->client);
     return t->client;

@@ -12,26 +12,40 @@
 /* What liborlop.so gives. */
 struct embedded_host {
     struct orlop_client *(*handle_over)(struct transport *t, const struct orlop_options *o);
+    struct orlop_client *(*handle_over_socket)(const struct shared_store *store, const struct orlop_options *o);
     void (*handle_enter)(struct orlop_client *c);
     void (*handle_leave)(struct orlop_client *c);
     void (*handle_ref)(struct orlop_client *c);
     void (*handle_unref)(struct orlop_client *c);
     void (*handle_orphan)(struct orlop_client *c);
     err_t (*thread_start)(pthread_t *thread, void *(*run)(void *), void *arg); /* without signals */
+    void (*engine_started)(void);                                              /* a member has opened its database */
 };
 
-/* What liborlop-server.so gives. Every server begins with a pointer to it. */
+/* Every server begins with this. */
+struct embedded_head {
+    const struct embedded *library;
+    unsigned forks;             /* forks_count() when it was started */
+    bool lacks_engine;          /* the parent process has started it, so this one can only join a shared store */
+    struct embedded_head *next; /* exit_guard.c */
+};
+#define EMBEDDED_AFTER_FORK                                                                                            \
+    "cannot start a server after fork(): the parent process has already started one; "                                 \
+    "fork before the first server starts, or exec a new program"
+
+/* What liborlop-server.so gives. */
 struct embedded {
     const char *version;
     /* `o` is whole: load.c has read it. */
-    struct orlop_server *(*start)(const struct embedded_host *host, const struct orlop_server_options *o, char *why,
-                                  size_t why_size);
+    struct orlop_server *(*start)(const struct embedded_host *host, const struct embedded_head *head,
+                                  const struct orlop_server_options *o, char *why, size_t why_size);
     /* read, too */
     struct orlop_client *(*client)(struct orlop_server *s, const struct orlop_options *o);
     void (*shut_down)(struct orlop_server *s);
     void (*unref)(struct orlop_server *s); /* the reference of whoever started it */
     const char *(*endpoint)(struct orlop_server *s, char *why, size_t why_size);
     enum orlop_code (*wait)(struct orlop_server *s, int64_t timeout_ms, char *why, size_t why_size);
+    void (*exiting)(struct orlop_server *s); /* stops the member, and leaves the clients */
 };
 
 #define EMBEDDED_LIBRARY "liborlop-server.so.0"

@@ -6,12 +6,9 @@
 
 #include "base/os/thread.h"
 #include "base/version.h"
-#include "client/embedded/embedded.h"
+#include "client/embedded/exit_guard.h"
 #include "client/grpc/client_private.h"
 #include "client/orlop_private.h"
-
-static const struct embedded_host host = {handle_over,  handle_enter,  handle_leave, handle_ref,
-                                          handle_unref, handle_orphan, thread_start};
 
 /* forks_count() + 1 of the process that has started the storage engine; 0: none has. The engine's
  * thread pools are global, and a child inherits them without their threads. */
@@ -35,16 +32,31 @@ static void skip_engine_destructors(int status, void *unused)
     _exit(status);
 }
 
+static atomic_bool guarded; /* that handler was registered after all of the engine's destructors */
+
+static void engine_started(void)
+{
+    if (!atomic_load(&guarded) && on_exit(skip_engine_destructors, NULL) == 0)
+        atomic_store(&guarded, true);
+}
+
+static const struct embedded_host host = {handle_over,  handle_over_socket, handle_enter, handle_leave,  handle_ref,
+                                          handle_unref, handle_orphan,      thread_start, engine_started};
+
+/* A process that shares a store counts as the engine's owner at once, because it may take over at any time. */
 static struct orlop_server *start(const struct embedded *embedded, const struct orlop_server_options *o, char *why,
                                   size_t why_size)
 {
-    static atomic_bool guarded; /* the handler was registered after all of the engine's destructors */
+    const struct embedded_head head = {embedded, forks_count(), engine_is_inherited(), NULL};
     struct orlop_server *s;
 
-    atomic_store(&engine_owner, forks_count() + 1);
-    s = embedded->start(&host, o, why, why_size);
-    if (!atomic_load(&guarded) && on_exit(skip_engine_destructors, NULL) == 0 && s != NULL)
-        atomic_store(&guarded, true);
+    if (!head.lacks_engine)
+        atomic_store(&engine_owner, head.forks + 1);
+    s = embedded->start(&host, &head, o, why, why_size);
+    if (!atomic_load(&guarded))
+        on_exit(skip_engine_destructors, NULL);
+    if (s != NULL && o->shared)
+        exit_guard_add((struct embedded_head *)(void *)s);
     return s;
 }
 
@@ -87,9 +99,8 @@ struct orlop_server *orlop_server_start(const struct orlop_server_options *optio
     options_read(&o, sizeof o, options, "ORLOP_SERVER_OPTIONS", &wrong);
     if (wrong.len == 0)
         o.flags = server_flags(&o, &flags, &wrong);
-    if (wrong.len == 0 && engine_is_inherited())
-        buf_append_str(&wrong, "cannot start a server after fork(): the parent process has already started one; "
-                               "fork before the first server starts, or exec a new program");
+    if (wrong.len == 0 && engine_is_inherited() && !o.shared)
+        buf_append_str(&wrong, EMBEDDED_AFTER_FORK);
     if (wrong.len > 0) {
         if (why != NULL)
             snprintf(why, why_size, "%.*s", (int)wrong.len, (const char *)wrong.data);
@@ -113,18 +124,24 @@ struct orlop_server *orlop_server_start(const struct orlop_server_options *optio
 
 static const struct embedded *embedded_of(const struct orlop_server *s)
 {
-    return *(const struct embedded *const *)(const void *)s;
+    return ((const struct embedded_head *)(const void *)s)->library;
+}
+
+static bool is_inherited(const struct orlop_server *s)
+{
+    return ((const struct embedded_head *)(const void *)s)->forks != forks_count();
 }
 
 static struct orlop_client *client_of(struct orlop_server *s, const struct orlop_options *o)
 {
     struct orlop_client *c;
 
-    if (!engine_is_inherited())
+    if (!is_inherited(s))
         return embedded_of(s)->client(s, o);
     c = orlop_connect(&(const struct orlop_options){ORLOP_OPTIONS}); /* never connects */
     buf_clear(&c->wrong);
-    buf_append_str(&c->wrong, "not sent: this server belongs to the parent process; connect to its client URL");
+    buf_append_str(&c->wrong, "not sent: this server belongs to the parent process; connect to its client URL, "
+                              "or open a shared store after fork()");
     c->wrong_code = ORLOP_FAILED_PRECONDITION;
     return c;
 }
@@ -174,7 +191,7 @@ const char *orlop_server_endpoint(struct orlop_server *s, char *why, size_t why_
 {
     if (why == NULL)
         why_size = 0;
-    if (!engine_is_inherited())
+    if (!is_inherited(s))
         return embedded_of(s)->endpoint(s, why, why_size);
     snprintf(why, why_size, "this server belongs to the parent process; get its endpoint before fork()");
     return NULL;
@@ -184,7 +201,7 @@ enum orlop_code orlop_server_wait(struct orlop_server *s, int64_t timeout_ms, ch
 {
     if (why == NULL)
         why_size = 0;
-    if (!engine_is_inherited())
+    if (!is_inherited(s))
         return embedded_of(s)->wait(s, timeout_ms, why, why_size);
     snprintf(why, why_size, "this server belongs to the parent process; wait for it before fork()");
     return ORLOP_UNAVAILABLE;
@@ -192,14 +209,15 @@ enum orlop_code orlop_server_wait(struct orlop_server *s, int64_t timeout_ms, ch
 
 void orlop_server_shutdown(struct orlop_server *s)
 {
-    if (s != NULL && !engine_is_inherited())
+    if (s != NULL && !is_inherited(s))
         embedded_of(s)->shut_down(s);
 }
 
 void orlop_server_stop(struct orlop_server *s)
 {
-    if (s == NULL || engine_is_inherited())
+    if (s == NULL || is_inherited(s))
         return;
     embedded_of(s)->shut_down(s);
+    exit_guard_remove((struct embedded_head *)(void *)s);
     embedded_of(s)->unref(s);
 }

@@ -8,8 +8,6 @@
  * reader is gone; its locale is "C", whatever the host's is. */
 #include <errno.h>
 #include <ftw.h>
-#include <locale.h>
-#include <pthread.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
@@ -19,50 +17,16 @@
 #include "base/os/clock.h"
 #include "base/os/thread.h"
 #include "base/version.h"
-#include "client/embedded/client.h"
 #include "client/embedded/endpoint.h"
+#include "client/embedded/server_private.h"
+#include "client/embedded/sharing.h"
 #include "client/orlop_private.h"
 #include "server/config/config.h"
-#include "server/start/start.h"
 
-enum { WHY_BYTES = 1024 };
+enum { SHARED_POLL_MS = 10 };                             /* other processes cannot signal `changed` */
 static const uint64_t FOR_EVER_MS = UINT64_C(1000) << 30; /* 34 years, which fit a 32-bit time_t */
 
 extern ORLOP_API const struct embedded orlop_embedded;
-
-struct orlop_server {
-    const struct embedded *library; /* first: embedded.h */
-    const struct embedded_host *host;
-    struct orlop_server_options o; /* its strings are not kept */
-    struct orlop_allocator allocator;
-    struct config *config;
-    struct log *log;
-    char *data_dir;
-    bool temporary;
-    struct embedded_calls *embedded;
-    struct publisher publisher;
-    struct start *start;
-    pthread_t thread;
-    locale_t locale;               /* "C", for every thread that runs the member */
-    atomic_uint refs;              /* whoever started it, and each client */
-    pthread_mutex_t shutdown_lock; /* held through a shutdown */
-    pthread_mutex_t lock;          /* of these: */
-    pthread_cond_t changed;
-    enum { STARTING, UP, ENDED } state;
-    struct server *member; /* that runs now */
-    bool closed;           /* to new clients */
-    bool stopping;
-    bool ready, joined;    /* in its current run; `joined` is for --auto-join */
-    char waits[WHY_BYTES]; /* the reason that --auto-join or discovery gave last; "": none */
-    struct list clients;   /* struct attachment, until the client is shut down */
-    char why[WHY_BYTES];
-    /* The port of orlop_server_endpoint(). It stays bound while the member restarts. */
-    struct {
-        enum { PORT_CLOSED, PORT_OPENING, PORT_SERVED, PORT_FAILED } state;
-        int fd;
-        char url[sizeof "http://127.0.0.1:65535"], why[WHY_BYTES];
-    } port;
-};
 
 struct attachment {
     struct list link;
@@ -122,12 +86,25 @@ static bool choose_directory(struct orlop_server *s, const char *data_dir)
         s->config->data_dir = s->data_dir;
         return true;
     }
+    if (s->o.shared)
+        return refuse(s, "a shared store needs data_dir", "name the same directory in every process");
     buf_printf(&path, "%s/orlop-XXXXXX", parent == NULL || *parent == '\0' ? "/tmp" : parent);
     buf_append_byte(&path, '\0');
     s->data_dir = (char *)path.data;
     s->config->data_dir = s->data_dir;
     s->temporary = mkdtemp(s->data_dir) != NULL;
     return s->temporary || refuse(s, s->data_dir, strerror(errno));
+}
+
+/* The path becomes absolute, because the program may change its directory before it takes over. */
+static bool share_directory(struct orlop_server *s)
+{
+    if (!s->o.shared)
+        return true;
+    s->sharing = sharing_join(s->data_dir, config_settings(s->config), s->why, sizeof s->why);
+    if (s->sharing != NULL)
+        s->config->data_dir = sharing_directory(s->sharing);
+    return s->sharing != NULL;
 }
 
 static int remove_entry(const char *path, const struct stat *st, int type, struct FTW *at)
@@ -168,7 +145,7 @@ static bool open_log(struct orlop_server *s)
 
 /* --- the loopback port, with the lock held ---------------------------------------------------- */
 
-static void close_port(struct orlop_server *s)
+void embedded_close_port(struct orlop_server *s)
 {
     if (s->port.state == PORT_OPENING || s->port.state == PORT_SERVED)
         close(s->port.fd);
@@ -181,7 +158,7 @@ static void port_adopted(void *ctx, const char *error)
 
     pthread_mutex_lock(&s->lock);
     if (error != NULL) {
-        close_port(s);
+        embedded_close_port(s);
         snprintf(s->port.why, sizeof s->port.why, "%s", error);
     }
     s->port.state = error != NULL ? PORT_FAILED : PORT_SERVED;
@@ -191,8 +168,11 @@ static void port_adopted(void *ctx, const char *error)
 
 static void serve_port(struct orlop_server *s)
 {
+    const char *url = s->sharing != NULL ? sharing_url(s->sharing) : s->port.url;
+
     if (s->member != NULL && (s->port.state == PORT_OPENING || s->port.state == PORT_SERVED))
-        server_adopt_socket(s->member, &(struct server_socket){s->port.fd, s->port.url, port_adopted, s});
+        server_adopt_socket(s->member,
+                            &(struct server_socket){s->port.fd, url, port_adopted, s, .trusted = s->sharing != NULL});
 }
 
 static void open_port(struct orlop_server *s)
@@ -208,6 +188,8 @@ static const char *find_endpoint(struct orlop_server *s, char *why, size_t why_s
 {
     const char *url = endpoint_configured(s->config);
 
+    if (url == NULL && s->sharing != NULL)
+        url = sharing_url(s->sharing);
     if (url == NULL && !s->closed && s->state == UP && (s->port.state == PORT_CLOSED || s->port.state == PORT_FAILED))
         open_port(s);
     while (s->port.state == PORT_OPENING && s->member != NULL) /* otherwise connections wait for the member */
@@ -225,6 +207,62 @@ static const char *find_endpoint(struct orlop_server *s, char *why, size_t why_s
     return NULL;
 }
 
+/* --- whether the member serves, with the lock held ---------------------------------------------- */
+
+/* Of the member in this process. NULL: it serves. */
+static const char *obstacle(const struct orlop_server *s)
+{
+    if (s->stopping)
+        return "its process is stopping";
+    if (s->sharing != NULL && s->port.state == PORT_FAILED)
+        return s->port.why;
+    if (s->ready && (s->joined || !s->config->auto_join))
+        return NULL;
+    return s->waits[0] != '\0' ? s->waits
+           : s->member == NULL ? "it is opening its data"
+                               : "it needs a leader, and so a quorum of the members";
+}
+
+static void announce(struct orlop_server *s)
+{
+    if (s->sharing != NULL)
+        sharing_announce(s->sharing, obstacle(s));
+}
+
+static enum orlop_code own_state(const struct orlop_server *s, char reason[WHY_BYTES])
+{
+    const char *text = s->state == ENDED ? s->why : obstacle(s);
+
+    if (text == NULL)
+        return ORLOP_OK;
+    snprintf(reason, WHY_BYTES, "%s", text);
+    return s->state == ENDED ? ORLOP_UNAVAILABLE : ORLOP_DEADLINE_EXCEEDED;
+}
+
+static enum orlop_code report_state(const struct orlop_server *s, char *why, size_t why_size)
+{
+    char reason[WHY_BYTES];
+    enum orlop_code code;
+
+    if (s->closed) {
+        snprintf(why, why_size, "the embedded server was stopped");
+        return ORLOP_UNAVAILABLE;
+    }
+    code = s->sharing != NULL ? shared_state(s, reason) : own_state(s, reason);
+    if (code != ORLOP_OK)
+        snprintf(why, why_size, "%s: %s",
+                 code == ORLOP_UNAVAILABLE ? "the embedded server has failed" : "the member does not serve yet",
+                 reason);
+    return code;
+}
+
+void embedded_sleep(struct orlop_server *s, uint64_t until_ms)
+{
+    const struct timespec until = {(time_t)(until_ms / 1000), (long)(until_ms % 1000) * 1000000};
+
+    pthread_cond_timedwait(&s->changed, &s->lock, &until);
+}
+
 /* --- the member's thread ---------------------------------------------------------------------- */
 
 static void set_state(struct orlop_server *s, int state)
@@ -233,7 +271,9 @@ static void set_state(struct orlop_server *s, int state)
     if (s->state != ENDED)
         s->state = state;
     if (state == ENDED)
-        close_port(s);
+        embedded_close_port(s);
+    else
+        announce(s);
     pthread_cond_broadcast(&s->changed);
     pthread_mutex_unlock(&s->lock);
 }
@@ -271,11 +311,14 @@ static void running(void *ctx, struct server *member)
 {
     struct orlop_server *s = ctx;
 
+    s->host->engine_started();
     pthread_mutex_lock(&s->lock);
     s->member = member;
     s->waits[0] = '\0';
-    if (member == NULL)
+    if (member == NULL) {
         s->ready = s->joined = false;
+        announce(s);
+    }
     serve_port(s);
     pthread_cond_broadcast(&s->changed);
     pthread_mutex_unlock(&s->lock);
@@ -283,19 +326,53 @@ static void running(void *ctx, struct server *member)
         set_state(s, UP);
 }
 
+static const char *advice(const struct orlop_server *s, const char *why)
+{
+    if (strstr(why, err_text(ERR_LOCKED)) == NULL)
+        return "";
+    return s->o.shared ? ". It did not open the store with the option `shared`"
+                       : ", or open the store with the option `shared` in every process";
+}
+
+enum start_end embedded_run_member(struct orlop_server *s)
+{
+    struct start *start = start_new(&(struct start_options){
+        .host = {s->config, log_logger(s->log), ready, begin_thread, s, s->embedded, &s->publisher},
+        .waiting = waiting,
+        .running = running});
+    enum start_end end;
+    const char *why;
+
+    pthread_mutex_lock(&s->lock);
+    s->start = start;
+    if (s->stopping)
+        start_stop(start);
+    pthread_mutex_unlock(&s->lock);
+    end = start_run(start);
+    why = end == START_STOPPED ? "the member was removed from its cluster" : start_why(start);
+    pthread_mutex_lock(&s->lock);
+    snprintf(s->why, sizeof s->why, "%s%s", why, advice(s, why));
+    s->start = NULL;
+    pthread_mutex_unlock(&s->lock);
+    start_free(start);
+    return end;
+}
+
 static void *run(void *arg)
 {
     struct orlop_server *s = arg;
-    enum start_end end;
     bool was_up, stopping;
 
     s->locale = newlocale(LC_ALL_MASK, "C", (locale_t)0);
     begin_thread(s);
-    end = start_run(s->start);
+    if (s->sharing != NULL)
+        shared_run(s);
+    else
+        embedded_run_member(s);
     pthread_mutex_lock(&s->lock);
     stopping = s->stopping;
-    snprintf(s->why, sizeof s->why, "%s",
-             end == START_STOPPED ? "the member was removed from its cluster" : start_why(s->start));
+    if (stopping)
+        snprintf(s->why, sizeof s->why, "its process is stopping");
     pthread_mutex_unlock(&s->lock);
     was_up = s->state == UP; /* only this thread changes it */
     set_state(s, ENDED);
@@ -313,6 +390,7 @@ static void *run(void *arg)
 
 static void close_files(struct orlop_server *s)
 {
+    sharing_leave(s->sharing);
     remove_directory(s);
     log_close(s->log);
 }
@@ -323,7 +401,7 @@ static void unref_server(struct orlop_server *s)
 
     if (atomic_fetch_sub(&s->refs, 1) != 1)
         return;
-    start_free(s->start);
+    sharing_free(s->sharing);
     embedded_calls_free(s->embedded);
     publisher_deinit(&s->publisher);
     config_free(s->config);
@@ -337,13 +415,8 @@ static void unref_server(struct orlop_server *s)
 /* True: it is up. */
 static bool start(struct orlop_server *s)
 {
-    const struct start_options o = {
-        .host = {s->config, log_logger(s->log), ready, begin_thread, s, s->embedded, &s->publisher},
-        .waiting = waiting,
-        .running = running};
     bool up;
 
-    s->start = start_new(&o);
     if (s->host->thread_start(&s->thread, run, s) != OK)
         return refuse(s, "cannot start a thread", strerror(errno));
     pthread_mutex_lock(&s->lock);
@@ -356,15 +429,15 @@ static bool start(struct orlop_server *s)
     return up;
 }
 
-static struct orlop_server *start_server(const struct embedded_host *host, const struct orlop_server_options *o,
-                                         char *why, size_t why_size)
+static struct orlop_server *start_server(const struct embedded_host *host, const struct embedded_head *head,
+                                         const struct orlop_server_options *o, char *why, size_t why_size)
 {
     struct orlop_allocator allocator = o->allocator != NULL ? *o->allocator : (struct orlop_allocator){0};
     struct orlop_server *s;
 
     struct orlop_allocator before __attribute__((unused, cleanup(mem_use_back))) = mem_use(allocator);
     s = mem_zalloc(sizeof *s);
-    s->library = &orlop_embedded;
+    s->head = *head;
     s->host = host;
     s->o = *o;
     s->o.data_dir = NULL;
@@ -377,13 +450,24 @@ static struct orlop_server *start_server(const struct embedded_host *host, const
     thread_cond_init(&s->changed);
     s->embedded = embedded_calls_new();
     publisher_init(&s->publisher);
-    if (load_config(s, o->flags) && choose_directory(s, o->data_dir) && open_log(s) && start(s))
+    if (load_config(s, o->flags) && choose_directory(s, o->data_dir) && open_log(s) && share_directory(s) && start(s))
         return s;
     if (why != NULL)
         snprintf(why, why_size, "%s", s->why);
     close_files(s);
     unref_server(s);
     return NULL;
+}
+
+static enum orlop_code client_state(void *ctx, char *why, size_t why_size)
+{
+    struct orlop_server *s = ((struct attachment *)ctx)->server;
+    enum orlop_code code;
+
+    pthread_mutex_lock(&s->lock);
+    code = report_state(s, why, why_size);
+    pthread_mutex_unlock(&s->lock);
+    return code;
 }
 
 static void client_stopped(void *ctx)
@@ -411,7 +495,9 @@ static struct orlop_client *new_client(struct orlop_server *s, const struct orlo
         .host = s->host,
         .embedded = s->embedded,
         .publisher = &s->publisher,
+        .shared_url = s->sharing != NULL ? sharing_url(s->sharing) : NULL,
         .client = *client,
+        .state = client_state,
         .stopped = client_stopped,
         .freed = client_freed,
         .ctx = a,
@@ -454,12 +540,19 @@ static void shut_clients_down(struct orlop_server *s)
     pthread_mutex_unlock(&s->lock);
 }
 
+/* With shutdown_lock held. */
 static void stop_member(struct orlop_server *s)
 {
+    if (s->stopping)
+        return;
     pthread_mutex_lock(&s->lock);
     s->stopping = true;
+    if (s->member != NULL)
+        announce(s);
+    if (s->start != NULL)
+        start_stop(s->start);
+    pthread_cond_broadcast(&s->changed);
     pthread_mutex_unlock(&s->lock);
-    start_stop(s->start);
     embedded_calls_release(s->embedded);
     pthread_join(s->thread, NULL);
 }
@@ -477,6 +570,15 @@ static void shut_down(struct orlop_server *s)
     pthread_mutex_unlock(&s->shutdown_lock);
 }
 
+static void exiting(struct orlop_server *s)
+{
+    MEMORY_OF(s);
+
+    pthread_mutex_lock(&s->shutdown_lock);
+    stop_member(s);
+    pthread_mutex_unlock(&s->shutdown_lock);
+}
+
 static const char *endpoint(struct orlop_server *s, char *why, size_t why_size)
 {
     const char *url;
@@ -487,36 +589,19 @@ static const char *endpoint(struct orlop_server *s, char *why, size_t why_size)
     return url;
 }
 
-static enum orlop_code report_state(const struct orlop_server *s, char *why, size_t why_size)
-{
-    if (s->closed || s->state == ENDED) {
-        snprintf(why, why_size, "the embedded server %s%s",
-                 s->closed ? "was stopped" : "has failed: ", s->closed ? "" : s->why);
-        return ORLOP_UNAVAILABLE;
-    }
-    if (s->ready && (s->joined || !s->config->auto_join))
-        return ORLOP_OK;
-    snprintf(why, why_size, "the member does not serve yet: %s",
-             s->waits[0] != '\0' ? s->waits
-             : s->member == NULL ? "it is opening its data"
-                                 : "it needs a leader, and so a quorum of the members");
-    return ORLOP_DEADLINE_EXCEEDED;
-}
-
 static enum orlop_code wait_until_serving(struct orlop_server *s, int64_t timeout_ms, char *why, size_t why_size)
 {
     const uint64_t until_ms = clock_monotonic_ms() + min_u64((uint64_t)timeout_ms, FOR_EVER_MS);
-    const struct timespec until = {(time_t)(until_ms / 1000), (long)(until_ms % 1000) * 1000000};
     enum orlop_code code;
+    uint64_t now;
 
     pthread_mutex_lock(&s->lock);
-    while (report_state(s, NULL, 0) == ORLOP_DEADLINE_EXCEEDED &&
-           pthread_cond_timedwait(&s->changed, &s->lock, &until) == 0)
-        continue;
+    while (report_state(s, NULL, 0) == ORLOP_DEADLINE_EXCEEDED && (now = clock_monotonic_ms()) < until_ms)
+        embedded_sleep(s, s->sharing != NULL ? min_u64(until_ms, now + SHARED_POLL_MS) : until_ms);
     code = report_state(s, why, why_size);
     pthread_mutex_unlock(&s->lock);
     return code;
 }
 
-const struct embedded orlop_embedded = {ORLOP_VERSION, start_server, new_client,        shut_down,
-                                        unref_server,  endpoint,     wait_until_serving};
+const struct embedded orlop_embedded = {ORLOP_VERSION, start_server, new_client,         shut_down,
+                                        unref_server,  endpoint,     wait_until_serving, exiting};

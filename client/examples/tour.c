@@ -85,6 +85,11 @@ static void print_changes(void *ctx, struct orlop_reply *r)
     (void)ctx;
 }
 
+static void wake_reader(void *ctx)
+{
+    (void)ctx; /* wake the task that reads the stream with a timeout of 0 */
+}
+
 static void streams(struct orlop_client *c)
 {
     struct orlop_stream *called = orlop_open(orlop_watch(c, orlop_str("k")), print_changes, NULL);
@@ -96,6 +101,7 @@ static void streams(struct orlop_client *c)
 
     orlop_wait_ready(watch, -1); /* it reports every later write */
     orlop_pause(called, true);
+    orlop_notify(all, wake_reader, NULL);
     orlop_progress(watch);
     orlop_reply_free(orlop_next(watch, -1)); /* the progress notification */
     r = orlop_view(all, 0, -1);

@@ -38,6 +38,7 @@ struct client_status {
     bool foreign;
     /* nobody listens at any endpoint: of use to who knows endpoints alone, see endpoints.h */
     bool absent;
+    bool handover; /* the process that ran a shared store has stopped, and another takes over */
 };
 
 struct client_loop;

@@ -184,6 +184,9 @@ MUST_CHECK err_t config_close_listeners(struct config *c, char *report, size_t r
 
 /* Was the flag of this name set by flag, variable or file? */
 bool config_given(const struct config *c, const char *flag);
+/* One line "--flag=value" for each flag that was set, without passwords, and without those that name the data directory or
+ * configure the log. Valid until config_free(). */
+const char *config_settings(struct config *c);
 bool config_lists_member(const struct config *c, const char *name); /* in --initial-cluster */
 
 /* Every peer listener demands a certificate of a trusted CA. */

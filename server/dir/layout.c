@@ -4,6 +4,7 @@
 #include <stddef.h>
 
 #include "base/err.h"
+#include "base/os/shared_socket.h"
 
 /* A `*` after the name of a file covers NAME.tmp, under which dir_file_write() writes it. */
 static const struct {
@@ -22,6 +23,8 @@ static const struct {
     {DIR_IN_DATA_DIR, DIR_ROLE_NEUTRAL, DIR_OLD_RESTORE_PATH},
     {DIR_IN_DATA_DIR, DIR_ROLE_NEUTRAL, "orlop.cluster*"}, /* peer URLs (joiner.h) */
     {DIR_IN_DATA_DIR, DIR_ROLE_NEUTRAL, "fixtures"},       /* the certificates of --auto-tls */
+    {DIR_IN_DATA_DIR, DIR_ROLE_NEUTRAL, SHARED_FILE_NAME},
+    {DIR_IN_DATA_DIR, DIR_ROLE_NEUTRAL, SHARED_SOCKET_NAME},
     {DIR_IN_DATA_DIR, DIR_ROLE_NEUTRAL, "lost+found"},
 
     {DIR_IN_MEMBER, DIR_ROLE_MEMBER, "wal"},

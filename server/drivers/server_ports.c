@@ -63,8 +63,8 @@ err_t server_ports_bind(const struct config *c, mode_t socket_mode, struct logge
 
             if (twin && url_is_secure(url))
                 continue;
-            err = bind_port(out, (struct server_port){url, lists[l].use, twin}, c->socket_reuse_port, report,
-                            report_size);
+            err = bind_port(out, (struct server_port){.url = url, .use = lists[l].use, .also_secure = twin},
+                            c->socket_reuse_port, report, report_size);
             if (err == OK && !is_peers && socket_mode != 0 && url_is_unix(url) &&
                 chmod(address_of(url), socket_mode) != 0)
                 log_warn(logger, "cannot set the permissions of a Unix socket", F_STR("url", url),

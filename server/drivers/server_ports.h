@@ -16,6 +16,7 @@ struct server_port {
     const char *url;
     enum port_use use;
     bool also_secure; /* the address is listed with and without TLS; the first bytes of a connection decide */
+    bool trusted;     /* see struct server_socket */
 };
 
 struct server_ports { /* zeroed: none */

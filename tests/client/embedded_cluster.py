@@ -76,10 +76,22 @@ def a_waiting_member_says_why_and_can_be_cancelled():
         server = orlop.Server("data", name="a", peers=sys.argv[1])
         assert server.endpoint().startswith("http://127.0.0.1:")
         until(lambda: "b" in fails("DEADLINE_EXCEEDED", server.wait, 0.1).replace(",", " ").split(), "the reason names a member")
-        fails("DEADLINE_EXCEEDED", server.client(timeout=0.1).put, "k", "v")
+        assert "the member does not serve yet" in fails("DEADLINE_EXCEEDED", server.client(timeout=0.1).put, "k", "v")
         threading.Timer(0.1, server.close).start()
         assert "stopped" in fails("UNAVAILABLE", server.wait)
     """, three_peers().rpartition(",")[0])  # of two missing members, the reason may name either
+
+
+@test
+def a_release_does_not_wait_for_a_lost_quorum():
+    python("""
+        a, b = (orlop.Server(name, ["--log-level=fatal", "--election-timeout=500"], name=name, peers=sys.argv[1]) for name in "ab")
+        a.wait(), b.wait()
+        lock = a.client().acquire("lock", ttl=600)
+        b.close()
+        assert "has no leader" in fails("UNAVAILABLE", lock.release)
+        a.close()
+    """, three_peers().rpartition(",")[0])
 
 
 @test

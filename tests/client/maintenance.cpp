@@ -50,6 +50,12 @@ static void use_and_misuse()
     assert(size == std::filesystem::file_size("saved.db"));
 
     server.wait(0);
+    options.data_dir = "shared";
+    options.shared = true;
+    const orlop::server first(options), second(options);
+    first.client().put("k", "v");
+    assert(second.client().get("k") == "v");
+
     options = {};
     options.name = "a";
     options.peers = {{"a", "unix://a:1"}, {"b", "unix://b:1"}};

@@ -268,7 +268,8 @@ static void begin(struct embedded_calls *p, struct embedded_call *c)
 
 bool embedded_call_is_by_master(const struct grpc_call *call)
 {
-    return call->by_master;
+    return call->by_master || (call->options->trusted && call->meta[META_TOKEN].data == NULL &&
+                               call->meta[META_AUTHORIZATION].data == NULL);
 }
 
 static void free_request(struct request *q)

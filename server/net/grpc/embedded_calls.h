@@ -63,7 +63,7 @@ void embedded_call_pause(struct embedded_call *c,
                          bool on);                  /* no messages; the handler stops at GRPC_QUEUE_HIGH bytes */
 void embedded_call_cancel(struct embedded_call *c); /* the call is gone, without `closed` */
 
-/* For handlers: nobody has to be asked who he is. No call from outside the process is one. */
+/* For handlers: the call has root access without a user. From outside the process, only on a trusted listener. */
 bool embedded_call_is_by_master(const struct grpc_call *call);
 
 #endif

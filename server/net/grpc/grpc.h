@@ -139,6 +139,7 @@ struct grpc_options {
     /* Called once for each call, on the loop of its handler, when its status is known. May be NULL. */
     void (*ended)(struct grpc_call *call, enum grpc_code code, const char *text);
     bool keeps_requests;
+    bool trusted;                     /* a call without a token has root access */
     bool histograms;                  /* record latencies in grpc_method_stats; two clock readings per call */
     const struct grpc_tracer *tracer; /* NULL: no tracing */
 };

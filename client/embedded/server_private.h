@@ -1,0 +1,59 @@
+/* server_private -- the handle of an embedded server. server.c runs its member; shared.c decides when, if processes share the store. */
+#ifndef ORLOP_CLIENT_EMBEDDED_SERVER_PRIVATE_H
+#define ORLOP_CLIENT_EMBEDDED_SERVER_PRIVATE_H
+
+#include <locale.h>
+#include <pthread.h>
+
+#include "client/embedded/client.h"
+#include "server/start/start.h"
+
+enum { WHY_BYTES = 1024 };
+
+struct orlop_server {
+    struct embedded_head head; /* first: embedded.h */
+    const struct embedded_host *host;
+    struct orlop_server_options o; /* its strings are not kept */
+    struct orlop_allocator allocator;
+    struct config *config;
+    struct log *log;
+    char *data_dir;
+    bool temporary;
+    struct sharing *sharing; /* NULL: the store is not shared */
+    struct embedded_calls *embedded;
+    struct publisher publisher;
+    pthread_t thread;
+    locale_t locale;               /* "C", for every thread that runs the member */
+    atomic_uint refs;              /* whoever started it, and each client */
+    pthread_mutex_t shutdown_lock; /* held through a shutdown */
+    pthread_mutex_t lock;          /* of these: */
+    pthread_cond_t changed;
+    enum { STARTING, UP, ENDED } state;
+    struct start *start;   /* under way; NULL: none */
+    struct server *member; /* that runs now */
+    bool closed;           /* to new clients */
+    bool stopping;
+    bool ready, joined;    /* in its current run; `joined` is for --auto-join */
+    bool cannot_own;       /* the shared store, for the reason in `why`; it goes on trying */
+    char waits[WHY_BYTES]; /* the reason that --auto-join or discovery gave last; "": none */
+    struct list clients;   /* struct attachment, until the client is shut down */
+    char why[WHY_BYTES];
+    /* The port of orlop_server_endpoint(), or the socket of a shared store. It stays bound while the member restarts. */
+    struct {
+        enum { PORT_CLOSED, PORT_OPENING, PORT_SERVED, PORT_FAILED } state;
+        int fd;
+        char url[sizeof "http://127.0.0.1:65535"], why[WHY_BYTES];
+    } port;
+};
+
+/* server.c. The first runs the member once, to its end, and sets `why`. The others need the lock. */
+enum start_end embedded_run_member(struct orlop_server *s);
+void embedded_close_port(struct orlop_server *s);
+void embedded_sleep(struct orlop_server *s, uint64_t until_ms); /* until then, or until `changed` */
+
+/* shared.c. Runs the member whenever no other process does, until it is stopped or fails. */
+void shared_run(struct orlop_server *s);
+/* With the lock held. Returns as orlop_server_wait() does, with the bare reason. */
+enum orlop_code shared_state(const struct orlop_server *s, char reason[WHY_BYTES]);
+
+#endif

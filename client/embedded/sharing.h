@@ -1,0 +1,46 @@
+/* sharing -- how the processes that share a data directory agree on options, and on the one that runs the member.
+ *
+ * They use open file description locks on single bytes of the file `orlop.shared`. The kernel releases the locks of a
+ * process that dies, so no state can be stale.
+ *
+ *   JOINING   exclusive, while a process compares or writes the options
+ *   OPEN      shared, by every process that has the store open
+ *   OWNER     exclusive, by the process that runs the member and listens on the socket
+ *   STARTED   by the owner, once the member serves or waits for others
+ *   SERVING   by the owner, while the member serves
+ *
+ * The file holds the reason why the owner's member does not serve, in SHARING_REASON_BYTES, and then the options.
+ *
+ * Invariants:
+ *   1. All processes that hold OPEN have the options in the file.
+ *   2. Only the owner creates or removes the socket. The data itself is protected by the locks of data_dir.h. */
+#ifndef ORLOP_CLIENT_EMBEDDED_SHARING_H
+#define ORLOP_CLIENT_EMBEDDED_SHARING_H
+
+#include <stdbool.h>
+#include <stddef.h>
+
+enum { SHARING_REASON_BYTES = 1024 };
+
+enum sharing_phase { SHARING_VACANT, SHARING_STARTING, SHARING_WAITING, SHARING_SERVING };
+
+struct sharing;
+
+/* Creates the directory if it is missing. `options`: lines of "--flag=value". NULL: `why` has the reason. */
+struct sharing *sharing_join(const char *data_dir, const char *options, char *why, size_t why_size);
+void sharing_leave(struct sharing *s); /* others may then use other options; accepts NULL */
+void sharing_free(struct sharing *s);  /* accepts NULL */
+
+const char *sharing_directory(const struct sharing *s); /* absolute */
+const char *sharing_url(const struct sharing *s);
+bool sharing_was_first(const struct sharing *s); /* no other process had the store open at sharing_join() */
+/* Of the owner, which may be this process. `reason` is set for SHARING_WAITING. */
+enum sharing_phase sharing_phase(const struct sharing *s, char reason[SHARING_REASON_BYTES]);
+
+bool sharing_try_own(struct sharing *s);
+/* These are for the owner. sharing_listen() returns the socket, or -1 with the reason in `why`. */
+int sharing_listen(struct sharing *s, char *why, size_t why_size);
+void sharing_announce(struct sharing *s, const char *reason); /* that the member waits for; NULL: it serves */
+void sharing_disown(struct sharing *s);
+
+#endif
