@@ -39,27 +39,27 @@ func cause(ctx context.Context, err error) error {
 	return err
 }
 
-func call(ctx context.Context, request *C.struct_orlop_request) (reply, error) {
-	if ctx.Done() == nil {
-		return checked(C.orlop_call(request))
-	}
+func call(ctx context.Context, client *clientHandle, request *C.struct_orlop_request) (reply, error) {
 	if err := ctx.Err(); err != nil {
 		C.orlop_request_free(request)
 		return reply{}, err
 	}
 	var pending *C.struct_orlop_stream
-	if r := C.orlop_try_call(request, 0, &pending); r != nil {
-		return checked(r)
+	var r *C.struct_orlop_reply
+	client.enterBlocking(-1, func(ms C.int64_t) { r = C.orlop_try_call(request, ms, &pending) })
+	if r == nil {
+		h := newStream(client, pending)
+		defer h.free()
+		if !h.park(ctx, -1, h.reading(&r)) {
+			return reply{}, ctx.Err()
+		}
 	}
-	defer C.orlop_close(pending)
-	defer cancelWith(ctx, pending)()
-	r, err := checked(C.orlop_read(pending, -1))
-	return r, cause(ctx, err)
+	return checked(r)
 }
 
 // ask runs a request and reads its reply.
 func ask[T any](ctx context.Context, client *clientHandle, request *C.struct_orlop_request, read func(reply) T) (answer T, err error) {
-	r, err := call(ctx, request)
+	r, err := call(ctx, client, request)
 	runtime.KeepAlive(client)
 	if client.refused != nil {
 		return answer, client.refused
@@ -79,11 +79,10 @@ func openUntil(ctx context.Context, client *clientHandle, request *C.struct_orlo
 		go func(h *streamHandle) {
 			select {
 			case <-ctx.Done():
-				C.orlop_cancel(h.s)
+				h.cancel()
 			case <-h.closed.done:
 			case <-client.closed.done:
 			}
-			runtime.KeepAlive(h)
 		}(s.h)
 	}
 	return s
@@ -97,12 +96,10 @@ func start(ctx context.Context, client *clientHandle, request *C.struct_orlop_re
 		return stream{}, err
 	}
 	s := open(client, request)
-	stop := cancelWith(ctx, s.h.s)
-	r, err := s.next(-1)
-	stop()
+	r, err := s.nextUntil(ctx, -1)
 	defer r.free()
 	if err == nil {
-		err = ctx.Err() // it may have been cancelled just after the reply
+		err = ctx.Err()
 	}
 	if err != nil {
 		s.Close()

@@ -1,6 +1,7 @@
 package orlop
 
 /*
+#include <stdlib.h>
 #include <orlop.h>
 */
 import "C"
@@ -9,6 +10,7 @@ import (
 	"runtime"
 	"sync"
 	"sync/atomic"
+	"unsafe"
 )
 
 // Close shuts a handle down, which releases everything but its memory. A finalizer frees the memory, so it is never freed
@@ -29,9 +31,11 @@ func (s *signal) set() {
 }
 
 type clientHandle struct {
-	c       *C.struct_orlop_client
-	refused error // invalid options: the result of every request
-	closed  *signal
+	c        *C.struct_orlop_client
+	refused  error // invalid options: the result of every request
+	closed   *signal
+	threads  chan struct{} // see enter
+	blocking atomic.Int32
 }
 
 type streamHandle struct {
@@ -39,6 +43,8 @@ type streamHandle struct {
 	client    *clientHandle
 	compacted atomic.Int64 // the compact revision of the error that ended it
 	closed    *signal
+	notifier  *notifier // apart, because C's reference to it must not keep this handle alive
+	notifying sync.Once
 }
 
 type serverHandle struct {
@@ -50,15 +56,32 @@ type serverHandle struct {
 var pinned sync.Map
 
 func ownClient(c *C.struct_orlop_client) *clientHandle {
-	h := &clientHandle{c: c, closed: newSignal()}
+	h := &clientHandle{c: c, closed: newSignal(), threads: make(chan struct{}, threadsMax)}
 	runtime.SetFinalizer(h, func(h *clientHandle) { C.orlop_client_free(h.c) })
 	return h
 }
 
+func newStream(client *clientHandle, s *C.struct_orlop_stream) *streamHandle {
+	return &streamHandle{s: s, client: client, closed: newSignal(), notifier: &notifier{}}
+}
+
 func ownStream(client *clientHandle, s *C.struct_orlop_stream) *streamHandle {
-	h := &streamHandle{s: C.orlop_retain(s), client: client, closed: newSignal()}
-	runtime.SetFinalizer(h, func(h *streamHandle) { C.orlop_close(h.s) })
+	h := newStream(client, C.orlop_retain(s))
+	runtime.SetFinalizer(h, (*streamHandle).free)
 	return h
+}
+
+func (h *streamHandle) cancel() {
+	h.client.enter(func() { C.orlop_cancel(h.s) })
+	runtime.KeepAlive(h)
+}
+
+func (h *streamHandle) free() {
+	h.client.enter(func() { C.orlop_close(h.s) })
+	if ctx := h.notifier.ctx; ctx != nil {
+		ctx.Delete()
+		C.free(unsafe.Pointer(ctx))
+	}
 }
 
 func ownServer(s *C.struct_orlop_server) *serverHandle {

@@ -61,7 +61,7 @@ type Session struct {
 	end   *ending
 }
 
-// ending is the channel of Session.Done. Waiting for it takes a thread, so that starts only on demand.
+// ending is the channel of Session.Done. Its goroutine starts only on demand.
 type ending struct {
 	once sync.Once
 	done chan struct{}

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"os/exec"
+	"runtime"
+	"runtime/pprof"
 	"strconv"
 	"strings"
 	"testing"
@@ -113,5 +115,51 @@ func BenchmarkGet(b *testing.B) {
 		if _, err = s.Get("k"); err != nil {
 			b.Fatal(err)
 		}
+	}
+}
+
+func TestASharedStoreIsTakenOver(t *testing.T) {
+	options := ServerOptions{DataDir: t.TempDir(), Shared: true}
+	first, second := must(StartWith(options)), must(StartWith(options))
+	defer second.Close()
+	watch := second.Watch("k", 0)
+	must(first.Put("k", "v"))
+	first.Close()
+	if value := must(second.Get("k")); string(value) != "v" || len(must(watch.Next(-1))) != 1 {
+		t.Errorf("%q", value)
+	}
+	if _, err := second.TCPEndpoint(); err == nil || !strings.HasSuffix(second.Endpoint(), "/orlop.sock") {
+		t.Errorf("%v, %s", err, second.Endpoint())
+	}
+}
+
+func TestWaitingGoroutinesShareThreads(t *testing.T) {
+	const goroutines = 1000
+	peers := map[string]string{"a": "unix://" + t.TempDir() + "/a", "b": "unix://" + t.TempDir() + "/b"}
+	s := must(StartWith(ServerOptions{Name: "a", Peers: peers}))
+	threads := pprof.Lookup("threadcreate")
+	before := threads.Count()
+	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
+	defer cancel()
+	follow := s.Follow("k")
+	waits := []func() error{
+		func() error { _, err := s.PutContext(ctx, "k", "v"); return err },
+		func() error { _, err := s.Acquire(ctx, "lock", 10); return err },
+		func() error { _, err := s.WatchContext(ctx, Key("k"), WatchOptions{}).Next(-1); return err },
+		func() error { _, err := follow.View(1, time.Second); return err },
+		func() error { return s.Wait(ctx) },
+	}
+	results := make(chan error)
+	for i := 0; i < goroutines; i++ {
+		go func(wait func() error) { results <- wait() }(waits[i%len(waits)])
+	}
+	for i := 0; i < goroutines; i++ {
+		if <-results == nil {
+			t.Error("a call succeeded without a quorum")
+		}
+	}
+	s.Close()
+	if created := threads.Count() - before; created > 2*threadsMax+2*runtime.GOMAXPROCS(0) {
+		t.Errorf("%d threads were created", created)
 	}
 }

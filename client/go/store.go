@@ -15,6 +15,7 @@ import (
 	"runtime"
 	"sort"
 	"strings"
+	"time"
 	"unsafe"
 )
 
@@ -39,6 +40,11 @@ type ServerOptions struct {
 	BackupTarget              string   // of the continuous backup: file:///DIR or s3://BUCKET/PREFIX
 	MemoryBudget              uint64   // in bytes
 	Flags                     []string // any server flags, which override the options other than DataDir
+
+	// Shared lets several processes open DataDir at once, all with the same options. One runs the member, and all reach it through a
+	// socket in the directory. When that process stops or dies, another takes over: requests wait, and watches, leases and locks
+	// continue. A write that was in flight fails with an Error named UNAVAILABLE, and may have been applied.
+	Shared bool
 }
 
 func (o ServerOptions) peerList() string {
@@ -60,6 +66,9 @@ func StartWith(o ServerOptions) (*Store, error) {
 	if strings.Contains(strings.Join(o.Flags, "")+o.DataDir+o.Name+o.peerList()+o.CAFile+o.CertFile+o.KeyFile+o.BackupTarget, "\x00") {
 		return nil, invalid("a flag or option contains a zero byte")
 	}
+	if o.Shared {
+		return o.startShared()
+	}
 	folder, err := os.MkdirTemp("", "orlop-socket-")
 	if err != nil {
 		return nil, err
@@ -74,6 +83,20 @@ func StartWith(o ServerOptions) (*Store, error) {
 	return &Store{Client{ownClient(C.orlop_server_client(server))}, ownServer(server), folder, firstClientURL(o.Flags)}, nil
 }
 
+func (o ServerOptions) startShared() (*Store, error) {
+	o.Flags = append([]string{"--log-level=error"}, o.Flags...)
+	server, err := o.start()
+	if err != nil {
+		return nil, err
+	}
+	s := &Store{Client: Client{ownClient(C.orlop_server_client(server))}, server: ownServer(server)}
+	if s.endpoint, err = s.url(); err != nil {
+		s.Close()
+		return nil, err
+	}
+	return s, nil
+}
+
 func (o ServerOptions) start() (*C.struct_orlop_server, error) {
 	var texts cStrings
 	defer texts.free()
@@ -85,10 +108,10 @@ func (o ServerOptions) start() (*C.struct_orlop_server, error) {
 	options := C.struct_orlop_server_options{
 		flags: list, data_dir: texts.option(o.DataDir), name: texts.option(o.Name), peers: texts.option(o.peerList()),
 		ca_file: texts.option(o.CAFile), cert_file: texts.option(o.CertFile), key_file: texts.option(o.KeyFile),
-		backup_target: texts.option(o.BackupTarget), memory_budget: C.uint64_t(o.MemoryBudget),
+		backup_target: texts.option(o.BackupTarget), memory_budget: C.uint64_t(o.MemoryBudget), shared: C.bool(o.Shared),
 	}
 	options.struct_size = C.size_t(unsafe.Sizeof(options))
-	var why [512]C.char
+	var why [1024]C.char
 	if server := C.orlop_server_start(&options, &why[0], C.size_t(len(why))); server != nil {
 		return server, nil
 	}
@@ -112,11 +135,10 @@ func firstClientURL(flags []string) (url string) {
 // Wait waits until the member has joined its cluster and serves requests. If ctx ends first, the error wraps ctx.Err() and says
 // what the member waits for, and the member goes on trying. Close cancels the start.
 func (s *Store) Wait(ctx context.Context) error {
-	const sliceMs = 50
 	defer runtime.KeepAlive(s.server)
 	var why [1024]C.char
-	for wait := C.int64_t(0); ; wait = sliceMs {
-		switch code := C.orlop_server_wait(s.server.s, wait, &why[0], C.size_t(len(why))); {
+	for ; ; time.Sleep(10 * time.Millisecond) {
+		switch code := C.orlop_server_wait(s.server.s, 0, &why[0], C.size_t(len(why))); {
 		case code == C.ORLOP_OK:
 			return nil
 		case code != C.ORLOP_DEADLINE_EXCEEDED:
@@ -128,13 +150,22 @@ func (s *Store) Wait(ctx context.Context) error {
 }
 
 // Endpoint returns a private Unix socket, for etcd's Go client in a process of the same user, or the first of --listen-client-urls.
+// For a shared store, it is the socket in DataDir unless the flags configure a TCP listener.
 func (s *Store) Endpoint() string {
 	return s.endpoint
 }
 
 // TCPEndpoint returns a URL for any etcd client. Unless the flags configure a TCP listener, the first call opens a free port on
-// 127.0.0.1, which every local user can reach.
+// 127.0.0.1, which every local user can reach. A shared store opens none.
 func (s *Store) TCPEndpoint() (string, error) {
+	url, err := s.url()
+	if strings.HasPrefix(url, "unix:") {
+		return "", errors.New("a shared store opens no port by itself: use Endpoint, or set --listen-client-urls")
+	}
+	return url, err
+}
+
+func (s *Store) url() (string, error) {
 	defer runtime.KeepAlive(s.server)
 	var why [512]C.char
 	url := C.orlop_server_endpoint(s.server.s, &why[0], C.size_t(len(why)))

@@ -14,6 +14,7 @@ import "C"
 import (
 	"context"
 	"runtime"
+	"strings"
 	"sync"
 	"time"
 )
@@ -25,7 +26,9 @@ type stream struct {
 }
 
 func open(client *clientHandle, request *C.struct_orlop_request) stream {
-	return stream{ownStream(client, C.orlop_open(request, nil, nil)), context.Background()}
+	s := stream{ctx: context.Background()}
+	client.enter(func() { s.h = ownStream(client, C.orlop_open(request, nil, nil)) })
+	return s
 }
 
 // Close ends it, and wakes the goroutines that wait for it.
@@ -33,7 +36,7 @@ func (s *stream) Close() {
 	if s.h == nil {
 		return
 	}
-	C.orlop_cancel(s.h.s)
+	s.h.cancel()
 	s.h.closed.set()
 	pinned.Delete(s.h)
 }
@@ -46,22 +49,21 @@ func timeout(d time.Duration) int64 {
 	return (d - 1).Milliseconds() + 1
 }
 
-func milliseconds(wait time.Duration) C.int64_t {
-	if wait < 0 {
-		return -1
-	}
-	return C.int64_t(timeout(wait))
-}
-
 // next has no reply when nothing came in time.
 func (s *stream) next(wait time.Duration) (reply, error) {
+	return s.nextUntil(context.Background(), wait)
+}
+
+// nextUntil also has no reply when ctx has ended.
+func (s *stream) nextUntil(ctx context.Context, wait time.Duration) (reply, error) {
 	if err := s.ctx.Err(); err != nil {
 		return reply{}, err
 	}
 	if err := s.h.client.refused; err != nil {
 		return reply{}, err
 	}
-	r := C.orlop_read(s.h.s, milliseconds(wait))
+	var r *C.struct_orlop_reply
+	s.h.await(ctx, wait, s.h.reading(&r))
 	runtime.KeepAlive(s.h)
 	if r == nil {
 		return reply{}, nil
@@ -104,7 +106,10 @@ type WatchOptions struct {
 func (c *Client) WatchContext(ctx context.Context, keys Keys, o WatchOptions) *Watch {
 	request := with(keys.bound(C.watch(c.h.c, keys.key)), C.ORLOP_REVISION, o.Revision)
 	s := openUntil(ctx, c.h, withFlag(request, C.ORLOP_PREV_KV, o.Previous))
-	C.orlop_wait_ready(s.h.s, -1)
+	const checkTimeout = 50 * time.Millisecond // the library checks the client's timeout only while it is asked
+	for ready := false; !ready; {
+		ready = s.h.await(context.Background(), checkTimeout, func(ms C.int64_t) bool { return bool(C.orlop_wait_ready(s.h.s, ms)) })
+	}
 	return &Watch{s}
 }
 
@@ -149,7 +154,12 @@ func (f *Follow) View(revision int64, wait time.Duration) (*View, error) {
 	if err := f.h.client.refused; err != nil {
 		return nil, err
 	}
-	r, err := checked(C.orlop_view(f.h.s, C.int64_t(revision), milliseconds(wait)))
+	var r reply
+	var err error
+	f.h.await(context.Background(), wait, func(ms C.int64_t) bool {
+		r, err = checked(C.orlop_view(f.h.s, C.int64_t(revision), ms))
+		return err == nil || !strings.Contains(err.Error(), "the view has not come") // else the stream has ended, whatever the code
+	})
 	runtime.KeepAlive(f.h)
 	if err != nil {
 		return nil, cause(f.ctx, err)
