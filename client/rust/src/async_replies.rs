@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicPtr, Ordering};
 use std::sync::{Arc, Mutex};
 use std::task::{Context, Poll, Waker};
 
-use crate::{sys, AsyncClient, Reply, Result};
+use crate::{sys, AsyncClient, Error, Reply, Result};
 
 #[derive(Default)]
 struct Queue {
@@ -91,6 +91,16 @@ impl Replies {
     }
     pub(crate) async fn next(&mut self) -> Result<Reply> {
         self.inbox.next().await
+    }
+    /// Waits for the error that ends the stream. It asks the library first, because `deliver` gets nothing while the stream is paused.
+    pub(crate) async fn end(&mut self) -> Error {
+        loop {
+            let reply = unsafe { sys::orlop_read(self.inbox.stream.load(Ordering::Acquire), 0) };
+            let result = if reply.is_null() { self.next().await } else { Reply::checked(reply) };
+            if let Err(error) = result {
+                return error;
+            }
+        }
     }
     pub(crate) fn compact_revision(&self) -> Option<i64> {
         *self.inbox.compact_revision.lock().unwrap()

@@ -6,15 +6,6 @@ use crate::lock::owner;
 use crate::sys::{self, bytes, with};
 use crate::{AsyncClient, Compare, Error, Get, KeyValue, Keys, Relation, Reply, Result, WatchOptions};
 
-/// Skips renewals.
-async fn end_of(replies: &mut Replies) -> Error {
-    loop {
-        if let Err(error) = replies.next().await {
-            return error;
-        }
-    }
-}
-
 /// Reports every change in order, also across lost connections.
 pub struct AsyncWatch(Replies);
 
@@ -64,9 +55,9 @@ impl AsyncSession {
     pub fn lease(&self) -> i64 {
         self.lease
     }
-    /// Waits until the lease may have expired, and returns the reason.
+    /// Waits until the lease may have expired, and returns the reason. After that, its first poll is ready.
     pub async fn lost(&mut self) -> Error {
-        end_of(&mut self.replies).await
+        self.replies.end().await
     }
 }
 
@@ -98,9 +89,9 @@ impl AsyncLock {
     pub fn guard(&self) -> Compare {
         Compare::create_revision(Keys::key(self.key()), Relation::Equal, self.revision())
     }
-    /// Waits until the lock may no longer be held, and returns the reason.
+    /// Waits until the lock may no longer be held, and returns the reason. After that, its first poll is ready.
     pub async fn lost(&mut self) -> Error {
-        end_of(&mut self.replies).await
+        self.replies.end().await
     }
     /// Returns when the lock is released. Fails with `NOT_FOUND` if it was lost before.
     pub async fn release(self) -> Result<()> {

@@ -40,6 +40,7 @@ pub struct ServerOptions {
     tls: [Option<Vec<u8>>; 3],
     backup_target: Option<Vec<u8>>,
     memory_budget: u64,
+    shared: bool,
     flags: Vec<String>,
 }
 
@@ -74,6 +75,12 @@ impl ServerOptions {
     pub fn memory_budget(self, bytes: u64) -> Self {
         ServerOptions { memory_budget: bytes, ..self }
     }
+    /// Several processes may open the data directory at once, all with the same options. One runs the member, and the clients of
+    /// all reach it through a socket in the directory. When that process stops or dies, another takes over: requests wait, and
+    /// watches, leases and locks continue. A write that was in flight fails with `UNAVAILABLE`, and may have been applied.
+    pub fn shared(self, shared: bool) -> Self {
+        ServerOptions { shared, ..self }
+    }
     /// Adds any server flag, such as `--auto-restore`. Flags override the other options.
     pub fn flag(mut self, flag: &str) -> Self {
         self.flags.push(flag.into());
@@ -102,6 +109,7 @@ impl ServerOptions {
             key_file: text(&self.tls[2])?,
             backup_target: text(&self.backup_target)?,
             memory_budget: self.memory_budget,
+            shared: self.shared,
             ..unsafe { std::mem::zeroed() }
         };
         let mut why = [0; 512];
@@ -143,6 +151,7 @@ impl Server {
         }
     }
     /// A URL for any etcd client. Unless the flags configure a TCP listener, the first call opens a free port on 127.0.0.1.
+    /// A shared store returns its Unix socket instead.
     pub fn endpoint(&self) -> Result<String> {
         let mut why = [0; 512];
         let url = unsafe { sys::orlop_server_endpoint(self.0 .0, why.as_mut_ptr(), why.len()) };

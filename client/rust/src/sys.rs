@@ -93,6 +93,7 @@ pub struct server_options {
     pub key_file: *const c_char,
     pub backup_target: *const c_char,
     pub memory_budget: u64,
+    pub shared: bool,
 }
 
 pub const TIMEOUT_MS: c_int = 0;

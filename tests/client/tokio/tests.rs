@@ -125,3 +125,30 @@ fn a_client_keeps_its_server_running() -> Result<()> {
     assert_eq!(Builder::new_current_thread().build().unwrap().block_on(client.put("k", "v"))?, 2);
     Ok(())
 }
+
+#[test]
+fn the_first_poll_reports_a_lock_that_is_lost() -> Result<()> {
+    run(|c| async move {
+        let mut lock = c.acquire("lock", 600).await?;
+        let mut cache = c.follow("lock/");
+        while cache.changes().await?.count() != 1 {}
+        c.execute(Delete::new(Keys::key(lock.key()))).await?;
+        while cache.changes().await?.count() != 0 {}
+        c.put("after", "the events").await?;
+        for _ in 0..2 {
+            let mut lost = std::pin::pin!(lock.lost());
+            assert!(std::future::poll_fn(|context| std::task::Poll::Ready(lost.as_mut().poll(context).is_ready())).await);
+        }
+        Ok(())
+    })
+}
+
+#[test]
+fn a_shared_store_is_taken_over() -> Result<()> {
+    let options = ServerOptions::new().data_dir(std::env::temp_dir().join(format!("shared-{}", std::process::id()))).shared(true);
+    let (first, second) = (options.start()?, options.start()?);
+    first.client().put("k", "v")?;
+    drop(first);
+    assert_eq!(second.client().get("k")?, Some("v".into()));
+    Ok(())
+}
