@@ -202,3 +202,52 @@ def named_options_that_contradict_each_other_are_refused():
             assert text in fails("FAILED_PRECONDITION", orlop.Server, "data", **options), options
         assert os.listdir() == []
     ''')
+
+
+@test
+def lost_is_right_without_parentheses():
+    python('''
+        async def main(etcd):
+            async with etcd.acquire("async", ttl=600) as lock, etcd.session(600) as session:
+                assert not lock.lost and not session.lost and not await lock.lost()
+                await etcd.delete(lock.key)
+                while not lock.lost:
+                    await asyncio.sleep(0.001)
+                assert await lock.lost(timeout=0)
+            assert session.lost
+        with orlop.Server() as server, server.client() as etcd:
+            with etcd.acquire("lock", ttl=600) as lock, etcd.session(600) as session:
+                assert not lock.lost and not session.lost and lock.lost() is False
+                etcd.delete(lock.key)
+                until(lambda: bool(lock.lost), "the loss")
+            assert session.lost and orlop.Lock.lost(lock)
+            asyncio.run(main(server.async_client()))
+    ''')
+
+
+@test
+def an_async_watch_cache_is_complete_when_it_has_started():
+    python('''
+        async def fails_with(kind, call):
+            (result,) = await asyncio.gather(call, return_exceptions=True)
+            assert isinstance(result, kind), repr(result)
+        async def main(etcd):
+            async with etcd.follow("k") as empty:
+                assert len(await empty.view(timeout=0)) == 0 and await empty.changes() == []
+            await fails_with(orlop.Error, empty.changes())
+            await etcd.put_all({f"k{i}": "v" for i in range(300)})
+            cache = await etcd.follow("k")
+            assert len(await cache.view(timeout=0)) == len(await cache.changes(0)) == 300
+            assert await cache.changes(0.01) == []
+            await fails_with(asyncio.TimeoutError, asyncio.wait_for(cache.changes(), 0.01))
+            await fails_with(orlop.Timeout, cache.view(10**6, timeout=0.01))
+            changes, revision = await asyncio.gather(cache.changes(), etcd.put("k1", "new"))
+            assert [event.value for event in changes] == [b"new"]
+            assert (await cache.view(await etcd.put("elsewhere", ""))).revision > revision
+            waiting = asyncio.ensure_future(cache.changes())
+            await asyncio.sleep(0)
+            etcd.close()
+            await fails_with(orlop.Error, waiting)
+        with orlop.Server() as server:
+            asyncio.run(main(server.async_client()))
+    ''')

@@ -40,6 +40,7 @@ from ._arguments import Pairs as Pairs
 from ._arguments import Path as Path
 from ._arguments import Text as Text
 from ._async_client import AsyncClient
+from ._async_follow import AsyncFollow
 from ._async_locks import AsyncLeadership, AsyncLock
 from ._async_streams import AsyncObserver, AsyncSession, AsyncWatch, Opening
 from ._client import Client
@@ -54,10 +55,10 @@ from ._types import Alarm, AlarmType, Event, LeaseStatus, Member, Pair, Result, 
 __version__ = "0.5.0"
 
 __all__ = [
-    "Alarm", "AlarmType", "AsyncClient", "AsyncLeadership", "AsyncLock", "AsyncObserver", "AsyncSession", "AsyncWatch", "Client", "Code",
-    "Compacted", "Compare", "Delete", "Error", "Event", "Follow", "Get", "Leadership", "LeaseStatus", "Lock", "LockHeld", "Member",
-    "Observer", "Opening", "Operation", "Pair", "PermissionDenied", "Put", "QuotaExceeded", "Result", "Server", "Session", "Status",
-    "Timeout", "Txn", "Unavailable", "View", "Watch",
+    "Alarm", "AlarmType", "AsyncClient", "AsyncFollow", "AsyncLeadership", "AsyncLock", "AsyncObserver", "AsyncSession", "AsyncWatch",
+    "Client", "Code", "Compacted", "Compare", "Delete", "Error", "Event", "Follow", "Get", "Leadership", "LeaseStatus", "Lock", "LockHeld",
+    "Member", "Observer", "Opening", "Operation", "Pair", "PermissionDenied", "Put", "QuotaExceeded", "Result", "Server", "Session",
+    "Status", "Timeout", "Txn", "Unavailable", "View", "Watch",
 ]
 
 for _exception in Error, *Error.__subclasses__():

@@ -6,8 +6,9 @@ from collections.abc import AsyncGenerator, Callable, Sequence
 from typing import Optional
 
 from ._arguments import Lease, Pairs, Path, Text, _bytes
+from ._async_follow import AsyncFollow
 from ._async_locks import AsyncLeadership, AsyncLock
-from ._async_streams import AsyncObserver, AsyncSession, AsyncWatch, Opening, _Answers, _AsyncStream, _Changes
+from ._async_streams import AsyncObserver, AsyncSession, AsyncWatch, Opening, _Answers, _AsyncHandle, _Changes
 from ._c import Handle, lib
 from ._errors import Code, Error
 from ._operations import Compare, Get, Operation, Order, Put, Txn
@@ -39,7 +40,7 @@ class AsyncClient(_Requests):
         self._fd = lib.orlop_client_fd(self._client)
         self._closed = False
         self._timer: Optional[asyncio.TimerHandle] = None
-        self._streams: set[_AsyncStream] = set()  # the library calls back into them, so they must not be collected
+        self._streams: set[_AsyncHandle] = set()  # the library calls back into them, so they must not be collected
         self._check_loop()
 
     def _check_loop(self) -> None:
@@ -126,8 +127,15 @@ class AsyncClient(_Requests):
         return (await self.execute(self._replace(key, old, new))).succeeded
 
     def changes(self, prefix: Text) -> AsyncGenerator[Event, None]:
-        """Yields every key below a prefix, then every change, also across compactions. A slow reader gets each key's latest change."""
+        """Yields every key below a prefix, then every change, also across compactions. A slow reader gets each key's latest change.
+
+        It does not say when the first listing is complete. follow() does.
+        """
         return _Changes(self, lambda: self._follow(prefix))
+
+    def follow(self, prefix: Text) -> Opening[AsyncFollow]:
+        """Starts a watch cache of a prefix. Once it has been awaited or entered, it holds every key."""
+        return Opening(lambda: AsyncFollow(self, lambda: self._follow(prefix)))
 
     async def pairs(self, prefix: Text) -> list[Pair]:
         """All pairs whose keys begin with `prefix`, sorted by key."""

@@ -7,6 +7,7 @@ from ._arguments import Text
 from ._async_streams import _AsyncStream
 from ._errors import Error
 from ._locks import _Ownership
+from ._lost import _Lost
 
 _L = TypeVar("_L", bound="AsyncLock")
 
@@ -22,11 +23,18 @@ class AsyncLock(_AsyncStream, _Ownership):
         self._check_held(self._closed)
         return self
 
-    async def lost(self, timeout: Optional[float] = 0) -> bool:
-        """True as soon as it may no longer be held. Waits up to `timeout` seconds for that; None waits for ever."""
-        ended = await self._ended(timeout)
+    def _is_lost(self) -> bool:
+        ended = super()._is_lost()
         self._settled |= ended
         return ended
+
+    @_Lost
+    async def lost(self, timeout: Optional[float] = 0) -> bool:
+        """True as soon as it may no longer be held. Waits up to `timeout` seconds for that; None waits for ever.
+
+        As a condition, `lost` without parentheses or await checks without waiting.
+        """
+        return await self._ended(timeout)
 
     async def release(self) -> None:
         """Returns when it is released. Raises an Error if it had been lost and lost() has not reported that.

@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Any, Generic, Optional, TypeVar
 from ._arguments import _Leased, _wait_seconds
 from ._c import Handle, lib, open_stream
 from ._errors import Code, Error
+from ._lost import _Lost
 from ._reply import _Reply
 from ._types import Event, Pair
 
@@ -21,7 +22,7 @@ if TYPE_CHECKING:
 _EACH = c.CFUNCTYPE(None, c.c_void_p, c.c_void_p)
 _READY_POLL_SECONDS = 0.05
 
-_S = TypeVar("_S", bound="_AsyncStream")
+_S = TypeVar("_S", bound="_AsyncHandle")
 _T = TypeVar("_T")
 
 
@@ -105,14 +106,16 @@ class _Answers:
         self._came.set()
 
 
-class _AsyncStream:
+class _AsyncHandle:
     """Lives until it or its client is closed."""
 
-    def __init__(self, owner: AsyncClient, request: int) -> None:
+    def __init__(self, owner: AsyncClient) -> None:
         self._owner = owner
         self._closed = False
-        self._answers = _Answers(owner, request)
         owner._streams.add(self)
+
+    def _end(self) -> None:
+        raise NotImplementedError
 
     async def _start(self) -> None:
         """Waits until the stream is usable."""
@@ -123,7 +126,7 @@ class _AsyncStream:
             return
         self._closed = True
         self._owner._streams.discard(self)
-        self._answers.close()
+        self._end()
         self._owner._arm()
 
     async def __aenter__(self: _S) -> _S:
@@ -131,6 +134,15 @@ class _AsyncStream:
 
     async def __aexit__(self, *_: object) -> None:
         self.close()
+
+
+class _AsyncStream(_AsyncHandle):
+    def __init__(self, owner: AsyncClient, request: int) -> None:
+        self._answers = _Answers(owner, request)
+        super().__init__(owner)
+
+    def _end(self) -> None:
+        self._answers.close()
 
     async def _ended(self, timeout: Optional[float]) -> bool:
         """Skips replies until the stream ends or the timeout expires."""
@@ -146,6 +158,9 @@ class _AsyncStream:
                 await asyncio.wait_for(drain(), None if seconds == math.inf else seconds)
             except asyncio.TimeoutError:
                 pass
+        return self._is_lost()
+
+    def _is_lost(self) -> bool:
         try:
             while self._answers.poll():
                 pass
@@ -280,9 +295,11 @@ class AsyncSession(_AsyncStream, _Leased):
     async def _start(self) -> None:
         self.lease = (await self._answers.next()).number("LEASE_ID")
 
+    @_Lost
     async def lost(self, timeout: Optional[float] = 0) -> bool:
         """True as soon as the lease may have expired. Waits up to `timeout` seconds for that; None waits for ever.
 
         A revoked lease is noticed at the next renewal, within a third of its TTL.
+        As a condition, `lost` without parentheses or await checks without waiting.
         """
         return await self._ended(timeout)

@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING, Optional, TypeVar
 from ._arguments import Text, _bytes, _Leased
 from ._c import Handle, borrow, lib
 from ._errors import Code, Error
+from ._lost import _Lost
 from ._operations import Compare
 from ._reply import _Reply
 from ._streams import _pinned, _Stream
@@ -69,8 +70,15 @@ class Lock(_Stream, _Ownership):
         _pinned.pop(self._stream, None)  # if __exit__ is interrupted, dropping the lock releases it
         return self
 
+    def _is_lost(self) -> bool:
+        return self.lost(0)
+
+    @_Lost
     def lost(self, timeout: Optional[float] = 0) -> bool:
-        """True as soon as it may no longer be held. Waits up to `timeout` seconds for that; None waits for ever."""
+        """True as soon as it may no longer be held. Waits up to `timeout` seconds for that; None waits for ever.
+
+        As a condition, `lost` without parentheses is the same as lost(0).
+        """
         try:
             self._next(timeout)
         except Error:

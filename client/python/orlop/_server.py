@@ -8,7 +8,7 @@ from collections.abc import Iterable, Mapping
 from functools import partial
 from typing import Optional, TypeVar, Union
 
-from ._arguments import Path, _c_string, _limit_ms, _slices, _uint64
+from ._arguments import Path, _c_string, _flag, _limit_ms, _slices, _uint64
 from ._async_client import AsyncClient
 from ._c import Handle, deferred, lib, structs
 from ._client import Client
@@ -28,7 +28,8 @@ class Server:
 
     def __init__(self, data_dir: Optional[Path] = None, flags: Iterable[str] = (), *, name: Optional[str] = None,
                  peers: Union[Mapping[str, str], str, None] = None, ca_file: Optional[Path] = None, cert_file: Optional[Path] = None,
-                 key_file: Optional[Path] = None, backup_target: Optional[str] = None, memory_budget: int = 0) -> None:
+                 key_file: Optional[Path] = None, backup_target: Optional[str] = None, memory_budget: int = 0,
+                 shared: bool = False) -> None:
         """Starts the server. It does not wait for other members or for a backup: see wait().
 
         :param data_dir: is created if it is missing. Without it, close() deletes the data, so a server that is never closed leaves
@@ -40,6 +41,10 @@ class Server:
         :param ca_file: with `cert_file` and `key_file`, mutual TLS between the members, and on https client URLs.
         :param backup_target: of the continuous backup: `file:///DIR` or `s3://BUCKET/PREFIX`.
         :param memory_budget: in bytes.
+        :param shared: several processes, such as the workers of a web server, may open `data_dir` at once, all with the same options.
+            One runs the member, and the clients of all reach it through a socket in the directory. When that process exits or is
+            killed, another takes over: calls wait, and watches, leases and locks continue. A write that was in flight raises
+            Unavailable, and may have been applied. Open the store in each worker, after the fork.
         """
         if isinstance(flags, (str, bytes)):
             raise TypeError("flags must be a list of strings, not one string")
@@ -50,10 +55,10 @@ class Server:
         given = [_c_string("flags", os.fsencode(flag)) for flag in ("--log-level=error", *flags)]
         options = structs["orlop_server_options"](
             flags=(c.c_char_p * (len(given) + 1))(*given, None), memory_budget=_uint64("memory_budget", memory_budget),
-            **_texts(name=name, peers=_peer_list(peers), backup_target=backup_target),
+            shared=_flag("shared", shared), **_texts(name=name, peers=_peer_list(peers), backup_target=backup_target),
             **_paths(data_dir=data_dir, ca_file=ca_file, cert_file=cert_file, key_file=key_file))
         options.struct_size = c.sizeof(options)
-        why = c.create_string_buffer(512)
+        why = c.create_string_buffer(1024)
         self._server = Handle(deferred(lib.orlop_server_start, c.byref(options), c.cast(why, c.c_void_p), len(why)), lib.orlop_server_stop)
         if self._server.is_null():
             raise Error(Code.FAILED_PRECONDITION, why.value.decode(errors="replace"))
@@ -80,7 +85,7 @@ class Server:
         return client
 
     def client(self, *, timeout: Optional[float] = None) -> Client:
-        """An in-process client with root access, which uses no socket. `timeout` is that of each request."""
+        """A client with root access, which uses no socket unless the store is shared. `timeout` is that of each request."""
         return self._client(Client, timeout)
 
     def async_client(self, *, timeout: Optional[float] = None) -> AsyncClient:
@@ -88,7 +93,10 @@ class Server:
         return self._client(AsyncClient, timeout)
 
     def endpoint(self) -> str:
-        """A URL for any etcd client. Unless the flags configure a TCP listener, the first call opens a free port on 127.0.0.1."""
+        """A URL for any etcd client. Unless the flags configure a TCP listener, the first call opens a free port on 127.0.0.1.
+
+        A shared store returns its Unix socket instead.
+        """
         why = c.create_string_buffer(512)
         url: Optional[bytes] = lib.orlop_server_endpoint(self._server, c.cast(why, c.c_void_p), len(why))
         if url is None:

@@ -9,6 +9,7 @@ from typing import Generic, Optional, TypeVar, Union
 from ._arguments import _SLICE_MS, _int64, _Leased, _legacy_wait, _slices, _wait_seconds
 from ._c import Handle, deferred, lib, open_stream
 from ._errors import Code, Error
+from ._lost import _Lost
 from ._reply import View, _check, _events, _pairs, _Reply
 from ._types import Event, Pair
 
@@ -160,6 +161,11 @@ class Watch(_Items[Event]):
             self._head()
 
 
+def _is_behind(error: Error) -> bool:
+    """For an error of orlop_view(). Otherwise the stream has ended, whatever the code."""
+    return str(error).startswith("the view has not come")
+
+
 class Follow(_Queue[list[Event]]):
     """A watch cache: a copy of a prefix in memory, which a watch keeps current."""
 
@@ -180,7 +186,7 @@ class Follow(_Queue[list[Event]]):
             try:
                 return View(lib.orlop_view(self._stream, _int64("revision", revision), wait))
             except Error as error:
-                if not str(error).startswith("the view has not come"):  # else the stream has ended, whatever the code
+                if not _is_behind(error):
                     raise
         return View(lib.orlop_view(self._stream, revision, 0))
 
@@ -200,10 +206,15 @@ class Session(_Stream, _Leased):
     def _begin(self, first: _Reply) -> None:
         self.lease = first.number("LEASE_ID")
 
+    def _is_lost(self) -> bool:
+        return self.lost(0)
+
+    @_Lost
     def lost(self, timeout: Optional[float] = 0) -> bool:
         """True as soon as the lease may have expired. Waits up to `timeout` seconds for that; None waits for ever.
 
         A revoked lease is noticed at the next renewal, within a third of its TTL.
+        As a condition, `lost` without parentheses is the same as lost(0).
         """
         deadline = time.monotonic() + _wait_seconds(_legacy_wait(timeout))
         try:

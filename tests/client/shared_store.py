@@ -1,0 +1,270 @@
+"""Several processes on one embedded store."""
+import http.client
+import itertools
+import json
+import os
+import signal
+import socket
+import struct
+import subprocess
+import threading
+import time
+from collections.abc import Iterator
+from contextlib import closing, suppress
+from pathlib import Path
+
+from testlib import ORLOPCTL, PATIENCE, at_end, attempt, expect, expect_equal, folder, free_port, python_tool, run, test, until
+from testlib.programs import environment
+from user_programs import HERE, INSTALLED, python
+
+# other(...) starts another process that opens a shared store, and returns when it has. Closing its input closes the store.
+OTHER = '''
+        import subprocess
+        def other(*arguments, **options):
+            code = f"import orlop, sys\\nwith orlop.Server(*{arguments!r}, shared=True, **{options!r}): print(flush=True); sys.stdin.read()"
+            process = subprocess.Popen([sys.executable, "-c", code], stdin=subprocess.PIPE, stdout=subprocess.PIPE)
+            assert process.stdout.readline()
+            return process
+        def leave(process):
+            process.stdin.close()
+            assert process.wait() == 0
+        def kill(process):
+            process.kill()
+            process.wait()
+'''
+
+
+@test
+def watches_and_locks_survive_each_takeover():
+    python(OTHER + '''
+        path = os.path.abspath("a,very/" + "long" * 40)
+        for end in kill, leave:
+            owner = other(path)
+            with orlop.Server(os.path.relpath(path), shared=True) as server, server.client() as store:
+                server.wait()
+                watch, lock = store.watch("k"), store.acquire("lock", ttl=600)
+                revisions = [store.put("k", "before")]
+                os.chdir("/")
+                end(owner)
+                assert store.get("k") == b"before"
+                revisions.append(store.put("k", "after"))
+                assert [next(watch).revision, next(watch).revision] == revisions
+                assert not lock.lost and store.txn([lock.guard]).succeeded
+                assert orlop.Client(server.endpoint()).get("k") == b"after"
+                lock.release()
+        assert sorted(os.listdir(path)) == ["member", "orlop.shared"]
+    ''')
+
+
+@test
+def a_write_in_flight_says_so_and_is_not_sent_again():
+    python(OTHER + '''
+        owner = other("data")
+        with orlop.Server("data", shared=True) as server:
+            async def main():
+                async with server.async_client() as store:
+                    await store.put("k", "first")
+                    owner.send_signal(signal.SIGSTOP)
+                    os.waitpid(owner.pid, os.WUNTRACED)
+                    calls = asyncio.gather(store.put("k", "second"), store.pair("k"), return_exceptions=True)
+                    await asyncio.sleep(0)
+                    kill(owner)
+                    error, pair = await calls
+                    assert isinstance(error, orlop.Unavailable) and "may or may not have been applied" in str(error), error
+                    assert pair.version == (await store.pair("k")).version == 1
+            asyncio.run(main())
+    ''')
+
+
+@test
+def a_process_that_exits_without_closing_stops_its_member():
+    python('''
+        import subprocess
+        code = "import orlop, threading\\nthreading.Thread(target=lambda: orlop.Server('data', shared=True)).start()"
+        assert subprocess.run([sys.executable, "-c", code]).returncode == 0
+        assert sorted(os.listdir("data")) == ["member", "orlop.shared"], "the member was not stopped"
+    ''')
+
+
+@test
+def options_must_agree_while_the_store_is_open():
+    python('''
+        def refusal(*arguments, **options):
+            return fails("FAILED_PRECONDITION", orlop.Server, *arguments, **options)
+        with orlop.Server("data", ["--memory-budget=256MiB"], name="a", shared=True):
+            orlop.Server(None, ["--name", "a", "--log-level=fatal", "--data-dir=./data", "--memory-budget=268435456"],
+                         shared=True).close()
+            text = refusal("data", name="a", shared=True)
+            assert "has the default, and they have --memory-budget=268435456" in text, text
+            assert "open the store with the option `shared`" in refusal("data")
+        orlop.Server("data", name="a", shared=True).close()
+        with orlop.Server("data", name="a"):
+            assert "did not open the store with the option `shared`" in refusal("data", name="a", shared=True)
+        assert "needs data_dir" in refusal(shared=True)
+    ''')
+
+
+@test
+def the_directory_is_the_only_credential():
+    python(OTHER + '''
+        from orlop._c import lib
+        from testlib import ORLOPCTL, run
+        for mode, expected in (0o755, 0o600), (0o770, 0o660):
+            os.mkdir(path := f"{mode:o}" * 50)
+            os.chmod(path, mode)
+            with orlop.Server(path, shared=True):
+                assert [os.stat(f"{path}/orlop.{name}").st_mode & 0o777 for name in ("sock", "shared")] == [expected] * 2
+        owner = other(path, ["--bcrypt-cost=4"])
+        for line in "user add root:secret", "user grant-role root root", "user add guest:secret", "auth enable", "put k v":
+            run(ORLOPCTL, f"--endpoints={path}", "--command-timeout=120s", *line.split())
+        with orlop.Server(path, ["--bcrypt-cost=4"], shared=True) as server:
+            assert server.client().get("k") == b"v"
+            guest = orlop.Client.__new__(orlop.Client)
+            guest._open(lambda options: lib.orlop_server_client_as(server._server, options), user=b"guest", password=b"secret")
+            for takeover in False, True:
+                if takeover:
+                    kill(owner)
+                fails("PERMISSION_DENIED", guest.get, "k")
+            lib.orlop_client_set_user(guest._client, None, None)
+            fails("UNAUTHENTICATED", guest.get, "k")
+    ''')
+    done = attempt(ORLOPCTL, f"--endpoints={folder()}", "get", "k")
+    expect("holds no shared store" in done.stderr, done.stderr)
+
+
+@test
+def calls_fail_while_no_process_can_take_over():
+    python(OTHER + '''
+        owner = other("data")
+        with orlop.Server("data", ["--log-level=fatal"], shared=True) as server, server.client() as store:
+            store.put("k", "v")
+            os.rename("data", "moved")
+            kill(owner)
+            assert "deleted or moved" in fails("UNAVAILABLE", store.get, "k")
+            assert "deleted or moved" in fails("UNAVAILABLE", server.wait)
+            os.rename("moved", "data")
+            until(lambda: os.path.exists("data/orlop.sock") and orlop.Client("unix://data/orlop.sock", timeout=120).get("k"), "a takeover")
+            assert store.get("k") == b"v"
+    ''')
+
+
+@test
+def a_forked_child_joins_the_store_of_its_parent():
+    python('''
+        with orlop.Server("data", shared=True) as server:
+            if os.fork() == 0:
+                assert "after fork()" in fails("FAILED_PRECONDITION", server.client().get, "k")
+                with orlop.Server("data", shared=True) as own:
+                    own.client().put("k", "from the child")
+                assert "after fork()" in fails("FAILED_PRECONDITION", orlop.Server, "other", shared=True)
+                sys.exit(0)
+            assert os.wait()[1] == 0 and server.client().get("k") == b"from the child"
+    ''')
+
+
+@test
+def a_member_of_a_cluster_is_shared():
+    python(OTHER + '''
+        def attempt(call, *arguments):
+            try:
+                return call(*arguments)
+            except orlop.Unavailable:
+                return None
+        peers = sys.argv[1]
+        owner = other("a", name="a", peers=peers)
+        with orlop.Server("a", name="a", peers=peers, shared=True) as a, a.client() as store:
+            until(lambda: "b" in fails("DEADLINE_EXCEEDED", a.wait, 0).replace(",", " ").split(), "the reason names a member")
+            assert "the member does not serve yet" in fails("UNAVAILABLE", a.client(timeout=0.1).put, "k", "v")
+            with orlop.Server("b", name="b", peers=peers) as b:
+                a.wait()
+                watch = store.watch("k")
+                kill(owner)
+                revision = until(lambda: attempt(store.put, "k", "v"), "a write after the takeover")
+                assert next(watch).revision <= revision and until(lambda: attempt(b.client().get, "k"), "a read") == b"v"
+    ''', ",".join(f"{name}=http://127.0.0.1:{free_port()}" for name in "ab"))
+
+
+class Service:
+    """web/service.py under uvicorn with four workers, and threads that send it requests."""
+
+    def __init__(self) -> None:
+        self.directory, self.port, self.loading = folder(), free_port(), True
+        self.written: list[str] = []
+        self.numbers: list[int] = []
+        self.errors: set[str] = set()
+        self.log = Path(self.directory, "log")
+        with self.log.open("w") as log:
+            self.process = subprocess.Popen([python_tool("uvicorn"), "service:app", f"--app-dir={HERE}/web", "--workers=4", "--lifespan=on",
+                                             f"--port={self.port}", "--log-level=warning", f"--timeout-worker-healthcheck={PATIENCE}"],
+                                            cwd=self.directory, env=environment(INSTALLED), stdout=log, stderr=log, start_new_session=True)
+        at_end(self.kill_all)
+        self.threads = [threading.Thread(target=self.load, args=[paths], daemon=True)
+                        for name in "ab" for paths in (itertools.repeat("/count"), map(f"/put/{name}{{}}".format, itertools.count()))]
+
+    def kill_all(self) -> None:
+        self.loading = False
+        with suppress(ProcessLookupError):
+            os.killpg(self.process.pid, signal.SIGKILL)
+        self.process.wait()
+
+    def load(self, paths: Iterator[str]) -> None:
+        for path in itertools.takewhile(lambda _: self.loading, paths):
+            connection = http.client.HTTPConnection("127.0.0.1", self.port, timeout=PATIENCE)
+            with suppress(OSError, http.client.HTTPException), closing(connection):
+                connection.request("GET", path)
+                response = connection.getresponse()
+                text = response.read().decode()
+                if response.status != 200:
+                    self.errors.add(text)
+                elif path == "/count":
+                    self.numbers.append(int(text))
+                else:
+                    self.written.append(path)
+            time.sleep(0.01)
+
+    def pairs(self, prefix: str) -> dict[str, int]:
+        """The version of each key; empty while the store cannot be reached."""
+        done = attempt(ORLOPCTL, "--endpoints=data", f"--command-timeout={PATIENCE}s", "get", "--prefix", prefix, "-w", "jsonl",
+                       cwd=self.directory)
+        return {pair["key"]: pair["version"] for pair in map(json.loads, done.stdout.splitlines())}
+
+    def owner(self) -> int:
+        with socket.socket(socket.AF_UNIX) as connection:
+            connection.connect(f"{self.directory}/data/orlop.sock")
+            return int(struct.unpack("3i", connection.getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED, 12))[0])
+
+    def await_workers(self, count: int) -> None:
+        until(lambda: len(self.pairs("workers/")) >= count, f"{count} workers have started")
+
+    def await_progress(self) -> None:
+        written, numbers = len(self.written), len(self.numbers)
+        until(lambda: len(self.written) > written + 10 and len(self.numbers) > numbers + 10, "more requests succeed")
+
+
+@test
+def a_web_service_loses_no_write_and_has_one_lock_holder_through_kills_and_a_reload():
+    service = Service()
+    service.await_workers(4)
+    for thread in service.threads:
+        thread.start()
+    for workers in 5, 6:
+        service.await_progress()
+        os.kill(service.owner(), signal.SIGKILL)
+        service.await_workers(workers)
+    service.process.send_signal(signal.SIGHUP)
+    service.await_workers(10)
+    service.await_progress()
+    service.loading = False
+    for thread in service.threads:
+        thread.join()
+
+    stored = service.pairs("/put/")
+    expect_equal(set(service.written) - set(stored), set(), "acknowledged writes that are lost")
+    expect_equal(set(stored.values()), {1}, "how often each write was applied")
+    expect_equal(len(set(service.numbers)), len(service.numbers), "distinct numbers from under the lock")
+    counter = run(ORLOPCTL, "--endpoints=data", f"--command-timeout={PATIENCE}s", "get", "counter", "--print-value-only",
+                  cwd=service.directory)
+    expect_equal(int(counter), service.pairs("counter")["counter"], "the counter, against the number of its increments")
+    expect_equal([text for text in service.errors if text.startswith("not sent")], [], "calls that did not wait for the takeover")
+    service.process.terminate()
+    expect_equal((service.process.wait(), service.log.read_text()), (0, ""), "uvicorn's exit status and log")
