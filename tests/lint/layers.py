@@ -98,7 +98,7 @@ LIBRARIES = [
     (r"rocksdb/", ("storage/rocksdb/rocksdb_private.h",)),
     (r"curl/", ("server/backup/s3/", "client/ctl/")),
     (r"(http_parser|llhttp)\.h", ("server/net/codec/http_reader.c",)),
-    (r"sqlite3\.h", ("server/utl/k3s/",)),
+    (r"sqlite3\.h", ("server/utl/k3s/", "bench/shared_bench.c")),
     (r"json-c/", ("base/json/read.c",)),
 ]
 
