@@ -86,7 +86,10 @@ else
     executable('orlop', server_sources, dependencies: start_dep, install: true)
     orloputl = executable('orloputl', 'server/utl/orloputl.c', utl_sources, arm_sources, dependencies: utl_deps, install: true)
 endif
-orlopctl = executable('orlopctl', ctl_sources, static_system, dependencies: ctl_deps, install: true, install_rpath: lib_from_bin)
+orlopctl = executable('orlopctl', ctl_sources, static_system, dependencies: [liborlop_dep, ctl_deps], install: true, install_rpath: lib_from_bin)
+# For a Python package, in which it cannot find liborlop.so.
+executable('orlopctl-standalone', liborlop_static, objects: orlopctl.extract_all_objects(recursive: false), build_by_default: false,
+    dependencies: [ctl_deps, nghttp2_dep, resolv_dep, thread_dep])
 install_man('docs/orlop.1')
 
 # These programs know their manual pages and completions themselves.

@@ -112,3 +112,6 @@ private_apt() { quietly apt-get -c "$PWD/apt/config" -q -y "$@"; }
 
 # dpkg-query, about the packages in SYSROOT.
 sysroot_query() { dpkg-query --admindir="$SYSROOT/var/lib/dpkg" "$@"; }
+
+# The static libraries from which the linker took code, according to these map files.
+linked_archives() { grep -ohE '^/[^(]+\.a\(' "$@" | tr -d '(' | sort -u; }
