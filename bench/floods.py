@@ -95,8 +95,9 @@ def run(floods: Sequence[Flood]) -> list[str]:
             rows.append((flood, etcd := endure(pair.etcd, flood), orlop := endure(pair.orlop, flood)))
             say(f"  p99 {orlop.percentile(0.99):.0f} / {etcd.percentile(0.99):.0f} ms beside {flood} {orlop.error}")
     header = ["flood", "quiet p50, etcd (ms)", "orlop", "quiet p99, etcd (ms)", "orlop", "flood's requests/s, etcd", "orlop"]
-    cells = ([str(flood), *(side.percentile(share) for share in (0.5, 0.99) for side in (etcd, orlop)), etcd.rate, orlop.rate]
-             for flood, etcd, orlop in rows)
+    cells: list[list[float | str]] = [
+        [str(flood), *(side.percentile(share) for share in (0.5, 0.99) for side in (etcd, orlop)), etcd.rate, orlop.rate]
+        for flood, etcd, orlop in rows]
     slow = sum(orlop.percentile(0.99) >= GOAL_MS for _, _, orlop in rows)
     worse = sum(orlop.percentile(0.99) > etcd.percentile(0.99) for _, etcd, orlop in rows)
     refused = sum(bool(orlop.error) for _, _, orlop in rows)

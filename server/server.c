@@ -237,7 +237,7 @@ static void sample_dashboard(void *ctx)
 {
     struct server *s = ctx;
 
-    client_accounts_sample(s->accounts, runtime_now_ms(s->runtime));
+    client_accounts_sample(s->accounts, runtime_now_ms(s->runtime), s->logger);
     server_http_sample(s->http);
     runtime_timer_set(s->sample_timer, runtime_now_ms(s->runtime) + SERVER_HTTP_SAMPLE_MS);
 }
@@ -869,7 +869,7 @@ static err_t open_services(struct server *s, char *report, size_t size)
     s->rpc = rpc_server_new(&rpc);
     s->http = server_http_new(&(struct server_http_options){c, s->runtime, s->o.snapshots, s->o.host.publisher,
                                                             grpc_of(s), s->tracing, s->usage, s->slow, &s->shared_ca,
-                                                            s->o.tls, s->jwt, s->accounts, s->quotas});
+                                                            s->o.tls, s->jwt, s->accounts, s->quotas, s->audit});
     err = server_peers_open(&peers, report, size, &s->peers);
     if (err == OK)
         err = server_backup_open(c, s->runtime, s->logger, report, size, &s->backup);

@@ -25,8 +25,8 @@
 #include "base/arena.h"
 #include "base/buf.h"
 #include "base/err.h"
-#include "base/fair_queue.h"
 #include "base/list.h"
+#include "base/queue/fair_queue.h"
 #include "watch/watch_index.h"
 
 struct watch_hub;

@@ -351,13 +351,13 @@ static const struct command commands[] = {
     WITH("client disconnect", "NAME|ADDRESS", "close a client's connections to all members", ctl_client_disconnect,
          NULL,
          "Takes a name, a host, or a host and port, as `top --by client` shows them. It needs root.\n"
-         "To keep the client out, first change its password or revoke its certificate.\n"),
+         "To keep the client out, first take away its roles or revoke its certificate.\n"),
     GROUP("quota", "limit the keys under a prefix"),
     WITH("quota set", "PREFIX", "set the limits of a prefix", ctl_quota_set, quota_flags,
          "  orlopctl quota set '/registry/*/' --bytes 25%\n"
          "  orlopctl quota set /tenants/a/ --bytes 500MB --keys 100000\n"
-         "A * stands for one segment, and each match has its own allowance. It replaces both limits of an earlier\n"
-         "rule for the same PREFIX, and needs root.\n"),
+         "A * stands for one segment, and each match has its own allowance. A limit that is not given stays as it\n"
+         "was; `quota remove` lifts both. A limit of 0 refuses all new keys. It needs root.\n"),
     PLAIN("quota list", "", "show the rules and their fullest prefixes", ctl_quota_list),
     PLAIN("quota remove", "PREFIX", "remove the rule for a prefix", ctl_quota_remove),
 

@@ -15,6 +15,7 @@
 #include "server/drivers/server_backup.h"
 #include "server/drivers/server_dashboard.h"
 #include "server/gateway/gateway.h"
+#include "server/log/audit_log.h"
 #include "server/metrics/metrics_peers.h"
 #include "server/node/health/node_proofs.h"
 #include "server/node/node_compare.h"
@@ -594,6 +595,7 @@ static void render(void *ctx, bool client, struct buf *out)
         set_proofs(h);
         set_certificates(h);
         set_rpc(h);
+        set(h, METRIC_AUDIT_LINES_LOST, audit_log_lost(h->o.audit));
         set(h, METRIC_PREFIX_QUOTA_PERCENT, prefix_quotas_summary(h->o.quotas).fullest_percent);
         show_times(h);
         if (h->peers != NULL)

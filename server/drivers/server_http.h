@@ -9,6 +9,7 @@
 #include "server/peers/peers.h"
 #include "server/rpc/rpc.h"
 
+struct audit_log;
 struct io_loops;
 struct jwt;
 struct server_auto_join;
@@ -36,6 +37,7 @@ struct server_http_options {
     struct jwt *jwt;                        /* borrowed; NULL: none */
     struct client_accounts *accounts;       /* borrowed */
     struct prefix_quotas *quotas;           /* borrowed */
+    const struct audit_log *audit;          /* borrowed; NULL: none */
 };
 
 /* Made before the listeners; says "no leader" until it is attached. */

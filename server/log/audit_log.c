@@ -1,14 +1,15 @@
 #include "server/log/audit_log.h"
 
+#include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
+#include <stdatomic.h>
 #include <stdio.h>
 #include <unistd.h>
 
 #include "base/buf.h"
 #include "base/mem.h"
 #include "base/os/clock.h"
-#include "base/os/folders.h"
 #include "base/os/thread.h"
 #include "server/log/log_file.h"
 
@@ -18,6 +19,7 @@ struct audit_log {
     struct log_file *file;
     struct logger *logger;
     pthread_t thread;
+    _Atomic uint64_t lost;
     pthread_mutex_t lock; /* guards the rest */
     pthread_cond_t wake;
     struct buf lines;
@@ -49,6 +51,7 @@ void audit_log_write(void *log, struct bytes object)
         l->count++;
     } else {
         l->dropped++;
+        l->lost++;
     }
     pthread_mutex_unlock(&l->lock);
 }
@@ -104,11 +107,14 @@ static void *run(void *log)
         while (l->lines.len == 0 && !l->stops)
             pthread_cond_wait(&l->wake, &l->lock);
         lines = buf_take(&l->lines);
-        count = l->count + l->dropped;
+        count = l->count;
+        w.lost += l->dropped;
         l->count = l->dropped = 0;
         stops = l->stops;
         pthread_mutex_unlock(&l->lock);
-        w.lost += count - write_lines(&w, buf_bytes(&lines));
+        count -= write_lines(&w, buf_bytes(&lines));
+        w.lost += count;
+        l->lost += count;
         report_lost(&w);
         buf_deinit(&lines);
         usleep(GATHER_US);
@@ -116,14 +122,14 @@ static void *run(void *log)
     return NULL;
 }
 
-/* Key names are not for everybody. An existing file keeps its mode. */
-static void create_private(const char *path)
+/* Key names are not for everybody. An existing file keeps its mode. False: its directory is missing. */
+static bool create_private(const char *path)
 {
-    const int fd =
-        folders_make_above(path, 0755) == OK ? open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600) : -1;
+    const int fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
 
     if (fd >= 0)
         close(fd);
+    return fd >= 0 || errno != ENOENT;
 }
 
 static void free_log(struct audit_log *l)
@@ -138,24 +144,28 @@ static void free_log(struct audit_log *l)
 err_t audit_log_open(const char *path, struct logger *logger, char *report, size_t report_size, struct audit_log **out)
 {
     struct audit_log *l = mem_zalloc(sizeof *l);
-    char why[400] = "cannot start a thread";
+    char why[400] = "its directory does not exist; create or mount it";
     err_t err;
 
     l->logger = logger;
     pthread_mutex_init(&l->lock, NULL);
     thread_cond_init(&l->wake);
     audit_log_write(l, BYTES_LIT("{\"event\":\"start\"}"));
-    create_private(path);
-    err = log_file_open(path, NULL, why, sizeof why, &l->file);
-    if (err == OK)
-        err = thread_start(&l->thread, run, l);
+    err = create_private(path) ? log_file_open(path, NULL, why, sizeof why, &l->file) : ERR_CONFIG;
+    if (err == OK && (err = thread_start(&l->thread, run, l)) != OK)
+        snprintf(why, sizeof why, "cannot start a thread");
     if (err != OK) {
-        snprintf(report, report_size, "--audit-log: %s", why);
+        snprintf(report, report_size, "--audit-log %s: %s", path, why);
         free_log(l);
         return err;
     }
     *out = l;
     return OK;
+}
+
+uint64_t audit_log_lost(const struct audit_log *l)
+{
+    return l == NULL ? 0 : l->lost;
 }
 
 void audit_log_close(struct audit_log *l)

@@ -159,6 +159,8 @@ enum metric_type { METRIC_COUNTER, METRIC_GAUGE, METRIC_HISTOGRAM };
       "Proposals that were lost in a leader change and submitted again.")                                              \
     X(READ_BLOCK_BYTES, "orlop_read_block_bytes_total", COUNTER, 0, 0,                                                 \
       "Compressed bytes of the SST blocks that scans and value reads have loaded.")                                    \
+    X(AUDIT_LINES_LOST, "orlop_audit_lines_lost_total", COUNTER, 0, 0,                                                 \
+      "Lines of --audit-log that were lost to a slow or full disk.")                                                   \
     X(PREFIX_QUOTA_PERCENT, "orlop_prefix_quota_used_percent", GAUGE, 0, 0,                                            \
       "How much of its quota the fullest prefix has used; 0 without quota rules.")                                     \
     X(PROOF_FAILING, "orlop_proof_failing", GAUGE, 0, 0,                                                               \

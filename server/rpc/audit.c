@@ -1,6 +1,7 @@
 #include "server/rpc/audit.h"
 
 #include "base/json/write.h"
+#include "proto/pb_plain.h"
 #include "server/apply/txn_check.h"
 #include "server/auth/auth_log_name.h"
 #include "server/rpc/rpc_private.h"

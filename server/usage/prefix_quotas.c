@@ -332,7 +332,7 @@ struct put {
     uint64_t old_bytes;
 };
 
-static void write_refusal(const struct quota_line *line, struct bytes prefix, uint64_t used, uint64_t limit,
+static void write_refusal(const struct quota_line *line, struct bytes prefix, uint64_t needed, uint64_t limit,
                           const char *unit, char out[QUOTA_REFUSAL_BYTES])
 {
     const struct bytes pattern = line->rule.pattern;
@@ -340,9 +340,9 @@ static void write_refusal(const struct quota_line *line, struct bytes prefix, ui
     if (prefix.len > QUOTA_PATTERN_BYTES_MAX || !utf8_is_valid(prefix))
         prefix = BYTES_LIT("of this key");
     snprintf(out, QUOTA_REFUSAL_BYTES,
-             "orlop: the prefix %.*s has no room for this write: it holds %" PRIu64 " of the %" PRIu64
-             " %s that the quota rule %.*s allows; delete keys there, or raise the limit with `orlopctl quota set`",
-             (int)prefix.len, (const char *)prefix.data, used, limit, unit, (int)pattern.len,
+             "orlop: the prefix %.*s has no room for this write: it would hold %" PRIu64 " %s, of the %" PRIu64
+             " that the quota rule %.*s allows; delete keys there, or raise the limit with `orlopctl quota set`",
+             (int)prefix.len, (const char *)prefix.data, needed, unit, limit, (int)pattern.len,
              (const char *)pattern.data);
 }
 
@@ -354,9 +354,9 @@ static bool has_room(const struct prefix_quotas *q, const struct found_prefix *f
     const uint64_t after = bytes + p->bytes - p->old_bytes, margin = p->is_new ? 0 : line->limit_bytes / MARGIN_PARTS;
 
     if (p->is_new && keys >= line->rule.keys)
-        write_refusal(line, f->prefix, keys, line->rule.keys, "keys", refusal);
+        write_refusal(line, f->prefix, keys + 1, line->rule.keys, "keys", refusal);
     else if (p->bytes > p->old_bytes && after > line->limit_bytes && after - line->limit_bytes > margin)
-        write_refusal(line, f->prefix, bytes, line->limit_bytes, "bytes", refusal);
+        write_refusal(line, f->prefix, after, line->limit_bytes, "bytes", refusal);
     else
         return true;
     return false;

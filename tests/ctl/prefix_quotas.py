@@ -31,9 +31,10 @@ def each_match_has_its_own_allowance_on_every_member():
     expect_equal(metric(first.url, "orlop_prefix_quota_used_percent"), 100, "the metric")
     first.ctl("del", "/t/a/1")
     first.put("/t/a/3", "v")
+    first.ctl("quota", "set", "/t/*/", "--bytes=10%")
     first.ctl("quota", "set", "/t/*/", "--keys=3")
     first.put("/t/a/4", "v")
-    expect_equal(first.ctl("role", "list").split(), ["orlop-quota:keys=3,prefix=/t/*/"], "the stored rules")
+    expect_equal(first.ctl("role", "list").split(), ["orlop-quota:bytes=10%,keys=3,prefix=/t/*/"], "the stored rules")
     first.ctl("quota", "remove", "/t/*/")
     expect_equal(first.ctl("quota", "list"), "No quota is set.\n", "the list")
     first.put("/t/a/5", "v")
@@ -58,7 +59,7 @@ def rules_survive_a_restart_a_snapshot_and_a_backup():
 @test
 def rules_need_root_and_valid_arguments():
     member = Member("--bcrypt-cost=4").start()
-    for words in ("a/",), ("a/*", "--keys=1"), ("a/", "--bytes=101%"), ("a/", "--bytes=much"), ("a/", "--keys=-1"), ("a/", "b/", "--keys=1"):
+    for words in ("a/",), ("a/*", "--keys=1"), ("a/", "--bytes=101%"), ("a/", "--bytes=much"), ("a/", "--keys=-1"):
         expect_equal(member.attempt("quota", "set", *words).returncode, 128, f"the exit status of {words}")
     expect("there is no rule" in member.attempt("quota", "remove", "a/").stderr, "a rule is removed that does not exist")
     for command in "quota set a/ --keys=0", "user add root:secret", "user grant-role root root", "user add alice:secret", "auth enable":

@@ -103,3 +103,11 @@ def idle_connections_make_room_at_the_connection_limit():
             waiting = busy.start(PUT, put("k"))
             busy.wait(1)
             expect(waiting.status == "0" and watch.status == "", "a connection with a call was closed")
+
+
+@test
+def the_log_names_a_client_that_keeps_the_member_busy():
+    member = with_a_large_range()
+    with channel(member) as c:
+        until(lambda: c.call_all(TXN, map(costly_txn, range(50))) and f':{c.socket.getsockname()[1]}","example":"Txn big/"' in
+              member.server.text(), "the line", poll_seconds=0)

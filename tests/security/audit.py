@@ -4,7 +4,7 @@ import os
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-from testlib import Member, b64, ended, expect, expect_equal, folder, port_of, served, test, urls
+from testlib import Member, b64, ended, expect, expect_equal, folder, metric, port_of, served, test, urls
 from testlib.channel import Channel
 from testlib.http2 import field
 
@@ -53,6 +53,7 @@ def a_stuck_log_delays_no_write_and_counts_what_it_loses():
         with Channel(port_of(member.server)) as c:
             calls = c.call_all("/etcdserverpb.KV/Put", [field(1, b"k" * 250)] * count * 2, 200)
         expect(all(call.status == "0" for call in calls), "a put failed")
+        expect(metric(member.url, "orlop_audit_lines_lost_total") > 0, "the metric counts nothing")
         os.set_blocking(reader.fileno(), True)
         reading = pool.submit(reader.read)
         member.stop()
@@ -63,5 +64,5 @@ def a_stuck_log_delays_no_write_and_counts_what_it_loses():
 
 @test
 def a_log_that_cannot_be_opened_stops_the_start():
-    status, _, errors = ended([*urls(), "--audit-log=/dev/null/audit"])
+    status, _, errors = ended([*urls(), f"--audit-log={folder()}/missing/audit"])
     expect(status != 0 and "--audit-log" in errors, errors)

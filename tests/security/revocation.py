@@ -5,14 +5,14 @@ from pathlib import Path
 from testlib import ORLOPCTL, Authority, Member, attempt, expect, folder, run, spawn, test, until
 
 
-def write_crl(ca, path, *identities):
+def append_crl(ca, path, *identities):
     work = Path(folder())
     serials = [run("openssl", "x509", "-in", one.cert, "-noout", "-serial").strip().partition("=")[2] for one in identities]
     (work / "index").write_text("".join(f"R\t400101000000Z\t250101000000Z\t{serial}\tunknown\t/CN=x\n" for serial in serials))
     (work / "ca.cnf").write_text("[ca]\ndefault_ca=a\n[a]\ndatabase=index\ndefault_md=sha256\ndefault_crl_days=30\n"
                                  "crl_extensions=e\n[e]\nauthorityKeyIdentifier=keyid\n")
     run("openssl", "ca", "-config", "ca.cnf", "-gencrl", "-keyfile", ca.key, "-cert", ca.cert, "-out", "crl.pem", cwd=work)
-    run("openssl", "crl", "-in", work / "crl.pem", "-outform", "DER", "-out", f"{path}.new")
+    Path(f"{path}.new").write_text((Path(path).read_text() if os.path.exists(path) else "") + (work / "crl.pem").read_text())
     os.rename(f"{path}.new", path)
 
 
@@ -20,7 +20,7 @@ def write_crl(ca, path, *identities):
 def a_revoked_certificate_ends_its_open_connections():
     ca, crl = Authority(), f"{folder()}/crl"
     good, stolen = ca.issue("good"), ca.issue("stolen")
-    write_crl(ca, crl)
+    append_crl(ca, crl)
     member = Member(*ca.issue().server_flags(), f"--trusted-ca-file={ca.cert}", "--client-cert-auth", f"--client-crl-file={crl}",
                     "--io-threads=2")
     member.url = member.url.replace("http", "https")
@@ -32,7 +32,7 @@ def a_revoked_certificate_ends_its_open_connections():
         return attempt(ORLOPCTL, f"--endpoints={member.url}", *good.client_flags(), "top", "--by=client").stdout
 
     until(lambda: top().count("Watch /") == 2, "both watches")
-    write_crl(ca, crl, stolen)
+    append_crl(ca, crl, stolen)
     member.server.wait_log("its client certificate has been revoked")
     closed = [line["client"] for line in member.server.lines() if "its client certificate has been revoked" in line["msg"]]
     expect(closed == ["stolen"], closed)

@@ -84,7 +84,7 @@ unit_tests = [
     ['server/dashboard/dashboard_test.c', [dashboard_dep]],
     ['server/usage/usage_test.c', [usage_dep, fake_dep]],
     ['server/usage/prefix_quotas_test.c', [usage_dep, fake_dep]],
-    ['base/fair_queue_test.c', [base_dep]],
+    ['base/queue/fair_queue_test.c', [base_dep]],
     ['server/rpc/io/io_loop_tokens_test.c', [rpc_dep, fake_dep]],
     ['server/rpc/locks/lock_waiters_test.c', [rpc_dep, fake_dep]],
     ['server/rpc/services/rpc_range_test.c', [node_dep, fake_dep, usage_dep]],

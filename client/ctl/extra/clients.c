@@ -123,6 +123,7 @@ void ctl_client_disconnect(struct ctl *c)
     if (c->line.arg_count != 1 || *c->line.args[0] == '\0')
         ctl_fail(CTL_BAD_ARGUMENTS,
                  "client disconnect needs one name or address, as `orlopctl top --by client` shows it");
+    c->seeks_the_dead = true;
     list = ctl_call(c, ctl_raw(ctl_client(c), "/etcdserverpb.Cluster/MemberList", &q.base),
                     &etcdserverpb__member_list_response__descriptor);
     orlop_client_free(c->client); /* or its connection could count as one of them */
@@ -136,9 +137,9 @@ void ctl_client_disconnect(struct ctl *c)
             fprintf(stderr, "Error: cannot close the connections to %s: %s\n", list->members[i]->name, why);
         failed |= response == NULL && why != NULL;
     }
-    if (closed > 0)
+    if (closed > 0 || failed)
         printf("Closed %" PRIu64 " connection%s. The client can connect again.\n", closed, closed == 1 ? "" : "s");
-    else if (!failed)
+    else
         ctl_fail(CTL_ERROR, "%s has no connection; `orlopctl top --by client` shows the names and addresses",
                  c->line.args[0]);
     if (failed)

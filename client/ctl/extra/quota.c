@@ -148,15 +148,15 @@ static void read_bytes_limit(struct ctl *c, const char *text, struct quota_rule 
     if (r->is_percent && (!line_read_int(ctl_text(c, "%.*s", (int)len - 1, text), 10, &bytes) || bytes > 100))
         bytes = -1;
     if (bytes < 0)
-        ctl_fail(CTL_BAD_ARGUMENTS, "invalid --bytes %s: give a whole number such as 500MB, 2GiB or 25%%", text);
+        ctl_fail(CTL_BAD_ARGUMENTS, "invalid --bytes %s: give a whole size such as 500MB or 2GiB, or 0%% to 100%%",
+                 text);
     r->bytes = (uint64_t)bytes;
 }
 
-static const char *role_of(struct ctl *c)
+/* Those that are not given are QUOTA_NO_LIMIT. */
+static struct quota_rule given_limits(struct ctl *c)
 {
     struct quota_rule r = {.pattern = bytes_str(pattern_of(c)), .bytes = QUOTA_NO_LIMIT, .keys = QUOTA_NO_LIMIT};
-    struct buf role = {0};
-    const char *text;
 
     if (!line_given(&c->line, "bytes") && !line_given(&c->line, "keys"))
         ctl_fail(CTL_BAD_ARGUMENTS, "quota set needs --bytes, --keys or both");
@@ -166,6 +166,23 @@ static const char *role_of(struct ctl *c)
         ctl_fail(CTL_BAD_ARGUMENTS, "--keys must not be negative");
     if (line_given(&c->line, "keys"))
         r.keys = (uint64_t)line_int(&c->line, "keys");
+    return r;
+}
+
+/* A limit that is not given is taken from the earlier rule. */
+static const char *role_of(struct ctl *c, struct quota_rule r, const Etcdserverpb__AuthRoleListResponse *all)
+{
+    struct quota_rule old;
+    struct buf role = {0};
+    const char *text;
+
+    for (size_t i = 0; i < all->n_roles; i++) {
+        if (!quota_rule_decode(bytes_str(all->roles[i]), &old) || !bytes_eq(old.pattern, r.pattern))
+            continue;
+        r.is_percent = r.bytes == QUOTA_NO_LIMIT ? old.is_percent : r.is_percent;
+        r.bytes = r.bytes == QUOTA_NO_LIMIT ? old.bytes : r.bytes;
+        r.keys = r.keys == QUOTA_NO_LIMIT ? old.keys : r.keys;
+    }
     quota_rule_encode(&r, &role);
     text = ctl_text(c, "%.*s", (int)role.len, (const char *)role.data);
     buf_deinit(&role);
@@ -211,8 +228,9 @@ static void warn_of_other_members(struct ctl *c)
 void ctl_quota_set(struct ctl *c)
 {
     Etcdserverpb__AuthRoleAddRequest q = ETCDSERVERPB__AUTH_ROLE_ADD_REQUEST__INIT;
-    const char *role = role_of(c);
+    const struct quota_rule given = given_limits(c);
     const Etcdserverpb__AuthRoleListResponse *all = roles_of(c);
+    const char *role = role_of(c, given, all);
     bool exists = false;
 
     warn_of_other_members(c);

@@ -13,6 +13,7 @@ enum {
     REQUEST_US = 5,       /* the work of the transport */
     BYTES_PER_US = 1000,
     IDLE_SAMPLES = 2,
+    BUSY_PERCENT = 25,      /* of one CPU, as CLIENT_WORK_US counts it */
     RANKING_MS = 20,        /* the holders are ranked at most so often */
     HELD_BYTES_MIN = 16384, /* a newcomer counts as holding this much, so that equals do not evict each other */
 };
@@ -39,6 +40,7 @@ struct client_accounts {
     struct list open, closed;
     size_t count, closed_count;
     uint64_t last_id, sampled_ms, interval_ms;
+    struct log_limit busy_log; /* of the thread that samples */
     struct {
         uint64_t at_ms;
         struct u64_map by_client;          /* held bytes, plus 1 */
@@ -352,7 +354,12 @@ bool client_account_holds_most(struct client_account *a, uint64_t now_ms, bool s
 
 /* --- reports -------------------------------------------------------------------------------------------------- */
 
-static void sample(struct client_account *a)
+struct load {
+    uint64_t work_us;
+    struct client_line busiest;
+};
+
+static void sample(struct client_account *a, struct load *load)
 {
     uint64_t *values = a->line.values;
 
@@ -366,19 +373,35 @@ static void sample(struct client_account *a)
                               (values[CLIENT_RECEIVED_BYTES] + values[CLIENT_SENT_BYTES]) / BYTES_PER_US;
     a->idle_samples = values[CLIENT_REQUESTS] == 0 ? a->idle_samples + 1 : 0;
     a->wants_example = true;
+    load->work_us += values[CLIENT_WORK_US];
+    if (values[CLIENT_WORK_US] > load->busiest.values[CLIENT_WORK_US])
+        load->busiest = a->line;
 }
 
-void client_accounts_sample(struct client_accounts *all, uint64_t now_ms)
+static void log_load(struct client_accounts *all, const struct load *load, struct logger *logger)
 {
+    const uint64_t percent_us = 10 * all->interval_ms;
+
+    if (percent_us > 0 && load->work_us >= BUSY_PERCENT * percent_us && log_limit_take(&all->busy_log, all->sampled_ms))
+        log_info(logger, "busiest connection under load", F_STR("client", load->busiest.name),
+                 F_STR("remote", load->busiest.address), F_STR("example", load->busiest.example),
+                 F_UINT("work-percent", load->busiest.values[CLIENT_WORK_US] / percent_us),
+                 F_UINT("all-work-percent", load->work_us / percent_us));
+}
+
+void client_accounts_sample(struct client_accounts *all, uint64_t now_ms, struct logger *logger)
+{
+    struct load load = {0};
+
     pthread_mutex_lock(&all->lock);
     all->interval_ms = all->sampled_ms == 0 ? 0 : now_ms - all->sampled_ms;
     all->sampled_ms = now_ms;
     LIST_EACH(it, &all->open)
-        sample(account_of(it));
+        sample(account_of(it), &load);
     LIST_EACH_SAFE(it, next, &all->closed) {
         struct client_account *row = account_of(it);
 
-        sample(row);
+        sample(row, &load);
         if (row->line.values[CLIENT_REQUESTS] > 0)
             continue;
         list_remove(it);
@@ -387,6 +410,7 @@ void client_accounts_sample(struct client_accounts *all, uint64_t now_ms)
         mem_free(row);
     }
     pthread_mutex_unlock(&all->lock);
+    log_load(all, &load, logger);
 }
 
 static void add_lines(const struct list *accounts, struct client_lines *out)

@@ -7,9 +7,10 @@
 #define ORLOP_SERVER_NET_CLIENT_ACCOUNT_H
 
 #include "base/arena.h"
-#include "base/fair_queue.h"
+#include "base/logger.h"
 #include "base/memory_account.h"
 #include "base/os/peer_address.h"
+#include "base/queue/fair_queue.h"
 
 struct client_account;
 struct client_accounts;
@@ -82,7 +83,8 @@ struct client_lines {
     size_t count;
     uint64_t interval_ms; /* 0: none has ended yet */
 };
-void client_accounts_sample(struct client_accounts *all, uint64_t now_ms); /* ends an interval */
+/* Ends an interval. If the clients have kept the member busy, it logs the busiest connection. */
+void client_accounts_sample(struct client_accounts *all, uint64_t now_ms, struct logger *logger);
 struct client_lines client_accounts_read(struct client_accounts *all, struct arena *arena);
 
 #endif

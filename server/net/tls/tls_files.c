@@ -65,6 +65,20 @@ static err_t set_versions(SSL_CTX *ssl, const struct tls_options *o, char *repor
     return OK;
 }
 
+/* A PEM file may hold several CRLs. Only their serial numbers are used, so they become one list. */
+static void add_further_crls(BIO *file, X509_CRL *all)
+{
+    X509_CRL *next;
+
+    while ((next = PEM_read_bio_X509_CRL(file, NULL, trust_no_passphrase, NULL)) != NULL) {
+        const STACK_OF(X509_REVOKED) *entries = X509_CRL_get_REVOKED(next);
+
+        for (int i = 0; i < sk_X509_REVOKED_num(entries); i++)
+            X509_CRL_add0_revoked(all, X509_REVOKED_dup(sk_X509_REVOKED_value(entries, i)));
+        X509_CRL_free(next);
+    }
+}
+
 /* PEM or DER. Only its list of serial numbers is used, as in the reference: neither its
  * signature nor its age. */
 static err_t load_crl(const struct tls_options *o, char *report, size_t size, X509_CRL **out)
@@ -85,7 +99,9 @@ static err_t load_crl(const struct tls_options *o, char *report, size_t size, X5
     if (file == NULL)
         return tls_complain(report, size, "cannot open CRL", o->crl_file);
     crl = PEM_read_bio_X509_CRL(file, NULL, trust_no_passphrase, NULL);
-    if (crl == NULL && BIO_reset(file) == 0)
+    if (crl != NULL)
+        add_further_crls(file, crl);
+    else if (BIO_reset(file) == 0)
         crl = d2i_X509_CRL_bio(file, NULL);
     BIO_free(file);
     if (crl == NULL)

@@ -2,8 +2,8 @@
 #include "server/apply/rights.h"
 #include "server/apply/txn.h"
 #include "server/apply/txn_check.h"
-#include "server/apply/write_work.h"
 #include "server/rpc/caller.h"
+#include "server/rpc/write_work.h"
 
 /* `key`: the first key that the write will read; empty: unknown. Nothing is prefetched for a rejected write. */
 static void propose_write(struct grpc_call *call, struct rpc_server *s, const struct key_write *w, struct bytes key)

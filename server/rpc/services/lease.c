@@ -1,8 +1,8 @@
 #include "base/mem.h"
 #include "server/apply/rights.h"
 #include "server/apply/txn_check.h"
-#include "server/apply/write_work.h"
 #include "server/rpc/caller.h"
+#include "server/rpc/write_work.h"
 
 /* The last eighth of the memory for leases is kept from a connection that was granted many of them. */
 static bool would_take_the_reserve(struct grpc_call *call, struct rpc_server *s)

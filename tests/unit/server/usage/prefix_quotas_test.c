@@ -111,7 +111,8 @@ Test(prefix_quotas, new_keys_are_refused_first_and_updates_have_a_margin)
     OFFER("orlop-quota:bytes=10%,prefix=/*/");
     count_all();
     cr_expect_not(allows("/a/3", 0));
-    cr_expect(strstr(refusal, "prefix /a/ ") && strstr(refusal, "100 of the 100 bytes") && strstr(refusal, "rule /*/ "),
+    cr_expect(strstr(refusal, "prefix /a/ ") && strstr(refusal, "104 bytes, of the 100") &&
+                  strstr(refusal, "rule /*/ "),
               "%s", refusal);
     cr_expect(allows("/a/1", 71) && !allows("/a/1", 72));
     cr_expect(allows("/b/1", 96) && !allows("/b/1", 97) && allows("/a", 200));

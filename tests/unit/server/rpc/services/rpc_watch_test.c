@@ -78,7 +78,7 @@ bool grpc_call_crowded(const struct grpc_call *c)
     return false; /* tests/process/memory.py has many that do not read */
 }
 
-/* Accounts and logs are the subject of tests/resources/clients.py. */
+/* Accounts and logs are the subject of tests/ctl/clients.py. */
 struct client_account *grpc_call_client(const struct grpc_call *c)
 {
     (void)c;

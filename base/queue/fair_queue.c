@@ -1,4 +1,4 @@
-#include "base/fair_queue.h"
+#include "base/queue/fair_queue.h"
 
 #include <assert.h>
 

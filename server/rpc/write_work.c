@@ -1,4 +1,4 @@
-#include "server/apply/write_work.h"
+#include "server/rpc/write_work.h"
 
 #include "base/min.h"
 #include "server/apply/range.h"

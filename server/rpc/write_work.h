@@ -1,8 +1,8 @@
 /* write_work -- estimates how long the storage thread needs for a write, in microseconds, without reading a key.
  *
  * The figures are rough: they only have to tell a cheap write from a costly one, and to share time between clients. */
-#ifndef ORLOP_SERVER_APPLY_WRITE_WORK_H
-#define ORLOP_SERVER_APPLY_WRITE_WORK_H
+#ifndef ORLOP_SERVER_RPC_WRITE_WORK_H
+#define ORLOP_SERVER_RPC_WRITE_WORK_H
 
 #include "proto/pb.h"
 #include "storage/kv/kv_store.h"
