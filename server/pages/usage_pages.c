@@ -95,8 +95,13 @@ void usage_json(struct usage *u, struct buf *out)
 
 static void write_rule(const struct quota_line *line, struct buf *out)
 {
+    struct buf role = {0};
+
+    quota_rule_encode(&line->rule, &role);
     json_begin_object(out, NULL);
     json_write_styled(out, "rule", line->rule.pattern, JSON_STYLE_LOG);
+    json_write_styled(out, "role", buf_bytes(&role), JSON_STYLE_LOG);
+    buf_deinit(&role);
     if (line->rule.is_percent)
         json_write_uint(out, "limit_percent", line->rule.bytes);
     if (line->limit_bytes != QUOTA_NO_LIMIT)

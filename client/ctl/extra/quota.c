@@ -12,8 +12,21 @@
 
 /* --- list ------------------------------------------------------------------------------------- */
 
-/* Waits until the member has counted the keys. */
-static struct json_object *read_quotas(struct ctl *c, struct buf *text)
+static bool is_role(const struct json_object *rule, const char *role)
+{
+    return bytes_eq(json_as_bytes(json_get(rule, "role")), bytes_str(role));
+}
+
+static bool has_role(const struct json_object *rules, const char *role)
+{
+    for (size_t i = 0; i < json_count(rules); i++)
+        if (is_role(json_at(rules, i), role))
+            return true;
+    return false;
+}
+
+/* Waits until the member has counted the keys, and has that rule, which may have come through another member. */
+static struct json_object *read_quotas(struct ctl *c, const char *role, struct buf *text)
 {
     enum { POLL_MS = 50 };
     const int64_t until_ms = ctl_now_ms() + ctl_timeout_ms(c);
@@ -21,7 +34,7 @@ static struct json_object *read_quotas(struct ctl *c, struct buf *text)
     for (;;) {
         struct json_object *page = http_json(c, "/orlop/quotas", "the quotas", text);
 
-        if (json_is_true(json_get(page, "counted")))
+        if (json_is_true(json_get(page, "counted")) && (role == NULL || has_role(json_get(page, "rules"), role)))
             return page;
         if (ctl_now_ms() >= until_ms) {
             fputs("Warning: the member is still counting the keys, so the prefixes may hold more than is shown.\n",
@@ -76,11 +89,11 @@ static void print_rule(struct ctl *c, const struct json_object *rule)
         puts("  further prefixes are NOT limited: the rules match too many");
 }
 
-/* `only` NULL: all rules. */
+/* `only`: the role of one rule; NULL: all rules. */
 static void print_quotas(struct ctl *c, const char *only)
 {
     struct buf text = {0};
-    struct json_object *page = read_quotas(c, &text);
+    struct json_object *page = read_quotas(c, only, &text);
     const struct json_object *rules = json_get(page, "rules");
 
     if (c->format != CTL_SIMPLE)
@@ -88,7 +101,7 @@ static void print_quotas(struct ctl *c, const char *only)
     else if (json_count(rules) == 0)
         puts("No quota is set.");
     for (size_t i = 0; i < json_count(rules) && c->format == CTL_SIMPLE; i++)
-        if (only == NULL || bytes_eq(json_as_bytes(json_get(json_at(rules, i), "rule")), bytes_str(only)))
+        if (only == NULL || is_role(json_at(rules, i), only))
             print_rule(c, json_at(rules, i));
     json_read_free(page);
     buf_deinit(&text);
@@ -241,7 +254,7 @@ void ctl_quota_set(struct ctl *c)
         ctl_call(c, ctl_raw(ctl_client(c), "/etcdserverpb.Auth/RoleAdd", &q.base),
                  &etcdserverpb__auth_role_add_response__descriptor);
     (void)remove_rules(c, all, c->line.args[0], role);
-    print_quotas(c, c->line.args[0]);
+    print_quotas(c, role);
 }
 
 void ctl_quota_remove(struct ctl *c)
