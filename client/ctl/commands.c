@@ -318,7 +318,9 @@ static const struct command commands[] = {
          "run the command again with a lower --max-txn-ops.\n"
          "--namespace and --crd only create missing objects. Without --rev or --time, they search the backup for\n"
          "the last deletion. --backup-target runs orloputl, which needs room for twice the data in $TMPDIR\n"
-         "(default: /var/tmp). An interrupted restore can be repeated.\n"),
+         "(default: /var/tmp). Where its messages say --revision, pass --rev. An interrupted restore can be repeated.\n"
+         "--overwrite never replaces a PersistentVolumeClaim or PersistentVolume that was created again, or its "
+         "owner.\n"),
     WITH("edit", "KEY", "edit a value in $EDITOR", ctl_edit, NULL,
          "The key is not written if the editor fails or another client has modified the key. In both cases your\ntext "
          "is kept in a file, and the error message names it.\n"

@@ -295,7 +295,7 @@ static err_t tell_missing(struct report *r, const struct backup_catalog *c, cons
         backup_time_text(early ? only->from_unix_ms : only->unix_ms, when);
         tell(r, "the backup %s at revision %" PRIu64 ", %s%s", early ? "begins" : "ends",
              early ? only->from_revision : only->revision, when,
-             early ? "" : ": request that revision, or omit --revision and --time for the newest state");
+             early ? "" : ": request that revision, or --time now for the newest state");
     } else {
         tell(r, "the requested point is not in the backup. Available:");
         tell_ranges(r, all);

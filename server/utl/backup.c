@@ -312,6 +312,10 @@ static err_t find_route(struct utl *u, struct backup_target *t, struct backup_go
     if ((err == ERR_NOT_FOUND || err == ERR_EXISTS) && excluded)
         snprintf(u->task.report + strlen(u->task.report), sizeof u->task.report - strlen(u->task.report),
                  ". Base backups from a member with a CORRUPT alarm were left out; --allow-diverged uses them");
+    if (err == ERR_NOT_FOUND && line_given(&u->line, "cluster") && has_other_cluster(&c, goal->cluster))
+        snprintf(u->task.report + strlen(u->task.report), sizeof u->task.report - strlen(u->task.report),
+                 ". The target has backups of other clusters: `orloputl backup list` shows them, and --cluster "
+                 "selects one");
     backup_catalog_deinit(&c);
     return err;
 }

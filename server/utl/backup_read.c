@@ -113,6 +113,7 @@ static err_t print_pairs(void *ctx, struct kv_view *view)
     return err == ERR_NOT_FOUND ? OK : err;
 }
 
+/* A revision gets no time: that of its mark can be later than the time that `backup log` shows for the next one. */
 static err_t dump(struct utl *u, struct backup_job *j, void *ctx)
 {
     struct reading *r = ctx;
@@ -122,8 +123,8 @@ static err_t dump(struct utl *u, struct backup_job *j, void *ctx)
     task_progress_end(&u->task);
     backup_time_text(j->unix_ms, when);
     if (err == OK)
-        fprintf(stderr, "Read %" PRIu64 " keys from the backup: revision %" PRId64 ", as of %s.\n", r->count,
-                j->revision, when);
+        fprintf(stderr, "Read %" PRIu64 " keys from the backup: revision %" PRId64 "%s%s.\n", r->count, j->revision,
+                j->goal.revision == 0 ? ", as of " : "", j->goal.revision == 0 ? when : "");
     return err;
 }
 

@@ -192,13 +192,15 @@ static const struct command commands[] = {
      "Prints the time, revision, user, type and key of each change, the oldest first. The user is - without\n"
      "authentication, and when a lease expired. With -w json it adds the new and the previous value. To undo a\n"
      "change, restore the revision before it with `orlopctl restore --backup-target`.\n"
+     "Times are accurate to 250 ms, so select a state by its revision: --time may give an earlier one.\n"
      "It replays the log in a temporary database in $TMPDIR (default: /var/tmp), so --since saves time.\n"},
     {"backup dump",
      "[PREFIX]",
      "print the keys of a point in time as JSON lines",
      {.utl = utl_backup_dump},
      backup_dump_flags,
-     "`orlopctl load` imports the output. It needs a temporary database in $TMPDIR (default: /var/tmp).\n"},
+     "`orlopctl load` imports the output. It needs a temporary database in $TMPDIR (default: /var/tmp).\n"
+     "--time is accurate to 250 ms, and never gives a later state. For a change in `backup log`, use --revision.\n"},
     {"backup init",
      "",
      "let --auto-restore form a new cluster on an empty target",

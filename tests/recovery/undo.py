@@ -2,11 +2,29 @@
 import json
 import os
 import signal
+import socket
+import time
 from pathlib import Path
 from typing import Any
 
 from backups import copies
-from testlib import ORLOPUTL, Member, attempt, expect, expect_equal, folder, run, spawn, test, until, wait_backed_up
+from testlib import (
+    ORLOPCTL,
+    ORLOPUTL,
+    PATIENCE,
+    Member,
+    Terminal,
+    attempt,
+    backup_ranges,
+    expect,
+    expect_equal,
+    folder,
+    run,
+    spawn,
+    test,
+    until,
+    wait_backed_up,
+)
 
 SHOP, CRD = "/k/namespaces/shop", "/k/apiextensions.k8s.io/customresourcedefinitions/widgets.example.com"
 
@@ -37,6 +55,13 @@ class Site:
         done = self.member.attempt("restore", f"--backup-target={self.target}", *words, env=self.env)
         expect_equal((done.returncode, os.listdir(self.scratch)), (status, []), f"the status and the scratch files of {done}")
         return done.stdout + done.stderr
+
+    def ask(self, *words: object) -> Terminal:
+        """A restore that has made its plan, and waits for the answer."""
+        terminal = Terminal(ORLOPCTL, f"--endpoints={self.member.url}", f"--dial-timeout={PATIENCE}s", f"--command-timeout={PATIENCE}s",
+                            "restore", *words)
+        terminal.wait_for("objects of namespace shop?")
+        return terminal
 
     def written(self, after: int) -> list[str]:
         """In the order of the writes, if each was a transaction of its own."""
@@ -104,6 +129,115 @@ def an_encrypted_crd_returns_as_it_was_before_its_deletion() -> None:
 
 
 @test
+def the_search_needs_a_current_backup_and_names_earlier_deletions() -> None:
+    site, alive = Site(), []
+    site.store("/k/namespaces/kube-system")
+    for uid in "first", "second":
+        alive.append(site.store(SHOP, uid=uid))
+        site.delete(SHOP)
+    has(site.restore("--namespace=shop", "--dry-run"), f"with revision {alive[1] + 1}.", f"To undo that one, pass --rev {alive[0]}.")
+    end = site.member.revision()
+    site.member.restart(f"--backup-target=file://{folder()}")
+    site.store(SHOP, uid="third")
+    site.delete(SHOP)
+    has(site.restore("--namespace=shop", "--yes", status=1), f"ends at revision {end},", f"cluster is at revision {end + 2},")
+    has(site.restore("--namespace=shop", f"--rev={alive[0]}", "--dry-run"), SHOP)
+    has(site.restore("a", "--time=@" + str(time.time_ns() // 1000000), status=1), "or --time now")
+    site.restore("a", "--time=now")
+
+
+@test
+def the_backup_of_an_earlier_cluster_is_named() -> None:
+    site = Site()
+    site.store("/k/namespaces/kube-system")
+    alive = site.store(SHOP)
+    site.delete(SHOP)
+    site.member.stop()
+    old = backup_ranges(site.target)[0]["cluster"]
+    site.member = Member(f"--backup-target={site.target}", "--initial-cluster-token=new").start()
+    site.store("/k/namespaces/kube-system")
+    until(lambda: copies(site.member) > 0, "a base backup of the new cluster")
+    has(site.restore("--namespace=shop", status=1), "no deletion", f"--cluster selects one of: {old}")
+    has(site.restore("--namespace=shop", f"--rev={alive}", status=1), "backups of other clusters")
+    has(site.restore("--namespace=shop", f"--cluster={old}", "--dry-run"), "another cluster or history", SHOP)
+
+
+@test
+def overwrite_destroys_no_volume() -> None:
+    site, claims, sets = Site(), "/k/persistentvolumeclaims/shop/", "/k/statefulsets/shop/"
+    top, plain = "/k/example.com/databases/shop/top", sets + "plain"
+    for key in "/k/namespaces/kube-system", SHOP, claims + "data", top, plain:
+        site.store(key)
+    then = site.store(claims + "same")
+    site.store(claims + "same", labels={})
+    for key in claims + "data", top, plain:
+        site.store(key, uid=f"new {key}")
+    site.store(sets + "middle", f"new {top}")
+    before = site.store(claims + "owned", sets + "middle")
+    words = "restore", "--namespace=shop", f"--rev={then}", "--overwrite"
+    has(site.member.ctl(*words, "--yes"), "stay even with --overwrite", "data: replacing it could delete the new volume",
+        f"top: replacing it would delete {claims}owned", "plain (created again): the garbage collector")
+    expect_equal(site.written(before), [claims + "same", plain], "what was written")
+
+    site.store(plain, uid="newer")
+    site.delete(claims + "same")
+    site.member.put(claims + "same", "k8s:enc:new")
+    has(site.member.ctl(*words, "--dry-run"), "same: replacing it could delete the new", f"plain: replacing it could delete {claims}same")
+
+
+@test
+def a_running_deletion_is_cancelled_before_anything_else_is_written() -> None:
+    site, early, late = Site(), "/k/configmaps/shop/early", "/k/configmaps/shop/late"
+    then = [site.store(key) for key in ("/k/namespaces/kube-system", SHOP, early, late)][-1]
+    words, intact = ("--namespace=shop", f"--rev={then}", "--overwrite"), site.member.contents()
+    for meanwhile in "updated", "removed", "created again":
+        site.store(SHOP, deletionTimestamp="now")
+        site.delete(early)
+        terminal = site.ask(*words)
+        site.delete(late)
+        site.store(SHOP, deletionTimestamp="now", finalizers=[])
+        if meanwhile != "updated":
+            site.delete(SHOP)
+        before = site.store(SHOP, uid="new") if meanwhile == "created again" else site.member.revision()
+        terminal.type("y\n")
+        expect_equal((terminal.wait_exit(), site.written(before)), (1, []) if meanwhile == "created again" else (0, [SHOP, early, late]),
+                     f"the result if it is {meanwhile}: {terminal.text()}")
+        expect(meanwhile == "created again" or site.member.contents() == intact, f"the keys differ if it is {meanwhile}")
+
+
+@test
+def an_interrupted_restore_says_that_it_is_incomplete() -> None:
+    site = Site()
+    then = [site.store(key) for key in ("/k/namespaces/kube-system", SHOP)][-1]
+    site.delete(SHOP)
+    terminal = site.ask("--namespace=shop", f"--rev={then}")
+    site.member.server.pause()
+    terminal.type("y\n")
+    status = Path(f"/proc/{terminal.process.pid}/status")
+    until(lambda: int(status.read_text().split("SigCgt:")[1].split()[0], 16) & 1 << signal.SIGTERM - 1, "the first write")
+    terminal.process.terminate()
+    terminal.wait_for("the restore is incomplete")
+    site.member.kill()
+    expect_equal(terminal.wait_exit(), -signal.SIGTERM, "the status")
+
+
+@test
+def a_target_that_is_wrong_or_silent_is_named() -> None:
+    site, empty = Site(), f"file://{folder()}"
+    site.store("/k/namespaces/kube-system")
+    for words in ("--namespace=shop",), ("a", "--rev=1"):
+        has(site.restore(*words, f"--backup-target={empty}", status=1), empty)
+    text = site.restore("a", "--rev=1", f"--backup-key-file={site.scratch}/none", status=1)
+    expect("--cluster" not in text and "--rev" not in text, f"unrelated advice in: {text}")
+    with socket.create_server(("127.0.0.1", 0)) as silent:
+        env = {"AWS_ENDPOINT_URL": f"http://127.0.0.1:{silent.getsockname()[1]}", "AWS_REGION": "test", "AWS_ACCESS_KEY_ID": "id",
+               "AWS_SECRET_ACCESS_KEY": "secret"}
+        terminal = Terminal(ORLOPCTL, f"--endpoints={site.member.url}", "restore", "--namespace=shop", "--backup-target=s3://bucket/a",
+                            env=env)
+        terminal.wait_for("Still reading the backup in s3://bucket/a")
+
+
+@test
 def a_range_is_restored_from_the_backup() -> None:
     site = Site()
     good = [site.member.put(key, "old") for key in ("a", "a/1", "a/2", "a/3", "b")][-1]
@@ -122,12 +256,16 @@ def a_range_is_restored_from_the_backup() -> None:
     expect_equal(stranger.attempt("restore", "a", "--time=now", "--yes", f"--backup-target={site.target}").returncode, 1,
                  "the status for the backup of another cluster")
 
-    dump = run(ORLOPUTL, "backup", "dump", "a/", f"--target={site.target}", f"--revision={good}")
+    done = attempt(ORLOPUTL, "backup", "dump", "a/", f"--target={site.target}", f"--revision={good}")
+    has(done.stderr, f"revision {good}.")
+    dump = done.stdout
     stranger.put("a/2", "mine")
     expect_equal(stranger.ctl("load", "--dry-run", stdin=dump), "+ a/1\told\n~ a/2\tmine -> old\n+ a/3\told\n", "the preview")
     expect_equal(stranger.contents(), {"a/2": "mine"}, "the keys after a preview")
     stranger.ctl("load", "--only-missing", stdin=dump)
     expect_equal(stranger.contents(), {"a/1": "old", "a/2": "mine", "a/3": "old"}, "the loaded keys")
+    has(stranger.attempt("load", "--only-missing", stdin='{"key": "a/1", "value": ""}\n{"key": "c", "value": "", "lease": "1"}').stderr,
+        "1 keys exist", "1 keys of the input had a lease")
 
 
 @test

@@ -203,9 +203,9 @@ static void print_summary(const struct load *load)
         fprintf(stderr, "%" PRIu64 " keys had a lease and were left out.\n", load->leased);
     else if (load->leased > 0)
         fprintf(stderr,
-                "%" PRIu64 " of them had a lease. They %s loaded without one and will not expire, so a lock among "
-                "them blocks until you delete it. --skip-leased leaves such keys out.\n",
-                load->leased, is_preview ? "would be" : "were");
+                "%" PRIu64 " keys of the input had a lease. Such keys are loaded without one and will not expire, so a "
+                "lock among them blocks until you delete it. --skip-leased leaves them out.\n",
+                load->leased);
 }
 
 void ctl_load(struct ctl *c)

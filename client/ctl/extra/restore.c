@@ -3,7 +3,9 @@
  * The current and the earlier state, each at a fixed revision, are merged twice: once to show the changes, and once to
  * make them. Each write is conditional on the key's mod revision, so a concurrent write is never overwritten. */
 #include <inttypes.h>
+#include <signal.h>
 #include <stdio.h>
+#include <unistd.h>
 
 #include "base/cli/progress.h"
 #include "client/ctl/batch.h"
@@ -137,14 +139,27 @@ static void set_range(struct restore *r)
         r->then.end = bytes_of(key.data, key.len + 1); /* with its zero byte */
 }
 
-void ctl_restore_confirm(struct ctl *c, const char *question)
+static void tell_interrupted(int number)
 {
-    if (line_has(&c->line, "yes"))
-        return;
-    if (!ctl_can_ask())
+    static const char text[] = "\nInterrupted: the restore is incomplete. Repeat it for the same state to finish it.\n";
+    const ssize_t written = write(STDERR_FILENO, text, sizeof text - 1);
+
+    (void)written;
+    signal(number, SIG_DFL);
+    raise(number);
+}
+
+void ctl_restore_begin(struct ctl *c, const char *question)
+{
+    static const int signals[] = {SIGINT, SIGTERM, SIGHUP};
+
+    if (!line_has(&c->line, "yes") && !ctl_can_ask())
         ctl_fail(CTL_ERROR, "nothing was changed: there is no terminal to confirm on, so pass --yes");
-    if (!ctl_confirm(c, "%s", question))
+    if (!line_has(&c->line, "yes") && !ctl_confirm(c, "%s", question))
         ctl_fail(CTL_INTERRUPTED, "nothing was changed");
+    for (size_t i = 0; i < ARRAY_LEN(signals); i++)
+        if (signal(signals[i], tell_interrupted) == SIG_IGN)
+            signal(signals[i], SIG_IGN);
 }
 
 static void check_arguments(const struct ctl *c)
@@ -175,8 +190,8 @@ static void print_summary(const struct restore *r, uint64_t count)
                     : " Only that key was compared; add --prefix for all keys that begin with it.");
     if (r->leases > 0)
         fprintf(stderr,
-                "%" PRIu64 " of them had a lease. They are restored without one and will not expire, so a lock among "
-                "them blocks until you delete it. --skip-leased leaves such keys out.\n",
+                "%" PRIu64 " of the keys to restore had a lease. They return without one and will not expire, so a "
+                "lock among them blocks until you delete it. --skip-leased leaves such keys out.\n",
                 r->leases);
 }
 
@@ -198,7 +213,7 @@ void ctl_restore(struct ctl *c)
     count = show(&r);
     print_summary(&r, count);
     if (count > 0 && !line_has(&c->line, "dry-run")) {
-        ctl_restore_confirm(c, ctl_text(c, "Write %" PRIu64 " keys and delete %" PRIu64 "?", r.puts, r.deletes));
+        ctl_restore_begin(c, ctl_text(c, "Write %" PRIu64 " keys and delete %" PRIu64 "?", r.puts, r.deletes));
         change(&r, count);
     }
     past_close(&r.then);

@@ -3,11 +3,13 @@
 #include <inttypes.h>
 
 #include "base/moment.h"
+#include "client/ctl/undo/coverage.h"
 #include "client/ctl/undo/past.h"
 
 enum {
     RELATED_MS = 60000, /* changes that are so close together may have one cause */
     ADMITTED_MS = 2000, /* an object that was admitted before the deletion may be stored so much later */
+    FORMER_MAX = 10,    /* earlier deletions that are named */
 };
 
 struct point {
@@ -23,9 +25,10 @@ struct burst { /* changes with at most RELATED_MS between them */
 struct search {
     const struct subject *subject;
     struct point began;
-    bool deleted;         /* there was a deletion, even if its beginning is not known */
-    bool inferred;        /* `began` comes from the order of the changes */
-    struct burst earlier; /* the deletions of contents that led up to `began` */
+    struct point former[FORMER_MAX]; /* earlier values of `began`, the newest first */
+    bool deleted;                    /* there was a deletion, even if its beginning is not known */
+    bool inferred;                   /* `began` comes from the order of the changes */
+    struct burst earlier;            /* the deletions of contents that led up to `began` */
     struct burst deletions;
     struct burst updates;    /* of the encrypted object, since the last creation */
     struct point suspect;    /* the first of these that a deletion followed */
@@ -62,6 +65,8 @@ static void note_deletion(struct search *s, struct point p)
 
 static void note_beginning(struct search *s, struct point p, bool inferred)
 {
+    memmove(s->former + 1, s->former, sizeof s->former - sizeof *s->former);
+    s->former[0] = s->began;
     s->began = p;
     s->deleted = true;
     s->inferred = inferred;
@@ -145,12 +150,18 @@ static void tell(const struct search *s)
                 "%" PRIu64 " of its objects were deleted shortly before. To restore those too, pass --rev %" PRId64
                 ".\n",
                 s->earlier.count, s->earlier.first.revision - 1);
+    for (size_t i = 0; i < FORMER_MAX && s->former[i].revision != 0; i++) {
+        moment_text((uint64_t)s->former[i].unix_ms, when);
+        fprintf(stderr, "An earlier deletion began at %s. To undo that one, pass --rev %" PRId64 ".\n", when,
+                s->former[i].revision - 1);
+    }
 }
 
 int64_t deletion_find(struct ctl *c, const struct subject *subject)
 {
     /* Most deletions are recent, and a search replays all that follows its start. */
     static const char *const periods[][2] = {{"24h", "the last day"}, {"@1000000000", "the whole backup"}};
+    const char *other_clusters = coverage_require(c);
     struct search s = search_since(c, subject, "1h");
 
     for (size_t i = 0; i < ARRAY_LEN(periods) && (s.began.revision == 0 || (s.inferred && !s.was_alive)); i++) {
@@ -160,13 +171,13 @@ int64_t deletion_find(struct ctl *c, const struct subject *subject)
     if (s.began.revision == 0 && s.deleted)
         ctl_fail(CTL_ERROR,
                  "nothing was changed: the deletion of %s began at a time that the backup does not have; "
-                 "see `orloputl backup list`, and pass --rev or --time if it has an earlier state",
-                 subject->text);
+                 "see `orloputl backup list`, and pass --rev or --time if it has an earlier state%s",
+                 subject->text, other_clusters);
     if (s.began.revision == 0)
         ctl_fail(CTL_ERROR,
                  "nothing was changed: the backup has no deletion of %s. Check the name, or pass --rev or "
-                 "--time to restore the objects that it had then",
-                 subject->text);
+                 "--time to restore the objects that it had then%s",
+                 subject->text, other_clusters);
     tell(&s);
     return s.began.revision - 1;
 }

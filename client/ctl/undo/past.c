@@ -8,9 +8,11 @@
 #include <stdlib.h>
 #include <sys/prctl.h>
 #include <sys/wait.h>
+#include <time.h>
 #include <unistd.h>
 
 #include "base/base64.h"
+#include "base/cli/terminal.h"
 #include "base/moment.h"
 #include "base/os/clock.h"
 #include "base/value.h"
@@ -20,22 +22,26 @@ enum {
     UNIX_S_MIN = 1000000000, /* 2001 */
     WORDS_MAX = 24,
     NOT_STARTED = 127,
+    SILENT_MS = 3000, /* a target that does not respond fails only after minutes */
+    POLL_MS = 10,
 };
 
 /* They have the same names in orloputl. */
-static const char *const backup_texts[] = {"backup-key-file", "cluster", "history"};
-static const char *const backup_switches[] = {"backup-s3-instance-role", "allow-unencrypted", "allow-diverged"};
+static const struct backup_flag {
+    const char *name;
+    bool is_switch, is_for_list;
+} backup_flags[] = {
+    {"backup-key-file", false, false}, {"backup-s3-instance-role", true, true}, {"cluster", false, false},
+    {"history", false, false},         {"allow-unencrypted", true, false},      {"allow-diverged", true, false},
+};
 
 void past_check_flags(const struct line *l)
 {
     if (line_given(l, "backup-target") && !line_has(l, "backup-target"))
         ctl_fail(CTL_BAD_ARGUMENTS, "--backup-target is empty");
-    for (size_t i = 0; i < ARRAY_LEN(backup_texts) + ARRAY_LEN(backup_switches); i++) {
-        const char *flag = i < ARRAY_LEN(backup_texts) ? backup_texts[i] : backup_switches[i - ARRAY_LEN(backup_texts)];
-
-        if (line_given(l, flag) && !line_has(l, "backup-target"))
-            ctl_fail(CTL_BAD_ARGUMENTS, "--%s requires --backup-target", flag);
-    }
+    for (size_t i = 0; i < ARRAY_LEN(backup_flags); i++)
+        if (line_given(l, backup_flags[i].name) && !line_has(l, "backup-target"))
+            ctl_fail(CTL_BAD_ARGUMENTS, "--%s requires --backup-target", backup_flags[i].name);
 }
 
 /* --- orloputl --------------------------------------------------------------------------------- */
@@ -62,7 +68,7 @@ static FILE *open_scratch(struct ctl *c)
     return file;
 }
 
-static uint64_t cluster_id(struct ctl *c)
+uint64_t past_cluster_id(struct ctl *c)
 {
     const Etcdserverpb__StatusResponse *status =
         ctl_call(c, orlop_status(ctl_client(c)), &etcdserverpb__status_response__descriptor);
@@ -71,57 +77,86 @@ static uint64_t cluster_id(struct ctl *c)
 }
 
 /* Returns how many words it has added. The backup of another cluster is read only on request. */
-static size_t add_backup_flags(struct ctl *c, const char **words)
+static size_t add_backup_flags(struct ctl *c, bool is_list, const char **words)
 {
     const struct line *l = &c->line;
     size_t count = 0;
 
     words[count++] = ctl_text(c, "--target=%s", line_text(l, "backup-target"));
-    for (size_t i = 0; i < ARRAY_LEN(backup_texts); i++)
-        if (line_given(l, backup_texts[i]))
-            words[count++] = ctl_text(c, "--%s=%s", backup_texts[i], line_text(l, backup_texts[i]));
-    for (size_t i = 0; i < ARRAY_LEN(backup_switches); i++)
-        if (line_has(l, backup_switches[i]))
-            words[count++] = ctl_text(c, "--%s", backup_switches[i]);
-    if (!line_given(l, "cluster") && !line_given(l, "history"))
-        words[count++] = ctl_text(c, "--cluster=%" PRIx64, cluster_id(c));
+    for (const struct backup_flag *f = backup_flags; f < backup_flags + ARRAY_LEN(backup_flags); f++) {
+        if (is_list && !f->is_for_list)
+            continue;
+        if (f->is_switch && line_has(l, f->name))
+            words[count++] = ctl_text(c, "--%s", f->name);
+        else if (!f->is_switch && line_given(l, f->name))
+            words[count++] = ctl_text(c, "--%s=%s", f->name, line_text(l, f->name));
+    }
+    if (!is_list && !line_given(l, "cluster") && !line_given(l, "history"))
+        words[count++] = ctl_text(c, "--cluster=%" PRIx64, past_cluster_id(c));
     return count;
 }
 
+/* The notice replaces orloputl's progress bar, which is then drawn again. */
+static bool wait_for(struct ctl *c, pid_t pid, int *status)
+{
+    const int64_t until_ms = ctl_now_ms() + SILENT_MS;
+    pid_t ended;
+
+    while ((ended = waitpid(pid, status, WNOHANG)) == 0 && ctl_now_ms() < until_ms)
+        nanosleep(&(struct timespec){.tv_nsec = POLL_MS * 1000000}, NULL);
+    if (ended != 0)
+        return ended == pid;
+    fprintf(stderr, "%sStill reading the backup in %s.\n", terminal_draws(STDERR_FILENO) ? "\r\033[K" : "",
+            line_text(&c->line, "backup-target"));
+    return waitpid(pid, status, 0) == pid;
+}
+
 /* If this program is killed, orloputl gets SIGTERM, and removes its scratch directory. */
-static int run(const char *const *words, int output)
+static int run(struct ctl *c, const char *const *words, int output, int errors)
 {
     const pid_t pid = fork();
     int status = 0;
 
     if (pid == 0) {
         prctl(PR_SET_PDEATHSIG, SIGTERM);
-        if (dup2(output, STDOUT_FILENO) >= 0)
+        if (dup2(output, STDOUT_FILENO) >= 0 && dup2(errors, STDERR_FILENO) >= 0)
             execvp(words[0], (char *const *)words);
         _exit(NOT_STARTED);
     }
-    if (pid < 0 || waitpid(pid, &status, 0) < 0)
+    if (pid < 0 || !wait_for(c, pid, &status))
         return NOT_STARTED;
     return WIFEXITED(status) ? WEXITSTATUS(status) : 128 + WTERMSIG(status);
+}
+
+/* `backup list` also warns about parts of the target that are not read here, so only a failure shows its messages. */
+static int run_quietly(struct ctl *c, const char *const *words, int output)
+{
+    FILE *errors = open_scratch(c);
+    const int status = run(c, words, output, fileno(errors));
+
+    rewind(errors);
+    for (int byte; status != 0 && (byte = getc(errors)) != EOF;)
+        putc(byte, stderr);
+    fclose(errors);
+    return status;
 }
 
 void past_lines_open(struct past_lines *l, struct ctl *c, const char *command, const char *const *words)
 {
     const char *all[WORDS_MAX] = {find_orloputl(c), "backup", command};
-    size_t count = 3 + add_backup_flags(c, all + 3);
+    const bool is_list = strcmp(command, "list") == 0;
+    size_t count = 3 + add_backup_flags(c, is_list, all + 3);
     int status;
 
     while (*words != NULL)
         all[count++] = *words++;
     *l = (struct past_lines){.file = open_scratch(c)};
-    status = run(all, fileno(l->file));
+    status = is_list ? run_quietly(c, all, fileno(l->file)) : run(c, all, fileno(l->file), STDERR_FILENO);
     if (status == NOT_STARTED)
         ctl_fail(CTL_ERROR, "cannot run %s, which reads the backup: install it, or run this command on a member",
                  all[0]);
     if (status != 0)
-        ctl_fail(CTL_ERROR,
-                 "nothing was changed: orloputl could not read the backup. Its --revision is --rev here, and --cluster "
-                 "selects the backup of another cluster");
+        ctl_fail(CTL_ERROR, "nothing was changed: cannot read the backup in %s", line_text(&c->line, "backup-target"));
     rewind(l->file);
 }
 

@@ -17,13 +17,15 @@ struct past_lines { /* the output of orloputl */
     struct json_object *line; /* the current one */
     struct arena arena;       /* lasts as long as that */
 };
-/* Runs `orloputl backup COMMAND` with the backup's flags and these words, which end with NULL. */
+/* Runs `orloputl backup COMMAND` with the backup's flags and these words, which end with NULL. All commands but `list`
+ * read one cluster's backup. */
 void past_lines_open(struct past_lines *l, struct ctl *c, const char *command, const char *const *words);
 bool past_lines_next(struct past_lines *l);
 /* The field NAME or NAME_base64; .data is NULL if there is neither. */
 struct bytes past_lines_bytes(struct past_lines *l, const char *name);
 int64_t past_lines_int(const struct past_lines *l, const char *name);
 void past_lines_close(struct past_lines *l);
+uint64_t past_cluster_id(struct ctl *c); /* of the endpoints */
 
 struct past {
     struct ctl *c;

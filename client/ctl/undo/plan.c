@@ -47,7 +47,9 @@ static void read_metadata(struct plan *p, struct past *past)
 
     past_open(past, &pieces);
     while ((kv = pieces_next(&pieces)) != NULL) {
-        struct plan_object o = {.key = arena_copy(arena, ctl_from(kv->key)), .leased = kv->lease != 0};
+        struct plan_object o = {.key = arena_copy(arena, ctl_from(kv->key)),
+                                .create_revision = kv->create_revision,
+                                .leased = kv->lease != 0};
 
         o.name = object_name_of(p->subject->prefix, o.key);
         o.covered = bytes_eq(o.key, p->subject->key) || subject_contains(p->subject, &o.name);
@@ -122,9 +124,12 @@ static void look_up(const struct plan *p, struct plan_object *o)
     reply = pieces_get(p->c, o->key, &kv);
     o->now.known = true;
     if (kv != NULL) {
+        o->now.create_revision = kv->create_revision;
         o->now.mod_revision = kv->mod_revision;
         o->now.same = bytes_eq(ctl_from(kv->value), o->value);
         o->now.meta = object_meta_of(&p->c->arena, ctl_from(kv->value));
+        o->now.created_again = o->meta.readable && o->now.meta.readable ? !bytes_eq(o->meta.uid, o->now.meta.uid)
+                                                                        : o->create_revision != kv->create_revision;
     }
     orlop_reply_free(reply);
 }
@@ -171,8 +176,7 @@ static const struct plan_object *lost_owner(struct plan *p, const struct plan_ob
     return owner;
 }
 
-/* NULL: its resource has no CRD. */
-static struct plan_object *find_crd(const struct plan *p, const struct plan_object *o)
+struct plan_object *plan_find_crd(const struct plan *p, const struct plan_object *o)
 {
     const struct bytes r = o->name.resource;
     const uint8_t *slash = memchr(r.data, '/', r.len);
@@ -189,7 +193,7 @@ static const char *obstacle(struct plan *p, const struct plan_object *o)
 {
     struct plan_object *space =
         o->name.space.len == 0 ? NULL : find_key(p, plan_key(p, OBJECT_NAMESPACES, o->name.space));
-    struct plan_object *crd = find_crd(p, o);
+    struct plan_object *crd = plan_find_crd(p, o);
     const struct plan_object *owner;
 
     if (space != NULL && !will_exist(p, space))
@@ -215,7 +219,9 @@ static void decide(struct plan *p, struct plan_object *o)
     if (o->leased || o->meta.deleting || is_made_again(o))
         return;
     look_up(p, o);
-    if (o->now.mod_revision != 0 && (o->now.same || !line_has(&p->c->line, "overwrite"))) {
+    if (o->now.created_again && !o->now.same)
+        o->note = plan_volume_at_risk(p, o);
+    if (o->now.mod_revision != 0 && (o->now.same || o->note != NULL || !line_has(&p->c->line, "overwrite"))) {
         o->fate = o->now.same ? FATE_SAME : FATE_DIFFERS;
         return;
     }
@@ -255,10 +261,10 @@ static unsigned rank_of(const struct plan *p, const struct plan_object *o)
     const struct object_name *n = &o->name;
 
     if (bytes_eq(o->key, p->subject->key))
-        return 0;
+        return PLAN_RANK_SUBJECT;
     if (object_is(n, "serviceaccounts") && bytes_eq(n->name, BYTES_LIT("default")))
-        return 1;
-    if (find_crd(p, o) != NULL)
+        return PLAN_RANK_DEFAULT_ACCOUNT;
+    if (plan_find_crd(p, o) != NULL)
         return 3;
     if (object_is(n, "deployments", "statefulsets", "daemonsets", "cronjobs"))
         return 4;
@@ -275,9 +281,11 @@ static int by_family(const struct plan_object *a, const struct plan_object *b)
 /* It joins the last family among those of its owners. */
 static void place(const struct plan *p, struct plan_object *o)
 {
+    const bool is_subject = bytes_eq(o->key, p->subject->key);
+
     o->rank = rank_of(p, o);
     o->root = o;
-    for (size_t i = 0; i < o->meta.owner_count; i++) {
+    for (size_t i = 0; !is_subject && i < o->meta.owner_count; i++) {
         struct plan_object *owner = find_owner(p, o, i);
 
         if (owner == NULL || owner == o || owner->fate != FATE_WRITE || owner->root == NULL)
@@ -289,7 +297,7 @@ static void place(const struct plan *p, struct plan_object *o)
         o->depth = owner->depth >= o->depth ? owner->depth + 1 : o->depth;
     }
     o->wave = o->depth < 2 ? 1 : o->depth;
-    if (p->subject->resource.len > 0 && bytes_eq(o->key, p->subject->key))
+    if (p->subject->resource.len > 0 && is_subject)
         o->wave = 0;
 }
 
@@ -350,5 +358,7 @@ void plan_make(struct plan *p, struct past *past)
 void plan_deinit(struct plan *p)
 {
     mem_free(p->objects);
+    mem_free(p->live);
     buf_deinit(&p->addresses);
+    *p = (struct plan){.c = p->c, .subject = p->subject};
 }

@@ -18,18 +18,22 @@
 #include "client/ctl/undo/object.h"
 #include "client/ctl/undo/past.h"
 
+enum { PLAN_RANK_SUBJECT, PLAN_RANK_DEFAULT_ACCOUNT };
+
 enum fate { FATE_UNDECIDED, FATE_WRITE, FATE_SAME, FATE_DIFFERS, FATE_LEFT_OUT, FATE_BLOCKED };
 
 struct plan_object {
     struct bytes key, value; /* the value only if it is covered */
     struct object_name name;
     struct object_meta meta;
+    int64_t create_revision;
     bool leased, covered;
     enum fate fate;
-    const char *note; /* why it is blocked, or what does not return with it; NULL: nothing */
+    const char *note; /* why it is blocked or never overwritten, or what does not return with it; NULL: nothing */
     struct {
         bool known, same;
-        int64_t mod_revision; /* 0: the key is missing */
+        bool created_again;                    /* it has another UID, or may have if it is opaque */
+        int64_t create_revision, mod_revision; /* 0: the key is missing */
         struct object_meta meta;
     } now;
     unsigned rank, depth; /* of its family's root; its generations of owners that are written too */
@@ -47,16 +51,21 @@ struct plan {
     size_t write_count;
     struct buf addresses; /* for losses.c */
     bool knows_addresses;
+    struct live_object *live; /* for claims.c: the cluster's objects, by UID */
+    size_t live_count;
 };
 
 /* Ends the program if the subject cannot be restored. */
 void plan_make(struct plan *p, struct past *past);
-void plan_deinit(struct plan *p);
+void plan_deinit(struct plan *p); /* it can then be made again */
 
 bool plan_key_exists(const struct plan *p, struct bytes key);
 struct bytes plan_key(const struct plan *p, const char *resource, struct bytes name);
+struct plan_object *plan_find_crd(const struct plan *p, const struct plan_object *o); /* NULL: its resource has none */
 
 /* losses.c: for an object that is to be written, notes what cannot return with it, and blocks it if it would do harm. */
 void plan_check_losses(struct plan *p, struct plan_object *o);
+/* claims.c: for an object that was created again, why overwriting it endangers a volume. NULL: it does not. */
+const char *plan_volume_at_risk(struct plan *p, const struct plan_object *o);
 
 #endif

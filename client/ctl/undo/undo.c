@@ -121,7 +121,15 @@ static void print_resources(const struct plan *p)
     print_table(titles, ARRAY_LEN(titles), cells, used / ARRAY_LEN(titles));
 }
 
-enum list { LIST_CREATED, LIST_REPLACED, LIST_DIFFERENT, LIST_BLOCKED, LIST_INCOMPLETE, LIST_OPAQUE_PODS };
+enum list {
+    LIST_CREATED,
+    LIST_REPLACED,
+    LIST_DIFFERENT,
+    LIST_PROTECTED,
+    LIST_BLOCKED,
+    LIST_INCOMPLETE,
+    LIST_OPAQUE_PODS
+};
 
 static bool is_listed(const struct plan *p, const struct plan_object *o, enum list list)
 {
@@ -131,7 +139,9 @@ static bool is_listed(const struct plan *p, const struct plan_object *o, enum li
     case LIST_REPLACED:
         return o->fate == FATE_WRITE && o->now.mod_revision != 0;
     case LIST_DIFFERENT:
-        return o->fate == FATE_DIFFERS;
+        return o->fate == FATE_DIFFERS && o->note == NULL;
+    case LIST_PROTECTED:
+        return o->fate == FATE_DIFFERS && o->note != NULL;
     case LIST_BLOCKED:
         return o->fate == FATE_BLOCKED;
     case LIST_INCOMPLETE:
@@ -153,12 +163,20 @@ static void print_list(const struct plan *p, enum list list, const char *title)
             printf("%s:\n", title);
         printf("  ");
         print_short(ctl_bytes(o->key));
-        if (list == LIST_BLOCKED || list == LIST_INCOMPLETE)
+        if (list == LIST_PROTECTED || list == LIST_BLOCKED || list == LIST_INCOMPLETE)
             printf(": %s", o->note);
-        else if (o->meta.readable && o->now.meta.readable && !bytes_eq(o->meta.uid, o->now.meta.uid))
-            printf(" (created again)");
+        else if (o->now.created_again)
+            printf(" (%screated again)%s", o->meta.readable && o->now.meta.readable ? "" : "perhaps ",
+                   list == LIST_REPLACED ? ": the garbage collector will delete what the new object owns" : "");
         putchar('\n');
     }
+}
+
+static void print_losses(const struct plan *p)
+{
+    print_list(p, LIST_BLOCKED, "These cannot be restored");
+    print_list(p, LIST_INCOMPLETE, "These are restored, but need attention");
+    fflush(stdout);
 }
 
 static void print_plan(const struct plan *p)
@@ -168,10 +186,9 @@ static void print_plan(const struct plan *p)
     print_list(p, LIST_CREATED, "To be created");
     print_list(p, LIST_REPLACED, "To be overwritten");
     print_list(p, LIST_DIFFERENT, "These exist with other content, and stay unless you pass --overwrite");
+    print_list(p, LIST_PROTECTED, "These were created again, and stay even with --overwrite");
     print_list(p, LIST_OPAQUE_PODS, "These pods are encrypted, and return only if they had a controller");
-    print_list(p, LIST_BLOCKED, "These cannot be restored");
-    print_list(p, LIST_INCOMPLETE, "These are restored, but need attention");
-    fflush(stdout);
+    print_losses(p);
 }
 
 /* --- writing ---------------------------------------------------------------------------------- */
@@ -187,6 +204,53 @@ static void tell_left(void *ctx, struct bytes key)
     fprintf(stderr, "skipped, because another client wrote it meanwhile: %.*s\n", (int)key.len, (const char *)key.data);
 }
 
+/* Writes the first `count` objects at once, if the subject's key has this create revision. */
+static bool write_first(const struct plan *p, size_t count, int64_t create_revision)
+{
+    struct orlop_client *client = ctl_client(p->c);
+    struct orlop_request *txn = orlop_txn(client);
+    const Etcdserverpb__TxnResponse *response;
+
+    for (size_t i = 0; i < count; i++) {
+        const struct plan_object *o = p->writes[i];
+
+        orlop_txn_if(txn, ctl_bytes(o->key), (struct orlop_bytes){0},
+                     i == 0 ? ORLOP_CREATE_REVISION_OF : ORLOP_MOD_REVISION_OF, ORLOP_EQUAL,
+                     i == 0 ? create_revision : o->now.mod_revision);
+        orlop_txn_then(txn, orlop_put(client, ctl_bytes(o->key), ctl_bytes(o->value)));
+    }
+    response = ctl_call(p->c, txn, &etcdserverpb__txn_response__descriptor);
+    return response->succeeded;
+}
+
+/* Nothing may be written without the subject. A controller that is deleting it updates it all the time, and may have
+ * removed it by now, so any version of it is replaced. Returns how many of the plan's first writes it has made. */
+static size_t write_subject(const struct plan *p)
+{
+    if (p->write_count == 0 || !bytes_eq(p->writes[0]->key, p->subject->key))
+        return 0;
+    for (size_t count = p->write_count > 1 && p->writes[1]->rank == PLAN_RANK_DEFAULT_ACCOUNT ? 2 : 1; count > 0;
+         count--)
+        if (write_first(p, count, p->writes[0]->now.create_revision) || write_first(p, count, 0))
+            return count;
+    ctl_fail(CTL_ERROR, "the restore stopped, because %s was created again meanwhile; repeat the command",
+             p->subject->text);
+}
+
+/* The controller deletes objects until it has seen this write, so the plan is made again. Returns how many objects were
+ * written. */
+static size_t cancel_deletion(struct plan *p, struct past *past)
+{
+    const size_t written = write_subject(p);
+
+    fprintf(stderr, "The deletion of %s is cancelled. Comparing again.\n", p->subject->text);
+    settle();
+    plan_deinit(p);
+    plan_make(p, past);
+    print_losses(p);
+    return written;
+}
+
 /* Returns how many objects were written. */
 static uint64_t write_objects(const struct plan *p)
 {
@@ -196,11 +260,13 @@ static uint64_t write_objects(const struct plan *p)
                           .ops_max = batch_ops_max(&p->c->line),
                           .refused = "cannot restore; repeat the command to continue",
                           .left = tell_left};
+    const size_t first = write_subject(p);
 
     for (size_t i = 0; i < p->write_count; i++) {
         const struct plan_object *o = p->writes[i];
 
-        batch_add(&batch, &(struct batch_change){.key = o->key, .value = o->value, .guard = o->now.mod_revision});
+        if (i >= first)
+            batch_add(&batch, &(struct batch_change){.key = o->key, .value = o->value, .guard = o->now.mod_revision});
         progress_show(&progress, NULL, (double)i / (double)p->write_count);
         if (i + 1 == p->write_count || p->writes[i + 1]->wave != o->wave) {
             batch_flush(&batch);
@@ -209,7 +275,7 @@ static uint64_t write_objects(const struct plan *p)
     }
     progress_end(&progress);
     batch_deinit(&batch);
-    return batch.done;
+    return first + batch.done;
 }
 
 /* A deletion that was still under way, or an owner that could not be seen, removes objects again. */
@@ -235,8 +301,9 @@ static void check_objects(const struct plan *p)
                  missing);
 }
 
-static void carry_out(const struct plan *p, const struct past *past)
+static void carry_out(struct plan *p, struct past *past)
 {
+    size_t early = 0;
     uint64_t written;
 
     if (p->write_count == 0) {
@@ -245,9 +312,12 @@ static void carry_out(const struct plan *p, const struct past *past)
     }
     if (line_has(&p->c->line, "dry-run"))
         return;
-    ctl_restore_confirm(p->c, ctl_text(p->c, "Restore %zu objects of %s?", p->write_count, p->subject->text));
-    written = write_objects(p);
-    fprintf(stderr, "%" PRIu64 " of %zu objects were restored from %s.\n", written, p->write_count, past_text(past));
+    ctl_restore_begin(p->c, ctl_text(p->c, "Restore %zu objects of %s?", p->write_count, p->subject->text));
+    if (bytes_eq(p->writes[0]->key, p->subject->key) && p->writes[0]->now.meta.deleting)
+        early = cancel_deletion(p, past);
+    written = early + write_objects(p);
+    fprintf(stderr, "%" PRIu64 " of %zu objects were restored from %s.\n", written, early + p->write_count,
+            past_text(past));
     check_objects(p);
 }
 

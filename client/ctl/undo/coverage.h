@@ -1,0 +1,14 @@
+/* coverage -- whether the backup has all that the cluster has done, so that its last deletion is the last one.
+ *
+ * It does if one of the cluster's ranges ends between the cluster's revisions before and after the listing. A range that
+ * ends later is of another history. */
+#ifndef ORLOP_CLIENT_CTL_UNDO_COVERAGE_H
+#define ORLOP_CLIENT_CTL_UNDO_COVERAGE_H
+
+#include "client/ctl/ctl.h"
+
+/* Waits some seconds for that, and otherwise ends the program. If the flags select another cluster or history, it only
+ * says where that ends. Returns a sentence about the target's other clusters to append to an error, or "". */
+const char *coverage_require(struct ctl *c);
+
+#endif
