@@ -22,6 +22,7 @@
 #include "server/drivers/server_usage.h"
 #include "server/log/audit_log.h"
 #include "server/net/grpc/embedded_calls.h"
+#include "server/node/node_checkpoint.h"
 #include "server/node/witness/node_witness.h"
 #include "server/publisher/publisher.h"
 #include "server/rpc/request_log.h"
@@ -652,6 +653,7 @@ static void stop_asked(struct runtime_task *t)
     struct server *s = LIST_ENTRY(t, struct server, stop);
 
     server_backup_will_stop(s->backup);
+    node_checkpoint_ttls(s->node);
     stop_politely(s);
 }
 
@@ -758,6 +760,8 @@ static err_t start_node(struct server *s, bool reopened)
         s->untrusted = s->store.booted.untrusted;
         s->store.booted.first = NULL;
         s->store.booted.raft.entries = (struct raft_entries){0};
+        if (s->o.host.shared)
+            node_expect_takeovers(s->node);
     }
     return err;
 }

@@ -31,6 +31,7 @@ struct server_host {
     /* For callers inside the process, which are served once the member is ready. NULL: there are none. */
     struct embedded_calls *embedded;
     struct publisher *publisher;
+    bool shared; /* another process may take the member over at any time */
 };
 
 struct server_options { /* all borrowed, and the same for every run in a process */

@@ -337,7 +337,7 @@ static const char *advice(const struct orlop_server *s, const char *why)
 enum start_end embedded_run_member(struct orlop_server *s)
 {
     struct start *start = start_new(&(struct start_options){
-        .host = {s->config, log_logger(s->log), ready, begin_thread, s, s->embedded, &s->publisher},
+        .host = {s->config, log_logger(s->log), ready, begin_thread, s, s->embedded, &s->publisher, s->o.shared},
         .waiting = waiting,
         .running = running});
     enum start_end end;

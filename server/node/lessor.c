@@ -173,12 +173,13 @@ enum lease_renewal lessor_renew(struct lessor *l, int64_t id, uint64_t now_ms, i
         return LEASE_UNKNOWN;
     if (lease->expires_ms <= now_ms)
         return LEASE_NOT_NOW;
+    /* also if the response has to wait: a slow disk must not expire the lease */
+    set_end(l, lease, now_ms + (uint64_t)lease->ttl * 1000);
     if (lease->checkpoint != 0) {
         if (!waiters_of(lease)->is_stale)
             lessor_give_stale(l, &id, 1);
         return LEASE_NOT_NOW;
     }
-    set_end(l, lease, now_ms + (uint64_t)lease->ttl * 1000);
     *ttl = lease->ttl;
     return LEASE_RENEWED;
 }
@@ -208,10 +209,10 @@ void lessor_checkpoint(struct lessor *l, int64_t id, int64_t seconds)
     if (lease == NULL)
         return;
     lease->checkpoint = seconds;
-    if (lease->waiters != NULL)
-        lease->waiters->is_stale = false;
-    if (seconds == 0)
-        wake_renewals(lease);
+    if (seconds != 0 || lease->waiters == NULL)
+        return;
+    lease->waiters->is_stale = false;
+    wake_renewals(lease);
 }
 
 void lessor_give_stale(struct lessor *l, const int64_t *ids, size_t count)
@@ -254,7 +255,9 @@ size_t lessor_drifted(const struct lessor *l, uint64_t now_ms, int64_t drift_s, 
         const struct lease *lease = lease_of(l->by_expiry.slots[*at]);
         int64_t left = lease->expires_ms > now_ms ? (int64_t)((lease->expires_ms - now_ms + 999) / 1000) : 0;
 
-        if (left > drift_s && agreed(lease) - left >= drift_s)
+        if (lease->waiters != NULL && lease->waiters->is_stale)
+            continue; /* a renewal waits, and would overtake the checkpoint */
+        if (left > drift_s && left < agreed(lease) && agreed(lease) - left >= drift_s)
             out[count++] = (struct lease_left){id_of(lease), left};
     }
     return count;

@@ -1,14 +1,18 @@
 /* Lease checkpoints: the remaining TTL of long leases is replicated periodically, so that a leader change does not
  * restart them (docs/etcd/behaviour.md 3). The leader writes checkpoints only if it is configured to. Any leader clears
  * a lease's checkpoint before it renews the lease. */
+#include "server/node/node_checkpoint.h"
+
 #include <assert.h>
 
 #include "base/mem.h"
+#include "base/min.h"
 #include "server/node/node_private.h"
 
 enum {
     DRIFT_S = 300, /* a leader change may extend a lease by this much; less is not worth an entry */
     ROUND_MS = 60 * 1000,
+    TAKEOVER_FIRST_MS = 1000, /* checkpoints count in seconds */
     PER_ENTRY = 1000,
     STALE_IN_FLIGHT_MAX = 16, /* entries */
 };
@@ -16,6 +20,8 @@ enum {
 struct checkpoints {
     uint64_t round_ms;
     int in_flight; /* struct clearing */
+    bool expects_takeovers;
+    uint64_t began_ms, takeover_round_ms; /* the first and the next round for takeovers; 0: there was none */
 };
 
 struct clearing { /* a proposal in flight */
@@ -104,38 +110,88 @@ static void was_told(struct node_request *request, enum status status, struct by
     mem_free(LIST_ENTRY(request, struct told, request));
 }
 
-static void tell(struct node *n)
+/* A renewal must not overtake a checkpoint that is in flight, or the next leader would expire the lease too early. A
+ * checkpoint of the full TTL shortens nothing, but a renewal has to clear it, behind the proposed one in the log. */
+static void hold_renewals(struct node *n, const struct lease_left *leases, size_t count)
+{
+    int64_t ttl, remaining_ms;
+
+    for (size_t i = 0; i < count; i++)
+        if (lessor_get(node_lessor(n), leases[i].id, n->now_ms, &ttl, &remaining_ms))
+            lessor_checkpoint(node_lessor(n), leases[i].id, ttl);
+}
+
+static void tell(struct node *n, int64_t drift_s)
 {
     struct lease_left left[PER_ENTRY];
     size_t at = 0, count;
 
-    while ((count = lessor_drifted(node_lessor(n), n->now_ms, DRIFT_S, &at, left, PER_ENTRY)) > 0) {
+    if (!node_lease_leads(n) || !node_members_know(n, CAPABILITY_CHECKPOINTS))
+        return;
+    while ((count = lessor_drifted(node_lessor(n), n->now_ms, drift_s, &at, left, PER_ENTRY)) > 0) {
         struct told *t = mem_zalloc(sizeof *t);
 
         t->request.done = was_told;
-        if (propose(n, &t->request, left, count) == STATUS_OK)
-            continue;
-        mem_free(t);
-        return;
+        if (propose(n, &t->request, left, count) != STATUS_OK) {
+            mem_free(t);
+            return;
+        }
+        hold_renewals(n, left, count);
     }
+}
+
+void node_expect_takeovers(struct node *n)
+{
+    checkpoints_of(n)->expects_takeovers = true;
+}
+
+bool node_keeps_ttls(const struct node *n)
+{
+    return checkpoints_of(n)->expects_takeovers && n->alone;
+}
+
+/* On a full disk, a renewal could not clear its checkpoint. */
+void node_checkpoint_ttls(struct node *n)
+{
+    if (node_keeps_ttls(n) && n->life == LIFE_READY && !stage_disk_full(n->o.stage))
+        tell(n, 0);
+}
+
+static void takeover_round(struct node *n)
+{
+    struct checkpoints *c = checkpoints_of(n);
+
+    if (c->takeover_round_ms == 0)
+        c->began_ms = n->now_ms;
+    c->takeover_round_ms = n->now_ms + max_u64(TAKEOVER_FIRST_MS, n->now_ms - c->began_ms);
+    node_checkpoint_ttls(n);
+}
+
+static bool has_running_leases(const struct node *n)
+{
+    return n->life == LIFE_READY && node_lease_next_ms(n) != UINT64_MAX;
 }
 
 static void timeout(struct node *n)
 {
     struct checkpoints *c = checkpoints_of(n);
 
+    if (node_keeps_ttls(n) && has_running_leases(n) && n->now_ms >= c->takeover_round_ms)
+        takeover_round(n);
     if (!n->o.lease_checkpoints || n->now_ms < c->round_ms || n->life != LIFE_READY)
         return;
     c->round_ms = n->now_ms + ROUND_MS;
-    if (node_lease_leads(n) && node_members_know(n, CAPABILITY_CHECKPOINTS))
-        tell(n);
+    tell(n, DRIFT_S);
 }
 
 static uint64_t deadline_ms(const struct node *n)
 {
-    return n->o.lease_checkpoints && n->life == LIFE_READY && node_lease_next_ms(n) != UINT64_MAX
-               ? checkpoints_of(n)->round_ms
-               : UINT64_MAX;
+    const struct checkpoints *c = checkpoints_of(n);
+
+    if (!has_running_leases(n))
+        return UINT64_MAX;
+    return min_u64(n->o.lease_checkpoints ? c->round_ms : UINT64_MAX,
+                   node_keeps_ttls(n) ? c->takeover_round_ms : UINT64_MAX);
 }
 
 static void check(const struct node *n)

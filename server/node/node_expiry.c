@@ -8,6 +8,7 @@
 #include "base/mem.h"
 #include "base/mutant.h"
 #include "proto/wire.h"
+#include "server/node/node_checkpoint.h"
 #include "server/node/node_private.h"
 
 enum {
@@ -88,6 +89,8 @@ static void timeout(struct node *n)
 
     if (n->now_ms < e->round_ms || n->life != LIFE_READY)
         return;
+    if (node_keeps_ttls(n) && n->now_ms < node_lease_next_ms(n))
+        return; /* an empty round would delay the next one, perhaps past every takeover */
     e->round_ms = n->now_ms + ROUND_MS;
     if (!node_lease_leads(n) && !MUTANT(LEASE_DEPOSED))
         return;

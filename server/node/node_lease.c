@@ -4,6 +4,7 @@
 
 #include "base/min.h"
 #include "base/mutant.h"
+#include "server/node/node_checkpoint.h"
 #include "server/node/node_private.h"
 
 /* Of one lease: its clock, its slots in the lessor's and the applier's tables, and its place in a list of all leases. */
@@ -93,7 +94,7 @@ static void take_change(struct node *n, const struct lease_change *c)
 }
 
 /* Its own term's first entry is applied, and so everything its predecessors left: from here on
- * its clocks count. */
+ * its clocks count. A takeover has no election to make up for, and frequent ones would add more time than passes. */
 static void promote(struct node *n)
 {
     struct leases *l = leases_of(n);
@@ -101,7 +102,7 @@ static void promote(struct node *n)
     if (l->promoted || n->status.role != RAFT_LEADER || node_term(n) != n->status.term)
         return;
     if (!MUTANT(LEASE_NOT_EXTENDED))
-        lessor_promote(&l->lessor, n->now_ms, n->o.raft.election_ms);
+        lessor_promote(&l->lessor, n->now_ms, node_keeps_ttls(n) ? 0 : n->o.raft.election_ms);
     l->promoted = true;
 }
 

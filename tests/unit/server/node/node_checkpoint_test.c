@@ -1,6 +1,7 @@
 /* node_checkpoint: a long lease does not restart under a new leader, and never expires too early. */
 #include <criterion/criterion.h>
 
+#include "server/node/node_checkpoint.h"
 #include "tests/unit/support/leak_check.h"
 #include "tests/unit/support/node_rig.h"
 
@@ -121,5 +122,60 @@ Test(node_checkpoint, a_renewal_waits_until_all_members_know)
     begin_to_lead(g);
     cr_expect_eq(left_s(g, LONG), LONG_S);
     list_remove(&end.link);
+    rig_free(g);
+}
+
+static struct rig *leader_that_expects_takeovers(void)
+{
+    struct rig *g = leader_with_leases(false);
+
+    node_expect_takeovers(g->n);
+    return g;
+}
+
+Test(node_checkpoint, half_of_a_run_counts_after_a_kill_and_writes_become_rare)
+{
+    struct rig *g = leader_that_expects_takeovers();
+    const uint64_t before = kv_view_applied_index(g->n->view);
+
+    for (int second = 0; second < 400; second++) {
+        node_timeout(g->n, g->n->now_ms + 1000);
+        rig_settle(g);
+    }
+    cr_expect_leq(kv_view_applied_index(g->n->view) - before, 10);
+    begin_to_lead(g);
+    cr_expect(left_s(g, SHORT) >= SHORT_S - 400 && left_s(g, SHORT) <= SHORT_S - 200);
+    rig_free(g);
+}
+
+Test(node_checkpoint, a_renewal_does_not_overtake_a_checkpoint_in_flight)
+{
+    struct rig *g = leader_that_expects_takeovers();
+    int64_t ttl;
+
+    pass_minutes(g, 1);
+    node_timeout(g->n, g->n->now_ms + MINUTE_MS); /* proposes the next one */
+    cr_assert_eq(lessor_renew(node_lessor(g->n), LONG, g->n->now_ms, &ttl), LEASE_NOT_NOW);
+    cr_expect_eq(left_s(g, LONG), LONG_S, "it does not expire while the renewal waits");
+    rig_settle(g);
+    cr_assert_eq(lessor_renew(node_lessor(g->n), LONG, g->n->now_ms, &ttl), LEASE_RENEWED);
+
+    node_timeout(g->n, g->n->now_ms + MINUTE_MS); /* the same without an earlier checkpoint */
+    cr_assert_eq(lessor_renew(node_lessor(g->n), LONG, g->n->now_ms, &ttl), LEASE_NOT_NOW);
+    rig_settle(g);
+    begin_to_lead(g);
+    cr_expect_eq(left_s(g, LONG), LONG_S);
+    rig_free(g);
+}
+
+Test(node_checkpoint, a_lease_expires_without_delay_between_takeovers)
+{
+    struct rig *g = leader_that_expects_takeovers();
+
+    for (int i = 0; i < 5; i++) {
+        grant(g, 10, 2);
+        rig_pass(g, 2100);
+        cr_assert_eq(lessor_count(node_lessor(g->n)), 2, "in round %d", i);
+    }
     rig_free(g);
 }
