@@ -210,6 +210,12 @@ def lost_is_right_without_parentheses():
         async def main(etcd):
             async with etcd.acquire("async", ttl=600) as lock, etcd.session(600) as session:
                 assert not lock.lost and not session.lost and not await lock.lost()
+                assert not await asyncio.create_task(lock.lost(0.001))
+                for holder in lock, session:
+                    try:
+                        raise AssertionError(bool(holder.lost()))
+                    except TypeError as error:
+                        assert "not awaited" in str(error)
                 await etcd.delete(lock.key)
                 while not lock.lost:
                     await asyncio.sleep(0.001)
@@ -218,8 +224,10 @@ def lost_is_right_without_parentheses():
         with orlop.Server() as server, server.client() as etcd:
             with etcd.acquire("lock", ttl=600) as lock, etcd.session(600) as session:
                 assert not lock.lost and not session.lost and lock.lost() is False
+                assert f"{lock.lost}" == "False" and lock.lost == False and lock.lost != True and lock.lost in {lock.lost}
                 etcd.delete(lock.key)
                 until(lambda: bool(lock.lost), "the loss")
+                assert f"{lock.lost}" == "True" and lock.lost == True
             assert session.lost and orlop.Lock.lost(lock)
             asyncio.run(main(server.async_client()))
     ''')

@@ -1,10 +1,33 @@
-"""The method `lost`, which is also right without its parentheses."""
+"""The method `lost`, which is also right without its parentheses, and is never silently wrong without its await."""
 from __future__ import annotations
 
-from collections.abc import Callable
-from typing import Any, Generic, Optional, TypeVar
+from collections.abc import Callable, Coroutine, Generator
+from typing import Any, Generic, Optional, TypeVar, cast
 
 _R = TypeVar("_R")
+
+
+class _MustAwait(Coroutine[Any, Any, bool]):
+    """A plain coroutine is always true, so `while not lock.lost():` would never run."""
+
+    def __init__(self, coroutine: Coroutine[Any, Any, bool]) -> None:
+        self._coroutine = coroutine
+
+    def __await__(self) -> Generator[Any, None, bool]:
+        return self._coroutine.__await__()
+
+    def send(self, value: Any) -> Any:
+        return self._coroutine.send(value)
+
+    def throw(self, *error: Any) -> Any:
+        return self._coroutine.throw(*error)
+
+    def close(self) -> None:
+        self._coroutine.close()
+
+    def __bool__(self) -> bool:
+        self.close()
+        raise TypeError("lost() was not awaited: write `await x.lost()`, or `x.lost` without parentheses")
 
 
 class _BoundLost(Generic[_R]):
@@ -14,10 +37,20 @@ class _BoundLost(Generic[_R]):
         self._method, self._owner, self.__doc__ = method, owner, method.__doc__
 
     def __call__(self, timeout: Optional[float] = 0) -> _R:
-        return self._method(self._owner, timeout)
+        result = self._method(self._owner, timeout)
+        return cast(_R, _MustAwait(result)) if isinstance(result, Coroutine) else result
 
     def __bool__(self) -> bool:
         return bool(self._owner._is_lost())
+
+    def __repr__(self) -> str:
+        return repr(bool(self))
+
+    def __eq__(self, other: object) -> bool:
+        return self._owner is other._owner if isinstance(other, _BoundLost) else bool(self) == other
+
+    def __hash__(self) -> int:
+        return id(self._owner)
 
 
 class _Lost(Generic[_R]):
