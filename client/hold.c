@@ -247,6 +247,6 @@ struct orlop_request *orlop_release(struct orlop_client *c, struct orlop_bytes k
     struct orlop_request *r =
         if_owner(orlop_delete(c, key), key, create_revision, "the lock or leadership was lost before it was released");
 
-    r->is_release = true;
+    r->is_release = r->repeatable = true;
     return c->call_timeout_ms == 0 ? orlop_with(r, ORLOP_TIMEOUT_MS, RELEASE_TIMEOUT_MS) : r;
 }

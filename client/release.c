@@ -1,4 +1,4 @@
-/* release -- the request of orlop_release(): one call, which is given up when the cluster has lost its quorum.
+/* release -- the request of orlop_release(): repeated if its outcome is unknown, and given up when the quorum is lost.
  *
  * A member holds a write without a leader until its own timeout of 7 seconds. Programs release their locks as they exit,
  * and when all members stop together the last ones would wait that long. So while the call is pending, small reads ask
@@ -69,8 +69,11 @@ static void message(struct orlop_stream *s, struct bytes m)
     run_call.message(s, m);
 }
 
+/* After an attempt that may have deleted the key, a missing key is success. */
 static void closed(struct orlop_stream *s, const struct client_status *status)
 {
+    if (!status->unprocessed && (status->code == GRPC_UNAVAILABLE || status->foreign))
+        s->request->not_found = NULL;
     run_call.closed(s, status);
 }
 

@@ -7,9 +7,12 @@
  *
  * The socket of a shared store is the only endpoint, and its member moves between processes. Calls
  * wait for a connection for as long as a process may yet serve it. */
+#include <unistd.h>
+
 #include "base/mem.h"
 #include "client/endpoints.h"
 #include "client/orlop_private.h"
+#include "client/store_owner.h"
 
 enum {
     CONNECT_TIMEOUT_MS = 2000,
@@ -87,6 +90,18 @@ static const char *obstacle(const struct remote *r, char why[WHY_BYTES])
                                                                                     : endpoints_obstacle(r->endpoints);
 }
 
+/* A client of the embedded server has a better reason for a missing owner, from obstacle(). */
+static void explain(struct transport *transport, struct buf *text)
+{
+    const struct remote *r = LIST_ENTRY(transport, struct remote, transport);
+    const pid_t owner = r->urls[0] != NULL && r->urls[1] == NULL ? store_owner(r->urls[0]) : 0;
+
+    if (owner > 0 && owner != getpid())
+        buf_printf(text, "; process %d runs the shared store: if it hangs, kill it, and another takes over", owner);
+    else if (owner < 0 && !is_shared(r))
+        buf_append_str(text, "; no process serves this store: start its program, with the option `shared`");
+}
+
 static void on_closed(void *ctx, struct client_call *call, const struct client_status *status)
 {
     struct transport_call *t = ctx;
@@ -106,6 +121,10 @@ static void on_closed(void *ctx, struct client_call *call, const struct client_s
         buf_append_bytes(&text, status->text);
         buf_append_str(&text, ": ");
         buf_append_str(&text, obstacle(t->remote, why));
+        told.text = buf_bytes(&text);
+    } else if (status->code == GRPC_UNAVAILABLE) {
+        buf_append_bytes(&text, status->text);
+        explain(&t->remote->transport, &text);
         told.text = buf_bytes(&text);
     }
     told.absent = t->connection == NULL && t->remote->absent;
@@ -311,6 +330,7 @@ struct transport *remote_new(struct orlop_client *c, const struct orlop_options 
                                       .cancel = cancel,
                                       .pause = pause_call,
                                       .get = store != NULL ? get : NULL,
+                                      .explain = explain,
                                       .stop = stop,
                                       .free = free_remote,
                                       .choices = options.count};

@@ -120,7 +120,7 @@ struct ctl_store {
     char dir[PATH_MAX], url[SHARED_SOCKET_URL_BYTES]; /* the URL may need a descriptor, which stays open */
 };
 
-/* The socket of the shared store in this directory. NULL: the endpoint is no directory, or is written as an address. */
+/* The socket of the shared store in this directory. NULL: the endpoint is an address. */
 static const char *store_url(struct ctl *c, struct bytes endpoint)
 {
     struct ctl_store found = {.next = c->stores};
@@ -132,6 +132,8 @@ static const char *store_url(struct ctl *c, struct bytes endpoint)
         if (strcmp(s->dir, found.dir) == 0)
             return s->url;
     fd = open(found.dir, O_PATH | O_DIRECTORY | O_CLOEXEC);
+    if (fd < 0 && strchr(found.dir, '/') != NULL)
+        ctl_fail(CTL_BAD_CONNECTION, "cannot open data directory %s: %s", found.dir, strerror(errno));
     if (fd < 0)
         return NULL;
     if (faccessat(fd, SHARED_FILE_NAME, F_OK, 0) != 0 && errno == ENOENT)
@@ -277,6 +279,7 @@ const char **ctl_endpoints(struct ctl *c)
     return out;
 }
 
+/* Embedded members may have no client URL. */
 const char **ctl_client_urls(struct ctl *c, const Etcdserverpb__MemberListResponse *m)
 {
     const char **out;
@@ -284,6 +287,10 @@ const char **ctl_client_urls(struct ctl *c, const Etcdserverpb__MemberListRespon
 
     for (size_t i = 0; i < m->n_members; i++)
         count += m->members[i]->n_clienturls;
+    if (count == 0 && m->n_members == 1)
+        return ctl_endpoints(c);
+    if (count == 0)
+        ctl_fail(CTL_ERROR, "no member has a client URL: remove --cluster, and name each member in --endpoints");
     out = arena_zalloc(&c->arena, (count + 1) * sizeof *out);
     count = 0;
     for (size_t i = 0; i < m->n_members; i++) {

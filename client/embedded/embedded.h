@@ -30,8 +30,9 @@ struct embedded_head {
     struct embedded_head *next; /* exit_guard.c */
 };
 #define EMBEDDED_AFTER_FORK                                                                                            \
-    "cannot start a server after fork(): the parent process has already started one; "                                 \
-    "fork before the first server starts, or exec a new program"
+    "cannot start a server after fork(): the parent process has already started one, and closing it does not help; "   \
+    "fork before the first server starts (in gunicorn, remove --preload or open the store only in workers), "          \
+    "or exec a new program"
 
 /* What liborlop-server.so gives. */
 struct embedded {

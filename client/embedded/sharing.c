@@ -58,7 +58,8 @@ static bool is_held(const struct sharing *s, enum lock lock)
 
 static bool fail(char *why, size_t why_size, const char *action, const char *path)
 {
-    snprintf(why, why_size, "cannot %s %s: %s", action, path, strerror(errno));
+    snprintf(why, why_size, "cannot %s %s: %s%s", action, path, strerror(errno),
+             errno == EACCES ? "; every process must run as the user that owns the files (chown -R)" : "");
     return false;
 }
 

@@ -1,10 +1,12 @@
 #include "server/drivers/server_boot.h"
 
+#include <errno.h>
 #include <stdio.h>
 
 #include "base/mem.h"
 #include "base/min.h"
 #include "base/os/clock.h"
+#include "storage/disk/dir_files.h"
 
 enum {
     FLUSH_ENTRIES = 25000,         /* replayed in about 250 ms */
@@ -172,6 +174,15 @@ static void warn_of_relaxed(const struct config *c, const struct booted *b, stru
                  F_UINT("voters", voters));
 }
 
+/* By the text, because RocksDB reports no error numbers. */
+static void advise_if_denied(char report[DIR_REPORT_MAX])
+{
+    const size_t len = strlen(report);
+
+    if (strstr(report, strerror(EACCES)) != NULL && strstr(report, DIR_DENIED_ADVICE) == NULL)
+        snprintf(report + len, DIR_REPORT_MAX - len, DIR_DENIED_ADVICE);
+}
+
 err_t server_store_open(const struct config *config, struct data_dir *dir, const struct boot_options *decided,
                         char report[DIR_REPORT_MAX], struct server_store *out)
 {
@@ -193,6 +204,7 @@ err_t server_store_open(const struct config *config, struct data_dir *dir, const
     if (err != OK) {
         if (report[0] == '\0' && disk_why(data_dir_disk(dir), report, DIR_REPORT_MAX) != err)
             snprintf(report, DIR_REPORT_MAX, "opening %s: %s", config->data_dir, err_text(err));
+        advise_if_denied(report);
         server_store_close(&s, false);
         return err;
     }

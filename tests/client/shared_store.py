@@ -28,6 +28,9 @@ OTHER = '''
         def leave(process):
             process.stdin.close()
             assert process.wait() == 0
+        def pause(process):
+            process.send_signal(signal.SIGSTOP)
+            os.waitpid(process.pid, os.WUNTRACED)
         def kill(process):
             process.kill()
             process.wait()
@@ -64,8 +67,7 @@ def a_write_in_flight_says_so_and_is_not_sent_again():
             async def main():
                 async with server.async_client() as store:
                     await store.put("k", "first")
-                    owner.send_signal(signal.SIGSTOP)
-                    os.waitpid(owner.pid, os.WUNTRACED)
+                    pause(owner)
                     calls = asyncio.gather(store.put("k", "second"), store.pair("k"), return_exceptions=True)
                     await asyncio.sleep(0)
                     kill(owner)
@@ -73,6 +75,106 @@ def a_write_in_flight_says_so_and_is_not_sent_again():
                     assert isinstance(error, orlop.Unavailable) and "may or may not have been applied" in str(error), error
                     assert pair.version == (await store.pair("k")).version == 1
             asyncio.run(main())
+    ''')
+
+
+@test
+def a_takeover_keeps_the_remaining_ttl():
+    python(OTHER + '''
+        from testlib import ORLOPCTL, run
+        def index():
+            return run(ORLOPCTL, "--endpoints=data", "--command-timeout=120s", "endpoint", "status", "-w", "fields").split("Applied")[1]
+        owner = other("data")
+        with orlop.Client("unix://data/orlop.sock", timeout=120) as store:
+            began, lease = time.monotonic(), store.grant(600)
+            def left():
+                return store.time_to_live(lease).ttl
+            before = index()
+            until(lambda: index() != before, "a checkpoint")
+            kill(owner)
+            owner = other("data")
+            assert (first := left()) < 599
+            until(lambda: left() < first - 2, "time passes")
+            last = left()
+            leave(owner)
+            owner = other("data")
+            assert 599 - (time.monotonic() - began) <= left() <= last
+            leave(owner)
+    ''')
+
+
+@test
+def a_release_is_repeated_after_a_takeover():
+    python(OTHER + '''
+        owner = other("data")
+        with orlop.Server("data", shared=True) as server:
+            async def main():
+                async with server.async_client(timeout=120) as store:
+                    locks = [await store.acquire(name, ttl=600) for name in ("not applied", "applied")]
+                    requests = [store._call(lock._release()) for lock in locks]
+                    await store.delete(locks[1].key)
+                    pause(owner)
+                    calls = asyncio.gather(*requests)
+                    await asyncio.sleep(0)
+                    kill(owner)
+                    await calls
+                    assert await store.count("") == 0
+            asyncio.run(main())
+    ''')
+
+
+@test
+def a_timeout_names_the_process_that_hangs():
+    python(OTHER + '''
+        owner = other("data")
+        with orlop.Server("data", shared=True) as server, server.client(timeout=0.2) as connected:
+            def connect():
+                try:
+                    return connected.put("k", "v")
+                except orlop.Error:
+                    return None
+            until(connect, "a connection")
+            pause(owner)
+            try:
+                for store, code in (connected, "DEADLINE_EXCEEDED"), (server.client(timeout=0.2), "UNAVAILABLE"):
+                    text = fails(code, store.put, "k", "v")
+                    assert f"process {owner.pid} runs the shared store" in text, text
+            finally:
+                kill(owner)
+    ''')
+
+
+@test
+def orlopctl_says_why_it_cannot_reach_a_directory():
+    python(OTHER + '''
+        from testlib import ORLOPCTL, attempt, run
+        def refusal(endpoint):
+            done = attempt(ORLOPCTL, f"--endpoints={endpoint}", "--command-timeout=300ms", "get", "k")
+            assert done.returncode != 0
+            return done.stderr
+        owner = other("data")
+        for line in "status", "health", "health --wait=120s":
+            assert run(ORLOPCTL, "--endpoints=data", "--command-timeout=120s", "endpoint", *line.split(), "--cluster").startswith("data")
+        kill(owner)
+        assert "no process serves this store" in refusal("data"), refusal("data")
+        orlop.Server("data", shared=True).close()
+        with orlop.Server("data"):
+            assert "with the option `shared`" in refusal("data"), refusal("data")
+        assert "cannot open data directory ./nope: No such file" in refusal("./nope")
+    ''')
+
+
+@test
+def files_of_another_user_get_a_hint():
+    python('''
+        import ctypes
+        orlop.Server("data", shared=True).close()
+        # Without capabilities, root obeys the permissions too. Threads inherit that.
+        assert ctypes.CDLL(None).capset((ctypes.c_uint32 * 2)(0x20080522, 0), (ctypes.c_uint32 * 6)()) == 0
+        for name in "member/kv/CURRENT", "orlop.shared":
+            os.chmod(f"data/{name}", 0)
+            text = fails("FAILED_PRECONDITION", orlop.Server, "data", ["--log-level=fatal"], shared=True)
+            assert name in text and text.count("chown -R") == 1, text
     ''')
 
 
@@ -156,7 +258,8 @@ def a_forked_child_joins_the_store_of_its_parent():
                 assert "after fork()" in fails("FAILED_PRECONDITION", server.client().get, "k")
                 with orlop.Server("data", shared=True) as own:
                     own.client().put("k", "from the child")
-                assert "after fork()" in fails("FAILED_PRECONDITION", orlop.Server, "other", shared=True)
+                text = fails("FAILED_PRECONDITION", orlop.Server, "other", shared=True)
+                assert "after fork()" in text and "--preload" in text and "closing it does not help" in text, text
                 sys.exit(0)
             assert os.wait()[1] == 0 and server.client().get("k") == b"from the child"
     ''')

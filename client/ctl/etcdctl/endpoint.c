@@ -206,8 +206,9 @@ static const char **await_endpoints(struct ctl *c, int64_t until_ms)
             ctl_try(c, orlop_members(ctl_client(c)), &etcdserverpb__member_list_response__descriptor, &why);
 
         for (size_t i = 0; m != NULL && i < m->n_members; i++)
-            if (m->members[i]->n_clienturls == 0)
-                why = ctl_text(c, "unhealthy cluster: member %" PRIx64 " has not started", m->members[i]->id);
+            if (m->members[i]->n_clienturls == 0 && m->n_members > 1)
+                why = ctl_text(c, "unhealthy cluster: member %" PRIx64 " has not started, or has no client URL",
+                               m->members[i]->id);
         if (why == NULL)
             return ctl_client_urls(c, m);
         if (ctl_now_ms() >= until_ms)

@@ -1,0 +1,37 @@
+#include "client/store_owner.h"
+
+#include <errno.h>
+#include <stdbool.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+#include "base/os/shared_socket.h"
+
+static bool socket_address(const char *url, struct sockaddr_un *address)
+{
+    const char *name = strrchr(url, '/');
+
+    if (strncmp(url, SHARED_SOCKET_SCHEME, strlen(SHARED_SOCKET_SCHEME)) != 0 ||
+        strcmp(name + 1, SHARED_SOCKET_NAME) != 0 || strlen(url) >= SHARED_SOCKET_URL_BYTES)
+        return false;
+    strcpy(address->sun_path, url + strlen(SHARED_SOCKET_SCHEME));
+    return true;
+}
+
+/* The kernel completes the connection even if the process hangs, and gives its PID in the caller's PID namespace. */
+pid_t store_owner(const char *url)
+{
+    struct sockaddr_un address = {.sun_family = AF_UNIX};
+    struct ucred peer = {0};
+    socklen_t len = sizeof peer;
+    int fd;
+
+    if (!socket_address(url, &address) || (fd = socket(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0)) < 0)
+        return 0;
+    if (connect(fd, (struct sockaddr *)&address, sizeof address) == 0)
+        getsockopt(fd, SOL_SOCKET, SO_PEERCRED, &peer, &len);
+    else if (errno == ENOENT || errno == ECONNREFUSED)
+        peer.pid = -1;
+    close(fd);
+    return peer.pid;
+}
