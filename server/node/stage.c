@@ -513,21 +513,33 @@ static err_t write_snapshot_record(struct stage *s, const struct applied_run *st
     return err;
 }
 
-static uint64_t hold_of(const struct stage *s, enum stage_holder who)
+/* UINT64_MAX if the entries that this holder needs are more than its limit. */
+static uint64_t hold_of(const struct stage *s, enum stage_holder who, uint64_t extra_bytes)
 {
-    return atomic_load_explicit(&s->holds[who], memory_order_relaxed);
+    const uint64_t hold = atomic_load_explicit(&s->holds[who], memory_order_relaxed);
+    struct raft_log_stats stats;
+    uint64_t held_bytes;
+
+    raft_log_stats(s->o.log, &stats);
+    held_bytes = stats.live_bytes - raft_log_trimmable_bytes(s->o.log, hold);
+    return held_bytes <= STAGE_HOLD_SEGMENTS * stats.segment_bytes_max + extra_bytes ? hold : UINT64_MAX;
+}
+
+/* On a link that is faster than the writes, less than a snapshot's size is written during its transfer. */
+static uint64_t follower_hold(const struct stage *s)
+{
+    struct kv_store_status status;
+
+    kv_store_status(s->o.store, &status);
+    return stage_disk_full(s) ? UINT64_MAX : hold_of(s, STAGE_HOLD_FOLLOWER, (uint64_t)status.db_bytes);
 }
 
 /* Entries up to this one are needed neither for recovery, nor by a slow follower, nor by the backup. */
 static uint64_t trim_index(const struct stage *s, uint64_t persisted)
 {
-    const uint64_t hold =
-        min_u64(hold_of(s, STAGE_HOLD_BACKUP), stage_disk_full(s) ? UINT64_MAX : hold_of(s, STAGE_HOLD_FOLLOWER));
-    const uint64_t index = persisted - min_u64(persisted, s->o.limits.catchup_entries);
-    struct raft_log_stats stats;
+    const uint64_t hold = min_u64(hold_of(s, STAGE_HOLD_BACKUP, 0), follower_hold(s));
 
-    raft_log_stats(s->o.log, &stats);
-    return stats.live_bytes <= STAGE_HOLD_SEGMENTS * stats.segment_bytes_max ? min_u64(hold, index) : index;
+    return min_u64(hold, persisted - min_u64(persisted, s->o.limits.catchup_entries));
 }
 
 static bool is_trim_due(const struct stage *s, uint64_t persisted, uint64_t index)

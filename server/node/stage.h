@@ -131,9 +131,8 @@ bool stage_run_brief(struct stage *s, const struct stage_listener *l, struct lis
                      bool *more);
 /* Any thread: the disk is (almost) full, new proposals should be refused. */
 bool stage_disk_full(const struct stage *s);
-/* Any thread: keep the log's entries behind this one as long as it is no larger than
- * STAGE_HOLD_SEGMENTS of its largest segments (1 GB by default), for somebody who still has to read them.
- * UINT64_MAX: nobody has. */
+/* Any thread: keeps the entries after `index` for a reader, while they fit in STAGE_HOLD_SEGMENTS of the largest
+ * segments (1 GB by default). A follower may hold the size of the database in addition. UINT64_MAX ends the hold. */
 enum { STAGE_HOLD_SEGMENTS = 16 };
 enum stage_holder { STAGE_HOLD_BACKUP, STAGE_HOLD_FOLLOWER, STAGE_HOLDERS };
 void stage_hold_log(struct stage *s, enum stage_holder who, uint64_t index);

@@ -71,6 +71,51 @@ Test(stage, the_backup_holds_the_wal_up_to_a_size)
     rig_free(g);
 }
 
+static void compact_all(struct rig *g)
+{
+    Etcdserverpb__CompactionRequest q = ETCDSERVERPB__COMPACTION_REQUEST__INIT;
+    struct node_request r = {0};
+    uint8_t body[16];
+
+    q.revision = kv_view_revision(node_view(g->n));
+    cr_assert_eq(
+        node_propose(g->n, &r, REQUEST_COMPACTION, bytes_of(body, protobuf_c_message_pack(&q.base, body)), 0, false),
+        STATUS_OK);
+    node_turn(g->n, g->n->now_ms);
+    node_forget(g->n, &r);
+    rig_pass(g, 1000);
+}
+
+Test(stage, a_follower_holds_the_size_of_the_database_in_addition)
+{
+    struct rig *const g = rig_new(1);
+
+    stage_hold_log(g->place.b.stage, STAGE_HOLD_FOLLOWER, 0);
+    put_and_maintain(g, 12 * STAGE_HOLD_SEGMENTS);
+    cr_expect_eq(log_of(g).first_index, 1u);
+    compact_all(g);
+    put_and_maintain(g, 2);
+    cr_expect_gt(log_of(g).first_index, 1u);
+    rig_free(g);
+}
+
+Test(stage, what_a_follower_held_does_not_count_against_the_backup)
+{
+    struct rig *const g = rig_new(1);
+    uint64_t uploaded;
+
+    stage_hold_log(g->place.b.stage, STAGE_HOLD_FOLLOWER, 0);
+    put_and_maintain(g, 8 * STAGE_HOLD_SEGMENTS);
+    uploaded = log_of(g).last_index;
+    stage_hold_log(g->place.b.stage, STAGE_HOLD_BACKUP, uploaded);
+    put_and_maintain(g, CATCHUP_ENTRIES + 20);
+    stage_hold_log(g->place.b.stage, STAGE_HOLD_FOLLOWER, UINT64_MAX);
+    put_and_maintain(g, 1);
+    cr_expect_gt(log_of(g).first_index, 1u);
+    cr_expect_leq(log_of(g).first_index, uploaded + 1);
+    rig_free(g);
+}
+
 static uint64_t flushed_index(const struct rig *g)
 {
     uint64_t index;
