@@ -32,7 +32,15 @@ static _Noreturn void fail(const struct batch *b, const struct batch_change *cha
     ctl_fail(CTL_ERROR, "%s%s: %s (%" PRIu64 " keys were written before)", b->refused, where, why, b->done);
 }
 
-/* Commits these changes in one transaction. False: a guard failed, or they are too large for one request. */
+/* A quota does not credit the deletes of the same transaction. */
+static bool may_pass_in_parts(const struct batch_change *changes, size_t count, const struct orlop_reply *reply)
+{
+    if (is_too_large(reply))
+        return count > 1 && changes[0].line != 0;
+    return changes[0].deletes && !changes[count - 1].deletes && strstr(orlop_text(reply), "has no room") != NULL;
+}
+
+/* Commits these changes in one transaction. False: a guard failed, or they must be split. */
 static bool write_some(struct batch *b, const struct batch_change *changes, size_t count)
 {
     struct orlop_request *txn = orlop_txn(b->to);
@@ -48,7 +56,7 @@ static bool write_some(struct batch *b, const struct batch_change *changes, size
                                                : orlop_put(b->to, key, ctl_bytes(changes[i].value)));
     }
     reply = orlop_call(orlop_with(txn, ORLOP_TIMEOUT_MS, ctl_timeout_ms(b->c)));
-    if (orlop_code(reply) != ORLOP_OK && !(count > 1 && changes[0].line != 0 && is_too_large(reply)))
+    if (orlop_code(reply) != ORLOP_OK && !may_pass_in_parts(changes, count, reply))
         fail(b, changes, count, orlop_text(reply));
     held = orlop_code(reply) == ORLOP_OK && orlop_succeeded(reply);
     orlop_reply_free(reply);

@@ -41,6 +41,18 @@ def each_match_has_its_own_allowance_on_every_member():
 
 
 @test
+def restore_makes_room_in_a_full_prefix():
+    member = Member().start()
+    revision = [member.put(f"q/a{n}", "v") for n in range(3)][-1]
+    member.ctl("del", "q/", "--prefix")
+    for n in range(3):
+        member.put(f"q/junk{n}", "v")
+    member.ctl("quota", "set", "q/", "--keys=3")
+    member.ctl("restore", "q/", "--prefix", f"--rev={revision}", "--yes")
+    expect_equal(member.ctl("get", "q/", "--prefix", "--keys-only").split(), ["q/a0", "q/a1", "q/a2"], "the keys")
+
+
+@test
 def rules_survive_a_restart_a_snapshot_and_a_backup():
     target, snapshot = f"file://{folder()}", f"{folder()}/snapshot.db"
     member = Member(f"--backup-target={target}").start()

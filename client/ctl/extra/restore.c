@@ -1,6 +1,6 @@
 /* restore -- resets keys to their state at an earlier revision or time, from the cluster or its backup.
  *
- * The current and the earlier state, each at a fixed revision, are merged twice: once to show the changes, and once to
+ * The current and the earlier state, each at a fixed revision, are merged to show the changes, and again to
  * make them. Each write is conditional on the key's mod revision, so a concurrent write is never overwritten. */
 #include <inttypes.h>
 #include <signal.h>
@@ -92,17 +92,11 @@ static void tell_left(void *ctx, struct bytes key)
     r->left++;
 }
 
-static void change(struct restore *r, uint64_t count)
+static void add_changes(struct restore *r, bool deletes, struct batch *batch, struct progress *progress)
 {
-    struct progress progress = {.what = "restoring"};
+    const uint64_t count = r->puts + r->deletes;
     const struct orlop_kv *now, *then;
     struct difference d;
-    struct batch batch = {.c = r->c,
-                          .to = ctl_client(r->c),
-                          .ops_max = batch_ops_max(&r->c->line),
-                          .refused = "cannot restore",
-                          .left = tell_left,
-                          .ctx = r};
     char text[32];
 
     open_states(r, &d);
@@ -114,12 +108,30 @@ static void change(struct restore *r, uint64_t count)
                                    .deletes = then == NULL,
                                    .guard = now == NULL ? 0 : now->mod_revision};
 
-        batch_add(&batch, &one);
-        progress_show(&progress, text, (double)(batch.done + r->left) / (double)count);
+        if (one.deletes == deletes)
+            batch_add(batch, &one);
+        progress_show(progress, text, (double)(batch->done + r->left) / (double)count);
     }
+    difference_close(&d);
+}
+
+/* Deletes come first, to make room under a quota. */
+static void change(struct restore *r, uint64_t count)
+{
+    struct progress progress = {.what = "restoring"};
+    struct batch batch = {.c = r->c,
+                          .to = ctl_client(r->c),
+                          .ops_max = batch_ops_max(&r->c->line),
+                          .refused = "cannot restore",
+                          .left = tell_left,
+                          .ctx = r};
+
+    if (r->deletes > 0)
+        add_changes(r, true, &batch, &progress);
+    if (r->puts > 0)
+        add_changes(r, false, &batch, &progress);
     batch_flush(&batch);
     progress_end(&progress);
-    difference_close(&d);
     fprintf(stderr, "%" PRIu64 " of %" PRIu64 " keys are as they were at %s.\n", batch.done, count,
             past_text(&r->then));
     batch_deinit(&batch);
