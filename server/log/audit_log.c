@@ -86,7 +86,8 @@ static void report_lost(struct writer *w)
     if (w->lost == 0)
         return;
     log_warn_limited(w->log->logger, &w->failures, clock_unix_ms(),
-                     "lost lines of the audit log; check the space and speed of its disk", F_UINT("lines", w->lost));
+                     "lost lines of the audit log; check the file's permissions, and the space and speed of its disk",
+                     F_UINT("lines", w->lost));
     snprintf(object, sizeof object, "{\"event\":\"lost\",\"lines\":%" PRIu64 "}", w->lost);
     append_line(&line, bytes_str(object));
     if (write_lines(w, buf_bytes(&line)) == 1)

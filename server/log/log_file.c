@@ -246,21 +246,21 @@ static void use(struct log_file *f, int fd)
 }
 
 /* Whoever rotates logs renames the file and expects a new one under the old name. One that may not
- * be opened leaves us with what we have. */
+ * be opened leaves us with what we have, unless that is deleted: lines in it would be lost silently. */
 static void follow_name(struct log_file *f)
 {
     time_t now = clock_unix_s();
     struct stat named, ours;
+    const bool is_open = f->fd >= 0 && fstat(f->fd, &ours) == 0, is_deleted = is_open && ours.st_nlink == 0;
     int fd;
 
-    if (now == f->looked)
+    if (now == f->looked && !is_deleted)
         return;
     f->looked = now;
-    if (f->fd >= 0 && fstat(f->fd, &ours) == 0 && stat(f->path, &named) == 0 && named.st_ino == ours.st_ino &&
-        named.st_dev == ours.st_dev)
+    if (is_open && stat(f->path, &named) == 0 && named.st_ino == ours.st_ino && named.st_dev == ours.st_dev)
         return;
     fd = open_path(f);
-    if (fd < 0)
+    if (fd < 0 && !is_deleted)
         return;
     if (f->fd >= 0)
         close(f->fd);

@@ -18,7 +18,7 @@ static const char *const reads[] = {"Range",       "RangeStream", "Watch",      
 static const struct subject {
     const char *method, *label;
     uint64_t field, inner_field; /* 0: the field itself */
-    enum { TEXT, NUMBER, HEX } kind;
+    enum { TEXT, NUMBER, HEX, PERMISSION } kind;
 } subjects[] = {
     {"Compact", "compact_revision", 1, 0, NUMBER},
     {"LeaseRevoke", "lease", 1, 0, HEX},
@@ -39,6 +39,7 @@ static const struct subject {
     {"RoleAdd", "role", 1, 0, TEXT},
     {"RoleDelete", "role", 1, 0, TEXT},
     {"RoleGrantPermission", "role", 1, 0, TEXT},
+    {"RoleGrantPermission", "permission", 2, 1, PERMISSION},
     {"RoleGrantPermission", "key", 2, 2, TEXT},
     {"RoleGrantPermission", "range_end", 2, 3, TEXT},
     {"RoleRevokePermission", "role", 1, 0, TEXT},
@@ -153,6 +154,8 @@ static void begin_line(struct line *l, struct grpc_call *call)
 
 static void add_subjects(struct line *l, const char *method, struct bytes request)
 {
+    static const char *const permissions[] = {"read", "write", "readwrite"};
+
     for (const struct subject *s = subjects; s < subjects + ARRAY_LEN(subjects); s++) {
         struct wire_field f;
 
@@ -162,6 +165,8 @@ static void add_subjects(struct line *l, const char *method, struct bytes reques
         f = s->inner_field == 0 ? f : field_of(f.bytes, s->inner_field);
         if (s->kind == TEXT)
             write_name(&l->json, s->label, f.bytes);
+        else if (s->kind == PERMISSION)
+            json_write_text(&l->json, s->label, f.value < ARRAY_LEN(permissions) ? permissions[f.value] : "unknown");
         else
             (s->kind == HEX ? json_write_hex : json_write_uint)(&l->json, s->label, f.value);
     }

@@ -4,7 +4,7 @@ import os
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-from testlib import Member, b64, ended, expect, expect_equal, folder, metric, port_of, served, test, urls
+from testlib import Member, b64, ended, expect, expect_equal, folder, metric, port_of, served, test, until, urls
 from testlib.channel import Channel
 from testlib.http2 import field
 
@@ -36,7 +36,8 @@ def writes_denials_and_administration_are_logged_without_values():
     expect(all(line["remote"].startswith("127.0.0.1:") and line["time"].endswith("Z") for line in lines), text)
     expect_equal(lines[0]["keys"], [{"op": "delete", "key": "a/x", "range_end": "a/y"}], "the branch that ran")
     grant = next(line for line in lines if line["method"] == "RoleGrantPermission")
-    expect_equal([grant[name] for name in ("role", "key", "range_end", "status")], ["a", "a/", "a0", "OK"], "a permission")
+    expect_equal([grant[name] for name in ("role", "permission", "key", "range_end", "status")],
+                 ["a", "readwrite", "a/", "a0", "OK"], "a permission")
     denied = "etcdserver: permission denied"
     expect_equal([(line["method"], [k["key"] for k in line["keys"]], line.get("revision"), line["status"])
                   for line in lines if line["user"] == "alice"],
@@ -60,6 +61,20 @@ def a_stuck_log_delays_no_write_and_counts_what_it_loses():
         lines = lines_of(reading.result())
     lost = sum(line["lines"] for line in lines if line.get("event") == "lost")
     expect(lost > 0 and len([line for line in lines if line.get("event") != "lost"]) + lost == 2 * count + 2, f"{len(lines)} and {lost}")
+
+
+@test
+def lines_count_as_lost_after_a_rotation_that_leaves_no_file():
+    path = Path(folder(), "audit.log")
+    member = Member(f"--audit-log={path}").start()
+    until(path.read_text, "the first line")
+    rotated = path.rename(path.with_suffix(".1"))
+    path.mkdir()
+    rotated.unlink()
+    member.put("a", "1")
+    until(lambda: metric(member.url, "orlop_audit_lines_lost_total") == 1, "the count of lost lines")
+    path.rmdir()
+    until(lambda: member.put("a", "2") and path.exists() and '"event":"lost"' in path.read_text(), "a new file that reports the loss")
 
 
 @test
