@@ -18,7 +18,8 @@ static const char *advice(const char *text)
         const char *text, *advice;
     } rows[] = {
         {"unsupported output format", "use simple, fields, json, jsonl, protobuf or table"},
-        {"required revision has been compacted", "use a newer revision, or restore the old one from a backup"},
+        {"required revision has been compacted",
+         "use a newer revision; `orlopctl restore --backup-target` reads the old one from a backup"},
         {"the proxy", "check HTTPS_PROXY, or add the endpoint to NO_PROXY"},
         {"Connection refused",
          "check that the member is running, and that --endpoints or the saved cluster has its address"},

@@ -131,7 +131,7 @@ static err_t choose_cluster(struct utl *u, const struct backup_catalog *c, const
 }
 
 /* One without a base backup counts too: it may be the successor of the only one that can be restored. */
-static bool has_other_cluster(const struct backup_catalog *c, uint64_t cluster)
+bool utl_backup_has_other_cluster(const struct backup_catalog *c, uint64_t cluster)
 {
     for (size_t i = 0; i < c->count + c->note_count; i++) {
         const struct backup_object *o = i < c->count ? &c->objects[i] : &c->notes[i - c->count];
@@ -152,7 +152,7 @@ static err_t find_cluster(struct utl *u, const struct backup_catalog *c, struct 
     backup_ranges_find(c, 0, &all);
     if (all.count == 0)
         err = utl_fail(u, ERR_NOT_FOUND, "there is no complete backup in %s", line_text(&u->line, "target"));
-    else if (!has_other_cluster(c, all.ranges[0].cluster))
+    else if (!utl_backup_has_other_cluster(c, all.ranges[0].cluster))
         goal->cluster = all.ranges[0].cluster;
     else if (backup_descent_is_one_tree(c))
         err = choose_cluster(u, c, &all, goal);
@@ -312,7 +312,7 @@ static err_t find_route(struct utl *u, struct backup_target *t, struct backup_go
     if ((err == ERR_NOT_FOUND || err == ERR_EXISTS) && excluded)
         snprintf(u->task.report + strlen(u->task.report), sizeof u->task.report - strlen(u->task.report),
                  ". Base backups from a member with a CORRUPT alarm were left out; --allow-diverged uses them");
-    if (err == ERR_NOT_FOUND && line_given(&u->line, "cluster") && has_other_cluster(&c, goal->cluster))
+    if (err == ERR_NOT_FOUND && line_given(&u->line, "cluster") && utl_backup_has_other_cluster(&c, goal->cluster))
         snprintf(u->task.report + strlen(u->task.report), sizeof u->task.report - strlen(u->task.report),
                  ". The target has backups of other clusters: `orloputl backup list` shows them, and --cluster "
                  "selects one");

@@ -305,6 +305,21 @@ static err_t replay_ranges(struct reading *r, struct backup_job *j, const struct
     return err;
 }
 
+static err_t mention_other_clusters(struct utl *u, const struct backup_job *j)
+{
+    struct backup_catalog c = {0};
+    const err_t err = utl_backup_catalog(u, j->target, &c);
+
+    if (err == OK && utl_backup_has_other_cluster(&c, j->goal.cluster))
+        fprintf(stderr,
+                "Only cluster %" PRIx64
+                " is searched. The target has backups of other clusters, such as the one before "
+                "a restore: `orloputl backup list` shows them, and --cluster selects one.\n",
+                j->goal.cluster);
+    backup_catalog_deinit(&c);
+    return err;
+}
+
 static err_t print_log(struct utl *u, struct backup_job *j, void *ctx)
 {
     struct backup_catalog c = {0};
@@ -312,7 +327,10 @@ static err_t print_log(struct utl *u, struct backup_job *j, void *ctx)
 
     if (err != OK)
         return utl_fail(u, err, "%s", backup_target_why(j->target, err));
-    err = replay_ranges(ctx, j, &c);
+    if (!line_given(&u->line, "cluster"))
+        err = mention_other_clusters(u, j);
+    if (err == OK)
+        err = replay_ranges(ctx, j, &c);
     if (j->copy_damaged)
         snprintf(u->task.report + strlen(u->task.report), sizeof u->task.report - strlen(u->task.report),
                  "; pass another --since, to start from another base backup");

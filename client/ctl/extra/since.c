@@ -119,7 +119,8 @@ struct ctl_time ctl_time_of(struct ctl *c, const char *text)
         ctl_fail(CTL_BAD_CONNECTION, "%s", l.why);
     moment_text(moment.from_ms, when);
     ctl_fail(CTL_ERROR, "the revision at %s is not known: %s; use %s", when, l.why,
-             strstr(l.why, "compacted") != NULL ? "a backup" : "a revision");
+             strstr(l.why, "compacted") != NULL ? "a backup, for example with `orlopctl restore --backup-target`"
+                                                : "a revision");
 }
 
 int64_t ctl_revision_since(struct ctl *c, const char *text)
