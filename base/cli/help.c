@@ -85,8 +85,9 @@ err_t help_of(char **words, size_t count, char *why, size_t why_size)
         help_command(command);
         return OK;
     }
-    printf("%s: %s\n  %s [FLAGS] COMMAND [ARGUMENTS]\n%s\n", program.name, program.purpose, program.name,
-           program.about);
+    printf("%s: %s\nUsage: %s [FLAGS] COMMAND [ARGUMENTS]\n", program.name, program.purpose, program.name);
+    if (program.lists_all) /* a program with groups needs the whole screen for them */
+        puts(program.about);
     print_commands("");
     puts(program.lists_all ? "" : "  version, options, completion, manual, help: about this program");
     printf("Help for a command: %s COMMAND --help. Global flags: %s options\n", program.name, program.name);
