@@ -91,11 +91,12 @@ static const char *obstacle(const struct remote *r, char why[WHY_BYTES])
 }
 
 /* A client of the embedded server has a better reason for a missing owner, from obstacle(). */
-static void explain(struct transport *transport, struct buf *text)
+static void explain(struct transport *transport, const struct client_status *status, struct buf *text)
 {
     const struct remote *r = LIST_ENTRY(transport, struct remote, transport);
     const pid_t owner = r->urls[0] != NULL && r->urls[1] == NULL ? store_owner(r->urls[0]) : 0;
 
+    (void)status;
     if (owner > 0 && owner != getpid())
         buf_printf(text, "; process %d runs the shared store: if it hangs, kill it, and another takes over", owner);
     else if (owner < 0 && !is_shared(r))
@@ -124,7 +125,7 @@ static void on_closed(void *ctx, struct client_call *call, const struct client_s
         told.text = buf_bytes(&text);
     } else if (status->code == GRPC_UNAVAILABLE) {
         buf_append_bytes(&text, status->text);
-        explain(&t->remote->transport, &text);
+        explain(&t->remote->transport, status, &text);
         told.text = buf_bytes(&text);
     }
     told.absent = t->connection == NULL && t->remote->absent;

@@ -228,7 +228,7 @@ static void tell_closed(struct orlop_stream *s, const struct client_status *stat
 
     if (status->code == GRPC_DEADLINE_EXCEEDED && t->explain != NULL) {
         buf_append_bytes(&text, status->text);
-        t->explain(t, &text);
+        t->explain(t, status, &text);
         told.text = buf_bytes(&text);
     }
     s->runner->closed(s, &told);

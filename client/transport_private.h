@@ -61,7 +61,7 @@ struct transport {
     /* What `out` points to is in `arena`. `by_master`: as in the options of a call. */
     bool (*get)(struct transport *t, bool by_master, const Etcdserverpb__RangeRequest *q, struct arena *arena,
                 struct transport_pair *out);
-    void (*explain)(struct transport *t, struct buf *text);
+    void (*explain)(struct transport *t, const struct client_status *status, struct buf *text);
     void (*stop)(struct transport *t);
     void (*free)(struct transport *t);
     /* members that can be asked: so often is a failed call tried at least */

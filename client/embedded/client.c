@@ -119,13 +119,14 @@ static enum orlop_code state(void *ctx, char *why, size_t why_size)
     return t->o.state(t->o.ctx, why, why_size);
 }
 
-static void explain(struct transport *base, struct buf *text)
+/* Released programs compare the whole text "not sent: context deadline exceeded", so that one stays as it is. */
+static void explain(struct transport *base, const struct client_status *status, struct buf *text)
 {
     struct embedded_transport *t = (struct embedded_transport *)(void *)base;
     MEMORY_OF(t);
     char why[1200];
 
-    if (state(t, why, sizeof why) == ORLOP_DEADLINE_EXCEEDED)
+    if (!status->unprocessed && state(t, why, sizeof why) == ORLOP_DEADLINE_EXCEEDED)
         buf_printf(text, ": %s", why);
 }
 

@@ -590,8 +590,7 @@ Test(embedded, time_runs_also_while_a_member_waits_for_the_others)
     struct orlop_reply *r = orlop_call(orlop_with(orlop_put(c, orlop_str("k"), orlop_str("v")), ORLOP_TIMEOUT_MS, 300));
 
     cr_expect_eq(orlop_code(r), ORLOP_UNAVAILABLE);
-    cr_expect_str_eq(orlop_text(r), "not sent: context deadline exceeded: the member does not serve yet: it needs a "
-                                    "leader, and so a quorum of the members");
+    cr_expect_str_eq(orlop_text(r), "not sent: context deadline exceeded");
     orlop_reply_free(r);
     orlop_client_free(c);
     orlop_server_stop(s);
