@@ -84,7 +84,10 @@ def adopt_saves_a_snapshot_in_both_directions_and_replaces_none():
 
 def paste_for_own_service(process, member):
     """Runs the second list of commands on a directory that stands for the host's /. Returns that directory."""
-    commands = until(lambda: re.search(r"if yours differ.\n\n((?:    .*\n)+)\n", process.output()), "the second list")[1]
+    second_list = re.compile(r"if yours differ.\n\n((?:    .*\n)+)\n")
+    until(lambda: second_list.search(process.output()) or not process.running, "the second list")
+    expect(found := second_list.search(process.output()), f"adopt ended early: {process.output()} {process.text()}")
+    commands = found[1]
     root = Path(folder())
     for directory in "var/lib/etcd/default/member", "var/lib/etcd/before-orlop/member", "etc/default":
         (root / directory).mkdir(parents=True)

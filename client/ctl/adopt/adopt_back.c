@@ -111,13 +111,26 @@ static void disarm(struct adopt *a, const struct probe *removed)
     printf("The CORRUPT alarm of the removed member was disarmed.\n");
 }
 
+/* Not by gRPC, which would wait for a member that has just exited to come back. */
+static bool is_listening(struct ctl *c, const struct probe *p)
+{
+    struct http_facts facts;
+    struct buf page = {0};
+
+    if (*p->endpoint == '\0')
+        return false;
+    (void)http_send(c, p->endpoint, &(struct http_request){.path = "/version"}, &page, &facts);
+    buf_deinit(&page);
+    return !facts.unreachable;
+}
+
 /* A removed member exits by itself. Until then it would receive the messages for its successor, which has the same
  * URL. */
 static void await_end(struct adopt *a, const struct probe *p)
 {
     int64_t until_ms = ctl_now_ms() + END_MS;
 
-    while (probe_find_kind(a->c, p) != PROBE_UNKNOWN && ctl_now_ms() < until_ms)
+    while (is_listening(a->c, p) && ctl_now_ms() < until_ms)
         (void)ctl_next(a->c, NULL, NULL, PAUSE_MS);
 }
 
