@@ -318,16 +318,21 @@ err_t log_file_open(const char *path, const struct log_rotation *rotation, char 
 
 size_t log_file_write(struct log_file *f, struct bytes line)
 {
-    ssize_t written;
+    size_t done = 0;
 
     follow_name(f);
     if (f->rotation.bytes_max > 0 && f->bytes > 0 && f->bytes + line.len > f->rotation.bytes_max)
         rotate(f);
-    written = f->fd < 0 ? -1 : write(f->fd, line.data, line.len);
-    if (written < 0)
-        return 0;
-    f->bytes += (size_t)written;
-    return (size_t)written;
+    while (f->fd >= 0 && done < line.len) { /* a signal cuts a write to a pipe short */
+        const ssize_t written = write(f->fd, line.data + done, line.len - done);
+
+        if (written > 0)
+            done += (size_t)written;
+        else if (written == 0 || errno != EINTR)
+            break;
+    }
+    f->bytes += done;
+    return done;
 }
 
 void log_file_close(struct log_file *f)
