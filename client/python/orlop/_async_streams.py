@@ -6,11 +6,12 @@ import ctypes as c
 import functools
 import math
 from collections import deque
-from collections.abc import AsyncGenerator, Callable, Coroutine, Generator
+from collections.abc import AsyncGenerator, Callable, Coroutine
 from typing import TYPE_CHECKING, Any, Generic, Optional, TypeVar
 
 from ._arguments import _Leased, _wait_seconds
 from ._c import Handle, lib, open_stream
+from ._coroutine import _WrappedCoroutine
 from ._errors import Code, Error
 from ._lost import _Lost
 from ._reply import _Reply
@@ -169,7 +170,7 @@ class _AsyncStream(_AsyncHandle):
         return False
 
 
-class Opening(Coroutine[Any, Any, _S]):
+class Opening(_WrappedCoroutine[_S]):
     """A coroutine that starts a stream, and can also be entered with `async with`. Cancelling it leaves nothing behind."""
 
     def __init__(self, create: Callable[[], _S]) -> None:
@@ -188,18 +189,6 @@ class Opening(Coroutine[Any, Any, _S]):
     @functools.cached_property
     def _coroutine(self) -> Coroutine[Any, Any, _S]:
         return self._open()
-
-    def __await__(self) -> Generator[Any, None, _S]:
-        return self._coroutine.__await__()
-
-    def send(self, value: Any) -> Any:
-        return self._coroutine.send(value)
-
-    def throw(self, *error: Any) -> Any:
-        return self._coroutine.throw(*error)
-
-    def close(self) -> None:
-        self._coroutine.close()
 
     async def __aenter__(self) -> _S:
         stream = await self._open()

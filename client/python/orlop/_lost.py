@@ -1,29 +1,23 @@
 """The method `lost`, which is also right without its parentheses, and is never silently wrong without its await."""
 from __future__ import annotations
 
-from collections.abc import Callable, Coroutine, Generator
+from collections.abc import Callable, Coroutine
 from typing import Any, Generic, Optional, TypeVar, cast
+
+from ._coroutine import _WrappedCoroutine
 
 _R = TypeVar("_R")
 
 
-class _MustAwait(Coroutine[Any, Any, bool]):
+class _MustAwait(_WrappedCoroutine[bool]):
     """A plain coroutine is always true, so `while not lock.lost():` would never run."""
 
     def __init__(self, coroutine: Coroutine[Any, Any, bool]) -> None:
-        self._coroutine = coroutine
+        self._wrapped = coroutine
 
-    def __await__(self) -> Generator[Any, None, bool]:
-        return self._coroutine.__await__()
-
-    def send(self, value: Any) -> Any:
-        return self._coroutine.send(value)
-
-    def throw(self, *error: Any) -> Any:
-        return self._coroutine.throw(*error)
-
-    def close(self) -> None:
-        self._coroutine.close()
+    @property
+    def _coroutine(self) -> Coroutine[Any, Any, bool]:
+        return self._wrapped
 
     def __bool__(self) -> bool:
         self.close()
