@@ -297,8 +297,9 @@ class Service:
         self.errors: set[str] = set()
         self.log = Path(self.directory, "log")
         with self.log.open("w") as log:
-            self.process = subprocess.Popen([python_tool("uvicorn"), "service:app", f"--app-dir={HERE}/web", "--workers=4", "--lifespan=on",
-                                             f"--port={self.port}", "--log-level=warning", f"--timeout-worker-healthcheck={PATIENCE}"],
+            self.process = subprocess.Popen([python_tool("uvicorn").with_name("python"), f"{HERE}/web/supervisor.py", "service:app",
+                                             f"--app-dir={HERE}/web", "--workers=4", "--lifespan=on", f"--port={self.port}",
+                                             "--log-level=warning", f"--timeout-worker-healthcheck={PATIENCE}"],
                                             cwd=self.directory, env=environment(INSTALLED), stdout=log, stderr=log, start_new_session=True)
         at_end(self.kill_all)
         self.threads = [threading.Thread(target=self.load, args=[paths], daemon=True)
@@ -337,7 +338,8 @@ class Service:
             return int(struct.unpack("3i", connection.getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED, 12))[0])
 
     def await_workers(self, count: int) -> None:
-        until(lambda: len(self.pairs("workers/")) >= count, f"{count} workers have started")
+        until(lambda: len(self.pairs("workers/")) >= count or self.process.poll() is not None, f"{count} workers have started")
+        expect(self.process.poll() is None, f"uvicorn has exited: {self.log.read_text()}")
 
     def await_progress(self) -> None:
         written, numbers = len(self.written), len(self.numbers)
