@@ -110,9 +110,10 @@ const struct config_flag config_table[] = {
            NONE("disk space is reclaimed without defragmentation")),
     MEMBER("feature-gates", TYPE_GATES, gates, "", false,
            "Comma-separated Name=true|false pairs for alpha and beta features: AllAlpha, AllBeta, CompactHashCheck, "
-           "FastLeaseKeepAlive, InitialCorruptCheck, LeaseCheckpoint, LeaseCheckpointPersist, PriorityRequest, "
-           "SetMemberLocalAddr, StopGRPCServiceOnDefrag, TxnModeWriteWithSharedBuffer. Stages and defaults are "
-           "etcd's. CompactHashCheck makes every compaction read all data, up to three times while a member cannot "
+           "FastLeaseKeepAlive, InitialCorruptCheck, LeaseCheckpoint, LeaseCheckpointPersist, NonBlockingDefrag, "
+           "PriorityRequest, SetMemberLocalAddr, StopGRPCServiceOnDefrag, TxnModeWriteWithSharedBuffer. "
+           "Stages and defaults are etcd's. "
+           "CompactHashCheck makes every compaction read all data, up to three times while a member cannot "
            "be compared. With InitialCorruptCheck, a member whose data differs from another's exits before it "
            "serves. LeaseCheckpoint replicates the remaining TTL of long leases every five minutes; without it, a "
            "new leader resets every lease to its full TTL. SetMemberLocalAddr connects to peers from the first "

@@ -77,6 +77,7 @@ static const struct {
     [GATE_LEASE_CHECKPOINT] = {"LeaseCheckpoint", ALPHA, false, NULL},
     [GATE_LEASE_CHECKPOINT_PERSIST] = {"LeaseCheckpointPersist", ALPHA, false,
                                        "lease checkpoints are always persisted"},
+    [GATE_NON_BLOCKING_DEFRAG] = {"NonBlockingDefrag", BETA, true, "defragmentation does not block requests"},
     [GATE_PRIORITY_REQUEST] = {"PriorityRequest", ALPHA, false, "a backlog never delays lease revocation"},
     [GATE_SET_MEMBER_LOCAL_ADDR] = {"SetMemberLocalAddr", ALPHA, false, NULL},
     [GATE_STOP_GRPC_SERVICE_ON_DEFRAG] = {"StopGRPCServiceOnDefrag", ALPHA, false,

@@ -194,6 +194,7 @@ CHOICES = [
     flag("--feature-gates=InitialCorruptCheck=true"), flag("--feature-gates=InitialCorruptCheck=maybe"), flag("--feature-gates=InitialCorruptCheck"),
     flag("--feature-gates=LeaseCheckpoint=true"), flag("--feature-gates=AllBeta=false"), flag("--feature-gates=AllBeta=true"),
     flag("--feature-gates=CompactHashCheck=true,FastLeaseKeepAlive=false"), flag("--feature-gates=PriorityRequest=false"),
+    flag("--feature-gates=NonBlockingDefrag=true", mark=KINDER), flag("--feature-gates=NonBlockingDefrag=false", mark=KINDER),
     flag("--feature-gates=StopGRPCServiceOnDefrag=true"), flag("--feature-gates=TxnModeWriteWithSharedBuffer=false"),
     flag("--feature-gates=LeaseCheckpointPersist=true"), flag("--feature-gates=LeaseCheckpoint=true,LeaseCheckpointPersist=true"),
     flag("--feature-gates=InitialCorruptCheck=true,"), flag("--feature-gates= InitialCorruptCheck = true "), flag("--feature-gates=InitialCorruptCheck=1"),

@@ -435,7 +435,8 @@ Test(config, a_named_gate_wins_over_its_group)
     cr_expect(!l.c->gates[GATE_TXN_MODE_WRITE_WITH_SHARED_BUFFER]);
     cr_expect(l.c->gates[GATE_COMPACT_HASH_CHECK]);
     cr_expect_str_eq(l.c->feature_gates,
-                     "AllBeta=false,CompactHashCheck=true,FastLeaseKeepAlive=true,TxnModeWriteWithSharedBuffer=false");
+                     "AllBeta=false,CompactHashCheck=true,FastLeaseKeepAlive=true,NonBlockingDefrag=false,"
+                     "TxnModeWriteWithSharedBuffer=false");
     config_free(l.c);
 }
 
