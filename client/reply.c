@@ -25,7 +25,8 @@ static bool next(struct bytes *in, struct wire_field *f)
 
 static bool read_header(struct orlop_reply *r, struct bytes in)
 {
-    static const uint8_t numbers[] = {0, ORLOP_CLUSTER_ID, ORLOP_MEMBER_ID, ORLOP_HEADER_REVISION, ORLOP_TERM};
+    static const uint8_t numbers[] = {0,          ORLOP_CLUSTER_ID, ORLOP_MEMBER_ID, ORLOP_HEADER_REVISION,
+                                      ORLOP_TERM, ORLOP_LEADER_ID};
     struct wire_field f;
 
     while (in.len > 0) {
@@ -351,6 +352,7 @@ void reply_set_pair(struct orlop_reply *r, const struct transport_pair *p)
     r->numbers[ORLOP_MEMBER_ID] = (int64_t)p->header.member_id;
     r->numbers[ORLOP_HEADER_REVISION] = p->header.revision;
     r->numbers[ORLOP_TERM] = (int64_t)p->header.raft_term;
+    r->numbers[ORLOP_LEADER_ID] = (int64_t)p->header.leader_id;
     r->count = p->count;
     r->kv_count = p->shown;
     if (p->shown)
@@ -412,7 +414,8 @@ static struct bytes encode(const struct orlop_reply *r, struct arena *arena)
     struct wire_header header = {.cluster_id = (uint64_t)r->numbers[ORLOP_CLUSTER_ID],
                                  .member_id = (uint64_t)r->numbers[ORLOP_MEMBER_ID],
                                  .revision = r->numbers[ORLOP_HEADER_REVISION],
-                                 .raft_term = (uint64_t)r->numbers[ORLOP_TERM]};
+                                 .raft_term = (uint64_t)r->numbers[ORLOP_TERM],
+                                 .leader_id = (uint64_t)r->numbers[ORLOP_LEADER_ID]};
     struct wire_kv pair = {.key = bytes_of(r->one.key.data, r->one.key.len),
                            .value = bytes_of(r->one.value.data, r->one.value.len),
                            .create_revision = r->one.create_revision,

@@ -129,3 +129,21 @@ struct bytes pb_encode_arena(const ProtobufCMessage *message, struct arena *aren
 
     return bytes_of(data, protobuf_c_message_pack(message, data));
 }
+
+Etcdserverpb__ResponseHeader pb_of_header(const struct wire_header h)
+{
+    Etcdserverpb__ResponseHeader header = ETCDSERVERPB__RESPONSE_HEADER__INIT;
+
+    header.cluster_id = h.cluster_id;
+    header.member_id = h.member_id;
+    header.revision = h.revision;
+    header.raft_term = h.raft_term;
+    header.leader_id = h.leader_id;
+    return header;
+}
+
+bool pb_field_is_in_json(const ProtobufCMessageDescriptor *const kind, const ProtobufCFieldDescriptor *const field)
+{
+    return kind != &etcdserverpb__response_header__descriptor ||
+           field->offset != offsetof(Etcdserverpb__ResponseHeader, leader_id);
+}

@@ -12,6 +12,7 @@
 #include "base/buf.h"
 #include "base/err.h"
 #include "proto/pb_read.h"
+#include "proto/wire.h"
 
 #include "auth.pb-c.h"
 #include "election.pb-c.h"
@@ -32,6 +33,9 @@ ProtobufCMessage *pb_decode_request(const ProtobufCMessageDescriptor *kind, cons
                                     struct bytes *in, bool *bad_utf8);
 void pb_encode(const ProtobufCMessage *message, struct buf *out);
 struct bytes pb_encode_arena(const ProtobufCMessage *message, struct arena *arena);
+Etcdserverpb__ResponseHeader pb_of_header(struct wire_header h);
+/* False for the fields that etcd 3.7 lacks. Protobuf decoders skip an unknown field, but strict JSON decoders fail. */
+bool pb_field_is_in_json(const ProtobufCMessageDescriptor *kind, const ProtobufCFieldDescriptor *field);
 
 static inline struct bytes pb_bytes(ProtobufCBinaryData b)
 {

@@ -69,13 +69,14 @@ void wire_append_kv(struct buf *out, uint64_t tag, const struct wire_kv *kv)
 void wire_append_header(struct buf *out, uint64_t tag, const struct wire_header *h)
 {
     size_t size = uint_bytes(h->cluster_id) + uint_bytes(h->member_id) + uint_bytes((uint64_t)h->revision) +
-                  uint_bytes(h->raft_term);
+                  uint_bytes(h->raft_term) + uint_bytes(h->leader_id);
     uint8_t *p = begin(out, tag, size);
 
     p = put_uint(p, 1, h->cluster_id);
     p = put_uint(p, 2, h->member_id);
     p = put_uint(p, 3, (uint64_t)h->revision);
     p = put_uint(p, 4, h->raft_term);
+    p = put_uint(p, 5, h->leader_id);
     end(out, p);
 }
 

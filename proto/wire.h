@@ -18,7 +18,7 @@ struct wire_kv { /* mvccpb.KeyValue */
 struct wire_header { /* etcdserverpb.ResponseHeader */
     uint64_t cluster_id, member_id;
     int64_t revision;
-    uint64_t raft_term;
+    uint64_t raft_term, leader_id;
 };
 
 /* tag of field `n` with length-delimited contents, for n < 16 one byte */

@@ -11,7 +11,7 @@
 #include "watch/watch_hub.h"
 
 enum {
-    WATCH_GAP = 80, /* header (at most 46 bytes), watch_id 11, fragment 2 */
+    WATCH_GAP = 80, /* header (at most 57 bytes), watch_id 11, fragment 2 */
     /* A response stays below it unless one event, or without fragments one revision, is larger by
      * itself: gRPC clients take messages of up to 4 MiB when they are not told otherwise. */
     WATCH_RESPONSE_BYTES = 4 * 1024 * 1024,

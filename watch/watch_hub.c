@@ -61,6 +61,11 @@ void watch_hub_set_term(struct watch_hub *h, uint64_t raft_term)
     h->term = raft_term;
 }
 
+void watch_hub_set_leader(struct watch_hub *h, uint64_t leader_id)
+{
+    h->leader_id = leader_id;
+}
+
 static int own_demand(const struct watch_hub *h)
 {
     if (h->live_count + h->behind_count == 0)
@@ -212,7 +217,7 @@ void watcher_go_compacted(struct watcher *w)
 
 struct wire_header watch_header(const struct watch_hub *h, int64_t revision)
 {
-    return (struct wire_header){h->o.cluster_id, h->o.member_id, revision, h->term};
+    return (struct wire_header){h->o.cluster_id, h->o.member_id, revision, h->term, h->leader_id};
 }
 
 void watch_control(struct watch_stream *s, int64_t header_rev, const struct watch_control *c)

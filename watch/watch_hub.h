@@ -117,8 +117,9 @@ struct watch_hub_options {
 };
 
 struct watch_hub *watch_hub_new(const struct watch_hub_options *o);
-void watch_hub_free(struct watch_hub *h);                         /* all streams closed before */
-void watch_hub_set_term(struct watch_hub *h, uint64_t raft_term); /* for headers */
+void watch_hub_free(struct watch_hub *h);                           /* all streams closed before */
+void watch_hub_set_term(struct watch_hub *h, uint64_t raft_term);   /* for headers */
+void watch_hub_set_leader(struct watch_hub *h, uint64_t leader_id); /* likewise */
 
 /* The store moved on to batch->last_rev. Takes references of its own while it keeps a tail for slow
  * watchers. Live watchers get one response per revision, however many a batch covers. */

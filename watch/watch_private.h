@@ -76,7 +76,7 @@ struct watch_slice {
 struct watch_hub {
     struct watch_hub_options o;
     struct prng prng;
-    uint64_t term;
+    uint64_t term, leader_id;
     int64_t rev; /* everything up to here has been notified or skipped */
     struct watch_index index;
     struct watcher **ids; /* buckets by (stream, id) */

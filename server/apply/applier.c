@@ -44,18 +44,15 @@ void applier_add_result(struct applier *a, uint64_t request_id, enum status stat
 
 static struct wire_header header_at(const struct applier *a, int64_t revision)
 {
-    return (struct wire_header){a->o.cluster_id, a->o.member_id, revision, a->entry->term};
+    return (struct wire_header){a->o.cluster_id, a->o.member_id, revision, a->entry->term,
+                                atomic_load_explicit(&a->leader_id, memory_order_relaxed)};
 }
 
 Etcdserverpb__ResponseHeader *applier_pb_header(struct applier *a, int64_t revision)
 {
     Etcdserverpb__ResponseHeader *h = arena_alloc(&a->arena, sizeof *h);
 
-    etcdserverpb__response_header__init(h);
-    h->cluster_id = a->o.cluster_id;
-    h->member_id = a->o.member_id;
-    h->revision = revision;
-    h->raft_term = a->entry->term;
+    *h = pb_of_header(header_at(a, revision));
     return h;
 }
 

@@ -127,7 +127,8 @@ struct applied_run {
     /* After the last entry, and after the last one whose index is a multiple of STATE_MARK_EVERY. */
     struct state_mark end_mark, multiple_mark;
     /* large, rarely of use, and last: a run of one write leaves their memory alone */
-    struct raft_conf conf; /* when it has changed; always in the first one and in applier_state()'s */
+    _Atomic uint64_t *leader_id; /* in the first one: where the loop stores the leader, until applier_close() */
+    struct raft_conf conf;       /* when it has changed; always in the first one and in applier_state()'s */
     char report[256];
 };
 void applied_run_free(struct applied_run *r); /* NULL is fine */

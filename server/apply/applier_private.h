@@ -44,6 +44,7 @@ struct applier {
     uint64_t marked_auth_revision;
     bool marked_auth_enabled;
     struct revision_times revision_times;
+    _Atomic uint64_t leader_id; /* written by the loop; only response headers depend on it */
     /* the open run */
     struct applied_run *run;
     size_t result_cap;

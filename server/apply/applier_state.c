@@ -288,6 +288,7 @@ err_t applier_open(const struct applier_options *o, struct applier **out, struct
     }
     a->applied_index = run->applied_index = kv_view_applied_index(run->view);
     a->applied_term = run->term = kv_view_term(run->view);
+    run->leader_id = &a->leader_id;
     a->revision = kv_view_revision(run->view);
     a->db_bytes = kv_view_db_bytes(run->view);
     run->cluster = applier_cluster_info(a);

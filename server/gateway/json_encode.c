@@ -3,7 +3,7 @@
 #include <assert.h>
 
 #include "base/json/write.h"
-#include "proto/wire.h"
+#include "proto/pb.h"
 
 static void append_enum(struct buf *out, const ProtobufCEnumDescriptor *kind, int value)
 {
@@ -89,7 +89,8 @@ void json_encode(const ProtobufCMessageDescriptor *kind, struct bytes message, s
 
         assert(err == OK);
         f = find_field(kind, field.number, &from);
-        if (f == NULL) /* a stored permission may have unknown fields; they come last */
+        if (f == NULL ||
+            !pb_field_is_in_json(kind, f)) /* a stored permission may have unknown fields; they come last */
             continue;
         if (last != NULL && f != last)
             json_end_array(out);

@@ -290,7 +290,7 @@ struct kv_view *node_view(const struct node *n);        /* the newest, borrowed 
 uint64_t node_now_ms(const struct node *n);             /* of the last event */
 uint64_t node_fresh_ms(const struct node *n);           /* read anew */
 uint64_t node_term(const struct node *n);               /* of the last applied entry */
-struct wire_header node_header(const struct node *n);   /* ids, current revision, term */
+struct wire_header node_header(const struct node *n);   /* ids, current revision, term, leader */
 struct time_stamp node_stamp_now(const struct node *n); /* for revision_times_find(); needs wall_ms */
 struct lessor *node_lessor(struct node *n);
 size_t node_lease_bytes(const struct node *n); /* the memory of all leases, up to lease_bytes_max */

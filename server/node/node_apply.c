@@ -17,6 +17,7 @@ struct gather {
     struct raft_entries entries;
     size_t bytes; /* of them */
     uint64_t until_ms;
+    _Atomic uint64_t *leader_id; /* the applier's */
 };
 
 static struct gather *gather_of(const struct node *n)
@@ -108,8 +109,21 @@ static void check(const struct node *n)
     assert(bytes == g->bytes);
 }
 
+static void leader_changed(struct node *n)
+{
+    atomic_store_explicit(gather_of(n)->leader_id, n->status.leader, memory_order_relaxed);
+}
+
+static void init(struct node *n, const struct applied_run *first)
+{
+    gather_of(n)->leader_id = first->leader_id;
+    leader_changed(n);
+}
+
 const struct node_part node_apply_part = {
     .bytes = sizeof(struct gather),
+    .init = init,
+    .leader_changed = leader_changed,
     .turn = turn,
     .timeout = turn,
     .deadline_ms = deadline_ms,

@@ -380,11 +380,7 @@ static void asked_done(struct lease_call *c, enum status status, Etcdserverpb__L
         wire_append_uint(&out, 3, (uint64_t)reply->ttl);
     } else {
         Internalpb__LeaseInternalResponse outer = INTERNALPB__LEASE_INTERNAL_RESPONSE__INIT;
-        Etcdserverpb__ResponseHeader h = ETCDSERVERPB__RESPONSE_HEADER__INIT;
-        h.cluster_id = header.cluster_id;
-        h.member_id = header.member_id;
-        h.revision = header.revision;
-        h.raft_term = header.raft_term;
+        Etcdserverpb__ResponseHeader h = pb_of_header(header);
         reply->header = &h;
         outer.time_to_live_response = reply;
         pb_encode(&outer.base, &out);

@@ -58,14 +58,11 @@ static void ask_leader(struct node *n, struct member_change *c)
 static void take_members(struct member_change *c, struct bytes body)
 {
     Etcdserverpb__MemberPromoteResponse reply = ETCDSERVERPB__MEMBER_PROMOTE_RESPONSE__INIT;
-    Etcdserverpb__ResponseHeader header = ETCDSERVERPB__RESPONSE_HEADER__INIT;
-    struct wire_header now = node_header(c->node);
+    Etcdserverpb__ResponseHeader header = pb_of_header(node_header(c->node));
     struct arena arena = {0};
 
     if (member_json_list_decode(&arena, body, &reply.members, &reply.n_members)) {
-        header.cluster_id = now.cluster_id;
-        header.member_id = now.member_id;
-        header.raft_term = now.raft_term;
+        header.revision = 0;
         reply.header = &header;
         finish(c, STATUS_OK, "", pb_encode_arena(&reply.base, &arena));
     } else {

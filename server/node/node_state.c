@@ -28,7 +28,8 @@ uint64_t node_term(const struct node *n)
 
 struct wire_header node_header(const struct node *n)
 {
-    return (struct wire_header){n->o.cluster_id, n->o.member_id, kv_view_revision(n->view), node_term(n)};
+    return (struct wire_header){n->o.cluster_id, n->o.member_id, kv_view_revision(n->view), node_term(n),
+                                n->status.leader};
 }
 
 int64_t node_next_lease_id(struct node *n)

@@ -48,6 +48,11 @@ static void *source_view(void *ctx)
 
 /* --- the part --------------------------------------------------------------------------------- */
 
+static void leader_changed(struct node *n)
+{
+    watch_hub_set_leader(watch_of(n)->hub, n->status.leader);
+}
+
 static void init(struct node *n, const struct applied_run *first)
 {
     struct watch *w = watch_of(n);
@@ -63,6 +68,7 @@ static void init(struct node *n, const struct applied_run *first)
 
     *w = (struct watch){.hub = watch_hub_new(&hub), .rev = kv_view_revision(n->view), .raft_told = true};
     watch_hub_set_term(w->hub, first->term);
+    leader_changed(n);
 }
 
 static void applied(struct node *n, const struct applied_run *run)
@@ -128,6 +134,7 @@ const struct node_part node_watch_part = {
     .turn = tell_raft,
     .timeout = timeout,
     .deadline_ms = deadline_ms,
+    .leader_changed = leader_changed,
     .deinit = deinit,
     .check = check,
 };

@@ -50,6 +50,7 @@ static void seqlock_write(struct publisher *p, const struct read_state *s)
     store_field(&p->member_id, header.member_id);
     store_field(&p->revision, (uint64_t)header.revision);
     store_field(&p->raft_term, header.raft_term);
+    store_field(&p->leader_id, header.leader_id);
     store_field(&p->auth_enabled, s != NULL && s->auth->enabled);
     atomic_store_explicit(&p->cache, s != NULL && s->reads_now ? kv_view_cache(s->view) : NULL, memory_order_release);
     atomic_store(&p->sequence, sequence + 2);
@@ -62,8 +63,9 @@ static struct kv_cache *seqlock_read(const struct publisher *p, bool as_root, st
     struct kv_cache *cache;
     bool allowed;
 
-    *header = (struct wire_header){load_field(&p->cluster_id), load_field(&p->member_id),
-                                   (int64_t)load_field(&p->revision), load_field(&p->raft_term)};
+    *header =
+        (struct wire_header){load_field(&p->cluster_id), load_field(&p->member_id), (int64_t)load_field(&p->revision),
+                             load_field(&p->raft_term), load_field(&p->leader_id)};
     allowed = as_root || load_field(&p->auth_enabled) == 0;
     cache = atomic_load_explicit(&p->cache, memory_order_acquire);
     return allowed && sequence % 2 == 0 && atomic_load(&p->sequence) == sequence ? cache : NULL;

@@ -35,7 +35,7 @@ struct publisher {
 
     /* The seqlock counter: odd while a write is in progress. Its even values number the states. */
     _Atomic uint64_t sequence;
-    _Atomic uint64_t cluster_id, member_id, revision, raft_term, auth_enabled; /* copied from `newest` */
+    _Atomic uint64_t cluster_id, member_id, revision, raft_term, leader_id, auth_enabled; /* copied from `newest` */
     struct kv_cache *_Atomic cache; /* NULL: publisher_get() cannot serve linearizable reads */
 
     /* The padding keeps each slot in its own cache line, whatever the alignment of the struct. */

@@ -11,18 +11,18 @@ struct read_state *read_state_new(struct node *node, bool leaderless)
                              .auth = auth_state_ref((struct auth_state *)(uintptr_t)node_auth(node)),
                              .header = node_header(node),
                              .reads_now = node_reads_now(node),
-                             .has_leader = node_has_leader(node),
                              .stalled = node_is_stalled(node),
                              .leaderless = leaderless};
     atomic_init(&s->refs, 1);
     return s;
 }
 
-/* `auth` and `header` change only together with the view. */
+/* `auth` and `header`, except its leader, change only together with the view. */
 bool read_state_is_current(const struct read_state *s, struct node *node, bool leaderless)
 {
     return s->view == node_view(node) && s->reads_now == node_reads_now(node) &&
-           s->has_leader == node_has_leader(node) && s->stalled == node_is_stalled(node) && s->leaderless == leaderless;
+           s->header.leader_id == node_header(node).leader_id && s->stalled == node_is_stalled(node) &&
+           s->leaderless == leaderless;
 }
 
 struct read_state *read_state_ref(struct read_state *s)

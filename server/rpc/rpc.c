@@ -150,13 +150,8 @@ void rpc_reply_pb(struct grpc_call *call, const ProtobufCMessage *message)
 Etcdserverpb__ResponseHeader *rpc_header(struct grpc_call *call, struct rpc_server *s)
 {
     Etcdserverpb__ResponseHeader *h = arena_alloc(grpc_call_arena(call), sizeof *h);
-    struct wire_header now = node_header(s->node);
 
-    etcdserverpb__response_header__init(h);
-    h->cluster_id = now.cluster_id;
-    h->member_id = now.member_id;
-    h->revision = now.revision;
-    h->raft_term = now.raft_term;
+    *h = pb_of_header(node_header(s->node));
     return h;
 }
 

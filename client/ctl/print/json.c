@@ -123,7 +123,7 @@ void json_message(struct buf *out, const ProtobufCMessage *m, bool hex_ids)
         const ProtobufCFieldDescriptor *f = &m->descriptor->fields[i];
         const uint8_t *at = (const uint8_t *)m + f->offset;
 
-        if (is_empty(m, f))
+        if (is_empty(m, f) || !pb_field_is_in_json(m->descriptor, f))
             continue;
         json_write_name(out, f->name);
         if (f->label == PROTOBUF_C_LABEL_REPEATED) {

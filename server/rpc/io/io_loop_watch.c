@@ -134,6 +134,7 @@ void io_loop_watch_look(struct rpc_server *s)
     w->rev = kv_view_revision(read_state->view);
     w->compact_rev = kv_view_compact_rev(read_state->view);
     watch_hub_set_term(w->hub, read_state->header.raft_term);
+    watch_hub_set_leader(w->hub, read_state->header.leader_id);
     watch_rights_turn(s); /* first, so that no event follows a revoked permission */
     tell_events(w);
 }

@@ -156,15 +156,11 @@ static void stop_watching(struct observer *o)
 /* Sends the leader that was found, with its value. */
 static err_t tell(struct observer *o)
 {
-    Etcdserverpb__ResponseHeader header = ETCDSERVERPB__RESPONSE_HEADER__INIT;
-    struct wire_header now = node_header(o->server->node);
+    Etcdserverpb__ResponseHeader header = pb_of_header(node_header(o->server->node));
     struct arena arena = {0};
     struct kv_pair pair;
     err_t err = kv_view_get(node_view(o->server->node), buf_bytes(&o->oldest.key), o->oldest.rev, &arena, &pair);
 
-    header.cluster_id = now.cluster_id;
-    header.member_id = now.member_id;
-    header.raft_term = now.raft_term;
     header.revision = o->oldest.rev;
     if (err == OK)
         send(o, &header, pb_of_pair(&arena, &pair));

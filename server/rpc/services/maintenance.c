@@ -107,6 +107,7 @@ void maintenance_status(struct grpc_call *call, struct rpc_server *s, struct byt
 /* There is nothing to defragment: the tables give space back by themselves, and a stop of the world would help nobody. */
 void maintenance_defragment(struct grpc_call *call, struct rpc_server *s, struct bytes message)
 {
+    Etcdserverpb__DefragmentResponse reply = ETCDSERVERPB__DEFRAGMENT_RESPONSE__INIT;
     uint64_t start = node_clock_ns(s->node);
 
     if (rpc_decode(call, &etcdserverpb__defragment_request__descriptor, message) == NULL)
@@ -119,7 +120,8 @@ void maintenance_defragment(struct grpc_call *call, struct rpc_server *s, struct
              F_INT("db-size-bytes", kv_view_db_bytes(node_view(s->node))));
     histogram_observe(&s->times.defragment_seconds, node_clock_ns(s->node) - start);
     atomic_store_explicit(&s->times.defragmenting, 0, memory_order_relaxed);
-    rpc_reply(call, (struct bytes){0});
+    reply.header = rpc_header(call, s);
+    rpc_reply_pb(call, &reply.base);
 }
 
 static void hash_work(struct rpc_offload *o)
@@ -189,17 +191,21 @@ struct move_leader {
     struct rpc_state state;
     struct node_transfer transfer;
     struct grpc_call *call;
+    struct rpc_server *server;
 };
 
 static void move_leader_done(struct node_transfer *t, enum status status)
 {
-    struct grpc_call *call = LIST_ENTRY(t, struct move_leader, transfer)->call;
+    const struct move_leader *m = LIST_ENTRY(t, struct move_leader, transfer);
+    Etcdserverpb__MoveLeaderResponse reply = ETCDSERVERPB__MOVE_LEADER_RESPONSE__INIT;
 
-    grpc_call_set_state(call, NULL); /* nothing to forget any more */
-    if (status == STATUS_OK)
-        rpc_reply(call, (struct bytes){0}); /* without a header, as etcd's */
-    else
-        rpc_finish(call, status);
+    grpc_call_set_state(m->call, NULL); /* nothing to forget any more */
+    if (status != STATUS_OK) {
+        rpc_finish(m->call, status);
+        return;
+    }
+    reply.header = rpc_header(m->call, m->server);
+    rpc_reply_pb(m->call, &reply.base);
 }
 
 void maintenance_move_leader_closed(struct rpc_state *state)
@@ -217,7 +223,8 @@ void maintenance_move_leader(struct grpc_call *call, struct rpc_server *s, struc
     if (q == NULL)
         return;
     m = arena_alloc(grpc_call_arena(call), sizeof *m);
-    *m = (struct move_leader){.state = {RPC_STATE_TRANSFER}, .transfer = {.done = move_leader_done}, .call = call};
+    *m = (struct move_leader){
+        .state = {RPC_STATE_TRANSFER}, .transfer = {.done = move_leader_done}, .call = call, .server = s};
     status = node_move_leader(s->node, &m->transfer, q->targetid);
     if (status == STATUS_OK)
         grpc_call_set_state(call, &m->state);

@@ -13,6 +13,7 @@ enum {
 struct snapshot {
     struct rpc_job job;
     struct rpc_server *server;
+    struct wire_header header; /* its revision is the snapshot's */
     char version[16];
     struct db_stream *stream;
     struct buf message;
@@ -22,6 +23,7 @@ struct snapshot {
 static void send_message(struct snapshot *s, struct bytes blob)
 {
     buf_clear(&s->message);
+    wire_append_header(&s->message, WIRE_TAG(1), &s->header);
     wire_append_uint(&s->message, 2, db_stream_bytes(s->stream) - s->sent_bytes);
     wire_append_bytes(&s->message, WIRE_TAG(3), blob);
     if (s->version[0] != '\0')
@@ -106,6 +108,7 @@ void maintenance_snapshot(struct grpc_call *call, struct rpc_server *server, str
     s = mem_zalloc(sizeof *s);
     s->job = (struct rpc_job){.slice = slice, .deinit = deinit};
     s->server = server;
+    s->header = node_header(server->node);
     snprintf(s->version, sizeof s->version, "%s", node_cluster(server->node)->cluster_version);
     s->stream = db_stream_new(server->o.runtime, node_view(server->node));
     s->started_ms = s->progress_ms = node_now_ms(server->node);

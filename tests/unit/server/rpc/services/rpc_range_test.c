@@ -191,7 +191,7 @@ uint64_t node_clock_ns(const struct node *n)
 
 struct wire_header rpc_view_header(const struct rpc_server *s)
 {
-    return (struct wire_header){1, 2, kv_view_revision(s->node->view), 1};
+    return (struct wire_header){1, 2, kv_view_revision(s->node->view), 1, 2};
 }
 
 bool node_is_ready(const struct node *n)
