@@ -43,15 +43,15 @@ static void set_up_memory(void)
 }
 
 /* A block that malloc maps, or trims away, costs a page fault for every 4 KiB when it is needed again. So a larger budget
- * keeps larger blocks in the heap, until give_memory_back(). */
+ * keeps larger blocks in the heap, until give_memory_back(): from 128 MiB on, those of the largest request. */
 static void fit_malloc_to(const struct config *config)
 {
     enum { BYTES_MIN = 256 << 10, SPARE_MAX = 1 << 30 };
     const uint64_t basis = config->cache_basis_bytes;
-    const int spare = (int)min_u64(basis - min_u64(basis, MEMORY_BUDGET_FULL), SPARE_MAX);
+    const uint64_t spare = basis - min_u64(basis, MEMORY_BUDGET_FULL);
 
-    mallopt(M_MMAP_THRESHOLD, BYTES_MIN + spare / 128);
-    mallopt(M_TRIM_THRESHOLD, BYTES_MIN + spare / 16);
+    mallopt(M_MMAP_THRESHOLD, BYTES_MIN + (int)min_u64(spare / 32, SPARE_MAX / 128));
+    mallopt(M_TRIM_THRESHOLD, BYTES_MIN + (int)min_u64(spare / 8, SPARE_MAX / 16));
 }
 
 /* Cached SST blocks fragment the heap: without this, a third of it would be holes. */
