@@ -120,3 +120,23 @@ uint32_t crc32c_update(uint32_t crc, const void *data, size_t len)
 {
     return ~(has_instructions() ? update_hardware(~crc, data, len) : update_portable(~crc, data, len));
 }
+
+/* The product of two polynomials modulo CRC-32C's. The top bit is x^0. */
+static uint32_t multiply(uint32_t a, uint32_t b)
+{
+    uint32_t product = 0;
+
+    for (; a != 0; a <<= 1) {
+        product ^= b & -(a >> 31);
+        b = b >> 1 ^ (0x82f63b78 & -(b & 1));
+    }
+    return product;
+}
+
+uint32_t crc32c_combine(uint32_t a, uint32_t b, uint64_t b_len)
+{
+    for (uint32_t power = 1U << (31 - 8); b_len > 0; b_len >>= 1, power = multiply(power, power))
+        if ((b_len & 1) != 0)
+            a = multiply(power, a);
+    return a ^ b;
+}

@@ -9,5 +9,7 @@
 #include <stdint.h>
 
 uint32_t crc32c_update(uint32_t crc, const void *data, size_t len);
+/* The CRC of a followed by b, from the CRC of each. */
+uint32_t crc32c_combine(uint32_t a, uint32_t b, uint64_t b_len);
 
 #endif

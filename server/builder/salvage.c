@@ -102,7 +102,7 @@ static err_t open_database(struct task *task, struct data_dir *dir, struct datab
     if (err == OK)
         err = task_tables_open(task, path, false, &db->tables);
     if (err == OK)
-        err = db->tables->ops->verify(db->tables, task->report, sizeof task->report);
+        err = db->tables->ops->verify(db->tables, NULL, task->report, sizeof task->report);
     if (err == OK)
         err = kv_store_open(&(struct kv_store_options){.backend = db->tables}, task->report, sizeof task->report,
                             &db->store);

@@ -113,7 +113,7 @@ const struct config_flag config_table[] = {
            "FastLeaseKeepAlive, InitialCorruptCheck, LeaseCheckpoint, LeaseCheckpointPersist, NonBlockingDefrag, "
            "PriorityRequest, SetMemberLocalAddr, StopGRPCServiceOnDefrag, TxnModeWriteWithSharedBuffer. "
            "Stages and defaults are etcd's. "
-           "CompactHashCheck makes every compaction read all data, up to three times while a member cannot "
+           "CompactHashCheck reads all data after every compaction, up to three times while a member cannot "
            "be compared. With InitialCorruptCheck, a member whose data differs from another's exits before it "
            "serves. LeaseCheckpoint replicates the remaining TTL of long leases every five minutes; without it, a "
            "new leader resets every lease to its full TTL. SetMemberLocalAddr connects to peers from the first "

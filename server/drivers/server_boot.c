@@ -129,7 +129,6 @@ static struct boot_options with_flags(struct boot_options o, const struct config
     o.disk = data_dir_disk(s->dir);
     o.place = &s->tables->place;
     o.heads_bytes_max = memory.heads;
-    o.hashes_large = c->gates[GATE_COMPACT_HASH_CHECK];
     o.run_bytes_max = memory.run;
     o.wal_dir = data_dir_wal(s->dir);
     o.snap_dir = DIR_SNAP_PATH;

@@ -403,8 +403,7 @@ static err_t open_once(const struct boot_options *o, const struct raft_log_snaps
     struct raft_log *log = NULL;
     struct applier *applier = NULL;
     struct booted b = {.place = o->place};
-    struct kv_store_options store = {
-        .logger = o->logger, .heads_bytes_max = o->heads_bytes_max, .hashes_large = o->hashes_large};
+    struct kv_store_options store = {.logger = o->logger, .heads_bytes_max = o->heads_bytes_max};
     err_t err;
 
     *found = (struct obstacle){0};

@@ -38,9 +38,8 @@ struct boot_options {
     struct disk *disk; /* borrowed, like all that follows */
     /* opens the tables `kv` in it; must live as long as what was booted */
     const struct kv_place *place;
-    size_t heads_bytes_max; /* of the store's options, as the next two */
-    bool hashes_large;
-    size_t run_bytes_max; /* of the applier's */
+    size_t heads_bytes_max; /* of the store's options */
+    size_t run_bytes_max;   /* of the applier's */
     const char *wal_dir, *snap_dir;
     const char *salvage_advice; /* ends a report about a corrupt or lost WAL; NULL: none */
     uint64_t segment_bytes;     /* 0: the default */

@@ -159,7 +159,7 @@ static err_t check_store(struct check *c, const char *path, struct kv_backend *t
     struct kv_store *store;
     struct kv_view *view;
     char report[1024];
-    err_t err = tables->ops->verify(tables, report, sizeof report);
+    err_t err = tables->ops->verify(tables, NULL, report, sizeof report);
 
     if (err != OK)
         return utl_fail(c->u, err, "%s: %s", path, report);

@@ -36,7 +36,6 @@ static err_t read_history(struct kv_view *view)
 
 err_t check_tables_agree(struct utl *u, const char *path, struct kv_view *view)
 {
-    uint32_t hash;
     err_t err = read_keys(view);
 
     if (err != OK)
@@ -46,7 +45,7 @@ err_t check_tables_agree(struct utl *u, const char *path, struct kv_view *view)
     if (err != OK)
         return utl_fail(u, err, "%s: changes up to revision %" PRId64 " are missing: %s", path, kv_view_revision(view),
                         err_text(err));
-    err = kv_view_hash(view, &hash); /* compares the changes by revision with those by key */
+    err = kv_view_verify(view);
     if (err != OK)
         return utl_fail(u, err, "%s: the key index and the history differ: %s", path, err_text(err));
     return OK;

@@ -34,6 +34,10 @@ struct kv_record {
     struct buf copy;
 };
 
+struct kv_revisions { /* inclusive */
+    int64_t first, last;
+};
+
 struct kv_backend_ops {
     /* A batch may be reused after clear. */
     struct kv_batch *(*batch_new)(struct kv_backend *b);
@@ -109,8 +113,9 @@ struct kv_backend_ops {
     uint64_t (*disk_bytes)(struct kv_backend *b); /* physical size */
     /* The disk space that flushes may need once the memtables have filled. On the writer's thread. */
     uint64_t (*flush_bytes_max)(struct kv_backend *b);
-    /* all checksums of the tables on disk */
-    err_t (*verify)(struct kv_backend *b, char *report, size_t report_size);
+    /* All checksums of the tables on disk. With `only`, just those of the blocks of KV_HISTORY that hold these revisions,
+     * without decompressing them. An error then has no report and marks no damage: read the rows to learn its cause. */
+    err_t (*verify)(struct kv_backend *b, const struct kv_revisions *only, char *report, size_t report_size);
     /* Whether anybody has read something damaged since the open: then write and get_persisted fail,
      * too. Any thread. */
     bool (*is_damaged)(const struct kv_backend *b);

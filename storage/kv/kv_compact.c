@@ -23,23 +23,18 @@
 enum {
     /* of one change in history, in rows of a walk (kv_bench: a random seek against a step) */
     VISIT_COST = 16,
+    VISITED_BYTES_PER_ROW = 512, /* a visit also decompresses the change's record, which a walk never does */
     /* Of a walk, whose rows are cheap: a step holds the writer up for as long as half as many
      * visits, or as many removals, would. */
     WALKED_PER_VISIT = VISIT_COST / 2,
-    /* The hash reads every value of the store before anything is removed, to answer a question that
-     * hardly anybody asks (kv_hash.c): of a larger store that would take longer than the removal,
-     * and the caches with it. So it is there for who says that he will ask. */
-    HASHED_ROWS_MAX = 1 << 18,
 };
-
-static int64_t rows_about(const struct kv_store *s, int64_t previous)
-{
-    return kv_count_total(s->view->counts) + s->committed.revision - (previous < 0 ? 0 : previous);
-}
 
 static bool walk_is_cheaper(const struct kv_store *s, int64_t rev, int64_t previous)
 {
-    return (rev - (previous < 0 ? 0 : previous)) * VISIT_COST > rows_about(s, previous);
+    const int64_t from = previous < 0 ? 0 : previous;
+    const int64_t rows = kv_count_total(s->view->counts) + s->committed.revision - from;
+
+    return rows > 0 && rev - from > rows / (VISIT_COST + s->committed.db_bytes / rows / VISITED_BYTES_PER_ROW);
 }
 
 void kv_compaction_begin(struct kv_store *s)
@@ -54,45 +49,12 @@ void kv_compaction_begin(struct kv_store *s)
     else /* left over from before a restart, or ordered while another one was running: its hash is not wanted */
         *c = (struct kv_compaction){.active = true, .rev = n->compact_rev, .previous = n->removed_rev};
     s->run_compaction.active = false;
-    c->hash_wanted = c->hash_wanted && (s->hashes_large || rows_about(s, c->previous) <= HASHED_ROWS_MAX);
     c->walk = walk_is_cheaper(s, c->rev, c->previous);
     c->next_main = c->previous < 0 ? 0 : c->previous;
+    c->tail = (struct kv_stretch){.last = c->next_main};
     buf_clear(&s->walk_key);
     buf_clear(&s->walk_next);
     buf_append_byte(&s->walk_next, 0); /* behind the marker */
-}
-
-/* --- the hash ------------------------------------------------------------------------------------------ */
-
-static void store_hash(struct kv_store *s, struct kv_stored_hash h)
-{
-    pthread_mutex_lock(&s->lock);
-    if (s->hash_count == KV_HASHES_KEPT) {
-        memmove(s->hashes, s->hashes + 1, (KV_HASHES_KEPT - 1) * sizeof *s->hashes);
-        s->hash_count--;
-    }
-    s->hashes[s->hash_count++] = h;
-    pthread_mutex_unlock(&s->lock);
-}
-
-/* Before anything is removed: the hash covers all records up to the new compact revision. */
-static err_t hash_step(struct kv_store *s, size_t rows_max)
-{
-    struct kv_compaction *c = &s->compaction;
-    uint32_t hash;
-    bool done;
-    err_t err;
-
-    if (c->hash == NULL)
-        c->hash = kv_hash_job_new(s->view, c->rev, c->previous, true);
-    err = kv_hash_job_step(c->hash, rows_max, &done, &hash);
-    if (err != OK || !done)
-        return err;
-    kv_hash_job_free(c->hash);
-    c->hash = NULL;
-    c->hash_wanted = false;
-    store_hash(s, (struct kv_stored_hash){.rev = c->rev, .compact_rev = c->previous, .hash = hash});
-    return OK;
 }
 
 /* --- the removal --------------------------------------------------------------------------------------- */
@@ -121,7 +83,7 @@ static bool views_are_past(struct kv_store *s, int64_t rev)
     return past;
 }
 
-static void delete_version(struct removal *r, struct bytes version_key, const struct kv_version *v)
+static err_t delete_version(struct removal *r, struct bytes version_key, const struct kv_version *v)
 {
     uint8_t revision[KV_TOMBSTONE_REVISION_BYTES];
 
@@ -130,6 +92,7 @@ static void delete_version(struct removal *r, struct bytes version_key, const st
     r->ops->batch_delete(r->store->compact_batch, KV_KEY_HISTORY, version_key);
     r->n.db_bytes -= kv_record_bytes(r->key.len, v);
     r->count++;
+    return kv_version_alive(v) ? kv_past_hashes_note_removal(r->store, v) : OK;
 }
 
 /* The version that the visited change superseded, which `versions` stands on, if it is the same
@@ -147,7 +110,7 @@ static err_t remove_superseded(struct removal *r, size_t escaped_len)
     if (err == OK && bytes_eq(escaped, bytes_of(r->version_key.data, escaped_len))) {
         err = kv_version_row_decode(r->ops->iter_value(r->versions), &v);
         if (err == OK && kv_version_alive(&v) && v.main < r->store->compaction.rev)
-            delete_version(r, row_key, &v);
+            err = delete_version(r, row_key, &v);
     }
     return err;
 }
@@ -158,11 +121,11 @@ static err_t remove_tombstone(struct removal *r)
     struct kv_store *s = r->store;
     struct kv_version v = {.main = r->main, .sub = r->sub}, latest;
     struct bytes value;
-    err_t err;
+    err_t err = delete_version(r, buf_bytes(&r->version_key), &v);
 
-    delete_version(r, buf_bytes(&r->version_key), &v);
     buf_clear(&s->row);
-    err = r->ops->get(s->backend, NULL, KV_LATEST, r->key, &s->row);
+    if (err == OK)
+        err = r->ops->get(s->backend, NULL, KV_LATEST, r->key, &s->row);
     if (err == OK)
         err = kv_latest_decode(buf_bytes(&s->row), &latest, &value);
     if (err == OK && latest.main == r->main && latest.sub == r->sub)
@@ -305,8 +268,8 @@ static err_t walk_row(struct removal *r)
         return err;
     if (c->walk_seen) {
         if (v.main < c->rev && (kv_version_alive(&v) || v.main < r->n.last_history_main))
-            delete_version(r, row_key, &v);
-        return OK;
+            err = delete_version(r, row_key, &v);
+        return err;
     }
     c->walk_seen = true;
     c->walk_tombstone =
@@ -458,17 +421,28 @@ static err_t removal_step(struct kv_store *s, size_t rows_max)
     return OK;
 }
 
+/* Before anything is removed, because the hash covers that too. */
+static err_t hash_step(struct kv_store *s, size_t rows_max)
+{
+    struct kv_compaction *c = &s->compaction;
+    const err_t err = kv_stretches_step(s, rows_max, &c->removing);
+
+    if (err == OK && c->removing && c->hash_wanted)
+        kv_past_hash_add(s, c);
+    return err;
+}
+
 err_t kv_compact_step(struct kv_store *s, size_t rows_max, bool *done)
 {
     err_t err = OK;
 
     assert(!s->run_open && rows_max > 0);
-    if (s->compaction.active && s->compaction.hash_wanted)
+    if (s->compaction.active && !s->compaction.removing)
         err = hash_step(s, rows_max);
     /* The end of the hash and the beginning of the removal are one step, and so is a small
      * compaction: a member that is a little behind the leader must have its hash before the next
      * one is ordered. */
-    if (err == OK && s->compaction.active && !s->compaction.hash_wanted && views_are_past(s, s->compaction.rev))
+    if (err == OK && s->compaction.active && s->compaction.removing && views_are_past(s, s->compaction.rev))
         err = removal_step(s, rows_max);
     if (err == OK)
         *done = !s->compaction.active;

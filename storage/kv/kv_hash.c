@@ -1,310 +1,336 @@
 /* HashKV, byte for byte etcd's (docs/etcd/etcd-files.md 3.1), and Hash.
  *
- * A record at or below the compact revision counts only while it is the version of its key that is
- * seen at the hashed revision; so the result does not depend on how far the physical removal is.
- * Which records to leave out is found by walking key_history, where all versions of a key are
- * neighbours; hashing then walks history. The list of records to leave out is bounded: when there
- * are more, the lowest ones are kept, history is hashed as far as they reach, and both walks begin
- * again from there.
+ * A record at or below the compact revision counts only while it is the version of its key that is seen at the hashed
+ * revision; so the result does not depend on how far the physical removal is. Which records to leave out is found by
+ * walking key_history, where all versions of a key are neighbours; hashing then walks history. The list of records to
+ * leave out is bounded: when there are more, the lowest ones are kept, history is hashed as far as they reach, and
+ * another round begins from there. A store that was never compacted leaves nothing out.
  *
- *   COLLECT --all of key_history seen--> HASH --beyond the list's reach--> COLLECT
- *                                             --beyond the revision or the end--> done */
-#include <assert.h>
+ * Every record above the compact revision counts, so a quick hash takes their CRC from kv_stretch.c. For 160 MB of
+ * records, decompression alone takes as long as etcd's whole hash, and RocksDB's iterator twice as long again. */
 #include <stdlib.h>
 
 #include "base/crc32c.h"
-#include "base/mem.h"
 #include "storage/kv/kv_private.h"
 
 enum {
-    DROPPED_MAX = 1 << 16, /* 1 MiB, twice that while collecting */
+    DROPPED_MIN = 1 << 16, /* the list's bound without caches: 1 MiB, twice that while collecting */
+    CACHE_BYTES_PER_DROPPED = 64,
+    NEWER_STEPS_MAX = 8, /* over a key's versions above the revision, before a seek */
 };
 
-struct position {
-    int64_t main;
-    uint32_t sub;
-};
-
-struct kv_hash_job {
+struct hasher {
     struct kv_view *view;
     int64_t rev, compact_rev;
+    int64_t last;      /* of the revisions to hash: `rev`, or the compact revision for kv_hash_head() */
+    int64_t last_read; /* the same, unless it is quick */
+    bool quick;
+    bool walks;                       /* key_history */
+    const struct kv_removed *removed; /* records that the view may lack, in order */
+    size_t removed_count;
+    uint32_t crc;
+
     /* whose live versions are kept: `rev`, or the compact revision when nothing lives at `rev` */
     int64_t keep_rev;
-    bool tombstones_keep;
-    uint32_t crc;
-    enum { COLLECT, HASH, FINISHED } phase;
-
-    struct kv_iter *versions;
-    struct buf key;       /* escaped; whose versions are being walked */
-    struct position seen; /* the version of that key at `rev` */
+    struct buf key;          /* escaped; whose versions are being walked */
+    struct kv_position seen; /* the version of that key at `keep_rev` */
     bool seen_any, seen_kept;
     bool keep_any; /* of any key */
+    unsigned newer_steps;
 
-    struct position from;  /* of this round, inclusive */
-    struct position reach; /* of this round, inclusive */
-    struct position *dropped;
-    size_t dropped_count;
+    struct kv_position from, reach; /* of this round, inclusive */
+    struct buf dropped;             /* struct kv_position */
+    size_t dropped_at, dropped_max;
 
-    struct kv_iter *history;
-    size_t dropped_at;
-
-    /* up to `rev`: as many in one table as in the other */
+    struct kv_position at; /* kv_history_follow() */
+    /* up to `last`: as many in one table as in the other */
     uint64_t versions_passed, records_passed;
 };
 
-static const struct position position_max = {INT64_MAX, UINT32_MAX};
+static const struct kv_position position_max = {INT64_MAX, UINT32_MAX};
 
 static int position_cmp(const void *a, const void *b)
 {
-    const struct position *x = a, *y = b;
+    const struct kv_position *x = a, *y = b;
 
     if (x->main != y->main)
         return x->main < y->main ? -1 : 1;
     return (x->sub > y->sub) - (x->sub < y->sub);
 }
 
-static void begin_round(struct kv_hash_job *j, struct position from)
+/* Of elements that begin with a position. Returns their number. */
+static size_t sort_by_position(struct buf *list, size_t element_bytes)
 {
-    const struct kv_backend_ops *ops = kv_ops(j->view->store);
-
-    j->phase = COLLECT;
-    j->from = from;
-    j->reach = position_max;
-    j->dropped_count = j->dropped_at = 0;
-    j->seen_any = j->seen_kept = false;
-    j->versions_passed = 0;
-    buf_clear(&j->key);
-    j->versions = ops->iter_new(j->view->store->backend, j->view->snapshot, KV_KEY_HISTORY,
-                                bytes_of((const uint8_t *)"", 1), (struct bytes){0});
-    ops->iter_seek(j->versions, bytes_of((const uint8_t *)"", 1)); /* behind the marker */
+    if (list->len > 0)
+        qsort(list->data, list->len / element_bytes, element_bytes, position_cmp);
+    return list->len / element_bytes;
 }
 
-struct kv_hash_job *kv_hash_job_new(struct kv_view *v, int64_t rev, int64_t compact_rev, bool tombstones_keep)
-{
-    struct kv_hash_job *j = mem_zalloc(sizeof *j);
+/* --- what to leave out --------------------------------------------------------------------------------- */
 
-    j->view = kv_view_ref(v);
-    j->rev = j->keep_rev = rev;
-    j->compact_rev = compact_rev;
-    j->tombstones_keep = tombstones_keep;
-    j->crc = crc32c_update(0, "key", 3);
-    j->dropped = mem_alloc(2 * DROPPED_MAX * sizeof *j->dropped);
-    begin_round(j, (struct position){0});
-    return j;
-}
-
-void kv_hash_job_free(struct kv_hash_job *j)
+static void drop(struct hasher *h, struct kv_position p)
 {
-    if (j == NULL)
+    if (p.main > h->compact_rev || position_cmp(&p, &h->from) < 0 || position_cmp(&p, &h->reach) > 0)
         return;
-    kv_ops(j->view->store)->iter_free(j->versions);
-    kv_ops(j->view->store)->iter_free(j->history);
-    kv_view_unref(j->view);
-    buf_deinit(&j->key);
-    mem_free(j->dropped);
-    mem_free(j);
-}
-
-static void drop(struct kv_hash_job *j, struct position p)
-{
-    if (p.main > j->compact_rev || position_cmp(&p, &j->from) < 0 || position_cmp(&p, &j->reach) > 0)
+    buf_append(&h->dropped, &p, sizeof p);
+    if (h->dropped.len < 2 * h->dropped_max * sizeof p)
         return;
-    j->dropped[j->dropped_count++] = p;
-    if (j->dropped_count < 2 * DROPPED_MAX)
-        return;
-    qsort(j->dropped, j->dropped_count, sizeof *j->dropped, position_cmp);
-    j->dropped_count = DROPPED_MAX;
-    j->reach = j->dropped[DROPPED_MAX - 1];
+    sort_by_position(&h->dropped, sizeof p);
+    h->dropped.len = h->dropped_max * sizeof p;
+    memcpy(&h->reach, h->dropped.data + h->dropped.len - sizeof p, sizeof p);
 }
 
 /* One version of the current key, newer ones first. The first one at or below the revision is the
  * one seen there, and kept if it is alive; but a tombstone exactly at the revision ends what came
  * before it in the same transaction and after it. */
-static void walk_version(struct kv_hash_job *j, struct position p, bool alive)
+static void walk_version(struct hasher *h, struct kv_position p, bool alive)
 {
-    bool ends_here = !alive && p.main == j->keep_rev;
+    const bool ends_here = !alive && p.main == h->keep_rev;
 
-    if (p.main > j->keep_rev)
+    if (p.main > h->keep_rev)
         return;
-    if (j->seen_any && !(ends_here && j->seen_kept)) {
-        drop(j, p);
+    if (h->seen_any && !(ends_here && h->seen_kept)) {
+        drop(h, p);
         return;
     }
-    if (j->seen_any)
-        drop(j, j->seen);
-    j->seen_any = true;
-    j->seen = p;
-    j->seen_kept = alive || (ends_here && j->tombstones_keep);
-    if (j->seen_kept)
-        j->keep_any = true;
+    if (h->seen_any)
+        drop(h, h->seen);
+    h->seen_any = true;
+    h->seen = p;
+    h->seen_kept = alive;
+    if (alive)
+        h->keep_any = true;
     else
-        drop(j, p);
+        drop(h, p);
 }
 
-static err_t collect_row(struct kv_hash_job *j)
+static err_t collect_row(struct hasher *h, struct kv_iter *versions)
 {
-    const struct kv_backend_ops *ops = kv_ops(j->view->store);
-    struct position p;
+    const struct kv_backend_ops *ops = kv_ops(h->view->store);
+    struct kv_position p;
     struct bytes escaped;
-    err_t err = kv_version_key_decode(ops->iter_key(j->versions), &escaped, &p.main, &p.sub);
+    const err_t err = kv_version_key_decode(ops->iter_key(versions), &escaped, &p.main, &p.sub);
 
     if (err != OK)
         return err;
-    if (!bytes_eq(escaped, buf_bytes(&j->key))) {
-        buf_clear(&j->key);
-        buf_append_bytes(&j->key, escaped);
-        j->seen_any = j->seen_kept = false;
+    if (!bytes_eq(escaped, buf_bytes(&h->key))) {
+        buf_clear(&h->key);
+        buf_append_bytes(&h->key, escaped);
+        h->seen_any = h->seen_kept = false;
+        h->newer_steps = 0;
     }
-    j->versions_passed += p.main <= j->rev;
-    walk_version(j, p, ops->iter_value(j->versions).len > 0);
+    if (p.main > h->rev && ++h->newer_steps > NEWER_STEPS_MAX) {
+        kv_version_key_append(h->rev, UINT32_MAX, &h->key);
+        ops->iter_seek(versions, buf_bytes(&h->key));
+        h->key.len = escaped.len;
+        return OK;
+    }
+    h->versions_passed += p.main <= h->last;
+    walk_version(h, p, ops->iter_value(versions).len > 0);
+    ops->iter_next(versions);
     return OK;
 }
 
-static void begin_hash(struct kv_hash_job *j)
+static err_t collect(struct hasher *h)
 {
-    const struct kv_backend_ops *ops = kv_ops(j->view->store);
-    uint8_t revision[KV_TOMBSTONE_REVISION_BYTES];
-    struct bytes first = kv_revision_encode(j->from.main, j->from.sub, false, revision);
+    const struct kv_backend_ops *ops = kv_ops(h->view->store);
+    const struct bytes first = BYTES_LIT("\0"); /* behind the marker */
+    struct kv_iter *i =
+        ops->iter_new(h->view->store->backend, h->view->snapshot, KV_KEY_HISTORY, first, (struct bytes){0});
+    err_t err = OK;
 
-    ops->iter_free(j->versions);
-    j->versions = NULL;
-    if (!j->keep_any && j->compact_rev > 0 && j->keep_rev > j->compact_rev) {
-        /* Nothing lives at the revision: then all counts that the compaction left, whether it is
-         * removed yet or not. */
-        j->keep_rev = j->compact_rev;
-        begin_round(j, j->from);
-        return;
-    }
-    qsort(j->dropped, j->dropped_count, sizeof *j->dropped, position_cmp);
-    if (j->history == NULL) {
-        j->history = ops->iter_once(j->view->store->backend, j->view->snapshot, KV_HISTORY, (struct bytes){0},
-                                    (struct bytes){0});
-        ops->iter_seek(j->history, first);
-    }
-    j->phase = HASH;
+    h->reach = position_max;
+    h->versions_passed = h->dropped_at = 0;
+    buf_clear(&h->dropped);
+    buf_clear(&h->key);
+    for (ops->iter_seek(i, first); err == OK && ops->iter_valid(i);)
+        err = collect_row(h, i);
+    if (err == OK)
+        err = ops->iter_error(i);
+    ops->iter_free(i);
+    sort_by_position(&h->dropped, sizeof h->from);
+    return err;
 }
 
-static bool is_dropped(struct kv_hash_job *j, struct position p)
+static err_t begin_round(struct hasher *h, struct kv_position from)
 {
-    while (j->dropped_at < j->dropped_count && position_cmp(&j->dropped[j->dropped_at], &p) < 0)
-        j->dropped_at++;
-    return j->dropped_at < j->dropped_count && position_cmp(&j->dropped[j->dropped_at], &p) == 0;
+    err_t err;
+
+    h->from = from;
+    err = collect(h);
+    if (err != OK || h->keep_any || h->compact_rev <= 0 || h->last == h->compact_rev || h->keep_rev == h->compact_rev)
+        return err;
+    /* Nothing lives at the revision: then all counts that the compaction left, whether it is removed yet or not. */
+    h->keep_rev = h->compact_rev;
+    return collect(h);
 }
 
-/* Leaves the iterator where it is when the row belongs to the next round. */
-static err_t hash_row(struct kv_hash_job *j)
+static bool is_dropped(struct hasher *h, struct kv_position p)
 {
-    const struct kv_backend_ops *ops = kv_ops(j->view->store);
-    struct bytes key = ops->iter_key(j->history), value;
-    struct position p;
+    const struct kv_position *dropped = (const void *)h->dropped.data;
+    const size_t count = h->dropped.len / sizeof p;
+
+    while (h->dropped_at < count && position_cmp(&dropped[h->dropped_at], &p) < 0)
+        h->dropped_at++;
+    return h->dropped_at < count && position_cmp(&dropped[h->dropped_at], &p) == 0;
+}
+
+/* --- hashing ------------------------------------------------------------------------------------------- */
+
+/* Those before `p`. The list may have a record twice, or one that the view still has. */
+static void hash_removed(struct hasher *h, struct kv_position p)
+{
+    for (; h->removed_count > 0 && position_cmp(&h->removed->at, &p) <= 0; h->removed++, h->removed_count--) {
+        const struct kv_position *next = h->removed_count > 1 ? &h->removed[1].at : &p;
+
+        if (position_cmp(&h->removed->at, &p) != 0 && position_cmp(&h->removed->at, next) != 0)
+            h->crc = crc32c_combine(h->crc, h->removed->sum.crc, h->removed->sum.bytes);
+    }
+}
+
+/* *end: the row is beyond the last revision. */
+static err_t hash_row(struct hasher *h, struct kv_iter *history, bool *end)
+{
+    const struct kv_backend_ops *ops = kv_ops(h->view->store);
+    const struct bytes key = ops->iter_key(history), value = ops->iter_value(history);
+    struct kv_position p;
     bool tombstone;
     err_t err = kv_revision_decode(key, &p.main, &p.sub, &tombstone);
 
-    if (err != OK)
+    if (err == OK && !h->walks)
+        err = kv_history_follow(h->view, history, &h->at, p);
+    *end = err != OK || p.main > h->last_read;
+    if (!*end && position_cmp(&p, &h->reach) > 0)
+        err = begin_round(h, p);
+    if (err != OK || *end)
         return err;
-    if (p.main > j->rev) {
-        j->phase = FINISHED;
-        return OK;
-    }
-    if (position_cmp(&p, &j->reach) > 0) {
-        begin_round(j, p);
-        return OK;
-    }
-    /* a phantom (kv_load.h) is in one table only */
-    j->records_passed += ops->iter_value(j->history).len > 0;
-    if (!is_dropped(j, p) && !(tombstone && p.main == j->compact_rev)) {
-        value = ops->iter_value(j->history);
-        j->crc = crc32c_update(j->crc, key.data, key.len);
-        j->crc = crc32c_update(j->crc, value.data, value.len);
-    }
-    ops->iter_next(j->history);
+    h->records_passed += value.len > 0; /* a phantom (kv_load.h) is in one table only */
+    hash_removed(h, p);
+    if (!is_dropped(h, p) && !(tombstone && p.main == h->compact_rev))
+        h->crc = crc32c_update(crc32c_update(h->crc, key.data, key.len), value.data, value.len);
+    ops->iter_next(history);
     return OK;
 }
 
-err_t kv_hash_job_step(struct kv_hash_job *j, size_t rows_max, bool *done, uint32_t *hash)
+static err_t hash_rows(struct hasher *h)
 {
-    const struct kv_backend_ops *ops = kv_ops(j->view->store);
+    const struct kv_backend_ops *ops = kv_ops(h->view->store);
+    const struct bytes all = {0};
+    struct kv_iter *i = ops->iter_once(h->view->store->backend, h->view->snapshot, KV_HISTORY, all, all);
+    bool end = false;
     err_t err = OK;
 
-    for (size_t rows = 0; err == OK && rows < rows_max && j->phase != FINISHED; rows++) {
-        struct kv_iter *i = j->phase == COLLECT ? j->versions : j->history;
-        if (!ops->iter_valid(i)) {
-            err = ops->iter_error(i);
-            if (err == OK && j->phase == COLLECT)
-                begin_hash(j);
-            else if (err == OK)
-                j->phase = FINISHED;
-        } else if (j->phase == COLLECT) {
-            err = collect_row(j);
-            if (err == OK)
-                ops->iter_next(j->versions);
-        } else {
-            err = hash_row(j);
-        }
-    }
+    for (ops->iter_seek(i, all); err == OK && !end && ops->iter_valid(i);)
+        err = hash_row(h, i, &end);
+    if (err == OK)
+        err = ops->iter_error(i);
+    if (err == OK && !end && !h->walks)
+        err = kv_history_follow(h->view, i, &h->at, position_max);
+    ops->iter_free(i);
+    hash_removed(h, position_max);
+    return err;
+}
+
+/* If a block is not intact, its records are read after all, which reports why. */
+static int64_t last_to_read(const struct hasher *h)
+{
+    struct kv_backend *backend = h->view->store->backend;
+    const struct kv_revisions above = {h->compact_rev < 0 ? 1 : h->compact_rev + 1, h->last};
+    const bool is_intact =
+        h->quick && above.first <= above.last && backend->ops->verify(backend, &above, NULL, 0) == OK;
+
+    return is_intact ? above.first - 1 : h->last;
+}
+
+static err_t hash_stretches(struct hasher *h)
+{
+    struct kv_stretch rest;
+    const err_t err = kv_stretches_sum(h->view, h->last_read, h->last, &rest);
+
     if (err != OK)
         return err;
-    *done = j->phase == FINISHED;
-    if (*done && j->versions_passed != j->records_passed) {
-        ops->note_damage(j->view->store->backend);
-        return ERR_CORRUPT;
-    }
-    if (*done)
-        *hash = j->crc;
+    h->crc = crc32c_combine(h->crc, rest.sum.crc, rest.sum.bytes);
+    h->records_passed += rest.records;
     return OK;
+}
+
+static err_t hash_history(struct hasher h, uint32_t *hash)
+{
+    err_t err;
+
+    h.walks = h.walks || h.compact_rev > 0;
+    h.last_read = last_to_read(&h);
+    h.keep_rev = h.rev;
+    h.reach = position_max;
+    h.at = (struct kv_position){1, UINT32_MAX};
+    h.crc = crc32c_update(0, "key", 3);
+    h.dropped_max = DROPPED_MIN + h.view->store->heads.bytes_max / CACHE_BYTES_PER_DROPPED;
+    err = h.walks ? begin_round(&h, (struct kv_position){0}) : OK;
+    if (err == OK && h.last_read > 0)
+        err = hash_rows(&h);
+    if (err == OK && h.last_read < h.last)
+        err = hash_stretches(&h);
+    if (err == OK && h.walks && h.versions_passed != h.records_passed)
+        err = kv_damaged(h.view->store);
+    buf_deinit(&h.key);
+    buf_deinit(&h.dropped);
+    if (err == OK)
+        *hash = h.crc;
+    return err;
+}
+
+static struct hasher hasher_at(struct kv_view *v, int64_t rev, bool quick)
+{
+    return (struct hasher){.view = v, .rev = rev, .compact_rev = v->n.compact_rev, .last = rev, .quick = quick};
+}
+
+err_t kv_hash_head(struct kv_view *v, struct kv_past_hash *past, uint32_t *crc)
+{
+    struct hasher h = {.view = v, .rev = past->rev, .compact_rev = past->compact_rev, .last = past->compact_rev};
+
+    h.removed_count = sort_by_position(&past->removed, sizeof *h.removed);
+    h.removed = (const void *)past->removed.data;
+    return hash_history(h, crc);
 }
 
 /* --- the RPCs ------------------------------------------------------------------------------------------ */
 
-static bool find_stored(struct kv_store *s, int64_t rev, struct kv_stored_hash *out)
+static err_t hash_now(struct kv_view *v, int64_t rev, bool quick, uint32_t *hash, int64_t *compact_rev)
 {
-    bool found = false;
+    err_t err = OK;
 
-    pthread_mutex_lock(&s->lock);
-    for (size_t i = 0; i < s->hash_count && !found; i++) {
-        found = s->hashes[i].rev == rev;
-        if (found)
-            *out = s->hashes[i];
-    }
-    pthread_mutex_unlock(&s->lock);
-    return found;
+    if (rev < 0)
+        *hash = crc32c_update(0, "key", 3);
+    else
+        err = rev < v->n.compact_rev ? ERR_COMPACTED : hash_history(hasher_at(v, rev, quick), hash);
+    if (err == OK)
+        *compact_rev = v->n.compact_rev;
+    return err;
 }
 
-static err_t hash_whole(struct kv_view *v, int64_t rev, uint32_t *hash)
+static err_t hash_kv(struct kv_view *v, int64_t rev, bool quick, uint32_t *hash, int64_t *compact_rev,
+                     int64_t *hash_rev)
 {
-    struct kv_hash_job *j = kv_hash_job_new(v, rev, v->n.compact_rev, false);
-    bool done = false;
-    err_t err = kv_hash_job_step(j, SIZE_MAX, &done, hash);
+    /* Looked up by the number that was asked for: 0 means "current" only when no compaction to 0 left a hash. */
+    err_t err = rev > v->n.revision ? ERR_FUTURE_REV : kv_past_hash_get(v, rev, hash, compact_rev);
 
-    assert(err != OK || done);
-    kv_hash_job_free(j);
+    if (err == ERR_NOT_FOUND) {
+        rev = rev == 0 ? v->n.revision : rev;
+        err = hash_now(v, rev, quick, hash, compact_rev);
+    }
+    if (err == OK)
+        *hash_rev = rev;
     return err;
 }
 
 err_t kv_view_hash_kv(struct kv_view *v, int64_t rev, uint32_t *hash, int64_t *compact_rev, int64_t *hash_rev)
 {
-    struct kv_stored_hash stored;
-    err_t err = OK;
+    return hash_kv(v, rev, false, hash, compact_rev, hash_rev);
+}
 
-    if (rev > v->n.revision)
-        return ERR_FUTURE_REV;
-    /* Looked up by the number that was asked for: 0 means "current" only when no compaction to 0
-     * left a hash. */
-    if (!find_stored(v->store, rev, &stored)) {
-        stored = (struct kv_stored_hash){.rev = rev == 0 ? v->n.revision : rev, .compact_rev = v->n.compact_rev};
-        if (rev > 0 && rev < v->n.compact_rev)
-            return ERR_COMPACTED;
-        if (rev < 0)
-            stored.hash = crc32c_update(0, "key", 3);
-        else
-            err = hash_whole(v, stored.rev, &stored.hash);
-    }
-    if (err != OK)
-        return err;
-    *hash = stored.hash;
-    *compact_rev = stored.compact_rev;
-    *hash_rev = stored.rev;
-    return OK;
+err_t kv_view_hash_kv_quick(struct kv_view *v, int64_t rev, uint32_t *hash, int64_t *compact_rev, int64_t *hash_rev)
+{
+    return hash_kv(v, rev, true, hash, compact_rev, hash_rev);
 }
 
 static bool is_replicated(struct bytes key)
@@ -342,14 +368,28 @@ static err_t hash_meta(struct kv_view *v, uint32_t *crc)
     return err;
 }
 
-err_t kv_view_hash(struct kv_view *v, uint32_t *hash)
+static err_t hash_all(struct hasher h, uint32_t *hash)
 {
     uint32_t crc = 0, records;
-    err_t err = hash_meta(v, &crc);
+    err_t err = hash_meta(h.view, &crc);
 
     if (err == OK)
-        err = hash_whole(v, v->n.revision, &records);
+        err = hash_history(h, &records);
     if (err == OK)
         *hash = crc32c_update(crc, &records, sizeof records);
     return err;
+}
+
+err_t kv_view_hash(struct kv_view *v, uint32_t *hash)
+{
+    return hash_all(hasher_at(v, v->n.revision, true), hash);
+}
+
+err_t kv_view_verify(struct kv_view *v)
+{
+    struct hasher h = hasher_at(v, v->n.revision, false);
+    uint32_t hash;
+
+    h.walks = true;
+    return hash_all(h, &hash);
 }

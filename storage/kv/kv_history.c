@@ -11,8 +11,7 @@ struct kv_history {
     struct kv_iter *i;
     uint8_t from[KV_TOMBSTONE_REVISION_BYTES];
     bool started;
-    int64_t main; /* of the row before; at first the one that may be missing */
-    uint32_t sub;
+    struct kv_position at; /* kv_history_follow() */
 };
 
 err_t kv_history_open(struct kv_view *v, int64_t from, struct kv_history **out)
@@ -27,22 +26,21 @@ err_t kv_history_open(struct kv_view *v, int64_t from, struct kv_history **out)
     h->view = kv_view_ref(v);
     h->i = ops->iter_new(v->store->backend, v->snapshot, KV_HISTORY, bytes_of(h->from, KV_REVISION_BYTES),
                          (struct bytes){0});
-    h->main = from > v->n.compact_rev ? from - 1 : from;
-    h->sub = UINT32_MAX;
+    h->at = (struct kv_position){from > v->n.compact_rev ? from - 1 : from, UINT32_MAX};
     *out = h;
     return OK;
 }
 
 /* OK: there is no such change. */
-static err_t expect_none(struct kv_history *h, int64_t main, uint32_t sub)
+static err_t expect_none(struct kv_view *v, int64_t main, uint32_t sub)
 {
-    struct kv_store *s = h->view->store;
+    struct kv_store *s = v->store;
     uint8_t revision[KV_TOMBSTONE_REVISION_BYTES];
     struct buf record = {0};
     err_t err = ERR_NOT_FOUND;
 
     for (int tombstone = 0; tombstone < 2 && err == ERR_NOT_FOUND; tombstone++)
-        err = kv_ops(s)->get(s->backend, h->view->snapshot, KV_HISTORY,
+        err = kv_ops(s)->get(s->backend, v->snapshot, KV_HISTORY,
                              kv_revision_encode(main, sub, tombstone != 0, revision), &record);
     buf_deinit(&record);
     if (err == OK) {
@@ -52,20 +50,18 @@ static err_t expect_none(struct kv_history *h, int64_t main, uint32_t sub)
     return err == ERR_NOT_FOUND ? OK : err;
 }
 
-/* The next row is (main, sub), or there is none: then main is above all. */
-static err_t check_gap(struct kv_history *h, int64_t main, uint32_t sub)
+err_t kv_history_follow(struct kv_view *v, const struct kv_iter *i, struct kv_position *at, struct kv_position next)
 {
-    bool follows = main == h->main ? sub == h->sub + 1 : main == h->main + 1 && sub == 0;
+    bool follows = next.main == at->main ? next.sub == at->sub + 1 : next.main == at->main + 1 && next.sub == 0;
     err_t err = OK;
 
-    if (!follows && kv_ops(h->view->store)->iter_read_files(h->i)) {
-        if (h->sub != UINT32_MAX)
-            err = expect_none(h, h->main, h->sub + 1);
-        if (err == OK && main > h->main && h->main < h->view->n.last_history_main)
-            err = expect_none(h, h->main + 1, 0);
+    if (!follows && kv_ops(v->store)->iter_read_files(i)) {
+        if (at->sub != UINT32_MAX)
+            err = expect_none(v, at->main, at->sub + 1);
+        if (err == OK && next.main > at->main && at->main < v->n.last_history_main)
+            err = expect_none(v, at->main + 1, 0);
     }
-    h->main = main;
-    h->sub = sub;
+    *at = next;
     return err;
 }
 
@@ -82,7 +78,7 @@ static err_t move(struct kv_history *h)
     if (!ops->iter_valid(h->i)) {
         err = ops->iter_error(h->i);
         if (err == OK)
-            err = check_gap(h, INT64_MAX, 0);
+            err = kv_history_follow(h->view, h->i, &h->at, (struct kv_position){INT64_MAX, 0});
         return err != OK ? err : ERR_NOT_FOUND;
     }
     return OK;
@@ -101,7 +97,7 @@ err_t kv_history_next(struct kv_history *h, struct kv_change *out)
         if (err == OK)
             err = kv_revision_decode(ops->iter_key(h->i), &out->main, &sub, &out->tombstone);
         if (err == OK)
-            err = check_gap(h, out->main, sub);
+            err = kv_history_follow(h->view, h->i, &h->at, (struct kv_position){out->main, sub});
     } while (err == OK && ops->iter_value(h->i).len == 0); /* a phantom is no change */
     if (err != OK)
         return err;

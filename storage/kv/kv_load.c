@@ -17,6 +17,8 @@ struct kv_load {
     struct kv_numbers n;
     bool references; /* kv_load_allow_references() */
     struct kv_bulk *history;
+    struct kv_stretch stretch;
+    struct kv_checksum all;
     int64_t last_main;
     uint32_t last_sub;
     bool any;
@@ -180,6 +182,9 @@ err_t kv_load_record(struct kv_load *l, struct bytes revision, struct bytes reco
         err = take_record(l, record, at, tombstone);
     if (err != OK)
         return err;
+    kv_stretch_add(&l->stretch, ops_of(l), l->batch, revision, record, (struct bytes){0});
+    kv_checksum_add(&l->all, revision);
+    kv_checksum_add(&l->all, record);
     l->n.db_bytes += (int64_t)(revision.len + record.len);
     l->last_main = at.main;
     l->last_sub = at.sub;
@@ -259,10 +264,13 @@ static err_t take_version(struct kv_load *l, struct bytes key, struct bytes row)
 /* Members that were loaded at different moments do not know the same chain (kv_view_mark()). */
 static err_t put_chain_start(struct kv_load *l)
 {
-    uint8_t revision[8];
+    uint8_t revision[8], digest[8];
+    err_t err;
 
     be64_encode(revision, (uint64_t)l->n.revision);
-    return kv_load_meta(l, KV_META_LOCAL, kv_chain_from_key, bytes_of(revision, sizeof revision));
+    be64_encode(digest, l->all.bytes << 32 | l->all.crc); /* 0 if no record was read */
+    err = kv_load_meta(l, KV_META_LOCAL, kv_chain_from_key, bytes_of(revision, sizeof revision));
+    return err == OK ? kv_load_meta(l, KV_META_LOCAL, kv_load_digest_key, bytes_of(digest, sizeof digest)) : err;
 }
 
 static err_t put_markers(struct kv_load *l)

@@ -1,6 +1,6 @@
 /* kv_private -- the internals shared by the files of the store: kv_store.c (open, close, views), kv_run.c and
- * kv_lease.c (writing), kv_scan.c, kv_skip.c, kv_paged.c, kv_visit.c and kv_value.c (reading), kv_hash.c, kv_compact.c
- * and kv_convert.c. Only they include it. */
+ * kv_lease.c (writing), kv_scan.c, kv_skip.c, kv_paged.c, kv_visit.c and kv_value.c (reading), kv_hash.c, kv_past_hash.c,
+ * kv_stretch.c, kv_compact.c and kv_convert.c. Only they include it. */
 #ifndef ORLOP_STORAGE_KV_PRIVATE_H
 #define ORLOP_STORAGE_KV_PRIVATE_H
 
@@ -59,9 +59,35 @@ struct kv_view {
     int64_t compacted_bytes; /* the store's value when the view was made */
 };
 
-struct kv_stored_hash {
+struct kv_checksum { /* of records of history, each after its revision key */
+    uint32_t crc;
+    uint64_t bytes;
+};
+
+struct kv_stretch { /* all records of the revisions [first, last] */
+    int64_t first, last;
+    uint64_t records; /* without phantoms */
+    struct kv_checksum sum;
+};
+
+struct kv_position { /* in history */
+    int64_t main;
+    uint32_t sub;
+};
+
+struct kv_removed {
+    struct kv_position at;
+    struct kv_checksum sum;
+};
+
+struct kv_past_hash { /* kv_past_hash.c */
     int64_t rev, compact_rev;
+    bool known;
     uint32_t hash;
+    /* Until it is known: */
+    struct kv_checksum tail; /* the records in (compact_rev, rev] */
+    struct buf removed;      /* struct kv_removed: records up to compact_rev that later compactions have removed */
+    uint64_t removed_cost;
 };
 
 struct kv_ending { /* a lease and the keys that it had before the run */
@@ -71,13 +97,12 @@ struct kv_ending { /* a lease and the keys that it had before the run */
     bool known; /* false: they were not read */
 };
 
-struct kv_hash_job;
-
-/* A compaction in progress: first its hash, if wanted, then the removal of rows. */
+/* A compaction in progress: first its stretches (kv_stretch.c), then the removal of rows. */
 struct kv_compaction {
-    bool active, hash_wanted;
+    bool active, hash_wanted, removing;
     int64_t rev, previous;
-    struct kv_hash_job *hash; /* NULL: not begun, or done */
+    struct kv_stretch tail; /* the checksum of the records above `previous`, so far */
+    int64_t next_stretch;   /* the rows of earlier ones are deleted */
     /* the removal scans key_history, not the changes in history */
     bool walk;
     /* Where the removal continues: in `history`, */
@@ -104,6 +129,7 @@ struct kv_store {
     struct kv_gaps *gaps;
     struct kv_pages *pages;
     int64_t chain_from; /* 0: the chain covers every record ever written */
+    uint64_t load_digest;
 
     /* Written by the writer, read by any thread: kv_view_format() and the two next to it. */
     atomic_uint format;
@@ -121,6 +147,7 @@ struct kv_store {
     size_t ending_count;
     atomic_bool prevs_wanted;            /* by the last put: a key that is compared first is read only once */
     struct kv_compaction run_compaction; /* begins with the commit */
+    struct kv_stretch stretch;           /* the open one */
     struct buf row, version_key, record; /* scratch */
     struct kv_listener {                 /* kv_store_tell_changes() */
         void (*changed)(void *ctx, const struct kv_key_change *c);
@@ -130,7 +157,6 @@ struct kv_store {
 
     /* Compaction; writer thread only. */
     struct kv_compaction compaction;
-    bool hashes_large; /* as in the options */
     /* of a walk: the next row's key; the escaped user key it was last at */
     struct buf walk_next, walk_key;
     struct kv_batch *compact_batch;
@@ -139,7 +165,7 @@ struct kv_store {
 
     pthread_mutex_t lock; /* guards what readers on any thread use: */
     struct list views, copies;
-    struct kv_stored_hash hashes[KV_HASHES_KEPT]; /* oldest first; in memory only, as in etcd */
+    struct kv_past_hash hashes[KV_HASHES_KEPT]; /* oldest first; in memory only, as in etcd */
     size_t hash_count;
 
     struct kv_view *view; /* the newest */
@@ -155,8 +181,8 @@ static inline const struct kv_backend_ops *kv_ops(const struct kv_store *s)
 void kv_numbers_put(struct kv_store *s, struct kv_batch *w, const struct kv_numbers *n);
 bool kv_numbers_make_sense(const struct kv_numbers *n);
 void kv_store_publish(struct kv_store *s); /* a new newest view */
-/* In KV_META_LOCAL: the revision at which the chain of a loaded store begins. */
-extern const struct bytes kv_chain_from_key;
+/* In KV_META_LOCAL: the revision at which the chain of a loaded store begins, and kv_view_load_digest(). */
+extern const struct bytes kv_chain_from_key, kv_load_digest_key;
 /* The smallest key after all that start with `prefix`; false: there is none. Appended. */
 bool kv_prefix_end(struct bytes prefix, struct buf *out);
 
@@ -293,15 +319,37 @@ static inline bool kv_writes_reference(const struct kv_store *s, const struct kv
 /* its source is a struct kv_store with an open run */
 extern const struct kv_count_io kv_run_count_io;
 
+/* --- kv_history.c --- */
+
+/* `i` has moved from the row *at of history to `next`, or to its end: then next.main is INT64_MAX. ERR_CORRUPT: it has
+ * missed a record. Before the first row, *at is the revision before the first wanted one, with sub UINT32_MAX. */
+MUST_CHECK err_t kv_history_follow(struct kv_view *v, const struct kv_iter *i, struct kv_position *at,
+                                   struct kv_position next);
+
 /* --- kv_hash.c --- */
 
-/* HashKV of a view at `rev` with compact revision `compact_rev`, in steps. Holds a reference to the
- * view. tombstones_keep: the tombstones at `rev` count as kept, as they do for the hash of a
- * compaction. */
-struct kv_hash_job *kv_hash_job_new(struct kv_view *v, int64_t rev, int64_t compact_rev, bool tombstones_keep);
-void kv_hash_job_free(struct kv_hash_job *j); /* NULL is fine */
-/* Looks at about `rows_max` rows. */
-MUST_CHECK err_t kv_hash_job_step(struct kv_hash_job *j, size_t rows_max, bool *done, uint32_t *hash);
+/* The beginning of h's hash, up to its compact revision. Sorts h->removed. */
+MUST_CHECK err_t kv_hash_head(struct kv_view *v, struct kv_past_hash *h, uint32_t *crc);
+
+/* --- kv_past_hash.c --- */
+
+void kv_past_hash_add(struct kv_store *s, const struct kv_compaction *c);
+/* Before the running compaction removes the record of a live version. */
+MUST_CHECK err_t kv_past_hashes_note_removal(struct kv_store *s, const struct kv_version *v);
+/* ERR_NOT_FOUND: no compaction to `rev` has left a hash. */
+MUST_CHECK err_t kv_past_hash_get(struct kv_view *v, int64_t rev, uint32_t *hash, int64_t *compact_rev);
+void kv_past_hashes_deinit(struct kv_store *s);
+
+/* --- kv_stretch.c --- */
+
+void kv_checksum_add(struct kv_checksum *sum, struct bytes bytes);
+/* Adds a record, given in two parts, to the open stretch. May first end that one, with a row in `w`. */
+void kv_stretch_add(struct kv_stretch *open, const struct kv_backend_ops *ops, struct kv_batch *w,
+                    struct bytes revision, struct bytes record, struct bytes rest);
+/* The records in (after, last], which lie above the view's compact revision. */
+MUST_CHECK err_t kv_stretches_sum(struct kv_view *v, int64_t after, int64_t last, struct kv_stretch *out);
+/* Deletes the rows of the running compaction's stretches, and completes its `tail` if the hash is wanted. */
+MUST_CHECK err_t kv_stretches_step(struct kv_store *s, size_t rows_max, bool *done);
 
 /* --- kv_compact.c --- */
 /* After a commit or at open: starts any pending compaction work. */

@@ -277,7 +277,8 @@ static err_t run_compact(struct kv_store *s, int64_t rev, bool hash_wanted)
 
 err_t kv_run_compact(struct kv_store *s, int64_t rev)
 {
-    return run_compact(s, rev, true);
+    /* A bumped revision has no record, and leaves no hash: etcd reaches one only through a restore. */
+    return run_compact(s, rev, rev <= 1 || rev <= s->run.last_history_main);
 }
 
 err_t kv_run_compact_again(struct kv_store *s, int64_t rev)
@@ -511,6 +512,7 @@ static void put_record(struct kv_store *s, struct bytes key, const struct kv_ver
     }
     kv_ops(s)->batch_put2(s->batch, KV_HISTORY, revision_key, buf_bytes(&s->record), value);
     s->run.chain = chain_on(s->run.chain, revision_key, buf_bytes(&s->record), value);
+    kv_stretch_add(&s->stretch, kv_ops(s), s->batch, revision_key, buf_bytes(&s->record), value);
 }
 
 /* Writes the change and makes it the newest version of the entry. */

@@ -170,19 +170,30 @@ static err_t load_numbers(struct kv_store *s, char *report, size_t report_size)
 }
 
 const struct bytes kv_chain_from_key = {(const uint8_t *)"chain-from", 10};
+const struct bytes kv_load_digest_key = {(const uint8_t *)"load-digest", 11};
 
-static err_t load_chain_start(struct kv_store *s)
+/* Leaves *number unchanged if there is no such row. */
+static err_t load_local_number(struct kv_store *s, struct bytes name, uint64_t *number)
 {
     uint8_t key[16] = {KV_META_LOCAL};
     struct buf value = {0};
     err_t err;
 
-    memcpy(key + 1, kv_chain_from_key.data, kv_chain_from_key.len);
-    err = kv_ops(s)->get(s->backend, NULL, KV_META, bytes_of(key, 1 + kv_chain_from_key.len), &value);
+    memcpy(key + 1, name.data, name.len);
+    err = kv_ops(s)->get(s->backend, NULL, KV_META, bytes_of(key, 1 + name.len), &value);
     if (err == OK && value.len == 8)
-        s->chain_from = (int64_t)be64_decode(value.data);
+        *number = be64_decode(value.data);
     buf_deinit(&value);
     return err == ERR_NOT_FOUND ? OK : err;
+}
+
+static err_t load_chain_start(struct kv_store *s)
+{
+    uint64_t from = 0;
+    const err_t err = load_local_number(s, kv_chain_from_key, &from);
+
+    s->chain_from = (int64_t)from;
+    return err == OK ? load_local_number(s, kv_load_digest_key, &s->load_digest) : err;
 }
 
 static err_t load_fences(struct kv_store *s, char *report, size_t report_size)
@@ -224,7 +235,6 @@ err_t kv_store_open(const struct kv_store_options *o, char *report, size_t repor
         report[0] = '\0';
     s->backend = o->backend;
     s->logger = o->logger;
-    s->hashes_large = o->hashes_large;
     s->heads.bytes_max = o->heads_bytes_max;
     s->cache = kv_cache_new(o->heads_bytes_max / 2, CACHED_PAIR_BYTES_MAX);
     s->references = kv_cache_new(o->heads_bytes_max / 8, CACHED_PAIR_BYTES_MAX);
@@ -246,6 +256,7 @@ err_t kv_store_open(const struct kv_store_options *o, char *report, size_t repor
     if (err != OK)
         goto fail;
     kv_store_publish(s);
+    s->stretch.last = s->committed.last_history_main;
     s->format = s->committed.format;
     s->converting = s->committed.converting != 0;
     s->has_large_values = s->committed.live_bytes > kv_count_total(s->view->counts) * KV_INLINE_BYTES_MAX;
@@ -265,7 +276,7 @@ void kv_store_close(struct kv_store *s)
 {
     if (s == NULL)
         return;
-    kv_hash_job_free(s->compaction.hash);
+    kv_past_hashes_deinit(s);
     kv_view_unref(s->view);
     assert(list_empty(&s->views) && list_empty(&s->copies));
     kv_ops(s)->batch_free(s->batch);
@@ -496,6 +507,11 @@ uint64_t kv_view_chain(const struct kv_view *v)
 int64_t kv_view_chain_from(const struct kv_view *v)
 {
     return v->store->chain_from;
+}
+
+uint64_t kv_view_load_digest(const struct kv_view *v)
+{
+    return v->store->load_digest;
 }
 
 int64_t kv_view_revision(const struct kv_view *v)

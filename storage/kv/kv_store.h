@@ -78,7 +78,7 @@ enum kv_meta {
     /* "auth/", "authRoles/", "authUsers/" + key -> value, as in these buckets of etcd */
     KV_META_AUTH = 7,
     KV_META_FENCE = 8, /* kv_count's */
-    KV_META_LOCAL = 9, /* hash cache and the like */
+    KV_META_LOCAL = 9, /* outside every hash; a release ignores the rows that it does not know */
 };
 
 enum {
@@ -95,8 +95,6 @@ struct kv_store_options {
     /* Memory for the writer's cache of key metadata (kv_heads.h). The readers' caches (kv_cache.h, kv_pages.h) take
      * another 9/8 of it. 0: no caches. */
     size_t heads_bytes_max;
-    /* Every compaction records its hash. Otherwise it does so only in a store of up to 262,144 records. */
-    bool hashes_large;
 };
 
 struct kv_store_status { /* of the newest committed run */
@@ -272,6 +270,8 @@ uint64_t kv_view_chain(const struct kv_view *v); /* at the view's own revision *
 /* A store that was loaded (kv_load.h) has its own chain from that revision on; 0: the chain covers all records. Only
  * chains with the same start are comparable. */
 int64_t kv_view_chain_from(const struct kv_view *v);
+/* A digest of the records before that start, as they were loaded; 0: none, or a release before 0.5.0 loaded them. */
+uint64_t kv_view_load_digest(const struct kv_view *v);
 int64_t kv_view_compact_rev(const struct kv_view *v);
 /* The rows that compactions up to this revision made obsolete have been removed; -1: there was no compaction. */
 int64_t kv_view_removed_rev(const struct kv_view *v);
@@ -371,12 +371,18 @@ struct kv_rows *kv_rows_of_meta(struct kv_view *v, enum kv_meta table, struct by
 MUST_CHECK err_t kv_rows_next(struct kv_rows *r, struct bytes *key, struct bytes *value);
 void kv_rows_free(struct kv_rows *r); /* NULL is fine */
 
-/* HashKV (docs/etcd/behaviour.md 5.6) at `rev` (0 = the view's revision), exact. Long: call from a
- * worker. The results that finished compactions left are kept in memory only, as etcd does: a
- * restart forgets them. */
+/* HashKV (docs/etcd/behaviour.md 5.6) at `rev` (0 = the view's revision), exact. Long: call from a worker. A restart
+ * forgets the hashes of past compactions, as in etcd. */
 MUST_CHECK err_t kv_view_hash_kv(struct kv_view *v, int64_t rev, uint32_t *hash, int64_t *compact_rev,
                                  int64_t *hash_rev);
-/* Hash over everything replicated, stable for equal stores. Long: call from a worker. */
+/* The same result from less work. Above the compact revision it takes the CRC that the records had when they were written,
+ * and only verifies their blocks on disk. It finds corrupt files and diverged writes, but not a record that the database
+ * itself has changed or lost. */
+MUST_CHECK err_t kv_view_hash_kv_quick(struct kv_view *v, int64_t rev, uint32_t *hash, int64_t *compact_rev,
+                                       int64_t *hash_rev);
+/* Hash over everything replicated, stable for equal stores; quick in the same way. Long: call from a worker. */
 MUST_CHECK err_t kv_view_hash(struct kv_view *v, uint32_t *hash);
+/* Reads all that kv_view_hash() covers, and compares `history` with `key_history`. */
+MUST_CHECK err_t kv_view_verify(struct kv_view *v);
 
 #endif

@@ -4,6 +4,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/buf.h"
 #include "base/mem.h"
 #include "base/min.h"
 #include "storage/kv/kv_row.h"
@@ -14,6 +15,7 @@ enum {
     SEQUENCE_BYTES = 8, /* after a row's key: its type, then its sequence number */
     ROW_TYPE_PUT = 1,
     INDEX_TWO_LEVELS = 2,
+    VERIFY_BYTES = 128 << 10, /* of one pread(), which the processor's cache then holds */
 };
 
 struct record_position record_position_of(struct bytes key)
@@ -66,9 +68,45 @@ static uint8_t *read_block(int fd, struct kv_table_handle h, size_t head_bytes, 
     return plain;
 }
 
+static uint32_t begin_of(const struct record_file *f, size_t block)
+{
+    return block == 0 ? 0 : f->blocks[block - 1].end;
+}
+
+/* The blocks [from, to). */
+static bool verify_blocks(const struct record_file *f, size_t from, size_t to, struct buf *space)
+{
+    const uint32_t begin = begin_of(f, from), len = begin_of(f, to) - begin;
+    uint8_t *const data = buf_reserve(space, len);
+    bool good = pread(f->fd, data, len, (off_t)begin) == (ssize_t)len;
+
+    for (size_t i = from; good && i < to; i++)
+        good = kv_table_block_good(KV_TABLE_CHECKSUM_XXH3,
+                                   bytes_of(data + (begin_of(f, i) - begin), f->blocks[i].end - begin_of(f, i)));
+    return good;
+}
+
+bool record_file_verify(const struct record_file *f, struct record_position first, struct record_position last,
+                        uint64_t *stored_bytes)
+{
+    const size_t end = min_size(record_file_find(f, last) + 1, f->block_count);
+    struct buf space = {0};
+    bool good = true;
+
+    for (size_t from = record_file_find(f, first), to; good && from < end; from = to) {
+        to = from + 1;
+        while (to < end && f->blocks[to].end - begin_of(f, from) <= VERIFY_BYTES)
+            to++;
+        good = verify_blocks(f, from, to, &space);
+        *stored_bytes += begin_of(f, to) - begin_of(f, from);
+    }
+    buf_deinit(&space);
+    return good;
+}
+
 void *record_file_read(const struct record_file *f, size_t block, size_t head_bytes, size_t *len, size_t *stored_bytes)
 {
-    const uint32_t begin = block == 0 ? 0 : f->blocks[block - 1].end;
+    const uint32_t begin = begin_of(f, block);
 
     *stored_bytes = f->blocks[block].end - begin;
     return read_block(f->fd, (struct kv_table_handle){begin, *stored_bytes - KV_TABLE_TRAILER_BYTES}, head_bytes, len);

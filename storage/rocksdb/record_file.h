@@ -42,6 +42,9 @@ size_t record_file_find(const struct record_file *f, struct record_position at);
 /* The verified and decompressed block, behind `head_bytes` that are left to the caller, who frees it. NULL: unreadable.
  * *stored_bytes: its size in the file. */
 void *record_file_read(const struct record_file *f, size_t block, size_t head_bytes, size_t *len, size_t *stored_bytes);
+/* Whether the blocks that can hold [first, last] have the right checksums. *stored_bytes grows by what was read. */
+bool record_file_verify(const struct record_file *f, struct record_position first, struct record_position last,
+                        uint64_t *stored_bytes);
 /* *record borrows from `block`. */
 bool record_block_find(struct bytes block, struct bytes key, struct bytes *record);
 

@@ -255,10 +255,13 @@ static err_t verify_files(struct rocksdb_backend *b, char *report, size_t report
     return err;
 }
 
-err_t kv_rocksdb_verify(struct kv_backend *base, char *report, size_t report_size)
+err_t kv_rocksdb_verify(struct kv_backend *base, const struct kv_revisions *only, char *report, size_t report_size)
 {
-    err_t err = verify_files(kv_rocksdb_self(base), report, report_size);
+    err_t err;
 
+    if (only != NULL)
+        return kv_rocksdb_verify_records(kv_rocksdb_self(base), *only);
+    err = verify_files(kv_rocksdb_self(base), report, report_size);
     for (int f = 0; err == OK && f < FAMILY_COUNT; f++)
         err = verify_rows(kv_rocksdb_self(base), f, report, report_size);
     return err;

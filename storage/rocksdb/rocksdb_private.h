@@ -106,6 +106,7 @@ void kv_rocksdb_read_ahead(struct rocksdb_backend *b, uint64_t bytes_max);
 MUST_CHECK err_t kv_rocksdb_get_record(struct kv_backend *base, const struct kv_snapshot *snap, struct bytes key,
                                        struct kv_record *r);
 void kv_rocksdb_release_record(struct kv_record *r);
+MUST_CHECK err_t kv_rocksdb_verify_records(struct rocksdb_backend *b, struct kv_revisions revisions);
 void kv_rocksdb_tend_records(struct rocksdb_backend *b, uint64_t now_ms); /* about once a second */
 
 /* rocksdb_iter.c */
@@ -137,7 +138,8 @@ MUST_CHECK err_t kv_rocksdb_flush_soon(struct kv_backend *base);
 MUST_CHECK err_t kv_rocksdb_flush_end(struct rocksdb_backend *b);
 MUST_CHECK err_t kv_rocksdb_compact_tables(struct kv_backend *base, enum kv_table t, struct bytes lower,
                                            struct bytes upper);
-MUST_CHECK err_t kv_rocksdb_verify(struct kv_backend *base, char *report, size_t report_size);
+MUST_CHECK err_t kv_rocksdb_verify(struct kv_backend *base, const struct kv_revisions *only, char *report,
+                                   size_t report_size);
 MUST_CHECK err_t kv_rocksdb_checkpoint(struct kv_backend *base, const char *name, bool copy);
 
 /* rocksdb_merge.c */

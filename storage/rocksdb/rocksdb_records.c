@@ -38,6 +38,11 @@ static struct listed_file describe(const struct rocksdb_backend *b, const rocksd
         rocksdb_livefiles_level(live, i)};
 }
 
+static bool is_of_history(const rocksdb_livefiles_t *live, int i)
+{
+    return strcmp(rocksdb_livefiles_column_family_name(live, i), kv_rocksdb_families[KV_HISTORY]) == 0;
+}
+
 static void list_files(struct rocksdb_backend *b)
 {
     const rocksdb_livefiles_t *live = rocksdb_livefiles(b->db);
@@ -48,7 +53,7 @@ static void list_files(struct rocksdb_backend *b)
     size_t count = 0;
 
     for (int i = 0; i < (int)all; i++)
-        if (strcmp(rocksdb_livefiles_column_family_name(live, i), kv_rocksdb_families[KV_HISTORY]) == 0)
+        if (is_of_history(live, i))
             listed[count++] = describe(b, live, i, &arena);
     rocksdb_livefiles_destroy(live);
     qsort(listed, count, sizeof *listed, oldest_first);
@@ -118,4 +123,46 @@ void kv_rocksdb_release_record(struct kv_record *r)
     record_block_unref(r->pinned);
     buf_deinit(&r->copy);
     *r = (struct kv_record){0};
+}
+
+static bool is_live(struct rocksdb_backend *b, const char *path)
+{
+    const rocksdb_livefiles_t *live = rocksdb_livefiles(b->db);
+    bool found = false;
+
+    for (int i = 0; !found && i < rocksdb_livefiles_count(live); i++)
+        found = strcmp(rocksdb_livefiles_name(live, i), path + strlen(b->path)) == 0;
+    rocksdb_livefiles_destroy(live);
+    return found;
+}
+
+/* A file may have been merged since it was listed, and RocksDB has verified it then. */
+static bool verify_file(struct rocksdb_backend *b, struct record_reader_file f, struct kv_revisions revisions)
+{
+    const struct record_position first = {(uint64_t)revisions.first, 0}, last = {(uint64_t)revisions.last, UINT32_MAX};
+    struct kv_cost cost = {0};
+    struct record_file file;
+    bool good;
+
+    if (record_position_cmp(f.last, first) < 0 || record_position_cmp(f.first, last) > 0)
+        return true;
+    if (!record_file_open(f.path, SIZE_MAX, &file))
+        return !is_live(b, f.path);
+    good = record_file_verify(&file, first, last, &cost.block_bytes);
+    record_file_close(&file);
+    kv_work_add(&b->base.work, cost);
+    return good;
+}
+
+err_t kv_rocksdb_verify_records(struct rocksdb_backend *b, struct kv_revisions revisions)
+{
+    const rocksdb_livefiles_t *live = rocksdb_livefiles(b->db);
+    struct arena arena = {0};
+    bool good = true;
+
+    for (int i = 0; good && i < rocksdb_livefiles_count(live); i++)
+        good = !is_of_history(live, i) || verify_file(b, describe(b, live, i, &arena).file, revisions);
+    rocksdb_livefiles_destroy(live);
+    arena_deinit(&arena);
+    return good ? OK : ERR_CORRUPT;
 }

@@ -88,6 +88,7 @@ struct kv_iter {
     struct buf lower, upper;
     bool has_upper;
     bool cached;
+    bool of_history;
 };
 
 static struct memory_backend *self(struct kv_backend *b)
@@ -662,6 +663,7 @@ static struct kv_iter *iter_new(struct kv_backend *base, const struct kv_snapsho
     struct kv_iter *i = mem_zalloc(sizeof *i);
 
     i->backend = b;
+    i->of_history = t == KV_HISTORY;
     pthread_mutex_lock(&b->lock);
     i->root = node_ref((snap != NULL ? snap : &b->now)->roots[t]);
     i->cached = t == KV_KEY_HISTORY && ++b->versions_iters % 2 == 0;
@@ -689,6 +691,7 @@ static void find(struct kv_iter *i, const struct bytes *key, bool before)
     size_t found = 0;
 
     i->backend->base.work.rows++;
+    i->backend->base.work.records += i->of_history;
     i->depth = 0;
     while (n != NULL) {
         bool is_before = key == NULL || bytes_cmp(row_key(n->row), *key) < 0;
@@ -757,6 +760,7 @@ static void iter_next(struct kv_iter *i)
 
     assert(i->depth > 0);
     i->backend->base.work.rows++;
+    i->backend->base.work.records += i->of_history;
     n = i->path[i->depth - 1]->right;
     if (n == NULL)
         climb(i, true);
@@ -893,13 +897,15 @@ static uint64_t flush_bytes_max(struct kv_backend *base)
     return bytes;
 }
 
-static err_t verify(struct kv_backend *base, char *report, size_t report_size)
+static err_t verify(struct kv_backend *base, const struct kv_revisions *only, char *report, size_t report_size)
 {
     struct memory_backend *b = self(base);
     struct kv_snapshot state = {0};
     struct memory_files files;
     err_t err = OK;
 
+    if (only != NULL)
+        return b->damaged ? ERR_CORRUPT : OK;
     if (b->disk != NULL && b->files.generation > 0)
         err = read_state(b->disk, b->dir, &files, &state, report, report_size);
     state_deinit(&state);

@@ -550,7 +550,7 @@ static bool is_found(void)
 
     if (err != OK)
         return true;
-    err = b->ops->verify(b, report, sizeof report);
+    err = b->ops->verify(b, NULL, report, sizeof report);
     b->ops->close(b);
     return err == ERR_CORRUPT;
 }

@@ -59,6 +59,7 @@ unit_tests = [
     ['storage/snapshot/kv_snapshot_test.c', [fake_dep]],
     ['storage/kv/kv_sort_test.c', [fake_dep]],
     ['storage/kv/kv_store_test.c', [fake_dep]],
+    ['storage/kv/kv_upkeep_test.c', [fake_dep]],
     ['storage/kv/kv_visit_test.c', [fake_dep]],
     ['storage/rocksdb/record_reader_test.c', [storage_dep]],
     ['storage/rocksdb/kv_table_blocks_test.c', [storage_dep]],

@@ -156,7 +156,7 @@ static void hash_kv_work(struct rpc_offload *o)
 {
     uint64_t start = node_clock_ns(o->server->node);
 
-    o->err = kv_view_hash_kv(o->view, o->revision, &o->hash, &o->compact_revision, &o->hash_revision);
+    o->err = kv_view_hash_kv_quick(o->view, o->revision, &o->hash, &o->compact_revision, &o->hash_revision);
     if (o->err == OK)
         histogram_observe(&o->server->times.hash_kv_seconds, node_clock_ns(o->server->node) - start);
 }

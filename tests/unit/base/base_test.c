@@ -41,6 +41,19 @@ Test(base, crc32c_of_long_input_is_that_of_its_bytes)
     }
 }
 
+Test(base, crc32c_of_two_parts_combines_to_that_of_the_whole)
+{
+    static uint8_t data[70000];
+
+    for (size_t i = 0; i < sizeof data; i++)
+        data[i] = (uint8_t)(i * i + i / 7);
+    for (size_t len = 0; len <= sizeof data; len += 1 + len / 3) {
+        const size_t first = sizeof data - len;
+        cr_assert_eq(crc32c_combine(crc32c_update(0, data, first), crc32c_update(0, data + first, len), len),
+                     crc32c_update(0, data, sizeof data), "%zu bytes", len);
+    }
+}
+
 Test(base, digests_of_abc)
 {
     uint8_t sha1[20], sha256[32];

@@ -9,8 +9,6 @@
 #include "base/mem.h"
 #include "base/prng.h"
 #include "proto/pb.h"
-#include "storage/disk/disk.h"
-#include "storage/kv/kv_load.h"
 #include "storage/kv/kv_store.h"
 #include "tests/fake/memory_backend.h"
 #include "tests/fake/old_release.h"
@@ -1217,56 +1215,93 @@ Test(kv_store, a_compaction_that_is_done_again_leaves_no_hash)
     bench_free(b);
 }
 
-/* One record, at a revision behind which there may be more of them than a compaction reads for its hash. */
-static void load_one(struct kv_backend *tables)
+static void write_random(struct bench *b, int txns)
 {
-    static const uint8_t revision[] = {0, 0, 0, 0, 0, 4, 0x93, 0xe0, '_', 0, 0, 0, 0, 0, 0, 0, 0};
-    const struct bytes record = BYTES_LIT("\x0a\1k\x10\xe0\xa7\x12\x18\xe0\xa7\x12\x20\1\x2a\1v");
-    const struct kv_load_position at = {
-        .applied_index = 1, .term = 1, .revision = 300000, .compact_rev = -1, .removed_rev = -1};
-    struct disk *disk = disk_posix_new("/tmp");
-    struct kv_load *load;
-    bool more = true;
+    kv_run_begin(b->store);
+    for (int i = 0; i < txns; i++) {
+        const int key = (int)prng_below(&b->prng, (uint64_t)b->twin->keys - 1);
+        struct kv_txn t;
 
-    cr_assert_eq(kv_load_new(tables, disk, "orlop-kv-store-sort", &load), OK);
-    cr_assert_eq(kv_load_record(load, bytes_of(revision, sizeof revision), record), OK);
-    while (more)
-        cr_assert_eq(kv_load_finish(load, &at, 100, &more), OK);
-    kv_load_free(load);
-    disk_destroy(disk);
+        kv_txn_begin(b->store, &t);
+        put_both(b, &t, key, false);
+        if (i % 5 == 0)
+            delete_both(b, &t, key + 1, false);
+        b->twin->rev = t.main;
+        kv_txn_end(&t);
+    }
+    kv_view_unref(b->view);
+    cr_assert_eq(kv_run_commit(b->store, b->twin->entries, 3, &b->view), OK);
 }
 
-/* Of a store that may be large; its own hash has the compact revision before it. */
-static int64_t compact_rev_of_hash(bool hashes_large)
+/* Each compaction covers several stretches, and some cover the records from before a restart. */
+Test(kv_store, the_hash_of_a_compaction_is_the_same_whenever_it_is_asked_for)
 {
-    struct kv_backend *tables = memory_backend_new(15);
-    const struct kv_store_options o = {.backend = tables, .hashes_large = hashes_large};
-    struct kv_store *store;
-    struct kv_view *view;
-    int64_t compact_rev, hash_rev;
-    char report[256];
-    uint32_t hash;
-    bool done;
+    enum { COMPACTIONS = 5 };
 
-    load_one(tables);
-    cr_assert_eq(kv_store_open(&o, report, sizeof report, &store), OK, "%s", report);
-    kv_run_begin(store);
-    cr_assert_eq(kv_run_compact(store, 300000), OK);
-    cr_assert_eq(kv_run_commit(store, 2, 1, &view), OK);
-    do
-        cr_assert_eq(kv_compact_step(store, 100, &done), OK);
-    while (!done);
-    cr_assert_eq(kv_view_hash_kv(view, 300000, &hash, &compact_rev, &hash_rev), OK);
-    kv_view_unref(view);
-    kv_store_close(store);
-    tables->ops->close(tables);
-    return compact_rev;
+    for (uint64_t seed = 1; seed <= 4; seed++) {
+        struct bench *b = bench_new(seed, 300, seed == 4);
+        struct {
+            int64_t rev, previous;
+            uint32_t hash;
+        } want[COMPACTIONS];
+        int64_t compact_rev, hash_rev;
+        uint32_t hash;
+
+        write_random(b, 900);
+        bench_close_store(b);
+        bench_open_store(b);
+        for (int i = 0; i < COMPACTIONS; i++) {
+            write_random(b, i == 2 ? 10 : 900);
+            want[i].previous = b->twin->compact_rev;
+            want[i].rev = b->twin->rev - (i == 2 ? 0 : (int64_t)prng_below(&b->prng, 500));
+            want[i].hash = twin_hash(b->twin, want[i].rev, want[i].previous, true);
+            finish_compaction(b);
+            compact_now(b, want[i].rev);
+            if (i + 1 < COMPACTIONS)
+                finish_compaction(b);
+        }
+        for (int i = COMPACTIONS - 2; i >= 0; i--) { /* during the last removal, with an old view and a new one */
+            for (int steps = 0; steps < 12; steps++)
+                compact_some(b, 40);
+            if (i % 2 == 0) {
+                kv_view_unref(b->view);
+                b->view = kv_store_view(b->store);
+            }
+            cr_assert_eq(kv_view_hash_kv(b->view, want[i].rev, &hash, &compact_rev, &hash_rev), OK);
+            cr_expect_eq(hash, want[i].hash, "seed %d, compaction %d", (int)seed, i);
+            cr_expect_eq(compact_rev, want[i].previous);
+        }
+        finish_compaction(b);
+        cr_assert_eq(kv_view_hash_kv(b->view, want[COMPACTIONS - 1].rev, &hash, &compact_rev, &hash_rev), OK);
+        cr_expect_eq(hash, want[COMPACTIONS - 1].hash);
+        bench_free(b);
+    }
 }
 
-Test(kv_store, a_compaction_of_a_large_store_leaves_a_hash_for_who_wants_it)
+Test(kv_store, a_quick_hash_is_the_same)
 {
-    cr_expect_eq(compact_rev_of_hash(true), -1);
-    cr_expect_eq(compact_rev_of_hash(false), 300000);
+    for (uint64_t seed = 1; seed <= 2; seed++) {
+        struct bench *b = bench_new(seed, 300, seed == 2);
+
+        for (int round = 0; round < 4; round++) {
+            const int64_t oldest = b->twin->compact_rev < 1 ? 1 : b->twin->compact_rev + 1;
+            int64_t compact_rev, hash_rev;
+            uint32_t hash;
+
+            write_random(b, 900);
+            for (int64_t rev = b->twin->rev; rev >= oldest; rev -= 1 + (int64_t)prng_below(&b->prng, 300)) {
+                cr_assert_eq(kv_view_hash_kv_quick(b->view, rev, &hash, &compact_rev, &hash_rev), OK);
+                cr_assert_eq(hash, twin_hash(b->twin, rev, compact_rev, false), "revision %d", (int)rev);
+            }
+            if (round > 0)
+                compact_now(b, b->twin->rev - 700);
+            if (round == 2)
+                finish_compaction(b);
+            bench_close_store(b);
+            bench_open_store(b);
+        }
+        bench_free(b);
+    }
 }
 
 Test(kv_store, hash_kv_of_odd_revisions)

@@ -221,7 +221,7 @@ static void random_program(struct kv_backend *b, uint64_t seed, uint32_t batches
     for (size_t i = 0; i < SNAPSHOTS; i++)
         b->ops->snapshot_free(b, frozen[i].snapshot);
     b->ops->batch_free(w);
-    cr_assert_eq(b->ops->verify(b, NULL, 0), OK);
+    cr_assert_eq(b->ops->verify(b, NULL, NULL, 0), OK);
 }
 
 /* --- RocksDB in a directory of its own ------------------------------------------------------------------ */
@@ -484,7 +484,7 @@ Test(kv_backend, a_filled_table_gives_every_row_back, .init = make_directory, .f
         b->ops->bulk_free(f);
         expect_shapes(b, tables[t], shapes, count);
     }
-    cr_assert_eq(b->ops->verify(b, report, sizeof report), OK, "%s", report);
+    cr_assert_eq(b->ops->verify(b, NULL, report, sizeof report), OK, "%s", report);
     b->ops->close(b);
 }
 
@@ -907,7 +907,7 @@ Test(kv_backend, rocksdb_notices_damaged_blocks, .init = make_directory, .fini =
     b->ops->close(b);
     damage_file();
     b = open_or_die(); /* blocks are read when they are needed */
-    cr_expect_eq(b->ops->verify(b, report, sizeof report), ERR_CORRUPT);
+    cr_expect_eq(b->ops->verify(b, NULL, report, sizeof report), ERR_CORRUPT);
     cr_expect_neq(report[0], '\0');
     b->ops->close(b);
 }
@@ -1095,7 +1095,7 @@ Test(kv_backend, memory_on_a_disk_notices_damage)
 
     run_and_flush(b, 9, 1, 100, &twin);
     cr_assert_eq(b->ops->flush(b), OK);
-    cr_expect_eq(b->ops->verify(b, report, sizeof report), OK);
+    cr_expect_eq(b->ops->verify(b, NULL, report, sizeof report), OK);
     b->ops->close(b);
     {
         struct buf names = {0};

@@ -252,7 +252,7 @@ Test(rocksdb_memory, damage_of_any_piece_is_found, .init = make_directory, .fini
         err = rocksdb_backend_open(&(struct rocksdb_backend_options){.path = directory, .read_only = true}, report,
                                    sizeof report, &b);
         if (err == OK) {
-            err = b->ops->verify(b, report, sizeof report);
+            err = b->ops->verify(b, NULL, report, sizeof report);
             b->ops->close(b);
         }
         cr_expect_eq(err, ERR_CORRUPT, "byte %lld of %lld: %s", (long long)at, (long long)bytes, err_text(err));
