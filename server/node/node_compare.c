@@ -17,6 +17,9 @@ enum {
     MEMBERS_MAX = RAFT_VOTERS_MAX + RAFT_LEARNERS_MAX,
 };
 
+/* An answer's mark at this index, which no log reaches, has kv_view_load_digest() as the digest of the records. */
+#define LOAD_INDEX UINT64_MAX
+
 struct ring {
     struct state_mark marks[RING_MARKS]; /* unused ones have index 0 */
     size_t count;                        /* ever added */
@@ -27,6 +30,7 @@ struct other {
     struct buf marks;    /* of the round under way, encoded */
     bool answers, has_marks;
     int64_t chain_from;
+    uint64_t load_digest; /* 0: unknown */
     uint64_t agreed_until_ms;
     bool differs, passwords_differ; /* by its marks */
     enum scan_result scan;
@@ -98,14 +102,18 @@ static void note_caller(struct node *n, struct bytes body)
     }
 }
 
+/* Older releases accept no more marks than the rings hold, so the one of the load replaces the oldest multiple. */
 void node_compare_asked(struct node *n, struct node_asked *a, struct bytes body)
 {
+    const struct state_mark load = {.index = LOAD_INDEX, .digests[STATE_RECORDS] = kv_view_load_digest(n->view)};
+    const size_t oldest = RING_MARKS + compare_of(n)->multiples.count % RING_MARKS;
     struct buf out = {0};
 
     note_caller(n, body);
     append_number(&out, (uint64_t)kv_view_chain_from(n->view));
     for (size_t i = 0; i < (size_t)2 * RING_MARKS; i++) {
-        const struct state_mark *m = own_mark(compare_of(n), i);
+        const struct state_mark *m =
+            i == oldest && load.digests[STATE_RECORDS] != 0 ? &load : own_mark(compare_of(n), i);
         if (m->index == 0)
             continue;
         append_number(&out, m->index);
@@ -135,8 +143,10 @@ void node_compare_chain_asked(struct node *n, struct node_asked *a, struct bytes
 static enum scan_need scan_need_of(const struct node *n, const struct other *o)
 {
     const bool same_start = o->has_marks && o->chain_from == kv_view_chain_from(n->view);
+    const bool same_load =
+        o->chain_from == 0 || (o->load_digest != 0 && o->load_digest == kv_view_load_digest(n->view));
 
-    if (!o->answers || (same_start && o->chain_from == 0 && o->scan != SCAN_DIFFERENT))
+    if (!o->answers || (same_start && same_load && o->scan != SCAN_DIFFERENT))
         return SCAN_NOT_NEEDED;
     if (o->scan != SCAN_EQUAL)
         return SCAN_SOON;
@@ -330,7 +340,7 @@ static void end_round(struct node *n)
 }
 
 /* etcd and older versions answer 404. Results about another program or another store are dropped. */
-static void take_answer(struct other *o, int http_status, struct bytes body)
+static void take_answer(const struct node *n, struct other *o, int http_status, struct bytes body)
 {
     const bool has_marks = http_status == 200 && body.len % MARK_BYTES == HEAD_BYTES &&
                            body.len <= HEAD_BYTES + (size_t)2 * RING_MARKS * MARK_BYTES;
@@ -342,6 +352,8 @@ static void take_answer(struct other *o, int http_status, struct bytes body)
         *o = (struct other){.id = o->id, .answers = true, .has_marks = has_marks, .chain_from = chain_from};
     if (has_marks && body.len > HEAD_BYTES)
         buf_append(&o->marks, body.data + HEAD_BYTES, body.len - HEAD_BYTES);
+    if (has_marks && !digest_at(n, o, LOAD_INDEX, STATE_RECORDS, &o->load_digest))
+        o->load_digest = 0;
 }
 
 static bool round_is_open(const struct compare *c)
@@ -359,7 +371,7 @@ static bool answered(struct node *n, uint64_t ask_id, int http_status, struct by
     for (size_t i = 0; i < c->other_count; i++) {
         if (c->others[i].ask_id != ask_id)
             continue;
-        take_answer(&c->others[i], http_status, body);
+        take_answer(n, &c->others[i], http_status, body);
         if (!round_is_open(c))
             end_round(n);
         return true;

@@ -5,11 +5,12 @@
  *
  *   marks  Digests of revisions, records, leases and users at a log index (state_mark.h). They cost
  *          nothing and are compared every ten seconds. The digest of the records covers only those
- *          written since the store was loaded from a snapshot or from etcd.
+ *          written since the store was loaded from a snapshot or from etcd. The load leaves a digest
+ *          of the others.
  *   scan   etcd's HashKV over all keys and their history, which the host runs (server_check.h). It
- *          is needed once after a start if the stores were loaded at the same revision, repeatedly
- *          if they were loaded at different ones or the other member has no marks (etcd, an older
- *          orlop), and never if neither store was loaded.
+ *          is needed repeatedly if the stores were loaded at different revisions or the other member
+ *          has no marks (etcd, an older orlop), and once after a start if the digests of the loads
+ *          differ or are missing.
  *
  * A member that differs from the majority gets a CORRUPT alarm, which stops all writes. Without a
  * majority the alarm names member 0. */

@@ -4,8 +4,8 @@ import threading
 from collections.abc import Callable
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
-from testlib import (ETCD, ORLOP, ORLOPUTL, RELEASES, Cluster, Member, at_end, expect, expect_equal, folder, metric, released, run, served,
-                     test, until)
+from testlib import (ETCD, ORLOP, ORLOPUTL, RELEASES, Cluster, Member, at_end, expect, expect_equal, folder, get_text, metric, released,
+                     run, served, test, until)
 
 
 def compared(member: Member, result: str) -> float:
@@ -27,8 +27,8 @@ def snapshot_after(change: Callable[[Member], object]) -> str:
     return path
 
 
-def restored(snapshots: list[str], programs: tuple[str, ...] = ()) -> Cluster:
-    cluster = Cluster(programs=programs)
+def restored(snapshots: list[str], programs: tuple[str, ...] = (), flags: tuple[str, ...] = ()) -> Cluster:
+    cluster = Cluster(*flags, programs=programs)
     for member, snapshot in zip(cluster, snapshots, strict=True):
         run(ORLOPUTL, "snapshot", "restore", snapshot, *member.identity_flags())
     return cluster.start()
@@ -52,6 +52,18 @@ def a_member_restored_from_an_older_snapshot_is_found() -> None:
 @test
 def another_value_at_the_same_revision_is_found() -> None:
     expect_found(lambda m: m.put("k", "a"), lambda m: m.put("k", "b"))
+
+
+@test
+def members_restored_from_one_snapshot_agree_without_reading_a_value() -> None:
+    """Nor does the scan of the usage read one."""
+    keys = 40
+    snapshot = snapshot_after(lambda m: [m.put(f"big/{i}", "v" * 4096) for i in range(keys)])
+    cluster = restored([snapshot] * 3, flags=("--usage-prefix-depth=1",))
+    for m in cluster:
+        until(lambda m=m: compared(m, "verified") == 2, f"{m.name} to verify the others")
+        until(lambda m=m: json.loads(get_text(f"{m.url}/orlop/usage"))["counted"], f"{m.name} to count its keys")
+        expect(metric(m.url, "orlop_read_values_total") < keys, f"{m.name} has read its values")
 
 
 @test
