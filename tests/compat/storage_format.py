@@ -4,8 +4,8 @@ import os
 from pathlib import Path
 
 from content import FORMAT_2_FILES, content
-from testlib import (ETCD, ORLOP, ORLOPUTL, Cluster, Member, attempt, ended, expect, expect_equal, folder, released, run, served, test,
-                     until)
+from testlib import (ETCD, ORLOP, ORLOPUTL, Cluster, Member, attempt, b64, ended, expect, expect_equal, folder, released, run, served,
+                     test, until)
 
 SNAPSHOTS = "--snapshot-count=20", "--snapshot-catchup-entries=10"
 
@@ -63,6 +63,25 @@ def an_upgraded_member_stays_in_format_1_until_it_is_told() -> None:
     member.restart()
     expect_equal(member.storage_format(), 2, "the format after the flag was removed")
     expect_same([member], keys)
+
+
+@test
+def hashes_are_right_when_0_4_0_has_written_and_compacted_between_the_stretches() -> None:
+    """The twin stays on that release, which computes every hash from the records."""
+    program = f"{released('be3349e')}/orlop"
+    member, twin = Member().start(), Member(program=program).start()
+    for turn, member.program in enumerate((ORLOP, program, ORLOP)):
+        member.restart()
+        for i in range(8):
+            value = b64(os.urandom(60000).hex())
+            for m in member, twin:
+                served(m.url, "kv/put", {"key": b64(f"k{i % 5}"), "value": value})
+        compacted = twin.revision() - 6
+        for m in (member, twin) if turn > 0 else ():
+            served(m.url, "kv/compaction", {"revision": compacted, "physical": True})
+        for revision in 0, compacted:
+            ours, theirs = (served(m.url, "maintenance/hashkv", {"revision": revision})["hash"] for m in (member, twin))
+            expect_equal(ours, theirs, f"the hash at revision {revision} in turn {turn}")
 
 
 @test
