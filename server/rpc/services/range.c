@@ -19,8 +19,9 @@ enum {
     DEAD_KEYS_MAX = 500,        /* passed before a list gets its end from the count tree */
     SIZING_KEYS = 2000,         /* scanned per slice of the first pass: about a millisecond, */
     SIZING_BYTES = 1024 * 1024, /* also where values are large: format 1 reads them with their rows */
-    ENDS_BYTES_MAX = 64,        /* of a response, around its pairs */
+    ENDS_BYTES_MAX = 72,        /* of a response, around its pairs */
     STREAM_FIRST_KEYS = 10,
+    CHUNK_GAP_BYTES = 4, /* the tag and length of a chunk of 16 KiB to 2 MiB */
     SORTED_CHUNK_KEYS_MAX = 20000,
     CHUNK_BYTES_MAX = 8 * 1024 * 1024, /* a hard limit for adapt_chunk() */
     SCANS_OPEN_MS_MAX = 5 * 60 * 1000, /* a slower client must release its view */
@@ -575,34 +576,56 @@ void kv_range(struct grpc_call *call, struct rpc_server *s, struct bytes message
 
 /* --- RangeStream ------------------------------------------------------------------------------------------------------ */
 
-static void send_chunk(struct list_job *l, bool last)
+/* Returns where the chunk's pairs begin. They are encoded into the buffer that is sent, after a gap for what precedes them. */
+static size_t begin_chunk(struct list_job *l, uint64_t keys, size_t bytes_max)
+{
+    const uint64_t likely_bytes = l->keys == 0 ? 0 : keys * (l->size / l->keys); /* growing would copy it */
+
+    l->chunk = grpc_call_take_buf(l->job.call);
+    buf_reserve(&l->chunk, CHUNK_GAP_BYTES + (size_t)min_u64(likely_bytes + likely_bytes / 8, bytes_max));
+    buf_advance(&l->chunk, CHUNK_GAP_BYTES);
+    return l->chunk.len;
+}
+
+/* The pairs are moved only if the gap has the wrong size. */
+static void fill_gap(struct buf *chunk, size_t pairs_at, struct bytes front)
+{
+    const size_t gap_at = pairs_at - CHUNK_GAP_BYTES, pairs_bytes = chunk->len - pairs_at;
+
+    if (front.len != CHUNK_GAP_BYTES) {
+        buf_reserve(chunk, front.len);
+        memmove(chunk->data + gap_at + front.len, chunk->data + pairs_at, pairs_bytes);
+        chunk->len = gap_at + front.len + pairs_bytes;
+    }
+    memcpy(chunk->data + gap_at, front.data, front.len);
+}
+
+static void send_chunk(struct list_job *l, size_t pairs_at, bool last)
 {
     const bool more = !l->q->count_only && list_more(l);
-    const size_t bytes = l->chunk.len + (last ? range_ends_bytes(&l->header, more, l->count) : 0);
-    struct buf out = grpc_call_take_buf(l->job.call);
+    struct buf front = {0};
 
-    buf_reserve(&out, 1 + wire_varint_bytes(bytes) + bytes);
-    buf_append_byte(&out, WIRE_TAG(1));
-    buf_append_varint(&out, bytes);
-    if (last)
-        wire_append_header(&out, WIRE_TAG(1), &l->header);
-    buf_append_bytes(&out, buf_bytes(&l->chunk));
-    if (last)
-        range_append_end(&out, more, l->count);
-    grpc_call_send_buf(l->job.call, &out);
+    buf_append_byte(&front, WIRE_TAG(1));
+    buf_append_varint(&front, l->chunk.len - pairs_at + (last ? range_ends_bytes(&l->header, more, l->count) : 0));
+    if (last) {
+        wire_append_header(&front, WIRE_TAG(1), &l->header);
+        range_append_end(&l->chunk, more, l->count);
+    }
+    fill_gap(&l->chunk, pairs_at, buf_bytes(&front));
+    buf_deinit(&front);
+    grpc_call_send_buf(l->job.call, &l->chunk);
 }
 
 /* Chunk sizes as in etcd: 10 keys first, doubled while a chunk is below half of max-request-bytes, and halved when it
  * is above twice that size. */
-static void adapt_chunk(struct list_job *l)
+static void adapt_chunk(struct list_job *l, size_t bytes)
 {
     size_t target = node_request_bytes_max(l->server->node);
 
-    if (l->chunk.len < target / 2 && l->chunk_keys < UINT64_MAX / 4) /* added to the keys so far, it must not wrap */
+    if (bytes < target / 2 && l->chunk_keys < UINT64_MAX / 4) /* added to the keys so far, it must not wrap */
         l->chunk_keys *= 2;
-    else if (l->chunk.len > target * 2 && l->chunk_keys > 1)
+    else if (bytes > target * 2 && l->chunk_keys > 1)
         l->chunk_keys /= 2;
-    buf_deinit(&l->chunk); /* the stream may wait long for its client */
 }
 
 /* A chunk is in memory up to three times while it is sent. When many responses are unread, chunks are small. */
@@ -656,23 +679,25 @@ static bool stream_slice(struct rpc_job *job)
 {
     struct list_job *l = LIST_ENTRY(job, struct list_job, job);
     uint64_t until;
+    size_t pairs_at;
     err_t err;
 
     if (!list_may_go_on(l) || grpc_call_queued(job->call) > GRPC_QUEUE_HIGH)
         return false;
     until = l->keys + l->chunk_keys < l->keys_max ? l->keys + l->chunk_keys : l->keys_max;
+    pairs_at = begin_chunk(l, until - l->keys, chunk_bytes_max(l));
     err = l->q->sort_target == ETCDSERVERPB__RANGE_REQUEST__SORT_TARGET__KEY
-              ? fill_from_scan(l, until, chunk_bytes_max(l))
+              ? fill_from_scan(l, until, pairs_at + chunk_bytes_max(l))
               : fill_sorted(l, until);
     if (err == OK)
         err = check_end(l);
-    if (err != OK)
-        return list_finish(l, err);
-    send_chunk(l, l->keys == l->keys_max);
-    if (l->keys == l->keys_max)
-        return list_finish(l, OK);
-    adapt_chunk(l);
-    return true;
+    if (err == OK) {
+        l->size += l->chunk.len - pairs_at;
+        adapt_chunk(l, l->chunk.len - pairs_at);
+        send_chunk(l, pairs_at, l->keys == l->keys_max);
+    }
+    grpc_call_give_buf(job->call, &l->chunk);
+    return err == OK && l->keys < l->keys_max ? true : list_finish(l, err);
 }
 
 static void start_stream(struct grpc_call *call, struct rpc_server *s, void *request)
