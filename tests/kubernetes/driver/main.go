@@ -115,9 +115,9 @@ var groups = []group{
 	{name: "http", version: "1.36", members: 1},
 	{name: "tls", version: "1.36", members: 1, tls: true, small: true},
 	{name: "cluster", version: "1.36", members: 3, tls: true, small: true},
-	{name: "1.37-http", version: "1.37", members: 1, long: true},
-	{name: "1.37-tls", version: "1.37", members: 1, tls: true, long: true},
-	{name: "1.37-cluster", version: "1.37", members: 3, tls: true, long: true},
+	{name: "1.38-http", version: "1.38", members: 1, long: true},
+	{name: "1.38-tls", version: "1.38", members: 1, tls: true, long: true},
+	{name: "1.38-cluster", version: "1.38", members: 3, tls: true, long: true},
 }
 
 var alone = []test{
