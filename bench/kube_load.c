@@ -1,17 +1,18 @@
-/* kube_load -- a synthetic model of the load that a Kubernetes API server puts on its store: the number and size of
- * objects, the watches, and the write rates. It uses no recorded data.
+/* kube_load -- a synthetic model of the load that a Kubernetes 1.38 API server puts on its store: the number and
+ * size of objects, the watches, and the write rates. It uses no recorded data.
  *
  *   kube_load fill --url U [--nodes N]   creates the objects, once
  *   kube_load run --url U [--nodes N] [--seconds S] [--speed N]
  *
  * `run` starts as an API server does: it lists every kind in pages of 500, and watches it from that revision. Then it
  * updates each kind at its rate, with a transaction that compares the revision. Events get a one-hour lease, one for
- * every thousand events. It also reads some objects, lists or counts some kinds, and compacts history older than five
- * minutes.
+ * every thousand events. Gets, lists and counts are consistent reads from the watch cache: the store sees a get of the
+ * current revision, and up to ten progress requests a second on that kind's watch. Every five minutes, each kind is
+ * listed as for the check of its cache, and older history is compacted.
  *
  * --speed multiplies all rates by N, and divides lease TTLs by N. The rates do not depend on the server's latency, so
  * the CPU time of two servers is comparable. --nodes scales objects and rates down from 1000 nodes. The number of
- * watches and the compaction interval stay the same.
+ * watches and all intervals stay the same.
  *
  * Prints one line of JSON: operations, seconds, errors, events watched, and operation latencies in microseconds. */
 #include <stdarg.h>
@@ -56,6 +57,9 @@ enum {
     EVENT_LEASE_S = 3600,
     PAGE = 500,
     COMPACTION_S = 300,
+    CACHE_CHECK_S = 300,
+    CACHE_CHECK_PAGE = 10000,
+    PROGRESS_PER_S = 10,
     OBJECTS_MAX = 16384,
     SLOTS = 1024,
     CONNECTIONS = 4,
@@ -80,7 +84,9 @@ struct load {
     struct prng random;
     struct latency latency;
     int64_t mod_revs[OBJECTS_MAX], revision, compact_next, lease;
-    uint64_t done, errors, running, watched, events, lagging;
+    uint64_t done, errors, running, watched, events, lagging, checks;
+    bool awaited[WATCHERS]; /* a read waits for the progress of this watch */
+    const char *list_path;
     struct values values;
     const char *url;
     double seconds, speed;
@@ -222,7 +228,7 @@ static void write_object(struct load *l, ProtobufCBinaryData key, uint32_t objec
     put_op.request_put = &put;
     range_op.request_case = ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_RANGE;
     range_op.request_range = &range;
-    q.n_compare = q.n_success = q.n_failure = 1;
+    q.n_compare = q.n_success = q.n_failure = 1; /* Kubernetes 1.38 omits the failure branch, but kine requires it */
     q.compare = &compares;
     q.success = &then;
     q.failure = &otherwise;
@@ -261,35 +267,48 @@ static void event(struct load *l, uint32_t unused)
     write_object(l, key_of(l, KINDS, now_ns()), OBJECTS_MAX, EVENT_BYTES, l->lease);
 }
 
-static void read_object(struct load *l, uint32_t kind)
+/* The key does not exist: only the revision in the header is of use. */
+static void read_cache(struct load *l, uint32_t kind)
 {
     Etcdserverpb__RangeRequest q = ETCDSERVERPB__RANGE_REQUEST__INIT;
 
-    q.key = key_of(l, kind, first_of(kind) + prng_below(&l->random, scaled_objects(l, kind)));
+    q.key = text(l, "/registry/%s", kind_name(l, kind));
+    q.limit = 1;
+    l->awaited[kind] = true;
     start(l, OBJECTS_MAX, "/etcdserverpb.KV/Range", &q.base);
 }
 
-static void read_kind(struct load *l, uint32_t kind, bool count)
+static void read_any_cache(struct load *l, uint32_t kind_count)
+{
+    read_cache(l, (uint32_t)prng_below(&l->random, kind_count));
+}
+
+static void request_progress(struct load *l, uint32_t unused)
+{
+    Etcdserverpb__WatchRequest q = ETCDSERVERPB__WATCH_REQUEST__INIT;
+    Etcdserverpb__WatchProgressRequest progress = ETCDSERVERPB__WATCH_PROGRESS_REQUEST__INIT;
+
+    (void)unused;
+    q.request_union_case = ETCDSERVERPB__WATCH_REQUEST__REQUEST_UNION_PROGRESS_REQUEST;
+    q.progress_request = &progress;
+    for (uint32_t kind = 0; kind < WATCHERS; kind++) {
+        if (l->awaited[kind] && l->watchers[kind].call != NULL)
+            client_call_send(l->watchers[kind].call, pb_encode_arena(&q.base, &l->arena), false);
+        l->awaited[kind] = false;
+    }
+    arena_reset(&l->arena);
+}
+
+static void check_cache(struct load *l, uint32_t unused)
 {
     Etcdserverpb__RangeRequest q = ETCDSERVERPB__RANGE_REQUEST__INIT;
+    const uint32_t kind = (uint32_t)(l->checks++ % WATCHERS);
 
+    (void)unused;
     q.key = prefix(l, kind, '/');
     q.range_end = prefix(l, kind, '/' + 1);
-    q.limit = count ? 0 : PAGE;
-    q.count_only = count;
-    start(l, OBJECTS_MAX, "/etcdserverpb.KV/Range", &q.base);
-}
-
-static void list_page(struct load *l, uint32_t unused)
-{
-    (void)unused;
-    read_kind(l, (uint32_t)prng_below(&l->random, KINDS), false);
-}
-
-static void count_kind(struct load *l, uint32_t unused)
-{
-    (void)unused;
-    read_kind(l, (uint32_t)prng_below(&l->random, WATCHERS), true);
+    q.limit = CACHE_CHECK_PAGE;
+    start(l, OBJECTS_MAX, l->list_path, &q.base);
 }
 
 static void compact(struct load *l, uint32_t unused)
@@ -308,9 +327,16 @@ static const struct flow {
     void (*begin)(struct load *l, uint32_t kind);
     uint32_t kind;
     double per_second;
+    bool scales; /* with the number of nodes */
 } others[] = {
-    {event, 0, 10},      {read_object, 1, 20}, {read_object, 0, 10},
-    {list_page, 0, 0.5}, {count_kind, 0, 1},   {compact, 0, 1.0 / COMPACTION_S},
+    {event, 0, 10, true},
+    {read_cache, 1, 20, true},
+    {read_cache, 0, 10, true},
+    {read_any_cache, KINDS, 0.5, true},   /* lists */
+    {read_any_cache, WATCHERS, 1, false}, /* counts */
+    {request_progress, 0, PROGRESS_PER_S, false},
+    {check_cache, 0, (double)WATCHERS / CACHE_CHECK_S, false},
+    {compact, 0, 1.0 / COMPACTION_S, false},
 };
 
 /* --- watches --------------------------------------------------------------------------------------------------------------- */
@@ -320,7 +346,7 @@ static void on_event(void *ctx, struct client_call *call, struct bytes message)
     struct slot *s = ctx;
 
     (void)call;
-    s->l->watched += message.len > 64; /* shorter responses only confirm the watch */
+    s->l->watched += message.len > 64; /* shorter responses confirm the watch or report progress */
 }
 
 static void on_watch_closed(void *ctx, struct client_call *call, const struct client_status *status)
@@ -342,7 +368,7 @@ static void watch(struct load *l, uint32_t kind, int64_t revision)
     create.key = prefix(l, kind, '/');
     create.range_end = prefix(l, kind, '/' + 1);
     create.start_revision = revision + 1;
-    create.prev_kv = create.progress_notify = true;
+    create.progress_notify = true;
     q.request_union_case = ETCDSERVERPB__WATCH_REQUEST__REQUEST_UNION_CREATE_REQUEST;
     q.create_request = &create;
     s->l = l;
@@ -421,10 +447,24 @@ static void fill(struct load *l)
 
 static void begin_due(struct load *l, const struct flow *f, uint64_t *begun, double passed)
 {
-    double share = f->begin == compact ? 1 : (double)l->nodes / NODES_MAX;
+    double share = f->scales ? (double)l->nodes / NODES_MAX : 1;
 
     for (; (double)*begun < passed * f->per_second * share * l->speed; (*begun)++)
         f->begin(l, f->kind);
+}
+
+/* Like an API server, it uses RangeStream where the store has it. */
+static const char *list_path(struct load *l)
+{
+    static const char stream[] = "/etcdserverpb.KV/RangeStream";
+    Etcdserverpb__RangeRequest q = ETCDSERVERPB__RANGE_REQUEST__INIT;
+    struct buf reply = {0};
+    uint32_t code;
+
+    q.key = prefix(l, 0, '/');
+    code = client_unary(l->connections[0], stream, pb_encode_arena(&q.base, &l->arena), 0, &reply, NULL);
+    buf_deinit(&reply);
+    return code == GRPC_UNIMPLEMENTED ? "/etcdserverpb.KV/Range" : stream;
 }
 
 static void run(struct load *l)
@@ -433,10 +473,11 @@ static void run(struct load *l)
     uint64_t begun[KINDS + ARRAY_LEN(others)] = {0}, start_ns;
     double passed = 0;
 
+    l->list_path = list_path(l);
     for (uint32_t kind = 0; kind < WATCHERS; kind++)
         watch(l, kind, list_kind(l, kind));
     for (uint32_t kind = 0; kind < KINDS; kind++)
-        updates[kind] = (struct flow){update, kind, kinds[kind].updates};
+        updates[kind] = (struct flow){update, kind, kinds[kind].updates, true};
     start_ns = now_ns();
     do { /* however long it takes: the last round starts everything that was due by the end */
         const double elapsed = (double)(now_ns() - start_ns) / 1e9, step_end = passed + 1 / l->speed;

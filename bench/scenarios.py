@@ -301,17 +301,19 @@ def named(store: Store, **works: Work) -> dict[str, Scenario]:
 
 
 def kubernetes() -> dict[str, Scenario]:
-    """An API server has a prefix and a watch stream for each resource. Most resources are quiet."""
+    """The requests of Kubernetes 1.38. An API server has a prefix and a watch stream for each resource. Most resources are quiet."""
     s, puts = OF_4_KIB, update(OF_4_KIB, {})
     busy, quiet = [under(s.group(n)) for n in range(s.groups)], [under(quiet_prefix(n)) for n in range(QUIET_PREFIXES)]
-    watches = [[span | {"prev_kv": True, "progress_notify": True}] for span in busy + quiet]
+    watches = [[span | {"progress_notify": True}] for span in busy + quiet]
     behind = [100] * len(busy) + [400 * (n + 1) for n in range(len(quiet))]
     unchanged = {"target": "MOD", "result": "LESS", "mod_revision": 1 << 40}
     found = named(
         s, kube_writes=Work("1,000 conditional writes of 4 KiB under 60 watches",
-                            lambda r: [conditional([put], unchanged) for put in puts(r, 100)], 10, watches, Effect.WRITES),
+                            lambda r: [("KV.Txn", {"compare": [{"key": put["key"]} | unchanged], "success": [{"request_put": put}]})
+                                       for put in puts(r, 100)], 10, watches, Effect.WRITES),
+        kube_reads=Work("1,000 consistent reads from the watch cache", lambda r: [("consistent", r.choice(busy))] * 100, 10),
         kube_lists=Work("the lists of an API server's start, 20,000 objects",
-                        lambda _: [("pages", span | {"limit": 10000}) for span in busy + quiet]),
+                        lambda _: [("KV.RangeStream", span) for span in busy + quiet]),
         kube_resume=Work("60 watches resume after a restart, up to 20,000 changes behind",
                          streams=[[w | {"start_revision": s.revision - n}] for (w,), n in zip(watches, behind, strict=True)]))
     return found | {"kube-resume": replace(found["kube-resume"], restarted=True)}

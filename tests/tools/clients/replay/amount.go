@@ -11,7 +11,7 @@ import (
 type amount struct {
 	Items   int64 `json:"items"`   // key-values, events, keys of a lease, and leases
 	Bytes   int64 `json:"bytes"`   // of keys and values
-	Counted int64 `json:"counted"` // keys that were counted or deleted, and transactions that succeeded
+	Counted int64 `json:"counted"` // keys that were counted or deleted, transactions that succeeded, and consistent reads
 }
 
 func (a *amount) add(b amount) {

@@ -18,12 +18,13 @@ import (
 const pipelineDepth = 200
 
 // A call is written as [METHOD, REQUEST]. METHOD is such as "KV.Range", or "pages" for a Range that is continued
-// at the same revision until its end.
+// at the same revision until its end, or "consistent" for a read through the client's cache of that range.
 type call struct {
 	path     string
 	request  proto.Message
 	response protoreflect.MessageType
 	pages    bool
+	cached   bool
 }
 
 func messageType(d protoreflect.MessageDescriptor) protoreflect.MessageType {
@@ -38,7 +39,7 @@ func (c *call) UnmarshalJSON(text []byte) error {
 	if err := json.Unmarshal(text, &[]any{&name, &request}); err != nil {
 		return err
 	}
-	if c.pages = name == "pages"; c.pages {
+	if c.pages, c.cached = name == "pages", name == "consistent"; c.pages || c.cached {
 		name = "KV.Range"
 	}
 	found, _ := protoregistry.GlobalFiles.FindDescriptorByName(protoreflect.FullName("etcdserverpb." + name))
@@ -104,13 +105,18 @@ func (c *call) do(ctx context.Context, conn *grpc.ClientConn, a *amount) error {
 	}
 }
 
-func sequence(ctx context.Context, conn *grpc.ClientConn, calls []call, a *amount) error {
-	for i := range calls {
-		if err := calls[i].do(ctx, conn, a); err != nil {
-			return err
+func sequence(ctx context.Context, conn *grpc.ClientConn, calls []call, a *amount) (err error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	var cached cache
+	for i := 0; i < len(calls) && err == nil; i++ {
+		if c := &calls[i]; c.cached {
+			err = cached.read(ctx, conn, c.request.(*pb.RangeRequest), a)
+		} else {
+			err = c.do(ctx, conn, a)
 		}
 	}
-	return nil
+	return err
 }
 
 // pipeline keeps the order of the requests on the connection, so that the same calls give nearly the same history.

@@ -22,10 +22,13 @@ func (w *watch) UnmarshalJSON(text []byte) error {
 	return protojson.Unmarshal(text, w.create)
 }
 
+func progressRequest() *pb.WatchRequest {
+	return &pb.WatchRequest{RequestUnion: &pb.WatchRequest_ProgressRequest{ProgressRequest: &pb.WatchProgressRequest{}}}
+}
+
 // A server answers a progress request only when the stream's watches have caught up. etcd drops an earlier one.
 func requestProgress(ctx context.Context, stream pb.Watch_WatchClient) {
-	request := &pb.WatchRequest{RequestUnion: &pb.WatchRequest_ProgressRequest{ProgressRequest: &pb.WatchProgressRequest{}}}
-	for stream.Send(request) == nil {
+	for stream.Send(progressRequest()) == nil {
 		select {
 		case <-ctx.Done():
 			return
