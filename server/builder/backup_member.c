@@ -1,15 +1,14 @@
 #include "server/builder/backup_member.h"
 
-#include <errno.h>
 #include <limits.h>
-#include <sys/stat.h>
-#include <unistd.h>
 
 #include "base/digest.h"
 #include "server/builder/db_file.h"
+#include "server/builder/first_state.h"
 #include "server/builder/stored_member.h"
 #include "server/drivers/backup_owner.h"
 #include "server/drivers/server_boot.h"
+#include "storage/format/format_change.h"
 
 int64_t backup_job_bump(const struct backup_job *j)
 {
@@ -52,11 +51,12 @@ static void note_unlisted_voter(struct backup_job *j, const struct cluster_info 
                  m->peer_url_count > 0 ? m->peer_urls[0] : "");
 }
 
-err_t backup_job_visit(struct task *task, struct backup_job *j, const char *scratch,
-                       err_t (*use)(void *ctx, struct kv_view *view), void *ctx)
+/* Restores the point into `dir`, calls `use`, and closes the database. */
+static err_t restore_into(struct task *task, struct backup_job *j, const char *dir,
+                          err_t (*use)(void *ctx, const struct backup_restore *r), void *ctx)
 {
     struct disk *here = disk_posix_new(".");
-    struct tables tables = {task, {.disk = here, .dir = scratch, .open = open_tables, .ctx = &tables}};
+    struct tables tables = {task, {.disk = here, .dir = dir, .open = open_tables, .ctx = &tables}};
     struct backup_restore r = {.target = j->target,
                                .route = &j->route,
                                .goal = j->goal,
@@ -64,7 +64,7 @@ err_t backup_job_visit(struct task *task, struct backup_job *j, const char *scra
                                .progress = progress,
                                .ctx = task,
                                .observer = j->observer};
-    err_t err = backup_restore(&r), removed;
+    err_t err = backup_restore(&r);
 
     j->copy_damaged = r.copy_damaged;
     j->log_damaged = err == ERR_CORRUPT && !r.copy_damaged;
@@ -75,11 +75,33 @@ err_t backup_job_visit(struct task *task, struct backup_job *j, const char *scra
         j->index = kv_view_applied_index(r.view);
         j->unix_ms = r.unix_ms;
         note_unlisted_voter(j, r.cluster);
-        err = use == NULL ? OK : use(ctx, r.view);
+        err = use(ctx, &r);
     }
     backup_restore_close(&r);
-    removed = backup_restore_remove(&tables.place);
     disk_destroy(here);
+    return err;
+}
+
+struct visit {
+    err_t (*use)(void *ctx, struct kv_view *view);
+    void *ctx;
+};
+
+static err_t visit_view(void *ctx, const struct backup_restore *r)
+{
+    const struct visit *v = ctx;
+
+    return v->use == NULL ? OK : v->use(v->ctx, r->view);
+}
+
+err_t backup_job_visit(struct task *task, struct backup_job *j, const char *scratch,
+                       err_t (*use)(void *ctx, struct kv_view *view), void *ctx)
+{
+    const struct kv_place place = {.disk = disk_posix_new("."), .dir = scratch};
+    const err_t err = restore_into(task, j, scratch, visit_view, &(struct visit){use, ctx});
+    const err_t removed = backup_restore_remove(&place);
+
+    disk_destroy(place.disk);
     return err != OK || removed == OK ? err
                                       : task_fail(task, removed, "cannot remove %s: %s", scratch, err_text(removed));
 }
@@ -124,53 +146,65 @@ err_t backup_job_name_cluster(struct task *task, const struct backup_job *j, con
     return OK;
 }
 
-static err_t load_file(struct task *task, struct backup_job *j, const struct config *config, const char *path,
-                       struct new_member *m)
+struct founding {
+    struct task *task;
+    struct backup_job *job;
+    const struct config *config;
+    struct new_member *member;
+};
+
+static err_t choose_bump(struct task *task, struct backup_job *j)
 {
-    struct arena arena = {0};
-    struct bootstrap b;
-    struct etcd_db_load_options load = {.disk = disk_posix_new("."),
-                                        .path = path,
-                                        .new_cluster = &b,
-                                        .bump_revision = j->bump,
-                                        .drop_leases = j->flags.drop_leases,
-                                        .source_cluster = j->goal.cluster};
-    struct etcd_db_summary summary = {0};
-    err_t err = backup_job_name_cluster(task, j, config, &arena, &b);
-
-    if (err == OK) {
-        j->member_id = b.member_id;
-        j->cluster_id = b.cluster_id;
-        err = new_member_load_snapshot(task, m, load, &summary);
-        j->dropped_keys = summary.dropped_keys;
-    }
-    if (err == OK)
-        err = new_member_write_wal(task, m, &b);
-    disk_destroy(load.disk);
-    arena_deinit(&arena);
-    return err;
-}
-
-/* Goes through a snapshot file, whose loader replaces the membership and bumps the revision. */
-err_t backup_job_fill_member(struct task *task, struct backup_job *j, const struct config *config, struct new_member *m)
-{
-    char scratch[PATH_MAX + 16], path[PATH_MAX + 16];
-    err_t err;
-
-    snprintf(scratch, sizeof scratch, "%s/backup", m->path);
-    snprintf(path, sizeof path, "%s/backup.db", m->path);
-    j->copy_damaged = false;
-    if (mkdir(scratch, 0700) != 0)
-        return task_fail(task, err_of_errno(errno), "cannot create %s: %s", scratch, strerror(errno));
-    err = backup_job_write_file(task, j, scratch, path);
-    if (err != OK)
-        return err;
     if (j->bump == BACKUP_BUMP_AUTO)
         j->bump = backup_job_bump(j);
     if (j->bump < j->flags.revision_min - j->revision)
         j->bump = j->flags.revision_min - j->revision;
-    err = load_file(task, j, config, path, m);
-    if (err == OK && unlink(path) != 0)
-        err = task_fail(task, err_of_errno(errno), "cannot remove %s: %s", path, strerror(errno));
+    return j->bump <= INT64_MAX - j->revision
+               ? OK
+               : task_fail(task, ERR_CONFIG, "the revision cannot be raised by %lld", (long long)j->bump);
+}
+
+static err_t write_first_state(const struct founding *f, const struct backup_restore *r, const struct bootstrap *b)
+{
+    struct backup_job *j = f->job;
+    struct first_state state = {
+        .cluster = b, .source_cluster = j->goal.cluster, .bump = j->bump, .drop_leases = j->flags.drop_leases};
+    err_t err = first_state_write(r->store, &state);
+
+    j->member_id = b->member_id;
+    j->cluster_id = b->cluster_id;
+    j->dropped_keys = state.dropped_keys;
+    if (err == OK)
+        err = format_change_admit(f->member->disk, kv_view_format(r->view), NULL);
+    if (err == OK)
+        err = kv_swap_clean(r->place);
+    return err == OK ? OK : task_fail(f->task, err, "cannot write the new database: %s", err_text(err));
+}
+
+static err_t found_cluster(void *ctx, const struct backup_restore *r)
+{
+    const struct founding *f = ctx;
+    struct arena arena = {0};
+    struct bootstrap b;
+    err_t err = choose_bump(f->task, f->job);
+
+    if (err == OK)
+        err = backup_job_name_cluster(f->task, f->job, f->config, &arena, &b);
+    if (err == OK)
+        err = write_first_state(f, r, &b);
+    if (err == OK)
+        err = new_member_write_wal(f->task, f->member, &b);
+    arena_deinit(&arena);
     return err;
+}
+
+/* The files of the base backup replace the member's empty database. */
+err_t backup_job_fill_member(struct task *task, struct backup_job *j, const struct config *config, struct new_member *m)
+{
+    char dir[PATH_MAX + 16];
+
+    snprintf(dir, sizeof dir, "%s/member", m->path);
+    m->tables->ops->close(m->tables);
+    m->tables = NULL;
+    return restore_into(task, j, dir, found_cluster, &(struct founding){task, j, config, m});
 }

@@ -285,7 +285,7 @@ static err_t put_markers(struct kv_load *l)
     return write_batch(l);
 }
 
-static err_t end_records(struct kv_load *l, const struct kv_load_position *at)
+static void set_position(struct kv_load *l, const struct kv_load_position *at)
 {
     l->n.applied_index = at->applied_index;
     l->n.term = at->term;
@@ -293,6 +293,20 @@ static err_t end_records(struct kv_load *l, const struct kv_load_position *at)
     l->n.compact_rev = at->compact_rev;
     l->n.removed_rev = at->removed_rev;
     l->n.last_history_main = l->last_main;
+}
+
+static err_t end_load(struct kv_load *l)
+{
+    err_t err = put_chain_start(l);
+
+    if (err == OK)
+        err = put_markers(l);
+    return err == OK ? ops_of(l)->flush(l->backend) : err;
+}
+
+static err_t end_records(struct kv_load *l, const struct kv_load_position *at)
+{
+    set_position(l, at);
     l->latest = ops_of(l)->bulk_new(l->backend, KV_LATEST);
     l->key_history = ops_of(l)->bulk_new(l->backend, KV_KEY_HISTORY);
     return ops_of(l)->bulk_finish(l->history);
@@ -306,11 +320,7 @@ static err_t end_versions(struct kv_load *l)
         err = ops_of(l)->bulk_finish(l->key_history);
     if (err == OK && l->key_count > 0)
         err = end_fence(l);
-    if (err == OK)
-        err = put_chain_start(l);
-    if (err == OK)
-        err = put_markers(l);
-    return err == OK ? ops_of(l)->flush(l->backend) : err;
+    return err == OK ? end_load(l) : err;
 }
 
 err_t kv_load_finish(struct kv_load *l, const struct kv_load_position *at, size_t rows_max, bool *more)
@@ -325,4 +335,44 @@ err_t kv_load_finish(struct kv_load *l, const struct kv_load_position *at, size_
     }
     *more = err != ERR_NOT_FOUND;
     return *more ? err : end_versions(l);
+}
+
+/* --- a store that exists ------------------------------------------------------------------------------- */
+
+/* To etcd, phantoms are versions of one key, so the new one supersedes the old. */
+static err_t move_phantom(struct kv_load *l, int64_t from, int64_t to)
+{
+    uint8_t space[KV_TOMBSTONE_REVISION_BYTES];
+    struct bytes revision = kv_revision_encode(from, 0, false, space);
+    const err_t err = ops_of(l)->get(l->backend, NULL, KV_HISTORY, revision, &l->scratch);
+
+    if (err == OK && l->scratch.len == 0) {
+        ops_of(l)->batch_delete(l->batch, KV_HISTORY, revision);
+        l->n.db_bytes -= (int64_t)revision.len;
+    }
+    if (l->last_main < to) {
+        revision = kv_revision_encode(to, 0, false, space);
+        ops_of(l)->batch_put(l->batch, KV_HISTORY, revision, (struct bytes){0});
+        l->n.db_bytes += (int64_t)revision.len;
+        l->last_main = to;
+    }
+    return err == ERR_NOT_FOUND ? OK : err;
+}
+
+err_t kv_load_move(struct kv_store *s, const struct kv_load_position *at, bool phantom)
+{
+    struct kv_load l = {.backend = s->backend,
+                        .batch = kv_ops(s)->batch_new(s->backend),
+                        .n = s->committed,
+                        .last_main = s->committed.last_history_main};
+    err_t err = phantom ? move_phantom(&l, s->chain_from, at->revision) : OK;
+
+    l.n.chain = l.n.mark_chain = 0;
+    l.n.mark_rev = 0;
+    set_position(&l, at);
+    if (err == OK)
+        err = end_load(&l);
+    kv_ops(s)->batch_free(l.batch);
+    buf_deinit(&l.scratch);
+    return err;
 }

@@ -134,6 +134,39 @@ def a_restore_can_leave_out_leases_and_their_keys():
 
 
 @test
+def a_backup_and_a_snapshot_restore_to_the_same_state():
+    def state(member):
+        pages = {route: served(member.url, route, {}) for route in ("maintenance/hashkv", "lease/leases", "auth/user/list")}
+        alarms = [alarm["alarm"] for alarm in served(member.url, "maintenance/alarm", {}).get("alarms", [])]
+        members = [each["peerURLs"] for each in served(member.url, "cluster/member/list", {})["members"]]
+        return [{**page, "header": page["header"]["revision"]} for page in pages.values()], alarms, members, member.contents()
+
+    def fill(member):
+        served(member.url, "lease/grant", {"ID": 7, "TTL": 3600})
+        member.ctl("put", "lock", "v", "--lease=7")
+        member.ctl("user", "add", "reader:secret")
+        for value in "old", "x" * 5000:
+            member.put("k", value)
+        served(member.url, "cluster/member/add", {"peerURLs": ["http://127.0.0.1:1"], "isLearner": True})
+        served(member.url, "maintenance/alarm", {"action": "ACTIVATE", "alarm": "CORRUPT", "memberID": 5})
+
+    commands = stop_with_backups(fill)
+    for flags in ["--bump-revision=0"], ["--bump-revision=9"], ["--bump-revision=9", "--drop-leases"], ["--bump-revision=5"]:
+        member, target, snapshot, states = Member(), f"file://{folder()}", f"{folder()}/snapshot.db", []
+        for command in commands:
+            shutil.rmtree(member.data_dir, ignore_errors=True)
+            marked = ["--mark-compacted"] if "snapshot" in command and flags != ["--bump-revision=0"] else []
+            run(*command, *member.identity_flags(), *flags, *marked)
+            run(ORLOPUTL, "check", member.data_dir)
+            states.append(state(member.start()))
+            member.stop()
+        expect_equal(states[0], states[1], f"the state after {flags}")
+        member.start(f"--backup-target={target}").ctl("snapshot", "save", snapshot)  # the next round restores a restored cluster
+        member.stop()
+        commands = [ORLOPUTL, "backup", "restore", f"--target={target}"], [ORLOPUTL, "snapshot", "restore", snapshot]
+
+
+@test
 def raising_to_the_time_clears_the_revisions_of_earlier_restores():
     seen = 0
     for command in stop_with_backups(lambda member: member.put("k", "v")) * 2:
