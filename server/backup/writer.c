@@ -62,6 +62,7 @@ struct backup_writer {
     uint64_t *tip_copy_unix_ms; /* the newest base backup in the history of each; 0: none */
     uint64_t unix_offset_ms;    /* unix time - loop time */
     uint64_t copy_ms, copy_retry_ms;
+    uint64_t replay_bytes; /* of the entries that were read since the last base backup */
     bool has_copy;
     uint64_t check_ms, check_began_ms;
     bool unchecked; /* something was put since the last check */
@@ -326,6 +327,7 @@ static void add_entry(struct backup_writer *w, const struct raft_log_entry *e)
 {
     assert(e->index == w->object.last + 1);
     backup_log_add(&w->data, e);
+    w->replay_bytes += e->data.len;
     w->object.last = e->index;
     w->changed = true;
     add_marks(w);
@@ -651,8 +653,15 @@ static void choose_step(struct backup_writer *w, const struct backup_facts *f, s
         write_on(w, f, out);
 }
 
+static bool is_replay_long(const struct backup_writer *w, const struct backup_facts *f)
+{
+    return w->replay_bytes >= BACKUP_REPLAY_BYTES_MIN && w->replay_bytes >= (uint64_t)f->db_bytes / BACKUP_REPLAY_PART;
+}
+
 void backup_writer_next(struct backup_writer *w, const struct backup_facts *f, struct backup_step *out)
 {
+    if (is_replay_long(w, f) && w->copy_retry_ms == 0 && w->copy_ms > f->now_ms)
+        w->copy_ms = f->now_ms;
     choose_step(w, f, out);
     if (out->kind == BACKUP_REST && w->garbage.len > 0 && w->retry_ms == 0 && !f->flush)
         remove_garbage(w, out);
@@ -695,6 +704,7 @@ void backup_writer_copied(struct backup_writer *w, uint64_t frozen_ms, uint64_t 
     if (err == OK) {
         w->copy_retry_ms = 0;
         w->copy_ms = now_ms + w->copy_every_ms;
+        w->replay_bytes = 0;
         w->has_copy = true;
         w->stored_ms = later_of(w->stored_ms, (int64_t)frozen_ms);
         w->whole_ms = later_of(w->whole_ms, (int64_t)frozen_ms);

@@ -35,6 +35,9 @@ enum {
     /* an idle leader still uploads a mark every minute */
     BACKUP_QUIET_MARK_MS = 60000,
     BACKUP_READ_BYTES = 1 << 20, /* of one READ; at least one entry comes */
+    /* A base backup is due early when the log since the last one has this size, and this fraction of the database's. */
+    BACKUP_REPLAY_BYTES_MIN = 512 << 20,
+    BACKUP_REPLAY_PART = 4,
 };
 
 struct backup_facts { /* of the member, right now */
@@ -43,6 +46,7 @@ struct backup_facts { /* of the member, right now */
     bool flush; /* upload what is applied at once, even if the member no longer leads */
     uint64_t applied;
     int64_t revision;
+    int64_t db_bytes;
     uint64_t voters;     /* changes with the member list */
     bool has_old_member; /* that may lead next, and cannot read a compressed log */
 };

@@ -441,6 +441,7 @@ static struct backup_facts facts(const struct server_backup *b, const struct raf
         .flush = b->life == BACKUP_FINISHING || (!leading && (b->life != BACKUP_RUNNING || raft->leader == 0)),
         .applied = kv_view_applied_index(view),
         .revision = kv_view_revision(view),
+        .db_bytes = kv_view_db_bytes(view),
         .voters = leading ? hash_of_voters(node_cluster(b->node)) : 0,
         .has_old_member = has_old_member(b),
     };
@@ -642,6 +643,7 @@ void server_backup_free(struct server_backup *b)
     kv_send_free(b->job.copy.send);
     kv_view_unref(b->job.view);
     mem_free(b->job.garbage.files);
+    kv_manifest_deinit(&b->job.uploaded);
     release_step(&b->log);
     backup_writer_free(b->writer);
     backup_target_close(b->log.target);

@@ -163,12 +163,18 @@ static err_t clean_up(struct server_backup *b)
     return err == OK && (j->verify_err == OK || !j->plan.put_all) ? backup_retain(&r) : err;
 }
 
+/* A base backup that is verified, or follows a failure, reads every file. That also finds damage on this disk. */
 static void upload_base(void *ctx)
 {
     struct server_backup *b = ctx;
     struct maintenance_job *j = &b->job;
 
+    if (!j->plan.verify && !j->plan.put_all)
+        kv_send_reuse_hashes(j->copy.send, &j->uploaded);
     j->err = backup_copy_put(&j->copy);
+    kv_manifest_deinit(&j->uploaded);
+    if (j->err == OK)
+        kv_manifest_copy(kv_send_manifest(j->copy.send), &j->uploaded);
     kv_send_free(j->copy.send);
     j->copy.send = NULL;
     if (j->err == OK) {
@@ -236,7 +242,7 @@ static void frozen(void *ctx)
     }
     j->copy.unix_ms = clock_unix_ms(); /* no write in it is later */
     if (j->plan.verify)
-        j->view = kv_view_ref(node_view(b->node));
+        j->view = kv_view_copy(node_view(b->node));
     runtime_offload(b->runtime, upload_base, job_ended, b);
 }
 

@@ -35,6 +35,7 @@ struct maintenance_job {
     err_t err, verify_err, retention_err;
     char report[512], verify_report[512];
     struct backup_copy copy;
+    struct kv_manifest uploaded; /* of the last base backup, unless that failed */
     uint64_t number, frozen_ms;
     struct kv_view *view;  /* what a test restore is compared with */
     uint64_t paused_bytes; /* how much a test restore had read at its last pause */

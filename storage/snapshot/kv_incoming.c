@@ -11,7 +11,6 @@
  * have got such a name. */
 #include <assert.h>
 #include <stdio.h>
-#include <stdlib.h>
 
 #include "base/mem.h"
 #include "storage/snapshot/kv_snapshot_private.h"
@@ -51,11 +50,6 @@ static struct disk *disk_of(const struct kv_incoming *s)
 
 /* --- open ------------------------------------------------------------------------------------------------ */
 
-static int name_cmp(const void *name, const void *file)
-{
-    return strcmp(name, ((const struct kv_manifest_file *)file)->name);
-}
-
 /* What lies in the directory of incoming files, and may stay or must go. */
 struct found {
     struct kv_incoming *set;
@@ -66,8 +60,7 @@ struct found {
 static err_t look_at(struct found *f, const char *name)
 {
     struct kv_incoming *s = f->set;
-    struct kv_manifest_file *m =
-        bsearch(name, s->manifest.files, s->manifest.file_count, sizeof *s->manifest.files, name_cmp);
+    const struct kv_manifest_file *m = kv_manifest_find(&s->manifest, name);
     struct disk_file *file;
     char path[DIR_PATH_MAX];
     uint64_t bytes = 0;
@@ -176,9 +169,7 @@ static struct kv_incoming *set_new(const struct kv_place *p, const struct kv_man
     struct kv_incoming *s = mem_zalloc(sizeof *s);
 
     s->place = p;
-    s->manifest = *m;
-    s->manifest.files = mem_alloc(m->file_count * sizeof *m->files);
-    memcpy(s->manifest.files, m->files, m->file_count * sizeof *m->files);
+    kv_manifest_copy(m, &s->manifest);
     s->files = mem_zalloc(m->file_count * sizeof *s->files);
     return s;
 }

@@ -8,6 +8,7 @@
  * Also what the receiver compares it with: the tables themselves, and the hashes of files. */
 #include <assert.h>
 #include <stdio.h>
+#include <stdlib.h>
 
 #include "base/mem.h"
 #include "storage/kv/kv_store.h"
@@ -17,6 +18,13 @@
 static const struct bytes magic = {(const uint8_t *)"orlopsn1", 8}, quick_magic = {(const uint8_t *)"orlopsn2", 8};
 
 enum { FILE_BYTES_MIN = 1 + 1 + 8 + KV_SHA256_BYTES };
+
+void kv_manifest_copy(const struct kv_manifest *m, struct kv_manifest *out)
+{
+    *out = *m;
+    out->files = mem_alloc(m->file_count * sizeof *m->files);
+    memcpy(out->files, m->files, m->file_count * sizeof *m->files);
+}
 
 void kv_manifest_deinit(struct kv_manifest *m)
 {
@@ -46,6 +54,16 @@ bool kv_file_name_ok(struct bytes name)
             return false;
     }
     return name.len < suffix || memcmp(name.data + name.len - suffix, KV_PART_SUFFIX, suffix) != 0;
+}
+
+static int name_cmp(const void *name, const void *file)
+{
+    return strcmp(name, ((const struct kv_manifest_file *)file)->name);
+}
+
+const struct kv_manifest_file *kv_manifest_find(const struct kv_manifest *m, const char *name)
+{
+    return m->file_count == 0 ? NULL : bsearch(name, m->files, m->file_count, sizeof *m->files, name_cmp);
 }
 
 void kv_manifest_encode(const struct kv_manifest *m, struct buf *out)

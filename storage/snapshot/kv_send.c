@@ -12,6 +12,7 @@ struct kv_send {
     char name[64];
     bool stays; /* the copy is an incoming set */
     struct kv_manifest manifest;
+    const struct kv_manifest *earlier; /* may be NULL */
     unsigned format;
     struct kv_backend *tables;
     struct kv_iter *rows[KV_TABLE_COUNT]; /* of the tables at that moment; NULL: read to the end, or no need */
@@ -182,6 +183,18 @@ static err_t begin_file(struct kv_send *s, const struct kv_manifest_file *f)
     return err;
 }
 
+static bool reuse_hash(struct kv_send *s, struct kv_manifest_file *f)
+{
+    const struct kv_manifest_file *known =
+        s->earlier != NULL && is_table(f->name) ? kv_manifest_find(s->earlier, f->name) : NULL;
+
+    if (known == NULL || known->bytes != f->bytes)
+        return false;
+    *f = *known;
+    s->checked = true;
+    return true;
+}
+
 static err_t hash_files(struct kv_send *s, size_t *budget)
 {
     struct kv_manifest *m = &s->manifest;
@@ -189,11 +202,11 @@ static err_t hash_files(struct kv_send *s, size_t *budget)
 
     while (err == OK && *budget > 0 && s->hashed < m->file_count) {
         struct kv_manifest_file *f = &m->files[s->hashed];
-        bool done = false;
+        bool done = reuse_hash(s, f);
 
-        if (s->hashing.file == NULL)
+        if (!done && s->hashing.file == NULL)
             err = begin_file(s, f);
-        if (err == OK)
+        if (!done && err == OK)
             err = kv_hashing_step(&s->hashing, budget, &done, f->hash);
         s->hashed += done && err == OK;
     }
@@ -223,6 +236,12 @@ void kv_send_hash_quickly(struct kv_send *s)
 {
     assert(s->hashed == 0 && s->hashing.file == NULL);
     s->manifest.quick = true;
+}
+
+void kv_send_reuse_hashes(struct kv_send *s, const struct kv_manifest *earlier)
+{
+    assert(s->hashed == 0 && s->hashing.file == NULL && earlier->quick == s->manifest.quick);
+    s->earlier = earlier;
 }
 
 unsigned kv_send_format(const struct kv_send *s)

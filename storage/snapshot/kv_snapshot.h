@@ -81,8 +81,11 @@ struct kv_manifest {
     size_t file_count;
     bool quick; /* the hashes of files are XXH3: for members that say KV_QUICK_HASHES */
 };
+void kv_manifest_copy(const struct kv_manifest *m, struct kv_manifest *out);
 void kv_manifest_deinit(struct kv_manifest *m);
 uint64_t kv_manifest_bytes(const struct kv_manifest *m); /* of all files */
+/* NULL: it has no file of that name. */
+const struct kv_manifest_file *kv_manifest_find(const struct kv_manifest *m, const char *name);
 void kv_manifest_encode(const struct kv_manifest *m, struct buf *out);
 /* ERR_MALFORMED: not a manifest, or one that breaks a cap above. */
 MUST_CHECK err_t kv_manifest_decode(struct bytes in, struct kv_manifest *out);
@@ -105,6 +108,9 @@ MUST_CHECK err_t kv_send_step(struct kv_send *s, size_t bytes_max, bool *more);
 /* Before the first step: whoever gets it takes XXH3 for SHA-256, and a GiB costs both sides five
  * seconds less. */
 void kv_send_hash_quickly(struct kv_send *s);
+/* Before the first step: SST files that `earlier` lists are not read again. It is borrowed, and is of the same open
+ * tables, which never reuse a file's name. */
+void kv_send_reuse_hashes(struct kv_send *s, const struct kv_manifest *earlier);
 /* What it holds, before the hashes are there. */
 const struct raft_log_snapshot *kv_send_at(const struct kv_send *s);
 unsigned kv_send_format(const struct kv_send *s); /* its storage format: kv_store.h */

@@ -34,7 +34,7 @@ struct leader {
     uint64_t entries_per_second, entry_bytes;
     uint64_t put_ms;         /* how long the target takes */
     uint64_t revision_ahead; /* of the entries */
-    int64_t clock_error_ms;
+    int64_t clock_error_ms, db_bytes;
     size_t copies, losses;
     uint64_t put_bytes;
     bool copies_fail, flush, has_old_member;
@@ -152,6 +152,7 @@ static void step(struct leader *l, uint64_t end_ms, bool leads)
                              .flush = l->flush,
                              .has_old_member = l->has_old_member,
                              .applied = l->applied,
+                             .db_bytes = l->db_bytes,
                              .revision = (int64_t)(l->applied + l->revision_ahead)};
     struct backup_step s;
     struct backup_catalog c = {0};
@@ -395,6 +396,24 @@ Test(backup, catches_up_in_large_pieces)
     t->trouble = OK;
     lead_for(l, 40000);
     cr_expect_leq(t->count, 40);
+    leader_free(l);
+    memory_close(&t->base);
+}
+
+Test(backup, a_long_log_brings_the_next_base_backup_forward)
+{
+    struct memory_target *t = memory_target_new();
+    struct leader *l = leader_new(t, 1);
+
+    lead_for(l, 10000);
+    l->entry_bytes = 1 << 20; /* ten a second */
+    lead_for(l, 45000);
+    cr_expect_eq(l->copies, 1, "below the minimum");
+    l->db_bytes = (int64_t)BACKUP_REPLAY_PART * (650 << 20);
+    lead_for(l, 15000);
+    cr_expect_eq(l->copies, 1, "small beside the database");
+    lead_for(l, 20000);
+    cr_expect_eq(l->copies, 2);
     leader_free(l);
     memory_close(&t->base);
 }

@@ -1055,6 +1055,40 @@ Test(kv_snapshot, damaged_tables_are_not_sent)
     member_free(leader);
 }
 
+Test(kv_snapshot, known_files_are_not_read_again)
+{
+    struct member *leader = member_new(true, 1);
+    struct kv_send *first, *full, *next;
+    const struct kv_manifest *expected, *got;
+    size_t compared = 0;
+    bool more;
+
+    start_new(leader);
+    apply(leader, 1, 2, 10000);
+    first = send_new(leader, 1);
+    apply(leader, 2, 2, 10);
+    next = send_new(leader, 2);
+    full = send_new(leader, 3);
+    kv_send_reuse_hashes(next, hash_all(first));
+    cr_assert_eq(kv_send_step(next, (size_t)kv_manifest_bytes(kv_send_manifest(first)) / 10, &more), OK);
+    cr_assert_not(more, "a tenth of the bytes is enough");
+    expected = hash_all(full);
+    got = kv_send_manifest(next);
+    for (const struct kv_manifest_file *f = got->files; f < got->files + got->file_count; f++) {
+        const struct kv_manifest_file *same = kv_manifest_find(expected, f->name);
+
+        if (same != NULL && strstr(f->name, ".sst") != NULL) {
+            cr_expect_arr_eq(f->hash, same->hash, sizeof f->hash, "%s", f->name);
+            compared++;
+        }
+    }
+    cr_expect_geq(compared, 4);
+    kv_send_free(next);
+    kv_send_free(full);
+    kv_send_free(first);
+    member_free(leader);
+}
+
 /* One byte of one chunk is changed on the way: noticed, and the file can come again. */
 static void check_flips(bool rocksdb)
 {
