@@ -1,19 +1,20 @@
 #include "server/backup/log.h"
 
 #include <assert.h>
-#define ZLIB_CONST
+#include <limits.h>
+#include <lz4.h>
 #include <zlib.h>
 
 #include "base/digest.h"
 #include "base/min.h"
 
-#define PLAIN_MAGIC      "orloplog"
-#define COMPRESSED_MAGIC "orlopzip"
+#define PLAIN_MAGIC "orloplog"
+#define ZLIB_MAGIC  "orlopzip"
+#define LZ4_MAGIC   "orloplz4"
 enum {
     MAGIC_BYTES = 8,
     HEADER_BYTES = MAGIC_BYTES + 8, /* of format 3 */
     END_BYTES = 32,
-    SAMPLE_BYTES = 64 << 10,
     INFLATE_RATIO_MAX = 1032, /* of the deflate format */
 };
 
@@ -45,48 +46,38 @@ uint64_t backup_log_bytes_min(uint64_t first, uint64_t last)
     return MAGIC_BYTES + entries * sizeof(struct record) + END_BYTES;
 }
 
-/* Appends one zlib stream with both parts. */
-static void append_deflated(struct buf *out, struct bytes head, struct bytes rest, int level)
+static void append_zlib(struct buf *out, struct bytes in)
 {
-    z_stream z = {0};
-    int status = deflateInit(&z, level);
+    const int level = in.len < BACKUP_SEGMENT_BYTES ? Z_DEFAULT_COMPRESSION : Z_BEST_SPEED;
+    uLongf len = compressBound(in.len);
+    const int status = compress2(buf_reserve(out, len), &len, in.data, in.len, level);
 
     assert(status == Z_OK);
-    z.avail_out = (uInt)deflateBound(&z, head.len + rest.len);
-    z.next_out = buf_reserve(out, z.avail_out);
-    z.next_in = head.data;
-    z.avail_in = (uInt)head.len;
-    deflate(&z, Z_NO_FLUSH);
-    z.next_in = rest.data;
-    z.avail_in = (uInt)rest.len;
-    status = deflate(&z, Z_FINISH);
-    assert(status == Z_STREAM_END);
-    buf_advance(out, z.total_out);
-    deflateEnd(&z);
+    buf_advance(out, len);
 }
 
-/* Full segments come from heavy loads and from catching up, where the upload must not wait for the CPU. */
-static int level_for(struct bytes records)
+static void append_lz4(struct buf *out, struct bytes in)
 {
-    struct buf sample = {0};
-    bool shrinks;
+    const int room = LZ4_compressBound((int)in.len);
+    const int len = LZ4_compress_default((const char *)in.data, (char *)buf_reserve(out, room), (int)in.len, room);
 
-    if (records.len < BACKUP_SEGMENT_BYTES)
-        return Z_DEFAULT_COMPRESSION;
-    append_deflated(&sample, (struct bytes){0}, bytes_of(records.data + records.len / 2, SAMPLE_BYTES), Z_BEST_SPEED);
-    shrinks = sample.len < SAMPLE_BYTES - SAMPLE_BYTES / 32;
-    buf_deinit(&sample);
-    return shrinks ? Z_BEST_SPEED : Z_NO_COMPRESSION;
+    assert(len > 0);
+    buf_advance(out, len);
 }
 
 static void append_compressed(struct buf *out, struct bytes setting, const struct backup_log_content *c)
 {
-    uint8_t header[HEADER_BYTES] = COMPRESSED_MAGIC;
+    struct buf records = {0};
+    uint8_t numbers[8];
 
-    be32_encode(header + MAGIC_BYTES, BACKUP_LOG_COMPRESSED);
-    be32_encode(header + MAGIC_BYTES + 4, (uint32_t)(setting.len + c->records.len));
-    buf_append(out, header, sizeof header);
-    append_deflated(out, setting, c->records, level_for(c->records));
+    buf_append_bytes(&records, setting);
+    buf_append_bytes(&records, c->records);
+    be32_encode(numbers, BACKUP_LOG_COMPRESSED);
+    be32_encode(numbers + 4, (uint32_t)records.len);
+    buf_append_str(out, c->quick ? LZ4_MAGIC : ZLIB_MAGIC);
+    buf_append(out, numbers, sizeof numbers);
+    (c->quick ? append_lz4 : append_zlib)(out, buf_bytes(&records));
+    buf_deinit(&records);
     while (out->len + END_BYTES < backup_log_bytes_min(c->first, c->last))
         buf_append_byte(out, 0);
 }
@@ -108,19 +99,30 @@ void backup_log_encode(const struct backup_log_content *c, struct buf *out)
     buf_append(out, sha256, sizeof sha256);
 }
 
+/* Padding may follow the compressed bytes. */
+static bool decompress(bool lz4, struct bytes in, uint8_t *out, size_t wanted)
+{
+    uLongf len = wanted;
+
+    if (lz4)
+        return LZ4_decompress_safe_partial((const char *)in.data, (char *)out, (int)min_size(in.len, INT_MAX),
+                                           (int)wanted, (int)wanted) == (int)wanted;
+    return uncompress(out, &len, in.data, in.len) == Z_OK && len == wanted;
+}
+
 static err_t decode_compressed(struct bytes object, struct buf *records)
 {
-    uLongf len, wanted;
+    const bool lz4 = bytes_start_with(object, BYTES_LIT(LZ4_MAGIC));
+    size_t len;
 
-    if (object.len < HEADER_BYTES || !bytes_start_with(object, BYTES_LIT(COMPRESSED_MAGIC)))
+    if (object.len < HEADER_BYTES || !(lz4 || bytes_start_with(object, BYTES_LIT(ZLIB_MAGIC))))
         return ERR_CORRUPT;
     if (be32_decode(object.data + MAGIC_BYTES) != BACKUP_LOG_COMPRESSED)
         return ERR_VERSION;
-    len = wanted = be32_decode(object.data + MAGIC_BYTES + 4);
-    if (len == 0 || len > min_u64(BACKUP_LOG_BYTES_MAX, (uint64_t)object.len * INFLATE_RATIO_MAX))
-        return ERR_CORRUPT;
-    if (uncompress(buf_reserve(records, len), &len, object.data + HEADER_BYTES, object.len - HEADER_BYTES) != Z_OK ||
-        len != wanted)
+    len = be32_decode(object.data + MAGIC_BYTES + 4);
+    if (len == 0 || len > min_u64(BACKUP_LOG_BYTES_MAX, (uint64_t)object.len * INFLATE_RATIO_MAX) ||
+        !decompress(lz4, bytes_of(object.data + HEADER_BYTES, object.len - HEADER_BYTES), buf_reserve(records, len),
+                    len))
         return ERR_CORRUPT;
     buf_advance(records, len);
     return OK;

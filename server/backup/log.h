@@ -2,6 +2,7 @@
  *
  *   format 1   "orloplog", the records, SHA-256 of all that
  *   format 3   "orlopzip", format BE32, length of the records BE32, the records as a zlib stream, zero padding, SHA-256
+ *              or "orloplz4" and the same with one LZ4 block
  *   a record   { index u64, term or time u64, revision u64, type u32, length u32 }, little-endian, then that many bytes
  *
  * Format 2 is the encryption of either (cipher.h). Format 3 is padded to backup_log_bytes_min(), because every release
@@ -39,6 +40,7 @@ struct backup_log_content {
     int64_t lease_min_ttl;
     uint64_t first, last; /* of its entries */
     struct bytes records;
+    bool quick; /* format 3 with LZ4, which takes a tenth of the CPU time and compresses less */
 };
 /* Compresses some 30 MB a second, so keep it off the event loop. */
 void backup_log_encode(const struct backup_log_content *c, struct buf *out);

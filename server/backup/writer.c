@@ -72,6 +72,9 @@ struct backup_writer {
     int64_t whole_ms;  /* the newest point that could be restored when that was last seen */
     int64_t safe_ms;   /* the newest point that can be restored */
     struct backup_stored put;
+    struct { /* the applied index at two times, BACKUP_RECENT_MS apart; 0 after a start */
+        uint64_t older, newer, due_ms;
+    } recent;
     uint64_t voters; /* as in the facts */
     enum { UNIDENTIFIED, OUTDATED, IDENTIFIED } identity;
     bool deposed; /* it no longer leads, and has made its last mark */
@@ -575,6 +578,8 @@ static void put_log(struct backup_writer *w, const struct backup_facts *f, struc
                                            .lease_min_ttl = w->lease_min_ttl,
                                            .first = o.first,
                                            .last = o.last};
+    /* A segment that is full without a part comes from a heavy load, or from catching up. */
+    out->log.quick = w->data.len >= BACKUP_SEGMENT_BYTES && w->parts.len == 0;
     if (at < w->data.len)
         out->log.records = bytes_of(w->data.data + at, w->data.len - at);
 }
@@ -653,6 +658,15 @@ static void choose_step(struct backup_writer *w, const struct backup_facts *f, s
         write_on(w, f, out);
 }
 
+static void note_recent(struct backup_writer *w, const struct backup_facts *f)
+{
+    if (f->now_ms < w->recent.due_ms)
+        return;
+    w->recent.older = w->recent.newer;
+    w->recent.newer = f->applied;
+    w->recent.due_ms = f->now_ms + BACKUP_RECENT_MS;
+}
+
 static bool is_replay_long(const struct backup_writer *w, const struct backup_facts *f)
 {
     return w->replay_bytes >= BACKUP_REPLAY_BYTES_MIN && w->replay_bytes >= (uint64_t)f->db_bytes / BACKUP_REPLAY_PART;
@@ -660,6 +674,7 @@ static bool is_replay_long(const struct backup_writer *w, const struct backup_fa
 
 void backup_writer_next(struct backup_writer *w, const struct backup_facts *f, struct backup_step *out)
 {
+    note_recent(w, f);
     if (is_replay_long(w, f) && w->copy_retry_ms == 0 && w->copy_ms > f->now_ms)
         w->copy_ms = f->now_ms;
     choose_step(w, f, out);
@@ -726,7 +741,11 @@ uint64_t backup_writer_id(const struct backup_writer *w)
 
 uint64_t backup_writer_hold(const struct backup_writer *w)
 {
-    return w->phase == FOLLOWS ? UINT64_MAX : w->phase == WRITES || w->phase == NAMES ? w->object.last : 0;
+    const uint64_t unread = w->phase == FOLLOWS                       ? UINT64_MAX
+                            : w->phase == WRITES || w->phase == NAMES ? w->object.last
+                                                                      : 0;
+
+    return min_u64(unread, w->recent.older);
 }
 
 uint64_t backup_writer_age_ms(const struct backup_writer *w, uint64_t now_ms)

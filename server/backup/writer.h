@@ -32,6 +32,7 @@ struct backup_writer;
 enum {
     BACKUP_LOG_EVERY_MS = 2000,
     BACKUP_CHECK_EVERY_MS = 5000, /* or longer, if the listing is long or slow */
+    BACKUP_RECENT_MS = 10000,
     /* an idle leader still uploads a mark every minute */
     BACKUP_QUIET_MARK_MS = 60000,
     BACKUP_READ_BYTES = 1 << 20, /* of one READ; at least one entry comes */
@@ -97,7 +98,8 @@ bool backup_writer_lacks_copy(const struct backup_writer *w); /* its log cannot 
 void backup_writer_copied(struct backup_writer *w, uint64_t frozen_ms, uint64_t now_ms, err_t err);
 uint64_t backup_writer_id(const struct backup_writer *w);
 
-/* Entries after this one are still needed; UINT64_MAX: none. */
+/* Entries after this one are still needed. On every member that includes the last BACKUP_RECENT_MS, so that it can
+ * continue the log after a crash or a failover. */
 uint64_t backup_writer_hold(const struct backup_writer *w);
 /* The age of the newest point that is known to be restorable, on the monotonic clock. It is kept when leadership
  * changes. */

@@ -600,6 +600,7 @@ void server_backup_start(struct server_backup *b, struct node *node, struct serv
         backup_writer_new(store->booted.cluster_id, (uint64_t)b->config->backup_copy_interval / 1000000,
                           store->booted.lease_min_ttl, b->keys, data_dir_incarnation(store->dir) ^ clock_unix_ms());
     backup_writer_belongs_to(b->writer, b->memory.writer);
+    stage_hold_log(store->booted.stage, STAGE_HOLD_BACKUP, backup_writer_hold(b->writer));
     b->timer = runtime_timer_new(b->runtime, server_backup_turn, b);
     runtime_timer_set(b->timer, b->started_ms);
 }

@@ -24,7 +24,8 @@ static void read_log(struct bytes in)
     uint8_t sha256[32];
     err_t err;
 
-    backup_log_encode(&(struct backup_log_content){.format = BACKUP_LOG_COMPRESSED, .records = in}, &log);
+    backup_log_encode(&(struct backup_log_content){.format = BACKUP_LOG_COMPRESSED, .records = in, .quick = in.len % 2},
+                      &log);
     expect(backup_log_decode(buf_bytes(&log), &records) == OK && records.len > in.len &&
            bytes_eq(bytes_of(records.data + records.len - in.len, in.len), in));
     log.len = 12; /* the magic and the format stay */

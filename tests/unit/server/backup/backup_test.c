@@ -524,7 +524,8 @@ Test(backup, a_follower_does_nothing)
     while (l->now_ms < 60000)
         step(l, 60000, false);
     cr_expect_eq(t->puts, 0);
-    cr_expect_eq(backup_writer_hold(l->writer), UINT64_MAX);
+    cr_expect_leq(backup_writer_hold(l->writer), l->applied - 100, "it keeps ten seconds, to take over");
+    cr_expect_geq(backup_writer_hold(l->writer), l->applied - 210, "and little more");
     cr_expect_eq(backup_writer_age_ms(l->writer, l->now_ms), BACKUP_AGE_UNKNOWN);
     leader_free(l);
     memory_close(&t->base);
@@ -921,7 +922,7 @@ Test(backup, a_time_has_its_own_entry_or_none_whatever_the_clock_did)
 
 /* --- bytes and files ---------------------------------------------------------------------------------------------- */
 
-static void expect_damage_is_refused(enum backup_log_format format)
+static void expect_damage_is_refused(enum backup_log_format format, bool quick)
 {
     struct backup_log_item item;
     struct buf records = {0}, b = {0};
@@ -929,7 +930,7 @@ static void expect_damage_is_refused(enum backup_log_format format)
 
     backup_log_add(&records, &(struct raft_log_entry){.term = 1, .index = 2, .data = BYTES_LIT("entry")});
     backup_log_add_mark(&records, &(struct backup_mark){3, 2, 1});
-    backup_log_encode(&(struct backup_log_content){format, 5, 2, 2, buf_bytes(&records)}, &b);
+    backup_log_encode(&(struct backup_log_content){format, 5, 2, 2, buf_bytes(&records), quick}, &b);
     cr_assert_eq(backup_log_decode(buf_bytes(&b), &records), OK);
     rest = buf_bytes(&records);
     cr_assert_eq(backup_log_next(&rest, &item), OK);
@@ -951,22 +952,25 @@ static void expect_damage_is_refused(enum backup_log_format format)
 
 Test(backup, a_damaged_log_is_refused)
 {
-    expect_damage_is_refused(BACKUP_LOG_PLAIN);
-    expect_damage_is_refused(BACKUP_LOG_COMPRESSED);
+    expect_damage_is_refused(BACKUP_LOG_PLAIN, false);
+    expect_damage_is_refused(BACKUP_LOG_COMPRESSED, false);
+    expect_damage_is_refused(BACKUP_LOG_COMPRESSED, true);
 }
 
 Test(backup, a_full_segment_of_any_content_is_read_back)
 {
-    for (int random = 0; random < 2; random++) {
+    for (int variant = 0; variant < 4; variant++) {
+        const bool random = variant & 1, quick = variant & 2;
         struct buf records = {0}, b = {0}, got = {0};
         struct prng prng;
 
         prng_init(&prng, 1);
         while (records.len < BACKUP_SEGMENT_BYTES)
             buf_append(&records, &(uint64_t){random ? prng_next(&prng) : 0}, 8);
-        backup_log_encode(&(struct backup_log_content){BACKUP_LOG_COMPRESSED, 2, 1, 10000, buf_bytes(&records)}, &b);
+        backup_log_encode(&(struct backup_log_content){BACKUP_LOG_COMPRESSED, 2, 1, 10000, buf_bytes(&records), quick},
+                          &b);
         cr_expect_geq(b.len, backup_log_bytes_min(1, 10000), "it would pass for truncated");
-        cr_expect_leq(b.len, random ? records.len + 1000 : records.len / 10);
+        cr_expect_leq(b.len, random ? records.len + records.len / 100 : records.len / 10);
         cr_assert_eq(backup_log_decode(buf_bytes(&b), &got), OK);
         cr_expect(bytes_eq(bytes_of(got.data + 32, got.len - 32), buf_bytes(&records)));
         buf_deinit(&records);
