@@ -367,7 +367,7 @@ static err_t check_links(struct backup_restore *r)
 
 err_t backup_restore(struct backup_restore *r)
 {
-    struct kv_store_options store = {0};
+    struct kv_store_options store = {.heads_bytes_max = r->cache_bytes};
     err_t err = fetch_copy(r);
 
     r->copy_damaged = err == ERR_CORRUPT;

@@ -28,6 +28,7 @@ struct backup_restore {
     struct backup_goal goal;      /* a time needs its `point` */
     const struct kv_place *place; /* an empty one: the tables come to be in its `kv` */
     uint64_t reserve_bytes;       /* of its disk, to be left free */
+    size_t cache_bytes;           /* for the replay: kv_store_options.heads_bytes_max */
     /* Often; not OK: stop with that. May be NULL. */
     err_t (*progress)(void *ctx, uint64_t done, uint64_t total);
     void *ctx;

@@ -10,6 +10,8 @@
 #include "server/drivers/server_boot.h"
 #include "storage/format/format_change.h"
 
+enum { REPLAY_CACHE_BYTES = 32 << 20 };
+
 int64_t backup_job_bump(const struct backup_job *j)
 {
     const uint64_t ahead = j->highest > (uint64_t)j->revision ? j->highest - (uint64_t)j->revision : 0;
@@ -61,6 +63,7 @@ static err_t restore_into(struct task *task, struct backup_job *j, const char *d
                                .route = &j->route,
                                .goal = j->goal,
                                .place = &tables.place,
+                               .cache_bytes = REPLAY_CACHE_BYTES,
                                .progress = progress,
                                .ctx = task,
                                .observer = j->observer};
