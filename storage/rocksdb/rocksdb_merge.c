@@ -3,6 +3,7 @@
  * For space. A deleted row takes space until its file is compacted with the file that has the tombstone. Two estimates
  * find such garbage: the number of deletions times the mean row size, and for the column families that hold values,
  * whose rows differ widely in size, the uncompressed bytes in the SST files minus the bytes that the store still has.
+ * `history` has only the second: most of its deletions are of small rows, and most of its bytes are in large ones.
  *
  * For lists. A list steps over every older row of a key that is in a memtable or a recent file. After many writes to
  * few keys that takes most of its time. The column family is compacted when these steps have cost about twice as much
@@ -188,7 +189,7 @@ void kv_rocksdb_merge(struct rocksdb_backend *b)
         struct family_rows r = {0};
 
         count_rows(files, kv_rocksdb_families[t], &r);
-        if (for_lists || (measured >> t & 1) != 0 || has_much_garbage(&r))
+        if (for_lists || (measured >> t & 1) != 0 || (t != KV_HISTORY && has_much_garbage(&r)))
             merge(b, t, &r);
         else
             merge_small_files(b, t, files);

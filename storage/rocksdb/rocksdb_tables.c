@@ -25,6 +25,9 @@ enum {
     /* Writes stop at this many level-0 files, and slow down at two thirds of that. */
     YOUNG_FILES_STOP_MIN = 15,
     YOUNG_FILES_STOP_MAX = 60,
+    /* The first level takes level 0 whole, so it is rewritten each time. Rows of key_history are small and many:
+     * RocksDB's default of 256 MiB would hold ten million. */
+    KEY_HISTORY_LEVEL_BYTES = 32 << 20,
     CHECKSUM_XXH3 = 4,
     /* In a bulk load, LZ4 costs as much as everything else. It is skipped where it saves nothing, except for an
      * occasional small file that tests it again. */
@@ -110,6 +113,8 @@ void kv_rocksdb_set_merging(rocksdb_options_t *o, int family, size_t write_buffe
                                                            family == KV_HISTORY ? YOUNG_FILES_OF_HISTORY : YOUNG_FILES);
     rocksdb_options_set_level0_slowdown_writes_trigger(o, stop / 3 * 2);
     rocksdb_options_set_level0_stop_writes_trigger(o, stop);
+    if (family == KV_KEY_HISTORY)
+        rocksdb_options_set_max_bytes_for_level_base(o, KEY_HISTORY_LEVEL_BYTES);
 }
 
 /* --- bulk loading ---------------------------------------------------------------------------------------- */

@@ -719,7 +719,7 @@ Test(kv_backend, rocksdb_flushes_beside_the_writer, .init = make_directory, .fin
 }
 
 /* Nothing is written after the deletions that would move files. */
-Test(kv_backend, rocksdb_gives_the_space_of_deleted_rows_back, .init = make_directory, .fini = remove_directory)
+static void expect_space_back(enum kv_table table)
 {
     enum { ROWS = 90, ROW_BYTES = 1 << 20, LEFT = 10 };
     struct kv_backend *b = open_or_die();
@@ -732,21 +732,32 @@ Test(kv_backend, rocksdb_gives_the_space_of_deleted_rows_back, .init = make_dire
         for (size_t i = 0; i < ROW_BYTES / sizeof *value; i++)
             value[i] = prng_next(&p);
         b->ops->batch_clear(w);
-        b->ops->batch_put(w, KV_HISTORY, bytes_of(&row, 1), bytes_of(value, ROW_BYTES));
+        b->ops->batch_put(w, table, bytes_of(&row, 1), bytes_of(value, ROW_BYTES));
         cr_assert_eq(b->ops->write(b, w), OK);
     }
     cr_assert_eq(b->ops->flush(b), OK);
-    cr_assert_eq(b->ops->compact_tables(b, KV_HISTORY, (struct bytes){0}, (struct bytes){0}), OK);
+    cr_assert_eq(b->ops->compact_tables(b, table, (struct bytes){0}, (struct bytes){0}), OK);
     cr_assert_gt(b->ops->disk_bytes(b), (uint64_t)ROWS * ROW_BYTES);
     b->ops->batch_clear(w);
     for (uint8_t row = LEFT; row < ROWS; row++)
-        b->ops->batch_delete(w, KV_HISTORY, bytes_of(&row, 1));
+        b->ops->batch_delete(w, table, bytes_of(&row, 1));
     cr_assert_eq(b->ops->write(b, w), OK);
     cr_assert_eq(b->ops->flush_soon(b), OK);
-    UNTIL(b->ops->disk_bytes(b) <= (uint64_t)2 * LEFT * ROW_BYTES);
+    UNTIL(b->ops->tidy(b, (uint64_t)LEFT * ROW_BYTES, 0) == OK &&
+          b->ops->disk_bytes(b) <= (uint64_t)2 * LEFT * ROW_BYTES);
     free(value);
     b->ops->batch_free(w);
     b->ops->close(b);
+}
+
+Test(kv_backend, rocksdb_gives_the_space_of_deleted_rows_back, .init = make_directory, .fini = remove_directory)
+{
+    expect_space_back(KV_KEY_HISTORY);
+}
+
+Test(kv_backend, rocksdb_gives_the_space_of_deleted_records_back, .init = make_directory, .fini = remove_directory)
+{
+    expect_space_back(KV_HISTORY);
 }
 
 static size_t count_sst_files(void)
