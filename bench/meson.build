@@ -1,5 +1,6 @@
 loadgen = executable('loadgen', 'loadgen.c', 'calls.c', 'latency.c', 'values.c', dependencies: [client_dep, proto_dep])
 kube_load = executable('kube_load', 'kube_load.c', 'calls.c', 'latency.c', 'values.c', dependencies: [client_dep, proto_dep])
+scale_load = executable('scale_load', 'scale_load.c', 'calls.c', 'latency.c', 'values.c', dependencies: [client_dep, proto_dep])
 
 # CPU per operation of the key space alone.
 kv_bench = executable('kv_bench', 'kv_bench.c', dependencies: [storage_dep])

@@ -1,0 +1,264 @@
+"""The load of 100,000 nodes (scale_load.c) through a base backup, compactions, a crash, a member's replacement and a restore."""
+import argparse
+import contextlib
+import glob
+import json
+import os
+import shutil
+import signal
+import ssl
+import subprocess
+import sys
+import time
+import urllib.request
+from collections.abc import Callable
+
+from link import Link
+from report import figure, table
+from servers import BUILD, CLIENTS, Server, free_port, say, scratch
+from sizes import certificates
+
+NODES, WRITES_PER_S, GB, MIB = 100000, 10500, 1e9, 1 << 20
+FILLED_BYTES_PER_NODE = 2 * (10 * 15000 + 420)
+PROGRESS_S, PATIENCE_S = 10, 1800
+LOGICAL, REVISION = "etcd_mvcc_db_total_size_in_use_in_bytes", "etcd_debugging_mvcc_current_revision"
+
+
+def add_options(parser: argparse.ArgumentParser) -> None:
+    group = parser.add_argument_group("scale")
+    group.add_argument("--scale", type=float, default=1, help="of the size; 1 is 100,000 nodes and 30 GB")
+    group.add_argument("--rate", type=float, help="of the writes; 1 is 10,500 a second; by default --scale")
+    group.add_argument("--members", type=int, choices=(1, 3), default=1)
+    group.add_argument("--server", choices=("orlop", "etcd"), default="orlop", help="etcd needs memory for all its data, and has no backup")
+    group.add_argument("--history-seconds", type=float, default=300, help="how much of the load the second compaction removes")
+    group.add_argument("--link", type=float, help="MB/s between the new member and the others")
+    group.add_argument("--random-values", action="store_true", help="as encrypted ones; by default values compress to a third")
+
+
+def allocated_bytes(directory: str) -> int:
+    """Hard links count once. Files may vanish meanwhile."""
+    blocks = {}
+    for folder, _, names in os.walk(directory):
+        for name in names:
+            with contextlib.suppress(FileNotFoundError):
+                status = os.stat(os.path.join(folder, name))
+                blocks[status.st_ino] = status.st_blocks
+    return 512 * sum(blocks.values())
+
+
+class TlsMember(Server):
+    """A member with mutual TLS for clients and peers."""
+
+    def __init__(self, kind: str, directory: str, files: list[str], link: Link | None) -> None:
+        ca, cert, key = files
+        trust = ssl.create_default_context(cafile=ca)
+        trust.load_cert_chain(cert, key)
+        os.mkdir(directory)
+        super().__init__(kind, directory, tls=trust, start=False)
+        port = free_port()
+        self.name, self.peer = os.path.basename(directory), f"https://127.0.0.1:{link.proxy(port) if link else port}"
+        self.data, self.spent_us, self.files = os.path.join(directory, "data"), 0.0, files
+        self.flags = [f"--listen-peer-urls=https://127.0.0.1:{port}", f"--quota-backend-bytes={64 << 30}",
+                      *(f"--{side}{flag}" for side in ("", "peer-")
+                        for flag in (f"trusted-ca-file={ca}", f"cert-file={cert}", f"key-file={key}", "client-cert-auth")),
+                      *(["--memory-budget=2GiB"] if kind == "orlop" else [])]
+
+    def launch(self) -> None:
+        self.process = subprocess.Popen(self.command(), stdout=subprocess.DEVNULL, stderr=None if self.kind == "orlop" else subprocess.DEVNULL)
+        self.pid = self.process.pid
+
+    def end(self, how: signal.Signals) -> None:
+        self.spent_us += self.cpu_us()
+        self.stop(how)
+
+    def discard(self) -> None:
+        self.process.kill()
+        self.process.wait()
+
+    def metric(self, name: str) -> float:
+        """The sum of its series; 0 if the member does not respond."""
+        with contextlib.suppress(OSError), urllib.request.urlopen(f"{self.url}/metrics", context=self.tls, timeout=10) as page:
+            return sum(float(line.split()[-1]) for line in page.read().decode().splitlines() if line.startswith((name + " ", name + "{")))
+        return 0
+
+    def etcdctl(self, *arguments: str) -> list[str]:
+        ca, cert, key = self.files
+        return [os.path.join(CLIENTS, "etcdctl"), f"--endpoints={self.url}", f"--cacert={ca}", f"--cert={cert}", f"--key={key}",
+                f"--command-timeout={PATIENCE_S}s", *arguments]
+
+    def ask(self, *arguments: str) -> dict[str, dict[str, int]]:
+        return dict(json.loads(subprocess.check_output(self.etcdctl(*arguments, "-w", "json"))))
+
+
+class Scale:
+    def __init__(self, o: argparse.Namespace, directory: str, stack: contextlib.ExitStack) -> None:
+        self.o, self.directory, self.link = o, directory, Link() if o.link else None
+        files = certificates(directory)
+        self.members = [TlsMember(o.server, os.path.join(directory, f"m{i + 1}"), files, self.link) for i in range(o.members)]
+        self.rows: list[list[float | str]] = []
+        self.notes: list[str] = []
+        self.logical = self.disk = self.memory = self.cpu_us = self.written = self.revision = 0.0
+        for m in self.members:
+            m.cluster = ",".join(f"{n.name}={n.peer}" for n in self.members)
+            m.launch()
+            stack.callback(m.discard)
+        for m in self.members:
+            m.wait()
+        self.load = subprocess.Popen([os.path.join(BUILD, "bench/scale_load"), str(round(NODES * o.scale)), str(o.rate or o.scale),
+                                      "random" if o.random_values else "compressible", *files, *(m.url for m in self.members)],
+                                     stdin=subprocess.PIPE, stdout=subprocess.PIPE, bufsize=0)
+        stack.callback(self.load.kill)
+
+    def sample(self) -> None:
+        for m in self.members:
+            if m.process.poll() is not None or self.load.poll() is not None:
+                sys.exit("bench: a member or the load has ended")
+            self.logical, self.disk = max(self.logical, m.metric(LOGICAL)), max(self.disk, allocated_bytes(m.data))
+            self.memory = max(self.memory, m.rss_kib(high=True) * 1024)
+
+    def until(self, what: str, done: Callable[[], object]) -> float:
+        """Returns the seconds that it took."""
+        began = shown = time.monotonic()
+        while not done():
+            self.sample()
+            if time.monotonic() > began + PATIENCE_S:
+                sys.exit(f"bench: {what} did not end")
+            if time.monotonic() > shown + PROGRESS_S:
+                shown = time.monotonic()
+                say(f"  {what}: {shown - began:.0f} s, {self.members[0].metric(LOGICAL) / GB:.1f} GB")
+            time.sleep(1)
+        return time.monotonic() - began
+
+    def go_on(self, what: str, seconds: float) -> None:
+        end = time.monotonic() + seconds
+        self.until(what, lambda: time.monotonic() >= end)
+
+    def read_figures(self) -> dict[str, float]:
+        assert self.load.stdout
+        figures = dict(json.loads(self.load.stdout.readline() or sys.exit("bench: the load has ended")))
+        self.revision = figures["revision"]
+        return figures
+
+    def begin_phase(self) -> None:
+        assert self.load.stdin
+        self.load.stdin.write(b"\n")
+        self.cpu_us = sum(m.spent_us + m.cpu_us() for m in self.members)
+        self.logical = self.disk = self.memory = 0
+        for m in self.members:
+            m.forget_high()
+
+    def end_phase(self, name: str) -> None:
+        self.sample()
+        peaks, cpu_us = [self.memory / MIB, self.logical / GB, self.disk / GB], self.cpu_us
+        self.begin_phase()
+        f = self.read_figures()
+        self.rows.append([name, f["seconds"], f["writes"] / f["seconds"], f["write_p50_ms"], f["write_p99_ms"], f["event_p99_ms"],
+                          f["scan_ms"], (self.cpu_us - cpu_us) / max(1, f["writes"]), *peaks])
+        say("  " + " | ".join(map(figure, self.rows[-1])))
+
+    def note(self, text: str) -> None:
+        self.notes.append(f"- {text}")
+        say(f"  {text}")
+
+    def leader(self) -> TlsMember:
+        return max(self.members, key=lambda m: m.metric("etcd_server_is_leader"))
+
+    def fill(self) -> None:
+        """The backup is turned on afterwards, so that its first base backup is of the whole store."""
+        size = FILLED_BYTES_PER_NODE * NODES * self.o.scale
+        self.until(f"writing {size / GB:.1f} GB", lambda: self.members[0].metric(LOGICAL) >= 0.95 * size)
+        self.read_figures()
+        for m in self.members if self.o.server == "orlop" else ():
+            m.end(signal.SIGTERM)
+            os.makedirs(f"{self.directory}/backup", exist_ok=True)
+            m.flags += [f"--backup-target=file://{self.directory}/backup"]
+        for m in self.members if self.o.server == "orlop" else ():
+            m.launch()
+        for m in self.members:
+            m.wait()
+
+    def base_backup(self) -> None:
+        """Its test restore runs beside the following phases."""
+        self.until("the first base backup", lambda: glob.glob(f"{self.directory}/backup/*/*/copy-*"))
+        self.end_phase("full base backup")
+
+    def compact(self, name: str, revision: float) -> None:
+        """The phase goes on for a while, as RocksDB frees the space later."""
+        command = subprocess.Popen(self.leader().etcdctl("compact", "--physical", str(int(revision))), stdout=subprocess.DEVNULL)
+        seconds = self.until(name, lambda: command.poll() is not None)
+        if command.returncode != 0:
+            sys.exit(f"bench: the {name} failed")
+        self.note(f"The {name} took {seconds:.0f} s.")
+        self.go_on(f"after the {name}", self.o.history_seconds / 5)
+        self.end_phase(name)
+
+    def crash(self) -> None:
+        m = self.leader()
+        self.sample()
+        m.end(signal.SIGKILL)
+        m.start()
+        self.note(f"The leader was ready {m.ready_ms / 1000:.2f} s after `kill -9`.")
+        self.go_on("after the crash", self.o.history_seconds / 5)
+        self.end_phase("crash of the leader")
+
+    def replace(self) -> None:
+        leader = self.leader()
+        m = next(m for m in self.members if m is not leader)
+        old = m.ask("member", "list")["header"]["member_id"]
+        self.sample()
+        m.end(signal.SIGKILL)
+        shutil.rmtree(m.data)
+        leader.ask("member", "remove", f"{old:x}")
+        leader.ask("member", "add", m.name, f"--peer-urls={m.peer}", "--learner")
+        if self.link:
+            self.link.bytes_per_second = self.o.link * 1e6
+        m.flags += ["--initial-cluster-state=existing"]
+        m.launch()
+        seconds = self.until("catching up", lambda: leader.metric(REVISION) - 1000 < m.metric(REVISION))
+        self.note(f"The new member caught up in {seconds:.0f} s. Snapshots received: {m.metric('etcd_network_snapshot_receive_success'):.0f}."
+                  + (f" Its link of {self.o.link:g} MB/s carried {self.link.sent / GB:.1f} GB." if self.link else ""))
+        self.end_phase("replacement of a member")
+
+    def restore(self) -> None:
+        """Beside a copy of the result. Both start with the page cache as it is, and end with a sync."""
+        m, copy = self.leader(), f"{self.directory}/copy"
+        self.note(f"The leader has made {m.metric('orlop_backup_copies_total'):.0f} base backups and uploaded "
+                  f"{m.metric('orlop_backup_put_bytes_total') / GB:.1f} GB since its start.")
+        self.load.kill()
+        for each in self.members:
+            each.end(signal.SIGTERM)
+            shutil.rmtree(each.data)
+        restore = [os.path.join(BUILD, "orloputl"), "backup", "restore", f"--target=file://{self.directory}/backup", f"--data-dir={m.data}"]
+        seconds = []
+        for command in restore, ["cp", "-r", "--reflink=never", m.data, copy]:
+            os.sync()
+            began = time.monotonic()
+            subprocess.run(command, check=True)
+            os.sync()
+            seconds.append(time.monotonic() - began)
+        self.note(f"The restore took {seconds[0]:.1f} s, and a copy of its {allocated_bytes(copy) / GB:.1f} GB {seconds[1]:.1f} s.")
+
+    def run(self) -> None:
+        self.fill()
+        self.begin_phase()
+        began, filled = time.monotonic(), self.revision
+        if self.o.server == "orlop":
+            self.base_backup()
+        self.compact("compaction of the rollout", filled)
+        self.crash()
+        self.go_on("steady load", max(self.o.history_seconds / 5, began + 1.1 * self.o.history_seconds - time.monotonic()))
+        self.end_phase("steady")
+        self.compact("routine compaction", filled + WRITES_PER_S * (self.o.rate or self.o.scale) * self.o.history_seconds)
+        if len(self.members) > 1:
+            self.replace()
+        if self.o.server == "orlop":
+            self.restore()
+
+
+def scale(o: argparse.Namespace) -> list[str]:
+    with scratch() as directory, contextlib.ExitStack() as stack:
+        s = Scale(o, directory, stack)
+        s.run()
+    return [*table([f"{o.server}, {o.members} of them, {NODES * o.scale:,.0f} nodes", "seconds", "writes/s", "write p50 (ms)", "write p99 (ms)",
+                    "event p99 (ms)", "slowest scan (ms)", "CPU per write (µs)", "peak RSS (MiB)", "logical size (GB)", "disk (GB)"], s.rows),
+            "", *s.notes, "", "CPU time is that of all members. Memory and sizes are the peaks of any one."]

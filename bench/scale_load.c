@@ -1,0 +1,425 @@
+/* scale_load -- the load of a large Kubernetes cluster: ten pods of 15 KB and one lease for each node.
+ *
+ *   scale_load NODES RATE random|compressible CA CERT KEY URL...
+ *
+ * It first writes every object twice, as a rollout does. Then it prints a line, and waits for one on its input.
+ * From there on, three API servers each have one connection for each resource. On it they send their third of the
+ * updates, watch the resource, and scan its keys once a minute. RATE 1 is 500 pod and 10,000 lease updates a second.
+ *
+ * Each line of input ends a phase, whose figures are printed as JSON. The end of the input ends the program.
+ * Latencies count from when a write was due, and a failed one is repeated, so an outage shows in every write that it
+ * delays. An API server that loses its member moves to the next URL. A watch that skips a version is fatal. */
+#include <poll.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#include "base/mem.h"
+#include "bench/calls.h"
+#include "bench/die.h"
+#include "bench/latency.h"
+#include "bench/values.h"
+
+enum {
+    API_SERVERS = 3,
+    FILLED_VERSIONS = 2,
+    SLOTS = 200, /* writes in flight on one connection */
+    FILL_SLOTS = 16,
+    POOLS = 64, /* of values: more than the window of a compressor */
+    VALUE_BYTES_MAX = 15000,
+    KEY_BYTES_MAX = 96,
+    DIGITS = 8,           /* of an object's number, which ends its key */
+    SCATTER = 2147483647, /* a prime: the order of writes is not that of the keys */
+    PAUSE_MS = 20,        /* after a failure */
+    SCAN_EVERY_S = 60,
+    NS_PER_S = 1000000000,
+};
+
+static const struct resource {
+    const char *prefix, *end;
+    uint32_t per_node, namespaces, bytes;
+    double per_second;
+    bool in_turn; /* otherwise a random object is updated */
+} resources[] = {
+    {"/registry/pods/", "/registry/pods0", 10, 1000, VALUE_BYTES_MAX, 500, false},
+    {"/registry/leases/", "/registry/leases0", 1, 1, 420, 10000, true},
+};
+enum { RESOURCES = ARRAY_LEN(resources) };
+
+struct write {
+    struct source *source;
+    struct write *next; /* in `idle` or `failed` */
+    uint32_t object;
+    uint64_t due_ns;
+};
+
+struct source { /* one API server's connection for one resource */
+    struct load *l;
+    const struct resource *resource;
+    struct client *connection;
+    uint32_t api_server, url, objects, running;
+    uint64_t begun, scans, scan_due_ns, paused_until_ms;
+    struct write writes[SLOTS], *idle, *failed;
+    int64_t *mod_revs;  /* shared by the API servers */
+    uint32_t *versions; /* that the watch has seen, beyond the filled ones */
+    int64_t watched_rev;
+    bool watching, scanning;
+};
+
+struct figures {
+    struct latency writes, events, scans;
+    uint64_t failures, began_ns;
+};
+
+struct load {
+    struct client_loop *loop;
+    struct client_options options;
+    char **urls;
+    uint32_t url_count;
+    double rate;
+    struct source sources[RESOURCES * API_SERVERS];
+    struct values pools[POOLS];
+    struct prng random;
+    struct arena arena;
+    struct figures phase;
+    int64_t revision;
+    uint64_t began_ns; /* 0: it still fills */
+};
+
+static void start(struct source *s, const struct client_call_options *o, const ProtobufCMessage *request, bool last)
+{
+    client_call_send(client_call_start(s->connection, o), pb_encode_arena(request, &s->l->arena), last);
+    arena_reset(&s->l->arena);
+}
+
+static bool succeeded(struct source *s, const struct client_status *status, const char *what)
+{
+    if (call_succeeded(status, what, &s->l->phase.failures))
+        return true;
+    s->paused_until_ms = client_now_ms() + PAUSE_MS;
+    return false;
+}
+
+static ProtobufCBinaryData binary(const char *text)
+{
+    return pb_binary(bytes_of(text, strlen(text)));
+}
+
+/* --- writes -------------------------------------------------------------------------------------------- */
+
+static void on_written(void *ctx, struct client_call *call, struct bytes message)
+{
+    const struct write *w = ctx;
+    struct load *l = w->source->l;
+    int64_t revision;
+
+    (void)call;
+    if (!call_learn(message, &l->arena, &w->source->mod_revs[w->object], &revision))
+        die("write", "the response cannot be decoded");
+    l->revision = revision > l->revision ? revision : l->revision;
+    arena_reset(&l->arena);
+}
+
+static void on_write_closed(void *ctx, struct client_call *call, const struct client_status *status)
+{
+    struct write *w = ctx;
+    struct source *s = w->source;
+    struct write **list = succeeded(s, status, "write") ? &s->idle : &s->failed;
+
+    (void)call;
+    w->next = *list;
+    *list = w;
+    if (list == &s->idle) {
+        s->running--;
+        latency_add(&s->l->phase.writes, now_ns() - w->due_ns);
+    }
+}
+
+/* The value begins with the time at which the write was due, for the watches. */
+static void send_write(struct source *s, struct write *w)
+{
+    struct load *l = s->l;
+    Etcdserverpb__TxnRequest q = ETCDSERVERPB__TXN_REQUEST__INIT;
+    Etcdserverpb__Compare c = ETCDSERVERPB__COMPARE__INIT, *compares = &c;
+    Etcdserverpb__RequestOp put_op = ETCDSERVERPB__REQUEST_OP__INIT, *then = &put_op;
+    Etcdserverpb__RequestOp range_op = ETCDSERVERPB__REQUEST_OP__INIT, *otherwise = &range_op;
+    Etcdserverpb__PutRequest put = ETCDSERVERPB__PUT_REQUEST__INIT;
+    Etcdserverpb__RangeRequest range = ETCDSERVERPB__RANGE_REQUEST__INIT;
+    uint8_t value[VALUE_BYTES_MAX];
+    char key[KEY_BYTES_MAX];
+
+    snprintf(key, sizeof key, "%snamespace-%03u/workload-7d9f8b6c5d-%0*u", s->resource->prefix,
+             w->object % s->resource->namespaces, DIGITS, w->object);
+    put.value = values_next(&l->pools[prng_below(&l->random, POOLS)], s->resource->bytes, &l->random);
+    put.value.data = memcpy(value, put.value.data, put.value.len);
+    be64_encode(value, w->due_ns);
+    c.key = put.key = range.key = binary(key);
+    c.target = ETCDSERVERPB__COMPARE__COMPARE_TARGET__MOD;
+    c.target_union_case = ETCDSERVERPB__COMPARE__TARGET_UNION_MOD_REVISION;
+    c.mod_revision = s->mod_revs[w->object];
+    put_op.request_case = ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_PUT;
+    put_op.request_put = &put;
+    range_op.request_case = ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_RANGE;
+    range_op.request_range = &range;
+    q.n_compare = q.n_success = q.n_failure = 1;
+    q.compare = &compares;
+    q.success = &then;
+    q.failure = &otherwise;
+    start(s,
+          &(struct client_call_options){
+              .path = "/etcdserverpb.KV/Txn", .message = on_written, .closed = on_write_closed, .ctx = w},
+          &q.base, true);
+}
+
+/* Among the writes of all API servers to this resource. */
+static uint64_t next_number(const struct source *s)
+{
+    return s->begun * API_SERVERS + s->api_server;
+}
+
+static void begin_write(struct source *s, uint64_t due_ns, bool in_turn)
+{
+    struct write *w = s->idle;
+
+    s->idle = w->next;
+    w->object = (uint32_t)(in_turn ? next_number(s) * SCATTER % s->objects : prng_below(&s->l->random, s->objects));
+    w->due_ns = due_ns;
+    s->begun++;
+    s->running++;
+    send_write(s, w);
+}
+
+static void begin_due_writes(struct source *s, uint64_t now)
+{
+    while (s->idle != NULL) {
+        const double due_s = (double)next_number(s) / (s->resource->per_second * s->l->rate);
+        const uint64_t due_ns = s->l->began_ns + (uint64_t)(due_s * NS_PER_S);
+
+        if (due_ns > now)
+            return;
+        begin_write(s, due_ns, s->resource->in_turn);
+    }
+}
+
+/* --- watches and scans --------------------------------------------------------------------------------- */
+
+static void note_event(struct source *s, const Mvccpb__KeyValue *kv, uint64_t now)
+{
+    char digits[DIGITS + 1] = {0};
+
+    memcpy(digits, kv->key.data + kv->key.len - DIGITS, DIGITS);
+    if (kv->version != FILLED_VERSIONS + ++s->versions[strtoul(digits, NULL, 10)])
+        die("watch", "an event is missing or repeated");
+    s->watched_rev = kv->mod_revision;
+    latency_add(&s->l->phase.events, now - be64_decode(kv->value.data));
+}
+
+static void on_events(void *ctx, struct client_call *call, struct bytes message)
+{
+    struct source *s = ctx;
+    const Etcdserverpb__WatchResponse *r =
+        (const void *)pb_decode(&etcdserverpb__watch_response__descriptor, &s->l->arena, message);
+    const uint64_t now = now_ns();
+
+    (void)call;
+    if (r == NULL || r->canceled)
+        die("watch", "it was cancelled, or its response cannot be decoded");
+    for (size_t i = 0; i < r->n_events; i++)
+        note_event(s, r->events[i]->kv, now);
+    arena_reset(&s->l->arena);
+}
+
+static void on_watch_closed(void *ctx, struct client_call *call, const struct client_status *status)
+{
+    struct source *s = ctx;
+
+    (void)call;
+    (void)succeeded(s, status, "watch");
+    s->watching = false;
+}
+
+static void watch(struct source *s)
+{
+    Etcdserverpb__WatchRequest q = ETCDSERVERPB__WATCH_REQUEST__INIT;
+    Etcdserverpb__WatchCreateRequest create = ETCDSERVERPB__WATCH_CREATE_REQUEST__INIT;
+
+    create.key = binary(s->resource->prefix);
+    create.range_end = binary(s->resource->end);
+    create.start_revision = s->watched_rev + 1;
+    create.progress_notify = true;
+    q.request_union_case = ETCDSERVERPB__WATCH_REQUEST__REQUEST_UNION_CREATE_REQUEST;
+    q.create_request = &create;
+    s->watching = true;
+    start(s,
+          &(struct client_call_options){
+              .path = "/etcdserverpb.Watch/Watch", .message = on_events, .closed = on_watch_closed, .ctx = s},
+          &q.base, false);
+}
+
+static void on_keys(void *ctx, struct client_call *call, struct bytes message)
+{
+    const struct source *s = ctx;
+
+    (void)call;
+    if (message.len / s->objects < strlen(s->resource->prefix) + DIGITS)
+        die("scan", "keys are missing");
+}
+
+static void on_scan_closed(void *ctx, struct client_call *call, const struct client_status *status)
+{
+    struct source *s = ctx;
+
+    (void)call;
+    s->scanning = false;
+    if (succeeded(s, status, "scan"))
+        latency_add(&s->l->phase.scans, now_ns() - s->scan_due_ns);
+    s->scan_due_ns += (uint64_t)SCAN_EVERY_S * NS_PER_S;
+}
+
+static void scan(struct source *s)
+{
+    Etcdserverpb__RangeRequest q = ETCDSERVERPB__RANGE_REQUEST__INIT;
+
+    q.key = binary(s->resource->prefix);
+    q.range_end = binary(s->resource->end);
+    q.keys_only = true;
+    s->scanning = true;
+    start(s,
+          &(struct client_call_options){
+              .path = "/etcdserverpb.KV/Range", .message = on_keys, .closed = on_scan_closed, .ctx = s},
+          &q.base, true);
+}
+
+/* --- the run ------------------------------------------------------------------------------------------- */
+
+/* Connects and repeats failed writes. False: the source must wait. */
+static bool recover(struct source *s)
+{
+    struct client_options o = s->l->options;
+
+    if (client_now_ms() < s->paused_until_ms)
+        return false;
+    if (s->connection == NULL || client_is_lost(s->connection)) {
+        client_close(s->connection);
+        o.url = s->l->urls[s->url++ % s->l->url_count];
+        s->connection = client_open(s->l->loop, &o);
+        s->paused_until_ms = client_now_ms() + PAUSE_MS;
+    }
+    if (!client_is_up(s->connection))
+        return false;
+    for (; s->failed != NULL; s->failed = s->failed->next)
+        send_write(s, s->failed);
+    return true;
+}
+
+static void fill_once(struct load *l)
+{
+    for (bool busy = true; busy; client_loop_step(l->loop, PAUSE_MS)) {
+        busy = false;
+        for (struct source *s = l->sources; s < l->sources + ARRAY_LEN(l->sources); s++) {
+            while (recover(s) && s->running < FILL_SLOTS && next_number(s) < s->objects)
+                begin_write(s, now_ns(), true);
+            busy |= s->running > 0 || next_number(s) < s->objects;
+        }
+    }
+    for (size_t i = 0; i < ARRAY_LEN(l->sources); i++)
+        l->sources[i].begun = 0;
+}
+
+static double ms(const struct latency *of, double percent)
+{
+    return (double)latency_percentile(of, percent) / 1e6;
+}
+
+static void end_phase(struct load *l)
+{
+    const struct figures *f = &l->phase;
+
+    printf(
+        "{\"seconds\":%.3f,\"revision\":%lld,\"writes\":%llu,\"events\":%llu,\"failures\":%llu,\"write_p50_ms\":%.1f,"
+        "\"write_p99_ms\":%.1f,\"event_p99_ms\":%.1f,\"scan_ms\":%.0f}\n",
+        (double)(now_ns() - f->began_ns) / NS_PER_S, (long long)l->revision, (unsigned long long)f->writes.total,
+        (unsigned long long)f->events.total, (unsigned long long)f->failures, ms(&f->writes, 50), ms(&f->writes, 99),
+        ms(&f->events, 99), ms(&f->scans, 99));
+    fflush(stdout);
+    l->phase = (struct figures){.began_ns = now_ns()};
+}
+
+static void tend(struct source *s, uint64_t now)
+{
+    if (!recover(s))
+        return;
+    if (!s->watching)
+        watch(s);
+    if (!s->scanning && now >= s->scan_due_ns)
+        scan(s);
+    begin_due_writes(s, now);
+}
+
+static void run(struct load *l)
+{
+    const size_t count = ARRAY_LEN(l->sources);
+    char line;
+
+    if (read(STDIN_FILENO, &line, 1) != 1)
+        return;
+    l->began_ns = l->phase.began_ns = now_ns();
+    for (size_t i = 0; i < count; i++) {
+        l->sources[i].watched_rev = l->revision;
+        l->sources[i].scan_due_ns = l->began_ns + (2 * i + 1) * (uint64_t)SCAN_EVERY_S * NS_PER_S / (2 * count);
+    }
+    for (;; client_loop_step(l->loop, 1)) {
+        if (poll(&(struct pollfd){.fd = STDIN_FILENO, .events = POLLIN}, 1, 0) > 0) {
+            if (read(STDIN_FILENO, &line, 1) != 1)
+                return;
+            end_phase(l);
+        }
+        for (size_t i = 0; i < count; i++)
+            tend(&l->sources[i], now_ns());
+    }
+}
+
+static void add_sources(struct load *l, uint32_t resource, uint32_t nodes)
+{
+    const uint32_t objects = nodes * resources[resource].per_node;
+    int64_t *mod_revs = mem_zalloc(objects * sizeof *mod_revs);
+
+    for (uint32_t i = 0; i < API_SERVERS; i++) {
+        struct source *s = &l->sources[i * RESOURCES + resource];
+
+        *s = (struct source){.l = l,
+                             .resource = &resources[resource],
+                             .api_server = i,
+                             .url = i,
+                             .objects = objects,
+                             .mod_revs = mod_revs,
+                             .versions = mem_zalloc(objects * sizeof *s->versions)};
+        for (struct write *w = s->writes; w < s->writes + SLOTS; s->idle = w++)
+            *w = (struct write){.source = s, .next = s->idle};
+    }
+}
+
+int main(int argc, char **argv)
+{
+    static struct load l;
+
+    if (argc < 8 || atoi(argv[1]) < 1 || atof(argv[2]) <= 0)
+        die("usage", "scale_load NODES RATE random|compressible CA CERT KEY URL...");
+    l.rate = atof(argv[2]);
+    l.options = (struct client_options){.ca_file = argv[4], .cert_file = argv[5], .key_file = argv[6]};
+    l.urls = argv + 7;
+    l.url_count = (uint32_t)argc - 7;
+    l.loop = client_loop_new();
+    prng_init(&l.random, 1);
+    for (int i = 0; i < POOLS; i++)
+        values_init(&l.pools[i], strcmp(argv[3], "random") == 0 ? VALUES_RANDOM : VALUES_COMPRESSIBLE, VALUE_BYTES_MAX,
+                    &l.random);
+    for (uint32_t i = 0; i < RESOURCES; i++)
+        add_sources(&l, i, (uint32_t)atoi(argv[1]));
+    l.phase.began_ns = now_ns();
+    for (int i = 0; i < FILLED_VERSIONS; i++)
+        fill_once(&l);
+    end_phase(&l);
+    run(&l);
+    return 0;
+}
