@@ -268,7 +268,7 @@ static err_t put_chain_start(struct kv_load *l)
     err_t err;
 
     be64_encode(revision, (uint64_t)l->n.revision);
-    be64_encode(digest, l->all.bytes << 32 | l->all.crc); /* 0 if no record was read */
+    be64_encode(digest, l->all.bytes << 32 | l->all.crc); /* 0 if nothing was added */
     err = kv_load_meta(l, KV_META_LOCAL, kv_chain_from_key, bytes_of(revision, sizeof revision));
     return err == OK ? kv_load_meta(l, KV_META_LOCAL, kv_load_digest_key, bytes_of(digest, sizeof digest)) : err;
 }
@@ -359,6 +359,17 @@ static err_t move_phantom(struct kv_load *l, int64_t from, int64_t to)
     return err == ERR_NOT_FOUND ? OK : err;
 }
 
+/* The store's own digests stand for its records, unless an older release has loaded some without one. */
+static void take_digests(struct kv_load *l, const struct kv_store *s)
+{
+    uint8_t digests[16];
+
+    be64_encode(digests, s->load_digest);
+    be64_encode(digests + 8, s->committed.chain);
+    if (s->chain_from == 0 || s->load_digest != 0)
+        kv_checksum_add(&l->all, bytes_of(digests, sizeof digests));
+}
+
 err_t kv_load_move(struct kv_store *s, const struct kv_load_position *at, bool phantom)
 {
     struct kv_load l = {.backend = s->backend,
@@ -367,6 +378,7 @@ err_t kv_load_move(struct kv_store *s, const struct kv_load_position *at, bool p
                         .last_main = s->committed.last_history_main};
     err_t err = phantom ? move_phantom(&l, s->chain_from, at->revision) : OK;
 
+    take_digests(&l, s);
     l.n.chain = l.n.mark_chain = 0;
     l.n.mark_rev = 0;
     set_position(&l, at);

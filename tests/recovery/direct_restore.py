@@ -6,9 +6,9 @@ from pathlib import Path
 
 from backups import copies
 from moments import moment
-from testlib import ORLOPUTL, Cluster, Member, attempt, expect, expect_equal, folder, run, served, test, until, wait_backed_up
+from testlib import ORLOPUTL, Cluster, Member, attempt, expect, expect_equal, folder, metric, run, served, test, until, wait_backed_up
 
-BUMP = 10**9
+BUMP, KEYS = 10**9, 40
 
 
 def restore(target, member, *flags):
@@ -49,6 +49,27 @@ def a_backup_becomes_a_cluster_in_one_command():
     again = Member()
     restore(target, again, f"--cluster={source}")
     expect_equal(again.start().revision(), last + 2 * BUMP, "the revision after a second restore")
+
+
+def backed_up() -> str:
+    target = f"file://{folder()}"
+    member = Member(f"--backup-target={target}").start()
+    until(lambda: copies(member) > 0, "the first base backup")
+    for i in range(KEYS):
+        member.put(f"k{i}", "v" * 4096)
+    wait_backed_up(target, member.revision())
+    member.kill()
+    return target
+
+
+@test
+def restored_members_agree_without_reading_their_values() -> None:
+    target, cluster = backed_up(), Cluster()
+    for member in cluster:
+        restore(target, member)
+    for m in cluster.start():
+        until(lambda m=m: metric(m.url, 'orlop_consistency_members{result="verified"}') == 2, f"{m.name} to verify the others")
+        expect(metric(m.url, "orlop_read_values_total") < KEYS, f"{m.name} has read its values")
 
 
 @test
