@@ -22,6 +22,8 @@ NODES, WRITES_PER_S, GB, MIB = 100000, 10500, 1e9, 1 << 20
 FILLED_BYTES_PER_NODE = 2 * (10 * 15000 + 420)
 PROGRESS_S, PATIENCE_S = 10, 1800
 LOGICAL, REVISION = "etcd_mvcc_db_total_size_in_use_in_bytes", "etcd_debugging_mvcc_current_revision"
+COLUMNS = ["seconds", "writes/s", "write p50 (ms)", "write p99 (ms)", "event p99 (ms)", "slowest scan (ms)", "CPU per write (µs)",
+           "peak RSS (MiB)", "logical size (GB)", "disk (GB)"]
 
 
 def add_options(parser: argparse.ArgumentParser) -> None:
@@ -64,7 +66,7 @@ class TlsMember(Server):
                       *(["--memory-budget=2GiB"] if kind == "orlop" else [])]
 
     def launch(self) -> None:
-        self.process = subprocess.Popen(self.command(), stdout=subprocess.DEVNULL, stderr=None if self.kind == "orlop" else subprocess.DEVNULL)
+        self.process = subprocess.Popen(self.command(), stderr=None if self.kind == "orlop" else subprocess.DEVNULL)
         self.pid = self.process.pid
 
     def end(self, how: signal.Signals) -> None:
@@ -164,22 +166,24 @@ class Scale:
         return max(self.members, key=lambda m: m.metric("etcd_server_is_leader"))
 
     def fill(self) -> None:
-        """The backup is turned on afterwards, so that its first base backup is of the whole store."""
         size = FILLED_BYTES_PER_NODE * NODES * self.o.scale
         self.until(f"writing {size / GB:.1f} GB", lambda: self.members[0].metric(LOGICAL) >= 0.95 * size)
         self.read_figures()
-        for m in self.members if self.o.server == "orlop" else ():
-            m.end(signal.SIGTERM)
-            os.makedirs(f"{self.directory}/backup", exist_ok=True)
-            m.flags += [f"--backup-target=file://{self.directory}/backup"]
-        for m in self.members if self.o.server == "orlop" else ():
-            m.launch()
+
+    def turn_backup_on(self) -> None:
+        """After the fill, so that the first base backup is of the whole store."""
+        os.mkdir(f"{self.directory}/backup")
         for m in self.members:
-            m.wait()
+            m.end(signal.SIGTERM)
+            m.flags += [f"--backup-target=file://{self.directory}/backup"]
+            m.start()
+
+    def base_backups(self) -> list[str]:
+        return glob.glob(f"{self.directory}/backup/*/*/copy-*")
 
     def base_backup(self) -> None:
         """Its test restore runs beside the following phases."""
-        self.until("the first base backup", lambda: glob.glob(f"{self.directory}/backup/*/*/copy-*"))
+        self.until("the first base backup", self.base_backups)
         self.end_phase("full base backup")
 
     def compact(self, name: str, revision: float) -> None:
@@ -215,15 +219,15 @@ class Scale:
         m.flags += ["--initial-cluster-state=existing"]
         m.launch()
         seconds = self.until("catching up", lambda: leader.metric(REVISION) - 1000 < m.metric(REVISION))
-        self.note(f"The new member caught up in {seconds:.0f} s. Snapshots received: {m.metric('etcd_network_snapshot_receive_success'):.0f}."
+        snapshots = m.metric("etcd_network_snapshot_receive_success")
+        self.note(f"The new member caught up in {seconds:.0f} s. Snapshots received: {snapshots:.0f}."
                   + (f" Its link of {self.o.link:g} MB/s carried {self.link.sent / GB:.1f} GB." if self.link else ""))
         self.end_phase("replacement of a member")
 
     def restore(self) -> None:
         """Beside a copy of the result. Both start with the page cache as it is, and end with a sync."""
         m, copy = self.leader(), f"{self.directory}/copy"
-        self.note(f"The leader has made {m.metric('orlop_backup_copies_total'):.0f} base backups and uploaded "
-                  f"{m.metric('orlop_backup_put_bytes_total') / GB:.1f} GB since its start.")
+        self.note(f"The target has {len(self.base_backups())} base backups, and {allocated_bytes(f'{self.directory}/backup') / GB:.1f} GB.")
         self.load.kill()
         for each in self.members:
             each.end(signal.SIGTERM)
@@ -240,6 +244,8 @@ class Scale:
 
     def run(self) -> None:
         self.fill()
+        if self.o.server == "orlop":
+            self.turn_backup_on()
         self.begin_phase()
         began, filled = time.monotonic(), self.revision
         if self.o.server == "orlop":
@@ -259,6 +265,5 @@ def scale(o: argparse.Namespace) -> list[str]:
     with scratch() as directory, contextlib.ExitStack() as stack:
         s = Scale(o, directory, stack)
         s.run()
-    return [*table([f"{o.server}, {o.members} of them, {NODES * o.scale:,.0f} nodes", "seconds", "writes/s", "write p50 (ms)", "write p99 (ms)",
-                    "event p99 (ms)", "slowest scan (ms)", "CPU per write (µs)", "peak RSS (MiB)", "logical size (GB)", "disk (GB)"], s.rows),
+    return [*table([f"{o.members} x {o.server}, {NODES * o.scale:,.0f} nodes", *COLUMNS], s.rows),
             "", *s.notes, "", "CPU time is that of all members. Memory and sizes are the peaks of any one."]
