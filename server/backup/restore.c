@@ -214,15 +214,22 @@ static err_t replay_observed(struct replay *p, const struct raft_log_entry *e)
     return err;
 }
 
-/* An observer may replay a week, whose history would fill the disk. */
+/* The log can be far larger than the data, and would fill the disk. Less is left for the server to remove. */
 static err_t remove_compacted(struct replay *p)
 {
-    bool done = p->restore->observer == NULL;
+    struct kv_backend *tables = p->restore->tables;
+    struct kv_store_status status;
+    bool done;
     err_t err = OK;
 
+    kv_store_status(p->restore->store, &status);
+    done = status.db_bytes < 2 * status.db_bytes_in_use;
     while (err == OK && !done)
         err = kv_compact_step(p->restore->store, COMPACT_ROWS, &done);
-    return err;
+    kv_store_status(p->restore->store, &status);
+    return err != OK || tables->ops->tidy == NULL
+               ? err
+               : tables->ops->tidy(tables, (uint64_t)status.db_bytes, (uint64_t)status.latest_value_bytes);
 }
 
 static err_t open_applier(struct replay *p, int64_t lease_min_ttl)

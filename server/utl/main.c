@@ -181,7 +181,7 @@ static const struct command commands[] = {
      {.utl = utl_backup_restore},
      backup_restore_flags,
      "--time accepts 14:30, 2026-01-31T12:00:00Z, 10m (ago), now, or the output of `date`. If several histories\n"
-     "have that revision or time, add --history. The output's disk needs free space of twice the data size.\n"
+     "have that revision or time, add --history. The output's disk needs twice the data size plus 200 MB.\n"
      "With --data-dir, the member starts a new cluster. For several members, run it once for each with the same\n"
      "point, --initial-cluster and --initial-cluster-token, before you start any of them.\n"},
     {"backup log",

@@ -188,6 +188,17 @@ def a_backup_and_a_snapshot_restore_to_the_same_state():
 
 
 @test
+def a_restore_removes_the_history_that_the_log_compacts():
+    def fill(member):
+        until(lambda: copies(member) > 0, "the first base backup")
+        for _ in range(10):
+            member.ctl("compact", [member.put("k", os.urandom(10**6)) for _ in range(3)][-1])
+
+    run(*stop_with_backups(fill)[0], path := f"{folder()}/restored.db")
+    expect(os.path.getsize(path) < 10**7, f"{os.path.getsize(path)} bytes of the 30 MB in the log are left")
+
+
+@test
 def raising_to_the_time_clears_the_revisions_of_earlier_restores():
     seen = 0
     for command in stop_with_backups(lambda member: member.put("k", "v")) * 2:
