@@ -39,7 +39,8 @@
 
 enum {
     FILE_BYTES = 64 << 20,
-    BACKGROUND_JOBS = 2,
+    BACKGROUND_JOBS = 2,      /* a flush and a compaction */
+    COMPACTION_FILES_MAX = 8, /* so that no compaction keeps the others waiting for minutes */
     OPENING_THREADS = 2,      /* an open reads 16 files at most; the default starts 15 needless threads */
     BYTES_PER_SYNC = 1 << 20, /* avoids write-back bursts that would delay the WAL's fsync */
     /* Under a small memory budget, malloc maps blocks of this size (main.c). With smaller ones a flush
@@ -521,6 +522,7 @@ static rocksdb_options_t *make_options(const struct rocksdb_backend *b, const st
     rocksdb_options_set_writable_file_max_buffer_size(o, FILE_BUFFER_BYTES);
     rocksdb_options_set_write_buffer_size(o, b->buffers.bytes);
     rocksdb_options_set_target_file_size_base(o, file_bytes(from));
+    rocksdb_options_set_max_compaction_bytes(o, (uint64_t)COMPACTION_FILES_MAX * FILE_BYTES);
     rocksdb_options_set_level_compaction_dynamic_level_bytes(o, 1);
     rocksdb_options_set_max_open_files(o, (int)descriptors_of_process().tables);
     rocksdb_options_set_max_file_opening_threads(o, OPENING_THREADS);
@@ -536,6 +538,8 @@ static rocksdb_options_t *make_options(const struct rocksdb_backend *b, const st
     rocksdb_options_set_keep_log_file_num(o, 2);
     rocksdb_options_set_max_manifest_file_size(o, 4 << 20);
     if (kv_rocksdb_compaction_may_lag(b->buffers.bytes_max)) {
+        /* RocksDB starts the second compaction only when level 0 grows, as it does while history is rewritten. */
+        rocksdb_options_set_max_background_jobs(o, BACKGROUND_JOBS + 1);
         rocksdb_env_lower_thread_pool_cpu_priority(env);
         rocksdb_env_lower_thread_pool_io_priority(env);
     }
