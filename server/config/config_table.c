@@ -360,10 +360,11 @@ const struct config_flag config_table[] = {
         "jumps of the clock do not count towards it. Nothing is deleted from the newest verified base backup on, "
         "so the target grows while verification fails."),
     OPERATION("backup-copy-interval", TYPE_DURATION, backup_copy_interval, "1h", false,
-              "orlop: longest interval between base backups. One starts earlier after 512 MiB of log, if that is a "
-              "quarter of the database. Only files that the target lacks, and files of up to 256 KiB, are uploaded."),
+              "orlop: longest interval between base backups. A leader starts one earlier when it has seen 512 MiB of "
+              "log, and a quarter of the database's size. Only files that the target lacks, and files of up to 256 "
+              "KiB, are uploaded."),
     OPERATION("backup-verify-interval", TYPE_DURATION, backup_verify_interval, "24h", false,
-              "orlop: interval between test restores that verify the backup; 0 = never. It is at most "
+              "orlop: interval between test restores, which verify the next base backup; 0 = never. It is at most "
               "--backup-retention. The leader restores into member/backup-trial, compares the hash with its own, and "
               "records a success in orlop_backup_verified_timestamp_seconds, which is 0 after all members have "
               "restarted. A failure is recorded in the target; until the next success, each base backup uploads all "

@@ -1,9 +1,12 @@
 /* The backup's maintenance jobs, one at a time: base backups with their test restore and retention, the check of a
  * sample, and a follower's probe. server/backup/health.h decides which is due. */
 #include <stdio.h>
+#include <sys/resource.h>
 #include <time.h>
+#include <unistd.h>
 
 #include "base/os/clock.h"
+#include "base/os/thread.h"
 #include "server/backup/first_start.h"
 #include "server/backup/key_usage.h"
 #include "server/backup/restore.h"
@@ -19,6 +22,8 @@ enum {
     LOG_WAIT_MS = 30000,
     COPY_POLL_MS = 1000, /* a base backup starts up to this long after it is due */
     SAMPLE_BYTES_MIN = 16 << 20,
+    LARGE_BYTES = 1 << 30, /* of a database */
+    NICE_LOWEST = 19,
 };
 #define COPY_NUMBER ((uint64_t)1 << 32) /* apart from the numbers of snapshots for followers */
 
@@ -184,6 +189,24 @@ static void upload_base(void *ctx)
     snprintf(j->report, sizeof j->report, "%s", backup_target_why(j->target, j->err != OK ? j->err : j->retention_err));
 }
 
+static void *upload_at_low_priority(void *ctx)
+{
+    (void)setpriority(PRIO_PROCESS, (id_t)gettid(), NICE_LOWEST);
+    upload_base(ctx);
+    return NULL;
+}
+
+/* This takes minutes of CPU time, which requests need first. A thread of the pool could not get its priority back. */
+static void upload_large_base(void *ctx)
+{
+    pthread_t thread;
+
+    if (thread_start(&thread, upload_at_low_priority, ctx) == OK)
+        pthread_join(thread, NULL);
+    else
+        upload_base(ctx);
+}
+
 static void note_verification(struct server_backup *b)
 {
     const struct maintenance_job *j = &b->job;
@@ -243,7 +266,8 @@ static void frozen(void *ctx)
     j->copy.unix_ms = clock_unix_ms(); /* no write in it is later */
     if (j->plan.verify)
         j->view = kv_view_copy(node_view(b->node));
-    runtime_offload(b->runtime, upload_base, job_ended, b);
+    runtime_offload(b->runtime, kv_view_db_bytes(node_view(b->node)) < LARGE_BYTES ? upload_base : upload_large_base,
+                    job_ended, b);
 }
 
 /* --- samples and probes ------------------------------------------------------------------------------------------- */
