@@ -4,6 +4,7 @@ import contextlib
 import glob
 import json
 import os
+import select
 import shutil
 import signal
 import ssl
@@ -20,7 +21,7 @@ from sizes import certificates
 
 NODES, WRITES_PER_S, GB, MIB = 100000, 10500, 1e9, 1 << 20
 FILLED_BYTES_PER_NODE = 2 * (10 * 15000 + 420)
-PROGRESS_S, PATIENCE_S = 10, 1800
+SAMPLE_S, PROGRESS_S, PATIENCE_S = 5, 10, 1800
 LOGICAL, REVISION = "etcd_mvcc_db_total_size_in_use_in_bytes", "etcd_debugging_mvcc_current_revision"
 COLUMNS = ["seconds", "writes/s", "write p50 (ms)", "write p99 (ms)", "event p99 (ms)", "slowest scan (ms)", "CPU per write (µs)",
            "peak RSS (MiB)", "logical size (GB)", "disk (GB)"]
@@ -32,7 +33,8 @@ def add_options(parser: argparse.ArgumentParser) -> None:
     group.add_argument("--rate", type=float, help="of the writes; 1 is 10,500 a second; by default --scale")
     group.add_argument("--members", type=int, choices=(1, 3), default=1)
     group.add_argument("--server", choices=("orlop", "etcd"), default="orlop", help="etcd needs memory for all its data, and has no backup")
-    group.add_argument("--history-seconds", type=float, default=300, help="how much of the load the second compaction removes")
+    group.add_argument("--history-seconds", type=float, default=300,
+                       help="what the second compaction removes at most; phases last a fifth of it")
     group.add_argument("--link", type=float, help="MB/s between the new member and the others")
     group.add_argument("--random-values", action="store_true", help="as encrypted ones; by default values compress to a third")
 
@@ -99,7 +101,7 @@ class Scale:
         self.members = [TlsMember(o.server, os.path.join(directory, f"m{i + 1}"), files, self.link) for i in range(o.members)]
         self.rows: list[list[float | str]] = []
         self.notes: list[str] = []
-        self.logical = self.disk = self.memory = self.cpu_us = self.written = self.revision = 0.0
+        self.logical = self.disk = self.memory = self.cpu_us = self.sampled = self.revision = 0.0
         for m in self.members:
             m.cluster = ",".join(f"{n.name}={n.peer}" for n in self.members)
             m.launch()
@@ -112,6 +114,7 @@ class Scale:
         stack.callback(self.load.kill)
 
     def sample(self) -> None:
+        self.sampled = time.monotonic()
         for m in self.members:
             if m.process.poll() is not None or self.load.poll() is not None:
                 sys.exit("bench: a member or the load has ended")
@@ -122,7 +125,8 @@ class Scale:
         """Returns the seconds that it took."""
         began = shown = time.monotonic()
         while not done():
-            self.sample()
+            if time.monotonic() > self.sampled + SAMPLE_S:
+                self.sample()
             if time.monotonic() > began + PATIENCE_S:
                 sys.exit(f"bench: {what} did not end")
             if time.monotonic() > shown + PROGRESS_S:
@@ -167,7 +171,7 @@ class Scale:
 
     def fill(self) -> None:
         size = FILLED_BYTES_PER_NODE * NODES * self.o.scale
-        self.until(f"writing {size / GB:.1f} GB", lambda: self.members[0].metric(LOGICAL) >= 0.95 * size)
+        self.until(f"writing {size / GB:.1f} GB", lambda: select.select([self.load.stdout], [], [], 0)[0])
         self.read_figures()
 
     def turn_backup_on(self) -> None:
@@ -247,14 +251,15 @@ class Scale:
         if self.o.server == "orlop":
             self.turn_backup_on()
         self.begin_phase()
-        began, filled = time.monotonic(), self.revision
+        filled = self.revision
         if self.o.server == "orlop":
             self.base_backup()
         self.compact("compaction of the rollout", filled)
         self.crash()
-        self.go_on("steady load", max(self.o.history_seconds / 5, began + 1.1 * self.o.history_seconds - time.monotonic()))
+        old = min(self.revision, filled + WRITES_PER_S * (self.o.rate or self.o.scale) * self.o.history_seconds)
+        self.go_on("steady load", self.o.history_seconds / 5)
         self.end_phase("steady")
-        self.compact("routine compaction", filled + WRITES_PER_S * (self.o.rate or self.o.scale) * self.o.history_seconds)
+        self.compact("routine compaction", old)
         if len(self.members) > 1:
             self.replace()
         if self.o.server == "orlop":

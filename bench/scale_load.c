@@ -6,7 +6,8 @@
  * From there on, three API servers each have one connection for each resource. On it they send their third of the
  * updates, watch the resource, and scan its keys once a minute. RATE 1 is 500 pod and 10,000 lease updates a second.
  *
- * Each line of input ends a phase, whose figures are printed as JSON. The end of the input ends the program.
+ * Each line of input ends a phase, whose figures are printed as JSON, and drops the writes that could not be sent in
+ * it. The end of the input ends the program.
  * Latencies count from when a write was due, and a failed one is repeated, so an outage shows in every write that it
  * delays. An API server that loses its member moves to the next URL. A watch that skips a version is fatal. */
 #include <poll.h>
@@ -345,6 +346,14 @@ static void end_phase(struct load *l)
     l->phase = (struct figures){.began_ns = now_ns()};
 }
 
+static void drop_backlog(struct source *s)
+{
+    const double passed_s = (double)(now_ns() - s->l->began_ns) / NS_PER_S;
+    const uint64_t due = (uint64_t)(passed_s * s->resource->per_second * s->l->rate) / API_SERVERS;
+
+    s->begun = due > s->begun ? due : s->begun;
+}
+
 static void tend(struct source *s, uint64_t now)
 {
     if (!recover(s))
@@ -373,6 +382,8 @@ static void run(struct load *l)
             if (read(STDIN_FILENO, &line, 1) != 1)
                 return;
             end_phase(l);
+            for (size_t i = 0; i < count; i++)
+                drop_backlog(&l->sources[i]);
         }
         for (size_t i = 0; i < count; i++)
             tend(&l->sources[i], now_ns());
