@@ -170,8 +170,9 @@ class Scale:
         return max(self.members, key=lambda m: m.metric("etcd_server_is_leader"))
 
     def fill(self) -> None:
-        size = FILLED_BYTES_PER_NODE * NODES * self.o.scale
-        self.until(f"writing {size / GB:.1f} GB", lambda: select.select([self.load.stdout], [], [], 0)[0])
+        assert self.load.stdout
+        size, output = FILLED_BYTES_PER_NODE * NODES * self.o.scale, self.load.stdout
+        self.until(f"writing {size / GB:.1f} GB", lambda: select.select([output], [], [], 0)[0])
         self.read_figures()
 
     def turn_backup_on(self) -> None:
