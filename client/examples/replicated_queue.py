@@ -15,6 +15,11 @@ from orlop import Compare, Delete, Put
 TTL = 3
 
 
+def say(line: str) -> None:
+    """In one write, so that the lines of two threads do not mix."""
+    print(line + "\n", end="", flush=True)
+
+
 def add(store: orlop.Client, job: str) -> None:
     """A request that failed may have been applied. The comparisons make it safe to send again."""
     is_new = [Compare(f"todo/{job}", "version", "==", 0), Compare(f"done/{job}", "version", "==", 0)]
@@ -29,7 +34,7 @@ def add(store: orlop.Client, job: str) -> None:
 def add_from_input(store: orlop.Client) -> None:
     for line in sys.stdin:
         add(store, line.strip())
-        print("added", line.strip(), flush=True)
+        say(f"added {line.strip()}")
 
 
 def work(store: orlop.Client, leadership: orlop.Leadership, name: str) -> None:
@@ -47,7 +52,7 @@ def work(store: orlop.Client, leadership: orlop.Leadership, name: str) -> None:
 def lead(store: orlop.Client, name: str) -> None:
     try:
         with store.campaign("leader", name, ttl=TTL) as leadership:
-            print(name, "leads", flush=True)
+            say(f"{name} leads")
             work(store, leadership, name)
     except orlop.Error as error:
         print(error, file=sys.stderr)
