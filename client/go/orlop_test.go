@@ -60,7 +60,8 @@ func TestWrongFlagsAreExplained(t *testing.T) {
 }
 
 func TestAFullStoreIsRepaired(t *testing.T) {
-	s := must(StartWith(ServerOptions{DataDir: t.TempDir(), Name: "small", Flags: []string{"--quota-backend-bytes=1000000"}}))
+	manual := []string{"--quota-backend-bytes=1000000", "--auto-compaction-at-quota=false"}
+	s := must(StartWith(ServerOptions{DataDir: t.TempDir(), Name: "small", Flags: manual}))
 	defer s.Close()
 	for i := 0; errorOf(s.Put(strconv.Itoa(i), strings.Repeat("v", 400000))) == nil; i++ {
 	}

@@ -40,7 +40,7 @@ static void use_and_misuse()
 
     options.data_dir = "data";
     options.name = "small";
-    options.flags = {"--quota-backend-bytes=1000000"};
+    options.flags = {"--quota-backend-bytes=1000000", "--auto-compaction-at-quota=false"};
     const orlop::server server(options);
     const orlop::client c = server.client(120000);
 

@@ -198,7 +198,8 @@ fn status_and_snapshot() -> Result<()> {
 
 #[test]
 fn a_full_store_is_repaired() -> Result<()> {
-    let server = ServerOptions::new().name("small").memory_budget(256 << 20).flag("--quota-backend-bytes=1000000").start()?;
+    let options = ServerOptions::new().name("small").memory_budget(256 << 20).flag("--quota-backend-bytes=1000000");
+    let server = options.flag("--auto-compaction-at-quota=false").start()?;
     let c = server.client_with_timeout(Duration::from_secs(120));
     let member = c.members()?.remove(0);
     assert_eq!((&*member.name, member.peer_urls.len(), c.status()?.quota_bytes), ("small", 1, 1_000_000));
