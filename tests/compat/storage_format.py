@@ -230,5 +230,10 @@ def a_backup_of_format_2_is_refused_by_0_2_0_and_restored_for_it() -> None:
     target = f"--target=file://{there}/backup"
     done = attempt(old("orloputl"), "backup", "restore", there / "old.db", target)
     expect(done.returncode != 0 and "96 bytes instead of 88" in done.stderr, f"0.2.0 restores format 2: {done}")
+    run(ORLOPUTL, "backup", "restore", there / "new.db", target)
+    run(ORLOPUTL, "snapshot", "restore", there / "new.db", "--storage-format=1", "--bump-revision=0", *member.identity_flags())
+    expect_stored(member.start(), but=("cluster",))
+    member = Member()
     run(ORLOPUTL, "backup", "restore", target, "--bump-revision=0", *member.identity_flags())
+    expect_equal(member.storage_format(), 2, "the format of a directory that was restored directly")
     expect_stored(member.start(), but=("cluster",))
