@@ -89,7 +89,8 @@ def open_streams_stay_within_the_budget() -> None:
 
 def refuses_watch(c: Connection, key: bytes) -> bool:
     c.send(data_frames(1, message(field(1, field(1, key)))))
-    return REFUSAL in str(next(payload for kind, flags, _, payload in c.frames() if kind == DATA or (kind == HEADERS and flags & END_STREAM)))
+    reply = next(payload for kind, flags, _, payload in c.frames() if kind == DATA or (kind == HEADERS and flags & END_STREAM))
+    return REFUSAL.encode() in reply if isinstance(reply, bytes) else REFUSAL in reply["grpc-message"]
 
 
 @test
