@@ -339,24 +339,39 @@ err_t kv_load_finish(struct kv_load *l, const struct kv_load_position *at, size_
 
 /* --- a store that exists ------------------------------------------------------------------------------- */
 
-/* To etcd, phantoms are versions of one key, so the new one supersedes the old. */
-static err_t move_phantom(struct kv_load *l, int64_t from, int64_t to)
+/* Only a load brings phantoms, so there is none above its revision. */
+static err_t delete_phantoms(struct kv_load *l, int64_t loaded_rev)
+{
+    const struct kv_backend_ops *ops = ops_of(l);
+    uint8_t end[KV_TOMBSTONE_REVISION_BYTES];
+    const struct bytes first = {0};
+    struct kv_iter *i =
+        ops->iter_once(l->backend, NULL, KV_HISTORY, first, kv_revision_encode(loaded_rev + 1, 0, false, end));
+    err_t err;
+
+    for (ops->iter_seek(i, first); ops->iter_valid(i); ops->iter_next(i)) {
+        if (ops->iter_value(i).len > 0)
+            continue;
+        ops->batch_delete(l->batch, KV_HISTORY, ops->iter_key(i));
+        l->n.db_bytes -= (int64_t)ops->iter_key(i).len;
+    }
+    err = ops->iter_error(i);
+    ops->iter_free(i);
+    return err;
+}
+
+/* To etcd, phantoms are versions of one key, so the new one supersedes the others. */
+static err_t move_phantom(struct kv_load *l, int64_t loaded_rev, int64_t to)
 {
     uint8_t space[KV_TOMBSTONE_REVISION_BYTES];
-    struct bytes revision = kv_revision_encode(from, 0, false, space);
-    const err_t err = ops_of(l)->get(l->backend, NULL, KV_HISTORY, revision, &l->scratch);
+    const struct bytes revision = kv_revision_encode(to, 0, false, space);
 
-    if (err == OK && l->scratch.len == 0) {
-        ops_of(l)->batch_delete(l->batch, KV_HISTORY, revision);
-        l->n.db_bytes -= (int64_t)revision.len;
-    }
     if (l->last_main < to) {
-        revision = kv_revision_encode(to, 0, false, space);
         ops_of(l)->batch_put(l->batch, KV_HISTORY, revision, (struct bytes){0});
         l->n.db_bytes += (int64_t)revision.len;
         l->last_main = to;
     }
-    return err == ERR_NOT_FOUND ? OK : err;
+    return delete_phantoms(l, loaded_rev);
 }
 
 /* The store's own digests stand for its records, unless an older release has loaded some without one. */

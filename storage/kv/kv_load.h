@@ -43,7 +43,7 @@ int64_t kv_load_revision(const struct kv_load *l); /* of the last record; 0: non
 MUST_CHECK err_t kv_load_finish(struct kv_load *l, const struct kv_load_position *at, size_t rows_max, bool *more);
 
 /* Leaves the tables of an open store as if they had been loaded at `at`, durably. With `phantom`, one marks that
- * revision in place of the last load's. Afterwards the store can only be closed. */
+ * revision in place of all others. Afterwards the store can only be closed. */
 MUST_CHECK err_t kv_load_move(struct kv_store *s, const struct kv_load_position *at, bool phantom);
 
 #endif

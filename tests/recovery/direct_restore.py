@@ -172,7 +172,7 @@ def a_backup_and_a_snapshot_restore_to_the_same_state():
         served(member.url, "maintenance/alarm", {"action": "ACTIVATE", "alarm": "CORRUPT", "memberID": 5})
 
     commands = stop_with_backups(fill)
-    for flags in ["--bump-revision=0"], ["--bump-revision=9"], ["--bump-revision=9", "--drop-leases"], ["--bump-revision=5"]:
+    for flags in ["--bump-revision=9"], ["--bump-revision=0"], ["--bump-revision=9", "--drop-leases"], ["--bump-revision=5"]:
         member, target, snapshot, states = Member(), f"file://{folder()}", f"{folder()}/snapshot.db", []
         for command in commands:
             shutil.rmtree(member.data_dir, ignore_errors=True)
@@ -182,7 +182,8 @@ def a_backup_and_a_snapshot_restore_to_the_same_state():
             states.append(state(member.start()))
             member.stop()
         expect_equal(states[0], states[1], f"the state after {flags}")
-        member.start(f"--backup-target={target}").ctl("snapshot", "save", snapshot)  # the next round restores a restored cluster
+        member.start(f"--backup-target={target}").put("later", "v")  # the next round restores a restored cluster
+        member.ctl("snapshot", "save", snapshot)
         member.stop()
         commands = [ORLOPUTL, "backup", "restore", f"--target={target}"], [ORLOPUTL, "snapshot", "restore", snapshot]
 
