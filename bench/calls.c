@@ -32,6 +32,31 @@ bool call_succeeded(const struct client_status *status, const char *what, uint64
     return false;
 }
 
+void call_update_init(struct call_update *u, ProtobufCBinaryData key, int64_t mod_rev)
+{
+    *u = (struct call_update){.txn = ETCDSERVERPB__TXN_REQUEST__INIT,
+                              .compare = ETCDSERVERPB__COMPARE__INIT,
+                              .compares = &u->compare,
+                              .put_op = ETCDSERVERPB__REQUEST_OP__INIT,
+                              .then = &u->put_op,
+                              .range_op = ETCDSERVERPB__REQUEST_OP__INIT,
+                              .otherwise = &u->range_op,
+                              .put = ETCDSERVERPB__PUT_REQUEST__INIT,
+                              .range = ETCDSERVERPB__RANGE_REQUEST__INIT};
+    u->compare.key = u->put.key = u->range.key = key;
+    u->compare.target = ETCDSERVERPB__COMPARE__COMPARE_TARGET__MOD;
+    u->compare.target_union_case = ETCDSERVERPB__COMPARE__TARGET_UNION_MOD_REVISION;
+    u->compare.mod_revision = mod_rev;
+    u->put_op.request_case = ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_PUT;
+    u->put_op.request_put = &u->put;
+    u->range_op.request_case = ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_RANGE;
+    u->range_op.request_range = &u->range;
+    u->txn.n_compare = u->txn.n_success = u->txn.n_failure = 1;
+    u->txn.compare = &u->compares;
+    u->txn.success = &u->then;
+    u->txn.failure = &u->otherwise;
+}
+
 bool call_learn(struct bytes answer, struct arena *arena, int64_t *mod_rev, int64_t *revision)
 {
     const Etcdserverpb__TxnResponse *r =

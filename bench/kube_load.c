@@ -211,28 +211,12 @@ static void unary(struct load *l, const char *path, const ProtobufCMessage *requ
 
 static void write_object(struct load *l, ProtobufCBinaryData key, uint32_t object, size_t bytes, int64_t lease)
 {
-    Etcdserverpb__TxnRequest q = ETCDSERVERPB__TXN_REQUEST__INIT;
-    Etcdserverpb__Compare c = ETCDSERVERPB__COMPARE__INIT, *compares = &c;
-    Etcdserverpb__RequestOp put_op = ETCDSERVERPB__REQUEST_OP__INIT, *then = &put_op;
-    Etcdserverpb__RequestOp range_op = ETCDSERVERPB__REQUEST_OP__INIT, *otherwise = &range_op;
-    Etcdserverpb__PutRequest put = ETCDSERVERPB__PUT_REQUEST__INIT;
-    Etcdserverpb__RangeRequest range = ETCDSERVERPB__RANGE_REQUEST__INIT;
+    struct call_update u;
 
-    c.target = ETCDSERVERPB__COMPARE__COMPARE_TARGET__MOD;
-    c.target_union_case = ETCDSERVERPB__COMPARE__TARGET_UNION_MOD_REVISION;
-    c.mod_revision = object < OBJECTS_MAX ? l->mod_revs[object] : 0;
-    c.key = put.key = range.key = key;
-    put.value = values_next(&l->values, bytes, &l->random);
-    put.lease = lease;
-    put_op.request_case = ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_PUT;
-    put_op.request_put = &put;
-    range_op.request_case = ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_RANGE;
-    range_op.request_range = &range;
-    q.n_compare = q.n_success = q.n_failure = 1; /* Kubernetes 1.38 omits the failure branch, but kine requires it */
-    q.compare = &compares;
-    q.success = &then;
-    q.failure = &otherwise;
-    start(l, object, "/etcdserverpb.KV/Txn", &q.base);
+    call_update_init(&u, key, object < OBJECTS_MAX ? l->mod_revs[object] : 0);
+    u.put.value = values_next(&l->values, bytes, &l->random);
+    u.put.lease = lease;
+    start(l, object, "/etcdserverpb.KV/Txn", &u.txn.base);
 }
 
 static void update(struct load *l, uint32_t kind)

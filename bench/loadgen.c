@@ -182,29 +182,13 @@ static void begin_put(struct slot *s)
 
 static void begin_txn(struct slot *s)
 {
-    Etcdserverpb__TxnRequest q = ETCDSERVERPB__TXN_REQUEST__INIT;
-    Etcdserverpb__Compare c = ETCDSERVERPB__COMPARE__INIT, *compares = &c;
-    Etcdserverpb__RequestOp put_op = ETCDSERVERPB__REQUEST_OP__INIT, *then = &put_op;
-    Etcdserverpb__RequestOp range_op = ETCDSERVERPB__REQUEST_OP__INIT, *otherwise = &range_op;
-    Etcdserverpb__PutRequest put = ETCDSERVERPB__PUT_REQUEST__INIT;
-    Etcdserverpb__RangeRequest range = ETCDSERVERPB__RANGE_REQUEST__INIT;
     struct bench *b = s->b;
+    struct call_update u;
 
     s->key = prng_below(&b->random, b->keys);
-    c.target = ETCDSERVERPB__COMPARE__COMPARE_TARGET__MOD;
-    c.target_union_case = ETCDSERVERPB__COMPARE__TARGET_UNION_MOD_REVISION;
-    c.mod_revision = b->mod_revs[s->key];
-    c.key = put.key = range.key = key_of(b, s->key);
-    put.value = value_of(b);
-    put_op.request_case = ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_PUT;
-    put_op.request_put = &put;
-    range_op.request_case = ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_RANGE;
-    range_op.request_range = &range;
-    q.n_compare = q.n_success = q.n_failure = 1;
-    q.compare = &compares;
-    q.success = &then;
-    q.failure = &otherwise;
-    start(s, "/etcdserverpb.KV/Txn", &q.base);
+    call_update_init(&u, key_of(b, s->key), b->mod_revs[s->key]);
+    u.put.value = value_of(b);
+    start(s, "/etcdserverpb.KV/Txn", &u.txn.base);
 }
 
 static void begin_get(struct slot *s)

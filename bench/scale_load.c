@@ -140,36 +140,20 @@ static void on_write_closed(void *ctx, struct client_call *call, const struct cl
 static void send_write(struct source *s, struct write *w)
 {
     struct load *l = s->l;
-    Etcdserverpb__TxnRequest q = ETCDSERVERPB__TXN_REQUEST__INIT;
-    Etcdserverpb__Compare c = ETCDSERVERPB__COMPARE__INIT, *compares = &c;
-    Etcdserverpb__RequestOp put_op = ETCDSERVERPB__REQUEST_OP__INIT, *then = &put_op;
-    Etcdserverpb__RequestOp range_op = ETCDSERVERPB__REQUEST_OP__INIT, *otherwise = &range_op;
-    Etcdserverpb__PutRequest put = ETCDSERVERPB__PUT_REQUEST__INIT;
-    Etcdserverpb__RangeRequest range = ETCDSERVERPB__RANGE_REQUEST__INIT;
+    struct call_update u;
     uint8_t value[VALUE_BYTES_MAX];
     char key[KEY_BYTES_MAX];
 
     snprintf(key, sizeof key, "%snamespace-%03u/workload-7d9f8b6c5d-%0*u", s->resource->prefix,
              w->object % s->resource->namespaces, DIGITS, w->object);
-    put.value = values_next(&l->pools[prng_below(&l->random, POOLS)], s->resource->bytes, &l->random);
-    put.value.data = memcpy(value, put.value.data, put.value.len);
+    call_update_init(&u, binary(key), s->mod_revs[w->object]);
+    u.put.value = values_next(&l->pools[prng_below(&l->random, POOLS)], s->resource->bytes, &l->random);
+    u.put.value.data = memcpy(value, u.put.value.data, u.put.value.len);
     be64_encode(value, w->due_ns);
-    c.key = put.key = range.key = binary(key);
-    c.target = ETCDSERVERPB__COMPARE__COMPARE_TARGET__MOD;
-    c.target_union_case = ETCDSERVERPB__COMPARE__TARGET_UNION_MOD_REVISION;
-    c.mod_revision = s->mod_revs[w->object];
-    put_op.request_case = ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_PUT;
-    put_op.request_put = &put;
-    range_op.request_case = ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_RANGE;
-    range_op.request_range = &range;
-    q.n_compare = q.n_success = q.n_failure = 1;
-    q.compare = &compares;
-    q.success = &then;
-    q.failure = &otherwise;
     start(s,
           &(struct client_call_options){
               .path = "/etcdserverpb.KV/Txn", .message = on_written, .closed = on_write_closed, .ctx = w},
-          &q.base, true);
+          &u.txn.base, true);
 }
 
 /* Among the writes of all API servers to this resource. */
