@@ -78,6 +78,13 @@ static bool is_shared(const struct remote *r)
     return r->store.url != NULL;
 }
 
+static enum orlop_code store_state(struct transport *transport, char *why, size_t why_size)
+{
+    const struct remote *r = LIST_ENTRY(transport, struct remote, transport);
+
+    return r->store.state(r->store.ctx, why, why_size);
+}
+
 static bool ends_by_handover(const struct transport_call *t, const struct client_status *status)
 {
     return is_shared(t->remote) && status->code == GRPC_UNAVAILABLE && t->connection != NULL &&
@@ -112,8 +119,8 @@ static void on_closed(void *ctx, struct client_call *call, const struct client_s
 
     (void)call;
     list_remove(&t->waits);
-    told.handover = ends_by_handover(t, status);
-    if (told.handover && !status->unprocessed)
+    told.pending = ends_by_handover(t, status);
+    if (told.pending && !status->unprocessed)
         told.text = BYTES_LIT("the process that ran the shared store stopped before it responded: a write may or may "
                               "not have been applied");
     if (t->connection != NULL) {
@@ -332,6 +339,7 @@ struct transport *remote_new(struct orlop_client *c, const struct orlop_options 
                                       .pause = pause_call,
                                       .get = store != NULL ? get : NULL,
                                       .explain = explain,
+                                      .state = store != NULL ? store_state : NULL,
                                       .stop = stop,
                                       .free = free_remote,
                                       .choices = options.count};

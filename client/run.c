@@ -139,7 +139,7 @@ static bool has_a_try_left(const struct orlop_stream *s, const struct client_sta
 {
     size_t round = s->client->transport->choices;
 
-    if (s->lasting || status->handover)
+    if (s->lasting || status->pending)
         return true;
     if (mending > 0)
         return s->refusals < round + mending;
@@ -177,7 +177,7 @@ static bool awaits_new_password(struct orlop_stream *s, const struct client_stat
 /* The member has not begun the call, and another one may. */
 static bool belongs_elsewhere(const struct orlop_stream *s, const struct client_status *status)
 {
-    return says(status, "etcdserver: rpc not supported for learner") || says(status, status_text(STATUS_STALLED)) ||
+    return says(status, status_text(STATUS_LEARNER)) || says(status, status_text(STATUS_STALLED)) ||
            (s->seeks_leader && status->code == GRPC_UNAVAILABLE && says(status, status_text(STATUS_NO_LEADER)));
 }
 
@@ -225,8 +225,14 @@ static void tell_closed(struct orlop_stream *s, const struct client_status *stat
     struct transport *t = s->client->transport;
     struct client_status told = *status;
     struct buf text = {0};
+    char why[1200];
 
-    if (status->code == GRPC_DEADLINE_EXCEEDED && t->explain != NULL) {
+    /* A member that joins is a learner until it has caught up. That is part of its start, for which requests wait. */
+    if (says(status, status_text(STATUS_LEARNER)) && t->state != NULL &&
+        t->state(t, why, sizeof why) == ORLOP_DEADLINE_EXCEEDED) {
+        told = (struct client_status){
+            .code = GRPC_UNAVAILABLE, .text = bytes_str(why), .unprocessed = true, .pending = true};
+    } else if (status->code == GRPC_DEADLINE_EXCEEDED && t->explain != NULL) {
         buf_append_bytes(&text, status->text);
         t->explain(t, status, &text);
         told.text = buf_bytes(&text);

@@ -62,6 +62,8 @@ struct transport {
     bool (*get)(struct transport *t, bool by_master, const Etcdserverpb__RangeRequest *q, struct arena *arena,
                 struct transport_pair *out);
     void (*explain)(struct transport *t, const struct client_status *status, struct buf *text);
+    /* orlop_server_wait() without a wait. NULL unless the server is embedded. */
+    enum orlop_code (*state)(struct transport *t, char *why, size_t why_size);
     void (*stop)(struct transport *t);
     void (*free)(struct transport *t);
     /* members that can be asked: so often is a failed call tried at least */

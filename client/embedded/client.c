@@ -119,14 +119,20 @@ static enum orlop_code state(void *ctx, char *why, size_t why_size)
     return t->o.state(t->o.ctx, why, why_size);
 }
 
-/* Released programs compare the whole text "not sent: context deadline exceeded", so that one stays as it is. */
-static void explain(struct transport *base, const struct client_status *status, struct buf *text)
+static enum orlop_code transport_state(struct transport *base, char *why, size_t why_size)
 {
     struct embedded_transport *t = (struct embedded_transport *)(void *)base;
     MEMORY_OF(t);
+
+    return state(t, why, why_size);
+}
+
+/* Released programs compare the whole text "not sent: context deadline exceeded", so that one stays as it is. */
+static void explain(struct transport *base, const struct client_status *status, struct buf *text)
+{
     char why[1200];
 
-    if (!status->unprocessed && state(t, why, sizeof why) == ORLOP_DEADLINE_EXCEEDED)
+    if (!status->unprocessed && transport_state(base, why, sizeof why) == ORLOP_DEADLINE_EXCEEDED)
         buf_printf(text, ": %s", why);
 }
 
@@ -178,6 +184,7 @@ struct orlop_client *embedded_client(const struct embedded_client_options *o)
                                       .pause = pause_call,
                                       .get = get,
                                       .explain = explain,
+                                      .state = transport_state,
                                       .stop = stop,
                                       .free = free_transport,
                                       .choices = 1,

@@ -38,7 +38,8 @@ struct client_status {
     bool foreign;
     /* nobody listens at any endpoint: of use to who knows endpoints alone, see endpoints.h */
     bool absent;
-    bool handover; /* the process that ran a shared store has stopped, and another takes over */
+    bool
+        pending; /* the embedded member will serve again: it is joining, or another process takes a shared store over */
 };
 
 struct client_loop;

@@ -97,6 +97,32 @@ Test(orlop, a_call_is_repeated_only_where_that_is_safe)
     }
 }
 
+static enum orlop_code still_joins(struct transport *t, char *why, size_t why_size)
+{
+    (void)t;
+    snprintf(why, why_size, "waiting for promotion");
+    return ORLOP_DEADLINE_EXCEEDED;
+}
+
+Test(orlop, a_write_waits_until_an_embedded_member_is_promoted)
+{
+    struct server f;
+    struct orlop_client *c = client_of(&f, 1, &(struct orlop_options){0});
+    struct orlop_stream *s;
+    int call = 0;
+
+    f.transport.state = still_joins;
+    s = orlop_open(orlop_put(c, S("k"), S("v")), NULL, NULL);
+    for (; call < 4; call++) { /* another learner gets three attempts */
+        hang_up(c, await(c, &f, call), ORLOP_FAILED_PRECONDITION, "etcdserver: rpc not supported for learner", false);
+        cr_assert_null(now(s));
+    }
+    hang_up(c, await(c, &f, call), ORLOP_PERMISSION_DENIED, "no", false);
+    expect_end(s, ORLOP_PERMISSION_DENIED, "no");
+    orlop_close(s);
+    orlop_client_free(c);
+}
+
 Test(orlop, without_a_deadline_every_member_is_tried_once)
 {
     struct server f;
