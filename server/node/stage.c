@@ -580,11 +580,14 @@ static void tend_space(struct stage *s)
     set_disk_full(s, s->o.space != NULL && s->o.space->full);
 }
 
+/* Files that were rewritten in the middle of a compaction would have to be rewritten again. */
 static err_t tidy(struct stage *s)
 {
     struct kv_store_status status;
 
     kv_store_status(s->o.store, &status);
+    if (status.compacting)
+        return OK;
     return s->o.tables->ops->tidy(s->o.tables, (uint64_t)status.db_bytes, (uint64_t)status.latest_value_bytes);
 }
 

@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include "base/buf.h"
+#include "base/encoding/varint.h"
 #include "base/mem.h"
 #include "base/min.h"
 #include "storage/kv/kv_row.h"
@@ -160,6 +161,7 @@ struct loader {
     struct record_file file;
     size_t cap, count_max;
     struct kv_table_handle properties;
+    struct record_totals totals;
     bool two_levels, plain_keys, delta_encoded;
 };
 
@@ -209,6 +211,12 @@ static bool take_property(struct loader *l, struct bytes *in, struct kv_table_ke
         l->plain_keys = number != 0;
     else if (bytes_eq(name, BYTES_LIT("rocksdb.index.value.is.delta.encoded")))
         l->delta_encoded = number != 0;
+    else if (bytes_eq(name, BYTES_LIT("rocksdb.num.entries")))
+        return varint_read(&value, VARINT_BYTES_MAX, &l->totals.rows);
+    else if (bytes_eq(name, BYTES_LIT("rocksdb.raw.key.size")))
+        return varint_read(&value, VARINT_BYTES_MAX, &l->totals.key_bytes);
+    else if (bytes_eq(name, BYTES_LIT("rocksdb.raw.value.size")))
+        return varint_read(&value, VARINT_BYTES_MAX, &l->totals.value_bytes);
     return true;
 }
 
@@ -238,17 +246,39 @@ static bool take_partition(struct loader *l, struct bytes *in, struct kv_table_k
     return kv_table_take_next(in, key, block) && each_entry(l, *block, take_data_block);
 }
 
-static bool load_index(struct loader *l)
+static bool load_properties(struct loader *l, struct kv_table_footer *footer)
 {
     uint8_t raw[KV_TABLE_FOOTER_BYTES];
-    struct kv_table_footer footer;
     struct stat st;
 
     return fstat(l->file.fd, &st) == 0 && st.st_size > KV_TABLE_FOOTER_BYTES &&
            pread(l->file.fd, raw, sizeof raw, st.st_size - KV_TABLE_FOOTER_BYTES) == KV_TABLE_FOOTER_BYTES &&
-           kv_table_footer_decode(raw, &footer) && footer.checksum == KV_TABLE_CHECKSUM_XXH3 &&
-           each_entry(l, footer.metaindex, take_meta_block) && each_entry(l, l->properties, take_property) &&
-           l->delta_encoded && each_entry(l, footer.index, l->two_levels ? take_partition : take_data_block);
+           kv_table_footer_decode(raw, footer) && footer->checksum == KV_TABLE_CHECKSUM_XXH3 &&
+           each_entry(l, footer->metaindex, take_meta_block) && each_entry(l, l->properties, take_property);
+}
+
+static bool load_index(struct loader *l)
+{
+    struct kv_table_footer footer;
+
+    return load_properties(l, &footer) && l->delta_encoded &&
+           each_entry(l, footer.index, l->two_levels ? take_partition : take_data_block);
+}
+
+bool record_file_add_totals(const char *path, struct record_totals *sum)
+{
+    struct loader l = {.file.fd = open(path, O_RDONLY | O_CLOEXEC)};
+    struct kv_table_footer footer;
+    bool is_read;
+
+    if (l.file.fd < 0)
+        return false;
+    is_read = load_properties(&l, &footer);
+    record_file_close(&l.file);
+    sum->rows += l.totals.rows;
+    sum->key_bytes += l.totals.key_bytes;
+    sum->value_bytes += l.totals.value_bytes;
+    return is_read;
 }
 
 bool record_file_open(const char *path, size_t index_bytes_max, struct record_file *out)

@@ -34,6 +34,12 @@ struct record_file {
     size_t block_count;
 };
 
+struct record_totals { /* of all rows, before compression */
+    uint64_t rows, key_bytes, value_bytes;
+};
+
+/* Adds those of an SST file of any column family. False: it cannot be read. */
+bool record_file_add_totals(const char *path, struct record_totals *sum);
 /* False: it cannot be read, or its index takes more than `index_bytes_max`. */
 bool record_file_open(const char *path, size_t index_bytes_max, struct record_file *out);
 void record_file_close(struct record_file *f);

@@ -407,9 +407,9 @@ static void snapshot_free(struct kv_backend *base, struct kv_snapshot *s)
 static void backend_close(struct kv_backend *base)
 {
     struct rocksdb_backend *b = kv_rocksdb_self(base);
-    err_t err = kv_rocksdb_flush_end(b);
+    const err_t errors[] = {kv_task_end(&b->garbage.task), kv_task_end(&b->flusher)};
 
-    (void)err; /* there is no caller left to report it to */
+    (void)errors; /* there is no caller left to report them to */
     read_ahead_free(b->read_ahead);
     /* RocksDB asserts that no handle outlives the database. */
     for (int f = 0; f < FAMILY_COUNT; f++)

@@ -70,26 +70,45 @@ err_t kv_rocksdb_flush(struct kv_backend *base)
     return err == ERR_NOT_FOUND ? ERR_NO_SPACE : err;
 }
 
-/* --- background flush ----------------------------------------------------------------------------------- */
+/* --- background work ------------------------------------------------------------------------------------ */
 
-static void *flush_aside(void *ctx)
+static void *run_task(void *ctx)
 {
-    struct rocksdb_backend *b = ctx;
+    struct kv_task *t = ctx;
 
-    b->flusher.err = kv_rocksdb_flush(&b->base);
-    if (b->flusher.err == OK)
-        kv_rocksdb_merge(b);
-    b->flusher.done = true;
+    t->err = t->run(t->backend);
+    t->done = true;
     return NULL;
 }
 
-err_t kv_rocksdb_flush_end(struct rocksdb_backend *b)
+err_t kv_task_start(struct kv_task *t, struct rocksdb_backend *b, err_t (*run)(struct rocksdb_backend *b))
 {
-    if (!b->flusher.started)
+    *t = (struct kv_task){.backend = b, .run = run};
+    t->started = thread_start(&t->thread, run_task, t) == OK;
+    return t->started ? OK : run(b);
+}
+
+bool kv_task_runs(const struct kv_task *t)
+{
+    return t->started && !t->done;
+}
+
+err_t kv_task_end(struct kv_task *t)
+{
+    if (!t->started)
         return OK;
-    pthread_join(b->flusher.thread, NULL);
-    b->flusher.started = false;
-    return b->flusher.err;
+    pthread_join(t->thread, NULL);
+    t->started = false;
+    return t->err;
+}
+
+static err_t flush_and_merge(struct rocksdb_backend *b)
+{
+    const err_t err = kv_rocksdb_flush(&b->base);
+
+    if (err == OK)
+        kv_rocksdb_merge(b);
+    return err;
 }
 
 /* A flush takes a tenth of a second, or a whole second on a busy machine, and clients are waiting for the writer. */
@@ -98,14 +117,10 @@ err_t kv_rocksdb_flush_soon(struct kv_backend *base)
     struct rocksdb_backend *b = kv_rocksdb_self(base);
     err_t err;
 
-    if (b->flusher.started && !b->flusher.done)
+    if (kv_task_runs(&b->flusher))
         return OK;
-    err = kv_rocksdb_flush_end(b);
-    if (err != OK)
-        return err;
-    b->flusher.done = false;
-    b->flusher.started = thread_start(&b->flusher.thread, flush_aside, b) == OK;
-    return b->flusher.started ? OK : kv_rocksdb_flush(base);
+    err = kv_task_end(&b->flusher);
+    return err != OK ? err : kv_task_start(&b->flusher, b, flush_and_merge);
 }
 
 err_t kv_rocksdb_load_flush_count(struct rocksdb_backend *b)

@@ -13,10 +13,12 @@
  * quiet store adds such a file to `history`, so a run of small neighbours is merged. */
 #include "storage/rocksdb/rocksdb_private.h"
 
-#include <stdlib.h>
+#include <stdio.h>
 #include <string.h>
 
+#include "storage/disk/dir_files.h"
 #include "storage/kv/kv_row.h"
+#include "storage/rocksdb/record_file.h"
 
 enum {
     /* A column family is compacted when deleted rows reach both this fraction of its bytes and this minimum. */
@@ -71,48 +73,65 @@ static bool has_much_garbage(const struct family_rows *r)
     return garbage >= GARBAGE_BYTES_MIN && garbage >= r->bytes / GARBAGE_PART;
 }
 
-static uint64_t number_after(const char *text, const char *name)
+/* RocksDB's own sum reads the files that it has not opened under its lock, which would stop all writes meanwhile. False: a
+ * file was compacted away, or cannot be read. */
+static bool add_totals(const struct rocksdb_backend *b, const rocksdb_livefiles_t *files, enum kv_table t,
+                       struct record_totals *sum)
 {
-    const char *const at = text == NULL ? NULL : strstr(text, name);
+    char path[DIR_PATH_MAX];
+    bool is_whole = true;
 
-    return at == NULL ? 0 : strtoull(at + strlen(name), NULL, 10);
+    for (int i = 0; i < rocksdb_livefiles_count(files); i++)
+        if (strcmp(rocksdb_livefiles_column_family_name(files, i), kv_rocksdb_families[t]) == 0)
+            is_whole &= snprintf(path, sizeof path, "%s%s", b->path, rocksdb_livefiles_name(files, i)) < DIR_PATH_MAX &&
+                        record_file_add_totals(path, sum);
+    return is_whole;
 }
 
 /* `bytes` is an upper bound of the values in use, or of keys and values, without the overhead of each row. */
-static bool exceeds(const struct rocksdb_backend *b, enum kv_table t, uint64_t bytes, bool with_keys)
+static bool exceeds(const struct record_totals *files, uint64_t bytes, bool with_keys)
 {
-    char *const text = rocksdb_property_value_cf(b->db, b->families[t], "rocksdb.aggregated-table-properties");
-    const uint64_t stored =
-        (with_keys ? number_after(text, "raw key size=") : 0) + number_after(text, "raw value size=");
-    const uint64_t needed =
-        bytes + number_after(text, "# entries=") * (with_keys ? ROW_OVERHEAD_BYTES : KV_REFERENCE_BYTES);
+    const uint64_t stored = (with_keys ? files->key_bytes : 0) + files->value_bytes;
+    const uint64_t needed = bytes + files->rows * (with_keys ? ROW_OVERHEAD_BYTES : KV_REFERENCE_BYTES);
 
-    rocksdb_free(text);
     return stored >= needed + MEASURED_BYTES_MIN && stored - needed >= stored / GARBAGE_PART;
 }
 
-/* Measures after a start and after the tables have shrunk, with exponential backoff until the garbage is gone. */
-static bool finds_garbage(struct rocksdb_backend *b, uint64_t history_bytes, uint64_t latest_value_bytes)
+static err_t measure_garbage(struct rocksdb_backend *b)
 {
+    /* Garbage that is still in a memtable is not measured. */
+    const bool is_flushed = kv_rocksdb_sum(b, "rocksdb.cur-size-all-mem-tables") < MEASURED_BYTES_MIN;
+    const rocksdb_livefiles_t *const files = rocksdb_livefiles(b->db);
+    struct record_totals history = {0}, latest = {0};
+    bool is_whole = add_totals(b, files, KV_HISTORY, &history);
     unsigned tables;
 
-    if (history_bytes + latest_value_bytes < b->garbage.needed_bytes) {
+    is_whole &= add_totals(b, files, KV_LATEST, &latest);
+    rocksdb_livefiles_destroy(files);
+    tables = (unsigned)exceeds(&history, b->garbage.history_bytes, true) << KV_HISTORY |
+             (unsigned)(exceeds(&latest, b->garbage.history_bytes, true) ||
+                        exceeds(&latest, b->garbage.latest_value_bytes, false))
+                 << KV_LATEST;
+    atomic_store(&b->garbage.tables, tables);
+    b->garbage.clean = tables == 0 && is_flushed && is_whole;
+    return OK;
+}
+
+/* After a start and after the tables have shrunk, with exponential backoff until the garbage is gone. */
+static bool is_measurement_due(struct rocksdb_backend *b, uint64_t history_bytes, uint64_t latest_value_bytes)
+{
+    if (history_bytes + latest_value_bytes < b->garbage.history_bytes + b->garbage.latest_value_bytes) {
         b->garbage.clean = false;
         b->garbage.pause = 0;
     }
-    b->garbage.needed_bytes = history_bytes + latest_value_bytes;
+    b->garbage.history_bytes = history_bytes;
+    b->garbage.latest_value_bytes = latest_value_bytes;
     if (b->garbage.clean || b->garbage.waited++ < b->garbage.pause)
         return false;
     b->garbage.waited = 0;
     if (b->garbage.pause < PAUSE_CALLS_MAX)
         b->garbage.pause = 2 * b->garbage.pause + 1;
-    tables = (unsigned)exceeds(b, KV_HISTORY, history_bytes, true) << KV_HISTORY |
-             (unsigned)(exceeds(b, KV_LATEST, history_bytes, true) || exceeds(b, KV_LATEST, latest_value_bytes, false))
-                 << KV_LATEST;
-    atomic_store(&b->garbage.tables, tables);
-    /* Garbage that is still in a memtable is not measured. */
-    b->garbage.clean = tables == 0 && kv_rocksdb_sum(b, "rocksdb.cur-size-all-mem-tables") < MEASURED_BYTES_MIN;
-    return tables != 0;
+    return true;
 }
 
 static uint64_t of_latest(const struct rocksdb_backend *b, const char *property)
@@ -202,6 +221,14 @@ void kv_rocksdb_merge(struct rocksdb_backend *b)
 err_t kv_rocksdb_tidy(struct kv_backend *base, uint64_t history_bytes, uint64_t latest_value_bytes)
 {
     struct rocksdb_backend *const b = kv_rocksdb_self(base);
+    err_t err;
 
-    return finds_garbage(b, history_bytes, latest_value_bytes) || slows_lists(b) ? kv_rocksdb_flush_soon(base) : OK;
+    if (kv_task_runs(&b->garbage.task))
+        return OK;
+    err = kv_task_end(&b->garbage.task);
+    if (err == OK && (atomic_load(&b->garbage.tables) != 0 || slows_lists(b)))
+        err = kv_rocksdb_flush_soon(base);
+    if (err == OK && is_measurement_due(b, history_bytes, latest_value_bytes))
+        err = kv_task_start(&b->garbage.task, b, measure_garbage);
+    return err;
 }

@@ -31,6 +31,16 @@ struct kv_block_count { /* a thread's counters, since it started */
     uint64_t steps; /* from one row to the next, including rows that iterators hide */
 };
 
+/* Work that the writer does not wait for. While it runs, the writer reads only `started` and `done`. */
+struct kv_task {
+    struct rocksdb_backend *backend;
+    err_t (*run)(struct rocksdb_backend *b);
+    pthread_t thread;
+    bool started;
+    _Atomic bool done;
+    err_t err;
+};
+
 struct rocksdb_backend {
     struct kv_backend base;
     char *path;
@@ -41,16 +51,12 @@ struct rocksdb_backend {
     rocksdb_compactoptions_t *compact_options;
     pthread_mutex_t flush_lock; /* one explicit flush at a time; guards flush_count */
     uint64_t flush_count;
-    struct { /* kv_rocksdb_flush_soon(); the writer's thread only, except `done` and, before that, `err` */
-        pthread_t thread;
-        bool started;
-        _Atomic bool done;
-        err_t err;
-    } flusher;
+    struct kv_task flusher; /* kv_rocksdb_flush_soon() */
     /* steps of readers of `latest` over old and deleted rows, since the last compaction for that reason */
     _Atomic uint64_t stale_steps;
-    struct {                     /* kv_rocksdb_tidy(); the writer's thread only, except `tables` */
-        uint64_t needed_bytes;   /* the sum of its two arguments at the last call */
+    struct {                                        /* kv_rocksdb_tidy(); whoever may use `task`, except `tables` */
+        struct kv_task task;                        /* a measurement */
+        uint64_t history_bytes, latest_value_bytes; /* its arguments at the last call */
         bool clean;              /* the last measurement found no garbage, and nothing was removed since */
         unsigned pause, waited;  /* calls between two measurements */
         _Atomic unsigned tables; /* bit set of the column families to compact after the next flush */
@@ -134,8 +140,10 @@ bool kv_rocksdb_link_refused(const char *text);
 MUST_CHECK err_t kv_rocksdb_load_flush_count(struct rocksdb_backend *b);
 MUST_CHECK err_t kv_rocksdb_flush(struct kv_backend *base);
 MUST_CHECK err_t kv_rocksdb_flush_soon(struct kv_backend *base);
-/* Waits for a flush in progress. */
-MUST_CHECK err_t kv_rocksdb_flush_end(struct rocksdb_backend *b);
+/* Without a new thread, it runs at once. */
+MUST_CHECK err_t kv_task_start(struct kv_task *t, struct rocksdb_backend *b, err_t (*run)(struct rocksdb_backend *b));
+bool kv_task_runs(const struct kv_task *t);
+MUST_CHECK err_t kv_task_end(struct kv_task *t); /* waits for it; OK if none was started */
 MUST_CHECK err_t kv_rocksdb_compact_tables(struct kv_backend *base, enum kv_table t, struct bytes lower,
                                            struct bytes upper);
 MUST_CHECK err_t kv_rocksdb_verify(struct kv_backend *base, const struct kv_revisions *only, char *report,
