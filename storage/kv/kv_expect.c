@@ -124,7 +124,7 @@ bool kv_is_far_behind(const struct kv_view *v, int64_t rev)
 /* In format 1 the rows of `latest` carry all values. */
 static bool has_small_rows(const struct kv_view *v)
 {
-    return (v->n.format == KV_FORMAT_REFERENCES && !v->n.converting) ||
+    return (v->n.format == KV_FORMAT_REFERENCES && !v->n.converting) || !kv_view_has_large_values(v) ||
            v->n.live_bytes / KV_INLINE_BYTES_MAX <= kv_count_total(v->counts);
 }
 

@@ -78,6 +78,15 @@ def a_range_reads_only_the_values_that_it_returns():
 
 
 @test
+def a_count_is_cached_for_values_just_below_the_size_of_references():
+    member = Member(*PATIENT).start()  # such values leave it in format 1
+    write(member, [name(i) for i in range(1000)], 2040)
+    count = {"key": b64(name(10)), "range_end": b64(name(200)), "count_only": True}
+    served(member.url, "kv/range", count)
+    expect_equal(expect_cost(member, "a second count", lambda: served(member.url, "kv/range", count), 0, 0)["count"], "190", "count")
+
+
+@test
 def a_list_from_disk_counts_its_prefetches_apart():
     member, limit = Member(*PATIENT, FORMAT_2).start(), 500
     write(member, [name(i) for i in range(2 * limit)])  # too little for the read-ahead after a start
