@@ -115,10 +115,8 @@ static err_t fetch_files(struct backup_restore *r, const struct kv_manifest *m)
     if (err != OK)
         return fail(r, err, "cannot store the base backup (%" PRIu64 " bytes): %s", f.total, err_text(err));
     f.more = kv_incoming_next(f.incoming, &f.chunk);
-    while (err == OK && f.more)
+    while (err == OK && (err = check_stage(&f)) == OK && f.more) /* each file, while it is in the page cache */
         err = fetch_file(&f);
-    if (err == OK)
-        err = check_stage(&f);
     if (err == OK)
         err = kv_incoming_finish(f.incoming, r->report, sizeof r->report);
     kv_incoming_free(f.incoming);
