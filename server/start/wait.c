@@ -181,7 +181,9 @@ static err_t conclude(struct waiter *w)
     }
     if (outcome->kind != JOINER_RESET)
         log_info(m->logger,
-                 outcome->kind == JOINER_FORM ? "auto-join: forming a new cluster" : "auto-join: joining the cluster",
+                 outcome->kind != JOINER_FORM ? "auto-join: joining the cluster"
+                 : outcome->proposal.len > 0  ? "auto-join: forming a new cluster from the backup"
+                                              : "auto-join: forming a new cluster",
                  F_ID("local-member-id", outcome->member_id), F_ID("cluster-id", outcome->cluster.cluster_id));
     return outcome->proposal.len > 0 ? auto_restore_install(w->restore, m->joiner, m->why) : OK;
 }
