@@ -3,6 +3,7 @@ import argparse
 import contextlib
 import glob
 import json
+import math
 import os
 import select
 import shutil
@@ -19,7 +20,7 @@ from report import figure, table
 from servers import BUILD, CLIENTS, Server, free_port, say, scratch
 from sizes import certificates
 
-NODES, WRITES_PER_S, GB, MIB = 100000, 10500, 1e9, 1 << 20
+NODES, GB, MIB = 100000, 1e9, 1 << 20
 FILLED_BYTES_PER_NODE = 2 * (10 * 15000 + 420)
 SAMPLE_S, PROGRESS_S, PATIENCE_S = 5, 10, 1800
 LOGICAL, REVISION = "etcd_mvcc_db_total_size_in_use_in_bytes", "etcd_debugging_mvcc_current_revision"
@@ -33,8 +34,7 @@ def add_options(parser: argparse.ArgumentParser) -> None:
     group.add_argument("--rate", type=float, help="of the writes; 1 is 10,500 a second; by default --scale")
     group.add_argument("--members", type=int, choices=(1, 3), default=1)
     group.add_argument("--server", choices=("orlop", "etcd"), default="orlop", help="etcd needs memory for all its data, and has no backup")
-    group.add_argument("--history-seconds", type=float, default=300,
-                       help="what the second compaction removes at most; phases last a fifth of it")
+    group.add_argument("--history-seconds", type=float, default=300, help="between two compactions; a crash's phase lasts a fifth of it")
     group.add_argument("--link", type=float, help="MB/s between the new member and the others")
     group.add_argument("--random-values", action="store_true", help="as encrypted ones; by default values compress to a third")
 
@@ -102,6 +102,9 @@ class Scale:
         self.rows: list[list[float | str]] = []
         self.notes: list[str] = []
         self.logical = self.disk = self.memory = self.cpu_us = self.sampled = self.revision = 0.0
+        self.period_began = math.inf
+        self.compaction: subprocess.Popen[bytes] | None = None
+        self.compaction_seconds: list[float] = []
         for m in self.members:
             m.cluster = ",".join(f"{n.name}={n.peer}" for n in self.members)
             m.launch()
@@ -133,6 +136,7 @@ class Scale:
                 shown = time.monotonic()
                 say(f"  {what}: {shown - began:.0f} s, {self.members[0].metric(LOGICAL) / GB:.1f} GB")
             time.sleep(1)
+            self.tend_compaction()
         return time.monotonic() - began
 
     def go_on(self, what: str, seconds: float) -> None:
@@ -141,9 +145,7 @@ class Scale:
 
     def read_figures(self) -> dict[str, float]:
         assert self.load.stdout
-        figures = dict(json.loads(self.load.stdout.readline() or sys.exit("bench: the load has ended")))
-        self.revision = figures["revision"]
-        return figures
+        return dict(json.loads(self.load.stdout.readline() or sys.exit("bench: the load has ended")))
 
     def begin_phase(self) -> None:
         assert self.load.stdin
@@ -176,30 +178,42 @@ class Scale:
         self.read_figures()
 
     def turn_backup_on(self) -> None:
-        """After the fill, so that the first base backup is of the whole store."""
+        """After the fill, so that the first base backup is of the whole store. Old ones and a test restore would not fit the disk."""
         os.mkdir(f"{self.directory}/backup")
         for m in self.members:
             m.end(signal.SIGTERM)
-            m.flags += [f"--backup-target=file://{self.directory}/backup"]
+            m.flags += [f"--backup-target=file://{self.directory}/backup", "--backup-retention=0", "--backup-verify-interval=0"]
             m.start()
 
     def base_backups(self) -> list[str]:
         return glob.glob(f"{self.directory}/backup/*/*/copy-*")
 
-    def base_backup(self) -> None:
-        """Its test restore runs beside the following phases."""
-        self.until("the first base backup", self.base_backups)
-        self.end_phase("full base backup")
+    def tend_compaction(self) -> None:
+        """As kube-apiserver does, to the revision of one period ago."""
+        if self.compaction and self.compaction.poll() is not None:
+            if self.compaction.returncode != 0:
+                sys.exit("bench: a compaction failed")
+            self.compaction_seconds.append(time.monotonic() - self.period_began)
+            self.compaction = None
+        if not self.compaction and time.monotonic() >= self.period_began + self.o.history_seconds:
+            command = self.leader().etcdctl("compact", "--physical", str(int(self.revision)))
+            self.compaction = subprocess.Popen(command, stdout=subprocess.DEVNULL)
+            self.period_began, self.revision = time.monotonic(), self.leader().metric(REVISION)
 
-    def compact(self, name: str, revision: float) -> None:
-        """The phase goes on for a while, as RocksDB frees the space later."""
-        command = subprocess.Popen(self.leader().etcdctl("compact", "--physical", str(int(revision))), stdout=subprocess.DEVNULL)
-        seconds = self.until(name, lambda: command.poll() is not None)
-        if command.returncode != 0:
-            sys.exit(f"bench: the {name} failed")
-        self.note(f"The {name} took {seconds:.0f} s.")
-        self.go_on(f"after the {name}", self.o.history_seconds / 5)
+    def through_compaction(self, name: str) -> None:
+        """The phase lasts at least one period."""
+        count, end = len(self.compaction_seconds), time.monotonic() + self.o.history_seconds
+        self.until(name, lambda: len(self.compaction_seconds) > count and not self.compaction and time.monotonic() >= end)
         self.end_phase(name)
+
+    def first_phase(self) -> None:
+        """The first compaction removes the first versions of all pods."""
+        self.period_began, self.revision = time.monotonic(), self.leader().metric(REVISION)
+        if self.o.server == "etcd":
+            self.through_compaction("compaction of the rollout")
+            return
+        self.until("the first base backup", lambda: self.base_backups() and self.compaction_seconds and not self.compaction)
+        self.end_phase("full base backup, and compaction of the rollout")
 
     def crash(self) -> None:
         m = self.leader()
@@ -252,17 +266,12 @@ class Scale:
         if self.o.server == "orlop":
             self.turn_backup_on()
         self.begin_phase()
-        filled = self.revision
-        if self.o.server == "orlop":
-            self.base_backup()
-        self.compact("compaction of the rollout", filled)
+        self.first_phase()
+        self.through_compaction("a routine compaction")
         self.crash()
-        old = min(self.revision, filled + WRITES_PER_S * (self.o.rate or self.o.scale) * self.o.history_seconds)
-        self.go_on("steady load", self.o.history_seconds / 5)
-        self.end_phase("steady")
-        self.compact("routine compaction", old)
         if len(self.members) > 1:
             self.replace()
+        self.note(f"The compactions took {', '.join(f'{seconds:.0f}' for seconds in self.compaction_seconds)} s.")
         if self.o.server == "orlop":
             self.restore()
 

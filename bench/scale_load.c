@@ -24,7 +24,7 @@
 enum {
     API_SERVERS = 3,
     FILLED_VERSIONS = 2,
-    SLOTS = 200, /* writes in flight on one connection */
+    SLOTS = 1000, /* writes in flight on one connection */
     FILL_SLOTS = 16,
     POOLS = 64, /* of values: more than the window of a compressor */
     VALUE_BYTES_MAX = 15000,
@@ -320,12 +320,11 @@ static void end_phase(struct load *l)
 {
     const struct figures *f = &l->phase;
 
-    printf(
-        "{\"seconds\":%.3f,\"revision\":%lld,\"writes\":%llu,\"events\":%llu,\"failures\":%llu,\"write_p50_ms\":%.1f,"
-        "\"write_p99_ms\":%.1f,\"event_p99_ms\":%.1f,\"scan_ms\":%.0f}\n",
-        (double)(now_ns() - f->began_ns) / NS_PER_S, (long long)l->revision, (unsigned long long)f->writes.total,
-        (unsigned long long)f->events.total, (unsigned long long)f->failures, ms(&f->writes, 50), ms(&f->writes, 99),
-        ms(&f->events, 99), ms(&f->scans, 99));
+    printf("{\"seconds\":%.3f,\"writes\":%llu,\"events\":%llu,\"failures\":%llu,\"write_p50_ms\":%.1f,"
+           "\"write_p99_ms\":%.1f,\"event_p99_ms\":%.1f,\"scan_ms\":%.0f}\n",
+           (double)(now_ns() - f->began_ns) / NS_PER_S, (unsigned long long)f->writes.total,
+           (unsigned long long)f->events.total, (unsigned long long)f->failures, ms(&f->writes, 50), ms(&f->writes, 99),
+           ms(&f->events, 99), ms(&f->scans, 99));
     fflush(stdout);
     l->phase = (struct figures){.began_ns = now_ns()};
 }
