@@ -223,6 +223,7 @@ err_t kv_rocksdb_tidy(struct kv_backend *base, uint64_t history_bytes, uint64_t 
     struct rocksdb_backend *const b = kv_rocksdb_self(base);
     err_t err;
 
+    kv_rocksdb_tend_memory(b); /* a restore does no other maintenance, and would keep the smallest write buffers */
     if (kv_task_runs(&b->garbage.task))
         return OK;
     err = kv_task_end(&b->garbage.task);
