@@ -17,8 +17,9 @@ enum {
     SMALL_BYTES = 1024 * 1024,
     KEPT_SHARE = 4,             /* of the memory for a whole response: for the kept pairs of all lists of a loop */
     DEAD_KEYS_MAX = 500,        /* passed before a list gets its end from the count tree */
-    SIZING_KEYS = 2000,         /* scanned per slice of the first pass: about a millisecond, */
+    SIZING_KEYS = 2000,         /* scanned in the first slice of the first pass: about a millisecond, */
     SIZING_BYTES = 1024 * 1024, /* also where values are large: format 1 reads them with their rows */
+    LATER_SIZING_KEYS = 200,    /* a key that changes often costs ten times as much */
     ENDS_BYTES_MAX = 72,        /* of a response, around its pairs */
     STREAM_FIRST_KEYS = 10,
     CHUNK_GAP_BYTES = 4, /* the tag and length of a chunk of 16 KiB to 2 MiB */
@@ -190,12 +191,12 @@ static err_t check_end(struct list_job *l)
 
 /* Sizes one slice. ERR_NOT_FOUND: the end came before keys_max; where that is the count, it is an error, as count and scan of
  * one view agree. */
-static err_t size_some(struct list_job *l, size_t bytes)
+static err_t size_some(struct list_job *l, int keys, size_t bytes)
 {
     uint64_t scanned = 0;
     err_t err = have_scan(l);
 
-    for (int i = 0; err == OK && i < SIZING_KEYS && l->keys < l->keys_max && scanned < bytes; i++) {
+    for (int i = 0; err == OK && i < keys && l->keys < l->keys_max && scanned < bytes; i++) {
         struct kv_pair p;
         struct wire_kv kv;
 
@@ -311,7 +312,7 @@ static bool list_may_go_on(struct list_job *l)
 
 static bool slice_sizing(struct list_job *l)
 {
-    const err_t err = l->keys < l->keys_max ? size_some(l, SIZING_BYTES) : OK;
+    const err_t err = l->keys < l->keys_max ? size_some(l, LATER_SIZING_KEYS, SIZING_BYTES) : OK;
 
     if (err != OK)
         return list_finish(l, err);
@@ -427,7 +428,7 @@ static err_t size_first(struct list_job *l, size_t dead_max)
     if (err != OK)
         return err;
     kv_scan_limit_dead(l->scan, dead_max);
-    err = size_some(l, at_once_bytes(l->job.call));
+    err = size_some(l, SIZING_KEYS, at_once_bytes(l->job.call));
     kv_scan_limit_dead(l->scan, 0);
     if (dead_max == 0)
         return err;
