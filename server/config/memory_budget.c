@@ -6,7 +6,7 @@ enum {
     MIB = 1 << 20,
     PROGRAM_BYTES = 7 * MIB, /* code, stacks, and the buffers of an idle member */
     /* A larger buffer would give fewer and larger files, but more to replay after a crash. */
-    WRITE_BUFFER_MAX = 16 * MIB,
+    WRITE_BUFFER_MAX = 32 * MIB,
     WRITE_BUFFERS = 8, /* four column families, each with one that is being flushed */
     PROPOSAL_COPIES = 4,
     BLOCK_CACHE_MIN = 4 * MIB,

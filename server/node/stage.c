@@ -627,6 +627,8 @@ static bool is_flush_due(struct stage *s, uint64_t persisted, uint64_t now_ms)
         s->unflushed.index = s->applied_index;
         s->unflushed.since_ms = now_ms;
     }
+    if (s->o.tables->ops->is_flushing != NULL && s->o.tables->ops->is_flushing(s->o.tables))
+        return false; /* another flush would add a tiny file to every table */
     return s->applied_index - persisted > s->o.limits.flush_entries ||
            now_ms - s->unflushed.since_ms >= flush_age_ms(s);
 }

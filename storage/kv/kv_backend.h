@@ -103,6 +103,7 @@ struct kv_backend_ops {
     /* The same for one who need not wait for it, as get_persisted will tell. What went wrong is the
      * answer to the next call. */
     err_t (*flush_soon)(struct kv_backend *b);
+    bool (*is_flushing)(struct kv_backend *b); /* also by itself. NULL: a flush takes no time. */
     /* Now and then, while the disk has room: begins what makes reading cheaper or frees disk
      * space, if that is worth it. `history_bytes`: keys and values of the rows that KV_HISTORY has
      * now. `latest_value_bytes`: an upper bound of the values in KV_LATEST. Errors as of flush_soon. NULL: nothing does. */

@@ -213,6 +213,13 @@ static uint64_t flush_bytes_max(struct kv_backend *base)
     return now > full ? now : full;
 }
 
+static bool is_flushing(struct kv_backend *base)
+{
+    uint64_t count = 0;
+
+    return rocksdb_property_int(kv_rocksdb_self(base)->db, "rocksdb.num-running-flushes", &count) == 0 && count > 0;
+}
+
 /* --- writing ------------------------------------------------------------------------------------------- */
 
 /* Whether an SST file could be written now, as far as a small probe file can tell. */
@@ -467,6 +474,7 @@ static const struct kv_backend_ops rocksdb_ops = {
     .iter_free = kv_rocksdb_iter_free,
     .flush = kv_rocksdb_flush,
     .flush_soon = kv_rocksdb_flush_soon,
+    .is_flushing = is_flushing,
     .tidy = kv_rocksdb_tidy,
     .compact_tables = kv_rocksdb_compact_tables,
     .disk_bytes = disk_bytes,

@@ -15,6 +15,8 @@ enum {
     COUNT_READS = rocksdb_enable_count,
     BUFFER_BYTES_MIN = 4 << 20,
     BUSY_BYTES_PER_MS = 8 << 10,
+    SMALL_TABLE_BYTES = 2 << 20,     /* with n times as much, 1/n of that rate is busy, */
+    TABLE_FACTOR_MAX = 16,           /* up to this n */
     BUSY_S = 2,                      /* a short burst does not need larger buffers, and would keep them */
     READ_AHEAD_BYTES_MIN = 16 << 20, /* a smaller database is cached after a thousand gets */
 };
@@ -133,14 +135,16 @@ void kv_buffers_init(struct kv_buffers *w, size_t bytes_max, uint64_t now_ms)
     w->since_ms = w->busy_ms = w->calm_ms = now_ms;
 }
 
-size_t kv_buffers_judge(struct kv_buffers *w, uint64_t now_ms)
+size_t kv_buffers_judge(struct kv_buffers *w, uint64_t table_bytes, uint64_t now_ms)
 {
+    const uint64_t factor =
+        table_bytes < SMALL_TABLE_BYTES ? 1 : min_u64(table_bytes / SMALL_TABLE_BYTES, TABLE_FACTOR_MAX);
     uint64_t elapsed = now_ms - w->since_ms;
     bool busy;
 
     if (elapsed < 500)
         return w->bytes;
-    busy = atomic_exchange_explicit(&w->written, 0, memory_order_relaxed) / elapsed > BUSY_BYTES_PER_MS;
+    busy = atomic_exchange_explicit(&w->written, 0, memory_order_relaxed) / elapsed > BUSY_BYTES_PER_MS / factor;
     w->since_ms = now_ms;
     *(busy ? &w->busy_ms : &w->calm_ms) = now_ms;
     if (now_ms - w->calm_ms > BUSY_S * 1000)
@@ -172,9 +176,11 @@ uint64_t kv_rocksdb_index_bytes(struct kv_backend *base)
 
 void kv_rocksdb_tend_memory(struct rocksdb_backend *b)
 {
-    uint64_t now = clock_coarse_ms();
-    size_t bytes = kv_buffers_judge(&b->buffers, now);
+    uint64_t now = clock_coarse_ms(), table_bytes = 0;
+    size_t bytes;
 
+    (void)rocksdb_property_int_cf(b->db, b->families[KV_KEY_HISTORY], "rocksdb.live-sst-files-size", &table_bytes);
+    bytes = kv_buffers_judge(&b->buffers, table_bytes, now);
     kv_rocksdb_tend_records(b, now);
     if (bytes != b->buffers.bytes)
         resize_buffers(b, bytes);

@@ -10,7 +10,8 @@
  * not needed.
  *
  * Write buffers. Small ones are flushed more often, into more and smaller files, which causes more compaction. At a low
- * write rate that costs little, so they grow only under sustained writes.
+ * write rate that costs little, so they grow only under sustained writes. The more rows a compaction rewrites, the lower
+ * the rate at which they do.
  *
  * The kv_blocks_* and kv_buffers_* functions here take the time as an argument. */
 #ifndef ORLOP_STORAGE_ROCKSDB_MEMORY_H
@@ -50,7 +51,8 @@ void kv_blocks_tend(struct kv_blocks *c, uint64_t index_bytes, uint64_t now_ms);
 /* Whether a database of this size keeps its indexes and filters in the block cache. */
 bool kv_blocks_hold_indexes(const struct kv_blocks *c, uint64_t table_bytes);
 void kv_buffers_init(struct kv_buffers *w, size_t bytes_max, uint64_t now_ms);
-size_t kv_buffers_judge(struct kv_buffers *w, uint64_t now_ms); /* returns the size that they should have */
+/* Returns the size that they should have. `table_bytes`: of key_history, which grows with the number of rows. */
+size_t kv_buffers_judge(struct kv_buffers *w, uint64_t table_bytes, uint64_t now_ms);
 
 /* The size of the indexes and filters outside the block cache. */
 uint64_t kv_rocksdb_index_bytes(struct kv_backend *b);

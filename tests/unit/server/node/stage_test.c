@@ -154,6 +154,31 @@ Test(stage, a_quiet_store_is_flushed_after_a_minute_per_megabyte_and_an_idle_one
     rig_free(g);
 }
 
+static bool always(struct kv_backend *b)
+{
+    (void)b;
+    return true;
+}
+
+Test(stage, no_flush_is_started_while_one_runs)
+{
+    struct rig *const g = rig_new(1);
+    const struct kv_backend_ops *const ops = g->place.b.tables->ops;
+    struct kv_backend_ops counting = *ops;
+
+    counting.flush_soon = count_flush;
+    counting.is_flushing = always;
+    g->place.b.tables->ops = &counting;
+    put(g, 8);
+    rig_pass(g, 90000);
+    cr_expect_eq(flushes, 0);
+    counting.is_flushing = NULL;
+    rig_pass(g, 2000);
+    cr_expect_eq(flushes, 1);
+    g->place.b.tables->ops = ops;
+    rig_free(g);
+}
+
 static void receive_entry(struct rig *g, uint64_t commit)
 {
     const uint64_t last = g->n->status.last_index;

@@ -91,7 +91,7 @@ static uint64_t write_for(struct kv_buffers *w, uint64_t now_ms, unsigned tenths
     while (tenths-- > 0) {
         now_ms += 100;
         atomic_fetch_add(&w->written, much ? MIB : 0);
-        w->bytes = kv_buffers_judge(w, now_ms);
+        w->bytes = kv_buffers_judge(w, 0, now_ms);
     }
     return now_ms;
 }
@@ -111,6 +111,20 @@ Test(rocksdb_memory, write_buffers_are_large_while_much_is_written)
     cr_expect_eq(w.bytes, 16 * MIB, "a pause");
     write_for(&w, now, 20, false);
     cr_expect_eq(w.bytes, 4 * MIB);
+}
+
+Test(rocksdb_memory, write_buffers_of_many_rows_grow_at_a_lower_rate)
+{
+    for (uint64_t table_bytes = MIB; table_bytes <= 32 * MIB; table_bytes *= 32) {
+        struct kv_buffers w = {0};
+
+        kv_buffers_init(&w, 16 * MIB, 0);
+        for (uint64_t now_ms = 1000; now_ms <= 5000; now_ms += 1000) {
+            atomic_fetch_add(&w.written, MIB);
+            w.bytes = kv_buffers_judge(&w, table_bytes, now_ms);
+        }
+        cr_expect_eq(w.bytes, table_bytes == MIB ? 4 * MIB : 16 * MIB);
+    }
 }
 
 Test(rocksdb_memory, small_write_buffers_stay_as_they_are)
