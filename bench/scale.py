@@ -178,15 +178,16 @@ class Scale:
         self.read_figures()
 
     def turn_backup_on(self) -> None:
-        """After the fill, so that the first base backup is of the whole store. Old ones and a test restore would not fit the disk."""
+        """After the fill, which it would slow down. Old base backups and a test restore would not fit the disk."""
         os.mkdir(f"{self.directory}/backup")
         for m in self.members:
             m.end(signal.SIGTERM)
             m.flags += [f"--backup-target=file://{self.directory}/backup", "--backup-retention=0", "--backup-verify-interval=0"]
             m.start()
+        self.note(f"The first base backup took {self.until('the first base backup', self.base_backups):.0f} s, without load.")
 
-    def base_backups(self) -> list[str]:
-        return glob.glob(f"{self.directory}/backup/*/*/copy-*")
+    def base_backups(self) -> set[str]:
+        return set(glob.glob(f"{self.directory}/backup/*/*/copy-*"))
 
     def tend_compaction(self) -> None:
         """As kube-apiserver does, to the revision of one period ago."""
@@ -201,19 +202,12 @@ class Scale:
             self.period_began, self.revision = time.monotonic(), self.leader().metric(REVISION)
 
     def through_compaction(self, name: str) -> None:
-        """The phase lasts at least one period."""
-        count, end = len(self.compaction_seconds), time.monotonic() + self.o.history_seconds
-        self.until(name, lambda: len(self.compaction_seconds) > count and not self.compaction and time.monotonic() >= end)
+        """The phase goes on for a while, as RocksDB frees the space later."""
+        count = len(self.compaction_seconds)
+        self.until(name, lambda: len(self.compaction_seconds) > count)
+        self.go_on(name, self.o.history_seconds / 5)
+        self.until(name, lambda: not self.compaction)
         self.end_phase(name)
-
-    def first_phase(self) -> None:
-        """The first compaction removes the first versions of all pods."""
-        self.period_began, self.revision = time.monotonic(), self.leader().metric(REVISION)
-        if self.o.server == "etcd":
-            self.through_compaction("compaction of the rollout")
-            return
-        self.until("the first base backup", lambda: self.base_backups() and self.compaction_seconds and not self.compaction)
-        self.end_phase("full base backup, and compaction of the rollout")
 
     def crash(self) -> None:
         m = self.leader()
@@ -247,7 +241,8 @@ class Scale:
         """Beside a copy of the result. Both start with the page cache as it is, and end with a sync."""
         m, copy = self.leader(), f"{self.directory}/copy"
         self.note(f"The target has {len(self.base_backups())} base backups, and {allocated_bytes(f'{self.directory}/backup') / GB:.1f} GB.")
-        self.load.kill()
+        for client in filter(None, (self.load, self.compaction)):
+            client.kill()
         for each in self.members:
             each.end(signal.SIGTERM)
             shutil.rmtree(each.data)
@@ -265,9 +260,15 @@ class Scale:
         self.fill()
         if self.o.server == "orlop":
             self.turn_backup_on()
+        first_backups = self.base_backups()
+        self.period_began, self.revision = time.monotonic(), self.leader().metric(REVISION)
         self.begin_phase()
-        self.first_phase()
-        self.through_compaction("a routine compaction")
+        self.go_on("steady load", self.o.history_seconds - 2)
+        self.end_phase("steady load")
+        self.through_compaction("compaction of the rollout")
+        self.through_compaction("routine compactions")
+        if first_backups:
+            self.note(f"The base backup that the log has started is {'' if self.base_backups() - first_backups else 'not '}complete.")
         self.crash()
         if len(self.members) > 1:
             self.replace()
