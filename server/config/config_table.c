@@ -118,7 +118,7 @@ const struct config_flag config_table[] = {
            "serves. LeaseCheckpoint replicates the remaining TTL of long leases every five minutes; without it, a "
            "new leader resets every lease to its full TTL. SetMemberLocalAddr connects to peers from the first "
            "advertised peer URL that is an IP address. FastLeaseKeepAlive, PriorityRequest and "
-           "LeaseCheckpointPersist are always on, and the last two gates have no effect."),
+           "LeaseCheckpointPersist are always on. The other gates have no effect; defragmentation never blocks."),
     MEMBER("config-file", TYPE_STR, config_file, "", true,
            "Path to a YAML or JSON configuration file; other flags and environment variables are then ignored.",
            KEY("")),
