@@ -268,7 +268,7 @@ class Scale:
         self.through_compaction("compaction of the rollout")
         self.through_compaction("routine compactions")
         if first_backups:
-            self.note(f"The base backup that the log has started is {'' if self.base_backups() - first_backups else 'not '}complete.")
+            self.note(f"{'A' if self.base_backups() - first_backups else 'No'} further base backup was completed under the load.")
         self.crash()
         if len(self.members) > 1:
             self.replace()
