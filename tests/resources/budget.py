@@ -28,8 +28,9 @@ def a_lease_takes_only_as_many_keys_as_can_expire_within_the_budget():
         expect_ok([c.call(PUT, put("other", lease=8))])
         member.restart()
     with channel(member) as c:
-        again = c.call_all(PUT, (put(f"/after-restart/{i}", lease=7) for i in range(1500)), at_once=50)
-        expect("this lease has too many keys" in again[-1].error, "a restart makes the lease look empty")
+        c.call_all(PUT, (put(f"/after-restart/{i}", lease=7) for i in range(1500)), at_once=50)
+        # One of these started a check, which the later ones may have overtaken.
+        expect("this lease has too many keys" in c.call(PUT, put("last", lease=7)).error, "a restart makes the lease look empty")
         expect_ok([c.call(REVOKE, number(1, 7))])
         expect_equal(key_count(member), 1, "keys after the revoke")
         grant(c, 7)
