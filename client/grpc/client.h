@@ -38,8 +38,8 @@ struct client_status {
     bool foreign;
     /* nobody listens at any endpoint: of use to who knows endpoints alone, see endpoints.h */
     bool absent;
-    bool
-        pending; /* the embedded member will serve again: it is joining, or another process takes a shared store over */
+    /* the embedded member will serve soon: it is joining, or another process takes a shared store over */
+    bool pending;
 };
 
 struct client_loop;
