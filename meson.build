@@ -14,6 +14,27 @@ add_project_arguments(cc.get_supported_arguments(
     '-Wstrict-prototypes', '-Wmissing-prototypes', '-Wimplicit-fallthrough', '-Wformat=2', '-fno-common',
     '-fno-omit-frame-pointer'), language: 'c')
 
+fs = import('fs')
+if get_option('b_sanitize') == 'none'
+    foreach line : fs.read('deploy/hardening.txt').split('\n')
+        if line.startswith('-') and cc.has_multi_arguments('-Werror', line)
+            add_project_arguments(line, language: 'c')
+        endif
+    endforeach
+    if get_option('optimization') not in ['0', 'plain']
+        add_project_arguments('-U_FORTIFY_SOURCE', '-D_FORTIFY_SOURCE=3', language: 'c')
+    endif
+else
+    # Hardening would hide from the sanitizers what they look for.
+    add_project_arguments('-fno-sanitize-recover=all', language: 'c')
+endif
+add_project_link_arguments('-Wl,-z,relro,-z,now,-z,noexecstack,--build-id', language: 'c')
+
+# Line numbers for the stack of a crash. Packaging moves them to separate files.
+if not get_option('debug')
+    add_project_arguments('-g1', '-fdebug-prefix-map=' + meson.global_build_root() + '=.', language: 'c')
+endif
+
 # Dates after 2038. The libraries may still have a 32-bit time_t, so never pass a time_t or a timeval to one.
 if host_machine.cpu_family() == 'arm'
     add_project_arguments('-D_TIME_BITS=64', language: 'c')
@@ -48,7 +69,6 @@ resolv_dep = cc.find_library('resolv')
 curl_headers_dep = dependency('libcurl', include_type: 'system').partial_dependency(compile_args: true, includes: true)
 criterion_dep = dependency('criterion', include_type: 'system', required: get_option('tests'))
 
-fs = import('fs')
 foreach folder : ['base', 'base/cli', 'admin', 'proto', 'raft', 'storage', 'watch', 'server/auth', 'server/apply', 'server/etcd', 'server/dir', 'server/node', 'server/join', 'server/publisher', 'server/backup',
     'server/net', 'server/peers', 'server/log', 'server/config', 'server/usage', 'server/rpc', 'server/gateway', 'server/dashboard', 'client/grpc', 'server', 'server/builder', 'server/utl', 'server/start', 'client', 'client/ctl', 'bench', 'tests']
     subdir(folder)

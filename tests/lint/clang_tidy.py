@@ -11,6 +11,7 @@ from unchanged import Unchanged, content
 
 FINDING = re.compile(r"^(.+?):(\d+):\d+: (?:warning|error): (.*)$", re.M)
 DEFINED = re.compile(r" -D\S+")
+NEWER_THAN_CLANG = re.compile(r" -f(trivial-auto-var-init|strict-flex-arrays|zero-init-padding-bits)=\w+")
 
 
 def not_built(rows: list[dict[str, str]]) -> list[dict[str, str]]:
@@ -45,7 +46,7 @@ def findings(path: str, rows: list[dict[str, str]], known: Unchanged) -> list[st
         return []
     with tempfile.TemporaryDirectory() as folder:
         with open(os.path.join(folder, "compile_commands.json"), "w", encoding="utf-8") as f:
-            json.dump(rows, f)
+            json.dump([row | {"command": NEWER_THAN_CLANG.sub("", row["command"])} for row in rows], f)
         command = ["clang-tidy", "-quiet", "-p", folder, "--extra-arg=-Wno-unknown-warning-option", path]
         done = subprocess.run(command, cwd=ROOT, capture_output=True, text=True)
     found = [f"{os.path.relpath(os.path.join(known.build, file), ROOT)}:{line}: {text}"
