@@ -34,7 +34,7 @@ bool server_auto_join_handle(struct server_auto_join *a, struct peer_request *r)
     struct buf body = {0};
     bool may_be_client;
 
-    if (a == NULL || a->stopped || !bytes_eq(r->path, BYTES_LIT(JOIN_PATH)))
+    if (a == NULL || a->stopped)
         return false;
     may_be_client = shared_ca_refuses(a->o.shared_ca, a->o.node, now_ms(a), r);
     join_link_reply(

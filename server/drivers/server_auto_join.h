@@ -21,7 +21,7 @@ struct server_auto_join_options { /* all borrowed */
 
 /* NULL: the flag is off. The functions below accept that, except the two for metrics. */
 struct server_auto_join *server_auto_join_new(const struct server_auto_join_options *o);
-/* False: not a request for this module, and not answered. */
+/* Serves ROUTE_AUTO_JOIN. False: `a` is NULL or stopped, and the request is not answered. */
 bool server_auto_join_handle(struct server_auto_join *a, struct peer_request *r);
 /* What keeps the member from serving as a voter; NULL: nothing that --auto-join knows of. */
 const char *server_auto_join_status(const struct server_auto_join *a);

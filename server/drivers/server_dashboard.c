@@ -167,14 +167,9 @@ static void state_page(const struct server_dashboard *d, const struct dashboard_
     struct dashboard_facts f = complete(d, facts);
     const struct auth_user *user;
     struct buf body = {0};
-    enum status status;
+    const enum status status = rpc_http_user(rpc, r, &user);
 
-    if (f.node == NULL) {
-        refuse(r, 503, "this member is starting");
-        return;
-    }
-    status = rpc_http_user(rpc, r, &user);
-    if (status != STATUS_OK) {
+    if (status != STATUS_OK) { /* the token has just expired */
         refuse(r, 401, status_text(status));
         return;
     }
@@ -192,30 +187,16 @@ static void key_page(const struct server_dashboard *d, struct http_request *r)
         refuse(r, 403, "keys are hidden because clients need a certificate: use https in every --listen-metrics-urls");
 }
 
-static bool is_call(struct bytes path, bool *of_keys)
-{
-    *of_keys = bytes_eq(path, BYTES_LIT("/v3/kv/range"));
-    return *of_keys || bytes_eq(path, BYTES_LIT("/v3/auth/authenticate"));
-}
-
 bool server_dashboard_page(struct server_dashboard *d, const struct dashboard_facts *facts, struct rpc_server *rpc,
-                           struct http_request *r)
+                           enum route_id route, struct http_request *r)
 {
-    bool is_state = bytes_eq(r->path, BYTES_LIT("/dashboard.json")), of_keys, calls = is_call(r->path, &of_keys);
-
-    if (!d->o.config->enable_dashboard)
-        return false;
-    if (!is_state && !calls)
-        return dashboard_page(r);
-    if (!server_dashboard_host_is_safe(d->o.config, r->host))
-        refuse(r, 421, "this host name is not allowed: use an IP address or https, or add it to --host-whitelist");
-    else if (is_state)
+    if (route == ROUTE_DASHBOARD_STATE)
         state_page(d, facts, rpc, r);
-    else if (facts->node == NULL)
-        refuse(r, 503, "this member is starting");
-    else if (of_keys)
+    else if (route == ROUTE_DASHBOARD_RANGE)
         key_page(d, r);
-    else
+    else if (route == ROUTE_DASHBOARD_LOGIN)
         gateway_handle(d->gateway, r);
+    else
+        return dashboard_page(r);
     return true;
 }

@@ -30,9 +30,9 @@ void server_dashboard_sample(struct server_dashboard *d, const struct dashboard_
  * the peers poll too often for that. */
 void server_dashboard_report(const struct server_dashboard *d, const struct dashboard_facts *facts, bool for_client,
                              struct buf *out);
-/* facts->node NULL: the member has not started yet. False: not one of its pages. */
+/* For an admitted request. False: not one of its pages. */
 bool server_dashboard_page(struct server_dashboard *d, const struct dashboard_facts *facts, struct rpc_server *rpc,
-                           struct http_request *r);
+                           enum route_id route, struct http_request *r);
 /* Whether a request to a metrics listener may see keys or their prefixes, by the rule against DNS rebinding above. */
 bool server_dashboard_host_is_safe(const struct config *c, struct bytes host);
 /* False: the metrics listeners lack the client certificates that protect the keys. */

@@ -616,25 +616,22 @@ static void render(void *ctx, bool client, struct buf *out)
 
 /* --- pages of our own ------------------------------------------------------------------------------------------------ */
 
-/* On a client's listener for those who may read every key; the other is protected by its address
- * and certificates. True: it was refused. */
-static bool refuses(struct server_http *h, bool client, struct http_request *r)
+static bool refuse(struct http_request *r, int status, const char *why)
 {
-    const struct auth_user *user = NULL;
-    enum status status = STATUS_OK;
+    http_reply(r, status, "text/plain; charset=utf-8", "X-Content-Type-Options: nosniff\r\n", bytes_str(why));
+    return false;
+}
 
-    if (!client && !server_dashboard_host_is_safe(h->o.config, r->host)) {
-        http_reply(r, 421, "text/plain; charset=utf-8", "X-Content-Type-Options: nosniff\r\n",
-                   BYTES_LIT("open this page by IP address, over https, or by a host name in --host-whitelist\n"));
-        return true;
-    }
-    if (client && auth_enabled(h))
-        status = rpc_http_user(h->rpc, r, &user);
-    if (status == STATUS_OK && (user == NULL || auth_user_may(user, AUTH_READ, BYTES_LIT("\0"), BYTES_LIT("\0"))))
-        return false;
-    http_reply(r, status == STATUS_OK ? 403 : 401, "text/plain; charset=utf-8", "X-Content-Type-Options: nosniff\r\n",
-               bytes_str(status_text(status == STATUS_OK ? STATUS_AUTH_DENIED : status)));
-    return true;
+static bool admit(void *ctx, bool client, const struct http_route *route, struct http_request *r)
+{
+    const struct server_http *h = ctx;
+
+    if (!client && route->rule != FOR_ANYONE && !server_dashboard_host_is_safe(h->o.config, r->host))
+        return refuse(r, 421,
+                      "this host name is not allowed: use an IP address or https, or add it to --host-whitelist");
+    if (h->node == NULL)
+        return route->rule == FOR_ANYONE || refuse(r, 503, "this member is starting");
+    return rpc_admit_route(h->rpc, route, r, NULL);
 }
 
 static struct dashboard_facts facts(struct server_http *h)
@@ -654,36 +651,36 @@ static struct dashboard_facts facts(struct server_http *h)
     };
 }
 
-/* On a metrics listener it is part of the dashboard. */
-static bool clients_page(struct server_http *h, bool client, const struct dashboard_facts *f, struct http_request *r)
-{
-    if (h->node == NULL || !bytes_eq(r->path, BYTES_LIT("/orlop/clients")) ||
-        !(client || (h->o.config->enable_dashboard && server_dashboard_shows_keys(h->o.config))))
-        return false;
-    if ((client || !refuses(h, false, r)) && !refuses(h, true, r))
-        clients_page_serve(&h->clients_page, f, r);
-    return true;
-}
-
-static bool own_page(void *ctx, bool client, struct http_request *r)
+static bool own_page(void *ctx, enum route_id route, struct http_request *r)
 {
     struct server_http *h = ctx;
     const struct dashboard_facts f = facts(h);
-    const bool of_quotas = client && bytes_eq(r->path, BYTES_LIT("/orlop/quotas"));
     struct buf body = {0};
 
-    if (clients_page(h, client, &f, r) || (!client && server_dashboard_page(h->dashboard, &f, h->rpc, r)))
+    switch (route) {
+    case ROUTE_CLIENTS:
+    case ROUTE_DASHBOARD_CLIENTS:
+        if (route == ROUTE_DASHBOARD_CLIENTS && !server_dashboard_shows_keys(h->o.config))
+            return false;
+        clients_page_serve(&h->clients_page, &f, r);
         return true;
-    if (client && h->node != NULL && bytes_eq(r->path, BYTES_LIT("/orlop/status")))
+    case ROUTE_STATUS:
+        if (h->node == NULL)
+            return false;
         server_dashboard_report(h->dashboard, &f, true, &body);
-    else if (!of_quotas && (h->o.usage == NULL || !bytes_eq(r->path, BYTES_LIT("/orlop/usage"))))
-        return false;
-    else if (refuses(h, client, r))
-        return true;
-    else if (of_quotas)
+        break;
+    case ROUTE_QUOTAS:
         quotas_json(h->o.quotas, &body);
-    else
+        break;
+    case ROUTE_USAGE:
+    case ROUTE_METRICS_USAGE:
+        if (h->o.usage == NULL)
+            return false;
         usage_json(h->o.usage, &body);
+        break;
+    default:
+        return server_dashboard_page(h->dashboard, &f, h->rpc, route, r);
+    }
     http_reply(r, 200, "application/json", "Cache-Control: no-store\r\n", buf_bytes(&body));
     buf_deinit(&body);
     return true;
@@ -713,14 +710,14 @@ void server_http_sample(struct server_http *h)
     server_dashboard_sample(h->dashboard, &f);
 }
 
-bool server_http_peer_page(void *ctx, struct bytes path, struct buf *out)
+bool server_http_peer_page(void *ctx, enum route_id route, struct buf *out)
 {
     struct server_http *h = ctx;
     const struct dashboard_facts f = facts(h);
 
-    if (bytes_eq(path, BYTES_LIT("/orlop/status")))
+    if (route == ROUTE_PEER_STATUS)
         server_dashboard_report(h->dashboard, &f, false, out);
-    else if (bytes_eq(path, BYTES_LIT("/orlop/clients")))
+    else if (route == ROUTE_PEER_CLIENTS)
         clients_page_for_peer(&h->clients_page, &f, out);
     else
         return false;
@@ -742,10 +739,12 @@ struct server_http *server_http_new(const struct server_http_options *o)
                   .raft_status = raft_status_json,
                   .revision = revision,
                   .metrics = render,
+                  .admit = admit,
                   .own = own_page,
                   .waits_for = waits_for,
                   .awaited_peer = awaited_peer,
                   .ctx = h},
+        .has_dashboard = o->config->enable_dashboard,
     };
 
     h->o = *o;
@@ -792,7 +791,7 @@ void server_http_attach(struct server_http *h, struct node *node, struct rpc_ser
     h->rpc = rpc;
     h->store = store;
     h->peer_wait_ends_ms = runtime_now_ms(h->o.runtime) + PEER_WAIT_MS;
-    rpc_server_attach_pages(rpc, endpoints_client(h->endpoints));
+    rpc_server_attach_pages(rpc, endpoints_grpc(h->endpoints));
     set_constants(h);
     stats = stage_stats(store->booted.stage);
     times = node_times(node);

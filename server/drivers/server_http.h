@@ -5,6 +5,7 @@
 
 #include "server/config/config.h"
 #include "server/drivers/server_boot.h"
+#include "server/net/http/route_table.h"
 #include "server/pages/endpoints.h"
 #include "server/peers/peers.h"
 #include "server/rpc/rpc.h"
@@ -53,7 +54,7 @@ void server_http_attach_auto_join(struct server_http *h, const struct server_aut
 enum { SERVER_HTTP_SAMPLE_MS = 2000 };
 void server_http_sample(struct server_http *h);
 /* For server_peers_attach_pages(); `ctx` is the server_http. */
-bool server_http_peer_page(void *ctx, struct bytes path, struct buf *out);
+bool server_http_peer_page(void *ctx, enum route_id route, struct buf *out);
 void server_http_free(struct server_http *h); /* NULL is fine */
 struct http_options server_http_client(struct server_http *h);
 struct http_options server_http_metrics(struct server_http *h);

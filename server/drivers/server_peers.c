@@ -37,7 +37,7 @@ struct server_peers {
     bool uses_witness;
     void (*removed)(void *ctx);
     void *ctx;
-    bool (*page)(void *page_ctx, struct bytes path, struct buf *out);
+    bool (*page)(void *page_ctx, enum route_id route, struct buf *out);
     void *page_ctx;
 };
 
@@ -403,22 +403,6 @@ static void hash_kv_page(struct server_peers *p, struct peer_request *r)
 
 /* --- what peers ask for ------------------------------------------------------------------------------------------------- */
 
-static bool is(struct bytes a, const char *text)
-{
-    return bytes_eq(a, bytes_str(text));
-}
-
-/* What only members of this cluster ask each other. NULL: fine. A snapshot may come from a leader
- * that this member, being behind, has never heard of; raft judges it by its term. */
-static const char *refuses_stranger(const struct server_peers *p, const struct peer_request *r)
-{
-    if (!is_of_cluster(p, r))
-        return "cluster ID mismatch";
-    if (is(r->path, "/orlop/snapshot/offer") || cluster_info_member(node_cluster(p->node), r->from) != NULL)
-        return NULL;
-    return "unknown member";
-}
-
 void server_peers_attach_auto_join(struct server_peers *p, struct server_auto_join *a)
 {
     p->auto_join = a;
@@ -445,46 +429,22 @@ static void backup_page(const struct server_peers *p, struct peer_request *r)
     buf_deinit(&health);
 }
 
-void server_peers_attach_pages(struct server_peers *p, bool (*page)(void *ctx, struct bytes path, struct buf *out),
+void server_peers_attach_pages(struct server_peers *p, bool (*page)(void *ctx, enum route_id route, struct buf *out),
                                void *ctx)
 {
     p->page = page;
     p->page_ctx = ctx;
 }
 
-static void attached_page(const struct server_peers *p, struct peer_request *r)
+static void attached_page(const struct server_peers *p, enum route_id route, struct peer_request *r)
 {
     struct buf json = {0};
 
-    if (p->page(p->page_ctx, r->path, &json))
+    if (p->page(p->page_ctx, route, &json))
         reply_json(r, &json);
     else
         reply_text(r, 404, "404 page not found");
 }
-
-static void handle_own(struct server_peers *p, struct peer_request *r)
-{
-    const char *refusal = refuses_stranger(p, r);
-
-    if (refusal != NULL)
-        reply_text(r, 412, refusal);
-    else if (is(r->path, "/orlop/snapshot"))
-        question(p, r, ASK_SNAPSHOT, r->body);
-    else if (is(r->path, "/orlop/snapshot/offer"))
-        question(p, r, ASK_SNAPSHOT_OFFER, r->body);
-    else if (is(r->path, "/orlop/snapshot/chunk"))
-        question(p, r, ASK_SNAPSHOT_CHUNK, r->body);
-    else if (is(r->path, "/orlop/backup"))
-        backup_page(p, r);
-    else if (is(r->path, "/orlop/state-marks"))
-        question(p, r, ASK_MARKS, r->body);
-    else if (is(r->path, "/orlop/marks"))
-        question(p, r, ASK_CHAIN, r->body);
-    else
-        attached_page(p, r);
-}
-
-static const char promote_path[] = "/members/promote/";
 
 /* An orlop member has checked its client before it forwards a promotion. That client may have used a certificate, or a
  * token that only that member knows. */
@@ -493,27 +453,6 @@ static bool is_from_orlop_member(const struct server_peers *p, const struct peer
     const struct member_info *sender = cluster_info_member(node_cluster(p->node), r->from);
 
     return is_of_cluster(p, r) && sender != NULL && sender->incarnation != 0 && r->from != p->store->booted.member_id;
-}
-
-static void promote_if_root(struct server_peers *p, struct peer_request *r)
-{
-    const struct bytes id = bytes_of(r->path.data + sizeof promote_path - 1, r->path.len - (sizeof promote_path - 1));
-    enum status status = rpc_check_root_token(p->rpc, r->authorization);
-    bool is_anonymous = status == STATUS_AUTH_USER_EMPTY || status == STATUS_AUTH_BAD_TOKEN;
-
-    if (status == STATUS_OK || (is_anonymous && is_from_orlop_member(p, r)))
-        question(p, r, ASK_PROMOTE, id);
-    else
-        reply_text(r, is_anonymous ? 401 : 403, status_text(status));
-}
-
-/* The member that issued the token may have applied the login before this one has. */
-static void promote_page(struct server_peers *p, struct peer_request *r)
-{
-    if (rpc_check_root_token(p->rpc, r->authorization) == STATUS_AUTH_BAD_TOKEN)
-        after_read(p, r, promote_if_root);
-    else
-        promote_if_root(p, r);
 }
 
 static bool upload(void *ctx, struct peer_request *r, struct bytes part)
@@ -532,59 +471,131 @@ static void snapshot_is_here(void *ctx, struct peer_request *r, struct bytes mes
     question(ctx, r, ASK_SNAPSHOT_DB, message);
 }
 
-/* The method that a page of etcd's is asked with. NULL: any. */
-static const char *method_of(const struct peer_request *r)
+static void serve(struct server_peers *p, const struct http_route *route, struct peer_request *r)
 {
-    static const char *const pages[][2] = {
-        {"/version", "GET"},           {"/members", "GET"}, {"/members/hashkv", "GET"},
-        {"/downgrade/enabled", "GET"}, {"/leases", "POST"}, {"/leases/internal", "POST"},
+    static const struct {
+        enum route_id route;
+        enum node_question kind;
+    } questions[] = {
+        {ROUTE_PEER_VERSION, ASK_MEMBER_VERSION},
+        {ROUTE_LEASE_RENEW, ASK_LEASE_RENEW},
+        {ROUTE_LEASE_TTL, ASK_LEASE_TTL},
+        {ROUTE_SNAPSHOT, ASK_SNAPSHOT},
+        {ROUTE_SNAPSHOT_OFFER, ASK_SNAPSHOT_OFFER},
+        {ROUTE_SNAPSHOT_CHUNK, ASK_SNAPSHOT_CHUNK},
+        {ROUTE_MARKS, ASK_MARKS},
+        {ROUTE_CHAIN, ASK_CHAIN},
     };
 
-    for (size_t i = 0; i < ARRAY_LEN(pages); i++) {
-        if (is(r->path, pages[i][0]))
-            return pages[i][1];
+    for (size_t i = 0; i < ARRAY_LEN(questions); i++) {
+        if (questions[i].route == route->id) {
+            question(p, r, questions[i].kind, r->body);
+            return;
+        }
     }
-    return NULL;
+    switch (route->id) {
+    case ROUTE_MEMBERS:
+        members_page(p, r);
+        break;
+    case ROUTE_HASH_KV:
+        hash_kv_page(p, r);
+        break;
+    case ROUTE_PROMOTE:
+        question(p, r, ASK_PROMOTE, bytes_of(r->path.data + strlen(route->path), r->path.len - strlen(route->path)));
+        break;
+    case ROUTE_DOWNGRADE:
+        after_read(p, r, downgrade_page);
+        break;
+    case ROUTE_RAFT_SNAPSHOT:
+        snapshot_in_end(p->snapshot_in, r, snapshot_is_here, p);
+        break;
+    case ROUTE_BACKUP:
+        backup_page(p, r);
+        break;
+    case ROUTE_AUTO_JOIN:
+        if (!server_auto_join_handle(p->auto_join, r))
+            reply_text(r, 404, "this member runs without --auto-join");
+        break;
+    case ROUTE_RECOVER_ORDER:
+    case ROUTE_RECOVER_REPORT:
+    case ROUTE_RECOVER_TARGET:
+    case ROUTE_RECOVER_BACKUP:
+        server_recover_handle(p->recover, route->id, r);
+        break;
+    default:
+        attached_page(p, route->id, r);
+    }
+}
+
+struct refusal {
+    int http_status;
+    const char *text; /* NULL: the caller is admitted */
+};
+
+static struct refusal judge_promoter(const struct server_peers *p, const struct peer_request *r)
+{
+    const enum status status = rpc_check_root_token(p->rpc, r->authorization);
+    const bool is_anonymous = status == STATUS_AUTH_USER_EMPTY || status == STATUS_AUTH_BAD_TOKEN;
+
+    if (status == STATUS_OK || (is_anonymous && is_from_orlop_member(p, r)))
+        return (struct refusal){0};
+    return (struct refusal){is_anonymous ? 401 : 403, status_text(status)};
+}
+
+static struct refusal judge(const struct server_peers *p, enum route_rule rule, struct peer_request *r)
+{
+    switch (rule) {
+    case FOR_CLUSTER:
+    case FOR_MEMBER:
+        if (!is_of_cluster(p, r))
+            return (struct refusal){412, "cluster ID mismatch"};
+        if (rule == FOR_MEMBER && cluster_info_member(node_cluster(p->node), r->from) == NULL)
+            return (struct refusal){412, "unknown member"};
+        return (struct refusal){0};
+    case FOR_PROMOTER:
+        return judge_promoter(p, r);
+    case FOR_OPERATOR:
+        return (struct refusal){403, server_recover_refusal(p->recover, r)};
+    default:
+        assert(rule == FOR_ANYONE || rule == FOR_RAFT || rule == FOR_JOINER);
+        return (struct refusal){0};
+    }
+}
+
+static void admit(struct server_peers *p, struct peer_request *r)
+{
+    const struct http_route *route = route_find(ON_PEER, r->method, r->path);
+    const struct refusal refusal = judge(p, route->rule, r);
+    char address[PEER_ADDRESS_BYTES];
+
+    if (route->audit != AUDIT_NONE) {
+        peer_request_address(r, address);
+        rpc_audit_route(
+            p->rpc, route,
+            &(struct route_use){.method = r->method, .path = r->path, .remote = address, .refusal = refusal.text});
+    }
+    if (refusal.text != NULL)
+        reply_text(r, refusal.http_status, refusal.text);
+    else
+        serve(p, route, r);
 }
 
 static void handle(void *ctx, struct peer_request *r)
 {
-    static const char own[] = "/orlop/";
     struct server_peers *p = ctx;
-    const char *method = method_of(r);
+    const struct http_route *route = route_find(ON_PEER, r->method, r->path);
     char allow[64];
 
-    if (method != NULL && !is(r->method, method)) {
-        snprintf(allow, sizeof allow, "Allow: %s\r\nX-Content-Type-Options: nosniff\r\n", method);
+    if (!route_takes_method(route, r->method)) {
+        snprintf(allow, sizeof allow, "Allow: %s\r\nX-Content-Type-Options: nosniff\r\n", route->method);
         peer_request_reply(r, 405, "text/plain; charset=utf-8", allow, BYTES_LIT("Method Not Allowed\n"));
-        return;
-    }
-    if (server_auto_join_handle(p->auto_join, r))
-        return;
-    if (p->node != NULL && p->recover != NULL && server_recover_handle(p->recover, r))
-        return;
-    if (p->node == NULL)
+    } else if (p->node == NULL) {
         reply_text(r, 503, "the member is not running");
-    else if (is(r->path, "/version"))
-        question(p, r, ASK_MEMBER_VERSION, (struct bytes){0});
-    else if (is(r->path, "/members"))
-        members_page(p, r);
-    else if (is(r->path, "/members/hashkv"))
-        hash_kv_page(p, r);
-    else if (is(r->path, "/downgrade/enabled"))
-        after_read(p, r, downgrade_page);
-    else if (is(r->path, "/raft/snapshot"))
-        snapshot_in_end(p->snapshot_in, r, snapshot_is_here, p);
-    else if (is(r->path, "/leases"))
-        question(p, r, ASK_LEASE_RENEW, r->body);
-    else if (is(r->path, "/leases/internal"))
-        question(p, r, ASK_LEASE_TTL, r->body);
-    else if (r->path.len > sizeof own - 1 && memcmp(r->path.data, own, sizeof own - 1) == 0)
-        handle_own(p, r);
-    else if (r->path.len > sizeof promote_path - 1 && bytes_start_with(r->path, bytes_str(promote_path)))
-        promote_page(p, r);
-    else
-        reply_text(r, 404, "404 page not found");
+    } else if (route->rule == FOR_PROMOTER && rpc_check_root_token(p->rpc, r->authorization) == STATUS_AUTH_BAD_TOKEN) {
+        after_read(p, r, admit); /* the member that issued the token may have applied the login first */
+    } else {
+        admit(p, r);
+    }
 }
 
 static bool receive(void *ctx, struct raft_message *m)

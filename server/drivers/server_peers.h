@@ -10,6 +10,7 @@
 #include "server/drivers/server_boot.h"
 #include "server/drivers/server_ports.h"
 #include "server/metrics/snapshot_stats.h"
+#include "server/net/http/route_table.h"
 #include "server/peers/peers.h"
 
 struct rpc_server;
@@ -42,7 +43,7 @@ void server_peers_attach_auto_join(struct server_peers *p, struct server_auto_jo
 void server_peers_attach_backup(struct server_peers *p, const struct server_backup *backup); /* borrowed, or NULL */
 void server_peers_attach_recover(struct server_peers *p, const struct server_recover *r);    /* borrowed */
 /* `page` appends the JSON response to a member's POST of that path, or returns false. Attach it before the loop runs. */
-void server_peers_attach_pages(struct server_peers *p, bool (*page)(void *ctx, struct bytes path, struct buf *out),
+void server_peers_attach_pages(struct server_peers *p, bool (*page)(void *ctx, enum route_id route, struct buf *out),
                                void *ctx);
 void server_peers_stop(struct server_peers *p);  /* everything is dropped; the node may go */
 void server_peers_close(struct server_peers *p); /* NULL is fine */

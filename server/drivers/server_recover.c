@@ -229,26 +229,23 @@ static bool is_authorised(const struct server_recover *s)
            !(node_auth(s->node)->enabled || c->client_cert_auth || *c->trusted_ca_file != '\0');
 }
 
-bool server_recover_handle(const struct server_recover *s, struct peer_request *r)
+const char *server_recover_refusal(const struct server_recover *s, struct peer_request *r)
 {
-    const bool of_backup = bytes_eq(r->path, BYTES_LIT(RECOVER_BACKUP_PATH));
-    const bool of_target = bytes_eq(r->path, BYTES_LIT(RECOVER_TARGET_PATH));
-
-    if (!of_backup && !of_target && !bytes_eq(r->path, BYTES_LIT(RECOVER_PATH)))
-        return false;
     if (!is_authorised(s))
-        reply_text(r, 403,
-                   "client authentication is on, but the peer port requires no certificate, so it cannot authorise a "
-                   "recovery. Stop the best survivor, and run `orloputl recover` on its data directory");
-    else if (shared_ca_refuses(s->shared_ca, s->node, runtime_now_ms(s->runtime), r))
-        reply_text(r, 403,
-                   "this certificate names no member, so it cannot authorise a recovery. On a member's host, pass that "
-                   "member's certificate as --peer-cert and --peer-key");
-    else if (of_backup || of_target)
-        backup_page(s, r, of_backup ? look_work : touch_work);
-    else if (bytes_eq(r->method, BYTES_LIT("POST")))
+        return "client authentication is on, but the peer port requires no certificate, so it cannot authorise a "
+               "recovery. Stop the best survivor, and run `orloputl recover` on its data directory";
+    if (shared_ca_refuses(s->shared_ca, s->node, runtime_now_ms(s->runtime), r))
+        return "this certificate names no member, so it cannot authorise a recovery. On a member's host, pass that "
+               "member's certificate as --peer-cert and --peer-key";
+    return NULL;
+}
+
+void server_recover_handle(const struct server_recover *s, enum route_id route, struct peer_request *r)
+{
+    if (route == ROUTE_RECOVER_ORDER)
         take_order(s, r);
-    else
+    else if (route == ROUTE_RECOVER_REPORT)
         report_page(s, r);
-    return true;
+    else
+        backup_page(s, r, route == ROUTE_RECOVER_BACKUP ? look_work : touch_work);
 }

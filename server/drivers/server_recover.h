@@ -8,6 +8,7 @@
 #include "admin/recovery/survivor.h"
 #include "server/config/config.h"
 #include "server/drivers/shared_ca.h"
+#include "server/net/http/route_table.h"
 #include "server/node/catch_up.h"
 #include "server/node/node.h"
 #include "server/peers/peers.h"
@@ -34,7 +35,8 @@ struct server_recover { /* all borrowed */
     void (*restart)(void *ctx); /* the order in `attempt` is accepted */
     void *ctx;
 };
-/* False: not one of these routes, and not answered. */
-bool server_recover_handle(const struct server_recover *s, struct peer_request *r);
+/* Why the caller does not meet FOR_OPERATOR; NULL: it does. */
+const char *server_recover_refusal(const struct server_recover *s, struct peer_request *r);
+void server_recover_handle(const struct server_recover *s, enum route_id route, struct peer_request *r);
 
 #endif

@@ -37,13 +37,12 @@ static void reply_not_found(struct http_request *r)
     reply_error(r, 404, "", BYTES_LIT("404 page not found\n"));
 }
 
-/* True when the request is a GET; else it has been answered. */
-static bool require_get(struct http_request *r)
+static void reply_wrong_method(struct http_request *r, const char *allowed)
 {
-    if (bytes_eq(r->method, BYTES_LIT("GET")))
-        return true;
-    reply_error(r, 405, "Allow: GET\r\n", BYTES_LIT("Method Not Allowed\n"));
-    return false;
+    char header[32];
+
+    snprintf(header, sizeof header, "Allow: %s\r\n", allowed);
+    reply_error(r, 405, header, BYTES_LIT("Method Not Allowed\n"));
 }
 
 /* --- /version, /metrics, /debug/vars --- */
@@ -369,8 +368,10 @@ static bool checks_page(struct endpoints *e, struct http_request *r, const char 
     }
     if (rest.len > 0 && !any)
         return false;
-    if (!require_get(r))
+    if (!bytes_eq(r->method, BYTES_LIT("GET"))) {
+        reply_wrong_method(r, "GET");
         return true;
+    }
     if (path_is(r, "/readyz"))
         http_query_value(r, "peers", &checks[CHECK_PEERS]);
     http_query_value(r, "verbose", &verbose);
@@ -431,55 +432,81 @@ struct http_options endpoints_probes(struct endpoints *e)
 
 /* --- which page --- */
 
-/* The pages that every listener has. False: not one of them. */
-static bool handle_common(struct endpoints *e, struct http_request *r, bool client)
+/* False: this member has no such page. */
+static bool serve(struct endpoints *e, enum route_id route, bool client, struct http_request *r)
 {
-    if (path_is(r, "/metrics")) {
-        metrics_page(e, r, client);
+    const struct endpoint_facts *f = &e->options.facts;
+
+    switch (route) {
+    case ROUTE_VERSION:
+        version_page(e, r);
         return true;
-    }
-    if (path_is(r, "/health")) {
-        if (require_get(r))
-            health_page(e, r);
+    case ROUTE_HEALTH:
+        health_page(e, r);
         return true;
-    }
-    if (bytes_start_with(r->path, BYTES_LIT("/livez")))
+    case ROUTE_LIVEZ:
         return checks_page(e, r, "/livez", livez_checks);
-    if (path_is(r, "/readyz") && waits_for(e) != NULL && !is_excluded(r, "auto_join")) {
+    case ROUTE_READYZ:
+    case ROUTE_READYZ_CHECK:
+        if (route == ROUTE_READYZ_CHECK || waits_for(e) == NULL || is_excluded(r, "auto_join"))
+            return checks_page(e, r, "/readyz", readyz_checks);
         reply_not_ready(r, waits_for(e));
         return true;
+    case ROUTE_METRICS:
+    case ROUTE_GRPC_METRICS:
+        metrics_page(e, r, client);
+        return true;
+    case ROUTE_VARS:
+    case ROUTE_GRPC_VARS:
+        vars_page(e, r);
+        return true;
+    case ROUTE_REVISION:
+        f->revision(f->ctx, r);
+        return true;
+    case ROUTE_GATEWAY:
+    case ROUTE_GATEWAY_BETA:
+        if (e->options.gateway != NULL)
+            e->options.gateway(e->options.gateway_ctx, r);
+        return e->options.gateway != NULL;
+    case ROUTE_UNKNOWN:
+        return false;
+    default:
+        return f->own(f->ctx, route, r);
     }
-    if (bytes_start_with(r->path, BYTES_LIT("/readyz")))
-        return checks_page(e, r, "/readyz", readyz_checks);
-    return e->options.facts.own != NULL && e->options.facts.own(e->options.facts.ctx, client, r);
+}
+
+static void handle(struct endpoints *e, unsigned ports, struct http_request *r)
+{
+    const struct endpoint_facts *f = &e->options.facts;
+    const struct http_route *route = route_find(ports, r->method, r->path);
+    const bool client = !(ports & ON_METRICS);
+
+    if (!route_takes_method(route, r->method))
+        reply_wrong_method(r, route->method);
+    else if ((ports == ON_GRPC || f->admit(f->ctx, client, route, r)) && !serve(e, route->id, client, r))
+        reply_not_found(r);
 }
 
 static void handle_metrics(void *ctx, struct http_request *r)
 {
-    if (!handle_common(ctx, r, false))
-        reply_not_found(r);
+    struct endpoints *e = ctx;
+
+    handle(e, e->options.has_dashboard ? ON_METRICS | ON_DASHBOARD : ON_METRICS, r);
 }
 
 static void handle_client(void *ctx, struct http_request *r)
 {
-    struct endpoints *e = ctx;
+    handle(ctx, ON_CLIENT, r);
+}
 
-    if (handle_common(e, r, true))
-        return;
-    if (path_is(r, "/version")) {
-        if (require_get(r))
-            version_page(e, r);
-    } else if (path_is(r, "/debug/vars")) {
-        vars_page(e, r);
-    } else if (path_is(r, "/orlop/revision")) {
-        if (require_get(r))
-            e->options.facts.revision(e->options.facts.ctx, r);
-    } else if (e->options.gateway != NULL &&
-               (bytes_start_with(r->path, BYTES_LIT("/v3/")) || bytes_start_with(r->path, BYTES_LIT("/v3beta/")))) {
-        e->options.gateway(e->options.gateway_ctx, r);
-    } else {
-        reply_not_found(r);
-    }
+static void handle_grpc(void *ctx, struct http_request *r)
+{
+    handle(ctx, ON_GRPC, r);
+}
+
+struct http_options endpoints_grpc(struct endpoints *e)
+{
+    return (struct http_options){.handle = handle_grpc, .ctx = e};
 }
 
 struct http_options endpoints_client(struct endpoints *e)

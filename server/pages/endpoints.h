@@ -8,6 +8,7 @@
 
 #include "server/metrics/metrics.h"
 #include "server/net/http/http.h"
+#include "server/net/http/route_table.h"
 
 struct endpoints;
 struct endpoint_read;
@@ -29,8 +30,10 @@ struct endpoint_facts {
     void (*revision)(void *ctx, struct http_request *r); /* responds to GET /orlop/revision, now or later */
     /* `client`: the request came to a client listener, which every client can reach */
     void (*metrics)(void *ctx, bool client, struct buf *out);
-    /* Endpoints that etcd lacks. False: the path is not one of them. May be NULL. */
-    bool (*own)(void *ctx, bool client, struct http_request *r);
+    /* Checks the route's rule. False: the request was refused, and is answered. */
+    bool (*admit)(void *ctx, bool client, const struct http_route *route, struct http_request *r);
+    /* The other routes, which etcd lacks. False: this member has no such page. */
+    bool (*own)(void *ctx, enum route_id route, struct http_request *r);
     /* Why --auto-join keeps the member from being ready; NULL: it does not. The function may be NULL too. */
     const char *(*waits_for)(void *ctx);
     /* For /readyz?peers: the name of a voter that this member, just started, waits for; NULL: none. */
@@ -44,6 +47,7 @@ struct endpoint_options {
     /* Handles /v3/ and /v3beta/; NULL: they are unknown paths. */
     void (*gateway)(void *ctx, struct http_request *r);
     void *gateway_ctx;
+    bool has_dashboard;
 };
 
 struct endpoints *endpoints_new(const struct endpoint_options *o);
@@ -53,6 +57,8 @@ void endpoints_free(struct endpoints *e);
 /* The endpoints of a client listener, and of --listen-metrics-urls. */
 struct http_options endpoints_client(struct endpoints *e);
 struct http_options endpoints_metrics(struct endpoints *e);
+/* Those of Pages.Get, which has checked the route's rule. */
+struct http_options endpoints_grpc(struct endpoints *e);
 /* For a member that serves no clients yet: it is alive, and every other page says what it waits for. */
 struct http_options endpoints_probes(struct endpoints *e);
 

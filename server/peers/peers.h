@@ -62,7 +62,7 @@ struct peer_request {
 };
 /* The caller's session, or NULL without TLS. Only inside peers_callbacks.handle, and before the answer. */
 struct tls_session *peer_request_tls(struct peer_request *r);
-void peer_request_address(struct peer_request *r, char out[PEER_ADDRESS_BYTES]); /* likewise */
+void peer_request_address(struct peer_request *r, char out[PEER_ADDRESS_BYTES]); /* "": the caller is gone */
 /* After peers_callbacks.upload said to wait. */
 void peer_request_resume(struct peer_request *r);
 /* Answers and ends the request; at once or later, exactly once. If the connection is gone by then:

@@ -14,6 +14,7 @@
 #include "raft/raft_codec.h"
 #include "server/net/codec/http_head.h"
 #include "server/net/http/http_private.h"
+#include "server/net/http/route_table.h"
 #include "server/peers/peers_private.h"
 
 enum {
@@ -297,11 +298,6 @@ static void check_post(struct inbound *in)
     }
 }
 
-static bool is_or_below(struct bytes path, struct bytes folder)
-{
-    return bytes_start_with(path, folder) && (path.len == folder.len || path.data[folder.len] == '/');
-}
-
 static struct bytes path_of(const struct http_reader *h)
 {
     struct bytes target = http_target_path(http_reader_target(h));
@@ -337,6 +333,7 @@ static bool on_head(struct http_reader *h)
 {
     struct inbound *in = h->owner;
     struct bytes path = path_of(h);
+    const enum route_id route = route_find(ON_PEER, http_reader_method(h), path)->id;
     struct peer *peer;
 
     in->from = 0;
@@ -353,17 +350,17 @@ static bool on_head(struct http_reader *h)
         return false;
     if (!in->p->started) {
         in->route = ROUTE_OTHER;
-    } else if (is_or_below(path, BYTES_LIT("/raft/stream"))) {
+    } else if (route == ROUTE_RAFT_STREAMS || route == ROUTE_RAFT_STREAM) {
         in->route = ROUTE_STREAM;
         check_stream(in, path);
-    } else if (bytes_eq(path, BYTES_LIT("/raft"))) {
+    } else if (route == ROUTE_RAFT_POST) {
         in->route = ROUTE_POST;
         in->body_max = POST_BODY_BYTES_MAX;
         check_post(in);
-    } else if (bytes_eq(path, BYTES_LIT("/raft/snapshot"))) {
+    } else if (route == ROUTE_RAFT_SNAPSHOT) {
         in->route = ROUTE_UPLOAD;
         check_post(in);
-    } else if (bytes_eq(path, BYTES_LIT("/raft/probing"))) {
+    } else if (route == ROUTE_RAFT_PROBING) {
         in->route = ROUTE_PROBING;
     } else if (bytes_eq(path, BYTES_LIT("*"))) {
         in->route = ROUTE_SERVER;
@@ -422,7 +419,11 @@ struct tls_session *peer_request_tls(struct peer_request *r)
 
 void peer_request_address(struct peer_request *r, char out[PEER_ADDRESS_BYTES])
 {
-    peer_address(LIST_ENTRY(r, struct inbound_request, request)->in->l->fd, out);
+    const struct inbound *in = LIST_ENTRY(r, struct inbound_request, request)->in;
+
+    out[0] = '\0';
+    if (in != NULL)
+        peer_address(in->l->fd, out);
 }
 
 void peer_request_resume(struct peer_request *r)

@@ -251,3 +251,23 @@ void audit_denied_watch(struct grpc_call *call, struct bytes key, struct bytes e
     add_key(&l, "watch", key, end);
     end_line(&l, call, (enum grpc_code)status_code(status), status_text(status));
 }
+
+void rpc_audit_route(const struct rpc_server *s, const struct http_route *route, const struct route_use *use)
+{
+    struct buf json = {0};
+
+    if (s->o.audit == NULL || route->audit == AUDIT_NONE || (route->audit == AUDIT_DENIALS && use->refusal == NULL))
+        return;
+    json_begin_object(&json, NULL);
+    write_name(&json, "user", use->user);
+    write_name(&json, "client", use->client);
+    json_write_text(&json, "remote", use->remote);
+    write_name(&json, "method", use->method);
+    write_name(&json, "path", use->path);
+    json_begin_array(&json, "keys");
+    json_end_array(&json);
+    json_write_text(&json, "status", use->refusal == NULL ? "admitted" : use->refusal);
+    json_end_object(&json);
+    s->o.audit(s->o.audit_ctx, buf_bytes(&json));
+    buf_deinit(&json);
+}

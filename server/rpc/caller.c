@@ -192,17 +192,18 @@ enum status rpc_user(struct grpc_call *call, struct rpc_server *s, const struct 
     return STATUS_OK;
 }
 
-enum status rpc_http_user(struct rpc_server *s, const struct http_request *r, const struct auth_user **out)
+static struct auth_caller caller_of_http(struct rpc_server *s, const struct http_request *r)
 {
-    const struct auth_state *auth = rpc_auth(s);
     const struct bytes token = r->headers[HTTP_AUTHORIZATION];
 
+    return token.data == NULL ? caller_of_certificate(s, http_caller_name(r))
+                              : caller_of_token(NULL, s, without_scheme(token));
+}
+
+enum status rpc_http_user(struct rpc_server *s, const struct http_request *r, const struct auth_user **out)
+{
     *out = NULL;
-    if (!auth->enabled)
-        return STATUS_OK;
-    if (token.data == NULL)
-        return auth_check_user(auth, caller_of_certificate(s, http_caller_name(r)), out);
-    return auth_check_user(auth, caller_of_token(NULL, s, without_scheme(token)), out);
+    return rpc_auth(s)->enabled ? auth_check_user(rpc_auth(s), caller_of_http(s, r), out) : STATUS_OK;
 }
 
 enum status rpc_check_root_token(struct rpc_server *s, struct bytes token)
@@ -221,6 +222,59 @@ enum status rpc_check_root_token(struct rpc_server *s, struct bytes token)
 }
 
 /* --- authorization ------------------------------------------------------------------------------------------------ */
+
+/* `http_status` is that of a refusal. */
+static enum status judge_route(const struct auth_state *auth, enum route_rule rule, struct auth_caller who,
+                               int *http_status)
+{
+    const struct auth_user *user;
+    enum status status;
+
+    if (rule == FOR_ROOT) {
+        status = check_token_owner(auth, who);
+        *http_status = status == STATUS_OK ? 403 : 401;
+        return status == STATUS_OK ? auth_check_root(auth, who) : status;
+    }
+    assert(rule == FOR_USER || rule == FOR_ALL_KEYS);
+    status = auth_check_user(auth, who, &user);
+    *http_status = status == STATUS_OK ? 403 : 401;
+    if (status == STATUS_OK && rule == FOR_ALL_KEYS &&
+        !auth_user_may(user, AUTH_READ, BYTES_LIT("\0"), BYTES_LIT("\0")))
+        return STATUS_AUTH_DENIED;
+    return status;
+}
+
+bool rpc_admit_route(struct rpc_server *s, const struct http_route *route, struct http_request *r,
+                     struct grpc_call *call)
+{
+    const struct client_account *account = call != NULL ? grpc_call_client(call) : http_client_account(r);
+    const bool needs_user = route->rule != FOR_ANYONE && route->rule != FOR_SAFE_HOST && route->rule != FOR_RPC;
+    char client[CLIENT_NAME_BYTES];
+    struct auth_caller who = {0};
+    enum status status = STATUS_OK;
+    int http_status = 401;
+
+    if (needs_user && rpc_auth(s)->enabled) {
+        if (call != NULL)
+            status = rpc_caller(call, s, &who);
+        else
+            who = caller_of_http(s, r);
+        if (status == STATUS_OK)
+            status = judge_route(rpc_auth(s), route->rule, who, &http_status);
+    }
+    if (route->audit != AUDIT_NONE)
+        rpc_audit_route(s, route,
+                        &(struct route_use){.method = r->method,
+                                            .path = r->path,
+                                            .user = who.name,
+                                            .client = bytes_str(client_account_name(account, client)),
+                                            .remote = client_account_address(account),
+                                            .refusal = status == STATUS_OK ? NULL : status_text(status)});
+    if (status != STATUS_OK)
+        http_reply(r, http_status, "text/plain; charset=utf-8", "X-Content-Type-Options: nosniff\r\n",
+                   bytes_str(status_text(status)));
+    return status == STATUS_OK;
+}
 
 /* Any authenticated user may list alarms. Only root may change them. */
 static enum auth_rule rule_of_alarm(struct bytes message)

@@ -10,6 +10,7 @@
 
 #include "server/net/grpc/grpc.h"
 #include "server/net/http/http.h"
+#include "server/net/http/route_table.h"
 #include "server/net/loop/runtime.h"
 #include "server/node/node.h"
 
@@ -109,6 +110,18 @@ void rpc_await_changes(struct grpc_call *call, struct rpc_waiter *w);
  * STATUS_OK: authentication is off. */
 struct auth_user;
 enum status rpc_http_user(struct rpc_server *s, const struct http_request *r, const struct auth_user **out);
+/* Checks the user that the route's rule needs, and audits the result. False: `r` was refused, and is answered.
+ * `call`: the Pages.Get that carries the request, or NULL. */
+bool rpc_admit_route(struct rpc_server *s, const struct http_route *route, struct http_request *r,
+                     struct grpc_call *call);
+
+struct route_use {
+    struct bytes method, path, user, client;
+    const char *remote;
+    const char *refusal; /* NULL: the caller is admitted */
+};
+/* Writes a line to the audit log, if the route's class asks for one. */
+void rpc_audit_route(const struct rpc_server *s, const struct http_route *route, const struct route_use *use);
 /* For a request that needs the role root. The token may begin with "Bearer ". */
 enum status rpc_check_root_token(struct rpc_server *s, struct bytes token);
 

@@ -23,13 +23,10 @@ struct http_request *local_get_new(const struct local_get_options *o)
     struct http_exchange *x = http_exchange_new(NULL);
     struct local_get *g = arena_alloc(&x->arena, sizeof *g);
 
-    *g = (struct local_get){
-        {.reply = take_reply, .common_name = arena_copy(&x->arena, o->common_name)}, o->reply, o->ctx};
+    *g = (struct local_get){{.reply = take_reply}, o->reply, o->ctx};
     x->taker = &g->taker;
     x->dispatched = true;
     x->request.method = BYTES_LIT("GET");
-    if (o->authorization.data != NULL)
-        x->request.headers[HTTP_AUTHORIZATION] = arena_copy(&x->arena, o->authorization);
     (void)http_exchange_set_target(x, o->target);
     return &x->request;
 }

@@ -4,9 +4,8 @@
 
 #include "server/net/http/http.h"
 
-struct local_get_options {                   /* copied */
-    struct bytes target;                     /* the path and query; an invalid one gives an empty path */
-    struct bytes authorization, common_name; /* data NULL: there is none */
+struct local_get_options { /* copied */
+    struct bytes target;   /* the path and query; an invalid one gives an empty path */
     void (*reply)(void *ctx, int status, struct bytes body); /* called by http_reply(), which frees the request */
     void *ctx;
 };

@@ -1,20 +1,8 @@
-/* Pages.Get: the HTTP pages that orlopctl reads, for a client that reaches only gRPC (proto/pages.proto).
- *
- * The operator may have hidden the HTTP port from such clients. So every page needs a user here, as Status does, and
- * those that orlopctl does not need for every user are for root. */
+/* Pages.Get: the HTTP pages that orlopctl reads, for a client that reaches only gRPC (proto/pages.proto). */
 #include "base/os/clock.h"
 #include "pages.pb-c.h"
 #include "server/net/http/local_get.h"
 #include "server/rpc/caller.h"
-
-static const struct page {
-    const char *path;
-    bool needs_root;
-} pages[] = {
-    {"/version", false},       {"/readyz", false},       {"/orlop/status", false}, {"/orlop/revision", false},
-    {"/orlop/usage", false}, /* these three check the user themselves */
-    {"/orlop/clients", false}, {"/orlop/quotas", false}, {"/metrics", true},       {"/debug/vars", true},
-};
 
 struct page_call {
     struct rpc_state state;
@@ -38,41 +26,16 @@ static void reply(void *ctx, int status, struct bytes body)
     rpc_reply_pb(call, &response.base);
 }
 
-static const struct page *find_page(struct bytes path)
-{
-    for (size_t i = 0; i < ARRAY_LEN(pages); i++)
-        if (bytes_eq(path, bytes_str(pages[i].path)))
-            return &pages[i];
-    return NULL;
-}
-
-static bool is_root(struct grpc_call *call, struct rpc_server *s)
-{
-    struct auth_caller who;
-
-    return !rpc_auth(s)->enabled ||
-           (rpc_caller(call, s, &who) == STATUS_OK && auth_check_root(rpc_auth(s), who) == STATUS_OK);
-}
-
 static void serve(struct grpc_call *call, struct rpc_server *s, void *request)
 {
     const Orloppb__PageRequest *q = request;
     struct page_call *p = arena_alloc(grpc_call_arena(call), sizeof *p);
-    const struct page *page;
 
     p->state.kind = RPC_STATE_PAGE;
-    p->request = local_get_new(&(struct local_get_options){.target = bytes_str(q->target),
-                                                           .authorization = rpc_token(call),
-                                                           .common_name = grpc_call_tls_common_name(call),
-                                                           .reply = reply,
-                                                           .ctx = call});
+    p->request =
+        local_get_new(&(struct local_get_options){.target = bytes_str(q->target), .reply = reply, .ctx = call});
     grpc_call_set_state(call, &p->state);
-    page = find_page(p->request->path);
-    if (page == NULL)
-        http_reply(p->request, 404, NULL, "", BYTES_LIT("404 page not found\n"));
-    else if (page->needs_root && !is_root(call, s))
-        http_reply(p->request, 403, NULL, "", bytes_str(status_text(STATUS_AUTH_DENIED)));
-    else
+    if (rpc_admit_route(s, route_find(ON_GRPC, p->request->method, p->request->path), p->request, call))
         s->pages.handle(s->pages.ctx, p->request);
 }
 

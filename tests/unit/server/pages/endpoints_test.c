@@ -130,6 +130,12 @@ static void say_gateway(void *ctx, struct http_request *r)
     http_reply(r, 200, "", "", BYTES_LIT("gateway"));
 }
 
+static bool admit_all(void *ctx, bool client, const struct http_route *route, struct http_request *r)
+{
+    (void)ctx, (void)client, (void)route, (void)r;
+    return true;
+}
+
 static void set_up(void)
 {
     state = (struct member_state){.cluster = "3.7.0", .storage = "3.7.0"};
@@ -137,7 +143,7 @@ static void set_up(void)
     metrics = metrics_new();
     endpoints = endpoints_new(
         &(struct endpoint_options){.facts = {get_alarms, get_leader, get_learner, get_cluster, get_storage, do_read,
-                                             get_raft, get_revision, get_metrics, NULL, NULL, NULL},
+                                             get_raft, get_revision, get_metrics, admit_all, NULL, NULL, NULL},
                                    .metrics = metrics,
                                    .gateway = say_gateway});
 }
