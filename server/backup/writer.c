@@ -34,7 +34,7 @@ struct pending_mark {
 
 struct backup_writer {
     enum { FOLLOWS, LOOKS, MATCHES, BEGINS, NAMES, WRITES } phase;
-    uint64_t copy_every_ms;
+    uint64_t delay_ms, copy_every_ms;
     int64_t lease_min_ttl;
     const struct backup_keys *keys;
     struct prng random;
@@ -49,6 +49,7 @@ struct backup_writer {
     struct buf garbage;                   /* struct backup_object: to be removed, the last one first */
     bool changed;
     uint64_t begun_ms, due_ms, retry_ms;
+    uint64_t urgent_index;                /* entries up to this one do not wait for the delay */
     struct pending_mark marks[MARKS_MAX]; /* whose entries have not been read yet */
     size_t mark_count;
     uint64_t marked_ms, marked_index;
@@ -72,7 +73,7 @@ struct backup_writer {
     int64_t whole_ms;  /* the newest point that could be restored when that was last seen */
     int64_t safe_ms;   /* the newest point that can be restored */
     struct backup_stored put;
-    struct { /* the applied index at two times, BACKUP_RECENT_MS apart; 0 after a start */
+    struct { /* the applied index at two times, the delay and BACKUP_RECENT_MS apart; 0 after a start */
         uint64_t older, newer, due_ms;
     } recent;
     uint64_t voters; /* as in the facts */
@@ -80,17 +81,18 @@ struct backup_writer {
     bool deposed; /* it no longer leads, and has made its last mark */
 };
 
-struct backup_writer *backup_writer_new(uint64_t cluster, uint64_t copy_every_ms, int64_t lease_min_ttl,
-                                        const struct backup_keys *keys, uint64_t seed)
+struct backup_writer *backup_writer_new(const struct backup_writer_options *o)
 {
     struct backup_writer *w = mem_zalloc(sizeof *w);
 
-    w->copy_every_ms = copy_every_ms;
-    w->lease_min_ttl = lease_min_ttl;
-    w->keys = keys;
+    assert(o->delay_ms <= BACKUP_QUIET_MARK_MS);
+    w->delay_ms = o->delay_ms;
+    w->copy_every_ms = o->copy_every_ms;
+    w->lease_min_ttl = o->lease_min_ttl;
+    w->keys = o->keys;
     w->safe_ms = NEVER;
-    w->object.cluster = cluster;
-    prng_init(&w->random, seed);
+    w->object.cluster = o->cluster;
+    prng_init(&w->random, o->seed);
     return w;
 }
 
@@ -287,6 +289,8 @@ static void note_mark(struct backup_writer *w, const struct backup_facts *f)
 
     if (w->marked_ms != 0 && f->now_ms < w->marked_ms + every && !(f->flush && f->applied != w->marked_index))
         return;
+    if (w->marked_ms != 0 && every == BACKUP_QUIET_MARK_MS && w->retry_ms == 0)
+        w->due_ms = f->now_ms;        /* --auto-restore takes a longer silence for a stopped cluster */
     if (w->mark_count == MARKS_MAX) { /* long without a target: times get coarser */
         for (size_t i = 0; i < MARKS_MAX / 2; i++)
             w->marks[i] = w->marks[2 * i + 1];
@@ -446,7 +450,7 @@ bool backup_writer_checked(struct backup_writer *w, uint64_t now_ms, err_t err, 
     if (w->phase != WRITES)
         return false;
     w->unchecked = false;
-    w->check_ms = now_ms + max_u64(max_u64(slow_ms, long_ms), BACKUP_CHECK_EVERY_MS);
+    w->check_ms = now_ms + max_u64(max_u64(slow_ms, long_ms), max_u64(BACKUP_CHECK_EVERY_MS, 3 * w->delay_ms));
     if (err == OK)
         end = backup_stored_find_end(&w->put, c, w->object.cluster, w->object.writer);
     if (err == OK && w->put.cut.writer != 0 && w->put.cut.first < w->object.first)
@@ -500,7 +504,7 @@ void backup_writer_put(struct backup_writer *w, uint64_t now_ms, err_t err, uint
     }
     note_stored(w, bytes);
     w->changed = false;
-    w->due_ms = has_more(w) ? now_ms : now_ms + BACKUP_LOG_EVERY_MS;
+    w->due_ms = has_more(w) ? now_ms : now_ms + w->delay_ms;
     if (w->merges && is_complete(w, now_ms))
         begin_object(w, now_ms);
     w->merges = false;
@@ -514,6 +518,11 @@ void backup_writer_identified(struct backup_writer *w, uint64_t now_ms, err_t er
     }
     w->retry_ms = 0;
     w->identity = IDENTIFIED;
+}
+
+void backup_writer_hurry(struct backup_writer *w, uint64_t index)
+{
+    w->urgent_index = index;
 }
 
 void backup_writer_retry_now(struct backup_writer *w)
@@ -623,6 +632,11 @@ static void take_facts(struct backup_writer *w, const struct backup_facts *f)
     }
 }
 
+static bool is_urgent(const struct backup_writer *w, const struct backup_facts *f)
+{
+    return f->flush || w->put.newest.last < w->urgent_index;
+}
+
 static void choose_step(struct backup_writer *w, const struct backup_facts *f, struct backup_step *out)
 {
     *out = (struct backup_step){.kind = BACKUP_REST, .at_ms = f->now_ms + MARK_EVERY_MS};
@@ -639,7 +653,7 @@ static void choose_step(struct backup_writer *w, const struct backup_facts *f, s
         out->passed_over = w->passed_over;
         return;
     }
-    if (f->now_ms < w->due_ms && (!f->flush || w->retry_ms != 0)) {
+    if (f->now_ms < w->due_ms && (!is_urgent(w, f) || w->retry_ms != 0)) {
         out->at_ms = min_u64(w->due_ms, out->at_ms);
         return;
     }
@@ -664,7 +678,7 @@ static void note_recent(struct backup_writer *w, const struct backup_facts *f)
         return;
     w->recent.older = w->recent.newer;
     w->recent.newer = f->applied;
-    w->recent.due_ms = f->now_ms + BACKUP_RECENT_MS;
+    w->recent.due_ms = f->now_ms + w->delay_ms + BACKUP_RECENT_MS;
 }
 
 static bool is_replay_long(const struct backup_writer *w, const struct backup_facts *f)

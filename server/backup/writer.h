@@ -7,7 +7,7 @@
  * The caller asks backup_writer_next() for a step, performs it, and reports the result, one step at a time. Base backups
  * run beside the steps, when backup_writer_copy_due() says so, so a long one never delays the log.
  *
- * Every BACKUP_LOG_EVERY_MS the new entries are uploaded as a part. When the parts add up to a large or old segment, it is
+ * Every `delay_ms` the new entries are uploaded as a part. When the parts add up to a large or old segment, it is
  * uploaded as one object, which compresses much better, and the parts are removed between the next uploads. So an entry
  * is uploaded at most twice, and few objects stay. A part without entries is replaced by the next one.
  *
@@ -30,8 +30,7 @@
 struct backup_writer;
 
 enum {
-    BACKUP_LOG_EVERY_MS = 2000,
-    BACKUP_CHECK_EVERY_MS = 5000, /* or longer, if the listing is long or slow */
+    BACKUP_CHECK_EVERY_MS = 5000, /* or longer, with a long delay, or if the listing is long or slow */
     BACKUP_RECENT_MS = 10000,
     /* an idle leader still uploads a mark every minute */
     BACKUP_QUIET_MARK_MS = 60000,
@@ -74,9 +73,15 @@ struct backup_step {
 /* Performs a PUT or a REMOVE. Blocks. *bytes: the size of what was put, before encryption. */
 MUST_CHECK err_t backup_step_run(const struct backup_step *s, struct backup_target *t, uint64_t *bytes);
 
-/* `copy_every_ms`: between two base backups. `keys`: those of the target; borrowed. */
-struct backup_writer *backup_writer_new(uint64_t cluster, uint64_t copy_every_ms, int64_t lease_min_ttl,
-                                        const struct backup_keys *keys, uint64_t seed);
+struct backup_writer_options {
+    uint64_t cluster;
+    uint64_t delay_ms;      /* between two uploads of the log; at most BACKUP_QUIET_MARK_MS */
+    uint64_t copy_every_ms; /* between two base backups */
+    int64_t lease_min_ttl;
+    const struct backup_keys *keys; /* those of the target; borrowed */
+    uint64_t seed;
+};
+struct backup_writer *backup_writer_new(const struct backup_writer_options *o);
 void backup_writer_free(struct backup_writer *w); /* NULL is fine */
 
 void backup_writer_next(struct backup_writer *w, const struct backup_facts *f, struct backup_step *out);
@@ -88,6 +93,8 @@ void backup_writer_read(struct backup_writer *w, uint64_t now_ms, err_t err, con
 void backup_writer_put(struct backup_writer *w, uint64_t now_ms, err_t err, uint64_t bytes);
 void backup_writer_identified(struct backup_writer *w, uint64_t now_ms, err_t err);
 
+/* Uploads the entries up to this one without the delay. */
+void backup_writer_hurry(struct backup_writer *w, uint64_t index);
 void backup_writer_retry_now(struct backup_writer *w); /* ends the pause after a failure */
 /* After a step with `flush`: everything is uploaded and can be restored, or this member has nothing to upload. */
 bool backup_writer_is_flushed(const struct backup_writer *w);
@@ -98,8 +105,8 @@ bool backup_writer_lacks_copy(const struct backup_writer *w); /* its log cannot 
 void backup_writer_copied(struct backup_writer *w, uint64_t frozen_ms, uint64_t now_ms, err_t err);
 uint64_t backup_writer_id(const struct backup_writer *w);
 
-/* Entries after this one are still needed. On every member that includes the last BACKUP_RECENT_MS, so that it can
- * continue the log after a crash or a failover. */
+/* Entries after this one are still needed. On every member that includes the delay and BACKUP_RECENT_MS, so that
+ * it can continue the log after a crash or a failover. */
 uint64_t backup_writer_hold(const struct backup_writer *w);
 /* The age of the newest point that is known to be restorable, on the monotonic clock. It is kept when leadership
  * changes. */

@@ -62,6 +62,8 @@ static bool check_timing(struct config *c, struct config_exit *exit)
         return config_refuse(c, exit, "--usage-prefix-depth must be at most %d", USAGE_PREFIX_DEPTH_MAX);
     if (c->io_threads > 64)
         return config_refuse(c, exit, "--io-threads must be at most 64");
+    if (c->backup_delay < SECONDS(1) || c->backup_delay > SECONDS(60))
+        return config_refuse(c, exit, "--backup-delay must be between 1s and 1m");
     if (c->backup_copy_interval < SECONDS(1))
         return config_refuse(c, exit, "--backup-copy-interval must be at least 1s");
     if (c->backup_retention < 0 || c->backup_verify_interval < 0)

@@ -359,6 +359,9 @@ const struct config_flag config_table[] = {
         "orlop: how far back point-in-time recovery is possible. 0 keeps only the newest base backup. Outages and "
         "jumps of the clock do not count towards it. Nothing is deleted from the newest verified base backup on, "
         "so the target grows while verification fails."),
+    OPERATION("backup-delay", TYPE_DURATION, backup_delay, "2s", false,
+              "orlop: how long new writes wait for their upload to the backup, from 1s to 1m. A longer delay takes "
+              "fewer requests, and loses more writes when all members are lost. Use the same value on all members."),
     OPERATION("backup-copy-interval", TYPE_DURATION, backup_copy_interval, "1h", false,
               "orlop: longest interval between base backups. A leader starts one earlier when it has seen 512 MiB of "
               "log, and a quarter of the database's size. Only files that the target lacks, and files of up to 256 "

@@ -596,9 +596,13 @@ void server_backup_start(struct server_backup *b, struct node *node, struct serv
                            .target = b->config->backup_target},
                        b->started_ms);
     load_files(b);
-    b->writer =
-        backup_writer_new(store->booted.cluster_id, (uint64_t)b->config->backup_copy_interval / 1000000,
-                          store->booted.lease_min_ttl, b->keys, data_dir_incarnation(store->dir) ^ clock_unix_ms());
+    b->writer = backup_writer_new(
+        &(struct backup_writer_options){.cluster = store->booted.cluster_id,
+                                        .delay_ms = (uint64_t)b->config->backup_delay / 1000000,
+                                        .copy_every_ms = (uint64_t)b->config->backup_copy_interval / 1000000,
+                                        .lease_min_ttl = store->booted.lease_min_ttl,
+                                        .keys = b->keys,
+                                        .seed = data_dir_incarnation(store->dir) ^ clock_unix_ms()});
     backup_writer_belongs_to(b->writer, b->memory.writer);
     stage_hold_log(store->booted.stage, STAGE_HOLD_BACKUP, backup_writer_hold(b->writer));
     b->timer = runtime_timer_new(b->runtime, server_backup_turn, b);

@@ -264,8 +264,10 @@ static void frozen(void *ctx)
         return;
     }
     j->copy.unix_ms = clock_unix_ms(); /* no write in it is later */
-    if (j->plan.verify)
+    if (j->plan.verify) {
         j->view = kv_view_copy(node_view(b->node));
+        backup_writer_hurry(b->writer, kv_view_applied_index(j->view));
+    }
     runtime_offload(b->runtime, kv_view_db_bytes(node_view(b->node)) < LARGE_BYTES ? upload_base : upload_large_base,
                     job_ended, b);
 }

@@ -41,6 +41,7 @@ ELSEWHERE = {
     "recovery/restores.py": "backup-target backup-retention backup-copy-interval backup-verify-interval",
     "recovery/auto_restore.py": "auto-restore",
     "join/forcing.py": "force-new-cluster-on",
+    "recovery/backups.py": "backup-delay",
     "recovery/encryption.py": "backup-key-file",
     "recovery/instance_role.py": "backup-s3-instance-role",
     "join/healing.py": "auto-join",

@@ -159,3 +159,14 @@ def a_revision_after_an_outage_is_not_dated_before_it():
     said = [run(ORLOPUTL, "backup", "restore", f"{folder()}/restored.db", f"--target={target}", f"--revision={n}") for n in (before, after)]
     first, second = (datetime.fromisoformat(re.search(r"as of (\S+)", text)[1]) for text in said)
     expect((second - first).total_seconds() > 3000, f"an hour passed between {said}")
+
+
+@test
+def a_long_delay_holds_up_neither_a_test_restore_nor_a_stop():
+    target = f"file://{folder()}"
+    member = Member(f"--backup-target={target}", "--backup-delay=1m").start()
+    until(lambda: member.put("k", "v") and metric(member.url, "orlop_backup_verified_timestamp_seconds") > 0, "a test restore")
+    until(lambda: member.put("k", "v") and age(member) >= 5, "writes that wait for their upload")
+    last = member.put("k", "last")
+    member.stop()
+    expect_equal(restored_revision(target), last, "the newest revision")

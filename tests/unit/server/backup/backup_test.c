@@ -40,7 +40,7 @@ struct leader {
     bool copies_fail, flush, has_old_member;
 };
 
-static struct leader *leader_new(struct memory_target *t, uint64_t history)
+static struct leader *leader_with_delay(struct memory_target *t, uint64_t history, uint64_t delay_ms)
 {
     struct leader *l = mem_zalloc(sizeof *l);
 
@@ -52,8 +52,13 @@ static struct leader *leader_new(struct memory_target *t, uint64_t history)
                          .entries_per_second = 10,
                          .entry_bytes = 100,
                          .put_ms = 5};
-    l->writer = backup_writer_new(CLUSTER, HOUR_MS, 2, NULL, history);
+    l->writer = backup_writer_new(&(struct backup_writer_options){CLUSTER, delay_ms, HOUR_MS, 2, NULL, history});
     return l;
+}
+
+static struct leader *leader_new(struct memory_target *t, uint64_t history)
+{
+    return leader_with_delay(t, history, 2000);
 }
 
 static void leader_free(struct leader *l)
@@ -258,6 +263,27 @@ Test(backup, follows_the_log_within_seconds)
     lead_for(l, 2 * HOUR_MS);
     cr_expect_eq(l->copies, 3);
     cr_expect_leq(t->count, 25, "a segment for every ten minutes");
+    leader_free(l);
+    memory_close(&t->base);
+}
+
+Test(backup, a_long_delay_takes_few_uploads_and_never_looks_like_a_stopped_cluster)
+{
+    struct memory_target *t = memory_target_new();
+    struct leader *l = leader_with_delay(t, 1, 60000);
+
+    lead_for(l, 30 * 60000 + 5000);
+    cr_expect_leq(t->puts, 40);
+    expect_whole(l, 61000);
+    cr_expect_leq(backup_writer_hold(l->writer), l->applied - 60 * l->entries_per_second);
+    backup_writer_hurry(l->writer, l->applied);
+    lead_for(l, 2000);
+    expect_whole(l, 3000);
+    l->entries_per_second = 0;
+    for (int second = 0; second < 200; second++) {
+        lead_for(l, 1000);
+        cr_assert_leq(backup_writer_age_ms(l->writer, l->now_ms), 65000);
+    }
     leader_free(l);
     memory_close(&t->base);
 }
