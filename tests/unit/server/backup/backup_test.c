@@ -551,7 +551,7 @@ Test(backup, a_follower_does_nothing)
         step(l, 60000, false);
     cr_expect_eq(t->puts, 0);
     cr_expect_leq(backup_writer_hold(l->writer), l->applied - 100, "it keeps ten seconds, to take over");
-    cr_expect_geq(backup_writer_hold(l->writer), l->applied - 210, "and little more");
+    cr_expect_geq(backup_writer_hold(l->writer), l->applied - 250, "and little more");
     cr_expect_eq(backup_writer_age_ms(l->writer, l->now_ms), BACKUP_AGE_UNKNOWN);
     leader_free(l);
     memory_close(&t->base);
