@@ -1,0 +1,97 @@
+#include "base/os/host_address.h"
+
+#include <arpa/inet.h>
+#include <ifaddrs.h>
+#include <net/if.h>
+#include <stdio.h>
+
+#include "base/encoding/text.h"
+#include "base/os/whole_file.h"
+
+struct address {
+    struct address *next;
+    const char *interface;
+    char text[INET6_ADDRSTRLEN];
+    bool is_single; /* a /32, as a floating address is */
+};
+
+static bool describe(const struct ifaddrs *i, struct address *out)
+{
+    const struct sockaddr_in *v4 = (const void *)i->ifa_addr, *mask = (const void *)i->ifa_netmask;
+    const struct sockaddr_in6 *v6 = (const void *)i->ifa_addr;
+
+    if (i->ifa_addr == NULL || (i->ifa_flags & IFF_LOOPBACK) != 0)
+        return false;
+    if (v4->sin_family == AF_INET6)
+        return !IN6_IS_ADDR_LINKLOCAL(&v6->sin6_addr) &&
+               inet_ntop(AF_INET6, &v6->sin6_addr, out->text, sizeof out->text) != NULL;
+    if (v4->sin_family != AF_INET || inet_ntop(AF_INET, &v4->sin_addr, out->text, sizeof out->text) == NULL)
+        return false;
+    out->is_single = mask != NULL && mask->sin_addr.s_addr == UINT32_MAX;
+    return text_after(out->text, "169.254.") == NULL;
+}
+
+/* In the kernel's order, which has IPv4 first. Without loopback and link-local addresses. */
+static const struct address *list_addresses(struct arena *a)
+{
+    struct address *first = NULL, **last = &first;
+    struct ifaddrs *all;
+
+    if (getifaddrs(&all) != 0)
+        return NULL;
+    for (const struct ifaddrs *i = all; i != NULL; i = i->ifa_next) {
+        struct address *one = arena_zalloc(a, sizeof *one);
+
+        if (!describe(i, one))
+            continue;
+        one->interface = text_printf(a, "%s", i->ifa_name);
+        *last = one;
+        last = &one->next;
+    }
+    freeifaddrs(all);
+    return first;
+}
+
+/* The kernel lists the route with the lowest metric first. */
+static const char *default_route_interface(struct arena *a)
+{
+    char name[IF_NAMESIZE], mask[9];
+
+    for (char **line = text_split(a, whole_file_text(a, "/proc/net/route") ?: "", "\n"); *line != NULL; line++)
+        if (sscanf(*line, "%15s %*s %*s %*s %*s %*s %*s %8s", name, mask) == 2 && strcmp(mask, "00000000") == 0)
+            return text_printf(a, "%s", name);
+    return NULL;
+}
+
+const char *host_address_default(struct arena *a)
+{
+    const struct address *all = list_addresses(a);
+    const char *routed = default_route_interface(a);
+    bool is_only = all != NULL;
+
+    for (const struct address *one = all; one != NULL; one = one->next) {
+        if (routed != NULL && strcmp(one->interface, routed) == 0)
+            return one->text;
+        is_only = is_only && strcmp(one->interface, all->interface) == 0;
+    }
+    return is_only ? all->text : NULL;
+}
+
+const char *host_address_interface(struct arena *a, const char *address)
+{
+    for (const struct address *one = list_addresses(a); one != NULL; one = one->next)
+        if (strcmp(one->text, address) == 0)
+            return one->interface;
+    return NULL;
+}
+
+const char *host_address_follow(struct arena *a, const char *address, const char *interface)
+{
+    if (*interface == '\0' || host_address_interface(a, address) != NULL)
+        return address;
+    for (const struct address *one = list_addresses(a); one != NULL; one = one->next)
+        if (strcmp(one->interface, interface) == 0 && !one->is_single &&
+            (strchr(one->text, ':') == NULL) == (strchr(address, ':') == NULL))
+            return one->text;
+    return address;
+}

@@ -1,0 +1,92 @@
+#include "base/os/subprocess.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <signal.h>
+#include <spawn.h>
+#include <sys/mman.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "base/encoding/text.h"
+#include "base/os/clock.h"
+
+enum { POLL_US = 5000, OUTPUT_BYTES_MAX = 1 << 20 };
+
+/* Returns an errno. */
+static int spawn(const struct subprocess *p, int out, int error, pid_t *pid)
+{
+    posix_spawn_file_actions_t files;
+    posix_spawnattr_t attributes;
+    sigset_t none;
+    int failure;
+
+    sigemptyset(&none);
+    posix_spawnattr_init(&attributes);
+    posix_spawnattr_setsigmask(&attributes, &none);
+    posix_spawnattr_setflags(&attributes, POSIX_SPAWN_SETSIGMASK);
+    posix_spawn_file_actions_init(&files);
+    posix_spawn_file_actions_adddup2(&files, out, STDOUT_FILENO);
+    posix_spawn_file_actions_adddup2(&files, error, STDERR_FILENO);
+    posix_spawn_file_actions_addopen(&files, STDIN_FILENO, "/dev/null", O_RDONLY, 0);
+    failure = posix_spawnp(pid, p->words[0], &files, &attributes, (char *const *)p->words,
+                           p->environment != NULL ? (char *const *)p->environment : environ);
+    posix_spawn_file_actions_destroy(&files);
+    posix_spawnattr_destroy(&attributes);
+    return failure;
+}
+
+/* Returns why it was killed, as an errno, or 0. */
+static int await_exit(const struct subprocess *p, pid_t pid, int *status)
+{
+    const uint64_t deadline_ms = p->timeout_ms == 0 ? UINT64_MAX : clock_monotonic_ms() + p->timeout_ms;
+    int failure = 0;
+
+    for (; waitpid(pid, status, WNOHANG) == 0; usleep(POLL_US)) {
+        failure = p->stop != NULL && *p->stop ? ECANCELED : clock_monotonic_ms() > deadline_ms ? ETIMEDOUT : 0;
+        if (failure != 0)
+            kill(pid, SIGKILL);
+    }
+    return failure;
+}
+
+static const char *take_output(struct arena *a, int fd)
+{
+    const off_t end = fd < 0 ? 0 : lseek(fd, 0, SEEK_END);
+    const size_t len = end <= 0 ? 0 : end < OUTPUT_BYTES_MAX ? (size_t)end : OUTPUT_BYTES_MAX;
+    char *text = arena_zalloc(a, len + 1);
+
+    if (fd >= 0) {
+        (void)!pread(fd, text, len, 0);
+        close(fd);
+    }
+    return text_trim(text);
+}
+
+bool subprocess_run(struct arena *a, struct subprocess *p)
+{
+    const int out = memfd_create("out", MFD_CLOEXEC), error = memfd_create("error", MFD_CLOEXEC);
+    pid_t pid = 0;
+    int status = -1, failure = out < 0 || error < 0 ? EMFILE : spawn(p, out, error, &pid);
+
+    if (failure == 0)
+        failure = await_exit(p, pid, &status);
+    p->out = take_output(a, out);
+    p->error = take_output(a, error);
+    if (failure != 0)
+        p->error = text_printf(a, "%s: %s", p->words[0], failure == ETIMEDOUT ? "timed out" : strerror(failure));
+    else if (status != 0)
+        p->error = *p->error == '\0' ? text_printf(a, "%s failed", p->words[0])
+                                     : text_after(p->error, "Error: ") ?: p->error;
+    return failure == 0 && status == 0;
+}
+
+const char *subprocess_sibling(struct arena *a, const char *name)
+{
+    char self[PATH_MAX] = "";
+    const char *slash = readlink("/proc/self/exe", self, sizeof self - 1) > 0 ? strrchr(self, '/') : NULL;
+    const char *path = slash == NULL ? NULL : text_printf(a, "%.*s/%s", (int)(slash - self), self, name);
+
+    return path != NULL && access(path, X_OK) == 0 ? path : name;
+}

@@ -1,0 +1,21 @@
+/* subprocess -- runs a program to its end, without input, and collects its output. */
+#ifndef ORLOP_BASE_OS_SUBPROCESS_H
+#define ORLOP_BASE_OS_SUBPROCESS_H
+
+#include <stdatomic.h>
+
+#include "base/arena.h"
+
+struct subprocess {
+    const char *const *words;       /* the first is looked up in PATH; ends with NULL */
+    const char *const *environment; /* NULL: that of this process */
+    uint64_t timeout_ms;            /* 0: none */
+    const atomic_bool *stop;        /* kills the program; may be NULL */
+    const char *out, *error;        /* results, in the arena and trimmed; `error` is not empty after a failure */
+};
+
+bool subprocess_run(struct arena *a, struct subprocess *p); /* true: its exit status was 0 */
+/* The path of the program `name` in the directory of this one. If there is none, `name` itself. */
+const char *subprocess_sibling(struct arena *a, const char *name);
+
+#endif

@@ -1,0 +1,117 @@
+#include "base/os/whole_file.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <ftw.h>
+#include <libgen.h>
+#include <limits.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "base/buf.h"
+
+enum { TEXT_BYTES_MAX = 4 << 20, READ_BYTES = 16 << 10, OPEN_DIRECTORIES_MAX = 16 };
+
+/* Returns `ok`, and keeps errno. */
+static bool close_with(int fd, bool ok)
+{
+    const int error = errno;
+
+    if (fd >= 0)
+        close(fd);
+    errno = error;
+    return ok;
+}
+
+struct bytes whole_file_read(struct arena *a, const char *path, size_t bytes_max)
+{
+    const int fd = open(path, O_RDONLY | O_CLOEXEC);
+    struct buf content = {0};
+    ssize_t got = -1;
+    size_t len;
+
+    while (fd >= 0 && content.len <= bytes_max && (got = read(fd, buf_reserve(&content, READ_BYTES), READ_BYTES)) > 0)
+        buf_advance(&content, (size_t)got);
+    len = content.len;
+    if (close_with(fd, got == 0))
+        return bytes_of(arena_take_text(a, &content), len);
+    buf_deinit(&content);
+    if (got > 0)
+        errno = EFBIG;
+    return (struct bytes){0};
+}
+
+const char *whole_file_text(struct arena *a, const char *path)
+{
+    const struct bytes content = whole_file_read(a, path, TEXT_BYTES_MAX);
+    const char *text = (const char *)content.data;
+
+    if (text != NULL && strlen(text) != content.len) {
+        errno = EILSEQ;
+        return NULL;
+    }
+    return text != NULL && bytes_start_with(content, BYTES_LIT("\xef\xbb\xbf")) ? text + 3 : text;
+}
+
+static const char *parent_of(const char *path, char copy[PATH_MAX])
+{
+    snprintf(copy, PATH_MAX, "%s", path);
+    return dirname(copy);
+}
+
+bool whole_file_rename(const char *from, const char *to)
+{
+    char copy[PATH_MAX];
+    const int fd = open(parent_of(to, copy), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+
+    return close_with(fd, fd >= 0 && rename(from, to) == 0 && fsync(fd) == 0);
+}
+
+static bool take_owner_of_parent(int fd, const char *path)
+{
+    char copy[PATH_MAX];
+    struct stat parent;
+
+    return geteuid() != 0 || (stat(parent_of(path, copy), &parent) == 0 &&
+                              (parent.st_uid == 0 || fchown(fd, parent.st_uid, parent.st_gid) == 0));
+}
+
+static bool write_all(int fd, struct bytes rest)
+{
+    for (ssize_t len; rest.len > 0; rest = bytes_of(rest.data + len, rest.len - (size_t)len))
+        if ((len = write(fd, rest.data, rest.len)) < 0)
+            return false;
+    return true;
+}
+
+bool whole_file_write(const char *path, struct bytes content, mode_t mode)
+{
+    char part[PATH_MAX];
+    int fd, error;
+
+    snprintf(part, sizeof part, "%s.partXXXXXX", path);
+    fd = mkostemp(part, O_CLOEXEC);
+    if (fd < 0)
+        return false;
+    if (close_with(fd, take_owner_of_parent(fd, path) && fchmod(fd, mode) == 0 && write_all(fd, content) &&
+                           fsync(fd) == 0) &&
+        whole_file_rename(part, path))
+        return true;
+    error = errno;
+    unlink(part);
+    errno = error;
+    return false;
+}
+
+static int remove_entry(const char *path, const struct stat *status, int kind, struct FTW *position)
+{
+    (void)status, (void)kind, (void)position;
+    return remove(path);
+}
+
+bool whole_file_remove_tree(const char *path)
+{
+    return nftw(path, remove_entry, OPEN_DIRECTORIES_MAX, FTW_DEPTH | FTW_PHYS) == 0 || errno == ENOENT;
+}
