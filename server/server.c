@@ -17,6 +17,7 @@
 #include "server/drivers/server_boot.h"
 #include "server/drivers/server_check.h"
 #include "server/drivers/server_http.h"
+#include "server/drivers/server_managed.h"
 #include "server/drivers/server_peers.h"
 #include "server/drivers/server_recover.h"
 #include "server/drivers/server_usage.h"
@@ -65,6 +66,7 @@ struct server {
     struct server_peers *peers;
     struct server_backup *backup;       /* NULL: not configured */
     struct server_auto_join *auto_join; /* likewise */
+    struct server_managed *managed;     /* likewise */
     struct witness_link *witness;       /* likewise */
     struct server_check *check;         /* likewise */
     struct tracing *tracing;            /* likewise */
@@ -958,6 +960,9 @@ static void start_services(struct server *s)
                                                                            s});
     server_peers_attach_auto_join(s->peers, s->auto_join);
     server_http_attach_auto_join(s->http, s->auto_join);
+    s->managed =
+        server_managed_new(&(struct server_managed_options){s->config, s->runtime, transport, s->logger, s->node});
+    server_peers_attach_managed(s->peers, s->managed);
     for (size_t i = 0; i < s->served_count; i++)
         if (s->served[i].port.use == PORT_METRICS)
             listener_serve(s->served[i].listener);
@@ -1033,6 +1038,7 @@ void server_close(struct server *s)
         publisher_detach(s->publisher);
     server_check_stop(s->check);
     server_auto_join_stop(s->auto_join);
+    server_managed_stop(s->managed);
     server_peers_close(s->peers);
     server_backup_stop(s->backup);
     witness_link_close(s->witness);
@@ -1042,6 +1048,7 @@ void server_close(struct server *s)
         node_stop(s->node); /* responds to waiting requests, while the services still exist */
     server_check_free(s->check);
     server_auto_join_free(s->auto_join);
+    server_managed_free(s->managed);
     server_http_free(s->http);
     tracing_close(s->tracing);
     rpc_server_free(s->rpc);

@@ -21,7 +21,7 @@ static const struct field report_fields[] = {
     R(uptime_s), R(memory_bytes), R(open_files), R(open_files_max), R(has_leader), R(is_leader), R(db_bytes),
     R(quota_bytes), R(disk_free_bytes), R(disk_full), R(disk_hangs), R(fsync_p99_us), R(wal_disk_free_bytes),
     R(watchers), R(slow_watchers), R(other_history_peers), R(has_backup), R(backup_age_s), R(backup_failing),
-    R(backup_verified_unix_s), R(backup_shares_disk), R(backup_missing), R(unsafe_no_fsync), R(debug_logging),
+    R(backup_verified_unix_s), R(backup_shares_disk), R(backup_is_local), R(backup_missing), R(unsafe_no_fsync), R(debug_logging),
     R(force_new_cluster), R(force_names_nobody), R(auto_join), R(auto_restore), R(token_hash), R(split_members),
     R(peer_port_admits_clients), R(auth_enabled),
     R(urls_pending), R(has_witness), R(one_copy), R(lacks_writes), R(witness_age_s), R(free_inodes),

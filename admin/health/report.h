@@ -63,6 +63,7 @@ struct report {
     int64_t watchers, slow_watchers;
     int64_t other_history_peers; /* callers with this cluster's ID but other data */
     int64_t has_backup, backup_age_s, backup_failing, backup_verified_unix_s, backup_shares_disk;
+    int64_t backup_is_local;                   /* --backup-local-dir */
     int64_t backup_missing;                    /* the age has been unknown for too long */
     char backup_reason[REPORT_REASON_BYTES];   /* why it fails, or a warning; may be empty */
     int64_t has_witness;                       /* it runs with one, and is one of two voters */

@@ -37,6 +37,7 @@ RULE(backup_unknown, WARN, BACKUP, "The first base backup may still be running, 
      "release. orloputl backup list shows what the target holds.");
 RULE(backup_warning, NOTE, BACKUP, "orloputl backup list shows what the target holds.");
 RULE(backup_pending, UNKNOWN, BACKUP, "The first base backup may still be running.");
+RULE(backup_is_local, NOTE, BACKUP, "Back up to a bucket or a share, with `orlopctl settings set --backup-target URL`.");
 RULE(backup_shares_disk, NOTE, BACKUP, "The loss of that disk loses both. If the target should be a mount, mount it. "
      "Otherwise move --backup-target to another disk or to S3.");
 RULE(backup_off, NOTE, BACKUP, "Start the members with --backup-target, or run orlopctl snapshot save on a schedule.");
@@ -423,7 +424,7 @@ static void check_backup_target(const struct verdict_member *m, const struct rep
         verdict_addf(v, backup_partly_off_rule, m, "has no --backup-target, so the backup stops whenever it leads");
     else if (r->backup_failing == 1 && leader_works)
         verdict_addf(v, backup_target_rule, m, "its backup is failing, although the leader's works: %s", reason_of(r));
-    if (r->backup_shares_disk == 1)
+    if (r->backup_shares_disk == 1 && r->backup_is_local != 1)
         verdict_addf(v, backup_shares_disk_rule, m,
                      "its backup target is on the same file system as its data directory");
 }
@@ -452,6 +453,10 @@ static void check_backup(const struct verdict_input *in, struct verdict *v)
     if (source == NULL)
         return;
     v->backup = source->report;
+    if (v->backup->backup_is_local == 1)
+        verdict_addf(v, backup_is_local_rule, NULL,
+                     "the backup is on the members' own disks: it can undo a deletion, but does not survive the loss "
+                     "of all servers");
     EACH_MEMBER(m, in)
         if (m->report != NULL)
             check_backup_target(m, m->report, source->is_leader && v->backup->backup_failing == 0, v);

@@ -12,6 +12,7 @@
 #include "base/json/write.h"
 #include "base/os/folders.h"
 #include "client/ctl/commands.h"
+#include "client/ctl/managed/local.h"
 #include "client/ctl/output.h"
 #include "client/ctl/print/print.h"
 
@@ -82,17 +83,6 @@ static const char **value_of(struct cluster *cluster, const char *name)
     return NULL;
 }
 
-/* Strips leading and trailing blanks, in place. */
-static char *trimmed(char *text)
-{
-    size_t len;
-
-    text += strspn(text, " \t");
-    for (len = strlen(text); len > 0 && strchr(" \t\r\n", text[len - 1]) != NULL;)
-        text[--len] = '\0';
-    return text;
-}
-
 /* A comment starts at a '#' or ';' that begins the text or follows a blank. */
 static char *without_comment(char *text)
 {
@@ -102,7 +92,7 @@ static char *without_comment(char *text)
             break;
         }
     }
-    return trimmed(text);
+    return text_trim(text);
 }
 
 /* The text after '=', without its quotes and comment. NULL: a quote is not closed, or text follows it. */
@@ -127,7 +117,7 @@ static const char *take_section(struct clusters *s, char *line)
     if (len < 3 || line[len - 1] != ']')
         return "expected [NAME]";
     line[len - 1] = '\0';
-    line = trimmed(line + 1);
+    line = text_trim(line + 1);
     if (find(s, line) != NULL)
         return "a cluster with this name is already defined";
     if (s->count == CLUSTERS_MAX)
@@ -148,7 +138,7 @@ static const char *take_line(struct clusters *s, char *line)
     if (equals == NULL)
         return "expected SETTING = VALUE";
     *equals = '\0';
-    line = trimmed(line);
+    line = text_trim(line);
     value = s->count == 0 && strcmp(line, "current") == 0
                 ? &s->current
                 : value_of(s->count == 0 ? NULL : &s->all[s->count - 1], line);
@@ -204,7 +194,7 @@ static struct clusters *read_clusters(struct ctl *c)
 
         rest = end + (strncmp(end, "\r\n", 2) == 0 ? 2 : *end != '\0');
         *end = '\0';
-        why = take_line(s, trimmed(line));
+        why = take_line(s, text_trim(line));
         if (why != NULL)
             ctl_fail(CTL_BAD_ARGUMENTS, "%s, line %zu: %s", s->path, number, why);
     }
@@ -328,6 +318,10 @@ void clusters_apply(struct ctl *c)
     }
     if (*name == '\0' && line_typed(&c->line, "cluster-name"))
         ctl_fail(CTL_BAD_ARGUMENTS, "--cluster-name is empty; `orlopctl cluster list` shows the saved clusters");
+    if (*name == '\0' && line_given(&c->line, "root")) {
+        local_apply_defaults(c);
+        return;
+    }
     if (*name == '\0' && variable != NULL)
         name = variable;
     if (*name == '\0' && says_who(&c->line))
@@ -336,7 +330,7 @@ void clusters_apply(struct ctl *c)
     if (*name == '\0')
         name = s->current;
     if (*name == '\0') {
-        take_kubeadm(c);
+        (local_is_member(c) ? local_apply_defaults : take_kubeadm)(c);
         return;
     }
     cluster = find(s, name);

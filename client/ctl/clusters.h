@@ -13,7 +13,7 @@
  * A cluster's settings apply as a whole: missing ones are not taken from the environment, which may describe
  * another cluster. Only flags on the command line override them. Passwords are not stored.
  *
- * On a kubeadm host without any settings, kubeadm's etcd certificates are used. */
+ * Without any settings, a host of a managed cluster uses that cluster, and a kubeadm host kubeadm's etcd. */
 #ifndef ORLOP_CLIENT_CTL_CLUSTERS_H
 #define ORLOP_CLIENT_CTL_CLUSTERS_H
 

@@ -25,6 +25,7 @@
 static const struct flag global_flags[] = {
     {"endpoints", 0, FLAG_LIST, "127.0.0.1:2379", "comma-separated addresses, or the directory of a shared store"},
     {"cluster-name", 'c', FLAG_TEXT, NULL, "use a cluster saved with `orlopctl cluster add`"},
+    TEXT("root", NULL, "use the member whose files are below this directory; see `init`"),
     {"write-out", 'w', FLAG_TEXT, "simple", "output format: simple, fields, json, jsonl, protobuf or table"},
     SWITCH("hex", "print keys, values and IDs in hex"),
     {"command-timeout", 0, FLAG_DURATION, "5s", "timeout of a request"},
@@ -254,6 +255,54 @@ static const struct flag recover_flags[] = {
     END,
 };
 
+#define PLAN_FLAGS                                                                                                     \
+    SWITCH("yes", "carry out the plan without asking"), SWITCH("dry-run", "print the plan and change nothing")
+#define SETUP_FLAGS                                                                                                    \
+    PLAN_FLAGS, TEXT("name", NULL, "the member's name; default: the host name"),                                       \
+        TEXT("address", NULL, "where the other servers reach this one; default: its address on the default route"),    \
+    {                                                                                                                  \
+        "wait", 0, FLAG_DURATION, "10m", "how long to wait for orlop, and for k3s, to become ready"                    \
+    }
+#define TARGET_FLAGS                                                                                                   \
+    TEXT("backup-target", NULL, "s3://BUCKET/PREFIX, file:///DIR on a share, or none: each member's own disk"),        \
+        TEXT("witness", NULL, "the deciding vote of two members: s3://BUCKET/PREFIX, file:///DIR or none")
+static const struct flag init_flags[] = {
+    SWITCH("k3s", "configure k3s on every server, and migrate its data if it has any"),
+    SETUP_FLAGS,
+    TARGET_FLAGS,
+    {"certificate-lifetime", 0, FLAG_DURATION, "8760h", "of the certificates that the members renew"},
+    {"without", 0, FLAG_LIST, NULL, "lost servers of k3s's etcd, which the migration must not wait for"},
+    TEXT("recover", NULL, "bring a lost cluster back from this recovery file and its backup"),
+    TEXT("time", NULL, "with --recover, the point in time to restore; default: the newest"),
+    SWITCH("new-keys", "with --recover, create new CAs and a new backup key"),
+    END,
+};
+static const struct flag join_flags[] = {
+    SETUP_FLAGS,
+    TEXT("replace", NULL, "remove this dead member; not needed if it had this host's name or address"),
+    SWITCH("k3s", "configure k3s; default: as `init` did. --k3s=false leaves k3s alone"),
+    END,
+};
+static const struct flag leave_flags[] = {
+    PLAN_FLAGS,
+    SWITCH("force", "do not ask the cluster, as on its last member"),
+    SWITCH("roll-back", "like --force, and return k3s to the datastore that it had before the migration"),
+    END,
+};
+static const struct flag token_flags[] = {{"ttl", 0, FLAG_DURATION, "24h", "how long the token is valid"}, END};
+static const struct flag cert_flags[] = {
+    {"ttl", 0, FLAG_DURATION, "8760h", "how long the certificate is valid"},
+    TEXT("dir", ".", "where to write NAME.crt, NAME.key and NAME-ca.crt"),
+    END,
+};
+static const struct flag settings_flags[] = {
+    TARGET_FLAGS,
+    SWITCH("new-backup-key", "encrypt with a new key from now on, and keep the old ones for reading"),
+    TEXT("k3s-token-file", NULL, "the file with k3s's server token, after `k3s token rotate`"),
+    END,
+};
+static const struct flag dashboard_flags[] = {INT("port", "2382", "the port on 127.0.0.1; 0: any free one"), END};
+
 static const struct flag adopt_flags[] = {
     SWITCH("dry-run", "print the steps and change nothing"),
     TEXT("snapshot", NULL, "save a snapshot to this file before the first step"),
@@ -362,6 +411,41 @@ static const struct command commands[] = {
          "was; `quota remove` lifts both. A limit of 0 refuses all new keys. It needs root.\n"),
     PLAIN("quota list", "", "show the rules and their fullest prefixes", ctl_quota_list),
     PLAIN("quota remove", "PREFIX", "remove the rule for a prefix", ctl_quota_remove),
+
+    WITH(
+        "init", "", "found a cluster on this server", ctl_init, init_flags,
+        "Sets up mutual TLS, an encrypted backup and the service, and prints the `join` command for other servers.\n"
+        "It shows its plan and asks, never deletes data, and is safe to repeat. S3 settings are taken from the AWS_\n"
+        "variables of its environment. With --root DIR it writes everything below DIR, starts nothing, and prints the\n"
+        "command that runs the member; pass the same --root to later commands.\n"),
+    WITH("join", "[TOKEN]", "add this server to a cluster, or replace a dead one", ctl_join, join_flags,
+         "It reads the token from standard input if TOKEN is - or is left out. A member needs no token: there the "
+         "command\n"
+         "repairs the host's files, updates k3s's endpoints, and takes a new --address. See `init` for --root.\n"),
+    WITH("leave", "[NAME]", "take this server, or the member NAME, out of the cluster", ctl_leave, leave_flags,
+         "On this server it also stops k3s and orlop, and moves the member's data and keys aside.\n"),
+    GROUP("token", "manage the tokens of `join`"),
+    COMMAND("token create", "", "print a new token, which any number of servers can use", ctl_token_create,
+            token_flags),
+    PLAIN("token list", "", "list the valid tokens", ctl_token_list),
+    PLAIN("token revoke", "ID|TOKEN", "revoke a token", ctl_token_revoke),
+    GROUP("cert", "manage the certificates of other clients"),
+    WITH("cert issue", "NAME", "issue a client certificate", ctl_cert_issue, cert_flags,
+         "It can read and write all keys. After `auth enable` it has the permissions of the user NAME.\n"),
+    PLAIN("cert list", "", "list the issued certificates, with serial number, state and expiry", ctl_cert_list),
+    PLAIN("cert revoke", "NAME|SERIAL", "revoke certificates on all members", ctl_cert_revoke),
+    GROUP("settings", "manage the settings that all members share"),
+    WITH("settings set", "", "set the backup target, its credentials or the witness", ctl_settings_set, settings_flags,
+         "Every member tests the target first. Then they restart one at a time; one that is down follows when it is "
+         "back.\n"
+         "With an s3:// URL it takes AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY, AWS_REGION, AWS_ENDPOINT_URL and\n"
+         "AWS_CA_BUNDLE from its environment. A variable that is not set keeps its value, and an empty one is "
+         "removed.\n"),
+    PLAIN("settings show", "", "print the shared settings", ctl_settings_show),
+    WITH("recovery-file", "[FILE]", "write the file that `init --recover` needs", ctl_recovery_file, NULL,
+         "FILE defaults to /etc/orlop/recovery.txt. It has the CA keys, the backup's keys and credentials, and k3s's "
+         "token.\n"),
+    COMMAND("dashboard", "", "open this member's dashboard, with its keys and clients", ctl_dashboard, dashboard_flags),
 
     GROUP("lease", "manage leases, which make keys expire"),
     PLAIN("lease grant", "SECONDS", "create a lease", ctl_lease_grant),

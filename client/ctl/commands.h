@@ -139,4 +139,19 @@ void ctl_role_revoke_permission(struct ctl *c);
 void ctl_check_perf(struct ctl *c);
 void ctl_check_datascale(struct ctl *c);
 
+/* managed/ */
+void ctl_init(struct ctl *c);
+void ctl_join(struct ctl *c);
+void ctl_leave(struct ctl *c);
+void ctl_token_create(struct ctl *c);
+void ctl_token_list(struct ctl *c);
+void ctl_token_revoke(struct ctl *c);
+void ctl_cert_issue(struct ctl *c);
+void ctl_cert_list(struct ctl *c);
+void ctl_cert_revoke(struct ctl *c);
+void ctl_settings_set(struct ctl *c);
+void ctl_settings_show(struct ctl *c);
+void ctl_recovery_file(struct ctl *c);
+void ctl_dashboard(struct ctl *c);
+
 #endif

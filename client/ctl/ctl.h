@@ -40,12 +40,13 @@ struct ctl {
     struct orlop_client *client; /* of all endpoints; NULL until ctl_client() */
     bool knows_user;             /* these are read from --user and --password, or asked for */
     const char *user, *password;
-    const char *token;        /* for pages that only users see; NULL: nobody has logged in there */
-    int signal, signal_fd;    /* see ctl_catch_signals() */
-    bool quits_on_q;          /* the key q ends the waits below, as SIGINT does */
-    bool seeks_the_dead;      /* who does not listen is not waited for: it is what the command wants to know */
-    bool limits_calls;        /* --command-timeout also limits the calls that liborlop makes for a stream */
-    struct ctl_store *stores; /* the endpoints so far that are directories */
+    const char *token;             /* for pages that only users see; NULL: nobody has logged in there */
+    int signal, signal_fd;         /* see ctl_catch_signals() */
+    bool quits_on_q;               /* the key q ends the waits below, as SIGINT does */
+    bool seeks_the_dead;           /* who does not listen is not waited for: it is what the command wants to know */
+    bool limits_calls;             /* --command-timeout also limits the calls that liborlop makes for a stream */
+    struct ctl_store *stores;      /* the endpoints so far that are directories */
+    const struct managed *managed; /* the command works on this host's managed cluster; or NULL */
     struct arena arena;
 };
 

@@ -6,6 +6,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "base/encoding/text.h"
 #include "base/json/read.h"
 #include "base/os/proxy.h"
 #include "base/os/unreadable.h"
@@ -40,6 +41,45 @@ static CURLcode trust_as_others(CURL *curl, void *ssl_ctx, void *line)
         return CURLE_URL_MALFORMAT;
     curl_free(host);
     return CURLE_OK;
+}
+
+/* Dates are not checked, so that the caller can say whose clock is wrong. */
+static int verify_by_digest(X509_STORE_CTX *ctx, void *digest)
+{
+    const STACK_OF(X509) *sent = X509_STORE_CTX_get0_untrusted(ctx);
+    struct arena a = {0};
+    bool trusted = false;
+    uint8_t sum[32];
+
+    for (int i = 0; i < sk_X509_num(sent) && !trusted; i++)
+        trusted = X509_digest(sk_X509_value(sent, i), EVP_sha256(), sum, NULL) == 1 &&
+                  strcmp(text_hex(&a, bytes_of(sum, sizeof sum)), digest) == 0 &&
+                  X509_verify(X509_STORE_CTX_get0_cert(ctx), X509_get0_pubkey(sk_X509_value(sent, i))) == 1;
+    arena_deinit(&a);
+    X509_STORE_CTX_set_error(ctx, trusted ? X509_V_OK : X509_V_ERR_CERT_UNTRUSTED);
+    return trusted;
+}
+
+static CURLcode trust_digest(CURL *curl, void *ssl_ctx, void *digest)
+{
+    (void)curl;
+    SSL_CTX_set_cert_verify_callback(ssl_ctx, verify_by_digest, digest);
+    return CURLE_OK;
+}
+
+/* The caller frees the list after the request. */
+static struct curl_slist *set_pinned_tls(CURL *curl, struct ctl *c, const char *endpoint, const struct http_request *r)
+{
+    struct curl_slist *address =
+        curl_slist_append(NULL, ctl_text(c, "::%s", text_after(endpoint, "https://") ?: endpoint));
+
+    curl_easy_setopt(curl, CURLOPT_URL, ctl_text(c, "https://%s%s", r->server_name, r->path));
+    curl_easy_setopt(curl, CURLOPT_CONNECT_TO, address);
+    curl_easy_setopt(curl, CURLOPT_CAINFO, NULL);
+    curl_easy_setopt(curl, CURLOPT_CAPATH, NULL);
+    curl_easy_setopt(curl, CURLOPT_SSL_CTX_FUNCTION, trust_digest);
+    curl_easy_setopt(curl, CURLOPT_SSL_CTX_DATA, r->ca_digest);
+    return address;
 }
 
 static void check_file(const struct line *l, const char *flag, const char *what)
@@ -152,7 +192,7 @@ const char *http_send(struct ctl *c, const char *endpoint, const struct http_req
     const struct line *l = &c->line;
     CURL *curl = curl_easy_init();
     const bool has_proxy = !r->to_peer_url && set_proxy(curl, c, endpoint);
-    struct curl_slist *headers = NULL;
+    struct curl_slist *headers = NULL, *address = NULL;
     struct buf url = {0};
     CURLcode code;
     bool blocked;
@@ -173,7 +213,10 @@ const char *http_send(struct ctl *c, const char *endpoint, const struct http_req
     curl_easy_setopt(curl, CURLOPT_TIMEOUT_MS, (long)(ctl_timeout_ms(c) + r->extra_ms));
     if (r->body != NULL)
         curl_easy_setopt(curl, CURLOPT_POSTFIELDS, r->body);
-    set_tls(curl, l);
+    if (r->ca_digest != NULL)
+        address = set_pinned_tls(curl, c, endpoint, r);
+    else
+        set_tls(curl, l);
     if (c->token != NULL) {
         struct buf header = {0};
 
@@ -184,8 +227,8 @@ const char *http_send(struct ctl *c, const char *endpoint, const struct http_req
         curl_easy_setopt(curl, CURLOPT_HTTPHEADER, headers);
     }
     *facts = (struct http_facts){0};
-    curl_easy_setopt(curl, CURLOPT_HEADERFUNCTION, take_header);
-    curl_easy_setopt(curl, CURLOPT_HEADERDATA, facts);
+    curl_easy_setopt(curl, CURLOPT_HEADERFUNCTION, r->head != NULL ? collect : take_header);
+    curl_easy_setopt(curl, CURLOPT_HEADERDATA, r->head != NULL ? (void *)r->head : facts);
     curl_easy_setopt(curl, CURLOPT_CLOSESOCKETFUNCTION, close_socket);
     curl_easy_setopt(curl, CURLOPT_CLOSESOCKETDATA, facts);
     curl_easy_setopt(curl, CURLOPT_CERTINFO, 1L);
@@ -194,10 +237,12 @@ const char *http_send(struct ctl *c, const char *endpoint, const struct http_req
     curl_easy_getinfo(curl, CURLINFO_RESPONSE_CODE, &facts->status);
     facts->unreachable =
         code == CURLE_COULDNT_RESOLVE_HOST || code == CURLE_COULDNT_CONNECT || code == CURLE_OPERATION_TIMEDOUT;
+    facts->is_untrusted = code == CURLE_PEER_FAILED_VERIFICATION;
     blocked = has_proxy && !has_tunnel(curl);
     curl_easy_cleanup(curl); /* may set facts->connected */
     facts->connected &= !blocked;
     curl_slist_free_all(headers);
+    curl_slist_free_all(address);
     buf_append_byte(page, 0);
     buf_deinit(&url);
     return code == CURLE_OK ? NULL : curl_easy_strerror(code);

@@ -10,9 +10,10 @@
 struct http_facts { /* Unix time; 0: nobody said */
     int64_t now_s, certificate_ends_s;
     long status;
-    bool unreachable; /* no connection, or no response in time; unlike a failure of TLS or HTTP */
-    bool connected;   /* a TCP connection was open until the end, so a process listens there */
-    bool lacks_call;  /* the server has no Pages.Get: it is etcd, or orlop up to 0.4.0 */
+    bool unreachable;  /* no connection, or no response in time; unlike a failure of TLS or HTTP */
+    bool connected;    /* a TCP connection was open until the end, so a process listens there */
+    bool is_untrusted; /* its certificate was refused */
+    bool lacks_call;   /* the server has no Pages.Get: it is etcd, or orlop up to 0.4.0 */
 };
 
 /* Fills the empty `page` with the endpoint's page, whatever its status, and a 0 byte. Not NULL: why there is no
@@ -33,6 +34,9 @@ struct http_request {
     const char *body; /* of a POST; NULL: a GET */
     int64_t extra_ms; /* added to --command-timeout */
     bool to_peer_url; /* never through a proxy, whose failure would look like a member that is down */
+    /* In place of the TLS flags: ask for this name, and trust only the CA with this SHA-256, which the server sends. */
+    const char *server_name, *ca_digest;
+    struct buf *head; /* gets the status line and the headers; may be NULL */
 };
 /* As http_read(), but only over HTTP. */
 const char *http_send(struct ctl *c, const char *endpoint, const struct http_request *r, struct buf *page,

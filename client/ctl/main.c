@@ -1,4 +1,5 @@
 /* main -- finds the command, reads its flags, runs it. */
+#include "base/encoding/text.h"
 #include "client/ctl/clusters.h"
 #include "client/ctl/commands.h"
 #include "client/ctl/shell/offer.h"
@@ -64,17 +65,13 @@ void ctl_fail(enum ctl_exit code, const char *format, ...)
 
 const char *ctl_text(struct ctl *c, const char *format, ...)
 {
-    char *text;
-    const char *copy;
+    const char *text;
     va_list args;
 
     va_start(args, format);
-    if (vasprintf(&text, format, args) < 0)
-        abort();
+    text = text_vprintf(&c->arena, format, args);
     va_end(args);
-    copy = (const char *)arena_copy(&c->arena, bytes_of(text, strlen(text) + 1)).data;
-    free(text);
-    return copy;
+    return text;
 }
 
 static enum ctl_format read_format(const struct ctl *c)
@@ -96,6 +93,17 @@ void ctl_end(struct ctl *c, int code)
     if (fflush(stdout) != 0 || ferror(stdout))
         ctl_fail(CTL_IO, "cannot write the output: %s", strerror(errno));
     exit(code);
+}
+
+static bool takes_endpoints(const struct command *command)
+{
+    static const char *const others[] = {"cluster", "init",     "join",          "leave",    "token",
+                                         "cert",    "settings", "recovery-file", "dashboard"};
+
+    for (size_t i = 0; i < ARRAY_LEN(others); i++)
+        if (command_is_of(command, others[i]) || strcmp(command->name, others[i]) == 0)
+            return false;
+    return true;
 }
 
 int main(int argc, char **argv)
@@ -123,7 +131,7 @@ int main(int argc, char **argv)
     if (err == ERR_NOT_FOUND) {
         c.format = read_format(&c);
         c.hex = line_has(&c.line, "hex");
-        if (!command_is_of(c.line.command, "cluster"))
+        if (takes_endpoints(c.line.command))
             clusters_apply(&c);
         c.line.command->run.ctl(&c);
     } else if (err != OK) {

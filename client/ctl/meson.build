@@ -13,3 +13,4 @@ if edit_dep.found()
     ctl_sources += files('shell/prompt.c')
     ctl_deps += [edit_dep, declare_dependency(compile_args: '-DORLOP_PROMPT')]
 endif
+subdir('managed')

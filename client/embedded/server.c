@@ -64,6 +64,8 @@ static bool load_config(struct orlop_server *s, const char *const *flags)
                       : exit.log_value != NULL
                           ? exit.log_value
                           : "a flag that only prints and exits, such as --help, has no use here: remove it");
+    if (*s->config->managed_dir != '\0')
+        return refuse(s, "--managed-dir", "an embedded server cannot restart its host program; run the program orlop");
     if (s->config->memory_mlock)
         return refuse(s, "--memory-mlock",
                       "an embedded server cannot lock the memory of its host program; call mlockall() in the program");

@@ -108,8 +108,9 @@ static err_t replace_cluster(struct kv_store *store, struct kv_view *old, const 
     for (size_t i = 0; err == OK && i < ARRAY_LEN(cleared); i++)
         err = clear_table(store, old, cleared[i]);
     put_members(store, f->cluster);
-    kv_origin_put(store, &(struct kv_origin){KV_ORIGIN_RESTORED, f->source_cluster, kv_view_applied_index(old),
-                                             revision, revision + (uint64_t)f->bump});
+    if (f->source_cluster != 0)
+        kv_origin_put(store, &(struct kv_origin){KV_ORIGIN_RESTORED, f->source_cluster, kv_view_applied_index(old),
+                                                 revision, revision + (uint64_t)f->bump});
     return err == OK ? commit(store) : err;
 }
 

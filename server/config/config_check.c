@@ -643,6 +643,24 @@ static bool check_witness(struct config *c, struct config_exit *exit)
     return config_refuse(c, exit, "--witness must be file:///DIR or s3://BUCKET/PREFIX");
 }
 
+static bool check_local_backup(struct config *c, struct config_exit *exit)
+{
+    if (*c->backup_target != '\0')
+        c->backup_local_dir = "";
+    if (*c->backup_local_dir == '\0')
+        return true;
+    if (*c->backup_local_dir != '/')
+        return config_refuse(c, exit, "--backup-local-dir must be an absolute path");
+    c->backup_target = config_printf(c, "file://%s", c->backup_local_dir);
+    if (!config_given(c, "backup-delay"))
+        c->backup_delay = SECONDS(25);
+    if (!config_given(c, "backup-copy-interval"))
+        c->backup_copy_interval = SECONDS(86400);
+    if (!config_given(c, "backup-verify-interval"))
+        c->backup_verify_interval = 7 * SECONDS(86400);
+    return true;
+}
+
 static bool check_auto_restore(struct config *c, struct config_exit *exit)
 {
     if (!c->auto_restore)
@@ -689,5 +707,5 @@ bool config_check(struct config *c, struct config_exit *exit)
     derive_names(c);
     c->force_new_cluster |= *c->force_new_cluster_on != '\0' && strcmp(c->force_new_cluster_on, c->name) == 0;
     return config_check_cluster(c, exit) && check_auto_restore(c, exit) && check_auto_join(c, exit) &&
-           check_witness(c, exit);
+           check_witness(c, exit) && check_local_backup(c, exit);
 }

@@ -334,12 +334,21 @@ const struct config_flag config_table[] = {
         "and byte counts are exact and cover live keys. Reads are the Range requests that this member served. The "
         "256 largest prefixes are named; the rest, and requests that span prefixes, count as 'other'. When a "
         "prefix outgrows 'other', the member scans again."),
+    OPERATION("managed-dir", TYPE_STR, managed_dir, "", false,
+              "orlop: run from the directory that `orlopctl init` or `join` wrote: read its settings, renew its "
+              "certificates, "
+              "and accept join tokens on the peer port. Other flags and variables override its member.env."),
     OPERATION("witness", TYPE_STR, witness, "", false,
               "orlop: the store that casts the deciding vote while the cluster has two voting members: file:///DIR on "
               "a network share with hard links, or s3://BUCKET/PREFIX with conditional writes. Set the same store on "
               "every member. S3 is configured as for --backup-target."),
     OPERATION("backup-target", TYPE_STR, backup_target, "", true,
               "orlop: destination of the leader's continuous backup: file:///DIR or s3://BUCKET/PREFIX."),
+    OPERATION("backup-local-dir", TYPE_STR, backup_local_dir, "", false,
+              "orlop: without --backup-target, this member keeps a backup of its own in this directory, whether it "
+              "leads or not. "
+              "The delay then defaults to 25s, base backups to one a day, and test restores to one a week. "
+              "When disk space is short, it keeps less than --backup-retention, and then pauses."),
     OPERATION("backup-key-file", TYPE_STR, backup_key_file, "", false,
               "orlop: file of keys for encrypted backups, from `orloputl backup keygen`; the first key encrypts."),
     OPERATION("backup-s3-instance-role", TYPE_BOOL, backup_s3_instance_role, "false", false,

@@ -41,6 +41,7 @@ static void report_backup(const struct dashboard_facts *f, struct report *out)
     out->backup_missing = s.age == BACKUP_AGE_MISSING;
     out->backup_failing = s.failing;
     out->backup_shares_disk = s.shares_disk;
+    out->backup_is_local = s.is_local;
     snprintf(out->backup_reason, sizeof out->backup_reason, "%s", s.reason);
     out->backup_verified_unix_s = (int64_t)s.verified_unix_s;
 }

@@ -7,6 +7,7 @@
 #include "base/mem.h"
 #include "base/min.h"
 #include "base/os/clock.h"
+#include "base/os/folders.h"
 #include "server/backup/key_usage.h"
 #include "server/drivers/backup_owner.h"
 #include "server/drivers/server_backup_private.h"
@@ -22,12 +23,18 @@ enum {
     REPORT_REASON_AT = 25,
 };
 
+static bool is_local(const struct server_backup *b)
+{
+    return *b->config->backup_local_dir != '\0';
+}
+
+/* Whether this member writes the backup. A local one is written by every member that keeps up with a leader. */
 static bool leads(const struct server_backup *b)
 {
     struct raft_status raft;
 
     node_raft_status(b->node, &raft);
-    return raft.role == RAFT_LEADER && node_term(b->node) == raft.term;
+    return (is_local(b) ? raft.leader != 0 : raft.role == RAFT_LEADER) && node_term(b->node) == raft.term;
 }
 
 void server_backup_note(struct server_backup *b, struct backup_event e)
@@ -126,7 +133,7 @@ bool server_backup_health(const struct server_backup *b, struct buf *out)
 {
     uint8_t report[REPORT_REASON_AT];
 
-    if (b == NULL || b->writer == NULL || !leads(b))
+    if (b == NULL || b->writer == NULL || !leads(b) || is_local(b))
         return false;
     be64_encode(report, backup_writer_age_ms(b->writer, runtime_now_ms(b->runtime)));
     be64_encode(report + 8, b->stats.verified_unix_s);
@@ -170,7 +177,7 @@ static void leader_responded(void *ctx, const struct peers_response *r)
 
 static void ask_leader(struct server_backup *b, const struct raft_status *raft)
 {
-    if (b->asked_ms != 0 || raft->leader == 0 || raft->role == RAFT_LEADER || b->life != BACKUP_RUNNING)
+    if (is_local(b) || b->asked_ms != 0 || raft->leader == 0 || raft->role == RAFT_LEADER || b->life != BACKUP_RUNNING)
         return;
     b->asked_ms = runtime_now_ms(b->runtime);
     peers_request(b->peers, &(struct peers_request){.peer = raft->leader,
@@ -543,6 +550,8 @@ err_t server_backup_open(const struct config *config, struct runtime *runtime, s
     *out = NULL;
     if (config->backup_target[0] == '\0')
         return OK;
+    if (*config->backup_local_dir != '\0')
+        (void)!folders_make(config->backup_local_dir, 0700); /* a failure shows as one of the target */
     b = mem_zalloc(sizeof *b);
     b->config = config;
     b->runtime = runtime;
@@ -662,6 +671,7 @@ void server_backup_stats(const struct server_backup *b, struct server_backup_sta
     const uint64_t now_ms = runtime_now_ms(b->runtime), age_ms = backup_writer_age_ms(b->writer, now_ms);
 
     *out = b->stats;
+    out->is_local = is_local(b);
     out->failing = verdict(b).failing;
     out->reason = verdict(b).reason;
     if (age_ms != BACKUP_AGE_UNKNOWN)

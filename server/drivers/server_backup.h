@@ -38,6 +38,7 @@ struct server_backup_stats {
     /* Why it is failing; else a warning, or "". It has no credentials, and is borrowed until the loop goes on. */
     const char *reason;
     bool shares_disk; /* the target is a directory on the file system of the data directory */
+    bool is_local;    /* --backup-local-dir */
     uint64_t copies, failures, put_bytes;
     uint64_t verified_unix_s; /* 0: not yet */
 };

@@ -11,6 +11,7 @@
 #include "server/apply/member_json.h"
 #include "server/drivers/server_auto_join.h"
 #include "server/drivers/server_backup.h"
+#include "server/drivers/server_managed.h"
 #include "server/drivers/server_recover.h"
 #include "server/drivers/server_snapshot.h"
 #include "server/rpc/rpc.h"
@@ -23,6 +24,7 @@ struct server_peers {
     const struct server_store *store;
     const struct server_backup *backup;   /* NULL: there is none */
     struct server_auto_join *auto_join;   /* likewise */
+    struct server_managed *managed;       /* likewise */
     const struct server_recover *recover; /* likewise */
     struct list questions;                /* struct question, waiting for the node */
     struct list readings;                 /* struct reading, likewise */
@@ -408,6 +410,11 @@ void server_peers_attach_auto_join(struct server_peers *p, struct server_auto_jo
     p->auto_join = a;
 }
 
+void server_peers_attach_managed(struct server_peers *p, struct server_managed *m)
+{
+    p->managed = m;
+}
+
 void server_peers_attach_backup(struct server_peers *p, const struct server_backup *backup)
 {
     p->backup = backup;
@@ -516,6 +523,12 @@ static void serve(struct server_peers *p, const struct http_route *route, struct
         if (!server_auto_join_handle(p->auto_join, r))
             reply_text(r, 404, "this member runs without --auto-join");
         break;
+    case ROUTE_ENROLL:
+    case ROUTE_MANAGED_MERGE:
+    case ROUTE_MANAGED_TEST:
+        if (!server_managed_handle(p->managed, r))
+            reply_text(r, 404, "this member runs without --managed-dir");
+        break;
     case ROUTE_RECOVER_ORDER:
     case ROUTE_RECOVER_REPORT:
     case ROUTE_RECOVER_TARGET:
@@ -557,7 +570,8 @@ static struct refusal judge(const struct server_peers *p, enum route_rule rule, 
     case FOR_OPERATOR:
         return (struct refusal){403, server_recover_refusal(p->recover, r)};
     default:
-        assert(rule == FOR_ANYONE || rule == FOR_RAFT || rule == FOR_JOINER);
+        assert(rule == FOR_ANYONE || rule == FOR_RAFT || rule == FOR_JOINER || rule == FOR_CERTIFIED ||
+               rule == FOR_TOKEN);
         return (struct refusal){0};
     }
 }

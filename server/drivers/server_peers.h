@@ -39,7 +39,9 @@ struct peers_options server_peers_transport_options(const struct server_peers_op
 /* Borrows all three. */
 void server_peers_start(struct server_peers *p, struct node *node, struct rpc_server *rpc,
                         const struct server_store *store);
-void server_peers_attach_auto_join(struct server_peers *p, struct server_auto_join *a);      /* borrowed, or NULL */
+void server_peers_attach_auto_join(struct server_peers *p, struct server_auto_join *a); /* borrowed, or NULL */
+struct server_managed;
+void server_peers_attach_managed(struct server_peers *p, struct server_managed *m);          /* borrowed; may be NULL */
 void server_peers_attach_backup(struct server_peers *p, const struct server_backup *backup); /* borrowed, or NULL */
 void server_peers_attach_recover(struct server_peers *p, const struct server_recover *r);    /* borrowed */
 /* `page` appends the JSON response to a member's POST of that path, or returns false. Attach it before the loop runs. */

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "admin/managed/join_token.h"
 #include "base/mem.h"
 #include "base/url.h"
 #include "server/net/tls/tls_peer.h"
@@ -40,6 +41,7 @@ static struct tls_options peer_of(const struct config *c)
         .crl_file = c->peer_crl_file,
         .client_cert_auth = c->peer_client_cert_auth,
         .peer = true,
+        .guest_name = *c->managed_dir != '\0' ? JOIN_SERVER_NAME : NULL,
         .client_cert_file = or_null(c->peer_client_cert_file),
         .client_key_file = or_null(c->peer_client_key_file),
         .skip_address_check = c->peer_skip_client_san_verification,

@@ -24,6 +24,7 @@
 #include "server/config/config.h"
 #include "server/config/redact.h"
 #include "server/main/failpoint_http.h"
+#include "server/main/keeper.h"
 #include "server/main/signals.h"
 #include "server/main/subcommand.h"
 #include "server/start/start.h"
@@ -266,7 +267,8 @@ static void stop_overdue(void *logger)
 }
 
 /* Returns the exit status, or the signal that ended the member. */
-static int run(const struct config *c, mode_t given_umask, struct logger *logger, struct signals *signals)
+static int run(const struct config *c, mode_t given_umask, struct logger *logger, struct signals *signals,
+               struct keeper *keeper)
 {
     struct life life = {.signals = signals, .logger = logger};
     const struct start_options options = {
@@ -286,8 +288,14 @@ static int run(const struct config *c, mode_t given_umask, struct logger *logger
         return 1;
     }
     life.member = start_new(&options);
+    if (keeper_start(keeper, life.member, logger) != OK) {
+        log_fatal(logger, "cannot start", F_STR("error", "cannot start a thread"));
+        start_free(life.member);
+        return 1;
+    }
     signals_set_limit(signals, (struct signals_limit){c->election_timeout_ms + STOP_LIMIT_MS, stop_overdue, logger});
     end = start_run(life.member);
+    keeper_stop(keeper);
     signals_hold(signals);
     signals_set_limit(signals, (struct signals_limit){0});
     if (end == START_REFUSED)
@@ -322,9 +330,28 @@ static int run_subcommand(int argc, char **argv)
     return end_with(status);
 }
 
+/* With --managed-dir, the first reading only shows what the flags and the environment override. */
+static bool load_config(int argc, char **argv, struct config **config, struct keeper **keeper, struct config_exit *e)
+{
+    static char report[1024];
+    const bool ok = config_load(argc, argv, environ, config, e) == CONFIG_OK;
+
+    if (*(*config)->managed_dir == '\0' || (!ok && e->log_msg == NULL))
+        return ok;
+    *keeper = keeper_new(*config, report, sizeof report);
+    if (*keeper == NULL) {
+        *e = (struct config_exit){
+            .status = 1, .log_msg = "cannot start", .log_level = LOG_FATAL, .log_key = "error", .log_value = report};
+        return false;
+    }
+    config_free(*config);
+    return config_load(argc, argv, environ, config, e) == CONFIG_OK;
+}
+
 static int run_server(int argc, char **argv)
 {
     struct config *config;
+    struct keeper *keeper = NULL;
     struct config_exit exit_with;
     struct log_options log_options;
     struct log *log;
@@ -344,9 +371,10 @@ static int run_server(int argc, char **argv)
         fputs("cannot start a thread\n", stderr);
         return 1;
     }
-    if (config_load(argc, argv, environ, &config, &exit_with) != CONFIG_OK) {
+    if (!load_config(argc, argv, &config, &keeper, &exit_with)) {
         status = refuse(&exit_with);
         config_free(config);
+        keeper_free(keeper);
         return status;
     }
     fit_malloc_to(config);
@@ -362,13 +390,18 @@ static int run_server(int argc, char **argv)
                                          .log_value = report};
         status = refuse(&exit_with);
         config_free(config);
+        keeper_free(keeper);
         return status;
     }
     log_arguments(log_logger(log), argc, argv);
     config_log_notes(config, log_logger(log));
-    status = run(config, given_umask, log_logger(log), signals);
+    status = run(config, given_umask, log_logger(log), signals, keeper);
     log_close(log);
     config_free(config);
+    umask(given_umask);
+    if (status == 0 && *signals_received(signals) == 0 && !keeper_restart(keeper, argv))
+        status = 1;
+    keeper_free(keeper);
     return end_with(status);
 }
 

@@ -15,6 +15,7 @@
 #include "server/net/codec/http_head.h"
 #include "server/net/http/http_private.h"
 #include "server/net/http/route_table.h"
+#include "server/net/tls/tls_peer.h"
 #include "server/peers/peers_private.h"
 
 enum {
@@ -23,6 +24,7 @@ enum {
     REST_BYTES_MAX = 256 * 1024,
     UNREAD_BYTES_MAX = 256 * 1024, /* of earlier answers; then the connection ends behind this one */
     BODY_KEEP_BYTES = 64 * 1024,
+    GUEST_BODY_BYTES_MAX = 1024,
     POST_BODY_BYTES_MAX = PEER_MESSAGE_BYTES_MAX,
 };
 
@@ -145,8 +147,8 @@ static void next_request(struct inbound *in)
 static void answer_from(struct inbound *in, int status, const char *type, const char *headers, struct raft_block *block,
                         struct bytes body, bool with_cluster)
 {
-    bool keep =
-        http_reader_is_complete(&in->http) && in->http.message.keep_alive && in->l->out.bytes <= UNREAD_BYTES_MAX;
+    bool keep = http_reader_is_complete(&in->http) && in->http.message.keep_alive &&
+                in->l->out.bytes <= UNREAD_BYTES_MAX && !tls_peer_is_guest(in->l->tls);
     struct buf head = {0};
 
     append_status(in, &head, status, with_cluster);
@@ -329,6 +331,17 @@ static bool check_http(struct inbound *in)
     return true;
 }
 
+/* A caller without a certificate gets one small request, and nothing that it says about itself is believed. */
+static bool check_guest(struct inbound *in, struct bytes path)
+{
+    in->route = ROUTE_OTHER;
+    in->body_max = GUEST_BODY_BYTES_MAX;
+    if (route_find(ON_PEER, http_reader_method(&in->http), path)->rule == FOR_TOKEN)
+        return true;
+    answer(in, 403, text_plain, "", BYTES_LIT("a peer certificate is required\n"), false);
+    return false;
+}
+
 static bool on_head(struct http_reader *h)
 {
     struct inbound *in = h->owner;
@@ -337,6 +350,8 @@ static bool on_head(struct http_reader *h)
     struct peer *peer;
 
     in->from = 0;
+    if (tls_peer_is_guest(in->l->tls))
+        return check_guest(in, path);
     (void)peer_parse_hex(http_reader_header(h, "x-server-from"), &in->from);
     in->since_ms = peers_now(in->p);
     in->body_max = PEER_REQUEST_BYTES_MAX;
@@ -440,7 +455,8 @@ static bool on_body(struct http_reader *h, struct bytes part)
 {
     struct inbound *in = h->owner;
 
-    in->since_ms = peers_now(in->p);
+    if (!tls_peer_is_guest(in->l->tls))
+        in->since_ms = peers_now(in->p);
     if (in->refused != 0) { /* thrown away */
         in->discarded += part.len;
         if (in->discarded <= REFUSED_BODY_BYTES_MAX)

@@ -5,6 +5,7 @@
 
 #include "admin/recovery/survivor.h"
 #include "base/url.h"
+#include "server/drivers/server_managed.h"
 #include "server/drivers/server_peers.h"
 #include "server/pages/endpoints.h"
 #include "server/start/auto_restore.h"
@@ -18,6 +19,7 @@ struct waiter {
     struct metrics *metrics;
     struct endpoints *endpoints;
     enum join_state state;
+    struct server_managed *managed;     /* may be NULL */
     struct auto_restore *restore;       /* may be NULL */
     char why_not_empty[DIR_REPORT_MAX]; /* "": the directory allows a cluster without data */
 };
@@ -44,6 +46,8 @@ static void handle_peer(void *ctx, struct peer_request *r)
         join_link_reply(r, bytes_eq(r->method, BYTES_LIT("POST")), &body);
         return;
     }
+    if (server_managed_handle(w->managed, r))
+        return;
     if (r->from != 0)
         joiner_dialled(w->m->joiner, now_ms(w), r->peer_urls);
     peer_request_reply(
@@ -157,12 +161,17 @@ static err_t run_loop(struct waiter *w)
     w->timer = runtime_timer_new(w->link.runtime, tick, w);
     runtime_timer_set(w->timer, now_ms(w));
     err = listen_on_ports(w);
-    if (err == OK)
+    if (err == OK) {
+        w->managed = server_managed_new(
+            &(struct server_managed_options){w->m->config, w->link.runtime, w->link.peers, w->m->logger, NULL});
         runtime_run(w->link.runtime);
+    }
+    server_managed_stop(w->managed);
     w->link.answered = NULL;
     runtime_timer_free(w->timer);
     peers_close(w->link.peers);
     runtime_free(w->link.runtime);
+    server_managed_free(w->managed);
     endpoints_free(w->endpoints);
     metrics_free(w->metrics);
     return err;

@@ -8,6 +8,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/json/write.h"
 #include "base/os/shell.h"
 #include "server/builder/etcd/etcd_member.h"
 #include "server/builder/stored_member.h"
@@ -85,20 +86,29 @@ static void print_notice(void)
 
 static void print_result(struct import_job *job, const struct config *config, const struct kv_store_status *status)
 {
-    printf("Imported revision %" PRId64 " of %s to %s: member %s (%" PRIx64 ") of the new cluster %" PRIx64
-           ", revision %" PRId64 "\n",
-           status->revision - job->bump_revision, job->source, line_text(&job->u->line, "data-dir"), config->name,
-           job->cluster->member_id, job->cluster->cluster_id, status->revision);
-    print_start_command(job->u);
-    fflush(stdout);
     /* History needs room, too. */
-    if (status->db_bytes_in_use > config->quota_backend_bytes / 2)
+    const int64_t quota =
+        status->db_bytes_in_use > config->quota_backend_bytes / 2 ? ((status->db_bytes_in_use >> 30) + 1) << 32 : 0;
+
+    if (job->is_json) {
+        json_write_int(&job->result, "revision", status->revision);
+        json_write_int(&job->result, "quotaBackendBytes", quota);
+        json_end_object(&job->result);
+        printf("%.*s\n", (int)job->result.len, job->result.data);
+    } else {
+        printf("Imported revision %" PRId64 " of %s to %s: member %s (%" PRIx64 ") of the new cluster %" PRIx64
+               ", revision %" PRId64 "\n",
+               status->revision - job->bump_revision, job->source, line_text(&job->u->line, "data-dir"), config->name,
+               job->cluster->member_id, job->cluster->cluster_id, status->revision);
+        print_start_command(job->u);
+    }
+    fflush(stdout);
+    if (quota != 0 && !job->is_json)
         buf_printf(&job->warnings,
                    "Warning: the data takes %" PRId64
                    " MiB, and orlop rejects writes above its default quota of %" PRId64
                    " MiB. Start it with --quota-backend-bytes=%" PRId64 ".\n",
-                   status->db_bytes_in_use >> 20, config->quota_backend_bytes >> 20,
-                   ((status->db_bytes_in_use >> 30) + 1) << 32);
+                   status->db_bytes_in_use >> 20, config->quota_backend_bytes >> 20, quota);
     if (job->warnings.len > 0)
         fwrite(job->warnings.data, 1, job->warnings.len, stderr);
 }
@@ -111,10 +121,12 @@ static err_t import_new_cluster(struct utl *u, const char *source, import_fn *fi
     struct kv_store_status status;
     err_t err = new_cluster_init(u, &cluster);
 
-    if (err == OK) {
+    job.is_json = strcmp(line_text(&u->line, "write-out"), "json") == 0;
+    json_begin_object(&job.result, NULL);
+    if (err == OK)
         job.max_request_bytes = cluster.config->max_request_bytes;
+    if (err == OK && !job.is_json)
         print_notice();
-    }
     if (err == OK)
         err = new_member_begin(&u->task, line_text(&u->line, "data-dir"), line_text(&u->line, "wal-dir"), DIR_RESTORE,
                                &job.member);
@@ -132,6 +144,7 @@ static err_t import_new_cluster(struct utl *u, const char *source, import_fn *fi
         print_result(&job, cluster.config, &status);
     new_member_deinit(&job.member);
     buf_deinit(&job.warnings);
+    buf_deinit(&job.result);
     new_cluster_deinit(&cluster);
     return err;
 }

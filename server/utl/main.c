@@ -74,6 +74,13 @@ static const struct flag backup_dump_flags[] = {
     {"time", 0, FLAG_TEXT, NULL, "the point in time to read"},
     {0},
 };
+#define MEMBER_FLAGS                                                                                                   \
+    {"name", 0, FLAG_TEXT, NULL, "the member's name; this and the next three flags default as in the server"},         \
+        {"initial-cluster", 0, FLAG_TEXT, NULL, "all members of the new cluster, as NAME=URL,NAME=URL"},               \
+        {"initial-cluster-token", 0, FLAG_TEXT, NULL, "a token that distinguishes the new cluster from others"},       \
+    {                                                                                                                  \
+        "initial-advertise-peer-urls", 0, FLAG_TEXT, NULL, "this member's peer URLs"                                   \
+    }
 static const struct flag backup_restore_flags[] = {
     BACKUP_SOURCE_FLAGS,
     {"revision", 0, FLAG_INT, NULL, "the revision to restore; default: the newest"},
@@ -81,12 +88,20 @@ static const struct flag backup_restore_flags[] = {
     {"data-dir", 0, FLAG_TEXT, NULL, "create this data directory instead of FILE"},
     {"set-aside", 0, FLAG_SWITCH, NULL, "accept a --data-dir with data, and keep that in member.before-restore-N"},
     {"wal-dir", 0, FLAG_TEXT, NULL, "a separate directory for the new WAL"},
-    {"name", 0, FLAG_TEXT, NULL, "the member's name; this and the next three flags default as in the server"},
-    {"initial-cluster", 0, FLAG_TEXT, NULL, "all members of the new cluster, as NAME=URL,NAME=URL"},
-    {"initial-cluster-token", 0, FLAG_TEXT, NULL, "a token that distinguishes the new cluster from others"},
-    {"initial-advertise-peer-urls", 0, FLAG_TEXT, NULL, "this member's peer URLs"},
+    MEMBER_FLAGS,
     {"bump-revision", 0, FLAG_INT, NULL, "how much to add to the revision; default: past every revision in the target"},
     RESTORE_FLAGS,
+    {0},
+};
+static const struct flag backup_test_flags[] = {
+    BACKUP_TARGET_FLAGS,
+    {"witness", 0, FLAG_SWITCH, NULL, "also test the conditional writes that a witness needs"},
+    {"initial-cluster-token", 0, FLAG_TEXT, NULL, "fail if it holds the backup of a cluster with another token"},
+    {0},
+};
+static const struct flag create_flags[] = {
+    {"data-dir", 0, FLAG_TEXT, NULL, "the data directory to create (required)"},
+    MEMBER_FLAGS,
     {0},
 };
 static const struct flag import_flags[] = {
@@ -208,6 +223,18 @@ static const struct command commands[] = {
      backup_target_flags,
      "Members with --auto-restore wait while their target holds no backup, because it may not be mounted. Run this\n"
      "once for a new cluster. Its effect ends with the first base backup.\n"},
+    {"backup test",
+     "",
+     "check that a target can be listed, written and read",
+     {.utl = utl_backup_test},
+     backup_test_flags,
+     NULL},
+    {"backup members",
+     "",
+     "print the voters of the newest backup, as NAME=URL",
+     {.utl = utl_backup_members},
+     backup_target_flags,
+     NULL},
     {"backup keygen",
      "FILE",
      "create a key for encrypted backups",
@@ -220,6 +247,12 @@ static const struct command commands[] = {
      backup_target_flags,
      "Prints each key's ID and status, how many objects need it, and the time of the newest one. A key with the\n"
      "status `unused` may be removed from the key file. Exit status 1: the key file lacks a key that is needed.\n"},
+    {"create",
+     "",
+     "create the data directory of an empty cluster",
+     {.utl = utl_create},
+     create_flags,
+     "The member can then always run with --initial-cluster-state=existing, and never forms a cluster by itself.\n"},
     {"import",
      "[SOURCE]",
      "create a data directory from the data of etcd, k3s, RKE2 or kine",

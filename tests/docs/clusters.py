@@ -134,20 +134,6 @@ def restore_automatically(site: Site) -> None:
     expect_everywhere(site, {"greeting": "hello"})
 
 
-@procedure((BACKUP, "Back up a single member"))
-def a_single_member_survives_its_disk(site: Site) -> None:
-    clock = Clock()
-    site.admin.settings |= clock.env
-    site.shell("touch /etc/default/orlop; systemctl start orlop; orlopctl put greeting hello")
-    site.follow(BACKUP, "Back up a single member")
-    site.shell("until orloputl backup restore has-it.db --target file:///mnt/backup --backup-key-file /etc/orlop/backup.key;"
-               "do sleep 0.2; done")
-    destroy(site, "admin")
-    clock.set_offset(600)
-    site.shell("systemctl start orlop")
-    expect_equal(site.shell("orlopctl get greeting --print-value-only"), "hello\n", "the value on the new disk")
-
-
 @procedure((BACKUP, "An S3 server at home"))
 def back_up_to_an_s3_server_at_home(site: Site) -> None:
     (site.dir / "bin/versitygw").symlink_to(f"{os.environ['CLIENTS']}/versitygw")

@@ -15,16 +15,5 @@ def migrate_from_k3s(site: Site) -> None:
     kine = Kine(directory=str(server_dir))
     host.services["k3s"] = kine.server
     kine.put("/bootstrap/0123456789ab", b"bundle")
-    site.follow(PAGE, "One server")
+    site.follow(PAGE, "Migrate by hand")
     expect_equal(site.shell("orlopctl get /bootstrap/0123456789ab --print-value-only").strip(), "bundle", "the bootstrap key")
-    site.follow("docs/operate/backup.md", "Back up a single member")
-    site.shell("until orloputl backup verify --target file:///mnt/backup --backup-key-file /etc/orlop/backup.key; do sleep 0.2; done")
-    site.follow(PAGE, "Back up, and rehearse a restore")
-
-    site.follow(PAGE, "Roll back")
-    kine = Kine(directory=str(server_dir))
-    host.services["k3s"] = kine.server
-    kine.put("/registry/later", b"new")
-    expect_equal(site.shell("grep -o '^ETCD_[A-Z_]*' /etc/default/orlop").split(), ["ETCD_INITIAL_CLUSTER_TOKEN"], "the settings")
-    site.follow(PAGE, "One server")
-    expect_equal(site.shell("orlopctl get /registry/later --print-value-only").strip(), "new", "a key from after the rollback")

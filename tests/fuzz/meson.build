@@ -17,6 +17,7 @@ fuzz_targets = [
     ['srv_fuzz.c', [base_dep]],
     ['member_json_fuzz.c', [node_dep]],
     ['join_message_fuzz.c', [join_dep]],
+    ['managed_fuzz.c', [managed_dep]],
     ['etcd_db_fuzz.c', [node_dep, fake_dep]],
     ['backup_fuzz.c', [backup_dep]],
     ['backup_cipher_fuzz.c', [backup_dep]],

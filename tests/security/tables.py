@@ -19,6 +19,7 @@ PEERS = {"cluster", "member"}  # they send the cluster's ID, and also a member's
 ADMITTED = {"ANYONE": CLIENTS | PEERS, "SAFE_HOST": CLIENTS, "RPC": USERS, "USER": USERS, "ALL_KEYS": {"reader", "root"}, "ROOT": {"root"},
             "RAFT": PEERS, "CLUSTER": PEERS, "MEMBER": {"member"}, "PROMOTER": {"root"},
             "OPERATOR": set(),  # this member's peer port requires no certificate
+            "TOKEN": CLIENTS | PEERS, "CERTIFIED": CLIENTS | PEERS,  # 404 without --managed-dir; see tests/managed
             "JOINER": CLIENTS | PEERS}  # see shared_ca.py
 RPC_ADMITTED = {"NONE": CLIENTS, "TOKEN": CLIENTS - {"forged"}, "USER": USERS, "ALARM_ACTION": USERS, "KEYS": USERS,
                 "SELF": {"root"}, "ROOT": {"root"}}

@@ -57,7 +57,10 @@ def _bootstrap(root, downloads):
 @fixture
 def image():
     """Nothing of orlop's is installed. apt has the dependencies in its cache, because the host has no network."""
-    downloads = ["etcd-server", "etcd-client", *_dependencies(current_packages() + released_packages())]
+    return debian(["etcd-server", "etcd-client", *_dependencies(current_packages() + released_packages())])
+
+
+def debian(downloads):
     key = hashlib.sha256(repr((Path("/etc/debian_version").read_text(), downloads, TARGET)).encode()).hexdigest()[:16]
     done = CACHE / f"systemd-{key}"
     if not done.exists():

@@ -29,6 +29,7 @@ unit_tests = [
     ['base/os/resource_limits_test.c', [base_dep]],
     ['base/base_test.c', [base_dep]],
     ['admin/health/verdict_test.c', [health_dep]],
+    ['admin/managed/shared_state_test.c', [managed_dep]],
     ['admin/recovery/ranking_test.c', [recovery_dep]],
     ['base/json/read_test.c', [json_read_dep]],
     ['base/json/scan_test.c', [base_dep]],

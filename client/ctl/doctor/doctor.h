@@ -5,6 +5,7 @@
  *   addresses.c  finds the members, and checks that every address leads to this cluster
  *   outside.c    access, linearizable reads, clocks and certificates
  *   space.c      the prefix that fills the quota
+ *   managed.c    the recovery file, and k3s on this host
  *   doctor.c     the order of the steps, and the output */
 #ifndef ORLOP_CLIENT_CTL_DOCTOR_H
 #define ORLOP_CLIENT_CTL_DOCTOR_H
@@ -47,5 +48,6 @@ void doctor_check_reads(struct doctor *d); /* after the verdict, which has the c
 void doctor_check_space(struct doctor *d, const struct verdict_input *in);
 void doctor_check_clocks(struct doctor *d);
 void doctor_check_tls(struct doctor *d);
+void doctor_check_managed(struct doctor *d);
 
 #endif

@@ -3,7 +3,6 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
-#include <limits.h>
 #include <signal.h>
 #include <stdlib.h>
 #include <sys/prctl.h>
@@ -15,6 +14,7 @@
 #include "base/cli/terminal.h"
 #include "base/moment.h"
 #include "base/os/clock.h"
+#include "base/os/subprocess.h"
 #include "base/value.h"
 #include "client/ctl/commands.h"
 
@@ -45,16 +45,6 @@ void past_check_flags(const struct line *l)
 }
 
 /* --- orloputl --------------------------------------------------------------------------------- */
-
-/* The one beside this program, or else the one in PATH. */
-static const char *find_orloputl(struct ctl *c)
-{
-    char self[PATH_MAX] = "";
-    const char *slash = readlink("/proc/self/exe", self, sizeof self - 1) > 0 ? strrchr(self, '/') : NULL;
-    const char *beside = slash == NULL ? NULL : ctl_text(c, "%.*s/orloputl", (int)(slash - self), self);
-
-    return beside != NULL && access(beside, X_OK) == 0 ? beside : "orloputl";
-}
 
 static FILE *open_scratch(struct ctl *c)
 {
@@ -143,7 +133,7 @@ static int run_quietly(struct ctl *c, const char *const *words, int output)
 
 void past_lines_open(struct past_lines *l, struct ctl *c, const char *command, const char *const *words)
 {
-    const char *all[WORDS_MAX] = {find_orloputl(c), "backup", command};
+    const char *all[WORDS_MAX] = {subprocess_sibling(&c->arena, "orloputl"), "backup", command};
     const bool is_list = strcmp(command, "list") == 0;
     size_t count = 3 + add_backup_flags(c, is_list, all + 3);
     int status;

@@ -33,6 +33,9 @@ enum route_rule {
     FOR_PROMOTER, /* root's token, or an orlop member, which has checked its client */
     FOR_OPERATOR, /* a member's certificate, if clients must authenticate */
     FOR_JOINER,   /* likewise, but server/join refuses within its protocol */
+    /* These two exist only with --managed-dir, and only if the peer port requires certificates. */
+    FOR_CERTIFIED, /* a certificate of the peer CA */
+    FOR_TOKEN, /* a join token, which the handler checks and logs; the only rule that admits a guest (tls_options.h) */
 };
 
 enum route_audit {
@@ -87,6 +90,9 @@ enum route_audit {
     X(PEER_STATUS, ON_PEER, "", "/orlop/status", EXACT, MEMBER, NONE)                                                  \
     X(PEER_CLIENTS, ON_PEER, "", "/orlop/clients", EXACT, MEMBER, NONE)                                                \
     X(AUTO_JOIN, ON_PEER, "", "/orlop/join", EXACT, JOINER, NONE)                                                      \
+    X(ENROLL, ON_PEER, "POST", "/orlop/managed/enroll", EXACT, TOKEN, NONE)                                            \
+    X(MANAGED_MERGE, ON_PEER, "POST", "/orlop/managed/merge", EXACT, CERTIFIED, NONE)                                  \
+    X(MANAGED_TEST, ON_PEER, "POST", "/orlop/managed/test", EXACT, CERTIFIED, NONE)                                    \
     X(RECOVER_ORDER, ON_PEER, "POST", "/orlop/recover", EXACT, OPERATOR, ALL)                                          \
     X(RECOVER_REPORT, ON_PEER, "", "/orlop/recover", EXACT, OPERATOR, DENIALS)                                         \
     X(RECOVER_TARGET, ON_PEER, "", "/orlop/recover/target", EXACT, OPERATOR, DENIALS)                                  \

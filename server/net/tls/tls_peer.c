@@ -110,6 +110,11 @@ int tls_peer_read(struct tls_session *s, uint8_t *out, size_t cap)
     return -1;
 }
 
+bool tls_peer_is_guest(const struct tls_session *s)
+{
+    return s != NULL && s->is_guest;
+}
+
 bool tls_peer_is_valid_for(const struct tls_session *s, const char *host)
 {
     return trust_name_fits(SSL_get0_peer_certificate(s->ssl), host);

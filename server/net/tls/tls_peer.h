@@ -36,6 +36,7 @@ void tls_peer_question_free(struct tls_address_question *q);
 /* Of an accepted session with a verified certificate: it is valid for `host`; it has the common name that this member
  * dials with, which is not empty. */
 bool tls_peer_is_valid_for(const struct tls_session *s, const char *host);
+bool tls_peer_is_guest(const struct tls_session *s); /* see tls_options.guest_name; accepts NULL */
 bool tls_peer_shares_common_name(struct tls_session *s);
 
 /* Logs `rejected connection on peer endpoint`. */

@@ -42,6 +42,7 @@ struct tls_session {
     struct buf common_name;            /* of the other side, once it was asked for */
     bool began, established, failed;
     bool dialled;
+    bool is_guest;
     bool prefers_http1;
 };
 

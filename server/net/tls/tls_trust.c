@@ -103,6 +103,20 @@ static int verify_server(X509_STORE_CTX *ctx, void *options)
 
 const char tls_name_refused_text[] = "client certificate authentication failed";
 
+/* A session stays a guest's, whatever a second ClientHello asks for. */
+static int admit_guest(SSL *ssl, int *alert, void *unused)
+{
+    const char *name = SSL_get_servername(ssl, TLSEXT_NAMETYPE_host_name);
+    struct tls_session *s = SSL_get_app_data(ssl);
+
+    (void)alert, (void)unused;
+    if (name != NULL && strcmp(name, s->options->guest_name) == 0) {
+        s->is_guest = true;
+        SSL_set_verify(ssl, SSL_VERIFY_NONE, NULL);
+    }
+    return SSL_TLSEXT_ERR_NOACK;
+}
+
 err_t tls_trust_clients(SSL_CTX *ssl, const struct tls_options *o, char *report, size_t size)
 {
     bool own = is_ca_given(o);
@@ -117,6 +131,8 @@ err_t tls_trust_clients(SSL_CTX *ssl, const struct tls_options *o, char *report,
         name_authorities(ssl);
     SSL_CTX_set_verify(ssl, SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT, NULL);
     SSL_CTX_set_cert_verify_callback(ssl, verify_client, (void *)o);
+    if (o->guest_name != NULL)
+        SSL_CTX_set_tlsext_servername_callback(ssl, admit_guest);
     return OK;
 }
 

@@ -1,9 +1,12 @@
 /* The embedded etcd of k3s and RKE2. Its members and their URLs belong to k3s, so the data goes into
  * a new cluster, as a restored snapshot does. A directory or a zip file first becomes a snapshot
  * file. That file is inside the unfinished data directory, where a killed run's files are removed. */
+#include <inttypes.h>
 #include <limits.h>
 #include <string.h>
 
+#include "base/encoding/text.h"
+#include "base/json/write.h"
 #include "server/builder/db_file.h"
 #include "server/builder/etcd/etcd_member.h"
 #include "server/builder/stored_member.h"
@@ -69,6 +72,22 @@ err_t import_zipped_snapshot(struct import_job *job)
     return err;
 }
 
+/* The whole WAL was applied, so the term is that of its last entry. */
+static void describe_source(struct import_job *job, const struct booted *b)
+{
+    const struct cluster_info *c = b->first->cluster;
+    struct arena *a = &job->u->task.arena;
+
+    json_write_hex(&job->result, "sourceMember", b->member_id);
+    json_write_uint(&job->result, "sourceTerm", kv_view_term(b->first->view));
+    json_begin_object(&job->result, "sourceMembers");
+    for (const struct member_info *m = c->members; m < c->members + c->member_count; m++)
+        if (m->peer_url_count > 0)
+            json_write_text(&job->result, text_printf(a, "%" PRIx64, m->id),
+                            text_printf(a, "%s=%s", m->name, m->peer_urls[0]));
+    json_end_object(&job->result);
+}
+
 static err_t save_snapshot(struct import_job *job, const char *data_dir, const char *path)
 {
     struct stored_member m;
@@ -77,12 +96,15 @@ static err_t save_snapshot(struct import_job *job, const char *data_dir, const c
 
     if (err != OK)
         return err;
-    if (m.booted.first->cluster->member_count > 1)
+    if (job->is_json)
+        describe_source(job, &m.booted);
+    else if (m.booted.first->cluster->member_count > 1)
         buf_printf(
             &job->warnings,
             "Warning: %s is one of %zu members, and may lack writes that the others have, even if it stopped last. "
-            "Keep all of them stopped, import each, and use the result with the highest revision.\n",
-            job->source, m.booted.first->cluster->member_count);
+            "Keep all of them stopped, import each, and use the result with the highest revision among those with the "
+            "highest term. This one has term %" PRIu64 ".\n",
+            job->source, m.booted.first->cluster->member_count, kv_view_term(m.booted.first->view));
     here = disk_posix_new(".");
     err = db_file_write(&job->u->task, here, path, m.booted.first->view, true);
     disk_destroy(here);

@@ -20,6 +20,8 @@ struct import_job {
     int64_t bump_revision;      /* above 0 */
     uint64_t max_request_bytes; /* the server's default */
     struct new_member member;
+    bool is_json;        /* the result is for a program, which gets facts in place of advice */
+    struct buf result;   /* an open JSON object */
     struct buf warnings; /* lines, printed if the import succeeds */
 };
 

@@ -2,6 +2,7 @@
 
 #include <inttypes.h>
 
+#include "base/json/write.h"
 #include "base/mem.h"
 #include "storage/kv/kv_load.h"
 #include "storage/kv/kv_row.h"
@@ -111,13 +112,16 @@ static void note_size(struct kine_keys *keys, const struct kine_key *k)
 
 static void warn_of_oversized(const struct kine_keys *keys)
 {
-    if (keys->oversized_count > 0)
+    const uint64_t limit = (keys->largest_update_bytes / MIB + 2) * MIB;
+
+    if (keys->oversized_count > 0 && keys->job->is_json)
+        json_write_uint(&keys->job->result, "maxRequestBytes", limit);
+    else if (keys->oversized_count > 0)
         buf_printf(&keys->job->warnings,
                    "Warning: %" PRIu64
                    " of the objects may be too large to update under orlop's default request limit. "
                    "The largest is %.*s. Start orlop with --max-request-bytes=%" PRIu64 ".\n",
-                   keys->oversized_count, (int)keys->largest_key.len, (const char *)keys->largest_key.data,
-                   (keys->largest_update_bytes / MIB + 2) * MIB);
+                   keys->oversized_count, (int)keys->largest_key.len, (const char *)keys->largest_key.data, limit);
 }
 
 err_t kine_keys_add(struct kine_keys *keys, const struct kine_key *key)

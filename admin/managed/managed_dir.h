@@ -1,0 +1,65 @@
+/* managed_dir -- the directory that `orlopctl init` and `join` write, and `orlop --managed-dir` runs from.
+ *
+ *   member.env   this host's settings, which a person may edit
+ *   cluster      the shared state (shared_state.h); the set-up is complete once it exists
+ *   the rest     derived from these two by managed_files_refresh()
+ *
+ * A member never forms a cluster. `init` builds the first data in `staged` below the state directory, and the member
+ * that the shared state names as the founder moves it into place, once.
+ *
+ * Functions that return a text return what went wrong, or NULL. */
+#ifndef ORLOP_ADMIN_MANAGED_MANAGED_DIR_H
+#define ORLOP_ADMIN_MANAGED_MANAGED_DIR_H
+
+#include "admin/managed/join_token.h"
+#include "base/os/subprocess.h"
+#include "base/tls/issue.h"
+
+#define MANAGED_DIR "/etc/orlop/managed"
+enum { MANAGED_CLIENT_PORT = 2379, MANAGED_PEER_PORT = 2380, MANAGED_METRICS_PORT = 2381 };
+
+struct managed {
+    struct arena *arena;
+    const char *dir;
+    const char *name, *address;   /* the address is the current one, which may differ from the setting */
+    struct shared_state settings; /* of member.env */
+    struct shared_state shared;
+};
+
+const char *managed_load(struct arena *a, const char *dir, struct managed *out);
+const char *managed_read_state(struct arena *a, const char *path, struct shared_state *out);
+/* Merges `s` and the directory's state into each other, under a lock, and stores the result. */
+const char *managed_store_state(const char *dir, struct shared_state *s);
+/* Adds the NAME=VALUE lines of an environment file. Returns the first other line that is not a comment, or NULL. */
+const char *managed_parse_variables(const char *text, struct shared_state *out);
+
+const char *managed_path(const struct managed *m, const char *name);
+const char *managed_state_path(const struct managed *m, const char *name); /* "data", "backup" or "staged" */
+const char *managed_host(struct arena *a, const char *address);            /* as in a URL */
+const char *managed_url(struct arena *a, const char *address, int port);
+
+struct managed_member {
+    const char *name, *peer_url, *address;
+};
+/* Of a list such as SHARED_MEMBERS. The result ends with a NULL name. */
+const struct managed_member *managed_members(struct arena *a, const char *list);
+/* SHARED_MEMBERS, with this member at its current address. */
+const char *managed_members_with_self(const struct managed *m);
+
+/* --- managed_files.c --- */
+
+/* Writes what is missing, outdated or has a third of its lifetime left. *due_s: when the next certificate will be. */
+const char *managed_files_refresh(const struct managed *m, int64_t now_s, int64_t *due_s);
+/* A request for a client certificate from one of the two CAs, without a key. */
+struct issue_request managed_request(const struct shared_state *s, bool is_peer, const char *name, int64_t until_s);
+
+/* --- managed_targets.c --- */
+
+extern const char *const managed_s3_variables[]; /* those that members share; ends with NULL */
+/* An environment with only these, so that a program behaves as it would in the service. */
+const char *const *managed_s3_environment(const struct shared_state *s);
+/* Tests the backup target and the witness with orloputl. Blocks. */
+const char *managed_test_targets(const struct shared_state *s, const atomic_bool *stop);
+enum { MANAGED_TEST_MS = 20000 }; /* for each of the two */
+
+#endif

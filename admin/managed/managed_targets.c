@@ -1,0 +1,44 @@
+/* The test of a backup target and a witness. It runs in its own process, because S3 settings are in the environment. */
+#include "admin/managed/managed_dir.h"
+
+#include "base/err.h"
+
+const char *const managed_s3_variables[] = {"AWS_ACCESS_KEY_ID",
+                                            "AWS_SECRET_ACCESS_KEY",
+                                            "AWS_REGION",
+                                            "AWS_DEFAULT_REGION",
+                                            "AWS_ENDPOINT_URL",
+                                            "AWS_ENDPOINT_URL_S3",
+                                            "AWS_CA_BUNDLE",
+                                            "AWS_REQUEST_CHECKSUM_CALCULATION",
+                                            NULL};
+
+const char *const *managed_s3_environment(const struct shared_state *s)
+{
+    const char **all = arena_zalloc(s->arena, (ARRAY_LEN(managed_s3_variables) + 1) * sizeof *all), **next = all;
+
+    *next++ = "HOME=/nonexistent";
+    for (const char *const *name = managed_s3_variables; *name != NULL; name++)
+        *next++ =
+            text_printf(s->arena, "%s=%s", *name, shared_get(s, text_printf(s->arena, SHARED_SETTING "%s", *name)));
+    return all;
+}
+
+static const char *test(const struct shared_state *s, const char *url, const char *flag, const atomic_bool *stop)
+{
+    const char *const words[] = {
+        subprocess_sibling(s->arena, "orloputl"), "backup", "test", "--target", url, flag, NULL};
+    struct subprocess p = {
+        .words = words, .environment = managed_s3_environment(s), .timeout_ms = MANAGED_TEST_MS, .stop = stop};
+
+    return *url == '\0' || subprocess_run(s->arena, &p) ? NULL
+                                                        : text_printf(s->arena, "cannot use %s: %s", url, p.error);
+}
+
+const char *managed_test_targets(const struct shared_state *s, const atomic_bool *stop)
+{
+    const char *owner = text_printf(s->arena, "--initial-cluster-token=%s", shared_get(s, SHARED_CLUSTER_TOKEN));
+
+    return test(s, shared_get(s, SHARED_BACKUP_TARGET), owner, stop)
+               ?: test(s, shared_get(s, SHARED_WITNESS), "--witness", stop);
+}

@@ -1,0 +1,169 @@
+#include "admin/managed/shared_state.h"
+
+#include <inttypes.h>
+
+#include "base/buf.h"
+#include "base/url.h"
+#include "base/value.h"
+
+#define MAGIC  "orlop-cluster "
+#define FORMAT "1"
+
+const char *shared_get(const struct shared_state *s, const char *key)
+{
+    for (const struct shared_entry *e = s->entries; e != NULL; e = e->next)
+        if (strcmp(e->key, key) == 0)
+            return e->value;
+    return "";
+}
+
+bool shared_agree(const struct shared_state *a, const struct shared_state *b, const char *key)
+{
+    return strcmp(shared_get(a, key), shared_get(b, key)) == 0;
+}
+
+/* The link to the entry of `key`, from `link` on. A missing entry is inserted. */
+static struct shared_entry **place(struct shared_state *s, struct shared_entry **link, const char *key)
+{
+    while (*link != NULL && strcmp((*link)->key, key) < 0)
+        link = &(*link)->next;
+    if (*link == NULL || strcmp((*link)->key, key) != 0) {
+        struct shared_entry *e = arena_alloc(s->arena, sizeof *e);
+
+        *e = (struct shared_entry){.next = *link, .key = text_printf(s->arena, "%s", key), .value = ""};
+        *link = e;
+    }
+    return link;
+}
+
+void shared_set(struct shared_state *s, const char *key, const char *value)
+{
+    struct shared_entry *e;
+
+    if (strcmp(shared_get(s, key), value) == 0)
+        return;
+    e = *place(s, &s->entries, key);
+    e->value = text_printf(s->arena, "%s", value);
+    e->version++;
+}
+
+bool shared_merge(struct shared_state *s, const struct shared_state *other)
+{
+    struct shared_entry **link = &s->entries;
+    bool changed = false;
+
+    for (const struct shared_entry *o = other->entries; o != NULL; o = o->next) {
+        link = place(s, link, o->key);
+        if (o->version > (*link)->version || (o->version == (*link)->version && strcmp(o->value, (*link)->value) > 0)) {
+            (*link)->value = text_printf(s->arena, "%s", o->value);
+            (*link)->version = o->version;
+            changed = true;
+        }
+    }
+    return changed;
+}
+
+const struct shared_entry *shared_find(const struct shared_entry *e, const char *prefix)
+{
+    while (e != NULL && (*e->value == '\0' || text_after(e->key, prefix) == NULL))
+        e = e->next;
+    return e;
+}
+
+const char *shared_name(const struct shared_entry *e)
+{
+    const char *slash = strrchr(e->key, '/');
+
+    return slash == NULL ? e->key : slash + 1;
+}
+
+static void append_line(struct buf *out, const struct shared_entry *e, uint64_t version)
+{
+    buf_printf(out, "%s %" PRIu64 "%s", e->key, version, *e->value == '\0' ? "" : " ");
+    for (const uint8_t *p = (const uint8_t *)e->value; *p != '\0'; p++) {
+        if (*p <= ' ' || *p > '~' || *p == '%')
+            buf_printf(out, "%%%02X", *p);
+        else
+            buf_append_byte(out, *p);
+    }
+    buf_append_byte(out, '\n');
+}
+
+const char *shared_digest(const struct shared_state *s, const char *prefix)
+{
+    struct buf all = {0};
+
+    SHARED_EACH(e, s, prefix)
+        append_line(&all, e, 0);
+    return text_sha256(s->arena, bytes_str(arena_take_text(s->arena, &all)));
+}
+
+const char *shared_settings_digest(const struct shared_state *s)
+{
+    return text_printf(s->arena, "%s%s%s", shared_digest(s, SHARED_SETTING), shared_digest(s, SHARED_BACKUP_KEYS),
+                       shared_digest(s, SHARED_FOUNDER));
+}
+
+static const char *encode_entries(const struct shared_state *s)
+{
+    struct buf out = {0};
+
+    buf_append_str(&out, MAGIC FORMAT "\n");
+    for (const struct shared_entry *e = s->entries; e != NULL; e = e->next)
+        append_line(&out, e, e->version);
+    return arena_take_text(s->arena, &out);
+}
+
+const char *shared_encode(const struct shared_state *s)
+{
+    const char *entries = encode_entries(s);
+
+    return text_printf(s->arena, "%ssha256 %s\n", entries, text_sha256(s->arena, bytes_str(entries)));
+}
+
+static struct shared_entry *decode_entry(struct arena *arena, char *line)
+{
+    struct shared_entry *e = arena_zalloc(arena, sizeof *e);
+    const char *key = strsep(&line, " "), *version = strsep(&line, " ");
+    const struct bytes encoded = bytes_str(line ?: "");
+    uint8_t *value = arena_zalloc(arena, encoded.len + 1);
+
+    url_unescape(encoded, value);
+    e->key = key;
+    e->value = (const char *)value;
+    return version != NULL && value_parse_uint(version, UINT64_MAX, &e->version) == NULL ? e : NULL;
+}
+
+static char *next_line(char **rest)
+{
+    for (char *line; (line = strsep(rest, "\r\n")) != NULL;) {
+        line = text_trim(line);
+        if (*line != '\0' && *line != '#')
+            return line;
+    }
+    return NULL;
+}
+
+const char *shared_decode(struct arena *arena, const char *text, struct shared_state *out)
+{
+    struct shared_state s = {arena, NULL};
+    struct shared_entry **link = &s.entries;
+    char *rest = text_printf(arena, "%s", text), *line = next_line(&rest);
+    const char *format = line == NULL ? NULL : text_after(line, MAGIC), *previous = "", *sum = NULL;
+
+    if (format == NULL)
+        return "it was not written by orlopctl";
+    if (strcmp(format, FORMAT) != 0)
+        return "it has the format of a newer release";
+    while ((line = next_line(&rest)) != NULL && (sum = text_after(line, "sha256 ")) == NULL) {
+        *link = decode_entry(arena, line);
+        if (*link == NULL || strcmp(previous, (*link)->key) >= 0)
+            break;
+        previous = (*link)->key;
+        link = &(*link)->next;
+    }
+    if (sum == NULL || next_line(&rest) != NULL || strcmp(sum, text_sha256(arena, bytes_str(encode_entries(&s)))) != 0)
+        return "it is incomplete, or was changed";
+    *out = s;
+    return NULL;
+}

@@ -1,0 +1,71 @@
+/* shared_state -- what the members of a managed cluster share outside the key space: CAs, tokens and settings.
+ *
+ * It is a map of last-writer-wins registers. A change raises its entry's version, and a merge keeps the higher version,
+ * or at equal versions the greater value. So copies converge in any order of merges, and need neither Raft nor a clock.
+ * An empty value means that the entry is not set.
+ *
+ * The file `cluster`, the recovery file and the messages between members have the same text:
+ *
+ *     orlop-cluster 1
+ *     KEY VERSION VALUE     sorted by key; percent-encoded
+ *     sha256 HEX            of the lines above, as shared_encode() writes them */
+#ifndef ORLOP_ADMIN_MANAGED_SHARED_STATE_H
+#define ORLOP_ADMIN_MANAGED_SHARED_STATE_H
+
+#include "base/encoding/text.h"
+
+/* A recovery needs the entries below "vital/". Keys that end with a slash are prefixes. */
+#define SHARED_VITAL         "vital/"
+#define SHARED_CLIENT_CA     "vital/client-ca"
+#define SHARED_CLIENT_CA_KEY "vital/client-ca-key"
+#define SHARED_PEER_CA       "vital/peer-ca"
+#define SHARED_PEER_CA_KEY   "vital/peer-ca-key"
+#define SHARED_BACKUP_KEYS   "vital/backup-keys"
+#define SHARED_K3S_TOKEN     "vital/k3s-token"
+#define SHARED_REVOKED       "vital/revoked/" /* SERIAL: "revoked" */
+#define SHARED_SETTING       "vital/setting/" /* the name of an environment variable: its value */
+#define SHARED_CLUSTER_TOKEN SHARED_SETTING "ETCD_INITIAL_CLUSTER_TOKEN"
+#define SHARED_BACKUP_TARGET SHARED_SETTING "ETCD_BACKUP_TARGET"
+#define SHARED_WITNESS       SHARED_SETTING "ETCD_WITNESS"
+#define SHARED_ID            "id"                   /* new at each founding and recovery; only equal ones merge */
+#define SHARED_FOUNDER       "founder"              /* the member whose staged data starts the cluster */
+#define SHARED_MEMBERS       "members"              /* NAME=PEER-URL,...; the leader keeps it current */
+#define SHARED_LIFETIME      "certificate-lifetime" /* in seconds */
+#define SHARED_RECOVERY      "recovery-file"        /* the digest of the vital entries in the newest one */
+#define SHARED_TOKEN         "token/"               /* SHA-256 of the secret: "FROM UNTIL" in Unix time */
+#define SHARED_ISSUED        "issued/"              /* SERIAL: "UNTIL NAME" */
+#define SHARED_OLD_SERVER    "migration/server/"    /* member ID in k3s's etcd: NAME=PEER-URL */
+#define SHARED_OLD_REPORT    "migration/report/"    /* the same ID: "TERM REVISION NAME=PEER-URL", or "lost" */
+
+enum { SHARED_BYTES_MAX = 2 << 20 }; /* of the text; a request between members holds twice that */
+
+struct shared_entry {
+    struct shared_entry *next;
+    const char *key, *value;
+    uint64_t version;
+};
+
+struct shared_state {
+    struct arena *arena;
+    struct shared_entry *entries; /* by key */
+};
+
+const char *shared_get(const struct shared_state *s, const char *key); /* never NULL */
+void shared_set(struct shared_state *s, const char *key, const char *value);
+bool shared_merge(struct shared_state *s, const struct shared_state *other); /* true: `s` has changed */
+bool shared_agree(const struct shared_state *a, const struct shared_state *b, const char *key);
+
+/* The first entry from `e` on that has this prefix and is set. */
+const struct shared_entry *shared_find(const struct shared_entry *e, const char *prefix);
+#define SHARED_EACH(e, s, prefix)                                                                                      \
+    for (const struct shared_entry *e = shared_find((s)->entries, prefix); e != NULL; e = shared_find(e->next, prefix))
+const char *shared_name(const struct shared_entry *e); /* its key after the last slash */
+
+const char *shared_digest(const struct shared_state *s, const char *prefix);
+const char *shared_settings_digest(const struct shared_state *s); /* of what a member reads only when it starts */
+
+const char *shared_encode(const struct shared_state *s);
+/* Skips comments and empty lines, and takes any line ending. Returns what is wrong, or NULL. */
+const char *shared_decode(struct arena *arena, const char *text, struct shared_state *out);
+
+#endif

@@ -1,0 +1,147 @@
+/* What `init` and `join` check before they change anything. */
+#include "client/ctl/managed/setup.h"
+
+#include <errno.h>
+#include <netdb.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+#include <sys/statvfs.h>
+#include <unistd.h>
+
+#include "base/json/read.h"
+#include "base/os/clock.h"
+#include "base/os/folders.h"
+#include "base/os/whole_file.h"
+#include "base/url.h"
+
+enum {
+    CLOCK_MIN_S = 1735689600, /* 2025 */
+    FREE_BYTES_MIN = 1 << 30, /* `doctor` warns below that */
+    IMPORT_COPIES = 4,
+    CONNECT_S = 2,
+};
+
+/* Binds or connects a socket, and closes it. Returns an errno. */
+static int try_socket(const char *host, const char *port, bool binds)
+{
+    const struct timeval timeout = {.tv_sec = CONNECT_S};
+    struct addrinfo *found;
+    const int on = 1;
+    int fd, error;
+
+    if (getaddrinfo(host, port, &(struct addrinfo){.ai_socktype = SOCK_STREAM}, &found) != 0)
+        return EADDRNOTAVAIL;
+    fd = socket(found->ai_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on);
+    setsockopt(fd, SOL_SOCKET, SO_SNDTIMEO, &timeout, sizeof timeout);
+    error = (binds ? bind(fd, found->ai_addr, found->ai_addrlen) : connect(fd, found->ai_addr, found->ai_addrlen)) == 0
+                ? 0
+                : errno;
+    close(fd);
+    freeaddrinfo(found);
+    return error;
+}
+
+bool check_listens(const char *text)
+{
+    char host[256], port[8];
+    struct bytes host_bytes, port_bytes;
+    struct url url;
+
+    return url_parse(text, &url) && url_split(bytes_str(url.rest), &host_bytes, &port_bytes) &&
+           bytes_to_str(host_bytes, host, sizeof host) && bytes_to_str(port_bytes, port, sizeof port) &&
+           try_socket(host, port, false) == 0;
+}
+
+void check_ports(struct setup *s)
+{
+    for (int port = MANAGED_CLIENT_PORT; port <= MANAGED_METRICS_PORT; port++)
+        if (try_socket(s->has_systemd ? "0.0.0.0" : s->m.address, ctl_text(s->c, "%d", port), true) != 0)
+            ctl_fail(CTL_ERROR, "port %d is in use; stop the program that `ss -ltnp 'sport = %d'` shows", port, port);
+}
+
+static void check_disk(const struct setup *s)
+{
+    const char *dir = local_path(s->c, STATE_DIR);
+    uint64_t needed = FREE_BYTES_MIN, available;
+    struct statvfs disk;
+    struct stat source;
+
+    if (s->k3s.source != NULL &&
+        stat(ctl_text(s->c, "%s%s", s->k3s.source, s->k3s.uses_etcd ? "/member/snap/db" : ""), &source) == 0)
+        needed += (uint64_t)source.st_size * IMPORT_COPIES;
+    if (statvfs(ctl_text(s->c, "/%.*s", (int)folders_existing_length(dir), dir), &disk) != 0)
+        ctl_fail(CTL_IO, "cannot check the disk of %s: %s", dir, strerror(errno));
+    if ((disk.f_flag & ST_RDONLY) != 0)
+        ctl_fail(CTL_IO, "the disk of %s is read-only", dir);
+    available = (uint64_t)disk.f_bavail * disk.f_frsize;
+    if (available < needed)
+        ctl_fail(CTL_IO, "the disk of %s has %d MiB free, and needs %d MiB", dir, (int)(available >> 20),
+                 (int)(needed >> 20));
+}
+
+/* They would override member.env. */
+static void check_own_settings(const struct setup *s)
+{
+    static const char *const parts[] = {"_NAME",    "_DIR",       "_URLS",      "_FILE",         "_TLS",    "_CERT_",
+                                        "_CLUSTER", "_DISCOVERY", "_AUTO_JOIN", "_AUTO_RESTORE", "_TARGET", "_WITNESS"};
+    const char *path = local_path(s->c, "/etc/default/orlop");
+    struct shared_state own = {&s->c->arena, NULL};
+
+    (void)managed_parse_variables(whole_file_text(&s->c->arena, path) ?: "", &own);
+    SHARED_EACH(e, &own, "ETCD_")
+        for (size_t i = 0; i < ARRAY_LEN(parts); i++)
+            if (strstr(e->key, parts[i]) != NULL)
+                ctl_fail(CTL_ERROR, "%s sets %s, so orlop was configured by hand here; move that file away first", path,
+                         e->key);
+}
+
+/* Of the member that the package starts. 0: unknown. */
+static int64_t revision_of_plain_store(const struct setup *s, const char *dir)
+{
+    struct ctl *c = s->c;
+    struct subprocess p = {
+        .words = WORDS(subprocess_sibling(&c->arena, "orloputl"), "hashkv", "--write-out=json", "--timeout=1ms", dir)};
+    int64_t revision = 0;
+
+    if (subprocess_run(&c->arena, &p)) {
+        struct json_object *json = json_read(bytes_str(p.out));
+
+        json_as_int(json_get(json, "hashRevision"), &revision);
+        json_read_free(json);
+    } else if (s->has_systemd) {
+        struct orlop_client *client = ctl_client_of(c, "http://127.0.0.1:2379");
+        const char *why;
+        const Etcdserverpb__StatusResponse *status =
+            ctl_try(c, orlop_status(client), &etcdserverpb__status_response__descriptor, &why);
+
+        revision = status == NULL || status->header == NULL ? 0 : status->header->revision;
+        orlop_client_free(client);
+    }
+    return revision;
+}
+
+static void check_other_data(const struct setup *s)
+{
+    const char *dir = local_path(s->c, STATE_DIR "/data");
+
+    if (s->old == NULL && local_exists(ctl_text(s->c, "%s/member", dir)) && revision_of_plain_store(s, dir) != 1)
+        ctl_fail(CTL_ERROR, "%s holds the data of another store. If no program needs it, stop orlop and move it away",
+                 dir);
+}
+
+void checks_before_changes(struct setup *s)
+{
+    if (try_socket(s->m.address, "0", true) != 0)
+        ctl_fail(CTL_ERROR, "%s is not an address of this host; pass the one that the other servers reach as --address",
+                 s->m.address);
+    if (!s->is_new)
+        return;
+    if (clock_unix_s() < CLOCK_MIN_S)
+        ctl_fail(CTL_ERROR, "this host's clock says %s; set it first", local_time(s->c, clock_unix_s()));
+    check_own_settings(s);
+    check_other_data(s);
+    check_disk(s);
+    if (!s->has_systemd || !(host_is_active(s->c, "orlop") || (s->k3s.uses_etcd && host_is_active(s->c, "k3s"))))
+        check_ports(s);
+}

@@ -1,0 +1,220 @@
+/* orlopctl init: founds a cluster, which is empty, or has the data of k3s or of a backup. */
+#include "client/ctl/managed/setup.h"
+
+#include <inttypes.h>
+
+#include "base/os/clock.h"
+
+enum { ID_BYTES = 8, CA_LIFETIME_S = 30 * 366 * 86400, LIFETIME_S_MIN = 10, TOKEN_TTL_S = 86400 };
+
+static void create_ca(struct shared_state *state, const char *kind, const char *certificate_key, const char *key_key)
+{
+    const struct issue_request r = {.key = issue_key(state->arena),
+                                    .common_name =
+                                        text_printf(state->arena, "orlop %s CA %s", kind, shared_get(state, SHARED_ID)),
+                                    .use = ISSUE_CA,
+                                    .until_s = clock_unix_s() + CA_LIFETIME_S};
+    const char *certificate = issue_certificate(state->arena, &r);
+
+    if (certificate == NULL)
+        ctl_fail(CTL_ERROR, "OpenSSL cannot create a CA");
+    shared_set(state, certificate_key, certificate);
+    shared_set(state, key_key, r.key);
+}
+
+static void forget(struct shared_state *state, const char *prefix)
+{
+    SHARED_EACH(e, state, prefix)
+        shared_set(state, e->key, "");
+}
+
+static void create_keys(struct shared_state *state)
+{
+    create_ca(state, "client", SHARED_CLIENT_CA, SHARED_CLIENT_CA_KEY);
+    create_ca(state, "peer", SHARED_PEER_CA, SHARED_PEER_CA_KEY);
+    settings_rotate_backup_key(state);
+    forget(state, SHARED_ISSUED);
+    forget(state, SHARED_REVOKED);
+}
+
+static void begin_cluster(struct setup *s)
+{
+    shared_set(&s->m.shared, SHARED_ID, issue_secret(&s->c->arena, ID_BYTES));
+    shared_set(&s->m.shared, SHARED_MEMBERS, ctl_text(s->c, "%s=%s", s->m.name, setup_peer_url(s)));
+    forget(&s->m.shared, SHARED_FOUNDER);
+    forget(&s->m.shared, SHARED_TOKEN);
+    forget(&s->m.shared, SHARED_OLD_SERVER);
+    forget(&s->m.shared, SHARED_OLD_REPORT);
+}
+
+static void choose_k3s(struct setup *s, bool by_default)
+{
+    s->with_k3s = line_given(&s->c->line, "k3s") ? line_has(&s->c->line, "k3s") : by_default;
+    if (s->with_k3s)
+        k3s_check(s);
+}
+
+/* --- a new cluster --- */
+
+static void create_empty(struct setup *s)
+{
+    setup_stage(s, WORDS("create"));
+}
+
+static void plan_new(struct setup *s)
+{
+    const int64_t lifetime_s = line_ms(&s->c->line, "certificate-lifetime") / 1000;
+    struct shared_state *state = &s->m.shared;
+
+    if (lifetime_s < LIFETIME_S_MIN || lifetime_s > CA_LIFETIME_S)
+        ctl_fail(CTL_BAD_ARGUMENTS, "--certificate-lifetime must be from 10s to 30 years");
+    begin_cluster(s);
+    create_keys(state);
+    shared_set(state, SHARED_CLUSTER_TOKEN, ctl_text(s->c, "orlop-%s", shared_get(state, SHARED_ID)));
+    shared_set(state, SHARED_LIFETIME, ctl_text(s->c, "%" PRId64, lifetime_s));
+    settings_take_targets(s->c, state);
+    choose_k3s(s, false);
+    setup_plan_preparation(s);
+    if (s->k3s.db != NULL)
+        migration_plan_import(s);
+    else
+        setup_plan(s, create_empty, ctl_text(s->c, "Create an empty store in %s.", local_path(s->c, STATE_DIR)));
+    printf("Founding a cluster with the member %s at %s:\n", s->m.name, s->m.address);
+}
+
+/* --- a recovery --- */
+
+static const char *key_flag(struct setup *s)
+{
+    return ctl_text(s->c, "--backup-key-file=%s",
+                    members_memory_file(s->c, shared_get(&s->m.shared, SHARED_BACKUP_KEYS)));
+}
+
+/* The recovery file knows only the members of its own time. */
+static const char *members_in_backup(struct setup *s)
+{
+    struct subprocess p = {.words = WORDS(subprocess_sibling(&s->c->arena, "orloputl"), "backup", "members", "--target",
+                                          local_backup_target(&s->m), key_flag(s)),
+                           .environment = managed_s3_environment(&s->m.shared)};
+
+    if (!subprocess_run(&s->c->arena, &p))
+        ctl_fail(CTL_ERROR,
+                 "cannot read the backup in %s: %s. If the backup is elsewhere, or has other credentials, pass "
+                 "--backup-target",
+                 local_backup_target(&s->m), p.error);
+    return p.out;
+}
+
+/* Only a member that has its data serves this page. */
+static void refuse_survivors(struct setup *s, const char *members)
+{
+    members_authenticate(s->c, &s->m, true);
+    for (const struct managed_member *one = managed_members(&s->c->arena, members); one->name != NULL; one++) {
+        struct buf page = {0};
+        struct http_facts facts;
+
+        (void)http_send(s->c, one->peer_url, &(struct http_request){.path = "/members", .to_peer_url = true}, &page,
+                        &facts);
+        buf_deinit(&page);
+        if (facts.status == 200)
+            ctl_fail(
+                CTL_ERROR,
+                "the member %s still runs at %s, and has newer data than the backup. Add servers with `orlopctl join`; "
+                "without quorum, first run `orlopctl recover` there. To go back to the backup, stop orlop on all "
+                "servers",
+                one->name, one->address);
+    }
+}
+
+/* The user orlop may have had another ID on the lost servers. */
+static void restore(struct setup *s)
+{
+    const char *target = local_backup_target(&s->m), *dir = text_after(target, "file://");
+    const char *time =
+        line_given(&s->c->line, "time") ? ctl_text(s->c, "--time=%s", line_text(&s->c->line, "time")) : NULL;
+    const char *said = setup_stage(s, WORDS("backup", "restore", "--target", target, key_flag(s), time));
+
+    printf("%.*s\n", (int)strcspn(said, "\n"), said);
+    if (dir != NULL && s->has_systemd)
+        host_try(&(struct subprocess){.words = WORDS("chown", "orlop:", dir)});
+}
+
+static void plan_recovery(struct setup *s)
+{
+    struct ctl *c = s->c;
+    const char *why = managed_read_state(&c->arena, line_text(&c->line, "recover"), &s->m.shared);
+
+    if (why != NULL)
+        ctl_fail(CTL_BAD_ARGUMENTS, "%s; --recover takes the file that `orlopctl init` or `recovery-file` wrote", why);
+    if (s->old != NULL && !shared_agree(&s->m.shared, &s->old->shared, SHARED_CLUSTER_TOKEN))
+        ctl_fail(CTL_ERROR, "this host is a member of another cluster than the file's; run `orlopctl leave` first");
+    if (s->old != NULL && shared_agree(&s->m.shared, &s->old->shared, SHARED_ID))
+        shared_merge(&s->m.shared, &s->old->shared);
+    settings_take_targets(c, &s->m.shared);
+    shared_set(&s->m.settings, "ETCD_BACKUP_LOCAL_DIR", local_path(c, STATE_DIR "/backup"));
+    refuse_survivors(s, members_in_backup(s));
+    begin_cluster(s);
+    if (line_has(&c->line, "new-keys"))
+        create_keys(&s->m.shared);
+    choose_k3s(s, *shared_get(&s->m.shared, SHARED_K3S_TOKEN) != '\0');
+    if (s->k3s.db != NULL)
+        ctl_fail(CTL_ERROR, "k3s has a datastore of its own on this host; stop it, and move %s away",
+                 s->k3s.server_dir);
+    setup_plan_preparation(s);
+    setup_plan(s, restore, ctl_text(c, "Restore the backup in %s. Later writes are lost.", local_backup_target(&s->m)));
+    printf("Recovering the cluster with the member %s at %s:\n", s->m.name, s->m.address);
+}
+
+/* --- a repeated command --- */
+
+static bool has_lost_only_copy(const struct managed *m)
+{
+    return strchr(managed_members_with_self(m), ',') == NULL && !local_exists(managed_state_path(m, "staged/data")) &&
+           !local_exists(managed_state_path(m, "data/member/kv/CURRENT"));
+}
+
+static void plan_repeat(struct setup *s)
+{
+    const char *before = shared_settings_digest(&s->old->shared);
+
+    s->m.shared = s->old->shared;
+    settings_take_targets(s->c, &s->m.shared);
+    if (strcmp(s->m.name, s->old->name) != 0)
+        ctl_fail(CTL_ERROR, "this host is already the member %s; run `orlopctl leave` first", s->old->name);
+    if (strcmp(before, shared_settings_digest(&s->m.shared)) != 0)
+        ctl_fail(CTL_ERROR,
+                 "this host is already a member; change the backup target or the witness with `orlopctl settings set`");
+    if (has_lost_only_copy(s->old))
+        ctl_fail(CTL_ERROR,
+                 "this host is the only member of its cluster, and %s has lost its data. Mount its disk, or run "
+                 "`orlopctl init --recover %s`. To give the cluster up, run `orlopctl leave --force`",
+                 managed_state_path(s->old, "data"), local_path(s->c, RECOVERY_FILE));
+    choose_k3s(s, local_exists(local_path(s->c, K3S_UNIT_DROP_IN)));
+    setup_plan_preparation(s);
+    printf("This host is already the member %s, and keeps its data:\n", s->m.name);
+}
+
+void ctl_init(struct ctl *c)
+{
+    const bool recovers = line_given(&c->line, "recover");
+    struct setup *s;
+
+    local_expect_arguments(c, 0, 0);
+    if (!recovers && (line_given(&c->line, "time") || line_has(&c->line, "new-keys")))
+        ctl_fail(CTL_BAD_ARGUMENTS, "--time and --new-keys require --recover");
+    s = setup_begin(c);
+    s->is_new = recovers || s->old == NULL;
+    setup_choose_identity(s);
+    (recovers ? plan_recovery : s->is_new ? plan_new : plan_repeat)(s);
+    if (line_has(&c->line, "without"))
+        setup_plan(s, migration_give_up_on, ctl_text(c, "Migrate without %s.", line_text(&c->line, "without")));
+    setup_plan_start(s);
+    setup_run(s);
+    if (s->is_new ? recovery_file_is_stale(&s->m) : *shared_get(&s->m.shared, SHARED_RECOVERY) == '\0') {
+        host_set_aside(local_path(c, RECOVERY_FILE));
+        recovery_file_write(c, &s->m, local_path(c, RECOVERY_FILE));
+    }
+    setup_print_outcome(s);
+    printf("To add a server, run this on it within 24 hours. The token is a secret.\n\n  orlopctl join %s\n",
+           token_create(c, &s->m, TOKEN_TTL_S));
+}

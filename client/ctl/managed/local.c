@@ -1,0 +1,135 @@
+#include "client/ctl/managed/local.h"
+
+#include <errno.h>
+#include <limits.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "base/os/folders.h"
+#include "base/os/whole_file.h"
+
+const char *local_path(struct ctl *c, const char *path)
+{
+    const char *root = line_text(&c->line, "root");
+    char directory[PATH_MAX];
+    size_t len;
+
+    if (line_given(&c->line, "root") && (*root == '\0' || strpbrk(root, "\r\n") != NULL))
+        ctl_fail(CTL_BAD_ARGUMENTS, "--root needs a directory");
+    if (*root != '\0' && *root != '/') {
+        if (getcwd(directory, sizeof directory) == NULL)
+            ctl_fail(CTL_IO, "cannot find the current directory: %s", strerror(errno));
+        root = ctl_text(c, "%s/%s", directory, root);
+    }
+    for (len = strlen(root); len > 0 && root[len - 1] == '/';)
+        len--;
+    return ctl_text(c, "%.*s%s", (int)len, root, path);
+}
+
+bool local_exists(const char *path)
+{
+    struct stat status;
+
+    return lstat(path, &status) == 0;
+}
+
+bool local_is_member(struct ctl *c)
+{
+    const char *dir = local_path(c, MANAGED_DIR);
+
+    if (local_exists(dir) && access(dir, X_OK) != 0)
+        ctl_fail(CTL_IO, "cannot read this host's certificates in %s: %s; run the command as root", dir,
+                 strerror(errno));
+    return local_exists(local_path(c, MANAGED_DIR "/cluster"));
+}
+
+struct managed *local_load(struct ctl *c)
+{
+    struct managed *m = arena_alloc(&c->arena, sizeof *m);
+    const char *dir = local_path(c, MANAGED_DIR), *why;
+
+    if (!local_is_member(c))
+        ctl_fail(CTL_ERROR, "%s has no cluster: run this on a server that `orlopctl init` or `join` has set up", dir);
+    why = managed_load(&c->arena, dir, m);
+    if (why != NULL)
+        ctl_fail(CTL_IO, "%s. Correct the file, or move its directory away and run `orlopctl join`", why);
+    return m;
+}
+
+void local_write(const char *path, const char *text, mode_t mode)
+{
+    if (folders_make_above(path, 0755) != OK || !whole_file_write(path, bytes_str(text), mode))
+        ctl_fail(CTL_IO, "cannot write %s: %s", path, strerror(errno));
+}
+
+const char *local_time(struct ctl *c, int64_t unix_s)
+{
+    const time_t seconds = unix_s;
+    char text[32] = "";
+    struct tm utc;
+
+    if (gmtime_r(&seconds, &utc) != NULL)
+        strftime(text, sizeof text, "%FT%TZ", &utc);
+    return ctl_text(c, "%s", text);
+}
+
+void local_expect_arguments(struct ctl *c, size_t min, size_t max)
+{
+    const struct command *command = c->line.command;
+
+    if (c->line.arg_count < min || c->line.arg_count > max)
+        ctl_fail(CTL_BAD_ARGUMENTS, "usage: orlopctl %s %s", command->name, command->arguments);
+    if (line_typed(&c->line, "endpoints") || line_typed(&c->line, "cluster-name"))
+        ctl_fail(CTL_BAD_ARGUMENTS, "%s works on this host's cluster, and takes no --endpoints or --cluster-name",
+                 command->name);
+}
+
+const char *local_backup_target(const struct managed *m)
+{
+    const char *target = shared_get(&m->shared, SHARED_BACKUP_TARGET);
+
+    return *target != '\0' ? target
+                           : text_printf(m->arena, "file://%s", shared_get(&m->settings, "ETCD_BACKUP_LOCAL_DIR"));
+}
+
+static void set_default(struct ctl *c, const char *flag, const char *value)
+{
+    if (!line_typed(&c->line, flag))
+        line_set(&c->line, flag, value);
+}
+
+/* Plain keys are restored from the store's own history, unless a target is named. */
+static void default_backup(struct ctl *c, const struct managed *m)
+{
+    if (line_given(&c->line, "namespace") || line_given(&c->line, "crd"))
+        set_default(c, "backup-target", local_backup_target(m));
+    if (strcmp(line_text(&c->line, "backup-target"), local_backup_target(m)) != 0)
+        return;
+    set_default(c, "backup-key-file", managed_path(m, "backup.key"));
+    unsetenv("AWS_SESSION_TOKEN");
+    for (const char *const *name = managed_s3_variables; *name != NULL; name++)
+        setenv(*name, shared_get(&m->shared, ctl_text(c, SHARED_SETTING "%s", *name)), 1);
+}
+
+void local_apply_defaults(struct ctl *c)
+{
+    const struct managed *m = local_load(c);
+    void (*const run)(struct ctl *) = c->line.command->run.ctl;
+
+    c->managed = m;
+    set_default(c, "endpoints",
+                run == ctl_snapshot_save ? managed_url(&c->arena, m->address, MANAGED_CLIENT_PORT)
+                                         : members_endpoints(m, m->address));
+    set_default(c, "cacert", managed_path(m, "client-ca.crt"));
+    set_default(c, "cert", managed_path(m, "admin.crt"));
+    set_default(c, "key", managed_path(m, "admin.key"));
+    if (run == ctl_restore)
+        default_backup(c, m);
+    if (run == ctl_recover) {
+        set_default(c, "peer-cacert", managed_path(m, "peer-ca.crt"));
+        set_default(c, "peer-cert", managed_path(m, "peer.crt"));
+        set_default(c, "peer-key", managed_path(m, "peer.key"));
+    }
+}

@@ -1,0 +1,67 @@
+/* local -- orlopctl on a host of a managed cluster (admin/managed/managed_dir.h): its files, and requests to members.
+ *
+ * Requests use certificates that are issued in memory, so they work before any file exists and after all have expired.
+ * Unless a function returns its error, it ends the program on one. */
+#ifndef ORLOP_CLIENT_CTL_MANAGED_LOCAL_H
+#define ORLOP_CLIENT_CTL_MANAGED_LOCAL_H
+
+#include <sys/types.h>
+
+#include "admin/managed/managed_dir.h"
+#include "client/ctl/commands.h"
+#include "client/ctl/http.h"
+
+#define RECOVERY_FILE "/etc/orlop/recovery.txt"
+
+const char *local_path(struct ctl *c, const char *path); /* below --root */
+bool local_exists(const char *path);
+bool local_is_member(struct ctl *c);
+struct managed *local_load(struct ctl *c);
+void local_write(const char *path, const char *text, mode_t mode); /* also creates its directories */
+const char *local_time(struct ctl *c, int64_t unix_s);
+void local_expect_arguments(struct ctl *c, size_t min, size_t max);
+
+/* Makes this host's cluster the default of the command, and sets c->managed. */
+void local_apply_defaults(struct ctl *c);
+const char *local_backup_target(const struct managed *m); /* the cluster's, or else the directory on this host */
+
+/* --- members.c --- */
+
+#define MEMBERS_EACH(one, m)                                                                                           \
+    for (const struct managed_member *one = managed_members((m)->arena, managed_members_with_self(m));                 \
+         one->name != NULL; one++)
+
+const char *members_memory_file(struct ctl *c, const char *content); /* its path, which child processes can open too */
+/* Sets the TLS flags for the peer ports, or for the client ports as root. */
+void members_authenticate(struct ctl *c, const struct managed *m, bool as_peer);
+const char *members_endpoints(const struct managed *m, const char *own_address); /* that first, unless it is NULL */
+struct orlop_client *members_client(struct ctl *c, const struct managed *m, const char *endpoints);
+const Etcdserverpb__MemberListResponse *members_list(struct ctl *c, struct orlop_client *client);
+/* Repeats the change while the cluster says that it is too early. */
+void members_remove(struct ctl *c, struct orlop_client *client, uint64_t id);
+void members_add_learner(struct ctl *c, struct orlop_client *client, const char *peer_url);
+
+struct member_reply {
+    const char *error; /* NULL: the rest is set */
+    long status;       /* 0: there was no response */
+    const char *name;
+    bool is_settled; /* it votes, has a leader, and runs with the current settings */
+};
+/* Sends m->shared to MANAGED_MERGE_PATH or MANAGED_TEST_PATH, and merges the member's state into it. */
+struct member_reply members_ask(struct ctl *c, struct managed *m, const char *peer_url, const char *path);
+/* Merges with the file and every member. Returns the names of the other members that it did not reach, or "". */
+const char *members_sync(struct ctl *c, struct managed *m);
+void members_publish(struct ctl *c, struct managed *m); /* the same, with a warning for those */
+
+/* --- token.c, settings.c --- */
+
+const char *token_create(struct ctl *c, struct managed *m, int64_t ttl_s);
+/* From --backup-target, --witness and the AWS variables. */
+void settings_take_targets(struct ctl *c, struct shared_state *s);
+void settings_claim_directories(struct ctl *c, const struct shared_state *s); /* for the service's user */
+void settings_rotate_backup_key(struct shared_state *s);
+void recovery_file_write(struct ctl *c, struct managed *m, const char *path);
+bool recovery_file_is_stale(const struct managed *m);
+void recovery_file_remind(const struct managed *m);
+
+#endif

@@ -1,0 +1,171 @@
+#include "client/ctl/managed/local.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/mman.h>
+#include <unistd.h>
+
+#include "base/json/read.h"
+#include "base/json/write.h"
+
+enum { CHANGE_WAIT_MS = 15000, POLL_US = 200000 }; /* a member counts as healthy five seconds after it has connected */
+
+const char *members_memory_file(struct ctl *c, const char *content)
+{
+    const int fd = memfd_create("orlopctl", 0);
+
+    if (fd < 0 || write(fd, content, strlen(content)) != (ssize_t)strlen(content))
+        ctl_fail(CTL_IO, "cannot create a file in memory: %s", strerror(errno));
+    return ctl_text(c, "/proc/self/fd/%d", fd);
+}
+
+/* The key ends with this process, so the certificate need not depend on its clock. */
+void members_authenticate(struct ctl *c, const struct managed *m, bool as_peer)
+{
+    static struct {
+        const char *ca, *ca_file, *pair_file;
+    } made[2];
+    struct issue_request r = managed_request(&m->shared, as_peer, as_peer ? "orlop-member" : "root", INT64_MAX);
+
+    if (made[as_peer].ca == NULL || strcmp(made[as_peer].ca, r.ca_certificate) != 0) {
+        r.key = issue_key(&c->arena);
+        made[as_peer].ca = r.ca_certificate;
+        made[as_peer].ca_file = members_memory_file(c, r.ca_certificate);
+        made[as_peer].pair_file =
+            members_memory_file(c, ctl_text(c, "%s%s", issue_certificate(&c->arena, &r) ?: "", r.key));
+    }
+    line_set(&c->line, "cacert", made[as_peer].ca_file);
+    line_set(&c->line, "cert", made[as_peer].pair_file);
+    line_set(&c->line, "key", made[as_peer].pair_file);
+    line_set(&c->line, "insecure-skip-tls-verify", NULL);
+    setenv("NO_PROXY", "*", 1);
+}
+
+const char *members_endpoints(const struct managed *m, const char *own_address)
+{
+    struct buf list = {0};
+
+    MEMBERS_EACH(one, m) {
+        const char *address = strcmp(one->name, m->name) == 0 ? own_address : one->address;
+
+        if (address != NULL)
+            buf_printf(&list, "%s%s", list.len > 0 ? "," : "", managed_url(m->arena, address, MANAGED_CLIENT_PORT));
+    }
+    return arena_take_text(m->arena, &list);
+}
+
+struct orlop_client *members_client(struct ctl *c, const struct managed *m, const char *endpoints)
+{
+    members_authenticate(c, m, false);
+    orlop_client_free(c->client);
+    c->client = ctl_client_of(c, endpoints);
+    return c->client;
+}
+
+const Etcdserverpb__MemberListResponse *members_list(struct ctl *c, struct orlop_client *client)
+{
+    const char *why;
+    const Etcdserverpb__MemberListResponse *list =
+        ctl_try(c, orlop_members(client), &etcdserverpb__member_list_response__descriptor, &why);
+
+    if (list == NULL)
+        ctl_fail(CTL_ERROR,
+                 "cannot read the member list: %s. Check that port %d is open, and run `orlopctl doctor` on a member",
+                 why, MANAGED_CLIENT_PORT);
+    return list;
+}
+
+/* `peer_url` NULL: removes `id`. */
+static void change(struct ctl *c, struct orlop_client *client, uint64_t id, const char *peer_url)
+{
+    for (const int64_t until_ms = ctl_now_ms() + CHANGE_WAIT_MS;; usleep(POLL_US)) {
+        struct orlop_request *r = peer_url == NULL ? orlop_member_remove(client, id)
+                                                   : orlop_with(orlop_member_add(client, peer_url), ORLOP_LEARNER, 1);
+        struct orlop_reply *reply = orlop_call(orlop_with(r, ORLOP_TIMEOUT_MS, ctl_timeout_ms(c)));
+        const enum orlop_code code = orlop_code(reply);
+        const char *why = ctl_text(c, "%s", orlop_text(reply));
+
+        orlop_reply_free(reply);
+        if (code == ORLOP_OK || code == ORLOP_NOT_FOUND)
+            return;
+        if ((code != ORLOP_UNAVAILABLE && code != ORLOP_DEADLINE_EXCEEDED) || ctl_now_ms() >= until_ms)
+            ctl_fail(CTL_ERROR, "cannot %s the member: %s. Run `orlopctl doctor` on a member",
+                     peer_url == NULL ? "remove" : "add", why);
+    }
+}
+
+void members_remove(struct ctl *c, struct orlop_client *client, uint64_t id)
+{
+    change(c, client, id, NULL);
+}
+
+void members_add_learner(struct ctl *c, struct orlop_client *client, const char *peer_url)
+{
+    change(c, client, 0, peer_url);
+}
+
+static void read_reply(struct ctl *c, struct managed *m, const char *text, struct member_reply *r)
+{
+    struct json_object *json = json_read(bytes_str(text));
+    struct shared_state theirs;
+
+    r->error = shared_decode(&c->arena, json_as_text(json_get(json, "state")) ?: "", &theirs);
+    r->name = ctl_text(c, "%s", json_as_text(json_get(json, "name")) ?: "");
+    r->is_settled = json_is_true(json_get(json, "settled"));
+    json_read_free(json);
+    if (r->error == NULL && shared_agree(&m->shared, &theirs, SHARED_ID))
+        shared_merge(&m->shared, &theirs);
+}
+
+struct member_reply members_ask(struct ctl *c, struct managed *m, const char *peer_url, const char *path)
+{
+    struct http_request request = {
+        .path = path, .extra_ms = strcmp(path, MANAGED_TEST_PATH) == 0 ? 2 * MANAGED_TEST_MS : 0, .to_peer_url = true};
+    struct buf body = {0}, page = {0};
+    struct member_reply r = {0};
+    struct http_facts facts;
+
+    json_begin_object(&body, NULL);
+    json_write_text(&body, "state", shared_encode(&m->shared));
+    json_end_object(&body);
+    request.body = arena_take_text(&c->arena, &body);
+    members_authenticate(c, m, true);
+    r.error = http_send(c, peer_url, &request, &page, &facts);
+    r.status = facts.status;
+    if (r.error == NULL && r.status != 200)
+        r.error = ctl_text(c, "%s", text_trim((char *)page.data));
+    else if (r.error == NULL)
+        read_reply(c, m, (const char *)page.data, &r);
+    buf_deinit(&page);
+    return r;
+}
+
+static void store(struct managed *m)
+{
+    const char *why = local_exists(managed_path(m, "cluster")) ? managed_store_state(m->dir, &m->shared) : NULL;
+
+    if (why != NULL)
+        ctl_fail(CTL_IO, "%s", why);
+}
+
+const char *members_sync(struct ctl *c, struct managed *m)
+{
+    struct buf missed = {0};
+
+    store(m);
+    MEMBERS_EACH(one, m)
+        if (strcmp(one->name, m->name) != 0 && members_ask(c, m, one->peer_url, MANAGED_MERGE_PATH).error != NULL)
+            buf_printf(&missed, "%s%s", missed.len > 0 ? ", " : "", one->name);
+    store(m);
+    return arena_take_text(&c->arena, &missed);
+}
+
+void members_publish(struct ctl *c, struct managed *m)
+{
+    const char *missed = members_sync(c, m);
+
+    if (*missed != '\0')
+        fprintf(stderr, "Warning: not reached: %s. A member gets the change when it reaches the others again.\n",
+                missed);
+}

@@ -1,0 +1,201 @@
+/* The import of k3s's own datastore.
+ *
+ * Each server of an embedded etcd stages its own copy, and reports where its log ends. Meanwhile the members wait without
+ * data. The command that sees all reports names the founder. As in a Raft election, the term counts before the revision:
+ * a deposed leader can have the highest revision, made of writes that were never acknowledged. */
+#include "client/ctl/managed/setup.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+
+#include "base/json/read.h"
+
+#define LOST "lost"
+
+bool migration_is_pending(const struct managed *m)
+{
+    return *shared_get(&m->shared, SHARED_FOUNDER) == '\0';
+}
+
+static const char *report_key(const struct setup *s, const char *id)
+{
+    return ctl_text(s->c, SHARED_OLD_REPORT "%s", id);
+}
+
+static const char *report_of(const struct setup *s, const struct shared_entry *server)
+{
+    return shared_get(&s->m.shared, report_key(s, shared_name(server)));
+}
+
+static const struct managed_member *describe(const struct setup *s, const struct shared_entry *server)
+{
+    const struct managed_member *old = managed_members(&s->c->arena, server->value);
+
+    if (old->name == NULL)
+        ctl_fail(CTL_ERROR, "k3s's etcd has a member without a valid peer URL: %s", server->value);
+    return old;
+}
+
+const char *migration_awaited(const struct setup *s)
+{
+    struct buf list = {0};
+
+    SHARED_EACH(server, &s->m.shared, SHARED_OLD_SERVER)
+        if (*report_of(s, server) == '\0')
+            buf_printf(&list, "%s%s (%s)", list.len > 0 ? ", " : "", describe(s, server)->name,
+                       describe(s, server)->address);
+    return arena_take_text(&s->c->arena, &list);
+}
+
+/* A server that has joined meanwhile runs orlop at that port. */
+static void refuse_running_servers(struct setup *s)
+{
+    SHARED_EACH(server, &s->m.shared, SHARED_OLD_SERVER) {
+        const struct managed_member *old = describe(s, server);
+
+        if (*report_of(s, server) == '\0' && check_listens(old->peer_url) &&
+            members_ask(s->c, &s->m, old->peer_url, MANAGED_MERGE_PATH).error != NULL)
+            ctl_fail(CTL_ERROR, "k3s still runs on %s (%s); run `systemctl stop k3s` on every server first", old->name,
+                     old->address);
+    }
+}
+
+static void record_servers(struct setup *s, const struct json_object *members)
+{
+    for (struct json_member m = {0}; json_next_member(members, &m);)
+        shared_set(&s->m.shared, ctl_text(s->c, SHARED_OLD_SERVER "%s", m.name), json_as_text(m.value) ?: "");
+}
+
+static void record_report(struct setup *s, const struct json_object *result)
+{
+    const char *id = json_as_text(json_get(result, "sourceMember")) ?: "";
+    uint64_t term = 0;
+
+    if (*shared_get(&s->m.shared, ctl_text(s->c, SHARED_OLD_SERVER "%s", id)) == '\0')
+        ctl_fail(CTL_ERROR,
+                 "%s is not a member of the etcd that this cluster replaces; if you do not need its data, move %s away",
+                 s->k3s.source, s->k3s.db);
+    if (!migration_is_pending(&s->m))
+        return;
+    record_servers(s, json_get(result, "sourceMembers"));
+    refuse_running_servers(s);
+    json_as_uint(json_get(result, "sourceTerm"), &term);
+    shared_set(&s->m.shared, report_key(s, id),
+               ctl_text(s->c, "%" PRIu64 " %" PRId64 " %s=%s", term, s->first_revision, s->m.name, setup_peer_url(s)));
+    shared_set(&s->m.shared, SHARED_MEMBERS, managed_members_with_self(&s->m));
+}
+
+static void take_limit(struct setup *s, const struct json_object *value, const char *key)
+{
+    int64_t bytes;
+
+    if (json_as_int(value, &bytes) && bytes > 0)
+        shared_set(&s->m.shared, key, ctl_text(s->c, "%" PRId64, bytes));
+}
+
+static void import(struct setup *s)
+{
+    const bool founds = s->c->line.command->run.ctl == ctl_init;
+    struct json_object *result =
+        json_read(bytes_str(setup_stage(s, WORDS("import", "--write-out=json", s->k3s.source))));
+
+    if (!json_as_int(json_get(result, "revision"), &s->first_revision))
+        ctl_fail(CTL_ERROR, "orloputl gave no result; install the same release of it as of orlopctl");
+    if (founds) {
+        take_limit(s, json_get(result, "quotaBackendBytes"), SHARED_SETTING "ETCD_QUOTA_BACKEND_BYTES");
+        take_limit(s, json_get(result, "maxRequestBytes"), SHARED_SETTING "ETCD_MAX_REQUEST_BYTES");
+        record_servers(s, json_get(result, "sourceMembers"));
+    }
+    if (s->k3s.uses_etcd || !founds)
+        record_report(s, result);
+    json_read_free(result);
+}
+
+void migration_plan_import(struct setup *s)
+{
+    setup_plan(s, import,
+               ctl_text(s->c, "Import %s, and keep it in %s/" K3S_DB_KEPT ".%s", s->k3s.source, s->k3s.server_dir,
+                        s->k3s.uses_etcd ? " k3s must be stopped on all other servers." : ""));
+}
+
+static void give_up_on(struct setup *s, const char *name)
+{
+    SHARED_EACH(server, &s->m.shared, SHARED_OLD_SERVER) {
+        if (strcmp(describe(s, server)->name, name) != 0 && strcmp(describe(s, server)->address, name) != 0)
+            continue;
+        if (*report_of(s, server) == '\0')
+            shared_set(&s->m.shared, report_key(s, shared_name(server)), LOST);
+        return;
+    }
+    ctl_fail(CTL_BAD_ARGUMENTS, "--without: %s is not a server that the migration waits for: %s", name,
+             migration_awaited(s));
+}
+
+/* Every acknowledged write is on a quorum, and so on one of any half of the servers. */
+void migration_give_up_on(struct setup *s)
+{
+    size_t count = 0, lost = 0;
+
+    refuse_running_servers(s);
+    for (char **name = text_split(&s->c->arena, line_text(&s->c->line, "without"), ","); *name != NULL; name++)
+        give_up_on(s, *name);
+    SHARED_EACH(server, &s->m.shared, SHARED_OLD_SERVER) {
+        count++;
+        lost += strcmp(report_of(s, server), LOST) == 0;
+    }
+    if (2 * lost > count)
+        ctl_fail(CTL_ERROR,
+                 "without %zu of %zu servers, acknowledged writes may be lost. To accept that, run `k3s server "
+                 "--cluster-reset` on the old datastore first",
+                 lost, count);
+}
+
+static void name_founder(struct setup *s)
+{
+    const char *founder = s->m.name;
+    uint64_t best_term = 0, best_revision = 0;
+    struct buf members = {0};
+
+    SHARED_EACH(report, &s->m.shared, SHARED_OLD_REPORT) {
+        char *rest;
+        const uint64_t term = strtoull(report->value, &rest, 10), revision = strtoull(rest, &rest, 10);
+        const struct managed_member *member = managed_members(&s->c->arena, rest + (*rest == ' '));
+
+        if (member->name == NULL)
+            continue;
+        buf_printf(&members, "%s%s=%s", members.len > 0 ? "," : "", member->name, member->peer_url);
+        if (term > best_term || (term == best_term && revision > best_revision)) {
+            best_term = term;
+            best_revision = revision;
+            founder = member->name;
+        }
+    }
+    shared_set(&s->m.shared, SHARED_FOUNDER, founder);
+    if (members.len > 0) {
+        shared_set(&s->m.shared, SHARED_MEMBERS, arena_take_text(&s->c->arena, &members));
+        printf("The cluster starts with the data of %s, which is the newest.\n", founder);
+    }
+}
+
+void migration_decide(struct setup *s)
+{
+    const char *missed = members_sync(s->c, &s->m);
+
+    if (!migration_is_pending(&s->m) || *migration_awaited(s) != '\0')
+        return;
+    if (*missed != '\0')
+        ctl_fail(CTL_ERROR, "cannot complete the migration without %s; start orlop there, and run this command again",
+                 missed);
+    name_founder(s);
+    (void)members_sync(s->c, &s->m);
+}
+
+void migration_withdraw(struct setup *s)
+{
+    SHARED_EACH(report, &s->m.shared, SHARED_OLD_REPORT)
+        if (strstr(report->value, ctl_text(s->c, " %s=", s->m.name)) != NULL)
+            shared_set(&s->m.shared, report->key, "");
+    (void)members_sync(s->c, &s->m);
+    if (!migration_is_pending(&s->m))
+        ctl_fail(CTL_ERROR, "the migration has just completed; run this command again to see its new plan");
+}

@@ -1,0 +1,224 @@
+/* orlopctl settings and recovery-file: what all members share, and its copy for the loss of all of them. */
+#include "client/ctl/managed/local.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "base/os/whole_file.h"
+#include "client/ctl/output.h"
+
+enum { BACKUP_KEY_BYTES = 32, RESTART_WAIT_MS = 60000, POLL_US = 200000 };
+
+static const struct {
+    const char *flag, *key;
+} targets[] = {{"backup-target", SHARED_BACKUP_TARGET}, {"witness", SHARED_WITNESS}};
+
+/* --- the recovery file --- */
+
+void recovery_file_write(struct ctl *c, struct managed *m, const char *path)
+{
+    struct output o;
+
+    shared_set(&m->shared, SHARED_RECOVERY, shared_digest(&m->shared, SHARED_VITAL));
+    output_open(c, output_follow_links(c, path), &o);
+    output_write(
+        &o, BYTES_LIT("# The keys of an orlop cluster and of its backup. Keep this file secret, and off the servers.\n"
+                      "# After the loss of all servers, run: orlopctl init --recover THIS-FILE\n"));
+    output_write(&o, bytes_str(shared_encode(&m->shared)));
+    output_commit(&o);
+    (void)members_sync(c, m);
+    fprintf(output_messages(&o), "Wrote the recovery file %s. Keep a copy off the servers: a recovery needs it.\n",
+            path);
+}
+
+bool recovery_file_is_stale(const struct managed *m)
+{
+    return strcmp(shared_get(&m->shared, SHARED_RECOVERY), shared_digest(&m->shared, SHARED_VITAL)) != 0;
+}
+
+void recovery_file_remind(const struct managed *m)
+{
+    if (recovery_file_is_stale(m))
+        puts("The recovery file is now stale. Run `orlopctl recovery-file`, and replace your copy.");
+}
+
+void ctl_recovery_file(struct ctl *c)
+{
+    struct managed *m;
+
+    local_expect_arguments(c, 0, 1);
+    m = local_load(c);
+    (void)members_sync(c, m);
+    recovery_file_write(c, m, c->line.arg_count == 1 ? c->line.args[0] : local_path(c, RECOVERY_FILE));
+}
+
+/* --- settings --- */
+
+/* Without credentials, the test of the target would look for them elsewhere. */
+static void take_s3_variables(struct ctl *c, struct shared_state *s)
+{
+    for (const char *const *name = managed_s3_variables; *name != NULL; name++)
+        if (getenv(*name) != NULL)
+            shared_set(s, ctl_text(c, SHARED_SETTING "%s", *name), getenv(*name));
+    if (*shared_get(s, SHARED_SETTING "AWS_ACCESS_KEY_ID") == '\0' ||
+        *shared_get(s, SHARED_SETTING "AWS_SECRET_ACCESS_KEY") == '\0')
+        ctl_fail(CTL_BAD_ARGUMENTS, "S3 needs AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY in the environment of this "
+                                    "command; sudo passes them on only with -E");
+}
+
+void settings_take_targets(struct ctl *c, struct shared_state *s)
+{
+    for (size_t i = 0; i < ARRAY_LEN(targets); i++) {
+        const char *url = line_text(&c->line, targets[i].flag);
+
+        if (!line_given(&c->line, targets[i].flag))
+            continue;
+        if (text_after(url, "s3://") != NULL)
+            take_s3_variables(c, s);
+        else if (text_after(url, "file:///") == NULL && strcmp(url, "none") != 0)
+            ctl_fail(CTL_BAD_ARGUMENTS, "--%s must be s3://BUCKET/PREFIX, file:///DIR or none", targets[i].flag);
+        shared_set(s, targets[i].key, strcmp(url, "none") == 0 ? "" : url);
+    }
+}
+
+static bool is_unused(const char *path)
+{
+    DIR *dir = opendir(path);
+    const struct dirent *entry;
+
+    if (dir == NULL)
+        return false;
+    while ((entry = readdir(dir)) != NULL && (*entry->d_name == '.' || strcmp(entry->d_name, "lost+found") == 0))
+        continue;
+    closedir(dir);
+    return entry == NULL;
+}
+
+/* If the owner cannot be changed, as on many shares, the test of the target says whether that matters. */
+void settings_claim_directories(struct ctl *c, const struct shared_state *s)
+{
+    for (size_t i = 0; i < ARRAY_LEN(targets) && !line_given(&c->line, "root"); i++) {
+        const char *dir = text_after(shared_get(s, targets[i].key), "file://");
+        struct stat service, status;
+
+        if (dir == NULL)
+            continue;
+        if (text_after(dir, "/mnt/") == NULL && text_after(dir, "/media/") == NULL && text_after(dir, "/srv/") == NULL)
+            ctl_fail(CTL_BAD_ARGUMENTS, "the service cannot write to %s; use a directory below /mnt, /media or /srv",
+                     dir);
+        if (stat("/var/lib/orlop", &service) == 0 && stat(dir, &status) == 0 && status.st_uid == 0 && is_unused(dir))
+            (void)!chown(dir, service.st_uid, service.st_gid);
+    }
+}
+
+void settings_rotate_backup_key(struct shared_state *s)
+{
+    shared_set(
+        s, SHARED_BACKUP_KEYS,
+        text_printf(s->arena, "%s\n%s", issue_secret(s->arena, BACKUP_KEY_BYTES), shared_get(s, SHARED_BACKUP_KEYS)));
+}
+
+static void take_k3s_token(struct ctl *c, struct shared_state *s)
+{
+    const char *path = line_text(&c->line, "k3s-token-file"), *text = whole_file_text(&c->arena, path);
+    char **lines = text_split(&c->arena, text ?: "", "\r\n");
+
+    if (lines[0] == NULL || lines[1] != NULL)
+        ctl_fail(CTL_BAD_ARGUMENTS, "cannot read a token from %s: %s", path,
+                 text == NULL ? strerror(errno) : "expected one line");
+    shared_set(s, SHARED_K3S_TOKEN, text_trim(lines[0]));
+}
+
+static void test_on_members(struct ctl *c, struct managed *m)
+{
+    size_t passed = 0;
+
+    settings_claim_directories(c, &m->shared);
+    MEMBERS_EACH(one, m) {
+        const struct member_reply r = members_ask(c, m, one->peer_url, MANAGED_TEST_PATH);
+
+        if (r.error != NULL && r.status != 0)
+            ctl_fail(CTL_ERROR, "nothing was changed: %s: %s", one->name, r.error);
+        passed += r.error == NULL;
+    }
+    if (passed == 0)
+        ctl_fail(CTL_ERROR, "nothing was changed: no member runs that could test the target");
+}
+
+/* Returns the members that serve. The version of a change must be above that of every earlier one, so it needs half. */
+static const char *read_from_half(struct ctl *c, struct managed *m)
+{
+    struct buf serving = {0};
+    size_t count = 0, reached = 0;
+
+    MEMBERS_EACH(one, m) {
+        const struct member_reply r = members_ask(c, m, one->peer_url, MANAGED_MERGE_PATH);
+
+        count++;
+        reached += r.error == NULL || strcmp(one->name, m->name) == 0;
+        if (r.is_settled)
+            buf_printf(&serving, "%s=%s,", one->name, one->peer_url);
+    }
+    if (2 * reached < count)
+        ctl_fail(CTL_ERROR, "nothing was changed: only %zu of %zu members respond; run `orlopctl doctor`", reached,
+                 count);
+    return arena_take_text(&c->arena, &serving);
+}
+
+static void await_restarts(struct ctl *c, struct managed *m, const char *members)
+{
+    puts("The members restart one at a time.");
+    fflush(stdout);
+    for (const struct managed_member *one = managed_members(&c->arena, members); one->name != NULL; one++)
+        for (const int64_t until_ms = ctl_now_ms() + RESTART_WAIT_MS;
+             !members_ask(c, m, one->peer_url, MANAGED_MERGE_PATH).is_settled; usleep(POLL_US))
+            if (ctl_now_ms() >= until_ms)
+                ctl_fail(CTL_ERROR, "the settings are stored, but %s has not come back with them; read its log",
+                         one->name);
+}
+
+void ctl_settings_set(struct ctl *c)
+{
+    const struct line *l = &c->line;
+    const bool has_target = line_given(l, "backup-target") || line_given(l, "witness");
+    const char *serving, *before, *wanted;
+    struct managed *m;
+
+    local_expect_arguments(c, 0, 0);
+    if (!has_target && !line_has(l, "new-backup-key") && !line_given(l, "k3s-token-file"))
+        ctl_fail(CTL_BAD_ARGUMENTS, "there is nothing to set; see `orlopctl settings set --help`");
+    m = local_load(c);
+    serving = read_from_half(c, m);
+    before = shared_settings_digest(&m->shared);
+    settings_take_targets(c, &m->shared);
+    if (line_has(l, "new-backup-key"))
+        settings_rotate_backup_key(&m->shared);
+    if (line_given(l, "k3s-token-file"))
+        take_k3s_token(c, &m->shared);
+    wanted = shared_settings_digest(&m->shared);
+    if (has_target)
+        test_on_members(c, m);
+    members_publish(c, m);
+    if (strcmp(before, wanted) != 0)
+        await_restarts(c, m, serving);
+    if (strcmp(wanted, shared_settings_digest(&m->shared)) != 0)
+        ctl_fail(CTL_ERROR, "the settings were also changed on another member; check `orlopctl settings show`");
+    puts("The settings are in effect.");
+    recovery_file_remind(m);
+}
+
+void ctl_settings_show(struct ctl *c)
+{
+    struct managed *m;
+
+    local_expect_arguments(c, 0, 0);
+    m = local_load(c);
+    (void)members_sync(c, m);
+    printf("ETCD_INITIAL_CLUSTER=%s\n", shared_get(&m->shared, SHARED_MEMBERS));
+    SHARED_EACH(e, &m->shared, SHARED_SETTING)
+        printf("%s=%s\n", shared_name(e), strstr(e->key, "SECRET") != NULL ? "(hidden)" : e->value);
+}

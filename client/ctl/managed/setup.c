@@ -1,0 +1,255 @@
+#include "client/ctl/managed/setup.h"
+
+#include <assert.h>
+#include <ctype.h>
+#include <sys/socket.h>
+#include <sys/stat.h>
+#include <sys/un.h>
+#include <unistd.h>
+
+#include "base/os/clock.h"
+#include "base/os/host_address.h"
+#include "base/os/shell.h"
+
+/* An abstract socket, because a dry run creates no file. */
+static void lock(struct ctl *c)
+{
+    struct sockaddr_un address = {.sun_family = AF_UNIX};
+
+    snprintf(address.sun_path + 1, sizeof address.sun_path - 1, "orlopctl-%s",
+             text_sha256(&c->arena, bytes_str(local_path(c, "/"))));
+    if (bind(socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0), (struct sockaddr *)&address, sizeof address) != 0)
+        ctl_fail(CTL_ERROR, "another `orlopctl init`, `join` or `leave` is running on this host; wait for it");
+}
+
+struct setup *setup_begin(struct ctl *c)
+{
+    struct setup *s = arena_zalloc(&c->arena, sizeof *s);
+
+    s->c = c;
+    s->has_systemd = !line_given(&c->line, "root");
+    if (s->has_systemd && geteuid() != 0)
+        ctl_fail(CTL_ERROR, "%s changes this host's services; run it as root", c->line.command->name);
+    if (s->has_systemd && !local_exists("/run/systemd/system"))
+        ctl_fail(CTL_ERROR, "this host does not run systemd; pass `--root /` to write only the files");
+    lock(c);
+    umask(022);
+    setvbuf(stdout, NULL, _IOLBF, 0);
+    s->old = local_is_member(c) ? local_load(c) : NULL;
+    s->m = (struct managed){
+        .arena = &c->arena, .dir = local_path(c, MANAGED_DIR), .settings.arena = &c->arena, .shared.arena = &c->arena};
+    return s;
+}
+
+static const char *host_name(struct ctl *c)
+{
+    char name[256] = "";
+
+    gethostname(name, sizeof name - 1);
+    for (char *p = name; *p != '\0'; p++)
+        *p = (char)tolower((unsigned char)*p);
+    return ctl_text(c, "%s", name);
+}
+
+void setup_choose_identity(struct setup *s)
+{
+    const struct line *l = &s->c->line;
+
+    s->m.name = line_given(l, "name") ? line_text(l, "name") : s->old != NULL ? s->old->name : host_name(s->c);
+    s->m.address = line_given(l, "address") ? line_text(l, "address")
+                   : s->old != NULL         ? s->old->address
+                                            : host_address_default(&s->c->arena);
+    if (!managed_is_name(s->m.name))
+        ctl_fail(CTL_BAD_ARGUMENTS,
+                 "\"%s\" cannot name a member; pass up to 64 letters, digits, '.', '-' and '_' as --name", s->m.name);
+    if (!managed_is_address(s->m.address) || strspn(s->m.address, "0.:") == strlen(s->m.address))
+        ctl_fail(CTL_BAD_ARGUMENTS,
+                 "pass the IP address or DNS name at which other servers reach this one as --address, without a port");
+}
+
+const char *setup_peer_url(const struct setup *s)
+{
+    return managed_url(&s->c->arena, s->m.address, MANAGED_PEER_PORT);
+}
+
+void setup_plan(struct setup *s, void (*run)(struct setup *s), const char *text)
+{
+    assert(s->step_count < SETUP_STEPS_MAX);
+    s->steps[s->step_count++] = (struct setup_step){text, run};
+}
+
+void setup_run(struct setup *s)
+{
+    int number = 0;
+
+    for (size_t i = 0; i < s->step_count; i++)
+        if (s->steps[i].text != NULL)
+            printf("  %d. %s\n", ++number, s->steps[i].text);
+    if (line_has(&s->c->line, "dry-run")) {
+        puts("Nothing was changed (--dry-run).");
+        ctl_end(s->c, CTL_OK);
+    }
+    if (!line_has(&s->c->line, "yes") && !ctl_can_ask())
+        ctl_fail(CTL_ERROR, "nothing was changed: there is no terminal to confirm the plan; pass --yes");
+    if (!line_has(&s->c->line, "yes") && !ctl_confirm(s->c, "Continue?"))
+        ctl_fail(CTL_ERROR, "nothing was changed");
+    host_record_changes(s->c);
+    if (!s->is_new)
+        host_keep_changes();
+    for (size_t i = 0; i < s->step_count; i++)
+        s->steps[i].run(s);
+    host_keep_changes();
+}
+
+/* --- the steps before the first data --- */
+
+static bool founds(const struct setup *s)
+{
+    return s->is_new && s->c->line.command->run.ctl == ctl_init;
+}
+
+static void test_targets(struct setup *s)
+{
+    const char *why;
+
+    if (s->has_systemd)
+        service_make_directory(s, STATE_DIR);
+    settings_claim_directories(s->c, &s->m.shared);
+    why = managed_test_targets(&s->m.shared, NULL);
+    if (why != NULL)
+        ctl_fail(CTL_ERROR, "%s", why);
+}
+
+static void stop_services(struct setup *s)
+{
+    if (s->with_k3s)
+        host_stop("k3s");
+    host_stop("orlop");
+    check_ports(s);
+}
+
+/* The data goes first: without its settings, it would look like another store's. A recovery reads the local backup. */
+static void set_old_files_aside(struct setup *s)
+{
+    host_set_aside(local_path(s->c, STATE_DIR "/data"));
+    if (!founds(s) || !line_given(&s->c->line, "recover"))
+        host_set_aside(local_path(s->c, STATE_DIR "/backup"));
+    host_set_aside(s->m.dir);
+    host_will_stage(local_path(s->c, STATE_DIR "/staged"));
+    host_will_create(local_path(s->c, STATE_DIR "/data"));
+    host_will_create(local_path(s->c, STATE_DIR "/backup"));
+    host_will_create(s->m.dir);
+    service_make_directory(s, local_path(s->c, STATE_DIR));
+    service_make_directory(s, s->m.dir);
+}
+
+void setup_plan_preparation(struct setup *s)
+{
+    struct ctl *c = s->c;
+    const char *data = local_path(c, STATE_DIR "/data"), *target = shared_get(&s->m.shared, SHARED_BACKUP_TARGET);
+    const bool stops_k3s = s->has_systemd && s->with_k3s && host_is_active(c, "k3s");
+
+    checks_before_changes(s);
+    service_plan_install(s);
+    if (founds(s))
+        setup_plan(s, test_targets, *target == '\0' ? NULL : ctl_text(c, "Test the backup target %s.", target));
+    if (s->is_new && s->has_systemd)
+        setup_plan(s, stop_services,
+                   stops_k3s ? "Stop k3s. Its pods keep running, and its API is down until the last step." : NULL);
+    if (s->is_new)
+        setup_plan(s, set_old_files_aside,
+                   local_exists(data) ? ctl_text(c, "Move the present store in %s aside.", data) : NULL);
+    setup_plan(s, service_configure,
+               ctl_text(c, "%s the settings, keys and certificates in %s.", s->is_new ? "Write" : "Update", s->m.dir));
+}
+
+const char *setup_stage(struct setup *s, const char *const *words)
+{
+    enum { WORDS_MAX = 16 };
+    struct ctl *c = s->c;
+    const char *all[WORDS_MAX] = {subprocess_sibling(&c->arena, "orloputl")}, **next = all + 1;
+    const char *dir = managed_state_path(&s->m, "staged/data");
+    struct subprocess p = {.words = all, .environment = managed_s3_environment(&s->m.shared)};
+
+    while (*words != NULL)
+        *next++ = *words++;
+    *next++ = ctl_text(c, "--data-dir=%s", dir);
+    *next++ = ctl_text(c, "--name=%s", s->m.name);
+    *next++ = ctl_text(c, "--initial-advertise-peer-urls=%s", setup_peer_url(s));
+    *next++ = ctl_text(c, "--initial-cluster=%s=%s", s->m.name, setup_peer_url(s));
+    *next++ = ctl_text(c, "--initial-cluster-token=%s", shared_get(&s->m.shared, SHARED_ID));
+    assert(next < all + WORDS_MAX);
+    service_make_directory(s, managed_state_path(&s->m, "staged"));
+    service_make_directory(s, dir);
+    if (!host_try(&p))
+        ctl_fail(CTL_ERROR, "%s", p.error);
+    if (*p.error != '\0')
+        fprintf(stderr, "%s\n", p.error);
+    return p.out;
+}
+
+/* --- the steps after it --- */
+
+/* Once other members may know of this one, an undo would leave them waiting for it. */
+static void commit(struct setup *s)
+{
+    int64_t due_s;
+    const char *why = managed_files_refresh(&s->m, clock_unix_s(), &due_s);
+
+    if (why != NULL)
+        ctl_fail(CTL_IO, "%s", why);
+    if (s->is_new)
+        local_write(managed_path(&s->m, "cluster"), shared_encode(&s->m.shared), 0600);
+    if (s->k3s.db != NULL)
+        k3s_keep_old_datastore(s);
+    if (!founds(s))
+        host_keep_changes();
+    migration_decide(s);
+}
+
+/* The service has another user than this command, and a sandbox. */
+static void test_targets_in_service(struct setup *s)
+{
+    const char *why = members_ask(s->c, &s->m, setup_peer_url(s), MANAGED_TEST_PATH).error;
+
+    if (why != NULL)
+        fprintf(stderr, "Warning: on this member: %s\n", why);
+    if (s->first_revision == 0)
+        host_keep_changes();
+}
+
+void setup_plan_start(struct setup *s)
+{
+    if (s->with_k3s)
+        setup_plan(s, k3s_configure, ctl_text(s->c, "Point k3s at the cluster, in %s.", local_path(s->c, K3S_DROP_IN)));
+    setup_plan(s, commit, NULL);
+    if (!s->has_systemd)
+        return;
+    setup_plan(s, service_start, "Start orlop on the ports 2379 and 2380, now and at every boot.");
+    setup_plan(s, service_await, NULL);
+    setup_plan(s, test_targets_in_service, NULL);
+    if (s->k3s.program != NULL)
+        setup_plan(s, k3s_start, "Start k3s.");
+}
+
+void setup_print_outcome(struct setup *s)
+{
+    struct arena *a = &s->c->arena;
+
+    if (!s->has_systemd)
+        printf("Start the member with:\n\n  %s --managed-dir %s\n\n", shell_word(a, subprocess_sibling(a, "orlop")),
+               shell_word(a, s->m.dir));
+    else if (!migration_is_pending(&s->m))
+        printf("%s is a voting member, at %s.\n", s->m.name, s->m.address);
+    if (migration_is_pending(&s->m))
+        printf(
+            "The cluster and k3s wait until these servers have joined: %s.\n"
+            "If one is gone for good, run `orlopctl init --without NAME` here. To cancel, run `orlopctl leave` on each "
+            "server that has joined.\n",
+            migration_awaited(s));
+    else if (s->with_k3s && (s->k3s.program == NULL || !s->has_systemd))
+        printf("%s k3s as a server now. It needs no flags for its datastore or token.\n",
+               s->k3s.program == NULL && s->k3s.db == NULL ? "Install" : "Then start");
+    if (!s->has_systemd && s->k3s.uses_etcd)
+        puts("Once k3s runs, remove the finalizer of its etcd from the nodes; see \"Migrate by hand\" in the manual.");
+}

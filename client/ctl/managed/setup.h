@@ -1,0 +1,104 @@
+/* setup -- `init`, `join` and `leave`. Each checks what it can, lists its steps, asks, and runs them.
+ *
+ * Writing the file `cluster` is the commit point. Before it, a repeated command starts over; after it, it only completes
+ * the host's files and starts the services, and so never builds data again. Changes to the host are recorded, and a
+ * failure or a signal undoes them, until host_keep_changes(). Data is moved aside, and never deleted. */
+#ifndef ORLOP_CLIENT_CTL_MANAGED_SETUP_H
+#define ORLOP_CLIENT_CTL_MANAGED_SETUP_H
+
+#include <stdio.h>
+
+#include "client/ctl/managed/k3s_survey.h"
+
+#define STATE_DIR     "/var/lib/orlop"
+#define ORLOP_DROP_IN "/etc/systemd/system/orlop.service.d/managed.conf"
+#define WORDS(...)    ((const char *const[]){__VA_ARGS__, NULL})
+
+enum { SETUP_STEPS_MAX = 24 };
+
+struct setup {
+    struct ctl *c;
+    struct managed m;    /* what this host will be */
+    struct managed *old; /* what it is; NULL: no member */
+    bool is_new;         /* it gets another identity than `old` */
+    bool has_systemd;    /* false with --root */
+    bool with_k3s;
+    struct k3s k3s;
+    int64_t first_revision; /* of the data that was imported from k3s; 0: none was */
+    uint64_t removed_id;    /* of the member that leaves or is replaced */
+    bool needs_restart;     /* a file of the service has changed */
+    struct setup_step {
+        const char *text; /* NULL: part of the step before */
+        void (*run)(struct setup *s);
+    } steps[SETUP_STEPS_MAX];
+    size_t step_count;
+};
+
+/* --- setup.c --- */
+
+struct setup *setup_begin(struct ctl *c);
+void setup_choose_identity(struct setup *s);
+void setup_plan(struct setup *s, void (*run)(struct setup *s), const char *text);
+/* The steps before and after the first data is staged. */
+void setup_plan_preparation(struct setup *s);
+void setup_plan_start(struct setup *s);
+void setup_run(struct setup *s); /* ends the program with --dry-run, or if the user declines */
+/* Runs orloputl with these words, so that it builds this member in `staged`. Returns its output. */
+const char *setup_stage(struct setup *s, const char *const *words);
+void setup_print_outcome(struct setup *s);
+const char *setup_peer_url(const struct setup *s);
+
+/* --- host.c: changes that can be undone --- */
+
+void host_record_changes(struct ctl *c);
+void host_keep_changes(void);
+bool host_can_undo(void);
+bool host_write(const char *path, const char *text, mode_t mode); /* false: it had that content */
+void host_remove(const char *path);
+void host_move(const char *from, const char *to);
+void host_set_aside(const char *path);   /* to PATH.aside-N, if it exists */
+void host_will_create(const char *path); /* an undo sets it aside */
+void host_will_stage(const char *path);  /* removes it, now and in an undo: it holds only copies */
+void host_will_start(const char *unit);  /* an undo stops it */
+void host_stop(const char *unit);
+bool host_is_active(struct ctl *c, const char *unit);
+bool host_try(struct subprocess *p);
+const char *host_run(const char *const *words); /* returns the output */
+void host_pause(void);                          /* in a loop that polls */
+
+/* --- checks.c --- */
+
+void checks_before_changes(struct setup *s);
+void check_ports(struct setup *s);
+bool check_listens(const char *url);
+
+/* --- service.c --- */
+
+void service_plan_install(struct setup *s);
+void service_configure(struct setup *s);
+void service_make_directory(const struct setup *s, const char *path);
+void service_start(struct setup *s);
+void service_await(struct setup *s);
+
+/* --- k3s.c --- */
+
+void k3s_check(struct setup *s);
+void k3s_configure(struct setup *s);
+void k3s_keep_old_datastore(struct setup *s);
+void k3s_start(struct setup *s);
+
+/* --- migration.c --- */
+
+bool migration_is_pending(const struct managed *m);
+void migration_plan_import(struct setup *s);
+void migration_give_up_on(struct setup *s); /* the servers in --without */
+void migration_decide(struct setup *s);     /* names the founder, once every server has reported */
+const char *migration_awaited(const struct setup *s);
+void migration_withdraw(struct setup *s);
+
+/* --- enroll.c --- */
+
+/* Fetches the shared state. Returns whether the cluster bars this member's name. */
+bool enroll(struct setup *s, const struct join_token *token);
+
+#endif

@@ -1,0 +1,86 @@
+/* `orloputl backup test` and `backup members`: what to know of a target before a cluster uses it. */
+#include <inttypes.h>
+
+#include "base/encoding/text.h"
+#include "base/tls/issue.h"
+#include "server/backup/choice.h"
+#include "server/backup/descent.h"
+#include "server/backup/notes.h"
+#include "server/utl/backup.h"
+
+enum { NAME_BYTES = 8, CONTENT_BYTES_MAX = 4096, MEMBERS_BYTES_MAX = 8192 };
+
+static err_t check_owner(struct utl *u, const struct backup_catalog *c)
+{
+    const struct backup_owner owner = {.token = backup_token_hash(line_text(&u->line, "initial-cluster-token"))};
+
+    for (size_t i = 0; i < c->count; i++)
+        if (c->objects[i].kind == BACKUP_COPY &&
+            !backup_is_owned(c, &owner, c->objects[i].cluster, c->objects[i].writer))
+            return utl_fail(u, ERR_EXISTS,
+                            "it holds the backup of another cluster, %" PRIx64 ". To bring that cluster back, "
+                            "use `orlopctl init --recover`; otherwise choose an empty directory or prefix",
+                            c->objects[i].cluster);
+    return OK;
+}
+
+/* A target need not allow deletion. */
+static err_t write_and_read(struct utl *u, struct backup_target *t, bool is_witness)
+{
+    const char *name = text_printf(&u->task.arena, "test-%s", issue_secret(&u->task.arena, NAME_BYTES));
+    struct buf read = {0};
+    err_t err = (is_witness ? backup_target_create_bytes : backup_target_put_bytes)(t, name, bytes_str(name));
+
+    if (err != OK)
+        return utl_fail(u, err, "%s", backup_target_why(t, err));
+    err = backup_target_get_bytes(t, name, CONTENT_BYTES_MAX, &read);
+    if (err != OK)
+        utl_fail(u, err, "%s", backup_target_why(t, err));
+    else if (!bytes_eq(buf_bytes(&read), bytes_str(name)))
+        err = utl_fail(u, ERR_CORRUPT, "it returned other bytes than were written");
+    else if (is_witness && backup_target_create_bytes(t, name, BYTES_LIT("again")) != ERR_EXISTS)
+        err = utl_fail(u, ERR_CONFIG, "it let an object be created twice; a witness needs conditional writes");
+    (void)t->ops->remove(t, name);
+    buf_deinit(&read);
+    return err;
+}
+
+err_t utl_backup_test(struct utl *u)
+{
+    struct backup_catalog c = {0};
+    struct backup_target *t = NULL;
+    err_t err = utl_backup_open(u, &t);
+
+    if (err == OK)
+        err = utl_backup_catalog(u, t, &c);
+    if (err == OK && line_given(&u->line, "initial-cluster-token"))
+        err = check_owner(u, &c);
+    if (err == OK)
+        err = write_and_read(u, t, line_has(&u->line, "witness"));
+    if (err == OK)
+        printf("%s can be listed, written and read.\n", line_text(&u->line, "target"));
+    backup_catalog_deinit(&c);
+    utl_backup_close(t);
+    return err;
+}
+
+err_t utl_backup_members(struct utl *u)
+{
+    char members[MEMBERS_BYTES_MAX];
+    struct backup_current newest;
+    struct backup_catalog c = {0};
+    struct backup_target *t = NULL;
+    err_t err = utl_backup_open(u, &t);
+
+    if (err == OK)
+        err = utl_backup_catalog(u, t, &c);
+    if (err == OK)
+        err = backup_descent_current(&c, 0, u->task.report, sizeof u->task.report, &newest);
+    if (err == OK && (err = backup_members_get(t, &c, newest.cluster, newest.writer, members, sizeof members)) != OK)
+        utl_fail(u, err, "cannot read the member list: %s", backup_target_why(t, err));
+    if (err == OK)
+        puts(members);
+    backup_catalog_deinit(&c);
+    utl_backup_close(t);
+    return err;
+}

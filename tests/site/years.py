@@ -1,0 +1,140 @@
+"""Each event takes at most one command on each affected host, and kubectl is the judge."""
+import re
+from pathlib import Path
+
+from machines import S3, Machine, Network, copy_disk
+from testlib import LONG, attempt, expect, expect_equal, test, until
+
+LIFETIME = "30s"
+
+
+class Site:
+    def __init__(self):
+        self.network, self.hosts, self.events = Network(), [], []
+
+    def join(self, name, number, token):
+        host = Machine(self.network, name, number)
+        host.ctl(f"join --yes {token}")
+        if LONG:
+            host.install_k3s()
+        self.hosts.append(host)
+        return host
+
+    def judge(self, event):
+        """Every API server has a label for each earlier event, and takes one for this."""
+        self.events.append(event)
+        for host in self.hosts if LONG else self.hosts[:1]:
+            host.await_kubectl(f"label --overwrite namespace default {event}=event")
+            expect_equal(re.findall(r"([\w-]+)=event", host.await_kubectl("get namespace default --show-labels")), sorted(self.events),
+                         f"the events on {host.name}")
+        print(f"passed: {event}", flush=True)
+
+    def await_members(self):
+        wanted = sorted((host.name, str(host.number)) for host in self.hosts)
+        until(lambda: sorted(re.findall(r"(\w+), https://10.0.0.(\d+):2380, .*, false",
+                                        self.hosts[0].attempt("/opt/orlop/orlopctl member list").stdout)) == wanted, f"the voters {wanted}")
+        self.hosts[0].ctl("endpoint health --cluster --wait 2m")
+
+
+def token_in(output):
+    return re.search(r"orlop1\S+", output)[0]
+
+
+def migrate_from_sqlite(site):
+    first = Machine(site.network, "one", 1)
+    site.hosts.append(first)
+    first.install_k3s()
+    site.judge("sqlite")
+    failed = first.attempt("touch /etc/fail-on-orlop; /opt/orlop/orlopctl init --k3s --yes")
+    expect("k3s did not start" in failed.stderr and "as they were before" in failed.stderr, failed.stdout + failed.stderr)
+    first.run("rm /etc/fail-on-orlop; ! systemctl is-active orlop")
+    site.judge("failed-migration")
+    token = token_in(first.ctl(f"init --k3s --yes --certificate-lifetime={LIFETIME}"))
+    expect_equal((first.show("User"), first.show("ProtectSystem")), ("orlop", "strict"), "the sandbox")
+    expect("orlop.service" in first.show("Wants", "k3s") and "orlop" not in first.show("Requires", "k3s"), "k3s's dependency")
+    site.join("two", 2, token)
+    site.join("three", 3, token)
+
+
+def delete_a_namespace(site):
+    host = site.hosts[0]
+    host.kubectl("create namespace shop")
+    host.kubectl("--namespace=shop create secret generic password --from-literal=value=secret")
+    host.spawn("echo $$ >/run/controllers; exec /opt/kube-controller-manager --kubeconfig=/opt/kubeconfig --secure-port=0 "
+               "--leader-elect=false --controllers=namespace-controller 2>/dev/null")
+    host.kubectl("delete namespace shop")
+    host.run("kill -9 $(cat /run/controllers)")
+    site.hosts[2].ctl("restore --namespace shop --yes")
+    expect_equal(host.await_kubectl("--namespace=shop get secret password -o jsonpath={.data.value}"), "c2VjcmV0", "the Secret")
+
+
+def await_expiry(certificate):
+    until(lambda: attempt("openssl", "x509", "-checkend", "0", stdin=certificate).returncode != 0, "a certificate to expire", poll_seconds=1)
+
+
+def certificate_of(host):
+    return Path(host.root, "etc/orlop/managed/k3s.crt").read_text()
+
+
+def get_a_new_address(site):
+    """The member restarts, so the API server connects again, with a certificate that it did not start with."""
+    site.hosts[0].move(11)
+
+
+def clone_a_host(site):
+    original = site.hosts[1]
+    original.power_off()
+    disk = copy_disk(original.root)
+    original.boot()
+    site.await_members()
+    clone = Machine(site.network, "two", 12, disk)
+    until(lambda: clone.attempt("journalctl --identifier=orlop | grep -E 'already running|clone'").returncode == 0, "the clone's refusal")
+    site.judge("clone-runs")
+    clone.ctl("leave --yes")
+    clone.power_off()
+
+
+def replace_a_dead_host(site):
+    site.hosts.pop().power_off()
+    site.judge("host-dead")
+    site.join("three", 13, token_in(site.hosts[1].ctl("token create")))
+
+
+def lose_power_until_certificates_expire(site):
+    for host in site.hosts:
+        host.power_off()
+    for host in site.hosts:
+        await_expiry(certificate_of(host))
+    for host in site.hosts:
+        host.boot()
+
+
+def lose_all_hosts(site):
+    site.hosts[1].ctl("settings set --backup-target s3://bucket/site", S3)
+    kept = site.hosts[2].ctl("recovery-file /dev/stdout")
+    site.judge("remote-backup")
+    revision = int(re.search(r'"revision":(\d+)', site.hosts[0].ctl("get x -w json"))[1])
+    listing = f"{S3} /opt/orlop/orloputl backup list --target s3://bucket/site -w json"
+    until(lambda: any(int(end) >= revision for end in re.findall(r'"toRevision":(\d+)', site.hosts[0].run(listing))), "the backup")
+    while site.hosts:
+        site.hosts.pop().power_off()
+    first = Machine(site.network, "four", 21)
+    site.hosts.append(first)
+    Path(first.root, "etc/kept").write_text(kept)
+    token = token_in(first.ctl("init --recover /etc/kept --yes"))
+    first.install_k3s()
+    site.join("five", 22, token)
+    site.join("six", 23, token)
+
+
+@test
+def a_site_lives_through_its_years():
+    site, oldest = Site(), None
+    for event in (migrate_from_sqlite, delete_a_namespace, get_a_new_address, clone_a_host, replace_a_dead_host,
+                  lose_power_until_certificates_expire, lose_all_hosts):
+        if event is get_a_new_address:
+            await_expiry(oldest)
+        event(site)
+        site.await_members()
+        site.judge(event.__name__)
+        oldest = oldest or certificate_of(site.hosts[0])
