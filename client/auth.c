@@ -9,6 +9,7 @@
  * While authentication is off, calls carry a placeholder, which the server ignores. Once it is enabled the server refuses
  * the placeholder, whereas it would run a call without a token as the user that the client certificate names. */
 #include "base/mem.h"
+#include "base/reason.h"
 #include "client/orlop_private.h"
 
 static const struct bytes not_sent = BYTES_LIT("not sent: ");
@@ -57,7 +58,7 @@ static void logged_in(void *ctx, struct orlop_stream *login, struct orlop_reply 
     if (reply->code == ORLOP_OK) {
         c->token = mem_zalloc(reply->chunk.len + 1);
         memcpy(c->token, reply->chunk.data, reply->chunk.len);
-    } else if (strcmp(reply->text, "etcdserver: authentication is not enabled") == 0) {
+    } else if (reason_of(reply->text) == REASON_AUTH_DISABLED) {
         c->no_auth = true;
         c->token = c->no_auth_refused ? NULL : mem_strdup("none");
     }
@@ -94,16 +95,12 @@ bool run_authorise(struct orlop_stream *s)
 
 bool run_token_refused(struct orlop_stream *s, struct bytes why)
 {
-    static const struct bytes texts[] = {BYTES_LIT("etcdserver: invalid auth token"),
-                                         BYTES_LIT("etcdserver: revision of auth store is old"),
-                                         BYTES_LIT("etcdserver: user name is empty")};
+    const enum reason reason = reason_in(why);
     struct orlop_client *c = s->client;
-    size_t i = 0;
 
-    while (i < ARRAY_LEN(texts) && !bytes_eq(why, texts[i]))
-        i++;
     /* Without a token, the server takes the client certificate's name for the user. */
-    if (i == ARRAY_LEN(texts) && !(s->skipped_login && bytes_eq(why, BYTES_LIT("etcdserver: permission denied"))))
+    if (reason != REASON_INVALID_TOKEN && reason != REASON_LOGIN_REQUIRED &&
+        !(s->skipped_login && reason == REASON_PERMISSION_DENIED))
         return false;
     if (s->token_number != c->token_number)
         return true; /* a newer token exists already */

@@ -2,6 +2,7 @@
  * kept open between them. A session is a lease that is granted first, and revoked in the end. */
 
 #include "base/os/clock.h"
+#include "base/status.h"
 #include "client/orlop_private.h"
 
 enum { FIRST_ATTEMPT_MS = 5000, ATTEMPT_MIN_MS = 1000 };
@@ -138,7 +139,7 @@ static struct orlop_reply *read_renewal(const struct orlop_stream *s, struct byt
     if (reply->code != ORLOP_OK || reply->numbers[ORLOP_TTL] > 0)
         return reply;
     orlop_reply_free(reply);
-    return reply_error(ORLOP_NOT_FOUND, BYTES_LIT("etcdserver: requested lease not found"));
+    return reply_error(ORLOP_NOT_FOUND, bytes_str(status_text(STATUS_LEASE_NOT_FOUND)));
 }
 
 static void renewed_once(struct orlop_stream *s, struct bytes m)

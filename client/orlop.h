@@ -92,7 +92,7 @@ enum orlop_code {
     ORLOP_NOT_FOUND = 5,
     ORLOP_ALREADY_EXISTS = 6,
     ORLOP_PERMISSION_DENIED = 7,
-    ORLOP_RESOURCE_EXHAUSTED = 8, /* a write was applied if orlop_text() says "was carried out" */
+    ORLOP_RESOURCE_EXHAUSTED = 8, /* a write was applied if orlop_reason() is RESPONSE_DROPPED */
     ORLOP_FAILED_PRECONDITION = 9,
     ORLOP_ABORTED = 10,
     ORLOP_OUT_OF_RANGE = 11, /* the revision was compacted, or is in the future */
@@ -105,6 +105,26 @@ enum orlop_code {
 };
 /* The name without its prefix, such as "UNAVAILABLE"; "UNKNOWN" for an invalid code. */
 ORLOP_API const char *orlop_code_name(enum orlop_code code);
+/* The stable reason of an error, given its orlop_text(): compare this instead of the message. It is
+ * a constant string, or "" if the error has none. Later releases may add reasons.
+ *
+ *     COMPACTED, FUTURE_REVISION     the revision is too old, or too new
+ *     STORE_REPLACED                 a watch cannot resume after a restore
+ *     LEASE_NOT_FOUND                the lease has expired or was revoked
+ *     DATABASE_FULL, PREFIX_FULL     the storage quota, or a prefix quota, is reached
+ *     DISK_FULL, DISK_STALLED        the member's disk is full, or completes no writes
+ *     REQUEST_TOO_LARGE              see --max-request-bytes
+ *     WRITE_TOO_LARGE                change fewer keys at a time
+ *     RESPONSE_TOO_LARGE             read in pages
+ *     RESPONSE_DROPPED               the request was applied, but its response was dropped
+ *     MEMORY_LIMIT                   a limit that follows from --memory-budget
+ *     TOO_MANY_REQUESTS              try again later
+ *     NO_LEADER, LEARNER, CORRUPT    why the member cannot serve the request
+ *     LOGIN_REQUIRED, LOGIN_FAILED   the credentials are missing, or wrong
+ *     INVALID_TOKEN                  log in again
+ *     PERMISSION_DENIED              the user lacks a permission
+ *     AUTH_DISABLED                  authentication is not enabled */
+ORLOP_API const char *orlop_reason(const char *text);
 
 /* --- memory and logging ----------------------------------------------------------------------- */
 

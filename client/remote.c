@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "base/mem.h"
+#include "base/reason.h"
 #include "client/endpoints.h"
 #include "client/orlop_private.h"
 #include "client/store_owner.h"
@@ -70,7 +71,7 @@ static bool blames_member(const struct transport_call *t, const struct client_st
 {
     return (status->code == GRPC_UNAVAILABLE && !status->unprocessed) || status->code == GRPC_DEADLINE_EXCEEDED ||
            status->foreign || (status->code == GRPC_OK && !(t->half_closed && t->heard)) ||
-           bytes_eq(status->text, BYTES_LIT("etcdserver: rpc not supported for learner"));
+           reason_in(status->text) == REASON_LEARNER;
 }
 
 static bool is_shared(const struct remote *r)

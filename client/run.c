@@ -9,7 +9,7 @@
  * What is no member and says something else than "unavailable" will say it again: there, too, every
  * one is tried once. */
 #include "base/mem.h"
-#include "base/status.h"
+#include "base/reason.h"
 #include "client/orlop_private.h"
 
 enum {
@@ -121,9 +121,9 @@ uint64_t run_left_ms(const struct orlop_stream *s)
     return s->deadline_ms == 0 ? UINT64_MAX : s->deadline_ms > now ? s->deadline_ms - now : 0;
 }
 
-static bool says(const struct client_status *status, const char *text)
+static bool says(const struct client_status *status, enum reason reason)
 {
-    return bytes_eq(status->text, bytes_str(text));
+    return reason_in(status->text) == reason;
 }
 
 static void try_again(struct client_timer *t)
@@ -165,7 +165,7 @@ static uint64_t start_wait_left_ms(struct orlop_stream *s, const struct client_s
 /* A member ends a user's watches when the password changes. The program may soon supply the new one. */
 static bool awaits_new_password(struct orlop_stream *s, const struct client_status *status)
 {
-    if (!s->lasting || !says(status, "etcdserver: authentication failed, invalid user ID or password")) {
+    if (!s->lasting || !says(status, REASON_LOGIN_FAILED)) {
         s->denied_ms = 0;
         return false;
     }
@@ -177,8 +177,8 @@ static bool awaits_new_password(struct orlop_stream *s, const struct client_stat
 /* The member has not begun the call, and another one may. */
 static bool belongs_elsewhere(const struct orlop_stream *s, const struct client_status *status)
 {
-    return says(status, status_text(STATUS_LEARNER)) || says(status, status_text(STATUS_STALLED)) ||
-           (s->seeks_leader && status->code == GRPC_UNAVAILABLE && says(status, status_text(STATUS_NO_LEADER)));
+    return says(status, REASON_LEARNER) || says(status, REASON_DISK_STALLED) ||
+           (s->seeks_leader && status->code == GRPC_UNAVAILABLE && says(status, REASON_NO_LEADER));
 }
 
 bool run_again(struct orlop_stream *s, const struct client_status *status, bool repeatable)
@@ -228,8 +228,7 @@ static void tell_closed(struct orlop_stream *s, const struct client_status *stat
     char why[1200];
 
     /* A member that joins is a learner until it has caught up. That is part of its start, for which requests wait. */
-    if (says(status, status_text(STATUS_LEARNER)) && t->state != NULL &&
-        t->state(t, why, sizeof why) == ORLOP_DEADLINE_EXCEEDED) {
+    if (says(status, REASON_LEARNER) && t->state != NULL && t->state(t, why, sizeof why) == ORLOP_DEADLINE_EXCEEDED) {
         told = (struct client_status){
             .code = GRPC_UNAVAILABLE, .text = bytes_str(why), .unprocessed = true, .pending = true};
     } else if (status->code == GRPC_DEADLINE_EXCEEDED && t->explain != NULL) {

@@ -1,6 +1,12 @@
 /* strings -- a put and a get for programs whose keys and values are strings. */
 #include "base/mem.h"
+#include "base/reason.h"
 #include "client/orlop_private.h"
+
+const char *orlop_reason(const char *text)
+{
+    return text == NULL ? "" : reason_name(reason_of(text));
+}
 
 const char *orlop_code_name(enum orlop_code code)
 {

@@ -6,6 +6,8 @@
  * the server is asked now and then how far it has come, or a quiet watch would find its `next`
  * compacted after a lost connection. */
 #include "base/mem.h"
+#include "base/reason.h"
+#include "base/status.h"
 #include "client/orlop_private.h"
 #include "client/watch_history.h"
 #include "proto/wire.h"
@@ -202,7 +204,6 @@ static struct client_status refusal(const struct notice *n)
         {"rpc error: code = PermissionDenied desc = ", ORLOP_PERMISSION_DENIED},
         {"rpc error: code = Unauthenticated desc = ", ORLOP_UNAUTHENTICATED},
         {"rpc error: code = InvalidArgument desc = ", ORLOP_INVALID_ARGUMENT},
-        {"etcdserver: mvcc: required revision has been compacted", ORLOP_OUT_OF_RANGE},
         {"mvcc: watcher range is empty", ORLOP_INVALID_ARGUMENT},
     };
     struct client_status status = {.code = ORLOP_UNKNOWN, .text = n->reason};
@@ -215,6 +216,8 @@ static struct client_status refusal(const struct notice *n)
         if (n->reason.len > start.len)
             status.text = bytes_of(n->reason.data + start.len, n->reason.len - start.len);
     }
+    if (reason_in(status.text) == REASON_COMPACTED)
+        status.code = ORLOP_OUT_OF_RANGE;
     if (status.text.len == 0)
         status.text = BYTES_LIT("the server cancelled the watch");
     return status;
@@ -228,7 +231,7 @@ static void end_canceled(struct orlop_stream *s, const struct notice *n, struct 
     if (n->compact_revision != 0) {
         reply = reply_new(reply_watch, m);
         reply->code = ORLOP_OUT_OF_RANGE;
-        reply->text = "etcdserver: mvcc: required revision has been compacted";
+        reply->text = status_text(STATUS_COMPACTED);
         run_end(s, reply);
         return;
     }

@@ -1,4 +1,5 @@
 #include "client/watch_history.h"
+#include "base/reason.h"
 
 enum { VALUE_START_BYTES = 64 }; /* a longer copy would slow every watch down */
 
@@ -52,7 +53,7 @@ static void read_store(struct watch_history *h);
 static void answered(void *ctx, struct orlop_stream *read, struct orlop_reply *reply)
 {
     struct watch_history *h = ctx;
-    bool compacted = reply->code == ORLOP_OUT_OF_RANGE && strstr(reply->text, "compacted") != NULL;
+    bool compacted = reason_of(reply->text) == REASON_COMPACTED;
     bool same =
         reply->code == ORLOP_OK && reply->numbers[ORLOP_HEADER_REVISION] >= h->expected && has_last_put(h, reply);
 

@@ -45,6 +45,8 @@ class error : public std::runtime_error
   public:
     error(enum orlop_code code, const std::string &text) : std::runtime_error(text), code_(code) {}
     enum orlop_code code() const noexcept { return code_; }
+    /// A stable name such as "PREFIX_FULL", or "": see orlop_reason().
+    std::string_view reason() const noexcept { return orlop_reason(what()); }
 
   private:
     enum orlop_code code_;

@@ -3,6 +3,7 @@
 #include <inttypes.h>
 
 #include "base/mem.h"
+#include "base/reason.h"
 
 enum { BATCH_BYTES = 1024 * 1024 /* servers accept 1.5 MiB */, CHANGE_BYTES = 64, OPS_MAX = 100000 };
 
@@ -13,12 +14,6 @@ size_t batch_ops_max(const struct line *l)
     if (max <= 0 || max > OPS_MAX)
         ctl_fail(CTL_BAD_ARGUMENTS, "--max-txn-ops must be between 1 and %d", OPS_MAX);
     return (size_t)max;
-}
-
-static bool is_too_large(const struct orlop_reply *reply)
-{
-    return strstr(orlop_text(reply), "request is too large") != NULL ||
-           strstr(orlop_text(reply), "larger than max") != NULL;
 }
 
 static _Noreturn void fail(const struct batch *b, const struct batch_change *changes, size_t count, const char *why)
@@ -35,9 +30,9 @@ static _Noreturn void fail(const struct batch *b, const struct batch_change *cha
 /* A quota does not credit the deletes of the same transaction. */
 static bool may_pass_in_parts(const struct batch_change *changes, size_t count, const struct orlop_reply *reply)
 {
-    if (is_too_large(reply))
+    if (reason_of(orlop_text(reply)) == REASON_REQUEST_TOO_LARGE)
         return count > 1 && changes[0].line != 0;
-    return changes[0].deletes && !changes[count - 1].deletes && strstr(orlop_text(reply), "has no room") != NULL;
+    return changes[0].deletes && !changes[count - 1].deletes && reason_of(orlop_text(reply)) == REASON_PREFIX_FULL;
 }
 
 /* Commits these changes in one transaction. False: a guard failed, or they must be split. */
@@ -70,7 +65,7 @@ void batch_rehearse(const struct batch *b, const struct batch_change *put)
         orlop_txn_else(orlop_txn(b->to), orlop_put(b->to, ctl_bytes(put->key), ctl_bytes(put->value)));
     struct orlop_reply *reply = orlop_call(orlop_with(txn, ORLOP_TIMEOUT_MS, ctl_timeout_ms(b->c)));
 
-    if (is_too_large(reply))
+    if (reason_of(orlop_text(reply)) == REASON_REQUEST_TOO_LARGE)
         fail(b, put, 1, orlop_text(reply));
     if (orlop_code(reply) != ORLOP_OK)
         ctl_fail(CTL_ERROR, "%s: %s (no keys were written)", b->refused, orlop_text(reply));

@@ -13,6 +13,7 @@
 #include <unistd.h>
 
 #include "base/os/shared_socket.h"
+#include "base/reason.h"
 #include "client/ctl/discovery.h"
 
 enum { START_WAIT_MS = 1000 };
@@ -354,7 +355,7 @@ void *ctl_try(struct ctl *c, struct orlop_request *r, const ProtobufCMessageDesc
 void ctl_fail_call(const char *why)
 {
     /* without a login there is no connection */
-    ctl_fail(strstr(why, "authentication failed") != NULL ? CTL_BAD_CONNECTION : CTL_ERROR, "%s", why);
+    ctl_fail(reason_of(why) == REASON_LOGIN_FAILED ? CTL_BAD_CONNECTION : CTL_ERROR, "%s", why);
 }
 
 void *ctl_call(struct ctl *c, struct orlop_request *r, const ProtobufCMessageDescriptor *kind)

@@ -12,10 +12,12 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "base/status.h"
+
 /* What the server says about users is clear to who knows etcd; the others read on. */
 static const char *advice(const char *text)
 {
-    static const struct {
+    const struct {
         const char *text, *advice;
     } rows[] = {
         {"unsupported output format", "use simple, fields, json, jsonl, protobuf or table"},
@@ -28,17 +30,15 @@ static const char *advice(const char *text)
         {"neither HOST:PORT", "for example 10.0.0.1:2379"},
         {"member peer urls not provided", "give the member's peer URL, for example --peer-urls http://10.0.0.4:2380"},
         {"invalid permission type", "use read, write or readwrite"},
-        {"etcdserver: member not found", "`orlopctl member list` shows the IDs"},
-        {"etcdserver: bad leader transferee", "choose a voting member; `orlopctl member list` shows the IDs"},
-        {"etcdserver: requested lease not found",
-         "it may have expired; `orlopctl lease list` shows the current leases"},
-        {"etcdserver: user name is empty", "authentication is enabled; log in with --user NAME"},
-        {"etcdserver: authentication failed",
-         "check the user name and password in --user, --password or ORLOPCTL_USER"},
-        {"etcdserver: permission denied", "`orlopctl user get NAME --detail` shows a user's permissions"},
-        {"etcdserver: root user does not exist", "create it with `orlopctl user add root`"},
-        {"etcdserver: authentication is not enabled", "enable it with `orlopctl auth enable`"},
-        {"etcdserver: invalid auth token", "the token has expired or belongs to another cluster; get a new one"},
+        {status_text(STATUS_MEMBER_NOT_FOUND), "`orlopctl member list` shows the IDs"},
+        {status_text(STATUS_BAD_TRANSFEREE), "choose a voting member; `orlopctl member list` shows the IDs"},
+        {status_text(STATUS_LEASE_NOT_FOUND), "it may have expired; `orlopctl lease list` shows the current leases"},
+        {status_text(STATUS_AUTH_USER_EMPTY), "authentication is enabled; log in with --user NAME"},
+        {status_text(STATUS_AUTH_FAILED), "check the user name and password in --user, --password or ORLOPCTL_USER"},
+        {status_text(STATUS_AUTH_DENIED), "`orlopctl user get NAME --detail` shows a user's permissions"},
+        {status_text(STATUS_AUTH_ROOT_USER_MISSING), "create it with `orlopctl user add root`"},
+        {status_text(STATUS_AUTH_OFF), "enable it with `orlopctl auth enable`"},
+        {status_text(STATUS_AUTH_BAD_TOKEN), "the token has expired or belongs to another cluster; get a new one"},
     };
 
     for (size_t i = 0; i < ARRAY_LEN(rows); i++)

@@ -156,6 +156,7 @@ func TestAPIWatches(t *testing.T) {
 	is(t, errorOf(late.Next(-1)), ErrCompacted)
 	equal(t, late.CompactRevision(), last)
 	is(t, errorOf(c.GetAt("b", first)), ErrCompacted)
+	equal(t, errorOf(c.GetAt("b", first)).(*Error).Reason(), "COMPACTED")
 	for _, err := range []error{errorOf(c.GetAt("b", last+1000)), errorOf(c.Session(1 << 62))} {
 		equal(t, err.(*Error).Name, "OUT_OF_RANGE")
 		equal(t, errors.Is(err, ErrCompacted), false)

@@ -2,12 +2,13 @@ package orlop
 
 /*
 #include <orlop.h>
+#include <stdlib.h>
 */
 import "C"
 
 import (
 	"errors"
-	"strings"
+	"unsafe"
 )
 
 // Errors for errors.Is.
@@ -30,6 +31,13 @@ func (e *Error) Error() string {
 	return e.Name + ": " + e.Text
 }
 
+// Reason is a stable name such as "PREFIX_FULL", or "" if the error has none. orlop.h lists them at orlop_reason.
+func (e *Error) Reason() string {
+	text := C.CString(e.Text)
+	defer C.free(unsafe.Pointer(text))
+	return C.GoString(C.orlop_reason(text))
+}
+
 // Is matches the errors of this package by their status code.
 func (e *Error) Is(target error) bool {
 	return target == ErrLost && e.Code == C.ORLOP_NOT_FOUND || target == ErrLocked && e.Code == C.ORLOP_ALREADY_EXISTS ||
@@ -38,7 +46,7 @@ func (e *Error) Is(target error) bool {
 
 // historyIsGone tells a compaction or a restore from a future revision or a TTL that is too large, which have the same code.
 func (e *Error) historyIsGone() bool {
-	return e.Code == C.ORLOP_OUT_OF_RANGE && (strings.Contains(e.Text, "compacted") || strings.Contains(e.Text, "restored or replaced"))
+	return e.Code == C.ORLOP_OUT_OF_RANGE && (e.Reason() == "COMPACTED" || e.Reason() == "STORE_REPLACED")
 }
 
 func newError(code C.enum_orlop_code, text string) error {

@@ -10,14 +10,14 @@ template <class F> static bool fails(const char *text, F use)
     try {
         use();
     } catch (const orlop::error &e) {
-        return std::string(e.what()).find(text) != std::string::npos;
+        return e.reason() == text || std::string(e.what()).find(text) != std::string::npos;
     }
     return false;
 }
 
 static void fill_and_repair(const orlop::client &c)
 {
-    assert(fails("space exceeded", [&] {
+    assert(fails("DATABASE_FULL", [&] {
         for (int i = 0; i < 100; i++)
             c.put(std::to_string(i), std::string(400000, 'v'));
     }));

@@ -168,6 +168,21 @@ def each_kind_of_failure_has_its_class():
 
 
 @test
+def a_full_prefix_raises_quota_exceeded():
+    member = Member().start()
+    member.ctl("quota", "set", "a/", "--keys=1")
+    python('''
+        with orlop.Client(sys.argv[1]) as etcd:
+            try:
+                for i in range(100000):  # the member counts the prefix first
+                    etcd.put(f"a/{i}", "v")
+                raise AssertionError("no refusal")
+            except orlop.QuotaExceeded as error:
+                assert error.reason == "PREFIX_FULL", error
+    ''', member.url)
+
+
+@test
 def an_embedded_server_has_an_asyncio_client():
     python('''
         async def main(etcd):

@@ -19,6 +19,7 @@ unit_tests = [
     ['server/net/codec/http_reader_test.c', [net_dep]],
     ['server/net/http/http1_test.c', [net_fixture_dep]],
     ['server/net/listener_test.c', [net_fixture_dep]],
+    ['base/reason_test.c', [base_dep]],
     ['base/os/resolve_test.c', [net_fixture_dep]],
     ['server/net/loop/mailbox_test.c', [net_fixture_dep]],
     ['server/net/net_limits_test.c', [net_fixture_dep]],

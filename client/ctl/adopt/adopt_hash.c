@@ -1,6 +1,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "base/reason.h"
 #include "base/status.h"
 #include "client/ctl/adopt/adopt.h"
 #include "client/ctl/etcdctl/endpoint.h"
@@ -67,7 +68,7 @@ static const struct adopt_hash *ask(struct adopt *a, const struct probe *but, in
             hashes[good++] = hash_of(m, revision);
         else
             *why = m == NULL ? all[i].why : "a response has no header";
-        is_denied |= m == NULL && strcmp(all[i].why, status_text(STATUS_AUTH_DENIED)) == 0;
+        is_denied |= m == NULL && reason_of(all[i].why) == REASON_PERMISSION_DENIED;
         orlop_client_free(all[i].client);
     }
     if (is_denied)
@@ -201,7 +202,7 @@ static enum adopt_verdict compare_with_before(struct adopt *a, const struct prob
         now = ask(a, NULL, revision_of(p) == a->before.revision ? 0 : a->before.revision, why);
         if (now != NULL && now->revision == a->before.revision)
             return judge(&a->before, now, why);
-        if (now == NULL && strcmp(*why, status_text(STATUS_COMPACTED)) == 0)
+        if (now == NULL && reason_of(*why) == REASON_COMPACTED)
             break;
         (void)ctl_next(a->c, NULL, NULL, PAUSE_MS);
     }

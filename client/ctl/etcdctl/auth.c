@@ -2,6 +2,8 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "base/reason.h"
+#include "base/status.h"
 #include "client/ctl/commands.h"
 #include "client/ctl/print/print.h"
 
@@ -42,7 +44,7 @@ static void enable(struct ctl *c)
 
     m = ctl_try(c, ctl_raw(ctl_client(c), "/etcdserverpb.Auth/AuthEnable", &request.base),
                 &etcdserverpb__auth_enable_response__descriptor, &why);
-    if (m == NULL && strcmp(why, "etcdserver: root user does not have root role") == 0)
+    if (m == NULL && strcmp(why, status_text(STATUS_AUTH_ROOT_ROLE_MISSING)) == 0)
         make_root(c);
     if (m == NULL)
         CALL(c, "AuthEnable", request, enable);
@@ -103,7 +105,7 @@ void ctl_auth_ensure(struct ctl *c)
         ctl_fail(CTL_BAD_ARGUMENTS, "auth ensure requires root's password in ORLOPCTL_ROOT_PASSWORD");
     if (logs_in(c, root, password, &why)) {
         puts("Root already has this password");
-    } else if (strcmp(why, "etcdserver: authentication is not enabled") == 0) {
+    } else if (reason_of(why) == REASON_AUTH_DISABLED) {
         create_user_again(c, root, password);
         enable(c);
         puts("Authentication Enabled");

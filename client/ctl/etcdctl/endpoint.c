@@ -8,6 +8,7 @@
 
 #include "base/json/write.h"
 #include "base/os/clock.h"
+#include "base/reason.h"
 #include "client/ctl/commands.h"
 #include "client/ctl/etcdctl/endpoint.h"
 #include "client/ctl/print/print.h"
@@ -128,7 +129,7 @@ static void check_health(struct ctl *c, struct answer *all, size_t count)
     key.key = pb_binary(BYTES_LIT("health"));
     endpoint_ask(c, all, count, "/etcdserverpb.KV/Range", &key.base, &etcdserverpb__range_response__descriptor);
     for (size_t i = 0; i < count; i++) {
-        if (all[i].why != NULL && strcmp(all[i].why, "etcdserver: permission denied") == 0)
+        if (all[i].why != NULL && reason_of(all[i].why) == REASON_PERMISSION_DENIED)
             all[i].why = NULL; /* this error also needs consensus */
         if (all[i].why == NULL)
             good[good_count++] = (struct answer){.endpoint = all[i].endpoint, .client = all[i].client};

@@ -5,7 +5,7 @@
 #include <unistd.h>
 
 #include "base/json/write.h"
-#include "base/status.h"
+#include "base/reason.h"
 #include "client/ctl/commands.h"
 #include "client/ctl/print/print.h"
 #include "client/ctl/print/view.h"
@@ -306,7 +306,7 @@ static struct orlop_reply *compact(struct ctl *c, int64_t revision, bool physica
 /* Frees the reply. Ends the program unless the revision is compacted, by this request or by an earlier one. */
 static void expect_compacted(struct orlop_reply *reply)
 {
-    if (orlop_code(reply) != ORLOP_OK && strstr(orlop_text(reply), status_text(STATUS_COMPACTED)) == NULL)
+    if (orlop_code(reply) != ORLOP_OK && reason_of(orlop_text(reply)) != REASON_COMPACTED)
         ctl_fail_call(orlop_text(reply));
     orlop_reply_free(reply);
 }

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/cli/progress.h"
+#include "base/reason.h"
 #include "client/ctl/commands.h"
 
 enum { PART_KEYS_MAX = 4096 }; /* a part delays other writes by a few milliseconds */
@@ -88,7 +89,7 @@ static bool delete_part(struct deletion *d, struct bytes end)
     struct orlop_reply *reply = call(d, orlop_delete(ctl_client(d->c), ctl_bytes(buf_bytes(&d->from))), end);
     const Etcdserverpb__DeleteRangeResponse *m;
 
-    if (strstr(orlop_text(reply), "this write needs more memory") != NULL && d->part_keys > 1) {
+    if (reason_of(orlop_text(reply)) == REASON_WRITE_TOO_LARGE && d->part_keys > 1) {
         d->part_keys /= 2;
         orlop_reply_free(reply);
         return false;

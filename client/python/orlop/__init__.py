@@ -13,7 +13,7 @@ Arguments
     raises OverflowError, and a string in the place of a boolean raises TypeError.
 
 Errors
-    Failures raise Error or one of its subclasses. Its `code` is the gRPC status code.
+    Failures raise Error or one of its subclasses. Its `code` is the gRPC status code, and its `reason` tells errors with one code apart.
 
 Timeouts
     A `timeout` is in seconds. None means the client's timeout for a request, and no limit for a wait. 0 or less has already expired.

@@ -4,6 +4,8 @@ from __future__ import annotations
 import enum
 from typing import Any
 
+from ._c import lib
+
 
 class Code(enum.IntEnum):
     """gRPC status codes."""
@@ -37,6 +39,11 @@ class Error(Exception):
         super().__init__(text)
         self.code = Code(code)
 
+    @property
+    def reason(self) -> str:
+        """A stable name such as "PREFIX_FULL", or "" if the error has none. orlop.h lists them at orlop_reason()."""
+        return _reason(str(self))
+
     def __reduce__(self) -> tuple[Any, ...]:
         return type(self), (int(self.code), str(self)), self.__dict__
 
@@ -62,23 +69,29 @@ class LockHeld(Error):
 
 
 class QuotaExceeded(Error):
-    """The database is full. Delete keys, compact, then disarm the NOSPACE alarm."""
+    """A quota is reached: delete keys. If `reason` is "DATABASE_FULL", also compact, then disarm the NOSPACE alarm."""
 
 
-# etcd uses some codes for unrelated errors, so those rows also need a part of the text.
+# etcd uses some codes for unrelated errors, so those rows also need a reason.
 _CLASSES: list[tuple[Code, str, type[Error]]] = [
     (Code.DEADLINE_EXCEEDED, "", Timeout),
     (Code.UNAVAILABLE, "", Unavailable),
-    (Code.OUT_OF_RANGE, "compacted", Compacted),
-    (Code.OUT_OF_RANGE, "restored or replaced", Compacted),
+    (Code.OUT_OF_RANGE, "COMPACTED", Compacted),
+    (Code.OUT_OF_RANGE, "STORE_REPLACED", Compacted),
     (Code.PERMISSION_DENIED, "", PermissionDenied),
     (Code.UNAUTHENTICATED, "", PermissionDenied),
-    (Code.INVALID_ARGUMENT, "authentication failed", PermissionDenied),
-    (Code.INVALID_ARGUMENT, "user name is empty", PermissionDenied),
+    (Code.INVALID_ARGUMENT, "LOGIN_FAILED", PermissionDenied),
+    (Code.INVALID_ARGUMENT, "LOGIN_REQUIRED", PermissionDenied),
     (Code.ALREADY_EXISTS, "", LockHeld),
-    (Code.RESOURCE_EXHAUSTED, "database space exceeded", QuotaExceeded),
+    (Code.RESOURCE_EXHAUSTED, "DATABASE_FULL", QuotaExceeded),
+    (Code.RESOURCE_EXHAUSTED, "PREFIX_FULL", QuotaExceeded),
 ]
 
 
+def _reason(text: str) -> str:
+    return str(lib.orlop_reason(text.encode(errors="replace")), "ascii")
+
+
 def _error(code: int, text: str) -> Error:
-    return next((kind for its_code, part, kind in _CLASSES if its_code == code and part in text), Error)(code, text)
+    reasons = "", _reason(text)
+    return next((kind for its_code, reason, kind in _CLASSES if its_code == code and reason in reasons), Error)(code, text)

@@ -1,5 +1,5 @@
 //! Errors.
-use std::ffi::CStr;
+use std::ffi::{CStr, CString};
 use std::fmt;
 use std::os::raw::c_int;
 
@@ -11,6 +11,15 @@ pub struct Error {
     pub code: i32,
     pub name: &'static str,
     pub text: String,
+}
+
+impl Error {
+    /// A stable name such as `"PREFIX_FULL"`, or `""` if the error has none. `orlop.h` lists them at `orlop_reason`.
+    pub fn reason(&self) -> &'static str {
+        let text = CString::new(self.text.as_str()).unwrap_or_default();
+        // A constant of the library, which is never unloaded.
+        unsafe { CStr::from_ptr(sys::orlop_reason(text.as_ptr())) }.to_str().unwrap_or("")
+    }
 }
 
 impl fmt::Display for Error {

@@ -184,6 +184,7 @@ extern "C" {
     pub fn orlop_close(s: *mut stream);
     pub fn orlop_reply_free(r: *mut reply);
     pub fn orlop_code(r: *const reply) -> c_int;
+    pub fn orlop_reason(text: *const c_char) -> *const c_char;
     pub fn orlop_code_name(code: c_int) -> *const c_char;
     pub fn orlop_text(r: *const reply) -> *const c_char;
     pub fn orlop_kvs(r: *const reply, count: *mut usize) -> *const kv;

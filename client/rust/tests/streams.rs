@@ -12,7 +12,7 @@ fn a_watch_has_later_writes_and_repeats_its_error() -> orlop::Result<()> {
     writer.compact(writer.put("k", "2")?)?;
     let mut compacted = watcher.watch("k", 1);
     for _ in 0..2 {
-        assert_eq!(compacted.next(None).err().map(|e| e.name), Some("OUT_OF_RANGE"));
+        assert_eq!(compacted.next(None).err().map(|e| (e.name, e.reason())), Some(("OUT_OF_RANGE", "COMPACTED")));
     }
     assert_eq!((watch.compact_revision(), compacted.compact_revision()), (None, Some(3)));
     Ok(())

@@ -1,0 +1,72 @@
+#include "base/reason.h"
+
+#include "base/status.h"
+
+static const struct phrase {
+    enum reason reason;
+    enum status status; /* its whole text is the phrase, or else: */
+    const char *text;
+} phrases[] = {
+    {REASON_COMPACTED, .status = STATUS_COMPACTED},
+    {REASON_FUTURE_REVISION, .status = STATUS_FUTURE_REV},
+    {REASON_STORE_REPLACED, .text = "the store was restored or replaced"},
+    {REASON_LEASE_NOT_FOUND, .status = STATUS_LEASE_NOT_FOUND},
+    {REASON_DATABASE_FULL, .status = STATUS_NO_SPACE},
+    {REASON_PREFIX_FULL, .text = "orlop: the prefix "},
+    {REASON_DISK_FULL, .text = "orlop: no space left on the disk"},
+    {REASON_REQUEST_TOO_LARGE, .status = STATUS_REQUEST_TOO_LARGE},
+    {REASON_REQUEST_TOO_LARGE, .text = "received message larger than max"},
+    {REASON_REQUEST_TOO_LARGE, .text = "received message after decompression larger than max"},
+    {REASON_WRITE_TOO_LARGE, .text = "orlop: this write needs more memory"},
+    {REASON_RESPONSE_TOO_LARGE, .text = "orlop: a sorted, filtered or compressed answer"},
+    {REASON_RESPONSE_TOO_LARGE, .text = "trying to send message larger than max"},
+    {REASON_RESPONSE_DROPPED, .text = "the call was carried out"},
+    {REASON_MEMORY_LIMIT, .text = "hold too much of this member's memory"},
+    {REASON_MEMORY_LIMIT, .text = "orlop: this lease has too many keys"},
+    {REASON_MEMORY_LIMIT, .text = "orlop: too many leases"},
+    {REASON_MEMORY_LIMIT, .text = "orlop: this key is too long"},
+    {REASON_TOO_MANY_REQUESTS, .status = STATUS_TOO_MANY_REQUESTS},
+    {REASON_TOO_MANY_REQUESTS, .text = "orlop: too many unread answers"},
+    {REASON_NO_LEADER, .status = STATUS_NO_LEADER},
+    {REASON_LEARNER, .status = STATUS_LEARNER},
+    {REASON_DISK_STALLED, .text = "orlop: the disk of this member is not completing writes"},
+    {REASON_CORRUPT, .status = STATUS_CORRUPT},
+    {REASON_LOGIN_REQUIRED, .status = STATUS_AUTH_USER_EMPTY},
+    {REASON_LOGIN_FAILED, .status = STATUS_AUTH_FAILED},
+    {REASON_LOGIN_FAILED, .status = STATUS_AUTH_NO_PASSWORD},
+    {REASON_INVALID_TOKEN, .status = STATUS_AUTH_BAD_TOKEN},
+    {REASON_INVALID_TOKEN, .status = STATUS_AUTH_OLD_REVISION},
+    {REASON_PERMISSION_DENIED, .status = STATUS_AUTH_DENIED},
+    {REASON_AUTH_DISABLED, .status = STATUS_AUTH_OFF},
+};
+
+enum reason reason_in(struct bytes text)
+{
+    enum reason reason = REASON_NONE;
+    const uint8_t *first = NULL;
+
+    for (const struct phrase *p = phrases; p < phrases + ARRAY_LEN(phrases) && text.len > 0; p++) {
+        const char *phrase = p->text != NULL ? p->text : status_text(p->status);
+        const uint8_t *at = memmem(text.data, text.len, phrase, strlen(phrase));
+
+        if (at != NULL && (first == NULL || at < first)) {
+            first = at;
+            reason = p->reason;
+        }
+    }
+    return reason;
+}
+
+enum reason reason_of(const char *text)
+{
+    return reason_in(bytes_str(text));
+}
+
+const char *reason_name(enum reason reason)
+{
+#define X(name) #name,
+    static const char *const names[] = {"", REASON_LIST(X)};
+#undef X
+
+    return names[reason];
+}

@@ -1,0 +1,38 @@
+#include "base/reason.h"
+
+#include <criterion/criterion.h>
+
+#include "base/status.h"
+#include "tests/unit/support/leak_check.h"
+
+TestSuite(reason, .fini = leak_check);
+
+Test(reason, a_reworded_status_keeps_its_reason)
+{
+    static const struct {
+        enum status status;
+        const char *name;
+    } rows[] = {
+        {STATUS_OK, ""},
+        {STATUS_EMPTY_KEY, ""},
+        {STATUS_NO_SPACE, "DATABASE_FULL"},
+        {STATUS_NO_DISK_SPACE, "DISK_FULL"},
+        {STATUS_WRITE_TOO_LARGE, "WRITE_TOO_LARGE"},
+        {STATUS_ANSWER_TOO_LARGE, "RESPONSE_TOO_LARGE"},
+        {STATUS_LEASE_TOO_LARGE, "MEMORY_LIMIT"},
+        {STATUS_TOO_MANY_LEASES, "MEMORY_LIMIT"},
+        {STATUS_KEY_TOO_LONG, "MEMORY_LIMIT"},
+        {STATUS_STALLED, "DISK_STALLED"},
+    };
+
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++)
+        cr_expect_str_eq(reason_name(reason_of(status_text(rows[i].status))), rows[i].name, "%s",
+                         status_text(rows[i].status));
+}
+
+Test(reason, the_first_phrase_decides)
+{
+    cr_expect_eq(reason_of("not sent: etcdserver: no leader"), REASON_NO_LEADER);
+    cr_expect_eq(reason_of("orlop: the prefix etcdserver: requested lease not found has no room"), REASON_PREFIX_FULL);
+    cr_expect_eq(reason_in((struct bytes){0}), REASON_NONE);
+}
