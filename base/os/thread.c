@@ -9,6 +9,11 @@ err_t thread_start(pthread_t *thread, void *(*run)(void *), void *arg)
     int rc;
 
     sigfillset(&all);
+    /* The kernel would end the process without calling the handler that reports the crash. */
+    sigdelset(&all, SIGSEGV);
+    sigdelset(&all, SIGBUS);
+    sigdelset(&all, SIGILL);
+    sigdelset(&all, SIGFPE);
     pthread_sigmask(SIG_SETMASK, &all, &before);
     rc = pthread_create(thread, NULL, run, arg);
     pthread_sigmask(SIG_SETMASK, &before, NULL);

@@ -1,4 +1,4 @@
-/* thread -- starts threads with all signals blocked, so that signals go to the host program's own threads. */
+/* thread -- starts threads that block all signals but their own faults, so that signals go to the host's threads. */
 #ifndef ORLOP_BASE_THREAD_H
 #define ORLOP_BASE_THREAD_H
 

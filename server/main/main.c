@@ -19,6 +19,7 @@
 #include <sanitizer/lsan_interface.h>
 #endif
 
+#include "base/cli/crash_log.h"
 #include "base/min.h"
 #include "server/builder/owner.h"
 #include "server/config/config.h"
@@ -407,6 +408,7 @@ static int run_server(int argc, char **argv)
 
 int main(int argc, char **argv)
 {
+    crash_log_install();
 #ifdef ORLOP_WITH_UTL
     /* Not an exact match, so that etcdutl and a copy such as orloputl-0.3.0 do not start a server. */
     if (argc > 0 && strstr(basename(argv[0]), "utl") != NULL)

@@ -3,6 +3,7 @@ from pathlib import Path
 
 from emulated import Emulated, on_both
 from testlib import ROOT, Authority, Member, expect, expect_equal, folder, run, spawn, test
+from testlib.hardening import expect_hardened
 
 CRC_PROGRAM = r"""
 #include <stdio.h>
@@ -29,6 +30,12 @@ def crc32c(data):
         for _ in range(8):
             crc = crc >> 1 ^ (0x82F63B78 if crc & 1 else 0)
     return crc ^ 0xFFFFFFFF
+
+
+@on_both
+def the_build_is_hardened(arm):
+    for name in "orlop", "orlopctl", "orloputl", "client/liborlop.so", "client/liborlop-server.so":
+        expect_hardened(f"{arm.dir}/{name}")
 
 
 @on_both

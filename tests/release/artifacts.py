@@ -10,6 +10,7 @@ import zipfile
 from pathlib import Path
 
 from testlib import LONG, ROOT, Member, add_test, expect, expect_equal, fixture, folder, installed, run, skip, test
+from testlib.hardening import expect_hardened
 
 NATIVE = run("dpkg", "--print-architecture").strip()
 DIST = os.environ.get("DIST")
@@ -76,6 +77,21 @@ def every_tarball_serves_grpc_and_http_after_a_restart():
         run(*emulator, f"{here}/orlopctl", f"--endpoints={member.url}", "--dial-timeout=120s", "--command-timeout=120s", "put", "k", "v")
         member.stop()
         expect_equal(member.start(wrap=emulator).contents(), {"k": "v"}, f"the keys on {architecture}")
+
+
+@test
+def every_program_and_library_is_hardened_and_has_debug_symbols():
+    for architecture in architectures():
+        here, symbols = programs(architecture), folder()
+        run("tar", "-xzf", artifact(f"*-debug-{architecture}.tar.gz"), cwd=symbols)
+        for package in dist().glob(f"*_{architecture}.deb"):
+            run("dpkg-deb", "--extract", package, f"{here}/deb")
+        for wheel in dist().glob(f"*_{CPUS[architecture]}.whl"):
+            run(sys.executable, "-m", "zipfile", "--extract", wheel, f"{here}/wheel")
+        for file in Path(here).rglob("*"):
+            if file.is_file() and file.read_bytes().startswith(b"\x7fELF"):
+                build_id = re.search(r"Build ID: (\w+)", run("readelf", "--notes", file))[1]
+                expect_hardened(file, f"{symbols}/.build-id/{build_id[:2]}/{build_id[2:]}.debug")
 
 
 def the_programs_pass(part, *names):

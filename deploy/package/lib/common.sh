@@ -44,6 +44,16 @@ build_directory() {
     echo "$directory"
 }
 
+# hardening_flags COMPILER: the options of deploy/hardening.txt that it knows.
+hardening_flags() {
+    local flag
+    command -v "$1" >/dev/null || die "the compiler $1 is not installed"
+    printf %s '-U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=3'
+    while read -r flag; do
+        if "$1" -Werror "$flag" -S -x c -o - /dev/null >/dev/null 2>&1; then printf ' %s' "$flag"; fi
+    done < <(grep '^-' "$ROOT/deploy/hardening.txt")
+}
+
 # Runs a command, and shows its output only if it fails.
 quietly() {
     local output

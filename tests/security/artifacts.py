@@ -1,0 +1,46 @@
+"""The hardening of the programs and libraries, and what a crash logs."""
+import re
+import signal
+from pathlib import Path
+
+from testlib import BUILD, ORLOP, ORLOPCTL, ORLOPUTL, ROOT, Member, expect, expect_equal, folder, preloaded, run, test
+from testlib.hardening import expect_hardened
+
+LIBRARIES = [f"{BUILD}/client/liborlop.so", f"{BUILD}/client/liborlop-server.so"]
+CRASH_AT_SYNC = """
+#include <stdlib.h>
+#include <unistd.h>
+int fdatasync(int fd) { if (access(TRIGGER, F_OK) == 0) { %s; } return fsync(fd); }
+"""
+
+
+@test
+def programs_and_libraries_are_hardened():
+    for file in ORLOP, ORLOPCTL, ORLOPUTL, *LIBRARIES:
+        expect_hardened(file)
+        units = re.findall(r"GNU C17 .*-fno-omit-frame-pointer.*", run("readelf", "--string-dump=.debug_str", file))
+        for option in "-fstack-clash-protection", "-ftrivial-auto-var-init=zero", "-fcf-protection=full|-mbranch-protection=standard":
+            expect(units and all(re.search(option, unit) for unit in units), f"a part of {file} lacks {option}")
+
+
+@test
+def the_libraries_install_no_signal_handler():
+    for file in LIBRARIES:
+        expect_equal(re.findall(r" (sigaction|signal|sigaltstack)\b", run("nm", "--dynamic", "--undefined-only", file)), [], file)
+
+
+@test
+def a_crash_logs_a_stack_that_the_debug_symbols_resolve():
+    run(f"{ROOT}/deploy/package/lib/debug-symbols", "objcopy", symbols := folder(), ORLOP)
+    for code, number in ("*(volatile int *)8 = 1", signal.SIGSEGV), ("abort()", signal.SIGABRT):
+        trigger = Path(folder(), "trigger")
+        member = Member(env=preloaded(CRASH_AT_SYNC % code, TRIGGER=str(trigger))).start(wrap=("prlimit", "--core=0"))
+        member.put("hidden", "hidden")
+        trigger.touch()
+        member.attempt("--dial-timeout=5s", "--command-timeout=5s", "put", "hidden", "hidden")
+        expect_equal(member.server.wait_exit(), -number, "the exit status")
+        line = next(line for line in member.server.lines() if "build-id" in line)
+        expect(line["signal"] == number.name and line["version"] in run(ORLOP, "--version") and "hidden" not in str(line), line)
+        file = f"{symbols}/.build-id/{line['build-id'][:2]}/{line['build-id'][2:]}.debug"
+        places = run("addr2line", "-e", file, *re.findall(r"program\+(\w+)", line["stacktrace"]))
+        expect("preloaded.so+" in line["stacktrace"] and re.search(r"storage/\S+\.c:\d+", places), f"{line}: {places}")
