@@ -73,10 +73,16 @@ def refresh_search(o: argparse.Namespace) -> list[str]:
 
 
 def refresh_readme() -> None:
-    """Its table is the page's first one, and the search's worst row."""
-    count = re.findall(r" of (\d+) scenarios", paragraph(PAGE, "With seed")[0])[0]
-    worst = re.sub(r" \(`.*`\)", "", paragraph(PAGE, f"| {WORST_TITLE}")[0].splitlines()[2].removeprefix("| "))
-    replace(README, [paragraph(PAGE, f"| {COST_TITLE}")[0], f"| the worst of {count} scenarios: {worst}"])
+    """Its table repeats figures of the page."""
+    def cells(row: str) -> list[str]:
+        with open(PAGE, encoding="utf-8") as f:
+            return next(line for line in f if line.startswith(f"| {row} |")).strip("|\n ").split(" | ")[1:]
+    replace(README, table(["on two cores", "etcd", "orlop", "measured as"], [
+        ["peak memory of a member with 50,000 pods (MiB)", *cells("peak memory of a member (MiB)")[:2], "one run"],
+        ["CPU time for an API server's restart (s)", *cells("API server restart: CPU of the members (s)")[:2], "median"],
+        ["p99 of writes during that restart (ms)", *cells("API server restart: p99 of writes (ms)")[:2], "median"],
+        ["p99 of writes during a rolling restart (ms)", *cells("rolling restart: p99 of writes (ms)")[:2], "one run"],
+        ["failover after the leader's process crashes (ms)", *(cells(f"{name}, three members")[2] for name in ("etcd", "orlop")), "median"]]))
 
 
 TABLES: dict[str, Callable[[argparse.Namespace], list[str]]] = {
