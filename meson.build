@@ -27,6 +27,10 @@ if get_option('b_sanitize') == 'none'
 else
     # Hardening would hide from the sanitizers what they look for.
     add_project_arguments('-fno-sanitize-recover=all', language: 'c')
+    # Unlike gcc's, this check reports NULL + 0, the end of an empty array, which both compilers and C2y define.
+    if cc.get_id() == 'clang'
+        add_project_arguments('-fno-sanitize=pointer-overflow', language: 'c')
+    endif
 endif
 add_project_link_arguments('-Wl,-z,relro,-z,now,-z,noexecstack,--build-id', language: 'c')
 

@@ -264,7 +264,7 @@ static err_t write_wal_note(const struct data_dir *m, struct disk *d)
     here = realpath(m->path, NULL);
     snprintf(note, sizeof note, "%s\n%s\n", m->state.wal, here != NULL ? here : m->path);
     free(here);
-    return write_file(d, "member", DIR_WAL_NOTE_PATH + strlen("member/"), note);
+    return write_file(d, "member", &DIR_WAL_NOTE_PATH[strlen("member/")], note);
 }
 
 /* After a crash the member has no incarnation, or the same one as the WAL directory. */

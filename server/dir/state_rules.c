@@ -37,7 +37,7 @@ static const struct {
     const char *why, *why_for[DIR_INTENT_COUNT];
 } rules[DIR_KIND_COUNT] = {
     [DIR_EMPTY] = {{CREATES_TO_START, [DIR_FORM] = DIR_CREATE, [DIR_RESTORE] = DIR_CREATE, [DIR_REPLACE] = DIR_CREATE},
-                   NO_MEMBER},
+                   .why = NO_MEMBER},
     [DIR_FOREIGN] = {{CREATES_TO_START, [DIR_FORM] = DIR_CREATE},
                      NO_MEMBER,
                      {[DIR_RESTORE] = "the directory of $X already exists and is not empty: choose another directory",
@@ -51,8 +51,8 @@ static const struct {
                   "delete any empty member directory, and rename the right data to member. To start empty, move that "
                   "data out of the directory",
                   {[DIR_RESTORE] = IN_USE, [DIR_READ] = NO_MEMBER}},
-    [DIR_UNWRITTEN] = {{DIR_USE, DIR_CREATE, DIR_CREATE, DIR_CREATE, DIR_CREATE, DIR_USE}},
-    [DIR_MEMBER] = {{KEEPS, [DIR_START] = DIR_USE, [DIR_READ] = DIR_USE}, NOT_EMPTY},
+    [DIR_UNWRITTEN] = {{DIR_USE, DIR_CREATE, DIR_CREATE, DIR_CREATE, DIR_CREATE, DIR_USE}, .why = NULL},
+    [DIR_MEMBER] = {{KEEPS, [DIR_START] = DIR_USE, [DIR_READ] = DIR_USE}, .why = NOT_EMPTY},
     [DIR_REMOVED] = {{KEEPS, [DIR_READ] = DIR_USE},
                      "the member in $D was removed from the cluster, which has been recovered from lost quorum. Move "
                      "the directory away, and add the member again. Only if the recovered cluster is lost for good, "
@@ -84,7 +84,8 @@ static const struct {
                       {[DIR_RESTORE] = IN_USE}},
     [DIR_INSIDE_MEMBER] = {{DIR_REFUSE},
                            "$D is not a data directory: it holds the files of a member, such as $X, so no empty "
-                           "cluster is started. Name it member, and pass its parent as the data directory"},
+                           "cluster is started. Name it member, and pass its parent as the data directory",
+                           {0}},
 };
 
 static void expand(const struct dir_state *s, const char *text, char out[DIR_REPORT_MAX])

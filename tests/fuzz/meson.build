@@ -25,6 +25,17 @@ fuzz_targets = [
     ['jwt_fuzz.c', [auth_dep]],
     ['s3_xml_fuzz.c', [backup_dep, curl_headers_dep]],
     ['reply_fuzz.c', [liborlop_parts_dep, nghttp2_dep, ssl_dep]],
+    ['quota_rule_fuzz.c', [quota_rule_dep]],
+    ['recovery_fuzz.c', [recovery_dep]],
+    ['witness_fuzz.c', [member_dep]],
+    ['salvage_fuzz.c', [fake_dep]],
+    ['v2_store_fuzz.c', [etcd_dep]],
+    ['k3s_files_fuzz.c', [builder_dep, zlib_dep, test_lib_dep,
+        declare_dependency(sources: files('../../server/utl/k3s/sqlite_wal.c', '../../server/utl/k3s/zip.c'))]],
+    ['kubernetes_fuzz.c', [proto_dep, json_read_dep, liborlop_dep.partial_dependency(includes: true), declare_dependency(
+        sources: files('../../client/ctl/print/kubernetes.c', '../../client/ctl/print/quote.c', '../../client/ctl/undo/object.c'))]],
+    ['member_fuzz.c', [start_dep, client_dep, uv_dep, test_lib_dep, declare_dependency(sources: files('member_input.c'),
+        link_args: '-Wl,--wrap=runtime_memory_deinit,--wrap=write_turns_deinit,--wrap=client_accounts_free')]],
 ]
 if get_option('fuzz')
     if cc.get_id() != 'clang'

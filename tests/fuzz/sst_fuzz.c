@@ -19,14 +19,8 @@
 enum { REVISION_MAX = 22, INDEX_BYTES_MAX = 4096, READ_BYTES = 200 };
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
-const char *__ubsan_default_options(void);
 bool __real_kv_table_block_good(int checksum, struct bytes block);
 bool __wrap_kv_table_block_good(int checksum, struct bytes block);
-
-const char *__ubsan_default_options(void)
-{
-    return "halt_on_error=1";
-}
 
 bool __wrap_kv_table_block_good(int checksum, struct bytes block)
 {

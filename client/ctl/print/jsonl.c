@@ -11,41 +11,6 @@
 #include "base/json/write.h"
 #include "client/ctl/print/kubernetes.h"
 
-/* A zero byte counts as binary, because a reader may stop at it. */
-bool print_is_text(struct bytes b)
-{
-    for (size_t i = 0; i < b.len;) {
-        size_t len = b.data[i] > 0 && b.data[i] < 0x80 ? 1 : print_character(b.data + i, b.len - i);
-
-        if (len == 0)
-            return false;
-        i += len;
-    }
-    return true;
-}
-
-void jsonl_string(struct buf *out, struct bytes b)
-{
-    json_write_styled(out, NULL, b, JSON_STYLE_TERMINAL);
-}
-
-void jsonl_bytes(struct buf *out, const char *name, struct bytes b)
-{
-    char suffixed[64];
-
-    if (print_is_text(b)) {
-        json_write_styled(out, name, b, JSON_STYLE_TERMINAL);
-        return;
-    }
-    snprintf(suffixed, sizeof suffixed, "%s_base64", name);
-    json_write_base64(out, suffixed, b);
-}
-
-void jsonl_text(struct buf *out, const char *name, const char *text)
-{
-    jsonl_bytes(out, name, bytes_str(text));
-}
-
 static void append_lease_id(struct buf *out, const char *name, int64_t id)
 {
     char text[17];

@@ -3,8 +3,6 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "base/utf8.h"
-
 static const char *const format_names[] = {"simple", "fields", "json", "protobuf", "table", "jsonl"};
 
 void print_refuse(const struct ctl *c)
@@ -92,36 +90,6 @@ const char *print_size(struct arena *arena, uint64_t bytes)
 }
 
 /* --- fields ----------------------------------------------------------------------------------- */
-
-size_t print_character(const uint8_t *p, size_t left)
-{
-    return p[0] < 0x20 || p[0] == 0x7f ? 0 : utf8_length(p, left);
-}
-
-void print_quote(struct buf *out, struct bytes b)
-{
-    static const char escapes[] = "\aa\bb\ff\nn\rr\tt\vv\"\"\\\\";
-
-    buf_append_byte(out, '"');
-    for (size_t i = 0; i < b.len;) {
-        const char *escape = b.data[i] == 0 ? NULL : strchr(escapes, b.data[i]);
-        size_t len = print_character(b.data + i, b.len - i);
-
-        if (escape != NULL && (escape - escapes) % 2 == 0) {
-            buf_printf(out, "\\%c", escape[1]);
-            len = 1;
-        } else if (len == 2 && b.data[i] == 0xc2 && b.data[i + 1] < 0xa1) { /* control characters, the fixed blank */
-            buf_printf(out, "\\u00%02x", b.data[i + 1]);
-        } else if (len == 0) {
-            buf_printf(out, "\\x%02x", b.data[i]);
-            len = 1;
-        } else {
-            buf_append(out, b.data + i, len);
-        }
-        i += len;
-    }
-    buf_append_byte(out, '"');
-}
 
 const char *print_escaped(struct ctl *c, const char *text)
 {
