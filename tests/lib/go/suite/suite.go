@@ -26,11 +26,13 @@ type Test[S any] struct {
 // Long says whether the long forms are wanted.
 func Long() bool { return slices.Contains(os.Args, "--long") }
 
-// Seed is the number in SEED, or a new one. It is printed, so that a run's choices can be had again.
+// Seed is the number in SEED; else 1, or with --long a new one. It is printed, so that a run's choices can be had again.
 func Seed() uint64 {
 	seed, err := strconv.ParseUint(os.Getenv("SEED"), 10, 64)
-	if err != nil {
+	if err != nil && Long() {
 		seed = uint64(time.Now().UnixNano())
+	} else if err != nil {
+		seed = 1
 	}
 	fmt.Printf("seed %d\n", seed)
 	return seed

@@ -4,6 +4,7 @@ import contextlib
 import functools
 import importlib
 import os
+import random
 import shutil
 import signal
 import sys
@@ -13,6 +14,8 @@ import traceback
 from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import IO, NoReturn, TypeVar
+
+from .slots import allowed_tests
 
 LONG = "--long" in sys.argv
 TESTS: dict[str, Callable[[], None]] = {}
@@ -100,6 +103,7 @@ def folder() -> str:
 def _failure_of(name: str, part: Path) -> str | None:
     if name not in TESTS:
         return "there is no such test"
+    random.seed(None if LONG else name + os.environ.get("SEED", ""))
     try:
         with cleanups():
             TESTS[name]()
@@ -143,7 +147,8 @@ def _run_in_children(names: list[str], part: Path, parallel: int) -> list[bool |
     outputs: dict[int, IO[str]] = {}
     results: list[bool | None] = []
     while waiting or outputs:
-        while waiting and len(outputs) < parallel:
+        allowed = allowed_tests(min(parallel, len(waiting) + len(outputs)))
+        while waiting and len(outputs) < allowed:
             output = tempfile.TemporaryFile("w+", errors="replace")
             outputs[_fork(waiting.pop(), part, output)] = output
         pid, status = os.wait()
@@ -157,7 +162,7 @@ def _run_in_children(names: list[str], part: Path, parallel: int) -> list[bool |
 def main(run_script: str, parallel: int = 1) -> NoReturn:
     """Imports every module beside `run_script`, then runs the tests named on the command line, or all of them.
 
-    With `parallel`, that many tests run at a time, each in its own process: for parts that mostly wait for timers.
+    With `parallel`, up to that many tests run at a time, each in its own process: for parts that mostly wait for timers.
     """
     part = Path(run_script).resolve().parent
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))  # so that the cleanups run
