@@ -9,8 +9,8 @@
  * While authentication is off, calls carry a placeholder, which the server ignores. Once it is enabled the server refuses
  * the placeholder, whereas it would run a call without a token as the user that the client certificate names. */
 #include "base/mem.h"
-#include "base/reason.h"
 #include "client/orlop_private.h"
+#include "proto/reason.h"
 
 static const struct bytes not_sent = BYTES_LIT("not sent: ");
 

@@ -10,10 +10,10 @@
 #include <unistd.h>
 
 #include "base/mem.h"
-#include "base/reason.h"
 #include "client/endpoints.h"
 #include "client/orlop_private.h"
 #include "client/store_owner.h"
+#include "proto/reason.h"
 
 enum {
     CONNECT_TIMEOUT_MS = 2000,

@@ -9,8 +9,8 @@
  * What is no member and says something else than "unavailable" will say it again: there, too, every
  * one is tried once. */
 #include "base/mem.h"
-#include "base/reason.h"
 #include "client/orlop_private.h"
+#include "proto/reason.h"
 
 enum {
     PAUSE_BYTES = 1024 * 1024, /* not taken yet: the server waits */

@@ -1,7 +1,7 @@
 /* strings -- a put and a get for programs whose keys and values are strings. */
 #include "base/mem.h"
-#include "base/reason.h"
 #include "client/orlop_private.h"
+#include "proto/reason.h"
 
 const char *orlop_reason(const char *text)
 {

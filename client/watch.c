@@ -6,10 +6,10 @@
  * the server is asked now and then how far it has come, or a quiet watch would find its `next`
  * compacted after a lost connection. */
 #include "base/mem.h"
-#include "base/reason.h"
 #include "base/status.h"
 #include "client/orlop_private.h"
 #include "client/watch_history.h"
+#include "proto/reason.h"
 #include "proto/wire.h"
 
 enum { ASK_PROGRESS_MS = 60 * 1000 };

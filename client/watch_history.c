@@ -1,5 +1,5 @@
 #include "client/watch_history.h"
-#include "base/reason.h"
+#include "proto/reason.h"
 
 enum { VALUE_START_BYTES = 64 }; /* a longer copy would slow every watch down */
 

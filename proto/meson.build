@@ -18,5 +18,5 @@ pb_lib = static_library('pb_generated', pb_sources, dependencies: protobuf_c_dep
     c_args: ['-Wno-conversion', '-Wno-sign-conversion', '-Wno-shadow'])
 pb_generated_dep = declare_dependency(link_with: pb_lib, sources: pb_headers,
     include_directories: include_directories('.', is_system: true), dependencies: protobuf_c_dep)
-proto_lib = static_library('proto', 'pb.c', 'pb_plain.c', 'pb_read.c', 'wire.c', dependencies: [base_dep, pb_generated_dep])
+proto_lib = static_library('proto', 'pb.c', 'pb_plain.c', 'pb_read.c', 'reason.c', 'wire.c', dependencies: [base_dep, pb_generated_dep])
 proto_dep = declare_dependency(link_with: proto_lib, dependencies: [base_dep, pb_generated_dep])

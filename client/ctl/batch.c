@@ -3,7 +3,7 @@
 #include <inttypes.h>
 
 #include "base/mem.h"
-#include "base/reason.h"
+#include "proto/reason.h"
 
 enum { BATCH_BYTES = 1024 * 1024 /* servers accept 1.5 MiB */, CHANGE_BYTES = 64, OPS_MAX = 100000 };
 

@@ -13,8 +13,8 @@
 #include <unistd.h>
 
 #include "base/os/shared_socket.h"
-#include "base/reason.h"
 #include "client/ctl/discovery.h"
+#include "proto/reason.h"
 
 enum { START_WAIT_MS = 1000 };
 

@@ -1,10 +1,10 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "base/reason.h"
 #include "base/status.h"
 #include "client/ctl/adopt/adopt.h"
 #include "client/ctl/etcdctl/endpoint.h"
+#include "proto/reason.h"
 
 enum {
     TRIES = 60, /* members cannot be compared during a compaction */

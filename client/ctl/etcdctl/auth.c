@@ -2,10 +2,10 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "base/reason.h"
 #include "base/status.h"
 #include "client/ctl/commands.h"
 #include "client/ctl/print/print.h"
+#include "proto/reason.h"
 
 #define CALL(c, method, request, answer)                                                                               \
     ctl_call(c, ctl_raw(ctl_client(c), "/etcdserverpb.Auth/" method, &(request).base),                                 \

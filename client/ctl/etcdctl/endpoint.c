@@ -8,10 +8,10 @@
 
 #include "base/json/write.h"
 #include "base/os/clock.h"
-#include "base/reason.h"
 #include "client/ctl/commands.h"
 #include "client/ctl/etcdctl/endpoint.h"
 #include "client/ctl/print/print.h"
+#include "proto/reason.h"
 
 enum { RETRY_MS = 250 }; /* between two health checks of --wait */
 

@@ -5,10 +5,10 @@
 #include <unistd.h>
 
 #include "base/json/write.h"
-#include "base/reason.h"
 #include "client/ctl/commands.h"
 #include "client/ctl/print/print.h"
 #include "client/ctl/print/view.h"
+#include "proto/reason.h"
 
 static struct orlop_bytes arg(const struct line *l, size_t i)
 {

@@ -6,8 +6,8 @@
 #include <string.h>
 
 #include "base/cli/progress.h"
-#include "base/reason.h"
 #include "client/ctl/commands.h"
+#include "proto/reason.h"
 
 enum { PART_KEYS_MAX = 4096 }; /* a part delays other writes by a few milliseconds */
 

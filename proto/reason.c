@@ -1,4 +1,4 @@
-#include "base/reason.h"
+#include "proto/reason.h"
 
 #include "base/status.h"
 

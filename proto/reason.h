@@ -3,8 +3,8 @@
  * The protocol has only a gRPC code, which many errors share, and a text. So each reason has a fixed phrase, which
  * every release of the server sends, and the rest of a message is free to change. reason.c has all the phrases.
  * The names are API: orlop_reason() returns them, and client/orlop.h describes them. */
-#ifndef ORLOP_BASE_REASON_H
-#define ORLOP_BASE_REASON_H
+#ifndef ORLOP_PROTO_REASON_H
+#define ORLOP_PROTO_REASON_H
 
 #include "base/bytes.h"
 
@@ -13,9 +13,10 @@
     X(FUTURE_REVISION)                                                                                                 \
     X(STORE_REPLACED)                                                                                                  \
     X(LEASE_NOT_FOUND)                                                                                                 \
-    X(DATABASE_FULL) X(PREFIX_FULL) X(DISK_FULL) X(REQUEST_TOO_LARGE) X(WRITE_TOO_LARGE) X(RESPONSE_TOO_LARGE)         \
-        X(RESPONSE_DROPPED) X(MEMORY_LIMIT) X(TOO_MANY_REQUESTS) X(NO_LEADER) X(LEARNER) X(DISK_STALLED) X(CORRUPT)    \
-            X(LOGIN_REQUIRED) X(LOGIN_FAILED) X(INVALID_TOKEN) X(PERMISSION_DENIED) X(AUTH_DISABLED)
+    X(DATABASE_FULL)                                                                                                   \
+    X(PREFIX_FULL) X(DISK_FULL) X(REQUEST_TOO_LARGE) X(WRITE_TOO_LARGE) X(RESPONSE_TOO_LARGE) X(RESPONSE_DROPPED)      \
+        X(MEMORY_LIMIT) X(TOO_MANY_REQUESTS) X(NO_LEADER) X(LEARNER) X(DISK_STALLED) X(CORRUPT) X(LOGIN_REQUIRED)      \
+            X(LOGIN_FAILED) X(INVALID_TOKEN) X(PERMISSION_DENIED) X(AUTH_DISABLED)
 
 enum reason {
     REASON_NONE,
