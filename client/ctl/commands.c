@@ -421,7 +421,7 @@ static const struct command commands[] = {
     WITH("join", "[TOKEN]", "add this server to a cluster, or replace a dead one", ctl_join, join_flags,
          "It reads the token from standard input if TOKEN is - or is left out. A member needs no token: there the "
          "command\n"
-         "repairs the host's files, updates k3s's endpoints, and takes a new --address. See `init` for --root.\n"),
+         "repairs the host's files, and takes a new --address. See `init` for --root.\n"),
     WITH("leave", "[NAME]", "take this server, or the member NAME, out of the cluster", ctl_leave, leave_flags,
          "On this server it also stops k3s and orlop, and moves the member's data and keys aside.\n"),
     GROUP("token", "manage the tokens of `join`"),
@@ -446,6 +446,7 @@ static const struct command commands[] = {
          "FILE defaults to /etc/orlop/recovery.txt. It has the CA keys, the backup's keys and credentials, and k3s's "
          "token.\n"),
     COMMAND("dashboard", "", "open this member's dashboard, with its keys and clients", ctl_dashboard, dashboard_flags),
+    PLAIN("k3s-prepare", "", "give k3s the current endpoints; k3s.service runs this", ctl_k3s_prepare),
 
     GROUP("lease", "manage leases, which make keys expire"),
     PLAIN("lease grant", "SECONDS", "create a lease", ctl_lease_grant),

@@ -153,5 +153,6 @@ void ctl_settings_set(struct ctl *c);
 void ctl_settings_show(struct ctl *c);
 void ctl_recovery_file(struct ctl *c);
 void ctl_dashboard(struct ctl *c);
+void ctl_k3s_prepare(struct ctl *c);
 
 #endif

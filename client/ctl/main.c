@@ -97,8 +97,8 @@ void ctl_end(struct ctl *c, int code)
 
 static bool takes_endpoints(const struct command *command)
 {
-    static const char *const others[] = {"cluster", "init",     "join",          "leave",    "token",
-                                         "cert",    "settings", "recovery-file", "dashboard"};
+    static const char *const others[] = {"cluster", "init",     "join",          "leave",     "token",
+                                         "cert",    "settings", "recovery-file", "dashboard", "k3s-prepare"};
 
     for (size_t i = 0; i < ARRAY_LEN(others); i++)
         if (command_is_of(command, others[i]) || strcmp(command->name, others[i]) == 0)

@@ -107,6 +107,11 @@ def lose_power_until_certificates_expire(site):
         await_expiry(certificate_of(host))
     for host in site.hosts:
         host.boot()
+    site.await_members()
+    site.judge("power-back")
+    site.hosts[0].run("systemctl stop orlop")
+    site.judge("local-member-stopped")
+    site.hosts[0].run("systemctl start orlop")
 
 
 def lose_all_hosts(site):

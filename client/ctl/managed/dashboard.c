@@ -112,7 +112,7 @@ void ctl_dashboard(struct ctl *c)
     m = local_load(c);
     members_authenticate(c, m, false);
     listener = listen_on_loopback(&port);
-    p.member = managed_url(&c->arena, line_given(&c->line, "root") ? m->address : "127.0.0.1", MANAGED_METRICS_PORT);
+    p.member = managed_url(&c->arena, local_own_address(c, m), MANAGED_METRICS_PORT);
     p.cookie_name = ctl_text(c, "orlop%d=", (int)port);
     printf("Open http://127.0.0.1:%d/?key=%s\nFrom another machine, first run: ssh -L %d:127.0.0.1:%d %s\nCtrl-C ends "
            "the access.\n",

@@ -1,6 +1,8 @@
 /* Points k3s at the cluster, and starts it. */
 #include "client/ctl/managed/setup.h"
 
+#include <unistd.h>
+
 #include "base/json/write.h"
 
 enum { TOKEN_BYTES = 24 };
@@ -55,24 +57,46 @@ static const char *server_path(const struct setup *s, const char *name)
     return ctl_text(s->c, "%s/%s", s->k3s.server_dir, name);
 }
 
-/* Without the drop-in, a k3s that has lost `db` would create an empty one, so that is moved last. */
-void k3s_configure(struct setup *s)
+static const char *drop_in(struct ctl *c, const struct managed *m, const struct k3s *k3s)
 {
     struct buf out = {0};
 
-    buf_append_str(&out, "# Written by orlopctl.\n");
-    append_setting(&out, "datastore-endpoint", members_endpoints(&s->m, s->has_systemd ? "127.0.0.1" : s->m.address));
-    append_setting(&out, "datastore-cafile", managed_path(&s->m, "client-ca.crt"));
-    append_setting(&out, "datastore-certfile", managed_path(&s->m, "k3s.crt"));
-    append_setting(&out, "datastore-keyfile", managed_path(&s->m, "k3s.key"));
-    append_setting(&out, "token-file", managed_path(&s->m, "k3s-token"));
-    if (s->k3s.has_server_url)
+    buf_append_str(&out, "# Written by orlopctl, and again before each start of k3s.\n");
+    append_setting(&out, "datastore-endpoint", members_endpoints(m, local_own_address(c, m)));
+    append_setting(&out, "datastore-cafile", managed_path(m, "client-ca.crt"));
+    append_setting(&out, "datastore-certfile", managed_path(m, "k3s.crt"));
+    append_setting(&out, "datastore-keyfile", managed_path(m, "k3s.key"));
+    append_setting(&out, "token-file", managed_path(m, "k3s-token"));
+    if (k3s->has_server_url)
         append_setting(&out, "server", "");
-    host_write(local_path(s->c, K3S_DROP_IN), arena_take_text(&s->c->arena, &out), 0600);
+    return arena_take_text(&c->arena, &out);
+}
+
+/* k3s reads its endpoints only when it starts, and its uninstaller deletes the drop-in. */
+void ctl_k3s_prepare(struct ctl *c)
+{
+    const struct k3s k3s = k3s_survey(c);
+    const char *staged;
+
+    local_expect_arguments(c, 0, 0);
+    if (!local_exists(local_path(c, K3S_UNIT_DROP_IN)))
+        ctl_fail(CTL_ERROR, "k3s on this host was not set up by `orlopctl init --k3s` or `join`");
+    staged = managed_state_path(local_load(c), "staged");
+    if (local_exists(staged))
+        fputs("Waiting until orlop has its first data; `orlopctl init` shows the servers that must still join.\n",
+              stderr);
+    while (local_exists(staged))
+        sleep(1);
+    local_write(local_path(c, K3S_DROP_IN), drop_in(c, local_load(c), &k3s), 0600);
+}
+
+/* Without the drop-in, a k3s that has lost `db` would create an empty one, so that is moved last. */
+void k3s_configure(struct setup *s)
+{
+    host_write(local_path(s->c, K3S_DROP_IN), drop_in(s->c, &s->m, &s->k3s), 0600);
     host_write(local_path(s->c, K3S_UNIT_DROP_IN),
-               "# Written by orlopctl.\n[Unit]\nWants=orlop.service\nAfter=orlop.service\n[Service]\n"
-               "# A migration stages its data until all servers have joined.\n"
-               "ExecStartPre=/bin/sh -c 'while [ -d " STATE_DIR "/staged ]; do sleep 1; done'\n",
+               "# Written by orlopctl.\n[Unit]\nWants=orlop.service\nAfter=orlop.service\n"
+               "[Service]\nExecStartPre=-orlopctl k3s-prepare\n",
                0644);
     if (s->k3s.db != NULL && strcmp(s->k3s.db, server_path(s, K3S_DB_MIGRATING)) != 0)
         host_move(s->k3s.db, server_path(s, K3S_DB_MIGRATING));

@@ -86,6 +86,11 @@ void local_expect_arguments(struct ctl *c, size_t min, size_t max)
                  command->name);
 }
 
+const char *local_own_address(struct ctl *c, const struct managed *m)
+{
+    return line_given(&c->line, "root") ? m->address : "127.0.0.1";
+}
+
 const char *local_backup_target(const struct managed *m)
 {
     const char *target = shared_get(&m->shared, SHARED_BACKUP_TARGET);

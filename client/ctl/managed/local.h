@@ -23,6 +23,7 @@ void local_expect_arguments(struct ctl *c, size_t min, size_t max);
 
 /* Makes this host's cluster the default of the command, and sets c->managed. */
 void local_apply_defaults(struct ctl *c);
+const char *local_own_address(struct ctl *c, const struct managed *m); /* for clients on this host */
 const char *local_backup_target(const struct managed *m); /* the cluster's, or else the directory on this host */
 
 /* --- members.c --- */
