@@ -52,7 +52,6 @@ def image():
         shutil.copy(program, root / "opt")
     (root / "opt/sa.key").write_text(run("openssl", "genrsa", "2048"))
     (root / "opt/kubeconfig").write_text(KUBECONFIG)
-    os.symlink("multi-user.target.wants", root / "etc/systemd/system/test.target.wants")
     return root
 
 
@@ -93,6 +92,7 @@ class Machine(Host):
     def boot(self):
         """The address arrives after the services have started."""
         super().boot()
+        self.run("systemctl start --no-block multi-user.target")
         self.network.ports += 1
         port = f"port{self.network.ports}"
         self.network.ip(f"link add {port} type veth peer name eth0 address 02:00:00:00:00:{self.number:02x} netns {self._pid}",
