@@ -715,6 +715,7 @@ static err_t start_node(struct server *s, bool reopened)
         .max_learners = c->max_learners,
         .token_ttl_ms = token_ttl_ms(c),
         .lease_checkpoints = c->gates[GATE_LEASE_CHECKPOINT],
+        .headers_v38 = c->gates[GATE_RESPONSE_HEADERS_V38],
         .downgrade_check_ms = c->downgrade_check_time < 100000000 ? 100 : (uint64_t)c->downgrade_check_time / 1000000,
         .request_timeout_ms = 5000 + 2 * c->election_timeout_ms,
         .watch_progress_ms = (uint64_t)c->watch_progress_notify_interval / 1000000,

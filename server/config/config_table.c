@@ -111,8 +111,10 @@ const struct config_flag config_table[] = {
     MEMBER("feature-gates", TYPE_GATES, gates, "", false,
            "Comma-separated Name=true|false pairs for alpha and beta features: AllAlpha, AllBeta, CompactHashCheck, "
            "FastLeaseKeepAlive, InitialCorruptCheck, LeaseCheckpoint, LeaseCheckpointPersist, NonBlockingDefrag, "
-           "PriorityRequest, SetMemberLocalAddr, StopGRPCServiceOnDefrag, TxnModeWriteWithSharedBuffer. "
-           "Stages and defaults are etcd's. "
+           "PriorityRequest, ResponseHeadersV38, SetMemberLocalAddr, StopGRPCServiceOnDefrag, "
+           "TxnModeWriteWithSharedBuffer. Stages and defaults are etcd's. ResponseHeadersV38 is orlop's own alpha "
+           "gate: as in etcd 3.8, gRPC response headers have leader_id, and Defragment, Snapshot and MoveLeader "
+           "responses have a header. "
            "CompactHashCheck reads all data after every compaction, up to three times while a member cannot "
            "be compared. With InitialCorruptCheck, a member whose data differs from another's exits before it "
            "serves. LeaseCheckpoint replicates the remaining TTL of long leases every five minutes; without it, a "

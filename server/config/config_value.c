@@ -79,6 +79,7 @@ static const struct {
                                        "lease checkpoints are always persisted"},
     [GATE_NON_BLOCKING_DEFRAG] = {"NonBlockingDefrag", BETA, true, "defragmentation does not block requests"},
     [GATE_PRIORITY_REQUEST] = {"PriorityRequest", ALPHA, false, "a backlog never delays lease revocation"},
+    [GATE_RESPONSE_HEADERS_V38] = {"ResponseHeadersV38", ALPHA, false, NULL},
     [GATE_SET_MEMBER_LOCAL_ADDR] = {"SetMemberLocalAddr", ALPHA, false, NULL},
     [GATE_STOP_GRPC_SERVICE_ON_DEFRAG] = {"StopGRPCServiceOnDefrag", ALPHA, false,
                                           "defragmentation does not block requests"},

@@ -84,6 +84,7 @@ struct node_options {
     uint64_t token_ttl_ms; /* of who has logged in */
     uint64_t downgrade_check_ms;
     bool lease_checkpoints; /* node_checkpoint.c */
+    bool headers_v38;       /* responses have the headers of etcd 3.8 */
     uint64_t request_timeout_ms;
     uint64_t watch_progress_ms;
     /* of one response to a watcher that takes fragments; 0: never cut */
@@ -291,6 +292,7 @@ uint64_t node_now_ms(const struct node *n);             /* of the last event */
 uint64_t node_fresh_ms(const struct node *n);           /* read anew */
 uint64_t node_term(const struct node *n);               /* of the last applied entry */
 struct wire_header node_header(const struct node *n);   /* ids, current revision, term, leader */
+bool node_has_headers_v38(const struct node *n);        /* false: that leader is always 0 */
 struct time_stamp node_stamp_now(const struct node *n); /* for revision_times_find(); needs wall_ms */
 struct lessor *node_lessor(struct node *n);
 size_t node_lease_bytes(const struct node *n); /* the memory of all leases, up to lease_bytes_max */

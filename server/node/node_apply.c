@@ -111,7 +111,7 @@ static void check(const struct node *n)
 
 static void leader_changed(struct node *n)
 {
-    atomic_store_explicit(gather_of(n)->leader_id, n->status.leader, memory_order_relaxed);
+    atomic_store_explicit(gather_of(n)->leader_id, node_header(n).leader_id, memory_order_relaxed);
 }
 
 static void init(struct node *n, const struct applied_run *first)

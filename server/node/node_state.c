@@ -29,7 +29,12 @@ uint64_t node_term(const struct node *n)
 struct wire_header node_header(const struct node *n)
 {
     return (struct wire_header){n->o.cluster_id, n->o.member_id, kv_view_revision(n->view), node_term(n),
-                                n->status.leader};
+                                n->o.headers_v38 ? n->status.leader : 0};
+}
+
+bool node_has_headers_v38(const struct node *n)
+{
+    return n->o.headers_v38;
 }
 
 int64_t node_next_lease_id(struct node *n)

@@ -50,7 +50,7 @@ static void *source_view(void *ctx)
 
 static void leader_changed(struct node *n)
 {
-    watch_hub_set_leader(watch_of(n)->hub, n->status.leader);
+    watch_hub_set_leader(watch_of(n)->hub, node_header(n).leader_id);
 }
 
 static void init(struct node *n, const struct applied_run *first)

@@ -11,6 +11,7 @@ struct read_state *read_state_new(struct node *node, bool leaderless)
                              .auth = auth_state_ref((struct auth_state *)(uintptr_t)node_auth(node)),
                              .header = node_header(node),
                              .reads_now = node_reads_now(node),
+                             .has_leader = node_has_leader(node),
                              .stalled = node_is_stalled(node),
                              .leaderless = leaderless};
     atomic_init(&s->refs, 1);
@@ -22,7 +23,7 @@ bool read_state_is_current(const struct read_state *s, struct node *node, bool l
 {
     return s->view == node_view(node) && s->reads_now == node_reads_now(node) &&
            s->header.leader_id == node_header(node).leader_id && s->stalled == node_is_stalled(node) &&
-           s->leaderless == leaderless;
+           s->has_leader == node_has_leader(node) && s->leaderless == leaderless;
 }
 
 struct read_state *read_state_ref(struct read_state *s)

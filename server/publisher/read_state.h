@@ -19,7 +19,8 @@ struct read_state {
     struct kv_view *view;
     struct auth_state *auth; /* users and roles, as of `view` */
     struct wire_header header;
-    bool reads_now;  /* node_reads_now(); false: the main loop must confirm a linearizable read */
+    bool reads_now; /* node_reads_now(); false: the main loop must confirm a linearizable read */
+    bool has_leader;
     bool stalled;    /* node_is_stalled() */
     bool leaderless; /* without a leader past the timeout: close streams that set require-leader */
 };

@@ -8,7 +8,7 @@ static bool wants_leader(const struct grpc_call *call)
 
 bool rpc_lacks_leader(const struct grpc_call *call, const struct rpc_server *s)
 {
-    return wants_leader(call) && rpc_view_header(s).leader_id == 0;
+    return wants_leader(call) && !(rpc_on_io_loop(s) ? s->io_loop.read_state->has_leader : node_has_leader(s->node));
 }
 
 static bool is_leaderless(const struct rpc_server *s)

@@ -127,7 +127,7 @@ func (c *cluster) moveLeader(ctx context.Context) error {
 
 func headers(s *setup) error {
 	const ioThreads = 2
-	c, err := s.newCluster(options{size: 3, flags: []string{fmt.Sprint("--io-threads=", ioThreads)}})
+	c, err := s.newCluster(options{size: 3, flags: []string{fmt.Sprint("--io-threads=", ioThreads), "--feature-gates=ResponseHeadersV38=true"}})
 	if err != nil {
 		return err
 	}

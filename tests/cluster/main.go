@@ -10,7 +10,7 @@
 //	grow_and_shrink         1 -> 3 -> 5 -> 3 -> 1 under load
 //	replace                 a member with an emptied directory is refused under its old id, and comes back by remove and add
 //	learner                 add, a promotion too early, promotion; move-leader; what etcdctl says of a cluster
-//	headers                 every response header names the leader, before and after a transfer
+//	headers                 with its gate, every response header names the leader, before and after a transfer
 //	leases                  never early, late by at most TTL and election; kept alive through followers; leader killed
 //	tls                     peers with client certificates; certificates made at the start
 //	mixed                   a member of ours joins etcd's cluster as a learner, is promoted and follows

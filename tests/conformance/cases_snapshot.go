@@ -32,9 +32,12 @@ func (s *side) snapshot() {
 		return
 	}
 	total := messages[0].RemainingBytes + uint64(len(messages[0].Blob))
-	hash, sent, versions, chunks, remaining := sha256.New(), uint64(0), map[string]bool{}, true, true
+	hash, sent, headers, versions, chunks, remaining := sha256.New(), uint64(0), 0, map[string]bool{}, true, true
 	last := len(messages) - 1
 	for i, m := range messages {
+		if m.Header != nil {
+			headers++
+		}
 		versions[m.Version] = true
 		if i == last {
 			break
@@ -44,6 +47,7 @@ func (s *side) snapshot() {
 		chunks = chunks && (len(m.Blob) == 32768 || i == last-1 && len(m.Blob) > 0)
 		remaining = remaining && m.RemainingBytes == total-sent
 	}
+	s.notef("headers", "%d", headers)
 	s.notef("versions", "%v", versions)
 	s.notef("chunks of 32 KiB", "%v", chunks)
 	s.notef("remaining bytes count down to nothing", "%v", remaining && sent == total)

@@ -378,7 +378,7 @@ func describeData(d []byte) string {
 		if plain, err := unzip(body); flag == 1 && err == nil {
 			body = plain
 		}
-		out = append(out, fmt.Sprintf("message flag %d of %d bytes", flag, sizeWithoutLeaderID(body)))
+		out = append(out, fmt.Sprintf("message flag %d of %d bytes", flag, len(body)))
 		d = d[5+n:]
 	}
 	if len(d) > 0 {

@@ -142,9 +142,6 @@ func (p *player) unary(o op) answer {
 // level takes out of a response what two servers need not agree on.
 func (p *player) level(req, resp proto.Message) answer {
 	a := answer{msg: resp}
-	if r, ok := resp.(*pb.DefragmentResponse); ok {
-		r.Header = nil // see addedHeaders
-	}
 	if h, ok := resp.(interface{ GetHeader() *pb.ResponseHeader }); ok && h.GetHeader() != nil {
 		a.rev = h.GetHeader().Revision
 		p.s.levelHeader(h.GetHeader())
@@ -173,10 +170,9 @@ func (p *player) level(req, resp proto.Message) answer {
 	return a
 }
 
-// levelHeader takes the term and the leader out of a header, and what only a cluster knows itself by.
+// levelHeader takes the term out of a header, and what only a cluster knows itself by.
 func (s *side) levelHeader(h *pb.ResponseHeader) {
 	h.RaftTerm = min(h.RaftTerm, 1)
-	dropLeaderID(h)
 	if s.p.members[h.ClusterId] && s.p.members[h.MemberId] {
 		h.ClusterId, h.MemberId = 1, 1
 	}

@@ -102,7 +102,7 @@ func (p *printer) write(b *strings.Builder, m protoreflect.Message, indent strin
 	fields := m.Descriptor().Fields()
 	for i := 0; i < fields.Len(); i++ {
 		f := fields.Get(i)
-		if !m.Has(f) || sizes[f.FullName()] || addedHeaders[f.FullName()] {
+		if !m.Has(f) || sizes[f.FullName()] {
 			continue
 		}
 		v := m.Get(f)
@@ -117,8 +117,8 @@ func (p *printer) write(b *strings.Builder, m protoreflect.Message, indent strin
 			p.field(b, m, f, v, indent)
 		}
 	}
-	if u := unknownFields(m); len(u) > 0 {
-		fmt.Fprintf(b, "%sunknown fields %x\n", indent, u)
+	if u := m.GetUnknown(); len(u) > 0 {
+		fmt.Fprintf(b, "%sunknown fields %x\n", indent, []byte(u))
 	}
 }
 

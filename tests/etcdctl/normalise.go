@@ -182,10 +182,10 @@ func (r *script) hideIDs(text string) string {
 
 // ---- protobuf
 
-const headerRaftTerm, headerLeaderID = 4, 5
+const headerRaftTerm = 4
 
-// decodeReply writes a reply as text, one field a line, without the header's raft_term, and its leader_id, which etcd 3.7
-// lacks. Replies hold their header in field 1; those of the lease commands are a bare header.
+// decodeReply writes a reply as text, one field a line, without the header's raft_term. Replies hold their header in
+// field 1; those of the lease commands are a bare header.
 func decodeReply(data []byte) (string, bool) {
 	if len(data) == 0 {
 		return "", false
@@ -211,7 +211,7 @@ func decodeFields(data []byte, headerInFirst bool, indent string) (string, bool)
 		}
 		data = data[n:]
 		if tag&7 == 0 {
-			if !headerInFirst && (number == headerRaftTerm || number == headerLeaderID) {
+			if !headerInFirst && number == headerRaftTerm {
 				continue
 			}
 			fmt.Fprintf(&out, "%s%d: %d\n", indent, number, value)

@@ -160,6 +160,7 @@ UNARY: dict[str, list[Ask]] = {
         Ask(PUT, {"key": A}),
         Ask("/v3/maintenance/alarm", {"action": 2, "alarm": 1}),
         Ask("/v3/maintenance/transfer-leadership", {"targetID": "5"}),
+        Ask("/v3/maintenance/defragment"),
         Ask("/v3/auth/status"),
         Ask("/v3/auth/disable"),
         Ask("/v3/auth/authenticate", {"name": "a", "password": "b"}),

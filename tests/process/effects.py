@@ -258,11 +258,12 @@ def shown_gates(program, gates):
 
 @test
 def gates_are_those_of_etcd():
-    """Names, stages, defaults, and what a group switches. NonBlockingDefrag is from etcd 3.8."""
+    """Names, stages, defaults, and what a group switches. NonBlockingDefrag is from etcd 3.8, and ResponseHeadersV38 our own."""
     for gates, non_blocking in ("", 1), ("AllAlpha=true", 1), ("AllBeta=false,PriorityRequest=true", 0):
         theirs, ours = shown_gates(ETCD, gates), shown_gates(ORLOP, gates)
         added = f'etcd_server_feature_enabled{{name="NonBlockingDefrag",stage="BETA"}} {non_blocking}'
-        expect(theirs and sorted([*theirs, added]) == ours, f"{gates}: {set(theirs) ^ set(ours)}")
+        own = f'etcd_server_feature_enabled{{name="ResponseHeadersV38",stage="ALPHA"}} {int("AllAlpha" in gates)}'
+        expect(theirs and sorted([*theirs, added, own]) == ours, f"{gates}: {set(theirs) ^ set(ours)}")
 
 
 LISTENER = "import socket; s = socket.create_server(('10.7.0.6', 7)); print('there', flush=True); print(s.accept()[1][0], flush=True)"

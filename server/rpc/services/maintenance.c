@@ -120,7 +120,8 @@ void maintenance_defragment(struct grpc_call *call, struct rpc_server *s, struct
              F_INT("db-size-bytes", kv_view_db_bytes(node_view(s->node))));
     histogram_observe(&s->times.defragment_seconds, node_clock_ns(s->node) - start);
     atomic_store_explicit(&s->times.defragmenting, 0, memory_order_relaxed);
-    reply.header = rpc_header(call, s);
+    if (node_has_headers_v38(s->node))
+        reply.header = rpc_header(call, s);
     rpc_reply_pb(call, &reply.base);
 }
 
@@ -204,7 +205,8 @@ static void move_leader_done(struct node_transfer *t, enum status status)
         rpc_finish(m->call, status);
         return;
     }
-    reply.header = rpc_header(m->call, m->server);
+    if (node_has_headers_v38(m->server->node))
+        reply.header = rpc_header(m->call, m->server);
     rpc_reply_pb(m->call, &reply.base);
 }
 

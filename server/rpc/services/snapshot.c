@@ -23,7 +23,8 @@ struct snapshot {
 static void send_message(struct snapshot *s, struct bytes blob)
 {
     buf_clear(&s->message);
-    wire_append_header(&s->message, WIRE_TAG(1), &s->header);
+    if (node_has_headers_v38(s->server->node))
+        wire_append_header(&s->message, WIRE_TAG(1), &s->header);
     wire_append_uint(&s->message, 2, db_stream_bytes(s->stream) - s->sent_bytes);
     wire_append_bytes(&s->message, WIRE_TAG(3), blob);
     if (s->version[0] != '\0')
