@@ -148,7 +148,7 @@ static void become_leader(struct raft *r)
 /* --- campaigns --- */
 
 /* #12134: no campaign while a committed change of the configuration is not applied. */
-static bool conf_change_unapplied(const struct raft *r)
+bool raft_conf_change_unapplied(const struct raft *r)
 {
     for (uint64_t i = r->applied + 1; i <= r->commit && !MUTANT(CAMPAIGN_UNAPPLIED); i++)
         if (raft_tail_at(r, i)->type != RAFT_ENTRY_NORMAL)
@@ -164,7 +164,7 @@ static bool is_eligible(const struct raft *r)
         trace(r->tracer, "campaign: the snapshot %" PRIu64 " is not applied -> wait", r->restore.index);
         return false;
     }
-    if (conf_change_unapplied(r)) {
+    if (raft_conf_change_unapplied(r)) {
         trace(r->tracer, "campaign: a change of the configuration is not applied -> wait");
         return false;
     }

@@ -278,6 +278,7 @@ void raft_heard_leader(struct raft *r);
 void raft_heard_peer(const struct raft *r, struct peer *p); /* a follower has responded */
 bool raft_in_lease(const struct raft *r);
 void raft_on_timeout(struct raft *r);
+bool raft_conf_change_unapplied(const struct raft *r);
 bool raft_may_campaign(const struct raft *r);
 bool raft_vote_pending(const struct raft *r); /* the current term or vote is not durable yet */
 void raft_on_vote_durable(struct raft *r);

@@ -16,6 +16,10 @@ raft_sim_mutants = executable('raft_sim_mutants', raft_sim_sources, raft_sources
 test('raft_sim', raft_sim, suite: 'sim', args: ['--seeds', '30'], timeout: 600)
 test('raft_sim_witness', raft_sim, suite: 'sim', args: ['--witness', '--seeds', '20'], timeout: 600)
 
+clone_sim = executable('clone_sim', 'clone_sim.c', 'seeds.c', 'tape.c', raft_sources, c_args: '-DMUTATIONS',
+    dependencies: [base_dep, proto_dep])
+test('clone_sim', clone_sim, suite: 'sim', args: ['--seeds', '30'], timeout: 600)
+
 cluster_sim_sources = files('cluster_sim.c', 'cluster_sim_calm.c', 'cluster_sim_conf.c', 'cluster_sim_fault.c', 'cluster_sim_format.c', 'cluster_sim_live.c', 'cluster_sim_lasting.c', 'cluster_sim_load.c',
     'cluster_sim_join.c', 'cluster_sim_join_fault.c', 'cluster_sim_loops.c', 'cluster_sim_loss.c', 'cluster_sim_member.c', 'cluster_sim_recover.c', 'cluster_sim_restore.c',
     'cluster_sim_model.c', 'cluster_sim_net.c', 'cluster_sim_quota.c', 'cluster_sim_run.c', 'cluster_sim_times.c', 'cluster_sim_users.c', 'cluster_sim_verdict.c',

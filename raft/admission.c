@@ -1,0 +1,202 @@
+#include "raft/admission.h"
+
+#include "raft/raft_private.h"
+
+static bool is_before(struct log_position a, struct log_position b)
+{
+    return a.term != b.term ? a.term < b.term : a.index < b.index;
+}
+
+static void advance(struct log_position *position, struct log_position to)
+{
+    if (is_before(*position, to))
+        *position = to;
+}
+
+static struct log_position position_at(const struct raft *r, uint64_t index)
+{
+    return (struct log_position){raft_term_at(r, index), index};
+}
+
+static struct log_position log_end(const struct raft *r)
+{
+    return (struct log_position){raft_tail_last_term(r), raft_tail_last(r)};
+}
+
+void admission_describe_log(const struct raft *r, struct admission_process *own)
+{
+    own->last = log_end(r);
+    own->applied = position_at(r, min_u64(r->applied, r->persisted));
+}
+
+/* --- selection --- */
+
+enum admission_verdict admission_verdict(const struct admission *a, const struct admission_process *p)
+{
+    if (p->run == a->current.run)
+        return a->admitted ? ADMISSION_GRANTED : ADMISSION_PENDING;
+    return p->run == a->copy_run && (a->copy_proven || p->was_refused) ? ADMISSION_COPY : ADMISSION_PENDING;
+}
+
+static void make_current(struct admission *a, const struct admission_process *p)
+{
+    if (p->run != a->current.run) {
+        a->admitted = a->at_url = false;
+        a->was_ready = p->ready;
+        a->confirmation_count = 0;
+    }
+    a->current = *p;
+}
+
+bool admission_called(struct admission *a, const struct admission_process *p)
+{
+    assert(p->run != 0);
+    if (p->run == a->current.run || MUTANT(ANY_CALLER_IS_CURRENT)) {
+        make_current(a, p);
+        return false;
+    }
+    if (a->caller.run != 0 || admission_verdict(a, p) == ADMISSION_COPY)
+        return false;
+    a->caller = *p;
+    a->current_at_check = a->current.run;
+    return true;
+}
+
+void admission_dialled(struct admission *a, const struct admission_process *p)
+{
+    assert(p->run != 0);
+    make_current(a, p);
+    a->at_url = true;
+}
+
+void admission_checked(struct admission *a, uint64_t responder_run)
+{
+    const struct admission_process caller = a->caller;
+
+    assert(caller.run != 0);
+    a->caller.run = 0;
+    if (caller.run == a->current.run || (responder_run == 0 && a->current.run != a->current_at_check))
+        return; /* a dial has overtaken the check */
+    if (responder_run == caller.run || (responder_run == 0 && (!caller.was_refused || MUTANT(REFUSAL_FORGOTTEN)))) {
+        make_current(a, &caller);
+    } else {
+        a->copy_run = caller.run;
+        a->copy_proven = responder_run != 0;
+    }
+}
+
+/* --- fencing --- */
+
+static const struct log_position *confirmation_of(const struct admission *a, uint64_t voter)
+{
+    for (size_t i = 0; i < a->confirmation_count; i++)
+        if (a->confirmations[i].voter == voter)
+            return &a->confirmations[i].last;
+    return NULL;
+}
+
+bool admission_awaits(const struct admission *a, const struct raft *r, uint64_t voter)
+{
+    return a->current.run != 0 && !a->admitted && voter != a->id && voter != r->id &&
+           raft_conf_votes(&r->conf, voter) && confirmation_of(a, voter) == NULL;
+}
+
+/* True once it is durable. */
+static bool record_replacement(struct admission *a, const struct raft *r)
+{
+    if (MUTANT(REPLACEMENT_NOT_RECORDED))
+        return true;
+    if (!a->record.replacing || !a->admitted) {
+        a->fenced_at = log_end(r);
+        a->record.voted_term = max_u64(a->record.voted_term, r->term);
+    }
+    a->replacing_saved &= a->at_url || a->record.elsewhere;
+    a->record.replacing = true;
+    a->record.elsewhere |= !a->at_url;
+    return a->replacing_saved;
+}
+
+bool admission_confirm(struct admission *a, const struct raft *r, uint64_t run, struct admission_confirmation *out)
+{
+    if (run == 0 || run != a->current.run)
+        return false;
+    if ((!a->admitted || !a->current.ready || a->record.replacing) && !record_replacement(a, r))
+        return false;
+    *out = (struct admission_confirmation){r->id, r->term, log_end(r)};
+    return true;
+}
+
+void admission_confirmed(struct admission *a, uint64_t run, const struct admission_confirmation *c)
+{
+    if (run != a->current.run || confirmation_of(a, c->voter) != NULL || a->confirmation_count == RAFT_VOTERS_MAX)
+        return;
+    a->confirmations[a->confirmation_count++] = *c;
+    a->record.voted_term = max_u64(a->record.voted_term, c->term);
+}
+
+bool admission_drops(const struct admission *a, const struct raft_message *m)
+{
+    return (m->type == RAFT_MSG_VOTE || m->type == RAFT_MSG_VOTE_RESP) && m->term <= a->record.voted_term;
+}
+
+void admission_saved(struct admission *a, const struct admission_record *record)
+{
+    a->replacing_saved = record->replacing && a->record.replacing && record->elsewhere == a->record.elsewhere;
+}
+
+/* A witness cannot tell two processes apart, but it refuses both while this member holds its claim. The process at the
+ * peer URL does not wait for that: after both disks were rolled back, the witness votes for neither. */
+static bool predecessor_lacks_quorum(const struct admission *a, const struct raft *r)
+{
+    struct log_position longest = log_end(r);
+    size_t left = r->conf.voter_count - 1;
+
+    advance(&longest, a->current.last);
+    if (r->conf.witness != 0 && !a->at_url)
+        return raft_witness_claimed(r);
+    for (size_t i = 0; i < r->conf.voter_count; i++) {
+        const struct log_position *last = confirmation_of(a, r->conf.voters[i]);
+
+        left -= last != NULL && (!is_before(longest, *last) || MUTANT(CONFIRMED_BY_LONGER_LOG));
+    }
+    if ((!a->at_url || a->record.elsewhere) && !MUTANT(SOME_VOTERS_CONFIRM))
+        return left == 1;
+    return left <= r->conf.voter_count / 2;
+}
+
+static bool may_admit(struct admission *a, const struct raft *r)
+{
+    if ((!a->record.replacing && !is_before(a->current.last, a->record.stored)) || MUTANT(PREDECESSOR_NOT_FENCED))
+        return true;
+    if (r->restoring || raft_conf_change_unapplied(r))
+        return false; /* the voters are not known yet */
+    if (!raft_conf_votes(&r->conf, r->id) || !raft_conf_votes(&r->conf, a->id))
+        return true;
+    return predecessor_lacks_quorum(a, r) && record_replacement(a, r);
+}
+
+/* A process that became ready since has applied a new entry of its own. */
+static bool has_passed_predecessor(const struct admission *a)
+{
+    if (a->was_ready)
+        return is_before(a->fenced_at, a->current.applied);
+    return a->current.ready && !is_before(a->current.applied, a->fenced_at);
+}
+
+void admission_step(struct admission *a, const struct raft *r)
+{
+    struct raft_peer_status peer;
+
+    if (raft_peer_status(r, a->id, &peer))
+        advance(&a->record.stored, position_at(r, min_u64(peer.match, r->commit)));
+    a->admitted = a->admitted || (a->current.run != 0 && may_admit(a, r));
+    if (!a->admitted)
+        return;
+    advance(&a->record.stored, a->current.applied);
+    if (a->record.replacing && has_passed_predecessor(a)) {
+        a->record.stored = a->current.applied; /* lower, if all disks were rolled back */
+        a->record.replacing = a->replacing_saved = false;
+    }
+    if (!a->record.replacing)
+        a->record.elsewhere = !a->at_url;
+}
