@@ -216,12 +216,12 @@
     X(STALLED_PARTNER_STAYS, "one of two voters keeps the lead although its disk hangs")
 
 /* clone_sim must catch these. */
-#define CLONE_MUTANTS(X) \
-    X(ANY_CALLER_IS_CURRENT, "every new process of a member is taken for a restart") \
-    X(REFUSAL_FORGOTTEN, "a refused copy takes over when the original is down") \
-    X(PREDECESSOR_NOT_FENCED, "a process that has lost entries counts at once") \
-    X(SOME_VOTERS_CONFIRM, "a copy at another address counts while one voter still hears the original") \
-    X(CONFIRMED_BY_LONGER_LOG, "a replacement votes for a log that lacks committed entries") \
+#define CLONE_MUTANTS(X)                                                                                               \
+    X(ANY_CALLER_IS_CURRENT, "every new process of a member is taken for a restart")                                   \
+    X(REFUSAL_FORGOTTEN, "a refused copy takes over when the original is down")                                        \
+    X(PREDECESSOR_NOT_FENCED, "a process that has lost entries counts at once")                                        \
+    X(SOME_VOTERS_CONFIRM, "a copy at another address counts while one voter still hears the original")                \
+    X(CONFIRMED_BY_LONGER_LOG, "a replacement votes for a log that lacks committed entries")                           \
     X(REPLACEMENT_NOT_RECORDED, "a voter takes back the predecessor that it promised to refuse")
 
 enum mutant {
@@ -229,7 +229,7 @@ enum mutant {
 #define MUTANT_ENUM(name, text) MUTANT_##name,
     RAFT_MUTANTS(MUTANT_ENUM) MEMBER_MUTANTS(MUTANT_ENUM) JOIN_MUTANTS(MUTANT_ENUM) LIVENESS_MUTANTS(MUTANT_ENUM)
         WITNESS_RAFT_MUTANTS(MUTANT_ENUM) WITNESS_MEMBER_MUTANTS(MUTANT_ENUM) WITNESS_LIVENESS_MUTANTS(MUTANT_ENUM)
-CLONE_MUTANTS(MUTANT_ENUM)
+            CLONE_MUTANTS(MUTANT_ENUM)
 #undef MUTANT_ENUM
 };
 

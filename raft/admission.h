@@ -1,6 +1,6 @@
 /* admission -- decides which process counts as another member, so that a copy of its disk gets no second vote.
  *
- * Each start of a member has a random run ID. A member keeps one `struct admission` for each peer, and exchanges Raft
+ * Each start of a member has a run ID of its own. A member keeps one `struct admission` for each peer, and exchanges Raft
  * messages only with the run that it has admitted. Like Raft, this module does no I/O.
  *
  * Selection. The process that responds at the peer URL becomes the current one. Any other caller waits for a check: if
@@ -39,7 +39,7 @@ struct admission_process {
 /* What survives a restart. An old `stored` only detects fewer copies, so it may be saved late. */
 struct admission_record {
     struct log_position stored; /* the newest committed entry that the member is known to have had */
-    uint64_t voted_term; /* the highest in which a predecessor may have helped to elect a leader */
+    uint64_t voted_term;        /* the highest in which a predecessor may have helped to elect a leader */
     bool replacing;
     bool elsewhere; /* a process that is not at the peer URL may still be admitted by some voter */
 };

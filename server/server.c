@@ -675,11 +675,18 @@ static void join_refused(void *ctx, const char *error)
     end_fatally(ctx, "cannot join the cluster", error);
 }
 
+static void found_original(void *ctx)
+{
+    struct server *s = ctx;
+
+    server_peers_found_original(s->peers);
+}
+
 static bool may_be_copy(void *ctx)
 {
     const struct server *s = ctx;
 
-    return server_auto_join_may_be_copy(s->auto_join);
+    return server_peers_refuse_us(s->peers) || server_auto_join_may_be_copy(s->auto_join);
 }
 
 /* --- life ------------------------------------------------------------------------------------------------------------------ */
@@ -864,7 +871,7 @@ static err_t open_services(struct server *s, char *report, size_t size)
     const struct config *c = s->config;
     const struct server_ports *ports = s->o.ports;
     const struct server_peers_options peers = {
-        c, s->o.tls, ports, s->runtime, s->logger, s->o.snapshots, removed_from_cluster, s};
+        c, s->o.tls, ports, s->runtime, s->logger, s->o.snapshots, removed_from_cluster, join_refused, s};
     struct rpc_options rpc;
     err_t err;
 
@@ -957,7 +964,7 @@ static void start_services(struct server *s)
                                                                            &s->store,
                                                                            &s->shared_ca,
                                                                            serve_probes,
-                                                                           join_refused,
+                                                                           found_original,
                                                                            s});
     server_peers_attach_auto_join(s->peers, s->auto_join);
     server_http_attach_auto_join(s->http, s->auto_join);

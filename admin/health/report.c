@@ -28,7 +28,7 @@ static const struct field report_fields[] = {
     R(quota_left_s), R(disk_left_s), R(has_proofs), R(compacts_at_quota), R(prefix_quota_percent),
     R(has_uncounted_prefixes),
 };
-static const struct field link_fields[] = {L(connected), L(silent_s), L(lag), L(data)};
+static const struct field link_fields[] = {L(connected), L(silent_s), L(lag), L(data), L(unconfirmed)};
 static const struct field proof_fields[] = {P(age_ms), P(took_ms)};
 /* clang-format on */
 
@@ -101,6 +101,7 @@ void report_encode(const struct report *r, struct buf *out)
     encode_fields(r, report_fields, ARRAY_LEN(report_fields), out);
     encode_text("backup_reason", r->backup_reason, out);
     encode_text("witness_problem", r->witness_problem, out);
+    encode_text("refused_copy", r->refused_copy, out);
     encode_text("start_problem", r->start_problem, out);
     encode_proofs(r->proofs, report_own_proof_names, REPORT_OWN_PROOFS, out);
     encode_certificates(r, out);
@@ -220,6 +221,7 @@ bool report_decode(struct bytes json, struct report *out)
         decode_fields(root, report_fields, ARRAY_LEN(report_fields), out);
         decode_text(root, "backup_reason", out->backup_reason, sizeof out->backup_reason);
         decode_text(root, "witness_problem", out->witness_problem, sizeof out->witness_problem);
+        decode_text(root, "refused_copy", out->refused_copy, sizeof out->refused_copy);
         decode_text(root, "start_problem", out->start_problem, sizeof out->start_problem);
         decode_proofs(root, report_own_proof_names, REPORT_OWN_PROOFS, out->proofs);
         decode_certificates(root, out);

@@ -40,9 +40,10 @@ struct report_proof {
 struct report_link { /* the sender's view of another member */
     uint64_t id;
     int64_t connected;
-    int64_t silent_s; /* since its last message */
-    int64_t lag;      /* log entries that it lacks; only the leader knows */
-    int64_t data;     /* enum report_data */
+    int64_t silent_s;    /* since its last message */
+    int64_t lag;         /* log entries that it lacks; only the leader knows */
+    int64_t data;        /* enum report_data */
+    int64_t unconfirmed; /* it has lost entries, and waits for other voters (raft/admission.h) */
     struct report_proof proofs[REPORT_LINK_PROOFS];
 };
 
@@ -61,7 +62,8 @@ struct report {
     int64_t prefix_quota_percent;                    /* used by the fullest prefix */
     int64_t has_uncounted_prefixes;                  /* the quota rules match too many */
     int64_t watchers, slow_watchers;
-    int64_t other_history_peers; /* callers with this cluster's ID but other data */
+    int64_t other_history_peers;            /* callers with this cluster's ID but other data */
+    char refused_copy[REPORT_REASON_BYTES]; /* a recent second process of another member; may be empty */
     int64_t has_backup, backup_age_s, backup_failing, backup_verified_unix_s, backup_shares_disk;
     int64_t backup_is_local;                   /* --backup-local-dir */
     int64_t backup_missing;                    /* the age has been unknown for too long */

@@ -9,6 +9,10 @@ enum { TEXT_BYTES = 2048 };
 /* clang-format off */
 RULE(two_histories, BAD, SPLIT, "One side started with empty or restored data; this member's log names the callers. "
      "Stop the side that you do not want now, because clients may write to either.");
+RULE(member_copied, WARN, OTHER, "The copy has no vote. Stop it, and delete its data directory. This finding ends two "
+     "minutes after its last start.");
+RULE(member_unconfirmed, WARN, SERVICE, "Its disk was rolled back, or it is a copy. It takes part once the other voters "
+     "confirm that the original is gone, so start them or repair the network.");
 RULE(disk_hangs, BAD, SERVICE, "Check the device that holds its WAL, and the kernel log. The member resumes when the "
      "disk responds. While a quorum has working disks, the other members accept writes.");
 RULE(quorum_lost, BAD, SERVICE, "Writes fail. Start the other members or repair the network. If they are permanently "
@@ -132,6 +136,12 @@ static void check_causes(const struct verdict_member *m, const struct report *r,
         verdict_addf(v, two_histories_rule, m,
                      "there are two histories: %" PRId64 " member(s) with the same cluster ID but other data dial it",
                      r->other_history_peers);
+    if (r->refused_copy[0] != '\0')
+        verdict_addf(v, member_copied_rule, m, "it refused a second process: %s", r->refused_copy);
+    for (const struct report_link *link = r->links; link < r->links + r->link_count; link++)
+        if (link->unconfirmed == 1)
+            verdict_addf(v, member_unconfirmed_rule, m,
+                         "it does not admit member %" PRIx64 ", which has lost log entries", link->id);
     if (r->disk_hangs == 1)
         verdict_addf(v, disk_hangs_rule, m, "its disk is not completing writes");
     if (r->disk_full == 1)

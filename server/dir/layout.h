@@ -3,20 +3,22 @@
 #define ORLOP_SERVER_DIR_LAYOUT_H
 
 /* Paths are relative to the data directory; names are entries of more than one directory. */
-#define DIR_WAL_PATH         "member/wal"
-#define DIR_SNAP_PATH        "member/snap"
-#define DIR_LOCK_PATH        "member/LOCK"
-#define DIR_PEERS_PATH       "member/peers"
-#define DIR_REMOVED_PATH     "member/orlop.removed"
-#define DIR_RESERVE_PATH     "member/orlop.reserve"
-#define DIR_WAL_NOTE_PATH    "member/orlop.log-dir"
-#define DIR_ETCD_DB_PATH     "member/snap/db"
-#define DIR_ETCD_BAR_PATH    "member/.touch"
-#define DIR_STAGING_PATH     "orloputl.part"
-#define DIR_RETIRING_PATH    "orlop.retiring"
-#define DIR_INSTALLING_PATH  "orlop.installing"
-#define DIR_WAL_STAGING_NAME "orloputl.wal.part"
-#define DIR_INCARNATION_NAME "orlop.incarnation"
+#define DIR_WAL_PATH          "member/wal"
+#define DIR_SNAP_PATH         "member/snap"
+#define DIR_LOCK_PATH         "member/LOCK"
+#define DIR_PEERS_PATH        "member/peers"
+#define DIR_PEERS_STORED_PATH "member/peers.stored"  /* peer_records.h */
+#define DIR_REFUSED_PATH      "member/peers.refused" /* empty: this directory was refused as a copy */
+#define DIR_REMOVED_PATH      "member/orlop.removed"
+#define DIR_RESERVE_PATH      "member/orlop.reserve"
+#define DIR_WAL_NOTE_PATH     "member/orlop.log-dir"
+#define DIR_ETCD_DB_PATH      "member/snap/db"
+#define DIR_ETCD_BAR_PATH     "member/.touch"
+#define DIR_STAGING_PATH      "orloputl.part"
+#define DIR_RETIRING_PATH     "orlop.retiring"
+#define DIR_INSTALLING_PATH   "orlop.installing"
+#define DIR_WAL_STAGING_NAME  "orloputl.wal.part"
+#define DIR_INCARNATION_NAME  "orlop.incarnation"
 
 /* The names of kept members. The last two are followed by a number. */
 #define DIR_KEPT_BY_IMPORT    "member.etcd"

@@ -25,6 +25,7 @@ static void report_silence(const struct dashboard_facts *f, struct report_link *
     const uint64_t now_ms = runtime_now_ms(f->runtime);
     struct peer_stats stats;
 
+    link->unconfirmed = peers_awaits_voters(f->peers, link->id);
     if (peers_stats_of(f->peers, link->id, &stats) && stats.last_received_ms != 0)
         link->silent_s = now_ms > stats.last_received_ms ? (int64_t)((now_ms - stats.last_received_ms) / 1000) : 0;
 }
@@ -93,6 +94,7 @@ void dashboard_cluster_report(const struct dashboard_facts *f, struct report *ou
     out->watchers = (int64_t)hub.watchers;
     out->slow_watchers = (int64_t)hub.slow_watchers;
     out->other_history_peers = f->peers == NULL ? 0 : (int64_t)peers_strangers(f->peers);
+    snprintf(out->refused_copy, sizeof out->refused_copy, "%s", f->peers == NULL ? "" : peers_refused_copy(f->peers));
     out->has_sample = hour_newest(f->hour, &out->sample);
     report_settings(f, out);
     report_backup(f, out);

@@ -139,7 +139,7 @@ static void settle(struct server_auto_join *a)
     join_member_timeout(a->member, now_ms(a));
     if (join_member_is_duplicate(a->member)) {
         runtime_timer_set(a->timer, UINT64_MAX);
-        a->o.refused(a->o.ctx, join_member_status(a->member));
+        a->o.found_original(a->o.ctx);
     } else if (waits_for(a) == NULL) {
         a->settled = true;
         a->o.link.process->notify(a->o.link.process->ctx, NULL);

@@ -14,8 +14,8 @@ struct server_auto_join_options { /* all borrowed */
     struct node *node;
     const struct server_store *store;
     struct shared_ca *shared_ca;
-    void (*waits)(void *ctx); /* once: the member will not be ready soon, so probes should be answered */
-    void (*refused)(void *ctx, const char *error); /* the member must stop */
+    void (*waits)(void *ctx);          /* once: the member will not be ready soon, so probes should be answered */
+    void (*found_original)(void *ctx); /* another process runs as this member */
     void *ctx;
 };
 

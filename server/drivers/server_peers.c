@@ -9,12 +9,15 @@
 #include "base/min.h"
 #include "base/version.h"
 #include "server/apply/member_json.h"
+#include "server/drivers/peer_records.h"
 #include "server/drivers/server_auto_join.h"
 #include "server/drivers/server_backup.h"
 #include "server/drivers/server_managed.h"
 #include "server/drivers/server_recover.h"
 #include "server/drivers/server_snapshot.h"
 #include "server/rpc/rpc.h"
+
+enum { REFUSED_GRACE_MS = 500 }; /* a refused copy dials once more, so that the others can report it */
 
 struct server_peers {
     struct peers *transport;
@@ -37,7 +40,12 @@ struct server_peers {
     bool superseded; /* by a recovered cluster: the old members must not elect a leader before they stop */
     struct logger *logger;
     bool uses_witness;
+    struct peer_records *records;     /* NULL: not started */
+    bool was_refused;                 /* DIR_REFUSED_PATH exists */
+    bool announced;                   /* that the member is ready */
+    struct runtime_timer *exit_timer; /* NULL: it has not been refused in this run */
     void (*removed)(void *ctx);
+    void (*refused)(void *ctx, const char *error);
     void *ctx;
     bool (*page)(void *page_ctx, enum route_id route, struct buf *out);
     void *page_ctx;
@@ -193,8 +201,12 @@ void server_peers_send_db(struct server_peers *p, uint64_t to, uint64_t ask_id, 
     list_add_tail(&p->databases, &d->link);
 }
 
+static void announce_ready(struct server_peers *p);
+
 void server_peers_turn(struct server_peers *p)
 {
+    if (!p->announced && p->exit_timer == NULL && node_is_ready(p->node))
+        announce_ready(p);
     LIST_EACH(it, &p->databases) {
         snapshot_out_turn(LIST_ENTRY(it, struct database, link)->out);
     }
@@ -616,7 +628,7 @@ static bool receive(void *ctx, struct raft_message *m)
 {
     struct server_peers *p = ctx;
 
-    if (p->node == NULL || p->superseded)
+    if (p->node == NULL || p->superseded || p->exit_timer != NULL)
         return false;
     node_receive(p->node, runtime_now_ms(p->runtime), m);
     return true;
@@ -712,6 +724,103 @@ static void removed(void *ctx, bool recovered)
     if (recovered)
         record_removal(p);
     p->removed(p->ctx);
+}
+
+/* --- copies of a member (raft/admission.h) --- */
+
+static const struct raft *own_process(void *ctx, struct admission_process *out)
+{
+    const struct server_peers *p = ctx;
+
+    if (p->node == NULL)
+        return NULL;
+    out->ready = p->announced;
+    out->was_refused = p->was_refused;
+    return node_raft(p->node);
+}
+
+static struct admission_record recall(void *ctx, uint64_t id)
+{
+    const struct server_peers *p = ctx;
+
+    return peer_records_get(p->records, id);
+}
+
+static void keep_record(void *ctx, uint64_t id, const struct admission_record *record, bool soon)
+{
+    const struct server_peers *p = ctx;
+
+    peer_records_set(p->records, id, record, soon);
+}
+
+static void set_refused(struct server_peers *p, bool refused)
+{
+    struct disk *d = data_dir_disk(p->store->dir);
+    err_t err;
+
+    if (refused == p->was_refused)
+        return;
+    p->was_refused = refused;
+    err = refused ? dir_file_write(d, DIR_REFUSED_PATH, BYTES_LIT("")) : d->ops->unlink(d, DIR_REFUSED_PATH);
+    if (err == OK)
+        err = d->ops->sync_dir(d, "member");
+    if (err != OK)
+        log_error(p->logger, "cannot update " DIR_REFUSED_PATH ", which marks a copy of a member",
+                  F_STR("error", err_text(err)));
+}
+
+static void announce_ready(struct server_peers *p)
+{
+    p->announced = true;
+    set_refused(p, false);
+    peers_announce(p->transport);
+}
+
+static void exit_as_copy(void *ctx)
+{
+    const struct server_peers *p = ctx;
+    const struct member_info *row = cluster_info_member(node_cluster(p->node), p->store->booted.member_id);
+    char error[512];
+
+    snprintf(error, sizeof error,
+             "this data directory is a copy: a member named %.64s is already running, or was at an earlier start (peer "
+             "URL %.100s). To add this host, delete the directory, and join under a new name. To move the member here, "
+             "stop the original, and run `orlopctl member update %llx --peer-urls=URL` with this host's URL",
+             row != NULL ? row->name : "like this one",
+             row != NULL && row->peer_url_count > 0 ? row->peer_urls[0] : "unknown",
+             (unsigned long long)p->store->booted.member_id);
+    p->refused(p->ctx, error);
+}
+
+void server_peers_found_original(struct server_peers *p)
+{
+    if (p->exit_timer != NULL)
+        return;
+    set_refused(p, true);
+    p->exit_timer = runtime_timer_new(p->runtime, exit_as_copy, p);
+    runtime_timer_set(p->exit_timer, runtime_fresh_ns() / 1000000 + REFUSED_GRACE_MS);
+}
+
+static void refused_as_copy(void *ctx)
+{
+    server_peers_found_original(ctx);
+}
+
+bool server_peers_refuse_us(const struct server_peers *p)
+{
+    return p->exit_timer != NULL || (p->was_refused && !server_peers_accept_us(p));
+}
+
+static void open_records(struct server_peers *p)
+{
+    struct disk *d = data_dir_disk(p->store->dir);
+    err_t err = OK;
+
+    p->records = peer_records_open(d, p->runtime, p->transport, p->logger);
+    p->was_refused = dir_has(d, DIR_REFUSED_PATH, &err) || err != OK;
+    if (p->was_refused)
+        log_warn(p->logger, "this data directory was refused as a copy; it takes part only at the member's peer URL",
+                 F_STR("file", DIR_REFUSED_PATH));
 }
 
 /* --- the node's side ------------------------------------------------------------------------------------------------------ */
@@ -832,13 +941,15 @@ err_t server_peers_open(const struct server_peers_options *o, char *report, size
     p->logger = o->logger;
     p->uses_witness = *o->config->witness != '\0';
     p->removed = o->removed;
+    p->refused = o->refused;
     p->ctx = o->ctx;
     list_init(&p->questions);
     list_init(&p->readings);
     list_init(&p->hashes);
     list_init(&p->databases);
-    peers.on = (struct peers_callbacks){receive, unreachable, peer_down, removed, identity, expected_incarnation,
-                                        upload,  handle,      leads};
+    peers.on =
+        (struct peers_callbacks){receive, unreachable, peer_down,   removed, identity,    expected_incarnation, upload,
+                                 handle,  leads,       own_process, recall,  keep_record, refused_as_copy};
     peers.ctx = p;
     err = peers_open(&peers, report, report_size, &p->transport);
     if (err != OK) {
@@ -876,6 +987,7 @@ void server_peers_start(struct server_peers *p, struct node *node, struct rpc_se
     p->rpc = rpc;
     p->store = store;
     p->snapshot_in = snapshot_in_new(p->runtime, data_dir_disk(store->dir), "member", p->snapshots);
+    open_records(p);
     peers_start(p->transport, store->booted.member_id, store->booted.cluster_id, data_dir_incarnation(store->dir),
                 capabilities_of(p));
     for (size_t i = 0; store->joined != NULL && i < store->joined->count; i++) {
@@ -922,5 +1034,8 @@ void server_peers_close(struct server_peers *p)
         return;
     server_peers_stop(p);
     peers_close(p->transport);
+    peer_records_close(p->records);
+    if (p->exit_timer != NULL)
+        runtime_timer_free(p->exit_timer);
     mem_free(p);
 }

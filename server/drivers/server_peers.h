@@ -28,6 +28,7 @@ struct server_peers_options { /* all borrowed */
     struct snapshot_stats *snapshots;
     /* a peer says that this member was removed from the cluster */
     void (*removed)(void *ctx);
+    void (*refused)(void *ctx, const char *error); /* this process is a copy of the member, and must exit */
     void *ctx;
 };
 
@@ -63,6 +64,10 @@ bool server_peers_knows(const struct server_peers *p, uint64_t peer, const char 
 void server_peers_turn(struct server_peers *p); /* once a turn of the loop */
 /* Another member has accepted this one's incarnation, on a connection of either direction. */
 bool server_peers_accept_us(const struct server_peers *p);
+/* This data directory was refused as a copy, and no member has accepted it since. */
+bool server_peers_refuse_us(const struct server_peers *p);
+/* Another process runs as this member. Records that, and calls `refused` a moment later. */
+void server_peers_found_original(struct server_peers *p);
 
 struct peers *server_peers_transport(struct server_peers *p);
 

@@ -344,6 +344,7 @@ bool node_awaits_downgrade(const struct node *n);
 bool node_is_ready(const struct node *n);
 /* Another member that has this member's configured name, unless this one has published it too; NULL: none. */
 const struct member_info *node_name_owner(const struct node *n);
+const struct raft *node_raft(const struct node *n);
 void node_raft_status(const struct node *n, struct raft_status *out);
 size_t node_request_bytes_max(const struct node *n);
 int64_t node_quota_counted_bytes(const struct node *n); /* at the quota, writes are rejected */

@@ -32,6 +32,11 @@ struct wire_header node_header(const struct node *n)
                                 n->o.headers_v38 ? n->status.leader : 0};
 }
 
+const struct raft *node_raft(const struct node *n)
+{
+    return n->raft;
+}
+
 bool node_has_headers_v38(const struct node *n)
 {
     return n->o.headers_v38;

@@ -78,7 +78,10 @@ static struct peer *add_peer(struct peers *p, uint64_t id, bool remote)
     peer->p = p;
     peer->id = id;
     peer->remote = remote;
-    peer->stats.id = id;
+    peer->stats.id = peer->admission.id = id;
+    if (p->o.on.own != NULL)
+        peer->admission.record = p->o.on.recall(p->o.ctx, id);
+    admission_saved(&peer->admission, &peer->admission.record);
     endpoint_init(&peer->endpoint, p, peer);
     for (int kind = 0; kind < PEER_STREAM_KINDS; kind++)
         stream_in_init(&peer->in[kind], peer, (enum peer_stream_kind)kind);
@@ -342,6 +345,30 @@ void peers_append_headers(const struct peers *p, uint64_t to, struct buf *out)
     buf_append_bytes(out, buf_bytes(&p->request_headers));
     if (expected != 0)
         buf_printf(out, "X-Orlop-Expected-Incarnation: %llx\r\n", (unsigned long long)expected);
+    peers_append_process(p, out);
+}
+
+void peers_append_response_headers(const struct peers *p, const struct peer *peer, struct buf *out)
+{
+    buf_append_bytes(out, buf_bytes(&p->stream_headers));
+    peers_append_process(p, out);
+    if (peer != NULL && peer->dial_fails && peer->admission.admitted)
+        buf_append_str(out, "X-Orlop-Cannot-Dial: 1\r\n");
+}
+
+void peers_note_response(struct peer *peer, const struct http_reader *h)
+{
+    peer->cannot_dial_us = http_reader_header(h, "x-orlop-cannot-dial").len > 0;
+    if (peer->cannot_dial_us)
+        peers_tick_by(peer->p, peers_now(peer->p));
+}
+
+void peers_announce(struct peers *p)
+{
+    LIST_EACH(it, &p->peers) {
+        LIST_ENTRY(it, struct peer, link)->probe_at_ms = 0;
+        peers_tick_by(p, peers_now(p));
+    }
 }
 
 /* A peer can restart so quickly that no connection to it is ever refused. */
@@ -361,27 +388,31 @@ bool peers_note_identity(struct peers *p, uint64_t id, const struct http_reader 
     struct bytes incarnation = http_reader_header(h, "x-orlop-incarnation"),
                  expects = http_reader_header(h, "x-orlop-expected-incarnation"),
                  said = http_reader_header(h, "x-orlop-capabilities");
-    struct peer *peer = peers_find(p, id);
-    char capabilities[sizeof peer->capabilities];
     uint64_t number = 0, expected = 0;
 
     if (expects.len > 0 && !peer_parse_hex(expects, &expected))
         return false;
     if (incarnation.len > 0 && !peer_parse_hex(incarnation, &number))
         return false;
-    if (said.len >= sizeof capabilities || (said.len > 0 && memchr(said.data, '\0', said.len) != NULL))
+    if (said.len >= CAPABILITIES_BYTES || (said.len > 0 && memchr(said.data, '\0', said.len) != NULL))
         return false;
-    if (said.len > 0)
-        memcpy(capabilities, said.data, said.len);
-    capabilities[said.len] = '\0';
-    if (p->o.on.identity != NULL && !p->o.on.identity(p->o.ctx, id, number, expected))
-        return false;
-    if (peer != NULL) {
-        note_run(peer, h);
-        peer->stats.incarnation = number;
-        memcpy(peer->capabilities, capabilities, sizeof capabilities);
-    }
-    return true;
+    return p->o.on.identity == NULL || p->o.on.identity(p->o.ctx, id, number, expected);
+}
+
+void peers_note_admitted(struct peer *peer, const struct http_reader *h)
+{
+    note_run(peer, h);
+    if (!peer_parse_hex(http_reader_header(h, "x-orlop-incarnation"), &peer->stats.incarnation))
+        peer->stats.incarnation = 0;
+    if (!bytes_to_str(http_reader_header(h, "x-orlop-capabilities"), peer->capabilities, sizeof peer->capabilities))
+        peer->capabilities[0] = '\0';
+}
+
+bool peers_deliver(struct peers *p, struct raft_message *m)
+{
+    const struct peer *peer = peers_find(p, m->from);
+
+    return (peer != NULL && admission_drops(&peer->admission, m)) || p->o.on.receive(p->o.ctx, m);
 }
 
 /* --- sending ------------------------------------------------------------------------------------------------------------ */
@@ -393,7 +424,7 @@ static void send_one(struct peers *p, const struct raft_message *m)
 
     if (peer == NULL)
         return;
-    if (peer->cut || m->type == RAFT_MSG_SNAP) {
+    if (peer->cut || peers_is_fencing(peer) || m->type == RAFT_MSG_SNAP) {
         peers_lost(peer);
         return;
     }
@@ -474,6 +505,7 @@ static bool on_flush(struct net_flusher *f)
     report_lost(p);
     report_down(p);
     requests_deliver_failed(p);
+    inbounds_resume(p);
     again = requests_pull(p);
     again = peer_links_flush(&p->links) || again;
     empty_graves(p);
@@ -496,6 +528,8 @@ static bool peer_tick(struct peer *peer)
             peer->probe_at_ms = now + PROBE_MS;
             request_probe(peer);
         }
+        peers_admission_tick(peer);
+        request_reversals(peer);
     }
     if (now >= peer->keep_alive_at_ms) {
         peer->keep_alive_at_ms = now + KEEP_ALIVE_MS - TICK_MS / 2;

@@ -7,6 +7,7 @@
  *   POST /raft ────────────────────────────────────────────►    one message, while there is no stream to write to
  *   POST /raft/snapshot ───────────────────────────────────►    etcd's backend file: a body that is never held whole
  *   GET /raft/probing, everything else ────────────────────►    round trips, forwarded requests, snapshot chunks
+ *        ◄───────────────────────── POST /orlop/reverse         if we cannot dial it: our requests use this connection
  *
  * HTTP/1.1, plain or TLS, all on the loop of one runtime. What was sent during a turn of the loop
  * leaves in one writev per connection when the turn settles; large entries are never copied, their
@@ -29,7 +30,7 @@
 #include "base/buf.h"
 #include "base/histogram.h"
 #include "base/os/peer_address.h"
-#include "raft/raft.h"
+#include "raft/admission.h"
 #include "server/net/loop/runtime.h"
 #include "server/net/tls/tls_options.h"
 
@@ -105,6 +106,13 @@ struct peers_callbacks {
     void (*handle)(void *ctx, struct peer_request *r);
     /* Whether this member is the leader, and therefore knows all members. NULL: never. */
     bool (*leads)(void *ctx);
+    /* For raft/admission.h: sets `ready` and `was_refused`, and returns this member's Raft. NULL: every process is
+     * admitted, and the next three are not called. This and `recall` are called from inside any function. */
+    const struct raft *(*own)(void *ctx, struct admission_process *out);
+    struct admission_record (*recall)(void *ctx, uint64_t id);
+    /* The record may have changed; `soon`: the peer has come or gone. Report each write with peers_record_saved(). */
+    void (*record)(void *ctx, uint64_t id, const struct admission_record *record, bool soon);
+    void (*refused)(void *ctx); /* a peer says that this process is a copy of the member; may be repeated */
 };
 
 struct peers_options {
@@ -155,6 +163,8 @@ void peers_set_recovered(struct peers *p, bool recovered);
 /* Drops every peer, and what was remembered of removed ones: before the members of a received
  * snapshot are set. */
 void peers_reset(struct peers *p);
+void peers_record_saved(struct peers *p, uint64_t id, const struct admission_record *record);
+void peers_announce(struct peers *p); /* tells every peer how far this member's log is, before the next probe would */
 
 /* Takes the messages: order is kept per receiver and kind of stream. Messages of type RAFT_MSG_SNAP
  * are not for here (the caller brings snapshots over itself) and count as lost; so does a message
@@ -173,6 +183,7 @@ struct peers_response {
     struct bytes body;   /* borrowed for the call */
     uint64_t cluster_id; /* X-Etcd-Cluster-ID; 0: none */
     uint64_t from;       /* X-Server-From; 0: none */
+    uint64_t run;        /* of the peer, in a response to a probe; 0: none */
     uint64_t elapsed_ns; /* since the request was written */
 };
 struct peers_request {
@@ -223,6 +234,8 @@ bool peers_stats_of(const struct peers *p, uint64_t id, struct peer_stats *out);
 size_t peers_active(const struct peers *p);
 /* How many members of another history, with this cluster's ID, have been refused in the last seconds. */
 size_t peers_strangers(const struct peers *p);
+const char *peers_refused_copy(const struct peers *p);        /* describes one of the last minutes; "": none */
+bool peers_awaits_voters(const struct peers *p, uint64_t id); /* it has lost entries, and its fencing is held up */
 bool peers_is_removed(const struct peers *p, uint64_t id);
 
 #endif

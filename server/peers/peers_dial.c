@@ -78,6 +78,7 @@ static void went_down(struct stream_in *s, const char *why)
     } else {
         if (e->url_count > 0)
             e->url_at = (e->url_at + 1) % e->url_count;
+        peer->dial_fails |= s->http.message.status == 0;
         if (!is_briefly_unknown(s))
             say(s, why);
         if (hung_up && peer->stats.disconnects > 0 && !has_streams(peer))
@@ -123,7 +124,7 @@ static bool on_message(void *ctx, struct raft_message *m)
                                          : "received a message with another member's ID as its sender");
         return false;
     }
-    (void)p->o.on.receive(p->o.ctx, m);
+    (void)peers_deliver(p, m);
     return s->l != NULL && !peer->gone;
 }
 
@@ -139,6 +140,18 @@ static bool version_known(const struct peers *p, const struct http_reader *h)
     if (major > p->own_major || (major == p->own_major && minor >= p->own_minor))
         return true;
     return major == 3 || (major == 2 && minor >= 1 && minor <= 3);
+}
+
+static bool admit(struct peer *peer, const struct http_reader *h)
+{
+    const struct admission_process process = peers_process_of(peer, h);
+
+    peers_meet(peer, &process, true);
+    if (peers_verdict(peer, &process) != ADMISSION_GRANTED)
+        return false;
+    peers_note_admitted(peer, h);
+    peers_note_response(peer, h);
+    return true;
 }
 
 static bool on_head(struct http_reader *h)
@@ -157,6 +170,8 @@ static bool on_head(struct http_reader *h)
         why = "cluster ID mismatch";
     else if (!peers_note_identity(p, peer->id, h))
         why = "incarnation mismatch";
+    else if (!admit(peer, h))
+        why = "the peer has lost entries, and the other voters have not confirmed it yet";
     if (why != NULL) {
         stream_in_drop(s, why);
         return false;
@@ -208,6 +223,8 @@ static void refused(struct stream_in *s)
              (const char *)text.data);
     if (status == 410)
         peers_we_are_removed(s->peer->p, text);
+    if (status == 409 && bytes_eq(text, BYTES_LIT(PEERS_COPY)) && s->peer->p->o.on.own != NULL)
+        s->peer->p->o.on.refused(s->peer->p->o.ctx);
     stream_in_drop(s, why);
 }
 

@@ -3,7 +3,9 @@
  *   READING ──stream GET──► STREAM        endless: only we speak
  *      │ ▲ └─everything else─► HANDLED    until the handler answers; the socket is not read
  *      │ └───── answer ─────────┘
- *      └──/raft, /raft/probing, refusals: answered at once */
+ *      └──/raft, /raft/probing, refusals: answered at once
+ *
+ * A request of a process that is not admitted yet waits in HANDLED too, so that a restart loses no message. */
 #include <stdio.h>
 #include <time.h>
 #include <unistd.h>
@@ -23,6 +25,7 @@ enum {
     /* of requests behind one that waits; we send none so early, nor does etcd */
     REST_BYTES_MAX = 256 * 1024,
     UNREAD_BYTES_MAX = 256 * 1024, /* of earlier answers; then the connection ends behind this one */
+    ADMISSION_WAIT_MS = 3000,      /* less than the caller's timeouts */
     BODY_KEEP_BYTES = 64 * 1024,
     GUEST_BODY_BYTES_MAX = 1024,
     POST_BODY_BYTES_MAX = PEER_MESSAGE_BYTES_MAX,
@@ -247,6 +250,45 @@ static bool parse_stream_path(struct inbound *in, struct bytes path, uint64_t *i
     return false;
 }
 
+static bool introduce(struct inbound *in)
+{
+    struct peer *peer = peers_find(in->p, in->from);
+
+    if (!peers_note_identity(in->p, in->from, &in->http))
+        return false;
+    if (in->route == ROUTE_CONFIRM)
+        return true; /* members that were rolled back together confirm each other */
+    in->introduced = true;
+    in->caller = peers_process_of(peer, &in->http);
+    peers_meet(peer, &in->caller, false);
+    return true;
+}
+
+static enum admission_verdict verdict_on(const struct inbound *in)
+{
+    return peers_verdict(peers_find(in->p, in->from), &in->caller);
+}
+
+static void check_admission(struct inbound *in)
+{
+    struct peer *peer = peers_find(in->p, in->from);
+
+    if (in->refused != 0 || !in->introduced || peer == NULL)
+        return;
+    switch (verdict_on(in)) {
+    case ADMISSION_GRANTED:
+        peers_note_admitted(peer, &in->http);
+        break;
+    case ADMISSION_PENDING:
+        refuse(in, 503, "this process may be a copy of the member; waiting for the other voters to confirm it\n");
+        break;
+    case ADMISSION_COPY:
+        peers_note_copy(peer, in);
+        refuse(in, 409, PEERS_COPY "\n");
+        break;
+    }
+}
+
 static void check_stream(struct inbound *in, struct bytes path)
 {
     struct peers *p = in->p;
@@ -274,7 +316,7 @@ static void check_stream(struct inbound *in, struct bytes path)
         refuse(in, 404, "unknown member\n");
     } else if (!peer_parse_hex(http_reader_header(&in->http, "x-raft-to"), &to) || to != p->id) {
         refuse(in, 412, "to field mismatch\n");
-    } else if (!peers_note_identity(p, id, &in->http)) {
+    } else if (!introduce(in)) {
         peers_note_stranger(p, id, false, http_reader_header(&in->http, "x-peerurls"));
         refuse(in, 412, "incarnation mismatch\n");
     }
@@ -295,7 +337,7 @@ static void check_post(struct inbound *in)
                p->recovered ? "{\"message\":\"the member was removed, and " PEERS_RECOVERED "\"}\n"
                             : "{\"message\":\"the member has been permanently removed from the cluster\"}\n");
         in->refused_type = text_json;
-    } else if (in->from != 0 && !peers_note_identity(p, in->from, &in->http)) {
+    } else if (in->from != 0 && !introduce(in)) {
         refuse(in, 412, "incarnation mismatch\n");
     }
 }
@@ -349,7 +391,8 @@ static bool on_head(struct http_reader *h)
     const enum route_id route = route_find(ON_PEER, http_reader_method(h), path)->id;
     struct peer *peer;
 
-    in->from = 0;
+    in->from = in->caller.run = 0;
+    in->introduced = false;
     if (tls_peer_is_guest(in->l->tls))
         return check_guest(in, path);
     (void)peer_parse_hex(http_reader_header(h, "x-server-from"), &in->from);
@@ -375,13 +418,17 @@ static bool on_head(struct http_reader *h)
     } else if (route == ROUTE_RAFT_SNAPSHOT) {
         in->route = ROUTE_UPLOAD;
         check_post(in);
+        check_admission(in); /* its body is passed on as it arrives */
+    } else if (route == ROUTE_RAFT_CONFIRM || route == ROUTE_RAFT_REVERSE) {
+        in->route = route == ROUTE_RAFT_CONFIRM ? ROUTE_CONFIRM : ROUTE_REVERSE;
+        check_post(in);
     } else if (route == ROUTE_RAFT_PROBING) {
         in->route = ROUTE_PROBING;
     } else if (bytes_eq(path, BYTES_LIT("*"))) {
         in->route = ROUTE_SERVER;
     } else {
         in->route = ROUTE_OTHER;
-        if (in->from != 0 && peer != NULL && !peers_note_identity(in->p, in->from, h))
+        if (in->from != 0 && peer != NULL && !introduce(in))
             refuse(in, 412, "incarnation mismatch\n");
     }
     return true;
@@ -495,7 +542,7 @@ static void start_stream(struct inbound *in)
     if (peer->out[in->kind] != NULL)
         inbound_close(peer->out[in->kind], "the peer opened a new stream");
     append_status(in, &head, 200, true);
-    buf_append_bytes(&head, buf_bytes(&p->stream_headers));
+    peers_append_response_headers(p, peer, &head);
     buf_append_str(&head, "Content-Type: application/octet-stream\r\nTransfer-Encoding: chunked\r\n\r\n");
     peer_out_copy(&in->l->out, buf_bytes(&head));
     buf_deinit(&head);
@@ -540,7 +587,7 @@ static void receive_post(struct inbound *in)
     }
     if (peer != NULL)
         peers_received(peer, in->body.len);
-    taken = p->o.on.receive(p->o.ctx, &m);
+    taken = peers_deliver(p, &m);
     raft_message_deinit(&m);
     if (in->state == INBOUND_CLOSED)
         return; /* what it caused */
@@ -555,8 +602,10 @@ static void answer_probe(struct inbound *in)
     struct timespec now;
     struct tm utc;
     char when[32], text[96];
-    struct buf body = {0};
+    struct buf body = {0}, headers = {0};
+    struct peer *peer = peers_find(in->p, in->from);
 
+    peers_meet_by_probe(peer, &in->http, false);
     now = clock_unix();
     gmtime_r(&now.tv_sec, &utc);
     strftime(when, sizeof when, "%Y-%m-%dT%H:%M:%S", &utc);
@@ -566,9 +615,38 @@ static void answer_probe(struct inbound *in)
     json_write_text(&body, "Now", text);
     json_end_object(&body);
     buf_append_byte(&body, '\n');
-    snprintf(text, sizeof text, "X-Server-From: %llx\r\n", (unsigned long long)in->p->id);
-    answer(in, 200, text_json, in->from != 0 ? text : "", buf_bytes(&body), false);
+    if (in->from != 0)
+        peers_append_response_headers(in->p, peer, &headers);
+    buf_append_byte(&headers, '\0');
+    answer(in, 200, text_json, (const char *)headers.data, buf_bytes(&body), false);
+    buf_deinit(&headers);
     buf_deinit(&body);
+}
+
+static void answer_confirm(struct inbound *in)
+{
+    uint8_t body[PEERS_CONFIRMATION_BYTES];
+
+    if (peers_confirm(in->p, buf_bytes(&in->body), body))
+        answer(in, 200, "application/octet-stream", "", bytes_of(body, sizeof body), true);
+    else
+        answer(in, 409, text_plain, "", BYTES_LIT("that process is not confirmed\n"), true);
+}
+
+static void reverse(struct inbound *in)
+{
+    struct peer *peer = peers_find(in->p, in->from);
+    struct peer_link *l = in->l;
+
+    if (peer == NULL || in->caller.run == 0 || !peer->dial_fails ||
+        peer->endpoint.reversed_count >= 2 * PEER_PARALLEL_MAX) {
+        answer(in, 409, text_plain, "", BYTES_LIT("no connection is needed\n"), true);
+        return;
+    }
+    peer_out_copy(&l->out, BYTES_LIT("HTTP/1.1 204 No Content\r\n\r\n"));
+    peer_link_dirty(l);
+    forget(in, "reversed");
+    endpoint_adopt(&peer->endpoint, l);
 }
 
 static void hand_over(struct inbound *in)
@@ -612,10 +690,27 @@ void peer_request_reply_block(struct peer_request *r, int status, const char *co
     reply(r, status, content_type, "", block, body);
 }
 
+static bool must_wait(const struct inbound *in)
+{
+    const struct peer *peer = peers_find(in->p, in->from);
+
+    return in->refused == 0 && verdict_on(in) == ADMISSION_PENDING &&
+           (in->caller.run == peer->admission.current.run || in->caller.run == peer->admission.caller.run) &&
+           peers_now(in->p) < in->since_ms + ADMISSION_WAIT_MS;
+}
+
 static void on_complete(struct http_reader *h)
 {
     struct inbound *in = h->owner;
 
+    if (in->route != ROUTE_UPLOAD && must_wait(in)) {
+        in->state = INBOUND_HANDLED;
+        in->waiting = in->p->any_waiting = true;
+        peer_link_pause(in->l, true);
+        return;
+    }
+    if (in->route != ROUTE_UPLOAD)
+        check_admission(in);
     if (in->refused != 0)
         answer_refused(in);
     else if (in->route == ROUTE_STREAM)
@@ -624,10 +719,39 @@ static void on_complete(struct http_reader *h)
         receive_post(in);
     else if (in->route == ROUTE_PROBING)
         answer_probe(in);
+    else if (in->route == ROUTE_CONFIRM)
+        answer_confirm(in);
+    else if (in->route == ROUTE_REVERSE)
+        reverse(in);
     else if (in->route == ROUTE_SERVER)
         answer(in, http_reader_method_is(h, "OPTIONS") ? 200 : 400, NULL, "", (struct bytes){0}, false);
     else
         hand_over(in);
+}
+
+static struct inbound *next_to_resume(struct peers *p)
+{
+    p->any_waiting = false;
+    LIST_EACH(it, &p->inbounds) {
+        struct inbound *in = LIST_ENTRY(it, struct inbound, link);
+
+        p->any_waiting |= in->waiting;
+        if (in->waiting && !must_wait(in))
+            return in;
+    }
+    return NULL;
+}
+
+void inbounds_resume(struct peers *p)
+{
+    struct inbound *in;
+
+    while (p->any_waiting && (in = next_to_resume(p)) != NULL) { /* a request may close other connections */
+        in->waiting = false;
+        in->state = INBOUND_READING;
+        peer_link_pause(in->l, false);
+        on_complete(&in->http);
+    }
 }
 
 /* --- input ------------------------------------------------------------------------------------------------------------------------ */
@@ -672,28 +796,42 @@ static void on_input(struct peer_link *l, struct bytes bytes)
 
 static const struct peer_link_ops link_ops = {.input = on_input, .closed = on_closed};
 
-void inbound_accept(void *ctx, int fd)
+static struct inbound *new_inbound(struct peers *p, struct peer_link *l)
 {
-    struct peer_listener *pl = ctx;
-    struct peers *p = pl->p;
-    struct inbound *in;
+    struct inbound *in = mem_zalloc(sizeof *in);
 
-    if (p->inbound_count >= INBOUND_MAX) {
-        close(fd);
-        return;
-    }
-    in = mem_zalloc(sizeof *in);
     in->p = p;
+    in->l = l;
     in->since_ms = peers_now(p);
+    l->ops = &link_ops;
+    l->owner = in;
     http_reader_init(&in->http, false, &http_ops, in);
-    in->l = peer_link_accept(&p->links, fd, pl->secure, &link_ops, in);
-    if (in->l == NULL) {
-        mem_free(in);
-        return;
-    }
     list_add_tail(&p->inbounds, &in->link);
     peers_arm(p);
     p->inbound_count++;
+    return in;
+}
+
+void inbound_accept(void *ctx, int fd)
+{
+    struct peer_listener *pl = ctx;
+    struct peer_link *l;
+
+    if (pl->p->inbound_count >= INBOUND_MAX) {
+        close(fd);
+        return;
+    }
+    l = peer_link_accept(&pl->p->links, fd, pl->secure, &link_ops, NULL);
+    if (l != NULL)
+        new_inbound(pl->p, l);
+}
+
+void inbound_adopt(struct peer *peer, struct peer_link *l, struct bytes rest)
+{
+    struct inbound *in = new_inbound(peer->p, l);
+
+    in->dialled = peer->id;
+    feed(in, rest);
 }
 
 /* A connection that sends nothing while it should is closed, as etcd does it. */

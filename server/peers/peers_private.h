@@ -4,6 +4,7 @@
  *   peers_listen.c    accepted connections: checks, streams we write, requests for raft and for the handler
  *   peers_dial.c      the two streams that we read from each peer
  *   peers_request.c   requests of ours: POST /raft, probes, and what others ask for
+ *   peers_admission.c which process counts as a peer
  *
  * Whatever may be on the stack of a callback is not freed but buried: the graves are emptied when
  * the turn settles. */
@@ -34,6 +35,8 @@ enum {
     CLOCK_DIFFERENCE_MAX_MS = 1000,
     UNKNOWN_GRACE_MS = 2000, /* a new leader, or a member that starts, may not have applied the caller's addition yet */
     WHY_BYTES = 200,
+    CAPABILITIES_BYTES = 128,
+    PEERS_CONFIRMATION_BYTES = 32,
 };
 
 struct grave {
@@ -52,7 +55,7 @@ struct peer_endpoint {
     size_t url_count, url_at;
     struct list waiting; /* struct peer_call */
     struct list conns;   /* struct request_conn */
-    size_t waiting_count, conn_count, posts;
+    size_t waiting_count, conn_count, reversed_count, posts;
     size_t patient; /* calls with connections that are not urgent */
 };
 
@@ -91,12 +94,31 @@ struct peer {
     uint64_t keep_alive_at_ms, probe_at_ms;
     bool probing, clock_said;
     struct peer_stats stats;
-    char capabilities[128];
+    char capabilities[CAPABILITIES_BYTES];
     struct histogram *round_trips; /* NULL of a remote */
+    bool dial_fails;               /* our last new connection did not reach it */
+    bool cannot_dial_us;           /* it has said the same */
+    size_t offers;                 /* requests to reverse a connection that are under way */
+
+    struct admission admission;
+    struct admission_process settled; /* admission.current after the last event */
+    uint64_t settled_disconnects, met_ms, log_wait_at_ms;
+    size_t confirmations_asked; /* of it, and not answered yet */
+    char copy[3 * WHY_BYTES];   /* for peers_refused_copy() */
+    uint64_t copy_until_ms;
 };
 
 enum inbound_state { INBOUND_READING, INBOUND_HANDLED, INBOUND_STREAM, INBOUND_CLOSED };
-enum inbound_route { ROUTE_STREAM, ROUTE_POST, ROUTE_PROBING, ROUTE_UPLOAD, ROUTE_SERVER, ROUTE_OTHER };
+enum inbound_route {
+    ROUTE_STREAM,
+    ROUTE_POST,
+    ROUTE_PROBING,
+    ROUTE_UPLOAD,
+    ROUTE_CONFIRM,
+    ROUTE_REVERSE,
+    ROUTE_SERVER,
+    ROUTE_OTHER
+};
 
 struct inbound_request {
     struct peer_request request;
@@ -116,6 +138,10 @@ struct inbound {
     struct buf body, rest; /* rest: read while a request was with the handler */
     size_t body_max, discarded;
     uint64_t from;
+    struct admission_process caller; /* run 0: the request needs no admission */
+    uint64_t dialled;                /* the peer to which we opened this connection; 0: it was accepted */
+    bool introduced;                 /* peers_note_identity() has accepted the request */
+    bool waiting;                    /* INBOUND_HANDLED: for the caller's admission */
     bool feeding;
     int refused; /* status; 0: no */
     const char *refused_type, *refused_text;
@@ -138,7 +164,7 @@ struct peer_call {
     struct peer_endpoint *e;
     struct peers_request request; /* strings and body in `arena` */
     struct arena arena;
-    bool is_post;
+    bool is_post, reverses;
     bool at_most_once; /* not sent again after a connection broke */
     uint64_t tail_left;
     size_t tries;
@@ -155,6 +181,7 @@ struct request_conn {
     struct peer_call *call; /* NULL: idle */
     struct buf body;
     bool reused;    /* has answered before: the other side may have closed it meanwhile */
+    bool reversed;  /* the peer has opened it */
     bool answering; /* bytes of an answer came */
     uint64_t idle_since_ms;
 };
@@ -191,13 +218,27 @@ struct peers {
     struct list graves;
     struct net_flusher flusher;
     struct net_timer timer;
-    bool any_lost, any_down, say_removed, removed_said;
+    bool any_lost, any_down, any_waiting, say_removed, removed_said;
     bool recovered;     /* see peers_set_recovered() */
     bool say_recovered; /* with say_removed: the refusal had PEERS_RECOVERED */
 };
 
 /* peers_strangers.c: a stream was refused, as that of an unknown member or of another incarnation. */
 void peers_note_stranger(struct peers *p, uint64_t id, bool is_unknown, struct bytes urls);
+
+/* peers_admission.c. Up to peers_meet_by_probe(), `peer` may be NULL: an unknown caller has the run 0. */
+#define PEERS_COPY "this process is a copy of the member" /* part of the protocol */
+void peers_append_process(const struct peers *p, struct buf *out);
+struct admission_process peers_process_of(const struct peer *peer, const struct http_reader *h);
+enum admission_verdict peers_verdict(const struct peer *peer, const struct admission_process *process);
+/* `at_url`: it has responded on a new connection. May close the connections of the peer's other processes. */
+void peers_meet(struct peer *peer, const struct admission_process *process, bool at_url);
+/* The same for a probe or its response, whose identity nobody has checked. Returns the run; 0: it is not that peer. */
+uint64_t peers_meet_by_probe(struct peer *peer, const struct http_reader *h, bool at_url);
+bool peers_is_fencing(const struct peer *peer);
+bool peers_confirm(struct peers *p, struct bytes request, uint8_t out[PEERS_CONFIRMATION_BYTES]);
+void peers_note_copy(struct peer *peer, const struct inbound *in);
+void peers_admission_tick(struct peer *peer);
 
 /* peers.c */
 uint64_t peers_now(const struct peers *p);
@@ -211,6 +252,11 @@ void peers_we_are_removed(struct peers *p, struct bytes refusal);
 void peers_learn_remote(struct peers *p, uint64_t id, struct bytes urls);
 /* What `h` says about its sender; false: refused by the member. */
 bool peers_note_identity(struct peers *p, uint64_t id, const struct http_reader *h);
+void peers_note_admitted(struct peer *peer, const struct http_reader *h); /* after that: its run and capabilities */
+bool peers_deliver(struct peers *p, struct raft_message *m);              /* as peers_callbacks.receive */
+/* The header lines of a response to a stream or a probe of `peer`, which may be NULL; and their receiver's side. */
+void peers_append_response_headers(const struct peers *p, const struct peer *peer, struct buf *out);
+void peers_note_response(struct peer *peer, const struct http_reader *h);
 /* The header lines of a request to peer `to`; 0: to a URL. */
 void peers_append_headers(const struct peers *p, uint64_t to, struct buf *out);
 void peers_received(struct peer *peer, size_t bytes);
@@ -224,6 +270,9 @@ void peers_append_host(struct buf *out, const struct peer_url *url);
 /* peers_listen.c */
 void inbound_accept(void *ctx, int fd); /* ctx: struct peer_listener */
 void inbound_close(struct inbound *in, const char *why);
+/* Serves the requests of `peer` on a connection that we dialled. `rest` has been read already. */
+void inbound_adopt(struct peer *peer, struct peer_link *l, struct bytes rest);
+void inbounds_resume(struct peers *p); /* those that no longer wait for admission */
 void inbounds_tick(struct peers *p);
 void inbound_send(struct inbound *in, const struct raft_message *m);
 bool inbound_has_room(const struct inbound *in);
@@ -241,7 +290,10 @@ void endpoint_set_urls(struct peer_endpoint *e, struct peer_url *urls, size_t co
 void endpoint_deinit(struct peer_endpoint *e, const char *why);
 void endpoint_tick(struct peer_endpoint *e);
 void endpoint_close_conns(struct peer_endpoint *e);
-void endpoints_tick(struct peers *p); /* those of URLs alone */
+void endpoint_close_used(struct peer_endpoint *e); /* those that have responded before, or are reversed */
+bool endpoint_is_connected(const struct peer_endpoint *e);
+void endpoint_adopt(struct peer_endpoint *e, struct peer_link *l); /* the other end of inbound_adopt() */
+void endpoints_tick(struct peers *p);                              /* those of URLs alone */
 void endpoints_close(struct peers *p);
 void requests_deliver_failed(struct peers *p);
 /* Fetches more of the bodies that are sent piece by piece; true: there was some. */
@@ -249,5 +301,6 @@ bool requests_pull(struct peers *p);
 /* One message by POST /raft, or lost. */
 void request_post(struct peer *peer, const struct raft_message *m);
 void request_probe(struct peer *peer);
+void request_reversals(struct peer *peer); /* opens connections for a peer that cannot dial us */
 
 #endif

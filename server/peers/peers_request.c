@@ -2,7 +2,10 @@
  * a while. One to each peer is kept for good.
  *
  * A connection that has answered before may be closed by the other side just as we use it again:
- * such a call is tried once more on a new one. A peer with several URLs is tried at each. */
+ * such a call is tried once more on a new one. A peer with several URLs is tried at each.
+ *
+ * A peer that we cannot dial opens the connections itself, with POST /orlop/reverse. After the response the two ends
+ * swap roles. So every request works in both directions as long as either member can dial, as Raft's messages do. */
 #include <assert.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -116,6 +119,10 @@ static struct peer_call *drop_conn(struct request_conn *c)
     c->l = NULL;
     list_remove(&c->link);
     c->e->conn_count--;
+    c->e->reversed_count -= c->reversed;
+    if (c->e->peer != NULL && call != NULL && call->request.urgent && call->request.body.len == 0 && !c->reused &&
+        !c->answering)
+        c->e->peer->dial_fails = true;
     peers_bury(c->e->p, &c->grave, release_conn);
     return call;
 }
@@ -275,6 +282,9 @@ static void on_complete(struct http_reader *h)
 
     (void)peer_parse_hex(http_reader_header(h, "x-etcd-cluster-id"), &response.cluster_id);
     (void)peer_parse_hex(http_reader_header(h, "x-server-from"), &response.from);
+    response.run = peers_meet_by_probe(e->peer, h, !c->reused);
+    if (response.run != 0)
+        peers_note_response(e->peer, h);
     detach_call(c);
     e->posts -= call->is_post;
     if (keep) {
@@ -293,6 +303,15 @@ static void on_complete(struct http_reader *h)
         buf_deinit(&c->body);
 }
 
+static void on_reversed(struct request_conn *c, struct bytes rest)
+{
+    struct peer_link *l = c->l;
+
+    end_call(drop_conn(c), &(struct peers_response){.status = 204, .error = ""});
+    pump(c->e);
+    inbound_adopt(c->e->peer, l, rest);
+}
+
 static const struct http_reader_ops http_ops = {.head = on_head, .body = on_body};
 
 static void on_input(struct peer_link *l, struct bytes bytes)
@@ -301,7 +320,9 @@ static void on_input(struct peer_link *l, struct bytes bytes)
     struct peer_endpoint *e = c->e;
     const enum http_read result = c->call == NULL ? HTTP_READ_MALFORMED : http_reader_feed(&c->http, &bytes);
 
-    if (result == HTTP_READ_COMPLETE) {
+    if (result == HTTP_READ_COMPLETE && c->call->reverses && c->http.message.status == 204) {
+        on_reversed(c, bytes);
+    } else if (result == HTTP_READ_COMPLETE) {
         on_complete(&c->http);
     } else if (result != HTTP_READ_MORE && result != HTTP_READ_STOPPED && c->l == l) { /* unsolicited, or not HTTP */
         close_conn(c, "the response is not HTTP");
@@ -313,23 +334,31 @@ static const struct peer_link_ops link_ops = {.opened = on_opened, .input = on_i
 
 /* --- the queue ---------------------------------------------------------------------------------------------------------------------- */
 
+/* Something else may respond at the URL of a peer that we cannot dial. */
+static bool uses_reversed(const struct peer_endpoint *e)
+{
+    return e->reversed_count > 0 && e->peer->dial_fails;
+}
+
 static struct request_conn *idle_conn(struct peer_endpoint *e)
 {
     LIST_EACH(it, &e->conns) {
         struct request_conn *c = LIST_ENTRY(it, struct request_conn, link);
-        if (c->call == NULL && c->l->state == LINK_OPEN)
+        if (c->call == NULL && c->l->state == LINK_OPEN && c->reversed == uses_reversed(e))
             return c;
     }
     return NULL;
 }
 
-static struct request_conn *new_conn(struct peer_endpoint *e)
+static struct request_conn *new_conn(struct peer_endpoint *e, struct peer_link *l)
 {
     struct request_conn *c = mem_zalloc(sizeof *c);
 
     c->e = e;
     http_reader_init(&c->http, true, &http_ops, c);
-    c->l = peer_link_dial(&e->p->links, &e->urls[e->url_at], &link_ops, c);
+    c->l = l;
+    l->ops = &link_ops;
+    l->owner = c;
     list_add_tail(&e->conns, &c->link);
     e->conn_count++;
     return c;
@@ -369,12 +398,13 @@ static void pump(struct peer_endpoint *e)
     while (e->url_count > 0 && (call = next_call(e)) != NULL) {
         struct request_conn *c = call->request.own_connection ? NULL : idle_conn(e);
 
-        if (c == NULL && e->conn_count >= PEER_PARALLEL_MAX && !call->request.own_connection)
+        if (c == NULL && (uses_reversed(e) || e->conn_count - e->reversed_count >= PEER_PARALLEL_MAX) &&
+            !call->request.own_connection)
             return;
         list_remove(&call->link);
         e->waiting_count--;
         if (c == NULL) {
-            attach_call(new_conn(e), call);
+            attach_call(new_conn(e, peer_link_dial(&e->p->links, &e->urls[e->url_at], &link_ops, NULL)), call);
         } else {
             attach_call(c, call);
             write_call(c);
@@ -390,7 +420,7 @@ static void submit(struct peer_endpoint *e, struct peer_call *call)
         return;
     }
     e->posts += call->is_post;
-    list_add_tail(&e->waiting, &call->link);
+    list_add_tail(call->request.own_connection ? e->waiting.next : &e->waiting, &call->link); /* it waits for none */
     e->waiting_count++;
     pump(e);
 }
@@ -409,6 +439,32 @@ void endpoint_close_conns(struct peer_endpoint *e)
 {
     while (!list_empty(&e->conns))
         close_conn(LIST_ENTRY(e->conns.next, struct request_conn, link), "the connection was closed");
+}
+
+void endpoint_close_used(struct peer_endpoint *e)
+{
+    LIST_EACH_SAFE(it, next, &e->conns)
+        if (LIST_ENTRY(it, struct request_conn, link)->reused)
+            close_conn(LIST_ENTRY(it, struct request_conn, link), "the peer has restarted");
+}
+
+bool endpoint_is_connected(const struct peer_endpoint *e)
+{
+    LIST_EACH(it, &e->conns)
+        if (LIST_ENTRY(it, struct request_conn, link)->reused)
+            return true;
+    return false;
+}
+
+void endpoint_adopt(struct peer_endpoint *e, struct peer_link *l)
+{
+    struct request_conn *c = new_conn(e, l);
+
+    l->url = e->urls[0]; /* for the Host header */
+    c->reversed = c->reused = true;
+    c->idle_since_ms = peers_now(e->p);
+    e->reversed_count++;
+    pump(e);
 }
 
 void endpoint_set_urls(struct peer_endpoint *e, struct peer_url *urls, size_t count)
@@ -579,6 +635,45 @@ void request_post(struct peer *peer, const struct raft_message *m)
     call->at_most_once = m->type == RAFT_MSG_PROP || m->type == RAFT_MSG_TERM_PROP;
     buf_deinit(&body);
     submit(e, call);
+}
+
+/* --- connections for a peer that cannot dial --- */
+
+static void on_offered(void *ctx, const struct peers_response *response)
+{
+    struct posted *offer = ctx;
+    struct peer *peer = peers_find(offer->p, offer->id);
+
+    mem_free(offer);
+    if (peer == NULL)
+        return;
+    peer->offers -= peer->offers > 0;
+    peer->cannot_dial_us &= response->status == 204; /* until it says so again */
+}
+
+void request_reversals(struct peer *peer)
+{
+    size_t open = 0;
+
+    if (!peer->cannot_dial_us)
+        return;
+    LIST_EACH(it, &peer->p->inbounds)
+        open += LIST_ENTRY(it, struct inbound, link)->dialled == peer->id;
+    for (; open + peer->offers < PEER_PARALLEL_MAX; peer->offers++) {
+        struct posted *offer = mem_alloc(sizeof *offer);
+        struct peer_call *call = new_call(peer->p, &(struct peers_request){.method = "POST",
+                                                                           .path = "/orlop/reverse",
+                                                                           .timeout_ms = PROBE_TIMEOUT_MS,
+                                                                           .response_bytes_max = PROBE_BYTES_MAX,
+                                                                           .urgent = true,
+                                                                           .own_connection = true,
+                                                                           .done = on_offered,
+                                                                           .ctx = offer});
+
+        *offer = (struct posted){peer->p, peer->id};
+        call->reverses = true;
+        submit(&peer->endpoint, call);
+    }
 }
 
 /* --- probing ------------------------------------------------------------------------------------------------------------------------------------ */

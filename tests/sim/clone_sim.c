@@ -93,7 +93,8 @@ static struct raft_status status_of(const struct host *h)
 static void send_message(struct sim *s, const struct host *from, const struct raft_message *m)
 {
     EACH_HOST(to, s) {
-        if (to->id != m->to || !reaches(s, from, to) || !admits(from, to->id, to->run) || s->packet_count == PACKETS_MAX)
+        if (to->id != m->to || !reaches(s, from, to) || !admits(from, to->id, to->run) ||
+            s->packet_count == PACKETS_MAX)
             continue;
         s->packets[s->packet_count] = (struct packet){to, from->run, to->run, *m};
         s->packets[s->packet_count++].message.entries = raft_entries_share(m->entries.items, m->entries.count);
@@ -144,7 +145,8 @@ static void deliver(struct sim *s)
     const size_t count = s->packet_count;
 
     for (struct packet *p = s->packets; p < s->packets + count; p++) {
-        if (p->to->raft != NULL && p->to->run == p->to_run && admits(p->to, p->message.from, p->from_run) && !admission_drops(&p->to->peers[p->message.from], &p->message))
+        if (p->to->raft != NULL && p->to->run == p->to_run && admits(p->to, p->message.from, p->from_run) &&
+            !admission_drops(&p->to->peers[p->message.from], &p->message))
             step(s, p->to, (struct raft_event){.type = RAFT_RECEIVE, .message = &p->message});
         raft_message_deinit(&p->message);
     }

@@ -73,6 +73,8 @@ enum route_audit {
     X(RAFT_STREAMS, ON_PEER, "GET", "/raft/stream", EXACT, RAFT, NONE)                                                 \
     X(RAFT_STREAM, ON_PEER, "GET", "/raft/stream/", PREFIX, RAFT, NONE)                                                \
     X(RAFT_SNAPSHOT, ON_PEER, "POST", "/raft/snapshot", EXACT, RAFT, NONE)                                             \
+    X(RAFT_CONFIRM, ON_PEER, "POST", "/orlop/confirm", EXACT, RAFT, NONE)                                              \
+    X(RAFT_REVERSE, ON_PEER, "POST", "/orlop/reverse", EXACT, RAFT, NONE)                                              \
     X(RAFT_PROBING, ON_PEER, "", "/raft/probing", EXACT, ANYONE, NONE)                                                 \
     X(PEER_VERSION, ON_PEER, "GET", "/version", EXACT, ANYONE, NONE)                                                   \
     X(MEMBERS, ON_PEER, "GET", "/members", EXACT, ANYONE, NONE)                                                        \

@@ -1,0 +1,136 @@
+"""Clones, rolled-back disks and moved members. A paused process stands for one behind a partition."""
+import shutil
+from pathlib import Path
+
+from joining import doctor, expect_refusal, expect_whole, newcomer
+from testlib import RELEASES, Cluster, expect, expect_equal, free_port, released, served, test, until
+
+WAITS = "a member is back without entries that it had stored"
+
+
+def cluster_of(*flags, **options):
+    cluster = Cluster(*flags, **options).start()
+    cluster[0].put("key", "value")
+    return cluster
+
+
+def outdated_copy(cluster, member):
+    """At another address. The leader has seen the original acknowledge a later write."""
+    copy = newcomer(cluster, member.name)
+    member.stop()
+    shutil.copytree(member.data_dir, copy.data_dir)
+    member.start()
+    for _ in range(2):
+        member.put("later", "value")
+    return copy
+
+
+def await_log(member, words):
+    until(lambda: words in member.server.text(), f"{member.name} to log {words!r}")
+
+
+def refuse_and_register_a_copy(*flags):
+    cluster = cluster_of(*flags)
+    leader, original = cluster.leader(), cluster.followers()[0]
+    copy, member_id = outdated_copy(cluster, original), original.id()
+
+    def is_reported():
+        expect_refusal(copy, f"orlopctl member update {member_id:x}")
+        return any(original.peer_url.removeprefix("http://") in line and copy.peer_url in line for line in doctor(leader).stdout.splitlines())
+    until(is_reported, "doctor to name both addresses")
+    expect_whole(cluster)
+    original.stop()
+    expect_refusal(copy, "this data directory is a copy")
+    cluster.members[cluster.members.index(original)] = copy
+    leader.ctl("member", "update", f"{member_id:x}", f"--peer-urls={copy.peer_url}")
+    for member in cluster.running():
+        member.contents()  # it has applied the update
+    copy.start()
+    expect_whole(cluster)
+    expect(not Path(copy.data_dir, "member/peers.refused").exists(), "the refusal has outlived the move")
+    expect_refusal(original, "this data directory is a copy")
+
+
+@test
+def a_copy_stays_refused_until_its_url_is_registered():
+    refuse_and_register_a_copy()
+
+
+@test
+def auto_join_does_not_register_a_refused_copy():
+    refuse_and_register_a_copy("--auto-join")
+
+
+@test
+def a_copy_behind_a_partition_gives_no_quorum_even_to_a_restarted_member():
+    cluster = cluster_of()
+    leader, (original, other) = cluster.leader(), cluster.followers()
+    copy = outdated_copy(cluster, original)
+    leader.stop()
+    for member in original, other:
+        member.server.pause()
+    leader.launch()
+    copy.launch()
+    await_log(leader, WAITS)
+    expect("ready to serve" not in leader.server.text() + copy.server.text(), "the copy has formed a quorum")
+    for member in original, other:
+        member.server.resume()
+    expect_equal(copy.server.wait_exit(), 1, "the exit status of the copy")
+    expect_whole(cluster)
+
+
+@test
+def a_rolled_back_member_waits_for_the_third_voter():
+    cluster = cluster_of()
+    leader, (member, other) = cluster.leader(), cluster.followers()
+    copy = outdated_copy(cluster, member)
+    other.stop()
+    member.kill()
+    member.data_dir = copy.data_dir
+    member.launch()
+    await_log(leader, WAITS)
+    until(lambda: "which has lost log entries" in doctor(leader).stdout, "doctor to say why")
+    other.launch()
+    expect_whole(cluster)
+    expect("later" in member.contents(), "a write is lost")
+
+
+@test
+def members_that_were_rolled_back_together_heal():
+    cluster = cluster_of()
+    copies = [(member, outdated_copy(cluster, member)) for member in cluster]
+    cluster.stop()
+    for member, copy in copies:
+        member.data_dir = copy.data_dir
+    Path(cluster[0].data_dir, "member/peers.stored").write_text("corrupt")
+    expect_whole(cluster.start())
+
+
+@test
+def a_voter_of_the_last_release_does_not_hold_up_a_rolled_back_member():
+    cluster = Cluster()
+    cluster[2].program = f"{released(RELEASES[-1])}/orlop"
+    cluster.start()[0].put("key", "value")
+    cluster.transfer_leadership(cluster[0])
+    copy = outdated_copy(cluster, cluster[1])
+    cluster[1].data_dir = copy.data_dir
+    cluster[1].restart()
+    expect_whole(cluster)
+
+
+@test
+def a_leader_that_nobody_can_dial_serves_leases_and_snapshots():
+    cluster = cluster_of("--snapshot-count=10", "--snapshot-catchup-entries=1")
+    sound, moved, behind = cluster
+    behind.stop()
+    moved.listen_peer_url = f"http://127.0.0.1:{free_port()}"
+    moved.restart()  # it has lost nothing, so it needs no third voter
+    cluster.transfer_leadership(moved)
+    served(sound.url, "lease/grant", {"ID": 7, "TTL": 300})
+    expect("keepalived with TTL(300)" in sound.ctl("lease", "keep-alive", "--once", 7), "the lease is not renewed")
+    expect_equal(served(sound.url, "lease/timetolive", {"ID": 7})["grantedTTL"], "300", "the granted TTL")
+    for i in range(50):
+        sound.put("count", str(i))
+    expect_equal(behind.start().contents()["count"], "49", "the last write")
+    expect("reopened the database" in behind.server.text(), "it caught up without a snapshot")
+    expect(cluster.leader() is moved, "the leader has changed")
