@@ -126,7 +126,7 @@ bool verdict_check_proofs(const struct verdict_input *in, struct verdict *v)
     bool voters_are_proven = true;
 
     EACH_MEMBER(m, in) {
-        if (m->report != NULL && m->report->has_proofs == 0)
+        if (m->report == NULL ? m->is_up && !m->makes_no_report && !m->is_explained : m->report->has_proofs == 0)
             voters_are_proven &= m->is_learner;
         else if (m->report != NULL && !verdict_has_proofs(m))
             without = verdict_list(v, without, "", m->name);

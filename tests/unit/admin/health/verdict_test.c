@@ -158,7 +158,7 @@ Test(verdict, the_verdict_counts_the_failures_that_quorum_allows)
     } rows[] = {
         {"u", 0, VERDICT_GOOD},     {"uu", 0, VERDICT_GOOD},    {"uuu", 1, VERDICT_GOOD},    {"uuuu", 1, VERDICT_GOOD},
         {"uuuuu", 2, VERDICT_GOOD}, {"uuuud", 1, VERDICT_WARN}, {"uud", 0, VERDICT_WARN},    {"udd", 0, VERDICT_BAD},
-        {"uul", 0, VERDICT_GOOD},   {"udl", 0, VERDICT_BAD},    {"uue", 1, VERDICT_UNKNOWN}, {"uuf", 0, VERDICT_BAD},
+        {"uul", 0, VERDICT_GOOD},   {"udl", 0, VERDICT_BAD},    {"uue", 0, VERDICT_UNKNOWN}, {"uuf", 0, VERDICT_BAD},
     };
 
     for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
