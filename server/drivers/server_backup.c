@@ -34,7 +34,8 @@ static bool leads(const struct server_backup *b)
     struct raft_status raft;
 
     node_raft_status(b->node, &raft);
-    return (is_local(b) ? raft.leader != 0 : raft.role == RAFT_LEADER) && node_term(b->node) == raft.term;
+    return (is_local(b) ? raft.leader != 0 && b->space.may_write : raft.role == RAFT_LEADER) &&
+           node_term(b->node) == raft.term;
 }
 
 void server_backup_note(struct server_backup *b, struct backup_event e)
@@ -479,7 +480,8 @@ static struct backup_situation situation(const struct server_backup *b, const st
     else if (!f->leads)
         s.role = BACKUP_FOLLOWING;
     else if (backup_writer_copy_due(b->writer, UINT64_MAX))
-        s.role = backup_writer_copy_due(b->writer, f->now_ms) ? BACKUP_BASE_DUE : BACKUP_WRITING;
+        s.role = b->space.state.wants_base || backup_writer_copy_due(b->writer, f->now_ms) ? BACKUP_BASE_DUE
+                                                                                           : BACKUP_WRITING;
     return s;
 }
 
@@ -492,6 +494,7 @@ static void advance(struct server_backup *b)
     node_raft_status(b->node, &raft);
     now = facts(b, &raft);
     watch_cluster(b, now.applied);
+    server_backup_measure_space(b, &now);
     if (backup_writer_is_current(b->writer)) {
         server_backup_note(b, (struct backup_event){.kind = BACKUP_ON_CURRENT});
         server_backup_saw_target(b, l->target, backup_writer_id(b->writer));
@@ -563,6 +566,8 @@ err_t server_backup_open(const struct config *config, struct runtime *runtime, s
         err = backup_target_open(&access, &b->stop, report, report_size, &b->log.target);
     if (err == OK)
         err = backup_target_open(&access, &b->stop, report, report_size, &b->job.target);
+    if (err == OK && is_local(b))
+        err = target_file_open(config->backup_local_dir, &b->stop, &b->space.target);
     if (err == OK)
         *out = b;
     else
@@ -662,6 +667,7 @@ void server_backup_free(struct server_backup *b)
     backup_writer_free(b->writer);
     backup_target_close(b->log.target);
     backup_target_close(b->job.target);
+    backup_target_close(b->space.target);
     backup_keys_free(b->keys);
     mem_free(b);
 }
@@ -674,6 +680,7 @@ void server_backup_stats(const struct server_backup *b, struct server_backup_sta
     out->is_local = is_local(b);
     out->failing = verdict(b).failing;
     out->reason = verdict(b).reason;
+    server_backup_report_space(b, out);
     if (age_ms != BACKUP_AGE_UNKNOWN)
         out->age_seconds = age_ms / 1000;
     else

@@ -153,10 +153,10 @@ static err_t clean_up(struct server_backup *b)
                                  .cluster = j->copy.cluster,
                                  .writer = j->copy.writer,
                                  .now_unix_ms = j->copy.unix_ms,
-                                 .keep_ms = (uint64_t)b->config->backup_retention / 1000000,
+                                 .keep_ms = (uint64_t)b->config->backup_retention / 1000000 >> j->halvings,
                                  .copy_every_ms = (uint64_t)b->config->backup_copy_interval / 1000000 + COPY_POLL_MS +
                                                   (runtime_fresh_ns() / 1000000 - j->frozen_ms),
-                                 .keep_verified = b->config->backup_verify_interval != 0,
+                                 .keep_verified = b->config->backup_verify_interval != 0 && j->halvings == 0,
                                  .garbage = &j->garbage};
     err_t err = backup_first_start_end(j->target);
 
@@ -346,6 +346,8 @@ void server_backup_start_job(struct server_backup *b, struct backup_situation si
     j->verify_err = ERR_BUSY;
     j->report[0] = j->verify_report[0] = '\0';
     j->frozen_ms = situation.now_ms;
+    j->halvings = b->space.state.halvings;
+    b->space.state.wants_base &= j->plan.kind != BACKUP_JOB_BASE;
     j->copy = (struct backup_copy){.target = j->target,
                                    .cluster = b->store->booted.cluster_id,
                                    .writer = backup_writer_id(b->writer),

@@ -9,6 +9,7 @@
 #include "server/backup/health.h"
 #include "server/backup/memory.h"
 #include "server/backup/notes.h"
+#include "server/backup/space.h"
 #include "server/drivers/server_backup.h"
 
 struct log_step {
@@ -41,6 +42,7 @@ struct maintenance_job {
     uint64_t paused_bytes; /* how much a test restore had read at its last pause */
     struct backup_garbage garbage;
     uint64_t sample_cursor;
+    unsigned halvings; /* of the retention, as in struct backup_space */
 };
 
 struct state_files {
@@ -49,6 +51,14 @@ struct state_files {
     struct backup_memory memory; /* saved, or being saved */
     enum { FILES_IDLE, FILES_SAVING_ALARMS, FILES_SAVING_MEMORY } state;
     err_t err;
+};
+
+struct local_space {
+    struct backup_target *target; /* NULL: the backup is not local */
+    struct backup_space_facts facts;
+    struct backup_space state;
+    uint64_t measure_ms; /* UINT64_MAX: a pool thread has `target` and `facts` */
+    bool may_write;      /* false until the first measurement */
 };
 
 struct server_backup {
@@ -82,6 +92,7 @@ struct server_backup {
     struct log_step log;
     struct maintenance_job job;
     struct state_files files;
+    struct local_space space;
 };
 
 void server_backup_note(struct server_backup *b, struct backup_event e);
@@ -89,6 +100,10 @@ void server_backup_note(struct server_backup *b, struct backup_event e);
 void server_backup_saw_target(struct server_backup *b, const struct backup_target *t, uint64_t writer);
 void server_backup_forget_alarms(struct server_backup *b, const struct backup_alarms *noted);
 void server_backup_turn(void *ctx);
+
+/* server_backup_space.c */
+void server_backup_measure_space(struct server_backup *b, const struct backup_facts *f); /* if that is due */
+void server_backup_report_space(const struct server_backup *b, struct server_backup_stats *out);
 
 /* Starts the maintenance job that is due, if none runs. */
 void server_backup_start_job(struct server_backup *b, struct backup_situation situation);

@@ -3,7 +3,7 @@ import json
 from pathlib import Path
 
 from servers import Host, cluster, token_in
-from testlib import ORLOPUTL, attempt, expect, expect_equal, folder, run, start_s3, test, until, wait_backed_up
+from testlib import ORLOPUTL, attempt, expect, expect_equal, folder, preloaded, run, start_s3, test, until, wait_backed_up
 
 
 def put(host, key, value):
@@ -59,3 +59,31 @@ def every_member_keeps_an_encrypted_backup_of_its_own():
         wait_backed_up(target, revision)
         expect(attempt(ORLOPUTL, "backup", "dump", f"--target={target}").returncode != 0, "it needs no key")
         expect('"k"' in run(ORLOPUTL, "backup", "dump", f"--target={target}", f"--backup-key-file={host.files}/backup.key"), "no key k")
+
+
+FREE_SPACE = """
+#define _GNU_SOURCE
+#include <dlfcn.h>
+#include <string.h>
+#include <sys/statvfs.h>
+#include <unistd.h>
+int statvfs64(const char *path, struct statvfs64 *out) {
+    int result = ((int (*)(const char *, struct statvfs64 *))dlsym(RTLD_NEXT, "statvfs64"))(path, out);
+    if (strstr(path, "/backup") != NULL && access(FULL, F_OK) == 0)
+        out->f_bavail = (100 << 20) / out->f_frsize;
+    return result;
+}
+"""
+
+
+@test
+def the_local_backup_pauses_before_the_disk_is_full():
+    a, full = Host("a").set_up("init"), Path(folder(), "full")
+    backup = a.data.with_name("backup")
+    full.touch()
+    a.env = preloaded(FREE_SPACE, FULL=str(full))
+    revision = put(a.start(), "k", "v")
+    until(lambda: any("paused" in text for text in a.findings()), "doctor to report the pause")
+    expect_equal(list(backup.iterdir()), [], "the files of the backup")
+    full.unlink()
+    wait_backed_up(f"file://{backup}", revision)
