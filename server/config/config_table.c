@@ -291,7 +291,7 @@ const struct config_flag config_table[] = {
     OPERATION("logger", TYPE_STR, logger, "zap", false, "Only 'zap' is supported."),
     OPERATION("enable-log-rotation", TYPE_BOOL, enable_log_rotation, "false", false,
               "Rotate the log file; --log-outputs must name exactly one file. logrotate also works, and needs no "
-              "signal: a file that is renamed or deleted is recreated within a second of the next line."),
+              "signal: a file that is renamed or deleted is recreated for the next line."),
     OPERATION("log-rotation-config-json", TYPE_STR, log_rotation_config_json,
               "{\"maxsize\": 100, \"maxage\": 0, \"maxbackups\": 0, \"localtime\": false, \"compress\": false}", false,
               "Log rotation settings as JSON: maxsize in MB, maxage in days, maxbackups, localtime, compress."),

@@ -13,13 +13,14 @@
 #include "base/os/thread.h"
 #include "server/log/log_file.h"
 
-enum { BUFFER_BYTES_MAX = 2 << 20, GATHER_US = 5000 };
+enum { BUFFER_BYTES_MAX = 2 << 20, GATHER_US = 5000, RETRY_MS = 1000 };
 
 struct audit_log {
     struct log_file *file;
     struct logger *logger;
     pthread_t thread;
     _Atomic uint64_t lost;
+    atomic_bool is_failing;
     pthread_mutex_t lock; /* guards the rest */
     pthread_cond_t wake;
     struct buf lines;
@@ -95,6 +96,19 @@ static void report_lost(struct writer *w)
     buf_deinit(&line);
 }
 
+/* While the file takes no lines, the writer retries every second, so that it notices the end of the fault. */
+static void wait_for_lines(struct audit_log *l)
+{
+    const struct timespec retry = clock_deadline(RETRY_MS);
+
+    while (l->lines.len == 0 && !l->stops) {
+        if (!l->is_failing)
+            pthread_cond_wait(&l->wake, &l->lock);
+        else if (pthread_cond_timedwait(&l->wake, &l->lock, &retry) != 0)
+            return;
+    }
+}
+
 static void *run(void *log)
 {
     struct audit_log *l = log;
@@ -105,8 +119,7 @@ static void *run(void *log)
         struct buf lines;
 
         pthread_mutex_lock(&l->lock);
-        while (l->lines.len == 0 && !l->stops)
-            pthread_cond_wait(&l->wake, &l->lock);
+        wait_for_lines(l);
         lines = buf_take(&l->lines);
         count = l->count;
         w.lost += l->dropped;
@@ -117,6 +130,7 @@ static void *run(void *log)
         w.lost += count;
         l->lost += count;
         report_lost(&w);
+        l->is_failing = w.lost > 0;
         buf_deinit(&lines);
         usleep(GATHER_US);
     }
@@ -167,6 +181,11 @@ err_t audit_log_open(const char *path, struct logger *logger, char *report, size
 uint64_t audit_log_lost(const struct audit_log *l)
 {
     return l == NULL ? 0 : l->lost;
+}
+
+bool audit_log_is_failing(const struct audit_log *l)
+{
+    return l != NULL && l->is_failing;
 }
 
 void audit_log_close(struct audit_log *l)

@@ -14,7 +14,8 @@ MUST_CHECK err_t audit_log_open(const char *path, struct logger *logger, char *r
                                 struct audit_log **out);
 /* Any thread. `log` is a struct audit_log. `object` is a JSON object with at least one member; the time is added. */
 void audit_log_write(void *log, struct bytes object);
-uint64_t audit_log_lost(const struct audit_log *l); /* lines so far; NULL is fine */
-void audit_log_close(struct audit_log *l);          /* writes what is buffered; NULL is fine */
+uint64_t audit_log_lost(const struct audit_log *l);   /* lines so far; NULL is fine */
+bool audit_log_is_failing(const struct audit_log *l); /* the file takes no lines now; NULL is fine */
+void audit_log_close(struct audit_log *l);            /* writes what is buffered; NULL is fine */
 
 #endif

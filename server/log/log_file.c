@@ -23,7 +23,6 @@ struct log_file {
     mode_t mode; /* of the first file; 0: not known yet */
     uint64_t bytes;
     int fd;          /* -1 when it could not be opened again; lines are lost then */
-    time_t looked;   /* when the name was last seen to lead to `fd` */
     int64_t boot_ms; /* clock_offset_ms() at the open */
     bool cleaning;
     pthread_t cleaner;
@@ -246,17 +245,14 @@ static void use(struct log_file *f, int fd)
 }
 
 /* Whoever rotates logs renames the file and expects a new one under the old name. One that may not
- * be opened leaves us with what we have, unless that is deleted: lines in it would be lost silently. */
+ * be opened leaves us with what we have, unless that is deleted: lines in it would be lost silently.
+ * This runs before every write, because the renamed file may be compressed and deleted at once. */
 static void follow_name(struct log_file *f)
 {
-    time_t now = clock_unix_s();
     struct stat named, ours;
     const bool is_open = f->fd >= 0 && fstat(f->fd, &ours) == 0, is_deleted = is_open && ours.st_nlink == 0;
     int fd;
 
-    if (now == f->looked && !is_deleted)
-        return;
-    f->looked = now;
     if (is_open && stat(f->path, &named) == 0 && named.st_ino == ours.st_ino && named.st_dev == ours.st_dev)
         return;
     fd = open_path(f);
