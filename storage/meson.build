@@ -48,6 +48,7 @@ storage_sources = files(
     'kv/kv_visit.c',
     'kv/kv_work.c',
     'snapshot/kv_swap.c',
+    'rocksdb/kv_scrub.c',
     'rocksdb/kv_table_blocks.c',
     'rocksdb/kv_table_file.c',
     'rocksdb/kv_table_list.c',

@@ -16,7 +16,8 @@
 struct disk;
 struct disk_file;
 
-enum { DISK_CREATE = 1, DISK_EXCLUSIVE = 2, DISK_READ_ONLY = 4, DISK_NO_READ_AHEAD = 8 };
+/* DISK_UNCACHED, with DISK_READ_ONLY: reads bypass the page cache where the file system allows that. */
+enum { DISK_CREATE = 1, DISK_EXCLUSIVE = 2, DISK_READ_ONLY = 4, DISK_NO_READ_AHEAD = 8, DISK_UNCACHED = 16 };
 
 struct disk_ops {
     /* Regular files only: ERR_IS_DIRECTORY, ERR_NOT_REGULAR. */

@@ -18,6 +18,7 @@
 #include <unistd.h>
 
 #include "base/mem.h"
+#include "base/min.h"
 
 enum { WHY_MAX = 512 };
 #define SYNC "sync" /* what comes too late for ERR_NO_SPACE */
@@ -33,6 +34,7 @@ struct posix_disk {
 
 struct disk_file {
     int fd;
+    bool is_direct;
 };
 
 /* Parts per system call; well below IOV_MAX, and it bounds the stack. */
@@ -125,6 +127,7 @@ static err_t open_file(struct disk *d, const char *path, int flags, struct disk_
         (void)posix_fadvise(fd, 0, 0, POSIX_FADV_RANDOM);
     *out = mem_zalloc(sizeof **out);
     (*out)->fd = fd;
+    (*out)->is_direct = (flags & DISK_UNCACHED) != 0 && fcntl(fd, F_SETFL, O_DIRECT) == 0;
     return OK;
 }
 
@@ -145,12 +148,42 @@ static err_t file_size(struct disk *d, struct disk_file *f, uint64_t *bytes)
     return OK;
 }
 
+/* O_DIRECT needs an aligned buffer, offset and length. Returns as pread() does. */
+static ssize_t read_direct(int fd, void *out, size_t len, uint64_t at)
+{
+    enum { ALIGN = 4096 };
+    const size_t head = (size_t)(at % ALIGN), whole = (head + len + ALIGN - 1) / ALIGN * ALIGN;
+    uint8_t *memory = mem_alloc(whole + ALIGN), *aligned = memory + -(uintptr_t)memory % ALIGN;
+    ssize_t n = pread(fd, aligned, whole, (off_t)(at - head));
+    const int number = errno;
+
+    if (n > 0) {
+        n = (ssize_t)min_size((size_t)n - min_size((size_t)n, head), len);
+        memcpy(out, aligned + head, (size_t)n);
+    }
+    mem_free(memory);
+    errno = number;
+    return n;
+}
+
+static ssize_t read_some(struct disk_file *f, void *out, size_t len, uint64_t at)
+{
+    if (f->is_direct) {
+        const ssize_t n = read_direct(f->fd, out, len, at);
+
+        if (n >= 0 || errno != EINVAL)
+            return n;
+        f->is_direct = fcntl(f->fd, F_SETFL, 0) != 0; /* the file system has accepted the flag, but not the read */
+    }
+    return pread(f->fd, out, len, (off_t)at);
+}
+
 static err_t read_file(struct disk *d, struct disk_file *f, uint64_t at, void *out, size_t len, size_t *got)
 {
     size_t done = 0;
 
     while (done < len) {
-        ssize_t n = pread(f->fd, (uint8_t *)out + done, len - done, (off_t)(at + done));
+        ssize_t n = read_some(f, (uint8_t *)out + done, len - done, at + done);
 
         if (n < 0 && errno == EINTR)
             continue;
