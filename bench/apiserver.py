@@ -80,8 +80,8 @@ def await_ready(process: subprocess.Popen[bytes], port: int, trust: ssl.SSLConte
 
 
 class ApiServer:
-    def __init__(self, stores: Sequence[Server], directory: str) -> None:
-        built = subprocess.check_output([os.path.join(ROOT, "tests/kubernetes/build"), "controlplane", "1.38"], text=True)
+    def __init__(self, stores: Sequence[Server], directory: str, version: str) -> None:
+        built = subprocess.check_output([os.path.join(ROOT, "tests/kubernetes/build"), "controlplane", version], text=True)
         ca, cert, key = certificates(directory)
         self.port, self.trust, self.log = free_port(), ssl.create_default_context(cafile=ca), os.path.join(directory, "log")
         self.trust.load_cert_chain(cert, key)
@@ -106,9 +106,9 @@ class ApiServer:
 
 
 @contextlib.contextmanager
-def api_server(stores: Sequence[Server], *flags: str) -> Iterator[ApiServer]:
+def api_server(stores: Sequence[Server], *flags: str, version: str = "1.38") -> Iterator[ApiServer]:
     with scratch() as directory:
-        api = ApiServer(stores, directory)
+        api = ApiServer(stores, directory, version)
         api.command += flags
         try:
             api.start()

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <sys/random.h>
 
+#include "admin/managed/managed_dir.h"
 #include "base/mem.h"
 #include "base/min.h"
 #include "base/os/clock.h"
@@ -10,6 +11,8 @@
 #include "server/auth/jwt.h"
 #include "server/auth/password.h"
 #include "server/dashboard/slow_calls.h"
+#include "server/drivers/health/outcomes.h"
+#include "server/drivers/health/server_scrub.h"
 #include "server/drivers/ignored_flags.h"
 #include "server/drivers/io_loops.h"
 #include "server/drivers/server_auto_join.h"
@@ -22,6 +25,8 @@
 #include "server/drivers/server_recover.h"
 #include "server/drivers/server_usage.h"
 #include "server/log/audit_log.h"
+#include "server/metrics/process_stats.h"
+#include "server/net/conn/connection_memory.h"
 #include "server/net/grpc/embedded_calls.h"
 #include "server/node/node_checkpoint.h"
 #include "server/node/witness/node_witness.h"
@@ -55,6 +60,10 @@ struct server {
     struct runtime *runtime;
     struct memory_account clients;
     struct client_accounts *accounts;
+    struct connection_memory connections;
+    struct client_certificates *certificates;
+    struct outcomes outcomes;
+    struct server_scrub *scrub;
     struct server_store store;
     struct node *node; /* exists whenever the loop runs */
     struct rpc_server *rpc;
@@ -236,11 +245,24 @@ static void timer_fired(void *ctx)
     runtime_wake(s->runtime);
 }
 
+static struct listener_load highest_load(const struct server *s)
+{
+    struct listener_load highest = {0};
+
+    for (size_t i = 0; i < s->served_count && !s->stopping; i++) {
+        const struct listener_load load = listener_load(s->served[i].listener);
+
+        highest = load.connections > highest.connections ? load : highest;
+    }
+    return highest;
+}
+
 static void sample_dashboard(void *ctx)
 {
     struct server *s = ctx;
 
     client_accounts_sample(s->accounts, runtime_now_ms(s->runtime), s->logger);
+    outcomes_sample(&s->outcomes, runtime_now_ms(s->runtime), highest_load(s));
     server_http_sample(s->http);
     runtime_timer_set(s->sample_timer, runtime_now_ms(s->runtime) + SERVER_HTTP_SAMPLE_MS);
 }
@@ -439,9 +461,16 @@ static const char *refuses_clients(void *ctx)
     if (memory_is_over(&s->clients))
         return "open calls, watchers and leases have used up their share of --memory-budget";
     for (size_t i = 0; i < s->served_count && !s->stopping; i++)
-        if (listener_is_full(s->served[i].listener))
+        if (listener_refuses(s->served[i].listener))
             return "the connection limit is reached, which follows from --memory-budget and the open file limit";
     return NULL;
+}
+
+static err_t probe_disk(void *ctx, bool syncs)
+{
+    const struct server *s = ctx;
+
+    return data_dir_probe(s->store.dir, syncs);
 }
 
 static void checked(void *ctx, bool differs)
@@ -747,6 +776,7 @@ static err_t start_node(struct server *s, bool reopened)
         .knows = member_knows,
         .may_be_copy = may_be_copy,
         .refuses_clients = refuses_clients,
+        .probe_disk = probe_disk,
         .fresh_ms = fresh_ms,
         .wall_ms = wall_ms,
         .removed = removed_from_cluster,
@@ -788,7 +818,8 @@ static struct net_memory net_memory_of(struct server *s, const struct config *c)
 {
     const struct memory_shares memory = config_memory(c);
 
-    return (struct net_memory){memory.requests, memory.responses, &s->clients, s->accounts};
+    return (struct net_memory){memory.requests, memory.responses, &s->clients,
+                               s->accounts,     &s->connections,  s->certificates};
 }
 
 /* An embedding program brings its own publisher, which outlives restarts of the member. */
@@ -915,6 +946,10 @@ err_t server_open(const struct server_options *o, char *report, size_t report_si
     s->shared_ca = (struct shared_ca){.config = c, .logger = s->logger};
     s->clients.limit = (int64_t)config_memory(c).clients;
     s->accounts = client_accounts_new();
+    s->connections = (struct connection_memory){.guaranteed_bytes = (int64_t)config_memory(c).connections,
+                                                .budget_bytes = c->memory_budget_bytes,
+                                                .resident_bytes = process_stats_resident_bytes};
+    s->certificates = client_certificates_new(s->logger, *c->managed_dir == '\0' ? NULL : managed_renews);
     runtime.memory = net_memory_of(s, c);
     s->stop.run = stop_asked;
     open_publisher(s);
@@ -940,6 +975,10 @@ static void start_services(struct server *s)
 
     rpc_server_attach(s->rpc, s->node);
     server_http_attach(s->http, s->node, s->rpc, &s->store);
+    s->outcomes = (struct outcomes){
+        .accounts = s->accounts, .certificates = s->certificates, .audit = s->audit, .logger = s->logger};
+    s->scrub = server_scrub_new(s->runtime, s->node, &s->store, s->logger);
+    server_http_attach_health(s->http, &s->outcomes, server_scrub_status(s->scrub));
     server_http_attach_peers(s->http, transport);
     s->counting = server_usage_start(
         &(struct server_usage_options){s->usage, s->quotas, s->runtime, s->node, s->store.booted.store, s->logger});
@@ -1044,6 +1083,7 @@ void server_close(struct server *s)
     io_loops_stop(s->loops);
     if (s->publisher != NULL)
         publisher_detach(s->publisher);
+    server_scrub_stop(s->scrub);
     server_check_stop(s->check);
     server_auto_join_stop(s->auto_join);
     server_managed_stop(s->managed);
@@ -1054,6 +1094,7 @@ void server_close(struct server *s)
     io_loops_free(s->loops);
     if (s->node != NULL)
         node_stop(s->node); /* responds to waiting requests, while the services still exist */
+    server_scrub_free(s->scrub);
     server_check_free(s->check);
     server_auto_join_free(s->auto_join);
     server_managed_free(s->managed);
@@ -1066,6 +1107,7 @@ void server_close(struct server *s)
     server_store_close(&s->store, clean);
     usage_free(s->usage);
     prefix_quotas_free(s->quotas);
+    client_certificates_free(s->certificates);
     client_accounts_free(s->accounts);
     audit_log_close(s->audit);
     slow_calls_free(s->slow);

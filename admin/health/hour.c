@@ -80,13 +80,25 @@ void hour_note(struct hour *h, uint64_t now_ms, const struct hour_counts *now)
     h->at_ms = now_ms;
 }
 
+/* Too few fsyncs for a quantile still prove a slow disk if several took very long. */
+static bool has_very_slow_syncs(const struct hour_buckets *now, const struct hour_buckets *before)
+{
+    enum { VERY_SLOW_NS = 500 * 1000 * 1000, COUNT_MIN = 3 };
+    uint64_t count = 0;
+
+    for (size_t i = 1; i <= now->like->buckets; i++)
+        if (now->like->first << (i - 1) >= VERY_SLOW_NS)
+            count += now->counts[i] - before->counts[i];
+    return count >= COUNT_MIN;
+}
+
 int64_t hour_sync_p99_us(const struct hour *h, const struct histogram *syncs)
 {
     struct hour_buckets now = {0};
     float ms;
 
     hour_add(&now, syncs);
-    ms = quantile_ms(&now, &h->syncs[0], 0.99, HOUR_SYNCS_MIN);
+    ms = quantile_ms(&now, &h->syncs[0], 0.99, has_very_slow_syncs(&now, &h->syncs[0]) ? 1 : HOUR_SYNCS_MIN);
     return ms < 0 ? -1 : (int64_t)(ms * 1000);
 }
 

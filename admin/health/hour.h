@@ -54,7 +54,8 @@ void hour_note(struct hour *h, uint64_t now_ms, const struct hour_counts *now);
 /* Adds a finished sample, in a ring that does not use hour_note(). Values below 0 are unknown. */
 void hour_push(struct hour *h, const struct hour_sample *s);
 bool hour_newest(const struct hour *h, struct hour_sample *out); /* false: there is none yet */
-/* The p99 fsync latency of the last five to ten minutes; -1: there were fewer than HOUR_SYNCS_MIN. */
+/* The p99 fsync latency of the last five to ten minutes; -1: there were fewer than HOUR_SYNCS_MIN, and hardly any
+ * very slow ones. */
 int64_t hour_sync_p99_us(const struct hour *h, const struct histogram *syncs);
 /* An object of lists, oldest sample first: "writes": [1.5, ...], "write_p50": [2.1, null, ...],
  * "write_p99", ... */

@@ -27,6 +27,10 @@ static const struct field report_fields[] = {
     R(urls_pending), R(has_witness), R(one_copy), R(lacks_writes), R(witness_age_s), R(free_inodes),
     R(quota_left_s), R(disk_left_s), R(has_proofs), R(compacts_at_quota), R(prefix_quota_percent),
     R(has_uncounted_prefixes),
+    R(expiring_clients), R(expiring_client_left_s), R(connections), R(connections_percent),
+    R(advertises_foreign_address), R(tables_verified_age_s), R(tables_damaged),
+    R(client_crl.count), R(client_crl.hash), R(peer_crl.count), R(peer_crl.hash), R(delays.count), R(delays.age_s),
+    R(refusals.count), R(refusals.age_s), R(lost_audit_lines.count), R(lost_audit_lines.age_s),
 };
 static const struct field link_fields[] = {L(connected), L(silent_s), L(lag), L(data), L(unconfirmed)};
 static const struct field proof_fields[] = {P(age_ms), P(took_ms)};
@@ -85,12 +89,12 @@ static void encode_proofs(const struct report_proof *proofs, const char *const *
     json_end_object(out);
 }
 
-static void encode_certificates(const struct report *r, struct buf *out)
+static void encode_certificates(const char *name, const int64_t values[REPORT_CERTIFICATES], struct buf *out)
 {
-    json_begin_object(out, "certificate_left_s");
+    json_begin_object(out, name);
     for (size_t i = 0; i < REPORT_CERTIFICATES; i++)
-        if (r->certificate_left_s[i] != REPORT_UNKNOWN)
-            json_write_int(out, report_certificate_flags[i], r->certificate_left_s[i]);
+        if (values[i] != REPORT_UNKNOWN)
+            json_write_int(out, report_certificate_flags[i], values[i]);
     json_end_object(out);
 }
 
@@ -98,13 +102,18 @@ void report_encode(const struct report *r, struct buf *out)
 {
     json_begin_object(out, NULL);
     json_write_text(out, "version", r->version);
+    json_write_hex(out, "member_id", r->member_id);
     encode_fields(r, report_fields, ARRAY_LEN(report_fields), out);
     encode_text("backup_reason", r->backup_reason, out);
     encode_text("witness_problem", r->witness_problem, out);
     encode_text("refused_copy", r->refused_copy, out);
     encode_text("start_problem", r->start_problem, out);
+    encode_text("expiring_client", r->expiring_client, out);
+    encode_text("disk_problem", r->disk_problem, out);
+    encode_text("tables_problem", r->tables_problem, out);
     encode_proofs(r->proofs, report_own_proof_names, REPORT_OWN_PROOFS, out);
-    encode_certificates(r, out);
+    encode_certificates("certificate_left_s", r->certificate_left_s, out);
+    encode_certificates("certificate_lifetime_s", r->certificate_lifetime_s, out);
     if (r->has_sample) {
         encode_floats("per_1000_s", r->sample.per_second, HOUR_COUNTERS, out);
         encode_floats("p50_us", r->sample.median_ms, HOUR_TIMES, out);
@@ -158,9 +167,12 @@ static void decode_proofs(const struct json_object *json, const char *const *nam
 
 static void decode_certificates(const struct json_object *json, struct report *out)
 {
-    for (size_t i = 0; i < REPORT_CERTIFICATES; i++)
-        out->certificate_left_s[i] =
-            number_of(json_get(json_get(json, "certificate_left_s"), report_certificate_flags[i]));
+    for (size_t i = 0; i < REPORT_CERTIFICATES; i++) {
+        const char *flag = report_certificate_flags[i];
+
+        out->certificate_left_s[i] = number_of(json_get(json_get(json, "certificate_left_s"), flag));
+        out->certificate_lifetime_s[i] = number_of(json_get(json_get(json, "certificate_lifetime_s"), flag));
+    }
 }
 
 void report_init(struct report *r)
@@ -223,6 +235,10 @@ bool report_decode(struct bytes json, struct report *out)
         decode_text(root, "witness_problem", out->witness_problem, sizeof out->witness_problem);
         decode_text(root, "refused_copy", out->refused_copy, sizeof out->refused_copy);
         decode_text(root, "start_problem", out->start_problem, sizeof out->start_problem);
+        decode_text(root, "expiring_client", out->expiring_client, sizeof out->expiring_client);
+        decode_text(root, "disk_problem", out->disk_problem, sizeof out->disk_problem);
+        decode_text(root, "tables_problem", out->tables_problem, sizeof out->tables_problem);
+        out->member_id = strtoull(json_as_text(json_get(root, "member_id")) ?: "", NULL, 16);
         decode_proofs(root, report_own_proof_names, REPORT_OWN_PROOFS, out->proofs);
         decode_certificates(root, out);
         out->has_sample = decode_floats(root, "per_1000_s", out->sample.per_second, HOUR_COUNTERS) &&

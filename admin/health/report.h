@@ -1,7 +1,7 @@
 /* report -- what a member knows about its own health: POST /orlop/status on the peer port, GET on the client port.
  *
  * Both ports may be open to callers without credentials. A report therefore never holds a key, a prefix, a user, a
- * client address or a token.
+ * client address or a token. The one exception, `expiring_client`, is only for callers who may list the clients.
  *
  * It is a JSON object. A reader ignores unknown fields and takes missing ones as unknown, so fields can be added.
  * Times are durations, so the members' clocks need not agree. */
@@ -37,6 +37,14 @@ struct report_proof {
     char error[REPORT_ERROR_BYTES]; /* why attempts have kept failing since; empty: they have not */
 };
 
+struct report_recent {    /* failures of one kind (recent.h) */
+    int64_t count, age_s; /* the age of the last one */
+};
+
+struct report_revoked { /* the serial numbers in a CRL; unknown if that port verifies no certificates */
+    int64_t count, hash;
+};
+
 struct report_link { /* the sender's view of another member */
     uint64_t id;
     int64_t connected;
@@ -49,6 +57,7 @@ struct report_link { /* the sender's view of another member */
 
 struct report {
     char version[REPORT_VERSION_BYTES];
+    uint64_t member_id; /* 0: unknown */
     int64_t uptime_s, memory_bytes, open_files, open_files_max, has_leader, is_leader;
     int64_t db_bytes, quota_bytes, disk_free_bytes, disk_full, disk_hangs, fsync_p99_us;
     int64_t wal_disk_free_bytes;       /* only if the WAL is on another file system */
@@ -58,9 +67,20 @@ struct report {
         has_proofs; /* 1 from release 0.5.0 on; 0: set by a reader that got no response. Only with 1 do proofs mean anything */
     struct report_proof proofs[REPORT_OWN_PROOFS];
     int64_t certificate_left_s[REPORT_CERTIFICATES]; /* 0: it has expired; unknown: that file is not in use */
-    char start_problem[REPORT_REASON_BYTES];         /* which changed files a start could not load; may be empty */
-    int64_t prefix_quota_percent;                    /* used by the fullest prefix */
-    int64_t has_uncounted_prefixes;                  /* the quota rules match too many */
+    int64_t certificate_lifetime_s[REPORT_CERTIFICATES];
+    struct report_revoked client_crl, peer_crl;
+    int64_t expiring_clients, expiring_client_left_s; /* clients whose certificates end soon, and the first of them */
+    char expiring_client[REPORT_ERROR_BYTES];         /* its name and host; may be empty */
+    struct report_recent delays, refusals, lost_audit_lines;
+    int64_t connections, connections_percent; /* of the limit */
+    int64_t advertises_foreign_address;       /* a client URL has an IP address that its host does not have */
+    char disk_problem[REPORT_ERROR_BYTES];    /* why its disk takes no writes, other than for space; may be empty */
+    int64_t tables_verified_age_s;            /* since the last full pass over the table files began */
+    int64_t tables_damaged;
+    char tables_problem[REPORT_ERROR_BYTES]; /* why the present pass cannot continue; may be empty */
+    char start_problem[REPORT_REASON_BYTES]; /* which changed files a start could not load; may be empty */
+    int64_t prefix_quota_percent;            /* used by the fullest prefix */
+    int64_t has_uncounted_prefixes;          /* the quota rules match too many */
     int64_t watchers, slow_watchers;
     int64_t other_history_peers;            /* callers with this cluster's ID but other data */
     char refused_copy[REPORT_REASON_BYTES]; /* a recent second process of another member; may be empty */

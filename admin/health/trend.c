@@ -2,6 +2,8 @@
 
 #include <string.h>
 
+enum { BURST_BLOCK_S = 60, DISK_BYTES_PER_BYTE_MAX = 8 };
+
 static const struct {
     uint64_t block_s;
     double horizon_s;
@@ -36,13 +38,15 @@ static double slowest_rate(const struct trend_scale *s)
     return slowest;
 }
 
-int64_t trend_left_s(const struct trend *t)
+int64_t trend_left_s(const struct trend *t, const struct trend *own)
 {
     for (size_t i = 0; i < TREND_SCALES; i++) {
         const struct trend_scale *s = &t->scales[i];
         const double rate = s->count > TREND_BLOCKS && t->room < s->blocks[TREND_BLOCKS].least ? slowest_rate(s) : 0;
 
-        if (rate > 0 && t->room > 0 && (double)t->room / rate <= scales[i].horizon_s)
+        if (rate <= 0 || t->room <= 0 || (double)t->room / rate > scales[i].horizon_s)
+            continue;
+        if (scales[i].block_s > BURST_BLOCK_S || slowest_rate(&own->scales[i]) * DISK_BYTES_PER_BYTE_MAX >= rate)
             return (int64_t)((double)t->room / rate);
     }
     return -1;

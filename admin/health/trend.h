@@ -23,6 +23,8 @@ struct trend { /* zeroed: no sample yet */
 };
 
 void trend_note(struct trend *t, uint64_t now_ms, int64_t room); /* every few seconds */
-int64_t trend_left_s(const struct trend *t);                     /* -1: no end within a day is in sight */
+/* -1: no end within a day is in sight. `own` is the room under the member's quota, sampled at the same times. Other
+ * programs write to a disk in bursts, so short blocks count only if the member's own growth can explain them. */
+int64_t trend_left_s(const struct trend *t, const struct trend *own);
 
 #endif

@@ -15,6 +15,8 @@ RULE(member_unconfirmed, WARN, SERVICE, "Its disk was rolled back, or it is a co
      "confirm that the original is gone, so start them or repair the network.");
 RULE(disk_hangs, BAD, SERVICE, "Check the device that holds its WAL, and the kernel log. The member resumes when the "
      "disk responds. While a quorum has working disks, the other members accept writes.");
+RULE(disk_fails, BAD, SERVICE, "The next write may stop this member. Read the kernel log, repair the file system, and "
+     "restart the member. Restart no other member before that.");
 RULE(quorum_lost, BAD, SERVICE, "Writes fail. Start the other members or repair the network. If they are permanently "
      "lost, run orlopctl recover, which shows its plan and changes nothing without --yes.");
 RULE(lacks_writes, BAD, SERVICE, "Start the other member or repair the network. If its data is permanently lost, run "
@@ -25,6 +27,8 @@ RULE(witness_away, WARN, OTHER, "There is no failover until this is fixed. Both 
 RULE(no_leader, BAD, SERVICE, "Check that the members reach each other's peer URLs, and read their logs.");
 RULE(member_down, WARN, SERVICE, "Start it, or read its log. If it is permanently lost, replace it: orlopctl member "
      "remove, then orlopctl member add. With --auto-join, skip both, and start it with an empty data directory.");
+RULE(member_refuses, WARN, SERVICE, "Check its clock: with a wrong date, such as 1970 after a boot, no certificate is "
+     "valid. Otherwise check its --peer-trusted-ca-file, and read its log.");
 RULE(member_error, WARN, SERVICE, "Read its log.");
 RULE(member_leaderless, WARN, SERVICE, "Check that it and the other members reach each other's peer URLs.");
 RULE(member_lags, WARN, SERVICE, "This is normal just after a start. Otherwise check its disk and network latency.");
@@ -144,6 +148,8 @@ static void check_causes(const struct verdict_member *m, const struct report *r,
                          "it does not admit member %" PRIx64 ", which has lost log entries", link->id);
     if (r->disk_hangs == 1)
         verdict_addf(v, disk_hangs_rule, m, "its disk is not completing writes");
+    if (r->disk_problem[0] != '\0')
+        verdict_addf(v, disk_fails_rule, m, "cannot write to its disk: %s", r->disk_problem);
     if (r->disk_full == 1)
         verdict_addf(v, disk_full_rule, m, "its disk is full, so this member rejects writes");
 }
@@ -199,7 +205,7 @@ static bool check_quorum(const struct verdict_input *in, struct verdict *v)
         leaderless += r != NULL && r->has_leader == 0;
         v->voters += !m->is_learner;
         v->voters_up += !m->is_learner && m->is_up;
-        usable += !m->is_learner && m->is_up && (r == NULL || (r->disk_full != 1 && r->disk_hangs != 1));
+        usable += !m->is_learner && m->is_up && (r == NULL || !verdict_has_bad_disk(r));
     }
     v->quorum = witness >= WITNESS_STANDS_BY ? 1 : v->voters / 2 + 1;
     v->may_fail = usable > v->quorum && witness != WITNESS_VOTES ? usable - v->quorum : 0;
@@ -219,9 +225,26 @@ static bool check_quorum(const struct verdict_input *in, struct verdict *v)
     return false;
 }
 
-static void check_service(const struct verdict_member *m, bool cluster_serves, struct verdict *v)
+/* Something listens at its peer URL, and ends TLS connections. In TLS 1.3 the alert may be lost with the connection. */
+static bool check_refusal(const struct verdict_input *in, const struct verdict_member *m, struct verdict *v)
 {
-    if (!m->is_up && !m->is_explained) {
+    EACH_MEMBER(other, in) {
+        const char *error = verdict_link_error(other, m, REPORT_DIAL);
+
+        if (error != NULL && other->report->certificate_left_s[REPORT_PEER_CERTIFICATE] > 0 &&
+            (strstr(error, "remote error: tls:") != NULL || strstr(error, "closed by the peer") != NULL)) {
+            verdict_addf(v, member_refuses_rule, m, "unreachable, and it rejects the TLS connections of %s: %s",
+                         other->name, error);
+            return true;
+        }
+    }
+    return false;
+}
+
+static void check_service(const struct verdict_input *in, const struct verdict_member *m, bool cluster_serves,
+                          struct verdict *v)
+{
+    if (!m->is_up && !m->is_explained && !check_refusal(in, m, v)) {
         struct verdict_finding *f =
             verdict_addf(v, member_down_rule, m, "unreachable%s%s", m->error == NULL ? "" : ": ", m->error ?: "");
 
@@ -501,7 +524,7 @@ void verdict_make(const struct verdict_input *in, struct verdict *v)
         check_alarm(in, &in->alarms[i], v);
     EACH_MEMBER(m, in) {
         up += m->is_up;
-        check_service(m, serves, v);
+        check_service(in, m, serves, v);
     }
     if (!serves || !verdict_check_proofs(in, v) || !is_sound) {
         v->may_fail = 0;
@@ -511,12 +534,15 @@ void verdict_make(const struct verdict_input *in, struct verdict *v)
         if (m->report == NULL)
             continue;
         check_data(in, m, v);
-        verdict_check_resources(m, v);
+        verdict_check_resources(in, m, v);
         check_settings(m, m->report, v);
     }
     check_agreement(in, v);
     check_quotas(in, v);
     check_backup(in, v);
+    EACH_MEMBER(m, in)
+        if (m->report != NULL)
+            verdict_check_clients(in, m, v);
     if (up < 2 && in->member_count > 1)
         v->data = REPORT_DATA_UNKNOWN; /* nothing to compare with; the members that are down are findings already */
     else if (v->data == REPORT_DATA_UNKNOWN)

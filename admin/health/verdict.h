@@ -18,10 +18,12 @@ enum {
     VERDICT_BACKUP_AGE_S = 300,
     VERDICT_FSYNC_P99_MS = 64, /* a bucket bound of the histogram, so every way to estimate the quantile agrees */
     VERDICT_DISK_FREE_BYTES = 1000000000,
-    VERDICT_CERTIFICATE_DAYS = 30,
+    VERDICT_CONNECTIONS_PERCENT = 90,
+    VERDICT_TABLES_DAYS = 14, /* since the last full verification */
+    VERDICT_RECENT_S = 120,   /* an older failure is only a note */
     VERDICT_PROOF_AGE_MS = 15000,
     VERDICT_WITNESS_AGE_S = 300,
-    VERDICT_SLOW_MS = 2000, /* for one of a member's own proofs */
+    VERDICT_SLOW_MS = 2000, /* for one of a member's own proofs, or a client's request */
 };
 
 #define VERDICT_RENEW_CERTIFICATE                                                                                      \
@@ -52,8 +54,9 @@ struct verdict_input {
     const struct verdict_member *members;
     const struct verdict_alarm *alarms;
     size_t member_count, alarm_count;
-    bool has_quorum;          /* proven by a linearizable read, however few members are known to be up */
-    int64_t proof_age_ms_max; /* 0: VERDICT_PROOF_AGE_MS */
+    bool has_quorum;            /* proven by a linearizable read, however few members are known to be up */
+    int64_t proof_age_ms_max;   /* 0: VERDICT_PROOF_AGE_MS */
+    const char *fullest_prefix; /* by its quota; NULL: unknown, or the viewer may not read it */
 };
 
 /* From VERDICT_WARN on, a finding is a problem. A note does not raise the level of the verdict. */
@@ -89,6 +92,8 @@ struct verdict { /* starts zeroed, except for the arena */
 void verdict_make(const struct verdict_input *in, struct verdict *v);
 /* Inserts a copy after the findings of its level. The texts are borrowed. */
 struct verdict_finding *verdict_add(struct verdict *v, struct verdict_finding finding);
+enum { VERDICT_DURATION_BYTES = 32 };
+const char *verdict_duration(int64_t s, char out[VERDICT_DURATION_BYTES]);   /* such as "3 days", rounded down */
 const struct verdict_member *verdict_leader(const struct verdict_input *in); /* NULL: there is none */
 int64_t verdict_quota_percent(const struct report *r);                       /* or REPORT_UNKNOWN; accepts NULL */
 /* The cluster's load: the leader's writes, which every member applies; the sum of the reads and of the watch events;

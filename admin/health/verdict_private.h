@@ -2,6 +2,7 @@
  *
  *   verdict.c            quorum, alarms, settings, the backup, and the order of all rules
  *   verdict_links.c      links that fail
+ *   verdict_clients.c    what clients have met, their certificates, and revocation lists
  *   verdict_proofs.c     a member's own proofs, and all that are missing
  *   verdict_resources.c  what runs out: disks, the quota, descriptors and certificates */
 #ifndef ORLOP_ADMIN_HEALTH_VERDICT_PRIVATE_H
@@ -26,6 +27,11 @@ static inline bool verdict_has_proofs(const struct verdict_member *m)
     return m->report != NULL && m->report->has_proofs == 1;
 }
 
+static inline bool verdict_has_bad_disk(const struct report *r)
+{
+    return r->disk_hangs == 1 || r->disk_full == 1 || r->disk_problem[0] != '\0';
+}
+
 bool verdict_commits_fail(const struct verdict_input *in); /* by the leader's proof */
 /* Why this proof of m's link to `other` fails; NULL: it does not, or that may still be the effect of a restart. */
 const char *verdict_link_error(const struct verdict_member *m, const struct verdict_member *other,
@@ -36,6 +42,7 @@ const char *verdict_quota_advice(const struct report *r); /* accepts NULL */
 bool verdict_check_links(const struct verdict_input *in, struct verdict *v);
 bool verdict_check_proofs(const struct verdict_input *in, struct verdict *v);
 bool verdict_check_restart(const struct verdict_member *m, struct verdict *v);
-void verdict_check_resources(const struct verdict_member *m, struct verdict *v);
+void verdict_check_clients(const struct verdict_input *in, const struct verdict_member *m, struct verdict *v);
+void verdict_check_resources(const struct verdict_input *in, const struct verdict_member *m, struct verdict *v);
 
 #endif

@@ -5,7 +5,7 @@
 
 /* clang-format off */
 RULE(no_commit, BAD, SERVICE, "Check the disks of these members, and the network between them and the leader.");
-RULE(not_serving, WARN, SERVICE, "Check its disk and its link to the leader, and read its log. Its /readyz fails meanwhile.");
+RULE(not_serving, WARN, SERVICE, "Check its disk and its link to the leader, and read its log.");
 RULE(member_slow, WARN, OTHER, "Its clients may time out. Check the members' disks, and the latency between them.");
 RULE(unproven, UNKNOWN, SERVICE, "This is normal while a member starts or catches up. Otherwise read its log.");
 RULE(without_proofs, NOTE, OTHER, "Only orlop 0.5.0 and later checks these.");
@@ -25,11 +25,6 @@ bool verdict_commits_fail(const struct verdict_input *in)
     const struct verdict_member *leader = verdict_leader(in);
 
     return leader != NULL && verdict_has_proofs(leader) && leader->report->proofs[REPORT_WRITES].error[0] != '\0';
-}
-
-static bool has_bad_disk(const struct report *r)
-{
-    return r->disk_hangs == 1 || r->disk_full == 1;
 }
 
 static void add_no_commit(const struct verdict_input *in, const struct verdict_member *leader, struct verdict *v)
@@ -130,7 +125,7 @@ bool verdict_check_proofs(const struct verdict_input *in, struct verdict *v)
             voters_are_proven &= m->is_learner;
         else if (m->report != NULL && !verdict_has_proofs(m))
             without = verdict_list(v, without, "", m->name);
-        else if (m->report != NULL && !has_bad_disk(m->report))
+        else if (m->report != NULL && !verdict_has_bad_disk(m->report))
             voters_are_proven &= is_proven(in, m, v) || m->is_learner;
     }
     if (*without != '\0')

@@ -3,14 +3,15 @@
 #include <stdio.h>
 
 #include "admin/health/verdict_private.h"
+#include "base/tls/period.h"
 
 enum {
     MINUTE_S = 60,
     HOUR_S = 60 * MINUTE_S,
     DAY_S = 24 * HOUR_S,
+    NOTICE_S = 2 * DAY_S,
     INODES_MIN = 100,
     FULL_BYTES = 16 << 20,
-    DURATION_BYTES = 32
 };
 
 /* clang-format off */
@@ -20,6 +21,13 @@ RULE(disk_slow, WARN, OTHER, "Use a dedicated SSD for the data directory, or onl
      "the files in member/wal to a directory on the SSD, and start it with that as --wal-dir.");
 RULE(quota_high, WARN, OTHER, NULL);
 RULE(prefix_quota_high, WARN, OTHER, "orlopctl quota list names it, and orlopctl top --by client shows who writes.");
+RULE(prefix_quota_full, WARN, OTHER, "Delete keys there, or raise the quota. orlopctl quota list shows the rule, and "
+     "orlopctl top --by client who writes.");
+RULE(connections_high, WARN, OTHER, "At the limit, new clients wait. Raise --memory-budget or the open file limit, as "
+     "its log says, or find the client with so many: orlopctl top --by client.");
+RULE(tables_damaged, BAD, OTHER, "No other member has a copy, and a read of that block may stop the member. Check the "
+     "disk, and restore a backup.");
+RULE(tables_unverified, WARN, OTHER, "Corruption of rarely read data would go unnoticed. Read its log.");
 RULE(prefixes_uncounted, WARN, OTHER, "orlopctl quota list names the rule. Replace it by one that matches fewer prefixes.");
 RULE(files_high, WARN, OTHER, "Raise LimitNOFILE in its systemd unit, or find the client with so many connections.");
 RULE(slow_watchers, NOTE, OTHER, "Their clients read slowly, or are catching up on history.");
@@ -28,13 +36,12 @@ RULE(certificate_expired, BAD, OTHER, NULL);
 RULE(cannot_restart, WARN, OTHER, "It keeps using the previous files, but would not start again. Correct the files.");
 /* clang-format on */
 
-/* Rounded down. */
-static const char *duration(int64_t s, char out[DURATION_BYTES])
+const char *verdict_duration(int64_t s, char out[VERDICT_DURATION_BYTES])
 {
     const int64_t unit_s = s >= 2 * DAY_S ? DAY_S : s >= 2 * HOUR_S ? HOUR_S : s >= 2 * MINUTE_S ? MINUTE_S : 1;
     const char *unit = unit_s == DAY_S ? "days" : unit_s == HOUR_S ? "hours" : unit_s == MINUTE_S ? "minutes" : "s";
 
-    snprintf(out, DURATION_BYTES, "%" PRId64 " %s", s / unit_s, unit);
+    snprintf(out, VERDICT_DURATION_BYTES, "%" PRId64 " %s", s / unit_s, unit);
     return out;
 }
 
@@ -50,21 +57,21 @@ const char *verdict_quota_advice(const struct report *r)
 static void check_quota(const struct verdict_member *m, const struct report *r, struct verdict *v)
 {
     struct verdict_finding rule = quota_high_rule;
-    char left[DURATION_BYTES];
+    char left[VERDICT_DURATION_BYTES];
 
     rule.help = verdict_quota_advice(r);
     if (v->is_out_of_space)
         return;
     if (r->quota_left_s != REPORT_UNKNOWN)
         verdict_addf(v, rule, m, "the storage quota will be full in %s at the present rate; %" PRId64 " %% is used",
-                     duration(r->quota_left_s, left), verdict_quota_percent(r));
+                     verdict_duration(r->quota_left_s, left), verdict_quota_percent(r));
     else if (verdict_quota_percent(r) >= VERDICT_QUOTA_PERCENT)
         verdict_addf(v, rule, m, "%" PRId64 " %% of the storage quota is used", verdict_quota_percent(r));
 }
 
 static void check_disks(const struct verdict_member *m, const struct report *r, struct verdict *v)
 {
-    char left[DURATION_BYTES];
+    char left[VERDICT_DURATION_BYTES];
 
     if (r->disk_full != 1 && r->disk_free_bytes >= 0 && r->disk_free_bytes < VERDICT_DISK_FREE_BYTES)
         verdict_addf(v, disk_low_rule, m, "only %" PRId64 " MB of disk space is free", r->disk_free_bytes / 1000000);
@@ -73,7 +80,7 @@ static void check_disks(const struct verdict_member *m, const struct report *r, 
                      r->wal_disk_free_bytes / 1000000);
     if (r->disk_full != 1 && r->disk_left_s != REPORT_UNKNOWN)
         verdict_addf(v, disk_low_rule, m, "its disk will be full in %s at the present rate",
-                     duration(r->disk_left_s, left));
+                     verdict_duration(r->disk_left_s, left));
     if (r->free_inodes >= 0 && r->free_inodes < INODES_MIN)
         verdict_addf(v, inodes_low_rule, m, "its disk has %" PRId64 " free inodes", r->free_inodes);
     if (r->fsync_p99_us > VERDICT_FSYNC_P99_MS * INT64_C(1000))
@@ -95,29 +102,67 @@ static void add_certificate(const struct verdict_member *m, enum report_certific
                                         [REPORT_PEER_CA] = "a CA certificate for its peers"};
     const int64_t left_s = m->report->certificate_left_s[which];
     struct verdict_finding rule = left_s == 0 ? certificate_expired_rule : certificate_expires_rule;
-    char left[DURATION_BYTES];
+    char left[VERDICT_DURATION_BYTES];
 
     rule.help = is_ca(which) ? VERDICT_ROTATE_CA " If nothing depends on it any more, only remove it."
                              : VERDICT_RENEW_CERTIFICATE;
     rule.level = is_ca(which) ? VERDICT_WARN : rule.level;
     verdict_addf(v, rule, m, "%s (--%s) %s%s", names[which], report_certificate_flags[which],
-                 left_s == 0 ? "has expired" : "expires in ", left_s == 0 ? "" : duration(left_s, left));
+                 left_s == 0 ? "has expired" : "expires in ", left_s == 0 ? "" : verdict_duration(left_s, left));
 }
 
-void verdict_check_resources(const struct verdict_member *m, struct verdict *v)
+/* A certificate that lasts only days needs a program that renews it. If the member's other certificate lasts for months,
+ * there may be none, and a person needs two days' notice. Nobody issues one for a single day by hand. A CA is
+ * always rotated by hand. */
+static bool expires_soon(const struct report *r, enum report_certificate which)
+{
+    const enum report_certificate other =
+        which == REPORT_SERVER_CERTIFICATE ? REPORT_PEER_CERTIFICATE : REPORT_SERVER_CERTIFICATE;
+    const int64_t left_s = r->certificate_left_s[which],
+                  lifetime_s = is_ca(which) ? REPORT_UNKNOWN : r->certificate_lifetime_s[which];
+    const bool may_be_manual = lifetime_s >= NOTICE_S && r->certificate_lifetime_s[other] > PERIOD_WARNING_S;
+
+    return left_s > 0 && (period_ends_soon(left_s, lifetime_s) || (may_be_manual && left_s <= NOTICE_S));
+}
+
+/* A member that was switched off for weeks gets a day for its pass. */
+static void check_tables(const struct verdict_member *m, const struct report *r, struct verdict *v)
+{
+    if (r->tables_damaged == 1)
+        verdict_addf(v, tables_damaged_rule, m, "a table file is damaged: %s", r->tables_problem);
+    else if (r->tables_problem[0] != '\0')
+        verdict_addf(v, tables_unverified_rule, m, "cannot verify its table files: %s", r->tables_problem);
+    else if (r->tables_verified_age_s / DAY_S >= VERDICT_TABLES_DAYS && r->uptime_s > DAY_S)
+        verdict_addf(v, tables_unverified_rule, m, "its table files were last verified %" PRId64 " days ago",
+                     r->tables_verified_age_s / DAY_S);
+}
+
+static void check_prefix_quota(const char *prefix, const struct verdict_member *m, struct verdict *v)
+{
+    const int64_t percent = m->report->prefix_quota_percent;
+
+    if (percent >= VERDICT_QUOTA_PERCENT)
+        verdict_addf(v, percent >= 100 ? prefix_quota_full_rule : prefix_quota_high_rule, m,
+                     "%s%s has used %" PRId64 " %% of its quota%s", prefix == NULL ? "a prefix" : "the prefix ",
+                     prefix ?: "", percent, percent >= 100 ? ", and takes no new keys" : "");
+}
+
+void verdict_check_resources(const struct verdict_input *in, const struct verdict_member *m, struct verdict *v)
 {
     const struct report *r = m->report;
 
     check_disks(m, r, v);
+    check_tables(m, r, v);
     check_quota(m, r, v);
-    if (r->prefix_quota_percent >= VERDICT_QUOTA_PERCENT)
-        verdict_addf(v, prefix_quota_high_rule, m, "a prefix has used %" PRId64 " %% of its quota%s",
-                     r->prefix_quota_percent, r->prefix_quota_percent >= 100 ? ", and takes no new keys" : "");
+    check_prefix_quota(in->fullest_prefix, m, v);
+    if (r->connections_percent >= VERDICT_CONNECTIONS_PERCENT)
+        verdict_addf(v, connections_high_rule, m, "its %" PRId64 " connections are %" PRId64 " %% of its limit",
+                     r->connections, r->connections_percent);
     if (r->has_uncounted_prefixes == 1)
         verdict_addf(v, prefixes_uncounted_rule, m,
                      "the quota rules match too many prefixes, so new ones are not limited");
     for (enum report_certificate i = 0; i < REPORT_CERTIFICATES; i++)
-        if (r->certificate_left_s[i] > 0 && r->certificate_left_s[i] < VERDICT_CERTIFICATE_DAYS * DAY_S)
+        if (expires_soon(r, i))
             add_certificate(m, i, v);
     if (r->open_files_max > 0 && r->open_files > r->open_files_max * VERDICT_FILES_PERCENT / 100)
         verdict_addf(v, files_high_rule, m, "%" PRId64 " of %" PRId64 " file descriptors are in use", r->open_files,

@@ -50,6 +50,7 @@ const char *managed_members_with_self(const struct managed *m);
 
 /* Writes what is missing, outdated or has a third of its lifetime left. *due_s: when the next certificate will be. */
 const char *managed_files_refresh(const struct managed *m, int64_t now_s, int64_t *due_s);
+bool managed_renews(struct bytes common_name); /* whether that function writes a certificate of this name */
 /* A request for a client certificate from one of the two CAs, without a key. */
 struct issue_request managed_request(const struct shared_state *s, bool is_peer, const char *name, int64_t until_s);
 

@@ -22,6 +22,14 @@ static const struct identity {
     {"k3s", "k3s", false, false, SHARED_K3S_TOKEN},
 };
 
+bool managed_renews(struct bytes common_name)
+{
+    for (size_t i = 0; i < ARRAY_LEN(identities); i++)
+        if (bytes_eq(common_name, bytes_str(identities[i].common_name)))
+            return true;
+    return false;
+}
+
 static const char *read_file(const struct managed *m, const char *name)
 {
     return whole_file_text(m->arena, managed_path(m, name)) ?: "";

@@ -7,6 +7,7 @@
 #include <openssl/x509v3.h>
 
 #include "base/encoding/text.h"
+#include "base/os/clock.h"
 #include "base/tls/trust.h"
 
 enum { SERIAL_BYTES = 15 };
@@ -136,6 +137,17 @@ static bool add_extensions(struct arena *a, X509 *certificate, X509 *issuer, con
     return ok;
 }
 
+/* A certificate may be valid from long ago, for hosts without a clock. This extension lets trust_lifetime() know its age. */
+static bool add_issue_time(X509 *certificate)
+{
+    PKEY_USAGE_PERIOD period = {.notBefore = ASN1_GENERALIZEDTIME_set(NULL, (time_t)clock_unix_s())};
+    const bool ok = period.notBefore != NULL &&
+                    X509_add1_ext_i2d(certificate, NID_private_key_usage_period, &period, 0, X509V3_ADD_DEFAULT) == 1;
+
+    ASN1_GENERALIZEDTIME_free(period.notBefore);
+    return ok;
+}
+
 const char *issue_certificate(struct arena *a, const struct issue_request *r)
 {
     X509 *certificate = X509_new(), *ca = read_certificate(r->ca_certificate);
@@ -145,7 +157,7 @@ const char *issue_certificate(struct arena *a, const struct issue_request *r)
     const bool ok =
         issuer != NULL && key != NULL && signer != NULL && X509_set_version(certificate, X509_VERSION_3) == 1 &&
         set_serial(X509_get_serialNumber(certificate), text_printf(a, "10%s", issue_secret(a, SERIAL_BYTES))) &&
-        set_time(X509_getm_notBefore(certificate), r->from_s) &&
+        set_time(X509_getm_notBefore(certificate), r->from_s) && add_issue_time(certificate) &&
         set_time(X509_getm_notAfter(certificate), r->until_s) && X509_set_pubkey(certificate, key) == 1 &&
         set_subject(certificate, r) && X509_set_issuer_name(certificate, X509_get_subject_name(issuer)) == 1 &&
         add_extensions(a, certificate, issuer, r) && X509_sign(certificate, signer, EVP_sha256()) > 0 &&

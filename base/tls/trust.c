@@ -284,6 +284,7 @@ static bool judge(struct search *s, X509 *root)
         /* under name constraints */
         X509_VERIFY_PARAM_set_hostflags(param, X509_CHECK_FLAG_NEVER_CHECK_SUBJECT);
         error = X509_verify_cert(one) == 1 ? X509_V_OK : X509_STORE_CTX_get_error(one);
+        X509_STORE_CTX_set_error_depth(s->ctx, X509_STORE_CTX_get_error_depth(one));
         if (error == X509_V_OK)
             error = judge_chain(s, X509_STORE_CTX_get0_chain(one));
         if (error == X509_V_OK)
@@ -499,6 +500,18 @@ static int64_t seconds_of(const ASN1_TIME *date)
     return ASN1_TIME_to_tm(date, &parts) == 1 ? timegm(&parts) : 0;
 }
 
+struct trust_period trust_lifetime(const X509 *certificate)
+{
+    PKEY_USAGE_PERIOD *issued = X509_get_ext_d2i(certificate, NID_private_key_usage_period, NULL, NULL);
+    const ASN1_TIME *from =
+        issued != NULL && issued->notBefore != NULL ? issued->notBefore : X509_get0_notBefore(certificate);
+    const struct trust_period lifetime = {seconds_of(from), seconds_of(X509_get0_notAfter(certificate))};
+
+    PKEY_USAGE_PERIOD_free(issued);
+    ERR_clear_error();
+    return lifetime;
+}
+
 struct trust_period trust_period(const STACK_OF(X509) * way)
 {
     struct trust_period p = {INT64_MIN, INT64_MAX};
@@ -525,21 +538,21 @@ static bool is_renewed(X509 *x, const STACK_OF(X509) * all)
     return false;
 }
 
-int64_t trust_file_expiry(const char *file)
+struct trust_period trust_file_period(const char *file)
 {
     X509_STORE *store;
     STACK_OF(X509) * all;
-    int64_t first = 0;
+    struct trust_period first = {0};
     char report[1];
 
     if (trust_open(file, report, sizeof report, &store) != OK)
-        return 0;
+        return first;
     all = X509_STORE_get1_all_certs(store);
     for (int i = 0; i < sk_X509_num(all); i++) {
-        const int64_t until = seconds_of(X509_get0_notAfter(sk_X509_value(all, i)));
+        const struct trust_period one = trust_lifetime(sk_X509_value(all, i));
 
-        if ((first == 0 || until < first) && !is_renewed(sk_X509_value(all, i), all))
-            first = until;
+        if ((first.until == 0 || one.until < first.until) && !is_renewed(sk_X509_value(all, i), all))
+            first = one;
     }
     sk_X509_pop_free(all, X509_free);
     X509_STORE_free(store);

@@ -18,6 +18,7 @@
 
 #include "base/buf.h"
 #include "base/err.h"
+#include "base/tls/period.h"
 
 /* OpenSSL's security level with the same limits: RSA keys from 1024 bits on, no SHA-1. */
 enum { TRUST_SECURITY_LEVEL = 1 };
@@ -32,7 +33,7 @@ const char *trust_system_bundle(void);
 /* *out: `ca_file` trusts the certificates that a CA of `other_file` issues, because it has that CA or its issuer. */
 MUST_CHECK err_t trust_files_overlap(const char *ca_file, const char *other_file, bool *out);
 
-/* 1 or 0, with the error in `ctx`. For servers: certificates of clients; for clients: certificates of servers. They must be for
+/* 1 or 0, with the error and its depth in `ctx`. For servers: certificates of clients; for clients: certificates of servers. They must be for
  * the name that trust_expect() has set, if there is one. */
 int trust_verify_client(X509_STORE_CTX *ctx, void *unused);
 int trust_verify_server(X509_STORE_CTX *ctx, void *unused);
@@ -46,13 +47,12 @@ bool trust_name_fits(const X509 *certificate, const char *name);
 /* Appends the last one of the subject, as etcd reads it: in UTF-8, however it is written. Nothing: it has none. */
 void trust_common_name(const X509 *certificate, struct buf *out);
 
-/* When all certificates of a way are valid; Unix time. */
-struct trust_period {
-    int64_t from, until; /* `until` is within */
-};
-struct trust_period trust_period(const STACK_OF(X509) * way); /* of none: always */
-/* When the first certificate of a PEM file expires; a CA that the file also has renewed does not count. 0: it cannot be read. */
-int64_t trust_file_expiry(const char *file);
+/* From its issue to its end. The start of its validity stands in for the issue time, unless issue.h has recorded that. */
+struct trust_period trust_lifetime(const X509 *certificate);
+struct trust_period trust_period(const STACK_OF(X509) * way); /* when all are valid; of none: always */
+/* The lifetime of the certificate in a PEM file that expires first; a CA that the file also has renewed does not count.
+ * Zero: the file cannot be read. */
+struct trust_period trust_file_period(const char *file);
 static inline bool trust_period_has(const struct trust_period *p, int64_t now)
 {
     return now >= p->from && now <= p->until;

@@ -132,7 +132,7 @@ static size_t take_header(char *line, size_t size, size_t count, void *ctx)
     return size * count;
 }
 
-/* The end of the server's own certificate, which comes first. */
+/* The dates of the server's own certificate, which comes first. */
 static void take_certificate(CURL *curl, struct http_facts *facts)
 {
     struct curl_certinfo *info = NULL;
@@ -140,6 +140,8 @@ static void take_certificate(CURL *curl, struct http_facts *facts)
     if (curl_easy_getinfo(curl, CURLINFO_CERTINFO, &info) != CURLE_OK || info == NULL || info->num_of_certs < 1)
         return;
     for (const struct curl_slist *line = info->certinfo[0]; line != NULL; line = line->next) {
+        if (strncmp(line->data, "Start date:", 11) == 0)
+            facts->certificate_begins_s = parse_time(line->data + 11, "%b %d %T %Y GMT");
         if (strncmp(line->data, "Expire date:", 12) == 0)
             facts->certificate_ends_s = parse_time(line->data + 12, "%b %d %T %Y GMT");
     }

@@ -8,7 +8,7 @@
 #include "client/ctl/ctl.h"
 
 struct http_facts { /* Unix time; 0: nobody said */
-    int64_t now_s, certificate_ends_s;
+    int64_t now_s, certificate_begins_s, certificate_ends_s;
     long status;
     bool unreachable;  /* no connection, or no response in time; unlike a failure of TLS or HTTP */
     bool connected;    /* a TCP connection was open until the end, so a process listens there */

@@ -205,16 +205,29 @@ static bool is_switched_on(struct ctl *c, const struct probe *p, const char *fla
     return value != NULL && strcasecmp(value, "false") != 0 && strcmp(value, "0") != 0;
 }
 
+static bool is_of_another_member(const struct probe *p, const struct report *r)
+{
+    return p->member != NULL && r->member_id != 0 && r->member_id != p->member->id;
+}
+
+static bool fetch_report(struct ctl *c, struct probe *p, struct report *r)
+{
+    for (int tries = 1; report_decode(bytes_str(probe_fetch(c, p, "/orlop/status", &p->facts)), r); tries++)
+        if (!is_of_another_member(p, r) || tries == PROBE_BALANCER_TRIES)
+            return true;
+    report_init(r);
+    return false;
+}
+
 void probe_report(struct ctl *c, struct probe *p)
 {
-    struct report *r = arena_alloc(&c->arena, sizeof *r);
+    struct report *r = arena_zalloc(&c->arena, sizeof *r);
     const char *metrics;
 
-    report_init(r);
     p->asked_s = clock_unix_s();
-    if (report_decode(bytes_str(probe_fetch(c, p, "/orlop/status", &p->facts)), r)) {
+    if (fetch_report(c, p, r)) {
         p->kind = PROBE_ORLOP;
-        p->report = r;
+        p->report = is_of_another_member(p, r) ? NULL : r;
         return;
     }
     if (p->facts.status == 0 && !p->facts.lacks_call) /* no response says nothing about its release */

@@ -7,6 +7,7 @@
 #include "admin/health/verdict.h"
 #include "client/ctl/http.h"
 
+enum { PROBE_BALANCER_TRIES = 32 }; /* new connections through a load balancer, to reach a certain member */
 enum probe_kind { PROBE_UNKNOWN, PROBE_ETCD, PROBE_ORLOP };
 
 struct probe {
@@ -17,6 +18,8 @@ struct probe {
     const char *vars; /* its /debug/vars; "": it could not be read */
     enum probe_kind kind;
     bool is_learner;
+    bool shares_url;              /* set by doctor: another member advertises the same URL, as of a load balancer */
+    const char *advertised_error; /* likewise: why nothing responds at its advertised URL; may be NULL */
     /* Set by probe_report(): */
     const struct report *report; /* NULL: there is only the status */
     struct http_facts facts;

@@ -164,6 +164,8 @@ tests:
       - {series: 'orlop_proof_failing{job="a", instance="1", proof="writes"}', values: 0x8 1 1}
       - {series: 'orlop_certificate_expiry_timestamp_seconds{job="a", instance="1", flag="peer-cert-file"}', values: 2505600x10} # 29 days
       - {series: 'orlop_certificate_expiry_timestamp_seconds{job="a", instance="1", flag="cert-file"}', values: 2678400x10} # 31 days
+      - {series: 'orlop_certificate_expiry_timestamp_seconds{job="a", instance="2", flag="cert-file"}', values: 28800x10} # a third is left
+      - {series: 'orlop_certificate_lifetime_seconds{job="a", instance="2", flag="cert-file"}', values: 86400x10}
     alert_rule_test:
       - eval_time: 10m
         alertname: OrlopProofFailing

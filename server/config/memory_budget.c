@@ -81,5 +81,6 @@ struct memory_shares memory_budget_shares(struct memory_budget budget, size_t re
 
     s.clients = s.large_write = within(budget.bytes - taken, clamp_size(budget.bytes / 4), SIZE_MAX) / 2;
     s.leases = s.clients;
+    s.connections = s.clients / 4 * 3;
     return s;
 }

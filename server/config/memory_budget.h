@@ -36,12 +36,13 @@ struct memory_shares {
     size_t held_answer;  /* one response that is built as a whole: sorted, filtered, or of a transaction */
     size_t catch_up;     /* for watchers that are behind: once to read, once to send */
     size_t peer_bodies;  /* requests of other members that are being read; a single one may be larger */
-    size_t clients;      /* connections, open calls and watchers */
+    size_t clients;      /* open calls and watchers */
     size_t large_write;  /* what one write deletes or reads; the keys of one lease */
     /* Limits that are not shares: */
-    size_t peer_queue; /* messages for a member that does not read; they refer to the log tail and to proposals */
-    size_t leases;     /* what they take is deducted from `clients` and from `large_write`, half from each */
-    size_t key_bytes;  /* the longest key of a put */
+    size_t peer_queue;  /* messages for a member that does not read; they refer to the log tail and to proposals */
+    size_t leases;      /* what they take is deducted from `clients` and from `large_write`, half from each */
+    size_t connections; /* guaranteed to them even if no memory is idle: connection_memory.h */
+    size_t key_bytes;   /* the longest key of a put */
 };
 
 /* `given`: the flag. 0: three quarters of the cgroup's limit, or else half of the machine; in a 32-bit process at most

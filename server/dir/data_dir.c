@@ -353,6 +353,51 @@ err_t data_dir_check_present(const struct data_dir *m, char *report, size_t repo
     return ERR_NOT_FOUND;
 }
 
+/* Older releases accept a file of this name, in case a crash leaves it behind. */
+static err_t write_probe(struct disk *d, const char *dir)
+{
+    const struct bytes content = BYTES_LIT("probe");
+    char path[DIR_PATH_MAX];
+    struct disk_file *f;
+    err_t err = dir_path(dir, DIR_INCARNATION_NAME ".probe", path);
+
+    if (err != OK || (err = d->ops->open(d, path, DISK_CREATE, &f)) != OK)
+        return err;
+    err = d->ops->unlink(d, path);
+    if (err == OK)
+        err = d->ops->write(d, f, 0, &content, 1);
+    if (err == OK)
+        err = d->ops->sync(d, f);
+    d->ops->close(d, f);
+    return err;
+}
+
+/* After an I/O error a file system can be read-only although statvfs() does not say so. */
+static err_t open_for_writing(struct disk *d, const char *dir)
+{
+    char path[DIR_PATH_MAX];
+    struct disk_file *f;
+    err_t err = dir_path(dir, DIR_INCARNATION_NAME, path);
+
+    if (err == OK && (err = d->ops->open(d, path, 0, &f)) == OK)
+        d->ops->close(d, f);
+    return err == ERR_DENIED ? OK : err; /* the member never writes to this file */
+}
+
+static err_t probe(struct disk *d, const char *dir, bool syncs)
+{
+    const err_t err = syncs ? write_probe(d, dir) : open_for_writing(d, dir);
+
+    return err == ERR_NO_SPACE || err == ERR_NO_SPACE_LATE || err == ERR_TOO_MANY_FILES ? OK : err;
+}
+
+err_t data_dir_probe(const struct data_dir *m, bool syncs)
+{
+    const err_t err = probe(m->disk, m->state.wal, syncs);
+
+    return err == OK && m->state.wal[0] == '/' ? probe(m->disk, "member", syncs) : err;
+}
+
 /* --- replacing the member --- */
 
 static err_t check_replaceable(const struct data_dir *m, char *report)

@@ -43,6 +43,9 @@ MUST_CHECK err_t data_dir_init_member(struct data_dir *m, uint64_t incarnation, 
 MUST_CHECK err_t data_dir_record_use(struct data_dir *m, char report[DIR_REPORT_MAX]);
 /* ERR_NOT_FOUND: the files of the running member or of its WAL were deleted. Two system calls, from any thread. */
 MUST_CHECK err_t data_dir_check_present(const struct data_dir *m, char *report, size_t report_size);
+/* Whether the file systems of the member and of its WAL are writable; from any thread. With `syncs`, a temporary file is
+ * written and synced on each. A lack of space or of descriptors is no error here. */
+MUST_CHECK err_t data_dir_probe(const struct data_dir *m, bool syncs);
 
 /* The first free name PREFIX1, PREFIX2, ... for the current member. Fails if there are `count_max` already, or if the
  * member cannot be replaced. */

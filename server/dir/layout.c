@@ -43,6 +43,7 @@ static const struct {
     {DIR_IN_MEMBER, DIR_ROLE_MEMBER, "orlop.joined*"},  /* joiner.h */
     {DIR_IN_MEMBER, DIR_ROLE_MEMBER, "orlop.removed*"}, /* state.h */
     {DIR_IN_MEMBER, DIR_ROLE_MEMBER, "orlop.backup*"},  /* what the backup must remember */
+    {DIR_IN_MEMBER, DIR_ROLE_MEMBER, "orlop.scrub*"},   /* server_scrub.h */
     {DIR_IN_MEMBER, DIR_ROLE_MEMBER, "orlop.aside-*"},  /* legacy.h */
     {DIR_IN_MEMBER, DIR_ROLE_MEMBER, "peers*"},         /* incarnations.h */
     {DIR_IN_MEMBER, DIR_ROLE_KEPT, "member*"},          /* an operator's `mv` into an existing `member` */

@@ -5,8 +5,11 @@
 
 #include "base/digest.h"
 #include "base/mem.h"
+#include "base/os/clock.h"
 #include "base/version.h"
 #include "server/drivers/dashboard_state.h"
+#include "server/drivers/health/outcomes.h"
+#include "server/drivers/health/server_scrub.h"
 #include "server/drivers/ignored_flags.h"
 #include "server/drivers/outlook.h"
 #include "server/drivers/server_auto_join.h"
@@ -45,6 +48,14 @@ static void report_backup(const struct dashboard_facts *f, struct report *out)
     out->backup_is_local = s.is_local;
     snprintf(out->backup_reason, sizeof out->backup_reason, "%s", s.reason);
     out->backup_verified_unix_s = (int64_t)s.verified_unix_s;
+}
+
+static void report_tables(const struct scrub_status *s, struct report *out)
+{
+    if (s->verified_unix_s != 0 && s->verified_unix_s <= clock_unix_s())
+        out->tables_verified_age_s = clock_unix_s() - s->verified_unix_s;
+    out->tables_damaged = s->is_damaged;
+    snprintf(out->tables_problem, sizeof out->tables_problem, "%s", s->problem);
 }
 
 /* Salted and short: enough to compare two members, but of no use for finding the token. */
@@ -98,6 +109,8 @@ void dashboard_cluster_report(const struct dashboard_facts *f, struct report *ou
     out->has_sample = hour_newest(f->hour, &out->sample);
     report_settings(f, out);
     report_backup(f, out);
+    report_tables(f->scrub, out);
+    outcomes_report(f->outcomes, runtime_now_ms(f->runtime), f->names_clients, out);
     outlook_report(f->outlook, f, out);
     for (size_t i = 0; i < out->link_count; i++)
         report_silence(f, &out->links[i]);
@@ -337,5 +350,6 @@ struct dashboard_view dashboard_cluster_view(const struct dashboard_cluster *c, 
 
         judged[i].lag = link == NULL ? REPORT_UNKNOWN : link->lag;
     }
-    return (struct dashboard_view){{judged, alarms_of(cluster, arena), count, cluster->alarm_count, false, 0}, shown};
+    return (struct dashboard_view){{judged, alarms_of(cluster, arena), count, cluster->alarm_count, false, 0, NULL},
+                                   shown};
 }

@@ -7,10 +7,12 @@
 #include "base/json/write.h"
 #include "base/os/clock.h"
 #include "base/version.h"
+#include "server/auth/auth_log_name.h"
 #include "server/auth/auth_store.h"
 #include "server/drivers/server_backup.h"
 #include "server/metrics/process_stats.h"
 #include "server/pages/usage_pages.h"
+#include "server/usage/prefix_quotas.h"
 
 /* Some file systems have no limit, and report none. */
 static void note_inodes(const struct statvfs *space, struct dashboard_disks *d)
@@ -267,13 +269,28 @@ static void add_slow(struct buf *out, const struct dashboard_facts *f, const str
     slow_calls_json(f->slow, f->shows_keys ? &viewer : &(struct slow_calls_viewer){0}, out);
 }
 
+/* NULL: there is none, or the viewer may not read it. */
+static const char *fullest_prefix(const struct dashboard_facts *f, const struct auth_user *user, struct arena *arena)
+{
+    const struct quota_lines lines = prefix_quotas_read(f->quotas, 1, arena);
+    const struct quota_use *fullest = NULL;
+
+    for (size_t i = 0; i < lines.count; i++)
+        if (lines.items[i].fullest_count > 0 && (fullest == NULL || lines.items[i].fullest->percent > fullest->percent))
+            fullest = lines.items[i].fullest;
+    if (fullest == NULL || !f->shows_keys || (user != NULL && !may_read(user, fullest->prefix)))
+        return NULL;
+    return auth_log_name(fullest->prefix, arena_alloc(arena, AUTH_LOG_NAME_BYTES));
+}
+
 void dashboard_state(const struct dashboard_facts *f, const struct auth_user *user, struct buf *out)
 {
     const bool reads_all = user == NULL || auth_user_may(user, AUTH_READ, BYTES_LIT("\0"), BYTES_LIT("\0"));
     struct arena arena = {0};
-    const struct dashboard_view view = dashboard_cluster_view(f->cluster, f, &arena);
+    struct dashboard_view view = dashboard_cluster_view(f->cluster, f, &arena);
     struct raft_status raft;
 
+    view.input.fullest_prefix = fullest_prefix(f, user, &arena);
     node_raft_status(f->node, &raft);
     json_begin_object(out, NULL);
     json_write_int(out, "now", (int64_t)clock_unix_s());

@@ -10,8 +10,10 @@
 #include "server/peers/peers.h"
 
 struct auth_user;
+struct outcomes;
 struct outlook;
 struct prefix_quotas;
+struct scrub_status;
 struct server_auto_join;
 struct server_backup;
 struct shared_ca;
@@ -29,6 +31,9 @@ struct dashboard_facts { /* all borrowed */
     struct shared_ca *shared_ca;
     struct outlook *outlook;
     struct prefix_quotas *quotas;
+    struct outcomes *outcomes;
+    const struct scrub_status *scrub;
+    bool names_clients; /* the caller may see them in the report */
     /* Filled in by server_dashboard.c: */
     uint64_t started_ms;
     const struct hour *hour, *cluster_hour;

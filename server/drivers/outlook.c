@@ -17,9 +17,9 @@ static bool files_changed(const struct tls_options *files, bool in_use, struct t
     return !file_stamps_eq(before.of, stamps->of, TLS_FILES);
 }
 
-static int64_t expiry_of(const char *file, bool in_use)
+static struct trust_period period_of(const char *file, bool in_use)
 {
-    return in_use && file != NULL && *file != '\0' ? trust_file_expiry(file) : 0;
+    return in_use && file != NULL && *file != '\0' ? trust_file_period(file) : (struct trust_period){0};
 }
 
 /* The start has loaded the files, so only a change needs a trial. */
@@ -40,20 +40,22 @@ void outlook_read_certificates(struct outlook *o)
         return; /* the previous certificates stay in use */
     }
     o->has_read_files = true;
-    o->expiry_unix_s[REPORT_SERVER_CERTIFICATE] = expiry_of(t->client.cert_file, t->client_in_use);
-    o->expiry_unix_s[REPORT_CLIENT_CA] = expiry_of(t->client.trusted_ca_file, t->client_in_use);
-    o->expiry_unix_s[REPORT_PEER_CERTIFICATE] = expiry_of(t->peer.cert_file, peers_verify);
-    o->expiry_unix_s[REPORT_PEER_CLIENT_CERTIFICATE] = expiry_of(t->peer.client_cert_file, peers_verify);
-    o->expiry_unix_s[REPORT_PEER_CA] = expiry_of(t->peer.trusted_ca_file, peers_verify);
+    o->client_crl = tls_files_revoked(&t->client);
+    o->peer_crl = tls_files_revoked(&t->peer);
+    o->periods[REPORT_SERVER_CERTIFICATE] = period_of(t->client.cert_file, t->client_in_use);
+    o->periods[REPORT_CLIENT_CA] = period_of(t->client.trusted_ca_file, t->client_in_use);
+    o->periods[REPORT_PEER_CERTIFICATE] = period_of(t->peer.cert_file, peers_verify);
+    o->periods[REPORT_PEER_CLIENT_CERTIFICATE] = period_of(t->peer.client_cert_file, peers_verify);
+    o->periods[REPORT_PEER_CA] = period_of(t->peer.trusted_ca_file, peers_verify);
 }
 
 void outlook_sample(struct outlook *o, const struct dashboard_facts *f)
 {
     const uint64_t now_ms = runtime_now_ms(f->runtime);
+    const int64_t quota_bytes = f->config->quota_backend_bytes > 0 ? f->config->quota_backend_bytes : INT64_MAX / 2;
     const struct dashboard_disks disks = dashboard_disks(f->config, f->store);
 
-    if (f->config->quota_backend_bytes > 0)
-        trend_note(&o->quota, now_ms, f->config->quota_backend_bytes - node_quota_counted_bytes(f->node));
+    trend_note(&o->quota, now_ms, quota_bytes - node_quota_counted_bytes(f->node));
     trend_note(&o->data_disk, now_ms, disks.data_free_bytes);
     trend_note(&o->wal_disk, now_ms, disks.wal_free_bytes);
 }
@@ -79,15 +81,31 @@ static void report_start_problem(const struct outlook *o, const struct dashboard
                  reason);
 }
 
+static void report_certificates(const struct outlook *o, struct report *out)
+{
+    const int64_t now_s = clock_unix_s();
+
+    for (size_t i = 0; i < REPORT_CERTIFICATES; i++) {
+        const struct trust_period *p = &o->periods[i];
+
+        if (p->until == 0)
+            continue;
+        out->certificate_left_s[i] = p->until > now_s ? p->until - now_s : 0;
+        out->certificate_lifetime_s[i] = p->until - p->from;
+    }
+    if (o->periods[REPORT_CLIENT_CA].until != 0)
+        out->client_crl = (struct report_revoked){o->client_crl.count, o->client_crl.hash};
+    if (o->periods[REPORT_PEER_CA].until != 0)
+        out->peer_crl = (struct report_revoked){o->peer_crl.count, o->peer_crl.hash};
+}
+
 void outlook_report(struct outlook *o, const struct dashboard_facts *f, struct report *out)
 {
-    const int64_t data_s = trend_left_s(&o->data_disk), wal_s = trend_left_s(&o->wal_disk), now_s = clock_unix_s();
+    const int64_t data_s = trend_left_s(&o->data_disk, &o->quota), wal_s = trend_left_s(&o->wal_disk, &o->quota);
 
-    out->quota_left_s = trend_left_s(&o->quota);
+    out->quota_left_s = trend_left_s(&o->quota, &o->quota);
     out->disk_left_s = data_s < 0 || (wal_s >= 0 && wal_s < data_s) ? wal_s : data_s;
     outlook_read_certificates(o);
     report_start_problem(o, f, out);
-    for (size_t i = 0; i < REPORT_CERTIFICATES; i++)
-        if (o->expiry_unix_s[i] != 0)
-            out->certificate_left_s[i] = o->expiry_unix_s[i] > now_s ? o->expiry_unix_s[i] - now_s : 0;
+    report_certificates(o, out);
 }

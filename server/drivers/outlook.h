@@ -16,7 +16,8 @@ struct outlook { /* set the first two, which are borrowed, and zero the rest */
     struct jwt *jwt; /* NULL: there is none */
     bool has_read_files;
     struct tls_stamps client_stamps, peer_stamps;
-    int64_t expiry_unix_s[REPORT_CERTIFICATES]; /* 0: that file is not in use, or cannot be read */
+    struct tls_revoked client_crl, peer_crl;
+    struct trust_period periods[REPORT_CERTIFICATES]; /* zero: that file is not in use, or cannot be read */
     char tls_problem[REPORT_REASON_BYTES / 2];
     struct trend quota, data_disk, wal_disk;
 };

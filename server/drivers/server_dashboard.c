@@ -5,6 +5,7 @@
 #include "server/dashboard/page.h"
 #include "server/gateway/gateway.h"
 #include "server/metrics/process_stats.h"
+#include "server/net/listen_socket.h"
 #include "server/node/health/node_proofs.h"
 
 struct server_dashboard {
@@ -111,6 +112,9 @@ void server_dashboard_report(const struct server_dashboard *d, const struct dash
         process_stats_read(&process);
         report.open_files = (int64_t)process.fd_count;
         report.open_files_max = (int64_t)process.fd_limit;
+        report.advertises_foreign_address = false;
+        for (size_t i = 0; i < f.config->advertise_client_urls.count; i++)
+            report.advertises_foreign_address |= listen_socket_is_foreign(f.config->advertise_client_urls.items[i]);
     }
     report_encode(&report, out);
 }

@@ -7,6 +7,8 @@
 #include "base/os/clock.h"
 #include "base/version.h"
 #include "server/drivers/clients_page.h"
+#include "server/drivers/health/outcomes.h"
+#include "server/drivers/health/server_scrub.h"
 #include "server/drivers/ignored_flags.h"
 #include "server/drivers/io_loops.h"
 #include "server/drivers/outlook.h"
@@ -18,6 +20,7 @@
 #include "server/log/audit_log.h"
 #include "server/metrics/metrics_peers.h"
 #include "server/node/health/node_proofs.h"
+#include "server/node/health/node_readiness.h"
 #include "server/node/node_compare.h"
 #include "server/node/witness/node_witness.h"
 #include "server/pages/usage_pages.h"
@@ -46,6 +49,8 @@ struct server_http {
     struct revision_page revision_page;
     struct clients_page clients_page;
     struct outlook outlook;
+    struct outcomes *outcomes; /* attached with the node, as is `scrub` */
+    const struct scrub_status *scrub;
     uint64_t peer_wait_ends_ms;
 };
 
@@ -166,62 +171,20 @@ static void read_done(struct node_read *read, enum status status)
     mem_free(r);
 }
 
-/* If two or more links lose messages and none carries them, the fault is this member's. */
-static bool loses_messages(const struct server_http *h)
-{
-    const struct cluster_info *c = node_cluster(h->node);
-    size_t connected = 0, failing = 0;
-
-    for (const struct member_info *m = c->members; m < c->members + c->member_count; m++) {
-        if (m->id == h->store->booted.member_id || node_connected_ms(h->node, m->id) == 0)
-            continue;
-        connected++;
-        failing += node_link_proof(h->node, m->id, REPORT_MESSAGES).error[0] != '\0';
-    }
-    return failing >= 2 && failing == connected;
-}
-
-/* A read succeeds although writes or lease renewals fail. True: `page` is done, with that failure. */
-static bool fails_otherwise(const struct server_http *h, struct endpoint_read *page)
-{
-    static const char *const failures[] = {[REPORT_WRITES] = "writes do not complete",
-                                           [REPORT_LEASES] = "lease renewals fail",
-                                           [REPORT_CALLS] = "new clients are refused"};
-    char text[2 * REPORT_ERROR_BYTES];
-
-    if (node_log_hangs(h->node)) {
-        endpoint_read_done(page, "orlop: writes wait for the disk of this member, which is not responding");
-        return true;
-    }
-    if (loses_messages(h)) {
-        endpoint_read_done(page, "orlop: the links to all other members lose messages");
-        return true;
-    }
-    for (enum report_own_proof i = 0; i < REPORT_OWN_PROOFS && node_has_leader(h->node); i++) {
-        const struct report_proof proof = node_own_proof(h->node, i);
-
-        /* A full disk has its own reason, which the caller may exclude. */
-        if (proof.error[0] == '\0' || i == REPORT_READS ||
-            (i == REPORT_WRITES && stage_disk_full(h->store->booted.stage)))
-            continue;
-        snprintf(text, sizeof text, "orlop: %s: %s", failures[i], proof.error);
-        endpoint_read_done(page, text);
-        return true;
-    }
-    return false;
-}
-
 static void read_key(void *ctx, bool serializable, struct endpoint_read *page)
 {
     struct server_http *h = ctx;
+    char why[READINESS_REASON_BYTES];
     struct health_read *r;
 
     if (h->node == NULL) {
         endpoint_read_done(page, status_text(STATUS_TIMEOUT));
         return;
     }
-    if (!serializable && fails_otherwise(h, page))
+    if (!serializable && node_readiness_fails(h->node, why)) {
+        endpoint_read_done(page, why);
         return;
+    }
     if (serializable || node_reads_now(h->node)) {
         look(h, page);
         return;
@@ -545,10 +508,15 @@ static void set_certificates(struct server_http *h)
 
     outlook_read_certificates(&h->outlook);
     for (size_t i = 0; i < REPORT_CERTIFICATES; i++) {
+        const struct trust_period *p = &h->outlook.periods[i];
+
+        if (p->until == 0)
+            continue;
         snprintf(label, sizeof label, "flag=\"%s\"", report_certificate_flags[i]);
-        if (h->outlook.expiry_unix_s[i] != 0)
-            metrics_set(h->metrics, METRIC_CERTIFICATE_EXPIRY, label, h->outlook.expiry_unix_s[i]);
+        metrics_set(h->metrics, METRIC_CERTIFICATE_EXPIRY, label, p->until);
+        metrics_set(h->metrics, METRIC_CERTIFICATE_LIFETIME, label, p->until - p->from);
     }
+    set(h, METRIC_EXPIRING_CLIENTS, (uint64_t)h->outcomes->expiring.count);
 }
 
 static void set_peers(struct server_http *h)
@@ -595,6 +563,9 @@ static void render(void *ctx, bool client, struct buf *out)
         set_proofs(h);
         set_certificates(h);
         set_rpc(h);
+        set(h, METRIC_CONNECTIONS_PERCENT, (uint64_t)h->outcomes->load.percent);
+        set(h, METRIC_TABLES_VERIFIED, (uint64_t)h->scrub->verified_unix_s);
+        set_proof(h, "tables", h->scrub->problem[0] != '\0');
         set(h, METRIC_AUDIT_LINES_LOST, audit_log_lost(h->o.audit));
         set(h, METRIC_PREFIX_QUOTA_PERCENT, prefix_quotas_summary(h->o.quotas).fullest_percent);
         show_times(h);
@@ -647,8 +618,20 @@ static struct dashboard_facts facts(struct server_http *h)
         .auto_join = h->auto_join,
         .shared_ca = h->o.shared_ca,
         .outlook = &h->outlook,
+        .outcomes = h->outcomes,
+        .scrub = h->scrub,
         .quotas = h->o.quotas,
     };
+}
+
+static void status_page(struct server_http *h, struct http_request *r, struct buf *body)
+{
+    struct dashboard_facts f = facts(h);
+    const struct auth_user *user;
+
+    f.names_clients = rpc_http_user(h->rpc, r, &user) == STATUS_OK &&
+                      (user == NULL || auth_user_may(user, AUTH_READ, BYTES_LIT("\0"), BYTES_LIT("\0")));
+    server_dashboard_report(h->dashboard, &f, true, body);
 }
 
 static bool own_page(void *ctx, enum route_id route, struct http_request *r)
@@ -667,7 +650,7 @@ static bool own_page(void *ctx, enum route_id route, struct http_request *r)
     case ROUTE_STATUS:
         if (h->node == NULL)
             return false;
-        server_dashboard_report(h->dashboard, &f, true, &body);
+        status_page(h, r, &body);
         break;
     case ROUTE_QUOTAS:
         quotas_json(h->o.quotas, &body);
@@ -773,6 +756,12 @@ void server_http_attach_peers(struct server_http *h, struct peers *peers)
 void server_http_attach_auto_join(struct server_http *h, const struct server_auto_join *a)
 {
     h->auto_join = a;
+}
+
+void server_http_attach_health(struct server_http *h, struct outcomes *outcomes, const struct scrub_status *scrub)
+{
+    h->outcomes = outcomes;
+    h->scrub = scrub;
 }
 
 void server_http_attach_backup(struct server_http *h, const struct server_backup *backup)

@@ -142,6 +142,9 @@ void server_peers_ask(struct server_peers *p, uint64_t to, uint64_t ask_id, enum
     case ASK_SNAPSHOT_DB: /* send_db() */
     case ASK_CHAIN:
         break;
+    case ASK_SOUND:
+        snprintf(path, sizeof path, "/orlop/sound");
+        break;
     case ASK_MARKS:
         snprintf(path, sizeof path, "/orlop/state-marks");
         break;
@@ -503,6 +506,7 @@ static void serve(struct server_peers *p, const struct http_route *route, struct
         {ROUTE_SNAPSHOT_OFFER, ASK_SNAPSHOT_OFFER},
         {ROUTE_SNAPSHOT_CHUNK, ASK_SNAPSHOT_CHUNK},
         {ROUTE_MARKS, ASK_MARKS},
+        {ROUTE_SOUND, ASK_SOUND},
         {ROUTE_CHAIN, ASK_CHAIN},
     };
 

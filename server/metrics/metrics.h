@@ -137,6 +137,14 @@ enum metric_type { METRIC_COUNTER, METRIC_GAUGE, METRIC_HISTOGRAM };
       "The value of --backup-verify-interval; 0 = never.")                                                             \
     X(BACKUP_VERIFIED, "orlop_backup_verified_timestamp_seconds", GAUGE, 0, 0,                                         \
       "Unix time of the last successful backup verification (test restore).")                                          \
+    X(CONNECTIONS_PERCENT, "orlop_connections_used_percent", GAUGE, 0, 0,                                              \
+      "Client connections, as a percentage of their limit.")                                                           \
+    X(TABLES_VERIFIED, "orlop_tables_verified_timestamp_seconds", GAUGE, 0, 0,                                         \
+      "Unix time at which the last full verification of the table files began, or 0.")                                 \
+    X(EXPIRING_CLIENTS, "orlop_client_certificates_expiring", GAUGE, 0, 0,                                             \
+      "Recent clients whose certificates have expired or soon will.")                                                  \
+    X(CERTIFICATE_LIFETIME, "orlop_certificate_lifetime_seconds", GAUGE, 0, 0,                                         \
+      "Lifetime of the first certificate to expire in a TLS file, by flag.")                                           \
     X(CERTIFICATE_EXPIRY, "orlop_certificate_expiry_timestamp_seconds", GAUGE, 0, 0,                                   \
       "Unix time at which the first certificate in a TLS file expires, by the flag that names the file.")              \
     X(CONSISTENCY, "orlop_consistency_members", GAUGE, 0, 0, "Other members, by the result of the consistency check.") \
@@ -164,7 +172,8 @@ enum metric_type { METRIC_COUNTER, METRIC_GAUGE, METRIC_HISTOGRAM };
     X(PREFIX_QUOTA_PERCENT, "orlop_prefix_quota_used_percent", GAUGE, 0, 0,                                            \
       "How much of its quota the fullest prefix has used; 0 without quota rules.")                                     \
     X(PROOF_FAILING, "orlop_proof_failing", GAUGE, 0, 0,                                                               \
-      "1 while a proof of health fails: writes, reads, leases, calls, or messages or dial to a connected member.")     \
+      "1 while a proof of health fails: writes, reads, leases, calls, tables, or messages or dial to a connected "     \
+      "peer.")                                                                                                         \
     X(READ_FALLBACKS, "orlop_read_fallbacks_total", COUNTER, 0, 0,                                                     \
       "Value lookups that fell back to RocksDB: the value was not flushed yet, or its SST file could not be read "     \
       "directly.")                                                                                                     \

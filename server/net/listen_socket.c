@@ -159,3 +159,24 @@ int listen_socket_open(const struct listen_socket_options *o, char *report, size
     snprintf(report, report_size, "listen %s: not an http, https, unix or unixs URL", o->url);
     return -1;
 }
+
+bool listen_socket_is_foreign(const char *url)
+{
+    const struct addrinfo hints = {.ai_flags = AI_NUMERICHOST, .ai_socktype = SOCK_DGRAM};
+    struct addrinfo *address;
+    struct bytes host, port;
+    struct url parts;
+    char text[NI_MAXHOST];
+    bool is_foreign;
+    int fd;
+
+    if (!url_parse(url, &parts) || parts.is_unix || !url_split(bytes_str(parts.rest), &host, &port) ||
+        !bytes_to_str(host, text, sizeof text) || getaddrinfo(text, NULL, &hints, &address) != 0)
+        return false;
+    fd = socket(address->ai_family, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+    is_foreign = fd >= 0 && bind(fd, address->ai_addr, address->ai_addrlen) != 0 && errno == EADDRNOTAVAIL;
+    if (fd >= 0)
+        close(fd);
+    freeaddrinfo(address);
+    return is_foreign;
+}

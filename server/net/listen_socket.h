@@ -14,5 +14,7 @@ struct listen_socket_options {
 
 /* -1: `report` says which address failed and why. */
 int listen_socket_open(const struct listen_socket_options *o, char *report, size_t report_size);
+/* Whether the host of this URL is an IP address that this machine does not have. A name is not resolved. */
+bool listen_socket_is_foreign(const char *url);
 
 #endif

@@ -5,16 +5,17 @@
 #include <fcntl.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
+#include <poll.h>
 #include <stdio.h>
 #include <sys/eventfd.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
 #include "base/mem.h"
-#include "base/min.h"
 #include "base/os/close_on_fork.h"
 #include "base/os/descriptors.h"
 #include "base/url.h"
+#include "server/net/conn/connection_memory.h"
 #include "server/net/grpc/h2.h"
 #include "server/net/http/http1.h"
 #include "server/net/listen_socket.h"
@@ -38,37 +39,61 @@ enum {
 
 static void on_acceptable(uv_poll_t *handle, int status, int events);
 
-/* Connections may take three quarters of the clients' share of memory; the rest is for their calls. */
-static size_t connections_max(const struct listener *l)
-{
-    const struct memory_account *clients = l->r->options.memory.clients;
-
-    if (clients == NULL)
-        return l->loop->connections_max;
-    return min_size(l->loop->connections_max, (uint64_t)(clients->limit / 4 * 3 / conn_memory_bytes(&l->port)));
-}
-
-/* Of all loops together. Members, whose connections are handed on, have a reserve and do not wait for clients. */
-bool listener_is_full(const struct listener *l)
+/* Of all loops together. */
+static size_t connection_count(const struct listener *l)
 {
     size_t count = l->port.loop->connections;
 
-    if (l->options.accepted != NULL)
-        return false;
     for (size_t i = 0; i < l->io_listener_count; i++)
         count += l->io_listeners[i]->port.loop->connections;
-    return count >= connections_max(l) + (l->options.for_probes ? PROBE_CONNECTIONS : 0);
+    return count;
+}
+
+/* Members, whose connections are handed on, have a reserve and do not wait for clients. */
+static bool is_full(const struct listener *l)
+{
+    struct connection_memory *memory = l->r->options.memory.connections;
+    const unsigned extra = l->options.for_probes ? PROBE_CONNECTIONS : 0;
+
+    if (l->options.accepted != NULL)
+        return false;
+    return connection_count(l) >= l->loop->connections_max + extra ||
+           (memory != NULL &&
+            connection_memory_is_full(memory, uv_now(&l->r->loop), extra * conn_memory_bytes(&l->port)));
+}
+
+struct listener_load listener_load(const struct listener *l)
+{
+    struct connection_memory *m = l->r->options.memory.connections;
+    const size_t count = connection_count(l);
+    const int64_t of_files = (int64_t)(count * 100 / l->loop->connections_max);
+    const int64_t of_memory =
+        m == NULL || count == 0 ? 0 : memory_used(&m->account) * 100 / connection_memory_limit(m, uv_now(&l->r->loop));
+
+    if (of_memory > of_files)
+        return (struct listener_load){count, of_memory, "raise --memory-budget"};
+    return (struct listener_load){count, of_files, "raise the open file limit (ulimit -n, LimitNOFILE)"};
+}
+
+static bool has_waiting_client(const struct listener *l)
+{
+    return poll(&(struct pollfd){.fd = l->fd, .events = POLLIN}, 1, 0) > 0;
+}
+
+bool listener_refuses(const struct listener *l)
+{
+    return is_full(l) && has_waiting_client(l) && uv_now(&l->r->loop) >= l->accepted_ms + 2 * (uint64_t)MAKE_ROOM_MS;
 }
 
 static void update_poll(struct listener *l)
 {
-    bool poll = l->serving && l->handle_open && !l->port.closing && l->retry.entry.place == 0 && !listener_is_full(l);
+    bool accepts = l->serving && l->handle_open && !l->port.closing && l->retry.entry.place == 0;
 
-    if (poll && !l->polling)
+    if (accepts && !l->polling)
         uv_poll_start(&l->poll, UV_READABLE, on_acceptable);
-    else if (!poll && l->polling)
+    else if (!accepts && l->polling)
         uv_poll_stop(&l->poll);
-    l->polling = poll;
+    l->polling = accepts;
 }
 
 static void set_tcp_options(const struct listener *l, int fd)
@@ -86,26 +111,13 @@ static void set_tcp_options(const struct listener *l, int fd)
         setsockopt(fd, IPPROTO_TCP, TCP_USER_TIMEOUT, &user_timeout, sizeof user_timeout);
 }
 
-static void warn_of_waiting(const struct listener *const l)
-{
-    struct runtime *const r = l->r;
-
-    if (!log_limit_take(&l->loop->full_log, uv_now(&r->loop)))
-        return;
-    log_warn(r->options.logger, "net: connection limit reached; new connections wait until others close",
-             F_UINT("connections", connections_max(l)),
-             F_STR("remedy", connections_max(l) < l->loop->connections_max
-                                 ? "raise --memory-budget"
-                                 : "raise the open file limit (ulimit -n, LimitNOFILE)"));
-}
-
 /* A client that leaks connections must not keep the others waiting. One that has sent nothing gets a deadline. */
 static void make_room(struct net_timer *t)
 {
     struct listener *l = LIST_ENTRY(t, struct listener, make_room);
     const uint64_t next_ms = uv_now(&l->r->loop) + MAKE_ROOM_MS;
 
-    if (l->port.closing || !listener_is_full(l))
+    if (l->port.closing || !has_waiting_client(l))
         return;
     LIST_EACH(it, &l->port.conns) {
         struct conn *c = LIST_ENTRY(it, struct conn, link);
@@ -114,7 +126,20 @@ static void make_room(struct net_timer *t)
             net_timer_set(l->r, &c->timer, next_ms);
     }
     client_accounts_drain_idle(l->port.loop->accounts);
-    net_timer_set(l->r, t, next_ms);
+}
+
+/* Neither other loops nor the memory's other users say when there is room again, so the listener retries. */
+static void wait_for_room(struct listener *l)
+{
+    const uint64_t now_ms = uv_now(&l->r->loop);
+    const struct listener_load load = listener_load(l);
+
+    log_warn_limited(l->r->options.logger, &l->loop->full_log, now_ms,
+                     "net: connection limit reached; new connections wait until others close",
+                     F_UINT("connections", load.connections), F_STR("remedy", load.remedy));
+    if (l->make_room.entry.place == 0)
+        net_timer_set(l->r, &l->make_room, now_ms + MAKE_ROOM_MS);
+    net_timer_set(l->r, &l->retry, now_ms + ACCEPT_RETRY_MS);
 }
 
 static void on_acceptable(uv_poll_t *handle, int status, int events)
@@ -123,10 +148,11 @@ static void on_acceptable(uv_poll_t *handle, int status, int events)
     struct runtime *r = l->r;
 
     (void)status, (void)events;
-    for (int i = 0; i < ACCEPTS_PER_TURN && !listener_is_full(l); i++) {
+    for (int i = 0; i < ACCEPTS_PER_TURN && !is_full(l); i++) {
         int fd = accept4(l->fd, NULL, NULL, SOCK_NONBLOCK | SOCK_CLOEXEC);
         if (fd >= 0) {
             close_on_fork(fd);
+            l->accepted_ms = uv_now(&r->loop);
             if (!url_is_unix(l->options.url))
                 set_tcp_options(l, fd);
             if (l->options.accepted != NULL)
@@ -143,22 +169,14 @@ static void on_acceptable(uv_poll_t *handle, int status, int events)
         if (errno != ECONNABORTED && errno != EINTR)
             break;
     }
-    if (listener_is_full(l))
-        warn_of_waiting(l);
-    if (listener_is_full(l) && l->make_room.entry.place == 0)
-        net_timer_set(r, &l->make_room, uv_now(&r->loop) + MAKE_ROOM_MS);
-    if (l->io_listener_count > 0 && listener_is_full(l)) /* other loops do not say when there is room again */
-        net_timer_set(r, &l->retry, uv_now(&r->loop) + ACCEPT_RETRY_MS);
-    update_poll(l); /* the cap may be reached */
+    if (is_full(l))
+        wait_for_room(l);
+    update_poll(l);
 }
 
 static void on_retry(struct net_timer *t)
 {
-    struct listener *l = LIST_ENTRY(t, struct listener, retry);
-
-    if (l->io_listener_count > 0 && !l->port.closing && listener_is_full(l))
-        net_timer_set(l->r, &l->retry, uv_now(&l->r->loop) + ACCEPT_RETRY_MS);
-    update_poll(l);
+    update_poll(LIST_ENTRY(t, struct listener, retry));
 }
 
 /* --- revoked certificates ------------------------------------------------------------------------------------ */
@@ -349,8 +367,12 @@ static void on_conn_closed(struct conn_port *port)
 {
     struct listener *l = LIST_ENTRY(port, struct listener, port);
 
-    LIST_EACH(it, &l->loop->listeners) /* there is room for a connection again */
-        update_poll(LIST_ENTRY(it, struct listener, link));
+    LIST_EACH(it, &l->loop->listeners) { /* there is room for a connection again */
+        struct listener *other = LIST_ENTRY(it, struct listener, link);
+
+        net_timer_off(other->r, &other->retry);
+        update_poll(other);
+    }
     if (l->port.closing)
         finish_closing(l);
 }

@@ -30,7 +30,13 @@ struct listener;
 MUST_CHECK err_t listener_open(struct runtime *r, const struct listener_options *o, char *report, size_t report_size,
                                struct listener **out);
 void listener_serve(struct listener *l);
-bool listener_is_full(const struct listener *l); /* new connections wait until others close */
+bool listener_refuses(const struct listener *l); /* a client waits at the connection limit, and no room is made */
+struct listener_load {
+    size_t connections;
+    int64_t percent; /* of the nearer limit: memory or file descriptors */
+    const char *remedy;
+};
+struct listener_load listener_load(const struct listener *l);
 /* Until listener_serve(): only HTTP/1, with this handler. gRPC clients cannot connect, and so use another member. */
 void listener_serve_probes(struct listener *l, struct http_options http);
 /* The same door on another loop: who speaks gRPC and nothing else may be served there. `o` as given to `l`, but for what answers.

@@ -39,7 +39,8 @@ struct listener {
     int fd;
     bool serving; /* listener_serve() was called; until then connections wait in the kernel's backlog */
     bool polling, handle_open;
-    struct net_timer retry; /* accept again after the process ran out of descriptors */
+    struct net_timer retry; /* accept again after there was no room */
+    uint64_t accepted_ms;
     struct net_timer grace;
     struct net_timer make_room; /* while the connection limit is reached */
     struct net_timer crl_check;

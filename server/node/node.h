@@ -51,6 +51,7 @@ enum node_question {
     ASK_MEMBER_VERSION, /* GET /version: nothing -> {"etcdserver":"3.7.1",...} */
     /* GET /raft/probing, which the transport answers itself: with a body of several packets, and on a new connection.
      * The first also fails while a stream from that member delivers nothing. */
+    ASK_SOUND, /* POST /orlop/sound; the response is "1" if that member serves clients without a fault, else "0" */
     ASK_LINK_MESSAGES,
     ASK_LINK_DIAL,
 };
@@ -127,6 +128,8 @@ struct node_options {
     bool (*may_be_copy)(void *ctx);
     /* Why a new client would be refused or kept waiting now; NULL: it would be served. The function may be NULL too. */
     const char *(*refuses_clients)(void *ctx);
+    /* Whether the disk takes writes. With `syncs` it makes a durable one, and runs on another thread. May be NULL. */
+    err_t (*probe_disk)(void *ctx, bool syncs);
     uint64_t (*fresh_ms)(void *ctx); /* the same clock as now_ms, read anew */
     uint64_t (*wall_ms)(void *ctx);  /* Unix time, which may jump. NULL: entries get no stamps */
     /* A received snapshot waits in the log and beside the tables: close this node and its store and
@@ -219,7 +222,7 @@ void node_await_late(struct node *n, struct node_request *r);
  * node_read_forget(). */
 struct node_read {
     struct list link;
-    uint64_t deadline_ms;
+    uint64_t arrived_ms, deadline_ms;
     void (*done)(struct node_read *r, enum status status); /* OK: the newest view is fresh enough */
 };
 /* Whether a read may be served at once; else node_read(). */

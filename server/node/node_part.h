@@ -25,7 +25,8 @@
     X(ALARMS, alarms)           /* likewise */                                                                         \
     X(QUOTA, quota)             /* likewise */                                                                         \
     X(PROOFS, proofs)           /* before reads and lease calls, which serve its own */                                \
-    X(REQUESTS, requests)       /* before reads: Raft sees a write before a read that arrived after it */              \
+    X(READINESS, readiness)                                                                                            \
+    X(REQUESTS, requests) /* before reads: Raft sees a write before a read that arrived after it */                    \
     X(READS, reads)                                                                                                    \
     X(LEASE_CALLS, lease_calls)                                                                                        \
     X(TRANSFERS, transfers)                                                                                            \
@@ -101,6 +102,11 @@ void node_stall_written(struct node *n, const struct stage_work *w); /* the writ
 
 /* events */
 void node_events_stepped(struct node *n, const struct raft_event *event); /* n->status is that after the step */
+
+/* proofs */
+void node_proofs_hurry(struct node *n); /* as node_prove_again(), but without a write to the disk */
+/* A request that arrived then has ended, with or without a response. */
+void node_proofs_note_wait(struct node *n, uint64_t arrived_ms);
 
 /* sync */
 void node_written(struct node *n, const struct stage_work *w); /* the write has completed */
@@ -204,6 +210,7 @@ void node_snapshot_db_received(struct node *n, struct node_asked *a, struct byte
 void node_snapshot_chunk_asked(struct node *n, struct node_asked *a, struct bytes body);
 void node_compare_asked(struct node *n, struct node_asked *a, struct bytes body);
 void node_compare_chain_asked(struct node *n, struct node_asked *a, struct bytes body);
+void node_readiness_asked(struct node *n, struct node_asked *a, struct bytes body);
 void node_version_asked(struct node *n, struct node_asked *a, struct bytes body);
 
 #endif

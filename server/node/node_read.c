@@ -35,6 +35,7 @@ void node_read(struct node *n, struct node_read *r)
 {
     struct reads *q = reads_of(n);
 
+    r->arrived_ms = n->now_ms;
     r->deadline_ms = node_request_deadline_ms(n);
     list_add_tail(MUTANT(READ_JOINS_ANSWERED) && q->ask_id != 0 ? &q->asked : &q->arrived, &r->link);
 }
@@ -114,14 +115,21 @@ void node_read_ready(struct node *n, const struct raft_read *reads, size_t count
     }
 }
 
+static void note_wait(struct node *n, const struct list *reads)
+{
+    node_proofs_note_wait(n, LIST_ENTRY(reads->next, struct node_read, link)->arrived_ms);
+}
+
 /* Confirmed reads of several rounds share the highest index: a round is only put when the one
  * before is answered, so the wait is at most one apply longer. */
 static void serve(struct node *n)
 {
     struct reads *q = reads_of(n);
 
-    if (!list_empty(&q->confirmed) && (kv_view_applied_index(n->view) >= q->confirmed_index || MUTANT(READ_OLD_VIEW)))
+    if (!list_empty(&q->confirmed) && (kv_view_applied_index(n->view) >= q->confirmed_index || MUTANT(READ_OLD_VIEW))) {
+        note_wait(n, &q->confirmed);
         finish(&q->confirmed, STATUS_OK);
+    }
 }
 
 static void time_out(struct node *n, struct list *reads)
@@ -131,6 +139,7 @@ static void time_out(struct node *n, struct list *reads)
 
         if (n->now_ms < r->deadline_ms)
             return;
+        note_wait(n, reads);
         list_remove(&r->link);
         r->done(r, STATUS_TIMEOUT);
     }

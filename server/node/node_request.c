@@ -85,6 +85,7 @@ static void unlink_request(struct node *n, struct node_request *r)
 {
     struct requests *q = requests_of(n);
 
+    node_proofs_note_wait(n, r->arrived_ms);
     u64_map_remove(&q->by_id, r->id);
     list_remove(&r->link);
     q->bytes -= MUTANT(CHARGED_FOR_EVER) ? 0 : r->charged;

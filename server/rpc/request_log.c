@@ -90,6 +90,14 @@ struct caller_texts {
         F_STR("remote", client_account_address(grpc_call_client(call))),                                               \
         F_STR("method", method_text(grpc_call_method(call), (texts).method))
 
+/* Quotas and full disks have their own findings. Anybody can send too many logins. */
+static bool is_overload(struct grpc_call *call, const char *text)
+{
+    return strcmp(grpc_call_method(call)->name, "Authenticate") != 0 &&
+           (strcmp(text, status_text(STATUS_TOO_MANY_REQUESTS)) == 0 ||
+            strcmp(text, status_text(STATUS_TOO_MANY_LEASES)) == 0 || strcmp(text, grpc_too_much_held) == 0);
+}
+
 static void note_refusal(struct grpc_call *call, bool is_denial, struct bytes key, const char *text)
 {
     struct rpc_server *s = grpc_call_server_ctx(call);
@@ -97,6 +105,8 @@ static void note_refusal(struct grpc_call *call, bool is_denial, struct bytes ke
     char shown[AUTH_LOG_NAME_BYTES];
 
     client_account_add(grpc_call_client(call), CLIENT_REFUSALS, 1);
+    if (is_overload(call, text))
+        client_account_note_overload(grpc_call_client(call));
     log_warn_limited(s->o.logger, is_denial ? &s->denials : &s->refusals, rpc_server_now_ms(s),
                      is_denial ? "refused a request: permission denied" : "refused a request: a limit is reached",
                      CALLER_FIELDS(call, texts), F_STR("key", auth_log_name(key, shown)), F_STR("error", text));

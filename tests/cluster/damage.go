@@ -120,7 +120,7 @@ func (c *cluster) damageRunning(n *node) error {
 	return c.readUntilRepaired(n, places)
 }
 
-// readUntilRepaired reads all that a member has: nobody else looks at old blocks. A compaction that had already read the
+// readUntilRepaired reads all that a member has, which is quicker than the weekly pass. A compaction that had already read the
 // corrupted blocks, or a snapshot from the leader, may replace their files; only then are other files corrupted.
 func (c *cluster) readUntilRepaired(n *node, places []testlib.Place) error {
 	err := testlib.UntilWithin(repairLimit, n.name+" to replace its damaged tables", func() error {

@@ -126,5 +126,6 @@ func (c *cluster) endures(victims []*node) error {
 	if err := c.everyVerdict(func(v verdict) error { return v.blames(victims) }); err != nil {
 		return err
 	}
-	return c.writable(c.followers(victims[len(victims)-1])...)
+	sound := c.followers(victims[len(victims)-1])
+	return errors.Join(c.writable(sound...), areReady(sound))
 }

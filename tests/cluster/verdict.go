@@ -6,12 +6,14 @@ package main
 //     names the members at fault.
 //  2. If it says that a failure is tolerated, any one member can be killed: the others commit, and it returns.
 //  3. Without a fault it is good.
+//  4. A member that is not at fault, and whose writes work, is ready.
 
 import (
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"net/http"
 	"path/filepath"
 	"slices"
@@ -37,7 +39,7 @@ type verdict struct {
 	Findings []finding
 }
 
-// verdict leaves out the findings that are true of a busy test machine.
+// verdict leaves out the findings that are true of a busy test machine, or of a fault that has just ended.
 func (n *node) verdict() (verdict, error) {
 	var state struct{ Health verdict }
 	response, err := (&http.Client{Timeout: askTimeout}).Get(n.dashboardURL() + "/dashboard.json")
@@ -48,9 +50,28 @@ func (n *node) verdict() (verdict, error) {
 	err = json.NewDecoder(response.Body).Decode(&state)
 	state.Health.From = n.name
 	state.Health.Findings = slices.DeleteFunc(state.Health.Findings, func(f finding) bool {
-		return slices.Contains([]string{"disk_low", "disk_slow", "member_slow"}, f.Code)
+		return slices.Contains([]string{"disk_low", "disk_slow", "member_slow", "recent_delays"}, f.Code)
 	})
 	return state.Health, err
+}
+
+func (n *node) isReady() error {
+	response, err := (&http.Client{Timeout: verdictBound}).Get(n.dashboardURL() + "/readyz")
+	if err != nil {
+		return err
+	}
+	defer response.Body.Close()
+	text, err := io.ReadAll(response.Body)
+	return errors.Join(err, testlib.Holds(response.StatusCode == http.StatusOK, "%s is not ready: %s", n.name, text))
+}
+
+// areReady is rule 4. A member whose writes have only just resumed may need a moment.
+func areReady(nodes []*node) error {
+	var err error
+	for _, n := range nodes {
+		err = errors.Join(err, testlib.Until("a sound member to be ready", n.isReady))
+	}
+	return err
 }
 
 // verdicts has one for each member that responds.

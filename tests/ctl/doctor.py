@@ -1,15 +1,21 @@
 """orlopctl doctor examines the members that it can reach, and its advice fits the finding."""
+import contextlib
+import itertools
 import json
 import os
 import re
+import select
 import shutil
+import socket
+import socketserver
 import tempfile
+import threading
 import urllib.request
 from pathlib import Path
 
 from common import has, lacks
-from testlib import (ETCD, ORLOP, ORLOPCTL, Authority, Cluster, Member, attempt, expect, expect_equal, folder, free_port, metrics,
-                     released, served, skip, test, until)
+from testlib import (ETCD, ORLOP, ORLOPCTL, Authority, Cluster, Member, at_end, attempt, expect, expect_equal, folder, free_port, metrics,
+                     port_of, released, served, skip, test, until)
 
 
 @test
@@ -45,6 +51,45 @@ def doctor_tells_unreachable_members_from_lost_quorum():
     has(advice, "orlopctl recover")
     has(report.splitlines()[-1], "summary  ")
     lacks(report, "member remove", "has no leader")
+
+
+def round_robin(cluster):
+    """The URL of a TCP load balancer."""
+    turns = itertools.cycle(cluster.members)
+
+    def relay(client, *_):
+        with contextlib.suppress(OSError), socket.create_connection(("127.0.0.1", port_of(next(turns).server))) as member:
+            while data := (source := select.select([client, member], [], [])[0][0]).recv(65536):
+                (member if source is client else client).sendall(data)
+
+    server = socketserver.ThreadingTCPServer(("127.0.0.1", 0), relay)
+    threading.Thread(target=server.serve_forever, daemon=True).start()
+    at_end(server.shutdown)
+    return f"http://127.0.0.1:{server.server_address[1]}"
+
+
+@test
+def doctor_finds_each_member_behind_a_load_balancer():
+    cluster = Cluster()
+    url = round_robin(cluster)
+    for member in cluster:
+        member.flags.append(f"--advertise-client-urls={url}")
+    cluster[1].flags.append("--unsafe-no-fsync")
+    for member in cluster.start():
+        member.contents()
+    report = attempt(ORLOPCTL, "doctor", f"--endpoints={url}", "--dial-timeout=60s", "--command-timeout=60s").stdout
+    has(report, "all 3 members are reachable", "1 member may fail", "m1: --unsafe-no-fsync")
+    lacks(report, "unreachable", "m0: --unsafe", "m2: --unsafe")
+
+
+@test
+def doctor_reports_an_advertised_address_that_the_host_has_lost():
+    if attempt("unshare", "--net", "true").returncode != 0:
+        skip("network namespaces are not allowed")
+    member = Member("--advertise-client-urls=http://192.0.2.1:2379")
+    member.start(wrap=["unshare", "--net", "sh", "-c", 'ip link set lo up && exec "$@"', "sh"])
+    report = attempt("nsenter", "--net", f"--target={member.server.process.pid}", ORLOPCTL, "doctor", f"--endpoints={member.url}").stdout
+    has(report, "problem  m0: does not respond at its advertised URL http://192.0.2.1:2379, and its host does not have that address")
 
 
 @test

@@ -27,13 +27,14 @@ def expect_expiry(member, flag, file):
 @test
 def expiring_peer_certificates_are_named_until_they_are_renewed():
     authority = Authority(days=20)
-    identity, renewed = authority.issue(days=10), authority.issue()
+    identity, renewed = authority.issue(age_days=355), authority.issue()
     member = with_peer_tls(identity)
     done = member.attempt("doctor")
     has(done.stdout, "problem  m0: its peer certificate (--peer-cert-file) expires in ",
         "problem  m0: a CA certificate for its peers (--peer-trusted-ca-file) expires in ")
     expect_equal(done.returncode, 1, "the exit status")
     expect_expiry(member, "peer-cert-file", identity.cert)
+    expect(abs(metric(member.url, 'orlop_certificate_lifetime_seconds{flag="peer-cert-file"}') - 365 * 86400) < 60, "another lifetime")
     expect_expiry(member, "peer-trusted-ca-file", authority.cert)
 
     shutil.copy(renewed.cert, identity.cert)  # without its key

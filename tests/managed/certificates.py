@@ -80,3 +80,10 @@ def the_dashboard_opens_only_with_its_url():
     expect("default-src" in browser.open(url).headers["Content-Security-Policy"], "the page lacks its policy")
     expect(b'"shows_clients":true' in browser.open(f"{base}/dashboard.json").read(), "clients are hidden")
     expect(b'"value":"dg=="' in browser.open(f"{base}/v3/kv/range", b'{"key":"aw=="}').read(), "keys are hidden")
+
+
+@test
+def short_lived_certificates_are_no_finding():
+    a = Host("a").set_up("init", "--k3s", "--certificate-lifetime=1h").start()
+    a.as_k3s("put", "k", "v")
+    expect_equal([text for text in a.findings() if "expire" in text], [], "findings")

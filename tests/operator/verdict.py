@@ -5,7 +5,7 @@ from collections.abc import Callable, Sequence
 from testlib import Cluster, Member, expect
 
 TOLERATES = "1 member may fail or restart"
-OF_A_BUSY_MACHINE = re.compile(r"fsync latency|of disk space is free|its disk will be full|take \d+ s or more")
+OF_A_BUSY_MACHINE = re.compile(r"fsync latency|of disk space is free|its disk will be full|take \d+ s or more|timed out or took seconds")
 
 
 def findings(report: str) -> list[str]:

@@ -10,7 +10,7 @@ from testlib.http2 import PREFACE, SETTINGS, call, field, frame
 from memory import GROUP_MIB, Group
 
 GET = "/etcdserverpb.KV/Range"
-CLIENT_SHARE = (GROUP_MIB << 20) // 4 * 3 // 8  # an eighth of the default budget
+BUDGET = (GROUP_MIB << 20) // 4 * 3
 
 
 @contextlib.contextmanager
@@ -42,7 +42,7 @@ def connections_stay_within_the_group() -> None:
         group.remove()
         skip("no cgroup, or too low a limit of open files")
     try:
-        with started(urls(), wrap=group.wrap()) as server, crowd(server, 1700) as said:
-            expect(said["connections"] == CLIENT_SHARE // 4 * 3 // (16 << 10) and "memory" in said["remedy"], said)
+        with started(urls(), wrap=group.wrap()) as server, crowd(server, 2500) as said:
+            expect(BUDGET // 8 < said["connections"] * (16 << 10) <= BUDGET // 4 * 3 and "memory" in said["remedy"], said)
     finally:
         group.remove()

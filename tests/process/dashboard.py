@@ -236,7 +236,7 @@ def the_dashboard_names_slow_keys_only_to_their_readers():
     with urllib.request.urlopen(urllib.request.Request(f"{member.peer_url}/orlop/status", b"", as_member), timeout=PATIENCE) as response:
         report = response.read().decode()
     texts = [text for text, following in re.findall(r'"([^"]*)"(.)', report) if following != ":"]
-    expect_equal(texts, [state["version"]], "the text values in a report")
+    expect_equal(texts, [state["version"], state["members"][0]["id"]], "the text values in a report")
 
 
 @test
@@ -256,3 +256,16 @@ def the_dashboard_names_the_certificate_of_a_slow_client():
             return len(found) == 2 and found
         for c in until(puts, "both slow requests"):
             expect(c["key"] == b64("k") and c["client"].startswith("127.0.0.1:") and c["certificate"], c)
+
+
+@test
+def a_full_prefix_is_named_to_those_who_may_read_it():
+    page = f"http://127.0.0.1:{free_ports(1)[0]}"
+    member = Member("--enable-dashboard", f"--listen-metrics-urls={page}", "--bcrypt-cost=4").start()
+    member.put("/secrets/a", "v")
+    for words in ("quota", "set", "/secrets/", "--keys=1"), ("user", "add", "root:p"), ("user", "add", "app:p"), ("auth", "enable"):
+        member.ctl(*words)
+    for user, words in ("root", "the prefix /secrets/ has used 100 %"), ("app", "a prefix has used 100 %"):
+        token = served(member.url, "auth/authenticate", {"name": user, "password": "p"})["token"]
+        findings = json.loads(get(page, "/dashboard.json", token)[1])["health"]["findings"]
+        expect(any(f["code"] == "prefix_quota_full" and words in f["text"] for f in findings), findings)

@@ -23,7 +23,7 @@ def dashboards_and_alerts_ask_for_what_there_is():
     asked |= {name for text in re.findall(r"expr: (\|\n(?:        .*\n)+|.*)", rules) for name in METRIC.findall(text)}
     expect(len(asked) > 20, asked)
     asked -= {"etcd_network_peer_round_trip_time_seconds_bucket"}  # a member alone has no peers
-    asked -= {"orlop_certificate_expiry_timestamp_seconds"}  # nor certificates; tests/ctl/proofs.py reads it
+    asked -= {"orlop_certificate_expiry_timestamp_seconds", "orlop_certificate_lifetime_seconds"}  # nor certificates
     with started(arguments):
         wait_counted(url)
         etcdctl(url, "put", "a/b", "c")
@@ -33,12 +33,15 @@ def dashboards_and_alerts_ask_for_what_there_is():
 @test
 def alerts_use_the_thresholds_of_the_verdict_and_name_their_runbooks():
     root = Path(TESTS_FOLDER).parent
-    limits = {name: int(value) for name, value in re.findall(r"VERDICT_(\w+) = (\d+)", (root / "admin/health/verdict.h").read_text())}
+    headers = (root / "admin/health/verdict.h").read_text() + (root / "base/tls/period.h").read_text()
+    limits = {name: int(value) for name, value in re.findall(r"(?:VERDICT|PERIOD)_(\w+) = (\d+)", headers)}
     rules = dict(rule.split("\n", 1) for rule in Path(FOLDER, "alerts.yml").read_text().split("- alert: ")[1:])
     for alert, pattern, limit in (("OrlopQuotaNearlyReached", r"\) > (\S+)\n", limits["QUOTA_PERCENT"] / 100),
                                   ("OrlopDiskSlow", r"\) > (\S+)\n", limits["FSYNC_P99_MS"] / 1000),
                                   ("OrlopBackupOld", r"\) > (\S+)\n", limits["BACKUP_AGE_S"]),
-                                  ("OrlopCertificateExpires", r"< (\S+) \* 86400", limits["CERTIFICATE_DAYS"]),
+                                  ("OrlopCertificateExpires", r"< (\S+) \* 86400", limits["WARNING_DAYS"]),
+                                  ("OrlopCertificateExpires", r" / (\d+)", limits["WARNING_DIVISOR"]),
+                                  ("OrlopConnectionsNearLimit", r">= (\d+)", limits["CONNECTIONS_PERCENT"]),
                                   ("OrlopDiskFillsUp", r"_bytes < (\S+)(?: or|\n)", limits["DISK_FREE_BYTES"])):
         expect_equal({float(found) for found in re.findall(pattern, rules[alert])}, {limit}, f"the threshold of {alert}")
     for alert, rule in rules.items():

@@ -88,6 +88,7 @@ def a_client_that_leaks_leases_is_refused_before_the_others():
     with channel(member) as leak, channel(member) as calm:
         until(lambda: leak.call_all(GRANT, [number(1, 3600)] * 2000, 200)[-1].status == "8", "a refused grant", poll_seconds=0)
         expect_ok([calm.call(GRANT, number(1, 3600)), calm.call(PUT, put("k"))])
+    expect("requests refused because of overload" in (report := member.attempt("doctor").stdout), report)
 
 
 @test

@@ -73,8 +73,19 @@ def lines_count_as_lost_after_a_rotation_that_leaves_no_file():
     rotated.unlink()
     member.put("a", "1")
     until(lambda: metric(member.url, "orlop_audit_lines_lost_total") == 1, "the count of lost lines")
+    expect("problem  m0: lines lost from its audit log: 1 " in (report := member.attempt("doctor").stdout), report)
     path.rmdir()
     until(lambda: member.put("a", "2") and path.exists() and '"event":"lost"' in path.read_text(), "a new file that reports the loss")
+
+
+@test
+def no_line_goes_to_a_file_that_was_renamed():
+    path = Path(folder(), "audit.log")
+    member = Member(f"--audit-log={path}").start()
+    for number in range(10):
+        member.put(f"key{number}", "v")
+        until(lambda number=number: path.exists() and f"key{number}" in path.read_text(), "the line in the new file", poll_seconds=0.01)
+        path.rename(path.with_suffix(f".{number}"))
 
 
 @test

@@ -2,7 +2,7 @@
 import os
 from pathlib import Path
 
-from testlib import ORLOPCTL, Authority, Member, attempt, expect, folder, run, spawn, test, until
+from testlib import ORLOPCTL, Authority, Cluster, Member, attempt, expect, folder, run, spawn, test, until
 
 
 def append_crl(ca, path, *identities):
@@ -37,3 +37,20 @@ def a_revoked_certificate_ends_its_open_connections():
     closed = [line["client"] for line in member.server.lines() if "its client certificate has been revoked" in line["msg"]]
     expect(closed == ["stolen"], closed)
     until(lambda: f"Watch {stolen.cert[:80]}" not in top(), "the connection to be gone")
+
+
+@test
+def doctor_names_a_member_that_lacks_a_revocation():
+    ca, cluster, crls = Authority(), Cluster(size=2), [f"{folder()}/crl" for _ in range(2)]
+    own, stolen = ca.issue(), ca.issue("stolen")
+    append_crl(ca, crls[0])
+    append_crl(ca, crls[1], stolen)
+    for member, crl in zip(cluster, crls, strict=True):
+        member.url = member.url.replace("http", "https")
+        member.launch(*own.server_flags(), f"--trusted-ca-file={ca.cert}", f"--client-crl-file={crl}")
+    for member in cluster:
+        member.server.wait_ready()
+    finding = "problem  m0: its CRL (--client-crl-file) lacks certificates that m1 has revoked"
+    until(lambda: finding in cluster[0].attempt(*own.client_flags(), "doctor").stdout, "the finding")
+    append_crl(ca, crls[0], stolen)
+    expect("CRL" not in (report := cluster[0].attempt(*own.client_flags(), "doctor").stdout), report)

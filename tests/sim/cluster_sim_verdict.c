@@ -4,11 +4,13 @@
  *   V1  if a member's writes have failed for longer than a bound, the verdict is not good, and its first finding names a
  *       victim of the fault
  *   V2  if it says that a failure is tolerated, any one member can be killed: the others commit, and it returns
- *   V3  without a fault it is good */
+ *   V3  without a fault it is good, except that it remembers the delays of the last one
+ *   V4  a member is ready without a fault, and also while its writes work and the fault is another member's */
 #include <string.h>
 
 #include "admin/health/verdict.h"
 #include "server/node/health/node_proofs.h"
+#include "server/node/health/node_readiness.h"
 #include "tests/sim/cluster_sim.h"
 
 enum {
@@ -36,6 +38,7 @@ static struct verdict take_verdict(struct cs *s, struct arena *arena)
             continue;
         node_report(m->node, &reports[i]);
         reports[i].uptime_s = (int64_t)((s->now_us - m->started_us) / 1000000);
+        reports[i].delays.age_s += VERDICT_RECENT_S + 1;
         members[i].report = &reports[i];
         members[i].is_leader = m == cs_leader(s);
     }
@@ -52,6 +55,7 @@ static void write_done(struct node_request *r, enum status status, struct bytes 
     (void)reply;
     r->done = NULL;
     w->has_failed = status != STATUS_OK && status != STATUS_LEASE_NOT_FOUND;
+    w->working_us = w->has_failed ? 0 : w->working_us ?: w->asked_us;
     w->failing_us = !w->has_failed ? 0 : w->failing_us ?: w->asked_us;
 }
 
@@ -148,6 +152,26 @@ bool cs_verdict_trial_goes_on(struct cs *s, uint64_t bound_us)
     return true;
 }
 
+/* --- V4 ----------------------------------------------------------------------------------------------------------- */
+
+static bool has_worked_throughout(const struct cs *s, const struct cs_member *m)
+{
+    const struct cs_writer *w = &s->live.writers[m->place];
+
+    return s->live.under_way && s->live.killed == NULL && (s->live.victims >> m->place & 1) == 0 && m->sync_us == 0 &&
+           w->request.done == NULL && w->working_us != 0 && w->asked_us + TICK_US >= s->now_us &&
+           s->now_us >= w->working_us + FAILING_US;
+}
+
+static void check_readiness(struct cs *s, bool is_calm)
+{
+    char why[READINESS_REASON_BYTES];
+
+    for (const struct cs_member *m = s->members; m < s->members + s->member_count; m++)
+        if (runs(m) && (is_calm || has_worked_throughout(s, m)))
+            CS_CHECK(s, "V4 ready", !node_readiness_fails(m->node, why), "%s: %s", m->name, why);
+}
+
 /* --- every second ------------------------------------------------------------------------------------------------- */
 
 void cs_verdict_calm(struct cs *s)
@@ -167,6 +191,7 @@ void cs_verdict_event(struct cs *s)
         cs_cover(s, CS_COVER_VERDICT_CALM);
         CS_CHECK(s, "V3 good", v.level == VERDICT_GOOD, "%s: %s", v.findings->who ?: "", v.findings->text);
     }
+    check_readiness(s, is_calm && (s->live.killed == NULL || !s->live.under_way));
     if (s->live.under_way && s->live.killed == NULL) {
         check_failures(s, &v);
         for (uint32_t i = 0; i < s->member_count; i++)

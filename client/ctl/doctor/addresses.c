@@ -38,7 +38,8 @@ static struct probe *ask_addresses(struct ctl *c, const Etcdserverpb__MemberList
 }
 
 /* A member is recognized by the IDs in its response: from this host, its advertised URL may lead nowhere or to
- * another member. That URL is preferred, because an address in --endpoints may be a load balancer. */
+ * another member. That URL is preferred, because an address in --endpoints may be a load balancer, unless several
+ * members advertise it. */
 static void locate(struct ctl *c, struct probe *p, uint64_t cluster_id, const struct probe *addresses, size_t count)
 {
     const char *advertised = p->endpoint;
@@ -48,13 +49,37 @@ static void locate(struct ctl *c, struct probe *p, uint64_t cluster_id, const st
         bool is_advertised = strcmp(a->endpoint, advertised) == 0;
 
         if (h != NULL && h->member_id == p->member->id && h->cluster_id == cluster_id) {
-            if (p->status == NULL || is_advertised) {
+            if (p->status == NULL || is_advertised != p->shares_url) {
                 p->status = a->status;
                 p->endpoint = a->endpoint;
             }
         } else if (is_advertised) {
+            p->advertised_error = a->status == NULL ? a->why : NULL;
             p->why = a->status == NULL ? a->why : ctl_text(c, "a different member responds at %s", advertised);
         }
+    }
+}
+
+static bool shares_url(const Etcdserverpb__MemberListResponse *m, const struct probe *p)
+{
+    for (size_t i = 0; i < m->n_members; i++)
+        if (m->members[i] != p->member && m->members[i]->n_clienturls > 0 &&
+            strcmp(m->members[i]->clienturls[0], p->endpoint) == 0)
+            return true;
+    return false;
+}
+
+/* A load balancer gives each new connection to some member. */
+static void locate_behind_balancer(struct ctl *c, struct probe *p, uint64_t cluster_id)
+{
+    const int64_t until_ms = ctl_now_ms() + ctl_timeout_ms(c);
+
+    for (int i = 0;
+         i < PROBE_BALANCER_TRIES && p->status == NULL && p->advertised_error == NULL && ctl_now_ms() < until_ms; i++) {
+        struct probe address = {.endpoint = p->endpoint};
+
+        probe_status(c, &address, 1);
+        locate(c, p, cluster_id, &address, 1);
     }
 }
 
@@ -248,7 +273,10 @@ void doctor_find_members(struct doctor *d)
     }
     for (size_t i = 0; i < d->count; i++) {
         probe_init(c, m->members[i], &d->members[i]);
+        d->members[i].shares_url = shares_url(m, &d->members[i]);
         locate(c, &d->members[i], cluster_id, addresses, count);
+        if (d->members[i].shares_url)
+            locate_behind_balancer(c, &d->members[i], cluster_id);
     }
     qsort(d->members, d->count, sizeof *d->members, by_name);
     for (size_t i = 0; i < count && addresses[i].name != NULL; i++) /* only those of --endpoints have a name */

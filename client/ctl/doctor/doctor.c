@@ -35,6 +35,22 @@ static void print_finding(struct ctl *c, const struct verdict_finding *f)
     jsonl_print(&out);
 }
 
+/* The age of the oldest of the members' last full passes. */
+static void list_tables(const struct verdict_input *in, struct buf *out)
+{
+    char age[VERDICT_DURATION_BYTES];
+    int64_t oldest_s = 0;
+
+    for (size_t i = 0; i < in->member_count; i++) {
+        const struct report *r = in->members[i].report;
+
+        if (r == NULL || r->tables_verified_age_s == REPORT_UNKNOWN || r->tables_problem[0] != '\0')
+            return;
+        oldest_s = r->tables_verified_age_s > oldest_s ? r->tables_verified_age_s : oldest_s;
+    }
+    buf_printf(out, "; table files were verified %s ago", verdict_duration(oldest_s, age));
+}
+
 /* Appends what was checked and found in order, each after "; ". */
 static void list_facts(const struct doctor *d, const struct verdict_input *in, struct buf *out)
 {
@@ -76,6 +92,7 @@ static void list_facts(const struct doctor *d, const struct verdict_input *in, s
         buf_printf(out, "; version %s", print_escaped(d->c, version));
     if (reached > 1 && reached == d->count && v->data == REPORT_DATA_VERIFIED)
         buf_printf(out, "; all members have the same data");
+    list_tables(in, out);
     if (quota >= 0 && quota < VERDICT_QUOTA_PERCENT)
         buf_printf(out, "; quota used: %" PRId64 " %%", quota);
     if (fsync_us >= 0 && fsync_us <= VERDICT_FSYNC_P99_MS * INT64_C(1000))
@@ -141,12 +158,11 @@ static void await_proofs(struct doctor *d, int64_t began_ms, struct verdict_memb
 
 void ctl_doctor(struct ctl *c)
 {
-    const int64_t began_ms = ctl_now_ms();
     struct doctor d = {.c = c, .verdict.arena = &c->arena};
     struct verdict_member *members;
     struct verdict_input in;
     size_t problems = 0, unknowns = 0;
-    int64_t age_ms_max;
+    int64_t began_ms;
 
     if (c->line.arg_count > 0)
         ctl_fail(CTL_BAD_ARGUMENTS, "doctor takes no arguments; select the cluster with --endpoints");
@@ -154,12 +170,12 @@ void ctl_doctor(struct ctl *c)
         print_refuse(c);
     c->seeks_the_dead = true;
     doctor_find_members(&d);
-    age_ms_max = ctl_now_ms() - began_ms + 1;
+    began_ms = ctl_now_ms();
     DOCTOR_EACH(p, &d)
         if (p->status != NULL)
             probe_report(c, p);
     in = probe_input(c, d.members, d.count, &members);
-    in.proof_age_ms_max = age_ms_max;
+    in.proof_age_ms_max = 1; /* earlier proofs have not written to the disk */
     doctor_check_tls(&d);
     for (size_t i = 0; i < d.count; i++)
         doctor_check_access(&d, &d.members[i], &members[i]);

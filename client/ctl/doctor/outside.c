@@ -5,14 +5,15 @@
 #include "client/ctl/doctor/doctor.h"
 #include "client/ctl/etcdctl/endpoint.h"
 
-enum { CLOCK_S = 2, DAY_S = 24 * 60 * 60 };
+enum { CLOCK_S = 2 };
 
 const char *doctor_access_advice(const char *why)
 {
     static const char credentials[] =
         "Authentication is enabled. Run doctor with --user root, or with root's certificate.";
     static const char tls[] =
-        "Check --cacert, --cert and --key, and that the member's certificate is valid for this address.";
+        "Check --cacert, --cert and --key, and that the member's certificate is valid for this address. Check the "
+        "member's clock too: with a wrong date it refuses valid certificates.";
     static const char *const rows[][2] = {
         {"etcdserver: user name is empty", credentials},
         {"etcdserver: authentication failed", credentials},
@@ -76,11 +77,26 @@ static bool is_seen_by_peers(const struct doctor *d, const struct probe *p)
     return false;
 }
 
+/* Behind a forwarded port or a tunnel, an advertised URL may work for clients although it does not from here. */
+static void check_advertised(struct doctor *d, const struct probe *p)
+{
+    const bool is_gone = p->report != NULL && p->report->advertises_foreign_address == 1 && !p->shares_url;
+
+    doctor_add(d, is_gone ? VERDICT_WARN : VERDICT_NOTE, VERDICT_OTHER, p->name,
+               ctl_text(d->c, "does not respond at its advertised URL %s%s: %s", p->member->clienturls[0],
+                        is_gone ? ", and its host does not have that address" : " from this host", p->advertised_error),
+               "If clients cannot reach that URL either, restore the address, or correct --advertise-client-urls and "
+               "the clients' endpoints.");
+}
+
 void doctor_check_access(struct doctor *d, const struct probe *p, struct verdict_member *m)
 {
     const char *text = "connected to its peers, but has not finished joining";
     const char *help = "It needs a leader, and time to catch up. If this lasts, read its log.";
+    enum verdict_level level = VERDICT_WARN;
 
+    if (p->status != NULL && p->advertised_error != NULL)
+        check_advertised(d, p);
     if (p->status != NULL && p->report == NULL)
         doctor_add(d, p->facts.lacks_call ? VERDICT_NOTE : VERDICT_UNKNOWN, VERDICT_OTHER, p->name,
                    "cannot read its report: its disk, settings and backup were not checked",
@@ -95,13 +111,17 @@ void doctor_check_access(struct doctor *d, const struct probe *p, struct verdict
     if (doctor_access_advice(p->why) != NULL) {
         text = ctl_text(d->c, "not checked: %s", p->why);
         help = doctor_access_advice(p->why);
+    } else if (p->shares_url && p->advertised_error == NULL) {
+        level = VERDICT_UNKNOWN;
+        text = ctl_text(d->c, "not checked: connected to its peers, but %s leads only to other members", p->endpoint);
+        help = "Add its own address to --endpoints.";
     } else if (p->member->n_clienturls > 0) {
         text = ctl_text(d->c, "not checked: connected to its peers, but unreachable from this host: %s", p->why);
         help = "If it has only just stopped responding, run doctor again in a minute. Otherwise add an address that "
                "reaches it to --endpoints, or correct its --advertise-client-urls. Its log says if it has reached its "
                "connection limit.";
     }
-    doctor_add(d, VERDICT_WARN, VERDICT_SERVICE, p->name, text, help);
+    doctor_add(d, level, VERDICT_SERVICE, p->name, text, help);
     m->is_up = m->is_explained = true;
 }
 
@@ -148,12 +168,12 @@ void doctor_check_reads(struct doctor *d)
 
 void doctor_check_clocks(struct doctor *d)
 {
-    bool known = false, wrong = false;
+    bool known = true, wrong = false;
 
     DOCTOR_EACH(p, d) {
         const int64_t off = p->facts.now_s - p->asked_s;
 
-        known |= p->facts.now_s != 0;
+        known &= p->facts.now_s != 0;
         if (p->facts.now_s == 0 || (off >= -CLOCK_S && off <= CLOCK_S + ctl_timeout_ms(d->c) / 1000))
             continue;
         wrong = true;
@@ -171,18 +191,20 @@ static void note_expiry(struct doctor *d, int64_t ends_s)
         d->certificates_end_s = ends_s;
 }
 
-static void check_certificate(struct doctor *d, const char *who, const char *what, int64_t ends_s, const char *help)
+static void check_certificate(struct doctor *d, const char *who, const char *what, struct trust_period period,
+                              const char *help)
 {
-    const int64_t left_s = ends_s - clock_unix_s();
+    const int64_t left_s = period.until - clock_unix_s();
+    char left[VERDICT_DURATION_BYTES];
 
-    if (ends_s == 0)
+    if (period.until == 0)
         return;
-    note_expiry(d, ends_s);
+    note_expiry(d, period.until);
     if (left_s < 0)
         doctor_add(d, VERDICT_BAD, VERDICT_OTHER, who, ctl_text(d->c, "%s has expired", what), help);
-    else if (left_s / DAY_S < VERDICT_CERTIFICATE_DAYS)
+    else if (period_ends_soon(left_s, period.until - period.from))
         doctor_add(d, VERDICT_WARN, VERDICT_OTHER, who,
-                   ctl_text(d->c, "%s expires in %" PRId64 " days", what, left_s / DAY_S), help);
+                   ctl_text(d->c, "%s expires in %s", what, verdict_duration(left_s, left)), help);
 }
 
 /* The verdict judges those that a member reports. */
@@ -191,18 +213,22 @@ static void check_member_certificates(struct doctor *d, const struct probe *p)
     const struct report *r = p->report;
 
     if (r == NULL || r->certificate_left_s[REPORT_SERVER_CERTIFICATE] == REPORT_UNKNOWN)
-        check_certificate(d, p->name, "its server certificate", p->facts.certificate_ends_s, VERDICT_RENEW_CERTIFICATE);
+        check_certificate(d, p->name, "its server certificate",
+                          (struct trust_period){p->facts.certificate_begins_s, p->facts.certificate_ends_s},
+                          VERDICT_RENEW_CERTIFICATE);
     for (size_t i = 0; r != NULL && i < REPORT_CERTIFICATES; i++)
         if (r->certificate_left_s[i] != REPORT_UNKNOWN)
             note_expiry(d, p->asked_s + r->certificate_left_s[i]);
 }
 
+/* A CA is rotated by hand, so a short lifetime does not shorten its warning. */
 void doctor_check_tls(struct doctor *d)
 {
     const char *cert = line_text(&d->c->line, "cert"), *ca = line_text(&d->c->line, "cacert");
 
-    check_certificate(d, NULL, ctl_text(d->c, "the CA certificate %s", ca), trust_file_expiry(ca), VERDICT_ROTATE_CA);
-    check_certificate(d, NULL, ctl_text(d->c, "the client certificate %s", cert), trust_file_expiry(cert),
+    check_certificate(d, NULL, ctl_text(d->c, "the CA certificate %s", ca),
+                      (struct trust_period){.until = trust_file_period(ca).until}, VERDICT_ROTATE_CA);
+    check_certificate(d, NULL, ctl_text(d->c, "the client certificate %s", cert), trust_file_period(cert),
                       "Issue a new client certificate. On a kubeadm host: kubeadm certs renew.");
     DOCTOR_EACH(p, d) {
         check_member_certificates(d, p);

@@ -17,13 +17,18 @@ const TRUTHS = [
   ["The members' data differs", "data_differs"],
   ["A member's disk is full", "disk_full"],
   ["A member's disk hangs", "disk_hangs"],
-  ["A certificate has expired", "certificate_expired"],
+  ["A member's disk is failing", "disk_fails", "tables_damaged"],
+  ["Writes to a full prefix are rejected", "prefix_quota_full"],
+  ["A certificate has expired", "certificate_expired", "client_certificate_expired"],
   ["The backup is failing", "backup_failing", "backup_old", "backup_target"],
   ["A member cannot serve", "not_serving", "member_leaderless"],
   ["A link between members fails", "link_down", "link_loses_messages"],
   ["A restarted member may not return", "link_refuses_connections", "cannot_restart"],
-  ["Space is running out", "quota_high", "disk_low", "inodes_low"],
-  ["A certificate expires soon", "certificate_expires"],
+  ["Requests were delayed or refused", "recent_delays", "recent_refusals"],
+  ["The audit log is losing lines", "audit_lines_lost"],
+  ["Connections are near their limit", "connections_high"],
+  ["Space is running out", "quota_high", "prefix_quota_high", "disk_low", "inodes_low"],
+  ["A certificate expires soon", "certificate_expires", "client_certificate_expires"],
 ];
 
 function worstTruth({ health: h }) {

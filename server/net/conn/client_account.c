@@ -36,6 +36,7 @@ struct client_account {
 };
 
 struct client_accounts {
+    _Atomic uint64_t overloads;
     pthread_mutex_t lock;
     struct list open, closed;
     size_t count, closed_count;
@@ -218,6 +219,16 @@ const char *client_account_address(const struct client_account *a)
 struct fair_key client_account_key(const struct client_account *a)
 {
     return (struct fair_key){atomic_load_explicit(&a->client, memory_order_relaxed), a->id};
+}
+
+void client_account_note_overload(struct client_account *a)
+{
+    a->all->overloads++;
+}
+
+uint64_t client_accounts_overloads(const struct client_accounts *all)
+{
+    return all->overloads;
 }
 
 bool client_account_wants_example(const struct client_account *a)

@@ -61,6 +61,9 @@ void client_account_set_user(struct client_account *a, struct bytes name);
 const char *client_account_name(const struct client_account *a, char out[CLIENT_NAME_BYTES]);
 const char *client_account_address(const struct client_account *a);
 struct fair_key client_account_key(const struct client_account *a);
+/* Counts a request that was refused because the member is overloaded, and for no fault of the request. */
+void client_account_note_overload(struct client_account *a);
+uint64_t client_accounts_overloads(const struct client_accounts *all);
 /* One request of each interval is kept as an example. */
 bool client_account_wants_example(const struct client_account *a);
 void client_account_set_example(struct client_account *a, const char *text);

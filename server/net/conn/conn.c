@@ -9,6 +9,8 @@
 #include <unistd.h>
 
 #include "base/mem.h"
+#include "server/net/conn/client_certificates.h"
+#include "server/net/conn/connection_memory.h"
 #include "server/net/tls/tls.h"
 
 enum {
@@ -165,6 +167,17 @@ static void read_decrypted(struct conn *c)
         conn_mark_dirty(c);
 }
 
+static void note_certificate(struct conn *c)
+{
+    struct client_certificates *all = c->r->options.memory.certificates;
+    const struct tls_client_certificate *shown = tls_client_certificate(c->tls);
+    char address[PEER_ADDRESS_BYTES];
+
+    if (all != NULL && shown != NULL)
+        c->certificate =
+            client_certificates_add(all, buf_bytes(&shown->name), peer_address(c->fd, address), shown->period);
+}
+
 static void receive_encrypted(struct conn *c, struct bytes in)
 {
     enum tls_event event;
@@ -177,6 +190,7 @@ static void receive_encrypted(struct conn *c, struct bytes in)
         conn_mark_dirty(c);
         break;
     case TLS_HANDSHAKE_FAILED:
+        note_certificate(c);
         conn_finish(c);
         break;
     case TLS_CLIENT_REJECTED:
@@ -189,6 +203,7 @@ static void receive_encrypted(struct conn *c, struct bytes in)
             break;
         }
         conn_mark_dirty(c);
+        note_certificate(c);
         conn_start(c, event == TLS_STARTS_H2 ? c->port->h2 : c->port->http1);
         read_decrypted(c);
         break;
@@ -562,6 +577,12 @@ int64_t conn_memory_bytes(const struct conn_port *port)
     return port->tls == NULL ? CONNECTION_BYTES : TLS_CONNECTION_BYTES;
 }
 
+static void charge_connection(const struct conn *c, int64_t bytes)
+{
+    if (c->r->options.memory.connections != NULL)
+        memory_charge_shared(&c->r->options.memory.connections->account, bytes);
+}
+
 static void open_accounts(struct conn *c)
 {
     const struct memory_account *clients = c->r->options.memory.clients;
@@ -569,7 +590,7 @@ static void open_accounts(struct conn *c)
     c->requests.limit = c->r->requests.limit / REQUESTS_SHARE;
     c->responses.limit = c->unary_responses.limit = c->r->responses.limit / RESPONSES_SHARE;
     c->calls.limit = clients == NULL ? INT64_MAX : clients->limit / CALLS_SHARE;
-    runtime_charge_clients(c->r, conn_memory_bytes(c->port));
+    charge_connection(c, conn_memory_bytes(c->port));
 }
 
 struct conn *conn_open(struct conn_port *port, int fd)
@@ -623,10 +644,11 @@ void conn_close(struct conn *c)
     list_remove(&c->dirty);
     list_remove(&c->link);
     net_timer_off(c->r, &c->timer);
+    client_certificates_release(c->r->options.memory.certificates, c->certificate, uv_now(&c->r->loop));
     tls_session_free(c->tls);
     buf_deinit(&c->early);
     release_kept(c);
-    runtime_charge_clients(c->r, -conn_memory_bytes(port));
+    charge_connection(c, -conn_memory_bytes(port));
     c->loop->connections -= !c->moved;
     uv_close((uv_handle_t *)&c->poll, free_conn);
     close(c->fd);

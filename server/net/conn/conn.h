@@ -41,6 +41,7 @@ struct conn_progress {
     size_t waiting; /* bytes that it has not */
 };
 
+struct client_certificate;
 struct conn;
 struct tls_context;
 struct tls_session;
@@ -128,6 +129,7 @@ struct conn {
     bool read_paused; /* by the protocol */
     bool input_held;  /* by a multiplexed protocol, which has input that it cannot parse yet */
     struct tls_session *tls;
+    struct client_certificate *certificate; /* NULL: none is tracked */
     struct h2 *h2;
     struct http1 *http1;
     struct buf early; /* bytes of the sniffing phase */

@@ -1,6 +1,9 @@
 #include "server/net/grpc/h2.h"
 
 #include <assert.h>
+#include <stdlib.h>
+#include <sys/mman.h>
+#include <unistd.h>
 
 #include "base/mem.h"
 #include "base/min.h"
@@ -517,10 +520,44 @@ static void arm_keepalive(struct h2 *h)
         net_timer_set(h->c->r, &h->c->timer, h->last_input_ms + o->keepalive_interval_ms);
 }
 
+static void *session_malloc(size_t size, void *unused)
+{
+    (void)unused;
+    return malloc(size);
+}
+
+static void session_free(void *block, void *unused)
+{
+    (void)unused;
+    free(block);
+}
+
+static void *session_calloc(size_t count, size_t size, void *unused)
+{
+    (void)unused;
+    return calloc(count, size);
+}
+
+/* nghttp2 allocates a buffer for a whole frame, of which only the start is used, because DATA frames bypass it. After a
+ * TLS handshake it would lie in the pages that the handshake has freed, and keep them resident. */
+static void *session_realloc(void *old, size_t size, void *unused)
+{
+    const size_t page = (size_t)getpagesize();
+    const bool is_new = old == NULL;
+    char *block = realloc(old, size);
+    const size_t head = -(uintptr_t)block % page;
+
+    (void)unused;
+    if (is_new && block != NULL && size >= head + page)
+        (void)madvise(block + head, (size - head) / page * page, MADV_DONTNEED);
+    return block;
+}
+
 static void h2_start(struct conn *c)
 {
     struct h2 *h = mem_zalloc(sizeof *h);
     uint64_t now = uv_now(&c->r->loop);
+    nghttp2_mem memory = {NULL, session_malloc, session_free, session_calloc, session_realloc};
     int rc;
 
     h->c = c;
@@ -531,7 +568,8 @@ static void h2_start(struct conn *c)
     h->resets.tokens = RESET_BURST;
     h->idle_frames.tokens = IDLE_FRAME_BURST;
     c->h2 = h;
-    rc = nghttp2_session_server_new2(&h->session, c->port->grpc->loop->h2_callbacks, c, c->port->grpc->loop->h2_option);
+    rc = nghttp2_session_server_new3(&h->session, c->port->grpc->loop->h2_callbacks, c, c->port->grpc->loop->h2_option,
+                                     c->secure ? &memory : NULL);
     assert(rc == 0); /* out of memory is the only reason */
     submit_settings(h);
     arm_keepalive(h);

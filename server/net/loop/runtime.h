@@ -12,6 +12,8 @@
 #include "base/memory_account.h"
 
 struct client_accounts;
+struct client_certificates;
+struct connection_memory;
 struct runtime;
 
 /* --- the worker thread -------------------------------------------------------------------------------------- */
@@ -41,9 +43,11 @@ MUST_CHECK bool runtime_worker_post(struct runtime *r, struct worker_item *item)
 struct net_memory {
     size_t request_bytes;  /* large requests: server/net/conn/reservation.h */
     size_t response_bytes; /* responses that clients have not read */
-    /* Connections, open calls and watchers. Beyond the limit new ones are refused. Borrowed; NULL: there is no limit. */
+    /* Open calls and watchers. Beyond the limit new ones are refused. Borrowed; NULL: there is no limit. */
     struct memory_account *clients;
-    struct client_accounts *accounts; /* who holds it; borrowed. NULL: the loop has a table of its own */
+    struct client_accounts *accounts;         /* who holds it; borrowed. NULL: the loop has a table of its own */
+    struct connection_memory *connections;    /* borrowed; NULL: there is no limit */
+    struct client_certificates *certificates; /* borrowed; NULL: they are not tracked */
 };
 
 struct runtime_options {

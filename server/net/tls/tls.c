@@ -59,6 +59,7 @@ void tls_session_free(struct tls_session *s)
         SSL_set_shutdown(s->ssl, SSL_SENT_SHUTDOWN); /* else OpenSSL makes the ticket void */
     SSL_free(s->ssl);
     buf_deinit(&s->common_name);
+    buf_deinit(&s->client.name);
     tls_wire_deinit(&s->wire);
     tls_loaded_free(s->loaded);
     mem_free(s);

@@ -10,6 +10,7 @@
 #include "base/err.h"
 #include "base/logger.h"
 #include "base/os/file_stamp.h"
+#include "base/tls/period.h"
 #include "server/net/tls/tls_options.h"
 
 struct tls_context;
@@ -29,6 +30,11 @@ struct tls_stamps {
 struct tls_stamps tls_files_stamps(const struct tls_options *o);
 /* Whether tls_context_new() could load the files now. */
 MUST_CHECK err_t tls_files_try(const struct tls_options *o, char *report, size_t report_size);
+
+struct tls_revoked {
+    uint32_t count, hash; /* of the serial numbers, in any order */
+};
+struct tls_revoked tls_files_revoked(const struct tls_options *o); /* zero: there is no readable CRL */
 
 bool tls_has_crl(const struct tls_context *t);
 /* Reloads the files if they have changed. Returns a number that changes whenever the CRL may have. */
@@ -62,5 +68,13 @@ void tls_output(struct tls_session *s, struct bytes plain, struct buf *wire);
 void tls_shutdown(struct tls_session *s);
 /* CN of the verified client certificate, in UTF-8, or {NULL, 0}. It lives as long as the session. */
 struct bytes tls_common_name(struct tls_session *s);
+
+struct tls_client_certificate {
+    struct buf name; /* the common name */
+    struct trust_period period;
+};
+/* After the handshake: the certificate that was accepted, or refused only because it has expired. NULL: there is no such
+ * certificate, or the session was resumed. It lives as long as the session. */
+const struct tls_client_certificate *tls_client_certificate(const struct tls_session *s);
 
 #endif

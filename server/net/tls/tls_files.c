@@ -3,6 +3,7 @@
 #include <openssl/pem.h>
 #include <stdio.h>
 
+#include "base/crc32c.h"
 #include "base/mem.h"
 #include "base/os/unreadable.h"
 #include "base/tls/tls_shown.h"
@@ -109,6 +110,24 @@ static err_t load_crl(const struct tls_options *o, char *report, size_t size, X5
     ERR_clear_error(); /* of the form it did not have */
     *out = crl;
     return OK;
+}
+
+struct tls_revoked tls_files_revoked(const struct tls_options *o)
+{
+    struct tls_revoked all = {0};
+    char report[1];
+    X509_CRL *crl;
+
+    if (load_crl(o, report, sizeof report, &crl) != OK || crl == NULL)
+        return all;
+    for (int i = 0; i < sk_X509_REVOKED_num(X509_CRL_get_REVOKED(crl)); i++, all.count++) {
+        const ASN1_INTEGER *serial =
+            X509_REVOKED_get0_serialNumber(sk_X509_REVOKED_value(X509_CRL_get_REVOKED(crl), i));
+
+        all.hash += crc32c_update(0, ASN1_STRING_get0_data(serial), (size_t)ASN1_STRING_length(serial));
+    }
+    X509_CRL_free(crl);
+    return all;
 }
 
 err_t tls_set_common(SSL_CTX *ssl, const struct tls_options *o, const char *cert_file, const char *key_file,

@@ -40,6 +40,7 @@ struct tls_session {
     const struct tls_options *options; /* the context's */
     struct trust_period trusted;       /* of the certificates that led to trust; always, if none were asked for */
     struct buf common_name;            /* of the other side, once it was asked for */
+    struct tls_client_certificate client;
     bool began, established, failed;
     bool dialled;
     bool is_guest;

@@ -77,9 +77,15 @@ static int check_allowed(X509_STORE_CTX *ctx, const struct tls_options *o, int g
     return 0;
 }
 
-static int verify_client(X509_STORE_CTX *ctx, void *options)
+static bool is_listed(X509_CRL *crl, const X509 *x)
 {
-    struct tls_session *s = SSL_get_app_data(X509_STORE_CTX_get_ex_data(ctx, SSL_get_ex_data_X509_STORE_CTX_idx()));
+    X509_REVOKED *entry;
+
+    return X509_CRL_get0_by_serial(crl, &entry, X509_get0_serialNumber(x)) == 1;
+}
+
+static int verify_chain(X509_STORE_CTX *ctx, const struct tls_options *options, struct tls_session *s)
+{
     uint8_t id[TLS_ID_BYTES];
     bool has_id = tls_known_id(ctx, id);
 
@@ -93,6 +99,36 @@ static int verify_client(X509_STORE_CTX *ctx, void *options)
     if (has_id)
         tls_known_add(&s->loaded->known, id, &s->trusted);
     return 1;
+}
+
+/* OpenSSL checks a certificate's dates after its signature, and goes down from the trusted CA. So an error at depth 0
+ * proves that the certificate is no stranger's. */
+static bool has_only_expired(X509_STORE_CTX *ctx, const struct tls_session *s)
+{
+    const X509 *leaf = X509_STORE_CTX_get0_cert(ctx);
+
+    return X509_STORE_CTX_get_error(ctx) == X509_V_ERR_CERT_HAS_EXPIRED && X509_STORE_CTX_get_error_depth(ctx) == 0 &&
+           is_hostname_allowed(leaf, s->options) && has_allowed_common_name(leaf, s->options) &&
+           (s->loaded->crl == NULL || !is_listed(s->loaded->crl, leaf));
+}
+
+static int verify_client(X509_STORE_CTX *ctx, void *options)
+{
+    struct tls_session *s = SSL_get_app_data(X509_STORE_CTX_get_ex_data(ctx, SSL_get_ex_data_X509_STORE_CTX_idx()));
+    const int good = verify_chain(ctx, options, s);
+
+    if (good == 1 || has_only_expired(ctx, s)) {
+        trust_common_name(X509_STORE_CTX_get0_cert(ctx), &s->client.name);
+        s->client.period = trust_lifetime(X509_STORE_CTX_get0_cert(ctx));
+    }
+    return good;
+}
+
+const struct tls_client_certificate *tls_client_certificate(const struct tls_session *s)
+{
+    const bool counts = s->established || SSL_get_verify_result(s->ssl) == X509_V_ERR_CERT_HAS_EXPIRED;
+
+    return counts && s->client.period.until != 0 ? &s->client : NULL;
 }
 
 /* The dialed peer's certificate must have both the dialed name and an allowed name, as in etcd. */
@@ -144,13 +180,6 @@ err_t tls_trust_servers(SSL_CTX *ssl, const struct tls_options *o, char *report,
     if (o->skip_verify && !is_ca_given(o))
         return OK;
     return set_store(ssl, o, report, size);
-}
-
-static bool is_listed(X509_CRL *crl, const X509 *x)
-{
-    X509_REVOKED *entry;
-
-    return X509_CRL_get0_by_serial(crl, &entry, X509_get0_serialNumber(x)) == 1;
 }
 
 /* Checks every certificate that was sent, by serial number. The trusted CA itself is not checked: a CA's serial number

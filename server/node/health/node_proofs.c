@@ -2,6 +2,8 @@
 
 #include <stdio.h>
 
+#include "admin/health/recent.h"
+#include "admin/health/verdict.h"
 #include "base/min.h"
 #include "base/mutant.h"
 #include "server/node/node_private.h"
@@ -37,6 +39,12 @@ struct proofs {
     bool is_regular;  /* nobody waits for that one */
     struct proof own[REPORT_OWN_PROOFS];
     uint64_t awaited_index;
+    struct {
+        bool is_wanted, is_running; /* a synced write */
+        err_t result;               /* of that write, set on its thread */
+        err_t err;
+    } disk;
+    struct recent delays;
     struct node *node;
     struct node_read read;
     struct lease_call renewal;
@@ -110,9 +118,42 @@ static void check_writes(const struct node *n)
 {
     const struct proofs *all = proofs_of(n);
 
-    if (all->own[REPORT_WRITES].busy &&
+    if (all->own[REPORT_WRITES].busy && !all->disk.is_running &&
         kv_view_applied_index(n->view) >= min_u64(all->awaited_index, n->status.known_index))
-        end_own(n, REPORT_WRITES, NULL);
+        end_own(n, REPORT_WRITES, node_disk_problem(n));
+}
+
+const char *node_disk_problem(const struct node *n)
+{
+    return proofs_of(n)->disk.err == OK ? NULL : err_text(proofs_of(n)->disk.err);
+}
+
+static void write_to_disk(void *ctx)
+{
+    struct proofs *all = ctx;
+
+    all->disk.result = all->node->o.probe_disk(all->node->o.ctx, true);
+}
+
+static void written_to_disk(void *ctx)
+{
+    struct proofs *all = ctx;
+
+    all->disk.is_running = false;
+    all->disk.err = all->disk.result;
+    check_writes(all->node);
+}
+
+static void probe_disk(struct node *n)
+{
+    struct proofs *all = proofs_of(n);
+
+    all->disk.is_running = all->disk.is_wanted || all->disk.err != OK;
+    all->disk.is_wanted = false;
+    if (all->disk.is_running)
+        node_call_aside(n, write_to_disk, written_to_disk, all);
+    else
+        all->disk.err = n->o.probe_disk(n->o.ctx, false);
 }
 
 static const char *what_writes_await(const struct node *n)
@@ -121,7 +162,7 @@ static const char *what_writes_await(const struct node *n)
 
     if (n->status.last_index < index)
         return "the leader's entries do not arrive";
-    if (n->status.persisted < index)
+    if (n->status.persisted < index || proofs_of(n)->disk.is_running)
         return "this member's disk has not stored them";
     return n->status.commit < index ? "no quorum has stored them" : "this member has not applied them";
 }
@@ -144,6 +185,8 @@ static void prove_own(struct node *n)
 
     if (begin(n, &all->own[REPORT_WRITES])) {
         all->awaited_index = n->status.known_index;
+        if (n->o.probe_disk != NULL)
+            probe_disk(n);
         check_writes(n);
     }
     if (begin(n, &all->own[REPORT_READS])) {
@@ -162,6 +205,21 @@ struct report_proof node_own_proof(const struct node *n, enum report_own_proof w
 {
     return describe(n, &proofs_of(n)->own[which], n->o.request_timeout_ms,
                     which == REPORT_WRITES ? what_writes_await(n) : status_text(STATUS_TIMEOUT));
+}
+
+/* A wait for an election, or for this member to catch up after its start, says nothing about its service now. */
+void node_proofs_note_wait(struct node *n, uint64_t arrived_ms)
+{
+    struct recent *delays = &proofs_of(n)->delays;
+
+    if (n->now_ms >= arrived_ms + VERDICT_SLOW_MS && n->life == LIFE_READY && n->status.leader != 0 &&
+        arrived_ms >= max_u64(n->leader_since_ms, delays->last_ms))
+        recent_add(delays, n->now_ms, 1);
+}
+
+struct report_recent node_delays(const struct node *n)
+{
+    return recent_report(&proofs_of(n)->delays, node_fresh_ms(n));
 }
 
 /* Each leader gets a whole timeout. */
@@ -275,13 +333,19 @@ static void hurry(const struct node *n, struct proof *proofs, size_t count)
         schedule(n, p, min_u64(p->due_ms, p->began_ms + AGAIN_MS));
 }
 
-void node_prove_again(struct node *n)
+void node_proofs_hurry(struct node *n)
 {
     struct proofs *all = proofs_of(n);
 
     hurry(n, all->own, REPORT_OWN_PROOFS);
     for (size_t i = 0; i < all->link_count; i++)
         hurry(n, all->links[i].proofs, REPORT_LINK_PROOFS);
+}
+
+void node_prove_again(struct node *n)
+{
+    proofs_of(n)->disk.is_wanted = true;
+    node_proofs_hurry(n);
 }
 
 /* An attempt can become due after this part's timeout, when a later part ends the one before. */

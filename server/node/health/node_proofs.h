@@ -1,14 +1,14 @@
 /* node_proofs -- a member proves its promises by using the paths that its clients and peers need.
  *
- *   writes    every entry that the leader had when the attempt began is applied here
+ *   writes    the disk is writable, and every entry that the leader had when the attempt began is applied here
  *   reads     a linearizable read
  *   leases    a renewal, of a lease that cannot exist
  *   calls     there is room for a new connection and a new call
  *   messages  for each other member: a request of several packets
  *   dial      for each other member: a request on a new connection
  *
- * No attempt writes to the disk. A proof has an error only after its attempts have failed or hung for a whole timeout,
- * so that an election or a reconnection is none. */
+ * An attempt writes to the disk only on request, or after the disk has failed. A proof has an error only after its
+ * attempts have failed or hung for a whole timeout, so that an election or a reconnection is none. */
 #ifndef ORLOP_SERVER_NODE_HEALTH_NODE_PROOFS_H
 #define ORLOP_SERVER_NODE_HEALTH_NODE_PROOFS_H
 
@@ -17,7 +17,10 @@
 
 struct report_proof node_own_proof(const struct node *n, enum report_own_proof which);
 struct report_proof node_link_proof(const struct node *n, uint64_t member, enum report_link_proof which);
-/* Repeats all proofs now, for a caller that wants them fresh; at most five times a second. */
+const char *node_disk_problem(const struct node *n); /* why the last attempt could not write; NULL: it could */
+/* Stalls in which requests waited for seconds under one leader. Requests that waited together count once. */
+struct report_recent node_delays(const struct node *n);
+/* Repeats all proofs now, with a synced write, for a caller that wants them fresh; at most five times a second. */
 void node_prove_again(struct node *n);
 
 /* The part of a report that the node knows. The rest of *out is unknown. */

@@ -41,12 +41,15 @@ static void report_witness(const struct node *n, struct report *out)
 void node_report(const struct node *n, struct report *out)
 {
     report_init(out);
+    out->member_id = n->o.member_id;
     out->has_leader = n->status.leader != 0;
     out->is_leader = n->status.role == RAFT_LEADER;
     out->db_bytes = kv_view_db_bytes(n->view);
     out->compacts_at_quota = n->o.compact_at_quota;
     out->disk_hangs = node_log_hangs(n) || node_is_stalled(n);
     out->disk_full = stage_disk_full(n->o.stage);
+    snprintf(out->disk_problem, sizeof out->disk_problem, "%s", node_disk_problem(n) ?: "");
+    out->delays = node_delays(n);
     out->auth_enabled = node_auth(n)->enabled;
     out->has_proofs = 1;
     for (enum report_own_proof which = 0; which < REPORT_OWN_PROOFS; which++)

@@ -38,12 +38,29 @@ groups:
           description: It cannot serve, or a link to another member is impaired. `orlopctl doctor` gives the reason.
           runbook_url: docs/operate/alerts.md#orlopprooffailing
       - alert: OrlopCertificateExpires
-        expr: orlop_certificate_expiry_timestamp_seconds - time() < 30 * 86400
+        expr: |
+          orlop_certificate_expiry_timestamp_seconds - time() < 30 * 86400
+            unless orlop_certificate_expiry_timestamp_seconds - time() > orlop_certificate_lifetime_seconds{flag!~".*ca-file"} / 5
         labels: {severity: warning}
         annotations:
           summary: "A certificate in --{{ $labels.flag }} of {{ $labels.instance }} expires within 30 days"
           description: Open connections outlive it, but new ones then fail.
           runbook_url: docs/operate/alerts.md#orlopcertificateexpires
+      - alert: OrlopClientCertificateExpires
+        expr: max by (job) (orlop_client_certificates_expiring) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "The certificate of a client of {{ $labels.job }} has expired or soon will"
+          description: "`orlopctl doctor` and the members' logs name the client."
+          runbook_url: docs/operate/alerts.md#orlopclientcertificateexpires
+      - alert: OrlopConnectionsNearLimit
+        expr: orlop_connections_used_percent >= 90
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has {{ $value }}% of the connections that it can hold"
+          description: At the limit, new clients wait. Raise --memory-budget or the open file limit.
+          runbook_url: docs/operate/alerts.md#orlopconnectionsnearlimit
       - alert: OrlopOneCopy
         expr: orlop_witness_one_copy == 1
         for: 5m

@@ -2,6 +2,7 @@
 import secrets
 from typing import NamedTuple
 
+from .clock import Clock
 from .programs import run
 from .runner import fixture, folder
 
@@ -36,12 +37,13 @@ class Authority:
         run("openssl", "req", "-x509", *_NEW_KEY, "-days", days, "-subj", f"/CN={name}", "-keyout", self.key, "-out", self.cert,
             *(["-addext", f"subjectAltName={names}"] if names else []))
 
-    def issue(self, common_name: str = "localhost", names: str = LOCALHOST, days: int = 365) -> Identity:
-        """A certificate for both server and client use."""
+    def issue(self, common_name: str = "localhost", names: str = LOCALHOST, days: int = 365, age_days: float = 0) -> Identity:
+        """A certificate for both server and client use. It lasts `days`, and was issued `age_days` ago."""
         stem = f"{self._dir}/{secrets.token_hex(4)}"
         run("openssl", "req", "-x509", *_NEW_KEY, "-CA", self.cert, "-CAkey", self.key, "-days", days,
             "-subj", f"/CN={common_name}", "-addext", f"subjectAltName={names}", "-addext", "basicConstraints=CA:FALSE",
-            "-addext", "extendedKeyUsage=serverAuth,clientAuth", "-keyout", f"{stem}.key", "-out", f"{stem}.pem")
+            "-addext", "extendedKeyUsage=serverAuth,clientAuth", "-keyout", f"{stem}.key", "-out", f"{stem}.pem",
+            env=Clock(-age_days * 86400).env if age_days else None)
         return Identity(f"{stem}.pem", f"{stem}.key", self.cert)
 
 

@@ -2,6 +2,7 @@
 #include <criterion/criterion.h>
 
 #include "admin/health/hour.h"
+#include "admin/health/recent.h"
 #include "admin/health/trend.h"
 #include "admin/health/verdict.h"
 #include "base/err.h"
@@ -195,6 +196,14 @@ Test(verdict, each_rule_fires_at_its_threshold_and_not_before)
         {AT(proofs[REPORT_READS].took_ms), 1999, 2000, "member_slow:m2 "},
         {AT(witness_age_s), 300, 301, "unproven:m2 "},
         {AT(open_files), 80, 81, "files_high:m2 "},
+        {AT(connections_percent), 89, 90, "connections_high:m2 "},
+        {AT(delays.count), 2, 3, "recent_delays:m2 "},
+        {AT(refusals.count), 0, 1, "recent_refusals:m2 "},
+        {AT(lost_audit_lines.count), 0, 1, "audit_lines_lost:m2 "},
+        {AT(expiring_clients), 0, 1, "client_certificate_expires:m2 "},
+        {AT(prefix_quota_percent), 79, 100, "prefix_quota_full:m2 "},
+        {AT(tables_verified_age_s), 14 * 86400 - 1, 14 * 86400, "tables_unverified:m2 "},
+        {AT(tables_damaged), 0, 1, "tables_damaged:m2 "},
         {AT(disk_hangs), 0, 1, "disk_hangs:m2 "},
         {AT(has_leader), 1, 0, "member_leaderless:m2 "},
         {AT(other_history_peers), 0, 1, "two_histories:m2 "},
@@ -220,6 +229,7 @@ Test(verdict, each_rule_fires_at_its_threshold_and_not_before)
             r->auto_join = r->auto_restore = r->has_backup = r->backup_age_s = 1;
             r->backup_failing = 0;
             r->token_hash = 7;
+            r->uptime_s = 100000;
         }
         memcpy((char *)&f.reports[1] + rows[i / 3].offset, &values[i % 3], sizeof *values);
         expect_findings(&f, i % 3 == 2 ? rows[i / 3].finding : "");
@@ -237,6 +247,10 @@ Test(verdict, causes_come_first_and_their_effects_are_left_out)
     set_up(&f, "udd");
     f.in.has_quorum = f.members[1].is_explained = true;
     expect_findings(&f, "member_down:m3 ");
+    set_up(&f, "uud");
+    strcpy(f.reports[0].links[2].proofs[REPORT_DIAL].error, "remote error: tls: bad certificate");
+    f.reports[0].certificate_left_s[REPORT_PEER_CERTIFICATE] = 10000000;
+    expect_findings(&f, "member_refuses:m3 ");
     set_up(&f, "uuf");
     f.members[2].lag = VERDICT_LAG_MAX + 1;
     f.in.alarms = &(struct verdict_alarm){.member = 3, .no_space = true};
@@ -347,9 +361,67 @@ Test(verdict, only_sustained_growth_predicts_an_end)
 
         for (int64_t s = 0; s <= rows[i].seconds; s += 2) {
             trend_note(&t, (uint64_t)s * 1000, rows[i].room(s));
-            cr_assert(rows[i].left_s >= 0 || trend_left_s(&t) < 0, "row %zu at %d s", i, (int)s);
+            cr_assert(rows[i].left_s >= 0 || trend_left_s(&t, &t) < 0, "row %zu at %d s", i, (int)s);
         }
-        cr_expect_eq(trend_left_s(&t), rows[i].left_s, "row %zu", i);
+        cr_expect_eq(trend_left_s(&t, &t), rows[i].left_s, "row %zu", i);
+    }
+}
+
+Test(verdict, a_burst_of_another_program_predicts_no_end)
+{
+    struct trend disk = {0}, idle = {0}, growing = {0};
+
+    for (int64_t s = 0; s <= 30; s += 2) {
+        trend_note(&disk, (uint64_t)s * 1000, 6750000000 - 25000000 * s);
+        trend_note(&idle, (uint64_t)s * 1000, slow_growth(s));
+        trend_note(&growing, (uint64_t)s * 1000, 8000000000 - 10000000 * s);
+    }
+    cr_expect_eq(trend_left_s(&disk, &idle), -1);
+    cr_expect_eq(trend_left_s(&disk, &growing), 240);
+}
+
+Test(verdict, a_certificate_expires_soon_only_after_its_renewal_was_due)
+{
+    enum { DAY = 86400, YEAR = 365 * DAY };
+    static const struct {
+        int64_t lifetime_s, left_s, other_lifetime_s;
+        bool warns;
+    } rows[] = {
+        {60, 19, 60, false},           {60, 12, 60, true},           {DAY, DAY / 4, YEAR, false},
+        {DAY, DAY / 5, DAY, true},     {3 * DAY, DAY, DAY, false},   {3 * DAY, 2 * DAY, YEAR, true},
+        {YEAR, 30 * DAY, YEAR, false}, {YEAR, 29 * DAY, YEAR, true}, {90 * DAY, 29 * DAY, YEAR, false},
+    };
+
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        struct fixture f;
+
+        set_up(&f, "uuu");
+        f.reports[0].certificate_lifetime_s[REPORT_PEER_CERTIFICATE] = rows[i].lifetime_s;
+        f.reports[0].certificate_left_s[REPORT_PEER_CERTIFICATE] = rows[i].left_s;
+        f.reports[0].certificate_lifetime_s[REPORT_SERVER_CERTIFICATE] = rows[i].other_lifetime_s;
+        expect_findings(&f, rows[i].warns ? "certificate_expires:m1 " : "");
+    }
+}
+
+Test(verdict, a_failure_is_a_problem_then_a_note_and_then_forgotten)
+{
+    static const struct {
+        uint64_t after_ms;
+        enum verdict_level level;
+        bool is_listed;
+    } rows[] = {{120000, VERDICT_WARN, true}, {121000, VERDICT_GOOD, true}, {RECENT_MS, VERDICT_GOOD, false}};
+    struct recent refusals = {0};
+
+    recent_add(&refusals, 5, 1);
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        struct fixture f;
+        struct verdict v = {.arena = &f.arena};
+
+        set_up(&f, "uuu");
+        f.reports[1].refusals = recent_report(&refusals, 5 + rows[i].after_ms);
+        verdict_make(&f.in, &v);
+        cr_expect(v.level == rows[i].level && (v.findings != NULL) == rows[i].is_listed, "row %zu", i);
+        arena_deinit(&f.arena);
     }
 }
 

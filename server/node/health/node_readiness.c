@@ -1,0 +1,141 @@
+#include "server/node/health/node_readiness.h"
+
+#include <stdio.h>
+
+#include "server/node/health/node_proofs.h"
+#include "server/node/node_private.h"
+
+enum { ROUND_MS = 2000, ANSWER_LASTS_MS = 3 * ROUND_MS };
+
+struct readiness {
+    uint64_t round_ms;    /* when the last round began */
+    uint64_t impaired_ms; /* the first round with the present partial fault; 0: there is none */
+    struct voter {
+        uint64_t ask_id;
+        uint64_t sound_ms;     /* when it said that it is sound; 0: it has said otherwise */
+    } voters[RAFT_VOTERS_MAX]; /* as in the configuration */
+};
+
+static struct readiness *readiness_of(const struct node *n)
+{
+    return n->parts[PART_READINESS];
+}
+
+/* --- this member's faults --------------------------------------------------------------------- */
+
+static bool say(char why[READINESS_REASON_BYTES], const char *what, const char *cause)
+{
+    snprintf(why, READINESS_REASON_BYTES, "orlop: %s%s", what, cause);
+    return true;
+}
+
+static bool proof_fails(const struct node *n, enum report_own_proof which, const char *what,
+                        char why[READINESS_REASON_BYTES])
+{
+    const struct report_proof proof = node_own_proof(n, which);
+
+    return n->status.leader != 0 && proof.error[0] != '\0' && say(why, what, proof.error);
+}
+
+static bool cannot_serve(const struct node *n, char why[READINESS_REASON_BYTES])
+{
+    if (node_log_hangs(n))
+        return say(why, "writes wait for the disk of this member, which is not responding", "");
+    if (node_disk_problem(n) != NULL)
+        return say(why, "this member cannot write to its disk: ", node_disk_problem(n));
+    return (!stage_disk_full(n->o.stage) && proof_fails(n, REPORT_WRITES, "writes do not complete: ", why)) ||
+           proof_fails(n, REPORT_CALLS, "new clients are refused: ", why);
+}
+
+/* The fault of a single link may be at its other end. */
+static bool loses_messages(const struct node *n)
+{
+    size_t connected = 0, failing = 0;
+
+    for (size_t i = 0; i < n->cluster->member_count; i++) {
+        const uint64_t id = n->cluster->members[i].id;
+
+        if (id == n->o.member_id || node_connected_ms(n, id) == 0)
+            continue;
+        connected++;
+        failing += node_link_proof(n, id, REPORT_MESSAGES).error[0] != '\0';
+    }
+    return failing >= 2 && failing == connected;
+}
+
+static bool has_partial_fault(const struct node *n, char why[READINESS_REASON_BYTES])
+{
+    if (stage_disk_full(n->o.stage))
+        return say(why, "no space left on the disk of this member", "");
+    if (loses_messages(n))
+        return say(why, "the links to all other members lose messages", "");
+    return proof_fails(n, REPORT_LEASES, "lease renewals fail: ", why);
+}
+
+/* --- the other members ------------------------------------------------------------------------ */
+
+/* The question makes a member repeat its proofs. A fault that it shares shows within a request timeout. */
+static bool others_are_sound(const struct node *n)
+{
+    const struct readiness *r = readiness_of(n);
+    size_t sound = 0;
+
+    for (const struct voter *v = r->voters; v < r->voters + n->conf.voter_count; v++)
+        sound += v->sound_ms > r->impaired_ms + n->o.request_timeout_ms + ROUND_MS &&
+                 n->now_ms < v->sound_ms + ANSWER_LASTS_MS;
+    return r->impaired_ms != 0 && 2 * sound >= n->conf.voter_count;
+}
+
+bool node_readiness_fails(const struct node *n, char why[READINESS_REASON_BYTES])
+{
+    return cannot_serve(n, why) || (others_are_sound(n) && has_partial_fault(n, why));
+}
+
+void node_readiness_asked(struct node *n, struct node_asked *a, struct bytes body)
+{
+    char why[READINESS_REASON_BYTES];
+    const bool is_sound = n->life == LIFE_READY && n->status.leader != 0 && !proof_fails(n, REPORT_READS, "", why) &&
+                          !cannot_serve(n, why) && !has_partial_fault(n, why);
+
+    (void)body;
+    node_proofs_hurry(n);
+    a->done(a, 200, bytes_str(is_sound ? "1" : "0"));
+}
+
+static bool answered(struct node *n, uint64_t ask_id, int http_status, struct bytes body)
+{
+    struct readiness *r = readiness_of(n);
+
+    for (struct voter *v = r->voters; v < r->voters + RAFT_VOTERS_MAX; v++) {
+        if (v->ask_id != ask_id)
+            continue;
+        if (http_status == 200)
+            v->sound_ms = bytes_eq(body, BYTES_LIT("1")) ? n->now_ms : 0;
+        return true;
+    }
+    return false;
+}
+
+/* It needs no deadline of its own, because other parts' timers fire every second. */
+static void timeout(struct node *n)
+{
+    struct readiness *r = readiness_of(n);
+    char why[READINESS_REASON_BYTES];
+
+    if (n->life != LIFE_READY || n->now_ms < r->round_ms + ROUND_MS)
+        return;
+    r->round_ms = n->now_ms;
+    r->impaired_ms = has_partial_fault(n, why) ? r->impaired_ms ?: n->now_ms : 0;
+    for (size_t i = 0; i < n->conf.voter_count && r->impaired_ms != 0; i++) {
+        if (n->conf.voters[i] == n->o.member_id)
+            continue;
+        r->voters[i].ask_id = node_next_ask(n);
+        n->o.ask(n->o.ctx, n->conf.voters[i], r->voters[i].ask_id, ASK_SOUND, (struct bytes){0}, ROUND_MS);
+    }
+}
+
+const struct node_part node_readiness_part = {
+    .bytes = sizeof(struct readiness),
+    .timeout = timeout,
+    .answered = answered,
+};

@@ -1,0 +1,18 @@
+/* node_readiness -- should clients be sent to this member? /readyz asks this, and then makes a linearizable read.
+ *
+ * A member is not ready if its commits hang, or if no new client can connect.
+ *
+ * Other faults are partial: a full disk, failing lease renewals, and links that lose large messages. If most members share
+ * one, taking them out of service would turn it into an outage. So a member with a partial fault asks the other voters, and
+ * is not ready only while at least half of all voters say that they are sound. etcd and older releases never say so. */
+#ifndef ORLOP_SERVER_NODE_HEALTH_NODE_READINESS_H
+#define ORLOP_SERVER_NODE_HEALTH_NODE_READINESS_H
+
+#include "admin/health/report.h"
+#include "server/node/node.h"
+
+enum { READINESS_REASON_BYTES = 2 * REPORT_ERROR_BYTES };
+
+bool node_readiness_fails(const struct node *n, char why[READINESS_REASON_BYTES]);
+
+#endif
