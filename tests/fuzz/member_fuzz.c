@@ -367,7 +367,7 @@ static void start_member(struct run *r)
                           "--bcrypt-cost=4",
                           "--unsafe-no-fsync",
                           "--memory-budget=64MiB",
-                          "--election-timeout=30000", /* a pause of the machine is no stalled disk */
+                          "--election-timeout=5000", /* a pause of the machine is no stalled disk */
                           input_choose(&r->in, 2) == 0 ? "--io-threads=1" : "--io-threads=2"};
     struct config_exit refusal;
     bool ok =
