@@ -23,6 +23,7 @@ static const struct sample {
     {"enable-dashboard", "true", NULL, "listen-metrics-urls", "http://127.0.0.1:9", NULL},
     {"auto-restore", "true", NULL, "backup-target", "file:///backup", NULL},
     {.name = "storage-format", .value = "2", .wrong = "3"},
+    {.name = "backup-local-dir", .value = "/backup"},
     {.name = "election-timeout", .value = "2000"},
     {.name = "memory-budget", .value = "99MiB"},
     {.name = "memory-budget-bytes", .value = "99999999"},
