@@ -14,7 +14,7 @@ static enum orlop_code attempt(struct orlop_request *r)
     enum orlop_code code = orlop_code(reply);
 
     if (code != ORLOP_OK)
-        printf("%s: %s\n", orlop_code_name(code), orlop_text(reply));
+        printf("%s: %s [%s]\n", orlop_code_name(code), orlop_text(reply), orlop_reason(orlop_text(reply)));
     orlop_reply_free(reply);
     return code;
 }
