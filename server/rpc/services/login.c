@@ -240,8 +240,8 @@ static void login(struct grpc_call *call, struct rpc_server *s, void *request)
     }
     p = secret_new(s, NULL, q->name, q->password);
     p->revision = node_auth(s->node)->revision;
-    if (u != NULL && u->m->password.len < sizeof p->hash) /* else the check uses no hash, and takes as long */
-        memcpy(p->hash, u->m->password.data, u->m->password.len);
+    if (u != NULL) /* without a hash that fits, the check fails, and takes as long */
+        (void)bytes_to_str(pb_bytes(u->m->password), p->hash, sizeof p->hash);
     if (s->o.jwt != NULL)
         p->signer = jwt_signer(s->o.jwt);
     o.ctx = p;
