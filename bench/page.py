@@ -82,7 +82,8 @@ def refresh_readme() -> None:
         ["CPU time for an API server's restart (s)", *cells("API server restart: CPU of the members (s)")[:2], "median"],
         ["p99 of writes during that restart (ms)", *cells("API server restart: p99 of writes (ms)")[:2], "median"],
         ["p99 of writes during a rolling restart (ms)", *cells("rolling restart: p99 of writes (ms)")[:2], "one run"],
-        ["failover after the leader's process crashes (ms)", *(cells(f"{name}, three members")[2] for name in ("etcd", "orlop")), "median"]]))
+        ["failover after the leader's process crashes (ms)",
+         *(cells(f"{name}, three members")[2] for name in ("etcd", "orlop")), "median"]]))
 
 
 TABLES: dict[str, Callable[[argparse.Namespace], list[str]]] = {

@@ -81,7 +81,7 @@ static int add_location(struct dl_phdr_info *object, size_t size, void *line)
     return 0;
 }
 
-/* An address outside every object may be overwritten data: it ends the stack, and is not shown. */
+/* An address outside every object may be overwritten data, so it is not shown. */
 static _Unwind_Reason_Code add_frame(struct _Unwind_Context *context, void *line)
 {
     struct crash_line *l = line;
@@ -91,7 +91,9 @@ static _Unwind_Reason_Code add_frame(struct _Unwind_Context *context, void *line
     l->address -= !is_exact;
     if (l->frames++ > 0)
         add_char(l, ' ');
-    return dl_iterate_phdr(add_location, l) != 0 && l->frames < FRAMES_MAX ? _URC_NO_REASON : _URC_END_OF_STACK;
+    if (dl_iterate_phdr(add_location, l) == 0)
+        add_char(l, '?');
+    return l->frames < FRAMES_MAX ? _URC_NO_REASON : _URC_END_OF_STACK;
 }
 
 static void give_up(int number)

@@ -91,7 +91,8 @@ def every_route_admits_and_audits_as_its_row_says():
                 if caller not in ("reader", "root") and port in ("ON_CLIENT", "ON_GRPC", "ON_DASHBOARD"):
                     expect(PRIVATE not in body, f"a key is exposed: {what}")
                 if arrives and (route.audit == "ALL" or (route.audit == "DENIALS" and not admitted)):
-                    lines.append((route.path + SUFFIXES.get(route.id, ""), caller if caller in USERS and port != "ON_PEER" else "", admitted))
+                    user = caller if caller in USERS and port != "ON_PEER" else ""
+                    lines.append((route.path + SUFFIXES.get(route.id, ""), user, admitted))
     found = [line for line in site.audited() if "path" in line]
     expect_equal([(line["path"], line["user"], line["status"] == "admitted") for line in found], lines, "the audit log")
     expect(all(line["remote"].startswith("127.0.0.1:") for line in found), "a line has no address")
