@@ -405,7 +405,7 @@ static const struct command commands[] = {
          "To keep the client out, first take away its roles or revoke its certificate.\n"),
     GROUP("quota", "limit the keys under a prefix"),
     WITH("quota set", "PREFIX", "set the limits of a prefix", ctl_quota_set, quota_flags,
-         "  orlopctl quota set '/registry/*/' --bytes 25%\n"
+         "  orlopctl quota set '/registry/*/*/' --bytes 25%\n"
          "  orlopctl quota set /tenants/a/ --bytes 500MB --keys 100000\n"
          "A * stands for one segment, and each match has its own allowance. A limit that is not given stays as it\n"
          "was; `quota remove` lifts both. A limit of 0 refuses all new keys. It needs root.\n"),

@@ -15,6 +15,14 @@ static struct auth_state *next_state(const struct auth_state *s)
     return next;
 }
 
+static struct auth_state *next_state_for_role(const struct auth_state *s, struct bytes name)
+{
+    struct auth_state *next = next_state(s);
+
+    next->quota_changes = bytes_start_with(name, BYTES_LIT("orlop-quota:")) ? s->quota_changes + 1 : 0;
+    return next;
+}
+
 /* The row was just encoded, so decoding cannot fail. */
 static void put_user(struct auth_state *s, const Authpb__User *m, uint64_t password_since)
 {
@@ -242,7 +250,7 @@ enum status auth_change_role_add(struct auth_state *s, const Internalpb__AuthNam
     if (auth_state_role(s, pb_bytes(q->name)) != NULL)
         return STATUS_AUTH_ROLE_EXISTS;
     m.name = q->name;
-    *out = next_state(s);
+    *out = next_state_for_role(s, pb_bytes(q->name));
     put_role(*out, &m);
     return STATUS_OK;
 }
@@ -253,7 +261,7 @@ enum status auth_change_role_delete(struct auth_state *s, const Internalpb__Auth
         return STATUS_AUTH_BAD_MANAGEMENT;
     if (auth_state_role(s, pb_bytes(q->name)) == NULL)
         return STATUS_AUTH_ROLE_NOT_FOUND;
-    *out = next_state(s);
+    *out = next_state_for_role(s, pb_bytes(q->name));
     auth_set_drop(&(*out)->roles, pb_bytes(q->name));
     for (size_t i = 0; i < s->users.count; i++) {
         const struct auth_user *u = (const struct auth_user *)s->users.items[i];

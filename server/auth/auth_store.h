@@ -35,6 +35,7 @@ struct auth_state {
     bool enabled;
     uint64_t revision;       /* as in etcd, it starts at 1 */
     uint64_t disabled_since; /* revision of the last AuthDisable in this process: older tokens are invalid */
+    uint64_t quota_changes;  /* how many of the newest revisions only set or removed a quota, in this process */
     struct auth_set users, roles;
 };
 
@@ -60,6 +61,11 @@ struct auth_caller {
     struct bytes name;
     uint64_t revision; /* the auth revision at which it was authenticated; 0: anonymous */
 };
+/* Quota rules are roles (admin/quota/quota_rule.h), but a token outlasts a change of them. */
+static inline uint64_t auth_token_revision(const struct auth_state *s, uint64_t issued)
+{
+    return issued < s->revision && s->revision - issued <= s->quota_changes ? s->revision : issued;
+}
 extern const struct auth_caller auth_member; /* the member's own requests: root at any auth revision */
 /* For requests that only root may make. STATUS_OK while authentication is disabled. */
 enum status auth_check_root(const struct auth_state *s, struct auth_caller who);

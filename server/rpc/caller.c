@@ -40,6 +40,7 @@ static struct auth_caller caller_of_token(const struct grpc_call *call, struct r
         jwt_refresh(s->o.jwt, rpc_server_now_ms(s));
         if (!jwt_verify(s->o.jwt, token, clock_unix_s(), &claims))
             return (struct auth_caller){0};
+        claims.revision = auth_token_revision(rpc_auth(s), claims.revision);
     }
     if (call != NULL && claims.user.len > 0)
         known_caller_note(call, s, token, &claims);

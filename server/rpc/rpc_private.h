@@ -132,7 +132,7 @@ struct key_write {
 };
 /* write_quota.c. False: a quota of a prefix refuses it, and the call is ended. */
 bool write_quota_allows(struct grpc_call *call, struct rpc_server *s, const struct key_write *w);
-bool write_quota_allows_put(struct grpc_call *call, struct rpc_server *s, struct bytes key, size_t value_bytes);
+bool write_quota_allows_put(struct grpc_call *call, struct rpc_server *s, struct bytes key, struct bytes value);
 /* write_admission.c. Charges the turn for the keys that the write puts on leases. False: the write, or the later expiry of such a
  * lease, may exceed the memory limit of a write. Pass it to write_admission_check_and_propose(), which rejects it if it does. */
 bool write_admission_is_small(struct rpc_server *s, const struct key_write *w);

@@ -3,13 +3,13 @@
 #include "server/usage/prefix_quotas.h"
 
 /* A caller who may not write the key is denied later, and must not learn here what the prefix holds. */
-bool write_quota_allows_put(struct grpc_call *call, struct rpc_server *s, struct bytes key, size_t value_bytes)
+bool write_quota_allows_put(struct grpc_call *call, struct rpc_server *s, struct bytes key, struct bytes value)
 {
     char refusal[QUOTA_REFUSAL_BYTES];
     const struct auth_user *user;
     enum status status;
 
-    if (!prefix_quotas_any(s->o.quotas) || prefix_quotas_allow(s->o.quotas, rpc_view(s), key, value_bytes, refusal))
+    if (!prefix_quotas_any(s->o.quotas) || prefix_quotas_allow(s->o.quotas, rpc_view(s), key, value, refusal))
         return true;
     status = rpc_user(call, s, &user);
     if (status != STATUS_OK || (user != NULL && !auth_user_may(user, AUTH_WRITE, key, (struct bytes){0})))
@@ -20,7 +20,7 @@ bool write_quota_allows_put(struct grpc_call *call, struct rpc_server *s, struct
 
 static bool allows_put(struct grpc_call *call, struct rpc_server *s, const Etcdserverpb__PutRequest *q)
 {
-    return q->ignore_value || write_quota_allows_put(call, s, pb_bytes(q->key), q->value.len);
+    return q->ignore_value || write_quota_allows_put(call, s, pb_bytes(q->key), pb_bytes(q->value));
 }
 
 static bool allows_txn(struct grpc_call *call, struct rpc_server *s, const Etcdserverpb__TxnRequest *q)

@@ -10,9 +10,11 @@
 #include "base/min.h"
 #include "base/u64_map.h"
 #include "base/utf8.h"
+#include "proto/wire.h"
 #include "storage/kv/kv_overlay.h"
 
 enum { NESTED_MAX = 16, SHOWN_BYTES = 128, MARGIN_PARTS = 4, STEP_BYTES_MAX = 256 * 1024 };
+enum { DELETION_GROWTH_BYTES = 4096 }; /* a timestamp, finalizers, or a pod's final status */
 
 struct rules { /* sorted by their number of stars, with one rule for each pattern */
     struct arena arena;
@@ -375,11 +377,36 @@ static bool fits(struct prefix_quotas *q, const struct put *p, char *refusal)
     return all_fit;
 }
 
+static struct bytes field_of(struct bytes message, uint64_t number)
+{
+    struct wire_field f;
+    const char *why;
+
+    while (message.len > 0 && wire_read_field(&message, &f, &why) == OK)
+        if (f.number == number && f.kind == WIRE_BYTES)
+            return f.bytes;
+    return (struct bytes){0};
+}
+
+/* Kubernetes deletes an object by updates that have a deletionTimestamp. An encrypted value hides that, and JSON is too
+ * costly to parse here, so this errs towards yes. */
+static bool may_be_deleting(struct bytes value)
+{
+    enum { UNKNOWN_RAW = 2, OBJECT_META = 1, META_DELETION = 9 };
+    const struct bytes magic = BYTES_LIT("k8s\0"), name = BYTES_LIT("deletionTimestamp");
+
+    if (!bytes_start_with(value, magic))
+        return bytes_start_with(value, BYTES_LIT("k8s:enc:")) ||
+               (value.len > 0 && memmem(value.data, value.len, name.data, name.len) != NULL);
+    value = bytes_of(value.data + magic.len, value.len - magic.len);
+    return field_of(field_of(field_of(value, UNKNOWN_RAW), OBJECT_META), META_DELETION).len > 0;
+}
+
 /* The key is looked up only if it would not fit as a new one. */
-bool prefix_quotas_allow(struct prefix_quotas *q, struct kv_view *view, struct bytes key, size_t value_bytes,
+bool prefix_quotas_allow(struct prefix_quotas *q, struct kv_view *view, struct bytes key, struct bytes value,
                          char refusal[QUOTA_REFUSAL_BYTES])
 {
-    struct put p = {.key = key, .bytes = key.len + value_bytes, .is_new = true};
+    struct put p = {.key = key, .bytes = key.len + value.len, .is_new = true};
     struct arena arena = {0};
     struct kv_pair old;
 
@@ -388,7 +415,8 @@ bool prefix_quotas_allow(struct prefix_quotas *q, struct kv_view *view, struct b
     p.is_new = kv_view_find(view, key, 0, false, &arena, &old) != OK;
     p.old_bytes = p.is_new ? 0 : key.len + kv_pair_value_bytes(&old);
     arena_deinit(&arena);
-    return !p.is_new && fits(q, &p, refusal);
+    return !p.is_new &&
+           (fits(q, &p, refusal) || (p.bytes <= p.old_bytes + DELETION_GROWTH_BYTES && may_be_deleting(value)));
 }
 
 /* --- reporting -------------------------------------------------------------------------------- */

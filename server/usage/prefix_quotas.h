@@ -29,8 +29,9 @@ MUST_CHECK err_t prefix_quotas_count(struct prefix_quotas *q, struct kv_store *s
 bool prefix_quotas_set_rules(struct prefix_quotas *q, const struct quota_rule *rules, size_t count);
 bool prefix_quotas_any(const struct prefix_quotas *q);
 /* False: the put is refused, and `refusal` says why. A full prefix takes no new key. An update may exceed the limit of
- * bytes by a quarter, and one that adds no bytes is always allowed. */
-bool prefix_quotas_allow(struct prefix_quotas *q, struct kv_view *view, struct bytes key, size_t value_bytes,
+ * bytes by a quarter, and one that adds no bytes is always allowed. So is a small one that may belong to the
+ * deletion of a Kubernetes object. */
+bool prefix_quotas_allow(struct prefix_quotas *q, struct kv_view *view, struct bytes key, struct bytes value,
                          char refusal[QUOTA_REFUSAL_BYTES]);
 
 struct quota_use {

@@ -41,6 +41,18 @@ def each_match_has_its_own_allowance_on_every_member():
 
 
 @test
+def a_flood_can_be_marked_for_deletion_far_beyond_its_quota():
+    member, filler = Member().start(), "x" * 2000
+    for key in "json", "encrypted", "other":
+        member.put(f"q/{key}", filler)
+    member.ctl("quota", "set", "q/", "--bytes=1kB")
+    marked = json.dumps({"metadata": {"deletionTimestamp": "now"}, "spec": filler})
+    expect_equal([refusal(member, "q/json", marked), refusal(member, "q/encrypted", f"k8s:enc:{filler}")], ["", ""], "the refusals")
+    for key, value in ("new", marked), ("other", filler + "x"), ("json", marked + 3 * filler):
+        expect("has no room" in refusal(member, f"q/{key}", value), f"q/{key} may grow")
+
+
+@test
 def restore_makes_room_in_a_full_prefix():
     member = Member().start()
     revision = [member.put(f"q/a{n}", "v") for n in range(3)][-1]

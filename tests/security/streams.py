@@ -1,7 +1,7 @@
 """Streams that are open while authentication is enabled, a password changes or the member stops."""
 import json
 
-from testlib import ETCDCTL, PATIENCE, Member, Server, b64, expect, expect_equal, metric, served, test, until
+from testlib import ETCDCTL, PATIENCE, Member, Server, b64, expect, expect_equal, metric, post, served, test, until
 from users import FAST_HASH, add_users, enable_auth, jwt_flag, log_in, send
 
 
@@ -60,3 +60,16 @@ def a_waiting_json_lock_gets_503_when_the_member_stops():
     for connection in waiting:
         response = connection.getresponse()
         expect_equal((response.status, json.load(response)["code"]), (503, 14), "the response")
+
+
+@test
+def a_quota_ends_no_json_web_token():
+    member = Member(FAST_HASH, jwt_flag()).start()
+    enable_auth(member)
+    token, put = log_in(member, "app"), {"key": b64("app/k")}
+    for command in "quota set app/ --keys=5", "quota set app/ --keys=6", "quota remove app/":
+        member.ctl("--user=root:secret", *command.split())
+        served(member.url, "kv/put", put, token)
+    for command in "role add other", "quota set app/ --keys=5":
+        member.ctl("--user=root:secret", *command.split())
+        expect("auth store is old" in post(member.url, "kv/put", put, token)["message"], f"the token works after {command}")

@@ -129,7 +129,7 @@ static const char *pattern_of(struct ctl *c)
     const char *problem;
 
     if (c->line.arg_count != 1)
-        ctl_fail(CTL_BAD_ARGUMENTS, "give one prefix, in quotes if it has a *: '/registry/*/'");
+        ctl_fail(CTL_BAD_ARGUMENTS, "give one prefix, in quotes if it has a *: '/registry/*/*/'");
     problem = quota_pattern_problem(bytes_str(c->line.args[0]));
     if (problem != NULL)
         ctl_fail(CTL_BAD_ARGUMENTS, "invalid prefix %s: %s", c->line.args[0], problem);
@@ -254,6 +254,7 @@ void ctl_quota_set(struct ctl *c)
         ctl_call(c, ctl_raw(ctl_client(c), "/etcdserverpb.Auth/RoleAdd", &q.base),
                  &etcdserverpb__auth_role_add_response__descriptor);
     (void)remove_rules(c, all, c->line.args[0], role);
+    c->token = NULL; /* older members refuse a JSON web token from before the change */
     print_quotas(c, role);
 }
 

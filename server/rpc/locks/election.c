@@ -65,7 +65,7 @@ static void proclaim(struct grpc_call *call, struct rpc_server *s, struct bytes 
     struct inner_write *w = inner_write_new(call, s, proclaimed, NULL);
 
     (void)reply;
-    if (!write_quota_allows_put(call, s, key, q->value.len))
+    if (!write_quota_allows_put(call, s, key, pb_bytes(q->value)))
         return;
     inner_then(txn, inner_put(arena, key, pb_bytes(q->value), q->leader->lease));
     inner_write_start(w, inner_propose_txn(s, &w->request, txn, false));

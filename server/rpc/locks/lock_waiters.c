@@ -515,7 +515,7 @@ static bool quota_allows(struct grpc_call *call, struct rpc_server *s, const str
 
     buf_append_bytes(&key, want->name);
     buf_append_byte(&key, '/');
-    allows = write_quota_allows_put(call, s, buf_bytes(&key), want->value.len);
+    allows = write_quota_allows_put(call, s, buf_bytes(&key), want->value);
     buf_deinit(&key);
     return allows;
 }

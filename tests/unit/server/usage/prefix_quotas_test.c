@@ -81,7 +81,8 @@ static void count_all(void)
 static bool allows(const char *key, size_t value_bytes)
 {
     struct kv_view *view = kv_store_view(store);
-    const bool allowed = prefix_quotas_allow(quotas, view, bytes_str(key), value_bytes, refusal);
+    static const char zeros[1 << 16];
+    const bool allowed = prefix_quotas_allow(quotas, view, bytes_str(key), bytes_of(zeros, value_bytes), refusal);
 
     kv_view_unref(view);
     return allowed;

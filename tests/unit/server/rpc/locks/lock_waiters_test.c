@@ -74,9 +74,9 @@ void rpc_job_start(struct rpc_server *s, struct grpc_call *c, struct rpc_job *jo
     list_add_tail(&s->jobs, &job->link);
 }
 
-bool write_quota_allows_put(struct grpc_call *call, struct rpc_server *s, struct bytes key, size_t value_bytes)
+bool write_quota_allows_put(struct grpc_call *call, struct rpc_server *s, struct bytes key, struct bytes value)
 {
-    (void)call, (void)s, (void)key, (void)value_bytes;
+    (void)call, (void)s, (void)key, (void)value;
     return true;
 }
 
