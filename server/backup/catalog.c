@@ -10,7 +10,7 @@
 #include "server/backup/notes.h"
 
 #define AT(field) offsetof(struct backup_object, field)
-enum { FIELDS_MAX = 6, NUMBER_DIGITS = 16, HASH_DIGITS = 64 };
+enum { FIELDS_MAX = 6, NUMBER_DIGITS = 16, HASH_DIGITS = 64, MERGED_PARTS_MAX = 4096 };
 
 static const struct {
     const char *prefix;
@@ -135,8 +135,8 @@ static void add_name(void *ctx, const char *name)
 {
     const struct reading *r = ctx;
     struct backup_catalog *c = r->catalog;
-    struct backup_object o = {.bytes = r->target->listed_bytes};
-    struct backup_file f = {.bytes = r->target->listed_bytes};
+    struct backup_object o = {.bytes = r->target->listed_bytes, .put_unix_ms = r->target->listed_unix_ms};
+    struct backup_file f = {.bytes = r->target->listed_bytes, .put_unix_ms = r->target->listed_unix_ms};
 
     if (!take_digits(&name, NUMBER_DIGITS, &o.cluster) || !take_text(&name, "/"))
         return;
@@ -189,6 +189,20 @@ static bool covers(const struct backup_object *o, const struct backup_object *pa
         return false;
     return part->first <= part->last ? o->first <= part->first && part->last <= o->last
                                      : o->first <= part->last && part->last < o->last;
+}
+
+bool backup_name_filter_keeps(struct backup_name_filter *f, const char *name, uint64_t bytes)
+{
+    struct backup_object o = {0};
+
+    f->names++;
+    if (!take_digits(&name, NUMBER_DIGITS, &o.cluster) || !take_text(&name, "/") || !parse_object(name, &o))
+        return true;
+    if (covers(&f->log, &o) && !covers(&o, &f->log))
+        return ++f->parts <= MERGED_PARTS_MAX;
+    if (bytes >= backup_log_bytes_min(o.first, o.last))
+        f->log = o;
+    return true;
 }
 
 static void set_merged_apart(struct backup_catalog *c)
@@ -256,14 +270,30 @@ void backup_catalog_deinit(struct backup_catalog *c)
     *c = (struct backup_catalog){0};
 }
 
-bool backup_catalog_has_file(const struct backup_catalog *c, uint64_t cluster, const uint8_t sha256[32], uint64_t bytes)
+void backup_catalog_drop(struct backup_catalog *c, const struct backup_object *o)
+{
+    const size_t at = (size_t)(o - c->objects);
+
+    memmove(&c->objects[at], o + 1, (--c->count - at) * sizeof *o);
+}
+
+bool backup_catalog_has_copy(const struct backup_catalog *c)
+{
+    for (size_t i = 0; i < c->count; i++)
+        if (c->objects[i].kind == BACKUP_COPY)
+            return true;
+    return false;
+}
+
+const struct backup_file *backup_catalog_file(const struct backup_catalog *c, uint64_t cluster,
+                                              const uint8_t sha256[32], uint64_t bytes)
 {
     struct backup_file want = {.cluster = cluster};
     const struct backup_file *found;
 
     memcpy(want.sha256, sha256, sizeof want.sha256);
     found = c->file_count == 0 ? NULL : bsearch(&want, c->files, c->file_count, sizeof want, by_hash);
-    return found != NULL && (found->bytes == bytes || found->bytes == BACKUP_BYTES_UNKNOWN);
+    return found != NULL && (found->bytes == bytes || found->bytes == BACKUP_BYTES_UNKNOWN) ? found : NULL;
 }
 
 uint64_t backup_catalog_highest_revision(const struct backup_catalog *c)

@@ -70,12 +70,14 @@ struct backup_object {
     uint64_t parent;              /* the other writer that `after`, `origin` or `replaces` names */
     uint64_t key_id;              /* set by backup_key_usage_read() only; 0: not encrypted */
     uint64_t bytes;               /* BACKUP_BYTES_UNKNOWN: the target does not say */
+    uint64_t put_unix_ms;         /* of its upload; 0: the target does not say */
     uint64_t anchor, anchor_hash; /* a log's anchor, and its backup_entry_hash(); 0: none yet */
 };
 
 struct backup_file {
     uint64_t cluster, bytes;
     uint8_t sha256[32];
+    uint64_t put_unix_ms;
 };
 
 struct backup_catalog {
@@ -94,14 +96,24 @@ void backup_object_name(const struct backup_object *o, char out[BACKUP_NAME_MAX 
 void backup_time_text(uint64_t unix_ms, char out[32]);
 void backup_file_name(uint64_t cluster, const uint8_t sha256[32], char out[BACKUP_NAME_MAX + 1]);
 
+/* Bounds the memory of a listing. A bucket that allows no deletion keeps the parts of every merged log, and lists them
+ * after that log. The first few thousand are kept, for retention to remove. */
+struct backup_name_filter { /* starts zeroed */
+    struct backup_object log;
+    size_t names, parts;
+};
+bool backup_name_filter_keeps(struct backup_name_filter *f, const char *name, uint64_t bytes);
+
 /* cluster 0: all. Unknown names are ignored. */
 MUST_CHECK err_t backup_catalog_read(struct backup_target *t, uint64_t cluster, struct backup_catalog *out);
 MUST_CHECK err_t backup_catalog_read_writer(struct backup_target *t, uint64_t cluster, uint64_t writer,
                                             struct backup_catalog *out);
 void backup_catalog_deinit(struct backup_catalog *c);
-/* A file of another size counts as missing. */
-bool backup_catalog_has_file(const struct backup_catalog *c, uint64_t cluster, const uint8_t sha256[32],
-                             uint64_t bytes);
+void backup_catalog_drop(struct backup_catalog *c, const struct backup_object *o); /* one of its `objects` */
+bool backup_catalog_has_copy(const struct backup_catalog *c);
+/* NULL: it is missing, or has another size. */
+const struct backup_file *backup_catalog_file(const struct backup_catalog *c, uint64_t cluster,
+                                              const uint8_t sha256[32], uint64_t bytes);
 /* Of all clusters, because a restored cluster usually has another ID. */
 uint64_t backup_catalog_highest_revision(const struct backup_catalog *c);
 

@@ -11,7 +11,8 @@
 #include "server/backup/notes.h"
 
 enum { COPY_LATE_MS = 10000 }; /* how late a copy may be, beyond one more interval, before the clock is doubted */
-/* Small files, such as RocksDB's options, never change, so every copy would depend on one upload of them. */
+/* Small files, such as RocksDB's options, never change, so every copy would depend on one upload of them. In a
+ * bucket they are renewed by age like the others, because each upload may add a version. */
 enum { ALWAYS_PUT_BYTES = 256 << 10 };
 
 /* --- uploading --------------------------------------------------------------------------------------------- */
@@ -62,6 +63,13 @@ static struct backup_file stored_file(const struct backup_target *t, uint64_t ke
     return stored;
 }
 
+static bool is_reusable(const struct backup_copy *c, const struct backup_file *there, uint64_t bytes)
+{
+    if (c->put_all || there == NULL)
+        return false;
+    return c->renew_ms == 0 ? bytes > ALWAYS_PUT_BYTES : there->put_unix_ms + c->renew_ms > c->unix_ms;
+}
+
 static err_t put_files(struct backup_copy *c, const struct backup_catalog *there)
 {
     const struct kv_manifest *m = kv_send_manifest(c->send);
@@ -73,8 +81,7 @@ static err_t put_files(struct backup_copy *c, const struct backup_catalog *there
         struct backup_source s = {.bytes = m->files[i].bytes, .read = read_file, .ctx = &file};
         const struct backup_file stored = stored_file(c->target, backup_keys_current(c->target->keys), &m->files[i]);
 
-        if (!c->put_all && s.bytes > ALWAYS_PUT_BYTES &&
-            backup_catalog_has_file(there, c->cluster, stored.sha256, stored.bytes))
+        if (is_reusable(c, backup_catalog_file(there, c->cluster, stored.sha256, stored.bytes), s.bytes))
             continue;
         memcpy(s.sha256, m->files[i].hash, sizeof s.sha256);
         backup_file_name(c->cluster, stored.sha256, name);
@@ -90,7 +97,7 @@ static bool has_files(const struct backup_target *t, const struct backup_catalog
     for (size_t i = 0; i < m->file_count; i++) {
         const struct backup_file stored = stored_file(t, key_id, &m->files[i]);
 
-        if (!backup_catalog_has_file(c, cluster, stored.sha256, stored.bytes))
+        if (backup_catalog_file(c, cluster, stored.sha256, stored.bytes) == NULL)
             return false;
     }
     return true;
@@ -119,20 +126,20 @@ static err_t check_files(struct backup_copy *c, const char *manifest)
     return ERR_NOT_FOUND;
 }
 
-static err_t put_notes(const struct backup_copy *c)
+static err_t put_notes(const struct backup_copy *c, const struct backup_catalog *there)
 {
     struct backup_object note = {
         .cluster = c->cluster, .writer = c->writer, .kind = BACKUP_SOURCE, .member = c->member, .last = c->last};
-    err_t err = backup_note_put(c->target, &note);
+    err_t err = backup_note_add(c->target, there, &note);
 
     note.kind = BACKUP_DOUBT;
     if (err == OK && c->put_all)
-        err = backup_note_put(c->target, &note);
+        err = backup_note_add(c->target, there, &note);
     note.kind = BACKUP_ALARM;
     for (size_t i = 0; err == OK && i < c->alarms.count; i++) {
         note.member = c->alarms.all[i].member;
         note.last = c->alarms.all[i].active ? c->last : c->alarms.all[i].last;
-        err = backup_note_put(c->target, &note);
+        err = backup_note_add(c->target, there, &note);
     }
     return err;
 }
@@ -147,10 +154,12 @@ err_t backup_copy_put(struct backup_copy *c)
 
     if (err == OK) {
         c->last = kv_send_manifest(c->send)->at.index;
-        err = put_notes(c);
+        err = backup_catalog_read(c->target, c->cluster, &there);
     }
     if (err == OK)
-        err = backup_catalog_read(c->target, c->cluster, &there);
+        err = put_notes(c, &there);
+    if (err == OK && c->renew_ms != 0 && c->unix_ms > c->renew_ms)
+        err = backup_notes_renew(c->target, &there, &o, c->unix_ms - c->renew_ms);
     if (err == OK)
         err = put_files(c, &there);
     backup_catalog_deinit(&there);
@@ -167,6 +176,19 @@ err_t backup_copy_put(struct backup_copy *c)
 
 /* --- checking -------------------------------------------------------------------------------------------------- */
 
+err_t backup_copy_is_whole(struct backup_target *t, const struct backup_catalog *c, const struct backup_object *copy,
+                           bool *out)
+{
+    struct kv_manifest m = {0};
+    const err_t err = backup_fetch_manifest(t, copy, &m);
+
+    *out = err == OK && has_files(t, c, copy->cluster, t->key_id, &m);
+    kv_manifest_deinit(&m);
+    if (err == OK && !*out)
+        snprintf(t->report, sizeof t->report, "a file of the base backup is missing");
+    return err == ERR_NOT_FOUND || err == ERR_CORRUPT || err == ERR_CONFIG || err == ERR_VERSION ? OK : err;
+}
+
 err_t backup_copies_check(struct backup_target *t, uint64_t writer, struct backup_catalog *c)
 {
     struct backup_object *o;
@@ -178,16 +200,9 @@ err_t backup_copies_check(struct backup_target *t, uint64_t writer, struct backu
         return OK;
     backup_history_find(c, c->objects[0].cluster, writer, &h);
     while (err == OK && !whole && (o = backup_history_copy(&h, c, c->objects[0].cluster)) != NULL) {
-        struct kv_manifest m = {0};
-        err = backup_fetch_manifest(t, o, &m);
-        whole = err == OK && has_files(t, c, o->cluster, t->key_id, &m);
-        kv_manifest_deinit(&m);
-        if (err == ERR_NOT_FOUND || err == ERR_CORRUPT || err == ERR_CONFIG || err == ERR_VERSION)
-            err = OK;
-        if (err == OK && !whole) {
-            c->count--;
-            memmove(o, o + 1, (size_t)(&c->objects[c->count] - o) * sizeof *o);
-        }
+        err = backup_copy_is_whole(t, c, o, &whole);
+        if (err == OK && !whole)
+            backup_catalog_drop(c, o);
     }
     backup_history_deinit(&h);
     return err;
@@ -328,30 +343,10 @@ static err_t remove_notes(struct backup_retention *r, const struct backup_catalo
     return err;
 }
 
-/* Removes the files of a base backup from the catalog's list. */
-static err_t strike(struct backup_retention *r, const struct backup_object *o, struct backup_catalog *c)
+void backup_garbage_deinit(struct backup_garbage *g)
 {
-    struct kv_manifest m;
-    size_t kept = 0;
-    err_t err = backup_fetch_manifest(r->target, o, &m);
-
-    if (err != OK)
-        return err;
-    for (size_t k = 0; k < m.file_count; k++) {
-        const struct backup_file stored = stored_file(r->target, r->target->key_id, &m.files[k]);
-
-        memcpy(m.files[k].hash, stored.sha256, sizeof stored.sha256);
-    }
-    for (size_t i = 0; i < c->file_count; i++) {
-        bool named = false;
-        for (size_t k = 0; k < m.file_count && !named; k++)
-            named = memcmp(m.files[k].hash, c->files[i].sha256, KV_SHA256_BYTES) == 0;
-        if (!named)
-            c->files[kept++] = c->files[i];
-    }
-    c->file_count = kept;
-    kv_manifest_deinit(&m);
-    return OK;
+    mem_free(g->files);
+    backup_manifests_deinit(&g->manifests);
 }
 
 static bool is_garbage(const struct backup_garbage *g, const struct backup_file *f)
@@ -362,21 +357,13 @@ static bool is_garbage(const struct backup_garbage *g, const struct backup_file 
     return false;
 }
 
-/* The base backups of all writers count. An unreadable manifest might name any file. */
 static err_t remove_files(struct backup_retention *r, struct backup_catalog *c)
 {
-    const bool accepted_plain = r->target->accepts_plain;
     char name[BACKUP_NAME_MAX + 1];
     size_t kept = 0;
     err_t err = OK;
 
-    r->target->accepts_plain = true; /* a manifest only keeps files here, so it need not be authentic */
-    for (size_t i = 0; err == OK && i < c->count; i++)
-        if (c->objects[i].kind == BACKUP_COPY)
-            err = strike(r, &c->objects[i], c);
-    r->target->accepts_plain = accepted_plain;
-    if (err != OK)
-        return err;
+    backup_manifests_strike(&r->garbage->manifests, c);
     for (size_t i = 0; err == OK && i < c->file_count; i++) {
         if (is_garbage(r->garbage, &c->files[i])) {
             backup_file_name(r->cluster, c->files[i].sha256, name);
@@ -387,8 +374,21 @@ static err_t remove_files(struct backup_retention *r, struct backup_catalog *c)
         }
     }
     mem_free(r->garbage->files);
-    *r->garbage = (struct backup_garbage){c->files, kept};
+    r->garbage->files = c->files;
+    r->garbage->count = kept;
     c->files = NULL;
+    return err;
+}
+
+/* The base backups of all writers count. An unreadable manifest might name any file. */
+static err_t read_manifests(struct backup_retention *r, const struct backup_catalog *c, const struct backup_history *h)
+{
+    struct backup_manifests *m = &r->garbage->manifests;
+    const struct backup_object *base = base_of(r, c, h);
+    const err_t err = backup_manifests_update(m, r->target, c, h, base == NULL ? 0 : base->last);
+    const uint64_t lost_ms = max_u64(m->gone_unix_ms, m->damaged_unix_ms);
+
+    r->lost_unix_ms = lost_ms + r->keep_ms > r->now_unix_ms ? lost_ms : 0;
     return err;
 }
 
@@ -408,6 +408,8 @@ err_t backup_retain(struct backup_retention *r)
         err = remove_objects(r, &c, &h);
     if (err == OK)
         err = remove_notes(r, &c, &h);
+    if (err == OK)
+        err = read_manifests(r, &c, &h);
     if (err == OK)
         err = remove_files(r, &c);
     backup_history_deinit(&h);

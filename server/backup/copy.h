@@ -3,7 +3,7 @@
 #define ORLOP_SERVER_BACKUP_COPY_H
 
 #include "server/backup/alarms.h"
-#include "server/backup/catalog.h"
+#include "server/backup/manifests.h"
 #include "storage/snapshot/kv_snapshot.h"
 
 struct backup_copy {
@@ -13,13 +13,17 @@ struct backup_copy {
     uint64_t unix_ms;            /* when `send` was frozen */
     struct kv_send *send;        /* borrowed */
     bool put_all;                /* also upload the files that the target has: they may be corrupt */
+    uint64_t renew_ms;           /* a file of this age is uploaded again, before it expires; 0: nothing expires */
     uint64_t put_bytes;          /* out: uploaded */
     uint64_t last;               /* out: its applied entry */
 };
-/* Uploads the notes, the files that are small or missing, and last the manifest. A file in the target had its hash
+/* Uploads the notes, the files that are missing or due, and last the manifest. A file in the target had its hash
  * checked when it was uploaded, so a base backup costs only what has changed. */
 MUST_CHECK err_t backup_copy_put(struct backup_copy *c);
 
+/* Whether its manifest can be read, and the catalog has all its files. If not, the target's report says why. */
+MUST_CHECK err_t backup_copy_is_whole(struct backup_target *t, const struct backup_catalog *c,
+                                      const struct backup_object *copy, bool *out);
 /* Drops the newest base backups of this writer's history from the catalog of one cluster, until one has all its
  * files. That one can be restored, as far as names and sizes tell. */
 MUST_CHECK err_t backup_copies_check(struct backup_target *t, uint64_t writer, struct backup_catalog *c);
@@ -29,7 +33,9 @@ MUST_CHECK err_t backup_copies_check(struct backup_target *t, uint64_t writer, s
 struct backup_garbage {
     struct backup_file *files;
     size_t count;
+    struct backup_manifests manifests;
 };
+void backup_garbage_deinit(struct backup_garbage *g);
 
 struct backup_retention {
     struct backup_target *target;
@@ -39,6 +45,7 @@ struct backup_retention {
     bool keep_verified;             /* the newest verified copy stays, with all that follows it */
     struct backup_garbage *garbage; /* kept from one call to the next */
     uint64_t removed;               /* out: objects */
+    uint64_t lost_unix_ms;          /* out: of the newest base backup within keep_ms that has lost an object; 0: none */
 };
 /* Every point of the last keep_ms can still be restored afterwards. A copy counts as old only if the wall clock says so
  * and the copies after it span that much time in steps of about copy_every_ms. A longer step counts as zero, because a

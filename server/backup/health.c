@@ -51,6 +51,9 @@ static const struct {
                                    "Upgrade it, and give it --backup-target and --backup-key-file"},
     [BACKUP_WARNING_LOST] = {BOTH, LOG_WARN, "the backup target no longer holds this cluster's earlier backups",
                              "Check that it is mounted, and that nothing else deletes from it"},
+    [BACKUP_WARNING_DAMAGED] = {LEADER, LOG_WARN, "objects of older restore points are missing from the backup target",
+                                "Check that nothing else deletes from it, and that a lifecycle rule keeps objects for "
+                                "three times --backup-retention"},
     [BACKUP_WARNING_NOT_CURRENT] = {LEADER, LOG_WARN, "a restore of this cluster would need --history",
                                     COMPARE_HISTORIES},
     [BACKUP_WARNING_OF_LEADER] = {FOLLOWER, LOG_DEBUG, NULL, NULL},
@@ -209,6 +212,9 @@ void backup_health_step(struct backup_health *h, uint64_t now_ms, const struct b
         break;
     case BACKUP_ON_RETENTION:
         set(h, now_ms, BACKUP_FAULT_RETENTION, e->err != OK, e->detail);
+        break;
+    case BACKUP_ON_OLD_POINTS:
+        set(h, now_ms, BACKUP_WARNING_DAMAGED, e->err != OK, e->detail);
         break;
     case BACKUP_ON_CHOICE:
         set(h, now_ms, h->o.auto_restores ? BACKUP_FAULT_NOT_CHOSEN : BACKUP_WARNING_NOT_CURRENT, e->err != OK,

@@ -39,6 +39,7 @@ enum backup_fault { /* the first that is present gives the reason */
                     BACKUP_FAULT_OTHER_TARGET,
                     BACKUP_FAULT_PLAIN_LEADER,
                     BACKUP_WARNING_LOST,
+                    BACKUP_WARNING_DAMAGED,
                     BACKUP_WARNING_NOT_CURRENT,
                     BACKUP_WARNING_OF_LEADER,
                     BACKUP_FAULT_COUNT
@@ -57,6 +58,7 @@ struct backup_event {
         BACKUP_ON_BASE,          /* the result of a base backup's upload */
         BACKUP_ON_VERIFIED,      /* OK: it was found good. ERR_CORRUPT: bad. Otherwise it was not tested */
         BACKUP_ON_RETENTION,     /* the result of the cleanup after it */
+        BACKUP_ON_OLD_POINTS,    /* whether that found all restore points that it keeps */
         BACKUP_ON_CHOICE,        /* whether a restore would take this cluster's history without asking */
         BACKUP_ON_VOTERS,        /* ERR_CONFIG: --initial-cluster lacks a voter */
         BACKUP_ON_LEADER_REPORT, /* OK: the leader's backup works. `detail` is its reason or warning */

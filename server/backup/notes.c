@@ -5,6 +5,8 @@
 #include "base/digest.h"
 #include "base/mem.h"
 
+enum { NOTE_BYTES_MAX = 1 << 20 };
+
 uint64_t backup_token_hash(const char *token)
 {
     uint8_t sha256[32];
@@ -19,6 +21,64 @@ err_t backup_note_put(struct backup_target *t, const struct backup_object *note)
 
     backup_object_name(note, name);
     return backup_target_put_bytes(t, name, (struct bytes){0});
+}
+
+err_t backup_note_add(struct backup_target *t, const struct backup_catalog *there, const struct backup_object *note)
+{
+    char name[BACKUP_NAME_MAX + 1], other[BACKUP_NAME_MAX + 1];
+
+    backup_object_name(note, name);
+    for (size_t i = 0; i < there->note_count; i++) {
+        backup_object_name(&there->notes[i], other);
+        if (strcmp(name, other) == 0)
+            return OK;
+    }
+    return backup_note_put(t, note);
+}
+
+/* One with another key is left alone, because all objects of a writer have the same. So is one that is unreadable. */
+static err_t renew(struct backup_target *t, const struct backup_object *o)
+{
+    char name[BACKUP_NAME_MAX + 1];
+    struct buf content = {0};
+    err_t err = OK;
+
+    backup_object_name(o, name);
+    if (backup_target_get_bytes(t, name, NOTE_BYTES_MAX, &content) == OK && t->key_id == backup_keys_current(t->keys))
+        err = backup_target_put_bytes(t, name, buf_bytes(&content));
+    buf_deinit(&content);
+    return err;
+}
+
+static bool links_to_objects(const struct backup_catalog *c, const struct backup_object *o)
+{
+    for (size_t i = 0; (o->kind == BACKUP_AFTER || o->kind == BACKUP_REPLACES) && i < c->count; i++)
+        if (c->objects[i].writer == o->parent)
+            return true;
+    return false;
+}
+
+static bool describes_writer(const struct backup_object *o)
+{
+    return o->kind > BACKUP_AFTER && o->kind != BACKUP_VERIFIED && o->kind != BACKUP_DOUBT;
+}
+
+err_t backup_notes_renew(struct backup_target *t, const struct backup_catalog *c, const struct backup_object *copy,
+                         uint64_t before_unix_ms)
+{
+    struct backup_history h;
+    err_t err = OK;
+
+    backup_history_find(c, copy->cluster, copy->writer, &h);
+    for (size_t i = 0; err == OK && i < c->count + c->note_count; i++) {
+        const struct backup_object *o = i < c->count ? &c->objects[i] : &c->notes[i - c->count];
+
+        if (o->put_unix_ms < before_unix_ms && backup_history_reach(&h, o) != 0 &&
+            ((o->writer == copy->writer && describes_writer(o)) || links_to_objects(c, o)))
+            err = renew(t, o);
+    }
+    backup_history_deinit(&h);
+    return err;
 }
 
 err_t backup_note_remove(struct backup_target *t, const struct backup_object *note)
@@ -142,10 +202,19 @@ void backup_notes_apply(struct backup_catalog *c)
             apply_alarm(c, &c->notes[i]);
 }
 
+/* For a bucket that allows no deletion. */
+static bool is_settled(const struct backup_catalog *c, const struct backup_object *doubt)
+{
+    for (const struct backup_object *n = c->notes; n < c->notes + c->note_count; n++)
+        if (n->kind == BACKUP_VERIFIED && n->writer >= doubt->writer && n->last > doubt->last)
+            return true;
+    return false;
+}
+
 bool backup_notes_have_doubt(const struct backup_catalog *c)
 {
     for (size_t i = 0; i < c->note_count; i++)
-        if (c->notes[i].kind == BACKUP_DOUBT)
+        if (c->notes[i].kind == BACKUP_DOUBT && !is_settled(c, &c->notes[i]))
             return true;
     return false;
 }
@@ -167,12 +236,11 @@ err_t backup_notes_settle(struct backup_target *t, const struct backup_object *v
 {
     struct backup_catalog c;
     struct backup_history h;
-    err_t err = backup_note_put(t, verified);
+    err_t err = backup_catalog_read(t, verified->cluster, &c);
 
-    if (err == OK)
-        err = backup_catalog_read(t, verified->cluster, &c);
     if (err != OK)
         return err;
+    err = backup_note_add(t, &c, verified);
     backup_history_find(&c, verified->cluster, verified->writer, &h);
     for (size_t i = 0; err == OK && i < c.note_count; i++) {
         const struct backup_object *n = &c.notes[i];

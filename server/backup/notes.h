@@ -7,6 +7,13 @@
 
 uint64_t backup_token_hash(const char *token);
 MUST_CHECK err_t backup_note_put(struct backup_target *t, const struct backup_object *note);
+/* Unless `there` has it: a bucket may keep each version, or forbid a second one. */
+MUST_CHECK err_t backup_note_add(struct backup_target *t, const struct backup_catalog *there,
+                                 const struct backup_object *note);
+/* Uploads again what the history of this base backup needs and was stored before that time, so that no lifecycle rule
+ * expires it: the notes of its writer, and the links to earlier writers that still have objects. */
+MUST_CHECK err_t backup_notes_renew(struct backup_target *t, const struct backup_catalog *c,
+                                    const struct backup_object *copy, uint64_t before_unix_ms);
 MUST_CHECK err_t backup_note_remove(struct backup_target *t, const struct backup_object *note);
 
 struct backup_identity {

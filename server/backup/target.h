@@ -3,7 +3,8 @@
  *   file:///dir          target_file.c   a folder, also one on a network file system
  *   s3://bucket/prefix   target_s3.c     any store that speaks S3
  *
- * target_apart.c stands before both, so that one that hangs holds up nobody, and target_encrypted.c before that.
+ * target_apart.c stands before both, so that one that hangs holds up nobody, and target_encrypted.c before that. A member
+ * puts bucket.h between those two.
  *
  * Names are "<folder>/<folder>/<name>" of lower-case letters, digits and '-'. Calls block for as
  * long as the place takes, and end soon after *stop was set, with ERR_STOPPED. One thread at a time
@@ -18,6 +19,7 @@
 #include "server/backup/keys.h"
 
 struct backup_target;
+struct backup_bucket;
 
 struct backup_source { /* the bytes of an object; borrowed for the call */
     uint64_t bytes;
@@ -53,6 +55,12 @@ struct backup_target {
     const atomic_bool *stop;
     /* how long the object is whose name list() is just giving, where it knows */
     uint64_t listed_bytes;
+    uint64_t listed_unix_ms; /* when that object was written; 0: not known */
+    size_t listed_names;     /* how many names the last list() has downloaded */
+    /* S3 only. Set before a list(): read each name's last version up to this time, even if it was deleted. 0: none. */
+    uint64_t versions_unix_ms;
+    bool lists_first_only;          /* a bare S3 target only. Set by the caller: list() may end after the lowest name */
+    bool versioned;                 /* a bare S3 target only: a response has shown that the bucket keeps versions */
     uint64_t device;                /* st_dev of a directory at the last list(); 0: none */
     const struct backup_keys *keys; /* NULL: none */
     bool accepts_plain;             /* get() gives unencrypted objects; by default only if put() writes them */
@@ -64,7 +72,13 @@ struct backup_access {
     const char *url;
     const struct backup_keys *keys; /* borrowed until the target is closed; NULL: none */
     bool instance_role;             /* S3 only: take the credentials of the EC2 instance, and no others */
+    struct backup_bucket *bucket;   /* borrowed until the target is closed; NULL: none */
 };
+
+static inline bool backup_url_is_s3(const char *url)
+{
+    return strncmp(url, "s3:", 3) == 0;
+}
 
 /* ERR_CONFIG: `report` says what is wrong with the URL or the settings around it. Nothing is asked
  * of the place yet. */

@@ -16,7 +16,7 @@
 #include "base/mem.h"
 #include "base/os/clock.h"
 #include "base/os/thread.h"
-#include "server/backup/target.h"
+#include "server/backup/catalog.h"
 
 enum { LOOK_MS = 100, LEAVE_MS = 2000 };
 
@@ -29,7 +29,8 @@ struct errand { /* one call, and all that the thread uses */
     err_t (*run)(struct errand *e);
     char name[BACKUP_NAME_MAX + 1];
     struct backup_source source; /* PUT */
-    struct buf names;            /* LIST: each with its size before it and a NUL behind it */
+    struct buf names;            /* LIST: each with its size and time before it and a NUL behind it */
+    struct backup_name_filter filter;
     err_t err;
     /* what the thread asks for: the caller's answer to a part of an object */
     err_t (*serve)(struct errand *e);
@@ -116,7 +117,10 @@ static void gather_name(void *ctx, const char *name)
 {
     struct errand *e = ctx;
 
+    if (!backup_name_filter_keeps(&e->filter, name, e->target->listed_bytes))
+        return;
     buf_append(&e->names, &e->target->listed_bytes, sizeof e->target->listed_bytes);
+    buf_append(&e->names, &e->target->listed_unix_ms, sizeof e->target->listed_unix_ms);
     buf_append(&e->names, name, strlen(name) + 1);
 }
 
@@ -248,12 +252,17 @@ static err_t apart_list(struct backup_target *t, const char *prefix, void (*each
     if (e == NULL)
         return ERR_STOPPED;
     e->target->listed_bytes = t->listed_bytes;
+    e->target->versions_unix_ms = t->versions_unix_ms;
+    e->filter = (struct backup_name_filter){0};
     err = call(t, run_list, prefix);
     if (a->errand == NULL)
         return err;
+    t->listed_names = e->filter.names;
     for (size_t at = 0; err == OK && at < e->names.len; at += strlen((const char *)e->names.data + at) + 1) {
         memcpy(&t->listed_bytes, e->names.data + at, sizeof t->listed_bytes);
         at += sizeof t->listed_bytes;
+        memcpy(&t->listed_unix_ms, e->names.data + at, sizeof t->listed_unix_ms);
+        at += sizeof t->listed_unix_ms;
         each(ctx, (const char *)e->names.data + at);
     }
     buf_deinit(&e->names);

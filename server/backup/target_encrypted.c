@@ -26,6 +26,7 @@ static err_t pass_on(struct backup_target *t, err_t err)
 {
     memcpy(t->report, behind_of(t)->report, sizeof t->report);
     t->device = behind_of(t)->device;
+    t->listed_names = behind_of(t)->listed_names;
     return err;
 }
 
@@ -239,6 +240,7 @@ static void give_name(void *ctx, const char *name)
     const struct listing *l = ctx;
 
     l->target->listed_bytes = behind_of(l->target)->listed_bytes;
+    l->target->listed_unix_ms = behind_of(l->target)->listed_unix_ms;
     l->each(l->ctx, name);
 }
 
@@ -248,6 +250,7 @@ static err_t encrypted_list(struct backup_target *t, const char *prefix, void (*
     struct backup_target *behind = behind_of(t);
 
     behind->listed_bytes = t->listed_bytes;
+    behind->versions_unix_ms = t->versions_unix_ms;
     return pass_on(t, behind->ops->list(behind, prefix, give_name, &(struct listing){t, each, ctx}));
 }
 

@@ -92,6 +92,24 @@ static err_t copy_in(struct backup_target *t, int fd, const char *path, const st
     return err == OK && fsync(fd) != 0 ? failed(t, "sync", path) : err;
 }
 
+/* A directory with mode g+ws is shared through its group, whatever the umask and the hosts' user IDs. Errors are
+ * ignored: a subdirectory may belong to another user, who has done this. */
+static void share_with_group(const struct target_file *f, int fd, char *path)
+{
+    struct stat top, st;
+
+    if (stat(f->dir, &top) != 0 || (top.st_mode & (S_ISGID | S_IWGRP)) != (S_ISGID | S_IWGRP))
+        return;
+    if (fchown(fd, (uid_t)-1, top.st_gid) == 0)
+        (void)fchmod(fd, 0660);
+    for (char *slash = strchr(path + strlen(f->dir) + 1, '/'); slash != NULL; slash = strchr(slash + 1, '/')) {
+        *slash = '\0';
+        if (stat(path, &st) == 0 && (st.st_mode & S_IWGRP) == 0 && chown(path, (uid_t)-1, top.st_gid) == 0)
+            (void)chmod(path, 0770); /* the systemd unit forbids setting g+s */
+        *slash = '/';
+    }
+}
+
 static err_t file_put(struct backup_target *t, const char *name, const struct backup_source *s)
 {
     const struct target_file *f = (const struct target_file *)t;
@@ -109,6 +127,7 @@ static err_t file_put(struct backup_target *t, const char *name, const struct ba
     fd = mkostemp(part, O_CLOEXEC);
     if (fd < 0)
         return failed(t, "create", part);
+    share_with_group(f, fd, path);
     err = copy_in(t, fd, part, s);
     if (close(fd) != 0 && err == OK)
         err = failed(t, "write", part);

@@ -65,7 +65,13 @@ struct backup_writer {
     uint64_t copy_ms, copy_retry_ms;
     uint64_t replay_bytes; /* of the entries that were read since the last base backup */
     bool has_copy;
-    uint64_t check_ms, check_began_ms;
+    struct { /* the state when the last IDENTIFY or CHECK began */
+        uint64_t writer, now_ms, last, voters;
+        int64_t stored_ms;
+    } aside;
+    uint64_t identify_ms, check_ms;
+    bool check_failed;
+    bool repeats;   /* the current segment is to be uploaded again */
     bool unchecked; /* something was put since the last check */
     enum { WHOLE, DOUBTED, LOST } found;
     int64_t object_ms; /* the newest point in `object` */
@@ -127,6 +133,8 @@ static void forget(struct backup_writer *w)
     w->has_copy = false;
     w->found = WHOLE;
     w->identity = UNIDENTIFIED;
+    w->identify_ms = 0;
+    w->check_failed = w->repeats = false;
     w->put.count = 0;
     buf_clear(&w->garbage);
     forget_tips(w);
@@ -433,38 +441,34 @@ static void note_stored(struct backup_writer *w, uint64_t bytes)
         w->safe_ms = later_of(w->safe_ms, w->stored_ms);
 }
 
-static void upload_again(struct backup_writer *w)
-{
-    w->changed = w->merges = true;
-}
-
 /* One bad listing may have raced with a base backup or retention, so only the second counts. */
 bool backup_writer_checked(struct backup_writer *w, uint64_t now_ms, err_t err, const struct backup_catalog *c)
 {
-    const uint64_t slow_ms = min_u64((now_ms - w->check_began_ms) * CHECK_SHARE, CHECK_MS_MAX);
+    const uint64_t slow_ms = min_u64((now_ms - w->aside.now_ms) * CHECK_SHARE, CHECK_MS_MAX);
     const uint64_t long_ms = min_u64((c->count + c->file_count) * CHECK_MS_PER_NAME, SEGMENT_MS);
     struct backup_end end = {0};
     bool was_lost = w->found == LOST;
     int64_t end_ms;
 
-    if (w->phase != WRITES)
+    if (w->phase != WRITES || w->aside.writer != w->object.writer)
         return false;
-    w->unchecked = false;
-    w->check_ms = now_ms + max_u64(max_u64(slow_ms, long_ms), max_u64(BACKUP_CHECK_EVERY_MS, 3 * w->delay_ms));
+    w->check_ms = now_ms + max_u64(max_u64(slow_ms, long_ms), max_u64(BACKUP_CHECK_EVERY_MS, w->delay_ms * 5 / 2));
     if (err == OK)
         end = backup_stored_find_end(&w->put, c, w->object.cluster, w->object.writer);
     if (err == OK && w->put.cut.writer != 0 && w->put.cut.first < w->object.first)
         discard(w, &w->put.cut);
-    if (err == OK && end.unix_ms != 0 && end.last >= w->put.newest.last) {
+    w->check_failed = end.unix_ms == 0 || end.last < w->aside.last;
+    if (!w->check_failed) {
         w->found = WHOLE;
-        w->safe_ms = w->whole_ms = w->stored_ms;
+        w->whole_ms = w->aside.stored_ms;
+        w->safe_ms = w->stored_ms;
         return false;
     }
     if (w->found == WHOLE) {
         w->found = DOUBTED;
         w->check_ms = now_ms + CHECK_AGAIN_MS;
         if (err == OK)
-            upload_again(w);
+            w->repeats = true;
         return false;
     }
     end_ms = monotonic_of(w, now_ms, end.unix_ms);
@@ -473,14 +477,16 @@ bool backup_writer_checked(struct backup_writer *w, uint64_t now_ms, err_t err, 
         return false;
     w->found = LOST;
     w->copy_ms = now_ms;
-    upload_again(w);
+    w->repeats = true;
     w->identity = UNIDENTIFIED;
     return true;
 }
 
 static bool check_due(const struct backup_writer *w, uint64_t now_ms)
 {
-    return w->phase == WRITES && w->has_copy && now_ms >= w->check_ms &&
+    const bool repairs = w->check_failed && (w->repeats || w->merges) && w->retry_ms == 0;
+
+    return w->has_copy && now_ms >= w->check_ms && !repairs &&
            (w->unchecked || w->found != WHOLE || now_ms >= w->check_ms + BACKUP_QUIET_MARK_MS);
 }
 
@@ -512,12 +518,12 @@ void backup_writer_put(struct backup_writer *w, uint64_t now_ms, err_t err, uint
 
 void backup_writer_identified(struct backup_writer *w, uint64_t now_ms, err_t err)
 {
-    if (err != OK) {
-        retry(w, now_ms);
+    if (w->phase != WRITES || w->aside.writer != w->object.writer)
         return;
-    }
-    w->retry_ms = 0;
-    w->identity = IDENTIFIED;
+    if (err != OK)
+        w->identify_ms = now_ms + BACKUP_CHECK_EVERY_MS;
+    else
+        w->identity = w->aside.voters == w->voters ? IDENTIFIED : OUTDATED;
 }
 
 void backup_writer_hurry(struct backup_writer *w, uint64_t index)
@@ -527,14 +533,14 @@ void backup_writer_hurry(struct backup_writer *w, uint64_t index)
 
 void backup_writer_retry_now(struct backup_writer *w)
 {
-    w->due_ms = 0;
+    w->due_ms = w->identify_ms = 0;
     if (backup_writer_lacks_copy(w))
         w->copy_ms = 0;
 }
 
 static bool has_uploaded_all(const struct backup_writer *w)
 {
-    return w->phase == WRITES && !w->changed && w->mark_count == 0 && w->identity == IDENTIFIED;
+    return w->phase == WRITES && !w->changed && !w->repeats && w->mark_count == 0 && w->identity == IDENTIFIED;
 }
 
 bool backup_writer_is_flushed(const struct backup_writer *w)
@@ -579,8 +585,8 @@ static void put_log(struct backup_writer *w, const struct backup_facts *f, struc
     o = next_upload(w);
     at = w->merges ? 0 : w->part_at;
     backup_object_name(&o, out->name);
-    /* The next leader may be listing the target, and could miss both parts. */
-    if (!w->deposed && strcmp(w->marks_only, out->name) != 0)
+    /* The next leader, or IDENTIFY, may be listing the target, and could miss both parts. */
+    if (!w->deposed && w->identity != UNIDENTIFIED && strcmp(w->marks_only, out->name) != 0)
         strcpy(out->old, w->marks_only);
     out->kind = BACKUP_PUT;
     out->log = (struct backup_log_content){.format = f->has_old_member ? BACKUP_LOG_PLAIN : BACKUP_LOG_COMPRESSED,
@@ -595,6 +601,9 @@ static void put_log(struct backup_writer *w, const struct backup_facts *f, struc
 
 static void write_on(struct backup_writer *w, const struct backup_facts *f, struct backup_step *out)
 {
+    if (w->repeats)
+        w->changed = w->merges = true;
+    w->repeats = false;
     add_marks(w);
     if (has_more(w) && w->data.len < BACKUP_SEGMENT_BYTES) {
         out->kind = BACKUP_READ;
@@ -634,7 +643,7 @@ static void take_facts(struct backup_writer *w, const struct backup_facts *f)
 
 static bool is_urgent(const struct backup_writer *w, const struct backup_facts *f)
 {
-    return f->flush || w->put.newest.last < w->urgent_index;
+    return f->flush || w->repeats || w->put.newest.last < w->urgent_index;
 }
 
 static void choose_step(struct backup_writer *w, const struct backup_facts *f, struct backup_step *out)
@@ -646,20 +655,8 @@ static void choose_step(struct backup_writer *w, const struct backup_facts *f, s
         return;
     }
     take_facts(w, f);
-    out->writer = w->object.writer;
-    out->revision = (uint64_t)f->revision;
-    if (w->identity != IDENTIFIED && w->put.count > 0 && !w->changed && (w->retry_ms == 0 || f->now_ms >= w->due_ms)) {
-        out->kind = BACKUP_IDENTIFY;
-        out->passed_over = w->passed_over;
-        return;
-    }
     if (f->now_ms < w->due_ms && (!is_urgent(w, f) || w->retry_ms != 0)) {
         out->at_ms = min_u64(w->due_ms, out->at_ms);
-        return;
-    }
-    if (!f->flush && check_due(w, f->now_ms)) {
-        out->kind = BACKUP_CHECK;
-        w->check_began_ms = f->now_ms;
         return;
     }
     if (w->phase == LOOKS)
@@ -692,8 +689,34 @@ void backup_writer_next(struct backup_writer *w, const struct backup_facts *f, s
     if (is_replay_long(w, f) && w->copy_retry_ms == 0 && w->copy_ms > f->now_ms)
         w->copy_ms = f->now_ms;
     choose_step(w, f, out);
-    if (out->kind == BACKUP_REST && w->garbage.len > 0 && w->retry_ms == 0 && !f->flush)
+}
+
+/* The notes describe a log that the target has. */
+static bool identity_due(const struct backup_writer *w, uint64_t now_ms)
+{
+    return w->identity != IDENTIFIED && w->put.count > 0 && !(w->found == LOST && (w->repeats || w->merges)) &&
+           now_ms >= w->identify_ms;
+}
+
+/* No part is removed during a CHECK, so its listing has every entry that was uploaded before it. */
+void backup_writer_next_aside(struct backup_writer *w, const struct backup_facts *f, struct backup_step *out)
+{
+    *out = (struct backup_step){.kind = BACKUP_REST,
+                                .writer = w->object.writer,
+                                .revision = (uint64_t)f->revision,
+                                .passed_over = w->passed_over,
+                                .doubts = w->check_failed && w->found != LOST};
+    if (w->phase != WRITES)
+        return;
+    w->aside = (__typeof__(w->aside)){w->object.writer, f->now_ms, w->put.newest.last, w->voters, w->stored_ms};
+    if (identity_due(w, f->now_ms)) {
+        out->kind = BACKUP_IDENTIFY;
+    } else if (!f->flush && check_due(w, f->now_ms)) {
+        out->kind = BACKUP_CHECK;
+        w->unchecked = false;
+    } else if (!f->flush && w->garbage.len > 0 && w->retry_ms == 0) {
         remove_garbage(w, out);
+    }
 }
 
 err_t backup_step_run(const struct backup_step *s, struct backup_target *t, uint64_t *bytes)

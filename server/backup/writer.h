@@ -2,13 +2,14 @@
  *
  *   follower ─► LOOK: list the target ─► READ own entries, to find the log to continue ─► PUT `after`, if there is one
  *                 ▲                                                                         │
- *                 └── the WAL no longer reaches back ── READ, PUT, IDENTIFY, READ, PUT, ... ◄┘
+ *                 └── the WAL no longer reaches back ── READ, PUT, READ, PUT, ... ◄──────────┘
  *
- * The caller asks backup_writer_next() for a step, performs it, and reports the result, one step at a time. Base backups
- * run beside the steps, when backup_writer_copy_due() says so, so a long one never delays the log.
+ * The caller asks backup_writer_next() for a step, performs it, and reports the result, one step at a time. Nothing
+ * else delays the log: IDENTIFY, CHECK and REMOVE are a second such sequence, from backup_writer_next_aside(), and base
+ * backups run beside both, when backup_writer_copy_due() says so.
  *
  * Every `delay_ms` the new entries are uploaded as a part. When the parts add up to a large or old segment, it is
- * uploaded as one object, which compresses much better, and the parts are removed between the next uploads. So an entry
+ * uploaded as one object, which compresses much better, and the parts are removed. So an entry
  * is uploaded at most twice, and few objects stay. A part without entries is replaced by the next one.
  *
  *   [part][part][part] ... [new entries]   ─►   [segment], then REMOVE each part, the newest first
@@ -64,6 +65,7 @@ struct backup_step {
     uint64_t at_ms;    /* REST: until then */
     uint64_t writer;   /* CHECK, IDENTIFY */
     uint64_t revision; /* CHECK: the member's */
+    bool doubts;       /* CHECK: the last one has failed, so this one must ask the target itself */
     bool passed_over;  /* IDENTIFY: as in struct backup_start */
     uint64_t from, to; /* READ: own entries [from, to) */
     char name[BACKUP_NAME_MAX + 1];
@@ -85,6 +87,8 @@ struct backup_writer *backup_writer_new(const struct backup_writer_options *o);
 void backup_writer_free(struct backup_writer *w); /* NULL is fine */
 
 void backup_writer_next(struct backup_writer *w, const struct backup_facts *f, struct backup_step *out);
+/* After that, with the same facts. */
+void backup_writer_next_aside(struct backup_writer *w, const struct backup_facts *f, struct backup_step *out);
 void backup_writer_looked(struct backup_writer *w, uint64_t now_ms, err_t err, const struct backup_catalog *c);
 /* `c` has been through backup_copies_check(). True: this check found that uploaded objects are gone. */
 bool backup_writer_checked(struct backup_writer *w, uint64_t now_ms, err_t err, const struct backup_catalog *c);

@@ -131,8 +131,8 @@ err_t backup_find_own(const struct config *c, const atomic_bool *stop, char *rep
     err_t err = backup_keys_load(c->backup_key_file, report, report_size, &keys);
 
     if (err == OK)
-        err = backup_target_open(&(struct backup_access){c->backup_target, keys, c->backup_s3_instance_role}, stop,
-                                 report, report_size, &t);
+        err = backup_target_open(&(struct backup_access){c->backup_target, keys, c->backup_s3_instance_role, NULL},
+                                 stop, report, report_size, &t);
     if (err == OK)
         err = find_in(c, t, report, report_size, out);
     backup_target_close(t);

@@ -16,6 +16,9 @@ enum {
     ASK_TIMEOUT_MS = 5000,
     AGE_PENDING_MS = 60000,
     CHOOSE_AGAIN_MS = 60000,
+    LISTINGS_PER_CHOICE = 4,
+    LISTINGS_PER_RETENTION = 4,  /* at least */
+    RENEW_MS = 24 * 3600 * 1000, /* if the retention is 0 */
     FINISH_MS = 5000,
     /* The leader's report: the age in milliseconds BE8, verified_unix_s BE8, failing. Newer releases add the writer ID
      * BE8 (0: not current), and then the reason. */
@@ -117,11 +120,12 @@ void server_backup_forget_alarms(struct server_backup *b, const struct backup_al
 }
 
 /* What is written to a bare mount point is not remembered, so the history continues when the disk is back. */
-void server_backup_saw_target(struct server_backup *b, const struct backup_target *t, uint64_t writer)
+void server_backup_saw_target(struct server_backup *b, uint64_t device, uint64_t writer)
 {
-    const bool shares_disk = t->device != 0 && t->device == b->data_device;
+    const bool shares_disk = device != 0 && device == b->data_device;
     const bool unmounted = shares_disk && b->memory.on_other_disk;
 
+    b->target_device = device;
     b->stats.shares_disk = shares_disk;
     server_backup_note(b, (struct backup_event){.kind = BACKUP_ON_MOUNT, .err = unmounted ? ERR_NOT_FOUND : OK});
     if (writer != 0 && !unmounted)
@@ -192,24 +196,24 @@ static void ask_leader(struct server_backup *b, const struct raft_status *raft)
 
 /* --- the writer's steps, on other threads ------------------------------------------------------------------------- */
 
-static err_t list(struct server_backup *b)
+static err_t list(struct server_backup *b, struct log_step *l)
 {
-    struct log_step *l = &b->log;
-    const err_t err = backup_catalog_read(l->target, b->store->booted.cluster_id, &l->catalog);
+    err_t err;
 
-    l->listed_copies = 0;
-    for (size_t i = 0; i < l->catalog.count; i++)
-        l->listed_copies += l->catalog.objects[i].kind == BACKUP_COPY;
+    if (l->step.kind == BACKUP_LOOK || l->step.doubts)
+        backup_bucket_forget(b->bucket);
+    err = backup_catalog_read(l->target, b->store->booted.cluster_id, &l->catalog);
+    l->listed_copy = backup_catalog_has_copy(&l->catalog);
     return err;
 }
 
-static err_t look(struct server_backup *b)
+static err_t look(struct server_backup *b, struct log_step *l)
 {
-    const err_t err = list(b);
+    const err_t err = list(b, l);
 
     return err != OK ? err
-                     : backup_key_usage_take_over(b->log.target, backup_token_hash(b->config->initial_cluster_token),
-                                                  &b->log.catalog);
+                     : backup_key_usage_take_over(l->target, backup_token_hash(b->config->initial_cluster_token),
+                                                  &l->catalog);
 }
 
 /* ERR_EXISTS: there is no single choice. Gaps and missing files are left to the check of the own history. */
@@ -230,19 +234,19 @@ static err_t choose(const struct server_backup *b, const struct backup_catalog *
 }
 
 /* Another history with the same revision will do. Only --auto-restore must be able to list the whole target. */
-static err_t test_choice(struct server_backup *b, char *report, size_t size)
+static err_t test_choice(struct server_backup *b, struct log_step *l, char *report, size_t size)
 {
     struct backup_current chosen;
     struct backup_catalog all;
-    err_t err = backup_catalog_read(b->log.target, 0, &all);
+    err_t err = backup_catalog_read(l->target, 0, &all);
 
     if (err != OK) {
-        snprintf(report, size, "%s", backup_target_why(b->log.target, err));
+        snprintf(report, size, "%s", backup_target_why(l->target, err));
         return b->config->auto_restore ? err : OK;
     }
     err = choose(b, &all, report, size, &chosen);
     if (err == OK && (chosen.cluster != b->store->booted.cluster_id ||
-                      (chosen.writer != b->log.step.writer && chosen.revision > b->log.step.revision))) {
+                      (chosen.writer != l->step.writer && chosen.revision > l->step.revision))) {
         snprintf(report, size, "the newest history is %" PRIx64 " of cluster %" PRIx64 ", up to revision %" PRIu64,
                  chosen.writer, chosen.cluster, chosen.revision);
         err = ERR_EXISTS;
@@ -251,15 +255,14 @@ static err_t test_choice(struct server_backup *b, char *report, size_t size)
     return err == ERR_EXISTS ? err : OK;
 }
 
-static err_t check(struct server_backup *b)
+static err_t check(struct server_backup *b, struct log_step *l)
 {
-    struct log_step *l = &b->log;
-    err_t err = list(b);
+    err_t err = list(b, l);
 
     if (err == OK)
         err = backup_copies_check(l->target, l->step.writer, &l->catalog);
     if (err == OK && l->choice.detail != NULL)
-        l->choice.err = test_choice(b, l->choice_report, sizeof l->choice_report);
+        l->choice.err = test_choice(b, l, l->choice_report, sizeof l->choice_report);
     return err;
 }
 
@@ -273,8 +276,8 @@ static err_t identify(struct log_step *l)
 /* READ runs on the storage thread, which owns the WAL. A MiB that was just written takes a millisecond. */
 static void run_step(void *ctx)
 {
-    struct server_backup *b = ctx;
-    struct log_step *l = &b->log;
+    struct log_step *l = ctx;
+    struct server_backup *b = l->backup;
 
     if (l->step.kind == BACKUP_READ)
         l->err = raft_log_read(stage_log(b->store->booted.stage), l->step.from, l->step.to, BACKUP_READ_BYTES,
@@ -282,26 +285,24 @@ static void run_step(void *ctx)
     else if (l->step.kind == BACKUP_IDENTIFY)
         l->err = identify(l);
     else
-        l->err = l->step.kind == BACKUP_LOOK    ? look(b)
-                 : l->step.kind == BACKUP_CHECK ? check(b)
+        l->err = l->step.kind == BACKUP_LOOK    ? look(b, l)
+                 : l->step.kind == BACKUP_CHECK ? check(b, l)
                                                 : backup_step_run(&l->step, l->target, &l->put_bytes);
 }
 
 /* --- their results ------------------------------------------------------------------------------------------------ */
 
-static void note_if_emptied(struct server_backup *b)
+static void note_if_emptied(struct server_backup *b, struct log_step *l)
 {
-    if (b->memory.writer != 0 && b->log.listed_copies == 0)
+    if (b->memory.writer != 0 && !l->listed_copy)
         server_backup_note(b, (struct backup_event){.kind = BACKUP_ON_EMPTIED});
 }
 
-static void looked(struct server_backup *b, uint64_t now_ms)
+static void looked(struct server_backup *b, struct log_step *l, uint64_t now_ms)
 {
-    struct log_step *l = &b->log;
-
     if (l->err == OK) {
-        server_backup_saw_target(b, l->target, 0);
-        note_if_emptied(b);
+        server_backup_saw_target(b, l->target->device, 0);
+        note_if_emptied(b, l);
     }
     if (b->alarms.count > 0)
         doubt_for_alarm(b);
@@ -312,26 +313,31 @@ static void looked(struct server_backup *b, uint64_t now_ms)
     backup_writer_looked(b->writer, now_ms, l->err, &l->catalog);
 }
 
-static void checked(struct server_backup *b, uint64_t now_ms)
+/* The test lists the whole target. */
+static uint64_t choice_pause_ms(const struct server_backup *b, const struct log_step *l)
 {
-    struct log_step *l = &b->log;
+    if (b->bucket == NULL)
+        return l->choice.err == OK ? CHOOSE_AGAIN_MS : 0;
+    return backup_bucket_pause_ms(l->target->listed_names) * (l->choice.err == OK ? LISTINGS_PER_CHOICE : 1);
+}
 
+static void checked(struct server_backup *b, struct log_step *l, uint64_t now_ms)
+{
     if (l->err == OK)
-        server_backup_saw_target(b, l->target, 0);
+        server_backup_saw_target(b, l->target->device, 0);
     if (l->err == OK && l->choice.detail != NULL) {
         server_backup_note(b, l->choice);
-        b->choice_ms = l->choice.err == OK ? now_ms + CHOOSE_AGAIN_MS : 0;
+        b->choice_ms = now_ms + choice_pause_ms(b, l);
     }
     if (backup_writer_checked(b->writer, now_ms, l->err, &l->catalog)) {
         b->stats.failures++;
         server_backup_note(b, (struct backup_event){.kind = BACKUP_ON_VANISHED});
-        note_if_emptied(b);
+        note_if_emptied(b, l);
     }
 }
 
-static void take_result(struct server_backup *b)
+static void take_result(struct server_backup *b, struct log_step *l)
 {
-    struct log_step *l = &b->log;
     const uint64_t now_ms = runtime_now_ms(b->runtime);
 
     if (l->step.kind == BACKUP_REMOVE)
@@ -341,12 +347,12 @@ static void take_result(struct server_backup *b)
         return;
     }
     b->stats.failures += l->err != OK;
-    server_backup_note(b, (struct backup_event){l->step.kind == BACKUP_CHECK ? BACKUP_ON_LISTING : BACKUP_ON_UPLOAD,
-                                                l->err, backup_target_why(l->target, l->err), 0});
+    server_backup_note(b, (struct backup_event){l == &b->aside ? BACKUP_ON_LISTING : BACKUP_ON_UPLOAD, l->err,
+                                                backup_target_why(l->target, l->err), 0});
     if (l->step.kind == BACKUP_LOOK) {
-        looked(b, now_ms);
+        looked(b, l, now_ms);
     } else if (l->step.kind == BACKUP_CHECK) {
-        checked(b, now_ms);
+        checked(b, l, now_ms);
     } else if (l->step.kind == BACKUP_IDENTIFY) {
         backup_writer_identified(b->writer, now_ms, l->err);
     } else {
@@ -370,20 +376,19 @@ static void release_step(struct log_step *l)
 
 static void step_ended(void *ctx)
 {
-    struct server_backup *b = ctx;
+    struct log_step *l = ctx;
+    struct server_backup *b = l->backup;
 
     if (!atomic_load(&b->stop))
-        take_result(b);
-    release_step(&b->log);
+        take_result(b, l);
+    release_step(l);
     server_backup_turn(b);
 }
 
 /* --- a turn ------------------------------------------------------------------------------------------------------- */
 
-static void prepare_identity(struct server_backup *b)
+static void prepare_identity(struct server_backup *b, struct log_step *l)
 {
-    struct log_step *l = &b->log;
-
     l->view = kv_view_ref(node_view(b->node));
     backup_owner_list_voters(node_cluster(b->node), &l->members);
     l->identity = (struct backup_identity){.cluster = b->store->booted.cluster_id,
@@ -395,20 +400,18 @@ static void prepare_identity(struct server_backup *b)
                                            .members = buf_bytes(&l->members)};
 }
 
-static void start_step(struct server_backup *b, uint64_t now_ms)
+static void start_step(struct server_backup *b, struct log_step *l, uint64_t now_ms)
 {
-    struct log_step *l = &b->log;
-
     l->silent_ms = now_ms + BACKUP_SILENT_MS;
     l->choice = (struct backup_event){
         .kind = BACKUP_ON_CHOICE,
         .detail = backup_writer_is_current(b->writer) && now_ms >= b->choice_ms ? l->choice_report : NULL};
     if (l->step.kind == BACKUP_IDENTIFY)
-        prepare_identity(b);
+        prepare_identity(b, l);
     if (l->step.kind == BACKUP_READ)
-        node_call(b->node, run_step, step_ended, b);
+        node_call(b->node, run_step, step_ended, l);
     else
-        runtime_offload(b->runtime, run_step, step_ended, b);
+        runtime_offload(b->runtime, run_step, step_ended, l);
 }
 
 static uint64_t hash_of_voters(const struct cluster_info *cluster)
@@ -497,14 +500,19 @@ static void advance(struct server_backup *b)
     server_backup_measure_space(b, &now);
     if (backup_writer_is_current(b->writer)) {
         server_backup_note(b, (struct backup_event){.kind = BACKUP_ON_CURRENT});
-        server_backup_saw_target(b, l->target, backup_writer_id(b->writer));
+        server_backup_saw_target(b, b->target_device, backup_writer_id(b->writer));
     }
     save_changed_file(b);
     ask_leader(b, &raft);
     backup_writer_next(b->writer, &now, &l->step);
     stage_hold_log(b->store->booted.stage, STAGE_HOLD_BACKUP, backup_writer_hold(b->writer));
     if (l->step.kind != BACKUP_REST)
-        start_step(b, now.now_ms);
+        start_step(b, l, now.now_ms);
+    if (b->aside.silent_ms == 0) {
+        backup_writer_next_aside(b->writer, &now, &b->aside.step);
+        if (b->aside.step.kind != BACKUP_REST)
+            start_step(b, &b->aside, now.now_ms);
+    }
     server_backup_start_job(b, situation(b, &now));
 }
 
@@ -560,10 +568,17 @@ err_t server_backup_open(const struct config *config, struct runtime *runtime, s
     b->runtime = runtime;
     b->logger = logger;
     b->owner = backup_owner_of(config);
+    b->log.backup = b->aside.backup = b;
+    if (backup_url_is_s3(access.url)) {
+        b->renew_ms = (uint64_t)config->backup_retention / 1000000 ?: RENEW_MS;
+        access.bucket = b->bucket = backup_bucket_new(b->renew_ms / LISTINGS_PER_RETENTION, logger);
+    }
     err = backup_keys_load(config->backup_key_file, report, report_size, &b->keys);
     access.keys = b->keys;
     if (err == OK)
         err = backup_target_open(&access, &b->stop, report, report_size, &b->log.target);
+    if (err == OK)
+        err = backup_target_open(&access, &b->stop, report, report_size, &b->aside.target);
     if (err == OK)
         err = backup_target_open(&access, &b->stop, report, report_size, &b->job.target);
     if (err == OK && is_local(b))
@@ -599,6 +614,7 @@ void server_backup_start(struct server_backup *b, struct node *node, struct serv
     b->started_ms = runtime_now_ms(b->runtime);
     b->data_device = stat(b->config->data_dir, &data_dir) == 0 ? data_dir.st_dev : 0;
     b->job.sample_cursor = clock_unix_ms(); /* so that frequent restarts do not check the same part each time */
+    backup_bucket_set_cluster(b->bucket, store->booted.cluster_id);
     log_settings(b);
     backup_health_init(&b->health,
                        &(struct backup_health_options){
@@ -661,13 +677,16 @@ void server_backup_free(struct server_backup *b)
         return;
     kv_send_free(b->job.copy.send);
     kv_view_unref(b->job.view);
-    mem_free(b->job.garbage.files);
+    backup_garbage_deinit(&b->job.garbage);
     kv_manifest_deinit(&b->job.uploaded);
     release_step(&b->log);
+    release_step(&b->aside);
     backup_writer_free(b->writer);
     backup_target_close(b->log.target);
     backup_target_close(b->job.target);
     backup_target_close(b->space.target);
+    backup_target_close(b->aside.target);
+    backup_bucket_free(b->bucket);
     backup_keys_free(b->keys);
     mem_free(b);
 }
@@ -678,6 +697,7 @@ void server_backup_stats(const struct server_backup *b, struct server_backup_sta
 
     *out = b->stats;
     out->is_local = is_local(b);
+    out->delay_seconds = (uint64_t)b->config->backup_delay / 1000000000;
     out->failing = verdict(b).failing;
     out->reason = verdict(b).reason;
     server_backup_report_space(b, out);

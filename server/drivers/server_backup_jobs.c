@@ -22,6 +22,7 @@ enum {
     LOG_WAIT_MS = 30000,
     COPY_POLL_MS = 1000, /* a base backup starts up to this long after it is due */
     SAMPLE_BYTES_MIN = 16 << 20,
+    BILLED_SAMPLE_BYTES_MIN = 256 << 10,
     LARGE_BYTES = 1 << 30, /* of a database */
     NICE_LOWEST = 19,
 };
@@ -165,7 +166,11 @@ static err_t clean_up(struct server_backup *b)
     note.kind = BACKUP_VERIFIED;
     if (err == OK && j->verify_err == OK)
         err = backup_notes_settle(j->target, &note);
-    return err == OK && (j->verify_err == OK || !j->plan.put_all) ? backup_retain(&r) : err;
+    if (err != OK || (j->verify_err != OK && j->plan.put_all))
+        return err;
+    err = backup_retain(&r);
+    j->lost_unix_ms = r.lost_unix_ms;
+    return err;
 }
 
 /* A base backup that is verified, or follows a failure, reads every file. That also finds damage on this disk. */
@@ -224,6 +229,16 @@ static void note_verification(struct server_backup *b)
         server_backup_note(b, (struct backup_event){BACKUP_ON_VERIFIED, j->verify_err, j->verify_report, 0});
 }
 
+static void note_old_points(struct server_backup *b)
+{
+    char when[32], detail[80];
+
+    backup_time_text(b->job.lost_unix_ms, when);
+    snprintf(detail, sizeof detail, "up to the base backup of %s", when);
+    server_backup_note(
+        b, (struct backup_event){BACKUP_ON_OLD_POINTS, b->job.lost_unix_ms != 0 ? ERR_NOT_FOUND : OK, detail, 0});
+}
+
 static void note_base(struct server_backup *b)
 {
     struct maintenance_job *j = &b->job;
@@ -238,6 +253,7 @@ static void note_base(struct server_backup *b)
         log_info(b->logger, "base backup complete: put a full copy into the backup",
                  F_UINT("new-bytes", j->copy.put_bytes));
         server_backup_note(b, (struct backup_event){BACKUP_ON_RETENTION, j->retention_err, j->report, 0});
+        note_old_points(b);
         server_backup_forget_alarms(b, &j->copy.alarms);
     }
     note_verification(b);
@@ -286,7 +302,8 @@ static void check_sample(void *ctx)
 
     if (backup_catalog_read(j->target, newest.cluster, &catalog) == OK &&
         backup_route_find(&catalog, &newest, j->report, sizeof j->report, &route) == OK)
-        j->err = backup_verify_part(&verifier, &route, SAMPLE_BYTES_MIN, &j->sample_cursor);
+        j->err = backup_verify_part(&verifier, &route, b->bucket != NULL ? BILLED_SAMPLE_BYTES_MIN : SAMPLE_BYTES_MIN,
+                                    &j->sample_cursor);
     snprintf(j->report, sizeof j->report, "%s", backup_target_why(j->target, j->err));
     backup_verifier_deinit(&verifier);
     backup_route_deinit(&route);
@@ -314,7 +331,7 @@ static void note_probe(struct server_backup *b)
     const struct maintenance_job *j = &b->job;
 
     server_backup_note(b, (struct backup_event){BACKUP_ON_PROBE, j->err, j->target->report, 0});
-    server_backup_saw_target(b, j->target, j->err == OK ? j->plan.writer : 0);
+    server_backup_saw_target(b, j->target->device, j->err == OK ? j->plan.writer : 0);
 }
 
 /* --- one job ------------------------------------------------------------------------------------------------------ */
@@ -353,6 +370,7 @@ void server_backup_start_job(struct server_backup *b, struct backup_situation si
                                    .writer = backup_writer_id(b->writer),
                                    .member = b->store->booted.member_id,
                                    .alarms = b->alarms,
+                                   .renew_ms = b->renew_ms,
                                    .put_all = j->plan.put_all};
     if (j->plan.kind == BACKUP_JOB_BASE)
         node_call(b->node, freeze, frozen, b);

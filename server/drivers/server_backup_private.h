@@ -4,6 +4,7 @@
 #ifndef ORLOP_SERVER_DRIVERS_SERVER_BACKUP_PRIVATE_H
 #define ORLOP_SERVER_DRIVERS_SERVER_BACKUP_PRIVATE_H
 
+#include "server/backup/bucket.h"
 #include "server/backup/choice.h"
 #include "server/backup/copy.h"
 #include "server/backup/health.h"
@@ -13,12 +14,13 @@
 #include "server/drivers/server_backup.h"
 
 struct log_step {
+    struct server_backup *backup;
     struct backup_target *target;
     struct backup_step step;
     uint64_t silent_ms; /* when it counts as hanging; 0: no step is running */
     err_t err;
     struct backup_catalog catalog; /* LOOK, CHECK */
-    size_t listed_copies;          /* LOOK, CHECK: the base backups that the listing showed */
+    bool listed_copy;              /* LOOK, CHECK: the listing showed a base backup */
     struct backup_event choice;    /* CHECK: with a `detail` if the choice of a restore is to be tested */
     char choice_report[768];
     uint64_t put_bytes; /* PUT */
@@ -41,6 +43,7 @@ struct maintenance_job {
     struct kv_view *view;  /* what a test restore is compared with */
     uint64_t paused_bytes; /* how much a test restore had read at its last pause */
     struct backup_garbage garbage;
+    uint64_t lost_unix_ms; /* as the last retention found it */
     uint64_t sample_cursor;
     unsigned halvings; /* of the retention, as in struct backup_space */
 };
@@ -68,7 +71,9 @@ struct server_backup {
     struct node *node;
     struct server_store *store;
     struct peers *peers;
-    struct backup_keys *keys; /* NULL: none */
+    struct backup_keys *keys;     /* NULL: none */
+    struct backup_bucket *bucket; /* NULL: the target is a directory */
+    uint64_t renew_ms;            /* as in struct backup_copy */
     struct backup_owner owner;
     struct runtime_timer *timer;
     atomic_bool stop;
@@ -84,20 +89,20 @@ struct server_backup {
     struct backup_alarms alarms;
     struct backup_memory memory;
     struct server_backup_stats stats;
-    uint64_t data_device;
+    uint64_t data_device, target_device;
     uint64_t started_ms;
     uint64_t asked_ms;  /* when the leader was asked for its report; 0: no request is under way */
     uint64_t choice_ms; /* when the choice of a restore is tested next */
 
-    struct log_step log;
+    struct log_step log, aside; /* the writer's two sequences of steps */
     struct maintenance_job job;
     struct state_files files;
     struct local_space space;
 };
 
 void server_backup_note(struct server_backup *b, struct backup_event e);
-/* After a listing through this target. `writer`: its backup was seen there; 0: none was. */
-void server_backup_saw_target(struct server_backup *b, const struct backup_target *t, uint64_t writer);
+/* After a listing that found the target on this device. `writer`: its backup was seen there; 0: none was. */
+void server_backup_saw_target(struct server_backup *b, uint64_t device, uint64_t writer);
 void server_backup_forget_alarms(struct server_backup *b, const struct backup_alarms *noted);
 void server_backup_turn(void *ctx);
 

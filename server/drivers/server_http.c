@@ -384,6 +384,7 @@ static void set_backup(struct server_http *h)
     else
         metrics_set(h->metrics, METRIC_BACKUP_AGE, "", s.age == BACKUP_AGE_PENDING ? METRIC_NAN : METRIC_INFINITE);
     set(h, METRIC_BACKUP_FAILING, s.failing);
+    set(h, METRIC_BACKUP_DELAY, s.delay_seconds);
     set(h, METRIC_BACKUP_COPIES, s.copies);
     set(h, METRIC_BACKUP_FAILURES, s.failures);
     set(h, METRIC_BACKUP_PUT_BYTES, s.put_bytes);

@@ -54,7 +54,7 @@ static err_t open_target(const struct config *c, const atomic_bool *stop, char *
                          struct open_backup *b)
 {
     const err_t err = backup_keys_load(c->backup_key_file, report, size, &b->keys);
-    const struct backup_access access = {c->backup_target, b->keys, c->backup_s3_instance_role};
+    const struct backup_access access = {c->backup_target, b->keys, c->backup_s3_instance_role, NULL};
 
     return err == OK ? backup_target_open(&access, stop, report, size, &b->target) : err;
 }

@@ -126,6 +126,7 @@ enum metric_type { METRIC_COUNTER, METRIC_GAUGE, METRIC_HISTOGRAM };
       "Age of the newest restorable point, in seconds. NaN while unknown; +Inf once unknown for a minute.")            \
     X(BACKUP_FAILING, "orlop_backup_failing", GAUGE, 0, 0,                                                             \
       "1 while the backup target is unavailable or the backup cannot be restored.")                                    \
+    X(BACKUP_DELAY, "orlop_backup_delay_seconds", GAUGE, 0, 0, "The value of --backup-delay.")                         \
     X(BACKUP_COPIES, "orlop_backup_copies_total", COUNTER, 0, 0, "Base backups completed.")                            \
     X(AUTO_JOIN_SPLIT, "orlop_auto_join_split_members", GAUGE, 0, 0,                                                   \
       "Size of this member's --initial-cluster if it omits voters and could form a second cluster, else 0.")           \

@@ -3,6 +3,7 @@
 #include <pthread.h>
 #include <string.h>
 
+#include "base/moment.h"
 #include "base/os/clock.h"
 #include "base/os/shell.h"
 #include "server/backup/fetch.h"
@@ -28,6 +29,18 @@ static void *wait_for_signal(void *ctx)
     return NULL;
 }
 
+err_t utl_backup_time_flag(struct utl *u, const char *flag, uint64_t *unix_ms)
+{
+    struct moment moment = {0};
+    char why[256];
+
+    if (line_given(&u->line, flag) &&
+        moment_parse(line_text(&u->line, flag), clock_unix_ms(), &moment, why, sizeof why) != OK)
+        return utl_misused(u, "--%s: %s", flag, why);
+    *unix_ms = moment.from_ms;
+    return OK;
+}
+
 err_t utl_backup_open(struct utl *u, struct backup_target **out)
 {
     struct backup_access access = {.url = line_text(&u->line, "target"),
@@ -39,13 +52,15 @@ err_t utl_backup_open(struct utl *u, struct backup_target **out)
         return utl_misused(u, "--target is required: use the value of the server's --backup-target");
     if (line_given(&u->line, "backup-key-file") && !line_has(&u->line, "backup-key-file"))
         return utl_misused(u, "--backup-key-file is empty");
+    if (line_given(&u->line, "bucket-as-of") && !backup_url_is_s3(access.url))
+        return utl_misused(u, "--bucket-as-of requires a target of the form s3://BUCKET/PREFIX");
     if (pthread_create(&thread, NULL, wait_for_signal, u) == 0)
         pthread_detach(thread);
     err = backup_keys_load(line_text(&u->line, "backup-key-file"), u->task.report, sizeof u->task.report, &keys);
     access.keys = keys;
     if (err == OK)
         err = backup_target_open(&access, &stop, u->task.report, sizeof u->task.report, out);
-    return err;
+    return err == OK ? utl_backup_time_flag(u, "bucket-as-of", &(*out)->versions_unix_ms) : err;
 }
 
 void utl_backup_close(struct backup_target *t)
@@ -293,11 +308,35 @@ static void warn_about(const struct backup_catalog *c, const struct backup_goal 
         warn_of_other_histories(c, goal, route);
 }
 
+/* In a bucket without a base backup, the deleted objects take the place of the catalog if they have one. */
+static err_t read_catalog_or_deleted(struct utl *u, struct backup_target *t, struct backup_catalog *c)
+{
+    struct backup_catalog deleted = {0};
+    const err_t err = utl_backup_catalog(u, t, c);
+
+    if (err != OK || backup_catalog_has_copy(c) || t->versions_unix_ms != 0 ||
+        !backup_url_is_s3(line_text(&u->line, "target")))
+        return err;
+    t->versions_unix_ms = UINT64_MAX;
+    if (backup_catalog_read(t, 0, &deleted) != OK)
+        fprintf(stderr, "Warning: cannot search the bucket's versions for a deleted backup: %s\n", t->report);
+    if (!backup_catalog_has_copy(&deleted)) {
+        backup_catalog_deinit(&deleted);
+        return OK;
+    }
+    fprintf(stderr,
+            "Warning: the backup was deleted, so the bucket's noncurrent versions are read. If objects were also "
+            "overwritten or added, pass --bucket-as-of with a time before that\n");
+    backup_catalog_deinit(c);
+    *c = deleted;
+    return OK;
+}
+
 static err_t find_route(struct utl *u, struct backup_target *t, struct backup_goal *goal, struct backup_route *out,
                         uint64_t *highest)
 {
     struct backup_catalog c = {0};
-    err_t err = utl_backup_catalog(u, t, &c);
+    err_t err = read_catalog_or_deleted(u, t, &c);
     const bool excluded = admit_diverged(u, &c), first_try = goal->writer == 0;
 
     *highest = backup_catalog_highest_revision(&c);

@@ -5,6 +5,8 @@
 #include "server/builder/backup_member.h"
 #include "server/utl/utl.h"
 
+/* The time that this flag gives; 0: it is absent. */
+MUST_CHECK err_t utl_backup_time_flag(struct utl *u, const char *flag, uint64_t *unix_ms);
 /* Of --target, --backup-key-file and --backup-s3-instance-role. */
 MUST_CHECK err_t utl_backup_open(struct utl *u, struct backup_target **out);
 void utl_backup_close(struct backup_target *t); /* also after a failed open */

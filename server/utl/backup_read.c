@@ -6,10 +6,9 @@
 #include <unistd.h>
 
 #include "base/json/write.h"
-#include "base/moment.h"
-#include "base/os/clock.h"
 #include "base/utf8.h"
 #include "server/apply/request.h"
+#include "server/backup/copy.h"
 #include "server/backup/interval.h"
 #include "server/utl/backup.h"
 
@@ -179,6 +178,8 @@ static err_t write_value(struct reading *r, struct kv_view *view, const char *na
 
     if (err == OK)
         write_bytes(&r->line, name, pair.value);
+    if (err == OK && revision < kv_view_revision(view))
+        json_write_int(&r->line, "prev_create_revision", pair.create_rev);
     return err == ERR_NOT_FOUND ? OK : err;
 }
 
@@ -277,15 +278,42 @@ static const struct backup_object *next_copy(const struct reading *r, const stru
     return found;
 }
 
+/* Old base backups may precede the encryption, or have partly expired. The newest stays, to give the error. */
+static err_t skip_unusable_copies(struct reading *r, struct backup_job *j, struct backup_catalog *c,
+                                  const struct backup_history *h)
+{
+    const struct backup_object *copy;
+    char why[sizeof j->target->report] = "", when[32];
+    bool whole;
+
+    while ((copy = next_copy(r, c, h, 0)) != NULL && copy != backup_history_copy(h, c, j->goal.cluster)) {
+        const err_t err = backup_copy_is_whole(j->target, c, copy, &whole);
+
+        if (err != OK)
+            return utl_fail(r->u, err, "%s", backup_target_why(j->target, err));
+        if (whole)
+            break;
+        memcpy(why, j->target->report, sizeof why);
+        backup_catalog_drop(c, copy);
+    }
+    if (copy != NULL && why[0] != '\0' && copy->unix_ms > r->since_ms) {
+        backup_time_text(copy->unix_ms, when);
+        task_progress_end(&r->u->task);
+        fprintf(stderr, "Warning: changes before %s are not searched: %s\n", when, why);
+    }
+    return OK;
+}
+
 /* Replays each range of the history in which the log has no gap. */
-static err_t replay_ranges(struct reading *r, struct backup_job *j, const struct backup_catalog *c)
+static err_t replay_ranges(struct reading *r, struct backup_job *j, struct backup_catalog *c)
 {
     const struct backup_object *copy;
     struct backup_history h;
     char when[32];
-    err_t err = OK;
+    err_t err;
 
     backup_history_find(c, j->goal.cluster, j->route.writer, &h);
+    err = skip_unusable_copies(r, j, c, &h);
     while (err == OK && (copy = next_copy(r, c, &h, j->index)) != NULL) {
         backup_time_text(copy->unix_ms, when);
         task_progress_end(&r->u->task);
@@ -344,17 +372,14 @@ err_t utl_backup_log(struct utl *u)
     struct reading r = reading_of(u);
     const struct backup_observer observer = {is_wanted, print_changes, &r};
     const char *format = line_text(&u->line, "write-out");
-    struct moment since = {0};
-    char why[256];
     err_t err;
 
     r.json = strcmp(format, "json") == 0;
     if (!r.json && strcmp(format, "simple") != 0)
         return utl_misused(u, "--write-out %s is not supported: use simple or json", format);
-    if (line_given(&u->line, "since") &&
-        moment_parse(line_text(&u->line, "since"), clock_unix_ms(), &since, why, sizeof why) != OK)
-        return utl_misused(u, "--since: %s", why);
-    r.since_ms = since.from_ms;
+    err = utl_backup_time_flag(u, "since", &r.since_ms);
+    if (err != OK)
+        return err;
     r.contains = bytes_str(line_text(&u->line, "contains"));
     err = utl_backup_at_point(u, &(struct backup_job){.observer = &observer}, "searching the backup", print_log, &r);
     if (err == OK && r.count == 0 && !r.json)

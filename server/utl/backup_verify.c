@@ -5,6 +5,7 @@
 #include "server/utl/backup.h"
 
 struct tally {
+    uint64_t since_ms; /* older objects are skipped */
     size_t copies, logs, problems;
 };
 
@@ -39,6 +40,8 @@ static err_t verify_objects(struct utl *u, struct backup_verifier *v, const stru
         const struct backup_object *o = &c->objects[i];
         err_t err = task_progress(&u->task, i, c->count);
 
+        if (err == OK && o->unix_ms < tally->since_ms)
+            continue;
         if (err == OK && o->kind != BACKUP_AFTER)
             err = backup_verify_object(v, o);
         snprintf(why, sizeof why, "%s", backup_target_why(v->target, err));
@@ -71,8 +74,10 @@ static err_t verify(struct utl *u, struct backup_target *t, const struct backup_
     struct backup_verifier verifier = {.target = t};
     struct backup_ranges all;
     struct tally tally = {0};
-    err_t err;
+    err_t err = utl_backup_time_flag(u, "since", &tally.since_ms);
 
+    if (err != OK)
+        return err;
     backup_ranges_find(c, 0, &all);
     task_progress_begin(&u->task, "verifying");
     err = verify_objects(u, &verifier, c, &tally);
@@ -87,6 +92,8 @@ static err_t verify(struct utl *u, struct backup_target *t, const struct backup_
                        "backup verification found %zu problem(s), so some points cannot be restored. If the cluster "
                        "is running, take a snapshot now with `orlopctl snapshot save`",
                        tally.problems);
+    else if (err == OK && tally.since_ms != 0 && tally.copies == 0)
+        err = utl_fail(u, ERR_NOT_FOUND, "there is no base backup since that time: pass an earlier --since");
     else if (err == OK)
         printf("The backup is intact: %zu base backup(s) and %zu log segment(s), %" PRIu64 " bytes\n", tally.copies,
                tally.logs, verifier.bytes);

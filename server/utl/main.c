@@ -48,14 +48,21 @@ static const struct flag restore_flags[] = {
         "backup-s3-instance-role", 0, FLAG_SWITCH, NULL, "use the credentials of this EC2 instance's role for S3"      \
     }
 static const struct flag backup_target_flags[] = {BACKUP_TARGET_FLAGS, {0}};
+#define BUCKET_AS_OF_FLAG                                                                                              \
+    {                                                                                                                  \
+        "bucket-as-of", 0, FLAG_TEXT, NULL,                                                                            \
+            "read what a versioned bucket had received by this time, even if it was deleted or overwritten"            \
+    }
+static const struct flag backup_list_flags[] = {BACKUP_TARGET_FLAGS, BUCKET_AS_OF_FLAG, {0}};
 static const struct flag backup_verify_flags[] = {
     BACKUP_TARGET_FLAGS,
+    {"since", 0, FLAG_TEXT, NULL, "check only base backups and logs from this time on, such as 7d"},
     {"cluster", 0, FLAG_TEXT, NULL, "check only this cluster ID; default: all in the target"},
     {"allow-unencrypted", 0, FLAG_SWITCH, NULL, "with --backup-key-file, also accept objects that are not encrypted"},
     {0},
 };
 #define BACKUP_SOURCE_FLAGS                                                                                            \
-    BACKUP_TARGET_FLAGS,                                                                                               \
+    BACKUP_TARGET_FLAGS, BUCKET_AS_OF_FLAG,                                                                            \
         {"cluster", 0, FLAG_TEXT, NULL, "the cluster ID, if the target holds backups of several clusters"},            \
         {"history", 0, FLAG_TEXT, NULL, "one of several histories, by its ID in `backup list -w table`"},              \
         {"allow-diverged", 0, FLAG_SWITCH, NULL, "also use base backups from a member that had a CORRUPT alarm"},      \
@@ -179,7 +186,7 @@ static const struct command commands[] = {
      "",
      "list the time ranges that a backup can restore",
      {.utl = utl_backup_list},
-     backup_target_flags,
+     backup_list_flags,
      "Prints one line for each time range without a gap. With -w table it adds the history and how that began.\n"},
     {"backup verify",
      "",

@@ -3,11 +3,12 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "base/min.h"
 #include "base/os/thread.h"
 
 #define TEST_NAME "witness/test/exclusive"
 
-enum { FIRST_RACES = 8, TEST_EVERY_MS = 60000 };
+enum { FIRST_RACES = 8, PAUSE_MS = 60000, PAUSE_MS_MAX = 3600000 };
 
 static err_t refuse(struct backup_target *t, const char *why)
 {
@@ -72,18 +73,26 @@ static err_t race(struct fitness *f, struct backup_target *t)
     return OK;
 }
 
-err_t fitness_check(struct fitness *f, struct backup_target *t, uint64_t now_ms)
+/* A repetition that cannot be made says nothing against the store. */
+static err_t run_tests(struct fitness *f, struct backup_target *t, uint64_t now_ms)
 {
-    err_t err = OK;
+    err_t err = fitness_test_condition(t);
 
-    if (!f->unfit && now_ms >= f->tested_until_ms) {
-        err = fitness_test_condition(t);
-        if (err == OK)
-            err = race(f, t);
-        while (err == OK && !f->unfit && f->races < FIRST_RACES)
-            err = race(f, t);
-        if (err == OK)
-            f->tested_until_ms = now_ms + TEST_EVERY_MS;
-    }
+    if (err == ERR_CONFIG)
+        f->races = 0;
+    if (err == OK)
+        err = race(f, t);
+    while (err == OK && !f->unfit && f->races < FIRST_RACES)
+        err = race(f, t);
+    f->pause_ms = err != OK || f->pause_ms == 0 ? PAUSE_MS : min_u64(2 * f->pause_ms, PAUSE_MS_MAX);
+    f->tested_until_ms = now_ms + f->pause_ms;
+    return f->races < FIRST_RACES ? err : OK;
+}
+
+err_t fitness_check(struct fitness *f, struct backup_target *t, uint64_t now_ms, bool urgent)
+{
+    const bool due = f->races < FIRST_RACES || (!urgent && now_ms >= f->tested_until_ms);
+    const err_t err = due && !f->unfit ? run_tests(f, t, now_ms) : OK;
+
     return f->unfit ? refuse(t, FITNESS_NOT_ATOMIC) : err;
 }

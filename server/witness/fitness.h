@@ -20,13 +20,14 @@ struct fitness {
     struct backup_target *rivals[FITNESS_RIVALS]; /* the same store; the owner opens and closes them */
     struct prng names;                            /* the owner seeds it */
     unsigned races;
-    uint64_t tested_until_ms;
+    uint64_t tested_until_ms, pause_ms;
     bool unfit; /* two writers have won once */
 };
 
 /* ERR_CONFIG: the store ignores the condition. The target's report explains every error. */
 MUST_CHECK err_t fitness_test_condition(struct backup_target *t);
-/* Runs both tests if they are due: at first, and then every minute. ERR_CONFIG: the store is unfit. */
-MUST_CHECK err_t fitness_check(struct fitness *f, struct backup_target *t, uint64_t now_ms);
+/* Runs both tests until they have passed. Unless the caller is `urgent`, it repeats them after a minute, and then less
+ * often. ERR_CONFIG: the store is unfit. */
+MUST_CHECK err_t fitness_check(struct fitness *f, struct backup_target *t, uint64_t now_ms, bool urgent);
 
 #endif

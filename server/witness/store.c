@@ -4,35 +4,20 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/json/read.h"
-#include "base/json/write.h"
+#include "server/witness/object.h"
 
-enum { FORMAT = 1, OBJECT_BYTES_MAX = 1024, FIELDS_MAX = 3 };
-
-struct name {
-    char text[BACKUP_NAME_MAX + 1];
-};
-
-static struct name record_name(uint64_t cluster_id, uint64_t witness, uint64_t version)
+static struct witness_name record_name(uint64_t cluster_id, uint64_t witness, uint64_t version)
 {
-    struct name name;
+    struct witness_name name;
 
     snprintf(name.text, sizeof name.text, "witness/%016" PRIx64 "-%016" PRIx64 "/%08" PRIu64, cluster_id, witness,
              version);
     return name;
 }
 
-static struct name pulse_name(uint64_t cluster_id, uint64_t member_id)
+static struct witness_name address_name(uint32_t address)
 {
-    struct name name;
-
-    snprintf(name.text, sizeof name.text, "witness/pulse/%016" PRIx64 "-%016" PRIx64, cluster_id, member_id);
-    return name;
-}
-
-static struct name address_name(uint32_t address)
-{
-    struct name name;
+    struct witness_name name;
 
     snprintf(name.text, sizeof name.text, "witness/address/%08" PRIx32, address);
     return name;
@@ -40,74 +25,25 @@ static struct name address_name(uint32_t address)
 
 /* --- one object --- */
 
-struct fields {
-    struct field {
-        const char *key; /* NULL: no more */
-        uint64_t *value;
-    } at[FIELDS_MAX + 1];
-};
-
-static struct fields record_fields(struct witness_record *r)
+static struct witness_fields record_fields(struct witness_record *r)
 {
-    return (struct fields){{{"term", &r->term}, {"owner", &r->owner}, {"index", &r->index}}};
+    return (struct witness_fields){{{"term", &r->term}, {"owner", &r->owner}, {"index", &r->index}}, 3};
 }
 
-static struct fields pulse_fields(struct witness_pulse *p)
+static struct witness_fields address_fields(uint64_t *cluster_id, uint64_t *witness)
 {
-    return (struct fields){{{"term", &p->term}, {"index", &p->index}, {"beat", &p->beat}}};
-}
-
-static struct fields address_fields(uint64_t *cluster_id, uint64_t *witness)
-{
-    return (struct fields){{{"cluster", cluster_id}, {"witness", witness}}};
-}
-
-static err_t put_object(struct witness_store *s, struct name name, struct fields fields, bool only_new)
-{
-    struct buf json = {0};
-    err_t err;
-
-    json_begin_object(&json, NULL);
-    json_write_uint(&json, "format", FORMAT);
-    for (const struct field *f = fields.at; f->key != NULL; f++)
-        json_write_uint(&json, f->key, *f->value);
-    json_end_object(&json);
-    err = (only_new ? backup_target_create_bytes : backup_target_put_bytes)(s->target, name.text, buf_bytes(&json));
-    buf_deinit(&json);
-    return err;
-}
-
-/* ERR_CORRUPT may leave some fields changed. */
-static err_t get_object(struct witness_store *s, struct name name, struct fields fields)
-{
-    struct buf text = {0};
-    err_t err = backup_target_get_bytes(s->target, name.text, OBJECT_BYTES_MAX, &text);
-    struct json_object *json = err == OK ? json_read(buf_bytes(&text)) : NULL;
-    uint64_t format;
-
-    if (err == ERR_TOO_LARGE || (err == OK && !(json_as_uint(json_get(json, "format"), &format) && format == FORMAT)))
-        err = ERR_CORRUPT;
-    for (const struct field *f = fields.at; err == OK && f->key != NULL; f++)
-        err = json_as_uint(json_get(json, f->key), f->value) ? OK : ERR_CORRUPT;
-    json_read_free(json);
-    buf_deinit(&text);
-    return err;
-}
-
-static bool is_missing(err_t err)
-{
-    return err == ERR_NOT_FOUND || err == ERR_CORRUPT;
+    return (struct witness_fields){{{"cluster", cluster_id}, {"witness", witness}}, 2};
 }
 
 static err_t create_record(struct witness_store *s, uint64_t witness, struct witness_record r)
 {
-    return put_object(s, record_name(s->cluster_id, witness, r.version), record_fields(&r), true);
+    return witness_object_put(s->target, record_name(s->cluster_id, witness, r.version), record_fields(&r), true);
 }
 
 static err_t get_record(struct witness_store *s, uint64_t witness, uint64_t version, struct witness_record *out)
 {
     struct witness_record r = {.version = version};
-    const err_t err = get_object(s, record_name(s->cluster_id, witness, version), record_fields(&r));
+    const err_t err = witness_object_get(s->target, record_name(s->cluster_id, witness, version), record_fields(&r));
 
     if (err == OK)
         *out = r;
@@ -116,7 +52,7 @@ static err_t get_record(struct witness_store *s, uint64_t witness, uint64_t vers
 
 static err_t retire(struct witness_store *s, uint64_t cluster_id, uint64_t witness)
 {
-    const struct name first = record_name(cluster_id, witness, 0);
+    const struct witness_name first = record_name(cluster_id, witness, 0);
 
     return s->target->ops->remove(s->target, first.text);
 }
@@ -175,45 +111,35 @@ static err_t exchange_records(struct witness_store *s, const struct witness_call
     return err != OK ? err : check_intact(s, call, result);
 }
 
-/* --- pulses and addresses --- */
+/* --- addresses --- */
 
-/* A corrupt pulse counts as none. Its member overwrites it. */
-static err_t get_pulse(struct witness_store *s, uint64_t member_id, struct witness_pulse *out)
+static err_t put_address(struct witness_store *s, const struct witness_call *call)
 {
-    struct witness_pulse p;
-    const err_t err = get_object(s, pulse_name(s->cluster_id, member_id), pulse_fields(&p));
+    uint64_t cluster_id = 0, witness = 0;
+    const struct witness_fields fields = address_fields(&cluster_id, &witness);
+    const struct witness_name name = address_name(call->address);
 
-    if (err == OK)
-        *out = p;
-    return is_missing(err) ? OK : err;
-}
-
-static err_t exchange_pulses(struct witness_store *s, const struct witness_call *call, struct witness_pulse out[2])
-{
-    err_t err;
-
-    out[0] = call->pulse;
-    if (call->pulse.term != 0)
-        err = put_object(s, pulse_name(s->cluster_id, call->voters[0]), pulse_fields(&out[0]), false);
-    else
-        err = get_pulse(s, call->voters[0], &out[0]);
-    return err != OK ? err : get_pulse(s, call->voters[1], &out[1]);
+    if (witness_object_get(s->target, name, fields) == OK && cluster_id == s->cluster_id && witness == call->witness)
+        return OK;
+    cluster_id = s->cluster_id;
+    witness = call->witness;
+    return witness_object_put(s->target, name, fields, false);
 }
 
 static err_t note_address(struct witness_store *s, const struct witness_call *call)
 {
-    uint64_t cluster_id = s->cluster_id, witness = call->witness;
-    const struct fields fields = address_fields(&cluster_id, &witness);
-    const struct name name = address_name(call->address);
+    uint64_t cluster_id = 0, witness = 0;
+    const struct witness_fields fields = address_fields(&cluster_id, &witness);
+    const struct witness_name name = address_name(call->address);
     err_t err;
 
     if (call->witness != 0 && s->noted.witness == call->witness && s->noted.address == call->address)
         return OK;
     if (call->witness != 0)
-        err = put_object(s, name, fields, false);
-    else if ((err = get_object(s, name, fields)) == OK)
+        err = put_address(s, call);
+    else if ((err = witness_object_get(s->target, name, fields)) == OK)
         err = retire(s, cluster_id, witness);
-    else if (is_missing(err))
+    else if (witness_object_is_missing(err))
         err = OK;
     if (err == OK)
         s->noted = *call;
@@ -225,28 +151,37 @@ err_t witness_store_find(struct backup_target *target, const char *peer_url, cha
     struct witness_store s = {.target = target};
     struct witness_record record;
     uint64_t witness;
-    err_t err = get_object(&s, address_name(witness_address(peer_url)), address_fields(&s.cluster_id, &witness));
+    err_t err =
+        witness_object_get(target, address_name(witness_address(peer_url)), address_fields(&s.cluster_id, &witness));
 
     if (err == OK)
         err = get_record(&s, witness, 0, &record);
     if (err == OK) {
-        const struct name name = record_name(s.cluster_id, witness, 0);
+        const struct witness_name name = record_name(s.cluster_id, witness, 0);
 
         memcpy(first, name.text, sizeof name.text);
     }
-    return is_missing(err) ? ERR_NOT_FOUND : err;
+    return witness_object_is_missing(err) ? ERR_NOT_FOUND : err;
 }
 
 /* --- a call --- */
+
+/* A member without a leader has no pulse, and its call may be for a vote. Tests and notes wait for a later one. */
+static bool is_urgent(const struct witness_call *call)
+{
+    return call->pulse.term == 0;
+}
 
 /* Whatever else fails, a revocation is reported. */
 static err_t exchange(struct witness_store *s, const struct witness_call *call, struct witness_result *result)
 {
     const err_t records = call->witness == 0 ? OK : exchange_records(s, call, result);
-    err_t err = records == OK ? note_address(s, call) : is_missing(records) ? OK : records;
+    err_t err = records == OK && !is_urgent(call)    ? note_address(s, call)
+                : witness_object_is_missing(records) ? OK
+                                                     : records;
 
     if (err == OK)
-        err = exchange_pulses(s, call, result->pulses);
+        err = pulses_exchange(&s->pulses, s->target, s->cluster_id, call, result->pulses);
     return err != OK && !result->revoked ? ERR_IO : records;
 }
 
@@ -271,7 +206,7 @@ static struct witness_result explained(struct witness_store *s, struct witness_r
 struct witness_result witness_store_call(struct witness_store *s, uint64_t now_ms, const struct witness_call *call)
 {
     struct witness_result result = {.state = WITNESS_READY, .record = call->record};
-    err_t err = fitness_check(&s->fitness, s->target, now_ms);
+    err_t err = fitness_check(&s->fitness, s->target, now_ms, is_urgent(call));
 
     if (err != OK && !(s->fitness.unfit && call->op == WITNESS_READ))
         return (struct witness_result){.state = WITNESS_UNREACHABLE};
@@ -288,7 +223,7 @@ struct witness_result witness_store_call(struct witness_store *s, uint64_t now_m
                          "it was retired, because the cluster was recovered or restored without this member, or has "
                          "changed its voters. This member cannot serve alone any more");
     /* The test tells a missing record from a missing directory. */
-    if (!is_missing(err) || fitness_test_condition(s->target) != OK)
+    if (!witness_object_is_missing(err) || fitness_test_condition(s->target) != OK)
         return (struct witness_result){.state = WITNESS_UNREACHABLE};
     return explained(s, result, WITNESS_LOST,
                      "its records are missing or corrupt: it was emptied or replaced, its share is not mounted, or "

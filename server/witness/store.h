@@ -1,7 +1,7 @@
 /* witness_store -- keeps a witness (raft/witness.h) in an S3 prefix or a shared directory. Calls block.
  *
  *   witness/<cluster ID>-<witness ID>/<version>   {"format":1,"term":N,"owner":N,"index":N}
- *   witness/pulse/<cluster ID>-<member ID>        {"format":1,"term":N,"index":N,"beat":N}
+ *   witness/pulse...                              pulses.h
  *   witness/address/<checksum of a peer URL>      {"format":1,"cluster":N,"witness":N}, which last served it
  *   witness/test/                                 fitness.h
  *
@@ -12,10 +12,12 @@
 
 #include "raft/witness.h"
 #include "server/witness/fitness.h"
+#include "server/witness/pulses.h"
 
 struct witness_store {
     struct backup_target *target; /* its report says why a call failed */
     struct fitness fitness;
+    struct pulses pulses;
     uint64_t cluster_id;
     struct witness_call noted; /* the last one that updated witness/address/ */
 };
@@ -23,7 +25,7 @@ struct witness_store {
 /* The role of the backup also serves a witness in S3. */
 static inline struct backup_access witness_store_access(const char *url, bool instance_role)
 {
-    return (struct backup_access){.url = url, .instance_role = instance_role && strncmp(url, "s3:", 3) == 0};
+    return (struct backup_access){.url = url, .instance_role = instance_role && backup_url_is_s3(url)};
 }
 
 struct witness_result witness_store_call(struct witness_store *s, uint64_t now_ms, const struct witness_call *call);

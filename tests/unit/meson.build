@@ -47,6 +47,7 @@ unit_tests = [
     ['raft/raft_cluster_test.c', [raft_dep]],
     ['raft/raft_message_test.c', [raft_dep]],
     ['server/backup/backup_test.c', [backup_dep]],
+    ['server/witness/pulses_test.c', [member_dep]],
     ['server/backup/choice_test.c', [backup_dep]],
     ['server/backup/descent_test.c', [backup_dep]],
     ['server/backup/health_test.c', [backup_dep]],

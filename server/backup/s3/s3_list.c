@@ -6,6 +6,7 @@
 #include <ctype.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <time.h>
 
 #include "server/backup/s3/s3_private.h"
 
@@ -162,11 +163,12 @@ err_t s3_xml_read(struct bytes document, void (*each)(void *ctx, const char *pat
 /* --- a page of the list -------------------------------------------------------------------------------------------- */
 
 struct page {
-    struct buf keys;  /* each with its NUL */
-    struct buf sizes; /* of uint64_t; used only if every key has one */
-    size_t count;
+    bool of_versions;
+    struct buf keys, versions; /* each with its NUL */
+    struct buf sizes, times;   /* of uint64_t; used only if every key has one */
+    size_t count, version_count;
     char root[64], truncated[8];
-    struct buf token; /* of the next page, with its NUL */
+    struct buf token, version_token; /* of the next page, with their NUL */
     bool encoded;
 };
 
@@ -185,44 +187,83 @@ static void add_size(struct page *p, const char *text)
         buf_append(&p->sizes, &bytes, sizeof bytes);
 }
 
+/* "2026-01-31T12:00:00.000Z" */
+static void add_time(struct page *p, const char *text)
+{
+    struct tm tm = {0};
+    const char *rest = strptime(text, "%Y-%m-%dT%H:%M:%S", &tm);
+    uint64_t unix_ms;
+
+    if (rest == NULL || timegm(&tm) < 0)
+        return;
+    unix_ms = (uint64_t)timegm(&tm) * 1000;
+    rest += *rest == '.';
+    for (uint64_t unit = 100; unit > 0 && isdigit((unsigned char)*rest); unit /= 10)
+        unix_ms += unit * (uint64_t)(*rest++ - '0');
+    buf_append(&p->times, &unix_ms, sizeof unix_ms);
+}
+
+static void take_field(struct page *p, const char *field, const char *text)
+{
+    if (strcmp(field, "Key") == 0) {
+        add_key(p, text);
+    } else if (strcmp(field, "Size") == 0) {
+        add_size(p, text);
+    } else if (strcmp(field, "LastModified") == 0) {
+        add_time(p, text);
+    } else if (strcmp(field, "VersionId") == 0) {
+        buf_append(&p->versions, text, strlen(text) + 1);
+        p->version_count++;
+    }
+}
+
+static void set_text(struct buf *out, const char *text)
+{
+    buf_clear(out);
+    buf_append(out, text, strlen(text) + 1);
+}
+
 static void take_element(void *ctx, const char *path, const char *text)
 {
     struct page *p = ctx;
+    const char *inner = path + strcspn(path, "/"), *item = p->of_versions ? "/Version/" : "/Contents/";
 
     if (p->root[0] == '\0')
-        snprintf(p->root, sizeof p->root, "%.*s", (int)strcspn(path, "/"), path);
-    if (strcmp(path, "ListBucketResult/Contents/Key") == 0)
-        add_key(p, text);
-    else if (strcmp(path, "ListBucketResult/Contents/Size") == 0)
-        add_size(p, text);
-    else if (strcmp(path, "ListBucketResult/IsTruncated") == 0)
+        snprintf(p->root, sizeof p->root, "%.*s", (int)(inner - path), path);
+    if (strncmp(inner, item, strlen(item)) == 0)
+        take_field(p, inner + strlen(item), text);
+    else if (strcmp(inner, "/IsTruncated") == 0)
         snprintf(p->truncated, sizeof p->truncated, "%s", text);
-    else if (strcmp(path, "ListBucketResult/EncodingType") == 0)
+    else if (strcmp(inner, "/EncodingType") == 0)
         p->encoded = strcmp(text, "url") == 0;
-    else if (strcmp(path, "ListBucketResult/NextContinuationToken") == 0) {
-        buf_clear(&p->token);
-        buf_append(&p->token, text, strlen(text) + 1);
-    }
+    else if (strcmp(inner, p->of_versions ? "/NextKeyMarker" : "/NextContinuationToken") == 0)
+        set_text(&p->token, text);
+    else if (strcmp(inner, "/NextVersionIdMarker") == 0)
+        set_text(&p->version_token, text);
 }
 
 static void clear_page(struct page *p)
 {
     buf_deinit(&p->keys);
+    buf_deinit(&p->versions);
     buf_deinit(&p->sizes);
+    buf_deinit(&p->times);
     buf_deinit(&p->token);
-    *p = (struct page){0};
+    buf_deinit(&p->version_token);
+    *p = (struct page){.of_versions = p->of_versions};
 }
 
 static err_t read_page(void *ctx, struct bytes answer, struct s3_report report)
 {
     struct page *p = ctx;
+    const char *root = p->of_versions ? "ListVersionsResult" : "ListBucketResult";
     err_t err;
 
     clear_page(p);
     err = s3_xml_read(answer, take_element, p);
-    if (p->root[0] != '\0' && strcmp(p->root, "ListBucketResult") != 0)
+    if (p->root[0] != '\0' && strcmp(p->root, root) != 0)
         return s3_fail(report, ERR_IO, "expected a bucket listing, got <%s>: check the S3 endpoint", p->root);
-    if (err != OK && answer.len > 0 && strstr((const char *)answer.data, "<ListBucketResult") == NULL)
+    if (err != OK && answer.len > 0 && strstr((const char *)answer.data, root) == NULL)
         return s3_fail(report, ERR_IO, "the response is not a bucket listing: check the S3 endpoint and any proxy");
     if (err != OK)
         return s3_fail(report, ERR_MALFORMED, "the bucket listing is incomplete");
@@ -230,6 +271,8 @@ static err_t read_page(void *ctx, struct bytes answer, struct s3_report report)
         return s3_fail(report, ERR_IO, "the bucket listing has no valid IsTruncated element");
     if (strcmp(p->truncated, "true") == 0 && p->token.len <= 1)
         return s3_fail(report, ERR_IO, "the bucket listing is truncated and has no continuation token");
+    if (p->of_versions && (p->version_count != p->count || p->times.len != p->count * sizeof(uint64_t)))
+        return s3_fail(report, ERR_IO, "the bucket listing lacks the IDs or times of its versions");
     return OK;
 }
 
@@ -247,22 +290,51 @@ static void decode(char *text)
     *out = '\0';
 }
 
-static void give_names(struct target_s3 *s, struct page *p, const char *prefix,
-                       void (*each)(void *ctx, const char *name), void *ctx)
-{
-    const bool has_sizes = p->sizes.len == p->count * sizeof(uint64_t);
-    size_t ours = strlen(s->prefix);
+struct listing {
+    struct target_s3 *s;
+    const char *prefix;
+    void (*each)(void *ctx, const char *name);
+    void *ctx;
+    struct buf given;    /* the last key that `each` got, with its NUL */
+    const char *version; /* its ID, during that call */
+};
 
+static uint64_t number_at(const struct page *p, const struct buf *numbers, size_t i, uint64_t otherwise)
+{
+    if (numbers->len == p->count * sizeof otherwise)
+        memcpy(&otherwise, numbers->data + i * sizeof otherwise, sizeof otherwise);
+    return otherwise;
+}
+
+/* The versions of a key are listed together, the newest first. */
+static bool is_wanted(const struct listing *l, const char *key)
+{
+    const struct backup_target *t = &l->s->base;
+    const size_t ours = strlen(l->s->prefix);
+
+    if (strncmp(key, l->s->prefix, ours) != 0 || strncmp(key + ours, l->prefix, strlen(l->prefix)) != 0)
+        return false;
+    return t->versions_unix_ms == 0 || (t->listed_unix_ms <= t->versions_unix_ms &&
+                                        (l->given.len == 0 || strcmp(key, (const char *)l->given.data) != 0));
+}
+
+static void give_names(struct listing *l, struct page *p)
+{
+    l->version = (const char *)p->versions.data;
     for (size_t i = 0, at = 0, len; i < p->count; i++, at += len + 1) {
         char *key = (char *)p->keys.data + at;
+
         len = strlen(key);
-        s->base.listed_bytes = BACKUP_BYTES_UNKNOWN;
-        if (has_sizes)
-            memcpy(&s->base.listed_bytes, p->sizes.data + i * sizeof(uint64_t), sizeof(uint64_t));
+        l->s->base.listed_bytes = number_at(p, &p->sizes, i, BACKUP_BYTES_UNKNOWN);
+        l->s->base.listed_unix_ms = number_at(p, &p->times, i, 0);
         if (p->encoded)
             decode(key);
-        if (strncmp(key, s->prefix, ours) == 0 && strncmp(key + ours, prefix, strlen(prefix)) == 0)
-            each(ctx, key + ours);
+        if (is_wanted(l, key)) {
+            set_text(&l->given, key);
+            l->each(l->ctx, key + strlen(l->s->prefix));
+        }
+        if (p->of_versions)
+            l->version += strlen(l->version) + 1;
     }
 }
 
@@ -274,38 +346,91 @@ static bool holds(const struct buf *tokens, const char *token)
     return false;
 }
 
-err_t s3_list(struct target_s3 *s, const char *prefix, void (*each)(void *ctx, const char *name), void *ctx)
+static void add_parameter(struct buf *query, const char *name, const struct buf *value)
 {
+    if (value->len <= 1)
+        return;
+    buf_printf(query, "%s=", name);
+    s3_encode(query, (const char *)value->data, false);
+    buf_append_byte(query, '&');
+}
+
+/* For the page after this one. The parameters are sorted, for the signature. */
+static void write_query(const struct listing *l, struct page *p, struct buf *query)
+{
+    buf_clear(query);
+    if (p->of_versions) {
+        if (p->encoded)
+            decode((char *)p->token.data);
+        buf_append_str(query, "encoding-type=url&");
+        add_parameter(query, "key-marker", &p->token);
+    } else {
+        add_parameter(query, "continuation-token", &p->token);
+        buf_append_str(query, "encoding-type=url&list-type=2&");
+    }
+    buf_append_str(query, l->s->base.lists_first_only ? "max-keys=1&prefix=" : "prefix=");
+    s3_encode(query, l->s->prefix, false);
+    s3_encode(query, l->prefix, false);
+    if (p->of_versions) {
+        buf_append_byte(query, '&');
+        add_parameter(query, "version-id-marker", &p->version_token);
+        buf_append_str(query, "versions=");
+    }
+    buf_append_byte(query, 0);
+}
+
+static err_t list_pages(struct listing *l)
+{
+    struct target_s3 *s = l->s;
     struct s3_report report = {s->base.report, sizeof s->base.report};
-    struct buf query = {0}, tokens = {0}; /* all so far, each with its NUL */
-    struct page page = {0};
+    struct buf query = {0}, queries = {0}; /* all so far, each with its NUL */
+    struct page page = {.of_versions = s->base.versions_unix_ms != 0};
     err_t err;
 
     do {
-        buf_clear(&query);
-        if (page.token.len > 0) {
-            buf_append_str(&query, "continuation-token=");
-            s3_encode(&query, (const char *)page.token.data, false);
-            buf_append_byte(&query, '&');
-        }
-        buf_append_str(&query, "encoding-type=url&list-type=2&prefix=");
-        s3_encode(&query, s->prefix, false);
-        s3_encode(&query, prefix, false);
-        buf_append_byte(&query, 0);
-        err = s3_request_run(
-            s, &(struct s3_request){
-                   .method = "GET", .key = "", .query = (const char *)query.data, .read = read_page, .ctx = &page});
-        if (err != OK)
-            break;
-        give_names(s, &page, prefix, each, ctx);
-        if (strcmp(page.truncated, "true") != 0)
-            break;
-        if (holds(&tokens, (const char *)page.token.data))
+        write_query(l, &page, &query);
+        if (holds(&queries, (const char *)query.data))
             err = s3_fail(report, ERR_IO, "s3://%s: the bucket listing repeats the same page", s->bucket);
-        buf_append_bytes(&tokens, buf_bytes(&page.token));
-    } while (err == OK);
+        else
+            err = s3_request_run(
+                s, &(struct s3_request){
+                       .method = "GET", .key = "", .query = (const char *)query.data, .read = read_page, .ctx = &page});
+        buf_append_bytes(&queries, buf_bytes(&query));
+        if (err == OK)
+            give_names(l, &page);
+    } while (err == OK && strcmp(page.truncated, "true") == 0 && !(s->base.lists_first_only && l->given.len > 0));
     clear_page(&page);
     buf_deinit(&query);
-    buf_deinit(&tokens);
+    buf_deinit(&queries);
+    buf_deinit(&l->given);
     return err;
+}
+
+err_t s3_list(struct target_s3 *s, const char *prefix, void (*each)(void *ctx, const char *name), void *ctx)
+{
+    return list_pages(&(struct listing){.s = s, .prefix = prefix, .each = each, .ctx = ctx});
+}
+
+struct version_search {
+    struct listing listing;
+    struct buf *query;
+};
+
+static void take_version(void *ctx, const char *name)
+{
+    const struct version_search *v = ctx;
+
+    if (strcmp(name, v->listing.prefix) != 0)
+        return;
+    buf_append_str(v->query, "versionId=");
+    s3_encode(v->query, v->listing.version, false);
+    buf_append_byte(v->query, 0);
+}
+
+err_t s3_version_query(struct target_s3 *s, const char *name, struct buf *out)
+{
+    struct version_search v = {{.s = s, .prefix = name, .each = take_version, .ctx = &v}, out};
+    const err_t err = list_pages(&v.listing);
+
+    return err == OK && out->len == 0 ? ERR_NOT_FOUND : err;
 }

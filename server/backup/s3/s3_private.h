@@ -125,6 +125,7 @@ struct s3_exchange {
     err_t err;         /* of `take`, or of reading the source */
     struct buf answer; /* ends with a NUL that does not count */
     char region[64], location[1024], type[64], etag[S3_HEADER_BYTES], date[64], range[64];
+    bool has_version;
     bool has_end;    /* it says how long it is */
     uint32_t wait_s; /* Retry-After */
 };
@@ -218,10 +219,12 @@ struct s3_request {
     void *ctx;
 };
 
-/* ERR_NOT_FOUND: there is no such object. ERR_STOPPED. Anything else: base.report says what to
- * do. */
+/* ERR_NOT_FOUND: there is no such object. ERR_DENIED: this change is forbidden. ERR_STOPPED. base.report says what
+ * to do. */
 MUST_CHECK err_t s3_request_run(struct target_s3 *s, const struct s3_request *q);
 
 MUST_CHECK err_t s3_list(struct target_s3 *s, const char *prefix, void (*each)(void *ctx, const char *name), void *ctx);
+/* Appends the query that reads the object as of base.versions_unix_ms. ERR_NOT_FOUND. */
+MUST_CHECK err_t s3_version_query(struct target_s3 *s, const char *name, struct buf *out);
 
 #endif

@@ -86,11 +86,17 @@ static size_t find_error(const char *code)
  * failed. */
 static bool passes(long status, const char *code)
 {
-    static const char *const codes[] = {"InternalError",      "SlowDown",
-                                        "ServiceUnavailable", "RequestTimeout",
-                                        "Throttling",         "TooManyRequests",
-                                        "OperationAborted",   "BadDigest", /* damaged on its way */
-                                        "IncompleteBody",     "XAmzContentSHA256Mismatch"};
+    static const char *const codes[] = {"InternalError",
+                                        "SlowDown",
+                                        "ServiceUnavailable",
+                                        "RequestTimeout",
+                                        "Throttling",
+                                        "TooManyRequests",
+                                        "OperationAborted",
+                                        "BadDigest", /* damaged on its way */
+                                        "IncompleteBody",
+                                        "XAmzContentSHA256Mismatch",
+                                        "ConditionalRequestConflict"};
 
     for (size_t i = 0; i < ARRAY_LEN(codes); i++)
         if (strcmp(code, codes[i]) == 0)
@@ -116,6 +122,8 @@ static err_t tell(const struct work *w, const struct answer_error *e)
 
     if (e->code[0] == '\0' && w->x->status / 100 == 4)
         advice = "not an S3 response: check the endpoint and any proxy";
+    if (w->s->base.versions_unix_ms != 0 && strcmp(e->code, "AccessDenied") == 0)
+        advice = "the credentials must allow s3:ListBucketVersions and s3:GetObjectVersion on this bucket";
     if (w->x->location[0] != '\0')
         advice = "the bucket is at another endpoint: set AWS_ENDPOINT_URL";
     buf_printf(&text, "s3://%s/%s: %ld%s%s%s%s", w->s->bucket, w->q->key, w->x->status, e->code[0] != '\0' ? " " : "",
@@ -181,6 +189,17 @@ static bool change_keys(struct work *w, const struct answer_error *e)
 
 /* --- the verdict ---------------------------------------------------------------------------------------------------- */
 
+/* By a policy, or by a store that keeps objects immutable. */
+static bool is_forbidden_change(const struct work *w, const struct answer_error *e)
+{
+    const long status = w->x->status;
+
+    if (strcmp(w->q->method, "GET") == 0 || e->code[0] == '\0')
+        return false;
+    return strcmp(e->code, "AccessDenied") == 0 || (find_error(e->code) == ARRAY_LEN(errors) &&
+                                                    (status == 403 || status == 405 || status == 409 || status == 412));
+}
+
 static enum verdict judge_error(struct work *w, const struct answer_error *e, err_t *err)
 {
     *err = tell(w, e);
@@ -192,6 +211,8 @@ static enum verdict judge_error(struct work *w, const struct answer_error *e, er
         return AT_ONCE;
     else if (passes(w->x->status, e->code))
         return AGAIN;
+    else if (is_forbidden_change(w, e))
+        *err = ERR_DENIED;
     return FAILED;
 }
 
@@ -370,6 +391,7 @@ static enum verdict try_once(struct work *w, err_t *err)
     w->x = &x;
     s3_exchange_run(&w->s->http, &x);
     verdict = judge(w, err);
+    w->s->base.versioned |= x.has_version;
     w->wait_s = x.wait_s;
     s3_exchange_deinit(&x);
     buf_deinit(&url);

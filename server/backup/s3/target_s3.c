@@ -131,6 +131,8 @@ static size_t receive_header(char *data, size_t size, size_t count, void *ctx)
     take_value(line, "etag", x->etag, sizeof x->etag);
     take_value(line, "date", x->date, sizeof x->date);
     take_value(line, "content-range", x->range, sizeof x->range);
+    if (take_value(line, "x-amz-version-id", text, sizeof text))
+        x->has_version = text[0] != '\0' && strcmp(text, "null") != 0;
     if (take_value(line, "retry-after", text, sizeof text))
         x->wait_s = (uint32_t)strtoul(text, NULL, 10); /* 0 for one that is a date */
     x->has_end = x->has_end || take_value(line, "content-length", text, sizeof text) ||
@@ -243,7 +245,7 @@ static err_t request_object(struct backup_target *t, const char *name, struct s3
 
     snprintf(key, sizeof key, "%s%s", s->prefix, name);
     q->key = key;
-    q->query = "";
+    q->query = q->query != NULL ? q->query : "";
     return s3_request_run(s, q);
 }
 
@@ -254,7 +256,15 @@ static err_t s3_put(struct backup_target *t, const char *name, const struct back
 
 static err_t s3_get(struct backup_target *t, const char *name, err_t (*take)(void *ctx, struct bytes part), void *ctx)
 {
-    return request_object(t, name, &(struct s3_request){.method = "GET", .take = take, .ctx = ctx});
+    struct buf query = {0};
+    err_t err = t->versions_unix_ms == 0 ? OK : s3_version_query((struct target_s3 *)t, name, &query);
+
+    if (err == OK)
+        err = request_object(
+            t, name,
+            &(struct s3_request){.method = "GET", .query = (const char *)query.data, .take = take, .ctx = ctx});
+    buf_deinit(&query);
+    return err;
 }
 
 static err_t s3_remove(struct backup_target *t, const char *name)

@@ -12,6 +12,9 @@
 #ifndef OFFSET_FILE
 #define OFFSET_FILE "clock-offset"
 #endif
+#ifndef ELAPSES
+#define ELAPSES 0 /* 1: to every clock */
+#endif
 
 enum { NS_PER_SECOND = 1000000000 };
 
@@ -32,7 +35,7 @@ int clock_gettime(clockid_t clock, struct timespec *now)
 {
     if (syscall(SYS_clock_gettime, clock, now) != 0)
         return -1;
-    if (offset_ns != NULL && (clock == CLOCK_REALTIME || clock == CLOCK_REALTIME_COARSE)) {
+    if (offset_ns != NULL && (ELAPSES || clock == CLOCK_REALTIME || clock == CLOCK_REALTIME_COARSE)) {
         const int64_t ns = (int64_t)now->tv_sec * NS_PER_SECOND + now->tv_nsec + *offset_ns;
 
         *now = (struct timespec){ns / NS_PER_SECOND, ns % NS_PER_SECOND};

@@ -12,6 +12,7 @@ struct memory_target {
     struct {
         char name[BACKUP_NAME_MAX + 1];
         struct buf content;
+        size_t versions;
     } objects[4096];
     size_t count, puts;
     err_t trouble;         /* what every call answers instead of working */
@@ -51,6 +52,7 @@ static err_t memory_put(struct backup_target *t, const char *name, const struct 
         abort();
     m->count += i == m->count;
     strcpy(m->objects[i].name, name);
+    m->objects[i].versions++;
     buf_clear(&m->objects[i].content);
     return s->read(s->ctx, 0, s->bytes, &m->objects[i].content);
 }

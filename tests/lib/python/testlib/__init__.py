@@ -5,6 +5,7 @@ Processes and directories that a test creates through this library are removed w
 """
 # ruff: noqa: F401
 from .backups import backup_ranges, wait_backed_up
+from .bucket import Bucket
 from .certificates import Authority, Identity, certificate
 from .clock import Clock
 from .cluster import Cluster, Member

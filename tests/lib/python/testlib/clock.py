@@ -8,12 +8,13 @@ from .runner import folder
 
 
 class Clock:
-    """Only the wall clock is shifted; monotonic clocks are not. It has no effect on Go programs, which bypass libc."""
+    """Monotonic clocks are shifted only with `elapses`. It has no effect on Go programs, which bypass libc."""
 
-    def __init__(self, offset: float = 0) -> None:
+    def __init__(self, offset: float = 0, elapses: bool = False) -> None:
         self._file = Path(folder(), "offset")
         self._file.write_bytes(bytes(8))
-        self.env = preloaded(Path(ROOT, "tests/lib/c/shifted_clock.c").read_text(), OFFSET_FILE=str(self._file))
+        source = Path(ROOT, "tests/lib/c/shifted_clock.c").read_text()
+        self.env = preloaded(f"#define ELAPSES {elapses:d}\n{source}", OFFSET_FILE=str(self._file))
         self.set_offset(offset)
 
     def set_offset(self, seconds: float) -> None:

@@ -159,11 +159,14 @@ static void step(struct leader *l, uint64_t end_ms, bool leads)
                              .applied = l->applied,
                              .db_bytes = l->db_bytes,
                              .revision = (int64_t)(l->applied + l->revision_ahead)};
-    struct backup_step s;
+    struct backup_step s, aside = {0};
     struct backup_catalog c = {0};
     err_t err;
 
     backup_writer_next(l->writer, &f, &s);
+    if (s.kind == BACKUP_REST)
+        backup_writer_next_aside(l->writer, &f, &aside);
+    s = aside.kind != BACKUP_REST ? aside : s;
     switch (s.kind) {
     case BACKUP_REST:
         cr_assert_gt(s.at_ms, l->now_ms, "no busy loop");
@@ -369,7 +372,7 @@ Test(backup, retention_removes_the_parts_that_an_earlier_leader_has_merged)
     cr_expect_lt(t->count, 20);
     expect_whole(b, 3000);
     cr_expect_eq(b->copies, 0);
-    mem_free(garbage.files);
+    backup_garbage_deinit(&garbage);
     leader_free(a);
     leader_free(b);
     memory_close(&t->base);
@@ -805,7 +808,7 @@ Test(backup, retention_keeps_every_moment_it_promises)
     lead_for(other, 10000);
     follow_entries(other, &from);
     cr_expect_leq(from, others);
-    mem_free(garbage.files);
+    backup_garbage_deinit(&garbage);
     leader_free(l);
     leader_free(other);
     memory_close(&t->base);
@@ -856,7 +859,7 @@ Test(backup, retention_keeps_the_last_verified_base_backup)
     r.keep_verified = false;
     cr_assert_eq(backup_retain(&r), OK);
     cr_expect_eq(oldest_copy(t), lasts[6]);
-    mem_free(garbage.files);
+    backup_garbage_deinit(&garbage);
     leader_free(l);
     memory_close(&t->base);
 }
@@ -888,7 +891,7 @@ Test(backup, a_wrong_clock_removes_nothing_and_hides_no_age)
         l->clock_error_ms = clock_errors_ms[i];
         lead_for(l, 30000);
         cr_expect(age_ms(l) >= 55000 && age_ms(l) <= 70000, "%lu", age_ms(l));
-        mem_free(garbage.files);
+        backup_garbage_deinit(&garbage);
         leader_free(l);
         memory_close(&t->base);
     }
@@ -1157,7 +1160,7 @@ Test(backup, nothing_is_removed_while_the_list_fails)
     for (int i = 0; i < 3; i++)
         cr_expect_eq(backup_retain(&r), ERR_IO);
     cr_expect_eq(t->count, count);
-    mem_free(garbage.files);
+    backup_garbage_deinit(&garbage);
     leader_free(l);
     memory_close(&t->base);
 }

@@ -366,7 +366,7 @@ Test(s3, repeats_what_passes_and_nothing_else)
         bool again = first_answers[i].requests == 2;
         EXPECT_ANSWERS(first_answers[i].answer, STORED);
         rested_ms = 0;
-        cr_expect_eq(backup_target_put_bytes(t, "a", BYTES_LIT("hello")), again ? OK : ERR_IO, "%s: %s",
+        cr_expect_eq(backup_target_put_bytes(t, "a", BYTES_LIT("hello")), again ? OK : strstr(first_answers[i].answer, "AccessDenied") != NULL ? ERR_DENIED : ERR_IO, "%s: %s",
                      first_answers[i].name, t->report);
         cr_expect_eq(store.count, first_answers[i].requests, "%s: %zu requests", first_answers[i].name, store.count);
         cr_expect_eq(rested_ms > 0, again, "%s", first_answers[i].name);
@@ -802,7 +802,7 @@ Test(s3, asks_for_new_keys_when_the_old_ones_are_refused)
     cr_expect_eq(backup_target_put_bytes(t, "a", BYTES_LIT("")), OK, "%s", t->report);
     cr_expect_not_null(strstr(store.seen[4], "Credential=P3/"), "some stores say nothing else about old keys");
     EXPECT_ANSWERS(ERROR("403", "AccessDenied"));
-    cr_expect_eq(backup_target_put_bytes(t, "a", BYTES_LIT("")), ERR_IO);
+    cr_expect_eq(backup_target_put_bytes(t, "a", BYTES_LIT("")), ERR_DENIED);
     cr_expect_eq(store.count, 2);
     backup_target_close(t);
 }

@@ -1,0 +1,153 @@
+#include "server/backup/manifests.h"
+
+#include <stdlib.h>
+
+#include "base/mem.h"
+#include "base/min.h"
+#include "server/backup/fetch.h"
+#include "server/backup/route.h"
+
+/* Newer logs may be merged while a directory is listed, and then look like a gap. */
+enum { SETTLED_MS = 30 * 60 * 1000 };
+
+struct known_manifest {
+    struct backup_object copy;
+    uint64_t *files; /* the first bytes of their names */
+    size_t file_count;
+    uint64_t reached; /* the log after it has been seen up to this entry */
+};
+
+void backup_manifests_deinit(struct backup_manifests *m)
+{
+    for (size_t i = 0; i < m->count; i++)
+        mem_free(m->all[i].files);
+    mem_free(m->all);
+    *m = (struct backup_manifests){0};
+}
+
+static bool is_same(const struct backup_object *a, const struct backup_object *b)
+{
+    return a->kind == b->kind && a->writer == b->writer && a->last == b->last && a->unix_ms == b->unix_ms;
+}
+
+static bool is_known(const struct backup_manifests *m, const struct backup_object *copy)
+{
+    for (size_t i = 0; i < m->count; i++)
+        if (is_same(&m->all[i].copy, copy))
+            return true;
+    return false;
+}
+
+static bool is_listed(const struct backup_catalog *c, const struct backup_object *copy)
+{
+    for (size_t i = 0; i < c->count; i++)
+        if (is_same(&c->objects[i], copy))
+            return true;
+    return false;
+}
+
+static err_t download(struct backup_manifests *m, struct backup_target *t, const struct backup_object *copy)
+{
+    const bool accepted_plain = t->accepts_plain;
+    struct known_manifest known = {.copy = *copy};
+    struct kv_manifest manifest;
+    uint8_t name[32];
+    err_t err;
+
+    t->accepts_plain = true; /* a manifest only keeps files here, so it need not be authentic */
+    err = backup_fetch_manifest(t, copy, &manifest);
+    t->accepts_plain = accepted_plain;
+    if (err != OK)
+        return err;
+    known.files = mem_alloc((manifest.file_count + 1) * sizeof *known.files);
+    for (; known.file_count < manifest.file_count; known.file_count++) {
+        backup_keys_hide_file(t->keys, t->key_id, manifest.files[known.file_count].hash, name);
+        known.files[known.file_count] = be64_decode(name);
+    }
+    kv_manifest_deinit(&manifest);
+    m->all = mem_realloc_array(m->all, m->count + 1, sizeof *m->all);
+    m->all[m->count++] = known;
+    return OK;
+}
+
+static int by_name(const void *wanted, const void *file)
+{
+    const uint64_t a = *(const uint64_t *)wanted, b = be64_decode(((const struct backup_file *)file)->sha256);
+
+    return (a > b) - (a < b);
+}
+
+static const struct backup_file *find_file(const struct backup_catalog *c, uint64_t name)
+{
+    return c->file_count == 0 ? NULL : bsearch(&name, c->files, c->file_count, sizeof *c->files, by_name);
+}
+
+static bool has_files(const struct backup_catalog *c, const struct known_manifest *known)
+{
+    for (size_t i = 0; i < known->file_count; i++)
+        if (find_file(c, known->files[i]) == NULL)
+            return false;
+    return true;
+}
+
+static bool keeps_its_log(const struct backup_catalog *c, const struct backup_history *h, struct known_manifest *known)
+{
+    struct backup_route r;
+    bool kept;
+
+    backup_route_from(c, h, &known->copy, &(struct backup_goal){0}, &r);
+    kept = r.last >= known->reached;
+    for (size_t i = 0; i < r.count && r.logs[i].log.unix_ms + SETTLED_MS < r.unix_ms; i++)
+        known->reached = max_u64(known->reached, r.logs[i].last);
+    backup_route_deinit(&r);
+    return kept;
+}
+
+err_t backup_manifests_update(struct backup_manifests *m, struct backup_target *t, const struct backup_catalog *c,
+                              const struct backup_history *h, uint64_t first)
+{
+    size_t kept = 0;
+    err_t err = OK;
+
+    for (size_t i = 0; err == OK && i < c->count; i++)
+        if (c->objects[i].kind == BACKUP_COPY && !is_known(m, &c->objects[i]))
+            err = download(m, t, &c->objects[i]);
+    m->damaged_unix_ms = 0;
+    for (size_t i = 0; i < m->count; i++) {
+        struct known_manifest *known = &m->all[i];
+        const bool own = known->copy.last >= first && known->copy.last <= backup_history_reach(h, &known->copy);
+
+        if (!is_listed(c, &known->copy)) {
+            m->gone_unix_ms = max_u64(m->gone_unix_ms, own ? known->copy.unix_ms : 0);
+            mem_free(known->files);
+            continue;
+        }
+        if (own && !(has_files(c, known) && keeps_its_log(c, h, known)))
+            m->damaged_unix_ms = max_u64(m->damaged_unix_ms, known->copy.unix_ms);
+        m->all[kept++] = *known;
+    }
+    m->count = kept;
+    return err;
+}
+
+void backup_manifests_strike(const struct backup_manifests *m, struct backup_catalog *c)
+{
+    bool *named = mem_zalloc((c->file_count + 1) * sizeof *named);
+    size_t kept = 0;
+
+    for (size_t i = 0; i < m->count; i++) {
+        for (size_t k = 0; k < m->all[i].file_count; k++) {
+            const struct backup_file *f = find_file(c, m->all[i].files[k]);
+
+            if (f != NULL)
+                named[f - c->files] = true;
+        }
+    }
+    for (size_t i = 0; i < c->file_count; i++) /* of names that begin alike, the search always finds the same */
+        named[i] = named[find_file(c, be64_decode(c->files[i].sha256)) - c->files];
+    for (size_t i = 0; i < c->file_count; i++)
+        if (!named[i])
+            c->files[kept++] = c->files[i];
+    c->file_count = kept;
+    mem_free(named);
+}
