@@ -12,6 +12,7 @@ from testlib import (
     ORLOPCTL,
     ORLOPUTL,
     PATIENCE,
+    Clock,
     Member,
     Terminal,
     attempt,
@@ -30,10 +31,10 @@ SHOP, CRD = "/k/namespaces/shop", "/k/apiextensions.k8s.io/customresourcedefinit
 
 
 class Site:
-    def __init__(self) -> None:
+    def __init__(self, *flags: str, env: dict[str, str] | None = None) -> None:
         self.target, self.scratch = f"file://{folder()}", folder()
         self.env = {"TMPDIR": self.scratch}
-        self.member = Member(f"--backup-target={self.target}", "--bcrypt-cost=4").start()
+        self.member = Member(f"--backup-target={self.target}", "--bcrypt-cost=4", *flags, env=env).start()
         until(lambda: copies(self.member) > 0, "the first base backup")
 
     def store(self, key: str, *owners: str, **metadata: Any) -> int:
@@ -101,9 +102,9 @@ def a_namespace_returns_in_order_and_nothing_is_overwritten() -> None:
     has(site.restore("--namespace=shoq", status=1), "no deletion of namespace shoq")
     has(site.restore("--namespace=shop", f"--rev={began}", status=1), "already being deleted")
     expect_equal(site.written(before), [], "what was written without a yes")
-    site.restore("--namespace=shop", "--yes", "--max-txn-ops=1")
+    has(site.restore("--namespace=shop", "--yes", "--max-txn-ops=1", status=1), "7 of 8 objects", "could not return")
     expect_equal(site.written(before), wanted, "what was written")
-    has(site.restore("--namespace=shop", "--yes"), "nothing to restore")
+    has(site.restore("--namespace=shop", "--yes", status=1), "nothing to restore")
     before = site.member.revision()
     site.restore("--namespace=shop", "--yes", "--overwrite")
     expect_equal(site.written(before), [old, "/k/replicasets/shop/again-1"], "what --overwrite wrote")
@@ -121,7 +122,7 @@ def an_encrypted_crd_returns_as_it_was_before_its_deletion() -> None:
     site.delete(first, second, "/k/secrets/a/perhaps-owned", CRD, "/k/namespaces/gone")
     site.forget()
     has(site.restore("--crd=widgets.example.com", status=128), "choose one with --etcd-prefix")
-    has(site.restore("--crd=widgets.example.com", "--etcd-prefix=k/", "--yes"), f"with revision {began}.", "inferred",
+    has(site.restore("--crd=widgets.example.com", "--etcd-prefix=k/", "--yes", status=1), f"with revision {began}.", "inferred",
         "second: its namespace was deleted", "perhaps-owned: it was deleted too")
     expect_equal(site.written(began), [CRD, first], "what was written")
     expect_equal(site.written(site.member.revision() - 1), [first], "the last write, which must follow that of the CRD")
@@ -175,7 +176,7 @@ def overwrite_destroys_no_volume() -> None:
     site.store(sets + "middle", f"new {top}")
     before = site.store(claims + "owned", sets + "middle")
     words = "restore", "--namespace=shop", f"--rev={then}", "--overwrite"
-    has(site.member.ctl(*words, "--yes"), "stay even with --overwrite", "data: replacing it could delete the new volume",
+    has(site.member.attempt(*words, "--yes").stdout, "stay even with --overwrite", "data: the old claim had no volume",
         f"top: replacing it would delete {claims}owned", "plain (created again): the garbage collector")
     expect_equal(site.written(before), [claims + "same", plain], "what was written")
 
@@ -183,6 +184,63 @@ def overwrite_destroys_no_volume() -> None:
     site.delete(claims + "same")
     site.member.put(claims + "same", "k8s:enc:new")
     has(site.member.ctl(*words, "--dry-run"), "same: replacing it could delete the new", f"plain: replacing it could delete {claims}same")
+
+
+@test
+def a_claim_replaces_a_new_one_only_while_its_volume_waits() -> None:
+    site, owner = Site(), "/k/statefulsets/shop/db"
+
+    def install(life: str, policy: str) -> int:
+        for name in "waits", "gone":
+            uid = f"{name}-{life}"
+            metadata = {"uid": uid, "ownerReferences": [{"uid": life}] * (name == "waits")}
+            site.member.put(f"/k/persistentvolumeclaims/shop/{name}", json.dumps({"metadata": metadata, "spec": {"volumeName": uid}}))
+            site.member.put(f"/k/persistentvolumes/{uid}", json.dumps(
+                {"metadata": {"uid": f"{policy} {uid}"}, "spec": {"claimRef": {"uid": uid}, "persistentVolumeReclaimPolicy": policy}}))
+        return site.store(owner, uid=life)
+
+    for key in "/k/namespaces/kube-system", SHOP:
+        site.store(key)
+    then = install("old", "Retain")
+    site.delete("/k/persistentvolumes/gone-old")
+    before = install("new", "Delete")
+    site.forget()
+    has(site.restore("--namespace=shop", f"--rev={then}", "--overwrite", "--yes", "--max-txn-ops=1", status=1),
+        "2 of 3 objects", "volume gone-old was deleted", "waits-new is kept")
+    expect_equal(site.written(before), ["/k/persistentvolumes/waits-new", owner, "/k/persistentvolumeclaims/shop/waits"], "the writes")
+    has(site.member.contents()["/k/persistentvolumes/waits-new"], '"Delete waits-new"', 'Policy": "Retain"')
+    expect(json.loads(site.member.ctl("dump", owner))["create_revision"] > before, "watchers saw no deletion of the new owner")
+
+
+@test
+def a_deletion_of_hours_ago_is_named_and_an_empty_copy_is_noticed() -> None:
+    clock = Clock(-3 * 3600)
+    site = Site(env=clock.env)
+    alive = [site.store(key) for key in ("/k/namespaces/kube-system", SHOP)][-1]
+    site.delete(SHOP)
+    site.store(SHOP, uid="copy")
+    site.member.stop()
+    clock.set_offset(0)
+    site.member.restart("--backup-delay=12s")
+    wait_backed_up(site.target, site.member.revision())
+    site.delete(SHOP)
+    has(site.restore("--namespace=shop", "--dry-run"), f"To undo that one, pass --rev {alive}.", "nearly empty")
+
+
+@test
+def an_uninstall_is_found_in_a_backup_that_was_encrypted_later() -> None:
+    site, key = Site(), f"{folder()}/key"
+    release, job = "/k/secrets/shop/sh.helm.release.v1.app.v1", "/k/jobs/shop/migrate"
+    run(ORLOPUTL, "backup", "keygen", key)
+    site.member.restart(f"--backup-key-file={key}")
+    until(lambda: copies(site.member) > 0, "an encrypted base backup")
+    words = "--namespace=shop", f"--backup-key-file={key}", "--dry-run"
+    for value in "k8s:enc:", json.dumps({"metadata": {"uid": release, "labels": {"status": "uninstalling"}}}):
+        alive = [site.store(name) for name in ("/k/namespaces/kube-system", SHOP, job, release)][-1]
+        site.member.put(release, value)
+        site.delete(job, release, SHOP)
+        has(site.restore(*words), f"To restore those too, pass --rev {alive}.", "are not searched")
+    has(site.restore(*words, f"--rev={alive + 1}"), "Helm was uninstalling", "migrate: this Job had not finished")
 
 
 @test

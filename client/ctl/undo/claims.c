@@ -1,5 +1,6 @@
 /* Keeps --overwrite from destroying a volume. Replacing an object that was created again removes its UID. For a claim,
- * the volume controller then reclaims the volume. For an owner of a claim, the garbage collector deletes the claim. */
+ * the volume controller then reclaims the volume. For an owner of a claim, the garbage collector deletes the claim.
+ * volumes.c says which claims may be replaced. */
 #include <stdlib.h>
 
 #include "client/ctl/undo/plan.h"
@@ -44,6 +45,13 @@ static void mark_owners(const struct plan *p, const struct live_object *o, struc
     }
 }
 
+static bool is_replaceable(const struct plan *p, struct bytes key)
+{
+    struct plan_object *o = plan_find_covered(p, key);
+
+    return o != NULL && o->now.created_again && plan_claim_obstacle(p, o) == NULL;
+}
+
 static void read_live_objects(struct plan *p)
 {
     struct arena *arena = &p->c->arena;
@@ -66,7 +74,7 @@ static void read_live_objects(struct plan *p)
     for (size_t i = 0; i < p->live_count; i++) {
         const struct object_name name = object_name_of(p->subject->prefix, p->live[i].key);
 
-        if (holds_data(&name))
+        if (holds_data(&name) && !is_replaceable(p, p->live[i].key))
             mark_owners(p, &p->live[i], &p->live[i]);
     }
 }
@@ -84,12 +92,12 @@ static const struct live_object *find_possible_claim(const struct plan *p, const
     return NULL;
 }
 
-const char *plan_volume_at_risk(struct plan *p, const struct plan_object *o)
+const char *plan_volume_at_risk(struct plan *p, struct plan_object *o)
 {
     const struct live_object *found;
 
     if (holds_data(&o->name))
-        return "replacing it could delete the new volume with its data. To get the old object, delete this one first";
+        return plan_claim_obstacle(p, o);
     if (p->live == NULL)
         read_live_objects(p);
     found = find_uid(p, o->now.meta.uid);

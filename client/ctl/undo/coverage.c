@@ -1,12 +1,14 @@
 #include "client/ctl/undo/coverage.h"
 
 #include <inttypes.h>
+#include <stdlib.h>
 #include <unistd.h>
 
 #include "client/ctl/commands.h"
+#include "client/ctl/http.h"
 #include "client/ctl/undo/past.h"
 
-enum { PAUSE_S_MAX = 4 }; /* pauses of 1 to 4 s: ten seconds, where a healthy backup is two behind */
+enum { UPLOAD_S = 8 }; /* the wait beyond --backup-delay */
 
 struct range_end {
     uint64_t history; /* 0: there is no range */
@@ -19,6 +21,7 @@ struct listing {
     bool current;              /* a range of the endpoints' cluster reaches its revision */
     bool foreign;              /* the flags select another cluster or history */
     const char *others;        /* " ID ID": the clusters that they do not select */
+    int64_t first_revision;
 };
 
 /* 0: none. An invalid one is left to orloputl. */
@@ -48,7 +51,7 @@ static struct listing list_ranges(struct ctl *c, int64_t wanted)
 {
     const uint64_t own = past_cluster_id(c), history = id_of(line_text(&c->line, "history"));
     const uint64_t cluster = line_given(&c->line, "cluster") ? id_of(line_text(&c->line, "cluster")) : own;
-    struct listing all = {.selected.time = "", .others = "", .foreign = cluster != own};
+    struct listing all = {.selected.time = "", .others = "", .foreign = cluster != own, .first_revision = INT64_MAX};
     struct range_end named = {.time = ""};
     struct past_lines l;
     int64_t now;
@@ -61,6 +64,8 @@ static struct listing list_ranges(struct ctl *c, int64_t wanted)
         const struct range_end end = end_of(c, &l);
 
         all.current |= id == own && end.revision >= wanted && end.revision <= now;
+        if ((id == cluster || history != 0) && past_lines_int(&l, "fromRevision") < all.first_revision)
+            all.first_revision = past_lines_int(&l, "fromRevision");
         if (end.history == history)
             keep_newer(&named, end);
         if (id == cluster)
@@ -85,7 +90,39 @@ static const char *others_text(struct ctl *c, const struct listing *all)
                                            all->others);
 }
 
-const char *coverage_require(struct ctl *c)
+/* 0: no endpoint tells, as before release 0.6.0. */
+static unsigned long read_delay_s(struct ctl *c)
+{
+    static const char name[] = "\norlop_backup_delay_seconds ";
+    unsigned long delay_s = 0;
+
+    for (const char **endpoint = ctl_endpoints(c); *endpoint != NULL && delay_s == 0; endpoint++) {
+        struct buf page = {0};
+        const char *line =
+            http_get(c, *endpoint, "/metrics", &page) == NULL ? strstr((const char *)page.data, name) : NULL;
+
+        delay_s = line == NULL ? 0 : strtoul(line + strlen(name), NULL, 10);
+        buf_deinit(&page);
+    }
+    return delay_s;
+}
+
+static struct listing await_revision(struct ctl *c, int64_t wanted)
+{
+    const unsigned long wait_s = read_delay_s(c) + UPLOAD_S;
+    unsigned pause_s = 0, waited_s = 0;
+    struct listing all;
+
+    fprintf(stderr, "Waiting for the backup to reach revision %" PRId64 ".\n", wanted);
+    do {
+        sleep(++pause_s);
+        waited_s += pause_s;
+        all = list_ranges(c, wanted);
+    } while (waited_s < wait_s && !all.current && !all.foreign);
+    return all;
+}
+
+struct coverage coverage_require(struct ctl *c)
 {
     const char *target = line_text(&c->line, "backup-target");
     const int64_t wanted = ctl_revision_now(c);
@@ -94,12 +131,8 @@ const char *coverage_require(struct ctl *c)
     if (all.selected.history == 0)
         ctl_fail(CTL_ERROR, "nothing was changed: %s has no complete backup of %s cluster; check --backup-target%s",
                  target, all.foreign ? "that" : "this", others_text(c, &all));
-    for (unsigned pause_s = 1; pause_s <= PAUSE_S_MAX && !all.current && !all.foreign; pause_s++) {
-        if (pause_s == 1)
-            fprintf(stderr, "Waiting for the backup to reach revision %" PRId64 ".\n", wanted);
-        sleep(pause_s);
-        all = list_ranges(c, wanted);
-    }
+    if (!all.current && !all.foreign)
+        all = await_revision(c, wanted);
     if (all.foreign)
         fprintf(stderr,
                 "This backup is of another cluster or history. It ends at revision %" PRId64
@@ -112,5 +145,5 @@ const char *coverage_require(struct ctl *c)
                  ", so the backup may lack the last deletion. Check that the backup runs, or choose a state with --rev "
                  "or --time; `orloputl backup log` lists the changes",
                  target, all.selected.revision, all.selected.time, wanted);
-    return others_text(c, &all);
+    return (struct coverage){others_text(c, &all), all.first_revision};
 }

@@ -7,8 +7,12 @@
 
 #include "client/ctl/ctl.h"
 
-/* Waits some seconds for that, and otherwise ends the program. If the flags select another cluster or history, it only
- * says where that ends. Returns a sentence about the target's other clusters to append to an error, or "". */
-const char *coverage_require(struct ctl *c);
+struct coverage {
+    const char *others;     /* a sentence about the target's other clusters to append to an error, or "" */
+    int64_t first_revision; /* the oldest in the target */
+};
+/* Waits for that, some seconds longer than --backup-delay, and otherwise ends the program. If the flags select another
+ * cluster or history, it only says where that ends. */
+struct coverage coverage_require(struct ctl *c);
 
 #endif

@@ -2,14 +2,16 @@
 
 #include <inttypes.h>
 
+#include "base/buf.h"
 #include "base/moment.h"
 #include "client/ctl/undo/coverage.h"
 #include "client/ctl/undo/past.h"
 
+#define WHOLE_BACKUP "@1000000000" /* as a time */
+
 enum {
     RELATED_MS = 60000, /* changes that are so close together may have one cause */
     ADMITTED_MS = 2000, /* an object that was admitted before the deletion may be stored so much later */
-    FORMER_MAX = 10,    /* earlier deletions that are named */
 };
 
 struct point {
@@ -19,16 +21,19 @@ struct point {
 
 struct burst { /* changes with at most RELATED_MS between them */
     struct point first, last;
-    uint64_t count;
+    uint64_t count, removed; /* all of them, and those that removed a key */
 };
 
 struct search {
     const struct subject *subject;
     struct point began;
-    struct point former[FORMER_MAX]; /* earlier values of `began`, the newest first */
-    bool deleted;                    /* there was a deletion, even if its beginning is not known */
-    bool inferred;                   /* `began` comes from the order of the changes */
-    struct burst earlier;            /* the deletions of contents that led up to `began` */
+    struct buf former;           /* struct point: earlier values of `began` */
+    int64_t first_created;       /* the create revision of the first such object that was seen; 0: none */
+    struct point release_update; /* the last of an encrypted Helm release, */
+    struct buf release_key;      /* which has this key */
+    bool deleted;                /* there was a deletion, even if its beginning is not known */
+    bool inferred;               /* `began` comes from the order of the changes */
+    struct burst earlier;        /* the deletions of contents that led up to `began` */
     struct burst deletions;
     struct burst updates;    /* of the encrypted object, since the last creation */
     struct point suspect;    /* the first of these that a deletion followed */
@@ -65,8 +70,8 @@ static void note_deletion(struct search *s, struct point p)
 
 static void note_beginning(struct search *s, struct point p, bool inferred)
 {
-    memmove(s->former + 1, s->former, sizeof s->former - sizeof *s->former);
-    s->former[0] = s->began;
+    if (s->began.revision != 0)
+        buf_append(&s->former, &s->began, sizeof s->began);
     s->began = p;
     s->deleted = true;
     s->inferred = inferred;
@@ -79,6 +84,8 @@ static void take_own(struct search *s, struct past_lines *l, struct point p)
     const struct bytes value = past_lines_bytes(l, "value"), before = past_lines_bytes(l, "prev_value");
     const struct object_meta is = object_meta_of(&l->arena, value), was = object_meta_of(&l->arena, before);
 
+    if (s->first_created == 0)
+        s->first_created = past_lines_int(l, "prev_create_revision") ?: p.revision;
     if (before.data == NULL) {
         s->updates = (struct burst){0};
         note_creation(s, p);
@@ -92,6 +99,35 @@ static void take_own(struct search *s, struct past_lines *l, struct point p)
     } else {
         add_to_burst(&s->updates, p);
     }
+}
+
+/* A removal can begin with an update: Kubernetes sets a deletionTimestamp, and Helm a status. */
+static void take_update(struct search *s, struct past_lines *l, const struct object_name *name, struct point p)
+{
+    const struct bytes value = past_lines_bytes(l, "value");
+    const struct object_meta is = object_meta_of(&l->arena, value);
+
+    if ((is.deleting && !object_meta_of(&l->arena, past_lines_bytes(l, "prev_value")).deleting) ||
+        object_is_uninstalling(name, value)) {
+        add_to_burst(&s->deletions, p);
+    } else if (!is.readable && object_is_helm_release(name)) {
+        s->release_update = p;
+        buf_clear(&s->release_key);
+        buf_append_bytes(&s->release_key, past_lines_bytes(l, "key"));
+    }
+}
+
+static void take_removal(struct search *s, struct bytes key, struct point p)
+{
+    struct burst *b = &s->deletions;
+
+    add_to_burst(b, p);
+    b->removed++;
+    if (!bytes_eq(key, buf_bytes(&s->release_key)))
+        return;
+    buf_clear(&s->release_key);
+    if (s->release_update.revision < b->first.revision && b->first.unix_ms - s->release_update.unix_ms <= RELATED_MS)
+        b->first = s->release_update;
 }
 
 static void take_change(struct search *s, struct past_lines *l)
@@ -112,7 +148,9 @@ static void take_change(struct search *s, struct past_lines *l)
     } else if (bytes_eq(type, BYTES_LIT("DELETE"))) {
         note_deletion(s, p);
         if (!comes_and_goes)
-            add_to_burst(&s->deletions, p);
+            take_removal(s, key, p);
+    } else if (!comes_and_goes) {
+        take_update(s, l, &name, p);
     }
 }
 
@@ -132,6 +170,7 @@ static struct search search_since(struct ctl *c, const struct subject *subject, 
     while (past_lines_next(&l))
         take_change(&s, &l);
     past_lines_close(&l);
+    buf_deinit(&s.release_key);
     return s;
 }
 
@@ -149,35 +188,56 @@ static void tell(const struct search *s)
         fprintf(stderr,
                 "%" PRIu64 " of its objects were deleted shortly before. To restore those too, pass --rev %" PRId64
                 ".\n",
-                s->earlier.count, s->earlier.first.revision - 1);
-    for (size_t i = 0; i < FORMER_MAX && s->former[i].revision != 0; i++) {
-        moment_text((uint64_t)s->former[i].unix_ms, when);
-        fprintf(stderr, "An earlier deletion began at %s. To undo that one, pass --rev %" PRId64 ".\n", when,
-                s->former[i].revision - 1);
+                s->earlier.removed ?: s->earlier.count, s->earlier.first.revision - 1);
+}
+
+static void tell_former(const struct search *s, int64_t before)
+{
+    const struct point *former = (const void *)s->former.data;
+    char when[MOMENT_TEXT_BYTES];
+
+    for (size_t i = s->former.len / sizeof *former; i-- > 0;) {
+        moment_text((uint64_t)former[i].unix_ms, when);
+        if (former[i].revision < before)
+            fprintf(stderr, "An earlier deletion began at %s. To undo that one, pass --rev %" PRId64 ".\n", when,
+                    former[i].revision - 1);
     }
 }
 
 int64_t deletion_find(struct ctl *c, const struct subject *subject)
 {
     /* Most deletions are recent, and a search replays all that follows its start. */
-    static const char *const periods[][2] = {{"24h", "the last day"}, {"@1000000000", "the whole backup"}};
-    const char *other_clusters = coverage_require(c);
+    static const char *const periods[][2] = {{"24h", "the last day"}, {WHOLE_BACKUP, "the whole backup"}};
+    const struct coverage coverage = coverage_require(c);
     struct search s = search_since(c, subject, "1h");
+    size_t searched = 0;
+    int64_t began;
 
-    for (size_t i = 0; i < ARRAY_LEN(periods) && (s.began.revision == 0 || (s.inferred && !s.was_alive)); i++) {
-        fprintf(stderr, "Searching %s for the deletion of %s.\n", periods[i][1], subject->text);
-        s = search_since(c, subject, periods[i][0]);
+    for (; searched < ARRAY_LEN(periods) && (s.began.revision == 0 || (s.inferred && !s.was_alive)); searched++) {
+        fprintf(stderr, "Searching %s for the deletion of %s.\n", periods[searched][1], subject->text);
+        buf_deinit(&s.former);
+        s = search_since(c, subject, periods[searched][0]);
     }
     if (s.began.revision == 0 && s.deleted)
         ctl_fail(CTL_ERROR,
                  "nothing was changed: the deletion of %s began at a time that the backup does not have; "
                  "see `orloputl backup list`, and pass --rev or --time if it has an earlier state%s",
-                 subject->text, other_clusters);
+                 subject->text, coverage.others);
     if (s.began.revision == 0)
         ctl_fail(CTL_ERROR,
                  "nothing was changed: the backup has no deletion of %s. Check the name, or pass --rev or "
                  "--time to restore the objects that it had then%s",
-                 subject->text, other_clusters);
+                 subject->text, coverage.others);
     tell(&s);
-    return s.began.revision - 1;
+    began = s.began.revision;
+    if (searched < ARRAY_LEN(periods) && s.first_created > coverage.first_revision) {
+        fprintf(stderr,
+                "Searching the whole backup for other deletions. To skip that, give --rev the value %" PRId64 ".\n",
+                began - 1);
+        buf_deinit(&s.former);
+        s = search_since(c, subject, WHOLE_BACKUP);
+    }
+    tell_former(&s, began);
+    buf_deinit(&s.former);
+    return began - 1;
 }

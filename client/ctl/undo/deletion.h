@@ -8,7 +8,7 @@
 #include "client/ctl/ctl.h"
 #include "client/ctl/undo/object.h"
 
-/* Says when that was, names earlier deletions that it came across, and returns the revision before it. Ends the program if there is none. */
+/* Says when that was, names all earlier deletions, and returns the revision before it. Ends the program if there is none. */
 int64_t deletion_find(struct ctl *c, const struct subject *s);
 
 #endif

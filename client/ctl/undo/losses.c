@@ -1,5 +1,5 @@
-/* What lies outside an object and does not return with it: the volume of a claim, and the addresses of a Service. Only
- * this file knows fields beyond the metadata. Their numbers are those of the stable core/v1 API. */
+/* What does not simply return with an object: the volume of a claim, the addresses of a Service, and the progress of a
+ * Job or of Helm. Field numbers are those of the stable APIs. */
 #include <inttypes.h>
 
 #include "client/ctl/print/kubernetes.h"
@@ -8,9 +8,9 @@
 
 enum {
     SPEC = 2,
-    CLAIM_VOLUME_NAME = 3,
-    VOLUME_CLAIM_REF = 4,
-    REFERENCE_UID = 4,
+    STATUS = 3,
+    JOB_CONDITIONS = 1,
+    CONDITION_TYPE = 1,
     SERVICE_PORTS = 1,
     SERVICE_TYPE = 4,
     SERVICE_CLUSTER_IPS = 18,
@@ -26,25 +26,39 @@ static struct bytes spec_of(struct bytes value)
 /* The claim is restored in any case: without it, a StatefulSet would start on an empty volume. */
 static void check_claim(struct plan *p, struct plan_object *o)
 {
-    const struct bytes name = kubernetes_field(spec_of(o->value), CLAIM_VOLUME_NAME);
-    const struct orlop_kv *volume;
-    struct orlop_reply *reply;
-    struct bytes holder = {0};
-    const char *why = NULL;
+    const char *loss = plan_volume_loss(p, o);
 
-    if (name.len == 0)
-        return;
-    reply = pieces_get(p->c, plan_key(p, "persistentvolumes", name), &volume);
-    if (volume != NULL)
-        holder = kubernetes_field(kubernetes_field(spec_of(ctl_from(volume->value)), VOLUME_CLAIM_REF), REFERENCE_UID);
-    if (volume == NULL || object_meta_of(&p->c->arena, ctl_from(volume->value)).deleting)
-        why = "was deleted, and this backup does not hold its data";
-    else if (holder.len > 0 && !bytes_eq(holder, o->meta.uid))
-        why = "now belongs to another claim";
-    if (why != NULL)
+    o->lost = loss != NULL;
+    if (o->lost)
+        o->note = ctl_text(p->c, "its %s; the claim will be Lost", loss);
+    else if (o->volume.key.len > 0)
         o->note =
-            ctl_text(p->c, "its volume %.*s %s; the claim will be Lost", (int)name.len, (const char *)name.data, why);
-    orlop_reply_free(reply);
+            ctl_text(p->c, "the new volume %.*s is kept, with the policy Retain; restart any pod that still uses it",
+                     (int)o->now.volume_name.len, (const char *)o->now.volume_name.data);
+}
+
+static bool ends_job(struct bytes condition)
+{
+    return bytes_eq(condition, BYTES_LIT("Complete")) || bytes_eq(condition, BYTES_LIT("Failed"));
+}
+
+static bool is_finished(struct bytes job)
+{
+    struct bytes status =
+        kubernetes_is_object(job) ? kubernetes_field(kubernetes_body(job), STATUS) : (struct bytes){0};
+    struct json_object *document = json_read_large(job);
+    const struct json_object *conditions = json_get(json_get(document, "status"), "conditions");
+    bool finished = false;
+    struct wire_field f;
+    const char *why;
+
+    while (status.len > 0 && wire_read_field(&status, &f, &why) == OK)
+        finished |=
+            f.number == JOB_CONDITIONS && f.kind == WIRE_BYTES && ends_job(kubernetes_field(f.bytes, CONDITION_TYPE));
+    for (size_t i = 0; i < json_count(conditions); i++)
+        finished |= ends_job(json_as_bytes(json_get(json_at(conditions, i), "type")));
+    json_read_free(document);
+    return finished;
 }
 
 struct address {
@@ -121,9 +135,14 @@ void plan_check_losses(struct plan *p, struct plan_object *o)
 {
     const bool is_claim = object_is(&o->name, "persistentvolumeclaims");
 
+    if (object_is(&o->name, "jobs") && !is_finished(o->value))
+        o->note = o->meta.readable ? "this Job had not finished, so it runs again"
+                                   : "this Job runs again if it had not finished";
+    if (object_is_uninstalling(&o->name, o->value))
+        o->note = "Helm was uninstalling this release, and cannot upgrade it; restore an earlier state";
     if (!is_claim && !object_is(&o->name, "services/specs"))
         return;
-    if (!kubernetes_is_object(o->value))
+    if (is_claim ? !o->meta.readable : !kubernetes_is_object(o->value))
         o->note = ctl_text(p->c, "its value cannot be decoded, so check yourself that %s",
                            is_claim ? "its volume still exists" : "no other Service has its addresses");
     else

@@ -101,3 +101,90 @@ struct object_meta object_meta_of(struct arena *arena, struct bytes value)
     buf_deinit(&owners);
     return meta;
 }
+
+bool object_is_helm_release(const struct object_name *n)
+{
+    return object_is(n, "secrets", "configmaps") && bytes_start_with(n->name, BYTES_LIT("sh.helm.release."));
+}
+
+/* The status is a label. The rest of a release is compressed. */
+bool object_is_uninstalling(const struct object_name *n, struct bytes value)
+{
+    const struct bytes status = BYTES_LIT("uninstalling");
+
+    return object_is_helm_release(n) && value.len > 0 && memmem(value.data, value.len, status.data, status.len) != NULL;
+}
+
+struct bytes object_text(struct arena *arena, struct bytes value, const struct object_field *path)
+{
+    struct json_object *document;
+    const struct json_object *at;
+
+    if (kubernetes_is_object(value)) {
+        for (value = kubernetes_body(value); path->name != NULL; path++)
+            value = kubernetes_field(value, path->number);
+        return arena_copy(arena, value);
+    }
+    for (at = document = json_read_large(value); path->name != NULL; path++)
+        at = json_get(at, path->name);
+    value = arena_copy(arena, json_as_bytes(at));
+    json_read_free(document);
+    return value;
+}
+
+/* Replaces the string at `path` within field `number`. */
+static void edit_protobuf(struct bytes message, uint64_t number, const struct object_field *path, const char *text,
+                          struct buf *out)
+{
+    struct wire_field f;
+    const char *why;
+
+    for (const uint8_t *at = message.data; message.len > 0 && wire_read_field(&message, &f, &why) == OK;
+         at = message.data) {
+        struct buf inner = {0};
+
+        if (f.number != number || f.kind != WIRE_BYTES) {
+            buf_append(out, at, (size_t)(message.data - at));
+            continue;
+        }
+        if (path->name != NULL)
+            edit_protobuf(f.bytes, path->number, path + 1, text, &inner);
+        wire_append_bytes(out, WIRE_TAG(number), path->name != NULL ? buf_bytes(&inner) : bytes_str(text));
+        buf_deinit(&inner);
+    }
+}
+
+/* Tries each place that has the old string, so that all other bytes stay as they are. */
+static void edit_json(struct arena *arena, struct bytes value, const struct object_field *path, const char *text,
+                      struct buf *out)
+{
+    const struct bytes old = object_text(arena, value, path);
+
+    for (size_t at = 0; old.len > 0 && at + old.len <= value.len; at++) {
+        if (memcmp(value.data + at, old.data, old.len) != 0)
+            continue;
+        buf_append(out, value.data, at);
+        buf_append_str(out, text);
+        buf_append(out, value.data + at + old.len, value.len - at - old.len);
+        if (bytes_eq(object_text(arena, buf_bytes(out), path), bytes_str(text)))
+            return;
+        buf_clear(out);
+    }
+}
+
+struct bytes object_with_text(struct arena *arena, struct bytes value, const struct object_field *path,
+                              const char *text)
+{
+    enum { MAGIC_BYTES = 4, UNKNOWN_RAW = 2 }; /* print/kubernetes.h */
+    struct buf out = {0};
+
+    if (kubernetes_is_object(value)) {
+        buf_append(&out, value.data, MAGIC_BYTES);
+        edit_protobuf(bytes_of(value.data + MAGIC_BYTES, value.len - MAGIC_BYTES), UNKNOWN_RAW, path, text, &out);
+    } else {
+        edit_json(arena, value, path, text, &out);
+    }
+    value = arena_copy(arena, buf_bytes(&out));
+    buf_deinit(&out);
+    return value.len > 0 && bytes_eq(object_text(arena, value, path), bytes_str(text)) ? value : (struct bytes){0};
+}

@@ -31,6 +31,19 @@ struct object_meta { /* all zero if the value is opaque */
 };
 struct object_meta object_meta_of(struct arena *arena, struct bytes value); /* copies */
 
+bool object_is_helm_release(const struct object_name *n);
+bool object_is_uninstalling(const struct object_name *n, struct bytes value); /* a Helm release with that status */
+
+struct object_field { /* in protobuf and in JSON; the numbers are those of the stable APIs */
+    uint64_t number;
+    const char *name;
+};
+/* The string at a path that ends with a zeroed field. Empty if it is missing, or the value is opaque. Copies. */
+struct bytes object_text(struct arena *arena, struct bytes value, const struct object_field *path);
+/* The value with another string at that path, which must exist. Empty if it cannot be changed. */
+struct bytes object_with_text(struct arena *arena, struct bytes value, const struct object_field *path,
+                              const char *text);
+
 /* The namespace or CRD whose deletion is undone. */
 struct subject {
     const char *text;      /* "namespace shop" */

@@ -128,10 +128,22 @@ static void look_up(const struct plan *p, struct plan_object *o)
         o->now.mod_revision = kv->mod_revision;
         o->now.same = bytes_eq(ctl_from(kv->value), o->value);
         o->now.meta = object_meta_of(&p->c->arena, ctl_from(kv->value));
+        if (object_is(&o->name, "persistentvolumeclaims"))
+            o->now.volume_name = plan_volume_name(p, ctl_from(kv->value));
         o->now.created_again = o->meta.readable && o->now.meta.readable ? !bytes_eq(o->meta.uid, o->now.meta.uid)
                                                                         : o->create_revision != kv->create_revision;
     }
     orlop_reply_free(reply);
+}
+
+struct plan_object *plan_find_covered(const struct plan *p, struct bytes key)
+{
+    struct plan_object *o = find_key(p, key);
+
+    if (o == NULL || !o->covered)
+        return NULL;
+    look_up(p, o);
+    return o;
 }
 
 /* --- fates ------------------------------------------------------------------------------------ */

@@ -28,6 +28,7 @@ struct plan_object {
     struct object_meta meta;
     int64_t create_revision;
     bool leased, covered;
+    bool lost; /* it is a claim that returns without its volume */
     enum fate fate;
     const char *note; /* why it is blocked or never overwritten, or what does not return with it; NULL: nothing */
     struct {
@@ -35,7 +36,13 @@ struct plan_object {
         bool created_again;                    /* it has another UID, or may have if it is opaque */
         int64_t create_revision, mod_revision; /* 0: the key is missing */
         struct object_meta meta;
+        struct bytes volume_name; /* of a claim */
     } now;
+    struct {                        /* of a claim that was created again and can be replaced: its new volume */
+        struct bytes key, retained; /* empty: it has none; its value with the policy Retain */
+        int64_t mod_revision;
+        bool checked;
+    } volume;
     unsigned rank, depth; /* of its family's root; its generations of owners that are written too */
     const struct plan_object *root;
     unsigned wave;
@@ -59,6 +66,8 @@ struct plan {
 void plan_make(struct plan *p, struct past *past);
 void plan_deinit(struct plan *p); /* it can then be made again */
 
+/* An object of the earlier state, with `now` filled in. NULL: the plan does not cover that key. */
+struct plan_object *plan_find_covered(const struct plan *p, struct bytes key);
 bool plan_key_exists(const struct plan *p, struct bytes key);
 struct bytes plan_key(const struct plan *p, const char *resource, struct bytes name);
 struct plan_object *plan_find_crd(const struct plan *p, const struct plan_object *o); /* NULL: its resource has none */
@@ -66,6 +75,15 @@ struct plan_object *plan_find_crd(const struct plan *p, const struct plan_object
 /* losses.c: for an object that is to be written, notes what cannot return with it, and blocks it if it would do harm. */
 void plan_check_losses(struct plan *p, struct plan_object *o);
 /* claims.c: for an object that was created again, why overwriting it endangers a volume. NULL: it does not. */
-const char *plan_volume_at_risk(struct plan *p, const struct plan_object *o);
+const char *plan_volume_at_risk(struct plan *p, struct plan_object *o);
+
+/* volumes.c */
+struct bytes plan_volume_name(const struct plan *p, struct bytes claim);
+/* Why the volume of this earlier claim cannot return with it. NULL: it can, or there was none. */
+const char *plan_volume_loss(const struct plan *p, const struct plan_object *claim);
+/* For a claim that was created again: why the new one must stay. NULL: it need not, and `volume` is set. */
+const char *plan_claim_obstacle(const struct plan *p, struct plan_object *claim);
+/* Sets those volumes to Retain. Ends the program if one of them, or its claim, has changed since the plan. */
+void plan_retain_volumes(const struct plan *p);
 
 #endif

@@ -13,7 +13,8 @@
 #include "client/ctl/undo/deletion.h"
 #include "client/ctl/undo/plan.h"
 
-enum { SETTLE_S = 2 }; /* for controllers to see a write, and to act on it */
+enum { SETTLE_S = 2 };     /* for controllers to see a write, and to act on it */
+enum { NEARLY_EMPTY = 1 }; /* objects, beside those that Kubernetes creates */
 
 /* --- the subject ------------------------------------------------------------------------------ */
 
@@ -179,6 +180,20 @@ static void print_losses(const struct plan *p)
     fflush(stdout);
 }
 
+static void warn_if_nearly_empty(const struct plan *p)
+{
+    size_t count = 0;
+
+    for (const struct plan_object *o = p->objects; o < p->objects + p->count; o++)
+        count += o->covered && o->fate != FATE_LEFT_OUT && !bytes_eq(o->key, p->subject->key) &&
+                 !object_is(&o->name, "serviceaccounts");
+    if (count <= NEARLY_EMPTY)
+        fprintf(stderr,
+                "Warning: %s was nearly empty at that point. If it had been emptied or created again, choose an "
+                "earlier state with --rev or --time.\n",
+                p->subject->text);
+}
+
 static void print_plan(const struct plan *p)
 {
     print_resources(p);
@@ -189,6 +204,7 @@ static void print_plan(const struct plan *p)
     print_list(p, LIST_PROTECTED, "These were created again, and stay even with --overwrite");
     print_list(p, LIST_OPAQUE_PODS, "These pods are encrypted, and return only if they had a controller");
     print_losses(p);
+    warn_if_nearly_empty(p);
 }
 
 /* --- writing ---------------------------------------------------------------------------------- */
@@ -251,6 +267,45 @@ static size_t cancel_deletion(struct plan *p, struct past *past)
     return written;
 }
 
+/* Controllers update a new object all the time, so any version of it is deleted. */
+static void delete_successor(const struct plan *p, const struct plan_object *o)
+{
+    struct orlop_client *client = ctl_client(p->c);
+    struct orlop_request *txn = orlop_txn(client);
+
+    orlop_txn_if(txn, ctl_bytes(o->key), (struct orlop_bytes){0}, ORLOP_CREATE_REVISION_OF, ORLOP_EQUAL,
+                 o->now.create_revision);
+    orlop_txn_then(txn, orlop_delete(client, ctl_bytes(o->key)));
+    ctl_call(p->c, txn, &etcdserverpb__txn_response__descriptor);
+}
+
+/* Writes the objects that have the root and the wave of p->writes[first], and returns the position after them. Those
+ * that were created again are deleted just before: the garbage collector does not notice that an update changes a UID. */
+static size_t write_family(const struct plan *p, size_t first, struct batch *batch)
+{
+    const struct plan_object *head = p->writes[first];
+    bool replaces = false;
+    size_t end = first;
+
+    for (; end < p->write_count && p->writes[end]->root == head->root && p->writes[end]->wave == head->wave; end++) {
+        if (!p->writes[end]->now.created_again)
+            continue;
+        batch_flush(batch);
+        delete_successor(p, p->writes[end]);
+        replaces = true;
+    }
+    for (size_t i = first; i < end; i++) {
+        const struct plan_object *o = p->writes[i];
+
+        batch_add(batch, &(struct batch_change){.key = o->key,
+                                                .value = o->value,
+                                                .guard = o->now.created_again ? 0 : o->now.mod_revision});
+    }
+    if (replaces)
+        batch_flush(batch);
+    return end;
+}
+
 /* Returns how many objects were written. */
 static uint64_t write_objects(const struct plan *p)
 {
@@ -260,15 +315,14 @@ static uint64_t write_objects(const struct plan *p)
                           .ops_max = batch_ops_max(&p->c->line),
                           .refused = "cannot restore; repeat the command to continue",
                           .left = tell_left};
-    const size_t first = write_subject(p);
+    size_t first;
 
-    for (size_t i = 0; i < p->write_count; i++) {
-        const struct plan_object *o = p->writes[i];
-
-        if (i >= first)
-            batch_add(&batch, &(struct batch_change){.key = o->key, .value = o->value, .guard = o->now.mod_revision});
+    plan_retain_volumes(p);
+    first = write_subject(p);
+    for (size_t i = 0; i < p->write_count;) {
+        i = i < first ? i + 1 : write_family(p, i, &batch);
         progress_show(&progress, NULL, (double)i / (double)p->write_count);
-        if (i + 1 == p->write_count || p->writes[i + 1]->wave != o->wave) {
+        if (i == p->write_count || p->writes[i]->wave != p->writes[i - 1]->wave) {
             batch_flush(&batch);
             settle();
         }
@@ -301,24 +355,41 @@ static void check_objects(const struct plan *p)
                  missing);
 }
 
-static void carry_out(struct plan *p, struct past *past)
+/* The objects that should return, and are not written. */
+static size_t count_impossible(const struct plan *p)
+{
+    size_t count = 0;
+
+    for (const struct plan_object *o = p->objects; o < p->objects + p->count; o++)
+        count += o->fate == FATE_BLOCKED || (o->fate == FATE_DIFFERS && line_has(&p->c->line, "overwrite"));
+    return count;
+}
+
+static void fail_if_incomplete(const struct plan *p, uint64_t skipped)
+{
+    uint64_t count = skipped + count_impossible(p);
+
+    for (size_t i = 0; i < p->write_count; i++)
+        count += p->writes[i]->lost;
+    if (count > 0)
+        ctl_fail(CTL_ERROR, "%" PRIu64 " of the objects or their volumes could not return; the lines above say why%s",
+                 count, skipped > 0 ? ". Repeat the command for those that were skipped" : "");
+}
+
+/* Returns how many writes were skipped. */
+static uint64_t carry_out(struct plan *p, struct past *past)
 {
     size_t early = 0;
     uint64_t written;
 
-    if (p->write_count == 0) {
-        fprintf(stderr, "There is nothing to restore.\n");
-        return;
-    }
-    if (line_has(&p->c->line, "dry-run"))
-        return;
     ctl_restore_begin(p->c, ctl_text(p->c, "Restore %zu objects of %s?", p->write_count, p->subject->text));
     if (bytes_eq(p->writes[0]->key, p->subject->key) && p->writes[0]->now.meta.deleting)
         early = cancel_deletion(p, past);
-    written = early + write_objects(p);
-    fprintf(stderr, "%" PRIu64 " of %zu objects were restored from %s.\n", written, early + p->write_count,
-            past_text(past));
+    written = write_objects(p);
+    fprintf(stderr, "%" PRIu64 " of %zu objects were restored from %s.\n", early + written,
+            early + p->write_count + count_impossible(p), past_text(past));
     check_objects(p);
+    return p->write_count - written;
 }
 
 void ctl_undo_deletion(struct ctl *c)
@@ -339,7 +410,10 @@ void ctl_undo_deletion(struct ctl *c)
     past_read(&past);
     plan_make(&plan, &past);
     print_plan(&plan);
-    carry_out(&plan, &past);
+    if (plan.write_count == 0)
+        fprintf(stderr, "There is nothing to restore.\n");
+    if (!line_has(&c->line, "dry-run"))
+        fail_if_incomplete(&plan, plan.write_count == 0 ? 0 : carry_out(&plan, &past));
     plan_deinit(&plan);
     past_close(&past);
 }

@@ -73,3 +73,13 @@ func floodCustomResources(t *T) {
 	t.wantEqual("the reports that are left", len(t.get(path).items()), 0)
 	t.setQuota("remove", "/registry/*/")
 }
+
+// deletePodsOverQuota sets a quota that the pods of a namespace already exceed many times.
+func deletePodsOverQuota(t undoTest) {
+	t.namespace = "shop-2"
+	t.waitPods("app=web", 2, "")
+	t.setQuota("set", "/shop.example/k8s/pods/shop-2/", "--bytes=100")
+	t.kubectl("delete", "pod", t.get(t.path("v1", "pods")).items()[0].name(), "--force")
+	t.kubectl("delete", "pods", "--all", "--timeout=100s")
+	t.kubectlFails("has no room", "run", "more", "--image=web:1")
+}

@@ -89,7 +89,7 @@ func (t undoTest) undo(flags ...string) string {
 	})
 	out, err := testlib.Command(filepath.Join(filepath.Dir(options.server), "orlopctl"), append([]string{"restore", "--yes",
 		"--endpoints=" + t.store.urls(), "--backup-target=" + t.target}, flags...)...).CombinedOutput()
-	if err != nil {
+	if incomplete := strings.Contains(string(out), "These cannot be restored"); (err != nil) != incomplete {
 		t.fail("orlopctl restore %s: %v: %s", flags, err, out)
 	}
 	return string(out)
@@ -178,15 +178,17 @@ func runUndo(plain *T, encryption string, steps func(undoTest)) {
 	t.fill("shop-2")
 	t.fill("shop")
 	steps(t)
+	t.namespace = "shop"
+	t.kubectl("rollout", "status", "deployment/web", "--timeout=100s")
 	t.must(t.check())
 }
 
 func testUndo(t *T) {
-	runUndo(t, "[secrets]", func(t undoTest) { t.undoNamespace(true); t.undoCRD(true) })
+	runUndo(t, "[secrets]", func(t undoTest) { t.undoNamespace(true); t.undoCRD(true); deletePodsOverQuota(t) })
 }
 
 func testUndoAllEncrypted(t *T) {
-	runUndo(t, `["*.*"]`, func(t undoTest) { t.undoNamespace(false); t.undoCRD(false) })
+	runUndo(t, `["*.*"]`, func(t undoTest) { t.undoNamespace(false); t.undoCRD(false); deletePodsOverQuota(t) })
 }
 
 func testUndoStuck(t *T) { runUndo(t, "[secrets]", undoTest.undoStuck) }
