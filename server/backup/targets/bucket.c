@@ -232,6 +232,12 @@ static void give_name(void *ctx, const char *name)
     l->each(l->ctx, name);
 }
 
+/* One that has only aged still serves while another thread replaces it. */
+static bool is_valid(const struct backup_bucket *b)
+{
+    return clock_monotonic_ms() < b->valid_until_ms || (b->valid_until_ms != 0 && b->listings > 0);
+}
+
 static err_t list_cluster(const struct listing *l)
 {
     struct backup_bucket *b = l->target->bucket;
@@ -240,7 +246,7 @@ static err_t list_cluster(const struct listing *l)
     err_t err;
 
     pthread_mutex_lock(&b->lock);
-    err = clock_monotonic_ms() < b->valid_until_ms ? OK : refresh(l->target);
+    err = is_valid(b) ? OK : refresh(l->target);
     for (size_t at = 0; err == OK && (e = u64_map_next(&b->entries, &at, &id)) != NULL;) {
         l->target->base.listed_bytes = e->bytes;
         l->target->base.listed_unix_ms = e->unix_ms;
