@@ -76,6 +76,7 @@
     X(TRIM_BY_APPLIED, "the log is trimmed by what is applied, not by what the tables made durable")                   \
     X(TAIL_KEPT, "recovery keeps entries that were replaced")                                                          \
     X(VOTE_NOT_RECOVERED, "a start forgets the vote")                                                                  \
+    X(CONF_COMMIT_LOST, "a crash undoes a membership change that was applied")                                         \
     X(APPLIED_INDEX_BEHIND, "the batch says that its last entry is not applied")                                       \
     X(CONF_ROW_LOST, "a member's row is not in the batch")                                                             \
     X(LEASE_ROW_LOST, "a lease is not in the batch")                                                                   \

@@ -437,6 +437,26 @@ static struct applied_run *run_entries(struct stage *s, struct committed *c)
     return applier_commit(s->o.applier);
 }
 
+/* The commit index otherwise reaches the WAL with the next entry. A member that crashed before then would start with
+ * the old voters, and wait for one that has been removed. */
+static err_t persist_commit_of_conf_change(struct stage *s, const struct committed *c)
+{
+    struct raft_log_write write = {.state = s->state, .number = s->log_number + 1, .sync = true};
+    err_t err;
+
+    for (size_t i = 0; i < c->count; i++)
+        if (c->entries[i].type != RAFT_ENTRY_NORMAL)
+            write.state.commit = c->entries[i].index;
+    if (write.state.commit <= s->state.commit || MUTANT(CONF_COMMIT_LOST))
+        return OK;
+    err = raft_log_append(s->o.log, &write);
+    if (err == OK) {
+        s->log_number = write.number;
+        s->state = write.state;
+    }
+    return err;
+}
+
 /* Not OK: the run is held, because the disk is full (ERR_NO_SPACE) or it would have to wait
  * (ERR_BUSY). `later` gets the works behind a run that has ended early. */
 static err_t apply_held(struct stage *s, struct list *later)
@@ -449,6 +469,9 @@ static err_t apply_held(struct stage *s, struct list *later)
     if (err != OK)
         return is_held(err) ? err : OK;
     committed_gather(c, &s->held, s->applied_index);
+    err = persist_commit_of_conf_change(s, c);
+    if (err != OK)
+        return err;
     start = now_ns(s);
     if (c->count > 0) {
         run = run_entries(s, c);

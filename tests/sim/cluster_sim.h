@@ -299,6 +299,7 @@ struct cs_member {
     uint64_t empty_term, empty_index; /* of the first empty entry of a term that it appended */
     uint64_t voted_term, voted_for;   /* the newest vote that left */
     uint64_t written_index;           /* the end of its log, when it was synced last */
+    uint64_t conf_index;              /* of the last membership change that it has applied */
     struct cluster_info *cluster;     /* the one that members_hash is of */
     uint64_t members_hash;
     int64_t answered_rev; /* the newest that it told a client, in this life */

@@ -217,7 +217,7 @@ static void roll_back(struct cs *s, uint64_t join_us)
     disk_destroy(m->disk);
     m->disk = m->tables.disk = s->live.old_disk;
     s->live.old_disk = NULL;
-    m->written_index = 0;
+    m->written_index = m->conf_index = 0;
     CS_TRACE(s, "%s loses its last writes", m->name);
     cs_schedule(s, CS_START, draw_us(s, 10, 500), m);
     later(s, STEP_JOIN_CORE, join_us);

@@ -401,6 +401,9 @@ static void check_promises(struct cs_member *m)
              m->voted_for, m->voted_term, st.vote, st.term);
     CS_CHECK(m->sim, "R3 log", st.last_index >= m->written_index,
              "%s synced its log up to %" PRIu64 ", and starts with %" PRIu64, m->name, m->written_index, st.last_index);
+    CS_CHECK(m->sim, "R3 members", st.commit >= m->conf_index,
+             "%s applied the membership change %" PRIu64 ", and starts with commit index %" PRIu64, m->name,
+             m->conf_index, st.commit);
 }
 
 /* Only damage takes the tables away; and then the log gives them back, or the leader. */
@@ -553,7 +556,7 @@ void cs_member_wipe(struct cs_member *m)
     m->incarnation += 0x100;
     m->wiped = m->known; /* else it has promised nothing to anybody */
     m->forgot = m->forgot || m->promised;
-    m->written_index = 0;
+    m->written_index = m->conf_index = 0;
     make_directories(m);
     cs_cover(m->sim, CS_COVER_WIPED);
     CS_TRACE(m->sim, "%s loses its directory", m->name);
@@ -677,6 +680,9 @@ void cs_member_observe(struct cs_member *m)
     from = from < 2 ? 2 : from;
     if (from <= rev)
         compare_history(m, view, from, rev);
+    for (uint64_t i = m->seen_index; i < index; i++)
+        if (s->model.commits[i].is_conf_change)
+            m->conf_index = i + 1;
     m->seen_index = index;
     m->seen_rev = rev;
 }

@@ -377,7 +377,8 @@ void cs_model_entry(struct cs *s, const struct raft_entry *e)
         m->commits = mem_realloc_array(m->commits, m->commit_cap, sizeof *m->commits);
     }
     t.commit = &m->commits[m->commit_count++];
-    *t.commit = (struct cs_commit){.term = e->term, .hash = hash, .status = STATUS_OK};
+    *t.commit = (struct cs_commit){
+        .is_conf_change = e->type != RAFT_ENTRY_NORMAL, .term = e->term, .hash = hash, .status = STATUS_OK};
     if (e->type == RAFT_ENTRY_NORMAL && e->data.len > 0)
         decode(&t, e);
     t.commit->rev = m->rev;

@@ -43,6 +43,7 @@ struct cs_commit { /* [index - 1] */
     uint64_t members;      /* a hash of what a member shows for them after it; 0: none has */
     struct cs_users users; /* after it */
     bool changed;
+    bool is_conf_change;
     enum status status;
     bool succeeded;  /* of a transaction */
     int64_t deleted; /* of a delete */

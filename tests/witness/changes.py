@@ -35,6 +35,17 @@ def a_leader_with_the_only_copy_is_removed_only_when_the_other_has_caught_up():
 
 
 @test
+def the_removal_of_a_dead_member_outlives_a_crash():
+    leader, follower = settled(pair("--strict-reconfig-check=false"))
+    removed = follower.id()
+    follower.kill()
+    takes_over(leader)
+    leader.ctl("member", "remove", f"{removed:x}")
+    leader.kill()
+    leader.start().put("k", "v")
+
+
+@test
 def release_0_3_0_delays_the_witness_and_opens_its_data():
     old = f"{released('2a5c00f')}/orlop"
     cluster = pair(programs=[ORLOP, old])
