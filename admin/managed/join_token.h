@@ -12,7 +12,7 @@
 #define JOIN_SERVER_NAME "join.orlop.invalid"
 /* POST, with JSON. */
 #define MANAGED_ENROLL_PATH "/orlop/managed/enroll" /* {secret, name} -> {state, barred} */
-#define MANAGED_MERGE_PATH  "/orlop/managed/merge"  /* {state} -> {state, name, settled} */
+#define MANAGED_MERGE_PATH  "/orlop/managed/merge"  /* {state} -> {state, name, serves, current} */
 #define MANAGED_TEST_PATH   "/orlop/managed/test"   /* {state} -> {}: its backup target and witness work */
 
 enum { JOIN_SECRET_BYTES = 16, JOIN_TOKEN_ID_LEN = 8 };

@@ -1,6 +1,9 @@
 /* The test of a backup target and a witness. It runs in its own process, because S3 settings are in the environment. */
 #include "admin/managed/managed_dir.h"
 
+#include <errno.h>
+#include <unistd.h>
+
 #include "base/err.h"
 
 const char *const managed_s3_variables[] = {"AWS_ACCESS_KEY_ID",
@@ -30,9 +33,17 @@ static const char *test(const struct shared_state *s, const char *url, const cha
         subprocess_sibling(s->arena, "orloputl"), "backup", "test", "--target", url, flag, NULL};
     struct subprocess p = {
         .words = words, .environment = managed_s3_environment(s), .timeout_ms = MANAGED_TEST_MS, .stop = stop};
+    const char *dir = text_after(url, "file://");
 
-    return *url == '\0' || subprocess_run(s->arena, &p) ? NULL
-                                                        : text_printf(s->arena, "cannot use %s: %s", url, p.error);
+    if (*url != '\0' && !subprocess_run(s->arena, &p))
+        return text_printf(
+            s->arena, "cannot use %s: %s%s", url, p.error,
+            dir == NULL ? "" : ". The directory must exist on every server, and be empty or belong to the user orlop");
+    if (dir != NULL && access(text_printf(s->arena, "%s/%s", dir, shared_get(s, SHARED_MARKER)), F_OK) != 0 &&
+        errno == ENOENT)
+        return text_printf(
+            s->arena, "its %s is not the directory that this server sees; mount the same share on all servers", dir);
+    return NULL;
 }
 
 const char *managed_test_targets(const struct shared_state *s, const atomic_bool *stop)

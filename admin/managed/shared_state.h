@@ -27,9 +27,11 @@
 #define SHARED_CLUSTER_TOKEN SHARED_SETTING "ETCD_INITIAL_CLUSTER_TOKEN"
 #define SHARED_BACKUP_TARGET SHARED_SETTING "ETCD_BACKUP_TARGET"
 #define SHARED_WITNESS       SHARED_SETTING "ETCD_WITNESS"
-#define SHARED_ID            "id"                   /* new at each founding and recovery; only equal ones merge */
-#define SHARED_FOUNDER       "founder"              /* the member whose staged data starts the cluster */
-#define SHARED_MEMBERS       "members"              /* NAME=PEER-URL,...; the leader keeps it current */
+#define SHARED_ID            "id"           /* new at each founding and recovery; only equal ones merge */
+#define SHARED_FOUNDER       "founder"      /* the member whose staged data starts the cluster */
+#define SHARED_MEMBERS       "members"      /* NAME=PEER-URL,...; the leader keeps it current */
+#define SHARED_PREDECESSORS  "predecessors" /* the same of the cluster that a recovery has replaced */
+#define SHARED_MARKER        "marker"       /* only in a test of targets: a file that each directory must have */
 #define SHARED_LIFETIME      "certificate-lifetime" /* in seconds */
 #define SHARED_RECOVERY      "recovery-file"        /* the digest of the vital entries in the newest one */
 #define SHARED_TOKEN         "token/"               /* SHA-256 of the secret: "FROM UNTIL" in Unix time */

@@ -274,6 +274,7 @@ static const struct flag init_flags[] = {
     {"without", 0, FLAG_LIST, NULL, "lost servers of k3s's etcd, which the migration must not wait for"},
     TEXT("recover", NULL, "bring a lost cluster back from this recovery file and its backup"),
     TEXT("time", NULL, "with --recover, the point in time to restore; default: the newest"),
+    TEXT("history", NULL, "with --recover, which one to restore if the backup has several"),
     SWITCH("new-keys", "with --recover, create new CAs and a new backup key"),
     END,
 };

@@ -105,7 +105,8 @@ static void job_end(void *ctx)
         reload(m);
         begin_message(&m->state, &message);
         json_write_text(&message, "name", m->o.config->name);
-        json_write_bool(&message, "settled", m->settings_are_current && has_leader(m) && !node_is_learner(m->o.node));
+        json_write_bool(&message, "current", m->settings_are_current);
+        json_write_bool(&message, "serves", has_leader(m) && !node_is_learner(m->o.node));
         reply_message(j->request, &message);
     } else if (j->error != NULL && !m->stopped && log_limit_take(&m->error_log, now_ms(m))) {
         log_error(m->o.logger, "cannot store the cluster's shared settings", F_STR("error", j->error));

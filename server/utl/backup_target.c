@@ -64,22 +64,41 @@ err_t utl_backup_test(struct utl *u)
     return err;
 }
 
+static void add_members(struct utl *u, const char *list, struct buf *all)
+{
+    for (char **member = text_split(&u->task.arena, list, ","); *member != NULL; member++)
+        if (all->len == 0 || memmem(all->data, all->len, *member, strlen(*member)) == NULL)
+            buf_printf(all, "%s%s", all->len == 0 ? "" : ",", *member);
+}
+
 err_t utl_backup_members(struct utl *u)
 {
-    char members[MEMBERS_BYTES_MAX];
-    struct backup_current newest;
+    char list[MEMBERS_BYTES_MAX];
     struct backup_catalog c = {0};
     struct backup_target *t = NULL;
+    struct buf all = {0};
+    uint64_t writer = 0;
     err_t err = utl_backup_open(u, &t);
 
     if (err == OK)
         err = utl_backup_catalog(u, t, &c);
+    for (size_t i = 0; err == OK && i < c.count; i++) {
+        const struct backup_object *o = &c.objects[i];
+
+        if (o->writer == writer || !backup_history_ends(&c, o))
+            continue;
+        writer = o->writer;
+        err = backup_members_get(t, &c, o->cluster, o->writer, list, sizeof list);
+        if (err == OK)
+            add_members(u, list, &all);
+        else
+            err = err == ERR_NOT_FOUND ? OK : utl_fail(u, err, "%s", backup_target_why(t, err));
+    }
+    if (err == OK && all.len == 0)
+        err = utl_fail(u, ERR_NOT_FOUND, "it holds no backup with a member list");
     if (err == OK)
-        err = backup_descent_current(&c, 0, u->task.report, sizeof u->task.report, &newest);
-    if (err == OK && (err = backup_members_get(t, &c, newest.cluster, newest.writer, members, sizeof members)) != OK)
-        utl_fail(u, err, "cannot read the member list: %s", backup_target_why(t, err));
-    if (err == OK)
-        puts(members);
+        printf("%.*s\n", (int)all.len, all.data);
+    buf_deinit(&all);
     backup_catalog_deinit(&c);
     utl_backup_close(t);
     return err;

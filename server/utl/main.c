@@ -238,7 +238,7 @@ static const struct command commands[] = {
      NULL},
     {"backup members",
      "",
-     "print the voters of the newest backup, as NAME=URL",
+     "print the last voters of every history, as NAME=URL",
      {.utl = utl_backup_members},
      backup_target_flags,
      NULL},

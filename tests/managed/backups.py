@@ -3,7 +3,7 @@ import json
 from pathlib import Path
 
 from servers import Host, cluster, token_in
-from testlib import ORLOPUTL, attempt, expect, expect_equal, folder, preloaded, run, start_s3, test, until, wait_backed_up
+from testlib import ORLOPUTL, attempt, backup_ranges, expect, expect_equal, folder, preloaded, run, start_s3, test, until, wait_backed_up
 
 
 def put(host, key, value):
@@ -87,3 +87,26 @@ def the_local_backup_pauses_before_the_disk_is_full():
     expect_equal(list(backup.iterdir()), [], "the files of the backup")
     full.unlink()
     wait_backed_up(f"file://{backup}", revision)
+
+
+@test
+def servers_from_before_a_recovery_are_reported_and_block_no_later_one():
+    target = f"file://{folder()}"
+    (old,), new, third = cluster(1, f"--backup-target={target}"), Host("new"), Host("third")
+    recover = ["init", f"--recover={old.root}/etc/orlop/recovery.txt"]
+    wait_backed_up(target, put(old, "k", "first"))
+    old.server.stop()
+    wait_backed_up(target, put(new.set_up(*recover).start(), "k", "new"))
+    put(old.start(), "k", "old")
+    until(lambda: any("before the recovery" in text for text in new.findings()), "doctor to report the old server")
+    old.server.stop()
+    new.server.stop()
+    third.refuses("--history", *recover, *third.identity())
+    history = max(backup_ranges(target), key=lambda row: row["toRevision"])["history"]
+    expect_equal(third.set_up(*recover, f"--history={history}").start().value("k"), "new", "the value")
+
+
+@test
+def a_directory_that_is_not_shared_is_refused():
+    a, _ = cluster(2)
+    a.refuses("mount the same share", "settings", "set", "--witness=file:///proc/self/cwd", cwd=a.server.dir)

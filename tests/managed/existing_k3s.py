@@ -69,6 +69,7 @@ def the_newest_server_of_an_embedded_etcd_is_imported():
     a.set_up("init", "--k3s").launch().server.wait_log("auto-join: waiting")
     b.set_up("join", token_in(a.said)).launch().server.wait_log("auto-join: waiting")
     expect("READY=1" not in a.server.notifications() + b.server.notifications(), "a member serves before all have joined")
+    expect(any("waits for m2" in text for text in a.findings()), a.findings())
     c.set_up("join", token_in(a.said)).launch()
     for host in a, b, c:
         expect_equal(host.await_vote().as_k3s("get", "", "--prefix", "--keys-only").split(), ["acknowledged"], "the keys")

@@ -69,7 +69,7 @@ def delete_a_namespace(site):
 
 
 def await_expiry(certificate):
-    until(lambda: attempt("openssl", "x509", "-checkend", "0", stdin=certificate).returncode != 0, "a certificate to expire", poll_seconds=1)
+    until(lambda: attempt("openssl", "x509", "-checkend", "0", stdin=certificate).returncode != 0, "its expiry", poll_seconds=1)
 
 
 def certificate_of(host):

@@ -186,8 +186,8 @@ void ctl_doctor(struct ctl *c)
     }
     doctor_check_reads(&d);
     doctor_check_space(&d, &in);
-    doctor_check_managed(&d);
     doctor_check_clocks(&d);
+    doctor_check_managed(&d);
     for (const struct verdict_finding *f = d.verdict.findings; f != NULL; f = f->next) {
         problems += f->level >= VERDICT_WARN;
         unknowns += f->level == VERDICT_UNKNOWN;

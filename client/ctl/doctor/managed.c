@@ -1,6 +1,6 @@
 /* What only a host of a managed cluster knows. */
 #include "client/ctl/doctor/doctor.h"
-#include "client/ctl/managed/k3s_survey.h"
+#include "client/ctl/managed/setup.h"
 
 static void check_k3s(struct doctor *d, const struct managed *m)
 {
@@ -19,16 +19,67 @@ static void check_k3s(struct doctor *d, const struct managed *m)
                             k3s.server_dir));
 }
 
+/* They have the same CA, and refuse this cluster's state. */
+static void check_predecessors(struct doctor *d)
+{
+    struct managed m = *d->c->managed;
+
+    for (const struct managed_member *old = managed_members(m.arena, shared_get(&m.shared, SHARED_PREDECESSORS));
+         old->name != NULL; old++)
+        if (members_ask(d->c, &m, old->peer_url, MANAGED_MERGE_PATH).status == 409)
+            doctor_add(
+                d, VERDICT_BAD, VERDICT_SPLIT, old->address,
+                "this server still runs the cluster from before the recovery, and may take writes",
+                "Stop orlop on all such servers. Then run `orlopctl token create` here, and `orlopctl join` on each.");
+}
+
+/* The rules' own advice is for a cluster that was built by hand. */
+static void adapt(struct doctor *d, struct verdict_finding *f)
+{
+    static const char *const rows[][2] = {
+        {"one_voter", "Three members tolerate one failure. Run `orlopctl token create` here, and `orlopctl join` on "
+                      "two more servers."},
+        {"even_voters", "Use an odd number, with `orlopctl join` or `leave`. Two members can use `orlopctl settings "
+                        "set --witness URL`."},
+        {"member_down",
+         "Start it, or read its log. If it is permanently lost, run `orlopctl token create` here, and `orlopctl join "
+         "--replace NAME` on a new server; or remove it with `orlopctl leave NAME`."},
+        {"member_copied",
+         "The copy has no vote. Run `orlopctl leave` on it. This finding ends two minutes after its last start."},
+        {"learner", "It becomes a voter by itself when it has caught up."},
+        {"backup_target", "Check the disk or the share on that server. `orlopctl settings show` names the target."},
+    };
+
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++)
+        if (strcmp(f->code, rows[i][0]) == 0)
+            f->help = rows[i][1];
+    if (strcmp(f->code, "backup_warning") == 0)
+        f->help = ctl_text(d->c, "`orloputl backup list -w table --target %s` shows what the target holds.",
+                           local_backup_target(d->c->managed));
+}
+
 void doctor_check_managed(struct doctor *d)
 {
     const struct managed *m = d->c->managed;
 
     if (m == NULL)
         return;
+    for (struct verdict_finding *f = d->verdict.findings; f != NULL; f = f->next)
+        if (f->code != NULL)
+            adapt(d, f);
+    if (migration_is_pending(m)) {
+        d->verdict.findings = NULL; /* they only say that the members wait */
+        doctor_add(
+            d, VERDICT_BAD, VERDICT_SERVICE, NULL,
+            ctl_text(d->c, "the migration from k3s waits for %s", migration_awaited(m)),
+            "Run `orlopctl join TOKEN` on each. If one is gone for good, run `orlopctl init --without NAME` here.");
+    }
     if (recovery_file_is_stale(m))
         doctor_add(d, VERDICT_WARN, VERDICT_OTHER, NULL,
                    "the recovery file is stale: keys, settings or revocations have changed since it was written",
                    "Run `orlopctl recovery-file`, and replace your copy.");
     if (local_exists(local_path(d->c, K3S_UNIT_DROP_IN)))
         check_k3s(d, m);
+    if (d->verdict.backup != NULL && *d->verdict.backup->backup_reason != '\0') /* they write a second history */
+        check_predecessors(d);
 }

@@ -126,13 +126,19 @@ static void refuse_survivors(struct setup *s, const char *members)
     }
 }
 
+static const char *passed_on(const struct setup *s, const char *flag)
+{
+    return line_given(&s->c->line, flag) ? ctl_text(s->c, "--%s=%s", flag, line_text(&s->c->line, flag)) : NULL;
+}
+
 /* The user orlop may have had another ID on the lost servers. */
 static void restore(struct setup *s)
 {
     const char *target = local_backup_target(&s->m), *dir = text_after(target, "file://");
-    const char *time =
-        line_given(&s->c->line, "time") ? ctl_text(s->c, "--time=%s", line_text(&s->c->line, "time")) : NULL;
-    const char *said = setup_stage(s, WORDS("backup", "restore", "--target", target, key_flag(s), time));
+    const char *time = passed_on(s, "time"), *history = passed_on(s, "history");
+    /* The lost cluster may have had a recovery of its own that the backup lacks, and with it any bumped revision. */
+    const char *said = setup_stage(s, WORDS("backup", "restore", "--target", target, key_flag(s), "--raise-to-time=now",
+                                            time ?: history, time == NULL ? NULL : history));
 
     printf("%.*s\n", (int)strcspn(said, "\n"), said);
     if (dir != NULL && s->has_systemd)
@@ -152,7 +158,8 @@ static void plan_recovery(struct setup *s)
         shared_merge(&s->m.shared, &s->old->shared);
     settings_take_targets(c, &s->m.shared);
     shared_set(&s->m.settings, "ETCD_BACKUP_LOCAL_DIR", local_path(c, STATE_DIR "/backup"));
-    refuse_survivors(s, members_in_backup(s));
+    shared_set(&s->m.shared, SHARED_PREDECESSORS, members_in_backup(s));
+    refuse_survivors(s, shared_get(&s->m.shared, SHARED_PREDECESSORS));
     begin_cluster(s);
     if (line_has(&c->line, "new-keys"))
         create_keys(&s->m.shared);
@@ -200,8 +207,9 @@ void ctl_init(struct ctl *c)
     struct setup *s;
 
     local_expect_arguments(c, 0, 0);
-    if (!recovers && (line_given(&c->line, "time") || line_has(&c->line, "new-keys")))
-        ctl_fail(CTL_BAD_ARGUMENTS, "--time and --new-keys require --recover");
+    if (!recovers &&
+        (line_given(&c->line, "time") || line_given(&c->line, "history") || line_has(&c->line, "new-keys")))
+        ctl_fail(CTL_BAD_ARGUMENTS, "--time, --history and --new-keys require --recover");
     s = setup_begin(c);
     s->is_new = recovers || s->old == NULL;
     setup_choose_identity(s);

@@ -88,7 +88,7 @@ static void plan_new_member(struct setup *s, bool is_barred)
 {
     if (migration_is_pending(&s->m) && !s->k3s.uses_etcd)
         ctl_fail(CTL_ERROR, "the cluster still waits for the data of %s; join those servers first",
-                 migration_awaited(s));
+                 migration_awaited(&s->m));
     if (s->k3s.db != NULL && (!s->k3s.uses_etcd || shared_find(s->m.shared.entries, SHARED_OLD_SERVER) == NULL))
         ctl_fail(CTL_ERROR,
                  "k3s has a datastore of its own in %s. To keep its data, run `orlopctl init --k3s` here, and let "

@@ -13,7 +13,8 @@ static void plan_removal(struct setup *s, const char *other)
     const Etcdserverpb__MemberListResponse *list;
 
     if (*endpoints == '\0')
-        ctl_fail(CTL_ERROR, "this is the last member, so the cluster would end; to do that, pass --force");
+        ctl_fail(CTL_ERROR, "this is the last member, so the cluster would end; pass --force to do that, or "
+                            "--roll-back to return a migrated k3s to its old datastore");
     list = members_list(s->c, members_client(s->c, &s->m, endpoints));
     for (size_t i = 0; i < list->n_members && s->removed_id == 0; i++) {
         const Etcdserverpb__Member *m = list->members[i];
@@ -96,7 +97,7 @@ static void plan_for_this_host(struct setup *s)
     setup_plan(s, set_files_aside,
                "Move the member's data and keys aside. Delete them before the host leaves your hands.");
     if (rolls_back && s->has_systemd && s->k3s.program != NULL)
-        setup_plan(s, start_k3s, "Enable and start k3s.");
+        setup_plan(s, start_k3s, "Enable and start k3s, without waiting for it.");
 }
 
 void ctl_leave(struct ctl *c)

@@ -46,7 +46,8 @@ struct member_reply {
     const char *error; /* NULL: the rest is set */
     long status;       /* 0: there was no response */
     const char *name;
-    bool is_settled; /* it votes, has a leader, and runs with the current settings */
+    bool serves;     /* it votes and has a leader */
+    bool is_settled; /* and it runs with the current settings */
 };
 /* Sends m->shared to MANAGED_MERGE_PATH or MANAGED_TEST_PATH, and merges the member's state into it. */
 struct member_reply members_ask(struct ctl *c, struct managed *m, const char *peer_url, const char *path);
@@ -60,6 +61,7 @@ const char *token_create(struct ctl *c, struct managed *m, int64_t ttl_s);
 /* From --backup-target, --witness and the AWS variables. */
 void settings_take_targets(struct ctl *c, struct shared_state *s);
 void settings_claim_directories(struct ctl *c, const struct shared_state *s); /* for the service's user */
+const char *settings_test_on_members(struct ctl *c, const struct managed *m); /* returns what is wrong, or NULL */
 void settings_rotate_backup_key(struct shared_state *s);
 void recovery_file_write(struct ctl *c, struct managed *m, const char *path);
 bool recovery_file_is_stale(const struct managed *m);

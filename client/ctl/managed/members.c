@@ -71,7 +71,8 @@ const Etcdserverpb__MemberListResponse *members_list(struct ctl *c, struct orlop
 
     if (list == NULL)
         ctl_fail(CTL_ERROR,
-                 "cannot read the member list: %s. Check that port %d is open, and run `orlopctl doctor` on a member",
+                 "cannot read the member list: %s. The cluster needs quorum, and port %d must be open; run `orlopctl "
+                 "doctor` on a member",
                  why, MANAGED_CLIENT_PORT);
     return list;
 }
@@ -112,7 +113,8 @@ static void read_reply(struct ctl *c, struct managed *m, const char *text, struc
 
     r->error = shared_decode(&c->arena, json_as_text(json_get(json, "state")) ?: "", &theirs);
     r->name = ctl_text(c, "%s", json_as_text(json_get(json, "name")) ?: "");
-    r->is_settled = json_is_true(json_get(json, "settled"));
+    r->serves = json_is_true(json_get(json, "serves"));
+    r->is_settled = r->serves && json_is_true(json_get(json, "current"));
     json_read_free(json);
     if (r->error == NULL && shared_agree(&m->shared, &theirs, SHARED_ID))
         shared_merge(&m->shared, &theirs);

@@ -17,43 +17,43 @@ bool migration_is_pending(const struct managed *m)
     return *shared_get(&m->shared, SHARED_FOUNDER) == '\0';
 }
 
-static const char *report_key(const struct setup *s, const char *id)
+static const char *report_key(const struct managed *m, const char *id)
 {
-    return ctl_text(s->c, SHARED_OLD_REPORT "%s", id);
+    return text_printf(m->arena, SHARED_OLD_REPORT "%s", id);
 }
 
-static const char *report_of(const struct setup *s, const struct shared_entry *server)
+static const char *report_of(const struct managed *m, const struct shared_entry *server)
 {
-    return shared_get(&s->m.shared, report_key(s, shared_name(server)));
+    return shared_get(&m->shared, report_key(m, shared_name(server)));
 }
 
-static const struct managed_member *describe(const struct setup *s, const struct shared_entry *server)
+static const struct managed_member *describe(const struct managed *m, const struct shared_entry *server)
 {
-    const struct managed_member *old = managed_members(&s->c->arena, server->value);
+    const struct managed_member *old = managed_members(m->arena, server->value);
 
     if (old->name == NULL)
         ctl_fail(CTL_ERROR, "k3s's etcd has a member without a valid peer URL: %s", server->value);
     return old;
 }
 
-const char *migration_awaited(const struct setup *s)
+const char *migration_awaited(const struct managed *m)
 {
     struct buf list = {0};
 
-    SHARED_EACH(server, &s->m.shared, SHARED_OLD_SERVER)
-        if (*report_of(s, server) == '\0')
-            buf_printf(&list, "%s%s (%s)", list.len > 0 ? ", " : "", describe(s, server)->name,
-                       describe(s, server)->address);
-    return arena_take_text(&s->c->arena, &list);
+    SHARED_EACH(server, &m->shared, SHARED_OLD_SERVER)
+        if (*report_of(m, server) == '\0')
+            buf_printf(&list, "%s%s (%s)", list.len > 0 ? ", " : "", describe(m, server)->name,
+                       describe(m, server)->address);
+    return arena_take_text(m->arena, &list);
 }
 
 /* A server that has joined meanwhile runs orlop at that port. */
 static void refuse_running_servers(struct setup *s)
 {
     SHARED_EACH(server, &s->m.shared, SHARED_OLD_SERVER) {
-        const struct managed_member *old = describe(s, server);
+        const struct managed_member *old = describe(&s->m, server);
 
-        if (*report_of(s, server) == '\0' && check_listens(old->peer_url) &&
+        if (*report_of(&s->m, server) == '\0' && check_listens(old->peer_url) &&
             members_ask(s->c, &s->m, old->peer_url, MANAGED_MERGE_PATH).error != NULL)
             ctl_fail(CTL_ERROR, "k3s still runs on %s (%s); run `systemctl stop k3s` on every server first", old->name,
                      old->address);
@@ -80,7 +80,7 @@ static void record_report(struct setup *s, const struct json_object *result)
     record_servers(s, json_get(result, "sourceMembers"));
     refuse_running_servers(s);
     json_as_uint(json_get(result, "sourceTerm"), &term);
-    shared_set(&s->m.shared, report_key(s, id),
+    shared_set(&s->m.shared, report_key(&s->m, id),
                ctl_text(s->c, "%" PRIu64 " %" PRId64 " %s=%s", term, s->first_revision, s->m.name, setup_peer_url(s)));
     shared_set(&s->m.shared, SHARED_MEMBERS, managed_members_with_self(&s->m));
 }
@@ -121,14 +121,14 @@ void migration_plan_import(struct setup *s)
 static void give_up_on(struct setup *s, const char *name)
 {
     SHARED_EACH(server, &s->m.shared, SHARED_OLD_SERVER) {
-        if (strcmp(describe(s, server)->name, name) != 0 && strcmp(describe(s, server)->address, name) != 0)
+        if (strcmp(describe(&s->m, server)->name, name) != 0 && strcmp(describe(&s->m, server)->address, name) != 0)
             continue;
-        if (*report_of(s, server) == '\0')
-            shared_set(&s->m.shared, report_key(s, shared_name(server)), LOST);
+        if (*report_of(&s->m, server) == '\0')
+            shared_set(&s->m.shared, report_key(&s->m, shared_name(server)), LOST);
         return;
     }
     ctl_fail(CTL_BAD_ARGUMENTS, "--without: %s is not a server that the migration waits for: %s", name,
-             migration_awaited(s));
+             migration_awaited(&s->m));
 }
 
 /* Every acknowledged write is on a quorum, and so on one of any half of the servers. */
@@ -141,7 +141,7 @@ void migration_give_up_on(struct setup *s)
         give_up_on(s, *name);
     SHARED_EACH(server, &s->m.shared, SHARED_OLD_SERVER) {
         count++;
-        lost += strcmp(report_of(s, server), LOST) == 0;
+        lost += strcmp(report_of(&s->m, server), LOST) == 0;
     }
     if (2 * lost > count)
         ctl_fail(CTL_ERROR,
@@ -181,7 +181,7 @@ void migration_decide(struct setup *s)
 {
     const char *missed = members_sync(s->c, &s->m);
 
-    if (!migration_is_pending(&s->m) || *migration_awaited(s) != '\0')
+    if (!migration_is_pending(&s->m) || *migration_awaited(&s->m) != '\0')
         return;
     if (*missed != '\0')
         ctl_fail(CTL_ERROR, "cannot complete the migration without %s; start orlop there, and run this command again",

@@ -11,7 +11,7 @@
 #include "base/os/whole_file.h"
 #include "client/ctl/output.h"
 
-enum { BACKUP_KEY_BYTES = 32, RESTART_WAIT_MS = 60000, POLL_US = 200000 };
+enum { MARKER_BYTES = 8, BACKUP_KEY_BYTES = 32, RESTART_WAIT_MS = 60000, POLL_US = 200000 };
 
 static const struct {
     const char *flag, *key;
@@ -49,11 +49,13 @@ void recovery_file_remind(const struct managed *m)
 void ctl_recovery_file(struct ctl *c)
 {
     struct managed *m;
+    const char *path;
 
     local_expect_arguments(c, 0, 1);
     m = local_load(c);
     (void)members_sync(c, m);
-    recovery_file_write(c, m, c->line.arg_count == 1 ? c->line.args[0] : local_path(c, RECOVERY_FILE));
+    path = c->line.arg_count == 1 ? c->line.args[0] : local_path(c, RECOVERY_FILE);
+    recovery_file_write(c, m, strcmp(path, "-") == 0 ? "/dev/stdout" : path);
 }
 
 /* --- settings --- */
@@ -133,20 +135,42 @@ static void take_k3s_token(struct ctl *c, struct shared_state *s)
     shared_set(s, SHARED_K3S_TOKEN, text_trim(lines[0]));
 }
 
-static void test_on_members(struct ctl *c, struct managed *m)
+/* Creates or removes an empty file in each directory. False: root cannot write there, as on some shares. */
+static bool mark_directories(struct ctl *c, const struct shared_state *s, const char *name, bool creates)
 {
+    bool ok = true;
+
+    for (size_t i = 0; i < ARRAY_LEN(targets); i++) {
+        const char *dir = text_after(shared_get(s, targets[i].key), "file://"),
+                   *path = ctl_text(c, "%s/%s", dir ?: "", name);
+
+        if (dir != NULL)
+            ok &= creates ? whole_file_write(path, (struct bytes){0}, 0600) : unlink(path) == 0;
+    }
+    return ok;
+}
+
+const char *settings_test_on_members(struct ctl *c, const struct managed *m)
+{
+    const char *marker = ctl_text(c, "test-%s", issue_secret(&c->arena, MARKER_BYTES)), *why = NULL;
+    struct managed trial = *m;
     size_t passed = 0;
 
-    settings_claim_directories(c, &m->shared);
+    trial.shared.entries = NULL;
+    shared_merge(&trial.shared, &m->shared);
+    if (mark_directories(c, &m->shared, marker, true))
+        shared_set(&trial.shared, SHARED_MARKER, marker);
     MEMBERS_EACH(one, m) {
-        const struct member_reply r = members_ask(c, m, one->peer_url, MANAGED_TEST_PATH);
+        const struct member_reply r = members_ask(c, &trial, one->peer_url, MANAGED_TEST_PATH);
 
-        if (r.error != NULL && r.status != 0)
-            ctl_fail(CTL_ERROR, "nothing was changed: %s: %s", one->name, r.error);
         passed += r.error == NULL;
+        if (r.status == 409) {
+            why = ctl_text(c, "%s: %s", one->name, r.error);
+            break;
+        }
     }
-    if (passed == 0)
-        ctl_fail(CTL_ERROR, "nothing was changed: no member runs that could test the target");
+    mark_directories(c, &m->shared, marker, false);
+    return why != NULL || passed > 0 ? why : "no member runs that could test the target";
 }
 
 /* Returns the members that serve. The version of a change must be above that of every earlier one, so it needs half. */
@@ -160,7 +184,7 @@ static const char *read_from_half(struct ctl *c, struct managed *m)
 
         count++;
         reached += r.error == NULL || strcmp(one->name, m->name) == 0;
-        if (r.is_settled)
+        if (r.serves)
             buf_printf(&serving, "%s=%s,", one->name, one->peer_url);
     }
     if (2 * reached < count)
@@ -171,7 +195,6 @@ static const char *read_from_half(struct ctl *c, struct managed *m)
 
 static void await_restarts(struct ctl *c, struct managed *m, const char *members)
 {
-    puts("The members restart one at a time.");
     fflush(stdout);
     for (const struct managed_member *one = managed_members(&c->arena, members); one->name != NULL; one++)
         for (const int64_t until_ms = ctl_now_ms() + RESTART_WAIT_MS;
@@ -185,7 +208,7 @@ void ctl_settings_set(struct ctl *c)
 {
     const struct line *l = &c->line;
     const bool has_target = line_given(l, "backup-target") || line_given(l, "witness");
-    const char *serving, *before, *wanted;
+    const char *serving, *before, *wanted, *why;
     struct managed *m;
 
     local_expect_arguments(c, 0, 0);
@@ -201,10 +224,13 @@ void ctl_settings_set(struct ctl *c)
         take_k3s_token(c, &m->shared);
     wanted = shared_settings_digest(&m->shared);
     if (has_target)
-        test_on_members(c, m);
+        settings_claim_directories(c, &m->shared);
+    if (has_target && (why = settings_test_on_members(c, m)) != NULL)
+        ctl_fail(CTL_ERROR, "nothing was changed: %s", why);
     members_publish(c, m);
     if (strcmp(before, wanted) != 0)
-        await_restarts(c, m, serving);
+        puts("The members restart one at a time.");
+    await_restarts(c, m, serving);
     if (strcmp(wanted, shared_settings_digest(&m->shared)) != 0)
         ctl_fail(CTL_ERROR, "the settings were also changed on another member; check `orlopctl settings show`");
     puts("The settings are in effect.");

@@ -210,10 +210,10 @@ static void commit(struct setup *s)
 /* The service has another user than this command, and a sandbox. */
 static void test_targets_in_service(struct setup *s)
 {
-    const char *why = members_ask(s->c, &s->m, setup_peer_url(s), MANAGED_TEST_PATH).error;
+    const char *why = migration_is_pending(&s->m) ? NULL : settings_test_on_members(s->c, &s->m);
 
     if (why != NULL)
-        fprintf(stderr, "Warning: on this member: %s\n", why);
+        fprintf(stderr, "Warning: %s\n", why);
     if (s->first_revision == 0)
         host_keep_changes();
 }
@@ -246,7 +246,7 @@ void setup_print_outcome(struct setup *s)
             "The cluster and k3s wait until these servers have joined: %s.\n"
             "If one is gone for good, run `orlopctl init --without NAME` here. To cancel, run `orlopctl leave` on each "
             "server that has joined.\n",
-            migration_awaited(s));
+            migration_awaited(&s->m));
     else if (s->with_k3s && (s->k3s.program == NULL || !s->has_systemd))
         printf("%s k3s as a server now. It needs no flags for its datastore or token.\n",
                s->k3s.program == NULL && s->k3s.db == NULL ? "Install" : "Then start");

@@ -93,7 +93,7 @@ bool migration_is_pending(const struct managed *m);
 void migration_plan_import(struct setup *s);
 void migration_give_up_on(struct setup *s); /* the servers in --without */
 void migration_decide(struct setup *s);     /* names the founder, once every server has reported */
-const char *migration_awaited(const struct setup *s);
+const char *migration_awaited(const struct managed *m);
 void migration_withdraw(struct setup *s);
 
 /* --- enroll.c --- */
