@@ -36,7 +36,8 @@ def refuse_and_register_a_copy(*flags):
 
     def is_reported():
         expect_refusal(copy, f"orlopctl member update {member_id:x}")
-        return any(original.peer_url.removeprefix("http://") in line and copy.peer_url in line for line in doctor(leader).stdout.splitlines())
+        lines = doctor(leader).stdout.splitlines()
+        return any(original.peer_url.removeprefix("http://") in line and copy.peer_url in line for line in lines)
     until(is_reported, "doctor to name both addresses")
     expect_whole(cluster)
     original.stop()
