@@ -28,7 +28,7 @@ struct plan_object {
     struct object_meta meta;
     int64_t create_revision;
     bool leased, covered;
-    bool lost; /* it is a claim that returns without its volume */
+    bool lost; /* its write was skipped, or it is a claim that returns without its volume */
     enum fate fate;
     const char *note; /* why it is blocked or never overwritten, or what does not return with it; NULL: nothing */
     struct {

@@ -214,9 +214,12 @@ static void settle(void)
     nanosleep(&(struct timespec){.tv_sec = SETTLE_S}, NULL);
 }
 
+/* A controller makes the same revision of a workload again, so that is no loss. */
 static void tell_left(void *ctx, struct bytes key)
 {
-    (void)ctx;
+    struct plan_object *o = plan_find_covered(ctx, key);
+
+    o->lost = !object_is(&o->name, "replicasets", "controllerrevisions");
     fprintf(stderr, "skipped, because another client wrote it meanwhile: %.*s\n", (int)key.len, (const char *)key.data);
 }
 
@@ -307,14 +310,15 @@ static size_t write_family(const struct plan *p, size_t first, struct batch *bat
 }
 
 /* Returns how many objects were written. */
-static uint64_t write_objects(const struct plan *p)
+static uint64_t write_objects(struct plan *p)
 {
     struct progress progress = {.what = "restoring"};
     struct batch batch = {.c = p->c,
                           .to = ctl_client(p->c),
                           .ops_max = batch_ops_max(&p->c->line),
                           .refused = "cannot restore; repeat the command to continue",
-                          .left = tell_left};
+                          .left = tell_left,
+                          .ctx = p};
     size_t first;
 
     plan_retain_volumes(p);
@@ -365,19 +369,18 @@ static size_t count_impossible(const struct plan *p)
     return count;
 }
 
-static void fail_if_incomplete(const struct plan *p, uint64_t skipped)
+static void fail_if_incomplete(const struct plan *p)
 {
-    uint64_t count = skipped + count_impossible(p);
+    uint64_t count = count_impossible(p);
 
     for (size_t i = 0; i < p->write_count; i++)
         count += p->writes[i]->lost;
     if (count > 0)
-        ctl_fail(CTL_ERROR, "%" PRIu64 " of the objects or their volumes could not return; the lines above say why%s",
-                 count, skipped > 0 ? ". Repeat the command for those that were skipped" : "");
+        ctl_fail(CTL_ERROR, "%" PRIu64 " of the objects or their volumes could not return; the lines above say why",
+                 count);
 }
 
-/* Returns how many writes were skipped. */
-static uint64_t carry_out(struct plan *p, struct past *past)
+static void carry_out(struct plan *p, struct past *past)
 {
     size_t early = 0;
     uint64_t written;
@@ -389,7 +392,6 @@ static uint64_t carry_out(struct plan *p, struct past *past)
     fprintf(stderr, "%" PRIu64 " of %zu objects were restored from %s.\n", early + written,
             early + p->write_count + count_impossible(p), past_text(past));
     check_objects(p);
-    return p->write_count - written;
 }
 
 void ctl_undo_deletion(struct ctl *c)
@@ -412,8 +414,10 @@ void ctl_undo_deletion(struct ctl *c)
     print_plan(&plan);
     if (plan.write_count == 0)
         fprintf(stderr, "There is nothing to restore.\n");
+    else if (!line_has(&c->line, "dry-run"))
+        carry_out(&plan, &past);
     if (!line_has(&c->line, "dry-run"))
-        fail_if_incomplete(&plan, plan.write_count == 0 ? 0 : carry_out(&plan, &past));
+        fail_if_incomplete(&plan);
     plan_deinit(&plan);
     past_close(&past);
 }
