@@ -275,6 +275,7 @@ static const struct flag init_flags[] = {
     TEXT("recover", NULL, "bring a lost cluster back from this recovery file and its backup"),
     TEXT("time", NULL, "with --recover, the point in time to restore; default: the newest"),
     TEXT("history", NULL, "with --recover, which one to restore if the backup has several"),
+    TEXT("bucket-as-of", NULL, "with --recover, read a versioned bucket as it was at this time"),
     SWITCH("new-keys", "with --recover, create new CAs and a new backup key"),
     END,
 };
@@ -298,6 +299,7 @@ static const struct flag cert_flags[] = {
 };
 static const struct flag settings_flags[] = {
     TARGET_FLAGS,
+    {"backup-delay", 0, FLAG_DURATION, NULL, "how long writes wait for their upload, from 1s to 1m; longer costs less"},
     SWITCH("new-backup-key", "encrypt with a new key from now on, and keep the old ones for reading"),
     TEXT("k3s-token-file", NULL, "the file with k3s's server token, after `k3s token rotate`"),
     END,

@@ -309,7 +309,7 @@ static void warn_about(const struct backup_catalog *c, const struct backup_goal 
 }
 
 /* In a bucket without a base backup, the deleted objects take the place of the catalog if they have one. */
-static err_t read_catalog_or_deleted(struct utl *u, struct backup_target *t, struct backup_catalog *c)
+err_t utl_backup_catalog_or_deleted(struct utl *u, struct backup_target *t, struct backup_catalog *c)
 {
     struct backup_catalog deleted = {0};
     const err_t err = utl_backup_catalog(u, t, c);
@@ -336,7 +336,7 @@ static err_t find_route(struct utl *u, struct backup_target *t, struct backup_go
                         uint64_t *highest)
 {
     struct backup_catalog c = {0};
-    err_t err = read_catalog_or_deleted(u, t, &c);
+    err_t err = utl_backup_catalog_or_deleted(u, t, &c);
     const bool excluded = admit_diverged(u, &c), first_try = goal->writer == 0;
 
     *highest = backup_catalog_highest_revision(&c);

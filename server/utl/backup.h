@@ -11,6 +11,8 @@ MUST_CHECK err_t utl_backup_time_flag(struct utl *u, const char *flag, uint64_t 
 MUST_CHECK err_t utl_backup_open(struct utl *u, struct backup_target **out);
 void utl_backup_close(struct backup_target *t); /* also after a failed open */
 MUST_CHECK err_t utl_backup_catalog(struct utl *u, struct backup_target *t, struct backup_catalog *out);
+/* The same, or that of the noncurrent versions if a bucket has no base backup any more. */
+MUST_CHECK err_t utl_backup_catalog_or_deleted(struct utl *u, struct backup_target *t, struct backup_catalog *c);
 bool utl_backup_has_other_cluster(const struct backup_catalog *c, uint64_t cluster);
 MUST_CHECK err_t utl_backup_cluster(struct utl *u, uint64_t *out); /* of --cluster, which was given */
 /* Whether the object at `index` ends a history that has writes but no range. `text` then says so. */

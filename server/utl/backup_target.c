@@ -81,7 +81,7 @@ err_t utl_backup_members(struct utl *u)
     err_t err = utl_backup_open(u, &t);
 
     if (err == OK)
-        err = utl_backup_catalog(u, t, &c);
+        err = utl_backup_catalog_or_deleted(u, t, &c);
     for (size_t i = 0; err == OK && i < c.count; i++) {
         const struct backup_object *o = &c.objects[i];
 

@@ -240,7 +240,7 @@ static const struct command commands[] = {
      "",
      "print the last voters of every history, as NAME=URL",
      {.utl = utl_backup_members},
-     backup_target_flags,
+     backup_list_flags,
      NULL},
     {"backup keygen",
      "FILE",

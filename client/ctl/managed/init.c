@@ -90,11 +90,19 @@ static const char *key_flag(struct setup *s)
                     members_memory_file(s->c, shared_get(&s->m.shared, SHARED_BACKUP_KEYS)));
 }
 
+/* Flags that have the same name in orloputl. */
+static const char *const restore_flags[] = {"time", "history", "bucket-as-of"};
+
+static const char *passed_on(const struct setup *s, const char *flag)
+{
+    return line_given(&s->c->line, flag) ? ctl_text(s->c, "--%s=%s", flag, line_text(&s->c->line, flag)) : NULL;
+}
+
 /* The recovery file knows only the members of its own time. */
 static const char *members_in_backup(struct setup *s)
 {
     struct subprocess p = {.words = WORDS(subprocess_sibling(&s->c->arena, "orloputl"), "backup", "members", "--target",
-                                          local_backup_target(&s->m), key_flag(s)),
+                                          local_backup_target(&s->m), key_flag(s), passed_on(s, "bucket-as-of")),
                            .environment = managed_s3_environment(&s->m.shared)};
 
     if (!subprocess_run(&s->c->arena, &p))
@@ -126,20 +134,18 @@ static void refuse_survivors(struct setup *s, const char *members)
     }
 }
 
-static const char *passed_on(const struct setup *s, const char *flag)
-{
-    return line_given(&s->c->line, flag) ? ctl_text(s->c, "--%s=%s", flag, line_text(&s->c->line, flag)) : NULL;
-}
-
 /* The user orlop may have had another ID on the lost servers. */
 static void restore(struct setup *s)
 {
     const char *target = local_backup_target(&s->m), *dir = text_after(target, "file://");
-    const char *time = passed_on(s, "time"), *history = passed_on(s, "history");
-    /* The lost cluster may have had a recovery of its own that the backup lacks, and with it any bumped revision. */
-    const char *said = setup_stage(s, WORDS("backup", "restore", "--target", target, key_flag(s), "--raise-to-time=now",
-                                            time ?: history, time == NULL ? NULL : history));
+    const char *given[ARRAY_LEN(restore_flags)] = {0}, **next = given, *said;
 
+    for (size_t i = 0; i < ARRAY_LEN(restore_flags); i++)
+        if ((*next = passed_on(s, restore_flags[i])) != NULL)
+            next++;
+    /* The lost cluster may have had a recovery of its own that the backup lacks, and with it any bumped revision. */
+    said = setup_stage(s, WORDS("backup", "restore", "--target", target, key_flag(s), "--raise-to-time=now", given[0],
+                                given[1], given[2]));
     printf("%.*s\n", (int)strcspn(said, "\n"), said);
     if (dir != NULL && s->has_systemd)
         host_try(&(struct subprocess){.words = WORDS("chown", "orlop:", dir)});
@@ -207,9 +213,11 @@ void ctl_init(struct ctl *c)
     struct setup *s;
 
     local_expect_arguments(c, 0, 0);
-    if (!recovers &&
-        (line_given(&c->line, "time") || line_given(&c->line, "history") || line_has(&c->line, "new-keys")))
-        ctl_fail(CTL_BAD_ARGUMENTS, "--time, --history and --new-keys require --recover");
+    for (size_t i = 0; i < ARRAY_LEN(restore_flags); i++)
+        if (!recovers && line_given(&c->line, restore_flags[i]))
+            ctl_fail(CTL_BAD_ARGUMENTS, "--%s requires --recover", restore_flags[i]);
+    if (!recovers && line_has(&c->line, "new-keys"))
+        ctl_fail(CTL_BAD_ARGUMENTS, "--new-keys requires --recover");
     s = setup_begin(c);
     s->is_new = recovers || s->old == NULL;
     setup_choose_identity(s);

@@ -124,6 +124,16 @@ void settings_rotate_backup_key(struct shared_state *s)
         text_printf(s->arena, "%s\n%s", issue_secret(s->arena, BACKUP_KEY_BYTES), shared_get(s, SHARED_BACKUP_KEYS)));
 }
 
+/* With any other value, no member would start. */
+static void take_delay(struct ctl *c, struct shared_state *s)
+{
+    const int64_t seconds = line_ms(&c->line, "backup-delay") / 1000;
+
+    if (seconds < 1 || seconds > 60)
+        ctl_fail(CTL_BAD_ARGUMENTS, "--backup-delay must be between 1s and 1m");
+    shared_set(s, SHARED_SETTING "ETCD_BACKUP_DELAY", ctl_text(c, "%ds", (int)seconds));
+}
+
 static void take_k3s_token(struct ctl *c, struct shared_state *s)
 {
     const char *path = line_text(&c->line, "k3s-token-file"), *text = whole_file_text(&c->arena, path);
@@ -212,12 +222,15 @@ void ctl_settings_set(struct ctl *c)
     struct managed *m;
 
     local_expect_arguments(c, 0, 0);
-    if (!has_target && !line_has(l, "new-backup-key") && !line_given(l, "k3s-token-file"))
+    if (!has_target && !line_has(l, "new-backup-key") && !line_given(l, "backup-delay") &&
+        !line_given(l, "k3s-token-file"))
         ctl_fail(CTL_BAD_ARGUMENTS, "there is nothing to set; see `orlopctl settings set --help`");
     m = local_load(c);
     serving = read_from_half(c, m);
     before = shared_settings_digest(&m->shared);
     settings_take_targets(c, &m->shared);
+    if (line_given(l, "backup-delay"))
+        take_delay(c, &m->shared);
     if (line_has(l, "new-backup-key"))
         settings_rotate_backup_key(&m->shared);
     if (line_given(l, "k3s-token-file"))
