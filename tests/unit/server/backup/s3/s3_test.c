@@ -366,8 +366,11 @@ Test(s3, repeats_what_passes_and_nothing_else)
         bool again = first_answers[i].requests == 2;
         EXPECT_ANSWERS(first_answers[i].answer, STORED);
         rested_ms = 0;
-        cr_expect_eq(backup_target_put_bytes(t, "a", BYTES_LIT("hello")), again ? OK : strstr(first_answers[i].answer, "AccessDenied") != NULL ? ERR_DENIED : ERR_IO, "%s: %s",
-                     first_answers[i].name, t->report);
+        cr_expect_eq(backup_target_put_bytes(t, "a", BYTES_LIT("hello")),
+                     again                                                     ? OK
+                     : strstr(first_answers[i].answer, "AccessDenied") != NULL ? ERR_DENIED
+                                                                               : ERR_IO,
+                     "%s: %s", first_answers[i].name, t->report);
         cr_expect_eq(store.count, first_answers[i].requests, "%s: %zu requests", first_answers[i].name, store.count);
         cr_expect_eq(rested_ms > 0, again, "%s", first_answers[i].name);
         cr_expect_not_null(strstr(t->report, first_answers[i].say), "%s: %s", first_answers[i].name, t->report);

@@ -1,4 +1,4 @@
-#include "server/drivers/outlook.h"
+#include "server/drivers/health/outlook.h"
 
 #include <stdio.h>
 
