@@ -55,9 +55,8 @@ for commit in RELEASES[RELEASES.index(VERSIONS["0.4.0"]):]:
     add_test(f"the_descent_is_read_from_{commit}", lambda commit=commit: the_descent_is_read_from(commit))
 
 
-@test
-def a_backup_stays_whole_in_a_rolling_upgrade_and_its_rollback() -> None:
-    old, target, key = released(RELEASES[-1]), f"file://{folder()}", f"{folder()}/key"
+def upgrade_a_backup_and_roll_back(release: str, reads_compressed: bool) -> None:
+    old, target, key = released(release), f"file://{folder()}", f"{folder()}/key"
     run(ORLOPUTL, "backup", "keygen", key)
     cluster = Cluster(f"--backup-target={target}", f"--backup-key-file={key}", programs=[f"{old}/orlop"] * 3).start()
 
@@ -82,8 +81,18 @@ def a_backup_stays_whole_in_a_rolling_upgrade_and_its_rollback() -> None:
     switch(cluster[2], BUILD)
     switch(cluster[0], BUILD)
     lead(cluster[2], BUILD)
-    expect_equal(restore(old).returncode, 1, "the status of the release's orloputl on a compressed log")
+    expect_equal(restore(old).returncode, 0 if reads_compressed else 1, "the status of the release's orloputl on a compressed log")
     switch(cluster[0], old)
     lead(cluster[0], BUILD)
     run(ORLOPUTL, "backup", "verify", f"--target={target}", f"--backup-key-file={key}")
     expect_equal(len(run(ORLOPUTL, "backup", "list", f"--target={target}", f"--backup-key-file={key}").splitlines()), 1, "the ranges")
+
+
+@test
+def a_backup_stays_whole_in_a_rolling_upgrade_and_its_rollback() -> None:
+    upgrade_a_backup_and_roll_back(RELEASES[-1], reads_compressed=True)
+
+
+@test
+def a_backup_is_compressed_only_after_the_upgrade_from_0_4_0() -> None:
+    upgrade_a_backup_and_roll_back(VERSIONS["0.4.0"], reads_compressed=False)
