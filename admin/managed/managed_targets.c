@@ -8,6 +8,7 @@
 
 const char *const managed_s3_variables[] = {"AWS_ACCESS_KEY_ID",
                                             "AWS_SECRET_ACCESS_KEY",
+                                            "AWS_SESSION_TOKEN",
                                             "AWS_REGION",
                                             "AWS_DEFAULT_REGION",
                                             "AWS_ENDPOINT_URL",

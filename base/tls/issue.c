@@ -140,10 +140,13 @@ static bool add_extensions(struct arena *a, X509 *certificate, X509 *issuer, con
 /* A certificate may be valid from long ago, for hosts without a clock. This extension lets trust_lifetime() know its age. */
 static bool add_issue_time(X509 *certificate)
 {
-    PKEY_USAGE_PERIOD period = {.notBefore = ASN1_GENERALIZEDTIME_set(NULL, (time_t)clock_unix_s())};
+    ASN1_TIME *now = ASN1_TIME_new();
+    PKEY_USAGE_PERIOD period = {.notBefore =
+                                    set_time(now, clock_unix_s()) ? ASN1_TIME_to_generalizedtime(now, NULL) : NULL};
     const bool ok = period.notBefore != NULL &&
                     X509_add1_ext_i2d(certificate, NID_private_key_usage_period, &period, 0, X509V3_ADD_DEFAULT) == 1;
 
+    ASN1_TIME_free(now);
     ASN1_GENERALIZEDTIME_free(period.notBefore);
     return ok;
 }

@@ -371,8 +371,8 @@ static const struct command commands[] = {
          "--namespace and --crd only create missing objects. Without --rev or --time, they search the backup for\n"
          "the last deletion. --backup-target runs orloputl, which needs room for twice the data in $TMPDIR\n"
          "(default: /var/tmp). Where its messages say --revision, pass --rev. An interrupted restore can be repeated.\n"
-         "--overwrite never replaces a PersistentVolumeClaim or PersistentVolume that was created again, or its "
-         "owner.\n"),
+         "--overwrite replaces a new PersistentVolumeClaim only if the old volume was retained, and keeps both "
+         "volumes.\n"),
     WITH("edit", "KEY", "edit a value in $EDITOR", ctl_edit, NULL,
          "The key is not written if the editor fails or another client has modified the key. In both cases your\ntext "
          "is kept in a file, and the error message names it.\n"

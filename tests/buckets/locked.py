@@ -3,6 +3,7 @@ import json
 import time
 from pathlib import Path
 
+from servers import Host
 from testlib import (ORLOPUTL, ROOT, Cluster, Member, Server, attempt, expect, expect_equal, folder, free_port, installed, metric,
                      run, test, until)
 
@@ -58,6 +59,17 @@ def a_locked_backup_is_restored_after_every_name_was_deleted_or_overwritten():
     minio.aws("s3", "cp", "--quiet", "--recursive", junk, "s3://backups")
     expect(attempt(ORLOPUTL, "backup", "dump", f"--target={TARGET}", env=minio.admin).returncode != 0, "junk was restored")
     expect_equal(minio.restored(f"--bucket-as-of=@{good_ms}"), {"k": "last"}, "the keys from before the overwriting")
+
+
+@test
+def init_recovers_a_cluster_from_a_locked_bucket_without_names():
+    minio, old, new = Minio(), Host("old"), Host("new")
+    old.set_up("init", f"--backup-target={TARGET}", env=minio.member).start().ctl("put", "k", "v")
+    old.server.wait_log("base backup complete")
+    old.server.stop()
+    minio.aws("s3", "rm", "--quiet", "--recursive", TARGET)
+    new.set_up("init", f"--recover={old.root}/etc/orlop/recovery.txt", f"--backup-target={TARGET}", env=minio.admin)
+    expect_equal(new.start().value("k"), "v", "the value")
 
 
 @test

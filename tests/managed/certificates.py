@@ -87,3 +87,11 @@ def short_lived_certificates_are_no_finding():
     a = Host("a").set_up("init", "--k3s", "--certificate-lifetime=1h").start()
     a.as_k3s("put", "k", "v")
     expect_equal([text for text in a.findings() if "expire" in text], [], "findings")
+
+
+@test
+def authentication_does_not_lock_k3s_out():
+    (a,) = cluster(1)
+    a.ctl("user", "add", "root", "--no-password")
+    a.ctl("auth", "enable")
+    a.as_k3s("put", "k", "v")

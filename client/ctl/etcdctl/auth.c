@@ -2,6 +2,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "admin/managed/managed_dir.h"
 #include "base/status.h"
 #include "client/ctl/commands.h"
 #include "client/ctl/print/print.h"
@@ -36,12 +37,28 @@ static void make_root(struct ctl *c)
     CALL(c, "UserGrantRole", grant, user_grant_role);
 }
 
+/* k3s would be locked out. A user that exists keeps its permissions. */
+static void add_user_of_k3s(struct ctl *c)
+{
+    const char *why;
+
+    if (c->managed == NULL || *shared_get(&c->managed->shared, SHARED_K3S_TOKEN) == '\0' ||
+        ctl_try(c, orlop_user_get(ctl_client(c), "k3s"), &etcdserverpb__auth_user_get_response__descriptor, &why) !=
+            NULL)
+        return;
+    ctl_call(c, orlop_user_add(ctl_client(c), "k3s", NULL), &etcdserverpb__auth_user_add_response__descriptor);
+    ctl_call(c, orlop_user_grant(ctl_client(c), "k3s", "root"),
+             &etcdserverpb__auth_user_grant_role_response__descriptor);
+    fputs("Created the user k3s with the role root, for the certificate of k3s.\n", stderr);
+}
+
 static void enable(struct ctl *c)
 {
     Etcdserverpb__AuthEnableRequest request = ETCDSERVERPB__AUTH_ENABLE_REQUEST__INIT;
     const char *why = "";
     const void *m;
 
+    add_user_of_k3s(c);
     m = ctl_try(c, ctl_raw(ctl_client(c), "/etcdserverpb.Auth/AuthEnable", &request.base),
                 &etcdserverpb__auth_enable_response__descriptor, &why);
     if (m == NULL && strcmp(why, status_text(STATUS_AUTH_ROOT_ROLE_MISSING)) == 0)

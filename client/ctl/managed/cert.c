@@ -4,11 +4,8 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <unistd.h>
 
 #include "base/os/clock.h"
-
-enum { APPLY_US = 1500000 }; /* a member looks for changes every second */
 
 static const char *output_path(struct ctl *c, const char *suffix)
 {
@@ -108,7 +105,6 @@ void ctl_cert_revoke(struct ctl *c)
     if (count == 0)
         ctl_fail(CTL_ERROR, "no certificate has the name or serial number \"%s\"; see `orlopctl cert list`", which);
     members_publish(c, m);
-    usleep(APPLY_US);
     printf("Revoked %zu certificate%s.\n", count, count == 1 ? "" : "s");
     recovery_file_remind(m);
 }

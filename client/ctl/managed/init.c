@@ -106,10 +106,12 @@ static const char *members_in_backup(struct setup *s)
                            .environment = managed_s3_environment(&s->m.shared)};
 
     if (!subprocess_run(&s->c->arena, &p))
-        ctl_fail(CTL_ERROR,
-                 "cannot read the backup in %s: %s. If the backup is elsewhere, or has other credentials, pass "
-                 "--backup-target",
-                 local_backup_target(&s->m), p.error);
+        ctl_fail(
+            CTL_ERROR,
+            "cannot read the backup in %s: %s\nA missing key means that a newer recovery file exists. For another "
+            "place or other "
+            "credentials, pass --backup-target. If someone has changed a versioned bucket, pass --bucket-as-of TIME",
+            local_backup_target(&s->m), p.error);
     return p.out;
 }
 
@@ -175,6 +177,9 @@ static void plan_recovery(struct setup *s)
                  s->k3s.server_dir);
     setup_plan_preparation(s);
     setup_plan(s, restore, ctl_text(c, "Restore the backup in %s. Later writes are lost.", local_backup_target(&s->m)));
+    if (text_after(line_text(&c->line, "backup-target"), "s3://") != NULL)
+        printf("The members will keep the S3 access key %s; `orlopctl settings set --backup-target URL` changes it.\n",
+               shared_get(&s->m.shared, SHARED_SETTING "AWS_ACCESS_KEY_ID"));
     printf("Recovering the cluster with the member %s at %s:\n", s->m.name, s->m.address);
 }
 

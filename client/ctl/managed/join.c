@@ -14,6 +14,8 @@ static struct join_token read_token(struct ctl *c)
     if (!join_token_decode(&c->arena, text_after(text, "orlopctl join ") ?: text, &token))
         ctl_fail(CTL_BAD_ARGUMENTS,
                  "that is not a complete join token; `orlopctl token create` on a member prints one");
+    if (!is_typed && !isatty(STDIN_FILENO) && isatty(STDERR_FILENO))
+        (void)!freopen("/dev/tty", "r", stdin); /* for the question */
     return token;
 }
 
@@ -53,8 +55,13 @@ static void plan_for_member(struct setup *s, const Etcdserverpb__Member *m)
     if (strcmp(m->name, s->m.name) == 0) {
         printf("This host replaces the member %s, which does not respond.\n", m->name);
     } else if (has_address || strcmp(m->name, line_text(&s->c->line, "replace")) == 0) {
-        if (s->removed_id != 0 || runs(s, m->name, m->peerurls[0]))
-            ctl_fail(CTL_ERROR, "this host cannot replace the member %s; run `orlopctl leave` for it first", m->name);
+        if (runs(s, m->name, m->peerurls[0]))
+            ctl_fail(CTL_ERROR,
+                     "the member %s is running, so this host does not replace it; `orlopctl doctor` names a dead one",
+                     m->name);
+        if (s->removed_id != 0)
+            ctl_fail(CTL_ERROR,
+                     "--replace names one member, and this host has the address of another; leave the flag out");
         s->removed_id = m->id;
         setup_plan(s, remove_replaced, ctl_text(s->c, "Remove the member %s, which does not respond.", m->name));
     } else if (!runs(s, m->name, m->peerurls[0])) {

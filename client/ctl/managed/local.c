@@ -113,7 +113,6 @@ static void default_backup(struct ctl *c, const struct managed *m)
     if (strcmp(line_text(&c->line, "backup-target"), local_backup_target(m)) != 0)
         return;
     set_default(c, "backup-key-file", managed_path(m, "backup.key"));
-    unsetenv("AWS_SESSION_TOKEN");
     for (const char *const *name = managed_s3_variables; *name != NULL; name++)
         setenv(*name, shared_get(&m->shared, ctl_text(c, SHARED_SETTING "%s", *name)), 1);
 }

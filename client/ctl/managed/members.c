@@ -10,6 +10,7 @@
 #include "base/json/write.h"
 
 enum { CHANGE_WAIT_MS = 15000, POLL_US = 200000 }; /* a member counts as healthy five seconds after it has connected */
+enum { APPLY_US = 1500000 };                       /* a member looks for changes every second */
 
 const char *members_memory_file(struct ctl *c, const char *content)
 {
@@ -167,6 +168,7 @@ void members_publish(struct ctl *c, struct managed *m)
 {
     const char *missed = members_sync(c, m);
 
+    usleep(APPLY_US);
     if (*missed != '\0')
         fprintf(stderr, "Warning: not reached: %s. A member gets the change when it reaches the others again.\n",
                 missed);

@@ -63,6 +63,11 @@ void ctl_recovery_file(struct ctl *c)
 /* Without credentials, the test of the target would look for them elsewhere. */
 static void take_s3_variables(struct ctl *c, struct shared_state *s)
 {
+    if (getenv("AWS_ACCESS_KEY_ID") != NULL)
+        shared_set(s, SHARED_SETTING "AWS_SESSION_TOKEN", "");
+    if (*(getenv("AWS_SESSION_TOKEN") ?: "") != '\0')
+        fputs("Warning: these credentials are temporary (AWS_SESSION_TOKEN), and the members cannot renew them.\n",
+              stderr);
     for (const char *const *name = managed_s3_variables; *name != NULL; name++)
         if (getenv(*name) != NULL)
             shared_set(s, ctl_text(c, SHARED_SETTING "%s", *name), getenv(*name));
@@ -259,5 +264,6 @@ void ctl_settings_show(struct ctl *c)
     (void)members_sync(c, m);
     printf("ETCD_INITIAL_CLUSTER=%s\n", shared_get(&m->shared, SHARED_MEMBERS));
     SHARED_EACH(e, &m->shared, SHARED_SETTING)
-        printf("%s=%s\n", shared_name(e), strstr(e->key, "SECRET") != NULL ? "(hidden)" : e->value);
+        printf("%s=%s\n", shared_name(e),
+               strstr(e->key, "SECRET") != NULL || strstr(e->key, "SESSION") != NULL ? "(hidden)" : e->value);
 }
