@@ -208,7 +208,8 @@ static void hold(struct rpc_watch *w, struct bytes message)
     struct held *h = mem_alloc(sizeof *h + message.len);
 
     h->len = message.len;
-    memcpy(h->message, message.data, message.len);
+    if (message.len > 0)
+        memcpy(h->message, message.data, message.len);
     list_add_tail(&w->held, &h->link);
     w->held_count++;
     w->held_bytes += h->len;
