@@ -13,8 +13,9 @@ enum {
     ROWS_MAX = RAFT_VOTERS_MAX + RAFT_LEARNERS_MAX,
     ROW_BYTES = 40,
     FRAME_BYTES = 16,
-    SOON_MS = 5000, /* after the election that a lost peer may cause */
-    LATE_MS = 3600000,
+    SOON_MS = 500, /* after the election that a lost peer may cause */
+    RETRY_MS = 5000,
+    LATE_MS = 600000,
 };
 
 struct table {
@@ -124,7 +125,7 @@ static void table_written(void *ctx)
                  F_STR("error", err_text(t->err)));
     t->saving = false;
     t->failing = t->err != OK;
-    save_by(t, t->failing ? runtime_now_ms(t->runtime) + SOON_MS : UINT64_MAX);
+    save_by(t, t->failing ? runtime_now_ms(t->runtime) + RETRY_MS : UINT64_MAX);
     for (size_t i = 0; i < t->written.count && !t->failing; i++)
         peers_record_saved(t->peers, t->written.rows[i].id, &t->written.rows[i].record);
 }

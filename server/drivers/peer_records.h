@@ -3,8 +3,8 @@
  * Format 1 is a sequence of 8-byte big-endian numbers: the format; for each peer its ID, the stored term and index, the
  * voted term and the flags; and a CRC-32C of all that. Older releases ignore the file.
  *
- * A replacement is saved at once. Log positions change with every write, so they are saved once an hour, soon after a
- * peer has come or gone, and at a stop. A pool thread writes, because the disk may hang. */
+ * A replacement is saved at once. Log positions change with every write, so they are saved within ten minutes, soon
+ * after a peer has come or gone or the leader is lost, and at a stop. A pool thread writes, because the disk may hang. */
 #ifndef ORLOP_SERVER_DRIVERS_PEER_RECORDS_H
 #define ORLOP_SERVER_DRIVERS_PEER_RECORDS_H
 

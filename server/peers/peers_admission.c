@@ -107,6 +107,7 @@ static void settle(struct peer *peer)
     struct peers *p = peer->p;
     struct admission *a = &peer->admission;
     const struct admission_process before = peer->settled;
+    struct raft_status status;
 
     if (raft_of(p) == NULL)
         return;
@@ -121,8 +122,10 @@ static void settle(struct peer *peer)
             peer->copy_until_ms = 0;
     }
     admission_step(a, raft_of(p));
+    raft_status(raft_of(p), &status);
     p->o.on.record(p->o.ctx, peer->id, &a->record,
-                   peer->stats.disconnects != peer->settled_disconnects || a->current.ready != before.ready);
+                   status.leader == 0 || peer->stats.disconnects != peer->settled_disconnects ||
+                       a->current.ready != before.ready);
     peer->settled_disconnects = peer->stats.disconnects;
     if (p->any_waiting)
         runtime_wake(p->r);

@@ -1,5 +1,6 @@
 """Clones, rolled-back disks and moved members. A paused process stands for one behind a partition."""
 import shutil
+import struct
 from pathlib import Path
 
 from joining import doctor, expect_refusal, expect_whole, newcomer
@@ -23,6 +24,12 @@ def outdated_copy(cluster, member):
     for _ in range(2):
         member.put("later", "value")
     return copy
+
+
+def stored_index(member, peer_id):
+    file = Path(member.data_dir, "member/peers.stored")
+    rows = struct.iter_unpack(">5Q", file.read_bytes()[8:-8]) if file.exists() else []
+    return next((row[2] for row in rows if row[0] == peer_id), 0)
 
 
 def await_log(member, words):
@@ -78,6 +85,24 @@ def a_copy_behind_a_partition_gives_no_quorum_even_to_a_restarted_member():
         member.server.resume()
     expect_equal(copy.server.wait_exit(), 1, "the exit status of the copy")
     expect_whole(cluster)
+
+
+@test
+def a_member_that_crashes_in_a_partition_still_knows_what_the_original_had():
+    cluster = cluster_of()
+    leader, (original, other) = cluster.leader(), cluster.followers()
+    copy = outdated_copy(cluster, original)
+    member_id, index = original.id(), int(served(original.url, "maintenance/status", {})["raftIndex"]) - 1
+    for member in original, other:
+        member.server.pause()
+    until(lambda: stored_index(leader, member_id) >= index, "the position to be saved")
+    leader.kill()
+    leader.launch()
+    copy.launch()
+    await_log(leader, WAITS)
+    for member in original, other:
+        member.server.resume()
+    expect_equal(copy.server.wait_exit(), 1, "the exit status of the copy")
 
 
 @test
