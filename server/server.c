@@ -454,6 +454,18 @@ static void serve_clients(struct server *s)
     runtime_timer_set(s->prepare_timer, runtime_now_ms(s->runtime) + PREPARE_EVERY_MS);
 }
 
+/* Nobody verifies the certificate of --auto-tls. */
+static bool all_clients_verify(const struct server *s)
+{
+    for (size_t i = 0; i < s->served_count; i++) {
+        const struct server_port *port = &s->served[i].port;
+
+        if (port->use != PORT_METRICS && !port->trusted && (port->also_secure || strstr(port->url, "s://") == NULL))
+            return false;
+    }
+    return !s->config->auto_tls;
+}
+
 static const char *refuses_clients(void *ctx)
 {
     const struct server *s = ctx;
@@ -463,6 +475,8 @@ static const char *refuses_clients(void *ctx)
     for (size_t i = 0; i < s->served_count && !s->stopping; i++)
         if (listener_refuses(s->served[i].listener))
             return "the connection limit is reached, which follows from --memory-budget and the open file limit";
+    if (server_http_certificate_has_expired(s->http) && all_clients_verify(s))
+        return "the server certificate (--cert-file) has expired; renew it";
     return NULL;
 }
 
@@ -590,6 +604,7 @@ static void tables_damaged(void *ctx)
     struct server *s = ctx;
 
     s->store.booted.damaged = true;
+    s->o.snapshots->repairs++;
     ask_for_restart(s, SERVER_REOPEN);
     stop_politely(s);
 }
@@ -978,6 +993,7 @@ static void start_services(struct server *s)
     s->outcomes = (struct outcomes){
         .accounts = s->accounts, .certificates = s->certificates, .audit = s->audit, .logger = s->logger};
     s->scrub = server_scrub_new(s->runtime, s->node, &s->store, s->logger);
+    s->outcomes.repairs = s->o.snapshots->repairs;
     server_http_attach_health(s->http, &s->outcomes, server_scrub_status(s->scrub));
     server_http_attach_peers(s->http, transport);
     s->counting = server_usage_start(

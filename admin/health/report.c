@@ -28,7 +28,7 @@ static const struct field report_fields[] = {
     R(quota_left_s), R(disk_left_s), R(has_proofs), R(compacts_at_quota), R(prefix_quota_percent),
     R(has_uncounted_prefixes),
     R(expiring_clients), R(expiring_client_left_s), R(connections), R(connections_percent),
-    R(advertises_foreign_address), R(tables_verified_age_s), R(tables_damaged),
+    R(advertises_foreign_address), R(tables_verified_age_s), R(tables_damaged), R(repairs),
     R(client_crl.count), R(client_crl.hash), R(peer_crl.count), R(peer_crl.hash), R(delays.count), R(delays.age_s),
     R(refusals.count), R(refusals.age_s), R(lost_audit_lines.count), R(lost_audit_lines.age_s),
 };

@@ -27,6 +27,8 @@ RULE(connections_high, WARN, OTHER, "At the limit, new clients wait. Raise --mem
      "its log says, or find the client with so many: orlopctl top --by client.");
 RULE(tables_damaged, BAD, OTHER, "No other member has a copy, and a read of that block may stop the member. Check the "
      "disk, and restore a backup.");
+RULE(tables_repaired, NOTE, OTHER, "Its disk may be failing: check it, and read the kernel log. A restart of the member "
+     "clears this note.");
 RULE(tables_unverified, WARN, OTHER, "Corruption of rarely read data would go unnoticed. Read its log.");
 RULE(prefixes_uncounted, WARN, OTHER, "orlopctl quota list names the rule. Replace it by one that matches fewer prefixes.");
 RULE(files_high, WARN, OTHER, "Raise LimitNOFILE in its systemd unit, or find the client with so many connections.");
@@ -128,6 +130,8 @@ static bool expires_soon(const struct report *r, enum report_certificate which)
 /* A member that was switched off for weeks gets a day for its pass. */
 static void check_tables(const struct verdict_member *m, const struct report *r, struct verdict *v)
 {
+    if (r->repairs > 0)
+        verdict_addf(v, tables_repaired_rule, m, "it has replaced a corrupt database %" PRId64 " time(s)", r->repairs);
     if (r->tables_damaged == 1)
         verdict_addf(v, tables_damaged_rule, m, "a table file is damaged: %s", r->tables_problem);
     else if (r->tables_problem[0] != '\0')

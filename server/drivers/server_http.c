@@ -694,6 +694,14 @@ void server_http_sample(struct server_http *h)
     server_dashboard_sample(h->dashboard, &f);
 }
 
+bool server_http_certificate_has_expired(struct server_http *h)
+{
+    const struct trust_period *period = &h->outlook.periods[REPORT_SERVER_CERTIFICATE];
+
+    outlook_read_certificates(&h->outlook);
+    return period->until != 0 && period->until < clock_unix_s();
+}
+
 bool server_http_peer_page(void *ctx, enum route_id route, struct buf *out)
 {
     struct server_http *h = ctx;

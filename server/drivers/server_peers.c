@@ -787,12 +787,10 @@ static void exit_as_copy(void *ctx)
     char error[512];
 
     snprintf(error, sizeof error,
-             "this data directory is a copy: a member named %.64s is already running, or was at an earlier start (peer "
-             "URL %.100s). To add this host, delete the directory, and join under a new name. To move the member here, "
+             "this data directory is a copy: a member named %.64s is already running, or was at an earlier start. "
+             "To add this host, delete the directory, and join under a new name. To move the member here, "
              "stop the original, and run `orlopctl member update %llx --peer-urls=URL` with this host's URL",
-             row != NULL ? row->name : "like this one",
-             row != NULL && row->peer_url_count > 0 ? row->peer_urls[0] : "unknown",
-             (unsigned long long)p->store->booted.member_id);
+             row != NULL ? row->name : "like this one", (unsigned long long)p->store->booted.member_id);
     p->refused(p->ctx, error);
 }
 

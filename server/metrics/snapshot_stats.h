@@ -22,6 +22,7 @@ struct snapshot_stats {
         uint64_t inflight, successes, failures;
         struct histogram seconds; /* of those that arrived */
     } peers[SNAPSHOT_WAYS][SNAPSHOT_PEERS_MAX];
+    int64_t repairs; /* how often the running member has discarded a corrupt database */
 };
 
 /* One snapshot on its way. Embed, zeroed; the stats stay borrowed until it has ended. */

@@ -45,6 +45,22 @@ def expiring_peer_certificates_are_named_until_they_are_renewed():
 
 
 @test
+def a_member_is_not_ready_while_its_server_certificate_is_expired():
+    authority, probes = Authority(), f"http://127.0.0.1:{free_port()}"
+    expired, renewed = authority.issue(age_days=400), authority.issue()
+    member = Member(f"--cert-file={expired.cert}", f"--key-file={expired.key}", f"--listen-metrics-urls={probes}")
+    member.url = member.url.replace("http:", "https:")
+    member.launch()
+    member.server.wait_log("serving client traffic securely")
+    until(lambda: "(--cert-file) has expired" in get_text(f"{probes}/readyz"), "/readyz to fail")
+    done = member.attempt("doctor", f"--cacert={authority.cert}", "--dial-timeout=3s", "--command-timeout=3s")
+    has(done.stdout + done.stderr, "Renew its --cert-file")
+    shutil.copy(renewed.cert, expired.cert)
+    shutil.copy(renewed.key, expired.key)
+    until(lambda: get_text(f"{probes}/readyz") == "ok\n", "the member to be ready again")
+
+
+@test
 def an_expired_ca_is_no_finding_beside_its_successor():
     old, new, clock = Authority(days=1), Authority(), Clock(2 * 86400)
     bundle = Path(folder(), "bundle.pem")

@@ -2,7 +2,7 @@
 from pathlib import Path
 
 from disks import SLOW_DISK, disk_with_a_switch
-from testlib import Cluster, Member, expect, expect_equal, get_text, test, until
+from testlib import Cluster, Member, expect, expect_equal, get_text, post, test, until
 
 READ_ONLY_DISK = """
 #include <errno.h>
@@ -48,6 +48,22 @@ def doctor_writes_to_a_slow_disk_and_remembers_its_timeouts():
     Path(switch).unlink()
     report = member.attempt("doctor").stdout
     expect("problem  m0: stalls in which requests timed out" in report and "problem  m0: p99 WAL fsync latency" in report, report)
+
+
+@test
+def doctor_remembers_repeated_losses_of_quorum_but_not_one():
+    cluster = Cluster("--election-timeout=500").start()
+    member, *others = cluster
+    for outage in range(3):
+        for other in others:
+            other.server.pause()
+        expect("code" in post(member.url, "kv/put", {"key": "aw=="}), "a write without a quorum")
+        for other in others:
+            other.server.resume()
+        until(lambda: member.attempt("put", "k", "v").returncode == 0, "a write")
+        if outage == 0:
+            expect("stalls" not in (report := member.attempt("doctor").stdout), report)
+    until(lambda: "m0: stalls in which requests timed out" in member.attempt("doctor").stdout, "doctor to report them")
 
 
 @test

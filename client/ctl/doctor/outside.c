@@ -21,6 +21,8 @@ const char *doctor_access_advice(const char *why)
         {"etcdserver: invalid auth token", credentials},
         {"etcdserver: rpc not supported for learner",
          "A learner accepts no login. Use root's certificate, or promote it."},
+        {"handshake: certificate has expired",
+         "Renew its --cert-file, or the CA if that has expired. If both are valid, check the clock of this host."},
         {"certificate", tls},
         {"TLS", tls},
         {" mismatch", tls},

@@ -98,8 +98,8 @@ static const char *ranking_refusal(struct ctl *c, const struct survey *s)
     case RANKING_QUORUM_RUNS:
         return ctl_text(c,
                         "%zu of %zu voters run, which is a quorum, but they have no leader. Their logs say why: fix "
-                        "the network or the certificates between them. To recover anyway, stop all but the best "
-                        "survivor",
+                        "the network or the certificates between them, or start the other voters if a disk was rolled "
+                        "back. To recover anyway, stop all but the best survivor",
                         r->running_voters, r->voters);
     case RANKING_NO_DATA:
         return "no running member has usable data. If one runs, check that --peer-urls names its peer port, usually "

@@ -33,6 +33,7 @@ void outcomes_report(struct outcomes *o, uint64_t now_ms, bool names_clients, st
     update(o, now_ms);
     out->refusals = recent_report(&o->refusals.recent, now_ms);
     out->lost_audit_lines = recent_report(&o->lost_audit_lines.recent, now_ms);
+    out->repairs = o->repairs;
     out->connections = (int64_t)o->load.connections;
     out->connections_percent = o->load.percent;
     out->expiring_clients = o->expiring.count;

@@ -18,6 +18,7 @@ struct outcomes { /* set the first four, which are borrowed, and zero the rest *
         uint64_t total;
         struct recent recent;
     } refusals, lost_audit_lines;
+    int64_t repairs; /* of a corrupt database, since the process started */
     struct expiring_clients expiring;
     struct listener_load load;
     struct log_limit load_log;

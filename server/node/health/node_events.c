@@ -3,6 +3,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "server/node/health/node_proofs.h"
 #include "server/node/node_private.h"
 
 enum {
@@ -185,6 +186,7 @@ void node_log_pause(struct node *n, uint64_t now_ms, uint64_t paused_ms)
 
     if (n->life != LIFE_READY || paused_ms < n->o.raft.election_ms / 2)
         return;
+    node_proofs_note_pause(n, now_ms, paused_ms);
     log_warn_limited(
         n->o.logger, &events_of(n)->pause_log, now_ms,
         sends_heartbeats

@@ -13,6 +13,7 @@ enum {
     REMOTE_EVERY_MS = 9500, /* for those that send messages */
     RETRY_MS = 500,
     AGAIN_MS = 200,
+    LONG_PAUSE_MS = 5000,         /* etcdctl's default deadline */
     SLACK_MS = 1100,              /* another part's timer fires within it, which saves an idle member a wakeup */
     LINK_TIMEOUT_EXTRA_MS = 2000, /* beyond an election timeout; a dial may take half of it */
     LARGE_BYTES = 10000,          /* more than a jumbo frame */
@@ -207,14 +208,24 @@ struct report_proof node_own_proof(const struct node *n, enum report_own_proof w
                     which == REPORT_WRITES ? what_writes_await(n) : status_text(STATUS_TIMEOUT));
 }
 
-/* A wait for an election, or for this member to catch up after its start, says nothing about its service now. */
+/* A wait for an ordinary election, or for this member to catch up after its start, says nothing about its service now.
+ * A longer time without a leader counts once. */
 void node_proofs_note_wait(struct node *n, uint64_t arrived_ms)
 {
     struct recent *delays = &proofs_of(n)->delays;
 
-    if (n->now_ms >= arrived_ms + VERDICT_SLOW_MS && n->life == LIFE_READY && n->status.leader != 0 &&
-        arrived_ms >= max_u64(n->leader_since_ms, delays->last_ms))
+    if (n->now_ms < arrived_ms + VERDICT_SLOW_MS || n->life != LIFE_READY)
+        return;
+    if (n->status.leader != 0 && arrived_ms >= max_u64(n->leader_since_ms, delays->last_ms))
         recent_add(delays, n->now_ms, 1);
+    else if (n->status.leader == 0 && n->now_ms >= n->leader_lost_ms + 2 * (uint64_t)n->o.raft.election_ms)
+        recent_add(delays, n->now_ms, delays->last_ms <= n->leader_lost_ms);
+}
+
+void node_proofs_note_pause(struct node *n, uint64_t now_ms, uint64_t paused_ms)
+{
+    if (paused_ms >= LONG_PAUSE_MS)
+        recent_add(&proofs_of(n)->delays, now_ms, 1);
 }
 
 struct report_recent node_delays(const struct node *n)

@@ -20,6 +20,8 @@ struct report_proof node_link_proof(const struct node *n, uint64_t member, enum 
 const char *node_disk_problem(const struct node *n); /* why the last attempt could not write; NULL: it could */
 /* Stalls in which requests waited for seconds under one leader. Requests that waited together count once. */
 struct report_recent node_delays(const struct node *n);
+/* Requests wait unread while the process is paused, so a long pause is a delay too. */
+void node_proofs_note_pause(struct node *n, uint64_t now_ms, uint64_t paused_ms);
 /* Repeats all proofs now, with a synced write, for a caller that wants them fresh; at most five times a second. */
 void node_prove_again(struct node *n);
 

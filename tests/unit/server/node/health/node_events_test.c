@@ -2,6 +2,7 @@
 #include <criterion/criterion.h>
 
 #include "server/apply/conf_change.h"
+#include "server/node/health/node_proofs.h"
 #include "tests/unit/support/leak_check.h"
 #include "tests/unit/support/node_rig.h"
 
@@ -127,6 +128,17 @@ Test(node_events, long_pauses_are_logged_at_a_limited_rate)
     for (uint64_t s = 0; s < 60; s++)
         node_log_pause(g->n, g->n->now_ms + 1000 * s, 800);
     EXPECT_LOGGED(g, "short of CPU exceeded-duration=800ms", 2);
+    rig_free(g);
+}
+
+Test(node_events, only_a_pause_that_outlasts_a_deadline_counts_as_a_delay)
+{
+    struct rig *g = rig_new(1);
+
+    rig_pass(g, 1000);
+    node_log_pause(g->n, g->n->now_ms, 3000);
+    node_log_pause(g->n, g->n->now_ms, 8000);
+    cr_expect_eq(node_delays(g->n).count, 1);
     rig_free(g);
 }
 
