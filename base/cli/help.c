@@ -53,6 +53,8 @@ static void print_commands(const char *group)
 
         if (whole ? command_is_group(c) : !command_is_of(c, group) || is_of_every_program(c))
             continue;
+        if (*group == '\0' && command_is_for_host(c))
+            continue;
         snprintf(usage, sizeof usage, "%s %s", c->name, whole ? c->arguments : "");
         printf("  %-*s %s\n", whole ? WHOLE_WIDTH : NAME_WIDTH, usage + (*group == '\0' ? 0 : strlen(group) + 1),
                c->help);
@@ -88,9 +90,12 @@ err_t help_of(char **words, size_t count, char *why, size_t why_size)
     printf("%s: %s\nUsage: %s [FLAGS] COMMAND [ARGUMENTS]\n", program.name, program.purpose, program.name);
     if (program.lists_all) /* a program with groups needs the whole screen for them */
         puts(program.about);
+    for (const char *const *name = program.for_host; name != NULL && *name != NULL; name++)
+        printf("%s%s%s", name == program.for_host ? "  " : ", ", *name,
+               name[1] == NULL ? ": set up and manage servers\n" : "");
     print_commands("");
-    puts(program.lists_all ? "" : "  version, options, completion, manual, help: about this program");
-    printf("Help for a command: %s COMMAND --help. Global flags: %s options\n", program.name, program.name);
+    printf("%sHelp for a command: %s COMMAND --help. Global flags: %s options%s\n", program.lists_all ? "\n" : "",
+           program.name, program.name, program.lists_all ? "" : ". Also: version, completion, manual, help");
     return OK;
 }
 

@@ -26,6 +26,14 @@ bool command_is_of(const struct command *command, const char *group)
     return strncmp(command->name, group, len) == 0 && command->name[len] == ' ';
 }
 
+bool command_is_for_host(const struct command *command)
+{
+    for (const char *const *name = program.for_host; name != NULL && *name != NULL; name++)
+        if (strcmp(command->name, *name) == 0 || command_is_of(command, *name))
+            return true;
+    return false;
+}
+
 bool command_is_group(const struct command *command)
 {
     return command[1].name != NULL && command_is_of(&command[1], command->name);

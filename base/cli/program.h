@@ -67,6 +67,8 @@ extern struct program {
     const char *const *etcds;
     /* what people look for here and another program has: "orloputl import"; ends with NULL, or is */
     const char *const *elsewhere;
+    const char *const
+        *for_host;      /* commands that manage this server, and share one line of the help; ends with NULL, or is */
     bool offers;        /* `NAME --offer LINE` prints what may stand at its end */
     bool lists_all;     /* in its help; otherwise groups stand for their commands */
     const char *manual; /* the end of the manual page, as man reads it */
@@ -78,6 +80,7 @@ const struct command *program_command(const char *name); /* NULL: there is none 
 /* "lease grant" is of "lease", and "lease" and "get" are of "". */
 bool command_is_of(const struct command *command, const char *group);
 bool command_is_group(const struct command *command);
+bool command_is_for_host(const struct command *command); /* it, or its group, is in program.for_host */
 const char *command_word(const struct command *command); /* "grant" */
 
 /* Does what every program can: explain itself (--help, help, options, manual, version), and

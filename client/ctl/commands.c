@@ -590,6 +590,9 @@ static const char *const of_files[] = {"orloputl snapshot restore",
                                        "orloputl backup",
                                        NULL};
 
+static const char *const for_host[] = {"init",     "join",          "leave",     "token",       "cert",
+                                       "settings", "recovery-file", "dashboard", "k3s-prepare", NULL};
+
 struct program program = {
     .name = "orlopctl",
     .purpose = "command-line client for orlop and etcd",
@@ -598,6 +601,7 @@ struct program program = {
     .flags = global_flags,
     .etcds = etcdctls,
     .elsewhere = of_files,
+    .for_host = for_host,
     .environment = {"ORLOPCTL_", "ETCDCTL_"},
     .offers = true,
     .manual = ".SH ENVIRONMENT\nEvery global flag can also be set by a variable, for example \\-\\-write\\-out by\n"

@@ -95,17 +95,6 @@ void ctl_end(struct ctl *c, int code)
     exit(code);
 }
 
-static bool takes_endpoints(const struct command *command)
-{
-    static const char *const others[] = {"cluster", "init",     "join",          "leave",     "token",
-                                         "cert",    "settings", "recovery-file", "dashboard", "k3s-prepare"};
-
-    for (size_t i = 0; i < ARRAY_LEN(others); i++)
-        if (command_is_of(command, others[i]) || strcmp(command->name, others[i]) == 0)
-            return false;
-    return true;
-}
-
 int main(int argc, char **argv)
 {
     struct ctl c = {.signal_fd = -1, .at_terminal = isatty(STDOUT_FILENO)};
@@ -131,7 +120,7 @@ int main(int argc, char **argv)
     if (err == ERR_NOT_FOUND) {
         c.format = read_format(&c);
         c.hex = line_has(&c.line, "hex");
-        if (takes_endpoints(c.line.command))
+        if (!command_is_of(c.line.command, "cluster") && !command_is_for_host(c.line.command))
             clusters_apply(&c);
         c.line.command->run.ctl(&c);
     } else if (err != OK) {
