@@ -8,17 +8,31 @@
 
 #include "base/bytes.h"
 
-#define REASON_LIST(X)                                                                                                 \
-    X(COMPACTED)                                                                                                       \
-    X(FUTURE_REVISION)                                                                                                 \
-    X(STORE_REPLACED)                                                                                                  \
-    X(LEASE_NOT_FOUND)                                                                                                 \
-    X(DATABASE_FULL)                                                                                                   \
-    X(PREFIX_FULL)                                                                                                     \
-    X(DISK_FULL)                                                                                                       \
-    X(REQUEST_TOO_LARGE) X(WRITE_TOO_LARGE) X(RESPONSE_TOO_LARGE) X(RESPONSE_DROPPED) X(MEMORY_LIMIT)                  \
-        X(TOO_MANY_REQUESTS) X(NO_LEADER) X(LEARNER) X(DISK_STALLED) X(CORRUPT) X(LOGIN_REQUIRED) X(LOGIN_FAILED)      \
-            X(INVALID_TOKEN) X(PERMISSION_DENIED) X(AUTH_DISABLED)
+/* clang-format off */
+#define REASON_LIST(X) \
+    X(COMPACTED) \
+    X(FUTURE_REVISION) \
+    X(STORE_REPLACED) \
+    X(LEASE_NOT_FOUND) \
+    X(DATABASE_FULL) \
+    X(PREFIX_FULL) \
+    X(DISK_FULL) \
+    X(REQUEST_TOO_LARGE) \
+    X(WRITE_TOO_LARGE) \
+    X(RESPONSE_TOO_LARGE) \
+    X(RESPONSE_DROPPED) \
+    X(MEMORY_LIMIT) \
+    X(TOO_MANY_REQUESTS) \
+    X(NO_LEADER) \
+    X(LEARNER) \
+    X(DISK_STALLED) \
+    X(CORRUPT) \
+    X(LOGIN_REQUIRED) \
+    X(LOGIN_FAILED) \
+    X(INVALID_TOKEN) \
+    X(PERMISSION_DENIED) \
+    X(AUTH_DISABLED)
+/* clang-format on */
 
 enum reason {
     REASON_NONE,
