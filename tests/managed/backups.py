@@ -1,4 +1,4 @@
-"""Shared settings, the recovery file, and the backup on each member's disk."""
+"""Shared settings, the recovery file, and the backup on each member's disk (--backup-local-dir)."""
 import json
 from pathlib import Path
 

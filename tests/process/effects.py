@@ -49,6 +49,8 @@ ELSEWHERE = {
     "compat/storage_format.py": "storage-format",
     "recovery/disk_space.py": "max-wals",
     "security/audit.py": "audit-log",
+    "managed/servers.py": "managed-dir",
+    "managed/backups.py": "backup-local-dir",
     "etcdctl/cases.go": "auth-token",
     "resources/quota.py": "auto-compaction-at-quota",
     "process/limits.py": "memory-budget-bytes",
