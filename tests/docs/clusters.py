@@ -137,6 +137,7 @@ def restore_automatically(site: Site) -> None:
 @procedure((BACKUP, "An S3 server at home"))
 def back_up_to_an_s3_server_at_home(site: Site) -> None:
     (site.dir / "bin/versitygw").symlink_to(f"{os.environ['CLIENTS']}/versitygw")
+    site.shell("touch /etc/default/orlop", "m1")  # the package has it
     site.follow(BACKUP, "An S3 server at home")
     site.shell("orlopctl put greeting hello; set -a; . /etc/default/orlop;"
                "until orloputl backup restore has-it.db --target $ETCD_BACKUP_TARGET --revision 2; do sleep 0.2; done", "m1")
