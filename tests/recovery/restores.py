@@ -109,6 +109,7 @@ def any_moment_after_kills_and_without_a_target():
 def the_next_leader_goes_on():
     target = f"file://{folder()}"
     cluster = Cluster(f"--backup-target={target}").start()
+    wait_backed_up(target, 1)  # a successor builds on a base backup only if the uploaded log has passed it
     first = cluster[0].put("leader", "first")
     wait_backed_up(target, first)
     kill_under_load(cluster.leader())
