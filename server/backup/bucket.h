@@ -3,7 +3,7 @@
  * It remembers the last listing, and applies the member's own uploads and removals to it. That answers every listing of
  * the directory until one of these holds:
  *   1. It has reached an age that grows with its length, which keeps the daily download constant.
- *   2. An object that it shows could not be read.
+ *   2. An object that it shows could not be read, while no removal was under way.
  *   3. backup_bucket_forget() was called.
  * A listing without a base backup is not reused, so the first one is always seen in the bucket itself.
  *

@@ -19,6 +19,8 @@ enum {
     COPY_RETRY_MS = 5000,
     COPY_RETRY_MS_MAX = 300000,
     CHECK_AGAIN_MS = 1000,
+    CHECK_DELAY_MS = 2000,
+    CHECK_UPLOADS = 10,
     CHECK_MS_MAX = 60000,
     CHECK_SHARE = 50,        /* checks take at most a fiftieth of the time */
     CHECK_MS_PER_NAME = 100, /* and download some 3 KB a second */
@@ -446,13 +448,16 @@ bool backup_writer_checked(struct backup_writer *w, uint64_t now_ms, err_t err, 
 {
     const uint64_t slow_ms = min_u64((now_ms - w->aside.now_ms) * CHECK_SHARE, CHECK_MS_MAX);
     const uint64_t long_ms = min_u64((c->count + c->file_count) * CHECK_MS_PER_NAME, SEGMENT_MS);
+    /* A check downloads a manifest, and a delay above the default is chosen to save requests. */
+    const uint64_t billed_ms =
+        BACKUP_CHECK_EVERY_MS + (max_u64(w->delay_ms, CHECK_DELAY_MS) - CHECK_DELAY_MS) * CHECK_UPLOADS;
     struct backup_end end = {0};
     bool was_lost = w->found == LOST;
     int64_t end_ms;
 
     if (w->phase != WRITES || w->aside.writer != w->object.writer)
         return false;
-    w->check_ms = now_ms + max_u64(max_u64(slow_ms, long_ms), max_u64(BACKUP_CHECK_EVERY_MS, w->delay_ms * 5 / 2));
+    w->check_ms = now_ms + max_u64(max_u64(slow_ms, long_ms), billed_ms);
     if (err == OK)
         end = backup_stored_find_end(&w->put, c, w->object.cluster, w->object.writer);
     if (err == OK && w->put.cut.writer != 0 && w->put.cut.first < w->object.first)

@@ -27,10 +27,10 @@ struct backup_bucket {
     uint64_t age_ms_max, started_ms;
     struct logger *logger;
     char prefix[18];
-    pthread_mutex_t lock;   /* guards the rest */
-    struct u64_map entries; /* by the hash of the name */
-    uint64_t events;        /* counts the ends of uploads and removals, and the starts of listings */
-    unsigned listings;      /* that are running */
+    pthread_mutex_t lock;        /* guards the rest */
+    struct u64_map entries;      /* by the hash of the name */
+    uint64_t events;             /* counts the ends of uploads and removals, and the starts of listings */
+    unsigned listings, removals; /* that are running */
     uint64_t valid_until_ms, denied_until_ms;
 };
 
@@ -121,7 +121,8 @@ static err_t bucket_get(struct backup_target *target, const char *name, err_t (*
     const err_t err = t->behind->ops->get(t->behind, name, take, ctx);
 
     pthread_mutex_lock(&t->bucket->lock);
-    if (err == ERR_NOT_FOUND && find(t->bucket, name) != NULL)
+    /* A check often reads a log part just as the writer removes it. */
+    if (err == ERR_NOT_FOUND && t->bucket->removals == 0 && find(t->bucket, name) != NULL)
         t->bucket->valid_until_ms = 0;
     pthread_mutex_unlock(&t->bucket->lock);
     return pass_on(t, err);
@@ -133,9 +134,11 @@ static err_t try_removal(struct target_bucket *t, const char *name)
     struct backup_bucket *b = t->bucket;
     err_t err;
 
+    b->removals++;
     pthread_mutex_unlock(&b->lock);
     err = t->behind->ops->remove(t->behind, name);
     pthread_mutex_lock(&b->lock);
+    b->removals--;
     if (err != ERR_DENIED)
         return err;
     if (b->denied_until_ms == 0)
