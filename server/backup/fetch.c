@@ -22,7 +22,7 @@ static bool spans(const struct backup_object *o, const struct backup_object *log
 static err_t find_merged(struct backup_target *t, const struct backup_object *log, struct backup_object *out)
 {
     struct backup_catalog c;
-    err_t err = backup_catalog_read_writer(t, log->cluster, log->writer, &c);
+    err_t err = backup_catalog_read(t, log->cluster, &c); /* a member has this listing cached */
 
     if (err != OK)
         return err;
