@@ -203,6 +203,7 @@ static uint64_t newest_copy(struct backup_writer *w, const struct backup_catalog
     backup_history_find(c, tip->cluster, tip->writer, &h);
     if (w->known.writer == 0 && w->mine != 0 && backup_history_reach(&h, &mine) != 0)
         w->known = *tip;
+    h.writers[0].last = tip->last; /* a base backup ahead of the uploaded log is not in a successor's history */
     newest = backup_history_copy(&h, c, tip->cluster);
     backup_history_deinit(&h);
     return newest == NULL ? 0 : newest->unix_ms;

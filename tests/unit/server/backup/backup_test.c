@@ -473,6 +473,26 @@ Test(backup, the_next_leader_goes_on_with_the_same_history)
     memory_close(&t->base);
 }
 
+Test(backup, a_base_backup_ahead_of_the_log_is_replaced_without_a_report_of_loss)
+{
+    struct memory_target *t = memory_target_new();
+    struct leader *a = leader_new(t, 1), *b = leader_new(t, 1);
+
+    a->copies_fail = true;
+    lead_for(a, 10000);
+    a->applied += 3;
+    put_copy(a, (const uint8_t[]){1}, 1);
+    b->now_ms = a->now_ms;
+    b->applied = a->applied;
+    lead_for(b, 10000);
+    expect_whole(b, 3000);
+    cr_expect_eq(b->copies, 1);
+    cr_expect_eq(b->losses, 0);
+    leader_free(a);
+    leader_free(b);
+    memory_close(&t->base);
+}
+
 Test(backup, another_cluster_with_the_same_ids_begins_a_history_of_its_own)
 {
     struct memory_target *t = memory_target_new();
