@@ -2,18 +2,28 @@ package main
 
 import (
 	"bytes"
+	"debug/elf"
 	"fmt"
 	"net"
-	"os"
 	"path/filepath"
 	"time"
 
 	"orlop/testlib"
 )
 
+// constants returns the program's string literals. Its debug information also names the empty stubs.
+func constants(path string) ([]byte, error) {
+	file, err := elf.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { _ = file.Close() }()
+	return file.Section(".rodata").Data()
+}
+
 // noFailpoints: what people use has neither the points of base/failpoint.h nor their port.
 func noFailpoints(s *setup) error {
-	program, err := os.ReadFile(s.program)
+	program, err := constants(s.program)
 	if err != nil {
 		return err
 	}
