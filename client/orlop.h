@@ -527,7 +527,7 @@ enum orlop_number {
     ORLOP_COMPACT_REVISION, /* watch */
     ORLOP_DB_BYTES,
     ORLOP_DB_BYTES_IN_USE,
-    ORLOP_LEADER_ID,       /* status; any response of etcd 3.8, or with the gate ResponseHeadersV38 */
+    ORLOP_LEADER_ID,       /* status; any response if embedded, from etcd 3.8, or with ResponseHeadersV38 */
     ORLOP_RAFT_INDEX,      /* status */
     ORLOP_REMAINING_BYTES, /* snapshot */
     ORLOP_AUTH_ENABLED,

@@ -71,6 +71,8 @@ static bool load_config(struct orlop_server *s, const char *const *flags)
                       "an embedded server cannot lock the memory of its host program; call mlockall() in the program");
     if (!config_given(s->config, "auto-compaction-at-quota"))
         s->config->auto_compaction_at_quota = true;
+    if (!config_gate_given(s->config, GATE_RESPONSE_HEADERS_V38)) /* orlop.h promises ORLOP_LEADER_ID */
+        s->config->gates[GATE_RESPONSE_HEADERS_V38] = true;
     return config_close_listeners(s->config, s->why, sizeof s->why) == OK;
 }
 

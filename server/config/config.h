@@ -196,6 +196,7 @@ bool config_lists_member(const struct config *c, const char *name); /* in --init
 /* Every peer listener demands a certificate of a trusted CA. */
 bool config_authenticates_peers(const struct config *c);
 
+bool config_gate_given(const struct config *c, enum config_gate gate); /* by its name or its group */
 const char *config_gate_name(enum config_gate gate);
 const char *config_gate_stage(enum config_gate gate); /* "ALPHA" or "BETA" */
 const char *config_gate_why(enum config_gate gate);   /* it changes nothing here, or NULL */

@@ -83,8 +83,6 @@ void config_old_warn(struct config *c, const struct config_old *old, const char 
 
 /* --- values (config_value.c) --- */
 
-bool config_gate_given(const struct config *c, enum config_gate gate);
-
 /* Stores `text` as the flag's value. On failure returns why, in Go's words; the config is
  * unchanged. NULL: good. */
 const char *config_value_set(struct config *c, const struct config_flag *f, const char *text);

@@ -325,6 +325,7 @@ Test(embedded, a_get_is_answered_as_by_the_handlers)
         struct orlop_bytes a = orlop_message(got), b = orlop_message(raw);
 
         cr_expect(a.len == b.len && a.len > 0 && memcmp(a.data, b.data, a.len) == 0, "case %zu", i);
+        cr_expect_eq(orlop_number(got, ORLOP_LEADER_ID), orlop_number(got, ORLOP_MEMBER_ID), "case %zu", i);
         orlop_reply_free(got);
         orlop_reply_free(raw);
     }
