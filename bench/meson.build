@@ -9,7 +9,7 @@ client_bench = executable('client_bench', 'client_bench.c', 'latency.c', include
 # A member inside the process, beside etcd's (tests/tools/clients/embed_bench).
 embed_bench = executable('embed_bench', 'embed_bench.c', 'latency.c', dependencies: [base_dep, liborlop_dep])
 shared_bench = executable('shared_bench', 'shared_bench.c', 'latency.c',
-    dependencies: [base_dep, liborlop_dep, dependency('sqlite3', include_type: 'system')])
+    dependencies: [base_dep, liborlop_dep, thread_dep, dependency('sqlite3', include_type: 'system')])
 
 # Files for the measurements of orloputl.
 snapshot_file = executable('snapshot_file', 'snapshot_file.c', dependencies: etcd_dep)
