@@ -6,9 +6,9 @@ liborlop_parts_dep = declare_dependency(link_with: liborlop_parts, dependencies:
 
 # The member inside a process, which embedded/load.c opens: beside liborlop.so, so that it is found before it is installed, too.
 liborlop_server = shared_library('orlop-server', 'embedded/client.c', 'embedded/endpoint.c', 'embedded/server.c', 'embedded/shared.c', 'embedded/sharing.c',
-    'mem_caller.c',
-    dependencies: [start_dep, proto_dep, thread_dep], version: meson.project_version(), soversion: '0', gnu_symbol_visibility: 'hidden',
-    link_args: ['-Wl,--version-script=' + meson.current_source_dir() / 'orlop.map', '-Wl,--gc-sections'],
+    'embedded/member_main.c', 'embedded/member_process.c', 'mem_caller.c',
+    dependencies: [start_dep, proto_dep, thread_dep, dl_dep], version: meson.project_version(), soversion: '0', gnu_symbol_visibility: 'hidden',
+    link_args: ['-Wl,--version-script=' + meson.current_source_dir() / 'orlop.map', '-Wl,--gc-sections', '-Wl,--entry=member_main'],
     link_depends: 'orlop.map', install: true)
 
 # Never unloaded: a thread that looks a name up may outlive whoever opened it.

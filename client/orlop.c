@@ -6,6 +6,7 @@
  * that waits, but for ever, and it alone calls functions of the user, without the lock. While
  * others call all the time it leaves the turn to them, and looks again after QUIET_MS. */
 #include <stdlib.h>
+#include <sys/eventfd.h>
 #include <time.h>
 
 #include "base/mem.h"
@@ -60,6 +61,8 @@ static bool has_callback(const struct orlop_stream *s)
 
 void handle_wake_sleepers(struct orlop_client *c, struct orlop_stream *s)
 {
+    if (s != NULL && s->event_fd >= 0)
+        eventfd_write(s->event_fd, 1);
     if (s != NULL && s->changed != NULL && list_empty(&s->owed)) {
         list_add_tail(&c->owed, &s->owed);
         if (c->stepping)
@@ -549,6 +552,22 @@ void orlop_notify(struct orlop_stream *s, void (*changed)(void *ctx), void *ctx)
         need_thread(c);
     }
     pthread_mutex_unlock(&c->lock);
+}
+
+int orlop_stream_fd(struct orlop_stream *s)
+{
+    struct orlop_client *c = s->client;
+    int fd;
+
+    if (handle_is_inherited(c))
+        return -1;
+    handle_lock(c);
+    if (s->event_fd < 0)
+        s->event_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
+    fd = s->event_fd;
+    need_thread(c);
+    pthread_mutex_unlock(&c->lock);
+    return fd;
 }
 
 static void cancel(struct orlop_stream *s)

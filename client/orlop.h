@@ -48,7 +48,7 @@
  *
  * fork(). In the child, a request on an inherited handle fails with ORLOP_FAILED_PRECONDITION, and
  * closing one does nothing: the parent keeps its connections, leases and locks. The child can
- * connect again. If the parent has started a server, the child cannot start one (but see `shared`),
+ * connect again. If the parent has started a server, the child can open only `shared` stores,
  * and its exit() skips the exit handlers that were registered before that server.
  *
  * The library installs no signal handler and does not write to stdout or stderr; its sockets do not
@@ -457,6 +457,9 @@ ORLOP_API bool orlop_wait_ready(struct orlop_stream *s, int64_t timeout_ms);
  * callback whenever orlop_read(), orlop_wait_ready() or orlop_view() may have a new result. Ask them
  * with a timeout of 0, also once after this call. */
 ORLOP_API void orlop_notify(struct orlop_stream *s, void (*changed)(void *ctx), void *ctx);
+/* The same for an event loop: an eventfd that becomes readable at those times. Read its 8 bytes
+ * before asking. orlop_close() closes it. -1: none can be opened. */
+ORLOP_API int orlop_stream_fd(struct orlop_stream *s);
 /* Backpressure for a stream with `each`: the callback is not called while the stream is paused. */
 ORLOP_API void orlop_pause(struct orlop_stream *s, bool paused);
 /* Requests a progress notification for a watch: a response without events. ORLOP_PROGRESS is not
@@ -606,10 +609,15 @@ struct orlop_server_options {
      * fails with ORLOP_UNAVAILABLE, and is not sent again.
      *
      * The start fails if a process has the store open with other options or flags, apart from those
-     * of the log. A process whose member had a fatal error does not take over again. Nor does the
-     * child of a fork() after a server was started, which can only join a running store. Requests
+     * of the log. A process whose member had a fatal error does not take over again. Requests
      * fail while no process can run the member. exit() on the main thread stops the member before
-     * any exit handler runs; before an exit() on another thread, stop the server. */
+     * any exit handler runs; before an exit() on another thread, stop the server.
+     *
+     * A process runs the member in a child process, `orlop-member`, if it was forked after a server
+     * was started, if it is root in another user's directory, or if its umask would hide files from
+     * the directory's group. That child ends with the server or the process, and does not use
+     * `allocator`. A statically linked server has no such child: after fork() it can only join a
+     * running store, and to share one with a group it needs a umask of 022 or 002. */
     bool shared;
 };
 #define ORLOP_SERVER_OPTIONS .struct_size = sizeof(struct orlop_server_options)

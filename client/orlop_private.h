@@ -277,6 +277,7 @@ struct orlop_stream {
     void (*sink)(void *ctx, struct orlop_stream *s, struct orlop_reply *reply);
     void (*changed)(void *ctx); /* of orlop_notify(), which is called as `each` is */
     void *ctx;
+    int event_fd;     /* of orlop_stream_fd(); -1: none */
     struct list owed; /* in the client's `owed`: `each` or `changed` is to be called */
     bool paused;      /* by orlop_pause() */
     bool calling;     /* `each` runs */

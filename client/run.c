@@ -8,6 +8,8 @@
  * it only reads. Without a deadline every member is tried once, with one until the time is out.
  * What is no member and says something else than "unavailable" will say it again: there, too, every
  * one is tried once. */
+#include <unistd.h>
+
 #include "base/mem.h"
 #include "client/orlop_private.h"
 #include "proto/reason.h"
@@ -424,6 +426,7 @@ struct orlop_stream *run_new(struct orlop_request *r, const struct runner *runne
     s->request = r;
     s->runner = runner;
     s->state = s + 1;
+    s->event_fd = -1;
     list_init(&s->answers);
     list_init(&s->owed);
     list_init(&s->waits_for_token);
@@ -549,6 +552,8 @@ void run_stop(struct orlop_stream *s)
     list_remove(&s->owed);
     list_remove(&s->link);
     orlop_request_free(s->request);
+    if (s->event_fd >= 0)
+        close(s->event_fd);
     mem_free(s);
 }
 

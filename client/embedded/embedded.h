@@ -9,6 +9,13 @@
 
 #include "client/transport_private.h"
 
+/* How an attempt to run the member of a shared store has ended. */
+enum ownership_end {
+    OWNERSHIP_REFUSED, /* it could not start */
+    OWNERSHIP_YIELDED, /* any process may run it next */
+    OWNERSHIP_OVER,    /* stopped, or a fatal error */
+};
+
 /* What liborlop.so gives. */
 struct embedded_host {
     struct orlop_client *(*handle_over)(struct transport *t, const struct orlop_options *o);
@@ -20,19 +27,20 @@ struct embedded_host {
     void (*handle_orphan)(struct orlop_client *c);
     err_t (*thread_start)(pthread_t *thread, void *(*run)(void *), void *arg); /* without signals */
     void (*engine_started)(void);                                              /* a member has opened its database */
+    /* Set only by member_main.c, whose process makes one attempt. It does not return. */
+    void (*owned_once)(enum ownership_end end, const char *why);
 };
 
 /* Every server begins with this. */
 struct embedded_head {
     const struct embedded *library;
     unsigned forks;             /* forks_count() when it was started */
-    bool lacks_engine;          /* the parent process has started it, so this one can only join a shared store */
+    bool lacks_engine;          /* the parent process has started it, so this one cannot run a member */
     struct embedded_head *next; /* exit_guard.c */
 };
 #define EMBEDDED_AFTER_FORK                                                                                            \
     "cannot start a server after fork(): the parent process has already started one, and closing it does not help; "   \
-    "fork before the first server starts (in gunicorn, remove --preload or open the store only in workers), "          \
-    "or exec a new program"
+    "open the store with the option `shared` and liborlop.so, or fork before the first server starts"
 
 /* What liborlop-server.so gives. */
 struct embedded {

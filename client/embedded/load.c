@@ -40,8 +40,8 @@ static void engine_started(void)
         atomic_store(&guarded, true);
 }
 
-static const struct embedded_host host = {handle_over,  handle_over_socket, handle_enter, handle_leave,  handle_ref,
-                                          handle_unref, handle_orphan,      thread_start, engine_started};
+static const struct embedded_host host = {handle_over,  handle_over_socket, handle_enter, handle_leave,   handle_ref,
+                                          handle_unref, handle_orphan,      thread_start, engine_started, NULL};
 
 /* A process that shares a store counts as the engine's owner at once, because it may take over at any time. */
 static struct orlop_server *start(const struct embedded *embedded, const struct orlop_server_options *o, char *why,

@@ -18,15 +18,13 @@
 #include "base/os/thread.h"
 #include "base/version.h"
 #include "client/embedded/endpoint.h"
-#include "client/embedded/server_private.h"
+#include "client/embedded/member_process.h"
 #include "client/embedded/sharing.h"
 #include "client/orlop_private.h"
 #include "server/config/config.h"
 
 enum { SHARED_POLL_MS = 10 };                             /* other processes cannot signal `changed` */
 static const uint64_t FOR_EVER_MS = UINT64_C(1000) << 30; /* 34 years, which fit a 32-bit time_t */
-
-extern ORLOP_API const struct embedded orlop_embedded;
 
 struct attachment {
     struct list link;
@@ -101,14 +99,16 @@ static bool choose_directory(struct orlop_server *s, const char *data_dir)
 }
 
 /* The path becomes absolute, because the program may change its directory before it takes over. */
-static bool share_directory(struct orlop_server *s)
+static bool share_directory(struct orlop_server *s, const char *const *flags)
 {
     if (!s->o.shared)
         return true;
     s->sharing = sharing_join(s->data_dir, config_settings(s->config), s->why, sizeof s->why);
-    if (s->sharing != NULL)
-        s->config->data_dir = sharing_directory(s->sharing);
-    return s->sharing != NULL;
+    if (s->sharing == NULL)
+        return false;
+    s->config->data_dir = sharing_directory(s->sharing);
+    member_process_prepare(s, flags);
+    return true;
 }
 
 static int remove_entry(const char *path, const struct stat *st, int type, struct FTW *at)
@@ -218,6 +218,8 @@ static const char *obstacle(const struct orlop_server *s)
 {
     if (s->stopping)
         return "its process is stopping";
+    if (s->yielding)
+        return "it restarts, because its socket or lock file was deleted";
     if (s->sharing != NULL && s->port.state == PORT_FAILED)
         return s->port.why;
     if (s->ready && (s->joined || !s->config->auto_join))
@@ -316,6 +318,8 @@ static void running(void *ctx, struct server *member)
     struct orlop_server *s = ctx;
 
     s->host->engine_started();
+    if (s->sharing != NULL)
+        sharing_grant_files(s->sharing, false);
     pthread_mutex_lock(&s->lock);
     s->member = member;
     s->waits[0] = '\0';
@@ -406,6 +410,7 @@ static void unref_server(struct orlop_server *s)
     if (atomic_fetch_sub(&s->refs, 1) != 1)
         return;
     sharing_free(s->sharing);
+    buf_deinit(&s->child.options);
     embedded_calls_free(s->embedded);
     publisher_deinit(&s->publisher);
     config_free(s->config);
@@ -443,6 +448,7 @@ static struct orlop_server *start_server(const struct embedded_host *host, const
     s = mem_zalloc(sizeof *s);
     s->head = *head;
     s->host = host;
+    s->child.channel = -1;
     s->o = *o;
     s->o.data_dir = NULL;
     s->o.flags = NULL;
@@ -454,7 +460,8 @@ static struct orlop_server *start_server(const struct embedded_host *host, const
     thread_cond_init(&s->changed);
     s->embedded = embedded_calls_new();
     publisher_init(&s->publisher);
-    if (load_config(s, o->flags) && choose_directory(s, o->data_dir) && open_log(s) && share_directory(s) && start(s))
+    if (load_config(s, o->flags) && choose_directory(s, o->data_dir) && open_log(s) && share_directory(s, o->flags) &&
+        start(s))
         return s;
     if (why != NULL)
         snprintf(why, why_size, "%s", s->why);
@@ -544,20 +551,26 @@ static void shut_clients_down(struct orlop_server *s)
     pthread_mutex_unlock(&s->lock);
 }
 
-/* With shutdown_lock held. */
-static void stop_member(struct orlop_server *s)
+void embedded_ask_to_stop(struct orlop_server *s)
 {
-    if (s->stopping)
-        return;
     pthread_mutex_lock(&s->lock);
     s->stopping = true;
     if (s->member != NULL)
         announce(s);
     if (s->start != NULL)
         start_stop(s->start);
+    member_process_stop(s);
     pthread_cond_broadcast(&s->changed);
     pthread_mutex_unlock(&s->lock);
     embedded_calls_release(s->embedded);
+}
+
+/* With shutdown_lock held. */
+static void stop_member(struct orlop_server *s)
+{
+    if (s->stopping)
+        return;
+    embedded_ask_to_stop(s);
     pthread_join(s->thread, NULL);
 }
 

@@ -34,6 +34,8 @@ struct orlop_server {
     bool closed;           /* to new clients */
     bool stopping;
     bool ready, joined;    /* in its current run; `joined` is for --auto-join */
+    bool owning, yielding; /* the shared store; it yields to create its deleted files again */
+    unsigned failures;     /* to take the shared store over, in a row */
     bool cannot_own;       /* the shared store, for the reason in `why`; it goes on trying */
     char waits[WHY_BYTES]; /* the reason that --auto-join or discovery gave last; "": none */
     struct list clients;   /* struct attachment, until the client is shut down */
@@ -44,15 +46,24 @@ struct orlop_server {
         int fd;
         char url[sizeof "http://127.0.0.1:65535"], why[WHY_BYTES];
     } port;
+    struct { /* member_process.c */
+        struct buf options;
+        int channel; /* -1: no child runs */
+        enum ownership_end end;
+    } child;
 };
 
-/* server.c. The first runs the member once, to its end, and sets `why`. The others need the lock. */
+extern ORLOP_API const struct embedded orlop_embedded;
+
+/* server.c. The first runs the member once, to its end, and sets `why`. The last two need the lock. */
 enum start_end embedded_run_member(struct orlop_server *s);
+void embedded_ask_to_stop(struct orlop_server *s);
 void embedded_close_port(struct orlop_server *s);
 void embedded_sleep(struct orlop_server *s, uint64_t until_ms); /* until then, or until `changed` */
 
 /* shared.c. Runs the member whenever no other process does, until it is stopped or fails. */
 void shared_run(struct orlop_server *s);
+void shared_note_owner(struct orlop_server *s); /* with the lock held: some process runs the member */
 /* With the lock held. Returns as orlop_server_wait() does, with the bare reason. */
 enum orlop_code shared_state(const struct orlop_server *s, char reason[WHY_BYTES]);
 

@@ -2,14 +2,19 @@
  *
  *   stand by --the store has no owner--> own: listen, run the member --stopped, or a fatal error--> ended
  *       ^                                  |
- *       +-------- the start failed --------+
+ *       +----------------------------------+ the start failed, the socket or lock file was deleted,
+ *                                            or the member's own process (member_process.h) was killed
  *
  * The clients of every process, the owner included, use the socket, so they need not know when the owner changes. */
 #include <stdio.h>
+#include <stdlib.h>
+#include <sys/stat.h>
 
 #include "base/os/clock.h"
-#include "client/embedded/server_private.h"
+#include "client/embedded/member_process.h"
 #include "client/embedded/sharing.h"
+#include "client/orlop_private.h"
+#include "server/builder/owner.h"
 #include "server/config/config.h"
 
 enum {
@@ -17,28 +22,128 @@ enum {
     /* A killed owner may lose its lock of the store before the kernel has closed its other files and its ports. */
     QUICK_ATTEMPTS = 20,
     SLOW_ATTEMPT_MS = 1000,
+    FILE_CHECK_MS = 250,
+    OTHERS_READ = 0055, /* RocksDB's files can get these permissions only from the umask */
 };
 static_assert((int)SHARING_REASON_BYTES == (int)WHY_BYTES, "one buffer takes either");
 
-/* These three with the lock held. */
-static enum start_end own(struct orlop_server *s)
+static void *check_files(void *arg)
 {
-    enum start_end end = START_REFUSED;
+    struct orlop_server *s = arg;
 
+    mem_use(s->allocator);
+    pthread_mutex_lock(&s->lock);
+    while (s->owning) {
+        if (s->start != NULL && !s->yielding && !s->stopping && sharing_lost_files(s->sharing)) {
+            log_warn(log_logger(s->log),
+                     "the socket or lock file of the shared store was deleted; restarting the member",
+                     F_STR("data-dir", sharing_directory(s->sharing)));
+            s->yielding = true;
+            start_stop(s->start);
+        }
+        embedded_sleep(s, clock_monotonic_ms() + FILE_CHECK_MS);
+    }
+    pthread_mutex_unlock(&s->lock);
+    return NULL;
+}
+
+/* umask() cannot read it without changing it. */
+static bool umask_hides_files(void)
+{
+    FILE *status = fopen("/proc/self/status", "re");
+    char line[128];
+    bool hides = false;
+
+    if (status == NULL)
+        return false;
+    while (fgets(line, sizeof line, status) != NULL)
+        if (strncmp(line, "Umask:", strlen("Umask:")) == 0)
+            hides = (strtol(line + strlen("Umask:"), NULL, 8) & OTHERS_READ) != 0;
+    fclose(status);
+    return hides;
+}
+
+static bool needs_process(const struct orlop_server *s)
+{
+    return s->head.lacks_engine || owner_differs(sharing_directory(s->sharing)) ||
+           (sharing_is_multiuser(s->sharing) && umask_hides_files());
+}
+
+/* The functions from here to shared_run() need the lock. */
+static enum ownership_end run_member(struct orlop_server *s)
+{
+    pthread_t checker;
+    enum start_end end;
+
+    s->owning = true;
+    s->yielding = false;
+    if (s->host->thread_start(&checker, check_files, s) != OK) {
+        snprintf(s->why, sizeof s->why, "cannot start a thread: raise the limit of processes");
+        return OWNERSHIP_REFUSED;
+    }
+    pthread_mutex_unlock(&s->lock);
+    owner_assume(sharing_directory(s->sharing)); /* a root without CAP_SETUID remains a user like any other */
+    sharing_grant_files(s->sharing, true);
+    end = embedded_run_member(s);
+    sharing_grant_files(s->sharing, false);
+    pthread_mutex_lock(&s->lock);
+    s->owning = false;
+    pthread_cond_broadcast(&s->changed);
+    pthread_mutex_unlock(&s->lock);
+    pthread_join(checker, NULL);
+    pthread_mutex_lock(&s->lock);
+    if (end == START_REFUSED)
+        return OWNERSHIP_REFUSED;
+    s->failures = 0;
+    s->cannot_own = false;
+    return end == START_STOPPED && s->yielding ? OWNERSHIP_YIELDED : OWNERSHIP_OVER;
+}
+
+static enum ownership_end own(struct orlop_server *s)
+{
+    enum ownership_end end = OWNERSHIP_REFUSED;
+
+    if (!sharing_try_own(s->sharing))
+        return OWNERSHIP_YIELDED;
     s->port.fd = sharing_listen(s->sharing, s->why, sizeof s->why);
     if (s->port.fd >= 0) {
         s->port.state = PORT_OPENING;
-        pthread_mutex_unlock(&s->lock);
-        end = embedded_run_member(s);
-        pthread_mutex_lock(&s->lock);
+        end = run_member(s);
         embedded_close_port(s);
     }
     sharing_disown(s->sharing);
     return end;
 }
 
-static void note_owner(struct orlop_server *s)
+/* In the member's own process. */
+static void own_once(struct orlop_server *s)
 {
+    if (sharing_is_multiuser(s->sharing))
+        umask(umask(0) & ~(mode_t)OTHERS_READ);
+    s->host->owned_once(own(s), s->why);
+}
+
+static enum ownership_end take_over(struct orlop_server *s)
+{
+    enum ownership_end end = OWNERSHIP_YIELDED;
+
+    if (!sharing_is_in_place(s->sharing, s->why, sizeof s->why))
+        return OWNERSHIP_REFUSED;
+    if (member_process_is_available() && needs_process(s)) {
+        if (sharing_begin_spawn(s->sharing))
+            end = member_process_run(s);
+        sharing_end_spawn(s->sharing);
+        return end;
+    }
+    if (!s->head.lacks_engine)
+        return own(s);
+    snprintf(s->why, sizeof s->why, EMBEDDED_AFTER_FORK);
+    return OWNERSHIP_REFUSED;
+}
+
+void shared_note_owner(struct orlop_server *s)
+{
+    s->failures = 0;
     s->cannot_own = false;
     if (s->state == STARTING) {
         s->state = UP;
@@ -57,26 +162,27 @@ static void note_failure(struct orlop_server *s)
 void shared_run(struct orlop_server *s)
 {
     char reason[WHY_BYTES];
-    unsigned failures = 0;
 
     pthread_mutex_lock(&s->lock);
+    if (s->host->owned_once != NULL)
+        own_once(s);
     while (!s->stopping) {
-        const enum sharing_phase phase = sharing_phase(s->sharing, reason);
+        enum sharing_phase phase;
 
+        sharing_rejoin(s->sharing);
+        phase = sharing_phase(s->sharing, reason);
         if (phase >= SHARING_WAITING) {
-            failures = 0;
-            note_owner(s);
-        } else if (phase == SHARING_VACANT && s->head.lacks_engine) {
-            snprintf(s->why, sizeof s->why, EMBEDDED_AFTER_FORK);
-            failures++;
-        } else if (phase == SHARING_VACANT && sharing_try_own(s->sharing)) {
-            if (own(s) != START_REFUSED)
+            shared_note_owner(s);
+        } else if (phase == SHARING_VACANT) {
+            const enum ownership_end end = take_over(s);
+
+            if (end == OWNERSHIP_OVER)
                 break;
-            failures++;
+            s->failures += end == OWNERSHIP_REFUSED;
         }
-        if (s->state == STARTING && failures >= (sharing_was_first(s->sharing) ? 1 : QUICK_ATTEMPTS))
+        if (s->state == STARTING && s->failures >= (sharing_was_first(s->sharing) ? 1 : QUICK_ATTEMPTS))
             break;
-        if (failures >= QUICK_ATTEMPTS)
+        if (s->failures >= QUICK_ATTEMPTS)
             note_failure(s);
         if (!s->stopping)
             embedded_sleep(s, clock_monotonic_ms() + (s->cannot_own ? SLOW_ATTEMPT_MS : POLL_MS));

@@ -12,16 +12,19 @@
 #include "base/mem.h"
 #include "base/os/close_on_fork.h"
 #include "base/os/folders.h"
+#include "base/os/shared_access.h"
 #include "base/os/shared_socket.h"
 
-enum lock { JOINING, OPEN, OWNER, STARTED, SERVING };
+enum lock { JOINING, OPEN, OWNER, STARTED, SERVING, SPAWNING };
 enum { OPTIONS_BYTES_MAX = 1 << 20 };
 
 struct sharing {
     char path[PATH_MAX], url[SHARED_SOCKET_URL_BYTES];
+    const char *options;
     int dir;
     /* Two descriptions of the file, because one does not see its own locks. `owner_file` holds those of the owner. */
     int file, owner_file;
+    struct stat socket; /* of the owner */
     bool was_first;
 };
 
@@ -47,11 +50,12 @@ static void unlock(int fd, enum lock lock)
     set_lock(fd, F_OFD_SETLK, F_UNLCK, lock);
 }
 
-static bool is_held(const struct sharing *s, enum lock lock)
+/* Through another description than `fd`. */
+static bool is_held(int fd, enum lock lock)
 {
     struct flock range = {.l_type = F_WRLCK, .l_whence = SEEK_SET, .l_start = lock, .l_len = 1};
 
-    return fcntl(s->file, F_OFD_GETLK, &range) == 0 && range.l_type != F_UNLCK;
+    return fcntl(fd, F_OFD_GETLK, &range) == 0 && range.l_type != F_UNLCK;
 }
 
 /* --- files ------------------------------------------------------------------------------------ */
@@ -59,24 +63,36 @@ static bool is_held(const struct sharing *s, enum lock lock)
 static bool fail(char *why, size_t why_size, const char *action, const char *path)
 {
     snprintf(why, why_size, "cannot %s %s: %s%s", action, path, strerror(errno),
-             errno == EACCES ? "; every process must run as the user that owns the files (chown -R)" : "");
+             errno == EACCES ? "; run as the owner of the files (chown -R), or in a group that may write them" : "");
     return false;
 }
 
-/* Gives a new file to the users who may change the directory, whatever the umask and the user of this process are. */
-static bool follow_directory(const struct sharing *s, const char *name)
+static bool is_at(int dir, const char *path, const struct stat *file)
 {
-    struct stat dir;
-    mode_t mode = 0600;
+    struct stat there;
 
-    if (fstat(s->dir, &dir) != 0)
-        return false;
-    (void)!fchownat(s->dir, name, dir.st_uid, (gid_t)-1, AT_SYMLINK_NOFOLLOW); /* only root can, and needs to */
-    if (fchownat(s->dir, name, (uid_t)-1, dir.st_gid, AT_SYMLINK_NOFOLLOW) == 0 && (dir.st_mode & 0030) == 0030)
-        mode |= 0060;
-    if ((dir.st_mode & 0033) == 0033)
-        mode |= 0066;
-    return fchmodat(s->dir, name, mode, 0) == 0;
+    return fstatat(dir, path, &there, 0) == 0 && file->st_dev == there.st_dev && file->st_ino == there.st_ino;
+}
+
+static bool file_is_at(const struct sharing *s, const char *path)
+{
+    struct stat ours;
+
+    return fstat(s->file, &ours) == 0 && is_at(s->dir, path, &ours);
+}
+
+/* Without it the whole store was deleted, and a repair would silently continue with an empty one. */
+static bool has_data(const struct sharing *s)
+{
+    struct stat st;
+
+    return fstatat(s->dir, "member", &st, 0) == 0;
+}
+
+static void close_if_open(int fd)
+{
+    if (fd >= 0)
+        close(fd);
 }
 
 static int open_file(const struct sharing *s, int flags)
@@ -87,15 +103,21 @@ static int open_file(const struct sharing *s, int flags)
     return fd;
 }
 
-static bool open_files(struct sharing *s, const char *data_dir, char *why, size_t why_size)
+static bool open_directory(struct sharing *s, const char *data_dir, char *why, size_t why_size)
 {
     if (folders_make(data_dir, 0700) != OK)
         return fail(why, why_size, "create data directory", data_dir);
-    if (realpath(data_dir, s->path) == NULL || (s->dir = open(s->path, O_PATH | O_DIRECTORY | O_CLOEXEC)) < 0)
+    if (realpath(data_dir, s->path) == NULL || (s->dir = open(s->path, O_RDONLY | O_DIRECTORY | O_CLOEXEC)) < 0)
         return fail(why, why_size, "open data directory", data_dir);
     shared_socket_url(s->path, s->dir, s->url);
+    close_on_fork(s->dir);
+    return true;
+}
+
+static bool open_files(struct sharing *s, char *why, size_t why_size)
+{
     s->file = open_file(s, O_CREAT | O_EXCL);
-    if (s->file >= 0 && !follow_directory(s, SHARED_FILE_NAME))
+    if (s->file >= 0 && !shared_access_grant(s->dir, SHARED_FILE_NAME))
         return fail(why, why_size, "set the permissions of " SHARED_FILE_NAME " in", s->path);
     if (s->file < 0 && errno == EEXIST)
         s->file = open_file(s, 0);
@@ -160,7 +182,7 @@ static bool agree(struct sharing *s, const char *options, char *why, size_t why_
 
     if (!set_lock(s->file, F_OFD_SETLKW, F_WRLCK, JOINING) || !set_lock(s->file, F_OFD_SETLK, F_RDLCK, OPEN))
         return fail(why, why_size, "lock " SHARED_FILE_NAME " in", s->path);
-    s->was_first = !is_held(s, OPEN);
+    s->was_first = !is_held(s->file, OPEN);
     theirs = read_options(s);
     errno = ENOSPC; /* for a short write */
     if (strcmp(options, theirs) == 0)
@@ -183,11 +205,31 @@ struct sharing *sharing_join(const char *data_dir, const char *options, char *wh
 {
     struct sharing *s = mem_zalloc(sizeof *s);
 
+    s->options = options;
     s->dir = s->file = s->owner_file = -1;
-    if (open_files(s, data_dir, why, why_size) && agree(s, options, why, why_size))
+    if (open_directory(s, data_dir, why, why_size) && open_files(s, why, why_size) && agree(s, options, why, why_size))
         return s;
     sharing_free(s);
     return NULL;
+}
+
+void sharing_rejoin(struct sharing *s)
+{
+    char why[SHARING_REASON_BYTES];
+    int file = s->file, owner_file = s->owner_file;
+
+    if (file_is_at(s, SHARED_FILE_NAME) || !has_data(s))
+        return;
+    s->owner_file = -1;
+    if (open_files(s, why, sizeof why) && agree(s, s->options, why, sizeof why)) {
+        close(file);
+        close(owner_file);
+        return;
+    }
+    close_if_open(s->file);
+    close_if_open(s->owner_file);
+    s->file = file;
+    s->owner_file = owner_file;
 }
 
 void sharing_leave(struct sharing *s)
@@ -200,11 +242,9 @@ void sharing_free(struct sharing *s)
 {
     if (s == NULL)
         return;
-    const int fds[] = {s->owner_file, s->file, s->dir};
-
-    for (size_t i = 0; i < ARRAY_LEN(fds); i++)
-        if (fds[i] >= 0)
-            close(fds[i]);
+    close_if_open(s->owner_file);
+    close_if_open(s->file);
+    close_if_open(s->dir);
     mem_free(s);
 }
 
@@ -223,14 +263,45 @@ bool sharing_was_first(const struct sharing *s)
     return s->was_first;
 }
 
+bool sharing_has_others(const struct sharing *s)
+{
+    return is_held(s->file, OPEN);
+}
+
+bool sharing_is_multiuser(const struct sharing *s)
+{
+    return shared_access_is_multiuser(s->dir);
+}
+
+bool sharing_is_in_place(const struct sharing *s, char *why, size_t why_size)
+{
+    char path[sizeof s->path + sizeof "/" SHARED_FILE_NAME];
+
+    snprintf(path, sizeof path, "%s/" SHARED_FILE_NAME, s->path);
+    if (file_is_at(s, path))
+        return true;
+    snprintf(why, why_size, "%s was deleted or moved: open the store again", path);
+    return false;
+}
+
+bool sharing_begin_spawn(struct sharing *s)
+{
+    return try_lock(s->file, SPAWNING);
+}
+
+void sharing_end_spawn(struct sharing *s)
+{
+    unlock(s->file, SPAWNING);
+}
+
 enum sharing_phase sharing_phase(const struct sharing *s, char reason[SHARING_REASON_BYTES])
 {
     ssize_t len;
 
-    if (is_held(s, SERVING))
+    if (is_held(s->file, SERVING))
         return SHARING_SERVING;
-    if (!is_held(s, STARTED))
-        return is_held(s, OWNER) ? SHARING_STARTING : SHARING_VACANT;
+    if (!is_held(s->file, STARTED))
+        return is_held(s->file, OWNER) || is_held(s->dir, OWNER) ? SHARING_STARTING : SHARING_VACANT;
     len = pread(s->file, reason, SHARING_REASON_BYTES - 1, 0);
     reason[len > 0 ? len : 0] = '\0';
     return SHARING_WAITING;
@@ -240,18 +311,10 @@ enum sharing_phase sharing_phase(const struct sharing *s, char reason[SHARING_RE
 
 bool sharing_try_own(struct sharing *s)
 {
-    return try_lock(s->owner_file, OWNER);
-}
-
-/* The member opens its directory by path. */
-static bool is_in_place(const struct sharing *s)
-{
-    char path[sizeof s->path + sizeof "/" SHARED_FILE_NAME];
-    struct stat ours, there;
-
-    snprintf(path, sizeof path, "%s/" SHARED_FILE_NAME, s->path);
-    return fstat(s->file, &ours) == 0 && stat(path, &there) == 0 && ours.st_dev == there.st_dev &&
-           ours.st_ino == there.st_ino;
+    if (!try_lock(s->owner_file, OWNER))
+        return false;
+    set_lock(s->dir, F_OFD_SETLK, F_RDLCK, OWNER); /* a directory takes no exclusive one */
+    return true;
 }
 
 /* Nobody can connect before listen(), so the permissions are never too wide. */
@@ -260,20 +323,16 @@ int sharing_listen(struct sharing *s, char *why, size_t why_size)
     struct sockaddr_un address = {.sun_family = AF_UNIX};
     int fd;
 
-    if (!is_in_place(s)) {
-        snprintf(why, why_size, "%s/" SHARED_FILE_NAME " was deleted or moved: open the store again", s->path);
-        return -1;
-    }
     memcpy(address.sun_path, s->url + strlen(SHARED_SOCKET_SCHEME), sizeof address.sun_path);
     unlinkat(s->dir, SHARED_SOCKET_NAME, 0);
     fd = socket(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
     close_on_fork(fd);
     if (fd >= 0 && bind(fd, (struct sockaddr *)&address, sizeof address) == 0 &&
-        follow_directory(s, SHARED_SOCKET_NAME) && listen(fd, SOMAXCONN) == 0)
+        shared_access_grant(s->dir, SHARED_SOCKET_NAME) && fstatat(s->dir, SHARED_SOCKET_NAME, &s->socket, 0) == 0 &&
+        listen(fd, SOMAXCONN) == 0)
         return fd;
     fail(why, why_size, "listen on " SHARED_SOCKET_NAME " in", s->path);
-    if (fd >= 0)
-        close(fd);
+    close_if_open(fd);
     return -1;
 }
 
@@ -288,10 +347,25 @@ void sharing_announce(struct sharing *s, const char *reason)
     try_lock(s->owner_file, STARTED);
 }
 
+bool sharing_lost_files(const struct sharing *s)
+{
+    return !(is_at(s->dir, SHARED_SOCKET_NAME, &s->socket) && file_is_at(s, SHARED_FILE_NAME)) && has_data(s);
+}
+
+/* The directory may also hold the application's files. */
+void sharing_grant_files(const struct sharing *s, bool repair)
+{
+    static const char *const names[] = {SHARED_FILE_NAME, "member", "fixtures", "orlop.cluster"};
+
+    for (size_t i = 0; i < ARRAY_LEN(names) && sharing_is_multiuser(s); i++)
+        shared_access_grant_tree(s->dir, names[i], repair);
+}
+
 void sharing_disown(struct sharing *s)
 {
     unlinkat(s->dir, SHARED_SOCKET_NAME, 0);
     unlock(s->owner_file, SERVING);
     unlock(s->owner_file, STARTED);
+    unlock(s->dir, OWNER);
     unlock(s->owner_file, OWNER);
 }

@@ -8,6 +8,9 @@
  *   OWNER     exclusive, by the process that runs the member and listens on the socket
  *   STARTED   by the owner, once the member serves or waits for others
  *   SERVING   by the owner, while the member serves
+ *   SPAWNING  exclusive, while a process starts a child to be the owner, so that the others start none
+ *
+ * If the file is deleted, all move to a new one. The owner also locks the directory, so that they wait until it has yielded.
  *
  * The file holds the reason why the owner's member does not serve, in SHARING_REASON_BYTES, and then the options.
  *
@@ -26,21 +29,31 @@ enum sharing_phase { SHARING_VACANT, SHARING_STARTING, SHARING_WAITING, SHARING_
 
 struct sharing;
 
-/* Creates the directory if it is missing. `options`: lines of "--flag=value". NULL: `why` has the reason. */
+/* Creates the directory if it is missing. `options`: lines of "--flag=value", borrowed. NULL: `why` has the reason. */
 struct sharing *sharing_join(const char *data_dir, const char *options, char *why, size_t why_size);
-void sharing_leave(struct sharing *s); /* others may then use other options; accepts NULL */
-void sharing_free(struct sharing *s);  /* accepts NULL */
+void sharing_rejoin(struct sharing *s); /* if the file was deleted; not for the owner */
+void sharing_leave(struct sharing *s);  /* others may then use other options; accepts NULL */
+void sharing_free(struct sharing *s);   /* accepts NULL */
 
 const char *sharing_directory(const struct sharing *s); /* absolute */
 const char *sharing_url(const struct sharing *s);
 bool sharing_was_first(const struct sharing *s); /* no other process had the store open at sharing_join() */
+bool sharing_has_others(const struct sharing *s);
+bool sharing_is_multiuser(const struct sharing *s); /* shared_access.h */
+/* The path still leads to this store. The member opens its directory by path. */
+bool sharing_is_in_place(const struct sharing *s, char *why, size_t why_size);
 /* Of the owner, which may be this process. `reason` is set for SHARING_WAITING. */
 enum sharing_phase sharing_phase(const struct sharing *s, char reason[SHARING_REASON_BYTES]);
+
+bool sharing_begin_spawn(struct sharing *s);
+void sharing_end_spawn(struct sharing *s);
 
 bool sharing_try_own(struct sharing *s);
 /* These are for the owner. sharing_listen() returns the socket, or -1 with the reason in `why`. */
 int sharing_listen(struct sharing *s, char *why, size_t why_size);
 void sharing_announce(struct sharing *s, const char *reason); /* that the member waits for; NULL: it serves */
+bool sharing_lost_files(const struct sharing *s);             /* the socket or the file is gone, but the data is not */
+void sharing_grant_files(const struct sharing *s, bool repair); /* see shared_access_grant_tree() */
 void sharing_disown(struct sharing *s);
 
 #endif

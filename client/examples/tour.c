@@ -96,13 +96,16 @@ static void streams(struct orlop_client *c)
     struct orlop_stream *watch = orlop_open(orlop_watch(c, orlop_str("k")), NULL, NULL);
     struct orlop_stream *all = orlop_open(orlop_with(orlop_follow(c, orlop_str("")), ORLOP_PREFIX, 1), NULL, NULL);
     struct orlop_stream *backup = orlop_open(orlop_snapshot(c), NULL, NULL);
+    struct pollfd changed = {.events = POLLIN};
     struct orlop_reply *r;
     size_t bytes = 0;
 
     orlop_wait_ready(watch, -1); /* it reports every later write */
     orlop_pause(called, true);
     orlop_notify(all, wake_reader, NULL);
+    changed.fd = orlop_stream_fd(watch);
     orlop_progress(watch);
+    poll(&changed, 1, 1000);
     orlop_reply_free(orlop_next(watch, -1)); /* the progress notification */
     r = orlop_view(all, 0, -1);
     printf("%d keys in memory\n", (int)orlop_count(r));

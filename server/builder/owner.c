@@ -25,15 +25,26 @@ static bool switch_ids(uid_t uid, gid_t gid)
     return false;
 }
 
-bool owner_assume(const char *data_dir)
+static bool find_other_owner(const char *data_dir, struct stat *st)
 {
     char member[PATH_MAX];
-    struct stat st;
 
     snprintf(member, sizeof member, "%s/member", data_dir);
-    if (geteuid() != 0 || (stat(member, &st) != 0 && stat(data_dir, &st) != 0) || st.st_uid == 0)
-        return true;
-    return switch_ids(st.st_uid, st.st_gid);
+    return geteuid() == 0 && (stat(member, st) == 0 || stat(data_dir, st) == 0) && st->st_uid != 0;
+}
+
+bool owner_differs(const char *data_dir)
+{
+    struct stat st;
+
+    return find_other_owner(data_dir, &st);
+}
+
+bool owner_assume(const char *data_dir)
+{
+    struct stat st;
+
+    return !find_other_owner(data_dir, &st) || switch_ids(st.st_uid, st.st_gid);
 }
 
 void owner_drop(void)

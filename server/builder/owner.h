@@ -12,6 +12,7 @@
 /* Takes the owner of <data_dir>/member, or of `data_dir` if it has no member yet. Does nothing unless
  * this process is root and that owner is not. false: the system refused, see errno. */
 bool owner_assume(const char *data_dir);
+bool owner_differs(const char *data_dir); /* owner_assume() would do something */
 /* New files of this thread belong to this process's user again. */
 void owner_drop(void);
 

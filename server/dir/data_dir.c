@@ -14,6 +14,7 @@
 #include "base/mem.h"
 #include "base/os/close_on_fork.h"
 #include "base/os/folders.h"
+#include "base/os/shared_access.h"
 #include "server/dir/legacy.h"
 #include "server/dir/replace.h"
 #include "server/dir/wal_starts.h"
@@ -239,6 +240,8 @@ static err_t make_dir(struct data_dir *m, const char *name, char *report)
     snprintf(path, sizeof path, "%s%s%s", name[0] == '/' ? "" : m->path, name[0] == '/' ? "" : "/", name);
     if (folders_make(path, 0700) != OK)
         return fail_errno(report, "create directory", path);
+    if (name[0] != '/' && shared_access_is_multiuser(m->locks[LOCK_OF_DIR]))
+        shared_access_grant(m->locks[LOCK_OF_DIR], name);
     return faccessat(AT_FDCWD, path, R_OK | W_OK | X_OK, AT_EACCESS) == 0 ? OK
                                                                           : fail_errno(report, "use directory", path);
 }

@@ -19,6 +19,7 @@
 
 #include "base/mem.h"
 #include "base/min.h"
+#include "base/os/shared_access.h"
 
 enum { WHY_MAX = 512 };
 #define SYNC "sync" /* what comes too late for ERR_NO_SPACE */
@@ -26,6 +27,7 @@ enum { WHY_MAX = 512 };
 struct posix_disk {
     struct disk base;
     int root;
+    bool is_multiuser;
     char *name; /* of the root */
     pthread_mutex_t lock;
     err_t failure; /* the last one; under the lock, as is `why` */
@@ -101,6 +103,12 @@ static int check_regular(int fd)
     return S_ISREG(st.st_mode) ? 0 : S_ISDIR(st.st_mode) ? EISDIR : ESPIPE;
 }
 
+static void share(struct disk *d, const char *path)
+{
+    if (((struct posix_disk *)d)->is_multiuser)
+        shared_access_grant(root_of(d), path);
+}
+
 static err_t open_file(struct disk *d, const char *path, int flags, struct disk_file **out)
 {
     /* O_NONBLOCK: a pipe would wait for somebody at its other end. Regular files know nothing of
@@ -123,6 +131,8 @@ static err_t open_file(struct disk *d, const char *path, int flags, struct disk_
         errno = wrong;
         return failed(d, "open", path);
     }
+    if ((flags & DISK_CREATE) != 0)
+        share(d, path);
     if ((flags & DISK_NO_READ_AHEAD) != 0)
         (void)posix_fadvise(fd, 0, 0, POSIX_FADV_RANDOM);
     *out = mem_zalloc(sizeof **out);
@@ -314,8 +324,10 @@ static err_t make_dir(struct disk *d, const char *path)
 {
     struct stat st;
 
-    if (mkdirat(root_of(d), path, 0700) == 0)
+    if (mkdirat(root_of(d), path, 0700) == 0) {
+        share(d, path);
         return OK;
+    }
     if (errno != EEXIST)
         return failed(d, "create", path);
     if (fstatat(root_of(d), path, &st, 0) != 0)
@@ -437,6 +449,7 @@ struct disk *disk_posix_new(const char *root)
     d = mem_zalloc(sizeof *d);
     d->base.ops = &posix_ops;
     d->root = fd;
+    d->is_multiuser = shared_access_is_multiuser(fd);
     d->name = mem_strdup(root);
     pthread_mutex_init(&d->lock, NULL);
     return &d->base;

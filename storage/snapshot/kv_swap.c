@@ -60,7 +60,10 @@ err_t kv_swap_settle(const struct kv_place *p)
 
     if (err == OK)
         err = kv_load_discard(p, true);
-    return err == OK ? dir_remove_all(p->disk, p->dir, KV_SEND_PREFIX) : err;
+    if (err != OK)
+        return err;
+    err = dir_remove_all(p->disk, p->dir, KV_SEND_PREFIX);
+    return err == ERR_DENIED ? OK : err; /* left by another user of a shared store, whose next start removes it */
 }
 
 err_t kv_swap(const struct kv_place *p)

@@ -113,15 +113,17 @@ def a_forked_child_gets_errors_and_leaves_its_parent_alone():
         state = [(client, client.session(600), client.watch("k"), client.follow("k")) for client in clients]
         keys = [client.lock("l", session) for client, session, _, _ in state]
         if (child := os.fork()) == 0:
+            clients[0].put("child", "connected again")
+            local = clients[1]
             for client, session, watch, follow in state:
-                for use in (lambda: client.get("k"), lambda: client.put("k", "child"), lambda: client.session(5), follow.view,
-                            lambda: list(watch), lambda: list(client.watch("k")), lambda: server.client().get("k"), orlop.Server):
+                for use in (lambda: local.get("k"), lambda: local.put("k", "child"), lambda: local.session(5), follow.view,
+                            lambda: list(watch), lambda: list(local.watch("k")), lambda: server.client().get("k"), orlop.Server,
+                            lambda: client.lock("l", session)):
                     assert "parent process" in fails("FAILED_PRECONDITION", use)
                 assert session.lost()
                 for each in session, watch, follow, client:
                     each.close()
             server.close()
-            orlop.Client(sys.argv[1]).put("child", "connected again")
             sys.exit(0)
         assert os.waitpid(child, 0)[1] == 0
         for (client, session, watch, _), key in zip(state, keys):

@@ -3,7 +3,8 @@ import shutil
 import sys
 from pathlib import Path
 
-from testlib import BUILD, ROOT, attempt, expect, expect_equal, folder, python_tool, run, test
+from testlib import BUILD, ROOT, attempt, expect, expect_equal, folder, run, test
+from user_programs import install_wheel
 
 CODE = "import orlop\nwith orlop.Server() as s: s.client().put('a', 'b')\nprint(open('/proc/self/maps').read())"
 
@@ -33,10 +34,4 @@ def one_message_lists_all_missing_build_dependencies():
 
 @test
 def a_wheel_installs_orlopctl():
-    directory = Path(folder())
-    for source in "client/liborlop.so.0", "client/liborlop-server.so.0", "orlopctl-standalone":
-        shutil.copy(f"{BUILD}/{source}", directory / Path(source).name.removesuffix("-standalone"))
-    pip = python_tool("setuptools").with_name("pip")
-    run(pip, "install", "--no-build-isolation", "--no-index", "--no-compile", "--target=site", f"{ROOT}/client/python", cwd=directory,
-        env={"ORLOP_LIBRARY": str(directory / "liborlop.so.0"), "PYTHONDONTWRITEBYTECODE": "1"})
-    expect("version" in run(directory / "site/bin/orlopctl", "version", env={"LD_LIBRARY_PATH": ""}), "orlopctl printed no version")
+    expect("version" in run(install_wheel() / "bin/orlopctl", "version", env={"LD_LIBRARY_PATH": ""}), "orlopctl printed no version")

@@ -251,17 +251,31 @@ def calls_fail_while_no_process_can_take_over():
 
 
 @test
-def a_forked_child_joins_the_store_of_its_parent():
-    python('''
-        with orlop.Server("data", shared=True) as server:
-            if os.fork() == 0:
-                assert "after fork()" in fails("FAILED_PRECONDITION", server.client().get, "k")
-                with orlop.Server("data", shared=True) as own:
-                    own.client().put("k", "from the child")
-                text = fails("FAILED_PRECONDITION", orlop.Server, "other", shared=True)
-                assert "after fork()" in text and "--preload" in text and "closing it does not help" in text, text
-                sys.exit(0)
-            assert os.wait()[1] == 0 and server.client().get("k") == b"from the child"
+def a_deleted_socket_or_lock_file_is_created_again():
+    python(OTHER + '''
+        with orlop.Server("data", shared=True) as server, server.client() as store:
+            standby, watch, lock = other("data"), store.watch("k"), store.acquire("lock", ttl=600)
+            for names in ["sock"], ["shared"], ["shared", "sock"]:
+                for name in names:
+                    os.unlink(f"data/orlop.{name}")
+                with orlop.Server("data", shared=True) as new:
+                    assert new.client(timeout=120).put("k", "v") == next(watch).revision
+                server.wait()
+            assert store.txn([lock.guard]).succeeded
+        assert orlop.Client("unix://data/orlop.sock", timeout=120).get("k") == b"v"
+        leave(standby)
+    ''')
+
+
+@test
+def a_deleted_store_does_not_continue_empty():
+    python(OTHER + '''
+        owner = other("data", ["--log-level=fatal"])
+        with orlop.Server("data", ["--log-level=fatal"], shared=True) as server:
+            pause(owner)
+            subprocess.check_call("rm -r data/member data/orlop.*", shell=True)
+            kill(owner)
+            assert "deleted or moved" in fails("UNAVAILABLE", server.client().get, "k") and os.listdir("data") == []
     ''')
 
 

@@ -1,9 +1,10 @@
 """Runs programs on the library that was built, as if it were installed."""
+import shutil
 import sys
 import textwrap
 from pathlib import Path
 
-from testlib import BUILD, ROOT, attempt, expect, folder, run, spawn
+from testlib import BUILD, ROOT, attempt, expect, folder, python_tool, run, spawn
 
 HERE = Path(__file__).resolve().parent
 
@@ -27,9 +28,9 @@ def fails(code, function, *arguments, **options):
 '''
 
 
-def python(source, *arguments):
+def python(source, *arguments, interpreter=sys.executable):
     """Runs a program that must succeed without a word on standard error, where finalizers and threads report."""
-    command = [sys.executable, "-c", PRELUDE + textwrap.dedent(source), *map(str, arguments)]
+    command = [interpreter, "-c", PRELUDE + textwrap.dedent(source), *map(str, arguments)]
     directory = folder()
     done = attempt(*command, env={**INSTALLED, "TMPDIR": directory}, cwd=directory)
     expect(done.returncode == 0 and not done.stderr, f"exit status {done.returncode}: {done.stderr[-1000:]}")
@@ -39,6 +40,17 @@ def spawn_python(source, *arguments, env=None):
     directory = folder()
     return spawn(sys.executable, "-c", PRELUDE + textwrap.dedent(source), *arguments, env={**INSTALLED, "TMPDIR": directory, **(env or {})},
                  cwd=directory)
+
+
+def install_wheel():
+    """Builds a wheel from the libraries of this build, and returns the directory in which pip has installed it."""
+    directory = Path(folder())
+    for source in "client/liborlop.so.0", "client/liborlop-server.so.0", "orlopctl-standalone":
+        shutil.copy(f"{BUILD}/{source}", directory / Path(source).name.removesuffix("-standalone"))
+    pip = python_tool("setuptools").with_name("pip")
+    run(pip, "install", "--no-build-isolation", "--no-index", "--no-compile", "--target=site", f"{ROOT}/client/python", cwd=directory,
+        env={"ORLOP_LIBRARY": str(directory / "liborlop.so.0"), "PYTHONDONTWRITEBYTECODE": "1"})
+    return directory / "site"
 
 
 def compiled(name):

@@ -83,7 +83,8 @@ ALLOWED: dict[str, list[str]] = {
     "client": [*BASE, "proto", "client/grpc"],
     "client/ctl": [*BASE, "admin", "admin/managed", "base/cli", "proto", "client"],
     # The one place where the client meets the server: a member inside the host's process.
-    "client/embedded": [*BASE, "proto", *NET, "client", "client/grpc", "server", "server/apply", "server/config", "server/metrics",
+    "client/embedded": [*BASE, "proto", *NET, "client", "client/grpc", "server", "server/apply", "server/builder",
+                        "server/config", "server/metrics",
                         "server/publisher", "server/start"],
     "bench": [*BASE, "proto", *STORAGE, "server/etcd", "client", "client/grpc"],
     "tests/fake": [*BASE, *STORAGE],

@@ -2,6 +2,7 @@
 from __future__ import annotations
 
 import asyncio
+import os
 from collections.abc import AsyncGenerator, Callable, Sequence
 from typing import Optional
 
@@ -31,28 +32,33 @@ class AsyncClient(_Requests):
     In another asyncio.run(), its calls fail with FAILED_PRECONDITION. Cancelling a task ends its request, and removes it from the
     queue of a lock or election. A lease that it had just been granted expires with its TTL. A watch or changes() continues after a
     cancelled read. Handle signals with loop.add_signal_handler(): an ordinary handler that raises inside the loop can drop an event.
+
+    In a forked child it connects again, like Client, and belongs to the child's loop.
     """
     _own_loop = True
 
     def _begin(self) -> None:
         self._loop: Optional[asyncio.AbstractEventLoop] = None
         self._threaded: Optional[Handle] = None  # for snapshots
-        self._fd = lib.orlop_client_fd(self._client)
-        self._closed = False
+        self._fd = lib.orlop_client_fd(self._handle)
         self._timer: Optional[asyncio.TimerHandle] = None
         self._streams: set[_AsyncHandle] = set()  # the library calls back into them, so they must not be collected
-        self._check_loop()
+        self._join_loop()
 
-    def _check_loop(self) -> None:
+    def _join_loop(self) -> None:
         if self._loop is None and not self._closed and (loop := _running_loop()):
             self._loop = loop
             loop.add_reader(self._fd, self._step)
+
+    def _check_loop(self) -> None:
+        self._own_handle()
+        self._join_loop()
         if _running_loop() is not self._loop and not self._closed:
             raise Error(Code.FAILED_PRECONDITION, "this AsyncClient belongs to another event loop: create one in each asyncio.run()")
 
     def _deferred(self, close: Callable[[], None]) -> bool:
         """True if `close` must not run here: on another thread, which hands it to the loop, or in a forked child."""
-        if lib.orlop_client_fd(self._client) < 0:  # a forked child shares the loop's selector with its parent
+        if lib.orlop_client_fd(self._handle) < 0:  # a forked child shares the loop's selector with its parent
             return True
         if self._loop is not None and self._loop.is_running() and _running_loop() is not self._loop:
             self._loop.call_soon_threadsafe(close)
@@ -61,6 +67,7 @@ class AsyncClient(_Requests):
 
     def close(self) -> None:
         """Also ends its requests. From another thread, the loop does it in its next iteration."""
+        self._closed |= self._pid != os.getpid()
         if self._closed or self._deferred(self.close):
             return
         self._closed = True
@@ -83,11 +90,11 @@ class AsyncClient(_Requests):
             return
         if self._timer is not None:
             self._timer.cancel()
-        ms = lib.orlop_client_timeout_ms(self._client)
+        ms = lib.orlop_client_timeout_ms(self._handle)
         self._timer = self._loop.call_later(ms / 1000, self._step) if ms >= 0 else None
 
     def _step(self) -> None:
-        lib.orlop_client_step(self._client)
+        lib.orlop_client_step(self._handle)
         self._arm()
 
     async def _call(self, request: int) -> _Reply:

@@ -36,7 +36,7 @@ class _Answers:
         except Error:
             lib.orlop_request_free(request)
             raise
-        self._client = client
+        self._client, self._handle = client, client._handle
         self._replies: deque[int] = deque()
         self._error: Optional[Error] = None  # ended the stream
         self._came = asyncio.Event()
@@ -64,6 +64,8 @@ class _Answers:
             if self._client._closed:
                 raise Error(Code.CANCELLED, "the client was closed")
             self._client._check_loop()
+            if self._handle is not self._client._handle and (reply := self.poll()):  # raises the error of an inherited stream
+                return reply
             self._came.clear()
             lib.orlop_pause(self._stream, False)
             self._client._arm()

@@ -2,12 +2,14 @@
 from __future__ import annotations
 
 import ctypes as c
+import os
 from collections.abc import Sequence
 from typing import Optional
 
 from ._arguments import _SLICE_MS, Lease, Pairs, Path, Text, _bytes, _flag
 from ._c import borrow, lib
 from ._errors import Code, Error
+from ._greenlets import _hub, _waits
 from ._locks import Leadership, Lock
 from ._operations import Compare, Get, Operation, Order, Put, Txn
 from ._reply import _Reply
@@ -16,12 +18,18 @@ from ._snapshot import _Saving
 from ._streams import Follow, Observer, Session, Watch, _pinned
 from ._types import Alarm, LeaseStatus, Member, Pair, Result, Status
 
+_GREENLET_MS = 1  # most responses take less, and then cost no switch
+
 
 class Client(_Requests):
-    """A blocking client. It is thread-safe."""
+    """A blocking client. It is thread-safe, and with gevent a waiting call lets other greenlets run.
+
+    In a forked child it connects again. The parent's locks, sessions and watches stay the parent's, and fail in the child.
+    """
 
     def close(self) -> None:
         """Closes the connections, and ends the client's requests, sessions, locks and watches."""
+        self._closed = True
         lib.orlop_client_shutdown(self._client)
         for session, client in _pinned.copy().items():
             if client is self._client:
@@ -36,9 +44,11 @@ class Client(_Requests):
     def _call(self, request: int) -> _Reply:
         pending = c.c_void_p()
         try:
-            reply = lib.orlop_try_call(request, _SLICE_MS, c.byref(pending))
-            while not reply:
-                reply = lib.orlop_read(pending, _SLICE_MS)
+            reply = lib.orlop_try_call(request, _SLICE_MS if _hub() is None else _GREENLET_MS, c.byref(pending))
+            if not reply:
+                for wait in _waits(pending, None):
+                    if reply := lib.orlop_read(pending, wait):
+                        break
             return _Reply(reply)
         finally:
             if pending:
@@ -94,6 +104,8 @@ class Client(_Requests):
 
         Unlike in acquire(), a timeout of 0 or less waits for ever.
         """
+        if getattr(session, "_pid", os.getpid()) != os.getpid():  # all children would hold the lock at once
+            raise Error(Code.FAILED_PRECONDITION, "not sent: this session belongs to the parent process; create a new one after fork()")
         wait = self._lock_wait(timeout if timeout and timeout > 0 else None)
         request = lib.orlop_lock(self._client, borrow(_bytes(name)), session.lease)
         return self._call(self._with(request, **{"TIMEOUT_MS": 0, **wait})).pairs()[0].key

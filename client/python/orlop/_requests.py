@@ -3,18 +3,20 @@ from __future__ import annotations
 
 import ctypes as c
 import math
+import os
 from collections.abc import Callable, Mapping
-from typing import Any, Optional, cast
+from typing import Optional, cast
 
 from ._arguments import (Lease, Pairs, Path, Text, _bytes, _flag, _int64, _key_and_value, _lease, _limit_ms, _milliseconds,
                          _range, _uint64, _wait_seconds)
 from ._c import Handle, Kv, borrow, constants, deferred, lib, structs
+from ._forks import _PerProcess
 from ._operations import _RELATIONS, Compare, Delete, Get, Operation, Put, Txn
 from ._options import Endpoints, _check_tls, _endpoint_list, _paths, _texts
 from ._types import Alarm
 
 
-class _Requests:
+class _Requests(_PerProcess):
     """The base class of both clients. Its methods return requests of the library."""
     _own_loop = False
 
@@ -38,16 +40,23 @@ class _Requests:
         _check_tls(endpoints, given)
         self._open(lib.orlop_connect, call_timeout_ms=_milliseconds(timeout), connect_timeout_ms=_milliseconds(connect_timeout), **given)
 
-    def _open(self, connect: Callable[[Any], int], **options: object) -> None:
-        """`connect` is a function of the library that takes a struct orlop_options with these fields."""
+    def _open(self, connect: Callable[..., int], *parents: _PerProcess, **options: object) -> None:
+        """`connect` is a function of the library that takes the handles of `parents`, and a struct orlop_options with these fields."""
         def new_handle(own_loop: bool) -> Handle:
             given = structs["orlop_options"](own_loop=own_loop, **options)
             given.struct_size = c.sizeof(given)
-            return Handle(deferred(connect, c.byref(given)), lib.orlop_client_free)
+            return Handle(deferred(connect, *[parent._own_handle() for parent in parents], c.byref(given)), lib.orlop_client_free)
 
-        self._client = new_handle(self._own_loop)
-        self._new_handle = new_handle
+        self._new_handle, self._pid = new_handle, os.getpid()
+        self._reopen()
+
+    def _reopen(self) -> None:
+        self._handle = self._new_handle(self._own_loop)
         self._begin()
+
+    @property
+    def _client(self) -> Handle:
+        return self._own_handle()
 
     def _begin(self) -> None:
         """Called when the handle exists."""

@@ -5,7 +5,6 @@ import ctypes as c
 import os
 import warnings
 from collections.abc import Iterable, Mapping
-from functools import partial
 from typing import Optional, TypeVar, Union
 
 from ._arguments import Path, _c_string, _flag, _limit_ms, _slices, _uint64
@@ -13,6 +12,8 @@ from ._async_client import AsyncClient
 from ._c import Handle, deferred, lib, structs
 from ._client import Client
 from ._errors import Code, Error, _error
+from ._forks import _PerProcess
+from ._greenlets import _blocking
 from ._options import _paths, _texts
 from ._streams import _pinned
 
@@ -23,7 +24,7 @@ def _peer_list(peers: Union[Mapping[str, str], str, None]) -> Optional[str]:
     return ",".join(f"{name}={url}" for name, url in peers.items()) if isinstance(peers, Mapping) else peers
 
 
-class Server:
+class Server(_PerProcess):
     """An embedded server: a member that runs on its own threads inside the program."""
 
     def __init__(self, data_dir: Optional[Path] = None, flags: Iterable[str] = (), *, name: Optional[str] = None,
@@ -44,7 +45,7 @@ class Server:
         :param shared: several processes, such as the workers of a web server, may open `data_dir` at once, all with the same options.
             One runs the member, and the clients of all reach it through a socket in the directory. When that process exits or is
             killed, another takes over: calls wait, and watches, leases and locks continue. A write that was in flight raises
-            Unavailable, and may have been applied. Open the store in each worker, after the fork.
+            Unavailable, and may have been applied. A forked child opens the store again when it first uses this object or a client.
         """
         if isinstance(flags, (str, bytes)):
             raise TypeError("flags must be a list of strings, not one string")
@@ -58,11 +59,26 @@ class Server:
             shared=_flag("shared", shared), **_texts(name=name, peers=_peer_list(peers), backup_target=backup_target),
             **_paths(data_dir=data_dir, ca_file=ca_file, cert_file=cert_file, key_file=key_file))
         options.struct_size = c.sizeof(options)
+        self._options, self._pid = options, os.getpid()
+        self._start()
+        if shared and data_dir is not None:  # a child may change its working directory
+            options.data_dir = os.fsencode(os.path.realpath(data_dir))
+
+    def _start(self) -> None:
         why = c.create_string_buffer(1024)
-        self._server = Handle(deferred(lib.orlop_server_start, c.byref(options), c.cast(why, c.c_void_p), len(why)), lib.orlop_server_stop)
-        if self._server.is_null():
+        handle = Handle(deferred(lib.orlop_server_start, c.byref(self._options), c.cast(why, c.c_void_p), len(why)), lib.orlop_server_stop)
+        if handle.is_null():
             raise Error(Code.FAILED_PRECONDITION, why.value.decode(errors="replace"))
-        _pinned[self._server] = None
+        self._handle = handle
+        _pinned[handle] = None
+
+    def _reopen(self) -> None:
+        if self._options.shared:
+            self._start()
+
+    @property
+    def _server(self) -> Handle:
+        return self._own_handle()
 
     def wait(self, timeout: Optional[float] = None) -> None:
         """Waits until the member has joined its cluster and begun to serve. It does not notice a later loss of quorum. With a `timeout`
@@ -73,7 +89,7 @@ class Server:
         """
         why = c.create_string_buffer(1024)
         for wait in _slices(None if timeout is None else max(timeout, 0)):
-            code = lib.orlop_server_wait(self._server, wait, c.cast(why, c.c_void_p), len(why))
+            code = _blocking(lib.orlop_server_wait, self._server, wait, c.cast(why, c.c_void_p), len(why))
             if code != Code.DEADLINE_EXCEEDED:
                 break
         if code != Code.OK:
@@ -81,7 +97,7 @@ class Server:
 
     def _client(self, kind: type[_C], timeout: Optional[float]) -> _C:
         client = kind.__new__(kind)
-        client._open(partial(lib.orlop_server_client_with, self._server), call_timeout_ms=0 if timeout is None else _limit_ms(timeout))
+        client._open(lib.orlop_server_client_with, self, call_timeout_ms=0 if timeout is None else _limit_ms(timeout))
         return client
 
     def client(self, *, timeout: Optional[float] = None) -> Client:
@@ -105,6 +121,7 @@ class Server:
 
     def close(self) -> None:
         """Stops the server and closes its clients. Acknowledged writes are durable even without this call."""
+        self._closed = True
         lib.orlop_server_shutdown(self._server)
         _pinned.pop(self._server, None)
 

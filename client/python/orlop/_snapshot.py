@@ -7,6 +7,7 @@ from concurrent.futures import Future
 
 from ._arguments import Path
 from ._c import lib, open_stream
+from ._greenlets import _blocking
 from ._options import _paths
 from ._reply import _Reply
 
@@ -22,7 +23,7 @@ class _Saving:
 
     def _save(self) -> None:
         try:
-            self._size.set_result(_Reply(lib.orlop_snapshot_save(self._stream, self._path)).count)
+            self._size.set_result(_Reply(_blocking(lib.orlop_snapshot_save, self._stream, self._path)).count)
         except BaseException as error:
             self._size.set_exception(error)
 

@@ -1,14 +1,16 @@
 """The streams of the blocking client: watches, watch caches, leases and election observers."""
 from __future__ import annotations
 
+import os
 import threading
 import time
 from collections import deque
 from typing import Generic, Optional, TypeVar, Union
 
-from ._arguments import _SLICE_MS, _int64, _Leased, _legacy_wait, _slices, _wait_seconds
+from ._arguments import _int64, _Leased, _legacy_wait, _wait_seconds
 from ._c import Handle, deferred, lib, open_stream
 from ._errors import Code, Error
+from ._greenlets import _waits
 from ._lost import _Lost
 from ._reply import View, _check, _events, _pairs, _Reply
 from ._types import Event, Pair
@@ -40,7 +42,7 @@ class _Stream:
         self.close()
 
     def _next(self, timeout: Optional[float]) -> Optional[_Reply]:
-        for wait in _slices(timeout):
+        for wait in _waits(self._stream, timeout):
             if reply := lib.orlop_read(self._stream, wait):
                 return _Reply(reply)
         return None
@@ -100,7 +102,7 @@ class _Queue(_Stream, Generic[_T]):
 
     def _items(self, timeout: Optional[float]) -> Optional[deque[_T]]:
         """The oldest unread items, of which the caller removes the first; None if none arrived in time."""
-        for wait in _slices(timeout):
+        for wait in _waits(self._stream, timeout):
             if (items := self._head()) is None:
                 self._queue.extend(deferred(lib.orlop_read, self._stream, wait))
                 items = self._head()
@@ -145,8 +147,9 @@ class Watch(_Items[Event]):
 
     def _created(self, check: bool) -> Watch:
         try:
-            while not lib.orlop_wait_ready(self._stream, _SLICE_MS):
-                pass
+            for wait in _waits(self._stream, None):
+                if lib.orlop_wait_ready(self._stream, wait):
+                    break
             if check:
                 self._check_created()
             return self
@@ -182,7 +185,7 @@ class Follow(_Queue[list[Event]]):
 
     def view(self, revision: int = 0, timeout: Optional[float] = None) -> View:
         """The contents at `revision`, such as that of a put, or later. 0 accepts stale data. Raises Timeout after `timeout`."""
-        for wait in _slices(_legacy_wait(timeout)):
+        for wait in _waits(self._stream, _legacy_wait(timeout)):
             try:
                 return View(lib.orlop_view(self._stream, _int64("revision", revision), wait))
             except Error as error:
@@ -204,7 +207,7 @@ class Session(_Stream, _Leased):
     """The ID of the lease. The session itself can be passed in its place."""
 
     def _begin(self, first: _Reply) -> None:
-        self.lease = first.number("LEASE_ID")
+        self.lease, self._pid = first.number("LEASE_ID"), os.getpid()
 
     def _is_lost(self) -> bool:
         return self.lost(0)
