@@ -76,6 +76,27 @@ void help_command(const struct command *c)
     printf("\nGlobal flags: %s options\n", program.name);
 }
 
+static void help_with_all_commands(void)
+{
+    printf("%s: %s\nUsage: %s [FLAGS] COMMAND [ARGUMENTS]\n%s\n", program.name, program.purpose, program.name,
+           program.about);
+    print_commands("");
+    printf("\nHelp for a command: %s COMMAND --help. Global flags: %s options\n", program.name, program.name);
+}
+
+/* The commands fill a screen of 80 by 40, so the description is left to the manual page. */
+static void help_with_groups(void)
+{
+    const char *const *name = program.for_host;
+
+    printf("Usage: %s [FLAGS] COMMAND [ARGUMENTS], or %s COMMAND --help\n ", program.name, program.name);
+    for (; name[1] != NULL; name++)
+        printf(" %s,", *name);
+    printf("\n  %-*s set up and manage servers\n", NAME_WIDTH, *name);
+    print_commands("");
+    printf("Global flags: %s options. Also: version, completion, manual, help\n", program.name);
+}
+
 err_t help_of(char **words, size_t count, char *why, size_t why_size)
 {
     const struct command *command;
@@ -87,15 +108,10 @@ err_t help_of(char **words, size_t count, char *why, size_t why_size)
         help_command(command);
         return OK;
     }
-    printf("%s: %s\nUsage: %s [FLAGS] COMMAND [ARGUMENTS]\n", program.name, program.purpose, program.name);
-    if (program.lists_all) /* a program with groups needs the whole screen for them */
-        puts(program.about);
-    for (const char *const *name = program.for_host; name != NULL && *name != NULL; name++)
-        printf("%s%s%s", name == program.for_host ? "  " : ", ", *name,
-               name[1] == NULL ? ": set up and manage servers\n" : "");
-    print_commands("");
-    printf("%sHelp for a command: %s COMMAND --help. Global flags: %s options%s\n", program.lists_all ? "\n" : "",
-           program.name, program.name, program.lists_all ? "" : ". Also: version, completion, manual, help");
+    if (program.for_host == NULL)
+        help_with_all_commands();
+    else
+        help_with_groups();
     return OK;
 }
 
