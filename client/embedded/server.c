@@ -101,6 +101,7 @@ static bool choose_directory(struct orlop_server *s, const char *data_dir)
 /* The path becomes absolute, because the program may change its directory before it takes over. */
 static bool share_directory(struct orlop_server *s, const char *const *flags)
 {
+    sharing_await_orphan(s->data_dir);
     if (!s->o.shared)
         return true;
     s->sharing = sharing_join(s->data_dir, config_settings(s->config), s->why, sizeof s->why);
@@ -219,7 +220,7 @@ static const char *obstacle(const struct orlop_server *s)
     if (s->stopping)
         return "its process is stopping";
     if (s->yielding)
-        return "it restarts, because its socket or lock file was deleted";
+        return "it restarts, because its socket or lock file was deleted or moved";
     if (s->sharing != NULL && s->port.state == PORT_FAILED)
         return s->port.why;
     if (s->ready && (s->joined || !s->config->auto_join))
@@ -506,7 +507,7 @@ static struct orlop_client *new_client(struct orlop_server *s, const struct orlo
         .host = s->host,
         .embedded = s->embedded,
         .publisher = &s->publisher,
-        .shared_url = s->sharing != NULL ? sharing_url(s->sharing) : NULL,
+        .shared_url = s->sharing != NULL ? sharing_pinned_url(s->sharing) : NULL,
         .client = *client,
         .state = client_state,
         .stopped = client_stopped,

@@ -36,7 +36,7 @@ static void *check_files(void *arg)
     while (s->owning) {
         if (s->start != NULL && !s->yielding && !s->stopping && sharing_lost_files(s->sharing)) {
             log_warn(log_logger(s->log),
-                     "the socket or lock file of the shared store was deleted; restarting the member",
+                     "the socket or lock file of the shared store was deleted or moved; restarting the member",
                      F_STR("data-dir", sharing_directory(s->sharing)));
             s->yielding = true;
             start_stop(s->start);
@@ -96,7 +96,9 @@ static enum ownership_end run_member(struct orlop_server *s)
         return OWNERSHIP_REFUSED;
     s->failures = 0;
     s->cannot_own = false;
-    return end == START_STOPPED && s->yielding ? OWNERSHIP_YIELDED : OWNERSHIP_OVER;
+    /* In a directory that was moved, the last flush fails. The WAL has its entries. */
+    return s->yielding && (end == START_STOPPED || !sharing_is_in_place(s->sharing, NULL, 0)) ? OWNERSHIP_YIELDED
+                                                                                              : OWNERSHIP_OVER;
 }
 
 static enum ownership_end own(struct orlop_server *s)
@@ -118,6 +120,7 @@ static enum ownership_end own(struct orlop_server *s)
 /* In the member's own process. */
 static void own_once(struct orlop_server *s)
 {
+    sharing_leave(s->sharing);
     if (sharing_is_multiuser(s->sharing))
         umask(umask(0) & ~(mode_t)OTHERS_READ);
     s->host->owned_once(own(s), s->why);

@@ -16,10 +16,10 @@
 #include "base/os/shared_socket.h"
 
 enum lock { JOINING, OPEN, OWNER, STARTED, SERVING, SPAWNING };
-enum { OPTIONS_BYTES_MAX = 1 << 20 };
+enum { OPTIONS_BYTES_MAX = 1 << 20, ORPHAN_WAIT_MS = 5000 };
 
 struct sharing {
-    char path[PATH_MAX], url[SHARED_SOCKET_URL_BYTES];
+    char path[PATH_MAX], url[SHARED_SOCKET_URL_BYTES], pinned_url[SHARED_SOCKET_URL_BYTES];
     const char *options;
     int dir;
     /* Two descriptions of the file, because one does not see its own locks. `owner_file` holds those of the owner. */
@@ -110,6 +110,7 @@ static bool open_directory(struct sharing *s, const char *data_dir, char *why, s
     if (realpath(data_dir, s->path) == NULL || (s->dir = open(s->path, O_RDONLY | O_DIRECTORY | O_CLOEXEC)) < 0)
         return fail(why, why_size, "open data directory", data_dir);
     shared_socket_url(s->path, s->dir, s->url);
+    shared_socket_url_by_fd(s->dir, s->pinned_url);
     close_on_fork(s->dir);
     return true;
 }
@@ -201,6 +202,18 @@ static bool agree(struct sharing *s, const char *options, char *why, size_t why_
 
 /* --- every process ---------------------------------------------------------------------------- */
 
+void sharing_await_orphan(const char *data_dir)
+{
+    char path[PATH_MAX];
+    int fd;
+
+    snprintf(path, sizeof path, "%s/" SHARED_FILE_NAME, data_dir);
+    fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
+    for (int ms = 0; fd >= 0 && ms < ORPHAN_WAIT_MS && is_held(fd, OWNER) && !is_held(fd, OPEN); ms++)
+        usleep(1000);
+    close_if_open(fd);
+}
+
 struct sharing *sharing_join(const char *data_dir, const char *options, char *why, size_t why_size)
 {
     struct sharing *s = mem_zalloc(sizeof *s);
@@ -256,6 +269,11 @@ const char *sharing_directory(const struct sharing *s)
 const char *sharing_url(const struct sharing *s)
 {
     return s->url;
+}
+
+const char *sharing_pinned_url(const struct sharing *s)
+{
+    return access("/proc/self/fd", F_OK) == 0 ? s->pinned_url : s->url;
 }
 
 bool sharing_was_first(const struct sharing *s)
@@ -349,7 +367,7 @@ void sharing_announce(struct sharing *s, const char *reason)
 
 bool sharing_lost_files(const struct sharing *s)
 {
-    return !(is_at(s->dir, SHARED_SOCKET_NAME, &s->socket) && file_is_at(s, SHARED_FILE_NAME)) && has_data(s);
+    return !(is_at(s->dir, SHARED_SOCKET_NAME, &s->socket) && sharing_is_in_place(s, NULL, 0)) && has_data(s);
 }
 
 /* The directory may also hold the application's files. */

@@ -4,7 +4,7 @@
  * process that dies, so no state can be stale.
  *
  *   JOINING   exclusive, while a process compares or writes the options
- *   OPEN      shared, by every process that has the store open
+ *   OPEN      shared, by every process that has the store open, but not by a child that runs its member
  *   OWNER     exclusive, by the process that runs the member and listens on the socket
  *   STARTED   by the owner, once the member serves or waits for others
  *   SERVING   by the owner, while the member serves
@@ -29,6 +29,8 @@ enum sharing_phase { SHARING_VACANT, SHARING_STARTING, SHARING_WAITING, SHARING_
 
 struct sharing;
 
+/* Waits a few seconds at most while the store has an owner but no user: that is a child whose host has just died. */
+void sharing_await_orphan(const char *data_dir);
 /* Creates the directory if it is missing. `options`: lines of "--flag=value", borrowed. NULL: `why` has the reason. */
 struct sharing *sharing_join(const char *data_dir, const char *options, char *why, size_t why_size);
 void sharing_rejoin(struct sharing *s); /* if the file was deleted; not for the owner */
@@ -37,6 +39,8 @@ void sharing_free(struct sharing *s);   /* accepts NULL */
 
 const char *sharing_directory(const struct sharing *s); /* absolute */
 const char *sharing_url(const struct sharing *s);
+/* For this process only. It never leads to another store that has taken the path of this one. */
+const char *sharing_pinned_url(const struct sharing *s);
 bool sharing_was_first(const struct sharing *s); /* no other process had the store open at sharing_join() */
 bool sharing_has_others(const struct sharing *s);
 bool sharing_is_multiuser(const struct sharing *s); /* shared_access.h */
@@ -52,7 +56,7 @@ bool sharing_try_own(struct sharing *s);
 /* These are for the owner. sharing_listen() returns the socket, or -1 with the reason in `why`. */
 int sharing_listen(struct sharing *s, char *why, size_t why_size);
 void sharing_announce(struct sharing *s, const char *reason); /* that the member waits for; NULL: it serves */
-bool sharing_lost_files(const struct sharing *s);             /* the socket or the file is gone, but the data is not */
+bool sharing_lost_files(const struct sharing *s); /* the socket or the file was deleted or moved; the data exists */
 void sharing_grant_files(const struct sharing *s, bool repair); /* see shared_access_grant_tree() */
 void sharing_disown(struct sharing *s);
 

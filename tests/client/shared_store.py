@@ -240,6 +240,7 @@ def calls_fail_while_no_process_can_take_over():
         owner = other("data")
         with orlop.Server("data", ["--log-level=fatal"], shared=True) as server, server.client() as store:
             store.put("k", "v")
+            pause(owner)
             os.rename("data", "moved")
             kill(owner)
             assert "deleted or moved" in fails("UNAVAILABLE", store.get, "k")
@@ -255,7 +256,7 @@ def a_deleted_socket_or_lock_file_is_created_again():
     python(OTHER + '''
         with orlop.Server("data", shared=True) as server, server.client() as store:
             standby, watch, lock = other("data"), store.watch("k"), store.acquire("lock", ttl=600)
-            for names in ["sock"], ["shared"], ["shared", "sock"]:
+            for names in ["sock"], ["shared"], ["sock", "shared"]:
                 for name in names:
                     os.unlink(f"data/orlop.{name}")
                 with orlop.Server("data", shared=True) as new:
@@ -276,6 +277,21 @@ def a_deleted_store_does_not_continue_empty():
             subprocess.check_call("rm -r data/member data/orlop.*", shell=True)
             kill(owner)
             assert "deleted or moved" in fails("UNAVAILABLE", server.client().get, "k") and os.listdir("data") == []
+    ''')
+
+
+@test
+def a_moved_store_stops_and_its_clients_do_not_reach_a_new_one():
+    python('''
+        with orlop.Server("data", ["--log-outputs=log"], shared=True) as server, server.client() as store:
+            store.put("k", "v")
+            os.rename("data", "moved")
+            until(lambda: not os.path.exists("moved/orlop.sock"), "the member has stopped")
+            with orlop.Server("data", shared=True):
+                assert "deleted or moved" in fails("UNAVAILABLE", store.get, "k")
+            os.rename("data", "new"), os.rename("moved", "data")
+            until(lambda: os.path.exists("data/orlop.sock"), "the member starts again")
+            assert store.get("k") == b"v"
     ''')
 
 

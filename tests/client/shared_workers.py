@@ -114,6 +114,18 @@ def a_child_connects_again_and_leaves_its_parents_streams_alone():
 
 
 @test
+def a_child_does_not_replace_its_parents_store_with_an_empty_one():
+    python(FORKS + '''
+        by_flag, moved = orlop.Server(flags=["--data-dir=a"], shared=True), orlop.Server("b", ["--log-outputs=log"], shared=True)
+        def use():
+            os.rename("b", "moved"), os.chdir("a")
+            assert "pass it as data_dir" in fails("FAILED_PRECONDITION", by_flag.client)
+            assert "No such file" in fails("FAILED_PRECONDITION", moved.client)
+        in_child(use)
+    ''')
+
+
+@test
 def a_child_takes_over_in_a_process_that_ends_with_it():
     python(FORKS + '''
         server = orlop.Server("data", shared=True)
@@ -141,9 +153,20 @@ def a_child_takes_over_in_a_process_that_ends_with_it():
         assert parent_end.recv(1) == b""
         member = owner()
         os.kill(child, signal.SIGKILL)
-        await_end(member)
+        os.waitpid(child, 0)
         with orlop.Server("data") as alone:
             assert alone.client().get("k") == b"v"
+        await_end(member)
+    ''')
+
+
+@test
+def a_worker_of_multiprocessing_stops_its_member_when_it_returns():
+    python('''
+        import multiprocessing
+        worker = multiprocessing.get_context("fork").Process(target=lambda: orlop.Server("data", shared=True))
+        worker.start(), worker.join()
+        assert sorted(os.listdir("data")) == ["member", "orlop.shared"], "the member was not stopped"
     ''')
 
 

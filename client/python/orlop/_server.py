@@ -3,9 +3,11 @@ from __future__ import annotations
 
 import ctypes as c
 import os
+import sys
+import threading
 import warnings
 from collections.abc import Iterable, Mapping
-from typing import Optional, TypeVar, Union
+from typing import Any, Optional, TypeVar, Union
 
 from ._arguments import Path, _c_string, _flag, _limit_ms, _slices, _uint64
 from ._async_client import AsyncClient
@@ -18,6 +20,7 @@ from ._options import _paths, _texts
 from ._streams import _pinned
 
 _C = TypeVar("_C", Client, AsyncClient)
+_AFTER_OTHER_FINALIZERS = -1000
 
 
 def _peer_list(peers: Union[Mapping[str, str], str, None]) -> Optional[str]:
@@ -26,6 +29,7 @@ def _peer_list(peers: Union[Mapping[str, str], str, None]) -> Optional[str]:
 
 class Server(_PerProcess):
     """An embedded server: a member that runs on its own threads inside the program."""
+    _at_exit: Any = None
 
     def __init__(self, data_dir: Optional[Path] = None, flags: Iterable[str] = (), *, name: Optional[str] = None,
                  peers: Union[Mapping[str, str], str, None] = None, ca_file: Optional[Path] = None, cert_file: Optional[Path] = None,
@@ -63,6 +67,8 @@ class Server(_PerProcess):
         self._start()
         if shared and data_dir is not None:  # a child may change its working directory
             options.data_dir = os.fsencode(os.path.realpath(data_dir))
+        elif shared:
+            self._working_directory = os.getcwd()
 
     def _start(self) -> None:
         why = c.create_string_buffer(1024)
@@ -71,10 +77,26 @@ class Server(_PerProcess):
             raise Error(Code.FAILED_PRECONDITION, why.value.decode(errors="replace"))
         self._handle = handle
         _pinned[handle] = None
+        if self._options.shared and (util := sys.modules.get("multiprocessing.util")) and sys.modules["multiprocessing"].parent_process():
+            self._at_exit = util.Finalize(None, self._hand_over, exitpriority=_AFTER_OTHER_FINALIZERS)
+
+    def _hand_over(self) -> None:
+        """A worker of multiprocessing ends with os._exit(), which would fail the writes that others have in flight."""
+        if threading.active_count() == 1:  # other threads outlive the finalizers
+            self.close()
 
     def _reopen(self) -> None:
-        if self._options.shared:
-            self._start()
+        """It must not create an empty store in the place of the parent's."""
+        if not self._options.shared:
+            return
+        if (path := self._options.data_dir) is None and os.getcwd() != self._working_directory:
+            raise Error(Code.FAILED_PRECONDITION, "cannot find the parent's store from another working directory: pass it as data_dir")
+        if path is not None:
+            try:
+                os.stat(path)
+            except OSError as error:
+                raise Error(Code.FAILED_PRECONDITION, f"cannot open the parent's store {os.fsdecode(path)}: {error.strerror}") from None
+        self._start()
 
     @property
     def _server(self) -> Handle:
@@ -124,6 +146,8 @@ class Server(_PerProcess):
         self._closed = True
         lib.orlop_server_shutdown(self._server)
         _pinned.pop(self._server, None)
+        if self._at_exit:
+            self._at_exit.cancel()
 
     def __enter__(self) -> Server:
         return self
