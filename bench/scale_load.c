@@ -4,10 +4,13 @@
  *
  * It first writes every object twice, as a rollout does. Then it prints a line, and waits for one on its input.
  * From there on, three API servers each have one connection for each resource. On it they send their third of the
- * updates, watch the resource, and scan its keys once a minute. RATE 1 is 500 pod and 10,000 lease updates a second.
+ * updates, and watch the resource. RATE 1 is 500 pod and 10,000 lease updates a second.
  *
- * Each line of input ends a phase, whose figures are printed as JSON, and drops the writes that could not be sent in
- * it. The end of the input ends the program.
+ * Each line of input is a command, and its end ends the program:
+ *   window       prints the figures since the last window as JSON
+ *   phase RATE   likewise for the phase, drops the writes that could not be sent in it, and goes on at this rate
+ *   list         one API server lists all objects with RangeStream, as after its restart
+ *
  * Latencies count from when a write was due, and a failed one is repeated, so an outage shows in every write that it
  * delays. An API server that loses its member moves to the next URL. A watch that skips a version is fatal. */
 #include <poll.h>
@@ -16,6 +19,7 @@
 #include <unistd.h>
 
 #include "base/mem.h"
+#include "base/min.h"
 #include "bench/calls.h"
 #include "bench/die.h"
 #include "bench/latency.h"
@@ -32,7 +36,6 @@ enum {
     DIGITS = 8,           /* of an object's number, which ends its key */
     SCATTER = 2147483647, /* a prime: the order of writes is not that of the keys */
     PAUSE_MS = 20,        /* after a failure */
-    SCAN_EVERY_S = 60,
     NS_PER_S = 1000000000,
 };
 
@@ -59,17 +62,17 @@ struct source { /* one API server's connection for one resource */
     const struct resource *resource;
     struct client *connection;
     uint32_t api_server, url, objects, running;
-    uint64_t begun, scans, scan_due_ns, paused_until_ms;
+    uint64_t begun, begun_before, listed_bytes, paused_until_ms;
     struct write writes[SLOTS], *idle, *failed;
     int64_t *mod_revs;  /* shared by the API servers */
     uint32_t *versions; /* that the watch has seen, beyond the filled ones */
     int64_t watched_rev;
-    bool watching, scanning;
+    bool watching;
 };
 
 struct figures {
-    struct latency writes, events, scans;
-    uint64_t failures, began_ns;
+    struct latency writes, events;
+    uint64_t failures, began_ns, write_max_ns, gap_max_ns;
 };
 
 struct load {
@@ -82,9 +85,10 @@ struct load {
     struct values pools[POOLS];
     struct prng random;
     struct arena arena;
-    struct figures phase;
+    struct figures window, phase; /* the phase is without its last window */
+    uint32_t lists;
+    uint64_t written_ns;
     int64_t revision;
-    uint64_t began_ns; /* 0: it still fills */
 };
 
 static void start(struct source *s, const struct client_call_options *o, const ProtobufCMessage *request, bool last)
@@ -95,7 +99,7 @@ static void start(struct source *s, const struct client_call_options *o, const P
 
 static bool succeeded(struct source *s, const struct client_status *status, const char *what)
 {
-    if (call_succeeded(status, what, &s->l->phase.failures))
+    if (call_succeeded(status, what, &s->l->window.failures))
         return true;
     s->paused_until_ms = client_now_ms() + PAUSE_MS;
     return false;
@@ -121,6 +125,16 @@ static void on_written(void *ctx, struct client_call *call, struct bytes message
     arena_reset(&l->arena);
 }
 
+static void note_write(struct load *l, uint64_t due_ns)
+{
+    const uint64_t now = now_ns();
+
+    latency_add(&l->window.writes, now - due_ns);
+    l->window.write_max_ns = max_u64(l->window.write_max_ns, now - due_ns);
+    l->window.gap_max_ns = max_u64(l->window.gap_max_ns, now - l->written_ns);
+    l->written_ns = now;
+}
+
 static void on_write_closed(void *ctx, struct client_call *call, const struct client_status *status)
 {
     struct write *w = ctx;
@@ -132,7 +146,7 @@ static void on_write_closed(void *ctx, struct client_call *call, const struct cl
     *list = w;
     if (list == &s->idle) {
         s->running--;
-        latency_add(&s->l->phase.writes, now_ns() - w->due_ns);
+        note_write(s->l, w->due_ns);
     }
 }
 
@@ -177,8 +191,8 @@ static void begin_write(struct source *s, uint64_t due_ns, bool in_turn)
 static void begin_due_writes(struct source *s, uint64_t now)
 {
     while (s->idle != NULL) {
-        const double due_s = (double)next_number(s) / (s->resource->per_second * s->l->rate);
-        const uint64_t due_ns = s->l->began_ns + (uint64_t)(due_s * NS_PER_S);
+        const double due_s = (double)(next_number(s) - s->begun_before * API_SERVERS) / (s->resource->per_second * s->l->rate);
+        const uint64_t due_ns = s->l->phase.began_ns + (uint64_t)(due_s * NS_PER_S);
 
         if (due_ns > now)
             return;
@@ -186,7 +200,7 @@ static void begin_due_writes(struct source *s, uint64_t now)
     }
 }
 
-/* --- watches and scans --------------------------------------------------------------------------------- */
+/* --- watches and lists --------------------------------------------------------------------------------- */
 
 static void note_event(struct source *s, const Mvccpb__KeyValue *kv, uint64_t now)
 {
@@ -196,7 +210,7 @@ static void note_event(struct source *s, const Mvccpb__KeyValue *kv, uint64_t no
     if (kv->version != FILLED_VERSIONS + ++s->versions[strtoul(digits, NULL, 10)])
         die("watch", "an event is missing or repeated");
     s->watched_rev = kv->mod_revision;
-    latency_add(&s->l->phase.events, now - be64_decode(kv->value.data));
+    latency_add(&s->l->window.events, now - be64_decode(kv->value.data));
 }
 
 static void on_events(void *ctx, struct client_call *call, struct bytes message)
@@ -241,38 +255,35 @@ static void watch(struct source *s)
           &q.base, false);
 }
 
-static void on_keys(void *ctx, struct client_call *call, struct bytes message)
-{
-    const struct source *s = ctx;
-
-    (void)call;
-    if (message.len / s->objects < strlen(s->resource->prefix) + DIGITS)
-        die("scan", "keys are missing");
-}
-
-static void on_scan_closed(void *ctx, struct client_call *call, const struct client_status *status)
+static void on_objects(void *ctx, struct client_call *call, struct bytes message)
 {
     struct source *s = ctx;
 
     (void)call;
-    s->scanning = false;
-    if (succeeded(s, status, "scan"))
-        latency_add(&s->l->phase.scans, now_ns() - s->scan_due_ns);
-    s->scan_due_ns += (uint64_t)SCAN_EVERY_S * NS_PER_S;
+    s->listed_bytes += message.len;
 }
 
-static void scan(struct source *s)
+static void on_list_closed(void *ctx, struct client_call *call, const struct client_status *status)
+{
+    struct source *s = ctx;
+
+    (void)call;
+    if (!succeeded(s, status, "list") || s->listed_bytes / s->objects < s->resource->bytes)
+        die("list", "it failed, or objects are missing");
+    s->l->lists--;
+}
+
+static void list(struct source *s)
 {
     Etcdserverpb__RangeRequest q = ETCDSERVERPB__RANGE_REQUEST__INIT;
+    const struct client_call_options o = {
+        .path = "/etcdserverpb.KV/RangeStream", .message = on_objects, .closed = on_list_closed, .ctx = s};
 
     q.key = binary(s->resource->prefix);
     q.range_end = binary(s->resource->end);
-    q.keys_only = true;
-    s->scanning = true;
-    start(s,
-          &(struct client_call_options){
-              .path = "/etcdserverpb.KV/Range", .message = on_keys, .closed = on_scan_closed, .ctx = s},
-          &q.base, true);
+    s->listed_bytes = 0;
+    s->l->lists++;
+    start(s, &o, &q.base, true);
 }
 
 /* --- the run ------------------------------------------------------------------------------------------- */
@@ -316,25 +327,54 @@ static double ms(const struct latency *of, double percent)
     return (double)latency_percentile(of, percent) / 1e6;
 }
 
-static void end_phase(struct load *l)
+static void print_figures(const struct load *l, const struct figures *f)
 {
-    const struct figures *f = &l->phase;
-
     printf("{\"seconds\":%.3f,\"writes\":%llu,\"events\":%llu,\"failures\":%llu,\"write_p50_ms\":%.1f,"
-           "\"write_p99_ms\":%.1f,\"event_p99_ms\":%.1f,\"scan_ms\":%.0f}\n",
+           "\"write_p99_ms\":%.1f,\"write_max_ms\":%.1f,\"gap_ms\":%.1f,\"event_p99_ms\":%.1f,\"lists\":%u}\n",
            (double)(now_ns() - f->began_ns) / NS_PER_S, (unsigned long long)f->writes.total,
            (unsigned long long)f->events.total, (unsigned long long)f->failures, ms(&f->writes, 50), ms(&f->writes, 99),
-           ms(&f->events, 99), ms(&f->scans, 99));
+           (double)f->write_max_ns / 1e6, (double)f->gap_max_ns / 1e6, ms(&f->events, 99), l->lists);
     fflush(stdout);
-    l->phase = (struct figures){.began_ns = now_ns()};
 }
 
-static void drop_backlog(struct source *s)
+static void end_window(struct load *l)
 {
-    const double passed_s = (double)(now_ns() - s->l->began_ns) / NS_PER_S;
-    const uint64_t due = (uint64_t)(passed_s * s->resource->per_second * s->l->rate) / API_SERVERS;
+    latency_join(&l->phase.writes, &l->window.writes);
+    latency_join(&l->phase.events, &l->window.events);
+    l->phase.failures += l->window.failures;
+    l->phase.write_max_ns = max_u64(l->phase.write_max_ns, l->window.write_max_ns);
+    l->phase.gap_max_ns = max_u64(l->phase.gap_max_ns, l->window.gap_max_ns);
+    l->window = (struct figures){.began_ns = now_ns()};
+}
 
-    s->begun = due > s->begun ? due : s->begun;
+static void end_phase(struct load *l)
+{
+    end_window(l);
+    print_figures(l, &l->phase);
+    l->phase = (struct figures){.began_ns = now_ns()};
+    for (size_t i = 0; i < ARRAY_LEN(l->sources); i++)
+        l->sources[i].begun_before = l->sources[i].begun;
+}
+
+/* False: the input has ended. */
+static bool run_command(struct load *l)
+{
+    char line[64];
+
+    if (fgets(line, sizeof line, stdin) == NULL)
+        return false;
+    if (strcmp(line, "window\n") == 0) {
+        print_figures(l, &l->window);
+        end_window(l);
+    } else if (strcmp(line, "list\n") == 0) {
+        for (size_t i = 0; i < RESOURCES; i++)
+            list(&l->sources[i]);
+    } else if (sscanf(line, "phase %lf", &l->rate) == 1 && l->rate > 0) {
+        end_phase(l);
+    } else {
+        die("unknown command", line);
+    }
+    return true;
 }
 
 static void tend(struct source *s, uint64_t now)
@@ -343,31 +383,22 @@ static void tend(struct source *s, uint64_t now)
         return;
     if (!s->watching)
         watch(s);
-    if (!s->scanning && now >= s->scan_due_ns)
-        scan(s);
     begin_due_writes(s, now);
 }
 
 static void run(struct load *l)
 {
     const size_t count = ARRAY_LEN(l->sources);
-    char line;
 
-    if (read(STDIN_FILENO, &line, 1) != 1)
+    setbuf(stdin, NULL); /* poll() does not see buffered lines */
+    if (!run_command(l))
         return;
-    l->began_ns = l->phase.began_ns = now_ns();
-    for (size_t i = 0; i < count; i++) {
+    l->written_ns = now_ns();
+    for (size_t i = 0; i < count; i++)
         l->sources[i].watched_rev = l->revision;
-        l->sources[i].scan_due_ns = l->began_ns + (2 * i + 1) * (uint64_t)SCAN_EVERY_S * NS_PER_S / (2 * count);
-    }
     for (;; client_loop_step(l->loop, 1)) {
-        if (poll(&(struct pollfd){.fd = STDIN_FILENO, .events = POLLIN}, 1, 0) > 0) {
-            if (read(STDIN_FILENO, &line, 1) != 1)
-                return;
-            end_phase(l);
-            for (size_t i = 0; i < count; i++)
-                drop_backlog(&l->sources[i]);
-        }
+        if (poll(&(struct pollfd){.fd = STDIN_FILENO, .events = POLLIN}, 1, 0) > 0 && !run_command(l))
+            return;
         for (size_t i = 0; i < count; i++)
             tend(&l->sources[i], now_ns());
     }
@@ -410,7 +441,7 @@ int main(int argc, char **argv)
                     &l.random);
     for (uint32_t i = 0; i < RESOURCES; i++)
         add_sources(&l, i, (uint32_t)atoi(argv[1]));
-    l.phase.began_ns = now_ns();
+    l.phase.began_ns = l.written_ns = now_ns();
     for (int i = 0; i < FILLED_VERSIONS; i++)
         fill_once(&l);
     end_phase(&l);
