@@ -31,7 +31,9 @@ static bool may_compare(const struct auth_user *user, const Etcdserverpb__TxnReq
 static bool may_read_all(const struct auth_user *user, Etcdserverpb__RequestOp *const *ops, size_t count)
 {
     for (size_t i = 0; i < count; i++)
-        if (!rights_range(user, ops[i]->request_range))
+        if (ops[i]->request_case == ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_TXN
+                ? !rights_read_txn(user, ops[i]->request_txn)
+                : !rights_range(user, ops[i]->request_range))
             return false;
     return true;
 }

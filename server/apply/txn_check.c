@@ -164,6 +164,21 @@ bool txn_is_serializable(const Etcdserverpb__TxnRequest *q)
     return all_ranges(q->success, q->n_success, true) && all_ranges(q->failure, q->n_failure, true);
 }
 
+static bool any_write(Etcdserverpb__RequestOp *const *ops, size_t count)
+{
+    for (size_t i = 0; i < count; i++)
+        if (ops[i]->request_case == ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_TXN
+                ? txn_has_writes(ops[i]->request_txn)
+                : ops[i]->request_case != ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_RANGE)
+            return true;
+    return false;
+}
+
+bool txn_has_writes(const Etcdserverpb__TxnRequest *q)
+{
+    return any_write(q->success, q->n_success) || any_write(q->failure, q->n_failure);
+}
+
 int64_t put_cost(const Etcdserverpb__PutRequest *q)
 {
     return 256 + (int64_t)q->key.len + (int64_t)q->value.len;

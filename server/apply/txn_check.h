@@ -12,6 +12,7 @@ enum status txn_validate(const Etcdserverpb__TxnRequest *q, size_t ops_max, stru
 bool txn_is_read_only(const Etcdserverpb__TxnRequest *q);
 /* ... and all of them serializable. A txn without any op counts as such. */
 bool txn_is_serializable(const Etcdserverpb__TxnRequest *q);
+bool txn_has_writes(const Etcdserverpb__TxnRequest *q); /* a put or a delete, at any depth */
 
 /* Quota cost: 256 + key + value per put; a txn costs its dearer branch. */
 int64_t put_cost(const Etcdserverpb__PutRequest *q);

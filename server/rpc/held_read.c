@@ -4,8 +4,10 @@
  * its keys, and is sent in parts (selected_list.h). A read starts on the loop.
  * If it scans more than LOOP_SCAN_BYTES it starts again on a pool thread, with the same view. */
 #include "base/mem.h"
+#include "base/min.h"
 #include "server/apply/range.h"
 #include "server/apply/txn.h"
+#include "server/apply/txn_check.h"
 #include "server/rpc/selected_list.h"
 
 enum { LOOP_SCAN_BYTES = 4 << 20 }; /* a few milliseconds */
@@ -135,13 +137,21 @@ static void move_to_pool(struct grpc_call *call, struct rpc_server *s, const str
                                       .free = held_read_free});
 }
 
+/* A nested transaction that comes here keeps the memory of a write. It holds its response twice. */
+static size_t bytes_max_of(const struct rpc_server *s, const ProtobufCMessage *q)
+{
+    if (is_txn(q) && !txn_is_read_only((const Etcdserverpb__TxnRequest *)q))
+        return min_size(s->o.write_bytes_max / 2, INT32_MAX);
+    return s->o.held_answer_bytes_max;
+}
+
 void held_read_answer(struct grpc_call *call, struct rpc_server *s, struct held_request request)
 {
     int64_t scan_budget = LOOP_SCAN_BYTES;
     struct held_read h = {.request = request,
                           .list.header = rpc_view_header(s),
                           .may_send_parts = !grpc_call_gzip(call),
-                          .bytes_max = s->o.held_answer_bytes_max,
+                          .bytes_max = bytes_max_of(s, request.q),
                           .started_ns = node_clock_ns(s->node),
                           .response = grpc_call_take_buf(call)};
 

@@ -123,3 +123,17 @@ def users_share_the_permissions_of_their_role():
         expect_ok(c.call_all(f"{auth}UserAdd", (user + field(3, number(1, 1)) for user in users), at_once=50))  # no password
         expect_ok(c.call_all(f"{auth}UserGrantRole", (user + field(2, b"shared") for user in users), at_once=50))
     expect_within_budget(member)
+
+
+@test
+def a_nested_transaction_reads_large_values_outside_the_log():
+    def nested(count):
+        gets = b"".join(field(2, field(1, field(1, b"k%d" % i))) for i in range(count))
+        return field(2, field(4, gets)) + field(3, field(4, gets))
+
+    member = small_member()
+    with channel(member) as c:
+        expect_ok([c.call(PUT, put(f"k{i}", os.urandom(1_000_000))) for i in range(20)])
+        expect_ok([c.call(TXN, nested(5))])
+        expect_equal(c.call(TXN, nested(20)).status, "8", "a response above the budget's share")
+    expect_within_budget(member)

@@ -78,6 +78,15 @@ static struct bytes first_compared(const Etcdserverpb__TxnRequest *q)
     return q->n_compare == 0 ? (struct bytes){0} : pb_bytes(q->compare[0]->key);
 }
 
+/* etcd replicates every transaction with a nested one. But large reads need half the memory outside the log, and need it
+ * on one member only. */
+static bool runs_as_read(struct rpc_server *s, const Etcdserverpb__TxnRequest *q, struct write_turn *turn)
+{
+    return !txn_has_writes(q) &&
+           (txn_is_read_only(q) ||
+            !write_admission_is_small(s, &(struct key_write){.kind = REQUEST_TXN, .decoded = &q->base, .turn = turn}));
+}
+
 static void start_txn(struct grpc_call *call, struct rpc_server *s, struct bytes message, struct write_turn *turn)
 {
     Etcdserverpb__TxnRequest *q =
@@ -91,7 +100,7 @@ static void start_txn(struct grpc_call *call, struct rpc_server *s, struct bytes
         status = STATUS_KEY_TOO_LONG;
     if (status != STATUS_OK)
         rpc_finish(call, status);
-    else if (txn_is_read_only(q)) /* the read may have to wait, so it needs its own decoded copy */
+    else if (runs_as_read(s, q, turn)) /* the read may have to wait, so it needs its own decoded copy */
         rpc_read_range(call, s, txn_is_serializable(q), read_txn,
                        rpc_decode(call, &etcdserverpb__txn_request__descriptor, message));
     else if (write_turn_take(call, s, turn, message,
