@@ -191,7 +191,8 @@ static void begin_write(struct source *s, uint64_t due_ns, bool in_turn)
 static void begin_due_writes(struct source *s, uint64_t now)
 {
     while (s->idle != NULL) {
-        const double due_s = (double)(next_number(s) - s->begun_before * API_SERVERS) / (s->resource->per_second * s->l->rate);
+        const double due_s =
+            (double)(next_number(s) - s->begun_before * API_SERVERS) / (s->resource->per_second * s->l->rate);
         const uint64_t due_ns = s->l->phase.began_ns + (uint64_t)(due_s * NS_PER_S);
 
         if (due_ns > now)

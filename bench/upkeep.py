@@ -5,11 +5,12 @@ import contextlib
 import json
 import os
 import subprocess
+import tempfile
 import urllib.request
 from collections.abc import Iterator
 
 from report import beside_etcd, table
-from scale import REVISION, Scale, TlsMember
+from scale import COLUMNS, REVISION, Scale, TlsMember
 from servers import Run, median, say, scratch
 
 EVENTS, EVENT_BYTES, PUTS_PER_TXN = 10000, 700, 100
@@ -50,7 +51,8 @@ def during(s: Scale, name: str, *arguments: str) -> dict[str, float]:
 
 
 def upkeep_round(o: argparse.Namespace, kind: str) -> dict[str, float]:
-    with filled(o, server=kind, rate=None, random_values=True) as s:
+    """The snapshot goes to memory: etcdctl's sync of it would block the server's disk."""
+    with filled(o, server=kind, rate=None, random_values=True) as s, tempfile.TemporaryDirectory(dir="/dev/shm") as memory:
         m = s.members[0]
         post(m, "lease/grant", {"ID": 1, "TTL": 3600})
         put_events(m, "/registry/events/", 1)
@@ -61,8 +63,8 @@ def upkeep_round(o: argparse.Namespace, kind: str) -> dict[str, float]:
         found = (during(s, "compaction of 1.5 GB", "compact", "--physical", str(revision)) | during(s, "HashKV", "endpoint", "hashkv")
                  | during(s, "end of a lease with 10,000 events", "lease", "revoke", "1")
                  | during(s, "delete of 10,000 keys", "del", "--prefix", "/registry/obsolete/")
-                 | during(s, "snapshot save", "snapshot", "save", f"{s.directory}/saved.db"))
-        return found | {"memory at the end (MiB)": m.rss_kib() / 1024}
+                 | during(s, "snapshot save", "snapshot", "save", f"{memory}/saved.db"))
+        return found | {"peak memory (MiB)": max(float(row[1 + COLUMNS.index("peak RSS (MiB)")]) for row in s.rows)}
 
 
 def upkeep(o: argparse.Namespace) -> list[str]:
@@ -93,6 +95,7 @@ def overload(o: argparse.Namespace) -> list[str]:
         s.begin_load()
         s.begin_period()
         rounds = [overload_round(s) for _ in range(o.rounds)]
+        s.until("the last compaction", lambda: not s.compaction)
     return table(["measure", o.server], ([name, median(rounds, name)] for name in rounds[0]))
 
 
