@@ -59,6 +59,7 @@ storage_sources = files(
     'rocksdb/rocksdb_memory.c',
     'rocksdb/rocksdb_merge.c',
     'rocksdb/rocksdb_files.c',
+    'rocksdb/rocksdb_history.c',
     'rocksdb/rocksdb_iter.c',
     'rocksdb/rocksdb_tables.c',
 )

@@ -30,6 +30,7 @@ static const struct field report_fields[] = {
     R(expiring_clients), R(expiring_client_left_s), R(connections), R(connections_percent),
     R(advertises_foreign_address), R(tables_verified_age_s), R(tables_damaged), R(repairs),
     R(client_crl.count), R(client_crl.hash), R(peer_crl.count), R(peer_crl.hash), R(delays.count), R(delays.age_s),
+    R(slowed_seconds.count), R(slowed_seconds.age_s), R(level0_files),
     R(refusals.count), R(refusals.age_s), R(lost_audit_lines.count), R(lost_audit_lines.age_s),
 };
 static const struct field link_fields[] = {L(connected), L(silent_s), L(lag), L(data), L(unconfirmed)};

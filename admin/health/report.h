@@ -72,6 +72,8 @@ struct report {
     int64_t expiring_clients, expiring_client_left_s; /* clients whose certificates end soon, and the first of them */
     char expiring_client[REPORT_ERROR_BYTES];         /* its name and host; may be empty */
     struct report_recent delays, refusals, lost_audit_lines;
+    struct report_recent slowed_seconds; /* in which RocksDB's backlog has throttled or stalled writes */
+    int64_t level0_files;
     int64_t connections, connections_percent; /* of the limit */
     int64_t advertises_foreign_address;       /* a client URL has an IP address that its host does not have */
     char disk_problem[REPORT_ERROR_BYTES];    /* why its disk takes no writes, other than for space; may be empty */

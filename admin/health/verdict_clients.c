@@ -9,6 +9,8 @@ enum { DELAYS_MIN = 3 /* one pause of a host is no pattern */ };
 /* clang-format off */
 RULE(recent_delays, WARN, OTHER, "Check the members' disks and the network between them. Its log has the slow requests, "
      "and orlopctl top --by client shows the load.");
+RULE(storage_behind, WARN, OTHER, "Give this member more CPU or a faster disk, or write less: orlopctl top shows who "
+     "writes.");
 RULE(recent_refusals, WARN, OTHER, "Its log names the client and the limit. Slow that client down, or raise "
      "--memory-budget.");
 RULE(audit_lines_lost, WARN, OTHER, "Check the permissions of --audit-log, and the space and speed of its disk.");
@@ -28,6 +30,16 @@ static void add_recent(struct verdict *v, struct verdict_finding rule, const str
         rule.level = VERDICT_NOTE;
     verdict_addf(v, rule, m, "%s: %" PRId64 " recently, the last one %s ago", what, recent.count,
                  verdict_duration(recent.age_s, age));
+}
+
+static void add_slowdown(const struct verdict_member *m, const struct report *r, struct verdict *v)
+{
+    char what[160];
+
+    snprintf(what, sizeof what,
+             "RocksDB's flushes or compactions fell behind (level-0 files now: %" PRId64 "). Seconds of slowed writes",
+             r->level0_files);
+    add_recent(v, storage_behind_rule, m, r->slowed_seconds, what);
 }
 
 static void add_certificate(const struct verdict_member *m, const struct report *r, struct verdict *v)
@@ -67,6 +79,8 @@ void verdict_check_clients(const struct verdict_input *in, const struct verdict_
 {
     const struct report *r = m->report;
 
+    if (r->slowed_seconds.count >= DELAYS_MIN)
+        add_slowdown(m, r, v);
     if (r->delays.count >= DELAYS_MIN && !v->has_problem[VERDICT_SERVICE]) /* otherwise the cause has a finding */
         add_recent(v, recent_delays_rule, m, r->delays, "stalls in which requests timed out or took seconds");
     if (r->refusals.count > 0)

@@ -232,6 +232,8 @@ static err_t delete_lease_keys(struct applier *a, int64_t id)
     if (err != OK)
         return err;
     kv_txn_begin(a->o.store, &txn);
+    if (!event_recorder_wants_prev(&a->events))
+        err = kv_txn_remember_keys(&txn, keys, count, &a->arena);
     if (MUTANT(LEASE_KEY_STAYS) && count > 1)
         count--;
     for (size_t i = 0; i < count && err == OK; i++) {

@@ -1,7 +1,6 @@
 #include "server/backup/copy.h"
 
 #include <stdio.h>
-#include <time.h>
 
 #include "base/mem.h"
 #include "base/min.h"
@@ -17,14 +16,10 @@ enum { ALWAYS_PUT_BYTES = 256 << 10 };
 
 /* --- uploading --------------------------------------------------------------------------------------------- */
 
-static void rest(void)
-{
-    nanosleep(&(struct timespec){.tv_nsec = BACKUP_PAUSE_NS}, NULL);
-}
-
 struct file_source {
-    struct kv_send *send;
+    const struct backup_copy *copy;
     uint32_t file;
+    uint64_t left_bytes; /* of this file and the later ones */
 };
 
 static err_t read_file(void *ctx, uint64_t at, size_t len, struct buf *out)
@@ -32,10 +27,10 @@ static err_t read_file(void *ctx, uint64_t at, size_t len, struct buf *out)
     const struct file_source *f = ctx;
     err_t err = OK;
 
-    rest();
+    f->copy->pause(f->copy->ctx, f->left_bytes - at);
     for (size_t done = 0, part; err == OK && done < len; done += part) { /* encryption rounds a read up */
         part = (size_t)min_u64(len - done, KV_CHUNK_BYTES_MAX);
-        err = kv_send_read(f->send, f->file, at + done, part, buf_reserve(out, part));
+        err = kv_send_read(f->copy->send, f->file, at + done, part, buf_reserve(out, part));
         if (err == OK)
             buf_advance(out, part);
     }
@@ -49,7 +44,7 @@ static err_t hash_files(struct backup_copy *c)
 
     while (err == OK && more) {
         err = atomic_load(c->target->stop) ? ERR_STOPPED : kv_send_step(c->send, BACKUP_PART_BYTES, &more);
-        rest();
+        c->pause(c->ctx, UINT64_MAX);
     }
     return err;
 }
@@ -74,10 +69,13 @@ static err_t put_files(struct backup_copy *c, const struct backup_catalog *there
 {
     const struct kv_manifest *m = kv_send_manifest(c->send);
     char name[BACKUP_NAME_MAX + 1];
+    uint64_t left_bytes = 0;
     err_t err = OK;
 
-    for (uint32_t i = 0; err == OK && i < m->file_count; i++) {
-        struct file_source file = {c->send, i};
+    for (uint32_t i = 0; i < m->file_count; i++)
+        left_bytes += m->files[i].bytes;
+    for (uint32_t i = 0; err == OK && i < m->file_count; left_bytes -= m->files[i++].bytes) {
+        struct file_source file = {c, i, left_bytes};
         struct backup_source s = {.bytes = m->files[i].bytes, .read = read_file, .ctx = &file};
         const struct backup_file stored = stored_file(c->target, backup_keys_current(c->target->keys), &m->files[i]);
 

@@ -14,8 +14,11 @@ struct backup_copy {
     struct kv_send *send;        /* borrowed */
     bool put_all;                /* also upload the files that the target has: they may be corrupt */
     uint64_t renew_ms;           /* a file of this age is uploaded again, before it expires; 0: nothing expires */
-    uint64_t put_bytes;          /* out: uploaded */
-    uint64_t last;               /* out: its applied entry */
+    /* After each MiB that it has read. `left_bytes`: at most so many are still to be uploaded. */
+    void (*pause)(void *ctx, uint64_t left_bytes);
+    void *ctx;
+    uint64_t put_bytes; /* out: uploaded */
+    uint64_t last;      /* out: its applied entry */
 };
 /* Uploads the notes, the files that are missing or due, and last the manifest. A file in the target had its hash
  * checked when it was uploaded, so a base backup costs only what has changed. */

@@ -44,10 +44,6 @@ struct backup_target_ops {
 
 enum { BACKUP_NAME_MAX = 255, BACKUP_PART_BYTES = 1 << 20 };
 
-/* Full copies and trials rest so long after each MiB that they read: no more than 100 MiB a second,
- * so that whoever is served notices little of them. */
-enum { BACKUP_PAUSE_NS = 10 * 1000 * 1000 };
-
 #define BACKUP_BYTES_UNKNOWN UINT64_MAX
 
 struct backup_target {

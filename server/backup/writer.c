@@ -65,7 +65,7 @@ struct backup_writer {
     uint64_t *tip_copy_unix_ms; /* the newest base backup in the history of each; 0: none */
     uint64_t unix_offset_ms;    /* unix time - loop time */
     uint64_t copy_ms, copy_retry_ms;
-    uint64_t replay_bytes; /* of the entries that were read since the last base backup */
+    uint64_t replay_bytes; /* of the entries that were read since the last base backup began */
     bool has_copy;
     struct { /* the state when the last IDENTIFY or CHECK began */
         uint64_t writer, now_ms, last, voters;
@@ -757,12 +757,16 @@ bool backup_writer_lacks_copy(const struct backup_writer *w)
     return !w->has_copy || w->found == LOST;
 }
 
+void backup_writer_copy_began(struct backup_writer *w)
+{
+    w->replay_bytes = 0;
+}
+
 void backup_writer_copied(struct backup_writer *w, uint64_t frozen_ms, uint64_t now_ms, err_t err)
 {
     if (err == OK) {
         w->copy_retry_ms = 0;
         w->copy_ms = now_ms + w->copy_every_ms;
-        w->replay_bytes = 0;
         w->has_copy = true;
         w->stored_ms = later_of(w->stored_ms, (int64_t)frozen_ms);
         w->whole_ms = later_of(w->whole_ms, (int64_t)frozen_ms);

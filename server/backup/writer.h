@@ -38,7 +38,7 @@ enum {
     BACKUP_READ_BYTES = 1 << 20, /* of one READ; at least one entry comes */
     /* A base backup is due early when the log since the last one has this size, and this fraction of the database's. */
     BACKUP_REPLAY_BYTES_MIN = 512 << 20,
-    BACKUP_REPLAY_PART = 4,
+    BACKUP_REPLAY_PART = 2,
 };
 
 struct backup_facts { /* of the member, right now */
@@ -105,6 +105,7 @@ bool backup_writer_is_flushed(const struct backup_writer *w);
 
 bool backup_writer_copy_due(const struct backup_writer *w, uint64_t now_ms);
 bool backup_writer_lacks_copy(const struct backup_writer *w); /* its log cannot be restored without a new base backup */
+void backup_writer_copy_began(struct backup_writer *w);       /* its checkpoint was taken */
 /* A base backup for backup_writer_id() ended; it holds the state of `frozen_ms`. */
 void backup_writer_copied(struct backup_writer *w, uint64_t frozen_ms, uint64_t now_ms, err_t err);
 uint64_t backup_writer_id(const struct backup_writer *w);

@@ -1,16 +1,14 @@
 #include "server/builder/hash_check.h"
 
 #include "base/mem.h"
-#include "base/os/thread.h"
+#include "base/os/job.h"
 #include "server/etcd/etcd_db_hash.h"
 
 enum { STEP_BYTES = 4 << 20 };
 
 struct hash_check {
     const char *path;
-    pthread_t thread;
-    bool has_thread;
-    atomic_bool stopping;
+    struct job job;
     /* The thread's, until it is joined: */
     struct etcd_db_hash *hash;
     bool more;
@@ -24,21 +22,12 @@ static bool step(struct hash_check *c)
     return c->err == OK && c->more;
 }
 
-static void *run(void *ctx)
+static void run(void *ctx)
 {
     struct hash_check *const c = ctx;
 
-    while (!c->stopping && step(c))
+    while (!c->job.should_stop && step(c))
         ;
-    return NULL;
-}
-
-static void stop_thread(struct hash_check *c)
-{
-    c->stopping = true;
-    if (c->has_thread)
-        pthread_join(c->thread, NULL);
-    c->has_thread = false;
 }
 
 static err_t result(struct task *task, const struct hash_check *c)
@@ -59,7 +48,7 @@ err_t hash_check_start(struct task *task, struct disk *d, const char *path, stru
         hash_check_free(c);
         return err;
     }
-    c->has_thread = thread_start(&c->thread, run, c) == OK; /* without one, hash_check_finish() does it all */
+    (void)job_start(&c->job, "hash-check", run, c); /* without a thread, hash_check_finish() does it all */
     *out = c;
     return OK;
 }
@@ -68,7 +57,7 @@ err_t hash_check_finish(struct task *task, struct hash_check *c)
 {
     err_t err = OK;
 
-    stop_thread(c);
+    job_stop(&c->job);
     while (err == OK && step(c))
         err = task_progress(task, 0, 0);
     return err != OK ? err : result(task, c);
@@ -78,7 +67,7 @@ void hash_check_free(struct hash_check *c)
 {
     if (c == NULL)
         return;
-    stop_thread(c);
+    job_stop(&c->job);
     etcd_db_hash_free(c->hash);
     mem_free(c);
 }

@@ -98,7 +98,7 @@ struct config {
     const char *auto_compaction_retention_text;
     int64_t auto_compaction_retention; /* periodic: ns; revision: revisions; <= 0: off */
     int64_t compaction_batch_limit;    /* > 0 */
-    int64_t compaction_sleep_interval; /* > 0 */
+    int64_t compaction_sleep_interval; /* 0: the pacer decides */
     bool force_new_cluster;            /* also if force_new_cluster_on is this member's name */
     const char *force_new_cluster_on;
     bool auto_join; /* our own */

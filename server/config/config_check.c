@@ -111,7 +111,7 @@ static void derive_numbers(struct config *c)
     default_if_not_positive(&c->grpc_keepalive_interval, SECONDS(7200));
     default_if_not_positive(&c->grpc_keepalive_timeout, SECONDS(20));
     default_if_not_positive(&c->compaction_batch_limit, 1000);
-    default_if_not_positive(&c->compaction_sleep_interval, MS(10));
+    default_if_not_positive(&c->compaction_sleep_interval, 0);
     if (c->warning_unary_request_duration == 0)
         c->warning_unary_request_duration = MS(300);
     if (c->watch_progress_notify_interval == 0)

@@ -159,10 +159,11 @@ const struct config_flag config_table[] = {
             "the quota, or below the midpoint between the live data and the quota if that is higher. Writes that "
             "outrun the compaction wait for up to a second, so the database can briefly reach twice the quota. Set it "
             "on every member. An embedded server has it on by default."),
-    CLUSTER("compaction-batch-limit", TYPE_INT, compaction_batch_limit, "0", false,
-            "Maximum number of revisions removed per compaction batch; 0 = 1000."),
+    CLUSTER(
+        "compaction-batch-limit", TYPE_INT, compaction_batch_limit, "0", false,
+        "Revisions removed per compaction batch; 0 = 1000. Without --compaction-sleep-interval, it adapts to writes."),
     CLUSTER("compaction-sleep-interval", TYPE_DURATION, compaction_sleep_interval, "0s", false,
-            "Pause between compaction batches; 0 = 10 ms."),
+            "Pause between compaction batches; 0 = adapt to the load."),
     CLUSTER("discovery-token", TYPE_STR, discovery_token, "", false,
             "Discovery: token that identifies the new cluster at the discovery service. Use a new one for each "
             "cluster, and write the cluster size to /_etcd/registry/TOKEN/_config/size there. Members wait until all "
@@ -375,7 +376,7 @@ const struct config_flag config_table[] = {
               "fewer requests, and loses more writes when all members are lost. Use the same value on all members."),
     OPERATION("backup-copy-interval", TYPE_DURATION, backup_copy_interval, "1h", false,
               "orlop: longest interval between base backups. A leader starts one earlier when it has seen 512 MiB of "
-              "log, and a quarter of the database's size. Only files that the target lacks, and files of up to 256 "
+              "log, and half of the database's size. Only files that the target lacks, and files of up to 256 "
               "KiB, are uploaded."),
     OPERATION("backup-verify-interval", TYPE_DURATION, backup_verify_interval, "24h", false,
               "orlop: interval between test restores, which verify the next base backup; 0 = never. It is at most "

@@ -696,6 +696,7 @@ void server_backup_stats(const struct server_backup *b, struct server_backup_sta
     const uint64_t now_ms = runtime_now_ms(b->runtime), age_ms = backup_writer_age_ms(b->writer, now_ms);
 
     *out = b->stats;
+    out->base_left_bytes = b->job.left_bytes;
     out->is_local = is_local(b);
     out->delay_seconds = (uint64_t)b->config->backup_delay / 1000000000;
     out->failing = verdict(b).failing;

@@ -39,7 +39,7 @@ struct server_backup_stats {
     const char *reason;
     bool shares_disk; /* the target is a directory on the file system of the data directory */
     bool is_local;    /* --backup-local-dir */
-    uint64_t delay_seconds, copies, failures, put_bytes;
+    uint64_t delay_seconds, copies, failures, put_bytes, base_left_bytes;
     uint64_t verified_unix_s; /* 0: not yet */
 };
 void server_backup_stats(const struct server_backup *b, struct server_backup_stats *out);

@@ -1,32 +1,42 @@
 /* The backup's maintenance jobs, one at a time: base backups with their test restore and retention, the check of a
  * sample, and a follower's probe. server/backup/health.h decides which is due. */
 #include <stdio.h>
-#include <sys/resource.h>
 #include <time.h>
 #include <unistd.h>
 
+#include "base/min.h"
 #include "base/os/clock.h"
-#include "base/os/thread.h"
 #include "server/backup/first_start.h"
 #include "server/backup/key_usage.h"
 #include "server/backup/restore.h"
 #include "server/backup/verify.h"
 #include "server/drivers/server_backup_private.h"
+#include "server/node/health/node_pacer.h"
 
 #define TEST_RESTORE_DIR "member/backup-trial"
 enum {
     TEST_RESERVE_BYTES = 256 << 20, /* a test restore must never be what fills the disk */
     TEST_CACHE_BYTES = 8 << 20,
     TEST_BUFFER_BYTES = 4 << 20,
+    PAUSE_MS_MAX = 200, /* a stop waits for it */
     LOOK_AGAIN_MS = 500,
     LOG_WAIT_MS = 30000,
     COPY_POLL_MS = 1000, /* a base backup starts up to this long after it is due */
     SAMPLE_BYTES_MIN = 16 << 20,
     BILLED_SAMPLE_BYTES_MIN = 256 << 10,
-    LARGE_BYTES = 1 << 30, /* of a database */
-    NICE_LOWEST = 19,
 };
 #define COPY_NUMBER ((uint64_t)1 << 32) /* apart from the numbers of snapshots for followers */
+
+static void pace(void *ctx, uint64_t left_bytes)
+{
+    struct server_backup *b = ctx;
+    const uint64_t ms = pacer_pause_ms(node_pacer(b->node), PACER_OPTIONAL, runtime_fresh_ns() - b->job.resumed_ns);
+
+    b->job.left_bytes = min_u64(b->job.left_bytes, left_bytes);
+    if (ms > 0)
+        usleep(1000 * (useconds_t)min_u64(ms, PAUSE_MS_MAX));
+    b->job.resumed_ns = runtime_fresh_ns();
+}
 
 /* --- the test restore --------------------------------------------------------------------------------------------- */
 
@@ -48,7 +58,7 @@ static err_t throttle(void *ctx, uint64_t done, uint64_t total)
 
     (void)total;
     if (done >= b->job.paused_bytes + BACKUP_PART_BYTES) {
-        nanosleep(&(struct timespec){.tv_nsec = BACKUP_PAUSE_NS}, NULL);
+        pace(b, 0);
         b->job.paused_bytes = done;
     }
     return atomic_load(&b->stop) ? ERR_STOPPED : OK;
@@ -194,24 +204,6 @@ static void upload_base(void *ctx)
     snprintf(j->report, sizeof j->report, "%s", backup_target_why(j->target, j->err != OK ? j->err : j->retention_err));
 }
 
-static void *upload_at_low_priority(void *ctx)
-{
-    (void)setpriority(PRIO_PROCESS, (id_t)gettid(), NICE_LOWEST);
-    upload_base(ctx);
-    return NULL;
-}
-
-/* This takes minutes of CPU time, which requests need first. A thread of the pool could not get its priority back. */
-static void upload_large_base(void *ctx)
-{
-    pthread_t thread;
-
-    if (thread_start(&thread, upload_at_low_priority, ctx) == OK)
-        pthread_join(thread, NULL);
-    else
-        upload_base(ctx);
-}
-
 static void note_verification(struct server_backup *b)
 {
     const struct maintenance_job *j = &b->job;
@@ -266,6 +258,7 @@ static void freeze(void *ctx)
     struct server_backup *b = ctx;
     struct stage *stage = b->store->booted.stage;
 
+    b->job.left_bytes = stage_tables(stage)->ops->disk_bytes(stage_tables(stage));
     b->job.err = kv_send_new(stage_place(stage), stage_tables(stage), COPY_NUMBER + ++b->job.number, b->job.report,
                              sizeof b->job.report, &b->job.copy.send);
 }
@@ -279,13 +272,25 @@ static void frozen(void *ctx)
         job_ended(b);
         return;
     }
+    backup_writer_copy_began(b->writer);
     j->copy.unix_ms = clock_unix_ms(); /* no write in it is later */
     if (j->plan.verify) {
         j->view = kv_view_copy(node_view(b->node));
         backup_writer_hurry(b->writer, kv_view_applied_index(j->view));
     }
-    runtime_offload(b->runtime, kv_view_db_bytes(node_view(b->node)) < LARGE_BYTES ? upload_base : upload_large_base,
-                    job_ended, b);
+    j->resumed_ns = runtime_fresh_ns();
+    runtime_offload(b->runtime, upload_base, job_ended, b);
+}
+
+/* The checkpoint may have relaxed writes. */
+static void await_sync(void *ctx)
+{
+    struct server_backup *b = ctx;
+
+    if (atomic_load(&b->stop))
+        job_ended(b);
+    else
+        node_barrier(b->node, frozen, b);
 }
 
 /* --- samples and probes ------------------------------------------------------------------------------------------- */
@@ -345,6 +350,7 @@ static void job_ended(void *ctx)
         (j->plan.kind == BACKUP_JOB_BASE ? note_base : j->plan.kind == BACKUP_JOB_SAMPLE ? note_sample : note_probe)(b);
     kv_view_unref(j->view);
     j->view = NULL;
+    j->left_bytes = 0;
     j->plan.kind = BACKUP_JOB_NONE;
     if (b->life == BACKUP_FINISHING)
         server_backup_turn(b);
@@ -371,9 +377,11 @@ void server_backup_start_job(struct server_backup *b, struct backup_situation si
                                    .member = b->store->booted.member_id,
                                    .alarms = b->alarms,
                                    .renew_ms = b->renew_ms,
-                                   .put_all = j->plan.put_all};
+                                   .put_all = j->plan.put_all,
+                                   .pause = pace,
+                                   .ctx = b};
     if (j->plan.kind == BACKUP_JOB_BASE)
-        node_call(b->node, freeze, frozen, b);
+        runtime_offload(b->runtime, freeze, await_sync, b);
     else
         runtime_offload(b->runtime, j->plan.kind == BACKUP_JOB_SAMPLE ? check_sample : probe, job_ended, b);
 }

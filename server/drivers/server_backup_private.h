@@ -40,8 +40,10 @@ struct maintenance_job {
     struct backup_copy copy;
     struct kv_manifest uploaded; /* of the last base backup, unless that failed */
     uint64_t number, frozen_ms;
-    struct kv_view *view;  /* what a test restore is compared with */
-    uint64_t paused_bytes; /* how much a test restore had read at its last pause */
+    struct kv_view *view;        /* what a test restore is compared with */
+    uint64_t paused_bytes;       /* how much a test restore had read at its last pause */
+    uint64_t resumed_ns;         /* after its last pause */
+    _Atomic uint64_t left_bytes; /* of the base backup; the main loop reads it */
     struct backup_garbage garbage;
     uint64_t lost_unix_ms; /* as the last retention found it */
     uint64_t sample_cursor;

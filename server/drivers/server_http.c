@@ -19,6 +19,7 @@
 #include "server/gateway/gateway.h"
 #include "server/log/audit_log.h"
 #include "server/metrics/metrics_peers.h"
+#include "server/node/health/node_pacer.h"
 #include "server/node/health/node_proofs.h"
 #include "server/node/health/node_readiness.h"
 #include "server/node/node_compare.h"
@@ -388,6 +389,7 @@ static void set_backup(struct server_http *h)
     set(h, METRIC_BACKUP_COPIES, s.copies);
     set(h, METRIC_BACKUP_FAILURES, s.failures);
     set(h, METRIC_BACKUP_PUT_BYTES, s.put_bytes);
+    set(h, METRIC_BASE_BACKLOG, s.base_left_bytes);
     set(h, METRIC_BACKUP_VERIFIED, s.verified_unix_s);
     set(h, METRIC_BACKUP_VERIFY_INTERVAL, ((uint64_t)h->o.config->backup_verify_interval + 999999999) / 1000000000);
 }
@@ -478,6 +480,20 @@ static void set_witness(struct server_http *h)
     set(h, METRIC_WITNESS_ONE_COPY, raft.witness.one_copy);
 }
 
+static void set_upkeep(struct server_http *h)
+{
+    const struct node_slowdown *s = node_slowdown(h->node);
+    const struct kv_view *view = node_view(h->node);
+
+    set(h, METRIC_LEVEL0_FILES, s->tables.level0_files);
+    set(h, METRIC_COMPACTION_BACKLOG, s->tables.percent);
+    set(h, METRIC_PENDING_BYTES, s->tables.pending_bytes);
+    set(h, METRIC_WRITES_STALLED, s->tables.stalled_ms);
+    set(h, METRIC_WRITES_THROTTLED, s->throttled_ms);
+    set(h, METRIC_PRESSURE, node_pacer(h->node)->pressure);
+    set(h, METRIC_REMOVAL_BACKLOG, (uint64_t)(kv_view_compact_rev(view) - kv_view_removed_rev(view)));
+}
+
 static void set_proof(struct server_http *h, const char *name, bool fails)
 {
     char label[32];
@@ -558,6 +574,7 @@ static void render(void *ctx, bool client, struct buf *out)
     if (h->node != NULL) {
         set_node(h);
         set_stage(h);
+        set_upkeep(h);
         set_disk(h);
         set_tracing(h);
         set_alarms(h);

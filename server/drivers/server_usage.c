@@ -1,11 +1,10 @@
 #include "server/drivers/server_usage.h"
 
 #include "base/mem.h"
+#include "server/node/health/node_pacer.h"
 
 enum {
     STEP_ROWS = 1000, /* about a millisecond */
-    PAUSE_FACTOR = 4, /* a pause is this many times as long as the step */
-    PAUSE_MS_MIN = 1,
     LOOK_AGAIN_MS = 10000,
 };
 
@@ -17,7 +16,7 @@ struct server_usage {
     /* of the last step */
     bool done;
     err_t err;
-    uint64_t took_ms;
+    uint64_t took_ns;
 };
 
 /* The quotas come first, because they are not enforced in full until they are counted. */
@@ -29,13 +28,13 @@ static void count(void *ctx)
     u->err = prefix_quotas_count(u->o.quotas, u->o.store, STEP_ROWS, &u->done);
     if (u->done && u->o.usage != NULL)
         u->err = usage_count(u->o.usage, u->o.store, STEP_ROWS, &u->done);
-    u->took_ms = (runtime_fresh_ns() - began_ns) / 1000000;
+    u->took_ns = runtime_fresh_ns() - began_ns;
 }
 
 static void counted(void *ctx)
 {
     struct server_usage *u = ctx;
-    uint64_t pause_ms = PAUSE_MS_MIN + PAUSE_FACTOR * u->took_ms;
+    uint64_t pause_ms = pacer_pause_ms(node_pacer(u->o.node), PACER_OPTIONAL, u->took_ns);
 
     u->is_counting = false;
     if (u->err != OK)

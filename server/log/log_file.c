@@ -15,7 +15,7 @@
 #include "base/mem.h"
 #include "base/os/clock.h"
 #include "base/os/folders.h"
-#include "base/os/thread.h"
+#include "base/os/job.h"
 
 struct log_file {
     char *path;
@@ -24,8 +24,7 @@ struct log_file {
     uint64_t bytes;
     int fd;          /* -1 when it could not be opened again; lines are lost then */
     int64_t boot_ms; /* clock_offset_ms() at the open */
-    bool cleaning;
-    pthread_t cleaner;
+    struct job cleaner;
 };
 
 /* --- the rotation config --- */
@@ -158,7 +157,7 @@ static void clean_one(const struct cleanup *c, const char *path, size_t position
         compress_file(path);
 }
 
-static void *clean(void *arg)
+static void clean(void *arg)
 {
     struct cleanup *c = arg;
     const char *extension;
@@ -196,26 +195,16 @@ static void *clean(void *arg)
     mem_free(prefix);
     mem_free(c->path);
     mem_free(c);
-    return NULL;
-}
-
-static void join_cleaner(struct log_file *f)
-{
-    if (f->cleaning)
-        pthread_join(f->cleaner, NULL);
-    f->cleaning = false;
 }
 
 static void start_cleaner(struct log_file *f)
 {
     struct cleanup *c = mem_zalloc(sizeof *c);
 
-    join_cleaner(f);
     c->path = mem_strdup(f->path);
     c->rotation = f->rotation;
     c->now_s = clock_earliest_unix_s(f->boot_ms);
-    f->cleaning = thread_start(&f->cleaner, clean, c) == OK;
-    if (!f->cleaning)
+    if (!job_start(&f->cleaner, "log-cleaner", clean, c))
         clean(c);
 }
 
@@ -335,7 +324,7 @@ void log_file_close(struct log_file *f)
 {
     if (f == NULL)
         return;
-    join_cleaner(f);
+    job_stop(&f->cleaner);
     if (f->fd >= 0)
         close(f->fd);
     mem_free(f->path);

@@ -142,6 +142,21 @@ enum metric_type { METRIC_COUNTER, METRIC_GAUGE, METRIC_HISTOGRAM };
       "Client connections, as a percentage of their limit.")                                                           \
     X(TABLES_VERIFIED, "orlop_tables_verified_timestamp_seconds", GAUGE, 0, 0,                                         \
       "Unix time at which the last full verification of the table files began, or 0.")                                 \
+    X(LEVEL0_FILES, "orlop_level0_files", GAUGE, 0, 0, "Level-0 files of the RocksDB column family that has most.")    \
+    X(COMPACTION_BACKLOG, "orlop_rocksdb_backlog_percent", GAUGE, 0, 0,                                                \
+      "How close level 0 is to a write stall. Above 40, writes are throttled.")                                        \
+    X(PENDING_BYTES, "orlop_rocksdb_pending_compaction_bytes", GAUGE, 0, 0,                                            \
+      "Bytes that RocksDB's automatic compactions must rewrite.")                                                      \
+    X(WRITES_STALLED, "orlop_writes_stalled_milliseconds_total", COUNTER, 0, 0,                                        \
+      "Time in which RocksDB has stopped writes, to wait for a flush or a compaction.")                                \
+    X(WRITES_THROTTLED, "orlop_writes_throttled_milliseconds_total", COUNTER, 0, 0,                                    \
+      "Time in which writes were admitted more slowly, so that RocksDB could catch up.")                               \
+    X(PRESSURE, "orlop_upkeep_pressure_percent", GAUGE, 0, 0,                                                          \
+      "How far background work is slowed down for writes: scrubs and backups first, and above 50 compaction.")         \
+    X(REMOVAL_BACKLOG, "orlop_compaction_backlog_revisions", GAUGE, 0, 0,                                              \
+      "Compacted revisions whose removal has not ended.")                                                              \
+    X(BASE_BACKLOG, "orlop_backup_base_backlog_bytes", GAUGE, 0, 0,                                                    \
+      "Upper bound of the bytes that a running base backup must still upload.")                                        \
     X(EXPIRING_CLIENTS, "orlop_client_certificates_expiring", GAUGE, 0, 0,                                             \
       "Recent clients whose certificates have expired or soon will.")                                                  \
     X(CERTIFICATE_LIFETIME, "orlop_certificate_lifetime_seconds", GAUGE, 0, 0,                                         \

@@ -111,7 +111,7 @@ void node_done(struct node *n, uint64_t now_ms, struct stage_work *w)
     n->now_ms = now_ms;
     node_work_back(n, w);
     if (w->kind == STAGE_MAINTAIN)
-        node_upkeep_done(n);
+        node_upkeep_done(n, w);
     if (w->err != OK) {
         if (!node_tables_failed(n, w))
             node_fail(n, w->report);

@@ -90,9 +90,9 @@ struct node_options {
     uint64_t watch_progress_ms;
     /* of one response to a watcher that takes fragments; 0: never cut */
     size_t watch_fragment_bytes;
-    size_t watch_catch_up_bytes; /* watch_hub.h */
-    size_t compaction_batch;     /* rows per step */
-    uint64_t compaction_pause_ms;
+    size_t watch_catch_up_bytes;  /* watch_hub.h */
+    size_t compaction_batch;      /* rows per step */
+    uint64_t compaction_pause_ms; /* 0: the pacer decides */
     enum { AUTO_COMPACT_OFF, AUTO_COMPACT_PERIODIC, AUTO_COMPACT_REVISION } auto_compact;
     uint64_t auto_compact_ms;       /* periodic */
     int64_t auto_compact_revisions; /* revision */
@@ -322,6 +322,8 @@ void node_users_forget(struct node_users_wait *w);
 /* Runs `call` on the stage's thread, behind what is posted already, and then `called` here; not
  * when the member fails or stops. */
 void node_call(struct node *n, void (*call)(void *ctx), void (*called)(void *ctx), void *ctx);
+/* Calls back once all that the database has now is synced to the WAL, and is in the node's view. */
+void node_barrier(struct node *n, void (*called)(void *ctx), void *ctx);
 /* The same beside the stage, in no order: for what touches neither log nor tables in use and would
  * only hold up writes. */
 void node_call_aside(struct node *n, void (*call)(void *ctx), void (*called)(void *ctx), void *ctx);

@@ -3,17 +3,26 @@
 #include <assert.h>
 
 #include "base/mem.h"
+#include "base/min.h"
+#include "server/node/health/node_pacer.h"
 #include "server/node/node_private.h"
 
 /* Until the others have applied it, too: who got the answer may go on at another member, and a
  * watch there must not begin with what is compacted. */
 enum { SPREAD_MS = 10 };
-enum { PRESSED_PAUSE_MS = 1 }; /* between two steps, while the quota is nearly reached */
+enum {
+    BLOCKED_PAUSE_MS = 10, /* while an old view or a full disk holds the removal up */
+    BUSY_STEP_PART = 4,    /* of the batch limit: writes wait for a step */
+    /* So that the removal outruns any load, each applied entry adds rows to the next step. */
+    ROWS_PER_ENTRY = 3,
+    OWED_ROWS_MAX = 8000,
+};
 
 struct compaction {
     bool running; /* something is left to remove, or may be */
     bool posted;  /* a step of it */
     uint64_t step_ms;
+    uint64_t step_index; /* the applied index at the last step */
     int64_t goal;        /* newest compact revision scheduled */
     uint64_t started_ms; /* 0: none runs, or one from before the start has not gone on yet */
     struct list waiters; /* struct node_request */
@@ -36,10 +45,17 @@ static void note_start(struct node *n)
         compaction_of(n)->started_ms = n->now_ms;
 }
 
+static uint64_t owed_rows(const struct node *n)
+{
+    return ROWS_PER_ENTRY * (kv_view_applied_index(n->view) - compaction_of(n)->step_index);
+}
+
 static void applied(struct node *n, const struct applied_run *run)
 {
     struct compaction *c = compaction_of(n);
 
+    if (c->running && n->o.compaction_pause_ms == 0 && owed_rows(n) >= n->o.compaction_batch)
+        c->step_ms = n->now_ms;
     if (run->compacted_to < 0)
         return;
     n->stats.compactions++;
@@ -107,12 +123,32 @@ static void note_end(struct node *n)
              F_NS("took", (int64_t)took_ns));
 }
 
+static uint64_t pause_ms(const struct node *n, const struct stage_work *w)
+{
+    if (!w->compact_advanced)
+        return BLOCKED_PAUSE_MS;
+    if (node_quota_presses(n))
+        return 0;
+    return n->o.compaction_pause_ms != 0 ? n->o.compaction_pause_ms
+                                         : pacer_pause_ms(node_pacer(n), PACER_REMOVAL, w->took_ns);
+}
+
+/* The first step is a whole one, and ends a small compaction. */
+static size_t step_rows(const struct node *n)
+{
+    const size_t limit = n->o.compaction_batch;
+
+    if (n->o.compaction_pause_ms != 0 || compaction_of(n)->step_index == 0 || pacer_is_idle(node_pacer(n)))
+        return limit;
+    return 1 + limit / BUSY_STEP_PART + min_size(owed_rows(n), OWED_ROWS_MAX);
+}
+
 void node_compact_done(struct node *n, const struct stage_work *w)
 {
     struct compaction *c = compaction_of(n);
 
     c->posted = false;
-    c->step_ms = n->now_ms + (node_quota_presses(n) ? PRESSED_PAUSE_MS : n->o.compaction_pause_ms);
+    c->step_ms = n->now_ms + pause_ms(n, w);
     n->stats.compacted_bytes += (uint64_t)w->removed_bytes;
     if (w->compact_found && c->goal == 0) /* from before the start */
         c->goal = kv_view_compact_rev(n->view);
@@ -121,7 +157,7 @@ void node_compact_done(struct node *n, const struct stage_work *w)
     c->running = false;
     if (c->goal > 0)
         note_end(n);
-    c->started_ms = 0;
+    c->started_ms = c->step_index = 0;
     answer_waiters(n);
 }
 
@@ -131,7 +167,8 @@ static void post_step(struct node *n)
 
     note_start(n);
     w->kind = STAGE_COMPACT;
-    w->rows_max = n->o.compaction_batch;
+    w->rows_max = step_rows(n);
+    compaction_of(n)->step_index = kv_view_applied_index(n->view);
     compaction_of(n)->posted = true;
     node_post(n, w);
 }

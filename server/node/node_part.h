@@ -12,8 +12,9 @@
 #include "server/node/node_member.h"
 
 #define NODE_PARTS(X)                                                                                                  \
-    X(WORKS, works)             /* work posted to the storage thread and not yet completed */                          \
-    X(STALL, stall)             /* before reads, which it fails */                                                     \
+    X(WORKS, works) /* work posted to the storage thread and not yet completed */                                      \
+    X(STALL, stall) /* before reads, which it fails */                                                                 \
+    X(PACER, pacer)                                                                                                    \
     X(EVENTS, events)           /* logs cluster events */                                                              \
     X(SYNC, sync)               /* writes that are not durable yet */                                                  \
     X(USERS, users)             /* as of the view; before any part that responds */                                    \
@@ -99,6 +100,10 @@ uint64_t node_write_progress_ms(const struct node *n);
 
 /* stall */
 void node_stall_written(struct node *n, const struct stage_work *w); /* the write has completed */
+
+/* pacer */
+void node_pacer_note_proposals(struct node *n, size_t count);
+void node_pacer_note_write(struct node *n, uint64_t posted_ms); /* it has waited for storage since then */
 
 /* events */
 void node_events_stepped(struct node *n, const struct raft_event *event); /* n->status is that after the step */
@@ -199,7 +204,7 @@ void node_compact_wait(struct node *n, struct node_request *r, const struct appl
 void node_compact_done(struct node *n, const struct stage_work *w);
 
 /* upkeep */
-void node_upkeep_done(struct node *n);
+void node_upkeep_done(struct node *n, const struct stage_work *w);
 
 /* Handlers for requests from other members. Each has a row in node_question.c. */
 void node_lease_asked(struct node *n, struct node_asked *a, struct bytes body);

@@ -12,6 +12,7 @@
 #include "base/mutant.h"
 #include "base/utf8.h"
 #include "server/apply/conf_change.h"
+#include "server/node/health/node_pacer.h"
 #include "server/node/node_private.h"
 
 enum {
@@ -39,6 +40,7 @@ struct requests {
     struct queued *queued;
     size_t proposal_count, proposal_cap, proposal_bytes;
     uint64_t applied_term;
+    uint64_t gathers_until_ms; /* as the pacer has asked */
 };
 
 static struct requests *requests_of(const struct node *n)
@@ -176,10 +178,19 @@ static void time_out_requests(struct node *n)
     }
 }
 
+static bool is_gathering(const struct node *n)
+{
+    const struct requests *q = requests_of(n);
+
+    return n->now_ms < q->gathers_until_ms && q->proposal_count > 0 && q->proposal_count < PACER_GATHER_PROPOSALS;
+}
+
 static uint64_t deadline_ms(const struct node *n)
 {
     const struct requests *q = requests_of(n);
 
+    if (is_gathering(n))
+        return q->gathers_until_ms;
     return list_empty(&q->by_arrival) ? UINT64_MAX : request_of(q->by_arrival.next)->timeout_ms;
 }
 
@@ -461,8 +472,10 @@ static void submit_proposals(struct node *n)
     err_t err;
 
     sieve_proposals(n, n->life == LIFE_FAILED ? NULL : may_be_submitted);
-    if (q->proposal_count == 0 || !leader_can_be_reached(n) || holds_conf_change(n))
+    if (q->proposal_count == 0 || is_gathering(n) || !leader_can_be_reached(n) || holds_conf_change(n))
         return;
+    q->gathers_until_ms = node_pacer(n)->gathers ? n->now_ms + PACER_GATHER_MS : 0;
+    node_pacer_note_proposals(n, q->proposal_count);
     stamp_proposals(n);
     event.propose.items = q->proposals;
     event.propose.count = q->proposal_count;

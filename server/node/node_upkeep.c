@@ -2,13 +2,13 @@
  * and trims the WAL. It also upgrades to storage format 2 once every member accepts that (format_change.h). */
 #include "base/mem.h"
 #include "base/mutant.h"
+#include "server/node/health/node_pacer.h"
 #include "server/node/node_private.h"
 
 enum {
     EVERY_MS = 1000,
     EVERY_ENTRIES = 5000, /* so that a crash never has much more than that to replay */
     RETRY_EVERY_MS = 200,
-    CONVERT_EVERY_MS = 50, /* between two kv_convert_step(): up to 40 MiB/s */
     WORKS_OUT_MAX = 1000,
     CONNECT_ELECTIONS = 3, /* members that start together are connected within so many election timeouts */
 };
@@ -31,8 +31,10 @@ static struct upkeep *upkeep_of(const struct node *n)
     return n->parts[PART_UPKEEP];
 }
 
-void node_upkeep_done(struct node *n)
+void node_upkeep_done(struct node *n, const struct stage_work *w)
 {
+    if (kv_view_converting(n->view) && !stage_disk_full(n->o.stage))
+        upkeep_of(n)->due_ms = n->now_ms + 1 + pacer_pause_ms(node_pacer(n), PACER_OPTIONAL, w->took_ns);
     upkeep_of(n)->posted = false;
 }
 
@@ -115,7 +117,7 @@ static void timeout(struct node *n)
 
     if (n->now_ms < u->due_ms || !is_wanted(n))
         return;
-    u->due_ms = n->now_ms + (full ? RETRY_EVERY_MS : kv_view_converting(n->view) ? CONVERT_EVERY_MS : EVERY_MS);
+    u->due_ms = n->now_ms + (full ? RETRY_EVERY_MS : EVERY_MS);
     if ((n->life == LIFE_RESTORING && !full) || node_works_out(n) > WORKS_OUT_MAX)
         return;
     u->entries = 0;

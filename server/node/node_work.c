@@ -31,6 +31,7 @@ void node_post(struct node *n, struct stage_work *w)
     struct works *o = works_of(n);
 
     o->out++;
+    w->posted_ms = n->now_ms;
     if (w->write_number != 0 && o->writes_out++ == 0)
         o->progress_ms = n->now_ms;
     n->o.post(n->o.ctx, w);
@@ -44,6 +45,7 @@ void node_work_back(struct node *n, const struct stage_work *w)
         o->out--;
     if (w->write_number == 0)
         return;
+    node_pacer_note_write(n, w->posted_ms);
     o->writes_out--;
     o->progress_ms = n->now_ms;
 }
@@ -61,6 +63,16 @@ void node_call_aside(struct node *n, void (*call)(void *ctx), void (*called)(voi
     }
     works_of(n)->out++;
     n->o.post_aside(n->o.ctx, work_of_call(call, called, ctx));
+}
+
+static void do_nothing(void *ctx)
+{
+    (void)ctx;
+}
+
+void node_barrier(struct node *n, void (*called)(void *ctx), void *ctx)
+{
+    node_call(n, do_nothing, called, ctx);
 }
 
 size_t node_works_out(const struct node *n)

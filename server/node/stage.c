@@ -55,6 +55,7 @@ struct stage {
     struct log_limit slow_sync_log;
     struct arena arena;    /* scratch */
     int64_t removed_bytes; /* by the compaction under way */
+    int64_t tidied_rev;
     uint64_t applied_index;
     struct {
         uint64_t index, since_ms;
@@ -120,6 +121,7 @@ struct stage *stage_new(const struct stage_options *o)
     s->snapshot_index = status.applied_index;
     s->log_number = o->next_write_number - 1;
     s->state = o->state;
+    s->tidied_rev = status.removed_rev;
     note_term(s, status.applied_index, status.term);
     if (o->space != NULL)
         set_disk_full(s, o->space->full);
@@ -603,15 +605,18 @@ static void tend_space(struct stage *s)
     set_disk_full(s, s->o.space != NULL && s->o.space->full);
 }
 
-/* Files that were rewritten in the middle of a compaction would have to be rewritten again. */
+/* Files that were rewritten in the middle of a compaction would have to be rewritten again. But the next one may begin
+ * as soon as one ends. */
 static err_t tidy(struct stage *s)
 {
     struct kv_store_status status;
 
     kv_store_status(s->o.store, &status);
-    if (status.compacting)
-        return OK;
-    return s->o.tables->ops->tidy(s->o.tables, (uint64_t)status.db_bytes, (uint64_t)status.latest_value_bytes);
+    if (status.compacting && status.removed_rev == s->tidied_rev)
+        return s->o.tables->ops->tidy(s->o.tables, NULL);
+    s->tidied_rev = status.removed_rev;
+    return s->o.tables->ops->tidy(s->o.tables,
+                                  &(struct kv_sizes){(uint64_t)status.db_bytes, (uint64_t)status.latest_value_bytes});
 }
 
 /* The flush at the end makes the result durable, and lets tidy() see the copies that were dropped. */
@@ -709,6 +714,7 @@ static err_t compact(struct stage *s, struct stage_work *w)
     histogram_observe(&s->stats.compaction_step_ms, now_ns(s) - start);
     atomic_fetch_add_explicit(&s->stats.compacted_keys, after.removed_count - before.removed_count,
                               memory_order_relaxed);
+    w->compact_advanced = !after.removal_waits;
     w->removed_bytes = before.db_bytes - after.db_bytes;
     s->removed_bytes += w->removed_bytes;
     w->compacted = kv_store_view(s->o.store);
@@ -717,7 +723,7 @@ static err_t compact(struct stage *s, struct stage_work *w)
 
 static void run_upkeep(struct stage *s, struct stage_work *w)
 {
-    err_t err = w->kind == STAGE_RAFT ? OK : sync_log(s);
+    err_t err = sync_log(s);
 
     if (err != OK) {
         fail(s, w, err, "syncing the WAL");
@@ -742,6 +748,14 @@ static void run_upkeep(struct stage *s, struct stage_work *w)
         run_out_of_space(s);
     else if (err != OK)
         fail(s, w, err, "compaction");
+}
+
+static void run_timed_upkeep(struct stage *s, struct stage_work *w)
+{
+    const uint64_t start = now_ns(s);
+
+    run_upkeep(s, w);
+    w->took_ns = now_ns(s) - start;
 }
 
 /* --- batches ----------------------------------------------------------------------------------------------------- */
@@ -788,13 +802,18 @@ static bool is_bare_write(const struct stage_work *w)
     return w->kind == STAGE_RAFT && w->write_number != 0 && w->commit_on_persist == 0 && !w->restore;
 }
 
+static bool is_of_raft(const struct stage_work *w)
+{
+    return w->kind == STAGE_RAFT || w->kind == STAGE_SYNC;
+}
+
 /* False: nothing would come back earlier by it. */
-static bool give_writes_back(struct stage *s, struct list *done)
+static bool give_back(struct stage *s, bool (*is_done)(const struct stage_work *w), struct list *done)
 {
     size_t writes = 0, others = 0;
 
     LIST_EACH(it, &s->held) {
-        if (is_bare_write(stage_work_of(it)))
+        if (is_done(stage_work_of(it)))
             writes++;
         else
             others++;
@@ -802,7 +821,7 @@ static bool give_writes_back(struct stage *s, struct list *done)
     if (writes == 0 || others == 0)
         return false;
     LIST_EACH_SAFE(it, next, &s->held) {
-        if (!is_bare_write(stage_work_of(it)))
+        if (!is_done(stage_work_of(it)))
             continue;
         list_remove(it);
         list_add_tail(done, it);
@@ -823,7 +842,7 @@ static bool run_held_works(struct stage *s, struct list *done)
     if (s->run_held != NULL && !has_room(s))
         return false;
     err = append_all(s, &s->held);
-    if (err == OK && give_writes_back(s, done))
+    if (err == OK && give_back(s, is_bare_write, done))
         return true;
     if (err == OK)
         err = apply_held(s, &later);
@@ -836,11 +855,15 @@ static bool run_held_works(struct stage *s, struct list *done)
     if (err != OK)
         fail(s, stage_work_of(s->held.next), err, "writing the WAL");
     note_failure(s);
+    if (s->failed == OK && !s->unsynced && !s->restored && list_empty(&later) && give_back(s, is_of_raft, done))
+        return true;
     LIST_EACH(it, &s->held) {
         struct stage_work *w = stage_work_of(it);
+        if (w->kind == STAGE_RAFT)
+            continue;
         if (s->failed == OK) /* a run that failed is still open in the store */
-            run_upkeep(s, w);
-        else if (w->kind != STAGE_RAFT)
+            run_timed_upkeep(s, w);
+        else
             fail(s, w, s->failed, STOPPED_WRITING);
         note_failure(s);
     }

@@ -3,8 +3,8 @@
  * The loop posts work, the stage's thread runs everything that is waiting as one batch: one log
  * append with one sync, then one run of the state machine over all that is committed. In the
  * simulator the same function runs in line. A write that others must confirm comes back as soon as
- * it is durable: its acknowledgement does not wait for the state machine. All else comes back in
- * order. A run that becomes too large ends early: the works up to there come back, and the next
+ * it is durable: its acknowledgement does not wait for the state machine. Results come back
+ * before the batch's upkeep runs, and all else in order. A run that becomes too large ends early: the works up to there come back, and the next
  * run has the others.
  *
  * must: entries are applied only at or below min(commit, own persisted index). For a sole voter the
@@ -29,6 +29,7 @@ struct stage;
 struct stage_work {
     struct list link; /* first: the runtime knows no more of it */
     enum { STAGE_RAFT, STAGE_COMPACT, STAGE_MAINTAIN, STAGE_SYNC, STAGE_CALL } kind;
+    uint64_t posted_ms;
     /* STAGE_RAFT */
     struct raft_entries append;
     struct raft_hard_state hard_state;
@@ -51,8 +52,9 @@ struct stage_work {
     /* results */
     /* of this and all works before it in the batch that had none; or NULL */
     struct applied_run *run;
-    bool has_rest; /* the run ended among its entries: the others come back in a work of their own */
-    bool compact_done;
+    bool has_rest;    /* the run ended among its entries: the others come back in a work of their own */
+    uint64_t took_ns; /* of upkeep */
+    bool compact_done, compact_advanced;
     int64_t removed_bytes;     /* by this compaction step */
     struct kv_view *compacted; /* after that step, or a conversion: the newest view, which pins no removed rows */
     bool compact_found;        /* there was something to do, if only to say that it is done */

@@ -1,6 +1,7 @@
 #include "server/rpc/write_turns.h"
 
 #include "base/min.h"
+#include "server/node/health/node_pacer.h"
 #include "server/rpc/rpc_private.h"
 
 enum {
@@ -10,6 +11,9 @@ enum {
     CHEAP_US = 250,
     ENVELOPE_BYTES = 512, /* the entry's header and the node's record of the request */
     STALL_MS = 10000,
+    /* Under the pacer's limit: how far a lane may run ahead, and how long one large write may block it. */
+    BURST_US = 10000,
+    BLOCK_US_MAX = 100000,
 };
 
 struct waiting_write { /* in the call's arena */
@@ -56,9 +60,13 @@ void write_turns_admit(struct grpc_call *call, struct bytes message, write_handl
 
 /* --- turns ---------------------------------------------------------------------------------------------------- */
 
-static bool has_time(const struct write_turns *t, const struct write_lane *lane, uint64_t work_us)
+static bool has_time(struct rpc_server *s, const struct write_lane *lane, uint64_t work_us)
 {
-    return lane->work_us == 0 || lane->work_us + work_us <= WINDOW_US + WINDOW_PER_LATENCY * t->latency_us;
+    if (node_pacer(s->node)->write_us_per_ms != 0 && lane->paced_us > 1000 * rpc_server_now_ms(s) + BURST_US) {
+        node_pacer_note_held_write(s->node);
+        return false;
+    }
+    return lane->work_us == 0 || lane->work_us + work_us <= WINDOW_US + WINDOW_PER_LATENCY * s->writes.latency_us;
 }
 
 static bool has_memory(const struct write_turns *t, struct bytes message)
@@ -71,7 +79,11 @@ static struct write_turn begin(struct grpc_call *call, struct rpc_server *s, str
 {
     struct write_turns *t = &s->writes;
     struct write_turn turn = {.lane = lane, .work_us = work_us, .started_ms = rpc_server_now_ms(s)};
+    const uint64_t limit = node_pacer(s->node)->write_us_per_ms;
 
+    if (limit != 0)
+        lane->paced_us =
+            max_u64(lane->paced_us, 1000 * turn.started_ms) + min_u64(1000 * work_us / limit, BLOCK_US_MAX);
     t->started++;
     turn.alone_as = memory_used(&t->memory) == 0 && work_us <= CHEAP_US ? t->started : 0;
     t->first_lane = lane == &t->lanes[0];
@@ -92,7 +104,7 @@ bool write_turn_take(struct grpc_call *call, struct rpc_server *s, struct write_
         return true;
     if (fair_queue_first(&lane->waiting) == NULL) {
         lane->moved_ms = rpc_server_now_ms(s);
-        if (!t->lacks_memory && has_time(t, lane, work_us) && has_memory(t, message)) {
+        if (!t->lacks_memory && has_time(s, lane, work_us) && has_memory(t, message)) {
             *turn = begin(call, s, lane, message, work_us);
             return true;
         }
@@ -153,7 +165,7 @@ static bool step_lane(struct rpc_server *s, struct write_lane *lane)
     while ((first = fair_queue_first(&lane->waiting)) != NULL) {
         struct waiting_write *w = LIST_ENTRY(first, struct waiting_write, link);
 
-        if (!has_time(&s->writes, lane, w->work_us))
+        if (!has_time(s, lane, w->work_us))
             return true;
         if (!has_memory(&s->writes, w->message))
             return false;

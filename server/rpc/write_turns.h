@@ -15,6 +15,7 @@ struct write_turns { /* zeroed, apart from memory.limit */
     struct write_lane {
         struct fair_queue waiting;
         uint64_t work_us;  /* in flight */
+        uint64_t paced_us; /* until when its writes have used up the pacer's limit (pacer.h) */
         uint64_t moved_ms; /* when it last had no waiting write, or one was applied */
     } lanes[2];
     size_t first_lane;   /* gets memory first; they alternate */

@@ -1,7 +1,6 @@
 #include "storage/disk/read_ahead.h"
 
 #include <fcntl.h>
-#include <stdatomic.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -10,7 +9,7 @@
 #include "base/mem.h"
 #include "base/min.h"
 #include "base/os/clock.h"
-#include "base/os/thread.h"
+#include "base/os/job.h"
 
 enum {
     ADVICE_BYTES = 128 << 10, /* the kernel may follow only the beginning of a longer hint */
@@ -19,8 +18,7 @@ enum {
 };
 
 struct read_ahead {
-    pthread_t thread;
-    atomic_bool ending;
+    struct job job;
     struct buf paths;
     uint64_t bytes_left;
 };
@@ -49,7 +47,7 @@ static void read_file(struct read_ahead *r, int fd)
     const uint64_t bytes = fstat(fd, &st) == 0 ? min_u64((uint64_t)st.st_size, r->bytes_left) : 0;
 
     r->bytes_left -= bytes;
-    for (uint64_t at = 0; at < bytes && !r->ending; at += STROKE_BYTES) {
+    for (uint64_t at = 0; at < bytes && !r->job.should_stop; at += STROKE_BYTES) {
         const uint64_t began_ms = clock_coarse_ms();
 
         if (!read_stroke(fd, at, min_u64(at + STROKE_BYTES, bytes)))
@@ -58,12 +56,12 @@ static void read_file(struct read_ahead *r, int fd)
     }
 }
 
-static void *read_files(void *ctx)
+static void read_files(void *ctx)
 {
     struct read_ahead *const r = ctx;
     const char *const paths = (const char *)r->paths.data;
 
-    for (size_t at = 0; at < r->paths.len && r->bytes_left > 0 && !r->ending; at += strlen(paths + at) + 1) {
+    for (size_t at = 0; at < r->paths.len && r->bytes_left > 0 && !r->job.should_stop; at += strlen(paths + at) + 1) {
         const int fd = open(paths + at, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
 
         if (fd < 0)
@@ -71,7 +69,6 @@ static void *read_files(void *ctx)
         read_file(r, fd);
         close(fd);
     }
-    return NULL;
 }
 
 struct read_ahead *read_ahead_start(struct bytes paths, uint64_t bytes_max)
@@ -80,12 +77,7 @@ struct read_ahead *read_ahead_start(struct bytes paths, uint64_t bytes_max)
 
     r->bytes_left = bytes_max;
     buf_append_bytes(&r->paths, paths);
-    if (thread_start(&r->thread, read_files, r) != OK) {
-        buf_deinit(&r->paths);
-        mem_free(r);
-        return NULL;
-    }
-    pthread_setname_np(r->thread, "read-ahead");
+    (void)job_start(&r->job, "read-ahead", read_files, r);
     return r;
 }
 
@@ -93,8 +85,7 @@ void read_ahead_free(struct read_ahead *r)
 {
     if (r == NULL)
         return;
-    r->ending = true;
-    pthread_join(r->thread, NULL);
+    job_stop(&r->job);
     buf_deinit(&r->paths);
     mem_free(r);
 }

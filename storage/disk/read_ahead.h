@@ -13,7 +13,7 @@
 
 struct read_ahead;
 
-/* Copies `paths`, which are NUL-terminated, and reads at most `bytes_max` in that order. NULL: no thread could start. */
+/* Copies `paths`, which are NUL-terminated, and reads at most `bytes_max` in that order. */
 struct read_ahead *read_ahead_start(struct bytes paths, uint64_t bytes_max);
 /* Stops reading. */
 void read_ahead_free(struct read_ahead *r);

@@ -38,6 +38,18 @@ struct kv_revisions { /* inclusive */
     int64_t first, last;
 };
 
+struct kv_sizes {
+    uint64_t history_bytes;      /* keys and values of the rows that KV_HISTORY has */
+    uint64_t latest_value_bytes; /* an upper bound of the values in KV_LATEST */
+};
+
+struct kv_backlog {         /* of the backend's own compactions */
+    uint64_t level0_files;  /* of the table that has most */
+    unsigned percent;       /* 0: a compaction is only just due. 100: writes stall */
+    uint64_t pending_bytes; /* that compactions must rewrite */
+    uint64_t stalled_ms;    /* that writes have waited since the open, including one that still does */
+};
+
 struct kv_backend_ops {
     /* A batch may be reused after clear. */
     struct kv_batch *(*batch_new)(struct kv_backend *b);
@@ -105,9 +117,10 @@ struct kv_backend_ops {
     err_t (*flush_soon)(struct kv_backend *b);
     bool (*is_flushing)(struct kv_backend *b); /* also by itself. NULL: a flush takes no time. */
     /* Now and then, while the disk has room: begins what makes reading cheaper or frees disk
-     * space, if that is worth it. `history_bytes`: keys and values of the rows that KV_HISTORY has
-     * now. `latest_value_bytes`: an upper bound of the values in KV_LATEST. Errors as of flush_soon. NULL: nothing does. */
-    err_t (*tidy)(struct kv_backend *b, uint64_t history_bytes, uint64_t latest_value_bytes);
+     * space, if that is worth it. `sizes` NULL: rows are being removed, so it is too early to measure the garbage.
+     * Errors as of flush_soon. NULL: nothing does. */
+    err_t (*tidy)(struct kv_backend *b, const struct kv_sizes *sizes);
+    void (*backlog)(struct kv_backend *b, struct kv_backlog *out); /* any thread. NULL: there is never any */
     err_t (*compact_tables)(struct kv_backend *b, enum kv_table t, struct bytes lower,
                             /* gives space back; blocking */
                             struct bytes upper);

@@ -442,7 +442,8 @@ err_t kv_compact_step(struct kv_store *s, size_t rows_max, bool *done)
     /* The end of the hash and the beginning of the removal are one step, and so is a small
      * compaction: a member that is a little behind the leader must have its hash before the next
      * one is ordered. */
-    if (err == OK && s->compaction.active && s->compaction.removing && views_are_past(s, s->compaction.rev))
+    s->compaction.waits = s->compaction.active && s->compaction.removing && !views_are_past(s, s->compaction.rev);
+    if (err == OK && s->compaction.active && s->compaction.removing && !s->compaction.waits)
         err = removal_step(s, rows_max);
     if (err == OK)
         *done = !s->compaction.active;

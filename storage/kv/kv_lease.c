@@ -14,6 +14,8 @@ enum {
     /* The largest ID gap between two leases of one scan. Recently deleted rows cost as much as live ones, and there may
      * be a million of them. */
     GAP_MAX = 4096,
+    SCANNED_KEYS_MIN = 256,
+    STEPS_PER_LOOKUP = 4,
     TOGETHER_BYTES_MAX = 512 << 10, /* per run; further leases are read when they are revoked */
 };
 
@@ -224,6 +226,45 @@ err_t kv_run_lease_keys(struct kv_store *s, int64_t lease, struct arena *arena, 
     *count = kept;
     mem_free(all.items);
     return OK;
+}
+
+struct key_match {
+    const struct bytes *keys;
+    size_t count, found;
+    struct kv_pair *pairs;
+};
+
+static err_t match_key(void *ctx, const struct kv_pair *p)
+{
+    struct key_match *m = ctx;
+
+    if (m->found < m->count && bytes_eq(p->key, m->keys[m->found])) {
+        struct kv_pair *kept = &m->pairs[m->found];
+
+        *kept = *p;
+        kept->key = m->keys[m->found++];
+        kept->value = (struct bytes){0};
+        kept->omitted_len = (uint32_t)kv_pair_value_bytes(p);
+    }
+    return OK;
+}
+
+err_t kv_txn_remember_keys(struct kv_txn *t, const struct bytes *keys, size_t count, struct arena *arena)
+{
+    struct key_match m = {.keys = keys, .count = count};
+    struct kv_range range;
+    err_t err;
+
+    if (count < SCANNED_KEYS_MIN)
+        return OK;
+    range = (struct kv_range){keys[0], keys[count - 1]};
+    if ((uint64_t)kv_view_count_at_least(t->store->view, range) > STEPS_PER_LOOKUP * (uint64_t)count)
+        return OK;
+    m.pairs = arena_alloc(arena, count * sizeof *m.pairs);
+    err = kv_txn_visit(t, range, 0, &(struct kv_visit){.each = match_key, .ctx = &m}, NULL);
+    for (size_t i = 0; err == OK && i < m.found; i++)
+        kv_txn_remember(t, &m.pairs[i]);
+    return err;
 }
 
 /* --- whether a set holds all keys of a lease ---------------------------------------------------------------- */

@@ -99,6 +99,7 @@ struct kv_ending { /* a lease and the keys that it had before the run */
 
 /* A compaction in progress: first its stretches (kv_stretch.c), then the removal of rows. */
 struct kv_compaction {
+    bool waits; /* for an older view */
     bool active, hash_wanted, removing;
     int64_t rev, previous;
     struct kv_stretch tail; /* the checksum of the records above `previous`, so far */

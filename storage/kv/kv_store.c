@@ -314,11 +314,13 @@ void kv_store_status(const struct kv_store *s, struct kv_store_status *out)
         .term = s->committed.term,
         .revision = s->committed.revision,
         .compact_rev = s->committed.compact_rev,
+        .removed_rev = s->committed.removed_rev,
         .db_bytes = s->committed.db_bytes,
         .db_bytes_in_use = s->committed.live_bytes,
         .latest_value_bytes = latest_value_bytes(s),
         .compacting = s->compaction.active,
         .converting = s->converting,
+        .removal_waits = s->compaction.waits,
         .removed_count = s->removed_count,
     };
 }

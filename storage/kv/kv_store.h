@@ -99,13 +99,14 @@ struct kv_store_options {
 
 struct kv_store_status { /* of the newest committed run */
     uint64_t applied_index, term;
-    int64_t revision, compact_rev;
+    int64_t revision, compact_rev, removed_rev;
     int64_t db_bytes; /* keys and values of all rows of history: what the quota checks */
     /* of them, the newest records of live keys: what remains after a compaction to the newest revision */
     int64_t db_bytes_in_use;
     int64_t latest_value_bytes; /* an upper bound of the values in `latest` */
     bool compacting;            /* kv_compact_step() has work */
     bool converting;            /* kv_convert_step() has work */
+    bool removal_waits;         /* the last kv_compact_step() had to wait for an older view */
     uint64_t removed_count;     /* records of history that compactions removed since the open */
 };
 
@@ -186,6 +187,8 @@ static inline int64_t kv_txn_rev(const struct kv_txn *t)
 /* Keys attached to a lease, ascending, as the run sees them. */
 MUST_CHECK err_t kv_run_lease_keys(struct kv_store *s, int64_t lease, struct arena *arena, struct bytes **keys,
                                    size_t *count);
+/* Before those keys are deleted: one scan saves their lookups, if they are many and lie close together. */
+MUST_CHECK err_t kv_txn_remember_keys(struct kv_txn *t, const struct bytes *keys, size_t count, struct arena *arena);
 /* Whether all keys of a lease lie in a set of key ranges. Costs one seek per range, however many keys the lease has. */
 struct kv_key_set {
     /* If so, *end is the end of the range that holds the key; empty: it has none. */

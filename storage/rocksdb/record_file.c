@@ -155,6 +155,37 @@ bool record_block_find(struct bytes block, struct bytes key, struct bytes *recor
     return false;
 }
 
+static bool sample_row(struct bytes rows, double where, struct buf *key)
+{
+    const size_t left = (size_t)((1 - where) * (double)rows.len);
+    struct kv_table_key row = {0};
+    struct bytes value;
+
+    do {
+        if (!kv_table_take_row(&rows, &row, &value) || row.len < SEQUENCE_BYTES)
+            return false;
+    } while (rows.len > left);
+    buf_append(key, row.data, row.len - SEQUENCE_BYTES);
+    return true;
+}
+
+bool record_file_sample(const struct record_file *f, double where, struct buf *key)
+{
+    const double offset = where * begin_of(f, f->block_count);
+    size_t block = 0, len, stored_bytes;
+    struct bytes rows;
+    void *data;
+    bool is_read;
+
+    while (block < f->block_count && f->blocks[block].end <= offset)
+        block++;
+    data = block < f->block_count ? record_file_read(f, block, 0, &len, &stored_bytes) : NULL;
+    is_read = data != NULL && kv_table_entries(bytes_of(data, len), &rows) &&
+              sample_row(rows, (offset - begin_of(f, block)) / (double)stored_bytes, key);
+    mem_free(data);
+    return is_read;
+}
+
 /* --- the index --------------------------------------------------------------------------------------------- */
 
 struct loader {

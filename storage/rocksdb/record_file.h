@@ -6,7 +6,7 @@
 #ifndef ORLOP_STORAGE_RECORD_FILE_H
 #define ORLOP_STORAGE_RECORD_FILE_H
 
-#include "base/bytes.h"
+#include "base/buf.h"
 
 struct record_position { /* the key of a record, as numbers */
     uint64_t main;
@@ -51,6 +51,8 @@ void *record_file_read(const struct record_file *f, size_t block, size_t head_by
 /* Whether the blocks that can hold [first, last] have the right checksums. *stored_bytes grows by what was read. */
 bool record_file_verify(const struct record_file *f, struct record_position first, struct record_position last,
                         uint64_t *stored_bytes);
+/* Appends the key of the row at this fraction, in [0, 1), of the file's bytes. False: it cannot be read. */
+bool record_file_sample(const struct record_file *f, double where, struct buf *key);
 /* *record borrows from `block`. */
 bool record_block_find(struct bytes block, struct bytes key, struct bytes *record);
 

@@ -71,6 +71,7 @@ struct kv_batch {
     struct buf joined;
     size_t largest_bytes; /* that `writes` has held */
     unsigned small_count; /* batches since the last large one */
+    bool deletes_history;
 };
 
 /* --- errors -------------------------------------------------------------------------------------------- */
@@ -149,6 +150,7 @@ static void batch_put2(struct kv_batch *w, enum kv_table t, struct bytes key, st
 
 static void batch_delete(struct kv_batch *w, enum kv_table t, struct bytes key)
 {
+    w->deletes_history |= t == KV_HISTORY;
     rocksdb_writebatch_delete_cf(w->writes, w->backend->families[t], (const char *)key.data, key.len);
 }
 
@@ -159,6 +161,7 @@ static void batch_clear(struct kv_batch *w)
     size_t bytes;
 
     (void)rocksdb_writebatch_data(w->writes, &bytes);
+    w->deletes_history = false;
     if (bytes > w->largest_bytes)
         w->largest_bytes = bytes;
     w->small_count = bytes < w->largest_bytes / 4 ? w->small_count + 1 : 0;
@@ -257,32 +260,53 @@ err_t kv_rocksdb_end_write(struct rocksdb_backend *b, const char *doing, char *t
     return err == OK ? ERR_STOPPED : err;
 }
 
+static void note_write(struct rocksdb_backend *b, const struct kv_batch *w)
+{
+    size_t bytes;
+
+    (void)rocksdb_writebatch_data(w->writes, &bytes);
+    atomic_fetch_add_explicit(&b->buffers.written, bytes, memory_order_relaxed);
+    if (w->deletes_history)
+        b->tidy.deleted_sequence = rocksdb_get_latest_sequence_number(b->db);
+    b->tidy.written_bytes += bytes;
+    if (b->tidy.written_bytes >= b->buffers.bytes)
+        kv_rocksdb_tend_level0(b);
+}
+
 static err_t write_with(struct rocksdb_backend *b, const rocksdb_writeoptions_t *options, struct kv_batch *w)
 {
     char *text = NULL;
-    size_t bytes;
 
     if (is_damaged(&b->base))
         return ERR_CORRUPT;
-    (void)rocksdb_writebatch_data(w->writes, &bytes);
-    atomic_fetch_add_explicit(&b->buffers.written, bytes, memory_order_relaxed);
     kv_rocksdb_count_nothing();
     rocksdb_write(b->db, options, w->writes, &text);
-    if (text != NULL && options == b->try_options && strncmp(text, "Result incomplete", 17) == 0) {
+    if (text == NULL) {
+        note_write(b, w);
+    } else if (options == b->try_options && strncmp(text, "Result incomplete", 17) == 0) {
         rocksdb_free(text);
         return ERR_BUSY;
     }
     return kv_rocksdb_end_write(b, "write", text);
 }
 
-static err_t write_batch(struct kv_backend *base, struct kv_batch *w)
-{
-    return write_with(kv_rocksdb_self(base), kv_rocksdb_self(base)->write_options, w);
-}
-
 static err_t try_write_batch(struct kv_backend *base, struct kv_batch *w)
 {
     return write_with(kv_rocksdb_self(base), kv_rocksdb_self(base)->try_options, w);
+}
+
+/* The first attempt tells a stall from a write that is merely slow. */
+static err_t write_batch(struct kv_backend *base, struct kv_batch *w)
+{
+    struct rocksdb_backend *b = kv_rocksdb_self(base);
+    err_t err = try_write_batch(base, w);
+
+    if (err != ERR_BUSY)
+        return err;
+    b->stalled_ms -= (int64_t)clock_coarse_ms();
+    err = write_with(b, b->write_options, w);
+    b->stalled_ms += (int64_t)clock_coarse_ms();
+    return err;
 }
 
 /* --- point reads and snapshots ------------------------------------------------------------------------- */
@@ -414,9 +438,12 @@ static void snapshot_free(struct kv_backend *base, struct kv_snapshot *s)
 static void backend_close(struct kv_backend *base)
 {
     struct rocksdb_backend *b = kv_rocksdb_self(base);
-    const err_t errors[] = {kv_task_end(&b->garbage.task), kv_task_end(&b->flusher)};
 
-    (void)errors; /* there is no caller left to report them to */
+    b->merger.job.should_stop = true;
+    job_stop(&b->flusher);
+    if (job_is_running(&b->merger.job))
+        rocksdb_disable_manual_compaction(b->db); /* also ends the one that runs */
+    job_stop(&b->merger.job);
     read_ahead_free(b->read_ahead);
     /* RocksDB asserts that no handle outlives the database. */
     for (int f = 0; f < FAMILY_COUNT; f++)
@@ -476,6 +503,7 @@ static const struct kv_backend_ops rocksdb_ops = {
     .flush_soon = kv_rocksdb_flush_soon,
     .is_flushing = is_flushing,
     .tidy = kv_rocksdb_tidy,
+    .backlog = kv_rocksdb_backlog,
     .compact_tables = kv_rocksdb_compact_tables,
     .disk_bytes = disk_bytes,
     .flush_bytes_max = flush_bytes_max,
@@ -501,14 +529,16 @@ static size_t arena_block_bytes(size_t write_buffer_bytes)
  *           marker, whose key is empty, needs its own hint: otherwise the two would alternate, and each insert
  *           would search from the start.
  *   allow   RocksDB would preallocate 70 MB for each file that a compaction writes, however small.
- *   avoid   kv_backend.h: close_as_is */
+ *   io      The last iterator of an obsolete file would delete it, on the event loop.
+ *   flush   kv_backend.h: close_as_is */
 static rocksdb_options_t *options_by_name(bool close_as_is)
 {
     rocksdb_options_t *defaults = rocksdb_options_create(), *o = rocksdb_options_create();
-    char text[128], *refusal = NULL;
+    char text[256], *refusal = NULL;
 
     snprintf(text, sizeof text,
-             "memtable_insert_with_hint_prefix_extractor=fixed:1;allow_fallocate=false;avoid_flush_during_shutdown=%s",
+             "memtable_insert_with_hint_prefix_extractor=fixed:1;allow_fallocate=false;"
+             "avoid_unnecessary_blocking_io=true;avoid_flush_during_shutdown=%s",
              close_as_is ? "true" : "false");
     rocksdb_get_options_from_string(defaults, text, o, &refusal);
     rocksdb_free(refusal);
@@ -549,7 +579,6 @@ static rocksdb_options_t *make_options(const struct rocksdb_backend *b, const st
         /* RocksDB starts the second compaction only when level 0 grows, as it does while history is rewritten. */
         rocksdb_options_set_max_background_jobs(o, BACKGROUND_JOBS + 1);
         rocksdb_env_lower_thread_pool_cpu_priority(env);
-        rocksdb_env_lower_thread_pool_io_priority(env);
     }
     rocksdb_options_set_env(o, env);
     rocksdb_env_destroy(env);

@@ -5,7 +5,6 @@
 #include <string.h>
 #include <time.h>
 
-#include "base/os/thread.h"
 #include "storage/disk/dir_files.h"
 #include "storage/rocksdb/kv_copy.h"
 #include "storage/rocksdb/kv_table_file.h"
@@ -70,45 +69,13 @@ err_t kv_rocksdb_flush(struct kv_backend *base)
     return err == ERR_NOT_FOUND ? ERR_NO_SPACE : err;
 }
 
-/* --- background work ------------------------------------------------------------------------------------ */
-
-static void *run_task(void *ctx)
+static void flush_and_merge(void *ctx)
 {
-    struct kv_task *t = ctx;
+    struct rocksdb_backend *b = ctx;
 
-    t->err = t->run(t->backend);
-    t->done = true;
-    return NULL;
-}
-
-err_t kv_task_start(struct kv_task *t, struct rocksdb_backend *b, err_t (*run)(struct rocksdb_backend *b))
-{
-    *t = (struct kv_task){.backend = b, .run = run};
-    t->started = thread_start(&t->thread, run_task, t) == OK;
-    return t->started ? OK : run(b);
-}
-
-bool kv_task_runs(const struct kv_task *t)
-{
-    return t->started && !t->done;
-}
-
-err_t kv_task_end(struct kv_task *t)
-{
-    if (!t->started)
-        return OK;
-    pthread_join(t->thread, NULL);
-    t->started = false;
-    return t->err;
-}
-
-static err_t flush_and_merge(struct rocksdb_backend *b)
-{
-    const err_t err = kv_rocksdb_flush(&b->base);
-
-    if (err == OK)
+    b->flush_err = kv_rocksdb_flush(&b->base);
+    if (b->flush_err == OK)
         kv_rocksdb_merge(b);
-    return err;
 }
 
 /* A flush takes a tenth of a second, or a whole second on a busy machine, and clients are waiting for the writer. */
@@ -117,10 +84,12 @@ err_t kv_rocksdb_flush_soon(struct kv_backend *base)
     struct rocksdb_backend *b = kv_rocksdb_self(base);
     err_t err;
 
-    if (kv_task_runs(&b->flusher))
+    kv_rocksdb_tend_level0(b);
+    if (job_is_running(&b->flusher))
         return OK;
-    err = kv_task_end(&b->flusher);
-    return err != OK ? err : kv_task_start(&b->flusher, b, flush_and_merge);
+    err = b->flush_err;
+    b->flush_err = OK;
+    return err != OK || job_start(&b->flusher, "flush", flush_and_merge, b) ? err : kv_rocksdb_flush(base);
 }
 
 err_t kv_rocksdb_load_flush_count(struct rocksdb_backend *b)

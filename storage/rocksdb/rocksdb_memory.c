@@ -197,7 +197,7 @@ static uint64_t append_paths(const struct rocksdb_backend *b, const rocksdb_live
     uint64_t bytes = 0;
 
     for (int i = 0; i < rocksdb_livefiles_count(files); i++) {
-        if (strcmp(rocksdb_livefiles_column_family_name(files, i), kv_rocksdb_families[t]) != 0)
+        if (!kv_rocksdb_is_file_of(files, i, t))
             continue;
         buf_printf(paths, "%s%s", b->path, rocksdb_livefiles_name(files, i));
         buf_append_byte(paths, 0);

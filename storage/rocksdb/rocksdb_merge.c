@@ -4,6 +4,7 @@
  * find such garbage: the number of deletions times the mean row size, and for the column families that hold values,
  * whose rows differ widely in size, the uncompressed bytes in the SST files minus the bytes that the store still has.
  * `history` has only the second: most of its deletions are of small rows, and most of its bytes are in large ones.
+ * rocksdb_history.c then chooses among its files.
  *
  * For lists. A list steps over every older row of a key that is in a memtable or a recent file. After many writes to
  * few keys that takes most of its time. The column family is compacted when these steps have cost about twice as much
@@ -35,6 +36,7 @@ enum {
     STALE_STEPS_MIN = 200000,
     SMALL_FILE_BYTES = 256 << 10,
     SMALL_FILES_MAX = 16,
+    LAST_LEVEL = 6,
     BOTTOMMOST_FORCE = 2, /* RocksDB's BottommostLevelCompaction::kForce */
 };
 
@@ -82,7 +84,7 @@ static bool add_totals(const struct rocksdb_backend *b, const rocksdb_livefiles_
     bool is_whole = true;
 
     for (int i = 0; i < rocksdb_livefiles_count(files); i++)
-        if (strcmp(rocksdb_livefiles_column_family_name(files, i), kv_rocksdb_families[t]) == 0)
+        if (kv_rocksdb_is_file_of(files, i, t))
             is_whole &= snprintf(path, sizeof path, "%s%s", b->path, rocksdb_livefiles_name(files, i)) < DIR_PATH_MAX &&
                         record_file_add_totals(path, sum);
     return is_whole;
@@ -97,40 +99,57 @@ static bool exceeds(const struct record_totals *files, uint64_t bytes, bool with
     return stored >= needed + MEASURED_BYTES_MIN && stored - needed >= stored / GARBAGE_PART;
 }
 
-static err_t measure_garbage(struct rocksdb_backend *b)
+static bool is_garbage_pinned(const struct rocksdb_backend *b)
+{
+    uint64_t oldest = 0;
+
+    (void)rocksdb_property_int(b->db, "rocksdb.oldest-snapshot-sequence", &oldest);
+    return oldest != 0 && oldest < b->merger.garbage.sequence;
+}
+
+static void collect_garbage(struct rocksdb_backend *b)
 {
     /* Garbage that is still in a memtable is not measured. */
     const bool is_flushed = kv_rocksdb_sum(b, "rocksdb.cur-size-all-mem-tables") < MEASURED_BYTES_MIN;
     const rocksdb_livefiles_t *const files = rocksdb_livefiles(b->db);
+    const struct kv_sizes sizes = b->merger.garbage.sizes;
     struct record_totals history = {0}, latest = {0};
-    bool is_whole = add_totals(b, files, KV_HISTORY, &history);
-    unsigned tables;
+    bool is_whole = add_totals(b, files, KV_HISTORY, &history), in_latest, in_history;
 
     is_whole &= add_totals(b, files, KV_LATEST, &latest);
     rocksdb_livefiles_destroy(files);
-    tables = (unsigned)exceeds(&history, b->garbage.history_bytes, true) << KV_HISTORY |
-             (unsigned)(exceeds(&latest, b->garbage.history_bytes, true) ||
-                        exceeds(&latest, b->garbage.latest_value_bytes, false))
-                 << KV_LATEST;
-    atomic_store(&b->garbage.tables, tables);
-    b->garbage.clean = tables == 0 && is_flushed && is_whole;
-    return OK;
+    in_latest = exceeds(&latest, sizes.history_bytes, true) || exceeds(&latest, sizes.latest_value_bytes, false);
+    in_history = !b->merger.is_collected && exceeds(&history, sizes.history_bytes, true);
+    b->merger.merges_latest = in_latest;
+    b->merger.is_clean = !in_latest && !in_history && is_flushed && is_whole;
+    if (in_history && !is_garbage_pinned(b) && kv_rocksdb_flush(&b->base) == OK)
+        b->merger.is_collected = kv_rocksdb_collect_history(b);
+}
+
+static void note_sizes(struct rocksdb_backend *b, struct kv_sizes now)
+{
+    const struct kv_garbage before = b->tidy.garbage;
+
+    b->tidy.garbage = (struct kv_garbage){now, b->tidy.deleted_sequence};
+    b->tidy.has_new_garbage |=
+        before.sequence != b->tidy.deleted_sequence ||
+        now.history_bytes + now.latest_value_bytes < before.sizes.history_bytes + before.sizes.latest_value_bytes;
 }
 
 /* After a start and after the tables have shrunk, with exponential backoff until the garbage is gone. */
-static bool is_measurement_due(struct rocksdb_backend *b, uint64_t history_bytes, uint64_t latest_value_bytes)
+static bool is_measurement_due(struct rocksdb_backend *b)
 {
-    if (history_bytes + latest_value_bytes < b->garbage.history_bytes + b->garbage.latest_value_bytes) {
-        b->garbage.clean = false;
-        b->garbage.pause = 0;
+    if (b->tidy.has_new_garbage) {
+        b->tidy.has_new_garbage = b->merger.is_clean = false;
+        b->merger.is_collected &= b->merger.garbage.sequence == b->tidy.garbage.sequence;
+        b->tidy.pause = 0;
     }
-    b->garbage.history_bytes = history_bytes;
-    b->garbage.latest_value_bytes = latest_value_bytes;
-    if (b->garbage.clean || b->garbage.waited++ < b->garbage.pause)
+    if (b->merger.is_clean || b->tidy.waited++ < b->tidy.pause)
         return false;
-    b->garbage.waited = 0;
-    if (b->garbage.pause < PAUSE_CALLS_MAX)
-        b->garbage.pause = 2 * b->garbage.pause + 1;
+    b->tidy.waited = 0;
+    if (b->tidy.pause < PAUSE_CALLS_MAX)
+        b->tidy.pause = 2 * b->tidy.pause + 1;
+    b->merger.garbage = b->tidy.garbage;
     return true;
 }
 
@@ -163,23 +182,23 @@ static void merge(struct rocksdb_backend *b, enum kv_table t, const struct famil
     rocksdb_free(text); /* a failed compaction becomes the error of the next write */
 }
 
+/* The small files above the last level of `history` hold deletions, and must stay there. */
 static bool is_small(const rocksdb_livefiles_t *files, int i, enum kv_table t)
 {
-    return rocksdb_livefiles_level(files, i) > 0 && rocksdb_livefiles_size(files, i) < SMALL_FILE_BYTES &&
-           strcmp(rocksdb_livefiles_column_family_name(files, i), kv_rocksdb_families[t]) == 0;
+    return rocksdb_livefiles_level(files, i) >= (t == KV_HISTORY ? LAST_LEVEL : 1) &&
+           rocksdb_livefiles_size(files, i) < SMALL_FILE_BYTES && kv_rocksdb_is_file_of(files, i, t);
 }
 
-static void merge_files(struct rocksdb_backend *b, enum kv_table t, const rocksdb_livefiles_t *files, int first,
-                        int last)
+void kv_rocksdb_merge_range(struct rocksdb_backend *b, enum kv_table t, struct bytes first, struct bytes last,
+                            bool force)
 {
     rocksdb_compactoptions_t *const o = rocksdb_compactoptions_create();
-    size_t lower_len, upper_len;
-    const char *const lower = rocksdb_livefiles_smallestkey(files, first, &lower_len);
-    const char *const upper = rocksdb_livefiles_largestkey(files, last, &upper_len);
 
     rocksdb_compactoptions_set_exclusive_manual_compaction(o, 0);
-    rocksdb_compactoptions_set_bottommost_level_compaction(o, BOTTOMMOST_FORCE);
-    rocksdb_compact_range_cf_opt(b->db, b->families[t], o, lower, lower_len, upper, upper_len);
+    if (force)
+        rocksdb_compactoptions_set_bottommost_level_compaction(o, BOTTOMMOST_FORCE);
+    rocksdb_compact_range_cf_opt(b->db, b->families[t], o, (const char *)first.data, first.len, (const char *)last.data,
+                                 last.len);
     rocksdb_compactoptions_destroy(o);
 }
 
@@ -192,7 +211,7 @@ static void merge_small_files(struct rocksdb_backend *b, enum kv_table t, const 
                rocksdb_livefiles_level(files, end) == rocksdb_livefiles_level(files, first))
             end++;
         if (end - first >= SMALL_FILES_MAX) {
-            merge_files(b, t, files, first, end - 1);
+            kv_rocksdb_merge_range(b, t, kv_rocksdb_first_key(files, first), kv_rocksdb_last_key(files, end - 1), true);
             return;
         }
     }
@@ -201,14 +220,16 @@ static void merge_small_files(struct rocksdb_backend *b, enum kv_table t, const 
 void kv_rocksdb_merge(struct rocksdb_backend *b)
 {
     const rocksdb_livefiles_t *const files = rocksdb_livefiles(b->db);
-    const unsigned measured = atomic_exchange(&b->garbage.tables, 0);
+    const bool for_space = atomic_exchange(&b->merger.merges_latest, false);
 
     for (enum kv_table t = 0; t < KV_TABLE_COUNT; t++) {
         const bool for_lists = t == KV_LATEST && slows_lists(b);
         struct family_rows r = {0};
 
+        if (t == KV_HISTORY)
+            continue;
         count_rows(files, kv_rocksdb_families[t], &r);
-        if (for_lists || (measured >> t & 1) != 0 || (t != KV_HISTORY && has_much_garbage(&r)))
+        if (for_lists || (t == KV_LATEST && for_space) || has_much_garbage(&r))
             merge(b, t, &r);
         else
             merge_small_files(b, t, files);
@@ -218,18 +239,47 @@ void kv_rocksdb_merge(struct rocksdb_backend *b)
     rocksdb_livefiles_destroy(files);
 }
 
-err_t kv_rocksdb_tidy(struct kv_backend *base, uint64_t history_bytes, uint64_t latest_value_bytes)
+static void run_merger(void *ctx)
+{
+    struct rocksdb_backend *b = ctx;
+    const rocksdb_livefiles_t *files;
+
+    if (b->merger.measures)
+        collect_garbage(b);
+    kv_rocksdb_lower_history(b, KV_HISTORY_LEVEL0_FILES);
+    files = rocksdb_livefiles(b->db);
+    merge_small_files(b, KV_HISTORY, files);
+    rocksdb_livefiles_destroy(files);
+}
+
+/* Without a thread, a later call tries again. */
+static void start_merger(struct rocksdb_backend *b, bool measures)
+{
+    b->merger.measures = measures;
+    (void)job_start(&b->merger.job, "merge", run_merger, b);
+}
+
+void kv_rocksdb_tend_level0(struct rocksdb_backend *b)
+{
+    uint64_t files;
+
+    b->tidy.written_bytes = 0;
+    if (job_is_running(&b->merger.job))
+        return;
+    files = kv_rocksdb_level0_files(b, KV_HISTORY);
+    if (files >= KV_HISTORY_LEVEL0_FILES || (files >= KV_HISTORY_MOVED_FILES && files != b->merger.level0_files))
+        start_merger(b, false);
+}
+
+err_t kv_rocksdb_tidy(struct kv_backend *base, const struct kv_sizes *sizes)
 {
     struct rocksdb_backend *const b = kv_rocksdb_self(base);
-    err_t err;
 
     kv_rocksdb_tend_memory(b); /* a restore does no other maintenance, and would keep the smallest write buffers */
-    if (kv_task_runs(&b->garbage.task))
-        return OK;
-    err = kv_task_end(&b->garbage.task);
-    if (err == OK && (atomic_load(&b->garbage.tables) != 0 || slows_lists(b)))
-        err = kv_rocksdb_flush_soon(base);
-    if (err == OK && is_measurement_due(b, history_bytes, latest_value_bytes))
-        err = kv_task_start(&b->garbage.task, b, measure_garbage);
-    return err;
+    if (sizes != NULL)
+        note_sizes(b, *sizes);
+    if (!job_is_running(&b->merger.job) && (sizes != NULL || b->tidy.has_new_garbage) && is_measurement_due(b))
+        start_merger(b, true);
+    kv_rocksdb_tend_level0(b);
+    return sizes != NULL && (b->merger.merges_latest || slows_lists(b)) ? kv_rocksdb_flush_soon(base) : OK;
 }

@@ -3,7 +3,7 @@
  *   rocksdb_backend  open, close, batches, single rows     rocksdb_files   flush, checkpoints, verification
  *   rocksdb_iter     iterators                             rocksdb_tables  SST file options, and bulk loading
  *   rocksdb_memory   sizes of cache and write buffers      rocksdb_records single records of history
- *   rocksdb_merge    compactions for space, and for lists
+ *   rocksdb_merge    compactions for space and lists       rocksdb_history the compactions of history
  *
  * RocksDB's own functions are called rocksdb_*; ours kv_rocksdb_*. */
 #ifndef ORLOP_STORAGE_ROCKSDB_PRIVATE_H
@@ -12,8 +12,10 @@
 #include <pthread.h>
 #include <rocksdb/c.h>
 #include <stdatomic.h>
+#include <string.h>
 
 #include "base/list.h"
+#include "base/os/job.h"
 #include "storage/disk/read_ahead.h"
 #include "storage/kv/kv_backend.h"
 #include "storage/rocksdb/kv_fault.h"
@@ -22,6 +24,8 @@
 enum {
     FAMILY_COUNT = KV_TABLE_COUNT + 1,
     FAMILY_FLUSH = KV_TABLE_COUNT, /* `default` */
+    KV_HISTORY_LEVEL0_FILES = 16,  /* so many are compacted together, */
+    KV_HISTORY_MOVED_FILES = 4,    /* or moved, before a later file with deletions overlaps them */
 };
 extern const char *const kv_rocksdb_families[FAMILY_COUNT];
 
@@ -31,14 +35,9 @@ struct kv_block_count { /* a thread's counters, since it started */
     uint64_t steps; /* from one row to the next, including rows that iterators hide */
 };
 
-/* Work that the writer does not wait for. While it runs, the writer reads only `started` and `done`. */
-struct kv_task {
-    struct rocksdb_backend *backend;
-    err_t (*run)(struct rocksdb_backend *b);
-    pthread_t thread;
-    bool started;
-    _Atomic bool done;
-    err_t err;
+struct kv_garbage { /* the state at the end of a removal */
+    struct kv_sizes sizes;
+    uint64_t sequence; /* of the last deletion in `history` */
 };
 
 struct rocksdb_backend {
@@ -51,16 +50,27 @@ struct rocksdb_backend {
     rocksdb_compactoptions_t *compact_options;
     pthread_mutex_t flush_lock; /* one explicit flush at a time; guards flush_count */
     uint64_t flush_count;
-    struct kv_task flusher; /* kv_rocksdb_flush_soon() */
+    struct job flusher; /* kv_rocksdb_flush_soon() */
+    err_t flush_err;    /* its result */
     /* steps of readers of `latest` over old and deleted rows, since the last compaction for that reason */
     _Atomic uint64_t stale_steps;
-    struct {                                        /* kv_rocksdb_tidy(); whoever may use `task`, except `tables` */
-        struct kv_task task;                        /* a measurement */
-        uint64_t history_bytes, latest_value_bytes; /* its arguments at the last call */
-        bool clean;              /* the last measurement found no garbage, and nothing was removed since */
-        unsigned pause, waited;  /* calls between two measurements */
-        _Atomic unsigned tables; /* bit set of the column families to compact after the next flush */
-    } garbage;
+    struct {                       /* the writer's: when to start `merger` */
+        uint64_t deleted_sequence; /* of the last deletion in `history` */
+        uint64_t written_bytes;    /* since the last look at level 0 */
+        struct kv_garbage garbage;
+        bool has_new_garbage;
+        unsigned pause, waited; /* calls between two measurements */
+    } tidy;
+    struct { /* compacts `history`, and measures garbage; the job's while it runs */
+        struct job job;
+        bool measures;
+        struct kv_garbage garbage;
+        bool is_clean, is_collected; /* nothing is left to do for that garbage; the same for `history` alone */
+        uint64_t level0_files;       /* of `history`, that the job last left alone */
+        _Atomic bool merges_latest;  /* after the next flush */
+    } merger;
+    /* Milliseconds of write stalls. During one, the clock at its start is subtracted, which makes it negative. */
+    _Atomic int64_t stalled_ms;
     struct {
         struct record_reader *reader;
         pthread_mutex_t listing;
@@ -87,6 +97,27 @@ struct kv_snapshot {
 static inline struct rocksdb_backend *kv_rocksdb_self(struct kv_backend *b)
 {
     return LIST_ENTRY(b, struct rocksdb_backend, base);
+}
+
+static inline bool kv_rocksdb_is_file_of(const rocksdb_livefiles_t *files, int i, enum kv_table t)
+{
+    return strcmp(rocksdb_livefiles_column_family_name(files, i), kv_rocksdb_families[t]) == 0;
+}
+
+static inline struct bytes kv_rocksdb_first_key(const rocksdb_livefiles_t *files, int i)
+{
+    size_t len;
+    const char *key = rocksdb_livefiles_smallestkey(files, i, &len);
+
+    return bytes_of(key, len);
+}
+
+static inline struct bytes kv_rocksdb_last_key(const rocksdb_livefiles_t *files, int i)
+{
+    size_t len;
+    const char *key = rocksdb_livefiles_largestkey(files, i, &len);
+
+    return bytes_of(key, len);
 }
 
 /* rocksdb_backend.c: `text` is taken, and may be NULL: then OK */
@@ -140,10 +171,6 @@ bool kv_rocksdb_link_refused(const char *text);
 MUST_CHECK err_t kv_rocksdb_load_flush_count(struct rocksdb_backend *b);
 MUST_CHECK err_t kv_rocksdb_flush(struct kv_backend *base);
 MUST_CHECK err_t kv_rocksdb_flush_soon(struct kv_backend *base);
-/* Without a new thread, it runs at once. */
-MUST_CHECK err_t kv_task_start(struct kv_task *t, struct rocksdb_backend *b, err_t (*run)(struct rocksdb_backend *b));
-bool kv_task_runs(const struct kv_task *t);
-MUST_CHECK err_t kv_task_end(struct kv_task *t); /* waits for it; OK if none was started */
 MUST_CHECK err_t kv_rocksdb_compact_tables(struct kv_backend *base, enum kv_table t, struct bytes lower,
                                            struct bytes upper);
 MUST_CHECK err_t kv_rocksdb_verify(struct kv_backend *base, const struct kv_revisions *only, char *report,
@@ -152,7 +179,17 @@ MUST_CHECK err_t kv_rocksdb_checkpoint(struct kv_backend *base, const char *name
 
 /* rocksdb_merge.c */
 void kv_rocksdb_merge(struct rocksdb_backend *b); /* compacts where worthwhile, after a flush; may take a second */
-MUST_CHECK err_t kv_rocksdb_tidy(struct kv_backend *base, uint64_t history_bytes, uint64_t latest_value_bytes);
+MUST_CHECK err_t kv_rocksdb_tidy(struct kv_backend *base, const struct kv_sizes *sizes);
+void kv_rocksdb_tend_level0(struct rocksdb_backend *b); /* on the writer's thread, when there may be new files */
+/* Both keys are included. `force`: also files of the last level that have nothing above them. */
+void kv_rocksdb_merge_range(struct rocksdb_backend *b, enum kv_table t, struct bytes first, struct bytes last,
+                            bool force);
+
+/* rocksdb_history.c; the last two block, and are for `merger` */
+void kv_rocksdb_set_history_merging(rocksdb_options_t *o, size_t write_buffer_bytes);
+void kv_rocksdb_lower_history(struct rocksdb_backend *b, size_t files_min); /* empties level 0, if it has so many */
+/* Frees the space of flushed deletions. False: a compaction has failed, as on a full disk. */
+bool kv_rocksdb_collect_history(struct rocksdb_backend *b);
 
 /* rocksdb_tables.c */
 /* `large`: see kv_blocks_hold_indexes(). */
@@ -161,6 +198,8 @@ void kv_rocksdb_set_compression(rocksdb_options_t *o);
 /* False: so few level-0 files are allowed that compactions at idle priority would stall writes on a busy machine. */
 bool kv_rocksdb_compaction_may_lag(size_t write_buffer_bytes);
 void kv_rocksdb_set_merging(rocksdb_options_t *o, int family, size_t write_buffer_bytes);
+uint64_t kv_rocksdb_level0_files(struct rocksdb_backend *b, enum kv_table t);
+void kv_rocksdb_backlog(struct kv_backend *base, struct kv_backlog *out);
 struct kv_bulk *kv_rocksdb_bulk_new(struct kv_backend *base, enum kv_table t);
 MUST_CHECK err_t kv_rocksdb_bulk_put(struct kv_bulk *f, struct bytes key, struct bytes value);
 MUST_CHECK err_t kv_rocksdb_bulk_finish(struct kv_bulk *f);

@@ -26,21 +26,13 @@ static int oldest_first(const void *left, const void *right)
 static struct listed_file describe(const struct rocksdb_backend *b, const rocksdb_livefiles_t *live, int i,
                                    struct arena *arena)
 {
-    size_t first_len, last_len;
-    const char *first = rocksdb_livefiles_smallestkey(live, i, &first_len);
-    const char *last = rocksdb_livefiles_largestkey(live, i, &last_len);
     const char *name = rocksdb_livefiles_name(live, i);
     char *path = arena_alloc(arena, strlen(b->path) + strlen(name) + 1);
 
     (void)stpcpy(stpcpy(path, b->path), name);
     return (struct listed_file){
-        {path, record_position_of(bytes_of(first, first_len)), record_position_of(bytes_of(last, last_len))},
+        {path, record_position_of(kv_rocksdb_first_key(live, i)), record_position_of(kv_rocksdb_last_key(live, i))},
         rocksdb_livefiles_level(live, i)};
-}
-
-static bool is_of_history(const rocksdb_livefiles_t *live, int i)
-{
-    return strcmp(rocksdb_livefiles_column_family_name(live, i), kv_rocksdb_families[KV_HISTORY]) == 0;
 }
 
 static void list_files(struct rocksdb_backend *b)
@@ -53,7 +45,7 @@ static void list_files(struct rocksdb_backend *b)
     size_t count = 0;
 
     for (int i = 0; i < (int)all; i++)
-        if (is_of_history(live, i))
+        if (kv_rocksdb_is_file_of(live, i, KV_HISTORY))
             listed[count++] = describe(b, live, i, &arena);
     rocksdb_livefiles_destroy(live);
     qsort(listed, count, sizeof *listed, oldest_first);
@@ -161,7 +153,8 @@ err_t kv_rocksdb_verify_records(struct rocksdb_backend *b, struct kv_revisions r
     bool good = true;
 
     for (int i = 0; good && i < rocksdb_livefiles_count(live); i++)
-        good = !is_of_history(live, i) || verify_file(b, describe(b, live, i, &arena).file, revisions);
+        good =
+            !kv_rocksdb_is_file_of(live, i, KV_HISTORY) || verify_file(b, describe(b, live, i, &arena).file, revisions);
     rocksdb_livefiles_destroy(live);
     arena_deinit(&arena);
     return good ? OK : ERR_CORRUPT;

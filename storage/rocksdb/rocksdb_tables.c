@@ -1,9 +1,12 @@
 /* The options of SST files, and bulk loading by ingesting external files. */
 #include "storage/rocksdb/rocksdb_private.h"
 
+#include <stdlib.h>
 #include <unistd.h>
 
 #include "base/mem.h"
+#include "base/min.h"
+#include "base/os/clock.h"
 #include "storage/rocksdb/kv_table_file.h"
 
 enum {
@@ -21,8 +24,7 @@ enum {
     INDEX_IN_PIECES = rocksdb_block_based_table_index_type_two_level_index_search,
     /* The number of level-0 files that triggers a compaction. */
     YOUNG_FILES = 8,
-    YOUNG_FILES_OF_HISTORY = 16,
-    /* Writes stop at this many level-0 files, and slow down at two thirds of that. */
+    /* Writes stop at this many level-0 files, and stall at five sixths of that. The pacer slows them earlier. */
     YOUNG_FILES_STOP_MIN = 15,
     YOUNG_FILES_STOP_MAX = 60,
     /* The first level takes level 0 whole, so it is rewritten each time. Rows of key_history are small and many:
@@ -102,19 +104,61 @@ bool kv_rocksdb_compaction_may_lag(size_t write_buffer_bytes)
     return young_files_max(KV_LATEST, write_buffer_bytes) == YOUNG_FILES_STOP_MAX;
 }
 
+static int stalling_files(int family, size_t write_buffer_bytes)
+{
+    return young_files_max(family, write_buffer_bytes) * 5 / 6;
+}
+
 /* A compaction rewrites all of a small column family, and twice the default number of level-0 files halves that cost.
- * Their filters let a get read only one of them. In history the files do not overlap, so reading many is like reading
- * one. */
+ * Their filters let a get read only one of them. The largest write buffers stand for a large database, where it is halved again. */
+static int due_files(int family, size_t write_buffer_bytes)
+{
+    enum { LARGE_BUFFER_BYTES = 32 << 20 };
+
+    if (family == KV_HISTORY)
+        return KV_HISTORY_LEVEL0_FILES;
+    return write_buffer_bytes < LARGE_BUFFER_BYTES ? YOUNG_FILES : 2 * YOUNG_FILES;
+}
+
 void kv_rocksdb_set_merging(rocksdb_options_t *o, int family, size_t write_buffer_bytes)
 {
-    const int stop = young_files_max(family, write_buffer_bytes);
-
-    rocksdb_options_set_level0_file_num_compaction_trigger(o,
-                                                           family == KV_HISTORY ? YOUNG_FILES_OF_HISTORY : YOUNG_FILES);
-    rocksdb_options_set_level0_slowdown_writes_trigger(o, stop / 3 * 2);
-    rocksdb_options_set_level0_stop_writes_trigger(o, stop);
+    rocksdb_options_set_level0_file_num_compaction_trigger(o, due_files(family, write_buffer_bytes));
+    rocksdb_options_set_level0_slowdown_writes_trigger(o, stalling_files(family, write_buffer_bytes));
+    rocksdb_options_set_level0_stop_writes_trigger(o, young_files_max(family, write_buffer_bytes));
     if (family == KV_KEY_HISTORY)
         rocksdb_options_set_max_bytes_for_level_base(o, KEY_HISTORY_LEVEL_BYTES);
+    if (family == KV_HISTORY)
+        kv_rocksdb_set_history_merging(o, write_buffer_bytes);
+}
+
+uint64_t kv_rocksdb_level0_files(struct rocksdb_backend *b, enum kv_table t)
+{
+    char *text = rocksdb_property_value_cf(b->db, b->families[t], "rocksdb.num-files-at-level0");
+    const uint64_t count = text == NULL ? 0 : strtoull(text, NULL, 10);
+
+    rocksdb_free(text);
+    return count;
+}
+
+void kv_rocksdb_backlog(struct kv_backend *base, struct kv_backlog *out)
+{
+    struct rocksdb_backend *b = kv_rocksdb_self(base);
+    const int64_t stalled_ms = b->stalled_ms;
+
+    *out =
+        (struct kv_backlog){.stalled_ms = (uint64_t)(stalled_ms + (stalled_ms < 0 ? (int64_t)clock_coarse_ms() : 0))};
+    for (enum kv_table t = 0; t < KV_TABLE_COUNT; t++) {
+        const uint64_t files = kv_rocksdb_level0_files(b, t), due = (uint64_t)due_files((int)t, b->buffers.bytes_max);
+        const uint64_t limit = (uint64_t)stalling_files((int)t, b->buffers.bytes_max);
+        uint64_t bytes = 0;
+
+        if (files > due)
+            out->percent = (unsigned)max_u64(out->percent, 100 * (min_u64(files, limit) - due) / (limit - due));
+        if (t != KV_HISTORY)
+            (void)rocksdb_property_int_cf(b->db, b->families[t], "rocksdb.estimate-pending-compaction-bytes", &bytes);
+        out->pending_bytes += bytes;
+        out->level0_files = max_u64(out->level0_files, files);
+    }
 }
 
 /* --- bulk loading ---------------------------------------------------------------------------------------- */

@@ -96,7 +96,7 @@ struct kv_send;
 
 /* Freezes the tables into `kv-send-<number>` (a flush and some links: some 10 ms; where the file
  * system has no links, a copy of everything) and reads from the copy what it is. May run while
- * another thread writes, not while one flushes. `number` must be new since the start of the member.
+ * another thread writes. `number` must be new since the start of the member.
  * `tables` must stay open until kv_send_free(). From here on: any thread, one at a time. */
 MUST_CHECK err_t kv_send_new(const struct kv_place *p, struct kv_backend *tables, uint64_t number, char *report,
                              size_t report_size, struct kv_send **out);

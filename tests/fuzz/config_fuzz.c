@@ -23,7 +23,7 @@ static void check_promises(const struct config *c)
     assert(c->max_concurrent_streams > 0);
     assert(c->grpc_keepalive_min_time > 0 && c->grpc_keepalive_interval > 0 && c->grpc_keepalive_timeout > 0);
     assert(c->watch_progress_notify_interval >= 100000000);
-    assert(c->compaction_batch_limit > 0 && c->compaction_sleep_interval > 0);
+    assert(c->compaction_batch_limit > 0 && c->compaction_sleep_interval >= 0);
     for (size_t i = 0; i < c->listen_client_urls.count; i++)
         assert(url_is_unix(c->listen_client_urls.items[i]) || config_url_port(c->listen_client_urls.items[i]).len > 0);
     if (config_check_bootstrap(c, report, sizeof report) != OK)

@@ -6,6 +6,7 @@
 #include "base/mem.h"
 #include "base/min.h"
 #include "base/os/clock.h"
+#include "server/node/health/node_pacer.h"
 #include "storage/disk/dir_files.h"
 #include "storage/rocksdb/kv_scrub.h"
 
@@ -18,9 +19,7 @@ enum {
     START_DELAY_MS = 10000, /* the member catches up first */
     START_BYTES = 64 << 20,
     SAVE_EVERY_BYTES = 16 << 20,
-    PAUSE_MS_MIN = 20, /* between two steps: at most 12 MB/s, */
-    PAUSE_FACTOR = 4,  /* and a fifth of the disk's time */
-    RETRY_MS = 2000,   /* an error counts if it is still there by then */
+    RETRY_MS = 2000, /* an error counts if it is still there by then */
     IDLE_MS = 10000,
 };
 
@@ -30,7 +29,7 @@ struct server_scrub {
     struct logger *logger;
     struct runtime_timer *timer; /* NULL: stopped */
     struct scrub_status status;
-    uint64_t step_began_ms;
+    uint64_t step_began_ns;
     bool has_failed; /* the step before the last one */
     /* While a step runs, only its thread uses the rest. */
     struct kv_scrub scrub;
@@ -115,7 +114,7 @@ static void step_done(void *ctx)
         return;
     if (s->err == OK) {
         s->status = (struct scrub_status){.verified_unix_s = s->verified_s};
-        pause_ms = max_u64(PAUSE_FACTOR * (runtime_now_ms(s->runtime) - s->step_began_ms), PAUSE_MS_MIN);
+        pause_ms = pacer_pause_ms(node_pacer(s->node), PACER_OPTIONAL, runtime_fresh_ns() - s->step_began_ns);
     } else if (s->has_failed) {
         report_failure(s);
         pause_ms = IDLE_MS;
@@ -138,7 +137,7 @@ static void timer_fired(void *ctx)
     struct server_scrub *s = ctx;
 
     if (is_due(s)) {
-        s->step_began_ms = runtime_now_ms(s->runtime);
+        s->step_began_ns = runtime_fresh_ns();
         runtime_offload(s->runtime, step, step_done, s);
     } else {
         kv_scrub_close_file(&s->scrub);

@@ -1,6 +1,7 @@
 /* The part of a member's report that the node knows. The simulator judges the same. */
 #include <stdio.h>
 
+#include "server/node/health/node_pacer.h"
 #include "server/node/health/node_proofs.h"
 #include "server/node/node_compare.h"
 #include "server/node/node_private.h"
@@ -50,6 +51,8 @@ void node_report(const struct node *n, struct report *out)
     out->disk_full = stage_disk_full(n->o.stage);
     snprintf(out->disk_problem, sizeof out->disk_problem, "%s", node_disk_problem(n) ?: "");
     out->delays = node_delays(n);
+    out->slowed_seconds = node_slowed_seconds(n);
+    out->level0_files = (int64_t)node_slowdown(n)->tables.level0_files;
     out->auth_enabled = node_auth(n)->enabled;
     out->has_proofs = 1;
     for (enum report_own_proof which = 0; which < REPORT_OWN_PROOFS; which++)

@@ -236,6 +236,14 @@ static void frozen(void *ctx)
     hashed(s);
 }
 
+/* The checkpoint may have relaxed writes. */
+static void await_sync(void *ctx)
+{
+    struct snapshot_send *s = ctx;
+
+    node_barrier(s->node, frozen, s);
+}
+
 /* Whether the follower can continue from this checkpoint with the entries in Raft's memory or held in the WAL. */
 static bool still_of_use(const struct snapshot_send *s, uint64_t peer, uint64_t from)
 {
@@ -341,7 +349,7 @@ bool node_snapshot_send(struct node *n, uint64_t peer, uint64_t from)
         s->number++;
         s->quick = knows_quick_hashes(n, peer);
         s->report[0] = '\0';
-        node_call(n, freeze, frozen, s);
+        node_call_aside(n, freeze, await_sync, s);
         usable = true;
     }
     usable = usable && s->target_count < ARRAY_LEN(s->targets) && (!s->quick || knows_quick_hashes(n, peer));

@@ -198,6 +198,7 @@ Test(verdict, each_rule_fires_at_its_threshold_and_not_before)
         {AT(open_files), 80, 81, "files_high:m2 "},
         {AT(connections_percent), 89, 90, "connections_high:m2 "},
         {AT(delays.count), 2, 3, "recent_delays:m2 "},
+        {AT(slowed_seconds.count), 2, 3, "storage_behind:m2 "},
         {AT(refusals.count), 0, 1, "recent_refusals:m2 "},
         {AT(lost_audit_lines.count), 0, 1, "audit_lines_lost:m2 "},
         {AT(expiring_clients), 0, 1, "client_certificate_expires:m2 "},

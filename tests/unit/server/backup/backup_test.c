@@ -146,6 +146,7 @@ static void put_copy(struct leader *l, const uint8_t *file, size_t count)
     err = err == OK ? backup_target_put_bytes(&l->target->base, name, buf_bytes(&b)) : err;
     buf_deinit(&b);
     l->copies += err == OK;
+    backup_writer_copy_began(l->writer);
     backup_writer_copied(l->writer, l->now_ms, l->now_ms, err);
 }
 

@@ -85,7 +85,7 @@ Test(config, without_a_word_everything_is_at_its_default)
     cr_expect_eq(l.c->grpc_keepalive_interval, 7200000000000);
     cr_expect_eq(l.c->watch_progress_notify_interval, 600000000000);
     cr_expect_eq(l.c->compaction_batch_limit, 1000);
-    cr_expect_eq(l.c->compaction_sleep_interval, 10000000);
+    cr_expect_eq(l.c->compaction_sleep_interval, 0);
     cr_expect_eq(l.c->auto_compaction_retention, 0);
     cr_expect_eq(l.c->cipher_suites.count, 0);
     cr_expect_str_eq(joined(&l.c->cors), "*");

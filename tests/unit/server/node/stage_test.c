@@ -213,3 +213,26 @@ Test(stage, on_a_slow_disk_committed_entries_do_not_wait_for_the_next_write)
     cr_expect_eq(log_of(g).last_index, durable + 2);
     rig_free(g);
 }
+
+static void count_call(void *ctx)
+{
+    ++*(int *)ctx;
+}
+
+Test(stage, results_come_back_before_the_upkeep_of_their_batch_runs)
+{
+    struct rig *const g = rig_new(1);
+    struct node_request r = {0};
+    int calls = 0;
+
+    node_call(g->n, count_call, count_call, &calls);
+    cr_assert_eq(node_propose(g->n, &r, REQUEST_PUT, BYTES_LIT("\n\1k"), 0, false), STATUS_OK);
+    node_turn(g->n, g->n->now_ms);
+    node_forget(g->n, &r);
+    cr_assert(stage_run(g->place.b.stage, &g->posted, &g->finished));
+    cr_expect_not_null(stage_work_of(g->finished.prev)->run);
+    cr_expect_eq(calls, 0);
+    rig_settle(g);
+    cr_expect_eq(calls, 2);
+    rig_free(g);
+}

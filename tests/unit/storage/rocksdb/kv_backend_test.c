@@ -743,7 +743,7 @@ static void expect_space_back(enum kv_table table)
         b->ops->batch_delete(w, table, bytes_of(&row, 1));
     cr_assert_eq(b->ops->write(b, w), OK);
     cr_assert_eq(b->ops->flush_soon(b), OK);
-    UNTIL(b->ops->tidy(b, (uint64_t)LEFT * ROW_BYTES, 0) == OK &&
+    UNTIL(b->ops->tidy(b, &(struct kv_sizes){.history_bytes = (uint64_t)LEFT * ROW_BYTES}) == OK &&
           b->ops->disk_bytes(b) <= (uint64_t)2 * LEFT * ROW_BYTES);
     free(value);
     b->ops->batch_free(w);
@@ -829,7 +829,7 @@ static void list_twice(struct kv_backend *b)
 static void list_and_tidy(struct kv_backend *b)
 {
     list_twice(b);
-    cr_assert_eq(b->ops->tidy(b, 0, 0), OK);
+    cr_assert_eq(b->ops->tidy(b, &(struct kv_sizes){0}), OK);
     let_pass_ms(10);
 }
 
@@ -842,7 +842,7 @@ Test(kv_backend, rocksdb_merges_for_lists_that_step_over_much, .init = make_dire
     write_listed(b, 1);
     for (int i = 0; i < LISTS; i++)
         list_twice(b);
-    cr_assert_eq(b->ops->tidy(b, 0, 0), OK);
+    cr_assert_eq(b->ops->tidy(b, &(struct kv_sizes){0}), OK);
     let_pass_ms(200); /* for a flush that must not come */
     cr_expect_eq(b->ops->disk_bytes(b), 0, "there is nothing to step over");
     cr_assert_eq(b->ops->flush(b), OK);

@@ -1,0 +1,168 @@
+/* Which files of `history` are rewritten. */
+#include <criterion/criterion.h>
+#include <stdlib.h>
+
+#include "base/prng.h"
+#include "storage/kv/kv_row.h"
+#include "storage/rocksdb/rocksdb_private.h"
+#include "tests/lib/c/temp_dir.h"
+#include "tests/lib/c/until.h"
+#include "tests/unit/support/leak_check.h"
+
+enum { ROW_BYTES = 32 << 10, ROWS_PER_FILE = 128, FILES = 24, ROWS = FILES * ROWS_PER_FILE };
+
+static char directory[] = "/tmp/orlop-history-XXXXXX";
+static struct kv_backend *tables;
+static struct kv_sizes sizes;
+static bool is_deleted[ROWS];
+static int last_flushed; /* the number of the newest file before any deletion */
+
+static struct bytes key_of(int row, uint8_t key[KV_TOMBSTONE_REVISION_BYTES])
+{
+    return kv_revision_encode(row + 1, 0, false, key);
+}
+
+static void open_tables(void)
+{
+    const struct rocksdb_backend_options o = {
+        .path = directory, .cache_bytes = 1 << 20, .write_buffer_bytes = 8 << 20, .create = true};
+    char report[256] = "";
+
+    cr_assert_eq(rocksdb_backend_open(&o, report, sizeof report, &tables), OK, "%s", report);
+}
+
+static void tidy(void)
+{
+    cr_assert_eq(tables->ops->tidy(tables, &sizes), OK);
+    UNTIL(!job_is_running(&kv_rocksdb_self(tables)->merger.job));
+}
+
+/* Of the files that are not newer than `number_max`. */
+static int count_files(int number_max, int *newest)
+{
+    const rocksdb_livefiles_t *files = rocksdb_livefiles(kv_rocksdb_self(tables)->db);
+    int count = 0;
+
+    for (int i = 0; i < rocksdb_livefiles_count(files); i++) {
+        const int number = atoi(rocksdb_livefiles_name(files, i) + 1);
+
+        count += kv_rocksdb_is_file_of(files, i, KV_HISTORY) && number <= number_max;
+        if (newest != NULL && number > *newest)
+            *newest = number;
+    }
+    rocksdb_livefiles_destroy(files);
+    return count;
+}
+
+static void write_and_flush(struct kv_batch *w)
+{
+    cr_assert_eq(tables->ops->write(tables, w), OK);
+    tables->ops->batch_free(w);
+    cr_assert_eq(tables->ops->flush(tables), OK);
+}
+
+static void fill(void)
+{
+    static uint64_t value[ROW_BYTES / 8];
+    uint8_t key[KV_TOMBSTONE_REVISION_BYTES];
+    struct prng random;
+
+    prng_init(&random, 1);
+    temp_dir_make(directory);
+    open_tables();
+    sizes.history_bytes = (uint64_t)ROWS * ROW_BYTES;
+    for (int row = 0; row < ROWS; tidy()) {
+        struct kv_batch *w = tables->ops->batch_new(tables);
+
+        do {
+            for (size_t i = 0; i < ARRAY_LEN(value); i++)
+                value[i] = prng_next(&random);
+            tables->ops->batch_put(w, KV_HISTORY, key_of(row, key), bytes_of(value, sizeof value));
+        } while (++row % ROWS_PER_FILE != 0);
+        write_and_flush(w);
+    }
+    cr_assert_eq(count_files(INT32_MAX, &last_flushed), FILES, "new files are moved, not merged");
+    cr_assert_lt(kv_rocksdb_level0_files(kv_rocksdb_self(tables), KV_HISTORY), KV_HISTORY_MOVED_FILES);
+}
+
+static void check_rows_and_close(void)
+{
+    uint8_t key[KV_TOMBSTONE_REVISION_BYTES];
+    struct buf value = {0};
+
+    for (int row = 0; row < ROWS; row++, buf_clear(&value))
+        cr_assert_eq(tables->ops->get(tables, NULL, KV_HISTORY, key_of(row, key), &value),
+                     is_deleted[row] ? ERR_NOT_FOUND : OK);
+    buf_deinit(&value);
+    tables->ops->close(tables);
+    temp_dir_remove(directory);
+}
+
+TestSuite(rocksdb_history, .fini = leak_check);
+
+/* A tenth of the older half, and nine tenths of the newer. */
+static void delete_rows(void)
+{
+    struct kv_batch *w = tables->ops->batch_new(tables);
+    uint8_t key[KV_TOMBSTONE_REVISION_BYTES];
+
+    for (int row = 0; row < ROWS; row++) {
+        is_deleted[row] = (row % 10 == 0) == (row < ROWS / 2);
+        if (!is_deleted[row])
+            continue;
+        tables->ops->batch_delete(w, KV_HISTORY, key_of(row, key));
+        sizes.history_bytes -= ROW_BYTES;
+    }
+    write_and_flush(w);
+}
+
+static void expect_only_the_newer_half_rewritten(void)
+{
+    UNTIL_BY(tidy(), tables->ops->disk_bytes(tables) < (uint64_t)ROWS * ROW_BYTES / 3 * 2);
+    cr_expect_geq(count_files(last_flushed, NULL), FILES / 3);
+    check_rows_and_close();
+}
+
+Test(rocksdb_history, files_with_little_garbage_stay)
+{
+    fill();
+    delete_rows();
+    expect_only_the_newer_half_rewritten();
+}
+
+Test(rocksdb_history, garbage_is_found_after_a_restart)
+{
+    fill();
+    delete_rows();
+    tables->ops->close(tables);
+    open_tables();
+    expect_only_the_newer_half_rewritten();
+}
+
+Test(rocksdb_history, nothing_is_rewritten_while_a_snapshot_pins_the_garbage)
+{
+    struct kv_snapshot *snapshot;
+
+    fill();
+    snapshot = tables->ops->snapshot(tables);
+    delete_rows();
+    for (int i = 0; i < 10; i++)
+        tidy();
+    cr_expect_eq(count_files(last_flushed, NULL), FILES);
+    tables->ops->snapshot_free(tables, snapshot);
+    expect_only_the_newer_half_rewritten();
+}
+
+/* As an older release leaves them, and as a small store has them. */
+Test(rocksdb_history, garbage_that_was_pinned_during_a_compaction_is_freed)
+{
+    struct kv_snapshot *snapshot;
+
+    fill();
+    snapshot = tables->ops->snapshot(tables);
+    delete_rows();
+    cr_assert_eq(tables->ops->compact_tables(tables, KV_HISTORY, (struct bytes){0}, (struct bytes){0}), OK);
+    tables->ops->snapshot_free(tables, snapshot);
+    UNTIL_BY(tidy(), tables->ops->disk_bytes(tables) < (uint64_t)ROWS * ROW_BYTES / 3 * 2);
+    check_rows_and_close();
+}
