@@ -13,7 +13,7 @@
 #include "server/net/tls/tls.h"
 #include "server/peers/peers_private.h"
 
-enum { REFUSAL_BYTES_MAX = 512 };
+enum { REFUSAL_BYTES_MAX = 512, TLS_REDIAL_MS = 500 };
 
 static const char *stream_name(const struct stream_in *s)
 {
@@ -41,6 +41,15 @@ static void say(struct stream_in *s, const char *why)
              F_ID("remote-peer-id", s->peer->id), F_STR("stream", stream_name(s)), F_STR("error", why));
 }
 
+/* TLS handshakes run on the event loops of both members, so a refused certificate must not be tried ten times a second.
+ * The limit is below the election timeout, for which a founder listens for its old cluster (server/join/joiner.h). */
+static uint64_t backoff_ms_max(const struct stream_in *s)
+{
+    const bool failed_in_tls = s->l->url.secure && s->l->state >= LINK_HANDSHAKE && s->http.message.status == 0;
+
+    return failed_in_tls ? max_u64(REDIAL_MS, min_u64(s->peer->p->o.election_ms / 2, TLS_REDIAL_MS)) : REDIAL_MS;
+}
+
 static void schedule_redial(struct stream_in *s, bool hung_up)
 {
     const uint64_t now = peers_now(s->peer->p);
@@ -48,7 +57,7 @@ static void schedule_redial(struct stream_in *s, bool hung_up)
     if (s->up) /* a peer that closes each stream at once must not cause a busy loop */
         s->backoff_ms = hung_up && now >= s->up_since_ms + REDIAL_MS ? 0 : REDIAL_MS;
     s->redial_at_ms = now + s->backoff_ms;
-    s->backoff_ms = min_u64(2 * s->backoff_ms + 1, REDIAL_MS);
+    s->backoff_ms = min_u64(2 * s->backoff_ms + 1, backoff_ms_max(s));
 }
 
 static bool has_streams(const struct peer *peer)

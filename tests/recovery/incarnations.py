@@ -1,7 +1,8 @@
 """The incarnation check refuses members that could vote twice, and no others."""
 import shutil
+import time
 
-from testlib import ORLOPUTL, Authority, Cluster, Member, expect, expect_equal, folder, run, test
+from testlib import ORLOPUTL, Authority, Cluster, Member, expect, expect_equal, folder, run, test, until
 
 REFUSED = "the peer rejected the request with status 412: incarnation mismatch"
 
@@ -44,8 +45,7 @@ def one_restored_member_stays_out_of_the_running_cluster() -> None:
     expect("READY=1" not in member.server.notifications(), "the member takes part although it has lost its votes")
 
 
-@test
-def a_member_that_cannot_dial_takes_part() -> None:
+def cluster_whose_first_member_cannot_dial() -> Cluster:
     """Its connections come from 127.0.0.1, which its certificate lacks."""
     authority = Authority()
     cluster = Cluster()
@@ -54,8 +54,30 @@ def a_member_that_cannot_dial_takes_part() -> None:
         member.flags += authority.issue(names=f"IP:{host}").peer_flags()
     for member in cluster:
         member.initial_cluster = cluster.initial_cluster()
+    return cluster
+
+
+@test
+def a_member_that_cannot_dial_takes_part() -> None:
+    cluster = cluster_whose_first_member_cannot_dial()
     for server in [member.launch() for member in cluster.members[1:]]:
         server.wait_ready()
     cluster[0].start().put("k", "v")
     expect_equal(cluster[1].contents(), {"k": "v"}, "the keys")
     cluster[1].server.wait_log("its address 127.0.0.1; add that address to the certificate, which is valid for 127.0.0.2")
+
+
+@test
+def a_member_whose_certificate_is_refused_backs_off() -> None:
+    """Without a backoff, its two streams alone make 20 handshakes a second."""
+    cluster = cluster_whose_first_member_cannot_dial()
+    cluster[1].launch()
+    cluster[2].start()
+    cluster[0].start()
+
+    def refusals() -> int:
+        return cluster[1].server.text().count("rejected connection on peer endpoint")
+
+    began, before = time.monotonic(), refusals()
+    until(lambda: refusals() >= before + 24, "more handshakes")
+    expect(time.monotonic() - began > 2, "24 handshakes within two seconds")
