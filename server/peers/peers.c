@@ -448,12 +448,11 @@ void peers_send(struct peers *p, struct raft_messages *messages)
 
 static void report_lost(struct peers *p)
 {
-    uint64_t ids[64];
-    size_t count;
-
     while (p->any_lost && !p->closing) {
+        uint64_t ids[64];
+        size_t count = 0;
+
         p->any_lost = false;
-        count = 0;
         LIST_EACH(it, &p->peers) { /* the callback may change the list */
             struct peer *peer = LIST_ENTRY(it, struct peer, link);
             if (!peer->lost)

@@ -71,14 +71,14 @@ void request_log_slow(struct logger *logger, const struct grpc_slow_call *call)
 
 void request_log_example(struct grpc_call *call, struct bytes key)
 {
-    const struct grpc_method *m = grpc_call_method(call);
-    char text[CLIENT_EXAMPLE_BYTES + AUTH_LOG_NAME_BYTES], shown[AUTH_LOG_NAME_BYTES];
+    if (client_account_wants_example(grpc_call_client(call))) {
+        const struct grpc_method *m = grpc_call_method(call);
+        char text[CLIENT_EXAMPLE_BYTES + AUTH_LOG_NAME_BYTES], shown[AUTH_LOG_NAME_BYTES];
 
-    if (!client_account_wants_example(grpc_call_client(call)))
-        return;
-    key = key.len > 0 ? key : request_log_key(m, grpc_call_head(call)).bytes;
-    snprintf(text, sizeof text, "%s%s%s", m->name, key.len > 0 ? " " : "", auth_log_name(key, shown));
-    client_account_set_example(grpc_call_client(call), text);
+        key = key.len > 0 ? key : request_log_key(m, grpc_call_head(call)).bytes;
+        snprintf(text, sizeof text, "%s%s%s", m->name, key.len > 0 ? " " : "", auth_log_name(key, shown));
+        client_account_set_example(grpc_call_client(call), text);
+    }
 }
 
 struct caller_texts {
@@ -137,12 +137,14 @@ void request_log_ended(struct grpc_call *call, enum grpc_code code, const char *
 {
     const struct rpc_server *s = grpc_call_server_ctx(call);
     const struct grpc_method *m = grpc_call_method(call);
-    struct caller_texts texts;
 
-    if (code != GRPC_OK && (is_denial(text) || is_limit(code, text)))
+    if (code != GRPC_OK && (is_denial(text) || is_limit(code, text))) {
         note_refusal(call, is_denial(text), request_log_key(m, grpc_call_head(call)).bytes, text);
-    else if (is_costly_administration(m))
+    } else if (is_costly_administration(m)) {
+        struct caller_texts texts;
+
         log_info(s->o.logger, "served an administrative request", CALLER_FIELDS(call, texts), F_STR("error", text));
+    }
     if (s->o.audit != NULL)
         audit_call(call, code, text);
 }

@@ -234,7 +234,7 @@ static err_t write_vector(struct disk *d, const struct disk_file *f, uint64_t at
 
 static err_t write_file(struct disk *d, struct disk_file *f, uint64_t at, const struct bytes *parts, size_t count)
 {
-    struct iovec iov[PARTS_MAX];
+    struct iovec iov[PARTS_MAX] __attribute__((uninitialized)); /* hardening would zero 4 KiB for each write */
 
     while (count > 0) {
         size_t n = 0;
