@@ -6,8 +6,8 @@
 
 #include "base/json/read.h"
 #include "base/os/clock.h"
-#include "base/status.h"
 #include "client/ctl/etcdctl/endpoint.h"
+#include "proto/reason.h"
 
 void probe_init(struct ctl *c, const Etcdserverpb__Member *member, struct probe *out)
 {
@@ -45,7 +45,7 @@ void probe_status(struct ctl *c, struct probe *probes, size_t count)
 
 bool probe_refuses_login(const struct probe *p)
 {
-    return p->status == NULL && p->why != NULL && strstr(p->why, status_text(STATUS_LEARNER)) != NULL;
+    return p->status == NULL && p->why != NULL && reason_of(p->why) == REASON_LEARNER;
 }
 
 const char *probe_fetch(struct ctl *c, const struct probe *p, const char *path, struct http_facts *facts)
@@ -308,9 +308,9 @@ static void read_status(struct ctl *c, const struct probe *p, struct verdict_mem
     for (size_t i = 0; i < s->n_errors; i++) {
         if (strstr(s->errors[i], "alarm:") != NULL)
             add_alarm(s->errors[i], alarms, alarm_count);
-        else if (strcmp(s->errors[i], status_text(STATUS_STALLED)) == 0)
+        else if (reason_of(s->errors[i]) == REASON_DISK_STALLED)
             r->disk_hangs = 1;
-        else if (strcmp(s->errors[i], status_text(STATUS_NO_LEADER)) != 0)
+        else if (reason_of(s->errors[i]) != REASON_NO_LEADER)
             m->error = s->errors[i];
     }
 }

@@ -1,8 +1,8 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-#include "base/status.h"
 #include "client/ctl/doctor/doctor.h"
+#include "proto/reason.h"
 
 static bool has_url(const struct probe *addresses, size_t count, const char *url)
 {
@@ -245,7 +245,7 @@ static void explain_no_list(struct doctor *d, const struct probe *addresses, siz
                        "Check that a member is running and listens on this address.");
         }
     }
-    if (strstr(why, status_text(STATUS_LEARNER)) != NULL)
+    if (reason_of(why) == REASON_LEARNER)
         help = "A learner does not serve this request. Give --endpoints the address of a voting member.";
     doctor_add(d, VERDICT_BAD, VERDICT_SERVICE, NULL, ctl_text(d->c, "cannot read the member list: %s", why), help);
 }

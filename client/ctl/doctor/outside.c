@@ -4,32 +4,32 @@
 #include "base/tls/trust.h"
 #include "client/ctl/doctor/doctor.h"
 #include "client/ctl/etcdctl/endpoint.h"
+#include "proto/reason.h"
 
 enum { CLOCK_S = 2 };
 
 const char *doctor_access_advice(const char *why)
 {
-    static const char credentials[] =
-        "Authentication is enabled. Run doctor with --user root, or with root's certificate.";
     static const char tls[] =
         "Check --cacert, --cert and --key, and that the member's certificate is valid for this address. Check the "
         "member's clock too: with a wrong date it refuses valid certificates.";
     static const char *const rows[][2] = {
-        {"etcdserver: user name is empty", credentials},
-        {"etcdserver: authentication failed", credentials},
-        {"etcdserver: permission denied", credentials},
-        {"etcdserver: invalid auth token", credentials},
-        {"etcdserver: rpc not supported for learner",
-         "A learner accepts no login. Use root's certificate, or promote it."},
         {"handshake: certificate has expired",
          "Renew its --cert-file, or the CA if that has expired. If both are valid, check the clock of this host."},
         {"certificate", tls},
         {"TLS", tls},
         {" mismatch", tls},
-        {"hold too much of this member's memory",
-         "It runs, but refuses new calls. Stop the client that leaks watches or streams, or raise --memory-budget."},
     };
+    const enum reason reason = reason_of(why);
 
+    if (reason == REASON_LOGIN_REQUIRED || reason == REASON_LOGIN_FAILED || reason == REASON_PERMISSION_DENIED ||
+        reason == REASON_INVALID_TOKEN)
+        return "Authentication is enabled. Run doctor with --user root, or with root's certificate.";
+    if (reason == REASON_LEARNER)
+        return "A learner accepts no login. Use root's certificate, or promote it.";
+    if (reason == REASON_MEMORY_LIMIT)
+        return "It runs, but refuses new calls. Stop the client that leaks watches or streams, or raise "
+               "--memory-budget.";
     for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
         if (strstr(why, rows[i][0]) != NULL)
             return rows[i][1];
