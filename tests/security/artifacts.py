@@ -3,7 +3,7 @@ import re
 import signal
 from pathlib import Path
 
-from testlib import BUILD, ORLOP, ORLOPCTL, ORLOPUTL, ROOT, Member, expect, expect_equal, folder, preloaded, run, test
+from testlib import BUILD, ORLOP, ORLOPCTL, ORLOPUTL, ROOT, Member, expect, expect_equal, folder, preloaded, run, skip, test
 from testlib.hardening import expect_hardened
 
 LIBRARIES = [f"{BUILD}/client/liborlop.so", f"{BUILD}/client/liborlop-server.so"]
@@ -14,8 +14,14 @@ int fdatasync(int fd) { if (access(TRIGGER, F_OK) == 0) { %s; } return fsync(fd)
 """
 
 
+def skip_under_asan():
+    if "__asan_init" in run("nm", "--dynamic", ORLOP):
+        skip("a build with AddressSanitizer is not hardened, and reports crashes itself")
+
+
 @test
 def programs_and_libraries_are_hardened():
+    skip_under_asan()
     for file in ORLOP, ORLOPCTL, ORLOPUTL, *LIBRARIES:
         expect_hardened(file)
         units = re.findall(r"GNU C17 .*-fno-omit-frame-pointer.*", run("readelf", "--string-dump=.debug_str", file))
@@ -31,6 +37,7 @@ def the_libraries_install_no_signal_handler():
 
 @test
 def a_crash_logs_a_stack_that_the_debug_symbols_resolve():
+    skip_under_asan()
     run(f"{ROOT}/deploy/package/lib/debug-symbols", "objcopy", symbols := folder(), ORLOP)
     for code, number in ("*(volatile int *)8 = 1", signal.SIGSEGV), ("abort()", signal.SIGABRT):
         trigger = Path(folder(), "trigger")

@@ -37,7 +37,8 @@ def the_bundled_rocksdb_is_newer_and_has_no_assertions():
     system, static = (rocksdb_version(Member(program=program).start()) for program in (ORLOP, STATIC))
     expect(static > system, f"the static program has RocksDB {static}, and the system {system}")
     expect(b"db/db_impl/db_impl.cc" in (text := Path(STATIC).read_bytes()), "RocksDB's log messages were not found")
-    expect(b"rocksdb::DBImpl::" not in text, "an assertion names its function")
+    # The bounds checks of libstdc++ stay. They name RocksDB's types, but none of its functions.
+    expect(not re.search(rb"rocksdb::DBImpl::\w+\(", text), "an assertion names its function")
 
 
 @test
