@@ -36,7 +36,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 #define SECRET        "classified!!"
 #define SECRET_BASE64 "Y2xhc3NpZmllZCEh"
 
-enum { CONNECTIONS = 6, CALLS = 8, SOCKETS = 4, STEPS_MAX = 200, WAIT_MS = 3, PATIENCE_MS = 120000 };
+enum { CONNECTIONS = 6, CALLS = 8, SOCKETS = 4, STEPS_MAX = 200, WAIT_MS = 1, PATIENCE_MS = 120000 };
 enum caller { ANONYMOUS, FORGED, GUEST, ROOT, CALLERS };
 
 struct call {
@@ -81,6 +81,19 @@ int getaddrinfo(const char *name, const char *service, const struct addrinfo *hi
 {
     (void)name, (void)service, (void)hints, (void)out;
     return EAI_NONAME;
+}
+
+/* --- speed: even with --unsafe-no-fsync, creating and closing a member takes a hundred syncs --- */
+
+int fsync(int fd)
+{
+    (void)fd;
+    return 0;
+}
+
+int fdatasync(int fd)
+{
+    return fsync(fd);
 }
 
 /* --- the memory accounts, checked where the member frees them --- */
