@@ -951,7 +951,7 @@ err_t server_open(const struct server_options *o, char *report, size_t report_si
                                       .turn = turn,
                                       .paused = paused,
                                       .turn_ctx = s,
-                                      .share = {o->host.thread, o->host.ctx},
+                                      .share = {o->host.thread, o->host.ctx, o->host.shared},
                                       .loops = (size_t)c->io_threads};
     err_t err = OK;
 

@@ -64,6 +64,7 @@ struct runtime_options {
     struct {
         void (*before_turn)(void *ctx); /* on the worker thread, to set thread-local state; NULL: it takes no turns */
         void *ctx;
+        bool polls; /* after a turn it also waits briefly for the sockets */
     } share;
     struct net_memory memory;
     size_t loops; /* that serve the same listeners, and so share that memory; 0: this one alone */

@@ -101,6 +101,7 @@ struct runtime {
         pthread_mutex_t owner;
         atomic_bool asleep; /* the loop's thread has released `owner` */
         uint64_t wake_ms;   /* when it wakes without an event */
+        int sleep_fd;       /* an epoll set with only libuv's in it, if the worker polls; otherwise -1 */
     } shared;
 
     /* runtime_memory.c */

@@ -147,6 +147,17 @@ bool worker_thread_ask_for_turn(struct worker_thread *s)
     return accepted;
 }
 
+bool worker_thread_may_wait(struct worker_thread *s)
+{
+    bool idle;
+
+    pthread_mutex_lock(&s->mutex);
+    idle = !has_work(s) && !s->asked_for_turn;
+    s->finishing = false; /* so that other threads signal the loop instead */
+    pthread_mutex_unlock(&s->mutex);
+    return idle;
+}
+
 /* Hands over `items`, and what was left to do of earlier ones. */
 static void hand_over(struct worker_thread *s, struct list *items, bool more)
 {

@@ -17,6 +17,8 @@ MUST_CHECK err_t worker_thread_start(const struct worker_ops *ops, void (*wants_
                                      struct worker_thread **out);
 /* From any thread: has it call `wants_turn` at once. False: it is busy, and will not call it for this. */
 bool worker_thread_ask_for_turn(struct worker_thread *s);
+/* From inside `wants_turn`, before it waits for something else. False: it has work, or was asked for another turn. */
+bool worker_thread_may_wait(struct worker_thread *s);
 /* Moves all of `items` to the thread's queue, in order. True: they were brief, and something may be collected. */
 bool worker_thread_submit(struct worker_thread *s, struct list *items);
 /* Moves what is complete to the end of `done`; false when there is nothing. */
