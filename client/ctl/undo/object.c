@@ -99,7 +99,7 @@ struct object_meta object_meta_of(struct arena *arena, struct bytes value)
     if (owners.len > 0)
         meta.owners = memcpy(arena_alloc(arena, owners.len), owners.data, owners.len);
     buf_deinit(&owners);
-    return meta;
+    return meta.readable ? meta : (struct object_meta){0};
 }
 
 bool object_is_helm_release(const struct object_name *n)
