@@ -9,8 +9,8 @@ enum { DELAYS_MIN = 3 /* one pause of a host is no pattern */ };
 /* clang-format off */
 RULE(recent_delays, WARN, OTHER, "Check the members' disks and the network between them. Its log has the slow requests, "
      "and orlopctl top --by client shows the load.");
-RULE(storage_behind, WARN, OTHER, "Give this member more CPU or a faster disk, or write less: orlopctl top shows who "
-     "writes.");
+RULE(storage_behind, WARN, OTHER, "Give this member more CPU, a faster disk or a larger --memory-budget, or write "
+     "less: orlopctl top shows who writes.");
 RULE(recent_refusals, WARN, OTHER, "Its log names the client and the limit. Slow that client down, or raise "
      "--memory-budget.");
 RULE(audit_lines_lost, WARN, OTHER, "Check the permissions of --audit-log, and the space and speed of its disk.");

@@ -146,7 +146,7 @@ enum metric_type { METRIC_COUNTER, METRIC_GAUGE, METRIC_HISTOGRAM };
     X(COMPACTION_BACKLOG, "orlop_rocksdb_backlog_percent", GAUGE, 0, 0,                                                \
       "How close level 0 is to a write stall. Above 40, writes are throttled.")                                        \
     X(PENDING_BYTES, "orlop_rocksdb_pending_compaction_bytes", GAUGE, 0, 0,                                            \
-      "Bytes that RocksDB's automatic compactions must rewrite.")                                                      \
+      "Estimate of the bytes that RocksDB's compactions must still rewrite.")                                          \
     X(WRITES_STALLED, "orlop_writes_stalled_milliseconds_total", COUNTER, 0, 0,                                        \
       "Time in which RocksDB has stopped writes, to wait for a flush or a compaction.")                                \
     X(WRITES_THROTTLED, "orlop_writes_throttled_milliseconds_total", COUNTER, 0, 0,                                    \

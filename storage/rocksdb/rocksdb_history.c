@@ -158,13 +158,21 @@ static unsigned count_dead_samples(struct rocksdb_backend *b, const char *name, 
     return dead;
 }
 
-static bool is_worth_rewriting(struct rocksdb_backend *b, const struct history_file *group, size_t count)
+static uint64_t bytes_of_files(const struct history_file *files, size_t count)
 {
-    double bytes = 0, before = 0;
-    unsigned dead = 0;
+    uint64_t bytes = 0;
 
     for (size_t i = 0; i < count; i++)
-        bytes += (double)group[i].bytes;
+        bytes += files[i].bytes;
+    return bytes;
+}
+
+static bool is_worth_rewriting(struct rocksdb_backend *b, const struct history_file *group, size_t count)
+{
+    const double bytes = (double)bytes_of_files(group, count);
+    double before = 0;
+    unsigned dead = 0;
+
     for (size_t i = 0; i < count; before += (double)group[i++].bytes)
         dead += count_dead_samples(b, group[i].name, before / bytes, (before + (double)group[i].bytes) / bytes);
     return dead >= DEAD_SAMPLES_MIN;
@@ -186,6 +194,7 @@ static bool collect_next_group(struct rocksdb_backend *b, struct buf *cursor)
             continue;
         buf_clear(cursor);
         buf_append_bytes(cursor, last);
+        b->merger.left_bytes = bytes_of_files(all.lower + first, all.lower_count - first);
         is_rewritten = is_worth_rewriting(b, all.lower + first, end - first);
         if (is_rewritten)
             kv_rocksdb_merge_range(b, KV_HISTORY, all.lower[first].first, last, end - first == 1);
@@ -208,5 +217,6 @@ bool kv_rocksdb_collect_history(struct rocksdb_backend *b)
     while (failures(b) == failed_before && collect_next_group(b, &cursor))
         kv_rocksdb_lower_history(b, KV_HISTORY_LEVEL0_FILES);
     buf_deinit(&cursor);
+    b->merger.left_bytes = 0;
     return failures(b) == failed_before;
 }

@@ -27,8 +27,9 @@ enum {
     GARBAGE_BYTES_MIN = 64 << 20,
     /* The same for measured garbage. */
     MEASURED_BYTES_MIN = 16 << 20,
-    ROW_OVERHEAD_BYTES = 24, /* at most, of a row in an SST file over its record in history */
-    PAUSE_CALLS_MAX = 256,   /* garbage that a snapshot pins cannot be freed yet */
+    HISTORY_GARBAGE_PART = 8, /* only its files with much garbage are then rewritten */
+    ROW_OVERHEAD_BYTES = 24,  /* at most, of a row in an SST file over its record in history */
+    PAUSE_CALLS_MAX = 256,    /* garbage that a snapshot pins cannot be freed yet */
     /* A step takes 0.3 us. A compaction takes 1.5 us per row and 10 ns per byte, and the flush before it about 30
      * ms. */
     STALE_STEPS_PER_ROW = 10,
@@ -91,12 +92,12 @@ static bool add_totals(const struct rocksdb_backend *b, const rocksdb_livefiles_
 }
 
 /* `bytes` is an upper bound of the values in use, or of keys and values, without the overhead of each row. */
-static bool exceeds(const struct record_totals *files, uint64_t bytes, bool with_keys)
+static bool exceeds(const struct record_totals *files, uint64_t bytes, bool with_keys, uint64_t part)
 {
     const uint64_t stored = (with_keys ? files->key_bytes : 0) + files->value_bytes;
     const uint64_t needed = bytes + files->rows * (with_keys ? ROW_OVERHEAD_BYTES : KV_REFERENCE_BYTES);
 
-    return stored >= needed + MEASURED_BYTES_MIN && stored - needed >= stored / GARBAGE_PART;
+    return stored >= needed + MEASURED_BYTES_MIN && stored - needed >= stored / part;
 }
 
 static bool is_garbage_pinned(const struct rocksdb_backend *b)
@@ -118,8 +119,9 @@ static void collect_garbage(struct rocksdb_backend *b)
 
     is_whole &= add_totals(b, files, KV_LATEST, &latest);
     rocksdb_livefiles_destroy(files);
-    in_latest = exceeds(&latest, sizes.history_bytes, true) || exceeds(&latest, sizes.latest_value_bytes, false);
-    in_history = !b->merger.is_collected && exceeds(&history, sizes.history_bytes, true);
+    in_latest = exceeds(&latest, sizes.history_bytes, true, GARBAGE_PART) ||
+                exceeds(&latest, sizes.latest_value_bytes, false, GARBAGE_PART);
+    in_history = !b->merger.is_collected && exceeds(&history, sizes.history_bytes, true, HISTORY_GARBAGE_PART);
     b->merger.merges_latest = in_latest;
     b->merger.is_clean = !in_latest && !in_history && is_flushed && is_whole;
     if (in_history && !is_garbage_pinned(b) && kv_rocksdb_flush(&b->base) == OK)

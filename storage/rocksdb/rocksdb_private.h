@@ -67,6 +67,7 @@ struct rocksdb_backend {
         struct kv_garbage garbage;
         bool is_clean, is_collected; /* nothing is left to do for that garbage; the same for `history` alone */
         uint64_t level0_files;       /* of `history`, that the job last left alone */
+        _Atomic uint64_t left_bytes; /* of the files that a collection has still to look at */
         _Atomic bool merges_latest;  /* after the next flush */
     } merger;
     /* Milliseconds of write stalls. During one, the clock at its start is subtracted, which makes it negative. */

@@ -146,7 +146,8 @@ void kv_rocksdb_backlog(struct kv_backend *base, struct kv_backlog *out)
     const int64_t stalled_ms = b->stalled_ms;
 
     *out =
-        (struct kv_backlog){.stalled_ms = (uint64_t)(stalled_ms + (stalled_ms < 0 ? (int64_t)clock_coarse_ms() : 0))};
+        (struct kv_backlog){.pending_bytes = b->merger.left_bytes,
+                            .stalled_ms = (uint64_t)(stalled_ms + (stalled_ms < 0 ? (int64_t)clock_coarse_ms() : 0))};
     for (enum kv_table t = 0; t < KV_TABLE_COUNT; t++) {
         const uint64_t files = kv_rocksdb_level0_files(b, t), due = (uint64_t)due_files((int)t, b->buffers.bytes_max);
         const uint64_t limit = (uint64_t)stalling_files((int)t, b->buffers.bytes_max);

@@ -73,11 +73,11 @@ static void report_slowdown(struct node *n, uint64_t ms)
         return;
     recent_add(&p->slowed_seconds, n->now_ms, p->slowed_ms / REPORTED_MS);
     p->slowed_ms %= REPORTED_MS;
-    log_warn_limited(n->o.logger, &p->log, n->now_ms,
-                     "writes are slowed down because RocksDB's flushes or compactions are behind",
-                     F_UINT("level-0-files", tables->level0_files), F_UINT("pending-bytes", tables->pending_bytes),
-                     F_NS("stalled-in-total", (int64_t)tables->stalled_ms * 1000000),
-                     F_STR("remedy", "give this member more CPU or a faster disk, or write less"));
+    log_warn_limited(
+        n->o.logger, &p->log, n->now_ms, "writes are slowed down because RocksDB's flushes or compactions are behind",
+        F_UINT("level-0-files", tables->level0_files), F_UINT("pending-bytes", tables->pending_bytes),
+        F_NS("stalled-in-total", (int64_t)tables->stalled_ms * 1000000),
+        F_STR("remedy", "give this member more CPU, a faster disk or a larger --memory-budget, or write less"));
 }
 
 static void step(struct node *n)
