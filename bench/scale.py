@@ -30,8 +30,8 @@ LOGICAL, REVISION = "etcd_mvcc_db_total_size_in_use_in_bytes", "etcd_debugging_m
 COLUMNS = ["seconds", "writes/s", "write p50 (ms)", "write p99 (ms)", "slowest write (ms)", "longest gap (ms)", "event p99 (ms)",
            "CPU per write (µs)", "peak RSS (MiB)", "logical size (GB)", "disk (GB)"]
 THREADS = ["orlop", "stage", "rocksdb:high", "rocksdb:low"]
-SERIES = ["second", "writes/s", "p50 (ms)", "p99 (ms)", "slowest (ms)", "cores", "event loop", "storage thread", "flushes", "RocksDB compactions",
-          "level-0 files", "pressure (%)", "disk (GB)"]
+SERIES = ["second", "writes/s", "p50 (ms)", "p99 (ms)", "slowest (ms)", "cores", "event loop", "storage thread", "flushes",
+          "RocksDB compactions", "level-0 files", "pressure (%)", "disk (GB)"]
 
 
 def add_options(parser: argparse.ArgumentParser) -> None:
@@ -159,8 +159,9 @@ class Scale:
         if f["seconds"] >= 1:
             cores = [round((self.thread_us - before)[name] / 1e6 / f["seconds"], 2) for name in ("all", *THREADS)]
             say("    " + " | ".join(map(figure, [
-                round(self.sampled - self.load_began), f["writes"] / f["seconds"], f["write_p50_ms"], f["write_p99_ms"], f["write_max_ms"], *cores,
-                m.metric("orlop_level0_files"), m.metric("orlop_upkeep_pressure_percent"), allocated_bytes(m.data) / GB])))
+                round(self.sampled - self.load_began), f["writes"] / f["seconds"], f["write_p50_ms"], f["write_p99_ms"],
+                f["write_max_ms"], *cores, m.metric("orlop_level0_files"), m.metric("orlop_upkeep_pressure_percent"),
+                allocated_bytes(m.data) / GB])))
 
     def until(self, what: str, done: Callable[[], object]) -> float:
         """Returns the seconds that it took."""
@@ -211,8 +212,8 @@ class Scale:
         self.sample()
         peaks, cpu_us = [self.memory / MIB, self.logical / GB, self.disk / GB], self.cpu_us
         f = self.begin_phase()
-        self.rows.append([name, f["seconds"], f["writes"] / f["seconds"], f["write_p50_ms"], f["write_p99_ms"], f["write_max_ms"], f["gap_ms"],
-                          f["event_p99_ms"], (self.cpu_us - cpu_us) / max(1, f["writes"]), *peaks])
+        self.rows.append([name, f["seconds"], f["writes"] / f["seconds"], f["write_p50_ms"], f["write_p99_ms"], f["write_max_ms"],
+                          f["gap_ms"], f["event_p99_ms"], (self.cpu_us - cpu_us) / max(1, f["writes"]), *peaks])
         say("  " + " | ".join(map(figure, self.rows[-1])))
         return f
 
@@ -273,7 +274,8 @@ class Scale:
         days = self.through_compactions("routine compactions", self.o.periods)["writes"] / (WRITES_PER_DAY * self.o.scale)
         daily = [figure((now - then) / GB / days) for then, now in zip(before, self.written_bytes(), strict=True)]
         if self.o.server != "etcd":
-            self.note("A day of routine compactions writes {} GB in flushes, {} GB in RocksDB's compactions, and {} GB in base backups.".format(*daily))
+            self.note("A day of routine compactions writes {} GB in flushes, {} GB in RocksDB's compactions,"
+                      " and {} GB in base backups.".format(*daily))
 
     def list_all(self) -> None:
         self.period_began = math.inf  # a compaction could overtake the list

@@ -1,10 +1,12 @@
 /* Which files of `history` are rewritten. */
 #include <criterion/criterion.h>
+#include <dirent.h>
 #include <stdlib.h>
+#include <sys/stat.h>
 
 #include "base/prng.h"
+#include "storage/kv/kv_backend.h"
 #include "storage/kv/kv_row.h"
-#include "storage/rocksdb/rocksdb_private.h"
 #include "tests/lib/c/temp_dir.h"
 #include "tests/lib/c/until.h"
 #include "tests/unit/support/leak_check.h"
@@ -34,23 +36,33 @@ static void open_tables(void)
 static void tidy(void)
 {
     cr_assert_eq(tables->ops->tidy(tables, &sizes), OK);
-    UNTIL(!job_is_running(&kv_rocksdb_self(tables)->merger.job));
 }
 
-/* Of the files that are not newer than `number_max`. */
+static uint64_t level0_files(void)
+{
+    struct kv_backlog backlog;
+
+    tables->ops->backlog(tables, &backlog);
+    return backlog.level0_files;
+}
+
+/* Of the files with records that are not newer than `number_max`. */
 static int count_files(int number_max, int *newest)
 {
-    const rocksdb_livefiles_t *files = rocksdb_livefiles(kv_rocksdb_self(tables)->db);
+    DIR *const dir = opendir(directory);
+    struct stat st;
     int count = 0;
 
-    for (int i = 0; i < rocksdb_livefiles_count(files); i++) {
-        const int number = atoi(rocksdb_livefiles_name(files, i) + 1);
+    for (const struct dirent *e; (e = readdir(dir)) != NULL;) {
+        const int number = atoi(e->d_name);
 
-        count += kv_rocksdb_is_file_of(files, i, KV_HISTORY) && number <= number_max;
+        if (number == 0 || fstatat(dirfd(dir), e->d_name, &st, 0) != 0 || st.st_size < ROW_BYTES)
+            continue;
+        count += number <= number_max;
         if (newest != NULL && number > *newest)
             *newest = number;
     }
-    rocksdb_livefiles_destroy(files);
+    closedir(dir);
     return count;
 }
 
@@ -71,7 +83,7 @@ static void fill(void)
     temp_dir_make(directory);
     open_tables();
     sizes.history_bytes = (uint64_t)ROWS * ROW_BYTES;
-    for (int row = 0; row < ROWS; tidy()) {
+    for (int row = 0; row < ROWS;) {
         struct kv_batch *w = tables->ops->batch_new(tables);
 
         do {
@@ -80,9 +92,9 @@ static void fill(void)
             tables->ops->batch_put(w, KV_HISTORY, key_of(row, key), bytes_of(value, sizeof value));
         } while (++row % ROWS_PER_FILE != 0);
         write_and_flush(w);
+        UNTIL_BY(tidy(), level0_files() < 4);
     }
     cr_assert_eq(count_files(INT32_MAX, &last_flushed), FILES, "new files are moved, not merged");
-    cr_assert_lt(kv_rocksdb_level0_files(kv_rocksdb_self(tables), KV_HISTORY), KV_HISTORY_MOVED_FILES);
 }
 
 static void check_rows_and_close(void)
@@ -146,8 +158,10 @@ Test(rocksdb_history, nothing_is_rewritten_while_a_snapshot_pins_the_garbage)
     fill();
     snapshot = tables->ops->snapshot(tables);
     delete_rows();
-    for (int i = 0; i < 10; i++)
+    for (int i = 0; i < 10; i++) {
         tidy();
+        let_pass_ms(50); /* for a compaction that must not come */
+    }
     cr_expect_eq(count_files(last_flushed, NULL), FILES);
     tables->ops->snapshot_free(tables, snapshot);
     expect_only_the_newer_half_rewritten();
