@@ -1061,9 +1061,11 @@ Test(kv_snapshot, known_files_are_not_read_again)
     struct kv_send *first, *full, *next;
     const struct kv_manifest *expected, *got;
     size_t compared = 0;
+    struct kv_view *oldest;
     bool more;
 
     start_new(leader);
+    oldest = kv_store_view(leader->store); /* or RocksDB would rewrite the files, to clear their sequence numbers */
     apply(leader, 1, 2, 10000);
     first = send_new(leader, 1);
     apply(leader, 2, 2, 10);
@@ -1083,6 +1085,7 @@ Test(kv_snapshot, known_files_are_not_read_again)
         }
     }
     cr_expect_geq(compared, 4);
+    kv_view_unref(oldest);
     kv_send_free(next);
     kv_send_free(full);
     kv_send_free(first);
