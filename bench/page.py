@@ -77,13 +77,12 @@ def refresh_readme() -> None:
     def cells(row: str) -> list[str]:
         with open(PAGE, encoding="utf-8") as f:
             return next(line for line in f if line.startswith(f"| {row} |")).strip("|\n ").split(" | ")[1:]
-    replace(README, table(["on two cores", "etcd", "orlop", "measured as"], [
-        ["peak memory of a member with 50,000 pods (MiB)", *cells("peak memory of a member (MiB)")[:2], "one run"],
-        ["CPU time for an API server's restart (s)", *cells("API server restart: CPU of the members (s)")[:2], "median"],
-        ["p99 of writes during that restart (ms)", *cells("API server restart: p99 of writes (ms)")[:2], "median"],
-        ["p99 of writes during a rolling restart (ms)", *cells("rolling restart: p99 of writes (ms)")[:2], "one run"],
-        ["failover after the leader's process crashes (ms)",
-         *(cells(f"{name}, three members")[2] for name in ("etcd", "orlop")), "median"]]))
+    replace(README, table(["on two cores, as medians", "etcd", "orlop"], [
+        ["peak RSS with 100,000 pods (MiB)", *cells("peak memory (MiB)")[:2]],
+        ["p99 of writes during a compaction of 1.5 GB (ms)", *cells("compaction of 1.5 GB: p99 (ms)")[:2]],
+        ["p99 of writes during a snapshot (ms)", *cells("snapshot save: p99 (ms)")[:2]],
+        ["CPU time for an API server's restart (s)", *cells("API server restart: CPU of the members (s)")[:2]],
+        ["failover after the leader's process crashes (ms)", *(cells(f"{name}, three members")[2] for name in ("etcd", "orlop"))]]))
 
 
 TABLES: dict[str, Callable[[argparse.Namespace], list[str]]] = {
