@@ -16,6 +16,7 @@ enum {
     SEGMENTS = 10,              /* of what is read ahead of a list; one thread reads each */
     LIST_AHEAD_KEYS = 320,      /* more than two parts of a list have */
     LIST_AHEAD_BYTES = 2 << 20, /* half of the smallest block cache */
+    COLD_BLOCKS_PER_KEY = 3,    /* of 512 bytes */
     DEAD_KEYS_MAX = 2000,       /* passed in search of a segment */
 };
 
@@ -43,20 +44,20 @@ static long reads_begin(void)
     return blocks_of_thread();
 }
 
-/* Returns whether they used the disk. */
-static bool reads_end(long before)
+/* Returns the disk blocks that they took. */
+static long reads_end(long before)
 {
     kv_work_set_prefetching(false);
-    return blocks_of_thread() != before;
+    return blocks_of_thread() - before;
 }
 
 /* Since the last call. */
-static bool loop_read_disk(struct rpc_server *s)
+static long blocks_of_loop(struct rpc_server *s)
 {
     const long before = s->prefetcher.blocks;
 
     s->prefetcher.blocks = blocks_of_thread();
-    return s->prefetcher.blocks != before;
+    return s->prefetcher.blocks - before;
 }
 
 static void note_disk(struct rpc_server *s)
@@ -96,7 +97,7 @@ static void prefetch_run(void *ctx)
     else
         (void)!kv_view_get(f->get.view, bytes_of(f->key, f->key_len), f->rev, &arena, &pair);
     arena_deinit(&arena);
-    f->read_disk = reads_end(before);
+    f->read_disk = reads_end(before) > 0;
 }
 
 static void prefetch_end(void *ctx)
@@ -134,7 +135,7 @@ static void answer_here(struct grpc_call *call, struct rpc_server *s, const stru
 {
     g->answer(call, s, g);
     /* possibly a list's reads; the prefetches will show */
-    if (node_clock_ns(s->node) - g->started_ns >= DISK_NS_MIN && loop_read_disk(s))
+    if (node_clock_ns(s->node) - g->started_ns >= DISK_NS_MIN && blocks_of_loop(s) > 0)
         s->prefetcher.left = IN_A_ROW;
 }
 
@@ -172,7 +173,7 @@ struct segment {
     struct buf from, end; /* the rest of the list; then the segment itself */
     int64_t rev;
     uint64_t skip, count; /* of keys */
-    bool read_disk;
+    long disk_blocks;
 };
 
 static err_t segment_scan(const struct segment *g, bool values, struct kv_scan **out)
@@ -223,7 +224,13 @@ static void segment_run(void *ctx)
         while (left > 0 && kv_scan_next(scan, &pair) == OK)
             left--;
     kv_scan_close(scan);
-    g->read_disk = reads_end(before);
+    g->disk_blocks = reads_end(before);
+}
+
+static void note_list_reads(struct rpc_server *s, long disk_blocks, uint64_t keys)
+{
+    if ((uint64_t)disk_blocks >= keys * COLD_BLOCKS_PER_KEY)
+        s->prefetcher.segments_left = SEGMENTS;
 }
 
 static void segment_end(void *ctx)
@@ -231,8 +238,9 @@ static void segment_end(void *ctx)
     struct segment *const g = ctx;
 
     g->server->prefetcher.out--;
-    if (g->read_disk)
+    if (g->disk_blocks > 0)
         note_disk(g->server);
+    note_list_reads(g->server, g->disk_blocks, g->count);
     kv_view_unref(g->view);
     buf_deinit(&g->from);
     buf_deinit(&g->end);
@@ -248,20 +256,21 @@ static void segment_start(struct rpc_server *s, const struct prefetch_list *l, u
     buf_append_bytes(&g->from, l->rest.key);
     buf_append_bytes(&g->end, l->rest.end);
     s->prefetcher.out++;
+    s->prefetcher.segments_left--;
     runtime_offload(s->o.runtime, segment_run, segment_end, g);
 }
 
 void prefetch_for_list(struct rpc_server *s, const struct prefetch_list *l, uint64_t *until)
 {
-    const uint64_t mean_bytes = l->bytes / l->count;
-    const uint64_t ahead = min_u64(LIST_AHEAD_KEYS, LIST_AHEAD_BYTES / mean_bytes);
+    const uint64_t ahead = min_u64(LIST_AHEAD_KEYS, LIST_AHEAD_BYTES / l->mean_bytes);
     const uint64_t each = ahead / SEGMENTS, end = min_u64(l->count, l->sent_count + ahead);
 
-    if (mean_bytes <= KV_INLINE_BYTES_MAX || each == 0 || kv_view_format(l->view) != KV_FORMAT_REFERENCES ||
-        l->rest.key.len + l->rest.end.len > KEY_BYTES_MAX || (*until == 0 && !loop_read_disk(s)))
+    if (l->mean_bytes <= KV_INLINE_BYTES_MAX || each == 0 || kv_view_format(l->view) != KV_FORMAT_REFERENCES ||
+        l->rest.key.len + l->rest.end.len > KEY_BYTES_MAX)
         return;
+    note_list_reads(s, blocks_of_loop(s), each);
     if (*until < l->sent_count + each) /* the loop reads these itself */
         *until = l->sent_count + each;
-    for (; *until < end && s->prefetcher.out < OUT_MAX; *until += each)
+    for (; *until < end && s->prefetcher.segments_left > 0 && s->prefetcher.out < OUT_MAX; *until += each)
         segment_start(s, l, *until, min_u64(each, l->count - *until));
 }

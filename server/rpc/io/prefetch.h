@@ -6,8 +6,8 @@
  *     read directly ──── a get, or a sampled write, read from disk ────► prefetch first
  *                   ◄─── several prefetches in a row did not ───────────
  *
- * A list of large values needs one random read for each. Once its loop has read from disk, the pool reads the next values in
- * segments, while the loop goes on with the first ones.
+ * A list of large values needs one random read for each. While many of those use the disk, the pool reads the next values in
+ * segments, and the loop goes on with the first ones. For cached values that would only double the CPU time.
  *
  * A prefetch has no result and no error. The request reads the key afterwards in the normal way. */
 #ifndef ORLOP_SERVER_RPC_PREFETCH_H
@@ -20,11 +20,12 @@
 struct grpc_call;
 struct rpc_server;
 
-struct prefetcher {  /* one per loop; starts zeroed */
-    uint32_t left;   /* prefetches until direct reads resume; reset by each disk read */
-    uint32_t out;    /* prefetches in flight */
-    uint32_t writes; /* counted to sample them */
-    long blocks;     /* disk blocks that the loop's thread had read at the last check */
+struct prefetcher {         /* one per loop; starts zeroed */
+    uint32_t left;          /* prefetches until direct reads resume; reset by each disk read */
+    uint32_t segments_left; /* the same for lists */
+    uint32_t out;           /* prefetches in flight */
+    uint32_t writes;        /* counted to sample them */
+    long blocks;            /* disk blocks that the loop's thread had read at the last check */
 };
 
 /* An authorized get, and the state to serve it from. */
@@ -43,8 +44,8 @@ struct prefetch_list {
     struct kv_view *view;
     struct kv_range rest; /* the keys that it has not sent */
     int64_t rev;
-    uint64_t sent_count, count; /* of keys; `count` is not 0 */
-    uint64_t bytes;             /* of all its pairs, encoded */
+    uint64_t sent_count, count; /* of keys */
+    uint64_t mean_bytes;        /* of an encoded pair */
 };
 
 /* Calls answer(): at once, or after the prefetch unless the call was canceled. */

@@ -22,6 +22,8 @@ enum {
     LATER_SIZING_KEYS = 200,    /* a key that changes often costs ten times as much */
     ENDS_BYTES_MAX = 72,        /* of a response, around its pairs */
     STREAM_FIRST_KEYS = 10,
+    STREAM_SLICE_NS = 1000 * 1000,
+    KEYS_PER_CLOCK_READ = 16,
     CHUNK_GAP_BYTES = 4, /* the tag and length of a chunk of 16 KiB to 2 MiB */
     SORTED_CHUNK_KEYS_MAX = 20000,
     CHUNK_BYTES_MAX = 8 * 1024 * 1024, /* a hard limit for adapt_chunk() */
@@ -55,6 +57,11 @@ struct list_job {
     /* RangeStream */
     bool stream;
     uint64_t chunk_keys; /* how many the next chunk may have */
+    struct {
+        size_t pairs_at; /* 0: none is open */
+        size_t len_max;
+        uint64_t until; /* the value of `keys` that ends it */
+    } open_chunk;
 };
 
 /* The rest of the range, after `last`. It may borrow from `next`. */
@@ -97,8 +104,10 @@ static void rewind_scan(struct list_job *l)
 /* Returns whether the loop's lists are within their share. */
 static bool charge_kept(struct list_job *l)
 {
-    l->server->kept_list_bytes += l->kept.buf.cap - l->kept_bytes;
-    l->kept_bytes = l->kept.buf.cap;
+    const size_t bytes = l->kept.buf.cap + (l->open_chunk.pairs_at != 0 ? l->chunk.cap : 0);
+
+    l->server->kept_list_bytes += bytes - l->kept_bytes;
+    l->kept_bytes = bytes;
     return l->server->kept_list_bytes <= l->server->o.held_answer_bytes_max / KEPT_SHARE;
 }
 
@@ -107,6 +116,7 @@ static void drop_kept(struct list_job *l)
     buf_deinit(&l->kept.buf);
     l->kept = (struct kv_pair_queue){0};
     l->keeps = false;
+    l->open_chunk.pairs_at = 0;
     (void)charge_kept(l);
 }
 
@@ -171,6 +181,7 @@ static void list_release(struct list_job *l)
     l->phase = LIST_DONE;
     close_scan(l);
     drop_kept(l);
+    buf_deinit(&l->chunk);
     kv_view_unref(l->view);
     l->view = NULL;
 }
@@ -335,7 +346,7 @@ static bool slice_beginning(struct list_job *l)
     return true;
 }
 
-static void prefetch_values(struct list_job *l)
+static void prefetch_values(struct list_job *l, uint64_t mean_bytes)
 {
     struct buf next = {0};
     const struct prefetch_list where = {.view = l->view,
@@ -343,7 +354,7 @@ static void prefetch_values(struct list_job *l)
                                         .rev = l->rev,
                                         .sent_count = l->keys,
                                         .count = l->keys_max,
-                                        .bytes = l->size};
+                                        .mean_bytes = mean_bytes};
 
     prefetch_for_list(l->server, &where, &l->prefetched);
     buf_deinit(&next);
@@ -379,7 +390,7 @@ static bool slice_sending(struct list_job *l)
         return false;
     }
     if (range_reads_values(l->q))
-        prefetch_values(l);
+        prefetch_values(l, l->size / l->keys_max);
     err = send_part(l, room - room / 16); /* the last pair exceeds it, which must not cost another write */
     return err == OK && l->keys < l->keys_max ? true : list_finish(l, err);
 }
@@ -577,15 +588,18 @@ void kv_range(struct grpc_call *call, struct rpc_server *s, struct bytes message
 
 /* --- RangeStream ------------------------------------------------------------------------------------------------------ */
 
-/* Returns where the chunk's pairs begin. They are encoded into the buffer that is sent, after a gap for what precedes them. */
-static size_t begin_chunk(struct list_job *l, uint64_t keys, size_t bytes_max)
+/* The pairs are encoded into the buffer that is sent, after a gap for what precedes them. */
+static void begin_chunk(struct list_job *l, size_t bytes_max)
 {
+    const uint64_t keys = min_u64(l->chunk_keys, l->keys_max - l->keys);
     const uint64_t likely_bytes = l->keys == 0 ? 0 : keys * (l->size / l->keys); /* growing would copy it */
 
     l->chunk = grpc_call_take_buf(l->job.call);
     buf_reserve(&l->chunk, CHUNK_GAP_BYTES + (size_t)min_u64(likely_bytes + likely_bytes / 8, bytes_max));
     buf_advance(&l->chunk, CHUNK_GAP_BYTES);
-    return l->chunk.len;
+    l->open_chunk.pairs_at = l->chunk.len;
+    l->open_chunk.len_max = l->chunk.len + bytes_max;
+    l->open_chunk.until = l->keys + keys;
 }
 
 /* The pairs are moved only if the gap has the wrong size. */
@@ -676,28 +690,51 @@ static err_t fill_sorted(struct list_job *l, uint64_t until)
     return err;
 }
 
+static bool is_chunk_full(const struct list_job *l)
+{
+    return l->keys == l->open_chunk.until || l->chunk.len >= l->open_chunk.len_max;
+}
+
+/* A chunk can take tens of milliseconds. It stays open between slices only within the lists' share of memory. */
+static err_t fill_for_a_slice(struct list_job *l)
+{
+    const uint64_t end_ns = node_clock_ns(l->server->node) + STREAM_SLICE_NS;
+    err_t err;
+
+    if (range_reads_values(l->q) && l->keys > 0)
+        prefetch_values(l, (l->size + l->chunk.len) / l->keys);
+    do
+        err = fill_from_scan(l, min_u64(l->open_chunk.until, l->keys + KEYS_PER_CLOCK_READ), l->open_chunk.len_max);
+    while (err == OK && !is_chunk_full(l) && (node_clock_ns(l->server->node) < end_ns || !charge_kept(l)));
+    return err;
+}
+
+static void end_chunk(struct list_job *l)
+{
+    const size_t bytes = l->chunk.len - l->open_chunk.pairs_at;
+
+    l->size += bytes;
+    adapt_chunk(l, bytes);
+    send_chunk(l, l->open_chunk.pairs_at, l->keys == l->keys_max);
+    grpc_call_give_buf(l->job.call, &l->chunk);
+    drop_kept(l);
+}
+
 static bool stream_slice(struct rpc_job *job)
 {
     struct list_job *l = LIST_ENTRY(job, struct list_job, job);
-    uint64_t until;
-    size_t pairs_at;
+    const bool is_sorted = l->q->sort_target != ETCDSERVERPB__RANGE_REQUEST__SORT_TARGET__KEY;
     err_t err;
 
     if (!list_may_go_on(l) || grpc_call_queued(job->call) > GRPC_QUEUE_HIGH)
         return false;
-    until = l->keys + l->chunk_keys < l->keys_max ? l->keys + l->chunk_keys : l->keys_max;
-    pairs_at = begin_chunk(l, until - l->keys, chunk_bytes_max(l));
-    err = l->q->sort_target == ETCDSERVERPB__RANGE_REQUEST__SORT_TARGET__KEY
-              ? fill_from_scan(l, until, pairs_at + chunk_bytes_max(l))
-              : fill_sorted(l, until);
+    if (l->open_chunk.pairs_at == 0)
+        begin_chunk(l, chunk_bytes_max(l));
+    err = is_sorted ? fill_sorted(l, l->open_chunk.until) : fill_for_a_slice(l);
     if (err == OK)
         err = check_end(l);
-    if (err == OK) {
-        l->size += l->chunk.len - pairs_at;
-        adapt_chunk(l, l->chunk.len - pairs_at);
-        send_chunk(l, pairs_at, l->keys == l->keys_max);
-    }
-    grpc_call_give_buf(job->call, &l->chunk);
+    if (err == OK && (is_sorted || is_chunk_full(l)))
+        end_chunk(l);
     return err == OK && l->keys < l->keys_max ? true : list_finish(l, err);
 }
 

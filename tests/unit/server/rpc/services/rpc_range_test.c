@@ -159,7 +159,7 @@ void prefetch_for_get(struct grpc_call *c, struct rpc_server *s, const struct pr
 void prefetch_for_list(struct rpc_server *s, const struct prefetch_list *l, uint64_t *until)
 {
     (void)s, (void)until;
-    cr_assert(l->sent_count < l->count && l->bytes >= l->count);
+    cr_assert(l->sent_count < l->count && l->mean_bytes > 0);
 }
 
 ProtobufCMessage *rpc_decode(struct grpc_call *c, const ProtobufCMessageDescriptor *kind, struct bytes message)
@@ -184,9 +184,14 @@ uint64_t rpc_server_now_ms(struct rpc_server *s)
     return s->node->now_ms;
 }
 
+static uint64_t ns_per_clock_read;
+
 uint64_t node_clock_ns(const struct node *n)
 {
-    return n->now_ms * 1000000;
+    static uint64_t passed_ns;
+
+    passed_ns += ns_per_clock_read;
+    return n->now_ms * 1000000 + passed_ns;
 }
 
 struct wire_header rpc_view_header(const struct rpc_server *s)
@@ -329,6 +334,48 @@ Test(rpc_range, a_list_that_is_read_is_sent_whole)
         cr_expect_null(job_of(b)->view, "%s", kinds[i].name);
         finish(b);
     }
+}
+
+/* The first chunk has 10 keys, and the second 20, which take two slices on this clock. */
+static struct bench *start_slow_stream(size_t memory)
+{
+    struct bench *b = start(kv_range_stream);
+
+    ns_per_clock_read = STREAM_SLICE_NS;
+    b->server.o.held_answer_bytes_max = memory;
+    for (int i = 0; i < 2; i++) {
+        b->call.queued = 0;
+        cr_assert(b->call.job->slice(b->call.job));
+    }
+    return b;
+}
+
+Test(rpc_range, a_slow_chunk_takes_several_slices_while_memory_allows)
+{
+    struct bench *sliced = start_slow_stream(64 << 20), *whole = start_slow_stream(4 << 20);
+
+    cr_expect_eq(sliced->call.queued, 0);
+    cr_expect_gt(sliced->server.kept_list_bytes, 16 * VALUE_BYTES);
+    cr_expect_gt(whole->call.queued, 20 * VALUE_BYTES);
+    cr_expect_eq(whole->server.kept_list_bytes, 0);
+    run(sliced, true);
+    run(whole, true);
+    cr_expect(bytes_eq(buf_bytes(&sliced->call.answer), buf_bytes(&whole->call.answer)));
+    cr_expect_eq(sliced->server.kept_list_bytes, 0);
+    finish(sliced);
+    finish(whole);
+}
+
+Test(rpc_range, a_stream_that_ends_within_a_chunk_frees_it)
+{
+    struct bench *b = start_slow_stream(64 << 20);
+
+    b->node.now_ms += 6 * MINUTE_MS;
+    run(b, true);
+    cr_expect_eq(b->call.code, GRPC_RESOURCE_EXHAUSTED);
+    cr_expect_eq(b->server.kept_list_bytes + job_of(b)->chunk.cap, 0);
+    finish(b);
+    finish(start_slow_stream(64 << 20));
 }
 
 Test(rpc_range, a_list_that_is_not_read_ends_after_five_minutes_and_gives_its_view_back)
