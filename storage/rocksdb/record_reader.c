@@ -29,6 +29,7 @@ struct file {
     enum { FILE_CLOSED, FILE_OPENING, FILE_OPEN, FILE_UNUSABLE } state;
     struct record_file index;
     uint8_t *read_before; /* for each block */
+    struct file *next_obsolete;
 };
 
 struct record_reader {
@@ -37,8 +38,9 @@ struct record_reader {
     size_t open_count, open_max;
     struct file **files;
     size_t file_count;
-    struct list blocks; /* the clock's hand is at the first one */
-    unsigned refused;   /* blocks since the full cache admitted one */
+    struct file *_Atomic obsolete; /* still open */
+    struct list blocks;            /* the clock's hand is at the first one */
+    unsigned refused;              /* blocks since the full cache admitted one */
 };
 
 struct record_reader *record_reader_new(size_t bytes_max, size_t open_files_max)
@@ -54,6 +56,7 @@ struct record_reader *record_reader_new(size_t bytes_max, size_t open_files_max)
 void record_reader_free(struct record_reader *r)
 {
     record_reader_set_files(r, NULL, 0);
+    record_reader_close_obsolete(r);
     mem_free(r->files);
     pthread_mutex_destroy(&r->lock);
     mem_free(r);
@@ -142,17 +145,38 @@ static void file_unref(struct record_reader *r, struct file *f)
 {
     if (--f->refs > 0)
         return;
-    if (f->state == FILE_OPEN) {
-        for (size_t i = 0; i < f->index.block_count; i++)
-            if (f->index.blocks[i].kept != NULL)
-                evict(r, f->index.blocks[i].kept);
-        r->index_bytes -= index_bytes(&f->index);
-        r->open_count--;
-        record_file_close(&f->index);
-    }
     mem_free(f->read_before);
     mem_free(f->path);
-    mem_free(f);
+    if (f->state != FILE_OPEN) {
+        mem_free(f);
+        return;
+    }
+    for (size_t i = 0; i < f->index.block_count; i++)
+        if (f->index.blocks[i].kept != NULL)
+            evict(r, f->index.blocks[i].kept);
+    r->index_bytes -= index_bytes(&f->index);
+    mem_free(f->index.blocks);
+    f->index.blocks = NULL;
+    f->next_obsolete = r->obsolete;
+    r->obsolete = f;
+}
+
+bool record_reader_has_obsolete(const struct record_reader *r)
+{
+    return r->obsolete != NULL;
+}
+
+void record_reader_close_obsolete(struct record_reader *r)
+{
+    pthread_mutex_lock(&r->lock);
+    for (struct file *f; (f = r->obsolete) != NULL; r->open_count--) {
+        r->obsolete = f->next_obsolete;
+        pthread_mutex_unlock(&r->lock);
+        record_file_close(&f->index);
+        mem_free(f);
+        pthread_mutex_lock(&r->lock);
+    }
+    pthread_mutex_unlock(&r->lock);
 }
 
 static struct file *known_or_new(struct record_reader *r, const struct record_reader_file *listed)

@@ -459,6 +459,7 @@ static void backend_close(struct kv_backend *base)
     snapshot_destroy(b->spare_snapshot);
     kv_faults_deinit(&b->faults);
     kv_blocks_deinit(&b->blocks);
+    job_stop(&b->records.closer);
     record_reader_free(b->records.reader);
     pthread_mutex_destroy(&b->records.listing);
     pthread_mutex_destroy(&b->flush_lock);

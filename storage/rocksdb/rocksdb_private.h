@@ -78,6 +78,7 @@ struct rocksdb_backend {
         uint64_t version;          /* of the files that the reader knows; under `listing` */
         _Atomic uint64_t asked_ms; /* when that version was last checked */
         uint64_t aged_ms;          /* of the writer's thread */
+        struct job closer;
     } records;
     size_t file_bytes;
     bool large; /* new files keep their indexes and filters in the block cache */

@@ -73,10 +73,17 @@ static bool refresh_files(struct rocksdb_backend *b, uint64_t now_ms)
     return changed;
 }
 
+static void close_obsolete(void *reader)
+{
+    record_reader_close_obsolete(reader);
+}
+
 /* An open file keeps its disk space after RocksDB has deleted it. */
 void kv_rocksdb_tend_records(struct rocksdb_backend *b, uint64_t now_ms)
 {
     (void)refresh_files(b, now_ms);
+    if (record_reader_has_obsolete(b->records.reader) && !job_is_running(&b->records.closer))
+        (void)job_start(&b->records.closer, "close", close_obsolete, b->records.reader);
     if (now_ms - b->records.aged_ms < AGE_MS)
         return;
     b->records.aged_ms = now_ms;

@@ -169,6 +169,37 @@ Test(record_reader, caches_what_is_read_again_and_frees_what_is_not)
     temp_dir_remove(directory);
 }
 
+static size_t open_descriptors(void)
+{
+    glob_t found;
+    size_t count;
+
+    cr_assert_eq(glob("/proc/self/fd/*", 0, NULL, &found), 0);
+    count = found.gl_pathc;
+    globfree(&found);
+    return count;
+}
+
+Test(record_reader, an_obsolete_file_is_closed_only_on_request)
+{
+    char directory[] = "/tmp/record_reader-XXXXXX", path[512];
+    struct record_reader *r;
+    uint64_t read_bytes;
+    size_t before;
+
+    fill(directory);
+    before = open_descriptors();
+    r = reader_of(directory, 32 << 20, path);
+    cr_expect_eq(read_all(r, &read_bytes), RECORDS);
+    record_reader_set_files(r, NULL, 0);
+    cr_expect_eq(read_all(r, &read_bytes), 0);
+    cr_expect(record_reader_has_obsolete(r) && open_descriptors() == before + 1);
+    record_reader_close_obsolete(r);
+    cr_expect(!record_reader_has_obsolete(r) && open_descriptors() == before);
+    record_reader_free(r);
+    temp_dir_remove(directory);
+}
+
 static void flip(const char *path, uint64_t at_in_1000)
 {
     const int fd = open(path, O_RDWR);
