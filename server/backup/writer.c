@@ -50,7 +50,7 @@ struct backup_writer {
     bool merges;                          /* the next upload is the whole segment */
     struct buf garbage;                   /* struct backup_object: to be removed, the last one first */
     bool changed;
-    uint64_t begun_ms, due_ms, retry_ms;
+    uint64_t begun_ms, due_ms, retry_ms, quick_until_ms;
     uint64_t urgent_index;                /* entries up to this one do not wait for the delay */
     struct pending_mark marks[MARKS_MAX]; /* whose entries have not been read yet */
     size_t mark_count;
@@ -599,8 +599,11 @@ static void put_log(struct backup_writer *w, const struct backup_facts *f, struc
                                            .lease_min_ttl = w->lease_min_ttl,
                                            .first = o.first,
                                            .last = o.last};
-    /* A segment that is full without a part comes from a heavy load, or from catching up. */
-    out->log.quick = w->data.len >= BACKUP_SEGMENT_BYTES && w->parts.len == 0;
+    /* A segment that is full without a part comes from a heavy load, or from catching up. Such a load also fills
+     * the segment that takes the rest of this upload. */
+    if (w->data.len >= BACKUP_SEGMENT_BYTES && w->parts.len == 0)
+        w->quick_until_ms = f->now_ms + 2 * w->delay_ms + 1;
+    out->log.quick = f->now_ms < w->quick_until_ms;
     if (at < w->data.len)
         out->log.records = bytes_of(w->data.data + at, w->data.len - at);
 }
