@@ -15,9 +15,13 @@ enum {
     LIMITING_BACKLOG = 40,
     BACKLOG_PER_HALVING = 10,   /* of the write limit, so that a machine of any speed finds its rate */
     WRITE_US_PER_MS_MAX = 1024, /* a whole core; the lowest limit is 1/64 of it */
+    GATHER_MS_MIN = 3,
+    GATHER_MS_MAX = 8,
+    GATHER_FULL_PRESSURE = 25,
     GATHER_RATE_MIN = 4000,
     GATHER_KEEPS_PERCENT = 92, /* of the rate */
     STEPS_PER_TRIAL = 60,
+    STEPS_TO_CONFIRM = 10,   /* a change, which one slow fsync may have caused */
     PAUSE_NS_MAX = 40000000, /* beyond the work's own time, which may have been a wait for the network */
 };
 
@@ -47,9 +51,10 @@ static void choose_gathering(struct pacer *p, const struct pacer_input *in)
 
     if (p->steps == STEPS_PER_TRIAL) {
         const uint64_t with = p->gathers ? rate : p->rate, without = p->gathers ? p->rate : rate;
+        const bool tried = p->gathers;
 
         p->gathers = with * FULL >= without * GATHER_KEEPS_PERCENT;
-        p->steps = 0;
+        p->steps = p->gathers == tried ? STEPS_PER_TRIAL - STEPS_TO_CONFIRM : 0;
         return;
     }
     p->rate = !in->has_writes ? 0 : (3 * p->rate + rate) / 4;
@@ -70,6 +75,13 @@ void pacer_step(struct pacer *p, const struct pacer_input *in)
     p->pause_percent[PACER_REMOVAL] = base + 3 * FULL * (p->pressure - lower_half) / HALF;
     p->write_us_per_ms = write_limit(in->backlog_percent);
     choose_gathering(p, in);
+}
+
+uint64_t pacer_gather_ms(const struct pacer *p)
+{
+    const uint64_t ms = GATHER_MS_MIN + (GATHER_MS_MAX - GATHER_MS_MIN) * p->pressure / GATHER_FULL_PRESSURE;
+
+    return p->gathers ? min_u64(ms, GATHER_MS_MAX) : 0;
 }
 
 uint64_t pacer_pause_ms(const struct pacer *p, enum pacer_class class, uint64_t took_ns)

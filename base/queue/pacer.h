@@ -10,8 +10,8 @@
  * Nothing ever stops. Latency alone does not limit writes, since that would only add to it.
  *
  * Thousands of tiny commits a second take CPU time that upkeep needs, so writes may also be gathered for a few
- * milliseconds. That would slow down clients that send their next write only after a response. The pacer therefore tries
- * the other setting for one step now and then, and gathers only while that costs no throughput. */
+ * milliseconds, and longer under pressure. That would slow down clients that send their next write only after a response.
+ * The pacer therefore tries the other setting for one step now and then, and gathers only while that costs no throughput. */
 #ifndef ORLOP_BASE_QUEUE_PACER_H
 #define ORLOP_BASE_QUEUE_PACER_H
 
@@ -19,7 +19,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-enum { PACER_STEP_MS = 50, PACER_GATHER_MS = 3, PACER_GATHER_PROPOSALS = 32 };
+enum { PACER_STEP_MS = 50, PACER_GATHERED_PER_MS = 11 };
 
 enum pacer_class {
     PACER_OPTIONAL, /* scrubs, base backups, usage counts, a change of the storage format */
@@ -30,7 +30,7 @@ enum pacer_class {
 struct pacer_input { /* since the last step */
     uint64_t elapsed_ms;
     bool has_writes;
-    uint64_t proposals;       /* that this member has submitted */
+    uint64_t proposals;       /* that this member has queued */
     bool is_concurrent;       /* several of them at once */
     uint64_t write_delay_ms;  /* the longest that one has waited for storage */
     unsigned backlog_percent; /* at 100, RocksDB stalls writes */
@@ -38,14 +38,16 @@ struct pacer_input { /* since the last step */
 
 struct pacer { /* zeroed: idle */
     unsigned delay_pressure, pressure;
-    bool gathers;             /* until PACER_GATHER_MS after the last proposals, or up to PACER_GATHER_PROPOSALS */
-    uint64_t rate;            /* proposals a second, smoothed */
-    unsigned steps;           /* at a high rate, since the last trial */
-    uint64_t write_us_per_ms; /* of estimated work (write_work.h); 0: no limit */
+    bool gathers;
+    uint64_t rate;                                 /* proposals a second, smoothed */
+    unsigned steps;                                /* at a high rate, since the last trial */
+    uint64_t write_us_per_ms;                      /* of estimated work (write_work.h); 0: no limit */
     _Atomic unsigned pause_percent[PACER_CLASSES]; /* of the time that a piece of work took */
 };
 
 void pacer_step(struct pacer *p, const struct pacer_input *in);
+/* How long after the last proposals the next ones wait, unless there are PACER_GATHERED_PER_MS times as many. */
+uint64_t pacer_gather_ms(const struct pacer *p);
 /* Any thread: the pause after a piece of work. */
 uint64_t pacer_pause_ms(const struct pacer *p, enum pacer_class class, uint64_t took_ns);
 bool pacer_is_idle(const struct pacer *p);

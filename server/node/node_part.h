@@ -102,7 +102,7 @@ uint64_t node_write_progress_ms(const struct node *n);
 void node_stall_written(struct node *n, const struct stage_work *w); /* the write has completed */
 
 /* pacer */
-void node_pacer_note_proposals(struct node *n, size_t count);
+void node_pacer_note_proposal(struct node *n);
 void node_pacer_note_write(struct node *n, uint64_t posted_ms); /* it has waited for storage since then */
 
 /* events */

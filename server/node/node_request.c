@@ -182,7 +182,8 @@ static bool is_gathering(const struct node *n)
 {
     const struct requests *q = requests_of(n);
 
-    return n->now_ms < q->gathers_until_ms && q->proposal_count > 0 && q->proposal_count < PACER_GATHER_PROPOSALS;
+    return n->now_ms < q->gathers_until_ms && q->proposal_count > 0 &&
+           q->proposal_count < PACER_GATHERED_PER_MS * pacer_gather_ms(node_pacer(n));
 }
 
 static uint64_t deadline_ms(const struct node *n)
@@ -247,6 +248,7 @@ static void enqueue(struct node *n, enum raft_entry_type type, struct bytes data
     q->queued[q->proposal_count] = (struct queued){n->now_ms, request_id, leader_term};
     q->proposals[q->proposal_count++] = (struct raft_proposal){type, data, block};
     q->proposal_bytes += data.len;
+    node_pacer_note_proposal(n);
 }
 
 /* Until a leader has applied an entry of its term, raft replaces a membership change with an empty entry, and its client would wait in vain. */
@@ -474,8 +476,7 @@ static void submit_proposals(struct node *n)
     sieve_proposals(n, n->life == LIFE_FAILED ? NULL : may_be_submitted);
     if (q->proposal_count == 0 || is_gathering(n) || !leader_can_be_reached(n) || holds_conf_change(n))
         return;
-    q->gathers_until_ms = node_pacer(n)->gathers ? n->now_ms + PACER_GATHER_MS : 0;
-    node_pacer_note_proposals(n, q->proposal_count);
+    q->gathers_until_ms = n->now_ms + pacer_gather_ms(node_pacer(n));
     stamp_proposals(n);
     event.propose.items = q->proposals;
     event.propose.count = q->proposal_count;

@@ -51,9 +51,9 @@ void node_pacer_note_write(struct node *n, uint64_t posted_ms)
     p->written_ms = n->now_ms;
 }
 
-void node_pacer_note_proposals(struct node *n, size_t count)
+void node_pacer_note_proposal(struct node *n)
 {
-    pacing_of(n)->input.proposals += count;
+    pacing_of(n)->input.proposals++;
     pacing_of(n)->input.is_concurrent |= node_request_count(n) > 1;
 }
 

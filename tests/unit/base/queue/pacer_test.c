@@ -102,3 +102,30 @@ Test(pacer, writes_are_gathered_only_while_that_costs_no_throughput)
     cr_expect_gt(gathering_steps(&p, 10000, 10000, true), 900, "independent clients");
     cr_expect_lt(gathering_steps(&p, 30000, 8000, true), 80, "they give way to 24 that wait");
 }
+
+static void step_at_rate(struct pacer *p, uint64_t proposals, uint64_t delay_ms)
+{
+    pacer_step(p, &(struct pacer_input){.elapsed_ms = PACER_STEP_MS,
+                                        .has_writes = true,
+                                        .proposals = proposals,
+                                        .is_concurrent = true,
+                                        .write_delay_ms = delay_ms});
+}
+
+Test(pacer, a_misleading_trial_is_soon_corrected_and_pressure_gathers_longer)
+{
+    struct pacer p = {0};
+
+    while (!p.gathers)
+        step_at_rate(&p, 500, 1);
+    while (p.gathers)
+        step_at_rate(&p, 500, 1);
+    step_at_rate(&p, 1000, 1);
+    cr_assert_eq(pacer_gather_ms(&p), 0);
+    for (int i = 0; i < 1000 / PACER_STEP_MS; i++)
+        step_at_rate(&p, 500, 1);
+    cr_expect_eq(pacer_gather_ms(&p), 3);
+    for (int i = 0; i < 10; i++)
+        step_at_rate(&p, 500, 30);
+    cr_expect_eq(pacer_gather_ms(&p), 8);
+}
