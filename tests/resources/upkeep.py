@@ -21,6 +21,35 @@ ssize_t write(int fd, const void *data, size_t len)
     return syscall(SYS_write, fd, data, len);
 }
 """
+BLOCKED_CHECKPOINT = """
+#include <fcntl.h>
+#include <string.h>
+#include <unistd.h>
+int link(const char *from, const char *to)
+{
+    if (strstr(from, ".sst") != NULL && access(BLOCK, F_OK) == 0)
+        for (close(creat(BLOCK ".reached", 0600)); access(BLOCK, F_OK) == 0;)
+            usleep(10000);
+    return linkat(AT_FDCWD, from, AT_FDCWD, to, 0);
+}
+"""
+
+
+@test
+def writes_go_on_during_the_checkpoint_of_a_base_backup():
+    block, target = Path(folder(), "block"), Path(folder())
+    block.touch()
+    member = Member(f"--backup-target=file://{target}", *PATIENT)
+    member.env = preloaded(BLOCKED_CHECKPOINT, BLOCK=str(block))
+    member.start()
+    try:
+        with channel(member) as c:
+            expect_ok([c.call(PUT, put("before"))])
+            until(block.with_suffix(".reached").exists, "the checkpoint")
+            expect_ok([c.call(PUT, put(f"k{i}")) for i in range(10)])
+    finally:
+        block.unlink()
+    until(lambda: list(target.glob("*/*/copy-*")), "the base backup")
 
 
 @test

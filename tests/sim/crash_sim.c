@@ -199,7 +199,7 @@ static void boot(struct sim *s)
         .quota_bytes = INT64_MAX,
         .request_timeout_ms = 1000000,
         .compaction_batch = 20,
-        .compaction_pause_ms = 10,
+        .compaction_pause_ms = s->seed % 2 * 10, /* 0: the pacer decides */
         .post = post,
         .ready = on_ready,
         .fatal = on_fatal,
