@@ -154,10 +154,11 @@ class Scale:
             self.print_window(self.members[0])
 
     def print_window(self, m: TlsMember) -> None:
-        before, self.thread_us = self.thread_us, m.threads()[0] + Counter(all=int(m.cpu_us()))
+        before, self.thread_us = self.thread_us, m.threads()[0] + Counter(all=int(m.cpu_us()), clock=time.monotonic_ns() // 1000)
+        spent = self.thread_us - before
         f = self.window = self.ask_load("window")
         if f["seconds"] >= 1:
-            cores = [round((self.thread_us - before)[name] / 1e6 / f["seconds"], 2) for name in ("all", *THREADS)]
+            cores = [round(spent[name] / spent["clock"], 2) for name in ("all", *THREADS)]
             say("    " + " | ".join(map(figure, [
                 round(self.sampled - self.load_began), f["writes"] / f["seconds"], f["write_p50_ms"], f["write_p99_ms"],
                 f["write_max_ms"], *cores, m.metric("orlop_level0_files"), m.metric("orlop_upkeep_pressure_percent"),
