@@ -11,6 +11,7 @@
 #define DIR_REFUSED_PATH      "member/peers.refused" /* empty: this directory was refused as a copy */
 #define DIR_REMOVED_PATH      "member/orlop.removed"
 #define DIR_RESERVE_PATH      "member/orlop.reserve"
+#define DIR_TEST_RESTORE_PATH "member/backup-trial"
 #define DIR_WAL_NOTE_PATH     "member/orlop.log-dir"
 #define DIR_ETCD_DB_PATH      "member/snap/db"
 #define DIR_ETCD_BAR_PATH     "member/.touch"

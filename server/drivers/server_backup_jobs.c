@@ -10,10 +10,10 @@
 #include "server/backup/key_usage.h"
 #include "server/backup/restore.h"
 #include "server/backup/verify.h"
+#include "server/dir/layout.h"
 #include "server/drivers/server_backup_private.h"
 #include "server/node/health/node_pacer.h"
 
-#define TEST_RESTORE_DIR "member/backup-trial"
 enum {
     TEST_RESERVE_BYTES = 256 << 20, /* a test restore must never be what fills the disk */
     TEST_CACHE_BYTES = 8 << 20,
@@ -48,7 +48,7 @@ static err_t open_tables(void *ctx, const char *name, bool read_only, char *repo
     struct rocksdb_backend_options o = {
         .path = path, .cache_bytes = TEST_CACHE_BYTES, .write_buffer_bytes = TEST_BUFFER_BYTES, .read_only = read_only};
 
-    snprintf(path, sizeof path, "%s/" TEST_RESTORE_DIR "/%s", b->config->data_dir, name);
+    snprintf(path, sizeof path, "%s/" DIR_TEST_RESTORE_PATH "/%s", b->config->data_dir, name);
     return rocksdb_backend_open(&o, report, size, out);
 }
 
@@ -124,7 +124,7 @@ static err_t wait_for_route(struct server_backup *b, const struct backup_goal *g
 static err_t test_restore(struct server_backup *b)
 {
     struct maintenance_job *j = &b->job;
-    const struct kv_place place = {data_dir_disk(b->store->dir), TEST_RESTORE_DIR, open_tables, b};
+    const struct kv_place place = {data_dir_disk(b->store->dir), DIR_TEST_RESTORE_PATH, open_tables, b};
     const struct backup_goal goal = {
         .cluster = j->copy.cluster, .writer = j->copy.writer, .revision = kv_view_revision(j->view)};
     struct backup_route route;

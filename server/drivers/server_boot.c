@@ -6,6 +6,7 @@
 #include "base/mem.h"
 #include "base/min.h"
 #include "base/os/clock.h"
+#include "server/backup/restore.h"
 #include "storage/disk/dir_files.h"
 
 enum {
@@ -182,6 +183,17 @@ static void advise_if_denied(char report[DIR_REPORT_MAX])
         snprintf(report + len, DIR_REPORT_MAX - len, DIR_DENIED_ADVICE);
 }
 
+/* A leader that crashed during one may never lead again. */
+static void remove_test_restore(struct data_dir *dir, struct logger *logger)
+{
+    const err_t err =
+        backup_restore_remove(&(struct kv_place){.disk = data_dir_disk(dir), .dir = DIR_TEST_RESTORE_PATH});
+
+    if (err != OK)
+        log_warn(logger, "cannot remove an interrupted test restore; delete it to free its space",
+                 F_STR("path", DIR_TEST_RESTORE_PATH), F_STR("error", err_text(err)));
+}
+
 err_t server_store_open(const struct config *config, struct data_dir *dir, const struct boot_options *decided,
                         char report[DIR_REPORT_MAX], struct server_store *out)
 {
@@ -190,6 +202,7 @@ err_t server_store_open(const struct config *config, struct data_dir *dir, const
     err_t err;
 
     report[0] = '\0';
+    remove_test_restore(dir, decided->logger);
     err = open_space(config, &s, report, DIR_REPORT_MAX);
     if (err == OK) {
         struct boot_options o = with_flags(*decided, config, &s);

@@ -92,3 +92,13 @@ def the_end_of_a_large_lease_leaves_the_keys_between_its_own():
     left = served(member.url, "kv/range", {"key": b64("k"), "range_end": b64("l")})["kvs"]
     expect_equal([kv["key"] for kv in left], [b64(f"k{i:04}") for i in range(1, 1200, 2)], "the keys")
     expect_equal(metric(member.url, "orlop_db_live_size_bytes"), size, "the size of live data")
+
+
+@test
+def a_start_removes_an_interrupted_test_restore():
+    member = Member(*PATIENT).start()
+    left = Path(member.data_dir, "member", "backup-trial")
+    (left / "kv").mkdir(parents=True)
+    (left / "kv" / "000001.sst").write_bytes(b"data")
+    member.restart()
+    expect(not left.exists(), "it still takes space")
