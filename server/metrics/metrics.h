@@ -144,7 +144,7 @@ enum metric_type { METRIC_COUNTER, METRIC_GAUGE, METRIC_HISTOGRAM };
       "Unix time at which the last full verification of the table files began, or 0.")                                 \
     X(LEVEL0_FILES, "orlop_level0_files", GAUGE, 0, 0, "Level-0 files of the RocksDB column family that has most.")    \
     X(COMPACTION_BACKLOG, "orlop_rocksdb_backlog_percent", GAUGE, 0, 0,                                                \
-      "How close level 0 is to a write stall. Above 40, writes are throttled.")                                        \
+      "How close level 0 is to a write stall. Above 40, the member throttles its own clients.")                        \
     X(PENDING_BYTES, "orlop_rocksdb_pending_compaction_bytes", GAUGE, 0, 0,                                            \
       "Estimate of the bytes that RocksDB's compactions must still rewrite.")                                          \
     X(WRITES_STALLED, "orlop_writes_stalled_milliseconds_total", COUNTER, 0, 0,                                        \

@@ -41,6 +41,7 @@ struct requests {
     size_t proposal_count, proposal_cap, proposal_bytes;
     uint64_t applied_term;
     uint64_t gathers_until_ms; /* as the pacer has asked */
+    struct log_limit dropped_log;
 };
 
 static struct requests *requests_of(const struct node *n)
@@ -274,6 +275,11 @@ void node_take_proposals(struct node *n, struct raft_message *m)
     struct requests *q = requests_of(n);
     const uint64_t leader_term = m->type == RAFT_MSG_TERM_PROP ? m->term : 0;
 
+    if (has_backlog(n))
+        log_warn_limited(n->o.logger, &q->dropped_log, n->now_ms,
+                         "dropped writes from another member because too many wait to be applied; they will time out",
+                         F_ID("remote-peer-id", m->from),
+                         F_STR("remedy", "give all members the same --memory-budget, and check their disks"));
     if (has_backlog(n) || (m->type == RAFT_MSG_TERM_PROP && m->term == 0))
         raft_entries_deinit(&m->entries);
     for (size_t i = 0; i < m->entries.count; i++)
