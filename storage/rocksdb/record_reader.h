@@ -27,9 +27,9 @@ struct record_reader *record_reader_new(size_t bytes_max, size_t open_files_max)
 void record_reader_free(struct record_reader *r);
 /* The files that exist now, oldest data first. Copies the list. */
 void record_reader_set_files(struct record_reader *r, const struct record_reader_file *files, size_t count);
-/* Files that have left the list stay open until the second call. It may block for long: the last close of a deleted file
- * frees its disk blocks. */
+/* Whether files that have left the list are still open. */
 bool record_reader_has_obsolete(const struct record_reader *r);
+/* May block for long: the last close of a deleted file frees its disk blocks. */
 void record_reader_close_obsolete(struct record_reader *r);
 /* Frees the cached blocks that were not used since the last call. */
 void record_reader_age(struct record_reader *r);
