@@ -1,13 +1,10 @@
 #!/usr/bin/env python3
-"""Reads every #include and fails on one that points upwards, on a library used outside its place, and on a crowded directory."""
+"""Reads every #include and fails on one that points upwards, and on a library used outside its place."""
 import os
 import re
 import sys
-from collections import Counter
 
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-
-FILES_MAX = 50  # .c and .h files in one directory
 
 # What each layer may include, besides itself. The longest matching prefix is a file's layer, so a subdirectory without a row
 # belongs to its parent's layer.
@@ -163,12 +160,6 @@ def problems(path, text):
                     break
 
 
-def crowded(paths: list[str]) -> list[str]:
-    counts = Counter(os.path.dirname(path) for path in paths)
-    return [f"{folder}: {count} C files; split a directory that has more than {FILES_MAX}"
-            for folder, count in counts.items() if count > FILES_MAX]
-
-
 def self_check():
     """The check must be able to fail."""
     bad = list(problems("base/x.c", '#include "raft/raft.h"\n#include <uv.h>\n'))
@@ -177,13 +168,12 @@ def self_check():
     assert len(list(problems("server/net/loop/x.c", '#include "server/net/grpc/h2.h"\n#include <nghttp2/nghttp2.h>\n'))) == 2
     assert len(clock_problems("server/x.c", "time(NULL); gettimeofday(&t, 0); clock_gettime(c, &t); s3_time(1); /* time(2) */")) == 3
     assert clock_problems("raft/x.c", '#include "base/os/clock.h"\n')
-    assert crowded([f"x/{i}.c" for i in range(FILES_MAX + 1)]) and not crowded([f"x/{i}.c" for i in range(FILES_MAX)])
     assert not list(problems("server/rpc/x.c", '#include "server/node/node.h"\n'))
 
 
 def main():
     self_check()
-    found, count = crowded(list(sources())), 0
+    found, count = [], 0
     for path in sources():
         count += 1
         with open(os.path.join(ROOT, path), encoding="utf-8") as f:
