@@ -28,7 +28,7 @@ static void forget(struct shared_state *state, const char *prefix)
         shared_set(state, e->key, "");
 }
 
-static void create_keys(struct shared_state *state)
+void init_create_keys(struct shared_state *state)
 {
     create_ca(state, "client", SHARED_CLIENT_CA, SHARED_CLIENT_CA_KEY);
     create_ca(state, "peer", SHARED_PEER_CA, SHARED_PEER_CA_KEY);
@@ -37,7 +37,7 @@ static void create_keys(struct shared_state *state)
     forget(state, SHARED_REVOKED);
 }
 
-static void begin_cluster(struct setup *s)
+void init_begin_cluster(struct setup *s)
 {
     shared_set(&s->m.shared, SHARED_ID, issue_secret(&s->c->arena, ID_BYTES));
     shared_set(&s->m.shared, SHARED_MEMBERS, ctl_text(s->c, "%s=%s", s->m.name, setup_peer_url(s)));
@@ -47,7 +47,7 @@ static void begin_cluster(struct setup *s)
     forget(&s->m.shared, SHARED_OLD_REPORT);
 }
 
-static void choose_k3s(struct setup *s, bool by_default)
+void init_choose_k3s(struct setup *s, bool by_default)
 {
     s->with_k3s = line_given(&s->c->line, "k3s") ? line_has(&s->c->line, "k3s") : by_default;
     if (s->with_k3s)
@@ -68,119 +68,18 @@ static void plan_new(struct setup *s)
 
     if (lifetime_s < LIFETIME_S_MIN || lifetime_s > CA_LIFETIME_S)
         ctl_fail(CTL_BAD_ARGUMENTS, "--certificate-lifetime must be from 10s to 30 years");
-    begin_cluster(s);
-    create_keys(state);
+    init_begin_cluster(s);
+    init_create_keys(state);
     shared_set(state, SHARED_CLUSTER_TOKEN, ctl_text(s->c, "orlop-%s", shared_get(state, SHARED_ID)));
     shared_set(state, SHARED_LIFETIME, ctl_text(s->c, "%" PRId64, lifetime_s));
     settings_take_targets(s->c, state);
-    choose_k3s(s, false);
+    init_choose_k3s(s, false);
     setup_plan_preparation(s);
     if (s->k3s.db != NULL)
         migration_plan_import(s);
     else
         setup_plan(s, create_empty, ctl_text(s->c, "Create an empty store in %s.", local_path(s->c, STATE_DIR)));
     printf("Founding a cluster with the member %s at %s:\n", s->m.name, s->m.address);
-}
-
-/* --- a recovery --- */
-
-static const char *key_flag(struct setup *s)
-{
-    return ctl_text(s->c, "--backup-key-file=%s",
-                    members_memory_file(s->c, shared_get(&s->m.shared, SHARED_BACKUP_KEYS)));
-}
-
-/* Flags that have the same name in orloputl. */
-static const char *const restore_flags[] = {"time", "history", "bucket-as-of"};
-
-static const char *passed_on(const struct setup *s, const char *flag)
-{
-    return line_given(&s->c->line, flag) ? ctl_text(s->c, "--%s=%s", flag, line_text(&s->c->line, flag)) : NULL;
-}
-
-/* The recovery file knows only the members of its own time. */
-static const char *members_in_backup(struct setup *s)
-{
-    struct subprocess p = {.words = WORDS(subprocess_sibling(&s->c->arena, "orloputl"), "backup", "members", "--target",
-                                          local_backup_target(&s->m), key_flag(s), passed_on(s, "bucket-as-of")),
-                           .environment = managed_s3_environment(&s->m.shared)};
-
-    if (!subprocess_run(&s->c->arena, &p))
-        ctl_fail(
-            CTL_ERROR,
-            "cannot read the backup in %s: %s\nA missing key means that a newer recovery file exists. For another "
-            "place or other "
-            "credentials, pass --backup-target. If someone has changed a versioned bucket, pass --bucket-as-of TIME",
-            local_backup_target(&s->m), p.error);
-    return p.out;
-}
-
-/* Only a member that has its data serves this page. */
-static void refuse_survivors(struct setup *s, const char *members)
-{
-    members_authenticate(s->c, &s->m, true);
-    for (const struct managed_member *one = managed_members(&s->c->arena, members); one->name != NULL; one++) {
-        struct buf page = {0};
-        struct http_facts facts;
-
-        (void)http_send(s->c, one->peer_url, &(struct http_request){.path = "/members", .to_peer_url = true}, &page,
-                        &facts);
-        buf_deinit(&page);
-        if (facts.status == 200)
-            ctl_fail(
-                CTL_ERROR,
-                "the member %s still runs at %s, and has newer data than the backup. Add servers with `orlopctl join`; "
-                "without quorum, first run `orlopctl recover` there. To go back to the backup, stop orlop on all "
-                "servers",
-                one->name, one->address);
-    }
-}
-
-/* The user orlop may have had another ID on the lost servers. */
-static void restore(struct setup *s)
-{
-    const char *target = local_backup_target(&s->m), *dir = text_after(target, "file://");
-    const char *given[ARRAY_LEN(restore_flags)] = {0}, **next = given, *said;
-
-    for (size_t i = 0; i < ARRAY_LEN(restore_flags); i++)
-        if ((*next = passed_on(s, restore_flags[i])) != NULL)
-            next++;
-    /* The lost cluster may have had a recovery of its own that the backup lacks, and with it any bumped revision. */
-    said = setup_stage(s, WORDS("backup", "restore", "--target", target, key_flag(s), "--raise-to-time=now", given[0],
-                                given[1], given[2]));
-    printf("%.*s\n", (int)strcspn(said, "\n"), said);
-    if (dir != NULL && s->has_systemd)
-        host_try(&(struct subprocess){.words = WORDS("chown", "orlop:", dir)});
-}
-
-static void plan_recovery(struct setup *s)
-{
-    struct ctl *c = s->c;
-    const char *why = managed_read_state(&c->arena, line_text(&c->line, "recover"), &s->m.shared);
-
-    if (why != NULL)
-        ctl_fail(CTL_BAD_ARGUMENTS, "%s; --recover takes the file that `orlopctl init` or `recovery-file` wrote", why);
-    if (s->old != NULL && !shared_agree(&s->m.shared, &s->old->shared, SHARED_CLUSTER_TOKEN))
-        ctl_fail(CTL_ERROR, "this host is a member of another cluster than the file's; run `orlopctl leave` first");
-    if (s->old != NULL && shared_agree(&s->m.shared, &s->old->shared, SHARED_ID))
-        shared_merge(&s->m.shared, &s->old->shared);
-    settings_take_targets(c, &s->m.shared);
-    shared_set(&s->m.settings, "ETCD_BACKUP_LOCAL_DIR", local_path(c, STATE_DIR "/backup"));
-    shared_set(&s->m.shared, SHARED_PREDECESSORS, members_in_backup(s));
-    refuse_survivors(s, shared_get(&s->m.shared, SHARED_PREDECESSORS));
-    begin_cluster(s);
-    if (line_has(&c->line, "new-keys"))
-        create_keys(&s->m.shared);
-    choose_k3s(s, *shared_get(&s->m.shared, SHARED_K3S_TOKEN) != '\0');
-    if (s->k3s.db != NULL)
-        ctl_fail(CTL_ERROR, "k3s has a datastore of its own on this host; stop it, and move %s away",
-                 s->k3s.server_dir);
-    setup_plan_preparation(s);
-    setup_plan(s, restore, ctl_text(c, "Restore the backup in %s. Later writes are lost.", local_backup_target(&s->m)));
-    if (text_after(line_text(&c->line, "backup-target"), "s3://") != NULL)
-        printf("The members will keep the S3 access key %s; `orlopctl settings set --backup-target URL` changes it.\n",
-               shared_get(&s->m.shared, SHARED_SETTING "AWS_ACCESS_KEY_ID"));
-    printf("Recovering the cluster with the member %s at %s:\n", s->m.name, s->m.address);
 }
 
 /* --- a repeated command --- */
@@ -207,7 +106,7 @@ static void plan_repeat(struct setup *s)
                  "this host is the only member of its cluster, and %s has lost its data. Mount its disk, or run "
                  "`orlopctl init --recover %s`. To give the cluster up, run `orlopctl leave --force`",
                  managed_state_path(s->old, "data"), local_path(s->c, RECOVERY_FILE));
-    choose_k3s(s, local_exists(local_path(s->c, K3S_UNIT_DROP_IN)));
+    init_choose_k3s(s, local_exists(local_path(s->c, K3S_UNIT_DROP_IN)));
     setup_plan_preparation(s);
     printf("This host is already the member %s, and keeps its data:\n", s->m.name);
 }
@@ -218,15 +117,11 @@ void ctl_init(struct ctl *c)
     struct setup *s;
 
     local_expect_arguments(c, 0, 0);
-    for (size_t i = 0; i < ARRAY_LEN(restore_flags); i++)
-        if (!recovers && line_given(&c->line, restore_flags[i]))
-            ctl_fail(CTL_BAD_ARGUMENTS, "--%s requires --recover", restore_flags[i]);
-    if (!recovers && line_has(&c->line, "new-keys"))
-        ctl_fail(CTL_BAD_ARGUMENTS, "--new-keys requires --recover");
+    init_check_recovery_flags(c);
     s = setup_begin(c);
     s->is_new = recovers || s->old == NULL;
     setup_choose_identity(s);
-    (recovers ? plan_recovery : s->is_new ? plan_new : plan_repeat)(s);
+    (recovers ? init_plan_recovery : s->is_new ? plan_new : plan_repeat)(s);
     if (line_has(&c->line, "without"))
         setup_plan(s, migration_give_up_on, ctl_text(c, "Migrate without %s.", line_text(&c->line, "without")));
     setup_plan_start(s);

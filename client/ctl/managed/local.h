@@ -63,6 +63,9 @@ void settings_take_targets(struct ctl *c, struct shared_state *s);
 void settings_claim_directories(struct ctl *c, const struct shared_state *s); /* for the service's user */
 const char *settings_test_on_members(struct ctl *c, const struct managed *m); /* returns what is wrong, or NULL */
 void settings_rotate_backup_key(struct shared_state *s);
+
+/* --- recovery_file.c --- */
+
 void recovery_file_write(struct ctl *c, struct managed *m, const char *path);
 bool recovery_file_is_stale(const struct managed *m);
 void recovery_file_remind(const struct managed *m);

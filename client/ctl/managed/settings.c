@@ -1,4 +1,4 @@
-/* orlopctl settings and recovery-file: what all members share, and its copy for the loss of all of them. */
+/* orlopctl settings: what all members share. */
 #include "client/ctl/managed/local.h"
 
 #include <dirent.h>
@@ -9,56 +9,12 @@
 #include <unistd.h>
 
 #include "base/os/whole_file.h"
-#include "client/ctl/output.h"
 
 enum { MARKER_BYTES = 8, BACKUP_KEY_BYTES = 32, RESTART_WAIT_MS = 60000, POLL_US = 200000 };
 
 static const struct {
     const char *flag, *key;
 } targets[] = {{"backup-target", SHARED_BACKUP_TARGET}, {"witness", SHARED_WITNESS}};
-
-/* --- the recovery file --- */
-
-void recovery_file_write(struct ctl *c, struct managed *m, const char *path)
-{
-    struct output o;
-
-    shared_set(&m->shared, SHARED_RECOVERY, shared_digest(&m->shared, SHARED_VITAL));
-    output_open(c, output_follow_links(c, path), &o);
-    output_write(
-        &o, BYTES_LIT("# The keys of an orlop cluster and of its backup. Keep this file secret, and off the servers.\n"
-                      "# After the loss of all servers, run: orlopctl init --recover THIS-FILE\n"));
-    output_write(&o, bytes_str(shared_encode(&m->shared)));
-    output_commit(&o);
-    (void)members_sync(c, m);
-    fprintf(output_messages(&o), "Wrote the recovery file %s. Keep a copy off the servers: a recovery needs it.\n",
-            path);
-}
-
-bool recovery_file_is_stale(const struct managed *m)
-{
-    return strcmp(shared_get(&m->shared, SHARED_RECOVERY), shared_digest(&m->shared, SHARED_VITAL)) != 0;
-}
-
-void recovery_file_remind(const struct managed *m)
-{
-    if (recovery_file_is_stale(m))
-        puts("The recovery file is now stale. Run `orlopctl recovery-file`, and replace your copy.");
-}
-
-void ctl_recovery_file(struct ctl *c)
-{
-    struct managed *m;
-    const char *path;
-
-    local_expect_arguments(c, 0, 1);
-    m = local_load(c);
-    (void)members_sync(c, m);
-    path = c->line.arg_count == 1 ? c->line.args[0] : local_path(c, RECOVERY_FILE);
-    recovery_file_write(c, m, strcmp(path, "-") == 0 ? "/dev/stdout" : path);
-}
-
-/* --- settings --- */
 
 /* Without credentials, the test of the target would look for them elsewhere. */
 static void take_s3_variables(struct ctl *c, struct shared_state *s)

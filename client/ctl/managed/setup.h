@@ -48,6 +48,14 @@ const char *setup_stage(struct setup *s, const char *const *words);
 void setup_print_outcome(struct setup *s);
 const char *setup_peer_url(const struct setup *s);
 
+/* --- init.c, init_recover.c --- */
+
+void init_create_keys(struct shared_state *state);
+void init_begin_cluster(struct setup *s);
+void init_choose_k3s(struct setup *s, bool by_default);
+void init_check_recovery_flags(struct ctl *c);
+void init_plan_recovery(struct setup *s);
+
 /* --- host.c: changes that can be undone --- */
 
 void host_record_changes(struct ctl *c);
