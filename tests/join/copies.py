@@ -4,7 +4,7 @@ import struct
 from pathlib import Path
 
 from joining import doctor, expect_refusal, expect_whole, newcomer
-from testlib import RELEASES, Cluster, expect, expect_equal, free_port, released, served, test, until
+from testlib import VERSIONS, Cluster, expect, expect_equal, free_port, released, served, test, until
 
 WAITS = "a member is back without entries that it had stored"
 
@@ -133,9 +133,9 @@ def members_that_were_rolled_back_together_heal():
 
 
 @test
-def a_voter_of_the_last_release_does_not_hold_up_a_rolled_back_member():
+def a_voter_of_0_5_0_does_not_hold_up_a_rolled_back_member():
     cluster = Cluster()
-    cluster[2].program = f"{released(RELEASES[-1])}/orlop"
+    cluster[2].program = f"{released(VERSIONS['0.5.0'])}/orlop"
     cluster.start()[0].put("key", "value")
     cluster.transfer_leadership(cluster[0])
     copy = outdated_copy(cluster, cluster[1])

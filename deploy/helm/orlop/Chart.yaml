@@ -1,6 +1,6 @@
 apiVersion: v2
 name: orlop
 description: An etcd-compatible key-value store whose members replace themselves
-version: 0.6.0
-appVersion: 3.7.1-orlop.600
+version: 0.7.0
+appVersion: 3.7.1-orlop.700
 kubeVersion: ">=1.30.0-0"
