@@ -12,7 +12,7 @@
 #include "server/backup/verify.h"
 #include "server/dir/layout.h"
 #include "server/drivers/server_backup_private.h"
-#include "server/node/health/node_pacer.h"
+#include "server/node/node_pacer.h"
 
 enum {
     TEST_RESERVE_BYTES = 256 << 20, /* a test restore must never be what fills the disk */

@@ -1,7 +1,7 @@
 #include "server/drivers/server_usage.h"
 
 #include "base/mem.h"
-#include "server/node/health/node_pacer.h"
+#include "server/node/node_pacer.h"
 
 enum {
     STEP_ROWS = 1000, /* about a millisecond */

@@ -4,7 +4,7 @@
 
 #include "base/mem.h"
 #include "base/min.h"
-#include "server/node/health/node_pacer.h"
+#include "server/node/node_pacer.h"
 #include "server/node/node_private.h"
 
 /* Until the others have applied it, too: who got the answer may go on at another member, and a

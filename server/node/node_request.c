@@ -12,7 +12,7 @@
 #include "base/mutant.h"
 #include "base/utf8.h"
 #include "server/apply/conf_change.h"
-#include "server/node/health/node_pacer.h"
+#include "server/node/node_pacer.h"
 #include "server/node/node_private.h"
 
 enum {

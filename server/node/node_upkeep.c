@@ -2,7 +2,7 @@
  * and trims the WAL. It also upgrades to storage format 2 once every member accepts that (format_change.h). */
 #include "base/mem.h"
 #include "base/mutant.h"
-#include "server/node/health/node_pacer.h"
+#include "server/node/node_pacer.h"
 #include "server/node/node_private.h"
 
 enum {

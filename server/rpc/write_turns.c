@@ -1,7 +1,7 @@
 #include "server/rpc/write_turns.h"
 
 #include "base/min.h"
-#include "server/node/health/node_pacer.h"
+#include "server/node/node_pacer.h"
 #include "server/rpc/rpc_private.h"
 
 enum {

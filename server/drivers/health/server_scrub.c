@@ -6,7 +6,7 @@
 #include "base/mem.h"
 #include "base/min.h"
 #include "base/os/clock.h"
-#include "server/node/health/node_pacer.h"
+#include "server/node/node_pacer.h"
 #include "storage/disk/dir_files.h"
 #include "storage/rocksdb/kv_scrub.h"
 

@@ -1,9 +1,9 @@
 /* The part of a member's report that the node knows. The simulator judges the same. */
 #include <stdio.h>
 
-#include "server/node/health/node_pacer.h"
 #include "server/node/health/node_proofs.h"
 #include "server/node/node_compare.h"
+#include "server/node/node_pacer.h"
 #include "server/node/node_private.h"
 #include "server/node/witness/node_witness.h"
 

@@ -1,4 +1,4 @@
-#include "server/node/health/node_pacer.h"
+#include "server/node/node_pacer.h"
 
 #include "admin/health/recent.h"
 #include "base/min.h"

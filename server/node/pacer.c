@@ -1,4 +1,4 @@
-#include "base/queue/pacer.h"
+#include "server/node/pacer.h"
 
 #include <assert.h>
 

@@ -1,10 +1,10 @@
 /* node_pacer -- gives the member's pacer its inputs, and reports when RocksDB's backlog has slowed down writes. */
-#ifndef ORLOP_SERVER_NODE_HEALTH_NODE_PACER_H
-#define ORLOP_SERVER_NODE_HEALTH_NODE_PACER_H
+#ifndef ORLOP_SERVER_NODE_NODE_PACER_H
+#define ORLOP_SERVER_NODE_NODE_PACER_H
 
 #include "admin/health/report.h"
-#include "base/queue/pacer.h"
 #include "server/node/node.h"
+#include "server/node/pacer.h"
 
 struct node_slowdown {
     struct kv_backlog tables;

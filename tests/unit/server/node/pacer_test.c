@@ -1,7 +1,7 @@
 #include <criterion/criterion.h>
 
 #include "base/min.h"
-#include "base/queue/pacer.h"
+#include "server/node/pacer.h"
 
 enum { WORK_NS = 2000000, WORK_MS = 2 };
 

@@ -12,8 +12,8 @@
  * Thousands of tiny commits a second take CPU time that upkeep needs, so writes may also be gathered for a few
  * milliseconds, and longer under pressure. That would slow down clients that send their next write only after a response.
  * The pacer therefore tries the other setting for one step now and then, and gathers only while that costs no throughput. */
-#ifndef ORLOP_BASE_QUEUE_PACER_H
-#define ORLOP_BASE_QUEUE_PACER_H
+#ifndef ORLOP_SERVER_NODE_PACER_H
+#define ORLOP_SERVER_NODE_PACER_H
 
 #include <stdatomic.h>
 #include <stdbool.h>
