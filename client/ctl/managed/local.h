@@ -64,6 +64,10 @@ void settings_claim_directories(struct ctl *c, const struct shared_state *s); /*
 const char *settings_test_on_members(struct ctl *c, const struct managed *m); /* returns what is wrong, or NULL */
 void settings_rotate_backup_key(struct shared_state *s);
 
+/* --- k3s_token.c --- */
+
+void k3s_token_take(struct ctl *c, struct managed *m); /* from --k3s-token-file, into m->shared */
+
 /* --- recovery_file.c --- */
 
 void recovery_file_write(struct ctl *c, struct managed *m, const char *path);

@@ -2,7 +2,6 @@
 #include "client/ctl/managed/local.h"
 
 #include <dirent.h>
-#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
@@ -95,17 +94,6 @@ static void take_delay(struct ctl *c, struct shared_state *s)
     shared_set(s, SHARED_SETTING "ETCD_BACKUP_DELAY", ctl_text(c, "%ds", (int)seconds));
 }
 
-static void take_k3s_token(struct ctl *c, struct shared_state *s)
-{
-    const char *path = line_text(&c->line, "k3s-token-file"), *text = whole_file_text(&c->arena, path);
-    char **lines = text_split(&c->arena, text ?: "", "\r\n");
-
-    if (lines[0] == NULL || lines[1] != NULL)
-        ctl_fail(CTL_BAD_ARGUMENTS, "cannot read a token from %s: %s", path,
-                 text == NULL ? strerror(errno) : "expected one line");
-    shared_set(s, SHARED_K3S_TOKEN, text_trim(lines[0]));
-}
-
 /* Creates or removes an empty file in each directory. False: root cannot write there, as on some shares. */
 static bool mark_directories(struct ctl *c, const struct shared_state *s, const char *name, bool creates)
 {
@@ -195,7 +183,7 @@ void ctl_settings_set(struct ctl *c)
     if (line_has(l, "new-backup-key"))
         settings_rotate_backup_key(&m->shared);
     if (line_given(l, "k3s-token-file"))
-        take_k3s_token(c, &m->shared);
+        k3s_token_take(c, m);
     wanted = shared_settings_digest(&m->shared);
     if (has_target)
         settings_claim_directories(c, &m->shared);
