@@ -75,7 +75,7 @@ def copy_disk(source):
     """What a host never changes is linked."""
     root = f"{folder()}/root"
     os.chmod(Path(root).parent, 0o755)
-    run("cp", "-a", "--link", image(), root)
+    run("cp", "-a", "--link", source, root)
     for part in "etc", "var", "usr/local":
         shutil.rmtree(f"{root}/{part}")
         run("cp", "-a", f"{source}/{part}", f"{root}/{part}")

@@ -1,4 +1,5 @@
 """A minimal Debian of this machine's release, booted with systemd. Its root is an unprivileged user outside."""
+import fcntl
 import hashlib
 import os
 import platform
@@ -63,11 +64,14 @@ def image():
 def debian(downloads):
     key = hashlib.sha256(repr((Path("/etc/debian_version").read_text(), downloads, TARGET)).encode()).hexdigest()[:16]
     done = CACHE / f"systemd-{key}"
-    if not done.exists():
-        part = done.with_suffix(".part")
-        shutil.rmtree(part, ignore_errors=True)
-        _bootstrap(part, downloads)
-        part.rename(done)
+    CACHE.mkdir(parents=True, exist_ok=True)
+    with open(done.with_suffix(".lock"), "w") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)  # parts run in parallel
+        if not done.exists():
+            part = done.with_suffix(".part")
+            shutil.rmtree(part, ignore_errors=True)
+            _bootstrap(part, downloads)
+            part.rename(done)
     return done
 
 
