@@ -20,6 +20,17 @@ bool backup_is_owned(const struct backup_catalog *c, const struct backup_owner *
     return owned;
 }
 
+uint64_t backup_other_owner(const struct backup_catalog *c, uint64_t token)
+{
+    for (size_t i = 0; i < c->note_count; i++)
+        if (c->notes[i].kind == BACKUP_TOKEN && c->notes[i].token == token)
+            return 0;
+    for (size_t i = 0; i < c->count; i++)
+        if (c->objects[i].kind == BACKUP_COPY)
+            return c->objects[i].cluster;
+    return 0;
+}
+
 static bool has_base_backup(const struct backup_catalog *c)
 {
     for (size_t i = 0; i < c->count; i++)

@@ -23,6 +23,8 @@ struct backup_owner {
 /* Rule 1, for the history that ends with this writer. */
 bool backup_is_owned(const struct backup_catalog *c, const struct backup_owner *owner, uint64_t cluster,
                      uint64_t writer);
+/* A cluster with a base backup in a target that has never had a leader with this token; 0: none. */
+uint64_t backup_other_owner(const struct backup_catalog *c, uint64_t token);
 
 /* Sets the goal's cluster and writer, and finds the route; g->copies_before is respected. ERR_NOT_FOUND: the target
  * holds no data. Any other error: there is data, and `report` says why it is not chosen. */

@@ -24,6 +24,8 @@ static const struct {
     enum log_level level;
     const char *text, *advice; /* text NULL: the cause is the whole reason, and the leader has logged it */
 } kinds[BACKUP_FAULT_COUNT] = {
+    [BACKUP_FAULT_SETTINGS] = {BOTH, LOG_ERROR, "this member cannot use the backup's settings",
+                               "Correct them with `orlopctl settings set`"},
     [BACKUP_FAULT_SILENT] = {LEADER, LOG_WARN, "the backup target is not responding", NULL},
     [BACKUP_FAULT_KEY] = {LEADER, LOG_ERROR, "this member cannot read the backup, and makes none while it leads", NULL},
     [BACKUP_FAULT_UPLOAD] = {LEADER, LOG_WARN, "the backup target is unavailable", NULL},
@@ -181,6 +183,9 @@ void backup_health_step(struct backup_health *h, uint64_t now_ms, const struct b
     case BACKUP_ON_CURRENT:
         clear(h, BACKUP_FAULT_VANISHED);
         clear(h, BACKUP_FAULT_OF_LEADER);
+        break;
+    case BACKUP_ON_SETTINGS:
+        set(h, now_ms, BACKUP_FAULT_SETTINGS, e->err != OK, e->detail);
         break;
     case BACKUP_ON_SILENCE:
         raise_fault(h, now_ms, BACKUP_FAULT_SILENT, NULL);

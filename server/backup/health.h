@@ -23,6 +23,7 @@
 enum { BACKUP_REASON_BYTES = 1024, BACKUP_SILENT_MS = 30000 };
 
 enum backup_fault { /* the first that is present gives the reason */
+                    BACKUP_FAULT_SETTINGS,
                     BACKUP_FAULT_SILENT,
                     BACKUP_FAULT_KEY,
                     BACKUP_FAULT_UPLOAD,
@@ -48,6 +49,7 @@ enum backup_fault { /* the first that is present gives the reason */
 struct backup_event {
     enum {
         BACKUP_ON_CURRENT,       /* this leader has seen that its uploads can be restored */
+        BACKUP_ON_SETTINGS,      /* whether the target could be opened */
         BACKUP_ON_SILENCE,       /* a request has had no response for BACKUP_SILENT_MS */
         BACKUP_ON_UPLOAD,        /* the result of a log upload, or of a new leader's first listing */
         BACKUP_ON_LISTING,       /* the result of a periodic check */

@@ -69,6 +69,7 @@ struct backup_access {
     const struct backup_keys *keys; /* borrowed until the target is closed; NULL: none */
     bool instance_role;             /* S3 only: take the credentials of the EC2 instance, and no others */
     struct backup_bucket *bucket;   /* borrowed until the target is closed; NULL: none */
+    const char *variables;          /* S3 only: lines of NAME=VALUE that override the environment; NULL: none */
 };
 
 static inline bool backup_url_is_s3(const char *url)
@@ -99,7 +100,7 @@ static inline const char *backup_target_why(const struct backup_target *t, err_t
 }
 
 MUST_CHECK err_t target_file_open(const char *dir, const atomic_bool *stop, struct backup_target **out);
-MUST_CHECK err_t target_s3_open(const char *place, bool instance_role, const atomic_bool *stop, char *report,
+MUST_CHECK err_t target_s3_open(const char *place, const struct backup_access *a, const atomic_bool *stop, char *report,
                                 size_t report_size, struct backup_target **out);
 /* Takes both; `behind_stop` is what the target behind looks at. */
 struct backup_target *target_apart_new(struct backup_target *behind, atomic_bool *behind_stop, const atomic_bool *stop);

@@ -652,12 +652,6 @@ static bool check_local_backup(struct config *c, struct config_exit *exit)
     if (*c->backup_local_dir != '/')
         return config_refuse(c, exit, "--backup-local-dir must be an absolute path");
     c->backup_target = config_printf(c, "file://%s", c->backup_local_dir);
-    if (!config_given(c, "backup-delay"))
-        c->backup_delay = SECONDS(25);
-    if (!config_given(c, "backup-copy-interval"))
-        c->backup_copy_interval = SECONDS(86400);
-    if (!config_given(c, "backup-verify-interval"))
-        c->backup_verify_interval = 7 * SECONDS(86400);
     return true;
 }
 

@@ -4,6 +4,7 @@
 
 #include "base/mem.h"
 #include "server/backup/notes.h"
+#include "server/drivers/backup_settings.h"
 #include "server/drivers/server_boot.h"
 
 struct backup_owner backup_owner_of(const struct config *c)
@@ -127,15 +128,12 @@ err_t backup_find_own(const struct config *c, const atomic_bool *stop, char *rep
                       struct backup_own *out)
 {
     struct backup_target *t = NULL;
-    struct backup_keys *keys;
-    err_t err = backup_keys_load(c->backup_key_file, report, report_size, &keys);
+    struct backup_settings *settings = backup_settings_load(c);
+    err_t err = backup_settings_open(settings, stop, report, report_size, &t);
 
-    if (err == OK)
-        err = backup_target_open(&(struct backup_access){c->backup_target, keys, c->backup_s3_instance_role, NULL},
-                                 stop, report, report_size, &t);
     if (err == OK)
         err = find_in(c, t, report, report_size, out);
     backup_target_close(t);
-    backup_keys_free(keys);
+    backup_settings_free(settings);
     return err;
 }

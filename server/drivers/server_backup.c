@@ -20,6 +20,8 @@ enum {
     LISTINGS_PER_RETENTION = 4,  /* at least */
     RENEW_MS = 24 * 3600 * 1000, /* if the retention is 0 */
     FINISH_MS = 5000,
+    REOPEN_MS = 5000,
+    DRAIN_POLL_MS = 20,
     /* The leader's report: the age in milliseconds BE8, verified_unix_s BE8, failing. Newer releases add the writer ID
      * BE8 (0: not current), and then the reason. */
     REPORT_WRITER_AT = 17,
@@ -28,7 +30,12 @@ enum {
 
 static bool is_local(const struct server_backup *b)
 {
-    return *b->config->backup_local_dir != '\0';
+    return *b->settings->local_dir != '\0';
+}
+
+static bool is_managed(const struct server_backup *b)
+{
+    return *b->config->managed_dir != '\0';
 }
 
 /* Whether this member writes the backup. A local one is written by every member that keeps up with a leader. */
@@ -105,9 +112,7 @@ static void load_files(struct server_backup *b)
     if (err != OK)
         log_warn(b->logger, "cannot read the saved CORRUPT alarms; the backup will not note them",
                  F_STR("error", err_text(err)));
-    if (b->alarms.count > 0)
-        doubt_for_alarm(b);
-    err = backup_memory_load(disk, b->config->backup_target, &b->memory);
+    err = backup_memory_load(disk, b->settings->access.url, &b->memory);
     if (err != OK)
         log_warn(b->logger, "cannot read member/orlop.backup; a target that has lost its backup will not be noticed",
                  F_STR("error", err_text(err)));
@@ -207,10 +212,27 @@ static err_t list(struct server_backup *b, struct log_step *l)
     return err;
 }
 
+static err_t check_owner(const struct server_backup *b, struct backup_target *t)
+{
+    struct backup_catalog all = {0};
+    const uint64_t other = backup_catalog_read(t, 0, &all) == OK ? backup_other_owner(&all, b->owner.token) : 0;
+
+    backup_catalog_deinit(&all);
+    if (other == 0)
+        return OK;
+    snprintf(t->report, sizeof t->report,
+             "it holds the backup of another cluster, %" PRIx64 "; choose an empty one with `orlopctl settings set "
+             "--backup-target URL`",
+             other);
+    return ERR_EXISTS;
+}
+
 static err_t look(struct server_backup *b, struct log_step *l)
 {
-    const err_t err = list(b, l);
+    err_t err = list(b, l);
 
+    if (err == OK && is_managed(b) && !is_local(b) && l->catalog.count == 0)
+        err = check_owner(b, l->target);
     return err != OK ? err
                      : backup_key_usage_take_over(l->target, backup_token_hash(b->config->initial_cluster_token),
                                                   &l->catalog);
@@ -385,6 +407,156 @@ static void step_ended(void *ctx)
     server_backup_turn(b);
 }
 
+/* --- settings ----------------------------------------------------------------------------------------------------- */
+
+static void close_targets(struct server_backup *b)
+{
+    backup_target_close(b->log.target);
+    backup_target_close(b->job.target);
+    backup_target_close(b->space.target);
+    backup_target_close(b->aside.target);
+    backup_bucket_free(b->bucket);
+    b->log.target = b->job.target = b->space.target = b->aside.target = NULL;
+    b->bucket = NULL;
+}
+
+static err_t open_targets(struct server_backup *b, char *report, size_t size)
+{
+    struct backup_target **const targets[] = {&b->log.target, &b->aside.target, &b->job.target};
+    struct backup_settings *s = b->settings;
+    const bool is_bucket = backup_url_is_s3(s->access.url);
+    err_t err = OK;
+
+    if (is_local(b))
+        (void)!folders_make(s->local_dir, 0700); /* a failure shows as one of the target */
+    b->renew_ms = is_bucket ? (uint64_t)b->config->backup_retention / 1000000 ?: RENEW_MS : 0;
+    if (is_bucket)
+        s->access.bucket = b->bucket = backup_bucket_new(b->renew_ms / LISTINGS_PER_RETENTION, b->logger);
+    for (size_t i = 0; err == OK && i < ARRAY_LEN(targets); i++)
+        err = backup_settings_open(s, &b->stop, report, size, targets[i]);
+    if (err == OK && is_local(b))
+        err = target_file_open(s->local_dir, &b->stop, &b->space.target);
+    if (err != OK)
+        close_targets(b);
+    return err;
+}
+
+/* A file that the settings name may appear later. */
+static void reopen_targets(struct server_backup *b)
+{
+    char report[512] = "";
+    const err_t err = open_targets(b, report, sizeof report);
+
+    b->reopen_ms = err == OK ? 0 : runtime_now_ms(b->runtime) + REOPEN_MS;
+    backup_bucket_set_cluster(b->bucket, b->store->booted.cluster_id);
+    server_backup_note(b, (struct backup_event){BACKUP_ON_SETTINGS, err, report, 0});
+}
+
+static void log_settings(const struct server_backup *b)
+{
+    char key_id[17];
+
+    snprintf(key_id, sizeof key_id, "%016" PRIx64, backup_keys_current(b->settings->keys));
+    if (is_managed(b))
+        log_info(b->logger, "using the backup settings of the cluster", F_STR("target", b->settings->access.url),
+                 F_UINT("delay-seconds", b->settings->delay_ms / 1000));
+    if (backup_keys_current(b->settings->keys) != 0)
+        log_info(b->logger, "backups are encrypted", F_STR("key-id", key_id));
+    if (b->config->backup_retention == 0)
+        log_warn0(b->logger, "--backup-retention is 0, so each base backup deletes all earlier restore points; give a "
+                             "long period to keep them");
+}
+
+static void begin_writing(struct server_backup *b)
+{
+    b->started_ms = runtime_now_ms(b->runtime);
+    log_settings(b);
+    backup_health_init(&b->health,
+                       &(struct backup_health_options){.verify_every_ms = b->settings->verify_every_ms,
+                                                       .retention_ms = (uint64_t)b->config->backup_retention / 1000000,
+                                                       .encrypts = backup_keys_current(b->settings->keys) != 0,
+                                                       .auto_restores = b->config->auto_restore,
+                                                       .logger = b->logger,
+                                                       .target = b->settings->access.url},
+                       b->started_ms);
+    if (b->alarms.count > 0)
+        doubt_for_alarm(b);
+    if (is_managed(b))
+        reopen_targets(b);
+    b->writer = backup_writer_new(
+        &(struct backup_writer_options){.cluster = b->store->booted.cluster_id,
+                                        .delay_ms = b->settings->delay_ms,
+                                        .copy_every_ms = b->settings->copy_every_ms,
+                                        .lease_min_ttl = b->store->booted.lease_min_ttl,
+                                        .keys = b->settings->keys,
+                                        .seed = data_dir_incarnation(b->store->dir) ^ clock_unix_ms()});
+    backup_writer_belongs_to(b->writer, b->memory.writer);
+    stage_hold_log(b->store->booted.stage, STAGE_HOLD_BACKUP, backup_writer_hold(b->writer));
+}
+
+static void end_writing(struct server_backup *b)
+{
+    kv_send_free(b->job.copy.send);
+    kv_view_unref(b->job.view);
+    backup_garbage_deinit(&b->job.garbage);
+    kv_manifest_deinit(&b->job.uploaded);
+    release_step(&b->log);
+    release_step(&b->aside);
+    backup_writer_free(b->writer);
+    close_targets(b);
+    backup_settings_free(b->settings);
+}
+
+static bool has_work_out(const struct server_backup *b)
+{
+    return b->log.silent_ms != 0 || b->aside.silent_ms != 0 || b->job.plan.kind != BACKUP_JOB_NONE ||
+           b->space.measure_ms == UINT64_MAX;
+}
+
+static void change_settings(struct server_backup *b)
+{
+    if (strcmp(b->settings->access.url, b->next->access.url) != 0) {
+        b->memory = (struct backup_memory){.target = backup_token_hash(b->next->access.url)};
+        b->stats.verified_unix_s = 0;
+        b->stats.shares_disk = false;
+    }
+    end_writing(b);
+    b->job = (struct maintenance_job){.number = b->job.number, .sample_cursor = b->job.sample_cursor};
+    b->space = (struct local_space){0};
+    b->settings = b->next;
+    b->next = NULL;
+    atomic_store(&b->stop, false);
+    begin_writing(b);
+}
+
+/* A change of settings completes the upload as a deposed leader does, stops all work, and waits for its end. */
+static void advance_change(struct server_backup *b, uint64_t now_ms)
+{
+    if ((b->log.silent_ms == 0 && backup_writer_is_flushed(b->writer)) || verdict(b).failing || now_ms >= b->change_ms)
+        atomic_store(&b->stop, true);
+    if (atomic_load(&b->stop) && !has_work_out(b))
+        change_settings(b);
+    runtime_timer_set(b->timer, now_ms + DRAIN_POLL_MS);
+}
+
+bool server_backup_reconfigure(struct server_backup *b, const struct shared_state *shared)
+{
+    struct backup_settings *wanted;
+
+    if (b == NULL || b->timer == NULL)
+        return b == NULL;
+    wanted = backup_settings_of(b->config, shared);
+    if (strcmp(wanted->digest, (b->next ?: b->settings)->digest) == 0) {
+        backup_settings_free(wanted);
+        return b->next == NULL;
+    }
+    backup_settings_free(b->next);
+    b->next = wanted;
+    b->change_ms = runtime_now_ms(b->runtime) + FINISH_MS;
+    runtime_timer_set(b->timer, runtime_now_ms(b->runtime));
+    return false;
+}
+
 /* --- a turn ------------------------------------------------------------------------------------------------------- */
 
 static void prepare_identity(struct server_backup *b, struct log_step *l)
@@ -443,13 +615,14 @@ static bool has_old_member(const struct server_backup *b)
 static struct backup_facts facts(const struct server_backup *b, const struct raft_status *raft)
 {
     struct kv_view *view = node_view(b->node);
-    const bool leading = leads(b);
+    const bool leading = leads(b) && b->next == NULL && b->reopen_ms == 0;
 
     return (struct backup_facts){
         .now_ms = runtime_now_ms(b->runtime),
         .unix_ms = clock_unix_ms(),
         .leads = leading,
-        .flush = b->life == BACKUP_FINISHING || (!leading && (b->life != BACKUP_RUNNING || raft->leader == 0)),
+        .flush = b->life == BACKUP_FINISHING || b->next != NULL ||
+                 (!leading && (b->life != BACKUP_RUNNING || raft->leader == 0)),
         .applied = kv_view_applied_index(view),
         .revision = kv_view_revision(view),
         .db_bytes = kv_view_db_bytes(view),
@@ -476,7 +649,7 @@ static struct backup_situation situation(const struct server_backup *b, const st
     struct backup_situation s = {f->now_ms, BACKUP_NOT_READY,
                                  backup_alarms_accuse(&b->alarms, b->store->booted.member_id)};
 
-    if (b->life != BACKUP_RUNNING)
+    if (b->life != BACKUP_RUNNING || b->next != NULL || b->reopen_ms != 0)
         s.role = backup_writer_lacks_copy(b->writer) && backup_writer_copy_due(b->writer, f->now_ms)
                      ? BACKUP_BASE_AT_STOP
                      : BACKUP_NOT_READY;
@@ -497,6 +670,8 @@ static void advance(struct server_backup *b)
     node_raft_status(b->node, &raft);
     now = facts(b, &raft);
     watch_cluster(b, now.applied);
+    if (b->reopen_ms != 0 && now.now_ms >= b->reopen_ms)
+        reopen_targets(b);
     server_backup_measure_space(b, &now);
     if (backup_writer_is_current(b->writer)) {
         server_backup_note(b, (struct backup_event){.kind = BACKUP_ON_CURRENT});
@@ -536,16 +711,18 @@ void server_backup_turn(void *ctx)
     const struct log_step *l = &b->log;
     uint64_t now_ms, next_ms;
 
-    if (atomic_load(&b->stop) || b->life == BACKUP_FINISHED)
+    if (b->timer == NULL || b->life == BACKUP_FINISHED)
         return;
     now_ms = runtime_now_ms(b->runtime);
-    if (l->silent_ms == 0)
+    if (l->silent_ms == 0 && !atomic_load(&b->stop))
         advance(b);
-    else if (now_ms >= l->silent_ms && l->step.kind != BACKUP_READ)
+    else if (l->silent_ms != 0 && now_ms >= l->silent_ms && l->step.kind != BACKUP_READ)
         server_backup_note(b, (struct backup_event){.kind = BACKUP_ON_SILENCE});
     next_ms = l->silent_ms == 0 ? l->step.at_ms : now_ms < l->silent_ms ? l->silent_ms : UINT64_MAX;
     runtime_timer_set(b->timer, b->life == BACKUP_FINISHING ? min_u64(next_ms, b->finish.deadline_ms) : next_ms);
-    if (b->life == BACKUP_FINISHING)
+    if (b->next != NULL)
+        advance_change(b, now_ms);
+    else if (b->life == BACKUP_FINISHING)
         end_finish_if_over(b, now_ms);
 }
 
@@ -554,52 +731,23 @@ void server_backup_turn(void *ctx)
 err_t server_backup_open(const struct config *config, struct runtime *runtime, struct logger *logger, char *report,
                          size_t report_size, struct server_backup **out)
 {
-    struct backup_access access = {.url = config->backup_target, .instance_role = config->backup_s3_instance_role};
-    struct server_backup *b;
-    err_t err;
+    struct server_backup *b = mem_zalloc(sizeof *b);
+    err_t err = OK;
+    bool wanted;
 
-    *out = NULL;
-    if (config->backup_target[0] == '\0')
-        return OK;
-    if (*config->backup_local_dir != '\0')
-        (void)!folders_make(config->backup_local_dir, 0700); /* a failure shows as one of the target */
-    b = mem_zalloc(sizeof *b);
     b->config = config;
     b->runtime = runtime;
     b->logger = logger;
     b->owner = backup_owner_of(config);
     b->log.backup = b->aside.backup = b;
-    if (backup_url_is_s3(access.url)) {
-        b->renew_ms = (uint64_t)config->backup_retention / 1000000 ?: RENEW_MS;
-        access.bucket = b->bucket = backup_bucket_new(b->renew_ms / LISTINGS_PER_RETENTION, logger);
-    }
-    err = backup_keys_load(config->backup_key_file, report, report_size, &b->keys);
-    access.keys = b->keys;
-    if (err == OK)
-        err = backup_target_open(&access, &b->stop, report, report_size, &b->log.target);
-    if (err == OK)
-        err = backup_target_open(&access, &b->stop, report, report_size, &b->aside.target);
-    if (err == OK)
-        err = backup_target_open(&access, &b->stop, report, report_size, &b->job.target);
-    if (err == OK && is_local(b))
-        err = target_file_open(config->backup_local_dir, &b->stop, &b->space.target);
-    if (err == OK)
-        *out = b;
-    else
+    b->settings = backup_settings_load(config);
+    wanted = *b->settings->access.url != '\0';
+    if (wanted && !is_managed(b))
+        err = open_targets(b, report, report_size);
+    *out = wanted && err == OK ? b : NULL;
+    if (*out == NULL)
         server_backup_free(b);
     return err;
-}
-
-static void log_settings(const struct server_backup *b)
-{
-    char key_id[17];
-
-    snprintf(key_id, sizeof key_id, "%016" PRIx64, backup_keys_current(b->keys));
-    if (backup_keys_current(b->keys) != 0)
-        log_info(b->logger, "backups are encrypted", F_STR("key-id", key_id));
-    if (b->config->backup_retention == 0)
-        log_warn0(b->logger, "--backup-retention is 0, so each base backup deletes all earlier restore points; give a "
-                             "long period to keep them");
 }
 
 void server_backup_start(struct server_backup *b, struct node *node, struct server_store *store, struct peers *peers)
@@ -611,30 +759,11 @@ void server_backup_start(struct server_backup *b, struct node *node, struct serv
     b->node = node;
     b->store = store;
     b->peers = peers;
-    b->started_ms = runtime_now_ms(b->runtime);
     b->data_device = stat(b->config->data_dir, &data_dir) == 0 ? data_dir.st_dev : 0;
     b->job.sample_cursor = clock_unix_ms(); /* so that frequent restarts do not check the same part each time */
     backup_bucket_set_cluster(b->bucket, store->booted.cluster_id);
-    log_settings(b);
-    backup_health_init(&b->health,
-                       &(struct backup_health_options){
-                           .verify_every_ms = ((uint64_t)b->config->backup_verify_interval + 999999) / 1000000,
-                           .retention_ms = (uint64_t)b->config->backup_retention / 1000000,
-                           .encrypts = backup_keys_current(b->keys) != 0,
-                           .auto_restores = b->config->auto_restore,
-                           .logger = b->logger,
-                           .target = b->config->backup_target},
-                       b->started_ms);
     load_files(b);
-    b->writer = backup_writer_new(
-        &(struct backup_writer_options){.cluster = store->booted.cluster_id,
-                                        .delay_ms = (uint64_t)b->config->backup_delay / 1000000,
-                                        .copy_every_ms = (uint64_t)b->config->backup_copy_interval / 1000000,
-                                        .lease_min_ttl = store->booted.lease_min_ttl,
-                                        .keys = b->keys,
-                                        .seed = data_dir_incarnation(store->dir) ^ clock_unix_ms()});
-    backup_writer_belongs_to(b->writer, b->memory.writer);
-    stage_hold_log(store->booted.stage, STAGE_HOLD_BACKUP, backup_writer_hold(b->writer));
+    begin_writing(b);
     b->timer = runtime_timer_new(b->runtime, server_backup_turn, b);
     runtime_timer_set(b->timer, b->started_ms);
 }
@@ -675,19 +804,8 @@ void server_backup_free(struct server_backup *b)
 {
     if (b == NULL)
         return;
-    kv_send_free(b->job.copy.send);
-    kv_view_unref(b->job.view);
-    backup_garbage_deinit(&b->job.garbage);
-    kv_manifest_deinit(&b->job.uploaded);
-    release_step(&b->log);
-    release_step(&b->aside);
-    backup_writer_free(b->writer);
-    backup_target_close(b->log.target);
-    backup_target_close(b->job.target);
-    backup_target_close(b->space.target);
-    backup_target_close(b->aside.target);
-    backup_bucket_free(b->bucket);
-    backup_keys_free(b->keys);
+    end_writing(b);
+    backup_settings_free(b->next);
     mem_free(b);
 }
 
@@ -698,7 +816,8 @@ void server_backup_stats(const struct server_backup *b, struct server_backup_sta
     *out = b->stats;
     out->base_left_bytes = b->job.left_bytes;
     out->is_local = is_local(b);
-    out->delay_seconds = (uint64_t)b->config->backup_delay / 1000000000;
+    out->delay_seconds = b->settings->delay_ms / 1000;
+    out->verify_seconds = (b->settings->verify_every_ms + 999) / 1000;
     out->failing = verdict(b).failing;
     out->reason = verdict(b).reason;
     server_backup_report_space(b, out);

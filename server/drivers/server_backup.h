@@ -16,12 +16,17 @@
 #define BACKUP_CAPABILITY "backup-3" /* announced to peers: it reads backup format 3 */
 
 struct server_backup;
+struct shared_state;
 
-/* *out NULL: the configuration wants none. ERR_CONFIG: `report` says what is wrong with the target. */
+/* *out NULL: the configuration wants none. ERR_CONFIG: `report` says what is wrong with the target. On a managed
+ * member that only fails the backup. */
 MUST_CHECK err_t server_backup_open(const struct config *config, struct runtime *runtime, struct logger *logger,
                                     char *report, size_t report_size, struct server_backup **out);
 /* All of these take NULL. */
 void server_backup_start(struct server_backup *b, struct node *node, struct server_store *store, struct peers *peers);
+/* Takes the target, credentials, keys and delay of a managed cluster. The old target first gets the rest of the log, for
+ * five seconds at most. Returns whether these settings are in effect already. */
+bool server_backup_reconfigure(struct server_backup *b, const struct shared_state *shared);
 /* A clean stop begins. From now on the member completes its upload even if it hands over the leadership. */
 void server_backup_will_stop(struct server_backup *b);
 /* When no more writes are acknowledged: uploads the rest, for five seconds at most, and then calls `done`. Without
@@ -39,7 +44,7 @@ struct server_backup_stats {
     const char *reason;
     bool shares_disk; /* the target is a directory on the file system of the data directory */
     bool is_local;    /* --backup-local-dir */
-    uint64_t delay_seconds, copies, failures, put_bytes, base_left_bytes;
+    uint64_t delay_seconds, verify_seconds, copies, failures, put_bytes, base_left_bytes;
     uint64_t verified_unix_s; /* 0: not yet */
 };
 void server_backup_stats(const struct server_backup *b, struct server_backup_stats *out);

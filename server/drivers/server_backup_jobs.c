@@ -148,7 +148,7 @@ static err_t verify(struct server_backup *b)
 
     if (j->plan.verify)
         return test_restore(b);
-    return j->plan.put_all && b->config->backup_verify_interval == 0 &&
+    return j->plan.put_all && b->settings->verify_every_ms == 0 &&
                    !backup_alarms_accuse(&j->copy.alarms, j->copy.member)
                ? OK
                : ERR_BUSY;
@@ -165,9 +165,9 @@ static err_t clean_up(struct server_backup *b)
                                  .writer = j->copy.writer,
                                  .now_unix_ms = j->copy.unix_ms,
                                  .keep_ms = (uint64_t)b->config->backup_retention / 1000000 >> j->halvings,
-                                 .copy_every_ms = (uint64_t)b->config->backup_copy_interval / 1000000 + COPY_POLL_MS +
+                                 .copy_every_ms = b->settings->copy_every_ms + COPY_POLL_MS +
                                                   (runtime_fresh_ns() / 1000000 - j->frozen_ms),
-                                 .keep_verified = b->config->backup_verify_interval != 0 && j->halvings == 0,
+                                 .keep_verified = b->settings->verify_every_ms != 0 && j->halvings == 0,
                                  .garbage = &j->garbage};
     err_t err = backup_first_start_end(j->target);
 

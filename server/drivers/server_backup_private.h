@@ -11,6 +11,7 @@
 #include "server/backup/memory.h"
 #include "server/backup/notes.h"
 #include "server/backup/space.h"
+#include "server/drivers/backup_settings.h"
 #include "server/drivers/server_backup.h"
 
 struct log_step {
@@ -73,12 +74,15 @@ struct server_backup {
     struct node *node;
     struct server_store *store;
     struct peers *peers;
-    struct backup_keys *keys;     /* NULL: none */
+    struct backup_settings *settings;
+    struct backup_settings *next; /* NULL: no change is under way */
+    uint64_t change_ms;           /* when the upload with the old settings is given up */
+    uint64_t reopen_ms;           /* 0: the targets are open */
     struct backup_bucket *bucket; /* NULL: the target is a directory */
     uint64_t renew_ms;            /* as in struct backup_copy */
     struct backup_owner owner;
     struct runtime_timer *timer;
-    atomic_bool stop;
+    atomic_bool stop; /* of the work on other threads: for good, or until `next` is in effect */
     enum { BACKUP_RUNNING, BACKUP_STOPPING, BACKUP_FINISHING, BACKUP_FINISHED } life;
     struct {
         void (*done)(void *ctx);

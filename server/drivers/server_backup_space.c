@@ -20,7 +20,7 @@ static void measure(void *ctx)
     struct local_space *l = &b->space;
     struct statvfs disk;
 
-    if (statvfs(b->config->backup_local_dir, &disk) == 0) {
+    if (statvfs(b->settings->local_dir, &disk) == 0) {
         l->facts.disk_bytes = (uint64_t)disk.f_blocks * disk.f_frsize;
         l->facts.free_bytes = (uint64_t)disk.f_bavail * disk.f_frsize;
     }

@@ -391,7 +391,7 @@ static void set_backup(struct server_http *h)
     set(h, METRIC_BACKUP_PUT_BYTES, s.put_bytes);
     set(h, METRIC_BASE_BACKLOG, s.base_left_bytes);
     set(h, METRIC_BACKUP_VERIFIED, s.verified_unix_s);
-    set(h, METRIC_BACKUP_VERIFY_INTERVAL, ((uint64_t)h->o.config->backup_verify_interval + 999999999) / 1000000000);
+    set(h, METRIC_BACKUP_VERIFY_INTERVAL, s.verify_seconds);
 }
 
 static void set_alarm(struct server_http *h, uint64_t member_id, const char *type, int64_t value)

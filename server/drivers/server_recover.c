@@ -6,6 +6,7 @@
 #include "base/mem.h"
 #include "server/backup/first_start.h"
 #include "server/backup/newest.h"
+#include "server/drivers/backup_settings.h"
 #include "server/node/health/node_survivor.h"
 
 static void reply_text(struct peer_request *r, int status, const char *text)
@@ -37,7 +38,7 @@ static void report_page(const struct server_recover *s, struct peer_request *r)
 /* --- the backup --- */
 
 struct open_backup {
-    struct backup_keys *keys;
+    struct backup_settings *settings;
     struct backup_target *target;
     struct backup_newest newest;
 };
@@ -46,17 +47,15 @@ static void close_backup(struct open_backup *b)
 {
     backup_newest_close(&b->newest);
     backup_target_close(b->target);
-    backup_keys_free(b->keys);
+    backup_settings_free(b->settings);
 }
 
 /* Call close_backup() also after an error. */
 static err_t open_target(const struct config *c, const atomic_bool *stop, char *report, size_t size,
                          struct open_backup *b)
 {
-    const err_t err = backup_keys_load(c->backup_key_file, report, size, &b->keys);
-    const struct backup_access access = {c->backup_target, b->keys, c->backup_s3_instance_role, NULL};
-
-    return err == OK ? backup_target_open(&access, stop, report, size, &b->target) : err;
+    b->settings = backup_settings_load(c);
+    return backup_settings_open(b->settings, stop, report, size, &b->target);
 }
 
 /* Likewise. */

@@ -12,6 +12,7 @@
 #include "server/backup/first_start.h"
 #include "server/builder/backup_member.h"
 #include "server/drivers/backup_owner.h"
+#include "server/drivers/backup_settings.h"
 #include "server/witness/store.h"
 
 enum {
@@ -309,22 +310,16 @@ static void *check_round(void *ctx)
 static void *run_round(void *ctx)
 {
     struct auto_restore *a = ctx;
-    struct backup_access access = {.url = a->config->backup_target,
-                                   .instance_role = a->config->backup_s3_instance_role};
-    struct backup_keys *keys;
+    struct backup_settings *settings = backup_settings_load(a->config);
     struct backup_target *t = NULL;
     char report[TEXT_BYTES];
-    err_t err = backup_keys_load(a->config->backup_key_file, report, sizeof report, &keys);
 
-    access.keys = keys;
-    if (err == OK)
-        err = backup_target_open(&access, &a->stop, report, sizeof report, &t);
-    if (err == OK)
+    if (backup_settings_open(settings, &a->stop, report, sizeof report, &t) == OK)
         look_at(a, t);
     else
         wait_for_target(a, report);
     backup_target_close(t);
-    backup_keys_free(keys);
+    backup_settings_free(settings);
     return NULL;
 }
 

@@ -12,15 +12,13 @@ enum { NAME_BYTES = 8, CONTENT_BYTES_MAX = 4096, MEMBERS_BYTES_MAX = 8192 };
 
 static err_t check_owner(struct utl *u, const struct backup_catalog *c)
 {
-    const struct backup_owner owner = {.token = backup_token_hash(line_text(&u->line, "initial-cluster-token"))};
+    const uint64_t other = backup_other_owner(c, backup_token_hash(line_text(&u->line, "initial-cluster-token")));
 
-    for (size_t i = 0; i < c->count; i++)
-        if (c->objects[i].kind == BACKUP_COPY &&
-            !backup_is_owned(c, &owner, c->objects[i].cluster, c->objects[i].writer))
-            return utl_fail(u, ERR_EXISTS,
-                            "it holds the backup of another cluster, %" PRIx64 ". To bring that cluster back, "
-                            "use `orlopctl init --recover`; otherwise choose an empty directory or prefix",
-                            c->objects[i].cluster);
+    if (other != 0)
+        return utl_fail(u, ERR_EXISTS,
+                        "it holds the backup of another cluster, %" PRIx64 ". To bring that cluster back, "
+                        "use `orlopctl init --recover`; otherwise choose an empty directory or prefix",
+                        other);
     return OK;
 }
 

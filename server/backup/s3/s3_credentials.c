@@ -443,10 +443,11 @@ static err_t find(struct s3_credentials *c, struct s3_http *http, struct s3_repo
 
     if (c->of_instance)
         return ask_instance(c, http, report);
-    if (s3_env("AWS_ACCESS_KEY_ID") != NULL)
-        return take_keys(c, s3_env("AWS_ACCESS_KEY_ID"), s3_env("AWS_SECRET_ACCESS_KEY"), s3_env("AWS_SESSION_TOKEN"),
-                         "the environment", report);
-    err = s3_profile_read(&p, report);
+    if (s3_variable(c->variables, "AWS_ACCESS_KEY_ID") != NULL)
+        return take_keys(c, s3_variable(c->variables, "AWS_ACCESS_KEY_ID"),
+                         s3_variable(c->variables, "AWS_SECRET_ACCESS_KEY"),
+                         s3_variable(c->variables, "AWS_SESSION_TOKEN"), "the environment", report);
+    err = s3_profile_read(c->variables, &p, report);
     if (err != OK)
         return err;
     err = find_in_profile(c, &p, http, report);
@@ -457,7 +458,7 @@ static err_t find(struct s3_credentials *c, struct s3_http *http, struct s3_repo
 err_t s3_credentials_refresh(struct s3_credentials *c, struct s3_http *http, uint64_t now_s, bool refused,
                              struct s3_report report)
 {
-    struct s3_credentials found = {.changes = c->changes, .of_instance = c->of_instance};
+    struct s3_credentials found = {.changes = c->changes, .of_instance = c->of_instance, .variables = c->variables};
     err_t err;
 
     if (c->fetched && !refused && (c->expire_s == 0 || now_s + RENEW_S < c->expire_s))

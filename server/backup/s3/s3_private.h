@@ -12,6 +12,7 @@
 
 #include <curl/curl.h>
 
+#include "base/encoding/text.h"
 #include "base/prng.h"
 #include "server/backup/target.h"
 
@@ -30,10 +31,11 @@ struct s3_profile { /* one of the sections that AWS_PROFILE chooses from, in bot
     struct buf credentials, config; /* all sections: section, name, value, each with its NUL */
     /* why a file could not be read; "": it could, or is not there */
     char unread[256];
+    char *const *variables; /* as for s3_variable() */
 };
 
 /* ERR_CONFIG: a file is malformed, or the named profile is in neither. */
-MUST_CHECK err_t s3_profile_read(struct s3_profile *out, struct s3_report report);
+MUST_CHECK err_t s3_profile_read(char *const *variables, struct s3_profile *out, struct s3_report report);
 void s3_profile_deinit(struct s3_profile *p);
 /* Settings inside of another one are "s3.addressing_style". Borrowed; NULL: not there. */
 /* of the file of credentials */
@@ -70,7 +72,9 @@ struct s3_settings {
 
 /* A variable of the environment; an empty one counts as none. */
 const char *s3_env(const char *name);
-MUST_CHECK err_t s3_settings_read(struct s3_settings *out, struct s3_report report);
+/* The same, unless it is among `variables`: NULL, or a list of NAME=VALUE that ends with NULL. */
+const char *s3_variable(char *const *variables, const char *name);
+MUST_CHECK err_t s3_settings_read(char *const *variables, struct s3_settings *out, struct s3_report report);
 void s3_settings_deinit(struct s3_settings *s);
 /* Of a bucket, without '/' at the end. */
 void s3_settings_url(const struct s3_settings *s, const char *bucket, struct buf *out);
@@ -145,9 +149,10 @@ struct s3_credentials {
     char *id, *secret, *token; /* token: "" without one */
     /* by a program or from a server: kept until they expire or are refused */
     bool fetched;
-    bool of_instance;  /* they come from the EC2 instance's role only */
-    uint64_t expire_s; /* unix time; 0: they do not say */
-    uint32_t changes;  /* how often there were others */
+    bool of_instance;       /* they come from the EC2 instance's role only */
+    uint64_t expire_s;      /* unix time; 0: they do not say */
+    uint32_t changes;       /* how often there were others */
+    char *const *variables; /* as for s3_variable(); borrowed */
 };
 
 /* Reads what is there now. `refused`: the store does not take those at hand any more. When there is
@@ -203,6 +208,7 @@ struct target_s3 {
     struct s3_settings settings;
     struct s3_credentials credentials;
     char *bucket, *prefix; /* prefix: "" or "a/b/" */
+    struct arena arena;    /* of the variables */
     struct prng jitter;
     uint64_t (*now_ms)(void); /* unix time */
     void (*pause)(uint32_t ms);

@@ -34,6 +34,17 @@ const char *s3_env(const char *name)
     return value != NULL && value[0] != '\0' ? value : NULL;
 }
 
+const char *s3_variable(char *const *variables, const char *name)
+{
+    for (; variables != NULL && *variables != NULL; variables++) {
+        const char *rest = text_after(*variables, name);
+
+        if (rest != NULL && *rest == '=')
+            return rest[1] != '\0' ? rest + 1 : NULL;
+    }
+    return s3_env(name);
+}
+
 /* --- text ---------------------------------------------------------------------------------------------------- */
 
 /* As UTF-8 without a mark, with a NUL at the end. Pairs of UTF-16 stay apart: no setting holds such
@@ -259,10 +270,10 @@ const char *s3_profile_service(const struct s3_profile *p, const char *name)
     return services == NULL ? NULL : find(&p->config, section, name);
 }
 
-err_t s3_profile_read(struct s3_profile *out, struct s3_report report)
+err_t s3_profile_read(char *const *variables, struct s3_profile *out, struct s3_report report)
 {
     const char *wanted = s3_env("AWS_PROFILE") != NULL ? s3_env("AWS_PROFILE") : s3_env("AWS_DEFAULT_PROFILE");
-    struct s3_profile p = {.name = mem_strdup(wanted != NULL ? wanted : "default")};
+    struct s3_profile p = {.name = mem_strdup(wanted != NULL ? wanted : "default"), .variables = variables};
     err_t err;
 
     p.credentials_path = file_path("AWS_SHARED_CREDENTIALS_FILE", "~/.aws/credentials");
@@ -297,7 +308,7 @@ void s3_profile_deinit(struct s3_profile *p)
 /* The environment comes first. */
 static const char *setting(const struct s3_profile *p, const char *variable, const char *name)
 {
-    const char *value = s3_env(variable);
+    const char *value = s3_variable(p->variables, variable);
 
     if (value == NULL)
         value = s3_profile_config(p, name);
@@ -319,11 +330,11 @@ const char *s3_profile_endpoint(const struct s3_profile *p, const char *service)
     for (char *c = variable; *c != '\0'; c++)
         *c = (char)toupper((unsigned char)*c);
     snprintf(name, sizeof name, "%s.endpoint_url", service);
-    value = s3_env(variable);
+    value = s3_variable(p->variables, variable);
     if (is_on(p, "AWS_IGNORE_CONFIGURED_ENDPOINT_URLS", "ignore_configured_endpoint_urls"))
         return NULL;
     if (value == NULL)
-        value = s3_env("AWS_ENDPOINT_URL");
+        value = s3_variable(p->variables, "AWS_ENDPOINT_URL");
     if (value == NULL)
         value = s3_profile_service(p, name);
     return value != NULL ? value : s3_profile_config(p, "endpoint_url");
@@ -331,7 +342,7 @@ const char *s3_profile_endpoint(const struct s3_profile *p, const char *service)
 
 const char *s3_profile_region(const struct s3_profile *p)
 {
-    const char *region = s3_env("AWS_REGION");
+    const char *region = s3_variable(p->variables, "AWS_REGION");
 
     if (region == NULL)
         region = setting(p, "AWS_DEFAULT_REGION", "region");
@@ -405,12 +416,12 @@ static err_t take_ca_file(struct s3_settings *s, const char *path, struct s3_rep
     return OK;
 }
 
-err_t s3_settings_read(struct s3_settings *out, struct s3_report report)
+err_t s3_settings_read(char *const *variables, struct s3_settings *out, struct s3_report report)
 {
     struct s3_settings s = {0};
     struct s3_profile p = {0};
     const char *endpoint, *sums;
-    err_t err = s3_profile_read(&p, report);
+    err_t err = s3_profile_read(variables, &p, report);
 
     if (err != OK)
         return err;

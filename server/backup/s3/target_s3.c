@@ -287,6 +287,7 @@ static void s3_close(struct backup_target *t)
     s3_credentials_deinit(&s->credentials);
     mem_free(s->bucket);
     mem_free(s->prefix);
+    arena_deinit(&s->arena);
     mem_free(s);
 }
 
@@ -322,8 +323,8 @@ static err_t find_place(struct target_s3 *s, const char *place, struct s3_report
     return OK;
 }
 
-err_t target_s3_open(const char *place, bool instance_role, const atomic_bool *stop, char *report, size_t report_size,
-                     struct backup_target **out)
+err_t target_s3_open(const char *place, const struct backup_access *a, const atomic_bool *stop, char *report,
+                     size_t report_size, struct backup_target **out)
 {
     static const struct backup_target_ops ops = {s3_put, s3_get, s3_names, s3_remove, s3_close};
     struct target_s3 *s = mem_zalloc(sizeof *s);
@@ -333,13 +334,14 @@ err_t target_s3_open(const char *place, bool instance_role, const atomic_bool *s
     s->base = (struct backup_target){.ops = &ops, .stop = stop};
     s->now_ms = clock_unix_ms;
     s->pause = pause_ms;
-    s->credentials.of_instance = instance_role;
+    s->credentials.of_instance = a->instance_role;
+    s->credentials.variables = text_split(&s->arena, a->variables ?: "", "\n");
     prng_init(&s->jitter, clock_unix_ms() ^ (uintptr_t)s);
     err = find_place(s, place, why);
     if (err == OK)
         err = s3_http_open(&s->http, stop, why);
     if (err == OK)
-        err = s3_settings_read(&s->settings, why);
+        err = s3_settings_read(s->credentials.variables, &s->settings, why);
     s->http.ca_file = s->settings.ca_file;
     if (err == OK)
         err = s3_credentials_refresh(&s->credentials, NULL, clock_unix_ms() / 1000, false, why);

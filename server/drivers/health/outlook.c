@@ -64,7 +64,7 @@ static void report_start_problem(const struct outlook *o, const struct dashboard
 {
     char why[sizeof o->tls_problem];
     const char *what = NULL, *reason = why;
-    struct backup_keys *keys;
+    struct backup_keys *keys = NULL;
 
     if (o->jwt != NULL)
         jwt_refresh(o->jwt, runtime_now_ms(f->runtime));
@@ -72,7 +72,8 @@ static void report_start_problem(const struct outlook *o, const struct dashboard
         what = "TLS files", reason = o->tls_problem;
     else if (o->jwt != NULL && jwt_problem(o->jwt) != NULL)
         what = "JWT keys", reason = jwt_problem(o->jwt);
-    else if (backup_keys_load(f->config->backup_key_file, why, sizeof why, &keys) != OK)
+    else if (*f->config->managed_dir == '\0' &&
+             backup_keys_load(f->config->backup_key_file, why, sizeof why, &keys) != OK)
         what = "backup keys";
     else
         backup_keys_free(keys);

@@ -173,7 +173,7 @@ static struct backup_target *open_target(const char *place)
 {
     struct backup_target *t = NULL;
 
-    cr_assert_eq(target_s3_open(place, false, &stop, report, sizeof report, &t), OK, "%s", report);
+    cr_assert_eq(target_s3_open(place, &(struct backup_access){0}, &stop, report, sizeof report, &t), OK, "%s", report);
     ((struct target_s3 *)t)->pause = note_pause;
     ((struct target_s3 *)t)->now_ms = a_day_of_2026;
     rested_ms = 0;
@@ -641,7 +641,7 @@ static const struct {
 static err_t find_keys(struct backup_target **t)
 {
     struct s3_report why = {report, sizeof report};
-    err_t err = target_s3_open("bucket", false, &stop, report, sizeof report, t);
+    err_t err = target_s3_open("bucket", &(struct backup_access){0}, &stop, report, sizeof report, t);
 
     return err != OK ? err
                      : s3_credentials_refresh(&((struct target_s3 *)*t)->credentials, &((struct target_s3 *)*t)->http,
@@ -753,7 +753,7 @@ Test(s3, finds_the_place_as_amazons_tools_do)
         write_file(".aws/config", places[i].config, strlen(places[i].config));
         for (size_t v = 0; v < 4 && places[i].env[v] != NULL; v += 2)
             setenv(places[i].env[v], places[i].env[v + 1], 1);
-        if (s3_settings_read(&s, (struct s3_report){report, sizeof report}) == OK) {
+        if (s3_settings_read(NULL, &s, (struct s3_report){report, sizeof report}) == OK) {
             s3_settings_url(&s, places[i].bucket, &url);
             cr_expect(text_is(&url, places[i].url), "%s", places[i].name);
         } else {
