@@ -476,7 +476,7 @@ static void election_timeout(struct raft *r)
     if (r->run_ms < r->election_at_ms || raft_sole_voter(r))
         return;
     if (!raft_may_campaign(r)) {
-        if (!raft_conf_votes(&r->conf, r->id) || r->never_campaign)
+        if (!raft_conf_votes(&r->conf, r->id) || r->never_campaign || raft_tail_last(r) < r->lost_index)
             /* the leader may be dead; who asks for reads should know */
             raft_become_follower(r, r->term, 0);
         else

@@ -92,7 +92,7 @@ struct server {
     struct runtime_task stop, adopt;
     struct server_socket adopted;
     bool serving;  /* clients */
-    bool replaced; /* the database, by a snapshot, so it needs no flush */
+    bool replaced; /* the database, by a snapshot or a successor, so it needs no flush */
     bool untrusted, handing_over, removed, stopping, preparing;
     bool pulsing;      /* the stop waits only for the witness */
     atomic_bool ended; /* work on pool threads should end, and its results are dropped */
@@ -589,13 +589,25 @@ static void ask_for_restart(struct server *s, enum server_end reason)
         s->result = reason;
 }
 
-static void restored_from_snapshot(void *ctx)
+static void reopen_now(void *ctx)
 {
     struct server *s = ctx;
 
     ask_for_restart(s, SERVER_REOPEN);
     s->replaced = s->stopping = true;
     runtime_stop(s->runtime, 0);
+}
+
+static void retired(void *ctx, const char *reason)
+{
+    struct server *s = ctx;
+    const err_t err = dir_record_removal(data_dir_disk(s->store.dir), DIR_RETIRED, s->store.booted.cluster_id);
+
+    log_error(s->logger, "this member has met its successor, and stops serving its data", F_STR("reason", reason));
+    if (err == OK)
+        reopen_now(s);
+    else
+        end_fatally(s, "cannot record that this member has retired; do not start it on this data again", err_text(err));
 }
 
 /* boot_close() then quarantines the database. */
@@ -795,9 +807,11 @@ static err_t start_node(struct server *s, bool reopened)
         .fresh_ms = fresh_ms,
         .wall_ms = wall_ms,
         .removed = removed_from_cluster,
+        .retired = retired,
+        .has_unique_cluster_id = *c->managed_dir != '\0',
         .repairing = s->store.booted.repairing,
         .reopened = reopened,
-        .restored = restored_from_snapshot,
+        .restored = reopen_now,
         .damaged = tables_damaged,
         .users_changed = users_changed,
         .ready = node_ready,
@@ -1000,7 +1014,7 @@ static void start_services(struct server *s)
         &(struct server_usage_options){s->usage, s->quotas, s->runtime, s->node, s->store.booted.store, s->logger});
     server_peers_start(s->peers, s->node, s->rpc, &s->store);
     s->recover = (struct server_recover){s->config,    s->runtime, s->logger,          s->node, &s->shared_ca,
-                                         s->o.recover, &s->ended,  restart_to_recover, s};
+                                         s->o.recover, &s->ended,  restart_to_recover, s,       transport};
     server_peers_attach_recover(s->peers, &s->recover);
     s->check = server_check_new(&(struct server_check_options){s->config, s->runtime, transport, s->node, s->logger});
     server_backup_start(s->backup, s->node, &s->store, transport);

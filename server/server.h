@@ -52,7 +52,7 @@ enum server_end {
     SERVER_STOPPED, /* by server_stop(), or the member was removed */
     SERVER_FATAL,   /* see server_why() */
     /* The member wants another run: */
-    SERVER_REOPEN, /* a snapshot was received, the database is corrupt, or `recover` gave an order */
+    SERVER_REOPEN, /* a snapshot was received, the database is corrupt, it retired, or `recover` gave an order */
     SERVER_REJOIN, /* with --auto-join, it was removed while it could not serve */
 };
 /* After server_start(). */

@@ -43,7 +43,7 @@ static void count_voters(const struct survivor *all, size_t count, struct rankin
         const struct known_member *m = &r->best->members[i];
 
         r->voters += !m->is_learner;
-        r->running_voters += !m->is_learner && has_report(all, count, m->id);
+        r->running_voters += !m->is_learner && !m->unconfirmed && has_report(all, count, m->id);
     }
 }
 

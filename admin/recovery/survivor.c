@@ -36,6 +36,7 @@ static void write_member(struct buf *out, const struct known_member *m)
     json_write_text(out, "peerURL", m->peer_url);
     json_write_bool(out, "isLearner", m->is_learner);
     json_write_bool(out, "connected", m->connected);
+    json_write_bool(out, "unconfirmed", m->unconfirmed);
     json_end_object(out);
 }
 
@@ -43,6 +44,7 @@ static bool read_member(const struct json_object *json, struct arena *arena, str
 {
     m->is_learner = json_is_true(json_get(json, "isLearner"));
     m->connected = json_is_true(json_get(json, "connected"));
+    m->unconfirmed = json_is_true(json_get(json, "unconfirmed"));
     return json_as_uint(json_get(json, "id"), &m->id) && read_text(json, "name", arena, &m->name) &&
            read_text(json, "peerURL", arena, &m->peer_url);
 }

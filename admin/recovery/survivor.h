@@ -43,7 +43,8 @@ struct known_member {
     uint64_t id;
     const char *name, *peer_url;
     bool is_learner;
-    bool connected; /* to the member that reports it */
+    bool connected;   /* to the member that reports it */
+    bool unconfirmed; /* that member does not admit it, because it has lost entries (raft/admission.h) */
 };
 
 struct survivor {

@@ -198,6 +198,10 @@ static err_t classify_removal(struct disk *d, struct dir_state *s)
     if (err == OK || err == ERR_TOO_LARGE) {
         s->kind = DIR_REMOVED;
         sscanf((const char *)text.data, "%16" SCNx64 "\n%16" SCNx64, &s->member_id, &s->cluster_id);
+        snprintf(s->detail, sizeof s->detail, "%s",
+                 s->member_id == DIR_RETIRED
+                     ? "has retired, because its cluster has gone on with another history"
+                     : "was removed from the cluster, which has been recovered from lost quorum");
     }
     buf_deinit(&text);
     return s->kind == DIR_REMOVED || err == ERR_NOT_FOUND ? OK : err;

@@ -54,8 +54,8 @@ static const struct {
     [DIR_UNWRITTEN] = {{DIR_USE, DIR_CREATE, DIR_CREATE, DIR_CREATE, DIR_CREATE, DIR_USE}, .why = NULL},
     [DIR_MEMBER] = {{KEEPS, [DIR_START] = DIR_USE, [DIR_READ] = DIR_USE}, .why = NOT_EMPTY},
     [DIR_REMOVED] = {{KEEPS, [DIR_READ] = DIR_USE},
-                     "the member in $D was removed from the cluster, which has been recovered from lost quorum. Move "
-                     "the directory away, and add the member again. Only if the recovered cluster is lost for good, "
+                     "the member in $D $X. Move the directory away, and add the member again. Only if that cluster is "
+                     "lost for good, "
                      "delete " DIR_REMOVED_PATH " to use this old data",
                      {[DIR_RESTORE] = IN_USE}},
     [DIR_WAL_ONLY] = {{KEEPS},

@@ -142,6 +142,9 @@ void server_peers_ask(struct server_peers *p, uint64_t to, uint64_t ask_id, enum
     case ASK_SNAPSHOT_DB: /* send_db() */
     case ASK_CHAIN:
         break;
+    case ASK_LINEAGE:
+        snprintf(path, sizeof path, "/orlop/lineage");
+        break;
     case ASK_SOUND:
         snprintf(path, sizeof path, "/orlop/sound");
         break;
@@ -507,6 +510,7 @@ static void serve(struct server_peers *p, const struct http_route *route, struct
         {ROUTE_SNAPSHOT_CHUNK, ASK_SNAPSHOT_CHUNK},
         {ROUTE_MARKS, ASK_MARKS},
         {ROUTE_SOUND, ASK_SOUND},
+        {ROUTE_LINEAGE, ASK_LINEAGE},
         {ROUTE_CHAIN, ASK_CHAIN},
     };
 
@@ -652,6 +656,14 @@ static void peer_down(void *ctx, uint64_t id)
 
     if (p->node != NULL)
         node_peer_down(p->node, runtime_now_ms(p->runtime), id);
+}
+
+static void unknown_to(void *ctx, uint64_t id)
+{
+    struct server_peers *p = ctx;
+
+    if (p->node != NULL)
+        node_unknown_to(p->node, runtime_now_ms(p->runtime), id);
 }
 
 /* Callers that never became members, and removed ones, must not keep a new member out. */
@@ -949,9 +961,9 @@ err_t server_peers_open(const struct server_peers_options *o, char *report, size
     list_init(&p->readings);
     list_init(&p->hashes);
     list_init(&p->databases);
-    peers.on =
-        (struct peers_callbacks){receive, unreachable, peer_down,   removed, identity,    expected_incarnation, upload,
-                                 handle,  leads,       own_process, recall,  keep_record, refused_as_copy};
+    peers.on = (struct peers_callbacks){
+        receive, unreachable, peer_down,   removed, identity,    expected_incarnation, upload,
+        handle,  leads,       own_process, recall,  keep_record, refused_as_copy,      unknown_to};
     peers.ctx = p;
     err = peers_open(&peers, report, report_size, &p->transport);
     if (err != OK) {

@@ -26,6 +26,8 @@ static void report_page(const struct server_recover *s, struct peer_request *r)
     struct survivor report = node_survivor(s->node, &arena);
     struct buf json = {0};
 
+    for (size_t i = 0; i < report.member_count; i++)
+        report.members[i].unconfirmed = peers_awaits_voters(s->peers, report.members[i].id);
     report.auto_join = s->config->auto_join;
     report.has_backup = *s->config->backup_target != '\0';
     report.attempt = s->attempt->done ? s->attempt->order.attempt : 0;

@@ -34,6 +34,7 @@ struct server_recover { /* all borrowed */
     const atomic_bool *stop;    /* ends a read of the backup */
     void (*restart)(void *ctx); /* the order in `attempt` is accepted */
     void *ctx;
+    const struct peers *peers;
 };
 /* Why the caller does not meet FOR_OPERATOR; NULL: it does. */
 const char *server_recover_refusal(const struct server_recover *s, struct peer_request *r);

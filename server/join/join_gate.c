@@ -455,6 +455,9 @@ static void lead_joiner(struct visit *v, const struct member_info *holder)
             propose(v, JOIN_BIND, holder->id);
         else
             respond(v, JOIN_RESET, "an operator has added this member again");
+    } else if (from->state == JOIN_STATE_REMOVED && holder != NULL && join_has_urls(holder, v->q)) {
+        if (is_reachable(v) && has_been_silent(v, holder) && may_change(v, holder))
+            respond(v, JOIN_RESET, "this host was rolled back to the data of an earlier member");
     } else if (from->state == JOIN_STATE_REMOVED && holder != NULL) {
         respond(v, JOIN_WAIT,
                 "this data directory belongs to a removed member, and member %" PRIx64 " has replaced it; "

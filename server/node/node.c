@@ -136,6 +136,11 @@ static void stamp_forwarded(struct node *n, struct raft_entries *entries)
 void node_receive(struct node *n, uint64_t now_ms, struct raft_message *m)
 {
     n->now_ms = now_ms;
+    /* A sole voter has added every member itself. Any other sender has another log, with the same terms and indexes. */
+    if (n->alone && cluster_info_member(n->cluster, m->from) == NULL) {
+        raft_message_deinit(m);
+        return;
+    }
     if (m->type == RAFT_MSG_PROP || m->type == RAFT_MSG_TERM_PROP) {
         node_take_proposals(n, m);
         stamp_forwarded(n, &m->entries);

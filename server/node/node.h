@@ -54,6 +54,7 @@ enum node_question {
     ASK_SOUND, /* POST /orlop/sound; the response is "1" if that member serves clients without a fault, else "0" */
     ASK_LINK_MESSAGES,
     ASK_LINK_DIAL,
+    ASK_LINEAGE, /* POST /orlop/lineage: see lineage.h -> nothing; status 410: the sender's history was replaced */
 };
 
 /* What a member says of itself that the released version could not. */
@@ -99,10 +100,11 @@ struct node_options {
     struct raft_options raft;       /* what was booted; entries are taken */
     /* boot.h: hears, votes and acknowledges nothing before node_trust() */
     bool untrusted;
-    bool unique_name;    /* it does not become ready while node_name_owner() finds a member */
-    bool repairing;      /* boot.h: the tables are lost, and the log does without them */
-    bool reopened;       /* an earlier node of this process ended with restored() or damaged() */
-    struct stage *stage; /* borrowed: only stage_disk_full() is asked */
+    bool has_unique_cluster_id; /* no other founding or restore can have given the same one */
+    bool unique_name;           /* it does not become ready while node_name_owner() finds a member */
+    bool repairing;             /* boot.h: the tables are lost, and the log does without them */
+    bool reopened;              /* an earlier node of this process ended with restored() or damaged() */
+    struct stage *stage;        /* borrowed: only stage_disk_full() is asked */
     void (*post)(void *ctx, struct stage_work *w); /* hands work to the stage */
     /* Hands a STAGE_CALL to any other thread, in no order; it comes back like the rest. NULL: to
      * the stage. */
@@ -140,6 +142,8 @@ struct node_options {
     void (*damaged)(void *ctx);
     /* this member was removed from the cluster and must stop */
     void (*removed)(void *ctx);
+    /* It has met its successor, and acknowledges nothing more. It must never run on this data again. */
+    void (*retired)(void *ctx, const char *reason);
     /* node_auth() is another one, and no watcher has heard of what came with it yet. NULL: nobody cares */
     void (*users_changed)(void *ctx);
     /* once: leader, everything committed before is applied, published */
@@ -272,7 +276,8 @@ void node_receive(struct node *n, uint64_t now_ms, struct raft_message *m); /* t
 /* Another member has accepted this one's incarnation. False: o.may_be_copy() still holds it back; call again later. */
 bool node_trust(struct node *n);
 void node_unreachable(struct node *n, uint64_t now_ms, uint64_t peer);
-void node_peer_down(struct node *n, uint64_t now_ms, uint64_t peer); /* its process seems to have exited */
+void node_peer_down(struct node *n, uint64_t now_ms, uint64_t peer);  /* its process seems to have exited */
+void node_unknown_to(struct node *n, uint64_t now_ms, uint64_t peer); /* its peer URL has refused a stream with 404 */
 /* A question of another member. Embed; `done` once, perhaps from inside node_asked(). http_status
  * 200: `body` is the answer, else a text. */
 struct node_asked {

@@ -36,6 +36,7 @@
     X(SNAPSHOT_SEND, snapshot_send)                                                                                    \
     X(BACKLOG, backlog)                                                                                                \
     X(SNAPSHOT_RECEIVE, snapshot_receive)                                                                              \
+    X(LINEAGE, lineage)                                                                                                \
     X(REPAIR, repair)                                                                                                  \
     X(COMPARE, compare)                                                                                                \
     X(VERSION, version) /* before parts that become ready once there is a cluster version */                           \
@@ -208,6 +209,7 @@ void node_upkeep_done(struct node *n, const struct stage_work *w);
 
 /* Handlers for requests from other members. Each has a row in node_question.c. */
 void node_lease_asked(struct node *n, struct node_asked *a, struct bytes body);
+void node_lineage_asked(struct node *n, struct node_asked *a, struct bytes body);
 void node_member_asked(struct node *n, struct node_asked *a, struct bytes body);
 void node_repair_asked(struct node *n, struct node_asked *a, struct bytes body);
 void node_snapshot_offered(struct node *n, struct node_asked *a, struct bytes body);

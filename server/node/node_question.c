@@ -14,6 +14,7 @@ static answerer *const answerers[] = {
     [ASK_CHAIN] = node_compare_chain_asked,
     [ASK_PROMOTE] = node_member_asked,
     [ASK_MEMBER_VERSION] = node_version_asked,
+    [ASK_LINEAGE] = node_lineage_asked,
     [ASK_SOUND] = node_readiness_asked,
 };
 

@@ -113,6 +113,7 @@ struct peers_callbacks {
     /* The record may have changed; `soon`: the peer has come or gone. Report each write with peers_record_saved(). */
     void (*record)(void *ctx, uint64_t id, const struct admission_record *record, bool soon);
     void (*refused)(void *ctx); /* a peer says that this process is a copy of the member; may be repeated */
+    void (*unknown_to)(void *ctx, uint64_t id); /* the process at that peer's URL does not know us; may be NULL */
 };
 
 struct peers_options {
@@ -155,6 +156,9 @@ void peers_close(struct peers *p);
 /* Adds a peer and dials it, or replaces its URLs. Own id: ignored. A URL that cannot be dialled from
  * here is left out, with a warning. ERR_CONFIG: none is left; nothing changed. */
 MUST_CHECK err_t peers_set(struct peers *p, uint64_t id, const char *const *urls, size_t count);
+/* Its streams are also dialled at this URL, to which it may have moved; NULL: no longer. A process there is admitted
+ * like any caller: only if nothing responds at the peer URL. */
+void peers_set_hint(struct peers *p, uint64_t id, const char *url);
 /* Drops it and remembers that it was removed: it hears 410 and 403 from now on. Also for ids never
  * set. */
 void peers_remove(struct peers *p, uint64_t id);

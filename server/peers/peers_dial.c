@@ -151,11 +151,11 @@ static bool version_known(const struct peers *p, const struct http_reader *h)
     return major == 3 || (major == 2 && minor >= 1 && minor <= 3);
 }
 
-static bool admit(struct peer *peer, const struct http_reader *h)
+static bool admit(struct peer *peer, const struct http_reader *h, bool at_url)
 {
     const struct admission_process process = peers_process_of(peer, h);
 
-    peers_meet(peer, &process, true);
+    peers_meet(peer, &process, at_url);
     if (peers_verdict(peer, &process) != ADMISSION_GRANTED)
         return false;
     peers_note_admitted(peer, h);
@@ -179,7 +179,7 @@ static bool on_head(struct http_reader *h)
         why = "cluster ID mismatch";
     else if (!peers_note_identity(p, peer->id, h))
         why = "incarnation mismatch";
-    else if (!admit(peer, h))
+    else if (!admit(peer, h, !s->at_hint))
         why = "the peer has lost entries, and the other voters have not confirmed it yet";
     if (why != NULL) {
         stream_in_drop(s, why);
@@ -232,6 +232,8 @@ static void refused(struct stream_in *s)
              (const char *)text.data);
     if (status == 410)
         peers_we_are_removed(s->peer->p, text);
+    if (status == 404 && s->peer->p->o.on.unknown_to != NULL)
+        s->peer->p->o.on.unknown_to(s->peer->p->o.ctx, s->peer->id);
     if (status == 409 && bytes_eq(text, BYTES_LIT(PEERS_COPY)) && s->peer->p->o.on.own != NULL)
         s->peer->p->o.on.refused(s->peer->p->o.ctx);
     stream_in_drop(s, why);
@@ -291,7 +293,8 @@ static void dial(struct stream_in *s)
     http_reader_deinit(&s->http);
     http_reader_init(&s->http, true, &http_ops, s);
     peer_stream_decoder_deinit(&s->decoder);
-    s->l = peer_link_dial(&s->peer->p->links, &e->urls[e->url_at], &link_ops, s);
+    s->at_hint = s->peer->has_hint && !s->at_hint;
+    s->l = peer_link_dial(&s->peer->p->links, s->at_hint ? &s->peer->hint : &e->urls[e->url_at], &link_ops, s);
 }
 
 void stream_in_init(struct stream_in *s, struct peer *peer, enum peer_stream_kind kind)

@@ -384,6 +384,12 @@ static bool check_guest(struct inbound *in, struct bytes path)
     return false;
 }
 
+/* These requests must get through between members that do not admit each other. */
+static bool compares_histories(enum route_id route)
+{
+    return route == ROUTE_LINEAGE || route == ROUTE_MANAGED_MERGE;
+}
+
 static bool on_head(struct http_reader *h)
 {
     struct inbound *in = h->owner;
@@ -428,7 +434,7 @@ static bool on_head(struct http_reader *h)
         in->route = ROUTE_SERVER;
     } else {
         in->route = ROUTE_OTHER;
-        if (in->from != 0 && peer != NULL && !introduce(in))
+        if (in->from != 0 && peer != NULL && !compares_histories(route) && !introduce(in))
             refuse(in, 412, "incarnation mismatch\n");
     }
     return true;

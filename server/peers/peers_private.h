@@ -68,6 +68,7 @@ struct stream_in {
     struct peer_stream_decoder decoder;
     struct buf refusal; /* body of an answer other than 200 */
     bool up;
+    bool at_hint;   /* the last dial went to peer.hint */
     bool timed_out; /* and it has delivered nothing since */
     uint64_t up_since_ms, redial_at_ms;
     uint64_t backoff_ms;       /* before the next dial */
@@ -89,6 +90,8 @@ struct peer {
     uint64_t run_id;     /* X-Orlop-Run that it sent last; 0: none */
     bool gone;
     struct peer_endpoint endpoint;
+    struct peer_url hint; /* see peers_set_hint() */
+    bool has_hint;
     struct stream_in in[PEER_STREAM_KINDS];
     struct inbound *out[PEER_STREAM_KINDS]; /* streams it opened: we write */
     uint64_t keep_alive_at_ms, probe_at_ms;

@@ -266,6 +266,27 @@ static err_t boot_by_auto_join(struct start *m, struct server_store *out)
     return err == OK ? server_store_open(m->config, m->dir, &o, m->why, out) : err;
 }
 
+static err_t set_aside(struct start *m, const char *name)
+{
+    const err_t err = empty_directory(m, name);
+    char kept[2 * DIR_PATH_MAX];
+
+    snprintf(kept, sizeof kept, "%s/%s", m->config->data_dir, name);
+    if (err == OK)
+        log_warn(m->logger, "auto-join: set the old data aside; delete it when you no longer need it",
+                 F_STR("kept", kept));
+    return err;
+}
+
+/* It needs no leader's consent, because this data must not serve again. Beside kept data, no empty cluster forms. */
+static err_t set_retired_aside(struct start *m)
+{
+    char name[DIR_PATH_MAX];
+    const err_t err = data_dir_name_kept(m->dir, DIR_KEPT_BY_AUTO_JOIN, DIR_KEPT_MAX, m->why, name);
+
+    return err == OK ? set_aside(m, name) : err;
+}
+
 static bool has_met_others(struct data_dir *dir)
 {
     struct incarnations *met = NULL;
@@ -282,7 +303,7 @@ static err_t replace_by_auto_join(struct start *m, struct join_identity self)
 {
     const struct config *c = m->config;
     const size_t len = strlen(m->why);
-    char report[DIR_REPORT_MAX], name[DIR_PATH_MAX], kept[2 * DIR_PATH_MAX];
+    char report[DIR_REPORT_MAX], name[DIR_PATH_MAX];
     err_t err;
 
     if (!c->auto_join || dir_decide(data_dir_state(m->dir), DIR_JOIN, report) == DIR_REFUSE ||
@@ -297,13 +318,7 @@ static err_t replace_by_auto_join(struct start *m, struct join_identity self)
               F_STR("error", m->why));
     self.incarnation = data_dir_incarnation(m->dir) != 0 ? data_dir_incarnation(m->dir) : m->auto_join.nonce;
     err = start_wait(m, self);
-    if (err == OK)
-        err = empty_directory(m, name);
-    snprintf(kept, sizeof kept, "%s/%s", c->data_dir, name);
-    if (err == OK)
-        log_warn(m->logger, "auto-join: set the old data aside; delete it when you no longer need it",
-                 F_STR("kept", kept));
-    return err;
+    return err == OK ? set_aside(m, name) : err;
 }
 
 static err_t replace_removed(struct start *m, uint64_t member_id, uint64_t cluster_id)
@@ -323,6 +338,8 @@ static err_t step(struct start *m, struct server_store *out)
 
     if (action == DIR_CREATE || unwanted)
         return m->config->auto_join ? boot_by_auto_join(m, out) : boot_by_flags(m, out);
+    if (s->kind == DIR_REMOVED && s->member_id == DIR_RETIRED && m->config->auto_join)
+        return set_retired_aside(m);
     if (s->kind == DIR_REMOVED)
         return replace_removed(m, s->member_id, s->cluster_id);
     err = action == DIR_USE ? boot_existing(m, out) : ERR_CORRUPT;

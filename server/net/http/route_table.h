@@ -85,6 +85,7 @@ enum route_audit {
     X(LEASE_TTL, ON_PEER, "POST", "/leases/internal", EXACT, ANYONE, NONE)                                             \
     X(SNAPSHOT, ON_PEER, "", "/orlop/snapshot", EXACT, MEMBER, NONE)                                                   \
     X(SNAPSHOT_OFFER, ON_PEER, "", "/orlop/snapshot/offer", EXACT, CLUSTER, NONE)                                      \
+    X(LINEAGE, ON_PEER, "", "/orlop/lineage", EXACT, CLUSTER, NONE)                                                    \
     X(SNAPSHOT_CHUNK, ON_PEER, "", "/orlop/snapshot/chunk", EXACT, MEMBER, NONE)                                       \
     X(BACKUP, ON_PEER, "", "/orlop/backup", EXACT, MEMBER, NONE)                                                       \
     X(MARKS, ON_PEER, "", "/orlop/state-marks", EXACT, MEMBER, NONE)                                                   \

@@ -38,8 +38,8 @@ static struct survivor describe(const struct cluster_info *c, uint64_t id, struc
     for (size_t i = 0; i < c->member_count; i++) {
         const struct member_info *m = &c->members[i];
 
-        s.members[i] =
-            (struct known_member){m->id, m->name, m->peer_url_count > 0 ? m->peer_urls[0] : "", m->is_learner, false};
+        s.members[i] = (struct known_member){m->id, m->name, m->peer_url_count > 0 ? m->peer_urls[0] : "",
+                                             .is_learner = m->is_learner};
     }
     return s;
 }

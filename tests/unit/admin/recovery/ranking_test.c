@@ -7,11 +7,11 @@
 
 TestSuite(ranking, .fini = leak_check);
 
-static struct known_member five[] = {{1, "m1", "http://a:1", false, false},
-                                     {2, "m2", "http://b:1", false, false},
-                                     {3, "m3", "http://c:1", false, false},
-                                     {4, "m4", "http://d:1", false, false},
-                                     {5, "m5", "http://e:1", false, false}};
+static struct known_member five[] = {{1, "m1", "http://a:1", false, false, false},
+                                     {2, "m2", "http://b:1", false, false, false},
+                                     {3, "m3", "http://c:1", false, false, false},
+                                     {4, "m4", "http://d:1", false, false, false},
+                                     {5, "m5", "http://e:1", false, false, false}};
 
 static struct survivor survivor(uint64_t id, uint64_t term, uint64_t index)
 {
