@@ -97,7 +97,7 @@ endif
 static_system = get_option('prefer_static') ? files('server/main/static_system.c') : []
 
 arm_sources = host_machine.cpu_family() == 'arm' ? files('server/main/readdir32.c') : []
-server_sources = files('server/main/keeper.c', 'server/main/main.c', 'server/main/subcommand.c') + arm_sources
+server_sources = files('server/main/managed_start.c', 'server/main/main.c', 'server/main/subcommand.c') + arm_sources
 
 # Here, so that they stand at the top of the build folder.
 if get_option('prefer_static')

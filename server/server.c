@@ -745,6 +745,32 @@ static bool may_be_copy(void *ctx)
     return server_peers_refuse_us(s->peers) || server_auto_join_may_be_copy(s->auto_join);
 }
 
+/* --- --managed-dir --- */
+
+static bool may_be_replaced(void *ctx)
+{
+    const struct server *s = ctx;
+
+    return s->o.host.managed != NULL && !s->o.host.managed->is_vetted;
+}
+
+static bool apply_settings(void *ctx, const struct shared_state *effective)
+{
+    struct server *s = ctx;
+
+    if (s->witness != NULL)
+        witness_link_set_variables(s->witness, settings_s3_variables(effective->arena, effective));
+    return server_backup_reconfigure(s->backup, effective);
+}
+
+static void stop_serving(void *ctx)
+{
+    struct server *s = ctx;
+
+    server_backup_will_stop(s->backup);
+    stop_now(s);
+}
+
 /* --- life ------------------------------------------------------------------------------------------------------------------ */
 
 static uint64_t token_ttl_ms(const struct config *c)
@@ -802,6 +828,7 @@ static err_t start_node(struct server *s, bool reopened)
         .members = members_changed,
         .knows = member_knows,
         .may_be_copy = may_be_copy,
+        .may_be_replaced = may_be_replaced,
         .refuses_clients = refuses_clients,
         .probe_disk = probe_disk,
         .fresh_ms = fresh_ms,
@@ -920,6 +947,7 @@ static err_t open_witness(struct server *s, char *report, size_t size)
     const struct witness_link_options o = {.access = witness_store_access(c->witness, c->backup_s3_instance_role),
                                            .runtime = s->runtime,
                                            .timeout_ms = WITNESS_TIMEOUT_MS,
+                                           .opens_late = s->o.host.managed != NULL,
                                            .done = witnessed,
                                            .ctx = s};
 
@@ -1024,6 +1052,10 @@ static void start_services(struct server *s)
     if (s->o.host.embedded != NULL)
         embedded_calls_attach(s->o.host.embedded, s->runtime, &grpc);
     ignored_flags_warn_of_force(s->config, node_cluster(s->node), s->logger);
+    s->managed = server_managed_new(&(struct server_managed_options){s->o.host.managed, s->config, s->o.tls, s->runtime,
+                                                                     transport, s->logger, s->node, apply_settings,
+                                                                     timer_fired, stop_serving, s});
+    server_peers_attach_managed(s->peers, s->managed);
     s->auto_join = server_auto_join_new(&(struct server_auto_join_options){{.config = s->config,
                                                                             .process = s->o.auto_join,
                                                                             .runtime = s->runtime,
@@ -1034,12 +1066,10 @@ static void start_services(struct server *s)
                                                                            &s->shared_ca,
                                                                            serve_probes,
                                                                            found_original,
-                                                                           s});
+                                                                           s,
+                                                                           s->managed});
     server_peers_attach_auto_join(s->peers, s->auto_join);
     server_http_attach_auto_join(s->http, s->auto_join);
-    s->managed =
-        server_managed_new(&(struct server_managed_options){s->config, s->runtime, transport, s->logger, s->node});
-    server_peers_attach_managed(s->peers, s->managed);
     for (size_t i = 0; i < s->served_count; i++)
         if (s->served[i].port.use == PORT_METRICS)
             listener_serve(s->served[i].listener);

@@ -13,6 +13,7 @@
 struct auto_join;       /* server/drivers/join_link.h */
 struct config;          /* server/config/config.h */
 struct embedded_calls;  /* server/net/grpc/embedded_calls.h */
+struct managed_host;    /* server/drivers/server_managed.h */
 struct publisher;       /* server/publisher/publisher.h */
 struct recover_attempt; /* server/drivers/server_recover.h */
 struct server_ports;    /* server/drivers/server_ports.h */
@@ -31,7 +32,8 @@ struct server_host {
     /* For callers inside the process, which are served once the member is ready. NULL: there are none. */
     struct embedded_calls *embedded;
     struct publisher *publisher;
-    bool shared; /* another process may take the member over at any time */
+    bool shared;                  /* another process may take the member over at any time */
+    struct managed_host *managed; /* NULL without --managed-dir */
 };
 
 struct server_options { /* all borrowed, and the same for every run in a process */

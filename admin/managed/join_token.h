@@ -8,12 +8,13 @@
 
 #include "admin/managed/shared_state.h"
 
-/* A TLS client that asks the peer port for this server name needs no certificate, and gets only the first route. */
+/* A TLS client that asks the peer port for this server name needs no certificate, and gets only the first two routes. */
 #define JOIN_SERVER_NAME "join.orlop.invalid"
 /* POST, with JSON. */
-#define MANAGED_ENROLL_PATH "/orlop/managed/enroll" /* {secret, name} -> {state, barred} */
-#define MANAGED_MERGE_PATH  "/orlop/managed/merge"  /* {state} -> {state, name, serves, current} */
-#define MANAGED_TEST_PATH   "/orlop/managed/test"   /* {state} -> {}: its backup target and witness work */
+#define MANAGED_ENROLL_PATH    "/orlop/managed/enroll"    /* {secret, name} -> {state, barred} */
+#define MANAGED_SUCCESSOR_PATH "/orlop/managed/successor" /* nothing -> succession_proofs(), as text */
+#define MANAGED_MERGE_PATH     "/orlop/managed/merge"     /* managed_message.h */
+#define MANAGED_TEST_PATH      "/orlop/managed/test"      /* the same; status 409: its backup target or witness fails */
 
 enum { JOIN_SECRET_BYTES = 16, JOIN_TOKEN_ID_LEN = 8 };
 

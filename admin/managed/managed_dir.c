@@ -30,6 +30,15 @@ const char *managed_url(struct arena *a, const char *address, int port)
     return text_printf(a, "https://%s:%d", managed_host(a, address), port);
 }
 
+const char *managed_expand(struct arena *a, const char *value, const char *address)
+{
+    static const char mark[] = "${ORLOP_ADDRESS}";
+
+    for (const char *at; (at = strstr(value, mark)) != NULL;)
+        value = text_printf(a, "%.*s%s%s", (int)(at - value), value, managed_host(a, address), at + strlen(mark));
+    return value;
+}
+
 const struct managed_member *managed_members(struct arena *a, const char *list)
 {
     char **items = text_split(a, list, ",");
@@ -50,15 +59,27 @@ const struct managed_member *managed_members(struct arena *a, const char *list)
     return members;
 }
 
+const char *managed_member_url(const struct shared_state *s, const char *name)
+{
+    const struct managed_member *one = managed_members(s->arena, shared_get(s, SHARED_MEMBERS));
+
+    while (one->name != NULL && strcmp(one->name, name) != 0)
+        one++;
+    return one->peer_url ?: "";
+}
+
 const char *managed_members_with_self(const struct managed *m)
 {
     struct buf list = {0};
 
     buf_printf(&list, "%s=%s", m->name, managed_url(m->arena, m->address, MANAGED_PEER_PORT));
     for (const struct managed_member *other = managed_members(m->arena, shared_get(&m->shared, SHARED_MEMBERS));
-         other->name != NULL; other++)
-        if (strcmp(other->name, m->name) != 0 && strcmp(other->address, m->address) != 0)
-            buf_printf(&list, ",%s=%s", other->name, other->peer_url);
+         other->name != NULL; other++) {
+        const char *moved = server_url(&m->shared, other->name), *url = *moved != '\0' ? moved : other->peer_url;
+
+        if (strcmp(other->name, m->name) != 0 && memmem(list.data, list.len, url, strlen(url)) == NULL)
+            buf_printf(&list, ",%s=%s", other->name, url);
+    }
     return arena_take_text(m->arena, &list);
 }
 
@@ -119,8 +140,15 @@ const char *managed_load(struct arena *a, const char *dir, struct managed *out)
     return read_settings(out) ?: managed_read_state(a, managed_path(out, "cluster"), &out->shared);
 }
 
-static const char *merge_file(const char *path, struct shared_state *s)
+static const char *write_file(struct arena *a, const char *path, const char *text)
 {
+    return whole_file_write(path, bytes_str(text), 0600) ? NULL
+                                                         : text_printf(a, "cannot write %s: %s", path, strerror(errno));
+}
+
+static const char *merge_file(const char *dir, struct shared_state *s)
+{
+    const char *path = text_printf(s->arena, "%s/cluster", dir);
     struct shared_state stored = {s->arena, NULL};
     const char *why = managed_read_state(s->arena, path, &stored), *text;
 
@@ -134,19 +162,72 @@ static const char *merge_file(const char *path, struct shared_state *s)
     text = shared_encode(s);
     if (strlen(text) > SHARED_BYTES_MAX)
         return "the cluster's records of tokens and certificates have reached their limit of 2 MiB";
-    return whole_file_write(path, bytes_str(text), 0600)
-               ? NULL
-               : text_printf(s->arena, "cannot write %s: %s", path, strerror(errno));
+    return write_file(s->arena, path, text);
 }
 
-const char *managed_store_state(const char *dir, struct shared_state *s)
+/* The first file counts only once the second has its ID, so a crash between them changes nothing. */
+static const char *replace_file(const char *dir, struct shared_state *s)
+{
+    return write_file(s->arena, text_printf(s->arena, "%s/retired", dir), shared_get(s, SHARED_ID))
+               ?: write_file(s->arena, text_printf(s->arena, "%s/cluster", dir), shared_encode(s));
+}
+
+static const char *under_lock(const char *dir, struct shared_state *s,
+                              const char *(*change)(const char *dir, struct shared_state *s))
 {
     const int lock = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     const char *why = lock < 0 || flock(lock, LOCK_EX) != 0
                           ? text_printf(s->arena, "cannot lock %s: %s", dir, strerror(errno))
-                          : merge_file(text_printf(s->arena, "%s/cluster", dir), s);
+                          : change(dir, s);
 
     if (lock >= 0)
         close(lock);
     return why;
+}
+
+const char *managed_store_state(const char *dir, struct shared_state *s)
+{
+    return under_lock(dir, s, merge_file);
+}
+
+/* --- retiring --- */
+
+const char *managed_store_successor(const struct managed *m)
+{
+    return under_lock(m->dir, &(struct shared_state){m->arena, m->shared.entries}, replace_file);
+}
+
+bool managed_data_is_retired(const struct managed *m)
+{
+    const char *id = whole_file_text(m->arena, managed_path(m, "retired"));
+
+    return id != NULL && strcmp(id, shared_get(&m->shared, SHARED_ID)) == 0;
+}
+
+/* The mark is emptied durably: after a crash, it must not retire the next data too. */
+const char *managed_move_retired_data(const struct managed *m, const char **kept)
+{
+    const char *data = managed_state_path(m, "data"), *aside;
+    unsigned number = 0;
+
+    if (!managed_data_is_retired(m))
+        return NULL;
+    do
+        aside = text_printf(m->arena, "%s.aside-%u", data, ++number);
+    while (access(aside, F_OK) == 0);
+    if (whole_file_rename(data, aside))
+        *kept = aside;
+    else if (errno != ENOENT)
+        return text_printf(m->arena, "cannot move %s to %s: %s", data, aside, strerror(errno));
+    return write_file(m->arena, managed_path(m, "retired"), "");
+}
+
+const char *managed_dismiss(const struct managed *m)
+{
+    return write_file(m->arena, managed_path(m, "dismissed"), "");
+}
+
+bool managed_is_dismissed(const struct managed *m)
+{
+    return access(managed_path(m, "dismissed"), F_OK) == 0;
 }

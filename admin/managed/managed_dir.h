@@ -2,7 +2,9 @@
  *
  *   member.env   this host's settings, which a person may edit
  *   cluster      the shared state (shared_state.h); the set-up is complete once it exists
- *   the rest     derived from these two by managed_files_refresh()
+ *   retired      an ID: if it is the state's, the data is of a replaced history, and the next start moves it aside
+ *   dismissed    an empty file: a successor runs without this server, so the member does not start
+ *   the rest     derived from the first two by managed_files_refresh()
  *
  * A member never forms a cluster. `init` builds the first data in `staged` below the state directory, and the member
  * that the shared state names as the founder moves it into place, once.
@@ -12,11 +14,21 @@
 #define ORLOP_ADMIN_MANAGED_MANAGED_DIR_H
 
 #include "admin/managed/join_token.h"
+#include "admin/managed/settings_record.h"
+#include "admin/managed/succession.h"
 #include "base/os/subprocess.h"
 #include "base/tls/issue.h"
 
 #define MANAGED_DIR "/etc/orlop/managed"
 enum { MANAGED_CLIENT_PORT = 2379, MANAGED_PEER_PORT = 2380, MANAGED_METRICS_PORT = 2381 };
+
+#define MANAGED_UNREADABLE_ADVICE                                                                                      \
+    "Correct the file. Otherwise move its directory away, and run `orlopctl join TOKEN` if other servers have the "    \
+    "data, or else `orlopctl init --recover FILE`"
+#define MANAGED_DISMISSED "the cluster was recovered with new keys, or without this server, so its data is outdated"
+#define MANAGED_DISMISSED_ADVICE                                                                                       \
+    "Run `orlopctl token create` on a member, and `orlopctl join TOKEN` here. To take this server out instead, run "   \
+    "`orlopctl leave --force`"
 
 struct managed {
     struct arena *arena;
@@ -30,6 +42,12 @@ const char *managed_load(struct arena *a, const char *dir, struct managed *out);
 const char *managed_read_state(struct arena *a, const char *path, struct shared_state *out);
 /* Merges `s` and the directory's state into each other, under a lock, and stores the result. */
 const char *managed_store_state(const char *dir, struct shared_state *s);
+/* Stores m->shared in place of the directory's state, and retires the data. A running member then stops serving. */
+const char *managed_store_successor(const struct managed *m);
+bool managed_data_is_retired(const struct managed *m);
+const char *managed_move_retired_data(const struct managed *m, const char **kept); /* sets *kept if there was any */
+const char *managed_dismiss(const struct managed *m);
+bool managed_is_dismissed(const struct managed *m);
 /* Adds the NAME=VALUE lines of an environment file. Returns the first other line that is not a comment, or NULL. */
 const char *managed_parse_variables(const char *text, struct shared_state *out);
 
@@ -37,13 +55,15 @@ const char *managed_path(const struct managed *m, const char *name);
 const char *managed_state_path(const struct managed *m, const char *name); /* "data", "backup" or "staged" */
 const char *managed_host(struct arena *a, const char *address);            /* as in a URL */
 const char *managed_url(struct arena *a, const char *address, int port);
+const char *managed_expand(struct arena *a, const char *value, const char *address); /* its ${ORLOP_ADDRESS} */
 
 struct managed_member {
     const char *name, *peer_url, *address;
 };
 /* Of a list such as SHARED_MEMBERS. The result ends with a NULL name. */
 const struct managed_member *managed_members(struct arena *a, const char *list);
-/* SHARED_MEMBERS, with this member at its current address. */
+const char *managed_member_url(const struct shared_state *s, const char *name); /* in SHARED_MEMBERS; "": none */
+/* SHARED_MEMBERS at their last known URLs. This member comes first, at its current address. */
 const char *managed_members_with_self(const struct managed *m);
 
 /* --- managed_files.c --- */
@@ -56,8 +76,7 @@ struct issue_request managed_request(const struct shared_state *s, bool is_peer,
 
 /* --- managed_targets.c --- */
 
-extern const char *const managed_s3_variables[]; /* those that members share; ends with NULL */
-/* An environment with only these, so that a program behaves as it would in the service. */
+/* An environment with only managed_s3_variables, so that a program behaves as it would in the service. */
 const char *const *managed_s3_environment(const struct shared_state *s);
 /* Tests the backup target and the witness with orloputl. Blocks. */
 const char *managed_test_targets(const struct shared_state *s, const atomic_bool *stop);

@@ -57,14 +57,25 @@ struct issue_request managed_request(const struct shared_state *s, bool is_peer,
                                   .until_s = until_s < ca_until_s ? until_s : ca_until_s};
 }
 
+static bool is_revoked(const struct managed *m, const struct identity *id)
+{
+    const char *serial = issue_inspect(m->arena, read_file(m, text_printf(m->arena, "%s.crt", id->file)), NULL).serial;
+
+    SHARED_EACH(e, &m->shared, SHARED_REVOKED)
+        if (serial != NULL && strcasecmp(shared_name(e), serial) == 0)
+            return true;
+    return false;
+}
+
+/* Somebody else has the key of a revoked certificate. */
 static const char *load_key(const struct managed *m, const struct identity *id, const char **key)
 {
     const char *name = text_printf(m->arena, "%s.key", id->file), *path = managed_path(m, name);
 
     *key = whole_file_text(m->arena, path);
-    if (*key != NULL)
+    if (*key != NULL && !is_revoked(m, id))
         return NULL;
-    if (errno != ENOENT)
+    if (*key == NULL && errno != ENOENT)
         return text_printf(m->arena, "cannot read %s: %s", path, strerror(errno));
     *key = issue_key(m->arena);
     return put_file(m, name, *key);
@@ -118,13 +129,14 @@ const char *managed_files_refresh(const struct managed *m, int64_t now_s, int64_
                                             {"peer-ca.crt", SHARED_PEER_CA},
                                             {"backup.key", SHARED_BACKUP_KEYS},
                                             {"k3s-token", SHARED_K3S_TOKEN}};
-    const char *why = refresh_crl(m);
+    const struct shared_state effective = settings_effective(m->arena, &m->shared, m->name);
+    const char *why = NULL;
 
     *due_s = INT64_MAX;
     for (size_t i = 0; i < ARRAY_LEN(copies); i++)
-        why = put_file(m, copies[i][0], shared_get(&m->shared, copies[i][1])) ?: why;
+        why = put_file(m, copies[i][0], shared_get(&effective, copies[i][1])) ?: why;
     for (size_t i = 0; i < ARRAY_LEN(identities); i++)
         if (*shared_get(&m->shared, identities[i].needs) != '\0')
             why = refresh_identity(m, &identities[i], now_s, due_s) ?: why;
-    return why;
+    return refresh_crl(m) ?: why;
 }

@@ -36,15 +36,34 @@ static struct shared_entry **place(struct shared_state *s, struct shared_entry *
     return link;
 }
 
+struct shared_entry *shared_entry(struct shared_state *s, const char *key)
+{
+    return *place(s, &s->entries, key);
+}
+
 void shared_set(struct shared_state *s, const char *key, const char *value)
 {
     struct shared_entry *e;
 
     if (strcmp(shared_get(s, key), value) == 0)
         return;
-    e = *place(s, &s->entries, key);
+    e = shared_entry(s, key);
     e->value = text_printf(s->arena, "%s", value);
     e->version++;
+}
+
+/* Appends the lines that the entry lacks. Its version rises, so that release 0.6.0 takes them too. */
+static bool add_lines(struct shared_state *s, struct shared_entry *e, const char *lines)
+{
+    const char *before = e->value;
+    struct arena scratch = {0};
+
+    for (char **line = text_split(&scratch, lines, "\n"); *line != NULL; line++)
+        if (strstr(e->value, *line) == NULL)
+            e->value = text_printf(s->arena, "%s%s\n", e->value, *line);
+    arena_deinit(&scratch);
+    e->version += e->value != before;
+    return e->value != before;
 }
 
 bool shared_merge(struct shared_state *s, const struct shared_state *other)
@@ -53,14 +72,27 @@ bool shared_merge(struct shared_state *s, const struct shared_state *other)
     bool changed = false;
 
     for (const struct shared_entry *o = other->entries; o != NULL; o = o->next) {
+        const char *loser = o->value;
+
         link = place(s, link, o->key);
         if (o->version > (*link)->version || (o->version == (*link)->version && strcmp(o->value, (*link)->value) > 0)) {
+            loser = (*link)->value;
             (*link)->value = text_printf(s->arena, "%s", o->value);
             (*link)->version = o->version;
             changed = true;
         }
+        if (strcmp(o->key, SHARED_BACKUP_KEYS) == 0)
+            changed |= add_lines(s, *link, loser);
     }
     return changed;
+}
+
+struct shared_state shared_copy(struct arena *a, const struct shared_state *s)
+{
+    struct shared_state copy = {a, NULL};
+
+    shared_merge(&copy, s);
+    return copy;
 }
 
 const struct shared_entry *shared_find(const struct shared_entry *e, const char *prefix)

@@ -2,7 +2,8 @@
  *
  * It is a map of last-writer-wins registers. A change raises its entry's version, and a merge keeps the higher version,
  * or at equal versions the greater value. So copies converge in any order of merges, and need neither Raft nor a clock.
- * An empty value means that the entry is not set.
+ * An empty value means that the entry is not set. Of the backup keys, a merge also keeps those of the lower version.
+ * settings_record.h orders the changes of the settings.
  *
  * The file `cluster`, the recovery file and the messages between members have the same text:
  *
@@ -26,11 +27,16 @@
 #define SHARED_SETTING       "vital/setting/" /* the name of an environment variable: its value */
 #define SHARED_CLUSTER_TOKEN SHARED_SETTING "ETCD_INITIAL_CLUSTER_TOKEN"
 #define SHARED_BACKUP_TARGET SHARED_SETTING "ETCD_BACKUP_TARGET"
+#define SHARED_BACKUP_DELAY  SHARED_SETTING "ETCD_BACKUP_DELAY"
 #define SHARED_WITNESS       SHARED_SETTING "ETCD_WITNESS"
 #define SHARED_ID            "id"           /* new at each founding and recovery; only equal ones merge */
 #define SHARED_FOUNDER       "founder"      /* the member whose staged data starts the cluster */
 #define SHARED_MEMBERS       "members"      /* NAME=PEER-URL,...; the leader keeps it current */
 #define SHARED_PREDECESSORS  "predecessors" /* the same of the cluster that a recovery has replaced */
+#define SHARED_REPLACES      "replaces/"    /* an earlier ID, or the cluster ID of a restored history */
+#define SHARED_OLD_CA        "replaces-ca/" /* the ID that dropped it: the SHA-256 of a peer CA's key */
+#define SHARED_SERVER        "server/"      /* NAME: its last known peer URL, or "left PEER-URL" */
+#define SHARED_CORRECTION    "correction/"  /* NAME: "SERIAL STATE", see settings_record.h */
 #define SHARED_MARKER        "marker"       /* only in a test of targets: a file that each directory must have */
 #define SHARED_LIFETIME      "certificate-lifetime" /* in seconds */
 #define SHARED_RECOVERY      "recovery-file"        /* the digest of the vital entries in the newest one */
@@ -54,6 +60,8 @@ struct shared_state {
 
 const char *shared_get(const struct shared_state *s, const char *key); /* never NULL */
 void shared_set(struct shared_state *s, const char *key, const char *value);
+struct shared_entry *shared_entry(struct shared_state *s, const char *key); /* adds a missing one, in version 0 */
+struct shared_state shared_copy(struct arena *a, const struct shared_state *s);
 bool shared_merge(struct shared_state *s, const struct shared_state *other); /* true: `s` has changed */
 bool shared_agree(const struct shared_state *a, const struct shared_state *b, const char *key);
 
@@ -64,7 +72,7 @@ const struct shared_entry *shared_find(const struct shared_entry *e, const char 
 const char *shared_name(const struct shared_entry *e); /* its key after the last slash */
 
 const char *shared_digest(const struct shared_state *s, const char *prefix);
-const char *shared_settings_digest(const struct shared_state *s); /* of what a member reads only when it starts */
+const char *shared_settings_digest(const struct shared_state *s); /* with the backup keys and the founder */
 
 const char *shared_encode(const struct shared_state *s);
 /* Skips comments and empty lines, and takes any line ending. Returns what is wrong, or NULL. */

@@ -2,8 +2,10 @@
 
 #include <arpa/inet.h>
 #include <ifaddrs.h>
+#include <linux/if_addr.h>
 #include <net/if.h>
 #include <stdio.h>
+#include <stdlib.h>
 
 #include "base/encoding/text.h"
 #include "base/os/whole_file.h"
@@ -13,6 +15,7 @@ struct address {
     const char *interface;
     char text[INET6_ADDRSTRLEN];
     bool is_single; /* a /32, as a floating address is */
+    bool is_temporary;
 };
 
 static bool describe(const struct ifaddrs *i, struct address *out)
@@ -31,10 +34,24 @@ static bool describe(const struct ifaddrs *i, struct address *out)
     return text_after(out->text, "169.254.") == NULL;
 }
 
+/* An IPv6 privacy address, which is replaced every day and at every boot. */
+static bool is_temporary(struct arena *a, const struct sockaddr *address, const char *table)
+{
+    const struct sockaddr_in6 *v6 = (const void *)address;
+    const char *line = address->sa_family != AF_INET6
+                           ? NULL
+                           : strstr(table, text_hex(a, bytes_of(&v6->sin6_addr, sizeof v6->sin6_addr)));
+    char flags[9];
+
+    return line != NULL && sscanf(line, "%*s %*s %*s %*s %8s", flags) == 1 &&
+           (strtoul(flags, NULL, 16) & IFA_F_TEMPORARY) != 0;
+}
+
 /* In the kernel's order, which has IPv4 first. Without loopback and link-local addresses. */
 static const struct address *list_addresses(struct arena *a)
 {
     struct address *first = NULL, **last = &first;
+    const char *v6_table = whole_file_text(a, "/proc/net/if_inet6") ?: "";
     struct ifaddrs *all;
 
     if (getifaddrs(&all) != 0)
@@ -45,6 +62,7 @@ static const struct address *list_addresses(struct arena *a)
         if (!describe(i, one))
             continue;
         one->interface = text_printf(a, "%s", i->ifa_name);
+        one->is_temporary = is_temporary(a, i->ifa_addr, v6_table);
         *last = one;
         last = &one->next;
     }
@@ -63,6 +81,25 @@ static const char *default_route_interface(struct arena *a)
     return NULL;
 }
 
+/* A /32 is the host's own only if the interface has no other IPv4 address, as at some cloud providers. */
+static const char *lasting_address(const struct address *all, const char *interface)
+{
+    const char *single = NULL;
+    size_t singles = 0;
+
+    for (const struct address *one = all; one != NULL; one = one->next) {
+        if (strcmp(one->interface, interface) != 0 || one->is_temporary)
+            continue;
+        if (one->is_single) {
+            single = one->text;
+            singles++;
+        } else if (singles == 0 || strchr(one->text, ':') == NULL) {
+            return one->text;
+        }
+    }
+    return singles == 1 ? single : NULL;
+}
+
 const char *host_address_default(struct arena *a)
 {
     const struct address *all = list_addresses(a);
@@ -71,10 +108,10 @@ const char *host_address_default(struct arena *a)
 
     for (const struct address *one = all; one != NULL; one = one->next) {
         if (routed != NULL && strcmp(one->interface, routed) == 0)
-            return one->text;
+            return lasting_address(all, routed);
         is_only = is_only && strcmp(one->interface, all->interface) == 0;
     }
-    return is_only ? all->text : NULL;
+    return is_only ? lasting_address(all, all->interface) : NULL;
 }
 
 const char *host_address_interface(struct arena *a, const char *address)
@@ -90,7 +127,7 @@ const char *host_address_follow(struct arena *a, const char *address, const char
     if (*interface == '\0' || host_address_interface(a, address) != NULL)
         return address;
     for (const struct address *one = list_addresses(a); one != NULL; one = one->next)
-        if (strcmp(one->interface, interface) == 0 && !one->is_single &&
+        if (strcmp(one->interface, interface) == 0 && !one->is_single && !one->is_temporary &&
             (strchr(one->text, ':') == NULL) == (strchr(address, ':') == NULL))
             return one->text;
     return address;

@@ -439,12 +439,12 @@ static const struct command commands[] = {
     PLAIN("cert revoke", "NAME|SERIAL", "revoke certificates on all members", ctl_cert_revoke),
     GROUP("settings", "manage the settings that all members share"),
     WITH("settings set", "", "set the backup target, its credentials or the witness", ctl_settings_set, settings_flags,
-         "Every member tests the target first. Then they restart one at a time; one that is down follows when it is "
-         "back.\n"
+         "Every member tests the target first. Only a change of the witness restarts them, one at a time.\n"
+         "Without a quorum, the change applies only to this host.\n"
          "With an s3:// URL it takes AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY, AWS_REGION, AWS_ENDPOINT_URL and\n"
          "AWS_CA_BUNDLE from its environment. A variable that is not set keeps its value, and an empty one is "
          "removed.\n"),
-    PLAIN("settings show", "", "print the shared settings", ctl_settings_show),
+    PLAIN("settings show", "", "print this member's settings, and where each is set", ctl_settings_show),
     WITH("recovery-file", "[FILE]", "write the file that `init --recover` needs", ctl_recovery_file, NULL,
          "FILE defaults to /etc/orlop/recovery.txt. It has the CA keys, the backup's keys and credentials, and k3s's "
          "token.\n"),

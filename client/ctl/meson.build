@@ -4,7 +4,7 @@ ctl_sources = files('adopt/adopt.c', 'adopt/adopt_auth.c', 'adopt/adopt_back.c',
     'connect.c', 'extra/clients.c', 'extra/quota.c', 'extra/counters.c', 'extra/delete_parts.c', 'extra/difference.c', 'discovery.c', 'doctor/addresses.c', 'doctor/doctor.c', 'extra/dump.c', 'extra/edit.c', 'extra/ensure.c', 'extra/prune.c', 'etcdctl/endpoint.c', 'extra/history.c',
     'http.c', 'print/json.c', 'print/jsonl.c', 'print/kubernetes.c', 'etcdctl/kv.c', 'etcdctl/lease.c', 'extra/load.c', 'extra/ls.c', 'main.c', 'etcdctl/maintenance.c',
     'etcdctl/member.c', 'etcdctl/mirror.c', 'shell/offer.c', 'output.c', 'pieces.c', 'process_tree.c', 'print/print.c', 'extra/restore.c', 'recover/recover.c', 'recover/plan.c', 'recover/survey.c', 'etcdctl/session.c', 'extra/since.c',
-    'etcdctl/snapshot.c', 'doctor/outside.c', 'doctor/space.c', 'probe.c', 'extra/top.c', 'etcdctl/txn.c', 'extra/usage.c', 'print/quote.c', 'print/view.c', 'wait.c', 'etcdctl/watch.c')
+    'etcdctl/snapshot.c', 'doctor/outside.c', 'doctor/servers.c', 'doctor/space.c', 'probe.c', 'extra/top.c', 'etcdctl/txn.c', 'extra/usage.c', 'print/quote.c', 'print/view.c', 'wait.c', 'etcdctl/watch.c')
 ctl_sources += files('undo/claims.c', 'undo/coverage.c', 'undo/deletion.c', 'undo/losses.c', 'undo/object.c', 'undo/volumes.c',
                      'undo/past.c', 'undo/plan.c', 'undo/undo.c')
 ctl_deps = [cli_dep, proto_dep, crypto_dep, ssl_dep, curl_dep, json_read_dep, health_dep, quota_rule_dep, recovery_dep, cc.find_library('m')]

@@ -40,26 +40,15 @@ static void take_delay(struct backup_settings *s, const char *text)
         snprintf(s->problem, sizeof s->problem, "the delay must be between 1s and 1m, not \"%.100s\"", text);
 }
 
-/* An entry that was cleared counts too: the process may have started with its old value. */
-static void take_variables(struct backup_settings *s, const struct shared_state *shared)
-{
-    struct buf list = {0};
-
-    for (const struct shared_entry *e = shared->entries; e != NULL; e = e->next)
-        if (text_after(e->key, SHARED_SETTING "AWS_") != NULL)
-            buf_printf(&list, "%s=%s\n", shared_name(e), e->value);
-    s->access.variables = arena_take_text(&s->arena, &list);
-}
-
 struct backup_settings *backup_settings_of(const struct config *config, const struct shared_state *shared)
 {
     struct backup_settings *s = of_flags(config, shared_get(shared, SHARED_BACKUP_TARGET));
     const char *keys = shared_get(shared, SHARED_BACKUP_KEYS);
-    const char *delay = shared_get(shared, SHARED_SETTING "ETCD_BACKUP_DELAY");
+    const char *delay = shared_get(shared, SHARED_BACKUP_DELAY);
     char why[256] = "they turn encryption off";
 
     take_delay(s, delay);
-    take_variables(s, shared);
+    s->access.variables = settings_s3_variables(&s->arena, shared);
     if (backup_keys_parse(bytes_str(keys), why, sizeof why, &s->keys) != OK || !s->keys->encrypts)
         snprintf(s->problem, sizeof s->problem, "cannot use the backup keys: %s", why);
     s->access.keys = s->keys;
@@ -84,6 +73,7 @@ struct backup_settings *backup_settings_load(const struct config *config)
         snprintf(s->problem, sizeof s->problem, "%s", why);
         return s;
     }
+    shared = settings_effective(&s->arena, &shared, config->name);
     managed = backup_settings_of(config, &shared);
     backup_settings_free(s);
     return managed;

@@ -3,6 +3,7 @@
 #include "base/mem.h"
 #include "base/min.h"
 #include "server/drivers/ignored_flags.h"
+#include "server/drivers/server_managed.h"
 #include "server/join/join_member.h"
 
 enum { TICK_MS = 50, SETTLED_TICK_MS = 1000, WARN_AGAIN_MS = 600000 };
@@ -136,6 +137,8 @@ static size_t strangers(void *ctx)
 
 static void settle(struct server_auto_join *a)
 {
+    for (size_t i = 0; server_managed_url(a->o.managed, i) != NULL; i++)
+        join_member_add_url(a->member, server_managed_url(a->o.managed, i));
     join_member_timeout(a->member, now_ms(a));
     if (join_member_is_duplicate(a->member)) {
         runtime_timer_set(a->timer, UINT64_MAX);

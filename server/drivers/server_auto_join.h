@@ -8,6 +8,7 @@
 #include "server/drivers/shared_ca.h"
 
 struct server_auto_join;
+struct server_managed;
 
 struct server_auto_join_options { /* all borrowed */
     struct join_link link;        /* without `answered` */
@@ -17,6 +18,7 @@ struct server_auto_join_options { /* all borrowed */
     void (*waits)(void *ctx);          /* once: the member will not be ready soon, so probes should be answered */
     void (*found_original)(void *ctx); /* another process runs as this member */
     void *ctx;
+    const struct server_managed *managed; /* may be NULL */
 };
 
 /* NULL: the flag is off. The functions below accept that, except the two for metrics. */

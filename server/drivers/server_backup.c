@@ -45,7 +45,7 @@ static bool leads(const struct server_backup *b)
 
     node_raft_status(b->node, &raft);
     return (is_local(b) ? raft.leader != 0 && b->space.may_write : raft.role == RAFT_LEADER) &&
-           node_term(b->node) == raft.term;
+           node_term(b->node) == raft.term && !node_may_be_replaced(b->node);
 }
 
 void server_backup_note(struct server_backup *b, struct backup_event e)

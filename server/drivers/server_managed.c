@@ -1,268 +1,519 @@
 #include "server/drivers/server_managed.h"
 
-#include "admin/managed/managed_dir.h"
-#include "base/json/read.h"
 #include "base/json/write.h"
 #include "base/mem.h"
-#include "base/min.h"
 #include "base/os/clock.h"
 #include "base/os/file_stamp.h"
+#include "base/os/host_address.h"
+#include "server/drivers/server_peers.h"
+#include "server/managed/keeper.h"
 #include "server/net/http/route_table.h"
+#include "storage/kv/kv_origin.h"
 
-enum { TICK_MS = 1000, SPREAD_MS = 60000, RETRY_MS = 5000, REQUEST_MS = 4000, JOBS_MAX = 64 };
+enum { RETRY_MS = 5000, REQUEST_MS = 4000, CALLS_MAX = 64 };
+
+/* The pool's while it runs. */
+struct upkeep {
+    struct arena arena;
+    struct managed now; /* without entries: the files are current */
+    uint64_t generation;
+    int64_t due_s;
+    const char *problem, *address;
+};
 
 struct server_managed {
     struct server_managed_options o;
+    struct keeper *keeper;
+    struct peers *guest; /* dials without verifying; NULL until it is needed */
     struct runtime_timer *timer;
     atomic_bool stopped;
-    struct arena constants, loaded;
-    const char *path, *first_digest; /* in `constants`; the digest is of the settings that the member runs with */
-    struct shared_state state;       /* in `loaded` */
-    struct file_stamp stamp;
-    bool settings_are_current;
-    uint64_t spread_ms;
-    size_t jobs;
+    bool is_ending;
+    uint64_t restored_cluster_id, applied_generation;
+    struct file_stamp stamps[2]; /* of the state, and of the directory, which shows a deleted file */
+
+    struct upkeep upkeep;
+    bool upkeep_runs;
+    uint64_t tried_generation, refresh_ms;
+    int64_t due_s;
+
+    struct list waiting; /* calls, for the upkeep of their generation */
+    size_t call_count;
     struct log_limit refusal_log, error_log;
 };
 
-/* Blocking work, on a thread of the pool. */
-struct job {
+/* A peer's request, an own one, or a check of the configuration. */
+struct call {
+    struct list link;
     struct server_managed *m;
-    struct peer_request *request; /* may be NULL */
     struct arena arena;
-    struct shared_state state;
-    const char *error;
+    struct peer_request *request;
+    struct managed_message message;
+    uint64_t generation;
+    const char *url, *problem;
 };
+
+static void step(struct server_managed *m);
 
 static uint64_t now_ms(const struct server_managed *m)
 {
     return runtime_now_ms(m->o.runtime);
 }
 
-/* A file that cannot be read leaves an empty state, which accepts no token. The keeper logs the error. */
-static void reload(struct server_managed *m)
+static struct managed started(const struct server_managed *m, struct arena *a)
 {
-    const struct file_stamp stamp = file_stamp(m->path);
+    struct managed copy = m->o.host->started;
 
-    if (m->state.entries != NULL && file_stamps_eq(&stamp, &m->stamp, 1))
-        return;
-    m->stamp = stamp;
-    m->spread_ms = 0;
-    arena_reset(&m->loaded);
-    m->state = (struct shared_state){&m->loaded, NULL};
-    (void)managed_read_state(&m->loaded, m->path, &m->state);
-    if (m->first_digest == NULL)
-        m->first_digest = text_printf(&m->constants, "%s", shared_settings_digest(&m->state));
-    m->settings_are_current = strcmp(m->first_digest, shared_settings_digest(&m->state)) == 0;
+    copy.arena = copy.settings.arena = copy.shared.arena = a;
+    return copy;
 }
 
-static void begin_message(const struct shared_state *state, struct buf *out)
+static struct keeper_facts facts(const struct server_managed *m)
+{
+    const struct node *n = m->o.node;
+    struct keeper_facts f = {.now_ms = now_ms(m), .restored_cluster_id = m->restored_cluster_id};
+    struct raft_status raft;
+
+    if (n == NULL)
+        return f;
+    node_raft_status(n, &raft);
+    f.cluster = node_cluster(n);
+    f.cluster_id = node_header(n).cluster_id;
+    f.member_id = node_header(n).member_id;
+    f.term = raft.term;
+    f.leaderless_ms = node_leaderless_ms(n);
+    f.has_one_copy = raft.witness.one_copy;
+    f.serves = !m->is_ending && node_is_ready(n) && node_has_leader(n) && !node_is_learner(n) &&
+               cluster_info_member(f.cluster, f.member_id) != NULL;
+    f.leads =
+        f.serves && raft.role == RAFT_LEADER && node_term(n) == raft.term &&
+        (node_is_alone(n) || raft.witness.claimed || raft.confirmed_ms + m->o.config->election_timeout_ms > f.now_ms);
+    return f;
+}
+
+static struct call *call_new(struct server_managed *m, struct peer_request *request)
+{
+    struct call *c = mem_zalloc(sizeof *c);
+
+    *c = (struct call){.m = m, .request = request};
+    m->call_count += request != NULL;
+    return c;
+}
+
+static void call_free(struct call *c)
+{
+    c->m->call_count -= c->request != NULL;
+    arena_deinit(&c->arena);
+    mem_free(c);
+}
+
+/* --- ending --- */
+
+static void restart(struct server_managed *m, const char *message)
+{
+    log_info0(m->o.logger, message);
+    m->is_ending = true;
+    m->o.host->restart(m->o.host, false);
+}
+
+static void retire(struct server_managed *m, const char *problem)
+{
+    log_warn0(m->o.logger, "this member has met its successor, and stops serving its data");
+    if (problem != NULL)
+        log_fatal(m->o.logger, "cannot record that this member has retired", F_STR("error", problem));
+    m->is_ending = true;
+    if (m->o.node != NULL)
+        m->o.stop_serving(m->o.ctx);
+    m->o.host->restart(m->o.host, problem != NULL);
+}
+
+/* --- the directory --- */
+
+/* orlopctl writes there too. The upkeep reports a file that cannot be read. */
+static void reload(struct server_managed *m)
 {
     struct arena a = {0};
+    struct managed now = started(m, &a);
+    const struct file_stamp stamps[] = {file_stamp(managed_path(&now, "cluster")), file_stamp(now.dir)};
 
-    json_begin_object(out, NULL);
-    json_write_text(out, "state", shared_encode(&(struct shared_state){&a, state->entries}));
+    if (!m->is_ending && !file_stamps_eq(stamps, m->stamps, ARRAY_LEN(stamps))) {
+        memcpy(m->stamps, stamps, sizeof stamps);
+        if (m->refresh_ms == UINT64_MAX)
+            m->refresh_ms = 0;
+        (void)managed_read_state(&a, managed_path(&now, "cluster"), &now.shared);
+        if (managed_data_is_retired(&now))
+            retire(m, NULL);
+        keeper_merge(m->keeper, &now.shared);
+    }
     arena_deinit(&a);
 }
 
-static void reply_message(struct peer_request *r, struct buf *message)
+static void upkeep_work(void *ctx)
 {
-    json_end_object(message);
-    peer_request_reply(r, 200, "application/json", "", buf_bytes(message));
-    buf_deinit(message);
+    struct upkeep *u = &((struct server_managed *)ctx)->upkeep;
+
+    u->address = host_address_follow(&u->arena, u->now.address, shared_get(&u->now.settings, "ORLOP_INTERFACE"));
+    if (u->now.shared.entries != NULL)
+        u->problem = managed_store_state(u->now.dir, &u->now.shared)
+                         ?: managed_files_refresh(&u->now, clock_unix_s(), &u->due_s);
 }
 
-static void reply_error(struct peer_request *r, int status, const char *text)
+static void take_upkeep(struct server_managed *m, const struct upkeep *u)
 {
-    peer_request_reply(r, status, "text/plain; charset=utf-8", "", bytes_str(text));
-}
-
-static bool has_leader(const struct server_managed *m)
-{
-    return m->o.node != NULL && node_is_ready(m->o.node) && node_has_leader(m->o.node);
-}
-
-/* --- jobs --- */
-
-static struct job *job_new(struct server_managed *m, struct peer_request *request)
-{
-    struct job *j = mem_zalloc(sizeof *j);
-
-    *j = (struct job){.m = m, .request = request, .state.arena = &j->arena};
-    m->jobs++;
-    return j;
-}
-
-static void job_end(void *ctx)
-{
-    struct job *j = ctx;
-    struct server_managed *m = j->m;
-    struct buf message = {0};
-
-    if (j->request != NULL && (j->error != NULL || m->stopped)) {
-        reply_error(j->request, m->stopped ? 503 : 409, j->error ?: "the member is stopping");
-    } else if (j->request != NULL) {
-        reload(m);
-        begin_message(&m->state, &message);
-        json_write_text(&message, "name", m->o.config->name);
-        json_write_bool(&message, "current", m->settings_are_current);
-        json_write_bool(&message, "serves", has_leader(m) && !node_is_learner(m->o.node));
-        reply_message(j->request, &message);
-    } else if (j->error != NULL && !m->stopped && log_limit_take(&m->error_log, now_ms(m))) {
-        log_error(m->o.logger, "cannot store the cluster's shared settings", F_STR("error", j->error));
+    keeper_stored(m->keeper, u->generation, u->problem);
+    m->tried_generation = u->generation;
+    if (u->problem != NULL) {
+        m->refresh_ms = now_ms(m) + RETRY_MS;
+        if (log_limit_take(&m->error_log, now_ms(m)))
+            log_error(m->o.logger, "cannot store the cluster's settings, or renew the certificates",
+                      F_STR("error", u->problem));
+    } else if (u->due_s > m->due_s) {
+        log_info(m->o.logger, "renewed the certificates", F_STR("directory", u->now.dir));
     }
-    m->jobs--;
-    arena_deinit(&j->arena);
-    mem_free(j);
+    m->due_s = u->problem == NULL ? u->due_s : INT64_MAX;
 }
 
-static void store(void *ctx)
+static void upkeep_done(void *ctx)
 {
-    struct job *j = ctx;
+    struct server_managed *m = ctx;
+    struct upkeep *u = &m->upkeep;
 
-    j->error = managed_store_state(j->m->o.config->managed_dir, &j->state);
+    m->upkeep_runs = false;
+    if (!m->stopped && !m->is_ending && u->now.shared.entries != NULL)
+        take_upkeep(m, u);
+    if (!m->stopped && !m->is_ending && strcmp(u->address, u->now.address) != 0)
+        restart(m, "restarting at the host's new address");
+    arena_deinit(&u->arena);
+    step(m);
 }
 
-static void test_targets(void *ctx)
+static void start_upkeep(struct server_managed *m)
 {
-    struct job *j = ctx;
+    struct upkeep *u = &m->upkeep;
+    const struct shared_state state = keeper_state(m->keeper, NULL);
 
-    j->error = managed_test_targets(&j->state, &j->m->stopped);
+    if (m->upkeep_runs || m->is_ending)
+        return;
+    *u = (struct upkeep){.now = started(m, &u->arena), .generation = keeper_generation(m->keeper)};
+    u->now.shared.entries = NULL;
+    if (u->generation != m->tried_generation || now_ms(m) >= m->refresh_ms || clock_unix_s() >= m->due_s) {
+        u->now.shared = shared_copy(&u->arena, &state);
+        m->refresh_ms = UINT64_MAX;
+    }
+    m->upkeep_runs = true;
+    runtime_offload(m->o.runtime, upkeep_work, upkeep_done, m);
 }
 
-static void job_start(struct job *j, struct bytes message, void (*work)(void *ctx))
+static void check_work(void *ctx)
 {
-    struct json_object *json = json_read(message);
+    struct call *c = ctx;
+    const struct managed_host *host = c->m->o.host;
+    struct managed now;
 
-    j->error = j->m->jobs > JOBS_MAX ? "too many requests wait for the disk"
-                                     : shared_decode(&j->arena, json_as_text(json_get(json, "state")) ?: "", &j->state);
-    json_read_free(json);
-    if (j->error != NULL)
-        job_end(j);
+    c->problem = managed_load(&c->arena, host->started.dir, &now) ?: host->check(host, &now);
+}
+
+static void check_done(void *ctx)
+{
+    struct call *c = ctx;
+    struct server_managed *m = c->m;
+
+    if (!m->stopped) {
+        keeper_checked(m->keeper, now_ms(m), c->problem);
+        if (c->problem != NULL && log_limit_take(&m->error_log, now_ms(m)))
+            log_error(m->o.logger, "not restarting, because the member would not start again",
+                      F_STR("error", c->problem));
+    }
+    call_free(c);
+    step(m);
+}
+
+/* --- requests of others --- */
+
+static void reply_text(struct call *c, int status, const char *text)
+{
+    peer_request_reply(c->request, status, status == 200 ? "application/json" : "text/plain; charset=utf-8", "",
+                       bytes_str(text));
+    call_free(c);
+}
+
+static void reply(struct call *c, enum managed_verdict verdict)
+{
+    const struct server_managed *m = c->m;
+    const struct keeper_facts f = facts(m);
+    struct managed_message response = keeper_response(m->keeper, &f, &c->message, verdict);
+
+    response.is_current &= m->applied_generation >= c->generation;
+    if (*c->message.url == '\0' && (verdict != MANAGED_MERGED || *response.store_problem != '\0'))
+        reply_text(c, 409, managed_verdict_text(verdict) ?: response.store_problem);
     else
-        runtime_offload(j->m->o.runtime, work, job_end, j);
+        reply_text(c, 200, managed_message_encode(&c->arena, &response));
 }
 
-/* --- requests --- */
+/* A reply can start the next request of its connection, so the list is read again after each. */
+static void reply_to_waiting(struct server_managed *m)
+{
+    while (!list_empty(&m->waiting)) {
+        struct call *c = LIST_ENTRY(m->waiting.next, struct call, link);
+
+        if (c->generation > m->tried_generation && !m->is_ending)
+            return;
+        list_remove(&c->link);
+        if (m->is_ending)
+            reply_text(c, 503, "the member is stopping");
+        else
+            reply(c, MANAGED_MERGED);
+    }
+}
+
+static void test_work(void *ctx)
+{
+    struct call *c = ctx;
+
+    c->problem = managed_test_targets(&c->message.state, &c->m->stopped);
+}
+
+static void test_done(void *ctx)
+{
+    struct call *c = ctx;
+
+    if (c->m->stopped)
+        reply_text(c, 503, "the member is stopping");
+    else if (c->problem != NULL)
+        reply_text(c, 409, c->problem);
+    else
+        reply(c, MANAGED_MERGED);
+}
+
+static const char *remote_url(struct call *c)
+{
+    char address[PEER_ADDRESS_BYTES];
+
+    peer_request_address(c->request, address);
+    return text_printf(&c->arena, "https://%.*s:%d", (int)((strrchr(address, ':') ?: address) - address), address,
+                       MANAGED_PEER_PORT);
+}
+
+static void merge_or_test(struct call *c, bool tests)
+{
+    struct server_managed *m = c->m;
+    const char *why = managed_message_decode(&c->arena, c->request->body, &c->message);
+    const struct keeper_facts f = facts(m);
+    enum managed_verdict verdict;
+
+    if (why != NULL) {
+        reply_text(c, 409, why);
+        return;
+    }
+    verdict = tests ? keeper_judge(m->keeper, &c->message, remote_url(c))
+                    : keeper_asked(m->keeper, &f, &c->message, remote_url(c));
+    c->generation = keeper_generation(m->keeper);
+    if (verdict != MANAGED_MERGED)
+        reply(c, verdict);
+    else if (tests)
+        runtime_offload(m->o.runtime, test_work, test_done, c);
+    else
+        list_add_tail(&m->waiting, &c->link);
+    step(m);
+}
 
 /* A member without a leader may have missed the revocation of the token. */
-static void enroll(struct server_managed *m, struct peer_request *r)
+static void enroll(struct call *c)
 {
-    struct arena a = {0};
-    const struct enrollment e = join_token_judge(&a, &m->state, r->body, clock_unix_s());
+    struct server_managed *m = c->m;
+    const struct shared_state state = keeper_state(m->keeper, &c->arena);
+    const struct enrollment e = join_token_judge(&c->arena, &state, c->request->body, clock_unix_s());
+    const struct keeper_facts f = facts(m);
     char address[PEER_ADDRESS_BYTES];
     struct buf message = {0};
 
-    peer_request_address(r, address);
+    peer_request_address(c->request, address);
     if (e.refusal != NULL) {
         log_warn_limited(m->o.logger, &m->refusal_log, now_ms(m), "refused a join token", F_STR("remote-addr", address),
                          F_STR("name", e.name), F_STR("token-id", e.token_id), F_STR("reason", e.refusal));
-        reply_error(r, 403, e.refusal);
-    } else if (!has_leader(m) && *shared_get(&m->state, SHARED_FOUNDER) != '\0') {
-        reply_error(r, 503, "it has no leader; run `orlopctl doctor` there");
+        reply_text(c, 403, e.refusal);
+    } else if (!f.serves && *shared_get(&state, SHARED_FOUNDER) != '\0') {
+        reply_text(c, 503, "it has no leader; run `orlopctl doctor` there");
     } else {
         log_info(m->o.logger, "accepted a join token, and sent the cluster's keys", F_STR("remote-addr", address),
                  F_STR("name", e.name), F_STR("token-id", e.token_id));
-        begin_message(&m->state, &message);
-        json_write_bool(&message, "barred",
-                        m->o.node != NULL && cluster_info_bars_name(node_cluster(m->o.node), e.name));
-        reply_message(r, &message);
+        json_begin_object(&message, NULL);
+        json_write_text(&message, "state", shared_encode(&state));
+        json_write_bool(&message, "barred", f.cluster != NULL && cluster_info_bars_name(f.cluster, e.name));
+        json_end_object(&message);
+        reply_text(c, 200, arena_take_text(&c->arena, &message));
     }
-    arena_deinit(&a);
+}
+
+static void prove_succession(struct call *c)
+{
+    const struct shared_state state = keeper_state(c->m->keeper, &c->arena);
+    const char *url = managed_url(&c->arena, c->m->o.host->started.address, MANAGED_PEER_PORT);
+
+    peer_request_reply(c->request, 200, "text/plain", "", bytes_str(succession_proofs(&state, url)));
+    call_free(c);
 }
 
 bool server_managed_handle(struct server_managed *m, struct peer_request *r)
 {
     const enum route_id id = route_find(ON_PEER, r->method, r->path)->id;
+    struct call *c;
 
-    if (m == NULL || m->stopped || (id != ROUTE_ENROLL && id != ROUTE_MANAGED_MERGE && id != ROUTE_MANAGED_TEST))
+    if (m == NULL || m->stopped || !config_authenticates_peers(m->o.config) ||
+        (id != ROUTE_ENROLL && id != ROUTE_SUCCESSOR && id != ROUTE_MANAGED_MERGE && id != ROUTE_MANAGED_TEST))
         return false;
     reload(m);
-    if (id == ROUTE_ENROLL)
-        enroll(m, r);
+    c = call_new(m, r);
+    if (m->is_ending || m->call_count > CALLS_MAX)
+        reply_text(c, 503, m->is_ending ? "the member is stopping" : "too many requests wait for the disk");
+    else if (id == ROUTE_ENROLL)
+        enroll(c);
+    else if (id == ROUTE_SUCCESSOR)
+        prove_succession(c);
     else
-        job_start(job_new(m, r), r->body, id == ROUTE_MANAGED_MERGE ? store : test_targets);
+        merge_or_test(c, id == ROUTE_MANAGED_TEST);
     return true;
 }
 
-/* --- spreading --- */
+/* --- own requests --- */
 
 static void responded(void *ctx, const struct peers_response *r)
 {
-    struct server_managed *m = ctx;
+    struct call *c = ctx;
+    struct server_managed *m = c->m;
 
+    if (!m->stopped)
+        keeper_answered(m->keeper, now_ms(m), c->url, r->status, r->body);
+    call_free(c);
+    step(m);
+}
+
+/* If it cannot be opened, the request fails on the ordinary transport. */
+static struct peers *guest_transport(struct server_managed *m)
+{
+    struct peers_options o = server_peers_transport_options(&(struct server_peers_options){
+        .config = m->o.config, .tls = m->o.tls, .runtime = m->o.runtime, .logger = m->o.logger});
+    struct tls_options tls = m->o.tls->peer;
+    char report[256];
+
+    tls.skip_verify = tls.dials_as_guest = true;
+    o.tls = &tls;
+    return m->guest != NULL || peers_open(&o, report, sizeof report, &m->guest) == OK ? m->guest : m->o.peers;
+}
+
+/* The state has every key, so a transport without certificates gets no valid URL. */
+static void ask(void *ctx, const char *url, const char *body)
+{
+    struct server_managed *m = ctx;
+    struct call *c = call_new(m, NULL);
+    const bool is_secure = config_authenticates_peers(m->o.config) && text_after(url, "https://") != NULL;
+
+    c->url = text_printf(&c->arena, "%s", url);
+    peers_request(body == NULL ? guest_transport(m) : m->o.peers,
+                  &(struct peers_request){.url = is_secure ? url : "",
+                                          .method = "POST",
+                                          .path = body == NULL ? MANAGED_SUCCESSOR_PATH : MANAGED_MERGE_PATH,
+                                          .body = bytes_str(body ?: ""),
+                                          .timeout_ms = REQUEST_MS,
+                                          .done = responded,
+                                          .ctx = c});
+}
+
+static bool is_connected(void *ctx, uint64_t member_id)
+{
+    return node_connected_ms(((const struct server_managed *)ctx)->o.node, member_id) > 0;
+}
+
+/* --- a step --- */
+
+static void apply(struct server_managed *m, const struct managed *now, const struct cluster_info *cluster)
+{
+    const uint64_t generation = keeper_generation(m->keeper);
+
+    /* A new key is stored before it is used. The first state is from the disk. */
+    if (m->applied_generation != generation && (m->tried_generation == generation || m->applied_generation == 0)) {
+        const struct shared_state effective = settings_effective(now->arena, &now->shared, now->name);
+
+        if (cluster == NULL || m->o.apply(m->o.ctx, &effective))
+            m->applied_generation = generation;
+    }
+    for (size_t i = 0; cluster != NULL && i < cluster->member_count; i++)
+        peers_set_hint(m->o.peers, cluster->members[i].id, server_url(&now->shared, cluster->members[i].name));
+    if (keeper_is_vetted(m->keeper) && !m->o.host->is_vetted) {
+        m->o.host->is_vetted = true;
+        if (cluster != NULL)
+            m->o.vetted(m->o.ctx);
+    }
+}
+
+/* A retirement is written on the loop, so that the member serves nothing meanwhile. */
+static void follow_orders(struct server_managed *m)
+{
+    const struct keeper_facts f = facts(m);
+    const enum keeper_order order = keeper_step(m->keeper, &f);
+    struct arena a = {0};
+    struct managed now = started(m, &a);
+
+    now.shared = keeper_state(m->keeper, &a);
+    if (order == KEEPER_FOLLOW || order == KEEPER_DISMISS)
+        retire(m, order == KEEPER_FOLLOW ? managed_store_successor(&now) : managed_dismiss(&now));
+    else if (order == KEEPER_RESTART)
+        restart(m, "restarting with the cluster's new settings");
+    else if (order == KEEPER_CHECK)
+        runtime_offload(m->o.runtime, check_work, check_done, call_new(m, NULL));
+    else
+        apply(m, &now, f.cluster);
+    arena_deinit(&a);
+}
+
+static void step(struct server_managed *m)
+{
     if (m->stopped)
         return;
-    if (r->status == 200)
-        job_start(job_new(m, NULL), r->body, store);
-    else
-        m->spread_ms = min_u64(m->spread_ms, now_ms(m) + RETRY_MS);
-}
-
-static void spread(struct server_managed *m, const struct managed_member *members)
-{
-    struct buf message = {0};
-
-    m->spread_ms = now_ms(m) + SPREAD_MS;
-    begin_message(&m->state, &message);
-    json_end_object(&message);
-    for (; members->name != NULL; members++)
-        if (strcmp(members->name, m->o.config->name) != 0)
-            peers_request(m->o.peers, &(struct peers_request){.url = members->peer_url,
-                                                              .method = "POST",
-                                                              .path = MANAGED_MERGE_PATH,
-                                                              .body = buf_bytes(&message),
-                                                              .timeout_ms = REQUEST_MS,
-                                                              .done = responded,
-                                                              .ctx = m});
-    buf_deinit(&message);
-}
-
-static void record_members_if_leading(struct server_managed *m, struct arena *a)
-{
-    const struct cluster_info *c = node_cluster(m->o.node);
-    struct raft_status raft;
-    struct buf list = {0};
-    const char *members;
-    struct job *j;
-
-    node_raft_status(m->o.node, &raft);
-    for (const struct member_info *i = c->members; i < c->members + c->member_count; i++)
-        if (*i->name != '\0' && i->peer_url_count > 0)
-            buf_printf(&list, "%s%s=%s", list.len > 0 ? "," : "", i->name, i->peer_urls[0]);
-    members = arena_take_text(a, &list);
-    if (raft.role != RAFT_LEADER || strcmp(members, shared_get(&m->state, SHARED_MEMBERS)) == 0)
-        return;
-    j = job_new(m, NULL);
-    shared_merge(&j->state, &m->state);
-    shared_set(&j->state, SHARED_MEMBERS, members);
-    runtime_offload(m->o.runtime, store, job_end, j);
+    reload(m);
+    if (!m->is_ending)
+        follow_orders(m);
+    if (keeper_generation(m->keeper) != m->tried_generation)
+        start_upkeep(m);
+    reply_to_waiting(m);
+    runtime_wake(m->o.runtime);
 }
 
 static void tick(void *ctx)
 {
     struct server_managed *m = ctx;
-    struct arena a = {0};
 
-    reload(m);
-    if (has_leader(m) && m->jobs == 0)
-        record_members_if_leading(m, &a);
-    if (now_ms(m) >= m->spread_ms)
-        spread(m, managed_members(&a, shared_get(&m->state, SHARED_MEMBERS)));
-    arena_deinit(&a);
-    runtime_timer_set(m->timer, now_ms(m) + TICK_MS);
-    runtime_wake(m->o.runtime);
+    step(m);
+    start_upkeep(m);
+    runtime_timer_set(m->timer, keeper_deadline_ms(m->keeper, now_ms(m)));
+}
+
+/* --- life --- */
+
+bool server_managed_may_join(const struct server_managed *m)
+{
+    return m == NULL || (keeper_may_join(m->keeper) && !m->is_ending);
+}
+
+const char *server_managed_url(const struct server_managed *m, size_t i)
+{
+    return m == NULL ? NULL : keeper_url(m->keeper, i);
 }
 
 struct server_managed *server_managed_new(const struct server_managed_options *o)
 {
     struct server_managed *m;
+    struct kv_origin origin;
 
-    if (*o->config->managed_dir == '\0' || !config_authenticates_peers(o->config))
+    if (o->host == NULL)
         return NULL;
     m = mem_zalloc(sizeof *m);
     m->o = *o;
-    m->path = text_printf(&m->constants, "%s/cluster", o->config->managed_dir);
+    m->due_s = INT64_MAX;
+    list_init(&m->waiting);
+    if (o->node != NULL && kv_origin_get(node_view(o->node), &origin) == OK && origin.kind == KV_ORIGIN_RESTORED)
+        m->restored_cluster_id = origin.cluster;
+    m->keeper = keeper_new(&(struct keeper_options){&o->host->started, now_ms(m), o->config->election_timeout_ms,
+                                                    o->host->is_vetted, ask, is_connected, m});
     m->timer = runtime_timer_new(o->runtime, tick, m);
     runtime_timer_set(m->timer, now_ms(m));
     return m;
@@ -272,15 +523,15 @@ void server_managed_stop(struct server_managed *m)
 {
     if (m == NULL)
         return;
-    m->stopped = true;
+    m->stopped = m->is_ending = true;
+    reply_to_waiting(m);
+    peers_close(m->guest);
     runtime_timer_free(m->timer);
 }
 
 void server_managed_free(struct server_managed *m)
 {
-    if (m == NULL)
-        return;
-    arena_deinit(&m->constants);
-    arena_deinit(&m->loaded);
+    if (m != NULL)
+        keeper_free(m->keeper);
     mem_free(m);
 }

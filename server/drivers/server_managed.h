@@ -1,28 +1,48 @@
-/* server_managed -- the peer routes of --managed-dir (admin/managed/join_token.h), and the spread of the shared state.
+/* server_managed -- drives the keeper (server/managed/keeper.h), and serves the peer routes of --managed-dir.
  *
- * A member sends its state to all others when it starts, when the state has changed, and every minute. Each responds with
- * the merged state. A member that waits for its data takes part too. */
+ * One job at a time stores the state, renews the derived files, and looks at the host's address. */
 #ifndef ORLOP_SERVER_DRIVERS_SERVER_MANAGED_H
 #define ORLOP_SERVER_DRIVERS_SERVER_MANAGED_H
 
+#include "admin/managed/managed_dir.h"
 #include "server/config/config.h"
 #include "server/node/node.h"
 #include "server/peers/peers.h"
 
 struct server_managed;
+struct server_tls;
+
+/* The process's side. It lasts from one reading of the directory to the next. */
+struct managed_host {
+    struct managed started;
+    bool is_vetted; /* see keeper_options */
+    /* What would be wrong with the flags if the member started from `now`, or NULL. Called on any thread. */
+    const char *(*check)(const struct managed_host *h, const struct managed *now);
+    /* Stops the member. Unless it has `failed`, the process then reads the directory again. */
+    void (*restart)(struct managed_host *h, bool failed);
+};
 
 struct server_managed_options { /* all borrowed */
+    struct managed_host *host;
     const struct config *config;
+    const struct server_tls *tls;
     struct runtime *runtime;
     struct peers *peers;
     struct logger *logger;
-    struct node *node; /* NULL: the member waits */
+    struct node *node; /* NULL: the member waits, and the rest is not used */
+    /* The settings that need no restart. False: they are not in effect yet. */
+    bool (*apply)(void *ctx, const struct shared_state *effective);
+    void (*vetted)(void *ctx);       /* host->is_vetted has become true */
+    void (*stop_serving)(void *ctx); /* without a transfer of the leadership */
+    void *ctx;
 };
 
-struct server_managed *server_managed_new(const struct server_managed_options *o); /* NULL without the flag */
+struct server_managed *server_managed_new(const struct server_managed_options *o); /* NULL without a host */
 /* The rest accept NULL. */
 bool server_managed_handle(struct server_managed *m, struct peer_request *r); /* false: it is not for this module */
-void server_managed_stop(struct server_managed *m);                           /* before the peers are closed */
-void server_managed_free(struct server_managed *m);                           /* after the runtime */
+bool server_managed_may_join(const struct server_managed *m);
+const char *server_managed_url(const struct server_managed *m, size_t i); /* see keeper_url() */
+void server_managed_stop(struct server_managed *m);                       /* before the peers are closed */
+void server_managed_free(struct server_managed *m);                       /* after the runtime */
 
 #endif

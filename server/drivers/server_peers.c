@@ -544,6 +544,7 @@ static void serve(struct server_peers *p, const struct http_route *route, struct
             reply_text(r, 404, "this member runs without --auto-join");
         break;
     case ROUTE_ENROLL:
+    case ROUTE_SUCCESSOR:
     case ROUTE_MANAGED_MERGE:
     case ROUTE_MANAGED_TEST:
         if (!server_managed_handle(p->managed, r))

@@ -31,6 +31,11 @@ static void ask_members(struct join_member *m, uint64_t now_ms)
     joiner_timeout(m->joiner, now_ms);
 }
 
+void join_member_add_url(struct join_member *m, const char *url)
+{
+    joiner_add_url(m->joiner, url);
+}
+
 static void describe(struct join_member *m, const struct member_info *moved, bool wants_promotion)
 {
     const bool has_leader = node_has_leader(m->o.node);

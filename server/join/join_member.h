@@ -25,7 +25,8 @@ struct join_member_options { /* all borrowed */
 struct join_member *join_member_new(const struct join_member_options *o);
 void join_member_free(struct join_member *m); /* NULL is fine */
 
-uint64_t join_member_deadline_ms(const struct join_member *m); /* UINT64_MAX: settled or refused */
+uint64_t join_member_deadline_ms(const struct join_member *m);    /* UINT64_MAX: settled or refused */
+void join_member_add_url(struct join_member *m, const char *url); /* at which the leader may be */
 void join_member_timeout(struct join_member *m, uint64_t now_ms);
 void join_member_answered(struct join_member *m, uint64_t now_ms, uint64_t ask_id, int http_status, struct bytes body);
 

@@ -25,7 +25,7 @@
 #include "server/config/config.h"
 #include "server/config/redact.h"
 #include "server/main/failpoint_http.h"
-#include "server/main/keeper.h"
+#include "server/main/managed_start.h"
 #include "server/main/signals.h"
 #include "server/main/subcommand.h"
 #include "server/start/start.h"
@@ -269,14 +269,17 @@ static void stop_overdue(void *logger)
 
 /* Returns the exit status, or the signal that ended the member. */
 static int run(const struct config *c, mode_t given_umask, struct logger *logger, struct signals *signals,
-               struct keeper *keeper)
+               struct managed_start *managed)
 {
     struct life life = {.signals = signals, .logger = logger};
-    const struct start_options options = {
-        .host = {.config = c, .logger = logger, .ready = on_member_ready, .ctx = &life},
-        .socket_mode = 0777 & ~given_umask,
-        .waiting = on_waiting,
-        .stoppable = on_stoppable};
+    const struct start_options options = {.host = {.config = c,
+                                                   .logger = logger,
+                                                   .ready = on_member_ready,
+                                                   .ctx = &life,
+                                                   .managed = managed->given == NULL ? NULL : &managed->host},
+                                          .socket_mode = 0777 & ~given_umask,
+                                          .waiting = on_waiting,
+                                          .stoppable = on_stoppable};
     enum start_end end;
 
     if (!owner_assume(c->data_dir))
@@ -288,21 +291,18 @@ static int run(const struct config *c, mode_t given_umask, struct logger *logger
                   F_STR("needs", "an unlimited RLIMIT_MEMLOCK (LimitMEMLOCK=infinity, ulimit -l) or CAP_IPC_LOCK"));
         return 1;
     }
-    life.member = start_new(&options);
-    if (keeper_start(keeper, life.member, logger) != OK) {
-        log_fatal(logger, "cannot start", F_STR("error", "cannot start a thread"));
-        start_free(life.member);
-        return 1;
-    }
+    if (managed->kept != NULL)
+        log_warn(logger, "set the retired data aside; delete it when you no longer need it",
+                 F_STR("kept", managed->kept));
+    managed->member = life.member = start_new(&options);
     signals_set_limit(signals, (struct signals_limit){c->election_timeout_ms + STOP_LIMIT_MS, stop_overdue, logger});
     end = start_run(life.member);
-    keeper_stop(keeper);
     signals_hold(signals);
     signals_set_limit(signals, (struct signals_limit){0});
     if (end == START_REFUSED)
         log_fatal(logger, "cannot start", F_STR("error", start_why(life.member)));
     start_free(life.member);
-    return end == START_STOPPED ? *signals_received(signals) : 1;
+    return end == START_STOPPED && managed->next != MANAGED_FAILS ? *signals_received(signals) : 1;
 }
 
 static void log_arguments(struct logger *logger, int argc, char **argv)
@@ -331,36 +331,48 @@ static int run_subcommand(int argc, char **argv)
     return end_with(status);
 }
 
-/* With --managed-dir, the first reading only shows what the flags and the environment override. */
-static bool load_config(int argc, char **argv, struct config **config, struct keeper **keeper, struct config_exit *e)
+/* Returns the exit status, or exits by a signal. */
+static int configure_and_run(struct managed_start *managed, mode_t given_umask, struct signals *signals)
 {
-    static char report[1024];
-    const bool ok = config_load(argc, argv, environ, config, e) == CONFIG_OK;
+    struct config *config;
+    struct config_exit exit_with;
+    struct log_options log_options;
+    struct log *log;
+    char report[512];
+    err_t opened;
+    int status;
 
-    if (*(*config)->managed_dir == '\0' || (!ok && e->log_msg == NULL))
-        return ok;
-    *keeper = keeper_new(*config, report, sizeof report);
-    if (*keeper == NULL) {
-        *e = (struct config_exit){
-            .status = 1, .log_msg = "cannot start", .log_level = LOG_FATAL, .log_key = "error", .log_value = report};
-        return false;
+    if (!managed_start_load(managed, &config, &exit_with)) {
+        status = refuse(&exit_with);
+        config_free(config);
+        return status;
     }
-    config_free(*config);
-    return config_load(argc, argv, environ, config, e) == CONFIG_OK;
+    fit_malloc_to(config);
+    log_options = config_log_options(config);
+    umask(given_umask); /* for log files and their directories */
+    opened = log_open(&log_options, report, sizeof report, &log);
+    umask(077);
+    if (opened != OK) {
+        config_free(config);
+        return refuse(&(struct config_exit){.status = 1,
+                                            .log_msg = "failed to verify flags",
+                                            .log_level = LOG_WARN,
+                                            .log_key = "error",
+                                            .log_value = report});
+    }
+    log_arguments(log_logger(log), managed->argc, managed->argv);
+    config_log_notes(config, log_logger(log));
+    status = run(config, given_umask, log_logger(log), signals, managed);
+    log_close(log);
+    config_free(config);
+    return end_with(status);
 }
 
 static int run_server(int argc, char **argv)
 {
-    struct config *config;
-    struct keeper *keeper = NULL;
-    struct config_exit exit_with;
-    struct log_options log_options;
-    struct log *log;
     struct signals *signals;
     char report[512];
     mode_t given_umask = set_up_process();
-    err_t opened;
-    int status;
 
     if (!failpoints_start(report, sizeof report)) {
         fprintf(stderr, "%s\n", report);
@@ -372,38 +384,16 @@ static int run_server(int argc, char **argv)
         fputs("cannot start a thread\n", stderr);
         return 1;
     }
-    if (!load_config(argc, argv, &config, &keeper, &exit_with)) {
-        status = refuse(&exit_with);
-        config_free(config);
-        keeper_free(keeper);
-        return status;
+    for (;;) {
+        struct managed_start managed = {.argc = argc, .argv = argv};
+        const int status = configure_and_run(&managed, given_umask, signals);
+
+        managed_start_deinit(&managed);
+        if (status != 0 || managed.next != MANAGED_RESTARTS)
+            return status;
+        if (!signals_resume(signals))
+            return end_with(*signals_received(signals));
     }
-    fit_malloc_to(config);
-    log_options = config_log_options(config);
-    umask(given_umask); /* for log files and their directories */
-    opened = log_open(&log_options, report, sizeof report, &log);
-    umask(077);
-    if (opened != OK) {
-        exit_with = (struct config_exit){.status = 1,
-                                         .log_msg = "failed to verify flags",
-                                         .log_level = LOG_WARN,
-                                         .log_key = "error",
-                                         .log_value = report};
-        status = refuse(&exit_with);
-        config_free(config);
-        keeper_free(keeper);
-        return status;
-    }
-    log_arguments(log_logger(log), argc, argv);
-    config_log_notes(config, log_logger(log));
-    status = run(config, given_umask, log_logger(log), signals, keeper);
-    log_close(log);
-    config_free(config);
-    umask(given_umask);
-    if (status == 0 && *signals_received(signals) == 0 && !keeper_restart(keeper, argv))
-        status = 1;
-    keeper_free(keeper);
-    return end_with(status);
 }
 
 int main(int argc, char **argv)

@@ -156,9 +156,14 @@ uint64_t node_next_ask(struct node *n)
     return ++n->last_ask_id;
 }
 
+bool node_may_be_replaced(const struct node *n)
+{
+    return n->o.may_be_replaced != NULL && n->o.may_be_replaced(n->o.ctx);
+}
+
 bool node_trust(struct node *n)
 {
-    if (n->o.may_be_copy != NULL && n->o.may_be_copy(n->o.ctx))
+    if ((n->o.may_be_copy != NULL && n->o.may_be_copy(n->o.ctx)) || node_may_be_replaced(n))
         return false;
     node_set_life(n, LIFE_STARTING);
     return true;

@@ -128,6 +128,9 @@ struct node_options {
     bool (*knows)(void *ctx, uint64_t peer, const char *capability);
     /* Another process may be running on a copy of this data directory. NULL: nobody looks for one. */
     bool (*may_be_copy)(void *ctx);
+    /* A successor of its cluster is not ruled out yet, so it neither votes nor becomes ready. Call node_timeout() when
+     * that ends. NULL: nobody looks for one. */
+    bool (*may_be_replaced)(void *ctx);
     /* Why a new client would be refused or kept waiting now; NULL: it would be served. The function may be NULL too. */
     const char *(*refuses_clients)(void *ctx);
     /* Whether the disk takes writes. With `syncs` it makes a durable one, and runs on another thread. May be NULL. */
@@ -351,6 +354,7 @@ bool node_peer_status(const struct node *n, uint64_t peer, struct raft_peer_stat
 uint64_t node_connected_ms(const struct node *n, uint64_t peer); /* itself: for ever */
 /* asked for, and the cluster's version is still the old one */
 bool node_awaits_downgrade(const struct node *n);
+bool node_may_be_replaced(const struct node *n);
 bool node_is_ready(const struct node *n);
 /* Another member that has this member's configured name, unless this one has published it too; NULL: none. */
 const struct member_info *node_name_owner(const struct node *n);

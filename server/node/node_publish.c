@@ -83,7 +83,7 @@ static void go_on(struct node *n)
     bool leads = n->status.role == RAFT_LEADER;
 
     if (n->life >= LIFE_READY || n->o.repairing || n->status.leader == 0 || (leads && node_term(n) != n->status.term) ||
-        !is_member(n))
+        !is_member(n) || node_may_be_replaced(n))
         return;
     if (!p->published) {
         if (!n->o.unique_name || node_name_owner(n) == NULL || MUTANT(JOIN_NAME_TAKEN))

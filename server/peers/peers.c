@@ -195,8 +195,7 @@ void peers_set_hint(struct peers *p, uint64_t id, const char *url)
     struct peer *peer = peers_find(p, id);
 
     if (peer != NULL)
-        peer->has_hint =
-            url != NULL && parse_dialable(p, url, &peer->hint) && !same_urls(&peer->endpoint, &peer->hint, 1);
+        peer->has_hint = parse_dialable(p, url, &peer->hint) && !same_urls(&peer->endpoint, &peer->hint, 1);
 }
 
 void peers_remove(struct peers *p, uint64_t id)

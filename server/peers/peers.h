@@ -156,7 +156,7 @@ void peers_close(struct peers *p);
 /* Adds a peer and dials it, or replaces its URLs. Own id: ignored. A URL that cannot be dialled from
  * here is left out, with a warning. ERR_CONFIG: none is left; nothing changed. */
 MUST_CHECK err_t peers_set(struct peers *p, uint64_t id, const char *const *urls, size_t count);
-/* Its streams are also dialled at this URL, to which it may have moved; NULL: no longer. A process there is admitted
+/* Its streams are also dialled at this URL, to which it may have moved; "": no longer. A process there is admitted
  * like any caller: only if nothing responds at the peer URL. */
 void peers_set_hint(struct peers *p, uint64_t id, const char *url);
 /* Drops it and remembers that it was removed: it hears 410 and 403 from now on. Also for ids never

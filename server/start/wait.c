@@ -83,7 +83,10 @@ static void tick(void *ctx)
     if (w->state == JOIN_STATE_EMPTY && !joiner_sees_cluster(j))
         propose(w);
     joiner_remember(j, data_dir_disk(w->m->dir));
-    joiner_timeout(j, now_ms(w));
+    for (size_t i = 0; server_managed_url(w->managed, i) != NULL; i++)
+        joiner_add_url(j, server_managed_url(w->managed, i));
+    if (server_managed_may_join(w->managed))
+        joiner_timeout(j, now_ms(w));
     join_link_report(&w->link, joiner_status(j));
     runtime_timer_set(w->timer, now_ms(w) + START_TICK_MS);
     runtime_wake(w->link.runtime);
@@ -162,8 +165,9 @@ static err_t run_loop(struct waiter *w)
     runtime_timer_set(w->timer, now_ms(w));
     err = listen_on_ports(w);
     if (err == OK) {
-        w->managed = server_managed_new(
-            &(struct server_managed_options){w->m->config, w->link.runtime, w->link.peers, w->m->logger, NULL});
+        w->managed = server_managed_new(&(struct server_managed_options){w->m->o.host.managed, w->m->config, &w->m->tls,
+                                                                         w->link.runtime, w->link.peers, w->m->logger,
+                                                                         .node = NULL});
         runtime_run(w->link.runtime);
     }
     server_managed_stop(w->managed);
@@ -206,7 +210,7 @@ err_t start_wait(struct start *m, struct join_identity self)
     err_t err;
 
     dir_decide(data_dir_state(m->dir), DIR_FORM, w.why_not_empty);
-    if (w.state == JOIN_STATE_EMPTY)
+    if (w.state == JOIN_STATE_EMPTY && m->o.host.managed == NULL) /* a managed member forms no cluster */
         w.restore = auto_restore_new(m->config, m->config->auto_restore ? m->dir : NULL, m->logger);
     new_joiner(&w, self);
     start_set_stoppable(m, true);

@@ -16,8 +16,11 @@ struct witness_link {
     struct witness_call call; /* that has no result yet */
     uint64_t cluster_id;
     bool job_out; /* from the start of the thread until job_done() */
+    char *wanted_variables;
     /* The thread's while it runs. */
     struct witness_store store;
+    char *url, *variables, open_report[512];
+    bool is_open;
     struct witness_call job; /* WITNESS_NO_CALL: only test the store */
     struct witness_result result;
     err_t test_err;
@@ -30,11 +33,36 @@ struct witness_link {
     bool running, closed;
 };
 
-static void link_free(struct witness_link *l)
+static void close_store(struct witness_link *l)
 {
     backup_target_close(l->store.target);
-    for (size_t i = 0; i < FITNESS_RIVALS; i++)
+    l->store.target = NULL;
+    for (size_t i = 0; i < FITNESS_RIVALS; i++) {
         backup_target_close(l->store.fitness.rivals[i]);
+        l->store.fitness.rivals[i] = NULL;
+    }
+}
+
+static err_t open_store(struct witness_link *l, char *report, size_t size)
+{
+    const struct backup_access access = {
+        .url = l->url, .instance_role = l->o.access.instance_role, .variables = l->variables};
+    err_t err;
+
+    close_store(l);
+    err = backup_target_open_bare(&access, &l->abandoned, report, size, &l->store.target);
+    for (size_t i = 0; err == OK && i < FITNESS_RIVALS; i++)
+        err = backup_target_open_bare(&access, &l->abandoned, report, size, &l->store.fitness.rivals[i]);
+    l->is_open = err == OK;
+    return err;
+}
+
+static void link_free(struct witness_link *l)
+{
+    close_store(l);
+    mem_free(l->url);
+    mem_free(l->variables);
+    mem_free(l->wanted_variables);
     pthread_cond_destroy(&l->ended);
     pthread_mutex_destroy(&l->lock);
     mem_free(l);
@@ -45,7 +73,9 @@ static void *run_job(void *arg)
     struct witness_link *l = arg;
     bool closed;
 
-    if (l->job.op == WITNESS_NO_CALL)
+    if (!l->is_open && open_store(l, l->open_report, sizeof l->open_report) != OK)
+        l->result = (struct witness_result){.state = WITNESS_UNREACHABLE};
+    else if (l->job.op == WITNESS_NO_CALL)
         l->test_err = fitness_test_condition(l->store.target);
     else
         l->result = witness_store_call(&l->store, clock_monotonic_ms(), &l->job);
@@ -64,6 +94,11 @@ static void *run_job(void *arg)
 /* If no thread can be started, the call times out. */
 static void start_job(struct witness_link *l)
 {
+    if (l->wanted_variables != NULL && strcmp(l->wanted_variables, l->variables ?: "") != 0) {
+        mem_free(l->variables);
+        l->variables = mem_strdup(l->wanted_variables);
+        l->is_open = false;
+    }
     l->job = l->call;
     l->store.cluster_id = l->cluster_id;
     l->abandoned = false;
@@ -106,7 +141,7 @@ static void job_done(struct runtime_task *t)
     if (l->closed)
         link_free(l);
     else if (!l->abandoned)
-        finish_call(l, l->result, backup_target_why(l->store.target, ERR_IO));
+        finish_call(l, l->result, l->is_open ? backup_target_why(l->store.target, ERR_IO) : l->open_report);
     else if (l->call.op != WITNESS_NO_CALL)
         start_job(l);
 }
@@ -117,6 +152,12 @@ static void timed_out(void *ctx)
 
     l->abandoned = true;
     finish_call(l, (struct witness_result){.state = WITNESS_UNREACHABLE}, "a request to it timed out");
+}
+
+void witness_link_set_variables(struct witness_link *l, const char *variables)
+{
+    mem_free(l->wanted_variables);
+    l->wanted_variables = mem_strdup(variables);
 }
 
 void witness_link_call(struct witness_link *l, uint64_t cluster_id, const struct witness_call *call)
@@ -152,10 +193,9 @@ err_t witness_link_open(const struct witness_link_options *o, char *report, size
     prng_init(&l->store.fitness.names, clock_unix_ms() ^ clock_monotonic_ms() << 32 ^ (uintptr_t)l);
     pthread_mutex_init(&l->lock, NULL);
     thread_cond_init(&l->ended);
-    err = backup_target_open_bare(&o->access, &l->abandoned, why, sizeof why, &l->store.target);
-    for (size_t i = 0; err == OK && i < FITNESS_RIVALS; i++)
-        err = backup_target_open_bare(&o->access, &l->abandoned, why, sizeof why, &l->store.fitness.rivals[i]);
-    if (err == OK)
+    l->url = mem_strdup(o->access.url);
+    err = o->opens_late ? OK : open_store(l, why, sizeof why);
+    if (l->is_open)
         err = test_store(l, why, sizeof why);
     if (err != OK) {
         snprintf(report, size, "cannot use --witness: %s", why);

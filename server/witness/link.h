@@ -17,11 +17,13 @@ struct witness_link_options {
     uint64_t timeout_ms;
     void (*done)(void *ctx, const struct witness_result *result, const char *error); /* on the loop */
     void *ctx;
+    bool opens_late; /* the store is opened by a call, so a wrong setting fails only the calls */
 };
 
 /* ERR_CONFIG: the URL is wrong, or the store ignores the condition. A store that is away is no error. */
 MUST_CHECK err_t witness_link_open(const struct witness_link_options *o, char *report, size_t size,
                                    struct witness_link **out);
+void witness_link_set_variables(struct witness_link *l, const char *variables); /* as in backup_access; copies */
 void witness_link_call(struct witness_link *l, uint64_t cluster_id, const struct witness_call *call);
 void witness_link_close(struct witness_link *l); /* before runtime_free(); NULL is fine */
 

@@ -18,7 +18,7 @@ def one_command_sets_the_target_and_one_brings_the_cluster_back():
     expect(target not in a.ctl("settings", "show"), "a target that failed its test was stored")
     c.server.stop()
     b.ctl("settings", "set", f"--backup-target={target}", "--backup-delay=3s", env=s3)
-    a.server.wait_log('"ETCD_BACKUP_DELAY"')
+    a.server.wait_log('"delay-seconds":3')
     c.launch().server.wait_log(target)
     c.await_vote()
     expect(any("recovery file is stale" in text for text in a.findings()), "doctor misses the stale file")

@@ -6,6 +6,7 @@
  *   outside.c    access, linearizable reads, clocks and certificates
  *   space.c      the prefix that fills the quota
  *   managed.c    the recovery file, and k3s on this host
+ *   servers.c    whether this host belongs to the cluster, and whether there is a second one
  *   doctor.c     the order of the steps, and the output */
 #ifndef ORLOP_CLIENT_CTL_DOCTOR_H
 #define ORLOP_CLIENT_CTL_DOCTOR_H
@@ -49,5 +50,6 @@ void doctor_check_space(struct doctor *d, const struct verdict_input *in);
 void doctor_check_clocks(struct doctor *d);
 void doctor_check_tls(struct doctor *d);
 void doctor_check_managed(struct doctor *d);
+void doctor_check_servers(struct doctor *d);
 
 #endif

@@ -19,20 +19,6 @@ static void check_k3s(struct doctor *d, const struct managed *m)
                             k3s.server_dir));
 }
 
-/* They have the same CA, and refuse this cluster's state. */
-static void check_predecessors(struct doctor *d)
-{
-    struct managed m = *d->c->managed;
-
-    for (const struct managed_member *old = managed_members(m.arena, shared_get(&m.shared, SHARED_PREDECESSORS));
-         old->name != NULL; old++)
-        if (members_ask(d->c, &m, old->peer_url, MANAGED_MERGE_PATH).status == 409)
-            doctor_add(
-                d, VERDICT_BAD, VERDICT_SPLIT, old->address,
-                "this server still runs the cluster from before the recovery, and may take writes",
-                "Stop orlop on all such servers. Then run `orlopctl token create` here, and `orlopctl join` on each.");
-}
-
 /* The rules' own advice is for a cluster that was built by hand. */
 static void adapt(struct doctor *d, struct verdict_finding *f)
 {
@@ -62,6 +48,11 @@ void doctor_check_managed(struct doctor *d)
 {
     const struct managed *m = d->c->managed;
 
+    if (m == NULL && d->count == 0 && local_exists(local_path(d->c, STATE_DIR "/backup")) &&
+        !local_exists(local_path(d->c, MANAGED_DIR)))
+        doctor_add(d, VERDICT_BAD, VERDICT_SERVICE, NULL, "this host has a member's data, but has lost " MANAGED_DIR,
+                   "If other servers have the data, run `orlopctl token create` on one, and `orlopctl join TOKEN` "
+                   "here. Otherwise run `orlopctl init --recover FILE`, with the recovery file.");
     if (m == NULL)
         return;
     for (struct verdict_finding *f = d->verdict.findings; f != NULL; f = f->next)
@@ -73,6 +64,8 @@ void doctor_check_managed(struct doctor *d)
             d, VERDICT_BAD, VERDICT_SERVICE, NULL,
             ctl_text(d->c, "the migration from k3s waits for %s", migration_awaited(m)),
             "Run `orlopctl join TOKEN` on each. If one is gone for good, run `orlopctl init --without NAME` here.");
+    } else {
+        doctor_check_servers(d);
     }
     if (recovery_file_is_stale(m))
         doctor_add(d, VERDICT_WARN, VERDICT_OTHER, NULL,
@@ -80,6 +73,4 @@ void doctor_check_managed(struct doctor *d)
                    "Run `orlopctl recovery-file`, and replace your copy.");
     if (local_exists(local_path(d->c, K3S_UNIT_DROP_IN)))
         check_k3s(d, m);
-    if (d->verdict.backup != NULL && *d->verdict.backup->backup_reason != '\0') /* they write a second history */
-        check_predecessors(d);
 }

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #include "base/os/clock.h"
+#include "base/os/whole_file.h"
 
 static const char *output_path(struct ctl *c, const char *suffix)
 {
@@ -89,6 +90,11 @@ void ctl_cert_revoke(struct ctl *c)
     local_expect_arguments(c, 1, 1);
     which = c->line.args[0];
     m = local_load(c);
+    if (strcasecmp(issue_inspect(m->arena, whole_file_text(m->arena, managed_path(m, "peer.crt")) ?: "", NULL).serial
+                       ?: "none",
+                   which) == 0)
+        ctl_fail(CTL_ERROR, "a member's peer certificate cannot be revoked; `orlopctl init --recover FILE --new-keys` "
+                            "replaces all keys");
     (void)members_sync(c, m);
     SHARED_EACH(e, &m->shared, SHARED_ISSUED) {
         if (strcmp(holder_of(e), which) == 0 || strcasecmp(shared_name(e), which) == 0) {

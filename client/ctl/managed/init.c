@@ -5,7 +5,7 @@
 
 #include "base/os/clock.h"
 
-enum { ID_BYTES = 8, CA_LIFETIME_S = 30 * 366 * 86400, LIFETIME_S_MIN = 10, TOKEN_TTL_S = 86400 };
+enum { CA_LIFETIME_S = 30 * 366 * 86400, LIFETIME_S_MIN = 10, TOKEN_TTL_S = 86400 };
 
 static void create_ca(struct shared_state *state, const char *kind, const char *certificate_key, const char *key_key)
 {
@@ -30,6 +30,7 @@ static void forget(struct shared_state *state, const char *prefix)
 
 void init_create_keys(struct shared_state *state)
 {
+    succession_drop_ca(state);
     create_ca(state, "client", SHARED_CLIENT_CA, SHARED_CLIENT_CA_KEY);
     create_ca(state, "peer", SHARED_PEER_CA, SHARED_PEER_CA_KEY);
     settings_rotate_backup_key(state);
@@ -39,9 +40,8 @@ void init_create_keys(struct shared_state *state)
 
 void init_begin_cluster(struct setup *s)
 {
-    shared_set(&s->m.shared, SHARED_ID, issue_secret(&s->c->arena, ID_BYTES));
     shared_set(&s->m.shared, SHARED_MEMBERS, ctl_text(s->c, "%s=%s", s->m.name, setup_peer_url(s)));
-    forget(&s->m.shared, SHARED_FOUNDER);
+    succession_begin(&s->m.shared);
     forget(&s->m.shared, SHARED_TOKEN);
     forget(&s->m.shared, SHARED_OLD_SERVER);
     forget(&s->m.shared, SHARED_OLD_REPORT);

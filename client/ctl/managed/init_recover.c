@@ -81,6 +81,8 @@ void init_plan_recovery(struct setup *s)
         ctl_fail(CTL_ERROR, "this host is a member of another cluster than the file's; run `orlopctl leave` first");
     if (s->old != NULL && shared_agree(&s->m.shared, &s->old->shared, SHARED_ID))
         shared_merge(&s->m.shared, &s->old->shared);
+    else if (s->old != NULL)
+        succession_inherit(&s->m.shared, &s->old->shared);
     settings_take_targets(c, &s->m.shared);
     shared_set(&s->m.settings, "ETCD_BACKUP_LOCAL_DIR", local_path(c, STATE_DIR "/backup"));
     shared_set(&s->m.shared, SHARED_PREDECESSORS, members_in_backup(s));

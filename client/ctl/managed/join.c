@@ -107,45 +107,54 @@ static void plan_new_member(struct setup *s, bool is_barred)
         plan_membership(s, is_barred);
 }
 
-/* A member that works needs no token, so a script can repeat its command after the token has expired. */
-static bool works_in_cluster_of(struct setup *s, const struct join_token *token)
+static bool is_in_cluster_of(struct setup *s, const struct join_token *token)
 {
-    return s->old != NULL && strcmp(s->old->name, s->m.name) == 0 &&
-           strcmp(issue_inspect(&s->c->arena, shared_get(&s->old->shared, SHARED_PEER_CA), NULL).sha256 ?: "",
-                  token->ca_digest) == 0 &&
-           strstr(shared_encode(&s->old->shared), text_sha256(&s->c->arena, bytes_str(token->secret))) != NULL &&
+    return strcmp(issue_inspect(&s->c->arena, shared_get(&s->old->shared, SHARED_PEER_CA), NULL).sha256 ?: "",
+                  token->ca_digest) == 0;
+}
+
+/* A member that works needs no token, so a script can repeat its command after the token has expired. */
+static bool works_with(struct setup *s, const struct join_token *token)
+{
+    return strstr(shared_encode(&s->old->shared), text_sha256(&s->c->arena, bytes_str(token->secret))) != NULL &&
            members_ask(s->c, s->old, setup_peer_url(s), MANAGED_MERGE_PATH).is_settled;
 }
 
-/* Returns whether the cluster bars this member's name. */
-static bool learn_cluster(struct setup *s)
+struct standing {
+    bool is_barred; /* this member's name, in the cluster */
+    bool has_other_history;
+};
+
+static struct standing learn_cluster(struct setup *s)
 {
-    const bool wants_token = s->c->line.arg_count == 1 || s->old == NULL || strcmp(s->old->name, s->m.name) != 0;
+    const bool is_member = s->old != NULL && strcmp(s->old->name, s->m.name) == 0 && !managed_is_dismissed(s->old);
+    const bool wants_token = s->c->line.arg_count == 1 || !is_member;
     const struct join_token token = wants_token ? read_token(s->c) : (struct join_token){0};
     bool is_barred;
 
-    if (!wants_token || works_in_cluster_of(s, &token)) {
+    if (is_member && (!wants_token ||
+                      (is_in_cluster_of(s, &token) && (works_with(s, &token) || rejoin_without_leader(s, &token))))) {
         s->m.shared = s->old->shared;
-        return false;
+        return (struct standing){0};
     }
     is_barred = enroll(s, &token);
     if (s->old != NULL && !shared_agree(&s->m.shared, &s->old->shared, SHARED_CLUSTER_TOKEN))
         ctl_fail(CTL_ERROR, "this host is a member of another cluster; run `orlopctl leave` first");
-    s->is_new = s->old == NULL || is_barred || strcmp(s->old->name, s->m.name) != 0 ||
-                !shared_agree(&s->m.shared, &s->old->shared, SHARED_ID);
-    s->needs_restart = true; /* it reads the member list only at its start */
-    return is_barred;
+    s->is_new = !is_member || is_barred || !shared_agree(&s->m.shared, &s->old->shared, SHARED_ID);
+    s->needs_restart = true; /* a removed member asks again only after a start */
+    return (struct standing){is_barred, !s->is_new && rejoin_has_other_history(s, &token)};
 }
 
 void ctl_join(struct ctl *c)
 {
     struct setup *s;
-    bool is_barred, has_k3s_token;
+    struct standing standing;
+    bool has_k3s_token;
 
     local_expect_arguments(c, 0, 1);
     s = setup_begin(c);
     setup_choose_identity(s);
-    is_barred = learn_cluster(s);
+    standing = learn_cluster(s);
     for (const struct managed_member *one = managed_members(&c->arena, shared_get(&s->m.shared, SHARED_MEMBERS));
          one->name != NULL && (s->is_new || strcmp(one->address, s->old->address) != 0); one++)
         refuse_namesake(s, one->name, one->peer_url);
@@ -159,10 +168,13 @@ void ctl_join(struct ctl *c)
         k3s_check(s);
     setup_plan_preparation(s);
     if (s->is_new)
-        plan_new_member(s, is_barred);
+        plan_new_member(s, standing.is_barred);
+    if (standing.has_other_history)
+        setup_plan(s, rejoin_retire_data,
+                   "Move this member's data aside: the cluster has another history, or has removed it.");
     setup_plan_start(s);
-    printf(s->is_new ? "Joining the cluster as %s at %s:\n"
-                     : "This host is already the member %s, and keeps its data, at %s:\n",
+    printf(s->is_new || standing.has_other_history ? "Joining the cluster as %s at %s:\n"
+                                                   : "This host is already the member %s, and keeps its data, at %s:\n",
            s->m.name, s->m.address);
     setup_run(s);
     setup_print_outcome(s);

@@ -54,7 +54,7 @@ struct managed *local_load(struct ctl *c)
         ctl_fail(CTL_ERROR, "%s has no cluster: run this on a server that `orlopctl init` or `join` has set up", dir);
     why = managed_load(&c->arena, dir, m);
     if (why != NULL)
-        ctl_fail(CTL_IO, "%s. Correct the file, or move its directory away and run `orlopctl join`", why);
+        ctl_fail(CTL_IO, "%s. " MANAGED_UNREADABLE_ADVICE, why);
     return m;
 }
 

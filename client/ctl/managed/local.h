@@ -8,6 +8,7 @@
 #include <sys/types.h>
 
 #include "admin/managed/managed_dir.h"
+#include "admin/managed/managed_message.h"
 #include "client/ctl/commands.h"
 #include "client/ctl/http.h"
 
@@ -43,14 +44,20 @@ void members_remove(struct ctl *c, struct orlop_client *client, uint64_t id);
 void members_add_learner(struct ctl *c, struct orlop_client *client, const char *peer_url);
 
 struct member_reply {
-    const char *error; /* NULL: the rest is set */
-    long status;       /* 0: there was no response */
+    const char *error;           /* NULL: it has merged the state */
+    long status;                 /* 0: there was no response; 409: it refused */
+    bool is_unreachable;         /* as in struct http_facts */
+    struct managed_message said; /* also with a refusal; its texts are never NULL */
     const char *name;
     bool serves;     /* it votes and has a leader */
     bool is_settled; /* and it runs with the current settings */
 };
 /* Sends m->shared to MANAGED_MERGE_PATH or MANAGED_TEST_PATH, and merges the member's state into it. */
 struct member_reply members_ask(struct ctl *c, struct managed *m, const char *peer_url, const char *path);
+/* The same for a change of the settings, which had the serial number `base`. */
+struct member_reply members_propose(struct ctl *c, struct managed *m, const char *leader_url, uint64_t base);
+/* Exchanges no state, so any server with the same CA refuses, and says what it is. */
+struct member_reply members_probe(struct ctl *c, const struct managed *m, const char *peer_url);
 /* Merges with the file and every member. Returns the names of the other members that it did not reach, or "". */
 const char *members_sync(struct ctl *c, struct managed *m);
 void members_publish(struct ctl *c, struct managed *m); /* the same, with a warning for those */
@@ -60,6 +67,7 @@ void members_publish(struct ctl *c, struct managed *m); /* the same, with a warn
 const char *token_create(struct ctl *c, struct managed *m, int64_t ttl_s);
 /* From --backup-target, --witness and the AWS variables. */
 void settings_take_targets(struct ctl *c, struct shared_state *s);
+void settings_take_flags(struct ctl *c, struct managed *m);                   /* all those of `settings set` */
 void settings_claim_directories(struct ctl *c, const struct shared_state *s); /* for the service's user */
 const char *settings_test_on_members(struct ctl *c, const struct managed *m); /* returns what is wrong, or NULL */
 void settings_rotate_backup_key(struct shared_state *s);

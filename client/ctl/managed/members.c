@@ -6,9 +6,6 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
-#include "base/json/read.h"
-#include "base/json/write.h"
-
 enum { CHANGE_WAIT_MS = 15000, POLL_US = 200000 }; /* a member counts as healthy five seconds after it has connected */
 enum { APPLY_US = 1500000 };                       /* a member looks for changes every second */
 
@@ -107,41 +104,50 @@ void members_add_learner(struct ctl *c, struct orlop_client *client, const char 
     change(c, client, 0, peer_url);
 }
 
-static void read_reply(struct ctl *c, struct managed *m, const char *text, struct member_reply *r)
+static struct member_reply exchange(struct ctl *c, const struct managed *m, const char *peer_url, const char *path,
+                                    struct managed_message message)
 {
-    struct json_object *json = json_read(bytes_str(text));
-    struct shared_state theirs;
+    struct http_request request = {
+        .path = path, .extra_ms = strcmp(path, MANAGED_TEST_PATH) == 0 ? 2 * MANAGED_TEST_MS : 0, .to_peer_url = true};
+    struct member_reply r = {0};
+    struct http_facts facts;
+    struct buf page = {0};
+    const char *text, *malformed;
 
-    r->error = shared_decode(&c->arena, json_as_text(json_get(json, "state")) ?: "", &theirs);
-    r->name = ctl_text(c, "%s", json_as_text(json_get(json, "name")) ?: "");
-    r->serves = json_is_true(json_get(json, "serves"));
-    r->is_settled = r->serves && json_is_true(json_get(json, "current"));
-    json_read_free(json);
-    if (r->error == NULL && shared_agree(&m->shared, &theirs, SHARED_ID))
-        shared_merge(&m->shared, &theirs);
+    message.name = m->name;
+    message.url = managed_url(&c->arena, m->address, MANAGED_PEER_PORT);
+    request.body = managed_message_encode(&c->arena, &message);
+    members_authenticate(c, m, true);
+    r.error = http_send(c, peer_url, &request, &page, &facts);
+    text = text_trim(arena_take_text(&c->arena, &page));
+    malformed = managed_message_decode(&c->arena, bytes_str(text), &r.said);
+    r.error = r.error ?: facts.status != 200 ? text : malformed ?: managed_verdict_text(r.said.verdict);
+    r.status = r.said.verdict == MANAGED_MERGED ? facts.status : 409;
+    r.is_unreachable = facts.unreachable;
+    r.name = r.said.name;
+    r.serves = r.error == NULL && r.said.serves;
+    r.is_settled = r.serves && r.said.is_current;
+    return r;
 }
 
 struct member_reply members_ask(struct ctl *c, struct managed *m, const char *peer_url, const char *path)
 {
-    struct http_request request = {
-        .path = path, .extra_ms = strcmp(path, MANAGED_TEST_PATH) == 0 ? 2 * MANAGED_TEST_MS : 0, .to_peer_url = true};
-    struct buf body = {0}, page = {0};
-    struct member_reply r = {0};
-    struct http_facts facts;
+    const struct member_reply r = exchange(c, m, peer_url, path, (struct managed_message){.state = m->shared});
 
-    json_begin_object(&body, NULL);
-    json_write_text(&body, "state", shared_encode(&m->shared));
-    json_end_object(&body);
-    request.body = arena_take_text(&c->arena, &body);
-    members_authenticate(c, m, true);
-    r.error = http_send(c, peer_url, &request, &page, &facts);
-    r.status = facts.status;
-    if (r.error == NULL && r.status != 200)
-        r.error = ctl_text(c, "%s", text_trim((char *)page.data));
-    else if (r.error == NULL)
-        read_reply(c, m, (const char *)page.data, &r);
-    buf_deinit(&page);
+    if (r.error == NULL && shared_agree(&m->shared, &r.said.state, SHARED_ID))
+        shared_merge(&m->shared, &r.said.state);
     return r;
+}
+
+struct member_reply members_propose(struct ctl *c, struct managed *m, const char *leader_url, uint64_t base)
+{
+    return exchange(c, m, leader_url, MANAGED_MERGE_PATH,
+                    (struct managed_message){.state = m->shared, .changes_settings = true, .base = base});
+}
+
+struct member_reply members_probe(struct ctl *c, const struct managed *m, const char *peer_url)
+{
+    return exchange(c, m, peer_url, MANAGED_MERGE_PATH, (struct managed_message){0});
 }
 
 static void store(struct managed *m)
@@ -152,21 +158,40 @@ static void store(struct managed *m)
         ctl_fail(CTL_IO, "%s", why);
 }
 
-const char *members_sync(struct ctl *c, struct managed *m)
+/* A change that is `published` must not look as if it had worked when the members refuse it. */
+static const char *sync_with_all(struct ctl *c, struct managed *m, bool published)
 {
     struct buf missed = {0};
 
     store(m);
-    MEMBERS_EACH(one, m)
-        if (strcmp(one->name, m->name) != 0 && members_ask(c, m, one->peer_url, MANAGED_MERGE_PATH).error != NULL)
+    MEMBERS_EACH(one, m) {
+        struct member_reply r;
+
+        if (strcmp(one->name, m->name) == 0)
+            continue;
+        r = members_ask(c, m, one->peer_url, MANAGED_MERGE_PATH);
+        if (published && r.said.verdict == MANAGED_LEFT)
+            ctl_fail(CTL_ERROR, "%s refuses the change: %s. Run this on a member", one->name, r.error);
+        if (r.said.verdict == MANAGED_LEFT)
+            fprintf(stderr, "Warning: %s says that %s.\n", one->name, r.error);
+        if (published && *r.said.store_problem != '\0')
+            fprintf(stderr, "Warning: %s has the change only in memory, and may accept revoked certificates: %s\n",
+                    one->name, r.said.store_problem);
+        if (r.error != NULL)
             buf_printf(&missed, "%s%s", missed.len > 0 ? ", " : "", one->name);
+    }
     store(m);
     return arena_take_text(&c->arena, &missed);
 }
 
+const char *members_sync(struct ctl *c, struct managed *m)
+{
+    return sync_with_all(c, m, false);
+}
+
 void members_publish(struct ctl *c, struct managed *m)
 {
-    const char *missed = members_sync(c, m);
+    const char *missed = sync_with_all(c, m, true);
 
     usleep(APPLY_US);
     if (*missed != '\0')

@@ -1,4 +1,4 @@
-/* orlopctl settings: what all members share. */
+/* Takes the shared settings from a command's flags and environment, and tests them. */
 #include "client/ctl/managed/local.h"
 
 #include <dirent.h>
@@ -9,7 +9,11 @@
 
 #include "base/os/whole_file.h"
 
-enum { MARKER_BYTES = 8, BACKUP_KEY_BYTES = 32, RESTART_WAIT_MS = 60000, POLL_US = 200000 };
+enum {
+    MARKER_BYTES = 8,
+    BACKUP_KEY_BYTES = 32,
+    ROTATIONS_MAX = 56 /* a member reads 64 keys, and recoveries add some */
+};
 
 static const struct {
     const char *flag, *key;
@@ -84,14 +88,29 @@ void settings_rotate_backup_key(struct shared_state *s)
         text_printf(s->arena, "%s\n%s", issue_secret(s->arena, BACKUP_KEY_BYTES), shared_get(s, SHARED_BACKUP_KEYS)));
 }
 
-/* With any other value, no member would start. */
 static void take_delay(struct ctl *c, struct shared_state *s)
 {
     const int64_t seconds = line_ms(&c->line, "backup-delay") / 1000;
 
     if (seconds < 1 || seconds > 60)
         ctl_fail(CTL_BAD_ARGUMENTS, "--backup-delay must be between 1s and 1m");
-    shared_set(s, SHARED_SETTING "ETCD_BACKUP_DELAY", ctl_text(c, "%ds", (int)seconds));
+    shared_set(s, SHARED_BACKUP_DELAY, ctl_text(c, "%ds", (int)seconds));
+}
+
+void settings_take_flags(struct ctl *c, struct managed *m)
+{
+    const size_t keys = strlen(shared_get(&m->shared, SHARED_BACKUP_KEYS)) / (2 * BACKUP_KEY_BYTES + 1);
+
+    settings_take_targets(c, &m->shared);
+    if (line_given(&c->line, "backup-delay"))
+        take_delay(c, &m->shared);
+    if (line_has(&c->line, "new-backup-key") && keys > ROTATIONS_MAX)
+        ctl_fail(CTL_ERROR,
+                 "nothing was changed: the cluster keeps every backup key, and has no room for more than %zu", keys);
+    if (line_has(&c->line, "new-backup-key"))
+        settings_rotate_backup_key(&m->shared);
+    if (line_given(&c->line, "k3s-token-file"))
+        k3s_token_take(c, m);
 }
 
 /* Creates or removes an empty file in each directory. False: root cannot write there, as on some shares. */
@@ -115,8 +134,7 @@ const char *settings_test_on_members(struct ctl *c, const struct managed *m)
     struct managed trial = *m;
     size_t passed = 0;
 
-    trial.shared.entries = NULL;
-    shared_merge(&trial.shared, &m->shared);
+    trial.shared = shared_copy(&c->arena, &m->shared);
     if (mark_directories(c, &m->shared, marker, true))
         shared_set(&trial.shared, SHARED_MARKER, marker);
     MEMBERS_EACH(one, m) {
@@ -130,84 +148,4 @@ const char *settings_test_on_members(struct ctl *c, const struct managed *m)
     }
     mark_directories(c, &m->shared, marker, false);
     return why != NULL || passed > 0 ? why : "no member runs that could test the target";
-}
-
-/* Returns the members that serve. The version of a change must be above that of every earlier one, so it needs half. */
-static const char *read_from_half(struct ctl *c, struct managed *m)
-{
-    struct buf serving = {0};
-    size_t count = 0, reached = 0;
-
-    MEMBERS_EACH(one, m) {
-        const struct member_reply r = members_ask(c, m, one->peer_url, MANAGED_MERGE_PATH);
-
-        count++;
-        reached += r.error == NULL || strcmp(one->name, m->name) == 0;
-        if (r.serves)
-            buf_printf(&serving, "%s=%s,", one->name, one->peer_url);
-    }
-    if (2 * reached < count)
-        ctl_fail(CTL_ERROR, "nothing was changed: only %zu of %zu members respond; run `orlopctl doctor`", reached,
-                 count);
-    return arena_take_text(&c->arena, &serving);
-}
-
-static void await_restarts(struct ctl *c, struct managed *m, const char *members)
-{
-    fflush(stdout);
-    for (const struct managed_member *one = managed_members(&c->arena, members); one->name != NULL; one++)
-        for (const int64_t until_ms = ctl_now_ms() + RESTART_WAIT_MS;
-             !members_ask(c, m, one->peer_url, MANAGED_MERGE_PATH).is_settled; usleep(POLL_US))
-            if (ctl_now_ms() >= until_ms)
-                ctl_fail(CTL_ERROR, "the settings are stored, but %s has not come back with them; read its log",
-                         one->name);
-}
-
-void ctl_settings_set(struct ctl *c)
-{
-    const struct line *l = &c->line;
-    const bool has_target = line_given(l, "backup-target") || line_given(l, "witness");
-    const char *serving, *before, *wanted, *why;
-    struct managed *m;
-
-    local_expect_arguments(c, 0, 0);
-    if (!has_target && !line_has(l, "new-backup-key") && !line_given(l, "backup-delay") &&
-        !line_given(l, "k3s-token-file"))
-        ctl_fail(CTL_BAD_ARGUMENTS, "there is nothing to set; see `orlopctl settings set --help`");
-    m = local_load(c);
-    serving = read_from_half(c, m);
-    before = shared_settings_digest(&m->shared);
-    settings_take_targets(c, &m->shared);
-    if (line_given(l, "backup-delay"))
-        take_delay(c, &m->shared);
-    if (line_has(l, "new-backup-key"))
-        settings_rotate_backup_key(&m->shared);
-    if (line_given(l, "k3s-token-file"))
-        k3s_token_take(c, m);
-    wanted = shared_settings_digest(&m->shared);
-    if (has_target)
-        settings_claim_directories(c, &m->shared);
-    if (has_target && (why = settings_test_on_members(c, m)) != NULL)
-        ctl_fail(CTL_ERROR, "nothing was changed: %s", why);
-    members_publish(c, m);
-    if (strcmp(before, wanted) != 0)
-        puts("The members restart one at a time.");
-    await_restarts(c, m, serving);
-    if (strcmp(wanted, shared_settings_digest(&m->shared)) != 0)
-        ctl_fail(CTL_ERROR, "the settings were also changed on another member; check `orlopctl settings show`");
-    puts("The settings are in effect.");
-    recovery_file_remind(m);
-}
-
-void ctl_settings_show(struct ctl *c)
-{
-    struct managed *m;
-
-    local_expect_arguments(c, 0, 0);
-    m = local_load(c);
-    (void)members_sync(c, m);
-    printf("ETCD_INITIAL_CLUSTER=%s\n", shared_get(&m->shared, SHARED_MEMBERS));
-    SHARED_EACH(e, &m->shared, SHARED_SETTING)
-        printf("%s=%s\n", shared_name(e),
-               strstr(e->key, "SECRET") != NULL || strstr(e->key, "SESSION") != NULL ? "(hidden)" : e->value);
 }

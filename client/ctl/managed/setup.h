@@ -104,6 +104,13 @@ void migration_decide(struct setup *s);     /* names the founder, once every ser
 const char *migration_awaited(const struct managed *m);
 void migration_withdraw(struct setup *s);
 
+/* --- rejoin.c --- */
+
+/* True: the token's server has this cluster's state but no leader, and s->old now has the URLs of both. */
+bool rejoin_without_leader(struct setup *s, const struct join_token *token);
+bool rejoin_has_other_history(struct setup *s, const struct join_token *token); /* than the cluster; after enroll() */
+void rejoin_retire_data(struct setup *s);
+
 /* --- enroll.c --- */
 
 /* Fetches the shared state. Returns whether the cluster bars this member's name. */

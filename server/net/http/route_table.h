@@ -95,6 +95,7 @@ enum route_audit {
     X(PEER_CLIENTS, ON_PEER, "", "/orlop/clients", EXACT, MEMBER, NONE)                                                \
     X(AUTO_JOIN, ON_PEER, "", "/orlop/join", EXACT, JOINER, NONE)                                                      \
     X(ENROLL, ON_PEER, "POST", "/orlop/managed/enroll", EXACT, TOKEN, NONE)                                            \
+    X(SUCCESSOR, ON_PEER, "POST", "/orlop/managed/successor", EXACT, TOKEN, NONE)                                      \
     X(MANAGED_MERGE, ON_PEER, "POST", "/orlop/managed/merge", EXACT, CERTIFIED, NONE)                                  \
     X(MANAGED_TEST, ON_PEER, "POST", "/orlop/managed/test", EXACT, CERTIFIED, NONE)                                    \
     X(RECOVER_ORDER, ON_PEER, "POST", "/orlop/recover", EXACT, OPERATOR, ALL)                                          \

@@ -13,6 +13,7 @@ struct tls_options {
     const char *client_cert_file, *client_key_file; /* presented when dialing; NULL: cert_file, key_file */
     /* A client that asks for this server name is a guest: it is not asked for a certificate. Static; NULL: none is. */
     const char *guest_name;
+    bool dials_as_guest;            /* it asks for that name */
     bool skip_verify;               /* do not verify the dialed peer: self-signed certificates (--peer-auto-tls) */
     bool skip_address_check;        /* an accepted certificate's names need not match its source address */
     const char *const *allowed_cns; /* the remote certificate's CN must be one of them; empty: any */

@@ -47,7 +47,7 @@ struct tls_session *tls_peer_dial(struct tls_context *t, const char *host)
     if (s == NULL)
         return NULL;
     SSL_set_connect_state(s->ssl);
-    if (trust_server_name(host, name, sizeof name))
+    if (trust_server_name(t->options.dials_as_guest ? t->options.guest_name : host, name, sizeof name))
         SSL_set_tlsext_host_name(s->ssl, name);
     if (!t->options.skip_verify)
         trust_expect(SSL_get0_param(s->ssl), host);

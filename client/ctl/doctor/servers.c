@@ -1,0 +1,201 @@
+/* The servers of a managed cluster, as their peer ports show them. Those respond without a quorum or data too. */
+#include <stdlib.h>
+
+#include "base/os/clock.h"
+#include "client/ctl/doctor/doctor.h"
+#include "client/ctl/managed/setup.h"
+
+#define REJOIN "run `orlopctl token create` on a server that works, and `orlopctl join TOKEN` here"
+
+enum { CLOCK_WRONG_S = 86400 };
+
+struct site {
+    struct doctor *d;
+    struct managed m;
+    const char *url;
+    struct member_reply own;
+    size_t count, serving, with_data;
+    const char *refusal; /* why a member does not share its state with this host; NULL: none refuses */
+    const char *clock;   /* how a member's differs from this host's; NULL: none is far off */
+};
+
+/* The findings so far follow from this one, and their advice would mislead. */
+static void add_cause(struct doctor *d, const char *who, const char *text, const char *help)
+{
+    d->verdict.findings = NULL;
+    doctor_add(d, VERDICT_BAD, VERDICT_SERVICE, who, text, help);
+}
+
+/* A guest's request ignores the dates of certificates. */
+static void check_clock(struct site *s, const struct managed_member *one)
+{
+    struct ctl *c = s->d->c;
+    const struct http_request request = {
+        .path = "/version",
+        .to_peer_url = true,
+        .server_name = JOIN_SERVER_NAME,
+        .ca_digest = issue_inspect(&c->arena, shared_get(&s->m.shared, SHARED_PEER_CA), NULL).sha256};
+    struct http_facts facts;
+    struct buf page = {0};
+
+    if (http_send(c, one->peer_url, &request, &page, &facts) == NULL &&
+        llabs(facts.now_s - clock_unix_s()) > CLOCK_WRONG_S)
+        s->clock = ctl_text(c, "this host's clock says %s, and that of %s says %s", local_time(c, clock_unix_s()),
+                            one->name, local_time(c, facts.now_s));
+    buf_deinit(&page);
+}
+
+static void check_settings(struct site *s, const char *name, const struct managed_message *said)
+{
+    struct doctor *d = s->d;
+
+    if (*said->store_problem != '\0')
+        doctor_add(d, VERDICT_WARN, VERDICT_OTHER, name,
+                   ctl_text(d->c, "cannot store settings, revocations or certificates: %s", said->store_problem),
+                   "Repair that disk or file. Until then it may accept revoked certificates.");
+    else if (*said->restart_problem != '\0')
+        doctor_add(
+            d, VERDICT_WARN, VERDICT_OTHER, name,
+            ctl_text(d->c, "keeps its old settings, because it would not start again: %s", said->restart_problem),
+            "Correct that on its host. It then restarts by itself.");
+    else if (said->awaits_restart)
+        doctor_add(d, VERDICT_WARN, VERDICT_OTHER, name, "has not restarted with the new settings yet",
+                   "It does when the other members can keep a quorum.");
+    if (settings_are_corrected(&s->m.shared, name))
+        doctor_add(d, VERDICT_WARN, VERDICT_OTHER, name, "has settings of its own, which were set without a quorum",
+                   "When the cluster has a quorum, repeat that `orlopctl settings set` to make them the cluster's.");
+}
+
+static void add_second_cluster(struct site *s, const char *url)
+{
+    doctor_add(
+        s->d, VERDICT_BAD, VERDICT_SPLIT, url,
+        "there are two clusters: this server runs one from before the recovery, or from another recovery, and "
+        "may take writes",
+        "Decide which one to keep, and run `orlopctl token create` there. Then run `orlopctl join TOKEN` on each "
+        "server of the other, which keeps its data aside.");
+}
+
+/* Release 0.6.0 only refuses the state. */
+static bool may_serve(const struct member_reply *r)
+{
+    return r->said.serves || (r->status == 409 && *r->said.url == '\0');
+}
+
+static void survey(struct site *s)
+{
+    MEMBERS_EACH(one, &s->m) {
+        const struct member_reply r = members_ask(s->d->c, &s->m, one->peer_url, MANAGED_MERGE_PATH);
+
+        if (s->count++ == 0)
+            s->own = r;
+        s->serving += r.serves;
+        s->with_data += r.error == NULL && (r.said.member_id != 0 || *r.said.url == '\0');
+        if (r.said.verdict == MANAGED_LEFT || r.said.verdict == MANAGED_REPLACED)
+            s->refusal = r.error;
+        else if (r.said.verdict == MANAGED_FOREIGN && r.said.serves)
+            add_second_cluster(s, one->peer_url);
+        else if (r.status == 0 && !r.is_unreachable)
+            check_clock(s, one);
+        check_settings(s, one->name, &r.said);
+    }
+}
+
+static bool is_listed(const struct site *s, const struct managed_message *said)
+{
+    DOCTOR_EACH(p, s->d)
+        if (p->member->id == said->member_id && said->cluster_id == s->own.said.cluster_id)
+            return true;
+    return false;
+}
+
+/* Nobody dials the servers that a recovery has left behind. */
+static void check_former_servers(struct site *s)
+{
+    struct shared_state urls = {s->m.arena, NULL};
+
+    SHARED_EACH(e, &s->m.shared, SHARED_SERVER)
+        shared_set(&urls, e->value, server_url(&s->m.shared, shared_name(e)));
+    for (const struct managed_member *old = managed_members(urls.arena, shared_get(&s->m.shared, SHARED_PREDECESSORS));
+         old->name != NULL; old++)
+        shared_set(&urls, old->peer_url, old->peer_url);
+    MEMBERS_EACH(one, &s->m)
+        shared_set(&urls, one->peer_url, "");
+    SHARED_EACH(e, &urls, "") {
+        const struct member_reply r = members_probe(s->d->c, &s->m, e->value);
+
+        if (may_serve(&r) && !is_listed(s, &r.said))
+            add_second_cluster(s, e->value);
+    }
+}
+
+static bool has_moved(const struct site *s)
+{
+    const char *registered = managed_member_url(&s->m.shared, s->m.name);
+
+    return *registered != '\0' && strcmp(registered, s->url) != 0;
+}
+
+static bool is_copy(const struct site *s)
+{
+    return has_moved(s) &&
+           strcmp(members_probe(s->d->c, &s->m, managed_member_url(&s->m.shared, s->m.name)).name, s->m.name) == 0;
+}
+
+static void advise_on_outage(const struct site *s)
+{
+    struct doctor *d = s->d;
+    const char *last_resort =
+        s->with_data > 0
+            ? "Only if their data is permanently lost, run `orlopctl recover`, which first shows its plan."
+            : "Only if no server has its data, run `orlopctl init --recover FILE`, with the recovery file.";
+
+    if (has_moved(s) && s->count > 1)
+        add_cause(d, s->m.name, ctl_text(d->c, "has the new address %s, and finds no quorum", s->m.address),
+                  ctl_text(d->c,
+                           "If the other servers have moved too, run `orlopctl token create` on one server, and "
+                           "`orlopctl join TOKEN` on each of the others. Otherwise start them. %s",
+                           last_resort));
+    else
+        doctor_add(d, VERDICT_BAD, VERDICT_SERVICE, NULL,
+                   ctl_text(d->c, "no member serves: %zu of %zu run with their data", s->with_data, s->count),
+                   ctl_text(d->c,
+                            "Start the other servers, mount their disks, or repair the network. If the cluster "
+                            "runs at other addresses, " REJOIN ". %s",
+                            last_resort));
+}
+
+static void check_own_member(const struct site *s)
+{
+    struct doctor *d = s->d;
+    const char *name = s->m.name;
+
+    if (managed_is_dismissed(&s->m) || s->refusal != NULL)
+        add_cause(d, name, s->refusal ?: MANAGED_DISMISSED, MANAGED_DISMISSED_ADVICE ".");
+    else if (!s->own.serves && is_copy(s))
+        add_cause(d, name, "this host is a copy of a member that runs elsewhere", "Run `orlopctl leave --force` here.");
+    else if (s->own.is_unreachable)
+        doctor_add(
+            d, VERDICT_BAD, VERDICT_SERVICE, name, "the member on this host does not run",
+            "Run `systemctl start orlop`. If it stops again, `journalctl -u orlop` says why. To give up its data "
+            "while the others have a quorum, run `orlopctl leave --force`, and then `orlopctl join TOKEN`.");
+    else if (s->clock != NULL)
+        add_cause(d, NULL, s->clock,
+                  "Set the wrong clock, and run doctor again. Until then these two refuse each other.");
+    else if (s->serving == 0)
+        advise_on_outage(s);
+    else if (!s->own.serves)
+        doctor_add(d, VERDICT_WARN, VERDICT_SERVICE, name, "the cluster serves, but the member on this host does not",
+                   "This is normal while it starts or catches up. Otherwise check the network, or " REJOIN ".");
+}
+
+void doctor_check_servers(struct doctor *d)
+{
+    struct site s = {.d = d, .m = *d->c->managed};
+
+    s.m.shared = shared_copy(s.m.arena, &s.m.shared);
+    s.url = managed_url(s.m.arena, s.m.address, MANAGED_PEER_PORT);
+    survey(&s);
+    check_own_member(&s);
+    check_former_servers(&s);
+}

@@ -1,0 +1,137 @@
+#include "server/main/managed_start.h"
+
+#include <ctype.h>
+#include <errno.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#include "base/os/clock.h"
+#include "base/os/whole_file.h"
+#include "server/config/config_private.h"
+
+static bool awaits_founder(const struct managed *m)
+{
+    return *shared_get(&m->shared, SHARED_FOUNDER) == '\0';
+}
+
+/* On the other members, `staged` has only a copy of k3s's old datastore. */
+static const char *adopt_staged_data(const struct managed *m)
+{
+    const char *staged = managed_state_path(m, "staged/data"), *data = managed_state_path(m, "data");
+
+    if (awaits_founder(m))
+        return NULL;
+    if (strcmp(shared_get(&m->shared, SHARED_FOUNDER), m->name) == 0 && !whole_file_rename(staged, data) &&
+        errno != ENOENT)
+        return text_printf(m->arena, "cannot move %s to %s: %s", staged, data, strerror(errno));
+    return whole_file_remove_tree(managed_state_path(m, "staged"))
+               ? NULL
+               : text_printf(m->arena, "cannot remove %s: %s", staged, strerror(errno));
+}
+
+static bool is_given(const struct config *given, struct arena *a, const char *variable)
+{
+    char *flag = text_printf(a, "%s", text_after(variable, "ETCD_") ?: "");
+
+    for (char *p = flag; *p != '\0'; p++)
+        *p = *p == '_' ? '-' : (char)tolower((unsigned char)*p);
+    return config_table_find(bytes_str(flag)) != NULL ? config_given(given, flag) : getenv(variable) != NULL;
+}
+
+/* The process's environment, with the directory's settings. */
+static char **variables_of(const struct managed *m, const struct config *given)
+{
+    const struct shared_state effective = settings_effective(m->arena, &m->shared, m->name);
+    struct shared_state all = {m->arena, NULL};
+    size_t count = 0;
+    char **list;
+
+    for (char **v = environ; *v != NULL; v++)
+        if (strchr(*v, '=') != NULL)
+            shared_set(&all, text_printf(m->arena, "%.*s", (int)strcspn(*v, "="), *v), strchr(*v, '=') + 1);
+    SHARED_EACH(e, &m->settings, "ETCD_")
+        if (!is_given(given, m->arena, e->key))
+            shared_set(&all, e->key, managed_expand(m->arena, e->value, m->address));
+    SHARED_EACH(e, &effective, SHARED_SETTING)
+        if (settings_need_restart(e))
+            shared_set(&all, shared_name(e), e->value);
+    shared_set(&all, "ETCD_INITIAL_CLUSTER", managed_members_with_self(m));
+    shared_set(&all, "ETCD_INITIAL_CLUSTER_STATE", "existing");
+    if (awaits_founder(m))
+        shared_set(&all, "ETCD_DATA_DIR", managed_state_path(m, "staged/waiting"));
+    SHARED_EACH(e, &all, "")
+        count++;
+    list = arena_zalloc(m->arena, (count + 1) * sizeof *list);
+    count = 0;
+    SHARED_EACH(e, &all, "")
+        list[count++] = text_printf(m->arena, "%s=%s", e->key, e->value);
+    return list;
+}
+
+static const char *check(const struct managed_host *h, const struct managed *now)
+{
+    const struct managed_start *s = LIST_ENTRY(h, struct managed_start, host);
+    const char *why = NULL;
+    struct config_exit exit;
+    struct config *config;
+
+    if (config_load(s->argc, s->argv, variables_of(now, s->given), &config, &exit) != CONFIG_OK)
+        why = text_printf(now->arena, "%s", exit.log_value ?: exit.err ?: "invalid flags");
+    config_free(config);
+    return why;
+}
+
+static void restart(struct managed_host *h, bool failed)
+{
+    struct managed_start *s = LIST_ENTRY(h, struct managed_start, host);
+
+    s->next = failed ? MANAGED_FAILS : MANAGED_RESTARTS;
+    start_stop(s->member);
+}
+
+static const char *prepare(struct managed_start *s)
+{
+    struct managed *m = &s->host.started;
+    const char *why = managed_load(&s->arena, s->given->managed_dir, m);
+    int64_t due_s;
+
+    if (why != NULL)
+        return text_printf(m->arena, "%s. " MANAGED_UNREADABLE_ADVICE, why);
+    if (*s->given->config_file != '\0')
+        return "it does not work with --config-file";
+    if (managed_is_dismissed(m))
+        return MANAGED_DISMISSED ". " MANAGED_DISMISSED_ADVICE;
+    /* The old files may still do. The running member tries again, and logs the error. */
+    (void)managed_files_refresh(m, clock_unix_s(), &due_s);
+    SHARED_EACH(e, &m->settings, "")
+        if (text_after(e->key, "ETCD_") == NULL) /* for libraries, such as a proxy */
+            setenv(e->key, managed_expand(m->arena, e->value, m->address), 0);
+    return managed_move_retired_data(m, &s->kept) ?: adopt_staged_data(m);
+}
+
+bool managed_start_load(struct managed_start *s, struct config **out, struct config_exit *exit)
+{
+    const bool ok = config_load(s->argc, s->argv, environ, out, exit) == CONFIG_OK;
+    const char *why;
+
+    if (*(*out)->managed_dir == '\0' || (!ok && exit->log_msg == NULL))
+        return ok;
+    s->given = *out;
+    *out = NULL;
+    s->host = (struct managed_host){.check = check, .restart = restart};
+    why = prepare(s);
+    if (why == NULL)
+        return config_load(s->argc, s->argv, variables_of(&s->host.started, s->given), out, exit) == CONFIG_OK;
+    *exit = (struct config_exit){.status = 1,
+                                 .log_msg = "cannot start",
+                                 .log_level = LOG_FATAL,
+                                 .log_key = "error",
+                                 .log_value = text_printf(&s->arena, "--managed-dir: %s", why)};
+    return false;
+}
+
+void managed_start_deinit(struct managed_start *s)
+{
+    config_free(s->given);
+    arena_deinit(&s->arena);
+}
