@@ -44,6 +44,7 @@ RULE(backup_partly_off, NOTE, BACKUP, "Run orlop with the same --backup-target o
 RULE(backup_unknown, WARN, BACKUP, "The first base backup may still be running, or the leader is etcd or an older "
      "release. orloputl backup list shows what the target holds.");
 RULE(backup_warning, NOTE, BACKUP, "orloputl backup list shows what the target holds.");
+RULE(backup_not_chosen, WARN, BACKUP, "Note that history for a recovery, or back up to a new, empty target.");
 RULE(backup_pending, UNKNOWN, BACKUP, "The first base backup may still be running.");
 RULE(backup_is_local, NOTE, BACKUP, "Back up to a bucket or a share, with `orlopctl settings set --backup-target URL`.");
 RULE(backup_shares_disk, NOTE, BACKUP, "The loss of that disk loses both. If the target should be a mount, mount it. "
@@ -446,6 +447,12 @@ static const char *reason_of(const struct report *r)
     return r->backup_reason[0] != '\0' ? r->backup_reason : "its log gives the reason";
 }
 
+/* A report has only the text of this warning (server/backup/health.c). */
+static bool needs_choice(const struct report *r)
+{
+    return r->backup_failing != 1 && strstr(r->backup_reason, "would need --history") != NULL;
+}
+
 /* A follower reports a failure by itself when its target does not show the leader's backup. */
 static void check_backup_target(const struct verdict_member *m, const struct report *r, bool leader_works,
                                 struct verdict *v)
@@ -457,6 +464,8 @@ static void check_backup_target(const struct verdict_member *m, const struct rep
         verdict_addf(v, backup_partly_off_rule, m, "has no --backup-target, so the backup stops whenever it leads");
     else if (r->backup_failing == 1 && leader_works)
         verdict_addf(v, backup_target_rule, m, "its backup is failing, although the leader's works: %s", reason_of(r));
+    else if (needs_choice(r) && (r == v->backup || r->backup_is_local == 1))
+        verdict_addf(v, backup_not_chosen_rule, r->backup_is_local == 1 ? m : NULL, "backup: %s", r->backup_reason);
     if (r->backup_shares_disk == 1 && r->backup_is_local != 1)
         verdict_addf(v, backup_shares_disk_rule, m,
                      "its backup target is on the same file system as its data directory");
@@ -495,7 +504,7 @@ static void check_backup(const struct verdict_input *in, struct verdict *v)
             check_backup_target(m, m->report, source->is_leader && v->backup->backup_failing == 0, v);
     if (v->backup->backup_failing == 1)
         verdict_addf(v, backup_failing_rule, NULL, "the continuous backup is failing: %s", reason_of(v->backup));
-    else if (v->backup->backup_reason[0] != '\0')
+    else if (v->backup->backup_reason[0] != '\0' && !needs_choice(v->backup))
         verdict_addf(v, backup_warning_rule, NULL, "backup: %s", v->backup->backup_reason);
     if (v->backup->backup_age_s > VERDICT_BACKUP_AGE_S)
         verdict_addf(v, backup_old_rule, NULL, "the newest backup is %" PRId64 " minutes old",

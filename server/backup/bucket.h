@@ -22,6 +22,7 @@ uint64_t backup_bucket_pause_ms(size_t names);
 /* These take NULL, which stands for a target that is no bucket. */
 void backup_bucket_free(struct backup_bucket *b);
 void backup_bucket_set_cluster(struct backup_bucket *b, uint64_t cluster); /* before the first use of a target */
+bool backup_bucket_denies_removal(struct backup_bucket *b);
 void backup_bucket_forget(struct backup_bucket *b);
 struct backup_target *backup_bucket_wrap(struct backup_bucket *b, struct backup_target *behind); /* takes `behind` */
 

@@ -12,7 +12,7 @@
  *   verified-<last>         the base backup of this entry passed a test restore
  *   doubt-<last>            the backup needs a full upload and a test restore
  *   token-<token>           backup_token_hash() of this writer's --initial-cluster-token; with the default token, a
- *                           second note has the cluster ID of its flags
+ *                           second note has the cluster ID of its flags; in a managed cluster, the hash of SHARED_ID
  *   members-<last>          the voters as of this entry, as in --initial-cluster
  *   origin-<reason>-<first writer>-<first revision>-<source cluster>-<source index>-<source revision>
  *                           how the history began (descent.h)
@@ -89,6 +89,7 @@ struct backup_catalog {
     size_t merged_count, merged_cap;
     struct backup_file *files; /* by cluster, hash */
     size_t file_count, file_cap;
+    uint64_t founding; /* set by a reader that acts for a managed cluster: the hash of its SHARED_ID (descent.h) */
 };
 
 void backup_object_name(const struct backup_object *o, char out[BACKUP_NAME_MAX + 1]);

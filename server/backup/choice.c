@@ -51,8 +51,8 @@ static err_t find_route(const struct backup_catalog *c, const struct backup_goal
     return ERR_CORRUPT;
 }
 
-err_t backup_choose(const struct backup_catalog *c, const struct backup_owner *owner, struct backup_goal *g,
-                    char *report, size_t report_size, struct backup_route *out)
+static err_t choose_owned(const struct backup_catalog *c, const struct backup_owner *owner, struct backup_goal *g,
+                          char *report, size_t report_size, struct backup_route *out)
 {
     const uint64_t highest = backup_catalog_highest_revision(c);
     struct backup_current current;
@@ -76,4 +76,98 @@ err_t backup_choose(const struct backup_catalog *c, const struct backup_owner *o
              "cluster a target of its own",
              current.cluster, when);
     return ERR_EXISTS;
+}
+
+/* One without a base backup counts too: it may be the successor of the only one that can be restored. */
+bool backup_has_other_cluster(const struct backup_catalog *c, uint64_t cluster)
+{
+    for (size_t i = 0; i < c->count + c->note_count; i++) {
+        const struct backup_object *o = i < c->count ? &c->objects[i] : &c->notes[i - c->count];
+
+        if (o->cluster != cluster && (o->kind == BACKUP_COPY || o->revision > 1))
+            return true;
+    }
+    return false;
+}
+
+/* Counts the clusters that have the goal's revision or time, and sets `cluster` to one of them. */
+static size_t clusters_with_point(const struct backup_catalog *c, const struct backup_ranges *all,
+                                  struct backup_goal goal, uint64_t *cluster)
+{
+    size_t count = 0;
+    char unused[64];
+
+    for (size_t i = 0; i < all->count; i++) {
+        struct backup_route route = {0};
+
+        if (all->ranges[i].cluster == goal.cluster)
+            continue;
+        goal.cluster = all->ranges[i].cluster;
+        if (backup_route_find(c, &goal, unused, sizeof unused, &route) != ERR_NOT_FOUND) {
+            *cluster = goal.cluster;
+            count++;
+        }
+        backup_route_deinit(&route);
+    }
+    return count;
+}
+
+static err_t ask_for_cluster(const char *why, char *report, size_t size)
+{
+    snprintf(report, size, "the target has backups of several clusters, and %s. Choose one with --cluster or --history",
+             why);
+    return ERR_EXISTS;
+}
+
+static err_t choose_cluster(const struct backup_catalog *c, const struct backup_ranges *all,
+                            const struct backup_goal *g, char *report, size_t size, struct backup_current *out)
+{
+    char why[768];
+    size_t count;
+
+    out->cluster = all->ranges[0].cluster;
+    if (!backup_has_other_cluster(c, out->cluster))
+        return OK;
+    if (!backup_descent_is_one_tree(c))
+        return ask_for_cluster("no record shows that they were restored from each other", report, size);
+    if (g->newest || (g->revision == 0 && g->unix_ms == 0))
+        return backup_descent_current(c, 0, why, sizeof why, out) == OK ? OK : ask_for_cluster(why, report, size);
+    count = clusters_with_point(c, all, *g, &out->cluster);
+    if (count > 0)
+        return count == 1 ? OK : ask_for_cluster("more than one of them has that point", report, size);
+    snprintf(report, size, "the requested point is not in the backup");
+    return ERR_NOT_FOUND;
+}
+
+static err_t find_cluster(const struct backup_catalog *c, const struct backup_goal *g, char *report, size_t size,
+                          struct backup_current *out)
+{
+    struct backup_ranges all;
+    err_t err = ERR_NOT_FOUND;
+
+    backup_ranges_find(c, 0, &all);
+    if (all.count == 0)
+        snprintf(report, size, "there is no complete backup in the target");
+    else if ((err = choose_cluster(c, &all, g, report, size, out)) != OK)
+        backup_ranges_tell(c, 0, report, size);
+    backup_ranges_deinit(&all);
+    return err;
+}
+
+err_t backup_choose(const struct backup_catalog *c, const struct backup_owner *owner, struct backup_goal *g,
+                    char *report, size_t report_size, struct backup_route *out)
+{
+    struct backup_current current = {.cluster = g->cluster};
+    err_t err;
+
+    if (owner != NULL)
+        return choose_owned(c, owner, g, report, report_size, out);
+    err = g->cluster == 0 ? find_cluster(c, g, report, report_size, &current) : OK;
+    if (err != OK)
+        return err;
+    g->cluster = current.cluster;
+    err = backup_route_find(c, g, report, report_size, out);
+    if (err == OK)
+        out->passes_over |= current.presumed;
+    return err;
 }

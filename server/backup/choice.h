@@ -1,7 +1,8 @@
-/* backup_choice -- the point that --auto-restore may take without asking. Pure.
+/* backup_choice -- the point that a restore takes. Pure. Every command, --auto-restore and the leader's test use it.
  *
- * It is the end of the current history (descent.h), among all cluster IDs of the target, because every restore makes
- * a new ID. It is chosen only if both of these hold:
+ * The newest point is the end of the current history (descent.h), among all cluster IDs of the target, because every
+ * restore makes a new ID. Clusters that nothing connects need a flag. --auto-restore can neither ask nor warn, so it
+ * gives an owner instead, and gets the point only if both of these hold:
  *   1. The history is this cluster's: one of its leaders had this --initial-cluster-token, or it has the cluster ID that
  *      the flags give. The token outlives membership changes and restores. The default token does not count
  *      (server/drivers/backup_owner.h).
@@ -26,8 +27,10 @@ bool backup_is_owned(const struct backup_catalog *c, const struct backup_owner *
 /* A cluster with a base backup in a target that has never had a leader with this token; 0: none. */
 uint64_t backup_other_owner(const struct backup_catalog *c, uint64_t token);
 
-/* Sets the goal's cluster and writer, and finds the route; g->copies_before is respected. ERR_NOT_FOUND: the target
- * holds no data. Any other error: there is data, and `report` says why it is not chosen. */
+bool backup_has_other_cluster(const struct backup_catalog *c, uint64_t cluster);
+
+/* Sets the goal's cluster, unless it has one, and finds the route. ERR_EXISTS: a flag must choose. `report` says why on
+ * any error. With an owner it also sets the writer, and ERR_NOT_FOUND means that the target holds no data. */
 MUST_CHECK err_t backup_choose(const struct backup_catalog *c, const struct backup_owner *owner, struct backup_goal *g,
                                char *report, size_t report_size, struct backup_route *out);
 

@@ -8,6 +8,7 @@
 #include "server/backup/fetch.h"
 #include "server/backup/key_usage.h"
 #include "server/backup/notes.h"
+#include "server/backup/verify.h"
 
 enum { COPY_LATE_MS = 10000 }; /* how late a copy may be, beyond one more interval, before the clock is doubted */
 /* Small files, such as RocksDB's options, never change, so every copy would depend on one upload of them. In a
@@ -229,8 +230,8 @@ static uint64_t credited_ms(const struct backup_retention *r, uint64_t older_ms,
 static const struct backup_object *base_of(const struct backup_retention *r, const struct backup_catalog *c,
                                            const struct backup_history *h)
 {
-    const uint64_t verified = r->keep_verified ? backup_notes_verified(c, h) : UINT64_MAX;
-    uint64_t age_ms = 0, newer_ms = r->now_unix_ms;
+    const uint64_t verified = r->keep_verified && r->blocked == NULL ? backup_notes_verified(c, h) : UINT64_MAX;
+    uint64_t age_ms = r->blocked_ms, newer_ms = r->now_unix_ms;
 
     for (size_t i = c->count; i-- > 0;) {
         const struct backup_object *o = &c->objects[i];
@@ -290,13 +291,34 @@ static bool is_shared(const struct other_histories *others, const struct backup_
     return false;
 }
 
+/* Without a new base backup, the one that takes the place of older ones must be read first. */
+static err_t check_base(const struct backup_retention *r, const struct backup_object *base)
+{
+    struct backup_verifier verifier = {.target = r->target};
+    err_t err;
+
+    if (r->blocked == NULL || base == NULL || r->garbage->checked == base->last)
+        return OK;
+    err = backup_verify_object(&verifier, base);
+    r->garbage->checked = err == OK ? base->last : 0;
+    backup_verifier_deinit(&verifier);
+    return err;
+}
+
+/* The verified copy, and the links that keep it in its history. */
+static bool holds_verified(const struct backup_object *o, uint64_t verified)
+{
+    return o->kind == BACKUP_COPY ? o->last == verified : o->kind == BACKUP_AFTER && o->last >= verified;
+}
+
 static err_t remove_objects(struct backup_retention *r, struct backup_catalog *c, const struct backup_history *h)
 {
     const struct backup_object *base = base_of(r, c, h);
     uint64_t last = base == NULL ? 0 : base->last;
     struct other_histories others;
+    const uint64_t verified = r->keep_verified ? backup_notes_verified(c, h) : UINT64_MAX;
     size_t kept = 0;
-    err_t err = OK;
+    err_t err = check_base(r, base);
 
     for (size_t i = 0; err == OK && i < c->merged_count; i++)
         if (backup_history_reach(h, &c->merged[i]) != 0)
@@ -305,7 +327,8 @@ static err_t remove_objects(struct backup_retention *r, struct backup_catalog *c
     for (size_t i = 0; i < c->count; i++) {
         const struct backup_object *o = &c->objects[i];
         uint64_t reach = backup_history_reach(h, o);
-        bool old = reach != 0 && o->last < last && o->last <= reach && !is_shared(&others, o);
+        bool old =
+            reach != 0 && o->last < last && o->last <= reach && !is_shared(&others, o) && !holds_verified(o, verified);
 
         if (old || (o->kind == BACKUP_LOG && o->writer == r->writer && is_replaced(c, i)))
             err = err == OK ? remove_object(r, o) : err;
@@ -355,6 +378,18 @@ static bool is_garbage(const struct backup_garbage *g, const struct backup_file 
     return false;
 }
 
+static bool is_awaited(const struct backup_retention *r, const struct backup_file *f)
+{
+    for (size_t i = 0; r->blocked != NULL && i < r->blocked->file_count; i++) {
+        const struct backup_file stored =
+            stored_file(r->target, backup_keys_current(r->target->keys), &r->blocked->files[i]);
+
+        if (memcmp(stored.sha256, f->sha256, sizeof f->sha256) == 0)
+            return true;
+    }
+    return false;
+}
+
 static err_t remove_files(struct backup_retention *r, struct backup_catalog *c)
 {
     char name[BACKUP_NAME_MAX + 1];
@@ -363,6 +398,8 @@ static err_t remove_files(struct backup_retention *r, struct backup_catalog *c)
 
     backup_manifests_strike(&r->garbage->manifests, c);
     for (size_t i = 0; err == OK && i < c->file_count; i++) {
+        if (is_awaited(r, &c->files[i]))
+            continue;
         if (is_garbage(r->garbage, &c->files[i])) {
             backup_file_name(r->cluster, c->files[i].sha256, name);
             err = r->target->ops->remove(r->target, name);

@@ -37,6 +37,7 @@ struct backup_garbage {
     struct backup_file *files;
     size_t count;
     struct backup_manifests manifests;
+    uint64_t checked; /* the entry of the copy whose checksums were read last */
 };
 void backup_garbage_deinit(struct backup_garbage *g);
 
@@ -44,8 +45,12 @@ struct backup_retention {
     struct backup_target *target;
     uint64_t cluster, writer; /* only what belongs to the history of this writer alone is removed */
     uint64_t now_unix_ms, keep_ms;
-    uint64_t copy_every_ms;         /* the usual time from one copy to the next, with the time that a copy takes */
-    bool keep_verified;             /* the newest verified copy stays, with all that follows it */
+    uint64_t copy_every_ms; /* the usual time from one copy to the next, with the time that a copy takes */
+    bool keep_verified;     /* the newest verified copy stays, with all that follows it */
+    /* NULL, or the base backup that cannot be uploaded, which may be empty. Its files stay. Of what follows the verified
+     * copy, the expired part then goes too, once the oldest copy that stays has passed its checksums. */
+    const struct kv_manifest *blocked;
+    uint64_t blocked_ms;            /* for how long, on the monotonic clock */
     struct backup_garbage *garbage; /* kept from one call to the next */
     uint64_t removed;               /* out: objects */
     uint64_t lost_unix_ms;          /* out: of the newest base backup within keep_ms that has lost an object; 0: none */

@@ -5,6 +5,8 @@
 
 #include "base/mem.h"
 #include "base/min.h"
+#include "base/u64_map.h"
+#include "server/backup/notes.h"
 
 enum { CLOCKS_DIFFER_MS = 5000 };
 
@@ -131,6 +133,14 @@ static enum closure stronger(enum closure a, enum closure b)
     return a > b ? a : b;
 }
 
+static bool is_readers_cluster(const struct backup_catalog *c, uint64_t cluster)
+{
+    for (size_t i = 0; c->founding != 0 && i < c->note_count; i++)
+        if (c->notes[i].kind == BACKUP_TOKEN && c->notes[i].cluster == cluster && c->notes[i].token == c->founding)
+            return true;
+    return false;
+}
+
 /* Rule 1, by the notes of one cluster, or of all. Both timestamps come from the clock of the leaf's own writer. */
 static enum closure closure_by_notes(const struct backup_catalog *c, const struct backup_object *end, uint64_t cluster)
 {
@@ -139,10 +149,13 @@ static enum closure closure_by_notes(const struct backup_catalog *c, const struc
     for (size_t i = 0; i < c->note_count; i++) {
         const struct backup_object *n = &c->notes[i];
 
-        if (n->kind == BACKUP_REPLACES && (cluster == 0 || n->cluster == cluster) &&
-            n->source_cluster == end->cluster && n->parent == end->writer &&
-            (end->last < n->last || (end->last == n->last && end->unix_ms <= n->unix_ms)))
+        if (n->kind != BACKUP_REPLACES || (cluster != 0 && n->cluster != cluster) || n->source_cluster != end->cluster)
+            continue;
+        if (n->parent == end->writer && (end->last < n->last || (end->last == n->last && end->unix_ms <= n->unix_ms)))
             closure = stronger(closure, closure_by((enum backup_reason)n->reason));
+        else if (n->reason == BACKUP_RESTORED && is_readers_cluster(c, n->cluster) &&
+                 !is_readers_cluster(c, end->cluster))
+            closure = stronger(closure, PRESUMED_CLOSED);
     }
     return closure;
 }
@@ -380,39 +393,51 @@ err_t backup_descent_latest(const struct backup_catalog *c, uint64_t cluster, ui
     return err;
 }
 
-/* Follows the restores back. The bound ends a cycle, which only damage makes. */
-static uint64_t first_ancestor(const struct backup_catalog *c, uint64_t cluster)
+/* The cluster or token that a note connects its cluster with; 0: none. A snapshot file names no source, so the
+ * histories that its restore replaced stand for that. */
+static uint64_t relative_of(const struct backup_catalog *c, const struct backup_object *n)
 {
-    bool found = true;
+    const struct backup_object *origin;
 
-    for (size_t steps = 0; found && steps < c->note_count; steps++) {
-        found = false;
-        for (size_t i = 0; !found && i < c->note_count; i++) {
-            const struct backup_object *n = &c->notes[i];
+    if (n->kind == BACKUP_TOKEN)
+        return n->token == backup_token_hash("etcd-cluster") ? 0 : n->token;
+    if (n->kind != BACKUP_REPLACES)
+        return n->source_cluster;
+    origin = backup_descent_origin(c, n->cluster, n->writer);
+    return n->reason == BACKUP_RESTORED && origin != NULL && origin->source_cluster == 0 ? n->source_cluster : 0;
+}
 
-            found = n->kind == BACKUP_ORIGIN && n->cluster == cluster && n->source_cluster != 0 &&
-                    n->source_cluster != cluster;
-            cluster = found ? n->source_cluster : cluster;
+static void find_family(const struct backup_catalog *c, uint64_t cluster, struct u64_map *family)
+{
+    u64_map_set(family, cluster, family);
+    for (size_t before = 0; before != family->count;) {
+        before = family->count;
+        for (size_t i = 0; i < c->note_count; i++) {
+            const uint64_t own = c->notes[i].cluster, other = relative_of(c, &c->notes[i]);
+
+            if (own != 0 && other != 0 && u64_map_get(family, own) != u64_map_get(family, other))
+                u64_map_set(family, u64_map_get(family, own) == NULL ? own : other, family);
         }
     }
-    return cluster;
 }
 
 bool backup_descent_is_one_tree(const struct backup_catalog *c)
 {
-    uint64_t ancestor = 0;
-    bool one = true;
+    struct u64_map family = {0};
     struct tree t = {.catalog = c};
+    bool one = true;
 
     find_leaves(&t, 0);
     for (size_t i = 0; one && i < t.count; i++) {
         const struct leaf *l = &t.leaves[i];
 
-        if (!l->restorable && l->end.revision <= 1)
+        if (l->end.cluster == 0 || (!l->restorable && l->end.revision <= 1))
             continue;
-        ancestor = ancestor != 0 ? ancestor : first_ancestor(c, l->end.cluster);
-        one = ancestor == first_ancestor(c, l->end.cluster);
+        if (family.count == 0)
+            find_family(c, l->end.cluster, &family);
+        one = u64_map_get(&family, l->end.cluster) != NULL;
     }
+    u64_map_deinit(&family);
     tree_deinit(&t);
     return one;
 }

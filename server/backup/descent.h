@@ -10,6 +10,7 @@
  *
  * A leaf is closed, and no candidate, if one of these holds:
  *   1. A `replaces` note names its end. It is open again once it grows, as when a drill ran beside the real cluster.
+ *      But for a reader that acts for the restored cluster, the clusters that it replaced stay closed.
  *   2. Another leaf has all its writes, or it has none.
  *   3. Another leaf has no recorded origin, because an older release began it, has no lower revision, and began after
  *      this one ended. Only this rule compares the clocks of two writers.
@@ -41,7 +42,8 @@ MUST_CHECK err_t backup_descent_current(const struct backup_catalog *c, uint64_t
 MUST_CHECK err_t backup_descent_latest(const struct backup_catalog *c, uint64_t cluster, uint64_t now_unix_ms,
                                        char *report, size_t report_size, struct backup_current *out);
 
-/* Whether recorded restores connect all clusters that have data in the target. */
+/* Whether recorded restores, or tokens other than the default,
+ * connect all clusters that have data in the target. */
 bool backup_descent_is_one_tree(const struct backup_catalog *c);
 /* The origin note of a history; NULL: none. */
 const struct backup_object *backup_descent_origin(const struct backup_catalog *c, uint64_t cluster, uint64_t writer);

@@ -6,6 +6,8 @@
 #include "base/min.h"
 
 enum {
+    ROOM_AGAIN_MS = 1000,
+    ROOM_IDLE_MS = 10000,
     PROBE_AGAIN_MS = 2000,
     PROBE_MISSES_MAX = 2,    /* a network file system may show a new directory late */
     MISSING_REPORTS_MAX = 3, /* a leader that was just elected has no report either */
@@ -58,6 +60,7 @@ static const struct {
                                 "three times --backup-retention"},
     [BACKUP_WARNING_NOT_CURRENT] = {LEADER, LOG_WARN, "a restore of this cluster would need --history",
                                     COMPARE_HISTORIES},
+    [BACKUP_WARNING_SHARED] = {LEADER, LOG_INFO, "the backup target also has unrelated clusters", NULL},
     [BACKUP_WARNING_OF_LEADER] = {FOLLOWER, LOG_DEBUG, NULL, NULL},
 };
 
@@ -84,10 +87,23 @@ static void clear(struct backup_health *h, enum backup_fault f)
     h->faults[f].reason[0] = '\0';
 }
 
+static const char *advice_for(const struct backup_health *h, enum backup_fault f)
+{
+    if (f != BACKUP_FAULT_UPLOAD && f != BACKUP_FAULT_BASE)
+        return kinds[f].advice ?: "";
+    if (h->doubt != BACKUP_NO_DOUBT)
+        return "If the target is full, enlarge it: retention may delete nothing while the backup is in doubt";
+    if (h->room == ERR_DENIED)
+        return "If the target is full, enlarge it or allow deletions: retention may not delete what has expired";
+    return h->room != ERR_NOT_FOUND
+               ? ""
+               : "If the target is full, enlarge it or lower --backup-retention: retention may delete nothing more";
+}
+
 /* A cause can contain an object's name, and so differ at every attempt. */
 static void raise_fault(struct backup_health *h, uint64_t now_ms, enum backup_fault f, const char *cause)
 {
-    const char *text = kinds[f].text, *advice = kinds[f].advice != NULL ? kinds[f].advice : "";
+    const char *text = kinds[f].text, *advice = advice_for(h, f);
     char reason[BACKUP_REASON_BYTES];
 
     cause = cause != NULL ? cause : "";
@@ -218,12 +234,17 @@ void backup_health_step(struct backup_health *h, uint64_t now_ms, const struct b
     case BACKUP_ON_RETENTION:
         set(h, now_ms, BACKUP_FAULT_RETENTION, e->err != OK, e->detail);
         break;
+    case BACKUP_ON_ROOM:
+        h->room = e->err;
+        h->room_ms = now_ms + (e->err == OK ? ROOM_AGAIN_MS : ROOM_IDLE_MS);
+        break;
     case BACKUP_ON_OLD_POINTS:
         set(h, now_ms, BACKUP_WARNING_DAMAGED, e->err != OK, e->detail);
         break;
     case BACKUP_ON_CHOICE:
         set(h, now_ms, h->o.auto_restores ? BACKUP_FAULT_NOT_CHOSEN : BACKUP_WARNING_NOT_CURRENT, e->err != OK,
             e->detail);
+        set(h, now_ms, BACKUP_WARNING_SHARED, e->err == OK && e->detail != NULL && *e->detail != '\0', e->detail);
         break;
     case BACKUP_ON_VOTERS:
         set(h, now_ms, BACKUP_FAULT_UNLISTED_VOTER, e->err != OK, e->detail);
@@ -246,7 +267,7 @@ struct backup_verdict backup_health_verdict(const struct backup_health *h, uint6
     for (enum backup_fault f = 0; f < BACKUP_FAULT_COUNT; f++)
         if (has(h, f) && (kinds[f].counts_for & (leads ? LEADER : FOLLOWER)) != 0 &&
             (f != BACKUP_WARNING_LOST || now_ms < h->faults[f].since_ms + h->o.retention_ms))
-            return (struct backup_verdict){f < BACKUP_WARNING_LOST, h->faults[f].reason};
+            return (struct backup_verdict){f < BACKUP_WARNING_NOT_CURRENT, h->faults[f].reason};
     return (struct backup_verdict){false, ""};
 }
 
@@ -268,9 +289,15 @@ static struct backup_job_plan start_base(struct backup_health *h, const struct b
 
 struct backup_job_plan backup_health_next_job(struct backup_health *h, const struct backup_situation *s)
 {
+    const bool is_blocked = s->is_paused || has(h, BACKUP_FAULT_UPLOAD) || has(h, BACKUP_FAULT_BASE);
+
+    if (!is_blocked)
+        h->room = OK;
     if (s->role == BACKUP_BASE_DUE || s->role == BACKUP_BASE_AT_STOP ||
         (s->role == BACKUP_WRITING && h->doubt == BACKUP_SUSPECT))
         return start_base(h, s);
+    if (is_blocked && s->history != 0 && h->doubt == BACKUP_NO_DOUBT && s->now_ms >= h->room_ms)
+        return (struct backup_job_plan){.kind = BACKUP_JOB_ROOM, .writer = s->history};
     if (s->role == BACKUP_WRITING && h->o.verify_every_ms != 0 && h->doubt == BACKUP_NO_DOUBT &&
         s->now_ms >= h->sample_ms) {
         h->sample_ms = s->now_ms + sample_every_ms(h);

@@ -39,30 +39,32 @@ enum backup_fault { /* the first that is present gives the reason */
                     BACKUP_FAULT_OTHER_KEY,
                     BACKUP_FAULT_OTHER_TARGET,
                     BACKUP_FAULT_PLAIN_LEADER,
+                    BACKUP_WARNING_NOT_CURRENT,
                     BACKUP_WARNING_LOST,
                     BACKUP_WARNING_DAMAGED,
-                    BACKUP_WARNING_NOT_CURRENT,
+                    BACKUP_WARNING_SHARED,
                     BACKUP_WARNING_OF_LEADER,
                     BACKUP_FAULT_COUNT
 };
 
 struct backup_event {
     enum {
-        BACKUP_ON_CURRENT,       /* this leader has seen that its uploads can be restored */
-        BACKUP_ON_SETTINGS,      /* whether the target could be opened */
-        BACKUP_ON_SILENCE,       /* a request has had no response for BACKUP_SILENT_MS */
-        BACKUP_ON_UPLOAD,        /* the result of a log upload, or of a new leader's first listing */
-        BACKUP_ON_LISTING,       /* the result of a periodic check */
-        BACKUP_ON_MOUNT,         /* ERR_NOT_FOUND: the target was on another file system, and is now on the data's */
-        BACKUP_ON_VANISHED,      /* a check found that uploaded objects are gone */
-        BACKUP_ON_EMPTIED,       /* the target has none of the base backups that it had */
-        BACKUP_ON_DOUBT,         /* a CORRUPT alarm, a note of a doubt, or a corrupt object */
-        BACKUP_ON_BASE,          /* the result of a base backup's upload */
-        BACKUP_ON_VERIFIED,      /* OK: it was found good. ERR_CORRUPT: bad. Otherwise it was not tested */
-        BACKUP_ON_RETENTION,     /* the result of the cleanup after it */
-        BACKUP_ON_OLD_POINTS,    /* whether that found all restore points that it keeps */
-        BACKUP_ON_CHOICE,        /* whether a restore would take this cluster's history without asking */
-        BACKUP_ON_VOTERS,        /* ERR_CONFIG: --initial-cluster lacks a voter */
+        BACKUP_ON_CURRENT,    /* this leader has seen that its uploads can be restored */
+        BACKUP_ON_SETTINGS,   /* whether the target could be opened */
+        BACKUP_ON_SILENCE,    /* a request has had no response for BACKUP_SILENT_MS */
+        BACKUP_ON_UPLOAD,     /* the result of a log upload, or of a new leader's first listing */
+        BACKUP_ON_LISTING,    /* the result of a periodic check */
+        BACKUP_ON_MOUNT,      /* ERR_NOT_FOUND: the target was on another file system, and is now on the data's */
+        BACKUP_ON_VANISHED,   /* a check found that uploaded objects are gone */
+        BACKUP_ON_EMPTIED,    /* the target has none of the base backups that it had */
+        BACKUP_ON_DOUBT,      /* a CORRUPT alarm, a note of a doubt, or a corrupt object */
+        BACKUP_ON_BASE,       /* the result of a base backup's upload */
+        BACKUP_ON_VERIFIED,   /* OK: it was found good. ERR_CORRUPT: bad. Otherwise it was not tested */
+        BACKUP_ON_RETENTION,  /* the result of the cleanup after it */
+        BACKUP_ON_ROOM,       /* of BACKUP_JOB_ROOM. ERR_NOT_FOUND: nothing has expired. ERR_DENIED: a removal failed */
+        BACKUP_ON_OLD_POINTS, /* whether that found all restore points that it keeps */
+        BACKUP_ON_CHOICE,     /* whether a restore would take this history; OK with `detail`: only with --cluster */
+        BACKUP_ON_VOTERS,     /* ERR_CONFIG: --initial-cluster lacks a voter */
         BACKUP_ON_LEADER_REPORT, /* OK: the leader's backup works. `detail` is its reason or warning */
         BACKUP_ON_NO_REPORT,     /* the leader responded without a report */
         BACKUP_ON_PROBE,         /* the result of BACKUP_JOB_PROBE */
@@ -87,7 +89,8 @@ struct backup_health {
         uint64_t since_ms;                /* of its last log line */
     } faults[BACKUP_FAULT_COUNT];
     enum { BACKUP_NO_DOUBT, BACKUP_SUSPECT, BACKUP_REPAIRING } doubt;
-    uint64_t verify_ms, sample_ms, probe_ms; /* when each is due next */
+    uint64_t verify_ms, sample_ms, probe_ms, room_ms; /* when each is due next */
+    err_t room;                                       /* the last BACKUP_ON_ROOM since an upload failed */
     uint64_t leader_writer, probed_writer, found_writer;
     unsigned probe_misses, missing_reports; /* in a row */
 };
@@ -110,18 +113,21 @@ struct backup_situation {
         BACKUP_BASE_DUE,     /* by the writer's schedule */
         BACKUP_BASE_AT_STOP, /* the member is stopping, and its log cannot be restored without a base backup */
     } role;
-    bool accused; /* a CORRUPT alarm casts doubt on this member's data */
+    bool accused;     /* a CORRUPT alarm casts doubt on this member's data */
+    bool is_paused;   /* a local backup, for lack of space */
+    uint64_t history; /* the writer whose history this member may shorten; 0: none */
 };
 
 struct backup_job_plan {
     enum {
         BACKUP_JOB_NONE,
         BACKUP_JOB_BASE,   /* a base backup, then retention */
+        BACKUP_JOB_ROOM,   /* retention alone, while uploads fail: the target may be full */
         BACKUP_JOB_SAMPLE, /* read a part of the backup, and check it (verify.h) */
         BACKUP_JOB_PROBE,  /* a follower looks for the leader's objects in its own target */
     } kind;
     bool put_all, verify; /* BASE: upload every file; make a test restore */
-    uint64_t writer;      /* PROBE */
+    uint64_t writer;      /* PROBE, ROOM */
 };
 /* Call it when no job runs. The job that it returns counts as started. */
 struct backup_job_plan backup_health_next_job(struct backup_health *h, const struct backup_situation *s);

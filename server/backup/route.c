@@ -311,10 +311,7 @@ static err_t tell_choice(struct report *r, const struct backup_goal *g, const st
     else if (g->unix_ms != 0)
         tell(r, "several histories cover that time: pass --history as well. Available:");
     else
-        tell(r, "%s. Choose a history with --history. Available:",
-             r->len > 0 ? ""
-                        : "the backup has several histories, and no record shows that the newest has all writes of "
-                          "the others");
+        tell(r, ". Choose a history with --history. Available:");
     tell_ranges(r, all);
     return ERR_EXISTS;
 }
@@ -471,7 +468,7 @@ static bool find_history(struct report *text, const struct backup_catalog *c, co
     else if (g->writer == 0 && g->revision == 0 && g->unix_ms == 0)
         err = backup_descent_current(c, g->cluster, text->text, text->size, out);
     text->len = err == OK ? 0 : strlen(text->text);
-    return err == OK && (g->newest || !out->presumed);
+    return err == OK;
 }
 
 static err_t find_among(struct report *text, const struct backup_catalog *c, const struct backup_goal *g,

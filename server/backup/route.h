@@ -16,7 +16,7 @@ struct backup_point {        /* where in the log a time lies (point.h); all zero
     uint64_t next_index;     /* of the mark after it; UINT64_MAX: there is none */
 };
 
-struct backup_goal { /* without revision, unix_ms and newest: the newest state, unless that is only presumed */
+struct backup_goal { /* without revision, unix_ms and newest: the newest state */
     uint64_t cluster;
     uint64_t writer;  /* only the history that ends with it; 0: any */
     int64_t revision; /* 0: not by revision */

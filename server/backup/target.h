@@ -53,7 +53,7 @@ struct backup_target {
     uint64_t listed_bytes;
     uint64_t listed_unix_ms; /* when that object was written; 0: not known */
     size_t listed_names;     /* how many names the last list() has downloaded */
-    /* S3 only. Set before a list(): read each name's last version up to this time, even if it was deleted. 0: none. */
+    /* S3 only. Set by the caller: read each name's last version up to this time, even if it was deleted. 0: none. */
     uint64_t versions_unix_ms;
     bool lists_first_only;          /* a bare S3 target only. Set by the caller: list() may end after the lowest name */
     bool versioned;                 /* a bare S3 target only: a response has shown that the bucket keeps versions */

@@ -789,6 +789,11 @@ uint64_t backup_writer_id(const struct backup_writer *w)
     return w->object.writer;
 }
 
+uint64_t backup_writer_history(const struct backup_writer *w)
+{
+    return w->phase == WRITES ? w->object.writer : w->phase == NAMES ? w->object.parent : 0;
+}
+
 uint64_t backup_writer_hold(const struct backup_writer *w)
 {
     const uint64_t unread = w->phase == FOLLOWS                       ? UINT64_MAX

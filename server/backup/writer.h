@@ -109,6 +109,8 @@ void backup_writer_copy_began(struct backup_writer *w);       /* its checkpoint 
 /* A base backup for backup_writer_id() ended; it holds the state of `frozen_ms`. */
 void backup_writer_copied(struct backup_writer *w, uint64_t frozen_ms, uint64_t now_ms, err_t err);
 uint64_t backup_writer_id(const struct backup_writer *w);
+/* The newest writer of its history that the target knows; 0: it has not found its history. */
+uint64_t backup_writer_history(const struct backup_writer *w);
 
 /* Entries after this one are still needed. On every member that includes the delay and BACKUP_RECENT_MS, so that
  * it can continue the log after a crash or a failover. */

@@ -4,7 +4,10 @@
 
 #include "admin/managed/managed_dir.h"
 #include "base/mem.h"
+#include "base/min.h"
+#include "base/os/clock.h"
 #include "base/value.h"
+#include "server/backup/notes.h"
 #include "server/backup/writer.h"
 
 enum { LOCAL_DELAY_MS = 25000, DAY_MS = 86400000 };
@@ -52,6 +55,7 @@ struct backup_settings *backup_settings_of(const struct config *config, const st
     if (backup_keys_parse(bytes_str(keys), why, sizeof why, &s->keys) != OK || !s->keys->encrypts)
         snprintf(s->problem, sizeof s->problem, "cannot use the backup keys: %s", why);
     s->access.keys = s->keys;
+    s->founding = backup_token_hash(shared_get(shared, SHARED_ID));
     s->digest = text_printf(&s->arena, "%s\n%s\n%s%s", s->access.url, delay, s->access.variables,
                             text_sha256(&s->arena, bytes_str(keys)));
     return s;
@@ -95,4 +99,11 @@ err_t backup_settings_open(const struct backup_settings *s, const atomic_bool *s
         return backup_target_open(&s->access, stop, report, report_size, out);
     snprintf(report, report_size, "%s", s->problem);
     return ERR_CONFIG;
+}
+
+uint64_t backup_retained_since_ms(const struct config *config)
+{
+    const uint64_t now_ms = clock_unix_ms();
+
+    return now_ms - min_u64(now_ms, (uint64_t)config->backup_retention / 1000000);
 }

@@ -8,6 +8,7 @@
 #include "base/min.h"
 #include "base/os/clock.h"
 #include "base/os/folders.h"
+#include "server/backup/deleted.h"
 #include "server/backup/key_usage.h"
 #include "server/drivers/backup_owner.h"
 #include "server/drivers/server_backup_private.h"
@@ -20,6 +21,7 @@ enum {
     LISTINGS_PER_RETENTION = 4,  /* at least */
     RENEW_MS = 24 * 3600 * 1000, /* if the retention is 0 */
     FINISH_MS = 5000,
+    CATCH_UP_MS = 20000,
     REOPEN_MS = 5000,
     DRAIN_POLL_MS = 20,
     /* The leader's report: the age in milliseconds BE8, verified_unix_s BE8, failing. Newer releases add the writer ID
@@ -238,43 +240,49 @@ static err_t look(struct server_backup *b, struct log_step *l)
                                                   &l->catalog);
 }
 
-/* ERR_EXISTS: there is no single choice. Gaps and missing files are left to the check of the own history. */
-static err_t choose(const struct server_backup *b, const struct backup_catalog *all, char *report, size_t size,
-                    struct backup_current *out)
+/* ERR_EXISTS: a restore would not take this history. Another one with the same revision will do. Gaps and missing
+ * files are left to the check of the own history. */
+static err_t choose(const struct server_backup *b, const struct log_step *l, const struct backup_catalog *all,
+                    struct backup_goal goal, char *report, size_t size)
 {
     struct backup_route route = {0};
-    struct backup_goal goal = {0};
-    err_t err;
+    err_t err = backup_choose(all, b->config->auto_restore ? &b->owner : NULL, &goal, report, size, &route);
 
-    if (!b->config->auto_restore)
-        return backup_descent_current(all, backup_descent_is_one_tree(all) ? 0 : b->store->booted.cluster_id, report,
-                                      size, out);
-    err = backup_choose(all, &b->owner, &goal, report, size, &route);
-    *out = (struct backup_current){.cluster = goal.cluster, .writer = goal.writer, .revision = route.revision};
+    if (err == OK && (goal.cluster != b->store->booted.cluster_id ||
+                      (route.writer != l->step.writer && route.revision > l->step.revision))) {
+        snprintf(report, size, "the newest history is %" PRIx64 " of cluster %" PRIx64 ", up to revision %" PRIu64,
+                 route.writer, goal.cluster, route.revision);
+        err = ERR_EXISTS;
+    } else if (err == OK && l->step.revision <= 1) {
+        err = backup_deleted_check(l->target, all, &route, backup_retained_since_ms(b->config), report, size);
+    }
     backup_route_deinit(&route);
-    return err;
+    return err == ERR_EXISTS ? err : OK;
 }
 
-/* Another history with the same revision will do. Only --auto-restore must be able to list the whole target. */
+/* Only --auto-restore must be able to list the whole target. */
 static err_t test_choice(struct server_backup *b, struct log_step *l, char *report, size_t size)
 {
-    struct backup_current chosen;
+    const uint64_t cluster = b->store->booted.cluster_id;
+    const int named = snprintf(report, size, "its history is %" PRIx64 ", but ", l->step.writer);
+    bool is_shared;
     struct backup_catalog all;
     err_t err = backup_catalog_read(l->target, 0, &all);
 
     if (err != OK) {
-        snprintf(report, size, "%s", backup_target_why(l->target, err));
+        snprintf(report, size, "%s", b->config->auto_restore ? backup_target_why(l->target, err) : "");
         return b->config->auto_restore ? err : OK;
     }
-    err = choose(b, &all, report, size, &chosen);
-    if (err == OK && (chosen.cluster != b->store->booted.cluster_id ||
-                      (chosen.writer != l->step.writer && chosen.revision > l->step.revision))) {
-        snprintf(report, size, "the newest history is %" PRIx64 " of cluster %" PRIx64 ", up to revision %" PRIu64,
-                 chosen.writer, chosen.cluster, chosen.revision);
-        err = ERR_EXISTS;
-    }
+    all.founding = b->settings->founding;
+    is_shared = !b->config->auto_restore && !is_managed(b) && !backup_descent_is_one_tree(&all);
+    err = choose(b, l, &all, (struct backup_goal){.cluster = is_shared ? cluster : 0}, report + named,
+                 size - (size_t)named);
     backup_catalog_deinit(&all);
-    return err == ERR_EXISTS ? err : OK;
+    if (err == OK && is_shared)
+        snprintf(report, size, "a restore needs --cluster %" PRIx64, cluster);
+    else if (err == OK)
+        report[0] = '\0';
+    return err;
 }
 
 static err_t check(struct server_backup *b, struct log_step *l)
@@ -320,8 +328,31 @@ static void note_if_emptied(struct server_backup *b, struct log_step *l)
         server_backup_note(b, (struct backup_event){.kind = BACKUP_ON_EMPTIED});
 }
 
+static struct backup_object newest_log(const struct backup_catalog *c)
+{
+    for (size_t i = c->count; i-- > 0;)
+        if (c->objects[i].kind == BACKUP_LOG)
+            return c->objects[i];
+    return (struct backup_object){0};
+}
+
+/* A follower that starts behind its own backup would fork it. After a forced recovery it may stay behind. */
+static bool is_catching_up(const struct server_backup *b, uint64_t index, uint64_t now_ms)
+{
+    struct raft_status raft;
+
+    node_raft_status(b->node, &raft);
+    return raft.role != RAFT_LEADER && kv_view_applied_index(node_view(b->node)) < index &&
+           now_ms < b->started_ms + CATCH_UP_MS;
+}
+
 static void looked(struct server_backup *b, struct log_step *l, uint64_t now_ms)
 {
+    const struct backup_object newest = newest_log(&l->catalog);
+
+    /* A managed cluster is never formed twice, so what has its ID is its past, even if this member has no memory. */
+    if (is_managed(b) && b->memory.writer == 0)
+        backup_writer_belongs_to(b->writer, newest.writer);
     if (l->err == OK) {
         server_backup_saw_target(b, l->target->device, 0);
         note_if_emptied(b, l);
@@ -332,7 +363,7 @@ static void looked(struct server_backup *b, struct log_step *l, uint64_t now_ms)
         server_backup_note(b, (struct backup_event){.kind = BACKUP_ON_DOUBT,
                                                     .detail = "an earlier leader found it corrupt, or had an alarm"});
     b->choice_ms = 0;
-    backup_writer_looked(b->writer, now_ms, l->err, &l->catalog);
+    backup_writer_looked(b->writer, now_ms, is_catching_up(b, newest.last, now_ms) ? ERR_BUSY : l->err, &l->catalog);
 }
 
 /* The test lists the whole target. */
@@ -500,6 +531,7 @@ static void end_writing(struct server_backup *b)
     kv_view_unref(b->job.view);
     backup_garbage_deinit(&b->job.garbage);
     kv_manifest_deinit(&b->job.uploaded);
+    kv_manifest_deinit(&b->job.blocked);
     release_step(&b->log);
     release_step(&b->aside);
     backup_writer_free(b->writer);
@@ -550,6 +582,7 @@ bool server_backup_reconfigure(struct server_backup *b, const struct shared_stat
         backup_settings_free(wanted);
         return b->next == NULL;
     }
+    wanted->founding = b->settings->founding ?: wanted->founding; /* `shared` may be that of a successor */
     backup_settings_free(b->next);
     b->next = wanted;
     b->change_ms = runtime_now_ms(b->runtime) + FINISH_MS;
@@ -566,7 +599,7 @@ static void prepare_identity(struct server_backup *b, struct log_step *l)
     l->identity = (struct backup_identity){.cluster = b->store->booted.cluster_id,
                                            .writer = l->step.writer,
                                            .token = backup_token_hash(b->config->initial_cluster_token),
-                                           .owner_token = b->owner.token,
+                                           .owner_token = b->settings->founding ?: b->owner.token,
                                            .start.passed_over = l->step.passed_over,
                                            .applied = kv_view_applied_index(l->view),
                                            .members = buf_bytes(&l->members)};
@@ -646,9 +679,13 @@ static void watch_cluster(struct server_backup *b, uint64_t applied)
 
 static struct backup_situation situation(const struct server_backup *b, const struct backup_facts *f)
 {
-    struct backup_situation s = {f->now_ms, BACKUP_NOT_READY,
-                                 backup_alarms_accuse(&b->alarms, b->store->booted.member_id)};
+    struct backup_situation s = {.now_ms = f->now_ms,
+                                 .role = BACKUP_NOT_READY,
+                                 .accused = backup_alarms_accuse(&b->alarms, b->store->booted.member_id),
+                                 .is_paused = b->space.state.is_paused};
 
+    if (b->life == BACKUP_RUNNING && b->next == NULL)
+        s.history = s.is_paused ? b->memory.writer : backup_writer_history(b->writer);
     if (b->life != BACKUP_RUNNING || b->next != NULL || b->reopen_ms != 0)
         s.role = backup_writer_lacks_copy(b->writer) && backup_writer_copy_due(b->writer, f->now_ms)
                      ? BACKUP_BASE_AT_STOP

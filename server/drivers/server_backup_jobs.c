@@ -154,21 +154,28 @@ static err_t verify(struct server_backup *b)
                : ERR_BUSY;
 }
 
+static struct backup_retention retention_of(struct server_backup *b)
+{
+    struct maintenance_job *j = &b->job;
+
+    return (struct backup_retention){.target = j->target,
+                                     .cluster = j->copy.cluster,
+                                     .writer = j->copy.writer,
+                                     .now_unix_ms = j->copy.unix_ms,
+                                     .keep_ms = (uint64_t)b->config->backup_retention / 1000000 >> j->halvings,
+                                     .copy_every_ms = b->settings->copy_every_ms + COPY_POLL_MS +
+                                                      (runtime_fresh_ns() / 1000000 - j->frozen_ms),
+                                     .keep_verified = b->settings->verify_every_ms != 0 && j->halvings == 0,
+                                     .garbage = &j->garbage};
+}
+
 /* Stores the result of the verification. Nothing old is removed while the new base backup is in doubt. */
 static err_t clean_up(struct server_backup *b)
 {
     struct maintenance_job *j = &b->job;
     struct backup_object note = {
         .cluster = j->copy.cluster, .writer = j->copy.writer, .kind = BACKUP_DOUBT, .last = j->copy.last};
-    struct backup_retention r = {.target = j->target,
-                                 .cluster = j->copy.cluster,
-                                 .writer = j->copy.writer,
-                                 .now_unix_ms = j->copy.unix_ms,
-                                 .keep_ms = (uint64_t)b->config->backup_retention / 1000000 >> j->halvings,
-                                 .copy_every_ms = b->settings->copy_every_ms + COPY_POLL_MS +
-                                                  (runtime_fresh_ns() / 1000000 - j->frozen_ms),
-                                 .keep_verified = b->settings->verify_every_ms != 0 && j->halvings == 0,
-                                 .garbage = &j->garbage};
+    struct backup_retention r = retention_of(b);
     err_t err = backup_first_start_end(j->target);
 
     if (j->verify_err == ERR_CORRUPT)
@@ -193,8 +200,9 @@ static void upload_base(void *ctx)
         kv_send_reuse_hashes(j->copy.send, &j->uploaded);
     j->err = backup_copy_put(&j->copy);
     kv_manifest_deinit(&j->uploaded);
-    if (j->err == OK)
-        kv_manifest_copy(kv_send_manifest(j->copy.send), &j->uploaded);
+    kv_manifest_deinit(&j->blocked);
+    if (j->copy.last != 0)
+        kv_manifest_copy(kv_send_manifest(j->copy.send), j->err == OK ? &j->uploaded : &j->blocked);
     kv_send_free(j->copy.send);
     j->copy.send = NULL;
     if (j->err == OK) {
@@ -241,6 +249,7 @@ static void note_base(struct server_backup *b)
     b->stats.put_bytes += j->copy.put_bytes;
     server_backup_note(b, (struct backup_event){BACKUP_ON_BASE, j->err, j->report, 0});
     if (j->err == OK) {
+        j->blocked_ms = 0;
         b->stats.copies++;
         log_info(b->logger, "base backup complete: put a full copy into the backup",
                  F_UINT("new-bytes", j->copy.put_bytes));
@@ -293,6 +302,36 @@ static void await_sync(void *ctx)
         node_barrier(b->node, frozen, b);
 }
 
+/* --- retention without an upload ---------------------------------------------------------------------------------- */
+
+static void make_room(void *ctx)
+{
+    struct server_backup *b = ctx;
+    struct maintenance_job *j = &b->job;
+    struct backup_retention r = retention_of(b);
+    const uint64_t since_ms = j->blocked_ms ?: j->frozen_ms;
+
+    r.writer = j->plan.writer;
+    r.now_unix_ms = clock_unix_ms();
+    r.keep_verified = true;
+    r.blocked = &j->blocked;
+    r.blocked_ms = j->frozen_ms - since_ms;
+    j->err = backup_retain(&r);
+    j->blocked_ms = j->err == OK ? since_ms : 0;
+    snprintf(j->report, sizeof j->report, "%s", backup_target_why(j->target, j->err));
+    if (j->err == OK ? backup_bucket_denies_removal(b->bucket) : r.removed > 0)
+        j->retention_err = ERR_DENIED;
+    else
+        j->retention_err = j->err != OK ? ERR_IO : r.removed + j->garbage.count == 0 ? ERR_NOT_FOUND : OK;
+}
+
+static void note_room(struct server_backup *b)
+{
+    server_backup_note(b, (struct backup_event){.kind = BACKUP_ON_ROOM, .err = b->job.retention_err});
+    if (b->job.err == ERR_CORRUPT)
+        server_backup_note(b, (struct backup_event){BACKUP_ON_DOUBT, ERR_CORRUPT, b->job.report, 0});
+}
+
 /* --- samples and probes ------------------------------------------------------------------------------------------- */
 
 /* Gaps and missing objects are left to the writer's check. */
@@ -341,13 +380,23 @@ static void note_probe(struct server_backup *b)
 
 /* --- one job ------------------------------------------------------------------------------------------------------ */
 
+static const struct {
+    void (*work)(void *ctx), (*then)(void *ctx);
+    void (*note)(struct server_backup *b);
+} jobs[] = {
+    [BACKUP_JOB_BASE] = {freeze, await_sync, note_base},
+    [BACKUP_JOB_ROOM] = {make_room, job_ended, note_room},
+    [BACKUP_JOB_SAMPLE] = {check_sample, job_ended, note_sample},
+    [BACKUP_JOB_PROBE] = {probe, job_ended, note_probe},
+};
+
 static void job_ended(void *ctx)
 {
     struct server_backup *b = ctx;
     struct maintenance_job *j = &b->job;
 
     if (!atomic_load(&b->stop))
-        (j->plan.kind == BACKUP_JOB_BASE ? note_base : j->plan.kind == BACKUP_JOB_SAMPLE ? note_sample : note_probe)(b);
+        jobs[j->plan.kind].note(b);
     kv_view_unref(j->view);
     j->view = NULL;
     j->left_bytes = 0;
@@ -380,8 +429,5 @@ void server_backup_start_job(struct server_backup *b, struct backup_situation si
                                    .put_all = j->plan.put_all,
                                    .pause = pace,
                                    .ctx = b};
-    if (j->plan.kind == BACKUP_JOB_BASE)
-        runtime_offload(b->runtime, freeze, await_sync, b);
-    else
-        runtime_offload(b->runtime, j->plan.kind == BACKUP_JOB_SAMPLE ? check_sample : probe, job_ended, b);
+    runtime_offload(b->runtime, jobs[j->plan.kind].work, jobs[j->plan.kind].then, b);
 }

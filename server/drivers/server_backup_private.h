@@ -40,6 +40,8 @@ struct maintenance_job {
     char report[512], verify_report[512];
     struct backup_copy copy;
     struct kv_manifest uploaded; /* of the last base backup, unless that failed */
+    struct kv_manifest blocked;  /* or else, if it was made */
+    uint64_t blocked_ms;         /* since when the target can be listed, but takes no base backup; 0: it does */
     uint64_t number, frozen_ms;
     struct kv_view *view;        /* what a test restore is compared with */
     uint64_t paused_bytes;       /* how much a test restore had read at its last pause */

@@ -9,6 +9,7 @@
 #include "base/os/clock.h"
 #include "base/os/thread.h"
 #include "server/backup/choice.h"
+#include "server/backup/deleted.h"
 #include "server/backup/first_start.h"
 #include "server/builder/backup_member.h"
 #include "server/drivers/backup_owner.h"
@@ -246,6 +247,22 @@ static void propose_point(struct auto_restore *a, const struct backup_catalog *c
     }
 }
 
+/* Only an empty point can be refused, so any other is checked once, just before it is staged. */
+static err_t check_deleted(struct auto_restore *a, const struct backup_catalog *c, const struct backup_job *j,
+                           char report[TEXT_BYTES])
+{
+    const bool stages = a->phase == ANNOUNCED && a->retry_ms == 0;
+    err_t err;
+
+    if (j->route.revision > 1 && !stages)
+        return OK;
+    err = backup_deleted_check(j->target, c, &j->route, backup_retained_since_ms(a->config), report, TEXT_BYTES);
+    if (err == OK && stages && report[0] != '\0')
+        log_warn(a->logger, "auto-restore: passing over a backup that `orloputl backup restore` can read",
+                 F_STR("reason", report));
+    return err;
+}
+
 static void look_at(struct auto_restore *a, struct backup_target *t)
 {
     const struct backup_owner owner = backup_owner_of(a->config);
@@ -260,6 +277,8 @@ static void look_at(struct auto_restore *a, struct backup_target *t)
     }
     j.highest = backup_catalog_highest_revision(&c);
     err = backup_choose(&c, &owner, &j.goal, report, sizeof report, &j.route);
+    if (err == OK)
+        err = check_deleted(a, &c, &j, report);
     if (err != OK)
         a->point = (struct point){0};
     if (err == OK)

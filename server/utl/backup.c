@@ -6,6 +6,7 @@
 #include "base/moment.h"
 #include "base/os/clock.h"
 #include "base/os/shell.h"
+#include "server/backup/deleted.h"
 #include "server/backup/fetch.h"
 #include "server/backup/point.h"
 #include "server/builder/stored_member.h"
@@ -13,6 +14,8 @@
 #include "server/utl/new_cluster.h"
 #include "server/utl/output_file.h"
 #include "server/utl/restore_flags.h"
+
+enum { DEFAULT_RETENTION_MS = 168 * 3600 * 1000 };
 
 static atomic_bool stop;
 static struct backup_keys *keys;
@@ -43,11 +46,13 @@ err_t utl_backup_time_flag(struct utl *u, const char *flag, uint64_t *unix_ms)
 
 err_t utl_backup_open(struct utl *u, struct backup_target **out)
 {
+    err_t err = utl_backup_take_host(u);
     struct backup_access access = {.url = line_text(&u->line, "target"),
                                    .instance_role = line_has(&u->line, "backup-s3-instance-role")};
     pthread_t thread;
-    err_t err;
 
+    if (err != OK)
+        return err;
     if (!line_has(&u->line, "target"))
         return utl_misused(u, "--target is required: use the value of the server's --backup-target");
     if (line_given(&u->line, "backup-key-file") && !line_has(&u->line, "backup-key-file"))
@@ -74,6 +79,7 @@ err_t utl_backup_catalog(struct utl *u, struct backup_target *t, struct backup_c
 {
     err_t err = backup_catalog_read(t, 0, out);
 
+    out->founding = u->founding;
     return err == OK ? OK : utl_fail(u, err, "%s", backup_target_why(t, err));
 }
 
@@ -84,97 +90,6 @@ err_t utl_backup_cluster(struct utl *u, uint64_t *out)
     if (line_read_id(text, out) && *out != 0)
         return OK;
     return utl_misused(u, "invalid --cluster \"%s\": expected a cluster ID as shown by `orloputl backup list`", text);
-}
-
-/* Counts the clusters that have the goal's revision or time, and sets `cluster` to one of them. */
-static size_t clusters_with_point(const struct backup_catalog *c, const struct backup_ranges *all,
-                                  struct backup_goal goal, uint64_t *cluster)
-{
-    size_t count = 0;
-    char unused[64];
-
-    for (size_t i = 0; i < all->count; i++) {
-        struct backup_route route = {0};
-
-        if (all->ranges[i].cluster == goal.cluster)
-            continue;
-        goal.cluster = all->ranges[i].cluster;
-        if (backup_route_find(c, &goal, unused, sizeof unused, &route) != ERR_NOT_FOUND) {
-            *cluster = goal.cluster;
-            count++;
-        }
-        backup_route_deinit(&route);
-    }
-    return count;
-}
-
-static err_t ask_for_cluster(struct utl *u, const char *why)
-{
-    return utl_misused(u,
-                       "%s contains backups of several clusters, and %s. Choose one with --cluster, or with --history, "
-                       "from `orloputl backup list -w table`",
-                       line_text(&u->line, "target"), why);
-}
-
-static err_t choose_by_point(struct utl *u, const struct backup_catalog *c, const struct backup_ranges *all,
-                             struct backup_goal *goal)
-{
-    const size_t count = clusters_with_point(c, all, *goal, &goal->cluster);
-
-    if (count > 0)
-        return count == 1 ? OK : ask_for_cluster(u, "more than one of them has that point");
-    utl_fail(u, ERR_NOT_FOUND, "the requested point is not in the backup");
-    backup_ranges_tell(c, 0, u->task.report, sizeof u->task.report);
-    return ERR_NOT_FOUND;
-}
-
-/* Among clusters that were restored from each other. */
-static err_t choose_cluster(struct utl *u, const struct backup_catalog *c, const struct backup_ranges *all,
-                            struct backup_goal *goal)
-{
-    struct backup_current current;
-    char why[768];
-    err_t err;
-
-    if (!goal->newest && (goal->revision != 0 || goal->unix_ms != 0))
-        return choose_by_point(u, c, all, goal);
-    err = backup_descent_current(c, 0, why, sizeof why, &current);
-    if (err != OK || current.presumed)
-        return ask_for_cluster(u, err != OK ? why : "no record shows that one of them succeeds all others");
-    goal->cluster = current.cluster;
-    return OK;
-}
-
-/* One without a base backup counts too: it may be the successor of the only one that can be restored. */
-bool utl_backup_has_other_cluster(const struct backup_catalog *c, uint64_t cluster)
-{
-    for (size_t i = 0; i < c->count + c->note_count; i++) {
-        const struct backup_object *o = i < c->count ? &c->objects[i] : &c->notes[i - c->count];
-
-        if (o->cluster != cluster && (o->kind == BACKUP_COPY || o->revision > 1))
-            return true;
-    }
-    return false;
-}
-
-static err_t find_cluster(struct utl *u, const struct backup_catalog *c, struct backup_goal *goal)
-{
-    struct backup_ranges all;
-    err_t err = OK;
-
-    if (line_given(&u->line, "cluster"))
-        return utl_backup_cluster(u, &goal->cluster);
-    backup_ranges_find(c, 0, &all);
-    if (all.count == 0)
-        err = utl_fail(u, ERR_NOT_FOUND, "there is no complete backup in %s", line_text(&u->line, "target"));
-    else if (!utl_backup_has_other_cluster(c, all.ranges[0].cluster))
-        goal->cluster = all.ranges[0].cluster;
-    else if (backup_descent_is_one_tree(c))
-        err = choose_cluster(u, c, &all, goal);
-    else
-        err = ask_for_cluster(u, "no record shows that they were restored from each other");
-    backup_ranges_deinit(&all);
-    return err;
 }
 
 static bool includes_writer(const struct backup_catalog *c, const struct backup_range *range, uint64_t writer)
@@ -217,7 +132,7 @@ static err_t find_history(struct utl *u, const struct backup_catalog *c, struct 
 static err_t find_source(struct utl *u, const struct backup_catalog *c, struct backup_goal *goal)
 {
     const bool by_history = line_given(&u->line, "history");
-    const err_t err = by_history && !line_given(&u->line, "cluster") ? OK : find_cluster(u, c, goal);
+    const err_t err = line_given(&u->line, "cluster") ? utl_backup_cluster(u, &goal->cluster) : OK;
 
     return err == OK && by_history ? find_history(u, c, goal) : err;
 }
@@ -246,9 +161,12 @@ static void advise_on_corrupt_log(struct utl *u, struct backup_target *t, const 
 static err_t find_by_names(struct utl *u, struct backup_target *t, const struct backup_catalog *c,
                            struct backup_goal *goal, struct backup_route *out)
 {
-    const err_t err = backup_route_find(c, goal, u->task.report, sizeof u->task.report, out);
+    const err_t err = backup_choose(c, NULL, goal, u->task.report, sizeof u->task.report, out);
 
-    if (err != ERR_EXISTS || goal->writer != 0 || goal->unix_ms == 0)
+    u->misused = err == ERR_EXISTS && goal->cluster == 0;
+    if (err == ERR_NOT_FOUND && goal->cluster == 0 && !backup_catalog_has_copy(c))
+        return utl_fail(u, err, "there is no complete backup in %s", line_text(&u->line, "target"));
+    if (err != ERR_EXISTS || u->misused || goal->writer != 0 || goal->unix_ms == 0)
         return err;
     goal->writer = backup_point_history(t, c, goal);
     return goal->writer == 0 ? err : backup_route_find(c, goal, u->task.report, sizeof u->task.report, out);
@@ -294,7 +212,7 @@ static void warn_of_other_histories(const struct backup_catalog *c, const struct
                  "this is revision %" PRId64 " of history %" PRIx64 ". Another history may have used that revision for "
                  "other writes, and the backup does not hold those",
                  goal->revision, route->writer);
-    backup_ranges_tell(c, route->copy.cluster, text, sizeof text);
+    backup_ranges_tell(c, 0, text, sizeof text);
     fprintf(stderr, "Warning: %s\n", text);
 }
 
@@ -308,28 +226,94 @@ static void warn_about(const struct backup_catalog *c, const struct backup_goal 
         warn_of_other_histories(c, goal, route);
 }
 
-/* In a bucket without a base backup, the deleted objects take the place of the catalog if they have one. */
+/* Replaces the catalog by that of all versions, if they have a base backup. */
+static bool take_deleted(struct backup_target *t, struct backup_catalog *c)
+{
+    struct backup_catalog all;
+
+    if (!backup_deleted_read(t, c, &all))
+        return false;
+    t->versions_unix_ms = UINT64_MAX;
+    backup_catalog_deinit(c);
+    *c = all;
+    return true;
+}
+
+static void warn_of_deleted(const char *what)
+{
+    fprintf(stderr,
+            "Warning: %s was deleted, so the bucket's noncurrent versions are read. If objects were also "
+            "overwritten or added, pass --bucket-as-of with a time before that\n",
+            what);
+}
+
 err_t utl_backup_catalog_or_deleted(struct utl *u, struct backup_target *t, struct backup_catalog *c)
 {
-    struct backup_catalog deleted = {0};
     const err_t err = utl_backup_catalog(u, t, c);
 
-    if (err != OK || backup_catalog_has_copy(c) || t->versions_unix_ms != 0 ||
-        !backup_url_is_s3(line_text(&u->line, "target")))
+    if (err != OK || backup_catalog_has_copy(c))
         return err;
-    t->versions_unix_ms = UINT64_MAX;
-    if (backup_catalog_read(t, 0, &deleted) != OK)
+    if (take_deleted(t, c))
+        warn_of_deleted("the backup");
+    else if (t->report[0] != '\0')
         fprintf(stderr, "Warning: cannot search the bucket's versions for a deleted backup: %s\n", t->report);
-    if (!backup_catalog_has_copy(&deleted)) {
-        backup_catalog_deinit(&deleted);
-        return OK;
-    }
-    fprintf(stderr,
-            "Warning: the backup was deleted, so the bucket's noncurrent versions are read. If objects were also "
-            "overwritten or added, pass --bucket-as-of with a time before that\n");
-    backup_catalog_deinit(c);
-    *c = deleted;
     return OK;
+}
+
+static err_t check_deleted(struct utl *u, struct backup_target *t, const struct backup_catalog *c,
+                           const struct backup_route *route)
+{
+    char text[512];
+    const err_t err = backup_deleted_check(t, c, route, clock_unix_ms() - DEFAULT_RETENTION_MS, text, sizeof text);
+
+    if (err == OK && text[0] != '\0')
+        fprintf(stderr, "Warning: %s\n", text);
+    return err == OK ? OK : utl_fail(u, err, "%s", text);
+}
+
+void utl_backup_explain_choice(struct utl *u, struct backup_target *t, const struct backup_catalog *c)
+{
+    struct backup_route route = {0};
+    err_t err = backup_choose(c, NULL, &(struct backup_goal){0}, u->task.report, sizeof u->task.report, &route);
+
+    if (err == OK)
+        err = check_deleted(u, t, c, &route);
+    /* Scripts that read both outputs take every line for a range, and several ranges speak for themselves. */
+    if (err == ERR_EXISTS && (route.writer != 0 || u->line.command->run.utl != utl_backup_list || utl_is_for_people(u)))
+        fprintf(stderr, "Warning: `orloputl backup restore` would refuse: %s\n", u->task.report);
+    u->task.report[0] = '\0';
+    backup_route_deinit(&route);
+}
+
+static err_t find_in_catalog(struct utl *u, struct backup_target *t, const struct backup_catalog *c,
+                             struct backup_goal *goal, struct backup_route *out)
+{
+    const bool first_try = goal->writer == 0;
+    err_t err = first_try ? find_source(u, c, goal) : OK;
+
+    if (err == OK)
+        err = find_by_names(u, t, c, goal, out);
+    return err == OK && backup_goal_is_time(goal) && first_try ? refine_route(u, t, c, goal, out) : err;
+}
+
+/* A history that the flags name needs no look at the deleted ones. */
+static err_t find_in_any_version(struct utl *u, struct backup_target *t, struct backup_catalog *c,
+                                 struct backup_goal *goal, struct backup_route *out)
+{
+    const struct backup_goal asked = *goal;
+    const bool is_newest = goal->revision == 0 && goal->unix_ms == 0 && !line_given(&u->line, "history");
+    err_t err = find_in_catalog(u, t, c, goal, out);
+
+    if (err == OK && is_newest && u->line.command->run.utl != utl_backup_log)
+        return check_deleted(u, t, c, out);
+    if (err != ERR_NOT_FOUND || !backup_catalog_has_copy(c) || !take_deleted(t, c))
+        return err;
+    *goal = asked;
+    admit_diverged(u, c);
+    err = find_in_catalog(u, t, c, goal, out);
+    if (err == OK)
+        warn_of_deleted("that point");
+    return err;
 }
 
 static err_t find_route(struct utl *u, struct backup_target *t, struct backup_goal *goal, struct backup_route *out,
@@ -337,21 +321,19 @@ static err_t find_route(struct utl *u, struct backup_target *t, struct backup_go
 {
     struct backup_catalog c = {0};
     err_t err = utl_backup_catalog_or_deleted(u, t, &c);
-    const bool excluded = admit_diverged(u, &c), first_try = goal->writer == 0;
+    const bool excluded = admit_diverged(u, &c);
 
-    *highest = backup_catalog_highest_revision(&c);
-    if (err == OK && first_try)
-        err = find_source(u, &c, goal);
     if (err == OK)
-        err = find_by_names(u, t, &c, goal, out);
-    if (err == OK && backup_goal_is_time(goal) && first_try)
-        err = refine_route(u, t, &c, goal, out);
+        err = find_in_any_version(u, t, &c, goal, out);
+    *highest = backup_catalog_highest_revision(&c);
     if (err == OK)
         warn_about(&c, goal, out);
+    if (err == ERR_NOT_FOUND && u->other_backups != NULL)
+        fputs(u->other_backups, stderr);
     if ((err == ERR_NOT_FOUND || err == ERR_EXISTS) && excluded)
         snprintf(u->task.report + strlen(u->task.report), sizeof u->task.report - strlen(u->task.report),
                  ". Base backups from a member with a CORRUPT alarm were left out; --allow-diverged uses them");
-    if (err == ERR_NOT_FOUND && line_given(&u->line, "cluster") && utl_backup_has_other_cluster(&c, goal->cluster))
+    if (err == ERR_NOT_FOUND && line_given(&u->line, "cluster") && backup_has_other_cluster(&c, goal->cluster))
         snprintf(u->task.report + strlen(u->task.report), sizeof u->task.report - strlen(u->task.report),
                  ". The target has backups of other clusters: `orloputl backup list` shows them, and --cluster "
                  "selects one");

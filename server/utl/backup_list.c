@@ -107,12 +107,6 @@ static err_t check_keys(struct utl *u, struct backup_target *t, struct backup_ca
     return err == OK || t->keys == NULL ? OK : utl_fail(u, err, "%s", backup_target_why(t, err));
 }
 
-/* Scripts that read both outputs take every line for a range. */
-static bool is_for_people(const struct utl *u)
-{
-    return isatty(STDOUT_FILENO) || strcmp(line_text(&u->line, "write-out"), "table") == 0;
-}
-
 err_t utl_backup_list(struct utl *u)
 {
     struct backup_catalog c = {0};
@@ -123,7 +117,7 @@ err_t utl_backup_list(struct utl *u)
     if (err == OK)
         err = utl_backup_open(u, &t);
     if (err == OK)
-        err = utl_backup_catalog(u, t, &c);
+        err = utl_backup_catalog_or_deleted(u, t, &c);
     if (err == OK)
         backup_ranges_find(&c, 0, &all);
     for (size_t i = 0; i < all.count; i++)
@@ -132,9 +126,13 @@ err_t utl_backup_list(struct utl *u)
     fflush(stdout); /* before the warnings, where both go to one file */
     if (err == OK && all.count == 0)
         fprintf(stderr, "Warning: the target holds nothing that can be restored; check --target\n");
-    if (all.count > 0 && is_for_people(u))
+    if (all.count > 0 && utl_is_for_people(u))
         fprintf(stderr, "Note: these ranges come from file names. `orloputl backup verify` checks that the files "
                         "are complete and intact\n");
+    if (u->other_backups != NULL)
+        fputs(u->other_backups, stderr);
+    if (all.count > 0 && strcmp(line_text(&u->line, "write-out"), "json") != 0)
+        utl_backup_explain_choice(u, t, &c);
     warn_of_gaps(&c, &all);
     warn_of_diverged(&c);
     if (err == OK)

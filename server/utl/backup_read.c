@@ -338,7 +338,7 @@ static err_t mention_other_clusters(struct utl *u, const struct backup_job *j)
     struct backup_catalog c = {0};
     const err_t err = utl_backup_catalog(u, j->target, &c);
 
-    if (err == OK && utl_backup_has_other_cluster(&c, j->goal.cluster))
+    if (err == OK && backup_has_other_cluster(&c, j->goal.cluster))
         fprintf(stderr,
                 "Only cluster %" PRIx64
                 " is searched. The target has backups of other clusters, such as the one before "

@@ -2,6 +2,7 @@
 #include <inttypes.h>
 
 #include "base/encoding/text.h"
+#include "base/json/write.h"
 #include "base/tls/issue.h"
 #include "server/backup/choice.h"
 #include "server/backup/descent.h"
@@ -69,17 +70,14 @@ static void add_members(struct utl *u, const char *list, struct buf *all)
             buf_printf(all, "%s%s", all->len == 0 ? "" : ",", *member);
 }
 
-err_t utl_backup_members(struct utl *u)
+static err_t read_members(struct utl *u, struct backup_target *t, const char **out)
 {
     char list[MEMBERS_BYTES_MAX];
     struct backup_catalog c = {0};
-    struct backup_target *t = NULL;
     struct buf all = {0};
     uint64_t writer = 0;
-    err_t err = utl_backup_open(u, &t);
+    err_t err = utl_backup_catalog_or_deleted(u, t, &c);
 
-    if (err == OK)
-        err = utl_backup_catalog_or_deleted(u, t, &c);
     for (size_t i = 0; err == OK && i < c.count; i++) {
         const struct backup_object *o = &c.objects[i];
 
@@ -92,12 +90,51 @@ err_t utl_backup_members(struct utl *u)
         else
             err = err == ERR_NOT_FOUND ? OK : utl_fail(u, err, "%s", backup_target_why(t, err));
     }
-    if (err == OK && all.len == 0)
+    *out = arena_take_text(&u->task.arena, &all);
+    backup_catalog_deinit(&c);
+    return err;
+}
+
+/* A route may lead past the point. Its end then bounds the point's revision or time, whichever was not asked for. */
+static err_t print_point(struct utl *u, struct backup_job *j, void *ctx)
+{
+    const char *members;
+    const err_t err = read_members(u, j->target, &members);
+    struct buf json = {0};
+
+    (void)ctx;
+    if (err != OK)
+        return err;
+    json_begin_object(&json, NULL);
+    json_write_text(&json, "members", members);
+    json_write_hex(&json, "cluster", j->goal.cluster);
+    json_write_hex(&json, "history", j->route.writer);
+    json_write_uint(&json, "revision", (uint64_t)j->goal.revision ?: j->route.revision);
+    json_write_uint(&json, "baseRevision", j->route.copy.revision);
+    json_write_uint(&json, "highestRevision", j->highest);
+    json_write_uint(&json, "unixMs", backup_goal_is_time(&j->goal) ? j->goal.unix_ms : j->route.unix_ms);
+    json_end_object(&json);
+    puts(arena_take_text(&u->task.arena, &json));
+    return OK;
+}
+
+err_t utl_backup_members(struct utl *u)
+{
+    struct backup_target *t = NULL;
+    const char *members = "";
+    err_t err;
+
+    if (line_has(&u->line, "point-for")) {
+        u->founding = backup_token_hash(line_text(&u->line, "point-for"));
+        return utl_backup_at_point(u, &(struct backup_job){0}, "reading the backup", print_point, NULL);
+    }
+    err = utl_backup_open(u, &t);
+    if (err == OK)
+        err = read_members(u, t, &members);
+    if (err == OK && *members == '\0')
         err = utl_fail(u, ERR_NOT_FOUND, "it holds no backup with a member list");
     if (err == OK)
-        printf("%.*s\n", (int)all.len, all.data);
-    buf_deinit(&all);
-    backup_catalog_deinit(&c);
+        puts(members);
     utl_backup_close(t);
     return err;
 }

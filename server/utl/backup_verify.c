@@ -113,7 +113,9 @@ err_t utl_backup_verify(struct utl *u)
         err = utl_backup_open(u, &t);
     if (err == OK && line_has(&u->line, "allow-unencrypted"))
         t->accepts_plain = true;
-    if (err == OK && (err = backup_catalog_read(t, cluster, &c)) != OK)
+    if (err == OK && cluster == 0 && (err = utl_backup_catalog_or_deleted(u, t, &c)) == OK)
+        utl_backup_explain_choice(u, t, &c);
+    else if (err == OK && (err = backup_catalog_read(t, cluster, &c)) != OK)
         utl_fail(u, err, "%s", backup_target_why(t, err));
     if (err == OK)
         err = verify(u, t, &c);

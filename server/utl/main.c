@@ -42,7 +42,8 @@ static const struct flag restore_flags[] = {
     {0},
 };
 #define BACKUP_TARGET_FLAGS                                                                                            \
-    {"target", 0, FLAG_TEXT, NULL, "the backup location, as in the server's --backup-target (required)"},              \
+    {"target", 0, FLAG_TEXT, NULL, "the server's --backup-target; default: that of this host's `orlopctl init`"},      \
+        {"root", 0, FLAG_TEXT, NULL, "the --root that `orlopctl init` or `join` was given"},                           \
         {"backup-key-file", 0, FLAG_TEXT, NULL, "the keys of an encrypted backup"},                                    \
     {                                                                                                                  \
         "backup-s3-instance-role", 0, FLAG_SWITCH, NULL, "use the credentials of this EC2 instance's role for S3"      \
@@ -56,6 +57,7 @@ static const struct flag backup_target_flags[] = {BACKUP_TARGET_FLAGS, {0}};
 static const struct flag backup_list_flags[] = {BACKUP_TARGET_FLAGS, BUCKET_AS_OF_FLAG, {0}};
 static const struct flag backup_verify_flags[] = {
     BACKUP_TARGET_FLAGS,
+    BUCKET_AS_OF_FLAG,
     {"since", 0, FLAG_TEXT, NULL, "check only base backups and logs from this time on, such as 7d"},
     {"cluster", 0, FLAG_TEXT, NULL, "check only this cluster ID; default: all in the target"},
     {"allow-unencrypted", 0, FLAG_SWITCH, NULL, "with --backup-key-file, also accept objects that are not encrypted"},
@@ -79,6 +81,13 @@ static const struct flag backup_dump_flags[] = {
     BACKUP_SOURCE_FLAGS,
     {"revision", 0, FLAG_INT, NULL, "the revision to read; default: the newest"},
     {"time", 0, FLAG_TEXT, NULL, "the point in time to read"},
+    {0},
+};
+static const struct flag backup_members_flags[] = {
+    BACKUP_SOURCE_FLAGS,
+    {"point-for", 0, FLAG_TEXT, NULL, "for orlopctl: also find the point that a recovery file with this ID restores"},
+    {"revision", 0, FLAG_INT, NULL, "with --point-for, the revision to find"},
+    {"time", 0, FLAG_TEXT, NULL, "with --point-for, the time to find"},
     {0},
 };
 #define MEMBER_FLAGS                                                                                                   \
@@ -146,6 +155,10 @@ static const struct flag check_flags[] = {
 static const struct flag recover_flags[] = {
     {"wal-dir", 0, FLAG_TEXT, NULL, "the member's WAL directory, if it is separate"},
     {"yes", 0, FLAG_SWITCH, NULL, "carry out the plan"},
+    {0},
+};
+static const struct flag describe_flags[] = {
+    {"wal-dir", 0, FLAG_TEXT, NULL, "the member's WAL directory, if it is separate"},
     {0},
 };
 static const struct flag hashkv_flags[] = {
@@ -240,7 +253,7 @@ static const struct command commands[] = {
      "",
      "print the last voters of every history, as NAME=URL",
      {.utl = utl_backup_members},
-     backup_list_flags,
+     backup_members_flags,
      NULL},
     {"backup keygen",
      "FILE",
@@ -296,6 +309,12 @@ static const struct command commands[] = {
      "If the WAL is corrupt or lost, it takes the database and the entries that follow it without a gap, and keeps "
      "the\n"
      "old files as member.before-restore-N. In a cluster with quorum, replace the member instead.\n"},
+    {"describe",
+     "DIR",
+     "print a stopped member's cluster ID, revision and voters as JSON",
+     {.utl = utl_describe},
+     describe_flags,
+     "It also has the SHA-256 of each value that k3s keeps below /bootstrap.\n"},
     {"hashkv",
      "DIR|FILE",
      "hash the key history, as the HashKV RPC does",

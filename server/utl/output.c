@@ -1,6 +1,7 @@
 #include <assert.h>
 #include <inttypes.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "base/cli/table.h"
 #include "base/json/write.h"
@@ -86,4 +87,9 @@ void utl_print_salvage(const struct salvage *s)
     if (!auth->enabled && auth->users.count > 0)
         printf("Warning: authentication is off in what is kept. If it was on, run `orlopctl auth enable` again.\n");
     printf("If there is a backup, compare its last revision: `orloputl backup list --target TARGET`.\n");
+}
+
+bool utl_is_for_people(const struct utl *u)
+{
+    return isatty(STDOUT_FILENO) || strcmp(line_text(&u->line, "write-out"), "table") == 0;
 }

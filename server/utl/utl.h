@@ -24,6 +24,8 @@ struct utl {
     struct line line; /* in task.arena */
     bool misused;     /* it was the command line that was wrong */
     struct task task;
+    uint64_t founding;         /* as in struct backup_catalog */
+    const char *other_backups; /* a note on where else a managed cluster has backups; NULL: nowhere */
 };
 
 int utl_main(int argc, char **argv); /* returns the exit status */
@@ -41,6 +43,7 @@ struct utl_field {
 };
 /* One row of results. ERR_CONFIG: no such format, nothing was printed. */
 MUST_CHECK err_t utl_check_format(struct utl *u);
+bool utl_is_for_people(const struct utl *u);
 void utl_print(const struct utl *u, const struct utl_field *fields, size_t count);
 void utl_number(struct utl_field *f, int64_t n); /* shown and exact */
 
@@ -59,6 +62,7 @@ err_t utl_status(struct utl *u);
 err_t utl_restore(struct utl *u);
 err_t utl_import(struct utl *u);
 err_t utl_export(struct utl *u);
+err_t utl_describe(struct utl *u);
 err_t utl_hashkv(struct utl *u);
 err_t utl_check(struct utl *u);
 err_t utl_recover(struct utl *u);

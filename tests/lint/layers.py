@@ -70,7 +70,7 @@ ALLOWED: dict[str, list[str]] = {
     "server/builder": [*CORE, "base/cli", "server/apply", "server/etcd", "server/node", "server/backup", "server/config", "server/drivers",
                        "server/join", "server/dir"],
     "server/utl": [*CORE, "base/cli", "server/apply", "server/etcd", "server/node", "server/backup", "server/config", "server/drivers",
-                   "server/join", "server/dir", "server/builder", "server/utl/k3s"],
+                   "server/join", "server/dir", "server/builder", "server/utl/k3s", "admin/managed"],
     "server/utl/k3s": [*CORE, "base/cli", "server/builder", "server/utl", "client/grpc"],
     "server/start": [*CORE, *NET, "admin", "server", "server/apply", "server/backup", "server/builder", "server/config", "server/dir",
                      "server/discovery", "server/drivers", "server/join", "server/metrics", "server/pages", "server/peers",

@@ -265,9 +265,12 @@ static err_t bucket_list(struct backup_target *target, const char *prefix, void 
 {
     struct target_bucket *t = (struct target_bucket *)target;
     struct listing l = {t, each, ctx};
-    const err_t err = strcmp(prefix, t->bucket->prefix) == 0 ? list_cluster(&l)
-                                                             : t->behind->ops->list(t->behind, prefix, give_name, &l);
+    err_t err;
 
+    t->behind->versions_unix_ms = target->versions_unix_ms;
+    err = strcmp(prefix, t->bucket->prefix) == 0 ? list_cluster(&l)
+                                                 : t->behind->ops->list(t->behind, prefix, give_name, &l);
+    t->behind->versions_unix_ms = 0; /* a member only lists versions */
     target->listed_names = t->behind->listed_names;
     return pass_on(t, err);
 }
@@ -321,6 +324,18 @@ void backup_bucket_set_cluster(struct backup_bucket *b, uint64_t cluster)
 {
     if (b != NULL)
         snprintf(b->prefix, sizeof b->prefix, "%016" PRIx64 "/", cluster);
+}
+
+bool backup_bucket_denies_removal(struct backup_bucket *b)
+{
+    bool denies;
+
+    if (b == NULL)
+        return false;
+    pthread_mutex_lock(&b->lock);
+    denies = clock_monotonic_ms() < b->denied_until_ms;
+    pthread_mutex_unlock(&b->lock);
+    return denies;
 }
 
 void backup_bucket_forget(struct backup_bucket *b)

@@ -236,6 +236,7 @@ static err_t apart_get(struct backup_target *t, const char *name, err_t (*take)(
 
     if (e == NULL)
         return ERR_STOPPED;
+    e->target->versions_unix_ms = t->versions_unix_ms;
     e->take = take;
     e->ctx = ctx;
     e->serve = serve_take;

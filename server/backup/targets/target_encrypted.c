@@ -218,6 +218,7 @@ static err_t encrypted_get(struct backup_target *t, const char *name, err_t (*ta
 
     t->report[0] = '\0';
     t->key_id = 0;
+    behind->versions_unix_ms = t->versions_unix_ms;
     err = behind->ops->get(behind, name, take_part, &d);
     if (err == OK && d.state != IN_PLAIN)
         err = d.state == AT_HEADER ? take_header(&d) : take_chunk(&d);

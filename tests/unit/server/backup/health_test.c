@@ -136,7 +136,7 @@ Test(health, no_test_restore_runs_at_a_stop_or_on_accused_data)
 
     backup_health_init(&h, &daily, 0);
     cr_expect_not(next_job(&h, 1, BACKUP_BASE_AT_STOP).verify);
-    cr_expect_not(backup_health_next_job(&h, &(struct backup_situation){1, BACKUP_BASE_DUE, true}).verify);
+    cr_expect_not(backup_health_next_job(&h, &(struct backup_situation){1, BACKUP_BASE_DUE, .accused = true}).verify);
     cr_expect(next_job(&h, 1, BACKUP_BASE_DUE).verify);
 }
 
