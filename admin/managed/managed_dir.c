@@ -111,7 +111,8 @@ const char *managed_parse_variables(const char *text, struct shared_state *out)
 
 const char *managed_read_state(struct arena *a, const char *path, struct shared_state *out)
 {
-    const char *text = whole_file_text(a, path), *why = text == NULL ? strerror(errno) : shared_decode(a, text, out);
+    const char *text = whole_file_text(a, path),
+               *why = text == NULL && errno != EILSEQ ? strerror(errno) : shared_decode(a, text ?: "", out);
 
     return why == NULL ? NULL : text_printf(a, "cannot read %s: %s", path, why);
 }

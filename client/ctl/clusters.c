@@ -253,9 +253,10 @@ static void write_clusters(struct ctl *c, const struct clusters *s)
 
 /* --- taking one ------------------------------------------------------------------------------- */
 
-static bool says_who(const struct line *l)
+/* By a setting from `first` on. */
+static bool says_who(const struct line *l, size_t first)
 {
-    for (size_t i = 0; i < WHO; i++) {
+    for (size_t i = first; i < WHO; i++) {
         if (line_given(l, settings[i]))
             return true;
     }
@@ -324,8 +325,11 @@ void clusters_apply(struct ctl *c)
     }
     if (*name == '\0' && variable != NULL)
         name = variable;
-    if (*name == '\0' && says_who(&c->line))
+    if (*name == '\0' && says_who(&c->line, 0)) {
+        if (!says_who(&c->line, 1))
+            local_apply_certificates(c);
         return;
+    }
     s = read_clusters(c);
     if (*name == '\0')
         name = s->current;
@@ -435,7 +439,7 @@ void ctl_cluster_use(struct ctl *c)
     else
         printf("The default cluster is now %s\n", s->current);
     if (*s->current != '\0' &&
-        (says_who(&c->line) || (variable != NULL && *variable != '\0' && strcmp(variable, s->current) != 0)))
+        (says_who(&c->line, 0) || (variable != NULL && *variable != '\0' && strcmp(variable, s->current) != 0)))
         fputs("Warning: ORLOPCTL_* or ETCDCTL_* variables in this environment override the default cluster.\n", stderr);
 }
 

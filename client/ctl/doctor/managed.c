@@ -20,7 +20,7 @@ static void check_k3s(struct doctor *d, const struct managed *m)
 }
 
 /* The rules' own advice is for a cluster that was built by hand. */
-static void adapt(struct doctor *d, struct verdict_finding *f)
+static void adapt(struct verdict_finding *f)
 {
     static const char *const rows[][2] = {
         {"one_voter", "Three members tolerate one failure. Run `orlopctl token create` here, and `orlopctl join` on "
@@ -33,15 +33,14 @@ static void adapt(struct doctor *d, struct verdict_finding *f)
         {"member_copied",
          "The copy has no vote. Run `orlopctl leave` on it. This finding ends two minutes after its last start."},
         {"learner", "It becomes a voter by itself when it has caught up."},
+        {"backup_not_chosen", "A recovery needs that history as --history. To end that, give the cluster an empty "
+                              "target with `orlopctl settings set --backup-target URL`."},
         {"backup_target", "Check the disk or the share on that server. `orlopctl settings show` names the target."},
     };
 
     for (size_t i = 0; i < ARRAY_LEN(rows); i++)
         if (strcmp(f->code, rows[i][0]) == 0)
             f->help = rows[i][1];
-    if (strcmp(f->code, "backup_warning") == 0)
-        f->help = ctl_text(d->c, "`orloputl backup list -w table --target %s` shows what the target holds.",
-                           local_backup_target(d->c->managed));
 }
 
 void doctor_check_managed(struct doctor *d)
@@ -57,7 +56,7 @@ void doctor_check_managed(struct doctor *d)
         return;
     for (struct verdict_finding *f = d->verdict.findings; f != NULL; f = f->next)
         if (f->code != NULL)
-            adapt(d, f);
+            adapt(f);
     if (migration_is_pending(m)) {
         d->verdict.findings = NULL; /* they only say that the members wait */
         doctor_add(
@@ -71,6 +70,10 @@ void doctor_check_managed(struct doctor *d)
         doctor_add(d, VERDICT_WARN, VERDICT_OTHER, NULL,
                    "the recovery file is stale: keys, settings or revocations have changed since it was written",
                    "Run `orlopctl recovery-file`, and replace your copy.");
+    else if (recovery_file_here_is_stale(d->c, m))
+        doctor_add(d, VERDICT_WARN, VERDICT_OTHER, m->name,
+                   ctl_text(d->c, "%s is stale: a newer one was written elsewhere", local_path(d->c, RECOVERY_FILE)),
+                   "Run `orlopctl recovery-file` here, or delete that file.");
     if (local_exists(local_path(d->c, K3S_UNIT_DROP_IN)))
         check_k3s(d, m);
 }

@@ -212,7 +212,7 @@ void ctl_restore(struct ctl *c)
     struct restore r = {.c = c, .then.c = c};
     uint64_t count;
 
-    past_check_flags(&c->line);
+    past_check_flags(c);
     if (line_given(&c->line, "namespace") || line_given(&c->line, "crd")) {
         ctl_undo_deletion(c);
         return;

@@ -126,8 +126,8 @@ static void check_other_data(const struct setup *s)
     const char *dir = local_path(s->c, STATE_DIR "/data");
 
     if (s->old == NULL && local_exists(ctl_text(s->c, "%s/member", dir)) && revision_of_plain_store(s, dir) != 1)
-        ctl_fail(CTL_ERROR, "%s holds the data of another store. If no program needs it, stop orlop and move it away",
-                 dir);
+        ctl_fail(CTL_ERROR, "%s holds the data of another store. If no program needs it, stop orlop and move it away%s",
+                 dir, s->point == NULL ? "" : ". If it is this cluster's, only stop orlop, and repeat the command");
 }
 
 void checks_before_changes(struct setup *s)
@@ -140,7 +140,8 @@ void checks_before_changes(struct setup *s)
     if (clock_unix_s() < CLOCK_MIN_S)
         ctl_fail(CTL_ERROR, "this host's clock says %s; set it first", local_time(s->c, clock_unix_s()));
     check_own_settings(s);
-    check_other_data(s);
+    if (!s->owns_data)
+        check_other_data(s);
     check_disk(s);
     if (!s->has_systemd || !(host_is_active(s->c, "orlop") || (s->k3s.uses_etcd && host_is_active(s->c, "k3s"))))
         check_ports(s);

@@ -148,14 +148,15 @@ void host_move(const char *from, const char *to)
     record((struct change){.kind = MOVED, .name = to, .before = from});
 }
 
-void host_set_aside(const char *path)
+const char *host_set_aside(const char *path)
 {
     const char *to = aside_name(path);
 
     if (!local_exists(path))
-        return;
+        return NULL;
     host_move(path, to);
     printf("Moved %s to %s.\n", path, to);
+    return to;
 }
 
 void host_will_create(const char *path)

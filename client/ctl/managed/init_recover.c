@@ -1,35 +1,99 @@
 /* orlopctl init --recover: founds a cluster from its recovery file and its backup. */
 #include "client/ctl/managed/setup.h"
 
-static const char *key_flag(struct setup *s)
+#include <inttypes.h>
+
+#include "base/moment.h"
+#include "base/os/clock.h"
+#include "base/os/whole_file.h"
+#include "client/ctl/managed/point.h"
+
+/* The first ones name a point. */
+static const char *const restore_flags[] = {"time",         "revision",       "history",          "cluster",
+                                            "bucket-as-of", "allow-diverged", "allow-unencrypted"};
+enum { POINT_FLAGS = 5 };
+
+/* A relative time must not move while the plan waits for an answer. */
+static const char *goal_of(struct ctl *c)
 {
-    return ctl_text(s->c, "--backup-key-file=%s",
-                    members_memory_file(s->c, shared_get(&s->m.shared, SHARED_BACKUP_KEYS)));
+    const char *revision =
+        line_given(&c->line, "revision") ? ctl_text(c, "--revision=%" PRId64, line_int(&c->line, "revision")) : "";
+    const uint64_t now_ms = clock_unix_ms();
+    struct moment at;
+    char why[256];
+
+    if (!line_given(&c->line, "time"))
+        return revision;
+    if (moment_parse(line_text(&c->line, "time"), now_ms, &at, why, sizeof why) != OK)
+        ctl_fail(CTL_BAD_ARGUMENTS, "--time: %s", why);
+    if (at.to_ms == now_ms)
+        return ctl_text(c, "--time=now %s", revision);
+    return ctl_text(c, "--time=@%" PRIu64 " %s", at.from_ms == at.to_ms ? at.to_ms : at.from_ms / 1000, revision);
 }
 
-/* Flags that have the same name in orloputl. */
-static const char *const restore_flags[] = {"time", "history", "bucket-as-of"};
-
-static const char *passed_on(const struct setup *s, const char *flag)
+static bool names_point(const struct line *l)
 {
-    return line_given(&s->c->line, flag) ? ctl_text(s->c, "--%s=%s", flag, line_text(&s->c->line, flag)) : NULL;
+    for (size_t i = 0; i < POINT_FLAGS; i++)
+        if (line_given(l, restore_flags[i]))
+            return true;
+    return false;
 }
 
-/* The recovery file knows only the members of its own time. */
-static const char *members_in_backup(struct setup *s)
+static bool shares_member(struct ctl *c, const char *members, const char *others)
 {
-    struct subprocess p = {.words = WORDS(subprocess_sibling(&s->c->arena, "orloputl"), "backup", "members", "--target",
-                                          local_backup_target(&s->m), key_flag(s), passed_on(s, "bucket-as-of")),
-                           .environment = managed_s3_environment(&s->m.shared)};
+    for (char **one = text_split(&c->arena, members, ","); *one != NULL; one++)
+        if (strstr(ctl_text(c, ",%s,", others), ctl_text(c, ",%s,", *one)) != NULL)
+            return true;
+    return false;
+}
 
-    if (!subprocess_run(&s->c->arena, &p))
+/* A host that has lost only its settings has all writes in its data directory. Returns the newer of the two. */
+static struct point compare_with_data(struct setup *s, struct point backup)
+{
+    struct ctl *c = s->c;
+    const char *dir = local_path(c, STATE_DIR "/data");
+    const bool has_backup = backup.error == NULL;
+    struct point data;
+
+    if (s->old != NULL || !local_exists(ctl_text(c, "%s/member", dir)))
+        return backup;
+    data = point_at_path(c, dir);
+    if (data.error != NULL || data.revision <= 1)
+        return backup;
+    if (has_backup)
+        s->owns_data = strcmp(data.cluster, backup.cluster) == 0 ||
+                       (data.revision < backup.revision && shares_member(c, data.members, backup.members));
+    else
+        s->owns_data = shares_member(c, data.members, shared_get(&s->m.shared, SHARED_MEMBERS));
+    if (!s->owns_data || names_point(&c->line) || (has_backup && data.revision <= backup.revision))
+        return backup;
+    data.highest_revision = backup.highest_revision > data.revision ? backup.highest_revision : data.revision;
+    data.warnings = has_backup ? "" : ctl_text(c, "Warning: cannot tell whether the backup is newer: %s", backup.error);
+    return data;
+}
+
+static void choose_point(struct setup *s)
+{
+    struct ctl *c = s->c;
+    const struct point p = compare_with_data(s, point_in_backup(c, &s->m, goal_of(c)));
+
+    if (p.error != NULL)
         ctl_fail(
             CTL_ERROR,
-            "cannot read the backup in %s: %s\nA missing key means that a newer recovery file exists. For another "
-            "place or other "
-            "credentials, pass --backup-target. If someone has changed a versioned bucket, pass --bucket-as-of TIME",
-            local_backup_target(&s->m), p.error);
-    return p.out;
+            "cannot read the backup in %s: %s\nAn unknown key means that a newer recovery file exists. For another "
+            "place or other credentials, pass --backup-target. If someone has changed a versioned bucket, pass "
+            "--bucket-as-of TIME%s",
+            p.place, p.error,
+            local_earlier_backup(&s->m) == NULL ? ""
+                                                : ". For this host's earlier local backup, pass --backup-target none");
+    if (*p.warnings != '\0')
+        fprintf(stderr, "%s\n", p.warnings);
+    if (strchr(p.members, ',') != NULL && !names_point(&c->line))
+        fprintf(stderr,
+                "Note: the members were %s. If another one still has its data, that may be newer: start it, and run "
+                "`orlopctl recover` there instead.\n",
+                p.members);
+    s->point = memcpy(arena_alloc(&c->arena, sizeof p), &p, sizeof p);
 }
 
 /* Only a member that has its data serves this page. */
@@ -47,8 +111,8 @@ static void refuse_survivors(struct setup *s, const char *members)
             ctl_fail(
                 CTL_ERROR,
                 "the member %s still runs at %s, and has newer data than the backup. Add servers with `orlopctl join`; "
-                "without quorum, first run `orlopctl recover` there. To go back to the backup, stop orlop on all "
-                "servers",
+                "without quorum, first run `orlopctl recover` there. To go back to the backup, run `orlopctl restore "
+                "--whole-cluster` there",
                 one->name, one->address);
     }
 }
@@ -56,16 +120,16 @@ static void refuse_survivors(struct setup *s, const char *members)
 /* The user orlop may have had another ID on the lost servers. */
 static void restore(struct setup *s)
 {
-    const char *target = local_backup_target(&s->m), *dir = text_after(target, "file://");
-    const char *given[ARRAY_LEN(restore_flags)] = {0}, **next = given, *said;
+    const char *dir = text_after(local_backup_target(&s->m), "file://"),
+               *scratch = managed_state_path(&s->m, POINT_SCRATCH);
 
-    for (size_t i = 0; i < ARRAY_LEN(restore_flags); i++)
-        if ((*next = passed_on(s, restore_flags[i])) != NULL)
-            next++;
-    /* The lost cluster may have had a recovery of its own that the backup lacks, and with it any bumped revision. */
-    said = setup_stage(s, WORDS("backup", "restore", "--target", target, key_flag(s), "--raise-to-time=now", given[0],
-                                given[1], given[2]));
-    printf("%.*s\n", (int)strcspn(said, "\n"), said);
+    host_will_stage(scratch);
+    if (s->point->kind == POINT_DIRECTORY) {
+        s->point->place = s->data_aside;
+        point_export(s, s->point, scratch);
+    }
+    point_stage(s, s->point, managed_state_path(&s->m, "staged"), 0);
+    (void)whole_file_remove_tree(scratch);
     if (dir != NULL && s->has_systemd)
         host_try(&(struct subprocess){.words = WORDS("chown", "orlop:", dir)});
 }
@@ -75,6 +139,12 @@ void init_plan_recovery(struct setup *s)
     struct ctl *c = s->c;
     const char *why = managed_read_state(&c->arena, line_text(&c->line, "recover"), &s->m.shared);
 
+    if (why != NULL && point_at_path(c, line_text(&c->line, "recover")).error == NULL)
+        ctl_fail(
+            CTL_BAD_ARGUMENTS,
+            "that is a snapshot or a data directory, and --recover takes a recovery file. On a running cluster, or "
+            "after `orlopctl init`, restore it with `orlopctl restore --whole-cluster %s`",
+            line_text(&c->line, "recover"));
     if (why != NULL)
         ctl_fail(CTL_BAD_ARGUMENTS, "%s; --recover takes the file that `orlopctl init` or `recovery-file` wrote", why);
     if (s->old != NULL && !shared_agree(&s->m.shared, &s->old->shared, SHARED_CLUSTER_TOKEN))
@@ -85,7 +155,10 @@ void init_plan_recovery(struct setup *s)
         succession_inherit(&s->m.shared, &s->old->shared);
     settings_take_targets(c, &s->m.shared);
     shared_set(&s->m.settings, "ETCD_BACKUP_LOCAL_DIR", local_path(c, STATE_DIR "/backup"));
-    shared_set(&s->m.shared, SHARED_PREDECESSORS, members_in_backup(s));
+    choose_point(s);
+    /* The recovery file knows only the members of its own time. */
+    shared_set(&s->m.shared, SHARED_PREDECESSORS,
+               *s->point->members != '\0' ? s->point->members : shared_get(&s->m.shared, SHARED_MEMBERS));
     refuse_survivors(s, shared_get(&s->m.shared, SHARED_PREDECESSORS));
     init_begin_cluster(s);
     if (line_has(&c->line, "new-keys"))
@@ -95,7 +168,7 @@ void init_plan_recovery(struct setup *s)
         ctl_fail(CTL_ERROR, "k3s has a datastore of its own on this host; stop it, and move %s away",
                  s->k3s.server_dir);
     setup_plan_preparation(s);
-    setup_plan(s, restore, ctl_text(c, "Restore the backup in %s. Later writes are lost.", local_backup_target(&s->m)));
+    setup_plan(s, restore, ctl_text(c, "Restore %s. Any later writes are lost.", point_text(c, s->point)));
     if (text_after(line_text(&c->line, "backup-target"), "s3://") != NULL)
         printf("The members will keep the S3 access key %s; `orlopctl settings set --backup-target URL` changes it.\n",
                shared_get(&s->m.shared, SHARED_SETTING "AWS_ACCESS_KEY_ID"));

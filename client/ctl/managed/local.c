@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "base/os/folders.h"
+#include "base/os/shell.h"
 #include "base/os/whole_file.h"
 
 const char *local_path(struct ctl *c, const char *path)
@@ -99,22 +100,91 @@ const char *local_backup_target(const struct managed *m)
                            : text_printf(m->arena, "file://%s", shared_get(&m->settings, "ETCD_BACKUP_LOCAL_DIR"));
 }
 
+const char *local_earlier_backup(const struct managed *m)
+{
+    const char *dir = shared_get(&m->settings, "ETCD_BACKUP_LOCAL_DIR");
+
+    return *shared_get(&m->shared, SHARED_BACKUP_TARGET) != '\0' && local_exists(dir)
+               ? text_printf(m->arena, "file://%s", dir)
+               : NULL;
+}
+
+/* Without the flags that belong to this host or its backup. */
+static const char *restore_words(struct ctl *c)
+{
+    static const char *const kept[] = {"whole-cluster", "namespace",    "crd",        "etcd-prefix",
+                                       "prefix",        "from-key",     "rev",        "time",
+                                       "overwrite",     "only-missing", "skip-leased"};
+    struct buf words = {0};
+
+    for (size_t i = 0; i < ARRAY_LEN(kept); i++)
+        if (line_given(&c->line, kept[i]))
+            buf_printf(&words, " --%s=%s", kept[i], shell_word(&c->arena, line_text(&c->line, kept[i])));
+    for (size_t i = 0; i < c->line.arg_count; i++)
+        buf_printf(&words, " %s", shell_word(&c->arena, c->line.args[i]));
+    return arena_take_text(&c->arena, &words);
+}
+
+const char *local_other_backups(struct ctl *c)
+{
+    const char *names = "";
+
+    MEMBERS_EACH(one, c->managed)
+        if (strcmp(one->name, c->managed->name) != 0)
+            names = ctl_text(c, "%s%s%s (%s)", names, *names == '\0' ? "" : " or ", one->name, one->address);
+    return *names == '\0' ? ""
+                          : ctl_text(c, ". Another server's local backup may have it: on %s, run `orlopctl restore%s`",
+                                     names, restore_words(c));
+}
+
 static void set_default(struct ctl *c, const char *flag, const char *value)
 {
     if (!line_typed(&c->line, flag))
         line_set(&c->line, flag, value);
 }
 
-/* Plain keys are restored from the store's own history, unless a target is named. */
-static void default_backup(struct ctl *c, const struct managed *m)
+void local_use_backup(struct ctl *c, const char *target)
 {
-    if (line_given(&c->line, "namespace") || line_given(&c->line, "crd"))
-        set_default(c, "backup-target", local_backup_target(m));
-    if (strcmp(line_text(&c->line, "backup-target"), local_backup_target(m)) != 0)
-        return;
+    const struct managed *m = c->managed;
+
+    line_set(&c->line, "backup-target", target);
     set_default(c, "backup-key-file", managed_path(m, "backup.key"));
     for (const char *const *name = managed_s3_variables; *name != NULL; name++)
         setenv(*name, shared_get(&m->shared, ctl_text(c, SHARED_SETTING "%s", *name)), 1);
+}
+
+static void default_certificates(struct ctl *c, const struct managed *m)
+{
+    set_default(c, "cacert", managed_path(m, "client-ca.crt"));
+    set_default(c, "cert", managed_path(m, "admin.crt"));
+    set_default(c, "key", managed_path(m, "admin.key"));
+}
+
+static bool is_at(struct arena *a, const char *endpoint, const char *address)
+{
+    const char *own = text_after(managed_url(a, address, MANAGED_CLIENT_PORT), "https://");
+    const char *rest = text_after(text_after(endpoint, "https://") ?: endpoint, own);
+
+    return rest != NULL && (*rest == '\0' || strcmp(rest, "/") == 0);
+}
+
+void local_apply_certificates(struct ctl *c)
+{
+    struct arena *a = &c->arena;
+    struct managed m;
+
+    if (managed_load(a, local_path(c, MANAGED_DIR), &m) != NULL)
+        return;
+    for (char **endpoint = text_split(a, line_text(&c->line, "endpoints"), ", "); *endpoint != NULL; endpoint++) {
+        bool is_own =
+            is_at(a, *endpoint, "127.0.0.1") || is_at(a, *endpoint, "localhost") || is_at(a, *endpoint, "::1");
+
+        MEMBERS_EACH(one, &m)
+            is_own |= is_at(a, *endpoint, one->address);
+        if (!is_own)
+            return;
+    }
+    default_certificates(c, &m);
 }
 
 void local_apply_defaults(struct ctl *c)
@@ -126,11 +196,7 @@ void local_apply_defaults(struct ctl *c)
     set_default(c, "endpoints",
                 run == ctl_snapshot_save ? managed_url(&c->arena, m->address, MANAGED_CLIENT_PORT)
                                          : members_endpoints(m, m->address));
-    set_default(c, "cacert", managed_path(m, "client-ca.crt"));
-    set_default(c, "cert", managed_path(m, "admin.crt"));
-    set_default(c, "key", managed_path(m, "admin.key"));
-    if (run == ctl_restore)
-        default_backup(c, m);
+    default_certificates(c, m);
     if (run == ctl_recover) {
         set_default(c, "peer-cacert", managed_path(m, "peer-ca.crt"));
         set_default(c, "peer-cert", managed_path(m, "peer.crt"));

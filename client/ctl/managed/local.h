@@ -26,6 +26,14 @@ void local_expect_arguments(struct ctl *c, size_t min, size_t max);
 void local_apply_defaults(struct ctl *c);
 const char *local_own_address(struct ctl *c, const struct managed *m); /* for clients on this host */
 const char *local_backup_target(const struct managed *m); /* the cluster's, or else the directory on this host */
+/* The URL of that directory, if it is left from before the cluster had a target; or NULL. */
+const char *local_earlier_backup(const struct managed *m);
+/* Makes `restore` read one of those two. */
+void local_use_backup(struct ctl *c, const char *target);
+/* For an error: where to run this `restore` to read the other members' local backups. "": there are none. */
+const char *local_other_backups(struct ctl *c);
+/* Sets this host's certificates, if it can read them and all --endpoints are members of its cluster. */
+void local_apply_certificates(struct ctl *c);
 
 /* --- members.c --- */
 
@@ -80,6 +88,7 @@ void k3s_token_take(struct ctl *c, struct managed *m); /* from --k3s-token-file,
 
 void recovery_file_write(struct ctl *c, struct managed *m, const char *path);
 bool recovery_file_is_stale(const struct managed *m);
+bool recovery_file_here_is_stale(struct ctl *c, const struct managed *m); /* RECOVERY_FILE, if it exists */
 void recovery_file_remind(const struct managed *m);
 
 #endif

@@ -2,6 +2,7 @@
 #include "client/ctl/managed/local.h"
 
 #include <stdio.h>
+#include <unistd.h>
 
 #include "client/ctl/output.h"
 
@@ -24,6 +25,16 @@ void recovery_file_write(struct ctl *c, struct managed *m, const char *path)
 bool recovery_file_is_stale(const struct managed *m)
 {
     return strcmp(shared_get(&m->shared, SHARED_RECOVERY), shared_digest(&m->shared, SHARED_VITAL)) != 0;
+}
+
+bool recovery_file_here_is_stale(struct ctl *c, const struct managed *m)
+{
+    const char *path = local_path(c, RECOVERY_FILE);
+    struct shared_state kept;
+
+    return access(path, R_OK) == 0 &&
+           (managed_read_state(&c->arena, path, &kept) != NULL ||
+            strcmp(shared_digest(&kept, SHARED_VITAL), shared_digest(&m->shared, SHARED_VITAL)) != 0);
 }
 
 void recovery_file_remind(const struct managed *m)

@@ -131,7 +131,7 @@ static void stop_services(struct setup *s)
 /* The data goes first: without its settings, it would look like another store's. A recovery reads the local backup. */
 static void set_old_files_aside(struct setup *s)
 {
-    host_set_aside(local_path(s->c, STATE_DIR "/data"));
+    s->data_aside = host_set_aside(local_path(s->c, STATE_DIR "/data"));
     if (!founds(s) || !line_given(&s->c->line, "recover"))
         host_set_aside(local_path(s->c, STATE_DIR "/backup"));
     host_set_aside(s->m.dir);
@@ -165,10 +165,15 @@ void setup_plan_preparation(struct setup *s)
 
 const char *setup_stage(struct setup *s, const char *const *words)
 {
-    enum { WORDS_MAX = 16 };
+    return setup_stage_in(s, managed_state_path(&s->m, "staged"), words);
+}
+
+const char *setup_stage_in(struct setup *s, const char *parent, const char *const *words)
+{
+    enum { WORDS_MAX = 24 };
     struct ctl *c = s->c;
     const char *all[WORDS_MAX] = {subprocess_sibling(&c->arena, "orloputl")}, **next = all + 1;
-    const char *dir = managed_state_path(&s->m, "staged/data");
+    const char *dir = ctl_text(c, "%s/data", parent);
     struct subprocess p = {.words = all, .environment = managed_s3_environment(&s->m.shared)};
 
     while (*words != NULL)
@@ -179,7 +184,7 @@ const char *setup_stage(struct setup *s, const char *const *words)
     *next++ = ctl_text(c, "--initial-cluster=%s=%s", s->m.name, setup_peer_url(s));
     *next++ = ctl_text(c, "--initial-cluster-token=%s", shared_get(&s->m.shared, SHARED_ID));
     assert(next < all + WORDS_MAX);
-    service_make_directory(s, managed_state_path(&s->m, "staged"));
+    service_make_directory(s, parent);
     service_make_directory(s, dir);
     if (!host_try(&p))
         ctl_fail(CTL_ERROR, "%s", p.error);

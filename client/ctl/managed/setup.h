@@ -24,6 +24,9 @@ struct setup {
     bool has_systemd;    /* false with --root */
     bool with_k3s;
     struct k3s k3s;
+    struct point *point;    /* what a restore brings back */
+    bool owns_data;         /* it is no member, but its data directory is of the cluster that it recovers */
+    const char *data_aside; /* where that was moved to */
     int64_t first_revision; /* of the data that was imported from k3s; 0: none was */
     uint64_t removed_id;    /* of the member that leaves or is replaced */
     bool needs_restart;     /* a file of the service has changed */
@@ -45,6 +48,7 @@ void setup_plan_start(struct setup *s);
 void setup_run(struct setup *s); /* ends the program with --dry-run, or if the user declines */
 /* Runs orloputl with these words, so that it builds this member in `staged`. Returns its output. */
 const char *setup_stage(struct setup *s, const char *const *words);
+const char *setup_stage_in(struct setup *s, const char *parent, const char *const *words);
 void setup_print_outcome(struct setup *s);
 const char *setup_peer_url(const struct setup *s);
 
@@ -64,10 +68,10 @@ bool host_can_undo(void);
 bool host_write(const char *path, const char *text, mode_t mode); /* false: it had that content */
 void host_remove(const char *path);
 void host_move(const char *from, const char *to);
-void host_set_aside(const char *path);   /* to PATH.aside-N, if it exists */
-void host_will_create(const char *path); /* an undo sets it aside */
-void host_will_stage(const char *path);  /* removes it, now and in an undo: it holds only copies */
-void host_will_start(const char *unit);  /* an undo stops it */
+const char *host_set_aside(const char *path); /* to PATH.aside-N, if it exists; returns that */
+void host_will_create(const char *path);      /* an undo sets it aside */
+void host_will_stage(const char *path);       /* removes it, now and in an undo: it holds only copies */
+void host_will_start(const char *unit);       /* an undo stops it */
 void host_stop(const char *unit);
 bool host_is_active(struct ctl *c, const char *unit);
 bool host_try(struct subprocess *p);

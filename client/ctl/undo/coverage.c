@@ -74,6 +74,7 @@ static struct listing list_ranges(struct ctl *c, int64_t wanted)
             all.others = ctl_text(c, "%s%s", all.others, word);
     }
     past_lines_close(&l);
+    all.foreign |= !all.current && line_given(&c->line, "bucket-as-of");
     if (named.history != 0 && named.history != all.selected.history) {
         all.selected = named;
         all.foreign = true;
@@ -128,6 +129,8 @@ struct coverage coverage_require(struct ctl *c)
     const int64_t wanted = ctl_revision_now(c);
     struct listing all = list_ranges(c, wanted);
 
+    if (all.selected.history == 0 && !all.foreign && c->managed != NULL) /* its first base backup may be under way */
+        all = await_revision(c, wanted);
     if (all.selected.history == 0)
         ctl_fail(CTL_ERROR, "nothing was changed: %s has no complete backup of %s cluster; check --backup-target%s",
                  target, all.foreign ? "that" : "this", others_text(c, &all));
@@ -146,4 +149,9 @@ struct coverage coverage_require(struct ctl *c)
                  "or --time; `orloputl backup log` lists the changes",
                  target, all.selected.revision, all.selected.time, wanted);
     return (struct coverage){others_text(c, &all), all.first_revision};
+}
+
+bool coverage_has_cluster(struct ctl *c)
+{
+    return list_ranges(c, 0).selected.history != 0;
 }

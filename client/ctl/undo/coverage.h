@@ -14,5 +14,6 @@ struct coverage {
 /* Waits for that, some seconds longer than --backup-delay, and otherwise ends the program. If the flags select another
  * cluster or history, it only says where that ends. */
 struct coverage coverage_require(struct ctl *c);
+bool coverage_has_cluster(struct ctl *c); /* whether the target has any range that the flags select */
 
 #endif

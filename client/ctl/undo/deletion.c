@@ -4,6 +4,7 @@
 
 #include "base/buf.h"
 #include "base/moment.h"
+#include "client/ctl/managed/local.h"
 #include "client/ctl/undo/coverage.h"
 #include "client/ctl/undo/past.h"
 
@@ -204,7 +205,36 @@ static void tell_former(const struct search *s, int64_t before)
     }
 }
 
-int64_t deletion_find(struct ctl *c, const struct subject *subject)
+/* Ends the program, unless this host's earlier local backup has the deletion. */
+static void search_elsewhere(struct ctl *c, struct search *s, bool uses_host, const char *others)
+{
+    const char *earlier = uses_host && !line_given(&c->line, "bucket-as-of") ? local_earlier_backup(c->managed) : NULL;
+    const struct subject *subject = s->subject;
+    const bool was_deleted = s->deleted;
+
+    if (text_after(line_text(&c->line, "backup-target"), "s3:") != NULL && !line_given(&c->line, "bucket-as-of"))
+        others = ctl_text(c, "%s. If objects were deleted from a versioned bucket, pass --bucket-as-of now", others);
+    if (uses_host)
+        others = ctl_text(c, "%s%s", others, local_other_backups(c));
+    if (earlier != NULL)
+        local_use_backup(c, earlier);
+    if (earlier != NULL && coverage_has_cluster(c)) {
+        fprintf(stderr, "Searching this host's earlier backup in %s.\n", earlier);
+        *s = search_since(c, subject, WHOLE_BACKUP);
+    }
+    if (s->began.revision == 0 && (was_deleted || s->deleted))
+        ctl_fail(CTL_ERROR,
+                 "nothing was changed: the deletion of %s began at a time that the backup does not have; "
+                 "see `orloputl backup list`, and pass --rev or --time if it has an earlier state%s",
+                 subject->text, others);
+    if (s->began.revision == 0)
+        ctl_fail(CTL_ERROR,
+                 "nothing was changed: the backup has no deletion of %s. Check the name, or pass --rev or "
+                 "--time to restore the objects that it had then%s",
+                 subject->text, others);
+}
+
+static int64_t find(struct ctl *c, const struct subject *subject, bool uses_host)
 {
     /* Most deletions are recent, and a search replays all that follows its start. */
     static const char *const periods[][2] = {{"24h", "the last day"}, {WHOLE_BACKUP, "the whole backup"}};
@@ -218,16 +248,8 @@ int64_t deletion_find(struct ctl *c, const struct subject *subject)
         buf_deinit(&s.former);
         s = search_since(c, subject, periods[searched][0]);
     }
-    if (s.began.revision == 0 && s.deleted)
-        ctl_fail(CTL_ERROR,
-                 "nothing was changed: the deletion of %s began at a time that the backup does not have; "
-                 "see `orloputl backup list`, and pass --rev or --time if it has an earlier state%s",
-                 subject->text, coverage.others);
     if (s.began.revision == 0)
-        ctl_fail(CTL_ERROR,
-                 "nothing was changed: the backup has no deletion of %s. Check the name, or pass --rev or "
-                 "--time to restore the objects that it had then%s",
-                 subject->text, coverage.others);
+        search_elsewhere(c, &s, uses_host, coverage.others);
     tell(&s);
     began = s.began.revision;
     if (searched < ARRAY_LEN(periods) && s.first_created > coverage.first_revision) {
@@ -240,4 +262,13 @@ int64_t deletion_find(struct ctl *c, const struct subject *subject)
     tell_former(&s, began);
     buf_deinit(&s.former);
     return began - 1;
+}
+
+int64_t deletion_find(struct ctl *c, const struct subject *subject)
+{
+    const bool uses_host = past_uses_host(c);
+
+    if (uses_host)
+        local_use_backup(c, local_backup_target(c->managed));
+    return find(c, subject, uses_host);
 }

@@ -17,6 +17,7 @@
 #include "base/os/subprocess.h"
 #include "base/value.h"
 #include "client/ctl/commands.h"
+#include "client/ctl/managed/point.h"
 
 enum {
     UNIX_S_MIN = 1000000000, /* 2001 */
@@ -33,15 +34,32 @@ static const struct backup_flag {
 } backup_flags[] = {
     {"backup-key-file", false, false}, {"backup-s3-instance-role", true, true}, {"cluster", false, false},
     {"history", false, false},         {"allow-unencrypted", true, false},      {"allow-diverged", true, false},
+    {"bucket-as-of", false, true},
 };
 
-void past_check_flags(const struct line *l)
+bool past_uses_host(const struct ctl *c)
 {
+    return c->managed != NULL && !line_given(&c->line, "backup-target");
+}
+
+void past_check_flags(struct ctl *c)
+{
+    struct line *l = &c->line;
+    const char *target = line_text(l, "backup-target");
+
+    if (line_given(l, "revision") && line_given(l, "rev"))
+        ctl_fail(CTL_BAD_ARGUMENTS, "pass only one of --rev and --revision");
+    if (line_given(l, "revision"))
+        line_set(l, "rev", line_text(l, "revision"));
     if (line_given(l, "backup-target") && !line_has(l, "backup-target"))
         ctl_fail(CTL_BAD_ARGUMENTS, "--backup-target is empty");
     for (size_t i = 0; i < ARRAY_LEN(backup_flags); i++)
-        if (line_given(l, backup_flags[i].name) && !line_has(l, "backup-target"))
+        if (line_given(l, backup_flags[i].name) && !line_has(l, "backup-target") && c->managed == NULL)
             ctl_fail(CTL_BAD_ARGUMENTS, "--%s requires --backup-target", backup_flags[i].name);
+    if (c->managed != NULL && *target != '\0' &&
+        (strcmp(target, local_backup_target(c->managed)) == 0 ||
+         strcmp(target, local_earlier_backup(c->managed) ?: "") == 0))
+        local_use_backup(c, target);
 }
 
 /* --- orloputl --------------------------------------------------------------------------------- */
@@ -227,11 +245,30 @@ static const char *backup_time(struct ctl *c, const char *text)
     return moment.from_ms == now_ms ? "now" : ctl_text(c, "@%013" PRIu64, moment.from_ms);
 }
 
+static bool is_compacted(struct ctl *c, int64_t revision)
+{
+    struct orlop_request *r = orlop_with(orlop_get(ctl_client(c), orlop_str("/")), ORLOP_REVISION, revision);
+    const char *why;
+
+    return ctl_try(c, r, &etcdserverpb__range_response__descriptor, &why) == NULL && strstr(why, "compacted") != NULL;
+}
+
+/* Plain keys are restored from the store's own history, while it has them. */
+static bool wants_backup(const struct ctl *c)
+{
+    const struct line *l = &c->line;
+    bool wants = line_given(l, "namespace") || line_given(l, "crd") || line_given(l, "whole-cluster");
+
+    for (size_t i = 0; i < ARRAY_LEN(backup_flags); i++)
+        wants |= line_given(l, backup_flags[i].name);
+    return past_uses_host(c) ? wants : line_has(l, "backup-target");
+}
+
 void past_choose(struct past *p)
 {
     const struct line *l = &p->c->line;
     const char *rev = line_text(l, "rev"), *time = line_text(l, "time"), *text = *rev == '\0' ? time : rev;
-    const bool in_backup = line_has(l, "backup-target");
+    const bool in_backup = wants_backup(p->c);
     bool is_time;
     int64_t newest;
 
@@ -248,8 +285,10 @@ void past_choose(struct past *p)
     }
     if (is_time)
         p->revision = revision_at(p->c, text);
+    if (in_backup && p->revision > 0)
+        return;
     newest = ctl_revision_now(p->c);
-    if (p->revision <= 0 || (p->revision > newest && !in_backup))
+    if (p->revision <= 0 || p->revision > newest)
         ctl_fail(CTL_BAD_ARGUMENTS, "there is no revision %" PRId64 "; the newest one is %" PRId64, p->revision,
                  newest);
 }
@@ -303,12 +342,31 @@ static struct orlop_request *request_of(const struct past *p)
     return orlop_with(r, ORLOP_REVISION, p->revision);
 }
 
+const char *past_flag(const struct past *p)
+{
+    return p->time != NULL ? ctl_text(p->c, "--time=%s", p->time) : ctl_text(p->c, "--revision=%" PRId64, p->revision);
+}
+
+static void find_on_host(struct ctl *c, const char *goal)
+{
+    struct point found;
+
+    if (!line_given(&c->line, "cluster") && !line_given(&c->line, "history"))
+        line_set(&c->line, "cluster", ctl_text(c, "%" PRIx64, past_cluster_id(c)));
+    found = point_in_backup(c, c->managed, goal);
+    if (found.error != NULL)
+        ctl_fail(CTL_ERROR, "nothing was changed: cannot read the backup in %s: %s%s", found.place, found.error,
+                 local_other_backups(c));
+    local_use_backup(c, found.place);
+}
+
 void past_read(struct past *p)
 {
     struct ctl *c = p->c;
-    const char *point =
-        p->time != NULL ? ctl_text(c, "--time=%s", p->time) : ctl_text(c, "--revision=%" PRId64, p->revision);
+    const char *point = past_flag(p);
 
+    if (past_uses_host(c) && (wants_backup(c) || is_compacted(c, p->revision)))
+        find_on_host(c, point);
     if (line_has(&c->line, "backup-target"))
         past_lines_open(&p->dump, c, "dump", (const char *[]){point, "--", prefix_of(p), NULL});
 }

@@ -25,7 +25,8 @@ bool past_lines_next(struct past_lines *l);
 struct bytes past_lines_bytes(struct past_lines *l, const char *name);
 int64_t past_lines_int(const struct past_lines *l, const char *name);
 void past_lines_close(struct past_lines *l);
-uint64_t past_cluster_id(struct ctl *c); /* of the endpoints */
+bool past_uses_host(const struct ctl *c); /* this host's backups are searched, because no flag names one */
+uint64_t past_cluster_id(struct ctl *c);  /* of the endpoints */
 
 struct past {
     struct ctl *c;
@@ -35,7 +36,7 @@ struct past {
     struct past_lines dump; /* of a backup, after past_read() */
     struct orlop_kv kv;
 };
-void past_check_flags(const struct line *l);
+void past_check_flags(struct ctl *c);
 /* Sets the revision or the time from --rev or --time. */
 void past_choose(struct past *p);
 /* Fetches the range, if it comes from a backup. That can take minutes. */
@@ -43,6 +44,7 @@ void past_read(struct past *p);
 /* After that: starts to go through the range. May be repeated, one at a time. */
 void past_open(struct past *p, struct pieces *out);
 const char *past_text(const struct past *p); /* "revision 5" */
+const char *past_flag(const struct past *p); /* "--revision=5" */
 void past_close(struct past *p);
 
 #endif

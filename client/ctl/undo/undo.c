@@ -93,7 +93,7 @@ static void check_flags(const struct ctl *c)
         ctl_fail(CTL_BAD_ARGUMENTS, "--namespace and --crd take no KEY, --prefix or --from-key");
     if (line_has(l, "overwrite") && line_has(l, "only-missing"))
         ctl_fail(CTL_BAD_ARGUMENTS, "pass only one of --overwrite and --only-missing");
-    if (!line_given(l, "rev") && !line_given(l, "time") && !line_has(l, "backup-target"))
+    if (!line_given(l, "rev") && !line_given(l, "time") && !line_has(l, "backup-target") && !past_uses_host(c))
         ctl_fail(CTL_BAD_ARGUMENTS, "pass --backup-target to search the backup for the deletion, or name an earlier "
                                     "state with --rev or --time");
     if (c->format != CTL_SIMPLE && c->format != CTL_TABLE)

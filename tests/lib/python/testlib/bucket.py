@@ -26,6 +26,7 @@ class Bucket(http.server.ThreadingHTTPServer):
                     "AWS_ENDPOINT_URL": f"http://127.0.0.1:{self.server_port}"}
         self.objects: dict[str, tuple[bytes, float]] = {}
         self.versions: collections.Counter[str] = collections.Counter()
+        self.kept: dict[str, list[tuple[bytes, float]]] | None = None  # {}: it keeps and lists every version, as with Object Lock
         self.counts: collections.Counter[str] = collections.Counter()
         self.refuse: Callable[[str, str], tuple[int, str] | None] = lambda _method, _name: None
         threading.Thread(target=self.serve_forever, daemon=True).start()
@@ -47,6 +48,13 @@ class Bucket(http.server.ThreadingHTTPServer):
         more = f"<NextContinuationToken>{page[-1]}</NextContinuationToken>" if page != names else ""
         return f"<ListBucketResult><IsTruncated>{'true' if more else 'false'}</IsTruncated>{rows}{more}</ListBucketResult>".encode()
 
+    def version_page(self, prefix: str) -> bytes:
+        rows = "".join(f"<Version><Key>{name}</Key><VersionId>{number}</VersionId><Size>{len(content)}</Size>"
+                       f"<LastModified>{datetime.fromtimestamp(when, UTC):%FT%T.%f}Z</LastModified></Version>"
+                       for name, versions in sorted((self.kept or {}).items()) if name.startswith(prefix)
+                       for number, (content, when) in reversed(list(enumerate(versions))))
+        return f"<ListVersionsResult><IsTruncated>false</IsTruncated>{rows}</ListVersionsResult>".encode()
+
 
 class _Request(http.server.BaseHTTPRequestHandler):
     protocol_version = "HTTP/1.1"
@@ -62,6 +70,10 @@ class _Request(http.server.BaseHTTPRequestHandler):
 
     def perform(self, name: str, query: dict[str, str], body: bytes) -> tuple[int, bytes | str]:
         bucket = self.server
+        if "versions" in query:
+            return (403, "AccessDenied") if bucket.kept is None else (200, bucket.version_page(query["prefix"]))
+        if "versionId" in query and bucket.kept:
+            return 200, bucket.kept[name][int(query["versionId"])][0]
         if query:
             return 200, bucket.page(query)
         if self.command == "GET":
@@ -73,6 +85,8 @@ class _Request(http.server.BaseHTTPRequestHandler):
         else:
             bucket.objects[name] = body, bucket.now()
             bucket.versions[name] += 1
+            if bucket.kept is not None:
+                bucket.kept.setdefault(name, []).append(bucket.objects[name])
         return 200, b""
 
     def do_GET(self) -> None:

@@ -1,0 +1,36 @@
+/* point -- a state that a managed cluster can be restored to: in a backup, a data directory or a snapshot file.
+ *
+ * orloputl makes the choice (server/backup/choice.h), and builds the data. */
+#ifndef ORLOP_CLIENT_CTL_MANAGED_POINT_H
+#define ORLOP_CLIENT_CTL_MANAGED_POINT_H
+
+#include "client/ctl/managed/local.h"
+
+/* Below the state directory. It holds only copies, and only while a command runs. */
+#define POINT_SCRATCH "restoring"
+
+struct setup;
+
+struct point {
+    const char *error; /* NULL: the rest is set */
+    enum { POINT_BACKUP, POINT_DIRECTORY, POINT_SNAPSHOT } kind;
+    const char *place;                     /* a URL or a path */
+    const char *cluster, *members;         /* "": not known */
+    const char *bootstrap;                 /* of a directory: a line KEY=SHA-256 for each key below /bootstrap */
+    const char *history, *goal, *warnings; /* of a backup */
+    int64_t revision, revision_min;        /* they differ only in a backup */
+    int64_t highest_revision;              /* of any point in that place */
+    int64_t unix_ms;                       /* of a file or directory: its last change */
+};
+
+/* `goal` is a flag of orloputl, such as "--revision=5", or "" for the newest point. Unless --backup-target is given, an
+ * earlier point may come from this host's local backup. */
+struct point point_in_backup(struct ctl *c, const struct managed *m, const char *goal);
+struct point point_at_path(struct ctl *c, const char *path);
+const char *point_text(struct ctl *c, const struct point *p); /* for a plan, with its age */
+/* Turns a directory into a snapshot file in `scratch`, which it creates. */
+void point_export(struct setup *s, struct point *p, const char *scratch);
+/* Builds the founder's data in `parent`/data, with a revision above `seen` and above any earlier restore. */
+void point_stage(struct setup *s, const struct point *p, const char *parent, int64_t seen);
+
+#endif

@@ -1,0 +1,66 @@
+"""A running member takes new backup settings, and bad ones fail only its backup."""
+import hashlib
+import urllib.parse
+from pathlib import Path
+
+from backups import put
+from points import backed_up, ranges, site, utl
+from testlib import ORLOPUTL, Bucket, backup_ranges, expect, expect_equal, folder, run, test, until
+
+TARGET, DELAY, KEYS = "vital/setting/ETCD_BACKUP_TARGET", "vital/setting/ETCD_BACKUP_DELAY", "vital/backup-keys"
+
+
+def store(host, key, value):
+    """Changes the file of a stopped member, past the checks of `settings set`."""
+    magic, *lines, _ = (host.files / "cluster").read_text().splitlines()
+    entries = dict(line.split(" ", 1) for line in lines) | {key: f"99 {urllib.parse.quote(value, safe=':/')}".strip()}
+    text = "".join(f"{line}\n" for line in (magic, *(f"{name} {entries[name]}" for name in sorted(entries))))
+    (host.files / "cluster").write_text(f"{text}sha256 {hashlib.sha256(text.encode()).hexdigest()}\n")
+
+
+def term(host):
+    return host.ctl("endpoint", "status", "-w", "fields").split('"RaftTerm" : ')[1].split()[0]
+
+
+@test
+def the_backup_moves_between_targets_without_a_restart():
+    (a,), first, second = site(1), Bucket(), Bucket()
+    before, local = term(a), f"file://{a.data.with_name('backup')}"
+    a.ctl("settings", "set", "--backup-delay=60s")
+    last = put(a, "k", "local")
+    a.ctl("settings", "set", f"--backup-target={first.target}", "--backup-delay=1s", env=first.env)
+    expect_equal(backup_ranges(local)[-1]["toRevision"], last, "the end of the local backup")
+    backed_up(a, "k", "first")
+    a.ctl("settings", "set", f"--backup-target={second.target}", "--new-backup-key", env=second.env)
+    uploads = first.counts["PUT"]
+    backed_up(a, "k", "second")
+    expect(second.names("/copy-") and first.counts["PUT"] == uploads, "the new endpoint is not used")
+    newest_key = Path(folder(), "key")
+    newest_key.write_text((a.files / "backup.key").read_text().split()[0])
+    run(ORLOPUTL, "backup", "verify", f"--target={second.target}", f"--backup-key-file={newest_key}", env=second.env)
+    a.ctl("settings", "set", "--backup-target=none")
+    backed_up(a, "k", "local again")
+    expect("local again" in utl(a, "dump").stdout, "the local backup does not go on")
+    expect_equal((len({row["history"] for row in ranges(a)}), term(a)), (1, before), "the local histories, and the term")
+
+
+@test
+def a_bad_setting_fails_only_the_backup():
+    theirs = Path(folder())
+    (a,), (other,) = site(1), site(1, f"--backup-target=file://{theirs}")
+    for host in a, other:
+        host.server.stop()
+    good, key = (a.files / "cluster").read_text(), (a.files / "backup.key").read_text()
+    files = sorted([*theirs.rglob("*"), *a.data.with_name("backup").rglob("*")])
+    a.env |= {"AWS_ENDPOINT_URL": Bucket().env["AWS_ENDPOINT_URL"], "AWS_ACCESS_KEY_ID": "", "HOME": folder()}
+    for name, value, reason in ((KEYS, "garbage", "backup keys"), (KEYS, "", "backup keys"), (KEYS, f"none\n{key}", "encryption off"),
+                                (DELAY, "1h", "the delay"), (TARGET, "nowhere", "must be file:///DIR"),
+                                (TARGET, "s3://bucket/prod", "needs credentials"), (TARGET, f"file://{theirs}", "another cluster")):
+        a.server.close()
+        (a.files / "cluster").write_text(good)
+        store(a, name, value)
+        put(a.start(), "k", reason)
+        until(lambda reason=reason: any(reason in text for text in a.findings()), f"doctor to say {reason!r}")
+    expect_equal(sorted([*theirs.rglob("*"), *a.data.with_name("backup").rglob("*")]), files, "the files in both targets")
+    a.ctl("settings", "set", "--backup-target=none")
+    backed_up(a, "k", "corrected")
