@@ -92,6 +92,7 @@
       "--in-parts does, or raise --memory-budget")                                                                     \
     X(STATUS_LEASE_TOO_LARGE, 8,                                                                                       \
       "orlop: this lease has too many keys to expire within --memory-budget; use another lease or raise the budget")   \
+    X(STATUS_TOO_MUCH_HELD, 8, "orlop: open calls and watchers hold too much of this member's memory")                 \
     X(STATUS_TOO_MANY_LEASES, 8,                                                                                       \
       "orlop: too many leases for this member's --memory-budget; reuse or revoke leases, or raise the budget")         \
     X(STATUS_KEY_TOO_LONG, 8,                                                                                          \

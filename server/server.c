@@ -277,12 +277,11 @@ static void end_fatally(struct server *s, const char *message, const char *error
 }
 
 /* If the disk caused the error, it knows the file. */
-static void node_fatal(void *ctx, const char *report)
+static void node_fatal(void *ctx, err_t cause, const char *report)
 {
     struct server *s = ctx;
     char file[sizeof s->why / 2], error[sizeof s->why];
-    const err_t err = disk_why(data_dir_disk(s->store.dir), file, sizeof file);
-    const bool blamed = err != OK && strstr(report, err_text(err)) != NULL;
+    const bool blamed = cause != OK && disk_why(data_dir_disk(s->store.dir), file, sizeof file) == cause;
 
     snprintf(error, sizeof error, "%s%s%s", report, blamed ? ": " : "", blamed ? file : "");
     end_fatally(s, "fatal error: the member is stopping and acknowledges no more requests", error);
@@ -310,7 +309,7 @@ static void prepare_after(void *ctx)
         char report[128];
 
         snprintf(report, sizeof report, "preallocating the WAL: %s", err_text(s->prepare_err));
-        node_fatal(s, report);
+        node_fatal(s, s->prepare_err, report);
         return;
     }
     if (s->prepare_err == OK && s->prepare_more)
@@ -494,7 +493,7 @@ static void checked(void *ctx, bool differs)
     if (s->stopping) /* stopped meanwhile */
         return;
     if (differs)
-        node_fatal(s, "checkInitialHashKV failed: found data inconsistency with peers");
+        node_fatal(s, OK, "checkInitialHashKV failed: found data inconsistency with peers");
     else
         serve_clients(s);
 }

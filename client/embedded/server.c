@@ -335,9 +335,9 @@ static void running(void *ctx, struct server *member)
         set_state(s, UP);
 }
 
-static const char *advice(const struct orlop_server *s, const char *why)
+static const char *advice(const struct orlop_server *s, err_t err)
 {
-    if (strstr(why, err_text(ERR_LOCKED)) == NULL)
+    if (err != ERR_LOCKED)
         return "";
     return s->o.shared ? ". It did not open the store with the option `shared`"
                        : ", or open the store with the option `shared` in every process";
@@ -360,7 +360,7 @@ enum start_end embedded_run_member(struct orlop_server *s)
     end = start_run(start);
     why = end == START_STOPPED ? "the member was removed from its cluster" : start_why(start);
     pthread_mutex_lock(&s->lock);
-    snprintf(s->why, sizeof s->why, "%s%s", why, advice(s, why));
+    snprintf(s->why, sizeof s->why, "%s%s", why, advice(s, start_error(start)));
     s->start = NULL;
     pthread_mutex_unlock(&s->lock);
     start_free(start);

@@ -214,9 +214,7 @@ err_t incarnations_open(struct disk *d, const char *path, char *report, size_t s
     if (err != OK) {
         snprintf(report, size, "cannot read %s, which records the other members' incarnation IDs: %s%s", path,
                  err_text(err),
-                 err == ERR_DENIED    ? DIR_DENIED_ADVICE
-                 : err == ERR_CORRUPT ? "; restore it from a backup, or remove the member and add it again"
-                                      : "");
+                 err == ERR_CORRUPT ? "; restore it from a backup, or remove the member and add it again" : "");
         incarnations_close(t);
         return err;
     }

@@ -1,6 +1,5 @@
 #include "server/drivers/server_boot.h"
 
-#include <errno.h>
 #include <stdio.h>
 
 #include "base/mem.h"
@@ -174,13 +173,12 @@ static void warn_of_relaxed(const struct config *c, const struct booted *b, stru
                  F_UINT("voters", voters));
 }
 
-/* By the text, because RocksDB reports no error numbers. */
-static void advise_if_denied(char report[DIR_REPORT_MAX])
+static void complete_report(const struct config *c, struct data_dir *dir, err_t err, char report[DIR_REPORT_MAX])
 {
-    const size_t len = strlen(report);
-
-    if (strstr(report, strerror(EACCES)) != NULL && strstr(report, DIR_DENIED_ADVICE) == NULL)
-        snprintf(report + len, DIR_REPORT_MAX - len, DIR_DENIED_ADVICE);
+    if (report[0] == '\0' && disk_why(data_dir_disk(dir), report, DIR_REPORT_MAX) != err)
+        snprintf(report, DIR_REPORT_MAX, "opening %s: %s", c->data_dir, err_text(err));
+    if (err == ERR_DENIED)
+        snprintf(report + strlen(report), DIR_REPORT_MAX - strlen(report), DIR_DENIED_ADVICE);
 }
 
 /* A leader that crashed during one may never lead again. */
@@ -213,10 +211,9 @@ err_t server_store_open(const struct config *config, struct data_dir *dir, const
     }
     if (err == OK)
         err = data_dir_record_use(dir, report);
+    else
+        complete_report(config, dir, err, report);
     if (err != OK) {
-        if (report[0] == '\0' && disk_why(data_dir_disk(dir), report, DIR_REPORT_MAX) != err)
-            snprintf(report, DIR_REPORT_MAX, "opening %s: %s", config->data_dir, err_text(err));
-        advise_if_denied(report);
         server_store_close(&s, false);
         return err;
     }

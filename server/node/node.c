@@ -114,7 +114,7 @@ void node_done(struct node *n, uint64_t now_ms, struct stage_work *w)
         node_upkeep_done(n, w);
     if (w->err != OK) {
         if (!node_tables_failed(n, w))
-            node_fail(n, w->report);
+            node_fail(n, w->err, w->report);
     } else if (n->life < LIFE_FAILED) {
         if (w->restore)
             node_snapshot_restored(n);
@@ -205,12 +205,12 @@ void node_set_life(struct node *n, enum node_life next)
     n->life = life_after(n->life, next);
 }
 
-void node_fail(struct node *n, const char *report)
+void node_fail(struct node *n, err_t cause, const char *report)
 {
     if (n->life >= LIFE_FAILED)
         return;
     node_set_life(n, LIFE_FAILED);
-    n->o.fatal(n->o.ctx, report);
+    n->o.fatal(n->o.ctx, cause, report);
 }
 
 static size_t aligned(size_t bytes)

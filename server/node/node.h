@@ -151,8 +151,8 @@ struct node_options {
     void (*users_changed)(void *ctx);
     /* once: leader, everything committed before is applied, published */
     void (*ready)(void *ctx);
-    /* the member must stop: no further acknowledgement */
-    void (*fatal)(void *ctx, const char *report);
+    /* the member must stop: no further acknowledgement. `cause` is OK if no operation has failed. */
+    void (*fatal)(void *ctx, err_t cause, const char *report);
     void *ctx;
     uint64_t (*now_ns)(void); /* for statistics only, any thread; NULL: none */
     struct logger *logger;

@@ -40,7 +40,7 @@ struct node {
 };
 
 void node_set_life(struct node *n, enum node_life next); /* see life_after() */
-void node_fail(struct node *n, const char *report);
+void node_fail(struct node *n, err_t cause, const char *report);
 void node_set_conf(struct node *n, const struct raft_conf *conf);
 
 /* Steps raft and does what it says; for events that cannot fail but by damage. */

@@ -88,7 +88,7 @@ static void stop_diverged(struct node *n, uint64_t leader_id)
              "the leader's history, move this data directory away, and replace the member. To keep this one, stop the "
              "other members, and run `orloputl recover` on this data directory. `orloputl export` saves either history",
              leader != NULL ? leader->name : "of the cluster");
-    node_fail(n, report);
+    node_fail(n, OK, report);
 }
 
 static void take_notice(struct node *n, const struct raft_notice *notice)
@@ -205,7 +205,7 @@ void node_raft_failed(struct node *n, err_t err)
     char report[64];
 
     snprintf(report, sizeof report, "raft: %s", err_text(err));
-    node_fail(n, report);
+    node_fail(n, err, report);
 }
 
 void node_step(struct node *n, const struct raft_event *event)

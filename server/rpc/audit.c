@@ -192,14 +192,9 @@ static void end_line(struct line *l, struct grpc_call *call, enum grpc_code code
     buf_deinit(&l->json);
 }
 
-static bool is_denial(const char *text)
+static bool is_denial(enum status status)
 {
-    static const enum status denials[] = {STATUS_AUTH_DENIED, STATUS_AUTH_BAD_TOKEN, STATUS_AUTH_USER_EMPTY};
-
-    for (size_t i = 0; i < ARRAY_LEN(denials); i++)
-        if (strcmp(text, status_text(denials[i])) == 0)
-            return true;
-    return false;
+    return status == STATUS_AUTH_DENIED || status == STATUS_AUTH_BAD_TOKEN || status == STATUS_AUTH_USER_EMPTY;
 }
 
 static bool only_reads(const char *method, struct bytes request, const Etcdserverpb__TxnRequest *txn)
@@ -230,7 +225,7 @@ void audit_call(struct grpc_call *call, enum grpc_code code, const char *text)
     struct line l = {0};
     const Etcdserverpb__TxnRequest *txn = txn_of(method, request, &l.arena);
 
-    if (!only_reads(method, request, txn) || (code != GRPC_OK && is_denial(text))) {
+    if (!only_reads(method, request, txn) || is_denial(grpc_call_cause(call))) {
         begin_line(&l, call);
         if (txn != NULL)
             add_txn(&l, txn, code == GRPC_OK ? &s->response : NULL);

@@ -91,36 +91,25 @@ struct caller_texts {
         F_STR("method", method_text(grpc_call_method(call), (texts).method))
 
 /* Quotas and full disks have their own findings. Anybody can send too many logins. */
-static bool is_overload(struct grpc_call *call, const char *text)
+static bool is_overload(struct grpc_call *call, enum status cause)
 {
     return strcmp(grpc_call_method(call)->name, "Authenticate") != 0 &&
-           (strcmp(text, status_text(STATUS_TOO_MANY_REQUESTS)) == 0 ||
-            strcmp(text, status_text(STATUS_TOO_MANY_LEASES)) == 0 || strcmp(text, grpc_too_much_held) == 0);
+           (cause == STATUS_TOO_MANY_REQUESTS || cause == STATUS_TOO_MANY_LEASES || cause == STATUS_TOO_MUCH_HELD);
 }
 
-static void note_refusal(struct grpc_call *call, bool is_denial, struct bytes key, const char *text)
+static void note_refusal(struct grpc_call *call, enum status cause, struct bytes key, const char *text)
 {
+    const bool is_denial = cause == STATUS_AUTH_DENIED;
     struct rpc_server *s = grpc_call_server_ctx(call);
     struct caller_texts texts;
     char shown[AUTH_LOG_NAME_BYTES];
 
     client_account_add(grpc_call_client(call), CLIENT_REFUSALS, 1);
-    if (is_overload(call, text))
+    if (is_overload(call, cause))
         client_account_note_overload(grpc_call_client(call));
     log_warn_limited(s->o.logger, is_denial ? &s->denials : &s->refusals, rpc_server_now_ms(s),
                      is_denial ? "refused a request: permission denied" : "refused a request: a limit is reached",
                      CALLER_FIELDS(call, texts), F_STR("key", auth_log_name(key, shown)), F_STR("error", text));
-}
-
-/* Lock and Election give every error the same code. */
-static bool is_denial(const char *text)
-{
-    return strcmp(text, status_text(STATUS_AUTH_DENIED)) == 0;
-}
-
-static bool is_limit(enum grpc_code code, const char *text)
-{
-    return code == GRPC_RESOURCE_EXHAUSTED || strcmp(text, status_text(STATUS_TOO_MANY_REQUESTS)) == 0;
 }
 
 static bool is_costly_administration(const struct grpc_method *m)
@@ -137,9 +126,10 @@ void request_log_ended(struct grpc_call *call, enum grpc_code code, const char *
 {
     const struct rpc_server *s = grpc_call_server_ctx(call);
     const struct grpc_method *m = grpc_call_method(call);
+    const enum status cause = grpc_call_cause(call);
 
-    if (code != GRPC_OK && (is_denial(text) || is_limit(code, text))) {
-        note_refusal(call, is_denial(text), request_log_key(m, grpc_call_head(call)).bytes, text);
+    if (cause == STATUS_AUTH_DENIED || cause == STATUS_TOO_MANY_REQUESTS || code == GRPC_RESOURCE_EXHAUSTED) {
+        note_refusal(call, cause, request_log_key(m, grpc_call_head(call)).bytes, text);
     } else if (is_costly_administration(m)) {
         struct caller_texts texts;
 
@@ -149,14 +139,13 @@ void request_log_ended(struct grpc_call *call, enum grpc_code code, const char *
         audit_call(call, code, text);
 }
 
-void request_log_watch(struct grpc_call *call, struct bytes key, struct bytes end, enum status status,
-                       const char *refusal)
+void request_log_watch(struct grpc_call *call, struct bytes key, struct bytes end, enum status status)
 {
     const struct rpc_server *s = grpc_call_server_ctx(call);
 
     request_log_example(call, key);
-    if (refusal != NULL && (status == STATUS_OK || status == STATUS_AUTH_DENIED))
-        note_refusal(call, status != STATUS_OK, key, status == STATUS_OK ? refusal : status_text(status));
-    if (status != STATUS_OK && s->o.audit != NULL)
+    if (status == STATUS_TOO_MUCH_HELD || status == STATUS_AUTH_DENIED)
+        note_refusal(call, status, key, status_text(status));
+    if (status != STATUS_OK && status != STATUS_TOO_MUCH_HELD && s->o.audit != NULL)
         audit_denied_watch(call, key, end, status);
 }

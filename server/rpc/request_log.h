@@ -16,9 +16,8 @@ struct request_part { /* of a message whose end may be missing */
 struct request_part request_log_key(const struct grpc_method *method, struct bytes head);
 void request_log_slow(struct logger *logger, const struct grpc_slow_call *call);       /* any thread */
 void request_log_ended(struct grpc_call *call, enum grpc_code code, const char *text); /* for grpc_options.ended */
-/* A request to create a watcher. `status`: of its permission check. `refusal` NULL: it is created. */
-void request_log_watch(struct grpc_call *call, struct bytes key, struct bytes end, enum status status,
-                       const char *refusal);
+/* A request to create a watcher. `status`: of its permission check, or STATUS_TOO_MUCH_HELD. */
+void request_log_watch(struct grpc_call *call, struct bytes key, struct bytes end, enum status status);
 /* Gives the client's account an example of its requests, if it wants one. `key` empty: the request's first key. */
 void request_log_example(struct grpc_call *call, struct bytes key);
 

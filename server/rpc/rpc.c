@@ -131,7 +131,7 @@ struct rpc_times *rpc_server_times(struct rpc_server *s)
 
 void rpc_finish(struct grpc_call *call, enum status status)
 {
-    grpc_call_finish(call, (enum grpc_code)status_code(status), status_text(status));
+    grpc_call_fail(call, (enum grpc_code)status_code(status), status);
 }
 
 void rpc_reply(struct grpc_call *call, struct bytes message)

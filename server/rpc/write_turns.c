@@ -185,8 +185,8 @@ static void fail_if_stalled(struct rpc_server *s, struct write_lane *lane)
 
     while (rpc_server_now_ms(s) >= lane->moved_ms + STALL_MS && (first = fair_queue_first(&lane->waiting)) != NULL) {
         list_remove(first);
-        grpc_call_finish(LIST_ENTRY(first, struct waiting_write, link)->call, GRPC_RESOURCE_EXHAUSTED,
-                         status_text(STATUS_TOO_MANY_REQUESTS));
+        grpc_call_fail(LIST_ENTRY(first, struct waiting_write, link)->call, GRPC_RESOURCE_EXHAUSTED,
+                       STATUS_TOO_MANY_REQUESTS);
     }
 }
 

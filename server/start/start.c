@@ -23,6 +23,11 @@ void start_free(struct start *m)
     mem_free(m);
 }
 
+err_t start_error(const struct start *m)
+{
+    return m->error;
+}
+
 const char *start_why(const struct start *m)
 {
     return m->why;
@@ -111,6 +116,7 @@ enum start_end start_run(struct start *m)
     server_tls_close(&m->tls);
     data_dir_close(m->dir);
     arena_deinit(&m->memory);
+    m->error = err;
     if (err != OK && m->why[0] == '\0')
         snprintf(m->why, sizeof m->why, "starting the member: %s", err_text(err));
     if (err != OK)

@@ -43,6 +43,7 @@ enum start_end {
 };
 enum start_end start_run(struct start *m);    /* call it once */
 const char *start_why(const struct start *m); /* after START_REFUSED and START_FATAL */
+err_t start_error(const struct start *m);     /* OK, unless it was refused or stopped before it ran */
 void start_stop(struct start *m);             /* from any thread */
 
 #endif

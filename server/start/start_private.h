@@ -19,6 +19,7 @@ struct start {
     const struct config *config;
     struct logger *logger;
     char why[DIR_REPORT_MAX];
+    err_t error;
 
     /* from prepare */
     struct data_dir *dir;

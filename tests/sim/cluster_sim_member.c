@@ -141,11 +141,11 @@ static void ready(void *ctx)
     CS_TRACE(m->sim, "%s is ready", m->name);
 }
 
-static void fatal(void *ctx, const char *report)
+static void fatal(void *ctx, err_t cause, const char *report)
 {
     struct cs_member *m = ctx;
 
-    CS_TRACE(m->sim, "%s must stop: %s", m->name, report);
+    CS_TRACE(m->sim, "%s must stop: %s (%s)", m->name, report, err_text(cause));
     CS_CHECK(m->sim, "X2 stops", m->sync_failed || m->damaged, "%s stopped without a failed sync: %s", m->name, report);
     m->fatal = true;
     if (!m->sync_failed)

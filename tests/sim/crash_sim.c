@@ -112,10 +112,10 @@ static void on_ready(void *ctx)
     s->ready = true;
 }
 
-static void on_fatal(void *ctx, const char *report)
+static void on_fatal(void *ctx, err_t cause, const char *report)
 {
     struct sim *s = ctx;
-    CHECK(s, s->sync_failed, "the member stopped without a failed sync: %s", report);
+    CHECK(s, s->sync_failed, "the member stopped without a failed sync: %s (%s)", report, err_text(cause));
     s->fatal = true;
 }
 

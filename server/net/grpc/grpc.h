@@ -17,6 +17,7 @@
 #include "base/arena.h"
 #include "base/buf.h"
 #include "base/grpc_code.h"
+#include "base/status.h"
 #include "server/net/conn/client_account.h"
 
 enum { GRPC_NOTE_BYTES = 64 };
@@ -52,6 +53,7 @@ struct bytes grpc_call_metadata(const struct grpc_call *c, const char *name);
  * the calls of a connection share it as long as they send the same token. NULL: there is none. */
 void *grpc_call_token_note(const struct grpc_call *c);
 bool grpc_call_finished(const struct grpc_call *c);
+enum status grpc_call_cause(const struct grpc_call *c); /* of grpc_call_fail(); STATUS_OK for any other end */
 /* The socket of the client's connection; -1: an in-process call. */
 int grpc_call_fd(const struct grpc_call *c);
 struct client_account *grpc_call_client(const struct grpc_call *c); /* borrowed for the call */
@@ -79,6 +81,8 @@ void grpc_call_send_begin(struct grpc_call *c, uint64_t message_bytes);
 void grpc_call_send_part(struct grpc_call *c, struct bytes part);
 size_t grpc_call_queued(const struct grpc_call *c); /* bytes handed over and not yet written to the socket's buffer */
 void grpc_call_finish(struct grpc_call *c, enum grpc_code code, const char *text); /* text copied; "" for OK */
+/* Finishes with the text of `cause`. The code is separate, because etcd gives some errors different codes in different RPCs. */
+void grpc_call_fail(struct grpc_call *c, enum grpc_code code, enum status cause);
 /* How many more bytes may be queued; 0: none until the client has read. It is much lower when the unread responses of
  * all clients take much memory, so that a large response is then sent in parts. */
 size_t grpc_call_room(const struct grpc_call *c);
@@ -97,9 +101,8 @@ enum { GRPC_CALL_BYTES = 5 * 1024 }; /* the base cost of a call: its struct, an 
 /* Sets the memory that the handler holds for the call, outside its arena. Streams report it themselves; other calls are
  * charged the size of their request. */
 void grpc_call_keeps(struct grpc_call *c, size_t bytes);
-/* False: open calls have reached their memory limit, per connection or in total. grpc_too_much_held is the error. */
+/* False: open calls have reached their memory limit, per connection or in total. The error is STATUS_TOO_MUCH_HELD. */
 bool grpc_call_may_keep_more(struct grpc_call *c);
-extern const char grpc_too_much_held[];
 bool grpc_call_gzip(const struct grpc_call *c); /* the response will be compressed */
 
 enum {

@@ -481,6 +481,19 @@ void grpc_call_finish(struct grpc_call *call, enum grpc_code code, const char *t
         resume(call);
 }
 
+void grpc_call_fail(struct grpc_call *call, enum grpc_code code, enum status cause)
+{
+    if (call->finished)
+        return;
+    call->cause = cause;
+    grpc_call_finish(call, code, status_text(cause));
+}
+
+enum status grpc_call_cause(const struct grpc_call *call)
+{
+    return call->cause;
+}
+
 void grpc_call_reset(struct grpc_call *call, uint32_t error_code)
 {
     call->finished = true;

@@ -4,8 +4,6 @@
 #include "server/net/grpc/grpc_private.h"
 #include "server/net/grpc/h2.h"
 
-const char grpc_too_much_held[] = "orlop: open calls and watchers hold too much of this member's memory";
-
 static void hold(struct grpc_call *const call, const size_t bytes)
 {
     const int64_t more = (int64_t)bytes - (int64_t)call->held_bytes;
@@ -88,7 +86,7 @@ void grpc_calls_shed(struct conn *const c)
         if (call->finished || call->method == NULL || grpc_call_queued(call) > 0)
             grpc_call_reset(call, NGHTTP2_CANCEL);
         else
-            grpc_call_finish(call, GRPC_RESOURCE_EXHAUSTED, grpc_too_much_held);
+            grpc_call_fail(call, GRPC_RESOURCE_EXHAUSTED, STATUS_TOO_MUCH_HELD);
         left--;
     }
 }
@@ -97,7 +95,7 @@ bool grpc_call_fits(struct grpc_call *const call)
 {
     if (grpc_call_may_keep_more(call))
         return true;
-    grpc_call_finish(call, GRPC_RESOURCE_EXHAUSTED, grpc_too_much_held);
+    grpc_call_fail(call, GRPC_RESOURCE_EXHAUSTED, STATUS_TOO_MUCH_HELD);
     return false;
 }
 

@@ -105,6 +105,7 @@ struct grpc_call {
     uint64_t part_left;  /* bytes owed by grpc_call_send_part() */
     size_t status_bytes; /* charged to the responses for a long status */
     enum grpc_code code;
+    enum status cause;
     struct bytes status;       /* percent-encoded */
     struct bytes content_type; /* of the response, unless it is plain application/grpc */
     struct bytes origin;       /* of the request, on a shared TLS port */

@@ -320,7 +320,9 @@ static void io_loop_refuses(struct relay_item *l)
 {
     struct relay_call *c = of_item(l);
 
-    if (c->main_call != NULL)
+    if (c->main_call != NULL && l->cause != STATUS_OK)
+        grpc_call_fail(c->main_call, (enum grpc_code)l->number, l->cause);
+    else if (c->main_call != NULL)
         grpc_call_finish(c->main_call, (enum grpc_code)l->number, (const char *)l->data);
 }
 
@@ -497,7 +499,7 @@ static void message(struct grpc_call *io_call, struct bytes message)
     if (io_call->relayed == NULL && r->o.answer != NULL && r->o.answer(r->o.ctx, io_call, message))
         return;
     if (!relay_may_ask(r)) {
-        grpc_call_finish(io_call, GRPC_RESOURCE_EXHAUSTED, "etcdserver: too many requests");
+        grpc_call_fail(io_call, GRPC_RESOURCE_EXHAUSTED, STATUS_TOO_MANY_REQUESTS);
         return;
     }
     if (io_call->relayed == NULL)
@@ -516,6 +518,7 @@ static bool defer_finish(struct grpc_call *io_call, enum grpc_code code, const c
     io_call->mute = true; /* further input is ignored */
     l = relay_item_new(io_loop_refuses, &c->both, bytes_str(text));
     l->number = code;
+    l->cause = io_call->cause;
     relay_ask(c->relay, l);
     return true;
 }

@@ -27,8 +27,9 @@ struct relay_item {
     struct relay_both *of;              /* NULL: it is a task's */
     struct relay_task *task;            /* likewise */
     uint64_t number;
-    bool inside;    /* part of the call's block: not freed separately */
-    struct buf buf; /* a large message, whose ownership moves */
+    enum status cause; /* of a refusal by the I/O loop */
+    bool inside;       /* part of the call's block: not freed separately */
+    struct buf buf;    /* a large message, whose ownership moves */
     size_t len;
     uint8_t data[]; /* a small message or a text, followed by a zero byte */
 };

@@ -213,7 +213,7 @@ static void recorded(void *ctx)
     if (r->err == ERR_NO_SPACE) {
         fail_receive(r, err_text(r->err));
     } else if (r->err != OK) {
-        node_fail(n, "cannot record the received snapshot in the WAL");
+        node_fail(n, r->err, "cannot record the received snapshot in the WAL");
     } else {
         node_set_life(n, LIFE_RESTORING);
         node_snapshot_restored(n);

@@ -9,7 +9,7 @@ enum { OPS_MAX = 2, LEASE_SECONDS = 60 };
 
 void inner_refuse(struct grpc_call *call, enum status status)
 {
-    grpc_call_finish(call, status == STATUS_DEADLINE ? GRPC_DEADLINE_EXCEEDED : GRPC_UNKNOWN, status_text(status));
+    grpc_call_fail(call, status == STATUS_DEADLINE ? GRPC_DEADLINE_EXCEEDED : GRPC_UNKNOWN, status);
 }
 
 /* --- transactions ----------------------------------------------------------------------------- */

@@ -61,8 +61,10 @@ static void change_done(struct member_change *member, enum status status, const 
     grpc_call_set_state(call, NULL); /* nothing to forget any more */
     if (status == STATUS_OK)
         rpc_reply(call, reply);
-    else
+    else if (status == STATUS_PROMOTE_FAILED) /* the text is the leader's */
         grpc_call_finish(call, (enum grpc_code)status_code(status), text);
+    else
+        rpc_finish(call, status);
 }
 
 void cluster_change_closed(struct rpc_state *state)

@@ -145,8 +145,10 @@ static bool try_create(struct rpc_watch *w, const Etcdserverpb__WatchCreateReque
         ask(w, KNOWN_TO_ALL);
         return false;
     }
-    denied = status == STATUS_OK && !grpc_call_may_keep_more(w->call) ? grpc_too_much_held : watch_denial_text(status);
-    request_log_watch(w->call, pb_bytes(r->key), pb_bytes(r->range_end), status, denied);
+    if (status == STATUS_OK && !grpc_call_may_keep_more(w->call))
+        status = STATUS_TOO_MUCH_HELD;
+    denied = status == STATUS_TOO_MUCH_HELD ? status_text(status) : watch_denial_text(status);
+    request_log_watch(w->call, pb_bytes(r->key), pb_bytes(r->range_end), status);
     watch_stream_set_client(w->stream, client_account_key(grpc_call_client(w->call)));
     create(w->stream, r, denied);
     return true;
@@ -258,7 +260,7 @@ void rpc_watch_message(struct grpc_call *call, struct bytes message)
     if (grpc_call_finished(call))
         return;
     if (!reads_its_answers(w, call)) {
-        grpc_call_finish(call, GRPC_RESOURCE_EXHAUSTED, "etcdserver: too many requests");
+        grpc_call_fail(call, GRPC_RESOURCE_EXHAUSTED, STATUS_TOO_MANY_REQUESTS);
         return;
     }
     if (!rpc_look(grpc_call_server_ctx(call)))
@@ -268,7 +270,7 @@ void rpc_watch_message(struct grpc_call *call, struct bytes message)
     else if (w->held_count < UNREAD_REQUESTS_MAX && grpc_call_may_keep_more(call))
         hold(w, message);
     else
-        grpc_call_finish(call, GRPC_RESOURCE_EXHAUSTED, "etcdserver: too many requests");
+        grpc_call_fail(call, GRPC_RESOURCE_EXHAUSTED, STATUS_TOO_MANY_REQUESTS);
 }
 
 void rpc_watch_half_close(struct grpc_call *call)

@@ -48,10 +48,10 @@ static inline void rig_ready(void *ctx)
     ((struct rig *)ctx)->ready = true;
 }
 
-static inline void rig_fatal(void *ctx, const char *report)
+static inline void rig_fatal(void *ctx, err_t cause, const char *report)
 {
     (void)ctx;
-    cr_assert(false, "%s", report);
+    cr_assert(false, "%s (%s)", report, err_text(cause));
 }
 
 static inline void rig_write_log(struct logger *l, enum log_level level, const char *caller, const char *msg,

@@ -97,10 +97,10 @@ static void ready(void *ctx)
     (void)ctx;
 }
 
-static void fatal(void *ctx, const char *report)
+static void fatal(void *ctx, err_t cause, const char *report)
 {
     (void)ctx;
-    cr_assert(false, "%s", report);
+    cr_assert(false, "%s (%s)", report, err_text(cause));
 }
 
 static void boot(struct play *p)

@@ -67,6 +67,11 @@ void grpc_call_finish(struct grpc_call *c, enum grpc_code code, const char *text
     snprintf(c->text, sizeof c->text, "%s", text);
 }
 
+void grpc_call_fail(struct grpc_call *c, enum grpc_code code, enum status cause)
+{
+    grpc_call_finish(c, code, status_text(cause));
+}
+
 void rpc_job_start(struct rpc_server *s, struct grpc_call *c, struct rpc_job *job)
 {
     job->call = c;

@@ -96,13 +96,10 @@ struct fair_key client_account_key(const struct client_account *a)
     return (struct fair_key){0};
 }
 
-void request_log_watch(struct grpc_call *call, struct bytes key, struct bytes end, enum status status,
-                       const char *refusal)
+void request_log_watch(struct grpc_call *call, struct bytes key, struct bytes end, enum status status)
 {
-    (void)call, (void)key, (void)end, (void)status, (void)refusal;
+    (void)call, (void)key, (void)end, (void)status;
 }
-
-const char grpc_too_much_held[] = "too much";
 
 void grpc_call_keeps(struct grpc_call *const c, const size_t bytes)
 {
@@ -128,6 +125,11 @@ void grpc_call_finish(struct grpc_call *c, enum grpc_code code, const char *text
     c->finished = true;
     c->code = code;
     snprintf(c->text, sizeof c->text, "%s", text);
+}
+
+void grpc_call_fail(struct grpc_call *c, enum grpc_code code, enum status cause)
+{
+    grpc_call_finish(c, code, status_text(cause));
 }
 
 /* Who may watch is watch_rights.c's: here it is said, and this member may lag behind the others. */
@@ -435,7 +437,7 @@ Test(rpc_watch, a_watcher_too_many_is_refused_and_the_others_go_on)
     cr_expect(c->last->created && !c->last->canceled);
     request_create(c, &create);
     cr_expect(c->last->canceled);
-    cr_expect_str_eq(c->last->cancel_reason, grpc_too_much_held);
+    cr_expect_str_eq(c->last->cancel_reason, status_text(STATUS_TOO_MUCH_HELD));
     write_key(c);
     cr_expect_eq(c->last->n_events, 1);
     request_cancel(c, 0);
