@@ -189,14 +189,22 @@ static void add_lease_change(struct applier *a, struct lease_change change)
 
 static const int64_t lease_ttl_max = 9000000000;
 
-static void store_lease(struct applier *a, int64_t id, int64_t ttl, int64_t checkpoint)
+uint64_t applier_checkpoint_ms(int64_t ttl, int64_t remaining_ttl, uint32_t rounding_ms)
+{
+    if (remaining_ttl <= 0 || remaining_ttl > ttl || rounding_ms >= 1000 || (remaining_ttl == ttl && rounding_ms == 0))
+        return 0;
+    return (uint64_t)remaining_ttl * 1000 - rounding_ms;
+}
+
+static void store_lease(struct applier *a, int64_t id, int64_t ttl, uint64_t checkpoint_ms)
 {
     Internalpb__Lease row = INTERNALPB__LEASE__INIT;
     uint8_t key[8];
 
     row.id = id;
     row.ttl = ttl;
-    row.remainingttl = checkpoint;
+    row.remainingttl = (int64_t)((checkpoint_ms + 999) / 1000);
+    row.rounding_ms = (uint32_t)((uint64_t)row.remainingttl * 1000 - checkpoint_ms);
     be64_encode(key, (uint64_t)id);
     if (!MUTANT(LEASE_ROW_LOST))
         kv_run_meta_put(a->o.store, KV_META_LEASE, bytes_of(key, 8), pb_encode_arena(&row.base, &a->arena));
@@ -268,14 +276,14 @@ static struct txn_outcome apply_lease_revoke(struct applier *a, const Etcdserver
 static struct txn_outcome apply_lease_checkpoint(struct applier *a, const Etcdserverpb__LeaseCheckpointRequest *q)
 {
     for (size_t i = 0; i < q->n_checkpoints; i++) {
-        int64_t id = q->checkpoints[i]->id, left = q->checkpoints[i]->remaining_ttl;
-        int64_t ttl = (int64_t)u64_map_get_number(&a->leases, (uint64_t)id) - 1;
+        const Etcdserverpb__LeaseCheckpoint *c = q->checkpoints[i];
+        const int64_t ttl = (int64_t)u64_map_get_number(&a->leases, (uint64_t)c->id) - 1;
+        const uint64_t left_ms = applier_checkpoint_ms(ttl, c->remaining_ttl, c->rounding_ms);
 
         if (ttl < 0)
             continue;
-        left = left > 0 && left < ttl ? left : 0;
-        store_lease(a, id, ttl, left);
-        add_lease_change(a, (struct lease_change){LEASE_CHECKPOINTED, id, ttl, left});
+        store_lease(a, c->id, ttl, left_ms);
+        add_lease_change(a, (struct lease_change){LEASE_CHECKPOINTED, c->id, ttl, left_ms});
     }
     applier_reply_header(a, kv_run_revision(a->o.store));
     return (struct txn_outcome){OK, STATUS_OK};

@@ -48,7 +48,7 @@ struct applied_result { /* one per request of this member's own */
 struct lease_change {
     enum { LEASE_GRANTED, LEASE_REVOKED, LEASE_CHECKPOINTED } kind;
     int64_t id, ttl;
-    int64_t checkpoint; /* seconds that are left of it, as all members know; 0: the TTL */
+    uint64_t checkpoint_ms; /* the time that is left of it, as all members know; 0: the TTL */
 };
 
 enum { ALARM_NOSPACE = 1, ALARM_CORRUPT = 2 };

@@ -59,6 +59,8 @@ struct applier {
 void applier_add_result(struct applier *a, uint64_t request_id, enum status status, size_t reply_at);
 Etcdserverpb__ResponseHeader *applier_pb_header(struct applier *a, int64_t revision); /* in the entry's arena */
 
+/* From the fields of a lease checkpoint or row. 0: the full TTL. */
+uint64_t applier_checkpoint_ms(int64_t ttl, int64_t remaining_ttl, uint32_t rounding_ms);
 void applier_reply_header(struct applier *a, int64_t revision); /* an answer of nothing but that */
 
 /* Stores the origin of a forced recovery (kv_origin.h), before the revision is raised by `bump`. */

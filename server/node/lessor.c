@@ -18,7 +18,7 @@ struct lease {
     /* key: when to look at it next = the end, or the next try of a revocation; tie: its ID */
     struct heap_entry entry;
     int64_t ttl;
-    int64_t checkpoint; /* seconds that a next leader would give it; 0: the TTL */
+    uint64_t checkpoint_ms; /* the time that a next leader would give it; 0: the TTL */
     uint64_t expires_ms;
     struct lease_waiters *waiters; /* NULL: there never was one */
 };
@@ -140,9 +140,9 @@ static void sort_entries(struct lessor *l)
         l->by_expiry.slots[i]->place = i + 1;
 }
 
-static int64_t agreed(const struct lease *lease)
+static uint64_t agreed_ms(const struct lease *lease)
 {
-    return lease->checkpoint != 0 ? lease->checkpoint : lease->ttl;
+    return lease->checkpoint_ms != 0 ? lease->checkpoint_ms : (uint64_t)lease->ttl * 1000;
 }
 
 void lessor_promote(struct lessor *l, uint64_t now_ms, uint64_t extend_ms)
@@ -151,7 +151,7 @@ void lessor_promote(struct lessor *l, uint64_t now_ms, uint64_t extend_ms)
 
     for (size_t i = 0; i < l->by_expiry.count; i++) {
         struct lease *lease = lease_of(l->by_expiry.slots[i]);
-        lease->expires_ms = lease->entry.key = now_ms + extend_ms + (uint64_t)agreed(lease) * 1000;
+        lease->expires_ms = lease->entry.key = now_ms + extend_ms + agreed_ms(lease);
     }
     sort_entries(l);
     if (l->by_expiry.count < SPREAD_FROM)
@@ -175,7 +175,7 @@ enum lease_renewal lessor_renew(struct lessor *l, int64_t id, uint64_t now_ms, i
         return LEASE_NOT_NOW;
     /* also if the response has to wait: a slow disk must not expire the lease */
     set_end(l, lease, now_ms + (uint64_t)lease->ttl * 1000);
-    if (lease->checkpoint != 0) {
+    if (lease->checkpoint_ms != 0) {
         if (!waiters_of(lease)->is_stale)
             lessor_give_stale(l, &id, 1);
         return LEASE_NOT_NOW;
@@ -202,14 +202,14 @@ void lessor_wake_renewals(struct lessor *l)
 
 /* --- checkpoints ------------------------------------------------------------------------------ */
 
-void lessor_checkpoint(struct lessor *l, int64_t id, int64_t seconds)
+void lessor_checkpoint(struct lessor *l, int64_t id, uint64_t left_ms)
 {
     struct lease *lease = find(l, id);
 
     if (lease == NULL)
         return;
-    lease->checkpoint = seconds;
-    if (seconds != 0 || lease->waiters == NULL)
+    lease->checkpoint_ms = left_ms;
+    if (left_ms != 0 || lease->waiters == NULL)
         return;
     lease->waiters->is_stale = false;
     wake_renewals(lease);
@@ -220,7 +220,7 @@ void lessor_give_stale(struct lessor *l, const int64_t *ids, size_t count)
     for (size_t i = 0; i < count; i++) {
         struct lease *lease = find(l, ids[i]);
 
-        if (lease == NULL || lease->checkpoint == 0)
+        if (lease == NULL || lease->checkpoint_ms == 0)
             continue;
         if (l->stale_count == l->stale_cap) {
             l->stale_cap = l->stale_cap == 0 ? 16 : 2 * l->stale_cap;
@@ -246,19 +246,19 @@ size_t lessor_take_stale(struct lessor *l, int64_t *ids, size_t max)
     return count;
 }
 
-size_t lessor_drifted(const struct lessor *l, uint64_t now_ms, int64_t drift_s, size_t *at, struct lease_left *out,
+size_t lessor_drifted(const struct lessor *l, uint64_t now_ms, uint64_t drift_ms, size_t *at, struct lease_left *out,
                       size_t max)
 {
     size_t count = 0;
 
     for (; *at < l->by_expiry.count && count < max; ++*at) {
         const struct lease *lease = lease_of(l->by_expiry.slots[*at]);
-        int64_t left = lease->expires_ms > now_ms ? (int64_t)((lease->expires_ms - now_ms + 999) / 1000) : 0;
+        const uint64_t left_ms = lease->expires_ms > now_ms ? lease->expires_ms - now_ms : 1; /* 0 would renew it */
 
         if (lease->waiters != NULL && lease->waiters->is_stale)
             continue; /* a renewal waits, and would overtake the checkpoint */
-        if (left > drift_s && left < agreed(lease) && agreed(lease) - left >= drift_s)
-            out[count++] = (struct lease_left){id_of(lease), left};
+        if (left_ms > drift_ms && left_ms < agreed_ms(lease) && agreed_ms(lease) - left_ms >= drift_ms)
+            out[count++] = (struct lease_left){id_of(lease), left_ms};
     }
     return count;
 }

@@ -28,7 +28,8 @@ struct lease_waiter {
 };
 
 struct lease_left {
-    int64_t id, seconds;
+    int64_t id;
+    uint64_t left_ms;
 };
 
 enum { LEASE_REVOKE_RETRY_MS = 7000 };
@@ -52,15 +53,15 @@ void lessor_wake_renewals(struct lessor *l);
 void lessor_wait(struct lessor *l, int64_t id, struct lease_waiter *w);
 
 /* What the members agree on; 0: the full TTL. */
-void lessor_checkpoint(struct lessor *l, int64_t id, int64_t seconds);
+void lessor_checkpoint(struct lessor *l, int64_t id, uint64_t left_ms);
 bool lessor_has_stale(const struct lessor *l);
 /* Checkpoints that must be cleared, up to `max` ids; and what was taken in vain is to be taken
  * again. */
 size_t lessor_take_stale(struct lessor *l, int64_t *ids, size_t max);
 void lessor_give_stale(struct lessor *l, const int64_t *ids, size_t count);
-/* Leases that have run for `drift_s` since the last checkpoint or renewal, and have more than that
+/* Leases that have run for `drift_ms` since the last checkpoint or renewal, and have more than that
  * left. *at: 0 at first, goes on from there. */
-size_t lessor_drifted(const struct lessor *l, uint64_t now_ms, int64_t drift_s, size_t *at, struct lease_left *out,
+size_t lessor_drifted(const struct lessor *l, uint64_t now_ms, uint64_t drift_ms, size_t *at, struct lease_left *out,
                       size_t max);
 
 /* false: unknown. *remaining_ms is negative after the end. */

@@ -10,9 +10,12 @@
 #include "server/node/node_private.h"
 
 enum {
-    DRIFT_S = 300, /* a leader change may extend a lease by this much; less is not worth an entry */
+    DRIFT_MS = 300 * 1000, /* a leader change may extend a lease by this much; less is not worth an entry */
     ROUND_MS = 60 * 1000,
-    TAKEOVER_FIRST_MS = 1000, /* checkpoints count in seconds */
+    /* The first pause between rounds for takeovers. A round rewrites every lease, so it grows with their number. */
+    TAKEOVER_FIRST_MS_MIN = 4,
+    TAKEOVER_FIRST_MS_MAX = 1000,
+    TAKEOVER_LEASES_PER_MS = 50,
     PER_ENTRY = 1000,
     STALE_IN_FLIGHT_MAX = 16, /* entries */
 };
@@ -50,7 +53,9 @@ static enum status propose(struct node *n, struct node_request *r, const struct 
     for (size_t i = 0; i < count; i++) {
         etcdserverpb__lease_checkpoint__init(&all[i]);
         all[i].id = leases[i].id;
-        all[i].remaining_ttl = leases[i].seconds;
+        all[i].remaining_ttl = (int64_t)((leases[i].left_ms + 999) / 1000);
+        if (node_keeps_ttls(n))
+            all[i].rounding_ms = (uint32_t)((uint64_t)all[i].remaining_ttl * 1000 - leases[i].left_ms);
         items[i] = &all[i];
     }
     q.n_checkpoints = count;
@@ -118,17 +123,17 @@ static void hold_renewals(struct node *n, const struct lease_left *leases, size_
 
     for (size_t i = 0; i < count; i++)
         if (lessor_get(node_lessor(n), leases[i].id, n->now_ms, &ttl, &remaining_ms))
-            lessor_checkpoint(node_lessor(n), leases[i].id, ttl);
+            lessor_checkpoint(node_lessor(n), leases[i].id, (uint64_t)ttl * 1000);
 }
 
-static void tell(struct node *n, int64_t drift_s)
+static void tell(struct node *n, uint64_t drift_ms)
 {
     struct lease_left left[PER_ENTRY];
     size_t at = 0, count;
 
     if (!node_lease_leads(n) || !node_members_know(n, CAPABILITY_CHECKPOINTS))
         return;
-    while ((count = lessor_drifted(node_lessor(n), n->now_ms, drift_s, &at, left, PER_ENTRY)) > 0) {
+    while ((count = lessor_drifted(node_lessor(n), n->now_ms, drift_ms, &at, left, PER_ENTRY)) > 0) {
         struct told *t = mem_zalloc(sizeof *t);
 
         t->request.done = was_told;
@@ -160,10 +165,12 @@ void node_checkpoint_ttls(struct node *n)
 static void takeover_round(struct node *n)
 {
     struct checkpoints *c = checkpoints_of(n);
+    const uint64_t first_ms =
+        min_u64(TAKEOVER_FIRST_MS_MIN + lessor_count(node_lessor(n)) / TAKEOVER_LEASES_PER_MS, TAKEOVER_FIRST_MS_MAX);
 
     if (c->takeover_round_ms == 0)
         c->began_ms = n->now_ms;
-    c->takeover_round_ms = n->now_ms + max_u64(TAKEOVER_FIRST_MS, n->now_ms - c->began_ms);
+    c->takeover_round_ms = n->now_ms + max_u64(first_ms, n->now_ms - c->began_ms);
     node_checkpoint_ttls(n);
 }
 
@@ -181,7 +188,7 @@ static void timeout(struct node *n)
     if (!n->o.lease_checkpoints || n->now_ms < c->round_ms || n->life != LIFE_READY)
         return;
     c->round_ms = n->now_ms + ROUND_MS;
-    tell(n, DRIFT_S);
+    tell(n, DRIFT_MS);
 }
 
 static uint64_t deadline_ms(const struct node *n)

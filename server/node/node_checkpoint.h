@@ -1,7 +1,8 @@
 /* node_checkpoint -- keeps the remaining TTLs when a sole voter moves to another process, as that of a shared store does.
  *
- * The member writes lease checkpoints when it stops. In case it is killed, it also writes them 1, 2, 4, ... seconds
- * after its start: at least half of every run then counts, and the writes soon become rare. */
+ * The member writes lease checkpoints when it stops. In case it is killed, it also writes them 4, 8, 16, ... ms
+ * after its start: at least half of every run then counts, and the writes soon become rare. These checkpoints
+ * count milliseconds, because a run may last less than a second. */
 #ifndef ORLOP_SERVER_NODE_NODE_CHECKPOINT_H
 #define ORLOP_SERVER_NODE_NODE_CHECKPOINT_H
 

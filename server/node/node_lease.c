@@ -74,7 +74,7 @@ static void init(struct node *n, const struct applied_run *first)
 {
     for (size_t i = 0; i < first->lease_count; i++) {
         lessor_grant(node_lessor(n), first->leases[i].id, first->leases[i].ttl, n->now_ms);
-        lessor_checkpoint(node_lessor(n), first->leases[i].id, first->leases[i].checkpoint);
+        lessor_checkpoint(node_lessor(n), first->leases[i].id, first->leases[i].checkpoint_ms);
     }
     set_charge(n, node_lease_bytes(n));
 }
@@ -82,7 +82,7 @@ static void init(struct node *n, const struct applied_run *first)
 static void take_change(struct node *n, const struct lease_change *c)
 {
     if (c->kind == LEASE_CHECKPOINTED) {
-        lessor_checkpoint(node_lessor(n), c->id, c->checkpoint);
+        lessor_checkpoint(node_lessor(n), c->id, c->checkpoint_ms);
     } else if (c->kind == LEASE_GRANTED) {
         n->stats.leases_granted++;
         histogram_observe(&n->times.lease_ttl_seconds, (uint64_t)c->ttl);

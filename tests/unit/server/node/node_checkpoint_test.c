@@ -179,3 +179,35 @@ Test(node_checkpoint, a_lease_expires_without_delay_between_takeovers)
     }
     rig_free(g);
 }
+
+Test(node_checkpoint, runs_of_less_than_a_second_add_up_exactly)
+{
+    struct rig *g = leader_that_expects_takeovers();
+    int64_t ttl, left_ms;
+
+    begin_to_lead(g);
+    for (int run = 1; run <= 20; run++) {
+        node_timeout(g->n, g->n->now_ms + 125);
+        node_checkpoint_ttls(g->n);
+        rig_settle(g);
+        begin_to_lead(g);
+        cr_assert(lessor_get(node_lessor(g->n), SHORT, g->n->now_ms, &ttl, &left_ms));
+        cr_assert_eq(left_ms, SHORT_S * 1000 - run * 125, "%lld ms after run %d", (long long)left_ms, run);
+    }
+    rig_free(g);
+}
+
+Test(node_checkpoint, a_renewal_clears_a_checkpoint_of_less_than_a_second)
+{
+    struct rig *g = leader_that_expects_takeovers();
+    int64_t ttl;
+
+    node_timeout(g->n, g->n->now_ms + 300);
+    rig_settle(g);
+    cr_assert_eq(lessor_renew(node_lessor(g->n), SHORT, g->n->now_ms, &ttl), LEASE_NOT_NOW);
+    rig_settle(g);
+    begin_to_lead(g);
+    cr_expect_eq(left_s(g, SHORT), SHORT_S);
+    cr_expect_eq(left_s(g, LONG), LONG_S - 1);
+    rig_free(g);
+}
