@@ -655,10 +655,9 @@ static err_t open_listener(struct peers *p, const struct peers_options *o, const
                            size_t report_size)
 {
     struct peer_listener *pl = &p->listeners[p->listener_count];
-    struct peer_url parsed;
     struct listener_options lo = {
         .url = url,
-        .tls = o->tls,
+        .tls = url_is_secure(url) ? o->tls : NULL,
         .socket = o->listen_sockets == NULL ? NULL : &o->listen_sockets[p->listener_count],
         .reuse_port = o->reuse_port,
         .reuse_address = o->reuse_address,
@@ -667,14 +666,7 @@ static err_t open_listener(struct peers *p, const struct peers_options *o, const
     };
     err_t err;
 
-    if (!peer_url_parse(url, &parsed)) {
-        snprintf(report, report_size, "listen %s: expected an http or https URL with host and port, or a socket path",
-                 url);
-        return ERR_CONFIG;
-    }
-    *pl = (struct peer_listener){.p = p, .secure = parsed.secure};
-    if (!parsed.secure)
-        lo.tls = NULL;
+    *pl = (struct peer_listener){.p = p, .secure = url_is_secure(url)};
     err = listener_open(p->r, &lo, report, report_size, &pl->l);
     p->listener_count += err == OK;
     return err;
