@@ -3,6 +3,7 @@ package orlop
 import (
 	"context"
 	"errors"
+	"os"
 	"os/exec"
 	"runtime"
 	"runtime/pprof"
@@ -115,6 +116,28 @@ func BenchmarkGet(b *testing.B) {
 	for i := 0; i < b.N; i++ {
 		if _, err = s.Get("k"); err != nil {
 			b.Fatal(err)
+		}
+	}
+}
+
+func TestTheSocketWorksUnderAnyTMPDIR(t *testing.T) {
+	top := t.TempDir()
+	for _, name := range []string{strings.Repeat("long", 30), "a,b"} {
+		if err := os.Mkdir(top+"/"+name, 0o700); err != nil {
+			t.Fatal(err)
+		}
+		t.Setenv("TMPDIR", top+"/"+name)
+		store, err := Start()
+		if err != nil {
+			t.Fatal(err)
+		}
+		path := strings.TrimPrefix(store.Endpoint(), "unix://")
+		if info, err := os.Stat(path); err != nil || info.Mode().Type() != os.ModeSocket {
+			t.Errorf("%s is no socket: %v", path, err)
+		}
+		store.Close()
+		if _, err := os.Stat(path); err == nil {
+			t.Errorf("%s is left behind", path)
 		}
 	}
 }

@@ -69,7 +69,7 @@ func StartWith(o ServerOptions) (*Store, error) {
 	if o.Shared {
 		return o.startShared()
 	}
-	folder, err := os.MkdirTemp("", "orlop-socket-")
+	folder, err := os.MkdirTemp(socketParent(), "orlop-socket-")
 	if err != nil {
 		return nil, err
 	}
@@ -81,6 +81,16 @@ func StartWith(o ServerOptions) (*Store, error) {
 		return nil, err
 	}
 	return &Store{Client{ownClient(C.orlop_server_client(server))}, ownServer(server), folder, firstClientURL(o.Flags)}, nil
+}
+
+// socketParent avoids a TMPDIR that is too long for a socket address, or has characters that are special in a list of URLs.
+func socketParent() string {
+	const pathMax = 107
+	dir, err := filepath.Abs(os.TempDir())
+	if err != nil || len(dir+"/orlop-socket-4294967295/socket") > pathMax || strings.ContainsAny(dir, ",%?#") {
+		return "/tmp"
+	}
+	return dir
 }
 
 func (o ServerOptions) startShared() (*Store, error) {
