@@ -1,0 +1,52 @@
+# A pull request gets the quick tests and the linters. main gets the other parts too; tests/parts lists them.
+name: test
+
+on:
+  pull_request:
+  push:
+    branches: [main]
+
+permissions:
+  contents: read
+
+concurrency:
+  group: test-${{ github.ref }}
+  cancel-in-progress: ${{ github.event_name == 'pull_request' }}
+
+defaults:
+  run:
+    shell: bash
+
+jobs:
+  test:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 240
+    container:
+      image: debian:13
+      options: --privileged --init # tests create namespaces and mounts, and leave orphans to process 1
+      volumes: ['/tmp'] # the upper layer of an overlay cannot be on the container's own
+    steps:
+      - name: Install git
+        run: |
+          apt-get update
+          apt-get install -y --no-install-recommends ca-certificates git zstd
+          git config --system --add safe.directory "$GITHUB_WORKSPACE"
+      - uses: actions/checkout@v5
+        with:
+          fetch-depth: 0 # the linters and the compatibility tests read earlier releases
+          persist-credentials: false
+      - uses: actions/cache@v4
+        with:
+          path: |
+            ~/.cache/ccache
+            ~/.cache/go-build
+          key: compilers-${{ github.sha }}
+          restore-keys: compilers-
+      - name: Quick tests
+        run: ./dev test
+      - name: Linters
+        if: ${{ !cancelled() && github.event_name == 'pull_request' }}
+        run: ./dev test lint
+      - name: The other parts, with the linters
+        if: ${{ !cancelled() && github.event_name == 'push' }}
+        run: ./dev test rest
