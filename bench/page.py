@@ -67,8 +67,8 @@ def refresh_restarts(o: argparse.Namespace) -> list[str]:
 def refresh_search(o: argparse.Namespace) -> list[str]:
     rows = search.run_all(search.chosen(o.seed, o.scenarios or SCENARIOS, [search.NAMED_KIND, *KINDS]))
     worst = sorted((row for row in rows if not row.fault), key=search.Row.cpu_ratio, reverse=True)[:WORST_ROWS]
-    replace(PAGE, costs(WORST_TITLE, [(f"{row.text} (`{row.scenario.id}`)", row) for row in worst]))
-    replace(PAGE, [f"With seed {o.seed}, {search.verdict(rows)}"])
+    replace(PAGE, costs(WORST_TITLE, [(row.text, row) for row in worst]))
+    replace(PAGE, [f"In that search, {search.verdict(rows)}"])
     return search.report(rows)
 
 
@@ -77,12 +77,13 @@ def refresh_readme() -> None:
     def cells(row: str) -> list[str]:
         with open(PAGE, encoding="utf-8") as f:
             return next(line for line in f if line.startswith(f"| {row} |")).strip("|\n ").split(" | ")[1:]
-    replace(README, table(["on two cores, as medians", "etcd", "orlop"], [
-        ["peak RSS with 100,000 pods (MiB)", *cells("peak memory (MiB)")[:2]],
-        ["p99 of writes during a compaction of 1.5 GB (ms)", *cells("compaction of 1.5 GB: p99 (ms)")[:2]],
-        ["p99 of writes during a snapshot (ms)", *cells("snapshot save: p99 (ms)")[:2]],
-        ["CPU time for an API server's restart (s)", *cells("API server restart: CPU of the members (s)")[:2]],
-        ["failover after the leader's process crashes (ms)", *(cells(f"{name}, three members")[2] for name in ("etcd", "orlop"))]]))
+    rows = {"peak RSS of a member (MiB)": "peak memory of a member (MiB)",
+            "API server restart: time (s)": "API server restart: time (s)",
+            "API server restart: CPU of the members (s)": "API server restart: CPU of the members (s)",
+            "rolling restart: p99 of writes, single run (ms)": "rolling restart: p99 of writes (ms)",
+            "synthetic: CPU of an ordinary compaction (etcd = 1)": "CPU time of a compaction of 20,000 updates of 4 KiB",
+            "synthetic: bytes written for small puts (etcd = 1)": "bytes written to the device for small puts"}
+    replace(README, table(["on two cores", "etcd", "orlop"], ([title, *cells(row)[:2]] for title, row in rows.items())))
 
 
 TABLES: dict[str, Callable[[argparse.Namespace], list[str]]] = {

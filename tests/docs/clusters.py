@@ -1,4 +1,4 @@
-"""The procedures for deploying, operating and migrating a cluster."""
+"""The procedures for deploying, operating and migrating a cluster without `orlopctl init`."""
 import json
 import os
 import re
@@ -6,14 +6,11 @@ import shutil
 import signal
 
 from hosts import Site, procedure
-from testlib import BUILD, RELEASES, Clock, expect, expect_equal, released, until
+from testlib import BUILD, RELEASES, Clock, expect, expect_equal, released
 
 DEPLOY = "docs/deploy/cluster.md"
-ALERTS, BACKUP, RESTORE = "docs/operate/alerts.md", "docs/operate/backup.md", "docs/operate/restore.md"
-AUTO_RESTORE = "docs/operate/auto-restore.md"
+OPERATE, RECOVER, AUTO_JOIN = "docs/deploy/operate.md", "docs/deploy/recover.md", "docs/deploy/auto-join.md"
 FROM_ETCD, ROLL_BACK = "docs/migrate/from-etcd.md", "docs/migrate/roll-back.md"
-TWO_SERVERS = "docs/deploy/two-servers.md"
-CLIENTS = "docs/operate/clients.md"
 CERTIFICATES = "--cacert ca.crt --cert root.crt --key root.key"
 
 
@@ -80,120 +77,111 @@ def roll_back_the_whole_cluster(site: Site) -> None:
     expect_everywhere(site, {"greeting": "hello"})
 
 
-@procedure()
+def restore_a_snapshot(site: Site) -> None:
+    site.shell("for i in 1 2 3; do scp restore.db root@10.0.0.$i:restore.db; done")
+    site.follow(RECOVER, "Restore a backup", 1)
+    site.follow(RECOVER, "Restore a snapshot")
+    site.follow(RECOVER, "Restore a backup", 3)
+
+
+def start_empty(site: Site, *names: str) -> None:
+    for name in names:
+        site.shell("systemctl start --no-block orlop", name)
+    site.shell("orlopctl endpoint health --wait 10m")
+
+
+@procedure((RECOVER, "Restore a snapshot"))
 def migrate_from_a_snapshot_of_etcd(site: Site) -> None:
     deploy_etcd(site)
     site.shell(f"{os.environ['CLIENTS']}/etcdctl --endpoints https://10.0.0.1:2379 {CERTIFICATES} snapshot save restore.db")
     for host in site.members:
         site.shell("cp /etc/default/etcd /etc/default/orlop", host.name)
         host.services["etcd"].stop(signal.SIGKILL)
-    site.follow(RESTORE, "Restore a cluster")
+    restore_a_snapshot(site)
     expect_everywhere(site, {"greeting": "hello"})
 
 
-@procedure((BACKUP, "Enable continuous backup", "Save a snapshot"), (RESTORE, "Restore a cluster"))
+@procedure((OPERATE, "Back up"), (RECOVER, "Restore a backup"))
 def restore_three_members_from_a_backup(site: Site) -> None:
+    backup = "--target file:///mnt/backup --backup-key-file backup.key"
     deploy(site)
-    site.follow(BACKUP, "Enable continuous backup")
-    site.follow(BACKUP, "Save a snapshot")
+    site.follow(OPERATE, "Back up")
+    expect(", current, " in site.shell(f"orloputl backup keys {backup}"), "the backup does not use the key")
     put(site, "after-the-base-backup", "1")
     revision = json.loads(site.shell("orlopctl get greeting -w json"))["header"]["revision"]
-    site.shell(f"until orloputl backup restore restore.db --target file:///mnt/backup --revision {revision}; do sleep 0.2; done")
+    site.shell(f"until orloputl backup restore restore.db {backup} --revision {revision}; do sleep 0.2; done")
     for host in site.members:
         destroy(site, host.name)
-    site.follow(RESTORE, "Restore a cluster")
+    site.follow(RECOVER, "Restore a backup")
     put(site, "after-the-restore", "2")
     expect_everywhere(site, {"greeting": "hello", "after-the-base-backup": "1", "after-the-restore": "2"})
+    restore_a_snapshot(site)
+    expect_everywhere(site, {"greeting": "hello", "after-the-base-backup": "1"})
 
 
-@procedure((BACKUP, "Encrypt the backup", "Rotate the key"), (RESTORE, "Restore from the continuous backup"))
-def restore_in_one_command_and_encrypt(site: Site) -> None:
-    deploy(site)
-    site.follow(BACKUP, "Enable continuous backup")
-    site.follow(RESTORE, "Restore from the continuous backup", 1, 2)
-    site.shell("rm -r /mnt/backup/*")  # the blocks below expect one cluster there
-    site.follow(RESTORE, "Restore from the continuous backup", 3)
-    expect_everywhere(site, {"greeting": "hello"})
-    site.follow(BACKUP, "Encrypt the backup")
-    site.follow(BACKUP, "Rotate the key")
-
-
-@procedure((AUTO_RESTORE,))
+@procedure((AUTO_JOIN, "Restore automatically"))
 def restore_automatically(site: Site) -> None:
     clock = Clock()
     for host in site.members:
         host.settings |= clock.env
     deploy(site)
-    site.follow(AUTO_RESTORE, "Start a new cluster with the flag")
-    site.follow(BACKUP, "Enable continuous backup")
-    site.follow(AUTO_RESTORE, "Enable it", 2)
+    site.follow(AUTO_JOIN, "Restore automatically", 1)
+    site.follow(OPERATE, "Back up")
+    site.follow(AUTO_JOIN, "Restore automatically", 2)
     for host in site.members:
         destroy(site, host.name)
     clock.set_offset(600)
-    site.follow(AUTO_RESTORE, "After a total loss")
+    start_empty(site, "m1", "m2", "m3")
     expect_everywhere(site, {"greeting": "hello"})
 
 
-@procedure((BACKUP, "An S3 server at home"))
-def back_up_to_an_s3_server_at_home(site: Site) -> None:
-    (site.dir / "bin/versitygw").symlink_to(f"{os.environ['CLIENTS']}/versitygw")
-    site.shell("touch /etc/default/orlop", "m1")  # the package has it
-    site.follow(BACKUP, "An S3 server at home")
-    site.shell("orlopctl put greeting hello; set -a; . /etc/default/orlop;"
-               "until orloputl backup restore has-it.db --target $ETCD_BACKUP_TARGET --revision 2; do sleep 0.2; done", "m1")
-
-
-@procedure((TWO_SERVERS,))
+@procedure((OPERATE, "Add a witness"))
 def fail_over_between_two_servers(site: Site) -> None:
-    for host in site.members:
-        host.settings |= {"ETCD_ELECTION_TIMEOUT": "4000"}  # a paused member does not count as failed
     site.follow(DEPLOY, "Create the certificates")
     site.follow(DEPLOY, "Start the members", 1)
-    site.follow(TWO_SERVERS, "Set up the store")
-    site.follow(TWO_SERVERS, "Run a failover drill")
+    for host in site.members[:2]:
+        host.settings |= {"ETCD_ELECTION_TIMEOUT": "4000"}  # a paused member does not count as failed
+        site.shell("sed -i 's/,m3=.*//' /etc/default/orlop; systemctl start --no-block orlop", host.name)
+    site.shell(f"orlopctl cluster add prod --endpoints https://10.0.0.1:2379,https://10.0.0.2:2379 {CERTIFICATES};"
+               "orlopctl cluster use prod; orlopctl endpoint health --wait 2m")
+    site.follow(OPERATE, "Add a witness")
+    site.shell("until (orlopctl doctor || true) | grep 'either member can take over'; do sleep 1; done")
+    site.shell("systemctl stop orlop", "m1")
+    put(site, "written", "alone")
 
 
-@procedure(("docs/operate/auto-join.md",))
-def replace_a_disk_with_auto_join(site: Site) -> None:
+@procedure((AUTO_JOIN, "Turn on auto-join"), (RECOVER, "Lost quorum"))
+def lose_a_disk_and_then_quorum_with_auto_join(site: Site) -> None:
     deploy(site)
     before = site.shell("orlopctl member list")
-    site.follow("docs/operate/auto-join.md", "Turn it on")
-    site.follow("docs/operate/auto-join.md", "Replace a disk or a host")
+    site.follow(AUTO_JOIN, "Turn on auto-join")
+    destroy(site, "m3")
+    start_empty(site, "m3")
     expect_everywhere(site, {"greeting": "hello"})
     expect(site.shell("orlopctl member list") != before, "the member kept its ID")
-
-
-@procedure(("docs/operate/lost-quorum.md",))
-def recover_from_lost_quorum(site: Site) -> None:
-    for host in site.members:
-        host.settings |= {"ETCD_AUTO_JOIN": "true"}
-    deploy(site)
-    expect_everywhere(site, {"greeting": "hello"})  # the survivor may be a follower
     destroy(site, "m2")
     destroy(site, "m3")
-    site.follow("docs/operate/lost-quorum.md", "Recover")
+    site.follow(RECOVER, "Lost quorum")
     put(site, "written", "alone")
-    for name in "m2", "m3":
-        site.shell("systemctl start --no-block orlop", name)
-    site.shell("orlopctl endpoint health --wait 2m")
+    start_empty(site, "m2", "m3")
     expect_everywhere(site, {"greeting": "hello", "written": "alone"})
 
 
-@procedure(("docs/operate/replace-member.md",))
+@procedure((RECOVER, "Replace a member"))
 def replace_a_member(site: Site) -> None:
     deploy(site)
     destroy(site, "m3")
     put(site, "written-without", "m3")
-    site.follow("docs/operate/replace-member.md", "Replace a member")
+    site.follow(RECOVER, "Replace a member")
     expect_everywhere(site, {"greeting": "hello", "written-without": "m3"})
 
 
-@procedure(("docs/operate/upgrade.md",))
+@procedure((OPERATE, "Upgrade"))
 def rolling_upgrade_from_the_last_release(site: Site) -> None:
     for host in site.members:
         host.install(released(RELEASES[-1]))
     deploy(site)
-    site.follow("docs/operate/upgrade.md", "Rolling upgrade")
+    site.follow(OPERATE, "Upgrade")
     for host in site.members:
         expect_equal(os.readlink(f"/proc/{host.services['orlop'].process.pid}/exe"), os.path.realpath(f"{BUILD}/orlop"),
                      f"the program on {host.name}")
@@ -201,31 +189,13 @@ def rolling_upgrade_from_the_last_release(site: Site) -> None:
     expect_everywhere(site, {"greeting": "hello", "upgraded": "yes"})
 
 
-@procedure((DEPLOY,), ("docs/deploy/systemd.md",), ("docs/operate/security.md",), (CLIENTS,), (RESTORE, "Restore keys"))
+@procedure((DEPLOY,), ("docs/deploy/systemd.md",), (OPERATE, "Renew certificates"))
 def deploy_and_secure_a_cluster(site: Site) -> None:
     deploy(site)
-    put(site, "app/newer-than-revision-2", "1")
-    site.follow(RESTORE, "Restore keys")
-    expect_everywhere(site, {"greeting": "hello"})
-    site.follow("docs/operate/security.md", "Enable authentication")
-    site.follow(CLIENTS, "Stop a runaway client")
-    site.follow(CLIENTS, "Set quotas by prefix")
     report = site.shell("orlopctl doctor || true")
     expect("members are reachable" in report and "peer port" not in report, f"doctor: {report}")
-    serials = re.findall(r"^serial=(\w+)$", site.follow("docs/operate/security.md", "Renew certificates"), re.M)
-    expect(len(serials) == 2 and serials[0] == serials[1], f"the member presents another certificate: {serials}")
+    site.shell("curl -fsS http://10.0.0.1:2381/metrics | grep etcd_server_has_leader")
+    site.follow(OPERATE, "Renew certificates")
+    shown = site.shell("openssl s_client -connect 10.0.0.1:2379 -CAfile ca.crt -cert root.crt -key root.key < /dev/null 2> /dev/null")
+    expect((site.admin.dir / "m1.crt").read_text() in shown, "the member presents another certificate")
     site.follow("docs/deploy/systemd.md", "Allow another directory")
-
-
-@procedure(("docs/operate/monitoring.md",), (ALERTS,))
-def monitor_and_follow_the_runbooks(site: Site) -> None:
-    for host in site.members:
-        host.settings |= {"ETCD_QUOTA_BACKEND_BYTES": "2000000", "ETCD_USAGE_PREFIX_DEPTH": "2"}
-    deploy(site)
-    site.follow("docs/operate/monitoring.md", "Check health")
-    for section in ("OrlopQuotaNearlyReached", "OrlopPrefixGrows"):
-        site.follow(ALERTS, section)
-    site.shell("head -c 200000 /dev/urandom > value; while orlopctl put large < value; do :; done")
-    until(lambda: "NOSPACE" in site.shell("orlopctl alarm list"), "the NOSPACE alarm")
-    site.follow(ALERTS, "NOSPACE")
-    expect_equal(site.shell("orlopctl alarm list"), "", "the alarms after the runbook")

@@ -1,9 +1,10 @@
-"""Simulated hosts, on which the commands of the manual run as printed.
+"""Simulated hosts, on which the manual's commands for a clone, and for a cluster without `init`, run as printed.
 
 A host is a directory and a loopback address. System paths in a command become relative to that directory, and 10.0.0.N
 becomes 127.0.10.N. orlop, etcd and their tools are real. systemctl, apt-get, ssh and the like are stand-ins, so the
 sandbox and the file ownership of the real service are not covered here: tests/package covers the service.
 """
+import abc
 import contextlib
 import functools
 import json
@@ -28,7 +29,7 @@ STAND_INS = ("ssh", "scp", "sudo", "chown", "ldconfig", "systemctl", "apt-get")
 SYSTEM_PATH = re.compile(r"(?<![\w.])(/etc/(?:orlop|default|rancher|systemd)|/var/lib/(?:orlop|rancher|etcd))")
 DATA_DIRS = {"orlop": "var/lib/orlop/data", "etcd": "var/lib/etcd/default"}  # as the Debian services set them
 STEADY_SETTINGS = {"ETCD_" + flag[2:].partition("=")[0].upper().replace("-", "_"): flag.partition("=")[2] for flag in STEADY_LEADER}
-CLAIMED: set[str] = set()  # the places of all blocks that some test runs
+CLAIMED: dict[str, type] = {}  # the places of all blocks that some test runs, and on which kind of hosts
 
 
 class Host:
@@ -77,17 +78,46 @@ class Host:
         return 0, ""
 
 
-class Site:
-    """The members m1, m2 and m3, and the host admin, whose directory also stands for a clone of the repository."""
+class Reader(abc.ABC):
+    """Follows pages on some kind of hosts."""
+    default_host: str
 
     def __init__(self) -> None:
+        self.ran: set[str] = set()
+
+    @abc.abstractmethod
+    def shell(self, commands: str, host_name: str, place: str = "") -> str:
+        """Runs commands that must succeed, and returns their output."""
+
+    def localize(self, text: str) -> str:
+        return text
+
+    def _run(self, block: Block) -> str:
+        output = "".join(self.shell(block.text, host, block.place) for host in block.hosts or [self.default_host])
+        missing = missing_lines([self.localize(line) for line in block.expected], output)
+        expect(not missing, f"{block.place} does not print {missing}: {output[-1500:]}")
+        return output
+
+    def follow(self, page: str, section: str, *steps: int) -> str:
+        """Runs a section of a page, or only the given steps of it. Returns the output."""
+        chosen = [b for b in blocks(page) if b.section == section and (b.must_run or b.file) and (not steps or b.step in steps)]
+        expect(chosen, f"{page} has no commands under '{section}' {steps or ''}")
+        self.ran.update(block.place for block in chosen)
+        return "".join(self._run(block) for block in chosen)
+
+
+class Site(Reader):
+    """The members m1, m2 and m3, and the host admin, whose directory also stands for a clone of the repository."""
+    default_host = "admin"
+
+    def __init__(self) -> None:
+        super().__init__()
         self.dir = Path(folder())
         self.members = [Host(self.dir, f"m{i}", f"127.0.10.{i}") for i in (1, 2, 3)]
         self.admin = Host(self.dir, "admin", "127.0.0.1")
         self.hosts = {key: host for host in (*self.members, self.admin) for key in (host.name, host.address)}
         self.env = {"DOCS_SITE": str(self.dir), "XDG_CONFIG_HOME": str(self.dir / "config"),
                     "ETCDCTL_DIAL_TIMEOUT": "30s", "ETCDCTL_COMMAND_TIMEOUT": "30s"}
-        self.ran: set[str] = set()
         self.dev_run: Server | None = None
         for directory in ("bin", "backup"):
             (self.dir / directory).mkdir()
@@ -116,7 +146,7 @@ class Site:
             connection.sendall(json.dumps(self.hosts[address].systemctl(words) if name == "systemctl" else (0, "")).encode())
 
     def shell(self, commands: str, host_name: str = "admin", place: str = "") -> str:
-        """Runs commands that must succeed, and returns their output. Exported variables persist for each host."""
+        """Exported variables persist for each host."""
         host, log = self.hosts[host_name], Path(folder(), "output")
         exported = host.dir / ".exported"
         script = (f"[ ! -f {exported} ] || . {exported}; trap 'export -p | grep -v PWD= > {exported}' EXIT\n"
@@ -141,22 +171,12 @@ class Site:
         return self.dev_run
 
     def _run(self, block: Block) -> str:
-        self.ran.add(block.place)
         if block.file:
             (self.admin.dir / block.file).write_text(block.text)
             return ""
         if block.text.startswith("./dev run"):  # it keeps running in its own terminal
             return self.start_dev_run(shlex.split(block.text)[2:]).output()
-        output = "".join(self.shell(block.text, host, block.place) for host in block.hosts)
-        missing = missing_lines([self.localize(line) for line in block.expected], output)
-        expect(not missing, f"{block.place} does not print {missing}: {output[-1500:]}")
-        return output
-
-    def follow(self, page: str, section: str, *steps: int) -> str:
-        """Runs a section of a page, or only the given steps of it. Returns the output."""
-        chosen = [b for b in blocks(page) if b.section == section and (b.must_run or b.file) and (not steps or b.step in steps)]
-        expect(chosen, f"{page} has no commands under '{section}' {steps or ''}")
-        return "".join(self._run(block) for block in chosen)
+        return super()._run(block)
 
 
 def _kill_group(leader: int) -> None:
@@ -164,18 +184,18 @@ def _kill_group(leader: int) -> None:
         os.killpg(leader, signal.SIGKILL)
 
 
-def procedure(*claims: tuple[str, ...], needs: str = "bash") -> Callable[[Callable[[Site], None]], None]:
-    """Registers a test that gets a Site. Each claim is a page and some of its sections, or a page alone for all of them.
+def procedure(*claims: tuple[str, ...], needs: str = "bash", on: type[Reader] = Site) -> Callable[[Callable[..., None]], None]:
+    """Registers a test that gets new hosts. Each claim is a page and some of its sections, or a page alone for all of them.
 
     The test fails unless it runs every block that it claims. It is left out on a machine without the program `needs`.
     """
     places = {b.place for page, *sections in claims for b in blocks(page) if b.must_run and (not sections or b.section in sections)}
-    CLAIMED.update(places)
+    CLAIMED.update(dict.fromkeys(places, on))
 
-    def register(function: Callable[[Site], None]) -> None:
+    def register(function: Callable[..., None]) -> None:
         @functools.wraps(function)
         def claimed_blocks_run() -> None:
-            site = Site()
+            site = on()
             function(site)
             expect(places <= site.ran, f"the test does not run {sorted(places - site.ran)}")
         if shutil.which(needs):

@@ -3,7 +3,8 @@
 The markup that the tests rely on:
 
 - Commands are in fenced `sh` blocks. A block runs under `bash -e -o pipefail`, and must succeed.
-- A first line `# On m1, m2` runs the block on each of these hosts in turn. Otherwise it runs on the host `admin`.
+- A first line `# On m1, m2` runs the block on each of these hosts in turn. Otherwise it runs on m1 in a cluster from `init`
+  (managed_hosts.py), and elsewhere on the host `admin` (hosts.py).
 - A `text` block directly after an `sh` block lists lines that the output must contain. `...` matches any text.
 - A block after a line that ends in "as `FILE`:" is saved under that name.
 - `<!-- not run: REASON -->` on the line before an `sh` block exempts it. Every other `sh` block must be in a section
@@ -39,7 +40,7 @@ class Block:
     @property
     def hosts(self) -> list[str]:
         named = re.match(r"# On (.*)", self.text)
-        return named[1].split(", ") if named else ["admin"]
+        return named[1].split(", ") if named else []
 
     @property
     def must_run(self) -> bool:
@@ -48,7 +49,7 @@ class Block:
 
 def all_pages() -> list[str]:
     """Paths relative to the repository."""
-    return ["README.md", "SECURITY.md", *sorted(str(p.relative_to(ROOT)) for p in Path(ROOT, "docs").rglob("*.md"))]
+    return ["README.md", "SECURITY.md", "CONTRIBUTING.md", *sorted(str(p.relative_to(ROOT)) for p in Path(ROOT, "docs").rglob("*.md"))]
 
 
 def prose(page: str) -> str:

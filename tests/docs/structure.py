@@ -4,14 +4,16 @@ import re
 from pathlib import Path
 
 from hosts import CLAIMED
+from managed_hosts import ManagedSite
 from pages import all_pages, anchors, blocks, missing_lines, prose
 from reference import generated_pages
-from testlib import ROOT, attempt, expect, expect_equal, test
+from testlib import ROOT, attempt, expect, expect_equal, run, test
 
 WRITTEN = [page for page in all_pages() if not page.startswith("docs/etcd/")]  # those record etcd's behaviour
 FOR_CONTRIBUTORS = [page for page in WRITTEN if page.startswith("docs/internals/")]
 MANUAL = [page for page in WRITTEN if page.startswith("docs/") and page not in FOR_CONTRIBUTORS]
-RECOVERY = [f"docs/operate/{name}.md" for name in ("restore", "auto-restore", "auto-join", "replace-member", "lost-quorum")]
+RECOVERY = ["docs/troubleshooting.md", "docs/deploy/recover.md"]
+FOR_INIT = [page for page in MANUAL if page.startswith(("docs/start/cluster.md", "docs/operate/", "docs/troubleshooting.md"))]
 
 
 def links(page: str) -> list[tuple[str, str]]:
@@ -27,6 +29,20 @@ def every_command_is_run_or_exempt():
     expect_equal([b.place for b in found if b.language in ("", "bash", "shell", "console")], [], "blocks that must be sh or text")
     indented = [page for page in WRITTEN if re.search(r"\n\n {4,}(?!<!--)\S", prose(page))]
     expect_equal(indented, [], "pages with indented code instead of fenced blocks")
+
+
+@test
+def the_main_parts_describe_a_cluster_from_init():
+    elsewhere = [b.place for page in FOR_INIT for b in blocks(page) if b.must_run and CLAIMED.get(b.place) is not ManagedSite]
+    expect_equal(elsewhere, [], "blocks that do not run on a cluster from init")
+
+
+@test
+def pages_that_other_files_name_exist():
+    """Alerts, charts, messages and comments name pages by their path."""
+    named = {found.partition("#") for found in run("git", "grep", "-IhoE", r"\bdocs/[a-z0-9/-]+\.md(#[a-z0-9-]+)?", cwd=ROOT).split()}
+    expect_equal([f"{path}#{fragment}" for path, _, fragment in named
+                  if not Path(ROOT, path).exists() or (fragment and fragment not in anchors(path))], [], "missing pages")
 
 
 @test

@@ -6,9 +6,10 @@ import shutil
 
 from hosts import Site, procedure
 from pages import blocks
-from testlib import BUILD, ETCD, ETCDCTL, ROOT, Member, Server, expect, expect_equal, run
+from testlib import BUILD, ETCDCTL, ROOT, Server, expect, run
 
 INSTALL, QUICK_START = "docs/start/install.md", "docs/start/quick-start.md"
+LOCAL_CLUSTER = "docs/internals/local-cluster.md"
 
 
 def install(site: Site) -> None:
@@ -22,16 +23,6 @@ def install(site: Site) -> None:
     site.add_script(site.dir / "bin/pkg-config", f'exec {shutil.which("pkg-config")} --define-variable=prefix={prefix} "$@"')
     site.add_script(site.dir / "bin/go", f'exec {os.environ["GO"]} "$@"')
     site.follow(INSTALL, "From source")
-
-
-@procedure(("README.md", "Migrate a single etcd member"))
-def readme_import(site: Site) -> None:
-    etcd, orlop = Member(program=ETCD), Member()
-    etcd.data_dir, orlop.data_dir = f"{site.admin.dir}/var/lib/etcd/default", f"{site.admin.dir}/var/lib/orlop/data"
-    etcd.start().put("greeting", "hello")
-    etcd.stop()
-    site.follow("README.md", "Migrate a single etcd member")
-    expect_equal(orlop.start().contents(), {"greeting": "hello"}, "the imported keys")
 
 
 @procedure(("README.md", "Run and test it"))
@@ -48,13 +39,13 @@ def readme(site: Site) -> None:
     site.shell(advice[0])
 
 
-@procedure((QUICK_START,), ("docs/reference/http.md",), ("docs/reference/orlopctl.md",))
+@procedure((QUICK_START,), (LOCAL_CLUSTER,), ("docs/reference/http.md",), ("docs/reference/orlopctl.md",))
 def quick_start(site: Site) -> None:
     site.follow(QUICK_START, "Run one member")
     expect("hello" in site.shell("orlopctl get app/greeting"), "the first value was not restored")
     site.follow("docs/reference/http.md", "JSON gateway")
     site.follow("docs/reference/orlopctl.md", "Output")
-    site.follow(QUICK_START, "Run three members on one machine")
+    site.follow(LOCAL_CLUSTER, "Run three members on one machine")
 
 
 @procedure((INSTALL,), *((f"docs/embed/{page}.md",) for page in ("c", "server", "cpp", "python", "go")))

@@ -387,7 +387,7 @@ static void simulate(struct sim *s, uint64_t seconds)
     const uint32_t ticks_per_fault = 10 + draw(s, 60);
 
     s->voters = 3 + draw(s, 5) % 3;
-    s->url_changes = draw(s, 2) == 1 && s->voters < 5; /* see docs/operate/data-loss.md */
+    s->url_changes = draw(s, 2) == 1 && s->voters < 5; /* see docs/concepts/data-loss.md */
     EACH_HOST(h, s) {
         h->id = h == s->hosts ? CLONED_ID : (uint64_t)(h - s->hosts);
         h->url = CLONED_ID;

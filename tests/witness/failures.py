@@ -1,4 +1,4 @@
-"""The rows of the table in docs/deploy/two-servers.md."""
+"""The rows of the table in docs/operate/two-servers.md."""
 import os
 import shutil
 

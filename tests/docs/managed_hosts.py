@@ -1,0 +1,83 @@
+"""Servers with real systemd, on which the commands for a cluster from `orlopctl init` run as printed. That needs root.
+
+The server mN is at 10.0.0.N, and boots when a block first names it. A block runs in root's home directory, on a terminal that
+answers yes to every question. The bucket `bucket` exists. There is no k3s: tests/site has the API servers.
+"""
+import os
+import re
+import shlex
+import shutil
+from pathlib import Path
+
+from host import debian
+from hosts import Reader
+from machines import Machine, Network, copy_disk, unpack_orlop
+from testlib import PATIENCE, Failed, expect, folder, run, skip, until
+from testlib.terminal import Terminal
+
+TOOLS = ("curl", "jq")
+UNUSED = ("var/cache/apt", "var/lib/apt", "var/lib/dpkg/info", *(f"usr/share/{name}" for name in ("doc", "locale", "man", "zoneinfo")))
+PROFILE = ("cd /root; export HOME=/root PATH=/usr/local/bin:$PATH:/opt/orlop NO_COLOR=1 AWS_ENDPOINT_URL=http://10.0.0.254:7070 "
+           "ORLOPCTL_DIAL_TIMEOUT=15s ORLOPCTL_COMMAND_TIMEOUT=15s")
+RUNS_UNTIL_INTERRUPTED = "Ctrl-C ends"
+
+
+def new_image() -> Path:
+    root = Path(folder())
+    run("bash", "-o", "pipefail", "-c", 'tar -c "$@" . | tar -x -C "$0"', root, *(f"--exclude=./{name}" for name in UNUSED), cwd=debian([]))
+    unpack_orlop(root)
+    for program in (f"/usr/bin/{name}" for name in TOOLS):
+        for file in program[1:], *re.findall(r"=> /(\S+)", run("ldd", program)):
+            if not (root / file).exists():
+                shutil.copy(f"/{file}", root / file)
+    return root
+
+
+class TerminalMachine(Machine):
+    def converse(self, script: str) -> tuple[int | None, str]:
+        """The exit status, or None after a timeout, and all that the terminal showed."""
+        terminal, answered = Terminal(*self._enter(), f"{PROFILE}; exec bash -e -o pipefail -c {shlex.quote(script)}"), 0
+
+        def has_ended() -> bool:
+            nonlocal answered
+            if terminal.text().count("[y/N]") > answered:
+                answered += 1
+                terminal.type("y\n")
+            return terminal.process.poll() is not None or RUNS_UNTIL_INTERRUPTED in terminal.text()
+        try:
+            until(has_ended, "the commands to end", 3 * PATIENCE, poll_seconds=0.1)
+        except Failed:
+            return None, terminal.text()
+        return terminal.process.poll() or 0, terminal.text()
+
+
+class ManagedSite(Reader):
+    default_host = "m1"
+
+    def __init__(self) -> None:
+        if os.environ.get("DOCS_ROOT") != "yes":
+            skip("needs root")
+        super().__init__()
+        self.network, self.image = Network(), new_image()
+        self.machines: dict[str, TerminalMachine] = {}
+        self.placeholders = {"KEY": "key", "SECRET": "secret"}  # and TOKEN, the last one that a command printed
+
+    def machine(self, name: str) -> TerminalMachine:
+        if name not in self.machines:
+            self.machines[name] = TerminalMachine(self.network, name, int(name[1:]), copy_disk(self.image))
+        return self.machines[name]
+
+    def destroy(self, *names: str) -> None:
+        """The next server of such a name is a new one."""
+        for name in names:
+            self.machines.pop(name).power_off()
+
+    def shell(self, commands: str, host_name: str = "m1", place: str = "") -> str:
+        script = re.sub(r"\b[A-Z]+\b", lambda word: self.placeholders.get(word[0], word[0]), commands)
+        script = re.sub(r"^orlopctl doctor$", r"\g<0> || [ $? = 1 ]", script, flags=re.M)  # a loaded machine has slow disks
+        status, output = self.machine(host_name).converse(script)
+        outcome = "is still running" if status is None else f"exited with {status}"
+        expect(status == 0, f"{place or commands} on {host_name} {outcome}: {output[-1500:]}")
+        for token in re.findall(r"orlopctl join (orlop1\S+)", output):
+            self.placeholders["TOKEN"] = token
+        return output
