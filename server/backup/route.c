@@ -429,6 +429,16 @@ static size_t find_all(const struct backup_catalog *c, const struct backup_goal 
 
 enum reuse { NOT_REUSED, PERHAPS_REUSED, REUSED };
 
+/* A leader that finds its target emptied cannot record a gap, but it begins where the deleted histories end. */
+static bool follows_gap(const struct backup_ranges *all, const struct backup_object *origin)
+{
+    bool is_ahead = origin->reason == BACKUP_NEW && all->ranges[0].writer < origin->parent;
+
+    for (size_t i = 0; i < all->count; i++)
+        is_ahead &= all->ranges[i].writer >= origin->parent || all->ranges[i].revision <= origin->revision;
+    return is_ahead || origin->reason == BACKUP_GAP;
+}
+
 /* Whether another history used the goal's revision for other writes, which the target no longer holds. */
 static enum reuse find_reuse(const struct backup_catalog *c, const struct backup_goal *g,
                              const struct backup_ranges *all)
@@ -449,7 +459,7 @@ static enum reuse find_reuse(const struct backup_catalog *c, const struct backup
             continue;
         }
         origin = backup_descent_origin(c, other->cluster, other->writer);
-        if (origin != NULL && origin->reason != BACKUP_GAP && origin->source_revision < revision)
+        if (origin != NULL && !follows_gap(all, origin) && origin->source_revision < revision)
             return REUSED;
         reuse = PERHAPS_REUSED;
     }

@@ -816,7 +816,7 @@ void backup_writer_heard(struct backup_writer *w, uint64_t at_ms, uint64_t age_m
 
 void backup_writer_belongs_to(struct backup_writer *w, uint64_t writer)
 {
-    if (w->phase == FOLLOWS && writer != 0)
+    if (w->phase <= LOOKS && writer != 0)
         w->mine = writer;
 }
 

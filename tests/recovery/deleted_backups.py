@@ -2,6 +2,7 @@
 import json
 import re
 import shutil
+import time
 
 from backups import copies
 from testlib import ORLOPUTL, Bucket, Clock, Member, attempt, expect, expect_equal, folder, test, until, wait_backed_up
@@ -131,8 +132,10 @@ def undo_reads_the_locked_versions_while_the_cluster_runs():
     site.member.ctl("del", shop)
     site.member.ctl("del", "app/", "--prefix")
     site.member.ctl("compaction", site.put("tick"))
+    before = time.time_ns() // 1000000
     site.delete_names_and_go_on()
     has(site.undo("app/", "--prefix", f"--revision={site.revision}").stderr, "noncurrent versions")
     expect("app/2" in site.member.contents(), "the keys are not back")
-    done = site.undo("--namespace=shop", *advised("--bucket-as-of", site.undo("--namespace=shop").stderr))
+    has(site.undo("--namespace=shop").stderr, "--bucket-as-of")
+    done = site.undo("--namespace=shop", f"--bucket-as-of=@{before}")
     expect(shop in site.member.contents(), f"the namespace is not back: {done}")

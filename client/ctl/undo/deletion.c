@@ -213,7 +213,9 @@ static void search_elsewhere(struct ctl *c, struct search *s, bool uses_host, co
     const bool was_deleted = s->deleted;
 
     if (text_after(line_text(&c->line, "backup-target"), "s3:") != NULL && !line_given(&c->line, "bucket-as-of"))
-        others = ctl_text(c, "%s. If objects were deleted from a versioned bucket, pass --bucket-as-of now", others);
+        others = ctl_text(
+            c, "%s. If objects were deleted from a versioned bucket, pass --bucket-as-of with a time just before that",
+            others);
     if (uses_host)
         others = ctl_text(c, "%s%s", others, local_other_backups(c));
     if (earlier != NULL)

@@ -121,3 +121,30 @@ Test(choice, the_newest_point_is_taken_or_none)
         memory_close(&t->base);
     }
 }
+
+Test(choice, a_target_is_another_clusters_unless_it_has_our_token)
+{
+    static const struct {
+        const char *name;
+        struct writer writers[WRITERS_MAX];
+        uint64_t owner;
+    } cases[] = {
+        {"an empty target", {{0}}, 0},
+        {"ours", {{9, OURS, 1, 2, 1, 5, WHOLE, 0}}, 0},
+        {"theirs", {{9, THEIRS, 1, 2, 1, 5, WHOLE, 0}}, 9},
+        {"of an older release", {{9, 0, 1, 2, 1, 5, WHOLE, 0}}, 9},
+        {"our first ID has lost its notes", {{9, 0, 1, 2, 1, 5, WHOLE, 0}, {3, OURS, 5, 6, B, B, WHOLE, 0}}, 0},
+    };
+
+    for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+        struct memory_target *t = memory_target_new();
+        struct backup_catalog c;
+
+        for (size_t k = 0; k < WRITERS_MAX && cases[i].writers[k].cluster != 0; k++)
+            put_writer(t, &cases[i].writers[k], k + 1);
+        cr_assert_eq(backup_catalog_read(&t->base, 0, &c), OK);
+        cr_expect_eq(backup_other_owner(&c, OURS), cases[i].owner, "%s", cases[i].name);
+        backup_catalog_deinit(&c);
+        memory_close(&t->base);
+    }
+}

@@ -1,6 +1,7 @@
 /* Clusters run one after another on one target. Each records its descent as a leader does. */
 #include <criterion/criterion.h>
 
+#include "server/backup/choice.h"
 #include "server/backup/notes.h"
 #include "tests/unit/support/backup_names.h"
 #include "tests/unit/support/leak_check.h"
@@ -245,5 +246,94 @@ Test(descent, a_history_has_the_member_list_of_its_newest_entry)
     cr_expect_str_eq(members, "a=b,c=d");
     cr_expect_eq(backup_members_get(&t->base, &c, 7, 3, members, sizeof members), ERR_NOT_FOUND);
     backup_catalog_deinit(&c);
+    memory_close(&t->base);
+}
+
+/* The history that a restore without flags takes; 0: none. */
+static uint64_t chosen(struct memory_target *t, const struct backup_owner *owner, uint64_t founding, bool *warns)
+{
+    struct backup_route route = {0};
+    struct backup_catalog c;
+    char report[1024];
+    uint64_t writer;
+
+    cr_assert_eq(backup_catalog_read(&t->base, 0, &c), OK);
+    c.founding = founding;
+    writer = backup_choose(&c, owner, &(struct backup_goal){0}, report, sizeof report, &route) == OK ? route.writer : 0;
+    *warns = route.passes_over;
+    backup_route_deinit(&route);
+    backup_catalog_deinit(&c);
+    return writer;
+}
+
+static void put_token(struct memory_target *t, const struct run *r, uint64_t token)
+{
+    put_named(t, (struct backup_object){.cluster = r->cluster, .writer = r->writer, .token = token}, BACKUP_TOKEN);
+}
+
+Test(descent, a_command_and_auto_restore_make_the_same_choice)
+{
+    const struct backup_owner owner = {.token = 99};
+
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        struct memory_target *t = memory_target_new();
+        const struct run *last = play_all(t, rows[i].runs);
+        uint64_t automatic;
+        bool warns;
+
+        for (const struct run *r = rows[i].runs; r <= last; r++)
+            put_token(t, r, owner.token);
+        automatic = chosen(t, &owner, 0, &warns);
+        cr_expect_eq(chosen(t, NULL, 0, &warns), automatic, "%s", rows[i].name);
+        cr_expect(automatic == 0 || (automatic == rows[i].current && warns == rows[i].presumed), "%s", rows[i].name);
+        memory_close(&t->base);
+    }
+}
+
+Test(descent, a_second_cluster_is_chosen_only_if_something_connects_it)
+{
+    static const struct {
+        const char *name;
+        struct run second;
+        const char *token; /* of both */
+        uint64_t chosen;
+    } cases[] = {
+        {"a gap in the same cluster", {7, 2, 3, 4, 70, 80, .kind = STARTS}, "etcd-cluster", 2},
+        {"a snapshot file", {3, 2, 3, 4, B + 20, B + 21, .stored = RESTORED(0, 20, B + 20)}, "etcd-cluster", 2},
+        {"restored from another target", {3, 2, 3, 4, B, B + 1, .stored = RESTORED(5, 20, B)}, "prod", 2},
+        {"the same with the default token", {3, 2, 3, 4, B, B + 1, .stored = RESTORED(5, 20, B)}, "etcd-cluster", 0},
+        {"a stranger that is ahead", {3, 2, 3, 4, 70, 80, .kind = STARTS}, "etcd-cluster", 0},
+        {"a new cluster with the same token", {3, 2, 3, 4, 1, 80, .kind = STARTS}, "prod", 0},
+    };
+
+    for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+        const struct run runs[RUNS_MAX] = {{7, 1, 1, 2, 1, 50, .kind = STARTS}, cases[i].second};
+        struct memory_target *t = memory_target_new();
+        bool warns;
+
+        play_all(t, runs);
+        put_token(t, &runs[0], backup_token_hash(cases[i].token));
+        put_token(t, &runs[1], backup_token_hash(cases[i].token));
+        cr_expect_eq(chosen(t, NULL, 0, &warns), cases[i].chosen, "%s", cases[i].name);
+        memory_close(&t->base);
+    }
+}
+
+/* The target cannot tell a rehearsal from an old server that came back. */
+Test(descent, a_replaced_cluster_that_goes_on_is_closed_only_for_its_successor)
+{
+    enum { OLD = 11, NEW = 12 };
+    const struct run runs[RUNS_MAX] = {{7, 1, 1, 2, 1, 50, .kind = STARTS},
+                                       {3, 2, 3, 4, B + 20, B + 21, .stored = RESTORED(7, 20, B + 20)},
+                                       {7, 1, 5, 6, 50, 60, .kind = GOES_ON}};
+    struct memory_target *t = memory_target_new();
+    bool warns;
+
+    play_all(t, runs);
+    put_token(t, &runs[0], OLD);
+    put_token(t, &runs[1], NEW);
+    cr_expect_eq(chosen(t, NULL, 0, &warns), AMBIGUOUS);
+    cr_expect_eq(chosen(t, NULL, OLD, &warns), AMBIGUOUS);
+    cr_expect(chosen(t, NULL, NEW, &warns) == 2 && warns);
     memory_close(&t->base);
 }

@@ -42,6 +42,13 @@ static const struct {
     {"an emptied target stays a warning", {GOOD(EMPTIED), GOOD(CURRENT)}, LEADER, false, "no longer holds"},
     {"a bare mount point", {FAILED(MOUNT), GOOD(CURRENT)}, LEADER, true, "Mount it"},
     {"two leaves without --auto-restore", {FAILED(CHOICE)}, LEADER, false, "would need --history"},
+    {"they come before other warnings", {GOOD(EMPTIED), FAILED(CHOICE)}, LEADER, false, "would need --history"},
+    {"unrelated clusters", {{BACKUP_ON_CHOICE, OK, "--cluster 7", 0}}, LEADER, false, "--cluster 7"},
+    {"they are gone", {{BACKUP_ON_CHOICE, OK, "--cluster 7", 0}, GOOD(CHOICE)}, LEADER, false, ""},
+    {"the leader does not vouch for settings", {FAILED(SETTINGS), GOOD(LEADER_REPORT)}, FOLLOWER, true, "settings set"},
+    {"they are corrected", {FAILED(SETTINGS), GOOD(SETTINGS)}, FOLLOWER, false, ""},
+    {"nothing has expired", {{BACKUP_ON_ROOM, ERR_NOT_FOUND, "", 0}, FAILED(BASE)}, LEADER, true, "nothing more"},
+    {"nothing may be deleted", {{BACKUP_ON_ROOM, ERR_DENIED, "", 0}, FAILED(UPLOAD)}, LEADER, true, "allow deletions"},
     {"a fault comes before a warning", {GOOD(EMPTIED), FAILED(RETENTION)}, LEADER, true, "cannot delete"},
     {"the leader's reason", {FAILED(LEADER_REPORT)}, FOLLOWER, true, "the cause"},
     {"a leader of an older release", {{BACKUP_ON_LEADER_REPORT, ERR_IO, "", 0}}, FOLLOWER, true, "only in its log"},
@@ -152,4 +159,33 @@ Test(health, a_follower_probes_each_writer_until_it_has_found_it)
     cr_expect_eq(next_job(&h, HOUR_MS, BACKUP_FOLLOWING).writer, 5);
     backup_health_step(&h, HOUR_MS, &(struct backup_event)GOOD(PROBE));
     cr_expect_eq(next_job(&h, DAY_MS, BACKUP_FOLLOWING).kind, BACKUP_JOB_NONE);
+}
+
+Test(health, retention_runs_alone_only_while_uploads_are_blocked)
+{
+    static const struct {
+        const char *name;
+        struct backup_event events[EVENTS_MAX];
+        uint64_t history;
+        bool is_paused, runs;
+    } cases[] = {
+        {"uploads work", {GOOD(UPLOAD)}, 5, false, false},
+        {"the log does not fit", {FAILED(UPLOAD)}, 5, false, true},
+        {"only the log fits", {FAILED(BASE), GOOD(UPLOAD)}, 5, false, true},
+        {"a paused local backup", {GOOD(UPLOAD)}, 5, true, true},
+        {"an unknown history", {FAILED(UPLOAD)}, 0, false, false},
+        {"a doubt", {FAILED(UPLOAD), GOOD(DOUBT)}, 5, false, false},
+        {"it has just run", {FAILED(UPLOAD), GOOD(ROOM)}, 5, false, false},
+    };
+
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        const struct backup_situation s = {
+            .now_ms = 1, .role = BACKUP_NOT_READY, .is_paused = cases[i].is_paused, .history = cases[i].history};
+        struct backup_health h;
+
+        backup_health_init(&h, &daily, 0);
+        for (size_t k = 0; k < EVENTS_MAX && cases[i].events[k].detail != NULL; k++)
+            backup_health_step(&h, 1, &cases[i].events[k]);
+        cr_expect_eq(backup_health_next_job(&h, &s).kind == BACKUP_JOB_ROOM, cases[i].runs, "%s", cases[i].name);
+    }
 }
