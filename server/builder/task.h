@@ -24,6 +24,7 @@ struct task {
     const atomic_int *told;   /* who else takes signals notes them here; NULL: nobody */
     int64_t lock_timeout_ms;  /* for a directory in use; 0: for ever */
     const char *etcd_version; /* the cluster version that files for etcd name, as "3.5.0"; NULL: that of the data */
+    bool disables_auth;       /* in files for etcd */
     struct progress progress;
     struct logger *logger; /* of a server, which hears of the progress in place of the terminal, or NULL */
     int64_t told_s;        /* when it last did */

@@ -35,6 +35,7 @@ struct etcd_db_writer {
     struct bbolt_shape shape;
     bool measured;
     const char *version;
+    bool disables_auth;
     const struct bucket *bucket; /* NULL: between two passes */
     struct kv_rows *rows;
     struct pairs pairs;
@@ -321,6 +322,8 @@ static err_t copy_pairs(struct etcd_db_writer *w, size_t *bytes)
             break;
         if (key.len == 0 || key.len > BBOLT_KEY_BYTES_MAX || value.len > BBOLT_VALUE_BYTES_MAX)
             return ERR_CORRUPT;
+        if (w->disables_auth && w->bucket->rows == rows_of_auth && bytes_eq(key, BYTES_LIT("authEnabled")))
+            value = BYTES_LIT("\0");
         bbolt_writer_put(w->file, key, value);
         len = key.len + value.len;
         *bytes -= len < *bytes ? len : *bytes;
@@ -353,6 +356,11 @@ struct etcd_db_writer *etcd_db_writer_new(struct kv_view *view, struct buf *out)
     w->view = kv_view_ref(view);
     w->out = out;
     return w;
+}
+
+void etcd_db_writer_disable_auth(struct etcd_db_writer *w)
+{
+    w->disables_auth = true;
 }
 
 void etcd_db_writer_set_version(struct etcd_db_writer *w, const char *version)

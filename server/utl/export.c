@@ -238,6 +238,10 @@ err_t utl_export(struct utl *u)
     if (line_has(&u->line, "salvage") && line_has(&u->line, "directory"))
         return utl_misused(u,
                            "--salvage writes only a snapshot file, because the member may have lost votes and writes");
+    u->task.disables_auth = line_has(&u->line, "disable-auth");
+    if (u->task.disables_auth && line_has(&u->line, "directory"))
+        return utl_misused(u,
+                           "--disable-auth writes only a snapshot file, because all members must have the same state");
     if (is_in_member(line_text(&u->line, "data-dir"), u->line.args[0]))
         return utl_misused(u, "%s is among the files that export reads: choose another place", u->line.args[0]);
     if (line_given(&u->line, "etcd-version")) {

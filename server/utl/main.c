@@ -143,6 +143,7 @@ static const struct flag export_flags[] = {
     {"wal-dir", 0, FLAG_TEXT, NULL, "the member's WAL directory, if it is separate"},
     {"directory", 0, FLAG_SWITCH, NULL, "write an etcd data directory instead of a snapshot file"},
     {"etcd-version", 0, FLAG_TEXT, NULL, "write for this etcd, such as 3.5; default: the cluster version"},
+    {"disable-auth", 0, FLAG_SWITCH, NULL, "turn authentication off in the snapshot file; users and roles stay"},
     {"salvage", 0, FLAG_SWITCH, NULL,
      "if the WAL is corrupt or lost, export what is intact, as `recover` would keep it"},
     {0},
