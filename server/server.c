@@ -375,7 +375,7 @@ static err_t open_listener(struct server *s, struct server_port port, const int 
 
     o.grpc = grpc_of(s);
     o.grpc.trusted = port.trusted;
-    o.http = port.use == PORT_METRICS ? server_http_metrics(s->http) : server_http_client(s->http);
+    o.http = port.use == PORT_METRICS ? server_http_metrics(s->http, port.url) : server_http_client(s->http);
     err = listener_open(s->runtime, &o, report, size, &served->listener);
     if (err == OK && port.use != PORT_METRICS && s->node == NULL) /* later the I/O loops already run */
         err = io_loops_listen(s->loops, served->listener, &o, report, size);

@@ -134,9 +134,22 @@ static bool all_secure(const struct config_list *urls)
     return true;
 }
 
+static bool needs_tls(const struct config *c)
+{
+    for (size_t i = 0; i < c->listen_metrics_urls.count; i++)
+        if (url_is_secure(c->listen_metrics_urls.items[i]))
+            return *c->managed_dir != '\0';
+    return false;
+}
+
+bool server_dashboard_is_at(const struct config *c, const char *url)
+{
+    return c->enable_dashboard && (url_is_secure(url) || url_is_unix(url) || !needs_tls(c));
+}
+
 bool server_dashboard_shows_keys(const struct config *c)
 {
-    return all_secure(&c->listen_metrics_urls) || (!c->client_cert_auth && *c->trusted_ca_file == '\0');
+    return all_secure(&c->listen_metrics_urls) || needs_tls(c) || (!c->client_cert_auth && *c->trusted_ca_file == '\0');
 }
 
 /* An IP address or localhost, which DNS cannot rebind. */

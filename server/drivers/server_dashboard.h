@@ -37,5 +37,8 @@ bool server_dashboard_page(struct server_dashboard *d, const struct dashboard_fa
 bool server_dashboard_host_is_safe(const struct config *c, struct bytes host);
 /* False: the metrics listeners lack the client certificates that protect the keys. */
 bool server_dashboard_shows_keys(const struct config *c);
+/* Whether this metrics URL serves the dashboard. A managed member with an https URL serves it only there, so that a
+ * plain URL for Prometheus reveals no more than metrics. */
+bool server_dashboard_is_at(const struct config *c, const char *url);
 
 #endif

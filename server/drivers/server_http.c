@@ -753,7 +753,6 @@ struct server_http *server_http_new(const struct server_http_options *o)
                   .waits_for = waits_for,
                   .awaited_peer = awaited_peer,
                   .ctx = h},
-        .has_dashboard = o->config->enable_dashboard,
     };
 
     h->o = *o;
@@ -853,7 +852,7 @@ struct http_options server_http_probes(struct server_http *h)
     return endpoints_probes(h->endpoints);
 }
 
-struct http_options server_http_metrics(struct server_http *h)
+struct http_options server_http_metrics(struct server_http *h, const char *url)
 {
-    return endpoints_metrics(h->endpoints);
+    return endpoints_metrics(h->endpoints, server_dashboard_is_at(h->o.config, url));
 }

@@ -489,9 +489,12 @@ static void handle(struct endpoints *e, unsigned ports, struct http_request *r)
 
 static void handle_metrics(void *ctx, struct http_request *r)
 {
-    struct endpoints *e = ctx;
+    handle(ctx, ON_METRICS, r);
+}
 
-    handle(e, e->options.has_dashboard ? ON_METRICS | ON_DASHBOARD : ON_METRICS, r);
+static void handle_dashboard(void *ctx, struct http_request *r)
+{
+    handle(ctx, ON_METRICS | ON_DASHBOARD, r);
 }
 
 static void handle_client(void *ctx, struct http_request *r)
@@ -514,9 +517,9 @@ struct http_options endpoints_client(struct endpoints *e)
     return (struct http_options){.handle = handle_client, .ctx = e};
 }
 
-struct http_options endpoints_metrics(struct endpoints *e)
+struct http_options endpoints_metrics(struct endpoints *e, bool with_dashboard)
 {
-    return (struct http_options){.handle = handle_metrics, .ctx = e};
+    return (struct http_options){.handle = with_dashboard ? handle_dashboard : handle_metrics, .ctx = e};
 }
 
 struct endpoints *endpoints_new(const struct endpoint_options *o)

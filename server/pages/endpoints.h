@@ -47,7 +47,6 @@ struct endpoint_options {
     /* Handles /v3/ and /v3beta/; NULL: they are unknown paths. */
     void (*gateway)(void *ctx, struct http_request *r);
     void *gateway_ctx;
-    bool has_dashboard;
 };
 
 struct endpoints *endpoints_new(const struct endpoint_options *o);
@@ -56,7 +55,7 @@ void endpoints_free(struct endpoints *e);
 
 /* The endpoints of a client listener, and of --listen-metrics-urls. */
 struct http_options endpoints_client(struct endpoints *e);
-struct http_options endpoints_metrics(struct endpoints *e);
+struct http_options endpoints_metrics(struct endpoints *e, bool with_dashboard);
 /* Those of Pages.Get, which has checked the route's rule. */
 struct http_options endpoints_grpc(struct endpoints *e);
 /* For a member that serves no clients yet: it is alive, and every other page says what it waits for. */

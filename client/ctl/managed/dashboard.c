@@ -12,6 +12,8 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "base/os/whole_file.h"
+
 enum { SECRET_BYTES = 16, LINE_BYTES_MAX = 16 << 10, BODY_BYTES_MAX = 64 << 10, REQUEST_S = 30, BACKLOG = 32 };
 
 struct proxy {
@@ -101,6 +103,25 @@ static int listen_on_loopback(int64_t *port)
     return fd;
 }
 
+/* The operator may have changed the metrics URLs. One with TLS is preferred, because it shows the keys. */
+static const char *dashboard_url(struct ctl *c, const struct managed *m)
+{
+    struct shared_state settings = {&c->arena, NULL};
+    const char *urls, *url, *host;
+
+    shared_merge(&settings, &m->settings);
+    (void)managed_parse_variables(whole_file_text(&c->arena, local_path(c, "/etc/default/orlop")) ?: "", &settings);
+    urls = shared_get(&settings, "ETCD_LISTEN_METRICS_URLS");
+    url = *text_split(&c->arena, strstr(urls, "https://") ?: strstr(urls, "http://") ?: "", ",");
+    if (url == NULL)
+        ctl_fail(CTL_ERROR,
+                 "the member has no metrics URL; `orlopctl join --expose-metrics=false` restores the default");
+    host = strstr(url, "${ORLOP_ADDRESS}:") ?: strstr(url, "//0.0.0.0:") ?: strstr(url, "//[::]:");
+    return host == NULL ? url
+                        : ctl_text(c, "%.*s://%s%s", (int)strcspn(url, ":"), url, managed_host(&c->arena, m->address),
+                                   strrchr(url, ':'));
+}
+
 void ctl_dashboard(struct ctl *c)
 {
     struct proxy p = {.c = c, .secret = issue_secret(&c->arena, SECRET_BYTES)};
@@ -112,7 +133,7 @@ void ctl_dashboard(struct ctl *c)
     m = local_load(c);
     members_authenticate(c, m, false);
     listener = listen_on_loopback(&port);
-    p.member = managed_url(&c->arena, local_own_address(c, m), MANAGED_METRICS_PORT);
+    p.member = dashboard_url(c, m);
     p.cookie_name = ctl_text(c, "orlop%d=", (int)port);
     printf("Open http://127.0.0.1:%d/?key=%s\nFrom another machine, first run: ssh -L %d:127.0.0.1:%d %s\nCtrl-C ends "
            "the access.\n",

@@ -285,7 +285,7 @@ Test(endpoints, the_metrics_listener_has_only_its_own_pages, .init = set_up)
                 {"/version", 404}, {"/debug/vars", 404}, {"/v3/kv/range", 404}};
 
     for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
-        ask(endpoints_metrics(endpoints), "GET", rows[i].path, "");
+        ask(endpoints_metrics(endpoints, false), "GET", rows[i].path, "");
         cr_expect_eq(answer.status, rows[i].status, "%s", rows[i].path);
     }
     tear_down();
