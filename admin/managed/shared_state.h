@@ -45,6 +45,11 @@
 #define SHARED_OLD_SERVER    "migration/server/"    /* member ID in k3s's etcd: NAME=PEER-URL */
 #define SHARED_OLD_REPORT    "migration/report/"    /* the same ID: "TERM REVISION NAME=PEER-URL", or "lost" */
 
+#define SHARED_K3S_SETTINGS  "vital/k3s-settings"   /* NAME=VALUE lines: what all servers of k3s must have in common */
+#define SHARED_K3S_OLD_TOKEN "vital/k3s-old-token/" /* the hash in its key below /bootstrap: the token */
+#define SHARED_DEFAULT       "default/"             /* a variable: its value in the member.env of each new member */
+#define SHARED_OPEN_METRICS  "expose-metrics"       /* "true": a new member has --expose-metrics by default */
+
 enum { SHARED_BYTES_MAX = 2 << 20 }; /* of the text; a request between members holds twice that */
 
 struct shared_entry {

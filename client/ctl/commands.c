@@ -261,7 +261,9 @@ static const struct flag recover_flags[] = {
     SWITCH("yes", "carry out the plan without asking"), SWITCH("dry-run", "print the plan and change nothing")
 #define SETUP_FLAGS                                                                                                    \
     PLAN_FLAGS, TEXT("name", NULL, "the member's name; default: the host name"),                                       \
-        TEXT("address", NULL, "where the other servers reach this one; default: its address on the default route"),    \
+        TEXT("address", NULL, "where the other servers reach this one; default: k3s's, or that of the default route"), \
+        TEXT("data-dir", NULL, "the directory for the data and the local backup; default: /var/lib/orlop"),            \
+        SWITCH("expose-metrics", "serve metrics, and no keys, over plain HTTP on port 2381; default: as `init` did"),  \
     {                                                                                                                  \
         "wait", 0, FLAG_DURATION, "10m", "how long to wait for orlop, and for k3s, to become ready"                    \
     }
@@ -291,10 +293,27 @@ static const struct flag join_flags[] = {
     SWITCH("k3s", "configure k3s; default: as `init` did. --k3s=false leaves k3s alone"),
     END,
 };
+static const struct flag provision_flags[] = {SETUP_FLAGS, END};
+static const struct flag provision_file_flags[] = {
+    {"servers", 0, FLAG_LIST, NULL, "each as NAME=ADDRESS (required); the first founds the cluster"},
+    {"found-within", 0, FLAG_DURATION, "2h", "after this time, the file only joins"},
+    SWITCH("k3s", "configure k3s on every server"),
+    SWITCH("expose-metrics", "serve metrics, and no keys, over plain HTTP on port 2381"),
+    TARGET_FLAGS,
+    END,
+};
 static const struct flag leave_flags[] = {
     PLAN_FLAGS,
     SWITCH("force", "do not ask the cluster, as on its last member"),
     SWITCH("roll-back", "like --force, and return k3s to the datastore that it had before the migration"),
+    SWITCH("hand-back", "like --force, and write today's data for k3s's embedded etcd; stop k3s everywhere first"),
+    TEXT("etcd-version", NULL, "with --hand-back, that of k3s's etcd, such as 3.5; default: by k3s's version"),
+    END,
+};
+static const struct flag upgrade_flags[] = {
+    PLAN_FLAGS,
+    SWITCH("force", "restart this member even if the cluster is not healthy"),
+    {"wait", 0, FLAG_DURATION, "10m", "how long to wait for the cluster's health, before and after the restart"},
     END,
 };
 static const struct flag token_flags[] = {{"ttl", 0, FLAG_DURATION, "24h", "how long the token is valid"}, END};
@@ -430,14 +449,27 @@ static const struct command commands[] = {
     WITH("join", "[TOKEN]", "add this server to a cluster, or replace a dead one", ctl_join, join_flags,
          "It reads the token from standard input if TOKEN is - or is left out. A member needs no token: there the "
          "command\n"
-         "repairs the host's files, and takes a new --address. See `init` for --root.\n"),
+         "repairs the host's files, and takes a new --address. See `init` for --root.\n"
+         "Without --wait, it gives up after 10 seconds if no member responds.\n"),
+    WITH("provision-file", "FILE", "write the secret file for `provision`", ctl_provision_file, provision_file_flags,
+         "It runs on any machine. With an s3:// URL, the file includes the AWS_ variables of its environment.\n"),
+    WITH("provision", "FILE", "found or join a cluster unattended, with the same command on every server",
+         ctl_provision, provision_flags,
+         "It joins if a listed server has the file's cluster. It founds one only before the file's deadline, when all\n"
+         "listed servers run this command and are empty, and the backup target is empty too. Otherwise it waits, for\n"
+         "up to --wait. It is safe to repeat.\n"),
     WITH("leave", "[NAME]", "take this server, or the member NAME, out of the cluster", ctl_leave, leave_flags,
          "On this server it also stops k3s and orlop, and moves the member's data and keys aside.\n"),
+    WITH("upgrade", "[DIR]", "restart this member with other programs", ctl_upgrade, upgrade_flags,
+         "Installs the programs in DIR, by default those beside this one. They may also be of the previous release.\n"
+         "Servers that run it together take turns. The package orlop-server runs it by itself.\n"),
+    WITH("uninstall", "", "leave the cluster, and remove orlop from this server", ctl_uninstall, leave_flags,
+         "It deletes neither data nor keys, and lists those that stay.\n"),
     GROUP("token", "manage the tokens of `join`"),
     COMMAND("token create", "", "print a new token, which any number of servers can use", ctl_token_create,
             token_flags),
     PLAIN("token list", "", "list the valid tokens", ctl_token_list),
-    PLAIN("token revoke", "ID|TOKEN", "revoke a token", ctl_token_revoke),
+    PLAIN("token revoke", "ID|TOKEN|FILE", "revoke a token or a provision file", ctl_token_revoke),
     GROUP("cert", "manage the certificates of other clients"),
     WITH("cert issue", "NAME", "issue a client certificate", ctl_cert_issue, cert_flags,
          "It can read and write all keys. After `auth enable` it has the permissions of the user NAME.\n"),
@@ -596,8 +628,9 @@ static const char *const of_files[] = {"orloputl snapshot restore",
                                        "orloputl backup",
                                        NULL};
 
-static const char *const for_host[] = {"init",     "join",          "leave",     "token",       "cert",
-                                       "settings", "recovery-file", "dashboard", "k3s-prepare", NULL};
+static const char *const for_host[] = {"init",     "join",          "leave",       "token",     "cert",
+                                       "settings", "recovery-file", "dashboard",   "provision", "provision-file",
+                                       "upgrade",  "uninstall",     "k3s-prepare", NULL};
 
 struct program program = {
     .name = "orlopctl",

@@ -38,7 +38,10 @@ class Host:
         return [f"--name={self.name}", f"--address={self.address}", "--yes"]
 
     def set_up(self, *words, **options):
-        self.said = self.ctl(*words, *self.identity(), **options)
+        return self.take_output(self.ctl(*words, *self.identity(), **options))
+
+    def take_output(self, said):
+        self.said = said
         self.command = shlex.split(re.search(r"^  (.* --managed-dir .*)$", self.said, re.M)[1])
         return self
 

@@ -2,6 +2,7 @@
 #include "client/ctl/managed/setup.h"
 
 #include <errno.h>
+#include <fnmatch.h>
 #include <netdb.h>
 #include <stdlib.h>
 #include <sys/stat.h>
@@ -21,25 +22,47 @@ enum {
     CONNECT_S = 2,
 };
 
-/* Binds or connects a socket, and closes it. Returns an errno. */
-static int try_socket(const char *host, const char *port, bool binds)
+int check_open_socket(const char *host, const char *port, bool binds)
 {
     const struct timeval timeout = {.tv_sec = CONNECT_S};
     struct addrinfo *found;
     const int on = 1;
     int fd, error;
 
-    if (getaddrinfo(host, port, &(struct addrinfo){.ai_socktype = SOCK_STREAM}, &found) != 0)
-        return EADDRNOTAVAIL;
+    if (getaddrinfo(host, port, &(struct addrinfo){.ai_socktype = SOCK_STREAM}, &found) != 0) {
+        errno = EADDRNOTAVAIL;
+        return -1;
+    }
     fd = socket(found->ai_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
     setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on);
     setsockopt(fd, SOL_SOCKET, SO_SNDTIMEO, &timeout, sizeof timeout);
+    setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &timeout, sizeof timeout);
     error = (binds ? bind(fd, found->ai_addr, found->ai_addrlen) : connect(fd, found->ai_addr, found->ai_addrlen)) == 0
                 ? 0
                 : errno;
-    close(fd);
+    if (error != 0)
+        close(fd);
     freeaddrinfo(found);
-    return error;
+    errno = error;
+    return error == 0 ? fd : -1;
+}
+
+/* Returns an errno. */
+static int try_socket(const char *host, const char *port, bool binds)
+{
+    const int fd = check_open_socket(host, port, binds);
+
+    return fd < 0 || close(fd) != 0 ? errno : 0;
+}
+
+bool check_can_bind(const char *address)
+{
+    return try_socket(address, "0", true) == 0;
+}
+
+bool check_is_dns_name(const char *address)
+{
+    return strchr(address, ':') == NULL && address[strspn(address, "0123456789.")] != '\0';
 }
 
 bool check_listens(const char *text)
@@ -55,14 +78,44 @@ bool check_listens(const char *text)
 
 void check_ports(struct setup *s)
 {
-    for (int port = MANAGED_CLIENT_PORT; port <= MANAGED_METRICS_PORT; port++)
-        if (try_socket(s->has_systemd ? "0.0.0.0" : s->m.address, ctl_text(s->c, "%d", port), true) != 0)
+    for (int port = MANAGED_CLIENT_PORT; port <= DASHBOARD_PORT; port++)
+        if ((port <= MANAGED_METRICS_PORT || (port == DASHBOARD_PORT && service_exposes_metrics(s))) &&
+            try_socket(s->has_systemd ? "0.0.0.0" : s->m.address, ctl_text(s->c, "%d", port), true) != 0)
             ctl_fail(CTL_ERROR, "port %d is in use; stop the program that `ss -ltnp 'sport = %d'` shows", port, port);
+}
+
+/* The directory will belong to the user orlop, so it must hold nothing else. */
+const char *check_data_dir(const struct setup *s, const char *given)
+{
+    struct ctl *c = s->c;
+    const char *dir = "", *k3s = k3s_survey(c).server_dir;
+    bool is_plain = *given == '/';
+
+    for (char **part = text_split(&c->arena, given, "/"); *part != NULL; part++) {
+        is_plain &= managed_is_name(*part);
+        dir = ctl_text(c, "%s/%s", dir, *part);
+    }
+    if (!is_plain || *dir == '\0')
+        ctl_fail(CTL_BAD_ARGUMENTS, "--data-dir must be an absolute path of letters, digits, '.', '-' and '_'");
+    if (s->has_systemd && fnmatch("/@(home|root|run|dev|tmp|var/tmp)?(/*)", dir, FNM_EXTMATCH) == 0)
+        ctl_fail(CTL_BAD_ARGUMENTS,
+                 "--data-dir: the service cannot keep data in %s; use a directory below /var/lib, /mnt or /srv", dir);
+    if (strncmp(local_path(c, ctl_text(c, "%s/", dir)), k3s, strlen(k3s) - strlen("server")) == 0)
+        ctl_fail(CTL_BAD_ARGUMENTS, "--data-dir: k3s's uninstaller would delete %s; choose a directory outside k3s's",
+                 dir);
+    if (s->old != NULL && strcmp(local_path(c, dir), s->state_dir) != 0)
+        ctl_fail(CTL_ERROR, "this member keeps its data in %s; to change that, run `orlopctl leave`, and join again",
+                 s->state_dir);
+    for (char **path = local_glob(c, ctl_text(c, "%s/*", dir)); *path != NULL && s->old == NULL; path++)
+        if (fnmatch("@(data|backup|staged|restoring|lost+found)?(.*)", basename(*path), FNM_EXTMATCH) != 0)
+            ctl_fail(CTL_ERROR, "--data-dir: %s holds other files; name a directory of its own, such as %s/orlop", dir,
+                     dir);
+    return local_path(c, dir);
 }
 
 static void check_disk(const struct setup *s)
 {
-    const char *dir = local_path(s->c, STATE_DIR);
+    const char *dir = s->state_dir;
     uint64_t needed = FREE_BYTES_MIN, available;
     struct statvfs disk;
     struct stat source;
@@ -121,18 +174,29 @@ static int64_t revision_of_plain_store(const struct setup *s, const char *dir)
     return revision;
 }
 
+/* With --data-dir, the service would stop serving the store in the default place. */
+const char *check_other_store(const struct setup *s)
+{
+    const char *const dirs[] = {ctl_text(s->c, "%s/data", s->state_dir), local_path(s->c, STATE_DIR "/data")};
+
+    for (size_t i = 0; i < ARRAY_LEN(dirs); i++)
+        if (local_exists(ctl_text(s->c, "%s/member", dirs[i])) && revision_of_plain_store(s, dirs[i]) != 1)
+            return dirs[i];
+    return NULL;
+}
+
 static void check_other_data(const struct setup *s)
 {
-    const char *dir = local_path(s->c, STATE_DIR "/data");
+    const char *dir = s->old == NULL ? check_other_store(s) : NULL;
 
-    if (s->old == NULL && local_exists(ctl_text(s->c, "%s/member", dir)) && revision_of_plain_store(s, dir) != 1)
+    if (dir != NULL)
         ctl_fail(CTL_ERROR, "%s holds the data of another store. If no program needs it, stop orlop and move it away%s",
                  dir, s->point == NULL ? "" : ". If it is this cluster's, only stop orlop, and repeat the command");
 }
 
 void checks_before_changes(struct setup *s)
 {
-    if (try_socket(s->m.address, "0", true) != 0)
+    if (!check_can_bind(s->m.address))
         ctl_fail(CTL_ERROR, "%s is not an address of this host; pass the one that the other servers reach as --address",
                  s->m.address);
     if (!s->is_new)

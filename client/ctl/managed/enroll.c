@@ -10,7 +10,7 @@
 #include "base/json/write.h"
 #include "base/os/clock.h"
 
-enum { WAIT_MS = 10000 /* for a member that is starting */, PAUSE_US = 250000, CLOCK_SKEW_S_MAX = 60 };
+enum { WAIT_MS = 10000 /* without --wait, for a member that is starting */, PAUSE_US = 250000, CLOCK_SKEW_S_MAX = 60 };
 
 static const char *request_body(const struct setup *s, const struct join_token *token)
 {
@@ -47,7 +47,8 @@ bool enroll(struct setup *s, const struct join_token *token)
                                          .server_name = JOIN_SERVER_NAME,
                                          .ca_digest = token->ca_digest};
 
-    for (const int64_t until_ms = ctl_now_ms() + WAIT_MS;; usleep(PAUSE_US)) {
+    for (const int64_t until_ms = ctl_now_ms() + (line_given(&c->line, "wait") ? line_ms(&c->line, "wait") : WAIT_MS);;
+         usleep(PAUSE_US)) {
         const char *errors = "";
         bool is_refused = false;
 

@@ -1,5 +1,5 @@
 /* orlopctl init: founds a cluster, which is empty, or has the data of k3s or of a backup. */
-#include "client/ctl/managed/setup.h"
+#include "client/ctl/managed/provision.h"
 
 #include <inttypes.h>
 
@@ -7,9 +7,12 @@
 
 enum { CA_LIFETIME_S = 30 * 366 * 86400, LIFETIME_S_MIN = 10, TOKEN_TTL_S = 86400 };
 
-static void create_ca(struct shared_state *state, const char *kind, const char *certificate_key, const char *key_key)
+static void create_ca(struct shared_state *state, const char *kind, const char *certificate_key, const char *key_key,
+                      const char *secret)
 {
-    const struct issue_request r = {.key = issue_key(state->arena),
+    const char *key = issue_key(state->arena);
+    const struct issue_request r = {.key = key,
+                                    .organization = secret == NULL ? NULL : provision_mark(state->arena, secret, key),
                                     .common_name =
                                         text_printf(state->arena, "orlop %s CA %s", kind, shared_get(state, SHARED_ID)),
                                     .use = ISSUE_CA,
@@ -31,8 +34,8 @@ static void forget(struct shared_state *state, const char *prefix)
 void init_create_keys(struct shared_state *state)
 {
     succession_drop_ca(state);
-    create_ca(state, "client", SHARED_CLIENT_CA, SHARED_CLIENT_CA_KEY);
-    create_ca(state, "peer", SHARED_PEER_CA, SHARED_PEER_CA_KEY);
+    create_ca(state, "client", SHARED_CLIENT_CA, SHARED_CLIENT_CA_KEY, NULL);
+    create_ca(state, "peer", SHARED_PEER_CA, SHARED_PEER_CA_KEY, NULL);
     settings_rotate_backup_key(state);
     forget(state, SHARED_ISSUED);
     forget(state, SHARED_REVOKED);
@@ -61,7 +64,15 @@ static void create_empty(struct setup *s)
     setup_stage(s, WORDS("create"));
 }
 
-static void plan_new(struct setup *s)
+static void take_provision_file(struct shared_state *state, const struct provision_file *f)
+{
+    SHARED_EACH(e, &f->settings, "")
+        shared_set(state, e->key, e->value);
+    create_ca(state, "peer", SHARED_PEER_CA, SHARED_PEER_CA_KEY, f->secret);
+    join_token_add(state, f->secret, clock_unix_s(), CA_LIFETIME_S);
+}
+
+static void plan_new(struct setup *s, const struct provision_file *f)
 {
     const int64_t lifetime_s = line_ms(&s->c->line, "certificate-lifetime") / 1000;
     struct shared_state *state = &s->m.shared;
@@ -72,13 +83,16 @@ static void plan_new(struct setup *s)
     init_create_keys(state);
     shared_set(state, SHARED_CLUSTER_TOKEN, ctl_text(s->c, "orlop-%s", shared_get(state, SHARED_ID)));
     shared_set(state, SHARED_LIFETIME, ctl_text(s->c, "%" PRId64, lifetime_s));
+    shared_set(state, SHARED_OPEN_METRICS, line_has(&s->c->line, "expose-metrics") ? "true" : "");
     settings_take_targets(s->c, state);
-    init_choose_k3s(s, false);
+    if (f != NULL)
+        take_provision_file(state, f);
+    init_choose_k3s(s, f != NULL && f->with_k3s);
     setup_plan_preparation(s);
     if (s->k3s.db != NULL)
         migration_plan_import(s);
     else
-        setup_plan(s, create_empty, ctl_text(s->c, "Create an empty store in %s.", local_path(s->c, STATE_DIR)));
+        setup_plan(s, create_empty, ctl_text(s->c, "Create an empty store in %s.", s->state_dir));
     printf("Founding a cluster with the member %s at %s:\n", s->m.name, s->m.address);
 }
 
@@ -111,7 +125,29 @@ static void plan_repeat(struct setup *s)
     printf("This host is already the member %s, and keeps its data:\n", s->m.name);
 }
 
-void ctl_init(struct ctl *c)
+/* It is derived from a key that only members have, so that a repeated command can print the same token. */
+static const char *first_secret(const struct shared_state *s)
+{
+    const char *seed =
+        text_printf(s->arena, "token %s %s", shared_get(s, SHARED_ID), shared_get(s, SHARED_PEER_CA_KEY));
+
+    return text_printf(s->arena, "%.*s", 2 * JOIN_SECRET_BYTES, text_sha256(s->arena, bytes_str(seed)));
+}
+
+static void print_first_token(struct setup *s)
+{
+    const char *secret = first_secret(&s->m.shared);
+    const int64_t until_s = join_token_expiry_s(
+        shared_get(&s->m.shared, ctl_text(s->c, SHARED_TOKEN "%s", text_sha256(&s->c->arena, bytes_str(secret)))));
+
+    if (until_s > clock_unix_s())
+        printf("To add a server, run this on it before %s. The token is a secret.\n\n  orlopctl join %s\n",
+               local_time(s->c, until_s), token_text(&s->m, secret));
+    else
+        puts("To add a server, run `orlopctl token create`.");
+}
+
+void init_run(struct ctl *c, const struct provision_file *f)
 {
     const bool recovers = line_given(&c->line, "recover");
     struct setup *s;
@@ -121,7 +157,14 @@ void ctl_init(struct ctl *c)
     s = setup_begin(c);
     s->is_new = recovers || s->old == NULL;
     setup_choose_identity(s);
-    (recovers ? init_plan_recovery : s->is_new ? plan_new : plan_repeat)(s);
+    if (recovers)
+        init_plan_recovery(s);
+    else if (s->is_new)
+        plan_new(s, f);
+    else
+        plan_repeat(s);
+    if (s->is_new && f == NULL)
+        join_token_add(&s->m.shared, first_secret(&s->m.shared), clock_unix_s(), TOKEN_TTL_S);
     if (line_has(&c->line, "without"))
         setup_plan(s, migration_give_up_on, ctl_text(c, "Migrate without %s.", line_text(&c->line, "without")));
     setup_plan_start(s);
@@ -131,6 +174,11 @@ void ctl_init(struct ctl *c)
         recovery_file_write(c, &s->m, local_path(c, RECOVERY_FILE));
     }
     setup_print_outcome(s);
-    printf("To add a server, run this on it within 24 hours. The token is a secret.\n\n  orlopctl join %s\n",
-           token_create(c, &s->m, TOKEN_TTL_S));
+    if (f == NULL)
+        print_first_token(s);
+}
+
+void ctl_init(struct ctl *c)
+{
+    init_run(c, NULL);
 }

@@ -51,7 +51,7 @@ static bool shares_member(struct ctl *c, const char *members, const char *others
 static struct point compare_with_data(struct setup *s, struct point backup)
 {
     struct ctl *c = s->c;
-    const char *dir = local_path(c, STATE_DIR "/data");
+    const char *dir = ctl_text(c, "%s/data", s->state_dir);
     const bool has_backup = backup.error == NULL;
     struct point data;
 
@@ -145,6 +145,8 @@ void init_plan_recovery(struct setup *s)
             "that is a snapshot or a data directory, and --recover takes a recovery file. On a running cluster, or "
             "after `orlopctl init`, restore it with `orlopctl restore --whole-cluster %s`",
             line_text(&c->line, "recover"));
+    if (why == NULL && *shared_get(&s->m.shared, SHARED_PEER_CA_KEY) == '\0')
+        why = "a provision file lacks the cluster's keys";
     if (why != NULL)
         ctl_fail(CTL_BAD_ARGUMENTS, "%s; --recover takes the file that `orlopctl init` or `recovery-file` wrote", why);
     if (s->old != NULL && !shared_agree(&s->m.shared, &s->old->shared, SHARED_CLUSTER_TOKEN))
@@ -154,7 +156,7 @@ void init_plan_recovery(struct setup *s)
     else if (s->old != NULL)
         succession_inherit(&s->m.shared, &s->old->shared);
     settings_take_targets(c, &s->m.shared);
-    shared_set(&s->m.settings, "ETCD_BACKUP_LOCAL_DIR", local_path(c, STATE_DIR "/backup"));
+    shared_set(&s->m.settings, "ETCD_BACKUP_LOCAL_DIR", ctl_text(c, "%s/backup", s->state_dir));
     choose_point(s);
     /* The recovery file knows only the members of its own time. */
     shared_set(&s->m.shared, SHARED_PREDECESSORS,

@@ -5,15 +5,14 @@
 
 #include "base/json/write.h"
 
-enum { TOKEN_BYTES = 24 };
+enum { TOKEN_BYTES = 24, FIRST_START_S = 60 };
 
-void k3s_check(struct setup *s)
+static void check_data_and_token(struct setup *s)
 {
     const struct k3s *k = &s->k3s;
-    const char *token = shared_get(&s->m.shared, SHARED_K3S_TOKEN), *own;
+    const char *token = shared_get(&s->m.shared, SHARED_K3S_TOKEN);
+    const char *own = *k->used_token != '\0' ? k->used_token : k->given_token;
 
-    s->k3s = k3s_survey(s->c);
-    own = *k->used_token != '\0' ? k->used_token : k->given_token;
     if (k->refusal != NULL)
         ctl_fail(CTL_ERROR,
                  "cannot configure this k3s: %s. Change that, or pass --k3s=false and follow \"Migrate by hand\" in "
@@ -37,15 +36,48 @@ void k3s_check(struct setup *s)
             "k3s has run on this host, but %s has no datastore, so a new cluster would be empty. Use `orlopctl join` "
             "if its cluster runs, and `orlopctl init --recover` if it is lost. To start over, move that directory away",
             k->server_dir);
+    if (k->db == NULL && k->trace != NULL)
+        ctl_fail(
+            CTL_ERROR,
+            "a k3s server has written %s, but %s has no data, so a new cluster would be empty. Mount k3s's disk, or "
+            "correct its data-dir. To start over, move that file away",
+            k->trace, k->server_dir);
     if (k->db != NULL && *own == '\0')
         ctl_fail(CTL_ERROR, "%s/token is missing, and k3s cannot read its data without it; put it back", k->server_dir);
     shared_set(&s->m.shared, SHARED_K3S_TOKEN, *own != '\0' ? own : issue_secret(&s->c->arena, TOKEN_BYTES));
 }
 
-static void append_setting(struct buf *out, const char *name, const char *value)
+static bool replaces_namesake(const struct setup *s)
+{
+    const char *list = shared_get(&s->m.shared, setup_founds(s) ? SHARED_PREDECESSORS : SHARED_MEMBERS);
+
+    return strstr(ctl_text(s->c, ",%s", list), ctl_text(s->c, ",%s=", s->m.name)) != NULL;
+}
+
+void k3s_check(struct setup *s)
+{
+    s->k3s = k3s_survey(s->c);
+    check_data_and_token(s);
+    if (s->k3s.keeps_token_file && !k3s_same_password(s->k3s.given_token, shared_get(&s->m.shared, SHARED_K3S_TOKEN)))
+        ctl_fail(CTL_ERROR,
+                 "k3s's own token-file overrides orlop's settings, and lacks the cluster's token; remove that flag");
+    if (s->k3s.keeps_token_file)
+        setup_note(s, "k3s keeps its own token-file. Update it yourself after `k3s token rotate`.");
+    if (s->is_new && replaces_namesake(s) && !local_exists(local_path(s->c, "/etc/rancher/node/password")))
+        setup_note(
+            s, ctl_text(s->c,
+                        "k3s refuses a new host with an old node's name until you run `kubectl --namespace kube-system "
+                        "delete secret %s.node-password.k3s`.",
+                        s->m.name));
+    if (s->is_new || !local_exists(local_path(s->c, K3S_UNIT_DROP_IN)))
+        k3s_plan_settings(s);
+}
+
+void k3s_append_setting(struct buf *out, const char *name, const char *value)
 {
     buf_printf(out, "%s: ", name);
-    if (*value == '\0' || strpbrk(value, " \t") != NULL)
+    if ((*value != '/' && text_after(value, "https://") == NULL && strcmp(value, "true") != 0) ||
+        strpbrk(value, " \t") != NULL)
         json_write_text(out, NULL, value);
     else
         buf_append_str(out, value);
@@ -57,26 +89,54 @@ static const char *server_path(const struct setup *s, const char *name)
     return ctl_text(s->c, "%s/%s", s->k3s.server_dir, name);
 }
 
-static const char *drop_in(struct ctl *c, const struct managed *m, const struct k3s *k3s)
+static const char *drop_in(struct ctl *c, const struct managed *m, const struct k3s *k3s, const char *token_file)
 {
     struct buf out = {0};
 
     buf_append_str(&out, "# Written by orlopctl, and again before each start of k3s.\n");
-    append_setting(&out, "datastore-endpoint", members_endpoints(m, local_own_address(c, m)));
-    append_setting(&out, "datastore-cafile", managed_path(m, "client-ca.crt"));
-    append_setting(&out, "datastore-certfile", managed_path(m, "k3s.crt"));
-    append_setting(&out, "datastore-keyfile", managed_path(m, "k3s.key"));
-    append_setting(&out, "token-file", managed_path(m, "k3s-token"));
-    if (k3s->has_server_url)
-        append_setting(&out, "server", "");
+    k3s_append_setting(&out, "datastore-endpoint", members_endpoints(m, local_own_address(c, m)));
+    k3s_append_setting(&out, "datastore-cafile", managed_path(m, "client-ca.crt"));
+    k3s_append_setting(&out, "datastore-certfile", managed_path(m, "k3s.crt"));
+    k3s_append_setting(&out, "datastore-keyfile", managed_path(m, "k3s.key"));
+    k3s_append_setting(&out, "token-file", managed_path(m, token_file));
+    if (k3s_is_on(k3s, "server"))
+        k3s_append_setting(&out, "server", "");
     return arena_take_text(&c->arena, &out);
+}
+
+/* Servers that start together on an empty store would each create their own CAs. Returns the bootstrap keys, or "". */
+static const char *await_first_server(struct ctl *c, const struct managed *m, const struct k3s *k3s)
+{
+    const char *keys, *why;
+
+    for (bool told = false;
+         (keys = store_keys(c, m, K3S_BOOTSTRAP, &why)) != NULL && *keys == '\0' && k3s->program != NULL &&
+         (why = store_take_turn(c, m, "k3s-first-start", FIRST_START_S)) != NULL;
+         told = true) {
+        if (!told)
+            fprintf(stderr, "Waiting, because the first k3s must start alone: %s.\n", why);
+        sleep(1);
+    }
+    return keys ?: "";
+}
+
+/* After a rotation or a restore, the data may need another token than the cluster's setting. */
+static const char *choose_token_file(const struct managed *m, const struct k3s *k3s, const char *keys)
+{
+    const char *token = k3s_token_for(m, k3s, keys);
+
+    if (token == NULL || k3s_same_password(token, shared_get(&m->shared, SHARED_K3S_TOKEN)))
+        return "k3s-token";
+    local_write(managed_path(m, "k3s-token-of-data"), token, 0600);
+    return "k3s-token-of-data";
 }
 
 /* k3s reads its endpoints only when it starts, and its uninstaller deletes the drop-in. */
 void ctl_k3s_prepare(struct ctl *c)
 {
-    const struct k3s k3s = k3s_survey(c);
-    const char *staged;
+    struct k3s k3s = k3s_survey(c);
+    const char *staged, *keys;
+    struct managed *m;
 
     local_expect_arguments(c, 0, 0);
     if (!local_exists(local_path(c, K3S_UNIT_DROP_IN)))
@@ -87,17 +147,28 @@ void ctl_k3s_prepare(struct ctl *c)
               stderr);
     while (local_exists(staged))
         sleep(1);
-    local_write(local_path(c, K3S_DROP_IN), drop_in(c, local_load(c), &k3s), 0600);
+    keys = await_first_server(c, local_load(c), &k3s);
+    m = local_load(c);
+    local_write(local_path(c, K3S_DROP_IN), drop_in(c, m, &k3s, choose_token_file(m, &k3s, keys)), 0600);
+    if (k3s.refusal == NULL)
+        k3s_share_settings(c, m, &k3s);
+}
+
+void k3s_configure_unit(struct setup *s)
+{
+    host_write(local_path(s->c, K3S_UNIT_DROP_IN),
+               ctl_text(s->c,
+                        "# Written by orlopctl.\n[Unit]\nWants=orlop.service\nAfter=orlop.service\n"
+                        "[Service]\nExecStartPre=-%s k3s-prepare\n",
+                        s->has_systemd ? ctl_text(s->c, "%s/orlopctl", install_dir(s->c)) : "orlopctl"),
+               0644);
 }
 
 /* Without the drop-in, a k3s that has lost `db` would create an empty one, so that is moved last. */
 void k3s_configure(struct setup *s)
 {
-    host_write(local_path(s->c, K3S_DROP_IN), drop_in(s->c, &s->m, &s->k3s), 0600);
-    host_write(local_path(s->c, K3S_UNIT_DROP_IN),
-               "# Written by orlopctl.\n[Unit]\nWants=orlop.service\nAfter=orlop.service\n"
-               "[Service]\nExecStartPre=-orlopctl k3s-prepare\n",
-               0644);
+    host_write(local_path(s->c, K3S_DROP_IN), drop_in(s->c, &s->m, &s->k3s, "k3s-token"), 0600);
+    k3s_configure_unit(s);
     if (s->k3s.db != NULL && strcmp(s->k3s.db, server_path(s, K3S_DB_MIGRATING)) != 0)
         host_move(s->k3s.db, server_path(s, K3S_DB_MIGRATING));
 }
@@ -121,15 +192,32 @@ static bool may_have_served(struct setup *s)
     return newer == NULL || newer->n_kvs > 0;
 }
 
-/* No controller handles it any more, so `kubectl delete node` would never finish. */
+/* `k3s kubectl` obeys KUBECONFIG, which may name another cluster. */
+static void patch_all(const struct setup *s, const char *kind, const char *type, const char *patch)
+{
+    const char *k3s = s->k3s.program, *config = server_path(s, "cred/admin.kubeconfig");
+    struct subprocess list = {.words = WORDS(k3s, "kubectl", "--kubeconfig", config, "get", kind, "--output=name")};
+    const char *why = host_try(&list) || strstr(list.error, "have a resource type") != NULL ? NULL : list.error;
+
+    for (char **name = text_split(&s->c->arena, list.out, "\n"); *name != NULL; name++) {
+        struct subprocess p = {
+            .words = WORDS(k3s, "kubectl", "--kubeconfig", config, "patch", *name, "--type", type, "--patch", patch)};
+
+        why = host_try(&p) ? why : p.error;
+    }
+    if (why != NULL)
+        fprintf(stderr,
+                "Warning: cannot remove the finalizer of k3s's etcd from its %s: %s\n`orlopctl join` tries again.\n",
+                kind, why);
+}
+
+/* No controller handles them any more, so a deletion would never finish. */
 static void remove_etcd_finalizers(const struct setup *s)
 {
-    static const char patch[] = "--patch={\"metadata\":{\"$deleteFromPrimitiveList/finalizers\":[\"wrangler.cattle.io/"
-                                "managed-etcd-controller\"]}}";
-    const char *k3s = s->k3s.program, *nodes = host_run(WORDS(k3s, "kubectl", "get", "nodes", "--output=name"));
-
-    for (char **node = text_split(&s->c->arena, nodes, "\n"); *node != NULL; node++)
-        host_run(WORDS(k3s, "kubectl", "patch", *node, patch));
+    patch_all(
+        s, "nodes", "strategic",
+        "{\"metadata\":{\"$deleteFromPrimitiveList/finalizers\":[\"wrangler.cattle.io/managed-etcd-controller\"]}}");
+    patch_all(s, "etcdsnapshotfiles", "merge", "{\"metadata\":{\"finalizers\":null}}");
 }
 
 void k3s_start(struct setup *s)

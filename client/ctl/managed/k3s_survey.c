@@ -2,18 +2,20 @@
 
 #include <ctype.h>
 #include <errno.h>
-#include <glob.h>
+#include <fnmatch.h>
+#include <sys/stat.h>
 #include <yaml.h>
 
+#include "base/os/host_address.h"
 #include "base/os/whole_file.h"
+#include "client/ctl/managed/unit_file.h"
+
+#define DEFAULT_DATA "/var/lib/rancher/k3s"
 
 struct survey {
     struct ctl *c;
     struct k3s k3s;
-    struct shared_state variables;
-    struct shared_state settings; /* by the name of the flag; stronger sources are read later */
-    char **command;               /* of the unit */
-    size_t command_count;
+    struct unit unit;
 };
 
 static void refuse(struct survey *s, const char *why)
@@ -32,12 +34,8 @@ static const char *read_text(struct survey *s, const char *path)
 
 static void each_file(struct survey *s, const char *pattern, void (*take)(struct survey *s, const char *path))
 {
-    glob_t found = {0};
-
-    glob(local_path(s->c, pattern), GLOB_BRACE, NULL, &found);
-    for (size_t i = 0; i < found.gl_pathc; i++)
-        take(s, found.gl_pathv[i]);
-    globfree(&found);
+    for (char **path = local_glob(s->c, pattern); *path != NULL; path++)
+        take(s, *path);
 }
 
 static void take_foreign(struct survey *s, const char *path)
@@ -47,48 +45,70 @@ static void take_foreign(struct survey *s, const char *path)
 
 static void take_variables(struct survey *s, const char *path)
 {
-    (void)managed_parse_variables(read_text(s, path), &s->variables); /* systemd skips other lines too */
+    (void)managed_parse_variables(read_text(s, path), &s->unit.variables); /* systemd skips other lines too */
 }
 
-static void take_unit(struct survey *s, const char *path)
+/* A symbolic link to k3s.service is an alias. */
+static void take_other_unit(struct survey *s, const char *path)
 {
-    char *text = text_printf(&s->c->arena, "%s", read_text(s, path));
+    const char *own = *local_glob(s->c, UNIT_DIRS "/k3s.service");
+    const struct unit u = unit_read_file(s->c, path);
+    struct stat a, b;
 
-    for (char *at = text; (at = strstr(at, "\\\n")) != NULL;)
-        at[0] = at[1] = ' ';
-    for (char **line = text_split(&s->c->arena, text, "\n"); *line != NULL; line++) {
-        const char *name = text_trim(strsep(line, "="));
-        size_t count = 0;
-        char **words = *line == NULL ? NULL : line_split(&s->c->arena, *line, &count);
+    if (strcmp(basename(path), "k3s.service") == 0 ||
+        (own != NULL && stat(own, &a) == 0 && stat(path, &b) == 0 && a.st_ino == b.st_ino))
+        return;
+    for (size_t i = 1; i < u.command_count; i++)
+        if (strcmp(u.command[i], "server") == 0 || strstr(u.command[i], "k3s server") != NULL)
+            take_foreign(s, path);
+}
 
-        if (strcmp(name, "ExecStart") == 0) {
-            if (words == NULL || strchr(*line, '$') != NULL)
-                refuse(s, ctl_text(s->c, "ExecStart in %s has variables or quotes that orlopctl cannot follow", path));
-            s->command = words;
-            s->command_count = words == NULL ? 0 : count;
-        }
-        for (size_t i = 0; words != NULL && i < count; i++) {
-            if (strcmp(name, "Environment") == 0)
-                (void)managed_parse_variables(words[i], &s->variables);
-            else if (strcmp(name, "EnvironmentFile") == 0)
-                take_variables(s, local_path(s->c, words[i] + (*words[i] == '-')));
-        }
-    }
+static void take_unit(struct survey *s)
+{
+    struct ctl *c = s->c;
+
+    s->unit = unit_load(c, "k3s");
+    refuse(s, s->unit.error);
+    if (!line_given(&c->line, "root") && !local_exists(K3S_UNIT_DROP_IN) &&
+        strcmp(unit_property(c, "k3s", "NeedDaemonReload") ?: "", "yes") == 0)
+        refuse(s, "its unit has changed since systemd has read it (`systemctl daemon-reload`)");
+    if (*s->unit.variable_files == '\0') /* those that the installer's unit will have */
+        s->unit.variable_files = "/etc/{default/k3s,sysconfig/k3s,systemd/system/k3s.service.env}";
+    for (char **pattern = text_split(&c->arena, s->unit.variable_files, "\n"); *pattern != NULL; pattern++)
+        each_file(s, *pattern, take_variables);
 }
 
 static void apply_variables(struct survey *s)
 {
-    SHARED_EACH(e, &s->variables, "K3S_") {
+    SHARED_EACH(e, &s->unit.variables, "K3S_") {
         char *flag = text_printf(&s->c->arena, "%s", e->key + strlen("K3S_"));
 
         for (char *p = flag; *p != '\0'; p++)
             *p = *p == '_' ? '-' : (char)tolower((unsigned char)*p);
-        shared_set(&s->settings,
+        shared_set(&s->k3s.settings,
                    strcmp(flag, "url") == 0           ? "server"
                    : strcmp(flag, "config-file") == 0 ? "config"
                                                       : flag,
                    e->value);
     }
+}
+
+static bool matches(const char *pattern, const char *text)
+{
+    return fnmatch(pattern, text, FNM_EXTMATCH | FNM_CASEFOLD) == 0;
+}
+
+/* k3s reads YAML 1.1. */
+static const char *scalar_of(const yaml_node_t *node)
+{
+    const char *text = (const char *)node->data.scalar.value;
+
+    if (node->data.scalar.style != YAML_PLAIN_SCALAR_STYLE)
+        return text;
+    return matches("@(null|~)", text)           ? ""
+           : matches("@(false|no|n|off)", text) ? "false"
+           : matches("@(true|yes|y|on)", text)  ? "true"
+                                                : text;
 }
 
 /* A list gives its scalars with commas between them. */
@@ -97,21 +117,29 @@ static const char *value_of(struct survey *s, yaml_document_t *document, const y
     struct buf all = {0};
 
     if (node->type == YAML_SCALAR_NODE)
-        return (const char *)node->data.scalar.value;
+        return scalar_of(node);
     for (const yaml_node_item_t *i = node->data.sequence.items.start;
          node->type == YAML_SEQUENCE_NODE && i < node->data.sequence.items.top; i++)
         if (yaml_document_get_node(document, *i)->type == YAML_SCALAR_NODE)
-            buf_printf(&all, "%s,", yaml_document_get_node(document, *i)->data.scalar.value);
+            buf_printf(&all, "%s%s", all.len > 0 ? "," : "", scalar_of(yaml_document_get_node(document, *i)));
     return arena_take_text(&s->c->arena, &all);
 }
 
-static void set(struct survey *s, const char *flag, const char *value, bool overrides_drop_in)
+/* Stronger sources are read later. A name that ends with + appends. */
+static void set(struct survey *s, const char *name, const char *value, bool overrides_drop_in)
 {
-    if (text_after(flag, "kube-apiserver-arg") != NULL && strstr(value, "etcd-servers") != NULL)
-        refuse(s, "its kube-apiserver-arg sets etcd-servers");
+    const char *flag = ctl_text(s->c, "%.*s", (int)strcspn(name, "+"), name),
+               *before = shared_get(&s->k3s.settings, flag);
+
+    if (strcmp(flag, "<<") == 0)
+        refuse(s, "its YAML has a merge key, which orlopctl cannot follow");
+    if (strcmp(flag, "kube-apiserver-arg") == 0 && matches("*etcd-@(servers|cafile|certfile|keyfile)*", value))
+        refuse(s, "its kube-apiserver-arg sets etcd-servers, or their certificates");
     if (overrides_drop_in && text_after(flag, "datastore-") != NULL)
         refuse(s, ctl_text(s->c, "it has its own setting %s", flag));
-    shared_set(&s->settings, flag, value);
+    s->k3s.keeps_token_file |= overrides_drop_in && strcmp(flag, "token-file") == 0;
+    shared_set(&s->k3s.settings, flag,
+               strchr(name, '+') != NULL && *before != '\0' ? ctl_text(s->c, "%s,%s", before, value) : value);
 }
 
 static void take_yaml(struct survey *s, const char *path)
@@ -128,6 +156,8 @@ static void take_yaml(struct survey *s, const char *path)
     yaml_parser_set_input_string(&parser, (const unsigned char *)text, strlen(text));
     if (yaml_parser_load(&parser, &document) == 1) {
         top = yaml_document_get_root_node(&document);
+        if (top != NULL && top->type != YAML_MAPPING_NODE && *value_of(s, &document, top) != '\0')
+            refuse(s, ctl_text(s->c, "%s is not a YAML mapping", path));
         if (top != NULL && top->type == YAML_MAPPING_NODE)
             for (const yaml_node_pair_t *p = top->data.mapping.pairs.start; p < top->data.mapping.pairs.top; p++)
                 set(s, value_of(s, &document, yaml_document_get_node(&document, p->key)),
@@ -141,38 +171,38 @@ static void take_yaml(struct survey *s, const char *path)
 
 static void apply_command(struct survey *s)
 {
-    static const char *const short_flags[][2] = {{"c", "config"}, {"d", "data-dir"}, {"s", "server"}, {"t", "token"}};
+    static const char *const short_flags[][2] = {
+        {"c", "config"}, {"d", "data-dir"}, {"i", "node-ip"}, {"s", "server"}, {"t", "token"}};
     bool is_server = false;
 
-    for (size_t i = 1; i < s->command_count; i++) {
-        char *value = s->command[i] + strspn(s->command[i], "-");
+    for (size_t i = 1; i < s->unit.command_count; i++) {
+        char *value = s->unit.command[i] + strspn(s->unit.command[i], "-");
         const char *flag;
 
-        if (value == s->command[i]) {
+        if (value == s->unit.command[i]) {
             is_server |= strcmp(value, "server") == 0;
             continue;
         }
         flag = strsep(&value, "=");
         for (size_t k = 0; k < ARRAY_LEN(short_flags); k++)
             flag = strcmp(flag, short_flags[k][0]) == 0 ? short_flags[k][1] : flag;
-        set(s, flag, value ?: i + 1 < s->command_count && *s->command[i + 1] != '-' ? s->command[i + 1] : "true", true);
+        if (matches("@(*-arg|disable|node-ip|*-cidr|cluster-dns)", flag)) /* lists */
+            flag = ctl_text(s->c, "%s+", flag);
+        set(s, flag,
+            value
+                ?: i + 1 < s->unit.command_count && (*s->unit.command[i + 1] != '-' || strchr(flag, '+') != NULL)
+                   ? s->unit.command[i + 1]
+                   : "true",
+            true);
     }
-    if (s->command_count > 0 && !is_server)
+    if (s->unit.command_count > 0 && !is_server)
         refuse(s, "its unit does not run `k3s server`");
-    s->k3s.program = s->command_count > 0 ? s->command[0] : NULL;
+    s->k3s.program = s->unit.command_count > 0 ? s->unit.command[0] + strspn(s->unit.command[0], "-+!") : NULL;
 }
 
-static void check_settings(struct survey *s)
+bool k3s_is_on(const struct k3s *k, const char *setting)
 {
-    static const char *const unsupported[] = {"datastore-endpoint", "disable-etcd", "disable-apiserver",
-                                              "cluster-reset",      "rootless",     "config"};
-
-    for (size_t i = 0; i < ARRAY_LEN(unsupported); i++) {
-        const char *value = shared_get(&s->settings, unsupported[i]);
-
-        if (*value != '\0' && strcasecmp(value, "false") != 0 && strcmp(value, "/etc/rancher/k3s/config.yaml") != 0)
-            refuse(s, ctl_text(s->c, "it has the setting %s", unsupported[i]));
-    }
+    return !matches("?(false|0)", shared_get(&k->settings, setting));
 }
 
 /* As k3s does, it prefers embedded etcd. */
@@ -198,51 +228,72 @@ static const char *read_token(struct survey *s, const char *path)
 
 static void read_data_directory(struct survey *s)
 {
-    const char *dir = shared_get(&s->settings, "data-dir"), *token_file = shared_get(&s->settings, "token-file");
+    const char *dir = shared_get(&s->k3s.settings, "data-dir"),
+               *token_file = shared_get(&s->k3s.settings, "token-file");
     struct k3s *k = &s->k3s;
 
-    if (*dir != '\0' && *dir != '/')
-        refuse(s, "its data-dir is not an absolute path");
-    k->server_dir = local_path(s->c, ctl_text(s->c, "%s/server", *dir == '/' ? dir : "/var/lib/rancher/k3s"));
+    if (*dir != '\0' && (*dir != '/' || strchr(dir, '%') != NULL))
+        refuse(s, "its data-dir is not a plain, absolute path");
+    k->server_dir = local_path(s->c, ctl_text(s->c, "%s/server", *dir == '/' ? dir : DEFAULT_DATA));
     k->used_token = read_token(s, ctl_text(s->c, "%s/token", k->server_dir));
     k->given_token =
-        *token_file != '\0' ? read_token(s, local_path(s->c, token_file)) : shared_get(&s->settings, "token");
+        *token_file != '\0' ? read_token(s, local_path(s->c, token_file)) : shared_get(&s->k3s.settings, "token");
     k->has_run = local_exists(ctl_text(s->c, "%s/tls/dynamic-cert.json", k->server_dir)) ||
                  local_exists(ctl_text(s->c, "%s/cred/passwd", k->server_dir));
-    k->has_server_url = *shared_get(&s->settings, "server") != '\0';
     find_datastore(s, "db");
     find_datastore(s, K3S_DB_MIGRATING);
 }
 
+/* Finding no data must not pass for a fresh host while something says that it is elsewhere. */
+static void find_traces(struct survey *s)
+{
+    const char *other = *local_glob(s->c, DEFAULT_DATA "/server/db/{state.db,etcd/member}");
+    char *path = text_printf(&s->c->arena, "%s/db", s->k3s.server_dir);
+
+    if (s->k3s.db != NULL)
+        return;
+    s->k3s.trace = *local_glob(s->c, "/etc/rancher/k3s/k3s.yaml");
+    if (other != NULL && !s->k3s.has_run)
+        refuse(s, ctl_text(s->c, "%s has no data, but %s exists", s->k3s.server_dir, other));
+    for (struct stat status; *path != '\0'; *strrchr(path, '/') = '\0')
+        if (local_exists(path) && stat(path, &status) != 0)
+            refuse(s, ctl_text(s->c, "the link %s leads nowhere, perhaps to a disk that is not mounted", path));
+}
+
+/* Gives each setting one form, however it was written. */
+static void normalize(struct survey *s)
+{
+    struct shared_state *all = &s->k3s.settings;
+    const char *address = host_address_follow(all->arena, "0.0.0.0", shared_get(all, "flannel-iface"));
+
+    if (strcmp(shared_get(all, "config"), "/etc/rancher/k3s/config.yaml") == 0)
+        shared_set(all, "config", "");
+    if (k3s_is_on(&s->k3s, "agent-token-file"))
+        shared_set(all, "agent-token", read_token(s, local_path(s->c, shared_get(all, "agent-token-file"))));
+    if (strstr(shared_get(all, "disable"), "servicelb") != NULL)
+        shared_set(all, "disable-servicelb", "true");
+    s->k3s.address = *text_split(all->arena, shared_get(all, "node-ip"), ", ")
+                         ?: strcmp(address, "0.0.0.0") != 0 ? address
+                                                            : NULL;
+}
+
 struct k3s k3s_survey(struct ctl *c)
 {
-    struct survey s = {.c = c, .variables.arena = &c->arena, .settings.arena = &c->arena};
+    struct survey s = {.c = c, .k3s.settings.arena = &c->arena};
 
     each_file(&s,
               "{/etc/systemd/system/k3s-*.service.env,/etc/systemd/system/k3s-agent.service,/etc/init.d/k3s,/var/lib/"
               "rancher/rke2/server}",
               take_foreign);
-    each_file(&s, "{/usr/lib,/usr/local/lib,/etc}/systemd/system/k3s.service", take_unit);
-    each_file(&s, "/etc/systemd/system/k3s.service.d/*.conf", take_unit);
-    each_file(&s, "/etc/{default/k3s,sysconfig/k3s,systemd/system/k3s.service.env}", take_variables);
+    each_file(&s, UNIT_DIRS "/*k3s*.service", take_other_unit);
+    take_unit(&s);
     apply_variables(&s);
     each_file(&s, "/etc/rancher/k3s/config.yaml{,.d/*}", take_yaml);
     apply_command(&s);
-    check_settings(&s);
+    normalize(&s);
+    if (k3s_refused_setting(&s.k3s) != NULL)
+        refuse(&s, ctl_text(c, "it has the setting %s", k3s_refused_setting(&s.k3s)));
     read_data_directory(&s);
+    find_traces(&s);
     return s.k3s;
-}
-
-/* A full token is K10HASH::USER:PASSWORD. */
-static const char *password_of(const char *token)
-{
-    const char *user = text_after(token, "K10") == NULL ? NULL : strstr(token, "::");
-    const char *colon = user == NULL ? NULL : strchr(user + 2, ':');
-
-    return colon == NULL ? token : colon + 1;
-}
-
-bool k3s_same_password(const char *token, const char *other)
-{
-    return strcmp(password_of(token), password_of(other)) == 0;
 }

@@ -9,18 +9,25 @@
 /* The names of `db` in the server directory, from the moment that k3s must not use it, and once orlop has its data. */
 #define K3S_DB_MIGRATING "db.migrating"
 #define K3S_DB_KEPT      "db.before-orlop"
+#define K3S_BOOTSTRAP    "/bootstrap/"
 
 struct k3s {
-    const char *refusal;     /* why orlopctl cannot configure it; NULL: it can */
-    const char *program;     /* of its unit; NULL: it has none */
-    const char *server_dir;  /* DATA/server */
-    const char *used_token;  /* from there; "": none */
-    const char *given_token; /* from its settings; "": none */
-    const char *db, *source; /* the directory of its own datastore, and what `orloputl import` takes; NULL: none */
-    bool uses_etcd, has_run, has_server_url;
+    const char *refusal;          /* why orlopctl cannot configure it; NULL: it can */
+    const char *program;          /* of its unit; NULL: it has none */
+    const char *server_dir;       /* DATA/server */
+    const char *used_token;       /* from there; "": none */
+    const char *given_token;      /* from its settings; "": none */
+    const char *db, *source;      /* the directory of its own datastore, and what `orloputl import` takes; NULL: none */
+    const char *address;          /* of node-ip or flannel-iface; NULL: neither is set */
+    const char *trace;            /* a file outside `server_dir` that only a server writes; NULL: none */
+    struct shared_state settings; /* by the name of the flag. A list has commas, and a switch is true or false. */
+    bool uses_etcd, has_run;
+    bool keeps_token_file; /* its token-file is stronger than orlop's drop-in */
 };
 
 struct k3s k3s_survey(struct ctl *c);
+bool k3s_is_on(const struct k3s *k, const char *setting); /* it has a value other than false */
+const char *k3s_refused_setting(const struct k3s *k);     /* in k3s_fates.c; NULL: none */
 bool k3s_same_password(const char *token, const char *other);
 
 #endif

@@ -1,6 +1,7 @@
 #include "client/ctl/managed/local.h"
 
 #include <errno.h>
+#include <glob.h>
 #include <limits.h>
 #include <stdlib.h>
 #include <sys/stat.h>
@@ -34,6 +35,23 @@ bool local_exists(const char *path)
     struct stat status;
 
     return lstat(path, &status) == 0;
+}
+
+char **local_glob(struct ctl *c, const char *pattern)
+{
+    struct buf escaped = {0};
+    glob_t found = {0};
+    char **paths;
+
+    for (const char *p = local_path(c, ""); *p != '\0'; p++)
+        buf_printf(&escaped, "%s%c", strchr("\\*?[{", *p) != NULL ? "\\" : "", *p);
+    buf_append_str(&escaped, pattern);
+    glob(arena_take_text(&c->arena, &escaped), GLOB_BRACE, NULL, &found);
+    paths = arena_zalloc(&c->arena, (found.gl_pathc + 1) * sizeof *paths);
+    for (size_t i = 0; i < found.gl_pathc; i++)
+        paths[i] = text_printf(&c->arena, "%s", found.gl_pathv[i]);
+    globfree(&found);
+    return paths;
 }
 
 bool local_is_member(struct ctl *c)

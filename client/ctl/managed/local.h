@@ -16,6 +16,7 @@
 
 const char *local_path(struct ctl *c, const char *path); /* below --root */
 bool local_exists(const char *path);
+char **local_glob(struct ctl *c, const char *pattern); /* below --root, with {a,b}; ends with NULL */
 bool local_is_member(struct ctl *c);
 struct managed *local_load(struct ctl *c);
 void local_write(const char *path, const char *text, mode_t mode); /* also creates its directories */
@@ -72,7 +73,7 @@ void members_publish(struct ctl *c, struct managed *m); /* the same, with a warn
 
 /* --- token.c, settings.c --- */
 
-const char *token_create(struct ctl *c, struct managed *m, int64_t ttl_s);
+const char *token_text(const struct managed *m, const char *secret);
 /* From --backup-target, --witness and the AWS variables. */
 void settings_take_targets(struct ctl *c, struct shared_state *s);
 void settings_take_flags(struct ctl *c, struct managed *m);                   /* all those of `settings set` */

@@ -22,9 +22,26 @@ static const char *report_key(const struct managed *m, const char *id)
     return text_printf(m->arena, SHARED_OLD_REPORT "%s", id);
 }
 
-static const char *report_of(const struct managed *m, const struct shared_entry *server)
+struct report {
+    enum { AWAITED, GIVEN_UP, STAGED } state;
+    uint64_t term, revision;      /* where its log ends */
+    struct managed_member member; /* that has staged the copy */
+};
+
+static struct report report_of(const struct managed *m, const struct shared_entry *server)
 {
-    return shared_get(&m->shared, report_key(m, shared_name(server)));
+    const char *text = shared_get(&m->shared, report_key(m, shared_name(server)));
+    struct report r = {.state = *text == '\0' ? AWAITED : strcmp(text, LOST) == 0 ? GIVEN_UP : STAGED};
+    char *rest;
+
+    if (r.state != STAGED)
+        return r;
+    r.term = strtoull(text, &rest, 10);
+    r.revision = strtoull(rest, &rest, 10);
+    r.member = *managed_members(m->arena, rest + (*rest == ' '));
+    if (r.revision == 0 || r.member.name == NULL)
+        ctl_fail(CTL_ERROR, "cannot read the migration's report \"%s\"; use the same release on all servers", text);
+    return r;
 }
 
 static const struct managed_member *describe(const struct managed *m, const struct shared_entry *server)
@@ -41,7 +58,7 @@ const char *migration_awaited(const struct managed *m)
     struct buf list = {0};
 
     SHARED_EACH(server, &m->shared, SHARED_OLD_SERVER)
-        if (*report_of(m, server) == '\0')
+        if (report_of(m, server).state == AWAITED)
             buf_printf(&list, "%s%s (%s)", list.len > 0 ? ", " : "", describe(m, server)->name,
                        describe(m, server)->address);
     return arena_take_text(m->arena, &list);
@@ -53,7 +70,7 @@ static void refuse_running_servers(struct setup *s)
     SHARED_EACH(server, &s->m.shared, SHARED_OLD_SERVER) {
         const struct managed_member *old = describe(&s->m, server);
 
-        if (*report_of(&s->m, server) == '\0' && check_listens(old->peer_url) &&
+        if (report_of(&s->m, server).state == AWAITED && check_listens(old->peer_url) &&
             members_ask(s->c, &s->m, old->peer_url, MANAGED_MERGE_PATH).error != NULL)
             ctl_fail(CTL_ERROR, "k3s still runs on %s (%s); run `systemctl stop k3s` on every server first", old->name,
                      old->address);
@@ -85,12 +102,14 @@ static void record_report(struct setup *s, const struct json_object *result)
     shared_set(&s->m.shared, SHARED_MEMBERS, managed_members_with_self(&s->m));
 }
 
-static void take_limit(struct setup *s, const struct json_object *value, const char *key)
+/* The limit that the data needs, unless k3s's etcd had a higher one. */
+static void take_limit(struct setup *s, const struct json_object *value, const char *name)
 {
+    const int64_t carried = strtoll(shared_get(&s->m.shared, ctl_text(s->c, SHARED_DEFAULT "%s", name)), NULL, 10);
     int64_t bytes;
 
-    if (json_as_int(value, &bytes) && bytes > 0)
-        shared_set(&s->m.shared, key, ctl_text(s->c, "%" PRId64, bytes));
+    if (json_as_int(value, &bytes) && carried >= 0 && bytes > carried)
+        shared_set(&s->m.shared, ctl_text(s->c, SHARED_SETTING "%s", name), ctl_text(s->c, "%" PRId64, bytes));
 }
 
 static void import(struct setup *s)
@@ -102,8 +121,8 @@ static void import(struct setup *s)
     if (!json_as_int(json_get(result, "revision"), &s->first_revision))
         ctl_fail(CTL_ERROR, "orloputl gave no result; install the same release of it as of orlopctl");
     if (founds) {
-        take_limit(s, json_get(result, "quotaBackendBytes"), SHARED_SETTING "ETCD_QUOTA_BACKEND_BYTES");
-        take_limit(s, json_get(result, "maxRequestBytes"), SHARED_SETTING "ETCD_MAX_REQUEST_BYTES");
+        take_limit(s, json_get(result, "quotaBackendBytes"), "ETCD_QUOTA_BACKEND_BYTES");
+        take_limit(s, json_get(result, "maxRequestBytes"), "ETCD_MAX_REQUEST_BYTES");
         record_servers(s, json_get(result, "sourceMembers"));
     }
     if (s->k3s.uses_etcd || !founds)
@@ -114,8 +133,8 @@ static void import(struct setup *s)
 void migration_plan_import(struct setup *s)
 {
     setup_plan(s, import,
-               ctl_text(s->c, "Import %s, and keep it in %s/" K3S_DB_KEPT ".%s", s->k3s.source, s->k3s.server_dir,
-                        s->k3s.uses_etcd ? " k3s must be stopped on all other servers." : ""));
+               ctl_text(s->c, "Import %s into %s, and keep it in %s/" K3S_DB_KEPT ".%s", s->k3s.source, s->state_dir,
+                        s->k3s.server_dir, s->k3s.uses_etcd ? " k3s must be stopped on all other servers." : ""));
 }
 
 static void give_up_on(struct setup *s, const char *name)
@@ -123,7 +142,7 @@ static void give_up_on(struct setup *s, const char *name)
     SHARED_EACH(server, &s->m.shared, SHARED_OLD_SERVER) {
         if (strcmp(describe(&s->m, server)->name, name) != 0 && strcmp(describe(&s->m, server)->address, name) != 0)
             continue;
-        if (*report_of(&s->m, server) == '\0')
+        if (report_of(&s->m, server).state == AWAITED)
             shared_set(&s->m.shared, report_key(&s->m, shared_name(server)), LOST);
         return;
     }
@@ -141,7 +160,7 @@ void migration_give_up_on(struct setup *s)
         give_up_on(s, *name);
     SHARED_EACH(server, &s->m.shared, SHARED_OLD_SERVER) {
         count++;
-        lost += strcmp(report_of(&s->m, server), LOST) == 0;
+        lost += report_of(&s->m, server).state == GIVEN_UP;
     }
     if (2 * lost > count)
         ctl_fail(CTL_ERROR,
@@ -152,28 +171,22 @@ void migration_give_up_on(struct setup *s)
 
 static void name_founder(struct setup *s)
 {
-    const char *founder = s->m.name;
-    uint64_t best_term = 0, best_revision = 0;
+    struct report best = {.member.name = s->m.name};
     struct buf members = {0};
 
-    SHARED_EACH(report, &s->m.shared, SHARED_OLD_REPORT) {
-        char *rest;
-        const uint64_t term = strtoull(report->value, &rest, 10), revision = strtoull(rest, &rest, 10);
-        const struct managed_member *member = managed_members(&s->c->arena, rest + (*rest == ' '));
+    SHARED_EACH(server, &s->m.shared, SHARED_OLD_SERVER) {
+        const struct report r = report_of(&s->m, server);
 
-        if (member->name == NULL)
+        if (r.state != STAGED)
             continue;
-        buf_printf(&members, "%s%s=%s", members.len > 0 ? "," : "", member->name, member->peer_url);
-        if (term > best_term || (term == best_term && revision > best_revision)) {
-            best_term = term;
-            best_revision = revision;
-            founder = member->name;
-        }
+        buf_printf(&members, "%s%s=%s", members.len > 0 ? "," : "", r.member.name, r.member.peer_url);
+        if (r.term > best.term || (r.term == best.term && r.revision > best.revision))
+            best = r;
     }
-    shared_set(&s->m.shared, SHARED_FOUNDER, founder);
+    shared_set(&s->m.shared, SHARED_FOUNDER, best.member.name);
     if (members.len > 0) {
         shared_set(&s->m.shared, SHARED_MEMBERS, arena_take_text(&s->c->arena, &members));
-        printf("The cluster starts with the data of %s, which is the newest.\n", founder);
+        printf("The cluster starts with the data of %s, which is the newest.\n", best.member.name);
     }
 }
 
@@ -192,9 +205,9 @@ void migration_decide(struct setup *s)
 
 void migration_withdraw(struct setup *s)
 {
-    SHARED_EACH(report, &s->m.shared, SHARED_OLD_REPORT)
-        if (strstr(report->value, ctl_text(s->c, " %s=", s->m.name)) != NULL)
-            shared_set(&s->m.shared, report->key, "");
+    SHARED_EACH(server, &s->m.shared, SHARED_OLD_SERVER)
+        if (strcmp(report_of(&s->m, server).member.name ?: "", s->m.name) == 0)
+            shared_set(&s->m.shared, report_key(&s->m, shared_name(server)), "");
     (void)members_sync(s->c, &s->m);
     if (!migration_is_pending(&s->m))
         ctl_fail(CTL_ERROR, "the migration has just completed; run this command again to see its new plan");

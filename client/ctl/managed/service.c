@@ -1,4 +1,4 @@
-/* The orlop service on this host: its programs, user, unit and settings. */
+/* The orlop service on this host: its settings, and its start. */
 #include "client/ctl/managed/setup.h"
 
 #include <errno.h>
@@ -11,9 +11,6 @@
 #include "base/os/host_address.h"
 #include "base/os/resource_limits.h"
 #include "base/os/whole_file.h"
-#include "packaged_service.h" /* PACKAGED_UNIT and PACKAGED_USER, from debian/ */
-
-#define PROGRAM_DIR "/usr/local/bin"
 
 enum {
     BUDGET_PART = 16, /* of the host's memory: most of it is for k3s and its pods */
@@ -22,52 +19,6 @@ enum {
     SILENCE_MS = 30000,
     REPORT_MS = 5000,
 };
-
-static const char *const programs[] = {"orlop", "orlopctl", "orloputl"};
-
-/* --- installing --- */
-
-static void install_program(struct setup *s, const char *name)
-{
-    struct arena a = {0};
-    const char *to = ctl_text(s->c, PROGRAM_DIR "/%s", name);
-    const struct bytes content = whole_file_read(&a, subprocess_sibling(&a, name), INT32_MAX);
-
-    if (content.data == NULL || !bytes_eq(content, whole_file_read(&a, to, INT32_MAX))) {
-        if (content.data == NULL || folders_make_above(to, 0755) != OK || !whole_file_write(to, content, 0755))
-            ctl_fail(CTL_IO, "cannot install %s: %s", to, strerror(errno));
-        s->needs_restart = true;
-    }
-    arena_deinit(&a);
-    host_run(WORDS(to, "--help"));
-}
-
-static void install(struct setup *s)
-{
-    struct buf unit = {0};
-
-    for (size_t i = 0; i < ARRAY_LEN(programs); i++)
-        install_program(s, programs[i]);
-    local_write("/etc/sysusers.d/orlop.conf", PACKAGED_USER, 0644);
-    host_run(WORDS("systemd-sysusers", "/etc/sysusers.d/orlop.conf"));
-    for (char **line = text_split(&s->c->arena, PACKAGED_UNIT, "\n"); *line != NULL; line++)
-        if (text_after(*line, "ExecStartPre=") == NULL)
-            buf_printf(&unit, "%s\n",
-                       text_after(*line, "ExecStart=") == NULL ? *line : "ExecStart=" PROGRAM_DIR "/orlop");
-    s->needs_restart |= host_write("/etc/systemd/system/orlop.service", arena_take_text(&s->c->arena, &unit), 0644);
-}
-
-void service_plan_install(struct setup *s)
-{
-    for (size_t i = 0; i < ARRAY_LEN(programs); i++)
-        if (*subprocess_sibling(&s->c->arena, programs[i]) != '/')
-            ctl_fail(CTL_ERROR,
-                     "%s is not in the directory of this program; install the package orlop-server, or unpack the "
-                     "whole tarball",
-                     programs[i]);
-    if (s->has_systemd && !local_exists("/lib/systemd/system/orlop.service"))
-        setup_plan(s, install, "Install the programs in " PROGRAM_DIR ", the user orlop and orlop.service.");
-}
 
 void service_make_directory(const struct setup *s, const char *path)
 {
@@ -90,6 +41,33 @@ static uint64_t budget_mib(void)
                    min_u64(BUDGET_MIB_MAX, (min_u64(limit.machine_bytes, limit.group_bytes) >> 20) / BUDGET_PART));
 }
 
+static bool has_metrics_flag(const struct setup *s)
+{
+    return (s->c->line.command->run.ctl == ctl_init || s->c->line.command->run.ctl == ctl_join) &&
+           line_given(&s->c->line, "expose-metrics");
+}
+
+bool service_exposes_metrics(const struct setup *s)
+{
+    return has_metrics_flag(s) ? line_has(&s->c->line, "expose-metrics")
+                               : s->is_new && *shared_get(&s->m.shared, SHARED_OPEN_METRICS) != '\0';
+}
+
+/* Exposed metrics are where k3s's etcd has them: on the member's address, and on loopback. A name cannot be bound. */
+static const char *metrics_urls(const struct setup *s)
+{
+    const char *local = s->has_systemd ? "127.0.0.1" : "${ORLOP_ADDRESS}", *address = s->m.address;
+    const bool is_name = check_is_dns_name(address);
+    const char *urls = ctl_text(s->c, "https://%s:%d,http://%s:%d", local, DASHBOARD_PORT,
+                                is_name ? "0.0.0.0" : "${ORLOP_ADDRESS}", MANAGED_METRICS_PORT);
+
+    if (!service_exposes_metrics(s))
+        return ctl_text(s->c, "https://%s:%d", local, MANAGED_METRICS_PORT);
+    return !s->has_systemd || is_name || strcmp(address, local) == 0
+               ? urls
+               : ctl_text(s->c, "%s,http://%s:%d", urls, local, MANAGED_METRICS_PORT);
+}
+
 static const char *first_settings(const struct setup *s)
 {
     static const char *const files[][2] = {{"CERT_FILE", "server.crt"},
@@ -100,7 +78,7 @@ static const char *first_settings(const struct setup *s)
                                            {"PEER_KEY_FILE", "peer.key"},
                                            {"PEER_TRUSTED_CA_FILE", "peer-ca.crt"},
                                            {"BACKUP_KEY_FILE", "backup.key"}};
-    const char *state = local_path(s->c, STATE_DIR), *own = "${ORLOP_ADDRESS}", *all = s->has_systemd ? "0.0.0.0" : own;
+    const char *state = s->state_dir, *own = "${ORLOP_ADDRESS}", *all = s->has_systemd ? "0.0.0.0" : own;
     struct buf out = {0};
 
     buf_printf(&out,
@@ -114,11 +92,12 @@ static const char *first_settings(const struct setup *s)
     buf_printf(&out, "ETCD_INITIAL_ADVERTISE_PEER_URLS=https://%s:%d\n", own, MANAGED_PEER_PORT);
     buf_printf(&out, "ETCD_LISTEN_CLIENT_URLS=https://%s:%d\n", all, MANAGED_CLIENT_PORT);
     buf_printf(&out, "ETCD_LISTEN_PEER_URLS=https://%s:%d\n", all, MANAGED_PEER_PORT);
-    buf_printf(&out, "ETCD_LISTEN_METRICS_URLS=https://%s:%d\n\n", s->has_systemd ? "127.0.0.1" : own,
-               MANAGED_METRICS_PORT);
+    buf_printf(&out, "ETCD_LISTEN_METRICS_URLS=%s\n\n", metrics_urls(s));
     buf_printf(&out, "ORLOP_STATE_DIR=%s\nETCD_DATA_DIR=%s/data\nETCD_BACKUP_LOCAL_DIR=%s/backup\n", state, state,
                state);
     buf_printf(&out, "ETCD_MEMORY_BUDGET=%" PRIu64 "MiB\n", budget_mib());
+    SHARED_EACH(e, &s->m.shared, SHARED_DEFAULT)
+        buf_printf(&out, "%s=%s\n", shared_name(e), e->value);
     buf_append_str(&out, "ETCD_AUTO_JOIN=true\nETCD_AUTO_COMPACTION_AT_QUOTA=true\nETCD_USAGE_PREFIX_DEPTH=2\n"
                          "ETCD_ENABLE_DASHBOARD=true\n\n# The member writes and renews these files.\n");
     for (size_t i = 0; i < ARRAY_LEN(files); i++)
@@ -147,6 +126,16 @@ void service_configure(struct setup *s)
         text = with_value(c, text, "ORLOP_ADDRESS", s->m.address);
         text = with_value(c, text, "ORLOP_INTERFACE", host_address_interface(&c->arena, s->m.address) ?: "");
     }
+    if (has_metrics_flag(s))
+        text = with_value(c, text, "ETCD_LISTEN_METRICS_URLS", metrics_urls(s));
+    /* As in k3s's etcd and kine: without them, the API server's quiet watches fall behind its compactions. */
+    if (strstr(text, "WATCH_PROGRESS_NOTIFY_INTERVAL") == NULL)
+        text = with_value(c, text, "ETCD_WATCH_PROGRESS_NOTIFY_INTERVAL", "5s");
+    if (s->has_systemd && strcmp(s->state_dir, STATE_DIR) != 0)
+        host_write(DATA_DROP_IN,
+                   ctl_text(c, "# Written by orlopctl.\n[Unit]\nRequiresMountsFor=%s\n[Service]\nReadWritePaths=%s\n",
+                            s->state_dir, s->state_dir),
+                   0644);
     s->needs_restart |= host_write(path, text, 0600);
     (void)managed_parse_variables(text, &s->m.settings);
     if (s->has_systemd)
@@ -187,7 +176,7 @@ void service_await(struct setup *s)
         const struct member_reply r = members_ask(s->c, &s->m, setup_peer_url(s), MANAGED_MERGE_PATH);
 
         if (r.is_settled || (r.error == NULL && migration_is_pending(&s->m)))
-            return;
+            break;
         heard_ms = r.error == NULL ? ctl_now_ms() : heard_ms;
         if (ctl_now_ms() - heard_ms > SILENCE_MS || ctl_now_ms() > until_ms)
             ctl_fail(CTL_ERROR,
@@ -202,4 +191,5 @@ void service_await(struct setup *s)
             told_ms = ctl_now_ms();
         }
     }
+    upgrade_end_turn(s);
 }

@@ -14,8 +14,12 @@
 /* An abstract socket, because a dry run creates no file. */
 static void lock(struct ctl *c)
 {
+    static bool is_held; /* `provision` goes on as another command */
     struct sockaddr_un address = {.sun_family = AF_UNIX};
 
+    if (is_held)
+        return;
+    is_held = true;
     snprintf(address.sun_path + 1, sizeof address.sun_path - 1, "orlopctl-%s",
              text_sha256(&c->arena, bytes_str(local_path(c, "/"))));
     if (bind(socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0), (struct sockaddr *)&address, sizeof address) != 0)
@@ -38,6 +42,8 @@ struct setup *setup_begin(struct ctl *c)
     s->old = local_is_member(c) ? local_load(c) : NULL;
     s->m = (struct managed){
         .arena = &c->arena, .dir = local_path(c, MANAGED_DIR), .settings.arena = &c->arena, .shared.arena = &c->arena};
+    s->state_dir = s->old != NULL ? shared_get(&s->old->settings, "ORLOP_STATE_DIR") : local_path(c, STATE_DIR);
+    s->notes = "";
     return s;
 }
 
@@ -58,7 +64,9 @@ void setup_choose_identity(struct setup *s)
     s->m.name = line_given(l, "name") ? line_text(l, "name") : s->old != NULL ? s->old->name : host_name(s->c);
     s->m.address = line_given(l, "address") ? line_text(l, "address")
                    : s->old != NULL         ? s->old->address
-                                            : host_address_default(&s->c->arena);
+                                            : k3s_survey(s->c).address ?: host_address_default(&s->c->arena);
+    if (line_given(l, "data-dir"))
+        s->state_dir = check_data_dir(s, line_text(l, "data-dir"));
     if (!managed_is_name(s->m.name))
         ctl_fail(CTL_BAD_ARGUMENTS,
                  "\"%s\" cannot name a member; pass up to 64 letters, digits, '.', '-' and '_' as --name", s->m.name);
@@ -78,6 +86,25 @@ void setup_plan(struct setup *s, void (*run)(struct setup *s), const char *text)
     s->steps[s->step_count++] = (struct setup_step){text, run};
 }
 
+void setup_note(struct setup *s, const char *text)
+{
+    s->notes = ctl_text(s->c, "%sNote: %s\n", s->notes, text);
+}
+
+const char *setup_await(struct setup *s, const char *(*why_not)(struct setup *s))
+{
+    const int64_t until_ms = ctl_now_ms() + line_ms(&s->c->line, "wait");
+    const char *why;
+
+    for (const char *told = ""; (why = why_not(s)) != NULL && ctl_now_ms() < until_ms; told = why) {
+        if (strcmp(why, told) != 0)
+            printf("Waiting: %s.\n", why);
+        sleep(1);
+        host_pause();
+    }
+    return why;
+}
+
 void setup_run(struct setup *s)
 {
     int number = 0;
@@ -85,6 +112,7 @@ void setup_run(struct setup *s)
     for (size_t i = 0; i < s->step_count; i++)
         if (s->steps[i].text != NULL)
             printf("  %d. %s\n", ++number, s->steps[i].text);
+    fputs(s->notes, stdout);
     if (line_has(&s->c->line, "dry-run")) {
         puts("Nothing was changed (--dry-run).");
         ctl_end(s->c, CTL_OK);
@@ -94,7 +122,7 @@ void setup_run(struct setup *s)
     if (!line_has(&s->c->line, "yes") && !ctl_confirm(s->c, "Continue?"))
         ctl_fail(CTL_ERROR, "nothing was changed");
     host_record_changes(s->c);
-    if (!s->is_new)
+    if (!s->is_new && !s->stages_files)
         host_keep_changes();
     for (size_t i = 0; i < s->step_count; i++)
         s->steps[i].run(s);
@@ -103,7 +131,7 @@ void setup_run(struct setup *s)
 
 /* --- the steps before the first data --- */
 
-static bool founds(const struct setup *s)
+bool setup_founds(const struct setup *s)
 {
     return s->is_new && s->c->line.command->run.ctl == ctl_init;
 }
@@ -131,27 +159,27 @@ static void stop_services(struct setup *s)
 /* The data goes first: without its settings, it would look like another store's. A recovery reads the local backup. */
 static void set_old_files_aside(struct setup *s)
 {
-    s->data_aside = host_set_aside(local_path(s->c, STATE_DIR "/data"));
-    if (!founds(s) || !line_given(&s->c->line, "recover"))
-        host_set_aside(local_path(s->c, STATE_DIR "/backup"));
+    s->data_aside = host_set_aside(ctl_text(s->c, "%s/data", s->state_dir));
+    if (!setup_founds(s) || !line_given(&s->c->line, "recover"))
+        host_set_aside(ctl_text(s->c, "%s/backup", s->state_dir));
     host_set_aside(s->m.dir);
-    host_will_stage(local_path(s->c, STATE_DIR "/staged"));
-    host_will_create(local_path(s->c, STATE_DIR "/data"));
-    host_will_create(local_path(s->c, STATE_DIR "/backup"));
+    host_will_stage(ctl_text(s->c, "%s/staged", s->state_dir));
+    host_will_create(ctl_text(s->c, "%s/data", s->state_dir));
+    host_will_create(ctl_text(s->c, "%s/backup", s->state_dir));
     host_will_create(s->m.dir);
-    service_make_directory(s, local_path(s->c, STATE_DIR));
+    service_make_directory(s, s->state_dir);
     service_make_directory(s, s->m.dir);
 }
 
 void setup_plan_preparation(struct setup *s)
 {
     struct ctl *c = s->c;
-    const char *data = local_path(c, STATE_DIR "/data"), *target = shared_get(&s->m.shared, SHARED_BACKUP_TARGET);
+    const char *data = ctl_text(c, "%s/data", s->state_dir), *target = shared_get(&s->m.shared, SHARED_BACKUP_TARGET);
     const bool stops_k3s = s->has_systemd && s->with_k3s && host_is_active(c, "k3s");
 
     checks_before_changes(s);
-    service_plan_install(s);
-    if (founds(s))
+    install_plan(s);
+    if (setup_founds(s))
         setup_plan(s, test_targets, *target == '\0' ? NULL : ctl_text(c, "Test the backup target %s.", target));
     if (s->is_new && s->has_systemd)
         setup_plan(s, stop_services,
@@ -207,7 +235,7 @@ static void commit(struct setup *s)
         local_write(managed_path(&s->m, "cluster"), shared_encode(&s->m.shared), 0600);
     if (s->k3s.db != NULL)
         k3s_keep_old_datastore(s);
-    if (!founds(s))
+    if (!setup_founds(s))
         host_keep_changes();
     migration_decide(s);
 }
@@ -225,6 +253,11 @@ static void test_targets_in_service(struct setup *s)
 
 void setup_plan_start(struct setup *s)
 {
+    if (service_exposes_metrics(s))
+        setup_note(s, ctl_text(s->c, "Anyone who reaches http://%s:%d can read the metrics, but no keys.",
+                               managed_host(&s->c->arena, s->m.address), MANAGED_METRICS_PORT));
+    if (s->with_k3s && setup_founds(s) && (s->k3s.db != NULL || s->point != NULL))
+        setup_plan(s, k3s_token_match_staged, NULL);
     if (s->with_k3s)
         setup_plan(s, k3s_configure, ctl_text(s->c, "Point k3s at the cluster, in %s.", local_path(s->c, K3S_DROP_IN)));
     setup_plan(s, commit, NULL);
@@ -253,8 +286,10 @@ void setup_print_outcome(struct setup *s)
             "server that has joined.\n",
             migration_awaited(&s->m));
     else if (s->with_k3s && (s->k3s.program == NULL || !s->has_systemd))
-        printf("%s k3s as a server now. It needs no flags for its datastore or token.\n",
+        printf("%s k3s as a server now. It needs no flags for its datastore or token.\nAll its servers need equal "
+               "network settings, secrets-encryption and agent-token.\n",
                s->k3s.program == NULL && s->k3s.db == NULL ? "Install" : "Then start");
     if (!s->has_systemd && s->k3s.uses_etcd)
-        puts("Once k3s runs, remove the finalizer of its etcd from the nodes; see \"Migrate by hand\" in the manual.");
+        puts("Once k3s runs, remove the finalizers of its etcd from Nodes and ETCDSnapshotFiles; see \"Migrate by "
+             "hand\" in the manual.");
 }

@@ -12,9 +12,10 @@
 
 #define STATE_DIR     "/var/lib/orlop"
 #define ORLOP_DROP_IN "/etc/systemd/system/orlop.service.d/managed.conf"
+#define DATA_DROP_IN  "/etc/systemd/system/orlop.service.d/data-dir.conf" /* its own file, which 0.6.0 leaves alone */
 #define WORDS(...)    ((const char *const[]){__VA_ARGS__, NULL})
 
-enum { SETUP_STEPS_MAX = 24 };
+enum { SETUP_STEPS_MAX = 32 };
 
 struct setup {
     struct ctl *c;
@@ -24,12 +25,17 @@ struct setup {
     bool has_systemd;    /* false with --root */
     bool with_k3s;
     struct k3s k3s;
-    struct point *point;    /* what a restore brings back */
-    bool owns_data;         /* it is no member, but its data directory is of the cluster that it recovers */
-    const char *data_aside; /* where that was moved to */
-    int64_t first_revision; /* of the data that was imported from k3s; 0: none was */
-    uint64_t removed_id;    /* of the member that leaves or is replaced */
-    bool needs_restart;     /* a file of the service has changed */
+    struct point *point;        /* what a restore brings back */
+    bool owns_data;             /* it is no member, but its data directory is of the cluster that it recovers */
+    const char *data_aside;     /* where that was moved to */
+    int64_t first_revision;     /* of the data that was imported from k3s; 0: none was */
+    uint64_t removed_id;        /* of the member that leaves or is replaced */
+    bool needs_restart;         /* a file of the service has changed */
+    bool stages_files;          /* a failure is undone, although the member is not new */
+    bool has_turn;              /* of an upgrade */
+    const char *state_dir;      /* with `data` and `backup`; below --root */
+    const char *program_source; /* the directory to install from; NULL: that of this program */
+    const char *notes;          /* lines that follow the plan */
     struct setup_step {
         const char *text; /* NULL: part of the step before */
         void (*run)(struct setup *s);
@@ -42,6 +48,10 @@ struct setup {
 struct setup *setup_begin(struct ctl *c);
 void setup_choose_identity(struct setup *s);
 void setup_plan(struct setup *s, void (*run)(struct setup *s), const char *text);
+void setup_note(struct setup *s, const char *text);
+bool setup_founds(const struct setup *s);
+/* Polls until `why_not` returns NULL, and prints each new reason. Returns the last one when --wait has passed. */
+const char *setup_await(struct setup *s, const char *(*why_not)(struct setup *s));
 /* The steps before and after the first data is staged. */
 void setup_plan_preparation(struct setup *s);
 void setup_plan_start(struct setup *s);
@@ -81,12 +91,41 @@ void host_pause(void);                          /* in a loop that polls */
 /* --- checks.c --- */
 
 void checks_before_changes(struct setup *s);
+const char *check_data_dir(const struct setup *s, const char *given); /* returns it below --root */
 void check_ports(struct setup *s);
+const char *check_other_store(const struct setup *s); /* its data directory; NULL: none has been written to */
+int check_open_socket(const char *host, const char *port, bool binds); /* or connects; with timeouts. -1: see errno */
+bool check_can_bind(const char *address);
+bool check_is_dns_name(const char *address);
 bool check_listens(const char *url);
+
+/* --- install.c, upgrade.c --- */
+
+const char *install_dir(struct ctl *c); /* where the service's programs are, or will be */
+bool install_is_hidden_by_packages(const struct setup *s);
+void install_plan(struct setup *s);
+void upgrade_plan_turn(struct setup *s);
+void upgrade_end_turn(struct setup *s);
+
+/* --- leave.c, hand_back.c --- */
+
+void leave_plan_this_host(struct setup *s);
+void hand_back_plan(struct setup *s);
+void hand_back_finish(struct setup *s);
+
+/* --- store.c --- */
+
+/* The keys with this prefix that have a value, with spaces between them. NULL: see *why. */
+const char *store_keys(struct ctl *c, const struct managed *m, const char *prefix, const char **why);
+/* Lets one host at a time do a task. Returns why this one must wait, or NULL. */
+const char *store_take_turn(struct ctl *c, const struct managed *m, const char *task, int64_t ttl_s);
+void store_end_turn(struct ctl *c, const struct managed *m, const char *task);
 
 /* --- service.c --- */
 
-void service_plan_install(struct setup *s);
+enum { DASHBOARD_PORT = 2383 }; /* of a member whose metrics port is plain HTTP */
+
+bool service_exposes_metrics(const struct setup *s); /* by a flag, or as a new member's default */
 void service_configure(struct setup *s);
 void service_make_directory(const struct setup *s, const char *path);
 void service_start(struct setup *s);
@@ -98,6 +137,17 @@ void k3s_check(struct setup *s);
 void k3s_configure(struct setup *s);
 void k3s_keep_old_datastore(struct setup *s);
 void k3s_start(struct setup *s);
+void k3s_configure_unit(struct setup *s);
+void k3s_append_setting(struct buf *out, const char *name, const char *value); /* as YAML */
+
+/* --- k3s_fates.c, k3s_token.c --- */
+
+void k3s_plan_settings(struct setup *s);
+/* At each start of k3s: a new server gets the common settings that it lacks, and the cluster records this one's. */
+void k3s_share_settings(struct ctl *c, struct managed *m, struct k3s *k);
+/* The present or earlier token that opens one of these bootstrap keys. NULL: none does. */
+const char *k3s_token_for(const struct managed *m, const struct k3s *k, const char *keys);
+void k3s_token_match_staged(struct setup *s);
 
 /* --- migration.c --- */
 

@@ -1,22 +1,29 @@
 /* orlopctl token */
-#include "client/ctl/managed/local.h"
+#include "client/ctl/managed/provision.h"
 
 #include <stdio.h>
 
 #include "base/os/clock.h"
 
-const char *token_create(struct ctl *c, struct managed *m, int64_t ttl_s)
+const char *token_text(const struct managed *m, const char *secret)
 {
-    struct join_token t = {.ca_digest = issue_inspect(&c->arena, shared_get(&m->shared, SHARED_PEER_CA), NULL).sha256,
-                           .secret = issue_secret(&c->arena, JOIN_SECRET_BYTES)};
+    struct join_token t = {.ca_digest = issue_inspect(m->arena, shared_get(&m->shared, SHARED_PEER_CA), NULL).sha256,
+                           .secret = secret};
     struct buf addresses = {0};
 
-    join_token_add(&m->shared, t.secret, clock_unix_s(), ttl_s);
-    (void)members_sync(c, m); /* `join` tries every address */
     MEMBERS_EACH(one, m)
         buf_printf(&addresses, "%s%s", addresses.len > 0 ? "," : "", one->address);
-    t.addresses = arena_take_text(&c->arena, &addresses);
-    return join_token_encode(&c->arena, &t);
+    t.addresses = arena_take_text(m->arena, &addresses);
+    return join_token_encode(m->arena, &t);
+}
+
+static const char *token_create(struct ctl *c, struct managed *m, int64_t ttl_s)
+{
+    const char *secret = issue_secret(&c->arena, JOIN_SECRET_BYTES);
+
+    join_token_add(&m->shared, secret, clock_unix_s(), ttl_s);
+    (void)members_sync(c, m); /* `join` tries every address */
+    return token_text(m, secret);
 }
 
 void ctl_token_create(struct ctl *c)
@@ -51,7 +58,9 @@ void ctl_token_revoke(struct ctl *c)
 
     local_expect_arguments(c, 1, 1);
     id = join_token_decode(&c->arena, c->line.args[0], &t) ? text_sha256(&c->arena, bytes_str(t.secret))
-                                                           : c->line.args[0];
+         : local_exists(c->line.args[0])
+             ? text_sha256(&c->arena, bytes_str(provision_file_read(c, c->line.args[0]).secret))
+             : c->line.args[0];
     m = local_load(c);
     (void)members_sync(c, m);
     SHARED_EACH(e, &m->shared, SHARED_TOKEN) {

@@ -1,0 +1,248 @@
+/* The fate of each setting of k3s that concerns the datastore, and of each service of its embedded etcd: it is carried
+ * over, named in the plan, or refused. */
+#include "client/ctl/managed/setup.h"
+
+#include <ctype.h>
+#include <fnmatch.h>
+#include <sys/stat.h>
+
+#include "base/os/folders.h"
+#include "base/os/whole_file.h"
+
+#define K3S_COMMON_FILE "/etc/rancher/k3s/config.yaml.d/orlop-common.yaml"
+
+static void carry_address(struct setup *s)
+{
+    if (s->k3s.address != NULL && strcmp(s->k3s.address, s->m.address) != 0)
+        setup_note(s, ctl_text(s->c, "k3s uses the address %s, and orlop will use %s.", s->k3s.address, s->m.address));
+}
+
+static void carry_metrics(struct setup *s)
+{
+    if (k3s_is_on(&s->k3s, "etcd-expose-metrics") && !line_given(&s->c->line, "expose-metrics"))
+        line_set(&s->c->line, "expose-metrics", "true");
+    if (!service_exposes_metrics(s))
+        setup_note(s, "etcd's metrics over plain HTTP on port 2381 end. To keep them, pass --expose-metrics.");
+}
+
+static void carry_flag(struct setup *s, const char *flag, const char *value)
+{
+    char *name = text_printf(&s->c->arena, "%s", flag);
+    const char *key;
+
+    for (char *p = name; *p != '\0'; p++)
+        *p = *p == '-' ? '_' : (char)toupper((unsigned char)*p);
+    key = ctl_text(s->c, SHARED_DEFAULT "ETCD_%s", name);
+    if (setup_founds(s))
+        shared_set(&s->m.shared, key, value);
+    else if (strcmp(shared_get(&s->m.shared, key), value) != 0)
+        setup_note(s, ctl_text(s->c, "etcd-arg %s is not carried over: the first server has another value.", flag));
+}
+
+static void carry_timeouts(struct setup *s)
+{
+    if (setup_founds(s)) {
+        carry_flag(s, "heartbeat-interval", "500");
+        carry_flag(s, "election-timeout", "5000");
+    }
+}
+
+static void carry_arguments(struct setup *s)
+{
+    static const char carried[] = "@(heartbeat-interval|election-timeout|quota-backend-bytes|max-request-bytes|"
+                                  "max-txn-ops|auto-compaction-mode|auto-compaction-retention|tls-min-version)";
+
+    for (char **item = text_split(&s->c->arena, shared_get(&s->k3s.settings, "etcd-arg"), ","); *item != NULL; item++) {
+        char *value = *item + strspn(*item, "- ");
+        const char *flag = strsep(&value, "=");
+
+        if (value != NULL && fnmatch(carried, flag, FNM_EXTMATCH) == 0)
+            carry_flag(s, flag, value);
+        else
+            setup_note(s, ctl_text(s->c, "etcd-arg %s is not carried over. If you need it, set it in %s.", flag,
+                                   managed_path(&s->m, "member.env")));
+    }
+}
+
+static void name_disk(struct setup *s)
+{
+    const char *old = s->k3s.source ?: s->k3s.server_dir;
+    struct stat from, to;
+
+    if (stat(ctl_text(s->c, "/%.*s", (int)folders_existing_length(old), old), &from) == 0 &&
+        stat(ctl_text(s->c, "/%.*s", (int)folders_existing_length(s->state_dir), s->state_dir), &to) == 0 &&
+        from.st_dev != to.st_dev)
+        setup_note(s, ctl_text(s->c,
+                               "The data goes to %s, which is on another disk than %s. --data-dir chooses the place.",
+                               s->state_dir, old));
+}
+
+static void name_s3(struct setup *s)
+{
+    const char *target = shared_get(&s->m.shared, SHARED_BACKUP_TARGET);
+
+    setup_note(s, *target != '\0'
+                      ? ctl_text(s->c, "k3s's snapshots to S3 end. The backup goes to %s instead.", target)
+                      : "k3s's snapshots to S3 end, and NO backup will leave the servers. Pass --backup-target "
+                        "s3://BUCKET/PREFIX to `orlopctl init` or `settings set`.");
+}
+
+/* The first row that matches a setting decides. A row without a setting applies to every such datastore. */
+static const struct fate {
+    const char *setting; /* a pattern */
+    enum { ANY, ETCD, SQLITE } datastore;
+    enum { CARRIED, COMMON /* carried to every other server */, NAMED, REFUSED } kind;
+    void (*apply)(struct setup *s);
+    const char *note;
+} fates[] = {
+    {"@(datastore-endpoint|disable-etcd|disable-apiserver|cluster-reset*|rootless|config)", ANY, .kind = REFUSED},
+    {"@(agent-token|secrets-encryption?(-provider)|cluster-@(cidr|dns|domain)|service-cidr)", ANY, .kind = COMMON},
+    {"@(flannel-@(backend|external-ip|ipv6-masq)|egress-selector-mode|embedded-registry)", ANY, .kind = COMMON},
+    {"disable-@(cloud-controller|helm-controller|network-policy|kube-proxy|servicelb)", ANY, .kind = COMMON},
+    {NULL, ANY, CARRIED, .apply = carry_address},
+    {NULL, ANY, NAMED, .apply = name_disk},
+    {NULL, ETCD, CARRIED, .apply = carry_timeouts},
+    {NULL, ETCD, CARRIED, .apply = carry_metrics},
+    {NULL, ETCD, NAMED,
+     .note = "k3s's snapshots (etcd-snapshot-*) and `k3s etcd-snapshot` end. orlop's continuous backup replaces them."},
+    {NULL, ETCD, NAMED, .note = "`kubectl delete node` no longer removes a member. Run `orlopctl leave NAME` too."},
+    {NULL, SQLITE, NAMED,
+     .note = "k3s will run leader election, which writes more, and makes k3s exit if the disk stalls. On an SD card, "
+             "lengthen its periods: see \"Leader election\" in the manual."},
+    {"etcd-arg", ETCD, CARRIED, .apply = carry_arguments},
+    {"etcd-s3", ANY, NAMED, .apply = name_s3},
+    {"etcd-@(expose-metrics|s3-*|snapshot-*|disable-snapshots)", ETCD, .kind = NAMED}, /* by the rows above */
+    {"@(etcd-*|kine-*|datastore-*|cluster-init|server)", ANY, NAMED, .note = "has no effect with orlop."},
+};
+
+static bool concerns(const struct fate *f, const struct k3s *k)
+{
+    return f->datastore == ANY || (k->db != NULL && k->uses_etcd == (f->datastore == ETCD));
+}
+
+/* A setting that is off, or has nothing to do with the datastore, stays as it is. */
+static struct fate fate_of(const struct k3s *k, const char *setting)
+{
+    for (size_t i = 0; i < ARRAY_LEN(fates) && k3s_is_on(k, setting); i++)
+        if (fates[i].setting != NULL && concerns(&fates[i], k) && fnmatch(fates[i].setting, setting, FNM_EXTMATCH) == 0)
+            return fates[i];
+    return (struct fate){.kind = CARRIED};
+}
+
+/* --- what all servers must have in common --- */
+
+static const char *own_common_settings(const struct k3s *k)
+{
+    struct buf text = {0};
+
+    SHARED_EACH(e, &k->settings, "")
+        if (fate_of(k, e->key).kind == COMMON)
+            buf_printf(&text, "%s=%s\n", e->key, e->value);
+    return arena_take_text(k->settings.arena, &text);
+}
+
+struct comparison {
+    const char *missing, *different; /* names, each after a space */
+    const char *yaml;                /* of the missing ones */
+};
+
+static struct comparison compare(const struct managed *m, const struct k3s *k)
+{
+    struct shared_state common = {m->arena, NULL};
+    struct buf missing = {0}, different = {0}, yaml = {0};
+
+    (void)managed_parse_variables(shared_get(&m->shared, SHARED_K3S_SETTINGS), &common);
+    SHARED_EACH(e, &common, "") {
+        const char *own = shared_get(&k->settings, e->key);
+        const bool is_list_item = strcmp(e->key, "disable-servicelb") == 0;
+
+        if (strcmp(own, e->value) != 0)
+            buf_printf(*own == '\0' ? &missing : &different, " %s", e->key);
+        if (*own == '\0')
+            k3s_append_setting(&yaml, is_list_item ? "disable+" : e->key, is_list_item ? "servicelb" : e->value);
+    }
+    return (struct comparison){arena_take_text(m->arena, &missing), arena_take_text(m->arena, &different),
+                               arena_take_text(m->arena, &yaml)};
+}
+
+static const char *common_file_with(struct ctl *c, const char *yaml)
+{
+    static const char head[] = "# All k3s servers need equal values for these settings, so orlopctl copied them here.\n"
+                               "# They override config.yaml. Change them on all servers together.\n";
+
+    return ctl_text(c, "%s\n%s", whole_file_text(&c->arena, local_path(c, K3S_COMMON_FILE)) ?: head, yaml);
+}
+
+static void write_common_settings(struct setup *s)
+{
+    host_write(local_path(s->c, K3S_COMMON_FILE), common_file_with(s->c, compare(&s->m, &s->k3s).yaml), 0600);
+}
+
+static void plan_common_settings(struct setup *s)
+{
+    const struct comparison x = compare(&s->m, &s->k3s);
+    const char *known = shared_get(&s->m.shared, SHARED_K3S_SETTINGS);
+
+    if (*x.different != '\0')
+        ctl_fail(CTL_ERROR,
+                 "k3s on this host has other values than the cluster's servers for:%s. Remove these settings here, "
+                 "and orlopctl copies the cluster's",
+                 x.different);
+    if (*x.missing != '\0')
+        setup_plan(s, write_common_settings,
+                   ctl_text(s->c, "Give k3s the settings that all its servers share:%s.", x.missing));
+    if (setup_founds(s) && *known == '\0') {
+        shared_set(&s->m.shared, SHARED_K3S_SETTINGS, own_common_settings(&s->k3s));
+        return;
+    }
+    SHARED_EACH(e, &s->k3s.settings, "")
+        if (fate_of(&s->k3s, e->key).kind == COMMON && strstr(known, ctl_text(s->c, "%s=", e->key)) == NULL)
+            setup_note(s, ctl_text(s->c, "k3s has %s here. Check that all other servers have the same.", e->key));
+}
+
+void k3s_share_settings(struct ctl *c, struct managed *m, struct k3s *k)
+{
+    struct comparison x = compare(m, k);
+
+    if (!k->has_run && *x.missing != '\0') {
+        local_write(local_path(c, K3S_COMMON_FILE), common_file_with(c, x.yaml), 0600);
+        *k = k3s_survey(c);
+        x = compare(m, k);
+    }
+    if (*x.missing != '\0' || *x.different != '\0')
+        fprintf(stderr, "Warning: these settings of k3s must be equal on all servers, and have changed here:%s%s\n",
+                x.missing, x.different);
+    if ((k->has_run || *x.different == '\0') &&
+        strcmp(shared_get(&m->shared, SHARED_K3S_SETTINGS), own_common_settings(k)) != 0) {
+        shared_set(&m->shared, SHARED_K3S_SETTINGS, own_common_settings(k));
+        (void)members_sync(c, m);
+    }
+}
+
+/* --- the plan --- */
+
+const char *k3s_refused_setting(const struct k3s *k)
+{
+    SHARED_EACH(e, &k->settings, "")
+        if (fate_of(k, e->key).kind == REFUSED)
+            return e->key;
+    return NULL;
+}
+
+static void apply(struct setup *s, struct fate f, const char *setting)
+{
+    if (f.apply != NULL)
+        f.apply(s);
+    if (f.note != NULL)
+        setup_note(s, setting == NULL ? f.note : ctl_text(s->c, "k3s's setting %s %s", setting, f.note));
+}
+
+void k3s_plan_settings(struct setup *s)
+{
+    for (size_t i = 0; i < ARRAY_LEN(fates); i++)
+        if (fates[i].setting == NULL && concerns(&fates[i], &s->k3s))
+            apply(s, fates[i], NULL);
+    SHARED_EACH(e, &s->k3s.settings, "")
+        apply(s, fate_of(&s->k3s, e->key), e->key);
+    plan_common_settings(s);
+}

@@ -1,0 +1,123 @@
+#include "client/ctl/managed/unit_file.h"
+
+#include <errno.h>
+
+#include "base/os/whole_file.h"
+#include "client/ctl/managed/setup.h"
+
+/* Joins continued lines. As in systemd, a comment between them is skipped, and an empty line ends them. */
+static char **logical_lines(struct arena *a, const char *text)
+{
+    struct buf all = {0};
+
+    for (char *rest = text_printf(a, "%s", text), *line; (line = strsep(&rest, "\n")) != NULL;) {
+        const int len = (int)strcspn(line, "\r");
+        const bool continues = len > 0 && line[len - 1] == '\\';
+        const char first = line[strspn(line, " \t")];
+
+        if (first != '#' && first != ';')
+            buf_printf(&all, "%.*s%c", len - continues, line, continues ? ' ' : '\n');
+    }
+    return text_split(a, arena_take_text(a, &all), "\n");
+}
+
+/* An empty value resets the setting. */
+static void assign(struct ctl *c, struct unit *u, const char *name, const char *value)
+{
+    size_t count = 0;
+    char **words = line_split(&c->arena, value, &count);
+
+    count = words == NULL ? 0 : count;
+    if (strcmp(name, "ExecStart") == 0) {
+        u->command = words;
+        u->command_count = count;
+    } else if (strcmp(name, "EnvironmentFile") == 0) {
+        u->variable_files = *value == '\0' ? "" : ctl_text(c, "%s\n%s", u->variable_files, value + (*value == '-'));
+    } else if (strcmp(name, "Environment") == 0) {
+        if (count == 0)
+            u->variables.entries = NULL;
+        for (size_t i = 0; i < count; i++)
+            (void)managed_parse_variables(words[i], &u->variables);
+    } else {
+        return;
+    }
+    if (words == NULL)
+        u->error = ctl_text(c, "%s in its unit has quotes that orlopctl cannot follow", name);
+}
+
+/* Expands the specifiers for the unit's name. Any other stays. */
+static const char *with_name(struct ctl *c, const char *text, const char *name)
+{
+    for (const char *at; (at = strstr(text, "%N") ?: strstr(text, "%p") ?: strstr(text, "%n")) != NULL;)
+        text = ctl_text(c, "%.*s%s%s%s", (int)(at - text), text, name, at[1] == 'n' ? ".service" : "", at + 2);
+    return text;
+}
+
+static void take_file(struct ctl *c, struct unit *u, const char *path, const char *name)
+{
+    const char *text = whole_file_text(&c->arena, path), *section = "";
+
+    if (text == NULL)
+        u->error = ctl_text(c, "cannot read %s: %s", path, strerror(errno));
+    for (char **line = logical_lines(&c->arena, with_name(c, text ?: "", name)); *line != NULL; line++) {
+        const char *key = text_trim(strsep(line, "="));
+
+        if (*key == '[')
+            section = key;
+        else if (*line != NULL && strcmp(section, "[Service]") == 0)
+            assign(c, u, key, text_trim(*line));
+    }
+}
+
+struct unit unit_read_file(struct ctl *c, const char *path)
+{
+    struct unit u = {.variables.arena = &c->arena, .variable_files = ""};
+
+    take_file(c, &u, path, "");
+    return u;
+}
+
+const char *unit_property(struct ctl *c, const char *name, const char *property)
+{
+    struct subprocess p = {.words = WORDS("systemctl", "show", "--value", "--property", property, name)};
+
+    return subprocess_run(&c->arena, &p) ? p.out : NULL;
+}
+
+static char **files_from_systemd(struct ctl *c, const char *name)
+{
+    const char *unit = unit_property(c, name, "FragmentPath"), *drop_ins = unit_property(c, name, "DropInPaths");
+
+    return unit == NULL || drop_ins == NULL ? NULL : text_split(&c->arena, ctl_text(c, "%s %s", unit, drop_ins), " ");
+}
+
+/* Drop-ins apply in the order of their names, whatever their directories. */
+static char **files_on_disk(struct ctl *c, const char *name)
+{
+    const char *list = *local_glob(c, ctl_text(c, UNIT_DIRS "/%s.service", name)) ?: "";
+    struct shared_state by_name = {&c->arena, NULL};
+
+    for (char **path = local_glob(c, ctl_text(c, UNIT_DIRS "/%s.service.d/*.conf", name)); *path != NULL; path++)
+        if (*shared_get(&by_name, basename(*path)) == '\0')
+            shared_set(&by_name, basename(*path), *path);
+    SHARED_EACH(e, &by_name, "")
+        list = ctl_text(c, "%s\n%s", list, e->value);
+    return text_split(&c->arena, list, "\n");
+}
+
+struct unit unit_load(struct ctl *c, const char *name)
+{
+    struct unit u = {.variables.arena = &c->arena, .variable_files = ""};
+    char **files = line_given(&c->line, "root") ? files_on_disk(c, name) : files_from_systemd(c, name);
+
+    if (files == NULL)
+        u.error = ctl_text(c, "`systemctl show %s` has failed", name);
+    for (; files != NULL && *files != NULL; files++)
+        take_file(c, &u, *files, name);
+    for (size_t i = 0; i < u.command_count; i++)
+        if (strpbrk(u.command[i], "$\\") != NULL)
+            u.error = "ExecStart in its unit has variables or escapes that orlopctl cannot follow";
+    if (strchr(u.variable_files, '%') != NULL)
+        u.error = "EnvironmentFile in its unit has a specifier that orlopctl cannot follow";
+    return u;
+}

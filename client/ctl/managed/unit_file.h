@@ -1,0 +1,21 @@
+/* unit_file -- the command and the environment of a systemd service. Where systemd runs, it says which files define it. */
+#ifndef ORLOP_CLIENT_CTL_MANAGED_UNIT_FILE_H
+#define ORLOP_CLIENT_CTL_MANAGED_UNIT_FILE_H
+
+#include "client/ctl/managed/local.h"
+
+#define UNIT_DIRS "{/etc,/run,/usr/local/lib,/usr/lib,/lib}/systemd/system" /* the strongest first */
+
+struct unit {
+    const char *error; /* why the rest may be wrong; NULL: all was understood */
+    char **command;
+    size_t command_count;          /* 0: there is no such service */
+    struct shared_state variables; /* of Environment= */
+    const char *variable_files;    /* of EnvironmentFile=, one on each line; they override `variables` */
+};
+
+struct unit unit_load(struct ctl *c, const char *name); /* with its drop-ins */
+struct unit unit_read_file(struct ctl *c, const char *path);
+const char *unit_property(struct ctl *c, const char *name, const char *property); /* NULL: systemd did not respond */
+
+#endif

@@ -1,0 +1,121 @@
+"""Each setting of k3s that concerns the datastore is carried over, named in the plan, or refused."""
+import re
+import shutil
+import tempfile
+
+from k3s_files import CONFIG, UNIT, has_run, host_with, member_settings, plan, unit, with_etcd, with_sqlite
+from servers import Host, cluster, new_address, token_in
+from testlib import at_end, expect, expect_equal, folder, metric, test
+
+COMMON = f"{CONFIG}.d/orlop-common.yaml"
+
+
+def notes(host, *flags):
+    return "\n".join(re.findall(r"^Note: .*", plan(host, *flags), re.M))
+
+
+def common_settings(host):
+    path = host.root / COMMON
+    return dict(re.findall(r'^([\w+-]+): "?(.*?)"?$', path.read_text(), re.M)) if path.exists() else {}
+
+
+@test
+def the_plan_names_what_ends_with_embedded_etcd():
+    host = with_etcd(Host("a"))
+    for text in "k3s etcd-snapshot", "kubectl delete node", "--expose-metrics":
+        expect(text in notes(host), f"{text} is not in: {notes(host)}")
+    for config, text in (("etcd-s3: true\netcd-s3-secret-key: hidden\n", "NO backup will leave the servers"),
+                         ("etcd-arg: [log-level=debug]\n", "etcd-arg log-level is not carried over"),
+                         ("etcd-of-the-future: hidden\n", "etcd-of-the-future has no effect"),
+                         ("cluster-init: true\n", "cluster-init has no effect"),
+                         ("node-ip: 192.0.2.7\n", "k3s uses the address 192.0.2.7"),
+                         ("etcd-expose-metrics: true\n", "Anyone who reaches")):
+        expect(text not in notes(host), f"{text} is named without its setting")
+        host.write(CONFIG, config)
+        expect(text in notes(host) and "hidden" not in plan(host), f"{config}: {plan(host)}")
+    expect("Anyone" not in notes(host, "--expose-metrics=false"), "the flag does not override k3s's setting")
+    host.write(CONFIG, "etcd-s3: true\n")
+    expect("goes to file://" in notes(host, f"--backup-target=file://{folder()}"), "the new target is not named")
+
+
+@test
+def the_plan_names_only_what_concerns_the_datastore():
+    expect_equal(notes(host_with({CONFIG: "node-label: [a=b]\netcd-s3: false\n"})), "", "the notes of a fresh host")
+    said = notes(with_sqlite(Host("a")))
+    expect("leader election" in said and "\n" not in said, said)
+
+
+@test
+def the_tuning_and_the_metrics_of_etcd_are_carried_over():
+    host = with_etcd(host_with({CONFIG: "etcd-expose-metrics: true\netcd-arg:\n- quota-backend-bytes=8000000000\n",
+                                f"{CONFIG}.d/more.yaml": "etcd-arg+: max-txn-ops=500\n",
+                                UNIT: unit("--etcd-arg", "--heartbeat-interval=250")}))
+    host.set_up("init", "--k3s").start()
+    expect_equal(metric(f"http://{host.address}:2381", "etcd_server_quota_backend_bytes"), 8e9, "the quota")
+    joined = Host("b").set_up("join", token_in(host.said))
+    wanted = {"ETCD_ELECTION_TIMEOUT": "5000", "ETCD_HEARTBEAT_INTERVAL": "250", "ETCD_MAX_TXN_OPS": "500",
+              "ETCD_QUOTA_BACKEND_BYTES": "8000000000", "ETCD_WATCH_PROGRESS_NOTIFY_INTERVAL": "5s"}
+    for each in host, joined:
+        expect_equal({name: member_settings(each).get(name) for name in wanted}, wanted, f"the settings of {each.name}")
+    expect("http:" not in member_settings(joined)["ETCD_LISTEN_METRICS_URLS"], "a port was opened that etcd did not have open")
+
+
+@test
+def the_member_takes_the_address_of_k3s():
+    address = new_address()
+    for files in ({UNIT: unit("--node-ip", address, "--node-external-ip=192.0.2.1")}, {UNIT: unit("-i", address, "-i", "fd00::1")},
+                  {CONFIG: f"node-ip: {address},fd00::1\n"}, {CONFIG: f"node-ip:\n  - {address}\nflannel-iface: eth0\n"}):
+        said = host_with(files).ctl("init", "--k3s", "--dry-run", "--name=a")
+        expect(f"at {address}:" in said, f"{files}: {said}")
+    host_with({CONFIG: "node-ip: 192.0.2.7\n"}).refuses("192.0.2.7 is not an address of this host", "init", "--k3s", "--dry-run")
+
+
+@test
+def the_plan_names_a_change_of_disk():
+    host, disk = Host("a"), tempfile.mkdtemp(dir="/dev/shm")
+    at_end(shutil.rmtree, disk)
+    (host.root / "var/lib").mkdir(parents=True)
+    (host.root / "var/lib/rancher").symlink_to(disk)
+    expect("another disk" in notes(with_sqlite(host)), plan(host))
+
+
+@test
+def a_new_server_gets_the_settings_that_all_must_share():
+    first = with_sqlite(host_with({
+        CONFIG: "secrets-encryption: yes\nagent-token-file: /etc/agents\ndisable: [traefik, servicelb]\nnode-name: a\n",
+        UNIT: unit("--cluster-cidr=10.8.0.0/16", "--cluster-cidr=fd08::/56"), "etc/agents": "#0123\n"}))
+    token = token_in(first.set_up("init", "--k3s").start().said)
+    wanted = {"secrets-encryption": "true", "agent-token": "#0123", "disable+": "servicelb", "cluster-cidr": "10.8.0.0/16,fd08::/56"}
+    fresh = Host("b").set_up("join", token)
+    expect_equal(common_settings(fresh), wanted, "the copied settings")
+    expect("agent-token" in fresh.said and "#0123" not in fresh.said, fresh.said)
+    expect_equal((fresh.root / COMMON).stat().st_mode & 0o777, 0o600, "the mode of a file with a token")
+    expect_equal(has_run(fresh).attempt("k3s-prepare").stderr, "", "the warnings about the copy")
+
+    partly = host_with({UNIT: unit("--secrets-encryption", "--flannel-backend=none")}, "c").set_up("join", token)
+    expect_equal(set(wanted) - set(common_settings(partly)), {"secrets-encryption"}, "what was not copied")
+    expect("k3s has flannel-backend here" in partly.said, partly.said)
+    for name, value in ("secrets-encryption", "false"), ("cluster-cidr", "10.9.0.0/16"), ("agent-token", "other"):
+        other = host_with({CONFIG: f"{name}: {value}\n"}, "d")
+        other.refuses(name, "join", token, *other.identity())
+
+
+@test
+def settings_that_k3s_gets_after_init_are_shared_too():
+    a, b = cluster(2)
+    a.write(CONFIG, "secrets-encryption: true\n")
+    a.ctl("k3s-prepare")
+    b.ctl("k3s-prepare")
+    expect_equal(common_settings(b), {"secrets-encryption": "true"}, "the copied settings")
+    has_run(a).write(CONFIG, "")
+    expect("secrets-encryption" in a.attempt("k3s-prepare").stderr, "a change on one server gave no warning")
+    expect_equal(common_settings(a), {}, "a setting that the operator has removed")
+
+
+@test
+def a_repeated_command_adds_progress_notifications_and_keeps_a_choice():
+    host, name = Host("a").set_up("init"), "ETCD_WATCH_PROGRESS_NOTIFY_INTERVAL"
+    path = host.files / "member.env"
+    for line, wanted in ("", "5s"), (f"{name}=1m", "1m"):
+        path.write_text(re.sub(f"{name}=.*", line, path.read_text()))
+        expect_equal(member_settings(host.set_up("init"))[name], wanted, "the interval")

@@ -1,0 +1,59 @@
+"""The files of a k3s server, below the root of a Host."""
+import contextlib
+import hashlib
+import sqlite3
+
+from servers import K3S, Host
+from testlib import ETCD, Cluster
+
+TOKEN = "K10abc::server:password"
+UNIT = "etc/systemd/system/k3s.service"
+CONFIG = "etc/rancher/k3s/config.yaml"
+
+
+def unit(*arguments):
+    return "[Service]\nExecStart=/usr/local/bin/k3s \\\n    server \\\n" + "".join(f"\t'{word}' \\\n" for word in arguments) + "\n"
+
+
+def bootstrap_key(token):
+    return "/bootstrap/" + hashlib.sha256(token.split(":")[-1].encode()).hexdigest()[:12]
+
+
+def host_with(files, name="a"):
+    host = Host(name)
+    for path, text in files.items():
+        host.write(path, text)
+    return host
+
+
+def has_run(host, directory=K3S):
+    host.write(f"{directory}/token", TOKEN + "\n")
+    host.write(f"{directory}/cred/passwd", "")
+    return host
+
+
+def with_sqlite(host, directory=K3S):
+    has_run(host, directory).write(f"{directory}/db/state.db", "")
+    with contextlib.closing(sqlite3.connect(host.root / directory / "db/state.db")) as db, db:
+        db.execute("CREATE TABLE kine (id INTEGER PRIMARY KEY AUTOINCREMENT, name TEXT, created INTEGER, deleted INTEGER,"
+                   " create_revision INTEGER, prev_revision INTEGER, lease INTEGER, value BLOB, old_value BLOB)")
+        db.executemany("INSERT INTO kine VALUES (NULL, ?, 1, 0, 0, 0, 0, ?, NULL)",
+                       [("compact_rev_key", b""), (bootstrap_key(TOKEN), b"keys"), ("/registry/old", b"v")])
+    return host
+
+
+def with_etcd(host):
+    etcd = Cluster(programs=[ETCD])
+    etcd[0].data_dir = f"{has_run(host).root}/{K3S}/db/etcd"
+    etcd.start()[0].put(bootstrap_key(TOKEN), "keys")
+    etcd[0].kill()
+    return host
+
+
+def plan(host, *flags):
+    """Of `init --k3s`, with paths as the host sees them."""
+    return host.ctl("init", "--k3s", "--dry-run", *host.identity(), *flags).replace(str(host.root), "")
+
+
+def member_settings(host):
+    return dict(line.split("=", 1) for line in (host.files / "member.env").read_text().splitlines() if line[:1].isupper())
