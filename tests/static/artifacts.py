@@ -23,7 +23,7 @@ def tarball(architecture):
     (archive,), here = built("tarball", architecture, f"*-linux-{architecture}.tar.gz"), Path(folder())
     run("tar", "-xzf", archive, "--strip-components=1", cwd=here)
     names = sorted(file.name for file in here.iterdir())
-    expect_equal(names, ["LICENSE", "THIRD-PARTY-LICENSES", "orlop", "orlopctl", "orloputl"], "the files")
+    expect_equal(names, ["LICENSE", "THIRD-PARTY-LICENSES", "alerts.yml", "grafana.json", "orlop", "orlopctl", "orloputl"], "the files")
     expect((here / "orloputl").samefile(here / "orlop"), "orloputl is a second copy")
     licenses = (here / "THIRD-PARTY-LICENSES").read_text()
     for name in "rocksdb", "openssl", "glibc", "curl", "sqlite3":

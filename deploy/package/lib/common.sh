@@ -11,6 +11,7 @@ export CCACHE_BASEDIR=$ROOT CCACHE_NOHASHDIR=1
 has_apt || die "packages, static builds and cross builds use Debian's libraries: run this on Debian 12 or 13"
 NATIVE=$(dpkg --print-architecture)
 ARCHITECTURES=(amd64 arm64 armhf)
+MONITORING_FILES=(deploy/helm/orlop/files/alerts.yml docs/monitoring/grafana.json)
 WHEEL_GLIBC=2.28 # the oldest on which a wheel installs: RHEL 8, Debian 10
 VERSION=$(sed -n "s/^    version: '\(.*\)',$/\1/p" "$ROOT/meson.build")
 
