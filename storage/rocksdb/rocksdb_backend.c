@@ -40,6 +40,8 @@
 enum {
     FILE_BYTES = 64 << 20,
     BACKGROUND_JOBS = 2,      /* a flush and a compaction */
+    COMPACTION_THREADS = 2,   /* where compactions may lag */
+    COMPACTION_NICE = 5,      /* a third of the CPU share of another thread */
     COMPACTION_FILES_MAX = 8, /* so that no compaction keeps the others waiting for minutes */
     OPENING_THREADS = 2,      /* an open reads 16 files at most; the default starts 15 needless threads */
     BYTES_PER_SYNC = 1 << 20, /* avoids write-back bursts that would delay the WAL's fsync */
@@ -547,6 +549,23 @@ static rocksdb_options_t *options_by_name(bool close_as_is)
     return o;
 }
 
+static void create_nice_threads(void *env)
+{
+    (void)!nice(COMPACTION_NICE); /* on Linux, of this thread and those that it creates */
+    rocksdb_env_set_low_priority_background_threads(env, COMPACTION_THREADS);
+}
+
+/* Requests get the CPU before compactions. RocksDB itself offers only nice 19, which an unprivileged process cannot undo: on
+ * busy cores, a close would wait for seconds for the running compaction. */
+static void start_compaction_threads(rocksdb_env_t *env)
+{
+    struct job creator = {0};
+
+    if (rocksdb_env_get_low_priority_background_threads(env) < COMPACTION_THREADS &&
+        job_start(&creator, "nice", create_nice_threads, env))
+        job_stop(&creator);
+}
+
 static rocksdb_options_t *make_options(const struct rocksdb_backend *b, const struct rocksdb_backend_options *from,
                                        int family)
 {
@@ -578,8 +597,8 @@ static rocksdb_options_t *make_options(const struct rocksdb_backend *b, const st
     rocksdb_options_set_max_manifest_file_size(o, 4 << 20);
     if (kv_rocksdb_compaction_may_lag(b->buffers.bytes_max)) {
         /* RocksDB starts the second compaction only when level 0 grows, as it does while history is rewritten. */
-        rocksdb_options_set_max_background_jobs(o, BACKGROUND_JOBS + 1);
-        rocksdb_env_lower_thread_pool_cpu_priority(env);
+        rocksdb_options_set_max_background_jobs(o, 1 + COMPACTION_THREADS);
+        start_compaction_threads(env);
     }
     rocksdb_options_set_env(o, env);
     rocksdb_env_destroy(env);
