@@ -3,6 +3,9 @@
  * The thread pools of RocksDB and libuv are global. A forked host has inherited RocksDB's without their threads, and any host's
  * pools create files with its user and umask, which a library must not change.
  *
+ * A forked host also routinely ends with _exit() or a signal, as the workers of a pool do. The child then completes the requests
+ * that the other processes have in flight.
+ *
  * The program is liborlop-server.so itself, run by the dynamic loader, so nothing else has to be installed or found. It opens
  * the store like any other process, owns it once, and exits. It blocks signals, and stops when the host closes their socket or dies.
  *

@@ -63,9 +63,27 @@ static bool umask_hides_files(void)
     return hides;
 }
 
+/* The flag PF_FORKNOEXEC also shows a fork() from before this library was loaded. */
+static bool was_forked(void)
+{
+    enum { FORKED_WITHOUT_EXEC = 0x40 };
+    FILE *file = fopen("/proc/self/stat", "re");
+    char text[256];
+    const char *name_end;
+    unsigned flags;
+
+    if (file == NULL)
+        return false;
+    text[fread(text, 1, sizeof text - 1, file)] = '\0';
+    fclose(file);
+    name_end = strrchr(text, ')');
+    return name_end != NULL && sscanf(name_end, ") %*c %*d %*d %*d %*d %*d %u", &flags) == 1 &&
+           (flags & FORKED_WITHOUT_EXEC) != 0;
+}
+
 static bool needs_process(const struct orlop_server *s)
 {
-    return s->head.lacks_engine || owner_differs(sharing_directory(s->sharing)) ||
+    return s->head.lacks_engine || was_forked() || owner_differs(sharing_directory(s->sharing)) ||
            (sharing_is_multiuser(s->sharing) && umask_hides_files());
 }
 

@@ -89,6 +89,7 @@ def a_takeover_keeps_the_remaining_ttl():
             began, lease = time.monotonic(), store.grant(600)
             def left():
                 return store.time_to_live(lease).ttl
+            until(lambda: left() < 598, "time passes")
             before = index()
             until(lambda: index() != before, "a checkpoint")
             kill(owner)

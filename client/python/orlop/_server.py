@@ -48,8 +48,9 @@ class Server(_PerProcess):
         :param memory_budget: in bytes.
         :param shared: several processes, such as the workers of a web server, may open `data_dir` at once, all with the same options.
             One runs the member, and the clients of all reach it through a socket in the directory. When that process exits or is
-            killed, another takes over: calls wait, and watches, leases and locks continue. A write that was in flight raises
-            Unavailable, and may have been applied. A forked child opens the store again when it first uses this object or a client.
+            killed, another takes over: calls wait, and watches, leases and locks continue. Only if the member itself is
+            killed does a write in flight raise Unavailable, and it may have been applied. A forked child opens the store again when it
+            first uses this object or a client, and may end with os._exit().
         """
         if isinstance(flags, (str, bytes)):
             raise TypeError("flags must be a list of strings, not one string")
@@ -81,7 +82,7 @@ class Server(_PerProcess):
             self._at_exit = util.Finalize(None, self._hand_over, exitpriority=_AFTER_OTHER_FINALIZERS)
 
     def _hand_over(self) -> None:
-        """A worker of multiprocessing ends with os._exit(), which would fail the writes that others have in flight."""
+        """A worker of multiprocessing ends with os._exit(), and its member's process would still run when join() returns."""
         if threading.active_count() == 1:  # other threads outlive the finalizers
             self.close()
 
