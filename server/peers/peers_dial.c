@@ -41,13 +41,13 @@ static void say(struct stream_in *s, const char *why)
              F_ID("remote-peer-id", s->peer->id), F_STR("stream", stream_name(s)), F_STR("error", why));
 }
 
-/* TLS handshakes run on the event loops of both members, so a refused certificate must not be tried ten times a second.
+/* TLS handshakes run on the event loops of both members, so a refused certificate or stream must not be tried ten times a second.
  * The limit is below the election timeout, for which a founder listens for its old cluster (server/join/joiner.h). */
 static uint64_t backoff_ms_max(const struct stream_in *s)
 {
-    const bool failed_in_tls = s->l->url.secure && s->l->state >= LINK_HANDSHAKE && s->http.message.status == 0;
+    const bool cost_handshake = s->l->url.secure && s->l->state >= LINK_HANDSHAKE;
 
-    return failed_in_tls ? max_u64(REDIAL_MS, min_u64(s->peer->p->o.election_ms / 2, TLS_REDIAL_MS)) : REDIAL_MS;
+    return cost_handshake ? max_u64(REDIAL_MS, min_u64(s->peer->p->o.election_ms / 2, TLS_REDIAL_MS)) : REDIAL_MS;
 }
 
 static void schedule_redial(struct stream_in *s, bool hung_up)
