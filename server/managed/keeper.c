@@ -74,6 +74,17 @@ void keeper_stored(struct keeper *k, uint64_t generation, const char *problem)
         k->stored_generation = generation;
 }
 
+static void retire(struct keeper *k, const struct shared_state *successor)
+{
+    struct shared_state next = shared_copy(&k->memory, successor);
+
+    k->end = successor->entries == NULL ? KEEPER_DISMISS : KEEPER_FOLLOW;
+    if (k->end == KEEPER_DISMISS)
+        return;
+    succession_inherit(&next, &k->state);
+    k->state = next;
+}
+
 /* --- the member list --- */
 
 static struct contact *contact_at(struct keeper *k, const char *url)
@@ -135,6 +146,13 @@ enum managed_verdict keeper_judge(const struct keeper *k, const struct managed_m
     return k->end > KEEPER_RESTART || server_has_left(theirs, &own, k->name, k->url) ? MANAGED_FOREIGN : MANAGED_MERGED;
 }
 
+/* This host was rolled back to before the caller joined, so it would never ask there. */
+static bool is_listed_by_successor(const struct keeper *k, const struct keeper_facts *f, const struct managed_message *r)
+{
+    return r->serves && succession_replaces(&r->state, &k->state, f->cluster_id) &&
+           strcmp(managed_member_url(&r->state, k->name), k->url) == 0;
+}
+
 enum managed_verdict keeper_asked(struct keeper *k, const struct keeper_facts *f, const struct managed_message *request,
                                   const char *remote_url)
 {
@@ -144,6 +162,8 @@ enum managed_verdict keeper_asked(struct keeper *k, const struct keeper_facts *f
     if (f->leads && k->end == KEEPER_RUN)
         record_members(k, f);
     verdict = keeper_judge(k, request, remote_url);
+    if (k->end == KEEPER_RUN && is_listed_by_successor(k, f, request))
+        retire(k, &request->state);
     if (verdict == MANAGED_FOREIGN && caller != NULL)
         caller->has_called = true;
     if (verdict != MANAGED_MERGED)
@@ -252,15 +272,6 @@ static void ask_contacts(struct keeper *k, const struct keeper_facts *f)
         c->has_called = false;
         k->o.ask(k->o.ctx, c->url, managed_message_encode(&k->scratch, &own));
     }
-}
-
-static void retire(struct keeper *k, struct shared_state *successor)
-{
-    k->end = successor->entries == NULL ? KEEPER_DISMISS : KEEPER_FOLLOW;
-    if (k->end == KEEPER_DISMISS)
-        return;
-    succession_inherit(successor, &k->state);
-    k->state = shared_copy(&k->memory, successor);
 }
 
 /* Release 0.6.0 restarts without regard to the others. */

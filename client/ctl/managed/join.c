@@ -166,6 +166,7 @@ void ctl_join(struct ctl *c)
         ctl_fail(CTL_ERROR, "the cluster was founded without --k3s; run `orlopctl init --k3s` on a member first");
     if (s->with_k3s)
         k3s_check(s);
+    s->owns_data = *server_url(&s->m.shared, s->m.name) != '\0'; /* it may have lost only its settings */
     setup_plan_preparation(s);
     if (s->is_new)
         plan_new_member(s, standing.is_barred);
