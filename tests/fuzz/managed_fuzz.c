@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "admin/managed/managed_dir.h"
+#include "admin/managed/managed_message.h"
 
 #define SECRET "00112233445566778899aabbccddeeff"
 
@@ -30,6 +31,7 @@ static void check_state(struct arena *a, const char *text)
         return;
     if (shared_decode(a, shared_encode(&once), &twice) != NULL || shared_merge(&twice, &once))
         abort();
+    (void)settings_effective(a, &once, "a");
     shared_merge(&merged, &twice);
     if (strcmp(shared_encode(&merged), shared_encode(&once)) != 0)
         abort();
@@ -46,6 +48,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     check_state(&a, text_printf(&a, "%ssha256 %s\n", text, text_sha256(&a, bytes_str(text))));
     if (join_token_decode(&a, text, &token) && strcmp(join_token_encode(&a, &token), text) != 0)
         abort();
+    (void)managed_message_decode(&a, bytes_of(data, size), &(struct managed_message){0});
     (void)managed_members(&a, text);
     (void)managed_parse_variables(text, &variables);
     arena_deinit(&a);

@@ -160,3 +160,20 @@ def a_leader_that_nobody_can_dial_serves_leases_and_snapshots():
     expect_equal(behind.start().contents()["count"], "49", "the last write")
     expect("reopened the database" in behind.server.text(), "it caught up without a snapshot")
     expect(cluster.leader() is moved, "the leader has changed")
+
+
+@test
+def a_sole_voter_that_was_rolled_back_stops_for_good():
+    cluster = cluster_of(size=1)
+    first = cluster[0]
+    copy = outdated_copy(cluster, first)
+    second = newcomer(cluster, "second")
+    cluster.members.append(second)
+    first.ctl("member", "add", "second", f"--peer-urls={second.peer_url}")
+    second.initial_cluster = cluster.initial_cluster()
+    second.start("--initial-cluster-state=existing").put("joined", "value")
+    first.kill()
+    first.data_dir = copy.data_dir
+    for _ in range(2):
+        expect_refusal(first, "has retired")
+        second.kill()

@@ -29,6 +29,8 @@ unit_tests = [
     ['base/os/resource_limits_test.c', [base_dep]],
     ['base/base_test.c', [base_dep]],
     ['admin/health/verdict_test.c', [health_dep]],
+    ['admin/managed/settings_record_test.c', [managed_dep]],
+    ['server/managed/keeper_test.c', [member_dep, managed_dep]],
     ['admin/managed/shared_state_test.c', [managed_dep]],
     ['server/backup/space_test.c', [backup_dep]],
     ['admin/recovery/ranking_test.c', [recovery_dep]],

@@ -1,0 +1,22 @@
+"""Which of a host's addresses `init` takes."""
+import re
+
+from testlib import ORLOPCTL, attempt, expect_equal, folder, test
+
+PRIVACY = """sysctl -qw net.ipv6.conf.eth0.use_tempaddr=2 net.ipv6.conf.eth0.accept_dad=0
+ip addr add 2001:db8::1/64 dev eth0 mngtmpaddr
+until ip addr | grep -q temporary && ! ip addr show scope global | grep -q tentative; do sleep 0.1; done"""
+HOSTS = {
+    PRIVACY: "2001:db8::1",
+    "ip addr add 192.0.2.200/32 dev eth0; ip addr add 192.0.2.2/24 dev eth0": "192.0.2.2",
+    "ip addr add 192.0.2.2/32 dev eth0; ip addr add 2001:db8::1/64 dev eth0 nodad": "192.0.2.2",
+    "ip addr add 192.0.2.200/32 dev eth0; ip addr add 192.0.2.2/32 dev eth0": "--address",
+}
+
+
+@test
+def init_takes_an_address_that_lasts_or_asks():
+    for commands, wanted in HOSTS.items():
+        done = attempt("unshare", "--net", "sh", "-ec", f"ip link add eth0 up type veth peer name other; ip link set other up\n{commands}\n"
+                                                        f"{ORLOPCTL} init --root={folder()} --name=a --dry-run")
+        expect_equal(re.findall(r"(?<=member a at )\S+(?=:\n)|--address", done.stdout + done.stderr), [wanted], commands)

@@ -1,0 +1,142 @@
+"""An operator who ends the faults, waits, and then runs only commands that doctor has printed."""
+import json
+import re
+import signal
+import time
+from concurrent.futures import ThreadPoolExecutor
+
+from testlib import PATIENCE, Failed, expect, folder, until
+
+WAIT_SECONDS = 12  # before each command
+ROUNDS_MAX = 20
+# True of a whole site: a busy machine, or something that happened in the last minutes.
+PASSING = re.compile(r"fsync latency|disk will be full|take \d+ s or more|timed out or took seconds|refused a second process|"
+                     r"runs orlop .*, but")
+
+
+class NothingSurvives(Exception):
+    """No member's data and no backup is left, so the run ends."""
+
+
+def examine(site, host):
+    """doctor's problems. If it has none, every member that it lists must be on and reachable."""
+    done = host.ctl("doctor", "-w", "jsonl")
+    problems = [f for f in map(json.loads, done.stdout.splitlines()) if f["level"] != "note"]
+    if done.returncode == 0:
+        reachable = {h.address for h in site.hosts if h.enabled and h.side == host.side}
+        missing = {host.address, *(row[3] for row in site.view(host) or ())} - reachable
+        expect(not missing, f"doctor is wrong: good on {host}, without {missing}")
+    return [f for f in problems if not PASSING.search(f["what"])] + ([{"what": done.stderr, "do": done.stderr}] if "Error" in done.stderr else [])
+
+
+def examine_all(site):
+    with ThreadPoolExecutor() as pool:
+        return dict(zip(site.hosts, pool.map(lambda host: examine(site, host), site.hosts), strict=True))
+
+
+def advises(problems, command, about=""):
+    return any(f"`{command}`" in f["do"] and about in f["what"] for f in problems)
+
+
+def rejoin(site, host, source):
+    site.ran(host, host.set_up("join", site.token(source)))
+
+
+def leave_by_force(site, host):
+    host.switch_off(signal.SIGTERM)
+    site.ran(host, host.ctl("leave", "--force", "--yes"))
+
+
+def recover_from_backup(site, host):
+    done = host.set_up("init", f"--recover={site.recovery_file}")
+    if site.ran(host, done):
+        site.restored_to(done.stdout)
+
+
+def has_data(host):
+    return (host.data / "member/kv/CURRENT").exists()
+
+
+def remedies(site, found):
+    """(name, action) for each printed command whose condition holds, the least drastic first."""
+    views = {host: site.view(host) for host in site.hosts}
+    best = max(site.hosts, key=lambda h: (views[h] is not None, h in site.successors, len(views[h] or ()), h.runs(), has_data(h)))
+    outside = [h for h in site.hosts if h is not best and (views[h] is None or views[h] != views[best])]
+    two_clusters = any(advises(problems, "orlopctl join TOKEN", "two clusters") for problems in found.values())
+    for host in outside:
+        is_spare = any(h is not host and h.name == host.name and views[h] and h not in outside for h in site.hosts)
+        if is_spare and (advises(found[host], "orlopctl leave --force") or views[host] or not host.files.exists()):
+            yield f"discard {host}", lambda host=host: (leave_by_force(site, host), site.discard(host))
+    for host in site.hosts:
+        if advises(found[host], "systemctl start orlop") and host.process and host.process.poll() == 0:
+            yield f"start {host}", host.boot
+    lost = [h for h in outside if advises(found[h], "orlopctl join TOKEN") or two_clusters or views[h]]
+    if lost and (views[best] or any("new address" in f["what"] for problems in found.values() for f in problems)):
+        yield f"join {lost} to {best}, {len(views[best] or ())}", lambda: [rejoin(site, host, best) for host in lost]
+    for _, _, name, address, _ in views[best] or ():
+        if advises(found[best], "orlopctl leave NAME") and not any(h.name == name or h.address == address for h in site.hosts):
+            yield f"leave {name}", lambda name=name: site.ran(best, best.ctl("leave", name, "--yes"))
+    for host in outside if views[best] else ():
+        if advises(found[host], "orlopctl leave --force"):
+            yield f"renew {host}", lambda host=host: (leave_by_force(site, host), rejoin(site, host, best))
+    for host in () if views[best] else site.hosts:
+        if advises(found[host], "orlopctl recover"):
+            yield f"recover on {host}", lambda host=host: site.ran(host, host.ctl("recover", "--yes"))
+    for host in () if views[best] else sorted(site.hosts, key=has_data, reverse=True):
+        if advises(found[host], "orlopctl init --recover FILE"):
+            yield f"restore on {host}", lambda host=host: recover_from_backup(site, host)
+
+
+def becomes_whole(site, seconds):
+    try:
+        return until(site.is_whole, "a whole site", seconds, poll_seconds=1)
+    except Failed:
+        return False
+
+
+def summary(found):
+    return "; ".join(f"{host}: {f.get('member', '')} {f['what'][:300]}" for host, problems in found.items() for f in problems[:4])
+
+
+def bring_back(site):
+    tried, acted = set(), time.monotonic()
+    while not becomes_whole(site, WAIT_SECONDS):
+        found = examine_all(site)
+        name, action = next(((name, action) for name, action in remedies(site, found) if name not in tried), (None, None))
+        if action is not None and len(tried) < ROUNDS_MAX:
+            site.note(f"operator: {name}, after {summary(found)}")
+            tried.add(name)
+            action()
+            acted = time.monotonic()
+        elif not any(has_data(host) or any(host.data.with_name("backup").rglob("copy-*")) for host in site.hosts) and not site.has_target:
+            raise NothingSurvives
+        else:
+            expect(time.monotonic() < acted + PATIENCE / 2, f"doctor's commands do not bring the site back: {summary(found)}")
+
+
+def tidy_up(site, found):
+    for host, problems in found.items():
+        if advises(problems, "orlopctl recovery-file"):
+            host.ctl("recovery-file")
+    for host, problems in found.items():
+        if advises(problems, "orlopctl settings set"):
+            return site.ran(host, host.ctl("settings", "set", *site.correction))
+        if advises(problems, "orlopctl settings set --backup-target URL"):
+            site.note(f"operator: a new target, after {summary({host: problems})}")
+            return site.ran(host, host.ctl("settings", "set", f"--backup-target=file://{folder()}"))
+    return None
+
+
+def heal(site, _=0):
+    for host in site.hosts:
+        host.repair()
+        host.boot()
+    bring_back(site)
+    until(lambda: site.history.check(site.hosts[0]), "a read of all keys")
+    deadline = time.monotonic() + PATIENCE
+    while any((found := examine_all(site)).values()):
+        expect(time.monotonic() < deadline, f"doctor is wrong: the site is whole, but {summary(found)}")
+        tidy_up(site, found)
+        time.sleep(2)
+    site.save_recovery_file(site.hosts[0])
+    site.mark_whole()

@@ -1,0 +1,130 @@
+"""Draws runs from seeds, plays them, and shrinks those that fail.
+
+    ./dev test life                            the fixed runs
+    MINUTES=120 JOBS=4 ./dev test life --long  new seeds; SHRINK=0 only reports failures
+    SEED=7 ./dev test life                     one seed
+    STEPS="image join join roll_back" ./dev test life      with KEEP=1, the hosts' logs stay
+"""
+import multiprocessing
+import os
+import random
+import time
+import traceback
+from pathlib import Path
+
+import events
+from doctors import NothingSurvives, heal
+from history import Loss
+from testlib import BUILD, LONG, ROOT, VERSIONS, Failed, add_test, cleanups, expect, expect_equal, released, test
+from world import Site
+
+# Each of these has failed.
+REGRESSIONS = {
+    "a_server_is_rolled_back_to_its_days_alone": "image join join roll_back",
+    "old_servers_boot_after_init_recover": "join join heal init_recover boot:1",
+    "a_site_moves": "join join move_all",
+}
+FIXED_SEEDS = []
+
+
+def draw(seed):
+    r = random.Random(seed)
+    enabled = [event for group in r.sample(events.FEATURES, r.randint(2, 5)) for event in group]
+    steps = [*r.choices(events.BESIDE_0_6_0, k=4), None] if r.random() < 0.1 else []
+    for _ in range(r.choice([0, 1, 2, 2, 2, 2]) if not steps else 1):
+        steps += [events.image] * (events.image in enabled and r.random() < 0.6) + [events.join]
+    steps += [events.target] * (r.random() < 0.5) + [heal] + r.choices(enabled * 3 + events.ALWAYS, k=r.randint(3, 7))
+    return [f"{event.__name__}:{r.randrange(60)}" if event else "upgrade" for event in steps]
+
+
+def play_here(steps):
+    site = Site(released(VERSIONS["0.6.0"]) if "upgrade" in steps else BUILD)
+    try:
+        events.settle(site)
+        for step in [*steps, "heal"]:
+            site.note(step)
+            name, _, number = step.partition(":")
+            events.BY_NAME[name](site, int(number or 0))
+        events.lose_all(site)
+    except NothingSurvives:
+        site.note("nothing has survived")
+    except Failed as failure:
+        raise Failed(f"{failure}\n{site.network.dir}/steps.log:\n{(site.network.dir / 'steps.log').read_text()[-2500:]}") from None
+    for log in site.network.dir.glob("host*.log"):
+        expect("orlop crashed" not in log.read_text(), f"a member crashed: {log}")
+
+
+def play(steps):
+    """In a process of its own, for the namespaces. Returns the failure, or ""."""
+    def child():
+        try:
+            with cleanups():
+                play_here(steps)
+            sender.send("")
+        except Exception as error:
+            sender.send(str(error) if isinstance(error, Failed) else traceback.format_exc())
+
+    receiver, sender = multiprocessing.Pipe(False)
+    process = multiprocessing.get_context("fork").Process(target=child)
+    process.start()
+    sender.close()
+    failure = receiver.recv()
+    process.join()
+    return failure
+
+
+def shrink(steps, fails):
+    """Leaves out halves, then quarters, and at last single steps, while it still fails."""
+    size = len(steps) // 2
+    while size > 0:
+        for at in reversed(range(0, len(steps), size)):
+            if fails(shorter := steps[:at] + steps[at + size:]):
+                steps = shorter
+        size //= 2
+    return steps
+
+
+def check(steps, shrinks=False):
+    failure = play(steps)
+    if failure and shrinks:
+        steps = shrink(steps, lambda shorter: play(shorter).split(":")[0] == failure.split(":")[0])
+    expect(not failure, f'STEPS="{" ".join(steps)}": {failure}')
+
+
+def search():
+    end, failed = time.monotonic() + 60 * float(os.environ.get("MINUTES", "30")), []
+    while time.monotonic() < end:
+        seed, began = random.getrandbits(32), time.monotonic()
+        try:
+            check(draw(seed), os.environ.get("SHRINK") != "0")
+            result = "passed"
+        except Failed as failure:
+            failed.append(seed)
+            result = f"failed: {failure}"
+        os.write(2, f"seed {seed} ({time.monotonic() - began:.0f} s) {result}\n".encode())
+    expect_equal(failed, [], "the seeds that failed")
+
+
+@test
+def every_exception_is_in_the_manual():
+    (page,) = Path(ROOT, "docs").rglob("data-loss.md")
+    expect_equal([loss.value for loss in Loss if loss.value not in page.read_text()], [], f"the phrases that {page.name} lacks")
+
+
+@test
+def a_failure_shrinks_to_the_steps_that_cause_it():
+    expect_equal(shrink(list("abcdefghijk"), lambda steps: {"b", "g", "k"} <= set(steps)), ["b", "g", "k"], "the steps")
+
+
+if "STEPS" in os.environ:
+    add_test("steps", lambda: check(os.environ["STEPS"].split()))
+elif "SEED" in os.environ:
+    add_test("replay", lambda: check(draw(int(os.environ["SEED"])), shrinks=True))
+elif LONG:
+    for job in range(int(os.environ.get("JOBS", "4"))):
+        add_test(f"new_seeds_{job}", search)
+else:
+    for title, text in REGRESSIONS.items():
+        add_test(title, lambda text=text: check(text.split()))
+    for fixed in FIXED_SEEDS:
+        add_test(f"seed_{fixed}", lambda fixed=fixed: check(draw(fixed)))

@@ -1,0 +1,440 @@
+/* Keepers on a simulated network, which delays requests and responses at random. */
+#include "server/managed/keeper.h"
+
+#include <criterion/criterion.h>
+
+#include "base/prng.h"
+#include "tests/unit/support/leak_check.h"
+
+enum { HOSTS_MAX = 5, STEP_MS = 100, ELECTION_MS = 1000 };
+
+static struct host {
+    struct managed managed; /* its directory */
+    char *url;
+    struct keeper *keeper; /* NULL: it is off */
+    uint64_t boot_ms, serve_ms, leaderless_ms;
+    bool leads, has_one_copy;
+    const char *check_problem;
+    enum keeper_order end;
+    unsigned restarts;
+    struct request {
+        enum { NONE, SENT, ANSWERED } stage;
+        const char *body; /* NULL while it is sent: a guest's */
+    } requests[HOSTS_MAX];
+} hosts[HOSTS_MAX];
+
+static struct arena arena;
+static struct member_info rows[HOSTS_MAX];
+static struct cluster_info cluster;
+static struct prng dice;
+static uint64_t now_ms;
+static size_t host_count;
+
+#define EACH_HOST(h) for (struct host *h = hosts; h < hosts + host_count; h++)
+
+static void ask(void *ctx, const char *url, const char *body)
+{
+    EACH_HOST(to)
+        if (strcmp(to->url, url) == 0)
+            ((struct host *)ctx)->requests[to - hosts] =
+                (struct request){SENT, body == NULL ? NULL : text_printf(&arena, "%s", body)};
+}
+
+static bool is_connected(void *ctx, uint64_t member_id)
+{
+    (void)ctx;
+    return hosts[member_id - 1].keeper != NULL;
+}
+
+static void switch_off(struct host *h)
+{
+    if (h->keeper != NULL) {
+        const struct shared_state stored = keeper_state(h->keeper, &arena);
+
+        h->managed.shared = shared_copy(&arena, &stored);
+        keeper_free(h->keeper);
+    }
+    h->keeper = NULL;
+    h->boot_ms = UINT64_MAX;
+    memset(h->requests, 0, sizeof h->requests);
+}
+
+static void boot(struct host *h)
+{
+    h->keeper = keeper_new(&(struct keeper_options){&h->managed, now_ms, ELECTION_MS, false, ask, is_connected, h});
+    h->serve_ms = now_ms + prng_next(&dice) % 6000;
+}
+
+static void clear(void)
+{
+    EACH_HOST(h)
+        switch_off(h);
+    arena_deinit(&arena);
+    arena = (struct arena){0};
+}
+
+static void finish(void)
+{
+    clear();
+    leak_check();
+}
+
+TestSuite(keeper, .fini = finish);
+
+static struct keeper_facts facts_of(const struct host *h)
+{
+    const bool serves =
+        h->keeper != NULL && keeper_is_vetted(h->keeper) && now_ms >= h->serve_ms && h->leaderless_ms == 0;
+
+    return (struct keeper_facts){.now_ms = now_ms,
+                                 .cluster = &cluster,
+                                 .cluster_id = 7,
+                                 .member_id = (uint64_t)(h - hosts) + 1,
+                                 .leaderless_ms = h->leaderless_ms,
+                                 .serves = serves,
+                                 .leads = serves && h->leads,
+                                 .has_one_copy = h->has_one_copy};
+}
+
+static struct shared_state state_of(const struct host *h)
+{
+    const struct shared_state s = h->keeper == NULL ? h->managed.shared : keeper_state(h->keeper, &arena);
+
+    return shared_copy(&arena, &s);
+}
+
+static const char *value_of(const struct host *h, const char *key)
+{
+    const struct shared_state s = state_of(h);
+
+    return shared_get(&s, key);
+}
+
+static struct managed_message respond(const struct host *to, const struct managed_message *request, const char *url)
+{
+    const struct keeper_facts f = facts_of(to);
+
+    return keeper_response(to->keeper, &f, request, keeper_asked(to->keeper, &f, request, url));
+}
+
+/* NULL: the connection, or TLS, is refused. */
+static const char *deliver(const struct host *from, const struct host *to, const char *body)
+{
+    const struct shared_state state = state_of(to);
+    struct managed_message message;
+
+    if (to->keeper != NULL && body == NULL)
+        return succession_proofs(&state, to->url);
+    if (to->keeper == NULL || !shared_agree(&state, &from->managed.shared, SHARED_PEER_CA_KEY))
+        return NULL;
+    cr_assert_null(managed_message_decode(&arena, bytes_str(body), &message));
+    message = respond(to, &message, from->url);
+    return managed_message_encode(&arena, &message);
+}
+
+static void advance_request(struct host *from, const struct host *to)
+{
+    struct request *r = &from->requests[to - hosts];
+
+    if (r->stage == SENT) {
+        *r = (struct request){ANSWERED, deliver(from, to, r->body)};
+    } else if (r->stage == ANSWERED) {
+        r->stage = NONE;
+        keeper_answered(from->keeper, now_ms, to->url, r->body == NULL ? 0 : 200, bytes_str(r->body ?: ""));
+    }
+}
+
+static void step(struct host *h)
+{
+    const struct keeper_facts f = facts_of(h);
+
+    EACH_HOST(to)
+        if (prng_next(&dice) % 3 != 0)
+            advance_request(h, to);
+    keeper_stored(h->keeper, keeper_generation(h->keeper), NULL);
+    h->end = keeper_step(h->keeper, &f);
+    if (h->end == KEEPER_CHECK)
+        keeper_checked(h->keeper, now_ms, h->check_problem);
+    if (h->end >= KEEPER_RESTART)
+        switch_off(h);
+    if (h->end == KEEPER_RESTART) {
+        h->restarts++;
+        h->boot_ms = now_ms + prng_next(&dice) % 5000;
+    }
+}
+
+/* Returns the fewest members that served at any moment. */
+static size_t run(uint64_t ms)
+{
+    size_t fewest = host_count;
+
+    for (const uint64_t until_ms = now_ms + ms; now_ms < until_ms; now_ms += STEP_MS) {
+        size_t serving = 0;
+
+        EACH_HOST(h) {
+            if (h->keeper == NULL && now_ms >= h->boot_ms)
+                boot(h);
+            if (h->keeper != NULL)
+                step(h);
+        }
+        EACH_HOST(h)
+            serving += facts_of(h).serves;
+        fewest = serving < fewest ? serving : fewest;
+    }
+    return fewest;
+}
+
+/* The first one leads. */
+static void found(size_t count, uint64_t seed)
+{
+    struct shared_state s = {&arena, NULL};
+
+    clear();
+    prng_init(&dice, seed);
+    now_ms = 1000;
+    host_count = count;
+    cluster = (struct cluster_info){.members = rows, .member_count = count};
+    shared_set(&s, SHARED_ID, "first");
+    shared_set(&s, SHARED_PEER_CA_KEY, "ca");
+    shared_set(&s, SHARED_BACKUP_KEYS, "<first>\n");
+    for (size_t i = 0; i < count; i++) {
+        char *name = text_printf(&arena, "%c", (int)('a' + i));
+
+        hosts[i] = (struct host){.managed = {.arena = &arena, .name = name, .address = name, .shared = s},
+                                 .url = text_printf(&arena, "https://%s:2380", name),
+                                 .leads = i == 0};
+        rows[i] = (struct member_info){.id = i + 1, .name = name, .peer_urls = &hosts[i].url, .peer_url_count = 1};
+    }
+    run(10000);
+}
+
+static struct managed_message change_at(const struct host *h, const char *key, const char *value)
+{
+    struct managed_message m = {.state = state_of(h), .name = h->managed.name, .url = h->url, .changes_settings = true};
+
+    m.base = settings_serial(&m.state);
+    shared_set(&m.state, key, value);
+    settings_stamp(&m.state, 1, 0);
+    return m;
+}
+
+static void set(const struct host *h, const char *key, const char *value)
+{
+    const struct managed_message m = change_at(h, key, value);
+
+    keeper_merge(h->keeper, &m.state);
+}
+
+/* --- settings --- */
+
+Test(keeper, restarts_keep_a_quorum_however_long_they_take)
+{
+    for (uint64_t seed = 1; seed <= 9; seed++) {
+        found(3 + seed % 3, seed);
+        set(&hosts[seed % host_count], SHARED_WITNESS, "file:///one");
+        cr_assert_gt(run(prng_next(&dice) % 15000), host_count / 2, "seed %d", (int)seed);
+        EACH_HOST(h) {
+            if (h->keeper != NULL && *value_of(h, SHARED_WITNESS) != '\0') {
+                set(h, SHARED_WITNESS, "file:///two");
+                break;
+            }
+        }
+        cr_assert_gt(run(90000), host_count / 2, "seed %d", (int)seed);
+        EACH_HOST(h)
+            cr_assert_str_eq(shared_get(&h->managed.shared, SHARED_WITNESS), "file:///two", "seed %d", (int)seed);
+    }
+}
+
+Test(keeper, a_restart_waits_for_a_member_that_is_down)
+{
+    for (size_t count = 2; count <= 3; count++) {
+        found(count, 1);
+        switch_off(&hosts[1]);
+        set(&hosts[0], SHARED_WITNESS, "file:///one");
+        cr_assert_eq(run(60000), count - 1);
+        boot(&hosts[1]);
+        run(60000);
+        EACH_HOST(h)
+            cr_assert_eq(h->restarts, 1);
+    }
+}
+
+Test(keeper, nobody_restarts_while_one_member_has_the_only_copy)
+{
+    found(2, 1);
+    hosts[1].has_one_copy = true;
+    set(&hosts[0], SHARED_WITNESS, "file:///one");
+    cr_assert_eq(run(60000), 2);
+}
+
+Test(keeper, a_failed_check_stops_the_restarts_until_it_passes)
+{
+    found(3, 1);
+    hosts[0].check_problem = "invalid flag";
+    set(&hosts[2], SHARED_WITNESS, "file:///one");
+    cr_assert_eq(run(60000), 3);
+    hosts[0].check_problem = NULL;
+    cr_assert_eq(run(60000), 2);
+    cr_assert_eq(hosts[2].restarts, 1);
+}
+
+Test(keeper, a_member_without_a_quorum_restarts_alone)
+{
+    found(2, 1);
+    switch_off(&hosts[1]);
+    hosts[0].leaderless_ms = 2 * (uint64_t)ELECTION_MS;
+    set(&hosts[0], SHARED_WITNESS, "file:///one");
+    run(5000);
+    cr_assert_eq(hosts[0].restarts, 0, "an election may be under way");
+    hosts[0].leaderless_ms = 60000;
+    run(5000);
+    cr_assert_eq(hosts[0].restarts, 1);
+}
+
+Test(keeper, the_leader_takes_one_of_two_changes_at_once)
+{
+    struct managed_message one, other;
+
+    found(3, 1);
+    one = change_at(&hosts[1], SHARED_BACKUP_DELAY, "1s");
+    other = change_at(&hosts[2], SHARED_BACKUP_DELAY, "2s");
+    cr_assert_eq(respond(&hosts[1], &one, "").verdict, MANAGED_CONFLICT);
+    cr_assert_eq(respond(&hosts[0], &one, "").verdict, MANAGED_MERGED);
+    cr_assert_eq(respond(&hosts[0], &other, "").verdict, MANAGED_CONFLICT);
+    cr_assert_eq(run(5000), 3);
+    cr_assert_str_eq(value_of(&hosts[2], SHARED_BACKUP_DELAY), "1s");
+}
+
+/* --- leaving --- */
+
+static void remove_third(void)
+{
+    static uint8_t barred[] = "c";
+
+    switch_off(&hosts[2]);
+    cluster.member_count = 2;
+    cluster.barred_names = (struct buf){.data = barred, .len = sizeof barred};
+    run(5000);
+}
+
+Test(keeper, a_server_that_has_left_gets_nothing_and_changes_nothing)
+{
+    struct managed_message old_release;
+
+    found(3, 1);
+    remove_third();
+    set(&hosts[0], SHARED_K3S_TOKEN, "secret");
+    boot(&hosts[2]);
+    set(&hosts[2], SHARED_BACKUP_DELAY, "8s");
+    set(&hosts[2], SHARED_BACKUP_DELAY, "9s");
+    run(70000);
+    cr_assert_str_eq(value_of(&hosts[2], SHARED_K3S_TOKEN), "");
+    cr_assert_str_eq(value_of(&hosts[1], SHARED_BACKUP_DELAY), "");
+    old_release = (struct managed_message){.state = state_of(&hosts[2]), .name = "", .url = ""};
+    cr_assert_null(respond(&hosts[1], &old_release, hosts[2].url).state.entries);
+}
+
+/* --- succession --- */
+
+static void recover_on(struct host *h, bool with_new_keys)
+{
+    struct shared_state *s = &h->managed.shared;
+
+    switch_off(h);
+    shared_set(s, SHARED_PREDECESSORS, shared_get(s, SHARED_MEMBERS));
+    succession_begin(s);
+    if (with_new_keys) {
+        succession_drop_ca(s);
+        shared_set(s, SHARED_PEER_CA_KEY, "new ca");
+    }
+    h->leads = false;
+    boot(h);
+    h->serve_ms = UINT64_MAX;
+}
+
+static void expect_end_before_serving(struct host *h, enum keeper_order end)
+{
+    boot(h);
+    for (int i = 0; i < 100 && h->keeper != NULL; i++) {
+        cr_assert_not(keeper_is_vetted(h->keeper));
+        run(STEP_MS);
+    }
+    cr_assert_eq(h->end, end);
+}
+
+Test(keeper, an_old_member_follows_its_successor_and_brings_its_keys)
+{
+    found(3, 1);
+    switch_off(&hosts[0]);
+    set(&hosts[1], SHARED_BACKUP_KEYS, "<later>\n<first>\n");
+    switch_off(&hosts[1]);
+    switch_off(&hosts[2]);
+    recover_on(&hosts[0], false);
+    recover_on(&hosts[0], false);
+    expect_end_before_serving(&hosts[1], KEEPER_FOLLOW);
+    cr_assert_str_eq(value_of(&hosts[1], SHARED_ID), value_of(&hosts[0], SHARED_ID));
+    cr_assert_str_eq(value_of(&hosts[1], SHARED_BACKUP_KEYS), "<first>\n<later>\n");
+}
+
+Test(keeper, an_old_member_stops_without_following_after_new_keys_or_its_removal)
+{
+    for (int with_new_keys = 0; with_new_keys <= 1; with_new_keys++) {
+        found(3, 1);
+        if (!with_new_keys)
+            remove_third();
+        EACH_HOST(h)
+            switch_off(h);
+        recover_on(&hosts[0], with_new_keys);
+        expect_end_before_serving(&hosts[2], KEEPER_DISMISS);
+        cr_assert_str_eq(value_of(&hosts[2], SHARED_ID), "first");
+    }
+}
+
+Test(keeper, a_successor_at_another_url_retires_nobody)
+{
+    found(3, 1);
+    remove_third();
+    recover_on(&hosts[2], false);
+    cr_assert_eq(run(70000), 2);
+    cr_assert_str_eq(value_of(&hosts[0], SHARED_ID), "first");
+}
+
+Test(keeper, neither_of_two_recoveries_wins)
+{
+    found(2, 1);
+    recover_on(&hosts[0], false);
+    recover_on(&hosts[1], false);
+    hosts[0].serve_ms = hosts[1].serve_ms = 0;
+    run(5000);
+    cr_assert_eq(run(70000), 2);
+    cr_assert_not(keeper_may_join(hosts[0].keeper));
+}
+
+Test(keeper, a_proof_of_new_keys_holds_only_at_its_own_url)
+{
+    struct shared_state old, next;
+
+    found(1, 1);
+    old = state_of(&hosts[0]);
+    recover_on(&hosts[0], true);
+    next = state_of(&hosts[0]);
+    cr_assert(succession_is_proven(&old, "https://a:2380", succession_proofs(&next, "https://a:2380")));
+    cr_assert_not(succession_is_proven(&old, "https://b:2380", succession_proofs(&next, "https://a:2380")));
+    cr_assert_not(succession_is_proven(&next, "https://a:2380", succession_proofs(&next, "https://a:2380")));
+}
+
+Test(keeper, a_sole_voter_waits_to_be_dialled)
+{
+    struct managed_message call = {.name = "later", .url = "https://later:2380", .serves = true};
+
+    found(1, 1);
+    switch_off(&hosts[0]);
+    boot(&hosts[0]);
+    run(ELECTION_MS - STEP_MS);
+    cr_assert_not(keeper_is_vetted(hosts[0].keeper));
+    call.state = state_of(&hosts[0]);
+    succession_begin(&call.state);
+    respond(&hosts[0], &call, "");
+    run(STEP_MS);
+    cr_assert_eq(hosts[0].end, KEEPER_FOLLOW);
+}
