@@ -197,6 +197,8 @@ static bool use_text(struct file *f, const struct config_flag *flag, const char 
 
     if (!text_of(node, &text))
         return wrong_type(f, key, "a string", node);
+    if (*text == '\0' && (flag->type == TYPE_CHOICE || flag->type == TYPE_ORIGINS))
+        return true; /* the default, as in etcd */
     why = config_value_set(f->config, flag, text);
     /* etcd does not look at some choices in a file; we refuse there, too, what would be refused
      * as a flag, unless it has no effect anyway. */

@@ -91,6 +91,19 @@ static const char *parse_inet(struct config *c, struct bytes t, const char *sche
     return NULL;
 }
 
+/* unix:PATH, as gRPC writes it, becomes unix://PATH. */
+static const char *parse_unix(struct config *c, struct bytes t, const char *scheme, const char **out)
+{
+    size_t at = scheme_length(t) + 1;
+
+    if (t.len >= at + 2 && memcmp(t.data + at, "//", 2) == 0)
+        at += 2;
+    if (at == t.len)
+        return config_printf(c, "URL has no socket path: %.*s", (int)t.len, t.data);
+    *out = config_printf(c, "%s://%.*s", scheme, (int)(t.len - at), t.data + at);
+    return NULL;
+}
+
 const char *config_url_parse(struct config *c, struct bytes t, const char **out)
 {
     size_t scheme_len;
@@ -110,12 +123,7 @@ const char *config_url_parse(struct config *c, struct bytes t, const char **out)
     scheme = url_scheme(bytes_of(t.data, scheme_len));
     if (scheme == NULL)
         return config_printf(c, "URL scheme must be http, https, unix, or unixs: %.*s", (int)t.len, t.data);
-    if (scheme[0] == 'h')
-        return parse_inet(c, t, scheme, out);
-    if (t.len <= scheme_len + 3 || memcmp(t.data + scheme_len, "://", 3) != 0)
-        return config_printf(c, "URL has no socket path: %.*s", (int)t.len, t.data);
-    *out = config_printf(c, "%s%.*s", scheme, (int)(t.len - scheme_len), t.data + scheme_len);
-    return NULL;
+    return scheme[0] == 'h' ? parse_inet(c, t, scheme, out) : parse_unix(c, t, scheme, out);
 }
 
 const char *config_url_check_listen(struct config *c, const char *url)

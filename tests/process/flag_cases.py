@@ -6,11 +6,13 @@ says where orlop is meant to differ:
   STRICTER  etcd starts, by accident or to fail later; orlop stops with status 1
   KINDER    etcd stops or is not ready for long; orlop is, because what etcd trips over has no meaning here
   CRASHES   etcd panics; orlop stops with status 1
+  USES      both start, and orlop uses the value in another way
 """
 
 STRICTER = "stricter"
 KINDER = "kinder"
 CRASHES = "crashes"
+USES = "uses"
 
 
 def flag(*arguments, mark="", env=None, own_urls=False):
@@ -135,7 +137,7 @@ URLS = [
     flag("--listen-peer-urls=nonsense", "--listen-client-urls=" + U, "--advertise-client-urls=" + U, own_urls=True),
     flag("--listen-peer-urls=http://example.com:{1}", "--listen-client-urls=" + U, "--advertise-client-urls=" + U, own_urls=True),
     flag("--listen-peer-urls=unix://{dir}/peer:1", "--initial-advertise-peer-urls=unix://{dir}/peer:1", "--initial-cluster=default=unix://{dir}/peer:1",
-         "--listen-client-urls=" + U, "--advertise-client-urls=" + U, own_urls=True),
+         "--listen-client-urls=" + U, "--advertise-client-urls=" + U, own_urls=True, mark=USES),
 ]
 
 
