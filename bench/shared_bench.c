@@ -199,6 +199,7 @@ static pid_t start_first_process(struct stores *s)
         die("fork", "failed");
     close(channel[pid == 0]);
     if (pid == 0) {
+        setpgid(0, 0); /* so that one signal also kills the process of its member */
         open_stores(s);
         _exit(write(channel[0], &byte, 1) != 1 || read(channel[0], &byte, 1) != 0);
     }
@@ -227,7 +228,7 @@ int main(int argc, char **argv)
     measure(&s, "SQLite get", select_row, seconds);
     measure_writers(writers, seconds);
     killed = now_ns();
-    kill(first, SIGKILL);
+    kill(-first, SIGKILL);
     waitpid(first, NULL, 0);
     get(&s, "any");
     printf("\"takeover_ms\": %.1f}\n", (double)(now_ns() - killed) / 1e6);
