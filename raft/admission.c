@@ -152,7 +152,7 @@ static bool predecessor_lacks_quorum(const struct admission *a, const struct raf
     size_t left = r->conf.voter_count - 1;
 
     advance(&longest, a->current.last);
-    if (r->conf.witness != 0 && !a->at_url)
+    if (!a->at_url && raft_witness_may_exist(r))
         return raft_witness_claimed(r);
     for (size_t i = 0; i < r->conf.voter_count; i++) {
         const struct log_position *last = confirmation_of(a, r->conf.voters[i]);

@@ -313,6 +313,7 @@ bool raft_stall_is_cut_off(const struct raft *r); /* the leader should step down
 void raft_witness_step(struct raft *r); /* once per step, before its duties */
 void raft_on_witnessed(struct raft *r, const struct witness_result *result);
 void raft_witness_reset(struct raft *r);           /* the configuration has another one, or none */
+bool raft_witness_may_exist(const struct raft *r); /* also by an entry that only the other voter has applied */
 bool raft_witness_claimed(const struct raft *r);   /* this member has its vote in this term */
 uint64_t raft_witness_match(const struct raft *r); /* leader: how far it and the witness commit by themselves */
 bool raft_witness_confirms(const struct raft *r);  /* leader: nobody else can have been elected */

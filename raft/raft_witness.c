@@ -79,6 +79,11 @@ static bool removes_member(struct bytes change, uint64_t id)
 
 /* --- what the witness counts for --- */
 
+bool raft_witness_may_exist(const struct raft *r)
+{
+    return r->conf.witness != 0 || (is_one_of_two(r) && unapplied_conf_index(r) != UINT64_MAX);
+}
+
 bool raft_witness_claimed(const struct raft *r)
 {
     return r->witness.claimed_term != 0 && (r->witness.claimed_term == r->term || MUTANT(CLAIM_OUTLIVES_TERM));
