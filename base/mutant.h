@@ -216,7 +216,13 @@
     X(LAGGING_PARTNER_AWAITED, "a leader waits for a follower whose disk hangs")                                       \
     X(STALLED_PARTNER_STAYS, "one of two voters keeps the lead although its disk hangs")
 
-/* clone_sim must catch these. */
+/* The image mode of cluster_sim must catch these, */
+#define LINEAGE_MUTANTS(X)                                                                                             \
+    X(LATER_STATE_IGNORED, "a restored sole voter goes on after it has met a later state of its cluster")              \
+    X(LINEAGE_WITHOUT_READ, "histories are compared without a linearizable read, so a lagging member retires")         \
+    X(STRANGER_FOLLOWED, "a sole voter takes Raft messages from a member that it has not added")
+
+/* and clone_sim these. */
 #define CLONE_MUTANTS(X)                                                                                               \
     X(ANY_CALLER_IS_CURRENT, "every new process of a member is taken for a restart")                                   \
     X(REFUSAL_FORGOTTEN, "a refused copy takes over when the original is down")                                        \
@@ -230,7 +236,7 @@ enum mutant {
 #define MUTANT_ENUM(name, text) MUTANT_##name,
     RAFT_MUTANTS(MUTANT_ENUM) MEMBER_MUTANTS(MUTANT_ENUM) JOIN_MUTANTS(MUTANT_ENUM) LIVENESS_MUTANTS(MUTANT_ENUM)
         WITNESS_RAFT_MUTANTS(MUTANT_ENUM) WITNESS_MEMBER_MUTANTS(MUTANT_ENUM) WITNESS_LIVENESS_MUTANTS(MUTANT_ENUM)
-            CLONE_MUTANTS(MUTANT_ENUM)
+            CLONE_MUTANTS(MUTANT_ENUM) LINEAGE_MUTANTS(MUTANT_ENUM)
 #undef MUTANT_ENUM
 };
 

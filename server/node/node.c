@@ -133,11 +133,19 @@ static void stamp_forwarded(struct node *n, struct raft_entries *entries)
             return;
 }
 
+/* A sole voter has added every member itself. Any other sender has another log, with the same terms and indexes.
+ * A member that has booted alone may have no configuration until it has replayed its WAL. */
+static bool is_of_another_history(const struct node *n, uint64_t sender)
+{
+    const bool replays_alone = !n->o.untrusted && n->status.applied < n->o.raft.hard_state.commit;
+
+    return (n->alone || replays_alone) && cluster_info_member(n->cluster, sender) == NULL;
+}
+
 void node_receive(struct node *n, uint64_t now_ms, struct raft_message *m)
 {
     n->now_ms = now_ms;
-    /* A sole voter has added every member itself. Any other sender has another log, with the same terms and indexes. */
-    if (n->alone && cluster_info_member(n->cluster, m->from) == NULL) {
+    if (is_of_another_history(n, m->from) && !MUTANT(STRANGER_FOLLOWED)) {
         raft_message_deinit(m);
         return;
     }

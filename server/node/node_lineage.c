@@ -3,6 +3,7 @@
  *
  * The request goes to a peer URL of the sender's own cluster, and only while no other process is connected as that peer.
  * So a copy that runs at another address retires nobody. */
+#include "base/mutant.h"
 #include "server/node/lineage.h"
 #include "server/node/node_private.h"
 
@@ -74,7 +75,7 @@ static void compare(struct node_read *read, enum status status)
         return;
     }
     a->done(a, order == LINEAGE_REPLACED ? HTTP_REPLACED : 200, (struct bytes){0});
-    if (order == LINEAGE_LATER)
+    if (order == LINEAGE_LATER && !MUTANT(LATER_STATE_IGNORED))
         retire(l->node, "its disk was rolled back, and the cluster has gone on with members that joined later");
 }
 
@@ -102,7 +103,7 @@ void node_lineage_asked(struct node *n, struct node_asked *a, struct bytes body)
     l->node = n;
     l->asked = a;
     l->read = (struct node_read){.done = compare};
-    if (node_reads_now(n))
+    if (node_reads_now(n) || MUTANT(LINEAGE_WITHOUT_READ))
         compare(&l->read, STATUS_OK);
     else
         node_read(n, &l->read);

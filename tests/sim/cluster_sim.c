@@ -14,14 +14,15 @@ static_assert(ARRAY_LEN(cover) <= SEEDS_COVER_MAX, "they are counted there");
 enum mutant mutant_on;
 
 /* By the modes that catch them. */
-#define ROW_ANY(name, text)      {#name, text, false, false},
-#define ROW_LIVENESS(name, text) {#name, text, true, false},
-#define ROW_WITNESS(name, text)  {#name, text, false, true},
-#define ROW_BOTH(name, text)     {#name, text, true, true},
+#define ROW_ANY(name, text)      {#name, text, false, false, SEEDS_NO_IMAGES},
+#define ROW_LIVENESS(name, text) {#name, text, true, false, SEEDS_NO_IMAGES},
+#define ROW_WITNESS(name, text)  {#name, text, false, true, SEEDS_NO_IMAGES},
+#define ROW_BOTH(name, text)     {#name, text, true, true, SEEDS_NO_IMAGES},
+#define ROW_RESTORES(name, text) {#name, text, false, false, SEEDS_RESTORES},
 #define NUMBER(name, text)       MUTANT_##name,
 /* clang-format off */
 static const struct seeds_mutant mutants[] = {
-    {"NONE", "the members as they are", false, false},
+    {"NONE", "the members as they are", false, false, SEEDS_NO_IMAGES},
     MEMBER_MUTANTS(ROW_ANY)
     JOIN_MUTANTS(ROW_ANY)
     RESET_MUTANTS(ROW_ANY)
@@ -29,6 +30,10 @@ static const struct seeds_mutant mutants[] = {
     WITNESS_MEMBER_MUTANTS(ROW_WITNESS)
     WITNESS_LIVENESS_MUTANTS(ROW_BOTH)
     ROLLBACK_MUTANTS(ROW_BOTH)
+    LINEAGE_MUTANTS(ROW_RESTORES)
+    {"IMAGE_PULSE_IGNORED", "the witness elects a restored image", false, true, SEEDS_RESTORES},
+    {"IMAGE_NOT_FENCED", "a restored image counts at once", false, false, SEEDS_RESTORES},
+    {"CLONE_NOT_FENCED", "a clone counts at once", false, false, SEEDS_CLONES},
 };
 static const enum mutant numbers[] = {
     MUTANT_NONE,
@@ -39,6 +44,10 @@ static const enum mutant numbers[] = {
     WITNESS_MEMBER_MUTANTS(NUMBER)
     WITNESS_LIVENESS_MUTANTS(NUMBER)
     ROLLBACK_MUTANTS(NUMBER)
+    LINEAGE_MUTANTS(NUMBER)
+    MUTANT_PULSE_IGNORED,
+    MUTANT_PREDECESSOR_NOT_FENCED,
+    MUTANT_PREDECESSOR_NOT_FENCED,
 };
 /* clang-format on */
 
@@ -55,7 +64,8 @@ static void *open_run(const struct seeds_attempt *a, struct seeds_totals *totals
     s->seed = a->seed;
     s->totals = totals;
     s->has_witness = a->witness;
-    s->liveness = a->liveness;
+    s->liveness = a->liveness && a->images == SEEDS_NO_IMAGES;
+    s->image_use = a->images;
     s->tracing = a->tracing;
     s->trace_all = a->trace_all;
     tape_init(&s->tape, a->seed, a->replay, a->recording);

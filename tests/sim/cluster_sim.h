@@ -19,6 +19,7 @@
  * cluster_sim_conf (members that come and go), cluster_sim_loss (members that lose what they had), cluster_sim_join and
  * cluster_sim_join_fault (--auto-join), cluster_sim_restore (--auto-restore), cluster_sim_format (storage formats),
  * cluster_sim_lasting and cluster_sim_live (lasting faults, and progress under them), cluster_sim_verdict (what the health rules say meanwhile),
+ * cluster_sim_image and cluster_sim_admission (disk images that are restored or cloned, and which process counts as a member),
  * cluster_sim_calm (single faults after healing), cluster_sim_run (one seed
  * from start to verdict), cluster_sim (the program). Decisions come from tape, the command line is that of seeds; the network
  * and the disk of raft_sim carry bare raft messages and a toy state, and are of no use here. */
@@ -178,6 +179,14 @@ enum {
     X(VERDICT_TRIALS, "members killed because the verdict tolerates it")                                               \
     X(VERDICT_CALM, "verdicts checked without a fault")                                                                \
     X(WITNESS_RECORDS, "witness mode: claims and releases")                                                            \
+    X(IMAGE_RESTORED, "image mode: restores")                                                                          \
+    X(IMAGE_CLONED, "image mode: clones")                                                                              \
+    X(IMAGE_REFUSED, "image mode: clones refused")                                                                     \
+    X(IMAGE_FENCED, "image mode: admissions of a process that was known to be outdated")                               \
+    X(IMAGE_RETIRED, "image mode: sole voters that retired")                                                           \
+    X(IMAGE_UNNOTICED, "image mode: runs ended by an image that looks like a restart")                                 \
+    X(IMAGE_AFTER_PULSE, "image mode: runs ended by an image as new as the last pulse")                                \
+    X(IMAGE_NO_QUORUM, "image mode: runs that ended without a quorum")                                                 \
     X(HEALED, "runs that healed")
 
 enum cs_cover {
@@ -213,6 +222,7 @@ struct cs_options { /* of one seed. Chances are per million, times are means; 0:
 
 struct cs;
 struct cs_event;
+struct cs_images;
 struct cs_loop;
 struct cs_loops;
 
@@ -263,6 +273,9 @@ struct cs_member {
     bool promised, forgot; /* a vote or an acknowledgement has left; that was before its directory went */
     bool damaged;          /* some bytes of its log are not what it wrote */
     bool rotten;           /* some of its tables, and they are not replaced yet */
+    bool from_image;       /* its disk has come from an image, so it may have forgotten a vote */
+    bool outdated;         /* it may lack what another process has stored under its ID */
+    bool forked;           /* a restored sole voter, with a history of its own */
     bool met[CS_MEMBERS_MAX];
     uint32_t listed;         /* bits: whom it was told of when it began */
     uint32_t met_ever;       /* bits */
@@ -344,6 +357,8 @@ enum cs_event_kind {
     CS_WITNESS_LANDS,
     CS_WITNESSED,
     CS_WITNESS_FAULT,
+    CS_IMAGE,
+    CS_ADMISSION,
 };
 
 struct cs_event {
@@ -511,6 +526,8 @@ struct cs {
     bool liveness, has_witness, healing, finished;
     struct witness_model witness;
     struct cs_live live;
+    enum seeds_images image_use;
+    struct cs_images *images; /* NULL: not in the image mode */
     uint64_t heal_us;
     uint64_t goal_index; /* everybody must reach it */
     struct seeds_totals *totals;
@@ -591,6 +608,7 @@ void cs_net_ask(void *ctx, uint64_t to, uint64_t ask_id, enum node_question kind
 void cs_net_members(void *ctx, const struct cluster_info *c);
 uint64_t cs_net_connected_ms(void *ctx, uint64_t peer);
 bool cs_net_knows(void *ctx, uint64_t peer, const char *capability);
+bool cs_net_dials(const struct cs_member *m, const struct cs_member *other);
 void cs_net_reset(struct cs_member *m, const struct cs_member *peer); /* m will take it for down */
 void cs_net_exited(struct cs_member *m); /* before its node goes; its host resets its connections */
 void cs_net_event(struct cs_member *m, struct cs_event *e);
@@ -653,6 +671,24 @@ void cs_witness_event(struct cs *s, const struct cs_event *e);
 void cs_witness_respond(struct cs_member *m, const struct cs_event *e);
 bool cs_witness_is_claimed_by(const struct cs_member *m);
 bool cs_witness_stands_by(struct cs *s); /* it would elect each running member that needs it */
+
+/* cluster_sim_image */
+void cs_image_options(struct cs *s);
+void cs_image_event(struct cs *s, const struct cs_event *e);
+void cs_image_claims(struct cs_member *m); /* an outdated process writes to the witness */
+void cs_image_retired(void *ctx, const char *reason);
+bool cs_image_cannot_heal(struct cs *s);
+void cs_image_close(struct cs *s);
+
+/* cluster_sim_admission. Outside the image mode every process is admitted. */
+void cs_admission_start(struct cs_member *m);
+void cs_admission_tick(struct cs_member *m);
+uint64_t cs_admission_run(const struct cs_member *m);
+struct cs_member *cs_admission_route(const struct cs_member *m, uint64_t id); /* whom `m` sends to; NULL: nobody */
+bool cs_admission_has_stream(const struct cs_member *m, const struct cs_member *to);
+/* `message` is NULL for a request outside Raft. */
+bool cs_admission_passes(const struct cs_member *m, struct cs_member *from, uint64_t run,
+                         const struct raft_message *message);
 
 /* cluster_sim_calm */
 void cs_calm_start(struct cs *s); /* the cluster has healed; it ends the run */

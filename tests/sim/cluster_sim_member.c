@@ -82,7 +82,8 @@ static void post(void *ctx, struct stage_work *w)
 {
     struct cs_member *m = ctx;
 
-    cs_times_posted(m->sim, &w->append);
+    if (!m->forked)
+        cs_times_posted(m->sim, &w->append);
     cs_format_posted(m, w);
     cs_conf_posted(m, &w->append);
     list_add_tail(&m->posted, &w->link);
@@ -372,6 +373,7 @@ static void open_node(struct cs_member *m)
         .restored = restored,
         .damaged = damaged,
         .removed = removed,
+        .retired = cs_image_retired,
         .ready = ready,
         .fatal = fatal,
         .ctx = m,
@@ -396,7 +398,8 @@ static void check_promises(struct cs_member *m)
 
     node_raft_status(m->node, &st);
     CS_CHECK(m->sim, "R3 vote",
-             m->wiped || st.term > m->voted_term || (st.term == m->voted_term && st.vote == m->voted_for),
+             m->wiped || (m->from_image && m->voted_term == 0) || st.term > m->voted_term ||
+                 (st.term == m->voted_term && st.vote == m->voted_for),
              "%s voted for %" PRIx64 " in term %" PRIu64 ", and starts with %" PRIx64 " in term %" PRIu64, m->name,
              m->voted_for, m->voted_term, st.vote, st.term);
     CS_CHECK(m->sim, "R3 log", st.last_index >= m->written_index,
@@ -470,6 +473,8 @@ void cs_member_start(struct cs_member *m)
     cs_format_started(m);
     if (s->options.auto_join_ms != 0)
         cs_join_started(m);
+    if (s->images != NULL)
+        cs_admission_start(m);
     cs_loops_open(m);
     check_promises(m);
     check_tables(m);
@@ -662,7 +667,7 @@ void cs_member_observe(struct cs_member *m)
     int64_t rev = kv_view_revision(view), compact_rev = kv_view_compact_rev(view), from;
     struct cs_commit *c;
 
-    if (index == m->seen_index)
+    if (index == m->seen_index || m->forked)
         return;
     CS_CHECK(s, "R8 order", index > m->seen_index && index <= s->model.commit_count,
              "%s shows index %" PRIu64 " after %" PRIu64 "; %zu are committed", m->name, index, m->seen_index,
@@ -777,7 +782,7 @@ static void note_leader(struct cs_member *m)
     struct raft_status st;
 
     node_raft_status(m->node, &st);
-    if (st.role != RAFT_LEADER || st.term == m->leader_term)
+    if (st.role != RAFT_LEADER || st.term == m->leader_term || m->forked)
         return;
     m->leader_term = st.term;
     s->led_us = s->now_us;
@@ -871,7 +876,7 @@ static void note_done(struct cs_member *m, struct list *done)
                 m->written_index = w->append.items[0].index - 1;
             continue;
         }
-        if (w->kind != STAGE_RAFT)
+        if (w->kind != STAGE_RAFT || m->forked)
             continue;
         if (w->has_rest)
             cs_cover(m->sim, CS_COVER_SPLIT_WORKS);
@@ -904,7 +909,7 @@ static bool stage_runs_brief(struct cs_member *m, struct list *batch, struct lis
 {
     struct stage_listener listener = {answer_early, m};
 
-    if (m->stage_more || m->stage_failed || m->closing || stage_disk_full(m->booted.stage) ||
+    if (m->stage_more || m->stage_failed || m->closing || m->forked || stage_disk_full(m->booted.stage) ||
         tape_chance(&m->sim->tape, TAPE_DISK, 500000))
         return false;
     LIST_EACH(it, batch) {
@@ -978,7 +983,7 @@ static void prepare(struct cs_member *m)
     err_t err = raft_log_prepare(stage_log(m->booted.stage), 4096, &more);
 
     if (err != OK && err != ERR_NO_SPACE)
-        fatal(m, "zeroing ahead failed");
+        fatal(m, err, "zeroing ahead failed");
     else
         cs_schedule(m->sim, CS_PREPARE, err == OK && more ? 1000 : PREPARE_MS * 1000, m);
 }
@@ -1009,6 +1014,9 @@ void cs_member_event(struct cs_member *m, struct cs_event *e)
     case CS_WITNESSED:
         cs_witness_respond(m, e);
         break;
+    case CS_ADMISSION:
+        cs_admission_tick(m);
+        break;
     case CS_PREPARE:
         prepare(m);
         break;
@@ -1026,7 +1034,7 @@ void cs_member_event(struct cs_member *m, struct cs_event *e)
 
 bool cs_member_serves(const struct cs_member *m)
 {
-    return m->up && m->ready && !m->closing && !m->gone;
+    return m->up && m->ready && !m->closing && !m->gone && !m->forked;
 }
 
 struct cs_member *cs_member_by_id(struct cs *s, uint64_t id)
@@ -1044,7 +1052,7 @@ struct cs_member *cs_leader(struct cs *s)
 
     for (uint32_t i = 0; i < s->member_count; i++) {
         struct raft_status st;
-        if (!s->members[i].up)
+        if (!s->members[i].up || s->members[i].forked)
             continue;
         node_raft_status(s->members[i].node, &st);
         if (st.role == RAFT_LEADER && st.term >= term) {

@@ -56,10 +56,10 @@ void cs_net_links(struct cs *s)
 
 uint64_t cs_net_connected_ms(void *ctx, uint64_t peer)
 {
-    struct cs_member *m = ctx, *to = cs_member_by_id(m->sim, peer);
+    struct cs_member *m = ctx, *to = cs_admission_route(m, peer);
     uint64_t since;
 
-    if (to == NULL)
+    if (to == NULL || !cs_admission_has_stream(m, to))
         return 0;
     since = m->met[to->place] ? m->sim->link_since_us[m->place][to->place] : 0;
     return since == 0 ? 0 : 1 + (m->sim->now_us + 1 - since) / 1000;
@@ -79,7 +79,7 @@ void cs_net_reset(struct cs_member *m, const struct cs_member *peer)
     struct cs *s = m->sim;
     const uint64_t last_us = s->link_last_us[peer->place][m->place];
 
-    if (m->up && m != peer)
+    if (m->up && m->id != peer->id)
         cs_schedule(s, CS_PEER_DOWN, (last_us > s->now_us ? last_us - s->now_us : 0) + delay(s), m)->from = peer->place;
 }
 
@@ -131,12 +131,12 @@ static bool refused_as_removed(struct cs_member *m, struct cs_member *from)
 {
     if (!cluster_info_was_removed(node_cluster(m->node), from->id))
         return false;
-    if (from->up && !from->gone)
+    if (from->up && !from->gone && !from->forked)
         cs_schedule(m->sim, CS_REMOVED_TOLD, TOLD_REMOVED_US, from);
     return true;
 }
 
-static bool dials(const struct cs_member *m, const struct cs_member *other)
+bool cs_net_dials(const struct cs_member *m, const struct cs_member *other)
 {
     return (m->listed >> other->place & 1) != 0 || cluster_info_member(node_cluster(m->node), other->id) != NULL;
 }
@@ -146,12 +146,12 @@ static void meet(struct cs_member *m, struct cs_member *from)
 {
     struct cs *s = m->sim;
 
-    if (m == from || s->link_since_us[m->place][from->place] == 0)
+    if (m->id == from->id || s->link_since_us[m->place][from->place] == 0)
         return;
     if (refused_as_removed(m, from) || refused_as_removed(from, m) || m->met[from->place])
         return;
-    if (from->closing || from->paused_until_us > s->now_us || (!dials(m, from) && !dials(from, m)) || !knows(m, from) ||
-        !knows(from, m)) {
+    if (from->closing || from->paused_until_us > s->now_us || (!cs_net_dials(m, from) && !cs_net_dials(from, m)) ||
+        !knows(m, from) || !knows(from, m)) {
         if (m->wiped || from->wiped)
             cs_cover(s, CS_COVER_STRANGERS_REFUSED);
         cs_schedule(s, CS_MEET, MEET_AGAIN_US, m)->from = from->place;
@@ -163,7 +163,7 @@ static void meet(struct cs_member *m, struct cs_member *from)
     m->met_ever |= 1u << from->place;
     from->met_ever |= 1u << m->place;
     CS_TRACE(s, "%s and %s meet", m->name, from->name);
-    for (int i = 0; i < 2; i++) {
+    for (int i = 0; i < 2 && s->images == NULL; i++) { /* cluster_sim_admission.c has stricter rules */
         struct cs_member *one = i == 0 ? m : from;
         if (!one->trusted)
             node_trust(one->node); /* --auto-join repeats it at every tick */
@@ -199,6 +199,7 @@ static void put_on_wire(struct cs_member *from, struct cs_member *to, const stru
     }
     e = cs_schedule(s, CS_DELIVER, wait, to);
     e->from = from->place;
+    e->number = cs_admission_run(from);
     raft_message_encode(m, &e->bytes);
 }
 
@@ -223,14 +224,14 @@ static void note_vote(struct cs_member *from, const struct raft_message *m)
         *before = vote;
         u64_map_set(&s->votes, at, before);
     }
-    CS_CHECK(s, "R2 one vote", *before == vote, "%s votes for %" PRIx64 " and for %" PRIx64 " in term %" PRIu64,
-             from->name, *before, vote, m->term);
+    CS_CHECK(s, "R2 one vote", *before == vote || from->from_image,
+             "%s votes for %" PRIx64 " and for %" PRIx64 " in term %" PRIu64, from->name, *before, vote, m->term);
 }
 
 static void send_one(struct cs_member *from, const struct raft_message *m)
 {
     struct cs *s = from->sim;
-    struct cs_member *to = cs_member_by_id(s, m->to);
+    struct cs_member *to = cs_admission_route(from, m->to);
 
     if (to == NULL || to == from)
         return;
@@ -283,7 +284,10 @@ static void deliver(struct cs_member *m, struct cs_event *e)
              "a message of %s cannot be decoded: %s", from->name, why);
     cs_cover(s, CS_COVER_MESSAGES);
     cs_note(s, cs_hash(s->now_us, e->bytes.data, e->bytes.len));
-    node_receive(m->node, cs_member_ms(m), &message);
+    if (cs_admission_passes(m, from, e->number, &message))
+        node_receive(m->node, cs_member_ms(m), &message);
+    else
+        raft_message_deinit(&message);
 }
 
 /* --- questions ---------------------------------------------------------------------------------------------------- */
@@ -311,7 +315,8 @@ static bool fails_question(const struct cs *s, uint32_t from, uint32_t to, enum 
 void cs_net_ask(void *ctx, uint64_t to_id, uint64_t ask_id, enum node_question kind, struct bytes body,
                 uint64_t timeout_ms)
 {
-    struct cs_member *m = ctx, *to = cs_member_by_id(m->sim, to_id);
+    struct cs_member *m = ctx,
+                     *to = kind == ASK_LINEAGE ? cs_member_by_id(m->sim, to_id) : cs_admission_route(m, to_id);
     struct cs *s = m->sim;
     struct cs_ask *a = mem_zalloc(sizeof *a);
     uint64_t broken = timeout_ms * 1000 < BROKEN_US ? timeout_ms * 1000 : BROKEN_US;
@@ -365,11 +370,20 @@ static void question_done(struct node_asked *asked, int status, struct bytes bod
     mem_free(q);
 }
 
+/* The model cannot judge what a forked member says about a lease. */
+static bool takes_question(const struct cs_member *m, struct cs_member *from, enum node_question kind)
+{
+    if (m->forked && (kind == ASK_LEASE_RENEW || kind == ASK_LEASE_TTL))
+        return false;
+    return kind == ASK_LINEAGE || cs_admission_passes(m, from, cs_admission_run(from), NULL);
+}
+
 static void asked(struct cs_member *m, struct cs_event *e)
 {
     struct cs_question *q;
 
-    if (m->sim->cut[e->from][m->place]) {
+    if (m->sim->cut[e->from][m->place] ||
+        !takes_question(m, &m->sim->members[e->from], (enum node_question)e->status)) {
         answer_later(m->sim, e->number, 0, (struct bytes){0}, BROKEN_US);
         return;
     }

@@ -169,6 +169,9 @@ static void dispatch(struct cs *s, struct cs_event *e)
     case CS_WITNESS_FAULT:
         cs_witness_event(s, e);
         break;
+    case CS_IMAGE:
+        cs_image_event(s, e);
+        break;
     case CS_LIVE:
         cs_live_event(s);
         break;
@@ -179,7 +182,7 @@ static void dispatch(struct cs *s, struct cs_event *e)
         cs_verdict_event(s);
         break;
     case CS_HEAL:
-        s->finished = !s->liveness && cs_loss_of_all_but_one(s);
+        s->finished = !s->liveness && s->images == NULL && cs_loss_of_all_but_one(s);
         if (!s->finished)
             cs_heal(s);
         if (s->liveness)
@@ -197,7 +200,7 @@ static void dispatch(struct cs *s, struct cs_event *e)
 static bool is_part_of(struct cs *s, const struct cs_member *m)
 {
     struct cs_member *leader = cs_leader(s);
-    return leader != NULL && cluster_info_member(node_cluster(leader->node), m->id) != NULL;
+    return leader != NULL && !m->forked && cluster_info_member(node_cluster(leader->node), m->id) != NULL;
 }
 
 static const char *not_there(struct cs *s)
@@ -270,6 +273,11 @@ static void goal(struct cs *s)
 
     if (why != NULL && s->options.auto_join_ms != 0 && cs_join_cannot_heal(s)) {
         cs_cover(s, CS_COVER_AUTO_WAITING);
+        s->finished = true;
+        return;
+    }
+    if (why != NULL && cs_image_cannot_heal(s)) {
+        cs_cover(s, CS_COVER_IMAGE_NO_QUORUM);
         s->finished = true;
         return;
     }
@@ -397,6 +405,8 @@ void cs_options_draw(struct cs *s)
         cs_live_options(s);
     if (s->has_witness)
         cs_witness_options(s);
+    if (s->image_use != SEEDS_NO_IMAGES)
+        cs_image_options(s);
 }
 
 void cs_options_print(const struct cs *s)
@@ -514,6 +524,7 @@ void cs_close(struct cs *s)
     u64_map_deinit(&s->compactions);
     for (uint32_t i = 0; i < CS_WATCHERS; i++)
         buf_deinit(&s->watchers[i].parts);
+    cs_image_close(s);
     cs_model_deinit(&s->model);
     witness_model_deinit(&s->witness);
     tape_deinit(&s->tape);

@@ -16,6 +16,8 @@ void cs_witness_options(struct cs *s)
 {
     s->options.members = 2;
     witness_model_draw(&s->witness, &s->tape);
+    if (s->image_use != SEEDS_NO_IMAGES)
+        s->witness.fault_ms = 0; /* an emptied witness has no pulses */
     schedule_fault(s);
 }
 
@@ -30,6 +32,8 @@ void cs_witness_call(void *ctx, const struct witness_call *call)
              call->op != WITNESS_CREATE || s->witness.unmounted != m->id || old == NULL || old->lost || old->ahead ||
                  old->newest.term > node_term(m->node),
              "%s replaces the witness with one that only it can see", m->name);
+    if (call->op == WITNESS_WRITE && m->outdated)
+        cs_image_claims(m);
     if (call->op == WITNESS_READ || call->op == WITNESS_WRITE)
         m->witness = call->witness;
     cs_schedule(s, CS_WITNESS_LANDS, s->witness.flights[flight].effect_us, NULL)->number = flight;

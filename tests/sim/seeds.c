@@ -31,6 +31,7 @@ struct arguments {
     const struct seeds_simulator *simulator;
     uint64_t seed, seeds, seconds, wall_seconds, jobs;
     bool trace, shrink, mutations, liveness, witness;
+    enum seeds_images images;
     const char *mutation, *hints;
 };
 
@@ -83,7 +84,8 @@ static struct seeds_attempt attempt_of(const struct arguments *args, uint64_t se
     return (struct seeds_attempt){.seed = seed,
                                   .seconds = args->seconds,
                                   .liveness = args->liveness || (mixed && seed % LIVENESS_EVERY == 0),
-                                  .witness = args->witness};
+                                  .witness = args->witness,
+                                  .images = args->images};
 }
 
 /* The caller closes it. */
@@ -253,10 +255,10 @@ static bool repeats(const struct arguments *args, const struct seeds_attempt *a,
 static void print_failure(const struct arguments *args, uint64_t seed, const struct seeds_end *end)
 {
     printf("seed %" PRIu64 ": FAILED: %s: %s\n", seed, end->failure, end->reason);
-    printf("  run alone: %s --seed %" PRIu64 " --seconds %" PRIu64 "%s%s%s%s [--trace] [--shrink]\n",
+    printf("  run alone: %s --seed %" PRIu64 " --seconds %" PRIu64 "%s%s%s%s%s [--trace] [--shrink]\n",
            args->simulator->name, seed, args->seconds, args->liveness ? " --liveness" : "",
-           args->witness ? " --witness" : "", args->mutation == NULL ? "" : " --mutation ",
-           args->mutation == NULL ? "" : args->mutation);
+           args->witness ? " --witness" : "", args->images == SEEDS_IMAGES ? " --images" : "",
+           args->mutation == NULL ? "" : " --mutation ", args->mutation == NULL ? "" : args->mutation);
     if (!args->trace)
         explain(args, seed, end->failure);
 }
@@ -454,7 +456,7 @@ static uint64_t hint_of(const struct arguments *args, const struct seeds_mutant 
 static bool catches(const struct arguments *args, const struct seeds_mutant *m, uint64_t seed, char check[CHECK_BYTES])
 {
     const struct seeds_attempt a = {
-        .seed = seed, .seconds = args->seconds, .liveness = m->liveness, .witness = m->witness};
+        .seed = seed, .seconds = args->seconds, .liveness = m->liveness, .witness = m->witness, .images = m->images};
     struct seeds_totals totals = {0};
     struct seeds_end end;
     bool ok;
@@ -487,7 +489,8 @@ static void work_on_mutants(const struct arguments *args, struct board *b, size_
         char check[CHECK_BYTES] = "";
         uint64_t seed;
 
-        if ((args->liveness && !m->liveness) || (args->witness && !m->witness))
+        if ((args->liveness && !m->liveness) || (args->witness && !m->witness) ||
+            (args->images != SEEDS_NO_IMAGES && m->images == SEEDS_NO_IMAGES))
             continue;
         args->simulator->switch_on(mutant);
         b->totals[worker].work++;
@@ -523,6 +526,8 @@ static bool choose_mutant(struct arguments *args)
         if (strcmp(args->mutation, s->mutants[i].name) == 0) {
             args->liveness = args->liveness || s->mutants[i].liveness;
             args->witness = args->witness || s->mutants[i].witness;
+            if (args->images == SEEDS_NO_IMAGES)
+                args->images = s->mutants[i].images;
             s->switch_on(i);
             return true;
         }
@@ -564,6 +569,8 @@ static bool parse(int argc, char **argv, struct arguments *a)
             a->liveness = true;
         else if (strcmp(argv[i], "--witness") == 0)
             a->witness = true;
+        else if (strcmp(argv[i], "--images") == 0)
+            a->images = SEEDS_IMAGES;
         else if (strcmp(argv[i], "--mutations") == 0)
             a->mutations = true;
         else if (strcmp(argv[i], "--mutation") == 0 && i + 1 < argc)
@@ -591,7 +598,8 @@ int seeds_main(const struct seeds_simulator *s, int argc, char **argv)
     if (!parse(argc, argv, &args)) {
         fprintf(stderr,
                 "usage: %s [--seeds N] [--seed S] [--seconds T] [--for W] [--jobs N]\n"
-                "       [--liveness] [--witness] [--trace] [--shrink] [--mutation NAME | --mutations [--hints FILE]]\n",
+                "       [--liveness] [--witness] [--images] [--trace] [--shrink]\n"
+                "       [--mutation NAME | --mutations [--hints FILE]]\n",
                 s->name);
         return 2;
     }

@@ -6,6 +6,7 @@
  *   [--trace] [--shrink]            prints every event; makes a failing run smaller before it prints its end
  *   [--liveness]                    every seed in the liveness mode, not one in four; for a simulator that has one
  *   [--witness]                     every seed has two voters and a witness
+ *   [--images]                      every seed restores and clones disk images; for a simulator that has this mode
  *   [--mutation NAME | --mutations] one deliberate mistake, or the table of all
  *   [--hints FILE]                  an earlier table, if the file exists: each mutant's seed in it is tried first
  *
@@ -23,10 +24,13 @@
 
 enum { SEEDS_LINE_BYTES = 240, SEEDS_COVER_MAX = 160 };
 
+enum seeds_images { SEEDS_NO_IMAGES, SEEDS_RESTORES, SEEDS_CLONES, SEEDS_IMAGES /* both */ };
+
 struct seeds_attempt { /* one run of a seed */
     uint64_t seed, seconds;
     const struct tape_values *replay; /* NULL: the seed decides everything */
     bool liveness, witness, recording, tracing, trace_all;
+    enum seeds_images images;
 };
 
 struct seeds_totals { /* over all runs */
@@ -48,6 +52,7 @@ struct seeds_end {                /* of a run; borrowed from it */
 struct seeds_mutant {
     const char *name, *text;
     bool liveness, witness; /* only these modes can catch it */
+    enum seeds_images images;
 };
 
 struct seeds_simulator {
