@@ -614,7 +614,7 @@ struct orlop_server_options {
      * any exit handler runs; before an exit() on another thread, stop the server.
      *
      * A process runs the member in a child process, `orlop-member`, if it was forked without an
-     * exec(), if it is root in another user's directory, or if its umask would hide files from the
+     * exec, if it is root in another user's directory, or if its umask would hide files from the
      * directory's group. That child ends with the server or the process, but first completes the
      * writes in flight, so that a worker's _exit() fails none of them. The child does not use
      * `allocator`. A statically linked server has no such child: after fork() it can only join a
