@@ -133,8 +133,10 @@ void service_configure(struct setup *s)
         text = with_value(c, text, "ETCD_WATCH_PROGRESS_NOTIFY_INTERVAL", "5s");
     if (s->has_systemd && strcmp(s->state_dir, STATE_DIR) != 0)
         host_write(DATA_DROP_IN,
-                   ctl_text(c, "# Written by orlopctl.\n[Unit]\nRequiresMountsFor=%s\n[Service]\nReadWritePaths=%s\n",
-                            s->state_dir, s->state_dir),
+                   ctl_text(c,
+                            "# Written by orlopctl.\n[Unit]\nRequiresMountsFor=%s\n[Service]\nReadWritePaths=%s\n"
+                            "Environment=ETCD_DATA_DIR=%s/data\n",
+                            s->state_dir, s->state_dir, s->state_dir),
                    0644);
     s->needs_restart |= host_write(path, text, 0600);
     (void)managed_parse_variables(text, &s->m.settings);
