@@ -250,7 +250,8 @@ const (
 
 // helpPages wants every command that the help names to explain itself on one screen.
 func helpPages(s *setup) error {
-	names := [][]string{{}, {"init"}, {"join"}, {"leave"}, {"token"}, {"cert"}, {"settings"}, {"recovery-file"}, {"dashboard"}}
+	names := [][]string{{}, {"init"}, {"join"}, {"leave"}, {"token"}, {"cert"}, {"settings"}, {"recovery-file"}, {"dashboard"},
+		{"provision"}, {"provision-file"}, {"upgrade"}, {"uninstall"}}
 	for i := 0; i < len(names); i++ {
 		out, err := testlib.Command(s.orlopctl, append(names[i], "--help")...).Output()
 		if err != nil {

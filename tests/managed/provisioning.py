@@ -8,7 +8,7 @@ from pathlib import Path
 
 from k3s_files import has_run, with_sqlite
 from servers import Host, token_in
-from testlib import ORLOPCTL, PATIENCE, at_end, expect, expect_equal, finish, folder, run, spawn, test, until, wait_backed_up
+from testlib import ORLOPCTL, PATIENCE, ROOT, at_end, expect, expect_equal, finish, folder, run, spawn, test, until, wait_backed_up
 
 
 def prepare(hosts, *flags):
@@ -250,3 +250,8 @@ def join_waits_as_long_as_it_is_told():
     hasty.refuses("no response", "join", token_in(a.said), "--wait=12s", *hasty.identity())
     a.start()
     complete(b, patient)
+
+
+@test
+def a_file_of_format_1_is_read():
+    waits(Host("b"), f"{ROOT}/tests/compat/provision-1.txt", "founds one only from 2026-12-30T")

@@ -4,7 +4,7 @@ import re
 import shutil
 from pathlib import Path
 
-from host import FIRST_ID, SECONDS, Host, debian
+from host import SECONDS, Host, debian
 from testlib import BUILD, CLIENTS, LONG, ROOT, Server, attempt, fixture, folder, run, spawn, until
 
 UNIT = """[Service]
@@ -42,13 +42,20 @@ def unpack_orlop(root):
 
 
 @fixture
-def image():
-    root, kubernetes = Path(folder(), "root"), run(f"{ROOT}/tests/kubernetes/build", "controlplane", seconds=SECONDS).strip()
+def image_without_k3s():
+    root = Path(folder(), "root")
     run("cp", "-a", debian([]), root)
     run("rm", "-r", root / "var/cache/apt", root / "var/lib/apt")
     unpack_orlop(root)
-    for program in (*(f"{kubernetes}/{name}" for name in ("kube-apiserver", "kube-controller-manager", "kubectl")), f"{CLIENTS}/kine",
-                    Path(__file__).with_name("k3s")):
+    return root
+
+
+@fixture
+def image():
+    root, kubernetes = Path(folder(), "root"), run(f"{ROOT}/tests/kubernetes/build", "controlplane", seconds=SECONDS).strip()
+    run("cp", "-a", "--link", image_without_k3s(), root)
+    for program in (*(f"{kubernetes}/{name}" for name in ("kube-apiserver", "kube-controller-manager", "kubectl")),
+                    *(f"{CLIENTS}/{name}" for name in ("kine", "etcd", "etcdctl", "etcdutl")), Path(__file__).with_name("k3s")):
         shutil.copy(program, root / "opt")
     (root / "opt/sa.key").write_text(run("openssl", "genrsa", "2048"))
     (root / "opt/kubeconfig").write_text(KUBECONFIG)
@@ -104,10 +111,11 @@ class Machine(Host):
         run("nsenter", f"--target={self._pid}", "--net", "ip", "-batch", "-",
             stdin=f"address flush dev eth0\naddress add 10.0.0.{number}/24 dev eth0\nlink set eth0 up\n")
 
+    def write(self, path, text):
+        run(*self._enter(), f"mkdir -p {Path(path).parent}; cat >{path}", stdin=text)
+
     def install_k3s(self):
-        unit = Path(self.root, "etc/systemd/system/k3s.service")
-        unit.write_text(UNIT)
-        os.chown(unit, FIRST_ID, FIRST_ID)
+        self.write("/etc/systemd/system/k3s.service", UNIT)
         self.run("systemctl daemon-reload; systemctl enable --now k3s")
 
     def spawn(self, script):
