@@ -1,4 +1,4 @@
-"""Other programs for a managed cluster under systemd."""
+"""Other programs for a managed cluster under systemd. These tests run with --long."""
 import re
 import shutil
 from pathlib import Path
@@ -53,7 +53,6 @@ def refuse_broken_programs(host):
     expect("does not run on this host" in refused.stderr and runs_from(host, "/usr/local/bin"), refused.stdout + refused.stderr)
 
 
-@test
 def a_cluster_is_upgraded_one_member_at_a_time_and_rolled_back():
     hosts = old_cluster(3)
     refuse_without_health(hosts)
@@ -89,4 +88,5 @@ def packages_replace_loose_programs():
 
 
 if LONG:
+    test(a_cluster_is_upgraded_one_member_at_a_time_and_rolled_back)
     test(packages_replace_loose_programs)
