@@ -160,7 +160,7 @@ Test(data_dir, that_may_not_be_used_is_not_damaged)
     }
 }
 
-Test(data_dir, an_unreadable_list_of_peers_needs_chown)
+Test(data_dir, an_unreadable_list_of_peers_is_not_called_corrupt)
 {
     struct place p = place_new();
     struct incarnations *met;
@@ -170,7 +170,7 @@ Test(data_dir, an_unreadable_list_of_peers_needs_chown)
     cr_assert(getuid() != 0 || seteuid(65534) == 0);
     cr_expect_eq(incarnations_open(data_dir_disk(p.m), DIR_PEERS_PATH, p.report, sizeof p.report, &met), ERR_DENIED);
     cr_assert(getuid() != 0 || seteuid(0) == 0);
-    cr_expect(strstr(p.report, "chown") != NULL && strstr(p.report, "restore") == NULL, "%s", p.report);
+    cr_expect(strstr(p.report, "denied") != NULL && strstr(p.report, "restore") == NULL, "%s", p.report);
     place_remove(&p);
 }
 
