@@ -1,11 +1,13 @@
 """The programs under test, and how to run a command with a timeout and a clean environment."""
+import contextlib
 import os
 import subprocess
+import time
 from collections.abc import Mapping
 from pathlib import Path
 
 from .runner import Failed, at_end, expect, folder
-from .wait import PATIENCE
+from .wait import PATIENCE, do_chores
 
 ROOT = str(Path(__file__).resolve().parents[4])
 BUILD = os.path.abspath(os.environ.get("BUILD", f"{ROOT}/build"))
@@ -27,11 +29,18 @@ def attempt(*command: object, env: Mapping[str, str] | None = None, cwd: str | P
             seconds: float = 2 * PATIENCE) -> subprocess.CompletedProcess[str]:
     """Runs a command that may fail. Only a timeout fails the test."""
     words = [str(word) for word in command]
-    try:
-        return subprocess.run(words, env=environment(env), cwd=cwd, input=stdin, capture_output=True, text=True,
-                              errors="surrogateescape", timeout=seconds, check=False)
-    except subprocess.TimeoutExpired:
-        raise Failed(f"still running after {seconds:.0f} s: {' '.join(words)[:400]}") from None
+    deadline, unsent = time.monotonic() + seconds, [stdin]
+    with subprocess.Popen(words, env=environment(env), cwd=cwd, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.PIPE,
+                          text=True, errors="surrogateescape") as process:
+        try:
+            while (left := deadline - time.monotonic()) > 0:
+                with contextlib.suppress(subprocess.TimeoutExpired):
+                    out, err = process.communicate(unsent.pop() if unsent else None, timeout=left if stdin else min(left, 1))
+                    return subprocess.CompletedProcess(words, process.returncode, out, err)
+                do_chores()
+        finally:
+            process.kill()
+    raise Failed(f"still running after {seconds:.0f} s: {' '.join(words)[:400]}")
 
 
 def output_of(done: subprocess.CompletedProcess[str]) -> str:

@@ -8,7 +8,12 @@ from .runner import Failed
 PATIENCE = 120  # seconds; only a failing test waits this long, so it can be generous enough for a loaded machine
 
 T = TypeVar("T")
-CHORES: set[Callable[[], object]] = set()  # called at every poll
+CHORES: set[Callable[[], object]] = set()  # called at every poll, and while a command runs
+
+
+def do_chores() -> None:
+    for chore in CHORES.copy():
+        chore()
 
 
 def until(condition: Callable[[], T | None], what: str, seconds: float = PATIENCE, poll_seconds: float = 0.2) -> T:
@@ -17,8 +22,7 @@ def until(condition: Callable[[], T | None], what: str, seconds: float = PATIENC
     pause = min(0.005, poll_seconds)
     while True:
         late = time.monotonic() > deadline  # read first: the last poll starts after the deadline, even if we were paused
-        for chore in CHORES.copy():
-            chore()
+        do_chores()
         value = condition()
         if value:
             return value
