@@ -1,10 +1,11 @@
 /* scale_load -- the load of a large Kubernetes cluster: ten pods of 15 KB and one lease for each node.
  *
- *   scale_load NODES RATE random|compressible CA CERT KEY URL...
+ *   scale_load NODES|steady RATE random|compressible CA CERT KEY URL...
  *
  * It first writes every object twice, as a rollout does. Then it prints a line, and waits for one on its input.
  * From there on, three API servers each have one connection for each resource. On it they send their third of the
  * updates, and watch the resource. RATE 1 is 500 pod and 10,000 lease updates a second.
+ * With `steady`, one API server instead updates and watches 20,000 objects of 4 KiB, and RATE 1 is 1,000 a second.
  *
  * Each line of input is a command, and its end ends the program:
  *   window       prints the figures since the last window as JSON
@@ -27,6 +28,7 @@
 
 enum {
     API_SERVERS = 3,
+    STEADY_OBJECTS = 20000,
     FILLED_VERSIONS = 2,
     SLOTS = 1000, /* writes in flight on one connection */
     FILL_SLOTS = 16,
@@ -49,6 +51,7 @@ static const struct resource {
     {"/registry/leases/", "/registry/leases0", 1, 1, 420, 10000, true},
 };
 enum { RESOURCES = ARRAY_LEN(resources) };
+static const struct resource steady = {"/registry/pods/", "/registry/pods0", STEADY_OBJECTS, 100, 4096, 1000, false};
 
 struct write {
     struct source *source;
@@ -79,7 +82,7 @@ struct load {
     struct client_loop *loop;
     struct client_options options;
     char **urls;
-    uint32_t url_count;
+    uint32_t url_count, api_servers, source_count;
     double rate;
     struct source sources[RESOURCES * API_SERVERS];
     struct values pools[POOLS];
@@ -173,7 +176,7 @@ static void send_write(struct source *s, struct write *w)
 /* Among the writes of all API servers to this resource. */
 static uint64_t next_number(const struct source *s)
 {
-    return s->begun * API_SERVERS + s->api_server;
+    return s->begun * s->l->api_servers + s->api_server;
 }
 
 static void begin_write(struct source *s, uint64_t due_ns, bool in_turn)
@@ -188,17 +191,17 @@ static void begin_write(struct source *s, uint64_t due_ns, bool in_turn)
     send_write(s, w);
 }
 
+static uint64_t next_due_ns(const struct source *s)
+{
+    const uint64_t number = next_number(s) - s->begun_before * s->l->api_servers;
+
+    return s->l->phase.began_ns + (uint64_t)((double)number / (s->resource->per_second * s->l->rate) * NS_PER_S);
+}
+
 static void begin_due_writes(struct source *s, uint64_t now)
 {
-    while (s->idle != NULL) {
-        const double due_s =
-            (double)(next_number(s) - s->begun_before * API_SERVERS) / (s->resource->per_second * s->l->rate);
-        const uint64_t due_ns = s->l->phase.began_ns + (uint64_t)(due_s * NS_PER_S);
-
-        if (due_ns > now)
-            return;
-        begin_write(s, due_ns, s->resource->in_turn);
-    }
+    while (s->idle != NULL && next_due_ns(s) <= now)
+        begin_write(s, next_due_ns(s), s->resource->in_turn);
 }
 
 /* --- watches and lists --------------------------------------------------------------------------------- */
@@ -313,13 +316,13 @@ static void fill_once(struct load *l)
 {
     for (bool busy = true; busy; client_loop_step(l->loop, PAUSE_MS)) {
         busy = false;
-        for (struct source *s = l->sources; s < l->sources + ARRAY_LEN(l->sources); s++) {
+        for (struct source *s = l->sources; s < l->sources + l->source_count; s++) {
             while (recover(s) && s->running < FILL_SLOTS && next_number(s) < s->objects)
                 begin_write(s, now_ns(), true);
             busy |= s->running > 0 || next_number(s) < s->objects;
         }
     }
-    for (size_t i = 0; i < ARRAY_LEN(l->sources); i++)
+    for (size_t i = 0; i < l->source_count; i++)
         l->sources[i].begun = 0;
 }
 
@@ -330,11 +333,13 @@ static double ms(const struct latency *of, double percent)
 
 static void print_figures(const struct load *l, const struct figures *f)
 {
-    printf("{\"seconds\":%.3f,\"writes\":%llu,\"events\":%llu,\"failures\":%llu,\"write_p50_ms\":%.1f,"
-           "\"write_p99_ms\":%.1f,\"write_max_ms\":%.1f,\"gap_ms\":%.1f,\"event_p99_ms\":%.1f,\"lists\":%u}\n",
+    printf("{\"seconds\":%.3f,\"writes\":%llu,\"events\":%llu,\"failures\":%llu,\"write_p50_ms\":%.3f,"
+           "\"write_p99_ms\":%.3f,\"write_max_ms\":%.1f,\"gap_ms\":%.1f,\"event_p99_ms\":%.1f,\"lists\":%u,"
+           "\"revision\":%lld}\n",
            (double)(now_ns() - f->began_ns) / NS_PER_S, (unsigned long long)f->writes.total,
            (unsigned long long)f->events.total, (unsigned long long)f->failures, ms(&f->writes, 50), ms(&f->writes, 99),
-           (double)f->write_max_ns / 1e6, (double)f->gap_max_ns / 1e6, ms(&f->events, 99), l->lists);
+           (double)f->write_max_ns / 1e6, (double)f->gap_max_ns / 1e6, ms(&f->events, 99), l->lists,
+           (long long)l->revision);
     fflush(stdout);
 }
 
@@ -353,7 +358,7 @@ static void end_phase(struct load *l)
     end_window(l);
     print_figures(l, &l->phase);
     l->phase = (struct figures){.began_ns = now_ns()};
-    for (size_t i = 0; i < ARRAY_LEN(l->sources); i++)
+    for (size_t i = 0; i < l->source_count; i++)
         l->sources[i].begun_before = l->sources[i].begun;
 }
 
@@ -368,7 +373,7 @@ static bool run_command(struct load *l)
         print_figures(l, &l->window);
         end_window(l);
     } else if (strcmp(line, "list\n") == 0) {
-        for (size_t i = 0; i < RESOURCES; i++)
+        for (size_t i = 0; i < l->source_count / l->api_servers; i++)
             list(&l->sources[i]);
     } else if (sscanf(line, "phase %lf", &l->rate) == 1 && l->rate > 0) {
         end_phase(l);
@@ -387,9 +392,23 @@ static void tend(struct source *s, uint64_t now)
     begin_due_writes(s, now);
 }
 
+/* The loop's timeout has whole milliseconds, which would add to a latency, and send two writes together. */
+static void await_work(struct load *l)
+{
+    const uint64_t now = now_ns(), due_ns = min_u64(next_due_ns(&l->sources[0]), now + PAUSE_MS * 1000000ull);
+
+    if (l->source_count > 1 || l->sources[0].running > 0) {
+        client_loop_step(l->loop, 1);
+        return;
+    }
+    client_loop_step(l->loop, 0);
+    if (due_ns > now)
+        usleep((useconds_t)((due_ns - now) / 1000));
+}
+
 static void run(struct load *l)
 {
-    const size_t count = ARRAY_LEN(l->sources);
+    const size_t count = l->source_count;
 
     setbuf(stdin, NULL); /* poll() does not see buffered lines */
     if (!run_command(l))
@@ -397,7 +416,7 @@ static void run(struct load *l)
     l->written_ns = now_ns();
     for (size_t i = 0; i < count; i++)
         l->sources[i].watched_rev = l->revision;
-    for (;; client_loop_step(l->loop, 1)) {
+    for (;; await_work(l)) {
         if (poll(&(struct pollfd){.fd = STDIN_FILENO, .events = POLLIN}, 1, 0) > 0 && !run_command(l))
             return;
         for (size_t i = 0; i < count; i++)
@@ -405,16 +424,16 @@ static void run(struct load *l)
     }
 }
 
-static void add_sources(struct load *l, uint32_t resource, uint32_t nodes)
+static void add_sources(struct load *l, const struct resource *r, uint32_t place, uint32_t nodes)
 {
-    const uint32_t objects = nodes * resources[resource].per_node;
+    const uint32_t objects = nodes * r->per_node;
     int64_t *mod_revs = mem_zalloc(objects * sizeof *mod_revs);
 
-    for (uint32_t i = 0; i < API_SERVERS; i++) {
-        struct source *s = &l->sources[i * RESOURCES + resource];
+    for (uint32_t i = 0; i < l->api_servers; i++, l->source_count++) {
+        struct source *s = &l->sources[i * RESOURCES + place];
 
         *s = (struct source){.l = l,
-                             .resource = &resources[resource],
+                             .resource = r,
                              .api_server = i,
                              .url = i,
                              .objects = objects,
@@ -428,9 +447,10 @@ static void add_sources(struct load *l, uint32_t resource, uint32_t nodes)
 int main(int argc, char **argv)
 {
     static struct load l;
+    const bool is_steady = argc > 1 && strcmp(argv[1], "steady") == 0;
 
-    if (argc < 8 || atoi(argv[1]) < 1 || atof(argv[2]) <= 0)
-        die("usage", "scale_load NODES RATE random|compressible CA CERT KEY URL...");
+    if (argc < 8 || (!is_steady && atoi(argv[1]) < 1) || atof(argv[2]) <= 0)
+        die("usage", "scale_load NODES|steady RATE random|compressible CA CERT KEY URL...");
     l.rate = atof(argv[2]);
     l.options = (struct client_options){.ca_file = argv[4], .cert_file = argv[5], .key_file = argv[6]};
     l.urls = argv + 7;
@@ -440,8 +460,11 @@ int main(int argc, char **argv)
     for (int i = 0; i < POOLS; i++)
         values_init(&l.pools[i], strcmp(argv[3], "random") == 0 ? VALUES_RANDOM : VALUES_COMPRESSIBLE, VALUE_BYTES_MAX,
                     &l.random);
-    for (uint32_t i = 0; i < RESOURCES; i++)
-        add_sources(&l, i, (uint32_t)atoi(argv[1]));
+    l.api_servers = is_steady ? 1 : API_SERVERS;
+    if (is_steady)
+        add_sources(&l, &steady, 0, 1);
+    for (uint32_t i = 0; i < RESOURCES && !is_steady; i++)
+        add_sources(&l, &resources[i], i, (uint32_t)atoi(argv[1]));
     l.phase.began_ns = l.written_ns = now_ns();
     for (int i = 0; i < FILLED_VERSIONS; i++)
         fill_once(&l);

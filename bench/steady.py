@@ -1,0 +1,145 @@
+"""CPU per update at ordinary rates, with the compactions that the updates cause, on members as `orlopctl init` sets them up."""
+import argparse
+import contextlib
+import json
+import os
+import re
+import subprocess
+import time
+from collections import Counter
+from collections.abc import Iterator
+from pathlib import Path
+
+from released import release_program
+from report import ratio, table
+from servers import BUILD, CLIENTS, ORLOP, PROGRAMS, median, say, scratch
+
+PERIOD_S, MEASURED_PERIODS = 15, 4
+IDLE_SHARE, PATIENCE_S = 0.02, 120
+MEASURES = ["CPU (µs)", "p50 (ms)", "p99 (ms)", "wakeups", "written (KB)"]
+
+
+class Site:
+    """etcd gets the certificates that `init` has written. It has no backup."""
+
+    def __init__(self, program: str, size: int, directory: str, stack: contextlib.ExitStack) -> None:
+        self.addresses = [f"127.69.{os.getpid() % 250}.{i + 1}" for i in range(size)]
+        self.roots = [Path(directory, f"m{i + 1}") for i in range(size)]
+        self.files = [f"{self.roots[0]}/etc/orlop/managed/{name}" for name in ("client-ca.crt", "k3s.crt", "k3s.key")]
+        self.stack, self.processes = stack, list[subprocess.Popen[bytes]]()
+        self.found(ORLOP if program == PROGRAMS["etcd"] else program)
+        if program == PROGRAMS["etcd"]:
+            for process in self.processes:
+                process.kill()
+                process.wait()
+            self.processes = [self.launch(program, *self.etcd_flags(i)) for i in range(size)]
+        self.etcdctl("--command-timeout=1m", "--dial-timeout=1m", "endpoint", "health")
+
+    def launch(self, *words: str) -> subprocess.Popen[bytes]:
+        process = self.stack.enter_context(subprocess.Popen(words, stderr=subprocess.DEVNULL))
+        self.stack.callback(process.kill)
+        return process
+
+    def found(self, program: str) -> None:
+        words = ["init", "--k3s"]
+        for root, address in zip(self.roots, self.addresses, strict=True):
+            ctl = [f"{program}ctl", f"--root={root}"]
+            said = subprocess.check_output([*ctl, *words, "--yes", f"--name={root.name}", f"--address={address}"], stderr=subprocess.STDOUT)
+            self.processes.append(self.launch(program, f"--managed-dir={root}/etc/orlop/managed"))
+            words = ["join", *re.findall(r"orlop1\S+", said.decode())] if words[0] == "init" else words
+            while subprocess.run([*ctl, "member", "list"], capture_output=True).stdout.count(b", false\n") < len(self.processes):
+                time.sleep(0.5)
+
+    def etcd_flags(self, i: int) -> list[str]:
+        files, address = self.roots[i] / "etc/orlop/managed", self.addresses[i]
+        cluster = ",".join(f"{root.name}=https://{a}:2380" for root, a in zip(self.roots, self.addresses, strict=True))
+        return [f"--name={self.roots[i].name}", f"--data-dir={self.roots[i]}/etcd", f"--initial-cluster={cluster}",
+                *(f"--{flag}-client-urls=https://{address}:2379" for flag in ("listen", "advertise")),
+                *(f"--{flag}-peer-urls=https://{address}:2380" for flag in ("listen", "initial-advertise")),
+                f"--trusted-ca-file={files}/client-ca.crt", f"--cert-file={files}/server.crt", f"--key-file={files}/server.key",
+                f"--peer-trusted-ca-file={files}/peer-ca.crt", f"--peer-cert-file={files}/peer.crt", f"--peer-key-file={files}/peer.key",
+                "--client-cert-auth", "--peer-client-cert-auth", "--peer-skip-client-san-verification", "--watch-progress-notify-interval=5s"]
+
+    def etcdctl(self, *words: object) -> str:
+        flags = [f"--{flag}={file}" for flag, file in zip(("cacert", "cert", "key"), self.files, strict=True)]
+        return subprocess.check_output([f"{CLIENTS}/etcdctl", f"--endpoints={','.join(self.urls())}", *flags, *map(str, words)], text=True)
+
+    def urls(self) -> list[str]:
+        return [f"https://{address}:2379" for address in self.addresses]
+
+    def leader_url(self) -> str:
+        rows = json.loads(self.etcdctl("endpoint", "status", "-w", "json"))
+        return str(next(row["Endpoint"] for row in rows if row["Status"]["leader"] == row["Status"]["header"]["member_id"]))
+
+    def usage(self) -> Counter[str]:
+        """Of all members. A wakeup follows each voluntary context switch."""
+        total = Counter[str]()
+        for process in self.processes:
+            total["cpu_ns"] += time.clock_gettime_ns(~process.pid << 3 | 2)
+            total["written"] += int(Path(f"/proc/{process.pid}/io").read_text().split("\nwrite_bytes:")[1].split()[0])
+            for status in Path(f"/proc/{process.pid}/task").glob("*/status"):
+                with contextlib.suppress(OSError):
+                    total["wakeups"] += int(status.read_text().split("\nvoluntary_ctxt_switches:")[1].split()[0])
+        return total
+
+    def await_idle(self) -> None:
+        for _ in range(PATIENCE_S // 3):
+            before = self.usage()
+            time.sleep(3)
+            if (self.usage() - before)["cpu_ns"] < IDLE_SHARE * 3e9 * len(self.processes):
+                return
+
+
+def ask(load: subprocess.Popen[str], command: str) -> dict[str, float]:
+    assert load.stdin and load.stdout
+    print(command, file=load.stdin, flush=True)
+    return dict(json.loads(load.stdout.readline()))
+
+
+def periods(site: Site, load: subprocess.Popen[str], count: int) -> None:
+    """Each ends with a compaction up to its first revision."""
+    for _ in range(count):
+        end, revision = time.monotonic() + PERIOD_S, ask(load, "window")["revision"]
+        time.sleep(end - time.monotonic())
+        site.etcdctl("compact", int(revision))
+
+
+def at_rate(site: Site, load: subprocess.Popen[str], rate: int) -> dict[str, float]:
+    ask(load, f"phase {rate / 1000}")
+    periods(site, load, 2)
+    ask(load, f"phase {rate / 1000}")
+    before = site.usage()
+    periods(site, load, MEASURED_PERIODS)
+    f, used = ask(load, f"phase {rate / 1000}"), site.usage() - before
+    if f["failures"] > 0 or min(f["writes"], f["events"]) < 0.95 * rate * f["seconds"]:
+        raise RuntimeError(f"the load was not carried: {f}")
+    figures = (used["cpu_ns"] / 1000 / f["writes"], f["write_p50_ms"], f["write_p99_ms"], used["wakeups"] / f["writes"],
+               used["written"] / 1000 / f["writes"])
+    return dict(zip(MEASURES, figures, strict=True))
+
+
+@contextlib.contextmanager
+def loaded(o: argparse.Namespace, program: str) -> Iterator[tuple[Site, subprocess.Popen[str]]]:
+    with scratch() as directory, contextlib.ExitStack() as stack:
+        site = Site(program, o.members, directory, stack)
+        command = [f"{BUILD}/bench/scale_load", "steady", str(o.rates[0] / 1000), "random" if o.random_values else "compressible",
+                   *site.files, site.leader_url()]
+        load = stack.enter_context(subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True))
+        assert load.stdout
+        site.etcdctl("--command-timeout=2m", "compact", "--physical", json.loads(load.stdout.readline())["revision"] - 1)
+        site.await_idle()
+        yield site, load
+
+
+def steady(o: argparse.Namespace) -> list[str]:
+    programs = {"etcd": PROGRAMS["etcd"], "last release": o.other or release_program(), "orlop": ORLOP}
+    found = {(rate, kind): list[dict[str, float]]() for rate in o.rates for kind in programs}
+    for _ in range(o.rounds):
+        for kind, program in programs.items():
+            with loaded(o, program) as (site, load):
+                for rate in o.rates:
+                    found[rate, kind].append(at_rate(site, load, rate))
+                    say(f"  {kind}, {rate} a second: {found[rate, kind][-1]}")
+    return table(["updates/s", "server", *MEASURES, "CPU / etcd's"],
+                 ([str(rate), kind, *(median(runs, name) for name in MEASURES),
+                   ratio(median(runs, MEASURES[0]), median(found[rate, "etcd"], MEASURES[0]))] for (rate, kind), runs in found.items()))
