@@ -40,8 +40,9 @@ BUILD_LIBRARIES=(
     'libedit-dev'
 )
 LIBRARY_PACKAGES=("${BUILD_LIBRARIES[@]%% *}")
-# shellcheck disable=SC2034 # for the scripts that source this file
 RUN_PACKAGES=("${BUILD_TOOLS[@]%% *}" "${LIBRARY_PACKAGES[@]}")
+# shellcheck disable=SC2034 # for the scripts that source this file
+TEST_PACKAGES=("${RUN_PACKAGES[@]}" ccache libcriterion-dev ca-certificates curl iproute2 openssl procps python3) # of every part
 
 has_header() {
     local directory directories
@@ -82,7 +83,7 @@ check_without_apt() {
     {
         say "cannot build: these programs and headers are missing, and there is no apt to install them."
         printf '  %-26s %s\n' MISSING 'DEBIAN PACKAGE' "${missing[@]}"
-        say "install your distribution's equivalents, then try again."
+        say "install your distribution's equivalents, or podman or Docker, then try again."
     } >&2
     exit 1
 }
@@ -101,6 +102,7 @@ cannot_install() {
     exit 1
 }
 
+is_debian() { grep -qsx 'ID=debian' /etc/os-release; }
 has_apt() { command -v dpkg-query >/dev/null && command -v apt-get >/dev/null; }
 
 # with_apt_lock COMMAND...: waits up to 15 minutes while another process, such as unattended-upgrades, holds a lock of apt.
