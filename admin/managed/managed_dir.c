@@ -20,6 +20,11 @@ const char *managed_state_path(const struct managed *m, const char *name)
     return text_printf(m->arena, "%s/%s", shared_get(&m->settings, "ORLOP_STATE_DIR"), name);
 }
 
+const char *managed_restored_path(const struct managed *m)
+{
+    return managed_state_path(m, text_printf(m->arena, MANAGED_RESTORING "/%s", shared_get(&m->shared, SHARED_ID)));
+}
+
 const char *managed_host(struct arena *a, const char *address)
 {
     return strchr(address, ':') == NULL ? address : text_printf(a, "[%s]", address);
@@ -208,14 +213,10 @@ bool managed_data_is_retired(const struct managed *m)
 /* The mark is emptied durably: after a crash, it must not retire the next data too. */
 const char *managed_move_retired_data(const struct managed *m, const char **kept)
 {
-    const char *data = managed_state_path(m, "data"), *aside;
-    unsigned number = 0;
+    const char *data = managed_state_path(m, "data"), *aside = whole_file_aside_name(m->arena, data);
 
     if (!managed_data_is_retired(m))
         return NULL;
-    do
-        aside = text_printf(m->arena, "%s.aside-%u", data, ++number);
-    while (access(aside, F_OK) == 0);
     if (whole_file_rename(data, aside))
         *kept = aside;
     else if (errno != ENOENT)

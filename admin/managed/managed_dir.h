@@ -7,7 +7,8 @@
  *   the rest     derived from the first two by managed_files_refresh()
  *
  * A member never forms a cluster. `init` builds the first data in `staged` below the state directory, and the member
- * that the shared state names as the founder moves it into place, once.
+ * that the shared state names as the founder moves it into place, once. A restore of the whole cluster builds it in
+ * managed_restored_path() instead, while the member still runs with another ID.
  *
  * Functions that return a text return what went wrong, or NULL. */
 #ifndef ORLOP_ADMIN_MANAGED_MANAGED_DIR_H
@@ -19,7 +20,8 @@
 #include "base/os/subprocess.h"
 #include "base/tls/issue.h"
 
-#define MANAGED_DIR "/etc/orlop/managed"
+#define MANAGED_DIR       "/etc/orlop/managed"
+#define MANAGED_RESTORING "restoring"
 enum { MANAGED_CLIENT_PORT = 2379, MANAGED_PEER_PORT = 2380, MANAGED_METRICS_PORT = 2381 };
 
 #define MANAGED_UNREADABLE_ADVICE                                                                                      \
@@ -53,7 +55,8 @@ const char *managed_parse_variables(const char *text, struct shared_state *out);
 
 const char *managed_path(const struct managed *m, const char *name);
 const char *managed_state_path(const struct managed *m, const char *name); /* "data", "backup" or "staged" */
-const char *managed_host(struct arena *a, const char *address);            /* as in a URL */
+const char *managed_restored_path(const struct managed *m);
+const char *managed_host(struct arena *a, const char *address); /* as in a URL */
 const char *managed_url(struct arena *a, const char *address, int port);
 const char *managed_expand(struct arena *a, const char *value, const char *address); /* its ${ORLOP_ADDRESS} */
 

@@ -55,7 +55,7 @@ const char *managed_message_decode(struct arena *a, struct bytes text, struct ma
         .term = number_of(json, "term"),
         .changes_settings = json_has(json, "base"),
         .base = number_of(json, "base"),
-        .verdict = verdict <= MANAGED_CONFLICT ? (enum managed_verdict)verdict : MANAGED_FOREIGN,
+        .verdict = verdict <= MANAGED_FOLLOWS ? (enum managed_verdict)verdict : MANAGED_FOREIGN,
         .serves = json_is_true(json_get(json, "serves")),
         .leads = json_is_true(json_get(json, "leads")),
         .has_one_copy = json_is_true(json_get(json, "oneCopy")),
@@ -76,6 +76,7 @@ const char *managed_verdict_text(enum managed_verdict verdict)
         [MANAGED_LEFT] = "this server has left the cluster, or another has replaced it",
         [MANAGED_REPLACED] = "the cluster was recovered or restored, and this server is from before that",
         [MANAGED_CONFLICT] = "the settings or the leader have changed meanwhile",
+        [MANAGED_FOLLOWS] = "this member is about to rejoin, after a recovery or a restore",
     };
 
     return texts[verdict];

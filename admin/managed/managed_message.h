@@ -13,6 +13,7 @@ enum managed_verdict { /* the numbers are part of the protocol */
                        MANAGED_LEFT,    /* the sender has left the cluster */
                        MANAGED_REPLACED, /* the responder is the sender's successor; it sends its state if the sender may follow */
                        MANAGED_CONFLICT, /* the change is not based on the leader's settings */
+                       MANAGED_FOLLOWS,  /* the responder has retired for the sender's state */
 };
 
 struct managed_message {

@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "base/buf.h"
+#include "base/encoding/text.h"
 
 enum { TEXT_BYTES_MAX = 4 << 20, READ_BYTES = 16 << 10, OPEN_DIRECTORIES_MAX = 16 };
 
@@ -114,4 +115,13 @@ static int remove_entry(const char *path, const struct stat *status, int kind, s
 bool whole_file_remove_tree(const char *path)
 {
     return nftw(path, remove_entry, OPEN_DIRECTORIES_MAX, FTW_DEPTH | FTW_PHYS) == 0 || errno == ENOENT;
+}
+
+const char *whole_file_aside_name(struct arena *a, const char *path)
+{
+    const char *name;
+
+    for (int i = 1; lstat(name = text_printf(a, "%s.aside-%d", path, i), &(struct stat){0}) == 0;)
+        i++;
+    return name;
 }

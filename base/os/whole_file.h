@@ -12,7 +12,8 @@ struct bytes whole_file_read(struct arena *a, const char *path, size_t bytes_max
 const char *whole_file_text(struct arena *a, const char *path);
 /* Atomic and durable. A file that root writes gets the owner of its directory. */
 bool whole_file_write(const char *path, struct bytes content, mode_t mode);
-bool whole_file_rename(const char *from, const char *to); /* durable; also for a directory */
-bool whole_file_remove_tree(const char *path);            /* true also if nothing was there */
+bool whole_file_rename(const char *from, const char *to);             /* durable; also for a directory */
+bool whole_file_remove_tree(const char *path);                        /* true also if nothing was there */
+const char *whole_file_aside_name(struct arena *a, const char *path); /* the first free PATH.aside-N */
 
 #endif

@@ -93,6 +93,7 @@ static const struct flag restore_flags[] = {
     TEXT("time", NULL, "restore to this time: 10m (ten minutes ago), 14:30, 2026-01-31T14:30"),
     TEXT("namespace", NULL, "undo the deletion of this Kubernetes namespace"),
     TEXT("crd", NULL, "undo the deletion of this CRD, such as widgets.example.com"),
+    SWITCH("whole-cluster", "replace all data of this host's cluster; takes a time, a revision or a snapshot"),
     SWITCH("overwrite", "with --namespace or --crd, also replace objects that exist"),
     TEXT("etcd-prefix", NULL, "the API server's --etcd-prefix; default: detected"),
     TEXT("backup-target", NULL, "read the earlier state from this continuous backup"),
@@ -389,6 +390,7 @@ static const struct command commands[] = {
     WITH("restore", "[KEY [END]]", "restore keys to an earlier revision or time", ctl_restore, restore_flags,
          "  orlopctl restore app/ --prefix --time 10m\n"
          "  orlopctl restore --namespace shop --backup-target s3://bucket/prod\n"
+         "  orlopctl restore --whole-cluster snapshot.db\n"
          "Shows the changes and asks for confirmation. Keys that another client modifies in the meantime are\n"
          "skipped and reported. Keys are restored without their leases, so they never expire.\n"
          "Keys that were created since then are deleted. If a member with a small --memory-budget rejects a batch,\n"
@@ -397,7 +399,10 @@ static const struct command commands[] = {
          "the last deletion. --backup-target runs orloputl, which needs room for twice the data in $TMPDIR\n"
          "(default: /var/tmp). Where its messages say --revision, pass --rev. An interrupted restore can be repeated.\n"
          "--overwrite replaces a new PersistentVolumeClaim only if the old volume was retained, and keeps both "
-         "volumes.\n"),
+         "volumes.\n"
+         "--whole-cluster restarts the members of a cluster from `init` on the restored data, with its leases and "
+         "users.\n"
+         "They keep the replaced data in a directory, which the command takes in place of a snapshot.\n"),
     WITH("edit", "KEY", "edit a value in $EDITOR", ctl_edit, NULL,
          "The key is not written if the editor fails or another client has modified the key. In both cases your\ntext "
          "is kept in a file, and the error message names it.\n"

@@ -32,6 +32,7 @@ void ctl_edit(struct ctl *c);    /* edit.c */
 void ctl_dump(struct ctl *c);    /* dump.c */
 void ctl_load(struct ctl *c);    /* load.c */
 
+void ctl_restore_whole_cluster(struct ctl *c);
 void ctl_undo_deletion(struct ctl *c); /* undo/undo.c: restore --namespace and --crd */
 /* Ends the program without --yes or a yes. After it, a signal that ends the program says that the restore is incomplete. */
 void ctl_restore_begin(struct ctl *c, const char *question);

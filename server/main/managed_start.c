@@ -14,19 +14,25 @@ static bool awaits_founder(const struct managed *m)
     return *shared_get(&m->shared, SHARED_FOUNDER) == '\0';
 }
 
+static const char *adopt(const struct managed *m, const char *from)
+{
+    const char *data = managed_state_path(m, "data");
+
+    return strcmp(shared_get(&m->shared, SHARED_FOUNDER), m->name) != 0 || whole_file_rename(from, data) ||
+                   errno == ENOENT
+               ? NULL
+               : text_printf(m->arena, "cannot move %s to %s: %s", from, data, strerror(errno));
+}
+
 /* On the other members, `staged` has only a copy of k3s's old datastore. */
 static const char *adopt_staged_data(const struct managed *m)
 {
-    const char *staged = managed_state_path(m, "staged/data"), *data = managed_state_path(m, "data");
+    const char *staged = managed_state_path(m, "staged");
+    const char *why = adopt(m, managed_state_path(m, "staged/data")) ?: adopt(m, managed_restored_path(m));
 
-    if (awaits_founder(m))
-        return NULL;
-    if (strcmp(shared_get(&m->shared, SHARED_FOUNDER), m->name) == 0 && !whole_file_rename(staged, data) &&
-        errno != ENOENT)
-        return text_printf(m->arena, "cannot move %s to %s: %s", staged, data, strerror(errno));
-    return whole_file_remove_tree(managed_state_path(m, "staged"))
-               ? NULL
-               : text_printf(m->arena, "cannot remove %s: %s", staged, strerror(errno));
+    if (why != NULL || awaits_founder(m) || whole_file_remove_tree(staged))
+        return why;
+    return text_printf(m->arena, "cannot remove %s: %s", staged, strerror(errno));
 }
 
 static bool is_given(const struct config *given, struct arena *a, const char *variable)

@@ -146,10 +146,11 @@ enum managed_verdict keeper_judge(const struct keeper *k, const struct managed_m
     return k->end > KEEPER_RESTART || server_has_left(theirs, &own, k->name, k->url) ? MANAGED_FOREIGN : MANAGED_MERGED;
 }
 
-/* This host was rolled back to before the caller joined, so it would never ask there. */
-static bool is_listed_by_successor(const struct keeper *k, const struct keeper_facts *f, const struct managed_message *r)
+/* After a rollback to before the caller joined, this host would never ask there. */
+static bool is_listed_by_successor(const struct keeper *k, const struct keeper_facts *f,
+                                   const struct managed_message *r)
 {
-    return r->serves && succession_replaces(&r->state, &k->state, f->cluster_id) &&
+    return succession_replaces(&r->state, &k->state, f->cluster_id) &&
            strcmp(managed_member_url(&r->state, k->name), k->url) == 0;
 }
 
@@ -162,8 +163,10 @@ enum managed_verdict keeper_asked(struct keeper *k, const struct keeper_facts *f
     if (f->leads && k->end == KEEPER_RUN)
         record_members(k, f);
     verdict = keeper_judge(k, request, remote_url);
-    if (k->end == KEEPER_RUN && is_listed_by_successor(k, f, request))
+    if (k->end == KEEPER_RUN && is_listed_by_successor(k, f, request)) {
         retire(k, &request->state);
+        return MANAGED_FOLLOWS;
+    }
     if (verdict == MANAGED_FOREIGN && caller != NULL)
         caller->has_called = true;
     if (verdict != MANAGED_MERGED)

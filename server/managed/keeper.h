@@ -6,7 +6,7 @@
  * Invariants:
  *   1. A member serves only after it has tried each peer URL of its cluster once. A sole voter has none to try, so it
  *      gives members that joined later an election timeout to dial it (server/node/node_lineage.c).
- *   2. It retires only on a response from one of those URLs, or when a serving successor has it as a member.
+ *   2. It retires only on a response from one of those URLs, or when a successor has it as a member.
  *   3. A server that has left gets no state, and its own is not merged.
  *   4. A change of the settings is accepted only by the leader, on top of its current ones.
  *   5. A voter restarts only after its new configuration has passed a check, after every member with a lower name has

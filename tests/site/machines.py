@@ -6,6 +6,7 @@ from pathlib import Path
 
 from host import SECONDS, Host, debian
 from testlib import BUILD, CLIENTS, LONG, ROOT, Server, attempt, fixture, folder, run, spawn, until
+from testlib.terminal import Terminal
 
 UNIT = """[Service]
 ExecStart=/opt/k3s \\
@@ -120,6 +121,9 @@ class Machine(Host):
 
     def spawn(self, script):
         return spawn(*self._enter(), script)
+
+    def terminal(self, script):
+        return Terminal(*self._enter(), script)
 
     def ctl(self, words, variables=""):
         return self.run(f"{variables} /opt/orlop/orlopctl {words}")

@@ -68,6 +68,22 @@ def delete_a_namespace(site):
     expect_equal(host.await_kubectl("--namespace=shop get secret password -o jsonpath={.data.value}"), "c2VjcmV0", "the Secret")
 
 
+def restore_the_whole_cluster(site):
+    """The command is killed after each line that begins a step. Until the members have accepted the restore, nothing changes."""
+    first, host = site.hosts[:2]
+    host.ctl("snapshot save /root/good.db")
+    for line, restores in ("Preparing the data", False), ("Continue?", False), ("no longer served", True):
+        first.await_kubectl("label --overwrite namespace kube-public data=wrong")
+        host.terminal(f"echo $$ >/run/restore; exec /opt/orlop/orlopctl restore --whole-cluster /root/good.db --yes={restores}").wait_for(line)
+        host.attempt("kill -9 $(cat /run/restore)")
+        site.await_members()
+        for server in site.hosts[:None if LONG else 1] if restores else ():
+            server.run("systemctl restart k3s")
+        expect_equal("data=wrong" in first.await_kubectl("get namespace kube-public --show-labels"), not restores, f"the label after {line!r}")
+    host.ctl("restore --whole-cluster /var/lib/orlop/data.aside-1 --yes")
+    until(lambda: "data=wrong" in first.await_kubectl("get namespace kube-public --show-labels"), "the replaced data", poll_seconds=1)
+
+
 def await_expiry(certificate):
     until(lambda: attempt("openssl", "x509", "-checkend", "0", stdin=certificate).returncode != 0, "its expiry", poll_seconds=1)
 
@@ -135,7 +151,7 @@ def lose_all_hosts(site):
 @test
 def a_site_lives_through_its_years():
     site, oldest = Site(), None
-    for event in (migrate_from_sqlite, delete_a_namespace, get_a_new_address, clone_a_host, replace_a_dead_host,
+    for event in (migrate_from_sqlite, delete_a_namespace, restore_the_whole_cluster, get_a_new_address, clone_a_host, replace_a_dead_host,
                   lose_power_until_certificates_expire, lose_all_hosts):
         if event is get_a_new_address:
             await_expiry(oldest)

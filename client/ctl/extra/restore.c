@@ -213,6 +213,10 @@ void ctl_restore(struct ctl *c)
     uint64_t count;
 
     past_check_flags(c);
+    if (line_has(&c->line, "whole-cluster")) {
+        ctl_restore_whole_cluster(c);
+        return;
+    }
     if (line_given(&c->line, "namespace") || line_given(&c->line, "crd")) {
         ctl_undo_deletion(c);
         return;

@@ -34,11 +34,7 @@ static void record(struct change change)
 
 static const char *aside_name(const char *path)
 {
-    const char *name;
-
-    for (int i = 1; local_exists(name = ctl_text(journal.c, "%s.aside-%d", path, i));)
-        i++;
-    return name;
+    return whole_file_aside_name(&journal.c->arena, path);
 }
 
 static bool systemctl(struct ctl *c, const char *verb, const char *unit)
@@ -95,14 +91,15 @@ static void note_signal(int number)
     journal.interrupted = true;
 }
 
+/* Without SA_RESTART, so that Ctrl-C also ends a question. */
 void host_record_changes(struct ctl *c)
 {
+    static const int signals[] = {SIGINT, SIGTERM, SIGHUP, SIGPIPE};
+
     journal.c = c;
     atexit(undo_all);
-    signal(SIGINT, note_signal);
-    signal(SIGTERM, note_signal);
-    signal(SIGHUP, note_signal);
-    signal(SIGPIPE, note_signal);
+    for (size_t i = 0; i < ARRAY_LEN(signals); i++)
+        sigaction(signals[i], &(struct sigaction){.sa_handler = note_signal}, NULL);
 }
 
 void host_keep_changes(void)

@@ -5,7 +5,6 @@
 
 #include "base/moment.h"
 #include "base/os/clock.h"
-#include "base/os/whole_file.h"
 #include "client/ctl/managed/point.h"
 
 /* The first ones name a point. */
@@ -120,16 +119,11 @@ static void refuse_survivors(struct setup *s, const char *members)
 /* The user orlop may have had another ID on the lost servers. */
 static void restore(struct setup *s)
 {
-    const char *dir = text_after(local_backup_target(&s->m), "file://"),
-               *scratch = managed_state_path(&s->m, POINT_SCRATCH);
+    const char *dir = text_after(local_backup_target(&s->m), "file://");
 
-    host_will_stage(scratch);
-    if (s->point->kind == POINT_DIRECTORY) {
+    if (s->point->kind == POINT_DIRECTORY)
         s->point->place = s->data_aside;
-        point_export(s, s->point, scratch);
-    }
-    point_stage(s, s->point, managed_state_path(&s->m, "staged"), 0);
-    (void)whole_file_remove_tree(scratch);
+    point_stage(s, *s->point, managed_state_path(&s->m, "staged"), 0);
     if (dir != NULL && s->has_systemd)
         host_try(&(struct subprocess){.words = WORDS("chown", "orlop:", dir)});
 }

@@ -46,13 +46,14 @@ const char *k3s_token_for(const struct managed *m, const struct k3s *k, const ch
 }
 
 /* A backup from before a rotation needs the old token. */
-static void replace_token(struct shared_state *s, const char *token)
+bool k3s_token_replace(struct shared_state *s, const char *token)
 {
     const char *old = shared_get(s, SHARED_K3S_TOKEN);
 
     if (!k3s_same_password(old, token))
         shared_set(s, text_printf(s->arena, SHARED_K3S_OLD_TOKEN "%s", hash_of(s->arena, old)), old);
     shared_set(s, SHARED_K3S_TOKEN, token);
+    return !k3s_same_password(old, token);
 }
 
 void k3s_token_take(struct ctl *c, struct managed *m)
@@ -71,7 +72,7 @@ void k3s_token_take(struct ctl *c, struct managed *m)
                  "nothing was changed: the token in %s does not open k3s's data. Use the file server/token of the "
                  "server on which `k3s token rotate` has run",
                  path);
-    replace_token(&m->shared, text_trim(lines[0]));
+    k3s_token_replace(&m->shared, text_trim(lines[0]));
 }
 
 /* A recovery goes on without the token, because the operator may still find it. */
@@ -84,7 +85,7 @@ void k3s_token_match_staged(struct setup *s)
         ctl_fail(CTL_ERROR, "cannot read the new data: %s", staged.error);
     token = k3s_token_for(&s->m, &s->k3s, keys);
     if (token != NULL)
-        replace_token(&s->m.shared, token);
+        k3s_token_replace(&s->m.shared, token);
     else if (*keys != '\0' && s->k3s.db != NULL)
         ctl_fail(CTL_ERROR,
                  "%s/token does not open k3s's data; copy it from the server on which `k3s token rotate` has run",

@@ -126,25 +126,21 @@ const char *point_text(struct ctl *c, const struct point *p)
                     *p->goal == '\0' ? "" : "about ", when);
 }
 
-void point_export(struct setup *s, struct point *p, const char *scratch)
-{
-    const char *file = ctl_text(s->c, "%s/snapshot.db", scratch);
-
-    service_make_directory(s, scratch);
-    host_run(WORDS(subprocess_sibling(&s->c->arena, "orloputl"), "export", "--data-dir", p->place, file));
-    p->kind = POINT_SNAPSHOT;
-    p->place = file;
-}
-
 /* The time covers restores that nothing here knows of, and the bump a clock that is behind. */
-void point_stage(struct setup *s, const struct point *p, const char *parent, int64_t seen)
+void point_stage(struct setup *s, struct point p, const char *parent, int64_t seen)
 {
-    const int64_t bump = MAX(seen, p->highest_revision) - p->revision_min + REVISION_BUMP;
-    const char *words[WORDS_MAX] = {p->kind == POINT_BACKUP ? "backup" : "snapshot", "restore", "--raise-to-time=now",
-                                    ctl_text(s->c, "--bump-revision=%" PRId64, bump),
-                                    p->kind == POINT_BACKUP ? NULL : p->place};
+    const int64_t bump = MAX(seen, p.highest_revision) - p.revision_min + REVISION_BUMP;
+    const char *exported = ctl_text(s->c, "%s/snapshot.db", parent);
+    const char *words[WORDS_MAX] = {p.kind == POINT_BACKUP ? "backup" : "snapshot", "restore", "--raise-to-time=now",
+                                    ctl_text(s->c, "--bump-revision=%" PRId64, bump)};
 
-    if (p->kind == POINT_BACKUP)
-        add_backup_words(s->c, &s->m, p, words);
+    service_make_directory(s, parent);
+    if (p.kind == POINT_DIRECTORY)
+        host_run(WORDS(subprocess_sibling(&s->c->arena, "orloputl"), "export", "--data-dir", p.place, exported));
+    if (p.kind == POINT_BACKUP)
+        add_backup_words(s->c, &s->m, &p, words);
+    else
+        words[4] = p.kind == POINT_DIRECTORY ? exported : p.place;
     setup_stage_in(s, parent, words);
+    host_remove(exported);
 }

@@ -6,9 +6,6 @@
 
 #include "client/ctl/managed/local.h"
 
-/* Below the state directory. It holds only copies, and only while a command runs. */
-#define POINT_SCRATCH "restoring"
-
 struct setup;
 
 struct point {
@@ -28,9 +25,7 @@ struct point {
 struct point point_in_backup(struct ctl *c, const struct managed *m, const char *goal);
 struct point point_at_path(struct ctl *c, const char *path);
 const char *point_text(struct ctl *c, const struct point *p); /* for a plan, with its age */
-/* Turns a directory into a snapshot file in `scratch`, which it creates. */
-void point_export(struct setup *s, struct point *p, const char *scratch);
 /* Builds the founder's data in `parent`/data, with a revision above `seen` and above any earlier restore. */
-void point_stage(struct setup *s, const struct point *p, const char *parent, int64_t seen);
+void point_stage(struct setup *s, struct point p, const char *parent, int64_t seen);
 
 #endif

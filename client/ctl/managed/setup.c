@@ -11,7 +11,9 @@
 #include "base/os/host_address.h"
 #include "base/os/shell.h"
 
-/* An abstract socket, because a dry run creates no file. */
+enum { WAIT_MS = 600000 }; /* also for a command without --wait */
+
+/* An abstract socket, because a dry run creates no file. A child inherits it, and may outlive a killed command. */
 static void lock(struct ctl *c)
 {
     static bool is_held; /* `provision` goes on as another command */
@@ -22,8 +24,8 @@ static void lock(struct ctl *c)
     is_held = true;
     snprintf(address.sun_path + 1, sizeof address.sun_path - 1, "orlopctl-%s",
              text_sha256(&c->arena, bytes_str(local_path(c, "/"))));
-    if (bind(socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0), (struct sockaddr *)&address, sizeof address) != 0)
-        ctl_fail(CTL_ERROR, "another `orlopctl init`, `join` or `leave` is running on this host; wait for it");
+    if (bind(socket(AF_UNIX, SOCK_STREAM, 0), (struct sockaddr *)&address, sizeof address) != 0)
+        ctl_fail(CTL_ERROR, "another orlopctl command is changing this host; wait for it");
 }
 
 struct setup *setup_begin(struct ctl *c)
@@ -93,7 +95,7 @@ void setup_note(struct setup *s, const char *text)
 
 const char *setup_await(struct setup *s, const char *(*why_not)(struct setup *s))
 {
-    const int64_t until_ms = ctl_now_ms() + line_ms(&s->c->line, "wait");
+    const int64_t until_ms = ctl_now_ms() + (line_given(&s->c->line, "wait") ? line_ms(&s->c->line, "wait") : WAIT_MS);
     const char *why;
 
     for (const char *told = ""; (why = why_not(s)) != NULL && ctl_now_ms() < until_ms; told = why) {

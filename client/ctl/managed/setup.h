@@ -35,7 +35,8 @@ struct setup {
     bool has_turn;              /* of an upgrade */
     const char *state_dir;      /* with `data` and `backup`; below --root */
     const char *program_source; /* the directory to install from; NULL: that of this program */
-    const char *notes;          /* lines that follow the plan */
+    const struct managed_member *rejoining; /* after a restore of the whole cluster */
+    const char *notes;                      /* lines that follow the plan */
     struct setup_step {
         const char *text; /* NULL: part of the step before */
         void (*run)(struct setup *s);
@@ -147,6 +148,7 @@ void k3s_plan_settings(struct setup *s);
 void k3s_share_settings(struct ctl *c, struct managed *m, struct k3s *k);
 /* The present or earlier token that opens one of these bootstrap keys. NULL: none does. */
 const char *k3s_token_for(const struct managed *m, const struct k3s *k, const char *keys);
+bool k3s_token_replace(struct shared_state *s, const char *token); /* false: it has the same password */
 void k3s_token_match_staged(struct setup *s);
 
 /* --- migration.c --- */

@@ -155,3 +155,11 @@ bool coverage_has_cluster(struct ctl *c)
 {
     return list_ranges(c, 0).selected.history != 0;
 }
+
+void coverage_await(struct ctl *c)
+{
+    const int64_t wanted = ctl_revision_now(c);
+
+    if (!list_ranges(c, wanted).current)
+        (void)await_revision(c, wanted);
+}

@@ -14,6 +14,7 @@ struct coverage {
 /* Waits for that, some seconds longer than --backup-delay, and otherwise ends the program. If the flags select another
  * cluster or history, it only says where that ends. */
 struct coverage coverage_require(struct ctl *c);
+void coverage_await(struct ctl *c);       /* only waits */
 bool coverage_has_cluster(struct ctl *c); /* whether the target has any range that the flags select */
 
 #endif

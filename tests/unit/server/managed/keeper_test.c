@@ -342,6 +342,7 @@ static void recover_on(struct host *h, bool with_new_keys)
 
     switch_off(h);
     shared_set(s, SHARED_PREDECESSORS, shared_get(s, SHARED_MEMBERS));
+    shared_set(s, SHARED_MEMBERS, text_printf(&arena, "%s=%s", h->managed.name, h->url));
     succession_begin(s);
     if (with_new_keys) {
         succession_drop_ca(s);
@@ -437,4 +438,24 @@ Test(keeper, a_sole_voter_waits_to_be_dialled)
     respond(&hosts[0], &call, "");
     run(STEP_MS);
     cr_assert_eq(hosts[0].end, KEEPER_FOLLOW);
+}
+
+/* As `restore --whole-cluster` does, if it is killed after its first request. */
+Test(keeper, a_restore_reaches_every_member_from_the_first_that_accepts_it)
+{
+    for (size_t first = 0; first < 3; first++) {
+        struct managed_message call = {.name = "command", .url = "https://command:2380"};
+
+        found(3, 1);
+        call.state = state_of(&hosts[0]);
+        succession_begin(&call.state);
+        respond(&hosts[first], &call, "");
+        run(STEP_MS);
+        cr_assert_eq(hosts[first].end, KEEPER_FOLLOW);
+        boot(&hosts[first]);
+        while (!keeper_is_vetted(hosts[first].keeper))
+            run(STEP_MS);
+        EACH_HOST(h)
+            cr_assert_str_eq(value_of(h, SHARED_ID), shared_get(&call.state, SHARED_ID));
+    }
 }
