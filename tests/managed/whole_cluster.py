@@ -103,6 +103,7 @@ def a_server_that_was_off_rejoins_and_never_serves_the_old_data():
     a.server.close()
     until(lambda: b.attempt("put", "other", "").returncode == 0, "a leader")
     expect("a does not respond" in c.ctl(*RESTORE, snapshot, "--yes"), "the plan does not name the server")
+    b.ctl(*RESTORE, snapshot, "--yes")
     a.launch()
     expect_equal(until(lambda: own_value(a), "a value"), "old", "the first value that it serves")
     await_everywhere(hosts, "old")

@@ -192,6 +192,8 @@ void ctl_restore_whole_cluster(struct ctl *c)
     s->m.shared = shared_copy(s->m.arena, &s->old->shared);
     shared_set(&s->m.shared, SHARED_PREDECESSORS, shared_get(&s->m.shared, SHARED_MEMBERS));
     succession_begin(&s->m.shared);
+    SHARED_EACH(e, &s->old->shared, SHARED_SERVER) /* a server may have been off since an earlier restore */
+        shared_set(&s->m.shared, e->key, e->value);
     shared_set(&s->m.shared, SHARED_FOUNDER, s->m.name);
     prepare_data(s, p);
     aside = whole_file_aside_name(s->m.arena, managed_state_path(&s->m, "data"));

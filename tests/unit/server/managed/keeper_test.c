@@ -341,7 +341,8 @@ static void recover_on(struct host *h, bool with_new_keys)
     struct shared_state *s = &h->managed.shared;
 
     switch_off(h);
-    shared_set(s, SHARED_PREDECESSORS, shared_get(s, SHARED_MEMBERS));
+    if (*shared_get(s, SHARED_PREDECESSORS) == '\0') /* a repeated recovery reads the same backup */
+        shared_set(s, SHARED_PREDECESSORS, shared_get(s, SHARED_MEMBERS));
     shared_set(s, SHARED_MEMBERS, text_printf(&arena, "%s=%s", h->managed.name, h->url));
     succession_begin(s);
     if (with_new_keys) {
