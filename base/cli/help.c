@@ -90,9 +90,11 @@ static void help_with_groups(void)
     const char *const *name = program.for_host;
 
     printf("Usage: %s [FLAGS] COMMAND [ARGUMENTS], or %s COMMAND --help\n ", program.name, program.name);
-    for (; name[1] != NULL; name++)
-        printf(" %s,", *name);
-    printf("\n  %-*s set up and manage servers\n", NAME_WIDTH, *name);
+    for (int column = 1; *name != NULL; name++) {
+        if (column + (int)strlen(*name) + 2 > 80)
+            column = printf("\n ") - 1;
+        column += printf(" %s%s", *name, name[1] != NULL ? "," : ": set up and manage servers\n");
+    }
     print_commands("");
     printf("Global flags: %s options. Also: version, completion, manual, help\n", program.name);
 }

@@ -633,9 +633,9 @@ static const char *const of_files[] = {"orloputl snapshot restore",
                                        "orloputl backup",
                                        NULL};
 
-static const char *const for_host[] = {"init",     "join",          "leave",       "token",     "cert",
-                                       "settings", "recovery-file", "dashboard",   "provision", "provision-file",
-                                       "upgrade",  "uninstall",     "k3s-prepare", NULL};
+static const char *const for_host[] = {"init",           "join",          "leave",       "token",   "cert",
+                                       "settings",       "recovery-file", "dashboard",   "upgrade", "provision",
+                                       "provision-file", "uninstall",     "k3s-prepare", NULL};
 
 struct program program = {
     .name = "orlopctl",

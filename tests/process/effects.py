@@ -22,12 +22,13 @@ def shows(*flags):
 # Where the others are seen: file below tests/, the word for the flag in it when that is not its name.
 ELSEWHERE = {
     "process/run": "name data-dir wal-dir listen-client-urls listen-peer-urls snapshot-catchup-entries socket-reuse-port socket-reuse-address "
-                   "memory-mlock config-file version initial-advertise-peer-urls advertise-client-urls initial-cluster host-whitelist listen-metrics-urls "
+                   "memory-mlock config-file version initial-advertise-peer-urls advertise-client-urls initial-cluster listen-metrics-urls "
                    "log-level log-format log-outputs logger watch-progress-notify-interval warning-unary-request-duration unsafe-no-fsync "
                    "initial-cluster-token",
     "process/discovery.py": "discovery-token discovery-endpoints discovery-dial-timeout discovery-request-timeout discovery-keepalive-time "
                             "discovery-keepalive-timeout discovery-insecure-transport discovery-insecure-skip-tls-verify discovery-cert discovery-key "
                             "discovery-cacert discovery-user discovery-password discovery-srv discovery-srv-name",
+    "gateway/run": "host-whitelist",
     "tls/run": "cert-file key-file trusted-ca-file client-cert-auth client-crl-file client-cert-allowed-hostname peer-crl-file peer-cert-allowed-cn "
                "peer-cert-allowed-hostname peer-skip-client-san-verification cipher-suites tls-min-version tls-max-version",
     "cluster/tls.go": "peer-cert-file peer-key-file peer-trusted-ca-file peer-client-cert-auth peer-auto-tls",
