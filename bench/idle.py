@@ -6,15 +6,13 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 
 from device import Device, own_device
-from report import beside_etcd, ratio, table
-from servers import Run, Server, Trio, median, say
+from report import beside_etcd
+from servers import Server, Trio, say
 from sizes import KUBE_LOAD, both
 
 NODES = 20  # kube_load then writes 2.8 times a second, mostly leases
 WARM_UP_S, SECONDS_MIN = 3, 10
 DAY_S = 86400
-SINGLE_SERVERS: dict[str, tuple[str, list[str]]] = {
-    "kine": ("kine", []), "orlop": ("orlop", []), "orlop, relaxed": ("orlop", ["--relaxed-prefix=/registry/events/,/registry/leases/"])}
 
 
 def wake_ups(s: Server) -> int:
@@ -64,26 +62,3 @@ def idle(rounds: int, seconds: float) -> list[str]:
             " Each member has its own loop device with ext4."
             f" A wake-up is a voluntary context switch of any thread. The bytes per day are extrapolated from {seconds:g} s,"
             " so they omit rarer work, such as compactions, memtable flushes and new WAL segments."]
-
-
-def measure_alone(kind: str, flags: list[str], seconds: float) -> dict[str, float]:
-    with own_device() as device, Run(kind, flags=flags, parent=device.directory) as s, ThreadPoolExecutor() as pool:
-        s.load(f"fill --nodes {NODES}", 0, KUBE_LOAD)
-        load = pool.submit(s.load, f"run --nodes {NODES} --speed 1", WARM_UP_S + seconds + 1, KUBE_LOAD)
-        time.sleep(WARM_UP_S)
-        before, began = counters(s, device), time.monotonic()
-        time.sleep(seconds)
-        after, took = counters(s, device), time.monotonic() - began
-        load.result()
-        return {"memory (MiB)": s.rss_kib() / 1024} | {name: (after[name] - before[name]) / took for name in before}
-
-
-def beside_kine(rounds: int, seconds: float) -> list[str]:
-    seconds = max(SECONDS_MIN, seconds)
-    with ThreadPoolExecutor(rounds * len(SINGLE_SERVERS)) as pool:  # idle servers do not disturb each other
-        found = [[pool.submit(measure_alone, kind, flags, seconds) for _ in range(rounds)] for kind, flags in SINGLE_SERVERS.values()]
-    medians = {name: [median([run.result() for run in runs], name) for runs in found] for name in found[0][0].result()}
-    rows = ([name, *figures, ratio(figures[1], figures[0])] for name, figures in medians.items())
-    return [*table(["one idle server", *SINGLE_SERVERS, "orlop / kine"], rows), "",
-            f"The load is that of the group `idle`, and the bytes per day are extrapolated from {seconds:g} s."
-            " kine runs as a process of its own, not inside k3s. Unlike orlop, it does not sync each write to disk."]
