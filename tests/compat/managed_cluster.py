@@ -48,7 +48,8 @@ def make():
         server.stop()
     hosts.replace_paths(hosts.dir, "@HOSTS@")
     ARCHIVE.parent.mkdir(exist_ok=True)
-    run("tar", "-C", hosts.dir, "-c", "-J", "-S", "--hole-detection=raw", "--sort=name", "--owner=0", "--group=0", "--exclude=orlop.reserve",
+    run("tar", "-C", hosts.dir, "-c", "-J", "-S", "--hole-detection=raw", "--sort=name", "--owner=0", "--group=0",
+        "--exclude=orlop.reserve",
         "--exclude=LOG*", "-f", ARCHIVE, *ADDRESSES)
 
 

@@ -24,6 +24,7 @@ from pages import Block, blocks, missing_lines
 from testlib import BUILD, ETCD, PATIENCE, ROOT, Server, add_test, at_end, expect, folder
 from testlib.cluster import STEADY_LEADER
 from testlib.programs import environment
+from testlib.wait import do_chores
 
 STAND_INS = ("ssh", "scp", "sudo", "chown", "ldconfig", "systemctl", "apt-get")
 SYSTEM_PATH = re.compile(r"(?<![\w.])(/etc/(?:orlop|default|rancher|systemd)|/var/lib/(?:orlop|rancher|etcd))")
@@ -160,6 +161,7 @@ class Site(Reader):
         while process.poll() is None and time.monotonic() < deadline:
             if select.select([self._listener], [], [], 0.02)[0]:
                 self._serve_stand_in()
+            do_chores()
         text = log.read_text(errors="replace")
         outcome = "is still running" if process.returncode is None else f"exited with {process.returncode}"
         expect(process.returncode == 0, f"{place or commands} on {host.name} {outcome}: {text[-1500:]}")

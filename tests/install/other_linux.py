@@ -75,4 +75,5 @@ def the_containers_tarball_runs_outside_it():
     (path,) = clone.glob("build/packages/*.tar.gz")
     with tarfile.open(path) as archive:
         archive.extractall(place := folder())
-    expect("Founding a cluster" in run(*Path(place).glob("*/orlopctl"), "init", f"--root={folder()}", "--address=127.0.0.1", "--dry-run"), "the plan")
+    expect("Founding a cluster" in run(*Path(place).glob("*/orlopctl"), "init", f"--root={folder()}", "--address=127.0.0.1", "--dry-run"),
+           "the plan")

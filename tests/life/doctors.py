@@ -26,7 +26,8 @@ def examine(site, host):
         reachable = {h.address for h in site.hosts if h.enabled and h.side == host.side}
         missing = {host.address, *(row[3] for row in site.view(host) or ())} - reachable
         expect(not missing, f"doctor is wrong: good on {host}, without {missing}")
-    return [f for f in problems if not PASSING.search(f["what"])] + ([{"what": done.stderr, "do": done.stderr}] if "Error" in done.stderr else [])
+    errors = [{"what": done.stderr, "do": done.stderr}] if "Error" in done.stderr else []
+    return [f for f in problems if not PASSING.search(f["what"])] + errors
 
 
 def examine_all(site):

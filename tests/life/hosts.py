@@ -130,7 +130,8 @@ class Host:
 
     def _launch(self):
         with open(self.log, "a") as log:
-            self.process = subprocess.Popen([*self.inside, f"{self.build}/orlop", f"--managed-dir={self.network.disk}/root/etc/orlop/managed"],
+            self.process = subprocess.Popen([*self.inside, f"{self.build}/orlop",
+                                             f"--managed-dir={self.network.disk}/root/etc/orlop/managed"],
                                             env=environment(), stdin=subprocess.DEVNULL, stdout=log, stderr=log)
         self.started = time.monotonic()
 

@@ -73,7 +73,8 @@ def a_change_without_a_quorum_is_local_until_it_is_repeated():
     expect("applies only to a" in a.ctl("settings", "set", "--backup-delay=7s"), "it does not say that the change is local")
     a.launch().server.wait_log('"delay-seconds":7')
     await_finding(b.start(), "set without a quorum")
-    expect("without a quorum\nETCD_BACKUP_DELAY=7s" in a.ctl("settings", "show") and "=7s" not in b.ctl("settings", "show"), "it has spread")
+    expect("without a quorum\nETCD_BACKUP_DELAY=7s" in a.ctl("settings", "show") and "=7s" not in b.ctl("settings", "show"),
+           "it has spread")
     a.ctl("settings", "set", "--backup-delay=7s")
     b.server.wait_log('"delay-seconds":7')
     expect(not any("quorum" in text for text in a.findings()), "doctor still reports the correction")

@@ -144,7 +144,8 @@ def a_restore_that_is_refused_or_declined_changes_nothing():
     damaged.write_bytes(Path(snapshot).read_bytes()[:-100])
     put(a, "k", "new")
     for text, *words in (("one of --time",), ("one of --time", snapshot, "--rev=2"), ("no --prefix", snapshot, "--prefix"),
-                         ("No such file", "missing.db"), ("cannot read", damaged), ("cannot read", a.data), ("without --endpoints", "--endpoints=x")):
+                         ("No such file", "missing.db"), ("cannot read", damaged), ("cannot read", a.data),
+                         ("without --endpoints", "--endpoints=x")):
         a.refuses(text, *RESTORE, "--yes", *words)
     a.refuses("pass --yes", *RESTORE, snapshot)
     expect("Nothing was changed" in a.ctl(*RESTORE, snapshot, "--dry-run"), "the dry run")

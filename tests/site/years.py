@@ -74,12 +74,14 @@ def restore_the_whole_cluster(site):
     host.ctl("snapshot save /root/good.db")
     for line, restores in ("Preparing the data", False), ("Continue?", False), ("no longer served", True):
         first.await_kubectl("label --overwrite namespace kube-public data=wrong")
-        host.terminal(f"echo $$ >/run/restore; exec /opt/orlop/orlopctl restore --whole-cluster /root/good.db --yes={restores}").wait_for(line)
+        command = f"/opt/orlop/orlopctl restore --whole-cluster /root/good.db --yes={restores}"
+        host.terminal(f"echo $$ >/run/restore; exec {command}").wait_for(line)
         host.attempt("kill -9 $(cat /run/restore)")
         site.await_members()
         for server in site.hosts[:None if LONG else 1] if restores else ():
             server.run("systemctl restart k3s")
-        expect_equal("data=wrong" in first.await_kubectl("get namespace kube-public --show-labels"), not restores, f"the label after {line!r}")
+        expect_equal("data=wrong" in first.await_kubectl("get namespace kube-public --show-labels"), not restores,
+                     f"the label after {line!r}")
     host.ctl("restore --whole-cluster /var/lib/orlop/data.aside-1 --yes")
     until(lambda: "data=wrong" in first.await_kubectl("get namespace kube-public --show-labels"), "the replaced data", poll_seconds=1)
 
