@@ -31,7 +31,8 @@ def controllers(api: ApiServer, period_s: int) -> Iterator[None]:
         "users": [{"name": "u", "user": {"client-certificate": "cert.crt", "client-key": "cert.key"}}]}))
     flags = [f"--kubeconfig={directory}/kubeconfig", "--secure-port=0", f"--leader-elect={period_s > 0}"]
     if period_s > 2:
-        flags += [f"--leader-elect-{name}={n * period_s}s" for name, n in (("retry-period", 1), ("renew-deadline", 4.5), ("lease-duration", 6))]
+        flags += [f"--leader-elect-{name}={n * period_s}s"
+                  for name, n in (("retry-period", 1), ("renew-deadline", 4.5), ("lease-duration", 6))]
     with contextlib.ExitStack() as stack:
         processes = [stack.enter_context(subprocess.Popen([Path(api.command[0]).with_name(name), *flags], stderr=subprocess.DEVNULL))
                      for name in PROGRAMS]
@@ -70,4 +71,5 @@ def beside_kine(rounds: int, seconds: float) -> list[str]:
     for _ in range(rounds):
         with ThreadPoolExecutor(len(VARIANTS)) as pool:  # idle servers do not disturb each other
             found.append(list(pool.map(lambda variant: measure(*variant, seconds), VARIANTS.values())))
-    return table(["one idle server", *VARIANTS], ([name, *(median(runs, name) for runs in zip(*found, strict=True))] for name in found[0][0]))
+    return table(["one idle server", *VARIANTS],
+                 ([name, *(median(runs, name) for runs in zip(*found, strict=True))] for name in found[0][0]))

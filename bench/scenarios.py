@@ -342,7 +342,8 @@ def large_reads() -> dict[str, Scenario]:
         s, replay_all=Work("a watch replays all history with prev_kv", streams=[[under(ALL) | {"prev_kv": True, "start_revision": 1}]]),
         list_keys=fixed("list all keys without values", "KV.Range", under(ALL) | {"keys_only": True}),
     ) | named(Store(40000, 4096, shuffled=True), list_large=fixed("list 40,000 objects", "pages", under(ALL) | {"limit": 500})
-              ) | named(Store(200000, 4096, shuffled=True), snapshot_large=fixed("a snapshot of 200,000 objects", "Maintenance.Snapshot", {}))
+              ) | named(Store(200000, 4096, shuffled=True),
+                        snapshot_large=fixed("a snapshot of 200,000 objects", "Maintenance.Snapshot", {}))
 
 
 KUBERNETES = kubernetes()

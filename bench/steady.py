@@ -58,7 +58,8 @@ class Site:
                 *(f"--{flag}-peer-urls=https://{address}:2380" for flag in ("listen", "initial-advertise")),
                 f"--trusted-ca-file={files}/client-ca.crt", f"--cert-file={files}/server.crt", f"--key-file={files}/server.key",
                 f"--peer-trusted-ca-file={files}/peer-ca.crt", f"--peer-cert-file={files}/peer.crt", f"--peer-key-file={files}/peer.key",
-                "--client-cert-auth", "--peer-client-cert-auth", "--peer-skip-client-san-verification", "--watch-progress-notify-interval=5s"]
+                "--client-cert-auth", "--peer-client-cert-auth", "--peer-skip-client-san-verification",
+                "--watch-progress-notify-interval=5s"]
 
     def etcdctl(self, *words: object) -> str:
         flags = [f"--{flag}={file}" for flag, file in zip(("cacert", "cert", "key"), self.files, strict=True)]
