@@ -39,7 +39,6 @@ void node_unknown_to(struct node *n, uint64_t now_ms, uint64_t peer)
     struct lineage_part *l = part_of(n);
     struct buf body = {0};
 
-    n->now_ms = now_ms;
     if (l->ask_id != 0 || now_ms < l->ask_at_ms || n->life > LIFE_READY || row == NULL || row->incarnation == 0 ||
         cluster_info_member(n->cluster, n->o.member_id) == NULL || node_connected_ms(n, peer) > 0)
         return;
