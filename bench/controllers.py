@@ -36,7 +36,8 @@ def controllers(api: ApiServer, period_s: int) -> Iterator[None]:
     with contextlib.ExitStack() as stack:
         processes = [stack.enter_context(subprocess.Popen([Path(api.command[0]).with_name(name), *flags], stderr=subprocess.DEVNULL))
                      for name in PROGRAMS]
-        stack.callback(lambda: [process.kill() for process in processes])
+        for process in processes:
+            stack.callback(process.kill)
         yield
         if any(process.poll() is not None for process in processes):
             raise RuntimeError("a controller has exited")
@@ -70,6 +71,6 @@ def beside_kine(rounds: int, seconds: float) -> list[str]:
     found = []
     for _ in range(rounds):
         with ThreadPoolExecutor(len(VARIANTS)) as pool:  # idle servers do not disturb each other
-            found.append(list(pool.map(lambda variant: measure(*variant, seconds), VARIANTS.values())))
+            found.append(list(pool.map(lambda variant: measure(variant[0], variant[1], seconds), VARIANTS.values())))
     return table(["one idle server", *VARIANTS],
                  ([name, *(median(runs, name) for runs in zip(*found, strict=True))] for name in found[0][0]))

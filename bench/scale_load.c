@@ -5,7 +5,7 @@
  * It first writes every object twice, as a rollout does. Then it prints a line, and waits for one on its input.
  * From there on, three API servers each have one connection for each resource. On it they send their third of the
  * updates, and watch the resource. RATE 1 is 500 pod and 10,000 lease updates a second.
- * With `steady`, one API server instead updates and watches 20,000 objects of 4 KiB, and RATE 1 is 1,000 a second.
+ * With `steady`, one API server for each URL updates and watches 20,000 objects of 4 KiB, and RATE 1 is 1,000 a second.
  *
  * Each line of input is a command, and its end ends the program:
  *   window       prints the figures since the last window as JSON
@@ -395,14 +395,16 @@ static void tend(struct source *s, uint64_t now)
 /* The loop's timeout has whole milliseconds, which would add to a latency, and send two writes together. */
 static void await_work(struct load *l)
 {
-    const uint64_t now = now_ns(), due_ns = min_u64(next_due_ns(&l->sources[0]), now + PAUSE_MS * 1000000ull);
+    uint64_t now = now_ns(), due_ns = now + PAUSE_MS * 1000000ull;
+    bool polls = l->sources[0].resource != &steady;
 
-    if (l->source_count > 1 || l->sources[0].running > 0) {
-        client_loop_step(l->loop, 1);
-        return;
+    for (const struct source *s = l->sources; s < l->sources + l->source_count; s++) {
+        polls |= s->running > 0;
+        due_ns = min_u64(due_ns, next_due_ns(s));
     }
-    client_loop_step(l->loop, 0);
-    if (due_ns > now)
+    client_loop_step(l->loop, polls ? 1 : 0);
+    now = now_ns();
+    if (!polls && due_ns > now)
         usleep((useconds_t)((due_ns - now) / 1000));
 }
 
@@ -424,13 +426,13 @@ static void run(struct load *l)
     }
 }
 
-static void add_sources(struct load *l, const struct resource *r, uint32_t place, uint32_t nodes)
+static void add_sources(struct load *l, const struct resource *r, uint32_t nodes)
 {
     const uint32_t objects = nodes * r->per_node;
     int64_t *mod_revs = mem_zalloc(objects * sizeof *mod_revs);
 
     for (uint32_t i = 0; i < l->api_servers; i++, l->source_count++) {
-        struct source *s = &l->sources[i * RESOURCES + place];
+        struct source *s = &l->sources[r == &steady ? i : i * RESOURCES + (uint32_t)(r - resources)];
 
         *s = (struct source){.l = l,
                              .resource = r,
@@ -460,11 +462,11 @@ int main(int argc, char **argv)
     for (int i = 0; i < POOLS; i++)
         values_init(&l.pools[i], strcmp(argv[3], "random") == 0 ? VALUES_RANDOM : VALUES_COMPRESSIBLE, VALUE_BYTES_MAX,
                     &l.random);
-    l.api_servers = is_steady ? 1 : API_SERVERS;
+    l.api_servers = is_steady ? (uint32_t)min_u64(l.url_count, API_SERVERS) : API_SERVERS;
     if (is_steady)
-        add_sources(&l, &steady, 0, 1);
+        add_sources(&l, &steady, 1);
     for (uint32_t i = 0; i < RESOURCES && !is_steady; i++)
-        add_sources(&l, &resources[i], i, (uint32_t)atoi(argv[1]));
+        add_sources(&l, &resources[i], (uint32_t)atoi(argv[1]));
     l.phase.began_ns = l.written_ns = now_ns();
     for (int i = 0; i < FILLED_VERSIONS; i++)
         fill_once(&l);

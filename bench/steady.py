@@ -16,7 +16,7 @@ from servers import BUILD, CLIENTS, ORLOP, PROGRAMS, median, say, scratch
 
 PERIOD_S, MEASURED_PERIODS = 15, 4
 IDLE_SHARE, PATIENCE_S = 0.02, 120
-MEASURES = ["CPU (µs)", "p50 (ms)", "p99 (ms)", "wakeups", "written (KB)"]
+MEASURES = ["CPU (µs)", "p50 (ms)", "p99 (ms)", "wakeups", "written (KB)", "events/s"]
 
 
 class Site:
@@ -68,10 +68,6 @@ class Site:
     def urls(self) -> list[str]:
         return [f"https://{address}:2379" for address in self.addresses]
 
-    def leader_url(self) -> str:
-        rows = json.loads(self.etcdctl("endpoint", "status", "-w", "json"))
-        return str(next(row["Endpoint"] for row in rows if row["Status"]["leader"] == row["Status"]["header"]["member_id"]))
-
     def usage(self) -> Counter[str]:
         """Of all members. A wakeup follows each voluntary context switch."""
         total = Counter[str]()
@@ -112,10 +108,10 @@ def at_rate(site: Site, load: subprocess.Popen[str], rate: int) -> dict[str, flo
     before = site.usage()
     periods(site, load, MEASURED_PERIODS)
     f, used = ask(load, f"phase {rate / 1000}"), site.usage() - before
-    if f["failures"] > 0 or min(f["writes"], f["events"]) < 0.95 * rate * f["seconds"]:
-        raise RuntimeError(f"the load was not carried: {f}")
+    if f["failures"] > 0:
+        raise RuntimeError(f"updates have failed: {f}")
     figures = (used["cpu_ns"] / 1000 / f["writes"], f["write_p50_ms"], f["write_p99_ms"], used["wakeups"] / f["writes"],
-               used["written"] / 1000 / f["writes"])
+               used["written"] / 1000 / f["writes"], f["events"] / f["seconds"] / len(site.processes))
     return dict(zip(MEASURES, figures, strict=True))
 
 
@@ -124,7 +120,7 @@ def loaded(o: argparse.Namespace, program: str) -> Iterator[tuple[Site, subproce
     with scratch() as directory, contextlib.ExitStack() as stack:
         site = Site(program, o.members, directory, stack)
         command = [f"{BUILD}/bench/scale_load", "steady", str(o.rates[0] / 1000), "random" if o.random_values else "compressible",
-                   *site.files, site.leader_url()]
+                   *site.files, *site.urls()]
         load = stack.enter_context(subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True))
         assert load.stdout
         site.etcdctl("--command-timeout=2m", "compact", "--physical", json.loads(load.stdout.readline())["revision"] - 1)

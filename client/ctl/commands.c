@@ -108,7 +108,7 @@ static const struct flag restore_flags[] = {
     SWITCH("skip-leased", "leave alone the keys that have or had a lease, such as those of locks"),
     SWITCH("dry-run", "show the changes without making them"),
     SWITCH("yes", "do not ask for confirmation"),
-    INT("max-txn-ops", "128", "maximum number of operations per transaction"),
+    INT("max-txn-ops", "128", "operations per transaction; lower it for a small --memory-budget"),
     END,
 };
 static const struct flag dump_flags[] = {
@@ -391,18 +391,13 @@ static const struct command commands[] = {
          "  orlopctl restore app/ --prefix --time 10m\n"
          "  orlopctl restore --namespace shop --backup-target s3://bucket/prod\n"
          "  orlopctl restore --whole-cluster snapshot.db\n"
-         "Shows the changes and asks for confirmation. Keys that another client modifies in the meantime are\n"
-         "skipped and reported. Keys are restored without their leases, so they never expire.\n"
-         "Keys that were created since then are deleted. If a member with a small --memory-budget rejects a batch,\n"
-         "run the command again with a lower --max-txn-ops.\n"
-         "--namespace and --crd only create missing objects. Without --rev or --time, they search the backup for\n"
-         "the last deletion. --backup-target runs orloputl, which needs room for twice the data in $TMPDIR\n"
-         "(default: /var/tmp). Where its messages say --revision, pass --rev. An interrupted restore can be repeated.\n"
+         "Shows the changes and asks for confirmation. Newer keys are deleted, and keys that another client\n"
+         "modifies meanwhile are skipped. Restored keys have no lease. An interrupted restore can be repeated.\n"
+         "--namespace and --crd only create missing objects. Without --rev or --time, they undo the last deletion.\n"
+         "--backup-target runs orloputl, which needs room for twice the data in $TMPDIR (default: /var/tmp).\n"
          "--overwrite replaces a new PersistentVolumeClaim only if the old volume was retained, and keeps both "
          "volumes.\n"
-         "--whole-cluster restarts the members of a cluster from `init` on the restored data, with its leases and "
-         "users.\n"
-         "They keep the replaced data in a directory, which the command takes in place of a snapshot.\n"),
+         "--whole-cluster restarts the members on the restored data, with its leases, and keeps the replaced data.\n"),
     WITH("edit", "KEY", "edit a value in $EDITOR", ctl_edit, NULL,
          "The key is not written if the editor fails or another client has modified the key. In both cases your\ntext "
          "is kept in a file, and the error message names it.\n"
