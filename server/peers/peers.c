@@ -269,31 +269,6 @@ void peers_dial_callers(struct peers *p)
     p->dial_callers = true;
 }
 
-void peers_cut(struct peers *p, uint64_t id)
-{
-    struct peer *peer = peers_find(p, id);
-
-    if (peer == NULL || peer->cut)
-        return;
-    peer->cut = true;
-    drop_streams(peer, "cut");
-    endpoint_close_conns(&peer->endpoint);
-    LIST_EACH_SAFE(it, next, &p->inbounds) {
-        struct inbound *in = LIST_ENTRY(it, struct inbound, link);
-        if (in->from == id)
-            inbound_close(in, "cut");
-    }
-}
-
-void peers_connect(struct peers *p, uint64_t id)
-{
-    struct peer *peer = peers_find(p, id);
-
-    if (peer != NULL)
-        peer->cut = false;
-    net_timer_set(p->r, &p->timer, peers_now(p));
-}
-
 /* --- what happens to peers -------------------------------------------------------------------------------------------- */
 
 void peers_lost(struct peer *peer)
@@ -432,7 +407,7 @@ static void send_one(struct peers *p, const struct raft_message *m)
 
     if (peer == NULL)
         return;
-    if (peer->cut || peers_is_fencing(peer) || m->type == RAFT_MSG_SNAP) {
+    if (peers_is_fencing(peer) || m->type == RAFT_MSG_SNAP) {
         peers_lost(peer);
         return;
     }
@@ -526,7 +501,7 @@ static bool peer_tick(struct peer *peer)
     uint64_t now = peers_now(peer->p);
     bool dialling = false;
 
-    if (!peer->remote && !peer->cut) {
+    if (!peer->remote) {
         for (int kind = 0; kind < PEER_STREAM_KINDS; kind++) {
             stream_in_tick(&peer->in[kind]);
             dialling |= !peer->in[kind].up;

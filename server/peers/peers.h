@@ -174,10 +174,6 @@ void peers_announce(struct peers *p); /* tells every peer how far this member's 
  * are not for here (the caller brings snapshots over itself) and count as lost; so does a message
  * to nobody known. */
 void peers_send(struct peers *p, struct raft_messages *messages);
-/* Drops what waits for `id` and everything from it, as a cut cable would, until peers_connect():
- * for tests and failpoints. */
-void peers_cut(struct peers *p, uint64_t id);
-void peers_connect(struct peers *p, uint64_t id);
 
 /* --- requests to peers ---------------------------------------------------------------------------------------------- */
 

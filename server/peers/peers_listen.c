@@ -395,7 +395,6 @@ static bool on_head(struct http_reader *h)
     struct inbound *in = h->owner;
     struct bytes path = path_of(h);
     const enum route_id route = route_find(ON_PEER, http_reader_method(h), path)->id;
-    struct peer *peer;
 
     in->from = in->caller.run = 0;
     in->introduced = false;
@@ -405,11 +404,6 @@ static bool on_head(struct http_reader *h)
     in->since_ms = peers_now(in->p);
     in->body_max = PEER_REQUEST_BYTES_MAX;
     in->discarded = 0;
-    peer = peers_find(in->p, in->from);
-    if (peer != NULL && peer->cut) {
-        inbound_close(in, "cut");
-        return false;
-    }
     if (!check_http(in))
         return false;
     if (!in->p->started) {
@@ -434,7 +428,7 @@ static bool on_head(struct http_reader *h)
         in->route = ROUTE_SERVER;
     } else {
         in->route = ROUTE_OTHER;
-        if (in->from != 0 && peer != NULL && !compares_histories(route) && !introduce(in))
+        if (in->from != 0 && peers_find(in->p, in->from) != NULL && !compares_histories(route) && !introduce(in))
             refuse(in, 412, "incarnation mismatch\n");
     }
     return true;

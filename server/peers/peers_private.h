@@ -83,8 +83,7 @@ struct peer {
     struct grave grave;
     struct peers *p;
     uint64_t id;
-    bool remote; /* not of the cluster as far as we know: it asked, so we can answer, by POST */
-    bool cut;
+    bool remote;         /* not of the cluster as far as we know: it asked, so we can answer, by POST */
     bool lost;           /* to be reported as unreachable */
     bool down, down_due; /* in this outage: detected; not reported yet */
     uint64_t run_id;     /* X-Orlop-Run that it sent last; 0: none */

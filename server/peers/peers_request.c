@@ -575,8 +575,8 @@ void peers_request(struct peers *p, const struct peers_request *request)
     struct peer_call *call = new_call(p, request);
     struct peer *peer = peers_find(p, request->peer);
 
-    if (request->peer != 0 && (peer == NULL || peer->cut)) {
-        fail_later(p, call, peer == NULL ? "no such peer" : "cut");
+    if (request->peer != 0 && peer == NULL) {
+        fail_later(p, call, "no such peer");
         return;
     }
     call->e = peer != NULL ? &peer->endpoint : endpoint_of_url(p, request->url);

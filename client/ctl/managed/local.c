@@ -70,7 +70,10 @@ struct managed *local_load(struct ctl *c)
     const char *dir = local_path(c, MANAGED_DIR), *why;
 
     if (!local_is_member(c))
-        ctl_fail(CTL_ERROR, "%s has no cluster: run this on a server that `orlopctl init` or `join` has set up", dir);
+        ctl_fail(CTL_ERROR,
+                 "%s has no cluster: run this on a server that `orlopctl init` or `join` has set up. If this one was, "
+                 "run `orlopctl join TOKEN`, or `orlopctl init --recover FILE` if no other server has the data",
+                 dir);
     why = managed_load(&c->arena, dir, m);
     if (why != NULL)
         ctl_fail(CTL_IO, "%s. " MANAGED_UNREADABLE_ADVICE, why);

@@ -506,24 +506,6 @@ Test(peers, a_member_that_exits_is_reported_down_once_per_outage)
     world_end(w);
 }
 
-Test(peers, a_cut_cable_drops_everything_until_it_is_mended)
-{
-    struct world *w = cluster_of(2, NULL);
-
-    TURN_UNTIL(w, connected(w, 1, 2) && connected(w, 2, 1));
-    peers_cut(w->members[1].p, 2);
-    send_one(w, heartbeat(1, 2, 1));
-    send_one(w, heartbeat(2, 1, 1));
-    TURN_UNTIL(w, w->members[1].unreachable > 0 && !stats(w, 2, 1).active);
-    turn_for(w, 300);
-    cr_expect(w->members[1].got.count == 0 && w->members[2].got.count == 0);
-    peers_connect(w->members[1].p, 2);
-    TURN_UNTIL(w, connected(w, 1, 2) && connected(w, 2, 1));
-    send_one(w, heartbeat(1, 2, 2));
-    TURN_UNTIL(w, w->members[2].got.count == 1);
-    world_end(w);
-}
-
 Test(peers, probes_measure_the_round_trip_and_the_clocks)
 {
     struct world *w = cluster_of(2, NULL);
