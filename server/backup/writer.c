@@ -182,7 +182,7 @@ static void write_from(struct backup_writer *w, uint64_t now_ms, uint64_t last)
     w->whole_ms = w->safe_ms;
     w->due_ms = now_ms;
     w->found = w->has_copy ? DOUBTED : WHOLE; /* what another leader left counts after a check */
-    w->check_ms = w->has_copy ? now_ms : now_ms + BACKUP_CHECK_EVERY_MS;
+    w->check_ms = now_ms;
     begin_object(w, now_ms);
     forget_tips(w);
 }

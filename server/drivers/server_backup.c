@@ -378,14 +378,14 @@ static void checked(struct server_backup *b, struct log_step *l, uint64_t now_ms
 {
     if (l->err == OK)
         server_backup_saw_target(b, l->target->device, 0);
-    if (l->err == OK && l->choice.detail != NULL) {
-        server_backup_note(b, l->choice);
-        b->choice_ms = now_ms + choice_pause_ms(b, l);
-    }
     if (backup_writer_checked(b->writer, now_ms, l->err, &l->catalog)) {
         b->stats.failures++;
         server_backup_note(b, (struct backup_event){.kind = BACKUP_ON_VANISHED});
         note_if_emptied(b, l);
+    }
+    if (l->err == OK && l->choice.detail != NULL && backup_writer_is_current(b->writer)) {
+        server_backup_note(b, l->choice);
+        b->choice_ms = now_ms + choice_pause_ms(b, l);
     }
 }
 
@@ -608,9 +608,8 @@ static void prepare_identity(struct server_backup *b, struct log_step *l)
 static void start_step(struct server_backup *b, struct log_step *l, uint64_t now_ms)
 {
     l->silent_ms = now_ms + BACKUP_SILENT_MS;
-    l->choice = (struct backup_event){
-        .kind = BACKUP_ON_CHOICE,
-        .detail = backup_writer_is_current(b->writer) && now_ms >= b->choice_ms ? l->choice_report : NULL};
+    l->choice =
+        (struct backup_event){.kind = BACKUP_ON_CHOICE, .detail = now_ms >= b->choice_ms ? l->choice_report : NULL};
     if (l->step.kind == BACKUP_IDENTIFY)
         prepare_identity(b, l);
     if (l->step.kind == BACKUP_READ)
