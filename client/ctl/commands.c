@@ -264,7 +264,7 @@ static const struct flag recover_flags[] = {
     PLAN_FLAGS, TEXT("name", NULL, "the member's name; default: the host name"),                                       \
         TEXT("address", NULL, "where the other servers reach this one; default: k3s's, or that of the default route"), \
         TEXT("data-dir", NULL, "the directory for the data and the local backup; default: /var/lib/orlop"),            \
-        SWITCH("expose-metrics", "serve metrics, and no keys, over plain HTTP on port 2381; default: as `init` did"),  \
+        SWITCH("expose-metrics", "serve metrics, and no keys, over plain HTTP on port 2381; default: as last given"),  \
     {                                                                                                                  \
         "wait", 0, FLAG_DURATION, "10m", "how long to wait for orlop, and for k3s, to become ready"                    \
     }

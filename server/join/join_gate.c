@@ -419,7 +419,7 @@ static void wait_for_operator(struct visit *v, const char *alternative)
 {
     respond(v, JOIN_WAIT,
             "%s was removed from the cluster and does not come back by itself; to let it in, run `orlopctl member add "
-            "%s --learner --peer-urls=%s`%s",
+            "%s --learner --peer-urls=%s`%s. In a cluster from `init`, run `orlopctl join TOKEN` instead",
             v->q->from.name, v->q->from.name, v->q->urls[0], alternative);
 }
 

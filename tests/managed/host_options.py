@@ -52,6 +52,8 @@ def metrics_are_open_only_on_request():
         restart(host.set_up("join", *flags))
         expect_equal(bool(scrape(host)), is_open, f"the metrics after join {flags}")
         expect(json.loads(dashboard(host, "/dashboard.json"))["shows_keys"], "the dashboard hides the keys")
+        later = Host("b").set_up("join", host.ctl("token", "create").strip())
+        expect_equal("http:" in member_settings(later)["ETCD_LISTEN_METRICS_URLS"], is_open, f"a later server's metrics after join {flags}")
 
 
 @test

@@ -84,7 +84,7 @@ def a_restore_goes_back_to_a_revision_and_then_further_to_a_time():
     second = put(a, "k", "second")
     put(a, "k", "third")
     said = b.ctl(*RESTORE, f"--rev={second}", "--yes")
-    expect(re.search(rf"revision {second}, as of about .* ago", said), said)
+    expect(re.search(rf"revision {second}, written before .* ago", said), said)
     expect_everywhere(hosts, "second")
     backed_up(a, "k", "after the first restore")
     a.ctl(*RESTORE, f"--time={time}", "--yes")

@@ -50,6 +50,8 @@ void doctor_check_space(struct doctor *d, const struct verdict_input *in);
 void doctor_check_clocks(struct doctor *d);
 void doctor_check_tls(struct doctor *d);
 void doctor_check_managed(struct doctor *d);
+/* Replaces the findings so far: they follow from this one, and their advice would mislead. */
+void doctor_add_cause(struct doctor *d, const char *who, const char *text, const char *help);
 void doctor_check_servers(struct doctor *d);
 
 #endif

@@ -28,8 +28,9 @@ static void adapt(struct verdict_finding *f)
         {"even_voters", "Use an odd number, with `orlopctl join` or `leave`. Two members can use `orlopctl settings "
                         "set --witness URL`."},
         {"member_down",
-         "Start it, or read its log. If it is permanently lost, run `orlopctl token create` here, and `orlopctl join "
-         "--replace NAME` on a new server; or remove it with `orlopctl leave NAME`."},
+         "Start it, or read its log. If it is permanently lost and the others have a quorum, run `orlopctl token "
+         "create` "
+         "here, and `orlopctl join TOKEN --replace NAME` on a new server; or remove it with `orlopctl leave NAME`."},
         {"member_copied",
          "The copy has no vote. Run `orlopctl leave` on it. This finding ends two minutes after its last start."},
         {"learner", "It becomes a voter by itself when it has caught up."},
@@ -49,9 +50,10 @@ void doctor_check_managed(struct doctor *d)
 
     if (m == NULL && d->count == 0 && local_exists(local_path(d->c, STATE_DIR "/backup")) &&
         !local_exists(local_path(d->c, MANAGED_DIR)))
-        doctor_add(d, VERDICT_BAD, VERDICT_SERVICE, NULL, "this host has a member's data, but has lost " MANAGED_DIR,
-                   "If other servers have the data, run `orlopctl token create` on one, and `orlopctl join TOKEN` "
-                   "here. Otherwise run `orlopctl init --recover FILE`, with the recovery file.");
+        doctor_add_cause(
+            d, NULL, "this host has a member's data, but has lost " MANAGED_DIR,
+            "If other servers have the data, run `orlopctl token create` on one, and `orlopctl join TOKEN` "
+            "here. Otherwise run `orlopctl init --recover FILE`, with the recovery file.");
     if (m == NULL)
         return;
     for (struct verdict_finding *f = d->verdict.findings; f != NULL; f = f->next)

@@ -45,12 +45,13 @@ static void add_waiting(struct doctor *d, const struct probe *p, const char *tex
     while (f != NULL && (p->member == NULL || f->member != 0 || strcmp(f->text, text) != 0))
         f = f->next;
     if (f == NULL)
-        f = verdict_add(&d->verdict,
-                        (struct verdict_finding){
-                            .level = VERDICT_BAD,
-                            .topic = VERDICT_SERVICE,
-                            .text = text,
-                            .help = "Do what the reason says. The manual's Troubleshooting page explains each one."});
+        f = verdict_add(
+            &d->verdict,
+            (struct verdict_finding){
+                .level = VERDICT_BAD,
+                .topic = VERDICT_SERVICE,
+                .text = text,
+                .help = "Do what the reason says, or else wait. The manual's Messages page explains more."});
     f->who = p->name;
     f->member = p->member == NULL ? 0 : p->member->id;
 }

@@ -19,8 +19,7 @@ struct site {
     const char *clock;   /* how a member's differs from this host's; NULL: none is far off */
 };
 
-/* The findings so far follow from this one, and their advice would mislead. */
-static void add_cause(struct doctor *d, const char *who, const char *text, const char *help)
+void doctor_add_cause(struct doctor *d, const char *who, const char *text, const char *help)
 {
     d->verdict.findings = NULL;
     doctor_add(d, VERDICT_BAD, VERDICT_SERVICE, who, text, help);
@@ -151,11 +150,11 @@ static void advise_on_outage(const struct site *s)
             : "Only if no server has its data, run `orlopctl init --recover FILE`, with the recovery file.";
 
     if (has_moved(s) && s->count > 1)
-        add_cause(d, s->m.name, ctl_text(d->c, "has the new address %s, and finds no quorum", s->m.address),
-                  ctl_text(d->c,
-                           "If the other servers have moved too, run `orlopctl token create` on one server, and "
-                           "`orlopctl join TOKEN` on each of the others. Otherwise start them. %s",
-                           last_resort));
+        doctor_add_cause(d, s->m.name, ctl_text(d->c, "has the new address %s, and finds no quorum", s->m.address),
+                         ctl_text(d->c,
+                                  "If the other servers have moved too, run `orlopctl token create` on one server, and "
+                                  "`orlopctl join TOKEN` on each of the others. Otherwise start them. %s",
+                                  last_resort));
     else
         doctor_add(d, VERDICT_BAD, VERDICT_SERVICE, NULL,
                    ctl_text(d->c, "no member serves: %zu of %zu run with their data", s->with_data, s->count),
@@ -171,17 +170,18 @@ static void check_own_member(const struct site *s)
     const char *name = s->m.name;
 
     if (managed_is_dismissed(&s->m) || s->refusal != NULL)
-        add_cause(d, name, s->refusal ?: MANAGED_DISMISSED, MANAGED_DISMISSED_ADVICE ".");
+        doctor_add_cause(d, name, s->refusal ?: MANAGED_DISMISSED, MANAGED_DISMISSED_ADVICE ".");
     else if (!s->own.serves && is_copy(s))
-        add_cause(d, name, "this host is a copy of a member that runs elsewhere", "Run `orlopctl leave --force` here.");
+        doctor_add_cause(d, name, "this host is a copy of a member that runs elsewhere",
+                         "Run `orlopctl leave --force` here.");
     else if (s->own.is_unreachable)
         doctor_add(
             d, VERDICT_BAD, VERDICT_SERVICE, name, "the member on this host does not run",
             "Run `systemctl start orlop`. If it stops again, `journalctl -u orlop` says why. To give up its data "
             "while the others have a quorum, run `orlopctl leave --force`, and then `orlopctl join TOKEN`.");
     else if (s->clock != NULL)
-        add_cause(d, NULL, s->clock,
-                  "Set the wrong clock, and run doctor again. Until then these two refuse each other.");
+        doctor_add_cause(d, NULL, s->clock,
+                         "Set the wrong clock, and run doctor again. Until then these two refuse each other.");
     else if (s->serving == 0)
         advise_on_outage(s);
     else if (!s->own.serves)

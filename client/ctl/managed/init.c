@@ -83,7 +83,6 @@ static void plan_new(struct setup *s, const struct provision_file *f)
     init_create_keys(state);
     shared_set(state, SHARED_CLUSTER_TOKEN, ctl_text(s->c, "orlop-%s", shared_get(state, SHARED_ID)));
     shared_set(state, SHARED_LIFETIME, ctl_text(s->c, "%" PRId64, lifetime_s));
-    shared_set(state, SHARED_OPEN_METRICS, line_has(&s->c->line, "expose-metrics") ? "true" : "");
     settings_take_targets(s->c, state);
     if (f != NULL)
         take_provision_file(state, f);

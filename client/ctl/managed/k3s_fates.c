@@ -19,8 +19,7 @@ static void carry_address(struct setup *s)
 
 static void carry_metrics(struct setup *s)
 {
-    if (k3s_is_on(&s->k3s, "etcd-expose-metrics") && !line_given(&s->c->line, "expose-metrics"))
-        line_set(&s->c->line, "expose-metrics", "true");
+    s->had_open_metrics = k3s_is_on(&s->k3s, "etcd-expose-metrics");
     if (!service_exposes_metrics(s))
         setup_note(s, "etcd's metrics over plain HTTP on port 2381 end. To keep them, pass --expose-metrics.");
 }

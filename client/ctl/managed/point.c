@@ -122,8 +122,8 @@ const char *point_text(struct ctl *c, const struct point *p)
         return ctl_text(c, "the snapshot %s: revision %" PRId64 ", in a file of %s", p->place, p->revision, when);
     if (text_after(p->goal, "--time") != NULL)
         return ctl_text(c, "the backup in %s as of %s", p->place, when);
-    return ctl_text(c, "the backup in %s: revision %" PRId64 ", as of %s%s", p->place, p->revision,
-                    *p->goal == '\0' ? "" : "about ", when);
+    return ctl_text(c, "the backup in %s: revision %" PRId64 ", %s %s", p->place, p->revision,
+                    *p->goal == '\0' ? "as of" : "written before", when);
 }
 
 /* The time covers restores that nothing here knows of, and the bump a clock that is behind. */

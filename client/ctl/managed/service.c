@@ -49,8 +49,17 @@ static bool has_metrics_flag(const struct setup *s)
 
 bool service_exposes_metrics(const struct setup *s)
 {
-    return has_metrics_flag(s) ? line_has(&s->c->line, "expose-metrics")
-                               : s->is_new && *shared_get(&s->m.shared, SHARED_OPEN_METRICS) != '\0';
+    return has_metrics_flag(s)
+               ? line_has(&s->c->line, "expose-metrics")
+               : s->had_open_metrics || (s->is_new && *shared_get(&s->m.shared, SHARED_OPEN_METRICS) != '\0');
+}
+
+const char *service_share_metrics_flag(struct setup *s)
+{
+    if (!has_metrics_flag(s))
+        return NULL;
+    shared_set(&s->m.shared, SHARED_OPEN_METRICS, service_exposes_metrics(s) ? "true" : "");
+    return s->is_new ? NULL : managed_store_state(s->m.dir, &s->m.shared);
 }
 
 /* Exposed metrics are where k3s's etcd has them: on the member's address, and on loopback. A name cannot be bound. */
@@ -126,7 +135,7 @@ void service_configure(struct setup *s)
         text = with_value(c, text, "ORLOP_ADDRESS", s->m.address);
         text = with_value(c, text, "ORLOP_INTERFACE", host_address_interface(&c->arena, s->m.address) ?: "");
     }
-    if (has_metrics_flag(s))
+    if (has_metrics_flag(s) || s->had_open_metrics)
         text = with_value(c, text, "ETCD_LISTEN_METRICS_URLS", metrics_urls(s));
     /* As in k3s's etcd and kine: without them, the API server's quiet watches fall behind its compactions. */
     if (strstr(text, "WATCH_PROGRESS_NOTIFY_INTERVAL") == NULL)

@@ -231,6 +231,7 @@ static void commit(struct setup *s)
     int64_t due_s;
     const char *why = managed_files_refresh(&s->m, clock_unix_s(), &due_s);
 
+    why = why ?: service_share_metrics_flag(s);
     if (why != NULL)
         ctl_fail(CTL_IO, "%s", why);
     if (s->is_new)

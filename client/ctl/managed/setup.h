@@ -32,6 +32,7 @@ struct setup {
     uint64_t removed_id;        /* of the member that leaves or is replaced */
     bool needs_restart;         /* a file of the service has changed */
     bool stages_files;          /* a failure is undone, although the member is not new */
+    bool had_open_metrics;      /* in k3s's embedded etcd */
     bool has_turn;              /* of an upgrade */
     const char *state_dir;      /* with `data` and `backup`; below --root */
     const char *program_source; /* the directory to install from; NULL: that of this program */
@@ -126,7 +127,8 @@ void store_end_turn(struct ctl *c, const struct managed *m, const char *task);
 
 enum { DASHBOARD_PORT = 2383 }; /* of a member whose metrics port is plain HTTP */
 
-bool service_exposes_metrics(const struct setup *s); /* by a flag, or as a new member's default */
+bool service_exposes_metrics(const struct setup *s);     /* by a flag, or as a new member's default */
+const char *service_share_metrics_flag(struct setup *s); /* as that default; returns what failed, or NULL */
 void service_configure(struct setup *s);
 void service_make_directory(const struct setup *s, const char *path);
 void service_start(struct setup *s);

@@ -196,9 +196,12 @@ void plan_print(struct ctl *c, const struct survey *s)
                down);
 }
 
-void plan_print_next_steps(const struct survey *s)
+void plan_print_next_steps(const struct survey *s, bool is_managed)
 {
-    if (s->ranking.best->auto_join)
+    if (is_managed)
+        printf("The other members were removed. One that returns rejoins by itself; a new server needs `orlopctl "
+               "join`.\n");
+    else if (s->ranking.best->auto_join)
         printf("The other members were removed. Start each with an empty data directory, and it rejoins by itself.\n");
     else
         printf("The other members were removed. For each, move its data away and run `orlopctl member add`.\n");

@@ -125,7 +125,7 @@ static void carry_out(struct ctl *c, const struct survey *s)
                      ? "Run this again"
                      : "Restore the backup with `orloputl backup restore`, or pass --ignore-backup");
     printf("Recovered: %s is a cluster of one, at revision %" PRId64 ".\n", p->name, now.end.revision);
-    plan_print_next_steps(s);
+    plan_print_next_steps(s, c->managed != NULL);
 }
 
 void ctl_recover(struct ctl *c)

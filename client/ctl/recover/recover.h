@@ -48,6 +48,6 @@ void plan_print_survivors(struct ctl *c, const struct survey *s);
 /* Why there must be no recovery; NULL: there may be one. */
 const char *plan_refusal(struct ctl *c, const struct survey *s);
 void plan_print(struct ctl *c, const struct survey *s);
-void plan_print_next_steps(const struct survey *s);
+void plan_print_next_steps(const struct survey *s, bool is_managed);
 
 #endif
