@@ -1,6 +1,7 @@
 """An operator who ends the faults, waits, and then runs only commands that doctor has printed."""
 import json
 import re
+import shutil
 import signal
 import time
 from concurrent.futures import ThreadPoolExecutor
@@ -40,7 +41,11 @@ def advises(problems, command, about=""):
 
 
 def rejoin(site, host, source):
-    site.ran(host, host.set_up("join", site.token(source)))
+    done = host.set_up("join", site.token(source))
+    if not site.ran(host, done) and "stop orlop and move it away" in done.stderr:
+        host.switch_off(signal.SIGTERM)
+        shutil.move(host.data, folder())
+        site.ran(host, host.set_up("join", site.token(source)))
 
 
 def leave_by_force(site, host):
@@ -49,9 +54,13 @@ def leave_by_force(site, host):
 
 
 def recover_from_backup(site, host):
-    done = host.set_up("init", f"--recover={site.recovery_file}")
-    if site.ran(host, done):
-        site.restored_to(done.stdout)
+    """A target that was set while no member had data is empty. The error then asks for another."""
+    for flags in [], *([target] for target in reversed(site.targets)), ["--backup-target=none"]:
+        done = host.set_up("init", f"--recover={site.recovery_file}", *flags)
+        if site.ran(host, done):
+            site.restored_to(done.stdout)
+        if "there is no complete backup" not in done.stderr:
+            return
 
 
 def has_data(host):
@@ -109,7 +118,7 @@ def bring_back(site):
             tried.add(name)
             action()
             acted = time.monotonic()
-        elif not any(has_data(host) or any(host.data.with_name("backup").rglob("copy-*")) for host in site.hosts) and not site.has_target:
+        elif not any(has_data(host) or any(host.data.with_name("backup").rglob("copy-*")) for host in site.hosts) and not site.targets:
             raise NothingSurvives
         else:
             expect(time.monotonic() < acted + PATIENCE / 2, f"doctor's commands do not bring the site back: {summary(found)}")

@@ -91,8 +91,8 @@ def settings(site, n):
 
 
 def target(site, n):
-    site.has_target = True
-    change(site, pick(site.hosts, n), f"--backup-target=file://{folder()}")
+    site.targets.append(f"--backup-target=file://{folder()}")
+    change(site, pick(site.hosts, n), site.targets[-1])
 
 
 def witness(site, n):

@@ -26,7 +26,7 @@ class Site:
         self.network, self.history, self.build, self.began = Network(), History(), build, time.monotonic()
         self.hosts, self.clients, self.images, self.names = [], {}, [], iter(f"s{i}" for i in range(1, 100))
         self.recovery_file, self.has_witness, self.correction = f"{folder()}/recovery.txt", False, None
-        self.has_target = False
+        self.targets = []
         output_of(self.new_host().set_up("init", "--k3s"))
         self.save_recovery_file(self.hosts[0])
         self.mark_whole()

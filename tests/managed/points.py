@@ -165,7 +165,11 @@ def doctor_names_the_history_that_a_recovery_needs_after_a_rehearsal():
     backed_up(start(spare.set_up(*recover)), "k", "rehearsed")
     spare.server.stop()
     backed_up(a.start(), "k", "real")
-    history = until(lambda: put(a, "tick", "") and re.search(r"its history is (\w+)", " ".join(a.findings())), "doctor's warning")[1]
+    until(lambda: put(a, "tick", "") and "its history is" in " ".join(a.findings()), "doctor's warning")
+    a.ctl("settings", "set", "--backup-delay=1m")  # the second check of the target then comes after ten minutes
+    a.server.stop()
+    a.start()
+    history = until(lambda: re.search(r"its history is (\w+)", " ".join(a.findings())), "the warning after a restart")[1]
     a.server.stop()
     new.refuses(f"--history {history}", *recover, *new.identity())
     expect("rehearsed" in utl(spare, "dump").stdout, "a recovered cluster does not prefer its own history")
