@@ -23,8 +23,9 @@ REGRESSIONS = {
     "a_server_is_rolled_back_to_its_days_alone": "image join join roll_back",
     "old_servers_boot_after_init_recover": "join join heal init_recover boot:1",
     "a_site_moves": "join join move_all",
+    "a_server_loses_etc": "join join heal lose_etc",
 }
-FIXED_SEEDS = []
+FIXED_SEEDS = [420430700, 556357036, 1373117080, 1607789650]
 
 
 def draw(seed):
