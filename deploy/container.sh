@@ -20,10 +20,11 @@ IMAGE
     mkdir -p "$build/packages" "$ROOT/build/packages"
     [[ ! -t 0 || ! -t 1 ]] || options+=(--tty)
     [[ $CALLER_DIR/ == "$ROOT"/* ]] || options+=("--volume=$CALLER_DIR:$CALLER_DIR")
-    # It runs as the clone's owner, whom a rootless engine shows as root.
+    # It runs as the clone's owner, whom a rootless engine shows as root. Under sudo, root has made the directories.
     # shellcheck disable=SC2016 # for the shell in the container
     exec "$engine" run --rm --name="$name" --network=host --security-opt=label=disable --workdir="$CALLER_DIR" --volume="$ROOT:$ROOT" \
         --volume="$home:$home" --volume="$build:$ROOT/build" --volume="$ROOT/build/packages:$ROOT/build/packages" \
         --env="HOME=$home" --env="ORLOP_EXEC=${engine##*/} exec $name " "${options[@]}" "$image" sh -ec \
-        'useradd -o -u "$(stat -c %u "$0")" dev; exec setpriv --reuid=dev --regid="$(stat -c %g "$0")" --clear-groups "$0" "$@"' "$ROOT/dev" "$@"
+        'useradd -o -u "$(stat -c %u "$0")" dev; chmod 755 /root; chown dev "$HOME" "${0%/*}/build" "${0%/*}/build/packages"
+         exec setpriv --reuid=dev --regid="$(stat -c %g "$0")" --clear-groups "$0" "$@"' "$ROOT/dev" "$@"
 }

@@ -8,11 +8,11 @@ from debian import SECONDS, bare
 from testlib import CACHE, ROOT, Server, attempt, expect, expect_equal, fixture, folder, free_ports, run, test, until
 
 OWNER = 1234
-# No cgroups and no overlay, so that it also runs inside a container.
+# No cgroups, no overlay and low limits, so that it also runs inside a container.
 PODMAN = """#!/bin/sh
 command=$1; shift
 case $command in
-run) set -- --cgroups=disabled --ulimit=host --sdnotify=ignore "$@" ;;
+run) set -- --cgroups=disabled --ulimit=nofile=8192 --ulimit=nproc=8192 --sdnotify=ignore "$@" ;;
 build) set -- --isolation=chroot --pull=never "$@" ;;
 esac
 exec /usr/bin/podman --root={store} --storage-driver=vfs --cgroup-manager=cgroupfs --events-backend=none "$command" "$@"
@@ -20,9 +20,10 @@ exec /usr/bin/podman --root={store} --storage-driver=vfs --cgroup-manager=cgroup
 
 
 def on_ubuntu(path):
-    """The words that run a command with another /etc/os-release."""
+    """The words that run a command with another /etc/os-release. The containers use no cgroups, and crun refuses some layouts."""
     Path(release := f"{folder()}/os-release").write_text("ID=ubuntu\nID_LIKE=debian\n")
-    return ["unshare", "--mount", "sh", "-ec", f'mount --bind {release} /etc/os-release; PATH={path} exec "$@"', "sh"]
+    mounts = f"mount --bind {release} /etc/os-release; mount -t tmpfs cgroups /sys/fs/cgroup"
+    return ["unshare", "--mount", "sh", "-ec", f'{mounts}; PATH={path} exec "$@"', "sh"]
 
 
 @fixture
@@ -36,9 +37,7 @@ def machine():
     shutil.rmtree(clone, ignore_errors=True)
     run("git", "clone", "--quiet", ROOT, clone)
     run("sh", "-ec", f"git -C {ROOT} ls-files -z -co --exclude-standard | tar -C {ROOT} --null -T - -c | tar -C {clone} -x")
-    for directory in clone / "build/packages", cache / f"container/build-{str(clone).replace('/', '-')}/packages":
-        directory.mkdir(parents=True, exist_ok=True)
-    run("chown", "-R", f"{OWNER}:{OWNER}", clone, cache)
+    run("chown", "-R", f"{OWNER}:{OWNER}", clone)
     return clone, [*on_ubuntu(f"{programs}:/usr/sbin:/usr/bin"), "env", f"--chdir={clone}", f"ORLOP_CACHE={cache}"]
 
 
