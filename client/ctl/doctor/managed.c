@@ -34,8 +34,10 @@ static void adapt(struct verdict_finding *f)
         {"member_copied",
          "The copy has no vote. Run `orlopctl leave` on it. This finding ends two minutes after its last start."},
         {"learner", "It becomes a voter by itself when it has caught up."},
-        {"backup_not_chosen", "A recovery needs that history as --history. To end that, give the cluster an empty "
-                              "target with `orlopctl settings set --backup-target URL`."},
+        {"backup_not_chosen",
+         "If the cluster was recovered on other servers, there are two clusters: to keep the other one, run "
+         "`orlopctl join TOKEN` here, with its token. Otherwise a recovery needs that history as --history, until the "
+         "cluster gets an empty target with `orlopctl settings set --backup-target URL`."},
         {"backup_target", "Check the disk or the share on that server. `orlopctl settings show` names the target."},
     };
 

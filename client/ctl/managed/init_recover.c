@@ -111,7 +111,7 @@ static void refuse_survivors(struct setup *s, const char *members)
                 CTL_ERROR,
                 "the member %s still runs at %s, and has newer data than the backup. Add servers with `orlopctl join`; "
                 "without quorum, first run `orlopctl recover` there. To go back to the backup, run `orlopctl restore "
-                "--whole-cluster` there",
+                "--whole-cluster` there. To rehearse, block port 2380 here, and pass a copy of the backup",
                 one->name, one->address);
     }
 }
