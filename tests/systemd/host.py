@@ -12,7 +12,7 @@ from testlib import BUILD, CACHE, RELEASES, ROOT, at_end, attempt, fixture, fold
 
 FIRST_ID = 200000
 SECONDS = 3000
-ENV = ["env", "-i", "PATH=/usr/sbin:/usr/bin:/sbin:/bin", "DEBIAN_FRONTEND=noninteractive"]
+ENV = ["env", "-i", "PATH=/usr/sbin:/usr/bin:/sbin:/bin", "DEBIAN_FRONTEND=noninteractive", "LLVM_PROFILE_FILE=/profiles/host-%m%c.profraw"]
 # The host boots into this target, not into multi-user.target.
 TARGET = "[Unit]\nDefaultDependencies=no\nWants=systemd-journald.service dbus.service dbus.socket\n"
 
