@@ -526,6 +526,8 @@ void backup_writer_identified(struct backup_writer *w, uint64_t now_ms, err_t er
 {
     if (w->phase != WRITES || w->aside.writer != w->object.writer)
         return;
+    if (err == OK && w->identity == UNIDENTIFIED && w->found == WHOLE)
+        w->check_ms = now_ms; /* an earlier check could not test whether a restore takes this history */
     if (err != OK)
         w->identify_ms = now_ms + BACKUP_CHECK_EVERY_MS;
     else
