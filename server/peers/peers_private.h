@@ -291,7 +291,6 @@ void endpoint_set_urls(struct peer_endpoint *e, struct peer_url *urls, size_t co
 /* calls fail, later */
 void endpoint_deinit(struct peer_endpoint *e, const char *why);
 void endpoint_tick(struct peer_endpoint *e);
-void endpoint_close_conns(struct peer_endpoint *e);
 void endpoint_close_used(struct peer_endpoint *e); /* those that have responded before, or are reversed */
 bool endpoint_is_connected(const struct peer_endpoint *e);
 void endpoint_adopt(struct peer_endpoint *e, struct peer_link *l); /* the other end of inbound_adopt() */

@@ -435,7 +435,7 @@ void endpoint_init(struct peer_endpoint *e, struct peers *p, struct peer *peer)
     list_init(&e->conns);
 }
 
-void endpoint_close_conns(struct peer_endpoint *e)
+static void endpoint_close_conns(struct peer_endpoint *e)
 {
     while (!list_empty(&e->conns))
         close_conn(LIST_ENTRY(e->conns.next, struct request_conn, link), "the connection was closed");

@@ -28,9 +28,9 @@ static void adapt(struct verdict_finding *f)
         {"even_voters", "Use an odd number, with `orlopctl join` or `leave`. Two members can use `orlopctl settings "
                         "set --witness URL`."},
         {"member_down",
-         "Start it, or read its log. If it is permanently lost and the others have a quorum, run `orlopctl token "
-         "create` "
-         "here, and `orlopctl join TOKEN --replace NAME` on a new server; or remove it with `orlopctl leave NAME`."},
+         "Start it, or read its log. If it is permanently lost and the others have a quorum, run "
+         "`orlopctl token create` here, and `orlopctl join TOKEN --replace NAME` on a new server; or remove it with "
+         "`orlopctl leave NAME`."},
         {"member_copied",
          "The copy has no vote. Run `orlopctl leave` on it. This finding ends two minutes after its last start."},
         {"learner", "It becomes a voter by itself when it has caught up."},
