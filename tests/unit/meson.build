@@ -79,6 +79,7 @@ unit_tests = [
     ['server/apply/relaxed_test.c', [node_dep, fake_dep]],
     ['server/node/node_compare_test.c', [node_dep, fake_dep]],
     ['server/node/health/node_events_test.c', [node_dep, fake_dep]],
+    ['server/node/health/node_proofs_test.c', [node_dep, fake_dep]],
     ['server/node/health/node_stall_test.c', [node_dep, fake_dep]],
     ['server/node/node_life_test.c', [node_dep]],
     ['server/node/node_member_test.c', [node_dep, fake_dep]],

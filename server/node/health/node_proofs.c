@@ -10,7 +10,9 @@
 
 enum {
     LOCAL_EVERY_MS = 3000,
-    REMOTE_EVERY_MS = 9500, /* for those that send messages */
+    /* These differ, because a second request to the leader at the same moment needs a new TLS connection. */
+    REMOTE_EVERY_MS = 8500,
+    LINK_EVERY_MS = 9500,
     RETRY_MS = 500,
     AGAIN_MS = 200,
     LONG_PAUSE_MS = 5000,         /* etcdctl's default deadline */
@@ -318,7 +320,7 @@ static void end_link(const struct node *n, struct link *l, enum report_link_proo
 {
     const struct bytes error = body.len > 0 ? body : BYTES_LIT("no response");
 
-    end(n, &l->proofs[which], REMOTE_EVERY_MS, http_status == 200 ? (struct bytes){0} : error);
+    end(n, &l->proofs[which], LINK_EVERY_MS, http_status == 200 ? (struct bytes){0} : error);
     log_link(n, l, which);
 }
 
