@@ -14,7 +14,7 @@ from released import release_program
 from report import ratio, table
 from servers import BUILD, CLIENTS, ORLOP, PROGRAMS, median, say, scratch
 
-PERIOD_S, MEASURED_PERIODS = 15, 4
+PERIOD_S, PERIODS_MIN = 15, 2
 IDLE_SHARE, PATIENCE_S = 0.02, 120
 MEASURES = ["CPU (µs)", "p50 (ms)", "p99 (ms)", "wakeups", "written (KB)", "events/s"]
 
@@ -101,12 +101,12 @@ def periods(site: Site, load: subprocess.Popen[str], count: int) -> None:
         site.etcdctl("compact", int(revision))
 
 
-def at_rate(site: Site, load: subprocess.Popen[str], rate: int) -> dict[str, float]:
+def at_rate(site: Site, load: subprocess.Popen[str], rate: int, seconds: float) -> dict[str, float]:
     ask(load, f"phase {rate / 1000}")
-    periods(site, load, 2)
+    periods(site, load, PERIODS_MIN)
     ask(load, f"phase {rate / 1000}")
     before = site.usage()
-    periods(site, load, MEASURED_PERIODS)
+    periods(site, load, max(PERIODS_MIN, round(seconds / PERIOD_S)))
     f, used = ask(load, f"phase {rate / 1000}"), site.usage() - before
     if f["failures"] > 0:
         raise RuntimeError(f"updates have failed: {f}")
@@ -135,7 +135,7 @@ def steady(o: argparse.Namespace) -> list[str]:
         for kind, program in programs.items():
             with loaded(o, program) as (site, load):
                 for rate in o.rates:
-                    found[rate, kind].append(at_rate(site, load, rate))
+                    found[rate, kind].append(at_rate(site, load, rate, o.seconds))
                     say(f"  {kind}, {rate} a second: {found[rate, kind][-1]}")
     return table(["updates/s", "server", *MEASURES, "CPU / etcd's"],
                  ([str(rate), kind, *(median(runs, name) for name in MEASURES),
