@@ -58,8 +58,8 @@ enum {
     /* How long a commit index may wait for an append to travel with. Clocks tick in whole
      * milliseconds: one to two. */
     NEWS_DELAY_MS = 2,
-    /* How long it may wait for the next WAL write. An idle Kubernetes cluster writes several times a second. */
-    NOTE_DELAY_MS = 250,
+    /* How long it may wait for a write to travel with into the own log. */
+    NOTE_DELAY_MS = 30,
 };
 
 struct write {
