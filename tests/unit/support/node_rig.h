@@ -94,6 +94,21 @@ static inline void rig_receive(struct rig *g, struct raft_message m)
     node_receive(g->n, g->n->now_ms, &m);
 }
 
+/* An empty entry from the first other member, as the leader of this term. */
+static inline void rig_append(struct rig *g, uint64_t term, bool committed)
+{
+    const uint64_t last = g->n->status.last_index;
+    const struct raft_entry entry = {.term = term, .index = last + 1};
+
+    rig_receive(g, (struct raft_message){.type = RAFT_MSG_APP,
+                                         .from = rig_peer(g, 0),
+                                         .term = term,
+                                         .index = last,
+                                         .log_term = raft_term_at(g->n->raft, last),
+                                         .commit = last + committed,
+                                         .entries = raft_entries_share(&entry, 1)});
+}
+
 static inline void rig_drop_works(struct list *works)
 {
     LIST_EACH_SAFE(it, next, works) {

@@ -26,17 +26,9 @@ static void ask(void *ctx, uint64_t to, uint64_t ask_id, enum node_question kind
 static struct rig *follower(void)
 {
     struct rig *g = rig_new(3);
-    const uint64_t last = g->n->status.last_index;
-    const struct raft_entry entry = {.term = TERM, .index = last + 1};
 
     g->n->o.ask = ask;
-    rig_receive(g, (struct raft_message){.type = RAFT_MSG_APP,
-                                         .from = rig_peer(g, 0),
-                                         .term = TERM,
-                                         .index = last,
-                                         .log_term = raft_term_at(g->n->raft, last),
-                                         .commit = last + 1,
-                                         .entries = raft_entries_share(&entry, 1)});
+    rig_append(g, TERM, true);
     rig_settle(g);
     g->n->life = LIFE_READY;
     return g;

@@ -9,26 +9,11 @@ TestSuite(node_stall, .fini = leak_check);
 
 enum { TERM = 2 };
 
-/* An empty entry from the leader. */
-static void append(struct rig *g, bool committed)
-{
-    const uint64_t last = g->n->status.last_index;
-    const struct raft_entry entry = {.term = TERM, .index = last + 1};
-
-    rig_receive(g, (struct raft_message){.type = RAFT_MSG_APP,
-                                         .from = rig_peer(g, 0),
-                                         .term = TERM,
-                                         .index = last,
-                                         .log_term = raft_term_at(g->n->raft, last),
-                                         .commit = last + committed,
-                                         .entries = raft_entries_share(&entry, 1)});
-}
-
 static struct rig *follower(void)
 {
     struct rig *g = rig_new(3);
 
-    append(g, true);
+    rig_append(g, TERM, true);
     rig_settle(g);
     rig_pass(g, 100);
     cr_assert_eq(node_term(g->n), TERM);
@@ -64,7 +49,7 @@ Test(node_stall, a_member_that_the_others_leave_behind_refuses_requests_until_it
     struct node_read read = {.done = read_done};
     struct node_request put = {0};
 
-    append(g, true);
+    rig_append(g, TERM, true);
     hang(g, 6900, 50);
     cr_expect(!node_is_stalled(g->n));
     node_read(g->n, &read);
@@ -96,10 +81,10 @@ Test(node_stall, not_while_the_others_commit_nothing_either)
 {
     struct rig *g = follower();
 
-    append(g, false);
+    rig_append(g, TERM, false);
     hang(g, 60000, 50);
     cr_expect(node_log_hangs(g->n) && !node_is_stalled(g->n));
-    append(g, true); /* their disks return a little earlier */
+    rig_append(g, TERM, true); /* their disks return a little earlier */
     hang(g, 2000, 50);
     cr_expect(!node_is_stalled(g->n));
     rig_free(g);
@@ -111,7 +96,7 @@ Test(node_stall, not_while_a_new_leader_waits_for_its_first_commit)
 
     rig_receive(g, (struct raft_message){.type = RAFT_MSG_HEARTBEAT, .from = rig_peer(g, 0), .term = TERM});
     rig_settle(g);
-    append(g, false);
+    rig_append(g, TERM, false);
     hang(g, 20000, 50);
     cr_expect(node_log_hangs(g->n) && !node_is_stalled(g->n));
     rig_free(g);
@@ -122,7 +107,7 @@ Test(node_stall, not_on_a_slow_disk)
     struct rig *g = follower();
 
     for (int i = 0; i < 10; i++) {
-        append(g, true);
+        rig_append(g, TERM, true);
         hang(g, 6000, 50);
         rig_settle(g);
     }
@@ -134,7 +119,7 @@ Test(node_stall, not_after_a_pause_of_the_process)
 {
     struct rig *g = follower();
 
-    append(g, true);
+    rig_append(g, TERM, true);
     hang(g, 60000, 60000);
     hang(g, 1000, 50);
     cr_expect(!node_is_stalled(g->n) && !node_log_hangs(g->n));
