@@ -1,6 +1,6 @@
 apiVersion: v2
 name: orlop
 description: An etcd-compatible key-value store whose members replace themselves
-version: 0.7.0
-appVersion: 3.7.1-orlop.700
+version: 0.8.0
+appVersion: 3.7.1-orlop.800
 kubeVersion: ">=1.30.0-0"
