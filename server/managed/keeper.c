@@ -90,8 +90,8 @@ static void retire(struct keeper *k, const struct shared_state *successor)
 static struct contact *contact_at(struct keeper *k, const char *url)
 {
     EACH_CONTACT(c, k)
-    if (strcmp(c->url, url) == 0)
-        return c;
+        if (strcmp(c->url, url) == 0)
+            return c;
     return NULL;
 }
 
@@ -228,7 +228,7 @@ static void list_contacts(struct keeper *k, const struct keeper_facts *f)
     size_t kept = 0;
 
     EACH_CONTACT(c, k)
-    c->is_listed = false;
+        c->is_listed = false;
     for (const struct managed_member *m = managed_members(s.arena, shared_get(&s, SHARED_MEMBERS)); m->name != NULL;
          m++) {
         add_contact(k, m->name, m->peer_url);
@@ -240,8 +240,7 @@ static void list_contacts(struct keeper *k, const struct keeper_facts *f)
         if (m->peer_url_count > 0 && *server_that_left_at(&s, m->peer_urls[0]) == '\0')
             add_contact(k, m->name, m->peer_urls[0]);
     }
-    EACH_CONTACT(c, k)
-    {
+    EACH_CONTACT(c, k) {
         if (c->is_listed || c->request != IDLE)
             k->contacts[kept++] = *c;
         else
@@ -262,8 +261,7 @@ static void ask_contacts(struct keeper *k, const struct keeper_facts *f)
 {
     const struct managed_message own = describe(k, f);
 
-    EACH_CONTACT(c, k)
-    {
+    EACH_CONTACT(c, k) {
         const bool is_calm = c->last.merged && !c->has_called && !k->awaits_restart && is_linked(k, f, c);
 
         if (c->request != IDLE ||
@@ -332,16 +330,16 @@ static size_t count_voters(const struct keeper_facts *f)
 static bool has_tried_all(const struct keeper *k, const struct keeper_facts *f)
 {
     EACH_CONTACT(c, k)
-    if (c->last.generation == 0)
-        return false;
+        if (c->last.generation == 0)
+            return false;
     return f->cluster == NULL || count_voters(f) > 1 || f->now_ms >= k->o.now_ms + k->o.election_ms;
 }
 
 static bool voter_serves(const struct keeper *k, const struct keeper_facts *f, const struct member_info *m)
 {
     EACH_CONTACT(c, k)
-    if (c->last.merged && c->last.serves && f->now_ms < c->last.ms + FRESH_MS && strcmp(c->last.name, m->name) == 0)
-        return m->id != f->member_id && !m->is_learner && !c->last.has_one_copy;
+        if (c->last.merged && c->last.serves && f->now_ms < c->last.ms + FRESH_MS && strcmp(c->last.name, m->name) == 0)
+            return m->id != f->member_id && !m->is_learner && !c->last.has_one_copy;
     return false;
 }
 
@@ -354,8 +352,8 @@ static bool is_own_turn(const struct keeper *k, const struct keeper_facts *f)
     if (f->leaderless_ms >= NO_QUORUM_ELECTIONS * k->o.election_ms)
         return true;
     EACH_CONTACT(c, k)
-    if (c->last.generation != k->generation || (c->last.merged && c->last.restarts_first))
-        return false;
+        if (c->last.generation != k->generation || (c->last.merged && c->last.restarts_first))
+            return false;
     for (size_t i = 0; i < f->cluster->member_count; i++)
         others += voter_serves(k, f, &f->cluster->members[i]);
     return !f->has_one_copy && (others > voters / 2 || others + 1 == voters);
@@ -418,8 +416,8 @@ bool keeper_is_vetted(const struct keeper *k)
 bool keeper_may_join(const struct keeper *k)
 {
     EACH_CONTACT(c, k)
-    if (c->last.serves && !c->last.merged)
-        return false;
+        if (c->last.serves && !c->last.merged)
+            return false;
     return keeper_is_vetted(k);
 }
 
@@ -445,7 +443,7 @@ struct keeper *keeper_new(const struct keeper_options *o)
 void keeper_free(struct keeper *k)
 {
     EACH_CONTACT(c, k)
-    mem_free(c->url);
+        mem_free(c->url);
     arena_deinit(&k->memory);
     arena_deinit(&k->scratch);
     mem_free(k);
