@@ -7,14 +7,14 @@ import os
 import random
 import re
 import subprocess
-import sys
 from collections.abc import Iterator
 from dataclasses import replace
 
 from pair import REST_S, Side, job_of
 from report import table
 from scenarios import Effect, Work, conditional, fixed, update
-from servers import PROGRAMS, ROOT, say, scratch
+from servers import PROGRAMS, say, scratch
+from testlib import RELEASES, released
 from stores import ALL, OBJECTS, Store, one, quiet_prefix, under
 
 TOLERANCE = 0.05
@@ -73,8 +73,6 @@ def instructions(kind: str, store: Store) -> dict[str, float]:
 
 
 def release_program() -> str:
-    sys.path.append(os.path.join(ROOT, "tests/lib/python"))
-    from testlib import RELEASES, released  # type: ignore[import-not-found]
     return f"{released(RELEASES[-1])}/orlop"
 
 

@@ -3,7 +3,6 @@ import argparse
 import contextlib
 import json
 import os
-import re
 import subprocess
 import time
 from collections import Counter
@@ -13,6 +12,8 @@ from pathlib import Path
 from released import release_program
 from report import ratio, table
 from servers import BUILD, CLIENTS, ORLOP, PROGRAMS, median, say, scratch
+from testlib import Server, cleanups
+from testlib.host import Host, form_cluster
 
 PERIOD_S, PERIODS_MIN = 15, 2
 IDLE_SHARE, PATIENCE_S = 0.02, 120
@@ -22,38 +23,23 @@ MEASURES = ["CPU (µs)", "p50 (ms)", "p99 (ms)", "wakeups", "written (KB)", "eve
 class Site:
     """etcd gets the certificates that `init` has written. It has no backup."""
 
-    def __init__(self, program: str, size: int, directory: str, stack: contextlib.ExitStack) -> None:
-        self.addresses = [f"127.69.{os.getpid() % 250}.{i + 1}" for i in range(size)]
-        self.roots = [Path(directory, f"m{i + 1}") for i in range(size)]
-        self.files = [f"{self.roots[0]}/etc/orlop/managed/{name}" for name in ("client-ca.crt", "k3s.crt", "k3s.key")]
-        self.stack, self.processes = stack, list[subprocess.Popen[bytes]]()
-        self.found(ORLOP if program == PROGRAMS["etcd"] else program)
+    def __init__(self, program: str, size: int, directory: str) -> None:
+        build = BUILD if program == PROGRAMS["etcd"] else os.path.dirname(os.path.abspath(program))
+        self.hosts = [Host(f"m{i + 1}", build=build, root=f"{directory}/m{i + 1}") for i in range(size)]
+        self.files = [f"{self.hosts[0].files}/{name}" for name in ("client-ca.crt", "k3s.crt", "k3s.key")]
+        form_cluster(self.hosts)
         if program == PROGRAMS["etcd"]:
-            for process in self.processes:
-                process.kill()
-                process.wait()
-            self.processes = [self.launch(program, *self.etcd_flags(i)) for i in range(size)]
+            for host in self.hosts:
+                host.kill()
+            for host in self.hosts:
+                host.server = Server(self.etcd_flags(host), program=program)
+        self.processes = [host.server.process for host in self.hosts]
         self.etcdctl("--command-timeout=1m", "--dial-timeout=1m", "endpoint", "health")
 
-    def launch(self, *words: str) -> subprocess.Popen[bytes]:
-        process = self.stack.enter_context(subprocess.Popen(words, stderr=subprocess.DEVNULL))
-        self.stack.callback(process.kill)
-        return process
-
-    def found(self, program: str) -> None:
-        words = ["init", "--k3s"]
-        for root, address in zip(self.roots, self.addresses, strict=True):
-            ctl = [f"{program}ctl", f"--root={root}"]
-            said = subprocess.check_output([*ctl, *words, "--yes", f"--name={root.name}", f"--address={address}"], stderr=subprocess.STDOUT)
-            self.processes.append(self.launch(program, f"--managed-dir={root}/etc/orlop/managed"))
-            words = ["join", *re.findall(r"orlop1\S+", said.decode())] if words[0] == "init" else words
-            while subprocess.run([*ctl, "member", "list"], capture_output=True).stdout.count(b", false\n") < len(self.processes):
-                time.sleep(0.5)
-
-    def etcd_flags(self, i: int) -> list[str]:
-        files, address = self.roots[i] / "etc/orlop/managed", self.addresses[i]
-        cluster = ",".join(f"{root.name}=https://{a}:2380" for root, a in zip(self.roots, self.addresses, strict=True))
-        return [f"--name={self.roots[i].name}", f"--data-dir={self.roots[i]}/etcd", f"--initial-cluster={cluster}",
+    def etcd_flags(self, host: Host) -> list[str]:
+        files, address = host.files, host.address
+        cluster = ",".join(f"{each.name}=https://{each.address}:2380" for each in self.hosts)
+        return [f"--name={host.name}", f"--data-dir={host.root}/etcd", f"--initial-cluster={cluster}",
                 *(f"--{flag}-client-urls=https://{address}:2379" for flag in ("listen", "advertise")),
                 *(f"--{flag}-peer-urls=https://{address}:2380" for flag in ("listen", "initial-advertise")),
                 f"--trusted-ca-file={files}/client-ca.crt", f"--cert-file={files}/server.crt", f"--key-file={files}/server.key",
@@ -66,7 +52,7 @@ class Site:
         return subprocess.check_output([f"{CLIENTS}/etcdctl", f"--endpoints={','.join(self.urls())}", *flags, *map(str, words)], text=True)
 
     def urls(self) -> list[str]:
-        return [f"https://{address}:2379" for address in self.addresses]
+        return [f"https://{host.address}:2379" for host in self.hosts]
 
     def usage(self) -> Counter[str]:
         """Of all members. A wakeup follows each voluntary context switch."""
@@ -117,8 +103,8 @@ def at_rate(site: Site, load: subprocess.Popen[str], rate: int, seconds: float) 
 
 @contextlib.contextmanager
 def loaded(o: argparse.Namespace, program: str) -> Iterator[tuple[Site, subprocess.Popen[str]]]:
-    with scratch() as directory, contextlib.ExitStack() as stack:
-        site = Site(program, o.members, directory, stack)
+    with scratch() as directory, cleanups(), contextlib.ExitStack() as stack:
+        site = Site(program, o.members, directory)
         command = [f"{BUILD}/bench/scale_load", "steady", str(o.rates[0] / 1000), "random" if o.random_values else "compressible",
                    *site.files, *site.urls()]
         load = stack.enter_context(subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True))

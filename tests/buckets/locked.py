@@ -3,9 +3,9 @@ import json
 import time
 from pathlib import Path
 
-from servers import Host
 from testlib import (ORLOPUTL, ROOT, Cluster, Member, Server, attempt, expect, expect_equal, folder, free_port, installed, metric,
                      run, test, until)
+from testlib.host import Host
 
 MINIO, TARGET = "minio-server=2025.01.20.14.49.07", "s3://backups/prod"
 

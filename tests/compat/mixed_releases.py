@@ -5,7 +5,8 @@ import threading
 from collections.abc import Sequence
 
 from content import APP, credentials, enable_authentication
-from testlib import ORLOP, ORLOPCTL, RELEASES, Cluster, Member, add_test, at_end, attempt, expect, expect_equal, released, test, until
+from testlib import (BUILT_RELEASES, ORLOP, ORLOPCTL, RELEASES, Cluster, Member, add_test, at_end, attempt, expect, expect_equal, released,
+                     test, until)
 
 
 class Writer(threading.Thread):
@@ -102,11 +103,11 @@ def a_snapshot_goes_to(joining: str, leading: str) -> None:
 
 @test
 def a_released_member_takes_a_current_snapshot() -> None:
-    for release in RELEASES:
+    for release in BUILT_RELEASES:
         a_snapshot_goes_to(f"{released(release)}/orlop", ORLOP)
 
 
 @test
 def a_current_member_takes_a_released_snapshot() -> None:
-    for release in RELEASES:
+    for release in BUILT_RELEASES:
         a_snapshot_goes_to(ORLOP, f"{released(release)}/orlop")

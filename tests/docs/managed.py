@@ -19,8 +19,8 @@ def put(site, key, value, name="m1"):
 
 def as_client(site, identity, words, name="m1"):
     """A request to this server's own member, which may fail."""
-    return site.machine(name).attempt(f"/opt/orlop/orlopctl --endpoints https://127.0.0.1:2379 --cacert {FILES}/client-ca.crt "
-                                      f"--cert {identity}.crt --key {identity}.key {words}")
+    return site.machine(name).attempt_sh(f"/opt/orlop/orlopctl --endpoints https://127.0.0.1:2379 --cacert {FILES}/client-ca.crt "
+                                         f"--cert {identity}.crt --key {identity}.key {words}")
 
 
 def expect_cluster(site, names, greeting="hello"):
@@ -95,7 +95,7 @@ def lose_and_replace_servers_of_init(site):
     site.follow(SERVERS, "Replace a member")
     expect_cluster(site, ["m1", "m2", "m4"])
     site.destroy("m2", "m4")
-    until(lambda: site.machine("m1").attempt("/opt/orlop/orlopctl get greeting").returncode != 0, "the loss of quorum")
+    until(lambda: site.machine("m1").attempt_sh("/opt/orlop/orlopctl get greeting").returncode != 0, "the loss of quorum")
     site.follow(BROKEN, "Lost quorum")
     site.follow(SERVERS, "Add a member")
     expect_cluster(site, ["m1", "m4"])
@@ -117,7 +117,7 @@ def back_up_and_restore_a_cluster_from_init(site):
     expect_cluster(site, ["m1", "m2", "m3"], "right")
     put(site, "greeting", "newest")
     await_backup(site)
-    Path(site.machine("m4").root, "root/recovery.txt").write_text(site.machine("m1").run("cat /etc/orlop/recovery.txt"))
+    Path(site.machine("m4").root, "root/recovery.txt").write_text(site.machine("m1").sh("cat /etc/orlop/recovery.txt"))
     site.destroy("m1", "m2", "m3")
     site.follow(BROKEN, "All servers are lost")
     expect_cluster(site, ["m4"], "newest")

@@ -6,37 +6,23 @@ answers yes to every question. The bucket `bucket` exists. There is no k3s: test
 import os
 import re
 import shlex
-import shutil
-from pathlib import Path
 
-from host import debian
 from hosts import Reader
-from machines import Machine, Network, copy_disk, unpack_orlop
-from testlib import PATIENCE, Failed, expect, folder, run, skip, until
-from testlib.terminal import Terminal
+from testlib import PATIENCE, Failed, expect, skip, until
+from testlib.images import add_program, copy_disk, orlop_image
+from testlib.lan import Network
+from testlib.systemd_host import SystemdHost
 
 TOOLS = ("curl", "jq")
-UNUSED = ("var/cache/apt", "var/lib/apt", "var/lib/dpkg/info", *(f"usr/share/{name}" for name in ("doc", "locale", "man", "zoneinfo")))
 PROFILE = ("cd /root; export HOME=/root PATH=/usr/local/bin:$PATH:/opt/orlop NO_COLOR=1 AWS_ENDPOINT_URL=http://10.0.0.254:7070 "
            "ORLOPCTL_DIAL_TIMEOUT=15s ORLOPCTL_COMMAND_TIMEOUT=15s")
 RUNS_UNTIL_INTERRUPTED = "Ctrl-C ends"
 
 
-def new_image() -> Path:
-    root = Path(folder())
-    run("bash", "-o", "pipefail", "-c", 'tar -c "$@" . | tar -x -C "$0"', root, *(f"--exclude=./{name}" for name in UNUSED), cwd=debian([]))
-    unpack_orlop(root)
-    for program in (f"/usr/bin/{name}" for name in TOOLS):
-        for file in program[1:], *re.findall(r"=> /(\S+)", run("ldd", program)):
-            if not (root / file).exists():
-                shutil.copy(f"/{file}", root / file)
-    return root
-
-
-class TerminalMachine(Machine):
+class TerminalMachine(SystemdHost):
     def converse(self, script: str) -> tuple[int | None, str]:
         """The exit status, or None after a timeout, and all that the terminal showed."""
-        terminal, answered = Terminal(*self._enter(), f"{PROFILE}; exec bash -e -o pipefail -c {shlex.quote(script)}"), 0
+        terminal, answered = self.terminal(f"{PROFILE}; exec bash -e -o pipefail -c {shlex.quote(script)}"), 0
 
         def has_ended() -> bool:
             nonlocal answered
@@ -58,7 +44,10 @@ class ManagedSite(Reader):
         if os.environ.get("DOCS_ROOT") != "yes":
             skip("needs root")
         super().__init__()
-        self.network, self.image = Network(), new_image()
+        self.network, self.image = Network(), orlop_image()
+        self.network.start_s3()
+        for tool in TOOLS:
+            add_program(self.image, f"/usr/bin/{tool}", f"usr/bin/{tool}")
         self.machines: dict[str, TerminalMachine] = {}
         self.placeholders = {"KEY": "key", "SECRET": "secret"}  # and TOKEN, the last one that a command printed
 

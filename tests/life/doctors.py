@@ -2,7 +2,6 @@
 import json
 import re
 import shutil
-import signal
 import time
 from concurrent.futures import ThreadPoolExecutor
 
@@ -21,7 +20,7 @@ class NothingSurvives(Exception):
 
 def examine(site, host):
     """doctor's problems. If it has none, every member that it lists must be on and reachable."""
-    done = host.ctl("doctor", "-w", "jsonl")
+    done = host.attempt("doctor", "-w", "jsonl")
     problems = [f for f in map(json.loads, done.stdout.splitlines()) if f["level"] != "note"]
     if done.returncode == 0:
         reachable = {h.address for h in site.hosts if h.enabled and h.side == host.side}
@@ -41,22 +40,22 @@ def advises(problems, command, about=""):
 
 
 def rejoin(site, host, source):
-    done = host.set_up("join", site.token(source))
+    done = host.attempt_set_up("join", site.token(source))
     if not site.ran(host, done) and "stop orlop and move it away" in done.stderr:
-        host.switch_off(signal.SIGTERM)
+        host.stop()
         shutil.move(host.data, folder())
-        site.ran(host, host.set_up("join", site.token(source)))
+        site.ran(host, host.attempt_set_up("join", site.token(source)))
 
 
 def leave_by_force(site, host):
-    host.switch_off(signal.SIGTERM)
-    site.ran(host, host.ctl("leave", "--force", "--yes"))
+    host.stop()
+    site.ran(host, host.attempt("leave", "--force", "--yes"))
 
 
 def recover_from_backup(site, host):
     """A target that was set while no member had data is empty. The error then asks for another."""
     for flags in [], *([target] for target in reversed(site.targets)), ["--backup-target=none"]:
-        done = host.set_up("init", f"--recover={site.recovery_file}", *flags)
+        done = host.attempt_set_up("init", f"--recover={site.recovery_file}", *flags)
         if site.ran(host, done):
             site.restored_to(done.stdout)
         if "there is no complete backup" not in done.stderr:
@@ -78,20 +77,20 @@ def remedies(site, found):
         if is_spare and (advises(found[host], "orlopctl leave --force") or views[host] or not host.files.exists()):
             yield f"discard {host}", lambda host=host: (leave_by_force(site, host), site.discard(host))
     for host in site.hosts:
-        if advises(found[host], "systemctl start orlop") and host.process and host.process.poll() == 0:
+        if advises(found[host], "systemctl start orlop") and host.exit_status() == 0:
             yield f"start {host}", host.boot
     lost = [h for h in outside if advises(found[h], "orlopctl join TOKEN") or two_clusters or views[h]]
     if lost and (views[best] or any("new address" in f["what"] for problems in found.values() for f in problems)):
         yield f"join {lost} to {best}, {len(views[best] or ())}", lambda: [rejoin(site, host, best) for host in lost]
     for _, _, name, address, _ in views[best] or ():
         if advises(found[best], "orlopctl leave NAME") and not any(h.name == name or h.address == address for h in site.hosts):
-            yield f"leave {name}", lambda name=name: site.ran(best, best.ctl("leave", name, "--yes"))
+            yield f"leave {name}", lambda name=name: site.ran(best, best.attempt("leave", name, "--yes"))
     for host in outside if views[best] else ():
         if advises(found[host], "orlopctl leave --force"):
             yield f"renew {host}", lambda host=host: (leave_by_force(site, host), rejoin(site, host, best))
     for host in () if views[best] else site.hosts:
         if advises(found[host], "orlopctl recover"):
-            yield f"recover on {host}", lambda host=host: site.ran(host, host.ctl("recover", "--yes"))
+            yield f"recover on {host}", lambda host=host: site.ran(host, host.attempt("recover", "--yes"))
     for host in () if views[best] else sorted(site.hosts, key=has_data, reverse=True):
         if advises(found[host], "orlopctl init --recover FILE"):
             yield f"restore on {host}", lambda host=host: recover_from_backup(site, host)
@@ -127,13 +126,13 @@ def bring_back(site):
 def tidy_up(site, found):
     for host, problems in found.items():
         if advises(problems, "orlopctl recovery-file"):
-            host.ctl("recovery-file")
+            host.attempt("recovery-file")
     for host, problems in found.items():
         if advises(problems, "orlopctl settings set"):
-            return site.ran(host, host.ctl("settings", "set", *site.correction))
+            return site.ran(host, host.attempt("settings", "set", *site.correction))
         if advises(problems, "orlopctl settings set --backup-target URL"):
             site.note(f"operator: a new target, after {summary({host: problems})}")
-            return site.ran(host, host.ctl("settings", "set", f"--backup-target=file://{folder()}"))
+            return site.ran(host, host.attempt("settings", "set", f"--backup-target=file://{folder()}"))
     return None
 
 

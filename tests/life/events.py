@@ -1,12 +1,12 @@
 """What can happen to a site. An event's number picks the host and the variant, so any subsequence of a run is a run."""
 import shutil
-import signal
 import time
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 from doctors import becomes_whole, examine, heal
 from history import Loss
+from k3s_client import ask
 from testlib import BUILD, PATIENCE, b64, expect, folder, outlast, until
 from world import Image
 
@@ -21,7 +21,7 @@ def pick(items, n):
 def command(site, host, *words):
     """It may fail only during a fault."""
     with site.routine():
-        done = host.ctl(*words)
+        done = host.attempt(*words)
     expect(site.ran(host, done) or not site.is_healthy, f"a command failed on a healthy site: {words}: {done.stderr}")
     return done
 
@@ -39,7 +39,7 @@ def settle(site):
 
 def add(site, source, *flags, name=None):
     host = site.new_host(name)
-    done = host.set_up("join", site.token(source), *flags)
+    done = host.attempt_set_up("join", site.token(source), *flags)
     if not site.ran(host, done):
         expect(not site.is_healthy, f"a command failed on a healthy site: join: {done.stderr}")
         site.discard(host)
@@ -108,7 +108,7 @@ def settings_twice(site, n):
     if site.is_healthy:
         before = count_keys()
         with site.routine(), ThreadPoolExecutor() as pool:
-            results = list(pool.map(lambda h: site.ran(h, h.ctl("settings", "set", "--new-backup-key")),
+            results = list(pool.map(lambda h: site.ran(h, h.attempt("settings", "set", "--new-backup-key")),
                                     [pick(site.hosts, n), pick(site.hosts, n + 1)]))
         expect(any(results) and count_keys() == before + sum(results), f"two changes at once: {results}, {count_keys() - before} new keys")
         site.save_recovery_file(site.hosts[0])
@@ -118,7 +118,7 @@ def revoke_token(site, n):
     token = site.token(pick(site.hosts, n))
     if command(site, pick(site.hosts, n + 1), "token", "revoke", token).returncode == 0 and site.is_healthy:
         host = site.new_host()
-        expect("revoked" in host.set_up("join", token).stderr, "a revoked token was not refused")
+        expect("revoked" in host.attempt_set_up("join", token).stderr, "a revoked token was not refused")
         site.discard(host)
 
 
@@ -129,10 +129,10 @@ def revoke_certificate(site, n):
 
 def undo(site, n):
     host, key = pick(site.hosts, n), {"key": b64("/undone")}
-    written = site.is_healthy and host.ask("kv/put", key | {"value": b64(str(n))})
-    if written and host.ask("kv/deleterange", key):
+    written = site.is_healthy and ask(host, "kv/put", key | {"value": b64(str(n))})
+    if written and ask(host, "kv/deleterange", key):
         command(site, pick(site.hosts, n + 1), "restore", "/undone", f"--rev={written['header']['revision']}", "--yes")
-        got = until(lambda: host.ask("kv/range", key), "a read")
+        got = until(lambda: ask(host, "kv/range", key), "a read")
         expect([kv["value"] for kv in got.get("kvs", [])] == [b64(str(n))], f"an undo did not bring the key back: {got}")
 
 
@@ -142,7 +142,7 @@ def doctor(site, n):
 
 def upgrade(site, n):
     for host in [h for h in site.hosts if h.build != BUILD][:1 if n % 2 else None]:
-        host.switch_off(signal.SIGTERM)
+        host.stop()
         host.build = BUILD
         host.boot()
         settle(site)
@@ -157,13 +157,13 @@ def recover(site, n):
     for i, other in enumerate(site.hosts):
         if other is not host and other.side == host.side:
             crash(site, i)
-    if site.ran(host, host.ctl("recover", "--yes")):
+    if site.ran(host, host.attempt("recover", "--yes")):
         site.history.excuse(Loss.QUORUM, until=time.monotonic())
         site.recovered(host)
 
 
 def recover_on(site, host, *flags):
-    done = host.set_up("init", f"--recover={site.recovery_file}", *flags)
+    done = host.attempt_set_up("init", f"--recover={site.recovery_file}", *flags)
     if site.ran(host, done):
         site.restored_to(done.stdout)
         site.recovered(host)
@@ -175,7 +175,7 @@ def init_recover(site, n):
     host, was_healthy = pick(site.hosts, n), site.is_healthy
     for other in site.hosts:
         if other.side == host.side:
-            other.switch_off(signal.SIGTERM)
+            other.stop()
             site.disturb(other)
     if recover_on(site, host, *["--new-keys"][:n % 5 == 4]):
         if not was_healthy:  # the others may not know its address
@@ -192,7 +192,7 @@ def restore_cluster(site, n):
     host, snapshot = pick(site.hosts, n), f"{folder()}/snapshot.db"
     if command(site, host, "snapshot", "save", snapshot).returncode != 0:
         return
-    done = host.ctl("restore", "--whole-cluster", snapshot, "--yes")
+    done = host.attempt("restore", "--whole-cluster", snapshot, "--yes")
     expect(site.ran(host, done) or not site.is_healthy, f"a command failed on a healthy site: restore: {done.stderr}")
     if "revision" in done.stdout:
         site.restored_to(done.stdout)
@@ -246,7 +246,7 @@ def clone(site, n):
 
 def crash(site, n):
     site.disturb(pick(site.hosts, n))
-    pick(site.hosts, n).switch_off()
+    pick(site.hosts, n).kill()
 
 
 def boot(site, n):
@@ -282,7 +282,7 @@ def wrong_clock(site, n):
 
 
 def lose(site, host, path):
-    host.switch_off()
+    host.kill()
     site.damage(host)
     shutil.rmtree(path, ignore_errors=True)
     host.boot()
@@ -298,7 +298,7 @@ def lose_etc(site, n):
 
 def move(site, n):
     site.disturb()
-    pick(site.hosts, n).set_address(next(site.network.addresses))
+    pick(site.hosts, n).move()
 
 
 def move_all(site, _):
@@ -314,16 +314,16 @@ def wait(_, n):
 
 def lose_all(site):
     """A clean stop uploads the rest, so nothing may be lost."""
-    if "ETCD_BACKUP_TARGET=" not in site.hosts[0].ctl("settings", "show").stdout:
+    if "ETCD_BACKUP_TARGET=" not in site.hosts[0].attempt("settings", "show").stdout:
         return
     for client in site.clients.values():
         client.ended.set()
         client.join()
     for host in site.hosts[:]:
-        host.switch_off(signal.SIGTERM)
+        host.stop()
         site.discard(host)
     host = site.new_host()
-    done = host.set_up("init", f"--recover={site.recovery_file}")
+    done = host.attempt_set_up("init", f"--recover={site.recovery_file}")
     expect(done.returncode == 0, f"init --recover fails after the loss of all servers: {done.stderr}")
     until(lambda: site.history.check(host), "the recovered member to serve", poll_seconds=1)
 
@@ -332,5 +332,5 @@ ALWAYS = [join, heal, wait, boot, doctor]
 FEATURES = [[join_twice], [leave], [replace], [settings, settings_twice], [target], [witness], [revoke_token, revoke_certificate], [undo],
             [recover], [init_recover], [restore_cluster], [image, roll_back], [image, roll_back], [image, clone], [crash], [destroy],
             [partition], [slow_disk], [full_disk], [wrong_clock], [lose_data], [lose_etc], [move], [move_all]]
-BESIDE_0_6_0 = [join, image, revoke_token, revoke_certificate, undo, upgrade]
-BY_NAME = {event.__name__: event for group in (ALWAYS, BESIDE_0_6_0, *FEATURES) for event in group}
+BESIDE_LAST_RELEASE = [join, image, revoke_token, revoke_certificate, undo, upgrade]
+BY_NAME = {event.__name__: event for group in (ALWAYS, BESIDE_LAST_RELEASE, *FEATURES) for event in group}

@@ -8,7 +8,7 @@ from base64 import b64decode
 from dataclasses import dataclass
 from enum import Enum
 
-from hosts import REQUEST_ERRORS, call
+from k3s_client import REQUEST_ERRORS, ask, call, connect
 from testlib import b64, expect
 
 WRITE_PAUSE_SECONDS = 0.3
@@ -58,7 +58,7 @@ class History:
     def check(self, host):
         """On a whole site. The excuses end, and the writes that were kept must stay."""
         count, now = len(self.writes), time.monotonic()
-        got = host.ask("kv/range", {"key": b64("/w/"), "range_end": b64("/w0"), "keys_only": True}, seconds=30)
+        got = ask(host, "kv/range", {"key": b64("/w/"), "range_end": b64("/w0"), "keys_only": True}, seconds=30)
         if got is None:
             return False
         stored = {b64decode(kv["key"]).decode(): int(kv["mod_revision"]) for kv in got.get("kvs", [])}
@@ -83,7 +83,7 @@ class Client(threading.Thread):
         self.start()
 
     def write(self, address):
-        connection = self.connections.pop(address, None) or self.host.connect(address, 2)
+        connection = self.connections.pop(address, None) or connect(self.host, address, 2)
         key, sent = f"/w/{next(self.history.numbers)}", time.monotonic()
         response = call(connection, "kv/put", {"key": b64(key)})
         if response is not None:
@@ -96,7 +96,7 @@ class Client(threading.Thread):
                 return
             self.host.supervise()
             try:
-                addresses = [self.host.address, *re.findall(r"//([\d.]+):", self.host.k3s_settings()["endpoint"])[1:]]
+                addresses = [self.host.address, *re.findall(r"//([\d.]+):", self.host.k3s_settings()["datastore-endpoint"])[1:]]
                 if self.host.enabled:
                     self.write(addresses[turn % len(addresses)])
             except REQUEST_ERRORS:

@@ -5,7 +5,6 @@
     SEED=7 ./dev test life                     one seed
     STEPS="image join join roll_back" ./dev test life      with KEEP=1, the hosts' logs stay
 """
-import multiprocessing
 import os
 import random
 import time
@@ -15,7 +14,7 @@ from pathlib import Path
 import events
 from doctors import NothingSurvives, heal
 from history import Loss
-from testlib import BUILD, LONG, ROOT, VERSIONS, Failed, add_test, cleanups, expect, expect_equal, released, test
+from testlib import BUILD, LONG, RELEASES, ROOT, Failed, add_test, cleanups, expect, expect_equal, released, test
 from world import Site
 
 # Each of these has failed.
@@ -31,15 +30,15 @@ FIXED_SEEDS = [420430700, 556357036, 1373117080, 1607789650]
 def draw(seed):
     r = random.Random(seed)
     enabled = [event for group in r.sample(events.FEATURES, r.randint(2, 5)) for event in group]
-    steps = [*r.choices(events.BESIDE_0_6_0, k=4), None] if r.random() < 0.1 else []
+    steps = [*r.choices(events.BESIDE_LAST_RELEASE, k=4), None] if r.random() < 0.1 else []
     for _ in range(r.choice([0, 1, 2, 2, 2, 2]) if not steps else 1):
         steps += [events.image] * (events.image in enabled and r.random() < 0.6) + [events.join]
     steps += [events.target] * (r.random() < 0.5) + [heal] + r.choices(enabled * 3 + events.ALWAYS, k=r.randint(3, 7))
     return [f"{event.__name__}:{r.randrange(60)}" if event else "upgrade" for event in steps]
 
 
-def play_here(steps):
-    site = Site(released(VERSIONS["0.6.0"]) if "upgrade" in steps else BUILD)
+def run_steps(steps):
+    site = Site(released(RELEASES[-1]) if "upgrade" in steps else BUILD)
     try:
         events.settle(site)
         for step in [*steps, "heal"]:
@@ -56,22 +55,13 @@ def play_here(steps):
 
 
 def play(steps):
-    """In a process of its own, for the namespaces. Returns the failure, or ""."""
-    def child():
-        try:
-            with cleanups():
-                play_here(steps)
-            sender.send("")
-        except Exception as error:
-            sender.send(str(error) if isinstance(error, Failed) else traceback.format_exc())
-
-    receiver, sender = multiprocessing.Pipe(False)
-    process = multiprocessing.get_context("fork").Process(target=child)
-    process.start()
-    sender.close()
-    failure = receiver.recv()
-    process.join()
-    return failure
+    """Returns the failure, or ""."""
+    try:
+        with cleanups():
+            run_steps(steps)
+    except Exception as error:
+        return str(error) if isinstance(error, Failed) else traceback.format_exc()
+    return ""
 
 
 def shrink(steps, fails):

@@ -7,15 +7,17 @@ from dataclasses import dataclass
 from datetime import datetime
 
 from history import Client, History, Loss
-from hosts import Host, Network
+from k3s_client import ask
 from testlib import at_end, expect, folder
+from testlib.isolated_host import IsolatedHost
+from testlib.lan import Network
 from testlib.programs import output_of
 
 
 @dataclass
 class Image:
     path: str
-    host: Host
+    host: IsolatedHost
     quorum: int  # the fewest servers that may have been one
     was_alone: bool
     ca: str
@@ -27,7 +29,7 @@ class Site:
         self.hosts, self.clients, self.images, self.names = [], {}, [], iter(f"s{i}" for i in range(1, 100))
         self.recovery_file, self.has_witness, self.correction = f"{folder()}/recovery.txt", False, None
         self.targets = []
-        output_of(self.new_host().set_up("init", "--k3s"))
+        output_of(self.new_host().attempt_set_up("init", "--k3s"))
         self.save_recovery_file(self.hosts[0])
         self.mark_whole()
 
@@ -36,33 +38,33 @@ class Site:
             print(f"{datetime.now():%T} {text}", file=log)
 
     def ran(self, host, done):
-        words = " ".join(re.sub(r"orlop1:\S+", "TOKEN", word) for word in done.args[len(host.inside) + 2:])
+        words = " ".join(re.sub(r"orlop1:\S+", "TOKEN", word) for word in done.args)
         self.note(f"  {host}: {words}: {done.returncode} {done.stderr.strip()[-400:]}")
         return done.returncode == 0
 
     def new_host(self, name=None):
-        host = Host(self.network, name or next(self.names), self.build)
+        host = IsolatedHost(self.network, name or next(self.names), build=self.build)
         self.hosts.append(host)
         self.clients[host] = Client(host, self.history)
         at_end(self.clients[host].ended.set)
         return host
 
     def discard(self, host):
-        host.switch_off()
+        host.kill()
         self.clients[host].ended.set()
         self.hosts.remove(host)
 
     def token(self, host):
-        return host.ctl("token", "create").stdout.strip()
+        return host.attempt("token", "create").stdout.strip()
 
     def save_recovery_file(self, host):
-        host.ctl("recovery-file", self.recovery_file)
+        host.attempt("recovery-file", self.recovery_file)
 
     # --- what is true
 
     def view(self, host):
         """The cluster in which its member serves, as (ID, member ID, name, address, is learner) rows; or None."""
-        got = host.runs() and host.ask("cluster/member/list", {"linearizable": True})
+        got = host.runs() and ask(host, "cluster/member/list", {"linearizable": True})
         return frozenset((got["header"]["cluster_id"], m["ID"], m.get("name"), m["peerURLs"][0].split("//")[1].split(":")[0],
                           m.get("isLearner", False)) for m in got["members"]) if got else None
 

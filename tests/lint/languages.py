@@ -48,7 +48,7 @@ def mypy():
     run(program, cache, "--strict", "client/python/orlop", "client/python/pytest_orlop.py", "client/python/build_backend.py", cwd=ROOT)
     scripts = [name for name in files_of(".py") if not name.startswith(("tests/", "client/python/"))]
     run(program, cache, "--disallow-untyped-defs", "--follow-imports=silent", "--scripts-are-modules", *scripts, cwd=ROOT,
-        env={"MYPYPATH": "client/python"})
+        env={"MYPYPATH": "client/python:tests/lib/python"})
 
 
 @test

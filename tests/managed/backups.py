@@ -2,8 +2,8 @@
 import json
 from pathlib import Path
 
-from servers import Host, cluster, token_in
 from testlib import ORLOPUTL, attempt, backup_ranges, expect, expect_equal, folder, preloaded, run, start_s3, test, until, wait_backed_up
+from testlib.host import Host, cluster, token_in
 
 
 def put(host, key, value):

@@ -4,8 +4,8 @@ import urllib.error
 import urllib.request
 from pathlib import Path
 
-from servers import Host, cluster
 from testlib import ORLOPCTL, Clock, attempt, expect, expect_equal, folder, spawn, test, until
+from testlib.host import Host, cluster
 
 YEAR = 365 * 86400
 

@@ -1,7 +1,7 @@
 """init --k3s on hosts with k3s's settings, or with the data of a real etcd in k3s's layout."""
 from k3s_files import TOKEN, UNIT, unit
-from servers import DROP_IN, K3S, Host, token_in
 from testlib import ETCD, ETCDCTL, Cluster, expect, expect_equal, spawn, test, until
+from testlib.host import DROP_IN, K3S, Host, token_in
 
 
 @test

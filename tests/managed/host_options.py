@@ -3,8 +3,8 @@ import json
 import re
 
 from k3s_files import member_settings
-from servers import Host, token_in
 from testlib import ORLOPCTL, attempt, b64, expect, expect_equal, folder, spawn, test, wait_backed_up
+from testlib.host import Host, token_in
 
 RANGE = ("--data", json.dumps({"key": b64("private-key")}))
 

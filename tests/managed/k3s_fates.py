@@ -4,8 +4,8 @@ import shutil
 import tempfile
 
 from k3s_files import CONFIG, UNIT, has_run, host_with, member_settings, plan, unit, with_etcd, with_sqlite
-from servers import Host, cluster, new_address, token_in
 from testlib import at_end, expect, expect_equal, folder, metric, test
+from testlib.host import Host, cluster, new_address, token_in
 
 COMMON = f"{CONFIG}.d/orlop-common.yaml"
 

@@ -3,8 +3,8 @@ import contextlib
 import hashlib
 import sqlite3
 
-from servers import K3S, Host
 from testlib import ETCD, Cluster
+from testlib.host import K3S, Host
 
 TOKEN = "K10abc::server:password"
 UNIT = "etc/systemd/system/k3s.service"

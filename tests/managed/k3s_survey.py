@@ -1,7 +1,7 @@
 """How init reads k3s's unit, environment and YAML."""
 from k3s_files import CONFIG, UNIT, host_with, plan, unit, with_sqlite
-from servers import K3S, Host
 from testlib import expect, test
+from testlib.host import K3S, Host
 
 START = "[Service]\nExecStart=/usr/local/bin/k3s server"
 RESET = "[Service]\nExecStart=\nExecStart=/usr/local/bin/k3s server"

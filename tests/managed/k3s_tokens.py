@@ -2,8 +2,8 @@
 import json
 
 from k3s_files import TOKEN, UNIT, bootstrap_key, host_with, unit, with_sqlite
-from servers import DROP_IN, K3S, Host, cluster, token_in
 from testlib import ORLOPCTL, expect, expect_equal, finish, folder, spawn, test, until, wait_backed_up
+from testlib.host import DROP_IN, K3S, Host, cluster, token_in
 
 ROTATED = "K10abc::server:rotated"
 

@@ -3,8 +3,8 @@ import json
 import re
 
 from k3s_files import TOKEN, UNIT, bootstrap_key, unit, with_sqlite
-from servers import DROP_IN, K3S, Host, cluster
 from testlib import ETCD, ETCDUTL, ORLOPUTL, Server, client_url, etcdctl, expect, expect_equal, folder, run, test, urls
+from testlib.host import DROP_IN, K3S, Host, cluster
 
 HAND_BACK = ("leave", "--hand-back", "--yes", "--etcd-version=3.6")
 

@@ -1,8 +1,9 @@
 """Founding, joining, replacing and leaving."""
+import shlex
 import shutil
 
-from servers import DROP_IN, K3S, Host, cluster, new_address, token_in
 from testlib import Clock, Member, expect, expect_equal, outlast, test, until
+from testlib.host import DROP_IN, K3S, Host, cluster, new_address, token_in
 
 
 @test
@@ -13,6 +14,8 @@ def three_commands_give_k3s_a_secure_cluster():
     expect(len(a.k3s_token()) >= 32 and a.k3s_token() == b.k3s_token() == c.k3s_token(), "k3s's tokens differ")
     expect_equal(a.ctl("get", "", "--prefix", "--keys-only").split(), ["k"], "the key space")
     expect_equal([f for f in a.files.iterdir() if f.stat().st_mode & 0o077], [], "files that others can read")
+    for host in a, b:
+        expect(f"\n  {shlex.join(host.member_command())}\n" in host.said, f"the command that starts the member: {host.said}")
     expect("200" in a.request(2380, "GET /members", b.files / "peer"), "the peer port refuses a member")
     for identity in None, b.files / "k3s", b.files / "admin", b.files / "server":
         expect_equal(a.request(2380, "GET /members", identity), "", f"the peer port's response to {identity}")

@@ -6,8 +6,8 @@ import shutil
 from pathlib import Path
 
 from backups import put
-from servers import Host, token_in
 from testlib import ORLOPCTL, ORLOPUTL, attempt, backup_ranges, expect, expect_equal, folder, run, skip, test, until
+from testlib.host import Host, token_in
 
 SHOP = "/registry/namespaces/shop"
 

@@ -7,8 +7,8 @@ import threading
 from pathlib import Path
 
 from k3s_files import has_run, with_sqlite
-from servers import Host, token_in
 from testlib import ORLOPCTL, PATIENCE, ROOT, at_end, expect, expect_equal, finish, folder, run, spawn, test, until, wait_backed_up
+from testlib.host import Host, token_in
 
 
 def prepare(hosts, *flags):
@@ -38,7 +38,8 @@ def begin(host, file):
 
 
 def complete(host, command):
-    return host.take_output(finish(command)).start()
+    host.said = finish(command)
+    return host.start()
 
 
 def waits(host, file, reason):

@@ -3,8 +3,8 @@ import json
 import shutil
 from pathlib import Path
 
-from servers import Host, cluster
 from testlib import Bucket, Clock, expect, expect_equal, folder, preloaded, run, test, until, wait_backed_up
+from testlib.host import Host, cluster
 
 FULL_ETC = """
 #define _GNU_SOURCE

@@ -2,9 +2,9 @@
 import json
 import shutil
 
-from servers import Host, cluster
 from shared_settings import await_finding
 from testlib import expect, expect_equal, folder, test, until, wait_backed_up
+from testlib.host import Host, cluster
 
 
 def stopped_cluster(size):

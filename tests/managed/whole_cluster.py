@@ -9,8 +9,8 @@ from backups import put
 from k3s_files import TOKEN, bootstrap_key
 from k3s_tokens import ROTATED, migrated, rotate
 from points import backed_up, recovery_file, site, start
-from servers import Host, cluster
 from testlib import ORLOPCTL, VERSIONS, expect, expect_equal, folder, outlast, preloaded, released, test, until
+from testlib.host import Host, cluster
 from testlib.terminal import Terminal
 
 RESTORE = ("restore", "--whole-cluster")
@@ -165,10 +165,11 @@ def a_restore_that_is_refused_or_declined_changes_nothing():
 
 @test
 def a_restore_is_refused_while_a_member_runs_0_6_0():
+    old = released(VERSIONS["0.6.0"])
     a, b = cluster(2)
     snapshot = snapshot_of(a, "old")
     b.server.stop()
-    b.command[0] = f"{released(VERSIONS['0.6.0'])}/orlop"
+    b.build = old
     b.start()
     a.refuses("b runs orlop 0.6.0", *RESTORE, snapshot, "--yes")
 

@@ -50,7 +50,7 @@ ELSEWHERE = {
     "compat/storage_format.py": "storage-format",
     "recovery/disk_space.py": "max-wals",
     "security/audit.py": "audit-log",
-    "managed/servers.py": "managed-dir",
+    "lib/python/testlib/host.py": "managed-dir",
     "managed/backups.py": "backup-local-dir",
     "etcdctl/cases.go": "auth-token",
     "resources/quota.py": "auto-compaction-at-quota",

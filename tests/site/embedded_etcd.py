@@ -1,6 +1,7 @@
 """k3s's embedded etcd under systemd, with a unit that only systemd can find. It runs with --long."""
-from machines import UNIT, Machine, Network
 from testlib import LONG, expect, expect_equal, run, test
+from testlib.lan import Network
+from testlib.systemd_host import K3S_UNIT, SystemdHost
 
 OBJECTS = """
 {"apiVersion": "v1", "kind": "Node",
@@ -14,7 +15,7 @@ SNAPSHOT = """{"apiVersion": "k3s.cattle.io/v1", "kind": "ETCDSnapshotFile",
 
 def an_embedded_etcd_is_migrated_with_its_settings():
     network = Network()
-    host = Machine(network, "one", 1)
+    host = SystemdHost(network, "one", 1)
     host.write("/etc/rancher/k3s/config.yaml", "cluster-init: true\ndata-dir: /var/k3s\n")
     host.write("/etc/systemd/system.control/k3s.service.d/flags.conf",
                "[Service]\nExecStart=\nExecStart=/opt/k3s server \\\n# for Prometheus\n  --etcd-expose-metrics\n")
@@ -22,10 +23,10 @@ def an_embedded_etcd_is_migrated_with_its_settings():
     for text in OBJECTS, SNAPSHOT:
         host.write("/etc/objects.json", text)
         host.await_kubectl("apply --validate=false --filename /etc/objects.json")
-    host.write("/etc/systemd/system/k3s.service", UNIT + "# edited\n")
-    expect("daemon-reload" in host.attempt("/opt/orlop/orlopctl init --k3s --yes").stderr, "a unit that does not run was trusted")
-    host.run("systemctl daemon-reload")
-    host.ctl("init --k3s --yes", "KUBECONFIG=/etc/another-cluster")
+    host.write("/etc/systemd/system/k3s.service", K3S_UNIT + "# edited\n")
+    expect("daemon-reload" in host.attempt("init", "--k3s", "--yes").stderr, "a unit that does not run was trusted")
+    host.sh("systemctl daemon-reload")
+    host.ctl("init", "--k3s", "--yes", env={"KUBECONFIG": "/etc/another-cluster"})
     expect_equal(host.kubectl("get nodes,etcdsnapshotfiles -o 'jsonpath={.items[*].metadata.finalizers[*]}'"), "wrangler.cattle.io/node",
                  "the finalizers")
     page = run(*network.enter, "curl", "--silent", "--noproxy", "*", "http://10.0.0.1:2381/metrics")

@@ -3,8 +3,9 @@ import json
 import re
 from pathlib import Path
 
-from machines import S3, Machine, Network
 from testlib import ORLOPCTL, ROOT, Server, attempt, expect, expect_equal, finish, folder, installed, run, test, until
+from testlib.lan import S3, Network
+from testlib.systemd_host import SystemdHost
 
 NAMES = ("one", "two", "three")
 COMMAND = "/opt/orlop/orlopctl provision /etc/site --yes"
@@ -14,12 +15,13 @@ READ_ONLY = "mount --bind /usr/local /usr/local; mount -o remount,bind,ro /usr/l
 class Site:
     def __init__(self):
         self.network = Network()
+        self.network.start_s3()
         self.file = run(ORLOPCTL, "provision-file", "-", "--servers=one=10.0.0.1,two=10.0.0.2,three=10.0.0.3", "--k3s", "--expose-metrics",
-                        "--backup-target=s3://bucket/site", env=dict(word.split("=") for word in S3.split()))
+                        "--backup-target=s3://bucket/site", env=S3)
         self.hosts = [self.new_host(name) for name in NAMES]
 
     def new_host(self, name):
-        host = Machine(self.network, name, NAMES.index(name) + 1)
+        host = SystemdHost(self.network, name, NAMES.index(name) + 1)
         host.write("/etc/site", self.file)
         return host
 
@@ -38,7 +40,7 @@ def start_all_at_once(site):
     for command in [three.spawn(f"{READ_ONLY}; {COMMAND}"), two.spawn(f"{COMMAND} --data-dir /var/ssd/orlop"), one.spawn(COMMAND)]:
         said = finish(command)
         expect("is a voting member" in said and "orlop1:" not in said, said)
-    two.run("test -d /var/ssd/orlop/data/member; test ! -e /var/lib/orlop/data")
+    two.sh("test -d /var/ssd/orlop/data/member; test ! -e /var/lib/orlop/data")
     expect("/opt/bin/orlop " in three.show("ExecStart"), three.show("ExecStart"))
     one.write("/etc/rancher/k3s/config.yaml", "secrets-encryption: true\n")
     one.install_k3s()
@@ -47,9 +49,9 @@ def start_all_at_once(site):
 
 def repeat_the_command(site):
     for host in site.hosts:
-        before = host.show("MainPID"), host.show("MainPID", "k3s"), host.ctl("token list")
-        host.run(COMMAND)
-        expect_equal((host.show("MainPID"), host.show("MainPID", "k3s"), host.ctl("token list")), before, f"{host.name} afterwards")
+        before = host.show("MainPID"), host.show("MainPID", "k3s"), host.ctl("token", "list")
+        host.sh(COMMAND)
+        expect_equal((host.show("MainPID"), host.show("MainPID", "k3s"), host.ctl("token", "list")), before, f"{host.name} afterwards")
 
 
 def scrape_with_prometheus(site):
@@ -72,7 +74,7 @@ def rebuild_the_founder(site):
     """The deadline has not passed, and the new host knows nothing of the encryption."""
     site.hosts[0].power_off()
     host = site.hosts[0] = site.new_host("one")
-    said = host.run(COMMAND)
+    said = host.sh(COMMAND)
     expect("Joining" in said and "one.node-password.k3s" in said, said)
     host.install_k3s()
     expect_secret(host)
@@ -80,25 +82,25 @@ def rebuild_the_founder(site):
 
 def hand_back(site):
     one, *others = site.hosts
-    refused = one.attempt("/usr/local/bin/orlopctl leave --hand-back --yes")
+    refused = one.attempt_sh("/usr/local/bin/orlopctl leave --hand-back --yes")
     expect("k3s still runs" in refused.stderr, refused.stderr)
     one.kubectl("create namespace last-write")
-    one.run("systemctl stop k3s")
-    said = one.run("/usr/local/bin/orlopctl leave --hand-back --yes")
+    one.sh("systemctl stop k3s")
+    said = one.sh("/usr/local/bin/orlopctl leave --hand-back --yes")
     expect_equal((one.show("UnitFileState", "k3s"), one.show("ActiveState")), ("disabled", "inactive"), "k3s and orlop")
     for host in others:
-        host.ctl("leave --force --yes")
-    one.run("/opt/" + re.search(r"k3s server --cluster-reset.*", said)[0])
-    one.run("systemctl enable --now k3s; test -d /var/lib/rancher/k3s/server/db/etcd/member/wal")
+        host.ctl("leave", "--force", "--yes")
+    one.sh("/opt/" + re.search(r"k3s server --cluster-reset.*", said)[0])
+    one.sh("systemctl enable --now k3s; test -d /var/lib/rancher/k3s/server/db/etcd/member/wal")
     expect_secret(one)
     one.kubectl("label namespace last-write on=etcd")
 
 
 def uninstall(site):
     for host, data in zip(site.hosts, ("/var/lib/orlop", "/var/ssd/orlop", "/var/lib/orlop"), strict=True):
-        said = host.run("PATH=$PATH:/usr/local/bin:/opt/bin orlopctl uninstall --yes")
+        said = host.sh("PATH=$PATH:/usr/local/bin:/opt/bin orlopctl uninstall --yes")
         expect(all(kept in said for kept in (f"{data}/data.aside-1", "/etc/orlop/managed.aside-1", "s3://bucket/site")), said)
-        expect_equal(host.attempt("find /usr/local /opt/bin /etc/systemd -path '*orlop*' ! -type d").stdout, "", "what is left")
+        expect_equal(host.attempt_sh("find /usr/local /opt/bin /etc/systemd -path '*orlop*' ! -type d").stdout, "", "what is left")
     expect_secret(site.hosts[0])
 
 

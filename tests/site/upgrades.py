@@ -1,37 +1,29 @@
 """Other programs for a managed cluster under systemd. These tests run with --long."""
-import re
-import shutil
-from pathlib import Path
-
-from host import current_packages
-from machines import Machine, Network, copy_disk, image_without_k3s
-from testlib import LONG, VERSIONS, expect, expect_equal, finish, released, run, test
-
-OLD = "0.6.0"
+from testlib import LONG, RELEASES, expect, expect_equal, finish, released, test
+from testlib.host import token_in
+from testlib.images import add_program, copy_disk, current_packages, orlop_image
+from testlib.lan import Network
+from testlib.systemd_host import SystemdHost
 
 
 def old_host(network, name, number):
-    host, build = Machine(network, name, number, copy_disk(image_without_k3s())), released(VERSIONS[OLD])
-    Path(host.root, "opt/old").mkdir()
+    disk = copy_disk(orlop_image())
     for program in "orlop", "orlopctl", "orloputl":
-        shutil.copy(f"{build}/{program}", f"{host.root}/opt/old")
-        for library in re.findall(r"=> (/\S+)", run("ldd", f"{build}/{program}")):
-            if not Path(host.root + library).exists():
-                shutil.copy(library, f"{host.root}/usr/lib")
-    return host
+        add_program(disk, f"{released(RELEASES[-1])}/{program}", f"opt/old/{program}")
+    return SystemdHost(network, name, number, disk)
 
 
 def old_cluster(size):
     network = Network()
     first, *others = hosts = [old_host(network, f"host{number}", number) for number in range(1, size + 1)]
-    token = re.search(r"orlop1\S+", first.run("/opt/old/orlopctl init --k3s --yes"))[0]
+    token = token_in(first.sh("/opt/old/orlopctl init --k3s --yes"))
     for host in others:
-        host.run(f"/opt/old/orlopctl join --yes {token}")
+        host.sh(f"/opt/old/orlopctl join --yes {token}")
     return hosts
 
 
 def runs_from(host, directory):
-    return host.attempt(f"cmp /proc/{host.show('MainPID')}/exe {directory}/orlop").returncode == 0
+    return host.attempt_sh(f"cmp /proc/{host.show('MainPID')}/exe {directory}/orlop").returncode == 0
 
 
 def downtime(host):
@@ -39,17 +31,17 @@ def downtime(host):
 
 
 def refuse_without_health(hosts):
-    hosts[2].run("systemctl stop orlop")
+    hosts[2].sh("systemctl stop orlop")
     for command in "upgrade", "join":
-        refused = hosts[0].attempt(f"/opt/orlop/orlopctl {command} --yes --wait 1s")
+        refused = hosts[0].attempt(command, "--yes", "--wait", "1s")
         expect("does not serve" in refused.stderr and runs_from(hosts[0], "/opt/old"), refused.stdout + refused.stderr)
-        hosts[0].ctl("put greeting hello --command-timeout 1m")
-    hosts[2].run("systemctl start orlop")
+        hosts[0].ctl("put", "greeting", "hello", "--command-timeout", "1m")
+    hosts[2].sh("systemctl start orlop")
 
 
 def refuse_broken_programs(host):
-    host.run("cp -r /opt/old /var/broken; truncate --size 4096 /var/broken/orlop")
-    refused = host.attempt("/opt/orlop/orlopctl upgrade /var/broken --yes --force")
+    host.sh("cp -r /opt/old /var/broken; truncate --size 4096 /var/broken/orlop")
+    refused = host.attempt("upgrade", "/var/broken", "--yes", "--force")
     expect("does not run on this host" in refused.stderr and runs_from(host, "/usr/local/bin"), refused.stdout + refused.stderr)
 
 
@@ -64,27 +56,27 @@ def a_cluster_is_upgraded_one_member_at_a_time_and_rolled_back():
         expect_equal(edges, sorted(edges), "the times at which the members stopped and were ready again")
         for host in hosts:
             expect(runs_from(host, directory), f"{host.name} does not run the server in {directory}")
-            expect_equal(host.run("/usr/local/bin/orlopctl get '' --prefix --command-timeout 1m"), "greeting\nhello\n", "the keys")
+            expect_equal(host.sh("/usr/local/bin/orlopctl get '' --prefix --command-timeout 1m"), "greeting\nhello\n", "the keys")
         before = hosts[0].show("MainPID")
-        hosts[0].ctl(f"upgrade {directory} --yes")
+        hosts[0].ctl("upgrade", directory, "--yes")
         expect_equal(hosts[0].show("MainPID"), before, "the process after a repeated upgrade")
 
 
 def packages_replace_loose_programs():
     """The libraries that the packages depend on are there, but dpkg does not know them."""
     (host,) = old_cluster(1)
-    host.ctl("put greeting hello")
-    host.run("rm /usr/lib/liborlop*; dpkg --install --force-depends " + " ".join(map(host.copy, current_packages())))
+    host.ctl("put", "greeting", "hello")
+    host.sh("rm /usr/lib/liborlop*; dpkg --install --force-depends " + " ".join(map(host.copy, current_packages())))
     expect(runs_from(host, "/usr/bin"), "the loose server still runs")
-    expect_equal(host.run("ls /usr/local/bin"), "", "the loose programs")
-    host.run("grep =-/usr/bin/orlopctl /etc/systemd/system/k3s.service.d/orlop.conf; ls /usr/share/orlop/alerts.yml")
-    expect("packages" in host.attempt("/opt/orlop/orlopctl upgrade /opt/old --yes").stderr, "loose programs were accepted")
+    expect_equal(host.sh("ls /usr/local/bin"), "", "the loose programs")
+    host.sh("grep =-/usr/bin/orlopctl /etc/systemd/system/k3s.service.d/orlop.conf; ls /usr/share/orlop/alerts.yml")
+    expect("packages" in host.attempt("upgrade", "/opt/old", "--yes").stderr, "loose programs were accepted")
     host.power_off()
     host.boot()
-    host.run("orlopctl endpoint health --wait 2m")
-    expect_equal(host.run("orlopctl get greeting"), "greeting\nhello\n", "the key")
-    expect("last member" in host.attempt("orlopctl uninstall --yes").stderr, "the cluster ended without --force")
-    expect("/var/lib/orlop/data.aside-1" in host.run("orlopctl uninstall --force --yes; test ! -e /usr/bin/orlop"), "no data is listed")
+    host.sh("orlopctl endpoint health --wait 2m")
+    expect_equal(host.sh("orlopctl get greeting"), "greeting\nhello\n", "the key")
+    expect("last member" in host.attempt_sh("orlopctl uninstall --yes").stderr, "the cluster ended without --force")
+    expect("/var/lib/orlop/data.aside-1" in host.sh("orlopctl uninstall --force --yes; test ! -e /usr/bin/orlop"), "no data is listed")
 
 
 if LONG:

@@ -1,9 +1,11 @@
 """Each event takes at most one command on each affected host, and kubectl is the judge."""
 import re
-from pathlib import Path
 
-from machines import S3, Machine, Network, copy_disk
-from testlib import LONG, attempt, expect, expect_equal, test, until
+from testlib import LONG, attempt, expect, expect_equal, run, test, until
+from testlib.host import token_in
+from testlib.images import copy_disk
+from testlib.lan import S3, Network
+from testlib.systemd_host import SystemdHost
 
 LIFETIME = "30s"
 
@@ -11,10 +13,11 @@ LIFETIME = "30s"
 class Site:
     def __init__(self):
         self.network, self.hosts, self.events = Network(), [], []
+        self.network.start_s3()
 
     def join(self, name, number, token):
-        host = Machine(self.network, name, number)
-        host.ctl(f"join --yes {token}")
+        host = SystemdHost(self.network, name, number)
+        host.ctl("join", "--yes", token)
         if LONG:
             host.install_k3s()
         self.hosts.append(host)
@@ -30,26 +33,21 @@ class Site:
         print(f"passed: {event}", flush=True)
 
     def await_members(self):
-        wanted = sorted((host.name, str(host.number)) for host in self.hosts)
-        until(lambda: sorted(re.findall(r"(\w+), https://10.0.0.(\d+):2380, .*, false",
-                                        self.hosts[0].attempt("/opt/orlop/orlopctl member list").stdout)) == wanted, f"the voters {wanted}")
-        self.hosts[0].ctl("endpoint health --cluster --wait 2m")
-
-
-def token_in(output):
-    return re.search(r"orlop1\S+", output)[0]
+        wanted = {host.name: f"https://{host.address}:2380" for host in self.hosts}
+        until(lambda: self.hosts[0].voters() == wanted, f"the voters {wanted}")
+        self.hosts[0].ctl("endpoint", "health", "--cluster", "--wait", "2m")
 
 
 def migrate_from_sqlite(site):
-    first = Machine(site.network, "one", 1)
+    first = SystemdHost(site.network, "one", 1)
     site.hosts.append(first)
     first.install_k3s()
     site.judge("sqlite")
-    failed = first.attempt("touch /etc/fail-on-orlop; /opt/orlop/orlopctl init --k3s --yes")
+    failed = first.attempt_sh("touch /etc/fail-on-orlop; /opt/orlop/orlopctl init --k3s --yes")
     expect("k3s did not start" in failed.stderr and "as they were before" in failed.stderr, failed.stdout + failed.stderr)
-    first.run("rm /etc/fail-on-orlop; ! systemctl is-active orlop")
+    first.sh("rm /etc/fail-on-orlop; ! systemctl is-active orlop")
     site.judge("failed-migration")
-    token = token_in(first.ctl(f"init --k3s --yes --certificate-lifetime={LIFETIME}"))
+    token = token_in(first.ctl("init", "--k3s", "--yes", f"--certificate-lifetime={LIFETIME}"))
     expect_equal((first.show("User"), first.show("ProtectSystem")), ("orlop", "strict"), "the sandbox")
     expect("orlop.service" in first.show("Wants", "k3s") and "orlop" not in first.show("Requires", "k3s"), "k3s's dependency")
     site.join("two", 2, token)
@@ -63,26 +61,26 @@ def delete_a_namespace(site):
     host.spawn("echo $$ >/run/controllers; exec /opt/kube-controller-manager --kubeconfig=/opt/kubeconfig --secure-port=0 "
                "--leader-elect=false --controllers=namespace-controller 2>/dev/null")
     host.kubectl("delete namespace shop")
-    host.run("kill -9 $(cat /run/controllers)")
-    site.hosts[2].ctl("restore --namespace shop --yes")
+    host.sh("kill -9 $(cat /run/controllers)")
+    site.hosts[2].ctl("restore", "--namespace", "shop", "--yes")
     expect_equal(host.await_kubectl("--namespace=shop get secret password -o jsonpath={.data.value}"), "c2VjcmV0", "the Secret")
 
 
 def restore_the_whole_cluster(site):
     """The command is killed after each line that begins a step. Until the members have accepted the restore, nothing changes."""
     first, host = site.hosts[:2]
-    host.ctl("snapshot save /root/good.db")
+    host.ctl("snapshot", "save", "/root/good.db")
     for line, restores in ("Preparing the data", False), ("Continue?", False), ("no longer served", True):
         first.await_kubectl("label --overwrite namespace kube-public data=wrong")
         command = f"/opt/orlop/orlopctl restore --whole-cluster /root/good.db --yes={restores}"
         host.terminal(f"echo $$ >/run/restore; exec {command}").wait_for(line)
-        host.attempt("kill -9 $(cat /run/restore)")
+        host.attempt_sh("kill -9 $(cat /run/restore)")
         site.await_members()
         for server in site.hosts[:None if LONG else 1] if restores else ():
-            server.run("systemctl restart k3s")
+            server.sh("systemctl restart k3s")
         expect_equal("data=wrong" in first.await_kubectl("get namespace kube-public --show-labels"), not restores,
                      f"the label after {line!r}")
-    host.ctl("restore --whole-cluster /var/lib/orlop/data.aside-1 --yes")
+    host.ctl("restore", "--whole-cluster", "/var/lib/orlop/data.aside-1", "--yes")
     until(lambda: "data=wrong" in first.await_kubectl("get namespace kube-public --show-labels"), "the replaced data", poll_seconds=1)
 
 
@@ -91,7 +89,7 @@ def await_expiry(certificate):
 
 
 def certificate_of(host):
-    return Path(host.root, "etc/orlop/managed/k3s.crt").read_text()
+    return (host.files / "k3s.crt").read_text()
 
 
 def get_a_new_address(site):
@@ -105,17 +103,18 @@ def clone_a_host(site):
     disk = copy_disk(original.root)
     original.boot()
     site.await_members()
-    clone = Machine(site.network, "two", 12, disk)
-    until(lambda: clone.attempt("journalctl --identifier=orlop | grep -E 'already running|clone'").returncode == 0, "the clone's refusal")
+    clone = SystemdHost(site.network, "two", 12, disk)
+    until(lambda: clone.attempt_sh("journalctl --identifier=orlop | grep -E 'already running|clone'").returncode == 0,
+          "the clone's refusal")
     site.judge("clone-runs")
-    clone.ctl("leave --yes")
+    clone.ctl("leave", "--yes")
     clone.power_off()
 
 
 def replace_a_dead_host(site):
     site.hosts.pop().power_off()
     site.judge("host-dead")
-    site.join("three", 13, token_in(site.hosts[1].ctl("token create")))
+    site.join("three", 13, site.hosts[1].token())
 
 
 def lose_power_until_certificates_expire(site):
@@ -127,24 +126,24 @@ def lose_power_until_certificates_expire(site):
         host.boot()
     site.await_members()
     site.judge("power-back")
-    site.hosts[0].run("systemctl stop orlop")
+    site.hosts[0].stop()
     site.judge("local-member-stopped")
-    site.hosts[0].run("systemctl start orlop")
+    site.hosts[0].sh("systemctl start orlop")
 
 
 def lose_all_hosts(site):
-    site.hosts[1].ctl("settings set --backup-target s3://bucket/site", S3)
-    kept = site.hosts[2].ctl("recovery-file /dev/stdout")
+    site.hosts[1].ctl("settings", "set", "--backup-target", "s3://bucket/site", env=S3)
+    kept = site.hosts[2].ctl("recovery-file", "/dev/stdout")
     site.judge("remote-backup")
-    revision = int(re.search(r'"revision":(\d+)', site.hosts[0].ctl("get x -w json"))[1])
-    listing = f"{S3} /opt/orlop/orloputl backup list --target s3://bucket/site -w json"
-    until(lambda: any(int(end) >= revision for end in re.findall(r'"toRevision":(\d+)', site.hosts[0].run(listing))), "the backup")
+    revision = int(re.search(r'"revision":(\d+)', site.hosts[0].ctl("get", "x", "-w", "json"))[1])
+    listing = site.hosts[0].command("/opt/orlop/orloputl", "backup", "list", "--target=s3://bucket/site", "-w", "json", env=S3)
+    until(lambda: any(int(end) >= revision for end in re.findall(r'"toRevision":(\d+)', run(*listing))), "the backup")
     while site.hosts:
         site.hosts.pop().power_off()
-    first = Machine(site.network, "four", 21)
+    first = SystemdHost(site.network, "four", 21)
     site.hosts.append(first)
-    Path(first.root, "etc/kept").write_text(kept)
-    token = token_in(first.ctl("init --recover /etc/kept --yes"))
+    first.write("/etc/kept", kept)
+    token = token_in(first.ctl("init", "--recover", "/etc/kept", "--yes"))
     first.install_k3s()
     site.join("five", 22, token)
     site.join("six", 23, token)

@@ -2,6 +2,7 @@
 
 A part is a directory with a `run` script that calls main(), and modules with @test functions beside it.
 Processes and directories that a test creates through this library are removed when the test ends.
+Managed hosts are imported from their own modules, which host.py lists.
 """
 # ruff: noqa: F401
 from .backups import backup_ranges, wait_backed_up
@@ -15,7 +16,7 @@ from .page_cache import evict_sst_files
 from .ports import free_port, free_ports
 from .programs import BUILD, CLIENTS, ETCD, ETCDCTL, ETCDUTL, ORLOP, ORLOPCTL, ORLOPUTL, ROOT, attempt, finish, preloaded, run, spawn
 from .proxy import PeerProxy
-from .releases import CACHE, RELEASES, VERSIONS, old_etcd, released
+from .releases import BUILT_RELEASES, CACHE, RELEASES, VERSIONS, old_etcd, released
 from .runner import LONG, Failed, add_test, at_end, cleanups, expect, expect_equal, fixture, folder, main, skip, test
 from .s3 import start_s3
 from .server import Server, ended, started

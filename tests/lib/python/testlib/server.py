@@ -19,17 +19,19 @@ class Server:
     """Its output goes to files, and it reports readiness on a systemd notification socket. Killed when the test ends."""
 
     def __init__(self, arguments: Sequence[str], program: str | None = None, env: Mapping[str, str] | None = None,
-                 cwd: str | None = None, wrap: Sequence[str] = ()) -> None:
+                 cwd: str | None = None, wrap: Sequence[str] = (), log: Path | None = None) -> None:
+        """Standard error is appended to `log`, which several starts may share."""
         self.arguments = list(arguments)
         self.dir = cwd or folder()
         self._files = Path(folder())
+        self._log = log or self._files / "err"
         self._notifications: list[str] = []
         self._reading = threading.Lock()
         self._notify = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM)
         self._notify.bind(str(self._files / "notify"))
         self._notify.setblocking(False)
         variables = environment({"NOTIFY_SOCKET": str(self._files / "notify"), **(env or {})})
-        with open(self._files / "out", "wb") as out, open(self._files / "err", "wb") as err:
+        with open(self._files / "out", "wb") as out, open(self._log, "ab") as err:
             self.process = subprocess.Popen([*wrap, program or ORLOP, *arguments], cwd=self.dir, env=variables,
                                             stdin=subprocess.DEVNULL, stdout=out, stderr=err)
         CHORES.add(self.notifications)  # a server blocks once ten of them are unread
@@ -70,7 +72,7 @@ class Server:
 
     def text(self) -> str:
         """Standard error so far."""
-        return (self._files / "err").read_text(errors="replace")
+        return self._log.read_text(errors="replace")
 
     def output(self) -> str:
         """Standard output so far."""
