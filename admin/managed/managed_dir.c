@@ -1,5 +1,6 @@
 #include "admin/managed/managed_dir.h"
 
+#include <assert.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <sys/file.h>
@@ -17,12 +18,22 @@ const char *managed_path(const struct managed *m, const char *name)
 
 const char *managed_state_path(const struct managed *m, const char *name)
 {
-    return text_printf(m->arena, "%s/%s", shared_get(&m->settings, "ORLOP_STATE_DIR"), name);
+    return text_printf(m->arena, "%s/%s", m->state_dir, name);
+}
+
+const char *managed_data_path(const struct managed *m, const char *name)
+{
+    return text_printf(m->arena, "%s/%s", m->data_dir, name);
+}
+
+bool managed_awaits_founder(const struct managed *m)
+{
+    return *m->shared.founder == '\0';
 }
 
 const char *managed_restored_path(const struct managed *m)
 {
-    return managed_state_path(m, text_printf(m->arena, MANAGED_RESTORING "/%s", shared_get(&m->shared, SHARED_ID)));
+    return managed_state_path(m, text_printf(m->arena, MANAGED_RESTORING "/%s", m->shared.id));
 }
 
 const char *managed_host(struct arena *a, const char *address)
@@ -66,7 +77,7 @@ const struct managed_member *managed_members(struct arena *a, const char *list)
 
 const char *managed_member_url(const struct shared_state *s, const char *name)
 {
-    const struct managed_member *one = managed_members(s->arena, shared_get(s, SHARED_MEMBERS));
+    const struct managed_member *one = managed_members(s->arena, s->members);
 
     while (one->name != NULL && strcmp(one->name, name) != 0)
         one++;
@@ -78,40 +89,14 @@ const char *managed_members_with_self(const struct managed *m)
     struct buf list = {0};
 
     buf_printf(&list, "%s=%s", m->name, managed_url(m->arena, m->address, MANAGED_PEER_PORT));
-    for (const struct managed_member *other = managed_members(m->arena, shared_get(&m->shared, SHARED_MEMBERS));
-         other->name != NULL; other++) {
+    for (const struct managed_member *other = managed_members(m->arena, m->shared.members); other->name != NULL;
+         other++) {
         const char *moved = server_url(&m->shared, other->name), *url = *moved != '\0' ? moved : other->peer_url;
 
         if (strcmp(other->name, m->name) != 0 && memmem(list.data, list.len, url, strlen(url)) == NULL)
             buf_printf(&list, ",%s=%s", other->name, url);
     }
     return arena_take_text(m->arena, &list);
-}
-
-static const char *unquote(char *value)
-{
-    const size_t len = strlen(value);
-
-    if (len < 2 || (*value != '"' && *value != '\'') || value[len - 1] != *value)
-        return value;
-    value[len - 1] = '\0';
-    return value + 1;
-}
-
-const char *managed_parse_variables(const char *text, struct shared_state *out)
-{
-    const char *invalid = NULL;
-
-    for (char **line = text_split(out->arena, text, "\r\n"); *line != NULL; line++) {
-        char *value = *line;
-        const char *name = text_trim(strsep(&value, "="));
-
-        if (value != NULL && managed_is_name(name))
-            shared_set(out, name, unquote(text_trim(value)));
-        else if (invalid == NULL && *name != '\0' && *name != '#')
-            invalid = name;
-    }
-    return invalid;
 }
 
 const char *managed_read_state(struct arena *a, const char *path, struct shared_state *out)
@@ -122,28 +107,68 @@ const char *managed_read_state(struct arena *a, const char *path, struct shared_
     return why == NULL ? NULL : text_printf(a, "cannot read %s: %s", path, why);
 }
 
-static const char *read_settings(struct managed *m)
+struct managed managed_new(struct arena *a, const char *dir)
+{
+    return (struct managed){.arena = a, .dir = dir, .shared = shared_new(a), .settings.arena = a};
+}
+
+static const char *directory(const struct managed *m, const char *variable, const char *by_default)
+{
+    char *path = text_printf(m->arena, "%s", variables_get(&m->settings, variable));
+
+    for (size_t len = strlen(path); len > 1 && path[len - 1] == '/'; len--)
+        path[len - 1] = '\0';
+    return *path == '\0' ? by_default : path;
+}
+
+void managed_set_state_dir(struct managed *m, const char *state_dir)
+{
+    m->state_dir = state_dir;
+    m->data_dir = directory(m, "ETCD_DATA_DIR", managed_state_path(m, "data"));
+    m->backup_dir = directory(m, "ETCD_BACKUP_LOCAL_DIR", managed_state_path(m, "backup"));
+    m->wal_dir = directory(m, "ETCD_WAL_DIR", "");
+}
+
+/* The service's unit always names the default data directory. That counts only until the data has moved from there. */
+static bool is_vacated_default(const struct managed *m, const struct variable *e)
+{
+    return strcmp(e->key, "ETCD_DATA_DIR") == 0 &&
+           (strcmp(e->value, STATE_DIR "/data") == 0 || strcmp(e->value, managed_state_path(m, "data")) == 0) &&
+           access(text_printf(m->arena, "%s/member", e->value), F_OK) != 0;
+}
+
+static const char *read_settings(struct managed *m, const struct variables *overrides)
 {
     const char *path = managed_path(m, "member.env"), *text = whole_file_text(m->arena, path), *invalid;
 
     if (text == NULL)
         return text_printf(m->arena, "cannot read %s: %s", path, strerror(errno));
-    invalid = managed_parse_variables(text, &m->settings);
+    invalid = variables_parse(text, &m->settings);
     if (invalid != NULL)
         return text_printf(m->arena, "%s has a line that is not NAME=VALUE: %s", path, invalid);
-    m->name = shared_get(&m->settings, "ETCD_NAME");
-    m->address = host_address_follow(m->arena, shared_get(&m->settings, "ORLOP_ADDRESS"),
-                                     shared_get(&m->settings, "ORLOP_INTERFACE"));
-    if (!managed_is_name(m->name) || !managed_is_address(m->address) ||
-        *shared_get(&m->settings, "ORLOP_STATE_DIR") != '/')
+    m->name = variables_get(&m->settings, "ETCD_NAME");
+    m->interface = variables_get(&m->settings, "ORLOP_INTERFACE");
+    m->address = host_address_follow(m->arena, variables_get(&m->settings, "ORLOP_ADDRESS"), m->interface);
+    m->state_dir = directory(m, "ORLOP_STATE_DIR", "");
+    if (!managed_is_name(m->name) || !managed_is_address(m->address) || *m->state_dir != '/')
         return text_printf(m->arena, "%s needs a valid ETCD_NAME, ORLOP_ADDRESS and ORLOP_STATE_DIR", path);
+    VARIABLES_EACH(e, overrides, "ETCD_")
+        if (!is_vacated_default(m, e))
+            variables_set(&m->settings, e->key, e->value);
+    managed_set_state_dir(m, m->state_dir);
     return NULL;
 }
 
-const char *managed_load(struct arena *a, const char *dir, struct managed *out)
+const char *managed_load(struct arena *a, const char *dir, const struct variables *overrides, struct managed *out)
 {
-    *out = (struct managed){.arena = a, .dir = dir, .settings.arena = a, .shared.arena = a};
-    return read_settings(out) ?: managed_read_state(a, managed_path(out, "cluster"), &out->shared);
+    const char *why;
+
+    *out = managed_new(a, dir);
+    why = read_settings(out, overrides ?: &(struct variables){0})
+              ?: managed_read_state(a, managed_path(out, "cluster"), &out->shared);
+    if (why == NULL && shared_lack(&out->shared) != NULL)
+        return text_printf(a, "%s lacks the entry %s", managed_path(out, "cluster"), shared_lack(&out->shared));
+    return why;
 }
 
 static const char *write_file(struct arena *a, const char *path, const char *text)
@@ -155,7 +180,7 @@ static const char *write_file(struct arena *a, const char *path, const char *tex
 static const char *merge_file(const char *dir, struct shared_state *s)
 {
     const char *path = text_printf(s->arena, "%s/cluster", dir);
-    struct shared_state stored = {s->arena, NULL};
+    struct shared_state stored = shared_new(s->arena);
     const char *why = managed_read_state(s->arena, path, &stored), *text;
 
     if (why != NULL)
@@ -174,7 +199,7 @@ static const char *merge_file(const char *dir, struct shared_state *s)
 /* The first file counts only once the second has its ID, so a crash between them changes nothing. */
 static const char *replace_file(const char *dir, struct shared_state *s)
 {
-    return write_file(s->arena, text_printf(s->arena, "%s/retired", dir), shared_get(s, SHARED_ID))
+    return write_file(s->arena, text_printf(s->arena, "%s/retired", dir), s->id)
                ?: write_file(s->arena, text_printf(s->arena, "%s/cluster", dir), shared_encode(s));
 }
 
@@ -193,6 +218,8 @@ static const char *under_lock(const char *dir, struct shared_state *s,
 
 const char *managed_store_state(const char *dir, struct shared_state *s)
 {
+    shared_check(s);
+    assert(shared_lack(s) == NULL);
     return under_lock(dir, s, merge_file);
 }
 
@@ -200,14 +227,16 @@ const char *managed_store_state(const char *dir, struct shared_state *s)
 
 const char *managed_store_successor(const struct managed *m)
 {
-    return under_lock(m->dir, &(struct shared_state){m->arena, m->shared.entries}, replace_file);
+    struct shared_state next = shared_copy(m->arena, &m->shared);
+
+    return under_lock(m->dir, &next, replace_file);
 }
 
 bool managed_data_is_retired(const struct managed *m)
 {
     const char *id = whole_file_text(m->arena, managed_path(m, "retired"));
 
-    return id != NULL && strcmp(id, shared_get(&m->shared, SHARED_ID)) == 0;
+    return id != NULL && strcmp(id, m->shared.id) == 0;
 }
 
 /* The mark is emptied durably: after a crash, it must not retire the next data too. */

@@ -17,10 +17,13 @@
 #include "admin/managed/join_token.h"
 #include "admin/managed/settings_record.h"
 #include "admin/managed/succession.h"
+#include "admin/managed/variables.h"
 #include "base/os/subprocess.h"
 #include "base/tls/issue.h"
 
 #define MANAGED_DIR       "/etc/orlop/managed"
+#define MANAGED_OVERRIDES "/etc/default/orlop"
+#define STATE_DIR         "/var/lib/orlop"
 #define MANAGED_RESTORING "restoring"
 enum { MANAGED_CLIENT_PORT = 2379, MANAGED_PEER_PORT = 2380, MANAGED_METRICS_PORT = 2381 };
 
@@ -35,12 +38,22 @@ enum { MANAGED_CLIENT_PORT = 2379, MANAGED_PEER_PORT = 2380, MANAGED_METRICS_POR
 struct managed {
     struct arena *arena;
     const char *dir;
-    const char *name, *address;   /* the address is the current one, which may differ from the setting */
-    struct shared_state settings; /* of member.env */
     struct shared_state shared;
+    struct variables settings; /* of member.env, and those that override them */
+
+    /* The values in effect, from `settings`. */
+    const char *name, *interface;
+    const char *address;   /* the current one, which may differ from the setting */
+    const char *state_dir; /* for staged data, and the parent of the other directories by default */
+    const char *data_dir, *backup_dir;
+    const char *wal_dir; /* "": inside the data directory */
 };
 
-const char *managed_load(struct arena *a, const char *dir, struct managed *out);
+struct managed managed_new(struct arena *a, const char *dir); /* without settings or a state */
+void managed_set_state_dir(struct managed *m, const char *state_dir);
+/* `overrides` are the variables that the service gives to the member, and may be NULL. */
+const char *managed_load(struct arena *a, const char *dir, const struct variables *overrides, struct managed *out);
+bool managed_awaits_founder(const struct managed *m); /* a migration has not chosen the first data yet */
 const char *managed_read_state(struct arena *a, const char *path, struct shared_state *out);
 /* Merges `s` and the directory's state into each other, under a lock, and stores the result. */
 const char *managed_store_state(const char *dir, struct shared_state *s);
@@ -50,11 +63,10 @@ bool managed_data_is_retired(const struct managed *m);
 const char *managed_move_retired_data(const struct managed *m, const char **kept); /* sets *kept if there was any */
 const char *managed_dismiss(const struct managed *m);
 bool managed_is_dismissed(const struct managed *m);
-/* Adds the NAME=VALUE lines of an environment file. Returns the first other line that is not a comment, or NULL. */
-const char *managed_parse_variables(const char *text, struct shared_state *out);
 
 const char *managed_path(const struct managed *m, const char *name);
-const char *managed_state_path(const struct managed *m, const char *name); /* "data", "backup" or "staged" */
+const char *managed_state_path(const struct managed *m, const char *name);
+const char *managed_data_path(const struct managed *m, const char *name);
 const char *managed_restored_path(const struct managed *m);
 const char *managed_host(struct arena *a, const char *address); /* as in a URL */
 const char *managed_url(struct arena *a, const char *address, int port);

@@ -48,11 +48,11 @@ static const char *put_file(const struct managed *m, const char *name, const cha
 
 struct issue_request managed_request(const struct shared_state *s, bool is_peer, const char *name, int64_t until_s)
 {
-    const char *ca = shared_get(s, is_peer ? SHARED_PEER_CA : SHARED_CLIENT_CA);
+    const char *ca = is_peer ? s->peer_ca : s->client_ca;
     const int64_t ca_until_s = issue_inspect(s->arena, ca, NULL).until_s;
 
     return (struct issue_request){.ca_certificate = ca,
-                                  .ca_key = shared_get(s, is_peer ? SHARED_PEER_CA_KEY : SHARED_CLIENT_CA_KEY),
+                                  .ca_key = is_peer ? s->peer_ca_key : s->client_ca_key,
                                   .common_name = name,
                                   .until_s = until_s < ca_until_s ? until_s : ca_until_s};
 }
@@ -83,7 +83,7 @@ static const char *load_key(const struct managed *m, const struct identity *id, 
 
 static const char *refresh_identity(const struct managed *m, const struct identity *id, int64_t now_s, int64_t *due_s)
 {
-    const int64_t lifetime_s = strtoll(shared_get(&m->shared, SHARED_LIFETIME), NULL, 10);
+    const int64_t lifetime_s = strtoll(m->shared.lifetime, NULL, 10);
     const char *const hosts[] = {m->address, "127.0.0.1", "::1", "localhost", id->is_peer ? JOIN_SERVER_NAME : NULL,
                                  NULL};
     struct issue_request r = managed_request(&m->shared, id->is_peer, id->common_name, now_s + lifetime_s);
@@ -118,7 +118,7 @@ static const char *refresh_crl(const struct managed *m)
         return NULL;
     SHARED_EACH(e, &m->shared, SHARED_REVOKED)
         buf_printf(&serials, "%s ", shared_name(e));
-    crl = issue_crl(m->arena, shared_get(&m->shared, SHARED_CLIENT_CA), shared_get(&m->shared, SHARED_CLIENT_CA_KEY),
+    crl = issue_crl(m->arena, m->shared.client_ca, m->shared.client_ca_key,
                     text_split(m->arena, arena_take_text(m->arena, &serials), " "));
     return put_file(m, "clients.crl", crl == NULL ? NULL : text_printf(m->arena, "%s%s", head, crl));
 }

@@ -5,10 +5,11 @@
 
 const char *managed_message_encode(struct arena *a, const struct managed_message *m)
 {
+    const struct shared_state state = shared_borrow(a, &m->state);
     struct buf out = {0};
 
     json_begin_object(&out, NULL);
-    json_write_text(&out, "state", shared_encode(&(struct shared_state){a, m->state.entries}));
+    json_write_text(&out, "state", shared_encode(&state));
     json_write_text(&out, "name", m->name);
     json_write_text(&out, "url", m->url);
     json_write_uint(&out, "clusterID", m->cluster_id);
@@ -47,7 +48,8 @@ const char *managed_message_decode(struct arena *a, struct bytes text, struct ma
     const char *why;
 
     *out = (struct managed_message){
-        .state.arena = a,
+        .protocol = *text_of(a, json, "url") != '\0' ? MANAGED_PROTOCOL_CURRENT : MANAGED_PROTOCOL_0_6,
+        .state = shared_new(a),
         .name = text_of(a, json, "name"),
         .url = text_of(a, json, "url"),
         .cluster_id = number_of(json, "clusterID"),

@@ -16,9 +16,12 @@ enum managed_verdict { /* the numbers are part of the protocol */
                        MANAGED_FOLLOWS,  /* the responder has retired for the sender's state */
 };
 
+enum managed_protocol { MANAGED_PROTOCOL_CURRENT, MANAGED_PROTOCOL_0_6 };
+
 struct managed_message {
-    struct shared_state state;            /* a response has no entries unless the sender may have them */
-    const char *name, *url;               /* `url` "": it runs release 0.6.0 */
+    enum managed_protocol protocol; /* of the sender; it follows from the fields that it has sent */
+    struct shared_state state;      /* a response has no entries unless the sender may have them */
+    const char *name, *url;
     uint64_t cluster_id, member_id, term; /* 0: it has no data */
     /* of a request */
     bool changes_settings;

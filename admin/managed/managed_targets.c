@@ -49,8 +49,7 @@ static const char *test(const struct shared_state *s, const char *url, const cha
 
 const char *managed_test_targets(const struct shared_state *s, const atomic_bool *stop)
 {
-    const char *owner = text_printf(s->arena, "--initial-cluster-token=%s", shared_get(s, SHARED_CLUSTER_TOKEN));
+    const char *owner = text_printf(s->arena, "--initial-cluster-token=%s", s->cluster_token);
 
-    return test(s, shared_get(s, SHARED_BACKUP_TARGET), owner, stop)
-               ?: test(s, shared_get(s, SHARED_WITNESS), "--witness", stop);
+    return test(s, s->backup_target, owner, stop) ?: test(s, s->witness, "--witness", stop);
 }

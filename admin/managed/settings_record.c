@@ -24,6 +24,11 @@ uint64_t settings_serial(const struct shared_state *s)
     return version >> ENTRY_BITS;
 }
 
+static void add_if_missing(struct shared_state *s, const char *key)
+{
+    shared_put(s, key, shared_get(s, key));
+}
+
 void settings_stamp(struct shared_state *s, uint64_t term, uint16_t random)
 {
     static const char *const optional[] = {SHARED_BACKUP_TARGET, SHARED_BACKUP_DELAY, SHARED_WITNESS};
@@ -32,9 +37,9 @@ void settings_stamp(struct shared_state *s, uint64_t term, uint16_t random)
         (counter << TERM_BITS | min_u64(term, (1u << TERM_BITS) - 1)) << RANDOM_BITS | random % (1u << RANDOM_BITS);
 
     for (size_t i = 0; i < ARRAY_LEN(optional); i++)
-        shared_entry(s, optional[i]);
+        add_if_missing(s, optional[i]);
     for (const char *const *name = managed_s3_variables; *name != NULL; name++)
-        shared_entry(s, text_printf(s->arena, SHARED_SETTING "%s", *name));
+        add_if_missing(s, text_printf(s->arena, SHARED_SETTING "%s", *name));
     for (struct shared_entry *e = s->entries; e != NULL; e = e->next)
         if (is_in_record(e))
             e->version = serial << ENTRY_BITS;
@@ -46,11 +51,11 @@ void settings_stamp(struct shared_state *s, uint64_t term, uint16_t random)
 
 void settings_correct(struct shared_state *s, const char *name, const struct shared_state *wanted)
 {
-    struct shared_state changes = {s->arena, NULL};
+    struct shared_state changes = shared_new(s->arena);
 
     for (const struct shared_entry *e = wanted->entries; e != NULL; e = e->next)
         if (is_in_record(e) && !shared_agree(s, wanted, e->key))
-            shared_entry(&changes, e->key)->value = e->value;
+            shared_put(&changes, e->key, e->value);
     shared_set(s, text_printf(s->arena, SHARED_CORRECTION "%s", name),
                changes.entries == NULL
                    ? ""
@@ -90,12 +95,12 @@ bool settings_need_restart(const struct shared_entry *setting)
 
 const char *settings_restart_digest(const struct shared_state *s)
 {
-    struct shared_state read_at_start = {s->arena, NULL};
+    struct shared_state read_at_start = shared_new(s->arena);
 
     SHARED_EACH(e, s, SHARED_SETTING)
         if (settings_need_restart(e))
             shared_set(&read_at_start, e->key, e->value);
-    shared_set(&read_at_start, SHARED_FOUNDER, shared_get(s, SHARED_FOUNDER));
+    shared_set(&read_at_start, SHARED_FOUNDER, s->founder);
     return shared_digest(&read_at_start, "");
 }
 

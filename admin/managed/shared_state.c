@@ -1,13 +1,84 @@
 #include "admin/managed/shared_state.h"
 
+#include <assert.h>
 #include <inttypes.h>
+#include <stddef.h>
 
 #include "base/buf.h"
+#include "base/err.h"
 #include "base/url.h"
 #include "base/value.h"
 
 #define MAGIC  "orlop-cluster "
 #define FORMAT "1"
+
+static const struct field {
+    const char *key;
+    size_t offset;
+    bool is_required;
+} fields[] = {
+    {SHARED_ID, offsetof(struct shared_state, id), true},
+    {SHARED_FOUNDER, offsetof(struct shared_state, founder), false},
+    {SHARED_MEMBERS, offsetof(struct shared_state, members), false},
+    {SHARED_PREDECESSORS, offsetof(struct shared_state, predecessors), false},
+    {SHARED_CLIENT_CA, offsetof(struct shared_state, client_ca), true},
+    {SHARED_CLIENT_CA_KEY, offsetof(struct shared_state, client_ca_key), true},
+    {SHARED_PEER_CA, offsetof(struct shared_state, peer_ca), true},
+    {SHARED_PEER_CA_KEY, offsetof(struct shared_state, peer_ca_key), true},
+    {SHARED_LIFETIME, offsetof(struct shared_state, lifetime), true},
+    {SHARED_CLUSTER_TOKEN, offsetof(struct shared_state, cluster_token), true},
+    {SHARED_BACKUP_TARGET, offsetof(struct shared_state, backup_target), false},
+    {SHARED_BACKUP_DELAY, offsetof(struct shared_state, backup_delay), false},
+    {SHARED_BACKUP_KEYS, offsetof(struct shared_state, backup_keys), true},
+    {SHARED_WITNESS, offsetof(struct shared_state, witness), false},
+    {SHARED_K3S_TOKEN, offsetof(struct shared_state, k3s_token), false},
+    {SHARED_K3S_SETTINGS, offsetof(struct shared_state, k3s_settings), false},
+    {SHARED_OPEN_METRICS, offsetof(struct shared_state, open_metrics), false},
+    {SHARED_RECOVERY, offsetof(struct shared_state, recovery_digest), false},
+};
+
+static const char *value_of(const struct shared_state *s, const struct field *f)
+{
+    return *(const char *const *)(const void *)((const char *)s + f->offset);
+}
+
+static void update_fields(struct shared_state *s)
+{
+    for (const struct field *f = fields; f < fields + ARRAY_LEN(fields); f++)
+        *(const char **)(void *)((char *)s + f->offset) = shared_get(s, f->key);
+}
+
+struct shared_state shared_new(struct arena *a)
+{
+    struct shared_state s = {.arena = a};
+
+    update_fields(&s);
+    return s;
+}
+
+struct shared_state shared_borrow(struct arena *scratch, const struct shared_state *s)
+{
+    struct shared_state borrowed = *s;
+
+    borrowed.arena = scratch;
+    return borrowed;
+}
+
+void shared_check(const struct shared_state *s)
+{
+    for (const struct shared_entry *e = s->entries; e != NULL && e->next != NULL; e = e->next)
+        assert(strcmp(e->key, e->next->key) < 0);
+    for (const struct field *f = fields; f < fields + ARRAY_LEN(fields); f++)
+        assert(strcmp(value_of(s, f), shared_get(s, f->key)) == 0);
+}
+
+const char *shared_lack(const struct shared_state *s)
+{
+    for (const struct field *f = fields; f < fields + ARRAY_LEN(fields); f++)
+        if (f->is_required && *value_of(s, f) == '\0')
+            return f->key;
+    return NULL;
+}
 
 const char *shared_get(const struct shared_state *s, const char *key)
 {
@@ -36,20 +107,18 @@ static struct shared_entry **place(struct shared_state *s, struct shared_entry *
     return link;
 }
 
-struct shared_entry *shared_entry(struct shared_state *s, const char *key)
+void shared_put(struct shared_state *s, const char *key, const char *value)
 {
-    return *place(s, &s->entries, key);
+    (*place(s, &s->entries, key))->value = text_printf(s->arena, "%s", value);
+    update_fields(s);
 }
 
 void shared_set(struct shared_state *s, const char *key, const char *value)
 {
-    struct shared_entry *e;
-
     if (strcmp(shared_get(s, key), value) == 0)
         return;
-    e = shared_entry(s, key);
-    e->value = text_printf(s->arena, "%s", value);
-    e->version++;
+    (*place(s, &s->entries, key))->version++;
+    shared_put(s, key, value);
 }
 
 /* Appends the lines that the entry lacks. Its version rises, so that release 0.6.0 takes them too. */
@@ -84,12 +153,13 @@ bool shared_merge(struct shared_state *s, const struct shared_state *other)
         if (strcmp(o->key, SHARED_BACKUP_KEYS) == 0)
             changed |= add_lines(s, *link, loser);
     }
+    update_fields(s);
     return changed;
 }
 
 struct shared_state shared_copy(struct arena *a, const struct shared_state *s)
 {
-    struct shared_state copy = {a, NULL};
+    struct shared_state copy = shared_new(a);
 
     shared_merge(&copy, s);
     return copy;
@@ -136,6 +206,12 @@ const char *shared_settings_digest(const struct shared_state *s)
                        shared_digest(s, SHARED_FOUNDER));
 }
 
+void shared_outdate_recovery_file(struct shared_state *s)
+{
+    if (*s->recovery_digest != '\0')
+        shared_set(s, SHARED_RECOVERY, "outdated");
+}
+
 static const char *encode_entries(const struct shared_state *s)
 {
     struct buf out = {0};
@@ -178,7 +254,7 @@ static char *next_line(char **rest)
 
 const char *shared_decode(struct arena *arena, const char *text, struct shared_state *out)
 {
-    struct shared_state s = {arena, NULL};
+    struct shared_state s = shared_new(arena);
     struct shared_entry **link = &s.entries;
     char *rest = text_printf(arena, "%s", text), *line = next_line(&rest);
     const char *format = line == NULL ? NULL : text_after(line, MAGIC), *previous = "", *sum = NULL;
@@ -196,6 +272,7 @@ const char *shared_decode(struct arena *arena, const char *text, struct shared_s
     }
     if (sum == NULL || next_line(&rest) != NULL || strcmp(sum, text_sha256(arena, bytes_str(encode_entries(&s)))) != 0)
         return "it is incomplete, or was changed";
+    update_fields(&s);
     *out = s;
     return NULL;
 }

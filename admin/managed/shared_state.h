@@ -58,14 +58,31 @@ struct shared_entry {
     uint64_t version;
 };
 
+/* Invariants:
+ *   1. The entries are sorted by key, and no key is there twice.
+ *   2. Each field has the value of its entry, or "". So change a state only with the functions below, and change a
+ *      shared_copy(), never a copy of the struct.
+ *   3. The state of a member is complete (shared_lack()). */
 struct shared_state {
     struct arena *arena;
-    struct shared_entry *entries; /* by key */
+    struct shared_entry *entries; /* also those of later releases, which are passed on */
+
+    const char *id, *founder, *members, *predecessors;
+    const char *client_ca, *client_ca_key, *peer_ca, *peer_ca_key, *lifetime;
+    const char *cluster_token, *backup_target, *backup_delay, *backup_keys, *witness;
+    const char *k3s_token, *k3s_settings;
+    const char *open_metrics, *recovery_digest;
 };
+
+struct shared_state shared_new(struct arena *a);
+struct shared_state shared_borrow(struct arena *scratch,
+                                  const struct shared_state *s); /* read-only, until `s` changes */
+void shared_check(const struct shared_state *s);                 /* invariants 1 and 2 */
+const char *shared_lack(const struct shared_state *s);           /* the key of an entry that a member needs, or NULL */
 
 const char *shared_get(const struct shared_state *s, const char *key); /* never NULL */
 void shared_set(struct shared_state *s, const char *key, const char *value);
-struct shared_entry *shared_entry(struct shared_state *s, const char *key); /* adds a missing one, in version 0 */
+void shared_put(struct shared_state *s, const char *key, const char *value); /* keeps the version; 0 for a new entry */
 struct shared_state shared_copy(struct arena *a, const struct shared_state *s);
 bool shared_merge(struct shared_state *s, const struct shared_state *other); /* true: `s` has changed */
 bool shared_agree(const struct shared_state *a, const struct shared_state *b, const char *key);
@@ -78,6 +95,7 @@ const char *shared_name(const struct shared_entry *e); /* its key after the last
 
 const char *shared_digest(const struct shared_state *s, const char *prefix);
 const char *shared_settings_digest(const struct shared_state *s); /* with the backup keys and the founder */
+void shared_outdate_recovery_file(struct shared_state *s);        /* for a change outside the vital entries */
 
 const char *shared_encode(const struct shared_state *s);
 /* Skips comments and empty lines, and takes any line ending. Returns what is wrong, or NULL. */

@@ -62,31 +62,31 @@ static void add_replaced(struct shared_state *s, const char *id)
 
 static void keep_servers(struct shared_state *s, const char *list)
 {
-    for (const struct managed_member *one = managed_members(s->arena, shared_get(s, list)); one->name != NULL; one++)
+    for (const struct managed_member *one = managed_members(s->arena, list); one->name != NULL; one++)
         server_set_url(s, one->name, one->peer_url);
 }
 
 void succession_begin(struct shared_state *s)
 {
-    add_replaced(s, shared_get(s, SHARED_ID));
+    add_replaced(s, s->id);
     shared_set(s, SHARED_ID, issue_secret(s->arena, ID_BYTES));
     shared_set(s, SHARED_FOUNDER, "");
     SHARED_EACH(e, s, SHARED_SERVER)
         server_set_left(s, shared_name(e));
-    keep_servers(s, SHARED_PREDECESSORS);
-    keep_servers(s, SHARED_MEMBERS);
+    keep_servers(s, s->predecessors);
+    keep_servers(s, s->members);
 }
 
 void succession_inherit(struct shared_state *s, const struct shared_state *old)
 {
-    struct shared_state keys = {s->arena, NULL};
+    struct shared_state keys = shared_new(s->arena);
 
-    add_replaced(s, shared_get(old, SHARED_ID));
+    add_replaced(s, old->id);
     SHARED_EACH(e, old, SHARED_REPLACES)
         shared_set(s, e->key, e->value);
     SHARED_EACH(e, old, SHARED_REVOKED)
         shared_set(s, e->key, e->value);
-    shared_entry(&keys, SHARED_BACKUP_KEYS)->value = shared_get(old, SHARED_BACKUP_KEYS); /* in version 0 */
+    shared_put(&keys, SHARED_BACKUP_KEYS, old->backup_keys); /* in version 0 */
     shared_merge(s, &keys);
 }
 
@@ -98,7 +98,7 @@ void succession_add_cluster(struct shared_state *s, uint64_t cluster_id)
 bool succession_replaces(const struct shared_state *s, const struct shared_state *other, uint64_t its_cluster_id)
 {
     return !shared_agree(s, other, SHARED_ID) &&
-           (*shared_get(s, text_printf(s->arena, SHARED_REPLACES "%s", shared_get(other, SHARED_ID))) != '\0' ||
+           (*shared_get(s, text_printf(s->arena, SHARED_REPLACES "%s", other->id)) != '\0' ||
             *shared_get(s, text_printf(s->arena, SHARED_REPLACES "%" PRIx64, its_cluster_id)) != '\0');
 }
 
@@ -106,7 +106,7 @@ bool succession_replaces(const struct shared_state *s, const struct shared_state
 
 static const char *ca_secret(const struct shared_state *s)
 {
-    return text_sha256(s->arena, bytes_str(shared_get(s, SHARED_PEER_CA_KEY)));
+    return text_sha256(s->arena, bytes_str(s->peer_ca_key));
 }
 
 /* Anybody can fetch it, so it is valid at one URL only. */
@@ -117,8 +117,8 @@ static const char *proof(struct arena *a, const char *secret, const char *url)
 
 void succession_drop_ca(struct shared_state *s)
 {
-    if (*shared_get(s, SHARED_PEER_CA_KEY) != '\0')
-        shared_set(s, text_printf(s->arena, SHARED_OLD_CA "%s", shared_get(s, SHARED_ID)), ca_secret(s));
+    if (*s->peer_ca_key != '\0')
+        shared_set(s, text_printf(s->arena, SHARED_OLD_CA "%s", s->id), ca_secret(s));
 }
 
 const char *succession_proofs(const struct shared_state *s, const char *own_url)

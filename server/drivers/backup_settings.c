@@ -45,9 +45,9 @@ static void take_delay(struct backup_settings *s, const char *text)
 
 struct backup_settings *backup_settings_of(const struct config *config, const struct shared_state *shared)
 {
-    struct backup_settings *s = of_flags(config, shared_get(shared, SHARED_BACKUP_TARGET));
-    const char *keys = shared_get(shared, SHARED_BACKUP_KEYS);
-    const char *delay = shared_get(shared, SHARED_BACKUP_DELAY);
+    struct backup_settings *s = of_flags(config, shared->backup_target);
+    const char *keys = shared->backup_keys;
+    const char *delay = shared->backup_delay;
     char why[256] = "they turn encryption off";
 
     take_delay(s, delay);
@@ -55,7 +55,7 @@ struct backup_settings *backup_settings_of(const struct config *config, const st
     if (backup_keys_parse(bytes_str(keys), why, sizeof why, &s->keys) != OK || !s->keys->encrypts)
         snprintf(s->problem, sizeof s->problem, "cannot use the backup keys: %s", why);
     s->access.keys = s->keys;
-    s->founding = backup_token_hash(shared_get(shared, SHARED_ID));
+    s->founding = backup_token_hash(shared->id);
     s->digest = text_printf(&s->arena, "%s\n%s\n%s%s", s->access.url, delay, s->access.variables,
                             text_sha256(&s->arena, bytes_str(keys)));
     return s;

@@ -151,7 +151,7 @@ static void upkeep_work(void *ctx)
 {
     struct upkeep *u = &((struct server_managed *)ctx)->upkeep;
 
-    u->address = host_address_follow(&u->arena, u->now.address, shared_get(&u->now.settings, "ORLOP_INTERFACE"));
+    u->address = host_address_follow(&u->arena, u->now.address, u->now.interface);
     if (u->now.shared.entries != NULL)
         u->problem = managed_store_state(u->now.dir, &u->now.shared)
                          ?: managed_files_refresh(&u->now, clock_unix_s(), &u->due_s);
@@ -194,7 +194,7 @@ static void start_upkeep(struct server_managed *m)
     if (m->upkeep_runs || m->is_ending)
         return;
     *u = (struct upkeep){.now = started(m, &u->arena), .generation = keeper_generation(m->keeper)};
-    u->now.shared.entries = NULL;
+    u->now.shared = shared_new(&u->arena);
     if (u->generation != m->tried_generation || now_ms(m) >= m->refresh_ms || clock_unix_s() >= m->due_s) {
         u->now.shared = shared_copy(&u->arena, &state);
         m->refresh_ms = UINT64_MAX;
@@ -209,7 +209,7 @@ static void check_work(void *ctx)
     const struct managed_host *host = c->m->o.host;
     struct managed now;
 
-    c->problem = managed_load(&c->arena, host->started.dir, &now) ?: host->check(host, &now);
+    c->problem = managed_load(&c->arena, host->started.dir, NULL, &now) ?: host->check(host, &now);
 }
 
 static void check_done(void *ctx)
@@ -243,7 +243,7 @@ static void reply(struct call *c, enum managed_verdict verdict)
     struct managed_message response = keeper_response(m->keeper, &f, &c->message, verdict);
 
     response.is_current &= m->applied_generation >= c->generation;
-    if (*c->message.url == '\0' && (verdict != MANAGED_MERGED || *response.store_problem != '\0'))
+    if (c->message.protocol == MANAGED_PROTOCOL_0_6 && (verdict != MANAGED_MERGED || *response.store_problem != '\0'))
         reply_text(c, 409, managed_verdict_text(verdict) ?: response.store_problem);
     else
         reply_text(c, 200, managed_message_encode(&c->arena, &response));
@@ -331,7 +331,7 @@ static void enroll(struct call *c)
         log_warn_limited(m->o.logger, &m->refusal_log, now_ms(m), "refused a join token", F_STR("remote-addr", address),
                          F_STR("name", e.name), F_STR("token-id", e.token_id), F_STR("reason", e.refusal));
         reply_text(c, 403, e.refusal);
-    } else if (!f.serves && *shared_get(&state, SHARED_FOUNDER) != '\0') {
+    } else if (!f.serves && *state.founder != '\0') {
         reply_text(c, 503, "it has no leader; run `orlopctl doctor` there");
     } else {
         log_info(m->o.logger, "accepted a join token, and sent the cluster's keys", F_STR("remote-addr", address),

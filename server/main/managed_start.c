@@ -9,17 +9,11 @@
 #include "base/os/whole_file.h"
 #include "server/config/config_private.h"
 
-static bool awaits_founder(const struct managed *m)
-{
-    return *shared_get(&m->shared, SHARED_FOUNDER) == '\0';
-}
-
 static const char *adopt(const struct managed *m, const char *from)
 {
     const char *data = managed_state_path(m, "data");
 
-    return strcmp(shared_get(&m->shared, SHARED_FOUNDER), m->name) != 0 || whole_file_rename(from, data) ||
-                   errno == ENOENT
+    return strcmp(m->shared.founder, m->name) != 0 || whole_file_rename(from, data) || errno == ENOENT
                ? NULL
                : text_printf(m->arena, "cannot move %s to %s: %s", from, data, strerror(errno));
 }
@@ -30,7 +24,7 @@ static const char *adopt_staged_data(const struct managed *m)
     const char *staged = managed_state_path(m, "staged");
     const char *why = adopt(m, managed_state_path(m, "staged/data")) ?: adopt(m, managed_restored_path(m));
 
-    if (why != NULL || awaits_founder(m) || whole_file_remove_tree(staged))
+    if (why != NULL || managed_awaits_founder(m) || whole_file_remove_tree(staged))
         return why;
     return text_printf(m->arena, "cannot remove %s: %s", staged, strerror(errno));
 }
@@ -48,28 +42,28 @@ static bool is_given(const struct config *given, struct arena *a, const char *va
 static char **variables_of(const struct managed *m, const struct config *given)
 {
     const struct shared_state effective = settings_effective(m->arena, &m->shared, m->name);
-    struct shared_state all = {m->arena, NULL};
+    struct variables all = {m->arena, NULL};
     size_t count = 0;
     char **list;
 
     for (char **v = environ; *v != NULL; v++)
         if (strchr(*v, '=') != NULL)
-            shared_set(&all, text_printf(m->arena, "%.*s", (int)strcspn(*v, "="), *v), strchr(*v, '=') + 1);
-    SHARED_EACH(e, &m->settings, "ETCD_")
+            variables_set(&all, text_printf(m->arena, "%.*s", (int)strcspn(*v, "="), *v), strchr(*v, '=') + 1);
+    VARIABLES_EACH(e, &m->settings, "ETCD_")
         if (!is_given(given, m->arena, e->key))
-            shared_set(&all, e->key, managed_expand(m->arena, e->value, m->address));
+            variables_set(&all, e->key, managed_expand(m->arena, e->value, m->address));
     SHARED_EACH(e, &effective, SHARED_SETTING)
         if (settings_need_restart(e))
-            shared_set(&all, shared_name(e), e->value);
-    shared_set(&all, "ETCD_INITIAL_CLUSTER", managed_members_with_self(m));
-    shared_set(&all, "ETCD_INITIAL_CLUSTER_STATE", "existing");
-    if (awaits_founder(m))
-        shared_set(&all, "ETCD_DATA_DIR", managed_state_path(m, "staged/waiting"));
-    SHARED_EACH(e, &all, "")
+            variables_set(&all, shared_name(e), e->value);
+    variables_set(&all, "ETCD_INITIAL_CLUSTER", managed_members_with_self(m));
+    variables_set(&all, "ETCD_INITIAL_CLUSTER_STATE", "existing");
+    if (managed_awaits_founder(m))
+        variables_set(&all, "ETCD_DATA_DIR", managed_state_path(m, "staged/waiting"));
+    VARIABLES_EACH(e, &all, "")
         count++;
     list = arena_zalloc(m->arena, (count + 1) * sizeof *list);
     count = 0;
-    SHARED_EACH(e, &all, "")
+    VARIABLES_EACH(e, &all, "")
         list[count++] = text_printf(m->arena, "%s=%s", e->key, e->value);
     return list;
 }
@@ -98,7 +92,7 @@ static void restart(struct managed_host *h, bool failed)
 static const char *prepare(struct managed_start *s)
 {
     struct managed *m = &s->host.started;
-    const char *why = managed_load(&s->arena, s->given->managed_dir, m);
+    const char *why = managed_load(&s->arena, s->given->managed_dir, NULL, m);
     int64_t due_s;
 
     if (why != NULL)
@@ -109,7 +103,7 @@ static const char *prepare(struct managed_start *s)
         return MANAGED_DISMISSED ". " MANAGED_DISMISSED_ADVICE;
     /* The old files may still do. The running member tries again, and logs the error. */
     (void)managed_files_refresh(m, clock_unix_s(), &due_s);
-    SHARED_EACH(e, &m->settings, "")
+    VARIABLES_EACH(e, &m->settings, "")
         if (text_after(e->key, "ETCD_") == NULL) /* for libraries, such as a proxy */
             setenv(e->key, managed_expand(m->arena, e->value, m->address), 0);
     return managed_move_retired_data(m, &s->kept) ?: adopt_staged_data(m);

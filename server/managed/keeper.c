@@ -49,7 +49,7 @@ struct keeper {
 
 struct shared_state keeper_state(const struct keeper *k, struct arena *scratch)
 {
-    return (struct shared_state){scratch, k->state.entries};
+    return shared_borrow(scratch, &k->state);
 }
 
 static const char *restart_digest(struct keeper *k)
@@ -108,7 +108,7 @@ static bool has_responded_at(struct keeper *k, uint64_t now_ms, const char *name
 static void record_members(struct keeper *k, const struct keeper_facts *f)
 {
     struct shared_state s = shared_copy(&k->scratch, &k->state);
-    const struct managed_member *old = managed_members(s.arena, shared_get(&s, SHARED_MEMBERS));
+    const struct managed_member *old = managed_members(s.arena, s.members);
     struct buf list = {0};
 
     for (; old->name != NULL; old++)
@@ -136,7 +136,7 @@ static void record_members(struct keeper *k, const struct keeper_facts *f)
 enum managed_verdict keeper_judge(const struct keeper *k, const struct managed_message *request, const char *remote_url)
 {
     const struct shared_state own = keeper_state(k, request->state.arena), *theirs = &request->state;
-    const bool is_named = *request->url != '\0';
+    const bool is_named = request->protocol != MANAGED_PROTOCOL_0_6;
 
     if (!shared_agree(&own, theirs, SHARED_ID))
         return succession_replaces(&own, theirs, request->cluster_id) ? MANAGED_REPLACED : MANAGED_FOREIGN;
@@ -203,7 +203,7 @@ struct managed_message keeper_response(const struct keeper *k, const struct keep
 
     response.verdict = verdict;
     if (verdict != MANAGED_MERGED && !may_follow)
-        response.state.entries = NULL;
+        response.state = shared_new(own.arena);
     return response;
 }
 
@@ -229,8 +229,7 @@ static void list_contacts(struct keeper *k, const struct keeper_facts *f)
 
     EACH_CONTACT(c, k)
         c->is_listed = false;
-    for (const struct managed_member *m = managed_members(s.arena, shared_get(&s, SHARED_MEMBERS)); m->name != NULL;
-         m++) {
+    for (const struct managed_member *m = managed_members(s.arena, s.members); m->name != NULL; m++) {
         add_contact(k, m->name, m->peer_url);
         add_contact(k, m->name, server_url(&s, m->name));
     }
@@ -284,7 +283,8 @@ static void take_response(struct keeper *k, struct contact *c, struct managed_me
     c->last.merged = r->verdict == MANAGED_MERGED && !server_has_left(&r->state, &own, k->name, k->url);
     c->last.serves = r->serves && r->verdict != MANAGED_LEFT;
     c->last.has_one_copy = r->has_one_copy;
-    c->last.restarts_first = *r->url == '\0' ? !r->is_current : r->awaits_restart && strcmp(r->name, k->name) < 0;
+    c->last.restarts_first =
+        r->protocol == MANAGED_PROTOCOL_0_6 ? !r->is_current : r->awaits_restart && strcmp(r->name, k->name) < 0;
     if (c->last.merged)
         keeper_merge(k, &r->state);
     if (r->verdict == MANAGED_REPLACED)

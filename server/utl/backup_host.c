@@ -4,17 +4,18 @@
 #include <unistd.h>
 
 #include "admin/managed/managed_dir.h"
+#include "base/os/whole_file.h"
 #include "server/backup/notes.h"
 #include "server/utl/backup.h"
 
 static const char *other_backups(const struct managed *m, const char *local_dir)
 {
-    if (*shared_get(&m->shared, SHARED_BACKUP_TARGET) != '\0' && access(local_dir, F_OK) == 0)
+    if (*m->shared.backup_target != '\0' && access(local_dir, F_OK) == 0)
         return text_printf(m->arena,
                            "Note: this host also has a local backup from before the target was set. To read it, add "
                            "--target file://%s --backup-key-file %s\n",
                            local_dir, managed_path(m, "backup.key"));
-    if (*shared_get(&m->shared, SHARED_BACKUP_TARGET) == '\0' && strchr(managed_members_with_self(m), ',') != NULL)
+    if (*m->shared.backup_target == '\0' && strchr(managed_members_with_self(m), ',') != NULL)
         return "Note: this is the local backup of this host. That of another server may have other points\n";
     return NULL;
 }
@@ -23,21 +24,24 @@ err_t utl_backup_take_host(struct utl *u)
 {
     struct arena *a = &u->task.arena;
     const char *dir = text_printf(a, "%s" MANAGED_DIR, line_text(&u->line, "root")), *why, *target, *local_dir;
+    struct variables overrides = {a, NULL};
     struct managed m;
 
     if (line_given(&u->line, "target") || (!line_given(&u->line, "root") && access(dir, F_OK) != 0 && errno == ENOENT))
         return OK;
-    why = managed_load(a, dir, &m);
+    (void)variables_parse(whole_file_text(a, text_printf(a, "%s" MANAGED_OVERRIDES, line_text(&u->line, "root"))) ?: "",
+                          &overrides);
+    why = managed_load(a, dir, &overrides, &m);
     if (why != NULL)
         return utl_misused(u, "%s; run this as root on a server of the cluster, or pass --target", why);
-    target = shared_get(&m.shared, SHARED_BACKUP_TARGET);
-    local_dir = shared_get(&m.settings, "ETCD_BACKUP_LOCAL_DIR");
+    target = m.shared.backup_target;
+    local_dir = m.backup_dir;
     line_set(&u->line, "target", *target != '\0' ? target : text_printf(a, "file://%s", local_dir));
     if (!line_given(&u->line, "backup-key-file"))
         line_set(&u->line, "backup-key-file", managed_path(&m, "backup.key"));
     for (const char *const *name = managed_s3_variables; *name != NULL; name++)
         setenv(*name, shared_get(&m.shared, text_printf(a, SHARED_SETTING "%s", *name)), 1);
-    u->founding = backup_token_hash(shared_get(&m.shared, SHARED_ID));
+    u->founding = backup_token_hash(m.shared.id);
     u->other_backups = other_backups(&m, local_dir);
     return OK;
 }

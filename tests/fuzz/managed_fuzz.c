@@ -11,7 +11,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
 static void check_enrollment(struct arena *a, struct bytes request)
 {
-    struct shared_state s = {a, NULL};
+    struct shared_state s = shared_new(a);
     struct enrollment e;
 
     join_token_add(&s, SECRET, 0, 10);
@@ -25,7 +25,7 @@ static void check_enrollment(struct arena *a, struct bytes request)
 
 static void check_state(struct arena *a, const char *text)
 {
-    struct shared_state once, twice, merged = {a, NULL};
+    struct shared_state once, twice, merged = shared_new(a);
 
     if (shared_decode(a, text, &once) != NULL)
         return;
@@ -33,6 +33,7 @@ static void check_state(struct arena *a, const char *text)
         abort();
     (void)settings_effective(a, &once, "a");
     shared_merge(&merged, &twice);
+    shared_check(&merged);
     if (strcmp(shared_encode(&merged), shared_encode(&once)) != 0)
         abort();
 }
@@ -41,7 +42,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     struct arena a = {0};
     const char *text = text_printf(&a, "%.*s", (int)size, size == 0 ? "" : (const char *)data);
-    struct shared_state variables = {&a, NULL};
+    struct variables variables = {&a, NULL};
     struct join_token token;
 
     check_enrollment(&a, bytes_of(data, size));
@@ -50,7 +51,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         abort();
     (void)managed_message_decode(&a, bytes_of(data, size), &(struct managed_message){0});
     (void)managed_members(&a, text);
-    (void)managed_parse_variables(text, &variables);
+    (void)variables_parse(text, &variables);
     arena_deinit(&a);
     return 0;
 }

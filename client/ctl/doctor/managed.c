@@ -10,7 +10,7 @@ static void check_k3s(struct doctor *d, const struct managed *m)
         doctor_add(d, VERDICT_WARN, VERDICT_OTHER, m->name,
                    "k3s on this host does not use this cluster, or has a datastore of its own",
                    "Run `orlopctl join` here. It repairs k3s's settings, or says what is in the way.");
-    else if (*k3s.used_token != '\0' && !k3s_same_password(k3s.used_token, shared_get(&m->shared, SHARED_K3S_TOKEN)))
+    else if (*k3s.used_token != '\0' && !k3s_same_password(k3s.used_token, m->shared.k3s_token))
         doctor_add(d, VERDICT_WARN, VERDICT_OTHER, m->name,
                    "k3s runs with another server token than the one for its next start",
                    ctl_text(d->c,

@@ -29,11 +29,10 @@ void doctor_add_cause(struct doctor *d, const char *who, const char *text, const
 static void check_clock(struct site *s, const struct managed_member *one)
 {
     struct ctl *c = s->d->c;
-    const struct http_request request = {
-        .path = "/version",
-        .to_peer_url = true,
-        .server_name = JOIN_SERVER_NAME,
-        .ca_digest = issue_inspect(&c->arena, shared_get(&s->m.shared, SHARED_PEER_CA), NULL).sha256};
+    const struct http_request request = {.path = "/version",
+                                         .to_peer_url = true,
+                                         .server_name = JOIN_SERVER_NAME,
+                                         .ca_digest = issue_inspect(&c->arena, s->m.shared.peer_ca, NULL).sha256};
     struct http_facts facts;
     struct buf page = {0};
 
@@ -78,7 +77,7 @@ static void add_second_cluster(struct site *s, const char *url)
 /* Release 0.6.0 only refuses the state. */
 static bool may_serve(const struct member_reply *r)
 {
-    return r->said.serves || (r->status == 409 && *r->said.url == '\0');
+    return r->said.serves || (r->status == 409 && r->said.protocol == MANAGED_PROTOCOL_0_6);
 }
 
 static void survey(struct site *s)
@@ -89,7 +88,7 @@ static void survey(struct site *s)
         if (s->count++ == 0)
             s->own = r;
         s->serving += r.serves;
-        s->with_data += r.error == NULL && (r.said.member_id != 0 || *r.said.url == '\0');
+        s->with_data += r.error == NULL && (r.said.member_id != 0 || r.said.protocol == MANAGED_PROTOCOL_0_6);
         if (r.said.verdict == MANAGED_LEFT || r.said.verdict == MANAGED_REPLACED)
             s->refusal = r.error;
         else if (r.said.verdict == MANAGED_FOREIGN && r.said.serves)
@@ -111,16 +110,16 @@ static bool is_listed(const struct site *s, const struct managed_message *said)
 /* Nobody dials the servers that a recovery has left behind. */
 static void check_former_servers(struct site *s)
 {
-    struct shared_state urls = {s->m.arena, NULL};
+    struct variables urls = {s->m.arena, NULL};
 
     SHARED_EACH(e, &s->m.shared, SHARED_SERVER)
-        shared_set(&urls, e->value, server_url(&s->m.shared, shared_name(e)));
-    for (const struct managed_member *old = managed_members(urls.arena, shared_get(&s->m.shared, SHARED_PREDECESSORS));
-         old->name != NULL; old++)
-        shared_set(&urls, old->peer_url, old->peer_url);
+        variables_set(&urls, e->value, server_url(&s->m.shared, shared_name(e)));
+    for (const struct managed_member *old = managed_members(urls.arena, s->m.shared.predecessors); old->name != NULL;
+         old++)
+        variables_set(&urls, old->peer_url, old->peer_url);
     MEMBERS_EACH(one, &s->m)
-        shared_set(&urls, one->peer_url, "");
-    SHARED_EACH(e, &urls, "") {
+        variables_set(&urls, one->peer_url, "");
+    VARIABLES_EACH(e, &urls, "") {
         const struct member_reply r = members_probe(s->d->c, &s->m, e->value);
 
         if (may_serve(&r) && !is_listed(s, &r.said))

@@ -42,7 +42,7 @@ static void add_user_of_k3s(struct ctl *c)
 {
     const char *why;
 
-    if (c->managed == NULL || *shared_get(&c->managed->shared, SHARED_K3S_TOKEN) == '\0' ||
+    if (c->managed == NULL || *c->managed->shared.k3s_token == '\0' ||
         ctl_try(c, orlop_user_get(ctl_client(c), "k3s"), &etcdserverpb__auth_user_get_response__descriptor, &why) !=
             NULL)
         return;

@@ -103,9 +103,9 @@ const char *check_data_dir(const struct setup *s, const char *given)
     if (strncmp(local_path(c, ctl_text(c, "%s/", dir)), k3s, strlen(k3s) - strlen("server")) == 0)
         ctl_fail(CTL_BAD_ARGUMENTS, "--data-dir: k3s's uninstaller would delete %s; choose a directory outside k3s's",
                  dir);
-    if (s->old != NULL && strcmp(local_path(c, dir), s->state_dir) != 0)
-        ctl_fail(CTL_ERROR, "this member keeps its data in %s; to change that, run `orlopctl leave`, and join again",
-                 s->state_dir);
+    if (s->old != NULL && strcmp(local_path(c, dir), s->m.state_dir) != 0)
+        ctl_fail(CTL_ERROR, "this member keeps its data in %s; to change that, see \"Move the data\" in the manual",
+                 s->m.state_dir);
     for (char **path = local_glob(c, ctl_text(c, "%s/*", dir)); *path != NULL && s->old == NULL; path++)
         if (fnmatch("@(data|backup|staged|restoring|lost+found)?(.*)", basename(*path), FNM_EXTMATCH) != 0)
             ctl_fail(CTL_ERROR, "--data-dir: %s holds other files; name a directory of its own, such as %s/orlop", dir,
@@ -115,7 +115,7 @@ const char *check_data_dir(const struct setup *s, const char *given)
 
 static void check_disk(const struct setup *s)
 {
-    const char *dir = s->state_dir;
+    const char *dir = s->m.state_dir;
     uint64_t needed = FREE_BYTES_MIN, available;
     struct statvfs disk;
     struct stat source;
@@ -138,11 +138,11 @@ static void check_own_settings(const struct setup *s)
 {
     static const char *const parts[] = {"_NAME",    "_DIR",       "_URLS",      "_FILE",         "_TLS",    "_CERT_",
                                         "_CLUSTER", "_DISCOVERY", "_AUTO_JOIN", "_AUTO_RESTORE", "_TARGET", "_WITNESS"};
-    const char *path = local_path(s->c, "/etc/default/orlop");
-    struct shared_state own = {&s->c->arena, NULL};
+    const char *path = local_path(s->c, MANAGED_OVERRIDES);
+    struct variables own = {&s->c->arena, NULL};
 
-    (void)managed_parse_variables(whole_file_text(&s->c->arena, path) ?: "", &own);
-    SHARED_EACH(e, &own, "ETCD_")
+    (void)variables_parse(whole_file_text(&s->c->arena, path) ?: "", &own);
+    VARIABLES_EACH(e, &own, "ETCD_")
         for (size_t i = 0; i < ARRAY_LEN(parts); i++)
             if (strstr(e->key, parts[i]) != NULL)
                 ctl_fail(CTL_ERROR, "%s sets %s, so orlop was configured by hand here; move that file away first", path,
@@ -177,7 +177,7 @@ static int64_t revision_of_plain_store(const struct setup *s, const char *dir)
 /* With --data-dir, the service would stop serving the store in the default place. */
 const char *check_other_store(const struct setup *s)
 {
-    const char *const dirs[] = {ctl_text(s->c, "%s/data", s->state_dir), local_path(s->c, STATE_DIR "/data")};
+    const char *const dirs[] = {s->m.data_dir, local_path(s->c, STATE_DIR "/data")};
 
     for (size_t i = 0; i < ARRAY_LEN(dirs); i++)
         if (local_exists(ctl_text(s->c, "%s/member", dirs[i])) && revision_of_plain_store(s, dirs[i]) != 1)
@@ -203,7 +203,8 @@ void checks_before_changes(struct setup *s)
         return;
     if (clock_unix_s() < CLOCK_MIN_S)
         ctl_fail(CTL_ERROR, "this host's clock says %s; set it first", local_time(s->c, clock_unix_s()));
-    check_own_settings(s);
+    if (s->old == NULL)
+        check_own_settings(s);
     if (!s->owns_data)
         check_other_data(s);
     check_disk(s);

@@ -12,8 +12,6 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#include "base/os/whole_file.h"
-
 enum { SECRET_BYTES = 16, LINE_BYTES_MAX = 16 << 10, BODY_BYTES_MAX = 64 << 10, REQUEST_S = 30, BACKLOG = 32 };
 
 struct proxy {
@@ -106,12 +104,8 @@ static int listen_on_loopback(int64_t *port)
 /* The operator may have changed the metrics URLs. One with TLS is preferred, because it shows the keys. */
 static const char *dashboard_url(struct ctl *c, const struct managed *m)
 {
-    struct shared_state settings = {&c->arena, NULL};
-    const char *urls, *url, *host;
+    const char *urls = variables_get(&m->settings, "ETCD_LISTEN_METRICS_URLS"), *url, *host;
 
-    shared_merge(&settings, &m->settings);
-    (void)managed_parse_variables(whole_file_text(&c->arena, local_path(c, "/etc/default/orlop")) ?: "", &settings);
-    urls = shared_get(&settings, "ETCD_LISTEN_METRICS_URLS");
     url = *text_split(&c->arena, strstr(urls, "https://") ?: strstr(urls, "http://") ?: "", ",");
     if (url == NULL)
         ctl_fail(CTL_ERROR,

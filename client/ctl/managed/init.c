@@ -13,8 +13,7 @@ static void create_ca(struct shared_state *state, const char *kind, const char *
     const char *key = issue_key(state->arena);
     const struct issue_request r = {.key = key,
                                     .organization = secret == NULL ? NULL : provision_mark(state->arena, secret, key),
-                                    .common_name =
-                                        text_printf(state->arena, "orlop %s CA %s", kind, shared_get(state, SHARED_ID)),
+                                    .common_name = text_printf(state->arena, "orlop %s CA %s", kind, state->id),
                                     .use = ISSUE_CA,
                                     .until_s = clock_unix_s() + CA_LIFETIME_S};
     const char *certificate = issue_certificate(state->arena, &r);
@@ -81,7 +80,7 @@ static void plan_new(struct setup *s, const struct provision_file *f)
         ctl_fail(CTL_BAD_ARGUMENTS, "--certificate-lifetime must be from 10s to 30 years");
     init_begin_cluster(s);
     init_create_keys(state);
-    shared_set(state, SHARED_CLUSTER_TOKEN, ctl_text(s->c, "orlop-%s", shared_get(state, SHARED_ID)));
+    shared_set(state, SHARED_CLUSTER_TOKEN, ctl_text(s->c, "orlop-%s", state->id));
     shared_set(state, SHARED_LIFETIME, ctl_text(s->c, "%" PRId64, lifetime_s));
     settings_take_targets(s->c, state);
     if (f != NULL)
@@ -91,7 +90,7 @@ static void plan_new(struct setup *s, const struct provision_file *f)
     if (s->k3s.db != NULL)
         migration_plan_import(s);
     else
-        setup_plan(s, create_empty, ctl_text(s->c, "Create an empty store in %s.", s->state_dir));
+        setup_plan(s, create_empty, ctl_text(s->c, "Create an empty store in %s.", s->m.state_dir));
     printf("Founding a cluster with the member %s at %s:\n", s->m.name, s->m.address);
 }
 
@@ -100,14 +99,14 @@ static void plan_new(struct setup *s, const struct provision_file *f)
 static bool has_lost_only_copy(const struct managed *m)
 {
     return strchr(managed_members_with_self(m), ',') == NULL && !local_exists(managed_state_path(m, "staged/data")) &&
-           !local_exists(managed_state_path(m, "data/member/kv/CURRENT"));
+           !local_exists(managed_data_path(m, "member/kv/CURRENT"));
 }
 
 static void plan_repeat(struct setup *s)
 {
     const char *before = shared_settings_digest(&s->old->shared);
 
-    s->m.shared = s->old->shared;
+    s->m.shared = shared_copy(s->m.arena, &s->old->shared);
     settings_take_targets(s->c, &s->m.shared);
     if (strcmp(s->m.name, s->old->name) != 0)
         ctl_fail(CTL_ERROR, "this host is already the member %s; run `orlopctl leave` first", s->old->name);
@@ -118,7 +117,7 @@ static void plan_repeat(struct setup *s)
         ctl_fail(CTL_ERROR,
                  "this host is the only member of its cluster, and %s has lost its data. Mount its disk, or run "
                  "`orlopctl init --recover %s`. To give the cluster up, run `orlopctl leave --force`",
-                 managed_state_path(s->old, "data"), local_path(s->c, RECOVERY_FILE));
+                 s->old->data_dir, local_path(s->c, RECOVERY_FILE));
     init_choose_k3s(s, local_exists(local_path(s->c, K3S_UNIT_DROP_IN)));
     setup_plan_preparation(s);
     printf("This host is already the member %s, and keeps its data:\n", s->m.name);
@@ -127,8 +126,7 @@ static void plan_repeat(struct setup *s)
 /* It is derived from a key that only members have, so that a repeated command can print the same token. */
 static const char *first_secret(const struct shared_state *s)
 {
-    const char *seed =
-        text_printf(s->arena, "token %s %s", shared_get(s, SHARED_ID), shared_get(s, SHARED_PEER_CA_KEY));
+    const char *seed = text_printf(s->arena, "token %s %s", s->id, s->peer_ca_key);
 
     return text_printf(s->arena, "%.*s", 2 * JOIN_SECRET_BYTES, text_sha256(s->arena, bytes_str(seed)));
 }
@@ -168,7 +166,7 @@ void init_run(struct ctl *c, const struct provision_file *f)
         setup_plan(s, migration_give_up_on, ctl_text(c, "Migrate without %s.", line_text(&c->line, "without")));
     setup_plan_start(s);
     setup_run(s);
-    if (s->is_new ? recovery_file_is_stale(&s->m) : *shared_get(&s->m.shared, SHARED_RECOVERY) == '\0') {
+    if (s->is_new ? recovery_file_is_stale(&s->m) : *s->m.shared.recovery_digest == '\0') {
         host_set_aside(local_path(c, RECOVERY_FILE));
         recovery_file_write(c, &s->m, local_path(c, RECOVERY_FILE));
     }

@@ -50,7 +50,7 @@ static bool shares_member(struct ctl *c, const char *members, const char *others
 static struct point compare_with_data(struct setup *s, struct point backup)
 {
     struct ctl *c = s->c;
-    const char *dir = ctl_text(c, "%s/data", s->state_dir);
+    const char *dir = s->m.data_dir;
     const bool has_backup = backup.error == NULL;
     struct point data;
 
@@ -63,7 +63,7 @@ static struct point compare_with_data(struct setup *s, struct point backup)
         s->owns_data = strcmp(data.cluster, backup.cluster) == 0 ||
                        (data.revision < backup.revision && shares_member(c, data.members, backup.members));
     else
-        s->owns_data = shares_member(c, data.members, shared_get(&s->m.shared, SHARED_MEMBERS));
+        s->owns_data = shares_member(c, data.members, s->m.shared.members);
     if (!s->owns_data || names_point(&c->line) || (has_backup && data.revision <= backup.revision))
         return backup;
     data.highest_revision = backup.highest_revision > data.revision ? backup.highest_revision : data.revision;
@@ -139,7 +139,7 @@ void init_plan_recovery(struct setup *s)
             "that is a snapshot or a data directory, and --recover takes a recovery file. On a running cluster, or "
             "after `orlopctl init`, restore it with `orlopctl restore --whole-cluster %s`",
             line_text(&c->line, "recover"));
-    if (why == NULL && *shared_get(&s->m.shared, SHARED_PEER_CA_KEY) == '\0')
+    if (why == NULL && shared_lack(&s->m.shared) != NULL)
         why = "a provision file lacks the cluster's keys";
     if (why != NULL)
         ctl_fail(CTL_BAD_ARGUMENTS, "%s; --recover takes the file that `orlopctl init` or `recovery-file` wrote", why);
@@ -150,16 +150,14 @@ void init_plan_recovery(struct setup *s)
     else if (s->old != NULL)
         succession_inherit(&s->m.shared, &s->old->shared);
     settings_take_targets(c, &s->m.shared);
-    shared_set(&s->m.settings, "ETCD_BACKUP_LOCAL_DIR", ctl_text(c, "%s/backup", s->state_dir));
     choose_point(s);
     /* The recovery file knows only the members of its own time. */
-    shared_set(&s->m.shared, SHARED_PREDECESSORS,
-               *s->point->members != '\0' ? s->point->members : shared_get(&s->m.shared, SHARED_MEMBERS));
-    refuse_survivors(s, shared_get(&s->m.shared, SHARED_PREDECESSORS));
+    shared_set(&s->m.shared, SHARED_PREDECESSORS, *s->point->members != '\0' ? s->point->members : s->m.shared.members);
+    refuse_survivors(s, s->m.shared.predecessors);
     init_begin_cluster(s);
     if (line_has(&c->line, "new-keys"))
         init_create_keys(&s->m.shared);
-    init_choose_k3s(s, *shared_get(&s->m.shared, SHARED_K3S_TOKEN) != '\0');
+    init_choose_k3s(s, *s->m.shared.k3s_token != '\0');
     if (s->k3s.db != NULL)
         ctl_fail(CTL_ERROR, "k3s has a datastore of its own on this host; stop it, and move %s away",
                  s->k3s.server_dir);

@@ -175,16 +175,16 @@ static void disable(struct setup *s)
     host_run(WORDS("systemctl", "disable", "--now", "orlop"));
 }
 
-static void add_remains(struct ctl *c, struct shared_state *all, const char *pattern, const char *what)
+static void add_remains(struct ctl *c, struct variables *all, const char *pattern, const char *what)
 {
     for (char **path = local_glob(c, pattern); *path != NULL; path++)
-        shared_set(all, *path, what);
+        variables_set(all, *path, what);
 }
 
 static void list_remains(struct ctl *c)
 {
     const size_t root_len = strlen(local_path(c, ""));
-    struct shared_state all = {&c->arena, NULL};
+    struct variables all = {&c->arena, NULL};
     struct managed m;
 
     add_remains(c, &all, "/etc/orlop/*", "keys");
@@ -193,14 +193,18 @@ static void list_remains(struct ctl *c)
     add_remains(c, &all, "/etc/{default/orlop,rancher/k3s/config.yaml.d/*orlop*}", "settings");
     add_remains(c, &all, ctl_text(c, "%s/*-orlop*", k3s_survey(c).server_dir + root_len), "data");
     for (char **dir = local_glob(c, MANAGED_DIR "*"); *dir != NULL; dir++) {
-        if (managed_load(&c->arena, *dir, &m) != NULL)
+        if (managed_load(&c->arena, *dir, NULL, &m) != NULL)
             continue;
         add_remains(c, &all, text_after(managed_state_path(&m, "*"), local_path(c, "")) ?: STATE_DIR, "data");
-        if (*shared_get(&m.shared, SHARED_BACKUP_TARGET) != '\0')
-            shared_set(&all, shared_get(&m.shared, SHARED_BACKUP_TARGET), "backup");
+        add_remains(c, &all, text_after(ctl_text(c, "%s{,.aside-*}", m.data_dir), local_path(c, "")) ?: STATE_DIR,
+                    "data");
+        if (local_exists(m.wal_dir))
+            variables_set(&all, m.wal_dir, "data");
+        if (*m.shared.backup_target != '\0')
+            variables_set(&all, m.shared.backup_target, "backup");
     }
     puts("orlop is uninstalled. Its user stays, and so does the following. Delete what you no longer need.");
-    SHARED_EACH(e, &all, "")
+    VARIABLES_EACH(e, &all, "")
         printf("  %-9s %s\n", e->value, e->key);
 }
 

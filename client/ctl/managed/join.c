@@ -109,8 +109,7 @@ static void plan_new_member(struct setup *s, bool is_barred)
 
 static bool is_in_cluster_of(struct setup *s, const struct join_token *token)
 {
-    return strcmp(issue_inspect(&s->c->arena, shared_get(&s->old->shared, SHARED_PEER_CA), NULL).sha256 ?: "",
-                  token->ca_digest) == 0;
+    return strcmp(issue_inspect(&s->c->arena, s->old->shared.peer_ca, NULL).sha256 ?: "", token->ca_digest) == 0;
 }
 
 /* A member that works needs no token, so a script can repeat its command after the token has expired. */
@@ -134,7 +133,7 @@ static struct standing learn_cluster(struct setup *s)
 
     if (is_member && (!wants_token ||
                       (is_in_cluster_of(s, &token) && (works_with(s, &token) || rejoin_without_leader(s, &token))))) {
-        s->m.shared = s->old->shared;
+        s->m.shared = shared_copy(s->m.arena, &s->old->shared);
         return (struct standing){0};
     }
     is_barred = enroll(s, &token);
@@ -155,10 +154,10 @@ void ctl_join(struct ctl *c)
     s = setup_begin(c);
     setup_choose_identity(s);
     standing = learn_cluster(s);
-    for (const struct managed_member *one = managed_members(&c->arena, shared_get(&s->m.shared, SHARED_MEMBERS));
+    for (const struct managed_member *one = managed_members(&c->arena, s->m.shared.members);
          one->name != NULL && (s->is_new || strcmp(one->address, s->old->address) != 0); one++)
         refuse_namesake(s, one->name, one->peer_url);
-    has_k3s_token = *shared_get(&s->m.shared, SHARED_K3S_TOKEN) != '\0';
+    has_k3s_token = *s->m.shared.k3s_token != '\0';
     s->with_k3s = line_given(&c->line, "k3s") ? line_has(&c->line, "k3s")
                   : s->is_new                 ? has_k3s_token
                                               : local_exists(local_path(c, K3S_UNIT_DROP_IN));
@@ -180,7 +179,7 @@ void ctl_join(struct ctl *c)
     setup_run(s);
     setup_print_outcome(s);
     if (strchr(managed_members_with_self(&s->m), ',') != NULL &&
-        managed_members(&c->arena, managed_members_with_self(&s->m))[2].name == NULL &&
-        *shared_get(&s->m.shared, SHARED_WITNESS) == '\0' && !migration_is_pending(&s->m))
+        managed_members(&c->arena, managed_members_with_self(&s->m))[2].name == NULL && *s->m.shared.witness == '\0' &&
+        !migration_is_pending(&s->m))
         puts("Two members stop if either fails. Join a third, or run `orlopctl settings set --witness URL`.");
 }

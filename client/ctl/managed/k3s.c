@@ -10,7 +10,7 @@ enum { TOKEN_BYTES = 24, FIRST_START_S = 60 };
 static void check_data_and_token(struct setup *s)
 {
     const struct k3s *k = &s->k3s;
-    const char *token = shared_get(&s->m.shared, SHARED_K3S_TOKEN);
+    const char *token = s->m.shared.k3s_token;
     const char *own = *k->used_token != '\0' ? k->used_token : k->given_token;
 
     if (k->refusal != NULL)
@@ -49,7 +49,7 @@ static void check_data_and_token(struct setup *s)
 
 static bool replaces_namesake(const struct setup *s)
 {
-    const char *list = shared_get(&s->m.shared, setup_founds(s) ? SHARED_PREDECESSORS : SHARED_MEMBERS);
+    const char *list = setup_founds(s) ? s->m.shared.predecessors : s->m.shared.members;
 
     return strstr(ctl_text(s->c, ",%s", list), ctl_text(s->c, ",%s=", s->m.name)) != NULL;
 }
@@ -58,7 +58,7 @@ void k3s_check(struct setup *s)
 {
     s->k3s = k3s_survey(s->c);
     check_data_and_token(s);
-    if (s->k3s.keeps_token_file && !k3s_same_password(s->k3s.given_token, shared_get(&s->m.shared, SHARED_K3S_TOKEN)))
+    if (s->k3s.keeps_token_file && !k3s_same_password(s->k3s.given_token, s->m.shared.k3s_token))
         ctl_fail(CTL_ERROR,
                  "k3s's own token-file overrides orlop's settings, and lacks the cluster's token; remove that flag");
     if (s->k3s.keeps_token_file)
@@ -125,7 +125,7 @@ static const char *choose_token_file(const struct managed *m, const struct k3s *
 {
     const char *token = k3s_token_for(m, k3s, keys);
 
-    if (token == NULL || k3s_same_password(token, shared_get(&m->shared, SHARED_K3S_TOKEN)))
+    if (token == NULL || k3s_same_password(token, m->shared.k3s_token))
         return "k3s-token";
     local_write(managed_path(m, "k3s-token-of-data"), token, 0600);
     return "k3s-token-of-data";

@@ -51,7 +51,8 @@ static void carry_arguments(struct setup *s)
     static const char carried[] = "@(heartbeat-interval|election-timeout|quota-backend-bytes|max-request-bytes|"
                                   "max-txn-ops|auto-compaction-mode|auto-compaction-retention|tls-min-version)";
 
-    for (char **item = text_split(&s->c->arena, shared_get(&s->k3s.settings, "etcd-arg"), ","); *item != NULL; item++) {
+    for (char **item = text_split(&s->c->arena, variables_get(&s->k3s.settings, "etcd-arg"), ","); *item != NULL;
+         item++) {
         char *value = *item + strspn(*item, "- ");
         const char *flag = strsep(&value, "=");
 
@@ -69,16 +70,16 @@ static void name_disk(struct setup *s)
     struct stat from, to;
 
     if (stat(ctl_text(s->c, "/%.*s", (int)folders_existing_length(old), old), &from) == 0 &&
-        stat(ctl_text(s->c, "/%.*s", (int)folders_existing_length(s->state_dir), s->state_dir), &to) == 0 &&
+        stat(ctl_text(s->c, "/%.*s", (int)folders_existing_length(s->m.state_dir), s->m.state_dir), &to) == 0 &&
         from.st_dev != to.st_dev)
         setup_note(s, ctl_text(s->c,
                                "The data goes to %s, which is on another disk than %s. --data-dir chooses the place.",
-                               s->state_dir, old));
+                               s->m.state_dir, old));
 }
 
 static void name_s3(struct setup *s)
 {
-    const char *target = shared_get(&s->m.shared, SHARED_BACKUP_TARGET);
+    const char *target = s->m.shared.backup_target;
 
     setup_note(s, *target != '\0'
                       ? ctl_text(s->c, "k3s's snapshots to S3 end. The backup goes to %s instead.", target)
@@ -134,7 +135,7 @@ static const char *own_common_settings(const struct k3s *k)
 {
     struct buf text = {0};
 
-    SHARED_EACH(e, &k->settings, "")
+    VARIABLES_EACH(e, &k->settings, "")
         if (fate_of(k, e->key).kind == COMMON)
             buf_printf(&text, "%s=%s\n", e->key, e->value);
     return arena_take_text(k->settings.arena, &text);
@@ -147,12 +148,12 @@ struct comparison {
 
 static struct comparison compare(const struct managed *m, const struct k3s *k)
 {
-    struct shared_state common = {m->arena, NULL};
+    struct variables common = {m->arena, NULL};
     struct buf missing = {0}, different = {0}, yaml = {0};
 
-    (void)managed_parse_variables(shared_get(&m->shared, SHARED_K3S_SETTINGS), &common);
-    SHARED_EACH(e, &common, "") {
-        const char *own = shared_get(&k->settings, e->key);
+    (void)variables_parse(m->shared.k3s_settings, &common);
+    VARIABLES_EACH(e, &common, "") {
+        const char *own = variables_get(&k->settings, e->key);
         const bool is_list_item = strcmp(e->key, "disable-servicelb") == 0;
 
         if (strcmp(own, e->value) != 0)
@@ -180,7 +181,7 @@ static void write_common_settings(struct setup *s)
 static void plan_common_settings(struct setup *s)
 {
     const struct comparison x = compare(&s->m, &s->k3s);
-    const char *known = shared_get(&s->m.shared, SHARED_K3S_SETTINGS);
+    const char *known = s->m.shared.k3s_settings;
 
     if (*x.different != '\0')
         ctl_fail(CTL_ERROR,
@@ -194,7 +195,7 @@ static void plan_common_settings(struct setup *s)
         shared_set(&s->m.shared, SHARED_K3S_SETTINGS, own_common_settings(&s->k3s));
         return;
     }
-    SHARED_EACH(e, &s->k3s.settings, "")
+    VARIABLES_EACH(e, &s->k3s.settings, "")
         if (fate_of(&s->k3s, e->key).kind == COMMON && strstr(known, ctl_text(s->c, "%s=", e->key)) == NULL)
             setup_note(s, ctl_text(s->c, "k3s has %s here. Check that all other servers have the same.", e->key));
 }
@@ -211,8 +212,7 @@ void k3s_share_settings(struct ctl *c, struct managed *m, struct k3s *k)
     if (*x.missing != '\0' || *x.different != '\0')
         fprintf(stderr, "Warning: these settings of k3s must be equal on all servers, and have changed here:%s%s\n",
                 x.missing, x.different);
-    if ((k->has_run || *x.different == '\0') &&
-        strcmp(shared_get(&m->shared, SHARED_K3S_SETTINGS), own_common_settings(k)) != 0) {
+    if ((k->has_run || *x.different == '\0') && strcmp(m->shared.k3s_settings, own_common_settings(k)) != 0) {
         shared_set(&m->shared, SHARED_K3S_SETTINGS, own_common_settings(k));
         (void)members_sync(c, m);
     }
@@ -222,7 +222,7 @@ void k3s_share_settings(struct ctl *c, struct managed *m, struct k3s *k)
 
 const char *k3s_refused_setting(const struct k3s *k)
 {
-    SHARED_EACH(e, &k->settings, "")
+    VARIABLES_EACH(e, &k->settings, "")
         if (fate_of(k, e->key).kind == REFUSED)
             return e->key;
     return NULL;
@@ -241,7 +241,7 @@ void k3s_plan_settings(struct setup *s)
     for (size_t i = 0; i < ARRAY_LEN(fates); i++)
         if (fates[i].setting == NULL && concerns(&fates[i], &s->k3s))
             apply(s, fates[i], NULL);
-    SHARED_EACH(e, &s->k3s.settings, "")
+    VARIABLES_EACH(e, &s->k3s.settings, "")
         apply(s, fate_of(&s->k3s, e->key), e->key);
     plan_common_settings(s);
 }

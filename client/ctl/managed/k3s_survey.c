@@ -45,7 +45,7 @@ static void take_foreign(struct survey *s, const char *path)
 
 static void take_variables(struct survey *s, const char *path)
 {
-    (void)managed_parse_variables(read_text(s, path), &s->unit.variables); /* systemd skips other lines too */
+    (void)variables_parse(read_text(s, path), &s->unit.variables); /* systemd skips other lines too */
 }
 
 /* A symbolic link to k3s.service is an alias. */
@@ -80,16 +80,16 @@ static void take_unit(struct survey *s)
 
 static void apply_variables(struct survey *s)
 {
-    SHARED_EACH(e, &s->unit.variables, "K3S_") {
+    VARIABLES_EACH(e, &s->unit.variables, "K3S_") {
         char *flag = text_printf(&s->c->arena, "%s", e->key + strlen("K3S_"));
 
         for (char *p = flag; *p != '\0'; p++)
             *p = *p == '_' ? '-' : (char)tolower((unsigned char)*p);
-        shared_set(&s->k3s.settings,
-                   strcmp(flag, "url") == 0           ? "server"
-                   : strcmp(flag, "config-file") == 0 ? "config"
-                                                      : flag,
-                   e->value);
+        variables_set(&s->k3s.settings,
+                      strcmp(flag, "url") == 0           ? "server"
+                      : strcmp(flag, "config-file") == 0 ? "config"
+                                                         : flag,
+                      e->value);
     }
 }
 
@@ -129,7 +129,7 @@ static const char *value_of(struct survey *s, yaml_document_t *document, const y
 static void set(struct survey *s, const char *name, const char *value, bool overrides_drop_in)
 {
     const char *flag = ctl_text(s->c, "%.*s", (int)strcspn(name, "+"), name),
-               *before = shared_get(&s->k3s.settings, flag);
+               *before = variables_get(&s->k3s.settings, flag);
 
     if (strcmp(flag, "<<") == 0)
         refuse(s, "its YAML has a merge key, which orlopctl cannot follow");
@@ -138,8 +138,8 @@ static void set(struct survey *s, const char *name, const char *value, bool over
     if (overrides_drop_in && text_after(flag, "datastore-") != NULL)
         refuse(s, ctl_text(s->c, "it has its own setting %s", flag));
     s->k3s.keeps_token_file |= overrides_drop_in && strcmp(flag, "token-file") == 0;
-    shared_set(&s->k3s.settings, flag,
-               strchr(name, '+') != NULL && *before != '\0' ? ctl_text(s->c, "%s,%s", before, value) : value);
+    variables_set(&s->k3s.settings, flag,
+                  strchr(name, '+') != NULL && *before != '\0' ? ctl_text(s->c, "%s,%s", before, value) : value);
 }
 
 static void take_yaml(struct survey *s, const char *path)
@@ -202,7 +202,7 @@ static void apply_command(struct survey *s)
 
 bool k3s_is_on(const struct k3s *k, const char *setting)
 {
-    return !matches("?(false|0)", shared_get(&k->settings, setting));
+    return !matches("?(false|0)", variables_get(&k->settings, setting));
 }
 
 /* As k3s does, it prefers embedded etcd. */
@@ -228,8 +228,8 @@ static const char *read_token(struct survey *s, const char *path)
 
 static void read_data_directory(struct survey *s)
 {
-    const char *dir = shared_get(&s->k3s.settings, "data-dir"),
-               *token_file = shared_get(&s->k3s.settings, "token-file");
+    const char *dir = variables_get(&s->k3s.settings, "data-dir"),
+               *token_file = variables_get(&s->k3s.settings, "token-file");
     struct k3s *k = &s->k3s;
 
     if (*dir != '\0' && (*dir != '/' || strchr(dir, '%') != NULL))
@@ -237,7 +237,7 @@ static void read_data_directory(struct survey *s)
     k->server_dir = local_path(s->c, ctl_text(s->c, "%s/server", *dir == '/' ? dir : DEFAULT_DATA));
     k->used_token = read_token(s, ctl_text(s->c, "%s/token", k->server_dir));
     k->given_token =
-        *token_file != '\0' ? read_token(s, local_path(s->c, token_file)) : shared_get(&s->k3s.settings, "token");
+        *token_file != '\0' ? read_token(s, local_path(s->c, token_file)) : variables_get(&s->k3s.settings, "token");
     k->has_run = local_exists(ctl_text(s->c, "%s/tls/dynamic-cert.json", k->server_dir)) ||
                  local_exists(ctl_text(s->c, "%s/cred/passwd", k->server_dir));
     find_datastore(s, "db");
@@ -263,16 +263,16 @@ static void find_traces(struct survey *s)
 /* Gives each setting one form, however it was written. */
 static void normalize(struct survey *s)
 {
-    struct shared_state *all = &s->k3s.settings;
-    const char *address = host_address_follow(all->arena, "0.0.0.0", shared_get(all, "flannel-iface"));
+    struct variables *all = &s->k3s.settings;
+    const char *address = host_address_follow(all->arena, "0.0.0.0", variables_get(all, "flannel-iface"));
 
-    if (strcmp(shared_get(all, "config"), "/etc/rancher/k3s/config.yaml") == 0)
-        shared_set(all, "config", "");
+    if (strcmp(variables_get(all, "config"), "/etc/rancher/k3s/config.yaml") == 0)
+        variables_set(all, "config", "");
     if (k3s_is_on(&s->k3s, "agent-token-file"))
-        shared_set(all, "agent-token", read_token(s, local_path(s->c, shared_get(all, "agent-token-file"))));
-    if (strstr(shared_get(all, "disable"), "servicelb") != NULL)
-        shared_set(all, "disable-servicelb", "true");
-    s->k3s.address = *text_split(all->arena, shared_get(all, "node-ip"), ", ")
+        variables_set(all, "agent-token", read_token(s, local_path(s->c, variables_get(all, "agent-token-file"))));
+    if (strstr(variables_get(all, "disable"), "servicelb") != NULL)
+        variables_set(all, "disable-servicelb", "true");
+    s->k3s.address = *text_split(all->arena, variables_get(all, "node-ip"), ", ")
                          ?: strcmp(address, "0.0.0.0") != 0 ? address
                                                             : NULL;
 }

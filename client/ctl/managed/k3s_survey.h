@@ -12,15 +12,15 @@
 #define K3S_BOOTSTRAP    "/bootstrap/"
 
 struct k3s {
-    const char *refusal;          /* why orlopctl cannot configure it; NULL: it can */
-    const char *program;          /* of its unit; NULL: it has none */
-    const char *server_dir;       /* DATA/server */
-    const char *used_token;       /* from there; "": none */
-    const char *given_token;      /* from its settings; "": none */
-    const char *db, *source;      /* the directory of its own datastore, and what `orloputl import` takes; NULL: none */
-    const char *address;          /* of node-ip or flannel-iface; NULL: neither is set */
-    const char *trace;            /* a file outside `server_dir` that only a server writes; NULL: none */
-    struct shared_state settings; /* by the name of the flag. A list has commas, and a switch is true or false. */
+    const char *refusal;       /* why orlopctl cannot configure it; NULL: it can */
+    const char *program;       /* of its unit; NULL: it has none */
+    const char *server_dir;    /* DATA/server */
+    const char *used_token;    /* from there; "": none */
+    const char *given_token;   /* from its settings; "": none */
+    const char *db, *source;   /* the directory of its own datastore, and what `orloputl import` takes; NULL: none */
+    const char *address;       /* of node-ip or flannel-iface; NULL: neither is set */
+    const char *trace;         /* a file outside `server_dir` that only a server writes; NULL: none */
+    struct variables settings; /* by the name of the flag. A list has commas, and a switch is true or false. */
     bool uses_etcd, has_run;
     bool keeps_token_file; /* its token-file is stronger than orlop's drop-in */
 };

@@ -34,7 +34,7 @@ static bool opens(struct arena *a, const char *token, const char *keys)
 
 const char *k3s_token_for(const struct managed *m, const struct k3s *k, const char *keys)
 {
-    const char *const present[] = {shared_get(&m->shared, SHARED_K3S_TOKEN), k->used_token, k->given_token};
+    const char *const present[] = {m->shared.k3s_token, k->used_token, k->given_token};
 
     for (size_t i = 0; i < ARRAY_LEN(present); i++)
         if (opens(m->arena, present[i], keys))
@@ -48,7 +48,7 @@ const char *k3s_token_for(const struct managed *m, const struct k3s *k, const ch
 /* A backup from before a rotation needs the old token. */
 bool k3s_token_replace(struct shared_state *s, const char *token)
 {
-    const char *old = shared_get(s, SHARED_K3S_TOKEN);
+    const char *old = s->k3s_token;
 
     if (!k3s_same_password(old, token))
         shared_set(s, text_printf(s->arena, SHARED_K3S_OLD_TOKEN "%s", hash_of(s->arena, old)), old);

@@ -11,6 +11,7 @@
 #include "base/os/folders.h"
 #include "base/os/shell.h"
 #include "base/os/whole_file.h"
+#include "client/ctl/managed/unit_file.h"
 
 const char *local_path(struct ctl *c, const char *path)
 {
@@ -64,8 +65,19 @@ bool local_is_member(struct ctl *c)
     return local_exists(local_path(c, MANAGED_DIR "/cluster"));
 }
 
+static struct variables service_variables(struct ctl *c)
+{
+    struct unit u = unit_read_installed(c, "orlop");
+
+    for (char **file = text_split(&c->arena, *u.variable_files != '\0' ? u.variable_files : MANAGED_OVERRIDES, "\n");
+         *file != NULL; file++)
+        (void)variables_parse(whole_file_text(&c->arena, local_path(c, *file)) ?: "", &u.variables);
+    return u.variables;
+}
+
 struct managed *local_load(struct ctl *c)
 {
+    const struct variables overrides = service_variables(c);
     struct managed *m = arena_alloc(&c->arena, sizeof *m);
     const char *dir = local_path(c, MANAGED_DIR), *why;
 
@@ -74,7 +86,7 @@ struct managed *local_load(struct ctl *c)
                  "%s has no cluster: run this on a server that `orlopctl init` or `join` has set up. If this one was, "
                  "run `orlopctl join TOKEN`, or `orlopctl init --recover FILE` if no other server has the data",
                  dir);
-    why = managed_load(&c->arena, dir, m);
+    why = managed_load(&c->arena, dir, &overrides, m);
     if (why != NULL)
         ctl_fail(CTL_IO, "%s. " MANAGED_UNREADABLE_ADVICE, why);
     return m;
@@ -115,19 +127,16 @@ const char *local_own_address(struct ctl *c, const struct managed *m)
 
 const char *local_backup_target(const struct managed *m)
 {
-    const char *target = shared_get(&m->shared, SHARED_BACKUP_TARGET);
+    const char *target = m->shared.backup_target;
 
-    return *target != '\0' ? target
-                           : text_printf(m->arena, "file://%s", shared_get(&m->settings, "ETCD_BACKUP_LOCAL_DIR"));
+    return *target != '\0' ? target : text_printf(m->arena, "file://%s", m->backup_dir);
 }
 
 const char *local_earlier_backup(const struct managed *m)
 {
-    const char *dir = shared_get(&m->settings, "ETCD_BACKUP_LOCAL_DIR");
+    const char *dir = m->backup_dir;
 
-    return *shared_get(&m->shared, SHARED_BACKUP_TARGET) != '\0' && local_exists(dir)
-               ? text_printf(m->arena, "file://%s", dir)
-               : NULL;
+    return *m->shared.backup_target != '\0' && local_exists(dir) ? text_printf(m->arena, "file://%s", dir) : NULL;
 }
 
 /* Without the flags that belong to this host or its backup. */
@@ -194,7 +203,7 @@ void local_apply_certificates(struct ctl *c)
     struct arena *a = &c->arena;
     struct managed m;
 
-    if (managed_load(a, local_path(c, MANAGED_DIR), &m) != NULL)
+    if (managed_load(a, local_path(c, MANAGED_DIR), NULL, &m) != NULL)
         return;
     for (char **endpoint = text_split(a, line_text(&c->line, "endpoints"), ", "); *endpoint != NULL; endpoint++) {
         bool is_own =

@@ -14,7 +14,7 @@
 
 bool migration_is_pending(const struct managed *m)
 {
-    return *shared_get(&m->shared, SHARED_FOUNDER) == '\0';
+    return managed_awaits_founder(m);
 }
 
 static const char *report_key(const struct managed *m, const char *id)
@@ -133,7 +133,7 @@ static void import(struct setup *s)
 void migration_plan_import(struct setup *s)
 {
     setup_plan(s, import,
-               ctl_text(s->c, "Import %s into %s, and keep it in %s/" K3S_DB_KEPT ".%s", s->k3s.source, s->state_dir,
+               ctl_text(s->c, "Import %s into %s, and keep it in %s/" K3S_DB_KEPT ".%s", s->k3s.source, s->m.state_dir,
                         s->k3s.server_dir, s->k3s.uses_etcd ? " k3s must be stopped on all other servers." : ""));
 }
 

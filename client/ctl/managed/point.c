@@ -58,9 +58,8 @@ static void add_backup_words(struct ctl *c, const struct managed *m, const struc
         words++;
     *words++ = ctl_text(c, "--target=%s", p->place);
     *words++ = ctl_text(c, "--backup-key-file=%s",
-                        line_given(&c->line, "backup-key-file")
-                            ? line_text(&c->line, "backup-key-file")
-                            : members_memory_file(c, shared_get(&m->shared, SHARED_BACKUP_KEYS)));
+                        line_given(&c->line, "backup-key-file") ? line_text(&c->line, "backup-key-file")
+                                                                : members_memory_file(c, m->shared.backup_keys));
     if (*p->history != '\0' || line_given(&c->line, "history"))
         *words++ = ctl_text(c, "--history=%s", p->history);
     for (char **flag = text_split(&c->arena, p->goal, " "); *flag != NULL; flag++)
@@ -74,7 +73,7 @@ static struct point in_target(struct ctl *c, const struct managed *m, const char
 {
     const struct point p = {.place = target, .goal = goal, .history = line_text(&c->line, "history")};
     const char *words[WORDS_MAX] = {subprocess_sibling(&c->arena, "orloputl"), "backup", "members",
-                                    ctl_text(c, "--point-for=%s", shared_get(&m->shared, SHARED_ID))};
+                                    ctl_text(c, "--point-for=%s", m->shared.id)};
 
     add_backup_words(c, m, &p, words);
     return describe(c, p, &(struct subprocess){.words = words, .environment = managed_s3_environment(&m->shared)});

@@ -49,7 +49,7 @@ static bool find_cluster(struct provision *p)
 static const char *why_not_empty(struct setup *s, bool with_k3s)
 {
     const struct k3s k3s = with_k3s ? k3s_survey(s->c) : (struct k3s){0};
-    const char *backup = ctl_text(s->c, "%s/backup", s->state_dir);
+    const char *backup = s->m.backup_dir;
     const char *sign = k3s.db ?: k3s.trace ?: k3s.has_run ? k3s.server_dir : local_exists(backup) ? backup : check_other_store(s);
 
     if (k3s.refusal != NULL)
@@ -65,7 +65,7 @@ static const char *why_not_empty(struct setup *s, bool with_k3s)
 static const char *why_not_found(struct provision *p)
 {
     struct ctl *c = p->setup.c;
-    struct shared_state trial = {&c->arena, NULL};
+    struct shared_state trial = shared_new(&c->arena);
 
     for (const struct managed_member *one = p->file.servers + 1; one->name != NULL; one++)
         if (!provision_ask_if_empty(&c->arena, p->file.secret, one))
@@ -148,7 +148,7 @@ void ctl_provision(struct ctl *c)
     signal(SIGPIPE, SIG_IGN);
     if (p.setup.old == NULL)
         decide(&p);
-    else if (!provision_is_marked(&c->arena, p.file.secret, shared_get(&p.setup.old->shared, SHARED_PEER_CA)))
+    else if (!provision_is_marked(&c->arena, p.file.secret, p.setup.old->shared.peer_ca))
         ctl_fail(CTL_ERROR, "this host is a member of another cluster than the file's; run `orlopctl leave` first");
     if (p.token.ca_digest != NULL) {
         become(c, "join", join_token_encode(&c->arena, &p.token));

@@ -37,7 +37,7 @@ static const char *parse_servers(struct ctl *c)
 void ctl_provision_file(struct ctl *c)
 {
     const int64_t now_s = clock_unix_s(), until_s = now_s + line_ms(&c->line, "found-within") / 1000;
-    struct shared_state s = {&c->arena, NULL};
+    struct shared_state s = shared_new(&c->arena);
     struct output o;
 
     local_expect_arguments(c, 1, 1);
@@ -77,7 +77,7 @@ struct provision_file provision_file_read(struct ctl *c, const char *path)
                                 .from_s = strtoll(shared_get(&s, OWN "from"), NULL, 10),
                                 .until_s = strtoll(shared_get(&s, OWN "until"), NULL, 10),
                                 .with_k3s = *shared_get(&s, OWN "k3s") != '\0',
-                                .settings.arena = &c->arena};
+                                .settings = shared_new(&c->arena)};
     if (strcmp(shared_get(&s, OWN "format"), FORMAT) != 0 || f.servers->name == NULL)
         ctl_fail(CTL_BAD_ARGUMENTS, "%s was not written by `orlopctl provision-file`, or by that of a newer release",
                  path);

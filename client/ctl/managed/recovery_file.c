@@ -24,7 +24,7 @@ void recovery_file_write(struct ctl *c, struct managed *m, const char *path)
 
 bool recovery_file_is_stale(const struct managed *m)
 {
-    return strcmp(shared_get(&m->shared, SHARED_RECOVERY), shared_digest(&m->shared, SHARED_VITAL)) != 0;
+    return strcmp(m->shared.recovery_digest, shared_digest(&m->shared, SHARED_VITAL)) != 0;
 }
 
 bool recovery_file_here_is_stale(struct ctl *c, const struct managed *m)

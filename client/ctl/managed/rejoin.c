@@ -51,10 +51,10 @@ static bool is_unlisted(struct setup *s, const char *url, uint64_t id, const cha
 
 bool rejoin_has_other_history(struct setup *s, const struct join_token *token)
 {
-    const char *incarnation = whole_file_text(s->m.arena, managed_state_path(s->old, "data/member/orlop.incarnation"));
+    const char *incarnation = whole_file_text(s->m.arena, managed_data_path(s->old, "member/orlop.incarnation"));
     const struct member_reply r = find_responder(s, &s->m, token);
 
-    if (!r.said.serves || incarnation == NULL || !local_exists(managed_state_path(s->old, "data/member/kv/CURRENT")))
+    if (!r.said.serves || incarnation == NULL || !local_exists(managed_data_path(s->old, "member/kv/CURRENT")))
         return false;
     return is_unlisted(s, r.said.url, 0, ctl_text(s->c, "%.16s", incarnation)) ||
            (members_probe(s->c, &s->m, setup_peer_url(s)).said.serves &&

@@ -10,7 +10,6 @@
 #include "base/os/folders.h"
 #include "base/os/host_address.h"
 #include "base/os/resource_limits.h"
-#include "base/os/whole_file.h"
 
 enum {
     BUDGET_PART = 16, /* of the host's memory: most of it is for k3s and its pods */
@@ -49,16 +48,19 @@ static bool has_metrics_flag(const struct setup *s)
 
 bool service_exposes_metrics(const struct setup *s)
 {
-    return has_metrics_flag(s)
-               ? line_has(&s->c->line, "expose-metrics")
-               : s->had_open_metrics || (s->is_new && *shared_get(&s->m.shared, SHARED_OPEN_METRICS) != '\0');
+    return has_metrics_flag(s) ? line_has(&s->c->line, "expose-metrics")
+                               : s->had_open_metrics || (s->old == NULL && *s->m.shared.open_metrics != '\0');
 }
 
 const char *service_share_metrics_flag(struct setup *s)
 {
-    if (!has_metrics_flag(s))
+    const char *value = service_exposes_metrics(s) ? "true" : "";
+
+    if (!(has_metrics_flag(s) || (s->had_open_metrics && setup_founds(s))) ||
+        strcmp(value, s->m.shared.open_metrics) == 0)
         return NULL;
-    shared_set(&s->m.shared, SHARED_OPEN_METRICS, service_exposes_metrics(s) ? "true" : "");
+    shared_set(&s->m.shared, SHARED_OPEN_METRICS, value);
+    shared_outdate_recovery_file(&s->m.shared);
     return s->is_new ? NULL : managed_store_state(s->m.dir, &s->m.shared);
 }
 
@@ -87,7 +89,7 @@ static const char *first_settings(const struct setup *s)
                                            {"PEER_KEY_FILE", "peer.key"},
                                            {"PEER_TRUSTED_CA_FILE", "peer-ca.crt"},
                                            {"BACKUP_KEY_FILE", "backup.key"}};
-    const char *state = s->state_dir, *own = "${ORLOP_ADDRESS}", *all = s->has_systemd ? "0.0.0.0" : own;
+    const char *state = s->m.state_dir, *own = "${ORLOP_ADDRESS}", *all = s->has_systemd ? "0.0.0.0" : own;
     struct buf out = {0};
 
     buf_printf(&out,
@@ -125,12 +127,14 @@ static const char *with_value(struct ctl *c, const char *text, const char *name,
                     *line == '\0' ? "\n" : strchrnul(line + 1, '\n'));
 }
 
-/* A repeated command keeps what a person has changed. */
+/* A server keeps what a person has changed, also through a recovery or a new join. */
 void service_configure(struct setup *s)
 {
     struct ctl *c = s->c;
-    const char *path = managed_path(&s->m, "member.env"), *text = whole_file_text(&c->arena, path) ?: first_settings(s);
+    const char *path = managed_path(&s->m, "member.env"), *text = s->member_env ?: first_settings(s);
 
+    if (s->old != NULL && strcmp(s->m.name, s->old->name) != 0)
+        text = with_value(c, text, "ETCD_NAME", s->m.name);
     if (s->is_new || strcmp(s->m.address, s->old->address) != 0) {
         text = with_value(c, text, "ORLOP_ADDRESS", s->m.address);
         text = with_value(c, text, "ORLOP_INTERFACE", host_address_interface(&c->arena, s->m.address) ?: "");
@@ -140,15 +144,14 @@ void service_configure(struct setup *s)
     /* As in k3s's etcd and kine: without them, the API server's quiet watches fall behind its compactions. */
     if (strstr(text, "WATCH_PROGRESS_NOTIFY_INTERVAL") == NULL)
         text = with_value(c, text, "ETCD_WATCH_PROGRESS_NOTIFY_INTERVAL", "5s");
-    if (s->has_systemd && strcmp(s->state_dir, STATE_DIR) != 0)
+    if (s->has_systemd && strcmp(s->m.state_dir, STATE_DIR) != 0)
         host_write(DATA_DROP_IN,
                    ctl_text(c,
                             "# Written by orlopctl.\n[Unit]\nRequiresMountsFor=%s\n[Service]\nReadWritePaths=%s\n"
                             "Environment=ETCD_DATA_DIR=%s/data\n",
-                            s->state_dir, s->state_dir, s->state_dir),
+                            s->m.state_dir, s->m.state_dir, s->m.state_dir),
                    0644);
     s->needs_restart |= host_write(path, text, 0600);
-    (void)managed_parse_variables(text, &s->m.settings);
     if (s->has_systemd)
         s->needs_restart |= host_write(ORLOP_DROP_IN,
                                        "# Written by orlopctl. The settings are in " MANAGED_DIR "/member.env.\n"

@@ -83,9 +83,8 @@ void settings_claim_directories(struct ctl *c, const struct shared_state *s)
 
 void settings_rotate_backup_key(struct shared_state *s)
 {
-    shared_set(
-        s, SHARED_BACKUP_KEYS,
-        text_printf(s->arena, "%s\n%s", issue_secret(s->arena, BACKUP_KEY_BYTES), shared_get(s, SHARED_BACKUP_KEYS)));
+    shared_set(s, SHARED_BACKUP_KEYS,
+               text_printf(s->arena, "%s\n%s", issue_secret(s->arena, BACKUP_KEY_BYTES), s->backup_keys));
 }
 
 static void take_delay(struct ctl *c, struct shared_state *s)
@@ -99,7 +98,7 @@ static void take_delay(struct ctl *c, struct shared_state *s)
 
 void settings_take_flags(struct ctl *c, struct managed *m)
 {
-    const size_t keys = strlen(shared_get(&m->shared, SHARED_BACKUP_KEYS)) / (2 * BACKUP_KEY_BYTES + 1);
+    const size_t keys = strlen(m->shared.backup_keys) / (2 * BACKUP_KEY_BYTES + 1);
 
     settings_take_targets(c, &m->shared);
     if (line_given(&c->line, "backup-delay"))

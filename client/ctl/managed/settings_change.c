@@ -30,8 +30,8 @@ static struct census take_census(struct ctl *c, struct managed *m)
             continue;
         n.serving++;
         n.serving_members = ctl_text(c, "%s%s=%s,", n.serving_members, one->name, one->peer_url);
-        n.has_old_release |= *r.said.url == '\0';
-        if (r.said.leads || (*r.said.url == '\0' && n.leader_url == NULL)) {
+        n.has_old_release |= r.said.protocol == MANAGED_PROTOCOL_0_6;
+        if (r.said.leads || (r.said.protocol == MANAGED_PROTOCOL_0_6 && n.leader_url == NULL)) {
             n.leader_url = one->peer_url;
             n.leader = r.said;
         }
@@ -39,17 +39,12 @@ static struct census take_census(struct ctl *c, struct managed *m)
     return n;
 }
 
-static bool awaits_founder(const struct managed *m)
-{
-    return *shared_get(&m->shared, SHARED_FOUNDER) == '\0';
-}
-
 static struct census await_leader(struct ctl *c, struct managed *m)
 {
     for (const int64_t until_ms = ctl_now_ms() + ELECTION_WAIT_MS;; usleep(POLL_US)) {
         const struct census n = take_census(c, m);
 
-        if (n.leader_url != NULL || awaits_founder(m) || (n.serving == 0 && 2 * n.running <= n.count))
+        if (n.leader_url != NULL || managed_awaits_founder(m) || (n.serving == 0 && 2 * n.running <= n.count))
             return n;
         if (ctl_now_ms() < until_ms)
             continue;
@@ -162,7 +157,7 @@ void ctl_settings_set(struct ctl *c)
                           : managed_test_targets(&wanted.shared, NULL);
     if (why != NULL)
         ctl_fail(CTL_ERROR, "nothing was changed: %s", why);
-    if (n.leader_url != NULL || n.count == 1 || awaits_founder(m))
+    if (n.leader_url != NULL || n.count == 1 || managed_awaits_founder(m))
         change(c, m, &wanted, &n);
     else
         correct(c, m, &wanted.shared);

@@ -10,6 +10,7 @@
 #include "base/os/clock.h"
 #include "base/os/host_address.h"
 #include "base/os/shell.h"
+#include "base/os/whole_file.h"
 
 enum { WAIT_MS = 600000 }; /* also for a command without --wait */
 
@@ -42,9 +43,11 @@ struct setup *setup_begin(struct ctl *c)
     umask(022);
     setvbuf(stdout, NULL, _IOLBF, 0);
     s->old = local_is_member(c) ? local_load(c) : NULL;
-    s->m = (struct managed){
-        .arena = &c->arena, .dir = local_path(c, MANAGED_DIR), .settings.arena = &c->arena, .shared.arena = &c->arena};
-    s->state_dir = s->old != NULL ? shared_get(&s->old->settings, "ORLOP_STATE_DIR") : local_path(c, STATE_DIR);
+    s->m = managed_new(&c->arena, local_path(c, MANAGED_DIR));
+    if (s->old != NULL)
+        s->m.settings = s->old->settings;
+    managed_set_state_dir(&s->m, s->old != NULL ? s->old->state_dir : local_path(c, STATE_DIR));
+    s->member_env = s->old != NULL ? whole_file_text(&c->arena, managed_path(s->old, "member.env")) : NULL;
     s->notes = "";
     return s;
 }
@@ -68,7 +71,7 @@ void setup_choose_identity(struct setup *s)
                    : s->old != NULL         ? s->old->address
                                             : k3s_survey(s->c).address ?: host_address_default(&s->c->arena);
     if (line_given(l, "data-dir"))
-        s->state_dir = check_data_dir(s, line_text(l, "data-dir"));
+        managed_set_state_dir(&s->m, check_data_dir(s, line_text(l, "data-dir")));
     if (!managed_is_name(s->m.name))
         ctl_fail(CTL_BAD_ARGUMENTS,
                  "\"%s\" cannot name a member; pass up to 64 letters, digits, '.', '-' and '_' as --name", s->m.name);
@@ -161,22 +164,22 @@ static void stop_services(struct setup *s)
 /* The data goes first: without its settings, it would look like another store's. A recovery reads the local backup. */
 static void set_old_files_aside(struct setup *s)
 {
-    s->data_aside = host_set_aside(ctl_text(s->c, "%s/data", s->state_dir));
+    s->data_aside = host_set_aside(s->m.data_dir);
     if (!setup_founds(s) || !line_given(&s->c->line, "recover"))
-        host_set_aside(ctl_text(s->c, "%s/backup", s->state_dir));
+        host_set_aside(s->m.backup_dir);
     host_set_aside(s->m.dir);
-    host_will_stage(ctl_text(s->c, "%s/staged", s->state_dir));
-    host_will_create(ctl_text(s->c, "%s/data", s->state_dir));
-    host_will_create(ctl_text(s->c, "%s/backup", s->state_dir));
+    host_will_stage(ctl_text(s->c, "%s/staged", s->m.state_dir));
+    host_will_create(s->m.data_dir);
+    host_will_create(s->m.backup_dir);
     host_will_create(s->m.dir);
-    service_make_directory(s, s->state_dir);
+    service_make_directory(s, s->m.state_dir);
     service_make_directory(s, s->m.dir);
 }
 
 void setup_plan_preparation(struct setup *s)
 {
     struct ctl *c = s->c;
-    const char *data = ctl_text(c, "%s/data", s->state_dir), *target = shared_get(&s->m.shared, SHARED_BACKUP_TARGET);
+    const char *data = s->m.data_dir, *target = s->m.shared.backup_target;
     const bool stops_k3s = s->has_systemd && s->with_k3s && host_is_active(c, "k3s");
 
     checks_before_changes(s);
@@ -212,7 +215,7 @@ const char *setup_stage_in(struct setup *s, const char *parent, const char *cons
     *next++ = ctl_text(c, "--name=%s", s->m.name);
     *next++ = ctl_text(c, "--initial-advertise-peer-urls=%s", setup_peer_url(s));
     *next++ = ctl_text(c, "--initial-cluster=%s=%s", s->m.name, setup_peer_url(s));
-    *next++ = ctl_text(c, "--initial-cluster-token=%s", shared_get(&s->m.shared, SHARED_ID));
+    *next++ = ctl_text(c, "--initial-cluster-token=%s", s->m.shared.id);
     assert(next < all + WORDS_MAX);
     service_make_directory(s, parent);
     service_make_directory(s, dir);

@@ -10,7 +10,6 @@
 
 #include "client/ctl/managed/k3s_survey.h"
 
-#define STATE_DIR     "/var/lib/orlop"
 #define ORLOP_DROP_IN "/etc/systemd/system/orlop.service.d/managed.conf"
 #define DATA_DROP_IN  "/etc/systemd/system/orlop.service.d/data-dir.conf" /* its own file, which 0.6.0 leaves alone */
 #define WORDS(...)    ((const char *const[]){__VA_ARGS__, NULL})
@@ -34,7 +33,7 @@ struct setup {
     bool stages_files;          /* a failure is undone, although the member is not new */
     bool had_open_metrics;      /* in k3s's embedded etcd */
     bool has_turn;              /* of an upgrade */
-    const char *state_dir;      /* with `data` and `backup`; below --root */
+    const char *member_env;     /* the text of that file before the command; NULL: no member */
     const char *program_source; /* the directory to install from; NULL: that of this program */
     const struct managed_member *rejoining; /* after a restore of the whole cluster */
     const char *notes;                      /* lines that follow the plan */

@@ -7,8 +7,7 @@
 
 const char *token_text(const struct managed *m, const char *secret)
 {
-    struct join_token t = {.ca_digest = issue_inspect(m->arena, shared_get(&m->shared, SHARED_PEER_CA), NULL).sha256,
-                           .secret = secret};
+    struct join_token t = {.ca_digest = issue_inspect(m->arena, m->shared.peer_ca, NULL).sha256, .secret = secret};
     struct buf addresses = {0};
 
     MEMBERS_EACH(one, m)

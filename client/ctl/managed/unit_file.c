@@ -37,7 +37,7 @@ static void assign(struct ctl *c, struct unit *u, const char *name, const char *
         if (count == 0)
             u->variables.entries = NULL;
         for (size_t i = 0; i < count; i++)
-            (void)managed_parse_variables(words[i], &u->variables);
+            (void)variables_parse(words[i], &u->variables);
     } else {
         return;
     }
@@ -95,20 +95,19 @@ static char **files_from_systemd(struct ctl *c, const char *name)
 static char **files_on_disk(struct ctl *c, const char *name)
 {
     const char *list = *local_glob(c, ctl_text(c, UNIT_DIRS "/%s.service", name)) ?: "";
-    struct shared_state by_name = {&c->arena, NULL};
+    struct variables by_name = {&c->arena, NULL};
 
     for (char **path = local_glob(c, ctl_text(c, UNIT_DIRS "/%s.service.d/*.conf", name)); *path != NULL; path++)
-        if (*shared_get(&by_name, basename(*path)) == '\0')
-            shared_set(&by_name, basename(*path), *path);
-    SHARED_EACH(e, &by_name, "")
+        if (*variables_get(&by_name, basename(*path)) == '\0')
+            variables_set(&by_name, basename(*path), *path);
+    VARIABLES_EACH(e, &by_name, "")
         list = ctl_text(c, "%s\n%s", list, e->value);
     return text_split(&c->arena, list, "\n");
 }
 
-struct unit unit_load(struct ctl *c, const char *name)
+static struct unit read_files(struct ctl *c, const char *name, char **files)
 {
     struct unit u = {.variables.arena = &c->arena, .variable_files = ""};
-    char **files = line_given(&c->line, "root") ? files_on_disk(c, name) : files_from_systemd(c, name);
 
     if (files == NULL)
         u.error = ctl_text(c, "`systemctl show %s` has failed", name);
@@ -120,4 +119,15 @@ struct unit unit_load(struct ctl *c, const char *name)
     if (strchr(u.variable_files, '%') != NULL)
         u.error = "EnvironmentFile in its unit has a specifier that orlopctl cannot follow";
     return u;
+}
+
+struct unit unit_read_installed(struct ctl *c, const char *name)
+{
+    return read_files(c, name, files_on_disk(c, name));
+}
+
+struct unit unit_load(struct ctl *c, const char *name)
+{
+    return line_given(&c->line, "root") ? unit_read_installed(c, name)
+                                        : read_files(c, name, files_from_systemd(c, name));
 }

@@ -9,12 +9,13 @@
 struct unit {
     const char *error; /* why the rest may be wrong; NULL: all was understood */
     char **command;
-    size_t command_count;          /* 0: there is no such service */
-    struct shared_state variables; /* of Environment= */
-    const char *variable_files;    /* of EnvironmentFile=, one on each line; they override `variables` */
+    size_t command_count;       /* 0: there is no such service */
+    struct variables variables; /* of Environment= */
+    const char *variable_files; /* of EnvironmentFile=, one on each line; they override `variables` */
 };
 
-struct unit unit_load(struct ctl *c, const char *name); /* with its drop-ins */
+struct unit unit_load(struct ctl *c, const char *name);           /* with its drop-ins */
+struct unit unit_read_installed(struct ctl *c, const char *name); /* likewise, without asking systemd */
 struct unit unit_read_file(struct ctl *c, const char *path);
 const char *unit_property(struct ctl *c, const char *name, const char *property); /* NULL: systemd did not respond */
 

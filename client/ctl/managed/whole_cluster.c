@@ -23,11 +23,11 @@ static const char *find_running(struct setup *s)
 
     (void)members_sync(s->c, s->old);
     /* In this order, so that two restores at once ask the same member first. */
-    for (const struct managed_member *one = managed_members(s->m.arena, shared_get(&s->old->shared, SHARED_MEMBERS));
-         one->name != NULL; one++, count++) {
+    for (const struct managed_member *one = managed_members(s->m.arena, s->old->shared.members); one->name != NULL;
+         one++, count++) {
         const struct member_reply r = members_ask(s->c, s->old, one->peer_url, MANAGED_MERGE_PATH);
 
-        if (r.status == 200 && *r.said.url == '\0')
+        if (r.status == 200 && r.said.protocol == MANAGED_PROTOCOL_0_6)
             ctl_fail(CTL_ERROR, "nothing was changed: %s runs orlop 0.6.0; upgrade every server first", one->name);
         if (r.status == 409)
             ctl_fail(CTL_ERROR, "nothing was changed: %s says that %s. Run `orlopctl doctor`", one->name, r.error);
@@ -55,7 +55,7 @@ static struct point choose_in_backup(struct setup *s)
     }
     if (p.error != NULL)
         ctl_fail(CTL_ERROR, "nothing was changed: cannot read the backup in %s: %s%s", p.place, p.error,
-                 *shared_get(&s->old->shared, SHARED_BACKUP_TARGET) == '\0' ? local_other_backups(s->c) : "");
+                 *s->old->shared.backup_target == '\0' ? local_other_backups(s->c) : "");
     if (*p.warnings != '\0')
         fprintf(stderr, "%s\n", p.warnings);
     return p;
@@ -184,19 +184,19 @@ void ctl_restore_whole_cluster(struct ctl *c)
             "--whole-cluster works on a server of `orlopctl init`, without --endpoints or other connection settings");
     s = setup_begin(c);
     s->m = *local_load(c);
-    if (*shared_get(&s->m.settings, "ETCD_WAL_DIR") != '\0')
+    if (*variables_get(&s->m.settings, "ETCD_WAL_DIR") != '\0')
         ctl_fail(CTL_ERROR, "--whole-cluster does not work with ETCD_WAL_DIR; use `orlopctl init --recover FILE`");
     running = find_running(s);
     (void)members_client(c, s->old, members_endpoints(s->old, s->m.address));
     p = choose_point(s);
     s->m.shared = shared_copy(s->m.arena, &s->old->shared);
-    shared_set(&s->m.shared, SHARED_PREDECESSORS, shared_get(&s->m.shared, SHARED_MEMBERS));
+    shared_set(&s->m.shared, SHARED_PREDECESSORS, s->m.shared.members);
     succession_begin(&s->m.shared);
     SHARED_EACH(e, &s->old->shared, SHARED_SERVER) /* a server may have been off since an earlier restore */
         shared_set(&s->m.shared, e->key, e->value);
     shared_set(&s->m.shared, SHARED_FOUNDER, s->m.name);
     prepare_data(s, p);
-    aside = whole_file_aside_name(s->m.arena, managed_state_path(&s->m, "data"));
+    aside = whole_file_aside_name(s->m.arena, s->m.data_dir);
     MEMBERS_EACH(one, s->old)
         if (strstr(running, one->peer_url) == NULL)
             setup_note(s, ctl_text(c, "%s does not respond. It rejoins when it returns.", one->name));

@@ -22,7 +22,7 @@ TestSuite(settings_record, .fini = finish);
 
 static struct shared_state founded(void)
 {
-    struct shared_state s = {&arena, NULL};
+    struct shared_state s = shared_new(&arena);
 
     shared_set(&s, SHARED_BACKUP_KEYS, "<first>\n");
     return s;
@@ -36,7 +36,7 @@ static void change(struct shared_state *s, unsigned number)
     shared_set(s, ACCESS, text);
     shared_set(s, SECRET, text);
     shared_set(s, SESSION, number % 2 == 1 ? text : "");
-    shared_set(s, SHARED_BACKUP_KEYS, text_printf(&arena, "<%u>\n%s", number, shared_get(s, SHARED_BACKUP_KEYS)));
+    shared_set(s, SHARED_BACKUP_KEYS, text_printf(&arena, "<%u>\n%s", number, s->backup_keys));
     settings_stamp(s, 2, (uint16_t)number);
 }
 
@@ -48,7 +48,7 @@ static void expect_one_record(const struct shared_state *s)
         return;
     cr_assert_str_eq(shared_get(s, SECRET), number);
     cr_assert_str_eq(shared_get(s, SESSION), strchr("13579", number[strlen(number) - 1]) != NULL ? number : "");
-    cr_assert_not_null(text_after(shared_get(s, SHARED_BACKUP_KEYS), text_printf(&arena, "<%s>", number)));
+    cr_assert_not_null(text_after(s->backup_keys, text_printf(&arena, "<%s>", number)));
 }
 
 Test(settings_record, any_merges_keep_whole_records_and_every_key)
@@ -73,7 +73,7 @@ Test(settings_record, any_merges_keep_whole_records_and_every_key)
         cr_assert_str_eq(shared_encode(&hosts[0]), shared_encode(&hosts[1]));
         cr_assert_str_eq(shared_encode(&hosts[0]), shared_encode(&hosts[2]));
         while (changes > 0)
-            cr_assert_not_null(strstr(shared_get(hosts, SHARED_BACKUP_KEYS), text_printf(&arena, "<%u>", changes--)));
+            cr_assert_not_null(strstr(hosts->backup_keys, text_printf(&arena, "<%u>", changes--)));
     }
 }
 

@@ -16,7 +16,7 @@ Test(shared_state, format_1_is_read_whole_or_not_at_all)
     struct shared_state s;
 
     cr_assert_null(shared_decode(&a, format_1, &s));
-    cr_assert_str_eq(shared_get(&s, SHARED_ID), "a b\n");
+    cr_assert_str_eq(s.id, "a b\n");
     cr_assert_str_eq(shared_encode(&s), format_1);
     for (size_t i = 0; i + 1 < strlen(format_1); i++) {
         char *changed = text_printf(&a, "%s", format_1);
@@ -31,9 +31,9 @@ Test(shared_state, format_1_is_read_whole_or_not_at_all)
 
 Test(shared_state, copies_converge_and_a_removal_stays)
 {
-    static const char *const words[] = {"a", "b", "c", ""};
+    static const char *const words[] = {"a", SHARED_ID, SHARED_MEMBERS, ""};
     struct arena a = {0};
-    struct shared_state copies[3] = {{&a, NULL}, {&a, NULL}, {&a, NULL}};
+    struct shared_state copies[3] = {shared_new(&a), shared_new(&a), shared_new(&a)};
     struct prng random;
 
     prng_init(&random, 1);
@@ -47,6 +47,7 @@ Test(shared_state, copies_converge_and_a_removal_stays)
             shared_merge(&copies[(i + 1) % 3], &copies[i % 3]);
         cr_assert_str_eq(shared_encode(&copies[0]), shared_encode(&copies[1]));
         cr_assert_str_eq(shared_encode(&copies[0]), shared_encode(&copies[2]));
+        shared_check(&copies[round % 3]);
         cr_assert_str_empty(shared_get(&copies[0], "token"));
     }
     arena_deinit(&a);

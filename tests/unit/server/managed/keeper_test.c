@@ -187,7 +187,7 @@ static size_t run(uint64_t ms)
 /* The first one leads. */
 static void found(size_t count, uint64_t seed)
 {
-    struct shared_state s = {&arena, NULL};
+    struct shared_state s = shared_new(&arena);
 
     clear();
     prng_init(&dice, seed);
@@ -241,7 +241,7 @@ Test(keeper, restarts_keep_a_quorum_however_long_they_take)
         }
         cr_assert_gt(run(90000), host_count / 2, "seed %d", (int)seed);
         EACH_HOST(h)
-            cr_assert_str_eq(shared_get(&h->managed.shared, SHARED_WITNESS), "file:///two", "seed %d", (int)seed);
+            cr_assert_str_eq(h->managed.shared.witness, "file:///two", "seed %d", (int)seed);
     }
 }
 
@@ -330,7 +330,8 @@ Test(keeper, a_server_that_has_left_gets_nothing_and_changes_nothing)
     run(70000);
     cr_assert_str_eq(value_of(&hosts[2], SHARED_K3S_TOKEN), "");
     cr_assert_str_eq(value_of(&hosts[1], SHARED_BACKUP_DELAY), "");
-    old_release = (struct managed_message){.state = state_of(&hosts[2]), .name = "", .url = ""};
+    old_release =
+        (struct managed_message){.protocol = MANAGED_PROTOCOL_0_6, .state = state_of(&hosts[2]), .name = "", .url = ""};
     cr_assert_null(respond(&hosts[1], &old_release, hosts[2].url).state.entries);
 }
 
@@ -341,8 +342,8 @@ static void recover_on(struct host *h, bool with_new_keys)
     struct shared_state *s = &h->managed.shared;
 
     switch_off(h);
-    if (*shared_get(s, SHARED_PREDECESSORS) == '\0') /* a repeated recovery reads the same backup */
-        shared_set(s, SHARED_PREDECESSORS, shared_get(s, SHARED_MEMBERS));
+    if (*s->predecessors == '\0') /* a repeated recovery reads the same backup */
+        shared_set(s, SHARED_PREDECESSORS, s->members);
     shared_set(s, SHARED_MEMBERS, text_printf(&arena, "%s=%s", h->managed.name, h->url));
     succession_begin(s);
     if (with_new_keys) {
@@ -457,6 +458,6 @@ Test(keeper, a_restore_reaches_every_member_from_the_first_that_accepts_it)
         while (!keeper_is_vetted(hosts[first].keeper))
             run(STEP_MS);
         EACH_HOST(h)
-            cr_assert_str_eq(value_of(h, SHARED_ID), shared_get(&call.state, SHARED_ID));
+            cr_assert_str_eq(value_of(h, SHARED_ID), call.state.id);
     }
 }

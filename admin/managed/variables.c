@@ -1,0 +1,59 @@
+#include "admin/managed/variables.h"
+
+#include "admin/managed/join_token.h"
+
+const char *variables_get(const struct variables *v, const char *key)
+{
+    for (const struct variable *e = v->entries; e != NULL; e = e->next)
+        if (strcmp(e->key, key) == 0)
+            return e->value;
+    return "";
+}
+
+void variables_set(struct variables *v, const char *key, const char *value)
+{
+    struct variable **link = &v->entries, *added;
+
+    while (*link != NULL && strcmp((*link)->key, key) < 0)
+        link = &(*link)->next;
+    if (*link != NULL && strcmp((*link)->key, key) == 0)
+        *link = (*link)->next;
+    if (*value == '\0')
+        return;
+    added = arena_alloc(v->arena, sizeof *added);
+    *added = (struct variable){*link, text_printf(v->arena, "%s", key), text_printf(v->arena, "%s", value)};
+    *link = added;
+}
+
+const struct variable *variables_find(const struct variable *e, const char *prefix)
+{
+    while (e != NULL && text_after(e->key, prefix) == NULL)
+        e = e->next;
+    return e;
+}
+
+static const char *unquote(char *value)
+{
+    const size_t len = strlen(value);
+
+    if (len < 2 || (*value != '"' && *value != '\'') || value[len - 1] != *value)
+        return value;
+    value[len - 1] = '\0';
+    return value + 1;
+}
+
+const char *variables_parse(const char *text, struct variables *v)
+{
+    const char *invalid = NULL;
+
+    for (char **line = text_split(v->arena, text, "\r\n"); *line != NULL; line++) {
+        char *value = *line;
+        const char *name = text_trim(strsep(&value, "="));
+
+        if (value != NULL && managed_is_name(name))
+            variables_set(v, name, unquote(text_trim(value)));
+        else if (invalid == NULL && *name != '\0' && *name != '#')
+            invalid = name;
+    }
+    return invalid;
+}

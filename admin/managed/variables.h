@@ -1,0 +1,27 @@
+/* variables -- names with values, such as those of an environment file. An empty value means that a name is not set. */
+#ifndef ORLOP_ADMIN_MANAGED_VARIABLES_H
+#define ORLOP_ADMIN_MANAGED_VARIABLES_H
+
+#include "base/encoding/text.h"
+
+struct variable {
+    struct variable *next;
+    const char *key, *value;
+};
+
+struct variables {
+    struct arena *arena;
+    struct variable *entries; /* by key; only those that are set */
+};
+
+const char *variables_get(const struct variables *v, const char *key);       /* never NULL */
+void variables_set(struct variables *v, const char *key, const char *value); /* copies both */
+/* Adds the NAME=VALUE lines of an environment file. Returns the first other line that is not a comment, or NULL. */
+const char *variables_parse(const char *text, struct variables *v);
+
+const struct variable *variables_find(const struct variable *e, const char *prefix); /* the first from `e` on */
+#define VARIABLES_EACH(e, v, prefix)                                                                                   \
+    for (const struct variable *e = variables_find((v)->entries, prefix); e != NULL;                                   \
+         e = variables_find(e->next, prefix))
+
+#endif
