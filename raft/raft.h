@@ -314,6 +314,7 @@ struct raft_status {
     uint64_t hold_index;      /* keep the log on disk from this entry on, for a follower; UINT64_MAX: no need */
     uint64_t early_campaigns; /* started before the election timeout, since raft_open() */
     bool term_committed;      /* leader: an entry of its own term is committed */
+    bool hears_leader;        /* it leads, or has heard from the leader within an election timeout */
     struct raft_witness_status witness;
 };
 struct raft_peer_status {

@@ -931,6 +931,7 @@ static struct rpc_options rpc_options_of(const struct server *s)
                                 .token_ttl_ms = token_ttl_ms(c),
                                 .simple_tokens = strncmp(c->auth_token, "simple", 6) == 0,
                                 .certificate_users = c->client_cert_auth,
+                                .managed_id = s->o.host.managed == NULL ? NULL : s->o.host.managed->started.shared.id,
                                 .logger = s->logger,
                                 .usage = s->usage,
                                 .quotas = s->quotas,

@@ -7,7 +7,8 @@
 #include "base/mem.h"
 #include "base/os/srv.h"
 #include "client/grpc/client.h"
-#include "server/net/loop/forward.h"
+#include "server/proxy/managed_router.h"
+#include "server/proxy/round_robin.h"
 
 enum { ENDPOINTS_MAX = 1024 };
 
@@ -18,6 +19,8 @@ static const struct flag common_flags[] = {
 static const struct flag gateway_flags[] = {
     {"listen-addr", 0, FLAG_TEXT, "127.0.0.1:23790", "the address to listen on for clients"},
     {"endpoints", 0, FLAG_LIST, "127.0.0.1:2379", "the members' client addresses, as HOST:PORT,HOST:PORT"},
+    {"managed-dir", 0, FLAG_TEXT, NULL,
+     "the directory of this host's member, instead of --endpoints; also ETCD_MANAGED_DIR"},
     {"retry-delay", 0, FLAG_DURATION, "1m", "how long to wait before retrying an unreachable member"},
     {"discovery-srv", 0, FLAG_TEXT, NULL, "the DNS domain whose SRV records list the members"},
     {"discovery-srv-name", 0, FLAG_TEXT, NULL, "the service name in the SRV records"},
@@ -32,7 +35,9 @@ static const struct command commands[] = {
      "accept connections and forward them to members",
      {NULL},
      gateway_flags,
-     "The gateway does not inspect traffic: TLS is terminated by the member.\n"},
+     "The gateway does not inspect traffic: TLS is terminated by the member.\n"
+     "It uses the endpoints in turn. With --managed-dir, it uses this host's member while that is ready, and\n"
+     "otherwise another ready member of its cluster.\n"},
     {"grpc-proxy", "", "not provided: orlop does not need etcd's gRPC proxy", {NULL}, NULL, NULL},
     {NULL, NULL, NULL, {NULL}, NULL, NULL},
 };
@@ -129,6 +134,27 @@ static err_t find_endpoints(const struct line *l, struct logger *logger, struct 
     return err;
 }
 
+static err_t open_router(const struct line *l, struct logger *logger, struct endpoints *e, char *report, size_t size,
+                         struct forward_router **out)
+{
+    const bool has_list = line_given(l, "endpoints") || line_given(l, "discovery-srv");
+    const char *dir = line_given(l, "managed-dir") ? line_text(l, "managed-dir") : getenv("ETCD_MANAGED_DIR");
+    err_t err;
+
+    if (has_list && line_given(l, "managed-dir")) {
+        snprintf(report, size, "--managed-dir lists the members itself; remove --endpoints and --discovery-srv");
+        return ERR_CONFIG;
+    }
+    if (!has_list && dir != NULL && *dir != '\0')
+        return managed_router_open(dir, logger, report, size, out);
+    err = find_endpoints(l, logger, e, report, size);
+    for (size_t i = 0; i < e->count && err == OK; i++)
+        err = forward_check_address(e->list[i], report, size);
+    if (err == OK)
+        *out = round_robin_new(e->list, e->count, (uint64_t)line_ms(l, "retry-delay"), logger);
+    return err;
+}
+
 /* --- running ---------------------------------------------------------------------------------- */
 
 struct waiting {
@@ -151,19 +177,20 @@ static int run_gateway(const struct line *l, struct logger *logger, void (*ready
     struct waiting waiting = {e, logger, ready};
     char report[512];
     int signal = 0;
-    err_t err = find_endpoints(l, logger, e, report, sizeof report);
+    struct forward_router *router = NULL;
+    err_t err = open_router(l, logger, e, report, sizeof report, &router);
 
     if (err == OK)
         err = forward_run(&(struct forward_options){.listen = line_text(l, "listen-addr"),
-                                                    .endpoints = e->list,
-                                                    .endpoint_count = e->count,
-                                                    .retry_ms = (uint64_t)line_ms(l, "retry-delay"),
+                                                    .router = router,
                                                     .logger = logger,
                                                     .ready = on_ready,
                                                     .ctx = &waiting},
                           report, sizeof report, &signal);
     if (err != OK)
         log_fatal(logger, "cannot start", F_STR("error", report));
+    if (router != NULL)
+        router->free(router);
     arena_deinit(&e->arena);
     mem_free(e);
     return err == OK ? signal : 1;

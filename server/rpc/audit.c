@@ -9,10 +9,10 @@
 enum { KEYS_MAX = 1024, DECODED_BYTES_MAX = 16 << 20 };
 
 /* A method that is not named here is logged. */
-static const char *const reads[] = {"Range",       "RangeStream", "Watch",      "LeaseKeepAlive", "LeaseTimeToLive",
-                                    "LeaseLeases", "Status",      "MemberList", "AuthStatus",     "UserGet",
-                                    "UserList",    "RoleGet",     "RoleList",   "Leader",         "Observe",
-                                    "Get",         "Check",       "List"};
+static const char *const reads[] = {"Probe",           "Range",       "RangeStream", "Watch",      "LeaseKeepAlive",
+                                    "LeaseTimeToLive", "LeaseLeases", "Status",      "MemberList", "AuthStatus",
+                                    "UserGet",         "UserList",    "RoleGet",     "RoleList",   "Leader",
+                                    "Observe",         "Get",         "Check",       "List"};
 
 /* What a request outside the KV service is about, by field number. */
 static const struct subject {

@@ -43,7 +43,8 @@ struct rpc_options {
     /* Takes a line of the audit log, on any thread; NULL: there is no such log. Needs grpc_options.keeps_requests. */
     void (*audit)(void *audit_ctx, struct bytes line);
     void *audit_ctx;
-    bool unreachable; /* by other members: none may be added, the cluster would stand still */
+    bool unreachable;       /* by other members: none may be added, the cluster would stand still */
+    const char *managed_id; /* of the shared state that the member has started with; NULL: it is not managed */
     struct logger *logger;
     /* On an I/O loop: where it gets its read_state. NULL on the main loop. */
     struct publisher *publisher;

@@ -258,6 +258,7 @@ void election_leader(struct grpc_call *call, struct rpc_server *s, struct bytes 
 void election_resign(struct grpc_call *call, struct rpc_server *s, struct bytes message);
 void pages_get(struct grpc_call *call, struct rpc_server *s, struct bytes message);
 void pages_get_closed(struct rpc_state *state);
+void clients_probe(struct grpc_call *call, struct rpc_server *s, struct bytes message);
 void clients_disconnect(struct grpc_call *call, struct rpc_server *s, struct bytes message);
 void health_check(struct grpc_call *call, struct rpc_server *s, struct bytes message);
 void health_list(struct grpc_call *call, struct rpc_server *s, struct bytes message);

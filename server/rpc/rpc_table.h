@@ -57,6 +57,7 @@
     X("v3electionpb.Election", "Resign", UNARY, KEYS, false, election_resign)                                          \
     X("orloppb.Pages", "Get", UNARY, USER, true, pages_get)                                                            \
     X("orloppb.Clients", "Disconnect", UNARY, ROOT, true, clients_disconnect)                                          \
+    X("orloppb.Clients", "Probe", UNARY, ROOT, true, clients_probe)                                                    \
     X("grpc.health.v1.Health", "Check", UNARY, NONE, false, health_check)                                              \
     X("grpc.health.v1.Health", "List", UNARY, NONE, false, health_list)                                                \
     X("grpc.health.v1.Health", "Watch", SERVER_STREAM, NONE, false, health_watch)

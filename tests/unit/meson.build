@@ -31,6 +31,7 @@ unit_tests = [
     ['admin/health/verdict_test.c', [health_dep]],
     ['admin/managed/settings_record_test.c', [managed_dep]],
     ['server/managed/keeper_test.c', [member_dep, managed_dep]],
+    ['server/proxy/selector_test.c', [proxy_dep]],
     ['admin/managed/shared_state_test.c', [managed_dep]],
     ['server/backup/space_test.c', [backup_dep]],
     ['admin/recovery/ranking_test.c', [recovery_dep]],

@@ -3,6 +3,7 @@
 #include <assert.h>
 #include <pthread.h>
 #include <stdio.h>
+#include <stdlib.h>
 
 #include "base/mem.h"
 #include "base/min.h"
@@ -287,6 +288,27 @@ size_t client_account_disconnect_others(const struct client_account *caller, con
     }
     pthread_mutex_unlock(&caller->all->lock);
     return count;
+}
+
+void client_account_drain_ports(const struct client_account *caller, const uint32_t *ports, size_t count)
+{
+    const struct bytes host = host_of(caller->line.address);
+    struct u64_map named = {0};
+
+    for (size_t i = 0; i < count; i++)
+        if (ports[i] > 0 && ports[i] <= UINT16_MAX)
+            u64_map_set_number(&named, ports[i], 1);
+    pthread_mutex_lock(&caller->all->lock);
+    LIST_EACH(it, &caller->all->open) {
+        struct client_account *a = account_of(it);
+        const char *colon = strrchr(a->line.address, ':');
+
+        if (colon != NULL && bytes_eq(host_of(a->line.address), host) &&
+            u64_map_get_number(&named, strtoul(colon + 1, NULL, 10)) != 0)
+            (void)give_order(a, CLIENT_DRAIN);
+    }
+    pthread_mutex_unlock(&caller->all->lock);
+    u64_map_deinit(&named);
 }
 
 /* --- the largest holder --------------------------------------------------------------------------------------- */

@@ -73,6 +73,8 @@ void client_account_set_example(struct client_account *a, const char *text);
 bool client_account_holds_most(struct client_account *a, uint64_t now_ms, bool shed);
 /* Closes the connections with that name, host or address, except the caller's own. Returns their number. */
 size_t client_account_disconnect_others(const struct client_account *caller, const char *which);
+/* Drains the connections that come from the caller's host and one of these ports. */
+void client_account_drain_ports(const struct client_account *caller, const uint32_t *ports, size_t count);
 /* For when connections are short. Drains up to an eighth of them: the newest of those without a call or a recent request. */
 void client_accounts_drain_idle(struct client_accounts *all);
 

@@ -25,6 +25,7 @@ enum {
 };
 
 static void h2_shutdown(struct conn *c);
+static void end_notice(struct h2 *h);
 
 static const uint8_t shutdown_ping[8] = {1, 6, 1, 8, 0, 3, 3, 9};
 static const uint8_t keepalive_ping[8] = {0};
@@ -287,7 +288,7 @@ static void on_ping(struct h2 *h, const nghttp2_frame *frame)
         return;
     }
     if (h->phase == H2_NOTICED && memcmp(frame->ping.opaque_data, shutdown_ping, sizeof shutdown_ping) == 0)
-        h2_shutdown(h->c);
+        end_notice(h);
 }
 
 static int on_frame_recv(nghttp2_session *session, const nghttp2_frame *frame, void *user_data)
@@ -667,7 +668,7 @@ static void h2_timer(struct conn *c)
     uint64_t now = uv_now(&c->r->loop);
 
     if (h->phase == H2_NOTICED) {
-        h2_shutdown(c);
+        end_notice(h);
         return;
     }
     if (h->phase == H2_GOING)
@@ -702,20 +703,39 @@ static void inject_goaway_notice(struct h2 *h)
     buf_append_str(&h->inject, text);
 }
 
-/* First call: the notice. Second: no new streams. The notice is made by hand because nghttp2 does not put text into it. */
+/* Watches and lease renewals never end by themselves. Clients resume them on their next connection. */
+static void end_endless_calls(struct h2 *h)
+{
+    LIST_EACH(it, &h->calls) {
+        struct grpc_call *call = LIST_ENTRY(it, struct grpc_call, link);
+
+        if (call->method != NULL && call->method->kind == GRPC_BIDI)
+            grpc_call_finish(call, GRPC_UNAVAILABLE, "orlop: this connection is being drained; use a new one");
+    }
+}
+
+/* Only a listener that closes has a grace period, which ends the remaining calls. */
+static void end_notice(struct h2 *h)
+{
+    assert(h->phase == H2_NOTICED);
+    net_timer_off(h->c->r, &h->c->timer);
+    submit_final_goaway(h, NGHTTP2_NO_ERROR, (struct bytes){0});
+    if (!h->c->port->closing)
+        end_endless_calls(h);
+    conn_mark_dirty(h->c);
+}
+
+/* The notice is made by hand because nghttp2 does not put text into it. */
 static void h2_shutdown(struct conn *c)
 {
     struct h2 *h = c->h2;
 
-    if (h->phase == H2_OPEN) {
-        h->phase = H2_NOTICED;
-        inject_goaway_notice(h);
-        nghttp2_submit_ping(h->session, NGHTTP2_FLAG_NONE, shutdown_ping);
-        net_timer_set(c->r, &c->timer, uv_now(&c->r->loop) + SHUTDOWN_ACK_MS);
-    } else if (h->phase == H2_NOTICED) {
-        net_timer_off(c->r, &c->timer);
-        submit_final_goaway(h, NGHTTP2_NO_ERROR, (struct bytes){0});
-    }
+    if (h->phase != H2_OPEN)
+        return;
+    h->phase = H2_NOTICED;
+    inject_goaway_notice(h);
+    nghttp2_submit_ping(h->session, NGHTTP2_FLAG_NONE, shutdown_ping);
+    net_timer_set(c->r, &c->timer, uv_now(&c->r->loop) + SHUTDOWN_ACK_MS);
     conn_mark_dirty(c);
 }
 

@@ -11,20 +11,15 @@
 
 enum { BUFFER_BYTES = 64 * 1024, CONNECT_TIMEOUT_MS = 5000, HOST_BYTES_MAX = 256, PORT_BYTES_MAX = 16 };
 
-struct endpoint {
-    const char *text;
-    char host[HOST_BYTES_MAX], port[PORT_BYTES_MAX];
-    uint64_t down_until_ms; /* 0: it accepted the last connection */
-};
-
 struct forward {
     const struct forward_options *o;
     uv_loop_t loop;
     uv_tcp_t listener;
     uv_signal_t signals[2];
-    struct endpoint *endpoints;
-    size_t next;
-    struct list pairs;
+    uv_poll_t router_poll;
+    uv_timer_t router_timer;
+    struct list held, routed; /* struct pair */
+    char *buffer;             /* for every read */
     int signal;
 };
 
@@ -34,20 +29,23 @@ struct side {
     struct pair *pair;
     uv_write_t write; /* of this side's input, to the other side */
     uv_shutdown_t shutdown;
-    uint8_t *buffer;
-    bool open;  /* `tcp` is a handle */
-    bool ended; /* it has sent EOF */
+    char *buffer; /* of that write */
+    bool open;    /* `tcp` is a handle */
+    bool ended;   /* it has sent EOF */
 };
 
-/* resolve ─► connect ─► relay in both directions, until both have ended or one fails
- *    ▲          │
- *    └─ next ───┘ */
+/* choose ─► resolve ─► connect ─► relay in both directions, until both have ended or one fails
+ *  ▲  │                   │
+ *  ├─ hold                │
+ *  └──────── failed ──────┘ */
 struct pair {
     struct list link;
     struct forward *f;
     struct side client, server;
-    struct endpoint *to;
-    size_t tries;
+    char *endpoint;       /* NULL: none is chosen yet */
+    uint16_t source_port; /* of the connection to it; 0: there is none yet */
+    size_t failures;
+    uint64_t accepted_ms;
     uv_getaddrinfo_t lookup;
     uv_connect_t connect;
     uv_timer_t timer; /* of the connect */
@@ -64,6 +62,7 @@ static void settle(struct pair *p)
     list_remove(&p->link);
     mem_free(p->client.buffer);
     mem_free(p->server.buffer);
+    mem_free(p->endpoint);
     mem_free(p);
 }
 
@@ -111,9 +110,7 @@ static void give_buffer(uv_handle_t *handle, size_t wanted, uv_buf_t *buf)
     struct side *s = handle->data;
 
     (void)wanted;
-    if (s->buffer == NULL)
-        s->buffer = mem_alloc(BUFFER_BYTES);
-    *buf = uv_buf_init((char *)s->buffer, BUFFER_BYTES);
+    *buf = uv_buf_init(s->pair->f->buffer, BUFFER_BYTES);
 }
 
 static void go_on_reading(struct side *s)
@@ -144,55 +141,75 @@ static void on_shut(uv_shutdown_t *request, int status)
         close_pair(s->pair);
 }
 
+/* What the other side does not take at once is copied, and this side is not read until it has. */
+static void pass_on(struct side *s, uv_buf_t input)
+{
+    uv_stream_t *to = (uv_stream_t *)&other(s)->tcp;
+    const int result = uv_try_write(to, &input, 1);
+    const size_t written = result > 0 ? (size_t)result : 0, left = input.len - written;
+
+    if (left == 0)
+        return;
+    uv_read_stop((uv_stream_t *)&s->tcp);
+    s->buffer = memcpy(mem_alloc(left), input.base + written, left);
+    s->write.data = s;
+    if (uv_write(&s->write, to, &(uv_buf_t){s->buffer, left}, 1, on_written) != 0)
+        close_pair(s->pair);
+}
+
 static void on_read(uv_stream_t *stream, ssize_t n, const uv_buf_t *buf)
 {
-    struct side *s = stream->data, *to = other(s);
-    uv_buf_t out = uv_buf_init(buf->base, (unsigned)(n > 0 ? n : 0));
+    struct side *s = stream->data;
 
-    if (n == 0)
+    if (n > 0)
+        pass_on(s, uv_buf_init(buf->base, (unsigned)n));
+    if (n >= 0)
         return;
     uv_read_stop(stream);
-    s->write.data = s;
     s->shutdown.data = s;
-    if (n > 0) {
-        if (uv_write(&s->write, (uv_stream_t *)&to->tcp, &out, 1, on_written) != 0)
-            close_pair(s->pair);
-        return;
-    }
     s->ended = true;
-    if (n != UV_EOF || uv_shutdown(&s->shutdown, (uv_stream_t *)&to->tcp, on_shut) != 0)
+    if (n != UV_EOF || uv_shutdown(&s->shutdown, (uv_stream_t *)&other(s)->tcp, on_shut) != 0)
         close_pair(s->pair);
 }
 
 /* --- to an endpoint --------------------------------------------------------------------------- */
 
 static void try_next(struct pair *p);
+static void wake_router(struct forward *f);
 
-/* Round-robin. An endpoint that is down is chosen only if all are. */
-static struct endpoint *choose(struct forward *f)
+static bool split(const char *text, char host[HOST_BYTES_MAX], char port[PORT_BYTES_MAX])
 {
-    size_t count = f->o->endpoint_count, first = f->next;
+    struct bytes h, p;
 
-    f->next = (f->next + 1) % count;
-    for (size_t i = 0; i < count; i++) {
-        struct endpoint *e = &f->endpoints[(first + i) % count];
-        if (e->down_until_ms <= uv_now(&f->loop))
-            return e;
-    }
-    return &f->endpoints[first];
+    return url_split(bytes_str(text), &h, &p) && p.len > 0 && bytes_to_str(h, host, HOST_BYTES_MAX) &&
+           bytes_to_str(p, port, PORT_BYTES_MAX);
 }
 
-static void mark(struct pair *p, const char *why)
+err_t forward_check_address(const char *text, char *report, size_t report_size)
 {
-    struct endpoint *e = p->to;
-    bool was_up = e->down_until_ms == 0;
+    char host[HOST_BYTES_MAX], port[PORT_BYTES_MAX];
 
-    e->down_until_ms = why == NULL ? 0 : uv_now(&p->f->loop) + p->f->o->retry_ms;
-    if (why != NULL && was_up)
-        log_warn(p->f->o->logger, "endpoint is not accepting connections", F_STR("endpoint", e->text),
-                 F_STR("error", why));
-    else if (why == NULL && !was_up)
-        log_info(p->f->o->logger, "endpoint is accepting connections again", F_STR("endpoint", e->text));
+    if (split(text, host, port))
+        return OK;
+    snprintf(report, report_size, "%s is not of the form HOST:PORT", text);
+    return ERR_CONFIG;
+}
+
+static void mark(struct pair *p, const char *error)
+{
+    struct forward_router *router = p->f->o->router;
+
+    p->failures += error != NULL;
+    router->dialled(router, p->endpoint, error);
+    wake_router(p->f);
+}
+
+static uint16_t source_port_of(const uv_tcp_t *tcp)
+{
+    struct sockaddr_in6 address = {0}; /* IPv4 has its port at the same offset */
+
+    uv_tcp_getsockname(tcp, (struct sockaddr *)&address, &(int){sizeof address});
+    return ntohs(address.sin6_port);
 }
 
 static void on_failed_closed(uv_handle_t *handle)
@@ -215,6 +232,7 @@ static void on_connected(uv_connect_t *request, int status)
     uv_timer_stop(&p->timer);
     mark(p, status == 0 ? NULL : status == UV_ECANCELED ? "no response" : uv_strerror(status));
     if (status == 0) {
+        p->source_port = source_port_of(&p->server.tcp);
         uv_tcp_nodelay(&p->server.tcp, 1);
         go_on_reading(&p->client);
         go_on_reading(&p->server);
@@ -232,13 +250,16 @@ static void on_timeout(uv_timer_t *timer)
 
 static void connect_to(struct pair *p, const struct sockaddr *address)
 {
+    int status;
+
     uv_tcp_init(&p->f->loop, &p->server.tcp);
     p->server.tcp.data = &p->server;
     p->server.open = true;
     p->pending++;
     p->connect.data = p;
-    if (uv_tcp_connect(&p->connect, &p->server.tcp, address, on_connected) != 0)
-        uv_close((uv_handle_t *)&p->server.tcp, on_failed_closed);
+    status = uv_tcp_connect(&p->connect, &p->server.tcp, address, on_connected);
+    if (status != 0)
+        on_connected(&p->connect, status);
     else
         uv_timer_start(&p->timer, on_timeout, CONNECT_TIMEOUT_MS, 0);
 }
@@ -248,8 +269,9 @@ static const struct addrinfo by_stream = {.ai_socktype = SOCK_STREAM};
 static void on_resolved(uv_getaddrinfo_t *request, int status, struct addrinfo *list)
 {
     struct pair *p = request->data;
+    char host[HOST_BYTES_MAX], port[PORT_BYTES_MAX];
 
-    if (status != 0 && resolve_localhost(p->to->host, p->to->port, &by_stream, &list) == 0)
+    if (status != 0 && split(p->endpoint, host, port) && resolve_localhost(host, port, &by_stream, &list) == 0)
         status = 0;
     if (!p->closing && status == 0) {
         connect_to(p, list->ai_addr);
@@ -261,19 +283,113 @@ static void on_resolved(uv_getaddrinfo_t *request, int status, struct addrinfo *
     settle(p);
 }
 
-/* Tries each endpoint once, and then closes the client's connection. */
+/* An IP address does not wait behind lookups of names, which may hang. */
+static void dial(struct pair *p)
+{
+    static const struct addrinfo numeric = {.ai_socktype = SOCK_STREAM, .ai_flags = AI_NUMERICHOST};
+    char host[HOST_BYTES_MAX], port[PORT_BYTES_MAX];
+    const bool is_valid = split(p->endpoint, host, port);
+    struct addrinfo *list;
+
+    p->lookup.data = p;
+    if (is_valid && getaddrinfo(host, port, &numeric, &list) == 0) {
+        connect_to(p, list->ai_addr);
+        freeaddrinfo(list);
+    } else if (is_valid && uv_getaddrinfo(&p->f->loop, &p->lookup, on_resolved, host, port, &by_stream) == 0) {
+        p->pending++;
+    } else {
+        close_pair(p);
+    }
+}
+
 static void try_next(struct pair *p)
 {
-    if (p->tries++ == p->f->o->endpoint_count) {
+    struct forward *f = p->f;
+    const struct forward_choice choice =
+        f->o->router->choose(f->o->router, p->failures, uv_now(&f->loop) - p->accepted_ms);
+
+    list_remove(&p->link);
+    list_add_tail(choice.holds ? &f->held : &f->routed, &p->link);
+    mem_free(p->endpoint);
+    p->endpoint = choice.endpoint == NULL ? NULL : mem_strdup(choice.endpoint);
+    if (p->endpoint != NULL)
+        dial(p);
+    else if (!choice.holds)
         close_pair(p);
-        return;
+}
+
+/* --- the router ------------------------------------------------------------------------------- */
+
+static bool goes_to(const struct pair *p, const char *endpoint)
+{
+    return !p->closing && strcmp(p->endpoint, endpoint) == 0;
+}
+
+size_t forward_source_ports(const struct forward *f, const char *endpoint, uint32_t *ports, size_t ports_max)
+{
+    size_t count = 0;
+
+    for (const struct list *it = f->routed.next; it != &f->routed && count < ports_max; it = it->next) {
+        const struct pair *p = LIST_ENTRY(it, struct pair, link);
+
+        if (goes_to(p, endpoint))
+            ports[count++] = p->source_port;
     }
-    p->to = choose(p->f);
-    p->lookup.data = p;
-    if (uv_getaddrinfo(&p->f->loop, &p->lookup, on_resolved, p->to->host, p->to->port, &by_stream) != 0)
-        close_pair(p);
-    else
-        p->pending++;
+    return count;
+}
+
+size_t forward_cut(struct forward *f, const char *endpoint)
+{
+    size_t count = 0;
+
+    LIST_EACH(it, &f->routed) {
+        struct pair *p = LIST_ENTRY(it, struct pair, link);
+
+        if (!goes_to(p, endpoint))
+            continue;
+        if (p->source_port != 0)
+            close_pair(p);
+        else if (uv_is_active((uv_handle_t *)&p->timer))
+            uv_timer_start(&p->timer, on_timeout, 0, 0);
+        count += p->closing;
+    }
+    return count;
+}
+
+static void on_router_due(uv_timer_t *timer)
+{
+    struct forward *f = timer->data;
+    const uint64_t timeout_ms = f->o->router->step(f->o->router, f);
+    struct list waiting;
+
+    uv_timer_start(timer, on_router_due, timeout_ms ?: 1, 0);
+    list_init(&waiting);
+    list_move_all(&waiting, &f->held);
+    while (!list_empty(&waiting))
+        try_next(LIST_ENTRY(waiting.next, struct pair, link));
+}
+
+static void on_router_readable(uv_poll_t *poll, int status, int events)
+{
+    (void)status, (void)events;
+    on_router_due(poll->data);
+}
+
+/* Not at once: a timer that is due again immediately would keep the loop from its sockets. */
+static void wake_router(struct forward *f)
+{
+    if (f->o->router->step != NULL && uv_timer_get_due_in(&f->router_timer) > 1)
+        uv_timer_start(&f->router_timer, on_router_due, 1, 0);
+}
+
+static void start_router(struct forward *f)
+{
+    uv_timer_init(&f->loop, &f->router_timer);
+    uv_poll_init(&f->loop, &f->router_poll, f->o->router->fd);
+    f->router_timer.data = f;
+    f->router_poll.data = &f->router_timer;
+    uv_poll_start(&f->router_poll, UV_READABLE, on_router_readable);
+    on_router_due(&f->router_timer);
 }
 
 /* --- from clients ----------------------------------------------------------------------------- */
@@ -296,7 +412,8 @@ static void on_client(uv_stream_t *listener, int status)
     p->client.open = true;
     p->timer.data = p;
     p->pending = 2;
-    list_add_tail(&f->pairs, &p->link);
+    p->accepted_ms = uv_now(&f->loop);
+    list_add_tail(&f->routed, &p->link);
     if (uv_accept(listener, (uv_stream_t *)&p->client.tcp) != 0) {
         close_pair(p);
         return;
@@ -317,19 +434,13 @@ static void on_signal(uv_signal_t *handle, int number)
     uv_close((uv_handle_t *)&f->listener, NULL);
     for (size_t i = 0; i < ARRAY_LEN(f->signals); i++)
         uv_close((uv_handle_t *)&f->signals[i], NULL);
-    LIST_EACH_SAFE(it, next, &f->pairs)
+    if (f->o->router->step != NULL) {
+        uv_close((uv_handle_t *)&f->router_poll, NULL);
+        uv_close((uv_handle_t *)&f->router_timer, NULL);
+    }
+    list_move_all(&f->routed, &f->held);
+    LIST_EACH_SAFE(it, next, &f->routed)
         close_pair(LIST_ENTRY(it, struct pair, link));
-}
-
-static err_t split(const char *text, char *host, char *port, char *report, size_t size)
-{
-    struct bytes h, p;
-
-    if (url_split(bytes_str(text), &h, &p) && p.len > 0 && bytes_to_str(h, host, HOST_BYTES_MAX) &&
-        bytes_to_str(p, port, PORT_BYTES_MAX))
-        return OK;
-    snprintf(report, size, "%s is not of the form HOST:PORT", text);
-    return ERR_CONFIG;
 }
 
 static err_t start_listening(struct forward *f, char *report, size_t size)
@@ -339,8 +450,8 @@ static err_t start_listening(struct forward *f, char *report, size_t size)
     uv_getaddrinfo_t lookup;
     int rc;
 
-    if (split(f->o->listen, host, port, report, size) != OK)
-        return ERR_CONFIG;
+    if (!split(f->o->listen, host, port))
+        return forward_check_address(f->o->listen, report, size);
     uv_tcp_init(&f->loop, &f->listener);
     f->listener.data = f;
     rc = uv_getaddrinfo(&f->loop, &lookup, NULL, *host == '\0' ? NULL : host, port, &hints);
@@ -362,17 +473,15 @@ static err_t start_listening(struct forward *f, char *report, size_t size)
 err_t forward_run(const struct forward_options *o, char *report, size_t report_size, int *signal)
 {
     static const int numbers[] = {SIGINT, SIGTERM};
-    struct forward f = {.o = o, .endpoints = mem_zalloc(o->endpoint_count * sizeof *f.endpoints)};
-    err_t err = OK;
+    struct forward f = {.o = o, .buffer = mem_alloc(BUFFER_BYTES)};
+    err_t err;
 
-    list_init(&f.pairs);
+    list_init(&f.held);
+    list_init(&f.routed);
     uv_loop_init(&f.loop);
-    for (size_t i = 0; i < o->endpoint_count && err == OK; i++) {
-        f.endpoints[i].text = o->endpoints[i];
-        err = split(o->endpoints[i], f.endpoints[i].host, f.endpoints[i].port, report, report_size);
-    }
-    if (err == OK)
-        err = start_listening(&f, report, report_size);
+    err = start_listening(&f, report, report_size);
+    if (err == OK && o->router->step != NULL)
+        start_router(&f);
     for (size_t i = 0; i < ARRAY_LEN(numbers) && err == OK; i++) {
         uv_signal_init(&f.loop, &f.signals[i]);
         f.signals[i].data = &f;
@@ -382,7 +491,7 @@ err_t forward_run(const struct forward_options *o, char *report, size_t report_s
         o->ready(o->ctx);
     uv_run(&f.loop, UV_RUN_DEFAULT);
     uv_loop_close(&f.loop);
-    mem_free(f.endpoints);
+    mem_free(f.buffer);
     if (err == OK)
         *signal = f.signal;
     return err;

@@ -91,6 +91,17 @@ bool node_readiness_fails(const struct node *n, char why[READINESS_REASON_BYTES]
     return cannot_serve(n, why) || (others_are_sound(n) && has_partial_fault(n, why));
 }
 
+bool node_readiness_fails_now(const struct node *n, char why[READINESS_REASON_BYTES])
+{
+    if (n->life != LIFE_READY || node_is_learner(n))
+        return say(why, "this member is catching up or stopping", "");
+    if (!n->status.hears_leader)
+        return say(why, "this member has no leader", "");
+    if (node_is_stalled(n))
+        return say(why, "this member is behind the cluster because of its disk", "");
+    return proof_fails(n, REPORT_READS, "reads fail: ", why) || node_readiness_fails(n, why);
+}
+
 void node_readiness_asked(struct node *n, struct node_asked *a, struct bytes body)
 {
     char why[READINESS_REASON_BYTES];

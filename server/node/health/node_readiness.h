@@ -14,5 +14,7 @@
 enum { READINESS_REASON_BYTES = 2 * REPORT_ERROR_BYTES };
 
 bool node_readiness_fails(const struct node *n, char why[READINESS_REASON_BYTES]);
+/* For a caller that makes no read: it also fails if the member knows that one would not succeed. */
+bool node_readiness_fails_now(const struct node *n, char why[READINESS_REASON_BYTES]);
 
 #endif

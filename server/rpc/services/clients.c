@@ -1,5 +1,6 @@
-/* Clients.Disconnect (proto/clients.proto). */
+/* The service Clients (proto/clients.proto). */
 #include "clients.pb-c.h"
+#include "server/node/health/node_readiness.h"
 #include "server/rpc/rpc_private.h"
 
 void clients_disconnect(struct grpc_call *call, struct rpc_server *s, struct bytes message)
@@ -12,5 +13,23 @@ void clients_disconnect(struct grpc_call *call, struct rpc_server *s, struct byt
     if (q == NULL)
         return;
     response.connections = client_account_disconnect_others(grpc_call_client(call), q->client);
+    rpc_reply_pb(call, &response.base);
+}
+
+void clients_probe(struct grpc_call *call, struct rpc_server *s, struct bytes message)
+{
+    const Orloppb__ProbeRequest *q =
+        (Orloppb__ProbeRequest *)rpc_decode(call, &orloppb__probe_request__descriptor, message);
+    Orloppb__ProbeResponse response = ORLOPPB__PROBE_RESPONSE__INIT;
+    char why[READINESS_REASON_BYTES];
+
+    if (q == NULL)
+        return;
+    if (q->n_drain_ports > 0)
+        client_account_drain_ports(grpc_call_client(call), q->drain_ports, q->n_drain_ports);
+    if (node_readiness_fails_now(s->node, why))
+        response.problem = why;
+    if (s->o.managed_id != NULL)
+        response.managed_id = (char *)(uintptr_t)s->o.managed_id;
     rpc_reply_pb(call, &response.base);
 }

@@ -141,6 +141,11 @@ class Host:
         rows = (line.split(", ") for line in self.attempt("member", "list").stdout.splitlines())
         return {row[2]: row[3] for row in rows if row[-1] == "false"}
 
+    def lead(self) -> None:
+        """Makes its member the leader."""
+        rows = (line.split(", ") for line in self.ctl("member", "list").splitlines())
+        self.ctl("move-leader", next(row[0] for row in rows if row[2] == self.name))
+
     def token(self, *flags: str) -> str:
         return self.ctl("token", "create", *flags).strip()
 
