@@ -61,6 +61,12 @@ def the_tuning_and_the_metrics_of_etcd_are_carried_over():
 
 
 @test
+def the_default_timeouts_of_k3s_are_not_carried_over():
+    settings = member_settings(with_etcd(host_with({})).set_up("init", "--k3s"))
+    expect_equal({"ETCD_ELECTION_TIMEOUT", "ETCD_HEARTBEAT_INTERVAL"} & set(settings), set(), "the timeouts in member.env")
+
+
+@test
 def the_member_takes_the_address_of_k3s():
     address = new_address()
     for files in ({UNIT: unit("--node-ip", address, "--node-external-ip=192.0.2.1")}, {UNIT: unit("-i", address, "-i", "fd00::1")},

@@ -38,12 +38,14 @@ static void carry_flag(struct setup *s, const char *flag, const char *value)
         setup_note(s, ctl_text(s->c, "etcd-arg %s is not carried over: the first server has another value.", flag));
 }
 
-static void carry_timeouts(struct setup *s)
+/* k3s's long timeouts keep etcd up on slow disks, and would only delay orlop's failover. But a heartbeat interval
+ * that the user has set may be too long for orlop's election timeout. */
+static void complete_timeouts(struct setup *s)
 {
-    if (setup_founds(s)) {
-        carry_flag(s, "heartbeat-interval", "500");
+    const char *election = shared_get(&s->m.shared, SHARED_DEFAULT "ETCD_ELECTION_TIMEOUT");
+
+    if (*election == '\0' && *shared_get(&s->m.shared, SHARED_DEFAULT "ETCD_HEARTBEAT_INTERVAL") != '\0')
         carry_flag(s, "election-timeout", "5000");
-    }
 }
 
 static void carry_arguments(struct setup *s)
@@ -62,6 +64,8 @@ static void carry_arguments(struct setup *s)
             setup_note(s, ctl_text(s->c, "etcd-arg %s is not carried over. If you need it, set it in %s.", flag,
                                    managed_path(&s->m, "member.env")));
     }
+    if (setup_founds(s))
+        complete_timeouts(s);
 }
 
 static void name_disk(struct setup *s)
@@ -101,7 +105,6 @@ static const struct fate {
     {"disable-@(cloud-controller|helm-controller|network-policy|kube-proxy|servicelb)", ANY, .kind = COMMON},
     {NULL, ANY, CARRIED, .apply = carry_address},
     {NULL, ANY, NAMED, .apply = name_disk},
-    {NULL, ETCD, CARRIED, .apply = carry_timeouts},
     {NULL, ETCD, CARRIED, .apply = carry_metrics},
     {NULL, ETCD, NAMED,
      .note = "k3s's snapshots (etcd-snapshot-*) and `k3s etcd-snapshot` end. orlop's continuous backup replaces them."},
