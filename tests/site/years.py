@@ -49,7 +49,7 @@ def migrate_from_sqlite(site):
     site.judge("failed-migration")
     token = token_in(first.ctl("init", "--k3s", "--yes", f"--certificate-lifetime={LIFETIME}"))
     expect_equal((first.show("User"), first.show("ProtectSystem")), ("orlop", "strict"), "the sandbox")
-    expect("orlop.service" in first.show("Wants", "k3s") and "orlop" not in first.show("Requires", "k3s"), "k3s's dependency")
+    expect("orlop.service" not in first.show("Wants,Requires", "k3s"), "k3s would start a stopped member")
     site.join("two", 2, token)
     site.join("three", 3, token)
 

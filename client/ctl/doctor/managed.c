@@ -1,6 +1,7 @@
 /* What only a host of a managed cluster knows. */
 #include "client/ctl/doctor/doctor.h"
 #include "client/ctl/managed/setup.h"
+#include "client/ctl/managed/unit_file.h"
 
 static void check_k3s(struct doctor *d, const struct managed *m)
 {
@@ -17,6 +18,39 @@ static void check_k3s(struct doctor *d, const struct managed *m)
                             "After `k3s token rotate`, run `orlopctl settings set --k3s-token-file %s/token` on that "
                             "server. Then restart k3s on all.",
                             k3s.server_dir));
+}
+
+/* Why a read with k3s's endpoint fails, or NULL. Without a quorum it is not the gateway's fault, so the read needs none. */
+static const char *why_gateway_fails(struct ctl *c)
+{
+    struct orlop_client *client = ctl_client_of(c, GATEWAY_URL);
+    struct orlop_request *read = orlop_with(orlop_get(client, orlop_str("health")), ORLOP_SERIALIZABLE, 1);
+    const char *why;
+    const bool works = ctl_try(c, read, &etcdserverpb__range_response__descriptor, &why) != NULL;
+
+    orlop_client_free(client);
+    return works ? NULL : why;
+}
+
+static void check_gateway(struct doctor *d, const struct managed *m)
+{
+    const char *why;
+
+    if (line_given(&d->c->line, "root") || strcmp(unit_property(d->c, "k3s", "MainPID") ?: "0", "0") == 0)
+        return;
+    if (!gateway_is_used(d->c)) {
+        doctor_add(d, VERDICT_WARN, VERDICT_OTHER, m->name,
+                   "k3s dials the members without the gateway, so its requests fail when another server loses power",
+                   local_exists(GATEWAY_UNIT_FILE)
+                       ? "Run `systemctl restart k3s`. If this finding stays, read `journalctl -u " GATEWAY_UNIT "`."
+                       : "Run `orlopctl upgrade`, and then `systemctl restart k3s`.");
+        return;
+    }
+    why = !gateway_runs(d->c) ? "it does not run" : d->count > 0 ? why_gateway_fails(d->c) : NULL;
+    if (why != NULL)
+        doctor_add(d, VERDICT_BAD, VERDICT_OTHER, m->name,
+                   ctl_text(d->c, "k3s reaches no member through its gateway: %s", why),
+                   "Read `journalctl -u " GATEWAY_UNIT "`, and run `systemctl restart " GATEWAY_UNIT "`.");
 }
 
 /* The rules' own advice is for a cluster that was built by hand. */
@@ -78,6 +112,8 @@ void doctor_check_managed(struct doctor *d)
         doctor_add(d, VERDICT_WARN, VERDICT_OTHER, m->name,
                    ctl_text(d->c, "%s is stale: a newer one was written elsewhere", local_path(d->c, RECOVERY_FILE)),
                    "Run `orlopctl recovery-file` here, or delete that file.");
-    if (local_exists(local_path(d->c, K3S_UNIT_DROP_IN)))
+    if (local_exists(local_path(d->c, K3S_UNIT_DROP_IN))) {
         check_k3s(d, m);
+        check_gateway(d, m);
+    }
 }

@@ -94,7 +94,8 @@ static const char *drop_in(struct ctl *c, const struct managed *m, const struct 
     struct buf out = {0};
 
     buf_append_str(&out, "# Written by orlopctl, and again before each start of k3s.\n");
-    k3s_append_setting(&out, "datastore-endpoint", members_endpoints(m, local_own_address(c, m)));
+    k3s_append_setting(&out, "datastore-endpoint",
+                       gateway_runs(c) ? GATEWAY_URL : members_endpoints(m, local_own_address(c, m)));
     k3s_append_setting(&out, "datastore-cafile", managed_path(m, "client-ca.crt"));
     k3s_append_setting(&out, "datastore-certfile", managed_path(m, "k3s.crt"));
     k3s_append_setting(&out, "datastore-keyfile", managed_path(m, "k3s.key"));
@@ -154,12 +155,16 @@ void ctl_k3s_prepare(struct ctl *c)
         k3s_share_settings(c, m, &k3s);
 }
 
+/* k3s does not want orlop.service: its automatic restarts would start a member that an operator has stopped. */
 void k3s_configure_unit(struct setup *s)
 {
+    if (s->has_systemd)
+        gateway_configure_unit(s);
     host_write(local_path(s->c, K3S_UNIT_DROP_IN),
                ctl_text(s->c,
-                        "# Written by orlopctl.\n[Unit]\nWants=orlop.service\nAfter=orlop.service\n"
+                        "# Written by orlopctl.\n[Unit]\nAfter=orlop.service\n%s"
                         "[Service]\nExecStartPre=-%s k3s-prepare\n",
+                        s->has_systemd ? "Wants=" GATEWAY_UNIT ".service\nAfter=" GATEWAY_UNIT ".service\n" : "",
                         s->has_systemd ? ctl_text(s->c, "%s/orlopctl", install_dir(s->c)) : "orlopctl"),
                0644);
 }

@@ -58,6 +58,7 @@ static void return_datastore(struct setup *s)
 static void set_files_aside(struct setup *s)
 {
     host_remove(local_path(s->c, K3S_UNIT_DROP_IN));
+    host_remove(local_path(s->c, GATEWAY_UNIT_FILE));
     host_remove(local_path(s->c, ORLOP_DROP_IN));
     host_remove(local_path(s->c, DATA_DROP_IN));
     host_will_stage(managed_state_path(&s->m, "staged"));

@@ -133,6 +133,16 @@ void service_make_directory(const struct setup *s, const char *path);
 void service_start(struct setup *s);
 void service_await(struct setup *s);
 
+/* --- gateway.c --- */
+
+#define GATEWAY_UNIT      "orlop-gateway"
+#define GATEWAY_UNIT_FILE "/etc/systemd/system/" GATEWAY_UNIT ".service"
+#define GATEWAY_URL       "https://127.0.0.1:23790"
+
+void gateway_configure_unit(struct setup *s);
+bool gateway_runs(struct ctl *c);
+bool gateway_is_used(struct ctl *c); /* by k3s, since its last start */
+
 /* --- k3s.c --- */
 
 void k3s_check(struct setup *s);
