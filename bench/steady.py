@@ -9,6 +9,7 @@ from collections import Counter
 from collections.abc import Iterator
 from pathlib import Path
 
+from etcd_hosts import etcd_flags
 from released import release_program
 from report import ratio, table
 from servers import BUILD, CLIENTS, ORLOP, PROGRAMS, median, say, scratch
@@ -32,20 +33,9 @@ class Site:
             for host in self.hosts:
                 host.kill()
             for host in self.hosts:
-                host.server = Server(self.etcd_flags(host), program=program)
+                host.server = Server(etcd_flags(host, self.hosts, str(host.root), host.address), program=program)
         self.processes = [host.server.process for host in self.hosts]
         self.etcdctl("--command-timeout=1m", "--dial-timeout=1m", "endpoint", "health")
-
-    def etcd_flags(self, host: Host) -> list[str]:
-        files, address = host.files, host.address
-        cluster = ",".join(f"{each.name}=https://{each.address}:2380" for each in self.hosts)
-        return [f"--name={host.name}", f"--data-dir={host.root}/etcd", f"--initial-cluster={cluster}",
-                *(f"--{flag}-client-urls=https://{address}:2379" for flag in ("listen", "advertise")),
-                *(f"--{flag}-peer-urls=https://{address}:2380" for flag in ("listen", "initial-advertise")),
-                f"--trusted-ca-file={files}/client-ca.crt", f"--cert-file={files}/server.crt", f"--key-file={files}/server.key",
-                f"--peer-trusted-ca-file={files}/peer-ca.crt", f"--peer-cert-file={files}/peer.crt", f"--peer-key-file={files}/peer.key",
-                "--client-cert-auth", "--peer-client-cert-auth", "--peer-skip-client-san-verification",
-                "--watch-progress-notify-interval=5s"]
 
     def etcdctl(self, *words: object) -> str:
         flags = [f"--{flag}={file}" for flag, file in zip(("cacert", "cert", "key"), self.files, strict=True)]
