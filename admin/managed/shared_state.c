@@ -29,7 +29,7 @@ static const struct field {
     {SHARED_CLUSTER_TOKEN, offsetof(struct shared_state, cluster_token), true},
     {SHARED_BACKUP_TARGET, offsetof(struct shared_state, backup_target), false},
     {SHARED_BACKUP_DELAY, offsetof(struct shared_state, backup_delay), false},
-    {SHARED_BACKUP_KEYS, offsetof(struct shared_state, backup_keys), true},
+    {SHARED_BACKUP_KEYS, offsetof(struct shared_state, backup_keys), false},
     {SHARED_WITNESS, offsetof(struct shared_state, witness), false},
     {SHARED_K3S_TOKEN, offsetof(struct shared_state, k3s_token), false},
     {SHARED_K3S_SETTINGS, offsetof(struct shared_state, k3s_settings), false},
