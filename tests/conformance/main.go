@@ -8,9 +8,11 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"hash/crc32"
 	"os"
 	"os/exec"
 	"os/signal"
+	"slices"
 	"sort"
 	"strings"
 	"sync"
@@ -29,6 +31,7 @@ var (
 	selfTest  bool // etcd against itself
 
 	startFailures int // in a row
+	singleIndex   int // gives the single servers of the running case their number of I/O threads
 )
 
 // testCase is one named comparison. Either run is set, and the transcripts of both servers are
@@ -38,6 +41,7 @@ type testCase struct {
 	flags  []string // other than none: on servers of its own
 	fresh  bool     // on an empty store of its own
 	spread bool     // the server under test is a cluster, and the calls are spread over its members
+	rare   bool     // in the release tier
 	run    func(*side)
 	single func() string
 	only   func(*side) string // asserts on the server under test alone
@@ -97,13 +101,17 @@ func main() {
 			fatal("no %s to run: %v", sideNames[i], err)
 		}
 	}
+	r := &runner{verbose: *verbose, seed: *seed, filters: flag.Args(), shared: map[sharing]*pair{}, report: suite.Report{Part: "conformance"}}
+	r.checkNames()
+	if batches := r.batches(); len(batches) > 1 {
+		os.Exit(suite.RunInChildren("conformance", os.Args[1:len(os.Args)-flag.NArg()], batches, batchesAtOnce))
+	}
 	keepDirs = *keep
 	var err error
 	if workDir, err = os.MkdirTemp(*tmp, "conformance-"); err != nil {
 		fatal("%v", err)
 	}
 	cleanOnSignal()
-	r := &runner{verbose: *verbose, filters: flag.Args(), shared: map[bool]*pair{}, report: suite.Report{Part: "conformance"}}
 	r.all()
 	if !keepDirs {
 		os.RemoveAll(workDir)
@@ -136,8 +144,28 @@ func cleanOnSignal() {
 type runner struct {
 	verbose bool
 	filters []string
-	shared  map[bool]*pair // true: with a cluster
+	seed    uint64
+	shared  map[sharing]*pair
 	report  suite.Report
+}
+
+// sharing is what cases on the same servers have in common.
+type sharing struct {
+	spread      bool
+	singleIndex int
+}
+
+// Each batch of cases runs in a process of its own.
+const batchSize, batchesAtOnce = 24, 4
+
+func (r *runner) batches() [][]string {
+	var names []string
+	for _, c := range cases {
+		if r.wants(c.name) {
+			names = append(names, c.name)
+		}
+	}
+	return slices.Collect(slices.Chunk(names, batchSize))
 }
 
 func (r *runner) wants(name string) bool {
@@ -152,7 +180,7 @@ func (r *runner) wants(name string) bool {
 	return false
 }
 
-func (r *runner) all() {
+func (r *runner) checkNames() {
 	known := map[string]bool{}
 	for _, c := range cases {
 		if known[c.name] {
@@ -165,6 +193,9 @@ func (r *runner) all() {
 			fatal("no case is named %s; -list prints them", f)
 		}
 	}
+}
+
+func (r *runner) all() {
 	for _, c := range cases {
 		if startFailures >= 3 {
 			r.report.Result(c.name, time.Now(), errors.New("the servers do not start any more: this case and the remaining ones are not run"))
@@ -174,6 +205,10 @@ func (r *runner) all() {
 			continue
 		}
 		began := time.Now()
+		if err := suite.ReleaseTierOnly(); c.rare && err != nil {
+			r.report.Result(c.name, began, err)
+			continue
+		}
 		why := r.one(c)
 		r.report.Result(c.name, began, testlib.Holds(why == "", "%s", why))
 		if why == "" {
@@ -194,6 +229,10 @@ func (r *runner) dropShared() {
 }
 
 func (r *runner) one(c testCase) (why string) {
+	singleIndex = 0
+	if !c.spread { // by name, so that a case fails alone as it does among the others
+		singleIndex = int((uint64(crc32.ChecksumIEEE([]byte(c.name))) + r.seed) % 2)
+	}
 	if c.single != nil {
 		return c.single()
 	}
@@ -213,11 +252,11 @@ func (r *runner) one(c testCase) (why string) {
 			}
 		}()
 	} else {
-		if p = r.shared[c.spread]; p == nil {
+		if p = r.shared[sharing{c.spread, singleIndex}]; p == nil {
 			if p, err = start(nil); err != nil {
 				return err.Error()
 			}
-			r.shared[c.spread] = p
+			r.shared[sharing{c.spread, singleIndex}] = p
 		}
 	}
 	why = runOn(c, p, r.verbose)

@@ -43,6 +43,7 @@ type server struct {
 	metrics string      // host:port of the metrics listener
 	tls     *tls.Config // nil for cleartext
 	args    []string
+	index   int       // for testlib.IOThreads
 	cluster bool      // calls are spread over it and the others
 	others  []*server // the further members of its cluster
 	process *testlib.Server
@@ -61,7 +62,7 @@ func startSingle(name, bin string, flags []string) (*server, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &server{name: name, bin: bin, dir: dir}
+	s := &server{name: name, bin: bin, dir: dir, index: singleIndex}
 	s.addr = fmt.Sprintf("127.0.0.1:%d", testlib.FreePort())
 	s.metrics = fmt.Sprintf("127.0.0.1:%d", testlib.FreePort())
 	peer := fmt.Sprintf("http://127.0.0.1:%d", testlib.FreePort())
@@ -98,6 +99,11 @@ func (s *server) launch() error {
 	if s.process == nil {
 		s.process = testlib.NewServer(s.bin, s.args...)
 		s.process.LogFile = filepath.Join(s.dir, "log")
+		s.process.Environment = testlib.IOThreads(s.index)
+		if s.index%2 == 0 {
+			// Three threads divide the memory for watches that catch up. With the default of 1 GiB, a response ends before etcd's.
+			s.process.Environment = append(s.process.Environment, "ETCD_MEMORY_BUDGET=3GiB")
+		}
 	}
 	if err := s.process.Launch(); err != nil {
 		return err
@@ -107,7 +113,10 @@ func (s *server) launch() error {
 	}
 	// etcd may name an older storage version for a moment; a server that always does is compared so.
 	testlib.Eventually(s.storageSettled)
-	return nil
+	if s.bin == sideBins[0] { // etcd waits for idle connections when it stops
+		return nil
+	}
+	return testlib.OccupyMainLoop(s.addr)
 }
 
 // healthy does a linearizable read over a connection of its own, so that no case inherits a used one.
@@ -142,7 +151,7 @@ func startCluster(name, bin string, flags []string, count int) (*server, error) 
 		if err != nil {
 			return nil, err
 		}
-		s := &server{name: name, bin: bin, dir: dir}
+		s := &server{name: name, bin: bin, dir: dir, index: i}
 		s.addr = fmt.Sprintf("127.0.0.1:%d", testlib.FreePort())
 		s.metrics = fmt.Sprintf("127.0.0.1:%d", testlib.FreePort())
 		peers = append(peers, fmt.Sprintf("http://127.0.0.1:%d", testlib.FreePort()))

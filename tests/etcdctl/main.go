@@ -71,7 +71,7 @@ func main() {
 		p.clientPort, p.peerPort = testlib.FreePort(), testlib.FreePort()
 		p.dataDir = filepath.Join(workDir, fmt.Sprint(p.clientPort))
 	}
-	status := suite.Run("etcdctl", s, tests())
+	status := suite.RunParallel("etcdctl", s, tests(), 4)
 	os.RemoveAll(workDir)
 	os.Exit(status)
 }

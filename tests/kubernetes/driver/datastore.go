@@ -29,6 +29,7 @@ type member struct {
 	http    string // where it serves /health and /metrics, always without TLS
 	dir     string
 	args    []string
+	env     []string
 	down    bool // killed by the test, which starts it again
 }
 
@@ -40,7 +41,7 @@ func newDatastore(dir string, certs *certificates, count int) *datastore {
 	d := &datastore{certs: certs}
 	var peers, cluster []string
 	for i := range count {
-		m := &member{name: "control-plane", dir: dir}
+		m := &member{name: "control-plane", dir: dir, env: testlib.IOThreads(i)}
 		if count > 1 {
 			m.name = fmt.Sprintf("control-plane-%d", i)
 		}
@@ -77,7 +78,7 @@ func (d *datastore) start() error {
 }
 
 func (m *member) start() error {
-	p, err := startProcess("datastore-"+m.name, m.dir, nil, m.args...)
+	p, err := startProcess("datastore-"+m.name, m.dir, m.env, m.args...)
 	if err != nil {
 		return err
 	}

@@ -9,10 +9,13 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"syscall"
 	"time"
 
 	"orlop/testlib"
 )
+
+const summary = "%d passed, %d failed\n"
 
 // ErrSkip wraps the reason why a test cannot run on this machine.
 var ErrSkip = errors.New("skipped")
@@ -25,6 +28,11 @@ type Test[S any] struct {
 
 // Long says whether the long forms are wanted.
 func Long() bool { return slices.Contains(os.Args, "--long") }
+
+// ReleaseTierOnly gives the result of a test of the release tier that must not run now, and nil if it must.
+func ReleaseTierOnly() error {
+	return testlib.Holds(os.Getenv("RELEASE_TIER") != "", "%w: release tier; set RELEASE_TIER=1", ErrSkip)
+}
 
 // Seed is the number in SEED; else 1, or with --long a new one. It is printed, so that a run's choices can be had again.
 func Seed() uint64 {
@@ -40,15 +48,41 @@ func Seed() uint64 {
 
 // Run takes the tests that the command line names, or all of them, one after the other. It gives the exit status.
 func Run[S any](part string, s S, tests []Test[S]) int {
-	names := slices.DeleteFunc(slices.Clone(os.Args[1:]), func(a string) bool { return strings.HasPrefix(a, "--") })
 	report := Report{Part: part}
-	for _, t := range tests {
-		if len(names) == 0 || slices.Contains(names, t.Name) {
-			began := time.Now()
-			report.Result(t.Name, began, t.Run(s))
-		}
+	for _, t := range selected(tests) {
+		began := time.Now()
+		report.Result(t.Name, began, t.Run(s))
 	}
 	return report.Finish()
+}
+
+// RunParallel is Run for up to limit tests at a time, each in its own process.
+func RunParallel[S any](part string, s S, tests []Test[S], limit int) int {
+	var batches [][]string
+	for _, t := range selected(tests) {
+		batches = append(batches, []string{t.Name})
+	}
+	if len(batches) <= 1 {
+		return Run(part, s, tests)
+	}
+	return RunInChildren(part, slices.DeleteFunc(slices.Clone(os.Args[1:]), func(a string) bool { return !isFlag(a) }), batches, limit)
+}
+
+func isFlag(argument string) bool { return strings.HasPrefix(argument, "--") }
+
+func selected[S any](tests []Test[S]) []Test[S] {
+	names := slices.DeleteFunc(slices.Clone(os.Args[1:]), isFlag)
+	return slices.DeleteFunc(slices.Clone(tests), func(t Test[S]) bool { return len(names) > 0 && !slices.Contains(names, t.Name) })
+}
+
+// cpuTime is that of this process, and of the children that have ended.
+func cpuTime() (total time.Duration) {
+	for _, who := range []int{syscall.RUSAGE_SELF, syscall.RUSAGE_CHILDREN} {
+		var usage syscall.Rusage
+		syscall.Getrusage(who, &usage)
+		total += time.Duration(usage.Utime.Nano() + usage.Stime.Nano())
+	}
+	return total
 }
 
 // Report counts and prints results, for a part that selects and schedules its tests itself. Tests may run in parallel.
@@ -57,12 +91,15 @@ type Report struct {
 
 	mu             sync.Mutex
 	passed, failed int
+	cpu            time.Duration // at the last result
 }
 
 // Result records one test.
 func (r *Report) Result(name string, began time.Time, err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	cpu := cpuTime() - r.cpu
+	r.cpu += cpu
 	switch err = errors.Join(testlib.TakeTimeouts(), err); {
 	case errors.Is(err, ErrSkip):
 		fmt.Printf("skip %s: %v\n", name, err)
@@ -74,7 +111,7 @@ func (r *Report) Result(name string, began time.Time, err error) {
 		fmt.Printf("FAIL %s: %s -- run alone: ./dev test %s %s\n", name, why, r.Part, name)
 		r.failed++
 	default:
-		fmt.Printf("ok %s (%.1fs)\n", name, time.Since(began).Seconds())
+		fmt.Printf("ok %s (%.1fs, CPU %.1fs)\n", name, time.Since(began).Seconds(), cpu.Seconds())
 		r.passed++
 	}
 }
@@ -89,7 +126,7 @@ func (r *Report) Counts() (passed, failed int) {
 // Finish prints the last line and returns the exit status.
 func (r *Report) Finish() int {
 	passed, failed := r.Counts()
-	fmt.Printf("%d passed, %d failed\n", passed, failed)
+	fmt.Printf(summary, passed, failed)
 	if failed > 0 || passed == 0 {
 		return 1
 	}
