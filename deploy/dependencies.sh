@@ -7,6 +7,11 @@ die() {
     exit 1
 }
 
+# cloud-init and systemd set no HOME, which ccache and Go need too. Without it, ~ comes from the user database.
+[ -n "${HOME:-}" ] || unset HOME
+export HOME=~
+ORLOP_CACHE=${ORLOP_CACHE:-${XDG_CACHE_HOME:-$HOME/.cache}/orlop}
+
 # Debian has llhttp from release 13 on.
 HTTP_PARSER_PACKAGE=libhttp-parser-dev
 ! grep -qsE '^(1[3-9]|[2-9][0-9])\b' /etc/debian_version || HTTP_PARSER_PACKAGE=libllhttp-dev

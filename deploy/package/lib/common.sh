@@ -3,7 +3,6 @@
 
 ROOT=$(cd "$(dirname "${BASH_SOURCE[0]}")/../../.." && pwd)
 LIB=$ROOT/deploy/package/lib
-ORLOP_CACHE=${ORLOP_CACHE:-${XDG_CACHE_HOME:-$HOME/.cache}/orlop}
 export CCACHE_BASEDIR=$ROOT CCACHE_NOHASHDIR=1
 # shellcheck source=deploy/dependencies.sh
 . "$ROOT/deploy/dependencies.sh"
@@ -62,6 +61,20 @@ quietly() {
         printf '%s\n' "$output" >&2
         die "$1 failed, see above"
     }
+}
+
+# Passes on the output of ninja. Of its progress, that is a line for every five percent.
+ninja_progress() {
+    local line step shown=0
+    while IFS= read -r line; do
+        if [[ $line =~ ^\[([0-9]+)/([0-9]+)\] ]]; then
+            step=$((20 * BASH_REMATCH[1] / BASH_REMATCH[2]))
+            [ "$step" -eq "$shown" ] || say "${BASH_REMATCH[1]} of ${BASH_REMATCH[2]} build steps are done"
+            shown=$step
+        elif [[ $line != 'ninja: Entering '* && $line != 'ninja: no work '* ]]; then
+            printf '%s\n' "$line"
+        fi
+    done
 }
 
 # cached DIRECTORY FUNCTION: unless DIRECTORY exists, runs FUNCTION in an empty directory, which then gets that name.
