@@ -1,4 +1,4 @@
-# A pull request gets the quick tests and the linters. main gets the other parts too; tests/parts lists them.
+# A pull request gets the quick tests and the linters. main gets the tier `ci`; tests/parts lists the tiers.
 name: test
 
 on:
@@ -43,10 +43,11 @@ jobs:
           key: compilers-${{ github.sha }}
           restore-keys: compilers-
       - name: Quick tests
+        if: github.event_name == 'pull_request'
         run: ./dev test
       - name: Linters
         if: ${{ !cancelled() && github.event_name == 'pull_request' }}
         run: ./dev test lint
-      - name: The other parts, with the linters
-        if: ${{ !cancelled() && github.event_name == 'push' }}
-        run: ./dev test rest
+      - name: All tests of CI
+        if: github.event_name == 'push'
+        run: .ci/run

@@ -1,7 +1,7 @@
-"""The last release and etcd read the lease checkpoints of a shared store, and skip their milliseconds."""
+"""The last release, 0.6.0 and etcd read the lease checkpoints of a shared store. The latter two skip their milliseconds."""
 import sys
 
-from testlib import BUILD, ETCD, ETCDUTL, RELEASES, ROOT, Member, expect, expect_equal, folder, released, run, served, test
+from testlib import BUILD, ETCD, ETCDUTL, RELEASES, ROOT, VERSIONS, Member, expect, expect_equal, folder, released, run, served, test
 
 WRITER = """
 import os, sys, time, orlop
@@ -17,15 +17,24 @@ server.close() if sys.argv[3] == "close" else os._exit(0)
 """
 
 
-@test
-def lease_checkpoints_in_milliseconds_are_read_by_the_last_release_and_etcd() -> None:
+def read_with_etcd_and(build: str) -> None:
     """After a close they are in the database, and after an exit in the WAL."""
     env = {"LD_LIBRARY_PATH": f"{BUILD}/client", "PYTHONPATH": f"{ROOT}/client/python", "PYTHONDONTWRITEBYTECODE": "1"}
     for end in "close", "exit":
-        old, etcd, snapshot = Member(program=f"{released(RELEASES[-1])}/orlop"), Member(program=ETCD), f"{folder()}/db"
+        old, etcd, snapshot = Member(program=f"{build}/orlop"), Member(program=ETCD), f"{folder()}/db"
         lease = run(sys.executable, "-c", WRITER, old.data_dir, snapshot, end, env=env).strip()
         run(ETCDUTL, "snapshot", "restore", snapshot, *etcd.identity_flags())
         for member in old, etcd:
             expect_equal(member.start().contents(), {"k": "v", "after": "v"}, f"the keys in {member.program}")
             left = served(member.url, "lease/timetolive", {"ID": lease})
             expect(left["grantedTTL"] == "600" and 300 < int(left["TTL"]) <= 601, left)
+
+
+@test
+def lease_checkpoints_in_milliseconds_are_read_by_the_last_release_and_etcd() -> None:
+    read_with_etcd_and(released(RELEASES[-1]))
+
+
+@test
+def lease_checkpoints_in_milliseconds_are_read_by_0_6_0() -> None:
+    read_with_etcd_and(released(VERSIONS["0.6.0"]))

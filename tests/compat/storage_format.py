@@ -4,14 +4,20 @@ import os
 from pathlib import Path
 
 from content import FORMAT_2_FILES, content
-from testlib import (ETCD, ORLOP, ORLOPUTL, Cluster, Member, attempt, b64, ended, expect, expect_equal, folder, released, run, served,
-                     test, until)
+from testlib import (BUILT_RELEASES, ETCD, ORLOP, ORLOPUTL, Cluster, Member, attempt, b64, ended, expect, expect_equal, folder, released,
+                     run, served, test, until)
 
 SNAPSHOTS = "--snapshot-count=20", "--snapshot-catchup-entries=10"
+HAS_OLD = "d60e420" in BUILT_RELEASES
 
 
 def old(program: str = "orlop") -> str:
     return f"{released('d60e420')}/{program}"
+
+
+def format_1_reader() -> str:
+    """Only the release tier proves with 0.2.0 that the data is in format 1."""
+    return old() if HAS_OLD else ORLOP
 
 
 def write(member: Member, prefix: str, count: int = 5) -> dict[str, str]:
@@ -44,6 +50,9 @@ def wait_holdout(member: Member, holdout: Member, reason: str) -> None:
 
 
 def expect_refused_by_old(member: Member) -> None:
+    expect_equal(member.storage_format(), 2, "the format")
+    if not HAS_OLD:
+        return
     done = attempt(old(), *member.arguments())
     expect(done.returncode != 0 and "format version 2" in done.stderr, f"0.2.0 on format 2: {done}")
     expect(attempt(old("orloputl"), "check", member.data_dir).returncode != 0, "0.2.0 checks format 2")
@@ -103,7 +112,7 @@ def a_new_member_changes_with_its_first_large_value_and_can_go_back() -> None:
     expect_same([member.start("--storage-format=1")], keys)
     member.restart()
     expect_format_1(member)
-    member.program = old()
+    member.program = format_1_reader()
     member.restart()
     expect_same([member], keys)
 
@@ -164,7 +173,7 @@ def joins_by_snapshot(program: str, *flags: str) -> tuple[Member, Member, dict[s
 
 @test
 def a_member_that_lacks_format_2_gets_a_snapshot_that_it_can_read() -> None:
-    for joining in (old(),), (ETCD,), (ORLOP, "--storage-format=1"):
+    for joining in (ETCD,), (ORLOP, "--storage-format=1"), *([(old(),)] if HAS_OLD else []):
         first, second, _ = joins_by_snapshot(*joining)
         expect(joining == (ETCD,) or second.storage_format() == 1, f"the format of {joining}")
         second.kill()
@@ -185,7 +194,7 @@ def a_snapshot_is_restored_in_format_2_only_where_every_member_reads_it() -> Non
     keys = write(source, "k")
     source.ctl("snapshot", "save", file)
     for others, flags, number in ((False, [], 2), (False, ["--storage-format=1"], 1), (True, [], 1), (True, ["--storage-format=2"], 2)):
-        member = Member(program=old() if number == 1 else ORLOP)
+        member = Member(program=format_1_reader() if number == 1 else ORLOP)
         if others:
             member.initial_cluster = f"{member.name}={member.peer_url},other={source.peer_url}"
         run(ORLOPUTL, "snapshot", "restore", file, *member.identity_flags(), *flags)
@@ -219,17 +228,18 @@ def stored_directories_of_format_2_open() -> None:
         run(ORLOPUTL, "check", member.data_dir)
         expect_stored(member.start())
         member.restart("--storage-format=1")
-        member.program = old()
+        member.program = format_1_reader()
         member.restart()
         expect_stored(member)
 
 
 @test
 def a_backup_of_format_2_is_refused_by_0_2_0_and_restored_for_it() -> None:
-    there, member = unpacked("backup"), Member(program=old())
+    there, member = unpacked("backup"), Member(program=format_1_reader())
     target = f"--target=file://{there}/backup"
-    done = attempt(old("orloputl"), "backup", "restore", there / "old.db", target)
-    expect(done.returncode != 0 and "96 bytes instead of 88" in done.stderr, f"0.2.0 restores format 2: {done}")
+    if HAS_OLD:
+        done = attempt(old("orloputl"), "backup", "restore", there / "old.db", target)
+        expect(done.returncode != 0 and "96 bytes instead of 88" in done.stderr, f"0.2.0 restores format 2: {done}")
     run(ORLOPUTL, "backup", "restore", there / "new.db", target)
     run(ORLOPUTL, "snapshot", "restore", there / "new.db", "--storage-format=1", "--bump-revision=0", *member.identity_flags())
     expect_stored(member.start(), but=("cluster",))

@@ -3,7 +3,7 @@ import re
 from pathlib import Path
 
 from old_programs import symbols
-from testlib import BUILD, ROOT, VERSIONS, expect, expect_equal, released, run, test
+from testlib import BUILD, BUILT_RELEASES, ROOT, VERSIONS, expect, expect_equal, released, run, test
 
 # tests/docs checks the charts and the image tag.
 PLACES = {"base/version.h": r'ORLOP_VERSION +"(.*)"', "debian/changelog": r"\Aorlop \((.*)\)", "README.md": r"is at version ([\d.]+),",
@@ -40,9 +40,11 @@ def every_package_has_the_same_version() -> None:
 
 @test
 def the_symbols_file_dates_each_function_to_its_first_release() -> None:
-    """dpkg derives a program's dependency on liborlop0 from it."""
+    """dpkg derives a program's dependency on liborlop0 from it. Releases that are not built count as the oldest one that is."""
+    built = {version: released(commit) for version, commit in VERSIONS.items() if commit in BUILT_RELEASES}
     first: dict[str, str] = {}
-    for version, build in [*((version, released(commit)) for version, commit in VERSIONS.items()), (VERSION, BUILD)]:
+    for version, build in (built | {VERSION: BUILD}).items():
         first = {name.replace("@@", "@"): version for name in symbols(build) if "@@" in name} | first
     listed = dict(re.findall(r"^ (orlop_\S+) (\S+)$", Path(ROOT, "debian/liborlop0.symbols").read_text().split("\nliborlop.so.0")[1], re.M))
+    listed |= {name: next(iter(built)) for name, version in listed.items() if version in VERSIONS.keys() - built.keys()}
     expect_equal(dict(first.items() - listed.items()), {}, "the functions with another version in debian/liborlop0.symbols")

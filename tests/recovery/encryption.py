@@ -8,6 +8,7 @@ from backup_trust import expect_refused, failing, restore, verified
 from backups import copies
 from testlib import (ORLOPUTL, Cluster, Member, attempt, ended, expect, expect_equal, folder, metric, released, run, test, until, urls,
                      wait_backed_up)
+from testlib.releases import BUILT_RELEASES
 
 
 def new_key():
@@ -63,7 +64,8 @@ def an_encrypted_backup_shows_nothing_and_detects_changes():
     wrong = key_flag(new_key()[0])
     expect_refused(target, wrong, reason=f"key {key_id}, which is not in --backup-key-file")
     expect_equal(attempt(ORLOPUTL, "backup", "list", f"--target={target}", wrong).returncode, 1, "list with a wrong key")
-    expect(restore_of_release(target).returncode == 1, "0.2.0 restores something")
+    if "d60e420" in BUILT_RELEASES:
+        expect(restore_of_release(target).returncode == 1, "0.2.0 restores something")
 
     log, manifest = max(place.glob("*/*/log-*[0-9a-f]")), next(place.glob("*/*/copy-*"))
     file = max(place.glob("*/files/*"), key=lambda path: path.stat().st_size)

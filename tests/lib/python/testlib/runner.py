@@ -18,6 +18,7 @@ from typing import IO, NoReturn, TypeVar
 from .slots import allowed_tests
 
 LONG = "--long" in sys.argv
+RELEASE_TIER = bool(os.environ.get("RELEASE_TIER"))
 TESTS: dict[str, Callable[[], None]] = {}
 _SKIPPED_STATUS = 77
 
@@ -116,16 +117,21 @@ def _failure_of(name: str, part: Path) -> str | None:
     return None
 
 
+def _cpu_seconds() -> float:
+    """Of this process and of the children that have ended."""
+    return sum(os.times()[:4])
+
+
 def _run_here(name: str, part: Path) -> bool | None:
     """None: it was skipped."""
-    began = time.monotonic()
+    began, cpu_before = time.monotonic(), _cpu_seconds()
     try:
         failure = _failure_of(name, part)
     except Skipped as reason:
         print(f"skip {name}: {reason}", flush=True)
         return None
     if failure is None:
-        print(f"ok {name} ({time.monotonic() - began:.1f}s)", flush=True)
+        print(f"ok {name} ({time.monotonic() - began:.1f}s, CPU {_cpu_seconds() - cpu_before:.1f}s)", flush=True)
     else:
         print(f"FAIL {name}: {failure} -- run alone: ./dev test {part.name} {name}", flush=True)
     return failure is None
@@ -151,7 +157,10 @@ def _run_in_children(names: list[str], part: Path, parallel: int) -> list[bool |
         while waiting and len(outputs) < allowed:
             output = tempfile.TemporaryFile("w+", errors="replace")
             outputs[_fork(waiting.pop(), part, output)] = output
-        pid, status = os.wait()
+        pid, status = os.waitpid(-1, os.WNOHANG if waiting and allowed < parallel else 0)
+        if pid == 0:
+            time.sleep(0.1)  # another part may return a slot
+            continue
         with outputs.pop(pid) as ended:
             ended.seek(0)
             print(ended.read(), end="", flush=True)
