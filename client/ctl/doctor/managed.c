@@ -21,15 +21,14 @@ static void check_k3s(struct doctor *d, const struct managed *m)
 }
 
 /* Why a read with k3s's endpoint fails, or NULL. Without a quorum it is not the gateway's fault, so the read needs none. */
-static const char *why_gateway_fails(struct ctl *c)
+static const char *why_gateway_fails(struct ctl *c, const struct managed *m)
 {
-    struct orlop_client *client = ctl_client_of(c, GATEWAY_URL);
-    struct orlop_request *read = orlop_with(orlop_get(client, orlop_str("health")), ORLOP_SERIALIZABLE, 1);
+    struct orlop_request *read = orlop_get(members_client(c, m, GATEWAY_URL), orlop_str("health"));
     const char *why;
-    const bool works = ctl_try(c, read, &etcdserverpb__range_response__descriptor, &why) != NULL;
 
-    orlop_client_free(client);
-    return works ? NULL : why;
+    return ctl_try(c, orlop_with(read, ORLOP_SERIALIZABLE, 1), &etcdserverpb__range_response__descriptor, &why) != NULL
+               ? NULL
+               : why;
 }
 
 static void check_gateway(struct doctor *d, const struct managed *m)
@@ -46,7 +45,7 @@ static void check_gateway(struct doctor *d, const struct managed *m)
                        : "Run `orlopctl upgrade`, and then `systemctl restart k3s`.");
         return;
     }
-    why = !gateway_runs(d->c) ? "it does not run" : d->count > 0 ? why_gateway_fails(d->c) : NULL;
+    why = !gateway_runs(d->c) ? "it does not run" : d->count > 0 ? why_gateway_fails(d->c, m) : NULL;
     if (why != NULL)
         doctor_add(d, VERDICT_BAD, VERDICT_OTHER, m->name,
                    ctl_text(d->c, "k3s reaches no member through its gateway: %s", why),
