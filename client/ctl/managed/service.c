@@ -56,8 +56,7 @@ const char *service_share_metrics_flag(struct setup *s)
 {
     const char *value = service_exposes_metrics(s) ? "true" : "";
 
-    if (!(has_metrics_flag(s) || (s->had_open_metrics && setup_founds(s))) ||
-        strcmp(value, s->m.shared.open_metrics) == 0)
+    if (!has_metrics_flag(s) || strcmp(value, s->m.shared.open_metrics) == 0)
         return NULL;
     shared_set(&s->m.shared, SHARED_OPEN_METRICS, value);
     shared_outdate_recovery_file(&s->m.shared);
