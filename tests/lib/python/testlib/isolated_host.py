@@ -112,12 +112,13 @@ class IsolatedHost(NetworkHost):
 
     def _occupy_main_loop(self) -> None:
         """Holds idle connections, as an API server does, so that the other I/O threads serve gRPC clients such as orlopctl."""
-        for ended in select.select(self._idle, [], [], 0)[0]:
+        moved = [idle for idle in self._idle if idle.getsockname()[0] != self.address]
+        for ended in {*moved, *select.select(self._idle, [], [], 0)[0]}:
             self._idle.remove(ended)
             ended.close()
         with contextlib.suppress(OSError):  # the member does not listen
             while len(self._idle) < MAIN_LOOP_CONNECTIONS:
-                self._idle.append(self.dial("127.0.0.1", 2379, seconds=1))
+                self._idle.append(self.dial(self.address, 2379, seconds=1))
 
     def stop(self) -> None:
         with self._lock:
