@@ -6,6 +6,7 @@
 #include <time.h>
 
 #include "base/mem.h"
+#include "server/backup/fork.h"
 #include "server/backup/log.h"
 #include "server/backup/notes.h"
 
@@ -239,6 +240,7 @@ static err_t read_names(struct backup_target *t, const char *prefix, struct back
     if (c.file_count > 0)
         qsort(c.files, c.file_count, sizeof *c.files, by_hash);
     set_merged_apart(&c);
+    backup_forks_mark(t, &c);
     backup_notes_apply(&c);
     *out = c;
     return OK;
@@ -349,7 +351,7 @@ static bool is_continued(const struct backup_catalog *c, uint64_t cluster, uint6
 
 bool backup_history_ends(const struct backup_catalog *c, const struct backup_object *o)
 {
-    return o->kind != BACKUP_AFTER && !is_continued(c, o->cluster, o->writer, UINT64_MAX);
+    return o->kind != BACKUP_AFTER && (o->is_forked || !is_continued(c, o->cluster, o->writer, UINT64_MAX));
 }
 
 void backup_history_find(const struct backup_catalog *c, uint64_t cluster, uint64_t writer, struct backup_history *out)

@@ -63,6 +63,7 @@ struct backup_object {
                         BACKUP_DISPUTED, /* the members' data differed, and this may be the wrong data */
                         BACKUP_DIVERGED, /* a CORRUPT alarm named its source: no restore starts from it */
     } trust;
+    bool is_forked;                                   /* its writer went on beside one that continues it (fork.h) */
     uint64_t member, token;                           /* notes only */
     uint64_t reason, source_cluster, source_revision; /* `origin` and `replaces` only */
     uint64_t first, last;         /* a log's entries; a copy's applied entry; `after`: the parent's last entry */
@@ -125,7 +126,7 @@ struct backup_history {
     } * writers;
     size_t count;
 };
-/* Whether this log or copy belongs to a writer that no other continues. */
+/* Whether this log or copy belongs to a writer that no other continues, or that is forked. */
 bool backup_history_ends(const struct backup_catalog *c, const struct backup_object *o);
 void backup_history_find(const struct backup_catalog *c, uint64_t cluster, uint64_t writer, struct backup_history *out);
 void backup_history_deinit(struct backup_history *h);

@@ -267,7 +267,8 @@ static void find_other_histories(const struct backup_catalog *c, const struct ba
     for (size_t i = 0; i < c->count; i++) {
         const struct backup_object *o = &c->objects[i];
 
-        if ((i == 0 || o->writer != o[-1].writer) && backup_history_reach(own, o) == 0 && backup_history_ends(c, o))
+        if ((i == 0 || o->writer != o[-1].writer) && o->writer != own->writers[0].writer &&
+            (o->is_forked || backup_history_reach(own, o) == 0) && backup_history_ends(c, o))
             backup_history_find(c, o->cluster, o->writer, &out->all[out->count++]);
     }
 }
@@ -327,8 +328,9 @@ static err_t remove_objects(struct backup_retention *r, struct backup_catalog *c
     for (size_t i = 0; i < c->count; i++) {
         const struct backup_object *o = &c->objects[i];
         uint64_t reach = backup_history_reach(h, o);
-        bool old =
-            reach != 0 && o->last < last && o->last <= reach && !is_shared(&others, o) && !holds_verified(o, verified);
+        /* What lies beyond a writer's link expires with that link, or it would look like a history of its own. */
+        bool old = reach != 0 && min_u64(o->last, reach) < last && !is_shared(&others, o) &&
+                   (o->last > reach || !holds_verified(o, verified));
 
         if (old || (o->kind == BACKUP_LOG && o->writer == r->writer && is_replaced(c, i)))
             err = err == OK ? remove_object(r, o) : err;

@@ -87,3 +87,40 @@ err_t backup_deleted_check(struct backup_target *t, const struct backup_catalog 
              hidden.revision, when, is_empty ? "is empty" : "does not descend from it", end_ms, chosen->writer);
     return is_empty && end_ms >= since_unix_ms ? ERR_EXISTS : OK;
 }
+
+/* The highest revision and the last upload of the chosen writer and of later ones. Zero if the listing fails. */
+static struct backup_object read_end(struct backup_target *t, const struct backup_route *chosen)
+{
+    struct backup_object end = {0};
+    struct backup_catalog c;
+
+    if (backup_catalog_read(t, chosen->copy.cluster, &c) != OK)
+        return end;
+    for (size_t i = 0; i < c.count; i++) {
+        if (c.objects[i].writer < chosen->writer)
+            continue;
+        end.revision = max_u64(end.revision, c.objects[i].revision);
+        end.put_unix_ms = max_u64(end.put_unix_ms, c.objects[i].put_unix_ms ?: c.objects[i].unix_ms);
+    }
+    backup_catalog_deinit(&c);
+    return end;
+}
+
+/* The visible objects are listed again, because a leader may still upload. */
+bool backup_deleted_end(struct backup_target *t, const struct backup_route *chosen, char *report, size_t report_size)
+{
+    struct backup_object end;
+
+    if (t->device != 0 || t->versions_unix_ms != 0)
+        return false;
+    t->versions_unix_ms = UINT64_MAX;
+    end = read_end(t, chosen);
+    t->versions_unix_ms = 0;
+    if (end.revision <= chosen->revision || end.revision <= read_end(t, chosen).revision)
+        return false;
+    snprintf(report, report_size,
+             "the visible backup ends at revision %" PRIu64 ", but deleted objects in the bucket's versions reach "
+             "revision %" PRIu64 ". To restore those, pass --bucket-as-of @%" PRIu64,
+             chosen->revision, end.revision, end.put_unix_ms);
+    return true;
+}

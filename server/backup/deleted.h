@@ -13,5 +13,7 @@ bool backup_deleted_read(struct backup_target *t, const struct backup_catalog *v
 MUST_CHECK err_t backup_deleted_check(struct backup_target *t, const struct backup_catalog *visible,
                                       const struct backup_route *chosen, uint64_t since_unix_ms, char *report,
                                       size_t report_size);
+/* Whether deleted objects continue the chosen history. `report` then says how to restore them. */
+bool backup_deleted_end(struct backup_target *t, const struct backup_route *chosen, char *report, size_t report_size);
 
 #endif

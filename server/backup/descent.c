@@ -68,7 +68,7 @@ static struct leaf *add_leaf(struct tree *t, const struct backup_object *o)
 
     t->leaves = mem_realloc_array(t->leaves, t->count + 1, sizeof *t->leaves);
     l = &t->leaves[t->count++];
-    *l = (struct leaf){.end = {.cluster = o->cluster, .writer = o->writer}};
+    *l = (struct leaf){.end = {.cluster = o->cluster, .writer = o->writer, .is_forked = o->is_forked}};
     backup_history_find(t->catalog, o->cluster, o->writer, &l->history);
     for (size_t i = 0; i < t->catalog->count; i++) {
         const struct backup_object *copy = &t->catalog->objects[i];
@@ -212,6 +212,15 @@ static bool is_bumped(uint64_t revision, uint64_t over)
     return revision > over && revision - over >= BACKUP_BUMP / 2;
 }
 
+/* Releases up to 0.7.0 could leave a base backup behind when its writer's links expired. Its notes stayed. */
+static bool shares_origin(const struct backup_catalog *c, const struct leaf *l, const struct backup_object *origin)
+{
+    const struct backup_object *own = origin_of(c, l->end.cluster, &l->history);
+
+    return holds_writer(l, origin->cluster, origin->parent) ||
+           (l->end.anchor == 0 && own != NULL && own->cluster == origin->cluster && own->parent == origin->parent);
+}
+
 /* Rules 2 and 3. Leaves are ordered by revision and writer, so two cannot close each other. */
 static enum closure closure_by_leaf(const struct backup_catalog *c, const struct leaf *old, const struct leaf *l)
 {
@@ -224,12 +233,13 @@ static enum closure closure_by_leaf(const struct backup_catalog *c, const struct
     if (old->end.revision > l->end.revision ||
         (old->end.revision == l->end.revision && old->end.writer >= l->end.writer))
         return OPEN;
+    if (old->end.is_forked && old->end.revision < l->end.revision && holds_writer(l, old->end.cluster, old->end.writer))
+        return OPEN;
     theirs = branch_of(c, old, l);
     ours = branch_of(c, l, old);
     if (is_empty(old) || old->end.revision <= theirs.fork_revision || (same_cluster && has_anchor(c, l, &old->end)))
         return CLOSED;
-    if ((origin == NULL || holds_writer(old, origin->cluster, origin->parent)) &&
-        old->end.unix_ms <= ours.first_unix_ms)
+    if ((origin == NULL || shares_origin(c, old, origin)) && old->end.unix_ms <= ours.first_unix_ms)
         return is_bumped(ours.first_revision, old->end.revision) ? CLOSED : PRESUMED_CLOSED;
     return same_cluster && theirs.fork_revision == 0 && theirs.first_revision == old->end.revision &&
                    ours.first_revision == old->end.revision

@@ -49,7 +49,8 @@ void backup_route_from(const struct backup_catalog *c, const struct backup_histo
         uint64_t reach = o->cluster == copy->cluster && o->kind == BACKUP_LOG ? backup_history_reach(h, o) : 0;
         uint64_t last = o->last < reach ? o->last : reach;
 
-        if (reach == 0 || last < out->last || (last == out->last && o->unix_ms < out->unix_ms && out->count == 0))
+        if (reach == 0 || o->first - 1 > reach || last < out->last ||
+            (last == out->last && o->unix_ms < out->unix_ms && out->count == 0))
             continue;
         if (o->first > out->last + 1)
             break; /* a gap */
@@ -350,7 +351,7 @@ static bool is_beyond(const struct backup_catalog *c, const struct backup_histor
     if (log->writer <= r->writer)
         return log->last > r->last && log->last <= backup_history_reach(h, log);
     backup_history_find(c, log->cluster, log->writer, &own);
-    beyond = backup_history_reach(&own, &end) != 0 || !has_copy(c, &own, log->cluster);
+    beyond = backup_history_reach(&own, &end) >= r->last || !has_copy(c, &own, log->cluster);
     backup_history_deinit(&own);
     return beyond;
 }

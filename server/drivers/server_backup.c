@@ -376,6 +376,8 @@ static uint64_t choice_pause_ms(const struct server_backup *b, const struct log_
 
 static void checked(struct server_backup *b, struct log_step *l, uint64_t now_ms)
 {
+    const struct backup_object newest = newest_log(&l->catalog);
+
     if (l->err == OK)
         server_backup_saw_target(b, l->target->device, 0);
     if (backup_writer_checked(b->writer, now_ms, l->err, &l->catalog)) {
@@ -386,6 +388,10 @@ static void checked(struct server_backup *b, struct log_step *l, uint64_t now_ms
     if (l->err == OK && l->choice.detail != NULL && backup_writer_is_current(b->writer)) {
         server_backup_note(b, l->choice);
         b->choice_ms = now_ms + choice_pause_ms(b, l);
+    }
+    if (l->err == OK && newest.writer > l->step.writer && newest.writer != b->rival) {
+        b->rival = newest.writer;
+        b->choice_ms = 0;
     }
 }
 

@@ -121,6 +121,10 @@ static err_t find_history(struct utl *u, const struct backup_catalog *c, struct 
         goal->cluster = all.ranges[i].cluster;
         goal->writer = all.ranges[i].writer;
         count++;
+        if (goal->writer == id) { /* a forked writer is also a part of its copy's history */
+            count = 1;
+            break;
+        }
     }
     backup_ranges_deinit(&all);
     if (count == 1)
@@ -271,6 +275,14 @@ static err_t check_deleted(struct utl *u, struct backup_target *t, const struct 
     return err == OK ? OK : utl_fail(u, err, "%s", text);
 }
 
+static void warn_of_deleted_end(struct backup_target *t, const struct backup_route *route)
+{
+    char text[512];
+
+    if (backup_deleted_end(t, route, text, sizeof text))
+        fprintf(stderr, "Warning: %s\n", text);
+}
+
 void utl_backup_explain_choice(struct utl *u, struct backup_target *t, const struct backup_catalog *c)
 {
     struct backup_route route = {0};
@@ -304,8 +316,10 @@ static err_t find_in_any_version(struct utl *u, struct backup_target *t, struct 
     const bool is_newest = goal->revision == 0 && goal->unix_ms == 0 && !line_given(&u->line, "history");
     err_t err = find_in_catalog(u, t, c, goal, out);
 
-    if (err == OK && is_newest && u->line.command->run.utl != utl_backup_log)
+    if (err == OK && is_newest && u->line.command->run.utl != utl_backup_log) {
+        warn_of_deleted_end(t, out);
         return check_deleted(u, t, c, out);
+    }
     if (err != ERR_NOT_FOUND || !backup_catalog_has_copy(c) || !take_deleted(t, c))
         return err;
     *goal = asked;

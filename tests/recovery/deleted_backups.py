@@ -71,6 +71,15 @@ def every_command_reads_a_backup_without_names():
 
 
 @test
+def deleted_logs_after_the_visible_end_are_reported():
+    site = Locked()
+    site.member.stop()
+    expect("Warning" not in site.utl("dump").stderr, "a warning about an intact backup")
+    site.bucket.objects = {name: item for name, item in site.bucket.objects.items() if "/log-" not in name}
+    expect_equal(site.keys(*advised("--bucket-as-of", site.utl("dump").stderr)), ["app/1", "app/2"], "the keys")
+
+
+@test
 def an_empty_backup_is_refused_while_a_deleted_one_has_data():
     for flags in [], ["--initial-cluster-token=another"]:
         site = Locked()

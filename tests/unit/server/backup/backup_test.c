@@ -885,6 +885,64 @@ Test(backup, retention_keeps_the_last_verified_base_backup)
     memory_close(&t->base);
 }
 
+Test(backup, a_base_backup_ahead_of_the_log_expires_with_its_link)
+{
+    struct memory_target *t = memory_target_new();
+    struct leader *a = leader_new(t, 1), *b = leader_new(t, 1);
+    struct backup_garbage garbage = {0};
+    struct backup_retention r = {
+        .target = &t->base, .cluster = CLUSTER, .keep_ms = 60000, .copy_every_ms = 60000, .garbage = &garbage};
+
+    lead_for(a, 10000);
+    a->applied += 3;
+    put_copy(a, (const uint8_t[]){1}, 1);
+    b->now_ms = a->now_ms;
+    b->applied = a->applied;
+    for (uint8_t file = 2; file < 5; file++) {
+        lead_for(b, 60000);
+        put_copy(b, &file, 1);
+    }
+    r.writer = backup_writer_id(b->writer);
+    r.now_unix_ms = wall_ms(b);
+    cr_assert_eq(backup_retain(&r), OK);
+    cr_expect_gt(oldest_copy(t), a->applied);
+    backup_garbage_deinit(&garbage);
+    leader_free(a);
+    leader_free(b);
+    memory_close(&t->base);
+}
+
+/* With the same entries, the first leader was only deposed late. */
+Test(backup, a_copy_that_continues_the_log_does_not_hide_its_original)
+{
+    for (uint64_t history = 1; history <= 2; history++) {
+        struct memory_target *t = memory_target_new();
+        struct leader *a = leader_new(t, 1), *b = leader_new(t, 1);
+        struct backup_goal goal = {.cluster = CLUSTER};
+        struct backup_route route;
+        char report[512];
+
+        lead_for(a, 10000);
+        b->now_ms = a->now_ms;
+        b->applied = a->applied;
+        lead_for(b, 20000);
+        a->history = history;
+        lead_for(a, 9000);
+        if (history == 2) {
+            cr_expect_eq(find(t, &goal, &route, report), ERR_EXISTS);
+            goal.writer = backup_writer_id(a->writer);
+            expect_writer(t, &goal, goal.writer);
+            goal.writer = backup_writer_id(b->writer);
+        }
+        cr_assert_eq(find(t, &goal, &route, report), OK, "%s", report);
+        cr_expect(route.writer == backup_writer_id(b->writer) && route.last > a->applied);
+        backup_route_deinit(&route);
+        leader_free(a);
+        leader_free(b);
+        memory_close(&t->base);
+    }
+}
+
 /* --- wrong clocks ---------------------------------------------------------------------------------------------------- */
 
 static const int64_t clock_errors_ms[] = {(int64_t)30 * 24 * HOUR_MS, -(int64_t)15 * 24 * HOUR_MS, 5 * HOUR_MS};
