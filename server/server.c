@@ -597,16 +597,21 @@ static void reopen_now(void *ctx)
     runtime_stop(s->runtime, 0);
 }
 
-static void retired(void *ctx, const char *reason)
+/* False: the member has ended instead. */
+static bool record_retirement(struct server *s, const char *reason)
 {
-    struct server *s = ctx;
     const err_t err = dir_record_removal(data_dir_disk(s->store.dir), DIR_RETIRED, s->store.booted.cluster_id);
 
     log_error(s->logger, "this member has met its successor, and stops serving its data", F_STR("reason", reason));
-    if (err == OK)
-        reopen_now(s);
-    else
+    if (err != OK)
         end_fatally(s, "cannot record that this member has retired; do not start it on this data again", err_text(err));
+    return err == OK;
+}
+
+static void retired(void *ctx, const char *reason)
+{
+    if (record_retirement(ctx, reason))
+        reopen_now(ctx);
 }
 
 /* boot_close() then quarantines the database. */
@@ -762,10 +767,13 @@ static bool apply_settings(void *ctx, const struct shared_state *effective)
     return server_backup_reconfigure(s->backup, effective);
 }
 
-static void stop_serving(void *ctx)
+/* The successor has another cluster ID, so the last writes can still go into the backup. */
+static void retired_by_restore(void *ctx)
 {
     struct server *s = ctx;
 
+    if (!record_retirement(s, "the cluster was restored, or has another history"))
+        return;
     server_backup_will_stop(s->backup);
     stop_now(s);
 }
@@ -1054,7 +1062,7 @@ static void start_services(struct server *s)
     ignored_flags_warn_of_force(s->config, node_cluster(s->node), s->logger);
     s->managed = server_managed_new(&(struct server_managed_options){s->o.host.managed, s->config, s->o.tls, s->runtime,
                                                                      transport, s->logger, s->node, apply_settings,
-                                                                     timer_fired, stop_serving, s});
+                                                                     timer_fired, retired_by_restore, s});
     server_peers_attach_managed(s->peers, s->managed);
     s->auto_join = server_auto_join_new(&(struct server_auto_join_options){{.config = s->config,
                                                                             .process = s->o.auto_join,

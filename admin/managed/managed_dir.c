@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "base/buf.h"
+#include "base/os/folders.h"
 #include "base/os/host_address.h"
 #include "base/os/whole_file.h"
 #include "base/url.h"
@@ -31,7 +32,7 @@ bool managed_awaits_founder(const struct managed *m)
     return *m->shared.founder == '\0';
 }
 
-const char *managed_restored_path(const struct managed *m)
+const char *managed_next_data_path(const struct managed *m)
 {
     return managed_state_path(m, text_printf(m->arena, MANAGED_RESTORING "/%s", m->shared.id));
 }
@@ -99,10 +100,21 @@ const char *managed_members_with_self(const struct managed *m)
     return arena_take_text(m->arena, &list);
 }
 
+/* The format is ASCII. That is what remains of UTF-16 and of a byte-order mark, which a copy may have gained. */
+static const char *ascii_of(struct arena *a, struct bytes content)
+{
+    struct buf text = {0};
+
+    for (size_t i = 0; i < content.len; i++)
+        if (content.data[i] != 0 && content.data[i] < 0x80)
+            buf_append_byte(&text, content.data[i]);
+    return arena_take_text(a, &text);
+}
+
 const char *managed_read_state(struct arena *a, const char *path, struct shared_state *out)
 {
-    const char *text = whole_file_text(a, path),
-               *why = text == NULL && errno != EILSEQ ? strerror(errno) : shared_decode(a, text ?: "", out);
+    const struct bytes content = whole_file_read(a, path, (size_t)3 * SHARED_BYTES_MAX);
+    const char *why = content.data == NULL ? strerror(errno) : shared_decode(a, ascii_of(a, content), out);
 
     return why == NULL ? NULL : text_printf(a, "cannot read %s: %s", path, why);
 }
@@ -196,11 +208,9 @@ static const char *merge_file(const char *dir, struct shared_state *s)
     return write_file(s->arena, path, text);
 }
 
-/* The first file counts only once the second has its ID, so a crash between them changes nothing. */
 static const char *replace_file(const char *dir, struct shared_state *s)
 {
-    return write_file(s->arena, text_printf(s->arena, "%s/retired", dir), s->id)
-               ?: write_file(s->arena, text_printf(s->arena, "%s/cluster", dir), shared_encode(s));
+    return write_file(s->arena, text_printf(s->arena, "%s/cluster", dir), shared_encode(s));
 }
 
 static const char *under_lock(const char *dir, struct shared_state *s,
@@ -225,32 +235,33 @@ const char *managed_store_state(const char *dir, struct shared_state *s)
 
 /* --- retiring --- */
 
+static const char *create_next_data(const struct managed *m)
+{
+    const char *path = managed_next_data_path(m);
+
+    return folders_make(path, 0700) == OK ? NULL : text_printf(m->arena, "cannot create %s: %s", path, strerror(errno));
+}
+
 const char *managed_store_successor(const struct managed *m)
 {
     struct shared_state next = shared_copy(m->arena, &m->shared);
 
-    return under_lock(m->dir, &next, replace_file);
+    return create_next_data(m) ?: under_lock(m->dir, &next, replace_file);
 }
 
-bool managed_data_is_retired(const struct managed *m)
+bool managed_has_next_data(const struct managed *m)
 {
-    const char *id = whole_file_text(m->arena, managed_path(m, "retired"));
-
-    return id != NULL && strcmp(id, m->shared.id) == 0;
+    return !managed_awaits_founder(m) && access(managed_next_data_path(m), F_OK) == 0;
 }
 
-/* The mark is emptied durably: after a crash, it must not retire the next data too. */
-const char *managed_move_retired_data(const struct managed *m, const char **kept)
+/* The file is emptied durably: after a crash, it must not retire the next data too. */
+const char *managed_convert_retired_file(const struct managed *m)
 {
-    const char *data = managed_state_path(m, "data"), *aside = whole_file_aside_name(m->arena, data);
+    const char *path = managed_path(m, "retired");
 
-    if (!managed_data_is_retired(m))
+    if (strcmp(whole_file_text(m->arena, path) ?: "", m->shared.id) != 0)
         return NULL;
-    if (whole_file_rename(data, aside))
-        *kept = aside;
-    else if (errno != ENOENT)
-        return text_printf(m->arena, "cannot move %s to %s: %s", data, aside, strerror(errno));
-    return write_file(m->arena, managed_path(m, "retired"), "");
+    return create_next_data(m) ?: write_file(m->arena, path, "");
 }
 
 const char *managed_dismiss(const struct managed *m)

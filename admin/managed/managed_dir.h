@@ -2,13 +2,14 @@
  *
  *   member.env   this host's settings, which a person may edit
  *   cluster      the shared state (shared_state.h); the set-up is complete once it exists
- *   retired      an ID: if it is the state's, the data is of a replaced history, and the next start moves it aside
  *   dismissed    an empty file: a successor runs without this server, so the member does not start
  *   the rest     derived from the first two by managed_files_refresh()
  *
- * A member never forms a cluster. `init` builds the first data in `staged` below the state directory, and the member
- * that the shared state names as the founder moves it into place, once. A restore of the whole cluster builds it in
- * managed_restored_path() instead, while the member still runs with another ID.
+ * A member never forms a cluster, and only the member itself replaces its data: at its start, by what is staged below
+ * the state directory. That counts only together with the state, so storing a state is the commit point.
+ *
+ *   staged/data    the first data, from `init`; it counts on the member that the state names as the founder
+ *   restoring/ID   the data that goes with the state of this ID; empty on a member that gets it from the others
  *
  * Functions that return a text return what went wrong, or NULL. */
 #ifndef ORLOP_ADMIN_MANAGED_MANAGED_DIR_H
@@ -57,17 +58,19 @@ bool managed_awaits_founder(const struct managed *m); /* a migration has not cho
 const char *managed_read_state(struct arena *a, const char *path, struct shared_state *out);
 /* Merges `s` and the directory's state into each other, under a lock, and stores the result. */
 const char *managed_store_state(const char *dir, struct shared_state *s);
-/* Stores m->shared in place of the directory's state, and retires the data. A running member then stops serving. */
+/* Stores m->shared in place of the directory's state, with empty next data unless it has some. A running member then
+ * retires. */
 const char *managed_store_successor(const struct managed *m);
-bool managed_data_is_retired(const struct managed *m);
-const char *managed_move_retired_data(const struct managed *m, const char **kept); /* sets *kept if there was any */
+bool managed_has_next_data(const struct managed *m);
+/* Release 0.7.0 wrote the ID into the file `retired` instead of creating empty next data. */
+const char *managed_convert_retired_file(const struct managed *m);
 const char *managed_dismiss(const struct managed *m);
 bool managed_is_dismissed(const struct managed *m);
 
 const char *managed_path(const struct managed *m, const char *name);
 const char *managed_state_path(const struct managed *m, const char *name);
 const char *managed_data_path(const struct managed *m, const char *name);
-const char *managed_restored_path(const struct managed *m);
+const char *managed_next_data_path(const struct managed *m);    /* restoring/ID */
 const char *managed_host(struct arena *a, const char *address); /* as in a URL */
 const char *managed_url(struct arena *a, const char *address, int port);
 const char *managed_expand(struct arena *a, const char *value, const char *address); /* its ${ORLOP_ADDRESS} */
@@ -91,7 +94,8 @@ struct issue_request managed_request(const struct shared_state *s, bool is_peer,
 
 /* --- managed_targets.c --- */
 
-/* An environment with only managed_s3_variables, so that a program behaves as it would in the service. */
+/* An environment with managed_s3_variables in their order, and no home, so that
+ * a program behaves as it would in the service. */
 const char *const *managed_s3_environment(const struct shared_state *s);
 /* Tests the backup target and the witness with orloputl. Blocks. */
 const char *managed_test_targets(const struct shared_state *s, const atomic_bool *stop);

@@ -25,6 +25,8 @@ const char *managed_message_encode(struct arena *a, const struct managed_message
     json_write_bool(&out, "awaitsRestart", m->awaits_restart);
     json_write_text(&out, "storeProblem", m->store_problem ?: "");
     json_write_text(&out, "restartProblem", m->restart_problem ?: "");
+    json_write_text(&out, "restoreProblem", m->restore_problem ?: "");
+    json_write_text(&out, "kept", m->kept ?: "");
     json_end_object(&out);
     return arena_take_text(a, &out);
 }
@@ -65,6 +67,8 @@ const char *managed_message_decode(struct arena *a, struct bytes text, struct ma
         .awaits_restart = json_is_true(json_get(json, "awaitsRestart")),
         .store_problem = text_of(a, json, "storeProblem"),
         .restart_problem = text_of(a, json, "restartProblem"),
+        .restore_problem = text_of(a, json, "restoreProblem"),
+        .kept = text_of(a, json, "kept"),
     };
     why = shared_decode(a, json_as_text(json_get(json, "state")) ?: "", &out->state);
     json_read_free(json);

@@ -34,6 +34,9 @@ struct managed_message {
     bool is_current;                             /* it runs with the current settings */
     bool awaits_restart;                         /* for them */
     const char *store_problem, *restart_problem; /* "": none */
+    /* of a response to MANAGED_TEST_PATH, since release 0.8.0 */
+    const char *restore_problem; /* why it could not restart with other data; "": it could */
+    const char *kept;            /* the paths of the data that it has replaced, one on each line */
 };
 
 const char *managed_message_encode(struct arena *a, const struct managed_message *m);

@@ -21,10 +21,10 @@ const char *const *managed_s3_environment(const struct shared_state *s)
 {
     const char **all = arena_zalloc(s->arena, (ARRAY_LEN(managed_s3_variables) + 1) * sizeof *all), **next = all;
 
-    *next++ = "HOME=/nonexistent";
     for (const char *const *name = managed_s3_variables; *name != NULL; name++)
         *next++ =
             text_printf(s->arena, "%s=%s", *name, shared_get(s, text_printf(s->arena, SHARED_SETTING "%s", *name)));
+    *next = "HOME=/nonexistent";
     return all;
 }
 

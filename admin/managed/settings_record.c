@@ -43,11 +43,16 @@ void settings_stamp(struct shared_state *s, uint64_t term, uint16_t random)
     for (struct shared_entry *e = s->entries; e != NULL; e = e->next)
         if (is_in_record(e))
             e->version = serial << ENTRY_BITS;
-    SHARED_EACH(e, s, SHARED_CORRECTION)
-        shared_set(s, e->key, "");
+    settings_drop_corrections(s);
 }
 
 /* --- corrections --- */
+
+void settings_drop_corrections(struct shared_state *s)
+{
+    SHARED_EACH(e, s, SHARED_CORRECTION)
+        shared_set(s, e->key, "");
+}
 
 void settings_correct(struct shared_state *s, const char *name, const struct shared_state *wanted)
 {

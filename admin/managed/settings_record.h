@@ -18,6 +18,7 @@ void settings_stamp(struct shared_state *s, uint64_t term, uint16_t random);
 
 /* Records how the record of `wanted` differs from that of `s`. */
 void settings_correct(struct shared_state *s, const char *name, const struct shared_state *wanted);
+void settings_drop_corrections(struct shared_state *s);
 bool settings_are_corrected(const struct shared_state *s, const char *name);
 /* A copy with that member's correction. Merge it into another state only after settings_stamp(). */
 struct shared_state settings_effective(struct arena *a, const struct shared_state *s, const char *name);

@@ -1,6 +1,7 @@
 #include "admin/managed/shared_state.h"
 
 #include <assert.h>
+#include <ctype.h>
 #include <inttypes.h>
 #include <stddef.h>
 
@@ -165,6 +166,17 @@ struct shared_state shared_copy(struct arena *a, const struct shared_state *s)
     return copy;
 }
 
+struct shared_state shared_select(struct arena *a, const struct shared_state *s, const char *prefix)
+{
+    struct shared_state part = shared_new(a);
+
+    SHARED_EACH(e, s, prefix) {
+        (*place(&part, &part.entries, e->key))->version = e->version;
+        shared_put(&part, e->key, e->value);
+    }
+    return part;
+}
+
 const struct shared_entry *shared_find(const struct shared_entry *e, const char *prefix)
 {
     while (e != NULL && (*e->value == '\0' || text_after(e->key, prefix) == NULL))
@@ -252,11 +264,19 @@ static char *next_line(char **rest)
     return NULL;
 }
 
+/* A prompt or a file name may have the same word. */
+static const char *find_magic(const char *text)
+{
+    while ((text = strstr(text, MAGIC)) != NULL && !isdigit((unsigned char)text[strlen(MAGIC)]))
+        text++;
+    return text;
+}
+
 const char *shared_decode(struct arena *arena, const char *text, struct shared_state *out)
 {
     struct shared_state s = shared_new(arena);
     struct shared_entry **link = &s.entries;
-    char *rest = text_printf(arena, "%s", text), *line = next_line(&rest);
+    char *rest = text_printf(arena, "%s", find_magic(text) ?: ""), *line = next_line(&rest);
     const char *format = line == NULL ? NULL : text_after(line, MAGIC), *previous = "", *sum = NULL;
 
     if (format == NULL)
@@ -270,8 +290,10 @@ const char *shared_decode(struct arena *arena, const char *text, struct shared_s
         previous = (*link)->key;
         link = &(*link)->next;
     }
-    if (sum == NULL || next_line(&rest) != NULL || strcmp(sum, text_sha256(arena, bytes_str(encode_entries(&s)))) != 0)
+    if (sum == NULL || strcmp(sum, text_sha256(arena, bytes_str(encode_entries(&s)))) != 0)
         return "it is incomplete, or was changed";
+    if (find_magic(rest ?: "") != NULL)
+        return "it has the content of several files; keep only the newest";
     update_fields(&s);
     *out = s;
     return NULL;

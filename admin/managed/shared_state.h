@@ -36,6 +36,7 @@
 #define SHARED_REPLACES      "replaces/"    /* an earlier ID, or the cluster ID of a restored history */
 #define SHARED_OLD_CA        "replaces-ca/" /* the ID that dropped it: the SHA-256 of a peer CA's key */
 #define SHARED_SERVER        "server/"      /* NAME: its last known peer URL, or "left PEER-URL" */
+#define SHARED_ABSENT        "absent/"      /* NAME: the peer URL of a member that has not rejoined since a restore */
 #define SHARED_CORRECTION    "correction/"  /* NAME: "SERIAL STATE", see settings_record.h */
 #define SHARED_MARKER        "marker"       /* only in a test of targets: a file that each directory must have */
 #define SHARED_LIFETIME      "certificate-lifetime" /* in seconds */
@@ -84,6 +85,8 @@ const char *shared_get(const struct shared_state *s, const char *key); /* never 
 void shared_set(struct shared_state *s, const char *key, const char *value);
 void shared_put(struct shared_state *s, const char *key, const char *value); /* keeps the version; 0 for a new entry */
 struct shared_state shared_copy(struct arena *a, const struct shared_state *s);
+struct shared_state shared_select(struct arena *a, const struct shared_state *s,
+                                  const char *prefix);                       /* a partial copy */
 bool shared_merge(struct shared_state *s, const struct shared_state *other); /* true: `s` has changed */
 bool shared_agree(const struct shared_state *a, const struct shared_state *b, const char *key);
 
@@ -98,7 +101,7 @@ const char *shared_settings_digest(const struct shared_state *s); /* with the ba
 void shared_outdate_recovery_file(struct shared_state *s);        /* for a change outside the vital entries */
 
 const char *shared_encode(const struct shared_state *s);
-/* Skips comments and empty lines, and takes any line ending. Returns what is wrong, or NULL. */
+/* Skips comments, empty lines and surrounding text, and takes any line ending. Returns what is wrong, or NULL. */
 const char *shared_decode(struct arena *arena, const char *text, struct shared_state *out);
 
 #endif

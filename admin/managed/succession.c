@@ -34,6 +34,11 @@ void server_set_left(struct shared_state *s, const char *name)
         server_set_url(s, name, text_printf(s->arena, LEFT "%s", server_url(s, name)));
 }
 
+bool server_is_absent(const struct shared_state *s, const struct shared_entry *absent)
+{
+    return *managed_member_url(s, shared_name(absent)) == '\0' && strstr(s->members, absent->value) == NULL;
+}
+
 const char *server_that_left_at(const struct shared_state *s, const char *url)
 {
     SHARED_EACH(e, s, SHARED_SERVER)
@@ -71,6 +76,7 @@ void succession_begin(struct shared_state *s)
     add_replaced(s, s->id);
     shared_set(s, SHARED_ID, issue_secret(s->arena, ID_BYTES));
     shared_set(s, SHARED_FOUNDER, "");
+    shared_outdate_recovery_file(s);
     SHARED_EACH(e, s, SHARED_SERVER)
         server_set_left(s, shared_name(e));
     keep_servers(s, s->predecessors);

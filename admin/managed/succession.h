@@ -1,7 +1,21 @@
 /* succession -- which cluster has replaced which, and which servers belong to it. Pure functions of the shared state.
  *
  * A recovery from a backup gives the state a new ID, and lists the IDs that it replaces. Two recoveries from one point
- * do not list each other, so neither wins. */
+ * do not list each other, so neither wins.
+ *
+ * A server is in one of four states. Its data is kept in all of them.
+ *
+ *              meets a successor that expects it
+ *     MEMBER ------------------------------------> RETIRED    sets its data aside, and becomes a MEMBER by itself
+ *       | |    meets one with new keys, or that
+ *       | |    does not expect it
+ *       | +--------------------------------------> DISMISSED  retired too, but does not start until `join`
+ *       |      `leave`, `member remove`, or a
+ *       |      host that takes its name
+ *       +----------------------------------------> LEFT       gets no state and changes none, until `join`
+ *
+ * "Replaced" is what a successor responds to a server that must retire. "Removed" is Raft's word for LEFT, except that a
+ * member which a recovery of the quorum has removed goes on as RETIRED. */
 #ifndef ORLOP_ADMIN_MANAGED_SUCCESSION_H
 #define ORLOP_ADMIN_MANAGED_SUCCESSION_H
 
@@ -23,6 +37,8 @@ bool succession_is_proven(const struct shared_state *old, const char *dialled_ur
 const char *server_url(const struct shared_state *s, const char *name);
 void server_set_url(struct shared_state *s, const char *name, const char *url);
 void server_set_left(struct shared_state *s, const char *name);
+/* Of an entry below SHARED_ABSENT: whether no member has its name or URL yet. */
+bool server_is_absent(const struct shared_state *s, const struct shared_entry *absent);
 const char *server_that_left_at(const struct shared_state *s, const char *url); /* its name; "": none */
 /* Whether `s` shows that the server with the state `its` has since left, or was replaced by another host. */
 bool server_has_left(const struct shared_state *s, const struct shared_state *its, const char *name, const char *url);

@@ -285,6 +285,7 @@ static const struct flag init_flags[] = {
     SWITCH("allow-unencrypted", "with --recover, also use objects that are not encrypted"),
     TEXT("history", NULL, "with --recover, which one to restore if the backup has several"),
     TEXT("bucket-as-of", NULL, "with --recover, read a versioned bucket as it was at this time"),
+    SWITCH("rehearse", "with --recover, only read the backup, and restore it into an unrelated trial cluster"),
     SWITCH("new-keys", "with --recover, create new CAs and a new backup key"),
     END,
 };

@@ -52,7 +52,8 @@ struct ctl_time {
     bool before_cluster; /* the cluster was created later; the revision is 1 */
 };
 struct ctl_time ctl_time_of(struct ctl *c, const char *moment); /* ends the program if the revision is not known */
-int64_t ctl_revision_since(struct ctl *c, const char *moment);  /* the first one after it */
+struct ctl_time ctl_time_if_recorded(struct ctl *c, const char *moment); /* revision 0: the members have no record */
+int64_t ctl_revision_since(struct ctl *c, const char *moment);           /* the first one after it */
 
 /* usage.c */
 void ctl_du(struct ctl *c);

@@ -14,7 +14,7 @@ static const struct {
 } entries[] = {
     {DIR_IN_DATA_DIR, DIR_ROLE_MEMBER, "member"},
     {DIR_IN_DATA_DIR, DIR_ROLE_KEPT, DIR_KEPT_BY_IMPORT},        /* what etcd left */
-    {DIR_IN_DATA_DIR, DIR_ROLE_KEPT, DIR_KEPT_BY_RESTORE "*"},   /* replaced by --set-aside, or by a salvage */
+    {DIR_IN_DATA_DIR, DIR_ROLE_KEPT, DIR_KEPT_BY_RESTORE "*"},   /* replaced by a restore, or by a salvage */
     {DIR_IN_DATA_DIR, DIR_ROLE_KEPT, DIR_KEPT_BY_AUTO_JOIN "*"}, /* corrupt or removed, and replaced by --auto-join */
     {DIR_IN_DATA_DIR, DIR_ROLE_STAGING, DIR_STAGING_PATH},
     {DIR_IN_DATA_DIR, DIR_ROLE_STAGING, DIR_OLD_IMPORT_PATH},

@@ -1,4 +1,4 @@
-/* replace -- the crash protocol that replaces `member`: for import, restore, salvage, --auto-restore or --auto-join.
+/* replace -- the crash protocol that replaces `member`: for every import, restore, salvage, retirement and rejoin.
  *
  * The new member is built in orloputl.part/member, and its WAL, if that has its own directory, in
  * <wal-dir>/orloputl.wal.part. The data directory and the WAL directory are never renamed, so they may be mount points.

@@ -89,7 +89,7 @@ static void find_wal(struct disk *d, const char *wal_dir, struct dir_state *s)
         memcpy(s->wal, last, sizeof last);
 }
 
-static bool is_pinned(const char *path)
+bool dir_member_is_pinned(const char *path)
 {
     char member_path[DIR_PATH_MAX];
     struct stat member, dir;
@@ -267,7 +267,7 @@ static err_t classify(struct disk *d, const char *path, const char *wal_dir, str
 {
     err_t err;
 
-    *out = (struct dir_state){.kind = DIR_EMPTY, .path = path, .is_pinned = is_pinned(path)};
+    *out = (struct dir_state){.kind = DIR_EMPTY, .path = path, .is_pinned = dir_member_is_pinned(path)};
     find_wal(d, wal_dir, out);
     err = classify_owner(d, wal_dir, out);
     if (err == OK && out->kind == DIR_EMPTY)

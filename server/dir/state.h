@@ -96,6 +96,7 @@ const char *dir_salvage_advice(const struct dir_state *s, char out[DIR_REPORT_MA
  * quorum with other old members. */
 MUST_CHECK err_t dir_record_removal(struct disk *d, uint64_t member_id, uint64_t cluster_id);
 #define DIR_RETIRED UINT64_MAX /* as that member ID: the member has met its successor, which may still list its ID */
+bool dir_member_is_pinned(const char *path); /* see struct dir_state */
 /* The incarnation in `dir`. *out 0: there is none. ERR_CORRUPT: the file holds no ID. */
 MUST_CHECK err_t dir_read_incarnation(struct disk *d, const char *dir, uint64_t *out);
 /* The last --wal-dir, from the file `note`; "": none. True: the data directory was then at `path`, so this is no copy. */

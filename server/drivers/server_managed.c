@@ -50,6 +50,7 @@ struct call {
     struct managed_message message;
     uint64_t generation;
     const char *url, *problem;
+    struct managed_inspection inspection;
 };
 
 static void step(struct server_managed *m);
@@ -117,12 +118,11 @@ static void restart(struct server_managed *m, const char *message)
 
 static void retire(struct server_managed *m, const char *problem)
 {
-    log_warn0(m->o.logger, "this member has met its successor, and stops serving its data");
     if (problem != NULL)
         log_fatal(m->o.logger, "cannot record that this member has retired", F_STR("error", problem));
     m->is_ending = true;
     if (m->o.node != NULL)
-        m->o.stop_serving(m->o.ctx);
+        m->o.retire(m->o.ctx);
     m->o.host->restart(m->o.host, problem != NULL);
 }
 
@@ -140,7 +140,7 @@ static void reload(struct server_managed *m)
         if (m->refresh_ms == UINT64_MAX)
             m->refresh_ms = 0;
         (void)managed_read_state(&a, managed_path(&now, "cluster"), &now.shared);
-        if (managed_data_is_retired(&now))
+        if (managed_has_next_data(&now))
             retire(m, NULL);
         keeper_merge(m->keeper, &now.shared);
     }
@@ -206,10 +206,8 @@ static void start_upkeep(struct server_managed *m)
 static void check_work(void *ctx)
 {
     struct call *c = ctx;
-    const struct managed_host *host = c->m->o.host;
-    struct managed now;
 
-    c->problem = managed_load(&c->arena, host->started.dir, NULL, &now) ?: host->check(host, &now);
+    c->problem = c->m->o.host->inspect(c->m->o.host, &c->arena).start_problem;
 }
 
 static void check_done(void *ctx)
@@ -242,6 +240,8 @@ static void reply(struct call *c, enum managed_verdict verdict)
     const struct keeper_facts f = facts(m);
     struct managed_message response = keeper_response(m->keeper, &f, &c->message, verdict);
 
+    response.restore_problem = c->inspection.start_problem ?: c->inspection.data_problem;
+    response.kept = c->inspection.kept;
     response.is_current &= m->applied_generation >= c->generation;
     if (c->message.protocol == MANAGED_PROTOCOL_0_6 && (verdict != MANAGED_MERGED || *response.store_problem != '\0'))
         reply_text(c, 409, managed_verdict_text(verdict) ?: response.store_problem);
@@ -269,6 +269,7 @@ static void test_work(void *ctx)
 {
     struct call *c = ctx;
 
+    c->inspection = c->m->o.host->inspect(c->m->o.host, &c->arena);
     c->problem = managed_test_targets(&c->message.state, &c->m->stopped);
 }
 

@@ -12,12 +12,18 @@
 struct server_managed;
 struct server_tls;
 
+struct managed_inspection {
+    const char *start_problem; /* what would be wrong with the flags at the next start; NULL: nothing */
+    const char *data_problem;  /* what would keep that start from replacing the data; likewise */
+    const char *kept;          /* as in struct managed_message */
+};
+
 /* The process's side. It lasts from one reading of the directory to the next. */
 struct managed_host {
     struct managed started;
     bool is_vetted; /* see keeper_options */
-    /* What would be wrong with the flags if the member started from `now`, or NULL. Called on any thread. */
-    const char *(*check)(const struct managed_host *h, const struct managed *now);
+    /* Reads the directory again, and changes nothing. Called on any thread. */
+    struct managed_inspection (*inspect)(const struct managed_host *h, struct arena *a);
     /* Stops the member. Unless it has `failed`, the process then reads the directory again. */
     void (*restart)(struct managed_host *h, bool failed);
 };
@@ -32,8 +38,8 @@ struct server_managed_options { /* all borrowed */
     struct node *node; /* NULL: the member waits, and the rest is not used */
     /* The settings that need no restart. False: they are not in effect yet. */
     bool (*apply)(void *ctx, const struct shared_state *effective);
-    void (*vetted)(void *ctx);       /* host->is_vetted has become true */
-    void (*stop_serving)(void *ctx); /* without a transfer of the leadership */
+    void (*vetted)(void *ctx); /* host->is_vetted has become true */
+    void (*retire)(void *ctx); /* marks the data, and stops without a transfer of the leadership */
     void *ctx;
 };
 

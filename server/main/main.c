@@ -291,9 +291,8 @@ static int run(const struct config *c, mode_t given_umask, struct logger *logger
                   F_STR("needs", "an unlimited RLIMIT_MEMLOCK (LimitMEMLOCK=infinity, ulimit -l) or CAP_IPC_LOCK"));
         return 1;
     }
-    if (managed->kept != NULL)
-        log_warn(logger, "set the retired data aside; delete it when you no longer need it",
-                 F_STR("kept", managed->kept));
+    if (!managed_start_install(managed, c, logger))
+        return 1;
     managed->member = life.member = start_new(&options);
     signals_set_limit(signals, (struct signals_limit){c->election_timeout_ms + STOP_LIMIT_MS, stop_overdue, logger});
     end = start_run(life.member);

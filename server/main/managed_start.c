@@ -1,33 +1,12 @@
 #include "server/main/managed_start.h"
 
 #include <ctype.h>
-#include <errno.h>
 #include <stdlib.h>
 #include <unistd.h>
 
 #include "base/os/clock.h"
-#include "base/os/whole_file.h"
 #include "server/config/config_private.h"
-
-static const char *adopt(const struct managed *m, const char *from)
-{
-    const char *data = managed_state_path(m, "data");
-
-    return strcmp(m->shared.founder, m->name) != 0 || whole_file_rename(from, data) || errno == ENOENT
-               ? NULL
-               : text_printf(m->arena, "cannot move %s to %s: %s", from, data, strerror(errno));
-}
-
-/* On the other members, `staged` has only a copy of k3s's old datastore. */
-static const char *adopt_staged_data(const struct managed *m)
-{
-    const char *staged = managed_state_path(m, "staged");
-    const char *why = adopt(m, managed_state_path(m, "staged/data")) ?: adopt(m, managed_restored_path(m));
-
-    if (why != NULL || managed_awaits_founder(m) || whole_file_remove_tree(staged))
-        return why;
-    return text_printf(m->arena, "cannot remove %s: %s", staged, strerror(errno));
-}
+#include "server/drivers/managed_data.h"
 
 static bool is_given(const struct config *given, struct arena *a, const char *variable)
 {
@@ -38,17 +17,31 @@ static bool is_given(const struct config *given, struct arena *a, const char *va
     return config_table_find(bytes_str(flag)) != NULL ? config_given(given, flag) : getenv(variable) != NULL;
 }
 
+static struct variables environment(struct arena *a)
+{
+    struct variables all = {a, NULL};
+
+    for (char **v = environ; *v != NULL; v++)
+        if (strchr(*v, '=') != NULL)
+            variables_set(&all, text_printf(a, "%.*s", (int)strcspn(*v, "="), *v), strchr(*v, '=') + 1);
+    return all;
+}
+
+static const char *load(const struct managed_start *s, struct arena *a, struct managed *out)
+{
+    const struct variables overrides = environment(a);
+
+    return managed_load(a, s->given->managed_dir, &overrides, out);
+}
+
 /* The process's environment, with the directory's settings. */
 static char **variables_of(const struct managed *m, const struct config *given)
 {
     const struct shared_state effective = settings_effective(m->arena, &m->shared, m->name);
-    struct variables all = {m->arena, NULL};
+    struct variables all = environment(m->arena);
     size_t count = 0;
     char **list;
 
-    for (char **v = environ; *v != NULL; v++)
-        if (strchr(*v, '=') != NULL)
-            variables_set(&all, text_printf(m->arena, "%.*s", (int)strcspn(*v, "="), *v), strchr(*v, '=') + 1);
     VARIABLES_EACH(e, &m->settings, "ETCD_")
         if (!is_given(given, m->arena, e->key))
             variables_set(&all, e->key, managed_expand(m->arena, e->value, m->address));
@@ -57,8 +50,12 @@ static char **variables_of(const struct managed *m, const struct config *given)
             variables_set(&all, shared_name(e), e->value);
     variables_set(&all, "ETCD_INITIAL_CLUSTER", managed_members_with_self(m));
     variables_set(&all, "ETCD_INITIAL_CLUSTER_STATE", "existing");
-    if (managed_awaits_founder(m))
+    if (!config_given(given, "data-dir") || getenv("ETCD_DATA_DIR") != NULL)
+        variables_set(&all, "ETCD_DATA_DIR", m->data_dir);
+    if (managed_awaits_founder(m)) {
         variables_set(&all, "ETCD_DATA_DIR", managed_state_path(m, "staged/waiting"));
+        variables_set(&all, "ETCD_WAL_DIR", "");
+    }
     VARIABLES_EACH(e, &all, "")
         count++;
     list = arena_zalloc(m->arena, (count + 1) * sizeof *list);
@@ -68,17 +65,24 @@ static char **variables_of(const struct managed *m, const struct config *given)
     return list;
 }
 
-static const char *check(const struct managed_host *h, const struct managed *now)
+static struct managed_inspection inspect(const struct managed_host *h, struct arena *a)
 {
     const struct managed_start *s = LIST_ENTRY(h, struct managed_start, host);
-    const char *why = NULL;
+    struct managed now;
+    struct managed_inspection found = {.start_problem = load(s, a, &now)};
     struct config_exit exit;
     struct config *config;
 
-    if (config_load(s->argc, s->argv, variables_of(now, s->given), &config, &exit) != CONFIG_OK)
-        why = text_printf(now->arena, "%s", exit.log_value ?: exit.err ?: "invalid flags");
+    if (found.start_problem != NULL)
+        return found;
+    if (config_load(s->argc, s->argv, variables_of(&now, s->given), &config, &exit) == CONFIG_OK) {
+        found.data_problem = managed_data_check(&now, config);
+        found.kept = managed_data_kept(&now, config);
+    } else {
+        found.start_problem = text_printf(a, "%s", exit.log_value ?: exit.err ?: "invalid flags");
+    }
     config_free(config);
-    return why;
+    return found;
 }
 
 static void restart(struct managed_host *h, bool failed)
@@ -92,7 +96,7 @@ static void restart(struct managed_host *h, bool failed)
 static const char *prepare(struct managed_start *s)
 {
     struct managed *m = &s->host.started;
-    const char *why = managed_load(&s->arena, s->given->managed_dir, NULL, m);
+    const char *why = load(s, &s->arena, m);
     int64_t due_s;
 
     if (why != NULL)
@@ -106,7 +110,7 @@ static const char *prepare(struct managed_start *s)
     VARIABLES_EACH(e, &m->settings, "")
         if (text_after(e->key, "ETCD_") == NULL) /* for libraries, such as a proxy */
             setenv(e->key, managed_expand(m->arena, e->value, m->address), 0);
-    return managed_move_retired_data(m, &s->kept) ?: adopt_staged_data(m);
+    return NULL;
 }
 
 bool managed_start_load(struct managed_start *s, struct config **out, struct config_exit *exit)
@@ -118,7 +122,7 @@ bool managed_start_load(struct managed_start *s, struct config **out, struct con
         return ok;
     s->given = *out;
     *out = NULL;
-    s->host = (struct managed_host){.check = check, .restart = restart};
+    s->host = (struct managed_host){.inspect = inspect, .restart = restart};
     why = prepare(s);
     if (why == NULL)
         return config_load(s->argc, s->argv, variables_of(&s->host.started, s->given), out, exit) == CONFIG_OK;
@@ -128,6 +132,15 @@ bool managed_start_load(struct managed_start *s, struct config **out, struct con
                                  .log_key = "error",
                                  .log_value = text_printf(&s->arena, "--managed-dir: %s", why)};
     return false;
+}
+
+bool managed_start_install(const struct managed_start *s, const struct config *c, struct logger *logger)
+{
+    const char *why = s->given == NULL ? NULL : managed_data_install(&s->host.started, c, logger);
+
+    if (why != NULL)
+        log_fatal(logger, "cannot put the member's new data in place", F_STR("error", why));
+    return why == NULL;
 }
 
 void managed_start_deinit(struct managed_start *s)

@@ -1,7 +1,7 @@
 /* managed_start -- the process's side of --managed-dir (admin/managed/managed_dir.h).
  *
- * Before each start of the member, it moves retired data aside and staged data into place, renews the certificates, and
- * turns the directory's settings into a configuration. server/managed/keeper.h decides when to start again. */
+ * Before each start of the member, it renews the certificates, turns the directory's settings into a configuration, and
+ * puts staged data in place. server/managed/keeper.h decides when to start again. */
 #ifndef ORLOP_SERVER_MAIN_MANAGED_START_H
 #define ORLOP_SERVER_MAIN_MANAGED_START_H
 
@@ -13,7 +13,6 @@ struct managed_start { /* zeroed, with the first two set */
     char **argv;
     struct start *member; /* set by the caller while it runs */
     enum { MANAGED_ENDS, MANAGED_RESTARTS, MANAGED_FAILS } next;
-    const char *kept; /* where retired data was moved; NULL: there was none */
 
     struct arena arena;
     struct config *given; /* the process's flags and variables, which override member.env; NULL: it is not managed */
@@ -22,6 +21,8 @@ struct managed_start { /* zeroed, with the first two set */
 
 /* As config_load(), with or without --managed-dir. */
 bool managed_start_load(struct managed_start *s, struct config **out, struct config_exit *exit);
+/* With that configuration. False: it has logged why the member cannot start. */
+bool managed_start_install(const struct managed_start *s, const struct config *c, struct logger *logger);
 void managed_start_deinit(struct managed_start *s); /* after that configuration is freed */
 
 #endif

@@ -16,9 +16,12 @@ enum {
     PROBLEM_BYTES = 1024,
 };
 
+enum authority { AUTHORITY_NONE, AUTHORITY_OVER_URLS, AUTHORITY_FULL }; /* invariant 6 */
+
 struct contact {
     char *url;
     bool is_listed; /* an unlisted one only waits for the end of its request */
+    enum authority authority;
     enum { IDLE, ASKED, ASKED_AS_GUEST } request;
     uint64_t asked_ms, asked_generation;
     bool has_called; /* with another ID, since it was last asked */
@@ -126,9 +129,46 @@ static void record_members(struct keeper *k, const struct keeper_facts *f)
     SHARED_EACH(e, &s, SHARED_SERVER)
         if (*managed_member_url(&s, shared_name(e)) == '\0' && cluster_info_bars_name(f->cluster, shared_name(e)))
             server_set_left(&s, shared_name(e));
-    if (f->restored_cluster_id != 0 && f->restored_cluster_id != f->cluster_id)
+    SHARED_EACH(e, &s, SHARED_ABSENT)
+        if (!server_is_absent(&s, e))
+            shared_set(&s, e->key, "");
+    if (*s.predecessors != '\0' && f->restored_cluster_id != 0 && f->restored_cluster_id != f->cluster_id)
         succession_add_cluster(&s, f->restored_cluster_id);
     keeper_merge(k, &s);
+}
+
+/* --- whose state counts --- */
+
+/* Either list may be the newer one. */
+static bool is_registered(struct keeper *k, const struct keeper_facts *f, const char *url)
+{
+    for (size_t i = 0; f->cluster != NULL && i < f->cluster->member_count; i++)
+        if (f->cluster->members[i].peer_url_count > 0 && strcmp(f->cluster->members[i].peer_urls[0], url) == 0)
+            return true;
+    for (const struct managed_member *m = managed_members(&k->scratch, k->state.members); m->name != NULL; m++)
+        if (strcmp(m->peer_url, url) == 0)
+            return true;
+    return false;
+}
+
+/* The servers of a migration have no member list yet. */
+static enum authority authority_at(struct keeper *k, const struct keeper_facts *f, const char *url)
+{
+    if (strcmp(url, k->url) == 0 || is_registered(k, f, url) || (f->cluster == NULL && *k->state.founder == '\0'))
+        return AUTHORITY_FULL;
+    return f->serves ? AUTHORITY_NONE : AUTHORITY_OVER_URLS;
+}
+
+static void merge_from(struct keeper *k, enum authority authority, const struct shared_state *theirs)
+{
+    if (authority == AUTHORITY_FULL) {
+        keeper_merge(k, theirs);
+    } else if (authority == AUTHORITY_OVER_URLS) {
+        struct shared_state urls = shared_select(&k->scratch, theirs, SHARED_SERVER);
+
+        shared_put(&urls, SHARED_ID, theirs->id);
+        keeper_merge(k, &urls);
+    }
 }
 
 /* --- requests of others --- */
@@ -158,12 +198,16 @@ enum managed_verdict keeper_asked(struct keeper *k, const struct keeper_facts *f
                                   const char *remote_url)
 {
     struct contact *caller = contact_at(k, request->url);
+    const enum authority authority =
+        request->protocol == MANAGED_PROTOCOL_0_6 ? AUTHORITY_FULL : authority_at(k, f, request->url);
+    const struct shared_state own = keeper_state(k, &k->scratch);
+    const bool may_be_copy = authority == AUTHORITY_NONE && *managed_member_url(&own, request->name) != '\0';
     enum managed_verdict verdict;
 
     if (f->leads && k->end == KEEPER_RUN)
         record_members(k, f);
     verdict = keeper_judge(k, request, remote_url);
-    if (k->end == KEEPER_RUN && is_listed_by_successor(k, f, request)) {
+    if (k->end == KEEPER_RUN && !may_be_copy && is_listed_by_successor(k, f, request)) {
         retire(k, &request->state);
         return MANAGED_FOLLOWS;
     }
@@ -171,9 +215,11 @@ enum managed_verdict keeper_asked(struct keeper *k, const struct keeper_facts *f
         caller->has_called = true;
     if (verdict != MANAGED_MERGED)
         return verdict;
+    if (request->changes_settings && authority != AUTHORITY_FULL)
+        return MANAGED_LEFT;
     if (request->changes_settings && (!f->leads || request->base != settings_serial(&k->state)))
         return MANAGED_CONFLICT;
-    keeper_merge(k, &request->state);
+    merge_from(k, authority, &request->state);
     return MANAGED_MERGED;
 }
 
@@ -240,6 +286,7 @@ static void list_contacts(struct keeper *k, const struct keeper_facts *f)
             add_contact(k, m->name, m->peer_urls[0]);
     }
     EACH_CONTACT(c, k) {
+        c->authority = authority_at(k, f, c->url);
         if (c->is_listed || c->request != IDLE)
             k->contacts[kept++] = *c;
         else
@@ -286,7 +333,7 @@ static void take_response(struct keeper *k, struct contact *c, struct managed_me
     c->last.restarts_first =
         r->protocol == MANAGED_PROTOCOL_0_6 ? !r->is_current : r->awaits_restart && strcmp(r->name, k->name) < 0;
     if (c->last.merged)
-        keeper_merge(k, &r->state);
+        merge_from(k, c->authority, &r->state);
     if (r->verdict == MANAGED_REPLACED)
         retire(k, &r->state);
 }

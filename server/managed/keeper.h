@@ -11,7 +11,9 @@
  *   4. A change of the settings is accepted only by the leader, on top of its current ones.
  *   5. A voter restarts only after its new configuration has passed a check, after every member with a lower name has
  *      restarted, and while the other voters are a quorum. Of two voters, the other must serve. A member that has long
- *      been without a leader needs only the check. */
+ *      been without a leader needs only the check.
+ *   6. A state is merged only from a peer URL in the member list, because Raft lets no copy of a member register one.
+ *      Any other server may read. Without a leader it may also say where the servers are, as all may have moved. */
 #ifndef ORLOP_SERVER_MANAGED_KEEPER_H
 #define ORLOP_SERVER_MANAGED_KEEPER_H
 

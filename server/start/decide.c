@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "base/os/clock.h"
+#include "server/dir/install.h"
 #include "server/dir/legacy.h"
 #include "server/discovery/discovery.h"
 #include "server/join/force_once.h"
@@ -33,16 +34,6 @@ __attribute__((format(printf, 2, 3))) static err_t refuse(struct start *m, const
 static bool flags_say_new(const struct config *c)
 {
     return strcmp(c->initial_cluster_state, "new") == 0;
-}
-
-/* `keep_as`: see data_dir_replace(). */
-static err_t empty_directory(struct start *m, const char *keep_as)
-{
-    err_t err = data_dir_stage(m->dir, 0, m->why, NULL);
-
-    if (err == OK && (err = data_dir_replace(m->dir, keep_as, m->why)) != OK)
-        data_dir_unstage(m->dir);
-    return err;
 }
 
 /* Fails if the backup target or the witness forbids an empty cluster. */
@@ -167,7 +158,7 @@ static err_t init_empty(struct start *m)
 
     if (data_dir_state(m->dir)->has_wal) {
         log_info0(m->logger, "the store in the data directory was never written: starting as an empty member");
-        err = empty_directory(m, "");
+        err = dir_install(m->dir, NULL, "", m->why);
         if (err == OK && unfinished)
             err = data_dir_stage(m->dir, 0, m->why, NULL);
     }
@@ -268,23 +259,14 @@ static err_t boot_by_auto_join(struct start *m, struct server_store *out)
 
 static err_t set_aside(struct start *m, const char *name)
 {
-    const err_t err = empty_directory(m, name);
+    const err_t err = dir_install(m->dir, NULL, name, m->why);
     char kept[2 * DIR_PATH_MAX];
 
     snprintf(kept, sizeof kept, "%s/%s", m->config->data_dir, name);
     if (err == OK)
-        log_warn(m->logger, "auto-join: set the old data aside; delete it when you no longer need it",
+        log_warn(m->logger, "auto-join: set the old data aside; it may have the only copy of its last writes",
                  F_STR("kept", kept));
     return err;
-}
-
-/* It needs no leader's consent, because this data must not serve again. Beside kept data, no empty cluster forms. */
-static err_t set_retired_aside(struct start *m)
-{
-    char name[DIR_PATH_MAX];
-    const err_t err = data_dir_name_kept(m->dir, DIR_KEPT_BY_AUTO_JOIN, DIR_KEPT_MAX, m->why, name);
-
-    return err == OK ? set_aside(m, name) : err;
 }
 
 static bool has_met_others(struct data_dir *dir)
@@ -338,8 +320,9 @@ static err_t step(struct start *m, struct server_store *out)
 
     if (action == DIR_CREATE || unwanted)
         return m->config->auto_join ? boot_by_auto_join(m, out) : boot_by_flags(m, out);
+    /* It needs no leader's consent, because this data must not serve again. Beside kept data, no empty cluster forms. */
     if (s->kind == DIR_REMOVED && s->member_id == DIR_RETIRED && m->config->auto_join)
-        return set_retired_aside(m);
+        return dir_retire(m->dir, NULL, DIR_KEPT_BY_AUTO_JOIN, m->logger, m->why);
     if (s->kind == DIR_REMOVED)
         return replace_removed(m, s->member_id, s->cluster_id);
     err = action == DIR_USE ? boot_existing(m, out) : ERR_CORRUPT;

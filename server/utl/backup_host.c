@@ -1,21 +1,20 @@
 /* The backup of the managed cluster that this host belongs to. */
 #include <errno.h>
-#include <stdlib.h>
 #include <unistd.h>
 
-#include "admin/managed/managed_dir.h"
+#include "admin/managed/managed_backup.h"
 #include "base/os/whole_file.h"
 #include "server/backup/notes.h"
 #include "server/utl/backup.h"
 
-static const char *other_backups(const struct managed *m, const char *local_dir)
+static const char *other_backups(const struct managed *m, const struct managed_backup *b)
 {
-    if (*m->shared.backup_target != '\0' && access(local_dir, F_OK) == 0)
+    if (b->earlier != NULL)
         return text_printf(m->arena,
                            "Note: this host also has a local backup from before the target was set. To read it, add "
-                           "--target file://%s --backup-key-file %s\n",
-                           local_dir, managed_path(m, "backup.key"));
-    if (*m->shared.backup_target == '\0' && strchr(managed_members_with_self(m), ',') != NULL)
+                           "--target %s --backup-key-file %s\n",
+                           b->earlier, managed_path(m, "backup.key"));
+    if (b->is_local && strchr(managed_members_with_self(m), ',') != NULL)
         return "Note: this is the local backup of this host. That of another server may have other points\n";
     return NULL;
 }
@@ -23,7 +22,8 @@ static const char *other_backups(const struct managed *m, const char *local_dir)
 err_t utl_backup_take_host(struct utl *u)
 {
     struct arena *a = &u->task.arena;
-    const char *dir = text_printf(a, "%s" MANAGED_DIR, line_text(&u->line, "root")), *why, *target, *local_dir;
+    const char *dir = text_printf(a, "%s" MANAGED_DIR, line_text(&u->line, "root")), *why;
+    struct managed_backup backup;
     struct variables overrides = {a, NULL};
     struct managed m;
 
@@ -34,14 +34,12 @@ err_t utl_backup_take_host(struct utl *u)
     why = managed_load(a, dir, &overrides, &m);
     if (why != NULL)
         return utl_misused(u, "%s; run this as root on a server of the cluster, or pass --target", why);
-    target = m.shared.backup_target;
-    local_dir = m.backup_dir;
-    line_set(&u->line, "target", *target != '\0' ? target : text_printf(a, "file://%s", local_dir));
+    backup = managed_backup_of(&m);
+    line_set(&u->line, "target", backup.place);
     if (!line_given(&u->line, "backup-key-file"))
         line_set(&u->line, "backup-key-file", managed_path(&m, "backup.key"));
-    for (const char *const *name = managed_s3_variables; *name != NULL; name++)
-        setenv(*name, shared_get(&m.shared, text_printf(a, SHARED_SETTING "%s", *name)), 1);
+    managed_backup_export(&backup);
     u->founding = backup_token_hash(m.shared.id);
-    u->other_backups = other_backups(&m, local_dir);
+    u->other_backups = other_backups(&m, &backup);
     return OK;
 }

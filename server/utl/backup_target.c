@@ -3,6 +3,7 @@
 
 #include "base/encoding/text.h"
 #include "base/json/write.h"
+#include "base/min.h"
 #include "base/tls/issue.h"
 #include "server/backup/choice.h"
 #include "server/backup/descent.h"
@@ -70,27 +71,35 @@ static void add_members(struct utl *u, const char *list, struct buf *all)
             buf_printf(all, "%s%s", all->len == 0 ? "" : ",", *member);
 }
 
-static err_t read_members(struct utl *u, struct backup_target *t, const char **out)
+struct overview {                   /* of all histories in the target */
+    const char *members, *clusters; /* separated by commas */
+    uint64_t unix_ms;               /* of the newest object */
+};
+
+static err_t read_overview(struct utl *u, struct backup_target *t, struct overview *out)
 {
     char list[MEMBERS_BYTES_MAX];
     struct backup_catalog c = {0};
-    struct buf all = {0};
+    struct buf all = {0}, clusters = {0};
     uint64_t writer = 0;
     err_t err = utl_backup_catalog_or_deleted(u, t, &c);
 
     for (size_t i = 0; err == OK && i < c.count; i++) {
         const struct backup_object *o = &c.objects[i];
 
+        out->unix_ms = max_u64(out->unix_ms, o->unix_ms);
         if (o->writer == writer || !backup_history_ends(&c, o))
             continue;
         writer = o->writer;
+        buf_printf(&clusters, "%" PRIx64 ",", o->cluster);
         err = backup_members_get(t, &c, o->cluster, o->writer, list, sizeof list);
         if (err == OK)
             add_members(u, list, &all);
         else
             err = err == ERR_NOT_FOUND ? OK : utl_fail(u, err, "%s", backup_target_why(t, err));
     }
-    *out = arena_take_text(&u->task.arena, &all);
+    out->clusters = arena_take_text(&u->task.arena, &clusters);
+    out->members = arena_take_text(&u->task.arena, &all);
     backup_catalog_deinit(&c);
     return err;
 }
@@ -98,15 +107,17 @@ static err_t read_members(struct utl *u, struct backup_target *t, const char **o
 /* A route may lead past the point. Its end then bounds the point's revision or time, whichever was not asked for. */
 static err_t print_point(struct utl *u, struct backup_job *j, void *ctx)
 {
-    const char *members;
-    const err_t err = read_members(u, j->target, &members);
+    struct overview all = {0};
+    const err_t err = read_overview(u, j->target, &all);
     struct buf json = {0};
 
     (void)ctx;
     if (err != OK)
         return err;
     json_begin_object(&json, NULL);
-    json_write_text(&json, "members", members);
+    json_write_text(&json, "members", all.members);
+    json_write_text(&json, "clusters", all.clusters);
+    json_write_uint(&json, "writtenUnixMs", all.unix_ms);
     json_write_hex(&json, "cluster", j->goal.cluster);
     json_write_hex(&json, "history", j->route.writer);
     json_write_uint(&json, "revision", (uint64_t)j->goal.revision ?: j->route.revision);
@@ -121,7 +132,7 @@ static err_t print_point(struct utl *u, struct backup_job *j, void *ctx)
 err_t utl_backup_members(struct utl *u)
 {
     struct backup_target *t = NULL;
-    const char *members = "";
+    struct overview all = {.members = ""};
     err_t err;
 
     if (line_has(&u->line, "point-for")) {
@@ -130,11 +141,11 @@ err_t utl_backup_members(struct utl *u)
     }
     err = utl_backup_open(u, &t);
     if (err == OK)
-        err = read_members(u, t, &members);
-    if (err == OK && *members == '\0')
+        err = read_overview(u, t, &all);
+    if (err == OK && *all.members == '\0')
         err = utl_fail(u, ERR_NOT_FOUND, "it holds no backup with a member list");
     if (err == OK)
-        puts(members);
+        puts(all.members);
     utl_backup_close(t);
     return err;
 }

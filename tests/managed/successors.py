@@ -15,11 +15,11 @@ def stopped_cluster(size):
         wait_backed_up(f"file://{host.data.with_name('backup')}", revision)
     for host in hosts:
         host.server.stop()
-    return hosts, f"--recover={hosts[0].root}/etc/orlop/recovery.txt"
+    return hosts, f"--recover={shutil.copy(hosts[0].root / 'etc/orlop/recovery.txt', folder())}"
 
 
 @test
-def a_rehearsal_on_a_spare_machine_retires_nobody():
+def a_recovery_on_a_spare_machine_retires_nobody():
     (hosts, recover), copy = stopped_cluster(2), folder()
     shutil.copytree(hosts[0].data.with_name("backup"), copy, dirs_exist_ok=True)
     spare = Host("a").set_up("init", recover, f"--backup-target=file://{copy}").start()
@@ -47,7 +47,7 @@ def choose_the_first(a, b):
         await_finding(host, "two clusters")
     b.server.stop()
     expect_equal(b.set_up("join", a.token()).start().value("k"), "a", "the value")
-    expect(b.data.with_name("data.aside-1").exists(), "the other history was not kept")
+    expect((b.data / "member.before-restore-1").exists(), "the other history was not kept")
 
 
 @test

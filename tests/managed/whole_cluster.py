@@ -67,7 +67,7 @@ def a_snapshot_is_restored_on_all_servers_and_the_replaced_data_can_return():
     restored = put(c, "other", "")
     expect(restored > last + 10**9, f"the revision went from {last} to {restored}")
     c.refuses("compacted", "get", "k", f"--rev={last}")
-    expect(all(host.data.with_name("data.aside-1").exists() for host in hosts), "a server has not kept its data")
+    expect(all((host.data / "member.before-restore-1").exists() for host in hosts), "a server has not kept its data")
     expect(not b.data.with_name("restoring").exists(), "a copy of the data is left")
     b.ctl(*shlex.split(re.search(r"run: orlopctl (.*)", said)[1]), "--yes")
     expect_everywhere(hosts, "new")
@@ -107,6 +107,17 @@ def a_server_that_was_off_rejoins_and_never_serves_the_old_data():
     a.launch()
     expect_equal(until(lambda: own_value(a), "a value"), "old", "the first value that it serves")
     await_everywhere(hosts, "old")
+
+
+@test
+def doctor_reports_a_server_that_has_not_rejoined_until_it_is_given_up():
+    a, b, c = cluster(3)
+    snapshot = snapshot_of(a, "old")
+    c.stop()
+    expect("orlopctl leave c" in a.ctl(*RESTORE, snapshot, "--yes"), "the result does not name the server")
+    expect_equal(sum("has not rejoined" in text for text in b.findings()), 1, "doctor's findings")
+    a.ctl("leave", "c", "--yes")
+    expect("has not rejoined" not in " ".join(b.findings()), "doctor still waits for it")
 
 
 @test

@@ -80,7 +80,7 @@ def restore_the_whole_cluster(site):
             server.sh("systemctl restart k3s")
         expect_equal("data=wrong" in first.await_kubectl("get namespace kube-public --show-labels"), not restores,
                      f"the label after {line!r}")
-    host.ctl("restore", "--whole-cluster", "/var/lib/orlop/data.aside-1", "--yes")
+    host.ctl("restore", "--whole-cluster", "/var/lib/orlop/data/member.before-restore-1", "--yes")
     until(lambda: "data=wrong" in first.await_kubectl("get namespace kube-public --show-labels"), "the replaced data", poll_seconds=1)
 
 

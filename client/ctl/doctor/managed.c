@@ -104,9 +104,10 @@ void doctor_check_managed(struct doctor *d)
         doctor_check_servers(d);
     }
     if (recovery_file_is_stale(m))
-        doctor_add(d, VERDICT_WARN, VERDICT_OTHER, NULL,
-                   "the recovery file is stale: keys, settings or revocations have changed since it was written",
-                   "Run `orlopctl recovery-file`, and replace your copy.");
+        doctor_add(
+            d, VERDICT_WARN, VERDICT_OTHER, NULL,
+            "the recovery file is stale: the cluster was restored, or its keys, settings or revocations have changed",
+            "Run `orlopctl recovery-file`, and replace your copy.");
     else if (recovery_file_here_is_stale(d->c, m))
         doctor_add(d, VERDICT_WARN, VERDICT_OTHER, m->name,
                    ctl_text(d->c, "%s is stale: a newer one was written elsewhere", local_path(d->c, RECOVERY_FILE)),

@@ -14,6 +14,7 @@ struct site {
     struct managed m;
     const char *url;
     struct member_reply own;
+    uint64_t cluster_id; /* of the members that share this host's state */
     size_t count, serving, with_data;
     const char *refusal; /* why a member does not share its state with this host; NULL: none refuses */
     const char *clock;   /* how a member's differs from this host's; NULL: none is far off */
@@ -80,6 +81,26 @@ static bool may_serve(const struct member_reply *r)
     return r->said.serves || (r->status == 409 && r->said.protocol == MANAGED_PROTOCOL_0_6);
 }
 
+static void note_kept_data(struct site *s, const struct managed_member *one)
+{
+    struct ctl *c = s->d->c;
+
+    for (char **path = text_split(&c->arena, members_inspect(c, &s->m, one->peer_url).said.kept, "\n"); *path != NULL;
+         path++)
+        doctor_add(s->d, VERDICT_NOTE, VERDICT_OTHER, one->name,
+                   ctl_text(c, "keeps replaced data in %s, which may have writes that the cluster lacks", *path),
+                   "To return to that data, pass its path to `orlopctl restore --whole-cluster` on that server.");
+}
+
+static void check_absent_servers(struct site *s)
+{
+    SHARED_EACH(e, &s->m.shared, SHARED_ABSENT)
+        if (server_is_absent(&s->m.shared, e))
+            doctor_add(s->d, VERDICT_WARN, VERDICT_SERVICE, shared_name(e),
+                       "has not rejoined since the cluster was restored",
+                       "Start it, and it rejoins by itself. If it is permanently lost, run `orlopctl leave NAME`.");
+}
+
 static void survey(struct site *s)
 {
     MEMBERS_EACH(one, &s->m) {
@@ -87,6 +108,8 @@ static void survey(struct site *s)
 
         if (s->count++ == 0)
             s->own = r;
+        if (s->cluster_id == 0 && r.error == NULL)
+            s->cluster_id = r.said.cluster_id;
         s->serving += r.serves;
         s->with_data += r.error == NULL && (r.said.member_id != 0 || r.said.protocol == MANAGED_PROTOCOL_0_6);
         if (r.said.verdict == MANAGED_LEFT || r.said.verdict == MANAGED_REPLACED)
@@ -96,13 +119,15 @@ static void survey(struct site *s)
         else if (r.status == 0 && !r.is_unreachable)
             check_clock(s, one);
         check_settings(s, one->name, &r.said);
+        if (r.serves)
+            note_kept_data(s, one);
     }
 }
 
 static bool is_listed(const struct site *s, const struct managed_message *said)
 {
     DOCTOR_EACH(p, s->d)
-        if (p->member->id == said->member_id && said->cluster_id == s->own.said.cluster_id)
+        if (p->member->id == said->member_id && said->cluster_id == s->cluster_id)
             return true;
     return false;
 }
@@ -195,6 +220,8 @@ void doctor_check_servers(struct doctor *d)
     s.m.shared = shared_copy(s.m.arena, &s.m.shared);
     s.url = managed_url(s.m.arena, s.m.address, MANAGED_PEER_PORT);
     survey(&s);
+    check_absent_servers(&s);
     check_own_member(&s);
-    check_former_servers(&s);
+    if (s.own.serves || !is_copy(&s))
+        check_former_servers(&s);
 }

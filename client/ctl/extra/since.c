@@ -17,6 +17,7 @@ struct lookup {
     struct ctl_time time;
     uint64_t sent_ms, received_ms;
     bool reached; /* a member has responded; its reason is worth more than a connection error */
+    bool is_unrecorded;
     char why[400];
 };
 
@@ -52,6 +53,7 @@ static void take_response(struct lookup *l, const struct json_object *response)
                  clock_difference_ms(l, member_ms) / 1000);
     } else if (revision == 0) {
         snprintf(l->why, sizeof l->why, "%s", error != NULL ? error : "the member gave no reason");
+        l->is_unrecorded = true;
     } else {
         l->time.revision = revision;
         l->time.before_cluster = json_is_true(json_get(response, "before_cluster"));
@@ -99,7 +101,7 @@ int64_t ctl_revision_now(struct ctl *c)
     return revision;
 }
 
-struct ctl_time ctl_time_of(struct ctl *c, const char *text)
+static struct ctl_time look_up(struct ctl *c, const char *text, bool needs_record)
 {
     const uint64_t now_ms = clock_unix_ms();
     struct lookup l = {0};
@@ -113,7 +115,7 @@ struct ctl_time ctl_time_of(struct ctl *c, const char *text)
         l.time.revision = ctl_revision_now(c);
     for (const char **endpoint = ctl_endpoints(c); *endpoint != NULL && l.time.revision == 0; endpoint++)
         ask(c, *endpoint, &l);
-    if (l.time.revision != 0)
+    if (l.time.revision != 0 || (l.is_unrecorded && !needs_record))
         return l.time;
     if (!l.reached)
         ctl_fail(CTL_BAD_CONNECTION, "%s", l.why);
@@ -121,6 +123,16 @@ struct ctl_time ctl_time_of(struct ctl *c, const char *text)
     ctl_fail(CTL_ERROR, "the revision at %s is not known: %s; use %s", when, l.why,
              strstr(l.why, "compacted") != NULL ? "a backup, for example with `orlopctl restore --backup-target`"
                                                 : "a revision");
+}
+
+struct ctl_time ctl_time_of(struct ctl *c, const char *text)
+{
+    return look_up(c, text, true);
+}
+
+struct ctl_time ctl_time_if_recorded(struct ctl *c, const char *text)
+{
+    return look_up(c, text, false);
 }
 
 int64_t ctl_revision_since(struct ctl *c, const char *text)

@@ -156,6 +156,13 @@ const char *host_set_aside(const char *path)
     return to;
 }
 
+/* Only rmdir() tells every mount point, including one of the same file system. It removes nothing that holds data. */
+const char *host_movable_data(const char *data_dir)
+{
+    return rmdir(data_dir) != 0 && (errno == EBUSY || errno == ENOTDIR) ? ctl_text(journal.c, "%s/member", data_dir)
+                                                                        : data_dir;
+}
+
 void host_will_create(const char *path)
 {
     if (!local_exists(path))

@@ -45,6 +45,7 @@ void init_begin_cluster(struct setup *s)
     shared_set(&s->m.shared, SHARED_MEMBERS, ctl_text(s->c, "%s=%s", s->m.name, setup_peer_url(s)));
     succession_begin(&s->m.shared);
     forget(&s->m.shared, SHARED_TOKEN);
+    forget(&s->m.shared, SHARED_ABSENT);
     forget(&s->m.shared, SHARED_OLD_SERVER);
     forget(&s->m.shared, SHARED_OLD_REPORT);
 }
@@ -71,7 +72,7 @@ static void take_provision_file(struct shared_state *state, const struct provisi
     join_token_add(state, f->secret, clock_unix_s(), CA_LIFETIME_S);
 }
 
-static void plan_new(struct setup *s, const struct provision_file *f)
+void init_create_cluster(struct setup *s)
 {
     const int64_t lifetime_s = line_ms(&s->c->line, "certificate-lifetime") / 1000;
     struct shared_state *state = &s->m.shared;
@@ -82,6 +83,13 @@ static void plan_new(struct setup *s, const struct provision_file *f)
     init_create_keys(state);
     shared_set(state, SHARED_CLUSTER_TOKEN, ctl_text(s->c, "orlop-%s", state->id));
     shared_set(state, SHARED_LIFETIME, ctl_text(s->c, "%" PRId64, lifetime_s));
+}
+
+static void plan_new(struct setup *s, const struct provision_file *f)
+{
+    struct shared_state *state = &s->m.shared;
+
+    init_create_cluster(s);
     settings_take_targets(s->c, state);
     if (f != NULL)
         take_provision_file(state, f);
@@ -154,6 +162,10 @@ void init_run(struct ctl *c, const struct provision_file *f)
     s = setup_begin(c);
     s->is_new = recovers || s->old == NULL;
     setup_choose_identity(s);
+    if (line_has(&c->line, "rehearse")) {
+        rehearse_run(s);
+        return;
+    }
     if (recovers)
         init_plan_recovery(s);
     else if (s->is_new)

@@ -2,32 +2,25 @@
 #include "client/ctl/managed/setup.h"
 
 #include <inttypes.h>
+#include <stdlib.h>
 
-#include "base/moment.h"
 #include "base/os/clock.h"
 #include "client/ctl/managed/point.h"
 
 /* The first ones name a point. */
-static const char *const restore_flags[] = {"time",         "revision",       "history",          "cluster",
-                                            "bucket-as-of", "allow-diverged", "allow-unencrypted"};
+static const char *const restore_flags[] = {"time",         "revision",       "history",           "cluster",
+                                            "bucket-as-of", "allow-diverged", "allow-unencrypted", "rehearse"};
 enum { POINT_FLAGS = 5 };
+enum { RUNNING_SILENCE_S = 75 }; /* even an idle leader uploads once a minute */
 
 /* A relative time must not move while the plan waits for an answer. */
-static const char *goal_of(struct ctl *c)
+const char *init_recovery_goal(struct ctl *c)
 {
-    const char *revision =
-        line_given(&c->line, "revision") ? ctl_text(c, "--revision=%" PRId64, line_int(&c->line, "revision")) : "";
-    const uint64_t now_ms = clock_unix_ms();
-    struct moment at;
-    char why[256];
+    const struct line *l = &c->line;
+    const char *revision = line_given(l, "revision") ? ctl_text(c, "--revision=%" PRId64, line_int(l, "revision")) : "";
 
-    if (!line_given(&c->line, "time"))
-        return revision;
-    if (moment_parse(line_text(&c->line, "time"), now_ms, &at, why, sizeof why) != OK)
-        ctl_fail(CTL_BAD_ARGUMENTS, "--time: %s", why);
-    if (at.to_ms == now_ms)
-        return ctl_text(c, "--time=now %s", revision);
-    return ctl_text(c, "--time=@%" PRIu64 " %s", at.from_ms == at.to_ms ? at.to_ms : at.from_ms / 1000, revision);
+    return line_given(l, "time") ? ctl_text(c, "--time=%s %s", point_time(c, line_text(l, "time")), revision)
+                                 : revision;
 }
 
 static bool names_point(const struct line *l)
@@ -71,11 +64,8 @@ static struct point compare_with_data(struct setup *s, struct point backup)
     return data;
 }
 
-static void choose_point(struct setup *s)
+void init_take_point(struct setup *s, struct point p)
 {
-    struct ctl *c = s->c;
-    const struct point p = compare_with_data(s, point_in_backup(c, &s->m, goal_of(c)));
-
     if (p.error != NULL)
         ctl_fail(
             CTL_ERROR,
@@ -83,16 +73,29 @@ static void choose_point(struct setup *s)
             "place or other credentials, pass --backup-target. If someone has changed a versioned bucket, pass "
             "--bucket-as-of TIME%s",
             p.place, p.error,
-            local_earlier_backup(&s->m) == NULL ? ""
-                                                : ". For this host's earlier local backup, pass --backup-target none");
+            p.backup.earlier == NULL ? "" : ". For this host's earlier local backup, pass --backup-target none");
     if (*p.warnings != '\0')
         fprintf(stderr, "%s\n", p.warnings);
-    if (strchr(p.members, ',') != NULL && !names_point(&c->line))
+    s->point = memcpy(arena_alloc(&s->c->arena, sizeof p), &p, sizeof p);
+}
+
+static void note_consequences(struct setup *s)
+{
+    const struct point *p = s->point;
+    const int64_t silent_s = clock_unix_s() - p->written_unix_ms / 1000;
+
+    if (strchr(p->members, ',') != NULL && !names_point(&s->c->line))
         fprintf(stderr,
                 "Note: the members were %s. If another one still has its data, that may be newer: start it, and run "
                 "`orlopctl recover` there instead.\n",
-                p.members);
-    s->point = memcpy(arena_alloc(&c->arena, sizeof p), &p, sizeof p);
+                p->members);
+    setup_note(s, "This cluster replaces the old one. Old servers that reach it will discard their later writes, and "
+                  "keep their data aside. For a test, pass --rehearse.");
+    if (!p->backup.is_local && silent_s < RUNNING_SILENCE_S)
+        setup_note(s, ctl_text(s->c,
+                               "WARNING: the target may still be written to: its last upload is %" PRId64 " s old. "
+                               "Make sure that the old cluster no longer runs.",
+                               silent_s > 0 ? silent_s : 0));
 }
 
 /* Only a member that has its data serves this page. */
@@ -111,7 +114,7 @@ static void refuse_survivors(struct setup *s, const char *members)
                 CTL_ERROR,
                 "the member %s still runs at %s, and has newer data than the backup. Add servers with `orlopctl join`; "
                 "without quorum, first run `orlopctl recover` there. To go back to the backup, run `orlopctl restore "
-                "--whole-cluster` there. To rehearse, block port 2380 here, and pass a copy of the backup",
+                "--whole-cluster` there. To test the backup, pass --rehearse",
                 one->name, one->address);
     }
 }
@@ -119,42 +122,55 @@ static void refuse_survivors(struct setup *s, const char *members)
 /* The user orlop may have had another ID on the lost servers. */
 static void restore(struct setup *s)
 {
-    const char *dir = text_after(local_backup_target(&s->m), "file://");
+    const char *dir = text_after(managed_backup_of(&s->m).place, "file://");
 
-    if (s->point->kind == POINT_DIRECTORY)
-        s->point->place = s->data_aside;
     point_stage(s, *s->point, managed_state_path(&s->m, "staged"), 0);
     if (dir != NULL && s->has_systemd)
         host_try(&(struct subprocess){.words = WORDS("chown", "orlop:", dir)});
 }
 
+/* Of the recovery file and this host's own state, the later one counts. */
+static struct shared_state newest_state(struct setup *s, struct shared_state file)
+{
+    struct shared_state own;
+
+    if (s->old == NULL)
+        return file;
+    own = shared_copy(s->m.arena, &s->old->shared);
+    if (strcmp(file.cluster_token, own.cluster_token) != 0)
+        ctl_fail(CTL_ERROR, "this host is a member of another cluster than the file's; run `orlopctl leave` first");
+    if (strcmp(file.id, own.id) == 0) {
+        shared_merge(&own, &file);
+    } else if (succession_replaces(&own, &file, 0)) {
+        succession_inherit(&own, &file);
+    } else {
+        succession_inherit(&file, &own);
+        return file;
+    }
+    return settings_effective(s->m.arena, &own, s->old->name);
+}
+
+/* The file does not know the restores that came after it, but the backup has their clusters. */
+static void replace_clusters(struct setup *s)
+{
+    for (char **id = text_split(s->m.arena, s->point->clusters, ","); *id != NULL; id++)
+        succession_add_cluster(&s->m.shared, strtoull(*id, NULL, 16));
+}
+
 void init_plan_recovery(struct setup *s)
 {
     struct ctl *c = s->c;
-    const char *why = managed_read_state(&c->arena, line_text(&c->line, "recover"), &s->m.shared);
 
-    if (why != NULL && point_at_path(c, line_text(&c->line, "recover")).error == NULL)
-        ctl_fail(
-            CTL_BAD_ARGUMENTS,
-            "that is a snapshot or a data directory, and --recover takes a recovery file. On a running cluster, or "
-            "after `orlopctl init`, restore it with `orlopctl restore --whole-cluster %s`",
-            line_text(&c->line, "recover"));
-    if (why == NULL && shared_lack(&s->m.shared) != NULL)
-        why = "a provision file lacks the cluster's keys";
-    if (why != NULL)
-        ctl_fail(CTL_BAD_ARGUMENTS, "%s; --recover takes the file that `orlopctl init` or `recovery-file` wrote", why);
-    if (s->old != NULL && !shared_agree(&s->m.shared, &s->old->shared, SHARED_CLUSTER_TOKEN))
-        ctl_fail(CTL_ERROR, "this host is a member of another cluster than the file's; run `orlopctl leave` first");
-    if (s->old != NULL && shared_agree(&s->m.shared, &s->old->shared, SHARED_ID))
-        shared_merge(&s->m.shared, &s->old->shared);
-    else if (s->old != NULL)
-        succession_inherit(&s->m.shared, &s->old->shared);
+    s->m.shared = newest_state(s, recovery_file_read(c, line_text(&c->line, "recover")));
+    settings_drop_corrections(&s->m.shared);
     settings_take_targets(c, &s->m.shared);
-    choose_point(s);
+    init_take_point(s, compare_with_data(s, point_in_backup(c, &s->m, init_recovery_goal(c), 0)));
     /* The recovery file knows only the members of its own time. */
     shared_set(&s->m.shared, SHARED_PREDECESSORS, *s->point->members != '\0' ? s->point->members : s->m.shared.members);
     refuse_survivors(s, s->m.shared.predecessors);
+    note_consequences(s);
     init_begin_cluster(s);
+    replace_clusters(s);
     if (line_has(&c->line, "new-keys"))
         init_create_keys(&s->m.shared);
     init_choose_k3s(s, *s->m.shared.k3s_token != '\0');

@@ -6,6 +6,15 @@ static void remove_member(struct setup *s)
     members_remove(s->c, s->c->client, s->removed_id);
 }
 
+static void forget_absent(struct setup *s)
+{
+    const char *name = s->c->line.args[0];
+
+    shared_set(&s->m.shared, ctl_text(s->c, SHARED_ABSENT "%s", name), "");
+    server_set_left(&s->m.shared, name);
+    members_publish(s->c, &s->m);
+}
+
 /* This host is found by its address: a clone has the name of a member that must stay. */
 static void plan_removal(struct setup *s, const char *other)
 {
@@ -31,8 +40,12 @@ static void plan_removal(struct setup *s, const char *other)
                    ctl_text(s->c, "Remove %s from the cluster, which then has %zu member%s.", m->name,
                             list->n_members - 1, list->n_members == 2 ? "" : "s"));
     }
-    if (other != NULL && s->removed_id == 0)
+    if (other == NULL || s->removed_id != 0)
+        return;
+    if (*shared_get(&s->m.shared, ctl_text(s->c, SHARED_ABSENT "%s", other)) == '\0')
         ctl_fail(CTL_BAD_ARGUMENTS, "the cluster has no member %s; see `orlopctl member list`", other);
+    setup_plan(s, forget_absent,
+               ctl_text(s->c, "Stop waiting for %s, which has not rejoined since the restore.", other));
 }
 
 static void stop_services(struct setup *s)
@@ -62,8 +75,10 @@ static void set_files_aside(struct setup *s)
     host_remove(local_path(s->c, ORLOP_DROP_IN));
     host_remove(local_path(s->c, DATA_DROP_IN));
     host_will_stage(managed_state_path(&s->m, "staged"));
-    host_set_aside(managed_state_path(&s->m, "data"));
-    host_set_aside(managed_state_path(&s->m, "backup"));
+    host_set_aside(host_movable_data(s->m.data_dir));
+    if (*s->m.wal_dir != '\0')
+        printf("The WAL of that data stays in %s.\n", s->m.wal_dir);
+    host_set_aside(s->m.backup_dir);
     host_set_aside(s->m.dir);
     if (s->has_systemd)
         host_run(WORDS("systemctl", "daemon-reload"));

@@ -125,20 +125,6 @@ const char *local_own_address(struct ctl *c, const struct managed *m)
     return line_given(&c->line, "root") ? m->address : "127.0.0.1";
 }
 
-const char *local_backup_target(const struct managed *m)
-{
-    const char *target = m->shared.backup_target;
-
-    return *target != '\0' ? target : text_printf(m->arena, "file://%s", m->backup_dir);
-}
-
-const char *local_earlier_backup(const struct managed *m)
-{
-    const char *dir = m->backup_dir;
-
-    return *m->shared.backup_target != '\0' && local_exists(dir) ? text_printf(m->arena, "file://%s", dir) : NULL;
-}
-
 /* Without the flags that belong to this host or its backup. */
 static const char *restore_words(struct ctl *c)
 {
@@ -175,12 +161,11 @@ static void set_default(struct ctl *c, const char *flag, const char *value)
 
 void local_use_backup(struct ctl *c, const char *target)
 {
-    const struct managed *m = c->managed;
+    const struct managed_backup backup = managed_backup_of(c->managed);
 
     line_set(&c->line, "backup-target", target);
-    set_default(c, "backup-key-file", managed_path(m, "backup.key"));
-    for (const char *const *name = managed_s3_variables; *name != NULL; name++)
-        setenv(*name, shared_get(&m->shared, ctl_text(c, SHARED_SETTING "%s", *name)), 1);
+    set_default(c, "backup-key-file", managed_path(c->managed, "backup.key"));
+    managed_backup_export(&backup);
 }
 
 static void default_certificates(struct ctl *c, const struct managed *m)

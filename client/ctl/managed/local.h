@@ -7,7 +7,7 @@
 
 #include <sys/types.h>
 
-#include "admin/managed/managed_dir.h"
+#include "admin/managed/managed_backup.h"
 #include "admin/managed/managed_message.h"
 #include "client/ctl/commands.h"
 #include "client/ctl/http.h"
@@ -26,10 +26,7 @@ void local_expect_arguments(struct ctl *c, size_t min, size_t max);
 /* Makes this host's cluster the default of the command, and sets c->managed. */
 void local_apply_defaults(struct ctl *c);
 const char *local_own_address(struct ctl *c, const struct managed *m); /* for clients on this host */
-const char *local_backup_target(const struct managed *m); /* the cluster's, or else the directory on this host */
-/* The URL of that directory, if it is left from before the cluster had a target; or NULL. */
-const char *local_earlier_backup(const struct managed *m);
-/* Makes `restore` read one of those two. */
+/* Makes `restore` read this place of the host's backup. */
 void local_use_backup(struct ctl *c, const char *target);
 /* For an error: where to run this `restore` to read the other members' local backups. "": there are none. */
 const char *local_other_backups(struct ctl *c);
@@ -67,6 +64,8 @@ struct member_reply members_ask(struct ctl *c, struct managed *m, const char *pe
 struct member_reply members_propose(struct ctl *c, struct managed *m, const char *leader_url, uint64_t base);
 /* Exchanges no state, so any server with the same CA refuses, and says what it is. */
 struct member_reply members_probe(struct ctl *c, const struct managed *m, const char *peer_url);
+/* Changes nothing. The member checks its configuration and its directories, and says which data it keeps. */
+struct member_reply members_inspect(struct ctl *c, const struct managed *m, const char *peer_url);
 /* Merges with the file and every member. Returns the names of the other members that it did not reach, or "". */
 const char *members_sync(struct ctl *c, struct managed *m);
 void members_publish(struct ctl *c, struct managed *m); /* the same, with a warning for those */
@@ -87,6 +86,7 @@ void k3s_token_take(struct ctl *c, struct managed *m); /* from --k3s-token-file,
 
 /* --- recovery_file.c --- */
 
+struct shared_state recovery_file_read(struct ctl *c, const char *path);
 void recovery_file_write(struct ctl *c, struct managed *m, const char *path);
 bool recovery_file_is_stale(const struct managed *m);
 bool recovery_file_here_is_stale(struct ctl *c, const struct managed *m); /* RECOVERY_FILE, if it exists */

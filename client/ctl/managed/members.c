@@ -150,6 +150,15 @@ struct member_reply members_probe(struct ctl *c, const struct managed *m, const 
     return exchange(c, m, peer_url, MANAGED_MERGE_PATH, (struct managed_message){0});
 }
 
+/* Without a target or a witness, the member has none to test. */
+struct member_reply members_inspect(struct ctl *c, const struct managed *m, const char *peer_url)
+{
+    struct managed_message request = {.state = shared_select(&c->arena, &m->shared, SHARED_SERVER)};
+
+    shared_put(&request.state, SHARED_ID, m->shared.id);
+    return exchange(c, m, peer_url, MANAGED_TEST_PATH, request);
+}
+
 static void store(struct managed *m)
 {
     const char *why = local_exists(managed_path(m, "cluster")) ? managed_store_state(m->dir, &m->shared) : NULL;
@@ -172,6 +181,10 @@ static const char *sync_with_all(struct ctl *c, struct managed *m, bool publishe
         r = members_ask(c, m, one->peer_url, MANAGED_MERGE_PATH);
         if (published && r.said.verdict == MANAGED_LEFT)
             ctl_fail(CTL_ERROR, "%s refuses the change: %s. Run this on a member", one->name, r.error);
+        if (published && r.error == NULL && shared_merge(&r.said.state, &m->shared))
+            ctl_fail(CTL_ERROR,
+                     "%s ignores the change, because this host is not at a member's address. Run this on a member",
+                     one->name);
         if (r.said.verdict == MANAGED_LEFT)
             fprintf(stderr, "Warning: %s says that %s.\n", one->name, r.error);
         if (published && *r.said.store_problem != '\0')

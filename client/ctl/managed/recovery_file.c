@@ -4,7 +4,26 @@
 #include <stdio.h>
 #include <unistd.h>
 
+#include "client/ctl/managed/point.h"
 #include "client/ctl/output.h"
+
+struct shared_state recovery_file_read(struct ctl *c, const char *path)
+{
+    struct shared_state state;
+    const char *why = managed_read_state(&c->arena, path, &state);
+
+    if (why != NULL && point_at_path(c, path).error == NULL)
+        ctl_fail(
+            CTL_BAD_ARGUMENTS,
+            "that is a snapshot or a data directory, and --recover takes a recovery file. On a running cluster, or "
+            "after `orlopctl init`, restore it with `orlopctl restore --whole-cluster %s`",
+            path);
+    if (why == NULL && shared_lack(&state) != NULL)
+        why = "a provision file lacks the cluster's keys";
+    if (why != NULL)
+        ctl_fail(CTL_BAD_ARGUMENTS, "%s; --recover takes the file that `orlopctl init` or `recovery-file` wrote", why);
+    return state;
+}
 
 void recovery_file_write(struct ctl *c, struct managed *m, const char *path)
 {
@@ -33,7 +52,7 @@ bool recovery_file_here_is_stale(struct ctl *c, const struct managed *m)
     struct shared_state kept;
 
     return access(path, R_OK) == 0 &&
-           (managed_read_state(&c->arena, path, &kept) != NULL ||
+           (managed_read_state(&c->arena, path, &kept) != NULL || strcmp(kept.id, m->shared.id) != 0 ||
             strcmp(shared_digest(&kept, SHARED_VITAL), shared_digest(&m->shared, SHARED_VITAL)) != 0);
 }
 

@@ -65,6 +65,7 @@ void rejoin_retire_data(struct setup *s)
 {
     const char *why;
 
+    setup_stage_empty(s);
     succession_inherit(&s->m.shared, &s->old->shared);
     why = managed_store_successor(&s->m);
     if (why != NULL)

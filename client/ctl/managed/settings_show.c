@@ -61,6 +61,7 @@ void ctl_settings_show(struct ctl *c)
     show(&shown, "this host only, set without a quorum", &corrected);
     show(&shown, "the cluster; see `orlopctl settings set --help`", &common);
     show_lines(&shown, "this host's network", ctl_text(c, "ORLOP_ADDRESS=%s", m->address));
+    show_lines(&shown, "where this member keeps its data", ctl_text(c, "ETCD_DATA_DIR=%s", m->data_dir));
     show_lines(&shown, defaults, whole_file_text(&c->arena, defaults));
     show_service(c, &shown);
     show(&shown, managed_path(m, "member.env"), &m->settings);

@@ -161,19 +161,38 @@ static void stop_services(struct setup *s)
     check_ports(s);
 }
 
-/* The data goes first: without its settings, it would look like another store's. A recovery reads the local backup. */
+/* Then the member replaces that data itself, after the commit. */
+static bool has_own_data(const struct setup *s)
+{
+    return s->old != NULL || s->owns_data;
+}
+
+void setup_stage_empty(struct setup *s)
+{
+    service_make_directory(s, managed_state_path(&s->m, MANAGED_RESTORING));
+    host_will_stage(managed_next_data_path(&s->m));
+    service_make_directory(s, managed_next_data_path(&s->m));
+}
+
+/* A recovery reads the local backup. */
 static void set_old_files_aside(struct setup *s)
 {
-    s->data_aside = host_set_aside(s->m.data_dir);
+    if (!has_own_data(s)) {
+        const char *unwritten = host_movable_data(s->m.data_dir);
+
+        host_set_aside(unwritten);
+        host_will_create(unwritten);
+    }
     if (!setup_founds(s) || !line_given(&s->c->line, "recover"))
         host_set_aside(s->m.backup_dir);
     host_set_aside(s->m.dir);
-    host_will_stage(ctl_text(s->c, "%s/staged", s->m.state_dir));
-    host_will_create(s->m.data_dir);
+    host_will_stage(managed_state_path(&s->m, "staged"));
     host_will_create(s->m.backup_dir);
     host_will_create(s->m.dir);
     service_make_directory(s, s->m.state_dir);
     service_make_directory(s, s->m.dir);
+    if (has_own_data(s) && !setup_founds(s))
+        setup_stage_empty(s);
 }
 
 void setup_plan_preparation(struct setup *s)
@@ -198,16 +217,17 @@ void setup_plan_preparation(struct setup *s)
 
 const char *setup_stage(struct setup *s, const char *const *words)
 {
-    return setup_stage_in(s, managed_state_path(&s->m, "staged"), words);
+    return setup_stage_in(s, managed_state_path(&s->m, "staged"), NULL, words);
 }
 
-const char *setup_stage_in(struct setup *s, const char *parent, const char *const *words)
+const char *setup_stage_in(struct setup *s, const char *parent, const char *const *environment,
+                           const char *const *words)
 {
     enum { WORDS_MAX = 24 };
     struct ctl *c = s->c;
     const char *all[WORDS_MAX] = {subprocess_sibling(&c->arena, "orloputl")}, **next = all + 1;
     const char *dir = ctl_text(c, "%s/data", parent);
-    struct subprocess p = {.words = all, .environment = managed_s3_environment(&s->m.shared)};
+    struct subprocess p = {.words = all, .environment = environment};
 
     while (*words != NULL)
         *next++ = *words++;
@@ -241,7 +261,7 @@ static void commit(struct setup *s)
         local_write(managed_path(&s->m, "cluster"), shared_encode(&s->m.shared), 0600);
     if (s->k3s.db != NULL)
         k3s_keep_old_datastore(s);
-    if (!setup_founds(s))
+    if (!setup_founds(s) || has_own_data(s))
         host_keep_changes();
     migration_decide(s);
 }

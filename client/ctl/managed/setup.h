@@ -26,7 +26,6 @@ struct setup {
     struct k3s k3s;
     struct point *point;        /* what a restore brings back */
     bool owns_data;             /* it is no member, but its data directory is of the cluster that it recovers */
-    const char *data_aside;     /* where that was moved to */
     int64_t first_revision;     /* of the data that was imported from k3s; 0: none was */
     uint64_t removed_id;        /* of the member that leaves or is replaced */
     bool needs_restart;         /* a file of the service has changed */
@@ -35,8 +34,7 @@ struct setup {
     bool has_turn;              /* of an upgrade */
     const char *member_env;     /* the text of that file before the command; NULL: no member */
     const char *program_source; /* the directory to install from; NULL: that of this program */
-    const struct managed_member *rejoining; /* after a restore of the whole cluster */
-    const char *notes;                      /* lines that follow the plan */
+    const char *notes;          /* lines that follow the plan */
     struct setup_step {
         const char *text; /* NULL: part of the step before */
         void (*run)(struct setup *s);
@@ -59,17 +57,23 @@ void setup_plan_start(struct setup *s);
 void setup_run(struct setup *s); /* ends the program with --dry-run, or if the user declines */
 /* Runs orloputl with these words, so that it builds this member in `staged`. Returns its output. */
 const char *setup_stage(struct setup *s, const char *const *words);
-const char *setup_stage_in(struct setup *s, const char *parent, const char *const *words);
+const char *setup_stage_in(struct setup *s, const char *parent, const char *const *environment,
+                           const char *const *words);
+void setup_stage_empty(struct setup *s); /* the member then retires its data, and gets that of the others */
 void setup_print_outcome(struct setup *s);
 const char *setup_peer_url(const struct setup *s);
 
-/* --- init.c, init_recover.c --- */
+/* --- init.c, init_recover.c, rehearse.c --- */
 
 void init_create_keys(struct shared_state *state);
 void init_begin_cluster(struct setup *s);
+void init_create_cluster(struct setup *s); /* with new keys, and no target */
 void init_choose_k3s(struct setup *s, bool by_default);
 void init_check_recovery_flags(struct ctl *c);
+const char *init_recovery_goal(struct ctl *c);
+void init_take_point(struct setup *s, struct point p); /* ends the program if that has an error */
 void init_plan_recovery(struct setup *s);
+void rehearse_run(struct setup *s);
 
 /* --- host.c: changes that can be undone --- */
 
@@ -79,10 +83,11 @@ bool host_can_undo(void);
 bool host_write(const char *path, const char *text, mode_t mode); /* false: it had that content */
 void host_remove(const char *path);
 void host_move(const char *from, const char *to);
-const char *host_set_aside(const char *path); /* to PATH.aside-N, if it exists; returns that */
-void host_will_create(const char *path);      /* an undo sets it aside */
-void host_will_stage(const char *path);       /* removes it, now and in an undo: it holds only copies */
-void host_will_start(const char *unit);       /* an undo stops it */
+const char *host_set_aside(const char *path);        /* to PATH.aside-N, if it exists; returns that */
+const char *host_movable_data(const char *data_dir); /* that, or its `member` if it is a mount point or a link */
+void host_will_create(const char *path);             /* an undo sets it aside */
+void host_will_stage(const char *path);              /* removes it, now and in an undo: it holds only copies */
+void host_will_start(const char *unit);              /* an undo stops it */
 void host_stop(const char *unit);
 bool host_is_active(struct ctl *c, const char *unit);
 bool host_try(struct subprocess *p);

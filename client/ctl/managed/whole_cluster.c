@@ -6,14 +6,33 @@
 #include "client/ctl/managed/setup.h"
 
 #include <signal.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+#include <sys/statvfs.h>
 
 #include "base/os/shell.h"
-#include "base/os/whole_file.h"
 #include "client/ctl/managed/point.h"
-#include "client/ctl/undo/coverage.h"
 #include "client/ctl/undo/past.h"
 
 #define UNCOMMITTED MANAGED_RESTORING "/part"
+
+enum { SILENCE_MS = 60000 }; /* a member that does not respond for this long has failed to restart */
+
+struct restore {
+    struct setup setup;  /* first, so that a step finds the rest */
+    uint64_t cluster_id; /* of the new data */
+    const struct managed_member *reached;
+    int64_t heard_ms; /* when all of those last responded */
+};
+
+static void check_member(struct setup *s, const struct managed_member *one)
+{
+    const struct managed_message said = members_inspect(s->c, s->old, one->peer_url).said;
+
+    if (*said.restore_problem != '\0' || *said.store_problem != '\0')
+        ctl_fail(CTL_ERROR, "nothing was changed: %s could not restart with the restored data: %s. Correct that first",
+                 one->name, *said.restore_problem != '\0' ? said.restore_problem : said.store_problem);
+}
 
 /* Returns the list of the members that respond. The others must be too few to go on alone. */
 static const char *find_running(struct setup *s)
@@ -31,8 +50,10 @@ static const char *find_running(struct setup *s)
             ctl_fail(CTL_ERROR, "nothing was changed: %s runs orlop 0.6.0; upgrade every server first", one->name);
         if (r.status == 409)
             ctl_fail(CTL_ERROR, "nothing was changed: %s says that %s. Run `orlopctl doctor`", one->name, r.error);
-        if (r.error == NULL)
+        if (r.error == NULL) {
+            check_member(s, one);
             buf_printf(&list, "%s=%s,", one->name, one->peer_url);
+        }
         silent += r.error != NULL;
     }
     if (silent > count / 2 || !members_ask(s->c, s->old, setup_peer_url(s), MANAGED_MERGE_PATH).serves)
@@ -47,15 +68,7 @@ static struct point choose_in_backup(struct setup *s)
     struct point p;
 
     past_choose(&then);
-    p = point_in_backup(s->c, s->old, past_flag(&then));
-    if (p.error != NULL && past_uses_host(s->c)) { /* it may not be uploaded yet */
-        local_use_backup(s->c, p.place);
-        coverage_await(s->c);
-        p = point_in_backup(s->c, s->old, past_flag(&then));
-    }
-    if (p.error != NULL)
-        ctl_fail(CTL_ERROR, "nothing was changed: cannot read the backup in %s: %s%s", p.place, p.error,
-                 *s->old->shared.backup_target == '\0' ? local_other_backups(s->c) : "");
+    p = past_find_on_host(&then);
     if (*p.warnings != '\0')
         fprintf(stderr, "%s\n", p.warnings);
     return p;
@@ -110,7 +123,21 @@ static void note_k3s(struct setup *s, const char *bootstrap, const Etcdserverpb_
                            s->k3s.server_dir));
 }
 
-static void prepare_data(struct setup *s, struct point p)
+/* The member copies the new data if its data directory is on another disk. */
+static void check_space(struct setup *s, const char *staged)
+{
+    const uint64_t needed = strtoull(host_run(WORDS("du", "-sk", staged)), NULL, 10) << 10;
+    struct statvfs disk;
+    struct stat from, to;
+
+    if (stat(staged, &from) == 0 && stat(s->m.data_dir, &to) == 0 && from.st_dev != to.st_dev &&
+        statvfs(s->m.data_dir, &disk) == 0 && (uint64_t)disk.f_bavail * disk.f_frsize < needed)
+        ctl_fail(CTL_IO, "the disk of %s needs %d MiB free for the restored data", s->m.data_dir,
+                 (int)(needed >> 20) + 1);
+}
+
+/* Returns its cluster ID. */
+static uint64_t prepare_data(struct setup *s, struct point p)
 {
     struct ctl *c = s->c;
     const char *scratch = managed_state_path(&s->m, UNCOMMITTED);
@@ -127,7 +154,9 @@ static void prepare_data(struct setup *s, struct point p)
     staged = point_at_path(c, managed_state_path(&s->m, UNCOMMITTED "/data"));
     if (staged.error != NULL)
         ctl_fail(CTL_ERROR, "cannot read the new data: %s", staged.error);
+    check_space(s, staged.place);
     note_k3s(s, staged.bootstrap, present);
+    return strtoull(staged.cluster, NULL, 16);
 }
 
 static void stop_members(struct setup *s)
@@ -139,42 +168,93 @@ static void stop_members(struct setup *s)
     if (strcmp(settings, shared_settings_digest(&s->old->shared)) != 0 ||
         !shared_agree(&s->m.shared, &s->old->shared, SHARED_MEMBERS))
         ctl_fail(CTL_ERROR, "the members or the settings have changed meanwhile; run the command again");
-    host_move(managed_state_path(&s->m, UNCOMMITTED "/data"), managed_restored_path(&s->m));
+    host_move(managed_state_path(&s->m, UNCOMMITTED "/data"), managed_next_data_path(&s->m));
     host_keep_changes();
     first = members_ask(s->c, &s->m, running->peer_url, MANAGED_MERGE_PATH);
     if (first.said.verdict != MANAGED_FOLLOWS)
         ctl_fail(CTL_ERROR, "%s did not confirm the restore: %s. Run `orlopctl doctor`, and look at the data",
                  running->name, first.error);
     signal(SIGINT, SIG_DFL);
-    s->rejoining = running;
+    ((struct restore *)s)->reached = running;
     while ((++running)->name != NULL)
         (void)members_ask(s->c, &s->m, running->peer_url, MANAGED_MERGE_PATH);
     puts("The old data is no longer served. The members complete the restore even if this command ends.");
 }
 
+/* The member on this host is silent while it copies the data. */
 static const char *why_incomplete(struct setup *s)
 {
-    if (!members_ask(s->c, &s->m, setup_peer_url(s), MANAGED_MERGE_PATH).is_settled)
-        return ctl_text(s->c, "%s does not serve the restored data yet", s->m.name);
-    for (const struct managed_member *one = s->rejoining; one->name != NULL; one++)
-        if (!members_ask(s->c, &s->m, one->peer_url, MANAGED_MERGE_PATH).is_settled)
-            return ctl_text(s->c, "%s has not rejoined yet", one->name);
-    return NULL;
+    struct restore *r = (struct restore *)s;
+    const char *late = "", *silent = NULL;
+
+    for (const struct managed_member *one = r->reached; one->name != NULL; one++) {
+        const struct member_reply reply = members_ask(s->c, &s->m, one->peer_url, MANAGED_MERGE_PATH);
+
+        if (reply.serves && reply.said.cluster_id != r->cluster_id)
+            ctl_fail(CTL_ERROR,
+                     "the restore has failed on %s, which still serves its old data. Upgrade orlop there, and run "
+                     "`orlopctl doctor`",
+                     one->name);
+        if (!reply.is_settled)
+            late = ctl_text(s->c, "%s%s%s", late, *late == '\0' ? "" : ", ", one->name);
+        if (reply.is_unreachable)
+            silent = one->name;
+    }
+    if (silent == NULL || managed_has_next_data(&s->m))
+        r->heard_ms = ctl_now_ms();
+    else if (ctl_now_ms() - r->heard_ms > SILENCE_MS)
+        ctl_fail(CTL_ERROR,
+                 "the restore is incomplete: %s does not respond any more. Read its log, and run `orlopctl doctor`",
+                 silent);
+    return *late == '\0' ? NULL : ctl_text(s->c, "the restored data is not served yet by %s", late);
 }
 
 static void await_members(struct setup *s)
 {
-    const char *why = setup_await(s, why_incomplete);
+    const char *why;
 
+    ((struct restore *)s)->heard_ms = ctl_now_ms();
+    why = setup_await(s, why_incomplete);
     if (why != NULL)
         ctl_fail(CTL_ERROR, "the restore is incomplete: %s. Run `orlopctl doctor`", why);
-    (void)whole_file_remove_tree(managed_state_path(&s->m, MANAGED_RESTORING));
+}
+
+static struct shared_state successor_of(const struct managed *old)
+{
+    struct shared_state next = shared_copy(old->arena, &old->shared);
+
+    shared_set(&next, SHARED_PREDECESSORS, next.members);
+    succession_begin(&next);
+    SHARED_EACH(e, &old->shared, SHARED_SERVER) /* a server may have been off since an earlier restore */
+        shared_set(&next, e->key, e->value);
+    MEMBERS_EACH(one, old)
+        shared_set(&next, text_printf(old->arena, SHARED_ABSENT "%s", one->name), one->peer_url);
+    shared_set(&next, SHARED_FOUNDER, old->name);
+    return next;
+}
+
+static void print_outcome(struct setup *s, const char *kept_before)
+{
+    const char *kept = members_inspect(s->c, &s->m, setup_peer_url(s)).said.kept;
+
+    printf("The cluster serves the restored data. Restart k3s on every server now, and any other client.\n%s",
+           s->notes);
+    SHARED_EACH(e, &s->m.shared, SHARED_ABSENT)
+        if (server_is_absent(&s->m.shared, e))
+            printf("%s has not rejoined. If it is gone for good, run `orlopctl leave %s`.\n", shared_name(e),
+                   shared_name(e));
+    recovery_file_remind(&s->m);
+    for (char **path = text_split(s->m.arena, kept, "\n"); *path != NULL; path++)
+        if (strstr(kept_before, ctl_text(s->c, "%s\n", *path)) == NULL)
+            printf("To return to the replaced data, run: orlopctl restore --whole-cluster %s\n",
+                   shell_word(s->m.arena, *path));
 }
 
 void ctl_restore_whole_cluster(struct ctl *c)
 {
-    const char *running, *aside;
-    struct setup *s;
+    struct restore r = {0};
+    struct setup *s = &r.setup;
+    const char *running, *kept;
     struct point p;
 
     if (c->managed == NULL ||
@@ -182,30 +262,22 @@ void ctl_restore_whole_cluster(struct ctl *c)
         ctl_fail(
             CTL_BAD_ARGUMENTS,
             "--whole-cluster works on a server of `orlopctl init`, without --endpoints or other connection settings");
-    s = setup_begin(c);
+    r.setup = *setup_begin(c);
     s->m = *local_load(c);
-    if (*variables_get(&s->m.settings, "ETCD_WAL_DIR") != '\0')
-        ctl_fail(CTL_ERROR, "--whole-cluster does not work with ETCD_WAL_DIR; use `orlopctl init --recover FILE`");
+    c->managed = s->old; /* which gets the members' newest settings */
     running = find_running(s);
+    kept = members_inspect(c, s->old, setup_peer_url(s)).said.kept;
     (void)members_client(c, s->old, members_endpoints(s->old, s->m.address));
     p = choose_point(s);
-    s->m.shared = shared_copy(s->m.arena, &s->old->shared);
-    shared_set(&s->m.shared, SHARED_PREDECESSORS, s->m.shared.members);
-    succession_begin(&s->m.shared);
-    SHARED_EACH(e, &s->old->shared, SHARED_SERVER) /* a server may have been off since an earlier restore */
-        shared_set(&s->m.shared, e->key, e->value);
-    shared_set(&s->m.shared, SHARED_FOUNDER, s->m.name);
-    prepare_data(s, p);
-    aside = whole_file_aside_name(s->m.arena, s->m.data_dir);
+    s->m.shared = successor_of(s->old);
+    r.cluster_id = prepare_data(s, p);
     MEMBERS_EACH(one, s->old)
         if (strstr(running, one->peer_url) == NULL)
             setup_note(s, ctl_text(c, "%s does not respond. It rejoins when it returns.", one->name));
-    setup_plan(s, stop_members, ctl_text(c, "Stop all members. Each keeps its data aside, here as %s.", aside));
+    setup_plan(s, stop_members, ctl_text(c, "Stop all members. Each keeps its data aside, here in %s.", s->m.data_dir));
     setup_plan(s, await_members, ctl_text(c, "Restore %s. All later writes are undone.", point_text(c, &p)));
     s->stages_files = true;
     puts("Restoring the whole cluster:");
     setup_run(s);
-    printf("The cluster serves the restored data. Restart k3s on every server now, and any other client.\n%s"
-           "To return to the replaced data, run: orlopctl restore --whole-cluster %s\n",
-           s->notes, shell_word(s->m.arena, aside));
+    print_outcome(s, kept);
 }

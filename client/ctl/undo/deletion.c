@@ -15,38 +15,38 @@ enum {
     ADMITTED_MS = 2000, /* an object that was admitted before the deletion may be stored so much later */
 };
 
-struct point {
+struct position {
     int64_t revision; /* 0: none */
     int64_t unix_ms;
 };
 
 struct burst { /* changes with at most RELATED_MS between them */
-    struct point first, last;
+    struct position first, last;
     uint64_t count, removed; /* all of them, and those that removed a key */
 };
 
 struct search {
     const struct subject *subject;
-    struct point began;
-    struct buf former;           /* struct point: earlier values of `began` */
-    int64_t first_created;       /* the create revision of the first such object that was seen; 0: none */
-    struct point release_update; /* the last of an encrypted Helm release, */
-    struct buf release_key;      /* which has this key */
-    bool deleted;                /* there was a deletion, even if its beginning is not known */
-    bool inferred;               /* `began` comes from the order of the changes */
-    struct burst earlier;        /* the deletions of contents that led up to `began` */
+    struct position began;
+    struct buf former;              /* struct position: earlier values of `began` */
+    int64_t first_created;          /* the create revision of the first such object that was seen; 0: none */
+    struct position release_update; /* the last of an encrypted Helm release, */
+    struct buf release_key;         /* which has this key */
+    bool deleted;                   /* there was a deletion, even if its beginning is not known */
+    bool inferred;                  /* `began` comes from the order of the changes */
+    struct burst earlier;           /* the deletions of contents that led up to `began` */
     struct burst deletions;
     struct burst updates;    /* of the encrypted object, since the last creation */
-    struct point suspect;    /* the first of these that a deletion followed */
+    struct position suspect; /* the first of these that a deletion followed */
     bool created, was_alive; /* a creation was seen; it preceded `began` */
 };
 
-static bool is_related(const struct burst *b, struct point p)
+static bool is_related(const struct burst *b, struct position p)
 {
     return b->count > 0 && p.unix_ms - b->last.unix_ms <= RELATED_MS;
 }
 
-static void add_to_burst(struct burst *b, struct point p)
+static void add_to_burst(struct burst *b, struct position p)
 {
     if (!is_related(b, p))
         *b = (struct burst){.first = p};
@@ -54,22 +54,22 @@ static void add_to_burst(struct burst *b, struct point p)
     b->count++;
 }
 
-static void note_creation(struct search *s, struct point p)
+static void note_creation(struct search *s, struct position p)
 {
     if (s->updates.count > 0 && p.unix_ms - s->updates.first.unix_ms <= ADMITTED_MS)
         return;
     s->created = true;
     s->updates = (struct burst){0};
-    s->suspect = (struct point){0};
+    s->suspect = (struct position){0};
 }
 
-static void note_deletion(struct search *s, struct point p)
+static void note_deletion(struct search *s, struct position p)
 {
     if (s->suspect.revision == 0 && is_related(&s->updates, p))
         s->suspect = s->updates.first;
 }
 
-static void note_beginning(struct search *s, struct point p, bool inferred)
+static void note_beginning(struct search *s, struct position p, bool inferred)
 {
     if (s->began.revision != 0)
         buf_append(&s->former, &s->began, sizeof s->began);
@@ -80,7 +80,7 @@ static void note_beginning(struct search *s, struct point p, bool inferred)
     s->earlier = !inferred && is_related(&s->deletions, p) ? s->deletions : (struct burst){0};
 }
 
-static void take_own(struct search *s, struct past_lines *l, struct point p)
+static void take_own(struct search *s, struct past_lines *l, struct position p)
 {
     const struct bytes value = past_lines_bytes(l, "value"), before = past_lines_bytes(l, "prev_value");
     const struct object_meta is = object_meta_of(&l->arena, value), was = object_meta_of(&l->arena, before);
@@ -103,7 +103,7 @@ static void take_own(struct search *s, struct past_lines *l, struct point p)
 }
 
 /* A removal can begin with an update: Kubernetes sets a deletionTimestamp, and Helm a status. */
-static void take_update(struct search *s, struct past_lines *l, const struct object_name *name, struct point p)
+static void take_update(struct search *s, struct past_lines *l, const struct object_name *name, struct position p)
 {
     const struct bytes value = past_lines_bytes(l, "value");
     const struct object_meta is = object_meta_of(&l->arena, value);
@@ -118,7 +118,7 @@ static void take_update(struct search *s, struct past_lines *l, const struct obj
     }
 }
 
-static void take_removal(struct search *s, struct bytes key, struct point p)
+static void take_removal(struct search *s, struct bytes key, struct position p)
 {
     struct burst *b = &s->deletions;
 
@@ -133,7 +133,7 @@ static void take_removal(struct search *s, struct bytes key, struct point p)
 
 static void take_change(struct search *s, struct past_lines *l)
 {
-    const struct point p = {past_lines_int(l, "revision"), past_lines_int(l, "unix_ms")};
+    const struct position p = {past_lines_int(l, "revision"), past_lines_int(l, "unix_ms")};
     const struct bytes key = past_lines_bytes(l, "key"), type = past_lines_bytes(l, "type");
     const struct object_name name = object_name_of(s->subject->prefix, key);
     bool comes_and_goes;
@@ -194,7 +194,7 @@ static void tell(const struct search *s)
 
 static void tell_former(const struct search *s, int64_t before)
 {
-    const struct point *former = (const void *)s->former.data;
+    const struct position *former = (const void *)s->former.data;
     char when[MOMENT_TEXT_BYTES];
 
     for (size_t i = s->former.len / sizeof *former; i-- > 0;) {
@@ -208,7 +208,8 @@ static void tell_former(const struct search *s, int64_t before)
 /* Ends the program, unless this host's earlier local backup has the deletion. */
 static void search_elsewhere(struct ctl *c, struct search *s, bool uses_host, const char *others)
 {
-    const char *earlier = uses_host && !line_given(&c->line, "bucket-as-of") ? local_earlier_backup(c->managed) : NULL;
+    const char *earlier =
+        uses_host && !line_given(&c->line, "bucket-as-of") ? managed_backup_of(c->managed).earlier : NULL;
     const struct subject *subject = s->subject;
     const bool was_deleted = s->deleted;
 
@@ -271,6 +272,6 @@ int64_t deletion_find(struct ctl *c, const struct subject *subject)
     const bool uses_host = past_uses_host(c);
 
     if (uses_host)
-        local_use_backup(c, local_backup_target(c->managed));
+        local_use_backup(c, managed_backup_of(c->managed).place);
     return find(c, subject, uses_host);
 }

@@ -18,6 +18,7 @@
 #include "base/value.h"
 #include "client/ctl/commands.h"
 #include "client/ctl/managed/point.h"
+#include "client/ctl/undo/coverage.h"
 
 enum {
     UNIX_S_MIN = 1000000000, /* 2001 */
@@ -57,8 +58,8 @@ void past_check_flags(struct ctl *c)
         if (line_given(l, backup_flags[i].name) && !line_has(l, "backup-target") && c->managed == NULL)
             ctl_fail(CTL_BAD_ARGUMENTS, "--%s requires --backup-target", backup_flags[i].name);
     if (c->managed != NULL && *target != '\0' &&
-        (strcmp(target, local_backup_target(c->managed)) == 0 ||
-         strcmp(target, local_earlier_backup(c->managed) ?: "") == 0))
+        (strcmp(target, managed_backup_of(c->managed).place) == 0 ||
+         strcmp(target, managed_backup_of(c->managed).earlier ?: "") == 0))
         local_use_backup(c, target);
 }
 
@@ -215,13 +216,15 @@ void past_lines_close(struct past_lines *l)
 
 /* --- which state ------------------------------------------------------------------------------ */
 
-/* Says which moment was understood: "14:30" typed at 14:29 is yesterday. */
+/* Says which moment was understood: "14:30" typed at 14:29 is yesterday. 0: only this host's backup can tell. */
 static int64_t revision_at(struct ctl *c, const char *text)
 {
-    const struct ctl_time then = ctl_time_of(c, text);
+    const struct ctl_time then = past_uses_host(c) ? ctl_time_if_recorded(c, text) : ctl_time_of(c, text);
     const uint64_t now_ms = clock_unix_ms(), ago_s = now_ms > then.unix_ms ? (now_ms - then.unix_ms) / 1000 : 0;
     char when[MOMENT_TEXT_BYTES];
 
+    if (then.revision == 0)
+        return 0;
     moment_text(then.unix_ms, when);
     if (then.before_cluster)
         ctl_fail(CTL_ERROR,
@@ -231,18 +234,6 @@ static int64_t revision_at(struct ctl *c, const char *text)
     fprintf(stderr, "At %s (%" PRIu64 "h%02" PRIu64 "m%02" PRIu64 "s ago) the cluster had revision %" PRId64 ".\n",
             when, ago_s / 3600, ago_s / 60 % 60, ago_s % 60, then.revision);
     return then.revision;
-}
-
-/* orloputl would take a whole second for its end, but here a time never means a later state. */
-static const char *backup_time(struct ctl *c, const char *text)
-{
-    const uint64_t now_ms = clock_unix_ms();
-    struct moment moment;
-    char why[256];
-
-    if (moment_parse(text, now_ms, &moment, why, sizeof why) != OK)
-        ctl_fail(CTL_BAD_ARGUMENTS, "%s", why);
-    return moment.from_ms == now_ms ? "now" : ctl_text(c, "@%013" PRIu64, moment.from_ms);
 }
 
 static bool is_compacted(struct ctl *c, int64_t revision)
@@ -278,13 +269,12 @@ void past_choose(struct past *p)
     if (!is_time && text == time)
         ctl_fail(CTL_BAD_ARGUMENTS, "--time %s has no unit: write %sm for minutes ago, or --rev %s for a revision",
                  text, text, text);
-    if (is_time && in_backup) {
-        p->time = backup_time(p->c, text);
-        p->revision = 0;
+    if (is_time)
+        p->revision = in_backup ? 0 : revision_at(p->c, text);
+    if (is_time && p->revision == 0) {
+        p->time = point_time(p->c, text);
         return;
     }
-    if (is_time)
-        p->revision = revision_at(p->c, text);
     if (in_backup && p->revision > 0)
         return;
     newest = ctl_revision_now(p->c);
@@ -342,31 +332,45 @@ static struct orlop_request *request_of(const struct past *p)
     return orlop_with(r, ORLOP_REVISION, p->revision);
 }
 
-const char *past_flag(const struct past *p)
+static const char *goal_of(const struct past *p)
 {
     return p->time != NULL ? ctl_text(p->c, "--time=%s", p->time) : ctl_text(p->c, "--revision=%" PRId64, p->revision);
 }
 
-static void find_on_host(struct ctl *c, const char *goal)
+struct point past_find_on_host(const struct past *p)
 {
-    struct point found;
+    struct ctl *c = p->c;
+    const uint64_t running = past_cluster_id(c);
+    struct point found = point_in_backup(c, c->managed, goal_of(p), running);
+    const char *reason = found.reason;
 
-    if (!line_given(&c->line, "cluster") && !line_given(&c->line, "history"))
-        line_set(&c->line, "cluster", ctl_text(c, "%" PRIx64, past_cluster_id(c)));
-    found = point_in_backup(c, c->managed, goal);
+    if (found.error != NULL && past_uses_host(c)) { /* it may not be uploaded yet */
+        local_use_backup(c, found.place);
+        coverage_await(c);
+        found = point_in_backup(c, c->managed, goal_of(p), running);
+        found.reason = reason;
+    }
     if (found.error != NULL)
         ctl_fail(CTL_ERROR, "nothing was changed: cannot read the backup in %s: %s%s", found.place, found.error,
                  local_other_backups(c));
-    local_use_backup(c, found.place);
+    return found;
+}
+
+static void use_host(const struct past *p)
+{
+    const struct point found = past_find_on_host(p);
+
+    local_use_backup(p->c, found.place);
+    line_set(&p->c->line, "cluster", found.cluster);
 }
 
 void past_read(struct past *p)
 {
     struct ctl *c = p->c;
-    const char *point = past_flag(p);
+    const char *point = goal_of(p);
 
-    if (past_uses_host(c) && (wants_backup(c) || is_compacted(c, p->revision)))
-        find_on_host(c, point);
+    if (past_uses_host(c) && (wants_backup(c) || p->time != NULL || is_compacted(c, p->revision)))
+        use_host(p);
     if (line_has(&c->line, "backup-target"))
         past_lines_open(&p->dump, c, "dump", (const char *[]){point, "--", prefix_of(p), NULL});
 }

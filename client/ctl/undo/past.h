@@ -39,12 +39,12 @@ struct past {
 void past_check_flags(struct ctl *c);
 /* Sets the revision or the time from --rev or --time. */
 void past_choose(struct past *p);
+struct point past_find_on_host(const struct past *p); /* after that: see client/ctl/managed/point.h */
 /* Fetches the range, if it comes from a backup. That can take minutes. */
 void past_read(struct past *p);
 /* After that: starts to go through the range. May be repeated, one at a time. */
 void past_open(struct past *p, struct pieces *out);
 const char *past_text(const struct past *p); /* "revision 5" */
-const char *past_flag(const struct past *p); /* "--revision=5" */
 void past_close(struct past *p);
 
 #endif

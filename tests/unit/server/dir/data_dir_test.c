@@ -8,6 +8,7 @@
 #include "server/apply/bootstrap.h"
 #include "server/apply/incarnations.h"
 #include "server/dir/data_dir.h"
+#include "server/dir/install.h"
 #include "storage/wal/raft_log.h"
 #include "tests/lib/c/temp_dir.h"
 #include "tests/unit/support/leak_check.h"
@@ -86,6 +87,27 @@ static void create_log(struct place *p)
 
     cr_assert_eq(raft_log_create(&o, &log), OK);
     raft_log_close(log);
+}
+
+Test(data_dir, a_member_from_elsewhere_is_installed_once)
+{
+    for (int own_wal = 0; own_wal <= 1; own_wal++) {
+        struct place p = place_new(), built = place_new();
+
+        cr_assert_eq(open_place(&p, own_wal), OK, "%s", p.report);
+        create_log(&p);
+        cr_assert_eq(open_place(&built, false), OK, "%s", built.report);
+        create_log(&built);
+        close_place(&built);
+        run(&built, "echo new >$DATA/member/kv/file");
+        cr_assert_eq(dir_install(p.m, built.data, "member.aside-1", p.report), OK, "%s", p.report);
+        cr_assert_eq(dir_install(p.m, built.data, "member.aside-2", p.report), OK, "%s", p.report);
+        place_remove(&built);
+        run(&p, "grep -q new $DATA/member/kv/file && test -d $DATA/member.aside-1 && test ! -e $DATA/member.aside-2");
+        run(&p, own_wal ? "test -f $LOG/*.wal && test -f $LOG/aside-1/*.wal" : "test -f $DATA/member/wal/*.wal");
+        cr_assert_eq(open_place(&p, own_wal), OK, "%s", p.report);
+        place_remove(&p);
+    }
 }
 
 Test(data_dir, is_made_private_and_known_again)

@@ -335,6 +335,28 @@ Test(keeper, a_server_that_has_left_gets_nothing_and_changes_nothing)
     cr_assert_null(respond(&hosts[1], &old_release, hosts[2].url).state.entries);
 }
 
+Test(keeper, a_copy_of_a_member_changes_nothing)
+{
+    for (int has_leader = 0; has_leader <= 1; has_leader++) {
+        struct managed_message copy;
+
+        found(3, 1);
+        hosts[0].leaderless_ms = !has_leader;
+        copy = change_at(&hosts[1], SHARED_BACKUP_DELAY, "9s");
+        copy.url = "https://copy:2380";
+        server_set_url(&copy.state, "b", copy.url);
+        shared_set(&copy.state, SHARED_MEMBERS, "a=https://a:2380,b=https://copy:2380");
+        cr_assert_eq(respond(&hosts[0], &copy, "").verdict, MANAGED_LEFT);
+        copy.changes_settings = false;
+        respond(&hosts[0], &copy, "");
+        cr_assert_str_empty(value_of(&hosts[0], SHARED_BACKUP_DELAY));
+        cr_assert_str_eq(value_of(&hosts[0], SHARED_MEMBERS), value_of(&hosts[2], SHARED_MEMBERS));
+        cr_assert_str_eq(value_of(&hosts[0], SHARED_SERVER "b"), has_leader ? hosts[1].url : copy.url);
+        succession_begin(&copy.state);
+        cr_assert(!has_leader || respond(&hosts[0], &copy, "").verdict == MANAGED_FOREIGN);
+    }
+}
+
 /* --- succession --- */
 
 static void recover_on(struct host *h, bool with_new_keys)
