@@ -22,17 +22,20 @@ bool range_has_filter(const Etcdserverpb__RangeRequest *q)
            q->max_create_revision != 0;
 }
 
+static bool is_in_key_order(const Etcdserverpb__RangeRequest *q)
+{
+    return q->sort_target == ETCDSERVERPB__RANGE_REQUEST__SORT_TARGET__KEY &&
+           q->sort_order != ETCDSERVERPB__RANGE_REQUEST__SORT_ORDER__DESCEND;
+}
+
 bool range_is_default_order(const Etcdserverpb__RangeRequest *q)
 {
-    return q->sort_order == ETCDSERVERPB__RANGE_REQUEST__SORT_ORDER__NONE ||
-           (q->sort_target == ETCDSERVERPB__RANGE_REQUEST__SORT_TARGET__KEY &&
-            q->sort_order == ETCDSERVERPB__RANGE_REQUEST__SORT_ORDER__ASCEND);
+    return q->sort_order == ETCDSERVERPB__RANGE_REQUEST__SORT_ORDER__NONE || is_in_key_order(q);
 }
 
 bool range_is_plain(const Etcdserverpb__RangeRequest *q)
 {
-    return q->count_only || (!range_has_filter(q) && q->sort_target == ETCDSERVERPB__RANGE_REQUEST__SORT_TARGET__KEY &&
-                             q->sort_order != ETCDSERVERPB__RANGE_REQUEST__SORT_ORDER__DESCEND);
+    return q->count_only || (!range_has_filter(q) && is_in_key_order(q));
 }
 
 bool range_reads_values(const Etcdserverpb__RangeRequest *q)
@@ -84,20 +87,17 @@ static int (*order_of(const Etcdserverpb__RangeRequest *q))(const void *, const 
     return orders[q->sort_target][q->sort_order == ETCDSERVERPB__RANGE_REQUEST__SORT_ORDER__DESCEND];
 }
 
-void range_sort(const Etcdserverpb__RangeRequest *q, struct kv_pairs *pairs)
+static void sort_pairs(const Etcdserverpb__RangeRequest *q, struct kv_pairs *pairs)
 {
     if (pairs->count >= 2)
         qsort(pairs->items, pairs->count, sizeof *pairs->items, order_of(q));
 }
 
-static void strip_values(const Etcdserverpb__RangeRequest *q, struct kv_pairs *pairs)
+static void strip_values(struct kv_pairs *pairs)
 {
     for (size_t i = 0; i < pairs->count; i++) {
         pairs->items[i].value = (struct bytes){0};
         pairs->items[i].omitted_len = 0;
-        /* A client could notice: unless sorted by value the answer comes without leases too. */
-        if (q->sort_target != ETCDSERVERPB__RANGE_REQUEST__SORT_TARGET__VALUE)
-            pairs->items[i].lease = 0;
     }
 }
 
@@ -247,7 +247,7 @@ static struct kv_visit visit_for(struct selection *s)
     const bool by_key = limited && q->sort_target == ETCDSERVERPB__RANGE_REQUEST__SORT_TARGET__KEY;
 
     return (struct kv_visit){
-        .limit = limited && !range_has_filter(q) && range_is_default_order(q) ? s->limit + 1 : 0,
+        .limit = limited && range_is_plain(q) ? s->limit + 1 : 0,
         .values = q->range_end.len == 0 ? range_reads_values(q) : sorts_by_value(q),
         .each = select_pair,
         .ctx = s,
@@ -270,7 +270,7 @@ static err_t select_key(const struct reader *r, const Etcdserverpb__RangeRequest
         return ERR_BUSY;
     *out = (struct range_result){.pairs = {p, passes(q, p)}, .count = 1};
     if (q->keys_only)
-        strip_values(q, &out->pairs);
+        strip_values(&out->pairs);
     return bytes_max > 0 && arena->bytes > bytes_max ? ERR_TOO_LARGE : OK;
 }
 
@@ -293,10 +293,10 @@ err_t range_select(const struct reader *r, const Etcdserverpb__RangeRequest *q, 
     if (err != OK)
         return err;
     result.more = s.more;
-    if (s.more || q->sort_target != ETCDSERVERPB__RANGE_REQUEST__SORT_TARGET__KEY || !range_is_default_order(q))
-        range_sort(q, &result.pairs);
+    if (s.more || !is_in_key_order(q))
+        sort_pairs(q, &result.pairs);
     if (q->keys_only)
-        strip_values(q, &result.pairs);
+        strip_values(&result.pairs);
     *out = result;
     return OK;
 }
@@ -356,10 +356,8 @@ struct wire_kv range_wire_kv(const Etcdserverpb__RangeRequest *q, const struct k
 {
     struct wire_kv kv = wire_of_pair(p);
 
-    if (q->keys_only) { /* comes from the index in etcd: without the lease too */
+    if (q->keys_only)
         kv.value = (struct bytes){0};
-        kv.lease = 0;
-    }
     return kv;
 }
 

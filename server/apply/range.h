@@ -11,9 +11,6 @@ bool range_is_default_order(const Etcdserverpb__RangeRequest *q);
 bool range_is_plain(const Etcdserverpb__RangeRequest *q); /* in key order, without a filter; or only counted */
 bool range_reads_values(const Etcdserverpb__RangeRequest *q);
 
-/* Sorts as the request asks; equal ones by key. */
-void range_sort(const Etcdserverpb__RangeRequest *q, struct kv_pairs *pairs);
-
 struct range_result {
     struct kv_pairs pairs; /* in the arena, stripped as keys_only asks; values may be left out (kv_values_load()) */
     int64_t count;

@@ -161,7 +161,8 @@ bool txn_is_read_only(const Etcdserverpb__TxnRequest *q)
 
 bool txn_is_serializable(const Etcdserverpb__TxnRequest *q)
 {
-    return all_ranges(q->success, q->n_success, true) && all_ranges(q->failure, q->n_failure, true);
+    return q->n_success + q->n_failure > 0 && all_ranges(q->success, q->n_success, true) &&
+           all_ranges(q->failure, q->n_failure, true);
 }
 
 static bool any_write(Etcdserverpb__RequestOp *const *ops, size_t count)

@@ -10,7 +10,7 @@ enum status put_validate(const Etcdserverpb__PutRequest *q);
 enum status txn_validate(const Etcdserverpb__TxnRequest *q, size_t ops_max, struct arena *arena);
 /* Every op of both top-level lists is a Range: never replicated. */
 bool txn_is_read_only(const Etcdserverpb__TxnRequest *q);
-/* ... and all of them serializable. A txn without any op counts as such. */
+/* ... and all of them serializable. A txn without any op has not asked for that, so it is linearizable. */
 bool txn_is_serializable(const Etcdserverpb__TxnRequest *q);
 bool txn_has_writes(const Etcdserverpb__TxnRequest *q); /* a put or a delete, at any depth */
 

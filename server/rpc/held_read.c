@@ -79,7 +79,7 @@ static void respond(struct grpc_call *call, struct rpc_server *s, struct held_re
     if (is_txn(h->request.q))
         node_note_read_txn(s->node, h->started_ns, status == STATUS_OK);
     else
-        node_note_range(s->node, h->started_ns, true, status == STATUS_OK);
+        node_note_range(s->node, h->started_ns, !h->request.is_stream, status == STATUS_OK);
     if (status != STATUS_OK) {
         rpc_finish(call, status);
         return;
@@ -150,6 +150,7 @@ void held_read_answer(struct grpc_call *call, struct rpc_server *s, struct held_
     int64_t scan_budget = LOOP_SCAN_BYTES;
     struct held_read h = {.request = request,
                           .list.header = rpc_view_header(s),
+                          .list.is_chunk = request.is_stream,
                           .may_send_parts = !grpc_call_gzip(call),
                           .bytes_max = bytes_max_of(s, request.q),
                           .started_ns = node_clock_ns(s->node),

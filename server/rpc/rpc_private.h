@@ -116,6 +116,7 @@ struct held_request {
     void *q;
     /* Starts it again, if its response had to wait for memory. */
     void (*again)(struct grpc_call *call, struct rpc_server *s, void *q);
+    bool is_stream; /* RangeStream: the response is its only chunk */
 };
 void held_read_answer(struct grpc_call *call, struct rpc_server *s, struct held_request request);
 

@@ -10,7 +10,7 @@ struct sender {
     bool begun;
 };
 
-uint64_t selected_list_bytes(const struct selected_list *l)
+static uint64_t range_response_bytes(const struct selected_list *l)
 {
     uint64_t bytes = range_ends_bytes(&l->header, l->result.more, l->result.count);
 
@@ -22,6 +22,22 @@ uint64_t selected_list_bytes(const struct selected_list *l)
     return bytes;
 }
 
+uint64_t selected_list_bytes(const struct selected_list *l)
+{
+    const uint64_t bytes = range_response_bytes(l);
+
+    return l->is_chunk ? 1 + wire_varint_bytes(bytes) + bytes : bytes;
+}
+
+static void encode_front(const struct selected_list *l, struct buf *out)
+{
+    if (l->is_chunk) {
+        buf_append_byte(out, WIRE_TAG(1));
+        buf_append_varint(out, range_response_bytes(l));
+    }
+    wire_append_header(out, WIRE_TAG(1), &l->header);
+}
+
 /* Appends the response from pair *next on, until `out` has `len` bytes. */
 static err_t encode_part(const struct selected_list *l, struct kv_view *view, size_t *next, size_t len, struct buf *out)
 {
@@ -29,7 +45,7 @@ static err_t encode_part(const struct selected_list *l, struct kv_view *view, si
     err_t err = OK;
 
     if (*next == 0)
-        wire_append_header(out, WIRE_TAG(1), &l->header);
+        encode_front(l, out);
     while (err == OK && *next < l->result.pairs.count) {
         struct kv_pair pair = l->result.pairs.items[(*next)++];
         struct wire_kv kv;

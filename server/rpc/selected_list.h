@@ -12,6 +12,7 @@ struct selected_list {
     struct wire_header header;
     struct range_result result;
     struct arena arena; /* holds the result */
+    bool is_chunk;      /* it is wrapped in a RangeStreamResponse */
 };
 
 uint64_t selected_list_bytes(const struct selected_list *l); /* of the encoded response */

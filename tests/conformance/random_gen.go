@@ -353,6 +353,7 @@ func (g *generator) next() []op {
 		if r.SortOrder == 0 {
 			r.SortTarget = 0 // with another target etcd sorts inside each chunk and continues behind its last key
 		}
+		r.KeysOnly = false // etcd leaves the leases out: see range-stream-equals-range
 		return []op{{kind: opStream, req: r, reads: true}}
 	case n < 910:
 		id := g.r.Int64N(g.leaseMax) + 1

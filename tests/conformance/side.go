@@ -61,7 +61,12 @@ func dial(srv *server) (*grpc.ClientConn, error) {
 	if srv.tls != nil {
 		creds = credentials.NewTLS(srv.tls.Clone())
 	}
+	var interceptors []grpc.UnaryClientInterceptor
+	if srv.bin == sideBins[0] {
+		interceptors = append(interceptors, correctRanges)
+	}
 	return grpc.NewClient("passthrough:///"+srv.addr,
+		grpc.WithChainUnaryInterceptor(interceptors...),
 		grpc.WithTransportCredentials(creds),
 		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(1<<31-1), grpc.MaxCallSendMsgSize(1<<31-1)),
 		grpc.WithDisableServiceConfig(), grpc.WithDisableRetry())

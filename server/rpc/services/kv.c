@@ -66,7 +66,7 @@ static void read_txn(struct grpc_call *call, struct rpc_server *s, void *request
     const enum status status = may_read(call, s, request);
 
     if (status == STATUS_OK) {
-        held_read_answer(call, s, (struct held_request){request, read_txn});
+        held_read_answer(call, s, (struct held_request){.q = request, .again = read_txn});
         return;
     }
     node_note_read_txn(s->node, node_clock_ns(s->node), false);

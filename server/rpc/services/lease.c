@@ -198,16 +198,23 @@ static void reply_leases(struct grpc_call *call, struct rpc_server *s)
     buf_deinit(&reply);
 }
 
-void lease_leases(struct grpc_call *call, struct rpc_server *s, struct bytes message)
+static void list_leases(struct grpc_call *call, struct rpc_server *s, void *request)
 {
     const enum status status = may_read_all_keys(call, s);
 
-    if (rpc_decode(call, &etcdserverpb__lease_leases_request__descriptor, message) == NULL)
-        return;
+    (void)request;
     if (status == STATUS_OK)
         reply_leases(call, s);
     else
         rpc_finish(call, status);
+}
+
+void lease_leases(struct grpc_call *call, struct rpc_server *s, struct bytes message)
+{
+    ProtobufCMessage *q = rpc_decode(call, &etcdserverpb__lease_leases_request__descriptor, message);
+
+    if (q != NULL)
+        rpc_read(call, s, false, list_leases, q);
 }
 
 /* --- LeaseKeepAlive -------------------------------------------------------------------------------------------------

@@ -24,8 +24,7 @@ enum {
     STREAM_FIRST_KEYS = 10,
     STREAM_SLICE_NS = 1000 * 1000,
     KEYS_PER_CLOCK_READ = 16,
-    CHUNK_GAP_BYTES = 4, /* the tag and length of a chunk of 16 KiB to 2 MiB */
-    SORTED_CHUNK_KEYS_MAX = 20000,
+    CHUNK_GAP_BYTES = 4,               /* the tag and length of a chunk of 16 KiB to 2 MiB */
     CHUNK_BYTES_MAX = 8 * 1024 * 1024, /* a hard limit for adapt_chunk() */
     SCANS_OPEN_MS_MAX = 5 * 60 * 1000, /* a slower client must release its view */
 };
@@ -507,7 +506,7 @@ static void answer_list(struct grpc_call *call, struct rpc_server *s, Etcdserver
     grpc_call_give_buf(call, &l.kept.buf);
     buf_deinit(&l.last);
     if (err == OK && !is_small) {
-        held_read_answer(call, s, (struct held_request){q, answer_range});
+        held_read_answer(call, s, (struct held_request){.q = q, .again = answer_range});
         return;
     }
     list_note(&l, err == OK);
@@ -569,7 +568,7 @@ static void answer_range(struct grpc_call *call, struct rpc_server *s, void *req
     if (!may_read(call, s, q))
         return;
     if (!range_is_plain(q))
-        held_read_answer(call, s, (struct held_request){q, answer_range});
+        held_read_answer(call, s, (struct held_request){.q = q, .again = answer_range});
     else if (q->range_end.len == 0)
         prefetch_for_get(call, s,
                          &(struct prefetch_get){q, rpc_view(s), rpc_view_header(s), node_clock_ns(s->node), answer_get,
@@ -653,43 +652,6 @@ static size_t chunk_bytes_max(const struct list_job *l)
     return min_size(CHUNK_BYTES_MAX, l->server->o.held_answer_bytes_max / 3);
 }
 
-/* The next keys into the chunk, in the order of the request's target: NONE with another target than the key sorts, chunk by
- * chunk, as in etcd. */
-static err_t fill_sorted(struct list_job *l, uint64_t until)
-{
-    const size_t bytes_max = chunk_bytes_max(l);
-    struct arena arena = {0};
-    struct kv_pairs pairs = {0};
-    err_t err = have_scan(l);
-
-    if (until - l->keys > SORTED_CHUNK_KEYS_MAX)
-        until = l->keys + SORTED_CHUNK_KEYS_MAX;
-    pairs.items = mem_alloc((size_t)(until - l->keys) * sizeof *pairs.items);
-    for (; err == OK && l->keys < until && arena.bytes < bytes_max; l->keys++) {
-        struct kv_pair *p = &pairs.items[pairs.count];
-        err = kv_scan_next(l->scan, p);
-        if (err != OK)
-            break;
-        p->key = arena_copy(&arena, p->key);
-        p->value = arena_copy(&arena, p->value);
-        remember_key(l, p->key);
-        pairs.count++;
-    }
-    range_sort(l->q, &pairs);
-    for (size_t i = 0; i < pairs.count; i++) {
-        struct wire_kv kv = wire_of_pair(&pairs.items[i]);
-        if (l->q->keys_only) {
-            kv.value = (struct bytes){0};
-            if (l->q->sort_target != ETCDSERVERPB__RANGE_REQUEST__SORT_TARGET__VALUE)
-                kv.lease = 0;
-        }
-        wire_append_kv(&l->chunk, RANGE_TAG_KVS, &kv);
-    }
-    mem_free(pairs.items);
-    arena_deinit(&arena);
-    return err;
-}
-
 static bool is_chunk_full(const struct list_job *l)
 {
     return l->keys == l->open_chunk.until || l->chunk.len >= l->open_chunk.len_max;
@@ -723,17 +685,16 @@ static void end_chunk(struct list_job *l)
 static bool stream_slice(struct rpc_job *job)
 {
     struct list_job *l = LIST_ENTRY(job, struct list_job, job);
-    const bool is_sorted = l->q->sort_target != ETCDSERVERPB__RANGE_REQUEST__SORT_TARGET__KEY;
     err_t err;
 
     if (!list_may_go_on(l) || grpc_call_queued(job->call) > GRPC_QUEUE_HIGH)
         return false;
     if (l->open_chunk.pairs_at == 0)
         begin_chunk(l, chunk_bytes_max(l));
-    err = is_sorted ? fill_sorted(l, l->open_chunk.until) : fill_for_a_slice(l);
+    err = fill_for_a_slice(l);
     if (err == OK)
         err = check_end(l);
-    if (err == OK && (is_sorted || is_chunk_full(l)))
+    if (err == OK && is_chunk_full(l))
         end_chunk(l);
     return err == OK && l->keys < l->keys_max ? true : list_finish(l, err);
 }
@@ -746,6 +707,10 @@ static void start_stream(struct grpc_call *call, struct rpc_server *s, void *req
 
     if (!may_read(call, s, q))
         return;
+    if (!range_is_plain(q)) { /* a sort target without an order */
+        held_read_answer(call, s, (struct held_request){.q = request, .again = start_stream, .is_stream = true});
+        return;
+    }
     l = arena_alloc(grpc_call_arena(call), sizeof *l);
     list_init_job(l, call, s, q);
     err = list_count(l);
