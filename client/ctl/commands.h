@@ -111,8 +111,9 @@ void ctl_cluster_remove(struct ctl *c);
 void ctl_cluster_use(struct ctl *c);
 void ctl_cluster_list(struct ctl *c);
 
-void ctl_snapshot_save(struct ctl *c); /* snapshot.c */
-void ctl_make_mirror(struct ctl *c);   /* mirror.c */
+void ctl_snapshot_save(struct ctl *c);                            /* snapshot.c */
+void ctl_snapshot_save_until(struct ctl *c, int64_t deadline_ms); /* by ctl_now_ms(); 0: none */
+void ctl_make_mirror(struct ctl *c);                              /* mirror.c */
 
 /* session.c */
 void ctl_lock(struct ctl *c);

@@ -53,7 +53,7 @@ static void save(struct ctl *c, const struct probe *from, const char *path)
     c->client = NULL;
     l->args = args;
     l->arg_count = 1;
-    ctl_snapshot_save(c);
+    ctl_snapshot_save_until(c, 0);
     orlop_client_free(c->client);
     l->args = own;
     l->arg_count = count;

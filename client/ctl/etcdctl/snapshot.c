@@ -3,9 +3,12 @@
 #include <stdio.h>
 
 #include "base/cli/progress.h"
+#include "base/min.h"
 #include "client/ctl/commands.h"
 #include "client/ctl/output.h"
 #include "client/ctl/print/print.h"
+
+enum { CATCH_UP_MS_MAX = 5000 };
 
 /* Takes the pieces; returns the version of the server, if it said one. */
 static const char *receive(struct ctl *c, struct orlop_stream *s, const struct output *o, uint64_t *bytes)
@@ -56,9 +59,32 @@ static void warn_of_corrupt_alarm(struct ctl *c)
                     m->errors[i], m->header->member_id);
 }
 
-void ctl_snapshot_save(struct ctl *c)
+/* After a linearizable read, the member has every acknowledged write. Returns why it failed, or NULL. Without a quorum
+ * the read times out, so it leaves most of the time for the download. */
+static const char *catch_up(struct ctl *c)
 {
-    const char **endpoints = ctl_endpoints(c), *version;
+    struct orlop_request *r = orlop_with(orlop_get(ctl_client(c), orlop_str("health")), ORLOP_COUNT_ONLY, 1);
+    const int64_t timeout_ms = (int64_t)min_u64((uint64_t)ctl_timeout_ms(c) / 3 + 1, CATCH_UP_MS_MAX);
+    struct orlop_reply *reply = orlop_call(orlop_with(r, ORLOP_TIMEOUT_MS, timeout_ms));
+    const char *why = orlop_code(reply) == ORLOP_OK ? NULL : ctl_text(c, "%s", orlop_text(reply));
+
+    orlop_reply_free(reply);
+    return why;
+}
+
+static struct orlop_stream *open_snapshot(struct ctl *c, int64_t deadline_ms)
+{
+    struct orlop_request *r = orlop_snapshot(ctl_client(c));
+    const int64_t left_ms = deadline_ms - ctl_now_ms();
+
+    if (deadline_ms != 0)
+        orlop_with(r, ORLOP_TIMEOUT_MS, left_ms > 0 ? left_ms : 1);
+    return orlop_open(r, NULL, NULL);
+}
+
+void ctl_snapshot_save_until(struct ctl *c, int64_t deadline_ms)
+{
+    const char **endpoints = ctl_endpoints(c), *version, *why_stale;
     struct orlop_stream *s;
     struct output o;
     uint64_t bytes = 0;
@@ -68,7 +94,8 @@ void ctl_snapshot_save(struct ctl *c)
     if (endpoints[0] != NULL && endpoints[1] != NULL)
         ctl_fail(CTL_INTERRUPTED, "snapshot must be requested to one selected node, not multiple: use --endpoints");
     output_open(c, c->line.args[0], &o);
-    s = orlop_open(orlop_snapshot(ctl_client(c)), NULL, NULL);
+    why_stale = catch_up(c);
+    s = open_snapshot(c, deadline_ms);
     version = receive(c, s, &o, &bytes);
     orlop_close(s);
     /* Whole pages, and the SHA-256 of them. */
@@ -81,5 +108,18 @@ void ctl_snapshot_save(struct ctl *c)
     fprintf(output_messages(&o), "Snapshot saved at %s\n", o.path);
     if (*version != '\0')
         fprintf(output_messages(&o), "Server version %s\n", version);
+    if (why_stale != NULL)
+        fprintf(stderr,
+                "Warning: this snapshot may lack recent writes, because the member could not confirm that it is up to "
+                "date (%s). If other members have a quorum, save from one of them.\n",
+                why_stale);
     warn_of_corrupt_alarm(c);
+}
+
+/* As in etcdctl, the default timeout does not limit the download. */
+void ctl_snapshot_save(struct ctl *c)
+{
+    const bool is_limited = line_given(&c->line, "command-timeout") && ctl_timeout_ms(c) > 0;
+
+    ctl_snapshot_save_until(c, is_limited ? ctl_now_ms() + ctl_timeout_ms(c) : 0);
 }
