@@ -65,6 +65,14 @@ def adopt_fails_when_orlop_starts_empty():
 
 
 @test
+def adopt_stops_no_etcd_that_is_too_new():
+    """The next release is played by a copy of etcd with another version string."""
+    newer = Path(shutil.copy(ETCD, folder()))
+    newer.write_bytes(newer.read_bytes().replace(b"3.7.1", b"3.8.1").replace(b"3.7.0", b"3.8.0"))
+    expect_end(adopt(Member(program=str(newer)).start()), 1, "runs version 3.8.1, whose data orlop cannot read")
+
+
+@test
 def a_run_without_a_step_says_that_it_verified_nothing():
     expect_end(adopt(Member().start(), "--snapshot=unused.db"), 0, "nothing to migrate", "was not verified", "No snapshot was saved")
     expect_end(adopt(etcd_alone(), "--back=m0"), 0, "already runs etcd", "was not verified")

@@ -1,6 +1,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "base/version.h"
 #include "client/ctl/adopt/adopt.h"
 
 enum {
@@ -77,6 +78,15 @@ static bool is_older(const char *version, int than)
     return sscanf(version, "%d.%d", &major, &minor) == 2 && (major < 3 || (major == 3 && minor < than));
 }
 
+/* The import refuses the data of such an etcd. */
+static bool is_too_new(const char *version)
+{
+    unsigned major, minor, own_major, own_minor;
+
+    return version_parse(version, &major, &minor) && version_parse(ETCD_VERSION, &own_major, &own_minor) &&
+           (major > own_major || (major == own_major && minor > own_minor));
+}
+
 bool adopt_is_corrupt(const struct adopt *a, const struct probe *p)
 {
     struct verdict_member *members;
@@ -107,6 +117,9 @@ static const char *obstacle_of(struct adopt *a, const struct probe *p)
                         p->endpoint);
     if (is_older(s->version, oldest))
         return ctl_text(a->c, "runs version %s; upgrade the cluster to etcd 3.%d first", s->version, oldest);
+    if (!a->goes_back && is_too_new(s->version))
+        return ctl_text(a->c, "runs version %s, whose data orlop cannot read; downgrade the cluster to etcd %s first",
+                        s->version, ETCD_VERSION_SHORT);
     return NULL;
 }
 
