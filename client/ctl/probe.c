@@ -15,7 +15,8 @@ void probe_init(struct ctl *c, const Etcdserverpb__Member *member, struct probe 
         .member = member,
         .endpoint = member->n_clienturls > 0 ? member->clienturls[0] : "",
         .name = *member->name != '\0' ? member->name : ctl_text(c, "%" PRIx64, member->id),
-        .why = "it has never joined: it was not started, or belongs to another cluster",
+        .why = *member->name != '\0' ? "it has no client URL: it is embedded in a program, or has never joined"
+                                     : "it has never joined: it was not started, or belongs to another cluster",
         .vars = "",
         .is_learner = member->islearner,
     };

@@ -2,6 +2,7 @@
 
 #include "base/os/clock.h"
 #include "base/tls/trust.h"
+#include "base/url.h"
 #include "client/ctl/doctor/doctor.h"
 #include "client/ctl/etcdctl/endpoint.h"
 #include "proto/reason.h"
@@ -92,6 +93,15 @@ static void check_advertised(struct doctor *d, const struct probe *p)
                "the clients' endpoints.");
 }
 
+/* The default of an embedded member. One that was added has no name until it has joined. */
+static bool has_no_client_port(const Etcdserverpb__Member *m)
+{
+    for (size_t i = 0; i < m->n_clienturls; i++)
+        if (!url_is_unix(m->clienturls[i]))
+            return false;
+    return *m->name != '\0';
+}
+
 void doctor_check_access(struct doctor *d, const struct probe *p, struct verdict_member *m)
 {
     const char *text = "connected to its peers, but has not finished joining";
@@ -118,6 +128,11 @@ void doctor_check_access(struct doctor *d, const struct probe *p, struct verdict
         level = VERDICT_UNKNOWN;
         text = ctl_text(d->c, "not checked: connected to its peers, but %s leads only to other members", p->endpoint);
         help = "Add its own address to --endpoints.";
+    } else if (has_no_client_port(p->member)) {
+        level = VERDICT_UNKNOWN;
+        text = "not checked: connected to its peers, but advertises no client port";
+        help = "That is normal for an embedded member. To check it, run doctor on its host, or give it "
+               "--listen-client-urls and --advertise-client-urls.";
     } else if (p->member->n_clienturls > 0) {
         text = ctl_text(d->c, "not checked: connected to its peers, but unreachable from this host: %s", p->why);
         help = "If it has only just stopped responding, run doctor again in a minute. Otherwise add an address that "
