@@ -40,6 +40,7 @@ struct client_status {
     bool absent;
     /* the embedded member will serve soon: it is joining, or another process takes a shared store over */
     bool pending;
+    bool permanent; /* the embedded member has failed, so no retry can succeed */
 };
 
 struct client_loop;
@@ -63,7 +64,8 @@ struct client_options {
      * lost when nothing comes for keepalive_timeout_ms then. 0: no pings. */
     uint64_t keepalive_ms, keepalive_timeout_ms;
     /* Nothing at all comes for so long after a message, nor after a ping then: the connection takes
-     * no new calls, and those that are `repeatable` are closed with UNAVAILABLE. 0: never. */
+     * no new calls, and those that are `repeatable` are closed with UNAVAILABLE. Open calls that
+     * send nothing cause that ping too, after ten times as long or a third of keepalive_ms. 0: never. */
     uint64_t silence_ms;
     /* These may be NULL. The connection is gone; its calls were closed with UNAVAILABLE before. */
     void (*lost)(void *ctx, struct client *c, const char *why);

@@ -7,6 +7,7 @@
 #include <sys/epoll.h>
 
 #include "base/mem.h"
+#include "base/min.h"
 #include "base/os/proxy.h"
 #include "client/grpc/client_private.h"
 
@@ -182,6 +183,13 @@ static void connect_timed_out(struct client_timer *t)
     client_lose(LIST_ENTRY(t, struct client, connect_timer), "connection timed out");
 }
 
+/* The keepalive and the check for silence share an unanswered ping. */
+static void ping_once(struct client *c)
+{
+    if (!c->pinged && !c->probing)
+        client_ping(c);
+}
+
 static void keepalive_due(struct client_timer *t)
 {
     struct client *c = LIST_ENTRY(t, struct client, keepalive_timer);
@@ -192,7 +200,7 @@ static void keepalive_due(struct client_timer *t)
         return;
     }
     if (now >= next && c->call_count > 0) {
-        client_ping(c);
+        ping_once(c);
         c->pinged = true;
     }
     if (now >= next) /* nothing to ask, or the answer is awaited */
@@ -202,33 +210,49 @@ static void keepalive_due(struct client_timer *t)
 
 /* --- a server that hangs ---------------------------------------------------------------------- */
 
+/* A gRPC server closes the connection at the third early ping since its last response. So only two messages in a row are
+ * followed by an early ping. All other pings are far enough apart, and also cover calls that only wait, like a watch. */
+enum { EARLY_PROBES_MAX = 2, SILENCES_PER_PROBE = 10, PROBES_PER_KEEPALIVE = 3 };
+
+static bool may_probe_early(const struct client *c)
+{
+    return c->asked_ms != 0 && c->early_probes < EARLY_PROBES_MAX;
+}
+
+static uint64_t next_probe_ms(const struct client *c)
+{
+    if (may_probe_early(c))
+        return c->asked_ms + c->silence_ms;
+    return c->heard_ms + max_u64(SILENCES_PER_PROBE * c->silence_ms, c->keepalive_ms / PROBES_PER_KEEPALIVE);
+}
+
 void client_asked(struct client *c)
 {
     if (c->silence_ms == 0)
         return;
     if (c->asked_ms == 0 || c->call_count == 1)
         c->asked_ms = client_now_ms();
-    if (c->silence_timer.entry.place == 0)
+    if (c->silence_timer.entry.place == 0 || (!c->probing && c->silence_timer.entry.key > c->asked_ms + c->silence_ms))
         client_timer_set(c->loop, &c->silence_timer, c->asked_ms + c->silence_ms);
 }
 
 static void silence_due(struct client_timer *t)
 {
     struct client *c = LIST_ENTRY(t, struct client, silence_timer);
-    uint64_t now = client_now_ms(), next = c->asked_ms + c->silence_ms;
+    uint64_t now = client_now_ms(), next = next_probe_ms(c);
 
-    if (c->asked_ms == 0 || c->call_count == 0)
+    if (c->call_count == 0)
         return;
     if (c->probing) {
         c->retired = true;
         client_end_repeatable(c);
         return;
     }
-    if (c->probed)
-        return; /* it did answer that ping; from here on keep-alive will tell */
     if (now >= next) {
-        client_ping(c);
-        c->probed = c->probing = true;
+        ping_once(c);
+        c->early_probes += may_probe_early(c);
+        c->asked_ms = 0;
+        c->probing = true;
         next = now + c->silence_ms;
     }
     client_timer_set(c->loop, t, next);

@@ -565,8 +565,8 @@ static int on_frame(nghttp2_session *session, const nghttp2_frame *frame, void *
 
     if (type == NGHTTP2_GOAWAY)
         on_goaway(c, &frame->goaway);
-    if (type == NGHTTP2_HEADERS)
-        c->probed = false;
+    if (type == NGHTTP2_HEADERS || type == NGHTTP2_DATA)
+        c->early_probes = 0;
     if (c->state == CLIENT_GREETING &&
         nghttp2_session_get_remote_settings(session, NGHTTP2_SETTINGS_MAX_CONCURRENT_STREAMS) > 0) {
         client_up(c);

@@ -110,11 +110,11 @@ struct client {
     bool pinged;
     struct client_timer silence_timer;
     uint64_t silence_ms;
-    /* since when the server has said nothing to what was asked; 0: nothing was */
+    /* since when the server has said nothing to what was asked; 0: nothing was since the last ping */
     uint64_t asked_ms;
-    bool probing; /* it was pinged for that, and has said nothing since */
-    bool probed;  /* the same since its last answer: servers do not take many pings */
-    SSL *ssl;     /* NULL: cleartext */
+    bool probing;          /* it was pinged for that, and has said nothing since */
+    unsigned early_probes; /* since the server's last response */
+    SSL *ssl;              /* NULL: cleartext */
     struct tls_wire wire;
     struct trust_period trusted;
     nghttp2_session *session;

@@ -44,7 +44,7 @@ void client_read(struct client *c)
 {
     uint8_t *buffer = c->loop->read_buffer;
 
-    c->heard_ms = c->keepalive_ms > 0 ? client_now_ms() : 0;
+    c->heard_ms = c->keepalive_ms > 0 || c->silence_ms > 0 ? client_now_ms() : 0;
     c->pinged = false;
     c->probing = false;
     if (c->asked_ms != 0) /* a sign of life may not be the answer: the wait begins anew */

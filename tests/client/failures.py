@@ -11,7 +11,7 @@ import threading
 from go_and_rust import BUILDING
 from testlib import (BUILD, CLIENTS, ETCD, ETCDCTL, LONG, ORLOP, PATIENCE, ROOT, Cluster, Failed, add_test,
                      expect, finish, folder, metric, outlast, run, spawn, until)
-from user_programs import compiled
+from user_programs import compiled, spawn_python
 
 PROGRAMS = os.path.join(BUILD, "tests", "client")
 SERVERS = {"orlop": ORLOP, "etcd": ETCD}
@@ -83,6 +83,40 @@ def test_hang(cluster):
     await_writes(cluster[1], 200)
     cluster[0].server.resume()
     finish(follower)
+
+
+def test_frozen(cluster):
+    """Each kind of open call, on a client of its own, leaves a member that freezes after it has answered the first pings."""
+    frozen, other = cluster.followers()
+    user = spawn_python("""
+        from concurrent.futures import ThreadPoolExecutor
+        def client():  # with a keepalive that never gives up, for which the package has no option
+            c = orlop.Client.__new__(orlop.Client)
+            c._open(orlop._c.lib.orlop_connect, endpoints=",".join(sys.argv[1:]).encode(), keepalive_timeout_ms=3600_000)
+            return c
+        direct, reader, pool = orlop.Client(sys.argv[2], timeout=120), client(), ThreadPoolExecutor(2)
+        held = direct.acquire("lock", ttl=3600), direct.campaign("post", "old", ttl=3600)
+        waits = pool.submit(client().acquire, "lock", ttl=3600), pool.submit(client().campaign, "post", "new", ttl=60)
+        watches, cache, observer = (client().watch("k"), reader.watch("k")), client().follow("k"), client().observe("post")
+        own, session = client().acquire("own", ttl=3600), client().session(30)
+        assert observer.next().value == b"old"
+        until(lambda: direct.count("lock/") == direct.count("post/") == 2, "the waiters")
+        print("open", flush=True)
+        sys.stdin.read()
+
+        revision = direct.put("k", "v")
+        direct.delete(own.key)
+        for lock in held:
+            lock.release()
+        assert reader.get("k") == b"v" and [watch.next().value for watch in watches] == [b"v", b"v"]
+        assert cache.view(revision).get("k").value == b"v" and observer.next().value == b"new"
+        assert own.lost(None) and not any(wait.result().lost() for wait in waits) and not session.lost()
+    """, frozen.url, other.url)
+    expect_lines(user, ["open"])
+    outlast(2)
+    frozen.server.pause()
+    finish(user)
+    frozen.server.resume()
 
 
 def test_user(cluster):
