@@ -1,7 +1,7 @@
-"""setuptools' build backend, plus liborlop and orlopctl. It never produces a package that cannot be imported.
+"""setuptools' build backend, plus liborlop, orlopctl and orloputl. It never produces a package that cannot be imported.
 
 The wheel gets the libraries from the first of these that applies:
-1. ORLOP_LIBRARY is set: that file and the server library next to it are copied, and orlopctl if it is there too.
+1. ORLOP_LIBRARY is set: that file and the server library next to it are copied, and those two programs if they are there too.
 2. The repository and the build dependencies are present: Meson builds them.
 3. A system-wide liborlop has every function of this package: the wheel contains no library.
 """
@@ -20,7 +20,8 @@ from setuptools import build_meta  # type: ignore[import-untyped]
 
 HERE = Path(__file__).resolve().parent
 BUILDER = HERE.parent / "install/build"
-CLIENT, SERVER, CTL = "liborlop.so.0", "liborlop-server.so.0", "orlopctl"
+CLIENT, SERVER = "liborlop.so.0", "liborlop-server.so.0"
+TOOLS = "orlopctl", "orloputl"
 
 build_sdist = build_meta.build_sdist
 get_requires_for_build_sdist = build_meta.get_requires_for_build_sdist
@@ -69,13 +70,12 @@ def _find_libraries(scratch: Path) -> dict[str, Path]:
         environment = {**_environment_without("PYTHONPATH", "LC_CTYPE"), "WITH_ORLOPCTL": "1"}
         if subprocess.run([BUILDER, scratch], env=environment, check=False).returncode != 0:
             sys.exit("The build of liborlop failed, see above.")
-        return {CLIENT: scratch / "lib" / CLIENT, SERVER: scratch / "lib" / SERVER, CTL: scratch / "bin" / CTL}
+        return {CLIENT: scratch / "lib" / CLIENT, SERVER: scratch / "lib" / SERVER, **{name: scratch / "bin" / name for name in TOOLS}}
     if given := os.environ.get("ORLOP_LIBRARY"):
         libraries = {CLIENT: Path(given), SERVER: Path(given).parent / SERVER}
         if missing := [str(path) for path in libraries.values() if not path.exists()]:
             sys.exit(f"ORLOP_LIBRARY must be the absolute path of {CLIENT}, with {SERVER} next to it. Missing: {' '.join(missing)}")
-        ctl = Path(given).parent / CTL
-        return {**libraries, CTL: ctl} if ctl.is_file() else libraries
+        return libraries | {name: path for name in TOOLS if (path := Path(given).parent / name).is_file()}
     return {}
 
 
@@ -85,9 +85,10 @@ def _stage(project: Path, libraries: dict[str, Path]) -> None:
     if (HERE / "../../LICENSE").exists():
         shutil.copy(HERE / "../../LICENSE", project)
     for name, path in libraries.items():
-        shutil.copy(path, project / name if name == CTL else project / "orlop" / name)
+        shutil.copy(path, project / name if name in TOOLS else project / "orlop" / name)
     if libraries:
-        programs = f"[options.data_files]\nbin = {CTL}\n" if CTL in libraries else ""  # `scripts` takes only text files
+        tools = ", ".join(name for name in TOOLS if name in libraries)
+        programs = f"[options.data_files]\nbin = {tools}\n" if tools else ""  # `scripts` takes only text files
         (project / "setup.cfg").write_text(f"[bdist_wheel]\nplat_name = {sysconfig.get_platform()}\n{programs}")
 
 

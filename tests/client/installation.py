@@ -4,7 +4,7 @@ import sys
 from pathlib import Path
 
 from testlib import BUILD, ROOT, attempt, expect, expect_equal, folder, run, test
-from user_programs import install_wheel
+from user_programs import install_wheel, python
 
 CODE = "import orlop\nwith orlop.Server() as s: s.client().put('a', 'b')\nprint(open('/proc/self/maps').read())"
 
@@ -33,5 +33,9 @@ def one_message_lists_all_missing_build_dependencies():
 
 
 @test
-def a_wheel_installs_orlopctl():
-    expect("version" in run(install_wheel() / "bin/orlopctl", "version", env={"LD_LIBRARY_PATH": ""}), "orlopctl printed no version")
+def a_wheel_installs_the_tools_for_a_restore():
+    tools, target, restored = install_wheel() / "bin", f"file://{folder()}", f"{folder()}/data"
+    expect("version" in run(tools / "orlopctl", "version", env={"LD_LIBRARY_PATH": ""}), "orlopctl printed no version")
+    python("with orlop.Server(backup_target=sys.argv[1]) as server: server.client().put('k', 'v')", target)
+    run(tools / "orloputl", "backup", "restore", f"--target={target}", f"--data-dir={restored}", env={"LD_LIBRARY_PATH": ""})
+    python("with orlop.Server(sys.argv[1]) as server: assert server.client().get('k') == b'v'", restored)

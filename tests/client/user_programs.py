@@ -45,7 +45,7 @@ def spawn_python(source, *arguments, env=None):
 def install_wheel():
     """Builds a wheel from the libraries of this build, and returns the directory in which pip has installed it."""
     directory = Path(folder())
-    for source in "client/liborlop.so.0", "client/liborlop-server.so.0", "orlopctl-standalone":
+    for source in "client/liborlop.so.0", "client/liborlop-server.so.0", "orlopctl-standalone", "orloputl":
         shutil.copy(f"{BUILD}/{source}", directory / Path(source).name.removesuffix("-standalone"))
     pip = python_tool("setuptools").with_name("pip")
     run(pip, "install", "--no-build-isolation", "--no-index", "--no-compile", "--target=site", f"{ROOT}/client/python", cwd=directory,

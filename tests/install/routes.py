@@ -118,7 +118,7 @@ def the_wheel_needs_only_python():
     expect("rocksdb" not in system.run("ldconfig -p"), "RocksDB is installed")
     shutil.copy(wheel(), system.path("."))
     system.run(manual("Python wheel"))
-    system.run("venv/bin/orlopctl version")
+    system.run("venv/bin/orlopctl version; venv/bin/orloputl version")
     expect_hello(system, PYTHON)
     licenses = system.run("cat venv/lib/*/site-packages/orlop-*.dist-info/THIRD-PARTY-LICENSES")
     expect("== rocksdb ==" in licenses and "== openssl ==" in licenses, "the wheel lacks license texts")
