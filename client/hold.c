@@ -9,6 +9,7 @@
  *      creates it is still in flight, because a put with a revoked lease fails.
  *   2. A first response that is still unread when the lock is lost is dropped. */
 #include "client/orlop_private.h"
+#include "proto/reason.h"
 
 enum { RELEASE_TIMEOUT_MS = 10000 }; /* a destructor must not wait for ever for a hung member */
 
@@ -36,6 +37,8 @@ static void fail(struct orlop_stream *s, struct orlop_reply *error)
 {
     struct hold *h = s->state;
 
+    if (h->revision != 0 && reason_of(error->text) == REASON_SERVER_FAILED)
+        error->code = ORLOP_NOT_FOUND; /* the code of a lost lock */
     stop_part(h);
     run_drop_answers(s);
     run_end(s, error);

@@ -180,8 +180,10 @@ static void closed(struct orlop_stream *s, const struct client_status *status)
     buf_clear(&r->obstacle);
     buf_append_bytes(&r->obstacle, status->text);
     if (!hopeless)
-        again.code = GRPC_UNAVAILABLE; /* this member could not, or not in time */
-    if (!run_again(s, &again, true))
+        again.code = GRPC_UNAVAILABLE;        /* this member could not, or not in time */
+    if (status->permanent && r->ends_ms != 0) /* the code of a lost lease */
+        run_end(s, reply_error(ORLOP_NOT_FOUND, status->text));
+    else if (!run_again(s, &again, true))
         run_end(s, run_failure(status));
     else if (r->ends_ms != 0 && s->timer.entry.key > r->ends_ms)
         /* who relies on it must know then */

@@ -25,8 +25,8 @@ def prose(comment: str) -> str:
 
 
 def example(function: str) -> str:
-    """The statement that calls it."""
-    call = re.compile(rf"\b{function}\(")
+    """The statement that calls it, or makes it a callback."""
+    call = re.compile(rf"\b{function}[(;]")
     at = next((i for i, line in enumerate(lines) if call.search(line) and not line.startswith(" *")), None)
     if at is None:
         sys.exit(f"{sys.argv[2]} does not show {function}()")

@@ -1,12 +1,13 @@
 # liborlop: orlop.h.
-liborlop_sources = files('auth.c', 'embedded/exit_guard.c', 'embedded/load.c', 'endpoints.c', 'follow.c', 'forks.c', 'hold.c', 'lease.c', 'lifecycle.c', 'list.c', 'lock.c', 'lock_withdraw.c', 'log.c', 'mem_caller.c', 'options.c', 'orlop.c', 'puts.c', 'release.c', 'remote.c', 'reply.c', 'request.c', 'run.c', 'server_flags.c', 'snapshot_file.c', 'store_owner.c', 'strings.c', 'users.c', 'view.c', 'watch.c', 'watch_history.c')
+liborlop_sources = files('auth.c', 'embedded/exit_guard.c', 'embedded/load.c', 'endpoints.c', 'follow.c', 'forks.c', 'forward.c', 'hold.c', 'lease.c', 'lifecycle.c', 'list.c', 'lock.c', 'lock_withdraw.c', 'log.c', 'mem_caller.c', 'options.c', 'orlop.c', 'puts.c', 'release.c', 'remote.c', 'reply.c', 'request.c', 'run.c', 'server_flags.c', 'snapshot_file.c', 'store_owner.c', 'strings.c', 'users.c', 'view.c', 'watch.c', 'watch_history.c')
 liborlop_parts = static_library('orlop_parts', liborlop_sources, dependencies: [client_dep, proto_dep, nghttp2_dep, ssl_dep],
     gnu_symbol_visibility: 'hidden')
 liborlop_parts_dep = declare_dependency(link_with: liborlop_parts, dependencies: [client_dep, proto_dep])
 
 # The member inside a process, which embedded/load.c opens: beside liborlop.so, so that it is found before it is installed, too.
-liborlop_server = shared_library('orlop-server', 'embedded/client.c', 'embedded/endpoint.c', 'embedded/server.c', 'embedded/shared.c', 'embedded/sharing.c',
-    'embedded/member_main.c', 'embedded/member_process.c', 'mem_caller.c',
+embedded_sources = files('embedded/client.c', 'embedded/endpoint.c', 'embedded/server.c', 'embedded/shared.c', 'embedded/sharing.c',
+    'embedded/member_main.c', 'embedded/member_process.c', 'mem_caller.c')
+liborlop_server = shared_library('orlop-server', embedded_sources,
     dependencies: [start_dep, proto_dep, thread_dep, dl_dep], version: meson.project_version(), soversion: '0', gnu_symbol_visibility: 'hidden',
     link_args: ['-Wl,--version-script=' + meson.current_source_dir() / 'orlop.map', '-Wl,--gc-sections', '-Wl,--entry=member_main'],
     link_depends: 'orlop.map', install: true)
@@ -26,6 +27,9 @@ liborlop_static = custom_target('liborlop.a', output: 'liborlop.a', build_by_def
 if get_option('prefer_static')
     liborlop_dep = declare_dependency(sources: liborlop_static, include_directories: include_directories('.', 'cpp'),
         dependencies: [nghttp2_dep, ssl_dep, crypto_dep, protobuf_c_dep, resolv_dep, thread_dep])
+    # For deploy/package/lib/static-liborlop.
+    static_library('orlop_embedded', embedded_sources, '../server/main/static_system.c', '../server/backup/s3/s3_linked.c',
+        host_machine.cpu_family() == 'arm' ? '../server/main/readdir32.c' : [], dependencies: [start_dep, proto_dep, curl_headers_dep])
 endif
 
 install_headers('orlop.h', 'cpp/orlop.hpp')

@@ -123,7 +123,8 @@ ORLOP_API const char *orlop_code_name(enum orlop_code code);
  *     LOGIN_REQUIRED, LOGIN_FAILED   the credentials are missing, or wrong
  *     INVALID_TOKEN                  log in again
  *     PERMISSION_DENIED              the user lacks a permission
- *     AUTH_DISABLED                  authentication is not enabled */
+ *     AUTH_DISABLED                  authentication is not enabled
+ *     SERVER_FAILED                  the embedded server has failed; the text has the cause */
 ORLOP_API const char *orlop_reason(const char *text);
 
 /* --- memory and logging ----------------------------------------------------------------------- */
@@ -170,7 +171,9 @@ struct orlop_options {
     /* Keepalive pings detect a hung member. A ping is sent when responses are pending and nothing
      * has arrived for keepalive_ms (0: 30 s; at least 10 s; doubled if a server reports too many
      * pings). The connection is closed after a further keepalive_timeout_ms of silence (0: 20 s).
-     * Reads fail over earlier, when an endpoint sends nothing for two seconds. */
+     * With several endpoints, reads, watches, sessions and lock waits fail over earlier, all together:
+     * when a member is silent for two seconds after any request, or else for a third of keepalive_ms,
+     * but at least 10 s. */
     uint64_t keepalive_ms, keepalive_timeout_ms;
     bool own_loop;                           /* no thread: the caller runs orlop_client_step() */
     const struct orlop_allocator *allocator; /* copied; NULL: malloc */
@@ -409,7 +412,8 @@ ORLOP_API struct orlop_request *orlop_role_grant(struct orlop_client *c, const c
 ORLOP_API struct orlop_request *orlop_role_revoke(struct orlop_client *c, const char *role, struct orlop_bytes key);
 
 /* These go to the member that the client is connected to. A snapshot is a stream of the chunks of
- * an etcd snapshot file; see orlop_chunk(). */
+ * an etcd snapshot file; see orlop_chunk(). It has that member's data, which is stale if the member
+ * is cut off from the others. */
 ORLOP_API struct orlop_request *orlop_status(struct orlop_client *c);
 ORLOP_API struct orlop_request *orlop_snapshot(struct orlop_client *c);
 
@@ -578,9 +582,9 @@ struct orlop_server;
 struct orlop_server_options {
     size_t struct_size;
     /* The data directory, created if missing; overrides --data-dir. A stopped etcd's data in it is
-     * imported, and etcd's files are kept there as `member.etcd`. NULL: --data-dir, or without that
-     * flag a temporary directory that is removed when the server stops. An empty string is an
-     * error, unless --data-dir names the directory. */
+     * imported, and etcd's files are kept there as `member.etcd`. NULL: the data-dir of a
+     * --config-file, or else --data-dir, or else a temporary directory that is removed when the
+     * server stops. An empty string is an error, unless one of those two names the directory. */
     const char *data_dir;
     /* etcd's flags, such as "--name=a", in a NULL-terminated array. Without --listen-client-urls no
      * other process can connect before orlop_server_endpoint() is called; without
@@ -588,8 +592,9 @@ struct orlop_server_options {
     const char *const *flags;
     const struct orlop_allocator *allocator; /* copied; NULL: malloc */
     orlop_log_fn *log;                       /* NULL: as set by the flags, stderr by default */
-    /* Called on a fatal error (a failed fsync, corrupt data); the member then acknowledges nothing
-     * more. Runs on the member's own thread: stop the server from another thread. */
+    /* Called on a fatal error (a failed fsync, corrupt data, removal from the cluster); the member
+     * then acknowledges nothing more. Runs once, on the member's own thread, and must not call the
+     * library: stop the server from another thread. */
     void (*failed)(void *ctx, const char *why);
     void *ctx; /* passed to log and failed */
     /* The remaining options stand for flags, which `flags` can override. NULL or 0: unset. */
@@ -620,8 +625,17 @@ struct orlop_server_options {
      * `allocator`. A statically linked server has no such child: after fork() it can only join a
      * running store, and to share one with a group it needs a umask of 022 or 002. */
     bool shared;
+    /* unix://PATH: the URL for clients, unless the flags or a configuration file set
+     * listen-client-urls. Not with `shared`. */
+    const char *client_socket;
 };
 #define ORLOP_SERVER_OPTIONS .struct_size = sizeof(struct orlop_server_options)
+
+/* Values for `log` and `failed`, for a program whose code cannot run on the member's threads. `ctx`
+ * is the descriptor of a blocking SOCK_SEQPACKET socket, cast to a pointer. Each call sends one
+ * packet of at most 64 KiB: the level as a digit, or F for the failure, and then the text. */
+ORLOP_API void orlop_forward_log(void *ctx, enum orlop_level level, const char *line);
+ORLOP_API void orlop_forward_failure(void *ctx, const char *why);
 
 /* Starts a member on its own threads. Blocks until it serves requests, or until it has to wait for
  * other members or for its backup: see orlop_server_wait(). On error returns NULL and writes the
@@ -630,8 +644,11 @@ struct orlop_server_options {
  * Unless the flags say otherwise, --auto-compaction-at-quota is on: history is kept until the quota
  * is nearly reached, so only live data can fill the store.
  *
- * The server never exits the process. After a fatal error, requests return ORLOP_UNAVAILABLE until
- * it is stopped. A child of fork() does not inherit its ports, connections or directory lock, so
+ * The server never exits the process. After a fatal error, requests and watches end at once with
+ * ORLOP_UNAVAILABLE, and held locks and sessions are lost; orlop_reason() is SERVER_FAILED. The
+ * streams of a `shared` store instead wait for another process to take over.
+ *
+ * A child of fork() does not inherit its ports, connections or directory lock, so
  * the server can restart while the child lives. */
 ORLOP_API struct orlop_server *orlop_server_start(const struct orlop_server_options *options, char *why,
                                                   size_t why_size);
@@ -655,13 +672,17 @@ ORLOP_API struct orlop_client *orlop_server_client_as(struct orlop_server *s, co
  * for `call_timeout_ms` or `own_loop`. */
 ORLOP_API struct orlop_client *orlop_server_client_with(struct orlop_server *s, const struct orlop_options *options);
 /* Returns a URL for any etcd client, valid until orlop_server_stop(). If the flags configure a TCP
- * listener for clients, that is its advertised URL. Otherwise the first call opens a free port on
+ * listener for clients, that is its advertised URL, with the actual port in the place of port 0.
+ * Otherwise the first call opens a free port on
  * 127.0.0.1, without TLS, which every local user can reach until the server is shut down. On error
  * returns NULL and writes the reason to `why` (if not NULL). Thread-safe; must not be called from
  * the server's callbacks. The member list does not contain that port. A `shared` store opens no
  * port, and returns its unix:// socket instead; if that path is too long, the URL works only in this
  * process. */
 ORLOP_API const char *orlop_server_endpoint(struct orlop_server *s, char *why, size_t why_size);
+/* Returns the first URL on which the server listens for clients, which may be a Unix socket, or NULL
+ * if none is configured. It opens no port. For a `shared` store, it equals orlop_server_endpoint(). */
+ORLOP_API const char *orlop_server_listen_url(struct orlop_server *s);
 /* Shuts the server's clients down, transfers leadership, syncs and closes the data directory.
  * Acknowledged writes are durable whether or not this is called. */
 ORLOP_API void orlop_server_shutdown(struct orlop_server *s);

@@ -192,6 +192,8 @@ bool run_again(struct orlop_stream *s, const struct client_status *status, bool 
     uint64_t left = run_left_ms(s), start_left = start_wait_left_ms(s, status), wait = 0;
     size_t round = c->transport->choices;
 
+    if (status->permanent)
+        return false;
     if (!awaits_new_password(s, status) && !refused && !elsewhere && !unsent(status) &&
         !(repeatable && (status->code == GRPC_UNAVAILABLE || status->foreign)))
         return false;

@@ -7,7 +7,7 @@
 #include "base/url.h"
 #include "client/orlop_private.h"
 
-enum { NAMED_FLAGS_MAX = 16 };
+enum { NAMED_FLAGS_MAX = 18 };
 
 struct flags {
     struct arena *arena;
@@ -121,6 +121,16 @@ static void add_named(struct flags *f, const struct orlop_server_options *o, str
         add_peers(f, o, wrong);
 }
 
+static void add_client_socket(struct flags *f, const struct orlop_server_options *o, struct buf *wrong)
+{
+    if (!url_is_unix(o->client_socket) || url_is_secure(o->client_socket))
+        buf_printf(wrong, "client_socket: \"%s\" is not unix://PATH", o->client_socket);
+    else if (o->shared)
+        buf_append_str(wrong, "a shared store has its own socket: leave client_socket unset");
+    add(f, "listen-client-urls", o->client_socket);
+    add(f, "advertise-client-urls", o->client_socket);
+}
+
 /* With it, the server ignores every other flag. */
 static bool is_config_file(const char *flag)
 {
@@ -139,6 +149,8 @@ const char *const *server_flags(const struct orlop_server_options *o, struct are
     f.items = arena_zalloc(arena, (NAMED_FLAGS_MAX + given + 1) * sizeof *f.items);
     add_named(&f, o, wrong);
     named = f.count;
+    if (o->client_socket != NULL && wrong->len == 0)
+        add_client_socket(&f, o, wrong);
     for (size_t i = 0; i < given; i++) {
         if (named > 0 && wrong->len == 0 && is_config_file(o->flags[i]))
             buf_append_str(wrong, "--config-file would override the named options: move them into the file");

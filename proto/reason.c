@@ -38,6 +38,7 @@ static const struct phrase {
     {REASON_INVALID_TOKEN, .status = STATUS_AUTH_OLD_REVISION},
     {REASON_PERMISSION_DENIED, .status = STATUS_AUTH_DENIED},
     {REASON_AUTH_DISABLED, .status = STATUS_AUTH_OFF},
+    {REASON_SERVER_FAILED, .text = "the embedded server has failed"},
 };
 
 enum reason reason_in(struct bytes text)

@@ -31,7 +31,8 @@
     X(LOGIN_FAILED) \
     X(INVALID_TOKEN) \
     X(PERMISSION_DENIED) \
-    X(AUTH_DISABLED)
+    X(AUTH_DISABLED) \
+    X(SERVER_FAILED)
 /* clang-format on */
 
 enum reason {

@@ -16,6 +16,7 @@
 #define ORLOP_HPP
 
 #include <cstdint>
+#include <functional>
 #include <initializer_list>
 #include <map>
 #include <memory>
@@ -262,6 +263,8 @@ class client
     }
     /// The members of the cluster. It needs a quorum.
     orlop::list<orlop_member> members() const { return call(orlop_members(not_moved(c_))).members(); }
+    /// Removes a member for good, given its ID. It needs a quorum. A dead member counts as a voter until it is removed.
+    void remove_member(std::uint64_t id) const { call(orlop_member_remove(not_moved(c_), id)); }
     /// The active alarms of all members.
     orlop::list<orlop_alarm> alarms() const { return call(orlop_alarms(not_moved(c_))).alarms(); }
     /// Clears an alarm. Remove its cause first, or it returns.
@@ -303,6 +306,11 @@ struct server_options {
     std::uint64_t memory_budget = 0; ///< In bytes.
     std::vector<std::string> flags;  ///< Any server flags, which override the options other than data_dir.
     bool shared = false; ///< Several processes may open data_dir at once: see orlop_server_options.
+    /// Gets the server's log, one JSON object at a time. It runs on any thread, and must not throw or call the library.
+    std::function<void(orlop_level, std::string_view line)> log = nullptr;
+    /// Called once when the member stops by itself: after a disk error, or its removal from the cluster. The rules of `log` apply,
+    /// so close the server on another thread.
+    std::function<void(const error &)> failed = nullptr;
 };
 
 /// An embedded server. Closing or destroying it closes its clients.
@@ -317,7 +325,7 @@ class server
         o.data_dir = data_dir;
         start(o, {}, flags);
     }
-    /// Logs only errors, unless a flag sets the log level.
+    /// The default log level is `error`, or `info` with server_options::log.
     explicit server(const server_options &options)
     {
         const auto text = [](const std::string &s) { return s.empty() ? nullptr : c_string(s); };
@@ -335,7 +343,8 @@ class server
         o.backup_target = text(options.backup_target);
         o.memory_budget = options.memory_budget;
         o.shared = options.shared;
-        start(o, {"--log-level=error"}, options.flags);
+        set_callbacks(o, options);
+        start(o, {options.log ? "--log-level=info" : "--log-level=error"}, options.flags);
     }
     operator orlop_server *() const noexcept { return s_.get(); }
     /// Waits until the member has joined its cluster and serves requests. 0 only checks, and -1 has no timeout.
@@ -370,6 +379,22 @@ class server
     void close() noexcept { orlop_server_shutdown(s_.get()); }
 
   private:
+    /// It holds the callbacks, so that they outlive the server, also in a move assignment.
+    struct stopper {
+        std::unique_ptr<server_options> options;
+        void operator()(orlop_server *s) const noexcept { orlop_server_stop(s); }
+    };
+    void set_callbacks(orlop_server_options &o, const server_options &options)
+    {
+        s_.get_deleter().options = std::make_unique<server_options>(options);
+        o.ctx = s_.get_deleter().options.get();
+        if (options.log)
+            o.log = [](void *ctx, orlop_level level, const char *line) noexcept { static_cast<server_options *>(ctx)->log(level, line); };
+        if (options.failed)
+            o.failed = [](void *ctx, const char *why) noexcept {
+                static_cast<server_options *>(ctx)->failed(error(ORLOP_UNAVAILABLE, std::string("the embedded server has failed: ") + why));
+            };
+    }
     void start(orlop_server_options o, std::vector<const char *> list, const std::vector<std::string> &flags)
     {
         char why[512];
@@ -383,7 +408,7 @@ class server
         if (s_ == nullptr)
             throw error(ORLOP_FAILED_PRECONDITION, why);
     }
-    std::unique_ptr<orlop_server, freed_by<orlop_server_stop>> s_;
+    std::unique_ptr<orlop_server, stopper> s_;
 };
 
 } // namespace orlop

@@ -3,6 +3,7 @@
 #include "base/mem.h"
 #include "client/orlop_private.h"
 #include "proto/pb.h"
+#include "proto/reason.h"
 #include "server/apply/range.h"
 
 enum { OVERDUE_MS = 100 }; /* a running member responds first, and knows more */
@@ -43,7 +44,14 @@ static void call_closed(void *ctx, enum grpc_code code, struct bytes text, bool 
 {
     struct transport_call *call = ctx;
     struct client_status status = {.code = code, .text = text, .unprocessed = !begun};
+    const struct embedded_client_options *o = &call->transport->o;
+    char why[1200];
 
+    if (code == GRPC_UNAVAILABLE && o->state(o->ctx, why, sizeof why) == ORLOP_UNAVAILABLE &&
+        reason_of(why) == REASON_SERVER_FAILED) {
+        status.text = bytes_str(why);
+        status.permanent = true;
+    }
     call->o.closed(call->o.ctx, &status);
     mem_free(call);
 }

@@ -55,6 +55,7 @@ struct embedded {
     const char *(*endpoint)(struct orlop_server *s, char *why, size_t why_size);
     enum orlop_code (*wait)(struct orlop_server *s, int64_t timeout_ms, char *why, size_t why_size);
     void (*exiting)(struct orlop_server *s); /* stops the member, and leaves the clients */
+    const char *(*listen_url)(struct orlop_server *s);
 };
 
 #define EMBEDDED_LIBRARY "liborlop-server.so.0"

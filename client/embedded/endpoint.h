@@ -5,7 +5,12 @@
 #include <stddef.h>
 
 struct config;
+struct server_ports;
 
+/* Makes this unix:// URL the only one for clients. */
+void endpoint_use_socket(struct config *c, const char *url);
+/* Replaces port 0 in the client URLs by the ports that the kernel chose. */
+void endpoint_fill_ports(struct config *c, const struct server_ports *ports);
 /* The URL of a TCP listener that the flags configure, preferably an advertised one; NULL: there is none. Borrowed from `c`. */
 const char *endpoint_configured(const struct config *c);
 /* Listens on a loopback port that the kernel chooses. Returns the socket, or -1 with errno set. */

@@ -197,6 +197,11 @@ const char *orlop_server_endpoint(struct orlop_server *s, char *why, size_t why_
     return NULL;
 }
 
+const char *orlop_server_listen_url(struct orlop_server *s)
+{
+    return embedded_of(s)->listen_url(s);
+}
+
 enum orlop_code orlop_server_wait(struct orlop_server *s, int64_t timeout_ms, char *why, size_t why_size)
 {
     if (why == NULL)

@@ -71,23 +71,39 @@ static bool load_config(struct orlop_server *s, const char *const *flags)
         s->config->auto_compaction_at_quota = true;
     if (!config_gate_given(s->config, GATE_RESPONSE_HEADERS_V38)) /* orlop.h promises ORLOP_LEADER_ID */
         s->config->gates[GATE_RESPONSE_HEADERS_V38] = true;
-    return config_close_listeners(s->config, s->why, sizeof s->why) == OK;
+    if (config_close_listeners(s->config, s->why, sizeof s->why) != OK)
+        return false;
+    if (s->o.client_socket != NULL &&
+        !config_given(s->config, "listen-client-urls")) /* a file has replaced its flags */
+        endpoint_use_socket(s->config, s->o.client_socket);
+    return true;
 }
 
 /* --- the directory ---------------------------------------------------------------------------- */
 
+/* NULL: none. A configuration file overrides the flags, but its silence must not make a store temporary. */
+static const char *configured_directory(const struct config *c)
+{
+    if (config_given(c, "data-dir"))
+        return c->data_dir;
+    return c->ignored_data_dir != NULL && *c->ignored_data_dir == '\0' ? c->data_dir : c->ignored_data_dir;
+}
+
 static bool choose_directory(struct orlop_server *s, const char *data_dir)
 {
+    const char *named = data_dir != NULL && *data_dir != '\0' ? data_dir : configured_directory(s->config);
     const char *parent = getenv("TMPDIR");
     struct buf path = {0};
 
-    if (data_dir != NULL && *data_dir == '\0' && !config_given(s->config, "data-dir"))
-        return refuse(s, "data_dir is empty", "name a directory, or leave it unset for a temporary store");
-    if (data_dir != NULL || config_given(s->config, "data-dir")) {
-        s->data_dir = mem_strdup(data_dir != NULL && *data_dir != '\0' ? data_dir : s->config->data_dir);
+    if (named != NULL) {
+        s->data_dir = mem_strdup(named);
         s->config->data_dir = s->data_dir;
         return true;
     }
+    if (data_dir != NULL)
+        return refuse(s, "data_dir is empty", "name a directory, or leave it unset for a temporary store");
+    if (*s->config->wal_dir != '\0')
+        return refuse(s, "--wal-dir needs data_dir", "without it, the data is deleted when the server stops");
     if (s->o.shared)
         return refuse(s, "a shared store needs data_dir", "name the same directory in every process");
     buf_printf(&path, "%s/orlop-XXXXXX", parent == NULL || *parent == '\0' ? "/tmp" : parent);
@@ -203,8 +219,6 @@ static const char *find_endpoint(struct orlop_server *s, char *why, size_t why_s
         snprintf(why, why_size, "the embedded server was stopped");
     else if (s->state != UP)
         snprintf(why, why_size, "the embedded server has failed: %s", s->why);
-    else if (url != NULL && strcmp(strrchr(url, ':'), ":0") == 0)
-        snprintf(why, why_size, "no client can connect to %s: for a free port, remove the client URL flags", url);
     else if (url == NULL && s->port.state == PORT_FAILED)
         snprintf(why, why_size, "%s", s->port.why);
     else
@@ -238,12 +252,13 @@ static void announce(struct orlop_server *s)
 
 static enum orlop_code own_state(const struct orlop_server *s, char reason[WHY_BYTES])
 {
-    const char *text = s->state == ENDED ? s->why : obstacle(s);
+    const bool is_over = s->state == ENDED || s->failed;
+    const char *text = is_over ? s->why : obstacle(s);
 
     if (text == NULL)
         return ORLOP_OK;
     snprintf(reason, WHY_BYTES, "%s", text);
-    return s->state == ENDED ? ORLOP_UNAVAILABLE : ORLOP_DEADLINE_EXCEEDED;
+    return is_over ? ORLOP_UNAVAILABLE : ORLOP_DEADLINE_EXCEEDED;
 }
 
 static enum orlop_code report_state(const struct orlop_server *s, char *why, size_t why_size)
@@ -335,6 +350,25 @@ static void running(void *ctx, struct server *member)
         set_state(s, UP);
 }
 
+/* The free port of a shared store changes with its owner, and the other processes do not learn it. */
+static void bound(void *ctx, const struct server_ports *ports)
+{
+    struct orlop_server *s = ctx;
+
+    if (s->sharing == NULL)
+        endpoint_fill_ports(s->config, ports);
+}
+
+static void failing(void *ctx, const char *why)
+{
+    struct orlop_server *s = ctx;
+
+    pthread_mutex_lock(&s->lock);
+    snprintf(s->why, sizeof s->why, "%s", why);
+    s->failed = true;
+    pthread_mutex_unlock(&s->lock);
+}
+
 static const char *advice(const struct orlop_server *s, err_t err)
 {
     if (err != ERR_LOCKED)
@@ -348,7 +382,9 @@ enum start_end embedded_run_member(struct orlop_server *s)
     struct start *start = start_new(&(struct start_options){
         .host = {s->config, log_logger(s->log), ready, begin_thread, s, s->embedded, &s->publisher, s->o.shared},
         .waiting = waiting,
-        .running = running});
+        .running = running,
+        .bound = bound,
+        .failing = failing});
     enum start_end end;
     const char *why;
 
@@ -434,8 +470,10 @@ static bool start(struct orlop_server *s)
         pthread_cond_wait(&s->changed, &s->lock);
     up = s->state == UP;
     pthread_mutex_unlock(&s->lock);
-    if (!up)
+    if (!up) {
+        embedded_calls_release(s->embedded); /* it may have been up for a moment */
         pthread_join(s->thread, NULL);
+    }
     return up;
 }
 
@@ -607,6 +645,15 @@ static const char *endpoint(struct orlop_server *s, char *why, size_t why_size)
     return url;
 }
 
+static const char *listen_url(struct orlop_server *s)
+{
+    const struct config_list *urls = &s->config->listen_client_urls;
+
+    if (s->sharing != NULL)
+        return endpoint_configured(s->config) ?: sharing_url(s->sharing);
+    return urls->count > 0 ? urls->items[0] : NULL;
+}
+
 static enum orlop_code wait_until_serving(struct orlop_server *s, int64_t timeout_ms, char *why, size_t why_size)
 {
     const uint64_t until_ms = clock_monotonic_ms() + min_u64((uint64_t)timeout_ms, FOR_EVER_MS);
@@ -621,5 +668,5 @@ static enum orlop_code wait_until_serving(struct orlop_server *s, int64_t timeou
     return code;
 }
 
-const struct embedded orlop_embedded = {ORLOP_VERSION, start_server, new_client,         shut_down,
-                                        unref_server,  endpoint,     wait_until_serving, exiting};
+const struct embedded orlop_embedded = {ORLOP_VERSION, start_server,       new_client, shut_down, unref_server,
+                                        endpoint,      wait_until_serving, exiting,    listen_url};

@@ -33,6 +33,7 @@ struct orlop_server {
     struct server *member; /* that runs now */
     bool closed;           /* to new clients */
     bool stopping;
+    bool failed;           /* for the reason in `why`; set before the state is ENDED */
     bool ready, joined;    /* in its current run; `joined` is for --auto-join */
     bool owning, yielding; /* the shared store; it yields to create its deleted files again */
     unsigned failures;     /* to take the shared store over, in a row */

@@ -13,6 +13,14 @@
 enum { TTL = 3, KEY_BYTES = 256, PAUSE_MS = 100 };
 static const struct orlop_bytes none;
 
+/* No retry helps once the member has failed. A supervisor starts the program again. */
+static void exit_with(void *ctx, const char *why)
+{
+    (void)ctx;
+    fprintf(stderr, "the store has failed: %s\n", why);
+    _exit(1);
+}
+
 static bool call(struct orlop_request *r)
 {
     struct orlop_reply *reply = orlop_call(r);
@@ -81,10 +89,10 @@ int main(int argc, char **argv)
     pthread_t adder;
 
     if (argc >= 4)
-        server = orlop_server_start(&(struct orlop_server_options){ORLOP_SERVER_OPTIONS, .name = argv[1],
-                                                                   .data_dir = argv[2], .peers = argv[3],
-                                                                   .flags = (const char *const *)argv + 4},
-                                    why, sizeof why);
+        server = orlop_server_start(
+            &(struct orlop_server_options){ORLOP_SERVER_OPTIONS, .name = argv[1], .data_dir = argv[2], .peers = argv[3],
+                                           .failed = exit_with, .flags = (const char *const *)argv + 4},
+            why, sizeof why);
     if (server == NULL)
         return fprintf(stderr, "%s\n", why), 1;
     setvbuf(stdout, NULL, _IOLBF, 0);

@@ -5,6 +5,7 @@
 Each line of standard input is the name of a job. One copy is the leader, and works through the queue. Any one copy may be killed, or
 lose its directory: start it again with the same command.
 """
+import os
 import sys
 import threading
 import time
@@ -18,6 +19,12 @@ TTL = 3
 def say(line: str) -> None:
     """In one write, so that the lines of two threads do not mix."""
     print(line + "\n", end="", flush=True)
+
+
+def exit_with(error: orlop.Error) -> None:
+    """No retry helps once the member has failed. A supervisor starts the program again."""
+    print(error, file=sys.stderr, flush=True)
+    os._exit(1)
 
 
 def add(store: orlop.Client, job: str) -> None:
@@ -60,11 +67,11 @@ def lead(store: orlop.Client, name: str) -> None:
 
 
 def main(name: str, directory: str, peers: str, *flags: str) -> None:
-    with orlop.Server(directory, flags, name=name, peers=peers) as server, server.client(timeout=TTL) as store:
+    with orlop.Server(directory, flags, name=name, peers=peers, failed=exit_with) as server, server.client(timeout=TTL) as store:
         threading.Thread(target=add_from_input, args=[store], daemon=True).start()
         while True:
             try:
-                server.wait(timeout=10)  # raises Unavailable after a fatal error
+                server.wait(timeout=10)
                 lead(store, name)
             except orlop.Timeout as reason:
                 print(reason, file=sys.stderr)

@@ -4,6 +4,8 @@
 #include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/socket.h>
+#include <unistd.h>
 
 #include <orlop.h>
 
@@ -264,6 +266,26 @@ static void close_in_any_order(struct orlop_server *s, struct orlop_client *c)
     orlop_close(watch);
 }
 
+/* Such a package reads the log on a thread of its own. These few warnings fit into the socket. */
+static void forward_the_log(void)
+{
+    const char *const flags[] = {"--log-level=warn", NULL};
+    struct orlop_server_options options = {ORLOP_SERVER_OPTIONS, .flags = flags};
+    char packet[1024];
+    int ends[2];
+
+    if (socketpair(AF_UNIX, SOCK_SEQPACKET, 0, ends) != 0)
+        exit(1);
+    options.log = orlop_forward_log;
+    options.failed = orlop_forward_failure;
+    options.ctx = (void *)(intptr_t)ends[1];
+    orlop_server_stop(orlop_server_start(&options, NULL, 0));
+    close(ends[1]);
+    for (ssize_t len; (len = read(ends[0], packet, sizeof packet)) > 0;)
+        printf("%c %.*s\n", packet[0], (int)len - 1, packet + 1);
+    close(ends[0]);
+}
+
 int main(void)
 {
     const char *const flags[] = {"--log-level=error", NULL};
@@ -281,7 +303,9 @@ int main(void)
     printf("liborlop %s\n", orlop_version());
     orlop_client_set_token(remote, "made elsewhere"); /* without a request it never connects */
     orlop_client_free(remote);
-    endpoint = orlop_server_endpoint(s, why, sizeof why);
+    endpoint = orlop_server_listen_url(s);
+    if (endpoint == NULL)
+        endpoint = orlop_server_endpoint(s, why, sizeof why);
     puts(endpoint != NULL ? endpoint : why);
     c = orlop_server_client(s);
     keys(c);
@@ -296,5 +320,6 @@ int main(void)
     users(c);
     own_loop(s);
     close_in_any_order(s, c);
+    forward_the_log();
     return 0;
 }

@@ -19,6 +19,7 @@ var (
 	ErrLocked    = errors.New("the lock has another holder")                // ALREADY_EXISTS
 	ErrClosed    = errors.New("the client, server or stream was closed")    // CANCELLED
 	ErrCompacted = errors.New("the revision is compacted or not available") // OUT_OF_RANGE, after a compaction or a restore
+	ErrFailed    = errors.New("the embedded server has failed")             // the reason SERVER_FAILED: see Store.Done
 )
 
 // Error is a gRPC status: its code, the code's name such as "OUT_OF_RANGE", and the message.
@@ -41,7 +42,8 @@ func (e *Error) Reason() string {
 // Is matches the errors of this package by their status code.
 func (e *Error) Is(target error) bool {
 	return target == ErrLost && e.Code == C.ORLOP_NOT_FOUND || target == ErrLocked && e.Code == C.ORLOP_ALREADY_EXISTS ||
-		target == ErrClosed && e.Code == C.ORLOP_CANCELLED || target == ErrCompacted && e.historyIsGone()
+		target == ErrClosed && e.Code == C.ORLOP_CANCELLED || target == ErrCompacted && e.historyIsGone() ||
+		target == ErrFailed && e.Reason() == "SERVER_FAILED"
 }
 
 // historyIsGone tells a compaction or a restore from a future revision or a TTL that is too large, which have the same code.

@@ -70,6 +70,12 @@ func (c *Client) Members(ctx context.Context) ([]Member, error) {
 	return ask(ctx, c.h, C.orlop_members(c.h.c), reply.members)
 }
 
+// RemoveMember removes a member for good, given its ID. It needs a quorum. A dead member counts as a voter until it is removed.
+func (c *Client) RemoveMember(ctx context.Context, id uint64) error {
+	_, err := ask(ctx, c.h, C.orlop_member_remove(c.h.c, C.uint64_t(id)), reply.revision)
+	return err
+}
+
 // Alarms lists the active alarms of all members.
 func (c *Client) Alarms(ctx context.Context) ([]Alarm, error) {
 	return ask(ctx, c.h, C.orlop_alarms(c.h.c), reply.alarms)

@@ -187,3 +187,19 @@ func TestWaitingGoroutinesShareThreads(t *testing.T) {
 		t.Errorf("%d threads were created", created)
 	}
 }
+
+func TestAConfigurationFileKeepsTheDataAndTheEndpoint(t *testing.T) {
+	top := t.TempDir()
+	for i, settings := range []string{"", "listen-client-urls: http://127.0.0.1:0"} {
+		equal(t, os.WriteFile(top+"/config", []byte("log-level: error\n"+settings), 0o600), nil)
+		s := must(Start("--data-dir="+top+"/data", "--config-file="+top+"/config"))
+		equal(t, strings.HasPrefix(s.Endpoint(), "unix:"), settings == "")
+		c := Connect(Options{Endpoints: s.Endpoint()})
+		equal(t, must(c.Put("k", "v")), int64(i+2))
+		c.Close()
+		equal(t, s.Err(), nil)
+		s.Close()
+		<-s.Done()
+		expectError(t, "CANCELLED", s.Err())
+	}
+}

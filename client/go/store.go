@@ -23,6 +23,7 @@ import (
 type Store struct {
 	Client
 	server   *serverHandle
+	reports  *reports
 	folder   string // of the socket
 	endpoint string
 }
@@ -45,6 +46,10 @@ type ServerOptions struct {
 	// socket in the directory. When that process stops or dies, another takes over: requests wait, and watches, leases and locks
 	// continue. A write that was in flight fails with an Error named UNAVAILABLE, and may have been applied.
 	Shared bool
+
+	// Log gets the server's log instead of standard error, one JSON object at a time, from LevelInfo unless a flag sets another level.
+	// It is called concurrently, and must not use the Store.
+	Log func(level Level, line string)
 }
 
 func (o ServerOptions) peerList() string {
@@ -66,48 +71,49 @@ func StartWith(o ServerOptions) (*Store, error) {
 	if strings.Contains(strings.Join(o.Flags, "")+o.DataDir+o.Name+o.peerList()+o.CAFile+o.CertFile+o.KeyFile+o.BackupTarget, "\x00") {
 		return nil, invalid("a flag or option contains a zero byte")
 	}
-	if o.Shared {
-		return o.startShared()
+	if o.Log == nil {
+		o.Flags = append([]string{"--log-level=error"}, o.Flags...)
 	}
-	folder, err := os.MkdirTemp(socketParent(), "orlop-socket-")
+	folder, err := o.makeSocketFolder()
 	if err != nil {
 		return nil, err
 	}
-	socket := "unix://" + filepath.Join(folder, "socket")
-	o.Flags = append([]string{"--log-level=error", "--listen-client-urls=" + socket, "--advertise-client-urls=" + socket}, o.Flags...)
-	server, err := o.start()
+	reports := newReports(o.Log)
+	server, err := o.start(folder, reports)
 	if err != nil {
+		reports.close()
 		os.RemoveAll(folder)
 		return nil, err
 	}
-	return &Store{Client{ownClient(C.orlop_server_client(server))}, ownServer(server), folder, firstClientURL(o.Flags)}, nil
+	endpoint := C.GoString(C.orlop_server_listen_url(server))
+	return &Store{Client{ownClient(C.orlop_server_client(server))}, ownServer(server), reports, folder, endpoint}, nil
 }
 
-// socketParent avoids a TMPDIR that is too long for a socket address, or has characters that are special in a list of URLs.
-func socketParent() string {
+// makeSocketFolder uses DataDir on a host without a writable temporary directory. A shared store has its own socket.
+func (o ServerOptions) makeSocketFolder() (folder string, err error) {
+	if o.Shared {
+		return "", nil
+	}
+	for _, parent := range []string{os.TempDir(), "/tmp", o.DataDir} {
+		dir, suits := socketParent(parent)
+		if !suits || parent == o.DataDir && os.MkdirAll(dir, 0o700) != nil {
+			continue
+		}
+		if folder, err = os.MkdirTemp(dir, "orlop-socket-"); err == nil {
+			return folder, nil
+		}
+	}
+	return "", fmt.Errorf("cannot create the store's socket; set TMPDIR or DataDir to a writable directory: %w", err)
+}
+
+// socketParent rejects a path that is too long for a socket address, or has characters that are special in a list of URLs.
+func socketParent(path string) (absolute string, suits bool) {
 	const pathMax = 107
-	dir, err := filepath.Abs(os.TempDir())
-	if err != nil || len(dir+"/orlop-socket-4294967295/socket") > pathMax || strings.ContainsAny(dir, ",%?#") {
-		return "/tmp"
-	}
-	return dir
+	dir, err := filepath.Abs(path)
+	return dir, path != "" && err == nil && len(dir+"/orlop-socket-4294967295/socket") <= pathMax && !strings.ContainsAny(dir, ",%?#")
 }
 
-func (o ServerOptions) startShared() (*Store, error) {
-	o.Flags = append([]string{"--log-level=error"}, o.Flags...)
-	server, err := o.start()
-	if err != nil {
-		return nil, err
-	}
-	s := &Store{Client: Client{ownClient(C.orlop_server_client(server))}, server: ownServer(server)}
-	if s.endpoint, err = s.url(); err != nil {
-		s.Close()
-		return nil, err
-	}
-	return s, nil
-}
-
-func (o ServerOptions) start() (*C.struct_orlop_server, error) {
+func (o ServerOptions) start(socketFolder string, reports *reports) (*C.struct_orlop_server, error) {
 	var texts cStrings
 	defer texts.free()
 	list := (**C.char)(C.calloc(C.size_t(len(o.Flags)+1), C.size_t(unsafe.Sizeof(uintptr(0)))))
@@ -120,26 +126,16 @@ func (o ServerOptions) start() (*C.struct_orlop_server, error) {
 		ca_file: texts.option(o.CAFile), cert_file: texts.option(o.CertFile), key_file: texts.option(o.KeyFile),
 		backup_target: texts.option(o.BackupTarget), memory_budget: C.uint64_t(o.MemoryBudget), shared: C.bool(o.Shared),
 	}
+	if socketFolder != "" {
+		options.client_socket = texts.add("unix://" + filepath.Join(socketFolder, "socket"))
+	}
+	reports.attach(&options)
 	options.struct_size = C.size_t(unsafe.Sizeof(options))
 	var why [1024]C.char
 	if server := C.orlop_server_start(&options, &why[0], C.size_t(len(why))); server != nil {
 		return server, nil
 	}
 	return nil, errors.New(C.GoString(&why[0]))
-}
-
-// firstClientURL reads the last --listen-client-urls, which overrides earlier ones.
-func firstClientURL(flags []string) (url string) {
-	for i, flag := range flags {
-		name, urls, hasValue := strings.Cut(strings.TrimLeft(flag, "-"), "=")
-		if !hasValue && i+1 < len(flags) {
-			urls = flags[i+1]
-		}
-		if name == "listen-client-urls" {
-			url, _, _ = strings.Cut(urls, ",")
-		}
-	}
-	return url
 }
 
 // Wait waits until the member has joined its cluster and serves requests. If ctx ends first, the error wraps ctx.Err() and says
@@ -189,6 +185,7 @@ func (s *Store) url() (string, error) {
 func (s *Store) Close() error {
 	s.Client.Close()
 	C.orlop_server_shutdown(s.server.s)
+	s.reports.close()
 	pinned.Delete(s.server)
 	return os.RemoveAll(s.folder)
 }

@@ -376,6 +376,8 @@ static bool load(int argc, char *const *argv, char *const *env, struct config **
     struct config *from_file = config_new();
 
     from_file->config_file = config_printf(from_file, "%s", path);
+    if (config_given(*c, "data-dir"))
+        from_file->ignored_data_dir = config_printf(from_file, "%s", (*c)->data_dir);
     config_free(*c);
     *c = from_file;
     return config_file_read(*c, (*c)->config_file, exit) && config_check(*c, exit);

@@ -151,6 +151,7 @@ struct config {
     struct gate_state *gate_state; /* config_value.c's */
 
     const char *config_file;
+    const char *ignored_data_dir; /* a --data-dir beside --config-file; NULL: none */
     bool version;
 
     /* Something to say once there is a logger: variables used, flags without effect. */

@@ -51,5 +51,7 @@ err_t start_prepare(struct start *m)
         err = server_tls_open(c, m->why, sizeof m->why, &m->tls);
     if (err == OK)
         err = server_ports_bind(c, m->o.socket_mode, m->logger, m->why, sizeof m->why, &m->ports);
+    if (err == OK && m->o.bound != NULL)
+        m->o.bound(m->o.host.ctx, &m->ports);
     return err;
 }

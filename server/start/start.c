@@ -72,6 +72,8 @@ static err_t run(struct start *m, struct server *s, const struct server_store *s
     set_running(m, NULL);
     if (m->ended == SERVER_FATAL)
         snprintf(m->why, sizeof m->why, "%s", server_why(s));
+    if (m->ended == SERVER_FATAL && m->o.failing != NULL)
+        m->o.failing(m->o.host.ctx, m->why);
     return OK;
 }
 

@@ -18,11 +18,12 @@
 #include <stdbool.h>
 #include <sys/types.h>
 
+#include "server/drivers/server_ports.h"
 #include "server/server.h"
 
 struct start;
 
-/* The callbacks get host.ctx and run on the member's threads. The last two may be NULL. */
+/* The callbacks get host.ctx and run on the member's threads. All but the first may be NULL. */
 struct start_options {
     struct server_host host;
     mode_t socket_mode;                             /* see server_ports_bind() */
@@ -30,7 +31,9 @@ struct start_options {
     /* Whether start_stop() now takes effect soon. At first it may not: DNS lookups and WAL recovery run to their end.
      * It is safe to exit the process during them. */
     void (*stoppable)(void *ctx, bool stoppable);
-    void (*running)(void *ctx, struct server *s); /* before each server_run(), and with NULL after it */
+    void (*running)(void *ctx, struct server *s);               /* before each server_run(), and with NULL after it */
+    void (*bound)(void *ctx, const struct server_ports *ports); /* once, before any URL is advertised */
+    void (*failing)(void *ctx, const char *why);                /* after a fatal error, before the open calls end */
 };
 
 struct start *start_new(const struct start_options *o);

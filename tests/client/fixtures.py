@@ -34,8 +34,8 @@ def an_embedded_server_listens_only_after_it_is_asked_for_its_endpoint():
 
         for url in sys.argv[2], "http://127.0.0.1:0":
             with orlop.Server(flags=["--log-level=error", f"--listen-client-urls={url}", f"--advertise-client-urls={url}"]) as server:
-                assert "free port" in fails("FAILED_PRECONDITION", server.endpoint) if url.endswith(":0") else server.endpoint() == url
-                assert len(ports()) == 1
+                (port,) = ports()
+                assert server.endpoint() == f"http://127.0.0.1:{port}" == server.client().members()[0].client_urls[0]
     ''', ETCDCTL, f"http://127.0.0.1:{free_port()}")
 
 

@@ -232,6 +232,10 @@ class AsyncClient(_Requests):
         """The members of the cluster. It needs a quorum."""
         return (await self._call(self._timed(lib.orlop_members, timeout, self._client))).members()
 
+    async def remove_member(self, member_id: int, *, timeout: Optional[float] = None) -> None:
+        """Removes a member for good, given its ID. It needs a quorum. A dead member counts as a voter until it is removed."""
+        await self._call(self._remove_member(member_id, timeout))
+
     async def alarms(self, *, timeout: Optional[float] = None) -> list[Alarm]:
         """The active alarms of all members."""
         return (await self._call(self._timed(lib.orlop_alarms, timeout, self._client))).alarms()

@@ -152,6 +152,9 @@ class _Requests(_PerProcess):
         physical = _flag("physical", physical)
         return self._with(self._timed(lib.orlop_compact, timeout, self._client, _int64("revision", revision)), PHYSICAL=physical)
 
+    def _remove_member(self, member_id: int, timeout: Optional[float]) -> int:
+        return self._timed(lib.orlop_member_remove, timeout, self._client, _uint64("member_id", member_id))
+
     def _disarm(self, alarm: Alarm, timeout: Optional[float]) -> int:
         if not isinstance(alarm, Alarm):
             raise TypeError(f"expected an Alarm from alarms(), not {type(alarm).__name__}")

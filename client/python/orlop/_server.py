@@ -2,11 +2,12 @@
 from __future__ import annotations
 
 import ctypes as c
+import logging
 import os
 import sys
 import threading
 import warnings
-from collections.abc import Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from typing import Any, Optional, TypeVar, Union
 
 from ._arguments import Path, _c_string, _flag, _limit_ms, _slices, _uint64
@@ -17,6 +18,7 @@ from ._errors import Code, Error, _error
 from ._forks import _PerProcess
 from ._greenlets import _blocking
 from ._options import _paths, _texts
+from ._reports import _Reports
 from ._streams import _pinned
 
 _C = TypeVar("_C", Client, AsyncClient)
@@ -30,16 +32,17 @@ def _peer_list(peers: Union[Mapping[str, str], str, None]) -> Optional[str]:
 class Server(_PerProcess):
     """An embedded server: a member that runs on its own threads inside the program."""
     _at_exit: Any = None
+    _reports: Optional[_Reports] = None
 
     def __init__(self, data_dir: Optional[Path] = None, flags: Iterable[str] = (), *, name: Optional[str] = None,
                  peers: Union[Mapping[str, str], str, None] = None, ca_file: Optional[Path] = None, cert_file: Optional[Path] = None,
                  key_file: Optional[Path] = None, backup_target: Optional[str] = None, memory_budget: int = 0,
-                 shared: bool = False) -> None:
+                 shared: bool = False, log: Optional[logging.Logger] = None, failed: Optional[Callable[[Error], object]] = None) -> None:
         """Starts the server. It does not wait for other members or for a backup: see wait().
 
         :param data_dir: is created if it is missing. Without it, close() deletes the data, so a server that is never closed leaves
             a temporary directory behind. An empty `data_dir` counts as None, with a warning.
-        :param flags: any server flags, which override the other options. The log level is `error` unless a flag sets it.
+        :param flags: any server flags, which override the other options. The default log level is `error`, or `info` with `log`.
         :param name: of this member.
         :param peers: the name and peer URL of every member, including this one: `{"a": "http://10.0.0.1:2380", ...}`. The members
             form the cluster and rejoin it by themselves (`--auto-join`). For a host name, the member listens on 0.0.0.0.
@@ -51,20 +54,28 @@ class Server(_PerProcess):
             killed, another takes over: calls wait, and watches, leases and locks continue. Only if the member itself is
             killed does a write in flight raise Unavailable, and it may have been applied. A forked child opens the store again when it
             first uses this object or a client, and may end with os._exit().
+        :param log: gets the server's log instead of standard error. Each message is one JSON object.
+        :param failed: is called once, on a new thread, when the member stops by itself: after a disk error, or its removal from the
+            cluster. Its argument is the error, with the reason "SERVER_FAILED". It may close the server.
         """
+        if log is not None and not callable(getattr(log, "log", None)):
+            raise TypeError(f"log must be a logging.Logger, not {type(log).__name__}")
+        if failed is not None and not callable(failed):
+            raise TypeError(f"failed must be a function, not {type(failed).__name__}")
         if isinstance(flags, (str, bytes)):
             raise TypeError("flags must be a list of strings, not one string")
         if data_dir in ("", b""):  # programs for release 0.2.0 may rely on this meaning None
             warnings.warn("data_dir is empty: without --data-dir, the data is deleted when the server stops; pass a path, or None",
                           RuntimeWarning, stacklevel=2)
             data_dir = None
-        given = [_c_string("flags", os.fsencode(flag)) for flag in ("--log-level=error", *flags)]
+        given = [_c_string("flags", os.fsencode(flag)) for flag in ("--log-level=error" if log is None else "--log-level=info", *flags)]
         options = structs["orlop_server_options"](
             flags=(c.c_char_p * (len(given) + 1))(*given, None), memory_budget=_uint64("memory_budget", memory_budget),
             shared=_flag("shared", shared), **_texts(name=name, peers=_peer_list(peers), backup_target=backup_target),
             **_paths(data_dir=data_dir, ca_file=ca_file, cert_file=cert_file, key_file=key_file))
         options.struct_size = c.sizeof(options)
         self._options, self._pid = options, os.getpid()
+        self._report_to = log, failed
         self._start()
         if shared and data_dir is not None:  # a child may change its working directory
             options.data_dir = os.fsencode(os.path.realpath(data_dir))
@@ -72,9 +83,14 @@ class Server(_PerProcess):
             self._working_directory = os.getcwd()
 
     def _start(self) -> None:
+        if self._report_to != (None, None):
+            self._reports = _Reports(*self._report_to)
+            self._reports.attach(self._options)
         why = c.create_string_buffer(1024)
         handle = Handle(deferred(lib.orlop_server_start, c.byref(self._options), c.cast(why, c.c_void_p), len(why)), lib.orlop_server_stop)
         if handle.is_null():
+            if self._reports:
+                self._reports.close()
             raise Error(Code.FAILED_PRECONDITION, why.value.decode(errors="replace"))
         self._handle = handle
         _pinned[handle] = None
@@ -83,7 +99,7 @@ class Server(_PerProcess):
 
     def _hand_over(self) -> None:
         """A worker of multiprocessing ends with os._exit(), and its member's process would still run when join() returns."""
-        if threading.active_count() == 1:  # other threads outlive the finalizers
+        if sum(not isinstance(thread, _Reports) for thread in threading.enumerate()) == 1:  # other threads outlive the finalizers
             self.close()
 
     def _reopen(self) -> None:
@@ -147,6 +163,8 @@ class Server(_PerProcess):
         self._closed = True
         lib.orlop_server_shutdown(self._server)
         _pinned.pop(self._server, None)
+        if self._reports:
+            self._reports.close()
         if self._at_exit:
             self._at_exit.cancel()
 

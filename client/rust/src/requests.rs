@@ -143,6 +143,10 @@ requests! {
     fn members() -> Vec<Member> {
         |c| unsafe { sys::orlop_members(c) }, |reply| Ok(Member::all(&reply?))
     }
+    /// Removes a member for good, given its ID. It needs a quorum. A dead member counts as a voter until it is removed.
+    fn remove_member(id: u64) -> () {
+        |c| unsafe { sys::orlop_member_remove(c, id) }, |reply| reply.map(drop)
+    }
     /// The active alarms of all members.
     fn alarms() -> Vec<Alarm> {
         |c| unsafe { sys::orlop_alarms(c) }, |reply| Ok(Alarm::all(&reply?))

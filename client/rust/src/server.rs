@@ -10,6 +10,7 @@ use std::time::Duration;
 
 use crate::error::error;
 use crate::options::timeout_ms;
+use crate::reports::{on_failure, on_log, Level, Reports};
 use crate::{sys, Client, Error, Result};
 
 fn refusal(why: &[c_char]) -> Error {
@@ -42,6 +43,7 @@ pub struct ServerOptions {
     memory_budget: u64,
     shared: bool,
     flags: Vec<String>,
+    reports: Reports,
 }
 
 impl ServerOptions {
@@ -81,6 +83,17 @@ impl ServerOptions {
     pub fn shared(self, shared: bool) -> Self {
         ServerOptions { shared, ..self }
     }
+    /// Gets the server's log, one JSON object at a time, from the level `info` unless a flag sets another. It runs on any thread,
+    /// and must not use or drop the server or its clients.
+    pub fn log(mut self, log: impl Fn(Level, &str) + Send + Sync + 'static) -> Self {
+        self.reports.log = Some(Arc::new(log));
+        self
+    }
+    /// Called once, on a new thread, when the member stops by itself: after a disk error, or its removal from the cluster.
+    pub fn failed(mut self, failed: impl Fn(Error) + Send + Sync + 'static) -> Self {
+        self.reports.failed = Some(Arc::new(failed));
+        self
+    }
     /// Adds any server flag, such as `--auto-restore`. Flags override the other options.
     pub fn flag(mut self, flag: &str) -> Self {
         self.flags.push(flag.into());
@@ -88,7 +101,8 @@ impl ServerOptions {
     }
     /// Starts the server. It does not wait for other members or for a backup: see [`Server::wait`].
     pub fn start(&self) -> Result<Server> {
-        self.start_with(["--log-level=error"].into_iter().chain(self.flags.iter().map(String::as_str)))
+        let level = if self.reports.log.is_some() { "--log-level=info" } else { "--log-level=error" };
+        self.start_with([level].into_iter().chain(self.flags.iter().map(String::as_str)))
     }
     fn start_with<'a>(&self, flags: impl Iterator<Item = &'a str>) -> Result<Server> {
         let flags = flags.map(|flag| c_string(flag.as_bytes())).collect::<Result<Vec<_>>>()?;
@@ -98,6 +112,7 @@ impl ServerOptions {
             kept.push(text.as_deref().map(c_string).transpose()?);
             Ok(kept[kept.len() - 1].as_ref().map_or(ptr::null(), |text| text.as_ptr()))
         };
+        let reports = Arc::new(self.reports.clone());
         let options = sys::server_options {
             struct_size: std::mem::size_of::<sys::server_options>(),
             flags: list.as_ptr(),
@@ -110,6 +125,9 @@ impl ServerOptions {
             backup_target: text(&self.backup_target)?,
             memory_budget: self.memory_budget,
             shared: self.shared,
+            log: reports.log.as_ref().and(Some(on_log)),
+            failed: Some(on_failure),
+            ctx: Arc::as_ptr(&reports) as *mut _,
             ..unsafe { std::mem::zeroed() }
         };
         let mut why = [0; 512];
@@ -117,17 +135,20 @@ impl ServerOptions {
         if server.is_null() {
             return Err(refusal(&why));
         }
-        Ok(Server(Arc::new(Running(server))))
+        Ok(Server(Arc::new(Running { server, _reports: reports })))
     }
 }
 
-pub(crate) struct Running(*mut sys::server);
+pub(crate) struct Running {
+    server: *mut sys::server,
+    _reports: Arc<Reports>, // the library calls them until it has stopped
+}
 unsafe impl Send for Running {}
 unsafe impl Sync for Running {}
 
 impl Drop for Running {
     fn drop(&mut self) {
-        unsafe { sys::orlop_server_stop(self.0) }
+        unsafe { sys::orlop_server_stop(self.server) }
     }
 }
 
@@ -145,7 +166,7 @@ impl Server {
     /// `UNAVAILABLE` means that it has failed. Asynchronous code need not call this, because requests wait too.
     pub fn wait(&self, timeout: Option<Duration>) -> Result<()> {
         let mut why = [0; 1024];
-        match unsafe { sys::orlop_server_wait(self.0 .0, sys::milliseconds(timeout), why.as_mut_ptr(), why.len()) } {
+        match unsafe { sys::orlop_server_wait(self.0.server, sys::milliseconds(timeout), why.as_mut_ptr(), why.len()) } {
             0 => Ok(()),
             code => Err(error(code, unsafe { CStr::from_ptr(why.as_ptr()) }.to_string_lossy())),
         }
@@ -154,7 +175,7 @@ impl Server {
     /// A shared store returns its Unix socket instead.
     pub fn endpoint(&self) -> Result<String> {
         let mut why = [0; 512];
-        let url = unsafe { sys::orlop_server_endpoint(self.0 .0, why.as_mut_ptr(), why.len()) };
+        let url = unsafe { sys::orlop_server_endpoint(self.0.server, why.as_mut_ptr(), why.len()) };
         if url.is_null() {
             return Err(refusal(&why));
         }
@@ -162,7 +183,7 @@ impl Server {
     }
     fn new_client(&self, call_timeout_ms: u64) -> Client<'static> {
         let options = sys::options { struct_size: std::mem::size_of::<sys::options>(), call_timeout_ms, ..unsafe { std::mem::zeroed() } };
-        Client(unsafe { sys::orlop_server_client_with(self.0 .0, &options) }, PhantomData)
+        Client(unsafe { sys::orlop_server_client_with(self.0.server, &options) }, PhantomData)
     }
     /// An in-process client with root access, which uses no socket.
     pub fn client(&self) -> Client<'_> {

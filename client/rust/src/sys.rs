@@ -83,8 +83,8 @@ pub struct server_options {
     pub data_dir: *const c_char,
     pub flags: *const *const c_char,
     pub allocator: *const c_void,
-    pub log: *const c_void,
-    pub failed: *const c_void,
+    pub log: Option<unsafe extern "C" fn(*mut c_void, c_int, *const c_char)>,
+    pub failed: Option<unsafe extern "C" fn(*mut c_void, *const c_char)>,
     pub ctx: *mut c_void,
     pub name: *const c_char,
     pub peers: *const c_char,
@@ -136,6 +136,7 @@ pub const NOT_FOUND: c_int = 5;
 pub const RESOURCE_EXHAUSTED: c_int = 8;
 pub const FAILED_PRECONDITION: c_int = 9;
 pub const INTERNAL: c_int = 13;
+pub const UNAVAILABLE: c_int = 14;
 
 #[link(name = "orlop")]
 extern "C" {
@@ -168,6 +169,7 @@ extern "C" {
     pub fn orlop_leader(c: *mut client, name: bytes) -> *mut request;
     pub fn orlop_status(c: *mut client) -> *mut request;
     pub fn orlop_members(c: *mut client) -> *mut request;
+    pub fn orlop_member_remove(c: *mut client, id: u64) -> *mut request;
     pub fn orlop_alarms(c: *mut client) -> *mut request;
     pub fn orlop_alarm_disarm(c: *mut client, member_id: u64, kind: c_int) -> *mut request;
     pub fn orlop_snapshot(c: *mut client) -> *mut request;

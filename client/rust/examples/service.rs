@@ -1,0 +1,32 @@
+//! One node of a cluster: service NAME DIR PEERS [FLAG...]. tests/client/service_life.py runs it, and describes its commands.
+use orlop::{Client, Level, Result, ServerOptions};
+
+fn execute(store: &Client<'_>, command: &str) -> Result<()> {
+    match command {
+        "put" => store.put("k", "v").map(drop),
+        "members" => store.members().map(|all| all.iter().for_each(|member| print!("{}={} ", member.name, member.id))),
+        id => store.remove_member(id.parse().expect("a member ID")),
+    }
+}
+
+fn log(level: Level, line: &str) {
+    if level == Level::Info {
+        eprintln!("info {line}");
+    }
+}
+
+fn main() -> Result<()> {
+    let args: Vec<_> = std::env::args().collect();
+    let peers: Vec<_> = args[3].split(',').filter_map(|peer| peer.split_once('=')).collect();
+    let options = ServerOptions::new().name(&args[1]).data_dir(&args[2]).peers(&peers).log(log).failed(|error| eprintln!("failed {error}"));
+    let server = args[4..].iter().fold(options, |options, flag| options.flag(flag)).start()?;
+    server.wait(None)?;
+    println!("{}", server.endpoint()?);
+    for command in std::io::stdin().lines() {
+        match execute(&server.client(), &command.expect("a line")) {
+            Ok(()) => println!("ok"),
+            Err(error) => println!("{} {}", error.reason(), error.text),
+        }
+    }
+    Ok(())
+}

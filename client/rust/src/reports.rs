@@ -1,0 +1,54 @@
+//! The log and the failure of an embedded server.
+use std::ffi::CStr;
+use std::os::raw::{c_char, c_int, c_void};
+use std::panic::{catch_unwind, RefUnwindSafe, UnwindSafe};
+use std::sync::Arc;
+use std::{fmt, thread};
+
+use crate::error::error;
+use crate::{sys, Error};
+
+/// The severity of a log line.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Level {
+    Debug,
+    Info,
+    Warn,
+    Error,
+    Fatal,
+}
+
+type Log = dyn Fn(Level, &str) + Send + Sync;
+
+#[derive(Clone, Default)]
+pub(crate) struct Reports {
+    pub log: Option<Arc<Log>>,
+    pub failed: Option<Arc<dyn Fn(Error) + Send + Sync>>,
+}
+
+// The closures are shared between threads, so they must already cope with a panic in one of them.
+impl UnwindSafe for Reports {}
+impl RefUnwindSafe for Reports {}
+
+impl fmt::Debug for Reports {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Reports").field("log", &self.log.is_some()).field("failed", &self.failed.is_some()).finish()
+    }
+}
+
+pub(crate) unsafe extern "C" fn on_log(ctx: *mut c_void, level: c_int, line: *const c_char) {
+    let level = *[Level::Debug, Level::Info, Level::Warn, Level::Error].get(level as usize).unwrap_or(&Level::Fatal);
+    // A panic must not unwind into C. The panic hook has reported it.
+    let _ = catch_unwind(|| {
+        if let Some(log) = &(*ctx.cast::<Reports>()).log {
+            log(level, &CStr::from_ptr(line).to_string_lossy());
+        }
+    });
+}
+
+pub(crate) unsafe extern "C" fn on_failure(ctx: *mut c_void, why: *const c_char) {
+    if let Some(failed) = (*ctx.cast::<Reports>()).failed.clone() {
+        let cause = error(sys::UNAVAILABLE, format!("the embedded server has failed: {}", CStr::from_ptr(why).to_string_lossy()));
+        thread::spawn(move || failed(cause));
+    }
+}

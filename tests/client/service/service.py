@@ -1,0 +1,24 @@
+"""The program of ../service_life.py, in Python."""
+import logging
+import sys
+
+import orlop
+
+name, directory, peers, *flags = sys.argv[1:]
+logging.addLevelName(logging.INFO, "info")
+logging.basicConfig(level=logging.INFO, format="%(levelname)s %(message)s")
+with orlop.Server(directory, flags, name=name, peers=peers, log=logging.getLogger("store"),
+                  failed=lambda error: sys.stderr.write(f"failed {error}\n")) as server, server.client() as store:
+    server.wait()
+    print(server.endpoint(), flush=True)
+    for command in map(str.strip, sys.stdin):
+        try:
+            if command == "put":
+                store.put("k", "v")
+            elif command == "members":
+                print(*(f"{member.name}={member.id}" for member in store.members()), end=" ")
+            else:
+                store.remove_member(int(command))
+            print("ok", flush=True)
+        except orlop.Error as error:
+            print(error.reason, error, flush=True)
