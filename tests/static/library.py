@@ -9,7 +9,8 @@ LIBRARY = {"PKG_CONFIG_PATH": f"{ROOT}/build-static/liborlop"}
 
 def serves_alone(root):
     """See tests/client/service_life.py for the program's commands."""
-    output = run("chroot", root, "/service", "a", "/data", f"a=http://127.0.0.1:{free_port()}", "--backup-target=file:///backup", stdin="put\n")
+    output = run("chroot", root, "/service", "a", "/data", f"a=http://127.0.0.1:{free_port()}", "--backup-target=file:///backup",
+                 stdin="put\n")
     expect_equal(output.splitlines()[-1], "ok", "the answer to a put")
     expect(any(Path(root, "backup").iterdir()), "the backup is empty")
 
