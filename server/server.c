@@ -768,11 +768,11 @@ static bool apply_settings(void *ctx, const struct shared_state *effective)
 }
 
 /* The successor has another cluster ID, so the last writes can still go into the backup. */
-static void retired_by_restore(void *ctx)
+static void retired_by_restore(void *ctx, bool is_stored)
 {
     struct server *s = ctx;
 
-    if (!record_retirement(s, "the cluster was restored, or has another history"))
+    if (is_stored && !record_retirement(s, "the cluster was restored, or has another history"))
         return;
     server_backup_will_stop(s->backup);
     stop_now(s);

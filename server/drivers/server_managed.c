@@ -122,7 +122,7 @@ static void retire(struct server_managed *m, const char *problem)
         log_fatal(m->o.logger, "cannot record that this member has retired", F_STR("error", problem));
     m->is_ending = true;
     if (m->o.node != NULL)
-        m->o.retire(m->o.ctx);
+        m->o.retire(m->o.ctx, problem == NULL);
     m->o.host->restart(m->o.host, problem != NULL);
 }
 

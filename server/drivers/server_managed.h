@@ -39,7 +39,8 @@ struct server_managed_options { /* all borrowed */
     /* The settings that need no restart. False: they are not in effect yet. */
     bool (*apply)(void *ctx, const struct shared_state *effective);
     void (*vetted)(void *ctx); /* host->is_vetted has become true */
-    void (*retire)(void *ctx); /* marks the data, and stops without a transfer of the leadership */
+    /* Stops without a transfer of the leadership. It marks the data as retired if the directory has stored the reason. */
+    void (*retire)(void *ctx, bool is_stored);
     void *ctx;
 };
 

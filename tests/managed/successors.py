@@ -41,6 +41,19 @@ def new_keys_stop_an_old_server_until_it_joins():
     expect_equal(b.set_up("join", a.token()).start().value("k"), "v", "the value")
 
 
+@test
+def a_stopped_clone_changes_no_setting_and_is_no_second_cluster():
+    (a, b), clone = cluster(2), Host("b")
+    shutil.copytree(b.files, clone.files)
+    settings = (b.files / "member.env").read_text()
+    (clone.files / "member.env").write_text(settings.replace(b.address, clone.address).replace(str(b.root), str(clone.root)))
+    found = " ".join(clone.findings())
+    expect("is a copy" in found and "two clusters" not in found, found)
+    clone.refuses("nothing was changed", "settings", "set", "--backup-delay=7s")
+    clone.refuses("ignores the change", "cert", "revoke", "1" * 32)
+    expect("revoked" not in (a.files / "cluster").read_text(), "the clone has revoked a certificate")
+
+
 def choose_the_first(a, b):
     for host in a, b:
         host.ctl("put", "k", host.name)

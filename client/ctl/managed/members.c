@@ -181,7 +181,7 @@ static const char *sync_with_all(struct ctl *c, struct managed *m, bool publishe
         r = members_ask(c, m, one->peer_url, MANAGED_MERGE_PATH);
         if (published && r.said.verdict == MANAGED_LEFT)
             ctl_fail(CTL_ERROR, "%s refuses the change: %s. Run this on a member", one->name, r.error);
-        if (published && r.error == NULL && shared_merge(&r.said.state, &m->shared))
+        if (published && r.serves && shared_merge(&r.said.state, &m->shared))
             ctl_fail(CTL_ERROR,
                      "%s ignores the change, because this host is not at a member's address. Run this on a member",
                      one->name);
