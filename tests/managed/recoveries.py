@@ -21,7 +21,7 @@ def a_rehearsal_only_reads_and_founds_an_unrelated_cluster():
     trial.refuses("takes no --k3s", *rehearse, "--k3s", *trial.identity())
     trial.refuses("requires --recover", "init", "--rehearse")
     expect_equal(start(trial.set_up(*rehearse)).value("k"), "v", "the value")
-    expect(re.search(r"Restored .* revision \d+.* That took .*leave --force", trial.said, re.S), trial.said)
+    expect(re.search(r"Restored revision \d+.* That took .*leave --force", trial.said, re.S), trial.said)
     state = (trial.files / "cluster").read_text()
     expect(not re.search("replaces|predecessors|k3s|BACKUP_TARGET", re.sub(" .*", "", state)), "the trial has a part of the real state")
     for name in "peer-ca.crt", "client-ca.crt", "backup.key":

@@ -123,8 +123,10 @@ static void refuse_survivors(struct setup *s, const char *members)
 static void restore(struct setup *s)
 {
     const char *dir = text_after(managed_backup_of(&s->m).place, "file://");
+    const char *restored = point_stage(s, *s->point, managed_state_path(&s->m, "staged"), 0);
 
-    point_stage(s, *s->point, managed_state_path(&s->m, "staged"), 0);
+    if (s->point->kind == POINT_BACKUP)
+        printf("%s.\n", restored);
     if (dir != NULL && s->has_systemd)
         host_try(&(struct subprocess){.words = WORDS("chown", "orlop:", dir)});
 }

@@ -220,10 +220,10 @@ static void export_directory(struct ctl *c, const char *path, const char *file)
 }
 
 /* The time covers restores that nothing here knows of, and the bump a clock that is behind. */
-void point_stage(struct setup *s, struct point p, const char *parent, int64_t seen)
+const char *point_stage(struct setup *s, struct point p, const char *parent, int64_t seen)
 {
     const int64_t bump = MAX(seen, p.highest_revision) - p.revision_min + REVISION_BUMP;
-    const char *exported = ctl_text(s->c, "%s/snapshot.db", parent);
+    const char *exported = ctl_text(s->c, "%s/snapshot.db", parent), *said;
     const char *words[WORDS_MAX] = {p.kind == POINT_BACKUP ? "backup" : "snapshot", "restore", "--raise-to-time=now",
                                     ctl_text(s->c, "--bump-revision=%" PRId64, bump)};
 
@@ -234,6 +234,7 @@ void point_stage(struct setup *s, struct point p, const char *parent, int64_t se
         add_backup_words(s->c, &p, words);
     else
         words[4] = p.kind == POINT_DIRECTORY ? exported : p.place;
-    setup_stage_in(s, parent, p.backup.environment, words);
+    said = setup_stage_in(s, parent, p.backup.environment, words);
     host_remove(exported);
+    return ctl_text(s->c, "%.*s", (int)((strstr(said, ", to ") ?: said) - said), said);
 }

@@ -32,7 +32,8 @@ const char *point_time(struct ctl *c, const char *text);
 struct point point_in_backup(struct ctl *c, const struct managed *m, const char *goal, uint64_t running);
 struct point point_at_path(struct ctl *c, const char *path);  /* also of a member that a data directory keeps */
 const char *point_text(struct ctl *c, const struct point *p); /* for a plan, with its age */
-/* Builds the founder's data in `parent`/data, with a revision above `seen` and above any earlier restore. */
-void point_stage(struct setup *s, struct point p, const char *parent, int64_t seen);
+/* Builds the founder's data in `parent`/data, with a revision above `seen` and above any earlier restore. Of a backup,
+ * which may have grown since the plan, it returns "Restored revision N, as of TIME". */
+const char *point_stage(struct setup *s, struct point p, const char *parent, int64_t seen);
 
 #endif

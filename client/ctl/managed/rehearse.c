@@ -34,9 +34,9 @@ static void take_limits(struct shared_state *trial, const struct shared_state *s
 static void restore(struct setup *s)
 {
     const int64_t began_ms = ctl_now_ms();
+    const char *restored = point_stage(s, *s->point, managed_state_path(&s->m, "staged"), 0);
 
-    point_stage(s, *s->point, managed_state_path(&s->m, "staged"), 0);
-    printf("Restored %s. That took %.1f s.\n", point_text(s->c, s->point), (double)(ctl_now_ms() - began_ms) / 1000);
+    printf("%s. That took %.1f s.\n", restored, (double)(ctl_now_ms() - began_ms) / 1000);
 }
 
 void rehearse_run(struct setup *s)
