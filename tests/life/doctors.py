@@ -1,11 +1,12 @@
 """An operator who ends the faults, waits, and then runs only commands that doctor has printed."""
 import json
 import re
-import shutil
 import time
 from concurrent.futures import ThreadPoolExecutor
 
+from layouts import erase, has_data
 from testlib import PATIENCE, Failed, expect, folder, until
+from world import pick
 
 WAIT_SECONDS = 12  # before each command
 ROUNDS_MAX = 20
@@ -43,33 +44,30 @@ def rejoin(site, host, source):
     done = host.attempt_set_up("join", site.token(source))
     if not site.ran(host, done) and "stop orlop and move it away" in done.stderr:
         host.stop()
-        shutil.move(host.data, folder())
+        erase(host)
         site.ran(host, host.attempt_set_up("join", site.token(source)))
 
 
 def leave_by_force(site, host):
     host.stop()
+    site.quotas.pop(host, None)
     site.ran(host, host.attempt("leave", "--force", "--yes"))
 
 
 def recover_from_backup(site, host):
     """A target that was set while no member had data is empty. The error then asks for another."""
     for flags in [], *([target] for target in reversed(site.targets)), ["--backup-target=none"]:
-        done = host.attempt_set_up("init", f"--recover={site.recovery_file}", *flags)
-        if site.ran(host, done):
-            site.restored_to(done.stdout)
+        done = site.init_recover(host, f"--recover={site.recovery_files[-1]}", *flags)
+        site.settings.clear()
         if "there is no complete backup" not in done.stderr:
             return
-
-
-def has_data(host):
-    return (host.data / "member/kv/CURRENT").exists()
 
 
 def remedies(site, found):
     """(name, action) for each printed command whose condition holds, the least drastic first."""
     views = {host: site.view(host) for host in site.hosts}
-    best = max(site.hosts, key=lambda h: (views[h] is not None, h in site.successors, len(views[h] or ()), h.runs(), has_data(h)))
+    best = max(site.hosts, key=lambda h: (views[h] is not None, h in site.successors, h not in site.clones, len(views[h] or ()),
+                                          h.runs(), has_data(h)))
     outside = [h for h in site.hosts if h is not best and (views[h] is None or views[h] != views[best])]
     two_clusters = any(advises(problems, "orlopctl join TOKEN", "two clusters") for problems in found.values())
     for host in outside:
@@ -115,6 +113,7 @@ def bring_back(site):
         if action is not None and len(tried) < ROUNDS_MAX:
             site.note(f"operator: {name}, after {summary(found)}")
             tried.add(name)
+            site.backup_changes += 1
             action()
             acted = time.monotonic()
         elif not any(has_data(host) or any(host.data.with_name("backup").rglob("copy-*")) for host in site.hosts) and not site.targets:
@@ -127,25 +126,50 @@ def tidy_up(site, found):
     for host, problems in found.items():
         if advises(problems, "orlopctl recovery-file"):
             host.attempt("recovery-file")
+        for name in {f["member"] for f in problems if "has not rejoined" in f["what"]} - {h.name for h in site.hosts}:
+            site.ran(host, host.attempt("leave", name, "--yes"))
     for host, problems in found.items():
         if advises(problems, "orlopctl settings set"):
             return site.ran(host, host.attempt("settings", "set", *site.correction))
         if advises(problems, "orlopctl settings set --backup-target URL"):
             site.note(f"operator: a new target, after {summary({host: problems})}")
-            return site.ran(host, host.attempt("settings", "set", f"--backup-target=file://{folder()}"))
+            site.targets.append(f"--backup-target=file://{folder()}")
+            site.settings.clear()
+            return site.ran(host, host.attempt("settings", "set", site.targets[-1]))
     return None
 
 
-def heal(site, _=0):
+def check_backup(site, host):
+    """Before any repair, it gives the running history: without a flag, or with the one that doctor names.
+
+    Returns False if doctor says instead that the members' settings differ.
+    """
+    write, deadline = site.put(host), time.monotonic() + PATIENCE
+    while not site.backup_has(host, write):
+        found, messages = examine(site, host), site.dump_messages
+        named = re.search(r"its history is (\w+)", " ".join(f["what"] for f in found))
+        if named and site.backup_has(host, write, f"--history={named[1]}"):
+            return True
+        if advises(found, "orlopctl settings set"):
+            return False
+        expect(time.monotonic() < deadline, f"the backup lacks the running history: {messages}; doctor says: {summary({host: found})}")
+        time.sleep(1)
+    return True
+
+
+def heal(site, n=0):
     for host in site.hosts:
         host.repair()
         host.boot()
     bring_back(site)
     until(lambda: site.history.check(site.hosts[0]), "a read of all keys")
+    site.check_settings()
+    is_checked = check_backup(site, pick(site.hosts, n))
     deadline = time.monotonic() + PATIENCE
     while any((found := examine_all(site)).values()):
         expect(time.monotonic() < deadline, f"doctor is wrong: the site is whole, but {summary(found)}")
         tidy_up(site, found)
         time.sleep(2)
+    expect(is_checked or check_backup(site, pick(site.hosts, n)), "the members' settings differ after their repair")
     site.save_recovery_file(site.hosts[0])
     site.mark_whole()

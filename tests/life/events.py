@@ -4,18 +4,16 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
+import layouts
 from doctors import becomes_whole, examine, heal
 from history import Loss
 from k3s_client import ask
+from restores import init_recover, rehearse, restore_cluster, save, stage_copies
 from testlib import BUILD, PATIENCE, b64, expect, folder, outlast, until
-from world import Image
+from world import Image, pick
 
 HOSTS_MAX = 4
 FIRST_SECONDS = 10  # in which the others may not have dialled a restored sole voter yet
-
-
-def pick(items, n):
-    return items[n % len(items)]
 
 
 def command(site, host, *words):
@@ -37,8 +35,8 @@ def settle(site):
 
 # --- commands
 
-def add(site, source, *flags, name=None):
-    host = site.new_host(name)
+def add(site, source, *flags, name=None, reuses_address=False):
+    host = site.new_host(name, reuses_address)
     done = host.attempt_set_up("join", site.token(source), *flags)
     if not site.ran(host, done):
         expect(not site.is_healthy, f"a command failed on a healthy site: join: {done.stderr}")
@@ -48,7 +46,7 @@ def add(site, source, *flags, name=None):
 def join(site, n):
     if len(site.hosts) < HOSTS_MAX:
         with site.routine():
-            add(site, pick(site.hosts, n))
+            add(site, pick(site.hosts, n), reuses_address=n % 3 == 2)
             settle(site)
 
 
@@ -61,7 +59,7 @@ def join_twice(site, n):
 
 def leave(site, n):
     host = pick(site.hosts, n)
-    if len(site.hosts) > 1 and not site.has_clone and command(site, pick(site.hosts, n // 4), "leave", host.name, "--yes").returncode == 0:
+    if len(site.hosts) > 1 and not site.clones and command(site, pick(site.hosts, n // 4), "leave", host.name, "--yes").returncode == 0:
         site.discard(host)
         settle(site)
 
@@ -70,7 +68,8 @@ def replace(site, n):
     host = pick(site.hosts, n)
     if len(site.hosts) > 1:
         destroy(site, n)
-        add(site, pick(site.hosts, n), *([f"--replace={host.name}"] if n & 4 else []), name=None if n & 4 else host.name)
+        add(site, pick(site.hosts, n), *([f"--replace={host.name}"] if n & 4 else []), name=None if n & 4 else host.name,
+            reuses_address=n % 3 == 2)
 
 
 def setting(n):
@@ -79,11 +78,17 @@ def setting(n):
     return pick([f"--backup-delay={1 + n % 3}s", "--new-backup-key", f"--k3s-token-file={token}", "--backup-target=none"], n // 4)
 
 
-def change(site, host, *flags):
-    if "applies only to" in command(site, host, "settings", "set", *flags).stdout:
-        site.correction = flags
+def change(site, host, flag):
+    name, _, value = flag.removeprefix("--").partition("=")
+    variable = f"ETCD_{name.upper().replace('-', '_')}"
+    site.settings.pop(variable, None)
+    site.backup_changes += name == "backup-target"
+    if "applies only to" in command(site, host, "settings", "set", flag).stdout:
+        site.correction = [flag]
     elif site.view(host):
         site.save_recovery_file(host)
+    if site.is_healthy and name in ("backup-delay", "backup-target", "witness"):
+        site.settings[variable] = value
 
 
 def settings(site, n):
@@ -136,6 +141,49 @@ def undo(site, n):
         expect([kv["value"] for kv in got.get("kvs", [])] == [b64(str(n))], f"an undo did not bring the key back: {got}")
 
 
+def look(site, n):
+    """Commands that only read."""
+    for words in "token list", "cert list", "settings show", "recovery-file -", "member list":
+        command(site, pick(site.hosts, n), *words.split())
+
+
+def repeat(site, n):
+    """`init` or `join` on a host that is a member already."""
+    if site.is_healthy:
+        host = pick(site.hosts, n)
+        done = host.attempt_set_up("init" if n & 4 else "join")
+        expect(site.ran(host, done), f"a command failed on a healthy site: {done.args}: {done.stderr}")
+        settle(site)
+
+
+def leave_and_return(site, n):
+    if site.is_healthy and len(site.hosts) > 1:
+        host = pick(site.hosts, n)
+        command(site, host, "leave", "--yes")
+        site.quotas.pop(host, None)
+        site.backup_changes += 1
+        done = host.attempt_set_up("join", site.token(pick(site.hosts, n + 1)))
+        expect(site.ran(host, done), f"a command failed on a healthy site: join: {done.stderr}")
+        settle(site)
+
+
+def move_data(site, n):
+    if site.is_healthy:
+        for host in site.hosts if n % 3 == 0 else [pick(site.hosts, n)]:
+            host.stop()
+            layouts.move(host, pick(layouts.MOVES, n // 4))
+            host.boot()
+            settle(site)
+
+
+def edit_flags(site, n):
+    if site.is_healthy:
+        host = pick(site.hosts, n)
+        site.quotas[host] = str((2 << 30) + n)
+        with open(host.files / "member.env", "a") as settings_file:
+            print(f"ETCD_QUOTA_BACKEND_BYTES={site.quotas[host]}", file=settings_file)
+
+
 def doctor(site, n):
     examine(site, pick(site.hosts, n))
 
@@ -158,44 +206,8 @@ def recover(site, n):
         if other is not host and other.side == host.side:
             crash(site, i)
     if site.ran(host, host.attempt("recover", "--yes")):
-        site.history.excuse(Loss.QUORUM, until=time.monotonic())
-        site.recovered(host)
-
-
-def recover_on(site, host, *flags):
-    done = host.attempt_set_up("init", f"--recover={site.recovery_file}", *flags)
-    if site.ran(host, done):
-        site.restored_to(done.stdout)
-        site.recovered(host)
-        site.save_recovery_file(host)
-    return done.returncode == 0
-
-
-def init_recover(site, n):
-    host, was_healthy = pick(site.hosts, n), site.is_healthy
-    for other in site.hosts:
-        if other.side == host.side:
-            other.stop()
-            site.disturb(other)
-    if recover_on(site, host, *["--new-keys"][:n % 5 == 4]):
-        if not was_healthy:  # the others may not know its address
-            site.history.excuse(Loss.UNREACHED)
-        becomes_served(site, host)
-
-
-def becomes_served(site, host):
-    if not site.is_cut:
-        until(lambda: site.view(host), "the recovered member to serve", poll_seconds=1)
-
-
-def restore_cluster(site, n):
-    host, snapshot = pick(site.hosts, n), f"{folder()}/snapshot.db"
-    if command(site, host, "snapshot", "save", snapshot).returncode != 0:
-        return
-    done = host.attempt("restore", "--whole-cluster", snapshot, "--yes")
-    expect(site.ran(host, done) or not site.is_healthy, f"a command failed on a healthy site: restore: {done.stderr}")
-    if "revision" in done.stdout:
-        site.restored_to(done.stdout)
+        site.excuse(Loss.QUORUM, until=time.monotonic())
+        site.backup_changes += 1
         site.recovered(host)
 
 
@@ -205,14 +217,14 @@ def image(site, n):
     host = pick(site.hosts, n)
     if host.files.exists():
         site.images.append(Image(host.save_image(), host, site.quorum(), site.is_healthy and len(site.hosts) == 1,
-                                 (host.files / "peer-ca.crt").read_text()))
+                                 (host.files / "peer-ca.crt").read_text(), site.safe_until()))
 
 
 def start_image(site, host, saved):
     site.restored.append(saved)
     if len(site.restored) >= min(one.quorum for one in site.restored):
-        site.history.excuse(Loss.OLD_QUORUM)
-    host.load_image(saved.path)
+        site.excuse(Loss.OLD_QUORUM)
+    layouts.load_image(host, saved.path)
     host.boot()
 
 
@@ -226,7 +238,7 @@ def roll_back(site, n):
     if not will_be_dialled:
         start_image(site, host, saved)
         return
-    host.load_image(saved.path)
+    layouts.load_image(host, saved.path)
     host.boot()
     site.restored.append(saved)
     site.history.excuse(Loss.OLD_QUORUM, since=host.started, until=host.started + FIRST_SECONDS, address=host.address)
@@ -236,10 +248,14 @@ def roll_back(site, n):
 def clone(site, n):
     if site.images and len(site.hosts) <= HOSTS_MAX:
         saved = pick(site.images, n)
-        if not site.is_healthy:
-            site.history.excuse(Loss.CLONE)
-        site.is_healthy, site.has_clone = False, True
-        start_image(site, site.new_host(saved.host.name), saved)
+        host = site.new_host(saved.host.name)
+        site.restored.append(saved)
+        site.excuse(Loss.CLONE, **({"address": host.address} if site.is_healthy else {}))
+        site.is_healthy = False
+        site.clones.add(host)
+        site.backup_changes += 1
+        layouts.load_image(host, saved.path)
+        host.boot()
 
 
 # --- faults
@@ -278,22 +294,23 @@ def full_disk(site, n):
 
 def wrong_clock(site, n):
     site.disturb()
+    site.has_had_wrong_clock = True
     pick(site.hosts, n).set_clock(pick([3 * 365 * 86400, -5 * 3600, 30 * 86400], n // 4))
 
 
-def lose(site, host, path):
+def lose(site, host, erase):
     host.kill()
     site.damage(host)
-    shutil.rmtree(path, ignore_errors=True)
+    erase(host)
     host.boot()
 
 
 def lose_data(site, n):
-    lose(site, pick(site.hosts, n), pick(site.hosts, n).data)
+    lose(site, pick(site.hosts, n), layouts.erase)
 
 
 def lose_etc(site, n):
-    lose(site, pick(site.hosts, n), pick(site.hosts, n).root / "etc")
+    lose(site, pick(site.hosts, n), lambda host: shutil.rmtree(host.root / "etc", ignore_errors=True))
 
 
 def move(site, n):
@@ -319,18 +336,22 @@ def lose_all(site):
     for client in site.clients.values():
         client.ended.set()
         client.join()
+    last = site.put(site.hosts[0])
     for host in site.hosts[:]:
         host.stop()
         site.discard(host)
     host = site.new_host()
-    done = host.attempt_set_up("init", f"--recover={site.recovery_file}")
+    done = site.init_recover(host, f"--recover={site.recovery_files[-1]}")
     expect(done.returncode == 0, f"init --recover fails after the loss of all servers: {done.stderr}")
+    expect(site.history.has(site.history.restores[-1].point, last), "a recovery after a clean stop lacks the last write")
     until(lambda: site.history.check(host), "the recovered member to serve", poll_seconds=1)
 
 
-ALWAYS = [join, heal, wait, boot, doctor]
-FEATURES = [[join_twice], [leave], [replace], [settings, settings_twice], [target], [witness], [revoke_token, revoke_certificate], [undo],
-            [recover], [init_recover], [restore_cluster], [image, roll_back], [image, roll_back], [image, clone], [crash], [destroy],
-            [partition], [slow_disk], [full_disk], [wrong_clock], [lose_data], [lose_etc], [move], [move_all]]
+ALWAYS = [join, wait, boot, doctor]
+COMMANDS = [[join_twice], [leave, leave_and_return], [replace], [settings, settings_twice], [target], [witness], [undo], [look, repeat],
+            [revoke_token, revoke_certificate], [move_data, edit_flags], [move_data]]
+RESTORES = [[recover], [save, init_recover], [save, restore_cluster], [rehearse], [stage_copies], [image, roll_back], [image, clone]]
+FAULTS = [[crash], [destroy], [partition], [slow_disk], [full_disk], [wrong_clock], [lose_data], [lose_etc], [move], [move_all]]
+NEED_HEALTH = [save, rehearse, stage_copies, move_data, edit_flags, repeat, leave_and_return, undo, settings_twice]  # or they do nothing
 BESIDE_LAST_RELEASE = [join, image, revoke_token, revoke_certificate, undo, upgrade]
-BY_NAME = {event.__name__: event for group in (ALWAYS, BESIDE_LAST_RELEASE, *FEATURES) for event in group}
+BY_NAME = {event.__name__: event for group in ([heal], ALWAYS, BESIDE_LAST_RELEASE, *COMMANDS, *RESTORES, *FAULTS) for event in group}

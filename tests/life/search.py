@@ -17,23 +17,33 @@ from history import Loss
 from testlib import BUILD, LONG, RELEASES, ROOT, Failed, add_test, cleanups, expect, expect_equal, released, test
 from world import Site
 
-# Each of these has failed.
-REGRESSIONS = {
+FIXED_RUNS = {
     "a_server_is_rolled_back_to_its_days_alone": "image join join roll_back",
     "old_servers_boot_after_init_recover": "join join heal init_recover boot:1",
     "a_site_moves": "join join move_all",
     "a_server_loses_etc": "join join heal lose_etc",
+    "servers_are_replaced_and_move": "join:50 join:25 target:1 replace:10 move:51 replace:59",
+    "an_upgraded_site_restores_onto_other_disks": "undo:6 join:30 upgrade move_data:8 move_data:13 restore_cluster:1 restore_cluster",
+    "a_site_with_a_witness_is_rolled_back": "image:48 join:5 image:14 join:4 image:31 witness:3 doctor:1 roll_back:32",
+    "the_quorum_is_recovered_three_times": "join:11 join:51 recover:8 recover:58 revoke_certificate:4 recover:57",
+    "a_restored_site_loses_settings_and_data":
+        "heal:5 restore_cluster:19 join:39 lose_etc:30 lose_data:22 restore_cluster:20 boot:34 join:47",
+    "copies_change_nothing": "join join target stage_copies:1 rehearse:1",
 }
-FIXED_SEEDS = [420430700, 556357036, 1373117080, 1607789650]
+STEP_COUNT = 30
 
 
 def draw(seed):
     r = random.Random(seed)
-    enabled = [event for group in r.sample(events.FEATURES, r.randint(2, 5)) for event in group]
+    enabled = [event for kind, count in ((events.COMMANDS, 4), (events.RESTORES, 3), (events.FAULTS, 3))
+               for group in r.sample(kind, count) for event in group]
     steps = [*r.choices(events.BESIDE_LAST_RELEASE, k=4), None] if r.random() < 0.1 else []
     for _ in range(r.choice([0, 1, 2, 2, 2, 2]) if not steps else 1):
         steps += [events.image] * (events.image in enabled and r.random() < 0.6) + [events.join]
-    steps += [events.target] * (r.random() < 0.5) + [heal] + r.choices(enabled * 3 + events.ALWAYS, k=r.randint(3, 7))
+    steps += [events.target] * (r.random() < 0.5)
+    while len(steps) < STEP_COUNT:
+        drawn = r.choices(enabled * 2 + events.ALWAYS, k=r.randint(3, 7))
+        steps += [heal, *sorted(drawn, key=lambda event: event not in events.NEED_HEALTH)]
     return [f"{event.__name__}:{r.randrange(60)}" if event else "upgrade" for event in steps]
 
 
@@ -43,6 +53,7 @@ def run_steps(steps):
         events.settle(site)
         for step in [*steps, "heal"]:
             site.note(step)
+            site.begin_step()
             name, _, number = step.partition(":")
             events.BY_NAME[name](site, int(number or 0))
         events.lose_all(site)
@@ -115,7 +126,5 @@ elif LONG:
     for job in range(int(os.environ.get("JOBS", "4"))):
         add_test(f"new_seeds_{job}", search)
 else:
-    for title, text in REGRESSIONS.items():
+    for title, text in FIXED_RUNS.items():
         add_test(title, lambda text=text: check(text.split()))
-    for fixed in FIXED_SEEDS:
-        add_test(f"seed_{fixed}", lambda fixed=fixed: check(draw(fixed)))

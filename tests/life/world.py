@@ -6,12 +6,19 @@ import time
 from dataclasses import dataclass
 from datetime import datetime
 
-from history import Client, History, Loss
+from history import Client, History, Loss, Point, read_all
 from k3s_client import ask
-from testlib import at_end, expect, folder
+from layouts import on_host
+from testlib import at_end, attempt, expect, folder, until
 from testlib.isolated_host import IsolatedHost
 from testlib.lan import Network
 from testlib.programs import output_of
+
+LAG_SECONDS = 5  # by which a member of a healthy site may be behind
+
+
+def pick(items, n):
+    return items[n % len(items)]
 
 
 @dataclass
@@ -21,16 +28,22 @@ class Image:
     quorum: int  # the fewest servers that may have been one
     was_alone: bool
     ca: str
+    since: float  # it has the writes before this time
 
 
 class Site:
     def __init__(self, build):
-        self.network, self.history, self.build, self.began = Network(), History(), build, time.monotonic()
-        self.hosts, self.clients, self.images, self.names = [], {}, [], iter(f"s{i}" for i in range(1, 100))
-        self.recovery_file, self.has_witness, self.correction = f"{folder()}/recovery.txt", False, None
-        self.targets = []
-        output_of(self.new_host().attempt_set_up("init", "--k3s"))
-        self.save_recovery_file(self.hosts[0])
+        self.network, self.build, self.names = Network(), build, iter(f"s{i}" for i in range(1, 100))
+        self.hosts, self.clients, self.gone = [], {}, []
+        self.images, self.saved, self.recovery_files, self.targets = [], [], [], []
+        self.has_witness, self.has_had_wrong_clock, self.correction, self.backup_changes = False, False, None, 0
+        self.settings, self.quotas = {}, {}  # what must be in effect: the shared settings, and a flag of each host
+        first = self.new_machine(next(self.names))
+        output_of(first.attempt_set_up("init", "--k3s"))
+        self.history = History(until(lambda: read_all(first), "the first member to serve")[0])
+        first.ctl("settings", "set", "--backup-delay=1s")
+        self.add(first)
+        self.save_recovery_file(first)
         self.mark_whole()
 
     def note(self, text):
@@ -42,8 +55,17 @@ class Site:
         self.note(f"  {host}: {words}: {done.returncode} {done.stderr.strip()[-400:]}")
         return done.returncode == 0
 
-    def new_host(self, name=None):
-        host = IsolatedHost(self.network, name or next(self.names), build=self.build)
+    def new_machine(self, name, predecessor=None):
+        """It takes the address of a `predecessor` that is gone."""
+        if predecessor:
+            predecessor.plug_into(None)
+            self.gone.remove(predecessor)
+        return IsolatedHost(self.network, name, predecessor and predecessor.number, self.build)
+
+    def new_host(self, name=None, reuses_address=False):
+        return self.add(self.new_machine(name or next(self.names), self.gone[-1] if reuses_address and self.gone else None))
+
+    def add(self, host):
         self.hosts.append(host)
         self.clients[host] = Client(host, self.history)
         at_end(self.clients[host].ended.set)
@@ -53,12 +75,61 @@ class Site:
         host.kill()
         self.clients[host].ended.set()
         self.hosts.remove(host)
+        self.gone.append(host)
+
+    @contextlib.contextmanager
+    def quiet(self):
+        with contextlib.ExitStack() as stack:
+            for client in self.clients.values():
+                stack.enter_context(client.lock)
+            yield
+
+    def put(self, host):
+        return until(lambda: self.history.send(lambda path, body: ask(host, path, body), host.address), f"a write on {host}")
 
     def token(self, host):
         return host.attempt("token", "create").stdout.strip()
 
     def save_recovery_file(self, host):
-        host.attempt("recovery-file", self.recovery_file)
+        if host.attempt("recovery-file", path := f"{folder()}/recovery.txt").returncode == 0:
+            self.recovery_files.append(path)
+
+    # --- the backup
+
+    def utl(self, host, *words):
+        return attempt(*host.command(f"{host.build}/orloputl", *words))
+
+    def backup_of(self, host):
+        """While this stays the same, the host's backup keeps its points."""
+        return self.shown(host).get("ETCD_BACKUP_TARGET"), self.backup_changes
+
+    def keys_in(self, dump):
+        return {row["key"]: row["mod_revision"] for row in map(json.loads, dump.splitlines()) if "key" in row}
+
+    def backup_has(self, host, write, *flags):
+        """Restores the newest point on the side. Once that has the write, it must equal the model."""
+        done = self.utl(host, "backup", "dump", "/w/", *host.ctl_flags, *flags)
+        stored, self.dump_messages = self.keys_in(done.stdout), done.stderr
+        if write.key in stored:
+            revision = int(re.search(r"from the backup: revision (\d+)", done.stderr)[1])
+            self.history.compare(Point(write.cluster, revision, time.monotonic()), stored, "the backup")
+        return write.key in stored
+
+    def await_backup(self, host):
+        write = self.put(host)
+        until(lambda: self.backup_has(host, write), f"the backup of a healthy site to have a write of {host}", poll_seconds=1)
+        return write
+
+    def init_recover(self, host, *flags, point=None):
+        """Without a `point`, the data must be at the revision that the command names last."""
+        host.stop()
+        done = host.attempt("init", *flags, *host.identity())
+        if self.ran(host, done):
+            staged = json.loads(output_of(self.utl(host, "describe", on_host(host, host.data.with_name("staged") / "data"))))
+            self.history.restored(point or self.history.point_at(int(re.findall(r"revision (\d+)", done.stdout)[-1])),
+                                  Point(int(staged["cluster"], 16), staged["revision"], 0))
+        host.boot()
+        return done
 
     # --- what is true
 
@@ -68,6 +139,16 @@ class Site:
         return frozenset((got["header"]["cluster_id"], m["ID"], m.get("name"), m["peerURLs"][0].split("//")[1].split(":")[0],
                           m.get("isLearner", False)) for m in got["members"]) if got else None
 
+    def shown(self, host):
+        return dict(re.findall(r"^(\w+)=(.*)", host.attempt("settings", "show").stdout, re.M))
+
+    def check_settings(self):
+        for host in self.hosts:
+            shown = self.shown(host)
+            wanted = self.settings | ({"ETCD_QUOTA_BACKEND_BYTES": self.quotas[host]} if host in self.quotas else {})
+            changed = {name: shown.get(name) for name, value in wanted.items() if shown.get(name, "none") != value}
+            expect(not changed, f"settings have changed by themselves: {changed} on {host}")
+
     def is_whole(self):
         first = self.view(self.hosts[0])
         return (first is not None and {row[2:] for row in first} == {(h.name, h.address, False) for h in self.hosts}
@@ -76,7 +157,7 @@ class Site:
     def mark_whole(self):
         self.is_healthy, self.size = True, len(self.hosts)
         self.damaged, self.restored, self.successors = set(), [], set()
-        self.is_cut, self.has_clone, self.recoveries = False, False, 0
+        self.is_cut, self.clones, self.recoveries, self.whole_at = False, set(), 0, time.monotonic()
 
     def quorum(self):
         """While it is not whole, the cluster may have shrunk."""
@@ -85,35 +166,47 @@ class Site:
 
     # --- what may be lost
 
+    def begin_step(self):
+        if self.is_healthy:
+            self.whole_at = time.monotonic()
+
+    def safe_until(self):
+        """Every member that has data has the writes before this time."""
+        return min([self.whole_at - LAG_SECONDS, *(image.since for image in self.restored)])
+
+    def excuse(self, loss, **limits):
+        self.history.excuse(loss, self.safe_until(), **limits)
+        if self.restored and "address" not in limits:
+            self.settings.clear()
+
     def damage(self, host):
         """Its data is lost, or rolled back."""
         if len(self.damaged | {host}) >= self.quorum():
-            self.history.excuse(Loss.QUORUM)
+            self.excuse(Loss.QUORUM)
         self.damaged.add(host)
+        self.quotas.pop(host, None)
+        self.backup_changes += 1
         self.disturb(host)
 
     def disturb(self, host=None):
         """That host is away, or without one, some hosts cannot reach others."""
         self.is_healthy, self.is_cut = False, self.is_cut or host is None
         if self.successors and (self.is_cut or host in self.successors):
-            self.history.excuse(Loss.UNREACHED)
-        if self.has_clone:
-            self.history.excuse(Loss.CLONE)
+            self.excuse(Loss.UNREACHED)
+        if self.clones:
+            self.excuse(Loss.CLONE)
 
     def supersede(self, successors):
         """These hosts have a newer history than others."""
         self.is_healthy, self.successors = False, set(successors)
         if self.is_cut or not all(host.enabled for host in successors):
-            self.history.excuse(Loss.UNREACHED)
+            self.excuse(Loss.UNREACHED)
 
     def recovered(self, host):
         if self.recoveries > 0 or self.restored:
-            self.history.excuse(Loss.TWO_RECOVERIES)
+            self.excuse(Loss.TWO_RECOVERIES)
         self.recoveries += 1
         self.supersede([host])
-
-    def restored_to(self, output):
-        self.history.excuse(Loss.RESTORE, until=time.monotonic(), above_revision=int(re.search(r"revision (\d+)", output)[1]))
 
     # --- routine commands
 
