@@ -1,5 +1,4 @@
 """The programs under test, and how to run a command with a timeout and a clean environment."""
-import contextlib
 import os
 import subprocess
 import time
@@ -29,18 +28,20 @@ def attempt(*command: object, env: Mapping[str, str] | None = None, cwd: str | P
             seconds: float = 2 * PATIENCE) -> subprocess.CompletedProcess[str]:
     """Runs a command that may fail. Only a timeout fails the test."""
     words = [str(word) for word in command]
-    deadline, unsent = time.monotonic() + seconds, [stdin]
+    deadline, unsent, said = time.monotonic() + seconds, [stdin], b""
     with subprocess.Popen(words, env=environment(env), cwd=cwd, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.PIPE,
                           text=True, errors="surrogateescape") as process:
         try:
             while (left := deadline - time.monotonic()) > 0:
-                with contextlib.suppress(subprocess.TimeoutExpired):
+                try:
                     out, err = process.communicate(unsent.pop() if unsent else None, timeout=left if stdin else min(left, 1))
                     return subprocess.CompletedProcess(words, process.returncode, out, err)
+                except subprocess.TimeoutExpired as so_far:
+                    said = (so_far.stdout or b"")[-300:] + (so_far.stderr or b"")[-600:]
                 do_chores()
         finally:
             process.kill()
-    raise Failed(f"still running after {seconds:.0f} s: {' '.join(words)[:400]}")
+    raise Failed(f"still running after {seconds:.0f} s: {' '.join(words)[:400]}: {said.decode(errors='replace')}")
 
 
 def output_of(done: subprocess.CompletedProcess[str]) -> str:
