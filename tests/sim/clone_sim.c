@@ -56,7 +56,7 @@ struct sim {
 
 #define EACH_HOST(h, s) for (struct host *h = (s)->hosts; h <= (s)->hosts + (s)->voters; h++)
 
-static _Noreturn void fail(void *run, const char *check, const char *why)
+__attribute__((noreturn)) static void fail(void *run, const char *check, const char *why)
 {
     struct sim *s = run;
 

@@ -77,7 +77,7 @@ static bool run(void *run, uint64_t seconds)
     return cs_run(run, seconds);
 }
 
-static _Noreturn void fail(void *run, const char *check, const char *why)
+__attribute__((noreturn)) static void fail(void *run, const char *check, const char *why)
 {
     cs_fail(run, check, "%s", why);
 }

@@ -58,7 +58,7 @@ static bool run(void *run, uint64_t seconds)
     return sim_run(run, seconds);
 }
 
-static _Noreturn void fail(void *run, const char *check, const char *why)
+__attribute__((noreturn)) static void fail(void *run, const char *check, const char *why)
 {
     sim_fail(run, check, "%s", why);
 }

@@ -90,7 +90,8 @@ static void stage_done(void *ctx, struct list *done)
     while (!list_empty(done)) {
         struct work *w = LIST_ENTRY(done->next, struct work, item.link);
         list_remove(&w->item.link);
-        assert(w->number == ++s->done); /* in order */
+        s->done++;
+        assert(w->number == s->done); /* in order */
         if (w->call != NULL) {
             grpc_call_set_state(w->call, NULL);
             grpc_call_send(w->call, bytes_of(&w->number, sizeof w->number));
