@@ -17,10 +17,11 @@ template <class F> static bool fails(const char *text, F use)
 
 static void fill_and_repair(const orlop::client &c)
 {
-    assert(fails("DATABASE_FULL", [&] {
+    const bool is_full = fails("DATABASE_FULL", [&] {
         for (int i = 0; i < 100; i++)
             c.put(std::to_string(i), std::string(400000, 'v'));
-    }));
+    });
+    assert(is_full);
     while (c.alarms().empty()) { // the member raises it after the refusal
     }
     const orlop_alarm alarm = c.alarms()[0];
