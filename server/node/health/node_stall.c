@@ -28,6 +28,11 @@ bool node_is_stalled(const struct node *n)
     return stall_of(n)->stalled;
 }
 
+bool node_is_about_to_stall(const struct node *n)
+{
+    return stall_of(n)->stalled || stall_of(n)->behind_ms >= n->o.request_timeout_ms / 2;
+}
+
 bool node_log_hangs(const struct node *n)
 {
     return stall_of(n)->waited_ms >= n->o.request_timeout_ms && !stage_disk_full(n->o.stage);

@@ -19,7 +19,7 @@ from .wait import PATIENCE, until
 
 RATE = 20
 _CORE, _GROUP = "/api/v1/namespaces/default", "/apis/{}/v1/namespaces/default/{}"
-RESOURCES = (*(f"{_CORE}/{name}" for name in ("configmaps", "secrets", "serviceaccounts", "limitranges", "endpoints")),
+RESOURCES = (*(f"{_CORE}/{name}" for name in ("configmaps", "secrets", "serviceaccounts", "limitranges", "resourcequotas")),
              _GROUP.format("coordination.k8s.io", "leases"), _GROUP.format("rbac.authorization.k8s.io", "roles"),
              _GROUP.format("networking.k8s.io", "networkpolicies"))
 _ERRORS = (OSError, http.client.HTTPException)
@@ -83,7 +83,7 @@ class ApiLoad:
         """A watch that has ended starts again with the current object, as an informer does."""
         while not self._ended.wait(0.1):
             with contextlib.suppress(*_ERRORS, ValueError):
-                for line in self._send(self._connect(), "GET", f"{resource}?watch=1&fieldSelector=metadata.name%3Dload"):
+                for line in self._send(self._connect(), "GET", f"{resource}?watch=1&resourceVersion=0&fieldSelector=metadata.name%3Dload"):
                     self._events[resource].append((int(json.loads(line)["object"]["metadata"].get("resourceVersion", 0)), time.monotonic()))
 
     def _await_event(self, resource: str, revision: int) -> float:
