@@ -23,6 +23,8 @@ enum {
     FINISH_MS = 5000,
     CATCH_UP_MS = 20000,
     REOPEN_MS = 5000,
+    RECENT_MS =
+        2 * BACKUP_QUIET_MARK_MS, /* a backup of this age is about as new as frequent flushes keep the database */
     DRAIN_POLL_MS = 20,
     /* The leader's report: the age in milliseconds BE8, verified_unix_s BE8, failing. Newer releases add the writer ID
      * BE8 (0: not current), and then the reason. */
@@ -760,6 +762,8 @@ void server_backup_turn(void *ctx)
         advance(b);
     else if (l->silent_ms != 0 && now_ms >= l->silent_ms && l->step.kind != BACKUP_READ)
         server_backup_note(b, (struct backup_event){.kind = BACKUP_ON_SILENCE});
+    stage_set_backed_up(b->store->booted.stage,
+                        !verdict(b).failing && backup_writer_age_ms(b->writer, now_ms) <= RECENT_MS);
     next_ms = l->silent_ms == 0 ? l->step.at_ms : now_ms < l->silent_ms ? l->silent_ms : UINT64_MAX;
     runtime_timer_set(b->timer, b->life == BACKUP_FINISHING ? min_u64(next_ms, b->finish.deadline_ms) : next_ms);
     if (b->next != NULL)

@@ -34,7 +34,7 @@ struct stage {
     struct stage_options o;
     struct stage_stats stats;
     struct format_plan format_plan;
-    _Atomic bool disk_full;
+    _Atomic bool disk_full, is_backed_up;
     _Atomic uint64_t holds[STAGE_HOLDERS]; /* stage_hold_log() */
     struct list held;                      /* works that wait for disk space, in order */
     const struct stage_listener *listener; /* in stage_run_brief(); else NULL */
@@ -159,6 +159,11 @@ void stage_free(struct stage *s)
 void stage_hold_log(struct stage *s, enum stage_holder who, uint64_t index)
 {
     atomic_store_explicit(&s->holds[who], index, memory_order_relaxed);
+}
+
+void stage_set_backed_up(struct stage *s, bool is_backed_up)
+{
+    atomic_store_explicit(&s->is_backed_up, is_backed_up, memory_order_relaxed);
 }
 
 void stage_set_format_plan(struct stage *s, struct format_plan plan)
@@ -644,7 +649,7 @@ static uint64_t flush_age_ms(const struct stage *s)
     uint64_t minutes;
 
     kv_store_status(s->o.store, &status);
-    minutes = (uint64_t)status.db_bytes / FLUSH_BYTES_PER_MINUTE;
+    minutes = s->is_backed_up ? FLUSH_MINUTES_MAX : (uint64_t)status.db_bytes / FLUSH_BYTES_PER_MINUTE;
     return MINUTE_MS * (minutes == 0 ? 1 : min_u64(minutes, FLUSH_MINUTES_MAX));
 }
 

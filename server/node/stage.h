@@ -138,6 +138,8 @@ bool stage_disk_full(const struct stage *s);
 enum { STAGE_HOLD_SEGMENTS = 16 };
 enum stage_holder { STAGE_HOLD_BACKUP, STAGE_HOLD_FOLLOWER, STAGE_HOLDERS };
 void stage_hold_log(struct stage *s, enum stage_holder who, uint64_t index);
+/* Any thread. While a backup has the recent writes, a flush by age protects nothing more, and is made only hourly. */
+void stage_set_backed_up(struct stage *s, bool is_backed_up);
 void stage_set_format_plan(struct stage *s, struct format_plan plan); /* before anything runs */
 struct format_plan stage_format_plan(const struct stage *s);          /* any thread */
 struct raft_log *stage_log(struct stage *s);

@@ -154,6 +154,25 @@ Test(stage, a_quiet_store_is_flushed_after_a_minute_per_megabyte_and_an_idle_one
     rig_free(g);
 }
 
+Test(stage, a_store_with_a_backup_is_flushed_by_age_only_once_that_fails)
+{
+    struct rig *const g = rig_new(1);
+    const struct kv_backend_ops *const ops = g->place.b.tables->ops;
+    struct kv_backend_ops counting = *ops;
+
+    counting.flush_soon = count_flush;
+    g->place.b.tables->ops = &counting;
+    stage_set_backed_up(g->place.b.stage, true);
+    put(g, 8);
+    rig_pass(g, 10 * 60000);
+    cr_expect_eq(flushes, 0);
+    stage_set_backed_up(g->place.b.stage, false);
+    rig_pass(g, 2000);
+    cr_expect_eq(flushed_index(g), log_of(g).last_index);
+    g->place.b.tables->ops = ops;
+    rig_free(g);
+}
+
 static bool always(struct kv_backend *b)
 {
     (void)b;
