@@ -23,13 +23,14 @@
 
 enum {
     GRACE_MS_MIN = RAFT_EXCLUSIVE_MS * 5 / 4, /* the margin is for clock drift */
+    GRACES_PER_ELECTION = 20,
     TURNS_PER_GRACE = 2,
     TICKS_PER_GRACE = 10,
 };
 
 static uint64_t grace_ms(const struct raft *r)
 {
-    return r->heartbeat_ms / 2 > GRACE_MS_MIN ? r->heartbeat_ms / 2 : GRACE_MS_MIN;
+    return raft_max(GRACE_MS_MIN, min_u64(r->heartbeat_ms / 2, r->election_ms / GRACES_PER_ELECTION));
 }
 
 static uint64_t grace_end_ms(const struct raft *r)

@@ -34,6 +34,18 @@ static const char *load(const struct managed_start *s, struct arena *a, struct m
     return managed_load(a, s->given->managed_dir, &overrides, out);
 }
 
+/* Heartbeats are most of an idle member's wakeups and traffic. This is the longest interval that the default election
+ * timeout allows. */
+static void set_default_heartbeat(struct variables *all, const struct config *given)
+{
+    static const char *const names[] = {"ETCD_HEARTBEAT_INTERVAL", "ETCD_ELECTION_TIMEOUT"};
+
+    for (size_t i = 0; i < ARRAY_LEN(names); i++)
+        if (*variables_get(all, names[i]) != '\0' || is_given(given, all->arena, names[i]))
+            return;
+    variables_set(all, names[0], "200");
+}
+
 /* The process's environment, with the directory's settings. */
 static char **variables_of(const struct managed *m, const struct config *given)
 {
@@ -48,6 +60,7 @@ static char **variables_of(const struct managed *m, const struct config *given)
     SHARED_EACH(e, &effective, SHARED_SETTING)
         if (settings_need_restart(e))
             variables_set(&all, shared_name(e), e->value);
+    set_default_heartbeat(&all, given);
     variables_set(&all, "ETCD_INITIAL_CLUSTER", managed_members_with_self(m));
     variables_set(&all, "ETCD_INITIAL_CLUSTER_STATE", "existing");
     if (!config_given(given, "data-dir") || getenv("ETCD_DATA_DIR") != NULL)
