@@ -126,6 +126,7 @@ struct poll {
     uint64_t reported_ms; /* when `report` was requested; 0: there is none */
     uint64_t lost_ms;     /* the first poll that found it disconnected; 0: it is connected */
     bool lacks_page;      /* its last response was 404 */
+    uint64_t sampled_ms;  /* when the sample in `report` was requested; a poll of the load brings nothing else */
     struct report report;
     char etcd_version[REPORT_VERSION_BYTES];
 };
@@ -175,12 +176,27 @@ static void report_received(void *ctx, const struct peers_response *r)
         return;
     }
     if (r->status == 200 && report_decode(r->body, &p->report))
-        p->reported_ms = p->asked_ms;
+        p->reported_ms = p->sampled_ms = p->asked_ms;
     p->etcd_version[0] = '\0';
     p->asked_ms = 0;
 }
 
-static void poll_member(struct dashboard_cluster *c, const struct dashboard_facts *f, uint64_t id)
+/* Releases before 0.8.0 have their sample only in the report. */
+static void load_received(void *ctx, const struct peers_response *r)
+{
+    struct poll *p = ctx;
+
+    if (r->status == 404) {
+        request(p, "POST", "/orlop/status", report_received);
+        return;
+    }
+    if (r->status == 200 && report_decode(r->body, &p->report))
+        p->sampled_ms = p->asked_ms;
+    p->reported_ms = p->asked_ms = 0;
+}
+
+static void poll_member(struct dashboard_cluster *c, const struct dashboard_facts *f, uint64_t id,
+                        enum dashboard_poll what)
 {
     const uint64_t now_ms = runtime_now_ms(f->runtime);
     struct poll *p = find_poll(c, id);
@@ -197,13 +213,16 @@ static void poll_member(struct dashboard_cluster *c, const struct dashboard_fact
         return;
     }
     p->lost_ms = 0;
-    if (p->asked_ms == 0) {
-        p->asked_ms = now_ms;
+    if (p->asked_ms != 0)
+        return;
+    p->asked_ms = now_ms;
+    if (what == DASHBOARD_LOADS)
+        request(p, "POST", "/orlop/load", load_received);
+    else
         request(p, "POST", "/orlop/status", report_received);
-    }
 }
 
-void dashboard_cluster_poll(struct dashboard_cluster *c, const struct dashboard_facts *f)
+void dashboard_cluster_poll(struct dashboard_cluster *c, const struct dashboard_facts *f, enum dashboard_poll what)
 {
     const struct cluster_info *cluster = node_cluster(f->node);
 
@@ -217,7 +236,7 @@ void dashboard_cluster_poll(struct dashboard_cluster *c, const struct dashboard_
     }
     for (size_t i = 0; i < cluster->member_count; i++)
         if (cluster->members[i].id != f->store->booted.member_id)
-            poll_member(c, f, cluster->members[i].id);
+            poll_member(c, f, cluster->members[i].id, what);
 }
 
 void dashboard_cluster_init(struct dashboard_cluster *c)
@@ -352,4 +371,46 @@ struct dashboard_view dashboard_cluster_view(const struct dashboard_cluster *c, 
     }
     return (struct dashboard_view){{judged, alarms_of(cluster, arena), count, cluster->alarm_count, false, 0, NULL},
                                    shown};
+}
+
+bool dashboard_cluster_is_complete(const struct dashboard_cluster *c, const struct dashboard_facts *f)
+{
+    struct arena arena = {0};
+    const struct verdict_input in = dashboard_cluster_view(c, f, &arena).input;
+    struct verdict verdict = {.arena = &arena};
+    bool has_all = true;
+
+    for (const struct verdict_member *m = in.members; m < in.members + in.member_count; m++)
+        has_all &= m->report != NULL || m->makes_no_report || node_connected_ms(f->node, m->id) == 0;
+    verdict_make(&in, &verdict);
+    arena_deinit(&arena);
+    return has_all && !verdict.awaits_proofs;
+}
+
+struct hour_sample dashboard_cluster_load(const struct dashboard_cluster *c, const struct dashboard_facts *f)
+{
+    const struct cluster_info *cluster = node_cluster(f->node);
+    struct verdict_member *members = mem_zalloc((cluster->member_count + 1) * sizeof *members);
+    struct raft_status raft;
+    struct hour_sample load;
+    struct report own;
+
+    node_raft_status(f->node, &raft);
+    report_init(&own);
+    own.has_sample = hour_newest(f->hour, &own.sample);
+    for (size_t i = 0; i < cluster->member_count; i++) {
+        const uint64_t id = cluster->members[i].id;
+        const struct poll *p = find_poll(c, id);
+
+        members[i] = (struct verdict_member){
+            .id = id, .is_up = node_connected_ms(f->node, id) > 0, .is_leader = id == raft.leader};
+        if (id == f->store->booted.member_id)
+            members[i].report = &own;
+        else if (p != NULL && members[i].is_up &&
+                 runtime_now_ms(f->runtime) < p->sampled_ms + HOUR_EVERY_MS + POLL_TIMEOUT_MS)
+            members[i].report = &p->report;
+    }
+    load = verdict_load(&(struct verdict_input){.members = members, .member_count = cluster->member_count});
+    mem_free(members);
+    return load;
 }

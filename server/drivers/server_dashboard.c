@@ -1,17 +1,35 @@
 #include "server/drivers/server_dashboard.h"
 
+#include <stdio.h>
+
 #include "base/mem.h"
 #include "base/url.h"
+#include "base/version.h"
 #include "server/dashboard/page.h"
 #include "server/gateway/gateway.h"
 #include "server/metrics/process_stats.h"
 #include "server/net/listen_socket.h"
 #include "server/node/health/node_proofs.h"
 
+enum {
+    VIEWED_MS = 30000,     /* after the last request for the state */
+    WARM_UP_MS_MAX = 4000, /* a link's proof has failed by then */
+    WARM_UP_POLL_MS = 50,
+};
+
+struct reader { /* in its request's arena */
+    struct http_request *request;
+    struct server_dashboard *d;
+    struct dashboard_facts facts;
+    struct rpc_server *rpc;
+    struct runtime_timer *timer;
+};
+
 struct server_dashboard {
     struct server_dashboard_options o;
     struct gateway *gateway; /* NULL: the pages are off */
     uint64_t started_ms;
+    uint64_t viewed_until_ms, warm_ms; /* before the second, the reports may still be on their way */
     struct hour hour, cluster_hour;
     struct dashboard_cluster cluster;
 };
@@ -74,14 +92,11 @@ static struct dashboard_facts complete(const struct server_dashboard *d, const s
     return f;
 }
 
-static void sample_cluster_load(struct server_dashboard *d, const struct dashboard_facts *f)
+static void poll_reports(struct server_dashboard *d, const struct dashboard_facts *f)
 {
-    struct arena arena = {0};
-    const struct dashboard_view view = dashboard_cluster_view(&d->cluster, f, &arena);
-    const struct hour_sample load = verdict_load(&view.input);
-
-    hour_push(&d->cluster_hour, &load);
-    arena_deinit(&arena);
+    node_keep_proofs_fresh(f->node);
+    runtime_wake(d->o.runtime);
+    dashboard_cluster_poll(&d->cluster, f, DASHBOARD_REPORTS);
 }
 
 void server_dashboard_sample(struct server_dashboard *d, const struct dashboard_facts *facts)
@@ -93,9 +108,25 @@ void server_dashboard_sample(struct server_dashboard *d, const struct dashboard_
         sample_load(d, &f);
     if (!d->o.config->enable_dashboard)
         return;
-    if (is_due && d->hour.count > 0)
-        sample_cluster_load(d, &f);
-    dashboard_cluster_poll(&d->cluster, &f);
+    if (is_due && d->hour.count > 0) {
+        const struct hour_sample load = dashboard_cluster_load(&d->cluster, &f);
+
+        hour_push(&d->cluster_hour, &load);
+    }
+    if (runtime_now_ms(d->o.runtime) < d->viewed_until_ms)
+        poll_reports(d, &f);
+    else if (is_due)
+        dashboard_cluster_poll(&d->cluster, &f, DASHBOARD_LOADS);
+}
+
+void server_dashboard_load(const struct server_dashboard *d, struct buf *out)
+{
+    struct report report;
+
+    report_init(&report);
+    snprintf(report.version, sizeof report.version, "%s", ORLOP_VERSION);
+    report.has_sample = hour_newest(&d->hour, &report.sample);
+    report_encode(&report, out);
 }
 
 void server_dashboard_report(const struct server_dashboard *d, const struct dashboard_facts *facts, bool for_client,
@@ -106,9 +137,10 @@ void server_dashboard_report(const struct server_dashboard *d, const struct dash
     struct report report;
 
     dashboard_cluster_report(&f, &report);
+    node_keep_proofs_fresh(f.node);
+    runtime_wake(d->o.runtime);
     if (for_client) {
         node_prove_again(f.node);
-        runtime_wake(d->o.runtime);
         process_stats_read(&process);
         report.open_files = (int64_t)process.fd_count;
         report.open_files_max = (int64_t)process.fd_limit;
@@ -181,7 +213,7 @@ bool server_dashboard_host_is_safe(const struct config *c, struct bytes host)
 static void state_page(const struct server_dashboard *d, const struct dashboard_facts *facts, struct rpc_server *rpc,
                        struct http_request *r)
 {
-    struct dashboard_facts f = complete(d, facts);
+    struct dashboard_facts f = *facts;
     const struct auth_user *user;
     struct buf body = {0};
     const enum status status = rpc_http_user(rpc, r, &user);
@@ -196,6 +228,47 @@ static void state_page(const struct server_dashboard *d, const struct dashboard_
     buf_deinit(&body);
 }
 
+static bool awaits_reports(const struct server_dashboard *d, const struct dashboard_facts *f)
+{
+    return runtime_now_ms(d->o.runtime) < d->warm_ms && !dashboard_cluster_is_complete(&d->cluster, f);
+}
+
+static void reader_gone(struct http_request *r)
+{
+    runtime_timer_free(((struct reader *)r->handler_state)->timer);
+}
+
+static void serve_reader(void *ctx)
+{
+    const struct reader *reader = ctx;
+    struct server_dashboard *d = reader->d;
+
+    if (awaits_reports(d, &reader->facts)) {
+        poll_reports(d, &reader->facts);
+        runtime_timer_set(reader->timer, runtime_now_ms(d->o.runtime) + WARM_UP_POLL_MS);
+        return;
+    }
+    d->warm_ms = 0;
+    runtime_timer_free(reader->timer);
+    reader->request->gone = NULL;
+    state_page(d, &reader->facts, reader->rpc, reader->request);
+}
+
+static void add_reader(struct server_dashboard *d, const struct dashboard_facts *facts, struct rpc_server *rpc,
+                       struct http_request *r)
+{
+    const uint64_t now_ms = runtime_now_ms(d->o.runtime);
+    struct reader *reader = arena_alloc(r->arena, sizeof *reader);
+
+    if (now_ms >= d->viewed_until_ms)
+        d->warm_ms = now_ms + WARM_UP_MS_MAX;
+    d->viewed_until_ms = now_ms + VIEWED_MS;
+    *reader = (struct reader){r, d, complete(d, facts), rpc, runtime_timer_new(d->o.runtime, serve_reader, reader)};
+    r->handler_state = reader;
+    r->gone = reader_gone;
+    serve_reader(reader);
+}
+
 static void key_page(const struct server_dashboard *d, struct http_request *r)
 {
     if (server_dashboard_shows_keys(d->o.config))
@@ -208,7 +281,7 @@ bool server_dashboard_page(struct server_dashboard *d, const struct dashboard_fa
                            enum route_id route, struct http_request *r)
 {
     if (route == ROUTE_DASHBOARD_STATE)
-        state_page(d, facts, rpc, r);
+        add_reader(d, facts, rpc, r);
     else if (route == ROUTE_DASHBOARD_RANGE)
         key_page(d, r);
     else if (route == ROUTE_DASHBOARD_LOGIN)

@@ -4,6 +4,8 @@
  * needs a token or a certificate (rpc_http_user()), and sees only the keys that its user may read. Keys are hidden if
  * clients need a certificate but the metrics listener does not.
  *
+ * The other members' reports are polled only while somebody reads /dashboard.json, so the first reader waits for them.
+ *
  * Without TLS, a host name that is not in --host-whitelist is refused, to prevent DNS rebinding. */
 #ifndef ORLOP_SERVER_DRIVERS_SERVER_DASHBOARD_H
 #define ORLOP_SERVER_DRIVERS_SERVER_DASHBOARD_H
@@ -26,10 +28,12 @@ struct server_dashboard *server_dashboard_new(const struct server_dashboard_opti
 void server_dashboard_free(struct server_dashboard *d); /* after the runtime; NULL is fine */
 /* Samples the load and polls the other members; call it every few seconds. */
 void server_dashboard_sample(struct server_dashboard *d, const struct dashboard_facts *facts);
-/* Appends the response to /orlop/status. Only a client's request counts the open files and repeats the proofs:
+/* Appends the response to /orlop/status. Only a client's request counts the open files and repeats the proofs at once:
  * the peers poll too often for that. */
 void server_dashboard_report(const struct server_dashboard *d, const struct dashboard_facts *facts, bool for_client,
                              struct buf *out);
+/* Appends the response to /orlop/load: a report that has only the newest sample. */
+void server_dashboard_load(const struct server_dashboard *d, struct buf *out);
 /* For an admitted request. False: not one of its pages. */
 bool server_dashboard_page(struct server_dashboard *d, const struct dashboard_facts *facts, struct rpc_server *rpc,
                            enum route_id route, struct http_request *r);

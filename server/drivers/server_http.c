@@ -726,6 +726,8 @@ bool server_http_peer_page(void *ctx, enum route_id route, struct buf *out)
 
     if (route == ROUTE_PEER_STATUS)
         server_dashboard_report(h->dashboard, &f, false, out);
+    else if (route == ROUTE_PEER_LOAD)
+        server_dashboard_load(h->dashboard, out);
     else if (route == ROUTE_PEER_CLIENTS)
         clients_page_for_peer(&h->clients_page, &f, out);
     else

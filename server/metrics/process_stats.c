@@ -39,7 +39,7 @@ static void read_stat(struct process_stats *out)
                &user, &system, &threads, &start, &vsize, &resident) == 6) {
         out->thread_count = (uint64_t)threads;
         out->cpu_seconds = (double)(user + system) / (double)ticks;
-        out->start_seconds = boot_seconds() + (double)start / (double)ticks;
+        out->start_seconds = (double)start / (double)ticks;
         out->virtual_bytes = vsize;
         out->resident_bytes = (uint64_t)resident * (uint64_t)sysconf(_SC_PAGESIZE);
     }
@@ -107,6 +107,7 @@ void process_stats_read(struct process_stats *out)
 
     memset(out, 0, sizeof *out);
     read_stat(out);
+    out->start_seconds += boot_seconds();
     read_network(out);
     out->fd_count = count_files();
     if (getrlimit(RLIMIT_NOFILE, &limit) == 0)

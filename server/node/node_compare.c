@@ -7,7 +7,8 @@
 
 enum {
     ROUND_EVERY_MS = 10000,
-    RETRY_MS = 500, /* doubled up to ROUND_EVERY_MS while a member is not verified */
+    IDLE_EVERY_MS = 30000, /* while nothing is applied */
+    RETRY_MS = 500,        /* doubled up to ROUND_EVERY_MS while a member is not verified */
     ASK_TIMEOUT_MS = 5000,
     AGREEMENT_LASTS_MS = 35000, /* a round under load may find no common index */
     SCAN_MISSES_MAX = 3,        /* scans without a result, after which the last result is dropped */
@@ -41,7 +42,8 @@ struct compare {
     /* An idle cluster has the end of the last run in common, a busy one the multiples of STATE_MARK_EVERY. */
     struct ring run_ends, multiples;
     uint64_t next_ms, retry_ms;
-    bool undecided; /* the last round found a difference and no majority */
+    uint64_t asked_index; /* applied when the last round began */
+    bool undecided;       /* the last round found a difference and no majority */
     struct own_request alarm;
     struct other others[MEMBERS_MAX];
     size_t other_count;
@@ -97,7 +99,7 @@ static void note_caller(struct node *n, struct bytes body)
     const struct other *o = body.len == 8 ? find_other(n, be64_decode(body.data)) : NULL;
 
     if (o != NULL && !(o->answers && o->has_marks)) {
-        c->retry_ms = 0;
+        c->retry_ms = c->asked_index = 0;
         c->next_ms = min_u64(c->next_ms, n->now_ms + RETRY_MS);
     }
 }
@@ -397,13 +399,22 @@ static bool follow_membership(struct node *n)
     return c->other_count > kept;
 }
 
+static uint64_t due_ms(const struct node *n)
+{
+    const struct compare *c = compare_of(n);
+    const bool is_idle = c->retry_ms == 0 && c->asked_index == kv_view_applied_index(n->view);
+
+    return c->next_ms + (is_idle ? IDLE_EVERY_MS - ROUND_EVERY_MS : 0);
+}
+
 static void timeout(struct node *n)
 {
     struct compare *c = compare_of(n);
     uint8_t own[8];
 
-    if (n->life != LIFE_READY || round_is_open(c) || (!follow_membership(n) && n->now_ms < c->next_ms))
+    if (n->life != LIFE_READY || round_is_open(c) || (!follow_membership(n) && n->now_ms < due_ms(n)))
         return;
+    c->asked_index = kv_view_applied_index(n->view);
     be64_encode(own, n->o.member_id);
     for (size_t i = 0; i < c->other_count; i++)
         c->others[i].ask_id = node_next_ask(n);

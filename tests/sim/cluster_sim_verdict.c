@@ -36,6 +36,7 @@ static struct verdict take_verdict(struct cs *s, struct arena *arena)
         members[i] = (struct verdict_member){.id = m->id, .name = m->name, .is_up = runs(m), .lag = REPORT_UNKNOWN};
         if (!runs(m))
             continue;
+        node_keep_proofs_fresh(m->node); /* as for an open dashboard */
         node_report(m->node, &reports[i]);
         reports[i].uptime_s = (int64_t)((s->now_us - m->started_us) / 1000000);
         reports[i].delays.age_s += VERDICT_RECENT_S + 1;

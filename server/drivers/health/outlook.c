@@ -7,6 +7,7 @@
 #include "server/auth/jwt.h"
 #include "server/backup/keys.h"
 #include "server/drivers/dashboard_state.h"
+#include "server/node/health/node_proofs.h"
 
 static bool files_changed(const struct tls_options *files, bool in_use, struct tls_stamps *stamps)
 {
@@ -33,6 +34,7 @@ void outlook_read_certificates(struct outlook *o)
 
     if (!client_changed && !peer_changed)
         return;
+    o->proven_s = peer_changed ? 0 : o->proven_s;
     o->tls_problem[0] = '\0';
     if (o->has_read_files && ((t->client_in_use && tls_files_try(&t->client, why, sizeof why) != OK) ||
                               (t->peer_in_use && tls_files_try(&t->peer, why, sizeof why) != OK))) {
@@ -49,12 +51,26 @@ void outlook_read_certificates(struct outlook *o)
     o->periods[REPORT_PEER_CA] = period_of(t->peer.trusted_ca_file, peers_verify);
 }
 
+/* The certificates are an input of the proofs of the links. */
+static void prove_certificates(struct outlook *o, struct node *node)
+{
+    const int64_t now_s = clock_unix_s();
+    bool has_changed = o->proven_s == 0;
+
+    for (size_t i = 0; i < REPORT_CERTIFICATES; i++)
+        has_changed |= o->periods[i].until >= o->proven_s && o->periods[i].until < now_s;
+    if (has_changed)
+        node_keep_proofs_fresh(node);
+    o->proven_s = now_s;
+}
+
 void outlook_sample(struct outlook *o, const struct dashboard_facts *f)
 {
     const uint64_t now_ms = runtime_now_ms(f->runtime);
     const int64_t quota_bytes = f->config->quota_backend_bytes > 0 ? f->config->quota_backend_bytes : INT64_MAX / 2;
     const struct dashboard_disks disks = dashboard_disks(f->config, f->store);
 
+    prove_certificates(o, f->node);
     trend_note(&o->quota, now_ms, quota_bytes - node_quota_counted_bytes(f->node));
     trend_note(&o->data_disk, now_ms, disks.data_free_bytes);
     trend_note(&o->wal_disk, now_ms, disks.wal_free_bytes);

@@ -18,6 +18,7 @@ struct outlook { /* set the first two, which are borrowed, and zero the rest */
     struct tls_stamps client_stamps, peer_stamps;
     struct tls_revoked client_crl, peer_crl;
     struct trust_period periods[REPORT_CERTIFICATES]; /* zero: that file is not in use, or cannot be read */
+    int64_t proven_s; /* the proofs of the links cover the certificates up to this time; 0: their files have changed */
     char tls_problem[REPORT_REASON_BYTES / 2];
     struct trend quota, data_disk, wal_disk;
 };

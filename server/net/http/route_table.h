@@ -92,6 +92,7 @@ enum route_audit {
     X(SOUND, ON_PEER, "", "/orlop/sound", EXACT, MEMBER, NONE)                                                         \
     X(CHAIN, ON_PEER, "", "/orlop/marks", EXACT, MEMBER, NONE)                                                         \
     X(PEER_STATUS, ON_PEER, "", "/orlop/status", EXACT, MEMBER, NONE)                                                  \
+    X(PEER_LOAD, ON_PEER, "", "/orlop/load", EXACT, MEMBER, NONE)                                                      \
     X(PEER_CLIENTS, ON_PEER, "", "/orlop/clients", EXACT, MEMBER, NONE)                                                \
     X(AUTO_JOIN, ON_PEER, "", "/orlop/join", EXACT, JOINER, NONE)                                                      \
     X(ENROLL, ON_PEER, "POST", "/orlop/managed/enroll", EXACT, TOKEN, NONE)                                            \

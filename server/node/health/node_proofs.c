@@ -10,9 +10,8 @@
 
 enum {
     LOCAL_EVERY_MS = 3000,
-    /* These differ, because a second request to the leader at the same moment needs a new TLS connection. */
-    REMOTE_EVERY_MS = 8500,
-    LINK_EVERY_MS = 9500,
+    REMOTE_EVERY_MS = 9500,
+    LINK_EVERY_MS = 4 * 60 * 1000, /* unless a report is asked for, or the link has changed */
     RETRY_MS = 500,
     AGAIN_MS = 200,
     LONG_PAUSE_MS = 5000,         /* etcdctl's default deadline */
@@ -280,12 +279,24 @@ static void follow_membership(const struct node *n)
     }
 }
 
+/* A link may be the cause. */
+static bool has_trouble(const struct node *n)
+{
+    for (const struct proof *p = proofs_of(n)->own; p < proofs_of(n)->own + REPORT_OWN_PROOFS; p++)
+        if (p->trying_since_ms != 0 && n->now_ms >= p->trying_since_ms + RETRY_MS)
+            return true;
+    return n->status.leader == 0;
+}
+
 static void prove_link(struct node *n, struct link *l, enum report_link_proof which)
 {
     static const uint8_t large[LARGE_BYTES];
     const bool dials = which == REPORT_DIAL;
     struct proof *p = &l->proofs[which];
+    const bool was_disconnected = node_connected_ms(n, l->id) < n->now_ms - p->proven_ms;
 
+    if (was_disconnected || has_trouble(n))
+        p->due_ms = min_u64(p->due_ms, p->began_ms + LOCAL_EVERY_MS);
     if (!begin(n, p))
         return;
     p->ask_id = node_next_ask(n);
@@ -339,20 +350,30 @@ static bool answered(struct node *n, uint64_t ask_id, int http_status, struct by
 
 /* --- the part --------------------------------------------------------------------------------- */
 
-static void hurry(const struct node *n, struct proof *proofs, size_t count)
+static void limit_age(const struct node *n, struct proof *proofs, size_t count, uint64_t age_ms)
 {
-    proofs_of(n)->is_regular = false;
     for (struct proof *p = proofs; p < proofs + count; p++)
-        schedule(n, p, min_u64(p->due_ms, p->began_ms + AGAIN_MS));
+        schedule(n, p, min_u64(p->due_ms, p->began_ms + age_ms));
+}
+
+static void limit_ages(const struct node *n, uint64_t age_ms)
+{
+    struct proofs *all = proofs_of(n);
+
+    all->is_regular = false;
+    limit_age(n, all->own, REPORT_OWN_PROOFS, age_ms);
+    for (size_t i = 0; i < all->link_count; i++)
+        limit_age(n, all->links[i].proofs, REPORT_LINK_PROOFS, age_ms);
 }
 
 void node_proofs_hurry(struct node *n)
 {
-    struct proofs *all = proofs_of(n);
+    limit_ages(n, AGAIN_MS);
+}
 
-    hurry(n, all->own, REPORT_OWN_PROOFS);
-    for (size_t i = 0; i < all->link_count; i++)
-        hurry(n, all->links[i].proofs, REPORT_LINK_PROOFS);
+void node_keep_proofs_fresh(struct node *n)
+{
+    limit_ages(n, REMOTE_EVERY_MS);
 }
 
 void node_prove_again(struct node *n)
@@ -366,7 +387,7 @@ static uint64_t deadline_ms(const struct node *n)
 {
     const struct proofs *all = proofs_of(n);
 
-    if (n->life != LIFE_READY || all->next_ms == UINT64_MAX)
+    if (n->life != LIFE_READY)
         return UINT64_MAX;
     return max_u64(all->next_ms + (all->is_regular ? SLACK_MS : 0), n->now_ms + 1);
 }
@@ -377,7 +398,7 @@ static void timeout(struct node *n)
 
     if (n->life != LIFE_READY || n->now_ms < all->next_ms)
         return;
-    all->next_ms = UINT64_MAX;
+    all->next_ms = n->now_ms + LOCAL_EVERY_MS;
     all->is_regular = true;
     if (n->status.leader != 0)
         prove_own(n);
@@ -400,8 +421,10 @@ static void init(struct node *n, const struct applied_run *first)
 static void applied(struct node *n, const struct applied_run *run)
 {
     check_writes(n);
-    if (run->cluster != NULL)
-        proofs_of(n)->next_ms = n->now_ms;
+    if (run->cluster == NULL)
+        return;
+    node_keep_proofs_fresh(n); /* a peer URL may have changed */
+    proofs_of(n)->next_ms = n->now_ms;
 }
 
 const struct node_part node_proofs_part = {

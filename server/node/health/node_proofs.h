@@ -7,6 +7,9 @@
  *   messages  for each other member: a request of several packets
  *   dial      for each other member: a request on a new connection
  *
+ * The last two are expensive. They are repeated every few minutes, after a reconnection, while one of the first four is in
+ * trouble, and on request.
+ *
  * An attempt writes to the disk only on request, or after the disk has failed. A proof has an error only after its
  * attempts have failed or hung for a whole timeout, so that an election or a reconnection is none. */
 #ifndef ORLOP_SERVER_NODE_HEALTH_NODE_PROOFS_H
@@ -22,6 +25,8 @@ const char *node_disk_problem(const struct node *n); /* why the last attempt cou
 struct report_recent node_delays(const struct node *n);
 /* Requests wait unread while the process is paused, so a long pause is a delay too. */
 void node_proofs_note_pause(struct node *n, uint64_t now_ms, uint64_t paused_ms);
+/* Repeats each proof once before it is too old for a verdict. Call it every few seconds while reports are judged. */
+void node_keep_proofs_fresh(struct node *n);
 /* Repeats all proofs now, with a synced write, for a caller that wants them fresh; at most five times a second. */
 void node_prove_again(struct node *n);
 

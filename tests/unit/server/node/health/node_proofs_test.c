@@ -1,4 +1,4 @@
-/* When the proofs of an idle follower send their requests to the leader. */
+/* When an idle follower repeats its proofs. */
 #include <criterion/criterion.h>
 
 #include "admin/health/verdict.h"
@@ -10,16 +10,34 @@ TestSuite(node_proofs, .fini = leak_check);
 
 enum { TERM = 2, STEP_MS = 100, RUN_MS = 10 * 60 * 1000 };
 
-static struct {
-    bool renewal, messages;
-} sent; /* to the leader, in this step */
+static unsigned dials; /* of the leader */
+static uint64_t connected_since_ms;
+
+static uint64_t connected_ms(void *ctx, uint64_t peer)
+{
+    (void)peer;
+    return ((struct rig *)ctx)->n->now_ms - connected_since_ms;
+}
 
 static void ask(void *ctx, uint64_t to, uint64_t ask_id, enum node_question kind, struct bytes body,
                 uint64_t timeout_ms)
 {
     rig_ask(ctx, to, ask_id, kind, body, timeout_ms);
-    sent.renewal |= kind == ASK_LEASE_RENEW;
-    sent.messages |= kind == ASK_LINK_MESSAGES && to == rig_peer(ctx, 0);
+    dials += kind == ASK_LINK_DIAL && to == rig_peer(ctx, 0);
+}
+
+static struct raft_entries read_id; /* of the ReadIndex request that waits */
+static bool loses_reads;
+
+static void note_reads(void *ctx, struct raft_messages *messages)
+{
+    for (struct raft_message *m = messages->items; m < messages->items + messages->count; m++) {
+        if (m->type == RAFT_MSG_READ_INDEX && !loses_reads && read_id.count == 0) {
+            read_id = m->entries;
+            m->entries = (struct raft_entries){0};
+        }
+    }
+    rig_send(ctx, messages);
 }
 
 /* A follower that has applied its leader's first entry. */
@@ -28,6 +46,8 @@ static struct rig *follower(void)
     struct rig *g = rig_new(3);
 
     g->n->o.ask = ask;
+    g->n->o.connected_ms = connected_ms;
+    g->n->o.send = note_reads;
     rig_append(g, TERM, true);
     rig_settle(g);
     g->n->life = LIFE_READY;
@@ -37,26 +57,50 @@ static struct rig *follower(void)
 /* Every request succeeds at the end of the step. */
 static void step(struct rig *g)
 {
-    sent.renewal = sent.messages = false;
     rig_receive(g, (struct raft_message){.type = RAFT_MSG_HEARTBEAT, .from = rig_peer(g, 0), .term = TERM});
     rig_pass(g, STEP_MS);
     while (g->ask_count > 0)
         node_answered(g->n, g->asked[--g->ask_count], 200, (struct bytes){0});
+    if (read_id.count > 0)
+        rig_receive(g, (struct raft_message){.type = RAFT_MSG_READ_INDEX_RESP,
+                                             .from = rig_peer(g, 0),
+                                             .term = TERM,
+                                             .index = g->n->status.commit,
+                                             .entries = read_id});
+    read_id = (struct raft_entries){0};
 }
 
-Test(node_proofs, renewals_and_link_proofs_rarely_need_two_connections_and_stay_fresh)
+static unsigned dials_within(struct rig *g, unsigned duration_ms)
+{
+    dials = 0;
+    for (unsigned ms = 0; ms < duration_ms; ms += STEP_MS)
+        step(g);
+    return dials;
+}
+
+Test(node_proofs, a_link_is_proven_every_few_minutes_and_when_something_has_changed)
 {
     struct rig *g = follower();
-    unsigned renewals = 0, together = 0;
 
-    for (unsigned ms = 0; ms < RUN_MS; ms += STEP_MS) {
-        step(g);
-        renewals += sent.renewal;
-        together += sent.renewal && sent.messages;
-        cr_assert_leq(node_own_proof(g->n, REPORT_LEASES).age_ms, VERDICT_PROOF_AGE_MS);
+    cr_expect_eq(dials_within(g, RUN_MS), 3, "%u", dials);
+    cr_expect_leq(node_own_proof(g->n, REPORT_LEASES).age_ms, VERDICT_PROOF_AGE_MS);
+    connected_since_ms = g->n->now_ms;
+    cr_expect_eq(dials_within(g, 20000), 1, "after a reconnection");
+    node_prove_again(g->n);
+    cr_expect_eq(dials_within(g, STEP_MS), 1, "for doctor");
+    loses_reads = true;
+    cr_expect_geq(dials_within(g, 20000), 2, "while reads fail");
+    rig_free(g);
+}
+
+Test(node_proofs, they_stay_fresh_while_a_dashboard_is_open)
+{
+    struct rig *g = follower();
+
+    for (unsigned ms = 0; ms < RUN_MS; ms += 2000) {
+        node_keep_proofs_fresh(g->n);
+        cr_assert_leq(dials_within(g, 2000), 1);
         cr_assert_leq(node_link_proof(g->n, rig_peer(g, 0), REPORT_DIAL).age_ms, VERDICT_PROOF_AGE_MS);
     }
-    cr_expect_geq(renewals, RUN_MS / VERDICT_PROOF_AGE_MS);
-    cr_expect_leq(together, renewals / 5);
     rig_free(g);
 }
