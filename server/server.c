@@ -7,6 +7,7 @@
 #include "base/mem.h"
 #include "base/min.h"
 #include "base/os/clock.h"
+#include "base/period.h"
 #include "base/url.h"
 #include "server/auth/jwt.h"
 #include "server/auth/password.h"
@@ -94,6 +95,7 @@ struct server {
     bool serving;  /* clients */
     bool replaced; /* the database, by a snapshot or a successor, so it needs no flush */
     bool untrusted, handing_over, removed, stopping, preparing;
+    bool is_prepared;  /* the WAL; only the storage thread's work can change that, so no timer runs */
     bool pulsing;      /* the stop waits only for the witness */
     atomic_bool ended; /* work on pool threads should end, and its results are dropped */
     /* Written by prepare_work() on its thread. Not beside the flags above, which may be loaded together. */
@@ -166,6 +168,10 @@ static void works_done(void *ctx, struct list *done)
         node_done(s->node, runtime_now_ms(s->runtime), stage_work_of(it));
     }
     publish(s);
+    if (s->is_prepared && raft_log_needs_prepare(stage_log(s->store.booted.stage))) {
+        s->is_prepared = false;
+        runtime_timer_set(s->prepare_timer, runtime_now_ms(s->runtime) + PREPARE_EVERY_MS / 2);
+    }
 }
 
 /* Work for a thread of the pool. */
@@ -264,7 +270,7 @@ static void sample_dashboard(void *ctx)
     client_accounts_sample(s->accounts, runtime_now_ms(s->runtime), s->logger);
     outcomes_sample(&s->outcomes, runtime_now_ms(s->runtime), highest_load(s));
     server_http_sample(s->http);
-    runtime_timer_set(s->sample_timer, runtime_now_ms(s->runtime) + SERVER_HTTP_SAMPLE_MS);
+    runtime_timer_set(s->sample_timer, period_next_ms(runtime_now_ms(s->runtime), SERVER_HTTP_SAMPLE_MS));
 }
 
 static void end_fatally(struct server *s, const char *message, const char *error)
@@ -325,7 +331,7 @@ static void prepare_next(void *ctx)
     if (s->preparing || s->stopping)
         return;
     if (!raft_log_needs_prepare(stage_log(s->store.booted.stage))) { /* an idle member wakes no other thread */
-        runtime_timer_set(s->prepare_timer, runtime_now_ms(s->runtime) + PREPARE_EVERY_MS);
+        s->is_prepared = true;
         return;
     }
     s->preparing = true;

@@ -111,7 +111,7 @@ struct watch_hub_options {
     uint64_t cluster_id, member_id; /* for response headers */
     size_t fragment_bytes;          /* max-request-bytes + 524288 */
     uint64_t progress_interval_ms;  /* --watch-progress-notify-interval; 0 = 600000 */
-    uint64_t seed;                  /* of the 0..10 % jitter */
+    uint64_t seed;                  /* of the index */
     /* Of all responses that may wait for watchers that are behind, and a quarter of it for the newest revisions. 0: 16 MiB */
     size_t catch_up_bytes;
 };

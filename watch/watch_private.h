@@ -49,7 +49,6 @@ struct watch_stream {
     struct list in_hub, in_ready;
     struct list watchers, behind;
     struct heap_entry tick; /* .tie is the stream's serial number */
-    uint64_t tick_period_ms;
     int64_t next_id;
     size_t watcher_count, live_count;
     size_t bytes; /* of its watchers */

@@ -5,7 +5,9 @@
 
 #include "base/failpoint.h"
 #include "base/mem.h"
+#include "base/min.h"
 #include "base/mutant.h"
+#include "base/period.h"
 
 /* --- ids: a table of all watchers by (stream, id), chained ----------------------------------------------------- */
 
@@ -72,6 +74,15 @@ static void remove_id(struct watch_hub *h, struct watcher *w)
 
 /* --- streams --------------------------------------------------------------------------------------------- */
 
+/* As in etcd, up to a tenth later than the interval. Streams that are due at about the same time share a wakeup. */
+static uint64_t next_tick_ms(const struct watch_hub *h, uint64_t now_ms)
+{
+    enum { SLACK_MS_MAX = 500 };
+    const uint64_t slack_ms = min_u64(h->o.progress_interval_ms / 10, SLACK_MS_MAX);
+
+    return period_next_ms(now_ms + h->o.progress_interval_ms - 1, slack_ms ?: 1);
+}
+
 struct watch_stream *watch_stream_open(struct watch_hub *h, const struct watch_sink *sink, uint64_t now_ms)
 {
     struct watch_stream *s = mem_zalloc(sizeof *s);
@@ -84,8 +95,7 @@ struct watch_stream *watch_stream_open(struct watch_hub *h, const struct watch_s
     list_add_tail(&h->streams, &s->in_hub);
     h->stream_count++;
     s->tick.tie = ++h->stream_serial;
-    s->tick_period_ms = h->o.progress_interval_ms + prng_below(&h->prng, h->o.progress_interval_ms / 10 + 1);
-    heap_set(&h->ticks, &s->tick, now_ms + s->tick_period_ms);
+    heap_set(&h->ticks, &s->tick, next_tick_ms(h, now_ms));
     return s;
 }
 
@@ -323,7 +333,7 @@ void watch_hub_tick(struct watch_hub *h, uint64_t now_ms, uint64_t *next_ms)
     while ((due = heap_min(&h->ticks)) != NULL && due->key <= now_ms) {
         struct watch_stream *s = LIST_ENTRY(due, struct watch_stream, tick);
         tick_stream(s);
-        heap_set(&h->ticks, due, now_ms + s->tick_period_ms);
+        heap_set(&h->ticks, due, next_tick_ms(h, now_ms));
     }
     if (due != NULL && due->key < *next_ms)
         *next_ms = due->key;

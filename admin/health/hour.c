@@ -40,7 +40,9 @@ static float quantile_ms(const struct hour_buckets *now, const struct hour_bucke
 
 bool hour_is_due(const struct hour *h, uint64_t now_ms)
 {
-    return h->at_ms == 0 || now_ms >= h->at_ms + HOUR_EVERY_MS;
+    enum { JITTER_MS = 100 }; /* of the caller's timer */
+
+    return h->at_ms == 0 || now_ms + JITTER_MS >= h->at_ms + HOUR_EVERY_MS;
 }
 
 void hour_push(struct hour *h, const struct hour_sample *s)

@@ -5,6 +5,7 @@
 
 #include "base/mem.h"
 #include "base/min.h"
+#include "base/period.h"
 #include "base/prng.h"
 #include "server/backup/cipher.h"
 #include "server/backup/stored.h"
@@ -298,7 +299,8 @@ static void note_mark(struct backup_writer *w, const struct backup_facts *f)
 {
     uint64_t every = f->applied == w->marked_index ? BACKUP_QUIET_MARK_MS : MARK_EVERY_MS;
 
-    if (w->marked_ms != 0 && f->now_ms < w->marked_ms + every && !(f->flush && f->applied != w->marked_index))
+    if (w->marked_ms != 0 && f->now_ms < period_next_ms(w->marked_ms + every - MARK_EVERY_MS, MARK_EVERY_MS) &&
+        !(f->flush && f->applied != w->marked_index))
         return;
     if (w->marked_ms != 0 && every == BACKUP_QUIET_MARK_MS && w->retry_ms == 0)
         w->due_ms = f->now_ms;        /* --auto-restore takes a longer silence for a stopped cluster */
@@ -659,7 +661,7 @@ static bool is_urgent(const struct backup_writer *w, const struct backup_facts *
 
 static void choose_step(struct backup_writer *w, const struct backup_facts *f, struct backup_step *out)
 {
-    *out = (struct backup_step){.kind = BACKUP_REST, .at_ms = f->now_ms + MARK_EVERY_MS};
+    *out = (struct backup_step){.kind = BACKUP_REST, .at_ms = period_next_ms(f->now_ms, MARK_EVERY_MS)};
     w->unix_offset_ms = f->unix_ms - f->now_ms;
     if (!is_active(w, f)) {
         forget(w);

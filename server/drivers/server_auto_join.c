@@ -2,6 +2,7 @@
 
 #include "base/mem.h"
 #include "base/min.h"
+#include "base/period.h"
 #include "server/drivers/ignored_flags.h"
 #include "server/drivers/server_managed.h"
 #include "server/join/join_member.h"
@@ -157,7 +158,7 @@ static void tick(void *ctx)
 {
     struct server_auto_join *a = ctx;
 
-    runtime_timer_set(a->timer, now_ms(a) + (a->settled ? SETTLED_TICK_MS : TICK_MS));
+    runtime_timer_set(a->timer, period_next_ms(now_ms(a), a->settled ? SETTLED_TICK_MS : TICK_MS));
     if (a->settled)
         warn_of_initial_cluster(a);
     else

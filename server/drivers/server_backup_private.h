@@ -66,6 +66,7 @@ struct local_space {
     struct backup_space_facts facts;
     struct backup_space state;
     uint64_t measure_ms; /* UINT64_MAX: a pool thread has `target` and `facts` */
+    uint64_t list_ms;    /* when the backup's files are added up next */
     bool may_write;      /* false until the first measurement */
 };
 

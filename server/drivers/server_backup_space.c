@@ -3,7 +3,7 @@
 
 #include "server/drivers/server_backup_private.h"
 
-enum { MEASURE_EVERY_MS = 5000 };
+enum { MEASURE_EVERY_MS = 5000, LIST_EVERY_MS = 60000 };
 
 static void add_file(void *ctx, const char *name)
 {
@@ -24,6 +24,10 @@ static void measure(void *ctx)
         l->facts.disk_bytes = (uint64_t)disk.f_blocks * disk.f_frsize;
         l->facts.free_bytes = (uint64_t)disk.f_bavail * disk.f_frsize;
     }
+    if (l->facts.now_ms < l->list_ms)
+        return;
+    l->list_ms = l->facts.now_ms + LIST_EVERY_MS;
+    l->facts.backup_bytes = 0;
     (void)l->target->ops->list(l->target, "", add_file, l);
 }
 
@@ -53,6 +57,7 @@ void server_backup_measure_space(struct server_backup *b, const struct backup_fa
     l->facts = (struct backup_space_facts){.now_ms = f->now_ms,
                                            .retention_ms = (uint64_t)b->config->backup_retention / 1000000,
                                            .free_bytes = UINT64_MAX,
+                                           .backup_bytes = l->facts.backup_bytes,
                                            .db_bytes = (uint64_t)f->db_bytes};
     runtime_offload(b->runtime, measure, measured, b);
 }

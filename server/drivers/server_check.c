@@ -6,6 +6,7 @@
 #include "base/json/write.h"
 #include "base/mem.h"
 #include "base/min.h"
+#include "base/period.h"
 #include "server/node/node_compare.h"
 
 enum { MEMBERS_MAX = RAFT_VOTERS_MAX + RAFT_LEARNERS_MAX };
@@ -311,7 +312,7 @@ static bool begins_scan(struct server_check *c, uint64_t now_ms)
     const struct kv_view *view = node_view(c->o.node);
     const int64_t revision = c->scan.revision > kv_view_compact_rev(view) ? c->scan.revision : 0;
 
-    c->scan.poll_at_ms = now_ms + SCAN_POLL_MS;
+    c->scan.poll_at_ms = period_next_ms(now_ms, SCAN_POLL_MS);
     c->scan.revision = kv_view_revision(view);
     if (!node_is_ready(c->o.node) || !scan_is_due(c, now_ms))
         return false;
@@ -385,7 +386,7 @@ struct server_check *server_check_new(const struct server_check_options *o)
         c->compaction_ms = ms_of(config->compact_hash_check_time);
         c->compaction_at_ms = now_ms + c->compaction_ms;
     }
-    c->scan.poll_at_ms = now_ms + SCAN_POLL_MS;
+    c->scan.poll_at_ms = period_next_ms(now_ms, SCAN_POLL_MS);
     c->timer = runtime_timer_new(o->runtime, fired, c);
     plan(c);
     return c;

@@ -5,12 +5,13 @@
 #include "base/os/clock.h"
 #include "base/os/file_stamp.h"
 #include "base/os/host_address.h"
+#include "base/period.h"
 #include "server/drivers/server_peers.h"
 #include "server/managed/keeper.h"
 #include "server/net/http/route_table.h"
 #include "storage/kv/kv_origin.h"
 
-enum { RETRY_MS = 5000, REQUEST_MS = 4000, CALLS_MAX = 64 };
+enum { RETRY_MS = 5000, ADDRESS_EVERY_MS = 5000, REQUEST_MS = 4000, CALLS_MAX = 64 };
 
 /* The pool's while it runs. */
 struct upkeep {
@@ -33,7 +34,7 @@ struct server_managed {
 
     struct upkeep upkeep;
     bool upkeep_runs;
-    uint64_t tried_generation, refresh_ms;
+    uint64_t tried_generation, refresh_ms, address_ms;
     int64_t due_s;
 
     struct list waiting; /* calls, for the upkeep of their generation */
@@ -198,7 +199,10 @@ static void start_upkeep(struct server_managed *m)
     if (u->generation != m->tried_generation || now_ms(m) >= m->refresh_ms || clock_unix_s() >= m->due_s) {
         u->now.shared = shared_copy(&u->arena, &state);
         m->refresh_ms = UINT64_MAX;
+    } else if (now_ms(m) < m->address_ms && facts(m).serves) {
+        return; /* a member that has lost its address soon loses its leader too */
     }
+    m->address_ms = period_next_ms(now_ms(m), ADDRESS_EVERY_MS);
     m->upkeep_runs = true;
     runtime_offload(m->o.runtime, upkeep_work, upkeep_done, m);
 }

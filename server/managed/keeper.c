@@ -3,11 +3,12 @@
 #include <stdio.h>
 
 #include "base/mem.h"
+#include "base/period.h"
 
 enum {
     CONTACTS_MAX = 3 * (RAFT_VOTERS_MAX + RAFT_LEARNERS_MAX),
     TICK_MS = 1000,
-    SPREAD_MS = 60000,
+    SPREAD_MS = 5 * 60 * 1000,
     FRESH_MS = 3000, /* an older response or check permits no restart */
     RECHECK_MS = 5000,
     REFUSED_MS = 1500, /* a request that fails sooner has not just timed out, so TLS may have refused it */
@@ -310,8 +311,8 @@ static void ask_contacts(struct keeper *k, const struct keeper_facts *f)
     EACH_CONTACT(c, k) {
         const bool is_calm = c->last.merged && !c->has_called && !k->awaits_restart && is_linked(k, f, c);
 
-        if (c->request != IDLE ||
-            (c->asked_generation == k->generation && f->now_ms < c->asked_ms + (is_calm ? SPREAD_MS : TICK_MS)))
+        if (c->request != IDLE || (c->asked_generation == k->generation &&
+                                   f->now_ms < period_next_ms(c->asked_ms, is_calm ? SPREAD_MS : TICK_MS)))
             continue;
         c->request = ASKED;
         c->asked_ms = f->now_ms;
@@ -445,7 +446,7 @@ enum keeper_order keeper_step(struct keeper *k, const struct keeper_facts *f)
 
 uint64_t keeper_deadline_ms(const struct keeper *k, uint64_t now_ms)
 {
-    return now_ms + (k->is_vetted && !k->awaits_restart ? TICK_MS : TICK_MS / 10);
+    return period_next_ms(now_ms, k->is_vetted && !k->awaits_restart ? TICK_MS : TICK_MS / 10);
 }
 
 /* --- results, and life --- */

@@ -1,7 +1,7 @@
 /* keeper -- every decision of a managed member, as a step function without sockets, files or a clock.
  *
  * It holds the shared state, and exchanges it with each other member: at the start, after a change, every second while
- * their Raft link is down, and otherwise every minute. A member that waits for its data takes part too.
+ * their Raft link is down, and otherwise every five minutes. A member that waits for its data takes part too.
  *
  * Invariants:
  *   1. A member serves only after it has tried each peer URL of its cluster once. A sole voter has none to try, so it

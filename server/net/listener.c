@@ -14,6 +14,7 @@
 #include "base/mem.h"
 #include "base/os/close_on_fork.h"
 #include "base/os/descriptors.h"
+#include "base/period.h"
 #include "base/url.h"
 #include "server/net/conn/connection_memory.h"
 #include "server/net/grpc/h2.h"
@@ -208,7 +209,7 @@ static void check_crl(struct net_timer *t)
 
     if (crl != l->checked_crl && close_revoked(l))
         l->checked_crl = crl;
-    net_timer_set(l->r, t, uv_now(&l->r->loop) + CRL_CHECK_MS);
+    net_timer_set(l->r, t, period_next_ms(uv_now(&l->r->loop), CRL_CHECK_MS));
 }
 
 /* --- life ---------------------------------------------------------------------------------------------------- */

@@ -7,6 +7,7 @@
  * some time apart agree. */
 #include <stdlib.h>
 
+#include "base/period.h"
 #include "server/node/node_private.h"
 
 enum {
@@ -140,7 +141,7 @@ static void timeout(struct node *n)
 {
     if (n->now_ms < deadline_ms(n))
         return;
-    stamps_of(n)->watch_ms = n->now_ms + WATCH_CLOCK_MS;
+    stamps_of(n)->watch_ms = period_next_ms(n->now_ms, WATCH_CLOCK_MS);
     if (node_stamp_now(n).step_ms != 0 && !n->cluster->downgrade.enabled)
         node_version_again(n);
 }

@@ -2,6 +2,7 @@
  * and trims the WAL. It also upgrades to storage format 2 once every member accepts that (format_change.h). */
 #include "base/mem.h"
 #include "base/mutant.h"
+#include "base/period.h"
 #include "server/node/node_pacer.h"
 #include "server/node/node_private.h"
 
@@ -117,7 +118,7 @@ static void timeout(struct node *n)
 
     if (n->now_ms < u->due_ms || !is_wanted(n))
         return;
-    u->due_ms = n->now_ms + (full ? RETRY_EVERY_MS : EVERY_MS);
+    u->due_ms = period_next_ms(n->now_ms, full ? RETRY_EVERY_MS : EVERY_MS);
     if ((n->life == LIFE_RESTORING && !full) || node_works_out(n) > WORKS_OUT_MAX)
         return;
     u->entries = 0;

@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "base/mem.h"
+#include "base/period.h"
 #include "base/url.h"
 #include "server/net/listener.h"
 #include "server/net/tls/tls.h"
@@ -507,14 +508,14 @@ static bool peer_tick(struct peer *peer)
             dialling |= !peer->in[kind].up;
         }
         if (now >= peer->probe_at_ms && !peer->probing) {
-            peer->probe_at_ms = now + PROBE_MS;
+            peer->probe_at_ms = now + PROBE_MS - TICK_MS / 2;
             request_probe(peer);
         }
         peers_admission_tick(peer);
         request_reversals(peer);
     }
     if (now >= peer->keep_alive_at_ms) {
-        peer->keep_alive_at_ms = now + KEEP_ALIVE_MS - TICK_MS / 2;
+        peer->keep_alive_at_ms = period_next_ms(now, KEEP_ALIVE_MS);
         for (int kind = 0; kind < PEER_STREAM_KINDS; kind++) {
             if (peer->out[kind] != NULL)
                 inbound_keep_alive(peer->out[kind]);
@@ -550,7 +551,7 @@ static void on_tick(struct net_timer *t)
     endpoints_tick(p);
     if (list_empty(&p->peers) && list_empty(&p->links.all) && list_empty(&p->endpoints))
         return; /* a member alone need not wake up for this */
-    peers_tick_by(p, peers_now(p) + (dialling ? TICK_DIALLING_MS : TICK_MS));
+    peers_tick_by(p, period_next_ms(peers_now(p), dialling ? TICK_DIALLING_MS : TICK_MS));
 }
 
 /* --- life ------------------------------------------------------------------------------------------------------------------ */

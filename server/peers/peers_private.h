@@ -25,8 +25,8 @@ enum {
     TICK_MS = 500,
     TICK_DIALLING_MS = 100,
     REDIAL_MS = 100,
-    KEEP_ALIVE_MS = 5000 / 3,
-    PROBE_MS = 3500, /* keeps one connection open, so that a request needs no name resolution and no handshake */
+    KEEP_ALIVE_MS = 1500, /* under a third of the read timeout */
+    PROBE_MS = 4000,      /* keeps one connection open, so that a request needs no name resolution and no handshake */
     POST_TIMEOUT_MS = 5000,
     IDLE_CONNECTION_MS = 3000,          /* our other ones; etcd closes any after 5 s */
     INBOUND_MAX = 1024,                 /* accepted connections */
@@ -170,7 +170,7 @@ struct peer_call {
     bool at_most_once; /* not sent again after a connection broke */
     uint64_t tail_left;
     size_t tries;
-    uint64_t deadline_ms, sent_ns;
+    uint64_t created_ms, deadline_ms, sent_ns;
     const char *failure; /* on the list `failed` */
 };
 

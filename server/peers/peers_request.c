@@ -13,6 +13,7 @@
 
 #include "base/json/read.h"
 #include "base/mem.h"
+#include "base/min.h"
 #include "base/os/clock.h"
 #include "raft/raft_codec.h"
 #include "server/peers/peers_private.h"
@@ -22,6 +23,8 @@ enum {
     PROBE_BYTES_MAX = 1024,
     POST_ANSWER_BYTES_MAX = 64 * 1024,
     ANSWER_KEEP_BYTES = 1 << 20, /* of a connection's memory for them, while it is there */
+    HANDSHAKE_MS = 10,           /* beyond its two round trips */
+    SHARING_CALLS_MAX = 4,
     TAIL_LOW_BYTES = 256 * 1024,
 };
 
@@ -49,6 +52,7 @@ static struct peer_call *new_call(const struct peers *p, const struct peers_requ
     if (call->request.response_bytes_max == 0)
         call->request.response_bytes_max = PEER_REQUEST_BYTES_MAX;
     call->tail_left = request->tail_bytes;
+    call->created_ms = peers_now(p);
     call->deadline_ms = peers_now(p) + request->timeout_ms;
     return call;
 }
@@ -390,6 +394,21 @@ static void overtake_dials(struct peer_endpoint *e)
     }
 }
 
+/* Periodic requests meet now and then. They wait for the kept connection as long as a TLS handshake would take. */
+static bool awaits_kept_conn(const struct peer_endpoint *e, const struct peer_call *call)
+{
+    uint64_t until_ms;
+
+    if (e->peer == NULL || !e->urls[e->url_at].secure || e->conn_count != 1 || !endpoint_is_connected(e) ||
+        e->waiting_count > SHARING_CALLS_MAX)
+        return false;
+    until_ms = call->created_ms + HANDSHAKE_MS + min_u64(2 * e->peer->stats.round_trip_ns / 1000000, REDIAL_MS);
+    if (peers_now(e->p) >= until_ms)
+        return false;
+    peers_tick_by(e->p, until_ms);
+    return true;
+}
+
 static void pump(struct peer_endpoint *e)
 {
     struct peer_call *call;
@@ -398,8 +417,8 @@ static void pump(struct peer_endpoint *e)
     while (e->url_count > 0 && (call = next_call(e)) != NULL) {
         struct request_conn *c = call->request.own_connection ? NULL : idle_conn(e);
 
-        if (c == NULL && (uses_reversed(e) || e->conn_count - e->reversed_count >= PEER_PARALLEL_MAX) &&
-            !call->request.own_connection)
+        if (c == NULL && !call->request.own_connection &&
+            (uses_reversed(e) || e->conn_count - e->reversed_count >= PEER_PARALLEL_MAX || awaits_kept_conn(e, call)))
             return;
         list_remove(&call->link);
         e->waiting_count--;

@@ -157,6 +157,8 @@ void runtime_settle(struct runtime *r)
         uv_idle_stop(&r->busy);
 }
 
+static void postpone_alarm(struct runtime *r);
+
 static void on_prepare(uv_prepare_t *handle)
 {
     struct runtime *r = handle->data;
@@ -165,6 +167,8 @@ static void on_prepare(uv_prepare_t *handle)
         runtime_settle(r);
     if (r->unsettled) /* by what was flushed last */
         uv_idle_start(&r->busy, stay_awake);
+    else
+        postpone_alarm(r);
 }
 
 static void on_check(uv_check_t *handle)
@@ -185,6 +189,17 @@ static void arm(struct runtime *r)
         return; /* an alarm that comes too early finds nothing due and is armed again */
     r->alarm_at_ms = first->key > now ? first->key : now;
     uv_timer_start(&r->alarm, on_alarm, r->alarm_at_ms - now, 0);
+}
+
+/* Before the loop sleeps. The first timer may have moved, as a follower's does with each heartbeat. */
+static void postpone_alarm(struct runtime *r)
+{
+    const struct heap_entry *first = heap_min(&r->timers);
+
+    if (first == NULL || first->key <= r->alarm_at_ms || r->alarm_at_ms <= uv_now(&r->loop))
+        return;
+    r->alarm_at_ms = UINT64_MAX;
+    arm(r);
 }
 
 static void on_alarm(uv_timer_t *handle)
