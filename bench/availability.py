@@ -1,13 +1,12 @@
 """What the users of a healthy host's API server see while servers and members fail."""
 import functools
-import multiprocessing
 import os
 import signal
 import time
 from collections.abc import Callable, Sequence
 
 from etcd_hosts import K3S_TIMEOUTS
-from k3s_site import Site, process_of, side_by_side
+from k3s_site import Site, await_the_others, process_of, side_by_side
 from report import table
 from servers import median, say
 from testlib import cleanups, spawn
@@ -113,7 +112,6 @@ SETUPS: dict[str, tuple[int, Sequence[str] | None, list[Step]]] = {
     "orlop": (3, None, COMMON + MANAGED), "orlop, two servers": (2, None, COMMON),
     "etcd as in k3s": (3, K3S_TIMEOUTS, COMMON), "etcd as in kubeadm": (3, (), COMMON),
 }
-ALL_SET_UP = multiprocessing.Barrier(len(SETUPS), timeout=1200)
 
 
 def observe(site: Site, load: ApiLoad, event: Callable[[Site], None]) -> Figures:
@@ -136,7 +134,7 @@ def measure(rounds: int, setup: str) -> dict[str, list[Figures]]:
             site.switch_to_etcd(etcd_flags)
         site.start_kubernetes()
         load = ApiLoad(site.own, TIMEOUT_S)
-        ALL_SET_UP.wait()
+        await_the_others()
         time.sleep(OUTAGE_S)  # the controllers fill their caches
         for name, event, leader in steps * rounds:
             if leader:

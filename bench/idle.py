@@ -1,64 +1,102 @@
-"""Servers under the load of an idle k3s cluster, where wake-ups and the wear of an SD card count."""
+"""Idle k3s servers from `orlopctl init`, beside kine, etcd and the last release. All run at the same time."""
 import contextlib
-import glob
-import re
+import functools
+import multiprocessing
+import os
 import time
-from concurrent.futures import ThreadPoolExecutor
+from collections.abc import Callable, Sequence
+from pathlib import Path
 
-from device import Device, own_device
-from report import beside_etcd
-from servers import Server, Trio, say
-from sizes import KUBE_LOAD, both
+import k3s_site
+import steady
+from apiserver import LEASES, api_server
+from controllers import controllers, renew_leases
+from device import own_device
+from etcd_hosts import K3S_TIMEOUTS
+from k3s_site import GATEWAY, await_the_others, cpu_seconds, process_of, rss_mib, side_by_side
+from released import release_program
+from report import table
+from servers import PROGRAMS, Run, free_port
+from testlib import cleanups, started
 
-NODES = 20  # kube_load then writes 2.8 times a second, mostly leases
-WARM_UP_S, SECONDS_MIN = 3, 10
-DAY_S = 86400
-
-
-def wake_ups(s: Server) -> int:
-    """The number of times that a thread went to sleep."""
-    count = 0
-    for path in glob.glob(f"/proc/{s.pid}/task/*/status"):
-        with contextlib.suppress(FileNotFoundError, ProcessLookupError), open(path) as f:
-            count += sum(map(int, re.findall(r"^voluntary_ctxt_switches:\s+(\d+)", f.read(), re.MULTILINE)))
-    return count
-
-
-def counters(s: Server, device: Device) -> dict[str, float]:
-    """Scaled so that the growth per second is the named figure."""
-    return {"wake-ups per second": wake_ups(s), "CPU (% of one core)": s.cpu_us() / 1e4,
-            "written per day (MiB)": device.written() * DAY_S / (1 << 20)}
+WARM_UP_S, KUBELET_S, DAY_S = 60, 10, 86400
+OTHER_ELECTIONS = ("cloud-controller-manager", "k3s")
+CPU, MEMORY, WRITTEN, SENT = "CPU (% of one core)", "memory (MiB)", "written per day (MiB)", "a follower sends per day (MB)"
+Figures = dict[str, float]
 
 
-def measure(kind: str, seconds: float) -> dict[str, float]:
-    with contextlib.ExitStack() as stack:
-        devices = [stack.enter_context(own_device()) for _ in range(3)]
-        trio = stack.enter_context(Trio(kind, disks=[d.directory for d in devices]))
-        trio.leader.load(f"fill --nodes {NODES}", 0, KUBE_LOAD)
-        pool = stack.enter_context(ThreadPoolExecutor())
-        load = pool.submit(trio.leader.load, f"run --nodes {NODES} --speed 1", WARM_UP_S + seconds + 1, KUBE_LOAD)
-        time.sleep(WARM_UP_S)
-        before, began = list(map(counters, trio.members, devices)), time.monotonic()
-        time.sleep(seconds)
-        after, took = list(map(counters, trio.members, devices)), time.monotonic() - began
-        load.result()
-        leader = trio.members.index(trio.leader)
-        found = {f"{role}: {name}": (after[i][name] - before[i][name]) / took
-                 for name in before[0] for role, i in (("leader", leader), ("follower", leader - 1))}
-        found["leader: memory (MiB)"] = trio.leader.rss_kib() / 1024
-        say(f"  {kind}: {found}")
-        return found
+def observe(pids: Sequence[int], size: int, counters: Callable[[], Figures], wait: Callable[[float], None], seconds: float) -> Figures:
+    """Per member. `counters` are scaled so that their growth per second is the named figure."""
+    def read() -> Figures:
+        return {CPU: 100 * sum(map(cpu_seconds, pids)) / size} | counters()
+    await_the_others()
+    wait(WARM_UP_S)
+    before, began = read(), time.monotonic()
+    wait(seconds)
+    after, took = read(), time.monotonic() - began
+    return {MEMORY: sum(map(rss_mib, pids)) / size} | {name: (after[name] - before[name]) / took for name in before}
 
 
-def idle(rounds: int, seconds: float) -> list[str]:
-    seconds = max(SECONDS_MIN, seconds)
-    found: dict[str, list[dict[str, float]]] = {kind: [] for kind in both(0)}
-    for _ in range(rounds):
-        with ThreadPoolExecutor() as pool:  # idle clusters do not disturb each other
-            for kind, figures in zip(found, pool.map(lambda kind: measure(kind, seconds), found), strict=True):
-                found[kind].append(figures)
-    return [*beside_etcd(found), "",
-            "`bench/kube_load.c` sends about three writes a second to the leader, and keeps 50 watches open."
-            " Each member has its own loop device with ext4."
-            f" A wake-up is a voluntary context switch of any thread. The bytes per day are extrapolated from {seconds:g} s,"
-            " so they omit rarer work, such as compactions, memtable flushes and new WAL segments."]
+def start_store(kind: str, size: int, directory: str, stack: contextlib.ExitStack) -> tuple[list[int], list[str]]:
+    """Its processes, and the API server's flags as k3s would set them."""
+    if kind == "kine":
+        kine = stack.enter_context(Run(kind, parent=directory))
+        return [kine.pid], [f"--etcd-servers={kine.url}"]
+    site = steady.Site(PROGRAMS.get(kind) or release_program(), size, directory, K3S_TIMEOUTS)
+    if size > 1:
+        site.hosts[1].lead()
+    pids, urls = [process.pid for process in site.processes], site.urls()[:1] if kind == "etcd" else site.urls()
+    if kind == "orlop":
+        address = f"127.0.0.1:{free_port()}"
+        pids.append(started(["gateway", "start", f"--managed-dir={site.hosts[0].files}", f"--listen-addr={address}"]).process.pid)
+        urls = [f"https://{address}"]
+    return pids, [f"--etcd-servers={','.join(urls)}",
+                  *(f"--etcd-{name}file={file}" for name, file in zip(("ca", "cert", "key"), site.files, strict=True))]
+
+
+def under_control_plane(kind: str, size: int, period_s: int, seconds: float) -> Figures:
+    """`period_s` is the retry period of the elections; 0: there are none."""
+    periods = {"node": KUBELET_S} | dict.fromkeys(OTHER_ELECTIONS if period_s else (), period_s)
+    with own_device() as device, cleanups(), contextlib.ExitStack() as stack:
+        pids, flags = start_store(kind, size, device.directory, stack)
+        with ONE_START_AT_A_TIME:
+            api = stack.enter_context(api_server([], *flags, version="1.36"))
+            stack.enter_context(controllers(api, period_s))
+            for name in periods:
+                api.client().request("POST", LEASES, {"metadata": {"name": name}})
+        return observe(pids, size, lambda: {WRITTEN: device.written() * DAY_S / (1 << 20)} if size == 1 else {},
+                       functools.partial(renew_leases, api, periods), seconds)
+
+
+def without_clients(kind: str, seconds: float) -> Figures:
+    with cleanups():
+        site = k3s_site.Site(3, None if kind in PROGRAMS else os.path.dirname(release_program()))
+        if kind == "etcd":
+            site.switch_to_etcd(K3S_TIMEOUTS)
+        site.own.sh("for key in $(seq 100); do /opt/orlop/orlopctl put $key value; done")
+        site.own.lead()
+        pids, traffic = [process_of(host) for host in site.hosts], Path(f"/proc/{site.hosts[1].pid}/net/dev")
+        for host in site.hosts if kind == "orlop" else ():
+            host.sh("systemctl start orlop-gateway")
+            pids.append(process_of(host, GATEWAY))
+        return observe(pids, 3, lambda: {SENT: int(traffic.read_text().split("eth0:")[1].split()[8]) * DAY_S / 1e6}, time.sleep, seconds)
+
+
+KINDS = ("etcd", "the last release", "orlop")
+SETUPS: dict[str, Callable[[float], Figures]] = {
+    "one server: kine": functools.partial(under_control_plane, "kine", 1, 0),
+    **{f"one server: {kind}": functools.partial(under_control_plane, kind, 1, 2) for kind in KINDS},
+    "one server: orlop, longer election periods": functools.partial(under_control_plane, "orlop", 1, 20),
+    **{f"three members: {kind}": functools.partial(under_control_plane, kind, 3, 2) for kind in KINDS},
+    **{f"three members, no client: {kind}": functools.partial(without_clients, kind) for kind in KINDS},
+}
+ONE_START_AT_A_TIME = multiprocessing.Lock()
+
+
+def measure(seconds: float, setup: str) -> Figures:
+    return SETUPS[setup](seconds)
+
+
+def idle(minutes: float) -> list[str]:
+    found, columns = side_by_side(functools.partial(measure, 60 * minutes), SETUPS), (CPU, MEMORY, WRITTEN, SENT)
+    return table(["per member", *columns], ([setup, *(figures.get(name, "") for name in columns)] for setup, figures in found.items()))

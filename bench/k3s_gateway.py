@@ -7,7 +7,7 @@ from pathlib import Path
 
 from availability import TIMEOUT_S, cell, observe, restart_member
 from crds import DEFINITIONS, definition
-from k3s_site import Site, process_of
+from k3s_site import GATEWAY, Site, cpu_seconds, process_of, rss_mib
 from report import table
 from servers import LOADGEN, median
 from testlib import cleanups, run, until
@@ -31,11 +31,10 @@ def hop(site: Site, rounds: int) -> list[list[float | str]]:
 
 def idle_cost(pid: int, when: str) -> list[list[float | str]]:
     time.sleep(IDLE_S / 2)
-    before = time.clock_gettime(~pid << 3 | 2)
+    before = cpu_seconds(pid)
     time.sleep(IDLE_S)
-    status = dict(line.split(":", 1) for line in Path(f"/proc/{pid}/status").read_text().splitlines())
-    return [[f"CPU {when} (% of one core)", (time.clock_gettime(~pid << 3 | 2) - before) / IDLE_S * 100],
-            [f"RSS {when} (MiB)", int(status["VmRSS"].split()[0]) / 1024],
+    return [[f"CPU {when} (% of one core)", (cpu_seconds(pid) - before) / IDLE_S * 100],
+            [f"RSS {when} (MiB)", rss_mib(pid)],
             [f"open files {when}", len(list(Path(f"/proc/{pid}/fd").iterdir()))]]
 
 
@@ -57,7 +56,7 @@ def k3s_gateway(rounds: int) -> list[str]:
     with cleanups():
         site = Site(3)
         site.start_kubernetes()
-        gateway, load = process_of(site.own, r"\S+/orlop gateway"), ApiLoad(site.own, TIMEOUT_S)
+        gateway, load = process_of(site.own, GATEWAY), ApiLoad(site.own, TIMEOUT_S)
         rows = idle_cost(gateway, "without CRDs") + hop(site, rounds)
         add_crds(load)
         rows += idle_cost(gateway, f"with {CRDS} CRDs")

@@ -6,7 +6,7 @@ import os
 import subprocess
 import time
 from collections import Counter
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from pathlib import Path
 
 from etcd_hosts import etcd_flags
@@ -24,7 +24,7 @@ MEASURES = ["CPU (µs)", "p50 (ms)", "p99 (ms)", "wakeups", "written (KB)", "eve
 class Site:
     """etcd gets the certificates that `init` has written. It has no backup."""
 
-    def __init__(self, program: str, size: int, directory: str) -> None:
+    def __init__(self, program: str, size: int, directory: str, etcd_timeouts: Sequence[str] = ()) -> None:
         build = BUILD if program == PROGRAMS["etcd"] else os.path.dirname(os.path.abspath(program))
         self.hosts = [Host(f"m{i + 1}", build=build, root=f"{directory}/m{i + 1}") for i in range(size)]
         self.files = [f"{self.hosts[0].files}/{name}" for name in ("client-ca.crt", "k3s.crt", "k3s.key")]
@@ -33,7 +33,7 @@ class Site:
             for host in self.hosts:
                 host.kill()
             for host in self.hosts:
-                host.server = Server(etcd_flags(host, self.hosts, str(host.root), host.address), program=program)
+                host.server = Server([*etcd_flags(host, self.hosts, str(host.root), host.address), *etcd_timeouts], program=program)
         self.processes = [host.server.process for host in self.hosts]
         self.etcdctl("--command-timeout=1m", "--dial-timeout=1m", "endpoint", "health")
 
