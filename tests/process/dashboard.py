@@ -10,7 +10,7 @@ import urllib.request
 
 from effects import TESTS_FOLDER, shows
 from testlib import (ETCD, ORLOP, PATIENCE, Cluster, Failed, Member, b64, certificate, client_url, ended, etcdctl, expect,
-                     expect_equal, folder, free_ports, released, served, started, test, until, urls)
+                     expect_equal, folder, free_ports, outlast, released, served, started, test, until, urls)
 from usage import get, put, wait_counted
 
 PAGE = os.path.join(os.path.dirname(TESTS_FOLDER), "server", "dashboard", "page")
@@ -131,6 +131,18 @@ def codes(state):
 
 def row(state, member):
     return next(m for m in state["members"] if m["name"] == member.name)
+
+
+@test
+def the_first_reader_gets_fresh_reports_and_the_earlier_load():
+    """By then, the proofs of the start are too old for a verdict, and the chart has a sample of every member."""
+    cluster = Cluster()
+    member = with_page(cluster[0])
+    cluster.start()
+    outlast(36)
+    state = state_of(member)
+    expect(all("memory_bytes" in m for m in state["members"]) and "unproven" not in codes(state), state)
+    expect(any(reads is not None for reads in state["cluster_hour"]["reads"]), state["cluster_hour"])
 
 
 @test

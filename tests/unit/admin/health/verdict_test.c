@@ -30,7 +30,7 @@ Test(verdict, a_sample_is_what_came_since_the_one_before)
     hour_add(&now.times[HOUR_WRITE], &writes);
     cr_expect(hour_is_due(h, 5));
     hour_note(h, 5, &now);
-    cr_expect(!hour_is_due(h, 10004) && hour_is_due(h, 10005));
+    cr_expect(!hour_is_due(h, 9904) && hour_is_due(h, 9905));
     now = (struct hour_counts){.counters = {[HOUR_WRITES] = 1025, [HOUR_READS] = 10}};
     for (int i = 0; i < 100; i++)
         histogram_observe(&writes, i < 50 ? 900000 : 3900000); /* up to 1 ms, and from 2 to 4 */
