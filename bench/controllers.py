@@ -8,7 +8,7 @@ from collections.abc import Iterator
 from datetime import UTC, datetime
 from pathlib import Path
 
-from apiserver import LEASES, ApiServer, api_server
+from apiserver import LEASES, ApiServer
 
 PROGRAMS = ("kube-controller-manager", "kube-scheduler")
 
