@@ -221,6 +221,11 @@ static bool shares_origin(const struct backup_catalog *c, const struct leaf *l, 
            (l->end.anchor == 0 && own != NULL && own->cluster == origin->cluster && own->parent == origin->parent);
 }
 
+static bool is_copy_of(const struct leaf *l, const struct leaf *original)
+{
+    return original->end.is_forked && holds_writer(l, original->end.cluster, original->end.writer);
+}
+
 /* Rules 2 and 3. Leaves are ordered by revision and writer, so two cannot close each other. */
 static enum closure closure_by_leaf(const struct backup_catalog *c, const struct leaf *old, const struct leaf *l)
 {
@@ -233,12 +238,14 @@ static enum closure closure_by_leaf(const struct backup_catalog *c, const struct
     if (old->end.revision > l->end.revision ||
         (old->end.revision == l->end.revision && old->end.writer >= l->end.writer))
         return OPEN;
-    if (old->end.is_forked && old->end.revision < l->end.revision && holds_writer(l, old->end.cluster, old->end.writer))
+    if (is_copy_of(l, old) && old->end.revision < l->end.revision)
         return OPEN;
     theirs = branch_of(c, old, l);
     ours = branch_of(c, l, old);
     if (is_empty(old) || old->end.revision <= theirs.fork_revision || (same_cluster && has_anchor(c, l, &old->end)))
         return CLOSED;
+    if (is_copy_of(old, l))
+        return OPEN;
     if ((origin == NULL || shares_origin(c, old, origin)) && old->end.unix_ms <= ours.first_unix_ms)
         return is_bumped(ours.first_revision, old->end.revision) ? CLOSED : PRESUMED_CLOSED;
     return same_cluster && theirs.fork_revision == 0 && theirs.first_revision == old->end.revision &&

@@ -11,7 +11,7 @@
  * A leaf is closed, and no candidate, if one of these holds:
  *   1. A `replaces` note names its end. It is open again once it grows, as when a drill ran beside the real cluster.
  *      But for a reader that acts for the restored cluster, the clusters that it replaced stay closed.
- *   2. Another leaf has all its writes, or it has none. A copy that has added writes does not close its original (fork.h).
+ *   2. Another leaf has all its writes, or it has none. If a copy has added writes, it and its original stay open (fork.h).
  *   3. Another leaf has no recorded origin, because an older release began it, has no lower revision, and began after
  *      this one ended. Only this rule compares the clocks of two writers.
  *      It also closes a cluster of which only notes are left.

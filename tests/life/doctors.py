@@ -54,10 +54,19 @@ def leave_by_force(site, host):
     site.ran(host, host.attempt("leave", "--force", "--yes"))
 
 
+def recover_quorum(site, host):
+    """A backup with two histories cannot be compared with the survivors."""
+    done = host.attempt("recover", "--yes", "--command-timeout=20s")
+    if not site.ran(host, done) and "pass --ignore-backup" in done.stderr:
+        site.ran(host, host.attempt("recover", "--yes", "--ignore-backup"))
+
+
 def recover_from_backup(site, host):
     """A target that was set while no member had data is empty. The error then asks for another."""
     for flags in [], *([target] for target in reversed(site.targets)), ["--backup-target=none"]:
         done = site.init_recover(host, f"--recover={site.recovery_files[-1]}", *flags)
+        if done.returncode != 0 and (ends := re.findall(r"to (\S+)\) with --history (\w+)", done.stderr)):
+            done = site.init_recover(host, f"--recover={site.recovery_files[-1]}", *flags, f"--history={max(ends)[1]}")
         site.settings.clear()
         if "there is no complete backup" not in done.stderr:
             return
@@ -88,7 +97,7 @@ def remedies(site, found):
             yield f"renew {host}", lambda host=host: (leave_by_force(site, host), rejoin(site, host, best))
     for host in () if views[best] else site.hosts:
         if advises(found[host], "orlopctl recover"):
-            yield f"recover on {host}", lambda host=host: site.ran(host, host.attempt("recover", "--yes"))
+            yield f"recover on {host}", lambda host=host: recover_quorum(site, host)
     for host in () if views[best] else sorted(site.hosts, key=has_data, reverse=True):
         if advises(found[host], "orlopctl init --recover FILE"):
             yield f"restore on {host}", lambda host=host: recover_from_backup(site, host)

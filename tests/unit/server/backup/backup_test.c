@@ -927,6 +927,7 @@ Test(backup, a_copy_that_continues_the_log_does_not_hide_its_original)
         b->applied = a->applied;
         lead_for(b, 20000);
         a->history = history;
+        a->now_ms = b->now_ms;
         lead_for(a, 9000);
         if (history == 2) {
             cr_expect_eq(find(t, &goal, &route, report), ERR_EXISTS);
@@ -937,6 +938,10 @@ Test(backup, a_copy_that_continues_the_log_does_not_hide_its_original)
         cr_assert_eq(find(t, &goal, &route, report), OK, "%s", report);
         cr_expect(route.writer == backup_writer_id(b->writer) && route.last > a->applied);
         backup_route_deinit(&route);
+        if (history == 2) {
+            lead_for(a, 30000);
+            cr_expect_eq(find(t, &(struct backup_goal){.cluster = CLUSTER}, &route, report), ERR_EXISTS);
+        }
         leader_free(a);
         leader_free(b);
         memory_close(&t->base);
