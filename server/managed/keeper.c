@@ -30,6 +30,7 @@ struct contact {
         uint64_t ms, generation; /* 0: no request has ended yet */
         char name[NAME_BYTES];
         bool merged, serves, has_one_copy, restarts_first;
+        bool runs_raft; /* it may admit a joiner: also while it stops, or soon after an election */
     } last;
 };
 
@@ -330,6 +331,7 @@ static void take_response(struct keeper *k, struct contact *c, struct managed_me
     snprintf(c->last.name, sizeof c->last.name, "%s", r->name);
     c->last.merged = r->verdict == MANAGED_MERGED && !server_has_left(&r->state, &own, k->name, k->url);
     c->last.serves = r->serves && r->verdict != MANAGED_LEFT;
+    c->last.runs_raft = (r->serves || r->cluster_id != 0) && r->verdict != MANAGED_LEFT;
     c->last.has_one_copy = r->has_one_copy;
     c->last.restarts_first =
         r->protocol == MANAGED_PROTOCOL_0_6 ? !r->is_current : r->awaits_restart && strcmp(r->name, k->name) < 0;
@@ -354,7 +356,7 @@ void keeper_answered(struct keeper *k, uint64_t now_ms, const char *url, int htt
         return;
     }
     c->request = IDLE;
-    c->last = (struct result){.ms = now_ms, .generation = c->asked_generation};
+    c->last = (struct result){.ms = now_ms, .generation = c->asked_generation, .runs_raft = http_status == 503};
     if (http_status != 200 || !c->is_listed || k->end != KEEPER_RUN)
         return;
     if (was_guest && succession_is_proven(&own, url, text_printf(own.arena, "%.*s", (int)body.len, body.data)))
@@ -464,7 +466,7 @@ bool keeper_is_vetted(const struct keeper *k)
 bool keeper_may_join(const struct keeper *k)
 {
     EACH_CONTACT(c, k)
-        if (c->last.serves && !c->last.merged)
+        if (c->last.runs_raft && !c->last.merged)
             return false;
     return keeper_is_vetted(k);
 }

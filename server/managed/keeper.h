@@ -75,7 +75,7 @@ struct managed_message keeper_response(const struct keeper *k, const struct keep
 struct shared_state keeper_state(const struct keeper *k, struct arena *scratch); /* read-only; likewise borrowed */
 uint64_t keeper_generation(const struct keeper *k);                              /* grows when the state changes */
 bool keeper_is_vetted(const struct keeper *k);                                   /* invariant 1 */
-bool keeper_may_join(const struct keeper *k);             /* and no other cluster serves at the URLs of its own */
+bool keeper_may_join(const struct keeper *k);             /* and no other cluster may run at the URLs of its own */
 const char *keeper_url(const struct keeper *k, size_t i); /* at which the other members may be; NULL after the last */
 
 #endif

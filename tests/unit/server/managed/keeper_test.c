@@ -435,6 +435,27 @@ Test(keeper, neither_of_two_recoveries_wins)
     cr_assert_not(keeper_may_join(hosts[0].keeper));
 }
 
+Test(keeper, nobody_joins_beside_a_member_that_stops_or_a_stranger_without_a_leader)
+{
+    struct keeper_facts f;
+
+    found(2, 1);
+    recover_on(&hosts[0], false);
+    recover_on(&hosts[1], false);
+    hosts[1].leaderless_ms = 1;
+    run(10000);
+    cr_assert_not(keeper_may_join(hosts[0].keeper));
+    switch_off(&hosts[0]);
+    boot(&hosts[0]);
+    f = facts_of(&hosts[0]);
+    for (int status = 503; status >= 0; status -= 503, f.now_ms += 5000) {
+        keeper_step(hosts[0].keeper, &f);
+        keeper_answered(hosts[0].keeper, f.now_ms + 4000, hosts[1].url, status, (struct bytes){0});
+        keeper_step(hosts[0].keeper, &f);
+        cr_assert_eq(keeper_may_join(hosts[0].keeper), status == 0);
+    }
+}
+
 Test(keeper, a_proof_of_new_keys_holds_only_at_its_own_url)
 {
     struct shared_state old, next;
