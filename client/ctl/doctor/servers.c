@@ -201,8 +201,11 @@ static void check_own_member(const struct site *s)
     else if (s->own.is_unreachable)
         doctor_add(
             d, VERDICT_BAD, VERDICT_SERVICE, name, "the member on this host does not run",
-            "Run `systemctl start orlop`. If it stops again, `journalctl -u orlop` says why. To give up its data "
-            "while the others have a quorum, run `orlopctl leave --force`, and then `orlopctl join TOKEN`.");
+            ctl_text(d->c, "Run `systemctl start orlop`. If it stops again, `journalctl -u orlop` says why. %s",
+                     s->count == 1
+                         ? "Only if its data is lost, run `orlopctl init --recover FILE`, with the recovery file."
+                         : "To give up its data while the others have a quorum, run `orlopctl leave --force`, and then "
+                           "`orlopctl join TOKEN`."));
     else if (s->clock != NULL)
         doctor_add_cause(d, NULL, s->clock,
                          "Set the wrong clock, and run doctor again. Until then these two refuse each other.");
