@@ -231,6 +231,7 @@ struct node_read {
     struct list link;
     uint64_t arrived_ms, deadline_ms;
     void (*done)(struct node_read *r, enum status status); /* OK: the newest view is fresh enough */
+    uint64_t index;                                        /* that must be applied first, once it is confirmed */
 };
 /* Whether a read may be served at once; else node_read(). */
 bool node_reads_now(const struct node *n);

@@ -15,8 +15,8 @@ enum {
 struct reads {
     struct list arrived;   /* wait for the next question */
     struct list asked;     /* for the answer to this one */
-    struct list confirmed; /* for the apply of `confirmed_index` */
-    uint64_t ask_id, ask_again_ms, confirmed_index;
+    struct list confirmed; /* for the apply of their indexes */
+    uint64_t ask_id, ask_again_ms;
     uint64_t last_ms; /* when a client read here */
 };
 
@@ -100,6 +100,13 @@ static void ask(struct node *n)
         q->ask_id = 0;
 }
 
+static void confirm(struct reads *q, struct list *reads, uint64_t index)
+{
+    LIST_EACH(it, reads)
+        LIST_ENTRY(it, struct node_read, link)->index = index;
+    list_move_all(&q->confirmed, reads);
+}
+
 /* Raft's answers. An answer to a question that was put again is as good, but its id is not
  * remembered. */
 void node_read_ready(struct node *n, const struct raft_read *reads, size_t count)
@@ -110,8 +117,7 @@ void node_read_ready(struct node *n, const struct raft_read *reads, size_t count
         if (reads[i].id != q->ask_id)
             continue;
         q->ask_id = 0;
-        list_move_all(&q->confirmed, &q->asked);
-        q->confirmed_index = reads[i].index;
+        confirm(q, &q->asked, reads[i].index);
     }
 }
 
@@ -120,15 +126,19 @@ static void note_wait(struct node *n, const struct list *reads)
     node_proofs_note_wait(n, LIST_ENTRY(reads->next, struct node_read, link)->arrived_ms);
 }
 
-/* Confirmed reads of several rounds share the highest index: a round is only put when the one
- * before is answered, so the wait is at most one apply longer. */
+/* Each read waits only for its own round's index. A member with a slow disk may never reach that of the newest round. */
 static void serve(struct node *n)
 {
     struct reads *q = reads_of(n);
 
-    if (!list_empty(&q->confirmed) && (kv_view_applied_index(n->view) >= q->confirmed_index || MUTANT(READ_OLD_VIEW))) {
+    while (!list_empty(&q->confirmed)) {
+        struct node_read *r = LIST_ENTRY(q->confirmed.next, struct node_read, link);
+
+        if (kv_view_applied_index(n->view) < r->index && !MUTANT(READ_OLD_VIEW))
+            return;
         note_wait(n, &q->confirmed);
-        finish(&q->confirmed, STATUS_OK);
+        list_remove(&r->link);
+        r->done(r, STATUS_OK);
     }
 }
 
@@ -168,10 +178,8 @@ static void turn(struct node *n)
 {
     struct reads *q = reads_of(n);
 
-    if (MUTANT(READ_TRUSTS_TIMEOUT) && node_lease_leads(n) && !list_empty(&q->arrived)) {
-        list_move_all(&q->confirmed, &q->arrived);
-        q->confirmed_index = n->status.commit;
-    }
+    if (MUTANT(READ_TRUSTS_TIMEOUT) && node_lease_leads(n))
+        confirm(q, &q->arrived, n->status.commit);
     serve(n);
     if (node_is_stalled(n))
         finish_all(q, STATUS_STALLED);

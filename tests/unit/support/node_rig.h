@@ -16,6 +16,7 @@ struct rig {
     uint64_t asked[RIG_ASKS_MAX]; /* ask ids */
     enum node_question asked_kind;
     size_t ask_count;
+    struct raft_entries read_id; /* of the last ReadIndex request, until it is confirmed */
     bool ready;
     struct logger logger;
     struct buf log; /* a line per message, with its text fields */
@@ -28,7 +29,15 @@ static inline void rig_post(void *ctx, struct stage_work *w)
 
 static inline void rig_send(void *ctx, struct raft_messages *messages)
 {
-    (void)ctx;
+    struct rig *g = ctx;
+
+    for (size_t i = 0; i < messages->count; i++) {
+        if (messages->items[i].type != RAFT_MSG_READ_INDEX)
+            continue;
+        raft_entries_deinit(&g->read_id);
+        g->read_id = messages->items[i].entries;
+        messages->items[i].entries = (struct raft_entries){0};
+    }
     raft_messages_deinit(messages);
 }
 
@@ -92,6 +101,19 @@ static inline void rig_receive(struct rig *g, struct raft_message m)
 {
     m.to = g->n->o.member_id;
     node_receive(g->n, g->n->now_ms, &m);
+}
+
+/* The first other member responds to the ReadIndex request, if there is one. */
+static inline void rig_confirm_read(struct rig *g, uint64_t term, uint64_t index)
+{
+    const struct raft_entries id = g->read_id;
+
+    g->read_id = (struct raft_entries){0};
+    if (id.count > 0)
+        rig_receive(
+            g,
+            (struct raft_message){
+                .type = RAFT_MSG_READ_INDEX_RESP, .from = rig_peer(g, 0), .term = term, .index = index, .entries = id});
 }
 
 /* An empty entry from the first other member, as the leader of this term. */
@@ -191,6 +213,7 @@ static inline void rig_free(struct rig *g)
     rig_drop_works(&g->posted);
     node_free(g->n);
     place_deinit(&g->place);
+    raft_entries_deinit(&g->read_id);
     buf_deinit(&g->log);
     mem_free(g);
 }

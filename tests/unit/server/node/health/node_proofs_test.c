@@ -12,6 +12,7 @@ enum { TERM = 2, STEP_MS = 100, RUN_MS = 10 * 60 * 1000 };
 
 static unsigned dials; /* of the leader */
 static uint64_t connected_since_ms;
+static bool loses_reads;
 
 static uint64_t connected_ms(void *ctx, uint64_t peer)
 {
@@ -26,20 +27,6 @@ static void ask(void *ctx, uint64_t to, uint64_t ask_id, enum node_question kind
     dials += kind == ASK_LINK_DIAL && to == rig_peer(ctx, 0);
 }
 
-static struct raft_entries read_id; /* of the ReadIndex request that waits */
-static bool loses_reads;
-
-static void note_reads(void *ctx, struct raft_messages *messages)
-{
-    for (struct raft_message *m = messages->items; m < messages->items + messages->count; m++) {
-        if (m->type == RAFT_MSG_READ_INDEX && !loses_reads && read_id.count == 0) {
-            read_id = m->entries;
-            m->entries = (struct raft_entries){0};
-        }
-    }
-    rig_send(ctx, messages);
-}
-
 /* A follower that has applied its leader's first entry. */
 static struct rig *follower(void)
 {
@@ -47,7 +34,6 @@ static struct rig *follower(void)
 
     g->n->o.ask = ask;
     g->n->o.connected_ms = connected_ms;
-    g->n->o.send = note_reads;
     rig_append(g, TERM, true);
     rig_settle(g);
     g->n->life = LIFE_READY;
@@ -61,13 +47,8 @@ static void step(struct rig *g)
     rig_pass(g, STEP_MS);
     while (g->ask_count > 0)
         node_answered(g->n, g->asked[--g->ask_count], 200, (struct bytes){0});
-    if (read_id.count > 0)
-        rig_receive(g, (struct raft_message){.type = RAFT_MSG_READ_INDEX_RESP,
-                                             .from = rig_peer(g, 0),
-                                             .term = TERM,
-                                             .index = g->n->status.commit,
-                                             .entries = read_id});
-    read_id = (struct raft_entries){0};
+    if (!loses_reads)
+        rig_confirm_read(g, TERM, g->n->status.commit);
 }
 
 static unsigned dials_within(struct rig *g, unsigned duration_ms)
