@@ -198,6 +198,10 @@ static void check_own_member(const struct site *s)
     else if (!s->own.serves && is_copy(s))
         doctor_add_cause(d, name, "this host is a copy of a member that runs elsewhere",
                          "Run `orlopctl leave --force` here.");
+    else if (s->own.is_unreachable && check_listens(managed_url(&d->c->arena, s->m.address, MANAGED_CLIENT_PORT)))
+        doctor_add(d, VERDICT_BAD, VERDICT_SERVICE, name,
+                   "the member on this host runs, but does not respond on its peer port",
+                   "Allow TCP port 2380 in this host's firewall, and read `journalctl -u orlop`.");
     else if (s->own.is_unreachable)
         doctor_add(
             d, VERDICT_BAD, VERDICT_SERVICE, name, "the member on this host does not run",
