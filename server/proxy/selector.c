@@ -12,6 +12,7 @@ enum {
     SILENCE_MS = 1500, /* a cut fails the writes in flight, so it is as late as a delay of 2.5 s allows */
     LEAD_MS = 500,
     RETURN_MS = 3000,
+    LAST_RESORT_MS = 3000, /* an election is over by then */
 };
 
 static uint64_t silence_ms(const struct selector *s, const struct selector_member *m)
@@ -84,6 +85,11 @@ static size_t select_member(const struct selector *s)
 {
     for (size_t i = 0; i < SELECTOR_MEMBERS_MAX; i++)
         if (is_better(s, &s->members[i]))
+            return i;
+    if (silence_ms(s, &s->members[s->selected]) < LAST_RESORT_MS)
+        return s->selected;
+    for (size_t i = 0; i < SELECTOR_MEMBERS_MAX; i++)
+        if (s->members[i].is_listed && responds(s, &s->members[i]))
             return i;
     return s->selected;
 }

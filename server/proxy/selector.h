@@ -5,7 +5,7 @@
  * that is not selected are drained: its probes ask it to send them a GOAWAY.
  *
  * Invariants:
- *   1. Only a ready member becomes selected.
+ *   1. Only a ready member becomes selected, unless there is none and the selected one has long been silent.
  *   2. A member that responds is left for a remote one only if that has been ready for LEAD_MS while it was not. All
  *      members lose and find a leader together, so an election moves nobody.
  *   3. Connections are cut only if their member has not responded for SILENCE_MS, and the selected one is ready. A probe

@@ -99,7 +99,7 @@ bool node_readiness_fails_now(const struct node *n, char why[READINESS_REASON_BY
         return say(why, "this member has no leader", "");
     if (node_is_about_to_stall(n))
         return say(why, "this member is behind the cluster because of its disk", "");
-    return proof_fails(n, REPORT_READS, "reads fail: ", why) || node_readiness_fails(n, why);
+    return proof_fails(n, REPORT_READS, "reads fail: ", why) || cannot_serve(n, why) || has_partial_fault(n, why);
 }
 
 void node_readiness_asked(struct node *n, struct node_asked *a, struct bytes body)

@@ -14,7 +14,8 @@
 enum { READINESS_REASON_BYTES = 2 * REPORT_ERROR_BYTES };
 
 bool node_readiness_fails(const struct node *n, char why[READINESS_REASON_BYTES]);
-/* For a caller that makes no read: it also fails if the member knows that one would not succeed. */
+/* For a gateway, which makes no read, and compares the members itself. So it also fails if the member knows that a read
+ * would not succeed, and for any partial fault. */
 bool node_readiness_fails_now(const struct node *n, char why[READINESS_REASON_BYTES]);
 
 #endif

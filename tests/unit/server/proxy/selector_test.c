@@ -22,7 +22,7 @@ static void step(void)
 
     due_ms = now_ms + selector_step(&selector, now_ms);
     moves += selector.selected != before;
-    cr_assert(selector.selected == before || selector.members[selector.selected].result == PROBE_READY);
+    cr_assert(selector.selected == before || !selector_holds(&selector));
     for (size_t i = 0; i < MEMBERS; i++) {
         struct selector_member *m = &selector.members[i];
         const bool responds = members[i].answer == PROBE_READY || members[i].answer == PROBE_UNREADY;
@@ -112,8 +112,10 @@ Test(selector, a_member_that_responds_is_drained_and_not_cut)
 Test(selector, nothing_is_cut_while_no_other_member_is_ready)
 {
     answer(PROBE_NONE, PROBE_UNREADY, PROBE_FAILED);
+    run(2500);
+    cr_expect_eq(moves, 0);
     run(60000);
-    cr_expect(moves == 0 && cuts == 0);
+    cr_expect(selector.selected == 1 && cuts == 0, "new connections get that member's reads and errors");
 }
 
 Test(selector, an_election_moves_nobody)
