@@ -15,7 +15,8 @@
  * The client from orlop_server_client() uses no socket and otherwise behaves the same.
  *
  * Retries. A read, or a request that no member can have started, is retried on the next member:
- * until its timeout, or once per member if it has no timeout. A write that may have been applied is
+ * until its timeout, or once per member if it has no timeout. A read that an election interrupts is
+ * retried in either case. A write that may have been applied is
  * not retried: read the key to find out, or use a transaction that cannot succeed twice. An endpoint
  * that responds without a gRPC status, such as a proxy without a backend, counts as unavailable.
  * Until its first response, a client with several endpoints prefers a member that has a leader.
@@ -625,9 +626,10 @@ struct orlop_server_options {
      * `allocator`. A statically linked server has no such child: after fork() it can only join a
      * running store, and to share one with a group it needs a umask of 022 or 002. */
     bool shared;
-    /* unix://PATH: the URL for clients, unless the flags or a configuration file set
-     * listen-client-urls. Not with `shared`. */
-    const char *client_socket;
+    /* Serve clients of the same user on the socket `orlop.sock` in the data directory, unless
+     * listen-client-urls is set. If it cannot be created there, it goes into a temporary directory.
+     * A member with `peers` has the socket in its data directory even without this option. */
+    bool client_socket;
 };
 #define ORLOP_SERVER_OPTIONS .struct_size = sizeof(struct orlop_server_options)
 

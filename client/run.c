@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "base/mem.h"
+#include "base/status.h"
 #include "client/orlop_private.h"
 #include "proto/reason.h"
 
@@ -128,6 +129,12 @@ static bool says(const struct client_status *status, enum reason reason)
     return reason_in(status->text) == reason;
 }
 
+/* The same member can respond once the election is over. */
+static bool met_election(const struct client_status *status)
+{
+    return bytes_eq(status->text, bytes_str(status_text(STATUS_LEADER_CHANGED)));
+}
+
 static void try_again(struct client_timer *t)
 {
     struct orlop_stream *s = LIST_ENTRY(t, struct orlop_stream, timer);
@@ -148,7 +155,7 @@ static bool has_a_try_left(const struct orlop_stream *s, const struct client_sta
     if (status->foreign && status->code != GRPC_UNAVAILABLE)
         return s->failures < round;
     return s->deadline_ms != 0 || client_now_ms() < s->retry_until_ms ||
-           s->failures < round + (status->refused ? REFUSALS_MAX : 0);
+           s->failures < round + (status->refused || met_election(status) ? REFUSALS_MAX : 0);
 }
 
 /* For how long a server that may be starting is still waited for. UINT64_MAX: that is no question

@@ -4,6 +4,7 @@
 #include <arpa/inet.h>
 #include <inttypes.h>
 
+#include "base/os/shared_socket.h"
 #include "base/url.h"
 #include "client/orlop_private.h"
 
@@ -121,16 +122,6 @@ static void add_named(struct flags *f, const struct orlop_server_options *o, str
         add_peers(f, o, wrong);
 }
 
-static void add_client_socket(struct flags *f, const struct orlop_server_options *o, struct buf *wrong)
-{
-    if (!url_is_unix(o->client_socket) || url_is_secure(o->client_socket))
-        buf_printf(wrong, "client_socket: \"%s\" is not unix://PATH", o->client_socket);
-    else if (o->shared)
-        buf_append_str(wrong, "a shared store has its own socket: leave client_socket unset");
-    add(f, "listen-client-urls", o->client_socket);
-    add(f, "advertise-client-urls", o->client_socket);
-}
-
 /* With it, the server ignores every other flag. */
 static bool is_config_file(const char *flag)
 {
@@ -149,8 +140,10 @@ const char *const *server_flags(const struct orlop_server_options *o, struct are
     f.items = arena_zalloc(arena, (NAMED_FLAGS_MAX + given + 1) * sizeof *f.items);
     add_named(&f, o, wrong);
     named = f.count;
-    if (o->client_socket != NULL && wrong->len == 0)
-        add_client_socket(&f, o, wrong);
+    if (o->client_socket && !o->shared) { /* so that the program may set either flag without the other */
+        add(&f, "listen-client-urls", SOCKET_PLACEHOLDER_URL);
+        add(&f, "advertise-client-urls", SOCKET_PLACEHOLDER_URL);
+    }
     for (size_t i = 0; i < given; i++) {
         if (named > 0 && wrong->len == 0 && is_config_file(o->flags[i]))
             buf_append_str(wrong, "--config-file would override the named options: move them into the file");

@@ -18,6 +18,16 @@ static bool socket_address(const char *url, struct sockaddr_un *address)
     return true;
 }
 
+/* A store that is not shared has a socket of the same name. */
+static bool is_shared(const char *socket_path)
+{
+    char path[SHARED_SOCKET_URL_BYTES + sizeof SHARED_FILE_NAME];
+
+    snprintf(path, sizeof path, "%.*s" SHARED_FILE_NAME, (int)(strlen(socket_path) - strlen(SHARED_SOCKET_NAME)),
+             socket_path);
+    return access(path, F_OK) == 0;
+}
+
 /* The kernel completes the connection even if the process hangs, and gives its PID in the caller's PID namespace. */
 pid_t store_owner(const char *url)
 {
@@ -33,5 +43,5 @@ pid_t store_owner(const char *url)
     else if (errno == ENOENT || errno == ECONNREFUSED)
         peer.pid = -1;
     close(fd);
-    return peer.pid;
+    return peer.pid > 0 && !is_shared(address.sun_path) ? 0 : peer.pid;
 }

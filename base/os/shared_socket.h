@@ -9,6 +9,8 @@
 #define SHARED_FILE_NAME     "orlop.shared" /* client/embedded/sharing.h */
 #define SHARED_SOCKET_NAME   "orlop.sock"
 #define SHARED_SOCKET_SCHEME "unix://"
+/* In the flags of a store that is not shared, it stands for the socket, whose path is not known yet. */
+#define SOCKET_PLACEHOLDER_URL "unix://DATA_DIR/orlop.sock"
 enum { SHARED_SOCKET_URL_BYTES = sizeof SHARED_SOCKET_SCHEME - 1 + sizeof((struct sockaddr_un *)0)->sun_path };
 
 static inline void shared_socket_url_by_fd(int dir_fd, char url[SHARED_SOCKET_URL_BYTES])

@@ -121,7 +121,7 @@ struct ctl_store {
     char dir[PATH_MAX], url[SHARED_SOCKET_URL_BYTES]; /* the URL may need a descriptor, which stays open */
 };
 
-/* The socket of the shared store in this directory. NULL: the endpoint is an address. */
+/* The socket of the embedded store in this directory. NULL: the endpoint is an address. */
 static const char *store_url(struct ctl *c, struct bytes endpoint)
 {
     struct ctl_store found = {.next = c->stores};
@@ -137,8 +137,11 @@ static const char *store_url(struct ctl *c, struct bytes endpoint)
         ctl_fail(CTL_BAD_CONNECTION, "cannot open data directory %s: %s", found.dir, strerror(errno));
     if (fd < 0)
         return NULL;
-    if (faccessat(fd, SHARED_FILE_NAME, F_OK, 0) != 0 && errno == ENOENT)
-        ctl_fail(CTL_BAD_CONNECTION, "%s holds no shared store: open it with the option `shared`, or pass a client URL",
+    if (faccessat(fd, SHARED_FILE_NAME, F_OK, 0) != 0 && faccessat(fd, SHARED_SOCKET_NAME, F_OK, 0) != 0 &&
+        errno == ENOENT)
+        ctl_fail(CTL_BAD_CONNECTION,
+                 "%s holds no shared store, and no socket of a running node: start its program with the option "
+                 "`shared` or `peers`, or pass a client URL",
                  found.dir);
     shared_socket_url(found.dir, fd, found.url);
     c->stores = memcpy(arena_alloc(&c->arena, sizeof found), &found, sizeof found);

@@ -1,25 +1,79 @@
 #include "client/embedded/endpoint.h"
 
 #include <errno.h>
+#include <limits.h>
 #include <netdb.h>
 #include <netinet/in.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "base/os/close_on_fork.h"
+#include "base/os/shared_socket.h"
 #include "base/url.h"
 #include "server/config/config.h"
 #include "server/start/start.h"
 
-void endpoint_use_socket(struct config *c, const char *url)
+static bool is_placeholder(const struct config_list *urls)
 {
-    const char **items = arena_alloc(&c->arena, sizeof *items);
+    return urls->count == 1 && strcmp(urls->items[0], SOCKET_PLACEHOLDER_URL) == 0;
+}
 
-    items[0] = (const char *)arena_copy(&c->arena, bytes_of(url, strlen(url) + 1)).data;
-    c->listen_client_urls = c->advertise_client_urls = (struct config_list){items, 1};
+void endpoint_drop_placeholders(struct config *c)
+{
+    if (is_placeholder(&c->listen_client_urls))
+        c->listen_client_urls.count = 0;
+    if (is_placeholder(&c->advertise_client_urls))
+        c->advertise_client_urls.count = 0;
+}
+
+/* Nobody can connect before listen(), so the permissions are never too wide. */
+static int listen_privately(const struct sockaddr_un *address)
+{
+    const int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+
+    if (fd < 0)
+        return -1;
+    close_on_fork(fd);
+    unlink(address->sun_path);
+    if (bind(fd, (const struct sockaddr *)address, sizeof *address) == 0 && chmod(address->sun_path, 0600) == 0 &&
+        listen(fd, SOMAXCONN) == 0)
+        return fd;
+    close(fd);
+    return -1;
+}
+
+/* The path must also suit a list of URLs. */
+static bool find_address(const char *dir, struct sockaddr_un *address)
+{
+    const int size = sizeof address->sun_path;
+    char path[PATH_MAX];
+
+    return realpath(dir, path) != NULL && strpbrk(path, ",%?#") == NULL &&
+           snprintf(address->sun_path, (size_t)size, "%s/" SHARED_SOCKET_NAME, path) < size;
+}
+
+bool endpoint_add_socket(struct config *c, struct server_ports *ports, const char *dir)
+{
+    struct sockaddr_un address = {.sun_family = AF_UNIX};
+    const char **url = arena_alloc(&c->arena, sizeof *url);
+    struct buf text = {0};
+    int fd;
+
+    if (ports->count == SERVER_PORTS_MAX || !find_address(dir, &address) || (fd = listen_privately(&address)) < 0)
+        return false;
+    buf_printf(&text, SHARED_SOCKET_SCHEME "%s", address.sun_path);
+    *url = arena_take_text(&c->arena, &text);
+    ports->sockets[ports->count] = fd;
+    ports->ports[ports->count++] = (struct server_port){.url = *url, .use = PORT_GRPC_AND_HTTP};
+    c->listen_client_urls = (struct config_list){url, 1};
+    /* In a cluster, the same path would lead to a different member on each host. */
+    if (c->advertise_client_urls.count == 0 && !c->auto_join && c->initial_member_count < 2)
+        c->advertise_client_urls = c->listen_client_urls;
+    return true;
 }
 
 static bool has_port_zero(const char *url)

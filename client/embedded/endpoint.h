@@ -2,13 +2,16 @@
 #ifndef ORLOP_CLIENT_EMBEDDED_ENDPOINT_H
 #define ORLOP_CLIENT_EMBEDDED_ENDPOINT_H
 
+#include <stdbool.h>
 #include <stddef.h>
 
 struct config;
 struct server_ports;
 
-/* Makes this unix:// URL the only one for clients. */
-void endpoint_use_socket(struct config *c, const char *url);
+/* Removes SOCKET_PLACEHOLDER_URL from the client URLs. */
+void endpoint_drop_placeholders(struct config *c);
+/* Listens in `dir`, for this user only, and makes that the listener for clients. False: `dir` cannot hold a socket. */
+bool endpoint_add_socket(struct config *c, struct server_ports *ports, const char *dir);
 /* Replaces port 0 in the client URLs by the ports that the kernel chose. */
 void endpoint_fill_ports(struct config *c, const struct server_ports *ports);
 /* The URL of a TCP listener that the flags configure, preferably an advertised one; NULL: there is none. Borrowed from `c`. */

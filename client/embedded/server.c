@@ -8,6 +8,7 @@
  * reader is gone; its locale is "C", whatever the host's is. */
 #include <errno.h>
 #include <ftw.h>
+#include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
@@ -73,9 +74,7 @@ static bool load_config(struct orlop_server *s, const char *const *flags)
         s->config->gates[GATE_RESPONSE_HEADERS_V38] = true;
     if (config_close_listeners(s->config, s->why, sizeof s->why) != OK)
         return false;
-    if (s->o.client_socket != NULL &&
-        !config_given(s->config, "listen-client-urls")) /* a file has replaced its flags */
-        endpoint_use_socket(s->config, s->o.client_socket);
+    endpoint_drop_placeholders(s->config);
     return true;
 }
 
@@ -138,6 +137,8 @@ static void remove_directory(struct orlop_server *s)
 {
     enum { OPEN_DIRECTORIES = 8 };
 
+    if (s->socket_dir != NULL)
+        rmdir(s->socket_dir);
     if (s->temporary && nftw(s->data_dir, remove_entry, OPEN_DIRECTORIES, FTW_DEPTH | FTW_PHYS) != 0)
         log_warn(log_logger(s->log), "cannot remove the temporary data directory", F_STR("path", s->data_dir),
                  F_STR("error", strerror(errno)));
@@ -350,13 +351,43 @@ static void running(void *ctx, struct server *member)
         set_state(s, UP);
 }
 
+static bool open_temporary_socket(struct orlop_server *s, struct server_ports *ports, const char *parent)
+{
+    char dir[PATH_MAX];
+
+    snprintf(dir, sizeof dir, "%s/orlop-socket-XXXXXX", parent);
+    if (*parent == '\0' || mkdtemp(dir) == NULL)
+        return false;
+    if (endpoint_add_socket(s->config, ports, dir))
+        s->socket_dir = mem_strdup(dir);
+    else
+        rmdir(dir);
+    return s->socket_dir != NULL;
+}
+
+/* The data directory is locked by now, so a socket in it is a leftover. */
+static void open_socket(struct orlop_server *s, struct server_ports *ports)
+{
+    if (endpoint_add_socket(s->config, ports, s->data_dir))
+        return;
+    log_warn(log_logger(s->log), "cannot create a socket in the data directory", F_STR("path", s->data_dir),
+             F_STR("advice", "for orlopctl, use a local directory with a plain path of at most 96 bytes"));
+    if (s->o.client_socket && !open_temporary_socket(s, ports, getenv("TMPDIR") ?: "") &&
+        !open_temporary_socket(s, ports, "/tmp"))
+        log_error(log_logger(s->log), "cannot create the store's socket",
+                  F_STR("advice", "set TMPDIR to a writable directory"));
+}
+
 /* The free port of a shared store changes with its owner, and the other processes do not learn it. */
-static void bound(void *ctx, const struct server_ports *ports)
+static void bound(void *ctx, struct server_ports *ports)
 {
     struct orlop_server *s = ctx;
 
-    if (s->sharing == NULL)
-        endpoint_fill_ports(s->config, ports);
+    if (s->sharing != NULL)
+        return;
+    endpoint_fill_ports(s->config, ports);
+    if (s->config->listen_client_urls.count == 0 && (s->o.client_socket || s->config->auto_join))
+        open_socket(s, ports);
 }
 
 static void failing(void *ctx, const char *why)
@@ -452,6 +483,7 @@ static void unref_server(struct orlop_server *s)
     publisher_deinit(&s->publisher);
     config_free(s->config);
     mem_free(s->data_dir);
+    mem_free(s->socket_dir);
     pthread_cond_destroy(&s->changed);
     pthread_mutex_destroy(&s->lock);
     pthread_mutex_destroy(&s->shutdown_lock);

@@ -19,6 +19,7 @@ struct orlop_server {
     struct log *log;
     char *data_dir;
     bool temporary;
+    char *socket_dir;        /* temporary, if data_dir cannot hold the socket; NULL: none */
     struct sharing *sharing; /* NULL: the store is not shared */
     struct embedded_calls *embedded;
     struct publisher publisher;

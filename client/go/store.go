@@ -10,8 +10,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
-	"path/filepath"
 	"runtime"
 	"sort"
 	"strings"
@@ -24,7 +22,6 @@ type Store struct {
 	Client
 	server   *serverHandle
 	reports  *reports
-	folder   string // of the socket
 	endpoint string
 }
 
@@ -74,46 +71,17 @@ func StartWith(o ServerOptions) (*Store, error) {
 	if o.Log == nil {
 		o.Flags = append([]string{"--log-level=error"}, o.Flags...)
 	}
-	folder, err := o.makeSocketFolder()
-	if err != nil {
-		return nil, err
-	}
 	reports := newReports(o.Log)
-	server, err := o.start(folder, reports)
+	server, err := o.start(reports)
 	if err != nil {
 		reports.close()
-		os.RemoveAll(folder)
 		return nil, err
 	}
 	endpoint := C.GoString(C.orlop_server_listen_url(server))
-	return &Store{Client{ownClient(C.orlop_server_client(server))}, ownServer(server), reports, folder, endpoint}, nil
+	return &Store{Client{ownClient(C.orlop_server_client(server))}, ownServer(server), reports, endpoint}, nil
 }
 
-// makeSocketFolder uses DataDir on a host without a writable temporary directory. A shared store has its own socket.
-func (o ServerOptions) makeSocketFolder() (folder string, err error) {
-	if o.Shared {
-		return "", nil
-	}
-	for _, parent := range []string{os.TempDir(), "/tmp", o.DataDir} {
-		dir, suits := socketParent(parent)
-		if !suits || parent == o.DataDir && os.MkdirAll(dir, 0o700) != nil {
-			continue
-		}
-		if folder, err = os.MkdirTemp(dir, "orlop-socket-"); err == nil {
-			return folder, nil
-		}
-	}
-	return "", fmt.Errorf("cannot create the store's socket; set TMPDIR or DataDir to a writable directory: %w", err)
-}
-
-// socketParent rejects a path that is too long for a socket address, or has characters that are special in a list of URLs.
-func socketParent(path string) (absolute string, suits bool) {
-	const pathMax = 107
-	dir, err := filepath.Abs(path)
-	return dir, path != "" && err == nil && len(dir+"/orlop-socket-4294967295/socket") <= pathMax && !strings.ContainsAny(dir, ",%?#")
-}
-
-func (o ServerOptions) start(socketFolder string, reports *reports) (*C.struct_orlop_server, error) {
+func (o ServerOptions) start(reports *reports) (*C.struct_orlop_server, error) {
 	var texts cStrings
 	defer texts.free()
 	list := (**C.char)(C.calloc(C.size_t(len(o.Flags)+1), C.size_t(unsafe.Sizeof(uintptr(0)))))
@@ -125,9 +93,7 @@ func (o ServerOptions) start(socketFolder string, reports *reports) (*C.struct_o
 		flags: list, data_dir: texts.option(o.DataDir), name: texts.option(o.Name), peers: texts.option(o.peerList()),
 		ca_file: texts.option(o.CAFile), cert_file: texts.option(o.CertFile), key_file: texts.option(o.KeyFile),
 		backup_target: texts.option(o.BackupTarget), memory_budget: C.uint64_t(o.MemoryBudget), shared: C.bool(o.Shared),
-	}
-	if socketFolder != "" {
-		options.client_socket = texts.add("unix://" + filepath.Join(socketFolder, "socket"))
+		client_socket: true,
 	}
 	reports.attach(&options)
 	options.struct_size = C.size_t(unsafe.Sizeof(options))
@@ -156,6 +122,7 @@ func (s *Store) Wait(ctx context.Context) error {
 }
 
 // Endpoint returns a private Unix socket, for etcd's Go client in a process of the same user, or the first of --listen-client-urls.
+// The socket is in the data directory, if that can hold one.
 // For a shared store, it is the socket in DataDir unless the flags configure a TCP listener.
 func (s *Store) Endpoint() string {
 	return s.endpoint
@@ -187,5 +154,5 @@ func (s *Store) Close() error {
 	C.orlop_server_shutdown(s.server.s)
 	s.reports.close()
 	pinned.Delete(s.server)
-	return os.RemoveAll(s.folder)
+	return nil
 }

@@ -418,7 +418,7 @@ static void wait_for_leader(struct visit *v)
 static void wait_for_operator(struct visit *v, const char *alternative)
 {
     respond(v, JOIN_WAIT,
-            "%s was removed from the cluster and does not come back by itself; to let it in, run `orlopctl member add "
+            "%s " JOIN_TEXT_REMOVED "; to let it in, run `orlopctl member add "
             "%s --learner --peer-urls=%s`%s. In a cluster from `init`, run `orlopctl join TOKEN` instead",
             v->q->from.name, v->q->from.name, v->q->urls[0], alternative);
 }
@@ -460,7 +460,8 @@ static void lead_joiner(struct visit *v, const struct member_info *holder)
             respond(v, JOIN_RESET, "this host was rolled back to the data of an earlier member");
     } else if (from->state == JOIN_STATE_REMOVED && holder != NULL) {
         respond(v, JOIN_WAIT,
-                "this data directory belongs to a removed member, and member %" PRIx64 " has replaced it; "
+                JOIN_TEXT_REPLACED
+                ", and member %" PRIx64 " has replaced it; "
                 "stop this process, and if that member is gone, start it again with an empty data directory",
                 holder->id);
     } else if (holder == NULL && (barred || (from->state == JOIN_STATE_REMOVED && !v->cluster->recovered))) {

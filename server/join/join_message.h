@@ -10,6 +10,9 @@
 #include "server/apply/incarnations.h"
 
 #define JOIN_PATH "/orlop/join"
+/* Every release has one of these in the text of a JOIN_WAIT that only an operator can end, after a removal. */
+#define JOIN_TEXT_REMOVED  "was removed from the cluster and does not come back by itself"
+#define JOIN_TEXT_REPLACED "this data directory belongs to a removed member"
 
 enum { JOIN_TEXT_MAX = 768, JOIN_MESSAGE_BYTES_MAX = 256 * 1024 };
 

@@ -31,9 +31,9 @@ struct start_options {
     /* Whether start_stop() now takes effect soon. At first it may not: DNS lookups and WAL recovery run to their end.
      * It is safe to exit the process during them. */
     void (*stoppable)(void *ctx, bool stoppable);
-    void (*running)(void *ctx, struct server *s);               /* before each server_run(), and with NULL after it */
-    void (*bound)(void *ctx, const struct server_ports *ports); /* once, before any URL is advertised */
-    void (*failing)(void *ctx, const char *why);                /* after a fatal error, before the open calls end */
+    void (*running)(void *ctx, struct server *s);         /* before each server_run(), and with NULL after it */
+    void (*bound)(void *ctx, struct server_ports *ports); /* once, before any URL is advertised; it may add a port */
+    void (*failing)(void *ctx, const char *why);          /* after a fatal error, before the open calls end */
 };
 
 struct start *start_new(const struct start_options *o);

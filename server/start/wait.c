@@ -71,12 +71,21 @@ static void propose(struct waiter *w)
     joiner_propose(w->m->joiner, bytes_str(why_not == NULL ? offer->text : ""), offer->cluster_id, why_not);
 }
 
+/* An embedded member does not wait for an operator after its removal, because its program must learn of that. */
+static bool gives_up(const struct start *m)
+{
+    const char *status = joiner_status(m->joiner);
+
+    return m->o.host.embedded != NULL &&
+           (strstr(status, JOIN_TEXT_REMOVED) != NULL || strstr(status, JOIN_TEXT_REPLACED) != NULL);
+}
+
 static void tick(void *ctx)
 {
     struct waiter *w = ctx;
     struct joiner *j = w->m->joiner;
 
-    if (w->m->stop || joiner_outcome(j)->kind != JOINER_WAITING) {
+    if (w->m->stop || joiner_outcome(j)->kind != JOINER_WAITING || gives_up(w->m)) {
         runtime_stop(w->link.runtime, 0);
         return;
     }
@@ -188,7 +197,7 @@ static err_t conclude(struct waiter *w)
 
     if (m->stop)
         return ERR_STOPPED;
-    if (outcome->kind == JOINER_REFUSED) {
+    if (outcome->kind == JOINER_REFUSED || outcome->kind == JOINER_WAITING) {
         snprintf(m->why, sizeof m->why, "%s", joiner_status(m->joiner));
         return ERR_CONFIG;
     }

@@ -7,6 +7,7 @@ a member to remove. It answers each with one line, which ends with "ok" or has t
 import os
 import re
 import shutil
+import signal
 import subprocess
 import sys
 from pathlib import Path
@@ -34,9 +35,9 @@ int fdatasync(int fd)
 
 
 class Node:
-    def __init__(self, program, name, peers, env=None):
-        self.home = Path(folder())
-        command = [*program, name, "data", ",".join(map("=".join, peers.items())), *FREE_PORT]
+    def __init__(self, program, name, peers, env=None, home=None, flags=FREE_PORT):
+        self.home = home or Path(folder())
+        command = [*program, name, "data", ",".join(map("=".join, peers.items())), *flags]
         with (self.home / "log").open("w") as log:
             self.process = subprocess.Popen(command, env=environment({**INSTALLED, "TMPDIR": str(self.home), **(env or {})}), cwd=self.home,
                                             stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=log, text=True)
@@ -72,13 +73,21 @@ class Node:
 
 def life(program):
     peers = {name: f"http://127.0.0.1:{free_port()}" for name in "abc"}
-    a, b, c = (Node(program, name, peers) for name in peers)
-    for node in a, b, c:
-        served(node.read(), "maintenance/status", {})
+    a, b, c = (Node(program, name, peers, flags=FREE_PORT if name == "a" else ()) for name in peers)
+    served(a.read(), "maintenance/status", {})
+    b.read(), c.read()
     a.await_log('^info {.*"ready to serve client requests"')
 
+    run(f"{BUILD}/orlopctl", f"--endpoints={c.home}/data", "--command-timeout=120s", "member", "list")
+    expect_equal((c.home / "data/orlop.sock").stat().st_mode & 0o777, 0o600, "the socket's permissions")
+
     c.process.kill()
+    c.process.wait()
+    expect_equal(sorted(os.listdir(c.home)), ["data", "log"], "what a killed node leaves")
     a.remove("c")
+    c = Node(program, "c", peers, home=c.home, flags=())
+    expect(c.process.wait(PATIENCE) != 0, "a removed node has started")
+    c.await_log("^(?!info).*c was removed from the cluster")
     d = Node(program, "d", {"a": peers["a"], "b": peers["b"], "d": f"http://127.0.0.1:{free_port()}"}, preloaded(FAILING_SYNC))
     d.read()
     expect_equal(sorted(d.members()), ["a", "b", "d"], "the members")
@@ -115,6 +124,18 @@ def a_service_learns_of_its_removal():
     a.read(), b.read()
     a.remove("b")
     b.expect_failure("removed")
+
+
+@test
+def a_read_without_a_timeout_outlasts_an_election():
+    peers = {name: f"http://127.0.0.1:{free_port()}" for name in "abc"}
+    program = PROGRAMS["c"]()
+    nodes = [Node(program, name, peers) for name in peers]
+    states = {node: served(node.read(), "maintenance/status", {}) for node in nodes}
+    follower, _, leader = sorted(nodes, key=lambda node: states[node].get("leader") == states[node]["header"]["member_id"])
+    leader.process.send_signal(signal.SIGSTOP)
+    answer = follower.ask("members")
+    expect(answer.endswith("ok") or "timed out" in answer, answer)  # the election may be slow
 
 
 @test
