@@ -48,6 +48,7 @@
 
 #define SHARED_K3S_SETTINGS  "vital/k3s-settings"   /* NAME=VALUE lines: what all servers of k3s must have in common */
 #define SHARED_K3S_OLD_TOKEN "vital/k3s-old-token/" /* the hash in its key below /bootstrap: the token */
+#define SHARED_K3S_SERVER    "k3s-server/"          /* NAME: a comment, and its common settings at its last start */
 #define SHARED_DEFAULT       "default/"             /* a variable: its value in the member.env of each new member */
 #define SHARED_OPEN_METRICS  "expose-metrics"       /* "true": a new member has --expose-metrics by default */
 

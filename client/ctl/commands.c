@@ -333,6 +333,9 @@ static const struct flag settings_flags[] = {
 };
 static const struct flag dashboard_flags[] = {INT("port", "2382", "the port on 127.0.0.1; 0: any free one"), END};
 
+static const struct flag k3s_prepare_flags[] = {
+    SWITCH("started", "k3s is ready: record its settings for other servers"), END};
+
 static const struct flag adopt_flags[] = {
     SWITCH("dry-run", "print the steps and change nothing"),
     TEXT("snapshot", NULL, "save a snapshot to this file before the first step"),
@@ -488,7 +491,8 @@ static const struct command commands[] = {
          "FILE defaults to /etc/orlop/recovery.txt. It has the CA keys, the backup's keys and credentials, and k3s's "
          "token.\n"),
     COMMAND("dashboard", "", "open this member's dashboard, with its keys and clients", ctl_dashboard, dashboard_flags),
-    PLAIN("k3s-prepare", "", "give k3s the current endpoints; k3s.service runs this", ctl_k3s_prepare),
+    COMMAND("k3s-prepare", "", "give k3s the current endpoints; k3s.service runs this", ctl_k3s_prepare,
+            k3s_prepare_flags),
 
     GROUP("lease", "manage leases, which make keys expire"),
     PLAIN("lease grant", "SECONDS", "create a lease", ctl_lease_grant),

@@ -3,20 +3,13 @@ import re
 import shutil
 import tempfile
 
-from k3s_files import CONFIG, UNIT, has_run, host_with, member_settings, plan, unit, with_etcd, with_sqlite
+from k3s_files import CONFIG, UNIT, host_with, member_settings, plan, unit, with_etcd, with_sqlite
 from testlib import at_end, expect, expect_equal, folder, metric, test
-from testlib.host import Host, cluster, new_address, token_in
-
-COMMON = f"{CONFIG}.d/orlop-common.yaml"
+from testlib.host import Host, new_address, token_in
 
 
 def notes(host, *flags):
     return "\n".join(re.findall(r"^Note: .*", plan(host, *flags), re.M))
-
-
-def common_settings(host):
-    path = host.root / COMMON
-    return dict(re.findall(r'^([\w+-]+): "?(.*?)"?$', path.read_text(), re.M)) if path.exists() else {}
 
 
 @test
@@ -83,39 +76,6 @@ def the_plan_names_a_change_of_disk():
     (host.root / "var/lib").mkdir(parents=True)
     (host.root / "var/lib/rancher").symlink_to(disk)
     expect("another disk" in notes(with_sqlite(host)), plan(host))
-
-
-@test
-def a_new_server_gets_the_settings_that_all_must_share():
-    first = with_sqlite(host_with({
-        CONFIG: "secrets-encryption: yes\nagent-token-file: /etc/agents\ndisable: [traefik, servicelb]\nnode-name: a\n",
-        UNIT: unit("--cluster-cidr=10.8.0.0/16", "--cluster-cidr=fd08::/56"), "etc/agents": "#0123\n"}))
-    token = token_in(first.set_up("init", "--k3s").start().said)
-    wanted = {"secrets-encryption": "true", "agent-token": "#0123", "disable+": "servicelb", "cluster-cidr": "10.8.0.0/16,fd08::/56"}
-    fresh = Host("b").set_up("join", token)
-    expect_equal(common_settings(fresh), wanted, "the copied settings")
-    expect("agent-token" in fresh.said and "#0123" not in fresh.said, fresh.said)
-    expect_equal((fresh.root / COMMON).stat().st_mode & 0o777, 0o600, "the mode of a file with a token")
-    expect_equal(has_run(fresh).attempt("k3s-prepare").stderr, "", "the warnings about the copy")
-
-    partly = host_with({UNIT: unit("--secrets-encryption", "--flannel-backend=none")}, "c").set_up("join", token)
-    expect_equal(set(wanted) - set(common_settings(partly)), {"secrets-encryption"}, "what was not copied")
-    expect("k3s has flannel-backend here" in partly.said, partly.said)
-    for name, value in ("secrets-encryption", "false"), ("cluster-cidr", "10.9.0.0/16"), ("agent-token", "other"):
-        other = host_with({CONFIG: f"{name}: {value}\n"}, "d")
-        other.refuses(name, "join", token, *other.identity())
-
-
-@test
-def settings_that_k3s_gets_after_init_are_shared_too():
-    a, b = cluster(2)
-    a.write(CONFIG, "secrets-encryption: true\n")
-    a.ctl("k3s-prepare")
-    b.ctl("k3s-prepare")
-    expect_equal(common_settings(b), {"secrets-encryption": "true"}, "the copied settings")
-    has_run(a).write(CONFIG, "")
-    expect("secrets-encryption" in a.attempt("k3s-prepare").stderr, "a change on one server gave no warning")
-    expect_equal(common_settings(a), {}, "a setting that the operator has removed")
 
 
 @test

@@ -88,4 +88,6 @@ def the_first_k3s_starts_alone():
     second = spawn(ORLOPCTL, f"--root={a.root}", "--command-timeout=20s", "k3s-prepare")
     expect("must start alone" in second.stdout.readline() and second.poll() is None, "the second server did not wait")
     b.ctl("put", bootstrap_key(b.k3s_token()), "keys")
-    finish(second)
+    b.write(UNIT, unit("--secrets-encryption"))
+    b.ctl("k3s-prepare", "--started")
+    expect("secrets-encryption" in finish(second), "the second server lacks the settings of the first")

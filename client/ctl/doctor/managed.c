@@ -1,6 +1,6 @@
 /* What only a host of a managed cluster knows. */
 #include "client/ctl/doctor/doctor.h"
-#include "client/ctl/managed/setup.h"
+#include "client/ctl/managed/k3s_common.h"
 #include "client/ctl/managed/unit_file.h"
 
 static void check_k3s(struct doctor *d, const struct managed *m)
@@ -18,6 +18,20 @@ static void check_k3s(struct doctor *d, const struct managed *m)
                             "After `k3s token rotate`, run `orlopctl settings set --k3s-token-file %s/token` on that "
                             "server. Then restart k3s on all.",
                             k3s.server_dir));
+    else if (k3s.has_run && k3s_token_is_overridden(&k3s, m->shared.k3s_token))
+        doctor_add(d, VERDICT_NOTE, VERDICT_OTHER, m->name, K3S_TOKEN_OVERRIDDEN, K3S_TOKEN_ADVICE);
+}
+
+static void check_k3s_settings(struct doctor *d, const struct managed *m)
+{
+    MEMBERS_EACH(one, m) {
+        const char *different = k3s_common_differences(m, one->name);
+
+        if (*different != '\0')
+            doctor_add(d, VERDICT_WARN, VERDICT_OTHER, one->name,
+                       ctl_text(d->c, "k3s has started with other values than the cluster's for:%s", different),
+                       "Make these settings equal on all servers, and restart k3s where they have changed.");
+    }
 }
 
 /* Why a read with k3s's endpoint fails, or NULL. Without a quorum it is not the gateway's fault, so the read needs none. */
@@ -112,6 +126,7 @@ void doctor_check_managed(struct doctor *d)
         doctor_add(d, VERDICT_WARN, VERDICT_OTHER, m->name,
                    ctl_text(d->c, "%s is stale: a newer one was written elsewhere", local_path(d->c, RECOVERY_FILE)),
                    "Run `orlopctl recovery-file` here, or delete that file.");
+    check_k3s_settings(d, m);
     if (local_exists(local_path(d->c, K3S_UNIT_DROP_IN))) {
         check_k3s(d, m);
         check_gateway(d, m);

@@ -1,11 +1,9 @@
 /* Points k3s at the cluster, and starts it. */
 #include "client/ctl/managed/setup.h"
 
-#include <unistd.h>
-
 #include "base/json/write.h"
 
-enum { TOKEN_BYTES = 24, FIRST_START_S = 60 };
+enum { TOKEN_BYTES = 24 };
 
 static void check_data_and_token(struct setup *s)
 {
@@ -63,6 +61,8 @@ void k3s_check(struct setup *s)
                  "k3s's own token-file overrides orlop's settings, and lacks the cluster's token; remove that flag");
     if (s->k3s.keeps_token_file)
         setup_note(s, "k3s keeps its own token-file. Update it yourself after `k3s token rotate`.");
+    if (k3s_token_is_overridden(&s->k3s, s->m.shared.k3s_token))
+        setup_note(s, K3S_TOKEN_OVERRIDDEN ". " K3S_TOKEN_ADVICE);
     if (s->is_new && replaces_namesake(s) && !local_exists(local_path(s->c, "/etc/rancher/node/password")))
         setup_note(
             s, ctl_text(s->c,
@@ -89,7 +89,7 @@ static const char *server_path(const struct setup *s, const char *name)
     return ctl_text(s->c, "%s/%s", s->k3s.server_dir, name);
 }
 
-static const char *drop_in(struct ctl *c, const struct managed *m, const struct k3s *k3s, const char *token_file)
+const char *k3s_drop_in(struct ctl *c, const struct managed *m, const struct k3s *k3s, const char *token_file)
 {
     struct buf out = {0};
 
@@ -105,74 +105,26 @@ static const char *drop_in(struct ctl *c, const struct managed *m, const struct 
     return arena_take_text(&c->arena, &out);
 }
 
-/* Servers that start together on an empty store would each create their own CAs. Returns the bootstrap keys, or "". */
-static const char *await_first_server(struct ctl *c, const struct managed *m, const struct k3s *k3s)
-{
-    const char *keys, *why;
-
-    for (bool told = false;
-         (keys = store_keys(c, m, K3S_BOOTSTRAP, &why)) != NULL && *keys == '\0' && k3s->program != NULL &&
-         (why = store_take_turn(c, m, "k3s-first-start", FIRST_START_S)) != NULL;
-         told = true) {
-        if (!told)
-            fprintf(stderr, "Waiting, because the first k3s must start alone: %s.\n", why);
-        sleep(1);
-    }
-    return keys ?: "";
-}
-
-/* After a rotation or a restore, the data may need another token than the cluster's setting. */
-static const char *choose_token_file(const struct managed *m, const struct k3s *k3s, const char *keys)
-{
-    const char *token = k3s_token_for(m, k3s, keys);
-
-    if (token == NULL || k3s_same_password(token, m->shared.k3s_token))
-        return "k3s-token";
-    local_write(managed_path(m, "k3s-token-of-data"), token, 0600);
-    return "k3s-token-of-data";
-}
-
-/* k3s reads its endpoints only when it starts, and its uninstaller deletes the drop-in. */
-void ctl_k3s_prepare(struct ctl *c)
-{
-    struct k3s k3s = k3s_survey(c);
-    const char *staged, *keys;
-    struct managed *m;
-
-    local_expect_arguments(c, 0, 0);
-    if (!local_exists(local_path(c, K3S_UNIT_DROP_IN)))
-        ctl_fail(CTL_ERROR, "k3s on this host was not set up by `orlopctl init --k3s` or `join`");
-    staged = managed_state_path(local_load(c), "staged");
-    if (local_exists(staged))
-        fputs("Waiting until orlop has its first data; `orlopctl init` shows the servers that must still join.\n",
-              stderr);
-    while (local_exists(staged))
-        sleep(1);
-    keys = await_first_server(c, local_load(c), &k3s);
-    m = local_load(c);
-    local_write(local_path(c, K3S_DROP_IN), drop_in(c, m, &k3s, choose_token_file(m, &k3s, keys)), 0600);
-    if (k3s.refusal == NULL)
-        k3s_share_settings(c, m, &k3s);
-}
-
 /* k3s does not want orlop.service: its automatic restarts would start a member that an operator has stopped. */
 void k3s_configure_unit(struct setup *s)
 {
+    const char *orlopctl = s->has_systemd ? ctl_text(s->c, "%s/orlopctl", install_dir(s->c)) : "orlopctl";
+
     if (s->has_systemd)
         gateway_configure_unit(s);
     host_write(local_path(s->c, K3S_UNIT_DROP_IN),
                ctl_text(s->c,
                         "# Written by orlopctl.\n[Unit]\nAfter=orlop.service\n%s"
-                        "[Service]\nExecStartPre=-%s k3s-prepare\n",
+                        "[Service]\nExecStartPre=-%s k3s-prepare\nExecStartPost=-%s k3s-prepare --started\n",
                         s->has_systemd ? "Wants=" GATEWAY_UNIT ".service\nAfter=" GATEWAY_UNIT ".service\n" : "",
-                        s->has_systemd ? ctl_text(s->c, "%s/orlopctl", install_dir(s->c)) : "orlopctl"),
+                        orlopctl, orlopctl),
                0644);
 }
 
 /* Without the drop-in, a k3s that has lost `db` would create an empty one, so that is moved last. */
 void k3s_configure(struct setup *s)
 {
-    host_write(local_path(s->c, K3S_DROP_IN), drop_in(s->c, &s->m, &s->k3s, "k3s-token"), 0600);
+    host_write(local_path(s->c, K3S_DROP_IN), k3s_drop_in(s->c, &s->m, &s->k3s, "k3s-token"), 0600);
     k3s_configure_unit(s);
     if (s->k3s.db != NULL && strcmp(s->k3s.db, server_path(s, K3S_DB_MIGRATING)) != 0)
         host_move(s->k3s.db, server_path(s, K3S_DB_MIGRATING));

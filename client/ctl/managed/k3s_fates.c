@@ -1,15 +1,12 @@
 /* The fate of each setting of k3s that concerns the datastore, and of each service of its embedded etcd: it is carried
  * over, named in the plan, or refused. */
-#include "client/ctl/managed/setup.h"
+#include "client/ctl/managed/k3s_common.h"
 
 #include <ctype.h>
 #include <fnmatch.h>
 #include <sys/stat.h>
 
 #include "base/os/folders.h"
-#include "base/os/whole_file.h"
-
-#define K3S_COMMON_FILE "/etc/rancher/k3s/config.yaml.d/orlop-common.yaml"
 
 static void carry_address(struct setup *s)
 {
@@ -95,14 +92,11 @@ static void name_s3(struct setup *s)
 static const struct fate {
     const char *setting; /* a pattern */
     enum { ANY, ETCD, SQLITE } datastore;
-    enum { CARRIED, COMMON /* carried to every other server */, NAMED, REFUSED } kind;
+    enum { CARRIED, NAMED, REFUSED } kind;
     void (*apply)(struct setup *s);
     const char *note;
 } fates[] = {
     {"@(datastore-endpoint|disable-etcd|disable-apiserver|cluster-reset*|rootless|config)", ANY, .kind = REFUSED},
-    {"@(agent-token|secrets-encryption?(-provider)|cluster-@(cidr|dns|domain)|service-cidr)", ANY, .kind = COMMON},
-    {"@(flannel-@(backend|external-ip|ipv6-masq)|egress-selector-mode|embedded-registry)", ANY, .kind = COMMON},
-    {"disable-@(cloud-controller|helm-controller|network-policy|kube-proxy|servicelb)", ANY, .kind = COMMON},
     {NULL, ANY, CARRIED, .apply = carry_address},
     {NULL, ANY, NAMED, .apply = name_disk},
     {NULL, ETCD, CARRIED, .apply = carry_metrics},
@@ -132,95 +126,6 @@ static struct fate fate_of(const struct k3s *k, const char *setting)
     return (struct fate){.kind = CARRIED};
 }
 
-/* --- what all servers must have in common --- */
-
-static const char *own_common_settings(const struct k3s *k)
-{
-    struct buf text = {0};
-
-    VARIABLES_EACH(e, &k->settings, "")
-        if (fate_of(k, e->key).kind == COMMON)
-            buf_printf(&text, "%s=%s\n", e->key, e->value);
-    return arena_take_text(k->settings.arena, &text);
-}
-
-struct comparison {
-    const char *missing, *different; /* names, each after a space */
-    const char *yaml;                /* of the missing ones */
-};
-
-static struct comparison compare(const struct managed *m, const struct k3s *k)
-{
-    struct variables common = {m->arena, NULL};
-    struct buf missing = {0}, different = {0}, yaml = {0};
-
-    (void)variables_parse(m->shared.k3s_settings, &common);
-    VARIABLES_EACH(e, &common, "") {
-        const char *own = variables_get(&k->settings, e->key);
-        const bool is_list_item = strcmp(e->key, "disable-servicelb") == 0;
-
-        if (strcmp(own, e->value) != 0)
-            buf_printf(*own == '\0' ? &missing : &different, " %s", e->key);
-        if (*own == '\0')
-            k3s_append_setting(&yaml, is_list_item ? "disable+" : e->key, is_list_item ? "servicelb" : e->value);
-    }
-    return (struct comparison){arena_take_text(m->arena, &missing), arena_take_text(m->arena, &different),
-                               arena_take_text(m->arena, &yaml)};
-}
-
-static const char *common_file_with(struct ctl *c, const char *yaml)
-{
-    static const char head[] = "# All k3s servers need equal values for these settings, so orlopctl copied them here.\n"
-                               "# They override config.yaml. Change them on all servers together.\n";
-
-    return ctl_text(c, "%s\n%s", whole_file_text(&c->arena, local_path(c, K3S_COMMON_FILE)) ?: head, yaml);
-}
-
-static void write_common_settings(struct setup *s)
-{
-    host_write(local_path(s->c, K3S_COMMON_FILE), common_file_with(s->c, compare(&s->m, &s->k3s).yaml), 0600);
-}
-
-static void plan_common_settings(struct setup *s)
-{
-    const struct comparison x = compare(&s->m, &s->k3s);
-    const char *known = s->m.shared.k3s_settings;
-
-    if (*x.different != '\0')
-        ctl_fail(CTL_ERROR,
-                 "k3s on this host has other values than the cluster's servers for:%s. Remove these settings here, "
-                 "and orlopctl copies the cluster's",
-                 x.different);
-    if (*x.missing != '\0')
-        setup_plan(s, write_common_settings,
-                   ctl_text(s->c, "Give k3s the settings that all its servers share:%s.", x.missing));
-    if (setup_founds(s) && *known == '\0') {
-        shared_set(&s->m.shared, SHARED_K3S_SETTINGS, own_common_settings(&s->k3s));
-        return;
-    }
-    VARIABLES_EACH(e, &s->k3s.settings, "")
-        if (fate_of(&s->k3s, e->key).kind == COMMON && strstr(known, ctl_text(s->c, "%s=", e->key)) == NULL)
-            setup_note(s, ctl_text(s->c, "k3s has %s here. Check that all other servers have the same.", e->key));
-}
-
-void k3s_share_settings(struct ctl *c, struct managed *m, struct k3s *k)
-{
-    struct comparison x = compare(m, k);
-
-    if (!k->has_run && *x.missing != '\0') {
-        local_write(local_path(c, K3S_COMMON_FILE), common_file_with(c, x.yaml), 0600);
-        *k = k3s_survey(c);
-        x = compare(m, k);
-    }
-    if (*x.missing != '\0' || *x.different != '\0')
-        fprintf(stderr, "Warning: these settings of k3s must be equal on all servers, and have changed here:%s%s\n",
-                x.missing, x.different);
-    if ((k->has_run || *x.different == '\0') && strcmp(m->shared.k3s_settings, own_common_settings(k)) != 0) {
-        shared_set(&m->shared, SHARED_K3S_SETTINGS, own_common_settings(k));
-        (void)members_sync(c, m);
-    }
-}
-
 /* --- the plan --- */
 
 const char *k3s_refused_setting(const struct k3s *k)
@@ -246,5 +151,5 @@ void k3s_plan_settings(struct setup *s)
             apply(s, fates[i], NULL);
     VARIABLES_EACH(e, &s->k3s.settings, "")
         apply(s, fate_of(&s->k3s, e->key), e->key);
-    plan_common_settings(s);
+    k3s_common_plan(s);
 }

@@ -78,24 +78,14 @@ static void take_unit(struct survey *s)
         each_file(s, *pattern, take_variables);
 }
 
-static void apply_variables(struct survey *s)
-{
-    VARIABLES_EACH(e, &s->unit.variables, "K3S_") {
-        char *flag = text_printf(&s->c->arena, "%s", e->key + strlen("K3S_"));
-
-        for (char *p = flag; *p != '\0'; p++)
-            *p = *p == '_' ? '-' : (char)tolower((unsigned char)*p);
-        variables_set(&s->k3s.settings,
-                      strcmp(flag, "url") == 0           ? "server"
-                      : strcmp(flag, "config-file") == 0 ? "config"
-                                                         : flag,
-                      e->value);
-    }
-}
-
 static bool matches(const char *pattern, const char *text)
 {
     return fnmatch(pattern, text, FNM_EXTMATCH | FNM_CASEFOLD) == 0;
+}
+
+bool k3s_is_list(const char *setting)
+{
+    return matches("@(*-arg|disable|node-ip|*-cidr|cluster-dns)", setting);
 }
 
 /* k3s reads YAML 1.1. */
@@ -125,9 +115,13 @@ static const char *value_of(struct survey *s, yaml_document_t *document, const y
     return arena_take_text(&s->c->arena, &all);
 }
 
+/* The last one is the command line, or a file that comes after K3S_DROP_IN. */
+enum source { FROM_COMMON_FILE, BELOW_DROP_IN, ABOVE_DROP_IN };
+
 /* Stronger sources are read later. A name that ends with + appends. */
-static void set(struct survey *s, const char *name, const char *value, bool overrides_drop_in)
+static void set(struct survey *s, const char *name, const char *value, enum source source)
 {
+    const bool overrides_drop_in = source == ABOVE_DROP_IN;
     const char *flag = ctl_text(s->c, "%.*s", (int)strcspn(name, "+"), name),
                *before = variables_get(&s->k3s.settings, flag);
 
@@ -137,15 +131,37 @@ static void set(struct survey *s, const char *name, const char *value, bool over
         refuse(s, "its kube-apiserver-arg sets etcd-servers, or their certificates");
     if (overrides_drop_in && text_after(flag, "datastore-") != NULL)
         refuse(s, ctl_text(s->c, "it has its own setting %s", flag));
+    if (source != FROM_COMMON_FILE)
+        variables_set(&s->k3s.elsewhere, flag, ctl_text(s->c, "%s,%s", variables_get(&s->k3s.elsewhere, flag), value));
     s->k3s.keeps_token_file |= overrides_drop_in && strcmp(flag, "token-file") == 0;
     variables_set(&s->k3s.settings, flag,
                   strchr(name, '+') != NULL && *before != '\0' ? ctl_text(s->c, "%s,%s", before, value) : value);
+}
+
+/* k3s's installer saves every K3S_ variable, but only some flags have one. */
+static void apply_variables(struct survey *s)
+{
+    VARIABLES_EACH(e, &s->unit.variables, "K3S_") {
+        char *flag = text_printf(&s->c->arena, "%s", e->key + strlen("K3S_"));
+
+        for (char *p = flag; *p != '\0'; p++)
+            *p = *p == '_' ? '-' : (char)tolower((unsigned char)*p);
+        if (strcmp(flag, "url") == 0)
+            set(s, "server", e->value, BELOW_DROP_IN);
+        else if (strcmp(flag, "config-file") == 0)
+            set(s, "config", e->value, BELOW_DROP_IN);
+        else if (matches("@(?(agent-)token?(-file)|data-dir|datastore-*|cluster-@(init|reset))", flag))
+            set(s, flag, e->value, BELOW_DROP_IN);
+    }
 }
 
 static void take_yaml(struct survey *s, const char *path)
 {
     const char *text = read_text(s, path), *suffix = strrchr(path, '.');
     const int order = strcmp(path, local_path(s->c, K3S_DROP_IN));
+    const enum source source = strcmp(path, local_path(s->c, K3S_COMMON_FILE)) == 0 ? FROM_COMMON_FILE
+                               : order > 0                                          ? ABOVE_DROP_IN
+                                                                                    : BELOW_DROP_IN;
     yaml_document_t document;
     yaml_parser_t parser;
     const yaml_node_t *top;
@@ -161,7 +177,7 @@ static void take_yaml(struct survey *s, const char *path)
         if (top != NULL && top->type == YAML_MAPPING_NODE)
             for (const yaml_node_pair_t *p = top->data.mapping.pairs.start; p < top->data.mapping.pairs.top; p++)
                 set(s, value_of(s, &document, yaml_document_get_node(&document, p->key)),
-                    value_of(s, &document, yaml_document_get_node(&document, p->value)), order > 0);
+                    value_of(s, &document, yaml_document_get_node(&document, p->value)), source);
         yaml_document_delete(&document);
     } else {
         refuse(s, ctl_text(s->c, "%s, line %zu, is not valid YAML", path, parser.problem_mark.line + 1));
@@ -186,14 +202,14 @@ static void apply_command(struct survey *s)
         flag = strsep(&value, "=");
         for (size_t k = 0; k < ARRAY_LEN(short_flags); k++)
             flag = strcmp(flag, short_flags[k][0]) == 0 ? short_flags[k][1] : flag;
-        if (matches("@(*-arg|disable|node-ip|*-cidr|cluster-dns)", flag)) /* lists */
+        if (k3s_is_list(flag))
             flag = ctl_text(s->c, "%s+", flag);
         set(s, flag,
             value
                 ?: i + 1 < s->unit.command_count && (*s->unit.command[i + 1] != '-' || strchr(flag, '+') != NULL)
                    ? s->unit.command[i + 1]
                    : "true",
-            true);
+            ABOVE_DROP_IN);
     }
     if (s->unit.command_count > 0 && !is_server)
         refuse(s, "its unit does not run `k3s server`");
@@ -242,6 +258,7 @@ static void read_data_directory(struct survey *s)
                  local_exists(ctl_text(s->c, "%s/cred/passwd", k->server_dir));
     find_datastore(s, "db");
     find_datastore(s, K3S_DB_MIGRATING);
+    k->is_first_start = k->db == NULL && (!k->has_run || local_exists(local_path(s->c, K3S_FIRST_START_FILE)));
 }
 
 /* Finding no data must not pass for a fresh host while something says that it is elsewhere. */
@@ -269,9 +286,7 @@ static void normalize(struct survey *s)
     if (strcmp(variables_get(all, "config"), "/etc/rancher/k3s/config.yaml") == 0)
         variables_set(all, "config", "");
     if (k3s_is_on(&s->k3s, "agent-token-file"))
-        variables_set(all, "agent-token", read_token(s, local_path(s->c, variables_get(all, "agent-token-file"))));
-    if (strstr(variables_get(all, "disable"), "servicelb") != NULL)
-        variables_set(all, "disable-servicelb", "true");
+        set(s, "agent-token", read_token(s, local_path(s->c, variables_get(all, "agent-token-file"))), BELOW_DROP_IN);
     s->k3s.address = *text_split(all->arena, variables_get(all, "node-ip"), ", ")
                          ?: strcmp(address, "0.0.0.0") != 0 ? address
                                                             : NULL;
@@ -279,7 +294,7 @@ static void normalize(struct survey *s)
 
 struct k3s k3s_survey(struct ctl *c)
 {
-    struct survey s = {.c = c, .k3s.settings.arena = &c->arena};
+    struct survey s = {.c = c, .k3s.settings.arena = &c->arena, .k3s.elsewhere.arena = &c->arena};
 
     each_file(&s,
               "{/etc/systemd/system/k3s-*.service.env,/etc/systemd/system/k3s-agent.service,/etc/init.d/k3s,/var/lib/"

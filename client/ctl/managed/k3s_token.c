@@ -22,6 +22,11 @@ bool k3s_same_password(const char *token, const char *other)
     return strcmp(password_of(token), password_of(other)) == 0;
 }
 
+bool k3s_token_is_overridden(const struct k3s *k, const char *token)
+{
+    return *k->given_token != '\0' && !k->keeps_token_file && !k3s_same_password(k->given_token, token);
+}
+
 static const char *hash_of(struct arena *a, const char *token)
 {
     return text_printf(a, "%.*s", HASH_LEN, text_sha256(a, bytes_str(password_of(token))));

@@ -1,8 +1,11 @@
 #include "client/ctl/managed/local.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <glob.h>
+#include <libgen.h>
 #include <limits.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
 #include <time.h>
@@ -96,6 +99,27 @@ void local_write(const char *path, const char *text, mode_t mode)
 {
     if (folders_make_above(path, 0755) != OK || !whole_file_write(path, bytes_str(text), mode))
         ctl_fail(CTL_IO, "cannot write %s: %s", path, strerror(errno));
+}
+
+void local_sync_parent(const char *path)
+{
+    char copy[PATH_MAX];
+    int fd;
+
+    snprintf(copy, sizeof copy, "%s", path);
+    fd = open(dirname(copy), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (fd < 0 || fsync(fd) != 0)
+        ctl_fail(CTL_IO, "cannot sync the directory of %s: %s", path, strerror(errno));
+    close(fd);
+}
+
+void local_remove(const char *path)
+{
+    if (!local_exists(path))
+        return;
+    if (!whole_file_remove_tree(path))
+        ctl_fail(CTL_IO, "cannot remove %s: %s", path, strerror(errno));
+    local_sync_parent(path);
 }
 
 const char *local_time(struct ctl *c, int64_t unix_s)

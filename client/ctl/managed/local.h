@@ -20,6 +20,8 @@ char **local_glob(struct ctl *c, const char *pattern); /* below --root, with {a,
 bool local_is_member(struct ctl *c);
 struct managed *local_load(struct ctl *c);
 void local_write(const char *path, const char *text, mode_t mode); /* also creates its directories */
+void local_remove(const char *path);                               /* a file or a tree, if it exists; durably */
+void local_sync_parent(const char *path);
 const char *local_time(struct ctl *c, int64_t unix_s);
 void local_expect_arguments(struct ctl *c, size_t min, size_t max);
 

@@ -315,6 +315,8 @@ void setup_print_outcome(struct setup *s)
         printf("%s k3s as a server now. It needs no flags for its datastore or token.\nAll its servers need equal "
                "network settings, secrets-encryption and agent-token.\n",
                s->k3s.program == NULL && s->k3s.db == NULL ? "Install" : "Then start");
+    if (!s->has_systemd && s->with_k3s)
+        puts("Run `orlopctl k3s-prepare` before each start of k3s, and the same with --started once it is ready.");
     if (!s->has_systemd && s->k3s.uses_etcd)
         puts("Once k3s runs, remove the finalizers of its etcd from Nodes and ETCDSnapshotFiles; see \"Migrate by "
              "hand\" in the manual.");

@@ -155,13 +155,16 @@ void k3s_configure(struct setup *s);
 void k3s_keep_old_datastore(struct setup *s);
 void k3s_start(struct setup *s);
 void k3s_configure_unit(struct setup *s);
+const char *k3s_drop_in(struct ctl *c, const struct managed *m, const struct k3s *k3s, const char *token_file);
 void k3s_append_setting(struct buf *out, const char *name, const char *value); /* as YAML */
 
 /* --- k3s_fates.c, k3s_token.c --- */
 
+#define K3S_TOKEN_OVERRIDDEN "k3s ignores the token in its own settings, because the cluster has another one"
+#define K3S_TOKEN_ADVICE     "Give agents the token in k3s's file server/token, and remove that setting."
+
 void k3s_plan_settings(struct setup *s);
-/* At each start of k3s: a new server gets the common settings that it lacks, and the cluster records this one's. */
-void k3s_share_settings(struct ctl *c, struct managed *m, struct k3s *k);
+bool k3s_token_is_overridden(const struct k3s *k, const char *token); /* if k3s starts with that one */
 /* The present or earlier token that opens one of these bootstrap keys. NULL: none does. */
 const char *k3s_token_for(const struct managed *m, const struct k3s *k, const char *keys);
 bool k3s_token_replace(struct shared_state *s, const char *token); /* false: it has the same password */

@@ -1,0 +1,94 @@
+"""The settings that all servers of k3s need in common belong to the user."""
+import re
+
+from k3s_files import CONFIG, UNIT, bootstrap_key, has_run, host_with, unit, with_sqlite
+from testlib import expect, expect_equal, test, until
+from testlib.host import Host, cluster, token_in
+
+COMMON = f"{CONFIG}.d/orlop-common.yaml"
+
+
+def copies(host):
+    """Runs the hook that precedes a start of k3s."""
+    host.ctl("k3s-prepare")
+    path = host.root / COMMON
+    return dict(re.findall(r'^([\w+-]+): "?(.*?)"?$', path.read_text(), re.M)) if path.exists() else {}
+
+
+def start_k3s(host):
+    copied = copies(host)
+    has_run(host).ctl("put", bootstrap_key(host.k3s_token()), "keys")
+    host.ctl("k3s-prepare", "--started")
+    return copied
+
+
+def differing(host):
+    return re.findall(r"(\w+): k3s has started with other values.*: (.*)", host.attempt("doctor", "--command-timeout=5s").stdout)
+
+
+@test
+def a_new_server_gets_the_settings_that_it_lacks():
+    first = with_sqlite(host_with({
+        CONFIG: "secrets-encryption: yes\nagent-token-file: /etc/agents\ndisable: [traefik, servicelb]\nnode-name: a\n",
+        UNIT: unit("--cluster-cidr=fd08::/56", "--cluster-cidr=10.8.0.0/16"), "etc/agents": "#0123\n"}))
+    token = token_in(first.set_up("init", "--k3s").start().said)
+    wanted = {"secrets-encryption": "true", "agent-token": "#0123", "disable": "servicelb,traefik", "cluster-cidr": "fd08::/56,10.8.0.0/16"}
+    new = Host("b").set_up("join", token).start()
+    expect("agent-token" in new.said and "#0123" not in new.said and not (new.root / COMMON).exists(), new.said)
+    new.write(UNIT + ".env", "K3S_CLUSTER_CIDR=10.9.0.0/16\n")  # k3s has no such variable
+    expect_equal(copies(new), wanted, "the copies")
+    expect_equal((new.root / COMMON).stat().st_mode & 0o777, 0o600, "the mode of a file with a token")
+    expect_equal(has_run(new).attempt("k3s-prepare").stderr, "", "the warnings after a failed start")
+    for path, text, name in ((UNIT, unit("--cluster-cidr=fd08::/56,10.8.0.0/16"), "cluster-cidr"), (CONFIG, "disable: []\n", "disable"),
+                             (UNIT + ".env", "K3S_AGENT_TOKEN=own\n", "agent-token"),
+                             (CONFIG, "secrets-encryption: false\n", "secrets-encryption")):
+        new.write(path, text)
+        expect_equal(set(wanted) - set(copies(new)), {name}, f"what is not copied beside {text!r}")
+        (new.root / path).unlink()
+    expect_equal(start_k3s(new), wanted, "the copies at the first successful start")
+    (new.root / COMMON).unlink()
+    expect_equal(copies(new), {}, "the copies after the user has deleted them")
+    for name, value in ("secrets-encryption", "false"), ("cluster-cidr", "10.9.0.0/16"), ("agent-token", "other"):
+        other = host_with({CONFIG: f"{name}: {value}\n"}, "c")
+        other.refuses(name, "join", token, *other.identity())
+        expect(re.search(f"differ here:.* {name}", has_run(other).set_up("join", token, "--dry-run").said), other.said)
+
+
+@test
+def settings_count_once_k3s_has_started_with_them():
+    a, b = cluster(2)
+    a.write(CONFIG, "cluster-cidr: 10.8.0.0/\n")
+    copies(a)
+    has_run(a).write(CONFIG, "secrets-encryption: true\n")
+    expect_equal(start_k3s(a), {}, "the copies after a failed start")
+    expect_equal(start_k3s(b), {"secrets-encryption": "true"}, "the copies of the second server")
+    b.write(CONFIG, "disable: [traefik, coredns]\n")
+    expect("disable" in b.attempt("k3s-prepare").stderr, "a change on one server gave no warning")
+    start_k3s(b)
+    until(lambda: differing(a) == [("b", "disable")], "doctor to name the server")
+    a.write(UNIT, unit("--disable=coredns,traefik"))
+    expect_equal((start_k3s(a), differing(a)), ({}, []), "the copies and the differences after the same change on both")
+
+
+@test
+def an_edited_file_of_the_last_release_loses_only_what_is_set_elsewhere():
+    host = with_sqlite(Host("a")).set_up("init", "--k3s").start()
+    kept = '# mine\ndisable+: "servicelb"\nnode-label:\n  - a=b'
+    host.write(COMMON, f'cluster-cidr:\r\n- 10.8.0.0/16\r\n\r\n- fd08::/56\r\n"cluster-domain": old\n{kept}')
+    host.write(CONFIG, "cluster-domain: new\ndisable: traefik\n")
+    host.write(UNIT, unit("--cluster-cidr", "10.8.0.0/16"))
+    copies(host)
+    expect_equal((host.root / COMMON).read_text(), kept, "the file")
+    host.write(CONFIG, "disable: [traefik, servicelb]\n")
+    expect_equal(copies(host), {}, "the copies")
+
+
+@test
+def the_users_token_wins_until_the_data_needs_one():
+    a, b = cluster(2)
+    a.write(UNIT + ".env", "K3S_TOKEN=password\n")
+    b.write(CONFIG, "token: other\n")
+    start_k3s(a)
+    expect("ignores the token" in b.attempt("k3s-prepare").stderr, "the start does not report the overridden token")
+    expect_equal([host.k3s_token().split(":")[-1] for host in (a, b)], ["password"] * 2, "the tokens")
+    expect("ignores the token" in " ".join(has_run(b).findings()), "doctor does not report the overridden token")
