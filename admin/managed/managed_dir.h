@@ -3,6 +3,7 @@
  *   member.env   this host's settings, which a person may edit
  *   cluster      the shared state (shared_state.h); the set-up is complete once it exists
  *   dismissed    an empty file: a successor runs without this server, so the member does not start
+ *   recovered-by a digest by which `init --recover` recognises its own result
  *   the rest     derived from the first two by managed_files_refresh()
  *
  * A member never forms a cluster, and only the member itself replaces its data: at its start, by what is staged below

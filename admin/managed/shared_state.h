@@ -45,6 +45,7 @@
 #define SHARED_ISSUED        "issued/"              /* SERIAL: "UNTIL NAME" */
 #define SHARED_OLD_SERVER    "migration/server/"    /* member ID in k3s's etcd: NAME=PEER-URL */
 #define SHARED_OLD_REPORT    "migration/report/"    /* the same ID: "TERM REVISION NAME=PEER-URL", or "lost" */
+#define SHARED_IMPORTED      "migration/revision/"  /* the ID of the state: the revision of its imported data */
 
 #define SHARED_K3S_SETTINGS  "vital/k3s-settings"   /* NAME=VALUE lines: what all servers of k3s must have in common */
 #define SHARED_K3S_OLD_TOKEN "vital/k3s-old-token/" /* the hash in its key below /bootstrap: the token */

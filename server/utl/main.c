@@ -468,6 +468,7 @@ static err_t run(struct utl *u)
 int utl_main(int argc, char **argv)
 {
     struct utl u = {0};
+    struct sigaction hangup;
     err_t err;
     int status;
 
@@ -476,7 +477,8 @@ int utl_main(int argc, char **argv)
     sigemptyset(&u.task.signals);
     sigaddset(&u.task.signals, SIGINT);
     sigaddset(&u.task.signals, SIGTERM);
-    sigaddset(&u.task.signals, SIGHUP);
+    if (sigaction(SIGHUP, NULL, &hangup) != 0 || hangup.sa_handler != SIG_IGN) /* as under nohup */
+        sigaddset(&u.task.signals, SIGHUP);
     err = line_read(&u.line, argv + 1, (size_t)argc - 1, &u.task.arena, u.task.report, sizeof u.task.report);
     if (err == OK)
         err = program_run(&u.line, u.task.report, sizeof u.task.report);

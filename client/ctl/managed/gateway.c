@@ -14,7 +14,7 @@ void gateway_configure_unit(struct setup *s)
 
     assert(sandbox != NULL && strstr(sandbox, "\n[Install]") != NULL);
     host_write(
-        GATEWAY_UNIT_FILE,
+        &s->changes, GATEWAY_UNIT_FILE,
         ctl_text(s->c,
                  "# Written by orlopctl.\n"
                  "[Unit]\n"

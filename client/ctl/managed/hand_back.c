@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #include "base/os/shell.h"
+#include "base/os/whole_file.h"
 
 #define API_SERVERS "/registry/masterleases/" /* each has a key there, which expires 15 seconds after its end */
 
@@ -88,18 +89,16 @@ static void write_snapshot(struct setup *s)
     const char *saved = output_path(s, ".part/saved.db"), *data = output_path(s, ".part/data");
 
     expect_no_api_server(s, API_SERVER_GONE_MS);
-    host_will_stage(work);
+    host_stage(work);
     local_write(output_path(s, ".part/out/token"), fitting_token(s), 0600);
     save_current_snapshot(s, saved);
     host_run(WORDS(utl, "snapshot", "restore", saved, "--data-dir", data));
-    host_remove(saved);
+    local_remove(saved);
     host_run(WORDS(utl, "export", output_path(s, ".part/out/snapshot.db"), "--data-dir", data, "--disable-auth",
                    "--etcd-version", etcd_version(s)));
     expect_no_api_server(s, 0);
-    host_set_aside(output_path(s, ""));
-    host_move(output_path(s, ".part/out"), output_path(s, ""));
-    host_keep_changes();
-    host_will_stage(work);
+    host_install(&s->changes, output_path(s, ".part/out"), output_path(s, ""));
+    host_remove(&s->changes, work);
 }
 
 void hand_back_plan(struct setup *s)
@@ -107,27 +106,57 @@ void hand_back_plan(struct setup *s)
     if (s->has_systemd && host_is_active(s->c, "k3s"))
         ctl_fail(CTL_ERROR, "k3s still runs on this host; run `systemctl stop k3s` on every server first");
     (void)fitting_token(s);
-    s->stages_files = true;
     setup_plan(s, write_snapshot,
                ctl_text(s->c, "Check that k3s is stopped on all servers, and write today's data for etcd %s to %s.",
                         etcd_version(s), output_path(s, "")));
 }
 
-void hand_back_finish(struct setup *s)
+/* With etcd-s3, k3s would look for the file in its bucket. A shell lacks the unit's data-dir. */
+static const char *reset_command(const struct setup *s)
 {
     struct arena *a = &s->c->arena;
+    const char *dir = variables_get(&s->k3s.settings, "data-dir");
 
-    host_remove(local_path(s->c, K3S_DROP_IN));
-    printf(
-        "Do not start k3s before step 3: it would create an empty cluster. These steps are untested with k3s itself.\n"
-        "  1. %s run `orlopctl leave --force`.\n"
-        "  2. Here, remove any `server` from k3s's settings. Then run this, with the flags of k3s's unit:\n\n"
-        "       k3s server --cluster-reset --cluster-reset-restore-path=%s --token=\"$(cat %s)\"\n\n"
-        "  3. If k3s's settings have a token, make it that one. Run `systemctl enable --now k3s`.\n"
-        "  4. On each other server, delete " K3S_DROP_IN ", and move k3s's server/db away.\n"
-        "     Set `server: https://%s:6443` and that token, and run `systemctl enable --now k3s`.\n"
-        "For more than 2 GiB of data, each server needs the etcd-arg quota-backend-bytes.\n",
-        s->has_systemd ? "On every other server," : "On every server, stop the member and",
+    return text_printf(
+        a, "k3s server --cluster-reset --cluster-reset-restore-path=%s --token=\"$(cat %s)\" --etcd-s3=false%s",
         shell_word(a, output_path(s, "/snapshot.db")), shell_word(a, output_path(s, "/token")),
-        managed_host(a, s->m.address));
+        *dir == '\0' ? "" : text_printf(a, " --data-dir=%s", shell_word(a, dir)));
+}
+
+/* The steps are kept beside the snapshot, so that they outlive the terminal. */
+void hand_back_stage_steps(struct setup *s)
+{
+    const char *steps =
+        ctl_text(s->c,
+                 "Do not start k3s before step 2 has succeeded: it would create an empty cluster. These steps are "
+                 "untested with k3s itself.\n"
+                 "  1. %s run `orlopctl leave --force`.\n"
+                 "  2. Here, remove any `server` from k3s's settings. Then run this, with the flags and K3S_ variables "
+                 "of k3s's unit:\n\n"
+                 "       %s\n\n"
+                 "  3. If k3s's settings have a token, make it that one. Run `systemctl enable --now k3s`.\n"
+                 "  4. On each other server, delete " K3S_DROP_IN ", and move k3s's server/db away.\n"
+                 "     Set `server: https://%s:6443` and that token, and run `systemctl enable --now k3s`.\n"
+                 "For more than 2 GiB of data, each server needs the etcd-arg quota-backend-bytes.\n\n"
+                 "If step 2 fails, you can return to orlop. On every server, move k3s's server/db away, move back what "
+                 "`leave` has\n"
+                 "set aside, and run `init`, which waits for the other servers:\n\n%s  orlopctl init --k3s\n",
+                 s->has_systemd ? "On every other server," : "On every server, stop the member and", reset_command(s),
+                 managed_host(&s->c->arena, s->m.address), s->way_back);
+
+    local_write(output_path(s, ".part/out/steps.txt"), steps, 0600);
+    host_remove(&s->changes, local_path(s->c, K3S_DROP_IN));
+}
+
+/* Once k3s has its own datastore again, the steps would replace newer data. */
+bool hand_back_is_done(const struct setup *s)
+{
+    return local_exists(output_path(s, "/steps.txt")) && s->k3s.db == NULL;
+}
+
+void hand_back_print_steps(const struct setup *s)
+{
+    const char *path = output_path(s, "/steps.txt");
+
+    printf("The remaining steps are in %s.\n%s", path, whole_file_text(&s->c->arena, path) ?: "");
 }

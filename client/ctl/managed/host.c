@@ -1,218 +1,142 @@
-/* Changes to the host, and their undo. Errors end the program wherever they are found, so the undo runs at exit. */
-#include "client/ctl/managed/setup.h"
+/* Signals, child processes and services. Errors end the program wherever they are found, so the cleanup runs at exit. */
+#include "client/ctl/managed/host.h"
 
-#include <errno.h>
 #include <signal.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
 
 #include "base/os/whole_file.h"
+#include "client/ctl/managed/unit_file.h"
 
 enum { PAUSE_US = 200000 };
 
-struct change {
-    struct change *earlier;
-    enum { WROTE, MOVED, CREATED, STAGED, STARTED, ENABLED, STOPPED } kind;
-    const char *name;   /* a path or a unit */
-    const char *before; /* its earlier content or path; NULL: it did not exist */
-    mode_t mode;
-};
-
 static struct {
     struct ctl *c;
-    struct change *last;
-    bool is_final;
+    struct arena arena; /* the command's is freed before the exit */
+    const char *script;
+    struct variables staged, to_start; /* sets of paths and units */
+    bool is_decided, outlives_terminal;
     atomic_bool interrupted;
-} journal;
+} host;
 
-static void record(struct change change)
+static void clean_up(void)
 {
-    change.earlier = journal.last;
-    if (!journal.is_final)
-        journal.last = memcpy(arena_alloc(&journal.c->arena, sizeof change), &change, sizeof change);
-}
-
-static const char *aside_name(const char *path)
-{
-    return whole_file_aside_name(&journal.c->arena, path);
-}
-
-static bool systemctl(struct ctl *c, const char *verb, const char *unit)
-{
-    return subprocess_run(&c->arena, &(struct subprocess){.words = WORDS("systemctl", verb, unit)});
-}
-
-static bool undo(const struct change *x)
-{
-    struct ctl *c = journal.c;
-
-    switch (x->kind) {
-    case WROTE:
-        return x->before == NULL ? unlink(x->name) == 0 : whole_file_write(x->name, bytes_str(x->before), x->mode);
-    case MOVED: /* k3s creates an empty `db` at every start */
-        return (!local_exists(x->before) || rmdir(x->before) == 0 ||
-                whole_file_rename(x->before, aside_name(x->before))) &&
-               whole_file_rename(x->name, x->before);
-    case CREATED:
-        return !local_exists(x->name) || rmdir(x->name) == 0 || whole_file_rename(x->name, aside_name(x->name));
-    case STAGED:
-        return whole_file_remove_tree(x->name);
-    case STARTED:
-        return systemctl(c, "stop", x->name);
-    case ENABLED:
-        return systemctl(c, "disable", x->name);
-    case STOPPED:
-        break;
-    }
-    return systemctl(c, "daemon-reload", NULL) &&
-           subprocess_run(&c->arena, &(struct subprocess){.words = WORDS("systemctl", "start", "--no-block", x->name)});
-}
-
-/* It stops at a failure: k3s must not start without its datastore. */
-static void undo_all(void)
-{
-    if (journal.last == NULL)
+    if (host.is_decided && local_exists(host.script)) {
+        fprintf(stderr, "The remaining changes are in %s. Remove the cause, and run the command again.\n", host.script);
         return;
-    for (; journal.last != NULL; journal.last = journal.last->earlier) {
-        if (!undo(journal.last)) {
-            fprintf(stderr, "Error: cannot undo the change to %s. No data was deleted; run the command again.\n",
-                    journal.last->name);
-            return;
-        }
     }
-    if (!line_given(&journal.c->line, "root"))
-        systemctl(journal.c, "daemon-reload", NULL);
-    fputs("The settings, data and services of this host are as they were before.\n", stderr);
+    VARIABLES_EACH(e, &host.to_start, "") {
+        struct subprocess start = {.words = WORDS("systemctl", "start", "--no-block", e->key)};
+
+        if (!subprocess_run(&host.arena, &start))
+            fprintf(stderr, "Error: cannot start %s: %s\n", e->key, start.error);
+    }
+    VARIABLES_EACH(e, &host.staged, "")
+        (void)whole_file_remove_tree(e->key); /* nothing reads it, and the next command removes it too */
+    if (!host.is_decided && host.staged.entries != NULL)
+        fputs("The settings, data and services of this host are as they were before.\n", stderr);
 }
+
+void host_begin(struct ctl *c)
+{
+    host.c = c;
+    host.script = text_printf(&host.arena, "%s", local_path(c, HOST_SCRIPT));
+    host.staged.arena = host.to_start.arena = &host.arena;
+    atexit(clean_up);
+}
+
+/* --- signals --- */
 
 static void note_signal(int number)
 {
     (void)number;
-    journal.interrupted = true;
+    host.interrupted = true;
 }
 
 /* Without SA_RESTART, so that Ctrl-C also ends a question. */
-void host_record_changes(struct ctl *c)
+static void handle(int number, void (*handler)(int))
 {
-    static const int signals[] = {SIGINT, SIGTERM, SIGHUP, SIGPIPE};
-
-    journal.c = c;
-    atexit(undo_all);
-    for (size_t i = 0; i < ARRAY_LEN(signals); i++)
-        sigaction(signals[i], &(struct sigaction){.sa_handler = note_signal}, NULL);
+    sigaction(number, &(struct sigaction){.sa_handler = handler}, NULL);
 }
 
-void host_keep_changes(void)
+void host_outlive_terminal(void)
 {
-    journal.last = NULL;
-    journal.is_final = true;
+    host.outlives_terminal = true;
+    handle(SIGHUP, SIG_IGN);
+    handle(SIGPIPE, SIG_IGN);
 }
 
-bool host_can_undo(void)
+void host_catch_signals(void)
 {
-    return !journal.is_final;
+    handle(SIGINT, note_signal);
+    handle(SIGTERM, note_signal);
+    handle(SIGHUP, host.outlives_terminal ? SIG_IGN : note_signal);
+    handle(SIGPIPE, host.outlives_terminal ? SIG_IGN : note_signal);
 }
 
-static void end_if_interrupted(void)
+void host_forbid_cancel(void)
 {
-    if (journal.interrupted)
-        ctl_fail(CTL_INTERRUPTED, "interrupted; run the same command again to complete it");
+    handle(SIGINT, SIG_IGN);
+    handle(SIGTERM, SIG_IGN);
+    host_end_if_interrupted();
+    host.is_decided = true;
 }
 
-bool host_write(const char *path, const char *text, mode_t mode)
+void host_end_if_interrupted(void)
 {
-    const char *before = whole_file_text(&journal.c->arena, path);
-
-    end_if_interrupted();
-    if (before != NULL && strcmp(before, text) == 0)
-        return false;
-    local_write(path, text, mode);
-    record((struct change){.kind = WROTE, .name = path, .before = before, .mode = mode});
-    return true;
+    if (host.interrupted)
+        ctl_fail(CTL_INTERRUPTED, "interrupted%s",
+                 host.is_decided ? " after the changes were made; run the same command again to wait for their result"
+                                 : "");
 }
 
-void host_remove(const char *path)
+/* --- staged files, services and children --- */
+
+const char *host_stage(const char *path)
 {
-    if (unlink(path) != 0 && errno != ENOENT)
-        ctl_fail(CTL_IO, "cannot remove %s: %s", path, strerror(errno));
+    local_remove(path);
+    variables_set(&host.staged, path, path);
+    return path;
 }
 
-void host_move(const char *from, const char *to)
+void host_start_at_end(const char *unit, bool starts)
 {
-    if (!whole_file_rename(from, to))
-        ctl_fail(CTL_IO, "cannot move %s to %s: %s%s", from, to, strerror(errno),
-                 errno == EBUSY ? "; mount the disk one directory higher" : "");
-    record((struct change){.kind = MOVED, .name = to, .before = from});
+    variables_set(&host.to_start, unit, starts ? unit : "");
 }
 
-const char *host_set_aside(const char *path)
-{
-    const char *to = aside_name(path);
-
-    if (!local_exists(path))
-        return NULL;
-    host_move(path, to);
-    printf("Moved %s to %s.\n", path, to);
-    return to;
-}
-
-/* Only rmdir() tells every mount point, including one of the same file system. It removes nothing that holds data. */
-const char *host_movable_data(const char *data_dir)
-{
-    return rmdir(data_dir) != 0 && (errno == EBUSY || errno == ENOTDIR) ? ctl_text(journal.c, "%s/member", data_dir)
-                                                                        : data_dir;
-}
-
-void host_will_create(const char *path)
-{
-    if (!local_exists(path))
-        record((struct change){.kind = CREATED, .name = path});
-}
-
-void host_will_stage(const char *path)
-{
-    if (!whole_file_remove_tree(path))
-        ctl_fail(CTL_IO, "cannot remove %s: %s", path, strerror(errno));
-    record((struct change){.kind = STAGED, .name = path});
-}
-
-void host_will_start(const char *unit)
-{
-    if (!systemctl(journal.c, "is-enabled", unit)) {
-        record((struct change){.kind = ENABLED, .name = unit});
-        host_run(WORDS("systemctl", "enable", unit));
-    }
-    record((struct change){.kind = STARTED, .name = unit});
-}
-
+/* A unit whose start waits for another one has only a job. */
 bool host_is_active(struct ctl *c, const char *unit)
 {
+    const bool has_job = strtoul(unit_property(c, unit, "Job") ?: "", NULL, 10) != 0;
     struct subprocess p = {.words = WORDS("systemctl", "is-active", unit)};
 
-    return subprocess_run(&c->arena, &p) || strstr(p.out, "activating") != NULL;
+    return has_job || subprocess_run(&c->arena, &p) || strstr(p.out, "activating") != NULL;
 }
 
 void host_stop(const char *unit)
 {
-    if (!host_is_active(journal.c, unit))
+    if (!host_is_active(host.c, unit))
         return;
-    record((struct change){.kind = STOPPED, .name = unit});
+    host_start_at_end(unit, true);
     host_run(WORDS("systemctl", "stop", unit));
 }
 
 bool host_try(struct subprocess *p)
 {
-    p->stop = &journal.interrupted;
-    return subprocess_run(&journal.c->arena, p);
+    bool ok;
+
+    p->stop = &host.interrupted;
+    ok = subprocess_run(&host.c->arena, p);
+    host_end_if_interrupted();
+    return ok;
 }
 
 const char *host_run(const char *const *words)
 {
     struct subprocess p = {.words = words};
-    const bool ok = host_try(&p);
 
-    end_if_interrupted();
-    if (!ok)
+    if (!host_try(&p))
         ctl_fail(CTL_ERROR, "`%s %s` failed: %s", words[0], words[1], p.error);
     return p.out;
 }
@@ -220,5 +144,5 @@ const char *host_run(const char *const *words)
 void host_pause(void)
 {
     usleep(PAUSE_US);
-    end_if_interrupted();
+    host_end_if_interrupted();
 }

@@ -128,6 +128,10 @@ static void plan_repeat(struct setup *s)
                  s->old->data_dir, local_path(s->c, RECOVERY_FILE));
     init_choose_k3s(s, local_exists(local_path(s->c, K3S_UNIT_DROP_IN)));
     setup_plan_preparation(s);
+    if (line_given(&s->c->line, "recover"))
+        setup_note(
+            s,
+            "This recovery is already done, and NOTHING is restored or replaced. To recover again, stop orlop first.");
     printf("This host is already the member %s, and keeps its data:\n", s->m.name);
 }
 
@@ -160,28 +164,27 @@ void init_run(struct ctl *c, const struct provision_file *f)
     local_expect_arguments(c, 0, 0);
     init_check_recovery_flags(c);
     s = setup_begin(c);
-    s->is_new = recovers || s->old == NULL;
     setup_choose_identity(s);
+    s->is_new = s->old == NULL || (recovers && !init_has_recovered(s));
     if (line_has(&c->line, "rehearse")) {
         rehearse_run(s);
         return;
     }
-    if (recovers)
-        init_plan_recovery(s);
-    else if (s->is_new)
-        plan_new(s, f);
-    else
+    if (!s->is_new)
         plan_repeat(s);
+    else if (recovers)
+        init_plan_recovery(s);
+    else
+        plan_new(s, f);
+    s->writes_recovery_file = s->is_new;
     if (s->is_new && f == NULL)
         join_token_add(&s->m.shared, first_secret(&s->m.shared), clock_unix_s(), TOKEN_TTL_S);
     if (line_has(&c->line, "without"))
         setup_plan(s, migration_give_up_on, ctl_text(c, "Migrate without %s.", line_text(&c->line, "without")));
     setup_plan_start(s);
     setup_run(s);
-    if (s->is_new ? recovery_file_is_stale(&s->m) : *s->m.shared.recovery_digest == '\0') {
-        host_set_aside(local_path(c, RECOVERY_FILE));
-        recovery_file_write(c, &s->m, local_path(c, RECOVERY_FILE));
-    }
+    if (s->is_new)
+        recovery_file_announce(stdout, local_path(c, RECOVERY_FILE));
     setup_print_outcome(s);
     if (f == NULL)
         print_first_token(s);

@@ -5,7 +5,10 @@
 #include <stdlib.h>
 
 #include "base/os/clock.h"
+#include "base/os/whole_file.h"
 #include "client/ctl/managed/point.h"
+
+#define RECOVERED_BY "recovered-by"
 
 /* The first ones name a point. */
 static const char *const restore_flags[] = {"time",         "revision",       "history",           "cluster",
@@ -119,12 +122,36 @@ static void refuse_survivors(struct setup *s, const char *members)
     }
 }
 
+/* Of the flags that choose the data and the keys, and of the cluster that they gave. */
+static const char *command_digest(struct ctl *c, const struct managed *m)
+{
+    const char *text =
+        ctl_text(c, "%s %d %s", m->shared.id, line_has(&c->line, "new-keys"), line_text(&c->line, "backup-target"));
+
+    for (size_t i = 0; i < ARRAY_LEN(restore_flags); i++)
+        text = ctl_text(c, "%s\n%s", text, line_text(&c->line, restore_flags[i]));
+    return text_sha256(&c->arena, bytes_str(text));
+}
+
+/* A second recovery would lose the writes since the first. One that is meant finds the member stopped, or without data. */
+bool init_has_recovered(struct setup *s)
+{
+    const struct managed *m = s->old;
+    const char *recorded = whole_file_text(m->arena, managed_path(m, RECOVERED_BY)) ?: "";
+
+    return strcmp(recorded, command_digest(s->c, m)) == 0 &&
+           (local_exists(managed_state_path(m, "staged/data")) ||
+            local_exists(managed_data_path(m, "member/kv/CURRENT"))) &&
+           (s->has_systemd ? host_is_active(s->c, "orlop") : check_listens(setup_peer_url(s)));
+}
+
 /* The user orlop may have had another ID on the lost servers. */
 static void restore(struct setup *s)
 {
     const char *dir = text_after(managed_backup_of(&s->m).place, "file://");
-    const char *restored = point_stage(s, *s->point, managed_state_path(&s->m, "staged"), 0);
+    const char *restored = point_stage(s, *s->point, managed_state_path(&s->m, SETUP_SCRATCH), 0);
 
+    local_write(setup_staged_path(s, RECOVERED_BY), command_digest(s->c, &s->m), 0600);
     if (s->point->kind == POINT_BACKUP)
         printf("%s.\n", restored);
     if (dir != NULL && s->has_systemd)

@@ -6,6 +6,7 @@
 
 #include "base/os/folders.h"
 #include "base/os/whole_file.h"
+#include "base/version.h"
 #include "client/ctl/managed/unit_file.h"
 #include "packaged_service.h" /* PACKAGED_UNIT and PACKAGED_USER, from debian/ */
 
@@ -67,22 +68,18 @@ static bool files_equal(const char *path, const char *other)
 }
 
 /* The copy must run in its new place before it replaces a program that works. */
-static void copy_program(const char *from, const char *to)
+static void stage_program(struct setup *s, const char *from, const char *to)
 {
     struct arena a = {0};
     const struct bytes content = whole_file_read(&a, from, INT32_MAX);
-    const char *copy = text_printf(&a, "%s.new", to);
+    const char *copy = host_replace(&s->changes, to);
     struct subprocess trial = {.words = WORDS(copy, "--help")};
 
     if (content.data == NULL || folders_make_above(to, 0755) != OK || !whole_file_write(copy, content, 0755))
         ctl_fail(CTL_IO, "cannot install %s: %s", to, strerror(errno));
-    if (!host_try(&trial)) {
-        host_remove(copy);
+    if (!host_try(&trial))
         ctl_fail(CTL_ERROR, "%s does not run on this host: %s. Use the tarball for its architecture", from,
                  trial.error);
-    }
-    if (!whole_file_rename(copy, to))
-        ctl_fail(CTL_IO, "cannot install %s: %s", to, strerror(errno));
     arena_deinit(&a);
 }
 
@@ -93,37 +90,35 @@ static void install_loose(struct setup *s)
 
     for (size_t i = 0; i < ARRAY_LEN(programs); i++)
         if (!files_equal(source_of(s, programs[i]), installed(c, programs[i])))
-            copy_program(source_of(s, programs[i]), installed(c, programs[i]));
-    local_write(LOOSE_USER, PACKAGED_USER, 0644);
-    host_run(WORDS("systemd-sysusers", LOOSE_USER));
+            stage_program(s, source_of(s, programs[i]), installed(c, programs[i]));
+    if (host_write(&s->changes, LOOSE_USER, PACKAGED_USER, 0644)) /* the user must own the staged files */
+        host_run(WORDS("systemd-sysusers", LOOSE_USER HOST_STAGED));
+    else
+        host_run(WORDS("systemd-sysusers", LOOSE_USER));
     for (char **line = text_split(&c->arena, PACKAGED_UNIT, "\n"); *line != NULL; line++) {
         if (text_after(*line, "ExecStart=") != NULL)
             buf_printf(&unit, "ExecStart=%s\n", installed(c, "orlop"));
         else if (text_after(*line, "ExecStartPre=") == NULL)
             buf_printf(&unit, "%s\n", *line);
     }
-    s->needs_restart |= host_write(LOOSE_UNIT, arena_take_text(&c->arena, &unit), 0644);
+    s->needs_restart |= host_write(&s->changes, LOOSE_UNIT, arena_take_text(&c->arena, &unit), 0644);
 }
 
 static void remove_loose(struct setup *s)
 {
     const char *dir = present_loose_dir(s->c);
 
-    host_remove(LOOSE_UNIT);
-    host_remove(LOOSE_USER);
+    host_remove(&s->changes, LOOSE_UNIT);
+    host_remove(&s->changes, LOOSE_USER);
     for (size_t i = 0; i < ARRAY_LEN(programs); i++)
-        host_remove(ctl_text(s->c, "%s/%s", dir, programs[i]));
-    host_run(WORDS("systemctl", "daemon-reload"));
+        host_remove(&s->changes, ctl_text(s->c, "%s/%s", dir, programs[i]));
 }
 
 /* The link that enables the service names the unit's file. */
 static void switch_to_packages(struct setup *s)
 {
-    const bool is_enabled = host_try(&(struct subprocess){.words = WORDS("systemctl", "is-enabled", "orlop")});
-
     remove_loose(s);
-    if (is_enabled)
-        host_run(WORDS("systemctl", "reenable", "orlop"));
+    host_reenable(&s->changes, "orlop");
     s->needs_restart = true;
 }
 
@@ -132,13 +127,75 @@ bool install_is_hidden_by_packages(const struct setup *s)
     return has_packages() && !files_equal(source_of(s, "orlop"), PACKAGE_DIR "/orlop");
 }
 
-static bool changes_running_server(const struct setup *s)
+/* --- releases --- */
+
+/* The word after `mark` in what the program prints. NULL: it does not run. */
+static const char *printed_release(struct ctl *c, const char *path, const char *argument, const char *mark)
+{
+    struct subprocess p = {.words = WORDS(path, argument)};
+    const char *found = host_try(&p) ? strstr(p.out, mark) : NULL;
+
+    return found == NULL ? NULL : *text_split(&c->arena, found + strlen(mark), " \n");
+}
+
+static const char *release_of(struct ctl *c, const char *server)
+{
+    return printed_release(c, server, "--version", "orlop-") ?: "(unknown release)";
+}
+
+static char **own_arguments(struct ctl *c)
+{
+    const struct bytes all = whole_file_read(&c->arena, "/proc/self/cmdline", INT32_MAX);
+    char **words = arena_zalloc(&c->arena, (all.len + 1) * sizeof *words), **next = words;
+
+    for (size_t at = 0; at < all.len; at += strlen(*next++) + 1)
+        *next = text_printf(&c->arena, "%s", (const char *)all.data + at);
+    return words;
+}
+
+/* A script may repeat its command with the tarball of the first day. That must undo no upgrade, not even of the units. */
+void install_defer_to_newer(struct ctl *c)
+{
+    const char *dir = has_packages() ? PACKAGE_DIR : present_loose_dir(c),
+               *path = ctl_text(c, "%s/orlopctl", dir ?: "");
+    const char *release = dir == NULL ? NULL : printed_release(c, path, "version", "version: ");
+
+    if (release == NULL || strverscmp(release, ORLOP_VERSION) <= 0)
+        return;
+    printf("This is orlopctl " ORLOP_VERSION ", and the host has %s, so %s takes over.\n", release, path);
+    execv(path, own_arguments(c));
+    ctl_fail(CTL_IO, "cannot run %s: %s", path, strerror(errno));
+}
+
+/* --- the plan --- */
+
+const char *install_next_server(const struct setup *s)
+{
+    return has_packages() ? PACKAGE_DIR "/orlop" : source_of(s, "orlop");
+}
+
+static void plan_restart(struct setup *s)
 {
     const char *running = ctl_text(s->c, "/proc/%s/exe", unit_property(s->c, "orlop", "MainPID") ?: "0");
+    const bool switches = has_packages() && present_loose_dir(s->c) != NULL;
 
-    return local_exists(running) &&
-           ((has_packages() && present_loose_dir(s->c) != NULL) ||
-            !files_equal(running, has_packages() ? PACKAGE_DIR "/orlop" : source_of(s, "orlop")));
+    if (!local_exists(running) || (!switches && files_equal(running, install_next_server(s))))
+        return;
+    upgrade_plan_turn(s);
+    setup_note(s, ctl_text(s->c, "The member runs orlop %s, and restarts with %s.", release_of(s->c, running),
+                           release_of(s->c, install_next_server(s))));
+}
+
+static const char *describe_loose(const struct setup *s)
+{
+    struct ctl *c = s->c;
+    const char *present = installed(c, "orlop"), *next = release_of(c, source_of(s, "orlop"));
+
+    if (local_exists(present) && !files_equal(present, source_of(s, "orlop")))
+        return ctl_text(c, "Replace orlop %s in %s with %s.", release_of(c, present), install_dir(c), next);
+    if (local_exists(present) && present_loose_dir(c) != NULL)
+        return ctl_text(c, "Keep orlop %s in %s.", next, install_dir(c));
+    return ctl_text(c, "Install orlop %s in %s, the user orlop and orlop.service.", next, install_dir(c));
 }
 
 void install_plan(struct setup *s)
@@ -151,14 +208,15 @@ void install_plan(struct setup *s)
                      programs[i], s->program_source ?: "the directory of this program");
     if (!s->has_systemd)
         return;
-    if (!s->is_new && changes_running_server(s))
-        upgrade_plan_turn(s);
+    if (!s->is_new)
+        plan_restart(s);
     if (!has_packages())
-        setup_plan(s, install_loose,
-                   ctl_text(c, "Install the programs in %s, the user orlop and orlop.service.", install_dir(c)));
+        setup_plan(s, install_loose, describe_loose(s));
     else if (present_loose_dir(c) != NULL)
         setup_plan(s, switch_to_packages,
-                   ctl_text(c, "Remove the programs in %s, which hide the packages.", present_loose_dir(c)));
+                   ctl_text(c, "Remove orlop %s from %s, where it hides the packages of %s.",
+                            release_of(c, ctl_text(c, "%s/orlop", present_loose_dir(c))), present_loose_dir(c),
+                            release_of(c, install_next_server(s))));
 }
 
 /* --- orlopctl uninstall --- */
@@ -171,8 +229,7 @@ static void remove_packages(struct setup *s)
 
 static void disable(struct setup *s)
 {
-    (void)s;
-    host_run(WORDS("systemctl", "disable", "--now", "orlop"));
+    host_disable(&s->changes, "orlop");
 }
 
 static void add_remains(struct ctl *c, struct variables *all, const char *pattern, const char *what)
@@ -214,19 +271,19 @@ void ctl_uninstall(struct ctl *c)
 
     local_expect_arguments(c, 0, 0);
     s = setup_begin(c);
-    if (s->old != NULL)
-        leave_plan_this_host(s);
-    else if (line_has(&c->line, "roll-back") || line_has(&c->line, "hand-back"))
-        ctl_fail(CTL_BAD_ARGUMENTS, "this host is no member, so it has nothing to return to k3s");
-    else if (s->has_systemd && !has_packages() && present_loose_dir(c) == NULL)
-        ctl_fail(CTL_ERROR, "nothing was changed: neither the packages nor `orlopctl init` have installed orlop here");
-    else if (s->has_systemd)
+    leave_plan_this_host(s);
+    if (s->old == NULL && s->has_systemd && (has_packages() || present_loose_dir(c) != NULL))
         setup_plan(s, disable, "Stop and disable orlop.");
+    else if (s->old == NULL && s->has_systemd && !leave_is_done(s))
+        ctl_fail(CTL_ERROR, "nothing was changed: neither the packages nor `orlopctl init` have installed orlop here");
     if (s->has_systemd && present_loose_dir(c) != NULL)
         setup_plan(s, remove_loose, ctl_text(c, "Remove orlop.service, and the programs in %s.", present_loose_dir(c)));
-    if (s->has_systemd && has_packages())
+    setup_plan(s, setup_commit, NULL);
+    if (s->has_systemd && has_packages()) /* outside the commit: a locked dpkg must not hold up k3s */
         setup_plan(s, remove_packages, "Remove the packages orlop-server and orlop-client.");
     puts("Uninstalling orlop:");
     setup_run(s);
+    if (line_has(&c->line, "hand-back"))
+        hand_back_print_steps(s);
     list_remains(c);
 }

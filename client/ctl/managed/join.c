@@ -39,11 +39,13 @@ static struct orlop_client *client_of_others(struct setup *s)
 
 static void remove_replaced(struct setup *s)
 {
+    host_forbid_cancel();
     members_remove(s->c, client_of_others(s), s->removed_id);
 }
 
 static void lift_bar(struct setup *s)
 {
+    host_forbid_cancel();
     members_add_learner(s->c, client_of_others(s), setup_peer_url(s));
 }
 
@@ -73,7 +75,9 @@ static void plan_membership(struct setup *s, bool is_barred)
 {
     const Etcdserverpb__MemberListResponse *list = members_list(s->c, client_of_others(s));
     const char *replaced = line_text(&s->c->line, "replace");
-    bool is_known = *replaced == '\0';
+    /* An interrupted run may have removed it. */
+    bool is_known =
+        *replaced == '\0' || *shared_get(&s->m.shared, ctl_text(s->c, SHARED_SERVER "%s", replaced)) != '\0';
 
     for (size_t i = 0; i < list->n_members; i++) {
         const Etcdserverpb__Member *m = list->members[i];

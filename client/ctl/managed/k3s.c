@@ -112,7 +112,7 @@ void k3s_configure_unit(struct setup *s)
 
     if (s->has_systemd)
         gateway_configure_unit(s);
-    host_write(local_path(s->c, K3S_UNIT_DROP_IN),
+    host_write(&s->changes, local_path(s->c, K3S_UNIT_DROP_IN),
                ctl_text(s->c,
                         "# Written by orlopctl.\n[Unit]\nAfter=orlop.service\n%s"
                         "[Service]\nExecStartPre=-%s k3s-prepare\nExecStartPost=-%s k3s-prepare --started\n",
@@ -121,29 +121,22 @@ void k3s_configure_unit(struct setup *s)
                0644);
 }
 
-/* Without the drop-in, a k3s that has lost `db` would create an empty one, so that is moved last. */
 void k3s_configure(struct setup *s)
 {
-    host_write(local_path(s->c, K3S_DROP_IN), k3s_drop_in(s->c, &s->m, &s->k3s, "k3s-token"), 0600);
+    host_write(&s->changes, local_path(s->c, K3S_DROP_IN), k3s_drop_in(s->c, &s->m, &s->k3s, "k3s-token"), 0600);
     k3s_configure_unit(s);
-    if (s->k3s.db != NULL && strcmp(s->k3s.db, server_path(s, K3S_DB_MIGRATING)) != 0)
-        host_move(s->k3s.db, server_path(s, K3S_DB_MIGRATING));
-}
-
-void k3s_keep_old_datastore(struct setup *s)
-{
-    host_set_aside(server_path(s, K3S_DB_KEPT));
-    host_move(server_path(s, K3S_DB_MIGRATING), server_path(s, K3S_DB_KEPT));
+    if (s->k3s.db != NULL)
+        host_move(&s->changes, s->k3s.db, server_path(s, K3S_DB_KEPT));
 }
 
 /* An API server writes its leases as soon as it serves. Without a response, it may have. */
-static bool may_have_served(struct setup *s)
+static bool may_have_served(struct setup *s, int64_t imported)
 {
     struct orlop_client *client = members_client(s->c, &s->m, members_endpoints(&s->m, s->m.address));
     struct orlop_request *r = orlop_with(orlop_get(client, ctl_bytes(BYTES_LIT("/registry/"))), ORLOP_PREFIX, 1);
     const char *why;
     const Etcdserverpb__RangeResponse *newer =
-        ctl_try(s->c, orlop_with(orlop_with(r, ORLOP_MIN_MOD_REVISION, s->first_revision + 1), ORLOP_LIMIT, 1),
+        ctl_try(s->c, orlop_with(orlop_with(r, ORLOP_MIN_MOD_REVISION, imported + 1), ORLOP_LIMIT, 1),
                 &etcdserverpb__range_response__descriptor, &why);
 
     return newer == NULL || newer->n_kvs > 0;
@@ -177,25 +170,32 @@ static void remove_etcd_finalizers(const struct setup *s)
     patch_all(s, "etcdsnapshotfiles", "merge", "{\"metadata\":{\"finalizers\":null}}");
 }
 
+/* A k3s that serves is left running. Any other may begin to serve until it has stopped. */
+static void fail_to_start(struct setup *s, const char *why)
+{
+    const int64_t imported = migration_revocable_revision(s);
+
+    if (imported != 0 && !may_have_served(s, imported)) {
+        host_stop("k3s");
+        if (!may_have_served(s, imported)) {
+            leave_roll_back(s);
+            ctl_fail(CTL_ERROR, "k3s did not start on orlop: %s\nRead `journalctl -u k3s`", why);
+        }
+    }
+    ctl_fail(
+        CTL_ERROR,
+        "orlop runs and has the data, but k3s did not start: %s\nRead `journalctl -u k3s`, and run this command again",
+        why);
+}
+
 void k3s_start(struct setup *s)
 {
     const bool waits = migration_is_pending(&s->m);
     struct subprocess start = {.words = WORDS("systemctl", "start", "k3s", waits ? "--no-block" : NULL),
                                .timeout_ms = (uint64_t)line_ms(&s->c->line, "wait")};
-    struct subprocess stop = {.words = WORDS("systemctl", "stop", "k3s")};
 
-    host_will_start("k3s");
-    if (!host_try(&start)) {
-        if (!host_can_undo() || !subprocess_run(&s->c->arena, &stop) || may_have_served(s)) {
-            host_keep_changes();
-            ctl_fail(CTL_ERROR,
-                     "orlop runs and has the data, but k3s did not start: %s\nRead `journalctl -u k3s`, and run this "
-                     "command again",
-                     start.error);
-        }
-        ctl_fail(CTL_ERROR, "k3s did not start on orlop: %s\nRead `journalctl -u k3s`", start.error);
-    }
-    host_keep_changes();
+    if (!host_try(&start))
+        fail_to_start(s, start.error);
     if (!waits && shared_find(s->m.shared.entries, SHARED_OLD_SERVER) != NULL)
         remove_etcd_finalizers(s);
 }

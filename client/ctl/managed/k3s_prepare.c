@@ -7,6 +7,18 @@
 
 enum { FIRST_START_S = 180 }; /* after that, another server may go first */
 
+/* In an arena of its own, because a migration may wait for days. */
+static bool can_name_founder(struct ctl *c)
+{
+    struct arena a = {0};
+    struct managed m;
+    const bool can = managed_load(&a, local_path(c, MANAGED_DIR), NULL, &m) == NULL && migration_is_decidable(&m);
+
+    arena_deinit(&a);
+    return can;
+}
+
+/* The last `join` of a migration may have been interrupted before it named the founder. */
 static void await_first_data(struct ctl *c)
 {
     const char *staged = managed_state_path(local_load(c), "staged");
@@ -14,8 +26,9 @@ static void await_first_data(struct ctl *c)
     if (local_exists(staged))
         fputs("Waiting until orlop has its first data; `orlopctl init` shows the servers that must still join.\n",
               stderr);
-    while (local_exists(staged))
-        sleep(1);
+    for (; local_exists(staged); sleep(1))
+        if (can_name_founder(c))
+            (void)migration_decide(c, local_load(c));
 }
 
 /* Servers that start together on an empty store would each create their own CAs, and would miss the settings of the
@@ -87,6 +100,8 @@ static void after_start(struct ctl *c)
                           k3s_token_for(m, &k3s, store_keys(c, m, K3S_BOOTSTRAP, &why) ?: "") ?: m->shared.k3s_token);
     if (k3s.refusal == NULL)
         k3s_common_record(m, &k3s);
+    SHARED_EACH(e, &m->shared, SHARED_IMPORTED) /* no later failure rolls the migration back */
+        shared_set(&m->shared, e->key, "");
     if (strcmp(before, shared_encode(&m->shared)) != 0)
         (void)members_sync(c, m);
     local_remove(local_path(c, K3S_FIRST_START_FILE));

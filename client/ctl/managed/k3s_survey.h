@@ -9,7 +9,7 @@
 /* It exists from k3s's first start until one succeeds. k3s's own files do not tell, because a failed start leaves them too. */
 #define K3S_FIRST_START_FILE "/etc/rancher/k3s/orlop-first-start"
 #define K3S_UNIT_DROP_IN     "/etc/systemd/system/k3s.service.d/orlop.conf"
-/* The names of `db` in the server directory, from the moment that k3s must not use it, and once orlop has its data. */
+/* The names of `db` in the server directory: after an interrupted migration of release 0.7.0, and once orlop has its data. */
 #define K3S_DB_MIGRATING "db.migrating"
 #define K3S_DB_KEPT      "db.before-orlop"
 #define K3S_BOOTSTRAP    "/bootstrap/"

@@ -83,7 +83,7 @@ void k3s_token_take(struct ctl *c, struct managed *m)
 /* A recovery goes on without the token, because the operator may still find it. */
 void k3s_token_match_staged(struct setup *s)
 {
-    const struct point staged = point_at_path(s->c, managed_state_path(&s->m, "staged/data"));
+    const struct point staged = point_at_path(s->c, managed_state_path(&s->m, SETUP_SCRATCH "/data"));
     const char *keys = staged.bootstrap, *token;
 
     if (staged.error != NULL)

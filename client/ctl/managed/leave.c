@@ -1,8 +1,11 @@
 /* orlopctl leave: takes this server, or another, out of the cluster. */
 #include "client/ctl/managed/setup.h"
 
+#include "base/os/shell.h"
+
 static void remove_member(struct setup *s)
 {
+    host_forbid_cancel();
     members_remove(s->c, s->c->client, s->removed_id);
 }
 
@@ -42,17 +45,39 @@ static void plan_removal(struct setup *s, const char *other)
     }
     if (other == NULL || s->removed_id != 0)
         return;
-    if (*shared_get(&s->m.shared, ctl_text(s->c, SHARED_ABSENT "%s", other)) == '\0')
+    if (*shared_get(&s->m.shared, ctl_text(s->c, SHARED_ABSENT "%s", other)) != '\0')
+        setup_plan(s, forget_absent,
+                   ctl_text(s->c, "Stop waiting for %s, which has not rejoined since the restore.", other));
+    else if (*shared_get(&s->m.shared, ctl_text(s->c, SHARED_SERVER "%s", other)) == '\0')
         ctl_fail(CTL_BAD_ARGUMENTS, "the cluster has no member %s; see `orlopctl member list`", other);
-    setup_plan(s, forget_absent,
-               ctl_text(s->c, "Stop waiting for %s, which has not rejoined since the restore.", other));
 }
 
-static void stop_services(struct setup *s)
+static void stop_k3s(struct setup *s)
 {
-    if (s->k3s.program != NULL)
-        host_run(WORDS("systemctl", "disable", "--now", "k3s"));
-    host_run(WORDS("systemctl", "disable", "--now", "orlop"));
+    (void)s;
+    host_stop("k3s");
+}
+
+static void disable_k3s(struct setup *s)
+{
+    host_disable(&s->changes, "k3s");
+}
+
+static void disable_orlop(struct setup *s)
+{
+    host_disable(&s->changes, "orlop");
+}
+
+static void start_k3s(struct setup *s)
+{
+    host_enable(&s->changes, "k3s");
+    host_will_start(&s->changes, "k3s", false);
+}
+
+static void plan_start_of_k3s(struct setup *s)
+{
+    if (s->has_systemd && s->k3s.program != NULL)
+        setup_plan(s, start_k3s, "Enable and start k3s, without waiting for it.");
 }
 
 static void return_datastore(struct setup *s)
@@ -60,34 +85,47 @@ static void return_datastore(struct setup *s)
     const char *db = ctl_text(s->c, "%s/db", s->k3s.server_dir);
     const char *kept = s->k3s.db ?: ctl_text(s->c, "%s/" K3S_DB_KEPT, s->k3s.server_dir);
 
-    if (strcmp(kept, db) != 0) {
-        host_set_aside(db);
-        host_move(kept, db);
-    }
-    host_remove(local_path(s->c, K3S_DROP_IN));
+    if (strcmp(kept, db) != 0)
+        host_move(&s->changes, kept, db);
+    host_remove(&s->changes, local_path(s->c, K3S_DROP_IN));
+}
+
+static void set_aside(struct setup *s, const char *path)
+{
+    const char *kept = host_set_aside(&s->changes, path);
+
+    if (kept != NULL)
+        s->way_back = ctl_text(s->c, "%s  mv -T %s %s\n", s->way_back, shell_word(s->m.arena, kept),
+                               shell_word(s->m.arena, path));
 }
 
 /* Without its old datastore, k3s keeps its drop-in: it would otherwise start an empty cluster on SQLite. */
 static void set_files_aside(struct setup *s)
 {
-    host_remove(local_path(s->c, K3S_UNIT_DROP_IN));
-    host_remove(local_path(s->c, GATEWAY_UNIT_FILE));
-    host_remove(local_path(s->c, ORLOP_DROP_IN));
-    host_remove(local_path(s->c, DATA_DROP_IN));
-    host_will_stage(managed_state_path(&s->m, "staged"));
-    host_set_aside(host_movable_data(s->m.data_dir));
+    static const char *const files[] = {K3S_UNIT_DROP_IN, K3S_FIRST_START_FILE, GATEWAY_UNIT_FILE, ORLOP_DROP_IN,
+                                        DATA_DROP_IN};
+
+    for (size_t i = 0; i < ARRAY_LEN(files); i++)
+        host_remove(&s->changes, local_path(s->c, files[i]));
+    host_remove(&s->changes, managed_state_path(&s->m, "staged"));
+    host_remove(&s->changes, managed_state_path(&s->m, MANAGED_RESTORING));
+    set_aside(s, host_movable_data(s->c, s->m.data_dir));
+    set_aside(s, s->m.backup_dir);
+    set_aside(s, s->m.dir);
     if (*s->m.wal_dir != '\0')
-        printf("The WAL of that data stays in %s.\n", s->m.wal_dir);
-    host_set_aside(s->m.backup_dir);
-    host_set_aside(s->m.dir);
-    if (s->has_systemd)
-        host_run(WORDS("systemctl", "daemon-reload"));
+        printf("The WAL of the member's data stays in %s.\n", s->m.wal_dir);
 }
 
-static void start_k3s(struct setup *s)
+void leave_roll_back(struct setup *s)
 {
-    (void)s;
-    host_run(WORDS("systemctl", "enable", "--now", "--no-block", "k3s"));
+    s->k3s = k3s_survey(s->c);
+    disable_orlop(s);
+    return_datastore(s);
+    set_files_aside(s);
+    host_set_aside(&s->changes, local_path(s->c, RECOVERY_FILE));
+    start_k3s(s);
+    setup_commit(s);
+    fputs("The migration was rolled back: k3s's settings and data are as they were before.\n", stderr);
 }
 
 static void load(struct setup *s)
@@ -96,7 +134,32 @@ static void load(struct setup *s)
     (void)members_sync(s->c, &s->m);
 }
 
-void leave_plan_this_host(struct setup *s)
+/* With --force, the others keep counting this member. */
+static void note_cost_of_force(struct setup *s)
+{
+    size_t count = 0, serving = 0;
+
+    if (strcmp(managed_member_url(&s->m.shared, s->m.name), setup_peer_url(s)) != 0)
+        return;
+    MEMBERS_EACH(one, &s->m) {
+        count++;
+        serving +=
+            strcmp(one->name, s->m.name) != 0 && members_ask(s->c, &s->m, one->peer_url, MANAGED_MERGE_PATH).serves;
+    }
+    if (serving == 0)
+        return;
+    if (2 * serving <= count && (count != 2 || *s->m.shared.witness == '\0'))
+        setup_note(s, "WARNING: the other members will LOSE THEIR QUORUM, and stop serving. To keep the cluster, leave "
+                      "out --force.");
+    else
+        setup_note(
+            s,
+            ctl_text(s->c,
+                     "This member still counts towards the quorum until you run `orlopctl leave %s` on another server.",
+                     s->m.name));
+}
+
+static void plan_departure(struct setup *s)
 {
     struct ctl *c = s->c;
     const bool hands_back = line_has(&c->line, "hand-back");
@@ -119,9 +182,12 @@ void leave_plan_this_host(struct setup *s)
         hand_back_plan(s);
     else if (!rolls_back && !line_has(&c->line, "force"))
         plan_removal(s, NULL);
+    else if (!rolls_back)
+        note_cost_of_force(s);
+    if (s->has_systemd && s->k3s.program != NULL)
+        setup_plan(s, rolls_back ? stop_k3s : disable_k3s, rolls_back ? "Stop k3s." : "Stop and disable k3s.");
     if (s->has_systemd)
-        setup_plan(s, stop_services,
-                   s->k3s.program != NULL ? "Stop and disable k3s and orlop." : "Stop and disable orlop.");
+        setup_plan(s, disable_orlop, "Stop and disable orlop.");
     else if (!hands_back && s->removed_id == 0 && check_listens(setup_peer_url(s)))
         ctl_fail(CTL_ERROR, "the member still runs; stop it first");
     if (rolls_back)
@@ -132,29 +198,61 @@ void leave_plan_this_host(struct setup *s)
         setup_plan(s, set_files_aside,
                    "Move the member's data and keys aside. Delete them before the host leaves your hands.");
     if (hands_back)
-        setup_plan(s, hand_back_finish, "Remove orlop from k3s's settings, and print the remaining steps.");
-    if (rolls_back && s->has_systemd && s->k3s.program != NULL)
-        setup_plan(s, start_k3s, "Enable and start k3s, without waiting for it.");
+        setup_plan(s, hand_back_stage_steps, "Remove orlop from k3s's settings, and print the remaining steps.");
+    if (rolls_back)
+        plan_start_of_k3s(s);
+}
+
+bool leave_is_done(const struct setup *s)
+{
+    return s->old == NULL && *local_glob(s->c, MANAGED_DIR ".aside-*") != NULL;
+}
+
+static void plan_repeat(struct setup *s)
+{
+    const bool rolls_back = line_has(&s->c->line, "roll-back"), hands_back = line_has(&s->c->line, "hand-back");
+
+    if (!rolls_back && !hands_back)
+        return;
+    s->k3s = k3s_survey(s->c);
+    if (!leave_is_done(s) || local_exists(local_path(s->c, K3S_DROP_IN)) || (rolls_back && s->k3s.db == NULL) ||
+        (hands_back && !hand_back_is_done(s)))
+        ctl_fail(CTL_BAD_ARGUMENTS, "this host is no member, so it has nothing to return to k3s");
+    if (rolls_back)
+        plan_start_of_k3s(s);
+}
+
+void leave_plan_this_host(struct setup *s)
+{
+    if (s->old != NULL)
+        plan_departure(s);
+    else
+        plan_repeat(s);
 }
 
 void ctl_leave(struct ctl *c)
 {
     struct setup *s;
-    const char *name;
+    const char *own, *name;
 
     local_expect_arguments(c, 0, 1);
     s = setup_begin(c);
-    name = c->line.arg_count == 1 ? c->line.args[0] : local_load(c)->name;
-    if (strcmp(name, local_load(c)->name) == 0) {
+    own = c->line.arg_count == 0 && leave_is_done(s) ? "This host" : local_load(c)->name;
+    name = c->line.arg_count == 1 ? c->line.args[0] : own;
+    if (strcmp(name, own) == 0) {
         leave_plan_this_host(s);
+        setup_plan(s, setup_commit, NULL);
     } else if (line_has(&c->line, "force") || line_has(&c->line, "roll-back") || line_has(&c->line, "hand-back")) {
         ctl_fail(CTL_BAD_ARGUMENTS, "--force, --roll-back and --hand-back apply only to this host");
     } else {
         load(s);
         plan_removal(s, name);
     }
-    printf("Taking %s out:\n", name);
+    printf(s->old != NULL ? "Taking %s out:\n" : "%s is no longer a member, and its data is already set aside.\n",
+           name);
     setup_run(s);
-    if (!line_has(&c->line, "hand-back"))
+    if (line_has(&c->line, "hand-back"))
+        hand_back_print_steps(s);
+    else
         printf("%s has left.\n", name);
 }

@@ -113,6 +113,12 @@ void local_sync_parent(const char *path)
     close(fd);
 }
 
+void local_move(const char *from, const char *to)
+{
+    if (!whole_file_rename(from, to))
+        ctl_fail(CTL_IO, "cannot move %s to %s: %s", from, to, strerror(errno));
+}
+
 void local_remove(const char *path)
 {
     if (!local_exists(path))

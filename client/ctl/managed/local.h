@@ -5,6 +5,7 @@
 #ifndef ORLOP_CLIENT_CTL_MANAGED_LOCAL_H
 #define ORLOP_CLIENT_CTL_MANAGED_LOCAL_H
 
+#include <stdio.h>
 #include <sys/types.h>
 
 #include "admin/managed/managed_backup.h"
@@ -21,6 +22,7 @@ bool local_is_member(struct ctl *c);
 struct managed *local_load(struct ctl *c);
 void local_write(const char *path, const char *text, mode_t mode); /* also creates its directories */
 void local_remove(const char *path);                               /* a file or a tree, if it exists; durably */
+void local_move(const char *from, const char *to);                 /* durably */
 void local_sync_parent(const char *path);
 const char *local_time(struct ctl *c, int64_t unix_s);
 void local_expect_arguments(struct ctl *c, size_t min, size_t max);
@@ -89,6 +91,8 @@ void k3s_token_take(struct ctl *c, struct managed *m); /* from --k3s-token-file,
 /* --- recovery_file.c --- */
 
 struct shared_state recovery_file_read(struct ctl *c, const char *path);
+const char *recovery_file_text(struct managed *m); /* and records it in m->shared as the newest */
+void recovery_file_announce(FILE *out, const char *path);
 void recovery_file_write(struct ctl *c, struct managed *m, const char *path);
 bool recovery_file_is_stale(const struct managed *m);
 bool recovery_file_here_is_stale(struct ctl *c, const struct managed *m); /* RECOVERY_FILE, if it exists */

@@ -121,6 +121,8 @@ static void import(struct setup *s)
     if (!json_as_int(json_get(result, "revision"), &s->first_revision))
         ctl_fail(CTL_ERROR, "orloputl gave no result; install the same release of it as of orlopctl");
     if (founds) {
+        shared_set(&s->m.shared, ctl_text(s->c, SHARED_IMPORTED "%s", s->m.shared.id),
+                   ctl_text(s->c, "%" PRId64, s->first_revision));
         take_limit(s, json_get(result, "quotaBackendBytes"), "ETCD_QUOTA_BACKEND_BYTES");
         take_limit(s, json_get(result, "maxRequestBytes"), "ETCD_MAX_REQUEST_BYTES");
         record_servers(s, json_get(result, "sourceMembers"));
@@ -169,13 +171,20 @@ void migration_give_up_on(struct setup *s)
                  lost, count);
 }
 
-static void name_founder(struct setup *s)
+bool migration_is_decidable(const struct managed *m)
 {
-    struct report best = {.member.name = s->m.name};
+    return migration_is_pending(m) && *migration_awaited(m) == '\0';
+}
+
+void migration_name_founder(struct managed *m)
+{
+    struct report best = {.member.name = m->name};
     struct buf members = {0};
 
-    SHARED_EACH(server, &s->m.shared, SHARED_OLD_SERVER) {
-        const struct report r = report_of(&s->m, server);
+    if (!migration_is_decidable(m))
+        return;
+    SHARED_EACH(server, &m->shared, SHARED_OLD_SERVER) {
+        const struct report r = report_of(m, server);
 
         if (r.state != STAGED)
             continue;
@@ -183,28 +192,37 @@ static void name_founder(struct setup *s)
         if (r.term > best.term || (r.term == best.term && r.revision > best.revision))
             best = r;
     }
-    shared_set(&s->m.shared, SHARED_FOUNDER, best.member.name);
+    shared_set(&m->shared, SHARED_FOUNDER, best.member.name);
     if (members.len > 0) {
-        shared_set(&s->m.shared, SHARED_MEMBERS, arena_take_text(&s->c->arena, &members));
+        shared_set(&m->shared, SHARED_MEMBERS, arena_take_text(m->arena, &members));
         printf("The cluster starts with the data of %s, which is the newest.\n", best.member.name);
     }
 }
 
-void migration_decide(struct setup *s)
+const char *migration_decide(struct ctl *c, struct managed *m)
 {
-    const char *missed = members_sync(s->c, &s->m);
+    const char *missed = members_sync(c, m);
 
-    if (!migration_is_pending(&s->m) || *migration_awaited(&s->m) != '\0')
-        return;
-    if (*missed != '\0')
-        ctl_fail(CTL_ERROR, "cannot complete the migration without %s; start orlop there, and run this command again",
-                 missed);
-    name_founder(s);
-    (void)members_sync(s->c, &s->m);
+    if (!migration_is_decidable(m))
+        return "";
+    if (*missed == '\0') {
+        migration_name_founder(m);
+        (void)members_sync(c, m);
+    }
+    return missed;
+}
+
+int64_t migration_revocable_revision(const struct setup *s)
+{
+    if (s->k3s.program == NULL || strchr(managed_members_with_self(&s->m), ',') != NULL ||
+        !local_exists(ctl_text(s->c, "%s/" K3S_DB_KEPT, s->k3s.server_dir)))
+        return 0;
+    return strtoll(shared_get(&s->m.shared, ctl_text(s->c, SHARED_IMPORTED "%s", s->m.shared.id)), NULL, 10);
 }
 
 void migration_withdraw(struct setup *s)
 {
+    host_forbid_cancel();
     SHARED_EACH(server, &s->m.shared, SHARED_OLD_SERVER)
         if (strcmp(report_of(&s->m, server).member.name ?: "", s->m.name) == 0)
             shared_set(&s->m.shared, report_key(&s->m, shared_name(server)), "");

@@ -235,6 +235,6 @@ const char *point_stage(struct setup *s, struct point p, const char *parent, int
     else
         words[4] = p.kind == POINT_DIRECTORY ? exported : p.place;
     said = setup_stage_in(s, parent, p.backup.environment, words);
-    host_remove(exported);
+    local_remove(exported);
     return ctl_text(s->c, "%.*s", (int)((strstr(said, ", to ") ?: said) - said), said);
 }

@@ -1,8 +1,6 @@
 /* orlopctl provision: waits until it is clear whether this host founds or joins, and then becomes `init` or `join`. */
 #include "client/ctl/managed/provision.h"
 
-#include <signal.h>
-
 #include "base/os/host_address.h"
 
 struct provision {
@@ -142,10 +140,10 @@ void ctl_provision(struct ctl *c)
     struct provision p;
 
     local_expect_arguments(c, 1, 1);
-    p = (struct provision){.setup = *setup_begin(c), .file = provision_file_read(c, c->line.args[0])};
+    p = (struct provision){.setup = *setup_begin(c)};
+    p.file = provision_file_read(c, c->line.args[0]);
     if (!line_has(&c->line, "yes") && !line_has(&c->line, "dry-run")) /* the proofs would age during a question */
         ctl_fail(CTL_BAD_ARGUMENTS, "provision asks no questions; pass --yes or --dry-run");
-    signal(SIGPIPE, SIG_IGN);
     if (p.setup.old == NULL)
         decide(&p);
     else if (!provision_is_marked(&c->arena, p.file.secret, p.setup.old->shared.peer_ca))

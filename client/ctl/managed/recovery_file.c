@@ -25,20 +25,29 @@ struct shared_state recovery_file_read(struct ctl *c, const char *path)
     return state;
 }
 
+const char *recovery_file_text(struct managed *m)
+{
+    shared_set(&m->shared, SHARED_RECOVERY, shared_digest(&m->shared, SHARED_VITAL));
+    return text_printf(m->arena,
+                       "# The keys of an orlop cluster and of its backup. Keep this file secret, and off the servers.\n"
+                       "# After the loss of all servers, run: orlopctl init --recover THIS-FILE\n%s",
+                       shared_encode(&m->shared));
+}
+
+void recovery_file_announce(FILE *out, const char *path)
+{
+    fprintf(out, "Wrote the recovery file %s. Keep a copy off the servers: a recovery needs it.\n", path);
+}
+
 void recovery_file_write(struct ctl *c, struct managed *m, const char *path)
 {
     struct output o;
 
-    shared_set(&m->shared, SHARED_RECOVERY, shared_digest(&m->shared, SHARED_VITAL));
     output_open(c, output_follow_links(c, path), &o);
-    output_write(
-        &o, BYTES_LIT("# The keys of an orlop cluster and of its backup. Keep this file secret, and off the servers.\n"
-                      "# After the loss of all servers, run: orlopctl init --recover THIS-FILE\n"));
-    output_write(&o, bytes_str(shared_encode(&m->shared)));
+    output_write(&o, bytes_str(recovery_file_text(m)));
     output_commit(&o);
     (void)members_sync(c, m);
-    fprintf(output_messages(&o), "Wrote the recovery file %s. Keep a copy off the servers: a recovery needs it.\n",
-            path);
+    recovery_file_announce(output_messages(&o), path);
 }
 
 bool recovery_file_is_stale(const struct managed *m)

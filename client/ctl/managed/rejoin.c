@@ -65,7 +65,10 @@ void rejoin_retire_data(struct setup *s)
 {
     const char *why;
 
-    setup_stage_empty(s);
+    host_forbid_cancel();
+    service_make_directory(s, managed_state_path(&s->m, MANAGED_RESTORING));
+    local_remove(managed_next_data_path(&s->m));
+    service_make_directory(s, managed_next_data_path(&s->m));
     succession_inherit(&s->m.shared, &s->old->shared);
     why = managed_store_successor(&s->m);
     if (why != NULL)

@@ -10,6 +10,7 @@
 #include "base/os/folders.h"
 #include "base/os/host_address.h"
 #include "base/os/resource_limits.h"
+#include "client/ctl/managed/unit_file.h"
 
 enum {
     BUDGET_PART = 16, /* of the host's memory: most of it is for k3s and its pods */
@@ -52,15 +53,14 @@ bool service_exposes_metrics(const struct setup *s)
                                : s->had_open_metrics || (s->old == NULL && *s->m.shared.open_metrics != '\0');
 }
 
-const char *service_share_metrics_flag(struct setup *s)
+void service_share_metrics_flag(struct setup *s)
 {
     const char *value = service_exposes_metrics(s) ? "true" : "";
 
     if (!has_metrics_flag(s) || strcmp(value, s->m.shared.open_metrics) == 0)
-        return NULL;
+        return;
     shared_set(&s->m.shared, SHARED_OPEN_METRICS, value);
     shared_outdate_recovery_file(&s->m.shared);
-    return s->is_new ? NULL : managed_store_state(s->m.dir, &s->m.shared);
 }
 
 /* Exposed metrics are where k3s's etcd has them: on the member's address, and on loopback. A name cannot be bound. */
@@ -144,15 +144,18 @@ void service_configure(struct setup *s)
     if (strstr(text, "WATCH_PROGRESS_NOTIFY_INTERVAL") == NULL)
         text = with_value(c, text, "ETCD_WATCH_PROGRESS_NOTIFY_INTERVAL", "5s");
     if (s->has_systemd && strcmp(s->m.state_dir, STATE_DIR) != 0)
-        host_write(DATA_DROP_IN,
+        host_write(&s->changes, DATA_DROP_IN,
                    ctl_text(c,
                             "# Written by orlopctl.\n[Unit]\nRequiresMountsFor=%s\n[Service]\nReadWritePaths=%s\n"
                             "Environment=ETCD_DATA_DIR=%s/data\n",
                             s->m.state_dir, s->m.state_dir, s->m.state_dir),
                    0644);
-    s->needs_restart |= host_write(path, text, 0600);
+    if (s->is_new)
+        local_write(setup_staged_path(s, "member.env"), text, 0600);
+    else
+        s->needs_restart |= host_write(&s->changes, path, text, 0600);
     if (s->has_systemd)
-        s->needs_restart |= host_write(ORLOP_DROP_IN,
+        s->needs_restart |= host_write(&s->changes, ORLOP_DROP_IN,
                                        "# Written by orlopctl. The settings are in " MANAGED_DIR "/member.env.\n"
                                        "[Unit]\nRequiresMountsFor=" STATE_DIR "\n"
                                        "[Service]\nEnvironment=ETCD_MANAGED_DIR=" MANAGED_DIR "\n"
@@ -162,21 +165,30 @@ void service_configure(struct setup *s)
 
 /* --- starting --- */
 
-void service_start(struct setup *s)
+static const char *main_process(const struct setup *s)
 {
-    host_run(WORDS("systemctl", "daemon-reload"));
-    if (s->needs_restart)
-        host_stop("orlop");
-    host_will_start("orlop");
-    host_run(WORDS("systemctl", "start", "--no-block", "orlop"));
+    return unit_property(s->c, "orlop", "MainPID") ?: "0";
 }
 
-static const char *last_log_lines(void)
+/* A restart is one job, which systemd completes without this command. */
+void service_start(struct setup *s)
 {
-    struct subprocess p = {.words = WORDS("journalctl", "--identifier=orlop", "--lines=3", "--output=cat")};
+    const char *old = s->needs_restart ? main_process(s) : "0";
 
-    host_try(&p);
-    return p.out;
+    host_run(WORDS("systemctl", s->needs_restart ? "restart" : "start", "--no-block", "orlop"));
+    while (strcmp(old, "0") != 0 && strcmp(old, main_process(s)) == 0)
+        host_pause();
+}
+
+static void fail_as_not_ready(struct setup *s)
+{
+    struct subprocess log = {.words = WORDS("journalctl", "--identifier=orlop", "--lines=3", "--output=cat")};
+
+    host_try(&log);
+    if (s->is_new && migration_revocable_revision(s) != 0 && !host_is_active(s->c, "k3s"))
+        leave_roll_back(s);
+    ctl_fail(CTL_ERROR, "orlop is not ready. Remove the cause, and run this command again. Its log ends with:\n%s",
+             log.out);
 }
 
 void service_await(struct setup *s)
@@ -192,9 +204,7 @@ void service_await(struct setup *s)
             break;
         heard_ms = r.error == NULL ? ctl_now_ms() : heard_ms;
         if (ctl_now_ms() - heard_ms > SILENCE_MS || ctl_now_ms() > until_ms)
-            ctl_fail(CTL_ERROR,
-                     "orlop is not ready. Remove the cause, and run this command again. Its log ends with:\n%s",
-                     last_log_lines());
+            fail_as_not_ready(s);
         if (ctl_now_ms() - told_ms > REPORT_MS) {
             const char *status = host_run(WORDS("systemctl", "show", "--value", "--property=StatusText", "orlop"));
 

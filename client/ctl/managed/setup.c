@@ -17,16 +17,30 @@ enum { WAIT_MS = 600000 }; /* also for a command without --wait */
 /* An abstract socket, because a dry run creates no file. A child inherits it, and may outlive a killed command. */
 static void lock(struct ctl *c)
 {
-    static bool is_held; /* `provision` goes on as another command */
     struct sockaddr_un address = {.sun_family = AF_UNIX};
 
-    if (is_held)
-        return;
-    is_held = true;
     snprintf(address.sun_path + 1, sizeof address.sun_path - 1, "orlopctl-%s",
              text_sha256(&c->arena, bytes_str(local_path(c, "/"))));
     if (bind(socket(AF_UNIX, SOCK_STREAM, 0), (struct sockaddr *)&address, sizeof address) != 0)
         ctl_fail(CTL_ERROR, "another orlopctl command is changing this host; wait for it");
+}
+
+static void take_host(struct setup *s)
+{
+    static bool is_taken; /* `provision` goes on as another command */
+
+    if (is_taken)
+        return;
+    is_taken = true;
+    umask(022);
+    setvbuf(stdout, NULL, _IOLBF, 0);
+    host_begin(s->c);
+    if (line_has(&s->c->line, "yes"))
+        host_outlive_terminal();
+    host_finish_interrupted(s->c);
+    if (s->has_systemd && s->c->line.command->run.ctl != ctl_upgrade)
+        install_defer_to_newer(s->c);
+    lock(s->c);
 }
 
 struct setup *setup_begin(struct ctl *c)
@@ -39,16 +53,15 @@ struct setup *setup_begin(struct ctl *c)
         ctl_fail(CTL_ERROR, "%s changes this host's services; run it as root", c->line.command->name);
     if (s->has_systemd && !local_exists("/run/systemd/system"))
         ctl_fail(CTL_ERROR, "this host does not run systemd; pass `--root /` to write only the files");
-    lock(c);
-    umask(022);
-    setvbuf(stdout, NULL, _IOLBF, 0);
+    take_host(s);
     s->old = local_is_member(c) ? local_load(c) : NULL;
     s->m = managed_new(&c->arena, local_path(c, MANAGED_DIR));
     if (s->old != NULL)
         s->m.settings = s->old->settings;
     managed_set_state_dir(&s->m, s->old != NULL ? s->old->state_dir : local_path(c, STATE_DIR));
     s->member_env = s->old != NULL ? whole_file_text(&c->arena, managed_path(s->old, "member.env")) : NULL;
-    s->notes = "";
+    s->notes = s->way_back = "";
+    s->changes = (struct host_changes){.c = c, .jobs.arena = &c->arena};
     return s;
 }
 
@@ -126,12 +139,17 @@ void setup_run(struct setup *s)
         ctl_fail(CTL_ERROR, "nothing was changed: there is no terminal to confirm the plan; pass --yes");
     if (!line_has(&s->c->line, "yes") && !ctl_confirm(s->c, "Continue?"))
         ctl_fail(CTL_ERROR, "nothing was changed");
-    host_record_changes(s->c);
-    if (!s->is_new && !s->stages_files)
-        host_keep_changes();
-    for (size_t i = 0; i < s->step_count; i++)
+    host_outlive_terminal();
+    host_catch_signals();
+    for (size_t i = 0; i < s->step_count; i++) {
+        host_end_if_interrupted();
         s->steps[i].run(s);
-    host_keep_changes();
+    }
+}
+
+void setup_commit(struct setup *s)
+{
+    host_commit(&s->changes);
 }
 
 /* --- the steps before the first data --- */
@@ -167,32 +185,36 @@ static bool has_own_data(const struct setup *s)
     return s->old != NULL || s->owns_data;
 }
 
-void setup_stage_empty(struct setup *s)
+static const char *staged_dir(const struct setup *s)
 {
-    service_make_directory(s, managed_state_path(&s->m, MANAGED_RESTORING));
-    host_will_stage(managed_next_data_path(&s->m));
-    service_make_directory(s, managed_next_data_path(&s->m));
+    return ctl_text(s->c, "%s" HOST_STAGED, s->m.dir);
 }
 
-/* A recovery reads the local backup. */
-static void set_old_files_aside(struct setup *s)
+const char *setup_staged_path(const struct setup *s, const char *name)
 {
-    if (!has_own_data(s)) {
-        const char *unwritten = host_movable_data(s->m.data_dir);
+    return ctl_text(s->c, "%s/%s", staged_dir(s), name);
+}
 
-        host_set_aside(unwritten);
-        host_will_create(unwritten);
-    }
+/* The member then retires its data, and gets that of the others. */
+static void stage_empty_data(struct setup *s)
+{
+    const char *empty = host_stage(managed_state_path(&s->m, MANAGED_RESTORING "/empty"));
+
+    service_make_directory(s, empty);
+    host_install(&s->changes, empty, managed_next_data_path(&s->m));
+}
+
+/* A recovery continues the local backup. */
+static void stage_directories(struct setup *s)
+{
+    if (!has_own_data(s))
+        host_set_aside(&s->changes, host_movable_data(s->c, s->m.data_dir));
     if (!setup_founds(s) || !line_given(&s->c->line, "recover"))
-        host_set_aside(s->m.backup_dir);
-    host_set_aside(s->m.dir);
-    host_will_stage(managed_state_path(&s->m, "staged"));
-    host_will_create(s->m.backup_dir);
-    host_will_create(s->m.dir);
+        host_set_aside(&s->changes, s->m.backup_dir);
     service_make_directory(s, s->m.state_dir);
-    service_make_directory(s, s->m.dir);
-    if (has_own_data(s) && !setup_founds(s))
-        setup_stage_empty(s);
+    service_make_directory(s, managed_state_path(&s->m, MANAGED_RESTORING));
+    service_make_directory(s, host_stage(staged_dir(s)));
+    host_stage(managed_state_path(&s->m, SETUP_SCRATCH));
 }
 
 void setup_plan_preparation(struct setup *s)
@@ -209,7 +231,7 @@ void setup_plan_preparation(struct setup *s)
         setup_plan(s, stop_services,
                    stops_k3s ? "Stop k3s. Its pods keep running, and its API is down until the last step." : NULL);
     if (s->is_new)
-        setup_plan(s, set_old_files_aside,
+        setup_plan(s, stage_directories,
                    local_exists(data) ? ctl_text(c, "Move the present store in %s aside.", data) : NULL);
     setup_plan(s, service_configure,
                ctl_text(c, "%s the settings, keys and certificates in %s.", s->is_new ? "Write" : "Update", s->m.dir));
@@ -217,7 +239,7 @@ void setup_plan_preparation(struct setup *s)
 
 const char *setup_stage(struct setup *s, const char *const *words)
 {
-    return setup_stage_in(s, managed_state_path(&s->m, "staged"), NULL, words);
+    return setup_stage_in(s, managed_state_path(&s->m, SETUP_SCRATCH), NULL, words);
 }
 
 const char *setup_stage_in(struct setup *s, const char *parent, const char *const *environment,
@@ -248,22 +270,81 @@ const char *setup_stage_in(struct setup *s, const char *parent, const char *cons
 
 /* --- the steps after it --- */
 
-/* Once other members may know of this one, an undo would leave them waiting for it. */
-static void commit(struct setup *s)
+static void write_certificates(struct managed m, const char *dir)
 {
     int64_t due_s;
-    const char *why = managed_files_refresh(&s->m, clock_unix_s(), &due_s);
+    const char *why;
 
-    why = why ?: service_share_metrics_flag(s);
+    m.dir = dir;
+    why = managed_files_refresh(&m, clock_unix_s(), &due_s);
     if (why != NULL)
         ctl_fail(CTL_IO, "%s", why);
+}
+
+static void stage_new_member(struct setup *s)
+{
+    const char *scratch = managed_state_path(&s->m, SETUP_SCRATCH), *first = managed_state_path(&s->m, "staged");
+
+    if (setup_founds(s))
+        migration_name_founder(&s->m);
+    if (s->writes_recovery_file) {
+        host_set_aside(&s->changes, local_path(s->c, RECOVERY_FILE));
+        local_write(host_replace(&s->changes, local_path(s->c, RECOVERY_FILE)), recovery_file_text(&s->m), 0600);
+    }
+    write_certificates(s->m, staged_dir(s));
+    local_write(setup_staged_path(s, "cluster"), shared_encode(&s->m.shared), 0600);
+    if (local_exists(scratch))
+        host_install(&s->changes, scratch, first);
+    else
+        host_remove(&s->changes, first);
+    if (has_own_data(s) && !setup_founds(s))
+        stage_empty_data(s);
+    else
+        host_remove(&s->changes, managed_state_path(&s->m, MANAGED_RESTORING));
+    host_install(&s->changes, staged_dir(s), s->m.dir);
+    if (s->k3s.db != NULL && s->has_systemd && host_is_active(s->c, "k3s"))
+        ctl_fail(CTL_ERROR,
+                 "k3s was started during the import, which may lack its last writes; run this command again");
+}
+
+/* The running member shares this file, so it is merged and not replaced. */
+static void store_state(struct setup *s)
+{
+    const char *why;
+
+    host_forbid_cancel();
+    why = managed_store_state(s->m.dir, &s->m.shared);
+    if (why != NULL)
+        ctl_fail(CTL_IO, "%s", why);
+    write_certificates(s->m, s->m.dir);
+}
+
+static void enable_services(struct setup *s)
+{
+    host_enable(&s->changes, "orlop");
+    host_will_start(&s->changes, "orlop", s->needs_restart);
+    if (s->k3s.program != NULL) {
+        host_enable(&s->changes, "k3s");
+        host_will_start(&s->changes, "k3s", false);
+    }
+}
+
+static void commit_member(struct setup *s)
+{
+    const char *missed;
+
+    service_share_metrics_flag(s);
+    if (s->has_systemd)
+        enable_services(s);
     if (s->is_new)
-        local_write(managed_path(&s->m, "cluster"), shared_encode(&s->m.shared), 0600);
-    if (s->k3s.db != NULL)
-        k3s_keep_old_datastore(s);
-    if (!setup_founds(s) || has_own_data(s))
-        host_keep_changes();
-    migration_decide(s);
+        stage_new_member(s);
+    else
+        store_state(s);
+    setup_commit(s);
+    missed = migration_decide(s->c, &s->m);
+    if (*missed != '\0')
+        ctl_fail(CTL_ERROR, "cannot complete the migration without %s; start orlop there, and run this command again",
+                 missed);
 }
 
 /* The service has another user than this command, and a sandbox. */
@@ -273,8 +354,6 @@ static void test_targets_in_service(struct setup *s)
 
     if (why != NULL)
         fprintf(stderr, "Warning: %s\n", why);
-    if (s->first_revision == 0)
-        host_keep_changes();
 }
 
 void setup_plan_start(struct setup *s)
@@ -286,7 +365,7 @@ void setup_plan_start(struct setup *s)
         setup_plan(s, k3s_token_match_staged, NULL);
     if (s->with_k3s)
         setup_plan(s, k3s_configure, ctl_text(s->c, "Point k3s at the cluster, in %s.", local_path(s->c, K3S_DROP_IN)));
-    setup_plan(s, commit, NULL);
+    setup_plan(s, commit_member, NULL);
     if (!s->has_systemd)
         return;
     setup_plan(s, service_start, "Start orlop on the ports 2379 and 2380, now and at every boot.");

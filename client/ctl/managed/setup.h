@@ -1,18 +1,18 @@
-/* setup -- `init`, `join` and `leave`. Each checks what it can, lists its steps, asks, and runs them.
+/* setup -- the commands that change this host. Each checks what it can, lists its steps, asks, and runs them.
  *
- * Writing the file `cluster` is the commit point. Before it, a repeated command starts over; after it, it only completes
- * the host's files and starts the services, and so never builds data again. Changes to the host are recorded, and a
- * failure or a signal undoes them, until host_keep_changes(). Data is moved aside, and never deleted. */
+ * The steps before setup_commit() only prepare (host.h), and those after it start the services and wait for them. So a
+ * repeated command either starts over, or finds the host as it should be, and then never builds data again. */
 #ifndef ORLOP_CLIENT_CTL_MANAGED_SETUP_H
 #define ORLOP_CLIENT_CTL_MANAGED_SETUP_H
 
 #include <stdio.h>
 
+#include "client/ctl/managed/host.h"
 #include "client/ctl/managed/k3s_survey.h"
 
 #define ORLOP_DROP_IN "/etc/systemd/system/orlop.service.d/managed.conf"
 #define DATA_DROP_IN  "/etc/systemd/system/orlop.service.d/data-dir.conf" /* its own file, which 0.6.0 leaves alone */
-#define WORDS(...)    ((const char *const[]){__VA_ARGS__, NULL})
+#define SETUP_SCRATCH MANAGED_RESTORING "/part" /* below the state directory: new data, until the commit */
 
 enum { SETUP_STEPS_MAX = 32 };
 
@@ -24,17 +24,19 @@ struct setup {
     bool has_systemd;    /* false with --root */
     bool with_k3s;
     struct k3s k3s;
-    struct point *point;        /* what a restore brings back */
-    bool owns_data;             /* it is no member, but its data directory is of the cluster that it recovers */
-    int64_t first_revision;     /* of the data that was imported from k3s; 0: none was */
-    uint64_t removed_id;        /* of the member that leaves or is replaced */
-    bool needs_restart;         /* a file of the service has changed */
-    bool stages_files;          /* a failure is undone, although the member is not new */
+    struct point *point;    /* what a restore brings back */
+    bool owns_data;         /* it is no member, but its data directory is of the cluster that it recovers */
+    int64_t first_revision; /* of the data that was imported from k3s; 0: none was */
+    uint64_t removed_id;    /* of the member that leaves or is replaced */
+    bool needs_restart;     /* a file of the service has changed */
+    bool writes_recovery_file;
     bool had_open_metrics;      /* in k3s's embedded etcd */
     bool has_turn;              /* of an upgrade */
     const char *member_env;     /* the text of that file before the command; NULL: no member */
     const char *program_source; /* the directory to install from; NULL: that of this program */
-    const char *notes;          /* lines that follow the plan */
+    const char *way_back;       /* the commands that return what `leave` sets aside */
+    struct host_changes changes;
+    const char *notes; /* lines that follow the plan */
     struct setup_step {
         const char *text; /* NULL: part of the step before */
         void (*run)(struct setup *s);
@@ -55,11 +57,12 @@ const char *setup_await(struct setup *s, const char *(*why_not)(struct setup *s)
 void setup_plan_preparation(struct setup *s);
 void setup_plan_start(struct setup *s);
 void setup_run(struct setup *s); /* ends the program with --dry-run, or if the user declines */
-/* Runs orloputl with these words, so that it builds this member in `staged`. Returns its output. */
+/* Runs orloputl with these words, so that it builds this member in SETUP_SCRATCH. Returns its output. */
 const char *setup_stage(struct setup *s, const char *const *words);
 const char *setup_stage_in(struct setup *s, const char *parent, const char *const *environment,
                            const char *const *words);
-void setup_stage_empty(struct setup *s); /* the member then retires its data, and gets that of the others */
+const char *setup_staged_path(const struct setup *s, const char *name); /* in the directory of a new member */
+void setup_commit(struct setup *s);
 void setup_print_outcome(struct setup *s);
 const char *setup_peer_url(const struct setup *s);
 
@@ -72,27 +75,9 @@ void init_choose_k3s(struct setup *s, bool by_default);
 void init_check_recovery_flags(struct ctl *c);
 const char *init_recovery_goal(struct ctl *c);
 void init_take_point(struct setup *s, struct point p); /* ends the program if that has an error */
+bool init_has_recovered(struct setup *s);              /* the member on this host is the result of the same command */
 void init_plan_recovery(struct setup *s);
 void rehearse_run(struct setup *s);
-
-/* --- host.c: changes that can be undone --- */
-
-void host_record_changes(struct ctl *c);
-void host_keep_changes(void);
-bool host_can_undo(void);
-bool host_write(const char *path, const char *text, mode_t mode); /* false: it had that content */
-void host_remove(const char *path);
-void host_move(const char *from, const char *to);
-const char *host_set_aside(const char *path);        /* to PATH.aside-N, if it exists; returns that */
-const char *host_movable_data(const char *data_dir); /* that, or its `member` if it is a mount point or a link */
-void host_will_create(const char *path);             /* an undo sets it aside */
-void host_will_stage(const char *path);              /* removes it, now and in an undo: it holds only copies */
-void host_will_start(const char *unit);              /* an undo stops it */
-void host_stop(const char *unit);
-bool host_is_active(struct ctl *c, const char *unit);
-bool host_try(struct subprocess *p);
-const char *host_run(const char *const *words); /* returns the output */
-void host_pause(void);                          /* in a loop that polls */
 
 /* --- checks.c --- */
 
@@ -109,15 +94,21 @@ bool check_listens(const char *url);
 
 const char *install_dir(struct ctl *c); /* where the service's programs are, or will be */
 bool install_is_hidden_by_packages(const struct setup *s);
+void install_defer_to_newer(struct ctl *c); /* becomes the installed orlopctl, if that is of a later release */
+const char *install_next_server(const struct setup *s); /* the path of the program that the member will run */
 void install_plan(struct setup *s);
 void upgrade_plan_turn(struct setup *s);
 void upgrade_end_turn(struct setup *s);
 
 /* --- leave.c, hand_back.c --- */
 
-void leave_plan_this_host(struct setup *s);
+bool leave_is_done(const struct setup *s);  /* this host was a member, and has left */
+void leave_plan_this_host(struct setup *s); /* without the commit */
+void leave_roll_back(struct setup *s);      /* with a commit of its own */
 void hand_back_plan(struct setup *s);
-void hand_back_finish(struct setup *s);
+void hand_back_stage_steps(struct setup *s);
+bool hand_back_is_done(const struct setup *s);
+void hand_back_print_steps(const struct setup *s);
 
 /* --- store.c --- */
 
@@ -131,8 +122,8 @@ void store_end_turn(struct ctl *c, const struct managed *m, const char *task);
 
 enum { DASHBOARD_PORT = 2383 }; /* of a member whose metrics port is plain HTTP */
 
-bool service_exposes_metrics(const struct setup *s);     /* by a flag, or as a new member's default */
-const char *service_share_metrics_flag(struct setup *s); /* as that default; returns what failed, or NULL */
+bool service_exposes_metrics(const struct setup *s); /* by a flag, or as a new member's default */
+void service_share_metrics_flag(struct setup *s);    /* as that default */
 void service_configure(struct setup *s);
 void service_make_directory(const struct setup *s, const char *path);
 void service_start(struct setup *s);
@@ -141,7 +132,7 @@ void service_await(struct setup *s);
 /* --- gateway.c --- */
 
 #define GATEWAY_UNIT      "orlop-gateway"
-#define GATEWAY_UNIT_FILE "/etc/systemd/system/" GATEWAY_UNIT ".service"
+#define GATEWAY_UNIT_FILE "/etc/systemd/system/orlop-gateway.service"
 #define GATEWAY_URL       "https://127.0.0.1:23790"
 
 void gateway_configure_unit(struct setup *s);
@@ -152,7 +143,6 @@ bool gateway_is_used(struct ctl *c); /* by k3s, since its last start */
 
 void k3s_check(struct setup *s);
 void k3s_configure(struct setup *s);
-void k3s_keep_old_datastore(struct setup *s);
 void k3s_start(struct setup *s);
 void k3s_configure_unit(struct setup *s);
 const char *k3s_drop_in(struct ctl *c, const struct managed *m, const struct k3s *k3s, const char *token_file);
@@ -174,8 +164,13 @@ void k3s_token_match_staged(struct setup *s);
 
 bool migration_is_pending(const struct managed *m);
 void migration_plan_import(struct setup *s);
-void migration_give_up_on(struct setup *s); /* the servers in --without */
-void migration_decide(struct setup *s);     /* names the founder, once every server has reported */
+void migration_give_up_on(struct setup *s);           /* the servers in --without */
+bool migration_is_decidable(const struct managed *m); /* it is pending, and every server has reported */
+void migration_name_founder(struct managed *m);       /* if so */
+/* Likewise, together with the other members. Returns those that it needs and does not reach, or "". */
+const char *migration_decide(struct ctl *c, struct managed *m);
+/* The revision of the imported data, while only this host has it and k3s could return to its own datastore; else 0. */
+int64_t migration_revocable_revision(const struct setup *s);
 const char *migration_awaited(const struct managed *m);
 void migration_withdraw(struct setup *s);
 

@@ -2,8 +2,10 @@
  * `join` with other programs waits in the same way. */
 #include "client/ctl/managed/setup.h"
 
-#define TASK "upgrade"
+#define TASK    "upgrade"
+#define NO_FILE "/dev/null/log"
 
+enum { TRIAL_MS = 60000 };
 enum { TURN_S = 120 }; /* after that, this member is back, or the others see that it is down */
 
 static const char *why_unhealthy(struct setup *s)
@@ -18,6 +20,30 @@ static const char *why_unhealthy(struct setup *s)
 static const char *why_not_now(struct setup *s)
 {
     return why_unhealthy(s) ?: store_take_turn(s->c, &s->m, TASK, TURN_S) ?: why_unhealthy(s);
+}
+
+static const char *const *trial_environment(const struct managed *m)
+{
+    struct buf lines = {0};
+
+    buf_printf(&lines, "ETCD_MANAGED_DIR=%s\nETCD_LOG_OUTPUTS=" NO_FILE "\n", m->dir);
+    VARIABLES_EACH(e, &m->settings, "ETCD_")
+        if (strcmp(e->key, "ETCD_LOG_OUTPUTS") != 0 && strcmp(e->key, "ETCD_MANAGED_DIR") != 0)
+            buf_printf(&lines, "%s=%s\n", e->key, managed_expand(m->arena, e->value, m->address));
+    return (const char *const *)text_split(m->arena, arena_take_text(m->arena, &lines), "\n");
+}
+
+/* Only the next program knows which settings it accepts. Every release checks them, then opens its log, and touches data
+ * and ports only after that. So a start that fails on an impossible log file has valid settings. */
+static void check_settings(struct setup *s)
+{
+    struct subprocess trial = {
+        .words = WORDS(install_next_server(s)), .environment = trial_environment(s->old), .timeout_ms = TRIAL_MS};
+
+    (void)host_try(&trial);
+    if (strstr(trial.error, NO_FILE) == NULL)
+        ctl_fail(CTL_ERROR, "nothing was changed, because %s would not start: %s\nCheck %s and " MANAGED_OVERRIDES,
+                 trial.words[0], trial.error, managed_path(s->old, "member.env"));
 }
 
 static void await_turn(struct setup *s)
@@ -36,8 +62,10 @@ void upgrade_plan_turn(struct setup *s)
     s->needs_restart = true;
     if (s->c->line.command->run.ctl == ctl_upgrade
             ? !line_has(&s->c->line, "force")
-            : members_ask(s->c, &s->m, setup_peer_url(s), MANAGED_MERGE_PATH).serves)
+            : members_ask(s->c, &s->m, setup_peer_url(s), MANAGED_MERGE_PATH).serves) {
+        setup_plan(s, check_settings, "Check that the new server accepts this member's settings.");
         setup_plan(s, await_turn, "Wait until all members serve, and no other is being upgraded.");
+    }
 }
 
 void upgrade_end_turn(struct setup *s)
@@ -55,7 +83,9 @@ static void update_files(struct setup *s)
     service_configure(s);
     if (local_exists(K3S_UNIT_DROP_IN))
         k3s_configure_unit(s);
-    host_run(WORDS("systemctl", "daemon-reload"));
+    if (host_is_active(s->c, "orlop"))
+        host_will_start(&s->changes, "orlop", s->needs_restart);
+    setup_commit(s);
 }
 
 void ctl_upgrade(struct ctl *c)

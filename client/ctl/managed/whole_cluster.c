@@ -14,8 +14,6 @@
 #include "client/ctl/managed/point.h"
 #include "client/ctl/undo/past.h"
 
-#define UNCOMMITTED MANAGED_RESTORING "/part"
-
 enum { SILENCE_MS = 60000 }; /* a member that does not respond for this long has failed to restart */
 
 struct restore {
@@ -140,18 +138,18 @@ static void check_space(struct setup *s, const char *staged)
 static uint64_t prepare_data(struct setup *s, struct point p)
 {
     struct ctl *c = s->c;
-    const char *scratch = managed_state_path(&s->m, UNCOMMITTED);
+    const char *scratch = managed_state_path(&s->m, SETUP_SCRATCH);
     const Etcdserverpb__RangeResponse *present =
         ctl_call(c, orlop_with(orlop_get(ctl_client(c), orlop_str(K3S_BOOTSTRAP)), ORLOP_PREFIX, 1),
                  &etcdserverpb__range_response__descriptor);
     struct point staged;
 
     fputs("Preparing the data, while the cluster keeps serving.\n", stderr);
-    host_record_changes(c);
+    host_catch_signals();
     service_make_directory(s, managed_state_path(&s->m, MANAGED_RESTORING));
-    host_will_stage(scratch);
+    host_stage(scratch);
     point_stage(s, p, scratch, present->header->revision);
-    staged = point_at_path(c, managed_state_path(&s->m, UNCOMMITTED "/data"));
+    staged = point_at_path(c, managed_state_path(&s->m, SETUP_SCRATCH "/data"));
     if (staged.error != NULL)
         ctl_fail(CTL_ERROR, "cannot read the new data: %s", staged.error);
     check_space(s, staged.place);
@@ -168,13 +166,14 @@ static void stop_members(struct setup *s)
     if (strcmp(settings, shared_settings_digest(&s->old->shared)) != 0 ||
         !shared_agree(&s->m.shared, &s->old->shared, SHARED_MEMBERS))
         ctl_fail(CTL_ERROR, "the members or the settings have changed meanwhile; run the command again");
-    host_move(managed_state_path(&s->m, UNCOMMITTED "/data"), managed_next_data_path(&s->m));
-    host_keep_changes();
+    host_forbid_cancel();
+    local_move(managed_state_path(&s->m, SETUP_SCRATCH "/data"), managed_next_data_path(&s->m));
     first = members_ask(s->c, &s->m, running->peer_url, MANAGED_MERGE_PATH);
     if (first.said.verdict != MANAGED_FOLLOWS)
         ctl_fail(CTL_ERROR, "%s did not confirm the restore: %s. Run `orlopctl doctor`, and look at the data",
                  running->name, first.error);
     signal(SIGINT, SIG_DFL);
+    signal(SIGTERM, SIG_DFL);
     ((struct restore *)s)->reached = running;
     while ((++running)->name != NULL)
         (void)members_ask(s->c, &s->m, running->peer_url, MANAGED_MERGE_PATH);
@@ -276,7 +275,6 @@ void ctl_restore_whole_cluster(struct ctl *c)
             setup_note(s, ctl_text(c, "%s does not respond. It rejoins when it returns.", one->name));
     setup_plan(s, stop_members, ctl_text(c, "Stop all members. Each keeps its data aside, here in %s.", s->m.data_dir));
     setup_plan(s, await_members, ctl_text(c, "Restore %s. All later writes are undone.", point_text(c, &p)));
-    s->stages_files = true;
     puts("Restoring the whole cluster:");
     setup_run(s);
     print_outcome(s, kept);
