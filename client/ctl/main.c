@@ -106,6 +106,8 @@ int main(int argc, char **argv)
         offer_words(&c, argv[2]);
         ctl_end(&c, CTL_OK);
     }
+    if (argc == 2 && strcmp(argv[1], "--version") == 0)
+        argv[1] += strlen("--");
     err = line_read(&c.line, argv + 1, (size_t)argc - 1, &c.arena, why, sizeof why);
 
     if (err != OK) {

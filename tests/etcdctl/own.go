@@ -189,7 +189,7 @@ func doctorFinds(s *setup) error {
 		pattern  string
 		exitCode int
 	}{
-		{nil, `(?s)^note     the cluster has one voting member.*\ngood     the member is reachable; .* is the leader; writes, reads and lease renewals work; version \S+; (table files were verified \d+ s ago; )?quota used: 0 %; clocks agree\n$`, 0},
+		{nil, `(?s)^note     the cluster has one voting member.*\ngood     the member is reachable; .* is the leader; writes, reads and lease renewals work; (orlop \S+; )?etcd version \S+; (table files were verified \d+ s ago; )?quota used: 0 %; clocks agree\n$`, 0},
 		{[]string{"--force-new-cluster"}, `(?m)^problem  \w+: --force-new-cluster is still set: .*\n +Remove this flag`, 1},
 	} {
 		steps, err := s.runScript(s.orlop, s.orlopctl, &s.besides, c.flags, "doctor\ndoctor --write-out=json\n"+

@@ -104,3 +104,11 @@ def uninstall_takes_a_member_out_first():
     a, b = cluster(2)
     b.ctl("uninstall", "--yes")
     expect_equal(list(a.await_vote().voters()), ["a"], "the voters")
+
+
+@test
+def leave_can_be_repeated():
+    a, b = cluster(2)
+    for host, words in (b, ()), (b, ()), (a, ("b",)):
+        expect("has left" in host.ctl("leave", *words, "--yes"), f"leave {words} on {host.name}")
+    a.refuses("no member c", "leave", "c", "--yes")

@@ -23,6 +23,9 @@ def three_commands_give_k3s_a_secure_cluster():
         expect(" 403 " in a.request(2380, line, server_name="join.orlop.invalid"), f"a guest may {line}")
     expect_equal(a.request(2379, "GET /version", server_name="join.orlop.invalid"), "", "the client port's response to a guest")
     expect(any("loss of all servers" in text for text in c.findings()), c.findings())
+    release = a.sh(f"{a.build}/orlopctl --version").split()[2]
+    expect(f"; orlop {release};" in a.attempt("doctor").stdout, f"doctor does not name the release {release}")
+    expect(f"  {a.build}/orlopctl join " in a.said, f"the join command lacks the program's path: {a.said}")
     for host, words in (a, ["init", "--k3s"]), (b, ["join", token_in(a.said)]), (c, ["join"]):
         expect("keeps its data" in host.set_up(*words).said, host.said)
     expect_equal(a.k3s_settings()["datastore-endpoint"].count("https"), 3, "k3s's endpoints after a repeated init")

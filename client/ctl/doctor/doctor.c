@@ -51,12 +51,18 @@ static void list_tables(const struct verdict_input *in, struct buf *out)
     buf_printf(out, "; table files were verified %s ago", verdict_duration(oldest_s, age));
 }
 
+/* "": they differ. */
+static const char *common_text(const char *so_far, const char *text)
+{
+    return so_far == NULL || strcmp(so_far, text) == 0 ? text : "";
+}
+
 /* Appends what was checked and found in order, each after "; ". */
 static void list_facts(const struct doctor *d, const struct verdict_input *in, struct buf *out)
 {
     const struct verdict *v = &d->verdict;
     const struct verdict_member *leader = verdict_leader(in);
-    const char *version = NULL;
+    const char *version = NULL, *release = NULL;
     int64_t quota = REPORT_UNKNOWN, fsync_us = REPORT_UNKNOWN;
     size_t reached = 0, proving = 0;
     struct tm day;
@@ -68,8 +74,8 @@ static void list_facts(const struct doctor *d, const struct verdict_input *in, s
             continue;
         reached++;
         proving += r->has_proofs == 1;
-        version =
-            version == NULL || strcmp(version, d->members[i].status->version) == 0 ? d->members[i].status->version : "";
+        version = common_text(version, d->members[i].status->version);
+        release = common_text(release, r->version);
         quota = verdict_quota_percent(r) > quota ? verdict_quota_percent(r) : quota;
         fsync_us = r->fsync_p99_us > fsync_us ? r->fsync_p99_us : fsync_us;
     }
@@ -88,8 +94,10 @@ static void list_facts(const struct doctor *d, const struct verdict_input *in, s
                    v->may_fail == 1 ? "" : "s");
     if (v->can_fail_over)
         buf_printf(out, "; either member can take over");
+    if (release != NULL && *release != '\0')
+        buf_printf(out, "; orlop %s", print_escaped(d->c, release));
     if (version != NULL && *version != '\0')
-        buf_printf(out, "; version %s", print_escaped(d->c, version));
+        buf_printf(out, "; etcd version %s", print_escaped(d->c, version));
     if (reached > 1 && reached == d->count && v->data == REPORT_DATA_VERIFIED)
         buf_printf(out, "; all members have the same data");
     list_tables(in, out);

@@ -23,6 +23,19 @@ static const char *request_body(const struct setup *s, const struct join_token *
     return arena_take_text(&s->c->arena, &body);
 }
 
+/* The member list gets a new address only some time after the member has moved. */
+static void record_responder(struct setup *s, const char *address)
+{
+    const char *url = managed_url(s->m.arena, address, MANAGED_PEER_PORT);
+    struct member_reply r;
+
+    if (strstr(managed_members_with_self(&s->m), url) != NULL)
+        return;
+    r = members_probe(s->c, &s->m, url);
+    if (r.said.serves && strcmp(r.said.url, url) == 0)
+        server_set_url(&s->m.shared, r.name, url);
+}
+
 static bool take_response(struct setup *s, const char *address, const char *text, int64_t their_s)
 {
     struct json_object *json = json_read(bytes_str(text));
@@ -35,6 +48,7 @@ static bool take_response(struct setup *s, const char *address, const char *text
     if (llabs(their_s - clock_unix_s()) > CLOCK_SKEW_S_MAX)
         ctl_fail(CTL_ERROR, "this host's clock says %s, and that of %s says %s; set the wrong one first",
                  local_time(s->c, clock_unix_s()), address, local_time(s->c, their_s));
+    record_responder(s, address);
     return is_barred;
 }
 

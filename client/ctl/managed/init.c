@@ -1,9 +1,11 @@
 /* orlopctl init: founds a cluster, which is empty, or has the data of k3s or of a backup. */
 #include "client/ctl/managed/provision.h"
 
+#include <errno.h>
 #include <inttypes.h>
 
 #include "base/os/clock.h"
+#include "base/os/shell.h"
 
 enum { CA_LIFETIME_S = 30 * 366 * 86400, LIFETIME_S_MIN = 10, TOKEN_TTL_S = 86400 };
 
@@ -143,6 +145,7 @@ static const char *first_secret(const struct shared_state *s)
     return text_printf(s->arena, "%.*s", 2 * JOIN_SECRET_BYTES, text_sha256(s->arena, bytes_str(seed)));
 }
 
+/* The next server has no orlopctl in its PATH yet, unless this one had. */
 static void print_first_token(struct setup *s)
 {
     const char *secret = first_secret(&s->m.shared);
@@ -150,8 +153,8 @@ static void print_first_token(struct setup *s)
         shared_get(&s->m.shared, ctl_text(s->c, SHARED_TOKEN "%s", text_sha256(&s->c->arena, bytes_str(secret)))));
 
     if (until_s > clock_unix_s())
-        printf("To add a server, run this on it before %s. The token is a secret.\n\n  orlopctl join %s\n",
-               local_time(s->c, until_s), token_text(&s->m, secret));
+        printf("To add a server, run this on it before %s. The token is a secret.\n\n  %s join %s\n",
+               local_time(s->c, until_s), shell_word(s->m.arena, program_invocation_name), token_text(&s->m, secret));
     else
         puts("To add a server, run `orlopctl token create`.");
 }

@@ -11,7 +11,7 @@ static struct join_token read_token(struct ctl *c)
                                                   : ctl_read_line(c));
     struct join_token token;
 
-    if (!join_token_decode(&c->arena, text_after(text, "orlopctl join ") ?: text, &token))
+    if (!join_token_decode(&c->arena, text_after(strstr(text, " join ") ?: "", " join ") ?: text, &token))
         ctl_fail(CTL_BAD_ARGUMENTS,
                  "that is not a complete join token; `orlopctl token create` on a member prints one");
     if (!is_typed && !isatty(STDIN_FILENO) && isatty(STDERR_FILENO))

@@ -69,8 +69,7 @@ static void take_unit(struct survey *s)
 
     s->unit = unit_load(c, "k3s");
     refuse(s, s->unit.error);
-    if (!line_given(&c->line, "root") && !local_exists(K3S_UNIT_DROP_IN) &&
-        strcmp(unit_property(c, "k3s", "NeedDaemonReload") ?: "", "yes") == 0)
+    if (!line_given(&c->line, "root") && !local_exists(K3S_UNIT_DROP_IN) && unit_is_outdated(c, "k3s", &s->unit))
         refuse(s, "its unit has changed since systemd has read it (`systemctl daemon-reload`)");
     if (*s->unit.variable_files == '\0') /* those that the installer's unit will have */
         s->unit.variable_files = "/etc/{default/k3s,sysconfig/k3s,systemd/system/k3s.service.env}";

@@ -33,6 +33,8 @@ void ctl_token_create(struct ctl *c)
     if (ttl_s < 1)
         ctl_fail(CTL_BAD_ARGUMENTS, "--ttl must be at least 1s");
     printf("%s%s\n", c->at_terminal ? "orlopctl join " : "", token_create(c, local_load(c), ttl_s));
+    if (c->at_terminal)
+        puts("With the tarball, run it as ./orlopctl in the unpacked directory.");
 }
 
 void ctl_token_list(struct ctl *c)

@@ -131,3 +131,30 @@ struct unit unit_load(struct ctl *c, const char *name)
     return line_given(&c->line, "root") ? unit_read_installed(c, name)
                                         : read_files(c, name, files_from_systemd(c, name));
 }
+
+static bool has_in_property(struct ctl *c, const char *name, const char *property, const char *text)
+{
+    return strstr(unit_property(c, name, property) ?: "", text) != NULL;
+}
+
+static bool is_loaded_as(struct ctl *c, const char *name, const struct unit *u)
+{
+    const char *arguments = "";
+
+    for (size_t i = 1; i < u->command_count; i++)
+        arguments = ctl_text(c, "%s %s", arguments, u->command[i]);
+    for (char **path = local_glob(c, ctl_text(c, UNIT_DIRS "/%s.service.d/*.conf", name)); *path != NULL; path++)
+        if (!has_in_property(c, name, "DropInPaths", strrchr(*path, '/')))
+            return false;
+    VARIABLES_EACH(e, &u->variables, "")
+        if (!has_in_property(c, name, "Environment", ctl_text(c, "%s=%s", e->key, e->value)))
+            return false;
+    return has_in_property(c, name, "ExecStart", ctl_text(c, "%s ;", arguments));
+}
+
+/* From systemd 255 on, `systemctl enable --no-reload` of any unit sets NeedDaemonReload on all, even on one without a file. */
+bool unit_is_outdated(struct ctl *c, const char *name, const struct unit *u)
+{
+    return u->command_count > 0 && has_in_property(c, name, "NeedDaemonReload", "yes") &&
+           (!has_in_property(c, "init.scope", "NeedDaemonReload", "yes") || !is_loaded_as(c, name, u));
+}

@@ -17,6 +17,8 @@ struct unit {
 struct unit unit_load(struct ctl *c, const char *name);           /* with its drop-ins */
 struct unit unit_read_installed(struct ctl *c, const char *name); /* likewise, without asking systemd */
 struct unit unit_read_file(struct ctl *c, const char *path);
+bool unit_is_outdated(struct ctl *c, const char *name,
+                      const struct unit *u); /* systemd has not read the files of `u` */
 const char *unit_property(struct ctl *c, const char *name, const char *property); /* NULL: systemd did not respond */
 
 #endif
