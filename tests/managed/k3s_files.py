@@ -1,10 +1,9 @@
 """The files of a k3s server, below the root of a Host."""
-import contextlib
 import hashlib
-import sqlite3
 
 from testlib import ETCD, Cluster
 from testlib.host import K3S, Host
+from testlib.kine import write_sqlite
 
 TOKEN = "K10abc::server:password"
 UNIT = "etc/systemd/system/k3s.service"
@@ -34,11 +33,7 @@ def has_run(host, directory=K3S):
 
 def with_sqlite(host, directory=K3S):
     has_run(host, directory).write(f"{directory}/db/state.db", "")
-    with contextlib.closing(sqlite3.connect(host.root / directory / "db/state.db")) as db, db:
-        db.execute("CREATE TABLE kine (id INTEGER PRIMARY KEY AUTOINCREMENT, name TEXT, created INTEGER, deleted INTEGER,"
-                   " create_revision INTEGER, prev_revision INTEGER, lease INTEGER, value BLOB, old_value BLOB)")
-        db.executemany("INSERT INTO kine VALUES (NULL, ?, 1, 0, 0, 0, 0, ?, NULL)",
-                       [("compact_rev_key", b""), (bootstrap_key(TOKEN), b"keys"), ("/registry/old", b"v")])
+    write_sqlite(host.root / directory / "db/state.db", {bootstrap_key(TOKEN): b"keys", "/registry/old": b"v"})
     return host
 
 

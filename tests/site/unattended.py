@@ -56,6 +56,7 @@ def repeat_the_command(site):
 
 def scrape_with_prometheus(site):
     package = installed("debian", ("prometheus",), ("apt-get", "download", "prometheus"), ("sh", "-c", "dpkg-deb -x *.deb ."))
+    run(f"{package}/usr/bin/promtool", "test", "rules", f"{ROOT}/docs/monitoring/alerts_test.yml")
     config = Path(folder(), "prometheus.yml")
     config.write_text(json.dumps({
         "global": {"scrape_interval": "2s", "evaluation_interval": "2s"}, "rule_files": [f"{ROOT}/docs/monitoring/alerts.yml"],

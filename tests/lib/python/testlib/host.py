@@ -4,6 +4,7 @@
       NetworkHost       lan.py: has a network namespace, so it can move, be cut off and lose power
         IsolatedHost    isolated_host.py: has its own disk and clock; the test runs the member
         SystemdHost     systemd_host.py: a booted Debian, whose systemd runs the member and k3s
+          LoopHost      loop_host.py: has its disk on a loop device, so a power cut loses what was not synced
 
 Processes and files are removed when the test, or a `with cleanups()` block, ends.
 """

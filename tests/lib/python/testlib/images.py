@@ -95,10 +95,9 @@ def add_program(root: Path, program: str, path: str) -> None:
             shutil.copy(f"/{library}", root / "usr/lib")
 
 
-def _unpack_orlop(root: Path) -> None:
-    """The static build takes long, so without --long the same three programs come with their libraries."""
+def _unpack_orlop(root: Path, static: bool) -> None:
     (root / "opt/orlop").mkdir()
-    if LONG:
+    if static:
         run(f"{ROOT}/dev", "package", "tarball", _architecture(), seconds=SECONDS)
         tarballs = Path(BUILD, "packages").glob(f"orlop-*-linux-{_architecture()}.tar.gz")
         run("tar", "-C", root / "opt/orlop", "--strip-components=1", "-xf", *tarballs)
@@ -107,13 +106,18 @@ def _unpack_orlop(root: Path) -> None:
         add_program(root, f"{BUILD}/{name}", f"opt/orlop/{name.split('-')[0]}")
 
 
-@fixture
-def orlop_image() -> Path:
+def new_orlop_image(static: bool) -> Path:
     """orlop is unpacked in /opt/orlop, and not installed."""
     root = Path(folder())
     run("bash", "-o", "pipefail", "-c", 'tar -c "$@" . | tar -x -C "$0"', root, *(f"--exclude=./{name}" for name in UNUSED), cwd=debian([]))
-    _unpack_orlop(root)
+    _unpack_orlop(root, static)
     return root
+
+
+@fixture
+def orlop_image() -> Path:
+    """The static build takes long, so without --long the same three programs come with their libraries."""
+    return new_orlop_image(static=LONG)
 
 
 @fixture

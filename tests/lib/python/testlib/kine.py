@@ -1,7 +1,10 @@
 """The real kine, k3s's datastore, with the requests that the API server sends to it."""
 import base64
+import contextlib
 import json
 import signal
+import sqlite3
+from pathlib import Path
 from typing import Any
 
 from .channel import Channel
@@ -13,6 +16,14 @@ from .server import Server
 from .wait import PATIENCE, until
 
 _VERSION, _MOD = 0, 2  # Compare.target
+
+
+def write_sqlite(path: Path, keys: dict[str, bytes]) -> None:
+    """A database in kine's layout, for tests that need no running kine."""
+    with contextlib.closing(sqlite3.connect(path)) as db, db:
+        db.execute("CREATE TABLE kine (id INTEGER PRIMARY KEY AUTOINCREMENT, name TEXT, created INTEGER, deleted INTEGER,"
+                   " create_revision INTEGER, prev_revision INTEGER, lease INTEGER, value BLOB, old_value BLOB)")
+        db.executemany("INSERT INTO kine VALUES (NULL, ?, 1, 0, 0, 0, 0, ?, NULL)", {"compact_rev_key": b"", **keys}.items())
 
 
 class Kine:
