@@ -198,3 +198,19 @@ tests:
               summary: A prefix has used 85% of its quota
               description: At 100% it takes no new keys. `orlopctl quota list` names it.
               runbook_url: docs/operate/alerts.md#orlopprefixquotanearlyreached
+  - name: all members are down
+    interval: 1m
+    input_series:
+      - {series: 'etcd_server_has_leader{job="a", instance="1"}', values: 1x5 stale}
+      - {series: 'etcd_server_has_leader{job="b", instance="1"}', values: 1x5 stale}
+      - {series: 'etcd_server_has_leader{job="b", instance="2"}', values: 1x10}
+    alert_rule_test:
+      - {eval_time: 7m, alertname: OrlopAllMembersDown}
+      - eval_time: 9m
+        alertname: OrlopAllMembersDown
+        exp_alerts:
+          - exp_labels: {severity: critical, job: a}
+            exp_annotations:
+              summary: No member of a reports metrics
+              description: All members are down, or Prometheus cannot reach them.
+              runbook_url: docs/operate/alerts.md#orlopallmembersdown

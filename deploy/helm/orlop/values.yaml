@@ -82,6 +82,7 @@ backup:
 monitoring:
   enabled: false  # a PodMonitor, and a PrometheusRule with the alerts for this release; needs the Prometheus Operator
   labels: {}  # for both, so that Prometheus selects them
+  job: ""  # the label `job`; default: NAMESPACE/NAME. etcd's own alerts and dashboard select only jobs with "etcd" in the name
   runbookBaseUrl: ""  # put before each runbook_url: the address of a copy of orlop's source tree, with a final slash
 
 # A ValidatingAdmissionPolicy that rejects `kubectl scale`, except to 0 and back. Creating it needs cluster-wide permissions.

@@ -1,9 +1,18 @@
-# Prometheus alerts for orlop, in addition to etcd's alerts, which work unchanged. The rules aggregate by `job`,
-# so use one job per cluster. `orlopctl doctor` and the dashboard use the same thresholds.
+# Prometheus alerts for orlop, in addition to etcd's alerts, which need "etcd" in the name of the job.
+# The rules aggregate by `job`, so use one job per cluster. `orlopctl doctor` and the dashboard use the same thresholds.
 # Each runbook_url is relative to orlop's source tree: put the address of your copy in front of it.
 groups:
   - name: orlop
     rules:
+      - alert: OrlopAllMembersDown
+        # Not by `up`: the targets of deleted pods disappear, and other jobs have that series too.
+        expr: count by (job) (last_over_time(etcd_server_has_leader[7d])) unless count by (job) (etcd_server_has_leader)
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "No member of {{ $labels.job }} reports metrics"
+          description: All members are down, or Prometheus cannot reach them.
+          runbook_url: docs/operate/alerts.md#orlopallmembersdown
       - alert: OrlopNoLeader
         expr: max by (job) (etcd_server_has_leader) == 0
         for: 1m

@@ -1,7 +1,8 @@
 {{- if .Values.monitoring.enabled }}
 {{- $name := include "orlop.name" . }}
+{{- $job := .Values.monitoring.job | default (printf "%s/%s" .Release.Namespace $name) }}
 {{- /* Each metric is limited to this release's job, so that the rules do not fire for other clusters. */}}
-{{- $scoped := printf "${1}{job=\"%s/%s\"}" .Release.Namespace $name }}
+{{- $scoped := printf "${1}{job=\"%s\"}" $job }}
 {{- $rules := .Files.Get "files/alerts.yml" | fromYaml }}
 {{- range $rules.groups }}{{ range .rules }}
 {{- $_ := set . "expr" (regexReplaceAll "\\b((?:etcd|orlop)_[a-z_]+)" .expr $scoped | replace "\"}{" "\", ") }}
@@ -19,7 +20,7 @@ spec:
   podMetricsEndpoints:
     - port: metrics
       relabelings:
-        - {action: replace, targetLabel: job, replacement: "{{ .Release.Namespace }}/{{ $name }}"}
+        - {action: replace, targetLabel: job, replacement: "{{ $job }}"}
         - {action: replace, targetLabel: instance, sourceLabels: [__meta_kubernetes_pod_name]}
 ---
 apiVersion: monitoring.coreos.com/v1
