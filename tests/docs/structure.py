@@ -66,12 +66,11 @@ def each_index_lists_its_pages():
 
 @test
 def the_manual_stays_short():
-    """A detail that does not fit belongs in --help, a message or a header."""
+    """A detail that does not fit belongs in --help, a message or a header. Code blocks do not count."""
     def words(pages):
-        return sum(len(Path(ROOT, page).read_text().split()) for page in pages)
-    written = words({"README.md", *MANUAL} - {f"docs/reference/{name}.md" for name in ("flags", "metrics", "benchmarks")})
-    _, older_releases = Path(ROOT, "docs/operate/upgrade.md").read_text().split("## Storage format 2\n")
-    written -= len(older_releases.split())
+        return sum(len(prose(page).split()) for page in pages)
+    uncounted = {"docs/migrate/older-releases.md", *(f"docs/reference/{name}.md" for name in ("flags", "metrics", "benchmarks"))}
+    written = words({"README.md", *MANUAL} - uncounted)
     expect(written <= 26500, f"the pages for users have {written} words, more than 26,500")
     expect(words(RECOVERY) <= 2500, f"the recovery pages have {words(RECOVERY)} words, more than 2,500")
 

@@ -73,3 +73,12 @@ def the_compose_service_becomes_healthy(site: Site) -> None:
     health_check, = re.findall(r"test: \[CMD, (.*)\]", compose)
     site.shell(health_check.replace(",", ""))
     expect("http://orlop:2379" in site.shell("orlopctl member list"), "the member does not advertise the service's name")
+
+
+@procedure()
+def the_container_for_a_laptop_cluster_serves(site: Site) -> None:
+    """Runs the container's command, and the page's check, without a container."""
+    start, *_, check = (block.text for block in blocks("docs/deploy/laptop.md"))
+    Server(start.splitlines()[-1].split()[1:], cwd=str(site.admin.dir)).wait_ready()
+    site.shell("orlopctl put /registry/namespaces/default object")
+    expect("default" in site.shell(check.removeprefix("docker exec orlop ")), "the check does not list a namespace")
