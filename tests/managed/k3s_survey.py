@@ -1,6 +1,6 @@
 """How init reads k3s's unit, environment and YAML."""
 from k3s_files import CONFIG, UNIT, host_with, plan, unit, with_sqlite
-from testlib import expect, test
+from testlib import expect, folder, test
 from testlib.host import K3S, Host
 
 START = "[Service]\nExecStart=/usr/local/bin/k3s server"
@@ -89,7 +89,6 @@ def an_alias_of_the_unit_is_no_second_server():
 
 @test
 def a_root_may_look_like_a_pattern():
-    host = Host("a")
-    host.root /= "[x]{a,b}"
+    host = Host("a", root=folder() + "/[x]{a,b}")
     host.write(CONFIG, "data-dir: /ssd\n")
     expect("Import /ssd" in plan(with_sqlite(host, "ssd/server")), "the data was not found")
