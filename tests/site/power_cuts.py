@@ -5,6 +5,7 @@ the host was before the command or as it was afterwards, and the repeated comman
 CI boots three copies for each command, and --long all of them.
 """
 import collections
+import glob
 import hashlib
 import os
 import re
@@ -26,13 +27,20 @@ OF_THE_MEMBER = re.compile(r"^var/lib/orlop/(backup$|[^/]*/)")
 
 
 def names(host):
-    found = (str(path.relative_to(host.root)) for place in PLACES for path in host.root.glob(place))
+    found = (name for place in PLACES for name in glob.glob(place, root_dir=host.root, recursive=True))
     return {name for name in found if not TEMPORARY.search(name)}
+
+
+def size_of(path):
+    try:
+        return os.lstat(path).st_size
+    except FileNotFoundError:  # the host is still finishing
+        return None
 
 
 def files(host):
     """Those that decide how the host boots. Programs and units have their sizes."""
-    return {f"{name} {os.lstat(host.root / name).st_size}" if name.startswith(("usr", "etc/systemd")) else name
+    return {f"{name} {size_of(host.root / name)}" if name.startswith(("usr", "etc/systemd")) else name
             for name in names(host) if not UNREAD.search(name) and not OF_THE_MEMBER.search(name)}
 
 
