@@ -9,7 +9,7 @@
  *   2. A member that responds is left for a remote one only if that has been ready for LEAD_MS while it was not. All
  *      members lose and find a leader together, so an election moves nobody.
  *   3. Connections are cut only if their member has not responded for SILENCE_MS, and the selected one is ready. A probe
- *      waits for no disk, so slow disks cut nothing.
+ *      does not wait for the WAL, so slow writes cut nothing.
  *   4. Time in which the gateway did not run counts as at most one probe interval. */
 #ifndef ORLOP_SERVER_PROXY_SELECTOR_H
 #define ORLOP_SERVER_PROXY_SELECTOR_H
