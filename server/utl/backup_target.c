@@ -18,8 +18,9 @@ static err_t check_owner(struct utl *u, const struct backup_catalog *c)
 
     if (other != 0)
         return utl_fail(u, ERR_EXISTS,
-                        "it holds the backup of another cluster, %" PRIx64 ". To bring that cluster back, "
-                        "use `orlopctl init --recover`; otherwise choose an empty directory or prefix",
+                        "it holds the backup of another cluster, %" PRIx64 ". Choose an empty directory or prefix, "
+                        "also after a migration that was rolled back. Only if you have lost that cluster and want it "
+                        "back, use `orlopctl init --recover`",
                         other);
     return OK;
 }

@@ -38,10 +38,15 @@ def interrupt_a_migration(host, command):
     expect_equal([name for name in names(host) if re.search("staged|part", name)], [], "what is left")
     host.sh("touch /etc/fail-on-orlop")
     interrupt(host, command, "KILL", lambda _: (host.root / SCRIPT).exists())
+    expect("has not finished" in host.attempt_sh(f"{CTL} doctor").stdout, "doctor misses the interrupted command")
     expect("rolled back" in host.attempt_sh(command).stderr, "a repeated migration is not rolled back")
     until(lambda: datastore_of_k3s(host) == "sqlite", "k3s on its old datastore")
     host.sh("rm /etc/fail-on-orlop")
     expect("is a voting member" in interrupt(host, command, "HUP", "orloputl".__eq__), "a hangup cancels the import")
+    host.sh("touch /etc/fail-on-orlop; systemctl restart --no-block k3s")
+    until(lambda: "k3s has exited" in host.attempt_sh(f"{CTL} doctor").stdout, "doctor to report a k3s that cannot start")
+    host.sh("rm /etc/fail-on-orlop; systemctl restart k3s")
+    expect("Keep a copy" in host.sh(command), "a repeated command does not name the recovery file")
 
 
 def take_a_hand_back_back(host):

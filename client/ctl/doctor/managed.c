@@ -1,4 +1,6 @@
 /* What only a host of a managed cluster knows. */
+#include <stdlib.h>
+
 #include "client/ctl/doctor/doctor.h"
 #include "client/ctl/managed/k3s_common.h"
 #include "client/ctl/managed/unit_file.h"
@@ -20,6 +22,15 @@ static void check_k3s(struct doctor *d, const struct managed *m)
                             k3s.server_dir));
     else if (k3s.has_run && k3s_token_is_overridden(&k3s, m->shared.k3s_token))
         doctor_add(d, VERDICT_NOTE, VERDICT_OTHER, m->name, K3S_TOKEN_OVERRIDDEN, K3S_TOKEN_ADVICE);
+}
+
+static void check_k3s_starts(struct doctor *d, const struct managed *m)
+{
+    if (line_given(&d->c->line, "root") || strcmp(unit_property(d->c, "k3s", "ActiveState") ?: "", "activating") != 0)
+        return;
+    if (strtoul(unit_property(d->c, "k3s", "NRestarts") ?: "", NULL, 10) > 0)
+        doctor_add(d, VERDICT_WARN, VERDICT_OTHER, m->name, "k3s has exited, and is not ready again",
+                   "Read `journalctl -u k3s`. If `orlopctl init` or `join` was interrupted, run it again.");
 }
 
 static void check_k3s_settings(struct doctor *d, const struct managed *m)
@@ -103,6 +114,10 @@ void doctor_check_managed(struct doctor *d)
             d, NULL, "this host has a member's data, but has lost " MANAGED_DIR,
             "If other servers have the data, run `orlopctl token create` on one, and `orlopctl join TOKEN` "
             "here. Otherwise run `orlopctl init --recover FILE`, with the recovery file.");
+    if (local_exists(local_path(d->c, HOST_SCRIPT)))
+        doctor_add(d, VERDICT_WARN, VERDICT_OTHER, NULL,
+                   "an orlopctl command has not finished its changes to this host",
+                   "If it was interrupted, run it again.");
     if (m == NULL)
         return;
     for (struct verdict_finding *f = d->verdict.findings; f != NULL; f = f->next)
@@ -129,6 +144,7 @@ void doctor_check_managed(struct doctor *d)
     check_k3s_settings(d, m);
     if (local_exists(local_path(d->c, K3S_UNIT_DROP_IN))) {
         check_k3s(d, m);
+        check_k3s_starts(d, m);
         check_gateway(d, m);
     }
 }

@@ -186,8 +186,6 @@ void init_run(struct ctl *c, const struct provision_file *f)
         setup_plan(s, migration_give_up_on, ctl_text(c, "Migrate without %s.", line_text(&c->line, "without")));
     setup_plan_start(s);
     setup_run(s);
-    if (s->is_new)
-        recovery_file_announce(stdout, local_path(c, RECOVERY_FILE));
     setup_print_outcome(s);
     if (f == NULL)
         print_first_token(s);

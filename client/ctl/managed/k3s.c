@@ -179,6 +179,9 @@ static void fail_to_start(struct setup *s, const char *why)
         host_stop("k3s");
         if (!may_have_served(s, imported)) {
             leave_roll_back(s);
+            if (*s->m.shared.backup_target != '\0')
+                printf("%s may hold a backup of this attempt. Empty it before the next one, or name another target.\n",
+                       s->m.shared.backup_target);
             ctl_fail(CTL_ERROR, "k3s did not start on orlop: %s\nRead `journalctl -u k3s`", why);
         }
     }

@@ -36,7 +36,7 @@ const char *recovery_file_text(struct managed *m)
 
 void recovery_file_announce(FILE *out, const char *path)
 {
-    fprintf(out, "Wrote the recovery file %s. Keep a copy off the servers: a recovery needs it.\n", path);
+    fprintf(out, "The recovery file is %s. Keep a copy off the servers: a recovery needs it.\n", path);
 }
 
 void recovery_file_write(struct ctl *c, struct managed *m, const char *path)

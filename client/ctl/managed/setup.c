@@ -379,6 +379,8 @@ void setup_print_outcome(struct setup *s)
 {
     struct arena *a = &s->c->arena;
 
+    if (local_exists(local_path(s->c, RECOVERY_FILE)) && !recovery_file_here_is_stale(s->c, &s->m))
+        recovery_file_announce(stdout, local_path(s->c, RECOVERY_FILE));
     if (!s->has_systemd)
         printf("Start the member with:\n\n  %s --managed-dir %s\n\n", shell_word(a, subprocess_sibling(a, "orlop")),
                shell_word(a, s->m.dir));
