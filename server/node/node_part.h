@@ -217,8 +217,8 @@ void node_snapshot_db_received(struct node *n, struct node_asked *a, struct byte
 void node_snapshot_chunk_asked(struct node *n, struct node_asked *a, struct bytes body);
 void node_compare_asked(struct node *n, struct node_asked *a, struct bytes body);
 void node_compare_chain_asked(struct node *n, struct node_asked *a, struct bytes body);
-/* Half of the way to node_is_stalled(). A gateway's move fails no request, so it need not wait for the rest. */
-bool node_is_about_to_stall(const struct node *n);
+/* For half of the request timeout. A gateway's move fails no request, so it need not wait for node_is_stalled(). */
+bool node_disk_lags(const struct node *n);
 void node_readiness_asked(struct node *n, struct node_asked *a, struct bytes body);
 void node_version_asked(struct node *n, struct node_asked *a, struct bytes body);
 

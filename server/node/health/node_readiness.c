@@ -97,7 +97,7 @@ bool node_readiness_fails_now(const struct node *n, char why[READINESS_REASON_BY
         return say(why, "this member is catching up or stopping", "");
     if (!n->status.hears_leader)
         return say(why, "this member has no leader", "");
-    if (node_is_about_to_stall(n))
+    if (node_disk_lags(n))
         return say(why, "this member is behind the cluster because of its disk", "");
     return proof_fails(n, REPORT_READS, "reads fail: ", why) || cannot_serve(n, why) || has_partial_fault(n, why);
 }

@@ -1,8 +1,11 @@
-/* Detects a disk that completes no WAL writes.
+/* Detects a disk that completes no WAL writes, or is much slower than the others.
  *
  * A member is stalled when no write has completed for a request timeout, and a quorum was ahead of it all that time. Its clients
  * are then better off elsewhere. That excludes a sole voter, and a cluster whose disks are all slow. It ends with the next
  * write that completes.
+ *
+ * A member lags when its writes are slow, and a quorum stays ahead of it even as they complete. Among equally slow disks, the one
+ * that has just completed a write is never behind.
  *
  * Time is counted in ticks, so that a pause of the process counts as one tick. */
 #include "server/node/node_private.h"
@@ -13,6 +16,8 @@ struct stall {
     uint64_t progress_ms;          /* node_write_progress_ms(), which the counts below belong to */
     uint64_t tick_ms;              /* the last one */
     uint64_t waited_ms, behind_ms; /* without progress; of that, lately behind a quorum */
+    uint64_t lag_ms;               /* like behind_ms, but across slow writes */
+    uint64_t slow_ms;              /* when a write was last found slow */
     bool stalled;
     uint64_t written_term; /* of the last completed write */
     struct log_limit hang_log;
@@ -28,9 +33,9 @@ bool node_is_stalled(const struct node *n)
     return stall_of(n)->stalled;
 }
 
-bool node_is_about_to_stall(const struct node *n)
+bool node_disk_lags(const struct node *n)
 {
-    return stall_of(n)->stalled || stall_of(n)->behind_ms >= n->o.request_timeout_ms / 2;
+    return stall_of(n)->stalled || stall_of(n)->lag_ms >= n->o.request_timeout_ms / 2;
 }
 
 bool node_log_hangs(const struct node *n)
@@ -61,8 +66,12 @@ static void note_progress(struct node *n)
     struct stall *s = stall_of(n);
     const uint64_t progress_ms = node_write_progress_ms(n);
 
+    if (!is_behind_quorum(n))
+        s->lag_ms = 0;
     if (progress_ms == s->progress_ms)
         return;
+    if (n->now_ms > s->slow_ms + 2 * TICK_MS)
+        s->lag_ms = 0;
     if (s->stalled)
         log_info(n->o.logger, "the disk completes writes again: serving clients", waited_field(n));
     s->progress_ms = s->tick_ms = progress_ms;
@@ -84,9 +93,10 @@ static void tick(struct node *n)
     note_progress(n);
     if (n->now_ms < deadline_ms(n))
         return;
-    s->tick_ms = n->now_ms;
+    s->slow_ms = s->tick_ms = n->now_ms;
     s->waited_ms += TICK_MS;
     s->behind_ms = is_behind_quorum(n) ? s->behind_ms + TICK_MS : 0;
+    s->lag_ms += is_behind_quorum(n) ? TICK_MS : 0;
     if (node_log_hangs(n) && log_limit_take(&s->hang_log, n->now_ms))
         log_warn(n->o.logger, "a WAL write has not completed: the disk is not responding", waited_field(n));
     if (s->stalled || s->behind_ms < n->o.request_timeout_ms)

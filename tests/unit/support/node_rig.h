@@ -139,22 +139,28 @@ static inline void rig_drop_works(struct list *works)
     }
 }
 
+/* Completes the work in this list, and none that is posted meanwhile. */
+static inline void rig_complete(struct rig *g, struct list *posted)
+{
+    struct list batch;
+
+    list_init(&batch);
+    list_move_all(&batch, posted);
+    while (stage_run(g->place.b.stage, &batch, &g->finished))
+        continue;
+    LIST_EACH_SAFE(it, next, &g->finished) {
+        list_remove(it);
+        node_done(g->n, g->n->now_ms, LIST_ENTRY(it, struct stage_work, link));
+    }
+    node_check(g->n);
+}
+
 /* Runs everything that can happen without advancing time. */
 static inline void rig_settle(struct rig *g)
 {
     do {
-        struct list batch;
-
         node_turn(g->n, g->n->now_ms);
-        list_init(&batch);
-        list_move_all(&batch, &g->posted);
-        while (stage_run(g->place.b.stage, &batch, &g->finished))
-            continue;
-        LIST_EACH_SAFE(it, next, &g->finished) {
-            list_remove(it);
-            node_done(g->n, g->n->now_ms, LIST_ENTRY(it, struct stage_work, link));
-        }
-        node_check(g->n);
+        rig_complete(g, &g->posted);
     } while (!list_empty(&g->posted));
 }
 

@@ -115,6 +115,32 @@ Test(node_stall, not_on_a_slow_disk)
     rig_free(g);
 }
 
+/* For five seconds, the next entry arrives before each write completes. */
+static bool lags_after_writes(struct rig *g, uint64_t write_ms, bool others_are_faster)
+{
+    for (uint64_t ms = 0; ms < 5000; ms += write_ms) {
+        struct list write;
+
+        hang(g, write_ms, 50);
+        list_init(&write);
+        list_move_all(&write, &g->posted);
+        rig_append(g, TERM, others_are_faster);
+        rig_complete(g, &write);
+    }
+    return node_disk_lags(g->n);
+}
+
+Test(node_stall, a_disk_lags_only_while_it_is_both_slow_and_slower_than_a_quorum)
+{
+    struct rig *g = follower();
+
+    cr_expect(!lags_after_writes(g, 1000, false));
+    cr_expect(lags_after_writes(g, 1000, true));
+    cr_expect(!node_is_stalled(g->n));
+    cr_expect(!lags_after_writes(g, 50, true));
+    rig_free(g);
+}
+
 Test(node_stall, not_after_a_pause_of_the_process)
 {
     struct rig *g = follower();
