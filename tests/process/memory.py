@@ -3,6 +3,7 @@ import base64
 import os
 import re
 import signal
+import time
 from concurrent.futures import ThreadPoolExecutor
 
 from testlib import PATIENCE, Failed, Server, attempt, client_url, expect, free_ports, port_of, post, served, started, test, until, urls
@@ -286,9 +287,12 @@ def writes_wait_to_be_weighed() -> None:
     with started([*urls(), "--memory-budget=16MiB", "--max-request-bytes=100000"]) as server:
         url = client_url(server.process.args)
         put_all(url, [f"s{n:05}" for n in range(10000)], 1, 125)
+        began = time.monotonic()
         with Channel(port_of(server)) as c:
             ends = {one.error for one in c.call_all("/etcdserverpb.KV/Txn", [body] * writes, at_once=100)}
-        expect(all("more memory" in end for end in ends), f"{ends}")
+        if time.monotonic() - began >= 10:  # a member rightly refuses writes whose queue has not moved for that long
+            ends.discard("etcdserver: too many requests")
+        expect(ends and all("more memory" in end for end in ends), f"{ends}")
         expect(served(url, "kv/deleterange", between("s00000", "s02000"))["deleted"] == "2000", "their room is not given back")
 
 

@@ -3,7 +3,6 @@ package main
 import (
 	"fmt"
 	"strings"
-	"time"
 )
 
 // Workloads: what the controllers and the scheduler make of a few lines of YAML.
@@ -216,7 +215,6 @@ spec:
   timeZone: Etc/UTC
   jobTemplate: {spec: {template: {spec: {restartPolicy: Never, containers: [{name: c, image: "job:1"}]}}}}
 `)
-	t.patience = 90 * time.Second
 	var job string
 	t.eventually("a job of the CronJob to complete", func() string {
 		for _, j := range t.get(t.path("batch/v1", "jobs")).items() {

@@ -179,6 +179,7 @@ func (c *cluster) startControllers() error {
 		"--kube-api-qps=500", "--kube-api-burst=1000",
 		"--horizontal-pod-autoscaler-sync-period=2s",
 		"--pvclaimbinder-sync-period=2s",
+		"--node-monitor-grace-period=1h", // the simulated kubelets report Ready only once
 	)
 	if err != nil {
 		return err

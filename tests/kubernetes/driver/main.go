@@ -135,6 +135,9 @@ var alone = []test{
 // Six tests at a time keep two cores busy: most of a test is waiting for a controller.
 const testsAtOnce = 6
 
+// After an outage of the API server, the backoff of a controller alone can take a minute.
+const controllerPatience = 3 * time.Minute
+
 func main() {
 	flag.StringVar(&options.server, "server", "", "the server under test")
 	flag.StringVar(&options.clients, "clients", "", "folder with etcdctl")
@@ -292,7 +295,7 @@ func openCluster(dir, bin string, tls bool, members int) (*cluster, error) {
 // runTest runs one test; c is nil for a test that stands alone.
 func (r *report) runTest(name string, one test, c *cluster) {
 	start := time.Now()
-	t := &T{cluster: c, name: name, namespace: strings.ReplaceAll(one.name, "/", "-"), patience: 60 * time.Second}
+	t := &T{cluster: c, name: name, namespace: strings.ReplaceAll(one.name, "/", "-"), patience: controllerPatience}
 	err := t.catch(func() {
 		if c == nil {
 			t.own = filepath.Join(r.dir, name)
