@@ -56,6 +56,12 @@ static err_t list(struct backup_target *t, const char *prefix, void (*each)(void
     return OK;
 }
 
+static err_t get(struct backup_target *t, const char *name, err_t (*take)(void *ctx, struct bytes part), void *ctx)
+{
+    (void)t, (void)name, (void)take, (void)ctx;
+    return ERR_NOT_FOUND;
+}
+
 static void find_routes(const struct backup_catalog *c, const struct backup_object *o)
 {
     struct backup_goal goals[] = {{.cluster = o->cluster},
@@ -77,7 +83,7 @@ static void find_routes(const struct backup_catalog *c, const struct backup_obje
 
 static void read_names(struct bytes in)
 {
-    static const struct backup_target_ops ops = {.list = list};
+    static const struct backup_target_ops ops = {.list = list, .get = get};
     struct names names = {.target.ops = &ops, .text = mem_zalloc(in.len + 1)};
     struct backup_catalog c;
 
