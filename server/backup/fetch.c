@@ -36,7 +36,8 @@ static err_t find_merged(struct backup_target *t, const struct backup_object *lo
     return err;
 }
 
-static err_t read_log(struct backup_target *t, const struct backup_object *log, struct backup_log_reader *reader)
+err_t backup_fetch_listed_log(struct backup_target *t, const struct backup_object *log,
+                              struct backup_log_reader *reader)
 {
     char name[BACKUP_NAME_MAX + 1];
     struct buf object = {0};
@@ -84,11 +85,11 @@ err_t backup_fetch_log(struct backup_target *t, const struct backup_object *log,
     if (reader->merged.writer != 0 && log->first <= log->last && spans(&reader->merged, log))
         return cut_out(reader, log, rest);
     reader->merged.writer = 0;
-    err = read_log(t, log, reader);
+    err = backup_fetch_listed_log(t, log, reader);
     for (int i = 1; i < FETCH_TRIES && err == ERR_NOT_FOUND; i++) {
         err = find_merged(t, log, &merged);
         if (err == OK)
-            err = read_log(t, &merged, reader);
+            err = backup_fetch_listed_log(t, &merged, reader);
     }
     if (err == ERR_NOT_FOUND) {
         backup_object_name(log, name);

@@ -17,6 +17,9 @@ void backup_log_reader_deinit(struct backup_log_reader *r);
  * is ERR_CORRUPT. On an error t->report says why. */
 MUST_CHECK err_t backup_fetch_log(struct backup_target *t, const struct backup_object *log,
                                   struct backup_log_reader *reader, struct bytes *rest);
+/* Reads only that object, into reader->records. It never reads the catalog, so the catalog can use it. */
+MUST_CHECK err_t backup_fetch_listed_log(struct backup_target *t, const struct backup_object *log,
+                                         struct backup_log_reader *reader);
 /* ERR_NOT_FOUND, ERR_CORRUPT and the target's errors; t->report says why. */
 MUST_CHECK err_t backup_fetch_manifest(struct backup_target *t, const struct backup_object *copy,
                                        struct kv_manifest *out);

@@ -29,13 +29,15 @@ static bool has_anchor(struct backup_target *t, const struct backup_object *log,
 {
     struct backup_log_reader reader = {0};
     struct backup_log_item item;
-    struct bytes rest;
     bool found = log->anchor == tip->anchor && log->anchor_hash == tip->anchor_hash;
 
-    if (!found && backup_fetch_log(t, log, &reader, &rest) == OK)
+    if (!found && backup_fetch_listed_log(t, log, &reader) == OK) {
+        struct bytes rest = buf_bytes(&reader.records);
+
         while (!found && backup_log_next(&rest, &item) == OK)
             found = !item.is_mark && !item.is_setting && item.entry.index == tip->anchor &&
                     backup_keys_is_anchor(t->keys, backup_entry_hash(&item.entry), tip->anchor_hash);
+    }
     backup_log_reader_deinit(&reader);
     return found;
 }
