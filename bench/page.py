@@ -73,10 +73,14 @@ def refresh_search(o: argparse.Namespace) -> list[str]:
 
 
 def refresh_readme() -> None:
-    """Its table repeats figures of the page."""
+    """Its tables repeat figures of the page."""
     def cells(row: str) -> list[str]:
         with open(PAGE, encoding="utf-8") as f:
             return next(line for line in f if line.startswith(f"| {row} |")).strip("|\n ").split(" | ")[1:]
+    failures = {event: cells(event) for event in ("a follower's host loses power", "the leader's host loses power",
+                                                  "this host's member restarts", "this host's member is frozen")}
+    replace(README, table(["failed requests; the slowest", "etcd as in k3s", "etcd as in kubeadm", "orlop"],
+                          ([event, *found[2:], found[0]] for event, found in failures.items())))
     rows = {"peak RSS of a member (MiB)": "peak memory of a member (MiB)",
             "API server restart: time (s)": "API server restart: time (s)",
             "API server restart: CPU of the members (s)": "API server restart: CPU of the members (s)",
