@@ -91,8 +91,9 @@ def add_program(root: Path, program: str, path: str) -> None:
     (root / path).parent.mkdir(exist_ok=True)
     shutil.copy(program, root / path)
     for library in re.findall(r"=> /(\S+)", run("ldd", program)):
-        if not (root / library).exists():
-            shutil.copy(f"/{library}", root / "usr/lib")
+        copy = root / "usr/lib" / Path(library).name
+        if not (root / library).exists() and not copy.exists():  # an existing copy is a hard link, which other hosts have mapped
+            shutil.copy(f"/{library}", copy)
 
 
 def _unpack_orlop(root: Path, static: bool) -> None:
