@@ -6,10 +6,11 @@ from pathlib import Path
 
 import layouts
 from doctors import becomes_whole, examine, heal
+from exits import hand_back, roll_back_k3s
 from history import Loss
 from k3s_client import ask
 from restores import init_recover, rehearse, restore_cluster, save, stage_copies
-from testlib import BUILD, PATIENCE, b64, expect, folder, outlast, until
+from testlib import BUILD, PATIENCE, b64, cleanups, expect, folder, outlast, spawn, until
 from world import Image, pick
 
 HOSTS_MAX = 4
@@ -70,6 +71,29 @@ def replace(site, n):
         destroy(site, n)
         add(site, pick(site.hosts, n), *([f"--replace={host.name}"] if n & 4 else []), name=None if n & 4 else host.name,
             reuses_address=n % 3 == 2)
+
+
+def provision(site, n):
+    """On a member, or on a server with a new disk. The file may be revoked or out of date, but it never founds a second cluster."""
+    host = pick(site.hosts, n)
+    if n & 4 or len(site.hosts) == 1:
+        site.ran(host, host.attempt("provision", site.provision_file, "--wait=3s", *host.identity()))
+        host.boot()
+        return
+    destroy(site, n)
+    host = site.new_host(host.name, reuses_address=True)
+    done = host.attempt_set_up("provision", site.provision_file, "--wait=10s")
+    expect("Founding" not in done.stdout, "a rebuilt server has founded a cluster")
+    if not site.ran(host, done):
+        site.discard(host)
+
+
+def uninstall(site, n):
+    host = pick(site.hosts, n)
+    if site.is_healthy and len(site.hosts) > 1:
+        command(site, host, "uninstall", "--yes")
+        site.discard(host)
+        settle(site)
 
 
 def setting(n):
@@ -147,6 +171,15 @@ def look(site, n):
         command(site, pick(site.hosts, n), *words.split())
 
 
+def dashboard(site, n):
+    if site.is_healthy:
+        host = pick(site.hosts, n)
+        with cleanups():
+            url = spawn(*host.command(f"{host.build}/orlopctl", *host.ctl_flags, "dashboard", "--port=0")).stdout.readline().split()[1]
+            page = host.sh(f"curl --silent --noproxy '*' --cookie '' '{url}' {url.split('?')[0]}dashboard.json")
+        expect(all(f'"{member.name}"' in page for member in site.hosts), f"the dashboard lacks a member: {page[:600]}")
+
+
 def repeat(site, n):
     """`init` or `join` on a host that is a member already."""
     if site.is_healthy:
@@ -189,6 +222,7 @@ def doctor(site, n):
 
 
 def upgrade(site, n):
+    """As the manual says for hosts without systemd, on which `orlopctl upgrade` refuses."""
     for host in [h for h in site.hosts if h.build != BUILD][:1 if n % 2 else None]:
         host.stop()
         host.build = BUILD
@@ -348,10 +382,12 @@ def lose_all(site):
 
 
 ALWAYS = [join, wait, boot, doctor]
-COMMANDS = [[join_twice], [leave, leave_and_return], [replace], [settings, settings_twice], [target], [witness], [undo], [look, repeat],
-            [revoke_token, revoke_certificate], [move_data, edit_flags], [move_data]]
+COMMANDS = [[join_twice], [leave, leave_and_return, uninstall], [replace], [provision], [settings, settings_twice], [target], [witness],
+            [undo], [look, dashboard, repeat], [revoke_token, revoke_certificate], [move_data, edit_flags], [move_data],
+            [hand_back, roll_back_k3s]]
 RESTORES = [[recover], [save, init_recover], [save, restore_cluster], [rehearse], [stage_copies], [image, roll_back], [image, clone]]
 FAULTS = [[crash], [destroy], [partition], [slow_disk], [full_disk], [wrong_clock], [lose_data], [lose_etc], [move], [move_all]]
-NEED_HEALTH = [save, rehearse, stage_copies, move_data, edit_flags, repeat, leave_and_return, undo, settings_twice]  # or they do nothing
+NEED_HEALTH = [save, rehearse, stage_copies, move_data, edit_flags, repeat, leave_and_return, undo, settings_twice, uninstall, dashboard,
+               hand_back, roll_back_k3s]  # or they do nothing
 BESIDE_LAST_RELEASE = [join, image, revoke_token, revoke_certificate, undo, upgrade]
 BY_NAME = {event.__name__: event for group in ([heal], ALWAYS, BESIDE_LAST_RELEASE, *COMMANDS, *RESTORES, *FAULTS) for event in group}

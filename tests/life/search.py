@@ -12,6 +12,7 @@ import traceback
 from pathlib import Path
 
 import events
+import origins
 from doctors import NothingSurvives, heal
 from history import Loss
 from testlib import BUILD, LONG, RELEASES, ROOT, Failed, add_test, cleanups, expect, expect_equal, released, test
@@ -29,6 +30,8 @@ FIXED_RUNS = {
     "a_restored_site_loses_settings_and_data":
         "heal:5 restore_cluster:19 join:39 lose_etc:30 lose_data:22 restore_cluster:20 boot:34 join:47",
     "copies_change_nothing": "join join target stage_copies:1 rehearse:1",
+    "a_provisioned_site_is_rebuilt": "provision:4 provision:0 heal uninstall:2 dashboard",
+    "k3s_leaves_a_migrated_site": "join join hand_back:1 roll_back_k3s",
 }
 STEP_COUNT = 30
 
@@ -47,8 +50,13 @@ def draw(seed):
     return [f"{event.__name__}:{r.randrange(60)}" if event else "upgrade" for event in steps]
 
 
+def origin_for(steps):
+    names = {step.partition(":")[0] for step in steps}
+    return origins.provisioned if "provision" in names else origins.migrated if "roll_back_k3s" in names else origins.empty
+
+
 def run_steps(steps):
-    site = Site(released(RELEASES[-1]) if "upgrade" in steps else BUILD)
+    site = Site(released(RELEASES[-1]) if "upgrade" in steps else BUILD, origin_for(steps))
     try:
         events.settle(site)
         for step in [*steps, "heal"]:

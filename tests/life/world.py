@@ -32,17 +32,18 @@ class Image:
 
 
 class Site:
-    def __init__(self, build):
+    def __init__(self, build, origin):
         self.network, self.build, self.names = Network(), build, iter(f"s{i}" for i in range(1, 100))
         self.hosts, self.clients, self.gone = [], {}, []
         self.images, self.saved, self.recovery_files, self.targets = [], [], [], []
         self.has_witness, self.has_had_wrong_clock, self.correction, self.backup_changes = False, False, None, 0
         self.settings, self.quotas = {}, {}  # what must be in effect: the shared settings, and a flag of each host
-        first = self.new_machine(next(self.names))
-        output_of(first.attempt_set_up("init", "--k3s"))
+        self.provision_file = None
+        first, *others = origin(self)
         self.history = History(until(lambda: read_all(first), "the first member to serve")[0])
         first.ctl("settings", "set", "--backup-delay=1s")
-        self.add(first)
+        for host in first, *others:
+            self.add(host)
         self.save_recovery_file(first)
         self.mark_whole()
 
