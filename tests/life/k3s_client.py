@@ -10,6 +10,7 @@ REQUEST_ERRORS = (OSError, KeyError, http.client.HTTPException)
 def connect(host, address, seconds):
     given, tls = host.k3s_settings(), ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     with host.dial(address, 2379, seconds) as plain:
+        tls.set_ecdh_curve("prime256v1")  # whatever this machine prefers
         tls.load_verify_locations(given["datastore-cafile"])
         tls.load_cert_chain(given["datastore-certfile"], given["datastore-keyfile"])
         connection = http.client.HTTPConnection(address, 2379)

@@ -27,6 +27,8 @@ from .wait import PATIENCE, until
 
 DROP_IN = "etc/rancher/k3s/config.yaml.d/zz-orlop.yaml"
 K3S = "var/lib/rancher/k3s/server"
+# A host has OpenSSL's defaults, not this machine's settings. A preference for P-384 would triple the cost of a handshake.
+STOCK_OPENSSL = {"OPENSSL_CONF": "/dev/null"}
 
 
 def new_address() -> str:
@@ -55,7 +57,8 @@ class Host:
 
     def command(self, *words: object, env: Mapping[str, str] | None = None) -> list[str]:
         """The command line that runs a program on the host."""
-        return [*self.enter, "env", *(f"{name}={value}" for name, value in {**self.env, **(env or {})}.items()), *map(str, words)]
+        variables = {**STOCK_OPENSSL, **self.env, **(env or {})}
+        return [*self.enter, "env", *(f"{name}={value}" for name, value in variables.items()), *map(str, words)]
 
     def attempt(self, *words: object, env: Mapping[str, str] | None = None, **options: Any) -> CompletedProcess[str]:
         """Runs orlopctl, which may fail. The result's `args` are the words."""
@@ -103,7 +106,7 @@ class Host:
     def launch(self) -> Self:
         """Starts the member without waiting for it."""
         program, *arguments = self.member_command()
-        self.server = Server(arguments, program=program, env=self.env)
+        self.server = Server(arguments, program=program, env=STOCK_OPENSSL | self.env)
         return self
 
     def wait_ready(self) -> None:
