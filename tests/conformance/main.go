@@ -41,7 +41,6 @@ type testCase struct {
 	flags  []string // other than none: on servers of its own
 	fresh  bool     // on an empty store of its own
 	spread bool     // the server under test is a cluster, and the calls are spread over its members
-	rare   bool     // in the release tier
 	run    func(*side)
 	single func() string
 	only   func(*side) string // asserts on the server under test alone
@@ -204,11 +203,10 @@ func (r *runner) all() {
 		if !r.wants(c.name) || selfTest && c.only != nil { // what etcd does not do
 			continue
 		}
-		began := time.Now()
-		if err := suite.ReleaseTierOnly(); c.rare && err != nil {
-			r.report.Result(c.name, began, err)
+		if r.report.Skips(c.name) {
 			continue
 		}
+		began := time.Now()
 		why := r.one(c)
 		r.report.Result(c.name, began, testlib.Holds(why == "", "%s", why))
 		if why == "" {

@@ -164,10 +164,12 @@ func runAll() int {
 	}
 	r := &report{Report: suite.Report{Part: "kubernetes"}, dir: dir}
 	for _, g := range groups {
-		r.runGroup(g)
+		if !r.Skips(g.name) {
+			r.runGroup(g)
+		}
 	}
 	for _, one := range alone {
-		if selected(one.name) && (one.short || options.long || slices.Contains(options.names, one.name)) {
+		if selected(one.name) && (one.short || options.long || slices.Contains(options.names, one.name)) && !r.Skips(one.name) {
 			r.runTest(one.name, one, nil)
 		}
 	}

@@ -29,11 +29,6 @@ type Test[S any] struct {
 // Long says whether the long forms are wanted.
 func Long() bool { return slices.Contains(os.Args, "--long") }
 
-// ReleaseTierOnly gives the result of a test of the release tier that must not run now, and nil if it must.
-func ReleaseTierOnly() error {
-	return testlib.Holds(os.Getenv("RELEASE_TIER") != "", "%w: release tier; set RELEASE_TIER=1", ErrSkip)
-}
-
 // Seed is the number in SEED; else 1, or with --long a new one. It is printed, so that a run's choices can be had again.
 func Seed() uint64 {
 	seed, err := strconv.ParseUint(os.Getenv("SEED"), 10, 64)
@@ -50,8 +45,9 @@ func Seed() uint64 {
 func Run[S any](part string, s S, tests []Test[S]) int {
 	report := Report{Part: part}
 	for _, t := range selected(tests) {
-		began := time.Now()
-		report.Result(t.Name, began, t.Run(s))
+		if began := time.Now(); !report.Skips(t.Name) {
+			report.Result(t.Name, began, t.Run(s))
+		}
 	}
 	return report.Finish()
 }
@@ -92,6 +88,15 @@ type Report struct {
 	mu             sync.Mutex
 	passed, failed int
 	cpu            time.Duration // at the last result
+}
+
+// Skips says whether this run leaves a test to the release tier, and prints that.
+func (r *Report) Skips(name string) bool {
+	skips := slices.Contains(strings.Fields(os.Getenv("SKIPPED_TESTS")), name)
+	if skips {
+		fmt.Printf("skip %s: release tier; name it, or set RELEASE_TIER=1\n", name)
+	}
+	return skips
 }
 
 // Result records one test.

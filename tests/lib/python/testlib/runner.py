@@ -19,6 +19,8 @@ from .slots import allowed_tests
 
 LONG = "--long" in sys.argv
 RELEASE_TIER = bool(os.environ.get("RELEASE_TIER"))
+SKIPPED_TESTS = os.environ.get("SKIPPED_TESTS", "").split()
+WHY_SKIPPED = "release tier; name it, or set RELEASE_TIER=1"
 TESTS: dict[str, Callable[[], None]] = {}
 _SKIPPED_STATUS = 77
 
@@ -104,6 +106,8 @@ def folder() -> str:
 def _failure_of(name: str, part: Path) -> str | None:
     if name not in TESTS:
         return "there is no such test"
+    if name in SKIPPED_TESTS:
+        skip(WHY_SKIPPED)
     random.seed(None if LONG else name + os.environ.get("SEED", ""))
     try:
         with cleanups():
