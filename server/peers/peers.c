@@ -497,6 +497,12 @@ static bool on_flush(struct net_flusher *f)
 
 /* --- time ------------------------------------------------------------------------------------------------------------------ */
 
+/* A stream that carries heartbeats needs none. */
+static uint64_t keep_alive_due_ms(const struct peer_link *l)
+{
+    return period_next_ms(l->last_written_ms + TICK_MS / 2, KEEP_ALIVE_MS);
+}
+
 static bool peer_tick(struct peer *peer)
 {
     uint64_t now = peers_now(peer->p);
@@ -514,13 +520,9 @@ static bool peer_tick(struct peer *peer)
         peers_admission_tick(peer);
         request_reversals(peer);
     }
-    if (now >= peer->keep_alive_at_ms) {
-        peer->keep_alive_at_ms = period_next_ms(now, KEEP_ALIVE_MS);
-        for (int kind = 0; kind < PEER_STREAM_KINDS; kind++) {
-            if (peer->out[kind] != NULL)
-                inbound_keep_alive(peer->out[kind]);
-        }
-    }
+    for (int kind = 0; kind < PEER_STREAM_KINDS; kind++)
+        if (peer->out[kind] != NULL && now >= keep_alive_due_ms(peer->out[kind]->l))
+            inbound_keep_alive(peer->out[kind]);
     endpoint_tick(&peer->endpoint);
     return dialling;
 }

@@ -25,7 +25,7 @@ enum {
     TICK_MS = 500,
     TICK_DIALLING_MS = 100,
     REDIAL_MS = 100,
-    KEEP_ALIVE_MS = 1500, /* under a third of the read timeout */
+    KEEP_ALIVE_MS = 2000, /* under half of the read timeout */
     PROBE_MS = 4000,      /* keeps one connection open, so that a request needs no name resolution and no handshake */
     POST_TIMEOUT_MS = 5000,
     IDLE_CONNECTION_MS = 3000,          /* our other ones; etcd closes any after 5 s */
@@ -93,7 +93,7 @@ struct peer {
     bool has_hint;
     struct stream_in in[PEER_STREAM_KINDS];
     struct inbound *out[PEER_STREAM_KINDS]; /* streams it opened: we write */
-    uint64_t keep_alive_at_ms, probe_at_ms;
+    uint64_t probe_at_ms;
     bool probing, clock_said;
     struct peer_stats stats;
     char capabilities[CAPABILITIES_BYTES];

@@ -1093,7 +1093,7 @@ Test(peers, keep_alives_keep_an_idle_pair_together)
 {
     struct world *w = world_new("http");
 
-    w->timeout_ms = 3000;
+    w->timeout_ms = 5000;
     for (uint64_t id = 1; id <= 2; id++)
         open_member(w, id, NULL);
     for (uint64_t id = 1; id <= 2; id++) {
