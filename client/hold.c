@@ -3,6 +3,7 @@
  *   grant a lease --> wait for the lock --> first response --> watch the ownership key
  *
  * The stream ends when the lease may have expired, the key is deleted, or the wait times out.
+ * A member with a full or hung disk renews leases but serves no watch, so one TTL of that ends it too.
  *
  * Invariants:
  *   1. However the stream ends, its lease is revoked. That removes the key even if the put that
@@ -36,8 +37,9 @@ static void stop_part(struct hold *h)
 static void fail(struct orlop_stream *s, struct orlop_reply *error)
 {
     struct hold *h = s->state;
+    const enum reason reason = reason_of(error->text);
 
-    if (h->revision != 0 && reason_of(error->text) == REASON_SERVER_FAILED)
+    if (h->revision != 0 && (reason == REASON_SERVER_FAILED || reason == REASON_DISK_STALLED))
         error->code = ORLOP_NOT_FOUND; /* the code of a lost lock */
     stop_part(h);
     run_drop_answers(s);
@@ -135,6 +137,7 @@ static void acquire(struct orlop_stream *s, int64_t lease)
         client_timer_set(s->client->loop, &s->timer, s->deadline_ms);
     s->deadline_ms = 0;
     s->lasting = true;
+    s->stall_timeout_ms = (uint64_t)m->ttl * 1000;
     r->private_lease = true;
     r->no_wait = s->request->no_wait;
     h->part = run_part(s, r, &run_lock, acquired);

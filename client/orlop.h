@@ -362,7 +362,8 @@ ORLOP_API struct orlop_request *orlop_leader(struct orlop_client *c, struct orlo
  * own lease of `ttl` seconds, which is kept alive, so it also excludes other users of the same
  * client. The first response arrives when it is acquired. Its pair is the ownership key, whose
  * create revision is a fencing token: each later holder has a higher one. The next response is the
- * last: the key was deleted, or the lease may have expired. ORLOP_TIMEOUT_MS limits only the wait.
+ * last: the key was deleted, the lease may have expired, or for one TTL only a member with a stalled
+ * disk could be reached. ORLOP_TIMEOUT_MS limits only the wait.
  * Closing the stream at any time revokes the lease in the background, which deletes the key. If no
  * member can be reached, the key expires with the TTL. If the store is restored or replaced, the
  * holder may learn of it only at its next renewal, a third of the TTL later. */

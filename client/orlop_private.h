@@ -259,6 +259,8 @@ struct orlop_stream {
     unsigned refusals;              /* those of them with a rejected token or at a learner */
     uint64_t absent_ms;             /* since when nobody listens anywhere; 0: somebody did */
     uint64_t denied_ms;             /* since when its logins fail; 0: they do not */
+    uint64_t failing_ms;            /* since when its attempts fail */
+    uint64_t stall_timeout_ms;      /* after that long, a member with a stalled disk ends it and its parts; 0: never */
     bool seeks_leader;              /* its call skips a member without a leader, although it does not need one */
     bool skipped_login;             /* its call went without a token, because authentication was off */
     bool lasting;                   /* it was there once: without a deadline it is tried for ever */

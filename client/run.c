@@ -183,6 +183,14 @@ static bool awaits_new_password(struct orlop_stream *s, const struct client_stat
     return client_now_ms() - s->denied_ms < NEW_PASSWORD_MS;
 }
 
+static bool has_stalled_too_long(struct orlop_stream *s, const struct client_status *status)
+{
+    if (s->failures == 0)
+        s->failing_ms = client_now_ms();
+    return s->stall_timeout_ms != 0 && says(status, REASON_DISK_STALLED) &&
+           client_now_ms() - s->failing_ms >= s->stall_timeout_ms;
+}
+
 /* The member has not begun the call, and another one may. */
 static bool belongs_elsewhere(const struct orlop_stream *s, const struct client_status *status)
 {
@@ -199,7 +207,7 @@ bool run_again(struct orlop_stream *s, const struct client_status *status, bool 
     uint64_t left = run_left_ms(s), start_left = start_wait_left_ms(s, status), wait = 0;
     size_t round = c->transport->choices;
 
-    if (status->permanent)
+    if (status->permanent || has_stalled_too_long(s, status))
         return false;
     if (!awaits_new_password(s, status) && !refused && !elsewhere && !unsent(status) &&
         !(repeatable && (status->code == GRPC_UNAVAILABLE || status->foreign)))
@@ -526,6 +534,7 @@ struct orlop_stream *run_part(struct orlop_stream *s, struct orlop_request *r, c
     part->deadline_ms = s->deadline_ms;
     part->retry_until_ms = s->retry_until_ms;
     part->lasting = s->lasting;
+    part->stall_timeout_ms = s->stall_timeout_ms;
     part->sink = sink;
     part->ctx = s;
     run_begin(part);

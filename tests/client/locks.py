@@ -1,5 +1,6 @@
 """While a client is told that it holds a lock, nobody else holds it."""
-from testlib import ETCD, Member, test
+from testlib import ETCD, Cluster, Member, test
+from testlib.disks import HANGING_DISK, disk_with_a_switch
 from user_programs import python
 
 
@@ -83,3 +84,21 @@ def a_session_that_was_paused_past_its_ttl_is_lost_at_once():
             os.kill(child, signal.SIGCONT)
         assert os.waitpid(child, 0)[1] == 0, "the session was reported as alive"
     ''', member.url, member.server.process.pid)
+
+
+@test
+def clients_of_a_member_with_a_hung_disk_block_no_lock():
+    cluster = Cluster("--heartbeat-interval=50", "--election-timeout=500")
+    switch, cluster[0].env = disk_with_a_switch(HANGING_DISK)
+    cluster.start().transfer_leadership(cluster[1])
+    python('''
+        from concurrent.futures import ThreadPoolExecutor
+        sick, well = (orlop.Client(url, timeout=120) for url in sys.argv[1:3])
+        held = sick.acquire("l", ttl=10)
+        waiting = ThreadPoolExecutor().submit(sick.acquire, "l", ttl=10)
+        until(lambda: well.count("l/") == 2, "the waiter")
+        open(sys.argv[3], "w").close()
+        with well.acquire("l", ttl=600):
+            assert held.lost() and isinstance(waiting.exception(), orlop.Error)
+        os.remove(sys.argv[3])
+    ''', cluster[0].url, cluster[1].url, switch)

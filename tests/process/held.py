@@ -4,8 +4,8 @@ import os
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 
-from disks import HANGING_DISK, disk_with_a_switch
 from testlib import Server, client_url, expect, free_ports, metric, port_of, post, served, started, test, until, urls
+from testlib.disks import HANGING_DISK, disk_with_a_switch
 from testlib.http2 import ACK, CANCEL, DATA, END_HEADERS, END_STREAM, HEADERS, PING, RESET, WINDOW, Connection, call, data_frames, field, frame, message, request
 from memory import BUDGET_MIB, between, expect_within_the_budget, next_end, open_calls, put_all
 

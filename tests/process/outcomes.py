@@ -1,8 +1,8 @@
 """What clients have met counts for doctor, and "writes work" needs a write that reached the disk."""
 from pathlib import Path
 
-from disks import SLOW_DISK, disk_with_a_switch
 from testlib import Cluster, Member, expect, expect_equal, get_text, post, test, until
+from testlib.disks import SLOW_DISK, disk_with_a_switch
 
 READ_ONLY_DISK = """
 #include <errno.h>

@@ -4,8 +4,8 @@ import os
 from collections.abc import Iterator
 from typing import Any
 
-from disks import HANGING_DISK, disk_with_a_switch
 from testlib import Cluster, Member, expect, post, served, test, until
+from testlib.disks import HANGING_DISK, disk_with_a_switch
 from testlib.http2 import DATA, END_HEADERS, END_STREAM, HEADERS, Connection, call, field, frame, message, request
 
 REFUSAL = "the disk of this member is not completing writes"

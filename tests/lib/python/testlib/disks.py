@@ -1,7 +1,8 @@
 """Disks that are slow, or hang, while a file is there."""
 import os
 
-from testlib import folder, preloaded
+from .programs import preloaded
+from .runner import folder
 
 SLOW_DISK = """
 #include <unistd.h>
