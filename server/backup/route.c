@@ -239,12 +239,19 @@ static void tell_ranges(struct report *r, const struct backup_ranges *all)
 
     for (size_t i = first; i < all->count; i++) {
         const struct backup_range *g = &all->ranges[i];
+        const size_t before = r->len;
+
         backup_time_text(g->from_unix_ms, from);
         backup_time_text(g->unix_ms, to);
         tell(r, "%s revision %" PRIu64 " to %" PRIu64 " (%s to %s)", i == first ? "" : ",", g->from_revision,
              g->revision, from, to);
         if (all->ranges[0].writer != all->ranges[all->count - 1].writer)
             tell(r, " with --history %" PRIx64, g->writer);
+        if (r->len == r->size - 1) { /* a number that is cut off would be a wrong one */
+            r->len = before;
+            tell(r, " and more");
+            return;
+        }
     }
 }
 

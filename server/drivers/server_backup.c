@@ -376,9 +376,20 @@ static uint64_t choice_pause_ms(const struct server_backup *b, const struct log_
     return backup_bucket_pause_ms(l->target->listed_names) * (l->choice.err == OK ? LISTINGS_PER_CHOICE : 1);
 }
 
+/* It changes when another writer appears, or uploads a write. */
+static uint64_t digest_other_logs(const struct backup_catalog *c, uint64_t own_writer)
+{
+    uint64_t sum = 0;
+
+    for (const struct backup_object *o = c->objects; o < c->objects + c->count; o++)
+        if (o->kind == BACKUP_LOG && o->writer != own_writer)
+            sum += o->writer + o->revision;
+    return sum;
+}
+
 static void checked(struct server_backup *b, struct log_step *l, uint64_t now_ms)
 {
-    const struct backup_object newest = newest_log(&l->catalog);
+    const uint64_t other_logs = digest_other_logs(&l->catalog, l->step.writer);
 
     if (l->err == OK)
         server_backup_saw_target(b, l->target->device, 0);
@@ -390,11 +401,10 @@ static void checked(struct server_backup *b, struct log_step *l, uint64_t now_ms
     if (l->err == OK && l->choice.detail != NULL && backup_writer_is_current(b->writer)) {
         server_backup_note(b, l->choice);
         b->choice_ms = now_ms + choice_pause_ms(b, l);
+        b->other_logs = other_logs;
     }
-    if (l->err == OK && newest.writer > l->step.writer && newest.writer != b->rival) {
-        b->rival = newest.writer;
+    if (l->err == OK && other_logs != b->other_logs)
         b->choice_ms = 0;
-    }
 }
 
 static void take_result(struct server_backup *b, struct log_step *l)

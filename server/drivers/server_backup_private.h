@@ -100,9 +100,9 @@ struct server_backup {
     struct server_backup_stats stats;
     uint64_t data_device, target_device;
     uint64_t started_ms;
-    uint64_t asked_ms;  /* when the leader was asked for its report; 0: no request is under way */
-    uint64_t rival;     /* the last writer that a check has found to be later than this one */
-    uint64_t choice_ms; /* when the choice of a restore is tested next */
+    uint64_t asked_ms;   /* when the leader was asked for its report; 0: no request is under way */
+    uint64_t other_logs; /* a digest of the other writers' logs at the last test */
+    uint64_t choice_ms;  /* when the choice of a restore is tested next */
 
     struct log_step log, aside; /* the writer's two sequences of steps */
     struct maintenance_job job;

@@ -64,6 +64,21 @@ def both_histories_of_a_fork_can_be_restored():
 
 
 @test
+def the_later_writer_reports_a_fork_that_the_earlier_one_makes():
+    target = f"file://{folder()}"
+    original, clone = Member(f"--backup-target={target}").start(), Member(f"--backup-target={target}")
+    wait_backed_up(target, original.put("k", "VALUE-0"))
+    original.stop()
+    shutil.copytree(original.data_dir, clone.data_dir, dirs_exist_ok=True)
+    clone.start()
+    for member in clone, original.start():
+        until(lambda member=member: "the backup is" in member.attempt("doctor").stdout, "the first check of the backup")
+    wait_backed_up(target, original.put("k", "VALUE-1"))
+    clone.put("k", "VALUE-2")
+    until(lambda: original.put("k", "VALUE-1") and "would need --history" in original.server.text(), "the original to report the fork")
+
+
+@test
 def retention_keeps_the_beginning_that_another_history_needs():
     target, cold = f"file://{folder()}", f"{folder()}/cold"
     member = Member(f"--backup-target={target}").start()
