@@ -273,3 +273,16 @@ bool managed_is_dismissed(const struct managed *m)
 {
     return access(managed_path(m, "dismissed"), F_OK) == 0;
 }
+
+bool managed_has_moved(const struct managed *m)
+{
+    const char *registered = managed_member_url(&m->shared, m->name);
+
+    return *registered != '\0' && strcmp(registered, managed_url(m->arena, m->address, MANAGED_PEER_PORT)) != 0;
+}
+
+bool managed_is_refused_sole_copy(const struct managed *m)
+{
+    return managed_has_moved(m) && strchr(m->shared.members, ',') == NULL &&
+           access(managed_data_path(m, "member/peers.refused"), F_OK) == 0;
+}

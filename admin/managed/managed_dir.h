@@ -36,6 +36,10 @@ enum { MANAGED_CLIENT_PORT = 2379, MANAGED_PEER_PORT = 2380, MANAGED_METRICS_POR
 #define MANAGED_DISMISSED_ADVICE                                                                                       \
     "Run `orlopctl token create` on a member, and `orlopctl join TOKEN` here. To take this server out instead, run "   \
     "`orlopctl leave --force`"
+#define MANAGED_SOLE_COPY "this host is a copy of the cluster's only member, which has run since the copy was made"
+#define MANAGED_SOLE_COPY_ADVICE                                                                                       \
+    "Run `orlopctl leave --force` here. To move the server, stop the original before you copy it. Only if the "        \
+    "original is lost, run `orlopctl init --recover FILE`"
 
 struct managed {
     struct arena *arena;
@@ -67,6 +71,9 @@ bool managed_has_next_data(const struct managed *m);
 const char *managed_convert_retired_file(const struct managed *m);
 const char *managed_dismiss(const struct managed *m);
 bool managed_is_dismissed(const struct managed *m);
+bool managed_has_moved(const struct managed *m); /* the member list has its name at another address */
+/* A copy of the only member, which has met the original. No other member could refuse it while the original is down. */
+bool managed_is_refused_sole_copy(const struct managed *m);
 
 const char *managed_path(const struct managed *m, const char *name);
 const char *managed_state_path(const struct managed *m, const char *name);

@@ -789,7 +789,7 @@ static void set_refused(struct server_peers *p, bool refused)
 static void announce_ready(struct server_peers *p)
 {
     p->announced = true;
-    set_refused(p, false);
+    set_refused(p, p->exit_timer != NULL); /* a sole voter becomes ready even while it exits as a copy */
     peers_announce(p->transport);
 }
 

@@ -118,6 +118,8 @@ static const char *prepare(struct managed_start *s)
         return "it does not work with --config-file";
     if (managed_is_dismissed(m))
         return MANAGED_DISMISSED ". " MANAGED_DISMISSED_ADVICE;
+    if (managed_is_refused_sole_copy(m))
+        return MANAGED_SOLE_COPY ". " MANAGED_SOLE_COPY_ADVICE;
     /* The old files may still do. The running member tries again, and logs the error. */
     (void)managed_files_refresh(m, clock_unix_s(), &due_s);
     VARIABLES_EACH(e, &m->settings, "")

@@ -41,12 +41,31 @@ def new_keys_stop_an_old_server_until_it_joins():
     expect_equal(b.set_up("join", a.token()).start().value("k"), "v", "the value")
 
 
+def with_settings_of(host):
+    clone = Host(host.name)
+    shutil.copytree(host.files, clone.files)
+    settings = (host.files / "member.env").read_text()
+    (clone.files / "member.env").write_text(settings.replace(host.address, clone.address).replace(str(host.root), str(clone.root)))
+    return clone
+
+
+@test
+def a_refused_clone_of_the_only_server_stays_out_while_the_original_is_down():
+    (a,), recover = stopped_cluster(1)
+    clone = with_settings_of(a)
+    shutil.copytree(a.data.parent, clone.data.parent)
+    a.start()
+    for _ in range(2):
+        expect(clone.launch().server.wait_exit() == 1 and "is a copy" in clone.server.text(), clone.server.text()[-500:])
+        a.stop()
+    await_finding(clone, "is a copy")
+    expect_equal(clone.set_up("init", recover).start().value("k"), "v", "the value")
+
+
 @test
 def a_stopped_clone_changes_no_setting_and_is_no_second_cluster():
-    (a, b), clone = cluster(2), Host("b")
-    shutil.copytree(b.files, clone.files)
-    settings = (b.files / "member.env").read_text()
-    (clone.files / "member.env").write_text(settings.replace(b.address, clone.address).replace(str(b.root), str(clone.root)))
+    a, b = cluster(2)
+    clone = with_settings_of(b)
     found = " ".join(clone.findings())
     expect("is a copy" in found and "two clusters" not in found, found)
     clone.refuses("nothing was changed", "settings", "set", "--backup-delay=7s")

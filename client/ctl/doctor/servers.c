@@ -152,16 +152,9 @@ static void check_former_servers(struct site *s)
     }
 }
 
-static bool has_moved(const struct site *s)
-{
-    const char *registered = managed_member_url(&s->m.shared, s->m.name);
-
-    return *registered != '\0' && strcmp(registered, s->url) != 0;
-}
-
 static bool is_copy(const struct site *s)
 {
-    return has_moved(s) &&
+    return managed_has_moved(&s->m) &&
            strcmp(members_probe(s->d->c, &s->m, managed_member_url(&s->m.shared, s->m.name)).name, s->m.name) == 0;
 }
 
@@ -173,7 +166,7 @@ static void advise_on_outage(const struct site *s)
             ? "Only if their data is permanently lost, run `orlopctl recover`, which first shows its plan."
             : "Only if no server has its data, run `orlopctl init --recover FILE`, with the recovery file.";
 
-    if (has_moved(s) && s->count > 1)
+    if (managed_has_moved(&s->m) && s->count > 1)
         doctor_add_cause(d, s->m.name, ctl_text(d->c, "has the new address %s, and finds no quorum", s->m.address),
                          ctl_text(d->c,
                                   "If the other servers have moved too, run `orlopctl token create` on one server, and "
@@ -195,6 +188,8 @@ static void check_own_member(const struct site *s)
 
     if (managed_is_dismissed(&s->m) || s->refusal != NULL)
         doctor_add_cause(d, name, s->refusal ?: MANAGED_DISMISSED, MANAGED_DISMISSED_ADVICE ".");
+    else if (managed_is_refused_sole_copy(&s->m))
+        doctor_add_cause(d, name, MANAGED_SOLE_COPY, MANAGED_SOLE_COPY_ADVICE ".");
     else if (!s->own.serves && is_copy(s))
         doctor_add_cause(d, name, "this host is a copy of a member that runs elsewhere",
                          "Run `orlopctl leave --force` here.");
