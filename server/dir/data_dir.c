@@ -49,6 +49,14 @@ static err_t fail_errno(char *report, const char *action, const char *path)
                 err == ERR_DENIED ? DIR_DENIED_ADVICE : "");
 }
 
+static err_t fail_to_create(char *report, const char *path)
+{
+    const err_t err = err_of_errno(errno);
+
+    return fail(report, err, "cannot create data directory %s: %s%s", path, strerror(errno),
+                err == ERR_DENIED ? "; mount its disk, or create it for the user that runs orlop (mkdir, chown)" : "");
+}
+
 /* For the result of calls on the disk, which knows the file. */
 static err_t explain(const struct data_dir *m, err_t err, const char *action, char *report)
 {
@@ -158,7 +166,7 @@ static err_t open_root(struct data_dir *m, const struct data_dir_options *o, cha
     if (stat(m->path, &st) == 0 && !S_ISDIR(st.st_mode))
         return fail(report, ERR_CONFIG, "data directory %s is not a directory", m->path);
     if (o->create && folders_make(m->path, 0700) != OK)
-        return fail_errno(report, "create data directory", m->path);
+        return fail_to_create(report, m->path);
     if (stat(m->path, &st) != 0 || (m->disk = disk_posix_new(m->path)) == NULL)
         return fail_errno(report, "open data directory", m->path);
     snprintf(mode, sizeof mode, "%04o", st.st_mode & 07777u);

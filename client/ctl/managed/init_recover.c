@@ -94,6 +94,9 @@ static void note_consequences(struct setup *s)
                 p->members);
     setup_note(s, "This cluster replaces the old one. Old servers that reach it will discard their later writes, and "
                   "keep their data aside. For a test, pass --rehearse.");
+    if (text_after(line_text(&s->c->line, "backup-target"), "file://") != NULL)
+        setup_note(s, "Every server will back up to that directory, so it must be a share. If it is only a copy of a "
+                      "server's backup, move it to " STATE_DIR "/backup, and leave out --backup-target.");
     if (!p->backup.is_local && silent_s < RUNNING_SILENCE_S)
         setup_note(s, ctl_text(s->c,
                                "WARNING: the target may still be written to: its last upload is %" PRId64 " s old. "
@@ -155,7 +158,8 @@ static void restore(struct setup *s)
     if (s->point->kind == POINT_BACKUP)
         printf("%s.\n", restored);
     if (dir != NULL && s->has_systemd)
-        host_try(&(struct subprocess){.words = WORDS("chown", "orlop:", dir)});
+        host_try(&(struct subprocess){.words = managed_backup_of(&s->m).is_local ? WORDS("chown", "-R", "orlop:", dir)
+                                                                                 : WORDS("chown", "orlop:", dir)});
 }
 
 /* Of the recovery file and this host's own state, the later one counts. */
@@ -167,7 +171,8 @@ static struct shared_state newest_state(struct setup *s, struct shared_state fil
         return file;
     own = shared_copy(s->m.arena, &s->old->shared);
     if (strcmp(file.cluster_token, own.cluster_token) != 0)
-        ctl_fail(CTL_ERROR, "this host is a member of another cluster than the file's; run `orlopctl leave` first");
+        ctl_fail(CTL_ERROR, "this host is a member of another cluster than the file's; run `orlopctl leave` first, "
+                            "with --force if that cluster is a rehearsal");
     if (strcmp(file.id, own.id) == 0) {
         shared_merge(&own, &file);
     } else if (succession_replaces(&own, &file, 0)) {

@@ -175,6 +175,8 @@ const char *local_other_backups(struct ctl *c)
 {
     const char *names = "";
 
+    if (*c->managed->shared.backup_target != '\0')
+        return "";
     MEMBERS_EACH(one, c->managed)
         if (strcmp(one->name, c->managed->name) != 0)
             names = ctl_text(c, "%s%s%s (%s)", names, *names == '\0' ? "" : " or ", one->name, one->address);
