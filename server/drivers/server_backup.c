@@ -772,8 +772,9 @@ void server_backup_turn(void *ctx)
         advance(b);
     else if (l->silent_ms != 0 && now_ms >= l->silent_ms && l->step.kind != BACKUP_READ)
         server_backup_note(b, (struct backup_event){.kind = BACKUP_ON_SILENCE});
+    /* `orloputl recover` finds only the backup of a managed member. */
     stage_set_backed_up(b->store->booted.stage,
-                        !verdict(b).failing && backup_writer_age_ms(b->writer, now_ms) <= RECENT_MS);
+                        is_managed(b) && !verdict(b).failing && backup_writer_age_ms(b->writer, now_ms) <= RECENT_MS);
     next_ms = l->silent_ms == 0 ? l->step.at_ms : now_ms < l->silent_ms ? l->silent_ms : UINT64_MAX;
     runtime_timer_set(b->timer, b->life == BACKUP_FINISHING ? min_u64(next_ms, b->finish.deadline_ms) : next_ms);
     if (b->next != NULL)

@@ -203,3 +203,13 @@ def the_hosts_certificates_are_for_its_own_members_only():
     for address in a.address, f"https://{a.address}":
         expect_equal(get(address).stdout, "k\nv\n", f"the output for {address}")
     expect(get(f"https://{a.address}", f"https://{other.address}").returncode != 0, "the certificates were used beside a stranger")
+
+
+@test
+def after_a_lost_wal_orloputl_points_to_the_newer_backup():
+    (a,) = site(1)
+    backed_up(a, "k", "v")
+    a.kill()
+    shutil.rmtree(a.data / "member/wal")
+    revision = re.search(r"init --recover RECOVERY_FILE --revision (\d+)", run(ORLOPUTL, "recover", a.data))[1]
+    expect_equal(a.set_up("init", f"--recover={recovery_file(a)}", f"--revision={revision}").start().value("k"), "v", "the value")
