@@ -201,7 +201,7 @@ static err_t export_member(struct utl *u, const char *dir, const char *target)
     task_progress_end(&u->task);
     if (err == OK) {
         if (s.damaged != NULL)
-            utl_print_salvage(u, &s);
+            utl_print_salvage(&s);
         printf("Exported %s to %s: revision %" PRId64 "\n", dir, target, kv_view_revision(b->first->view));
         print_version(u, b);
         if (line_has(&u->line, "directory"))

@@ -70,7 +70,7 @@ void utl_print(const struct utl *u, const struct utl_field *fields, size_t count
         print_rows(count, cells, 1);
 }
 
-void utl_print_salvage(struct utl *u, const struct salvage *s)
+void utl_print_salvage(const struct salvage *s)
 {
     const int64_t revision = kv_view_revision(s->member.booted.first->view);
     const struct auth_state *auth = s->member.booted.first->auth;
@@ -86,7 +86,7 @@ void utl_print_salvage(struct utl *u, const struct salvage *s)
         printf("Lost: any later writes. Their number is unknown, because the WAL does not show them.\n");
     if (!auth->enabled && auth->users.count > 0)
         printf("Warning: authentication is off in what is kept. If it was on, run `orlopctl auth enable` again.\n");
-    utl_backup_compare(&u->task.arena, data_dir_path(s->damaged), revision);
+    printf("If there is a backup, compare its last revision: `orloputl backup list --target TARGET`.\n");
 }
 
 bool utl_is_for_people(const struct utl *u)

@@ -80,9 +80,9 @@ static err_t check_quorum_is_lost(struct utl *u, const struct survivor *s, bool 
                     running, voters);
 }
 
-static void show_salvage_plan(struct utl *u, const struct salvage *m, const struct survivor *s)
+static void show_salvage_plan(const struct salvage *m, const struct survivor *s)
 {
-    utl_print_salvage(u, m);
+    utl_print_salvage(m);
     if (m->lacks_members)
         printf("Warning: members have joined that this data does not list. Make sure that they do not run.\n");
     if (m->lacks_members || s->member_count > 1)
@@ -105,7 +105,7 @@ static err_t show_plan(struct utl *u, const struct salvage *m, const struct surv
                         s->unusable);
     err = check_quorum_is_lost(u, s, m->damaged != NULL);
     if (err == OK && m->damaged != NULL)
-        show_salvage_plan(u, m, s);
+        show_salvage_plan(m, s);
     else if (err == OK)
         printf("The plan: %s removes all other members, and becomes a cluster of one. Its revision grows by\n"
                "1,000,000,000 and its history is compacted, so that watchers resync.\n"

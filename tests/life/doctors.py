@@ -46,6 +46,8 @@ def rejoin(site, host, source):
         host.stop()
         erase(host)
         site.ran(host, host.attempt_set_up("join", site.token(source)))
+    elif "give this host another name" in done.stderr:  # its clone has taken its place
+        site.discard(host)
 
 
 def leave_by_force(site, host):
