@@ -69,7 +69,7 @@ static const char *find_member(struct arena *a, const char *data_dir, struct man
 }
 
 /* Another process reads the target, which may hang. */
-void utl_backup_compare(struct arena *a, const char *data_dir, int64_t revision)
+bool utl_backup_is_newer(struct arena *a, const char *data_dir, int64_t revision)
 {
     struct managed m = {0};
     const char *root = find_member(a, data_dir, &m);
@@ -77,17 +77,16 @@ void utl_backup_compare(struct arena *a, const char *data_dir, int64_t revision)
         subprocess_sibling(a, "orloputl"), "backup", "members", "--root", root, "--point-for", m.shared.id, NULL};
     struct subprocess p = {.words = words, .timeout_ms = COMPARE_TIMEOUT_MS};
     struct json_object *point = root != NULL && subprocess_run(a, &p) ? json_read(bytes_str(p.out)) : NULL;
-    int64_t newest;
+    int64_t newest = 0;
 
     if (root == NULL)
         puts("If there is a backup, compare its last revision: `orloputl backup list --target TARGET`.");
     else if (!json_as_int(json_get(point, "revision"), &newest))
         printf("Warning: cannot tell whether the backup is newer: %s\n", p.error);
     else if (newest > revision)
-        printf("WARNING: THE BACKUP HAS LATER WRITES, up to revision %" PRId64 ". To keep them, run this instead:\n\n"
-               "  orlopctl init --recover RECOVERY_FILE --revision %" PRId64 "\n\n",
-               newest, newest);
+        printf("Warning: the backup has later writes, up to revision %" PRId64 ".\n", newest);
     else
         puts("The backup has no later write.");
     json_read_free(point);
+    return newest > revision;
 }

@@ -200,8 +200,10 @@ static err_t export_member(struct utl *u, const char *dir, const char *target)
     err = line_has(&u->line, "directory") ? export_dir(u, target, b) : export_file(u, target, b);
     task_progress_end(&u->task);
     if (err == OK) {
-        if (s.damaged != NULL)
+        if (s.damaged != NULL) {
             utl_print_salvage(&s);
+            (void)utl_backup_is_newer(&u->task.arena, dir, kv_view_revision(b->first->view));
+        }
         printf("Exported %s to %s: revision %" PRId64 "\n", dir, target, kv_view_revision(b->first->view));
         print_version(u, b);
         if (line_has(&u->line, "directory"))

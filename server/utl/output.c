@@ -86,7 +86,6 @@ void utl_print_salvage(const struct salvage *s)
         printf("Lost: any later writes. Their number is unknown, because the WAL does not show them.\n");
     if (!auth->enabled && auth->users.count > 0)
         printf("Warning: authentication is off in what is kept. If it was on, run `orlopctl auth enable` again.\n");
-    printf("If there is a backup, compare its last revision: `orloputl backup list --target TARGET`.\n");
 }
 
 bool utl_is_for_people(const struct utl *u)

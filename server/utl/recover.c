@@ -80,9 +80,13 @@ static err_t check_quorum_is_lost(struct utl *u, const struct survivor *s, bool 
                     running, voters);
 }
 
-static void show_salvage_plan(const struct salvage *m, const struct survivor *s)
+static err_t show_salvage_plan(struct utl *u, const struct salvage *m, const struct survivor *s)
 {
     utl_print_salvage(m);
+    if (utl_backup_is_newer(&u->task.arena, data_dir_path(m->damaged), s->end.revision))
+        return utl_fail(u, ERR_CONFIG,
+                        "nothing was changed, because the backup is newer: run `orlopctl init --recover FILE` with the "
+                        "recovery file. Only if that fails, rename the data directory, recover it, and rename it back");
     if (m->lacks_members)
         printf("Warning: members have joined that this data does not list. Make sure that they do not run.\n");
     if (m->lacks_members || s->member_count > 1)
@@ -92,6 +96,7 @@ static void show_salvage_plan(const struct salvage *m, const struct survivor *s)
     printf("The plan: %s becomes a cluster of one with a new WAL, and the old files are kept. Its revision grows by\n"
            "1,000,000,000 and its history is compacted, so that clients that have seen lost revisions resync.\n",
            s->name);
+    return OK;
 }
 
 static err_t show_plan(struct utl *u, const struct salvage *m, const struct survivor *s)
@@ -105,7 +110,7 @@ static err_t show_plan(struct utl *u, const struct salvage *m, const struct surv
                         s->unusable);
     err = check_quorum_is_lost(u, s, m->damaged != NULL);
     if (err == OK && m->damaged != NULL)
-        show_salvage_plan(m, s);
+        err = show_salvage_plan(u, m, s);
     else if (err == OK)
         printf("The plan: %s removes all other members, and becomes a cluster of one. Its revision grows by\n"
                "1,000,000,000 and its history is compacted, so that watchers resync.\n"

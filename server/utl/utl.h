@@ -49,9 +49,9 @@ void utl_number(struct utl_field *f, int64_t n); /* shown and exact */
 
 /* What was kept of a member with a damaged WAL, and what is lost. */
 struct salvage;
-void utl_print_salvage(struct utl *u, const struct salvage *s);
-/* Prints whether the backup of that data directory has later revisions. */
-void utl_backup_compare(struct arena *a, const char *data_dir, int64_t revision);
+void utl_print_salvage(const struct salvage *s);
+/* Whether the backup of that data directory is known to have later revisions. Prints what it finds. */
+bool utl_backup_is_newer(struct arena *a, const char *data_dir, int64_t revision);
 
 /* --- commands --- */
 

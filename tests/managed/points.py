@@ -211,5 +211,8 @@ def after_a_lost_wal_orloputl_points_to_the_newer_backup():
     backed_up(a, "k", "v")
     a.kill()
     shutil.rmtree(a.data / "member/wal")
-    revision = re.search(r"init --recover RECOVERY_FILE --revision (\d+)", run(ORLOPUTL, "recover", a.data))[1]
-    expect_equal(a.set_up("init", f"--recover={recovery_file(a)}", f"--revision={revision}").start().value("k"), "v", "the value")
+    done = attempt(ORLOPUTL, "recover", a.data, "--yes")
+    expect(done.returncode != 0 and "the backup is newer" in done.stderr, done)
+    run(ORLOPUTL, "recover", renamed := a.data.rename(f"{a.data}.renamed"))
+    renamed.rename(a.data)
+    expect_equal(a.set_up("init", f"--recover={recovery_file(a)}").start().value("k"), "v", "the value")

@@ -194,6 +194,16 @@ static void check_other_data(const struct setup *s)
                  dir, s->point == NULL ? "" : ". If it is this cluster's, only stop orlop, and repeat the command");
 }
 
+/* The service may not be allowed to create it, and this command must not: its disk may only be unmounted. */
+static void check_moved_data(const struct setup *s)
+{
+    const char *dir = s->m.data_dir;
+
+    if (strcmp(dir, managed_state_path(&s->m, "data")) != 0 && !local_exists(dir))
+        ctl_fail(CTL_ERROR, "the data directory %s is missing; mount its disk, or run `install -d -m 700 -o orlop %s`",
+                 dir, dir);
+}
+
 void checks_before_changes(struct setup *s)
 {
     if (!check_can_bind(s->m.address))
@@ -207,6 +217,8 @@ void checks_before_changes(struct setup *s)
         check_own_settings(s);
     if (!s->owns_data)
         check_other_data(s);
+    if (s->has_systemd)
+        check_moved_data(s);
     check_disk(s);
     if (!s->has_systemd || !(host_is_active(s->c, "orlop") || (s->k3s.uses_etcd && host_is_active(s->c, "k3s"))))
         check_ports(s);
