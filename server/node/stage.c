@@ -449,13 +449,17 @@ static struct applied_run *run_entries(struct stage *s, struct committed *c)
 static err_t persist_commit_of_conf_change(struct stage *s, const struct committed *c)
 {
     struct raft_log_write write = {.state = s->state, .number = s->log_number + 1, .sync = true};
+    uint64_t index = 0;
     err_t err;
 
     for (size_t i = 0; i < c->count; i++)
         if (c->entries[i].type != RAFT_ENTRY_NORMAL)
-            write.state.commit = c->entries[i].index;
-    if (write.state.commit <= s->state.commit || MUTANT(CONF_COMMIT_LOST))
+            index = c->entries[i].index;
+    if (index == 0 || MUTANT(CONF_COMMIT_LOST))
         return OK;
+    if (index <= s->state.commit)
+        return raft_log_sync(s->o.log); /* a commit index without entries is written, but not synced */
+    write.state.commit = index;
     err = raft_log_append(s->o.log, &write);
     if (err == OK) {
         s->log_number = write.number;
