@@ -298,8 +298,6 @@ static void look_at(struct cs_member *m)
     struct raft_status st;
 
     node_raft_status(m->node, &st);
-    CS_CHECK(s, "I2 follows nobody", !m->forked || st.leader == 0 || st.leader == m->id, "%s follows another history",
-             m->name);
     if (!m->forked && s->images->clone == NULL && m->ready && st.applied == s->model.commit_count)
         m->outdated = false;
 }

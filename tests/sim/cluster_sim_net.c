@@ -268,6 +268,18 @@ void cs_net_send(void *ctx, struct raft_messages *messages)
     *messages = (struct raft_messages){0};
 }
 
+/* A sole voter that has followed another leader elects itself again at once, so only its term shows that. */
+static void receive(struct cs_member *m, struct raft_message *message)
+{
+    struct raft_status before, after;
+
+    node_raft_status(m->node, &before);
+    node_receive(m->node, cs_member_ms(m), message);
+    node_raft_status(m->node, &after);
+    CS_CHECK(m->sim, "I2 follows nobody", !m->forked || (after.term == before.term && after.leader == before.leader),
+             "%s follows another history", m->name);
+}
+
 static void deliver(struct cs_member *m, struct cs_event *e)
 {
     struct cs *s = m->sim;
@@ -285,7 +297,7 @@ static void deliver(struct cs_member *m, struct cs_event *e)
     cs_cover(s, CS_COVER_MESSAGES);
     cs_note(s, cs_hash(s->now_us, e->bytes.data, e->bytes.len));
     if (cs_admission_passes(m, from, e->number, &message))
-        node_receive(m->node, cs_member_ms(m), &message);
+        receive(m, &message);
     else
         raft_message_deinit(&message);
 }
