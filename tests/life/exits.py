@@ -2,9 +2,8 @@
 import filecmp
 
 from history import read_all
-from origins import bootstrap_key
 from testlib import ORLOPCTL, ORLOPUTL, cleanups, client_url, expect, folder, run, started, until, urls
-from testlib.host import DROP_IN, K3S
+from testlib.host import DROP_IN, K3S, bootstrap_key
 from world import pick
 
 
@@ -21,7 +20,7 @@ def hand_back(site, n):
     if not site.is_healthy:
         return
     host = pick(site.hosts, n)
-    key = bootstrap_key(host.k3s_token())
+    key = bootstrap_key(host.k3s_token().strip())
     with site.quiet():
         host.ctl("put", key, "keys")
         point = until(lambda: read_all(host), "a read")[0]

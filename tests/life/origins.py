@@ -1,15 +1,10 @@
 """The ways in which a site begins. Each returns its hosts."""
-import hashlib
 from concurrent.futures import ThreadPoolExecutor
 
 from testlib import ORLOPCTL, PATIENCE, folder, run, until
-from testlib.host import K3S
+from testlib.host import K3S, bootstrap_key
 from testlib.kine import write_sqlite
 from testlib.programs import output_of
-
-
-def bootstrap_key(token):
-    return "/bootstrap/" + hashlib.sha256(token.strip().encode()).hexdigest()[:12]
 
 
 def empty(site):

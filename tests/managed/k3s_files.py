@@ -1,8 +1,6 @@
 """The files of a k3s server, below the root of a Host."""
-import hashlib
-
 from testlib import ETCD, Cluster
-from testlib.host import K3S, Host
+from testlib.host import K3S, Host, bootstrap_key
 from testlib.kine import write_sqlite
 
 TOKEN = "K10abc::server:password"
@@ -12,10 +10,6 @@ CONFIG = "etc/rancher/k3s/config.yaml"
 
 def unit(*arguments):
     return "[Service]\nExecStart=/usr/local/bin/k3s \\\n    server \\\n" + "".join(f"\t'{word}' \\\n" for word in arguments) + "\n"
-
-
-def bootstrap_key(token):
-    return "/bootstrap/" + hashlib.sha256(token.split(":")[-1].encode()).hexdigest()[:12]
 
 
 def host_with(files, name="a"):

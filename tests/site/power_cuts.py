@@ -6,14 +6,13 @@ CI boots three copies for each command, and --long all of them.
 """
 import collections
 import glob
-import hashlib
 import os
 import re
 import shutil
 from pathlib import Path
 
 from testlib import LONG, Failed, add_test, expect, expect_equal, finish, until
-from testlib.host import K3S, token_in
+from testlib.host import K3S, bootstrap_key, token_in
 from testlib.kine import write_sqlite
 from testlib.lan import Network
 from testlib.loop_host import LoopHost, run_in_steps
@@ -75,8 +74,7 @@ def migration(host):
     host.write(f"{K3S}/token", "password\n")
     for name in "cred/passwd", "db/state.db":
         host.write(f"{K3S}/{name}", "")
-    bootstrap = "/bootstrap/" + hashlib.sha256(b"password").hexdigest()[:12]
-    write_sqlite(host.root / K3S / "db/state.db", {bootstrap: b"keys", "/registry/old": b"v"})
+    write_sqlite(host.root / K3S / "db/state.db", {bootstrap_key("password"): b"keys", "/registry/old": b"v"})
     shutil.copy(Path(__file__).with_name("light_k3s"), host.root / "opt/k3s")
     host.install_k3s()
     return f"{CTL} init --k3s --yes"

@@ -8,6 +8,7 @@
 
 Processes and files are removed when the test, or a `with cleanups()` block, ends.
 """
+import hashlib
 import json
 import re
 import secrets
@@ -33,6 +34,11 @@ STOCK_OPENSSL = {"OPENSSL_CONF": "/dev/null"}
 
 def new_address() -> str:
     return f"127.{100 + secrets.randbelow(150)}.{secrets.randbelow(256)}.{1 + secrets.randbelow(254)}"
+
+
+def bootstrap_key(token: str) -> str:
+    """Where k3s stores the keys that this server token opens."""
+    return "/bootstrap/" + hashlib.sha256(token.split(":")[-1].encode()).hexdigest()[:12]
 
 
 def token_in(output: str) -> str:
