@@ -392,7 +392,7 @@ static void established(struct peer_link *l)
 static void read_plain(struct peer_link *l)
 {
     while (l->state == LINK_OPEN) {
-        int n = tls_peer_read(l->tls, l->links->r->plain_buffer, READ_BYTES);
+        int n = tls_read(l->tls, l->links->r->plain_buffer, READ_BYTES);
 
         if (n < 0) {
             fail_at_end(l);

@@ -185,7 +185,10 @@ int tls_read(struct tls_session *s, uint8_t *out, size_t cap)
 {
     int n, error;
 
-    ERR_clear_error();
+    if (s->wire.in.len == 0 && !SSL_has_pending(s->ssl))
+        return 0;              /* OpenSSL would allocate a buffer to find that out */
+    if (ERR_peek_error() != 0) /* clearing visits every slot of the queue */
+        ERR_clear_error();
     n = SSL_read(s->ssl, out, (int)cap);
     if (n > 0)
         return n;

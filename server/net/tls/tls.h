@@ -58,7 +58,7 @@ enum tls_event {
 };
 /* Takes bytes from the socket `fd`, and continues the handshake. Logs why a client is rejected. */
 enum tls_event tls_input(struct tls_session *s, struct bytes in, struct logger *logger, int fd);
-/* Returns the number of decrypted bytes; 0: none for now; -1: the client has closed the session, or it is broken. */
+/* Returns the number of decrypted bytes; 0: none for now; -1: the other side has closed the session, or it is broken. */
 int tls_read(struct tls_session *s, uint8_t *out, size_t cap);
 bool tls_is_broken(const struct tls_session *s);
 bool tls_has_output(const struct tls_session *s);

@@ -92,22 +92,9 @@ enum tls_progress tls_peer_feed(struct tls_session *s, struct bytes in, char *wh
     if (refused != NULL)
         return broken(s, refused, why, size);
     s->established = true;
+    if (!s->is_guest) /* members have few connections, and these are never idle for long */
+        SSL_clear_mode(s->ssl, SSL_MODE_RELEASE_BUFFERS);
     return TLS_ESTABLISHED;
-}
-
-int tls_peer_read(struct tls_session *s, uint8_t *out, size_t cap)
-{
-    int n;
-
-    ERR_clear_error();
-    n = SSL_read(s->ssl, out, (int)cap);
-    if (n > 0)
-        return n;
-    if (SSL_get_error(s->ssl, n) == SSL_ERROR_WANT_READ)
-        return 0;
-    ERR_clear_error();
-    s->failed = true;
-    return -1;
 }
 
 bool tls_peer_is_guest(const struct tls_session *s)

@@ -16,11 +16,8 @@ struct tls_session *tls_peer_accept(struct tls_context *t);
 enum tls_progress { TLS_GOES_ON, TLS_ESTABLISHED, TLS_BROKEN };
 /* Bytes from the socket (none at the start of a dial), then the handshake as far as it goes.
  * TLS_BROKEN: `why`; what tls_output() has is the alert. Once established it only takes the
- * bytes. */
+ * bytes, for tls_read(). */
 enum tls_progress tls_peer_feed(struct tls_session *s, struct bytes in, char *why, size_t size);
-/* Decrypted bytes: how many, 0: none for now, -1: the other side has closed, or the session is
- * broken. */
-int tls_peer_read(struct tls_session *s, uint8_t *out, size_t cap);
 
 /* Accepted, established: does the certificate belong to the address of `fd`? TLS_ADDRESS_ASK:
  * its names must be resolved first, by tls_peer_resolve(), which blocks. */
