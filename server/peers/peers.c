@@ -503,34 +503,42 @@ static uint64_t keep_alive_due_ms(const struct peer_link *l)
     return period_next_ms(l->last_written_ms + TICK_MS / 2, KEEP_ALIVE_MS);
 }
 
+/* True: the peer is still connecting. */
 static bool peer_tick(struct peer *peer)
 {
     uint64_t now = peers_now(peer->p);
-    bool dialling = false;
+    bool connecting = false;
 
     if (!peer->remote) {
         for (int kind = 0; kind < PEER_STREAM_KINDS; kind++) {
             stream_in_tick(&peer->in[kind]);
-            dialling |= !peer->in[kind].up;
+            connecting |= !peer->in[kind].up;
         }
         if (now >= peer->probe_at_ms && !peer->probing) {
-            peer->probe_at_ms = now + PROBE_MS - TICK_MS / 2;
+            peer->probe_at_ms = period_next_ms(now, PROBE_MS); /* together with the keep-alives */
             request_probe(peer);
         }
         peers_admission_tick(peer);
+        connecting |= peers_is_fencing(peer);
         request_reversals(peer);
     }
     for (int kind = 0; kind < PEER_STREAM_KINDS; kind++)
         if (peer->out[kind] != NULL && now >= keep_alive_due_ms(peer->out[kind]->l))
             inbound_keep_alive(peer->out[kind]);
     endpoint_tick(&peer->endpoint);
-    return dialling;
+    return connecting;
 }
 
 void peers_arm(struct peers *p)
 {
-    if (p->timer.entry.place == 0)
-        net_timer_set(p->r, &p->timer, peers_now(p) + TICK_MS);
+    peers_tick_by(p, peers_now(p) + TICK_MS);
+}
+
+bool peers_is_due(struct peers *p, uint64_t at_ms)
+{
+    if (peers_now(p) < at_ms)
+        peers_tick_by(p, at_ms);
+    return peers_now(p) >= at_ms;
 }
 
 void peers_tick_by(struct peers *p, uint64_t at_ms)
@@ -542,18 +550,18 @@ void peers_tick_by(struct peers *p, uint64_t at_ms)
 static void on_tick(struct net_timer *t)
 {
     struct peers *p = LIST_ENTRY(t, struct peers, timer);
-    bool dialling = false;
+    bool connecting = false;
 
     peer_links_tick(&p->links);
     inbounds_tick(p);
     if (p->started) {
         LIST_EACH_SAFE(it, next, &p->peers)
-            dialling |= peer_tick(LIST_ENTRY(it, struct peer, link));
+            connecting |= peer_tick(LIST_ENTRY(it, struct peer, link));
     }
     endpoints_tick(p);
     if (list_empty(&p->peers) && list_empty(&p->links.all) && list_empty(&p->endpoints))
         return; /* a member alone need not wake up for this */
-    peers_tick_by(p, period_next_ms(peers_now(p), dialling ? TICK_DIALLING_MS : TICK_MS));
+    peers_tick_by(p, period_next_ms(peers_now(p), connecting ? TICK_CONNECTING_MS : TICK_MS));
 }
 
 /* --- life ------------------------------------------------------------------------------------------------------------------ */

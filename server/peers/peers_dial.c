@@ -307,14 +307,11 @@ void stream_in_init(struct stream_in *s, struct peer *peer, enum peer_stream_kin
 void stream_in_tick(struct stream_in *s)
 {
     struct peers *p = s->peer->p;
-    uint64_t now = peers_now(p);
 
     if (s->l == NULL) {
-        if (now >= s->redial_at_ms && s->peer->endpoint.url_count > 0)
+        if (peers_is_due(p, s->redial_at_ms) && s->peer->endpoint.url_count > 0)
             dial(s);
-        else if (now < s->redial_at_ms)
-            peers_tick_by(p, s->redial_at_ms);
-    } else if (s->l->state == LINK_OPEN && now - s->l->last_read_ms >= p->o.read_timeout_ms) {
+    } else if (s->l->state == LINK_OPEN && peers_is_due(p, s->l->last_read_ms + p->o.read_timeout_ms)) {
         s->timed_out = true;
         stream_in_drop(s, "read timed out");
     }

@@ -22,8 +22,8 @@
 struct peer;
 
 enum {
-    TICK_MS = 500,
-    TICK_DIALLING_MS = 100,
+    TICK_MS = 1000,
+    TICK_CONNECTING_MS = 100, /* while a peer lacks a stream, or is being fenced */
     REDIAL_MS = 100,
     KEEP_ALIVE_MS = 2000, /* under half of the read timeout */
     PROBE_MS = 4000,      /* keeps one connection open, so that a request needs no name resolution and no handshake */
@@ -266,6 +266,8 @@ void peers_update_active(struct peer *peer, const char *why);
 /* Makes sure that time is looked at: there is something to look after. */
 void peers_arm(struct peers *p);
 void peers_tick_by(struct peers *p, uint64_t at_ms); /* the next tick is then, or earlier */
+/* True once that time has come. Until then, the next tick is no later than it. */
+bool peers_is_due(struct peers *p, uint64_t at_ms);
 /* "host:port" of a URL. */
 void peers_append_host(struct buf *out, const struct peer_url *url);
 

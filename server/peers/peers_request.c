@@ -403,10 +403,7 @@ static bool awaits_kept_conn(const struct peer_endpoint *e, const struct peer_ca
         e->waiting_count > SHARING_CALLS_MAX)
         return false;
     until_ms = call->created_ms + HANDSHAKE_MS + min_u64(2 * e->peer->stats.round_trip_ns / 1000000, REDIAL_MS);
-    if (peers_now(e->p) >= until_ms)
-        return false;
-    peers_tick_by(e->p, until_ms);
-    return true;
+    return !peers_is_due(e->p, until_ms);
 }
 
 static void pump(struct peer_endpoint *e)
@@ -441,6 +438,7 @@ static void submit(struct peer_endpoint *e, struct peer_call *call)
     e->posts += call->is_post;
     list_add_tail(call->request.own_connection ? e->waiting.next : &e->waiting, &call->link); /* it waits for none */
     e->waiting_count++;
+    peers_tick_by(e->p, call->deadline_ms);
     pump(e);
 }
 
@@ -507,11 +505,6 @@ void endpoint_deinit(struct peer_endpoint *e, const char *why)
     endpoint_close_conns(e);
 }
 
-static bool overdue(const struct peer_call *call, uint64_t now)
-{
-    return now >= call->deadline_ms;
-}
-
 void endpoint_tick(struct peer_endpoint *e)
 {
     static const char late[] = "request timed out";
@@ -519,7 +512,7 @@ void endpoint_tick(struct peer_endpoint *e)
 
     LIST_EACH_SAFE(it, next, &e->waiting) {
         struct peer_call *call = LIST_ENTRY(it, struct peer_call, link);
-        if (!overdue(call, now))
+        if (!peers_is_due(e->p, call->deadline_ms))
             continue;
         list_remove(&call->link);
         e->waiting_count--;
@@ -529,7 +522,8 @@ void endpoint_tick(struct peer_endpoint *e)
         struct request_conn *c = LIST_ENTRY(it, struct request_conn, link);
         const bool is_kept = e->peer != NULL && c == idle_conn(e);
 
-        if (c->call != NULL ? overdue(c->call, now) : !is_kept && now - c->idle_since_ms >= IDLE_CONNECTION_MS)
+        if (c->call != NULL ? peers_is_due(e->p, c->call->deadline_ms)
+                            : !is_kept && now - c->idle_since_ms >= IDLE_CONNECTION_MS)
             close_conn(c, late);
     }
     pump(e);

@@ -1107,6 +1107,46 @@ Test(peers, keep_alives_keep_an_idle_pair_together)
     world_end(w);
 }
 
+static uint64_t keep_alive_bytes_after_heartbeat(struct world *w)
+{
+    const size_t count = w->members[2].got.count;
+
+    turn_for(w, 50);
+    send_one(w, heartbeat(1, 2, 0));
+    TURN_UNTIL(w, w->members[2].got.count > count);
+    return stats(w, 2, 1).received_bytes - stats(w, 1, 2).sent_bytes;
+}
+
+/* A keep-alive has 1 byte on the append stream, and 10 on the message stream. After a pause, both streams get one. */
+Test(peers, a_stream_with_heartbeats_gets_no_keep_alives)
+{
+    enum { BOTH_BYTES = 11 };
+    struct world *w = cluster_of(2, NULL);
+
+    TURN_UNTIL(w, connected(w, 1, 2) && connected(w, 2, 1));
+    TURN_UNTIL(w, keep_alive_bytes_after_heartbeat(w) % BOTH_BYTES == 2);
+    world_end(w);
+}
+
+Test(peers, a_timeout_does_not_wait_for_the_next_tick)
+{
+    struct world *w = world_new("http");
+    struct heard h;
+    struct peers *p;
+    uint64_t deadline_ms;
+
+    open_member(w, 1, NULL);
+    open_member(w, 2, NULL); /* not started, so it does not respond */
+    p = w->members[1].p;
+    for (w->ask_ms = TICK_MS / 10; w->ask_ms < 2 * TICK_MS; w->ask_ms += TICK_MS) {
+        deadline_ms = peers_now(p) + w->ask_ms;
+        for (ask(w, &h, 0, w->members[2].url, "/x", 0); h.count == 0; turn(w))
+            cr_assert(peers_now(p) >= deadline_ms || p->timer.entry.key <= deadline_ms);
+        cr_expect_str_eq(h.text, "request timed out");
+    }
+    world_end(w);
+}
+
 Test(peers, a_removed_member_hears_so_by_its_stream_and_by_its_messages)
 {
     struct world *w = cluster_of(3, NULL);
