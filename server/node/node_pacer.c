@@ -5,7 +5,8 @@
 #include "server/node/node_private.h"
 
 enum {
-    IDLE_STEP_MS = 1000,
+    IDLE_STEP_MS = 5000,
+    IDLE_AFTER_MS = 1000, /* without a write */
     LIMITED_TURN_MS = 5,  /* while writes are limited, the waiting ones need the loop to wake up */
     REPORTED_MS = 1000,   /* of slowed writes, */
     EPISODE_GAP_MS = 2000 /* unless a break of this length comes first */
@@ -116,7 +117,7 @@ static uint64_t deadline_ms(const struct node *n)
 {
     const struct pacing *p = pacing_of(n);
 
-    if (p->pacer.write_us_per_ms == 0 || n->now_ms > p->written_ms + IDLE_STEP_MS)
+    if (p->pacer.write_us_per_ms == 0 || n->now_ms > p->written_ms + IDLE_AFTER_MS)
         return UINT64_MAX;
     return n->now_ms + LIMITED_TURN_MS;
 }
