@@ -14,10 +14,12 @@ from controllers import controllers, renew_leases
 from device import own_device
 from etcd_hosts import K3S_TIMEOUTS
 from k3s_site import GATEWAY, await_the_others, cpu_seconds, process_of, rss_mib, side_by_side
+from own_clock import OWN_CLOCK
 from released import release_program
 from report import table
 from servers import PROGRAMS, Run, free_port
 from testlib import cleanups, started
+from testlib.host import Host
 
 WARM_UP_S, KUBELET_S, DAY_S = 60, 10, 86400
 OTHER_ELECTIONS = ("cloud-controller-manager", "k3s")
@@ -94,6 +96,7 @@ ONE_START_AT_A_TIME = multiprocessing.Lock()
 
 
 def measure(seconds: float, setup: str) -> Figures:
+    Host.start_prefix = OWN_CLOCK
     return SETUPS[setup](seconds)
 
 

@@ -51,6 +51,7 @@ class Host:
     server: Server  # the process of the last start, unless systemd runs the member
     enter: Sequence[str] = ()  # precedes a command that runs on the host
     enter_network: Sequence[str] = ()  # precedes a command that uses the host's network, and this machine's files
+    start_prefix: Sequence[str] = ()  # precedes the command that starts the member, or systemd
     path_prefix = ""  # turns a path on the host into one that the test can open
 
     def __init__(self, name: str, address: str | None = None, build: str = BUILD, root: str | Path | None = None) -> None:
@@ -111,7 +112,7 @@ class Host:
 
     def launch(self) -> Self:
         """Starts the member without waiting for it."""
-        program, *arguments = self.member_command()
+        program, *arguments = *self.start_prefix, *self.member_command()
         self.server = Server(arguments, program=program, env=STOCK_OPENSSL | self.env)
         return self
 

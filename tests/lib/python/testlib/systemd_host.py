@@ -42,9 +42,9 @@ class SystemdHost(NetworkHost):
         holder = new_namespaces("--user")
         for name in "uid_map", "gid_map":
             Path(f"/proc/{holder}/{name}").write_text(f"0 {FIRST_ID} 65536\n")
-        self._parent = spawn("nsenter", f"--target={holder}", "--user", "unshare", "--mount", "--pid", "--net", "--uts", "--ipc",
-                             "--cgroup", "--fork", "--kill-child", "bash", "-c", Path(ROOT, "tests/lib/boot").read_text(),
-                             "boot", self.root, cwd="/")
+        self._parent = spawn(*self.start_prefix, "nsenter", f"--target={holder}", "--user",
+                             "unshare", "--mount", "--pid", "--net", "--uts", "--ipc", "--cgroup", "--fork", "--kill-child",
+                             "bash", "-c", Path(ROOT, "tests/lib/boot").read_text(), "boot", self.root, cwd="/")
         children = Path(f"/proc/{self._parent.pid}/task/{self._parent.pid}/children")
         self.pid = int(until(children.read_text, "the host's first process"))
         self.enter = ["nsenter", f"--target={self.pid}", "--all", *ENV]
