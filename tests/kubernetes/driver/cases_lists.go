@@ -137,11 +137,8 @@ func namesOf(list object) []string {
 // Events live for --event-ttl on a lease of the datastore and then go by themselves; a watcher is told.
 func testEventsExpire(t *T) {
 	path := t.path("v1", "events")
-	list := t.get(path)
 	born := time.Now()
-	for i := range 20 {
-		t.createEvent(fmt.Sprintf("brief-%02d", i))
-	}
+	inParallel(20, func(i int) { t.createEvent(fmt.Sprintf("brief-%02d", i)) })
 	t.joinAsync()
 	_, lease, err := t.store.stored("/registry/events/" + t.namespace + "/brief-00")
 	t.must(err)
@@ -153,7 +150,8 @@ func testEventsExpire(t *T) {
 	defer cancel()
 	deleted := map[string]bool{}
 	var early time.Duration
-	err = t.admin.watch(ctx, path+"?watch=true&resourceVersion="+list.version(), func(event watchEvent) bool {
+	// From the current state: an earlier revision may be compacted by now.
+	err = t.admin.watch(ctx, path+"?watch=true", func(event watchEvent) bool {
 		if event.Type == "DELETED" && strings.HasPrefix(event.Object.name(), "brief-") {
 			if age := time.Since(born); age < eventTTL {
 				early = age
