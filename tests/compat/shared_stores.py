@@ -77,7 +77,7 @@ def upgrade_a_backup_and_roll_back(release: str, reads_compressed: bool) -> None
     lead(cluster[0], old)
     switch(cluster[1], BUILD)
     lead(cluster[1], old)
-    lead(cluster[0], old)
+    lead(cluster[0], BUILD)  # if a leader returns within a second, 0.4.0's orloputl stops at the other leader's last upload
     switch(cluster[2], BUILD)
     switch(cluster[0], BUILD)
     lead(cluster[2], BUILD)
