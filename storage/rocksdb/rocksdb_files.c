@@ -239,13 +239,28 @@ static err_t verify_files(struct rocksdb_backend *b, char *report, size_t report
     return err;
 }
 
+/* A compaction must not delete a file between its listing and its check. A read-only database refuses the call, and
+ * has no compactions. */
+static err_t verify_pinned_files(struct rocksdb_backend *b, char *report, size_t report_size)
+{
+    char *text = NULL;
+    err_t err;
+
+    rocksdb_disable_file_deletions(b->db, &text);
+    err = verify_files(b, report, report_size);
+    if (text == NULL)
+        enable_file_deletions(b->db, &text);
+    rocksdb_free(text);
+    return err;
+}
+
 err_t kv_rocksdb_verify(struct kv_backend *base, const struct kv_revisions *only, char *report, size_t report_size)
 {
     err_t err;
 
     if (only != NULL)
         return kv_rocksdb_verify_records(kv_rocksdb_self(base), *only);
-    err = verify_files(kv_rocksdb_self(base), report, report_size);
+    err = verify_pinned_files(kv_rocksdb_self(base), report, report_size);
     for (int f = 0; err == OK && f < FAMILY_COUNT; f++)
         err = verify_rows(kv_rocksdb_self(base), f, report, report_size);
     return err;

@@ -4,6 +4,7 @@
 #include <criterion/criterion.h>
 #include <dirent.h>
 #include <fcntl.h>
+#include <pthread.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
@@ -308,6 +309,41 @@ Test(kv_backend, rocksdb_reads_what_a_plain_array_says, .init = make_directory, 
 
     random_program(b, 77, 1500);
     b->ops->close(b);
+}
+
+struct rewriter {
+    struct kv_backend *b;
+    _Atomic bool done;
+};
+
+static void *rewrite_files(void *ctx)
+{
+    struct rewriter *r = ctx;
+    struct kv_batch *w = r->b->ops->batch_new(r->b);
+    static struct twin twin;
+
+    for (uint32_t n = 1; n <= 60; n++) {
+        run_batch(77, n, &twin, r->b, w);
+        cr_expect_eq(r->b->ops->flush(r->b), OK);
+    }
+    r->b->ops->batch_free(w);
+    r->done = true;
+    return NULL;
+}
+
+Test(kv_backend, a_compaction_does_not_fail_a_verification, .init = make_directory, .fini = remove_directory)
+{
+    struct rewriter r = {.b = open_or_die()};
+    char report[256] = "";
+    pthread_t thread;
+    err_t err = OK;
+
+    cr_assert_eq(pthread_create(&thread, NULL, rewrite_files, &r), 0);
+    while (err == OK && !r.done)
+        err = r.b->ops->verify(r.b, NULL, report, sizeof report);
+    pthread_join(thread, NULL);
+    cr_expect_eq(err, OK, "%s", report);
+    r.b->ops->close(r.b);
 }
 
 enum { BULK_ROWS = 100 };
