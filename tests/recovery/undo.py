@@ -228,6 +228,20 @@ def a_deletion_of_hours_ago_is_named_and_an_empty_copy_is_noticed() -> None:
 
 
 @test
+def a_base_backup_ahead_of_the_log_hides_no_deletion() -> None:
+    site = Site()
+    site.store("/k/namespaces/kube-system")
+    site.store(SHOP)
+    site.delete(SHOP)
+    alive = site.store(SHOP, uid="second")
+    site.member.restart("--backup-delay=8s", "--backup-copy-interval=1s", "--backup-verify-interval=0")
+    until(lambda: copies(site.member) > 0, "a later base backup")
+    site.delete(SHOP)
+    wait_backed_up(site.target, alive + 1)
+    has(site.restore("--namespace=shop", "--dry-run"), f"with revision {alive + 1}.")
+
+
+@test
 def an_uninstall_is_found_in_a_backup_that_was_encrypted_later() -> None:
     site, key = Site(), f"{folder()}/key"
     release, job = "/k/secrets/shop/sh.helm.release.v1.app.v1", "/k/jobs/shop/migrate"

@@ -16,12 +16,19 @@ struct range_end {
     const char *time; /* in UTC, so it sorts as text */
 };
 
+/* How far the ranges of the endpoints' cluster go, compared with its revision. */
+enum reach {
+    BEHIND,
+    BASE_ONLY, /* a base backup has that revision, but the changes before it may still be on their way */
+    CURRENT,
+};
+
 struct listing {
     struct range_end selected; /* the newest of the ranges that the flags select */
-    bool current;              /* a range of the endpoints' cluster reaches its revision */
     bool foreign;              /* the flags select another cluster or history */
     const char *others;        /* " ID ID": the clusters that they do not select */
     int64_t first_revision;
+    enum reach reach;
 };
 
 /* 0: none. An invalid one is left to orloputl. */
@@ -54,6 +61,7 @@ static struct listing list_ranges(struct ctl *c, int64_t wanted)
     struct listing all = {.selected.time = "", .others = "", .foreign = cluster != own, .first_revision = INT64_MAX};
     struct range_end named = {.time = ""};
     struct past_lines l;
+    uint64_t previous_history = 0;
     int64_t now;
 
     past_lines_open(&l, c, "list", (const char *[]){"--write-out=json", NULL});
@@ -62,10 +70,13 @@ static struct listing list_ranges(struct ctl *c, int64_t wanted)
         const uint64_t id = id_of(json_as_text(json_get(l.line, "cluster")));
         const char *word = ctl_text(c, " %" PRIx64, id);
         const struct range_end end = end_of(c, &l);
+        const int64_t from = past_lines_int(&l, "fromRevision");
 
-        all.current |= id == own && end.revision >= wanted && end.revision <= now;
-        if ((id == cluster || history != 0) && past_lines_int(&l, "fromRevision") < all.first_revision)
-            all.first_revision = past_lines_int(&l, "fromRevision");
+        if (all.reach != CURRENT && id == own && end.revision >= wanted && end.revision <= now)
+            all.reach = from == end.revision && end.history == previous_history ? BASE_ONLY : CURRENT;
+        previous_history = end.history;
+        if ((id == cluster || history != 0) && from < all.first_revision)
+            all.first_revision = from;
         if (end.history == history)
             keep_newer(&named, end);
         if (id == cluster)
@@ -74,7 +85,7 @@ static struct listing list_ranges(struct ctl *c, int64_t wanted)
             all.others = ctl_text(c, "%s%s", all.others, word);
     }
     past_lines_close(&l);
-    all.foreign |= !all.current && line_given(&c->line, "bucket-as-of");
+    all.foreign |= all.reach == BEHIND && line_given(&c->line, "bucket-as-of");
     if (named.history != 0 && named.history != all.selected.history) {
         all.selected = named;
         all.foreign = true;
@@ -119,7 +130,7 @@ static struct listing await_revision(struct ctl *c, int64_t wanted)
         sleep(++pause_s);
         waited_s += pause_s;
         all = list_ranges(c, wanted);
-    } while (waited_s < wait_s && !all.current && !all.foreign);
+    } while (waited_s < wait_s && all.reach != CURRENT && !all.foreign);
     return all;
 }
 
@@ -134,14 +145,14 @@ struct coverage coverage_require(struct ctl *c)
     if (all.selected.history == 0)
         ctl_fail(CTL_ERROR, "nothing was changed: %s has no complete backup of %s cluster; check --backup-target%s",
                  target, all.foreign ? "that" : "this", others_text(c, &all));
-    if (!all.current && !all.foreign)
+    if (all.reach != CURRENT && !all.foreign)
         all = await_revision(c, wanted);
     if (all.foreign)
         fprintf(stderr,
                 "This backup is of another cluster or history. It ends at revision %" PRId64
                 ", %s, so it has no later deletion.\n",
                 all.selected.revision, all.selected.time);
-    else if (!all.current)
+    else if (all.reach == BEHIND)
         ctl_fail(CTL_ERROR,
                  "nothing was changed: the backup in %s ends at revision %" PRId64
                  ", %s, but the cluster is at revision %" PRId64
@@ -160,6 +171,6 @@ void coverage_await(struct ctl *c)
 {
     const int64_t wanted = ctl_revision_now(c);
 
-    if (!list_ranges(c, wanted).current)
+    if (list_ranges(c, wanted).reach != CURRENT)
         (void)await_revision(c, wanted);
 }

@@ -1,7 +1,10 @@
 /* coverage -- whether the backup has all that the cluster has done, so that its last deletion is the last one.
  *
  * It does if one of the cluster's ranges ends between the cluster's revisions before and after the listing. A range that
- * ends later is of another history. */
+ * ends later is of another history.
+ *
+ * A base backup can be ahead of the log by --backup-delay. It then shows as a range of one revision after a gap, and
+ * the wait goes on. A gap that outlasts the wait is real, and the search warns of it. */
 #ifndef ORLOP_CLIENT_CTL_UNDO_COVERAGE_H
 #define ORLOP_CLIENT_CTL_UNDO_COVERAGE_H
 
