@@ -148,7 +148,7 @@ def an_older_copy_replaces_a_damaged_one():
     old = data_files(place)
     last = member.put("b", "2")
     wait_copies(member, metric(member.url, "orlop_backup_copies_total") + 2)
-    wait_backed_up(target, last)
+    until(lambda: backup_ranges(target)[0]["toRevision"] == last, "the log from the first base backup on")
     member.kill()
     expect(corrupt(data_files(place) - old) > 0, "a later base backup to bring a file")
     expect_equal(restore(target)[1], last, "the restored revision")
