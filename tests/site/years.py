@@ -56,6 +56,7 @@ def migrate_from_sqlite(site):
 
 def delete_a_namespace(site):
     host = site.hosts[0]
+    until(lambda: site.hosts[2].attempt_sh("/opt/orlop/orloputl backup list").stdout, "the first base backup of the newest server")
     host.kubectl("create namespace shop")
     host.kubectl("--namespace=shop create secret generic password --from-literal=value=secret")
     host.spawn("echo $$ >/run/controllers; exec /opt/kube-controller-manager --kubeconfig=/opt/kubeconfig --secure-port=0 "
