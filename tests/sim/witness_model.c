@@ -39,12 +39,20 @@ struct witness_pulse *witness_model_pulse(struct witness_model *w, uint64_t memb
     return &w->pulses[w->pulse_count++].pulse;
 }
 
-/* To the members, this is the same as a rollback of both disks to a moment without a claim. */
+/* To the members, this is the same as a rollback of both disks to a moment without a claim. The lost future
+ * comes after all that the store knows; an earlier position would be a rollback of the store itself. */
 static void move_ahead(struct witness_model *w, struct tape *t, struct model_witness *at, uint64_t owner)
 {
+    uint64_t term = at->newest.term, index = at->newest.index;
+
+    for (size_t i = 0; i < w->pulse_count; i++) {
+        term = max_u64(term, w->pulses[i].pulse.term);
+        index = max_u64(index, w->pulses[i].pulse.index);
+    }
+    term += 1 + tape_draw(t, TAPE_FAULT, 20);
+    index += 1 + tape_draw(t, TAPE_FAULT, 2000);
     at->ahead = true;
-    at->newest = (struct witness_record){at->newest.version + 1, at->newest.term + 1 + tape_draw(t, TAPE_FAULT, 20),
-                                         owner, 1 + tape_draw(t, TAPE_FAULT, 2000)};
+    at->newest = (struct witness_record){at->newest.version + 1, term, owner, index};
     for (size_t i = 0; i < w->pulse_count; i++)
         w->pulses[i].pulse = (struct witness_pulse){at->newest.term, at->newest.index, 1};
 }
