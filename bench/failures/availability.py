@@ -93,10 +93,11 @@ MANAGED: list[Step] = [
     ("a setting changes", change_a_setting, last),
     ("all members are upgraded", upgrade, last),
 ]
+ALL_LISTED = "etcd, all members listed"
 # The number of servers, etcd's flags, and the events.
 SETUPS: dict[str, tuple[int, Sequence[str] | None, list[Step]]] = {
     "orlop": (3, None, COMMON + MANAGED), "orlop, two servers": (2, None, COMMON),
-    "etcd as in k3s": (3, K3S_TIMEOUTS, COMMON), "etcd as in kubeadm": (3, (), COMMON),
+    "etcd as in k3s": (3, K3S_TIMEOUTS, COMMON), "etcd as in kubeadm": (3, (), COMMON), ALL_LISTED: (3, (), COMMON),
 }
 
 
@@ -121,6 +122,8 @@ def measure(rounds: int, setup: str) -> dict[str, list[Figures]]:
         site = Site(size)
         if etcd_flags is not None:
             site.switch_to_etcd(etcd_flags)
+        if setup == ALL_LISTED:
+            site.list_all_members()
         site.start_kubernetes()
         load = ApiLoad(site.own, TIMEOUT_S)
         await_the_others()

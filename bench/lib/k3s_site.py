@@ -24,6 +24,11 @@ GATEWAY = r"\S+/orlop gateway"
 T = TypeVar("T")
 
 
+def set_endpoints(host: SystemdHost, addresses: Sequence[str]) -> None:
+    urls = ",".join(f"https://{address}:2379" for address in addresses)
+    host.write(DROP_IN, re.sub("(?<=datastore-endpoint: ).*", urls, (host.root / DROP_IN).read_text()))
+
+
 class Site:
     """Two servers get a witness in a bucket. `build` has other programs than the current ones."""
 
@@ -48,10 +53,14 @@ class Site:
             host.write("/etc/systemd/system/etcd.service", f"[Service]\nType=notify\nExecStart={command}\nRestart=always\nRestartSec=2s\n"
                                                            "[Install]\nWantedBy=multi-user.target\n")
             host.sh("systemctl disable --now orlop; rm -r /etc/systemd/system/k3s.service.d")
-            host.write(DROP_IN, re.sub("(?<=datastore-endpoint: ).*", "https://127.0.0.1:2379", (host.root / DROP_IN).read_text()))
+            set_endpoints(host, ["127.0.0.1"])
         for host in self.hosts:
             host.sh("systemctl enable --now --no-block etcd")
         self.await_health()
+
+    def list_all_members(self) -> None:
+        """As with an external etcd. The API server then sends its requests to the members in turn."""
+        set_endpoints(self.own, [host.address for host in self.hosts])
 
     def await_health(self) -> None:
         self.own.ctl("endpoint", "health", "--wait=2m")

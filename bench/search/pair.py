@@ -21,8 +21,8 @@ from search.stores import SMALL_BUDGET, Store
 Observer = Callable[[Server], contextlib.AbstractContextManager[None]]  # of orlop, during a measurement
 CALIBRATION_S, REST_S_MAX, REST_CPU_SHARE, CALLS_MAX = 0.4, 60, 0.03, 4000
 READINGS_MAX, USUAL_IDLE_SHARE, USUAL_PROBE_CPU_S = 20, 0.01, 0.002
-# How long a server must be idle. etcd commits 100 ms after a write, and both servers pause between the steps of a compaction.
-REST_S = {Effect.READS: 0.02, Effect.WRITES: 0.11, Effect.DELETES: 0.2, Effect.COMPACTS: 0.6, Effect.REWRITES: 0.3}
+# How long a server must be idle. etcd commits 100 ms after a write, and orlop can start to rewrite files a second after a compaction.
+REST_S = {Effect.READS: 0.02, Effect.WRITES: 0.11, Effect.DELETES: 0.2, Effect.COMPACTS: 1.3, Effect.REWRITES: 0.3}
 
 
 @dataclass

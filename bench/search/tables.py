@@ -9,9 +9,15 @@ COMMON = [*KUBERNETES, "list-pages", "list-keys", "replay-all", "hashkv", "compa
 SEED, SCENARIOS, WORST_ROWS = 12, 125, 8
 
 
+def ratio_with_outlier(row: Row) -> str:
+    """The median must not hide a much greater loss."""
+    usual, highest = row.cpu_ratio(), max(row.ratios())
+    return ratio(usual, 1) + (f", up to {highest:.0f}x" if highest > 2 * max(1, usual) else "")
+
+
 def costs(title: str, rows: Sequence[Row]) -> list[str]:
     return table([title, "ID", "etcd CPU (ms)", "orlop CPU (ms)", "orlop / etcd"],
-                 ([row.text, f"`{row.scenario.id}`", row.cpu_ms(0), row.cpu_ms(1), ratio(row.cpu_ms(1), row.cpu_ms(0))] for row in rows))
+                 ([row.text, f"`{row.scenario.id}`", row.cpu_ms(0), row.cpu_ms(1), ratio_with_outlier(row)] for row in rows))
 
 
 def summary() -> list[str]:

@@ -19,9 +19,9 @@ AFTERMATH_S = 5
 
 @contextlib.contextmanager
 def filled(o: argparse.Namespace, **options: object) -> Iterator[Scale]:
-    """A member with the objects of 10,000 nodes."""
+    """A member with the objects of 2,000 nodes. More can overload etcd on two cores, even without upkeep."""
     with scratch() as directory, contextlib.ExitStack() as stack:
-        s = Scale(argparse.Namespace(**vars(o) | {"scale": 0.1, "members": 1} | options), directory, stack)
+        s = Scale(argparse.Namespace(**vars(o) | {"scale": 0.02, "members": 1} | options), directory, stack)
         s.fill()
         yield s
 
@@ -59,7 +59,7 @@ def upkeep_round(o: argparse.Namespace, kind: str) -> dict[str, float]:
         revision = int(m.metric(REVISION))
         s.begin_load()
         s.go_on("warming up", AFTERMATH_S)
-        found = (during(s, "compaction of 1.5 GB", "compact", "--physical", str(revision)) | during(s, "HashKV", "endpoint", "hashkv")
+        found = (during(s, "compaction of 300 MB", "compact", "--physical", str(revision)) | during(s, "HashKV", "endpoint", "hashkv")
                  | during(s, "end of a lease with 10,000 events", "lease", "revoke", "1")
                  | during(s, "delete of 10,000 keys", "del", "--prefix", "/registry/obsolete/")
                  | during(s, "snapshot save", "snapshot", "save", f"{memory}/saved.db"))

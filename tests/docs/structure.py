@@ -81,7 +81,7 @@ def the_figures_of_the_readme_stand_in_the_benchmarks():
     cells = [cell.strip(" *") for row in re.findall(r"^\|.*", comparison, re.M) for cell in row.split("|")[2:]]
     figures = {cell for cell in cells if cell[:1].isdigit()}
     expect(figures, "the README's comparison has no figure")
-    published = {cell.split("(")[0].strip() for cell in prose("docs/reference/benchmarks.md").split("|")}
+    published = {cell.split("(")[0].strip().removesuffix(", clients move") for cell in prose("docs/reference/benchmarks.md").split("|")}
     expect_equal(sorted(figures - published), [], "figures that the benchmarks do not have")
 
 
