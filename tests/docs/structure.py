@@ -83,6 +83,8 @@ def the_figures_of_the_readme_stand_in_the_benchmarks():
     expect(figures, "the README's comparison has no figure")
     published = {cell.split("(")[0].strip().removesuffix(", clients move") for cell in prose("docs/reference/benchmarks.md").split("|")}
     expect_equal(sorted(figures - published), [], "figures that the benchmarks do not have")
+    ratios = set(re.findall(r"([\d.]+)x\b", prose("docs/reference/benchmarks.md")))
+    expect_equal(sorted(set(re.findall(r"([\d.]+) times", prose("README.md"))) - ratios), [], "ratios that the benchmarks do not have")
 
 
 @test
