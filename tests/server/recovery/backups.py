@@ -151,14 +151,15 @@ def a_clock_step_expires_no_log_file_and_no_upload():
 def a_revision_after_an_outage_is_not_dated_before_it():
     target, clock = f"file://{folder()}", Clock()
     member = Member(f"--backup-target={target}", env=clock.env).start()
-    wait_backed_up(target, before := member.put("k", "before"))
+    wait_backed_up(target, member.put("k", "before"))
     member.stop()
     clock.set_offset(3600)
+    restarted = math.floor(clock.now())
     after = member.start().put("k", "after")
     wait_backed_up(target, member.put("k", "later"))
-    said = [run(ORLOPUTL, "backup", "restore", f"{folder()}/restored.db", f"--target={target}", f"--revision={n}") for n in (before, after)]
-    first, second = (datetime.fromisoformat(re.search(r"as of (\S+)", text)[1]) for text in said)
-    expect((second - first).total_seconds() > 3000, f"an hour passed between {said}")
+    said = run(ORLOPUTL, "backup", "restore", f"{folder()}/restored.db", f"--target={target}", f"--revision={after}")
+    dated = datetime.fromisoformat(re.search(r"as of (\S+)", said)[1]).timestamp()
+    expect(dated >= restarted, f"dated {restarted - dated} s before the restart: {said}")
 
 
 @test
