@@ -67,12 +67,12 @@ static void check_app(struct sim_member *m, const struct raft_message *a)
     sim_know_entries(m, sim_known_chain(m, a->index, a->log_term), &a->entries);
 }
 
-/* docs/etcd/raft-wire.md 3.9: only to a member that has the whole log. */
+/* Only to a member that has the whole log, unless the leader of a later term has overwritten it there since. */
 static void check_timeout_now(struct sim_member *m, const struct raft_message *t)
 {
     const struct sim_member *to = sim_member(m->sim, t->to);
 
-    if (to != NULL && to->exists)
+    if (to != NULL && to->exists && to->disk.hard_state.term <= t->term)
         SIM_CHECK(m->sim, "T1 transfer", sim_log_last(&to->disk.log) >= m->status.last_index,
                   "leader %" PRIu64 " hands over to %" PRIu64 ", which has %" PRIu64 " of %" PRIu64, m->id, t->to,
                   sim_log_last(&to->disk.log), m->status.last_index);
