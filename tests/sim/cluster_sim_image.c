@@ -11,7 +11,7 @@
  *
  *   E1  the image has every write that some member knew its original to have: the run ends when that member admits it
  *   E2  the image has every write that a pulse names: the run ends when it claims the witness
- *   E3  some writes are on one disk only: that disk is not rolled back
+ *   E3  some writes are on one disk only: that disk is not rolled back. If only non-voters keep them, nobody need lead
  *   E4  a quorum is cloned: a sole voter is not
  *   E5  a restored sole voter serves until a later member has reached it: it is `forked`, and the model ignores it
  *   E6  a sole voter's image already lists a learner: none is taken between the first `member add` and the second voter
@@ -120,9 +120,34 @@ static bool has_only_copy(const struct cs_member *m)
     return true;
 }
 
-/* A forked member is lost to its cluster, which then needs a recovery unless it has three voters. */
+static bool voters_lack_writes(const struct cs *s)
+{
+    bool any_rolled_back = false;
+
+    for (const struct cs_member *m = s->members; m < s->members + s->member_count; m++) {
+        if (!m->up || m->leaves || m->forked || node_is_learner(m->node))
+            continue;
+        if (cs_admission_describe(m).last.index >= s->model.commit_count)
+            return false;
+        any_rolled_back |= m->outdated;
+    }
+    return any_rolled_back;
+}
+
+static bool awaits_confirmation(const struct cs_member *m, uint64_t voter)
+{
+    for (size_t i = 0; m->up && i < CS_MEMBERS_MAX; i++)
+        if (admission_awaits(&cs_host_of(m)->peers[i], node_raft(m->node), voter))
+            return true;
+    return false;
+}
+
+/* A forked member is lost to its cluster, which then needs a recovery unless it has three voters. Nor can it confirm
+ * that the copy of another voter is gone. */
 bool cs_image_cannot_heal(struct cs *s)
 {
+    if (s->images != NULL && voters_lack_writes(s))
+        return true;
     for (const struct cs_member *m = s->members; m < s->members + s->member_count; m++) {
         size_t voters = 0, lost = 0;
 
@@ -132,6 +157,8 @@ bool cs_image_cannot_heal(struct cs *s)
 
             voters += !row->is_learner;
             lost += !row->is_learner && voter != NULL && voter->forked;
+            if (voter != NULL && voter->forked && awaits_confirmation(m, voter->id))
+                return true;
         }
         if (lost > 0 && voters <= 2)
             return true;
