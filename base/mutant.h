@@ -248,6 +248,10 @@
 #define LINEAGE_MUTANTS(X)                                                                                             \
     X(LATER_STATE_IGNORED, "a restored sole voter goes on after it has met a later state of its cluster")              \
     X(LINEAGE_WITHOUT_READ, "histories are compared without a linearizable read, so a lagging member retires")         \
+    X(LATER_MEMBER_UNTRUSTED, "a voter waits for ever to be accepted by an image that does not list it")               \
+    X(REMOVED_VOTER_AWAITED, "a member that is behind waits for a removed voter to confirm a replacement")             \
+    X(EMPTY_MEMBER_ADMITS, "a member with an empty log votes for a process that has lost entries")                     \
+    X(STRANGER_COMPARED, "a restored sole voter's data is compared, and raises the CORRUPT alarm")                     \
     X(STRANGER_FOLLOWED, "a sole voter takes Raft messages from a member that it has not added")
 
 /* and clone_sim these. */

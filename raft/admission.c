@@ -23,10 +23,27 @@ static struct log_position log_end(const struct raft *r)
     return (struct log_position){raft_tail_last_term(r), raft_tail_last(r)};
 }
 
+static struct admission_voters own_voters(const struct raft *r)
+{
+    struct admission_voters voters = {.count = r->conf.voter_count};
+
+    memcpy(voters.ids, r->conf.voters, voters.count * sizeof voters.ids[0]);
+    return voters;
+}
+
+static bool contains(const struct admission_voters *voters, uint64_t id)
+{
+    for (size_t i = 0; i < voters->count; i++)
+        if (voters->ids[i] == id)
+            return true;
+    return false;
+}
+
 void admission_describe_log(const struct raft *r, struct admission_process *own)
 {
     own->last = log_end(r);
     own->applied = position_at(r, min_u64(r->applied, r->persisted));
+    own->voters = own_voters(r);
 }
 
 /* --- selection --- */
@@ -95,10 +112,23 @@ static const struct log_position *confirmation_of(const struct admission *a, uin
     return NULL;
 }
 
+/* A list without both members is of no use: it can be that of a restored sole voter. */
+static struct admission_voters newest_voters(const struct admission *a, const struct raft *r)
+{
+    const struct admission_voters *theirs = &a->current.voters;
+
+    if (a->at_url && a->current.applied.index > r->commit && contains(theirs, r->id) && contains(theirs, a->id) &&
+        !MUTANT(REMOVED_VOTER_AWAITED))
+        return *theirs;
+    return own_voters(r);
+}
+
 bool admission_awaits(const struct admission *a, const struct raft *r, uint64_t voter)
 {
-    return a->current.run != 0 && !a->admitted && voter != a->id && voter != r->id &&
-           raft_conf_votes(&r->conf, voter) && confirmation_of(a, voter) == NULL;
+    const struct admission_voters voters = newest_voters(a, r);
+
+    return a->current.run != 0 && !a->admitted && voter != a->id && voter != r->id && contains(&voters, voter) &&
+           confirmation_of(a, voter) == NULL;
 }
 
 /* True once it is durable. */
@@ -148,20 +178,21 @@ void admission_saved(struct admission *a, const struct admission_record *record)
  * peer URL does not wait for that: after both disks were rolled back, the witness votes for neither. */
 static bool predecessor_lacks_quorum(const struct admission *a, const struct raft *r)
 {
+    const struct admission_voters voters = newest_voters(a, r);
     struct log_position longest = log_end(r);
-    size_t left = r->conf.voter_count - 1;
+    size_t left = voters.count - 1;
 
     advance(&longest, a->current.last);
     if (!a->at_url && raft_witness_may_exist(r))
         return raft_witness_claimed(r);
-    for (size_t i = 0; i < r->conf.voter_count; i++) {
-        const struct log_position *last = confirmation_of(a, r->conf.voters[i]);
+    for (size_t i = 0; i < voters.count; i++) {
+        const struct log_position *last = confirmation_of(a, voters.ids[i]);
 
         left -= last != NULL && (!is_before(longest, *last) || MUTANT(CONFIRMED_BY_LONGER_LOG));
     }
     if ((!a->at_url || a->record.elsewhere) && !MUTANT(SOME_VOTERS_CONFIRM))
         return left == 1;
-    return left <= r->conf.voter_count / 2;
+    return left <= voters.count / 2;
 }
 
 static bool may_admit(struct admission *a, const struct raft *r)
@@ -172,7 +203,7 @@ static bool may_admit(struct admission *a, const struct raft *r)
         return true;
     if (r->restoring || raft_conf_change_unapplied(r))
         return false; /* the voters are not known yet */
-    if (r->conf.voter_count == 0)
+    if (r->conf.voter_count == 0 && !MUTANT(EMPTY_MEMBER_ADMITS))
         return !lacks_entries; /* with an empty log, this member votes for any candidate, and can ask nobody */
     if (!raft_conf_votes(&r->conf, r->id) || !raft_conf_votes(&r->conf, a->id))
         return true;

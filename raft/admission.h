@@ -11,6 +11,7 @@
  * have stored. Otherwise it replaces a predecessor that may still run behind a partition. It is then admitted when so
  * many voters have confirmed it that the predecessor has no quorum left. If either process is not at the peer URL, all
  * voters must confirm: among five, a single one that still hears the predecessor could lead, and count it.
+ * A member that is behind the process at the peer URL takes the voters from it, because its own may have been removed.
  *
  * Invariants:
  *   1. At most one run of a peer is admitted.
@@ -28,10 +29,16 @@ struct log_position {
     uint64_t term, index;
 };
 
+struct admission_voters {
+    uint64_t ids[RAFT_VOTERS_MAX];
+    size_t count;
+};
+
 /* What a process says of itself. */
 struct admission_process {
     uint64_t run;
     struct log_position last, applied; /* `applied` is also durable */
+    struct admission_voters voters;    /* as of `applied` or later; none: unknown */
     bool ready;                        /* it has applied an entry that it proposed in this run */
     bool was_refused;                  /* as a copy, and it has not been admitted since */
 };
@@ -68,7 +75,8 @@ struct admission { /* zeroed, with the first three set */
 
 enum admission_verdict { ADMISSION_GRANTED, ADMISSION_PENDING, ADMISSION_COPY };
 
-void admission_describe_log(const struct raft *r, struct admission_process *own); /* sets `last` and `applied` */
+/* Sets `last`, `applied` and `voters`. */
+void admission_describe_log(const struct raft *r, struct admission_process *own);
 enum admission_verdict admission_verdict(const struct admission *a, const struct admission_process *p);
 bool admission_drops(const struct admission *a, const struct raft_message *m); /* from the admitted run; invariant 4 */
 

@@ -3,6 +3,7 @@
 #include <assert.h>
 
 #include "base/min.h"
+#include "base/mutant.h"
 #include "server/node/node_private.h"
 
 enum {
@@ -93,10 +94,10 @@ static void append_number(struct buf *out, uint64_t number)
 }
 
 /* A member that is back need not wait for our next regular round. */
-static void note_caller(struct node *n, struct bytes body)
+static void note_caller(struct node *n, uint64_t caller)
 {
     struct compare *c = compare_of(n);
-    const struct other *o = body.len == 8 ? find_other(n, be64_decode(body.data)) : NULL;
+    const struct other *o = find_other(n, caller);
 
     if (o != NULL && !(o->answers && o->has_marks)) {
         c->retry_ms = c->asked_index = 0;
@@ -109,9 +110,15 @@ void node_compare_asked(struct node *n, struct node_asked *a, struct bytes body)
 {
     const struct state_mark load = {.index = LOAD_INDEX, .digests[STATE_RECORDS] = kv_view_load_digest(n->view)};
     const size_t oldest = RING_MARKS + compare_of(n)->multiples.count % RING_MARKS;
+    const uint64_t caller = body.len == 8 ? be64_decode(body.data) : 0;
     struct buf out = {0};
 
-    note_caller(n, body);
+    /* This may be a restored sole voter, whose entries differ from the caller's without any corruption. */
+    if (caller != 0 && cluster_info_member(n->cluster, caller) == NULL && !MUTANT(STRANGER_COMPARED)) {
+        a->done(a, 503, BYTES_LIT("unknown member"));
+        return;
+    }
+    note_caller(n, caller);
     append_number(&out, (uint64_t)kv_view_chain_from(n->view));
     for (size_t i = 0; i < (size_t)2 * RING_MARKS; i++) {
         const struct state_mark *m =

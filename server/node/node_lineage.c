@@ -1,5 +1,6 @@
 /* A member that a peer does not know sends it its lineage (lineage.h). The peer makes a linearizable read, and compares.
- * Whichever of the two has met its successor retires.
+ * Whichever of the two has met its successor retires. A peer that is behind and has no leader may need the sender to
+ * elect one, so it accepts the sender instead.
  *
  * The request goes to a peer URL of the sender's own cluster, and only while no other process is connected as that peer.
  * So a copy that runs at another address retires nobody. */
@@ -7,7 +8,7 @@
 #include "server/node/lineage.h"
 #include "server/node/node_private.h"
 
-enum { HTTP_REPLACED = 410, ASK_TIMEOUT_MS = 3000, ASK_PAUSE_MS = 500 };
+enum { HTTP_BEHIND = 202, HTTP_REPLACED = 410, ASK_TIMEOUT_MS = 3000, ASK_PAUSE_MS = 500 };
 
 struct lineage_part {
     struct node *node;
@@ -57,6 +58,8 @@ static bool answered(struct node *n, uint64_t ask_id, int http_status, struct by
     part_of(n)->ask_id = 0;
     if (http_status == HTTP_REPLACED)
         retire(n, "the cluster was recovered without this member");
+    else if (http_status == HTTP_BEHIND && n->life == LIFE_UNTRUSTED)
+        node_trust(n);
     return true;
 }
 
@@ -76,6 +79,12 @@ static void compare(struct node_read *read, enum status status)
     a->done(a, order == LINEAGE_REPLACED ? HTTP_REPLACED : 200, (struct bytes){0});
     if (order == LINEAGE_LATER && !MUTANT(LATER_STATE_IGNORED))
         retire(l->node, "its disk was rolled back, and the cluster has gone on with members that joined later");
+}
+
+static bool needs_sender(const struct node *n, const struct lineage *other)
+{
+    return n->status.leader == 0 && other->expected == n->o.incarnation &&
+           lineage_compare(n->cluster, other) == LINEAGE_LATER && !MUTANT(LATER_MEMBER_UNTRUSTED);
 }
 
 void node_lineage_asked(struct node *n, struct node_asked *a, struct bytes body)
@@ -99,6 +108,10 @@ void node_lineage_asked(struct node *n, struct node_asked *a, struct bytes body)
     /* All members that it knows may have been replaced, so nobody else would accept it. */
     if (l->other.expected == n->o.incarnation && n->life == LIFE_UNTRUSTED)
         node_trust(n);
+    if (needs_sender(n, &l->other)) {
+        a->done(a, HTTP_BEHIND, (struct bytes){0});
+        return;
+    }
     l->node = n;
     l->asked = a;
     l->read = (struct node_read){.done = compare};

@@ -522,6 +522,7 @@ static bool peer_tick(struct peer *peer)
         connecting |= peers_is_fencing(peer);
         request_reversals(peer);
     }
+    peers_ask_to_confirm(peer); /* a remote one can be a voter that this member does not list yet */
     for (int kind = 0; kind < PEER_STREAM_KINDS; kind++)
         if (peer->out[kind] != NULL && now >= keep_alive_due_ms(peer->out[kind]->l))
             inbound_keep_alive(peer->out[kind]);

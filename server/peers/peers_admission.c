@@ -2,6 +2,7 @@
  *
  *   X-Orlop-Run: RUN
  *   X-Orlop-Log: LAST-TERM LAST-INDEX APPLIED-TERM APPLIED-INDEX FLAGS     all in hex
+ *   X-Orlop-Voters: ID...                                                  since 0.9.0
  *
  * POST /orlop/confirm takes a member ID and a run, and returns the voter's ID, its term, and the term and index of its
  * last entry, as 8 bytes big-endian each.
@@ -55,6 +56,25 @@ void peers_append_process(const struct peers *p, struct buf *out)
     buf_printf(out, "X-Orlop-Log: %" PRIx64 " %" PRIx64 " %" PRIx64 " %" PRIx64 " %x\r\n", own.last.term,
                own.last.index, own.applied.term, own.applied.index,
                (own.ready ? FLAG_READY : 0u) | (own.was_refused ? FLAG_WAS_REFUSED : 0u));
+    buf_append_str(out, "X-Orlop-Voters:");
+    for (size_t i = 0; i < own.voters.count; i++)
+        buf_printf(out, " %" PRIx64, own.voters.ids[i]);
+    buf_append_str(out, "\r\n");
+}
+
+/* None if the list is malformed, because a part of it would make the quorum too small. */
+static struct admission_voters parse_voters(struct bytes text)
+{
+    struct admission_voters voters = {0};
+
+    for (size_t start = 0, end = 0; start < text.len; start = ++end) {
+        while (end < text.len && text.data[end] != ' ')
+            end++;
+        if (voters.count == RAFT_VOTERS_MAX ||
+            !peer_parse_hex(bytes_of(text.data + start, end - start), &voters.ids[voters.count++]))
+            return (struct admission_voters){0};
+    }
+    return voters;
 }
 
 struct admission_process peers_process_of(const struct peer *peer, const struct http_reader *h)
@@ -70,6 +90,7 @@ struct admission_process peers_process_of(const struct peer *peer, const struct 
         sscanf(text, "%16" SCNx64 " %16" SCNx64 " %16" SCNx64 " %16" SCNx64 " %8x", &process.last.term,
                &process.last.index, &process.applied.term, &process.applied.index, &flags) != 5)
         return (struct admission_process){.run = process.run, .last = unknown_position};
+    process.voters = parse_voters(http_reader_header(h, "x-orlop-voters"));
     process.ready = (flags & FLAG_READY) != 0;
     process.was_refused = (flags & FLAG_WAS_REFUSED) != 0;
     return process;
@@ -298,13 +319,19 @@ void peers_admission_tick(struct peer *peer)
                  "other voters confirm that the original is gone",
                  F_ID("remote-peer-id", peer->id), F_STR("advice", "start the other voters, or repair the network"));
     }
-    if (peer->confirmations_asked > 0 || raft_of(p) == NULL)
+}
+
+void peers_ask_to_confirm(struct peer *voter)
+{
+    struct peers *p = voter->p;
+
+    if (voter->confirmations_asked > 0 || raft_of(p) == NULL)
         return;
     LIST_EACH(it, &p->peers) {
-        const struct peer *other = LIST_ENTRY(it, struct peer, link);
+        const struct peer *peer = LIST_ENTRY(it, struct peer, link);
 
-        if (waits_for_fencing(other) && admission_awaits(&other->admission, raft_of(p), peer->id))
-            ask_voter(other, peer);
+        if (waits_for_fencing(peer) && admission_awaits(&peer->admission, raft_of(p), voter->id))
+            ask_voter(peer, voter);
     }
 }
 

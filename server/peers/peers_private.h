@@ -242,6 +242,7 @@ uint64_t peers_meet_by_probe(struct peer *peer, const struct http_reader *h, boo
 bool peers_is_fencing(const struct peer *peer);
 bool peers_confirm(struct peers *p, struct bytes request, uint8_t out[PEERS_CONFIRMATION_BYTES]);
 void peers_note_copy(struct peer *peer, const struct inbound *in);
+void peers_ask_to_confirm(struct peer *voter);
 void peers_admission_tick(struct peer *peer);
 
 /* peers.c */

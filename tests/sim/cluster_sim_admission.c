@@ -187,8 +187,13 @@ void cs_admission_tick(struct cs_member *m)
     if (tape_draw(&s->tape, TAPE_DISK, 2) == 0)
         save(cs_host_of(m));
     for (struct cs_member *peer = s->members; peer < s->members + s->member_count; peer++) {
-        if (peer != at_url(peer) || !has_peer(m, peer))
+        if (peer != at_url(peer))
             continue;
+        if (!has_peer(m, peer)) {
+            if (reaches(m, peer) && has_peer(peer, m)) /* its calls name its URL */
+                ask_to_confirm(m, peer);
+            continue;
+        }
         if (probe(m, peer) != 0) {
             if (!open_stream(m, peer)) {
                 exit_as_copy(m);
@@ -210,4 +215,30 @@ void cs_admission_start(struct cs_member *m)
     save(h);
     h->reached_us = 0;
     cs_schedule(m->sim, CS_ADMISSION, tape_draw(&m->sim->tape, TAPE_NET, TICK_US), m);
+}
+
+static void trace_admission(const struct cs_member *m, const struct cs_member *peer)
+{
+    const struct member_info *row = cluster_info_member(node_cluster(m->node), peer->id);
+    const struct admission *a = admission_of(m, peer);
+
+    CS_TRACE(m->sim, "state:   %s %s:%s%s%s%s stored %" PRIu64 ", %zu confirmations",
+             row == NULL || row->is_learner ? "non-voter" : "voter", peer->name, peer->up ? "" : " down,",
+             a->admitted ? " admitted," : "", a->record.replacing ? " replacing," : "",
+             a->record.elsewhere ? " elsewhere," : "", a->record.stored.index, a->confirmation_count);
+}
+
+void cs_admission_trace(const struct cs_member *m)
+{
+    struct cs *s = m->sim;
+    struct raft_status st;
+
+    node_raft_status(m->node, &st);
+    CS_TRACE(s, "state: %s:%s%s%s%s term %" PRIu64 ", log %" PRIu64 ", commit %" PRIu64 ", applied %" PRIu64, m->name,
+             st.role == RAFT_LEADER ? " leader," : "", node_is_learner(m->node) ? " learner," : "",
+             m->trusted ? "" : " untrusted,", m->outdated ? " outdated," : "", st.term, st.last_index, st.commit,
+             st.applied);
+    for (const struct cs_member *peer = s->members; peer < s->members + s->member_count; peer++)
+        if (peer == at_url(peer) && has_peer(m, peer))
+            trace_admission(m, peer);
 }

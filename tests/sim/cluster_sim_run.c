@@ -292,6 +292,9 @@ static void goal(struct cs *s)
         s->finished = true;
         return;
     }
+    for (uint32_t i = 0; why != NULL && s->images != NULL && i < s->member_count; i++)
+        if (s->members[i].up)
+            cs_admission_trace(&s->members[i]);
     if (why != NULL && cs_conf_recall_removed(s)) {
         cs_heal_within(s, s->now_us);
         return;
