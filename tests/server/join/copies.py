@@ -5,6 +5,7 @@ from pathlib import Path
 
 from joining import doctor, expect_refusal, expect_whole, newcomer
 from testlib import VERSIONS, Cluster, expect, expect_equal, free_port, released, served, test, until
+from testlib.etcd_files import crc32c
 
 WAITS = "a member is back without entries that it had stored"
 
@@ -30,6 +31,30 @@ def stored_index(member, peer_id):
     file = Path(member.data_dir, "member/peers.stored")
     rows = struct.iter_unpack(">5Q", file.read_bytes()[8:-8]) if file.exists() else []
     return next((row[2] for row in rows if row[0] == peer_id), 0)
+
+
+def record_replacement(member, peer_id):
+    """As if the member had stopped while that peer was catching up after a rollback."""
+    content = struct.pack(">6Q", 1, peer_id, 0, 0, 0, 1)
+    Path(member.data_dir, "member/peers.stored").write_bytes(content + struct.pack(">Q", crc32c(content)))
+
+
+def add_voter(cluster, name):
+    member = newcomer(cluster, name)
+    cluster.members.append(member)
+    cluster[0].ctl("member", "add", name, f"--peer-urls={member.peer_url}")
+    member.initial_cluster = cluster.initial_cluster()
+    member.start("--initial-cluster-state=existing").put("joined", "value")
+    return member
+
+
+def replace_voter(cluster, old):
+    cluster.transfer_leadership(cluster[0])
+    add_voter(cluster, "new")
+    cluster[0].ctl("member", "remove", f"{old.id():x}")
+    old.server.wait_exit()
+    cluster.members.remove(old)
+    expect_whole(cluster)
 
 
 def await_log(member, words):
@@ -133,6 +158,31 @@ def members_that_were_rolled_back_together_heal():
 
 
 @test
+def an_image_meets_the_only_other_voter_although_that_joined_later():
+    cluster = cluster_of("--strict-reconfig-check=false", size=2)
+    member, old = cluster
+    copy = outdated_copy(cluster, member)
+    replace_voter(cluster, old)
+    cluster.stop()
+    member.data_dir = copy.data_dir
+    expect_whole(cluster.start())
+    expect("joined" in member.contents(), "a write is lost")
+
+
+@test
+def an_image_does_not_wait_for_a_removed_voter():
+    cluster = cluster_of("--strict-reconfig-check=false")
+    leader, member, old = cluster
+    copy = outdated_copy(cluster, member)
+    record_replacement(copy, leader.id())
+    replace_voter(cluster, old)
+    member.data_dir = copy.data_dir
+    member.restart()
+    expect_whole(cluster)
+    expect("joined" in member.contents(), "a write is lost")
+
+
+@test
 def a_voter_of_0_5_0_does_not_hold_up_a_rolled_back_member():
     cluster = Cluster()
     cluster[2].program = f"{released(VERSIONS['0.5.0'])}/orlop"
@@ -167,11 +217,7 @@ def a_sole_voter_that_was_rolled_back_stops_for_good():
     cluster = cluster_of(size=1)
     first = cluster[0]
     copy = outdated_copy(cluster, first)
-    second = newcomer(cluster, "second")
-    cluster.members.append(second)
-    first.ctl("member", "add", "second", f"--peer-urls={second.peer_url}")
-    second.initial_cluster = cluster.initial_cluster()
-    second.start("--initial-cluster-state=existing").put("joined", "value")
+    second = add_voter(cluster, "second")
     first.kill()
     first.data_dir = copy.data_dir
     for _ in range(2):
