@@ -134,23 +134,11 @@ static bool wal_batch(void *ctx, struct list *items, struct list *done)
     return stage_run_wal(s->store.booted.stage, items, done);
 }
 
-static void answer_early(void *ctx, const struct applied_run *run)
-{
-    struct server *s = ctx;
-
-    if (!node_answer_early(s->node, run))
-        return;
-    if (s->publisher != NULL)
-        publisher_mark_behind(s->publisher);
-    runtime_flush(s->runtime);
-}
-
 static bool stage_brief(void *ctx, struct list *items, struct list *done, bool *more)
 {
     struct server *s = ctx;
-    struct stage_listener listener = {answer_early, s};
 
-    return stage_run_brief(s->store.booted.stage, &listener, items, done, more);
+    return stage_run_brief(s->store.booted.stage, items, done, more);
 }
 
 static void post_work(void *ctx, struct stage_work *w)

@@ -62,7 +62,6 @@ static void take_run(struct node *n, struct applied_run *run)
 {
     if (MUTANT(ANSWER_BEFORE_VIEW))
         node_requests_part.applied(n, run);
-    n->news_out = false;
     kv_view_unref(n->view);
     n->view = run->view;
     run->view = NULL;

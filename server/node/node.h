@@ -206,7 +206,6 @@ struct node_request {
     bool by_quota;      /* as in request_header */
     enum request_op op; /* for the statistics, with the time it came */
     uint64_t started_ns;
-    bool only_reply;       /* `done` looks at nothing else, least of all the view */
     struct auth_caller by; /* set before it is proposed, and borrowed until then */
     struct {
         enum status status;
@@ -342,11 +341,6 @@ void node_barrier(struct node *n, void (*called)(void *ctx), void *ctx);
 /* The same beside the stage, in no order: for what touches neither log nor tables in use and would
  * only hold up writes. */
 void node_call_aside(struct node *n, void (*call)(void *ctx), void (*called)(void *ctx), void *ctx);
-/* From a stage_listener: answers those who need no more than the reply. Linearizable reads wait
- * until their member has applied what is committed, so none can miss the change although the tables
- * do not have it yet. A sole voter serves reads at once, and events go before answers: it does
- * nothing there, nor while somebody watches. True: somebody was answered. */
-bool node_answer_early(struct node *n, const struct applied_run *run);
 /* The disk has taken no write of the log for as long as a request may take, and is not merely full. */
 bool node_log_hangs(const struct node *n);
 /* For as long, and meanwhile a quorum went on without this member: clients should use another one (node_stall.c). */

@@ -23,8 +23,6 @@ struct node {
     uint64_t raft_deadline_ms;
     uint64_t leader_lost_ms; /* since when no leader is known; 0: one is */
     uint64_t leader_since_ms;
-    /* another member hears of what is being applied: before our own clients, who may read there */
-    bool news_out;
 
     struct kv_view *view;
     struct cluster_info *cluster;

@@ -65,15 +65,6 @@ static size_t take_snapshot_messages(struct node *n, struct raft_messages *messa
     return refused_count;
 }
 
-/* An append without entries carries a new commit index to a follower that waits for it. */
-static bool brings_news(const struct raft_messages *messages)
-{
-    for (size_t i = 0; i < messages->count; i++)
-        if (messages->items[i].type == RAFT_MSG_APP && messages->items[i].entries.count == 0)
-            return true;
-    return false;
-}
-
 /* After a change such as a compaction, a lease or a user, the client may send its next request to another member. */
 static bool concerns_all(const struct raft_entries *committed)
 {
@@ -153,7 +144,6 @@ static void do_ready(struct node *n, struct raft_ready *ready)
         refused_count = take_snapshot_messages(n, &ready->messages, refused, ARRAY_LEN(refused));
         if (n->status.role != RAFT_LEADER)
             FAILPOINT(raftBeforeFollowerSend);
-        n->news_out = n->news_out || brings_news(&ready->messages);
         n->o.send(n->o.ctx, &ready->messages);
     }
     /* An entry's write starts before it is applied, so a clean stop never leaves the database ahead of the WAL.

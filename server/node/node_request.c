@@ -117,14 +117,14 @@ static void answer(struct node *n, struct node_request *r, enum status status, s
     r->done(r, status, reply);
 }
 
-static void complete(struct node *n, const struct applied_run *run, bool early)
+static void complete(struct node *n, const struct applied_run *run)
 {
     for (size_t i = 0; i < run->result_count; i++) {
         const struct applied_result *result = &run->results[i];
         struct node_request *r = u64_map_get(&requests_of(n)->by_id, result->request_id);
         struct bytes reply;
-        if (r == NULL || (early && (!r->only_reply || r->op == REQUEST_OP_COMPACTION)))
-            continue; /* NULL: answered early, timed out, or from before a restart */
+        if (r == NULL)
+            continue; /* timed out, or from before a restart */
         reply = bytes_of(run->replies.data + result->reply_at, result->reply_len);
         if (r->op == REQUEST_OP_COMPACTION && node_compact_holds(n, run, result)) {
             unlink_request(n, r);
@@ -134,14 +134,6 @@ static void complete(struct node *n, const struct applied_run *run, bool early)
         }
         answer(n, r, result->status, reply);
     }
-}
-
-bool node_answer_early(struct node *n, const struct applied_run *run)
-{
-    if (n->alone || n->news_out || node_watch_demand(n) > 0 || run->result_count == 0)
-        return false;
-    complete(n, run, true);
-    return true;
 }
 
 void node_await_late(struct node *n, struct node_request *r)
@@ -617,7 +609,7 @@ static void applied(struct node *n, const struct applied_run *run)
 
     if (run->conf_changed && !MUTANT(CONF_NOT_RECHECKED))
         check_changes_again(n);
-    complete(n, run, false);
+    complete(n, run);
     if (term > requests_of(n)->applied_term)
         settle_before(n, term);
     requests_of(n)->applied_term = term;

@@ -256,8 +256,6 @@ static struct applied_run *run_entries(struct stage *s, struct committed *c)
 
     if (results->err == OK && results->applied_index < c->entries[c->count - 1].index)
         committed_cut(c, &s->held, results->applied_index);
-    if (s->listener != NULL && results->err == OK)
-        s->listener->applied(s->listener->ctx, results);
     if (results->err == OK)
         note_lead_over_wal(s, c);
     return applier_commit(s->o.applier);
@@ -673,14 +671,12 @@ static bool is_brief(const struct list *items)
     return brief;
 }
 
-bool stage_run_brief(struct stage *s, const struct stage_listener *l, struct list *items, struct list *done, bool *more)
+bool stage_run_brief(struct stage *s, struct list *items, struct list *done, bool *more)
 {
     if (!list_empty(&s->held) || stage_disk_full(s) || !is_brief(items))
         return false;
-    s->listener = l;
     kv_store_hurry(s->o.store, true);
     *more = stage_run(s, items, done);
     kv_store_hurry(s->o.store, false);
-    s->listener = NULL;
     return true;
 }

@@ -134,17 +134,10 @@ uint64_t stage_applied_index(const struct stage *s); /* while nothing runs */
 bool stage_run(struct stage *s, struct list *items, struct list *done);
 /* The same for the works of LANE_WAL, if they have a thread of their own. */
 bool stage_run_wal(struct stage *s, struct list *items, struct list *done);
-/* Hears the results of a run before the tables have them: `run` has no view yet, and is
- * borrowed. */
-struct stage_listener {
-    void (*applied)(void *ctx, const struct applied_run *run);
-    void *ctx;
-};
 /* On the loop, while no stage_run() is under way or due: a few entries that touch few keys are
  * quicker applied than handed over. Waits for no file to be written. False: nothing was taken; else
  * `more` is what stage_run() returned. */
-bool stage_run_brief(struct stage *s, const struct stage_listener *l, struct list *items, struct list *done,
-                     bool *more);
+bool stage_run_brief(struct stage *s, struct list *items, struct list *done, bool *more);
 /* Any thread: the disk is (almost) full, new proposals should be refused. */
 bool stage_disk_full(const struct stage *s);
 /* Any thread: keeps the entries after `index` for a reader, while they fit in STAGE_HOLD_SEGMENTS of the largest

@@ -35,10 +35,9 @@ struct stage {
     _Atomic uint64_t holds[STAGE_HOLDERS]; /* stage_hold_log() */
     struct stage_wal wal;
     /* The rest is the storage thread's. */
-    struct list held;                      /* works that wait for disk space, in order */
-    bool has_wal;                          /* one of them uses the WAL, so no other thread does */
-    const struct stage_listener *listener; /* in stage_run_brief(); else NULL */
-    uint64_t looked_ns;                    /* at the room on the disk */
+    struct list held;   /* works that wait for disk space, in order */
+    bool has_wal;       /* one of them uses the WAL, so no other thread does */
+    uint64_t looked_ns; /* at the room on the disk */
     /* not OK: the first work that failed for good, and this member with it */
     err_t failed;
     /* the applier keeps a run open for want of space: up to this one of the held works */

@@ -80,7 +80,6 @@ static void replace(struct publisher *p, struct read_state *next)
     pthread_mutex_lock(&p->lock);
     p->newest = next;
     seqlock_write(p, next);
-    atomic_store(&p->behind, false);
     pthread_mutex_unlock(&p->lock);
     read_state_unref(previous);
 }
@@ -112,11 +111,6 @@ bool publisher_update(struct publisher *p, bool stopping)
         return false;
     replace(p, serves ? read_state_new(node, leaderless) : NULL);
     return true;
-}
-
-void publisher_mark_behind(struct publisher *p)
-{
-    atomic_store(&p->behind, true);
 }
 
 /* --- readers ------------------------------------------------------------------------------------------------------ */

@@ -30,8 +30,6 @@ struct publisher {
     struct publisher_source source; /* zeroed while detached */
     pthread_mutex_t lock;
     struct read_state *newest; /* a reference; NULL: all reads go to the main loop */
-    /* A write was acknowledged before its view was ready (node_answer_early()). Cleared by the next state. */
-    atomic_bool behind;
 
     /* The seqlock counter: odd while a write is in progress. Its even values number the states. */
     _Atomic uint64_t sequence;
@@ -60,15 +58,8 @@ void publisher_detach(struct publisher *p);
 
 /* Publishes the node's state, or none if the member is not ready, a learner or stopping. True: that changed something. */
 bool publisher_update(struct publisher *p, bool stopping);
-/* Sets `behind`. Call it before the early response is sent. */
-void publisher_mark_behind(struct publisher *p);
 
 /* --- any thread --------------------------------------------------------------------------------------------------- */
-
-static inline bool publisher_is_behind(const struct publisher *p)
-{
-    return atomic_load(&p->behind);
-}
 
 /* Replaces the reference in *held with one to the newest state, or NULL, and sets *sequence to its number. */
 void publisher_refresh(struct publisher *p, struct read_state **held, uint64_t *sequence);

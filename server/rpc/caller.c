@@ -82,8 +82,7 @@ bool rpc_must_ask(const struct grpc_call *call, struct rpc_server *s)
 
     if (!rpc_on_io_loop(s))
         return false;
-    return publisher_is_behind(s->o.publisher) ||
-           (rpc_auth(s)->enabled && token.data != NULL && s->o.jwt == NULL && user_of_token(s, token).len == 0);
+    return rpc_auth(s)->enabled && token.data != NULL && s->o.jwt == NULL && user_of_token(s, token).len == 0;
 }
 
 void rpc_ask(const struct grpc_call *call, struct rpc_server *s, bool newest, struct node_read *r)

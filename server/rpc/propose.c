@@ -36,7 +36,6 @@ static void propose(struct write *w, struct bytes body)
 
     w->state.kind = RPC_STATE_WRITE;
     w->request.done = write_done;
-    w->request.only_reply = !request_is_auth(w->kind); /* who has a token uses it at once */
     status = node_propose(w->server->node, &w->request, w->kind, body, w->cost, w->turn.lane == NULL);
     if (status != STATUS_OK)
         end(w, status, (struct bytes){0});

@@ -13,6 +13,7 @@
 
 #include "server/net/conn/conn.h"
 #include "server/net/listener_private.h"
+#include "server/net/loop/runtime_private.h"
 
 static size_t engaged, closed;
 
@@ -133,10 +134,10 @@ static void drain(int fd)
 
 static void settle(int fd)
 {
-    runtime_flush(runtime);
-    drain(fd);
-    runtime_flush(runtime);
-    drain(fd);
+    for (int i = 0; i < 2; i++) {
+        runtime->output->flush(runtime->output);
+        drain(fd);
+    }
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);

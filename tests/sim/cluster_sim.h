@@ -106,10 +106,8 @@ enum {
     X(STOPS, "graceful stops")                                                                                         \
     X(PAUSES, "pauses")                                                                                                \
     X(SPLIT_WORKS, "runs that ended among the entries of a work")                                                      \
-    X(EARLY_ANSWERS, "answers before the tables")                                                                      \
     X(READS_BESIDE, "reads on a loop beside the member's")                                                             \
     X(WATCHES_BESIDE, "watches there")                                                                                 \
-    X(WATCHES_ASKED, "of them, those that waited for the member")                                                      \
     X(LOOPS_LATE, "times that such a loop, or its letters, came late")                                                 \
     X(APPLIED_AHEAD, "works applied ahead of the WAL")                                                                 \
     X(STARTED_AHEAD, "starts with a database ahead of the WAL")                                                        \
@@ -239,6 +237,7 @@ struct cs_options { /* of one seed. Chances are per million, times are means; 0:
     uint32_t crash_in_step, gives_up; /* for each effect of a step, and for each write of a client */
     uint32_t slow_sync_us;            /* of every other member, until the faults end */
     bool stays_small;                 /* the cluster grows and shrinks between one and three members */
+    bool replaces_voters;             /* two or three voters keep changing, so that images list removed ones */
     bool unchecked_changes;           /* --strict-reconfig-check=false */
 };
 
@@ -329,7 +328,6 @@ struct cs_member {
     bool disk_hung;                    /* likewise: no fsync ends */
     uint64_t started_us;
     uint32_t snapshots; /* received, in all lives */
-    bool answers_early; /* in node_answer_early() */
     uint64_t done_us, paused_until_us, wakes_deaf_us;
     struct cs_event *timer, *turn;
     uint64_t timer_ms; /* its deadline, by the clock of the member */
@@ -456,7 +454,6 @@ struct cs_watcher {
     struct watch_stream *stream; /* NULL: none is open */
     struct cs_loop *loop;        /* that serves it; NULL: the member's own */
     struct list listed;          /* there */
-    struct node_read read;       /* before the watcher is made */
     int64_t told_rev;            /* what its member had answered before */
     bool created, blocked, prev_kv, no_put, no_delete, fragment, again;
     struct buf parts; /* of a response that comes in fragments */
@@ -635,8 +632,7 @@ struct cs_member *cs_leader(struct cs *s);                    /* of the highest 
 void cs_loops_open(struct cs_member *m);
 void cs_loops_close(struct cs_member *m); /* clients and watchers have left */
 void cs_loops_publish(struct cs_member *m);
-void cs_loops_run_late(struct cs_member *m); /* an answer leaves ahead of what is published */
-void cs_loops_settle(struct cs_member *m);   /* a turn of its own loop is over */
+void cs_loops_settle(struct cs_member *m); /* a turn of its own loop is over */
 bool cs_loops_event(struct cs_member *m, struct cs_event *e);
 struct cs_loop *cs_loops_choose(struct cs_member *m); /* for a client; NULL: the member's own */
 void cs_loop_wake(struct cs_loop *l);                 /* something was done there: its turn will follow */
@@ -644,8 +640,6 @@ struct kv_view *cs_loop_view(struct cs_loop *l);      /* until then */
 bool cs_loop_reads_now(const struct cs_loop *l);
 void cs_loop_read(struct cs_loop *l, struct node_read *r);
 struct watch_hub *cs_loop_hub(struct cs_loop *l, struct list *watcher);
-bool cs_loop_must_ask(struct cs_loop *l,
-                      struct node_read *r); /* before a watcher is made; then `r` is done when it may be */
 
 /* cluster_sim_net */
 void cs_net_send(void *ctx, struct raft_messages *messages);

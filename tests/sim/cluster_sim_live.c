@@ -113,7 +113,7 @@ static void probe(struct cs *s)
         return;
     forget_probe(m);
     r = &s->live.probes[m->place];
-    *r = (struct node_request){.done = probe_done, .only_reply = true};
+    *r = (struct node_request){.done = probe_done};
     if (cs_load_put(m, r) != STATUS_OK)
         r->done = NULL;
     cs_member_touch(m);

@@ -140,7 +140,7 @@ static void acknowledged(struct cs_client *c, enum status status, struct bytes r
              kind_name(c->kind), status_text(status), status_text(commit->status));
     CS_CHECK(s, "C1 order", index > c->floor_index, "a %s has index %" PRIu64 ", acknowledged before it was %" PRIu64,
              kind_name(c->kind), index, c->floor_index);
-    CS_CHECK(s, "C1 view", member_of(c)->answers_early || kv_view_applied_index(node_view(member_of(c)->node)) >= index,
+    CS_CHECK(s, "C1 view", kv_view_applied_index(node_view(member_of(c)->node)) >= index,
              "a %s is answered before its view is published", kind_name(c->kind));
     if (status == STATUS_OK) {
         int64_t rev = header_revision(c, reply, &arena);
@@ -389,7 +389,7 @@ static void write_something(struct cs_client *c, struct cs_member *m)
     c->cost = 0;
     c->leased = false;
     body = c->kind == CS_OP_USERS ? cs_users_request(c, &arena, &kind) : bodies[c->kind](c, &arena);
-    c->request = (struct node_request){.done = write_done, .only_reply = true, .by = cs_users_caller(c, m->node)};
+    c->request = (struct node_request){.done = write_done, .by = cs_users_caller(c, m->node)};
     status = node_propose(m->node, &c->request, kind, body, c->cost, c->kind == CS_OP_REVOKE);
     if (status == STATUS_OK && c->kind == CS_OP_COMPACT)
         u64_map_set(&c->sim->compactions, c->request.id, c);
@@ -695,11 +695,16 @@ static void renewed(struct lease_call *call, enum status status, Etcdserverpb__L
 
 static void renew(struct cs_client *c, struct cs_member *m)
 {
+    Etcdserverpb__LeaseTimeToLiveResponse reply = {0};
+
     c->lease->touched_us = c->sim->now_us;
     c->renewal = (struct lease_call){.kind = ASK_LEASE_RENEW, .id = c->lease->id, .done = renewed};
     if (draw(c->sim, 4) == 3)
         c->renewal = (struct lease_call){.kind = ASK_LEASE_TTL, .id = c->lease->id, .want_keys = true, .done = told};
-    node_lease_call(m->node, &c->renewal);
+    if (c->renewal.kind == ASK_LEASE_RENEW && node_lease_renew_now(m->node, c->lease->id, &reply.ttl))
+        renewed(&c->renewal, STATUS_OK, &reply); /* the server tries this first */
+    else
+        node_lease_call(m->node, &c->renewal);
 }
 
 /* --- calls -------------------------------------------------------------------------------------------------------- */

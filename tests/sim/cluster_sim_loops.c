@@ -138,12 +138,6 @@ static void publish_early(void *ctx)
     cs_loops_publish(ctx);
 }
 
-void cs_loops_run_late(struct cs_member *m)
-{
-    if (m->loops != NULL)
-        publisher_mark_behind(&m->loops->publisher);
-}
-
 void cs_loops_settle(struct cs_member *m)
 {
     for (uint32_t i = 0; m->loops != NULL && i < m->loops->count; i++) {
@@ -196,10 +190,6 @@ bool cs_loops_event(struct cs_member *m, struct cs_event *e)
         turn(l);
         return false;
     }
-    if (publisher_is_behind(&m->loops->publisher)) { /* it is busy with writes that it has acknowledged early */
-        come_round(l, e, m->done_us > m->sim->now_us ? m->done_us - m->sim->now_us + 1 : 1000);
-        return false;
-    }
     read_mailbox(l);
     return true;
 }
@@ -236,16 +226,8 @@ void cs_loop_read(struct cs_loop *l, struct node_read *r)
 struct watch_hub *cs_loop_hub(struct cs_loop *l, struct list *watcher)
 {
     list_add_tail(&l->rpc.watches, watcher);
-    return l->rpc.io_loop.watch.hub;
-}
-
-bool cs_loop_must_ask(struct cs_loop *l, struct node_read *r)
-{
     rpc_io_loop_refresh(&l->rpc);
-    if (!publisher_is_behind(l->rpc.o.publisher))
-        return false;
-    rpc_io_loop_ask(&l->rpc, (struct bytes){0}, false, r);
-    return true;
+    return l->rpc.io_loop.watch.hub;
 }
 
 /* --- open and close ----------------------------------------------------------------------------------------------- */

@@ -957,23 +957,9 @@ static void note_done(struct cs_member *m, struct cs_thread *t, struct list *don
     }
 }
 
-static void answer_early(void *ctx, const struct applied_run *run)
-{
-    struct cs_member *m = ctx;
-
-    m->answers_early = true;
-    if (node_answer_early(m->node, run)) {
-        cs_cover(m->sim, CS_COVER_EARLY_ANSWERS);
-        cs_loops_run_late(m);
-    }
-    m->answers_early = false;
-}
-
 /* What the server does on its loop, where there is no more to do than to apply a little. */
 static bool stage_runs_brief(struct cs_member *m, struct cs_thread *t, struct list *batch, struct list *done)
 {
-    struct stage_listener listener = {answer_early, m};
-
     if (t->has_more || t->has_failed || m->closing || m->forked || stage_disk_full(m->booted.stage) ||
         tape_chance(&m->sim->tape, TAPE_DISK, 500000))
         return false;
@@ -984,7 +970,7 @@ static bool stage_runs_brief(struct cs_member *m, struct cs_thread *t, struct li
         for (size_t i = 0; i < w->apply.count; i++) /* the model judges the answers */
             cs_model_entry(m->sim, &w->apply.items[i]);
     }
-    return stage_run_brief(m->booted.stage, &listener, batch, done, &t->has_more);
+    return stage_run_brief(m->booted.stage, batch, done, &t->has_more);
 }
 
 /* What is posted during a slow fsync waits for the next. */

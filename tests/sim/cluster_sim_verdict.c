@@ -77,7 +77,7 @@ static void write_through(struct cs_member *m)
 
     if (!runs(m) || w->request.done != NULL)
         return;
-    w->request = (struct node_request){.done = write_done, .only_reply = true};
+    w->request = (struct node_request){.done = write_done};
     w->asked_us = m->sim->now_us;
     w->crashes = m->sim->live.crashes;
     status = cs_load_put(m, &w->request);

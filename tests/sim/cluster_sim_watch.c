@@ -205,7 +205,6 @@ static void close_stream(struct cs_watcher *w)
 {
     if (w->stream != NULL)
         watch_stream_close(w->stream);
-    node_read_forget(&w->read);
     list_remove(&w->listed);
     w->stream = NULL;
     buf_clear(&w->parts);
@@ -243,15 +242,6 @@ static void create(struct cs_watcher *w)
     touch(w);
 }
 
-static void asked(struct node_read *r, enum status status)
-{
-    struct cs_watcher *w = LIST_ENTRY(r, struct cs_watcher, read);
-
-    w->again = status != STATUS_OK;
-    if (status == STATUS_OK)
-        create(w);
-}
-
 /* The member has no memory for these events. */
 static bool takes(void *ctx, struct bytes events)
 {
@@ -282,16 +272,12 @@ static void open_stream(struct cs_watcher *w)
     if (w->next_rev != 0)
         cs_cover(s, CS_COVER_WATCH_RESUMED);
     w->loop = cs_loops_choose(m);
-    w->told_rev = w->loop == NULL ? 0 : m->answered_rev;
+    w->told_rev = m->answered_rev;
     w->stream = watch_stream_open(w->loop == NULL ? node_watch_hub(m->node) : cs_loop_hub(w->loop, &w->listed), &sink,
                                   cs_member_ms(m));
-    w->read.done = asked;
     if (w->loop != NULL)
         cs_cover(s, CS_COVER_WATCHES_BESIDE);
-    if (w->loop == NULL || !cs_loop_must_ask(w->loop, &w->read))
-        create(w);
-    else
-        cs_cover(s, CS_COVER_WATCHES_ASKED);
+    create(w);
 }
 
 static void block_sometimes(struct cs_watcher *w)
@@ -350,7 +336,6 @@ void cs_watch_start(struct cs *s)
         struct cs_watcher *w = &s->watchers[i];
         *w = (struct cs_watcher){.sim = s, .number = i};
         list_init(&w->listed);
-        list_init(&w->read.link);
         w->key = i % 3 == 0 ? 0 : (int)tape_draw(&s->tape, TAPE_LOAD, CS_KEYS);
         w->key_end = i % 3 == 0 ? CS_KEYS : i % 3 == 1 ? w->key + 1 : (w->key + CS_KEYS + 1) / 2;
         if (w->key_end <= w->key)

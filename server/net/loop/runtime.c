@@ -532,12 +532,6 @@ void runtime_wake(struct runtime *r)
     uv_idle_start(&r->busy, stay_awake); /* runtime_settle() decides again */
 }
 
-void runtime_flush(struct runtime *r)
-{
-    if (flush_output(r))
-        runtime_wake(r);
-}
-
 void runtime_update_time(struct runtime *r)
 {
     uv_update_time(&r->loop);

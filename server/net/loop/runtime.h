@@ -84,7 +84,6 @@ uint64_t runtime_now_ms(const struct runtime *r);    /* the loop's cached monoto
 void runtime_update_time(struct runtime *r);         /* after a long wait outside the loop */
 uint64_t runtime_fresh_ns(void);                     /* a fresh monotonic reading */
 void runtime_wake(struct runtime *r);                /* from the loop: make sure turn() runs again soon */
-void runtime_flush(struct runtime *r);               /* from the loop: what connections have to send leaves now */
 /* From the loop: an account that calls may be waiting for has more room now. */
 void runtime_memory_released(struct runtime *r);
 

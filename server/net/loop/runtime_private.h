@@ -93,7 +93,7 @@ struct runtime {
 
     _Atomic(struct runtime_part *) parts;
     struct list flushers;       /* struct net_flusher */
-    struct net_flusher *output; /* writes to clients: after the flushers, and for runtime_flush(); may be NULL */
+    struct net_flusher *output; /* writes to clients: after the flushers; may be NULL */
     atomic_int clock;           /* of its thread's processor time, for other loops; 0: it does not run yet */
     uint8_t *read_buffer;       /* READ_BYTES */
     uint8_t *plain_buffer;      /* READ_BYTES, decrypted input */

@@ -63,13 +63,12 @@ static void pass(struct watch_follower *f, struct watch_batch *batch)
     drop_all(&dropped);
 }
 
-/* Publishes before the main loop notifies its own watchers, which may be thousands. Not while the publisher is behind: the next
- * state must include every write that was acknowledged early, so it waits for all results from the stage. */
+/* Publishes before the main loop notifies its own watchers, which may be thousands. */
 static void begin(struct watch_follower *f)
 {
     struct publisher *p = LIST_ENTRY(f, struct io_loop_watch, follower)->publisher;
 
-    if (p->source.publish_now != NULL && !publisher_is_behind(p))
+    if (p->source.publish_now != NULL)
         p->source.publish_now(p->source.ctx);
 }
 

@@ -330,10 +330,7 @@ Test(io_loop_watch, need_not_wait_until_the_members_own_watchers_are_told)
     g.publisher.source.ctx = &g;
     apply(&g, 5, false);
     cr_expect_eq(c->events, 4);
-    atomic_store(&g.publisher.behind, true); /* a response is newer than this run */
     apply(&g, 7, false);
-    cr_expect_eq(c->events, 4);
-    publish_and_turn(&g);
     cr_expect_eq(c->events, 6);
     cr_expect_eq(store.histories, 0, "nothing had to be read");
     teardown(&g);
