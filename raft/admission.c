@@ -113,14 +113,15 @@ static const struct log_position *confirmation_of(const struct admission *a, uin
 }
 
 /* A list without both members is of no use: it can be that of a restored sole voter. */
+static bool has_newer_voters(const struct admission *a, const struct raft *r)
+{
+    return a->at_url && a->current.applied.index > r->commit && contains(&a->current.voters, r->id) &&
+           contains(&a->current.voters, a->id) && !MUTANT(REMOVED_VOTER_AWAITED);
+}
+
 static struct admission_voters newest_voters(const struct admission *a, const struct raft *r)
 {
-    const struct admission_voters *theirs = &a->current.voters;
-
-    if (a->at_url && a->current.applied.index > r->commit && contains(theirs, r->id) && contains(theirs, a->id) &&
-        !MUTANT(REMOVED_VOTER_AWAITED))
-        return *theirs;
-    return own_voters(r);
+    return has_newer_voters(a, r) ? a->current.voters : own_voters(r);
 }
 
 bool admission_awaits(const struct admission *a, const struct raft *r, uint64_t voter)
@@ -174,6 +175,19 @@ void admission_saved(struct admission *a, const struct admission_record *record)
     a->replacing_saved = record->replacing && a->record.replacing && record->elsewhere == a->record.elsewhere;
 }
 
+static bool lacks_entries(const struct admission *a)
+{
+    return is_before(a->current.last, a->record.stored);
+}
+
+/* The predecessor may have committed a change that is still open here. With a voter more or less, half of the present
+ * ones can be enough for it. */
+static bool predecessor_may_have_other_voters(const struct admission *a, const struct raft *r)
+{
+    return lacks_entries(a) && raft_voters_change_after(r, has_newer_voters(a, r) ? a->current.applied.index : 0) &&
+           !MUTANT(OPEN_CHANGE_IGNORED);
+}
+
 /* A witness cannot tell two processes apart, but it refuses both while this member holds its claim. The process at the
  * peer URL does not wait for that: after both disks were rolled back, the witness votes for neither. */
 static bool predecessor_lacks_quorum(const struct admission *a, const struct raft *r)
@@ -190,6 +204,8 @@ static bool predecessor_lacks_quorum(const struct admission *a, const struct raf
 
         left -= last != NULL && (!is_before(longest, *last) || MUTANT(CONFIRMED_BY_LONGER_LOG));
     }
+    if (2 * left == voters.count && predecessor_may_have_other_voters(a, r))
+        return false;
     if ((!a->at_url || a->record.elsewhere) && !MUTANT(SOME_VOTERS_CONFIRM))
         return left == 1;
     return left <= voters.count / 2;
@@ -197,14 +213,12 @@ static bool predecessor_lacks_quorum(const struct admission *a, const struct raf
 
 static bool may_admit(struct admission *a, const struct raft *r)
 {
-    const bool lacks_entries = is_before(a->current.last, a->record.stored);
-
-    if ((!a->record.replacing && !lacks_entries) || MUTANT(PREDECESSOR_NOT_FENCED))
+    if ((!a->record.replacing && !lacks_entries(a)) || MUTANT(PREDECESSOR_NOT_FENCED))
         return true;
     if (r->restoring || raft_conf_change_unapplied(r))
         return false; /* the voters are not known yet */
     if (r->conf.voter_count == 0 && !MUTANT(EMPTY_MEMBER_ADMITS))
-        return !lacks_entries; /* with an empty log, this member votes for any candidate, and can ask nobody */
+        return !lacks_entries(a); /* with an empty log, this member votes for any candidate, and can ask nobody */
     if (!raft_conf_votes(&r->conf, r->id) || !raft_conf_votes(&r->conf, a->id))
         return true;
     return predecessor_lacks_quorum(a, r) && record_replacement(a, r);

@@ -1,5 +1,6 @@
 /* Who is a member. A configuration is in force once its entry is applied (the caller says so by
  * RAFT_CONFIGURE), one change at a time, so the quorums of successive ones overlap. */
+#include "proto/wire.h"
 #include "raft/raft_private.h"
 
 static bool ids_ascend(const uint64_t *ids, uint32_t count)
@@ -37,6 +38,37 @@ bool raft_conf_votes(const struct raft_conf *c, uint64_t id)
 bool raft_conf_has(const struct raft_conf *c, uint64_t id)
 {
     return raft_conf_votes(c, id) || among(c->learners, c->learner_count, id);
+}
+
+struct voter_change raft_voter_change_at(const struct raft *r, uint64_t index)
+{
+    enum { FIELD_TYPE = 2, FIELD_NODE_ID = 3, TYPE_ADD_NODE = 0, TYPE_REMOVE_NODE = 1 }; /* of raftpb.ConfChange */
+    const struct raft_entry *e = raft_tail_at(r, index);
+    struct bytes rest = e->data;
+    uint64_t type = TYPE_ADD_NODE, id = 0;
+    struct wire_field f;
+    const char *why;
+
+    while (e->type != RAFT_ENTRY_NORMAL && rest.len > 0 && wire_read_field(&rest, &f, &why) == OK) {
+        if (f.kind == WIRE_VARINT && f.number == FIELD_TYPE)
+            type = f.value;
+        if (f.kind == WIRE_VARINT && f.number == FIELD_NODE_ID)
+            id = f.value;
+    }
+    if (raft_conf_votes(&r->conf, id))
+        return (struct voter_change){.removes = type == TYPE_REMOVE_NODE ? id : 0};
+    return (struct voter_change){.adds = type == TYPE_ADD_NODE ? id : 0};
+}
+
+bool raft_voters_change_after(const struct raft *r, uint64_t index)
+{
+    for (uint64_t i = raft_tail_last(r); i > raft_max(index, r->commit); i--) {
+        const struct voter_change change = raft_voter_change_at(r, i);
+
+        if (change.adds != 0 || change.removes != 0)
+            return true;
+    }
+    return false;
 }
 
 bool raft_sole_voter(const struct raft *r)

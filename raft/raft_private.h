@@ -269,6 +269,10 @@ uint64_t raft_tail_find_term(const struct raft *r, uint64_t index, uint64_t term
 bool raft_conf_valid(const struct raft_conf *c);
 bool raft_conf_has(const struct raft_conf *c, uint64_t id);
 bool raft_conf_votes(const struct raft_conf *c, uint64_t id);
+struct voter_change {
+    uint64_t adds, removes; /* a voter's ID, or 0 */
+};
+struct voter_change raft_voter_change_at(const struct raft *r, uint64_t index); /* of an entry that is not applied */
 bool raft_sole_voter(const struct raft *r);
 bool raft_alone(const struct raft *r);               /* nobody else is in the configuration */
 struct peer *raft_peer(struct raft *r, uint64_t id); /* NULL: not a member, or ourselves */

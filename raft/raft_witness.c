@@ -22,7 +22,6 @@
  *
  *   7. A member whose log lacks an entry that a pulse names does not claim: its disk was rolled back.
  *   8. A claim ends when a probe shows that it was revoked or is not the newest record. */
-#include "proto/wire.h"
 #include "raft/raft_private.h"
 
 enum {
@@ -62,21 +61,6 @@ static uint64_t unapplied_conf_index(const struct raft *r)
     return UINT64_MAX;
 }
 
-/* `change`: a raftpb.ConfChange. */
-static bool removes_member(struct bytes change, uint64_t id)
-{
-    enum { FIELD_TYPE = 2, FIELD_NODE_ID = 3, TYPE_REMOVE_NODE = 1 };
-    bool removes = false, names_it = false;
-    struct wire_field f;
-    const char *why;
-
-    while (change.len > 0 && wire_read_field(&change, &f, &why) == OK) {
-        removes |= f.number == FIELD_TYPE && f.kind == WIRE_VARINT && f.value == TYPE_REMOVE_NODE;
-        names_it |= f.number == FIELD_NODE_ID && f.kind == WIRE_VARINT && f.value == id;
-    }
-    return removes && names_it;
-}
-
 /* --- what the witness counts for --- */
 
 bool raft_witness_may_exist(const struct raft *r)
@@ -96,8 +80,7 @@ uint64_t raft_witness_match(const struct raft *r)
     if (!raft_witness_claimed(r))
         return 0;
     last = MUTANT(WITNESS_COMMITS_PAST_CONF) ? UINT64_MAX : unapplied_conf_index(r);
-    if (last != UINT64_MAX && removes_member(raft_tail_at(r, last)->data, r->id) &&
-        !MUTANT(WITNESS_COMMITS_OWN_REMOVAL))
+    if (last != UINT64_MAX && raft_voter_change_at(r, last).removes == r->id && !MUTANT(WITNESS_COMMITS_OWN_REMOVAL))
         last--;
     return min_u64(r->persisted, last);
 }

@@ -201,6 +201,7 @@ enum {
     X(IMAGE_RETIRED, "image mode: sole voters that retired")                                                           \
     X(IMAGE_UNNOTICED, "image mode: runs ended by an image that looks like a restart")                                 \
     X(IMAGE_AFTER_PULSE, "image mode: runs ended by an image as new as the last pulse")                                \
+    X(IMAGE_MISSED_CHANGE, "image mode: runs ended by an image beside a voter that missed a membership change")        \
     X(IMAGE_SHRUNK, "image mode: runs ended by a removal that left one voter")                                         \
     X(IMAGE_NO_QUORUM, "image mode: runs that ended without a quorum")                                                 \
     X(HEALED, "runs that healed")

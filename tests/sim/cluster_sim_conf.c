@@ -270,6 +270,8 @@ void cs_conf_change(struct cs *s, struct cs_member *m)
         kind = CS_REMOVE;
     if (s->options.stays_small && count_voters(info) == 1 && draw(s, 4) != 0)
         kind = info->member_count == 1 ? CS_ADD_LEARNER : CS_PROMOTE;
+    if (s->options.replaces_voters)
+        kind = count_voters(info) > 2 ? CS_REMOVE : draw(s, 4) == 0 ? CS_ADD : CS_UPDATE;
     if (s->images != NULL && kind == CS_REMOVE && !row->is_learner && count_voters(info) <= 2)
         return; /* cluster_sim_image.c, E7 */
     for (size_t i = 0; kind == CS_PROMOTE && i < info->member_count; i++)

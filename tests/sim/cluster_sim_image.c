@@ -3,7 +3,7 @@
  * checks hold, and:
  *
  *   I1  a restored sole voter retires once a later member reaches it
- *   I2  until then it follows nobody
+ *   I2  until then it follows nobody, and nobody compares data with it
  *   I3  no other member ever retires
  *   I4  no process at its peer URL is refused as a copy
  *
@@ -15,7 +15,9 @@
  *   E4  a quorum is cloned: a sole voter is not
  *   E5  a restored sole voter serves until a later member has reached it: it is `forked`, and the model ignores it
  *   E6  a sole voter's image already lists a learner: none is taken between the first `member add` and the second voter
- *   E7  after a cluster has shrunk to one voter, that voter's images are quorums too: the run ends, so it is made rare */
+ *   E7  after a cluster has shrunk to one voter, that voter's images are quorums too: the run ends, so it is made rare
+ *   E8  the original went on with a member that a voter cannot ask, because it was just removed, or was added with the
+ *       witness's vote: the run ends when that voter admits the image */
 #include "tests/sim/cluster_sim_image.h"
 
 #include "tests/lib/fake/disk_memory.h"
@@ -45,7 +47,9 @@ void cs_image_options(struct cs *s)
     o->members = counts[tape_draw(&s->tape, TAPE_OPTIONS, ARRAY_LEN(counts))];
     if (s->has_witness && o->members != 1)
         o->members = 2;
-    if (o->members == 1)
+    o->replaces_voters = (o->members == 2 || o->members == 3) && tape_draw(&s->tape, TAPE_OPTIONS, 3) == 2;
+    o->unchecked_changes |= o->replaces_voters;
+    if (o->members == 1 || o->replaces_voters)
         o->conf_ms = (uint32_t)tape_between(&s->tape, TAPE_OPTIONS, 300, 1500);
     /* These lose a second copy of the data, or have checks that expect one process for each member. */
     o->loss_ms = o->rot_ms = o->auto_join_ms = o->format_held = o->quota_bytes = 0;
@@ -73,6 +77,31 @@ static void end_with_exception(struct cs *s, enum cs_cover which)
     s->finished = true;
 }
 
+static bool lists(const struct cs_member *m, const struct cs_member *other)
+{
+    return m->up && cluster_info_member(node_cluster(m->node), other->id) != NULL;
+}
+
+static bool original_has_hidden_partner(const struct cs_member *m, const struct cs_member *process)
+{
+    struct cs *s = m->sim;
+    const struct cs_member *original = cs_member_by_id(s, process->id);
+    const struct admission_process own = cs_admission_describe(m);
+    const bool is_clone = original != process;
+
+    for (const struct cs_member *o = s->members; o < s->members + s->member_count; o++) {
+        const bool is_ahead = o->written_index > own.last.index || o->voted_term > own.last.term;
+
+        if (lists(m, o))
+            continue;
+        if (own.voters.count % 2 == 0 && o->leaves && (is_ahead || (is_clone && lists(original, o))))
+            return true;
+        if (own.voters.count == 2 && s->has_witness && !is_clone && is_ahead)
+            return true;
+    }
+    return false;
+}
+
 void cs_image_admitted(const struct cs_member *m, struct cs_member *process, bool is_noticed)
 {
     struct cs *s = m->sim;
@@ -81,10 +110,12 @@ void cs_image_admitted(const struct cs_member *m, struct cs_member *process, boo
         return;
     CS_TRACE(s, "image: %s admits %s", m->name, process->name);
     cs_member_by_id(s, process->id)->outdated = true; /* its clone may now store what it lacks */
-    if (is_noticed)
-        cs_cover(s, CS_COVER_IMAGE_FENCED);
-    else
+    if (!is_noticed)
         end_with_exception(s, CS_COVER_IMAGE_UNNOTICED);
+    else if (original_has_hidden_partner(m, process))
+        end_with_exception(s, CS_COVER_IMAGE_MISSED_CHANGE);
+    else
+        cs_cover(s, CS_COVER_IMAGE_FENCED);
 }
 
 void cs_image_claims(struct cs_member *m)
@@ -142,11 +173,25 @@ static bool awaits_confirmation(const struct cs_member *m, uint64_t voter)
     return false;
 }
 
+/* Only the disk that was rolled back knew whether the change was committed. */
+static bool awaits_lost_change(const struct cs_member *m)
+{
+    for (size_t i = 0; m->up && i < CS_MEMBERS_MAX; i++) {
+        const struct admission *a = &cs_host_of(m)->peers[i];
+
+        if (m->sim->members[i].outdated && a->current.run != 0 && !a->admitted)
+            return cs_leader(m->sim) == NULL && raft_voters_change_after(node_raft(m->node), a->current.applied.index);
+    }
+    return false;
+}
+
 /* A forked member is lost to its cluster, which then needs a recovery unless it has three voters. Nor can it confirm
  * that the copy of another voter is gone. */
 bool cs_image_cannot_heal(struct cs *s)
 {
-    if (s->images != NULL && voters_lack_writes(s))
+    if (s->images == NULL)
+        return false;
+    if (voters_lack_writes(s))
         return true;
     for (const struct cs_member *m = s->members; m < s->members + s->member_count; m++) {
         size_t voters = 0, lost = 0;
@@ -160,7 +205,7 @@ bool cs_image_cannot_heal(struct cs *s)
             if (voter != NULL && voter->forked && awaits_confirmation(m, voter->id))
                 return true;
         }
-        if (lost > 0 && voters <= 2)
+        if (voters <= 2 && (lost > 0 || awaits_lost_change(m)))
             return true;
     }
     return false;
@@ -197,10 +242,20 @@ void cs_image_retired(void *ctx, const char *reason)
 
 /* --- images --- */
 
+/* One that is fencing a peer comes first: its image will ask the voters of that time again. */
+static struct cs_member *member_to_copy(struct cs *s)
+{
+    for (struct cs_member *m = s->members; m < s->members + s->member_count; m++)
+        for (size_t i = 0; s->options.replaces_voters && m->up && !m->outdated && i < s->member_count; i++)
+            if (cs_host_of(m)->files.records[i].replacing && !s->members[i].gone)
+                return m;
+    return &s->members[draw(s, s->member_count)];
+}
+
 /* A sole voter's image stays in the first slot, so that it is still there when the cluster has grown. */
 static void take(struct cs *s)
 {
-    struct cs_member *m = &s->members[draw(s, s->member_count)];
+    struct cs_member *m = member_to_copy(s);
     struct cs_image *image;
     bool is_sole_voter;
 
@@ -357,7 +412,7 @@ void cs_image_event(struct cs *s, const struct cs_event *e)
     switch ((enum step)e->number) {
     case TAKE:
         take(s);
-        later(s, TAKE, draw(s, 2 * TAKE_US));
+        later(s, TAKE, draw(s, s->options.replaces_voters ? TAKE_US : 2 * TAKE_US));
         break;
     case CHOOSE:
         choose(s);

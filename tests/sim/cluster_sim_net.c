@@ -408,6 +408,8 @@ static void question_done(struct node_asked *asked, int status, struct bytes bod
     const uint64_t held_us = held ? s->live.chunks_us - s->now_us : 0;
     bool lost = lossy(s) && tape_chance(&s->tape, TAPE_NET, s->options.loss);
 
+    CS_CHECK(s, "I2 compared", !q->member->forked || q->kind != ASK_MARKS || status != 200,
+             "%s gives its digests to another history", q->member->name);
     list_remove(&q->link);
     if (a != NULL && (lost || s->link_since_us[q->member->place][a->from] == 0 ||
                       is_too_large(s, q->member->place, a->from, body.len)))
