@@ -4,7 +4,7 @@
  * A clock is identified by its offset, wall clock minus this member's monotonic clock. Within a term the leader
  * compares its own offsets. For the first stamp of a term it uses the offset that it observed for earlier stamps when
  * it applied them. Apply lag makes an observed clock look behind, so that is believed only after two observations
- * some time apart agree. */
+ * some time apart agree, both with no committed entry left to apply. */
 #include <stdlib.h>
 
 #include "base/period.h"
@@ -32,7 +32,7 @@ struct stamps {
     struct observed {
         uint64_t clock_index; /* 0: nothing was observed */
         int64_t offset_ms;    /* the highest one, which had the least lag */
-        uint64_t at_ms;
+        uint64_t at_ms;       /* when it was first seen without a backlog; 0: not yet */
         bool confirmed;
     } observed;
 };
@@ -126,8 +126,12 @@ static void applied(struct node *n, const struct applied_run *run)
     if (run->stamp_clock_index == 0)
         return;
     if (o->clock_index != run->stamp_clock_index || offset_ms > o->offset_ms + AGREE_MS)
-        *o = (struct observed){run->stamp_clock_index, offset_ms, n->now_ms, false};
-    else if (llabs(offset_ms - o->offset_ms) <= AGREE_MS && n->now_ms >= o->at_ms + CONFIRM_AFTER_MS)
+        *o = (struct observed){run->stamp_clock_index, offset_ms, 0, false};
+    if (run->applied_index < n->status.commit || llabs(offset_ms - o->offset_ms) > AGREE_MS)
+        return;
+    if (o->at_ms == 0)
+        o->at_ms = n->now_ms;
+    else if (n->now_ms >= o->at_ms + CONFIRM_AFTER_MS)
         o->confirmed = true;
 }
 
