@@ -320,6 +320,21 @@ static err_t open_caught_up(const struct boot_options *o, struct booted *b, stru
 
 /* --- who else is there ---------------------------------------------------------------------------------------------- */
 
+static bool adds_member(const struct raft_log_entry *e)
+{
+    struct arena arena = {0};
+    const Raftpb__ConfChange *change;
+    bool adds;
+
+    if (e->type != RAFT_ENTRY_CONF_CHANGE)
+        return false;
+    change = (const Raftpb__ConfChange *)pb_decode(&raftpb__conf_change__descriptor, &arena, e->data);
+    adds = change == NULL || change->type == RAFTPB__CONF_CHANGE__TYPE__ADD_NODE ||
+           change->type == RAFTPB__CONF_CHANGE__TYPE__ADD_LEARNER_NODE;
+    arena_deinit(&arena);
+    return adds;
+}
+
 /* Nobody else votes. */
 static bool is_alone(const struct booted *b, const struct raft_log_recovered *rec)
 {
@@ -330,7 +345,7 @@ static bool is_alone(const struct booted *b, const struct raft_log_recovered *re
         return conf->voter_count == 1 && conf->voters[0] == b->member_id;
     /* Nothing applied yet: a log of one new member holds its own entry alone. */
     for (size_t i = 0; i < rec->entry_count; i++)
-        added += rec->entries[i].type == RAFT_ENTRY_CONF_CHANGE;
+        added += adds_member(&rec->entries[i]);
     return added == 1;
 }
 
