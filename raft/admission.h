@@ -78,7 +78,8 @@ enum admission_verdict { ADMISSION_GRANTED, ADMISSION_PENDING, ADMISSION_COPY };
 /* Sets `last`, `applied` and `voters`. */
 void admission_describe_log(const struct raft *r, struct admission_process *own);
 enum admission_verdict admission_verdict(const struct admission *a, const struct admission_process *p);
-bool admission_drops(const struct admission *a, const struct raft_message *m); /* from the admitted run; invariant 4 */
+/* Invariant 4, for messages in both directions: a vote for the predecessor can wait for its fsync until it is replaced. */
+bool admission_drops(const struct admission *a, const struct raft_message *m);
 
 /* A process has called. True: ask who responds as this member now, and then call admission_checked() exactly once. */
 MUST_CHECK bool admission_called(struct admission *a, const struct admission_process *p);

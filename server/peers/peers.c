@@ -406,7 +406,7 @@ static void send_one(struct peers *p, const struct raft_message *m)
     struct peer *peer = peers_find(p, m->to);
     struct inbound *out;
 
-    if (peer == NULL)
+    if (peer == NULL || admission_drops(&peer->admission, m))
         return;
     if (peers_is_fencing(peer) || m->type == RAFT_MSG_SNAP) {
         peers_lost(peer);

@@ -733,6 +733,7 @@ void cs_image_close(struct cs *s);
 
 /* cluster_sim_admission. Outside the image mode every process is admitted. */
 void cs_admission_start(struct cs_member *m);
+bool cs_admission_sends(const struct cs_member *m, const struct cs_member *to, const struct raft_message *message);
 void cs_admission_trace(const struct cs_member *m); /* whom it waits for */
 void cs_admission_tick(struct cs_member *m);
 uint64_t cs_admission_run(const struct cs_member *m);

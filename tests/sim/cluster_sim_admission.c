@@ -79,6 +79,11 @@ bool cs_admission_has_stream(const struct cs_member *m, const struct cs_member *
     return m->sim->images == NULL || (admits(m, to, cs_admission_run(to)) && admits(to, m, cs_admission_run(m)));
 }
 
+bool cs_admission_sends(const struct cs_member *m, const struct cs_member *to, const struct raft_message *message)
+{
+    return m->sim->images == NULL || !admission_drops(admission_of(m, to), message);
+}
+
 bool cs_admission_passes(const struct cs_member *m, struct cs_member *from, uint64_t run,
                          const struct raft_message *message)
 {

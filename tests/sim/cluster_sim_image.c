@@ -94,7 +94,8 @@ static bool original_has_hidden_partner(const struct cs_member *m, const struct 
 
         if (lists(m, o))
             continue;
-        if (own.voters.count % 2 == 0 && o->leaves && (is_ahead || (is_clone && lists(original, o))))
+        if (own.voters.count % 2 == 0 && cluster_info_was_removed(node_cluster(m->node), o->id) &&
+            (is_ahead || (is_clone && lists(original, o))))
             return true;
         if (own.voters.count == 2 && s->has_witness && !is_clone && is_ahead)
             return true;

@@ -236,7 +236,7 @@ static void send_one(struct cs_member *from, const struct raft_message *m)
     struct cs *s = from->sim;
     struct cs_member *to = cs_admission_route(from, m->to);
 
-    if (to == NULL || to == from)
+    if (to == NULL || to == from || !cs_admission_sends(from, to, m))
         return;
     CS_CHECK(s, "J13 copy", !cs_join_is_copy(from), "a copy of %s sends a Raft message", from->name);
     note_vote(from, m);
