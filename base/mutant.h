@@ -252,6 +252,7 @@
     X(REMOVED_VOTER_AWAITED, "a member that is behind waits for a removed voter to confirm a replacement")             \
     X(EMPTY_MEMBER_ADMITS, "a member with an empty log votes for a process that has lost entries")                     \
     X(OPEN_CHANGE_IGNORED, "an image counts although its predecessor may have added a voter")                          \
+    X(NEW_WITNESS_IGNORED, "a clone counts while the entry that sets up the witness is not applied")                   \
     X(STRANGER_COMPARED, "a restored sole voter's data is compared, and raises the CORRUPT alarm")                     \
     X(STRANGER_FOLLOWED, "a sole voter takes Raft messages from a member that it has not added")
 

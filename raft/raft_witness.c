@@ -65,7 +65,8 @@ static uint64_t unapplied_conf_index(const struct raft *r)
 
 bool raft_witness_may_exist(const struct raft *r)
 {
-    return r->conf.witness != 0 || (is_one_of_two(r) && unapplied_conf_index(r) != UINT64_MAX);
+    return r->conf.witness != 0 ||
+           (is_one_of_two(r) && unapplied_conf_index(r) != UINT64_MAX && !MUTANT(NEW_WITNESS_IGNORED));
 }
 
 bool raft_witness_claimed(const struct raft *r)

@@ -11,7 +11,7 @@
 
 struct lineage {
     uint64_t sender;
-    uint64_t expected; /* the incarnation of the member that the sender has dialled */
+    uint64_t expected; /* the incarnation of the member that the sender has dialled; 0: not published */
     bool recovered;
     struct bytes members, removed; /* borrowed from the message */
 };

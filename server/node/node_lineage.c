@@ -34,14 +34,22 @@ static void retire(struct node *n, const char *reason)
 
 /* --- the sender --- */
 
+/* A peer that has never been ready has no history to compare. But the two may have to accept each other. */
+static bool has_reason_to_ask(const struct node *n, const struct member_info *peer)
+{
+    const struct member_info *own = cluster_info_member(n->cluster, n->o.member_id);
+
+    return own != NULL && peer != NULL && (peer->incarnation != 0 || own->incarnation == n->o.incarnation);
+}
+
 void node_unknown_to(struct node *n, uint64_t now_ms, uint64_t peer)
 {
     const struct member_info *row = cluster_info_member(n->cluster, peer);
     struct lineage_part *l = part_of(n);
     struct buf body = {0};
 
-    if (l->ask_id != 0 || now_ms < l->ask_at_ms || n->life > LIFE_READY || row == NULL || row->incarnation == 0 ||
-        cluster_info_member(n->cluster, n->o.member_id) == NULL || node_connected_ms(n, peer) > 0)
+    if (l->ask_id != 0 || now_ms < l->ask_at_ms || n->life > LIFE_READY || !has_reason_to_ask(n, row) ||
+        node_connected_ms(n, peer) > 0)
         return;
     lineage_encode(n->cluster, n->o.member_id, row->incarnation, &body);
     l->ask_id = node_next_ask(n);
@@ -81,10 +89,18 @@ static void compare(struct node_read *read, enum status status)
         retire(l->node, "its disk was rolled back, and the cluster has gone on with members that joined later");
 }
 
+/* A new member has not published its incarnation yet. */
+static bool is_expected(const struct node *n, const struct lineage *other)
+{
+    const struct member_info *own = cluster_info_member(n->cluster, n->o.member_id);
+
+    return other->expected == n->o.incarnation || (other->expected == 0 && (own == NULL || own->incarnation == 0));
+}
+
 static bool needs_sender(const struct node *n, const struct lineage *other)
 {
-    return n->status.leader == 0 && other->expected == n->o.incarnation &&
-           lineage_compare(n->cluster, other) == LINEAGE_LATER && !MUTANT(LATER_MEMBER_UNTRUSTED);
+    return n->status.leader == 0 && is_expected(n, other) && lineage_compare(n->cluster, other) == LINEAGE_LATER &&
+           !MUTANT(LATER_MEMBER_UNTRUSTED);
 }
 
 void node_lineage_asked(struct node *n, struct node_asked *a, struct bytes body)
@@ -101,15 +117,15 @@ void node_lineage_asked(struct node *n, struct node_asked *a, struct bytes body)
         a->done(a, 400, BYTES_LIT("error unmarshalling request"));
         return;
     }
-    if (l->other.expected != n->o.incarnation && !n->o.has_unique_cluster_id) {
-        a->done(a, 412, BYTES_LIT("incarnation mismatch"));
-        return;
-    }
     /* All members that it knows may have been replaced, so nobody else would accept it. */
-    if (l->other.expected == n->o.incarnation && n->life == LIFE_UNTRUSTED)
+    if (is_expected(n, &l->other) && n->life == LIFE_UNTRUSTED)
         node_trust(n);
     if (needs_sender(n, &l->other)) {
         a->done(a, HTTP_BEHIND, (struct bytes){0});
+        return;
+    }
+    if (l->other.expected == 0 || (l->other.expected != n->o.incarnation && !n->o.has_unique_cluster_id)) {
+        a->done(a, 412, BYTES_LIT("incarnation mismatch"));
         return;
     }
     l->node = n;

@@ -154,12 +154,14 @@ static bool has_only_copy(const struct cs_member *m)
 
 static bool voters_lack_writes(const struct cs *s)
 {
+    const uint64_t count = s->model.commit_count;
+    const struct log_position committed = {count == 0 ? 0 : s->model.commits[count - 1].term, count};
     bool any_rolled_back = false;
 
     for (const struct cs_member *m = s->members; m < s->members + s->member_count; m++) {
         if (!m->up || m->leaves || m->forked || node_is_learner(m->node))
             continue;
-        if (cs_admission_describe(m).last.index >= s->model.commit_count)
+        if (!cs_is_before(cs_admission_describe(m).last, committed))
             return false;
         any_rolled_back |= m->outdated;
     }
