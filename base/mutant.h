@@ -248,13 +248,16 @@
 #define LINEAGE_MUTANTS(X)                                                                                             \
     X(LATER_STATE_IGNORED, "a restored sole voter goes on after it has met a later state of its cluster")              \
     X(LINEAGE_WITHOUT_READ, "histories are compared without a linearizable read, so a lagging member retires")         \
+    X(STRANGER_COMPARED, "a restored sole voter's data is compared, and raises the CORRUPT alarm")                     \
+    X(STRANGER_FOLLOWED, "a sole voter takes Raft messages from a member that it has not added")
+
+/* and these, which need a membership change at the right moment, with the seeds in cluster_sim.c, */
+#define RARE_IMAGE_MUTANTS(X)                                                                                          \
     X(LATER_MEMBER_UNTRUSTED, "a voter waits for ever to be accepted by an image that does not list it")               \
     X(REMOVED_VOTER_AWAITED, "a member that is behind waits for a removed voter to confirm a replacement")             \
     X(EMPTY_MEMBER_ADMITS, "a member with an empty log votes for a process that has lost entries")                     \
     X(OPEN_CHANGE_IGNORED, "an image counts although its predecessor may have added a voter")                          \
-    X(NEW_WITNESS_IGNORED, "a clone counts while the entry that sets up the witness is not applied")                   \
-    X(STRANGER_COMPARED, "a restored sole voter's data is compared, and raises the CORRUPT alarm")                     \
-    X(STRANGER_FOLLOWED, "a sole voter takes Raft messages from a member that it has not added")
+    X(NEW_WITNESS_IGNORED, "a clone counts while the entry that sets up the witness is not applied")
 
 /* and clone_sim these. */
 #define CLONE_MUTANTS(X)                                                                                               \
@@ -280,7 +283,8 @@ enum mutant {
 #define MUTANT_ENUM(name, text) MUTANT_##name,
     RAFT_MUTANTS(MUTANT_ENUM) MEMBER_MUTANTS(MUTANT_ENUM) JOIN_MUTANTS(MUTANT_ENUM) LIVENESS_MUTANTS(MUTANT_ENUM)
         WITNESS_RAFT_MUTANTS(MUTANT_ENUM) WITNESS_MEMBER_MUTANTS(MUTANT_ENUM) WITNESS_LIVENESS_MUTANTS(MUTANT_ENUM)
-            CLONE_MUTANTS(MUTANT_ENUM) LINEAGE_MUTANTS(MUTANT_ENUM) BACKUP_MUTANTS(MUTANT_ENUM)
+            CLONE_MUTANTS(MUTANT_ENUM) LINEAGE_MUTANTS(MUTANT_ENUM) RARE_IMAGE_MUTANTS(MUTANT_ENUM)
+                BACKUP_MUTANTS(MUTANT_ENUM)
 #undef MUTANT_ENUM
 };
 

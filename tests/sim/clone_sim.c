@@ -453,9 +453,9 @@ static void close_run(void *run, bool ok)
 
 enum mutant mutant_on;
 
-#define ROW(name, text)    {#name, text, false, false, SEEDS_NO_IMAGES},
+#define ROW(name, text)    {#name, text, false, false, SEEDS_NO_IMAGES, 0},
 #define NUMBER(name, text) MUTANT_##name,
-static const struct seeds_mutant mutants[] = {{"NONE", "admission as it is", false, false, SEEDS_NO_IMAGES},
+static const struct seeds_mutant mutants[] = {{"NONE", "admission as it is", false, false, SEEDS_NO_IMAGES, 0},
                                               CLONE_MUTANTS(ROW)};
 
 static void switch_on(size_t mutant)

@@ -13,16 +13,24 @@ static_assert(ARRAY_LEN(cover) <= SEEDS_COVER_MAX, "they are counted there");
 #ifdef MUTATIONS
 enum mutant mutant_on;
 
+/* With a witness, the kind of images, and a seed. After a change to the simulator, --mutation NAME finds a new one. */
+#define CATCH_LATER_MEMBER_UNTRUSTED true, SEEDS_IMAGES, 566
+#define CATCH_REMOVED_VOTER_AWAITED  true, SEEDS_IMAGES, 2351
+#define CATCH_EMPTY_MEMBER_ADMITS    true, SEEDS_RESTORES, 890
+#define CATCH_OPEN_CHANGE_IGNORED    false, SEEDS_IMAGES, 2299
+#define CATCH_NEW_WITNESS_IGNORED    true, SEEDS_IMAGES, 2268
+
 /* By the modes that catch them. */
-#define ROW_ANY(name, text)      {#name, text, false, false, SEEDS_NO_IMAGES},
-#define ROW_LIVENESS(name, text) {#name, text, true, false, SEEDS_NO_IMAGES},
-#define ROW_WITNESS(name, text)  {#name, text, false, true, SEEDS_NO_IMAGES},
-#define ROW_BOTH(name, text)     {#name, text, true, true, SEEDS_NO_IMAGES},
-#define ROW_RESTORES(name, text) {#name, text, false, false, SEEDS_RESTORES},
+#define ROW_ANY(name, text)      {#name, text, false, false, SEEDS_NO_IMAGES, 0},
+#define ROW_LIVENESS(name, text) {#name, text, true, false, SEEDS_NO_IMAGES, 0},
+#define ROW_WITNESS(name, text)  {#name, text, false, true, SEEDS_NO_IMAGES, 0},
+#define ROW_BOTH(name, text)     {#name, text, true, true, SEEDS_NO_IMAGES, 0},
+#define ROW_RESTORES(name, text) {#name, text, false, false, SEEDS_RESTORES, 0},
+#define ROW_RARE(name, text)     {#name, text, false, CATCH_##name},
 #define NUMBER(name, text)       MUTANT_##name,
 /* clang-format off */
 static const struct seeds_mutant mutants[] = {
-    {"NONE", "the members as they are", false, false, SEEDS_NO_IMAGES},
+    {"NONE", "the members as they are", false, false, SEEDS_NO_IMAGES, 0},
     MEMBER_MUTANTS(ROW_ANY)
     JOIN_MUTANTS(ROW_ANY)
     RESET_MUTANTS(ROW_ANY)
@@ -31,9 +39,10 @@ static const struct seeds_mutant mutants[] = {
     WITNESS_LIVENESS_MUTANTS(ROW_BOTH)
     ROLLBACK_MUTANTS(ROW_BOTH)
     LINEAGE_MUTANTS(ROW_RESTORES)
-    {"IMAGE_PULSE_IGNORED", "the witness elects a restored image", false, true, SEEDS_RESTORES},
-    {"IMAGE_NOT_FENCED", "a restored image counts at once", false, false, SEEDS_RESTORES},
-    {"CLONE_NOT_FENCED", "a clone counts at once", false, false, SEEDS_CLONES},
+    RARE_IMAGE_MUTANTS(ROW_RARE)
+    {"IMAGE_PULSE_IGNORED", "the witness elects a restored image", false, true, SEEDS_RESTORES, 0},
+    {"IMAGE_NOT_FENCED", "a restored image counts at once", false, false, SEEDS_RESTORES, 0},
+    {"CLONE_NOT_FENCED", "a clone counts at once", false, false, SEEDS_CLONES, 0},
 };
 static const enum mutant numbers[] = {
     MUTANT_NONE,
@@ -45,6 +54,7 @@ static const enum mutant numbers[] = {
     WITNESS_LIVENESS_MUTANTS(NUMBER)
     ROLLBACK_MUTANTS(NUMBER)
     LINEAGE_MUTANTS(NUMBER)
+    RARE_IMAGE_MUTANTS(NUMBER)
     MUTANT_PULSE_IGNORED,
     MUTANT_PREDECESSOR_NOT_FENCED,
     MUTANT_PREDECESSOR_NOT_FENCED,

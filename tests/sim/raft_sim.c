@@ -18,12 +18,12 @@ static_assert(ARRAY_LEN(cover) <= SEEDS_COVER_MAX, "they are counted there");
 enum mutant mutant_on;
 
 /* By the modes that catch them. */
-#define ROW_ANY(name, text)     {#name, text, false, false, SEEDS_NO_IMAGES},
-#define ROW_WITNESS(name, text) {#name, text, false, true, SEEDS_NO_IMAGES},
+#define ROW_ANY(name, text)     {#name, text, false, false, SEEDS_NO_IMAGES, 0},
+#define ROW_WITNESS(name, text) {#name, text, false, true, SEEDS_NO_IMAGES, 0},
 #define NUMBER(name, text)      MUTANT_##name,
 /* clang-format off */
 static const struct seeds_mutant mutants[] = {
-    {"NONE", "raft as it is", false, false, SEEDS_NO_IMAGES},
+    {"NONE", "raft as it is", false, false, SEEDS_NO_IMAGES, 0},
     RAFT_MUTANTS(ROW_ANY)
     WITNESS_RAFT_MUTANTS(ROW_WITNESS)
 };

@@ -472,6 +472,8 @@ static uint64_t hunt(const struct arguments *args, const struct seeds_mutant *m,
 {
     const uint64_t hint = hint_of(args, m), end = args->seed + args->seeds;
 
+    if (m->seed != 0 && catches(args, m, m->seed, check))
+        return m->seed;
     if (hint >= args->seed && hint < end && catches(args, m, hint, check))
         return hint;
     for (uint64_t seed = args->seed; seed < end; seed++)

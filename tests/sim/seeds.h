@@ -53,6 +53,7 @@ struct seeds_mutant {
     const char *name, *text;
     bool liveness, witness; /* only these modes can catch it */
     enum seeds_images images;
+    uint64_t seed; /* that catches it, if too few do for the search to meet one; else 0 */
 };
 
 struct seeds_simulator {
