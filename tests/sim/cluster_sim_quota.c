@@ -121,10 +121,11 @@ void cs_quota_compare(const struct cs_member *m, const struct cs_commit *commit)
              commit->alarms, commit->quota_alarms);
 }
 
+/* A removed leader can propose nothing until it stops. */
 static bool leads_with_room(const struct cs_member *m, const struct raft_status *raft)
 {
     return raft->role == RAFT_LEADER && raft->transferee == 0 && node_is_ready(m->node) &&
-           node_term(m->node) == raft->term &&
+           node_term(m->node) == raft->term && !cluster_info_was_removed(node_cluster(m->node), m->id) &&
            kv_view_db_bytes(node_view(m->node)) < m->sim->options.quota_bytes / 8 * 7;
 }
 
