@@ -54,9 +54,10 @@ static const struct {
     [DIR_UNWRITTEN] = {{DIR_USE, DIR_CREATE, DIR_CREATE, DIR_CREATE, DIR_CREATE, DIR_USE}, .why = NULL},
     [DIR_MEMBER] = {{KEEPS, [DIR_START] = DIR_USE, [DIR_READ] = DIR_USE}, .why = NOT_EMPTY},
     [DIR_REMOVED] = {{KEEPS, [DIR_READ] = DIR_USE},
-                     "the member in $D $X. Move the directory away, and add the member again. Only if that cluster is "
-                     "lost for good, "
-                     "delete " DIR_REMOVED_PATH " to use this old data",
+                     "the member in $D $X. Move the directory away, and keep it: it may have writes that the cluster "
+                     "lacks. If the other members have no quorum, run `orlopctl recover` there. Then add the member "
+                     "again, and start it with the settings that `member add` prints. Only if that cluster is lost for "
+                     "good, delete " DIR_REMOVED_PATH " to use this old data",
                      {[DIR_RESTORE] = IN_USE}},
     [DIR_WAL_ONLY] = {{KEEPS},
                       NO_PAIR "$X" FIND_PAIR ". If only member/" DIR_INCARNATION_NAME

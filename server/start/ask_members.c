@@ -53,7 +53,7 @@ static bool take_members(struct asking *a, const struct peers_response *r)
     a->out->found = true;
     a->out->there =
         (struct existing_cluster){r->cluster_id, members, count, member_json_incarnations(a->arena, r->body, count)};
-    return true;
+    return count > 0; /* a member that is replaying its WAL may list nobody yet */
 }
 
 static void answered(void *ctx, const struct peers_response *r)
