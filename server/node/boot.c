@@ -320,33 +320,38 @@ static err_t open_caught_up(const struct boot_options *o, struct booted *b, stru
 
 /* --- who else is there ---------------------------------------------------------------------------------------------- */
 
-static bool adds_member(const struct raft_log_entry *e)
+/* The member that a membership change is about; 0: none. */
+static uint64_t changed_member(const struct raft_log_entry *e)
 {
     struct arena arena = {0};
     const Raftpb__ConfChange *change;
-    bool adds;
+    uint64_t id;
 
     if (e->type != RAFT_ENTRY_CONF_CHANGE)
-        return false;
+        return 0;
     change = (const Raftpb__ConfChange *)pb_decode(&raftpb__conf_change__descriptor, &arena, e->data);
-    adds = change == NULL || change->type == RAFTPB__CONF_CHANGE__TYPE__ADD_NODE ||
-           change->type == RAFTPB__CONF_CHANGE__TYPE__ADD_LEARNER_NODE;
+    id = change == NULL ? 0 : change->node_id;
     arena_deinit(&arena);
-    return adds;
+    return id;
 }
 
 /* Nobody else votes. */
 static bool is_alone(const struct booted *b, const struct raft_log_recovered *rec)
 {
     const struct raft_conf *conf = &b->first->conf;
-    size_t added = 0;
+    bool is_member = false;
 
     if (conf->voter_count + conf->learner_count > 0)
         return conf->voter_count == 1 && conf->voters[0] == b->member_id;
-    /* Nothing applied yet: a log of one new member holds its own entry alone. */
-    for (size_t i = 0; i < rec->entry_count; i++)
-        added += adds_member(&rec->entries[i]);
-    return added == 1;
+    /* Nothing applied yet: the log of a sole member names no other. */
+    for (size_t i = 0; i < rec->entry_count; i++) {
+        const uint64_t id = changed_member(&rec->entries[i]);
+
+        if (id != 0 && id != b->member_id)
+            return false;
+        is_member |= id != 0;
+    }
+    return is_member;
 }
 
 /* Who joins knows nobody, and would take a member that has lost its directory for what it was; and
