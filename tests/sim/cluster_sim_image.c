@@ -77,9 +77,11 @@ static void end_with_exception(struct cs *s, enum cs_cover which)
     s->finished = true;
 }
 
-static bool lists(const struct cs_member *m, const struct cs_member *other)
+static bool has_voter(const struct cs_member *m, const struct cs_member *other)
 {
-    return m->up && cluster_info_member(node_cluster(m->node), other->id) != NULL;
+    const struct member_info *row = m->up ? cluster_info_member(node_cluster(m->node), other->id) : NULL;
+
+    return row != NULL && !row->is_learner;
 }
 
 static bool original_has_hidden_partner(const struct cs_member *m, const struct cs_member *process)
@@ -92,10 +94,10 @@ static bool original_has_hidden_partner(const struct cs_member *m, const struct 
     for (const struct cs_member *o = s->members; o < s->members + s->member_count; o++) {
         const bool is_ahead = o->written_index > own.last.index || o->voted_term > own.last.term;
 
-        if (lists(m, o))
+        if (has_voter(m, o))
             continue;
         if (own.voters.count % 2 == 0 && cluster_info_was_removed(node_cluster(m->node), o->id) &&
-            (is_ahead || (is_clone && lists(original, o))))
+            (is_ahead || (is_clone && has_voter(original, o))))
             return true;
         if (own.voters.count == 2 && s->has_witness && !is_clone && is_ahead)
             return true;
@@ -394,7 +396,8 @@ static void look_at(struct cs_member *m)
     struct raft_status st;
 
     node_raft_status(m->node, &st);
-    if (!m->forked && s->images->clone == NULL && m->ready && st.applied == s->model.commit_count)
+    if (!m->forked && s->images->clone == NULL && m->ready && st.applied == s->model.commit_count &&
+        st.persisted >= st.applied)
         m->outdated = false;
 }
 
