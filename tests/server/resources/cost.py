@@ -24,7 +24,8 @@ def a_transaction_of_very_many_operations_is_checked_for_duplicates():
 
 @test
 def puts_that_keep_a_value_are_checked_against_very_many_deletes():
-    member = Member("--max-txn-ops=1000000", "--max-request-bytes=8000000", *PATIENT).start()
+    timeout = "--election-timeout=50000"  # a request takes several CPU seconds, and may have a fifth of a core
+    member = Member("--max-txn-ops=1000000", "--max-request-bytes=8000000", "--unsafe-no-fsync", timeout).start()
     keys = [f"k{i:05}".encode() for i in range(40_000)]
 
     def delete(key, end):
