@@ -260,6 +260,7 @@ struct sim_committed { /* [index - 1] */
 };
 struct sim_term { /* [term] */
     uint64_t leader, elected_us;
+    bool as_sole_voter; /* which waits for no lease */
 };
 struct sim_vote { /* on the wire */
     uint64_t term, vote;

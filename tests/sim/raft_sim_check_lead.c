@@ -33,7 +33,7 @@ static void check_elected(struct sim_member *m)
     SIM_TRACE(sim, "%" PRIu64 " leads term %" PRIu64, m->id, s->term);
     SIM_CHECK(sim, "R1 two leaders", t->leader == 0, "members %" PRIu64 " and %" PRIu64 " lead term %" PRIu64,
               t->leader, m->id, s->term);
-    *t = (struct sim_term){m->id, sim->now_us};
+    *t = (struct sim_term){m->id, sim->now_us, m->told_conf.voter_count == 1};
     if (s->term > c->newest_leader_term)
         c->newest_leader_term = s->term;
     SIM_CHECK(sim, "R11 not a voter", sim_conf_has(m->told_conf.voters, m->told_conf.voter_count, m->id),
@@ -113,7 +113,7 @@ static void check_lease(struct sim_member *m)
 
         SIM_CHECK(m->sim, "C2 lease",
                   !other->up || other->status.role != RAFT_LEADER || other->status.term <= m->status.term ||
-                      !other->status.term_committed || other->told_conf.voter_count == 1,
+                      !other->status.term_committed || m->sim->checks.terms[other->status.term].as_sole_voter,
                   "member %" PRIu64 " of term %" PRIu64 " claims the lead, %" PRIu64 " commits at term %" PRIu64, m->id,
                   m->status.term, other->id, other->status.term);
     }
