@@ -33,10 +33,7 @@ static struct admission_voters own_voters(const struct raft *r)
 
 static bool contains(const struct admission_voters *voters, uint64_t id)
 {
-    for (size_t i = 0; i < voters->count; i++)
-        if (voters->ids[i] == id)
-            return true;
-    return false;
+    return raft_ids_contain(voters->ids, voters->count, id);
 }
 
 void admission_describe_log(const struct raft *r, struct admission_process *own)

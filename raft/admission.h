@@ -31,7 +31,7 @@ struct log_position {
 
 struct admission_voters {
     uint64_t ids[RAFT_VOTERS_MAX];
-    size_t count;
+    uint32_t count;
 };
 
 /* What a process says of itself. */

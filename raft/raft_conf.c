@@ -11,7 +11,7 @@ static bool ids_ascend(const uint64_t *ids, uint32_t count)
     return true;
 }
 
-static bool among(const uint64_t *ids, uint32_t count, uint64_t id)
+bool raft_ids_contain(const uint64_t *ids, uint32_t count, uint64_t id)
 {
     for (uint32_t i = 0; i < count; i++)
         if (ids[i] == id)
@@ -25,19 +25,19 @@ bool raft_conf_valid(const struct raft_conf *c)
         !ids_ascend(c->voters, c->voter_count) || !ids_ascend(c->learners, c->learner_count))
         return false;
     for (uint32_t i = 0; i < c->learner_count; i++)
-        if (among(c->voters, c->voter_count, c->learners[i]))
+        if (raft_ids_contain(c->voters, c->voter_count, c->learners[i]))
             return false;
     return c->witness == 0 || c->voter_count == 2;
 }
 
 bool raft_conf_votes(const struct raft_conf *c, uint64_t id)
 {
-    return among(c->voters, c->voter_count, id);
+    return raft_ids_contain(c->voters, c->voter_count, id);
 }
 
 bool raft_conf_has(const struct raft_conf *c, uint64_t id)
 {
-    return raft_conf_votes(c, id) || among(c->learners, c->learner_count, id);
+    return raft_conf_votes(c, id) || raft_ids_contain(c->learners, c->learner_count, id);
 }
 
 struct voter_change raft_voter_change_at(const struct raft *r, uint64_t index)

@@ -266,6 +266,7 @@ struct raft_entries raft_tail_share(const struct raft *r, uint64_t after, uint64
 uint64_t raft_tail_find_term(const struct raft *r, uint64_t index, uint64_t term);
 
 /* --- raft_conf.c --- */
+bool raft_ids_contain(const uint64_t *ids, uint32_t count, uint64_t id);
 bool raft_conf_valid(const struct raft_conf *c);
 bool raft_conf_has(const struct raft_conf *c, uint64_t id);
 bool raft_conf_votes(const struct raft_conf *c, uint64_t id);
