@@ -232,6 +232,12 @@ uint64_t peers_meet_by_probe(struct peer *peer, const struct http_reader *h, boo
 
 /* --- fencing --- */
 
+/* Any web server can respond with 404. No stream is opened to a remote peer, but it has named its URL itself. */
+static bool is_known_at_url(const struct peer *voter)
+{
+    return voter->stats.active || voter->remote;
+}
+
 static void on_confirmed(void *ctx, const struct peers_response *r)
 {
     const struct question q = *(struct question *)ctx;
@@ -246,7 +252,7 @@ static void on_confirmed(void *ctx, const struct peers_response *r)
     if (r->status == 200 && r->body.len == PEERS_CONFIRMATION_BYTES && be64_decode(r->body.data) == q.voter) {
         c.term = be64_decode(r->body.data + 8);
         c.last = (struct log_position){be64_decode(r->body.data + 16), be64_decode(r->body.data + 24)};
-    } else if (r->status != 404 || !voter->stats.active) {
+    } else if (r->status != 404 || !is_known_at_url(voter)) {
         return; /* with 404 it is etcd or an older release, which would be awaited for ever */
     }
     admission_confirmed(&peer->admission, q.run, &c);

@@ -4,7 +4,7 @@ import struct
 from pathlib import Path
 
 from joining import doctor, expect_refusal, expect_whole, newcomer
-from testlib import VERSIONS, Cluster, expect, expect_equal, free_port, released, served, test, until
+from testlib import ETCD, ORLOP, VERSIONS, Cluster, expect, expect_equal, free_port, released, served, test, until
 from testlib.etcd_files import crc32c
 
 WAITS = "a member is back without entries that it had stored"
@@ -39,8 +39,9 @@ def record_replacement(member, peer_id):
     Path(member.data_dir, "member/peers.stored").write_bytes(content + struct.pack(">Q", crc32c(content)))
 
 
-def add_voter(cluster, name):
+def add_voter(cluster, name, program=ORLOP):
     member = newcomer(cluster, name)
+    member.program = program
     cluster.members.append(member)
     cluster[0].ctl("member", "add", name, f"--peer-urls={member.peer_url}")
     member.initial_cluster = cluster.initial_cluster()
@@ -48,9 +49,9 @@ def add_voter(cluster, name):
     return member
 
 
-def replace_voter(cluster, old):
+def replace_voter(cluster, old, program=ORLOP):
     cluster.transfer_leadership(cluster[0])
-    add_voter(cluster, "new")
+    add_voter(cluster, "new", program)
     cluster[0].ctl("member", "remove", f"{old.id():x}")
     old.server.wait_exit()
     cluster.members.remove(old)
@@ -169,17 +170,26 @@ def an_image_meets_the_only_other_voter_although_that_joined_later():
     expect("joined" in member.contents(), "a write is lost")
 
 
-@test
-def an_image_does_not_wait_for_a_removed_voter():
+def restore_an_image_from_before_a_new_voter(program):
     cluster = cluster_of("--strict-reconfig-check=false")
     leader, member, old = cluster
     copy = outdated_copy(cluster, member)
     record_replacement(copy, leader.id())
-    replace_voter(cluster, old)
+    replace_voter(cluster, old, program)
     member.data_dir = copy.data_dir
     member.restart()
     expect_whole(cluster)
     expect("joined" in member.contents(), "a write is lost")
+
+
+@test
+def an_image_does_not_wait_for_a_removed_voter():
+    restore_an_image_from_before_a_new_voter(ORLOP)
+
+
+@test
+def an_image_does_not_wait_for_a_new_voter_that_is_etcd():
+    restore_an_image_from_before_a_new_voter(ETCD)
 
 
 @test

@@ -382,6 +382,30 @@ Test(peers, streams_are_opened_both_ways_and_carry_messages)
     world_end(w);
 }
 
+static void expect_old_votes_dropped(uint64_t by, uint64_t replaced)
+{
+    struct world *w = cluster_of(2, NULL);
+    const struct raft_messages *got = &w->members[2].got;
+
+    TURN_UNTIL(w, connected(w, 1, 2) && connected(w, 2, 1));
+    peers_find(w->members[by].p, replaced)->admission.record.voted_term = 3;
+    for (uint64_t term = 3; term <= 4; term++)
+        send_one(w, (struct raft_message){.type = RAFT_MSG_VOTE_RESP, .from = 1, .to = 2, .term = term});
+    TURN_UNTIL(w, got->count > 0);
+    cr_assert_eq(got->items[0].term, 4u);
+    world_end(w);
+}
+
+Test(peers, a_replacement_gets_no_vote_in_its_predecessors_term)
+{
+    expect_old_votes_dropped(1, 2);
+}
+
+Test(peers, a_replacement_gives_no_vote_in_its_predecessors_term)
+{
+    expect_old_votes_dropped(2, 1);
+}
+
 static size_t got_by_all(const struct world *w)
 {
     size_t count = 0;
