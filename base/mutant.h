@@ -255,7 +255,7 @@
 #define RARE_IMAGE_MUTANTS(X)                                                                                          \
     X(LATER_MEMBER_UNTRUSTED, "a voter waits for ever to be accepted by an image that does not list it")               \
     X(REMOVED_VOTER_AWAITED, "a member that is behind waits for a removed voter to confirm a replacement")             \
-    X(EMPTY_MEMBER_ADMITS, "a member with an empty log votes for a process that has lost entries")                     \
+    X(NON_VOTER_ADMITS, "a member that does not know of its own vote admits a process that has lost entries")          \
     X(OPEN_CHANGE_IGNORED, "an image counts although its predecessor may have added a voter")                          \
     X(NEW_WITNESS_IGNORED, "a clone counts while the entry that sets up the witness is not applied")
 

@@ -125,8 +125,9 @@ bool admission_awaits(const struct admission *a, const struct raft *r, uint64_t 
 {
     const struct admission_voters voters = newest_voters(a, r);
 
-    return a->current.run != 0 && !a->admitted && voter != a->id && voter != r->id && contains(&voters, voter) &&
-           confirmation_of(a, voter) == NULL;
+    if (a->current.run == 0 || a->admitted || !contains(&voters, r->id) || !contains(&voters, a->id))
+        return false;
+    return voter != a->id && voter != r->id && contains(&voters, voter) && confirmation_of(a, voter) == NULL;
 }
 
 /* True once it is durable. */
@@ -210,14 +211,17 @@ static bool predecessor_lacks_quorum(const struct admission *a, const struct raf
 
 static bool may_admit(struct admission *a, const struct raft *r)
 {
+    const struct admission_voters voters = newest_voters(a, r);
+
     if ((!a->record.replacing && !lacks_entries(a)) || MUTANT(PREDECESSOR_NOT_FENCED))
         return true;
     if (r->restoring || raft_conf_change_unapplied(r))
         return false; /* the voters are not known yet */
-    if (r->conf.voter_count == 0 && !MUTANT(EMPTY_MEMBER_ADMITS))
-        return !lacks_entries(a); /* with an empty log, this member votes for any candidate, and can ask nobody */
-    if (!raft_conf_votes(&r->conf, r->id) || !raft_conf_votes(&r->conf, a->id))
-        return true;
+    /* This member may be a voter without knowing it. Until it knows, it needs only a leader, which lacks nothing. */
+    if (r->conf.voter_count == 0 || !contains(&voters, r->id))
+        return !lacks_entries(a) || MUTANT(NON_VOTER_ADMITS);
+    if (!contains(&voters, a->id))
+        return !predecessor_may_have_other_voters(a, r); /* the open change may be its promotion */
     return predecessor_lacks_quorum(a, r) && record_replacement(a, r);
 }
 

@@ -16,7 +16,7 @@ enum mutant mutant_on;
 /* With a witness, the kind of images, and a seed. After a change to the simulator, --mutation NAME finds a new one. */
 #define CATCH_LATER_MEMBER_UNTRUSTED true, SEEDS_IMAGES, 566
 #define CATCH_REMOVED_VOTER_AWAITED  true, SEEDS_IMAGES, 2351
-#define CATCH_EMPTY_MEMBER_ADMITS    true, SEEDS_RESTORES, 890
+#define CATCH_NON_VOTER_ADMITS       true, SEEDS_RESTORES, 890
 #define CATCH_OPEN_CHANGE_IGNORED    false, SEEDS_IMAGES, 2299
 #define CATCH_NEW_WITNESS_IGNORED    true, SEEDS_IMAGES, 2268
 
