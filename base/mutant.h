@@ -251,12 +251,13 @@
     X(STRANGER_COMPARED, "a restored sole voter's data is compared, and raises the CORRUPT alarm")                     \
     X(STRANGER_FOLLOWED, "a sole voter takes Raft messages from a member that it has not added")
 
-/* and these, which need a membership change at the right moment, with the seeds in cluster_sim.c, */
+/* and these, which need a rare order of events, with the seeds in cluster_sim.c, */
 #define RARE_IMAGE_MUTANTS(X)                                                                                          \
     X(LATER_MEMBER_UNTRUSTED, "a voter waits for ever to be accepted by an image that does not list it")               \
     X(REMOVED_VOTER_AWAITED, "a member that is behind waits for a removed voter to confirm a replacement")             \
     X(NON_VOTER_ADMITS, "a member that does not know of its own vote admits a process that has lost entries")          \
     X(OPEN_CHANGE_IGNORED, "an image counts although its predecessor may have added a voter")                          \
+    X(STAMP_TIMED_AT_APPLY, "the time that slow disks take to commit and apply is taken for a clock step")             \
     X(NEW_WITNESS_IGNORED, "a clone counts while the entry that sets up the witness is not applied")
 
 /* and clone_sim these. */

@@ -170,7 +170,7 @@ bool node_quota_presses(const struct node *n);  /* history must be removed quick
 /* stamps */
 /* For the entries of a proposal, in order, until it returns true: replaces the entry by a stamped copy if a stamp is due. */
 bool node_stamp(struct node *n, enum raft_entry_type type, struct bytes *data, struct raft_block **block);
-void node_stamp_settle(struct node *n); /* after raft took or refused that proposal */
+void node_stamp_settle(struct node *n); /* after raft took or refused that proposal, and after each message */
 
 /* members */
 void node_member_change_init(struct node *n, struct member_change *c);

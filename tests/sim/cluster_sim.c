@@ -18,6 +18,7 @@ enum mutant mutant_on;
 #define CATCH_REMOVED_VOTER_AWAITED  true, SEEDS_IMAGES, 2351
 #define CATCH_NON_VOTER_ADMITS       true, SEEDS_RESTORES, 890
 #define CATCH_OPEN_CHANGE_IGNORED    false, SEEDS_IMAGES, 2299
+#define CATCH_STAMP_TIMED_AT_APPLY   true, SEEDS_IMAGES, 659803407
 #define CATCH_NEW_WITNESS_IGNORED    true, SEEDS_IMAGES, 2268
 
 /* By the modes that catch them. */
