@@ -277,9 +277,18 @@ void peer_stream_decoder_deinit(struct peer_stream_decoder *d)
 
 /* --- writing ------------------------------------------------------------------------------------------------------ */
 
+/* Not with printf, whose code has left the CPU's cache by the next heartbeat. */
 static void put_chunk_size(struct buf *text, size_t size)
 {
-    buf_printf(text, "%zx\r\n", size);
+    char digits[2 * sizeof size];
+    size_t at = sizeof digits;
+
+    do {
+        digits[--at] = "0123456789abcdef"[size % 16];
+        size /= 16;
+    } while (size != 0);
+    buf_append(text, digits + at, sizeof digits - at);
+    buf_append_str(text, "\r\n");
 }
 
 static void put_be64(struct buf *b, uint64_t v)

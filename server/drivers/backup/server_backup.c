@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <sys/stat.h>
 
+#include "base/crc32c.h"
 #include "base/mem.h"
 #include "base/min.h"
 #include "base/os/clock.h"
@@ -728,8 +729,7 @@ static uint64_t hash_of_voters(const struct cluster_info *cluster)
     uint64_t hash;
 
     backup_owner_list_voters(cluster, &list);
-    buf_append_byte(&list, '\0');
-    hash = backup_token_hash((const char *)list.data);
+    hash = crc32c_update(0, list.data, list.len);
     buf_deinit(&list);
     return hash;
 }
