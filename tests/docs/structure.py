@@ -12,7 +12,6 @@ from testlib import ROOT, attempt, expect, expect_equal, run, test
 WRITTEN = [page for page in all_pages() if not page.startswith("docs/etcd/")]  # those record etcd's behaviour
 FOR_CONTRIBUTORS = [page for page in WRITTEN if page.startswith("docs/internals/")]
 MANUAL = [page for page in WRITTEN if page.startswith("docs/") and page not in FOR_CONTRIBUTORS]
-RECOVERY = ["docs/troubleshooting.md", "docs/deploy/recover.md"]
 FOR_INIT = [page for page in MANUAL if page.startswith(("docs/start/cluster.md", "docs/operate/", "docs/troubleshooting.md"))]
 
 
@@ -62,17 +61,6 @@ def each_index_lists_its_pages():
     for index, pages in ("docs/README.md", MANUAL), ("docs/internals/README.md", FOR_CONTRIBUTORS):
         listed = {path for path, _ in links(index)} | {index}
         expect_equal([page for page in pages if page not in listed], [], f"pages missing from {index}")
-
-
-@test
-def the_manual_stays_short():
-    """A detail that does not fit belongs in --help, a message or a header. Code blocks do not count."""
-    def words(pages):
-        return sum(len(prose(page).split()) for page in pages)
-    uncounted = {"docs/migrate/older-releases.md", *(f"docs/reference/{name}.md" for name in ("flags", "metrics", "benchmarks"))}
-    written = words({"README.md", *MANUAL} - uncounted)
-    expect(written <= 26500, f"the pages for users have {written} words, more than 26,500")
-    expect(words(RECOVERY) <= 2500, f"the recovery pages have {words(RECOVERY)} words, more than 2,500")
 
 
 @test

@@ -52,7 +52,7 @@ from ._server import Server
 from ._streams import Follow, Observer, Session, Watch
 from ._types import Alarm, AlarmType, Event, LeaseStatus, Member, Pair, Problem, Result, Status
 
-__version__ = "0.9.0"
+__version__ = "0.10.0"
 
 __all__ = [
     "Alarm", "AlarmType", "AsyncClient", "AsyncFollow", "AsyncLeadership", "AsyncLock", "AsyncObserver", "AsyncSession", "AsyncWatch",
