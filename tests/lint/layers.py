@@ -122,6 +122,7 @@ COMMENT_OR_STRING = re.compile(r'''/\*.*?\*/|"(?:\\.|[^"\\\n])*"|'\\?.'|//[^\n]*
 CTL = "cmd/orlopctl/"
 CTL_FLOORS = [[""], ["print/"], ["etcdctl/", "extra/", "probe."], ["host/"], ["k3s/"], ["restore/"], ["cluster/plans/"],
               ["cluster/", "adopt/", "doctor/", "recover/"], ["clusters.", "shell/"], ["commands.c", "main.c"]]
+CTL_CIRCLE_FILES_MAX = 8  # files that call each other in a circle can only be read together
 PUBLIC_FUNCTION = re.compile(r"^(?!static)\w[^\n(;=]*\b(\w+_\w+)\([^;{]*\)\n\{", re.M)
 
 # Every layer takes the paths in `member` from this header. The storage layer owns the format file.
@@ -158,14 +159,35 @@ def floor_of(path: str) -> int:
     return max((len(prefix), number) for number, floor in enumerate(CTL_FLOORS) for prefix in floor if path.startswith(CTL + prefix))[1]
 
 
-def floor_problems(texts: dict[str, str]) -> list[str]:
+def ctl_calls(texts: dict[str, str]) -> dict[str, dict[str, str]]:
+    """For each file of orlopctl, the public functions that it names, with the file of each."""
     code = {path: COMMENT_OR_STRING.sub("", text) for path, text in texts.items() if path.startswith(CTL)}
     homes = {name: path for path, text in code.items() for name in PUBLIC_FUNCTION.findall(text)}
+    return {path: {f"{name}()": homes[name] for name in re.findall(r"(?<![.>])\b\w+", text) if name in homes and path.endswith(".c")}
+            for path, text in code.items()}
+
+
+def reached_from(path: str, calls: dict[str, dict[str, str]]) -> set[str]:
+    reached, waiting = {path}, [path]
+    while waiting:
+        new = set(calls[waiting.pop()].values()) - reached
+        reached |= new
+        waiting += new
+    return reached
+
+
+def circle_problems(texts: dict[str, str]) -> list[str]:
+    calls = ctl_calls(texts)
+    reached = {path: reached_from(path, calls) for path in calls}
+    circles = {tuple(sorted(other for other in reached[path] if path in reached[other])) for path in calls}
+    return [f"{len(circle)} files call each other in a circle, more than {CTL_CIRCLE_FILES_MAX}; move what the lower ones need into "
+            f"a file of its own: {' '.join(circle)}" for circle in sorted(circles) if len(circle) > CTL_CIRCLE_FILES_MAX]
+
+
+def floor_problems(texts: dict[str, str]) -> list[str]:
     found = []
-    for path, text in code.items():
-        used = {name: name for _, name in INCLUDE.findall(texts[path]) if name.startswith(CTL)}
-        if path.endswith(".c"):
-            used |= {f"{name}()": homes[name] for name in re.findall(r"(?<![.>])\b\w+", text) if name in homes}
+    for path, called in ctl_calls(texts).items():
+        used = {name: name for _, name in INCLUDE.findall(texts[path]) if name.startswith(CTL)} | called
         found += [f"{path}: uses {name}, which is on a higher floor" for name, home in used.items() if floor_of(home) > floor_of(path)]
     return found
 
@@ -209,6 +231,9 @@ def self_check():
     assert len(member_path_problems("cmd/x.c", '"%s/member/kv" "copy member/kv first" /* "member/kv" */')) == 1
     assert len(floor_problems({CTL + "host/x.c": f'#include "{CTL}k3s/y.h"\nvoid x_run(void)\n{{ y_run(); }}',
                                CTL + "k3s/y.c": "void y_run(void)\n{ x_run(); }"})) == 2
+    for files, expected in (CTL_CIRCLE_FILES_MAX, 0), (CTL_CIRCLE_FILES_MAX + 1, 1):
+        ring = {f"{CTL}f{i}.c": f"void f{i}_run(void)\n{{ f{(i + 1) % files}_run(); }}" for i in range(files)}
+        assert len(circle_problems(ring)) == expected
     assert not list(problems("server/rpc/x.c", '#include "server/node/node.h"\n'))
 
 
@@ -218,7 +243,7 @@ def main():
     for path in sources():
         with open(os.path.join(ROOT, path), encoding="utf-8") as f:
             texts[path] = f.read()
-    found = [line for path, text in texts.items() for line in problems(path, text)] + floor_problems(texts)
+    found = [line for path, text in texts.items() for line in problems(path, text)] + floor_problems(texts) + circle_problems(texts)
     for line in found:
         print(line)
     print(f"{len(texts)} files, {len(found)} problems")

@@ -7,7 +7,7 @@
 
 #include "admin/managed/outbound.h"
 #include "base/os/host_address.h"
-#include "cmd/orlopctl/host/checks.h"
+#include "cmd/orlopctl/host/address.h"
 #include "cmd/orlopctl/k3s/k3s_survey.h"
 
 /* The directory will belong to the user orlop, so it must hold nothing else. */
@@ -58,7 +58,7 @@ static const char *default_address(struct ctl *c)
         ctl_fail(CTL_ERROR,
                  "k3s takes its address from the interface %s, which has no clear one; bring it up, or pass --address",
                  k3s.interface);
-    if (k3s.address != NULL && !check_can_bind(k3s.address))
+    if (k3s.address != NULL && !address_can_bind(k3s.address))
         ctl_fail(CTL_ERROR, "k3s's node-ip %s is not an address of this host; correct it, or pass --address", address);
     if (address == NULL)
         ctl_fail(CTL_BAD_ARGUMENTS, "this host has several addresses, or none yet (see `ip address`); pass the one at "

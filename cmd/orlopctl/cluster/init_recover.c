@@ -9,7 +9,7 @@
 #include "base/os/whole_file.h"
 #include "cmd/orlopctl/cluster/founding.h"
 #include "cmd/orlopctl/cluster/settings.h"
-#include "cmd/orlopctl/host/checks.h"
+#include "cmd/orlopctl/host/address.h"
 #include "cmd/orlopctl/host/members.h"
 #include "cmd/orlopctl/restore/recovery_file.h"
 #include "server/dir/layout.h"
@@ -184,7 +184,7 @@ bool init_has_recovered(struct setup *s)
     return strcmp(recorded, command_digest(s->c, m)) == 0 && !has_failed(m) &&
            (local_exists(managed_state_path(m, "staged/data")) ||
             local_exists(managed_data_path(m, DIR_KV_CURRENT_PATH))) &&
-           (s->has_systemd ? host_is_active(s->c, "orlop") : check_listens(setup_peer_url(s)));
+           (s->has_systemd ? host_is_active(s->c, "orlop") : address_listens(setup_peer_url(s)));
 }
 
 static void give_to_service(const char *dir)

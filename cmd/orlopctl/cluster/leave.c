@@ -4,7 +4,7 @@
 #include <assert.h>
 
 #include "base/os/shell.h"
-#include "cmd/orlopctl/host/checks.h"
+#include "cmd/orlopctl/host/address.h"
 #include "cmd/orlopctl/host/members.h"
 #include "cmd/orlopctl/host/service.h"
 #include "cmd/orlopctl/k3s/gateway.h"
@@ -260,7 +260,7 @@ static void survey_departure(struct leave *l)
         survey_removal(l, NULL);
     else if (!rolls_back)
         note_cost_of_force(s);
-    if (!s->has_systemd && !hands_back && l->removed_id == 0 && check_listens(setup_peer_url(s)))
+    if (!s->has_systemd && !hands_back && l->removed_id == 0 && address_listens(setup_peer_url(s)))
         ctl_fail(CTL_ERROR, "the member still runs; stop it first");
 }
 

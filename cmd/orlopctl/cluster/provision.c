@@ -3,6 +3,7 @@
 
 #include "base/os/host_address.h"
 #include "cmd/orlopctl/cluster/identity.h"
+#include "cmd/orlopctl/host/address.h"
 #include "cmd/orlopctl/host/checks.h"
 #include "cmd/orlopctl/k3s/k3s_survey.h"
 
@@ -25,8 +26,8 @@ static const struct managed_member *find_self(const struct provision *p)
         if ((is_named && strcmp(one->name, line_text(l, "name")) != 0) ||
             (is_addressed && strcmp(one->address, line_text(l, "address")) != 0))
             continue;
-        if (is_named || is_addressed || check_is_dns_name(one->address)
-                ? check_can_bind(one->address)
+        if (is_named || is_addressed || address_is_dns_name(one->address)
+                ? address_can_bind(one->address)
                 : host_address_interface(l->arena, one->address) != NULL)
             return one;
     }

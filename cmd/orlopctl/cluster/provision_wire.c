@@ -9,7 +9,7 @@
 
 #include "base/digest.h"
 #include "base/os/thread.h"
-#include "cmd/orlopctl/host/checks.h"
+#include "cmd/orlopctl/host/address.h"
 
 enum { MAC_BYTES = 32, HEX_LEN = 2 * MAC_BYTES /* of a nonce and of a proof */, BACKLOG = 16 };
 
@@ -78,7 +78,7 @@ static const char *marked_digest(struct arena *a, const char *secret, const STAC
 
 static int peer_socket(struct arena *a, const char *address, bool binds)
 {
-    return check_open_socket(address, text_printf(a, "%d", MANAGED_PEER_PORT), binds);
+    return address_open_socket(address, text_printf(a, "%d", MANAGED_PEER_PORT), binds);
 }
 
 /* This handshake verifies nothing and sends nothing. enroll() then verifies the member against the digest. */

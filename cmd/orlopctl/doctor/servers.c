@@ -5,7 +5,7 @@
 #include "admin/managed/last_failure.h"
 #include "base/os/clock.h"
 #include "cmd/orlopctl/doctor/doctor.h"
-#include "cmd/orlopctl/host/checks.h"
+#include "cmd/orlopctl/host/address.h"
 #include "cmd/orlopctl/host/members.h"
 #include "server/dir/layout.h"
 
@@ -233,7 +233,7 @@ static bool runs_without_address(const struct site *s)
 {
     const char *dialled = local_dial_address(s->d->c, &s->m);
 
-    return strcmp(dialled, s->m.address) != 0 && check_listens(managed_url(s->m.arena, dialled, MANAGED_CLIENT_PORT));
+    return strcmp(dialled, s->m.address) != 0 && address_listens(managed_url(s->m.arena, dialled, MANAGED_CLIENT_PORT));
 }
 
 static void check_own_member(const struct site *s)
@@ -254,7 +254,7 @@ static void check_own_member(const struct site *s)
         doctor_add_cause(d, name,
                          ctl_text(d->c, "the member runs, but this host no longer has its address %s", s->m.address),
                          "Run `orlopctl join --address ADDRESS` here, with the new one.");
-    else if (s->own.is_unreachable && check_listens(managed_url(&d->c->arena, s->m.address, MANAGED_CLIENT_PORT)))
+    else if (s->own.is_unreachable && address_listens(managed_url(&d->c->arena, s->m.address, MANAGED_CLIENT_PORT)))
         doctor_add(d, VERDICT_BAD, VERDICT_SERVICE, name,
                    "the member on this host runs, but does not respond on its peer port",
                    "Allow TCP port 2380 in this host's firewall, and read `journalctl -u orlop`.");

@@ -1,7 +1,6 @@
 #include "cmd/orlopctl/host/checks.h"
 
 #include <errno.h>
-#include <netdb.h>
 #include <stdlib.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
@@ -11,76 +10,21 @@
 #include "base/os/folders.h"
 #include "base/os/free_space.h"
 #include "base/os/whole_file.h"
-#include "base/url.h"
+#include "cmd/orlopctl/host/address.h"
 #include "cmd/orlopctl/host/service.h"
 
 enum {
     CLOCK_MIN_S = 1735689600, /* 2025 */
     FREE_BYTES_MIN = 1 << 30, /* `doctor` warns below that */
     IMPORT_COPIES = 4,
-    CONNECT_S = 2,
 };
-
-int check_open_socket(const char *host, const char *port, bool binds)
-{
-    const struct timeval timeout = {.tv_sec = CONNECT_S};
-    struct addrinfo *found;
-    const int on = 1;
-    int fd, error;
-
-    if (getaddrinfo(host, port, &(struct addrinfo){.ai_socktype = SOCK_STREAM}, &found) != 0) {
-        errno = EADDRNOTAVAIL;
-        return -1;
-    }
-    fd = socket(found->ai_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
-    setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on);
-    setsockopt(fd, SOL_SOCKET, SO_SNDTIMEO, &timeout, sizeof timeout);
-    setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &timeout, sizeof timeout);
-    error = (binds ? bind(fd, found->ai_addr, found->ai_addrlen) : connect(fd, found->ai_addr, found->ai_addrlen)) == 0
-                ? 0
-                : errno;
-    if (error != 0)
-        close(fd);
-    freeaddrinfo(found);
-    errno = error;
-    return error == 0 ? fd : -1;
-}
-
-/* Returns an errno. */
-static int try_socket(const char *host, const char *port, bool binds)
-{
-    const int fd = check_open_socket(host, port, binds);
-
-    return fd < 0 || close(fd) != 0 ? errno : 0;
-}
-
-bool check_can_bind(const char *address)
-{
-    return try_socket(address, "0", true) == 0;
-}
-
-bool check_is_dns_name(const char *address)
-{
-    return strchr(address, ':') == NULL && address[strspn(address, "0123456789.")] != '\0';
-}
-
-bool check_listens(const char *text)
-{
-    char host[256], port[8];
-    struct bytes host_bytes, port_bytes;
-    struct url url;
-
-    return url_parse(text, &url) && url_split(bytes_str(url.rest), &host_bytes, &port_bytes) &&
-           bytes_to_str(host_bytes, host, sizeof host) && bytes_to_str(port_bytes, port, sizeof port) &&
-           try_socket(host, port, false) == 0;
-}
 
 void check_ports(struct setup *s)
 {
     for (int port = MANAGED_CLIENT_PORT; port <= DASHBOARD_PORT; port++)
         if ((port <= MANAGED_METRICS_PORT || (port == DASHBOARD_PORT && service_exposes_metrics(s))) &&
-            try_socket(local_binds_all(s->c, s->m.address) ? "0.0.0.0" : s->m.address, ctl_text(s->c, "%d", port),
-                       true) != 0)
+            !address_port_is_free(local_binds_all(s->c, s->m.address) ? "0.0.0.0" : s->m.address,
+                                  ctl_text(s->c, "%d", port)))
             ctl_fail(CTL_ERROR, "port %d is in use; stop the program that `ss -ltnp 'sport = %d'` shows", port, port);
 }
 
@@ -171,7 +115,7 @@ static void check_moved_data(const struct setup *s)
 
 void checks_before_changes(struct setup *s, const struct check_options *o)
 {
-    if (!check_can_bind(s->m.address))
+    if (!address_can_bind(s->m.address))
         ctl_fail(CTL_ERROR,
                  "%s is not an address of this host; pass one that `ip address` shows as --address. The other servers "
                  "must reach it without NAT, so use a private network or a VPN",

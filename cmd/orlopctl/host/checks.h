@@ -14,10 +14,6 @@ struct check_options {
 void checks_before_changes(struct setup *s, const struct check_options *o);
 void check_ports(struct setup *s);
 const char *check_other_store(const struct setup *s); /* its data directory; NULL: none has been written to */
-int check_open_socket(const char *host, const char *port, bool binds); /* or connects; with timeouts. -1: see errno */
-bool check_can_bind(const char *address);
-bool check_is_dns_name(const char *address);
-bool check_listens(const char *url);
 void persistence_check(struct setup *s, const char *client_dir);
 
 #endif

@@ -13,7 +13,7 @@
 #include "base/os/folders.h"
 #include "base/os/shell.h"
 #include "base/os/whole_file.h"
-#include "cmd/orlopctl/host/checks.h"
+#include "cmd/orlopctl/host/address.h"
 #include "cmd/orlopctl/host/members.h"
 #include "cmd/orlopctl/host/unit_file.h"
 
@@ -150,7 +150,7 @@ void local_expect_arguments(struct ctl *c, size_t min, size_t max)
 /* A name other than localhost cannot be bound. */
 bool local_binds_all(struct ctl *c, const char *address)
 {
-    return !line_given(&c->line, "root") || (check_is_dns_name(address) && strcmp(address, "localhost") != 0);
+    return !line_given(&c->line, "root") || (address_is_dns_name(address) && strcmp(address, "localhost") != 0);
 }
 
 const char *local_own_address(struct ctl *c, const struct managed *m)
@@ -160,7 +160,7 @@ const char *local_own_address(struct ctl *c, const struct managed *m)
 
 const char *local_dial_address(struct ctl *c, const struct managed *m)
 {
-    return check_is_dns_name(m->address) || check_can_bind(m->address) ? m->address : local_own_address(c, m);
+    return address_is_dns_name(m->address) || address_can_bind(m->address) ? m->address : local_own_address(c, m);
 }
 
 bool local_is_dialled(struct ctl *c)

@@ -10,7 +10,7 @@
 #include "base/os/folders.h"
 #include "base/os/host_address.h"
 #include "base/os/resource_limits.h"
-#include "cmd/orlopctl/host/checks.h"
+#include "cmd/orlopctl/host/address.h"
 #include "cmd/orlopctl/host/members.h"
 #include "cmd/orlopctl/host/unit_file.h"
 
@@ -55,7 +55,7 @@ static const char *metrics_urls(const struct setup *s)
 {
     const bool binds_all = local_binds_all(s->c, s->m.address);
     const char *local = binds_all ? "127.0.0.1" : "${ORLOP_ADDRESS}", *address = s->m.address;
-    const bool is_name = check_is_dns_name(address);
+    const bool is_name = address_is_dns_name(address);
     const char *urls = ctl_text(s->c, "https://%s:%d,http://%s:%d", local, DASHBOARD_PORT,
                                 is_name ? "0.0.0.0" : "${ORLOP_ADDRESS}", MANAGED_METRICS_PORT);
 
@@ -157,7 +157,7 @@ void service_note_network(struct setup *s)
         setup_note(s, ctl_text(s->c,
                                "The ports 2379 and 2380 open on all addresses of this host, with mutual TLS. To narrow "
                                "them, replace 0.0.0.0 with %s in %s, and restart orlop.",
-                               check_is_dns_name(s->m.address) ? "an IP address" : "${ORLOP_ADDRESS}", path));
+                               address_is_dns_name(s->m.address) ? "an IP address" : "${ORLOP_ADDRESS}", path));
     if (s->old == NULL && outbound_has_proxy(s->m.settings))
         setup_note(s, ctl_text(s->c, "orlop will reach buckets through this host's web proxy; see %s.", path));
     if (service_exposes_metrics(s))

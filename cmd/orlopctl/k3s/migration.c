@@ -8,7 +8,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-#include "cmd/orlopctl/host/checks.h"
+#include "cmd/orlopctl/host/address.h"
 #include "cmd/orlopctl/host/members.h"
 
 #define LOST "lost"
@@ -71,7 +71,7 @@ static void refuse_running_servers(struct setup *s)
     SHARED_EACH(server, &s->m.shared, SHARED_OLD_SERVER) {
         const struct managed_member *old = describe(&s->m, server);
 
-        if (report_of(&s->m, server).state == AWAITED && check_listens(old->peer_url) &&
+        if (report_of(&s->m, server).state == AWAITED && address_listens(old->peer_url) &&
             members_ask(s->c, &s->m, old->peer_url, MANAGED_MERGE_PATH).error != NULL)
             ctl_fail(CTL_ERROR, "k3s still runs on %s (%s); run `systemctl stop k3s` on every server first", old->name,
                      old->address);

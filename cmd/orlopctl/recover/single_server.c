@@ -5,7 +5,8 @@
 #include <unistd.h>
 
 #include "admin/managed/last_failure.h"
-#include "cmd/orlopctl/host/checks.h"
+#include "cmd/orlopctl/host/address.h"
+#include "cmd/orlopctl/host/setup.h"
 #include "server/dir/layout.h"
 
 /* A member that fails at every start has its ports for a moment. */
@@ -16,7 +17,7 @@ bool single_server_is_down(struct ctl *c)
     if (!local_is_dialled(c) || line_given(&c->line, "peer-urls") || strchr(managed_members_with_self(m), ',') != NULL)
         return false;
     return *last_failure_read(&c->arena, m->dir) != '\0' ||
-           !check_listens(managed_url(&c->arena, local_dial_address(c, m), MANAGED_PEER_PORT));
+           !address_listens(managed_url(&c->arena, local_dial_address(c, m), MANAGED_PEER_PORT));
 }
 
 /* If the file cannot be created, orloputl's refusal names it. */
