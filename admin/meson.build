@@ -2,9 +2,15 @@ recovery_sources = files('recovery/ranking.c', 'recovery/survivor.c')
 recovery_lib = static_library('recovery', recovery_sources, dependencies: json_read_dep)
 recovery_dep = declare_dependency(link_with: recovery_lib, dependencies: json_read_dep)
 
-health_lib = static_library('health', 'health/hour.c', 'health/problems.c', 'health/report.c', 'health/trend.c', 'health/verdict.c', 'health/verdict_clients.c',
-    'health/verdict_links.c', 'health/verdict_proofs.c', 'health/verdict_resources.c', dependencies: json_read_dep)
-health_dep = declare_dependency(link_with: health_lib, dependencies: json_read_dep)
+conditions_lib = static_library('conditions', 'conditions/catalogue.c', 'conditions/condition.c', dependencies: base_dep)
+conditions_dep = declare_dependency(link_with: conditions_lib, dependencies: base_dep)
+
+health_lib = static_library('health', 'health/hour.c', 'health/problems.c', 'health/report.c', 'health/trend.c', 'health/verdict.c', 'health/verdict_backup.c', 'health/verdict_clients.c', 'health/verdict_findings.c',
+    'health/verdict_links.c', 'health/verdict_proofs.c', 'health/verdict_resources.c', dependencies: [conditions_dep, json_read_dep])
+health_dep = declare_dependency(link_with: health_lib, dependencies: [conditions_dep, json_read_dep])
+
+kept_lib = static_library('kept', 'kept/kept.c', dependencies: health_dep)
+kept_dep = declare_dependency(link_with: kept_lib, dependencies: health_dep)
 
 quota_rule_lib = static_library('quota_rule', 'quota/quota_rule.c', dependencies: base_dep)
 quota_rule_dep = declare_dependency(link_with: quota_rule_lib, dependencies: base_dep)

@@ -681,9 +681,16 @@ struct orlop_problem {
 };
 /* Returns the problems that `orlopctl doctor` would find on this member, the worst first, and sets
  * `count`. NULL: there is none. A problem is listed, and logged as an error, once it has lasted ten
- * seconds. While orlop_server_wait() would not succeed, the first has the code "not_running". With
- * `shared`, it reports on the member in whichever process. Thread-safe, and makes no request. */
+ * seconds, or at once if a listed one has just ended. If the server has failed, or has not served for
+ * ten seconds, the first has the code "not_running". With `shared`, it reports on the member in
+ * whichever process. Thread-safe, and makes no request. */
 ORLOP_API struct orlop_problem *orlop_server_problems(struct orlop_server *s, size_t *count);
+enum orlop_problem_level {
+    ORLOP_PROBLEM_WARN = 1, /* it needs attention before it gets worse */
+    ORLOP_PROBLEM_BAD = 2,  /* requests fail, or data is at risk */
+};
+/* Of a problem that orlop_server_problems() has returned, until its array is freed. */
+ORLOP_API enum orlop_problem_level orlop_problem_level(const struct orlop_problem *problem);
 ORLOP_API void orlop_problems_free(struct orlop_problem *problems); /* accepts NULL */
 
 /* Returns an in-process client, which uses no socket. It is shut down with the server. It has root

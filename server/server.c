@@ -1094,9 +1094,9 @@ static err_t open_services(struct server *s, char *report, size_t size)
     s->quotas = prefix_quotas_new(c->quota_backend_bytes < 0 ? QUOTA_NO_LIMIT : (uint64_t)c->quota_backend_bytes);
     rpc = rpc_options_of(s);
     s->rpc = rpc_server_new(&rpc);
-    s->http = server_http_new(&(struct server_http_options){c, s->runtime, s->o.snapshots, s->o.host.publisher,
-                                                            grpc_of(s), s->tracing, s->usage, s->slow, &s->shared_ca,
-                                                            s->o.tls, s->jwt, s->accounts, s->quotas, s->audit});
+    s->http = server_http_new(&(struct server_http_options){
+        c, s->runtime, s->o.snapshots, s->o.host.publisher, grpc_of(s), s->tracing, s->usage, s->slow, &s->shared_ca,
+        s->o.tls, s->jwt, s->accounts, s->quotas, s->audit, s->o.host.embedded != NULL});
     err = server_peers_open(&peers, report, size, &s->peers);
     if (err == OK)
         err = server_backup_open(c, s->runtime, s->logger, report, size, &s->backup);
@@ -1162,8 +1162,8 @@ static void start_services(struct server *s)
         .accounts = s->accounts, .certificates = s->certificates, .audit = s->audit, .logger = s->logger};
     s->scrub = server_scrub_new(s->runtime, s->node, &s->store, s->backup, s->logger);
     s->outcomes.repairs = s->o.snapshots->repairs;
-    s->rivals =
-        rivals_new(&(struct rivals_options){s->config, s->node, transport, s->logger, s->store.booted.cluster_id});
+    s->rivals = rivals_new(&(struct rivals_options){s->config, s->node, transport, s->logger,
+                                                    s->store.booted.cluster_id, s->o.host.embedded != NULL});
     server_http_attach_health(s->http, &s->outcomes, server_scrub_status(s->scrub), s->rivals);
     server_http_attach_peers(s->http, transport);
     s->counting = server_usage_start(

@@ -1,17 +1,9 @@
 #include "admin/health/problems.h"
 
-#include <assert.h>
+#include "base/encoding/text.h"
+#include "base/err.h"
 
-void problems_append(struct buf *list, const char *code, const char *text, const char *advice)
-{
-    const size_t before = list->len;
-
-    buf_append(list, code, strlen(code) + 1);
-    buf_append(list, text, strlen(text) + 1);
-    buf_append(list, advice, strlen(advice) + 1);
-    if (list->len > PROBLEMS_LIST_BYTES_MAX)
-        list->len = before;
-}
+enum { STRINGS_PER_PROBLEM = 3, BYTE_WARN = 'w', BYTE_BAD = 'b' };
 
 /* Each one is taken only once, because a rule can have several findings, such as for two certificates. */
 static struct problem take(struct problems *known, const struct verdict_finding *f, uint64_t now_ms)
@@ -27,39 +19,88 @@ static struct problem take(struct problems *known, const struct verdict_finding 
     return (struct problem){.code = f->code, .member = f->member, .since_ms = now_ms};
 }
 
-static void report(struct problem *p, const struct verdict_finding *f, struct logger *logger, struct buf *list)
+static void append(struct buf *list, struct buf *levels, const struct verdict_finding *f, const char *text)
 {
-    struct buf text = {0};
+    const size_t before = list->len;
 
-    if (f->who != NULL)
-        buf_printf(&text, "member %s: ", f->who);
-    buf_append(&text, f->text, strlen(f->text) + 1);
-    if (!p->is_logged)
-        log_error(logger, "the store has a problem", F_STR("code", f->code), F_STR("problem", (const char *)text.data),
-                  F_STR("advice", f->help));
-    p->is_logged = true;
-    problems_append(list, f->code, (const char *)text.data, f->help);
-    buf_deinit(&text);
+    buf_append(list, f->code, strlen(f->code) + 1);
+    buf_append(list, text, strlen(text) + 1);
+    buf_append(list, f->help, strlen(f->help) + 1);
+    if (list->len + levels->len < PROBLEMS_LIST_BYTES_MAX)
+        buf_append_byte(levels, f->level == LEVEL_BAD ? BYTE_BAD : BYTE_WARN);
+    else
+        list->len = before;
+}
+
+/* The findings are sorted by level, so the problems come first, in the order of `p`. */
+static void list_lasting(struct problems *p, uint64_t lasting_before_ms, const struct verdict *v, struct logger *logger,
+                         struct buf *list)
+{
+    const struct verdict_finding *f = v->findings;
+    struct buf levels = {0};
+
+    for (struct problem *problem = p->items; problem < p->items + p->count; problem++, f = f->next) {
+        const char *text = f->who == NULL ? f->text : text_printf(v->arena, "member %s: %s", f->who, f->text);
+
+        if (!problem->is_logged && problem->since_ms >= lasting_before_ms)
+            continue;
+        if (!problem->is_logged)
+            log_error(logger, "the store has a problem", F_STR("code", f->code), F_STR("problem", text),
+                      F_STR("advice", f->help));
+        problem->is_logged = true;
+        append(list, &levels, f, text);
+    }
+    buf_append_bytes(list, buf_bytes(&levels));
+    buf_deinit(&levels);
 }
 
 void problems_note(struct problems *p, uint64_t now_ms, const struct verdict *v, struct logger *logger,
                    struct buf *list)
 {
     struct problems known = *p;
+    uint64_t lasting_before_ms = now_ms < PROBLEMS_LASTING_MS ? 0 : now_ms - PROBLEMS_LASTING_MS + 1;
 
     p->count = 0;
-    for (const struct verdict_finding *f = v->findings; f != NULL && p->count < PROBLEMS_MAX; f = f->next) {
-        struct problem *problem = &p->items[p->count];
-
-        if (f->level < VERDICT_WARN)
+    for (const struct verdict_finding *f = v->findings; f != NULL && f->level >= LEVEL_WARN && p->count < PROBLEMS_MAX;
+         f = f->next)
+        p->items[p->count++] = take(&known, f, now_ms);
+    for (size_t i = 0; i < known.count; i++) {
+        if (known.items[i].code == NULL || !known.items[i].is_logged)
             continue;
-        assert(f->code != NULL && f->help != NULL);
-        *problem = take(&known, f, now_ms);
-        p->count++;
-        if (now_ms >= problem->since_ms + PROBLEMS_LASTING_MS)
-            report(problem, f, logger, list);
+        log_info(logger, "a problem of the store has ended", F_STR("code", known.items[i].code));
+        lasting_before_ms = UINT64_MAX;
     }
-    for (size_t i = 0; i < known.count; i++)
-        if (known.items[i].code != NULL && known.items[i].is_logged)
-            log_info(logger, "a problem of the store has ended", F_STR("code", known.items[i].code));
+    list_lasting(p, lasting_before_ms, v, logger, list);
+}
+
+/* For a list of release 0.9.0. */
+static enum condition_level level_of_code(const char *code)
+{
+    for (enum condition_id id = CONDITION_NONE + 1; id < CONDITION_COUNT; id++)
+        if (strcmp(catalogue_entry(id)->code, code) == 0)
+            return catalogue_entry(id)->level == LEVEL_BAD ? LEVEL_BAD : LEVEL_WARN;
+    return LEVEL_WARN;
+}
+
+size_t problems_decode(struct bytes list, struct listed_problem out[PROBLEMS_MAX])
+{
+    const char *strings[PROBLEMS_MAX * STRINGS_PER_PROBLEM];
+    size_t found = 0, start = 0;
+
+    for (size_t i = 0; i < list.len && found < ARRAY_LEN(strings); i++) {
+        if (list.data[i] != '\0')
+            continue;
+        strings[found++] = (const char *)list.data + start;
+        start = i + 1;
+    }
+    for (size_t i = 0; i < found / STRINGS_PER_PROBLEM; i++) {
+        const char **own = &strings[i * STRINGS_PER_PROBLEM];
+
+        out[i] = (struct listed_problem){own[0], own[1], own[2], LEVEL_WARN};
+        if (start + i >= list.len)
+            out[i].level = level_of_code(own[0]);
+        else if (list.data[start + i] == BYTE_BAD)
+            out[i].level = LEVEL_BAD;
+    }
+    return found / STRINGS_PER_PROBLEM;
 }

@@ -3,7 +3,11 @@
  *   absent --found--> new --found in every verdict for PROBLEMS_LASTING_MS--> lasting: logged once, and listed
  *      ^---------------+-------------------not found---------------------------+
  *
- * A problem is identified by its rule and its member, because the figures in its text change. */
+ * When a lasting problem ends, the new ones count as lasting at once: it may have turned into one of them, and an alert
+ * must not end meanwhile. A problem is identified by its code and its member, because the figures in its text change.
+ *
+ * A list has the code, text and advice of each problem, each with its zero byte, and then one byte for each level.
+ * Processes of release 0.9.0, which may share a store with this one, neither write nor read the levels. */
 #ifndef ORLOP_ADMIN_HEALTH_PROBLEMS_H
 #define ORLOP_ADMIN_HEALTH_PROBLEMS_H
 
@@ -21,10 +25,15 @@ struct problems { /* starts zeroed */
     size_t count;
 };
 
-/* Call it every few seconds. Appends the lasting problems to `list`, the worst first. */
+/* Call it every few seconds. Writes the lasting problems to the empty `list`, the worst first, as far as they fit. */
 void problems_note(struct problems *p, uint64_t now_ms, const struct verdict *v, struct logger *logger,
                    struct buf *list);
-/* A list has these three strings for each problem, each with its zero byte. A problem that does not fit is left out. */
-void problems_append(struct buf *list, const char *code, const char *text, const char *advice);
+
+struct listed_problem {
+    const char *code, *text, *advice;
+    enum condition_level level; /* LEVEL_WARN or LEVEL_BAD */
+};
+/* Returns their number. The texts are borrowed from `list`. */
+size_t problems_decode(struct bytes list, struct listed_problem out[PROBLEMS_MAX]);
 
 #endif

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "admin/conditions/catalogue.h"
 #include "base/err.h"
 #include "base/json/read.h"
 #include "base/json/write.h"
@@ -30,6 +31,8 @@ static const struct field report_fields[] = {
     R(expiring_clients), R(expiring_client_left_s), R(connections), R(connections_percent),
     R(advertises_foreign_address), R(tables_verified_age_s), R(tables_damaged), R(repairs),
     R(client_crl.count), R(client_crl.hash), R(peer_crl.count), R(peer_crl.hash), R(delays.count), R(delays.age_s),
+    R(disk_bytes), R(wal_disk_bytes), R(history_bytes), R(revision), R(installation), R(kept_age_ms), R(kept.more),
+    R(kept.more_bytes),
     R(slowed_seconds.count), R(slowed_seconds.age_s), R(level0_files),
     R(refusals.count), R(refusals.age_s), R(lost_audit_lines.count), R(lost_audit_lines.age_s),
 };
@@ -48,6 +51,17 @@ const struct report_link *report_link(const struct report *r, uint64_t id)
         if (r->links[i].id == id)
             return &r->links[i];
     return NULL;
+}
+
+void report_add_kept(struct report_kept *list, enum report_kept_kind kind, const char *path, int64_t bytes)
+{
+    if (list->count == REPORT_KEPT_MAX || strlen(path) >= REPORT_PATH_BYTES) {
+        list->more++;
+        list->more_bytes += bytes > 0 && list->more_bytes < NUMBER_MAX ? bytes : 0;
+        return;
+    }
+    list->items[list->count] = (struct report_kept_item){.kind = kind, .bytes = bytes};
+    memcpy(list->items[list->count++].path, path, strlen(path) + 1);
 }
 
 /* --- encoding --------------------------------------------------------------------------------- */
@@ -99,6 +113,19 @@ static void encode_certificates(const char *name, const int64_t values[REPORT_CE
     json_end_object(out);
 }
 
+static void encode_kept(const struct report_kept *list, struct buf *out)
+{
+    json_begin_array(out, "kept");
+    for (const struct report_kept_item *item = list->items; item < list->items + list->count; item++) {
+        json_begin_object(out, NULL);
+        json_write_int(out, "kind", item->kind);
+        json_write_int(out, "bytes", item->bytes);
+        encode_text("path", item->path, out);
+        json_end_object(out);
+    }
+    json_end_array(out);
+}
+
 void report_encode(const struct report *r, struct buf *out)
 {
     json_begin_object(out, NULL);
@@ -106,6 +133,16 @@ void report_encode(const struct report *r, struct buf *out)
     json_write_hex(out, "member_id", r->member_id);
     encode_fields(r, report_fields, ARRAY_LEN(report_fields), out);
     encode_text("backup_reason", r->backup_reason, out);
+    encode_text("backup_condition", r->backup_condition, out);
+    encode_text("backup_kept", r->backup_kept, out);
+    encode_text("backup_cause", r->backup_cause, out);
+    encode_text("backup_target", r->backup_target, out);
+    encode_text("backup_history", r->backup_history, out);
+    encode_text("backup_rival", r->backup_rival, out);
+    encode_text("backup_rival_time", r->backup_rival_time, out);
+    encode_text("chart_namespace", r->chart_namespace, out);
+    encode_text("data_dir", r->data_dir, out);
+    encode_kept(&r->kept, out);
     encode_text("witness_problem", r->witness_problem, out);
     encode_text("refused_copy", r->refused_copy, out);
     encode_text("rival", r->rival, out);
@@ -182,6 +219,7 @@ void report_init(struct report *r)
     *r = (struct report){0};
     decode_certificates(NULL, r);
     decode_fields(NULL, report_fields, ARRAY_LEN(report_fields), r);
+    r->kept.more = r->kept.more_bytes = 0;
 }
 
 static bool decode_floats(const struct json_object *json, const char *name, float *values, size_t count)
@@ -226,6 +264,46 @@ static void decode_links(const struct json_object *list, struct report *out)
     }
 }
 
+static void decode_kept(const struct json_object *list, struct report_kept *out)
+{
+    out->count = 0;
+    if (out->more < 0 || out->more_bytes < 0)
+        out->more = out->more_bytes = 0;
+    for (size_t i = 0; i < json_count(list); i++) {
+        const struct json_object *item = json_at(list, i);
+        const char *path = json_as_text(json_get(item, "path"));
+        const int64_t kind = number_of(json_get(item, "kind"));
+
+        if (path != NULL)
+            report_add_kept(out, kind >= 0 && kind <= REPORT_KEPT_WAL ? (enum report_kept_kind)kind : REPORT_KEPT_OTHER,
+                            path, number_of(json_get(item, "bytes")));
+    }
+}
+
+/* Releases before 0.10.0, which name no installation, have only the text. */
+static void decode_old_backup(struct report *r)
+{
+    if (r->installation != REPORT_UNKNOWN)
+        return;
+    memcpy(r->backup_cause, r->backup_reason, sizeof r->backup_cause);
+    if (r->backup_failing != 1 && strstr(r->backup_reason, "would need --history") != NULL)
+        snprintf(r->backup_condition, sizeof r->backup_condition, "%s",
+                 catalogue_entry(CONDITION_BACKUP_NOT_CHOSEN)->name);
+}
+
+static void decode_backup(const struct json_object *json, struct report *out)
+{
+    decode_text(json, "backup_reason", out->backup_reason, sizeof out->backup_reason);
+    decode_text(json, "backup_condition", out->backup_condition, sizeof out->backup_condition);
+    decode_text(json, "backup_cause", out->backup_cause, sizeof out->backup_cause);
+    decode_text(json, "backup_target", out->backup_target, sizeof out->backup_target);
+    decode_text(json, "backup_history", out->backup_history, sizeof out->backup_history);
+    decode_text(json, "backup_rival", out->backup_rival, sizeof out->backup_rival);
+    decode_text(json, "backup_rival_time", out->backup_rival_time, sizeof out->backup_rival_time);
+    decode_text(json, "backup_kept", out->backup_kept, sizeof out->backup_kept);
+    decode_old_backup(out);
+}
+
 bool report_decode(struct bytes json, struct report *out)
 {
     struct json_object *root = json_read(json);
@@ -233,7 +311,10 @@ bool report_decode(struct bytes json, struct report *out)
 
     if (is_report) {
         decode_fields(root, report_fields, ARRAY_LEN(report_fields), out);
-        decode_text(root, "backup_reason", out->backup_reason, sizeof out->backup_reason);
+        decode_backup(root, out);
+        decode_kept(json_get(root, "kept"), &out->kept);
+        decode_text(root, "chart_namespace", out->chart_namespace, sizeof out->chart_namespace);
+        decode_text(root, "data_dir", out->data_dir, sizeof out->data_dir);
         decode_text(root, "witness_problem", out->witness_problem, sizeof out->witness_problem);
         decode_text(root, "refused_copy", out->refused_copy, sizeof out->refused_copy);
         decode_text(root, "rival", out->rival, sizeof out->rival);

@@ -55,12 +55,40 @@ struct report_link { /* the sender's view of another member */
     struct report_proof proofs[REPORT_LINK_PROOFS];
 };
 
+/* The numbers are sent. */
+enum report_kept_kind {
+    REPORT_KEPT_OTHER,
+    REPORT_KEPT_DAMAGED,
+    REPORT_KEPT_REPLACED,
+    REPORT_KEPT_MIGRATED,
+    REPORT_KEPT_WAL
+};
+enum { REPORT_KEPT_MAX = 8, REPORT_PATH_BYTES = 512, REPORT_NAME_BYTES = 64 };
+
+struct report_kept { /* data that was moved aside (admin/kept/kept.h) */
+    struct report_kept_item {
+        enum report_kept_kind kind;
+        int64_t bytes;
+        char path[REPORT_PATH_BYTES];
+    } items[REPORT_KEPT_MAX];
+    size_t count;
+    int64_t more, more_bytes; /* that did not fit */
+};
+
 struct report {
     char version[REPORT_VERSION_BYTES];
     uint64_t member_id; /* 0: unknown */
     int64_t uptime_s, memory_bytes, open_files, open_files_max, has_leader, is_leader;
     int64_t db_bytes, quota_bytes, disk_free_bytes, disk_full, disk_hangs, fsync_p99_us;
-    int64_t wal_disk_free_bytes;       /* only if the WAL is on another file system */
+    int64_t wal_disk_free_bytes;        /* only if the WAL is on another file system */
+    int64_t disk_bytes, wal_disk_bytes; /* the sizes of those file systems */
+    int64_t history_bytes;              /* that it compacts by itself when space runs short */
+    int64_t revision;
+    int64_t installation;                    /* enum installation_kind */
+    char chart_namespace[REPORT_NAME_BYTES]; /* may be empty */
+    char data_dir[REPORT_PATH_BYTES];        /* absolute; may be empty */
+    int64_t kept_age_ms;                     /* since the search for `kept` began */
+    struct report_kept kept;
     int64_t free_inodes;               /* on the data's or the WAL's file system, whichever has fewer */
     int64_t quota_left_s, disk_left_s; /* until it is full at the present rate (trend.h) */
     int64_t
@@ -88,13 +116,17 @@ struct report {
     char refused_copy[REPORT_REASON_BYTES]; /* a recent second process of another member; may be empty */
     char rival[REPORT_REASON_BYTES];        /* a listed peer that runs apart from this cluster; may be empty */
     int64_t has_backup, backup_age_s, backup_failing, backup_verified_unix_s, backup_shares_disk;
-    int64_t backup_is_local;                   /* --backup-local-dir */
-    int64_t backup_missing;                    /* the age has been unknown for too long */
-    char backup_reason[REPORT_REASON_BYTES];   /* why it fails, or a warning; may be empty */
-    int64_t has_witness;                       /* it runs with one, and is one of two voters */
-    int64_t witness_age_s;                     /* since its last response */
-    int64_t one_copy;                          /* it leads with the witness's vote */
-    int64_t lacks_writes;                      /* it has no leader, and the other voter went on without it */
+    int64_t backup_is_local;                 /* --backup-local-dir */
+    int64_t backup_missing;                  /* the age has been unknown for too long */
+    char backup_reason[REPORT_REASON_BYTES]; /* why it fails, or a warning, with advice; for releases before 0.10.0 */
+    /* The same as a condition: the name of its row in the catalogue, and its facts. All may be empty. */
+    char backup_condition[REPORT_NAME_BYTES], backup_cause[REPORT_REASON_BYTES], backup_target[REPORT_PATH_BYTES];
+    char backup_history[REPORT_NAME_BYTES], backup_rival[REPORT_NAME_BYTES], backup_rival_time[REPORT_NAME_BYTES];
+    char backup_kept[REPORT_REASON_BYTES]; /* the size and the directories of histories that have ended; may be empty */
+    int64_t has_witness;                   /* it runs with one, and is one of two voters */
+    int64_t witness_age_s;                 /* since its last response */
+    int64_t one_copy;                      /* it leads with the witness's vote */
+    int64_t lacks_writes;                  /* it has no leader, and the other voter went on without it */
     char witness_problem[REPORT_REASON_BYTES]; /* why the witness cannot vote; empty: it can */
     /* Settings in effect, whether from flags, the environment or a file. */
     int64_t unsafe_no_fsync, debug_logging, force_new_cluster, force_names_nobody, auto_join, auto_restore;
@@ -115,6 +147,8 @@ void report_encode(const struct report *r, struct buf *out);
 bool report_decode(struct bytes json, struct report *out);
 /* Takes the server version from the response to GET /version. False: there is none. */
 bool report_decode_etcd_version(struct bytes json, char out[REPORT_VERSION_BYTES]);
+/* A path is never cut, because a command that deletes it is printed. One that is too long counts among `more`. */
+void report_add_kept(struct report_kept *list, enum report_kept_kind kind, const char *path, int64_t bytes);
 /* NULL: the report does not mention that member, or `r` is NULL. */
 const struct report_link *report_link(const struct report *r, uint64_t id);
 

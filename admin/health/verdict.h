@@ -2,12 +2,14 @@
  *
  * "Good" needs a fresh proof of every promise from every member that makes proofs. A missing one is "unknown".
  *
- * `orlopctl doctor`, `orlopctl adopt` and the dashboard differ only in how they collect the input. A finding that merely
- * follows from another is left out, and the rest are sorted by level, with causes before their effects.
+ * `orlopctl doctor`, `orlopctl adopt` and the dashboard differ only in how they collect the input. A rule adds a
+ * condition, and the catalogue words it (admin/conditions/catalogue.h). A finding that merely follows from another is
+ * hidden, and the rest are sorted by level, with causes before their effects.
  * tests/server/process/monitoring.py holds the Prometheus alerts to the thresholds below. */
 #ifndef ORLOP_ADMIN_HEALTH_VERDICT_H
 #define ORLOP_ADMIN_HEALTH_VERDICT_H
 
+#include "admin/conditions/catalogue.h"
 #include "admin/health/report.h"
 #include "base/arena.h"
 
@@ -17,7 +19,8 @@ enum {
     VERDICT_FILES_PERCENT = 80,
     VERDICT_BACKUP_AGE_S = 300,
     VERDICT_FSYNC_P99_MS = 64, /* a bucket bound of the histogram, so every way to estimate the quantile agrees */
-    VERDICT_DISK_FREE_BYTES = 1000000000,
+    VERDICT_DISK_FREE_BYTES = 1000000000, /* or on a small volume, the next */
+    VERDICT_DISK_FREE_PERCENT = 10,
     VERDICT_CONNECTIONS_PERCENT = 90,
     VERDICT_TABLES_DAYS = 14, /* since the last full verification */
     VERDICT_RECENT_S = 120,   /* an older failure is only a note */
@@ -26,20 +29,11 @@ enum {
     VERDICT_SLOW_MS = 2000, /* for one of a member's own proofs, or a client's request */
 };
 
-#define VERDICT_RENEW_CERTIFICATE                                                                                      \
-    "Replace the certificate and key files; no restart is needed. On a kubeadm host: kubeadm certs renew."
-#define VERDICT_ROTATE_CA                                                                                              \
-    "Rotate the CA: add a new CA certificate to the trusted CA files of all members and clients, reissue their "       \
-    "certificates, then remove the old CA."
-#define VERDICT_MERGE_CLUSTERS                                                                                         \
-    "Each has its own keys, and grants the same locks. Keep one member's data. Stop the others, move their data "      \
-    "directories away, and let them join it empty. If that URL is not meant to be another member, remove it from "     \
-    "--initial-cluster, or from the option `peers`."
-
 struct verdict_member {
     uint64_t id;
-    const char *name;    /* the ID in hex, if it has never started */
-    const char *version; /* such as "etcd 3.6.4"; NULL: unknown */
+    const char *name;     /* the ID in hex, if it has never started */
+    const char *version;  /* such as "etcd 3.6.4"; NULL: unknown */
+    const char *peer_url; /* may be NULL */
     bool is_learner, is_leader;
     bool is_up;                  /* it responds, or a reporting member is connected to it */
     bool is_explained;           /* the caller has a finding of its own on why there is no report */
@@ -58,46 +52,55 @@ struct verdict_input {
     const struct verdict_member *members;
     const struct verdict_alarm *alarms;
     size_t member_count, alarm_count;
-    bool has_quorum;            /* proven by a linearizable read, however few members are known to be up */
-    int64_t proof_age_ms_max;   /* 0: VERDICT_PROOF_AGE_MS */
-    const char *fullest_prefix; /* by its quota; NULL: unknown, or the viewer may not read it */
+    bool has_quorum;                  /* proven by a linearizable read, however few members are known to be up */
+    int64_t proof_age_ms_max;         /* 0: VERDICT_PROOF_AGE_MS */
+    const char *fullest_prefix;       /* by its quota; NULL: unknown, or the viewer may not read it */
+    struct installation installation; /* of the cluster, and of each member whose report does not say */
 };
-
-/* From VERDICT_WARN on, a finding is a problem. A note does not raise the level of the verdict. */
-enum verdict_level { VERDICT_NOTE, VERDICT_GOOD, VERDICT_UNKNOWN, VERDICT_WARN, VERDICT_BAD };
-enum verdict_topic { VERDICT_SPLIT, VERDICT_SERVICE, VERDICT_ALARM, VERDICT_BACKUP, VERDICT_OTHER, VERDICT_TOPICS };
 
 struct verdict_finding {
-    enum verdict_level level;
-    enum verdict_topic topic;
+    struct condition condition;
+    enum condition_level level;
+    enum condition_topic topic;
     const char *code; /* for programs */
-    const char *help;
-    uint64_t member; /* 0: the cluster */
-    const char *who; /* NULL: the cluster */
-    const char *text;
+    uint64_t member;  /* 0: the cluster, or an address */
+    const char *who;  /* NULL: the cluster */
+    const char *text, *help;
     struct verdict_finding *next;
+    struct verdict_finding *earlier; /* in the order of adding, with the hidden ones */
 };
 
-struct verdict { /* starts zeroed, except for the arena */
+struct verdict { /* starts zeroed, except for the first two */
     struct arena *arena;
-    struct verdict_finding *findings;
-    bool has_problem[VERDICT_TOPICS];
-    enum verdict_level level; /* of the worst finding */
+    struct installation installation;
+    struct verdict_finding *findings, *last_added;
+    bool has_problem[CONDITION_TOPICS]; /* hidden ones count */
+    enum condition_level level;         /* of the worst finding; a note does not raise it above LEVEL_GOOD */
     size_t voters, voters_up, quorum;
-    size_t may_fail;      /* further voters whose failure the cluster is known to survive */
-    bool can_fail_over;   /* both of two voters report that the witness would vote for them */
-    bool awaits_proofs;   /* some have neither succeeded nor failed recently, so later reports will say more */
-    bool is_out_of_space; /* the NOSPACE alarm is active */
+    size_t may_fail;    /* further voters whose failure the cluster is known to survive */
+    bool can_fail_over; /* both of two voters report that the witness would vote for them */
+    bool awaits_proofs; /* some have neither succeeded nor failed recently, so later reports will say more */
+    bool awaits_kept;   /* a member's list of kept data is older than `proof_age_ms_max` */
     enum report_data data;
     const struct report *backup; /* the report that describes the backup; NULL: none does */
 };
 
-/* Adds to the findings that `v` has. */
+/* Sets the installation, and adds to the findings that `v` has. */
 void verdict_make(const struct verdict_input *in, struct verdict *v);
-/* Inserts a copy after the findings of its level. The texts are borrowed. */
-struct verdict_finding *verdict_add(struct verdict *v, struct verdict_finding finding);
-enum { VERDICT_DURATION_BYTES = 32 };
-const char *verdict_duration(int64_t s, char out[VERDICT_DURATION_BYTES]);   /* such as "3 days", rounded down */
+/* Inserts a finding after those of its level. `m` gives the facts `name` and `id`; NULL: it is about the cluster, or
+ * about the address in `name`. The facts are borrowed. */
+void verdict_add(struct verdict *v, const struct verdict_member *m, struct condition c);
+#define VERDICT_ADD(v, m, condition_id, ...) verdict_add(v, m, (struct condition){condition_id, .facts = {__VA_ARGS__}})
+void verdict_add_kept(struct verdict *v, const struct verdict_member *m, const struct report_kept *list);
+/* Facts, in the arena. */
+const char *verdict_number(const struct verdict *v, int64_t n);
+const char *verdict_hex(const struct verdict *v, uint64_t id);
+const char *verdict_size(const struct verdict *v, int64_t bytes);                /* NULL for REPORT_UNKNOWN */
+const char *verdict_duration(const struct verdict *v, int64_t s);                /* such as "3 days", rounded down */
+const char *verdict_revision(const struct verdict_input *in, struct verdict *v); /* the newest; NULL: unknown */
+/* As the member reports it, or else `cluster`. */
+struct installation verdict_installation(const struct verdict_member *m, struct installation cluster);
+bool verdict_is_etcd(const struct verdict_member *m);
 const struct verdict_member *verdict_leader(const struct verdict_input *in); /* NULL: there is none */
 int64_t verdict_quota_percent(const struct report *r);                       /* or REPORT_UNKNOWN; accepts NULL */
 /* The cluster's load: the leader's writes, which every member applies; the sum of the reads and of the watch events;

@@ -1,58 +1,32 @@
 /* What clients have met lately, which no proof of the present moment shows, and which certificates a member accepts. */
-#include <inttypes.h>
-#include <stdio.h>
-
 #include "admin/health/verdict_private.h"
+#include "base/encoding/text.h"
 
 enum { DELAYS_MIN = 3 /* one pause of a host is no pattern */ };
 
-/* clang-format off */
-RULE(recent_delays, WARN, OTHER, "Check the members' disks and the network between them. Its log has the slow requests, "
-     "and orlopctl top --by client shows the load.");
-RULE(storage_behind, WARN, OTHER, "Give this member more CPU, a faster disk or a larger --memory-budget, or write "
-     "less: orlopctl top shows who writes.");
-RULE(recent_refusals, WARN, OTHER, "Its log names the client and the limit. Slow that client down, or raise "
-     "--memory-budget.");
-RULE(audit_lines_lost, WARN, OTHER, "Check the permissions of --audit-log, and the space and speed of its disk.");
-RULE(client_certificate_expires, WARN, OTHER, "Issue a new certificate, and have the client reconnect with it. The "
-     "member's log names all such clients.");
-RULE(client_certificate_expired, WARN, OTHER, "Its new connections are refused. Issue a new certificate, and have the "
-     "client reconnect with it. The member's log names all such clients.");
-RULE(crl_differs, WARN, OTHER, "A revoked certificate still works on some members. Give every member the same list.");
-/* clang-format on */
-
-static void add_recent(struct verdict *v, struct verdict_finding rule, const struct verdict_member *m,
-                       struct report_recent recent, const char *what)
+static struct condition of_recent(struct verdict *v, enum condition_id id, struct report_recent recent)
 {
-    char age[VERDICT_DURATION_BYTES];
-
-    if (recent.age_s > VERDICT_RECENT_S)
-        rule.level = VERDICT_NOTE;
-    verdict_addf(v, rule, m, "%s: %" PRId64 " recently, the last one %s ago", what, recent.count,
-                 verdict_duration(recent.age_s, age));
+    return (struct condition){id,
+                              {.count = verdict_number(v, recent.count), .duration = verdict_duration(v, recent.age_s)},
+                              .level = recent.age_s > VERDICT_RECENT_S ? LEVEL_NOTE : LEVEL_USUAL};
 }
 
 static void add_slowdown(const struct verdict_member *m, const struct report *r, struct verdict *v)
 {
-    char what[160];
+    struct condition c = of_recent(v, CONDITION_STORAGE_BEHIND, r->slowed_seconds);
 
-    snprintf(what, sizeof what,
-             "RocksDB's flushes or compactions fell behind (level-0 files now: %" PRId64 "). Seconds of slowed writes",
-             r->level0_files);
-    add_recent(v, storage_behind_rule, m, r->slowed_seconds, what);
+    c.facts.total = verdict_number(v, r->level0_files);
+    verdict_add(v, m, c);
 }
 
 static void add_certificate(const struct verdict_member *m, const struct report *r, struct verdict *v)
 {
-    const bool has_expired = r->expiring_client_left_s == 0;
-    char left[VERDICT_DURATION_BYTES], others[64] = "";
-
-    if (r->expiring_clients > 1)
-        snprintf(others, sizeof others, "; %" PRId64 " clients need a new one", r->expiring_clients);
-    verdict_addf(v, has_expired ? client_certificate_expired_rule : client_certificate_expires_rule, m,
-                 "the certificate of %s%s %s%s%s", r->expiring_client[0] == '\0' ? "a client" : "the client ",
-                 r->expiring_client, has_expired ? "has expired" : "expires in ",
-                 has_expired ? "" : verdict_duration(r->expiring_client_left_s, left), others);
+    VERDICT_ADD(
+        v, m,
+        r->expiring_client_left_s == 0 ? CONDITION_CLIENT_CERTIFICATE_EXPIRED : CONDITION_CLIENT_CERTIFICATE_EXPIRES,
+        .what = r->expiring_client[0] == '\0' ? "a client" : text_printf(v->arena, "the client %s", r->expiring_client),
+        .duration = verdict_duration(v, r->expiring_client_left_s),
+        .count = r->expiring_clients > 1 ? verdict_number(v, r->expiring_clients) : NULL);
 }
 
 static struct report_revoked crl_of(const struct verdict_member *m, bool of_peers)
@@ -71,8 +45,8 @@ static void check_crl(const struct verdict_input *in, const struct verdict_membe
     EACH_MEMBER(other, in)
         longest = crl_of(other, of_peers).count > crl_of(longest, of_peers).count ? other : longest;
     if (own.count != REPORT_UNKNOWN && own.hash != crl_of(longest, of_peers).hash)
-        verdict_addf(v, crl_differs_rule, m, "its CRL (--%s-crl-file) lacks certificates that %s has revoked",
-                     of_peers ? "peer" : "client", longest->name);
+        VERDICT_ADD(v, m, CONDITION_CRL_DIFFERS, .flag = of_peers ? "peer-crl-file" : "client-crl-file",
+                    .other = longest->name);
 }
 
 void verdict_check_clients(const struct verdict_input *in, const struct verdict_member *m, struct verdict *v)
@@ -81,12 +55,12 @@ void verdict_check_clients(const struct verdict_input *in, const struct verdict_
 
     if (r->slowed_seconds.count >= DELAYS_MIN)
         add_slowdown(m, r, v);
-    if (r->delays.count >= DELAYS_MIN && !v->has_problem[VERDICT_SERVICE]) /* otherwise the cause has a finding */
-        add_recent(v, recent_delays_rule, m, r->delays, "stalls in which requests timed out or took seconds");
+    if (r->delays.count >= DELAYS_MIN)
+        verdict_add(v, m, of_recent(v, CONDITION_RECENT_DELAYS, r->delays));
     if (r->refusals.count > 0)
-        add_recent(v, recent_refusals_rule, m, r->refusals, "requests refused because of overload");
+        verdict_add(v, m, of_recent(v, CONDITION_RECENT_REFUSALS, r->refusals));
     if (r->lost_audit_lines.count > 0)
-        add_recent(v, audit_lines_lost_rule, m, r->lost_audit_lines, "lines lost from its audit log");
+        verdict_add(v, m, of_recent(v, CONDITION_AUDIT_LINES_LOST, r->lost_audit_lines));
     if (r->expiring_clients > 0)
         add_certificate(m, r, v);
     check_crl(in, m, false, v);

@@ -1,17 +1,10 @@
 /* Links that fail. One bad host breaks many links, so the member with the most of them gets one finding for all. */
 #include "admin/health/verdict_private.h"
+#include "base/encoding/text.h"
 
 enum { CONNECT_S = 5 /* a member that has just started is still dialling its peers, and they it */ };
 
 enum fault { FAULT_DOWN, FAULT_MESSAGES, FAULT_DIAL, FAULT_NONE }; /* the worst first */
-
-/* clang-format off */
-RULE(link_down, WARN, SERVICE, "Check the network, name resolution and the peer certificates.");
-RULE(link_loses_messages, WARN, SERVICE, "Heartbeats may arrive while writes do not. Check that the peer URLs lead to "
-     "these members, and the MTU, firewalls and proxies on that path.");
-RULE(link_refuses_connections, WARN, SERVICE, "Restart no member until this is fixed, because it may not return. Check "
-     "name resolution, the peer certificates and the firewalls.");
-/* clang-format on */
 
 static bool has_just_started(const struct report *r)
 {
@@ -79,33 +72,28 @@ static const struct verdict_member *with_most_faults(const struct search *s)
 
 static void add_finding(const struct search *s, const struct verdict_member *m, bool writes_fail, struct verdict *v)
 {
-    static const struct {
-        const struct verdict_finding *rule;
-        const char *text;
-    } kinds[] = {[FAULT_DOWN] = {&link_down_rule, "is not connected with"},
-                 [FAULT_MESSAGES] = {&link_loses_messages_rule, "messages are lost between it and"},
-                 [FAULT_DIAL] = {&link_refuses_connections_rule, "no new connection can be opened between it and"}};
+    static const enum condition_id ids[] = {[FAULT_DOWN] = CONDITION_LINK_DOWN,
+                                            [FAULT_MESSAGES] = CONDITION_LINK_LOSES_MESSAGES,
+                                            [FAULT_DIAL] = CONDITION_LINK_REFUSES_CONNECTIONS};
     const enum report_link_proof which = s->fault == FAULT_MESSAGES ? REPORT_MESSAGES : REPORT_DIAL;
-    struct verdict_finding rule = *kinds[s->fault].rule;
+    struct condition c = {ids[s->fault], .facts.other = ""};
     const struct verdict_member *from = NULL, *to = NULL;
-    const char *others = "";
 
     EACH_MEMBER(other, s->in) {
         if (!is_open(s, m, other))
             continue;
-        others = verdict_list(v, others, "", other->name);
+        c.facts.other = verdict_list(v, c.facts.other, "", other->name);
         if (verdict_link_error(m, other, which) != NULL)
             from = m, to = other;
         else if (verdict_link_error(other, m, which) != NULL)
             from = other, to = m;
     }
     if (writes_fail && s->fault != FAULT_DIAL) /* a cause stands before its effect */
-        rule.level = VERDICT_BAD;
-    if (from == NULL)
-        verdict_addf(v, rule, m, "%s %s", kinds[s->fault].text, others);
-    else
-        verdict_addf(v, rule, m, "%s %s (from %s to %s: %s)", kinds[s->fault].text, others, from->name, to->name,
-                     verdict_link_error(from, to, which));
+        c.level = LEVEL_BAD;
+    if (from != NULL)
+        c.facts.reason =
+            text_printf(v->arena, "from %s to %s: %s", from->name, to->name, verdict_link_error(from, to, which));
+    verdict_add(v, m, c);
 }
 
 bool verdict_check_links(const struct verdict_input *in, struct verdict *v)

@@ -1,23 +1,14 @@
 /* A member is good only if all its proofs are fresh. One that fails is a problem, and one that is missing is unknown. */
-#include <inttypes.h>
-
 #include "admin/health/verdict_private.h"
 
-/* clang-format off */
-RULE(no_commit, BAD, SERVICE, "Check the disks of these members, and the network between them and the leader.");
-RULE(not_serving, WARN, SERVICE, "Check its disk and its link to the leader, and read its log.");
-RULE(member_slow, WARN, OTHER, "Its clients may time out. Check the members' disks, and the latency between them.");
-RULE(unproven, UNKNOWN, SERVICE, "This is normal while a member starts or catches up. Otherwise read its log.");
-RULE(without_proofs, NOTE, OTHER, "Only orlop 0.5.0 and later checks these.");
-/* clang-format on */
-
 static const struct {
-    const char *promise, *failure;
+    const char *promise;
+    enum condition_id failure;
 } own[REPORT_OWN_PROOFS] = {
-    [REPORT_WRITES] = {"writes", "writes do not complete on it"},
-    [REPORT_READS] = {"reads", "cannot serve a linearizable read"},
-    [REPORT_LEASES] = {"lease renewals", "cannot renew leases"},
-    [REPORT_CALLS] = {"room for new clients", "refuses new clients"},
+    [REPORT_WRITES] = {"writes", CONDITION_WRITES_FAIL},
+    [REPORT_READS] = {"reads", CONDITION_READS_FAIL},
+    [REPORT_LEASES] = {"lease renewals", CONDITION_LEASES_FAIL},
+    [REPORT_CALLS] = {"room for new clients", CONDITION_CALLS_FAIL},
 };
 
 bool verdict_commits_fail(const struct verdict_input *in)
@@ -37,8 +28,7 @@ static void add_no_commit(const struct verdict_input *in, const struct verdict_m
         if (link != NULL && link->lag != 0 && !m->is_learner)
             behind = verdict_list(v, behind, "", m->name);
     }
-    verdict_addf(v, no_commit_rule, leader, "leads, but writes do not complete: %s%s%s",
-                 leader->report->proofs[REPORT_WRITES].error, *behind == '\0' ? "" : "; behind: ", behind);
+    VERDICT_ADD(v, leader, CONDITION_NO_COMMIT, .reason = leader->report->proofs[REPORT_WRITES].error, .other = behind);
 }
 
 /* Adds only its first failure, and none that follows from the leader's. */
@@ -46,17 +36,13 @@ static bool fails(const struct verdict_input *in, const struct verdict_member *m
 {
     for (size_t i = 0; i < REPORT_OWN_PROOFS; i++) {
         const char *error = m->report->proofs[i].error;
-        struct verdict_finding *f;
 
         if (*error == '\0')
             continue;
         if (verdict_commits_fail(in) && m->is_leader)
             add_no_commit(in, m, v);
-        if (verdict_commits_fail(in))
-            return true;
-        f = verdict_addf(v, not_serving_rule, m, "%s: %s", own[i].failure, error);
-        if (i == REPORT_CALLS)
-            f->help = "Stop the client that holds too much, or raise that limit. Its /readyz fails meanwhile.";
+        else if (!verdict_commits_fail(in))
+            VERDICT_ADD(v, m, own[i].failure, .reason = error);
         return true;
     }
     return false;
@@ -66,8 +52,8 @@ static void check_speed(const struct verdict_member *m, struct verdict *v)
 {
     for (size_t i = 0; i < REPORT_OWN_PROOFS; i++)
         if (m->report->proofs[i].took_ms >= VERDICT_SLOW_MS) {
-            verdict_addf(v, member_slow_rule, m, "%s take %" PRId64 " s or more", own[i].promise,
-                         m->report->proofs[i].took_ms / 1000);
+            VERDICT_ADD(v, m, CONDITION_MEMBER_SLOW, .what = own[i].promise,
+                        .count = verdict_number(v, m->report->proofs[i].took_ms / 1000));
             return;
         }
 }
@@ -109,7 +95,7 @@ static bool is_proven(const struct verdict_input *in, const struct verdict_membe
     missing = missing_proofs(in, m, v);
     if (*missing == '\0')
         return true;
-    verdict_addf(v, unproven_rule, m, "no recent proof of: %s", missing);
+    VERDICT_ADD(v, m, CONDITION_UNPROVEN, .what = missing);
     v->awaits_proofs = true;
     return false;
 }
@@ -129,8 +115,6 @@ bool verdict_check_proofs(const struct verdict_input *in, struct verdict *v)
             voters_are_proven &= is_proven(in, m, v) || m->is_learner;
     }
     if (*without != '\0')
-        verdict_addf(v, without_proofs_rule, NULL,
-                     "not checked on %s: writes, lease renewals, new peer connections, peer certificates, and growth",
-                     without);
+        VERDICT_ADD(v, NULL, CONDITION_WITHOUT_PROOFS, .other = without);
     return voters_are_proven;
 }

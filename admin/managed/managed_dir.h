@@ -34,14 +34,6 @@ enum { MANAGED_CLIENT_PORT = 2379, MANAGED_PEER_PORT = 2380, MANAGED_METRICS_POR
 #define MANAGED_UNREADABLE_ADVICE                                                                                      \
     "Correct the file. Otherwise move its directory away, and run `orlopctl join TOKEN` if other servers have the "    \
     "data, or else `orlopctl init --recover FILE`"
-#define MANAGED_DISMISSED "the cluster was recovered with new keys, or without this server, so its data is outdated"
-#define MANAGED_DISMISSED_ADVICE                                                                                       \
-    "Run `orlopctl token create` on a member, and `orlopctl join TOKEN` here. To take this server out instead, run "   \
-    "`orlopctl leave --force`"
-#define MANAGED_SOLE_COPY "this host is a copy of the cluster's only member, which has run since the copy was made"
-#define MANAGED_SOLE_COPY_ADVICE                                                                                       \
-    "Run `orlopctl leave --force` here. To move the server, stop the original before you copy it. Only if the "        \
-    "original is lost, run `orlopctl init --recover FILE`"
 
 struct managed {
     struct arena *arena;

@@ -5,7 +5,7 @@
 
 static void print_flag_names(const struct flag *flags, bool with_value)
 {
-    for (const struct flag *f = flags; f != NULL && f->name != NULL; f++) {
+    FLAGS_EACH_SHOWN(f, flags) {
         if (!with_value || f->kind != FLAG_SWITCH)
             printf(" --%s", f->name);
         if (with_value && f->kind != FLAG_SWITCH && f->letter != 0)
@@ -72,7 +72,7 @@ static void print_rule(const char *kind, const char *word, const char *help)
 
 static void print_fish_flags(const struct flag *flags, const struct command *command)
 {
-    for (const struct flag *f = flags; f != NULL && f->name != NULL; f++) {
+    FLAGS_EACH_SHOWN(f, flags) {
         printf("complete -c %s", program.name);
         if (command != NULL) {
             printf(" -n '__fish_seen_subcommand_from %.*s", (int)strcspn(command->name, " "), command->name);

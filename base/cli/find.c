@@ -61,7 +61,7 @@ static err_t refuse(const struct command *group, const char *word, char *why, si
     for (const struct command *c = program.commands; elsewhere == NULL && c->name != NULL; c++) {
         if (command_is_of(c, group == NULL ? "" : group->name))
             similar_offer(&similar, command_word(c), command_word(c));
-        else if (strcmp(command_word(c), word) == 0)
+        else if (strcmp(command_word(c), word) == 0 && strcmp(c->name, word) != 0)
             similar_offer(&similar, word, c->name); /* `grant` is one of `lease` */
     }
     similar_ask(&similar, "", why, why_size);

@@ -24,11 +24,11 @@ static void print_flags(const struct flag *flags)
     char names[64];
     int width = 0;
 
-    for (const struct flag *f = flags; f != NULL && f->name != NULL; f++) {
+    FLAGS_EACH_SHOWN(f, flags) {
         int len = flag_names(f, names, sizeof names);
         width = len > width ? len : width;
     }
-    for (const struct flag *f = flags; f != NULL && f->name != NULL; f++) {
+    FLAGS_EACH_SHOWN(f, flags) {
         flag_names(f, names, sizeof names);
         printf("  %-*s  %s", width, names, f->help);
         if (f->preset != NULL)
@@ -148,7 +148,7 @@ static void roff(const char *text)
 
 static void roff_flags(const struct flag *flags)
 {
-    for (const struct flag *f = flags; f != NULL && f->name != NULL; f++) {
+    FLAGS_EACH_SHOWN(f, flags) {
         printf(".TP\n.B ");
         if (f->letter != 0)
             printf("\\-%c, ", f->letter);

@@ -156,7 +156,8 @@ static err_t unknown_flag(const struct command *command, const char *name, size_
     snprintf(typed, sizeof typed, "%.*s", (int)len, name);
     snprintf(why, why_size, "unknown flag: --%s", typed);
     for (size_t i = 0; (f = flag_at(command, i)) != NULL; i++)
-        similar_offer(&similar, f->name, f->name);
+        if (f->help != NULL)
+            similar_offer(&similar, f->name, f->name);
     similar_ask(&similar, "--", why, why_size);
     return ERR_CONFIG;
 }

@@ -18,8 +18,12 @@ struct flag {
     char letter; /* 0: none */
     enum flag_kind kind;
     const char *preset; /* NULL: "", 0 or false */
-    const char *help;
+    const char *help;   /* NULL: it is only for orlop's own programs, and no help or completion shows it */
 };
+
+#define FLAGS_EACH_SHOWN(f, flags)                                                                                     \
+    for (const struct flag *f = (flags); f != NULL && f->name != NULL; f++)                                            \
+        if (f->help != NULL)
 
 struct ctl;
 struct utl;

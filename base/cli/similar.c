@@ -35,12 +35,15 @@ static size_t distance(const char *a, const char *b)
 }
 
 /* A beginning is near, and so is more than the name: `delete` means `del`. In a word of two letters
- * one may be wrong. */
+ * one may be wrong. Unix says `ls` and `rm` for two of our words. */
 static bool is_near(const char *typed, const char *word, size_t *away)
 {
     size_t typed_len = strlen(typed);
+    const char *meant = strcmp(typed, "ls") == 0 ? "list" : strcmp(typed, "rm") == 0 ? "remove" : "";
 
-    *away = strncmp(typed, word, least(typed_len, strlen(word))) == 0 ? 0 : distance(typed, word);
+    *away = strncmp(typed, word, least(typed_len, strlen(word))) == 0 || strcmp(meant, word) == 0
+                ? 0
+                : distance(typed, word);
     return typed_len > 0 && *away < (typed_len > 2 ? FAR : 2);
 }
 

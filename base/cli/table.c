@@ -1,6 +1,5 @@
 #include "base/cli/table.h"
 
-#include <math.h>
 #include <stdbool.h>
 #include <stdio.h>
 #include <unistd.h>
@@ -8,18 +7,6 @@
 #include "base/cli/terminal.h"
 #include "base/cli/width.h"
 #include "base/err.h"
-
-void size_text(uint64_t bytes, char out[SIZE_TEXT_BYTES])
-{
-    static const char *const units[] = {"B", "kB", "MB", "GB", "TB", "PB", "EB"};
-    double value = (double)bytes;
-    size_t unit = 0;
-
-    for (; value >= 1000; unit++)
-        value /= 1000;
-    value = floor(value * 10 + 0.5) / 10;
-    snprintf(out, SIZE_TEXT_BYTES, unit > 0 && value < 10 ? "%.1f %s" : "%.0f %s", value, units[unit]);
-}
 
 static void print_rule(const char *left, const char *cross, const char *right, const size_t *widths, size_t columns)
 {

@@ -10,8 +10,4 @@ void print_table(const char *const *titles, size_t columns, const char *const *c
 /* the same in the simple format: with commas */
 void print_rows(size_t columns, const char *const *cells, size_t rows);
 
-/* "20 kB", "2.1 GB" */
-enum { SIZE_TEXT_BYTES = 16 };
-void size_text(uint64_t bytes, char out[SIZE_TEXT_BYTES]);
-
 #endif

@@ -319,6 +319,7 @@ struct problem {
     std::string code;   ///< For programs, such as `backup_failing`.
     std::string text;   ///< What is wrong.
     std::string advice; ///< What to do.
+    enum orlop_problem_level level = ORLOP_PROBLEM_WARN; ///< ORLOP_PROBLEM_BAD if requests fail, or data is at risk.
 };
 
 /// An embedded server. Closing or destroying it closes its clients.
@@ -375,7 +376,7 @@ class server
 
         all.reserve(count);
         for (const orlop_problem *p = found.get(); all.size() < count; p++)
-            all.push_back({p->code, p->text, p->advice});
+            all.push_back({p->code, p->text, p->advice, orlop_problem_level(p)});
         return all;
     }
     /// An in-process client with root access. `timeout_ms` is that of each request; 0 is none.

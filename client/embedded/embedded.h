@@ -47,7 +47,8 @@ struct embedded_head {
     "cannot start a server after fork(): the parent process has already started one, and closing it does not help; "   \
     "open the store with the option `shared` and liborlop.so, or fork before the first server starts"
 
-#define EMBEDDED_NOT_RUNNING "not_running" /* the code of a problem */
+/* struct orlop_problem cannot grow, because programs index arrays of it. So its level is the byte before its code. */
+#define EMBEDDED_PROBLEM_LEVEL(problem) ((enum orlop_problem_level)(problem)->code[-1])
 
 struct embedded_exit {
     uint64_t upload_ms; /* the time for the backup */

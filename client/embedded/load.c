@@ -217,15 +217,23 @@ enum orlop_code orlop_server_wait(struct orlop_server *s, int64_t timeout_ms, ch
 
 struct orlop_problem *orlop_server_problems(struct orlop_server *s, size_t *count)
 {
+    static const struct {
+        char level, code[sizeof "not_running"];
+    } inherited = {ORLOP_PROBLEM_BAD, "not_running"};
     struct orlop_problem *problem;
 
     if (!is_inherited(s))
         return embedded_of(s)->problems(s, count);
     problem = mem_alloc(sizeof *problem);
-    *problem = (struct orlop_problem){EMBEDDED_NOT_RUNNING, "this server belongs to the parent process",
+    *problem = (struct orlop_problem){(const char *)&inherited + 1, "this server belongs to the parent process",
                                       "Ask in the parent, or open a shared store after fork()."};
     *count = 1;
     return problem;
+}
+
+enum orlop_problem_level orlop_problem_level(const struct orlop_problem *problem)
+{
+    return EMBEDDED_PROBLEM_LEVEL(problem);
 }
 
 void orlop_problems_free(struct orlop_problem *problems)

@@ -600,6 +600,7 @@ static struct orlop_server *start_server(const struct embedded_host *host, const
     list_init(&s->clients);
     pthread_mutex_init(&s->shutdown_lock, NULL);
     pthread_mutex_init(&s->lock, NULL);
+    s->served_ms = clock_monotonic_ms();
     thread_cond_init(&s->changed);
     s->embedded = embedded_calls_new();
     publisher_init(&s->publisher);

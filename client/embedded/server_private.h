@@ -45,6 +45,7 @@ struct orlop_server {
     bool stopping;
     bool flushing;         /* the backup, because the process exits */
     struct buf problems;   /* of the member in this process, as a list of admin/health/problems.h */
+    uint64_t served_ms;    /* when the member was last seen to serve, or else when it was started */
     bool has_new_problems; /* that the other processes of a shared store have not been told */
     bool failed;           /* for the reason in `why`; set before the state is ENDED */
     bool ready, joined;    /* in its current run; `joined` is for --auto-join */

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "admin/conditions/condition.h"
 #include "admin/managed/outbound.h"
 #include "base/os/clock.h"
 #include "server/config/config_private.h"
@@ -105,9 +106,10 @@ static const char *prepare(struct managed_start *s)
     if (*s->given->config_file != '\0')
         return "it does not work with --config-file";
     if (managed_is_dismissed(m))
-        return MANAGED_DISMISSED ". " MANAGED_DISMISSED_ADVICE;
+        return condition_message(m->arena, &(struct condition){.id = CONDITION_HOST_DISMISSED}, &installation_by_init);
     if (managed_is_refused_sole_copy(m))
-        return MANAGED_SOLE_COPY ". " MANAGED_SOLE_COPY_ADVICE;
+        return condition_message(m->arena, &(struct condition){.id = CONDITION_HOST_IS_SOLE_COPY},
+                                 &installation_by_init);
     /* The old files may still do. The running member tries again, and logs the error. */
     (void)managed_files_refresh(m, clock_unix_s(), &due_s);
     VARIABLES_EACH(e, &m->settings, "")

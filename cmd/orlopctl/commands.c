@@ -249,6 +249,7 @@ static const struct flag top_flags[] = {
     END,
 };
 
+static const struct flag doctor_flags[] = {{"catalogue", 0, FLAG_SWITCH, NULL, NULL /* for `./dev docs` */}, {0}};
 static const struct flag recover_flags[] = {
     SWITCH("yes", "carry out the plan"),
     {"peer-urls", 0, FLAG_LIST, NULL, "peer URLs of survivors; default: ask --endpoints"},
@@ -524,7 +525,7 @@ static const struct command commands[] = {
          "Leadership is transferred to a remaining member first. At a terminal, it asks for confirmation.\n"),
     PLAIN("move-leader", "MEMBER-ID", "transfer leadership to another member", ctl_move_leader),
 
-    WITH("doctor", "", "diagnose a cluster and suggest fixes", ctl_doctor, NULL,
+    WITH("doctor", "", "diagnose a cluster and suggest fixes", ctl_doctor, doctor_flags,
          "Checks quorum and, on every member, replication lag, version, alarms, disk space, fsync latency,\n"
          "clock, certificates, unsafe flags and backups. The exit status is 1 if it finds a problem.\n"),
     WITH("recover", "", "recover from lost quorum, or a damaged single server", ctl_recover, recover_flags,

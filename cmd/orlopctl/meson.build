@@ -3,7 +3,13 @@ ctl_sources = files('batch.c', 'clusters.c', 'commands.c', 'confirm.c', 'connect
     'pieces.c', 'probe.c', 'process_tree.c', 'wait.c')
 ctl_sources += files('adopt/adopt.c', 'adopt/adopt_auth.c', 'adopt/adopt_back.c', 'adopt/adopt_flags.c', 'adopt/adopt_hash.c', 'adopt/adopt_lead.c',
     'adopt/adopt_look.c', 'adopt/adopt_snapshot.c', 'adopt/adopt_words.c', 'adopt/adopt_work.c')
-ctl_sources += files('doctor/addresses.c', 'doctor/doctor.c', 'doctor/managed.c', 'doctor/outside.c', 'doctor/servers.c', 'doctor/space.c')
+ctl_sources += files('doctor/addresses.c', 'doctor/doctor.c', 'doctor/managed.c', 'doctor/outside.c', 'doctor/print.c', 'doctor/servers.c',
+    'doctor/space.c')
+# doctor's rules are pure, so their tests link nothing else of orlopctl.
+doctor_rule_sources = files('doctor/rules/endpoints.c', 'doctor/rules/host.c', 'doctor/rules/judge.c', 'doctor/rules/members.c',
+    'doctor/rules/site.c')
+doctor_rules_dep = declare_dependency(sources: doctor_rule_sources, dependencies: [health_dep, proto_dep])
+ctl_sources += doctor_rule_sources
 ctl_sources += files('etcdctl/auth.c', 'etcdctl/check.c', 'etcdctl/endpoint.c', 'etcdctl/kv.c', 'etcdctl/lease.c', 'etcdctl/maintenance.c',
     'etcdctl/member.c', 'etcdctl/mirror.c', 'etcdctl/session.c', 'etcdctl/snapshot.c', 'etcdctl/txn.c', 'etcdctl/watch.c')
 ctl_sources += files('extra/changes.c', 'extra/clients.c', 'extra/counters.c', 'extra/delete_parts.c', 'extra/difference.c', 'extra/dump.c',
@@ -12,7 +18,7 @@ ctl_sources += files('extra/changes.c', 'extra/clients.c', 'extra/counters.c', '
 ctl_sources += files('print/json.c', 'print/jsonl.c', 'print/kubernetes.c', 'print/print.c', 'print/quote.c', 'print/view.c')
 ctl_sources += files('recover/plan.c', 'recover/recover.c', 'recover/single_server.c', 'recover/survey.c')
 ctl_sources += files('shell/offer.c')
-ctl_deps = [cli_dep, proto_dep, crypto_dep, ssl_dep, curl_dep, json_read_dep, health_dep, quota_rule_dep, recovery_dep, cc.find_library('m')]
+ctl_deps = [cli_dep, proto_dep, crypto_dep, ssl_dep, curl_dep, json_read_dep, health_dep, kept_dep, quota_rule_dep, recovery_dep, cc.find_library('m')]
 edit_dep = dependency('libedit', include_type: 'system', required: false) # without it there is no prompt
 if edit_dep.found()
     ctl_sources += files('shell/prompt.c')

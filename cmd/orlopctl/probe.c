@@ -298,6 +298,7 @@ static void read_status(struct ctl *c, const struct probe *p, struct verdict_mem
         r->has_proofs = 0;
     r->has_leader = s->leader != 0;
     r->db_bytes = s->dbsize;
+    r->revision = s->header->revision;
     r->quota_bytes = s->dbsizequota == 0 ? REPORT_UNKNOWN : s->dbsizequota < 0 ? 0 : s->dbsizequota;
     m->report = r;
     m->is_up = true;
@@ -316,11 +317,30 @@ static void read_status(struct ctl *c, const struct probe *p, struct verdict_mem
     }
 }
 
-struct verdict_input probe_input(struct ctl *c, const struct probe *probes, size_t count,
-                                 struct verdict_member **members)
+/* This host knows its own, even if no member responds. */
+static struct installation installation_of(const struct ctl *c, const struct verdict_input *in)
+{
+    const char *namespace = getenv(INSTALLATION_CHART_VARIABLE);
+    struct installation found = {.kind = INSTALLED_BY_HAND};
+    size_t up = 0, etcd = 0;
+
+    if (c->managed != NULL)
+        return (struct installation){.kind = INSTALLED_BY_INIT};
+    if (namespace != NULL)
+        return (struct installation){INSTALLED_BY_CHART, namespace, getenv("POD_NAME")};
+    for (const struct verdict_member *m = in->members; m < in->members + in->member_count; m++) {
+        up += m->is_up;
+        etcd += verdict_is_etcd(m);
+        if (!verdict_is_etcd(m) && found.kind == INSTALLED_BY_HAND)
+            found = verdict_installation(m, (struct installation){.kind = INSTALLED_BY_HAND});
+    }
+    return up > 0 && etcd == up ? (struct installation){.kind = INSTALLED_ETCD} : found;
+}
+
+struct verdict_input probe_input(struct ctl *c, const struct probe *probes, size_t count)
 {
     struct verdict_member *m = arena_alloc(&c->arena, (count + 1) * sizeof *m);
-    struct verdict_input in = {.members = *members = m, .member_count = count};
+    struct verdict_input in = {.members = m, .member_count = count};
     struct verdict_alarm *alarms;
     size_t errors = 1;
 
@@ -330,6 +350,7 @@ struct verdict_input probe_input(struct ctl *c, const struct probe *probes, size
     for (const struct probe *p = probes; p < probes + count; p++, m++) {
         *m = (struct verdict_member){.id = p->member->id,
                                      .name = p->name,
+                                     .peer_url = p->member->n_peerurls > 0 ? p->member->peerurls[0] : NULL,
                                      .is_learner = p->is_learner,
                                      .lag = (int64_t)probe_lag(probes, count, p)};
         if (p->status == NULL)
@@ -339,5 +360,6 @@ struct verdict_input probe_input(struct ctl *c, const struct probe *probes, size
         else
             read_status(c, p, m, alarms, &in.alarm_count);
     }
+    in.installation = installation_of(c, &in);
     return in;
 }

@@ -41,8 +41,7 @@ const char *probe_flag(struct ctl *c, const struct probe *p, const char *name);
 /* It runs as a learner, which accepts no login: with a password, its status cannot be read. */
 bool probe_refuses_login(const struct probe *p);
 uint64_t probe_lag(const struct probe *probes, size_t count, const struct probe *p); /* in log entries */
-/* Every probe needs its `member`. `members` receives the same array as the result, for the caller to amend. */
-struct verdict_input probe_input(struct ctl *c, const struct probe *probes, size_t count,
-                                 struct verdict_member **members);
+/* Every probe needs its `member`. */
+struct verdict_input probe_input(struct ctl *c, const struct probe *probes, size_t count);
 
 #endif

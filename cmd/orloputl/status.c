@@ -11,6 +11,7 @@
 
 #include "base/cli/table.h"
 #include "base/crc32c.h"
+#include "base/encoding/size.h"
 #include "base/u64_map.h"
 #include "storage/kv/kv_row.h"
 

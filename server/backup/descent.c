@@ -687,6 +687,37 @@ static bool share_ancestor(const struct backup_catalog *c, const struct leaf *a,
            holds_writer(a, b->end.cluster, b->history.writers[b->history.count - 1].writer);
 }
 
+struct backup_other_leaf backup_descent_rival(const struct backup_catalog *c, uint64_t cluster, uint64_t writer)
+{
+    struct backup_other_leaf rival = {0};
+    const struct leaf *own;
+    struct tree t;
+
+    tree_init(&t, c, 0);
+    own = find_leaf(&t, cluster, writer);
+    for (const struct leaf *l = t.leaves; own != NULL && l < t.leaves + t.count; l++)
+        if (l->closure == OPEN && l->restorable && !is_one_history(own, l) && share_ancestor(c, own, l) &&
+            l->end.unix_ms >= rival.unix_ms)
+            rival = (struct backup_other_leaf){l->end.writer, l->end.unix_ms,
+                                               l->end.unix_ms > branch_of(c, own, l).first_unix_ms};
+    tree_deinit(&t);
+    return rival;
+}
+
+bool backup_descent_was_replaced(const struct backup_catalog *c, uint64_t cluster, uint64_t writer,
+                                 uint64_t before_unix_ms)
+{
+    const struct leaf *l;
+    struct tree t;
+    bool was;
+
+    tree_init(&t, c, 0);
+    l = find_leaf(&t, cluster, writer);
+    was = l != NULL && l->by_note == CLOSED && l->end.unix_ms < before_unix_ms;
+    tree_deinit(&t);
+    return was;
+}
+
 void backup_descent_outlive(const struct backup_catalog *c, uint64_t cluster, uint64_t writer, uint64_t before_unix_ms,
                             struct backup_descent_notes *out)
 {

@@ -43,6 +43,13 @@ MUST_CHECK err_t backup_descent_current(const struct backup_catalog *c, uint64_t
 MUST_CHECK err_t backup_descent_latest(const struct backup_catalog *c, uint64_t cluster, uint64_t now_unix_ms,
                                        char *report, size_t report_size, struct backup_current *out);
 
+/* The newest open leaf that shares an ancestor with this writer's history, and can be restored. */
+struct backup_other_leaf {
+    uint64_t writer, unix_ms; /* its end; 0: there is none */
+    bool is_concurrent;       /* it went on after this writer's branch began, so it is not what a rollback has left */
+};
+struct backup_other_leaf backup_descent_rival(const struct backup_catalog *c, uint64_t cluster, uint64_t writer);
+
 /* Whether recorded restores, or tokens other than the default,
  * connect all clusters that have data in the target. */
 bool backup_descent_is_one_tree(const struct backup_catalog *c);
@@ -50,6 +57,9 @@ bool backup_descent_connects(const struct backup_catalog *c, uint64_t cluster,
                              uint64_t other); /* likewise, these two */
 /* Whether a note says that the history which ends with this writer was outlived. */
 bool backup_descent_is_outlived(const struct backup_catalog *c, uint64_t cluster, uint64_t writer);
+/* Whether a restore or a recovery has replaced the history that ends with this writer, and it ended before that time. */
+bool backup_descent_was_replaced(const struct backup_catalog *c, uint64_t cluster, uint64_t writer,
+                                 uint64_t before_unix_ms);
 /* The origin note of a history; NULL: none. */
 const struct backup_object *backup_descent_origin(const struct backup_catalog *c, uint64_t cluster, uint64_t writer);
 /* For people, such as "restored from revision 42 of cluster 1f". Takes NULL. */

@@ -17,56 +17,53 @@ enum {
 
 enum role { LEADER = 1, FOLLOWER = 2, BOTH = LEADER | FOLLOWER };
 
-#define COMPARE_HISTORIES                                                                                              \
-    "Compare the histories in `orloputl backup list -w table`. If another one has writes that you need, restore it. "  \
-    "Otherwise give this cluster a new, empty --backup-target"
-
 static const struct {
     enum role counts_for;
     enum log_level level;
-    const char *text, *advice; /* text NULL: the cause is the whole reason, and the leader has logged it */
+    const char *text;            /* NULL: the cause is the whole reason, and the leader has logged it */
+    enum condition_id condition; /* CONDITION_NONE: it needs no advice of its own */
 } kinds[BACKUP_FAULT_COUNT] = {
     [BACKUP_FAULT_SETTINGS] = {BOTH, LOG_ERROR, "this member cannot use the backup's settings",
-                               "Correct them with `orlopctl settings set`"},
-    [BACKUP_FAULT_SILENT] = {LEADER, LOG_WARN, "the backup target is not responding", NULL},
-    [BACKUP_FAULT_KEY] = {LEADER, LOG_ERROR, "this member cannot read the backup, and makes none while it leads", NULL},
-    [BACKUP_FAULT_UPLOAD] = {LEADER, LOG_WARN, "the backup target is unavailable", NULL},
-    [BACKUP_FAULT_LISTING] = {LEADER, LOG_WARN, "the backup target is unavailable for reading", NULL},
+                               CONDITION_BACKUP_BAD_SETTINGS},
+    [BACKUP_FAULT_SILENT] = {LEADER, LOG_WARN, "the backup target is not responding", CONDITION_NONE},
+    [BACKUP_FAULT_KEY] = {LEADER, LOG_ERROR, "this member cannot read the backup, and makes none while it leads",
+                          CONDITION_NONE},
+    [BACKUP_FAULT_UPLOAD] = {LEADER, LOG_WARN, "the backup target is unavailable", CONDITION_NONE},
+    [BACKUP_FAULT_LISTING] = {LEADER, LOG_WARN, "the backup target is unavailable for reading", CONDITION_NONE},
     [BACKUP_FAULT_UNMOUNTED] =
         {BOTH, LOG_WARN, "the backup target was on another file system, and is now on that of the data directory",
-         "Mount it. If this is intended, give --backup-target a new directory"},
-    [BACKUP_FAULT_BASE] = {LEADER, LOG_WARN, "base backup failed", NULL},
+         CONDITION_BACKUP_UNMOUNTED},
+    [BACKUP_FAULT_BASE] = {LEADER, LOG_WARN, "base backup failed", CONDITION_NONE},
     [BACKUP_FAULT_VANISHED] = {BOTH, LOG_WARN,
                                "parts of the backup have disappeared from the target; starting a new base backup",
-                               NULL},
-    [BACKUP_FAULT_DOUBT] = {LEADER, LOG_WARN, "the backup is in doubt until a new base backup is verified", NULL},
-    [BACKUP_FAULT_RETENTION] = {LEADER, LOG_WARN, "cannot delete expired backup files", NULL},
-    [BACKUP_FAULT_NOT_CHOSEN] = {LEADER, LOG_WARN, "--auto-restore would not restore this cluster", COMPARE_HISTORIES},
+                               CONDITION_NONE},
+    [BACKUP_FAULT_DOUBT] = {LEADER, LOG_WARN, "the backup is in doubt until a new base backup is verified",
+                            CONDITION_NONE},
+    [BACKUP_FAULT_RETENTION] = {LEADER, LOG_WARN, "cannot delete expired backup files", CONDITION_NONE},
+    [BACKUP_FAULT_NOT_CHOSEN] = {LEADER, LOG_WARN, "--auto-restore would not restore this cluster",
+                                 CONDITION_BACKUP_NOT_RESTORED},
     [BACKUP_FAULT_UNLISTED_VOTER] = {BOTH, LOG_WARN,
                                      "--auto-restore would not restore this cluster; list every voter in "
                                      "--initial-cluster",
-                                     NULL},
-    [BACKUP_FAULT_OF_LEADER] = {BOTH, LOG_DEBUG, NULL, NULL},
+                                     CONDITION_NONE},
+    [BACKUP_FAULT_OF_LEADER] = {BOTH, LOG_DEBUG, NULL, CONDITION_NONE},
     [BACKUP_FAULT_OTHER_KEY] = {FOLLOWER, LOG_ERROR, "this member's keys do not match the leader's backup",
-                                "Give all members the same --backup-key-file"},
+                                CONDITION_BACKUP_OTHER_KEY},
     [BACKUP_FAULT_OTHER_TARGET] = {FOLLOWER, LOG_WARN, "this member's backup target does not show the leader's backup",
-                                   "Give all members the same --backup-target"},
+                                   CONDITION_BACKUP_OTHER_TARGET},
     [BACKUP_FAULT_PLAIN_LEADER] = {FOLLOWER, LOG_WARN, "the leader makes no encrypted backup",
-                                   "Upgrade it, and give it --backup-target and --backup-key-file"},
+                                   CONDITION_BACKUP_PLAIN_LEADER},
     [BACKUP_WARNING_LOST] = {BOTH, LOG_WARN, "the backup target no longer holds this cluster's earlier backups",
-                             "Check that it is mounted, and that nothing else deletes from it"},
+                             CONDITION_BACKUP_EMPTIED},
     [BACKUP_WARNING_DAMAGED] = {LEADER, LOG_WARN, "objects of older restore points are missing from the backup target",
-                                "Check that nothing else deletes from it, and that a lifecycle rule keeps objects for "
-                                "three times --backup-retention"},
+                                CONDITION_BACKUP_OLD_POINTS_LOST},
     [BACKUP_WARNING_NOT_CURRENT] = {LEADER, LOG_WARN, "a restore of this cluster would need --history",
-                                    COMPARE_HISTORIES},
-    [BACKUP_WARNING_GAP] =
-        {LEADER, LOG_WARN, "the backup has a gap",
-         "Later points are not affected. Check for an outage of the target, and for a nearly full WAL disk"},
+                                    CONDITION_BACKUP_NOT_CHOSEN},
+    [BACKUP_WARNING_GAP] = {LEADER, LOG_WARN, "the backup has a gap", CONDITION_BACKUP_GAP},
     [BACKUP_WARNING_OUTLIVED] = {LEADER, LOG_INFO, "the backup target keeps a history that has ended",
-                                 "It never expires. Delete those directories if you do not need its writes"},
-    [BACKUP_WARNING_SHARED] = {LEADER, LOG_INFO, "the backup target also has unrelated clusters", NULL},
-    [BACKUP_WARNING_OF_LEADER] = {FOLLOWER, LOG_DEBUG, NULL, NULL},
+                                 CONDITION_BACKUP_KEPT},
+    [BACKUP_WARNING_SHARED] = {LEADER, LOG_INFO, "the backup target also has unrelated clusters", CONDITION_NONE},
+    [BACKUP_WARNING_OF_LEADER] = {FOLLOWER, LOG_DEBUG, NULL, CONDITION_NONE},
 };
 
 static uint64_t sample_every_ms(const struct backup_health *h)
@@ -92,28 +89,53 @@ static void clear(struct backup_health *h, enum backup_fault f)
     h->faults[f].reason[0] = '\0';
 }
 
-static const char *advice_for(const struct backup_health *h, enum backup_fault f)
+static enum condition_id condition_for(const struct backup_health *h, enum backup_fault f)
 {
+    if (f == BACKUP_WARNING_NOT_CURRENT && h->rival.other[0] != '\0')
+        return h->rival.is_concurrent ? CONDITION_BACKUP_SECOND_WRITER : CONDITION_BACKUP_ROLLED_BACK;
     if (f != BACKUP_FAULT_UPLOAD && f != BACKUP_FAULT_BASE)
-        return kinds[f].advice ?: "";
+        return kinds[f].condition;
     if (h->doubt != BACKUP_NO_DOUBT)
-        return "If the target is full, enlarge it: retention may delete nothing while the backup is in doubt";
+        return CONDITION_BACKUP_FULL_IN_DOUBT;
     if (h->room == ERR_DENIED)
-        return "If the target is full, enlarge it or allow deletions: retention may not delete what has expired";
-    return h->room != ERR_NOT_FOUND
-               ? ""
-               : "If the target is full, enlarge it or lower --backup-retention: retention may delete nothing more";
+        return CONDITION_BACKUP_FULL_AND_LOCKED;
+    return h->room == ERR_NOT_FOUND ? CONDITION_BACKUP_FULL : CONDITION_NONE;
+}
+
+static struct condition condition_of(const struct backup_health *h, enum backup_fault f)
+{
+    const enum condition_id usual =
+        f < BACKUP_WARNING_NOT_CURRENT ? CONDITION_BACKUP_FAILING : CONDITION_BACKUP_WARNING;
+
+    return (struct condition){h->faults[f].condition ?: usual, .facts = {.reason = h->faults[f].cause,
+                                                                         .url = h->o.target,
+                                                                         .history = h->rival.own,
+                                                                         .other = h->rival.other,
+                                                                         .time = h->rival.ended}};
+}
+
+static const char *advice_for(const struct backup_health *h, enum backup_fault f, struct arena *arena)
+{
+    const struct condition c = condition_of(h, f);
+
+    return h->faults[f].condition == CONDITION_NONE ? "" : condition_step(arena, &c, &h->o.installation);
 }
 
 /* A cause can contain an object's name, and so differ at every attempt. */
 static void raise_fault(struct backup_health *h, uint64_t now_ms, enum backup_fault f, const char *cause)
 {
-    const char *text = kinds[f].text, *advice = advice_for(h, f);
+    const char *text = kinds[f].text, *advice;
     char reason[BACKUP_REASON_BYTES];
+    struct arena arena = {0};
 
     cause = cause != NULL ? cause : "";
-    snprintf(reason, sizeof reason, "%s%s%.700s%s%s", text != NULL ? text : "",
-             text != NULL && *cause != '\0' ? ": " : "", cause, *advice != '\0' ? ". " : "", advice);
+    h->faults[f].condition = condition_for(h, f);
+    snprintf(h->faults[f].cause, sizeof h->faults[f].cause, "%s%s%.700s", text != NULL ? text : "",
+             text != NULL && *cause != '\0' ? ": " : "", cause);
+    advice = advice_for(h, f, &arena);
+    /* Advice is never cut, because it has commands. */
+    if (*advice == '\0' || snprintf(reason, sizeof reason, "%s. %s", h->faults[f].cause, advice) >= (int)sizeof reason)
+        memcpy(reason, h->faults[f].cause, sizeof reason);
     if (text != NULL &&
         (!has(h, f) || (now_ms >= h->faults[f].since_ms + LOG_LIMIT_MS && strcmp(reason, h->faults[f].reason) != 0))) {
         const struct log_field fields[] = {F_STR("target", h->o.target), F_STR("error", cause),
@@ -124,6 +146,7 @@ static void raise_fault(struct backup_health *h, uint64_t now_ms, enum backup_fa
             h->o.logger->write(h->o.logger, kinds[f].level, LOG_CALLER, text, fields, *advice != '\0' ? 3 : 2);
     }
     memcpy(h->faults[f].reason, reason, sizeof reason);
+    arena_deinit(&arena);
 }
 
 static void set(struct backup_health *h, uint64_t now_ms, enum backup_fault f, bool present, const char *cause)
@@ -255,6 +278,7 @@ void backup_health_step(struct backup_health *h, uint64_t now_ms, const struct b
         set(h, now_ms, BACKUP_WARNING_GAP, *e->detail != '\0', e->detail);
         break;
     case BACKUP_ON_OUTLIVED:
+        snprintf(h->kept, sizeof h->kept, "%s", e->detail);
         set(h, now_ms, BACKUP_WARNING_OUTLIVED, *e->detail != '\0', e->detail);
         break;
     case BACKUP_ON_VOTERS:
@@ -275,11 +299,19 @@ void backup_health_step(struct backup_health *h, uint64_t now_ms, const struct b
 /* The warning of lost backups ends when they would have expired anyway. */
 struct backup_verdict backup_health_verdict(const struct backup_health *h, uint64_t now_ms, bool leads)
 {
-    for (enum backup_fault f = 0; f < BACKUP_FAULT_COUNT; f++)
-        if (has(h, f) && (kinds[f].counts_for & (leads ? LEADER : FOLLOWER)) != 0 &&
-            (f != BACKUP_WARNING_LOST || now_ms < h->faults[f].since_ms + h->o.retention_ms))
-            return (struct backup_verdict){f < BACKUP_WARNING_NOT_CURRENT, h->faults[f].reason};
-    return (struct backup_verdict){false, ""};
+    struct backup_verdict v = {.reason = "", .kept = leads && has(h, BACKUP_WARNING_OUTLIVED) ? h->kept : ""};
+
+    for (enum backup_fault f = 0; f < BACKUP_FAULT_COUNT; f++) {
+        if (!has(h, f) || (kinds[f].counts_for & (leads ? LEADER : FOLLOWER)) == 0 ||
+            (f == BACKUP_WARNING_LOST && now_ms >= h->faults[f].since_ms + h->o.retention_ms))
+            continue;
+        v.failing = f < BACKUP_WARNING_NOT_CURRENT;
+        v.reason = h->faults[f].reason;
+        if (f != BACKUP_WARNING_OUTLIVED)
+            v.condition = condition_of(h, f);
+        break;
+    }
+    return v;
 }
 
 /* --- jobs --------------------------------------------------------------------------------------------------------- */

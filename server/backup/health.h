@@ -17,10 +17,11 @@
 #ifndef ORLOP_SERVER_BACKUP_HEALTH_H
 #define ORLOP_SERVER_BACKUP_HEALTH_H
 
+#include "admin/conditions/condition.h"
 #include "base/err.h"
 #include "base/logger.h"
 
-enum { BACKUP_REASON_BYTES = 1024, BACKUP_SILENT_MS = 30000 };
+enum { BACKUP_REASON_BYTES = 1024, BACKUP_FACT_BYTES = 32, BACKUP_SILENT_MS = 30000 };
 
 enum backup_fault { /* the first that is present gives the reason */
                     BACKUP_FAULT_SETTINGS,
@@ -43,8 +44,8 @@ enum backup_fault { /* the first that is present gives the reason */
                     BACKUP_WARNING_LOST,
                     BACKUP_WARNING_DAMAGED,
                     BACKUP_WARNING_GAP,
-                    BACKUP_WARNING_OUTLIVED,
                     BACKUP_WARNING_SHARED,
+                    BACKUP_WARNING_OUTLIVED,
                     BACKUP_WARNING_OF_LEADER,
                     BACKUP_FAULT_COUNT
 };
@@ -83,15 +84,25 @@ struct backup_health_options {
     uint64_t retention_ms;
     bool encrypts, auto_restores;
     struct logger *logger;
-    const char *target; /* for the log; borrowed */
+    const char *target;               /* for the log; borrowed */
+    struct installation installation; /* for its advice */
+};
+
+struct backup_rival { /* a second history without a successor */
+    char own[BACKUP_FACT_BYTES], other[BACKUP_FACT_BYTES], ended[BACKUP_FACT_BYTES]; /* `other` "": none is known */
+    bool is_concurrent; /* as in struct backup_other_leaf */
 };
 
 struct backup_health {
     struct backup_health_options o;
     struct {
-        char reason[BACKUP_REASON_BYTES]; /* "": the fault is absent */
-        uint64_t since_ms;                /* of its last log line */
+        char reason[BACKUP_REASON_BYTES]; /* with its advice; "": the fault is absent */
+        char cause[BACKUP_REASON_BYTES];  /* without */
+        enum condition_id condition;
+        uint64_t since_ms; /* of its last log line */
     } faults[BACKUP_FAULT_COUNT];
+    char kept[BACKUP_REASON_BYTES];
+    struct backup_rival rival; /* the caller sets it before BACKUP_ON_CHOICE */
     enum { BACKUP_NO_DOUBT, BACKUP_SUSPECT, BACKUP_REPAIRING } doubt;
     uint64_t verify_ms, sample_ms, probe_ms, room_ms; /* when each is due next */
     err_t room;                                       /* the last BACKUP_ON_ROOM since an upload failed */
@@ -104,7 +115,9 @@ void backup_health_step(struct backup_health *h, uint64_t now_ms, const struct b
 
 struct backup_verdict {
     bool failing;
-    const char *reason; /* if it is not failing, a warning or ""; borrowed until the next step */
+    const char *reason;         /* if it is not failing, a warning or ""; borrowed until the next step */
+    struct condition condition; /* the same; CONDITION_NONE: there is none, or only what `kept` says */
+    const char *kept;           /* BACKUP_ON_OUTLIVED's detail, which no other fault masks */
 };
 struct backup_verdict backup_health_verdict(const struct backup_health *h, uint64_t now_ms, bool leads);
 

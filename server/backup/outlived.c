@@ -1,12 +1,13 @@
 #include "server/backup/outlived.h"
 
+#include <assert.h>
 #include <inttypes.h>
 #include <stdio.h>
 
 #include "base/mem.h"
 #include "server/backup/notes.h"
 
-enum { NAMED_DIRECTORIES_MAX = 4 };
+enum { WORDS_BYTES = 100 }; /* around the list of directories */
 
 void backup_outlived_record(const struct backup_outlived *o, uint64_t before_unix_ms)
 {
@@ -23,15 +24,24 @@ static bool begins_directory(const struct backup_catalog *c, const struct backup
     return o == c->objects || o[-1].cluster != o->cluster || o[-1].writer != o->writer;
 }
 
-/* Sets `ended` for the objects of outlived histories, but not for those of the own history's writers. */
-static void find_objects(const struct backup_catalog *c, const struct backup_history *own, bool *ended)
+/* Retention deletes nothing of a history that a restore has replaced either. */
+static bool has_ended(const struct backup_outlived *o, const struct backup_object *end, uint64_t before_unix_ms)
 {
+    return backup_descent_is_outlived(o->all, end->cluster, end->writer) ||
+           (backup_descent_was_replaced(o->all, end->cluster, end->writer, before_unix_ms) &&
+            backup_descent_connects(o->all, o->cluster, end->cluster));
+}
+
+/* Sets `ended` for the objects of such histories, but not for those of the own history's writers. */
+static void find_objects(const struct backup_outlived *o, const struct backup_history *own, uint64_t before_unix_ms,
+                         bool *ended)
+{
+    const struct backup_catalog *c = o->all;
     for (size_t i = 0; i < c->count; i++) {
         const struct backup_object *end = &c->objects[i];
         struct backup_history h;
 
-        if (!begins_directory(c, end) || !backup_history_ends(c, end) ||
-            !backup_descent_is_outlived(c, end->cluster, end->writer))
+        if (!begins_directory(c, end) || !backup_history_ends(c, end) || !has_ended(o, end, before_unix_ms))
             continue;
         backup_history_find(c, end->cluster, end->writer, &h);
         for (size_t k = 0; k < c->count; k++)
@@ -76,31 +86,55 @@ static uint64_t total_bytes(const struct backup_outlived *o, const struct backup
     return bytes;
 }
 
-static void list_directories(const struct backup_catalog *c, const bool *ended, struct buf *out)
+static bool has_whole_cluster_ended(const struct backup_outlived *o, const bool *ended, uint64_t cluster)
 {
-    size_t count = 0;
-
-    for (size_t i = c->count; i-- > 0;)
-        if (ended[i] && begins_directory(c, &c->objects[i]) && ++count <= NAMED_DIRECTORIES_MAX)
-            buf_printf(out, "%s%016" PRIx64 "/%016" PRIx64, count == 1 ? "" : ", ", c->objects[i].cluster,
-                       c->objects[i].writer);
-    if (count > NAMED_DIRECTORIES_MAX)
-        buf_printf(out, " and %zu more", count - NAMED_DIRECTORIES_MAX);
+    for (size_t i = 0; i < o->all->count; i++)
+        if (o->all->objects[i].cluster == cluster && !ended[i])
+            return false;
+    return cluster != o->cluster;
 }
 
-void backup_outlived_describe(const struct backup_outlived *o, char *text, size_t size)
+/* No name is cut, because the reader deletes these directories. */
+static void list_directories(const struct backup_outlived *o, const bool *ended, size_t bytes_max, struct buf *out)
+{
+    const struct backup_object *objects = o->all->objects;
+    size_t more = 0;
+
+    for (size_t i = o->all->count; i-- > 0;) {
+        const size_t before = out->len;
+        bool is_whole;
+
+        if (!ended[i] || !begins_directory(o->all, &objects[i]))
+            continue;
+        is_whole = has_whole_cluster_ended(o, ended, objects[i].cluster);
+        if (is_whole && i > 0 && objects[i - 1].cluster == objects[i].cluster)
+            continue;
+        buf_printf(out, "%s%s/%016" PRIx64, before == 0 ? "" : ", ", o->url, objects[i].cluster);
+        if (!is_whole)
+            buf_printf(out, "/%016" PRIx64, objects[i].writer);
+        if (out->len > bytes_max) {
+            out->len = before;
+            more++;
+        }
+    }
+    if (more > 0)
+        buf_printf(out, "%s%zu more directories", out->len == 0 ? "" : " and ", more);
+}
+
+void backup_outlived_describe(const struct backup_outlived *o, uint64_t before_unix_ms, char *text, size_t size)
 {
     bool *ended = mem_zalloc((o->all->count + 1) * sizeof *ended);
     struct buf directories = {0};
     struct backup_history own;
 
     backup_history_find(o->all, o->cluster, o->writer, &own);
-    find_objects(o->all, &own, ended);
-    list_directories(o->all, ended, &directories);
+    assert(size > WORDS_BYTES);
+    find_objects(o, &own, before_unix_ms, ended);
+    list_directories(o, ended, size - WORDS_BYTES, &directories);
     text[0] = '\0';
     if (directories.len > 0)
-        snprintf(text, size, "%.2f MB in %s, under %.*s", (double)total_bytes(o, &own, ended) / 1e6, o->url,
-                 (int)directories.len, (const char *)directories.data);
+        snprintf(text, size, "%.2f MB in %.*s", (double)total_bytes(o, &own, ended) / 1e6, (int)directories.len,
+                 (const char *)directories.data);
     buf_deinit(&directories);
     backup_history_deinit(&own);
     mem_free(ended);

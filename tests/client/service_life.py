@@ -54,7 +54,7 @@ class Node:
         return until(lambda: dict(re.findall(r"(\w*)=(\d+) ", self.ask("members"))), "a member list")
 
     def problems(self) -> dict[str, str]:
-        """The text and advice of each code."""
+        """The text, advice and level of each code."""
         return dict(re.findall(r"\[(\w+)\|(.*?)\] ", self.ask("problems")))
 
     def remove(self, name):
@@ -69,7 +69,8 @@ class Node:
         self.await_log(f"^failed .*{cause}")
         answer = self.ask("put")
         expect(answer.startswith("SERVER_FAILED") and cause in answer, answer)
-        expect(cause in self.problems()["not_running"], "the failure is not among the problems")
+        problem = self.problems()["not_running"]
+        expect(cause in problem and problem.endswith("|2"), f"the failure is not a bad problem: {problem}")
 
     def close(self):
         self.process.stdin.close()
@@ -104,7 +105,7 @@ def life(program):
     d.expect_failure("Input/output error")
     d.close()
     problem = until(lambda: a.problems().get("no_fsync"), "the problem that the first node has had from its start")
-    expect(problem.startswith("member a: --unsafe-no-fsync") and "|Remove this flag" in problem, problem)
+    expect(problem.startswith("member a: --unsafe-no-fsync") and "|Remove this flag" in problem and problem.endswith("|1"), problem)
 
 
 def in_go():

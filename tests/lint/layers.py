@@ -13,7 +13,7 @@ STORAGE = ["storage", "storage/disk", "storage/wal", "storage/kv", "storage/rock
 NET = ["server/net", *(f"server/net/{name}" for name in ("loop", "codec", "tls", "conn", "http", "grpc", "relay"))]
 NET_CONN = ["server/net/loop", "server/net/tls", "server/net/conn"]
 CORE = [*BASE, "proto", "raft", *STORAGE, "watch"]
-MEMBER = [*CORE, *NET, "admin", "server/auth", "server/apply", "server/etcd", "server/node", "server/backup", "server/peers",
+MEMBER = [*CORE, *NET, "admin", "admin/conditions", "server/auth", "server/apply", "server/etcd", "server/node", "server/backup", "server/peers",
           "server/log", "server/config", "server/usage", "server/dashboard", "server/metrics", "server/pages", "server/tracing",
           "server/discovery", "server/publisher", "server/rpc", "server/json_gateway", "server/join", "server/dir", "server/witness"]
 ALLOWED: dict[str, list[str]] = {
@@ -23,7 +23,9 @@ ALLOWED: dict[str, list[str]] = {
     "base/tls": ["base", "base/os"],
     "base/platform": BASE,
     "base/cli": ["base", "base/os"],
-    "admin": ["base", "base/json", "base/tls", "raft"],
+    "admin/conditions": ["base", "base/os"],  # for shell_word()
+    "admin": ["base", "base/json", "base/tls", "raft", "admin/conditions"],
+    "admin/kept": [*BASE, "admin"],
     "admin/managed": BASE,
     "proto": ["base"],
     "raft": ["base", "proto"],
@@ -43,7 +45,7 @@ ALLOWED: dict[str, list[str]] = {
     "server/join": [*CORE, "server/apply", "server/node"],
     "server/managed": ["base", "admin/managed", "server/apply"],
     "server/publisher": [*CORE, "server/node"],
-    "server/backup": [*CORE, "server/apply"],
+    "server/backup": [*CORE, "admin/conditions", "server/apply"],
     "server/backup/s3": [*BASE, "server/backup"],
     "server/backup/targets": [*BASE, "server/backup"],
     "server/witness": [*BASE, "raft", "server/backup", "server/net/loop"],
@@ -66,7 +68,7 @@ ALLOWED: dict[str, list[str]] = {
     "server/discovery": [*BASE, "proto", "server/apply", "server/config", "client/grpc"],
     "server/rpc": [*CORE, *NET, "server/auth", "server/apply", "server/etcd", "server/node", "server/publisher", "server/usage"],
     "server/json_gateway": [*BASE, "proto", *NET],
-    "server/drivers": [*MEMBER, "admin/managed", "server/managed"],
+    "server/drivers": [*MEMBER, "admin/kept", "admin/managed", "server/managed"],
     "server": [*MEMBER, "admin/managed", "server/drivers"],
     "server/builder": [*CORE, "base/cli", "server/apply", "server/etcd", "server/node", "server/backup", "server/config", "server/drivers",
                        "server/join", "server/dir"],
@@ -77,14 +79,14 @@ ALLOWED: dict[str, list[str]] = {
                      "server/discovery", "server/drivers", "server/join", "server/metrics", "server/node", "server/pages", "server/peers",
                      "server/witness"],
     "cmd/orlop/gateway": [*BASE, "base/cli", "admin/managed", "proto", "server/net/loop", "client/grpc"],
-    "cmd/orlop": [*BASE, "admin/managed", "base/cli", *NET, "cmd/orlop/gateway", "server/auth", "server/builder", "server/config",
+    "cmd/orlop": [*BASE, "admin/conditions", "admin/managed", "base/cli", *NET, "cmd/orlop/gateway", "server/auth", "server/builder", "server/config",
                     "server/drivers", "server/start", "cmd/orloputl", "client/grpc"],
     "client/grpc": BASE,
     "client": [*BASE, "proto", "client/grpc"],
-    "cmd/orlopctl": [*BASE, "admin", "admin/managed", "base/cli", "proto", "client"],
+    "cmd/orlopctl": [*BASE, "admin", "admin/conditions", "admin/kept", "admin/managed", "base/cli", "proto", "client"],
     # The one place where the client meets the server: a member inside the host's process.
     "client/embedded": [*BASE, "proto", *NET, "client", "client/grpc", "server", "server/apply", "server/builder",
-                        "admin", "server/config", "server/log", "server/metrics",
+                        "admin", "admin/conditions", "server/config", "server/log", "server/metrics",
                         "server/publisher", "server/start"],
     "bench": [*BASE, "proto", *STORAGE, "server/etcd", "client", "client/grpc"],
     "tests/lib/fake": [*BASE, *STORAGE],

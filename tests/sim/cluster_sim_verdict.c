@@ -107,7 +107,7 @@ static void check_failures(struct cs *s, const struct verdict *v)
         if (!has_just_failed || s->now_us < w->failing_us + FAILING_US)
             continue;
         cs_cover(s, CS_COVER_VERDICT_FAILING);
-        CS_CHECK(s, "V1 not good", v->level > VERDICT_GOOD, "writes through %s fail, and the verdict is good",
+        CS_CHECK(s, "V1 not good", v->level > LEVEL_GOOD, "writes through %s fail, and the verdict is good",
                  s->members[i].name);
         CS_CHECK(s, "V1 names the fault", names_the_fault(s, v->findings),
                  "the victims are %x, and the first finding is %s: %s", s->live.victims, v->findings->who ?: "",
@@ -197,7 +197,7 @@ static void check_hang(struct cs_member *m, const struct verdict *v)
     cs_cover(s, CS_COVER_HANGS_HIDDEN);
     CS_CHECK(s, "V5 serves", s->live.writers[m->place].failing_us == 0, "writes through %s fail", m->name);
     CS_CHECK(s, "V5 serves", !node_readiness_fails_now(m->node, why), "%s: %s", m->name, why);
-    CS_CHECK(s, "V5 reported", v->level > VERDICT_GOOD, "the disk of %s hangs, and the verdict is good", m->name);
+    CS_CHECK(s, "V5 reported", v->level > LEVEL_GOOD, "the disk of %s hangs, and the verdict is good", m->name);
 }
 
 /* --- every second ------------------------------------------------------------------------------------------------- */
@@ -213,11 +213,11 @@ void cs_verdict_event(struct cs *s)
     struct arena arena = {0};
     const struct verdict v = take_verdict(s, &arena);
 
-    if (v.level > VERDICT_GOOD)
+    if (v.level > LEVEL_GOOD)
         CS_TRACE(s, "verdict: %s: %s", v.findings->who ?: "", v.findings->text);
     if (is_calm && (s->live.killed == NULL || !s->live.under_way)) {
         cs_cover(s, CS_COVER_VERDICT_CALM);
-        CS_CHECK(s, "V3 good", v.level == VERDICT_GOOD, "%s: %s", v.findings->who ?: "", v.findings->text);
+        CS_CHECK(s, "V3 good", v.level == LEVEL_GOOD, "%s: %s", v.findings->who ?: "", v.findings->text);
     }
     check_readiness(s, is_calm && (s->live.killed == NULL || !s->live.under_way));
     if (s->live.under_way && s->live.killed == NULL) {

@@ -50,14 +50,15 @@ from ._operations import Compare, Delete, Get, Operation, Put, Txn
 from ._reply import View
 from ._server import Server
 from ._streams import Follow, Observer, Session, Watch
-from ._types import Alarm, AlarmType, Event, LeaseStatus, Member, Pair, Problem, Result, Status
+from ._types import Alarm, AlarmType, Event, LeaseStatus, Member, Pair, Problem, ProblemLevel, Result, Status
 
 __version__ = "0.10.0"
 
 __all__ = [
     "Alarm", "AlarmType", "AsyncClient", "AsyncFollow", "AsyncLeadership", "AsyncLock", "AsyncObserver", "AsyncSession", "AsyncWatch",
     "Client", "Code", "Compacted", "Compare", "Delete", "Error", "Event", "Follow", "Get", "Leadership", "LeaseStatus", "Lock", "LockHeld",
-    "Member", "Observer", "Opening", "Operation", "Pair", "PermissionDenied", "Problem", "Put", "QuotaExceeded", "Result", "Server",
+    "Member", "Observer", "Opening", "Operation", "Pair", "PermissionDenied", "Problem", "ProblemLevel", "Put", "QuotaExceeded",
+    "Result", "Server",
     "Session", "Status", "Timeout", "Txn", "Unavailable", "View", "Watch",
 ]
 

@@ -20,7 +20,7 @@ from ._greenlets import _blocking
 from ._options import _paths, _texts
 from ._reports import _OwnThread, _Reports
 from ._streams import _pinned
-from ._types import Problem
+from ._types import Problem, ProblemLevel
 
 _C = TypeVar("_C", Client, AsyncClient)
 _AFTER_OTHER_FINALIZERS = -1000
@@ -139,13 +139,14 @@ class Server(_PerProcess):
     def problems(self) -> list[Problem]:
         """What `orlopctl doctor` would find on this member, the worst first. It makes no request.
 
-        A problem is listed, and logged as an error, once it has lasted ten seconds. While wait() would not succeed, the first has the
-        code "not_running".
+        A problem is listed, and logged as an error, once it has lasted ten seconds. If the server has failed, or has not served for
+        that long, the first has the code "not_running".
         """
         count = c.c_size_t()
         found = lib.orlop_server_problems(self._server, c.byref(count))
         try:
-            return [Problem(*(text.decode(errors="replace") for text in (p.code, p.text, p.advice))) for p in found[:count.value]]
+            return [Problem(p.code.decode(), p.text.decode(errors="replace"), p.advice.decode(errors="replace"),
+                            ProblemLevel(lib.orlop_problem_level(c.byref(p)))) for p in found[:count.value]]
         finally:
             lib.orlop_problems_free(found)
 

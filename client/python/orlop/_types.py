@@ -119,6 +119,14 @@ class Alarm:
     type: AlarmType
 
 
+class ProblemLevel(enum.IntEnum):
+    """How urgent a problem is."""
+    WARN = 1
+    """It needs attention before it gets worse."""
+    BAD = 2
+    """Requests fail, or data is at risk."""
+
+
 @dataclass(frozen=True)
 class Problem:
     """Something about an embedded server that needs an operator, although requests may still succeed."""
@@ -126,3 +134,4 @@ class Problem:
     """For programs, such as "backup_failing"."""
     text: str
     advice: str
+    level: ProblemLevel = ProblemLevel.WARN

@@ -7,7 +7,9 @@ fn execute(server: &Server, command: &str) -> Result<()> {
         "put" => store.put("k", "v").map(drop),
         "members" => store.members().map(|all| all.iter().for_each(|member| print!("{}={} ", member.name, member.id))),
         "problems" => {
-            server.problems().iter().for_each(|problem| print!("[{}|{}|{}] ", problem.code, problem.text, problem.advice));
+            for problem in server.problems() {
+                print!("[{}|{}|{}|{}] ", problem.code, problem.text, problem.advice, problem.level as u8);
+            }
             Ok(())
         }
         id => store.remove_member(id.parse().expect("a member ID")),

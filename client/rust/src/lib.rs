@@ -45,5 +45,5 @@ pub use operation::{Compare, Delete, Get, Keys, Operation, Order, Put, Relation,
 pub use options::Options;
 pub use reply::{Event, KeyValue, Nested, Pair, Reply};
 pub use reports::Level;
-pub use server::{Problem, Server, ServerOptions};
+pub use server::{Problem, ProblemLevel, Server, ServerOptions};
 pub use stream::{Canceller, Follow, Watch, WatchOptions};

@@ -139,6 +139,16 @@ impl ServerOptions {
     }
 }
 
+/// How urgent a [`Problem`] is.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+#[non_exhaustive]
+pub enum ProblemLevel {
+    /// It needs attention before it gets worse.
+    Warn = 1,
+    /// Requests fail, or data is at risk.
+    Bad = 2,
+}
+
 /// Something that needs an operator, although requests may still succeed.
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]
@@ -149,12 +159,15 @@ pub struct Problem {
     pub text: String,
     /// What to do.
     pub advice: String,
+    /// How urgent it is.
+    pub level: ProblemLevel,
 }
 
 impl Problem {
     unsafe fn copy_of(problem: &sys::problem) -> Self {
         let copy = |text| CStr::from_ptr(text).to_string_lossy().into_owned();
-        Problem { code: copy(problem.code), text: copy(problem.text), advice: copy(problem.advice) }
+        let level = if sys::orlop_problem_level(problem) == ProblemLevel::Bad as _ { ProblemLevel::Bad } else { ProblemLevel::Warn };
+        Problem { code: copy(problem.code), text: copy(problem.text), advice: copy(problem.advice), level }
     }
 }
 
@@ -191,7 +204,7 @@ impl Server {
         }
     }
     /// What `orlopctl doctor` would find on this member, the worst first. A problem is listed, and logged as an error, once it has
-    /// lasted ten seconds. While [`Server::wait`] would not succeed, the first has the code `not_running`.
+    /// lasted ten seconds. If the server has failed, or has not served for that long, the first has the code `not_running`.
     pub fn problems(&self) -> Vec<Problem> {
         let mut count = 0;
         let found = unsafe { sys::orlop_server_problems(self.0.server, &mut count) };

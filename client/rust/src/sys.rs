@@ -213,6 +213,7 @@ extern "C" {
     pub fn orlop_server_client_with(s: *mut server, o: *const options) -> *mut client;
     pub fn orlop_server_endpoint(s: *mut server, why: *mut c_char, size: usize) -> *const c_char;
     pub fn orlop_server_problems(s: *mut server, count: *mut usize) -> *mut problem;
+    pub fn orlop_problem_level(problem: *const problem) -> c_int;
     pub fn orlop_problems_free(problems: *mut problem);
     pub fn orlop_server_stop(s: *mut server);
 }

@@ -89,12 +89,11 @@ static bool is_too_new(const char *version)
 
 bool adopt_is_corrupt(const struct adopt *a, const struct probe *p)
 {
-    struct verdict_member *members;
-    const struct verdict_input in = probe_input(a->c, a->members, a->count, &members);
+    const struct verdict_input in = probe_input(a->c, a->members, a->count);
 
     for (size_t i = 0; i < in.alarm_count; i++)
         if (in.alarms[i].is_corrupt && in.alarms[i].member == p->member->id)
-            return a->count > 1 || members[0].id != p->member->id;
+            return a->count > 1 || in.members[0].id != p->member->id;
     return false;
 }
 
@@ -128,15 +127,14 @@ static bool forbids_step(const struct adopt *a, const struct verdict_finding *f,
 {
     const bool is_its_own = but != NULL && f->member == but->member->id;
 
-    if (f->topic == VERDICT_ALARM)
+    if (f->topic == TOPIC_ALARM)
         return !(is_its_own && a->goes_back && strcmp(f->code, "alarm_corrupt") == 0);
-    return f->topic == VERDICT_SERVICE && f->level >= VERDICT_WARN && !is_its_own && (but == NULL || a->count > 1);
+    return f->topic == TOPIC_SERVICE && f->level >= LEVEL_WARN && !is_its_own && (but == NULL || a->count > 1);
 }
 
 struct verdict adopt_judge(const struct adopt *a)
 {
-    struct verdict_member *members;
-    const struct verdict_input in = probe_input(a->c, a->members, a->count, &members);
+    const struct verdict_input in = probe_input(a->c, a->members, a->count);
     struct verdict v = {.arena = &a->c->arena};
 
     verdict_make(&in, &v);

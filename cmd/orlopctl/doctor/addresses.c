@@ -1,8 +1,6 @@
-#include <inttypes.h>
 #include <stdlib.h>
 
 #include "cmd/orlopctl/doctor/doctor.h"
-#include "proto/reason.h"
 
 static bool has_url(const struct probe *addresses, size_t count, const char *url)
 {
@@ -83,10 +81,6 @@ static void locate_behind_balancer(struct ctl *c, struct probe *p, uint64_t clus
     }
 }
 
-static const char split_advice[] =
-    "Compare them with orlopctl endpoint status. Correct --endpoints; if a member was restored or started with "
-    "--force-new-cluster while the others run, stop one side now, because their data diverges.";
-
 static const char *without_scheme(const char *url)
 {
     const char *mark = strstr(url, "://");
@@ -122,7 +116,7 @@ static const Etcdserverpb__MemberListResponse *list_members(struct ctl *c, struc
 }
 
 /* Processes that run on copies of one data directory have the same IDs, but each registers its own name and URLs. */
-static void check_twin(struct doctor *d, const struct probe *a)
+static void survey_twin(struct doctor *d, const struct probe *a, struct survey_endpoint *out)
 {
     const struct probe *p = d->members;
     const Etcdserverpb__MemberListResponse *m;
@@ -136,19 +130,10 @@ static void check_twin(struct doctor *d, const struct probe *a)
     client = ctl_client_of(d->c, a->endpoint);
     m = list_members(d->c, client, &why);
     orlop_client_free(client);
-    if (m == NULL)
-        doctor_add(d, VERDICT_WARN, VERDICT_OTHER, a->name,
-                   ctl_text(d->c, "cannot check that this endpoint is the same process as %s: %s", p->name, why),
-                   doctor_access_advice(why) ?: "Run doctor again, or remove this address from --endpoints.");
-    for (size_t i = 0; m != NULL && i < m->n_members; i++) {
-        if (m->members[i]->id != p->member->id || same_names(m->members[i], p->member))
-            continue;
-        doctor_add(d, VERDICT_BAD, VERDICT_SPLIT, a->name,
-                   ctl_text(d->c,
-                            "this endpoint leads to a different cluster: it is a second process with the IDs of %s",
-                            p->name),
-                   split_advice);
-    }
+    out->twin_of = p->name;
+    out->twin_error = m == NULL ? why : NULL;
+    for (size_t i = 0; m != NULL && i < m->n_members; i++)
+        out->twin_differs |= m->members[i]->id == p->member->id && !same_names(m->members[i], p->member);
 }
 
 static bool is_listed_now(struct ctl *c, uint64_t member_id)
@@ -162,92 +147,27 @@ static bool is_listed_now(struct ctl *c, uint64_t member_id)
     return false;
 }
 
-/* Clients use every address in --endpoints, so each must lead to a member of this cluster. */
-static void check_endpoint(struct doctor *d, const struct probe *a, uint64_t cluster_id)
+static struct survey_endpoint survey_endpoint(struct doctor *d, const struct probe *a)
 {
-    const Etcdserverpb__ResponseHeader *h = a->status == NULL ? NULL : a->status->header;
+    struct survey_endpoint e = {.name = a->name};
 
-    if (a->status == NULL && !belongs_to_member(d, a) && doctor_check_waiting(d, a) != DOCTOR_AUTO_JOIN)
-        doctor_add(d, VERDICT_WARN, VERDICT_OTHER, a->name,
-                   ctl_text(d->c, "this endpoint does not respond: %s", a->why),
-                   doctor_access_advice(a->why)
-                       ?: "If a member runs there, read its log. Otherwise start it, or remove it from --endpoints. "
-                          "A removed member must not start on its old data.");
-    if (h == NULL)
-        return;
-    if (h->cluster_id == cluster_id && belongs_to_member(d, a)) {
-        check_twin(d, a);
-        return;
+    if (a->status == NULL || a->status->header == NULL) {
+        e.error = a->why ?: "its response has no header";
+        e.is_member = a->status == NULL && belongs_to_member(d, a);
+        e.wait = e.is_member ? e.wait : doctor_ask_wait(d->c, a);
+        return e;
     }
-    if (h->cluster_id == cluster_id && is_listed_now(d->c, h->member_id)) {
-        doctor_add(d, VERDICT_WARN, VERDICT_OTHER, a->name, "not checked: this member joined while doctor was running",
-                   "Run doctor again.");
-        return;
-    }
-    if (h->cluster_id == cluster_id)
-        doctor_add(d, VERDICT_BAD, VERDICT_SPLIT, a->name,
-                   ctl_text(d->c,
-                            "member %" PRIx64 " is not in the member list: it was removed, or this endpoint leads to a "
-                            "different cluster with the same ID, as after a recovery",
-                            h->member_id),
-                   ctl_text(d->c, "If you have removed it, delete it from --endpoints. Otherwise: %s", split_advice));
+    e.cluster_id = a->status->header->cluster_id;
+    e.member_id = a->status->header->member_id;
+    e.is_lone_learner = a->status->islearner && a->status->leader == 0;
+    if (d->count == 0 || e.cluster_id != d->survey.cluster_id)
+        return e;
+    e.is_member = belongs_to_member(d, a);
+    if (e.is_member)
+        survey_twin(d, a, &e);
     else
-        doctor_add(d, VERDICT_BAD, VERDICT_SPLIT, a->name,
-                   ctl_text(d->c, "this endpoint leads to a different cluster: %" PRIx64 ", not %" PRIx64,
-                            h->cluster_id, cluster_id),
-                   split_advice);
-}
-
-/* A member that was started with --force-new-cluster keeps its IDs, and leads a cluster of its own. */
-static void check_leaders(struct doctor *d)
-{
-    const struct probe *first = NULL;
-
-    DOCTOR_EACH(p, d) {
-        if (p->status == NULL || p->status->leader != p->member->id)
-            continue;
-        if (first == NULL) {
-            first = p;
-            continue;
-        }
-        doctor_add(
-            d, VERDICT_BAD, VERDICT_SPLIT, NULL,
-            ctl_text(d->c,
-                     "both %s and %s are leaders: unless an election is under way, they are in different clusters",
-                     first->name, p->name),
-            split_advice);
-    }
-}
-
-static const char silent_advice[] =
-    "Start the other members. If most are permanently lost, run orlopctl recover --peer-urls=PEER-URL-OF-A-SURVIVOR. "
-    "If they run, read this member's log: it may be opening its data, or be paused.";
-
-static void explain_no_list(struct doctor *d, const struct probe *addresses, size_t count, const char *why)
-{
-    const char *help = doctor_access_advice(why)
-                           ?: "Check that --endpoints names a running, voting member, and read its log. If most "
-                              "members are permanently lost, run orlopctl recover --peer-urls=PEER-URL-OF-A-SURVIVOR.";
-
-    for (const struct probe *a = addresses; a < addresses + count; a++) {
-        const enum doctor_wait wait = a->status == NULL ? doctor_check_waiting(d, a) : DOCTOR_NO_WAIT;
-
-        if (wait == DOCTOR_AUTO_JOIN) {
-            why = "members are waiting"; /* they close gRPC connections, which the client takes for a wrong scheme */
-            help = "Run doctor again when they have started.";
-        } else if (wait == DOCTOR_SILENT) {
-            doctor_add(d, VERDICT_BAD, VERDICT_SERVICE, a->name,
-                       "is listening but does not serve: it has probably had no quorum since its start", silent_advice);
-            why = "no member serves clients";
-            help = "Run doctor again when a quorum runs.";
-        } else if (a->status == NULL && doctor_access_advice(a->why) == NULL) {
-            doctor_add(d, VERDICT_WARN, VERDICT_SERVICE, a->name, ctl_text(d->c, "unreachable: %s", a->why),
-                       "Check that a member is running and listens on this address.");
-        }
-    }
-    if (reason_of(why) == REASON_LEARNER)
-        help = "A learner does not serve this request. Give --endpoints the address of a voting member.";
-    doctor_add(d, VERDICT_BAD, VERDICT_SERVICE, NULL, ctl_text(d->c, "cannot read the member list: %s", why), help);
+        e.has_just_joined = is_listed_now(d->c, e.member_id);
+    return e;
 }
 
 static int by_name(const void *a, const void *b)
@@ -267,10 +187,8 @@ void doctor_find_members(struct doctor *d)
 
     d->count = m == NULL ? 0 : m->n_members;
     d->members = arena_zalloc(&c->arena, (d->count + 1) * sizeof *d->members);
-    if (m == NULL) {
-        explain_no_list(d, addresses, count, why);
-        return;
-    }
+    d->survey.cluster_id = cluster_id;
+    d->survey.list_error = m == NULL ? why : NULL;
     for (size_t i = 0; i < d->count; i++) {
         probe_init(c, m->members[i], &d->members[i]);
         d->members[i].shares_url = shares_url(m, &d->members[i]);
@@ -279,7 +197,7 @@ void doctor_find_members(struct doctor *d)
             locate_behind_balancer(c, &d->members[i], cluster_id);
     }
     qsort(d->members, d->count, sizeof *d->members, by_name);
+    d->survey.endpoints = arena_alloc(&c->arena, (count + 1) * sizeof *d->survey.endpoints);
     for (size_t i = 0; i < count && addresses[i].name != NULL; i++) /* only those of --endpoints have a name */
-        check_endpoint(d, &addresses[i], cluster_id);
-    check_leaders(d);
+        d->survey.endpoints[d->survey.endpoint_count++] = survey_endpoint(d, &addresses[i]);
 }

@@ -1,7 +1,5 @@
 /* Names the prefix that holds the data of a cluster that is at or near its quota. Both sources, the usage counters and
  * a sample of the keys, need permission to read every key. */
-#include <inttypes.h>
-
 #include "base/key_prefix.h"
 #include "cmd/orlopctl/doctor/doctor.h"
 #include "cmd/orlopctl/extra/counters.h"
@@ -13,7 +11,7 @@ enum {
     SAMPLE_BYTES_MAX = 64 << 20,
 };
 
-struct survey {
+struct sample {
     struct ctl *c;
     struct counters rows;
     struct bytes next; /* the first key that is not covered yet; empty: all are */
@@ -24,7 +22,7 @@ struct survey {
 /* --- a sample of the keys --------------------------------------------------------------------- */
 
 /* From s->next to `end`, where empty is no end. A `limit` of 0 only counts. NULL: it failed. */
-static struct orlop_reply *read_keys(const struct survey *s, struct bytes end, int64_t limit)
+static struct orlop_reply *read_keys(const struct sample *s, struct bytes end, int64_t limit)
 {
     struct orlop_request *r = orlop_get(ctl_client(s->c), ctl_bytes(s->next));
     struct orlop_reply *reply;
@@ -39,7 +37,7 @@ static struct orlop_reply *read_keys(const struct survey *s, struct bytes end, i
     return NULL;
 }
 
-static void add_key(struct survey *s, const struct orlop_kv *kv, unsigned depth)
+static void add_key(struct sample *s, const struct orlop_kv *kv, unsigned depth)
 {
     const struct bytes prefix = key_prefix(ctl_from(kv->key), 0, depth, BYTES_LIT("/"));
     struct counters *rows = &s->rows;
@@ -57,7 +55,7 @@ static struct bytes key_after(struct arena *arena, struct bytes key)
 }
 
 /* Counts the remaining keys of the row's prefix, and takes them to be as large as those that were read. */
-static bool skip_prefix(struct survey *s, struct counter *row)
+static bool skip_prefix(struct sample *s, struct counter *row)
 {
     const struct bytes end = ctl_prefix_end(&s->c->arena, row->prefix);
     struct orlop_reply *reply = read_keys(s, end, 0);
@@ -74,7 +72,7 @@ static bool skip_prefix(struct survey *s, struct counter *row)
     return true;
 }
 
-static bool read_page(struct survey *s, unsigned depth)
+static bool read_page(struct sample *s, unsigned depth)
 {
     struct orlop_reply *reply = read_keys(s, (struct bytes){0}, PAGE_KEYS);
     const struct orlop_kv *kvs;
@@ -95,7 +93,7 @@ static bool read_page(struct survey *s, unsigned depth)
 }
 
 /* Groups by two segments, or by one when half of the pages are used up. */
-static void sample_keys(struct survey *s)
+static void sample_keys(struct sample *s)
 {
     const int64_t until_ms = ctl_now_ms() + ctl_timeout_ms(s->c);
 
@@ -106,7 +104,7 @@ static void sample_keys(struct survey *s)
             return;
 }
 
-/* --- the finding ------------------------------------------------------------------------------ */
+/* --- the largest ------------------------------------------------------------------------------ */
 
 static struct counter sum_of(const struct counters *rows, struct bytes prefix)
 {
@@ -153,31 +151,19 @@ static struct counter largest_prefix(const struct counters *rows)
     return found;
 }
 
-static void add_finding(struct doctor *d, const struct survey *s, uint64_t db_bytes)
+static struct survey_space summarize(const struct sample *s, uint64_t db_bytes)
 {
-    struct arena *arena = &d->c->arena;
-    const struct counter largest = largest_prefix(&s->rows), all = sum_of(&s->rows, BYTES_LIT(""));
-    const bool is_complete = s->next.len == 0;
-    const char *about = s->is_estimate ? "about " : "";
-    const char *help =
-        "Delete the keys that are not needed, then run orlopctl compaction. orlopctl du lists all prefixes.";
+    const struct counter largest = largest_prefix(&s->rows);
     struct buf name = {0};
 
-    /* Keys without a prefix, or those that were not reached, may hold the data; and an estimate may be far off. */
-    if (largest.bytes == 0 || largest.bytes < (is_complete ? all.bytes / 10 : db_bytes / 2) ||
-        largest.bytes > db_bytes * 2)
-        return;
-    if (is_complete && all.bytes < db_bytes / 2)
-        help = ctl_text(d->c,
-                        "All current keys and values take %s%s. If the rest is history, orlopctl compaction frees it.",
-                        about, print_size(arena, all.bytes));
     print_quote(&name, largest.prefix);
-    doctor_add(d, VERDICT_NOTE, VERDICT_OTHER, NULL,
-               ctl_text(d->c, "the largest prefix is %.*s, with %s%s in %" PRIu64 " key%s; the database has %s",
-                        (int)name.len, (const char *)name.data, about, print_size(arena, largest.bytes), largest.keys,
-                        largest.keys == 1 ? "" : "s", print_size(arena, db_bytes)),
-               help);
-    buf_deinit(&name);
+    return (struct survey_space){.prefix = arena_take_text(&s->c->arena, &name),
+                                 .bytes = largest.bytes,
+                                 .keys = largest.keys,
+                                 .all_bytes = sum_of(&s->rows, BYTES_LIT("")).bytes,
+                                 .db_bytes = db_bytes,
+                                 .is_estimate = s->is_estimate,
+                                 .is_complete = s->next.len == 0};
 }
 
 /* The size of the database, if a member is near its quota or NOSPACE is active; otherwise 0. */
@@ -198,14 +184,14 @@ static int64_t crowded_bytes(const struct verdict_input *in)
     return is_crowded ? bytes : 0;
 }
 
-void doctor_check_space(struct doctor *d, const struct verdict_input *in)
+void doctor_survey_space(struct doctor *d)
 {
-    const int64_t db_bytes = crowded_bytes(in);
-    struct survey s = {.c = d->c};
+    const int64_t db_bytes = crowded_bytes(&d->survey.cluster);
+    struct sample s = {.c = d->c};
 
     if (db_bytes == 0)
         return;
     if (!counters_read(d->c, &d->c->arena, &s.rows) || s.rows.others.keys > 0)
         sample_keys(&s);
-    add_finding(d, &s, (uint64_t)db_bytes);
+    d->survey.space = summarize(&s, (uint64_t)db_bytes);
 }

@@ -1,7 +1,11 @@
 /* top --by client, and client disconnect. */
 #include <inttypes.h>
 #include <stdio.h>
+#include <unistd.h>
 
+#include "base/cli/terminal.h"
+#include "base/cli/width.h"
+#include "base/cli/wrap.h"
 #include "base/json/read.h"
 #include "base/json/write.h"
 #include "clients.pb-c.h"
@@ -23,6 +27,8 @@ static const char *text_of(struct ctl *c, const struct json_object *row, const c
     return print_harmless(&c->arena, json_as_bytes(json_get(row, name)));
 }
 
+enum { FIGURES_COLUMNS = 69, LABEL_INDENT = 8 };
+
 static void print_figures(const struct json_object *row)
 {
     struct arena arena = {0};
@@ -34,16 +40,36 @@ static void print_figures(const struct json_object *row)
     arena_deinit(&arena);
 }
 
-static void print_connection(struct ctl *c, const struct json_object *row)
+/* Returns its number of lines. A label that the terminal would break goes below its figures. */
+static size_t print_row(const struct ctl *c, const struct json_object *row, const char *label)
+{
+    size_t rows, columns = SIZE_MAX, lines = 1;
+    struct buf text = {0};
+
+    if (c->at_terminal)
+        terminal_size(STDOUT_FILENO, &rows, &columns);
+    print_figures(row);
+    if (FIGURES_COLUMNS + width_of(bytes_str(label)) <= columns) {
+        puts(label);
+        return lines;
+    }
+    buf_printf(&text, "\n%*s", LABEL_INDENT, "");
+    wrap_text(&text, label, LABEL_INDENT, columns);
+    for (size_t i = 0; i < text.len; i++)
+        lines += text.data[i] == '\n';
+    printf("%.*s\n", (int)text.len, (const char *)text.data);
+    buf_deinit(&text);
+    return lines;
+}
+
+static const char *connection_label(struct ctl *c, const struct json_object *row)
 {
     const char *member = text_of(c, row, "member"), *address = text_of(c, row, "address");
 
-    print_figures(row);
     if (*member == '\0')
-        printf("  %.0f more connections\n", figure(row, "connections"));
-    else
-        printf("  %s%s on %s  %s\n", *address == '\0' ? "in process" : address,
-               figure(row, "connections") == 0 ? " (closed)" : "", member, text_of(c, row, "example"));
+        return ctl_text(c, "  %.0f more connections", figure(row, "connections"));
+    return ctl_text(c, "  %s%s on %s  %s", *address == '\0' ? "in process" : address,
+                    figure(row, "connections") == 0 ? " (closed)" : "", member, text_of(c, row, "example"));
 }
 
 /* One client with many connections must not push the others off the screen. */
@@ -55,14 +81,11 @@ static void print_clients(struct ctl *c, const struct json_object *clients)
     for (size_t i = 0; i < json_count(clients) && (room > 0 || !c->at_terminal); i++) {
         const struct json_object *client = json_at(clients, i), *rows = json_get(client, "rows");
         const size_t shown = c->at_terminal ? room / 2 : SIZE_MAX;
+        size_t lines = print_row(c, client, text_of(c, client, "name"));
 
-        print_figures(client);
-        puts(text_of(c, client, "name"));
-        room -= room > 0;
-        for (size_t k = 0; k < json_count(rows) && k < shown; k++) {
-            print_connection(c, json_at(rows, k));
-            room -= room > 0;
-        }
+        for (size_t k = 0; k < json_count(rows) && lines <= shown; k++)
+            lines += print_row(c, json_at(rows, k), connection_label(c, json_at(rows, k)));
+        room -= lines < room ? lines : room;
     }
 }
 

@@ -1,5 +1,6 @@
 #include "cmd/orlopctl/k3s/k3s.h"
 
+#include "admin/conditions/condition.h"
 #include "base/json/write.h"
 #include "base/os/whole_file.h"
 #include "cmd/orlopctl/host/install.h"
@@ -66,7 +67,9 @@ void k3s_check(struct setup *s, const struct k3s *k)
     if (k->keeps_token_file)
         setup_note(s, "k3s keeps its own token-file. Update it yourself after `k3s token rotate`.");
     if (k3s_token_is_overridden(k, s->m.shared.k3s_token))
-        setup_note(s, K3S_TOKEN_OVERRIDDEN ". " K3S_TOKEN_ADVICE);
+        setup_note(s, ctl_text(s->c, "%s.",
+                               condition_message(&s->c->arena, &(struct condition){.id = CONDITION_K3S_TOKEN_IGNORED},
+                                                 &installation_by_init)));
     if (s->is_new && replaces_namesake(s) && !local_exists(local_path(s->c, "/etc/rancher/node/password")))
         setup_note(
             s, ctl_text(s->c,

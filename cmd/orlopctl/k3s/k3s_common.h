@@ -9,9 +9,6 @@
 #include "cmd/orlopctl/host/setup.h"
 #include "cmd/orlopctl/k3s/k3s_survey.h"
 
-#define K3S_COMMON_UNCHECKED "orlop can neither copy nor compare the settings of this k3s"
-#define K3S_COMMON_ADVICE    "Change that, or make sure that k3s has the same flags as on the other servers."
-
 void k3s_common_plan(struct setup *s, const struct k3s *k);
 void k3s_common_prepare(struct ctl *c, const struct managed *m, const struct k3s *k); /* before each start of k3s */
 void k3s_common_tidy(struct ctl *c, const struct k3s *k); /* likewise, but it copies no setting */

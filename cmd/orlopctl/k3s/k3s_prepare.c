@@ -7,6 +7,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "admin/conditions/condition.h"
 #include "base/os/folders.h"
 #include "base/os/whole_file.h"
 #include "cmd/orlopctl/host/members.h"
@@ -99,11 +100,16 @@ static void before_start(struct ctl *c)
     token = choose_token(m, &k3s, await_first_server(c, m, &k3s));
     local_write(local_path(c, K3S_DROP_IN), k3s_drop_in(c, m, &k3s, provide_token_file(m, token)), 0644);
     if (k3s_token_is_overridden(&k3s, token))
-        fputs("Warning: " K3S_TOKEN_OVERRIDDEN ". " K3S_TOKEN_ADVICE "\n", stderr);
+        fprintf(stderr, "Warning: %s.\n",
+                condition_message(&c->arena, &(struct condition){.id = CONDITION_K3S_TOKEN_IGNORED},
+                                  &installation_by_init));
     if (k3s.refusal == NULL)
         k3s_common_prepare(c, m, &k3s);
     else
-        fprintf(stderr, "Warning: " K3S_COMMON_UNCHECKED ": %s. " K3S_COMMON_ADVICE "\n", k3s.refusal);
+        fprintf(stderr, "Warning: %s.\n",
+                condition_message(&c->arena,
+                                  &(struct condition){.id = CONDITION_K3S_UNCHECKED, .facts.reason = k3s.refusal},
+                                  &installation_by_init));
     if (k3s.uses_etcd)
         fprintf(stderr, "Warning: k3s prefers its embedded etcd in %s to orlop. Run `orlopctl doctor`.\n", k3s.source);
 }

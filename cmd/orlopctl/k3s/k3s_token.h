@@ -7,9 +7,6 @@
 #include "cmd/orlopctl/host/setup.h"
 #include "cmd/orlopctl/k3s/k3s_survey.h"
 
-#define K3S_TOKEN_OVERRIDDEN "k3s ignores the token in its own settings, because the cluster has another one"
-#define K3S_TOKEN_ADVICE     "Give agents the token in k3s's file server/token, and remove that setting."
-
 bool k3s_same_password(const char *token, const char *other);
 bool k3s_token_is_overridden(const struct k3s *k, const char *token); /* if k3s starts with that one */
 /* The present or earlier token that opens one of these bootstrap keys. NULL: none does. */

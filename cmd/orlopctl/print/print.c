@@ -3,6 +3,8 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "base/encoding/size.h"
+
 static const char *const format_names[] = {"simple", "fields", "json", "protobuf", "table", "jsonl"};
 
 void print_refuse(const struct ctl *c)

@@ -8,6 +8,7 @@
 #include "base/cli/table.h"
 #include "base/cli/terminal.h"
 #include "base/cli/width.h"
+#include "base/encoding/size.h"
 #include "cmd/orlopctl/print/kubernetes.h"
 #include "cmd/orlopctl/print/print.h"
 

@@ -57,7 +57,7 @@ static void offer_values(struct ctl *c, const char *flag, const char *begun)
 
 static void offer_flags(struct ctl *c, const struct flag *flags, const char *begun)
 {
-    for (const struct flag *f = flags; f != NULL && f->name != NULL; f++)
+    FLAGS_EACH_SHOWN(f, flags)
         offer(begun, ctl_text(c, "--%s", f->name));
 }
 

@@ -17,6 +17,7 @@
 #include "server/backup/outlived.h"
 #include "server/drivers/backup/backup_owner.h"
 #include "server/drivers/backup/server_backup_private.h"
+#include "server/drivers/server_installation.h"
 
 enum {
     ASK_TIMEOUT_MS = 5000,
@@ -326,7 +327,7 @@ static void survey(const struct server_backup *b, struct log_step *l, struct bac
 
     visible->founding = b->settings->founding;
     backup_outlived_record(&o, l->oldest_unix_ms);
-    backup_outlived_describe(&o, l->outlived, sizeof l->outlived);
+    backup_outlived_describe(&o, l->oldest_unix_ms, l->outlived, sizeof l->outlived);
     backup_gap_find(o.own, o.cluster, o.writer, backup_retained_since_ms(b->config), l->gap);
 }
 
@@ -348,6 +349,8 @@ static err_t test_choice(struct server_backup *b, struct log_step *l, char *repo
     is_shared = !b->config->auto_restore && !is_managed(b) && !backup_descent_is_one_tree(&all);
     err = choose(b, l, &all, (struct backup_goal){.cluster = is_shared ? cluster : 0}, report + named,
                  size - (size_t)named);
+    if (err != OK)
+        l->rival = backup_descent_rival(&all, cluster, l->step.writer);
     backup_catalog_deinit(&all);
     if (err == OK && is_shared)
         snprintf(report, size, "a restore needs --cluster %" PRIx64, cluster);
@@ -457,6 +460,18 @@ static uint64_t digest_other_logs(const struct backup_catalog *c, uint64_t own_w
     return sum;
 }
 
+static void note_rival(struct server_backup *b, const struct log_step *l)
+{
+    struct backup_rival *r = &b->health.rival;
+
+    *r = (struct backup_rival){.is_concurrent = l->rival.is_concurrent};
+    if (l->rival.writer == 0)
+        return;
+    snprintf(r->own, sizeof r->own, "%" PRIx64, l->step.writer);
+    snprintf(r->other, sizeof r->other, "%" PRIx64, l->rival.writer);
+    backup_time_text(l->rival.unix_ms, r->ended);
+}
+
 static void checked(struct server_backup *b, struct log_step *l, uint64_t now_ms)
 {
     const uint64_t other_logs = digest_other_logs(&l->catalog, l->step.writer);
@@ -469,6 +484,7 @@ static void checked(struct server_backup *b, struct log_step *l, uint64_t now_ms
         note_if_emptied(b, l);
     }
     if (l->err == OK && l->choice.detail != NULL && backup_writer_is_current(b->writer)) {
+        note_rival(b, l);
         server_backup_note(b, l->choice);
         server_backup_note(b, (struct backup_event){.kind = BACKUP_ON_GAP, .detail = l->gap});
         server_backup_note(b, (struct backup_event){.kind = BACKUP_ON_OUTLIVED, .detail = l->outlived});
@@ -610,7 +626,8 @@ static void begin_writing(struct server_backup *b)
                                                        .encrypts = backup_keys_current(b->settings->keys) != 0,
                                                        .auto_restores = b->config->auto_restore,
                                                        .logger = b->logger,
-                                                       .target = b->settings->access.url},
+                                                       .target = b->settings->access.url,
+                                                       .installation = server_installation(b->config, false)},
                        b->started_ms);
     if (b->alarms.count > 0)
         doubt_for_alarm(b);
@@ -713,6 +730,7 @@ static void start_step(struct server_backup *b, struct log_step *l, uint64_t now
     l->silent_ms = now_ms + BACKUP_SILENT_MS;
     l->was_used = b->memory.writer != 0;
     l->oldest_unix_ms = b->oldest_unix_ms;
+    l->rival = (struct backup_other_leaf){0};
     l->choice =
         (struct backup_event){.kind = BACKUP_ON_CHOICE, .detail = now_ms >= b->choice_ms ? l->choice_report : NULL};
     if (l->step.kind == BACKUP_IDENTIFY)
@@ -1009,6 +1027,8 @@ void server_backup_stats(const struct server_backup *b, struct server_backup_sta
     out->verify_seconds = (b->settings->verify_every_ms + 999) / 1000;
     out->failing = verdict(b).failing;
     out->reason = verdict(b).reason;
+    out->condition = verdict(b).condition;
+    out->kept = verdict(b).kept;
     server_backup_report_space(b, out);
     if (age_ms != BACKUP_AGE_UNKNOWN)
         out->age_seconds = age_ms / 1000;

@@ -10,6 +10,7 @@
 #ifndef ORLOP_SERVER_DRIVERS_BACKUP_SERVER_BACKUP_H
 #define ORLOP_SERVER_DRIVERS_BACKUP_SERVER_BACKUP_H
 
+#include "admin/conditions/condition.h"
 #include "server/drivers/server_boot.h"
 #include "server/net/loop/runtime.h"
 #include "server/peers/peers.h"
@@ -47,6 +48,8 @@ struct server_backup_stats {
     bool failing;         /* the target cannot be used, or what it holds cannot be restored */
     /* Why it is failing; else a warning, or "". It has no credentials, and is borrowed until the loop goes on. */
     const char *reason;
+    struct condition condition; /* these two as in struct backup_verdict, and borrowed likewise */
+    const char *kept;
     bool shares_disk; /* the target is a directory on the file system of the data directory */
     bool is_local;    /* --backup-local-dir */
     uint64_t delay_seconds, verify_seconds, copies, failures, put_bytes, base_left_bytes;

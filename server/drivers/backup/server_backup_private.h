@@ -7,6 +7,7 @@
 #include "server/backup/bucket.h"
 #include "server/backup/choice.h"
 #include "server/backup/copy.h"
+#include "server/backup/descent.h"
 #include "server/backup/gap.h"
 #include "server/backup/health.h"
 #include "server/backup/memory.h"
@@ -25,7 +26,8 @@ struct log_step {
     bool listed_copy;              /* LOOK, CHECK: the listing showed a base backup */
     struct backup_event choice;    /* CHECK: with a `detail` if the choice of a restore is to be tested */
     char choice_report[768];
-    char gap[BACKUP_GAP_TEXT_BYTES], outlived[512]; /* found with that test; "": none */
+    struct backup_other_leaf rival;                 /* found with that test*/
+    char gap[BACKUP_GAP_TEXT_BYTES], outlived[700]; /* found with that test; "": none */
     struct backup_manifests manifests;              /* for the size of outlived histories */
     uint64_t oldest_unix_ms;                        /* as in struct server_backup, when the step began */
     bool was_used;                                  /* this member has seen its cluster's backup in the target */

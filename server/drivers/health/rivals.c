@@ -3,10 +3,11 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "admin/health/verdict.h"
+#include "admin/conditions/condition.h"
 #include "base/mem.h"
 #include "base/min.h"
 #include "server/apply/member_json.h"
+#include "server/drivers/server_installation.h"
 
 enum {
     TIMEOUT_MS = 5000,
@@ -75,22 +76,30 @@ static bool runs_separately(const struct rivals *r, const struct peers_response 
            lists_conflict(cluster, response->body);
 }
 
+static void log_rival(const struct listed_peer *p)
+{
+    const struct installation where = server_installation(p->rivals->o.config, p->rivals->o.is_embedded);
+    char text[REPORT_REASON_BYTES];
+    struct arena arena = {0};
+
+    describe(p, text);
+    log_error(p->rivals->o.logger, "a listed peer runs separately", F_STR("peer", text),
+              F_STR("advice", condition_step(&arena, &(struct condition){.id = CONDITION_SEPARATE_CLUSTERS}, &where)));
+    arena_deinit(&arena);
+}
+
 static void responded(void *ctx, const struct peers_response *response)
 {
     struct listed_peer *p = ctx;
     const bool is_rival = runs_separately(p->rivals, response);
-    char text[REPORT_REASON_BYTES];
 
     assert(p->is_asked);
     p->is_asked = false;
     p->cluster_id = response->cluster_id;
     p->responses = is_rival ? p->responses + 1 : 0;
     p->pause_ms = is_rival ? 0 : min_u64(max_u64(2 * p->pause_ms, PAUSE_MS_MIN), PAUSE_MS_MAX);
-    if (p->responses != RESPONSES_MIN)
-        return;
-    describe(p, text);
-    log_error(p->rivals->o.logger, "a listed peer runs separately", F_STR("peer", text),
-              F_STR("advice", VERDICT_MERGE_CLUSTERS));
+    if (p->responses == RESPONSES_MIN)
+        log_rival(p);
 }
 
 static void ask(struct listed_peer *p, uint64_t now_ms)

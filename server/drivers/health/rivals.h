@@ -25,6 +25,7 @@ struct rivals_options { /* all borrowed */
     struct peers *peers;
     struct logger *logger;
     uint64_t cluster_id;
+    bool is_embedded;
 };
 
 struct rivals *rivals_new(const struct rivals_options *o);

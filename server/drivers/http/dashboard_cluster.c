@@ -8,6 +8,7 @@
 #include "base/os/clock.h"
 #include "base/version.h"
 #include "server/drivers/backup/server_backup.h"
+#include "server/drivers/health/kept_survey.h"
 #include "server/drivers/health/outcomes.h"
 #include "server/drivers/health/outlook.h"
 #include "server/drivers/health/rivals.h"
@@ -34,6 +35,24 @@ static void report_silence(const struct dashboard_facts *f, struct report_link *
         link->silent_s = now_ms > stats.last_received_ms ? (int64_t)((now_ms - stats.last_received_ms) / 1000) : 0;
 }
 
+/* A path that does not fit stays unknown, because commands are printed with it. */
+static void report_path(const char *path, char out[REPORT_PATH_BYTES])
+{
+    snprintf(out, REPORT_PATH_BYTES, "%s", path != NULL && strlen(path) < REPORT_PATH_BYTES ? path : "");
+}
+
+static void report_backup_condition(const struct condition *c, struct report *out)
+{
+    if (c->id == CONDITION_NONE)
+        return;
+    snprintf(out->backup_condition, sizeof out->backup_condition, "%s", catalogue_entry(c->id)->name);
+    snprintf(out->backup_cause, sizeof out->backup_cause, "%s", c->facts.reason);
+    snprintf(out->backup_history, sizeof out->backup_history, "%s", c->facts.history ?: "");
+    snprintf(out->backup_rival, sizeof out->backup_rival, "%s", c->facts.other ?: "");
+    snprintf(out->backup_rival_time, sizeof out->backup_rival_time, "%s", c->facts.time ?: "");
+    report_path(c->facts.url, out->backup_target);
+}
+
 static void report_backup(const struct dashboard_facts *f, struct report *out)
 {
     struct server_backup_stats s;
@@ -48,6 +67,8 @@ static void report_backup(const struct dashboard_facts *f, struct report *out)
     out->backup_shares_disk = s.shares_disk;
     out->backup_is_local = s.is_local;
     snprintf(out->backup_reason, sizeof out->backup_reason, "%s", s.reason);
+    snprintf(out->backup_kept, sizeof out->backup_kept, "%s", s.kept);
+    report_backup_condition(&s.condition, out);
     out->backup_verified_unix_s = (int64_t)s.verified_unix_s;
 }
 
@@ -72,6 +93,10 @@ static int64_t token_hash(const struct dashboard_facts *f)
 
 static void report_settings(const struct dashboard_facts *f, struct report *out)
 {
+    out->installation = f->installation.kind;
+    if (f->installation.kind == INSTALLED_BY_CHART)
+        snprintf(out->chart_namespace, sizeof out->chart_namespace, "%s", f->installation.place);
+    report_path(data_dir_path(f->store->dir), out->data_dir);
     out->quota_bytes = f->config->quota_backend_bytes > 0 ? f->config->quota_backend_bytes : 0;
     out->unsafe_no_fsync = f->config->unsafe_no_fsync;
     out->debug_logging = f->config->log_level == LOG_DEBUG;
@@ -99,6 +124,8 @@ void dashboard_cluster_report(const struct dashboard_facts *f, struct report *ou
     out->memory_bytes = resident_bytes > 0 ? (int64_t)resident_bytes : REPORT_UNKNOWN;
     out->disk_free_bytes = disks.data_free_bytes;
     out->wal_disk_free_bytes = disks.are_separate ? disks.wal_free_bytes : REPORT_UNKNOWN;
+    out->disk_bytes = disks.data_bytes;
+    out->wal_disk_bytes = disks.are_separate ? disks.wal_bytes : REPORT_UNKNOWN;
     out->free_inodes = disks.free_inodes;
     out->fsync_p99_us = hour_sync_p99_us(f->hour, &stage_stats(f->store->booted.stage)->fsync_seconds);
     out->prefix_quota_percent = (int64_t)quotas.fullest_percent;
@@ -111,6 +138,7 @@ void dashboard_cluster_report(const struct dashboard_facts *f, struct report *ou
     report_settings(f, out);
     report_backup(f, out);
     report_tables(f->scrub, out);
+    kept_survey_report(f->kept, runtime_now_ms(f->runtime), out);
     rivals_report(f->rivals, out);
     outcomes_report(f->outcomes, runtime_now_ms(f->runtime), f->names_clients, out);
     outlook_report(f->outlook, f, out);
@@ -340,6 +368,7 @@ struct dashboard_view dashboard_cluster_view(const struct dashboard_cluster *c, 
     struct dashboard_member *shown = arena_alloc(arena, count * sizeof *shown);
     const struct report *leader = NULL;
     struct report *own = arena_alloc(arena, sizeof *own);
+    const struct verdict_member self = {.name = f->config->name, .report = own};
     struct raft_status raft;
 
     node_raft_status(f->node, &raft);
@@ -352,6 +381,7 @@ struct dashboard_view dashboard_cluster_view(const struct dashboard_cluster *c, 
         judged[i] = (struct verdict_member){
             .id = m->id,
             .name = name_of(m, arena),
+            .peer_url = m->peer_url_count > 0 ? m->peer_urls[0] : NULL,
             .is_learner = m->is_learner,
             .is_up = is_self || node_connected_ms(f->node, m->id) > 0 || others_reach(c, f, p),
             .makes_no_report = p != NULL && p->lacks_page,
@@ -371,8 +401,13 @@ struct dashboard_view dashboard_cluster_view(const struct dashboard_cluster *c, 
 
         judged[i].lag = link == NULL ? REPORT_UNKNOWN : link->lag;
     }
-    return (struct dashboard_view){
-        {judged, alarms_of(cluster, arena), count, cluster->alarm_count, false, 0, NULL}, shown, own};
+    return (struct dashboard_view){{.members = judged,
+                                    .alarms = alarms_of(cluster, arena),
+                                    .member_count = count,
+                                    .alarm_count = cluster->alarm_count,
+                                    .installation = verdict_installation(&self, f->installation)},
+                                   shown,
+                                   own};
 }
 
 bool dashboard_cluster_is_complete(const struct dashboard_cluster *c, const struct dashboard_facts *f)

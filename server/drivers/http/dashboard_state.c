@@ -35,6 +35,8 @@ struct dashboard_disks dashboard_disks(const struct config *config, const struct
     return (struct dashboard_disks){.data_free_bytes = reported(bytes),
                                     .wal_free_bytes = reported(are_separate ? wal.bytes : bytes),
                                     .free_inodes = reported(min_u64(data.inodes, wal.inodes)),
+                                    .data_bytes = reported(data.disk_bytes ?: FREE_SPACE_UNKNOWN),
+                                    .wal_bytes = reported(wal.disk_bytes ?: FREE_SPACE_UNKNOWN),
                                     .are_separate = are_separate};
 }
 
@@ -115,12 +117,6 @@ static void add_members(struct buf *out, const struct dashboard_facts *f, const 
     json_end_array(out);
 }
 
-static const char *const levels[] = {[VERDICT_NOTE] = "note",
-                                     [VERDICT_GOOD] = "good",
-                                     [VERDICT_UNKNOWN] = "unknown",
-                                     [VERDICT_WARN] = "warn",
-                                     [VERDICT_BAD] = "bad"};
-
 static void add_sentence(struct buf *out, const struct verdict_finding *f)
 {
     struct buf text = {0};
@@ -138,10 +134,10 @@ static void add_findings(struct buf *out, const struct verdict *v, bool notes)
 {
     json_begin_array(out, notes ? "notes" : "findings");
     for (const struct verdict_finding *finding = v->findings; finding != NULL; finding = finding->next) {
-        if ((finding->level == VERDICT_NOTE) != notes)
+        if ((finding->level == LEVEL_NOTE) != notes)
             continue;
         json_begin_object(out, NULL);
-        json_write_text(out, "level", levels[finding->level]);
+        json_write_text(out, "level", condition_level_name(finding->level));
         json_write_text(out, "code", finding->code);
         if (finding->member != 0)
             json_write_hex(out, "member", finding->member);
@@ -162,7 +158,7 @@ static void add_health(struct buf *out, const struct dashboard_view *view, struc
 
     verdict_make(&view->input, &v);
     json_begin_object(out, "health");
-    json_write_text(out, "level", levels[v.level]);
+    json_write_text(out, "level", condition_level_name(v.level));
     json_write_int(out, "voters", (int64_t)v.voters);
     json_write_int(out, "voters_up", (int64_t)v.voters_up);
     json_write_int(out, "quorum", (int64_t)v.quorum);

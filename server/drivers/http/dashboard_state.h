@@ -10,7 +10,9 @@
 #include "server/peers/peers.h"
 
 struct auth_user;
+struct kept_survey;
 struct outcomes;
+
 struct outlook;
 struct prefix_quotas;
 struct rivals;
@@ -35,17 +37,20 @@ struct dashboard_facts { /* all borrowed */
     struct outcomes *outcomes;
     const struct scrub_status *scrub;
     const struct rivals *rivals;
+    struct installation installation;
     bool names_clients; /* the caller may see them in the report */
     /* Filled in by server_dashboard.c: */
     uint64_t started_ms;
     const struct hour *hour, *cluster_hour;
     const struct dashboard_cluster *cluster;
+    const struct kept_survey *kept;
     struct slow_calls *slow;
     bool shows_keys; /* this listener may show keys at all */
 };
 
 struct dashboard_disks {
     int64_t data_free_bytes, wal_free_bytes, free_inodes; /* or REPORT_UNKNOWN */
+    int64_t data_bytes, wal_bytes;                        /* the sizes of the file systems, likewise */
     bool are_separate;                                    /* the WAL is on another file system */
 };
 struct dashboard_disks dashboard_disks(const struct config *config, const struct server_store *store);

@@ -6,6 +6,7 @@
 #include "base/url.h"
 #include "base/version.h"
 #include "server/dashboard/page.h"
+#include "server/drivers/health/kept_survey.h"
 #include "server/drivers/health/self_check.h"
 #include "server/json_gateway/gateway.h"
 #include "server/metrics/process_stats.h"
@@ -16,6 +17,7 @@ enum {
     VIEWED_MS = 30000,     /* after the last request for the state */
     WARM_UP_MS_MAX = 4000, /* a link's proof has failed by then */
     WARM_UP_POLL_MS = 50,
+    KEPT_AGE_MS = 30000, /* for dashboards, which poll often */
 };
 
 struct reader { /* in its request's arena */
@@ -34,6 +36,7 @@ struct server_dashboard {
     struct hour hour, cluster_hour;
     struct dashboard_cluster cluster;
     struct self_check self_check;
+    struct kept_survey kept;
 };
 
 struct server_dashboard *server_dashboard_new(const struct server_dashboard_options *o)
@@ -91,6 +94,7 @@ static struct dashboard_facts complete(const struct server_dashboard *d, const s
     f.cluster_hour = &d->cluster_hour;
     f.cluster = &d->cluster;
     f.slow = d->o.slow;
+    f.kept = &d->kept;
     return f;
 }
 
@@ -98,6 +102,7 @@ static void poll_reports(struct server_dashboard *d, const struct dashboard_fact
 {
     node_keep_proofs_fresh(f->node);
     runtime_wake(d->o.runtime);
+    kept_survey_refresh(&d->kept, d->o.runtime, f->store->dir, KEPT_AGE_MS);
     dashboard_cluster_poll(&d->cluster, f, DASHBOARD_REPORTS);
 }
 
@@ -139,7 +144,7 @@ void server_dashboard_load(const struct server_dashboard *d, struct buf *out)
     report_encode(&report, out);
 }
 
-void server_dashboard_report(const struct server_dashboard *d, const struct dashboard_facts *facts, bool for_client,
+void server_dashboard_report(struct server_dashboard *d, const struct dashboard_facts *facts, bool for_client,
                              struct buf *out)
 {
     const struct dashboard_facts f = complete(d, facts);
@@ -147,6 +152,7 @@ void server_dashboard_report(const struct server_dashboard *d, const struct dash
     struct report report;
 
     dashboard_cluster_report(&f, &report);
+    kept_survey_refresh(&d->kept, d->o.runtime, f.store->dir, for_client ? 0 : KEPT_AGE_MS);
     node_keep_proofs_fresh(f.node);
     runtime_wake(d->o.runtime);
     if (for_client) {

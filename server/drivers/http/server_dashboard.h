@@ -33,7 +33,7 @@ void server_dashboard_check(struct server_dashboard *d, const struct dashboard_f
                             struct buf *problems);
 /* Appends the response to /orlop/status. Only a client's request counts the open files and repeats the proofs at once:
  * the peers poll too often for that. */
-void server_dashboard_report(const struct server_dashboard *d, const struct dashboard_facts *facts, bool for_client,
+void server_dashboard_report(struct server_dashboard *d, const struct dashboard_facts *facts, bool for_client,
                              struct buf *out);
 /* Appends the response to /orlop/load: a report that has only the newest sample. */
 void server_dashboard_load(const struct server_dashboard *d, struct buf *out);

@@ -1,4 +1,5 @@
 #include "server/drivers/http/server_http.h"
+#include "server/drivers/server_installation.h"
 
 #include <stdio.h>
 
@@ -641,6 +642,7 @@ static struct dashboard_facts facts(struct server_http *h)
         .scrub = h->scrub,
         .rivals = h->rivals,
         .quotas = h->o.quotas,
+        .installation = server_installation(h->o.config, h->o.is_embedded),
     };
 }
 

@@ -42,6 +42,7 @@ struct server_http_options {
     struct client_accounts *accounts;       /* borrowed */
     struct prefix_quotas *quotas;           /* borrowed */
     const struct audit_log *audit;          /* borrowed; NULL: none */
+    bool is_embedded;
 };
 
 /* Made before the listeners; says "no leader" until it is attached. */

@@ -46,6 +46,8 @@ void node_report(const struct node *n, struct report *out)
     out->has_leader = n->status.leader != 0;
     out->is_leader = n->status.role == RAFT_LEADER;
     out->db_bytes = kv_view_db_bytes(n->view);
+    out->history_bytes = out->db_bytes - node_quota_counted_bytes(n);
+    out->revision = kv_view_revision(n->view);
     out->compacts_at_quota = n->o.compact_at_quota;
     out->disk_hangs = node_log_hangs(n) || node_is_stalled(n);
     out->disk_full = stage_disk_full(n->o.stage);

@@ -44,7 +44,8 @@ static void print_problems(struct orlop_server *server)
     struct orlop_problem *problems = orlop_server_problems(server, &count);
 
     for (size_t i = 0; i < count; i++)
-        printf("[%s|%s|%s] ", problems[i].code, problems[i].text, problems[i].advice);
+        printf("[%s|%s|%s|%d] ", problems[i].code, problems[i].text, problems[i].advice,
+               (int)orlop_problem_level(&problems[i]));
     puts("ok");
     orlop_problems_free(problems);
 }

@@ -15,7 +15,7 @@ static void execute(const orlop::server &server, const std::string &command)
             std::cout << member.name << '=' << member.id << ' ';
     } else if (command == "problems") {
         for (const orlop::problem &problem : server.problems())
-            std::cout << '[' << problem.code << '|' << problem.text << '|' << problem.advice << "] ";
+            std::cout << '[' << problem.code << '|' << problem.text << '|' << problem.advice << '|' << problem.level << "] ";
     } else {
         store.remove_member(std::stoull(command));
     }

@@ -18,7 +18,7 @@ with orlop.Server(directory, flags, name=name, peers=peers, log=logging.getLogge
             elif command == "members":
                 print(*(f"{member.name}={member.id}" for member in store.members()), end=" ")
             elif command == "problems":
-                print(*(f"[{problem.code}|{problem.text}|{problem.advice}]" for problem in server.problems()), end=" ")
+                print(*(f"[{problem.code}|{problem.text}|{problem.advice}|{problem.level:d}]" for problem in server.problems()), end=" ")
             else:
                 store.remove_member(int(command))
             print("ok", flush=True)

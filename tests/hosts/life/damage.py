@@ -15,7 +15,7 @@ from testlib.isolated_host import IsolatedHost
 from world import Site
 
 SECTOR_BYTES = 512
-RETURN_WRITES = "orlopctl restore --whole-cluster --time now --history ID"
+RETURN_WRITES = "orlopctl restore --whole-cluster --time now --history"
 
 
 def write_some(site: Site, host: IsolatedHost, r: random.Random) -> Write:
@@ -70,14 +70,13 @@ def follow_doctor(site: Site, host: IsolatedHost, awaits_scrub: bool) -> None:
 
 def return_writes(site: Site, host: IsolatedHost, history: str, point: Point) -> None:
     """The member has started behind its target. Both branches can be restored."""
-    write = site.put(host)
-    advice = until(lambda: [f["what"] for f in examine(site, host) if advises([f], RETURN_WRITES)], "doctor to name the restore",
-                   poll_seconds=1)[0]
-    expect(history in advice, f"doctor does not name the history {history}: {advice}")
+    write, command = site.put(host), f"{RETURN_WRITES} {history}"
+    advice = until(lambda: [f["what"] for f in examine(site, host) if advises([f], command)],
+                   f"doctor to name the restore of {history}", poll_seconds=1)[0]
     own = re.findall(r"its history is (\w+)", advice)[0]
     until(lambda: write.key in site.keys_in(site.utl(host, "backup", "dump", "/w/", *host.ctl_flags, f"--history={own}").stdout),
           "the new branch to be restorable", poll_seconds=1)
-    host.ctl(*RETURN_WRITES.replace("ID", history).split()[1:], "--yes")
+    host.ctl(*command.split()[1:], "--yes")
     site.history.restored(point, until(lambda: read_all(host), "a read")[0])
 
 

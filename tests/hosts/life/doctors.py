@@ -94,7 +94,7 @@ def remedies(site, found):
     if lost and (views[best] or any("new address" in f["what"] for problems in found.values() for f in problems)):
         yield f"join {lost} to {best}, {len(views[best] or ())}", lambda: [rejoin(site, host, best) for host in lost]
     for _, _, name, address, _ in views[best] or ():
-        if advises(found[best], "orlopctl leave NAME") and not any(h.name == name or h.address == address for h in site.hosts):
+        if advises(found[best], f"orlopctl leave {name}") and not any(h.name == name or h.address == address for h in site.hosts):
             yield f"leave {name}", lambda name=name: site.ran(best, best.attempt("leave", name, "--yes"))
     for host in outside if views[best] else ():
         if advises(found[host], "orlopctl leave --force"):

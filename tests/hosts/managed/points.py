@@ -7,6 +7,7 @@ from pathlib import Path
 
 from backups import put
 from testlib import ORLOPCTL, ORLOPUTL, attempt, backup_ranges, expect, expect_equal, folder, run, skip, test, until
+from testlib.findings import advised, await_finding
 from testlib.host import Host, token_in
 
 SHOP = "/registry/namespaces/shop"
@@ -263,7 +264,7 @@ def after_a_rollback_doctor_names_the_restore_that_returns_the_writes():
     a.lose_data()
     shutil.move(image, a.data)
     expect_equal(a.start().value("k"), "old", "the value after the rollback")
-    until(lambda: history in (said := a.attempt("doctor", "-w", "jsonl").stdout) and "--time now --history ID" in said, "doctor's advice",
-          poll_seconds=1)
-    a.ctl("restore", "--whole-cluster", "--time=now", f"--history={history}", "--yes")
+    finding = await_finding(a, "backup_not_chosen")
+    expect(len(f"{finding['what']} {finding['do']}".split()) < 90, f"too many words: {finding}")
+    a.ctl(*advised(finding, f"orlopctl restore --whole-cluster --time now --history {history}")[1:], "--yes")
     expect_equal(a.value("k"), "new", "the value after the restore")

@@ -21,7 +21,7 @@ func execute(ctx context.Context, store *orlop.Store, command string) error {
 		return err
 	case "problems":
 		for _, problem := range store.Problems() {
-			fmt.Printf("[%s|%s|%s] ", problem.Code, problem.Text, problem.Advice)
+			fmt.Printf("[%s|%s|%s|%d] ", problem.Code, problem.Text, problem.Advice, problem.Level)
 		}
 		return nil
 	case "members":

@@ -73,6 +73,8 @@ spec:
           env:
             - name: POD_NAME
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
+            # The member and `orlopctl doctor` then give their advice as kubectl commands.
+            - {name: ORLOP_CHART_NAMESPACE, value: {{ quote .Release.Namespace }}}
             # For images without `orlopctl recover`: name the survivor in this ConfigMap, empty the other pods' claims, and
             # restart it. When all are ready, delete the ConfigMap and restart it again.
             # Not a value, because a rollback would bring it back.

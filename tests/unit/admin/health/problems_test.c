@@ -7,6 +7,8 @@
 
 TestSuite(problems, .fini = leak_check);
 
+static const struct verdict_member member = {.id = 1, .name = "a"};
+static const char entry[] = "member_error\0member a: reports an error: x\0Read its log.";
 static size_t errors;
 
 static void count_errors(struct logger *l, enum log_level level, const char *caller, const char *msg,
@@ -18,7 +20,6 @@ static void count_errors(struct logger *l, enum log_level level, const char *cal
 
 Test(problems, one_is_logged_once_it_has_lasted_and_again_after_a_relapse)
 {
-    static const char entry[] = "code\0member a: text\0help";
     static const struct {
         const char *name;
         uint64_t now_s;
@@ -37,16 +38,57 @@ Test(problems, one_is_logged_once_it_has_lasted_and_again_after_a_relapse)
         struct arena arena = {0};
         struct verdict v = {.arena = &arena};
         struct buf list = {0};
+        struct listed_problem listed[PROBLEMS_MAX];
 
-        verdict_add(&v, (struct verdict_finding){.level = VERDICT_UNKNOWN, .code = "no_report"});
+        VERDICT_ADD(&v, NULL, CONDITION_NO_REPORT, NULL);
         for (size_t k = 0; k < steps[i].found; k++)
-            verdict_add(&v,
-                        (struct verdict_finding){VERDICT_WARN, VERDICT_OTHER, "code", "help", 1, "a", "text", NULL});
+            VERDICT_ADD(&v, &member, CONDITION_MEMBER_ERROR, .reason = "x");
         problems_note(&problems, steps[i].now_s * 1000, &v, &logger, &list);
         cr_expect_eq(errors, steps[i].errors, "%s", steps[i].name);
-        cr_assert_eq(list.len, steps[i].listed * sizeof entry, "%s", steps[i].name);
+        cr_assert_eq(problems_decode(buf_bytes(&list), listed), steps[i].listed, "%s", steps[i].name);
         cr_expect(list.len == 0 || memcmp(list.data, entry, sizeof entry) == 0, "%s", steps[i].name);
         buf_deinit(&list);
         arena_deinit(&arena);
     }
+}
+
+Test(problems, the_list_stays_filled_while_one_turns_into_another)
+{
+    static const struct {
+        uint64_t now_s;
+        enum condition_id found;
+        enum condition_level listed; /* LEVEL_GOOD: none is */
+    } steps[] = {
+        {0, CONDITION_QUOTA_HIGH, LEVEL_GOOD},    {2, CONDITION_ALARM_NOSPACE, LEVEL_GOOD},
+        {4, CONDITION_QUOTA_HIGH, LEVEL_GOOD},    {14, CONDITION_QUOTA_HIGH, LEVEL_WARN},
+        {16, CONDITION_ALARM_NOSPACE, LEVEL_BAD}, {18, CONDITION_ALARM_NOSPACE, LEVEL_BAD},
+        {20, CONDITION_QUOTA_HIGH, LEVEL_WARN},   {22, CONDITION_ONE_VOTER, LEVEL_GOOD},
+        {24, CONDITION_QUOTA_HIGH, LEVEL_GOOD},
+    };
+    struct logger logger = {LOG_INFO, count_errors};
+    struct problems problems = {0};
+
+    for (size_t i = 0; i < ARRAY_LEN(steps); i++) {
+        struct arena arena = {0};
+        struct verdict v = {.arena = &arena};
+        struct buf list = {0};
+        struct listed_problem listed[PROBLEMS_MAX];
+
+        VERDICT_ADD(&v, &member, steps[i].found, NULL);
+        problems_note(&problems, steps[i].now_s * 1000, &v, &logger, &list);
+        cr_expect_eq(problems_decode(buf_bytes(&list), listed) == 0 ? LEVEL_GOOD : listed[0].level, steps[i].listed,
+                     "step %zu", i);
+        buf_deinit(&list);
+        arena_deinit(&arena);
+    }
+}
+
+Test(problems, a_list_of_release_0_9_gets_its_levels_from_the_codes)
+{
+    static const char old[] = "disk_full\0a\0b\0disk_low\0c\0d\0unheard_of\0e\0f";
+    struct listed_problem listed[PROBLEMS_MAX];
+
+    cr_assert_eq(problems_decode(bytes_of(old, sizeof old), listed), 3);
+    cr_expect(listed[0].level == LEVEL_BAD && listed[1].level == LEVEL_WARN && listed[2].level == LEVEL_WARN);
+    cr_expect_str_eq(listed[2].advice, "f");
 }

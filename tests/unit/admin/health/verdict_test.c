@@ -1,5 +1,6 @@
 /* The last hour of samples, reports, and the health rules. */
 #include <criterion/criterion.h>
+#include <stdio.h>
 
 #include "admin/health/hour.h"
 #include "admin/health/recent.h"
@@ -155,11 +156,11 @@ Test(verdict, the_verdict_counts_the_failures_that_quorum_allows)
     static const struct {
         const char *members;
         size_t may_fail;
-        enum verdict_level level;
+        enum condition_level level;
     } rows[] = {
-        {"u", 0, VERDICT_GOOD},     {"uu", 0, VERDICT_GOOD},    {"uuu", 1, VERDICT_GOOD},    {"uuuu", 1, VERDICT_GOOD},
-        {"uuuuu", 2, VERDICT_GOOD}, {"uuuud", 1, VERDICT_WARN}, {"uud", 0, VERDICT_WARN},    {"udd", 0, VERDICT_BAD},
-        {"uul", 0, VERDICT_GOOD},   {"udl", 0, VERDICT_BAD},    {"uue", 0, VERDICT_UNKNOWN}, {"uuf", 0, VERDICT_BAD},
+        {"u", 0, LEVEL_GOOD},     {"uu", 0, LEVEL_GOOD},    {"uuu", 1, LEVEL_GOOD},    {"uuuu", 1, LEVEL_GOOD},
+        {"uuuuu", 2, LEVEL_GOOD}, {"uuuud", 1, LEVEL_WARN}, {"uud", 0, LEVEL_WARN},    {"udd", 0, LEVEL_BAD},
+        {"uul", 0, LEVEL_GOOD},   {"udl", 0, LEVEL_BAD},    {"uue", 0, LEVEL_UNKNOWN}, {"uuf", 0, LEVEL_BAD},
     };
 
     for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
@@ -257,6 +258,118 @@ Test(verdict, causes_come_first_and_their_effects_are_left_out)
     f.in.alarms = &(struct verdict_alarm){.member = 3, .no_space = true};
     f.in.alarm_count = 1;
     expect_findings(&f, "disk_full:m3 alarm_nospace:m3 member_lags:m3 ");
+}
+
+Test(verdict, a_cause_hides_its_effects_in_any_order)
+{
+    static const enum condition_id ids[] = {CONDITION_RECENT_DELAYS, CONDITION_MEMBER_LEADERLESS, CONDITION_QUORUM_LOST,
+                                            CONDITION_SITE_DOWN};
+    const size_t count = ARRAY_LEN(ids);
+
+    for (size_t order = 0; order < 2 * count; order++) {
+        struct arena arena = {0};
+        struct verdict v = {.arena = &arena};
+
+        for (size_t i = 0; i < count; i++)
+            VERDICT_ADD(&v, NULL, ids[(order < count ? order + i : order - i) % count], NULL);
+        cr_expect(v.findings->condition.id == CONDITION_SITE_DOWN && v.findings->next == NULL, "order %zu", order);
+        arena_deinit(&arena);
+    }
+}
+
+Test(verdict, a_small_volume_needs_a_share_of_its_size_and_history_counts_as_free)
+{
+    static const struct {
+        int64_t disk_mb, free_mb, history_mb;
+        bool is_low;
+    } rows[] = {
+        {1200, 700, 400, false}, {1200, 120, 0, false}, {1200, 119, 0, true},  {1200, 100, 90, false},
+        {100, 60, 0, false},     {100, 30, 50, true},   {50000, 999, 0, true}, {50000, 700, 400, false},
+    };
+
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        struct fixture f;
+
+        set_up(&f, "uuu");
+        f.reports[0].disk_bytes = rows[i].disk_mb * 1000000;
+        f.reports[0].disk_free_bytes = rows[i].free_mb * 1000000;
+        f.reports[0].history_bytes = rows[i].history_mb * 1000000;
+        expect_findings(&f, rows[i].is_low ? "disk_low:m1 " : "");
+    }
+}
+
+static void expect_first(struct fixture *f, const char *text, const char *help)
+{
+    struct verdict v = {.arena = &f->arena};
+
+    verdict_make(&f->in, &v);
+    cr_assert(v.findings != NULL);
+    cr_expect(strstr(v.findings->text, text) != NULL && strstr(v.findings->help, help) != NULL, "%s. %s",
+              v.findings->text, v.findings->help);
+    arena_deinit(&f->arena);
+}
+
+Test(verdict, findings_have_their_figures_and_the_commands_of_their_member)
+{
+    struct fixture f;
+
+    set_up(&f, "uu");
+    expect_first(&f, "2 voting members tolerate no failure", "--witness");
+    set_up(&f, "uuuu");
+    expect_first(&f, "4 voting members tolerate 1 failure(s), which is no more than 3 would", "odd number");
+    f.reports[0].fsync_p99_us = 2000000;
+    expect_first(&f, "is about 2000 ms: this disk is too slow", "--wal-dir");
+    f.reports[0].installation = INSTALLED_BY_INIT;
+    expect_first(&f, "p99", "ETCD_DATA_DIR in /etc/orlop/managed/member.env");
+    set_up(&f, "uud");
+    f.in.installation.kind = INSTALLED_BY_INIT;
+    expect_first(&f, "unreachable", "`orlopctl join TOKEN --replace m3`");
+}
+
+Test(verdict, the_backups_state_is_a_condition_and_only_an_old_release_needs_its_text_read)
+{
+    static const struct {
+        const char *json, *wanted;
+    } rows[] = {
+        {"\"backup_reason\":\"a restore would need --history\"", "backup_not_chosen: "},
+        {"\"backup_reason\":\"a gap\"", "backup_warning: "},
+        {"\"installation\":0,\"backup_cause\":\"would need --history\"", "backup_warning: "},
+        {"\"installation\":0,\"backup_cause\":\"x\",\"backup_condition\":\"BACKUP_ROLLED_BACK\"",
+         "backup_not_chosen: "},
+        {"\"installation\":9,\"backup_cause\":\"x\",\"backup_condition\":\"QUORUM_LOST\"", "backup_warning: "},
+        {"\"installation\":0,\"backup_failing\":1,\"backup_condition\":\"OF_A_LATER_RELEASE\"", "backup_failing: "},
+    };
+
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        struct fixture f;
+        char json[300];
+
+        set_up(&f, "udd");
+        snprintf(json, sizeof json, "{\"version\":\"1\",\"has_backup\":1,\"backup_age_s\":1,%s}", rows[i].json);
+        cr_assert(report_decode(bytes_str(json), &f.reports[0]));
+        f.reports[0].has_proofs = 0;
+        f.in.has_quorum = f.members[1].is_explained = f.members[2].is_explained = true;
+        expect_findings(&f, rows[i].wanted);
+    }
+}
+
+Test(verdict, a_path_of_kept_data_is_whole_or_left_out)
+{
+    char path[REPORT_PATH_BYTES + 1] = "";
+    struct report sent, got;
+    struct buf json = {0};
+
+    report_init(&sent);
+    strcpy(sent.version, "1");
+    memset(path, 'x', REPORT_PATH_BYTES);
+    report_add_kept(&sent.kept, REPORT_KEPT_WAL, path, 7);
+    for (int i = 0; i <= REPORT_KEPT_MAX; i++)
+        report_add_kept(&sent.kept, REPORT_KEPT_DAMAGED, path + 1, 5);
+    report_encode(&sent, &json);
+    cr_assert(report_decode(buf_bytes(&json), &got));
+    cr_expect(got.kept.count == REPORT_KEPT_MAX && got.kept.more == 2 && got.kept.more_bytes == 12);
+    cr_expect(got.kept.items[0].kind == REPORT_KEPT_DAMAGED && strcmp(got.kept.items[0].path, path + 1) == 0);
+    buf_deinit(&json);
 }
 
 static size_t may_fail(struct fixture *f)
@@ -408,9 +521,9 @@ Test(verdict, a_failure_is_a_problem_then_a_note_and_then_forgotten)
 {
     static const struct {
         uint64_t after_ms;
-        enum verdict_level level;
+        enum condition_level level;
         bool is_listed;
-    } rows[] = {{120000, VERDICT_WARN, true}, {121000, VERDICT_GOOD, true}, {RECENT_MS, VERDICT_GOOD, false}};
+    } rows[] = {{120000, LEVEL_WARN, true}, {121000, LEVEL_GOOD, true}, {RECENT_MS, LEVEL_GOOD, false}};
     struct recent refusals = {0};
 
     recent_add(&refusals, 5, 1);

@@ -94,6 +94,7 @@ static const struct {
     {"delete a", "unknown command \"delete\" for \"tool\"\n\nDid you mean this?\n\tdel\n"},
     {"de a", "unknown command \"de\" for \"tool\"\n\nDid you mean this?\n\tdel\n\tdefrag\n"},
     {"grant 10", "unknown command \"grant\" for \"tool\"\n\nDid you mean this?\n\tlease grant\n"},
+    {"member ls", "unknown command \"ls\" for \"tool member\"\n\nDid you mean this?\n\tlist\n"},
     {"member lsit", "unknown command \"lsit\" for \"tool member\"\n\nDid you mean this?\n\tlist\n"},
     {"restore x", "unknown command \"restore\" for \"tool\"\n\nDid you mean this?\n\tother restore\n"},
     {"member add-many",

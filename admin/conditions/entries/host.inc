@@ -1,0 +1,140 @@
+/* What doctor finds on a server of `orlopctl init`. "Here" is that server. */
+
+#define CAUSE  .hides_cluster = true, .is_local = true
+#define REJOIN "run `orlopctl token create` on a server that works, and `orlopctl join TOKEN` here"
+
+/* --- this host's member --- */
+
+CONDITION(HOST_LOST_SETTINGS, "settings_lost", BAD, SERVICE, "this host has a member's data, but has lost {path}",
+    STEP("If other servers have the data, run `orlopctl token create` on one, and `orlopctl join TOKEN` here. Otherwise run "
+         "`orlopctl init --recover FILE`, with the recovery file."), CAUSE)
+CONDITION(HOST_DISMISSED, "dismissed", BAD, SERVICE,
+    "the cluster was recovered with new keys, or without this server, so its data is outdated",
+    STEP("Run `orlopctl token create` on a member, and `orlopctl join TOKEN` here. To take this server out instead, run "
+         "`orlopctl leave --force`."), CAUSE)
+CONDITION(HOST_REFUSED, "dismissed", BAD, SERVICE, "{reason}",
+    STEP("Run `orlopctl token create` on a member, and `orlopctl join TOKEN` here. To take this server out instead, run "
+         "`orlopctl leave --force`."), CAUSE)
+CONDITION(HOST_IS_SOLE_COPY, "host_is_copy", BAD, SERVICE,
+    "this host is a copy of the cluster's only member, which has run since the copy was made",
+    STEP("Run `orlopctl leave --force` here. To move the server, stop the original before you copy it. Only if the "
+         "original is lost, run `orlopctl init --recover FILE`."), CAUSE)
+CONDITION(HOST_IS_COPY, "host_is_copy", BAD, SERVICE, "this host is a copy of a member that runs elsewhere",
+    STEP("Run `orlopctl leave --force` here."), CAUSE)
+
+#define STOPPED      "the member on this host does not run[: {reason}]"
+#define START        "Run `systemctl start orlop`. If it stops again, `journalctl -u orlop` says why."
+#define REMOVE_CAUSE "Remove that cause, and run `systemctl start orlop`."
+#define GIVE_UP_DATA " To give up its data while the others have a quorum, run `orlopctl leave --force`, and then " \
+                     "`orlopctl join TOKEN`."
+CONDITION(HOST_STOPPED, "not_running", BAD, SERVICE, STOPPED, STEP(START GIVE_UP_DATA), .hides_own = "member_down")
+CONDITION(HOST_STOPPED_ALONE, "not_running", BAD, SERVICE, STOPPED, STEP(START), CAUSE)
+CONDITION(HOST_FAILED, "not_running", BAD, SERVICE, STOPPED, STEP(REMOVE_CAUSE GIVE_UP_DATA), .hides_own = "member_down")
+CONDITION(HOST_FAILED_ALONE, "not_running", BAD, SERVICE, STOPPED, STEP(REMOVE_CAUSE), CAUSE)
+CONDITION(HOST_DAMAGED_ALONE, "not_running", BAD, SERVICE, STOPPED,
+    STEP("Run `orlopctl recover`. It first shows what the database, the backup and the WAL still have."), CAUSE)
+#undef STOPPED
+#undef START
+#undef REMOVE_CAUSE
+#undef GIVE_UP_DATA
+CONDITION(HOST_LOST_ADDRESS, "address_lost", BAD, SERVICE, "the member runs, but this host no longer has its address {what}",
+    STEP("Run `orlopctl join --address ADDRESS` here, with the new one."), CAUSE)
+CONDITION(HOST_PEER_PORT_CLOSED, "peer_port_closed", BAD, SERVICE,
+    "the member on this host runs, but does not respond on its peer port",
+    STEP("Allow TCP port 2380 in this host's firewall, and read `journalctl -u orlop`."))
+CONDITION(HOST_CLOCK_WRONG, "clock_wrong", BAD, SERVICE, "this host's clock says {time}, and that of {other} says {what}",
+    STEP("Set the wrong clock, and run doctor again. Until then these two refuse each other."), CAUSE)
+CONDITION(HOST_WITHOUT_DATA, "no_data", BAD, SERVICE, "the only member has no data in {path}",
+    STEP("Mount its disk. If the data is lost, `orlopctl init --recover FILE`, with the recovery file, restores the backup "
+         "in {url}. If the cluster has grown and runs elsewhere, " REJOIN "."), CAUSE)
+CONDITION(HOST_NOT_SERVING, "host_not_serving", WARN, SERVICE, "the cluster serves, but the member on this host does not",
+    STEP("This is normal while it starts or catches up. Otherwise check the network, or " REJOIN "."))
+
+/* --- the servers --- */
+
+#define RECOVER_QUORUM " Only if their data is permanently lost, run `orlopctl recover`, which first shows its plan."
+#define RECOVER_BACKUP " Only if no server has its data, run `orlopctl init --recover FILE`, with the recovery file."
+#define MOVED          "has the new address {what}, and finds no quorum"
+#define INTRODUCE      "If the other servers have moved too, run `orlopctl token create` on one server, and " \
+                       "`orlopctl join TOKEN` on each of the others. Otherwise start them."
+#define OUTAGE         "no member serves: {count} of {total} run with their data"
+#define START_OTHERS   "Start the other servers, mount their disks, or repair the network. If the cluster runs at other " \
+                       "addresses, " REJOIN "."
+CONDITION(SITE_MOVED, "site_moved", BAD, SERVICE, MOVED, STEP(INTRODUCE RECOVER_QUORUM), CAUSE)
+CONDITION(SITE_MOVED_WITHOUT_DATA, "site_moved", BAD, SERVICE, MOVED, STEP(INTRODUCE RECOVER_BACKUP), CAUSE)
+#define SAID_BETTER .hides = "quorum_lost no_member_list member_silent"
+CONDITION(SITE_DOWN, "site_down", BAD, SERVICE, OUTAGE, STEP(START_OTHERS RECOVER_QUORUM), SAID_BETTER)
+CONDITION(SITE_DOWN_WITHOUT_DATA, "site_down", BAD, SERVICE, OUTAGE, STEP(START_OTHERS RECOVER_BACKUP), SAID_BETTER)
+#undef SAID_BETTER
+#undef RECOVER_QUORUM
+#undef RECOVER_BACKUP
+#undef MOVED
+#undef INTRODUCE
+#undef OUTAGE
+#undef START_OTHERS
+#define TWO_CLUSTERS "there are two clusters: this server runs one from before the recovery, or from another recovery, " \
+                     "and may take writes"
+#define KEEP_ONE     STEP("Decide which one to keep, and run `orlopctl token create` there. Then run `orlopctl join TOKEN` " \
+                          "on each server of the other, which keeps its data aside.")
+CONDITION(SERVER_OF_SECOND_CLUSTER, "two_clusters", BAD, SPLIT, TWO_CLUSTERS, KEEP_ONE)
+CONDITION(FORMER_SERVER_SERVES, "two_clusters", BAD, SPLIT, TWO_CLUSTERS, KEEP_ONE, .is_local = true)
+#undef TWO_CLUSTERS
+#undef KEEP_ONE
+CONDITION(SERVER_ABSENT, "server_absent", WARN, SERVICE, "has not rejoined since the cluster was restored",
+    STEP("Start it, and it rejoins by itself. If it is permanently lost, run `orlopctl leave {name}`."))
+CONDITION(SERVER_CANNOT_STORE, "settings_not_stored", WARN, OTHER,
+    "cannot store settings, revocations or certificates: {reason}",
+    STEP("Repair that disk or file. Until then it may accept revoked certificates."))
+CONDITION(SERVER_CANNOT_RESTART, "settings_pending", WARN, OTHER,
+    "keeps its old settings, because it would not start again: {reason}",
+    STEP("Correct that on its host. It then restarts by itself."))
+CONDITION(SERVER_AWAITS_RESTART, "settings_pending", WARN, OTHER, "has not restarted with the new settings yet",
+    STEP("It does when the other members can keep a quorum."))
+CONDITION(SERVER_HAS_OWN_SETTINGS, "settings_differ", WARN, OTHER,
+    "has settings of its own, which were set without a quorum",
+    STEP("When the cluster has a quorum, repeat that `orlopctl settings set` to make them the cluster's."))
+CONDITION(MIGRATION_WAITS, "migration_waits", BAD, SERVICE, "the migration from k3s waits for {other}",
+    STEP("Run `orlopctl join TOKEN` on each. If one is gone for good, run `orlopctl init --without NAME` here."), CAUSE)
+
+/* --- files and k3s --- */
+
+#define LOCAL .is_local = true
+CONDITION(RECOVERY_FILE_STALE, "recovery_file_stale", WARN, OTHER,
+    "the recovery file is stale: the cluster was restored, or its keys, settings or revocations have changed",
+    STEP("Run `orlopctl recovery-file`, and replace your copy."), LOCAL)
+CONDITION(RECOVERY_FILE_HERE_STALE, "recovery_file_stale", WARN, OTHER, "{path} is stale: a newer one was written elsewhere",
+    STEP("Run `orlopctl recovery-file` here, or delete that file."), LOCAL)
+CONDITION(COMMAND_UNFINISHED, "command_unfinished", WARN, OTHER,
+    "an orlopctl command has not finished its changes to this host", STEP("If it was interrupted, run it again."), LOCAL)
+CONDITION(K3S_ELSEWHERE, "k3s_elsewhere", WARN, OTHER,
+    "k3s on this host does not use this cluster, or has a datastore of its own",
+    STEP("Run `orlopctl join` here. It repairs k3s's settings, or says what is in the way."), LOCAL)
+CONDITION(K3S_TOKEN_ROTATED, "k3s_token", WARN, OTHER, "k3s runs with another server token than the one for its next start",
+    STEP("After a rotation of the token, run `orlopctl settings set --k3s-token-file {path}` on that server. Then restart "
+         "k3s on all."), LOCAL)
+CONDITION(K3S_TOKEN_IGNORED, "k3s_token", NOTE, OTHER,
+    "k3s ignores the token in its own settings, because the cluster has another one",
+    STEP("Give agents the token in k3s's file server/token, and remove that setting."), LOCAL)
+CONDITION(K3S_BYPASSES, "k3s_bypasses", WARN, OTHER, "k3s cannot start with its present settings",
+    STEP("It would not use orlop: {reason}."), LOCAL)
+CONDITION(K3S_UNCHECKED, "k3s_unchecked", WARN, OTHER,
+    "orlop can neither copy nor compare the settings of this k3s: {reason}",
+    STEP("Change that, or make sure that k3s has the same flags as on the other servers."), LOCAL)
+CONDITION(K3S_HOOK_FAILED, "k3s_hook_failed", WARN, OTHER, "orlop's hook failed at k3s's last start",
+    STEP("Remove the cause that `journalctl -u k3s` shows, and restart k3s."), LOCAL)
+CONDITION(K3S_EXITED, "k3s_exited", WARN, OTHER, "k3s has exited, and is not ready again",
+    STEP("Read `journalctl -u k3s`. If orlop's init or join was interrupted, run it again."), LOCAL)
+CONDITION(K3S_SETTINGS_DIFFER, "k3s_settings_differ", WARN, OTHER,
+    "k3s has started with other values than the cluster's for: {what}",
+    STEP("Make these settings equal on all servers, and restart k3s where they have changed."), LOCAL)
+#define WITHOUT_GATEWAY "k3s dials the members without the gateway, so its requests fail when another server loses power"
+CONDITION(GATEWAY_UNUSED, "gateway_unused", WARN, OTHER, WITHOUT_GATEWAY,
+    STEP("Run `systemctl restart k3s`. If this finding stays, read `journalctl -u orlop-gateway`."), LOCAL)
+CONDITION(GATEWAY_MISSING, "gateway_unused", WARN, OTHER, WITHOUT_GATEWAY,
+    STEP("Run `orlopctl upgrade`, and then `systemctl restart k3s`."), LOCAL)
+#undef WITHOUT_GATEWAY
+CONDITION(GATEWAY_FAILS, "gateway_fails", BAD, OTHER, "k3s reaches no member through its gateway: {reason}",
+    STEP("Read `journalctl -u orlop-gateway`, and run `systemctl restart orlop-gateway`."), LOCAL)
+#undef LOCAL
+#undef REJOIN
+#undef CAUSE

@@ -1,0 +1,124 @@
+/* What only a client sees, so only doctor has these: addresses, access, clocks, and the keys that fill the quota. */
+
+/* The error is about credentials or TLS, which says nothing about a member's health. */
+#define NOT_CHECKED(id, code, steps) CONDITION(id, code, WARN, SERVICE, "not checked: {reason}", steps)
+NOT_CHECKED(NEEDS_LOGIN, "needs_login",
+    STEP("Authentication is enabled. Run `orlopctl doctor --user root`, or use root's certificate."))
+NOT_CHECKED(LEARNER_REFUSES_LOGIN, "needs_login", STEP("A learner accepts no login. Use root's certificate, or promote it."))
+NOT_CHECKED(REFUSES_CALLS, "refuses_calls",
+    STEP("It runs, but refuses new calls. Stop the client that leaks watches or streams, or raise --memory-budget."))
+NOT_CHECKED(TLS_EXPIRED, "tls_fails",
+    STEP("Renew its --cert-file, or the CA if that has expired. If both are valid, check the clock of this host.")
+    INIT("A member renews its own certificates, so check its clock, and that of this host."))
+NOT_CHECKED(TLS_FAILS, "tls_fails",
+    STEP("Check --cacert, --cert and --key, and that the member's certificate is valid for this address. Check the "
+         "member's clock too: with a wrong date it refuses valid certificates."))
+#undef NOT_CHECKED
+
+#define NO_LIST(id, steps) CONDITION(id, "no_member_list", BAD, SERVICE, "cannot read the member list: {reason}", steps)
+NO_LIST(NO_LIST,
+    STEP("Check that --endpoints names a running, voting member, and read its log. If most members are permanently lost, "
+         "run `orlopctl recover --peer-urls=PEER-URL-OF-A-SURVIVOR`.")
+    INIT("Start the servers. If most are permanently lost, run `orlopctl recover`, which first shows its plan.")
+    CHART("Read the pods' logs. If most volumes are permanently lost, run `orlopctl recover`, which first shows its plan."))
+NO_LIST(NO_LIST_FROM_LEARNER,
+    STEP("A learner does not serve this request. Give --endpoints the address of a voting member."))
+#undef NO_LIST
+CONDITION(ONLY_A_LEARNER, "no_member_list", BAD, SERVICE, "is a learner without a leader, and no voting member responds",
+    STEP("Start the voting members, or give --endpoints the address of one. If all are permanently lost, run "
+         "`orlopctl recover --peer-urls=PEER-URL-OF-THE-LEARNER`, which first shows its plan.")
+    INIT("Start the other servers. If they are permanently lost, run `orlopctl recover`, which first shows its plan.")
+    CHART("Read the other pods' logs. If their volumes are permanently lost, run `orlopctl recover`, which first shows its "
+          "plan."))
+CONDITION(NO_LIST_WHILE_WAITING, "no_member_list", BAD, SERVICE, "cannot read the member list: members are waiting",
+    STEP("Run doctor again when they have started."))
+CONDITION(NO_LIST_WHILE_SILENT, "no_member_list", BAD, SERVICE, "cannot read the member list: no member serves clients",
+    STEP("Run doctor again when a quorum runs."))
+CONDITION(MEMBER_WAITS, "member_waits", BAD, SERVICE, "is waiting (--auto-join): {reason}",
+    STEP("Do what the reason says, or else wait. The manual's Messages page explains more."))
+CONDITION(MEMBER_SILENT, "member_silent", BAD, SERVICE,
+    "is listening but does not serve: it has probably had no quorum since its start",
+    STEP("Start the other members. If most are permanently lost, run `orlopctl recover --peer-urls=PEER-URL-OF-A-SURVIVOR`. "
+         "If they run, read this member's log: it may be opening its data, or be paused.")
+    INIT("Start the other servers. If most are permanently lost, run `orlopctl recover`. If they run, read this member's "
+         "log: it may be opening its data, or be paused.")
+    CHART("Read the pods' logs. If most volumes are permanently lost, run `orlopctl recover`, which first shows its plan."))
+
+CONDITION(ADDRESS_UNREACHABLE, "endpoint_down", WARN, SERVICE, "unreachable: {reason}",
+    STEP("Check that a member is running and listens on this address."))
+CONDITION(ENDPOINT_DOWN, "endpoint_down", WARN, OTHER, "this endpoint does not respond: {reason}",
+    STEP("If a member runs there, read its log. Otherwise start it, or remove it from --endpoints. A removed member must "
+         "not start on its old data."))
+CONDITION(ENDPOINT_UNCHECKED, "endpoint_unchecked", WARN, OTHER,
+    "cannot check that this endpoint is the same process as {other}: {reason}",
+    STEP("Run doctor again, or remove this address from --endpoints."))
+CONDITION(ENDPOINT_JOINED, "endpoint_unchecked", WARN, OTHER, "not checked: this member joined while doctor was running",
+    STEP("Run doctor again."))
+#define COMPARE "Compare them with `orlopctl endpoint status`. Correct --endpoints; if a member was restored or started " \
+                "with --force-new-cluster while the others run, stop one side now, because their data diverges."
+CONDITION(ENDPOINT_OF_TWIN, "other_cluster", BAD, SPLIT,
+    "this endpoint leads to a different cluster: it is a second process with the IDs of {other}", STEP(COMPARE))
+CONDITION(ENDPOINT_OF_STRANGER, "other_cluster", BAD, SPLIT,
+    "this endpoint leads to a different cluster: {other}, not {id}", STEP(COMPARE))
+CONDITION(ENDPOINT_OF_REMOVED, "other_cluster", BAD, SPLIT,
+    "member {id} is not in the member list: it was removed, or this endpoint leads to a different cluster with the same "
+    "ID, as after a recovery",
+    STEP("If you have removed it, delete it from --endpoints. Otherwise: " COMPARE))
+CONDITION(TWO_LEADERS, "other_cluster", BAD, SPLIT,
+    "both {what} and {other} are leaders: unless an election is under way, they are in different clusters", STEP(COMPARE))
+#undef COMPARE
+
+#define CORRECT_URL                                                                                                    \
+    STEP("If clients cannot reach that URL either, restore the address, or correct --advertise-client-urls and the "      \
+         "clients' endpoints.")                                                                                        \
+    INIT("If clients cannot reach that URL either, restore the address, or run `orlopctl join --address ADDRESS` on that " \
+         "server.")
+CONDITION(ADVERTISED_URL_GONE, "advertised_url", WARN, OTHER,
+    "does not respond at its advertised URL {url}, and its host does not have that address: {reason}", CORRECT_URL)
+CONDITION(ADVERTISED_URL_UNREACHABLE, "advertised_url", NOTE, OTHER,
+    "does not respond at its advertised URL {url} from this host: {reason}", CORRECT_URL)
+#undef CORRECT_URL
+#define NO_REPORT_READ "cannot read its report: its disk, settings and backup were not checked"
+CONDITION(REPORT_UNREAD, "report_unread", UNKNOWN, OTHER, NO_REPORT_READ,
+    STEP("It has answered other requests. Run doctor again; if this lasts, check the MTU on the way to it, and read {log}."))
+CONDITION(REPORT_ONLY_OVER_HTTP, "report_unread", NOTE, OTHER, NO_REPORT_READ,
+    STEP("etcd, and orlop up to 0.4.0, report only over HTTP, which this address does not serve. Check this member with "
+         "its /metrics, or run the current orlop on it."))
+#undef NO_REPORT_READ
+CONDITION(MEMBER_JOINING, "member_joining", WARN, SERVICE, "connected to its peers, but has not finished joining",
+    STEP("It needs a leader, and time to catch up. If this lasts, read {log}."))
+CONDITION(MEMBER_BEHIND_BALANCER, "member_unchecked", UNKNOWN, SERVICE,
+    "not checked: connected to its peers, but {url} leads only to other members", STEP("Add its own address to --endpoints."))
+CONDITION(MEMBER_WITHOUT_PORT, "member_unchecked", NOTE, SERVICE,
+    "not checked: connected to its peers, but advertises no client port",
+    STEP("That is normal for an embedded member. To check it, run doctor on its host, or give it --listen-client-urls and "
+         "--advertise-client-urls."))
+CONDITION(MEMBER_OUT_OF_REACH, "member_unchecked", WARN, SERVICE,
+    "not checked: connected to its peers, but unreachable from this host: {reason}",
+    STEP("If it has only just stopped responding, run doctor again in a minute. Otherwise add an address that reaches it "
+         "to --endpoints, or correct its --advertise-client-urls. Its log says if it has reached its connection limit.")
+    INIT("If it has only just stopped responding, run doctor again in a minute. Otherwise allow TCP port 2379 in its "
+         "firewall. Its log says if it has reached its connection limit."))
+CONDITION(READ_TIMES_OUT, "read_times_out", WARN, SERVICE, "cannot serve a linearizable read: {reason}",
+    STEP("Check that it and the leader reach each other's peer URLs in both directions, and that its disk responds."))
+
+CONDITION(CLOCK_DIFFERS, "clock_differs", WARN, OTHER, "its clock is {count} s {what} this host's",
+    STEP("Synchronize both hosts with NTP. Certificates, tokens and backups depend on the clock."))
+#define ISSUE_AGAIN                                                                                                    \
+    STEP("Issue a new client certificate. On a kubeadm host: `kubeadm certs renew all`.")                              \
+    INIT("Issue a new client certificate, as the manual's Security page describes.")                                   \
+    CHART("Replace the certificate in the clients' Secret.") \
+    EMBEDDED("Issue a new client certificate.")
+CONDITION(OWN_CERTIFICATE_EXPIRES, "certificate_expires", WARN, OTHER, "{what} expires in {duration}", ISSUE_AGAIN)
+CONDITION(OWN_CERTIFICATE_EXPIRED, "certificate_expired", BAD, OTHER, "{what} has expired", ISSUE_AGAIN)
+#undef ISSUE_AGAIN
+CONDITION(NOT_ENCRYPTED, "not_encrypted", NOTE, OTHER, "client traffic is not encrypted",
+    STEP("Enable TLS with --cert-file, --key-file, --trusted-ca-file and --client-cert-auth.")
+    CHART("Any pod that reaches the members can read and write all keys. The chart's value tls.enabled prevents that."))
+
+#define LARGEST "the largest prefix is {what}, with {size} in {count}; the database has {total}"
+CONDITION(LARGEST_PREFIX, "largest_prefix", NOTE, OTHER, LARGEST,
+    STEP("Delete the keys that are not needed, then compact the history. `orlopctl du` lists all prefixes."))
+CONDITION(LARGEST_PREFIX_AND_HISTORY, "largest_prefix", NOTE, OTHER, LARGEST,
+    STEP("All current keys and values take {other}. If the rest is history, `orlopctl compaction {revision}` frees it."))
+#undef LARGEST

@@ -1,0 +1,118 @@
+#include "admin/kept/kept.h"
+
+#include <dirent.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "base/encoding/text.h"
+#include "server/dir/layout.h"
+
+enum { BLOCK_BYTES = 512, DEPTH_MAX = 16 };
+
+/* Takes `fd`. Counts the disk space, and follows no link. */
+static int64_t bytes_below(int fd, unsigned depth) /* NOLINT(misc-no-recursion): up to DEPTH_MAX */
+{
+    DIR *dir = fdopendir(fd);
+    int64_t bytes = 0;
+
+    if (dir == NULL) {
+        close(fd);
+        return 0;
+    }
+    for (const struct dirent *e; (e = readdir(dir)) != NULL;) {
+        struct stat s;
+        int below;
+
+        if (strcmp(e->d_name, ".") == 0 || strcmp(e->d_name, "..") == 0 ||
+            fstatat(fd, e->d_name, &s, AT_SYMLINK_NOFOLLOW) != 0)
+            continue;
+        bytes += (int64_t)s.st_blocks * BLOCK_BYTES;
+        if (S_ISDIR(s.st_mode) && depth < DEPTH_MAX && (below = openat(fd, e->d_name, O_DIRECTORY | O_CLOEXEC)) >= 0)
+            bytes += bytes_below(below, depth + 1);
+    }
+    closedir(dir);
+    return bytes;
+}
+
+static int64_t bytes_of_path(const char *path, const struct stat *s)
+{
+    int fd;
+
+    if (!S_ISDIR(s->st_mode))
+        return s->st_size;
+    fd = open(path, O_DIRECTORY | O_CLOEXEC);
+    return fd < 0 ? REPORT_UNKNOWN : bytes_below(fd, 0);
+}
+
+void kept_find_path(struct report_kept *list, enum report_kept_kind kind, const char *path)
+{
+    struct stat s;
+
+    if (lstat(path, &s) == 0)
+        report_add_kept(list, kind, path, bytes_of_path(path, &s));
+}
+
+/* Adds each path that begins with `prefix`, the highest number first. */
+static void find_numbered(struct report_kept *list, const char *prefix, enum report_kept_kind (*kind_of)(const char *))
+{
+    const char *slash = strrchr(prefix, '/'), *start = slash == NULL ? prefix : slash + 1;
+    struct arena arena = {0};
+    const char *dir = text_printf(&arena, "%.*s", (int)(start - prefix), prefix);
+    struct dirent **entries = NULL;
+
+    for (int i = scandir(*dir == '\0' ? "." : dir, &entries, NULL, versionsort); i-- > 0; free(entries[i])) {
+        const char *path = text_printf(&arena, "%s%s", dir, entries[i]->d_name);
+
+        if (text_after(entries[i]->d_name, start) != NULL)
+            kept_find_path(list, kind_of(path), path);
+    }
+    free(entries);
+    arena_deinit(&arena);
+}
+
+/* A whole data directory has peers, unless it is the package's own store, which `init` moves aside. */
+static enum report_kept_kind kind_beside(const char *path)
+{
+    struct arena arena = {0};
+    const bool had_peers = access(text_printf(&arena, "%s/" DIR_PEERS_PATH, path), F_OK) == 0;
+
+    arena_deinit(&arena);
+    return had_peers ? REPORT_KEPT_REPLACED : REPORT_KEPT_OTHER;
+}
+
+static enum report_kept_kind kind_in_data_dir(const char *path)
+{
+    return text_after(strrchr(path, '/') + 1, DIR_KEPT_BY_SALVAGE) != NULL ? REPORT_KEPT_DAMAGED : REPORT_KEPT_REPLACED;
+}
+
+static enum report_kept_kind kind_in_wal_dir(const char *path)
+{
+    (void)path;
+    return REPORT_KEPT_WAL;
+}
+
+void kept_find_beside(struct report_kept *list, const char *path)
+{
+    struct arena arena = {0};
+
+    find_numbered(list, text_printf(&arena, "%s.aside-", path), kind_beside);
+    arena_deinit(&arena);
+}
+
+void kept_find_of_member(struct report_kept *list, const char *data_dir, const char *wal_dir)
+{
+    static const char *const prefixes[] = {DIR_KEPT_BY_RESTORE, DIR_KEPT_BY_SALVAGE, DIR_KEPT_BY_AUTO_JOIN};
+    struct arena arena = {0};
+
+    kept_find_path(list, REPORT_KEPT_MIGRATED, text_printf(&arena, "%s/" DIR_KEPT_BY_IMPORT, data_dir));
+    kept_find_beside(list, data_dir);
+    for (size_t i = 0; i < sizeof prefixes / sizeof *prefixes; i++) {
+        find_numbered(list, text_printf(&arena, "%s/%s", data_dir, prefixes[i]), kind_in_data_dir);
+        if (wal_dir != NULL && *wal_dir != '\0') /* it has the member's suffix (server/dir/replace.h) */
+            find_numbered(list, text_printf(&arena, "%s/%s", wal_dir, strchr(prefixes[i], '.') + 1), kind_in_wal_dir);
+    }
+    arena_deinit(&arena);
+}

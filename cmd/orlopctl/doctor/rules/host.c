@@ -1,0 +1,53 @@
+/* What only a host of a managed cluster knows. */
+#include "cmd/orlopctl/doctor/rules/rules.h"
+
+static void check_k3s(const struct survey_k3s *k3s, const char *name, struct verdict *v)
+{
+    if (k3s->is_elsewhere)
+        VERDICT_ADD(v, NULL, CONDITION_K3S_ELSEWHERE, .name = name);
+    else if (k3s->has_other_token)
+        VERDICT_ADD(v, NULL, CONDITION_K3S_TOKEN_ROTATED, .name = name, .path = k3s->token_file);
+    else if (k3s->ignores_token)
+        VERDICT_ADD(v, NULL, CONDITION_K3S_TOKEN_IGNORED, .name = name);
+    if (k3s->bypass != NULL)
+        VERDICT_ADD(v, NULL, CONDITION_K3S_BYPASSES, .name = name, .reason = k3s->bypass);
+    else if (k3s->refusal != NULL)
+        VERDICT_ADD(v, NULL, CONDITION_K3S_UNCHECKED, .name = name, .reason = k3s->refusal);
+    if (k3s->hook_has_failed)
+        VERDICT_ADD(v, NULL, CONDITION_K3S_HOOK_FAILED, .name = name);
+    if (k3s->has_exited)
+        VERDICT_ADD(v, NULL, CONDITION_K3S_EXITED, .name = name);
+}
+
+static void check_gateway(const struct survey_host *host, struct verdict *v)
+{
+    if (host->k3s.skips_gateway)
+        verdict_add(
+            v, NULL,
+            (struct condition){host->k3s.has_gateway_unit ? CONDITION_GATEWAY_UNUSED : CONDITION_GATEWAY_MISSING,
+                               {.name = host->name},
+                               .level = host->has_other_servers ? LEVEL_USUAL : LEVEL_NOTE});
+    else if (host->k3s.gateway_error != NULL)
+        VERDICT_ADD(v, NULL, CONDITION_GATEWAY_FAILS, .name = host->name, .reason = host->k3s.gateway_error);
+}
+
+void rules_check_host(const struct survey *s, struct verdict *v)
+{
+    const struct survey_host *host = &s->host;
+
+    if (host->lost_settings != NULL && s->cluster.member_count == 0)
+        VERDICT_ADD(v, NULL, CONDITION_HOST_LOST_SETTINGS, .path = host->lost_settings);
+    if (host->migration_awaits != NULL)
+        VERDICT_ADD(v, NULL, CONDITION_MIGRATION_WAITS, .other = host->migration_awaits);
+    if (host->recovery_file_is_stale)
+        VERDICT_ADD(v, NULL, CONDITION_RECOVERY_FILE_STALE, NULL);
+    else if (host->stale_recovery_file != NULL)
+        VERDICT_ADD(v, NULL, CONDITION_RECOVERY_FILE_HERE_STALE, .name = host->name, .path = host->stale_recovery_file);
+    for (const struct survey_difference *d = host->k3s_differences; d != NULL && d->server != NULL; d++)
+        VERDICT_ADD(v, NULL, CONDITION_K3S_SETTINGS_DIFFER, .name = d->server, .what = d->settings);
+    check_k3s(&host->k3s, host->name, v);
+    check_gateway(host, v);
+    verdict_add_kept(v, &(struct verdict_member){.name = host->name}, &host->kept);
+    if (host->has_unfinished_command)
+        VERDICT_ADD(v, NULL, CONDITION_COMMAND_UNFINISHED, NULL);
+}
