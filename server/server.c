@@ -15,6 +15,7 @@
 #include "server/dashboard/slow_calls.h"
 #include "server/drivers/backup/server_backup.h"
 #include "server/drivers/health/outcomes.h"
+#include "server/drivers/health/path_check.h"
 #include "server/drivers/health/rivals.h"
 #include "server/drivers/health/server_scrub.h"
 #include "server/drivers/http/server_http.h"
@@ -70,6 +71,7 @@ struct server {
     struct client_certificates *certificates;
     struct outcomes outcomes;
     struct server_scrub *scrub;
+    struct path_check paths;
     struct rivals *rivals;
     struct server_store store;
     struct node *node; /* exists whenever the loop runs */
@@ -290,6 +292,7 @@ static void sample_dashboard(void *ctx)
     rivals_sample(s->rivals, runtime_now_ms(s->runtime));
     server_http_sample(s->http);
     report_problems(s);
+    path_check_start(&s->paths);
     runtime_timer_set(s->sample_timer, period_next_ms(runtime_now_ms(s->runtime), SERVER_HTTP_SAMPLE_MS));
 }
 
@@ -329,6 +332,14 @@ static void node_fatal(void *ctx, err_t cause, const char *report)
         end_to_heal(s, error);
     else
         end_fatally(s, "fatal error: the member is stopping and acknowledges no more requests", error);
+}
+
+static void found_other_store(void *ctx, const char *report)
+{
+    struct server *s = ctx;
+
+    if (!s->stopping && !s->ended)
+        node_fatal(s, OK, report);
 }
 
 /* --- preallocating the WAL ---------------------------------------------------------------------------------- */
@@ -1164,7 +1175,8 @@ static void start_services(struct server *s)
     s->outcomes.repairs = s->o.snapshots->repairs;
     s->rivals = rivals_new(&(struct rivals_options){s->config, s->node, transport, s->logger,
                                                     s->store.booted.cluster_id, s->o.host.embedded != NULL});
-    server_http_attach_health(s->http, &s->outcomes, server_scrub_status(s->scrub), s->rivals);
+    s->paths = (struct path_check){s->runtime, s->store.dir, s->logger, found_other_store, .ctx = s};
+    server_http_attach_health(s->http, &s->outcomes, server_scrub_status(s->scrub), s->paths.problem, s->rivals);
     server_http_attach_peers(s->http, transport);
     s->counting = server_usage_start(
         &(struct server_usage_options){s->usage, s->quotas, s->runtime, s->node, s->store.booted.store, s->logger});

@@ -21,6 +21,7 @@ storage_sources = files(
     'rocksdb/kv_copy.c',
     'kv/kv_count.c',
     'kv/kv_expect.c',
+    'rocksdb/kv_dir.c',
     'rocksdb/kv_fault.c',
     'kv/kv_fence.c',
     'kv/kv_gaps.c',

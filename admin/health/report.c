@@ -147,6 +147,7 @@ void report_encode(const struct report *r, struct buf *out)
     encode_text("refused_copy", r->refused_copy, out);
     encode_text("rival", r->rival, out);
     encode_text("start_problem", r->start_problem, out);
+    encode_text("path_problem", r->path_problem, out);
     encode_text("expiring_client", r->expiring_client, out);
     encode_text("disk_problem", r->disk_problem, out);
     encode_text("tables_problem", r->tables_problem, out);
@@ -320,6 +321,7 @@ bool report_decode(struct bytes json, struct report *out)
         decode_text(root, "rival", out->rival, sizeof out->rival);
         decode_text(root, "start_problem", out->start_problem, sizeof out->start_problem);
         decode_text(root, "expiring_client", out->expiring_client, sizeof out->expiring_client);
+        decode_text(root, "path_problem", out->path_problem, sizeof out->path_problem);
         decode_text(root, "disk_problem", out->disk_problem, sizeof out->disk_problem);
         decode_text(root, "tables_problem", out->tables_problem, sizeof out->tables_problem);
         out->member_id = strtoull(json_as_text(json_get(root, "member_id")) ?: "", NULL, 16);

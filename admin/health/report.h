@@ -109,6 +109,7 @@ struct report {
     int64_t tables_damaged, repairs;
     char tables_problem[REPORT_ERROR_BYTES]; /* why the present pass cannot continue; may be empty */
     char start_problem[REPORT_REASON_BYTES]; /* which changed files a start could not load; may be empty */
+    char path_problem[REPORT_REASON_BYTES];  /* which path no longer leads to its files; may be empty */
     int64_t prefix_quota_percent;            /* used by the fullest prefix */
     int64_t has_uncounted_prefixes;          /* the quota rules match too many */
     int64_t watchers, slow_watchers;

@@ -151,6 +151,9 @@ bool verdict_check_restart(const struct verdict_member *m, struct verdict *v)
 
     if (!usable)
         VERDICT_ADD(v, m, CONDITION_CANNOT_RESTART, .reason = r->start_problem);
+    if (r->path_problem[0] != '\0')
+        VERDICT_ADD(v, m, CONDITION_DIRECTORY_MOVED, .reason = r->path_problem);
+    usable &= r->path_problem[0] == '\0';
     usable &= (r->free_inodes < 0 || r->free_inodes >= INODES_MIN) && !is_nearly_full(r->disk_free_bytes) &&
               !is_nearly_full(r->wal_disk_free_bytes);
     for (enum report_certificate i = 0; i < REPORT_CERTIFICATES; i++) {

@@ -19,6 +19,8 @@ MUST_CHECK err_t folders_sync(const char *path);
 
 /* Whether both exist, and are the same directory or file. */
 bool folders_are_same(const char *a, const char *b);
+/* Whether `path`, relative to `dir` as for openat(), leads to what is open as `fd`. */
+bool folders_is_at(int fd, int dir, const char *path);
 /* How much of `path` exists. Given that length, folders_unmake() removes what was made since, if it is empty. */
 size_t folders_existing_length(const char *path);
 void folders_unmake(const char *path, size_t existing_length);

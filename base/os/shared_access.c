@@ -70,7 +70,7 @@ static bool follow(const struct stat *top, int dir, const char *name, int fd, co
     return true;
 }
 
-static bool grant(int top, int dir, const char *name)
+bool shared_access_grant_at(int top, int dir, const char *name)
 {
     const int fd = openat(dir, name, O_PATH | O_NOFOLLOW | O_CLOEXEC);
     struct stat of_top, st;
@@ -86,7 +86,7 @@ static bool grant(int top, int dir, const char *name)
 
 bool shared_access_grant(int top, const char *path)
 {
-    return grant(top, top, path);
+    return shared_access_grant_at(top, top, path);
 }
 
 static void recreate_if_empty(int dir, const char *name, const struct stat *st)
@@ -108,7 +108,7 @@ static void grant_tree(int top, int dir, const char *name, bool repair)
     if ((st.st_mode & S_IWGRP) == 0) {
         if (repair && st.st_uid != geteuid())
             recreate_if_empty(dir, name, &st);
-        grant(top, dir, name);
+        shared_access_grant_at(top, dir, name);
     }
     if (!S_ISDIR(st.st_mode) || (fd = openat(dir, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC)) < 0)
         return;

@@ -9,6 +9,7 @@
 bool shared_access_is_multiuser(int top);
 /* For a file, socket or directory of this user. False: see errno. */
 bool shared_access_grant(int top, const char *path);
+bool shared_access_grant_at(int top, int dir, const char *name); /* the same, for a name relative to `dir` */
 /* For all that this user owns in a tree. With `repair`, empty entries that a killed process of another user left unwritable are
  * created again, so no member may be running. Errors show when the files are used. */
 void shared_access_grant_tree(int top, const char *path, bool repair);

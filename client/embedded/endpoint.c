@@ -67,8 +67,7 @@ bool endpoint_add_socket(struct config *c, struct server_ports *ports, const cha
         return false;
     buf_printf(&text, SHARED_SOCKET_SCHEME "%s", address.sun_path);
     *url = arena_take_text(&c->arena, &text);
-    ports->sockets[ports->count] = fd;
-    ports->ports[ports->count++] = (struct server_port){.url = *url, .use = PORT_GRPC_AND_HTTP};
+    server_ports_add(ports, (struct server_port){.url = *url, .use = PORT_GRPC_AND_HTTP}, fd);
     c->listen_client_urls = (struct config_list){url, 1};
     /* In a cluster, the same path would lead to a different member on each host. */
     if (c->advertise_client_urls.count == 0 && !c->auto_join && c->initial_member_count < 2)

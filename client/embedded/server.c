@@ -124,7 +124,7 @@ static bool choose_directory(struct orlop_server *s, const char *data_dir)
     if (s->o.shared)
         return refuse(s, "a shared store needs data_dir", "name the same directory in every process");
     snprintf(path, sizeof path, "%s/orlop-XXXXXX", parent == NULL || *parent == '\0' ? "/tmp" : parent);
-    if (mkdtemp(path) == NULL)
+    if (mkdtemp(path) == NULL || stat(path, &s->temporary_dir) != 0)
         return refuse(s, copy_text(s, path), strerror(errno));
     s->temporary = true;
     use_directory(s, path);
@@ -150,13 +150,22 @@ static int remove_entry(const char *path, const struct stat *st, int type, struc
     return remove(path);
 }
 
+/* Another directory may have taken its path. */
+static bool is_temporary_directory(const struct orlop_server *s)
+{
+    struct stat st;
+
+    return s->temporary && stat(s->data_dir, &st) == 0 && st.st_dev == s->temporary_dir.st_dev &&
+           st.st_ino == s->temporary_dir.st_ino;
+}
+
 static void remove_directory(struct orlop_server *s)
 {
     enum { OPEN_DIRECTORIES = 8 };
 
     if (s->socket_dir != NULL)
         rmdir(s->socket_dir);
-    if (s->temporary && nftw(s->data_dir, remove_entry, OPEN_DIRECTORIES, FTW_DEPTH | FTW_PHYS) != 0)
+    if (is_temporary_directory(s) && nftw(s->data_dir, remove_entry, OPEN_DIRECTORIES, FTW_DEPTH | FTW_PHYS) != 0)
         log_warn(log_logger(s->log), "cannot remove the temporary data directory", F_STR("path", s->data_dir),
                  F_STR("error", strerror(errno)));
 }

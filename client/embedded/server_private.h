@@ -5,6 +5,7 @@
 #include <locale.h>
 #include <pthread.h>
 #include <signal.h>
+#include <sys/stat.h>
 
 #include "client/embedded/client.h"
 #include "client/embedded/log_queue.h"
@@ -24,8 +25,9 @@ struct orlop_server {
     const char *working_dir;     /* at the start; "": unknown */
     const char *data_dir;        /* these three are in the configuration's arena */
     bool temporary;
-    char *socket_dir;        /* temporary, if data_dir cannot hold the socket; NULL: none */
-    struct sharing *sharing; /* NULL: the store is not shared */
+    struct stat temporary_dir; /* its identity */
+    char *socket_dir;          /* temporary, if data_dir cannot hold the socket; NULL: none */
+    struct sharing *sharing;   /* NULL: the store is not shared */
     struct embedded_calls *embedded;
     struct publisher publisher;
     pthread_t thread;

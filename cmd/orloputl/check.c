@@ -18,12 +18,13 @@
 #include "server/builder/stored_member.h"
 #include "server/dir/layout.h"
 #include "server/etcd/etcd_db_peek.h"
+#include "storage/disk/disk_posix.h"
 #include "storage/snapshot/kv_snapshot.h"
 #include "storage/wal/raft_log_walk.h"
 
 struct check {
     struct utl *u;
-    struct disk *disk; /* at the working directory */
+    struct disk *disk; /* at the working directory, or that of the data directory */
     unsigned damages;
     err_t unread;         /* why something could not be read, which is not corruption */
     uint64_t last_index;  /* of the WAL */
@@ -117,10 +118,9 @@ static err_t check_position(struct check *c, const char *tables, uint64_t applie
 static err_t check_no_gap(struct check *c, const char *tables, uint64_t applied)
 {
     const uint64_t before_wal = c->first_index != 0 ? c->first_index - 1 : c->last_index;
-    char incoming[4096 + sizeof "/../" KV_INCOMING_NAME];
+    err_t err = OK;
 
-    snprintf(incoming, sizeof incoming, "%s/../" KV_INCOMING_NAME, tables);
-    if (applied >= before_wal || access(incoming, F_OK) == 0)
+    if (applied >= before_wal || dir_has(c->disk, "member/" KV_INCOMING_NAME, &err))
         return OK;
     return utl_fail(c->u, ERR_CORRUPT,
                     "%s: the database ends at entry %" PRIu64 ", but the WAL starts after entry %" PRIu64
@@ -161,7 +161,7 @@ static err_t check_tables(struct check *c, const char *dir)
     err_t err;
 
     snprintf(path, sizeof path, "%s/" DIR_KV_PATH, dir);
-    err = task_tables_open(&c->u->task, path, true, &tables);
+    err = task_tables_open(&c->u->task, c->disk, path, true, &tables);
     if (err != OK)
         return err;
     err = check_store(c, path, tables);
@@ -173,11 +173,12 @@ static err_t check_tables(struct check *c, const char *dir)
 static err_t check_etcds_dir(struct check *c, const char *dir, const char *wal)
 {
     char path[4096];
+    const struct disk_at db = disk_posix_at(c->disk, DIR_ETCD_DB_PATH);
     int fd;
     err_t err;
 
     snprintf(path, sizeof path, "%s/" DIR_ETCD_DB_PATH, dir);
-    fd = open(path, O_RDONLY | O_CLOEXEC);
+    fd = openat(db.dir, db.name, O_RDONLY | O_CLOEXEC);
     if (fd < 0)
         return utl_fail(c->u, err_of_errno(errno), "cannot open %s: %s", path, strerror(errno));
     err = flock(fd, LOCK_SH | LOCK_NB) == 0 ? found(c, check_log(c, wal))
@@ -216,8 +217,10 @@ static err_t check_dir(struct check *c, const char *path)
     struct data_dir *dir = NULL;
     err_t err = data_dir_open(&o, c->u->task.report, &dir);
 
-    if (err == OK)
-        err = check_member(c, path, data_dir_state(dir));
+    if (err == OK) {
+        c->disk = data_dir_disk(dir);
+        err = check_member(c, data_dir_path(dir), data_dir_state(dir));
+    }
     data_dir_close(dir);
     return err;
 }
@@ -226,7 +229,8 @@ static err_t check_dir(struct check *c, const char *path)
 
 err_t utl_check(struct utl *u)
 {
-    struct check c = {.u = u, .disk = disk_posix_new(".")};
+    struct disk *here = disk_posix_new(".");
+    struct check c = {.u = u, .disk = here};
     const char *path = u->line.args[0];
     struct stat st;
     err_t err;
@@ -237,7 +241,7 @@ err_t utl_check(struct utl *u)
         err = check_dir(&c, path);
     else
         err = check_file(&c, path, !line_has(&u->line, "skip-hash-check"));
-    disk_destroy(c.disk);
+    disk_destroy(here);
     if (err != OK)
         return err;
     if (c.damages > 0)

@@ -44,7 +44,7 @@ static err_t open_damaged(struct task *task, const char *data_dir, const char *w
                          usual.wal, data_dir_wal(*out));
     if (*wal_dir != '\0')
         return OK;
-    if (!dir_read_wal_note(data_dir_disk(*out), DIR_WAL_NOTE_PATH, data_dir_path(*out), last))
+    if (!dir_read_wal_note(data_dir_disk(*out), DIR_WAL_NOTE_PATH, last))
         return refuse_if_intact_elsewhere(task, *out, last);
     data_dir_close(*out);
     *out = NULL;

@@ -4,6 +4,7 @@
  *   snapshot file    the backend file and its SHA-256: what `etcdctl snapshot save` gets from a running member
  *   data directory   member/snap/db, a raft log that begins behind it with what is not committed yet, and the .snap file of
  *                    the same index, which etcd 3.6 and older read */
+#include <errno.h>
 #include <inttypes.h>
 #include <libgen.h>
 #include <limits.h>
@@ -21,6 +22,7 @@
 #include "server/builder/owner.h"
 #include "server/dir/layout.h"
 #include "server/etcd/v2_members.h"
+#include "storage/disk/disk_posix.h"
 
 /* --- a data directory --------------------------------------------------------------------------------------------- */
 
@@ -73,11 +75,11 @@ static const char *version_written(const struct utl *u, const struct booted *b)
     return u->task.etcd_version != NULL ? u->task.etcd_version : b->first->cluster->cluster_version;
 }
 
-static err_t write_dir(struct utl *u, const char *path, const struct booted *b)
+static err_t write_dir(struct utl *u, struct disk *target, const char *path, const struct booted *b)
 {
     static const char *const dirs[] = {"member", DIR_SNAP_PATH, DIR_WAL_PATH};
     struct raft_log_snapshot at = position_of(b->first);
-    struct disk *d = disk_posix_new(path);
+    struct disk *d = disk_posix_new_in(target, path);
     struct cluster_info cluster = {.members = b->first->cluster->members,
                                    .member_count = b->first->cluster->member_count,
                                    .removed = b->first->cluster->removed,
@@ -85,6 +87,8 @@ static err_t write_dir(struct utl *u, const char *path, const struct booted *b)
     struct buf json = {0};
     err_t err = OK;
 
+    if (d == NULL)
+        return utl_fail(u, err_of_errno(errno), "cannot open %s: %s", path, strerror(errno));
     for (size_t i = 0; err == OK && i < ARRAY_LEN(dirs); i++)
         err = d->ops->mkdir(d, dirs[i]);
     if (err == OK)
@@ -117,7 +121,7 @@ static err_t export_dir(struct utl *u, const char *target, const struct booted *
     snprintf(staging, sizeof staging, "%s/" DIR_STAGING_PATH, data_dir_path(dir));
     err = data_dir_stage(dir, 0, u->task.report, NULL);
     if (err == OK) {
-        err = write_dir(u, staging, b);
+        err = write_dir(u, data_dir_disk(dir), staging, b);
         if (err == OK)
             err = data_dir_replace(dir, "", u->task.report);
         data_dir_unstage(dir);

@@ -81,10 +81,10 @@ static err_t check_quorum_is_lost(struct utl *u, const struct survivor *s, bool 
 
 static bool awaits_backup(struct utl *u, const struct salvage *m)
 {
-    char consent[DIR_PATH_MAX];
+    err_t err = OK;
 
     return !m->choice.reaches_end && damaged_backup_problem(u, m) != NULL &&
-           (dir_path(data_dir_path(m->dir), DIR_NO_BACKUP_PATH, consent) != OK || access(consent, F_OK) != 0);
+           !dir_has(data_dir_disk(m->dir), DIR_NO_BACKUP_PATH, &err);
 }
 
 static err_t show_salvage_plan(struct utl *u, const struct salvage *m, const struct survivor *s)

@@ -32,7 +32,7 @@ static err_t open_tables(void *ctx, const char *name, bool read_only, char *repo
     err_t err;
 
     snprintf(path, sizeof path, "%s/%s", t->place.dir, name);
-    err = task_tables_open(t->task, path, read_only, out);
+    err = task_tables_open(t->task, t->place.disk, path, read_only, out);
     if (err != OK)
         snprintf(report, size, "%s", t->task->report);
     return err;
@@ -53,11 +53,10 @@ static void note_unlisted_voter(struct backup_job *j, const struct cluster_info 
                  m->peer_url_count > 0 ? m->peer_urls[0] : "");
 }
 
-err_t backup_job_restore(struct task *task, struct backup_job *j, const char *dir,
+err_t backup_job_restore(struct task *task, struct backup_job *j, struct disk *disk, const char *dir,
                          err_t (*use)(void *ctx, const struct backup_restore *r), void *ctx)
 {
-    struct disk *here = disk_posix_new(".");
-    struct tables tables = {task, {.disk = here, .dir = dir, .open = open_tables, .ctx = &tables}};
+    struct tables tables = {task, {.disk = disk, .dir = dir, .open = open_tables, .ctx = &tables}};
     struct backup_restore r = {.target = j->target,
                                .route = &j->route,
                                .goal = j->goal,
@@ -81,7 +80,6 @@ err_t backup_job_restore(struct task *task, struct backup_job *j, const char *di
         err = use(ctx, &r);
     }
     backup_restore_close(&r);
-    disk_destroy(here);
     return err;
 }
 
@@ -101,7 +99,7 @@ err_t backup_job_visit(struct task *task, struct backup_job *j, const char *scra
                        err_t (*use)(void *ctx, struct kv_view *view), void *ctx)
 {
     const struct kv_place place = {.disk = disk_posix_new("."), .dir = scratch};
-    const err_t err = backup_job_restore(task, j, scratch, visit_view, &(struct visit){use, ctx});
+    const err_t err = backup_job_restore(task, j, place.disk, scratch, visit_view, &(struct visit){use, ctx});
     const err_t removed = backup_restore_remove(&place);
 
     disk_destroy(place.disk);
@@ -209,5 +207,5 @@ err_t backup_job_fill_member(struct task *task, struct backup_job *j, const stru
     snprintf(dir, sizeof dir, "%s/member", m->path);
     m->tables->ops->close(m->tables);
     m->tables = NULL;
-    return backup_job_restore(task, j, dir, found_cluster, &(struct founding){task, j, config, m});
+    return backup_job_restore(task, j, m->disk, dir, found_cluster, &(struct founding){task, j, config, m});
 }

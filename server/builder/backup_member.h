@@ -34,7 +34,7 @@ struct backup_job {
 /* A multiple of 1,000,000,000 that takes the restored revision well past `highest`. */
 int64_t backup_job_bump(const struct backup_job *j);
 /* Restores the point into `dir`, calls `use`, and closes the database. */
-MUST_CHECK err_t backup_job_restore(struct task *task, struct backup_job *j, const char *dir,
+MUST_CHECK err_t backup_job_restore(struct task *task, struct backup_job *j, struct disk *disk, const char *dir,
                                     err_t (*use)(void *ctx, const struct backup_restore *r), void *ctx);
 /* Restores the point into the empty directory `scratch`, calls `use` unless that is NULL, and removes the directory. */
 MUST_CHECK err_t backup_job_visit(struct task *task, struct backup_job *j, const char *scratch,

@@ -32,7 +32,6 @@ err_t new_member_open_target(struct task *task, const char *data_dir, const char
 err_t new_member_begin_in(struct task *task, struct data_dir *target, const char *keep_as, uint64_t incarnation,
                           struct new_member *out)
 {
-    char kv[DIR_PATH_MAX + 16];
     struct data_dir *dir;
     err_t err = data_dir_stage(target, incarnation, task->report, &dir);
 
@@ -42,8 +41,7 @@ err_t new_member_begin_in(struct task *task, struct data_dir *target, const char
     snprintf(out->keep_as, sizeof out->keep_as, "%s", keep_as);
     snprintf(out->path, sizeof out->path, "%s", data_dir_path(dir));
     snprintf(out->wal, sizeof out->wal, "%s", data_dir_wal(dir));
-    snprintf(kv, sizeof kv, "%s/" DIR_KV_PATH, out->path);
-    err = task_tables_open(task, kv, false, &out->tables);
+    err = task_tables_open(task, out->disk, DIR_KV_PATH, false, &out->tables);
     if (err != OK)
         new_member_deinit(out);
     return err;
@@ -160,7 +158,7 @@ err_t new_member_verify(struct task *task, struct new_member *m, struct kv_store
     err_t err;
 
     close_member(m);
-    err = stored_member_open(task, m->path, m->wal[0] == '/' ? m->wal : "", &stored);
+    err = stored_member_open_staged(task, m->target, &stored);
     if (err != OK)
         return err;
     kv_store_status(stored.booted.store, out);
@@ -171,6 +169,9 @@ err_t new_member_verify(struct task *task, struct new_member *m, struct kv_store
 err_t new_member_commit(struct task *task, struct new_member *m)
 {
     close_member(m);
+    /* A command would report the new member at a path that does not lead to it. */
+    if (m->owns_target && data_dir_check_paths(m->target, task->report) != OK)
+        return ERR_CONFIG;
     return data_dir_replace(m->target, m->keep_as, task->report);
 }
 

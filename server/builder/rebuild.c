@@ -211,7 +211,7 @@ static err_t restore(struct rebuild *r)
     err_t err = dir_path(data_dir_path(r->staged), "member", dir);
 
     if (err == OK)
-        err = backup_job_restore(r->task, &job, dir, complete, r);
+        err = backup_job_restore(r->task, &job, data_dir_disk(r->staged), dir, complete, r);
     for (size_t i = 0; job.unread != NULL && i < r->sources->count; i++) {
         const struct backup_object *o = r->sources->spans[i].object, *unread = job.unread;
 

@@ -45,16 +45,13 @@ static err_t read_position(struct task *task, struct kv_backend *database, struc
 
 static err_t survey_database(struct task *task, struct salvage *s, struct own_log *log)
 {
-    char path[DIR_PATH_MAX];
     err_t err = OK;
 
     if (!dir_has(data_dir_disk(s->dir), "member", &err))
         return err;
     err = kv_swap_settle(&(struct kv_place){.disk = data_dir_disk(s->dir), .dir = "member"});
     if (err == OK)
-        err = dir_path(data_dir_path(s->dir), DIR_KV_PATH, path);
-    if (err == OK)
-        err = task_tables_open(task, path, false, &s->database);
+        err = task_tables_open(task, data_dir_disk(s->dir), DIR_KV_PATH, false, &s->database);
     if (err == OK)
         err = read_position(task, s->database, log);
     s->database_revision = (int64_t)log->revision;
@@ -137,7 +134,6 @@ static uint64_t incarnation_of(struct data_dir *dir)
 static err_t build_choice(struct task *task, struct salvage *s, const struct source_span **corrupt)
 {
     struct rebuild r = {task, &s->sources, s->choice, s->database, &s->wal, &s->backup, .from = s->dir};
-    char path[DIR_PATH_MAX], wal_dir[DIR_PATH_MAX];
     err_t err;
 
     if (s->choice.last == 0)
@@ -151,12 +147,10 @@ static err_t build_choice(struct task *task, struct salvage *s, const struct sou
     if (err != OK)
         return err;
     s->is_staged = true;
-    snprintf(path, sizeof path, "%s", data_dir_path(r.staged));
-    snprintf(wal_dir, sizeof wal_dir, "%s", data_dir_wal(r.staged)[0] == '/' ? data_dir_wal(r.staged) : "");
     err = rebuild_member(&r);
     data_dir_close(r.staged);
     *corrupt = r.corrupt;
-    return err == OK ? stored_member_open(task, path, wal_dir, &s->member) : err;
+    return err == OK ? stored_member_open_staged(task, s->dir, &s->member) : err;
 }
 
 err_t salvage_build(struct task *task, struct salvage *s)

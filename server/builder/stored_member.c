@@ -13,9 +13,11 @@ enum {
     FLUSH_ENTRIES = 25000,
 };
 
-static err_t open_rocksdb(const char *path, bool read_only, char *report, size_t size, struct kv_backend **out)
+static err_t open_rocksdb(struct disk *disk, const char *path, bool read_only, char *report, size_t size,
+                          struct kv_backend **out)
 {
-    struct rocksdb_backend_options o = {.path = path,
+    struct rocksdb_backend_options o = {.disk = disk,
+                                        .path = path,
                                         .cache_bytes = CACHE_BYTES,
                                         .write_buffer_bytes = WRITE_BUFFER_BYTES,
                                         .create = !read_only,
@@ -24,18 +26,17 @@ static err_t open_rocksdb(const char *path, bool read_only, char *report, size_t
     return rocksdb_backend_open(&o, report, size, out);
 }
 
-err_t task_tables_open(struct task *task, const char *path, bool read_only, struct kv_backend **out)
+err_t task_tables_open(struct task *task, struct disk *disk, const char *path, bool read_only, struct kv_backend **out)
 {
-    return open_rocksdb(path, read_only, task->report, sizeof task->report, out);
+    return open_rocksdb(disk, path, read_only, task->report, sizeof task->report, out);
 }
 
 static err_t open_place(void *ctx, const char *name, bool read_only, char *report, size_t size, struct kv_backend **out)
 {
     const struct stored_member *s = ctx;
-    char path[4096 + 64];
+    char path[DIR_PATH_MAX];
 
-    snprintf(path, sizeof path, "%s/member/%s", data_dir_path(s->dir), name);
-    return open_rocksdb(path, read_only, report, size, out);
+    return dir_path("member", name, path) ?: open_rocksdb(data_dir_disk(s->dir), path, read_only, report, size, out);
 }
 
 err_t task_assume_owner(struct task *task, const char *data_dir)
@@ -97,21 +98,29 @@ static err_t boot(struct task *task, struct stored_member *s, const struct recov
     return err;
 }
 
-err_t stored_member_open(struct task *task, const char *data_dir, const char *wal_dir, struct stored_member *out)
+static err_t boot_opened(struct task *task, struct stored_member *s)
 {
-    struct stored_member *s = out;
     err_t err;
 
-    *s = (struct stored_member){0};
-    err = task_dir_open(task, data_dir, wal_dir, &s->dir);
-    if (err == OK) {
-        s->place = mem_zalloc(sizeof *s->place);
-        *s->place = (struct kv_place){data_dir_disk(s->dir), "member", open_place, s};
-        err = boot(task, s, NULL);
-    }
+    s->place = mem_zalloc(sizeof *s->place);
+    *s->place = (struct kv_place){data_dir_disk(s->dir), "member", open_place, s};
+    err = boot(task, s, NULL);
     if (err != OK)
         stored_member_close(s);
     return err;
+}
+
+err_t stored_member_open(struct task *task, const char *data_dir, const char *wal_dir, struct stored_member *out)
+{
+    *out = (struct stored_member){0};
+    return task_dir_open(task, data_dir, wal_dir, &out->dir) ?: boot_opened(task, out);
+}
+
+err_t stored_member_open_staged(struct task *task, struct data_dir *target, struct stored_member *out)
+{
+    *out = (struct stored_member){0};
+    return data_dir_open(&(struct data_dir_options){.staged_in = target}, task->report, &out->dir)
+               ?: boot_opened(task, out);
 }
 
 err_t stored_member_recover(struct task *task, struct stored_member *s, const struct recovery *recovery)

@@ -22,11 +22,14 @@ MUST_CHECK err_t stored_member_check(struct task *task, const struct data_dir *d
 MUST_CHECK err_t task_dir_open(struct task *task, const char *data_dir, const char *wal_dir, struct data_dir **out);
 MUST_CHECK err_t stored_member_open(struct task *task, const char *data_dir, const char *wal_dir,
                                     struct stored_member *out);
+/* The member that is staged in `target`. */
+MUST_CHECK err_t stored_member_open_staged(struct task *task, struct data_dir *target, struct stored_member *out);
 /* Opens it again as a cluster of one (server/node/catch_up.h). Close it also after an error. */
 MUST_CHECK err_t stored_member_recover(struct task *task, struct stored_member *s, const struct recovery *recovery);
 void stored_member_close(struct stored_member *s);
 
-/* Opens the database in `path`. Unless `read_only`, a missing one is created. */
-MUST_CHECK err_t task_tables_open(struct task *task, const char *path, bool read_only, struct kv_backend **out);
+/* Opens the database in `path` on that disk. Unless `read_only`, a missing one is created. */
+MUST_CHECK err_t task_tables_open(struct task *task, struct disk *disk, const char *path, bool read_only,
+                                  struct kv_backend **out);
 
 #endif

@@ -5,7 +5,6 @@
 #include <inttypes.h>
 #include <stdarg.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <sys/file.h>
 #include <sys/random.h>
 #include <sys/stat.h>
@@ -18,6 +17,8 @@
 #include "server/dir/legacy.h"
 #include "server/dir/replace.h"
 #include "server/dir/wal_starts.h"
+#include "server/dir/whereabouts.h"
+#include "storage/disk/disk_posix.h"
 #include "storage/format/format_file.h"
 
 enum lock { LOCK_OF_DIR, LOCK_OF_MEMBER, LOCK_OF_WAL, LOCK_COUNT };
@@ -26,7 +27,7 @@ struct data_dir {
     struct disk *disk;
     char path[DIR_PATH_MAX], wal_dir[DIR_PATH_MAX]; /* the options, as dir_classify() takes them */
     size_t path_existed, wal_existed;               /* for folders_unmake() */
-    bool read_only;
+    bool read_only, is_staged;
     int locks[LOCK_COUNT];
     struct dir_state state;
 };
@@ -98,11 +99,13 @@ static err_t take_lock(struct data_dir *m, enum lock lock, const char *dir, cons
 {
     char path[DIR_PATH_MAX];
     int *fd = &m->locks[lock];
+    struct disk_at at;
     err_t err;
 
     if (*fd >= 0 || dir_path(dir, name, path) != OK)
         return OK;
-    *fd = open(path, (lock == LOCK_OF_DIR || m->read_only ? O_RDONLY : O_RDWR) | O_CLOEXEC | O_NONBLOCK);
+    at = disk_posix_at(m->disk, path);
+    *fd = openat(at.dir, at.name, (lock == LOCK_OF_DIR || m->read_only ? O_RDONLY : O_RDWR) | O_CLOEXEC | O_NONBLOCK);
     if (*fd < 0)
         return errno == ENOENT ? OK : fail_errno(report, "open", path);
     close_on_fork(*fd);
@@ -115,15 +118,79 @@ static err_t take_lock(struct data_dir *m, enum lock lock, const char *dir, cons
     return err;
 }
 
-err_t data_dir_classify(struct data_dir *m, char report[DIR_REPORT_MAX])
-{
-    err_t err = take_lock(m, LOCK_OF_MEMBER, m->path, DIR_LOCK_PATH, report);
+/* --- pins --- */
 
+/* A directory that is missing is pinned once it is created, and other errors show when it is read. */
+static void pin(struct data_dir *m, const char *path)
+{
+    if (path[0] != '\0')
+        (void)disk_posix_pin(m->disk, path, m->disk);
+}
+
+/* Before `member` is renamed, or after an operator has removed it. */
+static void unpin_member(struct data_dir *m)
+{
+    disk_posix_unpin(m->disk, "member");
+}
+
+/* For a member that is not running. If its files are gone, it continues as a new process would. */
+static err_t check_whereabouts(struct data_dir *m, char *report)
+{
+    char why[DIR_REPORT_MAX];
+
+    if (!m->is_staged && data_dir_check_paths(m, why) == ERR_EXISTS)
+        return fail(report, ERR_CONFIG, "%s", why);
+    if (whereabouts_has_left(m->disk, "member")) {
+        unpin_member(m);
+        unlock(m, LOCK_OF_MEMBER);
+    }
+    return OK;
+}
+
+void data_dir_pin_database(struct data_dir *m)
+{
+    pin(m, DIR_KV_PATH);
+}
+
+void data_dir_unpin_database(struct data_dir *m)
+{
+    disk_posix_unpin(m->disk, DIR_KV_PATH);
+}
+
+err_t data_dir_check_present(const struct data_dir *m, char *report, size_t report_size)
+{
+    return whereabouts_check_files(m->disk, m->state.wal, report, report_size);
+}
+
+err_t data_dir_check_paths(const struct data_dir *m, char report[DIR_REPORT_MAX])
+{
+    return whereabouts_check_paths(m->disk, m->state.wal, report, DIR_REPORT_MAX);
+}
+
+/* --- the state --- */
+
+static err_t classify(struct data_dir *m, char *report)
+{
+    char last_wal[DIR_PATH_MAX];
+    err_t err;
+
+    memcpy(last_wal, m->state.wal, sizeof last_wal);
+    pin(m, "member");
+    pin(m, m->wal_dir);
+    err = take_lock(m, LOCK_OF_MEMBER, m->path, DIR_LOCK_PATH, report);
     if (err == OK)
         err = explain(m, dir_classify(m->disk, m->path, m->wal_dir, &m->state), "read", report);
-    if (err == OK && m->state.wal[0] == '/')
-        err = take_lock(m, LOCK_OF_WAL, m->state.wal, DIR_INCARNATION_NAME, report);
-    return err;
+    if (err != OK)
+        return err;
+    if (last_wal[0] != '\0' && strcmp(last_wal, m->state.wal) != 0)
+        disk_posix_unpin(m->disk, last_wal);
+    pin(m, m->state.wal);
+    return m->state.wal[0] == '/' ? take_lock(m, LOCK_OF_WAL, m->state.wal, DIR_INCARNATION_NAME, report) : OK;
+}
+
+err_t data_dir_classify(struct data_dir *m, char report[DIR_REPORT_MAX])
+{
+    return check_whereabouts(m, report) ?: classify(m, report);
 }
 
 /* After the files that were locked may have been replaced. */
@@ -131,7 +198,7 @@ static err_t lock_again(struct data_dir *m, char *report)
 {
     unlock(m, LOCK_OF_MEMBER);
     unlock(m, LOCK_OF_WAL);
-    return data_dir_classify(m, report);
+    return classify(m, report);
 }
 
 /* --- open, close --- */
@@ -179,11 +246,44 @@ static err_t open_root(struct data_dir *m, const struct data_dir_options *o, cha
     return take_lock(m, LOCK_OF_DIR, m->path, ".", report);
 }
 
+static err_t open_paths(struct data_dir *m, const struct data_dir_options *o, char *report)
+{
+    err_t err;
+
+    make_absolute(o->data_dir, m->path);
+    m->path_existed = folders_existing_length(m->path);
+    err = open_root(m, o, report);
+    if (err == OK && o->wal_dir != NULL && o->wal_dir[0] != '\0')
+        set_wal_dir(m, o->wal_dir);
+    return err;
+}
+
+/* Through the disk of `outer`, because the paths may lead elsewhere by now. */
+static err_t open_staging(struct data_dir *m, const struct data_dir *outer, char *report)
+{
+    const char *wal = outer->state.wal;
+    err_t err = dir_path(outer->path, DIR_STAGING_PATH, m->path);
+
+    if (err == OK && wal[0] == '/')
+        err = separate_wal(outer)[0] == '\0' ? ERR_CONFIG : dir_path(wal, DIR_WAL_STAGING_NAME, m->wal_dir);
+    if (err != OK)
+        return fail(report, err, "cannot build a member in %s with its WAL in %s", outer->path, wal);
+    m->is_staged = true;
+    m->disk = disk_posix_new_in(outer->disk, m->path);
+    if (m->disk == NULL)
+        return fail_errno(report, "open data directory", m->path);
+    if (wal[0] == '/' && !disk_posix_pin(m->disk, m->wal_dir, outer->disk))
+        return fail_errno(report, "open", m->wal_dir);
+    return take_lock(m, LOCK_OF_DIR, m->path, ".", report);
+}
+
 static err_t recover(struct data_dir *m, struct logger *logger, char *report)
 {
     bool completed = false;
-    err_t err = legacy_settle(m->disk, m->state.wal);
+    err_t err;
 
+    unpin_member(m);
+    err = legacy_settle(m->disk, m->state.wal);
     if (err == OK)
         err = replace_recover(m->disk, &completed);
     if (err == ERR_NOT_FOUND)
@@ -207,13 +307,9 @@ err_t data_dir_open(const struct data_dir_options *o, char report[DIR_REPORT_MAX
 
     memset(m->locks, -1, sizeof m->locks);
     m->read_only = o->read_only;
-    make_absolute(o->data_dir, m->path);
-    m->path_existed = folders_existing_length(m->path);
-    err = open_root(m, o, report);
-    if (err == OK && o->wal_dir != NULL && o->wal_dir[0] != '\0')
-        set_wal_dir(m, o->wal_dir);
+    err = o->staged_in != NULL ? open_staging(m, o->staged_in, report) : open_paths(m, o, report);
     if (err == OK)
-        err = data_dir_classify(m, report);
+        err = classify(m, report);
     if (err == OK && !o->read_only && m->state.kind != DIR_NEWER)
         err = recover(m, o->logger, report);
     if (err != OK) {
@@ -227,14 +323,23 @@ err_t data_dir_open(const struct data_dir_options *o, char report[DIR_REPORT_MAX
     return OK;
 }
 
+/* The empty directories that the open has created, unless others have taken their paths. */
+static void remove_unused(struct data_dir *m)
+{
+    const int wal = disk_posix_pinned(m->disk, m->wal_dir);
+
+    if (m->wal_dir[0] == '/' && folders_is_at(wal, AT_FDCWD, m->wal_dir))
+        folders_unmake(m->wal_dir, m->wal_existed);
+    if (folders_is_at(m->locks[LOCK_OF_DIR], AT_FDCWD, m->path))
+        folders_unmake(m->path, m->path_existed);
+}
+
 void data_dir_close(struct data_dir *m)
 {
     if (m == NULL)
         return;
-    if (m->locks[LOCK_OF_DIR] >= 0 && m->wal_dir[0] == '/')
-        folders_unmake(m->wal_dir, m->wal_existed);
-    if (m->locks[LOCK_OF_DIR] >= 0)
-        folders_unmake(m->path, m->path_existed);
+    if (m->locks[LOCK_OF_DIR] >= 0 && !m->is_staged)
+        remove_unused(m);
     for (enum lock lock = LOCK_COUNT; lock > 0; lock--)
         unlock(m, lock - 1);
     disk_destroy(m->disk);
@@ -243,18 +348,36 @@ void data_dir_close(struct data_dir *m)
 
 /* --- the member --- */
 
+/* Only a new WAL directory outside the data directory has to be found by its path. */
+static bool create_dir(struct data_dir *m, const char *name)
+{
+    const struct disk_at at = disk_posix_at(m->disk, name);
+    const bool is_in_place = folders_is_at(m->locks[LOCK_OF_DIR], AT_FDCWD, m->path);
+
+    if (disk_posix_pinned(m->disk, name) >= 0)
+        return true;
+    if (name[0] == '/' && (at.name[0] == '/' || is_in_place))
+        return folders_make(name, 0700) == OK;
+    return mkdirat(at.dir, at.name, 0700) == 0 || errno == EEXIST;
+}
+
 /* A directory that cannot be written would stop the member later. */
-static err_t make_dir(struct data_dir *m, const char *name, char *report)
+static err_t make_dir(struct data_dir *m, const char *name, bool pinned, char *report)
 {
     char path[2 * DIR_PATH_MAX];
+    struct disk_at at;
 
     snprintf(path, sizeof path, "%s%s%s", name[0] == '/' ? "" : m->path, name[0] == '/' ? "" : "/", name);
-    if (folders_make(path, 0700) != OK)
+    if (!create_dir(m, name) || !disk_posix_pin(m->disk, name, m->disk))
         return fail_errno(report, "create directory", path);
+    at = disk_posix_at(m->disk, name);
     if (name[0] != '/' && shared_access_is_multiuser(m->locks[LOCK_OF_DIR]))
-        shared_access_grant(m->locks[LOCK_OF_DIR], name);
-    return faccessat(AT_FDCWD, path, R_OK | W_OK | X_OK, AT_EACCESS) == 0 ? OK
-                                                                          : fail_errno(report, "use directory", path);
+        shared_access_grant_at(m->locks[LOCK_OF_DIR], at.dir, at.name);
+    if (faccessat(at.dir, at.name, R_OK | W_OK | X_OK, AT_EACCESS) != 0)
+        return fail_errno(report, "use directory", path);
+    if (!pinned)
+        disk_posix_unpin(m->disk, name);
+    return OK;
 }
 
 static err_t write_file(struct disk *d, const char *dir, const char *name, const char *text)
@@ -270,14 +393,12 @@ static err_t write_file(struct disk *d, const char *dir, const char *name, const
 /* Writes the WAL directory of `m` into the member on `d`. */
 static err_t write_wal_note(const struct data_dir *m, struct disk *d)
 {
-    char last[DIR_PATH_MAX], note[2 * DIR_PATH_MAX + 2], *here;
+    char last[DIR_PATH_MAX], note[2 * DIR_PATH_MAX + 2];
+    const char *here = disk_posix_real_root(m->disk);
 
-    if (m->state.wal[0] != '/' ||
-        (dir_read_wal_note(d, DIR_WAL_NOTE_PATH, m->path, last) && strcmp(last, m->state.wal) == 0))
+    if (m->state.wal[0] != '/' || (dir_read_wal_note(d, DIR_WAL_NOTE_PATH, last) && strcmp(last, m->state.wal) == 0))
         return OK;
-    here = realpath(m->path, NULL);
-    snprintf(note, sizeof note, "%s\n%s\n", m->state.wal, here != NULL ? here : m->path);
-    free(here);
+    snprintf(note, sizeof note, "%s\n%s\n", m->state.wal, here[0] != '\0' ? here : m->path);
     return write_file(d, "member", &DIR_WAL_NOTE_PATH[strlen("member/")], note);
 }
 
@@ -318,12 +439,15 @@ static err_t write_missing_files(struct data_dir *m, uint64_t incarnation)
 
 err_t data_dir_init_member(struct data_dir *m, uint64_t incarnation, char report[DIR_REPORT_MAX])
 {
-    const char *const dirs[] = {"member", DIR_SNAP_PATH, "member/kv", m->state.wal};
+    const struct {
+        const char *name;
+        bool pinned;
+    } dirs[] = {{"member", true}, {DIR_SNAP_PATH, false}, {DIR_KV_PATH, false}, {m->state.wal, true}};
     struct disk_file *lock;
-    err_t err = OK;
+    err_t err = check_whereabouts(m, report);
 
     for (size_t i = 0; err == OK && i < ARRAY_LEN(dirs); i++)
-        err = make_dir(m, dirs[i], report);
+        err = make_dir(m, dirs[i].name, dirs[i].pinned, report);
     if (err != OK ||
         (err = explain(m, m->disk->ops->open(m->disk, DIR_LOCK_PATH, DISK_CREATE, &lock), "lock", report)) != OK)
         return err;
@@ -334,7 +458,7 @@ err_t data_dir_init_member(struct data_dir *m, uint64_t incarnation, char report
     if (err != OK || m->state.has_wal)
         return err;
     unlock(m, LOCK_OF_WAL);
-    return data_dir_classify(m, report);
+    return classify(m, report);
 }
 
 err_t data_dir_record_use(struct data_dir *m, char report[DIR_REPORT_MAX])
@@ -342,29 +466,6 @@ err_t data_dir_record_use(struct data_dir *m, char report[DIR_REPORT_MAX])
     const err_t err = write_wal_note(m, m->disk);
 
     return explain(m, err == OK ? wal_starts_add(m->disk, m->state.wal) : err, "record the start in", report);
-}
-
-/* Relative to the locked directory, because a new one may have taken its path. */
-static bool lacks_incarnation(const struct data_dir *m, const char *dir)
-{
-    char path[DIR_PATH_MAX];
-    struct stat st;
-
-    return dir_path(dir, DIR_INCARNATION_NAME, path) == OK && fstatat(m->locks[LOCK_OF_DIR], path, &st, 0) != 0 &&
-           errno == ENOENT;
-}
-
-err_t data_dir_check_present(const struct data_dir *m, char *report, size_t report_size)
-{
-    const bool lacks_member = lacks_incarnation(m, "member");
-
-    if (!lacks_member && !lacks_incarnation(m, m->state.wal))
-        return OK;
-    snprintf(report, report_size,
-             "the member's files were deleted or moved while it ran; put them back, replace the member, or restore a "
-             "backup: %s",
-             lacks_member || m->state.wal[0] != '/' ? m->path : m->state.wal);
-    return ERR_NOT_FOUND;
 }
 
 /* Older releases accept a file of this name, in case a crash leaves it behind. */
@@ -451,7 +552,8 @@ err_t data_dir_name_kept(struct data_dir *m, const char *prefix, unsigned count_
 static err_t check_staging_unused(const struct data_dir *m, const char *name, char *report)
 {
     char path[DIR_PATH_MAX];
-    const int fd = dir_path(m->path, name, path) == OK ? open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK) : -1;
+    const int root = m->locks[LOCK_OF_DIR];
+    const int fd = dir_path(m->path, name, path) == OK ? openat(root, name, O_RDONLY | O_CLOEXEC | O_NONBLOCK) : -1;
     const bool is_used = fd >= 0 && flock(fd, LOCK_EX | LOCK_NB) != 0 && errno == EWOULDBLOCK;
 
     if (fd >= 0)
@@ -461,14 +563,8 @@ static err_t check_staging_unused(const struct data_dir *m, const char *name, ch
 
 static err_t open_staged(struct data_dir *m, uint64_t incarnation, char *report, struct data_dir **out)
 {
-    char path[DIR_PATH_MAX], wal[DIR_PATH_MAX] = "";
-    err_t err = dir_path(m->path, DIR_STAGING_PATH, path);
+    err_t err = data_dir_open(&(struct data_dir_options){.staged_in = m}, report, out);
 
-    if (err == OK && m->state.wal[0] == '/')
-        err = separate_wal(m)[0] == '\0' ? ERR_CONFIG : dir_path(m->state.wal, DIR_WAL_STAGING_NAME, wal);
-    if (err != OK)
-        return fail(report, err, "cannot build a member in %s with its WAL in %s", m->path, m->state.wal);
-    err = data_dir_open(&(struct data_dir_options){.data_dir = path, .wal_dir = wal}, report, out);
     if (err != OK)
         return err;
     err = data_dir_init_member(*out, incarnation, report);
@@ -489,7 +585,7 @@ err_t data_dir_stage(struct data_dir *m, uint64_t incarnation, char report[DIR_R
     if (err == OK && (err = check_staging_unused(m, DIR_STAGING_PATH, report)) == OK)
         err = check_staging_unused(m, DIR_OLD_IMPORT_PATH, report);
     if (err == OK && wal[0] != '\0')
-        err = make_dir(m, wal, report);
+        err = make_dir(m, wal, true, report);
     if (err == OK)
         err = explain(m, dir_remove_tree(m->disk, DIR_OLD_IMPORT_PATH), "clean up", report);
     if (err != OK)
@@ -514,8 +610,10 @@ err_t data_dir_replace(struct data_dir *m, const char *keep_as, char report[DIR_
         err = data_dir_name_kept(m, DIR_KEPT_BY_RESTORE, DIR_KEPT_MAX, report, name);
         keep_as = name;
     }
-    if (err == OK)
-        err = explain(m, replace_commit(m->disk, separate_wal(m), keep_as), "replace the member in", report);
+    if (err != OK)
+        return err;
+    unpin_member(m);
+    err = explain(m, replace_commit(m->disk, separate_wal(m), keep_as), "replace the member in", report);
     return err == OK ? lock_again(m, report) : err;
 }
 

@@ -2,10 +2,14 @@
  *
  *   layout.h    every file and its role        state.h    what is there, and what each intent does with it
  *   replace.h   how `member` is replaced       legacy.h   what earlier releases can leave in mid-operation
+ *   whereabouts.h   what a member does when its directories are moved
  *
  * Locks. The data directory itself is locked (flock) from open to close, also while `member` is replaced. So are
  * member/LOCK, which earlier releases check, and the incarnation file of a separate WAL, which a copy of the data
  * directory may also name.
+ *
+ * The disk has `member` and the WAL directory pinned (storage/disk/disk_posix.h), so nothing that takes their paths, or that
+ * of the data directory, is touched. All access to files must go through that disk. The paths below are for messages.
  *
  * The incarnation is a random ID of one life of the member. `member` and the WAL directory each have a copy, which ties
  * them together: a member that ran with another WAL would have forgotten its votes. The WAL's copy is written first, and
@@ -26,6 +30,8 @@ struct data_dir_options {
     bool create;           /* a missing directory, with mode 0700; it is removed at the close if it is still empty */
     bool read_only;        /* the locks are shared, and an interrupted replacement is not completed */
     struct logger *logger; /* borrowed; may be NULL */
+    /* Borrowed. In place of the two paths: the member that is staged in this directory. */
+    struct data_dir *staged_in;
 };
 
 /* On error, every function says in `report` what failed and what to do. */
@@ -33,7 +39,8 @@ struct data_dir_options {
 /* Locks the directory, completes an interrupted replacement, and classifies it. ERR_LOCKED: it is in use. */
 MUST_CHECK err_t data_dir_open(const struct data_dir_options *o, char report[DIR_REPORT_MAX], struct data_dir **out);
 void data_dir_close(struct data_dir *m); /* accepts NULL */
-/* Updates data_dir_state(), after a server has run. The functions below do it themselves. */
+/* Updates data_dir_state(), after a server has run. The functions below do it themselves. It fails if another store
+ * has taken a path. */
 MUST_CHECK err_t data_dir_classify(struct data_dir *m, char report[DIR_REPORT_MAX]);
 /* After DIR_USE or DIR_CREATE: creates what `member` lacks. A member without a WAL keeps its incarnation unless
  * `incarnation` is another one; 0: any. */
@@ -41,8 +48,12 @@ MUST_CHECK err_t data_dir_init_member(struct data_dir *m, uint64_t incarnation, 
 /* For a server, once it has recovered the WAL and again at a clean stop. Records where the WAL is, and marks earlier
  * copies of it as outdated (wal_starts.h). Tools do not call it, because they may be given a copy. */
 MUST_CHECK err_t data_dir_record_use(struct data_dir *m, char report[DIR_REPORT_MAX]);
-/* ERR_NOT_FOUND: the files of the running member or of its WAL were deleted. Two system calls, from any thread. */
+/* While a server has the database open, it must stay in `member` too. No other thread may use the disk during these calls. */
+void data_dir_pin_database(struct data_dir *m);
+void data_dir_unpin_database(struct data_dir *m);
+/* See whereabouts_check_files() and whereabouts_check_paths(). */
 MUST_CHECK err_t data_dir_check_present(const struct data_dir *m, char *report, size_t report_size);
+MUST_CHECK err_t data_dir_check_paths(const struct data_dir *m, char report[DIR_REPORT_MAX]);
 /* Whether the file systems of the member and of its WAL are writable; from any thread. With `syncs`, a temporary file is
  * written and synced on each. A lack of space or of descriptors is no error here. */
 MUST_CHECK err_t data_dir_probe(const struct data_dir *m, bool syncs);

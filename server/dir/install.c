@@ -1,10 +1,12 @@
 #include "server/dir/install.h"
 
+#include <fcntl.h>
 #include <stdio.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include "base/encoding/text.h"
+#include "storage/disk/disk_posix.h"
 
 struct copying {
     struct arena arena;
@@ -14,9 +16,10 @@ struct copying {
 
 static err_t copy_file(struct disk *d, const char *from, const char *to)
 {
+    const struct disk_at at = disk_posix_at(d, to);
     const err_t err = dir_remove_tree(d, to);
 
-    return err != OK || link(from, to) == 0 ? err : dir_file_copy(d, from, to, UINT64_MAX);
+    return err != OK || linkat(AT_FDCWD, from, at.dir, at.name, 0) == 0 ? err : dir_file_copy(d, from, to, UINT64_MAX);
 }
 
 static err_t copy_tree(struct copying *c, const char *from, const char *to)

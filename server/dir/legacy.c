@@ -62,7 +62,7 @@ static err_t settle_restore(struct disk *d)
     uint64_t staged, moved;
     err_t err = OK;
 
-    dir_read_wal_note(d, DIR_STAGING_PATH "/" DIR_WAL_NOTE_PATH, "", wal);
+    dir_read_wal_note(d, DIR_STAGING_PATH "/" DIR_WAL_NOTE_PATH, wal);
     if (wal[0] == '\0' || dir_has(d, "member", &err) || dir_has(d, DIR_RETIRING_PATH, &err) ||
         dir_path(wal, WAL_STARTS_NAME, starts) != OK || dir_has(d, starts, &err) || err != OK ||
         dir_read_incarnation(d, DIR_STAGING_PATH "/member", &staged) != OK ||

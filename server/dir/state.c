@@ -1,15 +1,16 @@
 #include "server/dir/state.h"
 
+#include <fcntl.h>
 #include <inttypes.h>
 #include <stdarg.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <sys/stat.h>
 
 #include "base/os/folders.h"
 #include "server/dir/unwritten.h"
 #include "server/dir/wal_starts.h"
 #include "server/etcd/etcd_db_peek.h"
+#include "storage/disk/disk_posix.h"
 #include "storage/format/format_file.h"
 #include "storage/wal/raft_log.h"
 
@@ -59,21 +60,18 @@ err_t dir_record_removal(struct disk *d, uint64_t member_id, uint64_t cluster_id
     return err == OK ? d->ops->sync_dir(d, "member") : err;
 }
 
-bool dir_read_wal_note(struct disk *d, const char *note, const char *path, char wal[DIR_PATH_MAX])
+bool dir_read_wal_note(struct disk *d, const char *note, char wal[DIR_PATH_MAX])
 {
-    char *here = realpath(path, NULL), there[DIR_PATH_MAX] = "";
+    char there[DIR_PATH_MAX] = "";
     struct buf text = {0};
-    bool is_here;
 
     wal[0] = '\0';
     if (dir_file_read(d, note, NOTE_BYTES_MAX, &text) == OK) {
         buf_append_byte(&text, '\0');
         sscanf((const char *)text.data, "%4095[^\n]\n%4095[^\n]", wal, there);
     }
-    is_here = wal[0] == '/' && here != NULL && strcmp(here, there) == 0;
     buf_deinit(&text);
-    free(here);
-    return is_here;
+    return wal[0] == '/' && there[0] != '\0' && strcmp(disk_posix_real_root(d), there) == 0;
 }
 
 /* Without --wal-dir the WAL is in `member`, or else where it was at the last start. A copy of the data directory does not
@@ -85,17 +83,26 @@ static void find_wal(struct disk *d, const char *wal_dir, struct dir_state *s)
 
     snprintf(s->wal, sizeof s->wal, "%s", wal_dir[0] != '\0' ? wal_dir : DIR_WAL_PATH);
     if (wal_dir[0] == '\0' && dir_read_incarnation(d, DIR_WAL_PATH, &id) == OK && id == 0 &&
-        dir_read_wal_note(d, DIR_WAL_NOTE_PATH, s->path, last) && (dir_read_incarnation(d, last, &id) != OK || id != 0))
+        dir_read_wal_note(d, DIR_WAL_NOTE_PATH, last) && (dir_read_incarnation(d, last, &id) != OK || id != 0))
         memcpy(s->wal, last, sizeof last);
+}
+
+static bool member_is_pinned(struct disk *d)
+{
+    const int root = disk_posix_at(d, ".").dir;
+    struct stat member, dir;
+
+    return fstatat(root, "member", &member, AT_SYMLINK_NOFOLLOW) == 0 && fstat(root, &dir) == 0 &&
+           (S_ISLNK(member.st_mode) || member.st_dev != dir.st_dev);
 }
 
 bool dir_member_is_pinned(const char *path)
 {
-    char member_path[DIR_PATH_MAX];
-    struct stat member, dir;
+    struct disk *d = disk_posix_new(path);
+    const bool is_pinned = d != NULL && member_is_pinned(d);
 
-    return dir_path(path, "member", member_path) == OK && lstat(member_path, &member) == 0 && stat(path, &dir) == 0 &&
-           (S_ISLNK(member.st_mode) || member.st_dev != dir.st_dev);
+    disk_destroy(d);
+    return is_pinned;
 }
 
 /* --- whose member it is --- */
@@ -139,7 +146,7 @@ static err_t found_wrong_wal(struct disk *d, struct dir_state *s, enum dir_kind 
 {
     char last[DIR_PATH_MAX];
 
-    dir_read_wal_note(d, DIR_WAL_NOTE_PATH, s->path, last);
+    dir_read_wal_note(d, DIR_WAL_NOTE_PATH, last);
     s->kind = kind;
     return last[0] == '\0' || strcmp(last, s->wal) == 0 ? OK : found(s, kind, ". The last --wal-dir was %s", last);
 }
@@ -182,8 +189,8 @@ static err_t classify_member(struct disk *d, struct dir_state *s)
     if (err != OK || s->kind != DIR_EMPTY)
         return err;
     if (s->has_wal)
-        s->kind = !s->is_pinned && unwritten_store(d, s->path, s->wal, &s->cluster_id) ? DIR_UNWRITTEN : DIR_MEMBER;
-    else if (has_run || (dir_has(d, "member/kv", &err) && unwritten_database_is_past(d, s->path, 0)))
+        s->kind = !s->is_pinned && unwritten_store(d, s->wal, &s->cluster_id) ? DIR_UNWRITTEN : DIR_MEMBER;
+    else if (has_run || (dir_has(d, "member/kv", &err) && unwritten_database_is_past(d, 0)))
         s->kind = DIR_WAL_MISSING;
     return err;
 }
@@ -267,7 +274,7 @@ static err_t classify(struct disk *d, const char *path, const char *wal_dir, str
 {
     err_t err;
 
-    *out = (struct dir_state){.kind = DIR_EMPTY, .path = path, .is_pinned = dir_member_is_pinned(path)};
+    *out = (struct dir_state){.kind = DIR_EMPTY, .path = path, .is_pinned = member_is_pinned(d)};
     find_wal(d, wal_dir, out);
     err = classify_owner(d, wal_dir, out);
     if (err == OK && out->kind == DIR_EMPTY)

@@ -99,7 +99,7 @@ MUST_CHECK err_t dir_record_removal(struct disk *d, uint64_t member_id, uint64_t
 bool dir_member_is_pinned(const char *path); /* see struct dir_state */
 /* The incarnation in `dir`. *out 0: there is none. ERR_CORRUPT: the file holds no ID. */
 MUST_CHECK err_t dir_read_incarnation(struct disk *d, const char *dir, uint64_t *out);
-/* The last --wal-dir, from the file `note`; "": none. True: the data directory was then at `path`, so this is no copy. */
-bool dir_read_wal_note(struct disk *d, const char *note, const char *path, char wal[DIR_PATH_MAX]);
+/* The last --wal-dir, from the file `note`; "": none. True: the data directory was then where it is now, so this is no copy. */
+bool dir_read_wal_note(struct disk *d, const char *note, char wal[DIR_PATH_MAX]);
 
 #endif

@@ -40,7 +40,7 @@ static bool changes_nothing(const struct raft_log_entry *e, uint64_t member_id)
     return nothing;
 }
 
-bool unwritten_store(struct disk *d, const char *path, const char *wal, uint64_t *cluster_id)
+bool unwritten_store(struct disk *d, const char *wal, uint64_t *cluster_id)
 {
     struct raft_log_walk *w = NULL;
     struct raft_log_item i;
@@ -55,14 +55,17 @@ bool unwritten_store(struct disk *d, const char *path, const char *wal, uint64_t
             err = ERR_EXISTS;
     }
     raft_log_walk_free(w);
-    return err == ERR_NOT_FOUND && last > 0 && !unwritten_database_is_past(d, path, last);
+    return err == ERR_NOT_FOUND && last > 0 && !unwritten_database_is_past(d, last);
 }
 
-bool unwritten_database_is_past(struct disk *d, const char *path, uint64_t index)
+bool unwritten_database_is_past(struct disk *d, uint64_t index)
 {
-    char kv[DIR_PATH_MAX], report[256];
-    const struct rocksdb_backend_options o = {
-        .path = kv, .cache_bytes = MEMORY_BYTES, .write_buffer_bytes = MEMORY_BYTES, .read_only = true};
+    char report[256];
+    const struct rocksdb_backend_options o = {.disk = d,
+                                              .path = "member/kv",
+                                              .cache_bytes = MEMORY_BYTES,
+                                              .write_buffer_bytes = MEMORY_BYTES,
+                                              .read_only = true};
     struct kv_backend *database;
     struct buf names = {0};
     const err_t listed = d->ops->list(d, "member/kv", &names);
@@ -72,7 +75,7 @@ bool unwritten_database_is_past(struct disk *d, const char *path, uint64_t index
     buf_deinit(&names);
     if (!has_rows)
         return listed != OK && listed != ERR_NOT_FOUND;
-    if (dir_path(path, "member/kv", kv) != OK || rocksdb_backend_open(&o, report, sizeof report, &database) != OK)
+    if (rocksdb_backend_open(&o, report, sizeof report, &database) != OK)
         return true;
     is_past = kv_store_last_applied(database) > index;
     database->ops->close(database);

@@ -33,8 +33,9 @@ static err_t open_tables(void *ctx, const char *name, bool read_only, char *repo
     const struct server_tables *t = ctx;
     const struct config *c = t->config;
     const struct memory_shares memory = config_memory(c);
-    char path[4096];
+    char path[DIR_PATH_MAX];
     struct rocksdb_backend_options o = {
+        .disk = t->place.disk,
         .path = path,
         .write_buffer_bytes = memory.write_buffer,
         .cache_bytes = memory.block_cache,
@@ -46,11 +47,7 @@ static err_t open_tables(void *ctx, const char *name, bool read_only, char *repo
         .close_as_is = true, /* the WAL has every write */
     };
 
-    if ((size_t)snprintf(path, sizeof path, "%s/member/%s", c->data_dir, name) >= sizeof path) {
-        snprintf(report, size, "the path of the data directory is too long");
-        return ERR_CONFIG;
-    }
-    return rocksdb_backend_open(&o, report, size, out);
+    return dir_path(t->place.dir, name, path) ?: rocksdb_backend_open(&o, report, size, out);
 }
 
 static struct server_tables *tables_new(const struct config *c, struct logger *logger, struct disk *disk)
@@ -243,6 +240,7 @@ err_t server_store_open(const struct config *config, struct data_dir *dir, const
         log_info(decided->logger, "Skipping defragmentation", F_STR("reason", "disk space is reclaimed automatically"));
     if (decided->recovery != NULL) /* a database without the bump would reuse its revisions after a loss of the WAL */
         (void)!kv_store_flush(s.booted.store);
+    data_dir_pin_database(dir);
     note_backup_place(config, dir, decided->logger);
     warn_of_relaxed(config, &s.booted, decided->logger);
     s.space->data_bytes = unflushed_bytes;
@@ -264,6 +262,8 @@ void server_store_close(struct server_store *s, bool clean)
     const bool has_run = s->booted.stage != NULL;
     char report[DIR_REPORT_MAX];
 
+    if (has_run)
+        data_dir_unpin_database(s->dir);
     boot_close(&s->booted, clean);
     if (clean && has_run)
         (void)!data_dir_record_use(s->dir, report); /* on failure the record of the start still holds */

@@ -1,5 +1,6 @@
 #include "server/drivers/server_ports.h"
 
+#include <assert.h>
 #include <errno.h>
 #include <stdio.h>
 #include <sys/stat.h>
@@ -23,9 +24,18 @@ static bool has_twin(const struct config_list *urls, const char *url)
     return false;
 }
 
+void server_ports_add(struct server_ports *p, struct server_port port, int socket)
+{
+    assert(p->count < SERVER_PORTS_MAX);
+    if (!url_is_unix(port.url) || lstat(address_of(port.url), &p->files[p->count]) != 0)
+        p->files[p->count] = (struct stat){0};
+    p->sockets[p->count] = socket;
+    p->ports[p->count++] = port;
+}
+
 static err_t bind_port(struct server_ports *p, struct server_port port, bool reuse_port, char *report, size_t size)
 {
-    int siblings[SERVER_PORTS_MAX];
+    int siblings[SERVER_PORTS_MAX], fd;
     struct listen_socket_options o = {.url = port.url, .reuse_port = reuse_port, .siblings = siblings};
 
     if (p->count == SERVER_PORTS_MAX) {
@@ -35,11 +45,11 @@ static err_t bind_port(struct server_ports *p, struct server_port port, bool reu
     for (size_t i = 0; i < p->count; i++)
         if (p->ports[i].use == port.use && url_is_secure(p->ports[i].url) == url_is_secure(port.url))
             siblings[o.sibling_count++] = p->sockets[i];
-    p->sockets[p->count] = listen_socket_open(&o, report, size);
-    if (p->sockets[p->count] < 0)
+    fd = listen_socket_open(&o, report, size);
+    if (fd < 0)
         return ERR_IO;
-    close_on_fork(p->sockets[p->count]);
-    p->ports[p->count++] = port;
+    close_on_fork(fd);
+    server_ports_add(p, port, fd);
     return OK;
 }
 
@@ -74,12 +84,21 @@ err_t server_ports_bind(const struct config *c, mode_t socket_mode, struct logge
     return err;
 }
 
+static bool is_at(const struct stat *file, const char *path)
+{
+    struct stat there;
+
+    return lstat(path, &there) == 0 && there.st_dev == file->st_dev && there.st_ino == file->st_ino;
+}
+
 void server_ports_close(struct server_ports *p)
 {
     for (; p->count > 0; p->count--) {
+        const char *url = p->ports[p->count - 1].url;
+
+        if (url_is_unix(url) && is_at(&p->files[p->count - 1], address_of(url)))
+            unlink(address_of(url));
         close(p->sockets[p->count - 1]);
-        if (url_is_unix(p->ports[p->count - 1].url))
-            unlink(address_of(p->ports[p->count - 1].url));
     }
 }
 

@@ -3,7 +3,7 @@
 #ifndef ORLOP_SERVER_DRIVERS_SERVER_PORTS_H
 #define ORLOP_SERVER_DRIVERS_SERVER_PORTS_H
 
-#include <sys/types.h>
+#include <sys/stat.h>
 
 #include "server/drivers/server_tls.h"
 #include "server/net/listener.h"
@@ -22,13 +22,16 @@ struct server_port {
 struct server_ports { /* zeroed: none */
     struct server_port ports[SERVER_PORTS_MAX];
     int sockets[SERVER_PORTS_MAX];
-    size_t count, peer_count; /* the peer ports come first, in the order of --listen-peer-urls */
+    struct stat files[SERVER_PORTS_MAX]; /* of Unix sockets */
+    size_t count, peer_count;            /* the peer ports come first, in the order of --listen-peer-urls */
 };
 
 /* `socket_mode` is for Unix sockets of clients; 0: what the umask allows. Borrows the URLs. Close also after an error. */
 MUST_CHECK err_t server_ports_bind(const struct config *c, mode_t socket_mode, struct logger *logger, char *report,
                                    size_t report_size, struct server_ports *out);
-void server_ports_close(struct server_ports *p); /* may be called again */
+void server_ports_add(struct server_ports *p, struct server_port port, int socket); /* takes a bound socket */
+/* May be called again. It removes the file of a Unix socket, unless another has taken its path. */
+void server_ports_close(struct server_ports *p);
 /* For a port other than a peer's. The caller adds the handlers. */
 struct listener_options server_port_options(const struct server_port *port, const int *socket, const struct config *c,
                                             const struct server_tls *tls);

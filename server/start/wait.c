@@ -5,12 +5,13 @@
 
 #include "admin/recovery/survivor.h"
 #include "base/url.h"
+#include "server/drivers/health/path_check.h"
 #include "server/drivers/managed/server_managed.h"
 #include "server/drivers/peers/server_peers.h"
 #include "server/pages/endpoints.h"
 #include "server/start/auto_restore.h"
 
-enum { REDIAL_EXTRA_MS = 2000 };
+enum { REDIAL_EXTRA_MS = 2000, PATH_CHECK_MS = 2000 };
 
 struct waiter {
     struct start *m;
@@ -22,6 +23,9 @@ struct waiter {
     struct server_managed *managed;     /* may be NULL */
     struct auto_restore *restore;       /* may be NULL */
     char why_not_empty[DIR_REPORT_MAX]; /* "": the directory allows a cluster without data */
+    struct path_check paths;
+    uint64_t path_check_ms; /* when the next one is due */
+    bool is_displaced;
 };
 
 static uint64_t now_ms(const struct waiter *w)
@@ -77,14 +81,27 @@ static bool gives_up(const struct start *m)
     return m->o.host.embedded != NULL && joiner_is_shut_out(m->joiner);
 }
 
+/* A member whose disk was mounted late has its data after all, and must not join as a new one. */
+static void found_other_store(void *ctx, const char *report)
+{
+    struct waiter *w = ctx;
+
+    snprintf(w->m->why, sizeof w->m->why, "%s", report);
+    w->is_displaced = true;
+}
+
 static void tick(void *ctx)
 {
     struct waiter *w = ctx;
     struct joiner *j = w->m->joiner;
 
-    if (w->m->stop || joiner_outcome(j)->kind != JOINER_WAITING || gives_up(w->m)) {
+    if (w->m->stop || w->is_displaced || joiner_outcome(j)->kind != JOINER_WAITING || gives_up(w->m)) {
         runtime_stop(w->link.runtime, 0);
         return;
+    }
+    if (now_ms(w) >= w->path_check_ms) {
+        w->path_check_ms = now_ms(w) + PATH_CHECK_MS;
+        path_check_start(&w->paths);
     }
     if (w->state == JOIN_STATE_EMPTY && !joiner_sees_cluster(j))
         propose(w);
@@ -164,6 +181,7 @@ static err_t run_loop(struct waiter *w)
 
     if (err != OK)
         return err;
+    w->paths = (struct path_check){w->link.runtime, w->m->dir, w->m->logger, found_other_store, .ctx = w};
     w->metrics = metrics_new();
     w->endpoints =
         endpoints_new(&(struct endpoint_options){.facts = {.waits_for = waits_for, .ctx = w}, .metrics = w->metrics});
@@ -194,6 +212,8 @@ static err_t conclude(struct waiter *w)
 
     if (m->stop)
         return ERR_STOPPED;
+    if (w->is_displaced)
+        return ERR_CONFIG;
     if (outcome->kind == JOINER_REFUSED || outcome->kind == JOINER_WAITING) {
         snprintf(m->why, sizeof m->why, "%s", joiner_status(m->joiner));
         return ERR_CONFIG;

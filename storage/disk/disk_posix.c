@@ -1,14 +1,15 @@
 /* disk_posix -- struct disk over a directory of the real file system.
  *
- * Every path is taken relative to the root's descriptor (an absolute path stays absolute, which is
- * how --wal-dir works). Nothing here has state but that descriptor and the last failure, so several
- * threads may use one disk on different files. */
-#include "storage/disk/disk.h"
+ * Every path is taken relative to the descriptor of the root or of a pinned directory. Any other absolute path stays
+ * absolute. Nothing here has state but these descriptors and the last failure, so several threads may use one disk on
+ * different files. */
+#include "storage/disk/disk_posix.h"
 
 #include <assert.h>
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <limits.h>
 #include <pthread.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -22,14 +23,20 @@
 #include "base/os/shared_access.h"
 #include "base/prng.h"
 
-enum { WHY_MAX = 512 };
+enum { WHY_MAX = 512, PINS_MAX = 4 };
 #define SYNC "sync" /* what comes too late for ERR_NO_SPACE */
+
+struct pin {
+    char *_Atomic path; /* as below_root() gives it; NULL: the slot is free. It is set after `fd` */
+    int fd;
+};
 
 struct posix_disk {
     struct disk base;
     int root;
     bool is_multiuser;
-    char *name; /* of the root */
+    char *name, *real_name; /* of the root */
+    struct pin pins[PINS_MAX];
     pthread_mutex_t lock;
     err_t failure; /* the last one; under the lock, as is `why` */
     char why[WHY_MAX];
@@ -47,6 +54,112 @@ static int root_of(struct disk *d)
 {
     return ((struct posix_disk *)d)->root;
 }
+
+/* --- pins --- */
+
+/* What follows `dir` in `path`; ".": nothing. NULL: the path is not at or below it. */
+static const char *below(const char *dir, const char *path)
+{
+    const size_t len = strlen(dir);
+
+    if (strncmp(path, dir, len) != 0 || (path[len] != '/' && path[len] != '\0'))
+        return NULL;
+    path += len + strspn(path + len, "/");
+    return *path == '\0' ? "." : path;
+}
+
+static const char *below_root(const struct posix_disk *p, const char *path)
+{
+    return p->name[0] == '/' ? below(p->name, path) ?: path : path;
+}
+
+/* From the deepest pin. `as_entry`: but not from that of the path itself. */
+static struct disk_at resolve(struct disk *d, const char *path, bool as_entry)
+{
+    const struct posix_disk *p = (struct posix_disk *)d;
+    const char *relative = below_root(p, path);
+    struct disk_at at = {p->root, relative};
+    size_t depth = 0;
+
+    for (const struct pin *pin = p->pins; pin < p->pins + PINS_MAX; pin++) {
+        const char *rest = pin->path == NULL ? NULL : below(pin->path, relative);
+
+        if (rest != NULL && strlen(pin->path) > depth && !(as_entry && strcmp(rest, ".") == 0)) {
+            at = (struct disk_at){pin->fd, rest};
+            depth = strlen(pin->path);
+        }
+    }
+    return at;
+}
+
+struct disk_at disk_posix_at(struct disk *d, const char *path)
+{
+    return resolve(d, path, false);
+}
+
+struct disk_at disk_posix_entry(struct disk *d, const char *path)
+{
+    return resolve(d, path, true);
+}
+
+int disk_posix_pinned(struct disk *d, const char *path)
+{
+    const struct posix_disk *p = (struct posix_disk *)d;
+
+    for (const struct pin *pin = p->pins; pin < p->pins + PINS_MAX; pin++)
+        if (pin->path != NULL && strcmp(pin->path, below_root(p, path)) == 0)
+            return pin->fd;
+    return -1;
+}
+
+bool disk_posix_pin(struct disk *d, const char *path, struct disk *resolver)
+{
+    struct posix_disk *p = (struct posix_disk *)d;
+    const struct disk_at at = disk_posix_at(resolver, path);
+    size_t slot = 0;
+    int fd;
+
+    if (disk_posix_pinned(d, path) >= 0)
+        return true;
+    fd = openat(at.dir, at.name, O_PATH | O_DIRECTORY | O_CLOEXEC);
+    if (fd < 0)
+        return false;
+    while (slot < PINS_MAX && p->pins[slot].path != NULL)
+        slot++;
+    assert(slot < PINS_MAX);
+    p->pins[slot].fd = fd;
+    p->pins[slot].path = mem_strdup(below_root(p, path));
+    return true;
+}
+
+static void release(struct pin *pin)
+{
+    if (pin->path != NULL)
+        close(pin->fd);
+    mem_free(pin->path);
+    pin->path = NULL;
+}
+
+void disk_posix_unpin(struct disk *d, const char *path)
+{
+    struct posix_disk *p = (struct posix_disk *)d;
+
+    for (struct pin *pin = p->pins; pin < p->pins + PINS_MAX; pin++)
+        if (pin->path != NULL && below(below_root(p, path), pin->path) != NULL)
+            release(pin);
+}
+
+const char *disk_posix_root(struct disk *d)
+{
+    return ((struct posix_disk *)d)->name;
+}
+
+const char *disk_posix_real_root(struct disk *d)
+{
+    return ((struct posix_disk *)d)->real_name;
+}
+
+/* --- operations --- */
 
 static err_t why(struct disk *d, char *out, size_t size)
 {
@@ -83,11 +196,11 @@ static err_t failed(struct disk *d, const char *what, const char *path)
 /* Of an open file, which may have been renamed since: the kernel knows what it is called. */
 static err_t file_failed(struct disk *d, const char *what, const struct disk_file *f)
 {
-    char link[32], path[WHY_MAX];
+    char link[40], path[WHY_MAX];
     int number = errno;
     ssize_t n;
 
-    snprintf(link, sizeof link, "/proc/self/fd/%d", f->fd);
+    snprintf(link, sizeof link, "/proc/thread-self/fd/%d", f->fd);
     n = readlink(link, path, sizeof path - 1);
     path[n > 0 ? n : 0] = '\0';
     errno = number;
@@ -104,10 +217,10 @@ static int check_regular(int fd)
     return S_ISREG(st.st_mode) ? 0 : S_ISDIR(st.st_mode) ? EISDIR : ESPIPE;
 }
 
-static void share(struct disk *d, const char *path)
+static void share(struct disk *d, struct disk_at at)
 {
     if (((struct posix_disk *)d)->is_multiuser)
-        shared_access_grant(root_of(d), path);
+        shared_access_grant_at(root_of(d), at.dir, at.name);
 }
 
 static err_t open_file(struct disk *d, const char *path, int flags, struct disk_file **out)
@@ -115,6 +228,7 @@ static err_t open_file(struct disk *d, const char *path, int flags, struct disk_
     /* O_NONBLOCK: a pipe would wait for somebody at its other end. Regular files know nothing of
      * it. */
     int how = ((flags & DISK_READ_ONLY) != 0 ? O_RDONLY : O_RDWR) | O_NONBLOCK;
+    const struct disk_at at = disk_posix_at(d, path);
     int fd, wrong;
 
     if ((flags & DISK_CREATE) != 0)
@@ -122,7 +236,7 @@ static err_t open_file(struct disk *d, const char *path, int flags, struct disk_
     if ((flags & DISK_EXCLUSIVE) != 0)
         how |= O_EXCL;
     do
-        fd = openat(root_of(d), path, how | O_CLOEXEC, 0600);
+        fd = openat(at.dir, at.name, how | O_CLOEXEC, 0600);
     while (fd < 0 && errno == EINTR);
     if (fd < 0)
         return failed(d, "open", path);
@@ -133,7 +247,7 @@ static err_t open_file(struct disk *d, const char *path, int flags, struct disk_
         return failed(d, "open", path);
     }
     if ((flags & DISK_CREATE) != 0)
-        share(d, path);
+        share(d, at);
     if ((flags & DISK_NO_READ_AHEAD) != 0)
         (void)posix_fadvise(fd, 0, 0, POSIX_FADV_RANDOM);
     *out = mem_zalloc(sizeof **out);
@@ -321,37 +435,46 @@ static err_t allocate(struct disk *d, struct disk_file *f, uint64_t bytes)
 
 static err_t rename_file(struct disk *d, const char *from, const char *to)
 {
-    return renameat(root_of(d), from, root_of(d), to) == 0 ? OK : failed(d, "rename", from);
+    const struct disk_at a = disk_posix_entry(d, from), b = disk_posix_entry(d, to);
+
+    return renameat(a.dir, a.name, b.dir, b.name) == 0 ? OK : failed(d, "rename", from);
 }
 
 static err_t unlink_file(struct disk *d, const char *path)
 {
-    return unlinkat(root_of(d), path, 0) == 0 ? OK : failed(d, "remove", path);
+    const struct disk_at at = disk_posix_entry(d, path);
+
+    return unlinkat(at.dir, at.name, 0) == 0 ? OK : failed(d, "remove", path);
 }
 
 static err_t remove_dir(struct disk *d, const char *path)
 {
-    return unlinkat(root_of(d), path, AT_REMOVEDIR) == 0 ? OK : failed(d, "remove", path);
+    const struct disk_at at = disk_posix_entry(d, path);
+
+    return unlinkat(at.dir, at.name, AT_REMOVEDIR) == 0 ? OK : failed(d, "remove", path);
 }
 
 static err_t make_dir(struct disk *d, const char *path)
 {
+    const struct disk_at at = disk_posix_at(d, path);
     struct stat st;
 
-    if (mkdirat(root_of(d), path, 0700) == 0) {
-        share(d, path);
+    if (mkdirat(at.dir, at.name, 0700) == 0) {
+        share(d, at);
         return OK;
     }
     if (errno != EEXIST)
         return failed(d, "create", path);
-    if (fstatat(root_of(d), path, &st, 0) != 0)
+    if (fstatat(at.dir, at.name, &st, 0) != 0)
         return failed(d, "stat", path);
     return S_ISDIR(st.st_mode) ? OK : ERR_EXISTS;
 }
 
 static err_t open_dir(struct disk *d, const char *path, int *fd)
 {
-    *fd = openat(root_of(d), path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    const struct disk_at at = disk_posix_at(d, path);
+
+    *fd = openat(at.dir, at.name, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     return *fd >= 0 ? OK : failed(d, "open", path);
 }
 
@@ -421,9 +544,12 @@ static void destroy(struct disk *d)
 {
     struct posix_disk *p = (struct posix_disk *)d;
 
+    for (size_t i = 0; i < PINS_MAX; i++)
+        release(&p->pins[i]);
     close(p->root);
     pthread_mutex_destroy(&p->lock);
     mem_free(p->name);
+    mem_free(p->real_name);
     mem_free(p);
 }
 
@@ -449,9 +575,10 @@ static const struct disk_ops posix_ops = {
     .destroy = destroy,
 };
 
-struct disk *disk_posix_new(const char *root)
+static struct disk *open_root(struct disk_at at, const char *root)
 {
-    int fd = open(root, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    const int fd = openat(at.dir, at.name, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    char real[PATH_MAX];
     struct posix_disk *d;
 
     if (fd < 0)
@@ -461,6 +588,17 @@ struct disk *disk_posix_new(const char *root)
     d->root = fd;
     d->is_multiuser = shared_access_is_multiuser(fd);
     d->name = mem_strdup(root);
+    d->real_name = mem_strdup(realpath(root, real) ?: "");
     pthread_mutex_init(&d->lock, NULL);
     return &d->base;
+}
+
+struct disk *disk_posix_new(const char *root)
+{
+    return open_root((struct disk_at){AT_FDCWD, root}, root);
+}
+
+struct disk *disk_posix_new_in(struct disk *outer, const char *root)
+{
+    return open_root(disk_posix_at(outer, root), root);
 }

@@ -146,7 +146,11 @@ struct kv_backend {
     struct kv_work work;
 };
 
+struct disk;
 struct rocksdb_backend_options {
+    /* From disk_posix_new(); it resolves `path`. The database then stays in that directory, wherever the path may lead
+     * later. NULL: it follows the path. */
+    struct disk *disk;
     const char *path;          /* created when missing */
     size_t cache_bytes;        /* block cache, all tables */
     size_t record_bytes;       /* for record_reader.h; 0: RocksDB looks up every record */

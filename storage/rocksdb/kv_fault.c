@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "base/os/clock.h"
+#include "storage/rocksdb/kv_dir.h"
 #include "storage/rocksdb/kv_table_file.h"
 
 enum {
@@ -159,8 +160,17 @@ static void doubt(struct kv_faults *f, const struct kv_fault_place *place)
     pthread_mutex_unlock(&f->lock);
 }
 
+static const char *doubtful_file(const struct kv_faults *f, char out[sizeof f->doubt.path])
+{
+    memcpy(out, f->doubt.path, sizeof f->doubt.path);
+    kv_dir_name_files(f->dir, out, sizeof f->doubt.path);
+    return out;
+}
+
 err_t kv_faults_look(struct kv_faults *f)
 {
+    char file[sizeof f->doubt.path];
+
     if (f->damaged)
         return ERR_CORRUPT;
     if (!f->doubtful)
@@ -168,10 +178,10 @@ err_t kv_faults_look(struct kv_faults *f)
     pthread_mutex_lock(&f->lock);
     if (f->doubtful && read_place(&f->doubt) == OK) {
         f->doubtful = false;
-        log_info(f->logger, "a block that failed to read is readable again", F_STR("file", f->doubt.path),
+        log_info(f->logger, "a block that failed to read is readable again", F_STR("file", doubtful_file(f, file)),
                  F_UINT("offset", f->doubt.offset));
     } else if (f->doubtful && clock_coarse_ms() - f->doubt_ms >= BAD_AFTER_MS) {
-        log_error(f->logger, "a block is unreadable: its data is lost", F_STR("file", f->doubt.path),
+        log_error(f->logger, "a block is unreadable: its data is lost", F_STR("file", doubtful_file(f, file)),
                   F_UINT("offset", f->doubt.offset));
         f->damaged = true;
     }
@@ -214,11 +224,14 @@ err_t kv_faults_note(struct kv_faults *f, const char *doing, const char *text)
 
     if (err == ERR_CORRUPT && place.block && kv_table_file_check_block(place.path, place.offset, place.size) == OK)
         err = ERR_IO;
+    if (err == ERR_CORRUPT && f->dir != NULL && kv_dir_locate(f->dir) != KV_DIR_IN_PLACE)
+        err = ERR_IO; /* RocksDB has looked in the wrong place, which says nothing about the files */
     if (err == ERR_CORRUPT)
         f->damaged = true;
     else if (err == ERR_IO && place.size > 0 && place.path[0] != '\0' && !place.block && read_place(&place) != OK)
         doubt(f, &place);
     kv_fault_words(text, words, sizeof words);
+    kv_dir_name_files(f->dir, words, sizeof words);
     if (err != ERR_NO_SPACE || !atomic_exchange(&f->full, true))
         log_error(f->logger, "rocksdb: operation failed", F_STR("operation", doing), F_STR("error", words));
     return err;

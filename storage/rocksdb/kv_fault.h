@@ -26,8 +26,11 @@ struct kv_fault_place {
     bool block; /* `size` is that of a block (kv_table_file.h), not of any bytes */
 };
 
+struct kv_dir;
+
 struct kv_faults {
     struct logger *logger;
+    const struct kv_dir *dir; /* of the files; may be set after kv_faults_init() */
     _Atomic bool damaged, full, doubtful;
     pthread_mutex_t lock; /* of: */
     struct kv_fault_place doubt;

@@ -36,11 +36,12 @@ static bool find_file(struct kv_scrub *s)
 
 static err_t open_file(struct kv_scrub *s)
 {
+    const struct kv_dir_handle *dir = &kv_rocksdb_self(s->tables)->dir.own;
     char path[DIR_PATH_MAX], report[1];
     uint64_t bytes = 0;
     err_t err;
 
-    snprintf(path, sizeof path, "%s/%06" PRIu64 ".sst", kv_rocksdb_self(s->tables)->path, s->at.file);
+    snprintf(path, sizeof path, "%s/%06" PRIu64 ".sst", dir->name, s->at.file);
     err = s->disk->ops->open(s->disk, path, DISK_READ_ONLY | DISK_UNCACHED, &s->file);
     if (err == OK)
         err = s->disk->ops->size(s->disk, s->file, &bytes);
@@ -48,6 +49,7 @@ static err_t open_file(struct kv_scrub *s)
         err = bytes < s->file_bytes ? ERR_CORRUPT : kv_table_blocks_open(s->disk, s->file, s->file_bytes, &s->blocks);
     if (err == OK && s->blocks == NULL) { /* the footer has no checksum */
         s->disk->ops->uncache(s->disk, s->file);
+        snprintf(path, sizeof path, "%s/%06" PRIu64 ".sst", dir->path, s->at.file);
         err = kv_table_file_check(path, report, sizeof report) ?: ERR_VERSION;
     }
     return err;

@@ -57,6 +57,7 @@ enum {
     READ_TIER_PERSISTED = 2,
     /* RocksDB's info log (member/kv/LOG) gets only its header. It is the only file whose failed write RocksDB does not
      * survive: the next line trips an assertion in file/writable_file_writer.h (7.8.3), and a full disk causes both.
+     * The header has the path that RocksDB was given, so the file is removed after the open.
      * Errors that matter arrive as the status of an operation; see kv_rocksdb_take_error(). */
     LOG_LEVEL_HEADER = 5,
     PROBE_BYTES = 4 << 10,
@@ -235,7 +236,7 @@ static err_t try_file(struct rocksdb_backend *b)
     int fd = -1;
     err_t err = OK;
 
-    if (snprintf(path, sizeof path, "%s/next.sst.probe", b->path) < (int)sizeof path)
+    if (snprintf(path, sizeof path, "%s/next.sst.probe", b->dir.own.path) < (int)sizeof path)
         fd = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
     if (fd < 0)
         return err_of_errno(errno);
@@ -246,6 +247,24 @@ static err_t try_file(struct rocksdb_backend *b)
     close(fd);
     unlink(path);
     return err;
+}
+
+/* Without /proc, RocksDB would write to a store that has taken its path, and delete that store's files. */
+err_t kv_rocksdb_check_path(struct rocksdb_backend *b)
+{
+    char *text = NULL;
+
+    if (!b->has_lost_path && kv_dir_locate(&b->dir) != KV_DIR_TAKEN)
+        return OK;
+    if (atomic_exchange(&b->has_lost_path, true))
+        return ERR_IO;
+    rocksdb_disable_file_deletions(b->db, &text);
+    rocksdb_free(text); /* a read-only database refuses, and deletes nothing */
+    log_error(b->faults.logger,
+              "another store has taken the path of the database, and without /proc its own files cannot be reached; "
+              "start again to use that store",
+              F_STR("path", b->dir.own.name));
+    return ERR_IO;
 }
 
 /* The error of a failed background job becomes the status of every later write. */
@@ -281,6 +300,8 @@ static err_t write_with(struct rocksdb_backend *b, const rocksdb_writeoptions_t 
 
     if (is_damaged(&b->base))
         return ERR_CORRUPT;
+    if (kv_rocksdb_check_path(b) != OK)
+        return ERR_IO;
     kv_rocksdb_count_nothing();
     rocksdb_write(b->db, options, w->writes, &text);
     if (text == NULL) {
@@ -398,7 +419,8 @@ static err_t get_persisted(struct kv_backend *base, enum kv_table t, struct byte
 
     if (kv_faults_look(&b->faults) == ERR_CORRUPT)
         return ERR_CORRUPT;
-    kv_rocksdb_tend_memory(b); /* background maintenance calls this every second */
+    if (kv_dir_locate(&b->dir) == KV_DIR_IN_PLACE)
+        kv_rocksdb_tend_memory(b); /* background maintenance calls this every second */
     return kv_rocksdb_get_with(b, b->persisted_options, (int)t, key, value);
 }
 
@@ -441,6 +463,8 @@ static void backend_close(struct kv_backend *base)
 {
     struct rocksdb_backend *b = kv_rocksdb_self(base);
 
+    if (b->db != NULL)
+        (void)!kv_rocksdb_check_path(b);
     b->merger.job.should_stop = true;
     job_stop(&b->flusher);
     if (job_is_running(&b->merger.job))
@@ -465,7 +489,7 @@ static void backend_close(struct kv_backend *base)
     record_reader_free(b->records.reader);
     pthread_mutex_destroy(&b->records.listing);
     pthread_mutex_destroy(&b->flush_lock);
-    mem_free(b->path);
+    kv_dir_close(&b->dir);
     mem_free(b);
 }
 
@@ -609,18 +633,6 @@ static rocksdb_options_t *make_options(const struct rocksdb_backend *b, const st
     return o;
 }
 
-/* The copies for a checkpoint are addressed from inside the database directory, and errors must name files
- * independently of the working directory. */
-static char *absolute_path(const char *path)
-{
-    char here[DIR_PATH_MAX], out[2 * DIR_PATH_MAX];
-
-    if (path[0] == '/' || getcwd(here, sizeof here) == NULL)
-        return mem_strdup(path);
-    snprintf(out, sizeof out, "%s/%s", here, path);
-    return mem_strdup(out);
-}
-
 static struct rocksdb_backend *backend_new(const struct rocksdb_backend_options *from)
 {
     struct rocksdb_backend *b = mem_zalloc(sizeof *b);
@@ -628,7 +640,7 @@ static struct rocksdb_backend *backend_new(const struct rocksdb_backend_options 
     b->base.ops = &rocksdb_ops;
     kv_faults_init(&b->faults, from->logger);
     pthread_mutex_init(&b->flush_lock, NULL);
-    b->path = absolute_path(from->path);
+    b->faults.dir = &b->dir;
     b->file_bytes = file_bytes(from);
     kv_blocks_init(&b->blocks, from->cache_bytes, clock_coarse_ms());
     kv_buffers_init(&b->buffers, from->write_buffer_bytes, clock_coarse_ms());
@@ -698,17 +710,43 @@ static uint64_t stored_bytes(const char *path, bool *headless)
     return bytes;
 }
 
+/* A missing directory is reported as RocksDB would: by the first file that it reads. */
+static err_t open_directory(struct rocksdb_backend *b, const struct rocksdb_backend_options *from, char *report,
+                            size_t report_size)
+{
+    const int error = kv_dir_open(&b->dir, from->disk, from->path, !from->read_only);
+    bool headless = false;
+
+    if (error == 0 && kv_dir_locate(&b->dir) != KV_DIR_IN_PLACE) {
+        snprintf(report, report_size, "%s was moved, and without /proc it cannot be reached: move it back",
+                 b->dir.own.name);
+        return ERR_IO;
+    }
+    if (error == 0)
+        b->large = kv_blocks_hold_indexes(&b->blocks, stored_bytes(b->dir.own.path, &headless));
+    if (headless || error == ENOENT) {
+        snprintf(report, report_size, "%s/CURRENT: %s", b->dir.own.name, strerror(ENOENT));
+        return ERR_CORRUPT;
+    }
+    if (error == 0)
+        return OK;
+    snprintf(report, report_size, "%s: %s", b->dir.own.name, strerror(error));
+    return err_of_errno(error);
+}
+
 static void open_database(struct rocksdb_backend *b, const struct rocksdb_backend_options *from,
                           rocksdb_options_t *const options[FAMILY_COUNT], char **text)
 {
     const rocksdb_options_t *const *of_families = (const rocksdb_options_t *const *)options;
 
     if (from->read_only)
-        b->db = rocksdb_open_for_read_only_column_families(options[FAMILY_FLUSH], b->path, FAMILY_COUNT,
+        b->db = rocksdb_open_for_read_only_column_families(options[FAMILY_FLUSH], b->dir.own.path, FAMILY_COUNT,
                                                            kv_rocksdb_families, of_families, b->families, 0, text);
     else
-        b->db = rocksdb_open_column_families(options[FAMILY_FLUSH], b->path, FAMILY_COUNT, kv_rocksdb_families,
+        b->db = rocksdb_open_column_families(options[FAMILY_FLUSH], b->dir.own.path, FAMILY_COUNT, kv_rocksdb_families,
                                              of_families, b->families, text);
+    if (!from->read_only && b->dir.own.fd >= 0)
+        (void)unlinkat(b->dir.own.fd, "LOG", 0); /* see LOG_LEVEL_HEADER */
 }
 
 err_t rocksdb_backend_open(const struct rocksdb_backend_options *from, char *report, size_t report_size,
@@ -717,24 +755,20 @@ err_t rocksdb_backend_open(const struct rocksdb_backend_options *from, char *rep
     struct rocksdb_backend *b = backend_new(from);
     rocksdb_options_t *options[FAMILY_COUNT];
     char *text = NULL;
-    bool headless;
-    err_t err;
+    err_t err = open_directory(b, from, report, report_size);
 
-    b->large = kv_blocks_hold_indexes(&b->blocks, stored_bytes(b->path, &headless));
-    if (headless) {
-        snprintf(report, report_size, "%s/CURRENT: %s", b->path, strerror(ENOENT));
-        err = ERR_CORRUPT;
+    if (err != OK)
         goto fail;
-    }
     for (int f = 0; f < FAMILY_COUNT; f++)
         options[f] = make_options(b, from, f);
     if (!from->read_only)
-        remove_empty_wals(b->path);
+        remove_empty_wals(b->dir.own.path);
     open_database(b, from, options, &text);
     for (int f = 0; f < FAMILY_COUNT; f++)
         rocksdb_options_destroy(options[f]);
     if (text != NULL) {
         kv_fault_words(text, report, report_size);
+        kv_dir_name_files(&b->dir, report, report_size);
         err = kv_rocksdb_take_error(b, "open", text);
         goto fail;
     }

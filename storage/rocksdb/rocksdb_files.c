@@ -39,7 +39,7 @@ static err_t flush_once(struct rocksdb_backend *b)
 {
     struct buf persisted = {0};
     uint8_t count[8];
-    err_t err = write_flush_count(b, count);
+    err_t err = kv_rocksdb_check_path(b) ?: write_flush_count(b, count);
 
     if (err != OK)
         return err;
@@ -84,6 +84,8 @@ err_t kv_rocksdb_flush_soon(struct kv_backend *base)
     struct rocksdb_backend *b = kv_rocksdb_self(base);
     err_t err;
 
+    if (kv_dir_locate(&b->dir) != KV_DIR_IN_PLACE) /* it would fail; meanwhile the WAL keeps the writes */
+        return OK;
     kv_rocksdb_tend_level0(b);
     if (job_is_running(&b->flusher))
         return OK;
@@ -104,15 +106,6 @@ err_t kv_rocksdb_load_flush_count(struct rocksdb_backend *b)
 }
 
 /* --- checkpoints --------------------------------------------------------------------------------------- */
-
-/* "<parent of the database directory>/<name>". */
-static err_t sibling_path(const struct rocksdb_backend *b, const char *name, char out[DIR_PATH_MAX])
-{
-    const char *slash = strrchr(b->path, '/');
-    int parent = slash == NULL ? 0 : (int)(slash - b->path) + 1;
-
-    return snprintf(out, DIR_PATH_MAX, "%.*s%s", parent, b->path, name) < DIR_PATH_MAX ? OK : ERR_CONFIG;
-}
 
 bool kv_rocksdb_link_refused(const char *text)
 {
@@ -161,7 +154,7 @@ static void enable_file_deletions(rocksdb_t *db, char **text)
 
 static err_t copy_checkpoint(struct rocksdb_backend *b, const char *path)
 {
-    struct disk *d = disk_posix_new(b->path);
+    struct disk *d = disk_posix_new(b->dir.own.path);
     char *text = NULL;
     err_t err;
 
@@ -189,7 +182,7 @@ err_t kv_rocksdb_checkpoint(struct kv_backend *base, const char *name, bool copy
     struct rocksdb_backend *b = kv_rocksdb_self(base);
     char path[DIR_PATH_MAX];
     bool refused = copy;
-    err_t err = sibling_path(b, name, path);
+    err_t err = kv_rocksdb_check_path(b) ?: dir_path(b->dir.parent.path, name, path);
 
     if (err == OK && !copy)
         err = link_checkpoint(b, path, &refused);
@@ -232,7 +225,7 @@ static err_t verify_files(struct rocksdb_backend *b, char *report, size_t report
     err_t err = OK;
 
     for (int i = 0; err == OK && i < rocksdb_livefiles_count(files); i++) {
-        snprintf(path, sizeof path, "%s%s", b->path, rocksdb_livefiles_name(files, i));
+        snprintf(path, sizeof path, "%s%s", b->dir.own.path, rocksdb_livefiles_name(files, i));
         err = kv_table_file_check(path, report, report_size);
     }
     rocksdb_livefiles_destroy(files);
@@ -263,5 +256,7 @@ err_t kv_rocksdb_verify(struct kv_backend *base, const struct kv_revisions *only
     err = verify_pinned_files(kv_rocksdb_self(base), report, report_size);
     for (int f = 0; err == OK && f < FAMILY_COUNT; f++)
         err = verify_rows(kv_rocksdb_self(base), f, report, report_size);
+    if (err != OK)
+        kv_dir_name_files(&kv_rocksdb_self(base)->dir, report, report_size);
     return err;
 }

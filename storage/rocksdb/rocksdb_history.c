@@ -147,7 +147,8 @@ static unsigned count_dead_samples(struct rocksdb_backend *b, const char *name, 
     struct record_file file;
     unsigned dead = 0;
 
-    if (snprintf(path, sizeof path, "%s%s", b->path, name) >= DIR_PATH_MAX || !record_file_open(path, SIZE_MAX, &file))
+    if (snprintf(path, sizeof path, "%s%s", b->dir.own.path, name) >= DIR_PATH_MAX ||
+        !record_file_open(path, SIZE_MAX, &file))
         return 0;
     for (uint64_t i = 1; i <= SAMPLES; i++) {
         const double at = (double)(uint32_t)(i * 0x9e3779b9) / 0x1p32;

@@ -205,7 +205,7 @@ static uint64_t append_paths(const struct rocksdb_backend *b, const rocksdb_live
     for (int i = 0; i < rocksdb_livefiles_count(files); i++) {
         if (!kv_rocksdb_is_file_of(files, i, t))
             continue;
-        buf_printf(paths, "%s%s", b->path, rocksdb_livefiles_name(files, i));
+        buf_printf(paths, "%s%s", b->dir.own.path, rocksdb_livefiles_name(files, i));
         buf_append_byte(paths, 0);
         bytes += rocksdb_livefiles_size(files, i);
     }

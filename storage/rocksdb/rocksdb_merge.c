@@ -86,8 +86,9 @@ static bool add_totals(const struct rocksdb_backend *b, const rocksdb_livefiles_
 
     for (int i = 0; i < rocksdb_livefiles_count(files); i++)
         if (kv_rocksdb_is_file_of(files, i, t))
-            is_whole &= snprintf(path, sizeof path, "%s%s", b->path, rocksdb_livefiles_name(files, i)) < DIR_PATH_MAX &&
-                        record_file_add_totals(path, sum);
+            is_whole &=
+                snprintf(path, sizeof path, "%s%s", b->dir.own.path, rocksdb_livefiles_name(files, i)) < DIR_PATH_MAX &&
+                record_file_add_totals(path, sum);
     return is_whole;
 }
 
@@ -277,6 +278,8 @@ err_t kv_rocksdb_tidy(struct kv_backend *base, const struct kv_sizes *sizes)
 {
     struct rocksdb_backend *const b = kv_rocksdb_self(base);
 
+    if (kv_dir_locate(&b->dir) != KV_DIR_IN_PLACE)
+        return OK;
     kv_rocksdb_tend_memory(b); /* a restore does no other maintenance, and would keep the smallest write buffers */
     if (sizes != NULL)
         note_sizes(b, *sizes);

@@ -18,6 +18,7 @@
 #include "base/os/job.h"
 #include "storage/disk/read_ahead.h"
 #include "storage/kv/kv_backend.h"
+#include "storage/rocksdb/kv_dir.h"
 #include "storage/rocksdb/kv_fault.h"
 #include "storage/rocksdb/rocksdb_memory.h"
 
@@ -42,7 +43,8 @@ struct kv_garbage { /* the state at the end of a removal */
 
 struct rocksdb_backend {
     struct kv_backend base;
-    char *path;
+    struct kv_dir dir;
+    _Atomic bool has_lost_path; /* see kv_rocksdb_check_path() */
     rocksdb_t *db;
     rocksdb_column_family_handle_t *families[FAMILY_COUNT];
     rocksdb_writeoptions_t *write_options, *try_options;
@@ -126,7 +128,8 @@ static inline struct bytes kv_rocksdb_last_key(const rocksdb_livefiles_t *files,
 MUST_CHECK err_t kv_rocksdb_take_error(struct rocksdb_backend *b, const char *doing, char *text);
 void kv_rocksdb_count_nothing(void);
 rocksdb_readoptions_t *kv_rocksdb_read_options_new(void);
-MUST_CHECK err_t kv_rocksdb_end_write(struct rocksdb_backend *b, const char *doing, char *text);
+MUST_CHECK err_t kv_rocksdb_check_path(struct rocksdb_backend *b);
+err_t kv_rocksdb_end_write(struct rocksdb_backend *b, const char *doing, char *text);
 MUST_CHECK err_t kv_rocksdb_get_with(struct rocksdb_backend *b, const rocksdb_readoptions_t *options, int family,
                                      struct bytes key, struct buf *value);
 uint64_t kv_rocksdb_sum(struct rocksdb_backend *b, const char *property); /* over all column families */

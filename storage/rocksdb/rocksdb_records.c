@@ -27,9 +27,9 @@ static struct listed_file describe(const struct rocksdb_backend *b, const rocksd
                                    struct arena *arena)
 {
     const char *name = rocksdb_livefiles_name(live, i);
-    char *path = arena_alloc(arena, strlen(b->path) + strlen(name) + 1);
+    char *path = arena_alloc(arena, strlen(b->dir.own.path) + strlen(name) + 1);
 
-    (void)stpcpy(stpcpy(path, b->path), name);
+    (void)stpcpy(stpcpy(path, b->dir.own.path), name);
     return (struct listed_file){
         {path, record_position_of(kv_rocksdb_first_key(live, i)), record_position_of(kv_rocksdb_last_key(live, i))},
         rocksdb_livefiles_level(live, i)};
@@ -130,7 +130,7 @@ static bool is_live(struct rocksdb_backend *b, const char *path)
     bool found = false;
 
     for (int i = 0; !found && i < rocksdb_livefiles_count(live); i++)
-        found = strcmp(rocksdb_livefiles_name(live, i), path + strlen(b->path)) == 0;
+        found = strcmp(rocksdb_livefiles_name(live, i), path + strlen(b->dir.own.path)) == 0;
     rocksdb_livefiles_destroy(live);
     return found;
 }

@@ -217,7 +217,7 @@ struct kv_bulk *kv_rocksdb_bulk_new(struct kv_backend *base, enum kv_table t)
     f->backend = b;
     f->table = t;
     make_writers(f, b->large);
-    buf_printf(&path, "%s/%s.bulk", b->path, kv_rocksdb_families[t]);
+    buf_printf(&path, "%s/%s.bulk", b->dir.own.path, kv_rocksdb_families[t]);
     buf_append_byte(&path, 0);
     f->path = (char *)path.data;
     return f;

@@ -1,5 +1,6 @@
 """An embedded store that nobody watches: its problems reach the program, and the program's habits do no harm."""
 import socket
+from pathlib import Path
 
 from testlib import BUILD, PATIENCE, at_end, expect, expect_equal, finish, folder, free_port, run, test
 from user_programs import INSTALLED, compiled, python, spawn_python
@@ -90,3 +91,30 @@ def one_store_grows_to_three_and_a_node_that_ran_alone_is_reported() -> None:
                     c.wait()
                     assert c.client(timeout=600).get("origin") == b"a"
     """, ",".join(f"{name}=http://127.0.0.1:{free_port()}" for name in "abc"))
+
+
+@test
+def a_store_fails_and_leaves_another_alone_that_takes_its_path() -> None:
+    python("""
+        with orlop.Server("spare") as server:
+            server.client().put("spare", "v")
+        with orlop.Server("data", ["--log-outputs=log"]) as server, server.client() as store:
+            store.put("own", "v")
+            os.rename("data", "moved"), os.rename("spare", "data")
+            def failure():
+                try:
+                    store.put("own", "v")
+                except orlop.Error as error:
+                    return str(error)
+            until(lambda: "another store" in (failure() or ""), "the store to fail")
+        for path, key in ("data", "spare"), ("moved", "own"):
+            with orlop.Server(path) as server:
+                assert server.client().get(key) == b"v"
+    """)
+
+
+@test
+def a_store_outlives_the_main_thread() -> None:
+    directory = Path(folder())
+    run(compiled("main_ends.c"), env={**INSTALLED, "ASAN_OPTIONS": "detect_leaks=0"}, cwd=directory)  # the client is never freed
+    expect(any(directory.glob("data/member/kv/*.sst")), "the stop has not flushed the database")

@@ -136,6 +136,9 @@ CONDITION(CRL_DIFFERS, "crl_differs", WARN, OTHER, "its CRL (--{flag}) lacks cer
          "read {log}."))
 CONDITION(CANNOT_RESTART, "cannot_restart", WARN, OTHER, "{reason}",
     STEP("It keeps using the previous files, but would not start again. Correct the files."))
+CONDITION(DIRECTORY_MOVED, "directory_moved", WARN, OTHER, "{reason}",
+    STEP("It keeps serving, but a restart would not find its data. Move or mount the directory back. If the move is "
+         "intended, stop the member, and start it with the new path."))
 
 /* Data that orlop has moved aside. It never deletes any. */
 #define DELETE_KEPT(when)                                                                                              \

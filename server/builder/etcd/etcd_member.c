@@ -17,6 +17,7 @@
 #include "server/builder/stored_member.h"
 #include "server/dir/layout.h"
 #include "server/etcd/etcd_db_peek.h"
+#include "storage/disk/disk_posix.h"
 #include "storage/wal/raft_log_walk.h"
 
 enum { BATCH_BYTES = 1 << 20, BATCH_ENTRIES = 1000 };
@@ -317,6 +318,16 @@ static err_t read_v2_store(struct task *task, const struct etcd_member_options *
 
 /* --- all of it --------------------------------------------------------------------------------------------------- */
 
+/* The import takes long, and must not read from a directory that takes the path meanwhile. Errors show at the first read. */
+static void pin_source(const struct source *s)
+{
+    char member[DIR_PATH_MAX];
+
+    if (dir_path(s->dir, "member", member) == OK)
+        (void)disk_posix_pin(s->disk, member, s->disk);
+    (void)disk_posix_pin(s->disk, s->wal, s->disk);
+}
+
 static err_t open_source(struct task *task, const struct etcd_member_options *o, struct source *s)
 {
     err_t err;
@@ -329,6 +340,7 @@ static err_t open_source(struct task *task, const struct etcd_member_options *o,
         snprintf(s->wal, sizeof s->wal, "%s", o->from_wal_dir);
     else
         snprintf(s->wal, sizeof s->wal, "%s/" DIR_WAL_PATH, s->dir);
+    pin_source(s);
     err = refuse_orlop(task, s);
     if (err == OK)
         err = take_lock(task, s, o->in_place != NULL);

@@ -24,7 +24,7 @@ const TRUTHS = [
   ["The backup is failing", "backup_failing", "backup_old", "backup_target"],
   ["A member cannot serve", "not_serving", "member_leaderless"],
   ["A link between members fails", "link_down", "link_loses_messages"],
-  ["A restarted member may not return", "link_refuses_connections", "cannot_restart"],
+  ["A restarted member may not return", "link_refuses_connections", "cannot_restart", "directory_moved"],
   ["Requests were delayed or refused", "recent_delays", "recent_refusals"],
   ["The audit log is losing lines", "audit_lines_lost"],
   ["Connections are near their limit", "connections_high"],

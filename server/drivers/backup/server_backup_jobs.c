@@ -45,10 +45,13 @@ static err_t open_tables(void *ctx, const char *name, bool read_only, char *repo
 {
     const struct server_backup *b = ctx;
     char path[4096];
-    struct rocksdb_backend_options o = {
-        .path = path, .cache_bytes = TEST_CACHE_BYTES, .write_buffer_bytes = TEST_BUFFER_BYTES, .read_only = read_only};
+    struct rocksdb_backend_options o = {.disk = data_dir_disk(b->store->dir),
+                                        .path = path,
+                                        .cache_bytes = TEST_CACHE_BYTES,
+                                        .write_buffer_bytes = TEST_BUFFER_BYTES,
+                                        .read_only = read_only};
 
-    snprintf(path, sizeof path, "%s/" DIR_TEST_RESTORE_PATH "/%s", b->config->data_dir, name);
+    snprintf(path, sizeof path, DIR_TEST_RESTORE_PATH "/%s", name);
     return rocksdb_backend_open(&o, report, size, out);
 }
 

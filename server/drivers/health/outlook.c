@@ -68,7 +68,7 @@ void outlook_sample(struct outlook *o, const struct dashboard_facts *f)
 {
     const uint64_t now_ms = runtime_now_ms(f->runtime);
     const int64_t quota_bytes = f->config->quota_backend_bytes > 0 ? f->config->quota_backend_bytes : INT64_MAX / 2;
-    const struct dashboard_disks disks = dashboard_disks(f->config, f->store);
+    const struct dashboard_disks disks = dashboard_disks(f->store);
 
     prove_certificates(o, f->node);
     trend_note(&o->quota, now_ms, quota_bytes - node_quota_counted_bytes(f->node));

@@ -112,7 +112,7 @@ static void report_settings(const struct dashboard_facts *f, struct report *out)
 
 void dashboard_cluster_report(const struct dashboard_facts *f, struct report *out)
 {
-    const struct dashboard_disks disks = dashboard_disks(f->config, f->store);
+    const struct dashboard_disks disks = dashboard_disks(f->store);
     const uint64_t resident_bytes = process_stats_resident_bytes();
     const struct quota_summary quotas = prefix_quotas_summary(f->quotas);
     struct watch_hub_stats hub;
@@ -139,6 +139,7 @@ void dashboard_cluster_report(const struct dashboard_facts *f, struct report *ou
     report_backup(f, out);
     report_tables(f->scrub, out);
     kept_survey_report(f->kept, runtime_now_ms(f->runtime), out);
+    snprintf(out->path_problem, sizeof out->path_problem, "%s", f->path_problem);
     rivals_report(f->rivals, out);
     outcomes_report(f->outcomes, runtime_now_ms(f->runtime), f->names_clients, out);
     outlook_report(f->outlook, f, out);

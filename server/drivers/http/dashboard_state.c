@@ -14,20 +14,21 @@
 #include "server/metrics/process_stats.h"
 #include "server/pages/usage_pages.h"
 #include "server/usage/prefix_quotas.h"
+#include "storage/disk/disk_posix.h"
 
 static int64_t reported(uint64_t figure)
 {
     return figure > INT64_MAX ? REPORT_UNKNOWN : (int64_t)figure;
 }
 
-struct dashboard_disks dashboard_disks(const struct config *config, const struct server_store *store)
+struct dashboard_disks dashboard_disks(const struct server_store *store)
 {
     struct disk *disk = data_dir_disk(store->dir);
-    const char *wal_dir = data_dir_wal(store->dir);
+    const int data_fd = disk_posix_at(disk, ".").dir, wal_fd = disk_posix_pinned(disk, data_dir_wal(store->dir));
     struct stat wal_stat, data_stat;
-    const bool are_separate = wal_dir[0] == '/' && stat(wal_dir, &wal_stat) == 0 &&
-                              stat(config->data_dir, &data_stat) == 0 && wal_stat.st_dev != data_stat.st_dev;
-    const struct free_space data = free_space_of(config->data_dir), wal = are_separate ? free_space_of(wal_dir) : data;
+    const bool are_separate = data_dir_wal(store->dir)[0] == '/' && fstat(wal_fd, &wal_stat) == 0 &&
+                              fstat(data_fd, &data_stat) == 0 && wal_stat.st_dev != data_stat.st_dev;
+    const struct free_space data = free_space_of_fd(data_fd), wal = are_separate ? free_space_of_fd(wal_fd) : data;
     uint64_t bytes;
 
     if (disk->ops->free_bytes(disk, &bytes) != OK)
@@ -206,7 +207,7 @@ static void add_data(struct buf *out, const struct dashboard_facts *f)
     json_write_int(out, "quota_bytes", f->config->quota_backend_bytes);
     if (kv_view_count(view, (struct kv_range){BYTES_LIT("\0"), BYTES_LIT("\0")}, 0, &keys) == OK)
         json_write_int(out, "keys", keys);
-    known(out, "disk_free_bytes", dashboard_disks(f->config, f->store).data_free_bytes);
+    known(out, "disk_free_bytes", dashboard_disks(f->store).data_free_bytes);
     json_write_bool(out, "disk_full", stage_disk_full(f->store->booted.stage));
 }
 

@@ -36,6 +36,7 @@ struct dashboard_facts { /* all borrowed */
     struct prefix_quotas *quotas;
     struct outcomes *outcomes;
     const struct scrub_status *scrub;
+    const char *path_problem; /* as in struct path_check */
     const struct rivals *rivals;
     struct installation installation;
     bool names_clients; /* the caller may see them in the report */
@@ -53,7 +54,7 @@ struct dashboard_disks {
     int64_t data_bytes, wal_bytes;                        /* the sizes of the file systems, likewise */
     bool are_separate;                                    /* the WAL is on another file system */
 };
-struct dashboard_disks dashboard_disks(const struct config *config, const struct server_store *store);
+struct dashboard_disks dashboard_disks(const struct server_store *store);
 
 /* `user` is the viewer; NULL: authentication is off. */
 void dashboard_state(const struct dashboard_facts *f, const struct auth_user *user, struct buf *out);

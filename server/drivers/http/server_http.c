@@ -53,6 +53,7 @@ struct server_http {
     struct outlook outlook;
     struct outcomes *outcomes; /* attached with the node, as are the next two */
     const struct scrub_status *scrub;
+    const char *path_problem;
     const struct rivals *rivals;
     uint64_t peer_wait_ends_ms;
 };
@@ -358,7 +359,7 @@ static void set_stage(struct server_http *h)
 /* The disk counts as full before its last byte is used. */
 static void set_disk(struct server_http *h)
 {
-    const struct dashboard_disks disks = dashboard_disks(h->o.config, h->store);
+    const struct dashboard_disks disks = dashboard_disks(h->store);
 
     set(h, METRIC_DISK_FULL, stage_disk_full(h->store->booted.stage));
     if (disks.data_free_bytes != REPORT_UNKNOWN)
@@ -640,6 +641,7 @@ static struct dashboard_facts facts(struct server_http *h)
         .outlook = &h->outlook,
         .outcomes = h->outcomes,
         .scrub = h->scrub,
+        .path_problem = h->path_problem,
         .rivals = h->rivals,
         .quotas = h->o.quotas,
         .installation = server_installation(h->o.config, h->o.is_embedded),
@@ -797,10 +799,11 @@ void server_http_attach_auto_join(struct server_http *h, const struct server_aut
 }
 
 void server_http_attach_health(struct server_http *h, struct outcomes *outcomes, const struct scrub_status *scrub,
-                               const struct rivals *rivals)
+                               const char *path_problem, const struct rivals *rivals)
 {
     h->outcomes = outcomes;
     h->scrub = scrub;
+    h->path_problem = path_problem;
     h->rivals = rivals;
 }
 

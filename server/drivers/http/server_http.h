@@ -55,7 +55,7 @@ void server_http_attach_loops(struct server_http *h, struct io_loops *loops); /*
 void server_http_attach_backup(struct server_http *h, const struct server_backup *backup);
 void server_http_attach_auto_join(struct server_http *h, const struct server_auto_join *a);
 void server_http_attach_health(struct server_http *h, struct outcomes *outcomes, const struct scrub_status *scrub,
-                               const struct rivals *rivals);
+                               const char *path_problem, const struct rivals *rivals);
 /* Samples the load and polls the other members for the dashboard; call it every SERVER_HTTP_SAMPLE_MS. */
 enum { SERVER_HTTP_SAMPLE_MS = 2000 };
 void server_http_sample(struct server_http *h);

@@ -428,7 +428,7 @@ Test(verdict, the_member_that_all_bad_links_share_gets_one_finding_before_their_
 
 Test(verdict, a_member_that_could_not_start_again_voids_the_promise)
 {
-    for (int i = 0; i < 5; i++) {
+    for (int i = 0; i < 6; i++) {
         struct fixture f;
         struct report *r = &f.reports[2];
 
@@ -438,7 +438,8 @@ Test(verdict, a_member_that_could_not_start_again_voids_the_promise)
         strcpy(r->start_problem, i == 2 ? "its backup keys have changed" : "");
         r->certificate_left_s[REPORT_PEER_CERTIFICATE] = i == 3 ? 0 : REPORT_UNKNOWN;
         r->certificate_left_s[REPORT_PEER_CA] = 0; /* an unused one, as the links work */
-        cr_expect_eq(may_fail(&f), i == 4, "case %d", i);
+        strcpy(r->path_problem, i == 4 ? "/data/member no longer leads to the files in use" : "");
+        cr_expect_eq(may_fail(&f), i == 5, "case %d", i);
     }
 }
 
