@@ -1,5 +1,7 @@
 /* A folder as backup target. An object is written under a name of its own, synced, and renamed;
- * what a crash leaves of that is removed by whoever lists the folder a day later. */
+ * what a crash leaves of that is removed by whoever lists the folder a day later.
+ *
+ * Every call follows the path, because a share may be mounted late. */
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
@@ -24,6 +26,7 @@ struct target_file {
     char *dir;
     bool needs_top_folder; /* as in struct backup_access */
     int64_t boot_ms;       /* clock_offset_ms() at the open */
+    struct stat seen;      /* the directory of the last list or put; zeroed: none */
 };
 
 static err_t failed(struct backup_target *t, const char *what, const char *path)
@@ -119,7 +122,7 @@ static err_t make_folders(struct backup_target *t, const char *name, const char 
 
 static err_t file_put(struct backup_target *t, const char *name, const struct backup_source *s)
 {
-    const struct target_file *f = (const struct target_file *)t;
+    struct target_file *f = (struct target_file *)t;
     char path[PATH_BYTES], part[PATH_BYTES + 16];
     err_t err = path_of(t, name, path);
     int fd;
@@ -128,6 +131,8 @@ static err_t file_put(struct backup_target *t, const char *name, const struct ba
         err = make_folders(t, name, path);
     if (err != OK)
         return err;
+    if (stat(f->dir, &f->seen) != 0)
+        return failed(t, "open", f->dir);
     snprintf(part, sizeof part, "%s" PART_MARK "XXXXXX", path);
     fd = mkostemp(part, O_CLOEXEC);
     if (fd < 0)
@@ -192,6 +197,17 @@ static bool is_ours(const char *name)
     return name[strspn(name, "0123456789abcdefghijklmnopqrstuvwxyz-")] == '\0';
 }
 
+/* A share may also hold other programs' files with such names. Ours are below a cluster's ID, or are a witness's. */
+static bool is_our_part(const char *name)
+{
+    enum { ID_DIGITS = 16 };
+    const char *file = strrchr(name, '/') + 1;
+    const bool is_of_cluster = strspn(name, "0123456789abcdef") == ID_DIGITS && name[ID_DIGITS] == '/';
+
+    return (is_of_cluster || strncmp(name, "witness/", strlen("witness/")) == 0) && file[0] != '.' &&
+           strstr(file, PART_MARK) != NULL;
+}
+
 static err_t give_object(const struct listing *l, const char *name)
 {
     char path[PATH_BYTES];
@@ -247,7 +263,7 @@ static err_t list_dir(const struct listing *l, const char *name)
         } else if (is_ours(e->d_name)) {
             strcat(child, "/");
             err = list_dir(l, child);
-        } else if (holds_objects && e->d_name[0] != '.' && strstr(e->d_name, PART_MARK) != NULL) {
+        } else if (holds_objects && is_our_part(child)) {
             err = path_of(l->target, child, path);
             if (err == OK)
                 remove_if_old(l->target, path);
@@ -276,15 +292,42 @@ static err_t file_list(struct backup_target *t, const char *prefix, void (*each)
     if (t->device != st.st_dev)
         t->volume = mounts_volume_of(path);
     t->device = st.st_dev;
+    ((struct target_file *)t)->seen = st;
     return list_dir(&l, prefix);
+}
+
+/* An object is removed because of what was listed or put before. If another directory has taken the path since, such as
+ * an older copy of this one, it may still need its object of that name. */
+static err_t remove_from(struct target_file *f, int dir, const char *name, const char *path)
+{
+    struct stat st;
+
+    if (fstat(dir, &st) != 0)
+        return failed(&f->base, "open", f->dir);
+    if (f->seen.st_mode != 0 && (st.st_dev != f->seen.st_dev || st.st_ino != f->seen.st_ino)) {
+        snprintf(f->base.report, sizeof f->base.report,
+                 "another directory was moved or mounted over %.200s; nothing is removed until it has been listed",
+                 f->dir);
+        return ERR_IO;
+    }
+    return unlinkat(dir, name, 0) == 0 || errno == ENOENT ? OK : failed(&f->base, "remove", path);
 }
 
 static err_t file_remove(struct backup_target *t, const char *name)
 {
+    struct target_file *f = (struct target_file *)t;
     char path[PATH_BYTES];
     err_t err = path_of(t, name, path);
+    int dir;
 
-    return err != OK || unlink(path) == 0 || errno == ENOENT ? err : failed(t, "remove", path);
+    if (err != OK)
+        return err;
+    dir = open(f->dir, O_PATH | O_DIRECTORY | O_CLOEXEC);
+    if (dir < 0)
+        return errno == ENOENT ? OK : failed(t, "remove", path);
+    err = remove_from(f, dir, name, path);
+    close(dir);
+    return err;
 }
 
 static void file_close(struct backup_target *t)

@@ -7,6 +7,7 @@
 #include <fcntl.h>
 #include <pthread.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -1179,6 +1180,38 @@ Test(backup, a_folder_is_a_target)
     cr_expect_eq(backup_target_open(&(struct backup_access){.url = "file://relative"}, &memory_never_stops, report,
                                     sizeof report, &t),
                  ERR_CONFIG);
+}
+
+static void run_in(const char *dir, const char *command)
+{
+    char line[512];
+
+    snprintf(line, sizeof line, "cd %s && %s", dir, command);
+    cr_assert_eq(system(line), 0, "%s", command);
+}
+
+Test(backup, a_folder_that_takes_the_path_loses_only_what_was_listed_there)
+{
+    char dir[] = "/tmp/orlop-backup-XXXXXX", url[64], report[256];
+    const char *name = "0000000000000007/files/x";
+    struct backup_target *t;
+    size_t names = 0;
+
+    temp_dir_make(dir);
+    run_in(dir, "mkdir target");
+    snprintf(url, sizeof url, "file://%s/target", dir);
+    cr_assert_eq(
+        backup_target_open(&(struct backup_access){.url = url}, &memory_never_stops, report, sizeof report, &t), OK);
+    cr_assert_eq(backup_target_put_bytes(t, name, BYTES_LIT("one")), OK);
+    run_in(dir, "mv target hidden && cp -r hidden target && cd target && mkdir -p videos/2020 && "
+                "touch -d 2020-01-01 videos/2020/trip.part-000001 0000000000000007/files/y.part-000001");
+    cr_expect_eq(t->ops->remove(t, name), ERR_IO);
+    cr_assert_eq(t->ops->list(t, "", count_name, &names), OK);
+    cr_expect_eq(names, 1);
+    cr_expect_eq(t->ops->remove(t, name), OK);
+    run_in(dir, "rmdir target/0000000000000007/files && test -f target/videos/2020/trip.part-000001");
+    backup_target_close(t);
+    temp_dir_remove(dir);
 }
 
 static void *stop_in_a_moment(void *stop)
