@@ -292,7 +292,8 @@ static void print_problems(struct orlop_server *s)
     struct orlop_problem *problems = orlop_server_problems(s, &count);
 
     for (size_t i = 0; i < count; i++)
-        printf("%s: %s. %s\n", problems[i].code, problems[i].text, problems[i].advice);
+        printf("%s %s: %s. %s\n", orlop_problem_level(&problems[i]) == ORLOP_PROBLEM_BAD ? "bad" : "warn",
+               problems[i].code, problems[i].text, problems[i].advice);
     orlop_problems_free(problems);
 }
 
