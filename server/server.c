@@ -33,6 +33,7 @@
 #include "server/net/conn/connection_memory.h"
 #include "server/net/grpc/embedded_calls.h"
 #include "server/net/loop/response_memory.h"
+#include "server/net/loop/thread_pool.h"
 #include "server/node/node_checkpoint.h"
 #include "server/node/witness/node_witness.h"
 #include "server/publisher/publisher.h"
@@ -64,6 +65,7 @@ struct server {
     const struct config *config;
     struct logger *logger;
     struct runtime *runtime;
+    struct thread_pool *pool;
     struct memory_account clients;
     struct response_memory responses;
     struct client_accounts *accounts;
@@ -1017,6 +1019,7 @@ static err_t open_loops(struct server *s, const struct rpc_options *rpc)
     const struct io_loops_options o = {
         .count = (size_t)s->config->io_threads - 1,
         .main_loop = s->runtime,
+        .pool = s->pool,
         .grpc = grpc_of(s),
         .http = server_http_client(s->http),
         .rpc = *rpc,
@@ -1151,6 +1154,9 @@ err_t server_open(const struct server_options *o, char *report, size_t report_si
         err = jwt_open(c->auth_token + 3, s->logger, report, report_size, &s->jwt);
     if (err == OK && *c->audit_log != '\0')
         err = audit_log_open(c->audit_log, s->logger, report, report_size, &s->audit);
+    if (err == OK)
+        err = thread_pool_new(o->host.thread, o->host.ctx, &s->pool);
+    runtime.pool = s->pool;
     if (err == OK)
         err = runtime_new(&runtime, &s->runtime);
     if (err == OK)
@@ -1294,6 +1300,7 @@ void server_close(struct server *s)
     witness_link_close(s->witness);
     runtime_free(s->runtime); /* closes the connections, before the services that their calls use */
     io_loops_free(s->loops);
+    thread_pool_free(s->pool);
     if (s->node != NULL)
         node_stop(s->node); /* responds to waiting requests, while the services still exist */
     server_scrub_free(s->scrub);

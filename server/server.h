@@ -29,7 +29,7 @@ struct server_host {
     const struct config *config;
     struct logger *logger;
     void (*ready)(void *ctx);  /* on the loop's thread, after `ready to serve client requests`; may be NULL */
-    void (*thread)(void *ctx); /* on the storage thread, before it works; may be NULL */
+    void (*thread)(void *ctx); /* on the storage thread and those of the pool, before they work; may be NULL */
     void *ctx;
     /* For callers inside the process, which are served once the member is ready. NULL: there are none. */
     struct embedded_calls *embedded;

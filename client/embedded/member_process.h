@@ -1,6 +1,6 @@
 /* member_process -- runs the member of a shared store in a child process, for a host that cannot run it on its own threads.
  *
- * The thread pools of RocksDB and libuv are global. A forked host has inherited RocksDB's without their threads, and any host's
+ * RocksDB's thread pools are global. A forked host has inherited them without their threads, and any host's
  * pools create files with its user and umask, which a library must not change.
  *
  * A forked host also routinely ends with _exit() or a signal, as the workers of a pool do. The child then completes the requests

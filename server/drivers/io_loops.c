@@ -100,8 +100,12 @@ static void loop_closed(struct runtime_task *t)
 
 static err_t open_loop(struct io_loops *s, struct io_loop *l)
 {
-    const struct runtime_options runtime = {
-        .logger = s->o.logger, .turn = turn, .turn_ctx = l, .loops = s->o.count + 1, .memory = s->o.memory};
+    const struct runtime_options runtime = {.logger = s->o.logger,
+                                            .turn = turn,
+                                            .turn_ctx = l,
+                                            .pool = s->o.pool,
+                                            .loops = s->o.count + 1,
+                                            .memory = s->o.memory};
     struct rpc_options rpc = s->o.rpc;
     char report[256];
     err_t err = runtime_new(&runtime, &l->r);

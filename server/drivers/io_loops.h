@@ -16,6 +16,7 @@ struct io_loops;
 struct io_loops_options {
     size_t count; /* without the main loop */
     struct runtime *main_loop;
+    struct thread_pool *pool; /* the main loop's; borrowed */
     struct grpc_options grpc; /* of the main loop's listeners */
     struct http_options http;
     struct rpc_options rpc; /* the main loop's; each I/O loop replaces the runtime, jwt and publisher */

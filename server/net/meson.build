@@ -9,8 +9,8 @@ else
     http_parser_dep = cc.find_library('http_parser', has_headers: 'http_parser.h')
 endif
 net_lib = static_library('net',
-    'loop/mailbox.c', 'loop/runtime.c', 'loop/runtime_memory.c', 'loop/runtime_shared.c',
-    'loop/response_memory.c', 'loop/worker.c',
+    'loop/mailbox.c', 'loop/runtime.c', 'loop/runtime_memory.c', 'loop/runtime_offload.c', 'loop/runtime_shared.c',
+    'loop/response_memory.c', 'loop/thread_pool.c', 'loop/worker.c',
     'codec/grpc_text.c', 'codec/gzip.c', 'codec/http_head.c', 'codec/http_reader.c', 'codec/websocket.c',
     'tls/tls.c', 'tls/tls_ciphers.c', 'tls/tls_files.c', 'tls/tls_known.c', 'tls/tls_names.c', 'tls/tls_peer.c', 'tls/tls_self_signed.c',
     'tls/tls_tickets.c', 'tls/tls_trust.c',

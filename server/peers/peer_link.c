@@ -35,10 +35,13 @@ static uint64_t now_ms(const struct peer_links *links)
 }
 
 struct lookup {
-    struct list link; /* of the links */
-    uv_getaddrinfo_t request;
+    struct list link;         /* of the links */
     struct peer_links *links; /* NULL: the transport is gone */
     struct peer_link *l;      /* NULL: the link is */
+    atomic_bool is_cancelled; /* the rest is for the pool's thread */
+    struct peer_url url;
+    int error;
+    struct addrinfo *list;
 };
 
 void peer_links_init(struct peer_links *links)
@@ -94,7 +97,7 @@ void peer_link_close(struct peer_link *l)
     list_remove(&l->dirty);
     if (l->lookup != NULL) {
         l->lookup->l = NULL; /* its callback frees it */
-        uv_cancel((uv_req_t *)&l->lookup->request);
+        l->lookup->is_cancelled = true;
         l->lookup = NULL;
     }
     tls_session_free(l->tls);
@@ -648,28 +651,32 @@ static void connect_numeric(struct peer_link *l)
     connect_first(l, list);
 }
 
-static const struct addrinfo by_stream = {.ai_socktype = SOCK_STREAM};
-
-static void on_resolved(uv_getaddrinfo_t *request, int status, struct addrinfo *list)
+static void resolve_host(void *ctx)
 {
-    struct lookup *lookup = LIST_ENTRY(request, struct lookup, request);
+    static const struct addrinfo by_stream = {.ai_socktype = SOCK_STREAM};
+    struct lookup *lookup = ctx;
+
+    if (!lookup->is_cancelled)
+        lookup->error = resolve(lookup->url.host, lookup->url.port, &by_stream, &lookup->list);
+}
+
+static void on_resolved(void *ctx)
+{
+    struct lookup *lookup = ctx;
     struct peer_link *l = lookup->l;
 
     if (lookup->links != NULL) {
         lookup->links->lookup_count--;
         list_remove(&lookup->link);
     }
-    if (l != NULL && status != 0 && resolve_localhost(l->url.host, l->url.port, &by_stream, &list) == 0)
-        status = 0;
     if (l != NULL) {
-        l->links->r->unsettled = true;
         l->lookup = NULL;
-        if (status != 0)
-            fail(l, uv_strerror(status));
+        if (lookup->error != 0)
+            fail(l, gai_strerror(lookup->error));
         else
-            connect_first(l, list);
-    } else {
-        uv_freeaddrinfo(list);
+            connect_first(l, lookup->list);
+    } else if (lookup->list != NULL) {
+        freeaddrinfo(lookup->list);
     }
     mem_free(lookup);
 }
@@ -683,15 +690,13 @@ static void look_up(struct peer_link *l)
     if (links->lookup_count >= LOOKUPS_MAX)
         return;
     lookup = mem_zalloc(sizeof *lookup);
-    if (uv_getaddrinfo(&links->r->loop, &lookup->request, on_resolved, l->url.host, l->url.port, &by_stream) != 0) {
-        mem_free(lookup); /* tried again with the next tick */
-        return;
-    }
+    lookup->url = l->url;
     lookup->links = links;
     lookup->l = l;
     l->lookup = lookup;
     list_add_tail(&links->lookups, &lookup->link);
     links->lookup_count++;
+    runtime_offload(links->r, resolve_host, on_resolved, lookup);
 }
 
 static bool is_numeric(const char *host)

@@ -24,10 +24,11 @@ static void on_signalled(uv_poll_t *handle, int status, int events)
     uint64_t count;
     ssize_t n = read(r->signal_fd, &count, sizeof count);
 
-    (void)status, (void)events, (void)n; /* it woke the poll; on_check() collects */
+    (void)status, (void)events, (void)n; /* it woke the poll; on_check() collects the rest */
+    runtime_offloads_collect(r);
 }
 
-static void signal_loop(struct runtime *r)
+void runtime_signal(struct runtime *r)
 {
     const uint64_t one = 1;
     ssize_t n = write(r->signal_fd, &one, sizeof one);
@@ -38,13 +39,13 @@ static void signal_loop(struct runtime *r)
 static void worker_wants_turn(void *ctx, bool idle)
 {
     if (!idle || !runtime_shared_turn(ctx))
-        signal_loop(ctx);
+        runtime_signal(ctx);
 }
 
 static void side_wants_turn(void *ctx, bool idle)
 {
     (void)idle;
-    signal_loop(ctx);
+    runtime_signal(ctx);
 }
 
 static err_t open_signal(struct runtime *r)
@@ -70,7 +71,7 @@ void runtime_post(struct runtime *r, struct runtime_task *t)
     atomic_store_explicit(&r->has_task, true, memory_order_release);
     pthread_mutex_unlock(&r->tasks_lock);
     if (first && !(atomic_load(&r->shared.asleep) && worker_thread_ask_for_turn(r->worker)))
-        signal_loop(r);
+        runtime_signal(r);
 }
 
 static void run_tasks(struct runtime *r)
@@ -308,44 +309,6 @@ void runtime_timer_free(struct runtime_timer *t)
     mem_free(t);
 }
 
-/* --- offloading --------------------------------------------------------------------------------------------------- */
-
-struct offload {
-    uv_work_t request;
-    void (*work)(void *ctx);
-    void (*after)(void *ctx);
-    void *ctx;
-    struct runtime *r;
-};
-
-static void offload_work(uv_work_t *request)
-{
-    struct offload *o = request->data;
-
-    o->work(o->ctx);
-}
-
-static void offload_after(uv_work_t *request, int status)
-{
-    struct offload *o = request->data;
-
-    assert(status == 0); /* nobody cancels */
-    o->r->unsettled = true;
-    o->after(o->ctx);
-    mem_free(o);
-}
-
-void runtime_offload(struct runtime *r, void (*work)(void *ctx), void (*after)(void *ctx), void *ctx)
-{
-    struct offload *o = mem_zalloc(sizeof *o);
-    int rc;
-
-    *o = (struct offload){.work = work, .after = after, .ctx = ctx, .r = r};
-    o->request.data = o;
-    rc = uv_queue_work(&r->loop, &o->request, offload_work, offload_after);
-    assert(rc == 0); /* fails only without a work function */
-}
-
 /* --- parts -------------------------------------------------------------------------------------------------- */
 
 void runtime_add_part(struct runtime *r, struct runtime_part *p, const struct runtime_part_ops *ops)
@@ -417,7 +380,9 @@ err_t runtime_new(const struct runtime_options *o, struct runtime **out)
     init_handles(r);
     r->read_buffer = mem_alloc(READ_BYTES);
     r->plain_buffer = mem_alloc(READ_BYTES);
-    err = open_signal(r);
+    err = runtime_offloads_init(r);
+    if (err == OK)
+        err = open_signal(r);
     if (err == OK && o->worker.run != NULL)
         err = worker_thread_start(&r->options.worker, worker_wants_turn, r, &r->worker);
     if (err == OK && o->run_side != NULL)
@@ -487,6 +452,8 @@ void runtime_free(struct runtime *r)
     uv_run(&r->loop, UV_RUN_NOWAIT); /* close callbacks of connections free them */
     uv_walk(&r->loop, close_handle, NULL);
     uv_run(&r->loop, UV_RUN_DEFAULT);
+    runtime_offloads_finish(r);
+    runtime_offloads_deinit(r);
     rc = uv_loop_close(&r->loop);
     assert(rc == 0);
     worker_thread_free(r->worker);

@@ -16,6 +16,7 @@ struct client_certificates;
 struct connection_memory;
 struct response_memory;
 struct runtime;
+struct thread_pool;
 
 /* --- the worker thread -------------------------------------------------------------------------------------- */
 
@@ -71,6 +72,7 @@ struct runtime_options {
         void *ctx;
         bool polls; /* after a turn it also waits briefly for the sockets */
     } share;
+    struct thread_pool *pool; /* for runtime_offload(); borrowed. NULL: the loop has a pool of its own */
     struct net_memory memory;
     size_t loops; /* that serve the same listeners, and so share that memory; 0: this one alone */
 };
@@ -100,7 +102,7 @@ struct runtime_timer *runtime_timer_new(struct runtime *r, void (*fire)(void *ct
 void runtime_timer_set(struct runtime_timer *t, uint64_t at_ms); /* loop time; UINT64_MAX = off */
 void runtime_timer_free(struct runtime_timer *t);
 
-/* A long computation on a pool thread; `after` on the loop. */
+/* From the loop: runs `work` on a pool thread, and then `after` on the loop, at the latest in runtime_free(). */
 void runtime_offload(struct runtime *r, void (*work)(void *ctx), void (*after)(void *ctx), void *ctx);
 
 #endif

@@ -105,6 +105,14 @@ struct runtime {
         int sleep_fd;       /* an epoll set with only libuv's in it, if the worker polls; otherwise -1 */
     } shared;
 
+    struct {                          /* runtime_offload.c */
+        struct thread_pool *own_pool; /* NULL: it uses options.pool */
+        size_t count;                 /* whose `after` has not run */
+        pthread_mutex_t lock;         /* of these: */
+        pthread_cond_t has_done;
+        struct list done;
+    } offloads;
+
     /* response_memory.c */
     struct memory_account responses; /* this loop's charges, and the member's limit */
     int64_t responses_published;
@@ -134,6 +142,13 @@ static inline void stat_add(uint64_t *at, uint64_t n)
 }
 
 void runtime_settle(struct runtime *r); /* the steps of a turn that follow epoll */
+void runtime_signal(struct runtime *r); /* from any thread: wakes the loop */
+
+/* runtime_offload.c */
+MUST_CHECK err_t runtime_offloads_init(struct runtime *r); /* deinit also after an error */
+void runtime_offloads_deinit(struct runtime *r);
+void runtime_offloads_collect(struct runtime *r); /* runs `after` for the work that is done */
+void runtime_offloads_finish(struct runtime *r);  /* likewise, and waits until none is left */
 
 /* runtime_shared.c */
 void runtime_shared_run(struct runtime *r); /* until runtime_stop() */
