@@ -2,9 +2,13 @@
 
 #include <ctype.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
+#include <strings.h>
 
 #include "base/err.h"
+
+#define DIGITS "0123456789"
 
 static const char parse_error[] = "parse error";
 static const char range_error[] = "value out of range";
@@ -86,26 +90,78 @@ const char *value_parse_int(const char *text, int64_t *out)
     return why;
 }
 
-const char *value_parse_size(const char *text, int64_t *bytes)
+/* The bytes of a unit; 0: `name` is none. "m" is left out, because it is a thousandth in Kubernetes and a MiB in Docker. */
+static int64_t size_unit(const char *name)
 {
-    static const char *const units[] = {"B", "KiB", "MiB", "GiB", "TiB"};
-    char digits[32];
-    size_t len = strlen(text);
+    static const char prefixes[] = "kmgt";
+    const char *prefix = strchr(prefixes, tolower((unsigned char)*name));
+    int64_t bytes = 1, base;
+
+    if (strcmp(name, "B") == 0)
+        return 1;
+    if (*name == '\0' || prefix == NULL || strcmp(name, "m") == 0)
+        return 0;
+    if (strcasecmp(name + 1, "i") == 0 || strcasecmp(name + 1, "iB") == 0)
+        base = 1024;
+    else if (name[1] == '\0' || strcasecmp(name + 1, "B") == 0)
+        base = 1000;
+    else
+        return 0;
+    for (; prefix >= prefixes; prefix--)
+        bytes *= base;
+    return bytes;
+}
+
+/* "1.5" of a unit. Digits beyond the sixth decimal place are refused, so the product cannot overflow. */
+static const char *parse_fraction(const char *text, int64_t unit, int64_t *bytes)
+{
+    enum { PLACES_MAX = 6 };
+    const size_t whole_len = strspn(text, DIGITS), places = strlen(text) - whole_len - 1;
+    int64_t whole, fraction, scale = 1;
+
+    if (whole_len == 0 || text[whole_len] != '.' || places == 0 || places > PLACES_MAX || unit == 1 ||
+        strspn(text + whole_len + 1, DIGITS) != places)
+        return parse_error;
+    whole = strtoll(text, NULL, 10);
+    fraction = strtoll(text + whole_len + 1, NULL, 10);
+    for (size_t i = 0; i < places; i++)
+        scale *= 10;
+    if (__builtin_mul_overflow(whole, unit, &whole) || __builtin_add_overflow(whole, fraction * unit / scale, &whole))
+        return range_error;
+    *bytes = whole;
+    return NULL;
+}
+
+static const char *parse_units(const char *text, int64_t unit, int64_t *bytes)
+{
     int64_t number;
     const char *why;
 
-    for (size_t i = ARRAY_LEN(units); i-- > 0;) {
-        size_t unit = strlen(units[i]);
+    if (strchr(text, '.') != NULL)
+        return parse_fraction(text, unit, bytes);
+    while (text[0] == '0' && isdigit((unsigned char)text[1])) /* not octal */
+        text++;
+    why = value_parse_int(text, &number);
+    if (why == NULL && __builtin_mul_overflow(number, unit, &number))
+        why = range_error;
+    if (why == NULL)
+        *bytes = number;
+    return why;
+}
 
-        if (len <= unit || len - unit >= sizeof digits || strcmp(text + len - unit, units[i]) != 0)
-            continue;
-        snprintf(digits, sizeof digits, "%.*s", (int)(len - unit), text);
-        why = value_parse_int(digits, &number);
-        if (why == NULL && __builtin_mul_overflow(number, (int64_t)1 << 10 * i, &number))
-            why = range_error;
-        if (why == NULL)
-            *bytes = number;
-        return why;
+const char *value_parse_size(const char *text, int64_t *bytes)
+{
+    enum { UNIT_LEN_MAX = 3 };
+    const size_t len = strlen(text);
+    char number[32];
+
+    for (size_t at = len > UNIT_LEN_MAX ? len - UNIT_LEN_MAX : 1; at < len && at < sizeof number; at++) {
+        const int64_t unit = size_unit(text + at);
+
+        if (unit != 0) {
+            snprintf(number, sizeof number, "%.*s", (int)(at - (text[at - 1] == ' ')), text);
+            return parse_units(number, unit, bytes);
+        }
     }
     return value_parse_int(text, bytes);
 }
@@ -125,13 +181,22 @@ const char *value_parse_bool(const char *text, bool *out)
 }
 
 /* One "12.5ms" of a duration. */
-static bool take_duration_part(const char **text, uint64_t *ns)
+static bool take_duration_part(const char **text, bool with_days, uint64_t *ns)
 {
     static const struct {
         const char *name;
         uint64_t ns;
-    } units[] = {{"ns", 1},       {"us", 1000},      {"\xc2\xb5s", 1000}, {"\xce\xbcs", 1000},
-                 {"ms", 1000000}, {"s", 1000000000}, {"m", 60000000000},  {"h", 3600000000000}};
+        bool is_days; /* Go has no such unit */
+    } units[] = {{"ns", 1, false},
+                 {"us", 1000, false},
+                 {"\xc2\xb5s", 1000, false},
+                 {"\xce\xbcs", 1000, false},
+                 {"ms", 1000000, false},
+                 {"s", 1000000000, false},
+                 {"m", 60000000000, false},
+                 {"h", 3600000000000, false},
+                 {"d", 86400000000000, true},
+                 {"w", 604800000000000, true}};
     const char *t = *text, *begin = t;
     uint64_t whole = 0, fraction = 0, scale = 1, part;
     size_t len;
@@ -149,9 +214,9 @@ static bool take_duration_part(const char **text, uint64_t *ns)
             }
         }
     }
-    len = strcspn(t, ".0123456789");
+    len = strcspn(t, "." DIGITS);
     for (size_t i = 0; i < ARRAY_LEN(units); i++) {
-        if (strlen(units[i].name) != len || strncmp(units[i].name, t, len) != 0)
+        if (strlen(units[i].name) != len || strncmp(units[i].name, t, len) != 0 || (units[i].is_days && !with_days))
             continue;
         if (__builtin_mul_overflow(whole, units[i].ns, &part))
             return false;
@@ -162,7 +227,7 @@ static bool take_duration_part(const char **text, uint64_t *ns)
     return false;
 }
 
-const char *value_parse_duration(const char *text, int64_t *out)
+static const char *parse_duration(const char *text, bool with_days, int64_t *out)
 {
     bool negative = text[0] == '-';
     uint64_t ns = 0;
@@ -173,11 +238,21 @@ const char *value_parse_duration(const char *text, int64_t *out)
         return NULL;
     }
     do {
-        if (!take_duration_part(&text, &ns))
+        if (!take_duration_part(&text, with_days, &ns))
             return parse_error;
     } while (*text != '\0');
     if (ns > (uint64_t)INT64_MAX + (negative ? 1 : 0))
         return parse_error;
     *out = negative ? (int64_t)(0 - ns) : (int64_t)ns;
     return NULL;
+}
+
+const char *value_parse_duration(const char *text, int64_t *ns)
+{
+    return parse_duration(text, false, ns);
+}
+
+const char *value_parse_period(const char *text, int64_t *ns)
+{
+    return parse_duration(text, true, ns);
 }

@@ -49,7 +49,7 @@ bool line_read_duration(const char *text, int64_t *ms)
 {
     int64_t ns;
 
-    if (value_parse_duration(text, &ns) != NULL || ns < 0)
+    if (value_parse_period(text, &ns) != NULL || ns < 0)
         return false;
     *ms = ns / 1000000 + (ns % 1000000 > 0);
     return true;

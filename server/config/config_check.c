@@ -25,6 +25,18 @@ static const int64_t retention_min = MS(100); /* revisions are sampled ten times
 
 /* --- timing, numbers --- */
 
+/* In the configuration file, a number of seconds or hours becomes such a duration. */
+static bool lacks_unit(int64_t ns)
+{
+    return ns > 0 && ns < SECONDS(1);
+}
+
+static const char *unit_advice(const struct config *c, int64_t ns)
+{
+    return *c->config_file != '\0' && lacks_unit(ns) ? "; a number counts as nanoseconds, so add a unit, such as s or h"
+                                                     : "";
+}
+
 static bool check_timing(struct config *c, struct config_exit *exit)
 {
     if (c->heartbeat_interval_ms == 0)
@@ -63,9 +75,11 @@ static bool check_timing(struct config *c, struct config_exit *exit)
     if (c->io_threads > 64)
         return config_refuse(c, exit, "--io-threads must be at most 64");
     if (c->backup_delay < SECONDS(1) || c->backup_delay > SECONDS(60))
-        return config_refuse(c, exit, "--backup-delay must be between 1s and 1m");
+        return config_refuse(c, exit, "--backup-delay must be between 1s and 1m (set to %s)%s",
+                             config_duration_text(c, c->backup_delay), unit_advice(c, c->backup_delay));
     if (c->backup_copy_interval < SECONDS(1))
-        return config_refuse(c, exit, "--backup-copy-interval must be at least 1s");
+        return config_refuse(c, exit, "--backup-copy-interval must be at least 1s (set to %s)%s",
+                             config_duration_text(c, c->backup_copy_interval), unit_advice(c, c->backup_copy_interval));
     if (c->backup_retention < 0 || c->backup_verify_interval < 0)
         return config_refuse(c, exit, "--backup-retention and --backup-verify-interval must not be negative");
     return true;
@@ -93,11 +107,28 @@ static uint64_t io_threads_for(unsigned cores)
     return cores - 1 < IO_THREADS_ENOUGH ? cores - 1 : IO_THREADS_ENOUGH;
 }
 
+/* Earlier releases start with these values, so they cannot be refused. */
+static void derive_backup_periods(struct config *c)
+{
+    c->backup_retention_is_invalid = lacks_unit(c->backup_retention);
+    c->backup_retention_ms = (uint64_t)(c->backup_retention_is_invalid ? INT64_MAX : c->backup_retention) / MS(1);
+    if (c->backup_retention_is_invalid)
+        config_note(c, LOG_WARN,
+                    "--backup-retention is below one second, so no backup is deleted; give it a unit, such as 7d",
+                    "backup-retention", config_duration_text(c, c->backup_retention), NULL, NULL);
+    if (lacks_unit(c->backup_verify_interval))
+        config_note(c, LOG_WARN,
+                    "--backup-verify-interval is below one second, so every base backup is verified; give it a unit, "
+                    "such as 24h",
+                    "backup-verify-interval", config_duration_text(c, c->backup_verify_interval), NULL, NULL);
+}
+
 static void derive_numbers(struct config *c)
 {
     const struct memory_limit memory = memory_limit_of_process();
     const struct memory_budget budget = memory_budget_of(&memory, (uint64_t)c->memory_budget_bytes);
 
+    derive_backup_periods(c);
     if (c->quota_backend_bytes == 0)
         c->quota_backend_bytes = quota_default;
     c->memory_budget_bytes = (int64_t)budget.bytes;
@@ -145,7 +176,8 @@ static bool check_compaction(struct config *c, struct config_exit *exit)
         return true;
     }
     if (value_parse_duration(text, &number) != NULL)
-        return config_refuse(c, exit, "error parsing CompactionRetention: time: invalid duration \"%s\"", text);
+        return config_refuse(c, exit, "error parsing CompactionRetention: time: invalid duration \"%s\"%s", text,
+                             config_value_period_advice(c, text));
     c->auto_compaction_retention = periodic && number > 0 && number < retention_min ? retention_min : number;
     return true;
 }

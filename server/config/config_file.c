@@ -3,7 +3,8 @@
  * etcd turns YAML into JSON and JSON into typed fields. What follows from that, and is kept:
  * keys are found without regard to case, unknown keys are ignored, null leaves the default, "5"
  * is not a number, 1e2 is one, a time is an integer of nanoseconds, lists of URLs are one string
- * with commas, cipher-suites and log-outputs are lists. */
+ * with commas, cipher-suites and log-outputs are lists. etcd ignores orlop's own keys, so those may
+ * have units. */
 #include "server/config/config_private.h"
 
 #include <ctype.h>
@@ -156,16 +157,27 @@ static bool lookup(struct file *f, const yaml_node_t *map, const char *path, con
 
 /* --- using a value --- */
 
+static const char *wanted_number(struct file *f, const struct config_flag *flag, const yaml_node_t *node)
+{
+    const char *text = node->type == YAML_SCALAR_NODE ? (const char *)node->data.scalar.value : "";
+
+    if (flag->type == TYPE_SIZE)
+        return "a number of bytes, or a size such as 512MiB";
+    if (flag->is_own)
+        return "a duration such as 30s, 12h or 7d";
+    return config_printf(f->config, "an integer%s%s", flag->type == TYPE_DURATION ? " number of nanoseconds" : "",
+                         config_value_advice(f->config, flag, text, true));
+}
+
 static bool use_number(struct file *f, const struct config_flag *flag, const char *key, const yaml_node_t *node)
 {
     bool truth, negative;
     uint64_t magnitude, max;
-    const char *wanted = flag->type == TYPE_DURATION ? "an integer number of nanoseconds" : "an integer";
     void *field = (char *)f->config + flag->offset;
     bool is_signed = flag->type == TYPE_INT || flag->type == TYPE_SIZE || flag->type == TYPE_DURATION;
 
     if (node->type != YAML_SCALAR_NODE || scalar_of(node, &truth, &magnitude, &negative) != SCALAR_INT)
-        return wrong_type(f, key, wanted, node);
+        return wrong_type(f, key, wanted_number(f, flag, node), node);
     max = is_signed ? (uint64_t)INT64_MAX + negative : flag->type == TYPE_UINT32 ? UINT32_MAX : UINT64_MAX;
     if (magnitude > max || (negative && !is_signed && magnitude != 0))
         return wrong_type(f, key, "a number within the flag's range", node);
@@ -247,8 +259,9 @@ static bool use_node(struct file *f, const struct config_flag *flag, const char 
     case TYPE_UINT:
     case TYPE_UINT32:
     case TYPE_INT:
-    case TYPE_DURATION:
         return use_number(f, flag, key, node);
+    case TYPE_DURATION:
+        return flag->is_own && text_of(node, &text) ? use_text(f, flag, key, node) : use_number(f, flag, key, node);
     case TYPE_SIZE:
         return text_of(node, &text) ? use_text(f, flag, key, node) : use_number(f, flag, key, node);
     case TYPE_WORDS:

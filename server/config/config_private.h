@@ -13,7 +13,7 @@ enum config_type {
     TYPE_UINT32,   /* uint32_t */
     TYPE_INT,      /* int64_t */
     TYPE_SIZE,     /* int64_t bytes; "512MiB" */
-    TYPE_DURATION, /* int64_t nanoseconds; "1m30s", in the file an integer */
+    TYPE_DURATION, /* int64_t nanoseconds; "1m30s", in the file an integer. See also `is_own` */
     TYPE_STR,      /* const char * */
     /* const char *, one of `choices`; checked only on the command line, as etcd does */
     TYPE_CHOICE,
@@ -31,6 +31,9 @@ enum config_effect {
     /* accepted; `why` goes into a warning when it is set to something else than the default */
     EFFECT_NONE,
 };
+
+/* Of a number of etcd's that people tend to write with a unit. The refusal converts it. */
+enum config_unit { UNIT_NONE, UNIT_BYTES, UNIT_MILLISECONDS, UNIT_SECONDS };
 
 enum config_section {
     SECTION_MEMBER,
@@ -55,6 +58,8 @@ struct config_flag {
     const char *choices; /* TYPE_CHOICE: "a|b" */
     bool adds;           /* TYPE_WORDS: each use adds to the list, and blanks around a word are dropped */
     bool repeats;        /* TYPE_CHOICE: etcd's refusal names the value twice */
+    bool is_own;         /* TYPE_DURATION: etcd lacks the flag, so it takes days, and text in the file too */
+    enum config_unit unit;
     const char *warning; /* etcd's own words, logged whenever the flag is given */
 };
 
@@ -86,6 +91,9 @@ void config_old_warn(struct config *c, const struct config_old *old, const char 
 /* Stores `text` as the flag's value. On failure returns why, in Go's words; the config is
  * unchanged. NULL: good. */
 const char *config_value_set(struct config *c, const struct config_flag *f, const char *text);
+/* "; write 8589934592" for "8GiB": `text` in etcd's syntax, as a flag or in the file. "": it cannot be converted. */
+const char *config_value_advice(struct config *c, const struct config_flag *f, const char *text, bool in_file);
+const char *config_value_period_advice(struct config *c, const char *text); /* likewise: "; write 168h" for "7d" */
 /* A list from borrowed words: copies, and when `set` sorts and drops repetitions. */
 struct config_list config_value_list(struct config *c, const char *const *words, size_t count, bool set);
 

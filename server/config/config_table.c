@@ -44,9 +44,11 @@ const struct config_flag config_table[] = {
            "Comma-separated URLs to listen on for peer traffic."),
     MEMBER("heartbeat-interval", TYPE_UINT, heartbeat_interval_ms, "100", true,
            "Interval between the leader's heartbeats, in milliseconds. After orlopctl init or join, the default is "
-           "200 unless --election-timeout is set."),
+           "200 unless --election-timeout is set.",
+           .unit = UNIT_MILLISECONDS),
     MEMBER("election-timeout", TYPE_UINT, election_timeout_ms, "1000", true,
-           "Milliseconds without a leader before a member starts an election; at least five heartbeat intervals."),
+           "Milliseconds without a leader before a member starts an election; at least five heartbeat intervals.",
+           .unit = UNIT_MILLISECONDS),
     MEMBER("initial-election-tick-advance", TYPE_BOOL, initial_election_tick_advance, "true", false,
            "Shorten the first election timeout after startup.", NONE("the first election is fast without it")),
     MEMBER("snapshot-count", TYPE_UINT, snapshot_count, "10000", false,
@@ -59,17 +61,18 @@ const struct config_flag config_table[] = {
     MEMBER("max-wals", TYPE_UINT, max_wals, "5", false,
            "WAL segments to keep; 0 = all. If not set, only those needed for recovery. A segment has 0.5 to 64 MB."),
     MEMBER("quota-backend-bytes", TYPE_INT, quota_backend_bytes, "0", true,
-           "Database size in bytes above which writes are rejected; 0 = 2 GiB, negative = no limit."),
+           "Database size in bytes above which writes are rejected; 0 = 2 GiB, negative = no limit.",
+           .unit = UNIT_BYTES),
     MEMBER("max-txn-ops", TYPE_UINT, max_txn_ops, "128", true, "Maximum number of operations in a transaction."),
     MEMBER("max-request-bytes", TYPE_UINT, max_request_bytes, "1572864", true,
-           "Maximum size of a write request, in bytes."),
+           "Maximum size of a write request, in bytes.", .unit = UNIT_BYTES),
     MEMBER("max-concurrent-streams", TYPE_UINT32, max_concurrent_streams, "4294967295", false,
            "Maximum number of concurrent streams per client connection."),
     MEMBER("memory-budget", TYPE_SIZE, memory_budget_bytes, "0", true,
            "orlop: limit for the memory of the whole process, such as 512MiB; 0 = three quarters of the cgroup's "
            "limit, or half of the machine's memory."),
-    MEMBER("memory-budget-bytes", TYPE_INT, memory_budget_bytes, "0", false,
-           "orlop: --memory-budget as a number of bytes."),
+    MEMBER("memory-budget-bytes", TYPE_SIZE, memory_budget_bytes, "0", false,
+           "orlop: another name for --memory-budget."),
     MEMBER("storage-format", TYPE_STR, storage_format_text, "auto", false,
            "orlop: 2 stores large values once, as soon as all members accept it; 1 keeps or converts back to the "
            "format of "
@@ -280,7 +283,7 @@ const struct config_flag config_table[] = {
              "bcrypt cost for hashing passwords, 4 to 31. A login takes about 60 ms at cost 10, and each step doubles "
              "that. A few logins run at a time, and up to 1,000 wait."),
     SECURITY("auth-token-ttl", TYPE_UINT, auth_token_ttl, "300", false,
-             "Seconds after which an unused simple token expires."),
+             "Seconds after which an unused simple token expires.", .unit = UNIT_SECONDS),
 
     OPERATION("listen-metrics-urls", TYPE_URLS, listen_metrics_urls, "", true,
               "Additional URLs that serve /metrics, /health, /livez and /readyz."),
@@ -369,22 +372,27 @@ const struct config_flag config_table[] = {
         "data from another."),
     OPERATION(
         "backup-retention", TYPE_DURATION, backup_retention, "168h", false,
-        "orlop: how far back point-in-time recovery is possible. 0 keeps only the newest base backup. Outages and "
+        "orlop: how far back point-in-time recovery is possible, such as 7d. 0 keeps only the newest base backup. Any "
+        "other value below 1s deletes nothing, and is reported as a problem. Outages and "
         "jumps of the clock do not count towards it. Nothing is deleted from the newest verified base backup on, "
-        "so the target grows while verification fails."),
+        "so the target grows while verification fails.",
+        .is_own = true),
     OPERATION("backup-delay", TYPE_DURATION, backup_delay, "2s", false,
               "orlop: how long new writes wait for their upload to the backup, from 1s to 1m. A longer delay takes "
-              "fewer requests, and loses more writes when all members are lost. Use the same value on all members."),
+              "fewer requests, and loses more writes when all members are lost. Use the same value on all members.",
+              .is_own = true),
     OPERATION("backup-copy-interval", TYPE_DURATION, backup_copy_interval, "1h", false,
               "orlop: longest interval between base backups. A leader starts one earlier when it has seen 512 MiB of "
               "log, and half of the database's size. Only files that the target lacks, and files of up to 256 "
-              "KiB, are uploaded."),
+              "KiB, are uploaded.",
+              .is_own = true),
     OPERATION("backup-verify-interval", TYPE_DURATION, backup_verify_interval, "24h", false,
               "orlop: interval between test restores, which verify the next base backup; 0 = never. It is at most "
               "--backup-retention. The leader restores into member/backup-trial, compares the hash with its own, and "
               "records a success in orlop_backup_verified_timestamp_seconds, which is 0 after all members have "
               "restarted. A failure is recorded in the target; until the next success, each base backup uploads all "
-              "files and is verified."),
+              "files and is verified.",
+              .is_own = true),
 
     UNSAFE("unsafe-no-fsync", TYPE_BOOL, unsafe_no_fsync, "false", true,
            "Disable fsync. Unsafe: a machine crash loses data."),

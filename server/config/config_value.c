@@ -3,6 +3,7 @@
 #include "server/config/config_private.h"
 
 #include <ctype.h>
+#include <inttypes.h>
 #include <stdlib.h>
 
 #include "base/mem.h"
@@ -271,7 +272,7 @@ static const char *set_value(struct config *c, const struct config_flag *f, cons
     case TYPE_SIZE:
         return value_parse_size(text, field);
     case TYPE_DURATION:
-        return value_parse_duration(text, field);
+        return f->is_own ? value_parse_period(text, field) : value_parse_duration(text, field);
     case TYPE_STR:
         *(const char **)field = config_printf(c, "%s", text);
         return NULL;
@@ -311,7 +312,7 @@ static const char *what_is_wanted(const struct config_flag *f)
     case TYPE_SIZE:
         return "expected a number of bytes, or a size such as 512MiB";
     case TYPE_DURATION:
-        return "expected a duration such as 5s or 300ms";
+        return f->is_own ? "expected a duration such as 30s, 12h or 7d" : "expected a duration such as 5s or 300ms";
     case TYPE_CHOICE:
         return f->choices;
     default:
@@ -319,9 +320,60 @@ static const char *what_is_wanted(const struct config_flag *f)
     }
 }
 
+enum { MS_NS = 1000 * 1000, SECOND_NS = 1000 * MS_NS };
+
+const char *config_value_period_advice(struct config *c, const char *text)
+{
+    const int64_t hour_ns = INT64_C(3600) * SECOND_NS;
+    int64_t ns;
+
+    if (value_parse_period(text, &ns) != NULL)
+        return "";
+    if (ns % hour_ns == 0)
+        return config_printf(c, "; write %" PRId64 "h", ns / hour_ns);
+    return config_printf(c, "; write %s", config_duration_text(c, ns));
+}
+
+static bool count_periods(const char *text, int64_t unit_ns, int64_t *out)
+{
+    int64_t ns;
+
+    if (value_parse_period(text, &ns) != NULL || ns % unit_ns != 0)
+        return false;
+    *out = ns / unit_ns;
+    return true;
+}
+
+/* False also for a number without a unit, which was refused for another reason. */
+static bool convert(const struct config_flag *f, const char *text, int64_t *out)
+{
+    if (value_parse_int(text, &(int64_t){0}) == NULL)
+        return false;
+    switch (f->unit) {
+    case UNIT_BYTES:
+        return value_parse_size(text, out) == NULL;
+    case UNIT_MILLISECONDS:
+        return count_periods(text, MS_NS, out);
+    case UNIT_SECONDS:
+        return count_periods(text, SECOND_NS, out);
+    case UNIT_NONE:
+        break;
+    }
+    return f->type == TYPE_DURATION && count_periods(text, 1, out);
+}
+
+const char *config_value_advice(struct config *c, const struct config_flag *f, const char *text, bool in_file)
+{
+    int64_t number;
+
+    if (f->type == TYPE_DURATION && !in_file)
+        return config_value_period_advice(c, text);
+    return convert(f, text, &number) && number >= 0 ? config_printf(c, "; write %" PRId64, number) : "";
+}
+
 const char *config_value_set(struct config *c, const struct config_flag *f, const char *text)
 {
     const char *why = set_value(c, f, text), *wanted = why == NULL ? NULL : what_is_wanted(f);
 
-    return wanted == NULL ? why : config_printf(c, "%s: %s", why, wanted);
+    return wanted == NULL ? why : config_printf(c, "%s: %s%s", why, wanted, config_value_advice(c, f, text, false));
 }

@@ -137,32 +137,18 @@ static const char *pattern_of(struct ctl *c)
 }
 
 /* Also in the decimal units that the commands print. Returns -1 if it is no size. */
-static int64_t size_of(struct ctl *c, const char *text)
-{
-    static const char *const units[] = {"kB", "MB", "GB", "TB"};
-    const size_t digits = strspn(text, "0123456789");
-    int64_t bytes, factor = 1;
-
-    for (size_t i = 0; i < ARRAY_LEN(units); i++) {
-        factor *= 1000;
-        if (strcasecmp(text + digits, units[i]) == 0 &&
-            line_read_int(ctl_text(c, "%.*s", (int)digits, text), 10, &bytes))
-            return __builtin_mul_overflow(bytes, factor, &bytes) ? -1 : bytes;
-    }
-    return value_parse_size(text, &bytes) == NULL ? bytes : -1;
-}
-
 static void read_bytes_limit(struct ctl *c, const char *text, struct quota_rule *r)
 {
     const size_t len = strlen(text);
-    int64_t bytes = size_of(c, text);
+    int64_t bytes;
 
+    if (value_parse_size(text, &bytes) != NULL)
+        bytes = -1;
     r->is_percent = len > 1 && text[len - 1] == '%';
     if (r->is_percent && (!line_read_int(ctl_text(c, "%.*s", (int)len - 1, text), 10, &bytes) || bytes > 100))
         bytes = -1;
     if (bytes < 0)
-        ctl_fail(CTL_BAD_ARGUMENTS, "invalid --bytes %s: give a whole size such as 500MB or 2GiB, or 0%% to 100%%",
-                 text);
+        ctl_fail(CTL_BAD_ARGUMENTS, "invalid --bytes %s: give a size such as 500MB or 2GiB, or 0%% to 100%%", text);
     r->bytes = (uint64_t)bytes;
 }
 

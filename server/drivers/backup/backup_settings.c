@@ -105,5 +105,5 @@ uint64_t backup_retained_since_ms(const struct config *config)
 {
     const uint64_t now_ms = clock_unix_ms();
 
-    return now_ms - min_u64(now_ms, (uint64_t)config->backup_retention / 1000000);
+    return now_ms - min_u64(now_ms, config->backup_retention_ms);
 }

@@ -567,7 +567,7 @@ static err_t open_targets(struct server_backup *b, char *report, size_t size)
 
     if (is_local(b))
         (void)!folders_make(s->local_dir, 0700); /* a failure shows as one of the target */
-    b->renew_ms = is_bucket ? (uint64_t)b->config->backup_retention / 1000000 ?: RENEW_MS : 0;
+    b->renew_ms = is_bucket ? b->config->backup_retention_ms ?: RENEW_MS : 0;
     s->access.needs_top_folder = is_managed(b) && !is_local(b) && !is_bucket;
     if (is_bucket)
         s->access.bucket = b->bucket = backup_bucket_new(b->renew_ms / LISTINGS_PER_RETENTION, b->logger);
@@ -622,7 +622,7 @@ static void begin_writing(struct server_backup *b)
     log_settings(b);
     backup_health_init(&b->health,
                        &(struct backup_health_options){.verify_every_ms = b->settings->verify_every_ms,
-                                                       .retention_ms = (uint64_t)b->config->backup_retention / 1000000,
+                                                       .retention_ms = b->config->backup_retention_ms,
                                                        .encrypts = backup_keys_current(b->settings->keys) != 0,
                                                        .auto_restores = b->config->auto_restore,
                                                        .logger = b->logger,

@@ -99,6 +99,7 @@ static void report_settings(const struct dashboard_facts *f, struct report *out)
     report_path(data_dir_path(f->store->dir), out->data_dir);
     out->quota_bytes = f->config->quota_backend_bytes > 0 ? f->config->quota_backend_bytes : 0;
     out->unsafe_no_fsync = f->config->unsafe_no_fsync;
+    out->invalid_retention = f->config->backup_retention_is_invalid;
     out->debug_logging = f->config->log_level == LOG_DEBUG;
     out->force_new_cluster = f->config->force_new_cluster;
     out->force_names_nobody = ignored_flags_force_names_nobody(f->config, node_cluster(f->node));

@@ -210,6 +210,7 @@ Test(verdict, each_rule_fires_at_its_threshold_and_not_before)
         {AT(has_leader), 1, 0, "member_leaderless:m2 "},
         {AT(other_history_peers), 0, 1, "two_histories:m2 "},
         {AT(unsafe_no_fsync), 0, 1, "no_fsync:m2 "},
+        {AT(invalid_retention), 0, 1, "invalid_retention:m2 "},
         {AT(force_new_cluster), 0, 1, "forced:m2 "},
         {AT(split_members), 0, 1, "can_split:m2 "},
         {AT(peer_port_admits_clients), 0, 1, "shared_ca:m2 "},

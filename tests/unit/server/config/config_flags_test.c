@@ -57,7 +57,7 @@ static const struct {
     [TYPE_UINT] = {"7", "-1"},
     [TYPE_UINT32] = {"7", "4294967296"},
     [TYPE_INT] = {"7", "seven"},
-    [TYPE_SIZE] = {"7MiB", "7MB"},
+    [TYPE_SIZE] = {"7MiB", "7 bytes"},
     [TYPE_DURATION] = {"7s", "7 seconds"},
     [TYPE_STR] = {"word", NULL},
     [TYPE_CHOICE] = {NULL, "nothing of it"},

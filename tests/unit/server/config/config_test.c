@@ -631,7 +631,15 @@ static const struct {
     {"heartbeat-interval: 1.5\n", "heartbeat-interval must be an integer"},
     {"heartbeat-interval: -1\n", "heartbeat-interval must be a number within the flag's range"},
     {"max-concurrent-streams: 4294967296\n", "flag's range"},
-    {"grpc-keepalive-min-time: 5s\n", "grpc-keepalive-min-time must be an integer number of nanoseconds"},
+    {"grpc-keepalive-min-time: 5s\n",
+     "grpc-keepalive-min-time must be an integer number of nanoseconds; write 5000000000"},
+    {"quota-backend-bytes: 8GiB\n", "quota-backend-bytes must be an integer; write 8589934592"},
+    {"election-timeout: 2s\n", "election-timeout must be an integer; write 2000"},
+    {"auth-token-ttl: 5m\n", "auth-token-ttl must be an integer; write 300"},
+    {"auto-compaction-retention: 7d\n", "invalid duration \"7d\"; write 168h"},
+    {"backup-retention: a week\n", "expected a duration such as 30s, 12h or 7d"},
+    {"backup-retention: 1.5\n", "backup-retention must be a duration such as"},
+    {"backup-copy-interval: 3600\n", "a number counts as nanoseconds, so add a unit"},
     {"log-outputs: stderr\n", "log-outputs must be a list of strings"},
     {"log-outputs: [1]\n", "log-outputs must be a list of strings"},
     {"client-transport-security: 5\n", "client-transport-security must be a map"},
@@ -649,6 +657,32 @@ static const struct {
     {"name: a\nwal-dir: \"x\nheartbeat-interval: 100\n", "starting at line 2"},
     {"listen-client-urls: http://127.0.0.1:2379/\n", "line 1: invalid value"},
 };
+
+Test(config, a_retention_takes_units_and_keeps_everything_without_one)
+{
+    static const uint64_t week_ms = 7 * 24 * 3600 * 1000, for_ever_ms = INT64_MAX / 1000000;
+    const struct {
+        const char *text;
+        uint64_t ms;
+    } rows[] = {{"backup-retention: 168h\n", week_ms},
+                {"backup-retention: 7d\n", week_ms},
+                {"backup-retention: \"1w\"\n", week_ms},
+                {"backup-retention: 6.5d12h\n", week_ms},
+                {"backup-retention: 604800000000000\n", week_ms},
+                {"backup-retention: 0\n", 0},
+                {"backup-retention: 1s\n", 1000},
+                {"backup-retention: 604800\n", for_ever_ms},
+                {"backup-retention: 999ms\n", for_ever_ms}};
+
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        struct loaded l = load_file(rows[i].text, NULL, NULL);
+
+        cr_expect_eq(l.outcome, CONFIG_OK, "%s: %s", rows[i].text, words(&l));
+        cr_expect_eq(l.c->backup_retention_ms, rows[i].ms, "%s", rows[i].text);
+        cr_expect_eq(l.c->backup_retention_is_invalid, rows[i].ms == for_ever_ms, "%s", rows[i].text);
+        config_free(l.c);
+    }
+}
 
 Test(config, a_file_that_cannot_be_used_is_refused_with_the_line)
 {

@@ -88,9 +88,35 @@ Test(memory_budget, sizes_have_units_or_none)
                 {"3KiB", 3 << 10},
                 {"512MiB", 512 << 20},
                 {"2GiB", (int64_t)2 << 30},
-                {"1TiB", (int64_t)1 << 40}};
-    static const char *const wrong[] = {"",      "MiB",    "5MB",        "5M",
-                                        "5 MiB", "1.5GiB", "9000000TiB", "99999999999999999999"};
+                {"1TiB", (int64_t)1 << 40},
+                {"256Mi", 256 << 20},
+                {"5 MiB", 5 << 20},
+                {"1gib", 1 << 30},
+                {"1.5GiB", 3 << 29},
+                {"0.25Ki", 256},
+                {"5M", 5000000},
+                {"5mb", 5000000},
+                {"2k", 2000},
+                {"010kB", 10000},
+                {"0x10MiB", 16 << 20},
+                {"0x1b", 27}};
+    static const char *const wrong[] = {"",
+                                        "MiB",
+                                        " MiB",
+                                        "512m",
+                                        "5iB",
+                                        "5MiBB",
+                                        "1.5",
+                                        "1.5B",
+                                        "1.GiB",
+                                        ".GiB",
+                                        "1.2.3GiB",
+                                        "-1.5GiB",
+                                        "1,5GiB",
+                                        "1.1234567TiB",
+                                        "9000000TiB",
+                                        "9000000.5TiB",
+                                        "99999999999999999999"};
     int64_t bytes = -1;
 
     for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
