@@ -1,5 +1,8 @@
 /* load -- writes the keys of a dump: one JSON object per line, with "key" and "value", or "key_base64" and
- * "value_base64". A "lease" field marks a key that had a lease. Other fields are ignored.
+ * "value_base64". A "lease" other than zero marks a key that had a lease. Other fields are ignored.
+ *
+ * The pairs of etcd's JSON have the same fields, but in base64. Only the order of the fields tells them from a dump's, which
+ * is too weak a reason to decode them, so they are refused.
  *
  * A file is read to its end before anything is written, so that an invalid or oversized line changes
  * nothing. Input from a pipe is written as it arrives. */
@@ -21,27 +24,83 @@
 
 #define NOT_JSON "invalid JSON or invalid UTF-8"
 
-enum field { KEY, VALUE, FIELDS, NONE };
+#define IS_OF_ETCD                                                                                                     \
+    "this is the output of `get -w json`, whose keys and values are base64. Convert that output with "                 \
+    "jq -c '.kvs[] | {key_base64: .key, value_base64: (.value // \"\"), lease}'"
+
+enum field { KEY, VALUE, FIELDS, LEASE, NONE };
 
 struct pair {
     struct buf fields[FIELDS];
     bool has[FIELDS], leased;
     enum field at; /* the field that the next value belongs to */
     bool base64;
+    struct {
+        bool has_kvs, has_suffix;
+        bool early_revision, early_version; /* before the value; in a dump they follow it */
+    } form;
 };
+
+static void note_form(struct pair *p, struct bytes name)
+{
+    p->form.has_kvs |= bytes_eq(name, BYTES_LIT("kvs"));
+    p->form.early_revision |= !p->has[VALUE] && bytes_eq(name, BYTES_LIT("mod_revision"));
+    p->form.early_version |= !p->has[VALUE] && bytes_eq(name, BYTES_LIT("version"));
+}
+
+static bool decode_padded(const struct buf *text, struct buf *out)
+{
+    buf_reserve(out, text->len + 1);
+    return text->len % 4 == 0 && (text->len == 0 || base64_decode(buf_bytes(text), out->data, &out->len));
+}
+
+static bool is_printable(struct bytes text)
+{
+    for (size_t i = 0; i < text.len; i++)
+        if (text.data[i] < ' ' || text.data[i] > '~')
+            return false;
+    return true;
+}
+
+/* With sorted fields, a dump has an early revision too. Its keys hardly ever are the base64 of a text. */
+static bool is_of_etcd(const struct pair *p)
+{
+    struct buf key = {0}, value = {0};
+    bool is;
+
+    if (!p->has[KEY])
+        return p->form.has_kvs;
+    is = p->form.early_revision && !p->form.has_suffix && decode_padded(&p->fields[KEY], &key) &&
+         decode_padded(&p->fields[VALUE], &value) && (p->form.early_version || is_printable(buf_bytes(&key)));
+    buf_deinit(&key);
+    buf_deinit(&value);
+    return is;
+}
+
+/* A dump has a string of hex digits, and other programs write a number or null. */
+static bool names_lease(const struct json_token *t)
+{
+    if (t->kind != JSON_NUMBER && t->kind != JSON_STRING)
+        return t->kind != JSON_NULL && !bytes_eq(t->text, BYTES_LIT("false"));
+    for (size_t i = 0; i < t->text.len; i++)
+        if (t->text.data[i] != '0')
+            return true;
+    return false;
+}
 
 /* This and the next two return what is wrong, or NULL. */
 static const char *take_name(struct pair *p, struct bytes name)
 {
     static const char *const names[FIELDS][2] = {{"key", "key_base64"}, {"value", "value_base64"}};
 
-    p->at = NONE;
-    p->leased = p->leased || bytes_eq(name, BYTES_LIT("lease"));
+    p->at = bytes_eq(name, BYTES_LIT("lease")) ? LEASE : NONE;
+    note_form(p, name);
     for (size_t i = 0; i < FIELDS; i++) {
         p->base64 = bytes_eq(name, bytes_str(names[i][1]));
         if (!p->base64 && !bytes_eq(name, bytes_str(names[i][0])))
             continue;
         p->at = (enum field)i;
+        p->form.has_suffix |= p->base64;
         return !p->has[i] ? NULL : i == KEY ? "more than one key field" : "more than one value field";
     }
     return NULL;
@@ -71,7 +130,9 @@ static const char *take_token(struct pair *p, const struct json_token *t, size_t
         return NULL;
     if (t->kind == JSON_NAME)
         return take_name(p, t->text);
-    if (p->at == NONE)
+    if (p->at == LEASE)
+        p->leased |= names_lease(t);
+    if (p->at > FIELDS)
         return NULL;
     return t->kind == JSON_STRING ? take_string(p, t->text) : "key and value must be JSON strings";
 }
@@ -85,8 +146,7 @@ static const char *read_pair(struct pair *p, const char *line, size_t len)
 
     buf_clear(&p->fields[KEY]);
     buf_clear(&p->fields[VALUE]);
-    p->has[KEY] = p->has[VALUE] = p->leased = false;
-    p->at = NONE;
+    *p = (struct pair){.fields = {p->fields[KEY], p->fields[VALUE]}, .at = NONE};
     json_scan_init(&s, bytes_of(line, len));
     for (size_t depth = 0; why == NULL && json_scan_next(&s, &token); depth = s.depth)
         why = take_token(p, &token, depth);
@@ -95,6 +155,8 @@ static const char *read_pair(struct pair *p, const char *line, size_t len)
     json_scan_deinit(&s);
     if (why != NULL)
         return why;
+    if (is_of_etcd(p))
+        return IS_OF_ETCD;
     if (!p->has[KEY] || p->fields[KEY].len == 0)
         return "the key is missing or empty";
     return p->has[VALUE] ? NULL : "the value is missing";

@@ -272,6 +272,27 @@ static void run_command(struct ctl *c, const struct line *l, char **typed, size_
     await(start(words, -1));
 }
 
+/* The first character outside quotes that a shell would take for an operator; 0: none. The quotes must be complete. Inside a
+ * word, as in a URL, ';' and '&' are text. */
+static char shell_operator(const char *text)
+{
+    char quote = 0;
+
+    for (; *text != '\0'; text++) {
+        const bool ends_word = text[1] == '\0' || isspace((unsigned char)text[1]);
+
+        if (quote == '"' && *text == '\\')
+            text++;
+        else if (quote != 0)
+            quote = *text == quote ? '\0' : quote;
+        else if (*text == '"' || *text == '\'')
+            quote = *text;
+        else if (strchr("|<>", *text) != NULL || (ends_word && strchr(";&", *text) != NULL))
+            return *text;
+    }
+    return 0;
+}
+
 /* False: the prompt should exit. */
 static bool run(struct ctl *c, const struct prompt *p, const char *text)
 {
@@ -283,6 +304,15 @@ static bool run(struct ctl *c, const struct prompt *p, const char *text)
     if (typed == NULL) {
         remember(p, NULL, text);
         fputs("Error: unterminated quote or invalid escape sequence\n", stderr);
+        return true;
+    }
+    if (shell_operator(text) != 0) { /* `get KEY | grep x` would read a range of keys, and `del KEY > log` delete one */
+        remember(p, NULL, text);
+        fprintf(stderr,
+                "Error: the prompt is not a shell, and does not support %c. Run orlopctl from a shell, or put quotes "
+                "around an "
+                "argument that has this character\n",
+                shell_operator(text));
         return true;
     }
     if (count == 0)

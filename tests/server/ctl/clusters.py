@@ -88,6 +88,19 @@ def a_command_at_the_prompt_goes_to_the_cluster_that_it_names():
 
 
 @test
+def the_prompt_refuses_the_operators_of_a_shell():
+    member = Member().start()
+    prompt = Terminal(ORLOPCTL, f"--endpoints={member.url}", env=Settings().env)
+    for line, shown in [("put a '|'", "OK\n"), ('put b "\\">"', "OK\n"), ("put c x&y;z", "OK\n"), ("del a | cat", "not support |"),
+                        ("del a|cat x", "not support |"), ("del 0 > log", "not support >"), ("put a <file", "not support <"),
+                        ("put a &", "not support &"), ("del a; x", "not support ;")]:
+        prompt.wait_for("orlopctl> ")
+        prompt.type(line + "\n")
+        prompt.wait_for(shown)
+    expect_equal(member.contents(), {"a": "|", "b": '">', "c": "x&y;z"}, "the keys")
+
+
+@test
 def the_history_file_holds_no_password():
     s, member = Settings(), Member("--bcrypt-cost=4").start()
     prompt = Terminal(ORLOPCTL, f"--endpoints={member.url}", env=s.env)

@@ -61,6 +61,29 @@ def load_names_an_oversized_line_and_writes_nothing():
 
 
 @test
+def load_refuses_the_base64_of_etcds_json():
+    source, target = Member().start(), Member().start()
+    source.put("user", "true")  # both are valid base64
+    response = source.ctl("get", "user", "-w", "json")
+    pair = json.loads(response)["kvs"][0]
+    without_value = {name: value for name, value in pair.items() if name != "value"}
+    for line in response, json.dumps(pair), json.dumps(pair, sort_keys=True), json.dumps(without_value):
+        has(target.attempt("load", stdin=line).stderr, "key_base64: .key", "0 keys were written")
+    dumped = json.loads(source.ctl("dump"))
+    for line in dumped, dict(sorted(dumped.items())), {"key_base64": pair["key"], "value_base64": pair["value"], "lease": None}:
+        has(target.ctl("load", stdin=json.dumps(line)), "1 keys were written")
+    expect_equal(target.contents(), {"user": "true"}, "the keys")
+
+
+@test
+def load_takes_a_lease_of_zero_for_none():
+    member = Member().start()
+    leases = {"a": 0, "b": "0", "c": "0000000000000000", "d": None, "e": 10, "f": "00000000000000a0"}
+    member.ctl("load", "--skip-leased", stdin="\n".join(json.dumps({"key": k, "lease": v, "value": ""}) for k, v in leases.items()))
+    expect_equal(sorted(member.contents()), ["a", "b", "c", "d"], "the keys")
+
+
+@test
 def an_empty_dump_replaces_no_file():
     member, file = Member().start(), Path(folder(), "dump")
     member.put("a", "1")
