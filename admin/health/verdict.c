@@ -233,6 +233,8 @@ static void check_settings(const struct verdict_member *m, const struct report *
 {
     if (r->unsafe_no_fsync == 1)
         VERDICT_ADD(v, m, CONDITION_NO_FSYNC, NULL);
+    if (r->invalid_retention == 1)
+        VERDICT_ADD(v, m, CONDITION_INVALID_RETENTION, NULL);
     if (r->force_new_cluster == 1)
         VERDICT_ADD(v, m, CONDITION_FORCED, NULL);
     if (r->force_names_nobody == 1)

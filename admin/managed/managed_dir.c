@@ -160,12 +160,17 @@ static const char *read_settings(struct managed *m, const struct variables *over
     invalid = variables_parse(text, &m->settings);
     if (invalid != NULL)
         return text_printf(m->arena, "%s has a line that is not NAME=VALUE: %s", path, invalid);
+    m->commented = variables_find_comment(m->arena, text);
     m->name = variables_get(&m->settings, "ETCD_NAME");
     m->interface = variables_get(&m->settings, "ORLOP_INTERFACE");
     m->address = host_address_follow(m->arena, variables_get(&m->settings, "ORLOP_ADDRESS"), m->interface);
     m->state_dir = directory(m, "ORLOP_STATE_DIR", "");
     if (!managed_is_name(m->name) || !managed_is_address(m->address) || *m->state_dir != '/')
-        return text_printf(m->arena, "%s needs a valid ETCD_NAME, ORLOP_ADDRESS and ORLOP_STATE_DIR", path);
+        return text_printf(
+            m->arena, "%s needs a valid ETCD_NAME, ORLOP_ADDRESS and ORLOP_STATE_DIR%s", path,
+            m->commented == NULL
+                ? ""
+                : text_printf(m->arena, "; move the comment after %s to a line of its own", m->commented));
     VARIABLES_EACH(e, overrides, "ETCD_")
         if (!is_vacated_default(m, e))
             variables_set(&m->settings, e->key, e->value);

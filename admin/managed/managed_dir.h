@@ -40,6 +40,7 @@ struct managed {
     const char *dir;
     struct shared_state shared;
     struct variables settings; /* of member.env, and those that override them */
+    const char *commented;     /* a variable of member.env with a comment in its value; NULL: none */
 
     /* The values in effect, from `settings`. */
     const char *name, *interface;

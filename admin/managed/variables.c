@@ -60,6 +60,21 @@ const char *variables_parse(const char *text, struct variables *v)
     return invalid;
 }
 
+const char *variables_find_comment(struct arena *a, const char *text)
+{
+    for (char **line = text_split(a, text, "\r\n"); *line != NULL; line++) {
+        char *value = *line;
+        const char *name = text_trim(strsep(&value, "="));
+
+        if (value == NULL || !managed_is_name(name))
+            continue;
+        value = text_trim(value);
+        if (unquote(value) == value && (strstr(value, " #") != NULL || strstr(value, "\t#") != NULL))
+            return name;
+    }
+    return NULL;
+}
+
 void variables_set_all(struct variables *v, struct variables added)
 {
     VARIABLES_EACH(e, &added, "")

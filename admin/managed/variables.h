@@ -18,6 +18,8 @@ const char *variables_get(const struct variables *v, const char *key);       /* 
 void variables_set(struct variables *v, const char *key, const char *value); /* copies both */
 /* Adds the NAME=VALUE lines of an environment file. Returns the first other line that is not a comment, or NULL. */
 const char *variables_parse(const char *text, struct variables *v);
+/* The first variable of such a file whose value seems to end in a comment, or NULL. systemd reads that as part of the value. */
+const char *variables_find_comment(struct arena *a, const char *text);
 void variables_set_all(struct variables *v, struct variables added);
 struct variables variables_of_process(struct arena *a);
 char **variables_as_environment(const struct variables *v); /* ends with NULL */

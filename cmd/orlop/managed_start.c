@@ -67,11 +67,29 @@ const char *managed_start_refusal(const struct config_exit *exit)
     return exit->log_value ?: exit->err ?: "invalid flags";
 }
 
+static const char *comment_message(const struct managed *m, const char *variable)
+{
+    return condition_message(m->arena, &(struct condition){CONDITION_COMMENT_IN_VALUE, .facts.flag = variable},
+                             &installation_by_init);
+}
+
+/* The member would create the misnamed directory, and miss its data. One that exists is in use, and only causes a warning. */
+static const char *check_comment(const struct managed *m)
+{
+    if (m->commented == NULL)
+        return NULL;
+    VARIABLES_EACH(e, &m->settings, "")
+        if (strcmp(strrchr(e->key, '_') ?: "", "_DIR") == 0 && strchr(e->value, '#') != NULL &&
+            access(e->value, F_OK) != 0)
+            return comment_message(m, e->key);
+    return NULL;
+}
+
 static struct managed_inspection inspect(const struct managed_host *h, struct arena *a)
 {
     const struct managed_start *s = LIST_ENTRY(h, struct managed_start, host);
     struct managed now;
-    struct managed_inspection found = {.start_problem = load(s, a, &now)};
+    struct managed_inspection found = {.start_problem = load(s, a, &now) ?: check_comment(&now)};
     struct config_exit exit;
     struct config *config;
 
@@ -105,6 +123,8 @@ static const char *prepare(struct managed_start *s)
         return text_printf(m->arena, "%s. " MANAGED_UNREADABLE_ADVICE, s->load_problem);
     if (*s->given->config_file != '\0')
         return "it does not work with --config-file";
+    if (check_comment(m) != NULL)
+        return check_comment(m);
     if (managed_is_dismissed(m))
         return condition_message(m->arena, &(struct condition){.id = CONDITION_HOST_DISMISSED}, &installation_by_init);
     if (managed_is_refused_sole_copy(m))
@@ -147,6 +167,9 @@ bool managed_start_install(const struct managed_start *s, const struct config *c
     if (s->given != NULL && strcmp(configured, s->host.started.address) != 0)
         log_warn(logger, "the host lacks the member's address; using another of its interface until that is back",
                  F_STR("configured", configured), F_STR("address", s->host.started.address));
+    if (s->given != NULL && s->host.started.commented != NULL)
+        log_warn(logger, "a setting may be misread",
+                 F_STR("error", comment_message(&s->host.started, s->host.started.commented)));
     if (why != NULL)
         log_fatal(logger, "cannot put the member's new data in place", F_STR("error", why));
     return why == NULL;

@@ -104,6 +104,9 @@ CONDITION(RECOVERY_FILE_STALE, "recovery_file_stale", WARN, OTHER,
     STEP("Run `orlopctl recovery-file`, and replace your copy."), LOCAL)
 CONDITION(RECOVERY_FILE_HERE_STALE, "recovery_file_stale", WARN, OTHER, "{path} is stale: a newer one was written elsewhere",
     STEP("Run `orlopctl recovery-file` here, or delete that file."), LOCAL)
+CONDITION(COMMENT_IN_VALUE, "comment_in_value", WARN, OTHER,
+    "in member.env, the comment after the value of {flag} counts as part of that value",
+    STEP("Move the comment to a line of its own, or put quotes around a value that has a #."), LOCAL)
 CONDITION(COMMAND_UNFINISHED, "command_unfinished", WARN, OTHER,
     "an orlopctl command has not finished its changes to this host", STEP("If it was interrupted, run it again."), LOCAL)
 CONDITION(K3S_ELSEWHERE, "k3s_elsewhere", WARN, OTHER,

@@ -97,6 +97,7 @@ static void survey_server(struct doctor *d, const struct managed *m, struct surv
         out->migration_awaits = migration_awaited(m);
     else
         doctor_survey_servers(d);
+    out->commented = m->commented;
     out->recovery_file_is_stale = recovery_file_is_stale(m);
     if (recovery_file_here_is_stale(d->c, m))
         out->stale_recovery_file = local_path(d->c, RECOVERY_FILE);

@@ -6,7 +6,7 @@ from pathlib import Path
 
 from backups import put
 from points import backed_up, recovery_file, site, start
-from testlib import at_end, expect, expect_equal, folder, test, until
+from testlib import at_end, attempt, expect, expect_equal, folder, test, until
 from testlib.host import cluster
 from whole_cluster import RESTORE, expect_everywhere, own_value, snapshot_of
 
@@ -93,6 +93,20 @@ def a_restore_is_refused_if_a_member_would_not_start_again():
         a.refuses(f"{host.name} could not restart", *RESTORE, snapshot, "--yes")
         (host.files / "member.env").write_text(before)
     expect_everywhere(hosts, "new")
+
+
+@test
+def a_comment_after_a_value_is_named():
+    a, = cluster(1)
+    before = (a.files / "member.env").read_text()
+    set_flag(a, 'ETCD_INITIAL_CLUSTER_TOKEN="a #1"')
+    expect("the comment" not in a.attempt("doctor").stdout, "a quoted value counts as a comment")
+    set_flag(a, f"ETCD_DATA_DIR={a.data} # on the SSD")
+    expect("the comment after the value of ETCD_DATA_DIR" in " ".join(a.attempt("doctor").stdout.split()), "doctor does not name it")
+    done = attempt(*a.member_command())
+    expect(done.returncode == 1 and "Move the comment to a line of its own" in done.stderr, done.stderr)
+    expect(not Path(f"{a.data} # on the SSD").exists(), "the misnamed directory was created")
+    (a.files / "member.env").write_text(before)
 
 
 @test

@@ -39,6 +39,8 @@ void rules_check_host(const struct survey *s, struct verdict *v)
         VERDICT_ADD(v, NULL, CONDITION_HOST_LOST_SETTINGS, .path = host->lost_settings);
     if (host->migration_awaits != NULL)
         VERDICT_ADD(v, NULL, CONDITION_MIGRATION_WAITS, .other = host->migration_awaits);
+    if (host->commented != NULL)
+        VERDICT_ADD(v, NULL, CONDITION_COMMENT_IN_VALUE, .name = host->name, .flag = host->commented);
     if (host->recovery_file_is_stale)
         VERDICT_ADD(v, NULL, CONDITION_RECOVERY_FILE_STALE, NULL);
     else if (host->stale_recovery_file != NULL)

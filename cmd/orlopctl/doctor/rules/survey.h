@@ -88,6 +88,7 @@ struct survey_host {
     const char *lost_settings; /* the directory, if the host has only a member's data */
     bool has_unfinished_command, has_other_servers;
     const char *migration_awaits;
+    const char *commented; /* a variable of member.env whose value has a comment */
     bool recovery_file_is_stale;
     const char *stale_recovery_file;           /* the copy on this host */
     struct survey_difference *k3s_differences; /* ends with a zeroed one */

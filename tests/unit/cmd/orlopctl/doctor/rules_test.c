@@ -208,6 +208,7 @@ Test(doctor_rules, each_fault_of_a_host_or_a_server_has_one_finding)
         {.host.lost_settings = "/etc", .wanted = ""}, /* the members respond, so they are another cluster's */
         {.host.migration_awaits = "b", .server.awaits_restart = true, .wanted = "MIGRATION_WAITS: "},
         {.host.stale_recovery_file = "/file", .wanted = "RECOVERY_FILE_HERE_STALE:a "},
+        {.host.commented = "ETCD_DATA_DIR", .wanted = "COMMENT_IN_VALUE:a "},
         {.host.has_unfinished_command = true, .wanted = "COMMAND_UNFINISHED: "},
         {.host.k3s = {.is_elsewhere = true, .ignores_token = true}, .wanted = "K3S_ELSEWHERE:a "},
         {.host.k3s = {.has_other_token = true, .token_file = "/token"}, .wanted = "K3S_TOKEN_ROTATED:a "},
