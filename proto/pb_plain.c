@@ -140,7 +140,7 @@ static size_t decoded_bytes(const ProtobufCMessageDescriptor *const kind, struct
 {
     enum { ELEMENT_BYTES = 80, PACKED_BYTES = 8 }; /* a slot in its list, and the parser's own record of it */
     size_t bytes = kind->sizeof_message;
-    struct wire_field w;
+    struct wire_field w = {0}; /* GCC 14 at -O3 does not see that take_field() sets it */
 
     while (levels > 0 && in.len > 0 && take_field(&in, PB_STRICT, &w, 0)) {
         const ProtobufCFieldDescriptor *const f = known_field(kind, &w);
