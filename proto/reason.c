@@ -13,7 +13,10 @@ static const struct phrase {
     {REASON_LEASE_NOT_FOUND, .status = STATUS_LEASE_NOT_FOUND},
     {REASON_DATABASE_FULL, .status = STATUS_NO_SPACE},
     {REASON_PREFIX_FULL, .text = "orlop: the prefix "},
-    {REASON_DISK_FULL, .text = "orlop: no space left on the disk"},
+    {REASON_DISK_FULL, .text = "no space left on the disk"},
+    {REASON_DISK_FULL, .text = "no space left on device"}, /* these three are from a start, or a snapshot's file */
+    {REASON_DISK_FULL, .text = "No space left on device"},
+    {REASON_DISK_FULL, .text = "Disk quota exceeded"},
     {REASON_REQUEST_TOO_LARGE, .status = STATUS_REQUEST_TOO_LARGE},
     {REASON_REQUEST_TOO_LARGE, .text = "received message larger than max"},
     {REASON_REQUEST_TOO_LARGE, .text = "received message after decompression larger than max"},

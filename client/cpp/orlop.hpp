@@ -53,6 +53,21 @@ class error : public std::runtime_error
     enum orlop_code code_;
 };
 
+/// A disk is full, so the write was refused, the server cannot start, or a file was not saved.
+class disk_full : public error
+{
+  public:
+    using error::error;
+};
+
+/// Throws the error of the library as its most specific type.
+[[noreturn]] inline void throw_error(enum orlop_code code, const char *text)
+{
+    if (std::string_view(orlop_reason(text)) == "DISK_FULL")
+        throw disk_full(code, text);
+    throw error(code, text);
+}
+
 /// Throws if the library would see only the beginning of `s`.
 inline const char *c_string(const std::string &s)
 {
@@ -103,7 +118,7 @@ class reply
     reply checked() &&
     {
         if (code() != ORLOP_OK)
-            throw error(code(), orlop_text(r_.get()));
+            throw_error(code(), orlop_text(r_.get()));
         return reply(*this); // a copy: `std::move(r).checked();` leaves r usable
     }
     list<orlop_kv> pairs() const { return get<orlop_kv>(orlop_kvs); }
@@ -364,7 +379,7 @@ class server
         const enum orlop_code code = orlop_server_wait(not_moved(s_), timeout_ms, why, sizeof why);
 
         if (code != ORLOP_OK)
-            throw error(code, why);
+            throw_error(code, why);
     }
     /// What `orlopctl doctor` would find on this member, once it has lasted ten seconds: see orlop_server_problems().
     std::vector<problem> problems() const
@@ -395,7 +410,7 @@ class server
         const char *url = orlop_server_endpoint(not_moved(s_), why, sizeof why);
 
         if (url == nullptr)
-            throw error(ORLOP_FAILED_PRECONDITION, why);
+            throw_error(ORLOP_FAILED_PRECONDITION, why);
         return url;
     }
     void close() noexcept { orlop_server_shutdown(s_.get()); }
@@ -434,7 +449,7 @@ class server
         o.flags = list.data();
         s_.reset(orlop_server_start(&o, why, sizeof why));
         if (s_ == nullptr)
-            throw error(ORLOP_FAILED_PRECONDITION, why);
+            throw_error(ORLOP_FAILED_PRECONDITION, why);
     }
     std::unique_ptr<orlop_server, stopper> s_;
 };

@@ -101,7 +101,7 @@ func (o ServerOptions) start(reports *reports) (*C.struct_orlop_server, error) {
 	if server := C.orlop_server_start(&options, &why[0], C.size_t(len(why))); server != nil {
 		return server, nil
 	}
-	return nil, errors.New(C.GoString(&why[0]))
+	return nil, startError(C.GoString(&why[0]))
 }
 
 // Wait waits until the member has joined its cluster and serves requests. If ctx ends first, the error wraps ctx.Err() and says

@@ -44,7 +44,7 @@ from ._async_follow import AsyncFollow
 from ._async_locks import AsyncLeadership, AsyncLock
 from ._async_streams import AsyncObserver, AsyncSession, AsyncWatch, Opening
 from ._client import Client
-from ._errors import Code, Compacted, Error, LockHeld, PermissionDenied, QuotaExceeded, Timeout, Unavailable
+from ._errors import Code, Compacted, DiskFull, Error, LockHeld, PermissionDenied, QuotaExceeded, Timeout, Unavailable
 from ._locks import Leadership, Lock
 from ._operations import Compare, Delete, Get, Operation, Put, Txn
 from ._reply import View
@@ -56,10 +56,9 @@ __version__ = "0.10.0"
 
 __all__ = [
     "Alarm", "AlarmType", "AsyncClient", "AsyncFollow", "AsyncLeadership", "AsyncLock", "AsyncObserver", "AsyncSession", "AsyncWatch",
-    "Client", "Code", "Compacted", "Compare", "Delete", "Error", "Event", "Follow", "Get", "Leadership", "LeaseStatus", "Lock", "LockHeld",
-    "Member", "Observer", "Opening", "Operation", "Pair", "PermissionDenied", "Problem", "ProblemLevel", "Put", "QuotaExceeded",
-    "Result", "Server",
-    "Session", "Status", "Timeout", "Txn", "Unavailable", "View", "Watch",
+    "Client", "Code", "Compacted", "Compare", "Delete", "DiskFull", "Error", "Event", "Follow", "Get", "Leadership", "LeaseStatus", "Lock",
+    "LockHeld", "Member", "Observer", "Opening", "Operation", "Pair", "PermissionDenied", "Problem", "ProblemLevel", "Put",
+    "QuotaExceeded", "Result", "Server", "Session", "Status", "Timeout", "Txn", "Unavailable", "View", "Watch",
 ]
 
 for _exception in Error, *Error.__subclasses__():

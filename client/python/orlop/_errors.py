@@ -72,6 +72,10 @@ class QuotaExceeded(Error):
     """A quota is reached: delete keys. If `reason` is "DATABASE_FULL", also compact, then disarm the NOSPACE alarm."""
 
 
+class DiskFull(Error):
+    """A disk is full, so the write was refused, the server cannot start, or a file was not saved. Writes succeed again once there is space."""
+
+
 # etcd uses some codes for unrelated errors, so those rows also need a reason.
 _CLASSES: list[tuple[Code, str, type[Error]]] = [
     (Code.DEADLINE_EXCEEDED, "", Timeout),
@@ -85,6 +89,8 @@ _CLASSES: list[tuple[Code, str, type[Error]]] = [
     (Code.ALREADY_EXISTS, "", LockHeld),
     (Code.RESOURCE_EXHAUSTED, "DATABASE_FULL", QuotaExceeded),
     (Code.RESOURCE_EXHAUSTED, "PREFIX_FULL", QuotaExceeded),
+    (Code.RESOURCE_EXHAUSTED, "DISK_FULL", DiskFull),
+    (Code.FAILED_PRECONDITION, "DISK_FULL", DiskFull),
 ]
 
 

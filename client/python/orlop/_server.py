@@ -93,7 +93,7 @@ class Server(_PerProcess):
         if handle.is_null():
             if self._reports:
                 self._reports.close()
-            raise Error(Code.FAILED_PRECONDITION, why.value.decode(errors="replace"))
+            raise _error(Code.FAILED_PRECONDITION, why.value.decode(errors="replace"))
         self._handle = handle
         _pinned[handle] = None
         if self._options.shared and (util := sys.modules.get("multiprocessing.util")) and sys.modules["multiprocessing"].parent_process():

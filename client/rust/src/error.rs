@@ -20,6 +20,11 @@ impl Error {
         // A constant of the library, which is never unloaded.
         unsafe { CStr::from_ptr(sys::orlop_reason(text.as_ptr())) }.to_str().unwrap_or("")
     }
+
+    /// A disk is full, so the write was refused, the server cannot start, or a file was not saved.
+    pub fn is_disk_full(&self) -> bool {
+        self.reason() == "DISK_FULL"
+    }
 }
 
 impl fmt::Display for Error {

@@ -34,5 +34,7 @@ Test(reason, the_first_phrase_decides)
 {
     cr_expect_eq(reason_of("not sent: etcdserver: no leader"), REASON_NO_LEADER);
     cr_expect_eq(reason_of("orlop: the prefix etcdserver: requested lease not found has no room"), REASON_PREFIX_FULL);
+    cr_expect_eq(reason_of("cannot create data: No space left on device"), REASON_DISK_FULL);
+    cr_expect_eq(reason_of("the embedded server has failed: no space left on device"), REASON_SERVER_FAILED);
     cr_expect_eq(reason_in((struct bytes){0}), REASON_NONE);
 }
