@@ -217,6 +217,7 @@ const struct runner run_lease_renew = {.state_bytes = sizeof(struct renewal),
 
 static void begin_session(struct orlop_stream *s)
 {
+    struct transport *transport = s->client->transport;
     struct renewal *r = s->state;
     struct buf m = {0};
 
@@ -227,6 +228,8 @@ static void begin_session(struct orlop_stream *s)
     if (!run_authorise(s))
         return;
     note_request(r);
+    if (transport->session_id != NULL) /* for each attempt, because an earlier one may have been applied */
+        s->request->m.lease_grant.id = transport->session_id(transport);
     request_encode(s->request, &m);
     run_begin_call(s, s->request->kind->path, buf_bytes(&m), true);
     buf_deinit(&m);

@@ -330,7 +330,10 @@ ORLOP_API struct orlop_request *orlop_follow(struct orlop_client *c, struct orlo
  * that renews the lease while it is open. It yields a response for each renewal, and ends with
  * ORLOP_NOT_FOUND when the lease has expired or been revoked. It renews three times per TTL, and
  * also ends as soon as the lease may have expired, counted from the last renewal request that got a
- * response. Time that the process was paused or the machine was suspended counts. */
+ * response. Time that the process was paused or the machine was suspended counts.
+ *
+ * The IDs from 0x6f726c7000000000 to 0x6f726c70ffffffff are reserved for the sessions of embedded
+ * servers. orlop_server_start() says what a restart does to a lease. */
 ORLOP_API struct orlop_request *orlop_lease_grant(struct orlop_client *c, int64_t ttl, int64_t id);
 ORLOP_API struct orlop_request *orlop_lease_revoke(struct orlop_client *c, int64_t id);
 ORLOP_API struct orlop_request *orlop_lease_keep(struct orlop_client *c, int64_t id);
@@ -588,9 +591,10 @@ struct orlop_server_options {
      * --config-file, or else --data-dir, or else a temporary directory that is removed when the
      * server stops. An empty string is an error, unless one of those two names the directory. */
     const char *data_dir;
-    /* etcd's flags, such as "--name=a", in a NULL-terminated array. Without --listen-client-urls no
-     * other process can connect before orlop_server_endpoint() is called; without
-     * --listen-peer-urls it is a single-member cluster. */
+    /* etcd's flags, such as "--name=a", in a NULL-terminated array. Without --listen-client-urls,
+     * the store opens no port. Processes of the same user, such as orlopctl, then reach it on the
+     * socket `orlop.sock` in the data directory, where authentication applies. If that socket cannot
+     * be created, the store runs without it. Without --listen-peer-urls it is a single-member cluster. */
     const char *const *flags;
     const struct orlop_allocator *allocator; /* copied; NULL: malloc */
     /* NULL: as set by the flags, stderr by default. Runs on a thread of its own, and loses lines if
@@ -631,9 +635,9 @@ struct orlop_server_options {
      * `allocator`. A statically linked server has no such child: after fork() it can only join a
      * running store, and to share one with a group it needs a umask of 022 or 002. */
     bool shared;
-    /* Serve clients of the same user on the socket `orlop.sock` in the data directory, unless
-     * listen-client-urls is set. If it cannot be created there, it goes into a temporary directory.
-     * A member with `peers` has the socket in its data directory even without this option. */
+    /* Make the socket `orlop.sock` the store's client URL, which orlop_server_listen_url() and a sole
+     * member's member list return, unless listen-client-urls is set. If the data directory's path
+     * does not suit a URL, that socket is in a temporary directory. */
     bool client_socket;
 };
 #define ORLOP_SERVER_OPTIONS .struct_size = sizeof(struct orlop_server_options)
@@ -653,6 +657,13 @@ ORLOP_API void orlop_forward_failure(void *ctx, const char *why);
  * is nearly reached or the disk is nearly full, so only live data can fill the store.
  *
  * Relative paths in the options and flags keep their meaning after chdir().
+ *
+ * A sole member keeps the remaining TTLs of its leases over a restart, if it is `shared` or has no
+ * --listen-client-urls. Time stands still while the store is closed. After a kill, a lease can gain
+ * up to half of that run's time. Any other member gives each lease its full TTL again, as etcd does.
+ *
+ * A store without `shared`, `peers` and listen URLs also ends the sessions, held locks and held
+ * leaderships that the in-process clients of an earlier run have left, before this call returns.
  *
  * If the program exits without stopping the server, the backup is completed first, for five seconds
  * at most. Unless the store is `shared`, exit handlers and destructors can still use it. The backup

@@ -108,7 +108,7 @@ static void explain(struct transport *transport, const struct client_status *sta
     if (owner > 0 && owner != getpid())
         buf_printf(text, "; process %d runs the shared store: if it hangs, kill it, and another takes over", owner);
     else if (owner < 0 && !is_shared(r))
-        buf_append_str(text, "; no process serves this store: start its program, with the option `shared` or `peers`");
+        buf_append_str(text, "; no process serves this store: start its program, or pass its --listen-client-urls");
 }
 
 static void on_closed(void *ctx, struct client_call *call, const struct client_status *status)

@@ -64,6 +64,8 @@ struct transport {
     void (*explain)(struct transport *t, const struct client_status *status, struct buf *text);
     /* orlop_server_wait() without a wait. NULL unless the server is embedded. */
     enum orlop_code (*state)(struct transport *t, char *why, size_t why_size);
+    /* A new lease ID for a session. NULL: the server chooses it. */
+    int64_t (*session_id)(struct transport *t);
     void (*stop)(struct transport *t);
     void (*free)(struct transport *t);
     /* members that can be asked: so often is a failed call tried at least */

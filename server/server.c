@@ -103,6 +103,7 @@ struct server {
     struct runtime_timer *timer, *prepare_timer, *stop_timer, *sample_timer;
     struct runtime_task stop, adopt, prepare_exit;
     struct server_exit exit;
+    bool exit_is_backed_up;    /* exit.done is due once the leases' checkpoints are written too */
     struct kv_view *exit_view; /* NULL: the process is not exiting */
     struct server_socket adopted;
     bool serving;  /* clients */
@@ -221,6 +222,7 @@ static void post_to_pool(void *ctx, struct stage_work *w)
 }
 
 static void stop_if_handed_over(struct server *s);
+static void exit_if_prepared(struct server *s);
 static void stop_politely(struct server *s);
 
 static void turn(void *ctx)
@@ -240,6 +242,8 @@ static void turn(void *ctx)
     set_timer(s);
     if (s->handing_over)
         stop_if_handed_over(s);
+    if (s->exit_is_backed_up)
+        exit_if_prepared(s);
     if (s->pulsing && !node_calls_witness(s->node))
         runtime_stop(s->runtime, 0);
     if (more)
@@ -816,13 +820,23 @@ void server_stop(struct server *s)
 /* RocksDB may schedule a compaction when a snapshot is released, which crashes once exit() has destroyed its thread
  * pools. It does so only after a flush, or if the oldest snapshot has changed. This release settles the first, and
  * `exit_view` prevents the second. */
-static void backup_flushed(void *ctx)
+static void exit_if_prepared(struct server *s)
 {
-    const struct server *s = ctx;
     struct kv_backend *tables = s->store.booted.tables;
 
+    if (node_has_pending_checkpoints(s->node))
+        return;
+    s->exit_is_backed_up = false;
     tables->ops->snapshot_free(tables, tables->ops->snapshot(tables));
     s->exit.done(s->exit.ctx);
+}
+
+static void backup_flushed(void *ctx)
+{
+    struct server *s = ctx;
+
+    s->exit_is_backed_up = true;
+    exit_if_prepared(s);
 }
 
 static void prepare_exit(struct runtime_task *t)
@@ -831,8 +845,10 @@ static void prepare_exit(struct runtime_task *t)
 
     if (s->stopping || s->ended)
         return;
-    if (s->exit_view == NULL)
+    if (s->exit_view == NULL) {
         s->exit_view = kv_view_copy(node_view(s->node));
+        node_checkpoint_ttls(s->node);
+    }
     server_backup_flush(s->backup, s->exit.timeout_ms, backup_flushed, s);
 }
 
@@ -983,8 +999,8 @@ static err_t start_node(struct server *s, bool reopened)
         s->untrusted = s->store.booted.untrusted;
         s->store.booted.first = NULL;
         s->store.booted.raft.entries = (struct raft_entries){0};
-        if (s->o.host.shared)
-            node_expect_takeovers(s->node);
+        if (s->o.host.keeps_ttls)
+            node_keep_ttls(s->node);
     }
     return err;
 }

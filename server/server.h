@@ -35,6 +35,7 @@ struct server_host {
     struct embedded_calls *embedded;
     struct publisher *publisher;
     bool shared;                  /* another process may take the member over at any time */
+    bool keeps_ttls;              /* as the only voter, also over a restart: server/node/node_checkpoint.h */
     struct managed_host *managed; /* NULL without --managed-dir */
     /* Every few seconds, on the loop's thread, with a list of admin/health/problems.h. NULL: none are looked for. */
     void (*problems)(void *ctx, struct bytes list);
@@ -73,8 +74,9 @@ struct server_exit {
     void (*done)(void *ctx); /* on the loop's thread; not called if the member stops first */
     void *ctx;
 };
-/* The process exits without a stop: completes the backup, and ends the work that needs libraries which exit() tears
- * down. The member keeps serving. From any thread, before server_close(), and not again before `done`. */
+/* The process exits without a stop: completes the backup, stores the TTLs if it keeps them, and ends the work that
+ * needs libraries which exit() tears down. The member keeps serving. From any thread, before server_close(), and
+ * not again before `done`. */
 void server_prepare_exit(struct server *s, const struct server_exit *request);
 
 struct server_socket {

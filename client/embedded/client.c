@@ -1,6 +1,7 @@
 #include "client/embedded/client.h"
 
 #include "base/mem.h"
+#include "client/embedded/dead_sessions.h"
 #include "client/orlop_private.h"
 #include "proto/pb.h"
 #include "proto/reason.h"
@@ -144,6 +145,13 @@ static void explain(struct transport *base, const struct client_status *status, 
         buf_printf(text, ": %s", why);
 }
 
+static int64_t session_id(struct transport *base)
+{
+    const struct embedded_transport *t = (struct embedded_transport *)(void *)base;
+
+    return dead_sessions_id(atomic_fetch_add(t->o.session_count, 1));
+}
+
 static void stopped(void *ctx)
 {
     const struct embedded_transport *t = ctx;
@@ -193,6 +201,7 @@ struct orlop_client *embedded_client(const struct embedded_client_options *o)
                                       .get = get,
                                       .explain = explain,
                                       .state = transport_state,
+                                      .session_id = o->session_count != NULL ? session_id : NULL,
                                       .stop = stop,
                                       .free = free_transport,
                                       .choices = 1,

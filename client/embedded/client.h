@@ -11,7 +11,8 @@ struct embedded_client_options {
     const struct embedded_host *host;
     struct embedded_calls *embedded; /* both outlive the client */
     struct publisher *publisher;
-    const char *shared_url; /* NULL: the store is not shared; outlives the client */
+    const char *shared_url;     /* NULL: the store is not shared; outlives the client */
+    atomic_uint *session_count; /* likewise; NULL: the store is not private */
     struct orlop_options client;
     enum orlop_code (*state)(void *ctx, char *why, size_t why_size); /* as in struct shared_store */
     void (*stopped)(void *ctx);                                      /* the client makes no more calls */

@@ -37,7 +37,8 @@ struct embedded_head {
     unsigned forks;    /* forks_count() when it was started */
     bool lacks_engine; /* the parent process has started it, so this one cannot run a member */
     bool is_shared;
-    struct { /* exit_guard.c */
+    bool is_private; /* not shared, and without listeners for clients or peers: see dead_sessions.h */
+    struct {         /* exit_guard.c */
         struct embedded_head *next;
         bool has_thread;
         pthread_t thread;

@@ -34,6 +34,7 @@ void endpoint_drop_placeholders(struct config *c)
 static int listen_privately(const struct sockaddr_un *address)
 {
     const int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+    int error;
 
     if (fd < 0)
         return -1;
@@ -42,7 +43,9 @@ static int listen_privately(const struct sockaddr_un *address)
     if (bind(fd, (const struct sockaddr *)address, sizeof *address) == 0 && chmod(address->sun_path, 0600) == 0 &&
         listen(fd, SOMAXCONN) == 0)
         return fd;
+    error = errno;
     close(fd);
+    errno = error;
     return -1;
 }
 
@@ -56,18 +59,46 @@ static bool find_address(const char *dir, struct sockaddr_un *address)
            snprintf(address->sun_path, (size_t)size, "%s/" SHARED_SOCKET_NAME, path) < size;
 }
 
+/* Returns its URL, or NULL with errno set. */
+static const char *add_port(struct arena *arena, struct server_ports *ports, const struct sockaddr_un *address)
+{
+    struct buf text = {0};
+    const char *url;
+    int fd;
+
+    if (ports->count == SERVER_PORTS_MAX) {
+        errno = EMFILE;
+        return NULL;
+    }
+    fd = listen_privately(address);
+    if (fd < 0)
+        return NULL;
+    buf_printf(&text, SHARED_SOCKET_SCHEME "%s", address->sun_path);
+    url = arena_take_text(arena, &text);
+    server_ports_add(ports, (struct server_port){.url = url, .use = PORT_GRPC_AND_HTTP}, fd);
+    return url;
+}
+
+/* Through the descriptor, a path of any length works, and the socket is removed from the right directory after a move.
+ * The path is for a process without /proc. */
+bool endpoint_add_unlisted_socket(struct config *c, struct server_ports *ports, int dir_fd)
+{
+    struct sockaddr_un address = {.sun_family = AF_UNIX};
+    char url[SHARED_SOCKET_URL_BYTES];
+
+    shared_socket_url_by_fd(dir_fd, url);
+    strcpy(address.sun_path, url + strlen(SHARED_SOCKET_SCHEME));
+    return add_port(&c->arena, ports, &address) != NULL ||
+           (find_address(c->data_dir, &address) && add_port(&c->arena, ports, &address) != NULL);
+}
+
 bool endpoint_add_socket(struct config *c, struct server_ports *ports, const char *dir)
 {
     struct sockaddr_un address = {.sun_family = AF_UNIX};
     const char **url = arena_alloc(&c->arena, sizeof *url);
-    struct buf text = {0};
-    int fd;
 
-    if (ports->count == SERVER_PORTS_MAX || !find_address(dir, &address) || (fd = listen_privately(&address)) < 0)
+    if (!find_address(dir, &address) || (*url = add_port(&c->arena, ports, &address)) == NULL)
         return false;
-    buf_printf(&text, SHARED_SOCKET_SCHEME "%s", address.sun_path);
-    *url = arena_take_text(&c->arena, &text);
-    server_ports_add(ports, (struct server_port){.url = *url, .use = PORT_GRPC_AND_HTTP}, fd);
     c->listen_client_urls = (struct config_list){url, 1};
     /* In a cluster, the same path would lead to a different member on each host. */
     if (c->advertise_client_urls.count == 0 && !c->auto_join && c->initial_member_count < 2)

@@ -12,6 +12,9 @@ struct server_ports;
 void endpoint_drop_placeholders(struct config *c);
 /* Listens in `dir`, for this user only, and makes that the listener for clients. False: `dir` cannot hold a socket. */
 bool endpoint_add_socket(struct config *c, struct server_ports *ports, const char *dir);
+/* The same in the data directory, but the client URLs stay as they are. Its descriptor must stay open until the ports
+ * are closed. False: see errno. */
+bool endpoint_add_unlisted_socket(struct config *c, struct server_ports *ports, int dir_fd);
 /* Replaces port 0 in the client URLs by the ports that the kernel chose. */
 void endpoint_fill_ports(struct config *c, const struct server_ports *ports);
 /* The URL of a TCP listener that the flags configure, preferably an advertised one; NULL: there is none. Borrowed from `c`. */

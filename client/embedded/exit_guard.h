@@ -1,4 +1,4 @@
-/* exit_guard -- completes the backups of the servers that are still open when the process exits.
+/* exit_guard -- completes the backups, and stores the TTLs, of the servers that are still open when the process exits.
  *
  * exit() destroys RocksDB's static objects, and RocksDB registers more destructors whenever it first needs an object. Only
  * thread-local destructors run before all of those. So there are two steps, which share five seconds:

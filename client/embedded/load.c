@@ -8,6 +8,7 @@
 #include "base/mem.h"
 #include "base/os/thread.h"
 #include "base/version.h"
+#include "client/embedded/dead_sessions.h"
 #include "client/embedded/exit_guard.h"
 #include "client/grpc/client_private.h"
 #include "client/orlop_private.h"
@@ -58,8 +59,11 @@ static struct orlop_server *start(const struct embedded *embedded, const struct 
     s = embedded->start(&host, &head, o, why, why_size);
     if (!atomic_load(&guarded))
         on_exit(skip_engine_destructors, NULL);
-    if (s != NULL)
-        exit_guard_add((struct embedded_head *)(void *)s);
+    if (s == NULL)
+        return NULL;
+    exit_guard_add((struct embedded_head *)(void *)s);
+    if (((struct embedded_head *)(void *)s)->is_private && embedded->wait(s, 0, NULL, 0) == ORLOP_OK)
+        dead_sessions_revoke(s);
     return s;
 }
 

@@ -7,15 +7,18 @@
  * blocked on it and so on every thread it starts, which also keeps SIGPIPE away when the log's
  * reader is gone; its locale is "C", whatever the host's is. */
 #include <errno.h>
+#include <fcntl.h>
 #include <ftw.h>
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/random.h>
 #include <unistd.h>
 
 #include "base/mem.h"
 #include "base/min.h"
 #include "base/os/clock.h"
+#include "base/os/close_on_fork.h"
 #include "base/os/thread.h"
 #include "base/version.h"
 #include "client/embedded/endpoint.h"
@@ -77,6 +80,9 @@ static bool load_config(struct orlop_server *s, const char *const *flags)
         return false;
     endpoint_drop_placeholders(s->config);
     s->settings = config_settings(s->config);
+    /* Clients on the network expect etcd's grace period, because they cannot renew their leases during a restart. */
+    s->keeps_ttls = s->o.shared || s->config->listen_client_urls.count == 0;
+    s->head.is_private = !s->o.shared && s->keeps_ttls && s->config->listen_peer_urls.count == 0;
     return true;
 }
 
@@ -397,13 +403,24 @@ static bool open_temporary_socket(struct orlop_server *s, struct server_ports *p
     return s->socket_dir != NULL;
 }
 
-/* The data directory is locked by now, so a socket in it is a leftover. */
+static void open_unlisted_socket(struct orlop_server *s, struct server_ports *ports)
+{
+    s->dir_fd = open(s->data_dir, O_PATH | O_DIRECTORY | O_CLOEXEC);
+    if (s->dir_fd >= 0)
+        close_on_fork(s->dir_fd);
+    if (s->dir_fd < 0 || !endpoint_add_unlisted_socket(s->config, ports, s->dir_fd))
+        log_warn(log_logger(s->log), "cannot create a socket in the data directory; the store runs without it",
+                 F_STR("path", s->data_dir), F_STR("error", strerror(errno)),
+                 F_STR("advice", "for orlopctl, use a local file system, or set --listen-client-urls"));
+}
+
+/* The data directory is locked by now, so a socket in it is a leftover. Only `client_socket` and `peers` make the socket
+ * a client URL: other programs expect none from orlop_server_listen_url() and in the member list. */
 static void open_socket(struct orlop_server *s, struct server_ports *ports)
 {
-    if (endpoint_add_socket(s->config, ports, s->data_dir))
+    if ((s->o.client_socket || s->config->auto_join) && endpoint_add_socket(s->config, ports, s->data_dir))
         return;
-    log_warn(log_logger(s->log), "cannot create a socket in the data directory", F_STR("path", s->data_dir),
-             F_STR("advice", "for orlopctl, use a local directory with a plain path of at most 96 bytes"));
+    open_unlisted_socket(s, ports);
     if (s->o.client_socket && !open_temporary_socket(s, ports, getenv("TMPDIR") ?: "") &&
         !open_temporary_socket(s, ports, "/tmp"))
         log_error(log_logger(s->log), "cannot create the store's socket",
@@ -418,7 +435,7 @@ static void bound(void *ctx, struct server_ports *ports)
     if (s->sharing != NULL)
         return;
     endpoint_fill_ports(s->config, ports);
-    if (s->config->listen_client_urls.count == 0 && (s->o.client_socket || s->config->auto_join))
+    if (s->config->listen_client_urls.count == 0)
         open_socket(s, ports);
 }
 
@@ -436,19 +453,18 @@ static const char *advice(const struct orlop_server *s, err_t err)
 {
     if (err != ERR_LOCKED)
         return "";
-    return s->o.shared ? ". It did not open the store with the option `shared`"
-                       : ", or open the store with the option `shared` in every process";
+    return s->o.shared ? SHARING_NOT_SHARED : ", or open the store with the option `shared` in every process";
 }
 
 enum start_end embedded_run_member(struct orlop_server *s)
 {
-    struct start *start =
-        start_new(&(struct start_options){.host = {s->config, log_logger(s->log), ready, begin_thread, s, s->embedded,
-                                                   &s->publisher, s->o.shared, .problems = embedded_note_problems},
-                                          .waiting = waiting,
-                                          .running = running,
-                                          .bound = bound,
-                                          .failing = failing});
+    struct start *start = start_new(
+        &(struct start_options){.host = {s->config, log_logger(s->log), ready, begin_thread, s, s->embedded,
+                                         &s->publisher, s->o.shared, s->keeps_ttls, .problems = embedded_note_problems},
+                                .waiting = waiting,
+                                .running = running,
+                                .bound = bound,
+                                .failing = failing});
     enum start_end end;
     const char *why;
 
@@ -530,6 +546,8 @@ static void *run(void *arg)
 static void close_files(struct orlop_server *s)
 {
     sharing_leave(s->sharing);
+    if (s->dir_fd >= 0)
+        close(s->dir_fd);
     remove_directory(s);
     log_close(s->log);
     log_queue_close(s->log_queue);
@@ -590,6 +608,15 @@ static bool start(struct orlop_server *s)
     return up;
 }
 
+/* A program may have stored the lease ID of an earlier run, and must not find a new session under it. */
+static unsigned random_count(void)
+{
+    unsigned count = (unsigned)clock_monotonic_ns();
+
+    (void)!getrandom(&count, sizeof count, GRND_NONBLOCK); /* early in a boot, the time has to do */
+    return count;
+}
+
 static struct orlop_server *start_server(const struct embedded_host *host, const struct embedded_head *head,
                                          const struct orlop_server_options *o, char *why, size_t why_size)
 {
@@ -600,12 +627,13 @@ static struct orlop_server *start_server(const struct embedded_host *host, const
     s = mem_zalloc(sizeof *s);
     s->head = *head;
     s->host = host;
-    s->child.channel = -1;
+    s->child.channel = s->dir_fd = -1;
     s->o = *o;
     s->o.data_dir = NULL;
     s->o.flags = NULL;
     s->allocator = allocator;
     atomic_init(&s->refs, 1);
+    atomic_init(&s->session_count, random_count());
     list_init(&s->clients);
     pthread_mutex_init(&s->shutdown_lock, NULL);
     pthread_mutex_init(&s->lock, NULL);
@@ -660,6 +688,7 @@ static struct orlop_client *new_client(struct orlop_server *s, const struct orlo
         .embedded = s->embedded,
         .publisher = &s->publisher,
         .shared_url = s->sharing != NULL ? sharing_pinned_url(s->sharing) : NULL,
+        .session_count = s->head.is_private ? &s->session_count : NULL,
         .client = *client,
         .state = client_state,
         .stopped = client_stopped,

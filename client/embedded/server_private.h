@@ -24,9 +24,11 @@ struct orlop_server {
     const char *settings;        /* config_settings(), with the paths as they were given */
     const char *working_dir;     /* at the start; "": unknown */
     const char *data_dir;        /* these three are in the configuration's arena */
-    bool temporary;
+    bool temporary, keeps_ttls;
     struct stat temporary_dir; /* its identity */
+    atomic_uint session_count; /* for the IDs of dead_sessions.h; begins at a random number */
     char *socket_dir;          /* temporary, if data_dir cannot hold the socket; NULL: none */
+    int dir_fd;                /* of data_dir, for the path of its socket; -1: none */
     struct sharing *sharing;   /* NULL: the store is not shared */
     struct embedded_calls *embedded;
     struct publisher publisher;

@@ -356,6 +356,15 @@ bool sharing_try_own(struct sharing *s)
     return true;
 }
 
+static bool has_listener(const struct sockaddr_un *address)
+{
+    const int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+    const bool listens = fd >= 0 && connect(fd, (const struct sockaddr *)address, sizeof *address) == 0;
+
+    close_if_open(fd);
+    return listens;
+}
+
 /* Nobody can connect before listen(), so the permissions are never too wide. */
 int sharing_listen(struct sharing *s, char *why, size_t why_size)
 {
@@ -363,6 +372,11 @@ int sharing_listen(struct sharing *s, char *why, size_t why_size)
     int fd;
 
     memcpy(address.sun_path, s->url + strlen(SHARED_SOCKET_SCHEME), sizeof address.sun_path);
+    s->socket = (struct stat){0};
+    if (has_listener(&address)) { /* a store that is not shared takes none of our locks, and must keep its socket */
+        snprintf(why, why_size, "%s is in use by another process" SHARING_NOT_SHARED, s->path);
+        return -1;
+    }
     unlinkat(s->dir, SHARED_SOCKET_NAME, 0);
     fd = socket(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
     close_on_fork(fd);
@@ -416,7 +430,8 @@ void sharing_grant_files(const struct sharing *s, bool repair)
 
 void sharing_disown(struct sharing *s)
 {
-    unlinkat(s->dir, SHARED_SOCKET_NAME, 0);
+    if (is_at(s->dir, SHARED_SOCKET_NAME, &s->socket))
+        unlinkat(s->dir, SHARED_SOCKET_NAME, 0);
     unlock(s->owner_file, SERVING);
     unlock(s->owner_file, REPORTING);
     unlock(s->owner_file, STARTED);

@@ -25,6 +25,7 @@
 #include "base/buf.h"
 
 enum { SHARING_REASON_BYTES = 1024 };
+#define SHARING_NOT_SHARED ". It did not open the store with the option `shared`"
 
 enum sharing_phase { SHARING_VACANT, SHARING_STARTING, SHARING_WAITING, SHARING_SERVING };
 

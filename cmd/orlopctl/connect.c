@@ -140,8 +140,8 @@ static const char *store_url(struct ctl *c, struct bytes endpoint)
     if (faccessat(fd, SHARED_FILE_NAME, F_OK, 0) != 0 && faccessat(fd, SHARED_SOCKET_NAME, F_OK, 0) != 0 &&
         errno == ENOENT)
         ctl_fail(CTL_BAD_CONNECTION,
-                 "%s holds no shared store, and no socket of a running node: start its program with the option "
-                 "`shared` or `peers`, or pass a client URL",
+                 "%s has no socket of a running store: start its program. For orlop itself, or a store with "
+                 "--listen-client-urls, pass a client URL",
                  found.dir);
     shared_socket_url(found.dir, fd, found.url);
     c->stores = memcpy(arena_alloc(&c->arena, sizeof found), &found, sizeof found);

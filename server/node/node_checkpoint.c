@@ -14,7 +14,6 @@ enum {
     ROUND_MS = 60 * 1000,
     /* The first pause between rounds for takeovers. A round rewrites every lease, so it grows with their number. */
     TAKEOVER_FIRST_MS_MIN = 4,
-    TAKEOVER_FIRST_MS_MAX = 1000,
     TAKEOVER_LEASES_PER_MS = 50,
     PER_ENTRY = 1000,
     STALE_IN_FLIGHT_MAX = 16, /* entries */
@@ -23,7 +22,8 @@ enum {
 struct checkpoints {
     uint64_t round_ms;
     int in_flight; /* struct clearing */
-    bool expects_takeovers;
+    size_t told_in_flight;
+    bool keeps_ttls;
     uint64_t began_ms, takeover_round_ms; /* the first and the next round for takeovers; 0: there was none */
 };
 
@@ -36,6 +36,7 @@ struct clearing { /* a proposal in flight */
 
 struct told { /* likewise; a lost checkpoint is proposed again in the next round */
     struct node_request request;
+    struct node *node;
 };
 
 static struct checkpoints *checkpoints_of(const struct node *n)
@@ -111,8 +112,11 @@ static void turn(struct node *n)
 
 static void was_told(struct node_request *request, enum status status, struct bytes reply)
 {
+    struct told *t = LIST_ENTRY(request, struct told, request);
+
     (void)status, (void)reply;
-    mem_free(LIST_ENTRY(request, struct told, request));
+    checkpoints_of(t->node)->told_in_flight--;
+    mem_free(t);
 }
 
 /* A renewal must not overtake a checkpoint that is in flight, or the next leader would expire the lease too early. A
@@ -136,23 +140,25 @@ static void tell(struct node *n, uint64_t drift_ms)
     while ((count = lessor_drifted(node_lessor(n), n->now_ms, drift_ms, &at, left, PER_ENTRY)) > 0) {
         struct told *t = mem_zalloc(sizeof *t);
 
+        t->node = n;
         t->request.done = was_told;
         if (propose(n, &t->request, left, count) != STATUS_OK) {
             mem_free(t);
             return;
         }
+        checkpoints_of(n)->told_in_flight++;
         hold_renewals(n, left, count);
     }
 }
 
-void node_expect_takeovers(struct node *n)
+void node_keep_ttls(struct node *n)
 {
-    checkpoints_of(n)->expects_takeovers = true;
+    checkpoints_of(n)->keeps_ttls = true;
 }
 
 bool node_keeps_ttls(const struct node *n)
 {
-    return checkpoints_of(n)->expects_takeovers && n->alone;
+    return checkpoints_of(n)->keeps_ttls && n->alone;
 }
 
 /* On a full disk, a renewal could not clear its checkpoint. */
@@ -162,16 +168,23 @@ void node_checkpoint_ttls(struct node *n)
         tell(n, 0);
 }
 
+bool node_has_pending_checkpoints(const struct node *n)
+{
+    return checkpoints_of(n)->told_in_flight > 0;
+}
+
+/* No time has passed at the first round. With very many leases, the previous round may still be applied. */
 static void takeover_round(struct node *n)
 {
     struct checkpoints *c = checkpoints_of(n);
-    const uint64_t first_ms =
-        min_u64(TAKEOVER_FIRST_MS_MIN + lessor_count(node_lessor(n)) / TAKEOVER_LEASES_PER_MS, TAKEOVER_FIRST_MS_MAX);
+    const uint64_t first_ms = TAKEOVER_FIRST_MS_MIN + lessor_count(node_lessor(n)) / TAKEOVER_LEASES_PER_MS;
+    const bool is_first = c->takeover_round_ms == 0;
 
-    if (c->takeover_round_ms == 0)
+    if (is_first)
         c->began_ms = n->now_ms;
     c->takeover_round_ms = n->now_ms + max_u64(first_ms, n->now_ms - c->began_ms);
-    node_checkpoint_ttls(n);
+    if (!is_first && !node_has_pending_checkpoints(n))
+        node_checkpoint_ttls(n);
 }
 
 static bool has_running_leases(const struct node *n)

@@ -1,4 +1,4 @@
-/* node_checkpoint -- keeps the remaining TTLs when a sole voter moves to another process, as that of a shared store does.
+/* node_checkpoint -- keeps the remaining TTLs when an embedded sole voter restarts, or another process takes it over.
  *
  * The member writes lease checkpoints when it stops. In case it is killed, it also writes them 4, 8, 16, ... ms
  * after its start: at least half of every run then counts, and the writes soon become rare. These checkpoints
@@ -10,8 +10,9 @@
 
 struct node;
 
-void node_expect_takeovers(struct node *n); /* before its first event */
-bool node_keeps_ttls(const struct node *n); /* it expects takeovers, and is the only voter */
-void node_checkpoint_ttls(struct node *n);  /* proposes them now, if it keeps them */
+void node_keep_ttls(struct node *n);                     /* before its first event */
+bool node_keeps_ttls(const struct node *n);              /* it was told to, and is the only voter */
+void node_checkpoint_ttls(struct node *n);               /* proposes them now, if it keeps them */
+bool node_has_pending_checkpoints(const struct node *n); /* proposed, and neither applied nor lost yet */
 
 #endif

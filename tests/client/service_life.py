@@ -1,8 +1,8 @@
 """What a service needs over its life (the table in docs/embed/server.md), as one scenario for every language.
 
-Each program takes NAME DIR PEERS [FLAG...], and prints its endpoint once it serves. It reads the commands `put`, `members`, `problems`,
-and the ID of a member to remove. It answers each with one line, which ends with "ok" or has the reason and text of the error. Its callbacks
-write "info LINE" and "failed CAUSE" to standard error.
+Each program takes NAME DIR PEERS [FLAG...], and prints its endpoint once it serves. PEERS is empty for a single store. It reads the commands
+`put`, `token` (a key with a TTL of an hour), `members`, `problems`, and the ID of a member to remove. It answers each with one line, which
+ends with "ok", is "disk full", or has the reason and text of the error. Its callbacks write "info LINE" and "failed CAUSE" to standard error.
 """
 import os
 import re
@@ -14,7 +14,8 @@ from pathlib import Path
 
 from failures import expect_lines
 from go_and_rust import BUILDING
-from testlib import BUILD, PATIENCE, ROOT, add_test, at_end, expect, expect_equal, finish, folder, free_port, run, served, test, until
+from testlib import (BUILD, ORLOPCTL, PATIENCE, ROOT, add_test, at_end, expect, expect_equal, finish, folder, free_port, run, served, test,
+                     until)
 from testlib.programs import environment, preloaded
 from user_programs import HERE, INSTALLED, compiled, python, spawn_python
 
@@ -30,6 +31,21 @@ int fdatasync(int fd)
         return syscall(SYS_fdatasync, fd);
     errno = EIO;
     return -1;
+}
+"""
+# The disk is full while the working directory has the file `disk-full`.
+FULL_DISK = """
+#define _GNU_SOURCE
+#include <dlfcn.h>
+#include <sys/statvfs.h>
+#include <unistd.h>
+int fstatvfs64(int fd, struct statvfs64 *s)
+{
+    const int result = ((int (*)(int, struct statvfs64 *))dlsym(RTLD_NEXT, "fstatvfs64"))(fd, s);
+
+    if (access("disk-full", F_OK) == 0)
+        s->f_bavail = s->f_bfree = 0;
+    return result;
 }
 """
 
@@ -57,6 +73,13 @@ class Node:
         """The text, advice and level of each code."""
         return dict(re.findall(r"\[(\w+)\|(.*?)\] ", self.ask("problems")))
 
+    def ctl(self, *words):
+        return run(ORLOPCTL, f"--endpoints={self.home}/data", "--command-timeout=120s", *words)
+
+    def token_ttl(self):
+        lease = self.ctl("lease", "list").split()[-1]
+        return int(re.search(r"remaining\((\d+)s", self.ctl("lease", "timetolive", lease))[1])
+
     def remove(self, name):
         """The cluster refuses while it elects a leader, or while its connections are new."""
         member = self.members()[name]
@@ -77,14 +100,39 @@ class Node:
         expect_equal(self.process.wait(PATIENCE), 0, "the exit status")
 
 
+def single_store(program):
+    node = Node(program, "a", {}, flags=())
+    node.read()
+    expect_equal(node.ask("token"), "ok", "the put")
+    expect_equal(node.ctl("get", "token", "--print-value-only").strip(), "v", "the value through the socket")
+    expect_equal((node.home / "data/orlop.sock").stat().st_mode & 0o777, 0o600, "the socket's permissions")
+    until(lambda: node.token_ttl() < 3598, "two seconds of the TTL to pass")
+    node.close()
+    expect(not (node.home / "data/orlop.sock").exists(), "a closed store has left its socket")
+
+    node = Node(program, "a", {}, preloaded(FULL_DISK), home=node.home, flags=())
+    node.read()
+    ttl = node.token_ttl()
+    expect(ttl < 3598, f"the restart has raised the TTL to {ttl} s")
+    (node.home / "disk-full").touch()
+    until(lambda: node.ask("put") == "disk full", "the error of a full disk")
+    (node.home / "disk-full").unlink()
+    node.close()
+
+
 def life(program):
+    single_store(program)
+    cluster(program)
+
+
+def cluster(program):
     peers = {name: f"http://127.0.0.1:{free_port()}" for name in "abc"}
     a, b, c = (Node(program, name, peers, flags=(*FREE_PORT, "--unsafe-no-fsync") if name == "a" else ()) for name in peers)
     served(a.read(), "maintenance/status", {})
     b.read(), c.read()
     a.await_log('^info {.*"ready to serve client requests"')
 
-    run(f"{BUILD}/orlopctl", f"--endpoints={c.home}/data", "--command-timeout=120s", "member", "list")
+    c.ctl("member", "list")
     expect_equal((c.home / "data/orlop.sock").stat().st_mode & 0o777, 0o600, "the socket's permissions")
 
     c.process.kill()

@@ -159,8 +159,8 @@ def orlopctl_says_why_it_cannot_reach_a_directory():
         kill(owner)
         assert "no process serves this store" in refusal("data"), refusal("data")
         orlop.Server("data", shared=True).close()
-        with orlop.Server("data"):
-            assert "with the option `shared`" in refusal("data"), refusal("data")
+        with orlop.Server("data", [f"--{kind}-client-urls=unix://socket" for kind in ("listen", "advertise")]):
+            assert "pass its --listen-client-urls" in refusal("data"), refusal("data")
         assert "cannot open data directory ./nope: No such file" in refusal("./nope")
     ''')
 
@@ -232,7 +232,7 @@ def the_directory_is_the_only_credential():
             fails("UNAUTHENTICATED", guest.get, "k")
     ''')
     done = attempt(ORLOPCTL, f"--endpoints={folder()}", "get", "k")
-    expect("holds no shared store" in done.stderr, done.stderr)
+    expect("has no socket of a running store" in done.stderr, done.stderr)
 
 
 @test

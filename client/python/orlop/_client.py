@@ -74,7 +74,8 @@ class Client(_Requests):
         """Writes a key and returns the revision of the store. With `lease`, the key is deleted when that lease or session ends.
 
         With `ttl`, it is deleted after that many seconds, unless it is overwritten. Each such call first creates a lease, which costs
-        a second write. The server raises a `ttl` below its minimum, 2 seconds by default.
+        a second write. The server raises a `ttl` below its minimum, 2 seconds by default. Time stands still while an
+        embedded store is closed.
         """
         if ttl is not None:
             lease = self._call(self._grant_for(Put(key, value, lease), ttl)).number("LEASE_ID")

@@ -16,6 +16,17 @@ static void failed(void *ctx, const char *why)
     fprintf(ctx, "failed %s\n", why);
 }
 
+static struct orlop_reply *put_token(struct orlop_client *c)
+{
+    struct orlop_reply *reply = orlop_call(orlop_lease_grant(c, 3600, 0));
+    const int64_t lease = orlop_number(reply, ORLOP_LEASE_ID);
+
+    if (orlop_code(reply) != ORLOP_OK)
+        return reply;
+    orlop_reply_free(reply);
+    return orlop_call(orlop_with(orlop_put(c, orlop_str("token"), orlop_str("v")), ORLOP_LEASE, lease));
+}
+
 static void execute(struct orlop_client *c, const char *command)
 {
     struct orlop_reply *reply;
@@ -24,6 +35,8 @@ static void execute(struct orlop_client *c, const char *command)
 
     if (strcmp(command, "put") == 0)
         reply = orlop_call(orlop_put(c, orlop_str("k"), orlop_str("v")));
+    else if (strcmp(command, "token") == 0)
+        reply = put_token(c);
     else if (strcmp(command, "members") == 0)
         reply = orlop_call(orlop_members(c));
     else
@@ -33,6 +46,8 @@ static void execute(struct orlop_client *c, const char *command)
         printf("%s=%" PRIu64 " ", members[i].name, members[i].id);
     if (orlop_code(reply) == ORLOP_OK)
         puts("ok");
+    else if (strcmp(orlop_reason(orlop_text(reply)), "DISK_FULL") == 0)
+        puts("disk full");
     else
         printf("%s %s\n", orlop_reason(orlop_text(reply)), orlop_text(reply));
     orlop_reply_free(reply);
@@ -55,7 +70,7 @@ int main(int argc, char **argv)
     const struct orlop_server_options options = {ORLOP_SERVER_OPTIONS,
                                                  .name = argv[1],
                                                  .data_dir = argv[2],
-                                                 .peers = argv[3],
+                                                 .peers = *argv[3] != '\0' ? argv[3] : NULL,
                                                  .flags = (const char *const *)argv + 4,
                                                  .log = log_line,
                                                  .failed = failed,

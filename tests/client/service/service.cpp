@@ -10,6 +10,8 @@ static void execute(const orlop::server &server, const std::string &command)
 
     if (command == "put") {
         store.put("k", "v");
+    } else if (command == "token") {
+        store.put("token", "v", orlop::call(orlop_lease_grant(store, 3600, 0)).number(ORLOP_LEASE_ID));
     } else if (command == "members") {
         for (const orlop_member &member : store.members())
             std::cout << member.name << '=' << member.id << ' ';
@@ -49,6 +51,8 @@ try {
         try {
             execute(server, command);
             std::cout << "ok\n";
+        } catch (const orlop::disk_full &) {
+            std::cout << "disk full\n";
         } catch (const orlop::error &error) {
             std::cout << error.reason() << ' ' << error.what() << '\n';
         }

@@ -7,7 +7,7 @@ import orlop
 name, directory, peers, *flags = sys.argv[1:]
 logging.addLevelName(logging.INFO, "info")
 logging.basicConfig(level=logging.INFO, format="%(levelname)s %(message)s")
-with orlop.Server(directory, flags, name=name, peers=peers, log=logging.getLogger("store"),
+with orlop.Server(directory, flags, name=name, peers=peers or None, log=logging.getLogger("store"),
                   failed=lambda error: sys.stderr.write(f"failed {error}\n")) as server, server.client() as store:
     server.wait()
     print(server.endpoint(), flush=True)
@@ -15,6 +15,8 @@ with orlop.Server(directory, flags, name=name, peers=peers, log=logging.getLogge
         try:
             if command == "put":
                 store.put("k", "v")
+            elif command == "token":
+                store.put("token", "v", ttl=3600)
             elif command == "members":
                 print(*(f"{member.name}={member.id}" for member in store.members()), end=" ")
             elif command == "problems":
@@ -22,5 +24,7 @@ with orlop.Server(directory, flags, name=name, peers=peers, log=logging.getLogge
             else:
                 store.remove_member(int(command))
             print("ok", flush=True)
+        except orlop.DiskFull:
+            print("disk full", flush=True)
         except orlop.Error as error:
             print(error.reason, error, flush=True)

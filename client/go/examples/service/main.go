@@ -19,6 +19,12 @@ func execute(ctx context.Context, store *orlop.Store, command string) error {
 	case "put":
 		_, err := store.PutContext(ctx, "k", "v")
 		return err
+	case "token":
+		lease, err := store.Grant(ctx, 3600)
+		if err == nil {
+			_, err = store.PutWith("token", "v", lease)
+		}
+		return err
 	case "problems":
 		for _, problem := range store.Problems() {
 			fmt.Printf("[%s|%s|%s|%d] ", problem.Code, problem.Text, problem.Advice, problem.Level)
@@ -41,8 +47,9 @@ func execute(ctx context.Context, store *orlop.Store, command string) error {
 func start(name, directory, peers string, flags []string) (*orlop.Store, error) {
 	options := orlop.ServerOptions{Name: name, DataDir: directory, Peers: map[string]string{}, Flags: flags}
 	for _, peer := range strings.Split(peers, ",") {
-		name, url, _ := strings.Cut(peer, "=")
-		options.Peers[name] = url
+		if name, url, found := strings.Cut(peer, "="); found {
+			options.Peers[name] = url
+		}
 	}
 	options.Log = func(level orlop.Level, line string) {
 		if level == orlop.LevelInfo {
@@ -70,7 +77,9 @@ func main() {
 	fmt.Println(store.Endpoint())
 	for input := bufio.NewScanner(os.Stdin); input.Scan(); {
 		var status *orlop.Error
-		if err := execute(context.Background(), store, input.Text()); errors.As(err, &status) {
+		if err := execute(context.Background(), store, input.Text()); errors.Is(err, orlop.ErrDiskFull) {
+			fmt.Println("disk full")
+		} else if errors.As(err, &status) {
 			fmt.Println(status.Reason(), status.Text)
 		} else if err != nil {
 			fmt.Println(err)

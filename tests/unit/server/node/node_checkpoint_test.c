@@ -127,7 +127,8 @@ static struct rig *leader_that_expects_takeovers(void)
 {
     struct rig *g = leader_with_leases(false);
 
-    node_expect_takeovers(g->n);
+    node_keep_ttls(g->n);
+    node_timeout(g->n, g->n->now_ms); /* the first round is due at once */
     return g;
 }
 
