@@ -159,7 +159,7 @@ Test(node_checkpoint, a_renewal_does_not_overtake_a_checkpoint_in_flight)
     rig_settle(g);
     cr_assert_eq(lessor_renew(node_lessor(g->n), LONG, g->n->now_ms, &ttl), LEASE_RENEWED);
 
-    node_timeout(g->n, g->n->now_ms + MINUTE_MS); /* the same without an earlier checkpoint */
+    node_timeout(g->n, g->n->now_ms + 2 * MINUTE_MS); /* the same without an earlier checkpoint */
     cr_assert_eq(lessor_renew(node_lessor(g->n), LONG, g->n->now_ms, &ttl), LEASE_NOT_NOW);
     rig_settle(g);
     begin_to_lead(g);
