@@ -15,6 +15,43 @@ OTHER = '''
             return attempt(ORLOPCTL, f"--endpoints={directory}", "--command-timeout=120s", *words)
         LISTENING = [f"--{kind}-client-urls=http://127.0.0.1:0" for kind in ("listen", "advertise")]
 '''
+# A program on libuv, whose only pool thread calls the store. A snapshot needs a pool thread of the member.
+POOL_HOST = r"""
+#include <stdio.h>
+#include <stdlib.h>
+#include <uv.h>
+
+#include <orlop.h>
+
+static void save_snapshot(uv_work_t *job)
+{
+    struct orlop_stream *snapshot = orlop_open(orlop_snapshot(job->data), NULL, NULL);
+    struct orlop_reply *reply = orlop_snapshot_save(snapshot, "snapshot.db");
+
+    if (orlop_code(reply) != ORLOP_OK) {
+        fprintf(stderr, "%s\n", orlop_text(reply));
+        exit(1);
+    }
+    orlop_reply_free(reply);
+    orlop_close(snapshot);
+}
+
+int main(void)
+{
+    struct orlop_server *server =
+        orlop_server_start(&(struct orlop_server_options){ORLOP_SERVER_OPTIONS, .data_dir = "data"}, NULL, 0);
+    uv_work_t job;
+
+    if (server == NULL)
+        return 1;
+    job.data = orlop_server_client(server);
+    uv_queue_work(uv_default_loop(), &job, save_snapshot, NULL);
+    uv_run(uv_default_loop(), UV_RUN_DEFAULT);
+    orlop_client_free(job.data);
+    orlop_server_stop(server);
+    return 0;
+}
+"""
 
 
 @test
@@ -121,5 +158,5 @@ def a_store_runs_without_its_socket():
 @test
 def a_store_needs_no_thread_of_libuvs_pool():
     directory = Path(folder())
-    run("cc", "-I", f"{ROOT}/client", "-o", directory / "host", f"{ROOT}/tests/client/pool_host.c", f"-L{BUILD}/client", "-lorlop", "-luv")
+    run("cc", "-I", f"{ROOT}/client", "-o", directory / "host", "-x", "c", "-", f"-L{BUILD}/client", "-lorlop", "-luv", stdin=POOL_HOST)
     run(directory / "host", env={**INSTALLED, "UV_THREADPOOL_SIZE": "1"}, cwd=directory)
