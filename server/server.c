@@ -1266,9 +1266,10 @@ err_t server_start(struct server *s, const struct server_store *store, bool reop
     return OK;
 }
 
+/* Before its first flush, the node learns its members only by replaying the WAL. The boot has read them there. */
 bool server_is_alone(struct server *s)
 {
-    return node_is_alone(s->node);
+    return !s->store.booted.untrusted;
 }
 
 const char *server_why(struct server *s)
