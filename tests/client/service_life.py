@@ -1,8 +1,9 @@
 """What a service needs over its life (the table in docs/embed/server.md), as one scenario for every language.
 
-Each program takes NAME DIR PEERS [FLAG...], and prints its endpoint once it serves. PEERS is empty for a single store. It reads the commands
-`put`, `token` (a key with a TTL of an hour), `members`, `problems`, and the ID of a member to remove. It answers each with one line, which
-ends with "ok", is "disk full", or has the reason and text of the error. Its callbacks write "info LINE" and "failed CAUSE" to standard error.
+Each program takes NAME DIR PEERS [FLAG...], and prints its endpoint once it serves. PEERS is empty for a single store. It reads the
+commands `put`, `token` (a key with a TTL of an hour), `members`, `problems`, and the ID of a member to remove. It answers each with one
+line, which ends with "ok", is "disk full", or has the reason and text of the error. Its callbacks write "info LINE" and "failed CAUSE"
+to standard error.
 """
 import os
 import re

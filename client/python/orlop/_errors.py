@@ -73,7 +73,7 @@ class QuotaExceeded(Error):
 
 
 class DiskFull(Error):
-    """A disk is full, so the write was refused, the server cannot start, or a file was not saved. Writes succeed again once there is space."""
+    """A disk is full, so the write was refused, the server cannot start, or a file was not saved. Free some space, and try again."""
 
 
 # etcd uses some codes for unrelated errors, so those rows also need a reason.
