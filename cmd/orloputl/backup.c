@@ -371,14 +371,14 @@ static err_t find_route(struct utl *u, struct backup_target *t, struct backup_go
     return err;
 }
 
-static void print_next_step(const char *file, const struct backup_job *j)
+static void print_next_step(const char *file, const struct backup_job *j, bool is_for_etcd)
 {
     const int64_t bump = backup_job_bump(j);
 
     printf("Next, run this on each member, with its own DIR, NAME and PEER-URL, and a token that no cluster has used:\n"
-           "  orloputl snapshot restore %s --data-dir DIR --name NAME --initial-advertise-peer-urls PEER-URL "
-           "--initial-cluster NAME=PEER-URL,... --initial-cluster-token TOKEN --bump-revision %" PRId64 "\n",
-           file, bump);
+           "  %s snapshot restore %s --data-dir DIR --name NAME --initial-advertise-peer-urls PEER-URL "
+           "--initial-cluster NAME=PEER-URL,... --initial-cluster-token TOKEN --bump-revision %" PRId64 "%s\n",
+           is_for_etcd ? "etcdutl" : "orloputl", file, bump, is_for_etcd ? " --mark-compacted" : "");
     if (bump != BACKUP_BUMP)
         fprintf(stderr,
                 "Warning: a cluster in this target reached revision %" PRIu64 ". Pass --bump-revision %" PRId64
@@ -403,7 +403,7 @@ static err_t restore_file(struct utl *u, struct backup_job *j, const char *file)
     if (err == OK) {
         backup_time_text(j->unix_ms, when);
         printf("Restored %s: revision %" PRId64 ", as of %s\n", file, j->revision, when);
-        print_next_step(shell_word(&u->task.arena, file), j);
+        print_next_step(shell_word(&u->task.arena, file), j, u->task.etcd_version != NULL);
     }
     output_file_deinit(&dir);
     output_file_deinit(&output);
@@ -492,7 +492,9 @@ static err_t read_output(struct utl *u, struct backup_job *j, struct new_cluster
         if (line_given(&u->line, of_member[i]))
             return utl_misused(u, "--%s requires --data-dir", of_member[i]);
     if (!to_member)
-        return OK;
+        return utl_read_etcd_version(u);
+    if (line_given(&u->line, "etcd-version"))
+        return utl_misused(u, "--etcd-version requires FILE, because only orlop can start on a --data-dir");
     if (line_int(&u->line, "bump-revision") < 0)
         return utl_misused(u, "--bump-revision must not be negative");
     j->bump = line_given(&u->line, "bump-revision") ? line_int(&u->line, "bump-revision") : BACKUP_BUMP_AUTO;

@@ -19,6 +19,14 @@ static err_t write_members(struct utl *u, const struct new_member *m, const stru
     return err;
 }
 
+/* A restore may take the place beside a kept member, but an empty cluster may not. */
+static err_t refuse_kept_data(struct utl *u, const struct new_member *m)
+{
+    const struct dir_state *state = data_dir_state(m->target);
+
+    return state->kind == DIR_KEPT && dir_decide(state, DIR_FORM, u->task.report) == DIR_REFUSE ? ERR_EXISTS : OK;
+}
+
 err_t utl_create(struct utl *u)
 {
     const char *dir = line_text(&u->line, "data-dir");
@@ -31,6 +39,8 @@ err_t utl_create(struct utl *u)
         err = task_assume_owner(&u->task, dir);
     if (err == OK)
         err = new_member_begin(&u->task, dir, "", DIR_RESTORE, &m);
+    if (err == OK)
+        err = refuse_kept_data(u, &m);
     if (err == OK)
         err = write_members(u, &m, &cluster.bootstrap);
     if (err == OK)

@@ -234,8 +234,6 @@ static bool is_in_member(const char *data_dir, const char *target)
 
 err_t utl_export(struct utl *u)
 {
-    char version[16];
-    unsigned minor;
     err_t err;
 
     if (!line_has(&u->line, "data-dir"))
@@ -249,14 +247,6 @@ err_t utl_export(struct utl *u)
                            "--disable-auth writes only a snapshot file, because all members must have the same state");
     if (is_in_member(line_text(&u->line, "data-dir"), u->line.args[0]))
         return utl_misused(u, "%s is among the files that export reads: choose another place", u->line.args[0]);
-    if (line_given(&u->line, "etcd-version")) {
-        err = utl_version_flag(u, "etcd-version", &minor);
-        if (err != OK)
-            return err;
-        snprintf(version, sizeof version, "3.%u.0", minor);
-        u->task.etcd_version = version;
-    }
-    err = export_member(u, line_text(&u->line, "data-dir"), u->line.args[0]);
-    u->task.etcd_version = NULL;
-    return err;
+    err = utl_read_etcd_version(u);
+    return err == OK ? export_member(u, line_text(&u->line, "data-dir"), u->line.args[0]) : err;
 }

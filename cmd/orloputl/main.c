@@ -102,6 +102,7 @@ static const struct flag backup_restore_flags[] = {
     BACKUP_SOURCE_FLAGS,
     {"revision", 0, FLAG_INT, NULL, "the revision to restore; default: the newest"},
     {"time", 0, FLAG_TEXT, NULL, "the point in time to restore"},
+    {"etcd-version", 0, FLAG_TEXT, NULL, "write FILE for this etcd, such as 3.6; default: the cluster version"},
     {"data-dir", 0, FLAG_TEXT, NULL, "create this data directory instead of FILE"},
     {"set-aside", 0, FLAG_SWITCH, NULL, "accept a --data-dir with data, and keep that in member.before-restore-N"},
     {"wal-dir", 0, FLAG_TEXT, NULL, "a separate directory for the new WAL"},
@@ -384,7 +385,8 @@ err_t utl_defrag(struct utl *u)
     return nothing_to_do(u, "orlop reclaims disk space automatically");
 }
 
-err_t utl_version_flag(struct utl *u, const char *flag, unsigned *minor)
+/* Reads a flag such as "3.6": an etcd version that orloputl can write for. */
+static err_t version_flag(struct utl *u, const char *flag, unsigned *minor)
 {
     const char *text = line_text(&u->line, flag);
     unsigned major, own_major, own_minor;
@@ -399,10 +401,26 @@ err_t utl_version_flag(struct utl *u, const char *flag, unsigned *minor)
     return OK;
 }
 
+err_t utl_read_etcd_version(struct utl *u)
+{
+    struct buf version = {0};
+    unsigned minor;
+    err_t err;
+
+    if (!line_given(&u->line, "etcd-version"))
+        return OK;
+    err = version_flag(u, "etcd-version", &minor);
+    if (err != OK)
+        return err;
+    buf_printf(&version, "3.%u.0", minor);
+    u->task.etcd_version = arena_take_text(&u->task.arena, &version);
+    return OK;
+}
+
 err_t utl_migrate(struct utl *u)
 {
     unsigned minor;
-    err_t err = utl_version_flag(u, "target-version", &minor);
+    err_t err = version_flag(u, "target-version", &minor);
 
     if (err != OK)
         return err;

@@ -57,8 +57,8 @@ bool utl_backup_place_on_host(struct arena *a, const char *data_dir, struct back
 
 enum { UTL_OLDEST_MINOR = 5 }; /* etcd 3.5 */
 
-/* Reads a flag such as "3.6": an etcd version that orloputl can write for. */
-MUST_CHECK err_t utl_version_flag(struct utl *u, const char *flag, unsigned *minor);
+/* Sets task.etcd_version, if --etcd-version is given. */
+MUST_CHECK err_t utl_read_etcd_version(struct utl *u);
 
 err_t utl_status(struct utl *u);
 err_t utl_restore(struct utl *u);

@@ -37,11 +37,12 @@
 #define DIR_WAL_NOTE_NAME     "orlop.log-dir"
 #define DIR_FORMAT_NAME       "orlop.format"
 
-/* The names of kept members. The last three are followed by a number. */
-#define DIR_KEPT_BY_IMPORT    "member.etcd"
-#define DIR_KEPT_BY_RESTORE   "member.before-restore-"
-#define DIR_KEPT_BY_SALVAGE   "member.damaged-"
-#define DIR_KEPT_BY_AUTO_JOIN "member.aside-"
+/* The names of kept members. All but the first are followed by a number. */
+#define DIR_KEPT_BY_IMPORT       "member.etcd"
+#define DIR_KEPT_BY_LATER_IMPORT "member.etcd-"
+#define DIR_KEPT_BY_RESTORE      "member.before-restore-"
+#define DIR_KEPT_BY_SALVAGE      "member.damaged-"
+#define DIR_KEPT_BY_AUTO_JOIN    "member.aside-"
 
 /* The staging directories of 0.3.0 and earlier (legacy.h). */
 #define DIR_OLD_IMPORT_PATH  "orlop.part"

@@ -154,6 +154,7 @@ static err_t found_wrong_wal(struct disk *d, struct dir_state *s, enum dir_kind 
 static err_t classify_pair(struct disk *d, uint64_t of_wal, struct dir_state *s)
 {
     const enum dir_kind kind = s->incarnation == 0 ? DIR_WAL_ONLY : DIR_WAL_FOREIGN;
+    uint64_t inside;
     bool fits;
     err_t err;
 
@@ -161,6 +162,8 @@ static err_t classify_pair(struct disk *d, uint64_t of_wal, struct dir_state *s)
         err = wal_starts_check(d, s->wal, &fits);
         return err != OK || fits ? err : found_wrong_wal(d, s, DIR_WAL_OUTDATED);
     }
+    s->has_wal_inside =
+        s->incarnation != 0 && dir_read_incarnation(d, DIR_WAL_PATH, &inside) == OK && inside == s->incarnation;
     if (s->incarnation != 0 && of_wal != 0)
         found(s, kind, "their incarnation ids are %016" PRIx64 " and %016" PRIx64, of_wal, s->incarnation);
     else

@@ -4,7 +4,7 @@
  *   EMPTY            create   create   create   create   create   -       no member, or one that has no WAL yet
  *   FOREIGN          create   create   create   -        -        -       EMPTY, beside files that are not orlop's
  *   UNFINISHED       create   -        create   create   create   -       EMPTY or UNWRITTEN, beside a staged member
- *   KEPT             create   -        create   -        create   -       EMPTY, beside an earlier member
+ *   KEPT             create   -        create   create   create   -       EMPTY, beside an earlier member
  *   UNWRITTEN        use      create   create   create   create   use     a sole member that no client has written to
  *   MEMBER           use      -        keep     -        keep     use
  *   REMOVED          -        -        keep     -        keep     use     a recovered cluster runs without this member
@@ -62,8 +62,9 @@ struct dir_state {
     uint64_t cluster_id;         /* of an unwritten or a removed member */
     uint64_t member_id;          /* of a removed member */
     bool has_wal;                /* in the first five states: that of an unwritten store, which `create` must delete */
-    bool has_foreign;            /* in the first five states: `member` holds files that are not its own */
-    bool is_pinned;              /* `member` is a symbolic link or a mount point, so it cannot be replaced */
+    bool has_wal_inside; /* of DIR_WAL_FOREIGN: the member's WAL is in `member`, although a --wal-dir is given */
+    bool has_foreign;    /* in the first five states: `member` holds files that are not its own */
+    bool is_pinned;      /* `member` is a symbolic link or a mount point, so it cannot be replaced */
 };
 
 enum dir_intent {

@@ -19,6 +19,10 @@
 #define FIND_PAIR                                                                                                      \
     "; pass the directories this member had, with their disks mounted. A new --wal-dir must hold the files of the "    \
     "old WAL directory"
+#define WAL_INSIDE                                                                                                     \
+    NO_PAIR "$X. This member's WAL is in $D/" DIR_WAL_PATH                                                             \
+            ". First move any old files out of $W. Then move the files of " DIR_WAL_PATH                               \
+            " there. Or, if you have just restored it, delete $D/member and repeat the restore with$F"
 #define CONVERT                                                                                                        \
     "data directory $D holds an etcd database (member/snap/db). Convert it with `orloputl import $Q --data-dir "       \
     "NEW-DIR` (add --from-wal-dir if etcd had --wal-dir), and start orlop on NEW-DIR without etcd's --wal-dir"
@@ -46,11 +50,11 @@ static const struct {
                         "data directory $D has no data, but it has $X, so no empty cluster is started: a restore or "
                         "an import was interrupted. Run it again. To start empty, delete $X",
                         {[DIR_READ] = "$D has no data yet: a restore or an import was interrupted. Run it again"}},
-    [DIR_KEPT] = {{CREATES_TO_START, [DIR_REPLACE] = DIR_CREATE},
+    [DIR_KEPT] = {{CREATES_TO_START, [DIR_RESTORE] = DIR_CREATE, [DIR_REPLACE] = DIR_CREATE},
                   "data directory $D has no data in member, but it has $X, so no empty cluster is started. Stop orlop, "
                   "delete any empty member directory, and rename the right data to member. To start empty, move that "
                   "data out of the directory",
-                  {[DIR_RESTORE] = IN_USE, [DIR_READ] = NO_MEMBER}},
+                  {[DIR_READ] = NO_MEMBER}},
     [DIR_UNWRITTEN] = {{DIR_USE, DIR_CREATE, DIR_CREATE, DIR_CREATE, DIR_CREATE, DIR_USE}, .why = NULL},
     [DIR_MEMBER] = {{KEEPS, [DIR_START] = DIR_USE, [DIR_READ] = DIR_USE}, .why = NOT_EMPTY},
     [DIR_REMOVED] = {{KEEPS, [DIR_READ] = DIR_USE},
@@ -115,8 +119,9 @@ enum dir_action dir_decide(const struct dir_state *s, enum dir_intent intent, ch
 {
     const enum dir_action action = rules[s->kind].actions[intent];
     const char *own = rules[s->kind].why_for[intent];
+    const char *why = s->has_wal_inside && s->kind == DIR_WAL_FOREIGN ? WAL_INSIDE : rules[s->kind].why;
 
-    expand(s, action != DIR_REFUSE ? "" : own != NULL ? own : rules[s->kind].why, message);
+    expand(s, action != DIR_REFUSE ? "" : own != NULL ? own : why, message);
     return action;
 }
 

@@ -73,6 +73,7 @@ struct etcd_db_load_options {
     const struct bootstrap *new_cluster;
     /* Not NULL: replaces the buckets `members` and `members_removed`, which may be stale (v2_store.h). */
     const struct etcd_membership *membership;
+    uint64_t applied_term; /* not 0: replaces the file's, which etcd 3.4 does not update */
     /* > 0: revisions go on this much further, and everything before is compacted (etcdutl's --bump-revision with
      * --mark-compacted): watchers and caches of the old cluster notice that they must begin anew. */
     int64_t bump_revision;

@@ -484,6 +484,7 @@ static err_t end_walk(struct etcd_db_loader *l)
 {
     err_t err = l->o.membership != NULL ? put_membership(l, l->o.membership) : OK;
 
+    l->summary.at.term = l->o.applied_term ?: l->summary.at.term;
     l->stands_at = l->o.new_cluster != NULL ? bootstrap_restored(l->o.new_cluster) : l->summary.at;
     note_revisions(l);
     if (err == OK && l->o.bump_revision > 0)

@@ -20,13 +20,14 @@ static err_t import_in_place(struct start *m)
     log_info(m->logger, "the data directory belongs to etcd: importing it", F_STR("data-dir", data_dir));
     start_set_stoppable(m, true);
     err = etcd_member_import(&task, &o, &r);
+    if (err == OK)
+        snprintf(kept, sizeof kept, "%s/%s", data_dir, r.kept_as);
     arena_deinit(&task.arena);
     if (err != OK) {
         snprintf(m->why, sizeof m->why, "cannot import etcd's data directory %s: %.900s", data_dir,
                  task.report[0] != '\0' ? task.report : err_text(err));
         return err;
     }
-    snprintf(kept, sizeof kept, "%s/" DIR_KEPT_BY_IMPORT, data_dir);
     log_warn(
         m->logger,
         "imported etcd's data; etcd's old files are kept until you delete them, and etcd must not be started on them",

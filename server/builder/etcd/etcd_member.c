@@ -32,7 +32,7 @@ struct source {
     struct raft_log_snapshot snapshot; /* newest one that counts */
     uint64_t last_index, entry_bytes;
     bool has_short_wal;
-    struct v2_store v2; /* empty unless the data is of etcd 3.5 */
+    struct v2_store v2; /* empty unless the data is of etcd 3.5, or of a restore by 3.4 */
 };
 
 /* --- locks ------------------------------------------------------------------------------------------------- */
@@ -301,6 +301,33 @@ static bool is_of_3_5(const struct etcd_db_summary *file)
     return file->storage_version[0] == '\0' || strncmp(file->storage_version, "3.5.", strlen("3.5.")) == 0;
 }
 
+/* Only etcd 3.4 writes a snapshot record without the members. Its restore of a newer snapshot file leaves that file's
+ * storage version, members and term in the database. */
+static bool has_record_of_3_4(const struct source *s)
+{
+    return s->snapshot.index > 0 && s->snapshot.conf.voter_count == 0;
+}
+
+/* If the WAL ends before that entry, copy_log() says so. */
+static err_t read_term(struct task *task, const struct source *s, uint64_t index, uint64_t *out)
+{
+    struct raft_log_walk *w;
+    struct raft_log_item i;
+    uint64_t term = s->snapshot.term;
+    err_t err = raft_log_walk_new(s->disk, s->wal, &w);
+
+    if (err != OK)
+        return task_fail(task, err, "cannot read the WAL in %s: %s", s->wal, err_text(err));
+    while ((err = raft_log_walk_next(w, &i)) == OK)
+        if (i.kind == LOG_ITEM_ENTRY && i.entry.index == index && index > s->snapshot.index)
+            term = i.entry.term;
+    err = err == ERR_NOT_FOUND ? OK : walk_error(task, w, err);
+    raft_log_walk_free(w);
+    if (err == OK)
+        *out = term;
+    return err;
+}
+
 static err_t read_v2_store(struct task *task, const struct etcd_member_options *o, struct source *s, uint64_t applied)
 {
     const struct etcd_v2_source from = {
@@ -402,7 +429,9 @@ static err_t fill(struct task *task, const struct etcd_member_options *o, struct
             "%s was written by etcd 3.4 or older, or by an etcd that was killed before its first commit: start "
             "etcd 3.5 or later on it, stop it cleanly, and try again",
             s->db);
-    if (err == OK && is_of_3_5(&summary)) {
+    if (err == OK && has_record_of_3_4(s))
+        err = read_term(task, s, summary.at.index, &load.applied_term);
+    if (err == OK && (is_of_3_5(&summary) || has_record_of_3_4(s))) {
         err = read_v2_store(task, o, s, summary.at.index);
         load.membership = &s->v2.membership;
     }
@@ -411,6 +440,16 @@ static err_t fill(struct task *task, const struct etcd_member_options *o, struct
     if (err == OK)
         err = copy_log(task, s, m, summary.at.index, o->commit_all);
     return err == OK ? check_wal_matches(task, o, s, m, &summary) : err;
+}
+
+static err_t begin_in_place(struct task *task, struct data_dir *dir, struct new_member *m)
+{
+    char keep_as[DIR_PATH_MAX] = DIR_KEPT_BY_IMPORT;
+    err_t err = OK;
+
+    if (dir_has(data_dir_disk(dir), keep_as, &err))
+        err = data_dir_name_kept(dir, DIR_KEPT_BY_LATER_IMPORT, DIR_KEPT_MAX, task->report, keep_as);
+    return err == OK ? new_member_begin_in(task, dir, keep_as, 0, m) : err;
 }
 
 err_t etcd_member_import(struct task *task, const struct etcd_member_options *o, struct etcd_member_result *out)
@@ -424,10 +463,8 @@ err_t etcd_member_import(struct task *task, const struct etcd_member_options *o,
     err = open_source(task, o, &s);
     if (err == OK && o->in_place != NULL) /* a server does not fill its disk to find out */
         err = check_space(task, &s, o->data_dir);
-    if (o->in_place != NULL && dir_has(data_dir_disk(o->in_place), DIR_KEPT_BY_IMPORT, &err))
-        err = task_fail(task, ERR_EXISTS, "%s/" DIR_KEPT_BY_IMPORT " already exists: rename or remove it", o->data_dir);
     if (err == OK)
-        err = o->in_place != NULL ? new_member_begin_in(task, o->in_place, DIR_KEPT_BY_IMPORT, 0, &m)
+        err = o->in_place != NULL ? begin_in_place(task, o->in_place, &m)
                                   : new_member_begin(task, o->data_dir, o->wal_dir, DIR_RESTORE, &m);
     if (err == OK)
         err = fill(task, o, &s, &m);
@@ -437,8 +474,13 @@ err_t etcd_member_import(struct task *task, const struct etcd_member_options *o,
     if (err == OK)
         err = new_member_commit(task, &m);
     if (err == OK)
-        *out = (struct etcd_member_result){s.member_id, s.cluster_id, status.revision, s.v2.client_key[0] != '\0',
-                                           s.has_short_wal};
+        *out = (struct etcd_member_result){
+            .member_id = s.member_id,
+            .cluster_id = s.cluster_id,
+            .revision = status.revision,
+            .dropped_v2_data = s.v2.client_key[0] != '\0',
+            .has_short_wal = s.has_short_wal,
+            .kept_as = (const char *)arena_copy(&task->arena, bytes_of(m.keep_as, strlen(m.keep_as) + 1)).data};
     new_member_deinit(&m);
     close_source(&s);
     return err;

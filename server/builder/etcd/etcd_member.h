@@ -5,7 +5,8 @@
  * refused before the new directory has its name.
  *
  * Data of etcd 3.5 takes its membership from the .snap file and the WAL, as that version does
- * (server/etcd/v2_store.h). Requests of the v2 API become empty entries in the new log.
+ * (server/etcd/v2_store.h). So does a directory that etcdctl 3.4 has restored from a newer snapshot file.
+ * Requests of the v2 API become empty entries in the new log.
  *
  * The old directory is only read. But the member must not run from both. */
 #ifndef ORLOP_SERVER_UTL_ETCD_MEMBER_H
@@ -29,6 +30,7 @@ struct etcd_member_result {
     int64_t revision;
     bool dropped_v2_data;
     bool has_short_wal;
+    const char *kept_as; /* in place: the new name of etcd's `member`, in the task's arena */
 };
 
 /* No error: etcd itself shortens a segment when it repairs a torn write. */

@@ -5,8 +5,8 @@ import re
 import shutil
 from pathlib import Path
 
-from testlib import (ETCD, LONG, ORLOP, ORLOPCTL, ORLOPUTL, PATIENCE, Cluster, Member, Server, expect, expect_equal,
-                     folder, get_text, old_etcd, run, served, test, until)
+from testlib import (ETCD, ETCDUTL, LONG, ORLOP, ORLOPCTL, ORLOPUTL, PATIENCE, Cluster, Member, Server, attempt, expect, expect_equal,
+                     folder, get_text, old_etcd, run, served, test, until, wait_backed_up)
 from testlib import etcd_files
 from testlib.advice import paste
 
@@ -318,6 +318,33 @@ def an_export_names_the_version_and_the_rollback_that_works():
     expect_equal(cluster.start()[1].contents(), {"key": "value"}, "the keys")
 
 
+def backup_restored_for(version, program):
+    """Follows the printed command, and returns the file's bytes."""
+    target, file = f"file://{folder()}", f"{folder()}/restored.db"
+    member, theirs = Member(f"--backup-target={target}").start(), Member(program=program)
+    wait_for_cluster_version(member)
+    wait_backed_up(target, member.put("key", "value"))
+    restore = ORLOPUTL, "backup", "restore", f"--target={target}"
+    for words, reason in ((f"--data-dir={folder()}", f"--etcd-version={version}"), "requires FILE"), ((file, "--etcd-version=3.4"), "not supported"):
+        expect(reason in (done := attempt(*restore, *words)).stderr and not Path(file).exists(), str(done))
+    said = run(*restore, file, f"--etcd-version={version}")
+    bump = re.search(rf"etcdutl snapshot restore {file} .* (--bump-revision \d+ --mark-compacted)", said)
+    expect(bump, said)
+    run(ETCDUTL, "snapshot", "restore", file, *theirs.identity_flags(), *bump[1].split())
+    expect_equal(theirs.start().contents(), {"key": "value"}, "the keys")
+    return Path(file).read_bytes()
+
+
+@test
+def a_backup_is_restored_for_an_older_etcd():
+    content = backup_restored_for("3.6", ETCD)
+    expect(b"clusterVersion3.6.0" in content and b"3.7.0" not in content, "the file is not for etcd 3.6")
+
+
+def etcd_3_6_starts_on_a_restored_backup():
+    backup_restored_for("3.6", old_etcd("3.6"))
+
+
 def a_cluster_rolls_back_to_etcd_3_5():
     cluster = Cluster().start()
     cluster[0].put("key", "value")
@@ -343,6 +370,7 @@ def orlop_starts_again_when_etcd_is_too_old_for_the_export():
     expect_equal(member.start().contents(), {"key": "value"}, "the keys")
 
 
-if LONG:  # etcd 3.5 has to be built first
+if LONG:  # etcd 3.5 and 3.6 have to be built first
+    test(etcd_3_6_starts_on_a_restored_backup)
     test(a_cluster_rolls_back_to_etcd_3_5)
     test(orlop_starts_again_when_etcd_is_too_old_for_the_export)

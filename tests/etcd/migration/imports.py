@@ -255,3 +255,43 @@ def a_wal_segment_that_was_cut_short_causes_a_warning():
         for flags in [], ["--name=new"]:
             done = attempt(ORLOPUTL, "import", member.data_dir, "--from-wal-dir", member.wal_dir, "--data-dir", folder(), *flags)
             expect(done.returncode == 0 and ("shorter than usual" in done.stderr) == warns, f"{size} bytes: {done}")
+
+
+@test
+def a_directory_that_etcdctl_3_4_has_restored_has_its_new_members():
+    """Debian's etcdctl 3.4.23 restored a snapshot of three orlop members, at term 8, as one member. In `same-id` and `ran`,
+    that member has the ID of one of the three. etcd 3.4 has served a put in `ran`."""
+    restored = folder()
+    run("tar", "xf", Path(__file__).with_name("restored-by-etcdctl-3.4.tar.xz"), "-C", restored)
+    for name, later in ("renamed", {}), ("same-id", {}), ("ran", {"later": "write"}):
+        member = Member()
+        member.data_dir = f"{restored}/{name}"
+        member.start().put("new", "write")
+        member.kill()
+        expect_equal(member.start().contents(), {"key": "saved", "new": "write", **later}, f"the keys of {name}")
+        expect_equal(len(members_of(member)), 1, f"the members of {name}")
+        member.stop()
+
+
+@test
+def kept_files_block_neither_a_conversion_nor_a_restore():
+    source, member, file = Member().start(), Member(), f"{folder()}/snapshot.db"
+    for value, kept in ("first", "member.etcd"), ("second", "member.etcd-1"), ("third", "member.etcd-2"):
+        source.put("key", value)
+        source.stop()
+        run(ORLOPUTL, "export", "--directory", "--data-dir", source.data_dir, exported := folder())
+        source.start()
+        shutil.copytree(f"{exported}/member", f"{member.data_dir}/member")
+        database = Path(exported, "member/snap/db").read_bytes()
+        expect_equal(member.start().contents(), {"key": value}, "the keys")
+        expect(f'{member.data_dir}/{kept}"' in member.server.text(), f"the log does not name {kept}")
+        expect(Path(member.data_dir, kept, "snap/db").read_bytes() == database, f"{kept} has other data")
+        member.stop()
+        shutil.rmtree(f"{member.data_dir}/member")
+
+    empty = attempt(ORLOPUTL, "create", *member.identity_flags())
+    expect(empty.returncode == 1 and "no empty cluster" in empty.stderr, str(empty))
+    source.ctl("snapshot", "save", file)
+    run(ORLOPUTL, "snapshot", "restore", file, *member.identity_flags())
+    expect_equal(member.start().contents(), {"key": "third"}, "the restored keys")
+    expect_equal(sorted(os.listdir(member.data_dir)), ["member", "member.etcd", "member.etcd-1", "member.etcd-2"], "the directory")

@@ -64,6 +64,28 @@ def the_wal_directory_itself_is_kept():
 
 
 @test
+def a_restore_without_the_wal_directory_is_refused_with_advice_that_works():
+    snapshot = snapshot_after(lambda m: m.put("key", "value"))
+    for repeats in False, True:
+        member, wal_dir = Member(), folder()
+        member.start(f"--wal-dir={wal_dir}").put("old", "write")
+        member.stop()
+        shutil.rmtree(member.data_dir)
+        run(ORLOPUTL, "snapshot", "restore", snapshot, *member.identity_flags())
+        expect(member.launch(f"--wal-dir={wal_dir}").wait_exit() == 1, "it started with the old WAL")
+        expect(f"repeat the restore with --wal-dir {wal_dir}" in member.server.text(), member.server.text()[-800:])
+        for old in list(Path(wal_dir).iterdir()):
+            shutil.move(old, folder())
+        if repeats:
+            shutil.rmtree(f"{member.data_dir}/member")
+            run(*restore_command(member, snapshot, wal_dir))
+        else:
+            for file in list(Path(member.data_dir, "member/wal").iterdir()):
+                shutil.move(file, wal_dir)
+        expect_restored(member, wal_dir)
+
+
+@test
 def the_wal_directory_may_be_the_data_directory_or_lie_in_it():
     snapshot = snapshot_after(lambda m: m.put("key", "value"))
     for suffix, exists in ("", False), ("/wal", False), ("/wal", True), ("/member/wal/", False):

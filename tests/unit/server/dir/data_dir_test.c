@@ -392,7 +392,7 @@ static void make_member(struct place *p, bool own_wal, enum content content)
 /* For start, form, join, restore, replace and read: create, use, keep, import, or - to refuse. */
 static const char *const actions[DIR_KIND_COUNT] = {
     [DIR_EMPTY] = "ccccc-",         [DIR_FOREIGN] = "ccc---",     [DIR_UNFINISHED] = "c-ccc-",
-    [DIR_KEPT] = "c-c-c-",          [DIR_UNWRITTEN] = "uccccu",   [DIR_MEMBER] = "u-k-ku",
+    [DIR_KEPT] = "c-ccc-",          [DIR_UNWRITTEN] = "uccccu",   [DIR_MEMBER] = "u-k-ku",
     [DIR_WAL_ONLY] = "--k-k-",      [DIR_WAL_MISSING] = "--k-k-", [DIR_WAL_FOREIGN] = "--k-k-",
     [DIR_WAL_OUTDATED] = "--k-k-",  [DIR_CORRUPT] = "--k-k-",     [DIR_NEWER] = "----k-",
     [DIR_ETCD] = "i----i",          [DIR_ETCD_SPLIT] = "-----i",  [DIR_ETCD_RAN] = "----k-",
@@ -436,6 +436,7 @@ static const struct {
     {NO_WAL, "mkdir orlop.part && touch notes", DIR_UNFINISHED},
     {UNWRITTEN, "mkdir orloputl.part", DIR_UNFINISHED},
     {NO_MEMBER, "mkdir member.etcd orloputl.part", DIR_KEPT},
+    {NO_MEMBER, "mkdir member.etcd-1", DIR_KEPT},
     {NO_WAL, "mkdir member.aside-2", DIR_KEPT},
     {NO_WAL, "mkdir member/member.before-restore-1", DIR_KEPT},
     {NO_WAL, "mkdir $WAL/before-restore-1", DIR_KEPT},
