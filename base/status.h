@@ -99,7 +99,14 @@
       "orlop: this key is too long for the member's --memory-budget; use a shorter key or raise the budget")           \
     X(STATUS_STALLED, 14, "orlop: the disk of this member is not completing writes; use another member")               \
     X(STATUS_STORAGE, 13, "orlop: the storage of this member failed; see its log for the cause")                       \
-    X(STATUS_NO_DISK_SPACE, 8, "orlop: no space left on the disk of this member; writes wait until some is free")
+    X(STATUS_DISK_FULL, 8,                                                                                             \
+      "orlop: no space left on the disk of this member; delete keys and compact, or enlarge the volume")               \
+    X(STATUS_DISK_NEEDS_COMPACTION, 8,                                                                                 \
+      "orlop: no space left on the disk of this member for more deletes; compact, then delete the rest")               \
+    X(STATUS_QUORUM_DISK_FULL, 8,                                                                                      \
+      "orlop: no space left on the disks of other members, so no quorum has room; run orlopctl doctor")                \
+    X(STATUS_NO_DISK_SPACE, 8,                                                                                         \
+      "orlop: no space left on the disk of this member; remove other files from the volume, or enlarge it")
 
 enum status {
 #define STATUS_ENUM(name, code, text) name,

@@ -113,7 +113,7 @@ ORLOP_API const char *orlop_code_name(enum orlop_code code);
  *     STORE_REPLACED                 a watch cannot resume after a restore
  *     LEASE_NOT_FOUND                the lease has expired or was revoked
  *     DATABASE_FULL, PREFIX_FULL     the storage quota, or a prefix quota, is reached
- *     DISK_FULL, DISK_STALLED        the member's disk is full, or completes no writes
+ *     DISK_FULL, DISK_STALLED        a disk is full (deletes may still work), or completes no writes
  *     REQUEST_TOO_LARGE              see --max-request-bytes
  *     WRITE_TOO_LARGE                change fewer keys at a time
  *     RESPONSE_TOO_LARGE             read in pages

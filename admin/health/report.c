@@ -27,7 +27,7 @@ static const struct field report_fields[] = {
     R(peer_port_admits_clients), R(auth_enabled),
     R(urls_pending), R(has_witness), R(one_copy), R(lacks_writes), R(witness_age_s), R(free_inodes),
     R(quota_left_s), R(disk_left_s), R(has_proofs), R(compacts_at_quota), R(prefix_quota_percent),
-    R(has_uncounted_prefixes), R(invalid_retention),
+    R(has_uncounted_prefixes), R(invalid_retention), R(takes_deletes), R(disk_margin_bytes),
     R(expiring_clients), R(expiring_client_left_s), R(connections), R(connections_percent),
     R(advertises_foreign_address), R(tables_verified_age_s), R(tables_damaged), R(repairs),
     R(client_crl.count), R(client_crl.hash), R(peer_crl.count), R(peer_crl.hash), R(delays.count), R(delays.age_s),

@@ -80,6 +80,8 @@ struct report {
     uint64_t member_id; /* 0: unknown */
     int64_t uptime_s, memory_bytes, open_files, open_files_max, has_leader, is_leader;
     int64_t db_bytes, quota_bytes, disk_free_bytes, disk_full, disk_hangs, fsync_p99_us;
+    int64_t takes_deletes;              /* also while its disk is full */
+    int64_t disk_margin_bytes;          /* of the free space, which puts may not take (disk_space.h) */
     int64_t wal_disk_free_bytes;        /* only if the WAL is on another file system */
     int64_t disk_bytes, wal_disk_bytes; /* the sizes of those file systems */
     int64_t history_bytes;              /* that it compacts by itself when space runs short */

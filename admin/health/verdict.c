@@ -44,7 +44,7 @@ static void check_causes(const struct verdict_member *m, const struct report *r,
     if (r->disk_problem[0] != '\0')
         VERDICT_ADD(v, m, CONDITION_DISK_FAILS, .reason = r->disk_problem);
     if (r->disk_full == 1)
-        VERDICT_ADD(v, m, CONDITION_DISK_FULL, NULL);
+        VERDICT_ADD(v, m, r->takes_deletes == 1 ? CONDITION_DISK_FULL_FOR_PUTS : CONDITION_DISK_FULL, NULL);
 }
 
 enum witness_role { WITNESS_OFF, WITNESS_FAILS, WITNESS_STANDS_BY, WITNESS_VOTES };

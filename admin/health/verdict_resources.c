@@ -22,14 +22,14 @@ static void check_quota(const struct verdict_input *in, const struct verdict_mem
 }
 
 /* A small volume never has a gigabyte to spare, so a part of it is enough. History that the member compacts by itself
- * counts as free, but only up to the last warning before the disk is full. */
-static bool is_low(int64_t free_bytes, int64_t history_bytes, int64_t disk_bytes)
+ * counts as free, but only up to the last warning before the disk is full. The margin does not count. */
+static bool is_low(int64_t free_bytes, int64_t history_bytes, int64_t margin_bytes, int64_t disk_bytes)
 {
+    const int64_t room = free_bytes - (margin_bytes > 0 ? margin_bytes + FULL_BYTES : 0);
     const int64_t share = disk_bytes / 100 * VERDICT_DISK_FREE_PERCENT;
     const int64_t wanted = disk_bytes > 0 && share < VERDICT_DISK_FREE_BYTES ? share : VERDICT_DISK_FREE_BYTES;
 
-    return free_bytes >= 0 &&
-           (free_bytes < 2 * FULL_BYTES || free_bytes + (history_bytes > 0 ? history_bytes : 0) < wanted);
+    return free_bytes >= 0 && (free_bytes < 2 * FULL_BYTES || room + (history_bytes > 0 ? history_bytes : 0) < wanted);
 }
 
 static void check_fsync(const struct verdict_member *m, struct verdict *v)
@@ -44,9 +44,9 @@ static void check_fsync(const struct verdict_member *m, struct verdict *v)
 
 static void check_disks(const struct verdict_member *m, const struct report *r, struct verdict *v)
 {
-    if (is_low(r->disk_free_bytes, r->history_bytes, r->disk_bytes))
+    if (is_low(r->disk_free_bytes, r->history_bytes, r->disk_margin_bytes, r->disk_bytes))
         VERDICT_ADD(v, m, CONDITION_DISK_LOW, .size = verdict_size(v, r->disk_free_bytes));
-    if (is_low(r->wal_disk_free_bytes, 0, r->wal_disk_bytes))
+    if (is_low(r->wal_disk_free_bytes, 0, 0, r->wal_disk_bytes))
         VERDICT_ADD(v, m, CONDITION_WAL_DISK_LOW, .size = verdict_size(v, r->wal_disk_free_bytes));
     if (r->disk_left_s != REPORT_UNKNOWN)
         VERDICT_ADD(v, m, CONDITION_DISK_FILLS, .duration = verdict_duration(v, r->disk_left_s));

@@ -228,7 +228,8 @@ static err_t remove_compacted(struct replay *p)
     return err != OK || tables->ops->tidy == NULL
                ? err
                : tables->ops->tidy(tables,
-                                   &(struct kv_sizes){(uint64_t)status.db_bytes, (uint64_t)status.latest_value_bytes});
+                                   &(struct kv_sizes){.history_bytes = (uint64_t)status.db_bytes,
+                                                      .latest_value_bytes = (uint64_t)status.latest_value_bytes});
 }
 
 static err_t open_applier(struct replay *p, int64_t lease_min_ttl)

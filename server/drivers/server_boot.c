@@ -14,7 +14,7 @@ enum {
     FLUSH_ENTRIES = 25000,         /* replayed in about 250 ms */
     SNAPSHOT_COUNT_USUAL = 10000,  /* the default of --snapshot-count */
     TRIM_BYTES = 4 << 20,          /* one small memtable, so at most one WAL snapshot record per flush */
-    DISK_LOW_BYTES = 16 << 20,     /* of free space: below it writes are refused */
+    DISK_LOW_BYTES = 16 << 20,     /* of free space: below it deletes are rejected too */
     DISK_RESERVE_BYTES = 64 << 20, /* at most: two write buffers, and what a start writes */
     /* times the WAL's bytes: a value may be in two column families, and each row has metadata */
     UNFLUSHED_FACTOR = 4,
@@ -119,18 +119,6 @@ static err_t check_files(void *dir, char *report, size_t report_size)
     return data_dir_check_present(dir, report, report_size);
 }
 
-/* The WAL is history too, and no compaction frees it. By default, its entries for slow followers can take 7.5 GB. */
-static uint64_t catchup_entries(const struct config *c, struct disk *disk)
-{
-    enum { FREE_SPACE_PART = 8 };
-    uint64_t free_bytes;
-
-    if (!c->auto_compaction_at_quota || config_given(c, "snapshot-catchup-entries") ||
-        disk->ops->free_bytes(disk, &free_bytes) != OK)
-        return c->snapshot_catchup_entries;
-    return min_u64(c->snapshot_catchup_entries, 1 + free_bytes / FREE_SPACE_PART / max_u64(c->max_request_bytes, 1));
-}
-
 static struct boot_options with_flags(struct boot_options o, const struct config *c, const struct server_store *s)
 {
     const struct memory_shares memory = config_memory(c);
@@ -156,7 +144,7 @@ static struct boot_options with_flags(struct boot_options o, const struct config
         .keep_bytes = memory.log_tail,
         .inflight_bytes_max = memory.log_tail};
     o.limits = (struct stage_limits){.snapshot_count = c->snapshot_count,
-                                     .catchup_entries = catchup_entries(c, o.disk),
+                                     .catchup_entries = c->snapshot_catchup_entries,
                                      .trim_bytes = trim_bytes(c),
                                      .segments_kept = segments_kept(c),
                                      .flush_entries = flush_entries(c),
@@ -243,8 +231,7 @@ err_t server_store_open(const struct config *config, struct data_dir *dir, const
     data_dir_pin_database(dir);
     note_backup_place(config, dir, decided->logger);
     warn_of_relaxed(config, &s.booted, decided->logger);
-    s.space->data_bytes = unflushed_bytes;
-    s.space->ctx = s.booted.stage;
+    s.space->data_bytes = unflushed_bytes; /* the stage has made itself the context */
     *out = s;
     return OK;
 }

@@ -52,7 +52,9 @@ enum node_question {
     ASK_MEMBER_VERSION, /* GET /version: nothing -> {"etcdserver":"3.7.1",...} */
     /* GET /raft/probing, which the transport answers itself: with a body of several packets, and on a new connection.
      * The first also fails while a stream from that member delivers nothing. */
-    ASK_SOUND, /* POST /orlop/sound; the response is "1" if that member serves clients without a fault, else "0" */
+    /* POST /orlop/sound: the sender's ID (8 bytes, big-endian), and a byte that is 1 while its disk is full; 0.9.0 sends
+     * neither -> "1" if that member serves clients without a fault, else "0" */
+    ASK_SOUND,
     ASK_LINK_MESSAGES,
     ASK_LINK_DIAL,
     ASK_LINEAGE, /* POST /orlop/lineage: see lineage.h -> nothing; status 410: the sender's history was replaced */
@@ -107,7 +109,7 @@ struct node_options {
     bool unique_name;           /* it does not become ready while node_name_owner() finds a member */
     bool repairing;             /* boot.h: the tables are lost, and the log does without them */
     bool reopened;              /* an earlier node of this process ended with restored() or damaged() */
-    struct stage *stage;        /* borrowed: only stage_disk_full() is asked */
+    struct stage *stage;        /* borrowed: only what any thread may ask */
     void (*post)(void *ctx, struct stage_work *w); /* to the thread of its lane */
     /* Hands a STAGE_CALL to any other thread, in no order; it comes back like the rest. NULL: to
      * the stage. */

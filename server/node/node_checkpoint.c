@@ -164,7 +164,7 @@ bool node_keeps_ttls(const struct node *n)
 /* On a full disk, a renewal could not clear its checkpoint. */
 void node_checkpoint_ttls(struct node *n)
 {
-    if (node_keeps_ttls(n) && n->life == LIFE_READY && !stage_disk_full(n->o.stage))
+    if (node_keeps_ttls(n) && n->life == LIFE_READY && !stage_disk_exhausted(n->o.stage))
         tell(n, 0);
 }
 

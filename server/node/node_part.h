@@ -26,6 +26,7 @@
     X(ALARMS, alarms)           /* likewise */                                                                         \
     X(QUOTA, quota)             /* likewise */                                                                         \
     X(PROOFS, proofs)           /* before reads and lease calls, which serve its own */                                \
+    X(DISK_SPACE, disk_space)                                                                                          \
     X(READINESS, readiness)                                                                                            \
     X(REQUESTS, requests) /* before reads: Raft sees a write before a read that arrived after it */                    \
     X(READS, reads)                                                                                                    \
@@ -158,6 +159,9 @@ void node_request_submit(struct node *n, struct node_request *r); /* submits the
 bool node_alarm_active(const struct node *n, uint32_t type);
 void node_raise_nospace(struct node *n);
 void node_alarms_see_proposal(struct node *n, struct bytes entry); /* each one, before it enters this member's log */
+
+/* disk space */
+enum status node_disk_space_admit(const struct node *n, size_t in_flight_bytes, size_t bytes, int64_t cost);
 
 /* quota */
 enum status node_quota_admit(struct node *n, int64_t cost); /* raises the alarm when it rejects */

@@ -26,8 +26,8 @@ enum {
 };
 
 enum {
-    /* A disk is nearly full when less is free than history takes, within these bounds. The first is enough for a full
-     * disk to take writes again (disk_space.h), and the second for the writes that arrive during a round. */
+    /* A disk is nearly full when less is free beyond its margin (disk_space.h) than history takes, within these bounds.
+     * The first is enough for a full disk to take writes again, and the second for the writes during a round. */
     HEADROOM_BYTES_MIN = 96 << 20,
     HEADROOM_BYTES_MAX = 384 << 20,
     /* For less garbage than this, and this part of the database, no file is rewritten (rocksdb_merge.c). */
@@ -114,7 +114,10 @@ static int64_t history_bytes(const struct node *n)
 static bool is_worth_freeing(const struct node *n, uint64_t bytes, uint64_t of_bytes)
 {
     const uint64_t useful = max_u64(USEFUL_BYTES_MIN, of_bytes / USEFUL_PART);
+    const uint64_t shortfall = stage_space(n->o.stage).shortfall_bytes;
 
+    if (shortfall > 0 && bytes >= shortfall)
+        return true; /* puts fail until then */
     return bytes >= (quota_of(n)->disk.presses ? useful / FURTHER_ROUND_PART : useful);
 }
 
@@ -138,12 +141,16 @@ static void measure_disk(struct node *n)
     struct quota *q = quota_of(n);
     const int64_t db_bytes = kv_view_db_bytes(n->view);
     const bool matters = paces_writes(n) || is_worth_freeing(n, (uint64_t)history_bytes(n), (uint64_t)db_bytes);
-    uint64_t file_bytes;
+    uint64_t free_bytes, file_bytes;
 
     q->disk.measured_ms = n->now_ms;
     q->disk.measured_db_bytes = db_bytes;
-    q->disk.presses = matters && n->o.measure_disk(n->o.ctx, &q->disk.free_bytes, &file_bytes) &&
-                      history_fills_disk(n, q->disk.free_bytes, file_bytes);
+    if (!matters || !n->o.measure_disk(n->o.ctx, &free_bytes, &file_bytes)) {
+        q->disk.presses = false;
+        return;
+    }
+    q->disk.free_bytes = sub_or_zero(free_bytes, stage_space(n->o.stage).margin_bytes);
+    q->disk.presses = history_fills_disk(n, q->disk.free_bytes, file_bytes);
     if (q->disk.presses)
         q->pace.until_ms = n->now_ms + PACE_MS;
 }

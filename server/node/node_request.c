@@ -238,6 +238,8 @@ static bool has_backlog(const struct node *const n)
 
 static enum status admit(struct node *n, size_t bytes, int64_t cost, bool reserve)
 {
+    enum status status;
+
     if (!life_takes_requests(n->life))
         return STATUS_STOPPED;
     if (bytes > n->o.request_bytes_max || (bytes > SENT_BYTES_MAX && n->cluster->member_count > 1))
@@ -246,8 +248,9 @@ static enum status admit(struct node *n, size_t bytes, int64_t cost, bool reserv
         return STATUS_TOO_MANY_REQUESTS;
     if (reserve)
         return STATUS_OK;
-    if (stage_disk_full(n->o.stage))
-        return STATUS_NO_DISK_SPACE;
+    status = node_disk_space_admit(n, requests_of(n)->bytes, bytes, cost);
+    if (status != STATUS_OK)
+        return status;
     if (node_is_stalled(n))
         return STATUS_STALLED;
     if (requests_of(n)->bytes + bytes > n->o.inflight_bytes_max)

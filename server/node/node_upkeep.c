@@ -10,6 +10,9 @@ enum {
     EVERY_MS = 1000,
     EVERY_ENTRIES = 5000, /* so that a crash never has much more than that to replay */
     RETRY_EVERY_MS = 200,
+    /* Maintenance flushes and trims for space, so it runs when writes have taken this part of the disk's room. */
+    ROOM_PART = 8,
+    GROWTH_BYTES_MIN = 1 << 20,
     CONNECT_ELECTIONS = 3, /* members that start together are connected within so many election timeouts */
 };
 
@@ -22,6 +25,7 @@ struct upkeep {
     bool posted, trims;
     bool hurried;             /* for the change of format */
     uint64_t due_ms, entries; /* applied since the last time */
+    int64_t db_bytes;         /* at that time */
     struct holdout logged;
     uint64_t started_ms;
 };
@@ -45,7 +49,7 @@ static void post_trim(struct node *n, struct stage_work *maintained)
 
 void node_upkeep_done(struct node *n, struct stage_work *w)
 {
-    const bool retries_wal = w->lane == LANE_DATABASE && stage_disk_full(n->o.stage);
+    const bool retries_wal = w->lane == LANE_DATABASE && stage_disk_exhausted(n->o.stage);
 
     if (w->kind == STAGE_TRIM) {
         upkeep_of(n)->trims = false;
@@ -104,7 +108,15 @@ static void init(struct node *n, const struct applied_run *first)
 {
     (void)first;
     upkeep_of(n)->started_ms = n->now_ms;
+    upkeep_of(n)->db_bytes = kv_view_db_bytes(n->view);
     upkeep_of(n)->due_ms = n->now_ms + EVERY_MS;
+}
+
+static bool takes_much_room(const struct node *n)
+{
+    const int64_t growth = kv_view_db_bytes(n->view) - upkeep_of(n)->db_bytes;
+
+    return growth >= GROWTH_BYTES_MIN && (uint64_t)growth > stage_space(n->o.stage).room_bytes / ROOM_PART;
 }
 
 static void applied(struct node *n, const struct applied_run *run)
@@ -112,7 +124,7 @@ static void applied(struct node *n, const struct applied_run *run)
     struct upkeep *u = upkeep_of(n);
 
     u->entries += run->entry_count;
-    if (u->entries > EVERY_ENTRIES && u->due_ms > n->now_ms)
+    if ((u->entries > EVERY_ENTRIES || takes_much_room(n)) && u->due_ms > n->now_ms)
         u->due_ms = n->now_ms;
     if (!u->hurried && wants_format_2(n)) {
         u->hurried = true;
@@ -125,7 +137,7 @@ static void applied(struct node *n, const struct applied_run *run)
 static bool may_block_applying(const struct node *n)
 {
     return n->status.applies_ahead && node_write_progress_ms(n) != 0 && node_written_ms(n) < upkeep_of(n)->due_ms &&
-           !stage_disk_full(n->o.stage);
+           !stage_disk_exhausted(n->o.stage);
 }
 
 /* On a full disk work items are held, and each new item makes its thread retry them.
@@ -147,6 +159,7 @@ static void timeout(struct node *n)
     if (n->life == LIFE_RESTORING && !full)
         return;
     u->entries = 0;
+    u->db_bytes = kv_view_db_bytes(n->view);
     u->posted = true;
     w = mem_zalloc(sizeof *w);
     w->kind = STAGE_MAINTAIN;

@@ -11,7 +11,6 @@
 #include "server/node/unsynced.h"
 
 enum {
-    LOOK_EVERY_NS = 10 * 1000 * 1000,
     /* Of stage_run_brief(): tens of microseconds */
     BRIEF_ENTRIES_MAX = 8,
     BRIEF_BYTES_MAX = 16 << 10,
@@ -41,19 +40,6 @@ static uint64_t term_of(const struct stage *s, uint64_t index)
     return term;
 }
 
-static void set_disk_full(struct stage *s, bool full)
-{
-    if (s->disk_full == full)
-        return;
-    atomic_store_explicit(&s->disk_full, full, memory_order_relaxed);
-    if (full)
-        log_warn0(
-            s->o.logger,
-            "no space left on the disk of the data directory or of --wal-dir: rejecting writes, still serving reads");
-    else
-        log_info0(s->o.logger, "disk space is available again: accepting writes");
-}
-
 struct stage *stage_new(const struct stage_options *o)
 {
     struct stage *s = mem_zalloc(sizeof *s);
@@ -69,13 +55,13 @@ struct stage *stage_new(const struct stage_options *o)
     list_init(&s->wal.held);
     kv_store_status(o->store, &status);
     s->applied_index = status.applied_index;
-    s->wal.snapshot_index = status.applied_index;
     s->wal.log_number = o->next_write_number - 1;
     s->wal.state = o->state;
     s->tidied_rev = status.removed_rev;
     note_term(s, status.applied_index, status.term);
-    if (o->space != NULL)
-        set_disk_full(s, o->space->full);
+    stage_space_init(s);
+    /* The next record usually waits for the next flush. On a full disk, that may need the space which the record frees. */
+    s->wal.snapshot_index = min_u64(status.applied_index, stage_disk_full(s) ? log.snapshot_index : UINT64_MAX);
     histogram_init(&s->stats.wal_write_seconds, 1000000, 14, HISTOGRAM_SECONDS);
     histogram_init(&s->stats.fsync_seconds, 1000000, 14, HISTOGRAM_SECONDS);
     histogram_init(&s->stats.backend_commit_seconds, 1000000, 14, HISTOGRAM_SECONDS);
@@ -152,25 +138,6 @@ struct stage_stats *stage_stats(struct stage *s)
 struct request_times *stage_apply_times(struct stage *s)
 {
     return applier_times(s->o.applier);
-}
-
-bool stage_disk_full(const struct stage *s)
-{
-    return atomic_load_explicit(&s->disk_full, memory_order_relaxed) || s->wal.lacks_space;
-}
-
-static void run_out_of_space(struct stage *s)
-{
-    if (s->o.space != NULL)
-        disk_space_hit(s->o.space);
-    set_disk_full(s, true);
-}
-
-/* RocksDB is not asked to write files while there is no room: each try leaves it with one more
- * half-written one. */
-static bool has_room(const struct stage *s)
-{
-    return !stage_disk_full(s) || s->o.space == NULL || !disk_space_is_short(s->o.space);
 }
 
 void stage_fail(const struct stage *s, struct stage_work *w, err_t err, const char *what)
@@ -318,28 +285,21 @@ uint64_t stage_applied_index(const struct stage *s)
     return s->applied_index;
 }
 
-/* Upkeep runs only when nothing on this thread waits for space any more. */
-static void tend_space(struct stage *s)
-{
-    if (s->wal.lacks_space)
-        return;
-    if (s->o.space != NULL)
-        disk_space_tend(s->o.space);
-    set_disk_full(s, s->o.space != NULL && s->o.space->full);
-}
-
 /* Files that were rewritten in the middle of a compaction would have to be rewritten again. But the next one may begin
- * as soon as one ends. */
+ * as soon as one ends, and with half of the margin gone it may not end without that space. */
 static err_t tidy(struct stage *s)
 {
+    const struct stage_space space = stage_space(s);
     struct kv_store_status status;
 
     kv_store_status(s->o.store, &status);
-    if (status.compacting && status.removed_rev == s->tidied_rev)
+    if (status.compacting && status.removed_rev == s->tidied_rev && space.usable_bytes >= space.margin_bytes / 2)
         return s->o.tables->ops->tidy(s->o.tables, NULL);
     s->tidied_rev = status.removed_rev;
     return s->o.tables->ops->tidy(s->o.tables,
-                                  &(struct kv_sizes){(uint64_t)status.db_bytes, (uint64_t)status.latest_value_bytes});
+                                  &(struct kv_sizes){.history_bytes = (uint64_t)status.db_bytes,
+                                                     .latest_value_bytes = (uint64_t)status.latest_value_bytes,
+                                                     .disk_is_full = stage_disk_full(s)});
 }
 
 /* The flush at the end makes the result durable, and lets tidy() see the copies that were dropped. */
@@ -381,7 +341,8 @@ static bool is_flush_due(struct stage *s, uint64_t persisted, uint64_t now_ms)
     if (s->o.tables->ops->is_flushing != NULL && s->o.tables->ops->is_flushing(s->o.tables))
         return false; /* another flush would add a tiny file to every table */
     return s->applied_index - persisted > s->o.limits.flush_entries ||
-           now_ms - s->unflushed.since_ms >= flush_age_ms(s);
+           now_ms - s->unflushed.since_ms >= flush_age_ms(s) ||
+           (s->applied_index > persisted && stage_space_wants_flush(s, now_ms - s->unflushed.since_ms));
 }
 
 /* A snapshot record carries the membership as of its index, and the one at hand is the newest. */
@@ -401,7 +362,7 @@ static struct stage_trim plan_trim(struct stage *s, uint64_t index)
 static void note_upkeep_result(struct stage *s, struct stage_work *w, err_t err, const char *what)
 {
     if (err == ERR_NO_SPACE)
-        run_out_of_space(s);
+        stage_space_hit(s);
     else if (err != OK)
         stage_fail(s, w, err, what);
 }
@@ -419,18 +380,18 @@ static void maintain(struct stage *s, struct stage_work *w)
     uint64_t persisted = 0;
     err_t err;
 
-    tend_space(s);
+    stage_space_tend(s);
     err = s->o.files.check == NULL ? OK : s->o.files.check(s->o.files.ctx, w->report, sizeof w->report);
     if (err == OK)
         err = kv_store_persisted_index(s->o.store, &persisted);
-    if (err == OK && is_flush_due(s, persisted, w->now_ms) && has_room(s)) {
+    if (err == OK && is_flush_due(s, persisted, w->now_ms) && stage_space_allows_flush(s)) {
         err = s->o.tables->ops->flush_soon(s->o.tables);
         if (err == OK)
             err = kv_store_persisted_index(s->o.store, &persisted);
     }
-    if (err == OK && has_room(s))
+    if (err == OK && !stage_disk_full(s))
         err = tend_format(s, w);
-    if (err == OK && s->o.tables->ops->tidy != NULL && has_room(s))
+    if (err == OK && s->o.tables->ops->tidy != NULL && stage_space_allows_flush(s))
         err = tidy(s);
     w->persisted_index = persisted;
     note_upkeep_result(s, w, err, "WAL maintenance");
@@ -481,7 +442,7 @@ static void run_upkeep(struct stage *s, struct stage_work *w)
     }
     switch (w->kind) {
     case STAGE_COMPACT:
-        if (s->run_held == NULL && has_room(s))
+        if (s->run_held == NULL && stage_space_allows_flush(s))
             note_upkeep_result(s, w, compact(s, w), "compaction");
         return;
     case STAGE_TRIM:
@@ -509,24 +470,6 @@ static void run_timed_upkeep(struct stage *s, struct stage_work *w)
 }
 
 /* --- batches ----------------------------------------------------------------------------------------------------- */
-
-/* Other programs can fill a disk faster than upkeep comes round: this runs with every batch, but
- * not for every one. */
-static void look_at_space(struct stage *s)
-{
-    uint64_t now = stage_now_ns(s);
-
-    if (s->wal.lacks_space)
-        run_out_of_space(s);
-    if (s->has_wal)
-        s->wal.lacks_space = false; /* nothing waits on the other thread */
-    if (s->o.space == NULL || (now != 0 && now - s->looked_ns < LOOK_EVERY_NS))
-        return;
-    s->looked_ns = now;
-    disk_space_look(s->o.space);
-    if (s->o.space->full)
-        set_disk_full(s, true);
-}
 
 #define STOPPED_WRITING "the member has stopped writing"
 
@@ -596,8 +539,8 @@ static bool run_held_works(struct stage *s, struct list *done)
     list_init(&later);
     if (refuse_after_failure(s, done))
         return false;
-    look_at_space(s);
-    if (s->run_held != NULL && !has_room(s))
+    stage_space_look(s);
+    if (s->run_held != NULL && !stage_space_allows_flush(s))
         err = ERR_NO_SPACE;
     else
         err = s->has_wal ? stage_wal_append(s, &s->held) : OK;
@@ -606,7 +549,7 @@ static bool run_held_works(struct stage *s, struct list *done)
     if (err == ERR_BUSY)
         return true;
     if (err == ERR_NO_SPACE) {
-        run_out_of_space(s);
+        stage_space_hit(s);
         stage_return_maintenance(&s->held, done);
         return false;
     }
@@ -673,7 +616,7 @@ static bool is_brief(const struct list *items)
 
 bool stage_run_brief(struct stage *s, struct list *items, struct list *done, bool *more)
 {
-    if (!list_empty(&s->held) || stage_disk_full(s) || !is_brief(items))
+    if (!list_empty(&s->held) || stage_disk_exhausted(s) || !is_brief(items))
         return false;
     kv_store_hurry(s->o.store, true);
     *more = stage_run(s, items, done);

@@ -91,7 +91,7 @@ struct stage_limits {
      * trimmed */
     uint64_t snapshot_count;
     uint64_t trim_bytes;      /* the same happens earlier if it frees this much; 0: never */
-    uint64_t catchup_entries; /* that stay in it even so */
+    uint64_t catchup_entries; /* that stay in it even so, while its disk has room */
     size_t segments_kept;     /* WAL segments that stay even so (--max-wals) */
     uint64_t flush_entries;   /* flush the tables when a crash would replay more than this */
     uint64_t slow_apply_ns;   /* a run that takes longer is worth a warning; 0: none is */
@@ -129,7 +129,7 @@ struct stage *stage_new(const struct stage_options *o);
 void stage_free(struct stage *s); /* closes log and applier */
 
 uint64_t stage_applied_index(const struct stage *s); /* while nothing runs */
-/* While the disk is full works are held, and every later call tries them again; maintenance comes back undone.
+/* While the disk is exhausted works are held, and every later call tries them again; maintenance comes back undone.
  * True: call it again when `done` was looked at, without new items. */
 bool stage_run(struct stage *s, struct list *items, struct list *done);
 /* The same for the works of LANE_WAL, if they have a thread of their own. */
@@ -138,8 +138,14 @@ bool stage_run_wal(struct stage *s, struct list *items, struct list *done);
  * quicker applied than handed over. Waits for no file to be written. False: nothing was taken; else
  * `more` is what stage_run() returned. */
 bool stage_run_brief(struct stage *s, struct list *items, struct list *done, bool *more);
-/* Any thread: the disk is (almost) full, new proposals should be refused. */
+/* Any thread. The levels of disk_space.h: on a full disk, requests that add data should be rejected. On an exhausted
+ * one, which is full too, works may be held, so deletes should be rejected as well. */
 bool stage_disk_full(const struct stage *s);
+bool stage_disk_exhausted(const struct stage *s);
+struct stage_space { /* as disk_space.h has them */
+    uint64_t usable_bytes, room_bytes, margin_bytes, shortfall_bytes;
+};
+struct stage_space stage_space(const struct stage *s); /* any thread */
 /* Any thread: keeps the entries after `index` for a reader, while they fit in STAGE_HOLD_SEGMENTS of the largest
  * segments (1 GB by default). A follower may hold the size of the database in addition. UINT64_MAX ends the hold. */
 enum { STAGE_HOLD_SEGMENTS = 16 };

@@ -1,4 +1,4 @@
-/* stage_private -- what stage.c (batches and the database), stage_wal.c and stage_trim.c share. */
+/* stage_private -- what stage.c (batches and the database) and the other stage_*.c share. */
 #ifndef ORLOP_SERVER_NODE_STAGE_PRIVATE_H
 #define ORLOP_SERVER_NODE_STAGE_PRIVATE_H
 
@@ -31,7 +31,11 @@ struct stage {
     struct stage_options o;
     struct stage_stats stats;
     struct format_plan format_plan;
-    _Atomic bool disk_full, is_backed_up;
+    _Atomic bool is_backed_up;
+    struct { /* for other threads */
+        _Atomic enum disk_space_level level;
+        _Atomic uint64_t usable_bytes, room_bytes, margin_bytes, shortfall_bytes;
+    } space;
     _Atomic uint64_t holds[STAGE_HOLDERS]; /* stage_hold_log() */
     struct stage_wal wal;
     /* The rest is the storage thread's. */
@@ -68,6 +72,14 @@ void stage_return_maintenance(struct list *held, struct list *done);
 MUST_CHECK err_t stage_wal_append(struct stage *s, struct list *works); /* the writes that it does not have yet */
 MUST_CHECK err_t stage_wal_sync(struct stage *s); /* what was acknowledged before its sync becomes durable */
 MUST_CHECK err_t stage_wal_persist_commit(struct stage *s, uint64_t index);
+
+/* stage_space.c, for the storage thread */
+void stage_space_init(struct stage *s);
+void stage_space_look(struct stage *s); /* before each batch */
+void stage_space_tend(struct stage *s); /* in maintenance, when nothing on this thread waits for space */
+void stage_space_hit(struct stage *s);  /* a write found none */
+bool stage_space_allows_flush(const struct stage *s);
+bool stage_space_wants_flush(const struct stage *s, uint64_t unflushed_ms);
 
 /* stage_trim.c */
 bool stage_trim_may_be_due(const struct stage *s, const struct stage_trim *t); /* any thread */

@@ -4,9 +4,13 @@
 #include "server/etcd/v2_members.h"
 #include "server/node/stage_private.h"
 
-enum { /* of upload_hold_yields() */
-       UPLOAD_HEADROOM_BYTES_MIN = 256 << 20,
-       UPLOAD_HEADROOM_BYTES_MAX = 512 << 20,
+enum {
+    /* Of upload_hold_yields() */
+    UPLOAD_HEADROOM_BYTES_MIN = 256 << 20,
+    UPLOAD_HEADROOM_BYTES_MAX = 512 << 20,
+    /* Of catchup_index() */
+    CATCHUP_BYTES_MIN = 4 << 20,
+    CATCHUP_FREE_PART = 4,
 };
 
 static err_t write_snapshot_record(struct stage *s, const struct stage_trim *t)
@@ -49,13 +53,37 @@ static uint64_t follower_hold(const struct stage *s, const struct stage_trim *t)
     return stage_disk_full(s) ? UINT64_MAX : hold_of(s, STAGE_HOLD_FOLLOWER, t->db_bytes);
 }
 
+/* Beyond the margin of the database, which is usually on the same disk. */
+static uint64_t free_bytes(const struct stage *s)
+{
+    return sub_or_zero(raft_log_free_bytes(s->o.log), stage_space(s).margin_bytes);
+}
+
 /* Every member has this hold, so an outage of the target would fill all their disks at once. The headroom is at least
  * 128 MiB more than the free space at which node_quota.c compacts history. */
 static bool upload_hold_yields(const struct stage *s, const struct stage_trim *t)
 {
     if (hold_of(s, STAGE_HOLD_UPLOAD, 0) >= hold_of(s, STAGE_HOLD_BACKUP, 0))
         return false; /* it costs no space */
-    return raft_log_free_bytes(s->o.log) < min_u64(UPLOAD_HEADROOM_BYTES_MIN + t->db_bytes, UPLOAD_HEADROOM_BYTES_MAX);
+    return free_bytes(s) < min_u64(UPLOAD_HEADROOM_BYTES_MIN + t->db_bytes, UPLOAD_HEADROOM_BYTES_MAX);
+}
+
+static uint64_t wal_bytes_max(const struct stage *s)
+{
+    return max_u64(CATCHUP_BYTES_MIN, free_bytes(s) / CATCHUP_FREE_PART);
+}
+
+/* The entries for slow followers can take 7.5 GB by default, and deleting keys does not free them. So fewer are kept on a
+ * disk with little space. */
+static uint64_t catchup_index(const struct stage *s, const struct stage_trim *t)
+{
+    const uint64_t excess = sub_or_zero(raft_log_live_bytes(s->o.log), wal_bytes_max(s));
+    const uint64_t wanted = min_u64(excess, raft_log_trimmable_bytes(s->o.log, t->index));
+    uint64_t kept = min_u64(t->index, s->o.limits.catchup_entries);
+
+    while (raft_log_trimmable_bytes(s->o.log, t->index - kept) < wanted)
+        kept /= 2;
+    return t->index - kept;
 }
 
 /* Entries up to this one are needed neither for recovery, nor by a slow follower, nor by the backup. */
@@ -64,28 +92,37 @@ static uint64_t trim_index(const struct stage *s, const struct stage_trim *t)
     const uint64_t upload = upload_hold_yields(s, t) ? UINT64_MAX : hold_of(s, STAGE_HOLD_UPLOAD, 0);
     const uint64_t hold = min_u64(min_u64(hold_of(s, STAGE_HOLD_BACKUP, 0), upload), follower_hold(s, t));
 
-    return min_u64(hold, t->index - min_u64(t->index, s->o.limits.catchup_entries));
+    return min_u64(hold, catchup_index(s, t));
+}
+
+static bool is_short_of_space(const struct stage *s, const struct stage_trim *t)
+{
+    const uint64_t live = raft_log_live_bytes(s->o.log);
+
+    return (live > CATCHUP_BYTES_MIN && live > wal_bytes_max(s)) || upload_hold_yields(s, t);
 }
 
 static bool is_trim_due(const struct stage *s, const struct stage_trim *t, uint64_t index)
 {
     const struct stage_limits *const limits = &s->o.limits;
+    const uint64_t bytes = raft_log_trimmable_bytes(s->o.log, index);
 
     if (t->index >= s->wal.snapshot_index + limits->snapshot_count)
         return true;
-    return limits->trim_bytes != 0 && t->index > s->wal.snapshot_index &&
-           raft_log_trimmable_bytes(s->o.log, index) >= limits->trim_bytes;
+    if (t->index <= s->wal.snapshot_index || bytes == 0)
+        return false;
+    return (limits->trim_bytes != 0 && bytes >= limits->trim_bytes) || is_short_of_space(s, t);
 }
 
 static err_t trim(struct stage *s, const struct stage_trim *t)
 {
-    const uint64_t index = trim_index(s, t);
+    const uint64_t index = t->state == NULL ? 0 : trim_index(s, t);
     err_t err;
 
     if (t->state == NULL || !is_trim_due(s, t, index))
         return OK;
     err = write_snapshot_record(s, t);
-    if (err != OK || t->index <= s->o.limits.catchup_entries)
+    if (err != OK || (index == 0 && t->index <= s->o.limits.catchup_entries))
         return err;
     err = raft_log_trim(s->o.log, index);
     FAILPOINT(afterWALTrim);
@@ -95,7 +132,7 @@ static err_t trim(struct stage *s, const struct stage_trim *t)
 /* What an earlier snapshot record covers can go without a flush or a new record, which both need space. */
 static err_t trim_yielded(struct stage *s, const struct stage_trim *t)
 {
-    const uint64_t index = upload_hold_yields(s, t) ? min_u64(trim_index(s, t), s->wal.snapshot_index) : 0;
+    const uint64_t index = is_short_of_space(s, t) ? min_u64(trim_index(s, t), s->wal.snapshot_index) : 0;
 
     return raft_log_trimmable_bytes(s->o.log, index) > 0 ? raft_log_trim(s->o.log, index) : OK;
 }
@@ -109,5 +146,6 @@ err_t stage_trim_wal(struct stage *s, const struct stage_trim *t)
 
 bool stage_trim_may_be_due(const struct stage *s, const struct stage_trim *t)
 {
-    return t->state != NULL || s->holds[STAGE_HOLD_UPLOAD] < s->holds[STAGE_HOLD_BACKUP];
+    return t->state != NULL || raft_log_live_bytes(s->o.log) > stage_space(s).room_bytes ||
+           s->holds[STAGE_HOLD_UPLOAD] < s->holds[STAGE_HOLD_BACKUP];
 }

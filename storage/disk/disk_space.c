@@ -1,13 +1,14 @@
 #include "storage/disk/disk_space.h"
 
-static bool free_bytes(const struct disk_space *s, uint64_t *bytes)
-{
-    return s->disk->ops->free_bytes(s->disk, bytes) == OK;
-}
+#include "base/min.h"
 
-static uint64_t min_u64(uint64_t a, uint64_t b)
+/* No margin is that large, so it is not measured. */
+static const uint64_t ample_bytes = 2ull << 30;
+
+static void read_free_bytes(struct disk_space *s)
 {
-    return a < b ? a : b;
+    if (s->disk->ops->free_bytes(s->disk, &s->free_bytes) != OK)
+        s->free_bytes = UINT64_MAX;
 }
 
 static err_t find_reserve(struct disk_space *s)
@@ -36,30 +37,63 @@ err_t disk_space_init(struct disk_space *s, struct disk *disk, const char *path,
     return err;
 }
 
-bool disk_space_is_short(const struct disk_space *s)
+uint64_t disk_space_usable(const struct disk_space *s)
 {
-    uint64_t bytes;
-
-    return free_bytes(s, &bytes) && bytes < s->low_bytes;
+    return sub_or_zero(s->free_bytes, s->low_bytes);
 }
 
+uint64_t disk_space_room(const struct disk_space *s)
+{
+    return s->level == DISK_SPACE_OK ? sub_or_zero(disk_space_usable(s), s->margin) : 0;
+}
+
+/* The extra quarter keeps the level from changing with every file. */
+uint64_t disk_space_shortfall(const struct disk_space *s)
+{
+    return s->level == DISK_SPACE_OK ? 0 : sub_or_zero(s->low_bytes + s->margin + s->low_bytes / 4, s->free_bytes);
+}
+
+static void raise_level(struct disk_space *s)
+{
+    if (s->free_bytes < s->low_bytes)
+        disk_space_hit(s);
+    else if (s->level == DISK_SPACE_OK && s->free_bytes < s->low_bytes + s->margin)
+        s->level = DISK_SPACE_FULL;
+}
+
+void disk_space_measure(struct disk_space *s)
+{
+    read_free_bytes(s);
+    s->margin = 0;
+    if (s->margin_bytes != NULL && s->free_bytes < ample_bytes) {
+        s->margin = s->margin_bytes(s->ctx);
+        read_free_bytes(s); /* a compaction may have ended meanwhile */
+    }
+    raise_level(s);
+}
+
+/* A flush or a compaction turns margin into files, so an old margin must not be what makes the disk full. */
 void disk_space_look(struct disk_space *s)
 {
-    if (!s->full && disk_space_is_short(s))
-        disk_space_hit(s);
+    read_free_bytes(s);
+    if (s->level == DISK_SPACE_OK && s->free_bytes < s->low_bytes + s->margin)
+        disk_space_measure(s);
+    else
+        raise_level(s);
 }
 
 /* Not synced: after a power loss the file may be back, which is as well. */
 void disk_space_hit(struct disk_space *s)
 {
-    if (s->full)
+    if (s->level == DISK_SPACE_EXHAUSTED)
         return;
-    s->full = true;
+    s->level = DISK_SPACE_EXHAUSTED;
     s->given_up = 0;
-    if (s->held == 0 || s->disk->ops->unlink(s->disk, s->path) != OK)
-        return;
-    s->given_up = s->held;
-    s->held = 0;
+    if (s->held > 0 && s->disk->ops->unlink(s->disk, s->path) == OK) {
+        s->given_up = s->held;
+        s->held = 0;
+    }
+    read_free_bytes(s);
 }
 
 static void make_reserve(struct disk_space *s, uint64_t bytes)
@@ -91,16 +125,26 @@ static bool is_small(const struct disk_space *s, uint64_t want, uint64_t wanted)
     return s->held < want / 2 || (want == wanted && s->held < wanted - wanted / 8);
 }
 
+static void lower_level(struct disk_space *s)
+{
+    if (s->level == DISK_SPACE_EXHAUSTED && s->free_bytes >= s->low_bytes + s->given_up) {
+        s->level = DISK_SPACE_FULL;
+        s->given_up = 0;
+    }
+    if (s->level == DISK_SPACE_FULL && disk_space_shortfall(s) == 0)
+        s->level = DISK_SPACE_OK;
+}
+
 void disk_space_tend(struct disk_space *s)
 {
-    uint64_t bytes, want, wanted = reserve_wanted(s);
+    const uint64_t wanted = reserve_wanted(s);
+    uint64_t want;
 
-    disk_space_look(s);
-    if (!free_bytes(s, &bytes) || (s->full && bytes < s->low_bytes + s->given_up))
+    disk_space_measure(s);
+    lower_level(s);
+    if (s->free_bytes == UINT64_MAX)
         return;
-    s->full = false;
-    s->given_up = 0;
-    want = min_u64(wanted, bytes / 8 + s->held / 8);
-    if ((is_small(s, want, wanted) && bytes >= s->low_bytes + want) || s->held > wanted + wanted / 2)
+    want = min_u64(wanted, s->free_bytes / 8 + s->held / 8);
+    if ((is_small(s, want, wanted) && disk_space_room(s) >= want) || s->held > wanted + wanted / 2)
         make_reserve(s, wanted < s->held ? wanted : want);
 }

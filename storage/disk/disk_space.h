@@ -1,18 +1,16 @@
-/* disk_space -- how much room the disk of the data directory has, and a little that is kept for
- * when it has none.
+/* disk_space -- how much space the disk of the data directory has, and how much must stay free.
  *
- * The reserve is a file of allocated blocks. Below `low_bytes` of free space the disk counts as
- * full: the file goes, so that what is under way (the flush that a full write buffer began, the
- * compaction that would make room, the files a start writes) still finds space while new writes are
- * refused. It counts as full until there is as much room again, beyond `low_bytes`, as was given
- * up; then the file is made anew. On a small disk the reserve is an eighth of what is free. It
- * grows with what would have to be written then, `data_bytes`, and shrinks when that has become
- * much less.
+ * A database needs space to free space: it flushes the deletions, and writes the new files before it removes the old
+ * ones. That amount is the margin. The disk counts as full while the margin and `low_bytes` are still free, so a store that
+ * has filled its own disk can shrink again.
  *
- * States, and what moves between them:
+ * Other programs can take the margin. Below `low_bytes` the disk is exhausted, and the reserve, a file of allocated blocks,
+ * is deleted, so that work in progress and the next start still find space. The reserve follows `data_bytes`, and
+ * takes at most an eighth of the free space.
  *
- *     well --- disk_space_look(): free < low; disk_space_hit(): a write found none ---> full: the reserve is gone
- *     full --- disk_space_tend(): free >= low + given up ---> well: the reserve is made again
+ *     level       begins                                    ends, in disk_space_tend() only
+ *     full        free < low + margin                       free >= low + margin + low / 4
+ *     exhausted   free < low, or a write found no space     free >= low + the reserve that was deleted
  *
  * One thread at a time. */
 #ifndef ORLOP_STORAGE_DISK_SPACE_H
@@ -20,28 +18,39 @@
 
 #include "storage/disk/disk.h"
 
+enum disk_space_level { DISK_SPACE_OK, DISK_SPACE_FULL, DISK_SPACE_EXHAUSTED };
+
 struct disk_space {
     struct disk *disk; /* borrowed, as is `path` */
     const char *path;  /* of the reserve file */
     uint64_t low_bytes, reserve_max;
-    uint64_t (*data_bytes)(void *ctx); /* set after disk_space_init(); NULL: as much as may be */
+    /* These three are set after disk_space_init(). */
+    uint64_t (*data_bytes)(void *ctx);   /* NULL: as much as may be */
+    uint64_t (*margin_bytes)(void *ctx); /* NULL: none */
     void *ctx;
-    uint64_t held;     /* bytes of the reserve now */
-    uint64_t given_up; /* when the disk became full */
-    bool full;
+    uint64_t free_bytes; /* at the last look; UINT64_MAX: the disk cannot tell */
+    uint64_t margin;     /* as last measured; 0 on a disk with ample space */
+    uint64_t held;       /* bytes of the reserve now */
+    uint64_t given_up;   /* when the disk became exhausted */
+    enum disk_space_level level;
 };
 
-/* Takes over the reserve that an earlier life left, and looks. */
+/* Takes over the reserve that an earlier run left, and looks. */
 MUST_CHECK err_t disk_space_init(struct disk_space *s, struct disk *disk, const char *path, uint64_t low_bytes,
                                  uint64_t reserve_max);
-/* Is there less than low_bytes, whatever was given up? A disk that cannot tell has room. */
-bool disk_space_is_short(const struct disk_space *s);
-/* Cheap: one system call. After it `full` is set if the disk is short; never cleared. */
+/* Usually one system call. It may raise the level, but never lowers it. */
 void disk_space_look(struct disk_space *s);
+/* The same, with a new measurement of the margin. */
+void disk_space_measure(struct disk_space *s);
+/* A write found no space. */
 void disk_space_hit(struct disk_space *s);
-/* Now and then, when nothing waits for space: looks, ends being full, and makes the reserve.
- * Without one (a quota, a file system that refuses) life goes on; what a full disk then interrupts
- * is tried again. */
+/* Now and then, when nothing waits for space: measures, lowers the level, and makes the reserve. If the file system
+ * refuses the reserve, the member runs without one. */
 void disk_space_tend(struct disk_space *s);
+
+/* As of the last look: the bytes until the disk is exhausted, until it is full, and until it is no longer full. */
+uint64_t disk_space_usable(const struct disk_space *s);
+uint64_t disk_space_room(const struct disk_space *s);
+uint64_t disk_space_shortfall(const struct disk_space *s);
 
 #endif

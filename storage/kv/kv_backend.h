@@ -41,6 +41,12 @@ struct kv_revisions { /* inclusive */
 struct kv_sizes {
     uint64_t history_bytes;      /* keys and values of the rows that KV_HISTORY has */
     uint64_t latest_value_bytes; /* an upper bound of the values in KV_LATEST */
+    bool disk_is_full;           /* so even a little garbage is worth rewriting files */
+};
+
+struct kv_space_needs {       /* free disk space that the backend needs before it can return any */
+    uint64_t unflushed_bytes; /* an upper bound of the next flush */
+    uint64_t margin_bytes;    /* for that flush and the largest compactions, less what they have written so far */
 };
 
 struct kv_backlog {         /* of the backend's own compactions */
@@ -127,6 +133,7 @@ struct kv_backend_ops {
     uint64_t (*disk_bytes)(struct kv_backend *b); /* physical size */
     /* The disk space that flushes may need once the memtables have filled. On the writer's thread. */
     uint64_t (*flush_bytes_max)(struct kv_backend *b);
+    struct kv_space_needs (*space_needs)(struct kv_backend *b); /* any thread. NULL: none */
     /* All checksums of the tables on disk. With `only`, just those of the blocks of KV_HISTORY that hold these revisions,
      * without decompressing them. An error then has no report and marks no damage: read the rows to learn its cause. */
     err_t (*verify)(struct kv_backend *b, const struct kv_revisions *only, char *report, size_t report_size);

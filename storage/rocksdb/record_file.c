@@ -244,6 +244,8 @@ static bool take_property(struct loader *l, struct bytes *in, struct kv_table_ke
         l->delta_encoded = number != 0;
     else if (bytes_eq(name, BYTES_LIT("rocksdb.num.entries")))
         return varint_read(&value, VARINT_BYTES_MAX, &l->totals.rows);
+    else if (bytes_eq(name, BYTES_LIT("rocksdb.deleted.keys")))
+        return varint_read(&value, VARINT_BYTES_MAX, &l->totals.deletions);
     else if (bytes_eq(name, BYTES_LIT("rocksdb.raw.key.size")))
         return varint_read(&value, VARINT_BYTES_MAX, &l->totals.key_bytes);
     else if (bytes_eq(name, BYTES_LIT("rocksdb.raw.value.size")))
@@ -307,6 +309,7 @@ bool record_file_add_totals(const char *path, struct record_totals *sum)
     is_read = load_properties(&l, &footer);
     record_file_close(&l.file);
     sum->rows += l.totals.rows;
+    sum->deletions += l.totals.deletions;
     sum->key_bytes += l.totals.key_bytes;
     sum->value_bytes += l.totals.value_bytes;
     return is_read;

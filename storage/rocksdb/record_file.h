@@ -36,6 +36,7 @@ struct record_file {
 
 struct record_totals { /* of all rows, before compression */
     uint64_t rows, key_bytes, value_bytes;
+    uint64_t deletions; /* of these rows */
 };
 
 /* Adds those of an SST file of any column family. False: it cannot be read. */

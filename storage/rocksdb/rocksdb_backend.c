@@ -219,11 +219,73 @@ static uint64_t flush_bytes_max(struct kv_backend *base)
     return now > full ? now : full;
 }
 
-static bool is_flushing(struct kv_backend *base)
+static bool is_positive(struct rocksdb_backend *b, const char *property)
 {
     uint64_t count = 0;
 
-    return rocksdb_property_int(kv_rocksdb_self(base)->db, "rocksdb.num-running-flushes", &count) == 0 && count > 0;
+    return rocksdb_property_int(b->db, property, &count) == 0 && count > 0;
+}
+
+static bool is_flushing(struct kv_backend *base)
+{
+    return is_positive(kv_rocksdb_self(base), "rocksdb.num-running-flushes");
+}
+
+/* The total size of the SST files. *headless: there are SST files but no CURRENT file, so RocksDB would see an empty
+ * database and delete them. */
+static uint64_t stored_bytes(const char *path, bool *headless)
+{
+    DIR *dir = opendir(path);
+    struct dirent *entry;
+    uint64_t bytes = 0;
+    struct stat st;
+    bool any = false;
+
+    *headless = false;
+    if (dir == NULL)
+        return 0;
+    while ((entry = readdir(dir)) != NULL) {
+        size_t len = strlen(entry->d_name);
+        if (len <= 4 || strcmp(entry->d_name + len - 4, ".sst") != 0)
+            continue;
+        any = true;
+        if (fstatat(dirfd(dir), entry->d_name, &st, 0) == 0)
+            bytes += (uint64_t)st.st_size;
+    }
+    *headless = any && faccessat(dirfd(dir), "CURRENT", F_OK, 0) != 0 && errno == ENOENT;
+    closedir(dir);
+    return bytes;
+}
+
+static uint64_t live_bytes(struct rocksdb_backend *b, enum kv_table t)
+{
+    uint64_t bytes = 0;
+
+    (void)rocksdb_property_int_cf(b->db, b->families[t], "rocksdb.live-sst-files-size", &bytes);
+    return bytes;
+}
+
+/* What running flushes and compactions have written. RocksDB has no property for it. */
+static uint64_t unfinished_bytes(struct rocksdb_backend *b)
+{
+    bool headless;
+
+    if (!is_flushing(&b->base) && !is_positive(b, "rocksdb.num-running-compactions"))
+        return 0;
+    return sub_or_zero(stored_bytes(b->dir.own.path, &headless), kv_rocksdb_sum(b, "rocksdb.live-sst-files-size"));
+}
+
+/* `history` is rewritten in groups of about one file (rocksdb_history.c). One compaction of the other column families
+ * may take all of their files, up to its limit. These compactions can run at the same time. */
+static struct kv_space_needs space_needs(struct kv_backend *base)
+{
+    struct rocksdb_backend *b = kv_rocksdb_self(base);
+    const uint64_t unflushed = memtable_bytes(base);
+    const uint64_t rewritten =
+        min_u64(live_bytes(b, KV_HISTORY), FILE_BYTES) +
+        min_u64(live_bytes(b, KV_LATEST) + live_bytes(b, KV_KEY_HISTORY), (uint64_t)COMPACTION_FILES_MAX * FILE_BYTES);
+
+    return (struct kv_space_needs){unflushed, sub_or_zero(unflushed + rewritten, unfinished_bytes(b))};
 }
 
 /* --- writing ------------------------------------------------------------------------------------------- */
@@ -534,6 +596,7 @@ static const struct kv_backend_ops rocksdb_ops = {
     .compact_tables = kv_rocksdb_compact_tables,
     .disk_bytes = disk_bytes,
     .flush_bytes_max = flush_bytes_max,
+    .space_needs = space_needs,
     .verify = kv_rocksdb_verify,
     .is_damaged = is_damaged,
     .note_damage = note_damage,
@@ -682,32 +745,6 @@ static void remove_empty_wals(const char *path)
             S_ISREG(st.st_mode) && st.st_size == 0)
             (void)unlinkat(dirfd(dir), entry->d_name, 0);
     closedir(dir);
-}
-
-/* The total size of the SST files. *headless: there are SST files but no CURRENT file, so RocksDB would see an empty
- * database and delete them. */
-static uint64_t stored_bytes(const char *path, bool *headless)
-{
-    DIR *dir = opendir(path);
-    struct dirent *entry;
-    uint64_t bytes = 0;
-    struct stat st;
-    bool any = false;
-
-    *headless = false;
-    if (dir == NULL)
-        return 0;
-    while ((entry = readdir(dir)) != NULL) {
-        size_t len = strlen(entry->d_name);
-        if (len <= 4 || strcmp(entry->d_name + len - 4, ".sst") != 0)
-            continue;
-        any = true;
-        if (fstatat(dirfd(dir), entry->d_name, &st, 0) == 0)
-            bytes += (uint64_t)st.st_size;
-    }
-    *headless = any && faccessat(dirfd(dir), "CURRENT", F_OK, 0) != 0 && errno == ENOENT;
-    closedir(dir);
-    return bytes;
 }
 
 /* A missing directory is reported as RocksDB would: by the first file that it reads. */

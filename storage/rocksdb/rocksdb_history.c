@@ -26,6 +26,7 @@ enum {
     GROUP_BYTES_MIN = 16 << 20,
     SAMPLES = 64,
     DEAD_SAMPLES_MIN = SAMPLES * 2 / 5,
+    FULL_DISK_DEAD_SAMPLES_MIN = 1,
 };
 
 struct history_file {
@@ -176,7 +177,7 @@ static bool is_worth_rewriting(struct rocksdb_backend *b, const struct history_f
 
     for (size_t i = 0; i < count; before += (double)group[i++].bytes)
         dead += count_dead_samples(b, group[i].name, before / bytes, (before + (double)group[i].bytes) / bytes);
-    return dead >= DEAD_SAMPLES_MIN;
+    return dead >= (b->merger.garbage.sizes.disk_is_full ? FULL_DISK_DEAD_SAMPLES_MIN : DEAD_SAMPLES_MIN);
 }
 
 /* Handles the first group after the key in `cursor`, and moves that to its end. A single file has garbage if a snapshot
@@ -204,20 +205,20 @@ static bool collect_next_group(struct rocksdb_backend *b, struct buf *cursor)
     return is_rewritten;
 }
 
-static uint64_t failures(struct rocksdb_backend *b)
+uint64_t kv_rocksdb_failures(struct rocksdb_backend *b)
 {
     return kv_rocksdb_sum(b, "rocksdb.background-errors");
 }
 
 bool kv_rocksdb_collect_history(struct rocksdb_backend *b)
 {
-    const uint64_t failed_before = failures(b);
+    const uint64_t failed_before = kv_rocksdb_failures(b);
     struct buf cursor = {0};
 
     kv_rocksdb_lower_history(b, 1);
-    while (failures(b) == failed_before && collect_next_group(b, &cursor))
+    while (kv_rocksdb_failures(b) == failed_before && collect_next_group(b, &cursor))
         kv_rocksdb_lower_history(b, KV_HISTORY_LEVEL0_FILES);
     buf_deinit(&cursor);
     b->merger.left_bytes = 0;
-    return failures(b) == failed_before;
+    return kv_rocksdb_failures(b) == failed_before;
 }

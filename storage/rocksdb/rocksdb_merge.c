@@ -6,6 +6,9 @@
  * `history` has only the second: most of its deletions are of small rows, and most of its bytes are in large ones.
  * rocksdb_history.c then chooses among its files.
  *
+ * On a full disk, puts fail until that space returns. Every column family is then compacted once after each MVCC compaction,
+ * unless it has hardly any garbage.
+ *
  * For lists. A list steps over every older row of a key that is in a memtable or a recent file. After many writes to
  * few keys that takes most of its time. The column family is compacted when these steps have cost about twice as much
  * as the compaction would.
@@ -27,9 +30,10 @@ enum {
     GARBAGE_BYTES_MIN = 64 << 20,
     /* The same for measured garbage. */
     MEASURED_BYTES_MIN = 16 << 20,
-    HISTORY_GARBAGE_PART = 8, /* only its files with much garbage are then rewritten */
-    ROW_OVERHEAD_BYTES = 24,  /* at most, of a row in an SST file over its record in history */
-    PAUSE_CALLS_MAX = 256,    /* garbage that a snapshot pins cannot be freed yet */
+    HISTORY_GARBAGE_PART = 8,      /* only its files with much garbage are then rewritten */
+    ROW_OVERHEAD_BYTES = 24,       /* at most, of a row in an SST file over its record in history */
+    FULL_DISK_DELETIONS_PART = 64, /* of the rows of a column family */
+    PAUSE_CALLS_MAX = 256,         /* garbage that a snapshot pins cannot be freed yet */
     /* A step takes 0.3 us. A compaction takes 1.5 us per row and 10 ns per byte, and the flush before it about 30
      * ms. */
     STALE_STEPS_PER_ROW = 10,
@@ -129,13 +133,39 @@ static void collect_garbage(struct rocksdb_backend *b)
         b->merger.is_collected = kv_rocksdb_collect_history(b);
 }
 
+/* False: a file cannot be read. */
+static bool compact_if_it_has_garbage(struct rocksdb_backend *b, enum kv_table t)
+{
+    const rocksdb_livefiles_t *const files = rocksdb_livefiles(b->db);
+    struct record_totals totals = {0};
+    const bool is_whole = add_totals(b, files, t, &totals);
+
+    rocksdb_livefiles_destroy(files);
+    if (totals.deletions > totals.rows / FULL_DISK_DELETIONS_PART ||
+        (t == KV_LATEST && exceeds(&totals, b->merger.garbage.sizes.latest_value_bytes, false, GARBAGE_PART)))
+        rocksdb_compact_range_cf_opt(b->db, b->families[t], b->compact_options, NULL, 0, NULL, 0);
+    return is_whole;
+}
+
+/* `history` goes first: it needs the least space for that, and leaves more for the others. */
+static void collect_all_garbage(struct rocksdb_backend *b)
+{
+    const uint64_t failed_before = kv_rocksdb_failures(b);
+
+    if (is_garbage_pinned(b) || kv_rocksdb_flush(&b->base) != OK)
+        return;
+    b->merger.is_collected = b->merger.is_collected || kv_rocksdb_collect_history(b);
+    b->merger.is_clean = b->merger.is_collected && compact_if_it_has_garbage(b, KV_KEY_HISTORY) &&
+                         compact_if_it_has_garbage(b, KV_LATEST) && kv_rocksdb_failures(b) == failed_before;
+}
+
 static void note_sizes(struct rocksdb_backend *b, struct kv_sizes now)
 {
     const struct kv_garbage before = b->tidy.garbage;
 
     b->tidy.garbage = (struct kv_garbage){now, b->tidy.deleted_sequence};
     b->tidy.has_new_garbage |=
-        before.sequence != b->tidy.deleted_sequence ||
+        before.sequence != b->tidy.deleted_sequence || (now.disk_is_full && !before.sizes.disk_is_full) ||
         now.history_bytes + now.latest_value_bytes < before.sizes.history_bytes + before.sizes.latest_value_bytes;
 }
 
@@ -144,7 +174,8 @@ static bool is_measurement_due(struct rocksdb_backend *b)
 {
     if (b->tidy.has_new_garbage) {
         b->tidy.has_new_garbage = b->merger.is_clean = false;
-        b->merger.is_collected &= b->merger.garbage.sequence == b->tidy.garbage.sequence;
+        b->merger.is_collected &= b->merger.garbage.sequence == b->tidy.garbage.sequence &&
+                                  b->merger.garbage.sizes.disk_is_full >= b->tidy.garbage.sizes.disk_is_full;
         b->tidy.pause = 0;
     }
     if (b->merger.is_clean || b->tidy.waited++ < b->tidy.pause)
@@ -247,7 +278,9 @@ static void run_merger(void *ctx)
     struct rocksdb_backend *b = ctx;
     const rocksdb_livefiles_t *files;
 
-    if (b->merger.measures)
+    if (b->merger.measures && b->merger.garbage.sizes.disk_is_full)
+        collect_all_garbage(b);
+    else if (b->merger.measures)
         collect_garbage(b);
     kv_rocksdb_lower_history(b, KV_HISTORY_LEVEL0_FILES);
     files = rocksdb_livefiles(b->db);

@@ -191,6 +191,7 @@ void kv_rocksdb_merge_range(struct rocksdb_backend *b, enum kv_table t, struct b
                             bool force);
 
 /* rocksdb_history.c; the last two block, and are for `merger` */
+uint64_t kv_rocksdb_failures(struct rocksdb_backend *b); /* of flushes and compactions, since the open */
 void kv_rocksdb_set_history_merging(rocksdb_options_t *o, size_t write_buffer_bytes);
 void kv_rocksdb_lower_history(struct rocksdb_backend *b, size_t files_min); /* empties level 0, if it has so many */
 /* Frees the space of flushed deletions. False: a compaction has failed, as on a full disk. */

@@ -813,6 +813,7 @@ void raft_log_stats(const struct raft_log *l, struct raft_log_stats *out)
     *out = (struct raft_log_stats){
         .first_index = l->run_count > 0 ? l->runs[0].first_index : l->last_index + 1,
         .last_index = l->last_index,
+        .snapshot_index = l->snapshot_index,
         .bytes_written = atomic_load_explicit(&l->bytes_written, memory_order_relaxed),
         .write_ns = l->write_ns,
         .sync_ns = l->sync_ns,

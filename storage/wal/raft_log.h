@@ -144,6 +144,7 @@ uint64_t raft_log_term(const struct raft_log *l, uint64_t index);
 
 struct raft_log_stats {
     uint64_t first_index, last_index; /* readable range */
+    uint64_t snapshot_index;          /* of the newest snapshot record */
     uint64_t bytes_written;           /* by append, since open */
     uint64_t write_ns, sync_ns;       /* what append took for writing and for syncing, since open */
     uint64_t segment_count, segment_bytes_max;

@@ -166,6 +166,18 @@ static struct survey_space summarize(const struct sample *s, uint64_t db_bytes)
                                  .is_complete = s->next.len == 0};
 }
 
+/* The NOSPACE of a disk that has no space for deletes either calls for other advice. */
+static bool deletes_may_help(const struct verdict_input *in, const struct verdict_alarm *alarm)
+{
+    for (size_t i = 0; i < in->member_count; i++) {
+        const struct report *r = in->members[i].report;
+
+        if (in->members[i].id == alarm->member && r != NULL && r->disk_full == 1 && r->takes_deletes != 1)
+            return false;
+    }
+    return alarm->no_space;
+}
+
 /* The size of the database, if a member is near its quota or NOSPACE is active; otherwise 0. */
 static int64_t crowded_bytes(const struct verdict_input *in)
 {
@@ -173,7 +185,7 @@ static int64_t crowded_bytes(const struct verdict_input *in)
     int64_t bytes = 0;
 
     for (size_t i = 0; i < in->alarm_count; i++)
-        is_crowded |= in->alarms[i].no_space;
+        is_crowded |= deletes_may_help(in, &in->alarms[i]);
     for (size_t i = 0; i < in->member_count; i++) {
         const struct report *r = in->members[i].report;
 

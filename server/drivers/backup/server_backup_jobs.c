@@ -15,7 +15,7 @@
 #include "server/node/node_pacer.h"
 
 enum {
-    TEST_RESERVE_BYTES = 256 << 20, /* a test restore must never be what fills the disk */
+    TEST_RESERVE_BYTES = 256 << 20, /* beyond the margin: a test restore must never be what fills the disk */
     TEST_CACHE_BYTES = 8 << 20,
     TEST_BUFFER_BYTES = 4 << 20,
     PAUSE_MS_MAX = 200, /* a stop waits for it */
@@ -83,11 +83,12 @@ static err_t restore_and_compare(struct server_backup *b, const struct backup_ro
                                  const struct backup_goal *goal, const struct kv_place *place)
 {
     struct maintenance_job *j = &b->job;
+    struct kv_backend *const tables = b->store->booted.tables;
     struct backup_restore r = {.target = j->target,
                                .route = route,
                                .goal = *goal,
                                .place = place,
-                               .reserve_bytes = TEST_RESERVE_BYTES,
+                               .reserve_bytes = TEST_RESERVE_BYTES + tables->ops->space_needs(tables).margin_bytes,
                                .progress = throttle,
                                .ctx = b};
     err_t err = place->disk->ops->mkdir(place->disk, place->dir);

@@ -4,16 +4,19 @@
 
 #include "server/node/health/node_proofs.h"
 #include "server/node/node_private.h"
+#include "server/node/witness/node_witness.h"
 
-enum { ROUND_MS = 2000, ANSWER_LASTS_MS = 3 * ROUND_MS };
+enum { ROUND_MS = 2000, ANSWER_LASTS_MS = 3 * ROUND_MS, QUESTION_BYTES = 8 + 1 };
 
 struct readiness {
     uint64_t round_ms;    /* when the last round began */
     uint64_t impaired_ms; /* the first round with the present partial fault; 0: there is none */
+    bool told_full;       /* the other voters, in the last round */
     struct voter {
         uint64_t ask_id;
-        uint64_t sound_ms;     /* when it said that it is sound; 0: it has said otherwise */
-    } voters[RAFT_VOTERS_MAX]; /* as in the configuration */
+        uint64_t full_until_ms; /* it has said that its disk is full */
+        uint64_t sound_ms;      /* when it said that it is sound; 0: it has said otherwise */
+    } voters[RAFT_VOTERS_MAX];  /* as in the configuration */
 };
 
 static struct readiness *readiness_of(const struct node *n)
@@ -115,13 +118,31 @@ bool node_readiness_fails_now(const struct node *n, char why[READINESS_REASON_BY
     return refuses_clients(n, why) || has_partial_fault(n, why);
 }
 
+/* With a witness, one of two voters can go on alone. */
+bool node_quorum_lacks_space(const struct node *n)
+{
+    const struct readiness *r = readiness_of(n);
+    size_t full = 0;
+
+    for (const struct voter *v = r->voters; v < r->voters + n->conf.voter_count; v++)
+        full += n->now_ms < v->full_until_ms;
+    return full > 0 && 2 * full >= n->conf.voter_count + (node_needs_witness(n) ? 1u : 0u);
+}
+
+static void note_disk_of_sender(struct node *n, struct bytes body)
+{
+    for (size_t i = 0; i < n->conf.voter_count && body.len >= QUESTION_BYTES; i++)
+        if (n->conf.voters[i] == be64_decode(body.data))
+            readiness_of(n)->voters[i].full_until_ms = body.data[8] == 1 ? n->now_ms + ANSWER_LASTS_MS : 0;
+}
+
 void node_readiness_asked(struct node *n, struct node_asked *a, struct bytes body)
 {
     char why[READINESS_REASON_BYTES];
     const bool is_sound = n->life == LIFE_READY && n->status.leader != 0 && !proof_fails(n, REPORT_READS, "", why) &&
                           !cannot_serve(n, why) && !has_partial_fault(n, why);
 
-    (void)body;
+    note_disk_of_sender(n, body);
     node_proofs_hurry(n);
     a->done(a, 200, bytes_str(is_sound ? "1" : "0"));
 }
@@ -140,22 +161,36 @@ static bool answered(struct node *n, uint64_t ask_id, int http_status, struct by
     return false;
 }
 
-/* It needs no deadline of its own, because other parts' timers fire every second. */
-static void timeout(struct node *n)
+static void ask_voters(struct node *n)
 {
     struct readiness *r = readiness_of(n);
-    char why[READINESS_REASON_BYTES];
+    uint8_t question[QUESTION_BYTES];
 
-    if (n->life != LIFE_READY || n->now_ms < r->round_ms + ROUND_MS)
-        return;
-    r->round_ms = n->now_ms;
-    r->impaired_ms = has_partial_fault(n, why) ? r->impaired_ms ?: n->now_ms : 0;
-    for (size_t i = 0; i < n->conf.voter_count && r->impaired_ms != 0; i++) {
+    r->told_full = stage_disk_full(n->o.stage);
+    be64_encode(question, n->o.member_id);
+    question[8] = r->told_full;
+    for (size_t i = 0; i < n->conf.voter_count; i++) {
         if (n->conf.voters[i] == n->o.member_id)
             continue;
         r->voters[i].ask_id = node_next_ask(n);
-        n->o.ask(n->o.ctx, n->conf.voters[i], r->voters[i].ask_id, ASK_SOUND, (struct bytes){0}, ROUND_MS);
+        n->o.ask(n->o.ctx, n->conf.voters[i], r->voters[i].ask_id, ASK_SOUND, bytes_of(question, sizeof question),
+                 ROUND_MS);
     }
+}
+
+/* It needs no deadline of its own, because other parts' timers fire every second, and more often on a full disk. */
+static void timeout(struct node *n)
+{
+    struct readiness *r = readiness_of(n);
+    const bool disk_changed = r->told_full != stage_disk_full(n->o.stage);
+    char why[READINESS_REASON_BYTES];
+
+    if (n->life != LIFE_READY || (n->now_ms < r->round_ms + ROUND_MS && !disk_changed))
+        return;
+    r->round_ms = n->now_ms;
+    r->impaired_ms = has_partial_fault(n, why) ? r->impaired_ms ?: n->now_ms : 0;
+    if (r->impaired_ms != 0 || disk_changed)
+        ask_voters(n);
 }
 
 const struct node_part node_readiness_part = {

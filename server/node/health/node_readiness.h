@@ -18,7 +18,10 @@ bool node_readiness_fails(const struct node *n, char why[READINESS_REASON_BYTES]
  * would not succeed, and for any partial fault. */
 bool node_readiness_fails_now(const struct node *n, char why[READINESS_REASON_BYTES]);
 
-/* Its disk is full, or has completed no write for an election timeout. It may still serve, but it completes no quorum. */
+/* So many other voters have said that their disks are full that puts through this member would take a quorum's margins. */
+bool node_quorum_lacks_space(const struct node *n);
+
+/* Its disk is exhausted, or has completed no write for an election timeout. It may still serve, but it completes no quorum. */
 bool node_cannot_store(const struct node *n);
 
 #endif

@@ -51,6 +51,8 @@ void node_report(const struct node *n, struct report *out)
     out->compacts_at_quota = n->o.compact_at_quota;
     out->disk_hangs = node_log_hangs(n) || node_is_stalled(n);
     out->disk_full = stage_disk_full(n->o.stage);
+    out->disk_margin_bytes = (int64_t)stage_space(n->o.stage).margin_bytes;
+    out->takes_deletes = !stage_disk_exhausted(n->o.stage);
     snprintf(out->disk_problem, sizeof out->disk_problem, "%s", node_disk_problem(n) ?: "");
     out->delays = node_delays(n);
     out->slowed_seconds = node_slowed_seconds(n);

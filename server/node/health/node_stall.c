@@ -53,12 +53,12 @@ bool node_outruns_disk(const struct node *n)
 
 bool node_cannot_store(const struct node *n)
 {
-    return stall_of(n)->waited_ms >= n->o.raft.election_ms || stage_disk_full(n->o.stage);
+    return stall_of(n)->waited_ms >= n->o.raft.election_ms || stage_disk_exhausted(n->o.stage);
 }
 
 bool node_log_hangs(const struct node *n)
 {
-    return stall_of(n)->waited_ms >= n->o.request_timeout_ms && !stage_disk_full(n->o.stage);
+    return stall_of(n)->waited_ms >= n->o.request_timeout_ms && !stage_disk_exhausted(n->o.stage);
 }
 
 /* A quorum has synced entries that this member has not, or a term. The leader of such a term may send no higher commit index

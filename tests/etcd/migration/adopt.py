@@ -325,7 +325,8 @@ def backup_restored_for(version, program):
     wait_for_cluster_version(member)
     wait_backed_up(target, member.put("key", "value"))
     restore = ORLOPUTL, "backup", "restore", f"--target={target}"
-    for words, reason in ((f"--data-dir={folder()}", f"--etcd-version={version}"), "requires FILE"), ((file, "--etcd-version=3.4"), "not supported"):
+    for words, reason in ((f"--data-dir={folder()}", f"--etcd-version={version}"), "requires FILE"), (
+            (file, "--etcd-version=3.4"), "not supported"):
         expect(reason in (done := attempt(*restore, *words)).stderr and not Path(file).exists(), str(done))
     said = run(*restore, file, f"--etcd-version={version}")
     bump = re.search(rf"etcdutl snapshot restore {file} .* (--bump-revision \d+ --mark-compacted)", said)

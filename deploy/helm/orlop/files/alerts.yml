@@ -99,7 +99,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} rejects writes because its disk is full"
-          description: Free disk space. Writes then resume automatically.
+          description: Delete keys and compact, or enlarge the volume. Writes then resume automatically.
           runbook_url: docs/operate/alerts.md#orlopdiskfull
       - alert: OrlopDiskFillsUp
         expr: |

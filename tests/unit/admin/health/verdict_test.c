@@ -299,6 +299,17 @@ Test(verdict, a_small_volume_needs_a_share_of_its_size_and_history_counts_as_fre
     }
 }
 
+Test(verdict, the_margin_does_not_count_as_free_space)
+{
+    struct fixture f;
+
+    set_up(&f, "uuu");
+    f.reports[0].disk_bytes = 400000000;
+    f.reports[0].disk_free_bytes = 100000000;
+    f.reports[0].disk_margin_bytes = 64000000;
+    expect_findings(&f, "disk_low:m1 ");
+}
+
 static void expect_first(struct fixture *f, const char *text, const char *help)
 {
     struct verdict v = {.arena = &f->arena};

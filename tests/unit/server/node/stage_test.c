@@ -88,6 +88,19 @@ Test(stage, entries_that_wait_for_their_upload_go_before_the_disk_is_full)
     rig_free(g);
 }
 
+Test(stage, entries_for_slow_followers_take_only_a_part_of_a_small_disk)
+{
+    struct rig *const g = rig_new(1);
+
+    put_and_maintain(g, CATCHUP_ENTRIES);
+    cr_expect_eq(log_of(g).first_index, 1u);
+    disk_memory_faults(g->place.disk)->capacity_bytes = 48 * MIB;
+    put_and_maintain(g, 1);
+    cr_expect_lt(log_of(g).live_bytes, (uint64_t)9 * MIB);
+    cr_expect_geq(log_of(g).last_index - log_of(g).first_index, (uint64_t)CATCHUP_ENTRIES / 4, "not all are dropped");
+    rig_free(g);
+}
+
 static void compact_all(struct rig *g)
 {
     Etcdserverpb__CompactionRequest q = ETCDSERVERPB__COMPACTION_REQUEST__INIT;

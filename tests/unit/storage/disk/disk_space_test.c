@@ -39,12 +39,12 @@ static void leave_free(struct disk *d, uint64_t bytes)
     cr_assert_eq(free_of(d), bytes);
 }
 
-Test(disk_space, a_short_disk_is_full_until_there_is_as_much_again_as_was_given_up)
+Test(disk_space, a_short_disk_is_exhausted_until_there_is_as_much_again_as_was_given_up)
 {
     struct disk *d = small_disk();
     struct disk_space s = open_space(d);
 
-    cr_expect_not(s.full);
+    cr_expect_eq(s.level, DISK_SPACE_OK);
     cr_expect_eq(s.held, 0u, "a start makes no file");
     disk_space_tend(&s);
     cr_expect_eq(s.held, RESERVE);
@@ -52,24 +52,24 @@ Test(disk_space, a_short_disk_is_full_until_there_is_as_much_again_as_was_given_
 
     leave_free(d, LOW);
     disk_space_look(&s);
-    cr_expect_not(s.full);
+    cr_expect_eq(s.level, DISK_SPACE_OK);
     leave_free(d, LOW - 1);
     disk_space_look(&s);
-    cr_expect(s.full);
+    cr_expect_eq(s.level, DISK_SPACE_EXHAUSTED);
     cr_expect_eq(s.held, 0u);
     cr_expect_eq(free_of(d), LOW - 1 + RESERVE, "what is under way has this");
-    cr_expect_not(disk_space_is_short(&s));
+    cr_expect_eq(disk_space_usable(&s), RESERVE - 1u);
     disk_space_tend(&s);
-    cr_expect(s.full, "its own reserve is no new space");
+    cr_expect_eq(s.level, DISK_SPACE_EXHAUSTED, "its own reserve is no new space");
 
     leave_free(d, LOW + RESERVE - 1);
     disk_space_tend(&s);
-    cr_expect(s.full);
+    cr_expect_eq(s.level, DISK_SPACE_EXHAUSTED);
     leave_free(d, CAPACITY);
     disk_space_look(&s);
-    cr_expect(s.full, "looking ends nothing");
+    cr_expect_eq(s.level, DISK_SPACE_EXHAUSTED, "looking ends nothing");
     disk_space_tend(&s);
-    cr_expect_not(s.full);
+    cr_expect_eq(s.level, DISK_SPACE_OK);
     cr_expect_eq(s.held, RESERVE);
     disk_destroy(d);
 }
@@ -77,6 +77,46 @@ Test(disk_space, a_short_disk_is_full_until_there_is_as_much_again_as_was_given_
 static uint64_t some_bytes(void *ctx)
 {
     return *(const uint64_t *)ctx;
+}
+
+Test(disk_space, a_disk_is_full_while_its_margin_is_still_free)
+{
+    struct disk *d = small_disk();
+    struct disk_space s = open_space(d);
+    uint64_t margin = 20000;
+
+    s.margin_bytes = some_bytes;
+    s.ctx = &margin;
+    disk_space_tend(&s);
+    leave_free(d, LOW + margin + 1);
+    disk_space_look(&s);
+    cr_expect_eq(disk_space_room(&s), 1u);
+
+    margin -= 5000; /* a flush has written that much of it */
+    leave_free(d, LOW + margin);
+    disk_space_look(&s);
+    cr_expect_eq(s.level, DISK_SPACE_OK);
+
+    leave_free(d, LOW + margin - 1);
+    disk_space_look(&s);
+    cr_expect_eq(s.level, DISK_SPACE_FULL);
+    cr_expect_eq(s.held, RESERVE, "the reserve is for an exhausted disk");
+    cr_expect_eq(disk_space_shortfall(&s), LOW / 4 + 1u);
+    leave_free(d, LOW + margin + LOW / 4 - 1);
+    disk_space_tend(&s);
+    cr_expect_eq(s.level, DISK_SPACE_FULL);
+
+    leave_free(d, 0);
+    disk_space_look(&s);
+    cr_expect_eq(s.level, DISK_SPACE_EXHAUSTED);
+    leave_free(d, LOW + margin);
+    disk_space_tend(&s);
+    cr_expect_eq(s.level, DISK_SPACE_FULL);
+    cr_expect_eq(s.held, 0u, "a new reserve would take the margin");
+    leave_free(d, LOW + margin + LOW / 4);
+    disk_space_tend(&s);
+    cr_expect_eq(s.level, DISK_SPACE_OK);
+    disk_destroy(d);
 }
 
 Test(disk_space, the_reserve_follows_what_would_have_to_be_written)
@@ -124,10 +164,10 @@ Test(disk_space, a_write_that_found_no_space_gives_the_reserve_up)
 
     disk_space_tend(&s);
     disk_space_hit(&s);
-    cr_expect(s.full);
+    cr_expect_eq(s.level, DISK_SPACE_EXHAUSTED);
     cr_expect_eq(free_of(d), CAPACITY);
     disk_space_tend(&s); /* another file system, perhaps: here there is room */
-    cr_expect_not(s.full);
+    cr_expect_eq(s.level, DISK_SPACE_OK);
     disk_destroy(d);
 }
 
@@ -139,10 +179,10 @@ Test(disk_space, the_reserve_of_an_earlier_life_is_taken_over_or_given_up)
     disk_space_tend(&s);
     s = open_space(d);
     cr_expect_eq(s.held, RESERVE);
-    cr_expect_not(s.full);
+    cr_expect_eq(s.level, DISK_SPACE_OK);
     leave_free(d, 0);
     s = open_space(d);
-    cr_expect(s.full);
+    cr_expect_eq(s.level, DISK_SPACE_EXHAUSTED);
     cr_expect_eq(s.given_up, RESERVE);
     cr_expect_eq(free_of(d), RESERVE);
     disk_destroy(d);
@@ -165,6 +205,6 @@ Test(disk_space, a_small_disk_gives_an_eighth_and_grows_with_it)
     leave_free(d, LOW + 100);
     disk_space_tend(&s);
     cr_expect_eq(s.held, RESERVE, "kept as long as it can be");
-    cr_expect_not(s.full);
+    cr_expect_eq(s.level, DISK_SPACE_OK);
     disk_destroy(d);
 }

@@ -1,0 +1,77 @@
+/* Which writes a member admits when disk space is short. disk_space.h has the levels.
+ *
+ * A full disk takes deletes, but a delete first needs space: it adds a tombstone for each key, and only a compaction
+ * removes both. With small values the tombstones are as large as the data. So deletes get only a part of the free space
+ * between two compactions, and the rest stays for the compaction. */
+#include "base/min.h"
+#include "server/node/health/node_readiness.h"
+#include "server/node/node_private.h"
+
+enum {
+    ROOM_PART = 4, /* for the writes in flight: a value may be in the WAL and in two column families */
+    IN_FLIGHT_BYTES_MIN = 4 << 20,
+    TOMBSTONES_PART = 2, /* of the free space that is left; a tombstone's key is stored three times */
+    TOMBSTONE_BYTES_MIN = 1 << 20,
+};
+
+struct space {
+    int64_t db_bytes; /* the least since the disk became full, or since the last compaction */
+};
+
+static struct space *space_of(const struct node *n)
+{
+    return n->parts[PART_DISK_SPACE];
+}
+
+static bool tombstones_need_compaction(const struct node *n)
+{
+    const int64_t growth = kv_view_db_bytes(n->view) - space_of(n)->db_bytes;
+
+    return stage_disk_full(n->o.stage) && growth >= TOMBSTONE_BYTES_MIN &&
+           (uint64_t)growth > stage_space(n->o.stage).usable_bytes / TOMBSTONES_PART;
+}
+
+/* The level rises only after writes have reached the disk, so those in flight must fit into the room that is left. */
+static bool exceeds_room(const struct node *n, size_t in_flight_bytes, size_t bytes)
+{
+    return in_flight_bytes > 0 &&
+           in_flight_bytes + bytes > max_u64(IN_FLIGHT_BYTES_MIN, stage_space(n->o.stage).room_bytes / ROOM_PART);
+}
+
+enum status node_disk_space_admit(const struct node *n, size_t in_flight_bytes, size_t bytes, int64_t cost)
+{
+    if (stage_disk_exhausted(n->o.stage))
+        return STATUS_NO_DISK_SPACE;
+    if (cost == 0) /* it adds no key and no lease */
+        return tombstones_need_compaction(n) ? STATUS_DISK_NEEDS_COMPACTION : STATUS_OK;
+    if (stage_disk_full(n->o.stage))
+        return STATUS_DISK_FULL;
+    if (node_quorum_lacks_space(n))
+        return STATUS_QUORUM_DISK_FULL;
+    return exceeds_room(n, in_flight_bytes, bytes) ? STATUS_TOO_MANY_REQUESTS : STATUS_OK;
+}
+
+static void init(struct node *n, const struct applied_run *first)
+{
+    (void)first;
+    space_of(n)->db_bytes = kv_view_db_bytes(n->view);
+}
+
+static void turn(struct node *n)
+{
+    if (!stage_disk_full(n->o.stage) || kv_view_db_bytes(n->view) < space_of(n)->db_bytes)
+        space_of(n)->db_bytes = kv_view_db_bytes(n->view);
+}
+
+static void applied(struct node *n, const struct applied_run *run)
+{
+    if (run->compacted_to >= 0)
+        space_of(n)->db_bytes = kv_view_db_bytes(n->view);
+}
+
+const struct node_part node_disk_space_part = {
+    .bytes = sizeof(struct space),
+    .init = init,
+    .applied = applied,
+    .turn = turn,
+};

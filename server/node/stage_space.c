@@ -1,0 +1,128 @@
+/* The stage's use of disk_space.h: it tells other threads the level, and decides what may be written on a full disk. */
+#include "server/node/stage_private.h"
+
+enum {
+    LOOK_EVERY_NS = 10 * 1000 * 1000,
+    /* Of stage_space_wants_flush(), so that a trickle of writes makes few files */
+    FLUSH_BYTES_MIN = 4 << 20,
+    FLUSH_AGE_MS = 2000,
+};
+
+bool stage_disk_full(const struct stage *s)
+{
+    return atomic_load_explicit(&s->space.level, memory_order_relaxed) != DISK_SPACE_OK || s->wal.lacks_space;
+}
+
+bool stage_disk_exhausted(const struct stage *s)
+{
+    return atomic_load_explicit(&s->space.level, memory_order_relaxed) == DISK_SPACE_EXHAUSTED || s->wal.lacks_space;
+}
+
+struct stage_space stage_space(const struct stage *s)
+{
+    return (struct stage_space){s->space.usable_bytes, s->space.room_bytes, s->space.margin_bytes,
+                                s->space.shortfall_bytes};
+}
+
+static void set_level(struct stage *s, enum disk_space_level level)
+{
+    if (s->space.level == level)
+        return;
+    s->space.level = level;
+    if (level == DISK_SPACE_EXHAUSTED)
+        log_warn0(
+            s->o.logger,
+            "no space left on the disk of the data directory or of --wal-dir: rejecting writes, still serving reads");
+    else if (level == DISK_SPACE_FULL)
+        log_warn(s->o.logger, "the disk of the data directory is full: rejecting puts, still accepting deletes",
+                 F_UINT("free-bytes", s->o.space->free_bytes), F_UINT("bytes-to-free", s->space.shortfall_bytes));
+    else
+        log_info0(s->o.logger, "disk space is available again: accepting writes");
+}
+
+static void publish(struct stage *s)
+{
+    s->space.usable_bytes = disk_space_usable(s->o.space);
+    s->space.room_bytes = disk_space_room(s->o.space);
+    s->space.margin_bytes = s->o.space->margin;
+    s->space.shortfall_bytes = disk_space_shortfall(s->o.space);
+    set_level(s, s->o.space->level);
+}
+
+static struct kv_space_needs needs_of(const struct stage *s)
+{
+    struct kv_backend *const tables = s->o.tables;
+
+    return tables->ops->space_needs == NULL ? (struct kv_space_needs){0} : tables->ops->space_needs(tables);
+}
+
+static uint64_t margin_bytes(void *ctx)
+{
+    return needs_of(ctx).margin_bytes;
+}
+
+/* It measures at once. Otherwise each restart would let puts take some of the margin. */
+void stage_space_init(struct stage *s)
+{
+    s->space.usable_bytes = s->space.room_bytes = UINT64_MAX;
+    if (s->o.space == NULL)
+        return;
+    s->o.space->margin_bytes = margin_bytes;
+    s->o.space->ctx = s;
+    disk_space_measure(s->o.space);
+    publish(s);
+}
+
+void stage_space_hit(struct stage *s)
+{
+    if (s->o.space == NULL) {
+        set_level(s, DISK_SPACE_EXHAUSTED);
+        return;
+    }
+    disk_space_hit(s->o.space);
+    publish(s);
+}
+
+/* Writes and other programs can fill a disk between two rounds of maintenance. */
+void stage_space_look(struct stage *s)
+{
+    const uint64_t now = stage_now_ns(s);
+
+    if (s->wal.lacks_space)
+        stage_space_hit(s);
+    if (s->has_wal)
+        s->wal.lacks_space = false; /* nothing waits on the other thread */
+    if (s->o.space == NULL || (now != 0 && now - s->looked_ns < LOOK_EVERY_NS))
+        return;
+    s->looked_ns = now;
+    disk_space_look(s->o.space);
+    publish(s);
+}
+
+void stage_space_tend(struct stage *s)
+{
+    if (s->wal.lacks_space)
+        return;
+    if (s->o.space == NULL) {
+        set_level(s, DISK_SPACE_OK);
+        return;
+    }
+    disk_space_tend(s->o.space);
+    publish(s);
+}
+
+/* Each flush that fails leaves RocksDB with one more partial file. But without any, no space would ever return. */
+bool stage_space_allows_flush(const struct stage *s)
+{
+    const struct disk_space *const space = s->o.space;
+
+    return space == NULL || space->free_bytes >= space->low_bytes ||
+           space->free_bytes >= space->low_bytes / 4 + needs_of(s).unflushed_bytes;
+}
+
+/* Unflushed writes count twice, in the WAL and in the margin, and their files may be compressed. */
+bool stage_space_wants_flush(const struct stage *s, uint64_t unflushed_ms)
+{
+    return raft_log_live_bytes(s->o.log) > s->space.room_bytes &&
+           (unflushed_ms >= FLUSH_AGE_MS || needs_of(s).unflushed_bytes >= FLUSH_BYTES_MIN);
+}
