@@ -52,7 +52,7 @@ static const char *fact_of(const struct condition_facts *facts, struct bytes wan
         return facts->name;
     CONDITION_FACTS(X)
 #undef X
-    assert(!"a template names no fact or phrase");
+    assert(false); /* the template names neither a fact nor a phrase */
     return NULL;
 }
 

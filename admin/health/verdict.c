@@ -40,11 +40,11 @@ static void check_causes(const struct verdict_member *m, const struct report *r,
         if (link->unconfirmed == 1)
             VERDICT_ADD(v, m, CONDITION_MEMBER_UNCONFIRMED, .other = verdict_hex(v, link->id));
     if (r->disk_hangs == 1)
-        VERDICT_ADD(v, m, CONDITION_DISK_HANGS, NULL);
+        VERDICT_ADD(v, m, CONDITION_DISK_HANGS);
     if (r->disk_problem[0] != '\0')
         VERDICT_ADD(v, m, CONDITION_DISK_FAILS, .reason = r->disk_problem);
     if (r->disk_full == 1)
-        VERDICT_ADD(v, m, r->takes_deletes == 1 ? CONDITION_DISK_FULL_FOR_PUTS : CONDITION_DISK_FULL, NULL);
+        VERDICT_ADD(v, m, r->takes_deletes == 1 ? CONDITION_DISK_FULL_FOR_PUTS : CONDITION_DISK_FULL);
 }
 
 enum witness_role { WITNESS_OFF, WITNESS_FAILS, WITNESS_STANDS_BY, WITNESS_VOTES };
@@ -99,7 +99,7 @@ static bool check_quorum(const struct verdict_input *in, struct verdict *v)
     v->may_fail = usable > v->quorum && witness != WITNESS_VOTES ? usable - v->quorum : 0;
     v->can_fail_over = witness == WITNESS_STANDS_BY && v->may_fail > 0 && led == in->member_count;
     if (v->voters == 1)
-        VERDICT_ADD(v, NULL, CONDITION_ONE_VOTER, NULL);
+        VERDICT_ADD(v, NULL, CONDITION_ONE_VOTER);
     else if (v->voters % 2 == 0 && witness == WITNESS_OFF)
         VERDICT_ADD(v, NULL, v->voters == 2 ? CONDITION_TWO_VOTERS : CONDITION_EVEN_VOTERS,
                     .total = verdict_number(v, (int64_t)v->voters),
@@ -109,7 +109,7 @@ static bool check_quorum(const struct verdict_input *in, struct verdict *v)
         VERDICT_ADD(v, NULL, CONDITION_QUORUM_LOST, .count = verdict_number(v, (int64_t)v->voters_up),
                     .total = verdict_number(v, (int64_t)v->voters));
     else if (leaderless > 0 && led == 0)
-        VERDICT_ADD(v, NULL, CONDITION_NO_LEADER, NULL);
+        VERDICT_ADD(v, NULL, CONDITION_NO_LEADER);
     else
         return true;
     return false;
@@ -150,17 +150,17 @@ static void check_service(const struct verdict_input *in, const struct verdict_m
     if (!m->is_up && !m->is_explained && !check_refusal(in, m, v))
         VERDICT_ADD(v, m, down, .reason = m->error, .url = m->peer_url);
     if (m->is_up && m->makes_no_report)
-        VERDICT_ADD(v, m, CONDITION_OTHER_PROGRAM, NULL);
+        VERDICT_ADD(v, m, CONDITION_OTHER_PROGRAM);
     else if (m->is_up && m->report == NULL && !m->is_explained)
-        VERDICT_ADD(v, m, CONDITION_NO_REPORT, NULL);
+        VERDICT_ADD(v, m, CONDITION_NO_REPORT);
     if (m->report != NULL && m->error != NULL)
         VERDICT_ADD(v, m, CONDITION_MEMBER_ERROR, .reason = m->error);
     if (m->report != NULL && m->report->has_leader == 0)
-        VERDICT_ADD(v, m, CONDITION_MEMBER_LEADERLESS, NULL);
+        VERDICT_ADD(v, m, CONDITION_MEMBER_LEADERLESS);
     if (m->is_up && m->lag > VERDICT_LAG_MAX)
         VERDICT_ADD(v, m, CONDITION_MEMBER_LAGS, .count = verdict_number(v, m->lag));
     if (m->is_learner)
-        VERDICT_ADD(v, m, CONDITION_LEARNER, NULL);
+        VERDICT_ADD(v, m, CONDITION_LEARNER);
 }
 
 static bool all_have_room(const struct verdict_input *in)
@@ -179,13 +179,24 @@ static void add_no_space(const struct verdict_input *in, const struct verdict_me
     const struct report *r = owner == NULL ? NULL : owner->report;
 
     if (all_have_room(in))
-        VERDICT_ADD(v, owner, CONDITION_ALARM_NOSPACE_WITH_ROOM, NULL);
+        VERDICT_ADD(v, owner, CONDITION_ALARM_NOSPACE_WITH_ROOM);
     else if (r != NULL && r->disk_full == 1)
-        VERDICT_ADD(v, owner, CONDITION_ALARM_NOSPACE_OF_DISK, NULL);
+        VERDICT_ADD(v, owner, CONDITION_ALARM_NOSPACE_OF_DISK);
     else if (r != NULL && r->compacts_at_quota == 1)
-        VERDICT_ADD(v, owner, CONDITION_ALARM_NOSPACE, NULL);
+        VERDICT_ADD(v, owner, CONDITION_ALARM_NOSPACE);
     else
         VERDICT_ADD(v, owner, CONDITION_ALARM_NOSPACE_WITH_HISTORY, .revision = verdict_revision(in, v));
+}
+
+/* A member is replaced only if the others go on without it. */
+static enum condition_id corrupt_member(const struct verdict_input *in, const struct verdict_member *m,
+                                        const struct verdict *v)
+{
+    if (v->voters == 1 && !m->is_learner)
+        return CONDITION_ALARM_CORRUPT_ALONE;
+    if (v->voters_up - (m->is_up && !m->is_learner) < v->quorum)
+        return CONDITION_ALARM_CORRUPT_WHILE_NEEDED;
+    return has_chosen_auto_join(in) ? CONDITION_ALARM_CORRUPT_WITH_AUTO_JOIN : CONDITION_ALARM_CORRUPT;
 }
 
 static void check_alarm(const struct verdict_input *in, const struct verdict_alarm *alarm, struct verdict *v)
@@ -197,15 +208,13 @@ static void check_alarm(const struct verdict_input *in, const struct verdict_ala
     if (alarm->no_space)
         add_no_space(in, owner, v);
     else if (!alarm->is_corrupt)
-        VERDICT_ADD(v, owner, CONDITION_ALARM, NULL);
+        VERDICT_ADD(v, owner, CONDITION_ALARM);
     else if (alarm->member == 0)
-        VERDICT_ADD(v, NULL, CONDITION_ALARM_CORRUPT_WITHOUT_MAJORITY, NULL);
+        VERDICT_ADD(v, NULL, CONDITION_ALARM_CORRUPT_WITHOUT_MAJORITY);
     else if (owner == NULL)
         VERDICT_ADD(v, NULL, CONDITION_ALARM_CORRUPT_OF_REMOVED, .other = verdict_hex(v, alarm->member));
     else
-        VERDICT_ADD(v, owner,
-                    has_chosen_auto_join(in) ? CONDITION_ALARM_CORRUPT_WITH_AUTO_JOIN : CONDITION_ALARM_CORRUPT,
-                    .url = owner->peer_url);
+        VERDICT_ADD(v, owner, corrupt_member(in, owner, v), .url = owner->peer_url);
 }
 
 /* Its comparisons with the other running members. */
@@ -223,7 +232,7 @@ static void check_data(const struct verdict_input *in, const struct verdict_memb
         worst = data > worst ? data : worst;
     }
     if (worst == REPORT_DATA_DIFFERENT)
-        VERDICT_ADD(v, m, CONDITION_DATA_DIFFERS, NULL);
+        VERDICT_ADD(v, m, CONDITION_DATA_DIFFERS);
     v->data = worst > v->data ? worst : v->data;
 }
 
@@ -232,22 +241,22 @@ static void check_data(const struct verdict_input *in, const struct verdict_memb
 static void check_settings(const struct verdict_member *m, const struct report *r, struct verdict *v)
 {
     if (r->unsafe_no_fsync == 1)
-        VERDICT_ADD(v, m, CONDITION_NO_FSYNC, NULL);
+        VERDICT_ADD(v, m, CONDITION_NO_FSYNC);
     if (r->invalid_retention == 1)
-        VERDICT_ADD(v, m, CONDITION_INVALID_RETENTION, NULL);
+        VERDICT_ADD(v, m, CONDITION_INVALID_RETENTION);
     if (r->force_new_cluster == 1)
-        VERDICT_ADD(v, m, CONDITION_FORCED, NULL);
+        VERDICT_ADD(v, m, CONDITION_FORCED);
     if (r->force_names_nobody == 1)
-        VERDICT_ADD(v, m, CONDITION_FORCED_ON_NOBODY, NULL);
+        VERDICT_ADD(v, m, CONDITION_FORCED_ON_NOBODY);
     if (r->split_members > 0)
-        VERDICT_ADD(v, m, r->split_members == 1 ? CONDITION_CAN_SPLIT : CONDITION_CAN_SPLIT_TOGETHER, NULL);
+        VERDICT_ADD(v, m, r->split_members == 1 ? CONDITION_CAN_SPLIT : CONDITION_CAN_SPLIT_TOGETHER);
     if (r->urls_pending == 1)
-        VERDICT_ADD(v, m, CONDITION_URLS_PENDING, NULL);
+        VERDICT_ADD(v, m, CONDITION_URLS_PENDING);
     if (r->peer_port_admits_clients == 1) /* without authentication, clients have full access anyway */
         verdict_add(v, m,
                     (struct condition){CONDITION_SHARED_CA, .level = r->auth_enabled == 1 ? LEVEL_USUAL : LEVEL_NOTE});
     if (r->debug_logging == 1)
-        VERDICT_ADD(v, m, CONDITION_DEBUG_LOGGING, NULL);
+        VERDICT_ADD(v, m, CONDITION_DEBUG_LOGGING);
 }
 
 /* Only --auto-join and --auto-restore read the token once a cluster exists. */
@@ -361,9 +370,9 @@ void verdict_make(const struct verdict_input *in, struct verdict *v)
     if (up < 2 && in->member_count > 1)
         v->data = REPORT_DATA_UNKNOWN; /* nothing to compare with; the members that are down are findings already */
     else if (v->data == REPORT_DATA_UNKNOWN)
-        VERDICT_ADD(v, NULL, CONDITION_DATA_UNVERIFIED, NULL);
+        VERDICT_ADD(v, NULL, CONDITION_DATA_UNVERIFIED);
     else if (v->data == REPORT_DATA_PARTIAL)
-        VERDICT_ADD(v, NULL, CONDITION_DATA_PARTIAL, NULL);
+        VERDICT_ADD(v, NULL, CONDITION_DATA_PARTIAL);
 }
 
 static float higher(float a, float b)

@@ -31,7 +31,7 @@ static void check_member(const struct verdict_member *m, bool leader_works, stru
     const struct condition own = reported_by(r);
 
     if (r->has_backup == 0)
-        VERDICT_ADD(v, m, m->is_leader ? CONDITION_BACKUP_OFF_ON_LEADER : CONDITION_BACKUP_PARTLY_OFF, NULL);
+        VERDICT_ADD(v, m, m->is_leader ? CONDITION_BACKUP_OFF_ON_LEADER : CONDITION_BACKUP_PARTLY_OFF);
     else if (r->backup_failing == 1 && leader_works)
         verdict_add(v, m,
                     (struct condition){CONDITION_BACKUP_FAILS_ON_FOLLOWER, own.facts,
@@ -41,7 +41,7 @@ static void check_member(const struct verdict_member *m, bool leader_works, stru
     if (r->backup_kept[0] != '\0')
         VERDICT_ADD(v, r->backup_is_local == 1 ? m : NULL, CONDITION_BACKUP_KEPT, .reason = r->backup_kept);
     if (r->backup_shares_disk == 1 && r->backup_is_local != 1)
-        VERDICT_ADD(v, m, CONDITION_BACKUP_SHARES_DISK, NULL);
+        VERDICT_ADD(v, m, CONDITION_BACKUP_SHARES_DISK);
 }
 
 /* Releases before 0.3.0 do not say whether their backup fails. */
@@ -61,7 +61,7 @@ static void check_state(const struct report *r, struct verdict *v)
     if (r->backup_age_s > VERDICT_BACKUP_AGE_S)
         VERDICT_ADD(v, NULL, CONDITION_BACKUP_OLD, .count = verdict_number(v, r->backup_age_s / 60));
     else if (r->backup_age_s == REPORT_UNKNOWN && r->backup_failing != 1)
-        VERDICT_ADD(v, NULL, r->backup_missing == 1 ? CONDITION_BACKUP_UNKNOWN : CONDITION_BACKUP_PENDING, NULL);
+        VERDICT_ADD(v, NULL, r->backup_missing == 1 ? CONDITION_BACKUP_UNKNOWN : CONDITION_BACKUP_PENDING);
 }
 
 /* The leader makes the backup. If its report has none, the other members still know the age of the last one. */
@@ -78,12 +78,12 @@ void verdict_check_backup(const struct verdict_input *in, struct verdict *v)
             source = m;
     }
     if (without == in->member_count)
-        VERDICT_ADD(v, NULL, has_etcd ? CONDITION_BACKUP_OFF_WITH_ETCD : CONDITION_BACKUP_OFF, NULL);
+        VERDICT_ADD(v, NULL, has_etcd ? CONDITION_BACKUP_OFF_WITH_ETCD : CONDITION_BACKUP_OFF);
     if (source == NULL)
         return;
     v->backup = source->report;
     if (v->backup->backup_is_local == 1)
-        VERDICT_ADD(v, NULL, CONDITION_BACKUP_IS_LOCAL, NULL);
+        VERDICT_ADD(v, NULL, CONDITION_BACKUP_IS_LOCAL);
     EACH_MEMBER(m, in)
         if (m->report != NULL)
             check_member(m, source->is_leader && v->backup->backup_failing == 0, v);

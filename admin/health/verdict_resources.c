@@ -125,7 +125,7 @@ void verdict_check_resources(const struct verdict_input *in, const struct verdic
         VERDICT_ADD(v, m, CONDITION_CONNECTIONS_HIGH, .count = verdict_number(v, r->connections),
                     .percent = verdict_number(v, r->connections_percent));
     if (r->has_uncounted_prefixes == 1)
-        VERDICT_ADD(v, m, CONDITION_PREFIXES_UNCOUNTED, NULL);
+        VERDICT_ADD(v, m, CONDITION_PREFIXES_UNCOUNTED);
     for (enum report_certificate i = 0; i < REPORT_CERTIFICATES; i++)
         if (expires_soon(r, i))
             add_certificate(m, i, v);

@@ -704,8 +704,7 @@ struct backup_other_leaf backup_descent_rival(const struct backup_catalog *c, ui
     return rival;
 }
 
-bool backup_descent_was_replaced(const struct backup_catalog *c, uint64_t cluster, uint64_t writer,
-                                 uint64_t before_unix_ms)
+bool backup_descent_was_replaced(const struct backup_catalog *c, uint64_t cluster, uint64_t writer)
 {
     const struct leaf *l;
     struct tree t;
@@ -713,7 +712,7 @@ bool backup_descent_was_replaced(const struct backup_catalog *c, uint64_t cluste
 
     tree_init(&t, c, 0);
     l = find_leaf(&t, cluster, writer);
-    was = l != NULL && l->by_note == CLOSED && l->end.unix_ms < before_unix_ms;
+    was = l != NULL && l->by_note == CLOSED;
     tree_deinit(&t);
     return was;
 }

@@ -57,9 +57,8 @@ bool backup_descent_connects(const struct backup_catalog *c, uint64_t cluster,
                              uint64_t other); /* likewise, these two */
 /* Whether a note says that the history which ends with this writer was outlived. */
 bool backup_descent_is_outlived(const struct backup_catalog *c, uint64_t cluster, uint64_t writer);
-/* Whether a restore or a recovery has replaced the history that ends with this writer, and it ended before that time. */
-bool backup_descent_was_replaced(const struct backup_catalog *c, uint64_t cluster, uint64_t writer,
-                                 uint64_t before_unix_ms);
+/* Whether a restore or a recovery has replaced the history that ends with this writer. */
+bool backup_descent_was_replaced(const struct backup_catalog *c, uint64_t cluster, uint64_t writer);
 /* The origin note of a history; NULL: none. */
 const struct backup_object *backup_descent_origin(const struct backup_catalog *c, uint64_t cluster, uint64_t writer);
 /* For people, such as "restored from revision 42 of cluster 1f". Takes NULL. */

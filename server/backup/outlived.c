@@ -25,23 +25,22 @@ static bool begins_directory(const struct backup_catalog *c, const struct backup
 }
 
 /* Retention deletes nothing of a history that a restore has replaced either. */
-static bool has_ended(const struct backup_outlived *o, const struct backup_object *end, uint64_t before_unix_ms)
+static bool has_ended(const struct backup_outlived *o, const struct backup_object *end)
 {
     return backup_descent_is_outlived(o->all, end->cluster, end->writer) ||
-           (backup_descent_was_replaced(o->all, end->cluster, end->writer, before_unix_ms) &&
+           (backup_descent_was_replaced(o->all, end->cluster, end->writer) &&
             backup_descent_connects(o->all, o->cluster, end->cluster));
 }
 
 /* Sets `ended` for the objects of such histories, but not for those of the own history's writers. */
-static void find_objects(const struct backup_outlived *o, const struct backup_history *own, uint64_t before_unix_ms,
-                         bool *ended)
+static void find_objects(const struct backup_outlived *o, const struct backup_history *own, bool *ended)
 {
     const struct backup_catalog *c = o->all;
     for (size_t i = 0; i < c->count; i++) {
         const struct backup_object *end = &c->objects[i];
         struct backup_history h;
 
-        if (!begins_directory(c, end) || !backup_history_ends(c, end) || !has_ended(o, end, before_unix_ms))
+        if (!begins_directory(c, end) || !backup_history_ends(c, end) || !has_ended(o, end))
             continue;
         backup_history_find(c, end->cluster, end->writer, &h);
         for (size_t k = 0; k < c->count; k++)
@@ -121,7 +120,7 @@ static void list_directories(const struct backup_outlived *o, const bool *ended,
         buf_printf(out, "%s%zu more directories", out->len == 0 ? "" : " and ", more);
 }
 
-void backup_outlived_describe(const struct backup_outlived *o, uint64_t before_unix_ms, char *text, size_t size)
+void backup_outlived_describe(const struct backup_outlived *o, char *text, size_t size)
 {
     bool *ended = mem_zalloc((o->all->count + 1) * sizeof *ended);
     struct buf directories = {0};
@@ -129,7 +128,7 @@ void backup_outlived_describe(const struct backup_outlived *o, uint64_t before_u
 
     backup_history_find(o->all, o->cluster, o->writer, &own);
     assert(size > WORDS_BYTES);
-    find_objects(o, &own, before_unix_ms, ended);
+    find_objects(o, &own, ended);
     list_directories(o, ended, size - WORDS_BYTES, &directories);
     text[0] = '\0';
     if (directories.len > 0)

@@ -18,7 +18,7 @@ struct backup_outlived { /* all borrowed */
 
 /* Stores the notes for those that ended before that time, and adds them to `all`. The next call repeats a failed one. */
 void backup_outlived_record(const struct backup_outlived *o, uint64_t before_unix_ms);
-/* Names their size and their directories; "": there are none. */
-void backup_outlived_describe(const struct backup_outlived *o, uint64_t before_unix_ms, char *text, size_t size);
+/* Names the size and the directories of these, and of those that a restore has replaced; "": there are none. */
+void backup_outlived_describe(const struct backup_outlived *o, char *text, size_t size);
 
 #endif

@@ -25,6 +25,31 @@ def a_broken_backup_is_reported_to_every_user_of_a_shared_store() -> None:
 
 
 @test
+def a_start_is_no_problem_until_it_has_lasted() -> None:
+    python("""
+        import time
+        began = time.monotonic()
+        with orlop.Server("data", ["--log-level=fatal"], name="a", peers=sys.argv[1]) as server:
+            found = until(lambda: [problem for problem in server.problems() if problem.code == "not_running"], "the problem")
+            assert time.monotonic() - began >= 10 and found[0].level == orlop.ProblemLevel.WARN, found
+    """, ",".join(f"{name}=http://127.0.0.1:{free_port()}" for name in "abc"))
+
+
+@test
+def the_commands_in_a_problems_advice_reach_the_store() -> None:
+    python("""
+        import re, shlex, subprocess
+        with orlop.Server("my data", ["--quota-backend-bytes=1000000", "--log-level=fatal"]) as server:
+            for number in range(9):
+                server.client().put(f"app/{number}", "v" * 100000)
+            problem, = until(lambda: [problem for problem in server.problems() if problem.code == "quota_high"], "the problem")
+            for command in re.findall(r"`orlopctl (.*?)`", problem.advice):
+                subprocess.run([sys.argv[1], *shlex.split(command.replace("PREFIX", "app/"))], check=True, capture_output=True, cwd="/")
+            assert server.client().get("app/0") is None, problem
+    """, f"{BUILD}/orlopctl")
+
+
+@test
 def an_exit_completes_the_backup_and_never_hangs() -> None:
     program = compiled("habits.c")
     env = {**INSTALLED, "ASAN_OPTIONS": "detect_leaks=0"}  # the server is never freed

@@ -150,8 +150,7 @@ CONDITION(DIRECTORY_MOVED, "directory_moved", WARN, OTHER, "{reason}",
 /* Data that orlop has moved aside. It never deletes any. */
 #define DELETE_KEPT(when)                                                                                              \
     STEP(when ", run `rm -r {path}` on that host.")                                                                    \
-    CHART(when ", run `kubectl delete --wait=false pvc/data-{name} pod/{name}`, but only while two other members are "    \
-               "healthy.")
+    CHART(when ", delete that directory from a pod with a shell that mounts the claim data-{name}.")
 CONDITION(KEPT_DAMAGED, "kept_data", NOTE, OTHER, "keeps the damaged data from before a heal in {path}[ ({size})]",
     DELETE_KEPT("Its disk may be failing, so check it. When you have found no write missing"), .is_local = true)
 CONDITION(KEPT_REPLACED, "kept_data", NOTE, OTHER,

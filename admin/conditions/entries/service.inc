@@ -146,6 +146,14 @@ CONDITION(ALARM_CORRUPT, "alarm_corrupt", BAD, ALARM, "alarm CORRUPT: its data d
 CONDITION(ALARM_CORRUPT_WITH_AUTO_JOIN, "alarm_corrupt", BAD, ALARM,
     "alarm CORRUPT: its data differs from that of the other members",
     STEP("Stop it, move its data directory away, and run `orlopctl alarm disarm`. Then start it; --auto-join replaces it."))
+/* Without this member there would be no quorum to replace it. */
+CONDITION(ALARM_CORRUPT_WHILE_NEEDED, "alarm_corrupt", BAD, ALARM,
+    "alarm CORRUPT: its data differs from that of the other members, and they have no quorum without it",
+    STEP("Keep its data for now. Bring any other members back, and run doctor again. If there are only two, restore both "
+         "from a snapshot of the other one."))
+CONDITION(ALARM_CORRUPT_ALONE, "alarm_corrupt", BAD, ALARM,
+    "alarm CORRUPT: its data is in doubt, and no other member has a copy",
+    STEP("If you trust its data, run `orlopctl alarm disarm`. Otherwise restore a backup from before the alarm."))
 CONDITION(ALARM_CORRUPT_WITHOUT_MAJORITY, "alarm_corrupt", BAD, ALARM,
     "alarm CORRUPT: the members' data differs, and no majority agrees",
     STEP("Decide which member has the right data, save it with `orlopctl snapshot save FILE`, and restore all members "

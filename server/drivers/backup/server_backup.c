@@ -327,7 +327,7 @@ static void survey(const struct server_backup *b, struct log_step *l, struct bac
 
     visible->founding = b->settings->founding;
     backup_outlived_record(&o, l->oldest_unix_ms);
-    backup_outlived_describe(&o, l->oldest_unix_ms, l->outlived, sizeof l->outlived);
+    backup_outlived_describe(&o, l->outlived, sizeof l->outlived);
     backup_gap_find(o.own, o.cluster, o.writer, backup_retained_since_ms(b->config), l->gap);
 }
 

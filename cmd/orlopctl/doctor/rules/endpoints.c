@@ -74,9 +74,9 @@ static void explain_no_list(const struct survey *s, struct verdict *v)
     if (learner != NULL && responding == 0)
         VERDICT_ADD(v, NULL, CONDITION_ONLY_A_LEARNER, .name = learner->name);
     else if (waiting > 0) /* they close gRPC connections, which the client takes for a wrong scheme */
-        VERDICT_ADD(v, NULL, CONDITION_NO_LIST_WHILE_WAITING, NULL);
+        VERDICT_ADD(v, NULL, CONDITION_NO_LIST_WHILE_WAITING);
     else if (silent > 0)
-        VERDICT_ADD(v, NULL, CONDITION_NO_LIST_WHILE_SILENT, NULL);
+        VERDICT_ADD(v, NULL, CONDITION_NO_LIST_WHILE_SILENT);
     else if (reason_of(s->list_error) == REASON_LEARNER)
         VERDICT_ADD(v, NULL, CONDITION_NO_LIST_FROM_LEARNER, .reason = s->list_error);
     else

@@ -42,7 +42,7 @@ void rules_check_host(const struct survey *s, struct verdict *v)
     if (host->commented != NULL)
         VERDICT_ADD(v, NULL, CONDITION_COMMENT_IN_VALUE, .name = host->name, .flag = host->commented);
     if (host->recovery_file_is_stale)
-        VERDICT_ADD(v, NULL, CONDITION_RECOVERY_FILE_STALE, NULL);
+        VERDICT_ADD(v, NULL, CONDITION_RECOVERY_FILE_STALE);
     else if (host->stale_recovery_file != NULL)
         VERDICT_ADD(v, NULL, CONDITION_RECOVERY_FILE_HERE_STALE, .name = host->name, .path = host->stale_recovery_file);
     for (const struct survey_difference *d = host->k3s_differences; d != NULL && d->server != NULL; d++)
@@ -51,5 +51,5 @@ void rules_check_host(const struct survey *s, struct verdict *v)
     check_gateway(host, v);
     verdict_add_kept(v, &(struct verdict_member){.name = host->name}, &host->kept);
     if (host->has_unfinished_command)
-        VERDICT_ADD(v, NULL, CONDITION_COMMAND_UNFINISHED, NULL);
+        VERDICT_ADD(v, NULL, CONDITION_COMMAND_UNFINISHED);
 }

@@ -46,7 +46,7 @@ static void check_responding(const struct survey_member *seen, const struct verd
         VERDICT_ADD(v, m, is_gone ? CONDITION_ADVERTISED_URL_GONE : CONDITION_ADVERTISED_URL_UNREACHABLE,
                     .url = seen->advertised_url, .reason = seen->advertised_error);
     if (seen->lacks_report)
-        VERDICT_ADD(v, m, seen->lacks_call ? CONDITION_REPORT_ONLY_OVER_HTTP : CONDITION_REPORT_UNREAD, NULL);
+        VERDICT_ADD(v, m, seen->lacks_call ? CONDITION_REPORT_ONLY_OVER_HTTP : CONDITION_REPORT_UNREAD);
 }
 
 /* For a member that does not respond. CONDITION_NONE: it is down. */
@@ -132,7 +132,7 @@ void rules_check_tls(const struct survey *s, struct verdict *v)
         if (m->report == NULL || m->report->certificate_left_s[REPORT_SERVER_CERTIFICATE] == REPORT_UNKNOWN)
             check_expiry(s, m, shown, v);
         if (is_plain_and_remote(s->members[i].endpoint))
-            VERDICT_ADD(v, m, CONDITION_NOT_ENCRYPTED, NULL);
+            VERDICT_ADD(v, m, CONDITION_NOT_ENCRYPTED);
     }
 }
 

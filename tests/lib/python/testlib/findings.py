@@ -20,8 +20,8 @@ def await_finding(source: Any, code: str, *flags: str) -> Finding:
     return until(lambda: findings(source, code, *flags), f"the finding {code}", poll_seconds=0.5)[0]
 
 
-def advised(finding: Finding, start: str) -> list[str]:
-    """The words of the first printed command that begins with `start`."""
+def advised(finding: Finding, start: str, **placeholders: str) -> list[str]:
+    """The words of the first printed command that begins with `start`, with values for the words in capitals."""
     commands = [command for command in re.findall(r"`(.*?)`", finding["do"]) if command.startswith(start)]
     expect(commands, f"the advice has no `{start}`: {finding}")
-    return shlex.split(commands[0])
+    return [re.sub(r"(?<![^=])[A-Z][A-Z-]+$", lambda name: placeholders[name[0]], word) for word in shlex.split(commands[0])]

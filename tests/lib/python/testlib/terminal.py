@@ -11,10 +11,10 @@ from .wait import until
 
 
 class Terminal:
-    def __init__(self, *command: object, env: Mapping[str, str] | None = None) -> None:
+    def __init__(self, *command: object, env: Mapping[str, str] | None = None, columns: int = 120) -> None:
         self._ours, self._theirs = os.openpty()
         os.set_blocking(self._ours, False)
-        termios.tcsetwinsize(self._ours, (24, 120))
+        termios.tcsetwinsize(self._ours, (24, columns))
         self._shown, self._seen = b"", 0
         self.process = subprocess.Popen(["setsid", "--ctty", *map(str, command)], env=environment({"TERM": "xterm", **(env or {})}),
                                         stdin=self._theirs, stdout=self._theirs, stderr=self._theirs)

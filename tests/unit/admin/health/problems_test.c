@@ -40,7 +40,7 @@ Test(problems, one_is_logged_once_it_has_lasted_and_again_after_a_relapse)
         struct buf list = {0};
         struct listed_problem listed[PROBLEMS_MAX];
 
-        VERDICT_ADD(&v, NULL, CONDITION_NO_REPORT, NULL);
+        VERDICT_ADD(&v, NULL, CONDITION_NO_REPORT);
         for (size_t k = 0; k < steps[i].found; k++)
             VERDICT_ADD(&v, &member, CONDITION_MEMBER_ERROR, .reason = "x");
         problems_note(&problems, steps[i].now_s * 1000, &v, &logger, &list);
@@ -74,7 +74,7 @@ Test(problems, the_list_stays_filled_while_one_turns_into_another)
         struct buf list = {0};
         struct listed_problem listed[PROBLEMS_MAX];
 
-        VERDICT_ADD(&v, &member, steps[i].found, NULL);
+        VERDICT_ADD(&v, &member, steps[i].found);
         problems_note(&problems, steps[i].now_s * 1000, &v, &logger, &list);
         cr_expect_eq(problems_decode(buf_bytes(&list), listed) == 0 ? LEVEL_GOOD : listed[0].level, steps[i].listed,
                      "step %zu", i);

@@ -272,7 +272,7 @@ Test(verdict, a_cause_hides_its_effects_in_any_order)
         struct verdict v = {.arena = &arena};
 
         for (size_t i = 0; i < count; i++)
-            VERDICT_ADD(&v, NULL, ids[(order < count ? order + i : order - i) % count], NULL);
+            VERDICT_ADD(&v, NULL, ids[(order < count ? order + i : order - i) % count]);
         cr_expect(v.findings->condition.id == CONDITION_SITE_DOWN && v.findings->next == NULL, "order %zu", order);
         arena_deinit(&arena);
     }
@@ -336,6 +336,23 @@ Test(verdict, findings_have_their_figures_and_the_commands_of_their_member)
     set_up(&f, "uud");
     f.in.installation.kind = INSTALLED_BY_INIT;
     expect_first(&f, "unreachable", "`orlopctl join TOKEN --replace m3`");
+}
+
+Test(verdict, a_corrupt_member_is_replaced_only_if_the_others_keep_a_quorum)
+{
+    static const char *const rows[][2] = {{"uuu", "member remove 1"},
+                                          {"uuuud", "member remove 1"},
+                                          {"uud", "Keep its data"},
+                                          {"u", "If you trust its data"}};
+
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        struct fixture f;
+
+        set_up(&f, rows[i][0]);
+        f.in.alarms = &(struct verdict_alarm){.member = 1, .is_corrupt = true};
+        f.in.alarm_count = 1;
+        expect_first(&f, "alarm CORRUPT", rows[i][1]);
+    }
 }
 
 Test(verdict, the_backups_state_is_a_condition_and_only_an_old_release_needs_its_text_read)

@@ -1,0 +1,106 @@
+"""After `init`, the commands that doctor prints work as printed, in the state that prints them."""
+import json
+import re
+import shutil
+from pathlib import Path
+
+from points import backed_up, site
+from testlib import ORLOPCTL, expect, expect_equal, folder, run, spawn, test, until
+from testlib.findings import advised, await_finding, findings
+from testlib.host import Host, cluster
+
+
+def follow(host, finding, start, *flags, **placeholders):
+    return host.ctl(*advised(finding, start, **placeholders)[1:], *flags)
+
+
+def join(new, through, finding):
+    token = follow(through, finding, "orlopctl token create").strip()
+    return new.set_up(*advised(finding, "orlopctl join", TOKEN=token)[1:]).start()
+
+
+@test
+def a_single_server_grows_by_following_the_notes():
+    (a,) = cluster(1)
+    for code in "backup_is_local", "backup_shares_disk":
+        follow(a, await_finding(a, code), "orlopctl settings set", URL=f"file://{folder()}")
+    join(Host("b"), a, await_finding(a, "one_voter"))
+    follow(a, await_finding(a, "even_voters"), "orlopctl settings set", URL=f"file://{folder()}")
+    until(lambda: not findings(a, "even_voters"), "the witness to end the note", poll_seconds=1)
+
+
+def dashboard_findings(host):
+    """A function that reads them."""
+    url = re.findall(r"http://\S+", spawn(*host.command(ORLOPCTL, *host.ctl_flags, "dashboard")).stdout.readline())[0]
+    jar = Path(folder(), "cookies")
+    run("curl", "-s", "--noproxy", "*", "-c", jar, url)
+    return lambda: json.loads(run("curl", "-s", "--noproxy", "*", "-b", jar, url.split("?")[0] + "dashboard.json"))["health"]["findings"]
+
+
+@test
+def the_dashboard_and_doctor_replace_or_remove_a_dead_server_alike():
+    a, _, c = cluster(3)
+    a.lead()
+    shown = dashboard_findings(a)
+    c.kill()
+    finding = await_finding(a, "member_down")
+    until(lambda: [f["help"] for f in shown() if f["code"] == "member_down"] == [finding["do"]], "doctor's advice on the dashboard")
+    d = join(Host("d"), a, finding)
+    expect_equal(sorted(a.voters()), ["a", "b", "d"], "the voters after the replacement")
+    d.kill()
+    follow(a, await_finding(a, "member_down"), "orlopctl leave", "--yes")
+    expect_equal(sorted(a.voters()), ["a", "b"], "the voters after the removal")
+
+
+@test
+def a_stopped_server_gives_up_its_data_and_doctor_names_what_it_keeps():
+    a, _, c = cluster(3)
+    c.stop()
+    finding = await_finding(c, "not_running")
+    expect_equal(findings(c, "member_down"), [], "the effects of the stop")
+    follow(c, finding, "orlopctl leave", "--yes")
+    c.set_up(*advised(finding, "orlopctl join", TOKEN=a.token())[1:]).start()
+    kept = {advised(finding, "rm -r")[2] for finding in findings(c, "kept_data")}
+    expect_equal(kept, {str(path) for path in c.root.rglob("*.aside-*")}, "the kept data")
+    expect(len(kept) >= 2, f"too little was kept: {kept}")
+
+
+def kept_on_disk(host):
+    return [finding for finding in findings(host, "kept_data") if "backup target" not in finding["what"]]
+
+
+@test
+def the_backup_from_before_a_restore_is_named_and_can_be_deleted():
+    (a,) = site(1)
+    revision, (old,) = backed_up(a, "k", "old"), list(a.data.with_name("backup").iterdir())
+    a.ctl("restore", "--whole-cluster", f"--rev={revision}", "--yes")
+    until(lambda: any(re.search(rf"MB in file://{old}$", finding["what"]) for finding in findings(a, "kept_data")), "the finding",
+          poll_seconds=1)
+    shutil.rmtree(old)
+    revision = backed_up(a, "k", "new")
+    a.ctl("put", "k", "newest")
+    a.ctl("restore", "--whole-cluster", f"--rev={revision}", "--yes")
+    expect_equal(a.value("k"), "new", "the value from the backup that is left")
+
+
+@test
+def kept_data_is_named_with_its_size_until_it_is_deleted():
+    (a,) = site(1)
+    revision = backed_up(a, "k", "old")
+    backed_up(a, "k", "new")
+    a.ctl("restore", "--whole-cluster", f"--rev={revision}", "--yes")
+    follow(a, kept_on_disk(a)[0], "orlopctl restore", "--yes")
+    expect_equal(a.value("k"), "new", "the value after the return")
+
+    backed_up(a, "k", "newest")
+    a.stop()
+    max((a.data / "member/kv").glob("*.sst"), key=lambda path: path.stat().st_size).unlink()
+    a.start().stop()
+    while_stopped = kept_on_disk(a)
+    expect_equal(kept_on_disk(a.start()), while_stopped, "the findings of the running member")
+    expect(any("member.damaged-1" in finding["what"] for finding in while_stopped), f"the heal is not named: {while_stopped}")
+    for finding in while_stopped:
+        expect(re.search(r"\([\d.]+ [kM]B\)", finding["what"]), f"no size: {finding}")
+        run(*advised(finding, "rm -r"))
+    expect_equal((kept_on_disk(a), [path.name for path in a.data.glob("member*")]), ([], ["member"]), "what is left")
+    expect_equal(a.value("k"), "newest", "the value")

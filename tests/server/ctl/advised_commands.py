@@ -1,0 +1,145 @@
+"""Every command that the catalogue of conditions prints is run by a test in the state that prints it, or has a reason why not."""
+import json
+import re
+from pathlib import Path
+
+from testlib import ORLOPCTL, ROOT, expect, expect_equal, run, test
+
+BY_HAND, INIT, MANAGED, LIFE = "server/ctl/advice.py", "hosts/managed/advice.py", "hosts/managed/", "hosts/life/search.py"
+REPLACES = BY_HAND, "a_lost_member_is_replaced"
+REPLACES_CORRUPT = BY_HAND, "a_corrupt_member_is_replaced"
+COMPACTS = BY_HAND, "history_is_compacted_near_and_at_the_quota"
+DELETES = BY_HAND, "keys_are_deleted_near_and_at_the_quota"
+READS = BY_HAND, "the_commands_that_only_read_work"
+FULL_VOLUME = "server/resources/full_volume.py", "the_advice_for_a_full_volume_works"
+GROWS_BY_HAND =  BY_HAND, "a_single_member_gets_a_snapshot_and_a_second_member"
+GROWS = INIT, "a_single_server_grows_by_following_the_notes"
+DEAD_SERVER = INIT, "the_dashboard_and_doctor_replace_or_remove_a_dead_server_alike"
+GIVES_UP = INIT, "a_stopped_server_gives_up_its_data_and_doctor_names_what_it_keeps"
+KEPT = INIT, "kept_data_is_named_with_its_size_until_it_is_deleted"
+
+OTHER_PROGRAM = "it is another program's, and only reads"
+ONLY_READS = "it only reads, and does the same in every state; other tests run it"
+NEEDS_KUBERNETES = "it needs a Kubernetes cluster, which CI lacks"
+NEEDS_SYSTEMD = "it needs systemd, and the tests that reach this state start and stop the member themselves"
+NO_GATEWAY = "it needs a k3s that was started under a release without the gateway; hosts/site/boots.py runs it beside a current one"
+SEARCH_ONLY =  "no fixed test reaches this state; the search over a site's life runs it when doctor prints it (hosts/life/doctors.py)"
+AS_IN_ANY_STATE = "the cluster serves in this state, so it does what its own tests show"
+
+# For each command: the codes that print it, or "*" for the rest, each with a test as (file, name), or with the reason.
+REJOIN = {
+    "one_voter": GROWS,
+    "dismissed": (MANAGED + "successors.py", "new_keys_stop_an_old_server_until_it_joins"),
+    "two_clusters": (MANAGED + "successors.py", "choose_the_first"),
+    "site_moved": (LIFE, "a_site_moves"),
+    "settings_lost": (LIFE, "a_server_loses_etc"),
+    "backup_not_chosen host_not_serving no_data site_down": SEARCH_ONLY,
+    "even_voters": AS_IN_ANY_STATE,
+}
+COMMANDS = {
+    "df -i": {"*": OTHER_PROGRAM},
+    "journalctl -u k3s": {"*": OTHER_PROGRAM},
+    "journalctl -u orlop": {"*": OTHER_PROGRAM},
+    "journalctl -u orlop-gateway": {"*": OTHER_PROGRAM},
+    "kubeadm certs renew all": {"*": "it needs a kubeadm host whose certificates expire"},
+    "kubectl -n NAMESPACE delete --wait=false pvc/data-NAME pod/NAME": {"*": NEEDS_KUBERNETES},
+    "kubectl -n NAMESPACE describe pod NAME": {"*": NEEDS_KUBERNETES},
+    "kubectl -n NAMESPACE logs NAME": {"*": NEEDS_KUBERNETES},
+    "orlopctl adopt": {"version_differs": "it is a dialogue, which tests/etcd/migration/adopt.py holds with mixed clusters"},
+    "orlopctl alarm disarm": {"alarm_corrupt": REPLACES_CORRUPT, "alarm_nospace": DELETES},
+    "orlopctl alarm list": {"alarm": "no release of orlop or etcd raises an alarm of a third type"},
+    "orlopctl compaction": {"disk_full": FULL_VOLUME},
+    "orlopctl compaction REVISION": {"alarm_nospace largest_prefix quota_high": COMPACTS},
+    "orlopctl defrag --cluster": {"alarm_nospace": (BY_HAND, "etcd_is_defragmented_at_the_quota"), "quota_high": AS_IN_ANY_STATE},
+    "orlopctl del": {"disk_full": FULL_VOLUME},
+    "orlopctl del --prefix PREFIX": {"alarm_nospace quota_high": DELETES},
+    "orlopctl doctor": {"*": ONLY_READS},
+    "orlopctl doctor --user root": {"needs_login": ("server/ctl/doctor.py", "doctor_asks_for_credentials_instead_of_replacing_members")},
+    "orlopctl du": {"alarm_nospace largest_prefix quota_high": DELETES},
+    "orlopctl endpoint hashkv --cluster": {"data_partial": READS},
+    "orlopctl endpoint status": {"other_cluster": READS},
+    "orlopctl init --recover FILE": {"host_is_copy no_data settings_lost site_down site_moved": SEARCH_ONLY},
+    "orlopctl init --without NAME": {
+        "migration_waits": (MANAGED + "existing_k3s.py", "a_migration_is_cancelled_or_completed_without_a_lost_server")},
+    "orlopctl join": {"k3s_elsewhere": "no test makes k3s use another datastore behind a member that serves"},
+    "orlopctl join --address ADDRESS": {"address_lost advertised_url": "no test takes the address from a member that keeps running"},
+    "orlopctl join TOKEN": REJOIN | {
+        "not_running": GIVES_UP,
+        "migration_waits": (MANAGED + "existing_k3s.py", "the_newest_server_of_an_embedded_etcd_is_imported")},
+    "orlopctl join TOKEN --replace NAME": {"member_down": DEAD_SERVER},
+    "orlopctl leave --force": {"not_running": GIVES_UP, "dismissed host_is_copy member_copied": SEARCH_ONLY},
+    "orlopctl leave NAME": {
+        "member_down": DEAD_SERVER,
+        "server_absent": (MANAGED + "whole_cluster.py", "doctor_reports_a_server_that_has_not_rejoined_until_it_is_given_up")},
+    "orlopctl member add NAME --learner --peer-urls URL": {
+        "alarm_corrupt": REPLACES_CORRUPT, "member_down": REPLACES, "one_voter": GROWS_BY_HAND},
+    "orlopctl member promote ID": {"learner": REPLACES},
+    "orlopctl member remove ID": {"alarm_corrupt": REPLACES_CORRUPT, "member_down": REPLACES},
+    "orlopctl quota list": {"prefix_quota_full prefix_quota_high": READS, "*": ONLY_READS},
+    "orlopctl recover": {
+        "quorum_lost": (BY_HAND, "a_lost_quorum_is_recovered"),
+        "lacks_writes": ("server/witness/failures.py", "a_recovery_names_the_loss_and_fences_the_other_server"),
+        "not_running": (MANAGED + "points.py", "after_a_lost_wal_doctor_names_the_command_that_takes_the_backups_writes"),
+        "member_silent no_member_list site_down site_moved tables_damaged": SEARCH_ONLY},
+    "orlopctl recover --peer-urls=PEER-URL-OF-A-SURVIVOR": {
+        "member_silent": (BY_HAND, "a_restarted_survivor_is_recovered"),
+        "no_member_list": "no member is known here, so there is no survivor to run it on; member_silent has one"},
+    "orlopctl recover --peer-urls=PEER-URL-OF-THE-LEARNER": {"no_member_list": (BY_HAND, "a_learner_that_alone_survives_is_recovered")},
+    "orlopctl recovery-file": {
+        "recovery_file_stale": (MANAGED + "points.py", "a_stale_recovery_file_is_reported_on_the_server_that_keeps_it")},
+    "orlopctl restore --whole-cluster --time now --history OTHER": {
+        "backup_not_chosen": (MANAGED + "points.py", "after_a_rollback_doctor_names_the_restore_that_returns_the_writes")},
+    "orlopctl restore --whole-cluster FILE": {"alarm_corrupt": "no test makes the two servers of an `init` cluster differ"},
+    "orlopctl restore --whole-cluster PATH": {"kept_data": KEPT},
+    "orlopctl settings set": {
+        "settings_differ": (MANAGED + "shared_settings.py", "a_change_without_a_quorum_is_local_until_it_is_repeated"),
+        "backup_failing": "its arguments depend on the setting that is wrong"},
+    "orlopctl settings set --backup-target URL": {
+        "backup_is_local backup_shares_disk": GROWS, "backup_not_chosen": SEARCH_ONLY, "backup_failing backup_off": AS_IN_ANY_STATE},
+    "orlopctl settings set --k3s-token-file PATH": {"k3s_token": (MANAGED + "k3s_tokens.py", "only_a_token_that_opens_the_data_is_set")},
+    "orlopctl settings set --witness URL": {"even_voters": GROWS},
+    "orlopctl settings show": {"*": ONLY_READS},
+    "orlopctl snapshot save FILE": {
+        "alarm_corrupt": ("server/recovery/backup_trust.py", "a_restore_clears_an_alarm_that_names_no_member"),
+        "backup_off": GROWS_BY_HAND,
+        "backup_target": AS_IN_ANY_STATE},
+    "orlopctl token create": REJOIN | {"member_down": DEAD_SERVER},
+    "orlopctl top": {"*": ONLY_READS},
+    "orlopctl top --by client": {"prefix_quota_full prefix_quota_high": READS, "*": ONLY_READS},
+    "orlopctl upgrade": {
+        "version_differs": ("hosts/site/upgrades.py", "a_cluster_is_upgraded_one_member_at_a_time_and_rolled_back"),
+        "gateway_unused": NO_GATEWAY},
+    "orloputl backup list": {"*": ONLY_READS},
+    "orloputl backup list --target URL": {"*": ONLY_READS},
+    "orloputl backup list --target URL -w table": {"*": ONLY_READS},
+    "orloputl recover PATH": {
+        "tables_damaged": ("server/recovery/scrub.py", "the_weekly_pass_finds_damage_and_only_a_cluster_repairs_it")},
+    "rm -r PATH": {"kept_data": KEPT},
+    "systemctl restart k3s": {"gateway_unused": NO_GATEWAY},
+    "systemctl restart orlop": {"*": NEEDS_SYSTEMD},
+    "systemctl restart orlop-gateway": {"gateway_fails": "the test of a stopped gateway restarts k3s instead, which starts it too"},
+    "systemctl start orlop": {"*": NEEDS_SYSTEMD},
+    "systemctl stop orlop": {"*": NEEDS_SYSTEMD},
+}
+
+
+def printed():
+    """The codes of each command, without what the chart and an embedded member add to reach orlopctl."""
+    found = {}
+    for row in map(json.loads, run(ORLOPCTL, "doctor", "--catalogue").splitlines()):
+        for command in re.findall(r"`(.*?)`", " ".join(row["do"].values())):
+            found.setdefault(re.sub(r"^kubectl -n NAMESPACE exec POD -- | --endpoints DATA-DIR$", "", command), set()).add(row["code"])
+    return found
+
+
+@test
+def every_advised_command_is_tested_or_has_a_reason():
+    found = printed()
+    expect_equal(sorted(found.keys() ^ COMMANDS.keys()), [], "commands that only the catalogue or only this file has")
+    for command, rows in COMMANDS.items():
+        listed = {code for codes in rows for code in codes.split()}
+        missing = set() if "*" in listed else found[command] - listed
+        expect_equal((sorted(missing), sorted(listed - found[command] - {"*"})), ([], []), f"missing and stale codes of `{command}`")
+        expect(isinstance(rows.get("*", ""), str), f"a test of `{command}` must name the codes whose state it reaches")
+        for file, name in (row for row in rows.values() if isinstance(row, tuple)):
+            expect(re.search(rf'def {name}\(|"{name}":', Path(ROOT, "tests", file).read_text()), f"{file} has no test {name}")
