@@ -105,7 +105,7 @@ CONDITION(READ_TIMES_OUT, "read_times_out", WARN, SERVICE, "cannot serve a linea
 CONDITION(CLOCK_DIFFERS, "clock_differs", WARN, OTHER, "its clock is {count} s {what} this host's",
     STEP("Synchronize both hosts with NTP. Certificates, tokens and backups depend on the clock."))
 #define ISSUE_AGAIN                                                                                                    \
-    STEP("Issue a new client certificate. On a kubeadm host: `kubeadm certs renew all`.")                              \
+    STEP("Issue a new client certificate. On a kubeadm host: `kubeadm certs renew NAME`.")                              \
     INIT("Issue a new client certificate, as the manual's Security page describes.")                                   \
     CHART("Replace the certificate in the clients' Secret.") \
     EMBEDDED("Issue a new client certificate.")

@@ -117,7 +117,7 @@ CONDITION(AUDIT_LINES_LOST, "audit_lines_lost", WARN, OTHER,
     STEP("Check the permissions of --audit-log, and the space and speed of its disk."))
 
 #define RENEW                                                                                                          \
-    STEP("Replace the certificate and key files; no restart is needed. On a kubeadm host: `kubeadm certs renew all`.")    \
+    STEP("Replace the certificate and key files; no restart is needed. On a kubeadm host: `kubeadm certs renew NAME`.")    \
     INIT("A member renews its own certificates, so check its clock, and read {log}.")                                  \
     CHART("Replace the certificate in the members' Secret; no restart is needed.")                                     \
     EMBEDDED("Replace the certificate and key files; no restart is needed.")

@@ -41,7 +41,7 @@ COMMANDS = {
     "journalctl -u k3s": {"*": OTHER_PROGRAM},
     "journalctl -u orlop": {"*": OTHER_PROGRAM},
     "journalctl -u orlop-gateway": {"*": OTHER_PROGRAM},
-    "kubeadm certs renew all": {"*": "it needs a kubeadm host whose certificates expire"},
+    "kubeadm certs renew NAME": {"*": "it needs a kubeadm host whose certificates expire"},
     "kubectl -n NAMESPACE delete --wait=false pvc/data-NAME pod/NAME": {"*": NEEDS_KUBERNETES},
     "kubectl -n NAMESPACE describe pod NAME": {"*": NEEDS_KUBERNETES},
     "kubectl -n NAMESPACE logs NAME": {"*": NEEDS_KUBERNETES},
