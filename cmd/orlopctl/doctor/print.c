@@ -33,11 +33,11 @@ static void print_finding(struct ctl *c, const struct verdict_finding *f)
     }
     json_begin_object(&out, NULL);
     jsonl_text(&out, "level", label);
-    jsonl_text(&out, "code", f->code);
     if (f->who != NULL)
         jsonl_text(&out, "member", f->who);
     jsonl_text(&out, "what", f->text);
     jsonl_text(&out, "do", f->help);
+    jsonl_text(&out, "code", f->code);
     jsonl_print(&out);
 }
 
