@@ -1,5 +1,6 @@
 /* orlopctl uninstall: leaves the cluster, removes the programs, and lists the files that stay. */
 #include "cmd/orlopctl/cluster/leave.h"
+#include "cmd/orlopctl/host/members.h"
 #include "cmd/orlopctl/k3s/hand_back.h"
 
 static void add_remains(struct ctl *c, struct variables *all, const char *pattern, const char *what)
@@ -8,10 +9,41 @@ static void add_remains(struct ctl *c, struct variables *all, const char *patter
         variables_set(all, *path, what);
 }
 
+static bool has_other_members(const struct managed *m)
+{
+    MEMBERS_EACH(one, m)
+        if (strcmp(one->name, m->name) != 0)
+            return true;
+    return false;
+}
+
+/* Whether deleting this path or URL would delete one of the targets. */
+static bool holds_any(const char *place, const struct variables *targets)
+{
+    VARIABLES_EACH(e, targets, "") {
+        const char *rest = text_after(e->key, place) ?: text_after(text_after(e->key, "file://") ?: "", place);
+
+        if (rest != NULL && (*rest == '\0' || *rest == '/'))
+            return true;
+    }
+    return false;
+}
+
+static void print_remains(const struct variables *all, const struct variables *shared_targets)
+{
+    puts("orlop is uninstalled.");
+    VARIABLES_EACH(e, shared_targets, "")
+        printf("Keep the backup in %s: the cluster's other servers use it.\n", e->key);
+    puts("The user orlop stays, and so does the following. Delete what you no longer need.");
+    VARIABLES_EACH(e, all, "")
+        if (!holds_any(e->key, shared_targets))
+            printf("  %-9s %s\n", e->value, e->key);
+}
+
 static void list_remains(struct ctl *c)
 {
     const size_t root_len = strlen(local_path(c, ""));
-    struct variables all = {&c->arena, NULL};
+    struct variables all = {&c->arena, NULL}, shared_targets = {&c->arena, NULL};
     struct managed m;
 
     add_remains(c, &all, "/etc/orlop/*", "keys");
@@ -29,11 +61,9 @@ static void list_remains(struct ctl *c)
         if (local_exists(m.wal_dir))
             variables_set(&all, m.wal_dir, "data");
         if (*m.shared.backup_target != '\0')
-            variables_set(&all, m.shared.backup_target, "backup");
+            variables_set(has_other_members(&m) ? &shared_targets : &all, m.shared.backup_target, "backup");
     }
-    puts("orlop is uninstalled. Its user stays, and so does the following. Delete what you no longer need.");
-    VARIABLES_EACH(e, &all, "")
-        printf("  %-9s %s\n", e->value, e->key);
+    print_remains(&all, &shared_targets);
 }
 
 static struct uninstall_survey survey_host(const struct leave *l)

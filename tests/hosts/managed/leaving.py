@@ -101,9 +101,13 @@ def uninstall_lists_all_that_it_leaves():
 
 @test
 def uninstall_takes_a_member_out_first():
-    a, b = cluster(2)
-    b.ctl("uninstall", "--yes")
+    target = f"file://{folder()}"
+    a, b = cluster(2, f"--backup-target={target}")
+    kept, deletable = b.ctl("uninstall", "--yes").split("Delete what you no longer need")
+    expect(f"Keep the backup in {target}" in kept and target not in deletable, f"the live backup is not kept: {kept}{deletable}")
     expect_equal(list(a.await_vote().voters()), ["a"], "the voters")
+    a.server.close()
+    expect(target in a.ctl("uninstall", "--force", "--yes").split("Delete what")[1], "the last server does not list the backup")
 
 
 @test
