@@ -28,14 +28,19 @@ struct restore {
     bool lists_kept;  /* the keys that --only-missing leaves */
 };
 
-static void open_states(struct restore *r, struct difference *d)
+static struct orlop_request *get_present(const struct restore *r)
 {
     const struct line *l = &r->c->line;
+
+    return orlop_with(ctl_with_range(orlop_get(ctl_client(r->c), orlop_str(l->args[0])), l), ORLOP_REVISION, r->now);
+}
+
+static void open_states(struct restore *r, struct difference *d)
+{
     struct pieces now, then;
 
     past_open(&r->then, &then);
-    pieces_open(&now, orlop_with(ctl_with_range(orlop_get(ctl_client(r->c), orlop_str(l->args[0])), l), ORLOP_REVISION,
-                                 r->now));
+    pieces_open(&now, get_present(r));
     difference_open(d, now, then);
 }
 
@@ -76,6 +81,8 @@ static uint64_t show(struct restore *r)
             difference_print(r->c, now, then);
         if (then != NULL)
             guard_add_write(&r->guard, ctl_from(then->key), ctl_from(then->value));
+        else
+            guard_add_delete(&r->guard, ctl_from(now->key), ctl_from(now->value));
         r->puts += then != NULL;
         r->deletes += then == NULL;
         r->leases += then != NULL && then->lease != 0;
@@ -193,6 +200,30 @@ static void check_arguments(const struct ctl *c)
         ctl_fail(CTL_BAD_ARGUMENTS, "the range is empty: END must sort after KEY");
 }
 
+static bool is_one_key(const struct line *l)
+{
+    return l->arg_count == 1 && !line_has(l, "prefix") && !line_has(l, "from-key");
+}
+
+/* If nothing differs and the range is empty now, it was empty then too, so its name is probably wrong. */
+static void require_keys(const struct restore *r)
+{
+    const struct line *l = &r->c->line;
+    const Etcdserverpb__RangeResponse *found =
+        ctl_call(r->c, orlop_with(orlop_with(get_present(r), ORLOP_KEYS_ONLY, 1), ORLOP_LIMIT, 1),
+                 &etcdserverpb__range_response__descriptor);
+
+    if (found->n_kvs == 0)
+        ctl_fail(CTL_ERROR,
+                 "nothing was changed: there is no key %s\"%s\", either at %s or now. Check the name with `orlopctl "
+                 "ls`, %sor choose an earlier state",
+                 is_one_key(l)           ? ""
+                 : line_has(l, "prefix") ? "with the prefix "
+                                         : "in the range from ",
+                 l->args[0], past_text(&r->then),
+                 is_one_key(l) ? "add --prefix for all keys that begin with it, " : "");
+}
+
 static void print_summary(const struct restore *r, uint64_t count)
 {
     const struct line *l = &r->c->line;
@@ -202,9 +233,7 @@ static void print_summary(const struct restore *r, uint64_t count)
     if (count == 0 && r->skipped == 0)
         fprintf(stderr, "Nothing %s from %s.%s\n", line_has(l, "only-missing") ? "is missing" : "differs",
                 past_text(&r->then),
-                l->arg_count > 1 || line_has(l, "prefix") || line_has(l, "from-key")
-                    ? ""
-                    : " Only that key was compared; add --prefix for all keys that begin with it.");
+                is_one_key(l) ? " Only that key was compared; add --prefix for all keys that begin with it." : "");
     if (r->leases > 0)
         fprintf(stderr,
                 "%" PRIu64 " of the keys to restore had a lease. They return without one and will not expire, so a "
@@ -233,6 +262,8 @@ void ctl_restore(struct ctl *c)
     guard_init(&r.guard, &r.then, BYTES_LIT(OBJECT_DEFAULT_PREFIX));
     r.now = ctl_revision_now(c);
     count = show(&r);
+    if (count == 0 && r.skipped == 0)
+        require_keys(&r);
     print_summary(&r, count);
     guard_check_writes(&r.guard);
     guard_deinit(&r.guard);

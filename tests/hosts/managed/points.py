@@ -82,6 +82,24 @@ def a_member_that_has_healed_continues_its_local_backup():
 
 
 @test
+def an_undo_after_a_rollback_needs_no_flag():
+    a, = site(1, f"--backup-target=file://{folder()}")
+    data, image = a.root / "var/lib/orlop/data", f"{folder()}/image"
+    a.server.close()
+    shutil.copytree(data, image)
+    a.start()
+    for i in range(3):
+        put(a, "abandoned", str(i))
+    backed_up(a, "abandoned", "last")
+    a.server.close()
+    shutil.rmtree(data)
+    shutil.move(image, data)
+    alive = delete_shop(a.start())
+    for words in ["--namespace=shop"], ["--namespace=shop", f"--rev={alive}"], [SHOP, f"--rev={alive}"]:
+        expect(SHOP in a.ctl("restore", *words, "--dry-run"), f"{words} finds nothing")
+
+
+@test
 def a_server_that_joined_later_names_one_that_has_the_deletion():
     a, = site(1)
     alive = delete_shop(a)

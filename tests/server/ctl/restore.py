@@ -29,3 +29,15 @@ def restore_and_load_can_leave_leased_keys_out():
         expect_equal(member.contents(), {"a/new-lock": "v", "a/plain": "v"}, f"the keys after {words[0]}")
     has(member.attempt("restore", "a/", "--prefix", f"--rev={then}", "--dry-run").stderr, "1 of the keys to restore had a lease")
     has(member.attempt("load", dump).stderr, "1 keys of the input had a lease", "--skip-leased")
+
+
+@test
+def restore_fails_for_keys_that_exist_neither_then_nor_now():
+    member = Member().start()
+    then = f"--rev={member.put('app/a', 'v')}"
+    for words in ["app/b"], ["app/"], ["apq/", "--prefix"], ["b", "c"], ["b", "--from-key"], ["app/b", "--dry-run"]:
+        done = member.attempt("restore", *words, then, "--yes")
+        expect_equal(done.returncode, 1, f"the status of {done}")
+        has(done.stderr, "there is no key", "orlopctl ls")
+    for words in ["app/a"], ["app/", "--prefix"], ["app/a", "--only-missing"]:
+        member.ctl("restore", *words, then, "--yes")

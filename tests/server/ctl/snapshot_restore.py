@@ -103,10 +103,11 @@ def a_snapshot_of_another_kubernetes_cluster_is_refused() -> None:
     site = Site()
     file = site.save()
     site.delete(SHOP)
+    site.etcd.put("app/later", "v")
     site.store(SYSTEM, uid="other")
     for words in ["--namespace=shop"], [SHOP], ["/k/names", "--prefix"], ["/", "--from-key"]:
         has(site.refusal(file, *words), "another Kubernetes cluster")
-    lacks(site.restore(file, "app/", "--prefix"), "Kubernetes")
+    lacks(site.restore(file, "app/", "--prefix", "--dry-run"), "Kubernetes")
     site.store("/k/namespaces/default")
     site.etcd.put(SYSTEM, "k8s:enc:aescbc:v1:key:sealed")
     has(site.restore(file, SHOP, "--yes"), "Warning: cannot tell", "1 of 1 keys")
@@ -124,7 +125,7 @@ def an_encryption_key_that_is_out_of_use_needs_a_confirmation() -> None:
     site.etcd.put("/k/secrets/a/rotated", "k8s:enc:aescbc:v1:old2:b")
     has(site.refusal(plain, SECRET), "provider identity")
     for subject in "--namespace=shop", SECRET:
-        has(site.restore(file, subject, "--dry-run"), "encryption key k8s:enc:aescbc:v1:old,")
+        has(site.restore(file, subject, "--dry-run"), "encryption key k8s:enc:aescbc:v1:old")
         has(site.refusal(file, subject), "without --yes")
     terminal = typed(site.etcd, "restore", SECRET, f"--snapshot={file}")
     terminal.wait_for("Write 1 keys")

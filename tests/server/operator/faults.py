@@ -137,6 +137,7 @@ def restore_keys(d: Deployment) -> None:
     member = d.any_member()
     done = member.attempt(*d.user, "restore", PREFIX, "--prefix", goal, "--yes")
     possible = moment.vouched if by_time else moment.revision in d.model.states
+    possible = possible and bool(moment.keys or d.model.keys)  # a prefix that has no keys then or now is an error
     expect(done.returncode == 0 or not possible, f"restore {goal} failed: {done.stderr}")
     wanted = moment.keys if done.returncode == 0 else d.model.keys
     expect_equal(member.contents(d.cluster.token), wanted, f"the keys after restore {goal}, which exited with {done.returncode}")

@@ -1,6 +1,7 @@
 """`orlopctl restore` from a backup, and `orloputl backup log`. tests/apps/kubernetes has the same under real controllers."""
 import json
 import os
+import shutil
 import signal
 import socket
 import time
@@ -144,7 +145,7 @@ def the_search_needs_a_current_backup_and_names_earlier_deletions() -> None:
     has(site.restore("--namespace=shop", "--yes", status=1), f"ends at revision {end},", f"cluster is at revision {end + 2},")
     has(site.restore("--namespace=shop", f"--rev={alive[0]}", "--dry-run"), SHOP)
     has(site.restore("a", "--time=@" + str(time.time_ns() // 1000000), status=1), "or --time now")
-    site.restore("a", "--time=now")
+    site.restore("/k/namespaces/kube-system", "--time=now")
 
 
 @test
@@ -161,6 +162,85 @@ def the_backup_of_an_earlier_cluster_is_named() -> None:
     has(site.restore("--namespace=shop", status=1), "no deletion", f"--cluster selects one of: {old}")
     has(site.restore("--namespace=shop", f"--rev={alive}", status=1), "backups of other clusters")
     has(site.restore("--namespace=shop", f"--cluster={old}", "--dry-run"), "another cluster or history", SHOP)
+
+
+@test
+def an_undo_after_a_rollback_reads_the_clusters_own_history() -> None:
+    site, image = Site(), f"{folder()}/image"
+    site.store("/k/namespaces/kube-system")
+    site.member.stop()
+    shutil.copytree(site.member.data_dir, image)
+    site.member.start()
+    lost = site.store(SHOP, uid="abandoned")
+    wait_backed_up(site.target, lost)
+    then, abandoned = f"--time=@{time.time_ns() // 1000000}", backup_ranges(site.target)[-1]["history"]
+    wait_backed_up(site.target, site.member.put("tick", ""))
+    site.member.stop()
+    shutil.rmtree(site.member.data_dir)
+    os.rename(image, site.member.data_dir)
+    site.member.start()
+    alive = site.store(SHOP, uid="present")
+    site.delete(SHOP)
+    has(site.restore(SHOP, f"--rev={alive}", "--dry-run"), "present")
+    has(site.restore(SHOP, f"--rev={lost}", "--dry-run", status=1), "raised the revision")
+    for words in [f"--rev={lost}", f"--history={abandoned}"], [then]:
+        has(site.restore(SHOP, *words, "--dry-run"), "abandoned")
+    site.restore("--namespace=shop", "--yes")
+    has(site.member.contents()[SHOP], "present")
+    has(site.restore(SHOP, "--time=now"), "Nothing differs")
+
+
+@test
+def no_source_restores_a_secret_whose_key_is_out_of_use() -> None:
+    site, secret, live, widget = Site(), "/k/secrets/shop/password", "/k/secrets/a/live", "/k/example.com/widgets/shop/w"
+    old, new = (f"k8s:enc:aescbc:v1:aescbckey-2026-03-01T09:{minute}:07Z:" for minute in (14, 15))
+    for key in "/k/namespaces/kube-system", SHOP:
+        site.store(key)
+    site.member.put(widget, old + "\x01")
+    then = f"--rev={site.member.put(secret, old + 'x:')}"  # ciphertext that looks like a part of the name
+    site.store(SHOP, deletionTimestamp="now")
+    site.delete(secret, widget, SHOP)
+    before = site.member.put(live, new + "\x01")
+    has(site.member.attempt("restore", secret, then, "--yes").stderr, "no live object there uses", "without --yes")
+    has(site.restore("--namespace=shop", "--yes", status=1), old[:-1], "no live object there uses", "without --yes")
+    has(site.restore(widget, then, "--yes", status=1), "no live Secret uses")
+    expect_equal(site.written(before), [], "what was written")
+    site.member.put(live, old + "\x01")
+    site.member.ctl("restore", secret, then, "--yes")
+    site.member.ctl("restore", widget, then, "--yes")
+
+
+@test
+def every_custom_resource_keeps_a_version_of_its_crd() -> None:
+    site, first, second = Site(), "/k/example.com/widgets/shop/first", "/k/example.com/widgets/shop/second"
+
+    def crd(*versions: str) -> int:
+        spec = {"versions": [{"name": name} for name in versions]}
+        return site.member.put(CRD, json.dumps({"metadata": {"uid": CRD}, "spec": spec, "status": {"storedVersions": versions}}))
+
+    def widget(key: str, version: str) -> int:
+        return site.member.put(key, json.dumps({"apiVersion": f"example.com/{version}", "metadata": {"uid": key}}))
+
+    def refusal(*words: str) -> str:
+        before, done = site.member.revision(), site.member.attempt("restore", *words, "--yes")
+        expect_equal((done.returncode, site.member.revision()), (1, before), f"the status and the revision after {done}")
+        return done.stderr
+
+    for key in "/k/namespaces/kube-system", SHOP:
+        site.store(key)
+    crd("v1alpha1")
+    encrypted = f"--rev={site.member.put(first, 'k8s:enc:aescbc:v1:key:')}"
+    then = f"--rev={widget(first, 'v1alpha1')}"
+    site.delete(first)
+    crd("v1")
+    for words in [first], ["--namespace=shop"]:
+        has(refusal(*words, then), "have version v1alpha1, which the CRD widgets.example.com no longer has")
+    has(refusal("--namespace=shop", encrypted), "may have version v1alpha1")
+    widget(second, "v1")
+    has(refusal(CRD, then), "lacks version v1, which live objects have")
+    expect_equal(site.member.attempt("restore", "/k/", "--prefix", then, "--dry-run").stderr, "", "the warnings if all is restored")
+    crd("v1", "v1alpha1")
+    site.member.ctl("restore", first, then, "--yes")
 
 
 @test

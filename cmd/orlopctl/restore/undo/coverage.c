@@ -4,11 +4,17 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "base/buf.h"
+#include "base/moment.h"
+#include "base/os/clock.h"
 #include "cmd/orlopctl/commands.h"
 #include "cmd/orlopctl/http.h"
 #include "cmd/orlopctl/restore/undo/past.h"
 
-enum { UPLOAD_S = 8 }; /* the wait beyond --backup-delay */
+enum {
+    UPLOAD_S = 8,        /* the wait beyond --backup-delay */
+    ID_RANDOM_BITS = 20, /* of a history's ID; the bits above are a time (server/backup/catalog.h) */
+};
 
 struct range_end {
     uint64_t history; /* 0: there is no range */
@@ -23,12 +29,20 @@ enum reach {
     CURRENT,
 };
 
+struct history { /* of the endpoints' cluster ID */
+    struct range_end end;
+    int64_t first_revision;
+    enum reach reach;
+};
+
 struct listing {
     struct range_end selected; /* the newest of the ranges that the flags select */
     bool foreign;              /* the flags select another cluster or history */
     const char *others;        /* " ID ID": the clusters that they do not select */
     int64_t first_revision;
     enum reach reach;
+    bool has_several;   /* histories of the endpoints' cluster ID */
+    struct history own; /* the one that the endpoints write; zero: it is not known */
 };
 
 /* 0: none. An invalid one is left to orloputl. */
@@ -54,6 +68,62 @@ static void keep_newer(struct range_end *kept, struct range_end other)
         *kept = other;
 }
 
+/* The ranges of a history are listed together, oldest first. */
+static void add_range(struct buf *histories, struct range_end end, int64_t from, int64_t wanted)
+{
+    struct history *last =
+        histories->len == 0 ? NULL : (struct history *)(void *)(histories->data + histories->len) - 1;
+
+    if (last == NULL || last->end.history != end.history) {
+        buf_append(histories, &(struct history){end, from, end.revision >= wanted ? CURRENT : BEHIND}, sizeof *last);
+        return;
+    }
+    last->end = end;
+    if (last->reach != CURRENT && end.revision >= wanted)
+        last->reach = from == end.revision ? BASE_ONLY : CURRENT;
+}
+
+/* When its newest writer began. */
+static uint64_t start_ms_of(uint64_t history)
+{
+    return history >> ID_RANDOM_BITS;
+}
+
+/* 0: it is no time. */
+static uint64_t unix_ms_of(const char *time)
+{
+    struct moment moment;
+    char why[256];
+
+    return moment_parse(time, clock_unix_ms(), &moment, why, sizeof why) == OK ? moment.from_ms : 0;
+}
+
+/* Whether it had ended when another one began that may be the cluster's. */
+static bool is_abandoned(const struct history *h, const struct history *all, size_t count, int64_t now)
+{
+    for (const struct history *other = all; other < all + count; other++)
+        if (other->end.history > h->end.history && other->end.revision <= now &&
+            start_ms_of(other->end.history) >= unix_ms_of(h->end.time))
+            return true;
+    return false;
+}
+
+static void find_own(const struct buf *histories, int64_t now, struct listing *out)
+{
+    const struct history *all = (const void *)histories->data;
+    const size_t count = histories->len / sizeof *all;
+    size_t found = 0;
+
+    out->has_several = count > 1;
+    for (size_t i = 0; i < count; i++) {
+        if (all[i].reach == BEHIND || all[i].end.revision > now || is_abandoned(&all[i], all, count, now))
+            continue;
+        out->own = found++ == 0 ? all[i] : (struct history){0};
+        if (all[i].reach > out->reach)
+            out->reach = all[i].reach;
+    }
+}
+
 static struct listing list_ranges(struct ctl *c, int64_t wanted)
 {
     const uint64_t own = past_cluster_id(c), history = id_of(line_text(&c->line, "history"));
@@ -61,10 +131,10 @@ static struct listing list_ranges(struct ctl *c, int64_t wanted)
     struct listing all = {.selected.time = "", .others = "", .foreign = cluster != own, .first_revision = INT64_MAX};
     struct range_end named = {.time = ""};
     struct past_lines l;
-    uint64_t previous_history = 0;
+    struct buf histories = {0};
     int64_t now;
 
-    past_lines_open(&l, c, "list", (const char *[]){"--write-out=json", NULL});
+    past_lines_open(&l, c, "list", 0, (const char *[]){"--write-out=json", NULL});
     now = ctl_revision_now(c);
     while (past_lines_next(&l)) {
         const uint64_t id = id_of(json_as_text(json_get(l.line, "cluster")));
@@ -72,9 +142,8 @@ static struct listing list_ranges(struct ctl *c, int64_t wanted)
         const struct range_end end = end_of(c, &l);
         const int64_t from = past_lines_int(&l, "fromRevision");
 
-        if (all.reach != CURRENT && id == own && end.revision >= wanted && end.revision <= now)
-            all.reach = from == end.revision && end.history == previous_history ? BASE_ONLY : CURRENT;
-        previous_history = end.history;
+        if (id == own)
+            add_range(&histories, end, from, wanted);
         if ((id == cluster || history != 0) && from < all.first_revision)
             all.first_revision = from;
         if (end.history == history)
@@ -85,6 +154,8 @@ static struct listing list_ranges(struct ctl *c, int64_t wanted)
             all.others = ctl_text(c, "%s%s", all.others, word);
     }
     past_lines_close(&l);
+    find_own(&histories, now, &all);
+    buf_deinit(&histories);
     all.foreign |= all.reach == BEHIND && line_given(&c->line, "bucket-as-of");
     if (named.history != 0 && named.history != all.selected.history) {
         all.selected = named;
@@ -134,6 +205,14 @@ static struct listing await_revision(struct ctl *c, int64_t wanted)
     return all;
 }
 
+static bool names_source(struct ctl *c)
+{
+    const struct line *l = &c->line;
+
+    return line_given(l, "history") || line_given(l, "bucket-as-of") ||
+           (line_given(l, "cluster") && id_of(line_text(l, "cluster")) != past_cluster_id(c));
+}
+
 struct coverage coverage_require(struct ctl *c)
 {
     const char *target = line_text(&c->line, "backup-target");
@@ -159,7 +238,35 @@ struct coverage coverage_require(struct ctl *c)
                  ", so the backup may lack the last deletion. Check that the backup runs, or choose a state with --rev "
                  "or --time; `orloputl backup log` lists the changes",
                  target, all.selected.revision, all.selected.time, wanted);
-    return (struct coverage){others_text(c, &all), all.first_revision};
+    return (struct coverage){others_text(c, &all), all.first_revision,
+                             all.has_several && !names_source(c) ? all.own.end.history : 0};
+}
+
+uint64_t coverage_history_of(struct ctl *c, int64_t revision, const char *time)
+{
+    const int64_t wanted = ctl_revision_now(c);
+    struct listing all;
+    bool is_on_its_way;
+
+    if (names_source(c))
+        return 0;
+    all = list_ranges(c, wanted);
+    is_on_its_way = all.selected.history != 0 && revision > all.selected.revision && revision <= wanted;
+    if (all.reach == BEHIND && (all.has_several || is_on_its_way))
+        all = await_revision(c, wanted);
+    if (!all.has_several)
+        return 0;
+    if (time != NULL) /* an earlier time may be one at which the cluster had another history */
+        return strcmp(time, "now") == 0 || unix_ms_of(time) >= start_ms_of(all.own.end.history) ? all.own.end.history
+                                                                                                : 0;
+    if (all.own.end.history == 0 && revision > all.selected.revision)
+        ctl_fail(CTL_ERROR,
+                 "nothing was changed: the newest history in %s ends at revision %" PRId64
+                 ", and another one may have used revision %" PRId64
+                 " for other writes. Check that the backup runs, or pass --history with an ID from `orloputl backup "
+                 "list -w table`",
+                 line_text(&c->line, "backup-target"), all.selected.revision, revision);
+    return revision >= all.own.first_revision ? all.own.end.history : 0;
 }
 
 bool coverage_has_cluster(struct ctl *c)

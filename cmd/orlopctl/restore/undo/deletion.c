@@ -27,6 +27,7 @@ struct burst { /* changes with at most RELATED_MS between them */
 
 struct search {
     const struct subject *subject;
+    uint64_t history; /* that was read; 0: the flags or orloputl chose it */
     struct position began;
     struct buf former;              /* struct position: earlier values of `began` */
     int64_t first_created;          /* the create revision of the first such object that was seen; 0: none */
@@ -156,14 +157,14 @@ static void take_change(struct search *s, struct past_lines *l)
 }
 
 /* The subject's own key and those of its contents all have a slash and its first word. */
-static struct search search_since(struct ctl *c, const struct subject *subject, const char *since)
+static struct search search_since(struct ctl *c, const struct subject *subject, uint64_t history, const char *since)
 {
     const struct bytes name = object_name_of(subject->prefix, subject->key).name;
     const char *word = ctl_text(c, "%.*s", (int)name.len, (const char *)name.data);
-    struct search s = {.subject = subject};
+    struct search s = {.subject = subject, .history = history};
     struct past_lines l;
 
-    past_lines_open(&l, c, "log",
+    past_lines_open(&l, c, "log", history,
                     (const char *[]){"--write-out=json", ctl_text(c, "--since=%s", since),
                                      ctl_text(c, "--contains=/%.*s", (int)strcspn(word, "."), word), "--",
                                      ctl_text(c, "%.*s", (int)subject->prefix.len, (const char *)subject->prefix.data),
@@ -222,7 +223,7 @@ static void search_elsewhere(struct ctl *c, struct search *s, struct point_place
         local_use_backup(c, earlier);
     if (earlier != NULL && coverage_has_cluster(c)) {
         fprintf(stderr, "Searching this host's earlier backup in %s.\n", earlier);
-        *s = search_since(c, subject, WHOLE_BACKUP);
+        *s = search_since(c, subject, 0, WHOLE_BACKUP);
     }
     if (s->began.revision == 0 && (was_deleted || s->deleted))
         ctl_fail(CTL_ERROR,
@@ -236,19 +237,20 @@ static void search_elsewhere(struct ctl *c, struct search *s, struct point_place
                  subject->text, others);
 }
 
-static int64_t find(struct ctl *c, const struct subject *subject, struct point_places host)
+static void find(struct past *past, const struct subject *subject, struct point_places host)
 {
     /* Most deletions are recent, and a search replays all that follows its start. */
     static const char *const periods[][2] = {{"24h", "the last day"}, {WHOLE_BACKUP, "the whole backup"}};
+    struct ctl *c = past->c;
     const struct coverage coverage = coverage_require(c);
-    struct search s = search_since(c, subject, "1h");
+    struct search s = search_since(c, subject, coverage.history, "1h");
     size_t searched = 0;
     int64_t began;
 
     for (; searched < ARRAY_LEN(periods) && (s.began.revision == 0 || (s.inferred && !s.was_alive)); searched++) {
         fprintf(stderr, "Searching %s for the deletion of %s.\n", periods[searched][1], subject->text);
         buf_deinit(&s.former);
-        s = search_since(c, subject, periods[searched][0]);
+        s = search_since(c, subject, s.history, periods[searched][0]);
     }
     if (s.began.revision == 0)
         search_elsewhere(c, &s, host, coverage.others);
@@ -259,18 +261,20 @@ static int64_t find(struct ctl *c, const struct subject *subject, struct point_p
                 "Searching the whole backup for other deletions. To skip that, give --rev the value %" PRId64 ".\n",
                 began - 1);
         buf_deinit(&s.former);
-        s = search_since(c, subject, WHOLE_BACKUP);
+        s = search_since(c, subject, s.history, WHOLE_BACKUP);
     }
     tell_former(&s, began);
     buf_deinit(&s.former);
-    return began - 1;
+    past->revision = began - 1;
+    past->history = s.history;
 }
 
-int64_t deletion_find(struct ctl *c, const struct subject *subject)
+void deletion_find(struct past *past, const struct subject *subject)
 {
+    struct ctl *c = past->c;
     const struct point_places host = past_uses_host(c) ? point_places(c, c->managed) : (struct point_places){0};
 
     if (host.first != NULL)
         local_use_backup(c, host.first);
-    return find(c, subject, host);
+    find(past, subject, host);
 }

@@ -5,10 +5,11 @@
 #ifndef ORLOP_CMD_ORLOPCTL_RESTORE_UNDO_DELETION_H
 #define ORLOP_CMD_ORLOPCTL_RESTORE_UNDO_DELETION_H
 
-#include "cmd/orlopctl/ctl.h"
 #include "cmd/orlopctl/restore/undo/object.h"
+#include "cmd/orlopctl/restore/undo/past.h"
 
-/* Says when that was, names all earlier deletions, and returns the revision before it. Ends the program if there is none. */
-int64_t deletion_find(struct ctl *c, const struct subject *s);
+/* Says when that was, names all earlier deletions, and sets `past` to the revision before it. Ends the program if there
+ * is none. */
+void deletion_find(struct past *past, const struct subject *s);
 
 #endif

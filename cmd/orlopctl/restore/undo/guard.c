@@ -2,21 +2,23 @@
 
 #include <assert.h>
 
+#include "cmd/orlopctl/print/kubernetes.h"
 #include "cmd/orlopctl/restore/undo/object.h"
 
 #define TEXT(b) (int)(b).len, (const char *)(b).data
 
 struct key_use {
+    struct bytes prefix;         /* of the cluster */
     struct bytes resource;       /* the prefix of its keys: "/registry/secrets/" */
     struct bytes encryption_key; /* of object_encryption_key() */
 };
 
 /* --- the cluster's identity ------------------------------------------------------------------- */
 
-/* Empty if it is missing or encrypted, or this user may not read it. */
-static struct bytes read_live_uid(struct ctl *c, const char *key)
+/* The value of kube-system. Empty if it is missing, or this user may not read it. */
+static struct bytes read_kube_system(struct ctl *c, struct bytes prefix)
 {
-    const char *why;
+    const char *key = ctl_text(c, "%.*s" OBJECT_KUBE_SYSTEM, TEXT(prefix)), *why;
     const Etcdserverpb__RangeResponse *found =
         ctl_try(c, orlop_get(ctl_client(c), orlop_str(key)), &etcdserverpb__range_response__descriptor, &why);
 
@@ -24,14 +26,15 @@ static struct bytes read_live_uid(struct ctl *c, const char *key)
         ctl_fail_call(why);
     if (found == NULL || found->n_kvs == 0)
         return (struct bytes){0};
-    return object_meta_of(&c->arena, bytes_of(found->kvs[0]->value.data, found->kvs[0]->value.len)).uid;
+    return bytes_of(found->kvs[0]->value.data, found->kvs[0]->value.len);
 }
 
 /* `saved` is the value of kube-system in the file, or empty. */
 static void check_identity(struct ctl *c, struct bytes prefix, struct bytes saved)
 {
     const char *key = ctl_text(c, "%.*s" OBJECT_KUBE_SYSTEM, TEXT(prefix)), *file = line_text(&c->line, "snapshot");
-    const struct bytes then = object_meta_of(&c->arena, saved).uid, now = read_live_uid(c, key);
+    const struct bytes then = object_meta_of(&c->arena, saved).uid;
+    const struct bytes now = object_meta_of(&c->arena, read_kube_system(c, prefix)).uid;
 
     if (saved.len == 0 && now.len == 0) /* no sign of Kubernetes */
         return;
@@ -52,112 +55,177 @@ static bool overlaps(const struct past *past, struct bytes prefix)
     return bytes_start_with(past->key, prefix) || past_contains(past, prefix);
 }
 
-static void add_cluster(struct guard *g, struct bytes prefix, struct bytes saved)
+static struct bytes add_cluster(struct guard *g, struct bytes prefix)
 {
     assert(prefix.len > 0 && prefix.data[prefix.len - 1] == '/');
     prefix = arena_copy(&g->c->arena, prefix);
-    check_identity(g->c, prefix, saved);
     buf_append(&g->prefixes, &prefix, sizeof prefix);
+    return prefix;
 }
 
-void guard_init(struct guard *g, const struct past *past, struct bytes prefix)
+void guard_init(struct guard *g, struct past *past, struct bytes prefix)
 {
     bool has_prefix = false;
     struct bytes key;
 
-    *g = (struct guard){.c = past->c};
-    if (past->snapshot == NULL)
+    *g = (struct guard){.c = past->c, .versions.past = past};
+    if (past->snapshot == NULL) {
+        add_cluster(g, prefix);
         return;
+    }
     snapshot_rewind(past->snapshot);
     while (snapshot_next(past->snapshot, &key)) {
         const struct bytes found = object_cluster_prefix(key);
 
         has_prefix |= bytes_eq(found, prefix);
-        if (found.len > 0 && overlaps(past, found))
-            add_cluster(g, found, ctl_from(snapshot_get(past->snapshot)->value));
+        if (found.len > 0 && overlaps(past, found)) {
+            const struct bytes added = add_cluster(g, found);
+
+            check_identity(g->c, added, ctl_from(snapshot_get(past->snapshot)->value));
+        }
     }
     if (!has_prefix && overlaps(past, prefix))
-        add_cluster(g, prefix, (struct bytes){0});
+        check_identity(g->c, add_cluster(g, prefix), (struct bytes){0});
 }
 
 void guard_deinit(struct guard *g)
 {
     buf_deinit(&g->prefixes);
     buf_deinit(&g->uses);
+    versions_deinit(&g->versions);
 }
 
-/* --- encryption keys -------------------------------------------------------------------------- */
+/* --- the cluster of a key --------------------------------------------------------------------- */
 
-/* Empty if the key is not that of an object. */
-static struct bytes resource_of(const struct guard *g, struct bytes key)
+/* Empty if the key is not that of an object of a known cluster. */
+static struct bytes known_cluster(const struct guard *g, struct bytes key)
 {
     const struct bytes *prefixes = (const void *)g->prefixes.data;
 
-    for (size_t i = 0; i < g->prefixes.len / sizeof *prefixes; i++) {
-        const struct object_name name = object_name_of(prefixes[i], key);
+    for (size_t i = 0; i < g->prefixes.len / sizeof *prefixes; i++)
+        if (object_name_of(prefixes[i], key).name.len > 0)
+            return prefixes[i];
+    return (struct bytes){0};
+}
 
-        if (name.name.len > 0)
-            return bytes_of(key.data, prefixes[i].len + name.resource.len + 1);
+static bool is_like_object(struct bytes value)
+{
+    struct arena scratch = {0};
+    const bool is_like =
+        kubernetes_is_object(value) || object_encryption_key(value).len > 0 || object_meta_of(&scratch, value).readable;
+
+    arena_deinit(&scratch);
+    return is_like;
+}
+
+/* An API server can have any --etcd-prefix. The value is looked at first, so that other keys cost no request. */
+static struct bytes find_cluster(struct guard *g, struct bytes key, struct bytes value)
+{
+    const struct bytes known = known_cluster(g, key);
+
+    if (known.len > 0 || !bytes_start_with(key, BYTES_LIT("/")) || !is_like_object(value))
+        return known;
+    for (size_t len = 1; len < key.len; len++) {
+        const struct bytes prefix = bytes_of(key.data, len);
+
+        if (key.data[len - 1] == '/' && object_name_of(prefix, key).name.len > 0 &&
+            read_kube_system(g->c, prefix).len > 0)
+            return add_cluster(g, prefix);
     }
     return (struct bytes){0};
 }
 
-void guard_add_write(struct guard *g, struct bytes key, struct bytes value)
-{
-    const struct key_use *uses = (const void *)g->uses.data;
-    struct key_use use = {resource_of(g, key), object_encryption_key(value)};
+/* --- encryption keys -------------------------------------------------------------------------- */
 
-    if (use.resource.len == 0)
+static void add_key_use(struct guard *g, struct bytes prefix, struct bytes key, struct bytes value)
+{
+    struct key_use *uses = (void *)g->uses.data;
+    struct key_use use = {prefix, bytes_of(key.data, prefix.len + object_name_of(prefix, key).resource.len + 1),
+                          object_encryption_key(value)};
+
+    for (size_t i = g->uses.len / sizeof *uses; i-- > 0;) {
+        if (!bytes_eq(uses[i].resource, use.resource) ||
+            !object_same_encryption_key(uses[i].encryption_key, use.encryption_key))
+            continue;
+        if (use.encryption_key.len < uses[i].encryption_key.len) /* the longer name ends with ciphertext */
+            uses[i].encryption_key.len = use.encryption_key.len;
         return;
-    for (size_t i = g->uses.len / sizeof *uses; i-- > 0;)
-        if (bytes_eq(uses[i].resource, use.resource) && bytes_eq(uses[i].encryption_key, use.encryption_key))
-            return;
+    }
     use.resource = arena_copy(&g->c->arena, use.resource);
     use.encryption_key = arena_copy(&g->c->arena, use.encryption_key);
     buf_append(&g->uses, &use, sizeof use);
 }
 
-static bool has_only_other_keys(struct ctl *c, const struct key_use *use)
+enum usage { NO_OBJECTS, OTHER_KEYS_ONLY, IN_USE };
+
+static enum usage find_usage(struct ctl *c, struct bytes resource, struct bytes encryption_key)
 {
-    bool has_objects = false, is_used = false;
+    enum usage usage = NO_OBJECTS;
     const struct orlop_kv *kv;
     struct pieces live;
 
-    pieces_open(&live, orlop_with(orlop_get(ctl_client(c), ctl_bytes(use->resource)), ORLOP_PREFIX, 1));
-    while (!is_used && (kv = pieces_next(&live)) != NULL) {
-        has_objects = true;
-        is_used = bytes_eq(object_encryption_key(ctl_from(kv->value)), use->encryption_key);
-    }
+    pieces_open(&live, orlop_with(orlop_get(ctl_client(c), ctl_bytes(resource)), ORLOP_PREFIX, 1));
+    while (usage != IN_USE && (kv = pieces_next(&live)) != NULL)
+        usage = object_same_encryption_key(object_encryption_key(ctl_from(kv->value)), encryption_key)
+                    ? IN_USE
+                    : OTHER_KEYS_ONLY;
     pieces_close(&live);
-    return has_objects && !is_used;
+    return usage;
 }
 
-static void warn_of_key(struct ctl *c, const struct key_use *use)
+/* Returns whether it has warned. */
+static bool warn_of_key(struct ctl *c, const struct key_use *use)
 {
-    const char *needed = use->encryption_key.len == 0
-                             ? "the provider identity (no encryption)"
-                             : ctl_text(c, "the encryption key %.*s", TEXT(use->encryption_key));
+    const bool is_encrypted = use->encryption_key.len > 0;
+    enum usage usage = find_usage(c, use->resource, use->encryption_key);
+    const bool by_secrets = usage == NO_OBJECTS && is_encrypted;
 
-    fflush(stdout);
-    fprintf(stderr,
-            "Warning: objects to restore in %.*s need %s, which no live object there uses. If the API server lacks it, "
-            "every list of that resource will fail.\n",
-            TEXT(use->resource), needed);
+    if (by_secrets)
+        usage = find_usage(c, bytes_str(ctl_text(c, "%.*ssecrets/", TEXT(use->prefix))), use->encryption_key);
+    if (usage != OTHER_KEYS_ONLY)
+        return false;
+    fprintf(
+        stderr,
+        "Warning: objects to restore in %.*s need %s, which no live %s uses. If the API server lacks it, every list "
+        "of that resource will fail. First check its --encryption-provider-config.\n",
+        TEXT(use->resource),
+        is_encrypted ? ctl_text(c, "the encryption key %.*s", TEXT(use->encryption_key))
+                     : "the provider identity (no encryption)",
+        by_secrets ? "Secret" : "object there");
+    return true;
+}
+
+/* --- the changes ------------------------------------------------------------------------------ */
+
+void guard_add_write(struct guard *g, struct bytes key, struct bytes value)
+{
+    const struct bytes prefix = find_cluster(g, key, value);
+
+    if (prefix.len == 0)
+        return;
+    add_key_use(g, prefix, key, value);
+    versions_add_change(&g->versions, prefix, key, value);
+}
+
+void guard_add_delete(struct guard *g, struct bytes key, struct bytes value)
+{
+    const struct bytes prefix = find_cluster(g, key, value);
+
+    if (prefix.len > 0)
+        versions_add_change(&g->versions, prefix, key, (struct bytes){0});
 }
 
 void guard_check_writes(const struct guard *g)
 {
     const struct key_use *uses = (const void *)g->uses.data;
     const struct line *l = &g->c->line;
-    bool is_doubtful = false;
+    bool is_doubtful;
 
-    for (size_t i = 0; i < g->uses.len / sizeof *uses; i++) {
-        if (!has_only_other_keys(g->c, &uses[i]))
-            continue;
-        warn_of_key(g->c, &uses[i]);
-        is_doubtful = true;
-    }
+    fflush(stdout);
+    is_doubtful = versions_warn(&g->versions);
+    for (size_t i = 0; i < g->uses.len / sizeof *uses; i++)
+        is_doubtful |= warn_of_key(g->c, &uses[i]);
     if (is_doubtful && !line_has(l, "dry-run") && (line_has(l, "yes") || !ctl_can_ask()))
-        ctl_fail(CTL_ERROR, "nothing was changed: the API server may be unable to decrypt these objects. Check its "
-                            "--encryption-provider-config, then repeat the command on a terminal, without --yes");
+        ctl_fail(CTL_ERROR, "nothing was changed: the API server may be unable to read these objects. Follow the "
+                            "warnings above, then repeat the command on a terminal, without --yes");
 }

@@ -1,30 +1,34 @@
-/* guard -- keeps the objects of a snapshot file out of a Kubernetes cluster that cannot read them.
+/* guard -- keeps a restore from writing objects that the API server of a Kubernetes cluster cannot read.
  *
- * One object that the API server cannot decrypt breaks every list of its resource. Unlike a backup, a file does not name
- * its cluster, and may be of any age. So:
- *   1. The namespace kube-system must have the same UID in the file and in the cluster.
+ * One object that the API server cannot decrypt or convert breaks every list of its resource. So:
+ *   1. A snapshot file does not name its cluster: the namespace kube-system must have the same UID there and here.
  *   2. If a resource has live objects, one of them must use the encryption key of each object that is restored.
  *      Plain text counts as a key, because the API server reads it only with the provider `identity`.
+ *      If it has none, the Secrets show which encryption keys are in use.
+ *   3. Every custom resource must have a version of its CRD (versions.h).
  *
- * With another source than a snapshot file, the functions do nothing. */
+ * Rules 2 and 3 hold for every source, because keys are rotated and CRDs upgraded within one history. */
 #ifndef ORLOP_CMD_ORLOPCTL_RESTORE_UNDO_GUARD_H
 #define ORLOP_CMD_ORLOPCTL_RESTORE_UNDO_GUARD_H
 
 #include "base/buf.h"
-#include "cmd/orlopctl/restore/undo/past.h"
+#include "cmd/orlopctl/restore/undo/versions.h"
 
 struct guard {
     struct ctl *c;
     struct buf prefixes; /* struct bytes: those of the Kubernetes clusters that have keys in the range */
     struct buf uses;     /* the distinct pairs of a resource and an encryption key */
+    struct versions versions;
 };
 
 /* After past_read(). Ends the program if rule 1 is broken, and warns if a UID cannot be read. `prefix` counts as that of
- * a cluster even if the file has no kube-system there. */
-void guard_init(struct guard *g, const struct past *past, struct bytes prefix);
+ * a cluster even if there is no kube-system. Borrows `past`. */
+void guard_init(struct guard *g, struct past *past, struct bytes prefix);
 void guard_deinit(struct guard *g);
 void guard_add_write(struct guard *g, struct bytes key, struct bytes value);
-/* Warns if those writes break rule 2. It then ends the program, unless this is a dry run or the user will be asked. */
+void guard_add_delete(struct guard *g, struct bytes key, struct bytes value); /* its live value */
+/* Warns if those changes break rule 2 or 3. It then ends the program, unless this is a dry run or the user will be
+ * asked. */
 void guard_check_writes(const struct guard *g);
 
 #endif

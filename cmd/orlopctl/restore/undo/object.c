@@ -1,5 +1,7 @@
 #include "cmd/orlopctl/restore/undo/object.h"
 
+#include <ctype.h>
+
 #include "base/buf.h"
 #include "base/json/read.h"
 #include "base/json/scan.h"
@@ -45,6 +47,20 @@ struct bytes object_cluster_prefix(struct bytes key)
     if (key.len < suffix.len || !bytes_eq(bytes_of(key.data + key.len - suffix.len, suffix.len), suffix))
         return (struct bytes){0};
     return bytes_of(key.data, key.len - suffix.len + 1);
+}
+
+struct bytes object_crd_name(struct arena *arena, struct bytes resource)
+{
+    const struct bytes group = take_word(&resource);
+    uint8_t *name;
+
+    if (resource.len == 0 || memchr(group.data, '.', group.len) == NULL)
+        return (struct bytes){0};
+    name = arena_alloc(arena, resource.len + 1 + group.len);
+    memcpy(name, resource.data, resource.len);
+    name[resource.len] = '.';
+    memcpy(name + resource.len + 1, group.data, group.len);
+    return bytes_of(name, resource.len + 1 + group.len);
 }
 
 bool object_is_any(const struct object_name *n, const char *const *resources)
@@ -173,20 +189,36 @@ struct object_meta object_meta_of(struct arena *arena, struct bytes value)
     return meta.readable ? meta : (struct object_meta){0};
 }
 
+/* Narrow, so that ciphertext is seldom taken for a part of a name. */
+static bool continues_key_name(uint8_t byte)
+{
+    return byte < 128 && (isalnum(byte) || (byte != 0 && strchr("+-./_", byte) != NULL));
+}
+
 struct bytes object_encryption_key(struct bytes value)
 {
-    enum { FIELDS = 5 }; /* each ends with a colon, and the ciphertext follows */
+    enum { FIELDS = 5 }; /* each ends with a colon; the last is the key's name, which may have more colons */
     size_t len = 0, fields = 0;
 
     if (!bytes_start_with(value, BYTES_LIT("k8s:enc:")))
         return (struct bytes){0};
-    for (size_t i = 0; i < value.len && value.data[i] >= ' ' && fields < FIELDS; i++) {
-        if (value.data[i] != ':')
-            continue;
-        len = i;
-        fields++;
+    for (size_t i = 0; i < value.len && value.data[i] >= ' '; i++) {
+        if (value.data[i] == ':' && (fields < FIELDS || i > len + 1)) {
+            len = i;
+            fields++;
+        } else if (fields >= FIELDS && !continues_key_name(value.data[i])) {
+            break;
+        }
     }
     return bytes_of(value.data, len);
+}
+
+bool object_same_encryption_key(struct bytes a, struct bytes b)
+{
+    const struct bytes shorter = a.len < b.len ? a : b, longer = a.len < b.len ? b : a;
+
+    return bytes_eq(a, b) || (shorter.len > 0 && shorter.len < longer.len && bytes_start_with(longer, shorter) &&
+                              longer.data[shorter.len] == ':');
 }
 
 bool object_is_helm_release(const struct object_name *n)

@@ -21,6 +21,8 @@ struct object_name { /* borrows from the key; all empty if that is no object's *
 struct object_name object_name_of(struct bytes prefix, struct bytes key);
 /* For the key of the namespace kube-system, the prefix of its cluster. Otherwise empty. Borrows. */
 struct bytes object_cluster_prefix(struct bytes key);
+/* "<plural>.<group>" for the resource "<group>/<plural>". Otherwise empty. */
+struct bytes object_crd_name(struct arena *arena, struct bytes resource);
 /* Whether its resource is one of these, which end with NULL. */
 bool object_is_any(const struct object_name *n, const char *const *resources);
 #define object_is(n, ...) object_is_any(n, (const char *const[]){__VA_ARGS__, NULL})
@@ -36,6 +38,9 @@ struct object_meta { /* all zero if the value is opaque */
 struct object_meta object_meta_of(struct arena *arena, struct bytes value); /* copies */
 /* The provider and the name of the key, as in "k8s:enc:aescbc:v1:key1". Empty: the value is not encrypted. Borrows. */
 struct bytes object_encryption_key(struct bytes value);
+/* Compares two of those. A name may have colons, as k3s's do, and nothing else separates it from the ciphertext. So about
+ * one result in 700 ends with a colon and some random bytes, and such an end is ignored. */
+bool object_same_encryption_key(struct bytes a, struct bytes b);
 
 bool object_is_helm_release(const struct object_name *n);
 bool object_is_uninstalling(const struct object_name *n, struct bytes value); /* a Helm release with that status */

@@ -106,13 +106,16 @@ static size_t add_backup_flags(struct ctl *c, bool is_list, const char **words)
 }
 
 /* `backup list` also warns about parts of the target that are not read here, so only a failure shows its messages. */
-void past_lines_open(struct past_lines *l, struct ctl *c, const char *command, const char *const *words)
+void past_lines_open(struct past_lines *l, struct ctl *c, const char *command, uint64_t history,
+                     const char *const *words)
 {
     const char *all[WORDS_MAX] = {orloputl_path(&c->arena), "backup", command};
     const bool is_list = strcmp(command, "list") == 0;
     size_t count = 3 + add_backup_flags(c, is_list, all + 3);
     const char *source = ctl_text(c, "the backup in %s", line_text(&c->line, "backup-target"));
 
+    if (history != 0)
+        all[count++] = ctl_text(c, "--history=%" PRIx64, history);
     while (*words != NULL)
         all[count++] = *words++;
     *l = (struct past_lines){.file =
@@ -324,7 +327,19 @@ static int64_t revision_required(const struct past *p)
                : 0;
 }
 
-struct point past_find_on_host(const struct past *p)
+/* Sets the flags for this host's backup in `place`. Returns whether they now name a history. */
+static bool select_own_history(const struct past *p, const char *place)
+{
+    uint64_t history;
+
+    local_use_backup(p->c, place);
+    history = coverage_history_of(p->c, p->revision, p->time);
+    if (history != 0)
+        line_set(&p->c->line, "history", ctl_text(p->c, "%" PRIx64, history));
+    return history != 0;
+}
+
+static struct point find_on_host(const struct past *p, bool reads_own_history)
 {
     struct ctl *c = p->c;
     const uint64_t running = past_cluster_id(c);
@@ -340,6 +355,8 @@ struct point past_find_on_host(const struct past *p)
         found = point_in_backup(c, c->managed, goal, running);
         found.reason = reason;
     }
+    if (reads_own_history && select_own_history(p, found.place))
+        found = point_in_backup(c, c->managed, goal, running);
     if (found.error != NULL)
         ctl_fail(CTL_ERROR, "nothing was changed: cannot read the backup in %s: %s%s", found.place, found.error,
                  local_other_backups(c));
@@ -351,12 +368,9 @@ struct point past_find_on_host(const struct past *p)
     return found;
 }
 
-static void use_host(const struct past *p)
+struct point past_find_on_host(const struct past *p)
 {
-    const struct point found = past_find_on_host(p);
-
-    local_use_backup(p->c, found.place);
-    line_set(&p->c->line, "cluster", found.facts.cluster);
+    return find_on_host(p, false);
 }
 
 static void read_snapshot(struct past *p, const char *path)
@@ -376,9 +390,11 @@ void past_read(struct past *p)
         return;
     }
     if (past_uses_host(c) && (wants_backup(c) || p->time != NULL || is_compacted(c, p->revision)))
-        use_host(p);
+        line_set(&c->line, "cluster", find_on_host(p, true).facts.cluster);
+    else if (line_has(&c->line, "backup-target") && past_is_named(c))
+        p->history = coverage_history_of(c, p->revision, p->time);
     if (line_has(&c->line, "backup-target"))
-        past_lines_open(&p->dump, c, "dump", (const char *[]){point, "--", prefix_of(p), NULL});
+        past_lines_open(&p->dump, c, "dump", p->history, (const char *[]){point, "--", prefix_of(p), NULL});
 }
 
 void past_open(struct past *p, struct pieces *out)

@@ -19,8 +19,9 @@ struct past_lines { /* the output of orloputl */
     struct arena arena;       /* lasts as long as that */
 };
 /* Runs `orloputl backup COMMAND` with the backup's flags and these words, which end with NULL. All commands but `list`
- * read one cluster's backup. */
-void past_lines_open(struct past_lines *l, struct ctl *c, const char *command, const char *const *words);
+ * read one cluster's backup, and this history of it unless that is 0. */
+void past_lines_open(struct past_lines *l, struct ctl *c, const char *command, uint64_t history,
+                     const char *const *words);
 bool past_lines_next(struct past_lines *l);
 /* The field NAME or NAME_base64; .data is NULL if there is neither. */
 struct bytes past_lines_bytes(struct past_lines *l, const char *name);
@@ -34,6 +35,7 @@ struct past {
     struct bytes key, end; /* the range excludes `end`; empty: it has no end */
     int64_t revision;      /* 0: `time` says which state of the backup */
     const char *time;
+    uint64_t history;          /* of the backup; 0: the flags or orloputl choose */
     struct past_lines dump;    /* of a backup, after past_read() */
     struct snapshot *snapshot; /* of --snapshot, after past_read() */
     struct orlop_kv kv;

@@ -194,14 +194,9 @@ static const struct plan_object *lost_owner(struct plan *p, const struct plan_ob
 
 struct plan_object *plan_find_crd(const struct plan *p, const struct plan_object *o)
 {
-    const struct bytes r = o->name.resource;
-    const uint8_t *slash = memchr(r.data, '/', r.len);
-    const int group_len = slash == NULL ? 0 : (int)(slash - r.data);
-    const char *name = slash == NULL ? NULL
-                                     : ctl_text(p->c, "%.*s.%.*s", (int)r.len - group_len - 1, (const char *)slash + 1,
-                                                group_len, (const char *)r.data);
+    const struct bytes name = object_crd_name(&p->c->arena, o->name.resource);
 
-    return name == NULL ? NULL : find_key(p, plan_key(p, OBJECT_CRDS, bytes_str(name)));
+    return name.len == 0 ? NULL : find_key(p, plan_key(p, OBJECT_CRDS, name));
 }
 
 /* NULL: nothing is in its way. */

@@ -408,7 +408,7 @@ void ctl_undo_deletion(struct ctl *c)
     if (past_is_named(c))
         past_choose(&past);
     else
-        past.revision = deletion_find(c, &subject);
+        deletion_find(&past, &subject);
     past_read(&past);
     guard_init(&guard, &past, subject.prefix);
     plan_make(&plan, &past);
