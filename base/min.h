@@ -15,12 +15,12 @@ static inline uint64_t max_u64(uint64_t a, uint64_t b)
     return a > b ? a : b;
 }
 
-/* For sizes in memory. Either may exceed SIZE_MAX on a 32-bit machine; the result never wraps. */
 static inline uint64_t sub_or_zero(uint64_t a, uint64_t b)
 {
     return a > b ? a - b : 0;
 }
 
+/* For sizes in memory. Either may exceed SIZE_MAX on a 32-bit machine; the result never wraps. */
 static inline size_t min_size(uint64_t a, uint64_t b)
 {
     return (size_t)min_u64(min_u64(a, b), SIZE_MAX);

@@ -134,7 +134,7 @@ struct report {
     /* Settings in effect, whether from flags, the environment or a file. */
     int64_t unsafe_no_fsync, debug_logging, force_new_cluster, force_names_nobody, auto_join, auto_restore;
     int64_t compacts_at_quota;
-    int64_t invalid_retention; /* --backup-retention is above 0 and below a second */
+    int64_t invalid_retention; /* --backup-retention is too short to be meant */
     int64_t token_hash;        /* of --initial-cluster-token */
     int64_t split_members;     /* how many members would form a second cluster by its flags if they started empty */
     int64_t urls_pending;      /* --auto-join has not registered its peer URLs */

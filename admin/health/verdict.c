@@ -43,8 +43,12 @@ static void check_causes(const struct verdict_member *m, const struct report *r,
         VERDICT_ADD(v, m, CONDITION_DISK_HANGS);
     if (r->disk_problem[0] != '\0')
         VERDICT_ADD(v, m, CONDITION_DISK_FAILS, .reason = r->disk_problem);
-    if (r->disk_full == 1)
-        VERDICT_ADD(v, m, r->takes_deletes == 1 ? CONDITION_DISK_FULL_FOR_PUTS : CONDITION_DISK_FULL);
+    if (r->disk_full == 1 && r->takes_deletes == 1)
+        VERDICT_ADD(v, m, CONDITION_DISK_FULL_FOR_PUTS,
+                    .size = r->disk_free_bytes > 0 ? verdict_size(v, r->disk_free_bytes) : NULL,
+                    .revision = r->revision > 0 ? verdict_number(v, r->revision) : NULL);
+    else if (r->disk_full == 1)
+        VERDICT_ADD(v, m, CONDITION_DISK_FULL);
 }
 
 enum witness_role { WITNESS_OFF, WITNESS_FAILS, WITNESS_STANDS_BY, WITNESS_VOTES };

@@ -334,6 +334,8 @@ static struct installation installation_of(const struct ctl *c, const struct ver
         if (!verdict_is_etcd(m) && found.kind == INSTALLED_BY_HAND)
             found = verdict_installation(m, (struct installation){.kind = INSTALLED_BY_HAND});
     }
+    if (up == 0 && c->stores != NULL) /* --endpoints is the directory of a store that does not run */
+        return (struct installation){.kind = INSTALLED_EMBEDDED};
     return up > 0 && etcd == up ? (struct installation){.kind = INSTALLED_ETCD} : found;
 }
 

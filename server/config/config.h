@@ -143,7 +143,7 @@ struct config {
     bool backup_s3_instance_role, auto_restore;
     int64_t backup_delay, backup_copy_interval, backup_retention, backup_verify_interval; /* verify: 0: never */
     uint64_t backup_retention_ms;                                                         /* in effect */
-    bool backup_retention_is_invalid; /* above 0 and below a second; then everything is kept */
+    bool backup_retention_is_invalid; /* too short to be meant; then everything is kept */
     const char *backup_local_dir;     /* "": none, or there is another target; else `backup_target` names it */
     const char *managed_dir;          /* "": none */
     bool unsafe_no_fsync;

@@ -110,11 +110,11 @@ static uint64_t io_threads_for(unsigned cores)
 /* Earlier releases start with these values, so they cannot be refused. */
 static void derive_backup_periods(struct config *c)
 {
-    c->backup_retention_is_invalid = lacks_unit(c->backup_retention);
+    c->backup_retention_is_invalid |= lacks_unit(c->backup_retention);
     c->backup_retention_ms = (uint64_t)(c->backup_retention_is_invalid ? INT64_MAX : c->backup_retention) / MS(1);
     if (c->backup_retention_is_invalid)
         config_note(c, LOG_WARN,
-                    "--backup-retention is below one second, so no backup is deleted; give it a unit, such as 7d",
+                    "--backup-retention is too short to be meant, so no backup is deleted; give it a unit, such as 7d",
                     "backup-retention", config_duration_text(c, c->backup_retention), NULL, NULL);
     if (lacks_unit(c->backup_verify_interval))
         config_note(c, LOG_WARN,

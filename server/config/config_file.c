@@ -244,6 +244,19 @@ static bool use_list(struct file *f, const struct config_flag *flag, const char 
     return true;
 }
 
+/* etcd's timeouts in the same file are in milliseconds. A year of those, taken for nanoseconds, is half a minute. */
+static bool use_nanoseconds(struct file *f, const struct config_flag *flag, const char *key, const yaml_node_t *node)
+{
+    const int64_t minute_ns = 60 * 1000000000LL;
+    struct config *c = f->config;
+
+    if (!use_number(f, flag, key, node))
+        return false;
+    if (flag->offset == offsetof(struct config, backup_retention))
+        c->backup_retention_is_invalid = c->backup_retention > 0 && c->backup_retention < minute_ns;
+    return true;
+}
+
 static bool use_node(struct file *f, const struct config_flag *flag, const char *key, const yaml_node_t *node)
 {
     bool truth, negative;
@@ -261,7 +274,8 @@ static bool use_node(struct file *f, const struct config_flag *flag, const char 
     case TYPE_INT:
         return use_number(f, flag, key, node);
     case TYPE_DURATION:
-        return flag->is_own && text_of(node, &text) ? use_text(f, flag, key, node) : use_number(f, flag, key, node);
+        return flag->is_own && text_of(node, &text) ? use_text(f, flag, key, node)
+                                                    : use_nanoseconds(f, flag, key, node);
     case TYPE_SIZE:
         return text_of(node, &text) ? use_text(f, flag, key, node) : use_number(f, flag, key, node);
     case TYPE_WORDS:

@@ -160,3 +160,12 @@ def a_store_needs_no_thread_of_libuvs_pool():
     directory = Path(folder())
     run("cc", "-I", f"{ROOT}/client", "-o", directory / "host", "-x", "c", "-", f"-L{BUILD}/client", "-lorlop", "-luv", stdin=POOL_HOST)
     run(directory / "host", env={**INSTALLED, "UV_THREADPOOL_SIZE": "1"}, cwd=directory)
+
+
+@test
+def doctor_says_to_start_the_program_of_a_store_that_was_killed():
+    python(OTHER + '''
+        other("os.kill(os.getpid(), 9)")
+        report = " ".join(attempt(ORLOPCTL, "--endpoints=data", "doctor").stdout.split())
+        assert "Start the program that embeds this store" in report and "recover" not in report, report
+    ''')

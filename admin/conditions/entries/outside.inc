@@ -20,6 +20,7 @@ NO_LIST(NO_LIST,
     STEP("Check that --endpoints names a running, voting member, and read its log. If most members are permanently lost, "
          "run `orlopctl recover --peer-urls=PEER-URL-OF-A-SURVIVOR`.")
     INIT("Start the servers. If most are permanently lost, run `orlopctl recover`, which first shows its plan.")
+    EMBEDDED("Start the program that embeds this store, and run doctor again as that program's user.")
     CHART("Read the pods' logs. If most volumes are permanently lost, run `orlopctl recover`, which first shows its plan."))
 NO_LIST(NO_LIST_FROM_LEARNER,
     STEP("A learner does not serve this request. Give --endpoints the address of a voting member."))

@@ -7,15 +7,18 @@ CONDITION(DISK_FAILS, "disk_fails", BAD, SERVICE, "cannot write to its disk: {re
     STEP("The next write may stop this member. Read the kernel log, repair the file system, and restart the member. "
          "Restart no other member before that."))
 CONDITION(DISK_FULL, "disk_full", BAD, OTHER, "its disk is full, so this member rejects writes",
-    STEP("Remove other files from the volume, or enlarge it, and it accepts writes again. While a quorum has room, the "
-         "other members accept them.")
+    STEP("Remove other files from the volume, or enlarge it, and it accepts writes again. In a cluster, the other members "
+         "accept them while a quorum has room.")
     CHART("Enlarge the volume data-{name}, and it accepts writes again. While a quorum has room, the other members accept "
           "them."),
     .hides_own = "disk_low")
-#define FREE_KEYS "Delete keys with `orlopctl del`, and then run `orlopctl compaction` with the new revision. "
-CONDITION(DISK_FULL_FOR_PUTS, "disk_full", BAD, OTHER, "its disk is full, so this member rejects puts",
-    STEP(FREE_KEYS "Or remove other files from the volume, or enlarge it. Writes then resume by themselves.")
-    CHART(FREE_KEYS "Or enlarge the volume data-{name}. Writes then resume by themselves."),
+#define FREE_KEYS                                                                                                      \
+    "Run `orlopctl compaction {revision}`, which discards the history. If that frees too little, delete keys with "    \
+    "`orlopctl del --prefix PREFIX`, and run doctor again for the next compaction. "
+CONDITION(DISK_FULL_FOR_PUTS, "disk_full", BAD, OTHER,
+    "its disk is nearly full, so this member rejects puts[; it keeps the last {size} for deletes and compactions]",
+    STEP(FREE_KEYS "Or enlarge the volume.")
+    CHART(FREE_KEYS "Or enlarge the volume data-{name}."),
     .hides_own = "disk_low")
 #undef FREE_KEYS
 #define FREE_DISK_SPACE                                                                                                \

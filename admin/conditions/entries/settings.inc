@@ -3,7 +3,7 @@
 #define REMOVE_FLAG STEP("Remove this flag from {flags}, and {restart}.")
 CONDITION(NO_FSYNC, "no_fsync", WARN, OTHER, "--unsafe-no-fsync: a power failure can lose acknowledged writes", REMOVE_FLAG)
 #undef REMOVE_FLAG
-CONDITION(INVALID_RETENTION, "invalid_retention", WARN, OTHER, "--backup-retention is below one second, so no backup is deleted",
+CONDITION(INVALID_RETENTION, "invalid_retention", WARN, OTHER, "--backup-retention is too short to be meant, so no backup is deleted",
     STEP("Give it a unit in {flags}, such as 7d or 168h, and {restart}. A configuration file takes a bare number for nanoseconds."))
 #define REMOVE_FORCE                                                                                                   \
     STEP("Remove this flag, or --force-new-cluster-on, from {flags}, and {restart}.")                                  \

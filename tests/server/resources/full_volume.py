@@ -1,5 +1,6 @@
 """A store that has filled its volume can delete keys, and then takes writes again."""
 import os
+import re
 import shutil
 import time
 from pathlib import Path
@@ -104,13 +105,16 @@ def the_advice_for_a_full_volume_works():
     fill(member, VALUES["large"])
     expect("delete keys and compact" in member.attempt("put", "k", "v").stderr, "the error has other advice")
     report = " ".join(member.attempt("doctor").stdout.split())
-    expect("rejects puts" in report and "Delete keys with" in report and "largest prefix" in report, report)
+    expect("rejects puts" in report and "it keeps the last" in report and "largest prefix" in report, report)
+    advised = re.search(r"`orlopctl (compaction \d+)`", report)
+    expect(advised, report)
+    member.ctl(*advised[1].split())
 
     ballast = Path(member.data_dir).with_name("ballast")
     attempt("dd", "if=/dev/zero", f"of={ballast}", "bs=1M")
     until(lambda: "remove other files" in member.attempt("del", "absent").stderr, "deletes to be rejected too")
     report = " ".join(member.attempt("doctor").stdout.split())
-    expect("rejects writes" in report and "Delete" not in report, report)
+    expect("rejects writes" in report and "orlopctl del" not in report, report)
     ballast.unlink()
     until(lambda: member.attempt("del", "absent").returncode == 0, "deletes to work again")
 

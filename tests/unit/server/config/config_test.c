@@ -672,6 +672,8 @@ Test(config, a_retention_takes_units_and_keeps_everything_without_one)
                 {"backup-retention: 0\n", 0},
                 {"backup-retention: 1s\n", 1000},
                 {"backup-retention: 604800\n", for_ever_ms},
+                {"backup-retention: 2592000000\n", for_ever_ms},
+                {"backup-retention: 60000000000\n", 60000},
                 {"backup-retention: 999ms\n", for_ever_ms}};
 
     for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
