@@ -47,10 +47,12 @@ uint64_t disk_space_room(const struct disk_space *s)
     return s->level == DISK_SPACE_OK ? sub_or_zero(disk_space_usable(s), s->margin) : 0;
 }
 
-/* The extra quarter keeps the level from changing with every file. */
+/* The extra quarter keeps the level from changing with every file. The deleted reserve is no new space for puts. */
 uint64_t disk_space_shortfall(const struct disk_space *s)
 {
-    return s->level == DISK_SPACE_OK ? 0 : sub_or_zero(s->low_bytes + s->margin + s->low_bytes / 4, s->free_bytes);
+    const uint64_t needed = s->low_bytes + max_u64(s->margin + s->low_bytes / 4, s->given_up);
+
+    return s->level == DISK_SPACE_OK ? 0 : sub_or_zero(needed, s->free_bytes);
 }
 
 static void raise_level(struct disk_space *s)
@@ -88,7 +90,6 @@ void disk_space_hit(struct disk_space *s)
     if (s->level == DISK_SPACE_EXHAUSTED)
         return;
     s->level = DISK_SPACE_EXHAUSTED;
-    s->given_up = 0;
     if (s->held > 0 && s->disk->ops->unlink(s->disk, s->path) == OK) {
         s->given_up = s->held;
         s->held = 0;
@@ -125,14 +126,15 @@ static bool is_small(const struct disk_space *s, uint64_t want, uint64_t wanted)
     return s->held < want / 2 || (want == wanted && s->held < wanted - wanted / 8);
 }
 
+/* Deletes may use the space of the deleted reserve, because they may be the only way to free any. */
 static void lower_level(struct disk_space *s)
 {
-    if (s->level == DISK_SPACE_EXHAUSTED && s->free_bytes >= s->low_bytes + s->given_up) {
+    if (s->level == DISK_SPACE_EXHAUSTED && s->free_bytes >= s->low_bytes)
         s->level = DISK_SPACE_FULL;
+    if (s->level == DISK_SPACE_FULL && disk_space_shortfall(s) == 0) {
+        s->level = DISK_SPACE_OK;
         s->given_up = 0;
     }
-    if (s->level == DISK_SPACE_FULL && disk_space_shortfall(s) == 0)
-        s->level = DISK_SPACE_OK;
 }
 
 void disk_space_tend(struct disk_space *s)

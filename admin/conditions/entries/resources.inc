@@ -7,8 +7,8 @@ CONDITION(DISK_FAILS, "disk_fails", BAD, SERVICE, "cannot write to its disk: {re
     STEP("The next write may stop this member. Read the kernel log, repair the file system, and restart the member. "
          "Restart no other member before that."))
 CONDITION(DISK_FULL, "disk_full", BAD, OTHER, "its disk is full, so this member rejects writes",
-    STEP("Remove other files from the volume, or enlarge it, and it accepts writes again. In a cluster, the other members "
-         "accept them while a quorum has room.")
+    STEP("Enlarge the volume, or move other files to another disk, and it accepts writes again. Do not delete a backup. "
+         "In a cluster, the other members accept writes while a quorum has room.")
     CHART("Enlarge the volume data-{name}, and it accepts writes again. While a quorum has room, the other members accept "
           "them."),
     .hides_own = "disk_low")

@@ -111,8 +111,10 @@ def the_advice_for_a_full_volume_works():
     member.ctl(*advised[1].split())
 
     ballast = Path(member.data_dir).with_name("ballast")
-    attempt("dd", "if=/dev/zero", f"of={ballast}", "bs=1M")
-    until(lambda: "remove other files" in member.attempt("del", "absent").stderr, "deletes to be rejected too")
+    for _ in range(2):  # the second time takes the space of the reserve
+        attempt("dd", "if=/dev/zero", f"of={ballast}", "bs=1M", "oflag=append", "conv=notrunc")
+        until(lambda: not Path(member.data_dir, "member/orlop.reserve").exists(), "the reserve to be deleted")
+    until(lambda: "other files" in member.attempt("del", "absent").stderr, "deletes to be rejected too")
     report = " ".join(member.attempt("doctor").stdout.split())
     expect("rejects writes" in report and "orlopctl del" not in report, report)
     ballast.unlink()
@@ -124,6 +126,19 @@ def the_advice_for_a_full_volume_works():
     compact(member)
     expect_writes_to_resume(member)
     expect("NOSPACE" not in member.ctl("alarm", "list"), "the alarm has stayed")
+
+
+@test
+def deletes_work_in_the_space_of_the_deleted_reserve():
+    """Another writer, such as a backup on the same volume, leaves just under 16 MiB."""
+    member = give_volume(Member(*PATIENT), 128).start()
+    with channel(member) as c:
+        expect_ok(c.call_all(PUT, (put(f"fill/{i}", VALUES["large"]()) for i in range(100)), at_once=8))
+    volume, reserve = Path(member.data_dir).parent, Path(member.data_dir, "member/orlop.reserve")
+    until(lambda: reserve.exists() and reserve.stat().st_size > 4 * MIB, "a reserve")
+    run("fallocate", "--length", shutil.disk_usage(volume).free - 15 * MIB, volume / "backup")
+    member.server.wait_log("rejecting writes")
+    until(lambda: member.attempt("del", "--prefix", "fill/").returncode == 0, "a delete to work")
 
 
 @test

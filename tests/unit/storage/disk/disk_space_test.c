@@ -39,7 +39,7 @@ static void leave_free(struct disk *d, uint64_t bytes)
     cr_assert_eq(free_of(d), bytes);
 }
 
-Test(disk_space, a_short_disk_is_exhausted_until_there_is_as_much_again_as_was_given_up)
+Test(disk_space, the_deleted_reserve_is_space_for_deletes_but_not_for_puts)
 {
     struct disk *d = small_disk();
     struct disk_space s = open_space(d);
@@ -60,14 +60,20 @@ Test(disk_space, a_short_disk_is_exhausted_until_there_is_as_much_again_as_was_g
     cr_expect_eq(free_of(d), LOW - 1 + RESERVE, "what is under way has this");
     cr_expect_eq(disk_space_usable(&s), RESERVE - 1u);
     disk_space_tend(&s);
-    cr_expect_eq(s.level, DISK_SPACE_EXHAUSTED, "its own reserve is no new space");
+    cr_expect_eq(s.level, DISK_SPACE_FULL);
 
-    leave_free(d, LOW + RESERVE - 1);
+    leave_free(d, LOW - 1);
     disk_space_tend(&s);
     cr_expect_eq(s.level, DISK_SPACE_EXHAUSTED);
+    leave_free(d, LOW);
+    disk_space_tend(&s);
+    cr_expect_eq(s.level, DISK_SPACE_FULL);
+    leave_free(d, LOW + RESERVE - 1);
+    disk_space_tend(&s);
+    cr_expect_eq(s.level, DISK_SPACE_FULL, "its own reserve is no new space");
     leave_free(d, CAPACITY);
     disk_space_look(&s);
-    cr_expect_eq(s.level, DISK_SPACE_EXHAUSTED, "looking ends nothing");
+    cr_expect_eq(s.level, DISK_SPACE_FULL, "looking ends nothing");
     disk_space_tend(&s);
     cr_expect_eq(s.level, DISK_SPACE_OK);
     cr_expect_eq(s.held, RESERVE);
