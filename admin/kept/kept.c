@@ -88,6 +88,12 @@ static enum report_kept_kind kind_in_data_dir(const char *path)
     return text_after(strrchr(path, '/') + 1, DIR_KEPT_BY_SALVAGE) != NULL ? REPORT_KEPT_DAMAGED : REPORT_KEPT_REPLACED;
 }
 
+static enum report_kept_kind kind_of_import(const char *path)
+{
+    (void)path;
+    return REPORT_KEPT_MIGRATED;
+}
+
 static enum report_kept_kind kind_in_wal_dir(const char *path)
 {
     (void)path;
@@ -107,6 +113,7 @@ void kept_find_of_member(struct report_kept *list, const char *data_dir, const c
     static const char *const prefixes[] = {DIR_KEPT_BY_RESTORE, DIR_KEPT_BY_SALVAGE, DIR_KEPT_BY_AUTO_JOIN};
     struct arena arena = {0};
 
+    find_numbered(list, text_printf(&arena, "%s/" DIR_KEPT_BY_LATER_IMPORT, data_dir), kind_of_import);
     kept_find_path(list, REPORT_KEPT_MIGRATED, text_printf(&arena, "%s/" DIR_KEPT_BY_IMPORT, data_dir));
     kept_find_beside(list, data_dir);
     for (size_t i = 0; i < sizeof prefixes / sizeof *prefixes; i++) {

@@ -1,8 +1,10 @@
 #include "base/os/whole_file.h"
 
+#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <ftw.h>
+#include <inttypes.h>
 #include <libgen.h>
 #include <limits.h>
 #include <stdio.h>
@@ -12,6 +14,7 @@
 
 #include "base/buf.h"
 #include "base/encoding/text.h"
+#include "base/min.h"
 #include "base/os/folders.h"
 
 enum { TEXT_BYTES_MAX = 4 << 20, READ_BYTES = 16 << 10, OPEN_DIRECTORIES_MAX = 16 };
@@ -117,11 +120,26 @@ bool whole_file_remove_tree(const char *path)
     return nftw(path, remove_entry, OPEN_DIRECTORIES_MAX, FTW_DEPTH | FTW_PHYS) == 0 || errno == ENOENT;
 }
 
+uint64_t whole_file_number_after(const char *name, const char *prefix)
+{
+    enum { DIGITS_MAX = 18 }; /* so that the next number fits */
+    const char *digits = text_after(name, prefix);
+
+    if (digits == NULL || strlen(digits) > DIGITS_MAX || digits[strspn(digits, "0123456789")] != '\0')
+        return 0;
+    return strtoull(digits, NULL, 10);
+}
+
 const char *whole_file_aside_name(struct arena *a, const char *path)
 {
-    const char *name;
+    const char *prefix = text_printf(a, "%s.aside-", path), *slash = strrchr(prefix, '/');
+    const char *start = slash == NULL ? prefix : slash + 1;
+    DIR *dir = opendir(text_printf(a, "%.*s.", (int)(start - prefix), prefix));
+    uint64_t highest = 0;
 
-    for (int i = 1; lstat(name = text_printf(a, "%s.aside-%d", path, i), &(struct stat){0}) == 0;)
-        i++;
-    return name;
+    for (const struct dirent *e; dir != NULL && (e = readdir(dir)) != NULL;)
+        highest = max_u64(highest, whole_file_number_after(e->d_name, start));
+    if (dir != NULL)
+        closedir(dir);
+    return text_printf(a, "%s%" PRIu64, prefix, highest + 1);
 }

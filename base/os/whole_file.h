@@ -14,6 +14,8 @@ const char *whole_file_text(struct arena *a, const char *path);
 bool whole_file_write(const char *path, struct bytes content, mode_t mode);
 bool whole_file_rename(const char *from, const char *to);             /* durable; also for a directory */
 bool whole_file_remove_tree(const char *path);                        /* true also if nothing was there */
-const char *whole_file_aside_name(struct arena *a, const char *path); /* the first free PATH.aside-N */
+const char *whole_file_aside_name(struct arena *a, const char *path); /* PATH.aside-N, above all that exist */
+/* N, if `name` is `prefix` followed by the number N; otherwise 0. */
+uint64_t whole_file_number_after(const char *name, const char *prefix);
 
 #endif

@@ -11,9 +11,11 @@
 #include <unistd.h>
 
 #include "base/mem.h"
+#include "base/min.h"
 #include "base/os/close_on_fork.h"
 #include "base/os/folders.h"
 #include "base/os/shared_access.h"
+#include "base/os/whole_file.h"
 #include "server/dir/legacy.h"
 #include "server/dir/replace.h"
 #include "server/dir/wal_starts.h"
@@ -159,7 +161,7 @@ void data_dir_unpin_database(struct data_dir *m)
 
 err_t data_dir_check_present(const struct data_dir *m, char *report, size_t report_size)
 {
-    return whereabouts_check_files(m->disk, m->state.wal, report, report_size);
+    return whereabouts_check_files(m->disk, &m->state, report, report_size);
 }
 
 err_t data_dir_check_paths(const struct data_dir *m, char report[DIR_REPORT_MAX])
@@ -532,16 +534,40 @@ static bool is_free(const struct data_dir *m, const char *dir, const char *name)
     return dir_path(dir, name, path) == OK && dir_is_empty(m->disk, path, &empty) == OK && empty;
 }
 
+/* Counts the entries PREFIX1, PREFIX2, ... of `dir` that are not empty, and raises *highest to their numbers. */
+static err_t count_kept(const struct data_dir *m, const char *dir, const char *prefix, unsigned *count,
+                        uint64_t *highest)
+{
+    struct buf names = {0};
+    const err_t err = m->disk->ops->list(m->disk, dir, &names);
+
+    DIR_EACH_NAME(name, &names) {
+        const uint64_t number = whole_file_number_after(name, prefix);
+
+        if (number != 0 && !is_free(m, dir, name)) {
+            ++*count;
+            *highest = max_u64(*highest, number);
+        }
+    }
+    buf_deinit(&names);
+    return err == ERR_NOT_FOUND ? OK : err;
+}
+
 err_t data_dir_name_kept(struct data_dir *m, const char *prefix, unsigned count_max, char report[DIR_REPORT_MAX],
                          char name[DIR_PATH_MAX])
 {
     const char *wal = separate_wal(m);
+    unsigned members = 0, wals = 0;
+    uint64_t highest = 0;
+    err_t err = count_kept(m, ".", prefix, &members, &highest);
 
-    for (unsigned number = 1; number <= count_max; number++) {
-        snprintf(name, DIR_PATH_MAX, "%s%u", prefix, number);
-        if (is_free(m, ".", name) && (wal[0] == '\0' || is_free(m, wal, name + strlen("member."))))
-            return check_replaceable(m, report);
-    }
+    if (err == OK && wal[0] != '\0')
+        err = count_kept(m, wal, prefix + strlen("member."), &wals, &highest);
+    if (err != OK)
+        return explain(m, err, "read", report);
+    snprintf(name, DIR_PATH_MAX, "%s%" PRIu64, prefix, highest + 1);
+    if (members < count_max && wals < count_max)
+        return check_replaceable(m, report);
     return fail(report, ERR_CONFIG,
                 "cannot set the data aside, because %u earlier copies exist; check the disk, and delete those that you "
                 "do not need: %s/%sN%s%s",

@@ -58,8 +58,8 @@ MUST_CHECK err_t data_dir_check_paths(const struct data_dir *m, char report[DIR_
  * written and synced on each. A lack of space or of descriptors is no error here. */
 MUST_CHECK err_t data_dir_probe(const struct data_dir *m, bool syncs);
 
-/* The first free name PREFIX1, PREFIX2, ... for the current member. Fails if there are `count_max` already, or if the
- * member cannot be replaced. */
+/* A name PREFIX1, PREFIX2, ... for the current member, above all that exist, so that the highest is the newest. Fails
+ * if there are `count_max` already, or if the member cannot be replaced. */
 MUST_CHECK err_t data_dir_name_kept(struct data_dir *m, const char *prefix, unsigned count_max,
                                     char report[DIR_REPORT_MAX], char name[DIR_PATH_MAX]);
 /* Begins a new member in the staging directory, which is itself a data directory: `*staged`, to be closed before the

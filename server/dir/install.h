@@ -8,7 +8,7 @@
  * member is empty. `keep_as`: see data_dir_replace(). A repetition after a crash changes nothing. The two members may
  * share files, so delete `from` before the new one runs. */
 MUST_CHECK err_t dir_install(struct data_dir *m, const char *from, const char *keep_as, char report[DIR_REPORT_MAX]);
-/* The same, with the first free name PREFIX1, PREFIX2, ... for a member that has data. It logs where that is kept. */
+/* The same, with the next name PREFIX1, PREFIX2, ... for a member that has data. It logs where that is kept. */
 MUST_CHECK err_t dir_retire(struct data_dir *m, const char *from, const char *prefix, struct logger *logger,
                             char report[DIR_REPORT_MAX]);
 

@@ -14,7 +14,7 @@ static const struct {
 } entries[] = {
     {DIR_IN_DATA_DIR, DIR_ROLE_MEMBER, "member"},
     {DIR_IN_DATA_DIR, DIR_ROLE_KEPT, DIR_KEPT_BY_IMPORT},           /* what etcd left */
-    {DIR_IN_DATA_DIR, DIR_ROLE_KEPT, DIR_KEPT_BY_LATER_IMPORT "*"}, /* likewise, if that name was taken */
+    {DIR_IN_DATA_DIR, DIR_ROLE_KEPT, DIR_KEPT_BY_LATER_IMPORT "*"}, /* likewise, at a later conversion */
     {DIR_IN_DATA_DIR, DIR_ROLE_KEPT, DIR_KEPT_BY_RESTORE "*"},      /* replaced by a restore */
     {DIR_IN_DATA_DIR, DIR_ROLE_KEPT, DIR_KEPT_BY_SALVAGE "*"},      /* rebuilt from what was intact */
     {DIR_IN_DATA_DIR, DIR_ROLE_KEPT, DIR_KEPT_BY_AUTO_JOIN "*"}, /* corrupt or removed, and replaced by --auto-join */

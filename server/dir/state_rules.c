@@ -5,13 +5,16 @@
 #include "base/os/shell.h"
 
 /* In a message $D is the data directory, $Q the same as a shell word, $W the WAL directory, $F its flag if it needs
- * one, and $X the detail. */
+ * one, $X the detail, and $S what the kept data in the detail lacks. */
 #define SALVAGE                                                                                                        \
     "run `orloputl recover $Q$F` to see what is intact, or restore a backup. In a cluster with quorum, "               \
     "remove the member and add it again instead"
-#define IF_LOST   ". If the WAL is lost, " SALVAGE
-#define NOT_EMPTY "$D already exists and is not empty$X: choose another directory"
-#define IN_USE    "$D already exists and is not empty: choose another directory"
+#define IF_LOST ". If the WAL is lost, " SALVAGE
+#define MOVE_MEMBER                                                                                                    \
+    ": choose another directory. To use this one, it is enough to move $D/member out of it, and to empty any "         \
+    "--wal-dir"
+#define NOT_EMPTY "$D already exists and is not empty$X" MOVE_MEMBER
+#define IN_USE    ("$D already exists and is not empty" MOVE_MEMBER)
 #define NO_MEMBER                                                                                                      \
     ("$D is not a data directory: it has no member, or its first start did not complete. Check the path, with all "    \
      "disks mounted")
@@ -42,19 +45,22 @@ static const struct {
 } rules[DIR_KIND_COUNT] = {
     [DIR_EMPTY] = {{CREATES_TO_START, [DIR_FORM] = DIR_CREATE, [DIR_RESTORE] = DIR_CREATE, [DIR_REPLACE] = DIR_CREATE},
                    .why = NO_MEMBER},
-    [DIR_FOREIGN] = {{CREATES_TO_START, [DIR_FORM] = DIR_CREATE},
-                     NO_MEMBER,
-                     {[DIR_RESTORE] = "the directory of $X already exists and is not empty: choose another directory",
-                      [DIR_REPLACE] = WRONG_DIRECTORY}},
+    [DIR_FOREIGN] =
+        {{CREATES_TO_START, [DIR_FORM] = DIR_CREATE},
+         NO_MEMBER,
+         {[DIR_RESTORE] =
+              "the directory of $X already exists and is not empty: choose another directory, or move that out of it",
+          [DIR_REPLACE] = WRONG_DIRECTORY}},
     [DIR_UNFINISHED] = {{CREATES_TO_START, [DIR_RESTORE] = DIR_CREATE, [DIR_REPLACE] = DIR_CREATE},
                         "data directory $D has no data, but it has $X, so no empty cluster is started: a restore or "
                         "an import was interrupted. Run it again. To start empty, delete $X",
                         {[DIR_READ] = "$D has no data yet: a restore or an import was interrupted. Run it again"}},
-    [DIR_KEPT] = {{CREATES_TO_START, [DIR_RESTORE] = DIR_CREATE, [DIR_REPLACE] = DIR_CREATE},
-                  "data directory $D has no data in member, but it has $X, so no empty cluster is started. Stop orlop, "
-                  "delete any empty member directory, and rename the right data to member. To start empty, move that "
-                  "data out of the directory",
-                  {[DIR_READ] = NO_MEMBER}},
+    [DIR_KEPT] =
+        {{CREATES_TO_START, [DIR_RESTORE] = DIR_CREATE, [DIR_REPLACE] = DIR_CREATE},
+         "data directory $D has no data in member, but it has $X, so no empty cluster is started. $S, so first "
+         "look for a newer member directory or a backup. Stop orlop, delete any empty member directory, and "
+         "rename the right data to member. To start empty, move that data out of the directory",
+         {[DIR_READ] = NO_MEMBER}},
     [DIR_UNWRITTEN] = {{DIR_USE, DIR_CREATE, DIR_CREATE, DIR_CREATE, DIR_CREATE, DIR_USE}, .why = NULL},
     [DIR_MEMBER] = {{KEEPS, [DIR_START] = DIR_USE, [DIR_READ] = DIR_USE}, .why = NOT_EMPTY},
     [DIR_REMOVED] = {{KEEPS, [DIR_READ] = DIR_USE},
@@ -83,15 +89,24 @@ static const struct {
                   {[DIR_RESTORE] = IN_USE, [DIR_REPLACE] = STOP_ETCD}},
     [DIR_ETCD_SPLIT] = {{[DIR_READ] = DIR_IMPORT}, CONVERT, {[DIR_RESTORE] = IN_USE, [DIR_REPLACE] = STOP_ETCD}},
     [DIR_ETCD_RAN] = {{[DIR_REPLACE] = DIR_KEEP},
-                      "etcd has run in orlop's data directory $D, so orlop's database there is out of date. Convert "
-                      "etcd's data with `orloputl import $Q --data-dir NEW-DIR` and start orlop on NEW-DIR. If other "
-                      "members run orlop, remove this member and add it again instead",
+                      "$D/member holds the files of both orlop and etcd. If a restored member was copied over it, move "
+                      "$D/member out of the data directory, and restore again. Otherwise etcd has run in orlop's data "
+                      "directory, so orlop's database is out of date: convert etcd's data with `orloputl import $Q "
+                      "--data-dir NEW-DIR` and start orlop on NEW-DIR. If other members run orlop, remove this member "
+                      "and add it again instead",
                       {[DIR_RESTORE] = IN_USE}},
     [DIR_INSIDE_MEMBER] = {{DIR_REFUSE},
                            "$D is not a data directory: it holds the files of a member, such as $X, so no empty "
                            "cluster is started. Name it member, and pass its parent as the data directory",
                            {0}},
 };
+
+static const char *what_kept_data_lacks(const struct dir_state *s)
+{
+    return strstr(s->detail, DIR_KEPT_BY_IMPORT) != NULL ? "A " DIR_KEPT_BY_IMPORT
+                                                           " lacks every write since the conversion that kept it"
+                                                         : "That data lacks every write since it was set aside";
+}
 
 static void expand(const struct dir_state *s, const char *text, char out[DIR_REPORT_MAX])
 {
@@ -103,6 +118,8 @@ static void expand(const struct dir_state *s, const char *text, char out[DIR_REP
             buf_append_byte(&b, (uint8_t)*text);
         else if (*++text == 'Q')
             buf_append_str(&b, shell_word(&arena, s->path));
+        else if (*text == 'S')
+            buf_append_str(&b, what_kept_data_lacks(s));
         else if (*text == 'F')
             buf_printf(&b, "%s%s", s->wal[0] == '/' ? " --wal-dir " : "",
                        s->wal[0] == '/' ? shell_word(&arena, s->wal) : "");

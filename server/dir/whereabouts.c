@@ -10,6 +10,8 @@
 #include "storage/disk/dir_files.h"
 #include "storage/disk/disk_posix.h"
 
+enum { DEPTH_MAX = 16 }; /* of a renamed `member` in the data directory */
+
 /* The files of a `member`, orlop's or etcd's, or of a WAL directory. A start on anything less would be empty. */
 static bool holds_store(int dir, const char *path)
 {
@@ -77,24 +79,44 @@ static bool database_was_moved(struct disk *d)
            st.st_nlink > 0;
 }
 
-err_t whereabouts_check_files(struct disk *d, const char *wal, char *report, size_t report_size)
+static bool member_is_below_root(struct disk *d)
 {
-    const bool is_separate = wal[0] == '/';
-    const bool lacks_member = whereabouts_has_left(d, "member") || lacks_incarnation(d, "member");
+    const int member = disk_posix_pinned(d, "member"), root = disk_posix_at(d, ".").dir;
+    char up[sizeof "../" * DEPTH_MAX] = "";
+
+    for (size_t depth = 0; depth < DEPTH_MAX; depth++) {
+        memcpy(up + depth * strlen("../"), "../", sizeof "../");
+        if (folders_is_at(root, member, up))
+            return true;
+    }
+    return false;
+}
+
+/* A new name inside the locked directory changes only the path. So does that of a link, whose target was never inside. */
+static bool member_was_moved_out(struct disk *d, const struct dir_state *s)
+{
+    return whereabouts_has_left(d, "member") && !s->is_pinned && !member_is_below_root(d);
+}
+
+err_t whereabouts_check_files(struct disk *d, const struct dir_state *s, char *report, size_t report_size)
+{
+    const bool is_separate = s->wal[0] == '/';
+    const bool lacks_member = member_was_moved_out(d, s) || lacks_incarnation(d, "member");
     const struct disk_at entry = disk_posix_entry(d, "member");
     char member[DIR_PATH_MAX];
 
-    if (!lacks_member && !lacks_incarnation(d, wal) && (is_separate || !whereabouts_has_left(d, wal)) &&
+    if (whereabouts_has_left(d, "member") && holds_store(entry.dir, entry.name) &&
+        dir_path(disk_posix_root(d), "member", member) == OK) {
+        report_other_store(member, report, report_size);
+        return ERR_NOT_FOUND;
+    }
+    if (!lacks_member && !lacks_incarnation(d, s->wal) && (is_separate || !whereabouts_has_left(d, s->wal)) &&
         !database_was_moved(d))
         return OK;
-    if (whereabouts_has_left(d, "member") && holds_store(entry.dir, entry.name) &&
-        dir_path(disk_posix_root(d), "member", member) == OK)
-        report_other_store(member, report, report_size);
-    else
-        snprintf(report, report_size,
-                 "the member's files were deleted or moved while it ran; put them back, replace the member, or restore "
-                 "a backup: %s",
-                 lacks_member || !is_separate ? disk_posix_root(d) : wal);
+    snprintf(report, report_size,
+             "the member's files were deleted or moved; put them back (a copy on another file system may lack the last "
+             "writes), replace the member, or restore a backup: %s",
+             lacks_member || !is_separate ? disk_posix_root(d) : s->wal);
     return ERR_NOT_FOUND;
 }
 

@@ -148,6 +148,8 @@ void stage_fail(const struct stage *s, struct stage_work *w, err_t err, const ch
         raft_log_stats(s->o.log, &stats);
     w->err = err;
     w->first_log_index = stats.first_index;
+    if (w->report[0] == '\0' && err == ERR_NOT_FOUND && s->o.files.check != NULL)
+        (void)s->o.files.check(s->o.files.ctx, w->report, sizeof w->report); /* a write can notice first */
     if (w->report[0] == '\0')
         snprintf(w->report, sizeof w->report, "%s: %s", what, err_text(err));
 }

@@ -444,11 +444,13 @@ static err_t fill(struct task *task, const struct etcd_member_options *o, struct
 
 static err_t begin_in_place(struct task *task, struct data_dir *dir, struct new_member *m)
 {
-    char keep_as[DIR_PATH_MAX] = DIR_KEPT_BY_IMPORT;
-    err_t err = OK;
+    char keep_as[DIR_PATH_MAX];
+    err_t err = data_dir_name_kept(dir, DIR_KEPT_BY_LATER_IMPORT, DIR_KEPT_MAX, task->report, keep_as);
 
-    if (dir_has(data_dir_disk(dir), keep_as, &err))
-        err = data_dir_name_kept(dir, DIR_KEPT_BY_LATER_IMPORT, DIR_KEPT_MAX, task->report, keep_as);
+    /* The name without a number is the oldest, so it is not used again while a numbered one exists. */
+    if (err == OK && strcmp(keep_as, DIR_KEPT_BY_LATER_IMPORT "1") == 0 &&
+        !dir_has(data_dir_disk(dir), DIR_KEPT_BY_IMPORT, &err))
+        strcpy(keep_as, DIR_KEPT_BY_IMPORT);
     return err == OK ? new_member_begin_in(task, dir, keep_as, 0, m) : err;
 }
 

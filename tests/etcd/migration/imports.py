@@ -277,6 +277,8 @@ def a_directory_that_etcdctl_3_4_has_restored_has_its_new_members():
 def kept_files_block_neither_a_conversion_nor_a_restore():
     source, member, file = Member().start(), Member(), f"{folder()}/snapshot.db"
     for value, kept in ("first", "member.etcd"), ("second", "member.etcd-1"), ("third", "member.etcd-2"):
+        if value == "third":  # its name must not be used again
+            shutil.rmtree(f"{member.data_dir}/member.etcd")
         source.put("key", value)
         source.stop()
         run(ORLOPUTL, "export", "--directory", "--data-dir", source.data_dir, exported := folder())
@@ -286,12 +288,32 @@ def kept_files_block_neither_a_conversion_nor_a_restore():
         expect_equal(member.start().contents(), {"key": value}, "the keys")
         expect(f'{member.data_dir}/{kept}"' in member.server.text(), f"the log does not name {kept}")
         expect(Path(member.data_dir, kept, "snap/db").read_bytes() == database, f"{kept} has other data")
+        copies = [str(path) for path in Path(member.data_dir).glob("member.etcd*")]
+        until(lambda paths=copies: set(paths) <= set(member.attempt("doctor").stdout.split()), f"doctor to name {copies}")
         member.stop()
         shutil.rmtree(f"{member.data_dir}/member")
 
     empty = attempt(ORLOPUTL, "create", *member.identity_flags())
     expect(empty.returncode == 1 and "no empty cluster" in empty.stderr, str(empty))
+    expect("member.etcd lacks every write since the conversion" in empty.stderr, str(empty))
     source.ctl("snapshot", "save", file)
     run(ORLOPUTL, "snapshot", "restore", file, *member.identity_flags())
     expect_equal(member.start().contents(), {"key": "third"}, "the restored keys")
-    expect_equal(sorted(os.listdir(member.data_dir)), ["member", "member.etcd", "member.etcd-1", "member.etcd-2"], "the directory")
+    expect_equal(sorted(os.listdir(member.data_dir)), ["member", "member.etcd-1", "member.etcd-2"], "the directory")
+
+
+@test
+def the_advice_for_a_restore_over_an_existing_member_works():
+    member, file, restored = Member().start(), f"{folder()}/snapshot.db", f"{folder()}/restored"
+    member.put("key", "saved")
+    member.ctl("snapshot", "save", file)
+    member.put("key", "later")
+    member.stop()
+    run(ORLOPUTL, "export", "--directory", "--data-dir", member.data_dir, restored)
+    run("cp", "-a", f"{restored}/member", member.data_dir)
+    expect(member.launch().wait_exit() == 1 and "out of the data directory, and restore again" in member.server.text(), member.server.text())
+    restore = ORLOPUTL, "snapshot", "restore", file, *member.identity_flags()
+    expect(f"enough to move {member.data_dir}/member out of it" in (refused := attempt(*restore)).stderr, str(refused))
+    shutil.move(f"{member.data_dir}/member", folder())
+    run(*restore)
+    expect_equal(member.start().contents(), {"key": "saved"}, "the restored keys")

@@ -214,6 +214,37 @@ def a_member_whose_path_is_missing_or_empty_serves_and_reports_it():
     expect_equal(set(load.acknowledged) - set(member.contents()), set(), "the lost writes")
 
 
+def serves_after_a_rename(is_link):
+    """The first half of a swap by hand."""
+    site = Site()
+    path, before = site.live / "data/member", files_in(site.spare / "data/member")
+    if is_link:
+        path.symlink_to(path.rename(site.top / "elsewhere"))
+    member = site.member.start()
+    load = Load(member)
+    path.rename(renamed := path.with_name("member.bak"))
+    until(lambda: "directory_moved" in member.attempt("doctor", "-w", "json").stdout, "doctor to report it")
+    load.wait_for(30)
+    (site.spare / "data/member").rename(path)
+    expect(member.server.wait_exit() == 1 and OTHER_STORE in member.server.text(), member.server.text()[-1000:])
+    load.stop()
+    expect_unchanged(path, before)
+    shutil.rmtree(path)
+    renamed.rename(path)
+    expect_equal(set(load.acknowledged) - set(member.start().contents()), set(), "the lost writes")
+
+
+add_test("a_renamed_member_serves_until_another_takes_its_path", lambda: serves_after_a_rename(False))
+add_test("a_renamed_link_to_member_serves_until_another_takes_its_path", lambda: serves_after_a_rename(True))
+
+
+@test
+def a_member_that_is_moved_out_of_its_data_directory_stops():
+    member = Member().start()
+    os.rename(f"{member.data_dir}/member", f"{folder()}/member")
+    expect(member.server.wait_exit() == 1 and "may lack the last writes" in member.server.text(), member.server.text()[-1000:])
+
+
 @test
 def a_member_serves_below_an_empty_mount_and_stops_below_a_store():
     site = Site()

@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include "base/mem.h"
+#include "base/os/whole_file.h"
 #include "server/apply/bootstrap.h"
 #include "server/apply/incarnations.h"
 #include "server/dir/data_dir.h"
@@ -511,6 +512,35 @@ Test(data_dir, deletes_neither_data_nor_unknown_files)
     make_member(&p, false, WRITTEN);
     cr_expect_eq(replace_with_empty(&p, false), ERR_EXISTS);
     run(&p, "test -f $DATA/member/wal/*.wal");
+    place_remove(&p);
+}
+
+Test(data_dir, numbers_kept_data_above_all_that_exists)
+{
+    struct place p = place_new();
+    char name[DIR_PATH_MAX];
+
+    make_member(&p, true, WRITTEN);
+    run(&p, "mkdir -p $DATA/member.aside-9/kv $DATA/member.aside-10/kv $DATA/member.aside-20.tar/kv $LOG/damaged-4/x");
+    cr_assert_eq(open_only(&p, true, false), OK, "%s", p.report);
+    cr_expect_eq(data_dir_name_kept(p.m, DIR_KEPT_BY_AUTO_JOIN, 3, p.report, name), OK, "%s", p.report);
+    cr_expect_str_eq(name, "member.aside-11");
+    cr_expect_eq(data_dir_name_kept(p.m, DIR_KEPT_BY_AUTO_JOIN, 2, p.report, name), ERR_CONFIG);
+    cr_expect_eq(data_dir_name_kept(p.m, DIR_KEPT_BY_SALVAGE, 3, p.report, name), OK, "%s", p.report);
+    cr_expect_str_eq(name, "member.damaged-5");
+    place_remove(&p);
+}
+
+Test(data_dir, that_is_set_aside_whole_gets_the_highest_number)
+{
+    struct place p = place_new();
+    struct arena arena = {0};
+
+    make_member(&p, false, WRITTEN);
+    run(&p, "mkdir $DATA.aside-2");
+    cr_assert_eq(open_only(&p, false, true), OK, "%s", p.report);
+    cr_expect_str_eq(strrchr(whole_file_aside_name(&arena, data_dir_path(p.m)), '.'), ".aside-3");
+    arena_deinit(&arena);
     place_remove(&p);
 }
 
