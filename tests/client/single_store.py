@@ -113,6 +113,7 @@ def an_idle_store_without_leases_writes_nothing():
     python('''
         with orlop.Server("data") as server, server.client() as store:
             store.revoke(store.grant(600))
+            store.delete("absent")  # follows any checkpoint that was proposed while the revoke was in flight
             index = store.status().raft_index
             time.sleep(1.1)  # a store with a lease has written eight checkpoints by now
             assert store.status().raft_index == index
