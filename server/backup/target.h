@@ -84,6 +84,7 @@ struct backup_access {
     const char *variables;          /* S3 only: lines of NAME=VALUE that override the environment; NULL: none */
     /* A directory only: put() of "a/b/c" gives ERR_NOT_FOUND unless "a" exists, which a put() of "a/b" creates. */
     bool needs_top_folder;
+    atomic_size_t *progress; /* grows during calls that advance, for another thread; borrowed; may be NULL */
 };
 
 static inline bool backup_url_is_s3(const char *url)
@@ -118,7 +119,8 @@ MUST_CHECK err_t target_file_open(const char *dir, bool needs_top_folder, const 
 MUST_CHECK err_t target_s3_open(const char *place, const struct backup_access *a, const atomic_bool *stop, char *report,
                                 size_t report_size, struct backup_target **out);
 /* Takes both; `behind_stop` is what the target behind looks at. */
-struct backup_target *target_apart_new(struct backup_target *behind, atomic_bool *behind_stop, const atomic_bool *stop);
+struct backup_target *target_apart_new(struct backup_target *behind, atomic_bool *behind_stop, const atomic_bool *stop,
+                                       atomic_size_t *progress);
 /* Takes `behind`, and borrows `keys`. */
 struct backup_target *target_encrypted_new(struct backup_target *behind, const struct backup_keys *keys);
 

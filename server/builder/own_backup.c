@@ -36,39 +36,68 @@ static void *list(void *ctx)
     return NULL;
 }
 
-static err_t list_within(struct own_backup *b, uint64_t cluster, uint64_t timeout_ms)
+/* With a task, it waits as long as the listing advances, and the task is not cancelled. */
+static void await(struct task *task, const struct listing *l, uint64_t timeout_ms)
 {
-    const uint64_t deadline_ms = clock_monotonic_ms() + timeout_ms;
+    uint64_t since_ms = clock_monotonic_ms();
+    size_t seen = 0;
+
+    while (!l->is_done && clock_monotonic_ms() - since_ms < timeout_ms) {
+        if (task != NULL && task_progress(task, 0, 0) != OK)
+            return;
+        if (task != NULL && l->backup->progress != seen) {
+            seen = l->backup->progress;
+            since_ms = clock_monotonic_ms();
+        }
+        usleep(POLL_US);
+    }
+}
+
+static err_t list_within(struct task *task, struct own_backup *b, uint64_t cluster, uint64_t timeout_ms)
+{
     struct listing l = {.backup = b, .cluster = cluster};
     pthread_t thread;
     const err_t err = thread_start(&thread, list, &l);
 
     if (err != OK)
         return err;
-    while (!l.is_done && clock_monotonic_ms() < deadline_ms)
-        usleep(POLL_US);
+    await(task, &l, timeout_ms);
     b->stop = !l.is_done;
     pthread_join(thread, NULL);
     return b->stop ? ERR_STOPPED : l.err;
 }
 
-void own_backup_list(struct own_backup *b, struct disk *disk, uint64_t cluster, uint64_t timeout_ms)
+static void open_and_list(struct task *task, struct own_backup *b, struct disk *disk, uint64_t cluster,
+                          uint64_t timeout_ms)
 {
     struct backup_memory memory;
     err_t err;
 
+    b->access.progress = &b->progress;
     if (b->access.url == NULL || b->target != NULL || b->problem[0] != '\0' ||
         backup_target_open(&b->access, &b->stop, b->problem, sizeof b->problem, &b->target) != OK)
         return;
     if (backup_memory_load(disk, b->access.url, &memory) == OK)
         b->writer = memory.writer;
-    err = list_within(b, cluster, b->is_local ? LOCAL_TIMEOUT_MS : timeout_ms);
+    err = list_within(task, b, cluster, b->is_local ? LOCAL_TIMEOUT_MS : timeout_ms);
     if (err == OK && b->catalog.count == 0 && b->writer != 0 && (!b->is_local || memory.on_other_disk))
         snprintf(b->problem, sizeof b->problem, "it is empty, although the member has written to it");
     if (err == OK)
         return;
     snprintf(b->problem, sizeof b->problem, "%s", b->stop ? "it does not respond" : backup_target_why(b->target, err));
     own_backup_close(b);
+}
+
+void own_backup_list(struct own_backup *b, struct disk *disk, uint64_t cluster, uint64_t timeout_ms)
+{
+    open_and_list(NULL, b, disk, cluster, timeout_ms);
+}
+
+err_t own_backup_await_list(struct task *task, struct own_backup *b, struct disk *disk, uint64_t cluster,
+                            uint64_t timeout_ms)
+{
+    open_and_list(task, b, disk, cluster, timeout_ms);
+    return task_progress(task, 0, 0);
 }
 
 bool own_backup_may_be_ahead(const struct own_backup *b, uint64_t index, uint64_t revision)

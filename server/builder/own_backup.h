@@ -9,6 +9,7 @@
 #define ORLOP_SERVER_BUILDER_OWN_BACKUP_H
 
 #include "server/backup/catalog.h"
+#include "server/builder/task.h"
 #include "storage/wal/raft_log_salvage.h"
 
 struct own_backup {               /* zeroed: the member has no backup */
@@ -19,6 +20,7 @@ struct own_backup {               /* zeroed: the member has no backup */
     struct backup_catalog catalog;
     uint64_t writer; /* the directory's last; 0: not known */
     atomic_bool stop;
+    atomic_size_t progress;
 
     /* from own_backup_prove() */
     uint64_t cluster;
@@ -34,6 +36,9 @@ struct own_log {
 
 /* Lists the target. `disk` is the data directory's. `cluster` 0: not known. A failure only sets `problem`. */
 void own_backup_list(struct own_backup *b, struct disk *disk, uint64_t cluster, uint64_t timeout_ms);
+/* The same for a member that needs the backup: the timeout begins again whenever the listing advances. */
+MUST_CHECK err_t own_backup_await_list(struct task *task, struct own_backup *b, struct disk *disk, uint64_t cluster,
+                                       uint64_t timeout_ms);
 /* By names alone: false if a member whose WAL ends at this index can lack nothing. `revision` may be too low. */
 bool own_backup_may_be_ahead(const struct own_backup *b, uint64_t index, uint64_t revision);
 void own_backup_prove(struct own_backup *b, const struct own_log *log);

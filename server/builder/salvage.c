@@ -87,11 +87,10 @@ static err_t survey_wal(struct task *task, struct salvage *s)
     return OK;
 }
 
-static void survey_backup(struct salvage *s, const struct own_log *log, uint64_t timeout_ms)
+static void survey_backup(struct salvage *s, const struct own_log *log)
 {
     struct own_backup *b = &s->backup;
 
-    own_backup_list(b, data_dir_disk(s->dir), s->wal.cluster_id, timeout_ms);
     own_backup_prove(b, log);
     for (size_t i = 0; i < b->catalog.count; i++) {
         const struct backup_object *o = &b->catalog.objects[i];
@@ -110,11 +109,13 @@ static void survey_backup(struct salvage *s, const struct own_log *log, uint64_t
 err_t salvage_survey(struct task *task, struct salvage *s, uint64_t timeout_ms)
 {
     struct own_log log = {.wal = &s->wal};
-    const err_t err = survey_database(task, s, &log) ?: survey_wal(task, s);
+    err_t err = survey_database(task, s, &log) ?: survey_wal(task, s);
 
+    if (err == OK)
+        err = own_backup_await_list(task, &s->backup, data_dir_disk(s->dir), s->wal.cluster_id, timeout_ms);
     if (err != OK)
         return err;
-    survey_backup(s, &log, timeout_ms);
+    survey_backup(s, &log);
     s->choice = sources_choose(&s->sources);
     return OK;
 }
@@ -136,6 +137,13 @@ static err_t build_choice(struct task *task, struct salvage *s, const struct sou
     struct rebuild r = {task, &s->sources, s->choice, s->database, &s->wal, &s->backup, .from = s->dir};
     err_t err;
 
+    if (s->choice.last == 0 && s->backup.problem[0] != '\0')
+        return task_fail(task, ERR_CONFIG,
+                         "%s cannot be recovered without its backup. Bring the backup back, and run this again. Keep "
+                         "this directory: it may have later writes. Only if that backup is lost for good, restore "
+                         "another one (after `init`, with `orlopctl init --recover FILE`); see \"A single server is "
+                         "damaged\" in the manual",
+                         data_dir_path(s->dir));
     if (s->choice.last == 0)
         return task_fail(task, ERR_CONFIG,
                          "nothing can be recovered from %s: its database is corrupt or empty, the beginning of its WAL "

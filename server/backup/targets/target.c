@@ -37,8 +37,8 @@ err_t backup_target_open(const struct backup_access *a, const atomic_bool *stop,
     err_t err = backup_target_open_bare(a, behind_stop, report, report_size, &behind);
 
     if (err == OK)
-        *out =
-            target_encrypted_new(backup_bucket_wrap(a->bucket, target_apart_new(behind, behind_stop, stop)), a->keys);
+        *out = target_encrypted_new(
+            backup_bucket_wrap(a->bucket, target_apart_new(behind, behind_stop, stop, a->progress)), a->keys);
     else
         mem_free(behind_stop);
     return err;

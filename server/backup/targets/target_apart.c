@@ -31,6 +31,7 @@ struct errand { /* one call, and all that the thread uses */
     struct backup_source source; /* PUT */
     struct buf names;            /* LIST: each with its size and time before it and a NUL behind it */
     struct backup_name_filter filter;
+    atomic_size_t steps; /* names listed, and calls ended */
     err_t err;
     /* what the thread asks for: the caller's answer to a part of an object */
     err_t (*serve)(struct errand *e);
@@ -43,6 +44,7 @@ struct errand { /* one call, and all that the thread uses */
     const struct backup_source *from;
     err_t (*take)(void *ctx, struct bytes part);
     void *ctx;
+    atomic_size_t *progress; /* wait_for() copies `steps` there; may be NULL */
 };
 
 struct target_apart {
@@ -68,6 +70,7 @@ static void *run(void *arg)
     err_t err = e->run(e);
     bool left;
 
+    e->steps++;
     pthread_mutex_lock(&e->lock);
     left = e->state == LEFT;
     if (!left)
@@ -117,6 +120,7 @@ static void gather_name(void *ctx, const char *name)
 {
     struct errand *e = ctx;
 
+    e->steps++;
     if (!backup_name_filter_keeps(&e->filter, name, e->target->listed_bytes))
         return;
     buf_append(&e->names, &e->target->listed_bytes, sizeof e->target->listed_bytes);
@@ -173,6 +177,8 @@ static bool wait_for(struct errand *e, const atomic_bool *stop)
     pthread_mutex_lock(&e->lock);
     while (e->state != ENDED && patience_ms > 0) {
         atomic_store(e->stop, atomic_load(stop));
+        if (e->progress != NULL)
+            atomic_store(e->progress, atomic_load(&e->steps));
         if (e->state == ASKS) {
             e->answer = e->serve(e);
             e->state = RUNS;
@@ -285,7 +291,8 @@ static void apart_close(struct backup_target *t)
     mem_free(t);
 }
 
-struct backup_target *target_apart_new(struct backup_target *behind, atomic_bool *behind_stop, const atomic_bool *stop)
+struct backup_target *target_apart_new(struct backup_target *behind, atomic_bool *behind_stop, const atomic_bool *stop,
+                                       atomic_size_t *progress)
 {
     static const struct backup_target_ops ops = {apart_put, apart_get, apart_list, apart_remove, apart_close};
     struct target_apart *a = mem_zalloc(sizeof *a);
@@ -294,6 +301,7 @@ struct backup_target *target_apart_new(struct backup_target *behind, atomic_bool
     a->errand = mem_zalloc(sizeof *a->errand);
     a->errand->target = behind;
     a->errand->stop = behind_stop;
+    a->errand->progress = progress;
     pthread_mutex_init(&a->errand->lock, NULL);
     thread_cond_init(&a->errand->news);
     return &a->base;

@@ -20,6 +20,7 @@ enum {
     SAVE_EVERY_BYTES = 16 << 20,
     RETRY_MS = 2000, /* an error counts if it is still there by then */
     IDLE_MS = 10000,
+    HEAL_SPARE_BYTES = 96 << 20, /* for a new WAL, and the replay of the backup's log */
 };
 
 struct server_scrub {
@@ -27,6 +28,7 @@ struct server_scrub {
     struct node *node;
     const struct server_backup *backup;
     struct logger *logger;
+    bool is_pinned;              /* the member's directory cannot be replaced */
     struct runtime_timer *timer; /* NULL: stopped */
     struct scrub_status status;
     uint64_t step_began_ns;
@@ -38,6 +40,7 @@ struct server_scrub {
     bool has_file;
     uint64_t saved_bytes;
     err_t err;
+    uint64_t free_bytes; /* of the volume, after an error */
 };
 
 static void load(struct server_scrub *s)
@@ -81,6 +84,8 @@ static void step(void *ctx)
         s->began_here = true;
     }
     s->err = kv_scrub_step(&s->scrub, &pass_ended);
+    if (s->err != OK && s->scrub.disk->ops->free_bytes(s->scrub.disk, &s->free_bytes) != OK)
+        s->free_bytes = 0;
     if (pass_ended) {
         s->verified_s = s->began_s;
         s->has_whole_pass = s->began_here;
@@ -89,7 +94,16 @@ static void step(void *ctx)
         save(s);
 }
 
-static bool has_other_copy(const struct server_scrub *s)
+/* A heal builds a second database beside the damaged one. */
+static bool has_room_to_heal(const struct server_scrub *s)
+{
+    const uint64_t bytes = s->scrub.tables->ops->disk_bytes(s->scrub.tables);
+
+    return s->free_bytes >= bytes + bytes / 4 + HEAL_SPARE_BYTES;
+}
+
+/* A sole voter stops serving to heal, so it must be able to finish. */
+static bool can_heal(const struct server_scrub *s)
 {
     struct server_backup_stats backup;
 
@@ -98,7 +112,7 @@ static bool has_other_copy(const struct server_scrub *s)
     if (s->backup == NULL || node_cluster(s->node)->member_count > 1)
         return false;
     server_backup_stats(s->backup, &backup);
-    return !backup.failing && backup.age == BACKUP_AGE_KNOWN;
+    return !backup.failing && backup.age == BACKUP_AGE_KNOWN && !s->is_pinned && has_room_to_heal(s);
 }
 
 static void report_failure(struct server_scrub *s)
@@ -113,7 +127,7 @@ static void report_failure(struct server_scrub *s)
         log_error(s->logger,
                   status->is_damaged ? "a table file is damaged; check the disk" : "cannot verify a table file",
                   F_STR("error", status->problem));
-    if (status->is_damaged && has_other_copy(s))
+    if (status->is_damaged && can_heal(s))
         s->scrub.tables->ops->note_damage(s->scrub.tables);
 }
 
@@ -167,6 +181,7 @@ struct server_scrub *server_scrub_new(struct runtime *runtime, struct node *node
         .node = node,
         .backup = backup,
         .logger = logger,
+        .is_pinned = data_dir_state(store->dir)->is_pinned,
         .timer = runtime_timer_new(runtime, timer_fired, s),
         .scrub = {.tables = stage_tables(store->booted.stage), .disk = data_dir_disk(store->dir)}};
     load(s);
