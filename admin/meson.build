@@ -1,4 +1,4 @@
-recovery_sources = files('recovery/ranking.c', 'recovery/survivor.c')
+recovery_sources = files('recovery/newest.c', 'recovery/ranking.c', 'recovery/survivor.c')
 recovery_lib = static_library('recovery', recovery_sources, dependencies: json_read_dep)
 recovery_dep = declare_dependency(link_with: recovery_lib, dependencies: json_read_dep)
 
@@ -15,6 +15,6 @@ kept_dep = declare_dependency(link_with: kept_lib, dependencies: health_dep)
 quota_rule_lib = static_library('quota_rule', 'quota/quota_rule.c', dependencies: base_dep)
 quota_rule_dep = declare_dependency(link_with: quota_rule_lib, dependencies: base_dep)
 
-managed_lib = static_library('managed', 'managed/join_token.c', 'managed/last_failure.c', 'managed/managed_backup.c', 'managed/managed_dir.c', 'managed/managed_files.c', 'managed/managed_targets.c', 'managed/orloputl.c',
+managed_lib = static_library('managed', 'managed/activity.c', 'managed/join_token.c', 'managed/managed_backup.c', 'managed/managed_dir.c', 'managed/managed_files.c', 'managed/managed_targets.c', 'managed/orloputl.c',
     'managed/managed_message.c', 'managed/outbound.c', 'managed/settings_record.c', 'managed/shared_state.c', 'managed/succession.c', 'managed/variables.c', dependencies: json_read_dep)
 managed_dep = declare_dependency(link_with: managed_lib, dependencies: json_read_dep)

@@ -66,6 +66,13 @@ static void add_backup(struct call *c, const struct orloputl_backup *b)
         add(c, "--allow-unencrypted");
 }
 
+static void add_sources(struct call *c, struct orloputl_dir dir)
+{
+    add_text(c, "wal-dir", dir.wal_dir);
+    add_text(c, "target", dir.target);
+    add_text(c, "backup-key-file", dir.key_file);
+}
+
 static void add_member(struct call *c, const struct orloputl_member *m)
 {
     add_text(c, "data-dir", m->data_dir);
@@ -146,6 +153,8 @@ static void read_facts(struct arena *a, struct json_object *json, struct orloput
     out->revision = int_of(json, "revision", 0);
     out->revision_min = int_of(json, "baseRevision", out->revision);
     out->highest_revision = int_of(json, "highestRevision", out->revision);
+    out->index = (uint64_t)int_of(json, "index", 0);
+    out->lacks_backup = json_has(json, "backupProblem");
     out->unix_ms = int_of(json, "unixMs", 0);
     out->written_unix_ms = int_of(json, "writtenUnixMs", 0);
 }
@@ -186,7 +195,7 @@ enum orloputl_code orloputl_describe_dir(struct orloputl *u, struct orloputl_dir
 {
     struct call c = call_of(u, "describe --timeout=1s");
 
-    add_text(&c, "wal-dir", dir.wal_dir);
+    add_sources(&c, dir);
     return run_for_facts(&c, dir.data_dir, "revision", out);
 }
 
@@ -269,7 +278,7 @@ enum orloputl_code orloputl_export(struct orloputl *u, struct orloputl_dir dir, 
     struct call c = call_of(u, "export");
 
     add_text(&c, "data-dir", dir.data_dir);
-    add_text(&c, "wal-dir", dir.wal_dir);
+    add_sources(&c, dir);
     add_text(&c, "etcd-version", k3s_etcd_version);
     add(&c, k3s_etcd_version != NULL ? "--disable-auth" : "--salvage");
     return run(&c, file);
@@ -283,6 +292,8 @@ enum orloputl_code orloputl_recover(struct orloputl *u, const struct orloputl_re
     add_text(&c, "wal-dir", r->dir.wal_dir);
     if (r->is_confirmed)
         add(&c, "--yes");
+    if (r->ignores_backup)
+        add(&c, "--ignore-backup");
     code = run(&c, r->dir.data_dir);
     *plan = c.out ?: "";
     return code;

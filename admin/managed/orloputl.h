@@ -42,6 +42,7 @@ struct orloputl_backup {
 
 struct orloputl_dir {
     const char *data_dir, *wal_dir;
+    const char *target, *key_file; /* the backup that completes damaged files; NULL: the member's own */
 };
 
 struct orloputl_member { /* the only member of a new cluster */
@@ -59,6 +60,8 @@ struct orloputl_facts {
     const char *history;            /* of a backup */
     int64_t revision, revision_min; /* they differ only in a backup */
     int64_t highest_revision;       /* of any point in that place */
+    uint64_t index;                 /* of the last log entry */
+    bool lacks_backup;              /* of a damaged directory: its backup cannot be used, so this may not be all */
     int64_t unix_ms;
     int64_t written_unix_ms; /* of a backup: its newest object */
 };
@@ -100,7 +103,7 @@ MUST_CHECK enum orloputl_code orloputl_export(struct orloputl *u, struct orloput
 
 struct orloputl_recovery {
     struct orloputl_dir dir;
-    bool is_confirmed;
+    bool is_confirmed, ignores_backup;
 };
 /* `plan` is for people, and is set after a failure too. */
 MUST_CHECK enum orloputl_code orloputl_recover(struct orloputl *u, const struct orloputl_recovery *r,

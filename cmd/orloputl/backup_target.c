@@ -127,6 +127,7 @@ static err_t print_point(struct utl *u, struct backup_job *j, void *ctx)
     json_write_hex(&json, "cluster", j->goal.cluster);
     json_write_hex(&json, "history", j->route.writer);
     json_write_uint(&json, "revision", (uint64_t)j->goal.revision ?: j->route.revision);
+    json_write_uint(&json, "index", j->route.last);
     json_write_uint(&json, "baseRevision", j->route.copy.revision);
     json_write_uint(&json, "highestRevision", j->highest);
     json_write_uint(&json, "unixMs", backup_goal_is_time(&j->goal) ? j->goal.unix_ms : j->route.unix_ms);

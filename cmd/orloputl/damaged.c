@@ -6,7 +6,7 @@
 #include "server/backup/descent.h"
 #include "server/backup/memory.h"
 
-enum { LIST_TIMEOUT_MS = 30000 };
+enum { LIST_TIMEOUT_MS = 30000 }; /* for each part of the listing */
 
 /* --- the directory --- */
 
@@ -99,8 +99,11 @@ static void find_backup(struct utl *u, struct damaged *d)
     struct own_backup *b = &d->salvage.backup;
     struct backup_place place;
 
-    if (!utl_backup_place_on_host(&u->task.arena, data_dir_path(d->salvage.dir), &place) &&
-        !backup_place_load(data_dir_disk(d->salvage.dir), &u->task.arena, &place))
+    if (line_typed(&u->line, "target"))
+        place = (struct backup_place){.url = line_text(&u->line, "target"),
+                                      .key_file = line_text(&u->line, "backup-key-file")};
+    else if (!utl_backup_place_on_host(&u->task.arena, data_dir_path(d->salvage.dir), &place) &&
+             !backup_place_load(data_dir_disk(d->salvage.dir), &u->task.arena, &place))
         return;
     b->access = (struct backup_access){.url = place.url, .instance_role = place.instance_role};
     b->is_local = place.is_local;
@@ -134,6 +137,24 @@ static err_t rebuild(struct utl *u, struct damaged *d)
     return err == OK ? task_progress(&u->task, 0, 0) : err;
 }
 
+static bool may_be_damage(err_t refused)
+{
+    return refused == ERR_CORRUPT || refused == ERR_IO || refused == ERR_CONFIG;
+}
+
+bool damaged_is_salvageable(struct utl *u, const char *data_dir, err_t refused)
+{
+    struct task quiet = {.lock_timeout_ms = 1};
+    struct data_dir *dir = NULL;
+    const bool is_salvageable = may_be_damage(refused) &&
+                                open_damaged(&quiet, data_dir, line_text(&u->line, "wal-dir"), &dir) == OK &&
+                                check_salvageable(&quiet, dir, refused) == OK;
+
+    data_dir_close(dir);
+    arena_deinit(&quiet.arena);
+    return is_salvageable;
+}
+
 err_t damaged_open(struct utl *u, const char *data_dir, struct damaged *out)
 {
     const char *wal_dir = line_text(&u->line, "wal-dir");
@@ -141,7 +162,7 @@ err_t damaged_open(struct utl *u, const char *data_dir, struct damaged *out)
 
     *out = (struct damaged){0};
     refused = open_intact(&u->task, data_dir, wal_dir, &out->salvage.member);
-    if (refused != ERR_CORRUPT && refused != ERR_IO && refused != ERR_CONFIG)
+    if (!may_be_damage(refused))
         return refused;
     task_progress_begin(&u->task, "rebuilding");
     err = open_damaged(&u->task, data_dir, wal_dir, &out->salvage.dir);

@@ -10,8 +10,11 @@ struct damaged {
     struct backup_keys *keys;
 };
 
-/* As stored_member_open(), with the command's --wal-dir. */
+/* As stored_member_open(), with the command's --wal-dir. With --target and --backup-key-file, that backup takes the place
+ * of the member's own, and the credentials are those of the environment. */
 MUST_CHECK err_t damaged_open(struct utl *u, const char *data_dir, struct damaged *out);
+/* Whether damaged_open() would go on where stored_member_open() has failed with `refused`. */
+bool damaged_is_salvageable(struct utl *u, const char *data_dir, err_t refused);
 /* Why the backup may have writes that the rebuilt member lacks; NULL: it has none. */
 const char *damaged_backup_problem(struct utl *u, const struct salvage *s);
 /* What each source reaches, what is kept, and what is lost. */

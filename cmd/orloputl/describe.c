@@ -18,8 +18,9 @@ static err_t list_bootstrap(struct arena *a, struct kv_view *view, struct buf *o
     return err == ERR_NOT_FOUND ? OK : err;
 }
 
-static err_t describe(struct arena *a, const struct booted *b)
+static err_t describe(struct arena *a, const struct salvage *s)
 {
+    const struct booted *b = &s->member.booted;
     struct buf json = {0}, voters = {0}, bootstrap = {0};
     const err_t err = list_bootstrap(a, b->first->view, &bootstrap);
 
@@ -29,6 +30,9 @@ static err_t describe(struct arena *a, const struct booted *b)
     json_write_int(&json, "revision", kv_view_revision(b->first->view));
     json_write_text(&json, "members", arena_take_text(a, &voters));
     json_write_text(&json, "bootstrap", arena_take_text(a, &bootstrap));
+    json_write_uint(&json, "index", b->first->applied_index);
+    if (!s->choice.reaches_end && s->backup.problem[0] != '\0')
+        json_write_text(&json, "backupProblem", s->backup.problem);
     json_end_object(&json);
     if (err == OK)
         printf("%.*s\n", (int)json.len, json.data);
@@ -46,9 +50,9 @@ err_t utl_describe(struct utl *u)
     if (err != OK)
         return err;
     if (d.salvage.dir != NULL)
-        fprintf(stderr, "Warning: %s is damaged. This is the data that its intact files and its backup reach.\n",
-                u->line.args[0]);
-    err = describe(&u->task.arena, &d.salvage.member.booted);
+        fprintf(stderr,
+                "Warning: the member is damaged. This is the data that its intact files and its backup reach.\n");
+    err = describe(&u->task.arena, &d.salvage);
     damaged_close(&d);
     return err;
 }

@@ -173,7 +173,6 @@ static void print_next_steps(const struct booted *b)
          "Once etcd has run, do not start orlop on the old directory: two members would have the same ID.");
 }
 
-/* --salvage helps wherever a refusal advises `recover`. */
 static err_t open_member(struct utl *u, const char *dir, struct damaged *d)
 {
     const char *wal_dir = line_text(&u->line, "wal-dir");
@@ -184,7 +183,7 @@ static err_t open_member(struct utl *u, const char *dir, struct damaged *d)
         return damaged_open(u, dir, d);
     err = stored_member_open(&u->task, dir, wal_dir, &d->salvage.member);
     len = strlen(u->task.report);
-    if (err != OK && strstr(u->task.report, "`orloputl recover ") != NULL)
+    if (err != OK && damaged_is_salvageable(u, dir, err))
         snprintf(u->task.report + len, sizeof u->task.report - len, ". To export what is intact, pass --salvage");
     return err;
 }

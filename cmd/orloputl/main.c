@@ -148,6 +148,8 @@ static const struct flag export_flags[] = {
     {"disable-auth", 0, FLAG_SWITCH, NULL, "turn authentication off in the snapshot file; users and roles stay"},
     {"salvage", 0, FLAG_SWITCH, NULL,
      "if files are damaged or lost, export what is intact, as `recover` would keep it"},
+    {"target", 0, FLAG_TEXT, NULL, NULL /* for orlopctl: see damaged.h */},
+    {"backup-key-file", 0, FLAG_TEXT, NULL, NULL},
     {0},
 };
 static const struct flag check_flags[] = {
@@ -158,9 +160,12 @@ static const struct flag check_flags[] = {
 static const struct flag recover_flags[] = {
     {"wal-dir", 0, FLAG_TEXT, NULL, "the member's WAL directory, if it is separate"},
     {"yes", 0, FLAG_SWITCH, NULL, "carry out the plan"},
+    {"ignore-backup", 0, FLAG_SWITCH, NULL, NULL /* the refusal that needs it names it */},
     {0},
 };
 static const struct flag describe_flags[] = {
+    {"target", 0, FLAG_TEXT, NULL, NULL /* for orlopctl: see damaged.h */},
+    {"backup-key-file", 0, FLAG_TEXT, NULL, NULL},
     {"wal-dir", 0, FLAG_TEXT, NULL, "the member's WAL directory, if it is separate"},
     {0},
 };

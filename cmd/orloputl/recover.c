@@ -65,10 +65,10 @@ static err_t check_quorum_is_lost(struct utl *u, const struct survivor *s, bool 
         return utl_fail(
             u, ERR_CONFIG,
             "another member runs. If the others have quorum, remove this member and add it again. Otherwise compare: "
-            "`orlopctl recover` shows their revisions, and changes nothing. If none reaches %" PRId64
-            ", stop the others, "
+            "`orlopctl recover` shows their logs, and changes nothing. If none has a term above %" PRIu64
+            ", or that term and at least index %" PRIu64 ", stop the others, "
             "and run this again. If one does, leave this member stopped, and run `orlopctl recover --yes`",
-            s->end.revision);
+            s->end.term, s->end.index);
     if (lost_wal || running <= voters / 2)
         return OK;
     if (voters == 1 && s->member_count == 1)
@@ -81,10 +81,7 @@ static err_t check_quorum_is_lost(struct utl *u, const struct survivor *s, bool 
 
 static bool awaits_backup(struct utl *u, const struct salvage *m)
 {
-    err_t err = OK;
-
-    return !m->choice.reaches_end && damaged_backup_problem(u, m) != NULL &&
-           !dir_has(data_dir_disk(m->dir), DIR_NO_BACKUP_PATH, &err);
+    return !m->choice.reaches_end && damaged_backup_problem(u, m) != NULL && !line_has(&u->line, "ignore-backup");
 }
 
 static err_t show_salvage_plan(struct utl *u, const struct salvage *m, const struct survivor *s)
@@ -97,8 +94,7 @@ static err_t show_salvage_plan(struct utl *u, const struct salvage *m, const str
         return utl_fail(
             u, ERR_CONFIG,
             "nothing was changed, because the backup may have later writes. Follow the warning. To give them "
-            "up, create the file %s/" DIR_NO_BACKUP_PATH ", or pass --ignore-backup to `orlopctl recover`",
-            data_dir_path(m->dir));
+            "up, pass --ignore-backup");
     if (lacks_members)
         printf("Warning: members have joined that this data does not list. Make sure that they do not run.\n");
     if (lacks_members || s->member_count > 1)

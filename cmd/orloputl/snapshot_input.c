@@ -74,6 +74,5 @@ void snapshot_input_report_as(struct utl *u, const char *path, const char *sourc
     if (strncmp(u->task.report, path, strlen(path)) != 0)
         return;
     snprintf(reason, sizeof reason, "%s", u->task.report + strlen(path));
-    utl_fail(u, ERR_CORRUPT, "%s%s%s", source, reason,
-             strstr(reason, "--skip-hash-check") != NULL ? ". Only `orloputl snapshot restore` has that flag" : "");
+    utl_fail(u, ERR_CORRUPT, "%s%s", source, reason);
 }

@@ -50,6 +50,8 @@ err_t task_progress(struct task *task, uint64_t done, uint64_t total)
         task->signal = number;
     if (task->signal != 0)
         return ERR_STOPPED;
+    if (total > 0 && task->advanced != NULL)
+        task->advanced(task->ctx, done, total);
     if (total > 0 && task->logger != NULL)
         tell_log(task, done, total);
     else if (total > 0)

@@ -28,6 +28,8 @@ struct task {
     struct progress progress;
     struct logger *logger; /* of a server, which hears of the progress in place of the terminal, or NULL */
     int64_t told_s;        /* when it last did */
+    void (*advanced)(void *ctx, uint64_t done, uint64_t total); /* also hears of it; may be NULL */
+    void *ctx;
 };
 
 /* Notes what went wrong, for people, and returns `err`. */

@@ -21,7 +21,6 @@
 #define DIR_SCRUB_PATH        "member/orlop.scrub"
 #define DIR_BACKUP_PATH       "member/orlop.backup"
 #define DIR_BACKUP_PLACE_PATH "member/orlop.backup-place"
-#define DIR_NO_BACKUP_PATH    "member/ignore-backup" /* an operator lets this damaged member be recovered without it */
 #define DIR_JOINED_PATH       "member/orlop.joined"
 #define DIR_FORCED_PATH       "member/orlop.forced"
 #define DIR_ROWS_PATH         "member/rows" /* this and the next: for sorting, while a new member is built */

@@ -210,10 +210,8 @@ err_t server_store_open(const struct config *config, struct data_dir *dir, const
     remove_test_restore(dir, decided->logger);
     err = open_space(config, &s, report, DIR_REPORT_MAX);
     if (err == OK) {
-        struct boot_options o = with_flags(*decided, config, &s);
-        char advice[DIR_REPORT_MAX];
+        const struct boot_options o = with_flags(*decided, config, &s);
 
-        o.salvage_advice = dir_salvage_advice(data_dir_state(dir), advice);
         err = boot_open(&o, report, DIR_REPORT_MAX, &s.booted);
     }
     if (err == OK)

@@ -39,9 +39,10 @@ err_t etcd_db_hash_new(struct disk *d, const char *path, struct etcd_db_hash **o
     if (err != OK)
         return unreadable(h, err);
     if (bytes % TRAILER_UNIT != SHA256_BYTES) {
-        snprintf(h->report, sizeof h->report,
-                 "it has no hash at its end: it is truncated, or was copied from a data directory (then use "
-                 "--skip-hash-check)");
+        snprintf(
+            h->report, sizeof h->report,
+            "it has no hash at its end: it is truncated, or was copied from a data directory (then restore it with "
+            "--skip-hash-check)");
         return ERR_CORRUPT;
     }
     h->digest = digest_sha256_new();

@@ -331,6 +331,7 @@ static err_t boot_or_heal(struct start *m, struct server_store *out)
     server_store_close(out, false);
     snprintf(m->why, sizeof m->why, "the database is corrupt");
     err = start_heal_damaged(m, ERR_CORRUPT);
+    m->damage = CONDITION_NONE;
     return err == ERR_STOPPED ? err : boot_existing(m, out);
 }
 
@@ -349,6 +350,10 @@ static err_t step(struct start *m, struct server_store *out)
     if (s->kind == DIR_REMOVED)
         return replace_removed(m, s->member_id, s->cluster_id);
     err = action == DIR_USE ? boot_or_heal(m, out) : ERR_CORRUPT;
+    if (action == DIR_USE)
+        start_explain_damage(m, err);
+    else
+        start_note_damaged_directory(m);
     return err == ERR_CORRUPT ? replace_by_auto_join(m, (struct join_identity){.state = JOIN_STATE_CORRUPT}) : err;
 }
 

@@ -1,12 +1,14 @@
 /* A cluster's only member has no leader to heal from, so it uses its backup (server/builder/sources.h has the rules). */
 #include "server/start/start_private.h"
 
+#include <inttypes.h>
+
 #include "server/builder/salvage.h"
 #include "server/drivers/backup/backup_settings.h"
 #include "server/node/catch_up.h"
 #include "server/node/health/node_survivor.h"
 
-/* For the listing of the backup. A member that cannot start without it waits longer. */
+/* For the listing of the backup. A member that cannot start without it waits this long for each part. */
 enum { INTACT_TIMEOUT_MS = 2000, DAMAGED_TIMEOUT_MS = 10000 };
 
 struct healing {
@@ -14,13 +16,27 @@ struct healing {
     struct backup_settings *settings;
     struct task task;
     struct salvage salvage;
+    uint64_t percent;
 };
+
+static void publish_progress(void *ctx, uint64_t done, uint64_t total)
+{
+    struct healing *h = ctx;
+    const uint64_t percent = done >= total ? 100 : (uint64_t)(100.0 * (double)done / (double)total);
+    char text[24];
+
+    if (percent == h->percent)
+        return;
+    h->percent = percent;
+    snprintf(text, sizeof text, "%" PRIu64, percent);
+    start_set_busy(h->start, &(struct condition){CONDITION_HOST_HEALING, .facts.percent = text});
+}
 
 static void healing_init(struct healing *h, struct start *m)
 {
     *h = (struct healing){.start = m,
                           .settings = backup_settings_load(m->config),
-                          .task = {.logger = m->logger, .told = &m->stop},
+                          .task = {.logger = m->logger, .told = &m->stop, .advanced = publish_progress, .ctx = h},
                           .salvage.dir = m->dir};
     task_progress_begin(&h->task, "rebuilding the member");
     if (*h->settings->access.url == '\0')
@@ -35,6 +51,7 @@ static void healing_deinit(struct healing *h)
 {
     salvage_close(&h->salvage);
     backup_settings_free(h->settings);
+    start_set_busy(h->start, &(struct condition){.id = CONDITION_HOST_STARTING});
     arena_deinit(&h->task.arena);
 }
 
@@ -81,8 +98,12 @@ static err_t install(struct healing *h)
 static err_t rebuild(struct healing *h)
 {
     struct salvage *s = &h->salvage;
-    const err_t err = salvage_build(&h->task, s);
+    err_t err;
 
+    if (s->choice.action != SOURCES_REBUILD)
+        return ERR_NOT_FOUND;
+    start_set_busy(h->start, &(struct condition){.id = CONDITION_HOST_HEALING});
+    err = salvage_build(&h->task, s);
     if (err != OK)
         return err;
     return s->member.dir != NULL && is_only_member(h, &s->member.booted) ? install(h) : ERR_NOT_FOUND;
@@ -90,21 +111,64 @@ static err_t rebuild(struct healing *h)
 
 /* --- a member that cannot start --- */
 
+static void note_damage(struct start *m, enum condition_id id, const char *reason)
+{
+    m->damage = id;
+    snprintf(m->damage_reason, sizeof m->damage_reason, "%s", reason);
+}
+
 static void explain_failure(const struct healing *h, err_t err)
 {
     struct start *m = h->start;
     const char *problem = h->salvage.backup.problem;
-    char cause[DIR_REPORT_MAX], advice[DIR_REPORT_MAX];
-    size_t len;
+    char cause[DIR_REPORT_MAX];
 
     memcpy(cause, m->why, sizeof cause);
     if (err != ERR_NOT_FOUND)
-        snprintf(m->why, sizeof m->why, "cannot rebuild the member: %.300s. %.680s", h->task.report, cause);
+        snprintf(m->why, sizeof m->why, "cannot rebuild the member: %.300s. %.400s", h->task.report, cause);
     else if (*problem != '\0')
-        snprintf(m->why, sizeof m->why, "cannot use the backup: %.300s. %.680s", problem, cause);
-    len = strlen(m->why);
-    if (strstr(cause, dir_salvage_advice(data_dir_state(m->dir), advice)) == NULL)
-        snprintf(m->why + len, sizeof m->why - len, "; %s", advice);
+        snprintf(m->why, sizeof m->why, "cannot use the backup: %.300s. %.400s", problem, cause);
+    if (err == ERR_NOT_FOUND && *problem != '\0')
+        note_damage(m, CONDITION_HOST_AWAITS_BACKUP, problem);
+    else
+        note_damage(m, CONDITION_HOST_DAMAGED_ALONE, m->why);
+}
+
+void start_explain_damage(struct start *m, err_t cause)
+{
+    const size_t len = strlen(m->why);
+    const char *lead = "; check the disk. If a file stays unreadable,";
+    char advice[DIR_REPORT_MAX];
+
+    if (cause != ERR_CORRUPT && cause != ERR_IO)
+        return;
+    if (cause == ERR_CORRUPT && m->damage == CONDITION_NONE)
+        note_damage(m, CONDITION_HOST_DAMAGED_ALONE, m->why);
+    if (m->damage == CONDITION_HOST_AWAITS_BACKUP)
+        lead = ". Bring the backup back, and start the member again. Only if it is lost for good,";
+    else if (cause == ERR_CORRUPT)
+        lead = ";";
+    snprintf(m->why + len, sizeof m->why - len, "%s %s", lead, dir_salvage_advice(data_dir_state(m->dir), advice));
+}
+
+/* A WAL that is only in the wrong place is no damage. */
+void start_note_damaged_directory(struct start *m)
+{
+    const struct dir_state *s = data_dir_state(m->dir);
+    char *reason = m->damage_reason;
+
+    if (s->kind == DIR_WAL_MISSING || s->kind == DIR_WAL_OUTDATED)
+        snprintf(reason, DIR_REPORT_MAX, "the WAL in %.900s is %s", s->wal,
+                 s->kind == DIR_WAL_MISSING ? "missing" : "an outdated copy");
+    else if (s->kind == DIR_WAL_ONLY || (s->kind == DIR_WAL_FOREIGN && !s->has_wal_inside))
+        snprintf(reason, DIR_REPORT_MAX,
+                 "the WAL in %.300s and the data directory %.300s do not belong together: %.300s", s->wal, s->path,
+                 s->detail);
+    else if (s->kind == DIR_CORRUPT)
+        snprintf(reason, DIR_REPORT_MAX, "%.1000s", s->detail);
+    else
+        return;
+    m->damage = CONDITION_HOST_DAMAGED_ALONE;
 }
 
 err_t start_heal_damaged(struct start *m, err_t cause)
@@ -118,7 +182,7 @@ err_t start_heal_damaged(struct start *m, err_t cause)
     if (cause == ERR_CORRUPT || h.salvage.wal.has_read_error) {
         log_error(m->logger, "the member's data is damaged", F_STR("error", m->why));
         err = err ?: rebuild(&h);
-        if (err != OK)
+        if (err != OK && err != ERR_STOPPED)
             explain_failure(&h, err);
         cause = err == OK || err == ERR_STOPPED ? err : cause;
     }

@@ -33,6 +33,17 @@ const char *start_why(const struct start *m)
     return m->why;
 }
 
+struct condition start_damage(const struct start *m)
+{
+    return (struct condition){m->damage, .facts.reason = m->damage_reason};
+}
+
+void start_set_busy(struct start *m, const struct condition *c)
+{
+    if (m->o.busy != NULL)
+        m->o.busy(m->o.host.ctx, c);
+}
+
 void start_set_stoppable(struct start *m, bool stoppable)
 {
     if (m->o.stoppable != NULL)
@@ -67,6 +78,7 @@ static err_t run(struct start *m, struct server *s, const struct server_store *s
     m->member_id = store->booted.member_id;
     m->cluster_id = store->booted.cluster_id;
     start_set_stoppable(m, true);
+    start_set_busy(m, NULL);
     set_running(m, s);
     m->ended = server_run(s);
     set_running(m, NULL);
@@ -84,11 +96,14 @@ static bool runs_again(const struct start *m)
 
 static void heal(struct start *m)
 {
-    const err_t err = start_heal_damaged(m, ERR_CORRUPT);
+    err_t err;
 
+    start_set_busy(m, &(struct condition){.id = CONDITION_HOST_STARTING});
+    err = start_heal_damaged(m, ERR_CORRUPT);
     m->ended = err == OK || err == ERR_STOPPED ? SERVER_REOPEN : SERVER_FATAL;
     if (m->ended != SERVER_FATAL)
         return;
+    start_explain_damage(m, err);
     log_fatal(m->logger, "cannot replace the corrupt database", F_STR("error", m->why));
     if (m->o.failing != NULL)
         m->o.failing(m->o.host.ctx, m->why);
@@ -104,12 +119,14 @@ static err_t decide_and_run(struct start *m)
     err_t err;
 
     start_set_stoppable(m, false);
+    start_set_busy(m, &(struct condition){.id = CONDITION_HOST_STARTING});
     m->why[0] = '\0';
     err = server_open(&o, m->why, sizeof m->why, &s);
     if (err == OK)
         err = start_decide(m, &store);
     if (err == OK) {
         m->why[0] = '\0';
+        m->damage = CONDITION_NONE;
         err = run(m, s, &store);
     }
     if (err != OK || !runs_again(m))
@@ -134,6 +151,7 @@ enum start_end start_run(struct start *m)
     server_tls_close(&m->tls);
     data_dir_close(m->dir);
     arena_deinit(&m->memory);
+    start_set_busy(m, NULL);
     m->error = err;
     if (err != OK && m->why[0] == '\0')
         snprintf(m->why, sizeof m->why, "starting the member: %s", err_text(err));

@@ -20,6 +20,8 @@ struct start {
     struct logger *logger;
     char why[DIR_REPORT_MAX];
     err_t error;
+    enum condition_id damage; /* see start_damage() */
+    char damage_reason[DIR_REPORT_MAX];
 
     /* from prepare */
     struct data_dir *dir;
@@ -51,9 +53,13 @@ MUST_CHECK err_t start_decide(struct start *m, struct server_store *out);
 MUST_CHECK err_t start_wait(struct start *m, struct join_identity self);
 /* The boot or the run has failed with `cause`, as `why` says. OK: the member was rebuilt. Otherwise that error stays. */
 MUST_CHECK err_t start_heal_damaged(struct start *m, err_t cause);
+/* The boot or the heal has failed for good with `cause`. If damage may be the reason, adds the advice to `why`. */
+void start_explain_damage(struct start *m, err_t cause);
+void start_note_damaged_directory(struct start *m); /* if that is why dir_decide() has refused it */
 /* Compares a booted member with its backup, and boots it again if that changes it. On error `store` is closed. */
 MUST_CHECK err_t start_heal_behind(struct start *m, struct server_store *store);
 
 void start_set_stoppable(struct start *m, bool stoppable);
+void start_set_busy(struct start *m, const struct condition *c);
 
 #endif

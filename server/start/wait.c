@@ -240,7 +240,10 @@ err_t start_wait(struct start *m, struct join_identity self)
         w.restore = auto_restore_new(m->config, m->config->auto_restore ? m->dir : NULL, m->logger);
     new_joiner(&w, self);
     start_set_stoppable(m, true);
+    m->damage = CONDITION_NONE;
+    start_set_busy(m, NULL);
     err = run_loop(&w);
+    start_set_busy(m, &(struct condition){.id = CONDITION_HOST_STARTING});
     if (err == OK)
         err = conclude(&w);
     auto_restore_free(w.restore);

@@ -37,6 +37,7 @@ unit_tests = [
     ['cmd/orlop/gateway/selector_test.c', [gateway_dep]],
     ['admin/managed/shared_state_test.c', [managed_dep]],
     ['server/backup/space_test.c', [backup_dep]],
+    ['admin/recovery/newest_test.c', [recovery_dep]],
     ['admin/recovery/ranking_test.c', [recovery_dep]],
     ['base/json/read_test.c', [json_read_dep]],
     ['base/json/scan_test.c', [base_dep]],

@@ -32,7 +32,31 @@ CONDITION(HOST_STOPPED_ALONE, "not_running", BAD, SERVICE, STOPPED, STEP(START),
 CONDITION(HOST_FAILED, "not_running", BAD, SERVICE, STOPPED, STEP(REMOVE_CAUSE GIVE_UP_DATA), .hides_own = "member_down")
 CONDITION(HOST_FAILED_ALONE, "not_running", BAD, SERVICE, STOPPED, STEP(REMOVE_CAUSE), CAUSE)
 CONDITION(HOST_DAMAGED_ALONE, "not_running", BAD, SERVICE, STOPPED,
-    STEP("Run `orlopctl recover`. It first shows what the database, the backup and the WAL still have."), CAUSE)
+    STEP("Mount any disk that is missing. Otherwise run `orlopctl recover`. It first shows what the database, the backup "
+         "and the WAL still have."), CAUSE)
+CONDITION(HOST_AWAITS_BACKUP, "not_running", BAD, SERVICE,
+    "the member on this host is damaged, and cannot use its backup: {reason}",
+    STEP("Bring the backup back, or correct its place or credentials with `orlopctl settings set`. The member then heals at "
+         "its next start. Only if the backup is lost for good, run `orlopctl recover`, which first shows its plan."), CAUSE)
+#define STARTS "the member on this host is starting"
+#define WAIT   STEP("Wait, and run `orlopctl doctor` again. `journalctl -u orlop` shows what it does.")
+CONDITION(HOST_STARTING, "starting", BAD, SERVICE, STARTS, WAIT, .hides_own = "member_down")
+CONDITION(HOST_STARTING_ALONE, "starting", BAD, SERVICE, STARTS, WAIT, CAUSE)
+#undef STARTS
+#undef WAIT
+CONDITION(HOST_HEALING, "healing", BAD, SERVICE,
+    "the member on this host is healing its damaged files[: {percent}% done][. Its last run failed: {reason}]",
+    STEP("Wait: it serves again when it has finished. `orlopctl doctor` shows how far it is. To give the heal up, run "
+         "`systemctl stop orlop`."), CAUSE)
+CONDITION(HOST_DATA_UNREAD, "data_not_compared", BAD, SERVICE,
+    "this host's data may be newer than the backup, but cannot be read: {reason}",
+    STEP("To compare it, stop orlop, mount all disks, and run this again. To restore the backup anyway, add --history "
+         "{history}. This host's data is then kept aside."), CAUSE)
+CONDITION(HOST_DATA_UNRELATED, "data_not_compared", BAD, SERVICE,
+    "this host's data (revision {revision}) and the backup (revision {other}) are of different histories, so each may have "
+    "writes that the other lacks",
+    STEP("To keep this host's data, run `systemctl start orlop`. To restore the backup, add --history {history}. This "
+         "host's data is then kept aside."), CAUSE)
 #undef STOPPED
 #undef START
 #undef REMOVE_CAUSE

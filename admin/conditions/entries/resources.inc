@@ -52,7 +52,8 @@ CONDITION(STORAGE_BEHIND, "storage_behind", WARN, OTHER,
 CONDITION(TABLES_DAMAGED, "tables_damaged", BAD, OTHER, "a table file is damaged: {reason}",
     STEP("No other member has a copy, and a read of that block may stop the member. Check the disk, stop the member, and "
          "run `orloputl recover {path}`.")
-    INIT("Check the disk. Then run `systemctl stop orlop`, and `orlopctl recover`.")
+    INIT("Check the disk. With a working backup, and free space for a second database, it heals by itself. Otherwise run "
+         "`systemctl stop orlop`, and `orlopctl recover`.")
     CHART("No other member has a copy, and a read of that block may stop the member. Check the disk, and restore the "
           "backup with the chart's script restore."))
 CONDITION(TABLES_REPAIRED, "tables_repaired", NOTE, OTHER, "it has replaced a damaged database or WAL {count} time(s)",

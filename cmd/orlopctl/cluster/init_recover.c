@@ -3,14 +3,17 @@
 
 #include <inttypes.h>
 #include <stdlib.h>
+#include <sys/param.h>
 
-#include "admin/managed/last_failure.h"
+#include "admin/conditions/condition.h"
+#include "admin/managed/activity.h"
 #include "base/os/clock.h"
 #include "base/os/whole_file.h"
 #include "cmd/orlopctl/cluster/founding.h"
 #include "cmd/orlopctl/cluster/settings.h"
 #include "cmd/orlopctl/host/address.h"
 #include "cmd/orlopctl/host/members.h"
+#include "cmd/orlopctl/restore/own_data.h"
 #include "cmd/orlopctl/restore/recovery_file.h"
 #include "server/dir/layout.h"
 
@@ -50,58 +53,90 @@ static bool shares_member(struct ctl *c, const char *members, const char *others
 
 static bool has_failed(const struct managed *m)
 {
-    return *last_failure_read(m->arena, m->dir) != '\0';
+    return *activity_read(m->arena, m->dir).failure.message != '\0';
 }
 
-static struct point read_own_data(struct setup *s)
+static struct point read_own_data(struct setup *s, const struct point *backup)
 {
-    struct point data;
-
     if (s->has_systemd && s->old != NULL && has_failed(s->old)) /* each of its attempts locks the directory */
         host_stop("orlop");
-    data = point_in_member(s->c, &s->m);
-    if (data.error != NULL && local_exists(managed_data_path(&s->m, DIR_KV_CURRENT_PATH)))
-        fprintf(stderr, "Warning: cannot tell whether this host has newer data than the backup: %s\n", data.error);
-    return data;
+    return own_data_read(s->c, &s->m, s->old == NULL || line_given(&s->c->line, "backup-target") ? backup : NULL);
 }
 
 /* For a host that has lost its settings. */
-static bool is_of_cluster(struct setup *s, const struct orloputl_facts *data, const struct point *backup)
+static bool is_of_cluster(struct setup *s, const struct point *data, const struct point *backup)
 {
     if (backup->error != NULL)
-        return shares_member(s->c, data->members, s->m.shared.members);
-    return strcmp(data->cluster, backup->facts.cluster) == 0 ||
-           (data->revision < backup->facts.revision && shares_member(s->c, data->members, backup->facts.members));
+        return shares_member(s->c, data->facts.members, s->m.shared.members);
+    return strcmp(data->facts.cluster, backup->facts.cluster) == 0 ||
+           (own_data_compare(&s->m, data, backup) == NEWEST_BACKUP &&
+            shares_member(s->c, data->facts.members, backup->facts.members));
 }
 
-/* Returns the newer of the backup and this host's data, which orloputl completes from the backup if it is damaged. */
-static struct point compare_with_data(struct member_setup *ms, struct point backup)
+static struct point with_facts_of_backup(struct ctl *c, struct point data, const struct point *backup)
+{
+    const bool has_backup = backup->error == NULL;
+
+    if (has_backup) {
+        data.facts.clusters = ctl_text(c, "%s,%s", data.facts.cluster, backup->facts.clusters);
+        data.facts.relatives = backup->facts.relatives;
+        data.facts.written_unix_ms = backup->facts.written_unix_ms;
+        data.backup = backup->backup;
+    }
+    data.facts.highest_revision = MAX(backup->facts.highest_revision, data.facts.revision);
+    data.warnings =
+        has_backup ? "" : ctl_text(c, "Warning: cannot tell whether the backup is newer: %s", backup->error);
+    return data;
+}
+
+/* Returns the newer of the backup and this host's data, which orloputl completes from the backup if it is damaged.
+ * If they cannot be compared, that is the backup, and `doubt` says why. */
+static struct point compare_with_data(struct member_setup *ms, struct point backup, struct condition *doubt)
 {
     struct setup *s = ms->s;
     struct ctl *c = s->c;
     const bool has_backup = backup.error == NULL;
     const bool may_have_data = local_exists(managed_data_path(&s->m, "member")) || *s->m.wal_dir != '\0';
     struct point data;
+    enum newest newest;
 
     if (!may_have_data || (s->old != NULL && (!has_backup || names_point(&c->line))))
         return backup;
-    data = read_own_data(s);
-    if (data.error != NULL || data.facts.revision <= 1)
+    data = read_own_data(s, &backup);
+    if (data.error != NULL && s->old != NULL && own_data_exists(&s->m))
+        *doubt = (struct condition){CONDITION_HOST_DATA_UNREAD, .facts.reason = data.error};
+    if (data.error != NULL || (data.facts.revision <= 1 && !data.facts.lacks_backup))
         return backup;
-    ms->owns_data = s->old == NULL && is_of_cluster(s, &data.facts, &backup);
-    if ((s->old == NULL && !ms->owns_data) || names_point(&c->line) ||
-        (has_backup && data.facts.revision <= backup.facts.revision))
+    ms->owns_data = s->old == NULL && is_of_cluster(s, &data, &backup);
+    if ((s->old == NULL && !ms->owns_data) || names_point(&c->line))
         return backup;
-    if (has_backup) {
-        data.facts.clusters = ctl_text(c, "%s,%s", data.facts.cluster, backup.facts.clusters);
-        data.facts.relatives = backup.facts.relatives;
-        data.facts.written_unix_ms = backup.facts.written_unix_ms;
-        data.backup = backup.backup;
-    }
-    data.facts.highest_revision =
-        backup.facts.highest_revision > data.facts.revision ? backup.facts.highest_revision : data.facts.revision;
-    data.warnings = has_backup ? "" : ctl_text(c, "Warning: cannot tell whether the backup is newer: %s", backup.error);
-    return data;
+    /* Damaged files alone are the newest data only if the target is lost, which --backup-target none says. */
+    if (!has_backup)
+        return data.facts.lacks_backup && !backup.backup.is_local ? backup : with_facts_of_backup(c, data, &backup);
+    newest = own_data_compare(&s->m, &data, &backup);
+    if (newest == NEWEST_DATA)
+        return with_facts_of_backup(c, data, &backup);
+    if (data.facts.lacks_backup)
+        *doubt = (struct condition){CONDITION_HOST_DATA_UNREAD,
+                                    .facts.reason = "it is damaged, and its backup failed to complete it"};
+    else if (newest != NEWEST_BACKUP)
+        *doubt = (struct condition){CONDITION_HOST_DATA_UNRELATED,
+                                    .facts = {.revision = ctl_text(c, "%" PRId64, data.facts.revision),
+                                              .other = ctl_text(c, "%" PRId64, backup.facts.revision)}};
+    return backup;
+}
+
+/* Only a named point, or a person who has read the plan, may give up data that could be newer. */
+static void refuse_doubt(struct setup *s, struct condition doubt, const struct point *backup)
+{
+    struct ctl *c = s->c;
+
+    if (doubt.id == CONDITION_NONE || names_point(&c->line))
+        return;
+    doubt.facts.history = backup->facts.history;
+    if (line_has(&c->line, "yes"))
+        ctl_fail(CTL_ERROR, "nothing was changed: %s", condition_message(&c->arena, &doubt, &installation_by_init));
+    setup_note(s, ctl_text(c, "WARNING: %s.", condition_message(&c->arena, &doubt, &installation_by_init)));
 }
 
 struct point init_require_point(struct point p)
@@ -256,16 +291,20 @@ struct member_survey init_survey_recovery(struct member_setup *ms, struct point 
 {
     struct setup *s = ms->s;
     struct ctl *c = s->c;
+    struct condition doubt = {0};
     struct member_survey survey;
 
+    if (s->old != NULL && !names_point(&c->line))
+        own_data_refuse_during_heal(c, s->old);
     s->m.shared = newest_state(s, recovery_file_read(c, line_text(&c->line, "recover")));
     settings_drop_corrections(&s->m.shared);
     settings_take_targets(c, &s->m.shared);
-    *point = init_require_point(compare_with_data(ms, point_in_backup(c, &s->m, init_recovery_goal(c), 0)));
+    *point = init_require_point(compare_with_data(ms, point_in_backup(c, &s->m, init_recovery_goal(c), 0), &doubt));
     /* The recovery file knows only the members of its own time. */
     shared_set(&s->m.shared, SHARED_PREDECESSORS,
                *point->facts.members != '\0' ? point->facts.members : s->m.shared.members);
     refuse_survivors(s, s->m.shared.predecessors);
+    refuse_doubt(s, doubt, point);
     note_consequences(s, point);
     founding_begin_cluster(s);
     replace_clusters(s, point);

@@ -2,6 +2,7 @@
 
 #include <unistd.h>
 
+#include "admin/managed/managed_dir.h"
 #include "cmd/orlopctl/commands.h"
 #include "cmd/orlopctl/print/print.h"
 
@@ -44,6 +45,8 @@ static void survey(struct doctor *d)
 {
     int64_t began_ms;
 
+    if (d->c->managed != NULL)
+        d->first_activity = activity_read(&d->c->arena, d->c->managed->dir);
     doctor_find_members(d);
     began_ms = ctl_now_ms();
     DOCTOR_EACH(p, d)

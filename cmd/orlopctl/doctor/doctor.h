@@ -12,6 +12,7 @@
 #ifndef ORLOP_CMD_ORLOPCTL_DOCTOR_DOCTOR_H
 #define ORLOP_CMD_ORLOPCTL_DOCTOR_DOCTOR_H
 
+#include "admin/managed/activity.h"
 #include "cmd/orlopctl/doctor/rules/rules.h"
 #include "cmd/orlopctl/probe.h"
 
@@ -20,6 +21,7 @@ struct doctor {
     struct probe *members; /* none if the member list could not be read */
     size_t count;
     struct survey survey;
+    struct activity first_activity; /* of a managed host's member, before any request */
 };
 
 #define DOCTOR_EACH(p, d) for (struct probe *p = (d)->members; p < (d)->members + (d)->count; p++)

@@ -2,7 +2,7 @@
 #include <stdlib.h>
 #include <sys/statvfs.h>
 
-#include "admin/managed/last_failure.h"
+#include "admin/conditions/catalogue.h"
 #include "base/os/clock.h"
 #include "cmd/orlopctl/doctor/doctor.h"
 #include "cmd/orlopctl/host/address.h"
@@ -136,26 +136,42 @@ static bool is_copy(const struct site *s)
 }
 
 /* On a full disk, the member may not get far enough to note its failure. */
-static const char *why_down(const struct managed *m)
+static const char *full_disk(const struct managed *m)
 {
-    const char *failure = last_failure_read(m->arena, m->dir);
     struct statvfs disk;
 
-    if (*failure != '\0' || statvfs(m->data_dir, &disk) != 0 || disk.f_blocks == 0)
-        return failure;
-    return (uint64_t)disk.f_bavail * disk.f_frsize < START_BYTES_MIN
-               ? text_printf(m->arena, "the disk of %s is full", m->data_dir)
-               : "";
+    if (statvfs(m->data_dir, &disk) != 0 || disk.f_blocks == 0 ||
+        (uint64_t)disk.f_bavail * disk.f_frsize >= START_BYTES_MIN)
+        return NULL;
+    return text_printf(m->arena, "the disk of %s is full", m->data_dir);
 }
 
-/* The file has only the member's message, whose advice is for a host without `init`. */
-static void survey_failure(const struct managed *m, struct survey_own_member *own)
+/* A release before 0.10.0 notes only its message, whose advice is for a host without `init`. */
+static struct activity_failure read_old_failure(struct arena *a, const char *message)
 {
-    const char *failure = why_down(m), *advice = strstr(failure, "run `orloputl recover");
+    const char *advice = strstr(message, "run `orloputl recover");
 
-    own->is_damaged = advice != NULL;
-    own->failure =
-        advice == NULL ? or_null(failure) : text_printf(m->arena, "%.*srecover it", (int)(advice - failure), failure);
+    if (advice == NULL)
+        return (struct activity_failure){message, "", message};
+    return (struct activity_failure){message, catalogue_entry(CONDITION_HOST_DAMAGED_ALONE)->name,
+                                     text_printf(a, "%.*srecover it", (int)(advice - message), message)};
+}
+
+/* An activity that has ended during the survey still explains the requests that got no response. */
+static void survey_activity(const struct site *s, struct survey_own_member *own)
+{
+    const struct activity now = activity_read(s->m.arena, s->m.dir);
+    const bool has_ended = *now.condition == '\0' && *now.failure.message == '\0';
+    const struct activity *shown = has_ended ? &s->d->first_activity : &now;
+    const struct activity_failure failure =
+        now.failure.condition != NULL ? now.failure : read_old_failure(s->m.arena, now.failure.message);
+
+    own->activity = catalogue_find(shown->condition ?: "");
+    own->percent = shown->percent;
+    if (own->responds)
+        return;
+    own->failure = or_null(failure.reason) ?: full_disk(&s->m);
+    own->damage = catalogue_find(failure.condition);
 }
 
 static bool runs_without_address(const struct site *s)
@@ -178,8 +194,7 @@ static void survey_own_member(const struct site *s, struct survey_own_member *ow
     own->runs_without_address = runs_without_address(s);
     own->listens_for_clients =
         own->is_unreachable && address_listens(managed_url(s->m.arena, s->m.address, MANAGED_CLIENT_PORT));
-    if (!own->responds)
-        survey_failure(&s->m, own);
+    survey_activity(s, own);
 }
 
 void doctor_survey_servers(struct doctor *d)

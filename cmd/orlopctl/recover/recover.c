@@ -8,6 +8,7 @@
 #include "cmd/orlopctl/commands.h"
 #include "cmd/orlopctl/http.h"
 #include "cmd/orlopctl/probe.h"
+#include "cmd/orlopctl/restore/own_data.h"
 
 enum {
     POLL_MS = 250,
@@ -135,6 +136,8 @@ void ctl_recover(struct ctl *c)
 
     if (c->line.arg_count > 0)
         ctl_fail(CTL_BAD_ARGUMENTS, "recover takes no arguments; pass peer URLs as --peer-urls");
+    if (local_is_dialled(c) && !line_given(&c->line, "peer-urls"))
+        own_data_refuse_during_heal(c, c->managed);
     if (single_server_is_down(c)) {
         single_server_recover(c);
         return;

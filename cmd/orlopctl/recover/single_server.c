@@ -1,13 +1,9 @@
 /* The only member of a managed cluster has no survivor to ask, so orloputl recovers its files. */
 #include "cmd/orlopctl/recover/recover.h"
 
-#include <sys/stat.h>
-#include <unistd.h>
-
-#include "admin/managed/last_failure.h"
+#include "admin/managed/activity.h"
 #include "cmd/orlopctl/host/address.h"
 #include "cmd/orlopctl/host/setup.h"
-#include "server/dir/layout.h"
 
 /* A member that fails at every start has its ports for a moment. */
 bool single_server_is_down(struct ctl *c)
@@ -16,33 +12,20 @@ bool single_server_is_down(struct ctl *c)
 
     if (!local_is_dialled(c) || line_given(&c->line, "peer-urls") || strchr(managed_members_with_self(m), ',') != NULL)
         return false;
-    return *last_failure_read(&c->arena, m->dir) != '\0' ||
+    return *activity_read(&c->arena, m->dir).failure.message != '\0' ||
            !address_listens(managed_url(&c->arena, local_dial_address(c, m), MANAGED_PEER_PORT));
-}
-
-/* If the file cannot be created, orloputl's refusal names it. */
-static enum orloputl_code recover_files(struct ctl *c, struct orloputl *u, const struct orloputl_recovery *r,
-                                        const char **plan)
-{
-    const char *consent = managed_data_path(c->managed, DIR_NO_BACKUP_PATH);
-    const bool created =
-        r->is_confirmed && line_has(&c->line, "ignore-backup") && mknod(consent, S_IFREG | 0644, 0) == 0;
-    const enum orloputl_code code = orloputl_recover(u, r, plan);
-
-    if (created)
-        unlink(consent);
-    return code;
 }
 
 /* The lock of the data directory keeps the service out meanwhile. */
 void single_server_recover(struct ctl *c)
 {
     const struct orloputl_recovery r = {.dir = {c->managed->data_dir, c->managed->wal_dir},
-                                        .is_confirmed = line_has(&c->line, "yes")};
+                                        .is_confirmed = line_has(&c->line, "yes"),
+                                        .ignores_backup = line_has(&c->line, "ignore-backup")};
     struct subprocess restart = {.words = WORDS("systemctl", "restart", "orlop")};
     struct orloputl u = {.arena = &c->arena};
     const char *plan;
-    const enum orloputl_code code = recover_files(c, &u, &r, &plan);
+    const enum orloputl_code code = orloputl_recover(&u, &r, &plan);
 
     if (*plan != '\0')
         puts(plan);

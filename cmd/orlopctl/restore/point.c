@@ -107,10 +107,11 @@ struct point point_in_backup(struct ctl *c, const struct managed *m, struct orlo
     return earlier.error == NULL ? earlier : found;
 }
 
-/* orloputl reads a data directory, so a kept member gets a temporary one, with a link to it. */
+/* orloputl reads a data directory, so a kept member gets a temporary one, with a link to it. A damaged one
+ * is rebuilt beside its files, which a link does not allow, so it is copied. */
 struct view {
     struct orloputl_dir dir;
-    const char *link; /* NULL: it is a real one */
+    bool is_temporary;
 };
 
 /* A separate WAL is kept in a subdirectory with the member's suffix (server/dir/replace.h). */
@@ -123,36 +124,51 @@ static const char *kept_wal_dir(struct ctl *c, const char *member)
     return ctl_text(c, "%.*s/%s", (int)strcspn(note, "\n"), note, text_after(basename(member), "member.") ?: "");
 }
 
-static struct view view_open(struct ctl *c, const struct point *p)
+static bool is_kept_member(struct ctl *c, const char *path)
 {
-    const char *path = p->place;
-    char member[PATH_MAX], *dir = text_printf(&c->arena, "%s/orlopctl-XXXXXX", getenv("TMPDIR") ?: "/tmp");
-
-    if (!local_exists(ctl_text(c, "%s/" DIR_FORMAT_NAME, path)))
-        return (struct view){{path, p->wal_dir}, NULL};
-    if (realpath(path, member) == NULL || mkdtemp(dir) == NULL || symlink(member, ctl_text(c, "%s/member", dir)) != 0)
-        ctl_fail(CTL_IO, "cannot link to %s from %s: %s", path, dir, strerror(errno));
-    return (struct view){{dir, kept_wal_dir(c, member)}, ctl_text(c, "%s/member", dir)};
+    return local_exists(ctl_text(c, "%s/" DIR_FORMAT_NAME, path));
 }
 
 static void view_close(const struct view *v)
 {
-    if (v->link != NULL && unlink(v->link) == 0)
-        rmdir(v->dir.data_dir);
+    if (v->is_temporary)
+        (void)whole_file_remove_tree(v->dir.data_dir);
 }
 
-static struct point describe_path(struct ctl *c, const char *path, const char *wal_dir)
+static struct view view_open(struct ctl *c, const struct point *p)
 {
-    struct orloputl u = {.arena = &c->arena};
-    struct point p = {.place = path, .wal_dir = wal_dir};
+    struct view v = {
+        .dir = {p->place, p->wal_dir, p->completed_from, p->completed_from == NULL ? NULL : source_of(c, p).key_file}};
+    char member[PATH_MAX], *dir = text_printf(&c->arena, "%s/orlopctl-XXXXXX", getenv("TMPDIR") ?: "/tmp");
+    struct subprocess place;
+
+    if (!is_kept_member(c, p->place))
+        return v;
+    if (realpath(p->place, member) == NULL || mkdtemp(dir) == NULL)
+        ctl_fail(CTL_IO, "cannot link to %s from %s: %s", p->place, dir, strerror(errno));
+    v.dir.data_dir = dir;
+    v.dir.wal_dir = kept_wal_dir(c, member);
+    v.is_temporary = true;
+    place = (struct subprocess){.words = WORDS(p->needs_copy ? "cp" : "ln", p->needs_copy ? "-a" : "-s", member,
+                                               ctl_text(c, "%s/member", dir))};
+    if (!subprocess_run(&c->arena, &place)) {
+        view_close(&v);
+        ctl_fail(CTL_IO, "cannot read %s through %s: %s. TMPDIR selects another directory", p->place, dir, place.error);
+    }
+    return v;
+}
+
+static struct point describe_path(struct ctl *c, struct point p)
+{
+    struct orloputl u = {.arena = &c->arena, .environment = p.backup.environment};
     struct stat status;
     enum orloputl_code code;
 
-    if (stat(path, &status) != 0)
-        return (struct point){.place = path, .error = strerror(errno)};
+    if (stat(p.place, &status) != 0)
+        return (struct point){.place = p.place, .error = strerror(errno)};
     p.kind = S_ISDIR(status.st_mode) ? POINT_DIRECTORY : POINT_SNAPSHOT;
     if (p.kind == POINT_SNAPSHOT) {
-        code = orloputl_describe_snapshot(&u, path, &p.facts);
+        code = orloputl_describe_snapshot(&u, p.place, &p.facts);
     } else {
         const struct view v = view_open(c, &p);
 
@@ -165,12 +181,27 @@ static struct point describe_path(struct ctl *c, const char *path, const char *w
 
 struct point point_at_path(struct ctl *c, const char *path)
 {
-    return describe_path(c, path, NULL);
+    const struct point found = describe_path(c, (struct point){.place = path});
+    struct point copied = {.place = path, .needs_copy = true};
+
+    if (found.error == NULL || !is_kept_member(c, path))
+        return found;
+    if (c->managed != NULL) {
+        copied.backup = managed_backup_of(c->managed);
+        copied.completed_from = copied.backup.place;
+    }
+    return describe_path(c, copied);
 }
 
-struct point point_in_member(struct ctl *c, const struct managed *m)
+struct point point_in_member(struct ctl *c, const struct managed *m, const struct point *backup)
 {
-    return describe_path(c, m->data_dir, m->wal_dir);
+    struct point p = {.place = m->data_dir, .wal_dir = m->wal_dir};
+
+    if (backup != NULL) {
+        p.backup = backup->backup;
+        p.completed_from = backup->place;
+    }
+    return describe_path(c, p);
 }
 
 const char *point_text(struct ctl *c, const struct point *p)
@@ -193,8 +224,11 @@ static void export_directory(struct ctl *c, const struct point *p, const char *f
 {
     const struct view v = view_open(c, p);
     struct orloputl u = host_orloputl();
-    const enum orloputl_code code = orloputl_export(&u, v.dir, file, NULL);
+    enum orloputl_code code;
 
+    if (p->completed_from != NULL)
+        u.environment = p->backup.environment;
+    code = orloputl_export(&u, v.dir, file, NULL);
     view_close(&v);
     host_end_if_interrupted();
     if (code != ORLOPUTL_OK)

@@ -17,6 +17,8 @@ struct point {
     const char *wal_dir;          /* of a directory; NULL: the directory knows it */
     const char *reason;           /* why that place of the backup was read */
     struct managed_backup backup; /* with which it was read; both also with an error */
+    const char *completed_from;   /* of a directory: the backup for damaged files, read with `backup`; NULL: its own */
+    bool needs_copy;              /* of a kept member that is damaged */
     struct orloputl_goal goal;
     struct orloputl_facts facts; /* the time of a file or directory is that of its last change */
     const char *warnings;
@@ -31,9 +33,10 @@ struct point_places {
 struct point_places point_places(struct ctl *c, const struct managed *m); /* of the backup, in the order of a search */
 /* The cluster with the ID `running` is searched first; 0: none. */
 struct point point_in_backup(struct ctl *c, const struct managed *m, struct orloputl_goal goal, uint64_t running);
-struct point point_in_member(struct ctl *c, const struct managed *m); /* its data directory, with its WAL */
-struct point point_at_path(struct ctl *c, const char *path);          /* also of a member that a data directory keeps */
-const char *point_text(struct ctl *c, const struct point *p);         /* for a plan, with its age */
+/* Its data directory, with its WAL. Damaged files are completed from the place of `backup`; NULL: from their own. */
+struct point point_in_member(struct ctl *c, const struct managed *m, const struct point *backup);
+struct point point_at_path(struct ctl *c, const char *path);  /* also of a member that a data directory keeps */
+const char *point_text(struct ctl *c, const struct point *p); /* for a plan, with its age */
 /* Builds the founder's data in SETUP_SCRATCH, with a revision above `seen` and above any earlier restore. Of a backup,
  * which may have grown since the plan, it returns "Restored revision N, as of TIME"; otherwise NULL. */
 const char *point_stage(struct setup *s, struct point p, int64_t seen);

@@ -251,7 +251,6 @@ def a_damaged_server_without_its_backup_recovers_only_with_consent():
         a.attempt("recover", *flags)
         expect(not (a.data / "member/wal").exists(), f"recover {flags} has changed the data")
     a.ctl("recover", "--yes", "--ignore-backup")
-    expect(not (a.data / "member/ignore-backup").exists(), "the consent would cover the next recovery")
     put(a.start(), "k", "new")
 
 

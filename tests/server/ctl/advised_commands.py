@@ -91,7 +91,7 @@ COMMANDS = {
     "orlopctl restore --whole-cluster PATH": {"kept_data": KEPT},
     "orlopctl settings set": {
         "settings_differ": (MANAGED + "shared_settings.py", "a_change_without_a_quorum_is_local_until_it_is_repeated"),
-        "backup_failing": "its arguments depend on the setting that is wrong"},
+        "backup_failing not_running": "its arguments depend on the setting that is wrong"},
     "orlopctl settings set --backup-target URL": {
         "backup_is_local backup_shares_disk": GROWS, "backup_not_chosen": SEARCH_ONLY, "backup_failing backup_off": AS_IN_ANY_STATE},
     "orlopctl settings set --k3s-token-file PATH": {"k3s_token": (MANAGED + "k3s_tokens.py", "only_a_token_that_opens_the_data_is_set")},

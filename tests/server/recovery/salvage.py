@@ -261,9 +261,7 @@ def the_backup_follows_a_recovery_that_lost_its_writes() -> None:
         member.kill()
         damage(wal_of(member))
         os.rename(backup, away)
-        Path(member.data_dir, "member/ignore-backup").touch()
-        run(*advised_command(member), "--yes")
-        expect(not Path(member.data_dir, "member/ignore-backup").exists(), "the consent would cover the next recovery")
+        run(*advised_command(member), "--yes", "--ignore-backup")
         os.rename(away, backup)
         expect(member.start().revision() > seen, "a revision is used again")
         wait_backed_up(target, member.put("k", f"after {seen}"))
@@ -282,7 +280,7 @@ def a_cluster_member_is_recovered_only_when_no_other_runs() -> None:
     for other in others:
         expect_says(attempt(ORLOPUTL, "recover", member.data_dir, "--yes"), 1, "remove this member and add it again")
         kill(other)
-    expect_says(attempt(ORLOPUTL, "recover", member.data_dir, "--yes"), 0, "the highest revision", f"The plan: {member.name} ")
+    expect_says(attempt(ORLOPUTL, "recover", member.data_dir, "--yes"), 0, "the highest term", f"The plan: {member.name} ")
     member.start()
     for other in others:
         shutil.rmtree(other.data_dir)

@@ -92,9 +92,9 @@ def no_advice_prefers_the_stale_server_to_one_that_lost_only_its_wal():
     refusal = attempt(ORLOPCTL, "recover", f"--peer-urls={older.peer_url}", "--command-timeout=30s", "--yes")
     expect("has corrupt data" in refusal.stdout and f"Stop {newer.name}, and run `orloputl recover`" in refusal.stderr, refusal)
     newer.stop()
-    expect("If none reaches 3, stop the others" in attempt(ORLOPUTL, "recover", newer.data_dir).stderr, "there is no comparison")
+    expect("If none has a term above" in attempt(ORLOPUTL, "recover", newer.data_dir).stderr, "there is no comparison")
     older.stop()
-    expect("the highest revision" in run(ORLOPUTL, "recover", older.data_dir), "the stale server's plan advises no comparison")
+    expect("the highest term" in run(ORLOPUTL, "recover", older.data_dir), "the stale server's plan advises no comparison")
     run(ORLOPUTL, "recover", newer.data_dir, "--yes")
     expect_equal(newer.start().contents(), {"both": "1", "alone": "1"}, "the keys")
 

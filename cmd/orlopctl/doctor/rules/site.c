@@ -45,11 +45,13 @@ static enum condition_id own_fault(const struct survey_site *site)
         return CONDITION_HOST_IS_SOLE_COPY;
     if (own->is_copy)
         return CONDITION_HOST_IS_COPY;
-    /* With a wrong clock, a member that runs does not respond either. */
+    if (own->activity == CONDITION_HOST_HEALING)
+        return CONDITION_HOST_HEALING;
+    /* With a wrong clock, a member that runs does not respond either. One that fails at every start often starts. */
     if (!own->responds && site->clock_owner == NULL && own->failure != NULL)
-        return !is_alone         ? CONDITION_HOST_FAILED
-               : own->is_damaged ? CONDITION_HOST_DAMAGED_ALONE
-                                 : CONDITION_HOST_FAILED_ALONE;
+        return !is_alone ? CONDITION_HOST_FAILED : own->damage ?: CONDITION_HOST_FAILED_ALONE;
+    if (!own->responds && own->activity == CONDITION_HOST_STARTING)
+        return is_alone ? CONDITION_HOST_STARTING_ALONE : CONDITION_HOST_STARTING;
     if (own->runs_without_address)
         return CONDITION_HOST_LOST_ADDRESS;
     if (own->is_unreachable && own->listens_for_clients)
@@ -65,7 +67,8 @@ static void check_own_member(const struct survey_site *site, const char *name, s
     const enum condition_id fault = own_fault(site);
 
     if (fault != CONDITION_NONE)
-        VERDICT_ADD(v, NULL, fault, .name = name, .reason = own->refusal ?: own->failure, .what = own->address);
+        VERDICT_ADD(v, NULL, fault, .name = name, .reason = own->refusal ?: own->failure, .what = own->address,
+                    .percent = own->percent);
     else if (site->clock_owner != NULL)
         VERDICT_ADD(v, NULL, CONDITION_HOST_CLOCK_WRONG, .time = site->own_time, .other = site->clock_owner,
                     .what = site->its_time);

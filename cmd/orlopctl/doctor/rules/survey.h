@@ -56,9 +56,11 @@ struct survey_server { /* of a managed cluster, as its peer port shows it */
 
 struct survey_own_member { /* of this host */
     const char *address, *data_dir, *backup_place;
-    const char *refusal; /* why a member does not share its state with this host */
-    const char *failure; /* why it last failed */
-    bool is_damaged;     /* that failure is one for `orlopctl recover` */
+    const char *refusal;        /* why a member does not share its state with this host */
+    const char *failure;        /* why it last failed */
+    enum condition_id damage;   /* what that failure means for an only member, if its files are the cause */
+    enum condition_id activity; /* while it responds on no port: HOST_STARTING or HOST_HEALING */
+    const char *percent;        /* of that */
     bool is_dismissed, is_sole_copy, is_copy, has_moved, has_data;
     bool serves, responds, is_unreachable; /* on its peer port */
     bool listens_for_clients, runs_without_address;

@@ -172,7 +172,12 @@ Test(doctor_rules, a_cause_on_this_host_hides_what_follows_from_it_but_not_the_h
         {{.count = 3, .with_data = 1, .own = {.responds = true, .has_moved = true}}, "SITE_MOVED:a "},
         {{.count = 1, .own.is_unreachable = true}, "HOST_STOPPED_ALONE:a "},
         {{.count = 1, .own.failure = "x"}, "HOST_FAILED_ALONE:a "},
-        {{.count = 1, .own = {.failure = "x", .is_damaged = true}}, "HOST_DAMAGED_ALONE:a "},
+        {{.count = 1, .own = {.failure = "x", .damage = CONDITION_HOST_DAMAGED_ALONE}}, "HOST_DAMAGED_ALONE:a "},
+        {{.count = 1, .own = {.failure = "x", .damage = CONDITION_HOST_AWAITS_BACKUP}}, "HOST_AWAITS_BACKUP:a "},
+        {{.count = 1, .own = {.failure = "x", .activity = CONDITION_HOST_HEALING}}, "HOST_HEALING:a "},
+        {{.count = 1, .own = {.failure = "x", .activity = CONDITION_HOST_STARTING}}, "HOST_FAILED_ALONE:a "},
+        {{.count = 1, .own.activity = CONDITION_HOST_STARTING}, "HOST_STARTING_ALONE:a "},
+        {{.count = 3, .serving = 2, .own.activity = CONDITION_HOST_STARTING}, "HOST_STARTING:a "},
         {{.count = 1, .own.is_sole_copy = true}, "HOST_IS_SOLE_COPY:a "},
         {{.count = 1, .own.responds = true}, "HOST_WITHOUT_DATA:a "},
     };
