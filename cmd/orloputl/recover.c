@@ -81,7 +81,10 @@ static err_t check_quorum_is_lost(struct utl *u, const struct survivor *s, bool 
 
 static bool awaits_backup(struct utl *u, const struct salvage *m)
 {
-    return !m->choice.reaches_end && damaged_backup_problem(u, m) != NULL && !line_has(&u->line, "ignore-backup");
+    err_t err = OK;
+
+    return !m->choice.reaches_end && damaged_backup_problem(u, m) != NULL && !line_has(&u->line, "ignore-backup") &&
+           !dir_has(data_dir_disk(m->dir), DIR_NO_BACKUP_PATH, &err);
 }
 
 static err_t show_salvage_plan(struct utl *u, const struct salvage *m, const struct survivor *s)

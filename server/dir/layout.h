@@ -21,6 +21,7 @@
 #define DIR_SCRUB_PATH        "member/orlop.scrub"
 #define DIR_BACKUP_PATH       "member/orlop.backup"
 #define DIR_BACKUP_PLACE_PATH "member/orlop.backup-place"
+#define DIR_NO_BACKUP_PATH    "member/ignore-backup" /* 0.9.0 told operators to create it, for --ignore-backup */
 #define DIR_JOINED_PATH       "member/orlop.joined"
 #define DIR_FORCED_PATH       "member/orlop.forced"
 #define DIR_ROWS_PATH         "member/rows" /* this and the next: for sorting, while a new member is built */
