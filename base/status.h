@@ -106,7 +106,7 @@
     X(STATUS_QUORUM_DISK_FULL, 8,                                                                                      \
       "orlop: no space left on the disks of other members, so no quorum has room; run orlopctl doctor")                \
     X(STATUS_NO_DISK_SPACE, 8,                                                                                         \
-      "orlop: no space left on the disk of this member; remove other files from the volume, or enlarge it")
+      "orlop: no space left on the disk of this member; enlarge it, or move other files to another disk")
 
 enum status {
 #define STATUS_ENUM(name, code, text) name,

@@ -140,7 +140,8 @@ static const char *store_url(struct ctl *c, struct bytes endpoint)
     if (faccessat(fd, SHARED_FILE_NAME, F_OK, 0) != 0 && faccessat(fd, SHARED_SOCKET_NAME, F_OK, 0) != 0 &&
         errno == ENOENT)
         ctl_fail(CTL_BAD_CONNECTION,
-                 "%s has no socket of a running store: start its program. For orlop itself, or a store with "
+                 "%s has no socket of a running store: start its program. If that runs, read its log before "
+                 "you restart it: the directory may have been moved or mounted over. For orlop itself, or a store with "
                  "--listen-client-urls, pass a client URL",
                  found.dir);
     shared_socket_url(found.dir, fd, found.url);

@@ -9,8 +9,8 @@
  * takes at most an eighth of the free space.
  *
  *     level       begins                                    ends, in disk_space_tend() only
- *     full        free < low + margin                       free >= low + margin + low / 4
- *     exhausted   free < low, or a write found no space     free >= low + the reserve that was deleted
+ *     full        free < low + margin                       free >= low + max(margin + low / 4, deleted reserve)
+ *     exhausted   free < low, or a write found no space     free >= low
  *
  * One thread at a time. */
 #ifndef ORLOP_STORAGE_DISK_SPACE_H
@@ -31,7 +31,7 @@ struct disk_space {
     uint64_t free_bytes; /* at the last look; UINT64_MAX: the disk cannot tell */
     uint64_t margin;     /* as last measured; 0 on a disk with ample space */
     uint64_t held;       /* bytes of the reserve now */
-    uint64_t given_up;   /* when the disk became exhausted */
+    uint64_t given_up;   /* the reserve that was deleted, until the level is OK again */
     enum disk_space_level level;
 };
 

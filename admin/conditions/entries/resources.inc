@@ -13,8 +13,8 @@ CONDITION(DISK_FULL, "disk_full", BAD, OTHER, "its disk is full, so this member 
           "them."),
     .hides_own = "disk_low")
 #define FREE_KEYS                                                                                                      \
-    "Run `orlopctl compaction {revision}`, which discards the history. If that frees too little, delete keys with "    \
-    "`orlopctl del --prefix PREFIX`, and run doctor again for the next compaction. "
+    "Delete keys with `orlopctl del --prefix PREFIX`, and run doctor again. If keys were already deleted or "          \
+    "overwritten, `orlopctl compaction {revision}` frees their space, and discards the history. "
 CONDITION(DISK_FULL_FOR_PUTS, "disk_full", BAD, OTHER,
     "its disk is nearly full, so this member rejects puts[; it keeps the last {size} for deletes and compactions]",
     STEP(FREE_KEYS "Or enlarge the volume.")
@@ -147,7 +147,7 @@ CONDITION(CRL_DIFFERS, "crl_differs", WARN, OTHER, "its CRL (--{flag}) lacks cer
          "read {log}."))
 CONDITION(CANNOT_RESTART, "cannot_restart", WARN, OTHER, "{reason}",
     STEP("It keeps using the previous files, but would not start again. Correct the files."))
-CONDITION(DIRECTORY_MOVED, "directory_moved", WARN, OTHER, "{reason}",
+CONDITION(DIRECTORY_MOVED, "directory_moved", BAD, OTHER, "{reason}",
     STEP("It keeps serving, but a restart would not find its data. Move or mount the directory back. If the move is "
          "intended, stop the member, and start it with the new path."))
 
@@ -163,7 +163,8 @@ CONDITION(KEPT_REPLACED, "kept_data", NOTE, OTHER,
     INIT("To return to that data, run `orlopctl restore --whole-cluster {path}` on that server. When you are sure that "
          "you will not, run `rm -r {path}` there."),
     .is_local = true)
-CONDITION(KEPT_MIGRATED, "kept_data", NOTE, OTHER, "keeps the datastore from before the migration in {path}[ ({size})]",
+CONDITION(KEPT_MIGRATED, "kept_data", NOTE, OTHER,
+    "keeps the datastore from before the migration in {path}[ ({size})], which lacks every later write",
     DELETE_KEPT("When you no longer want to roll back to it"), .is_local = true)
 CONDITION(KEPT_WAL, "kept_data", NOTE, OTHER, "keeps the WAL of replaced or damaged data in {path}[ ({size})]",
     DELETE_KEPT("When you delete that data"), .is_local = true)
