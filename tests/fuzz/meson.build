@@ -1,4 +1,4 @@
-# libFuzzer targets: [source, what it needs]. Built with -Dfuzz=true by clang only, best with
+# Fuzz targets: [source, what it needs]. Their main() is replay.c's, or with -Dfuzz=true libFuzzer's. That needs clang, best with
 #   CC=clang meson setup build-fuzz -Dfuzz=true -Db_sanitize=address,undefined -Db_lundef=false -Dc_args=-fsanitize=fuzzer-no-link
 # (the last one makes the libraries report their coverage).
 fuzz_targets = [
@@ -41,7 +41,10 @@ if get_option('fuzz')
     if cc.get_id() != 'clang'
         error('-Dfuzz=true needs clang')
     endif
-    foreach t : fuzz_targets
-        executable(fs.stem(t[0]), t[0], dependencies: t[1] + [fast_link_dep], c_args: '-fsanitize=fuzzer', link_args: '-fsanitize=fuzzer')
-    endforeach
+    fuzz_main_dep = declare_dependency(compile_args: '-fsanitize=fuzzer', link_args: '-fsanitize=fuzzer')
+else
+    fuzz_main_dep = declare_dependency(link_whole: static_library('replay', 'replay.c', dependencies: base_dep), dependencies: base_dep)
 endif
+foreach t : fuzz_targets
+    executable(fs.stem(t[0]), t[0], dependencies: t[1] + [fuzz_main_dep, fast_link_dep])
+endforeach

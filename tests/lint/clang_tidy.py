@@ -7,7 +7,7 @@ import tempfile
 from concurrent.futures import ThreadPoolExecutor
 
 from testlib import BUILD, ROOT, add_test, expect, fixture, run
-from unchanged import Unchanged, content
+from unchanged import Unchanged, compile_commands, content
 
 FINDING = re.compile(r"^(.+?):(\d+):\d+: (?:warning|error): (.*)$", re.M)
 DEFINED = re.compile(r" -D\S+")
@@ -15,7 +15,7 @@ NEWER_THAN_CLANG = re.compile(r" -f(trivial-auto-var-init|strict-flex-arrays|zer
 
 
 def not_built(rows: list[dict[str, str]]) -> list[dict[str, str]]:
-    """Commands for the C files that only other builds or tests compile: fuzz targets, failpoints, the static programs."""
+    """Commands for the C files that only other builds or tests compile: failpoints, test programs, the static programs."""
     model = next(row for row in rows if row["file"].endswith("/base/buf.c"))
     built = {os.path.relpath(os.path.join(row["directory"], row["file"]), ROOT) for row in rows}
     files = subprocess.run(["git", "ls-files", "*.c"], cwd=ROOT, check=True, capture_output=True, text=True).stdout.splitlines()
@@ -27,8 +27,7 @@ def not_built(rows: list[dict[str, str]]) -> list[dict[str, str]]:
 def commands(build: str) -> dict[str, dict[str, list[dict[str, str]]]]:
     """How the build compiles each C file, by folder and path; generated files are not ours to mend. clang-tidy reads a file once for each
     command of it, so only those stay that define other macros."""
-    with open(os.path.join(build, "compile_commands.json"), encoding="utf-8") as f:
-        rows = json.load(f)
+    rows = compile_commands(build)
     different = {(row["file"], *DEFINED.findall(row["command"])): row for row in rows}
     different |= {(row["file"],): row for row in not_built(rows)}
     folders: dict[str, dict[str, list[dict[str, str]]]] = {}

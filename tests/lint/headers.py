@@ -5,7 +5,6 @@ The headers come from Debian's packages, are unpacked into a folder of their own
 """
 import concurrent.futures
 import hashlib
-import json
 import os
 import shlex
 import subprocess
@@ -13,7 +12,7 @@ import tempfile
 from pathlib import Path
 
 from testlib import CACHE, expect, test
-from unchanged import Unchanged
+from unchanged import Unchanged, compile_commands
 
 NEXT = "trixie"
 PACKAGES = ["librocksdb-dev", "liblz4-dev", "libnghttp2-dev", "libuv1-dev", "libprotobuf-c-dev", "libssl-dev", "libyaml-dev", "libjson-c-dev", "zlib1g-dev",
@@ -100,7 +99,7 @@ def test_llhttp(root: Path) -> str:
 @test
 def the_source_compiles_against_the_next_debian():
     root = headers()
-    commands = [c for c in json.loads((BUILD / "compile_commands.json").read_text())
+    commands = [c for c in compile_commands(BUILD)
                 if c["file"].startswith("../") and not c["file"].startswith(("../tests/", "../bench/")) and c["file"].endswith(".c")]
     expect(commands, "the build lists no files")
     version = subprocess.run(["cc", "--version"], check=True, capture_output=True, text=True).stdout

@@ -3,12 +3,14 @@ empty file in $ORLOP_CACHE, named after the command and the content of the sourc
 import contextlib
 import functools
 import hashlib
+import json
 import os
 import subprocess
 import time
 from pathlib import Path
 
 from testlib import CACHE, ROOT
+from testlib.runner import RELEASE_TIER
 
 KEPT_SECONDS = 30 * 24 * 3600  # after the last use
 
@@ -23,6 +25,12 @@ def content(path: str) -> bytes:
 def name_and_content(build: str, file: str) -> bytes:
     path = os.path.normpath(os.path.join(build, file))
     return path.removeprefix(ROOT).encode() + b"\0" + content(path)
+
+
+def compile_commands(build: str | Path) -> list[dict[str, str]]:
+    """The mutants of the cluster simulator are a second copy of most of the server, which only the release tier builds."""
+    rows = json.loads(Path(build, "compile_commands.json").read_text())
+    return [row for row in rows if RELEASE_TIER or not row["output"].startswith("tests/sim/cluster_sim_mutants.")]
 
 
 def noted_inputs(build: str) -> dict[str, list[str]]:

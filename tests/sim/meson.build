@@ -32,7 +32,7 @@ cluster_sim = executable('cluster_sim', cluster_sim_sources, io_loop_sources, de
 # The same with copies of these folders that have deliberate mistakes in them.
 cluster_sim_mutants = executable('cluster_sim_mutants', cluster_sim_sources, io_loop_sources, apply_sources, etcd_sources, join_sources, node_sources, storage_sources,
     raft_sources, recovery_sources, watch_sources, fake_sources,
-    c_args: '-DMUTATIONS',
+    c_args: '-DMUTATIONS', build_by_default: false,
     dependencies: [auth_dep, base_dep, proto_dep, raft_dep, raft_codec_dep, thread_dep, rocksdb_dep, json_read_dep, health_dep])
 test('cluster_sim', cluster_sim, suite: 'sim', args: ['--seeds', '10'], timeout: 600)
 test('cluster_sim_witness', cluster_sim, suite: 'sim', args: ['--witness', '--seeds', '4'], timeout: 600)
