@@ -248,7 +248,7 @@ def the_dashboard_names_slow_keys_only_to_their_readers():
     with urllib.request.urlopen(urllib.request.Request(f"{member.peer_url}/orlop/status", b"", as_member), timeout=PATIENCE) as response:
         report = response.read().decode()
     texts = [text for text, following in re.findall(r'"([^"]*)"(.)', report) if following != ":"]
-    expect_equal(texts, [state["version"], state["members"][0]["id"]], "the text values in a report")
+    expect_equal(texts, [state["version"], state["members"][0]["id"], member.data_dir], "the text values in a report")
 
 
 @test
