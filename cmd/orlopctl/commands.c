@@ -568,8 +568,7 @@ static const struct command commands[] = {
     COMMAND("endpoint status", "", "show version, size, leader and Raft index of members", ctl_endpoint_status,
             cluster_flags),
     COMMAND("endpoint hashkv", "", "print a hash of all keys and their history", ctl_endpoint_hashkv, hashkv_flags),
-    COMMAND("defrag", "", "defragment etcd members; no effect on orlop, which reclaims space itself", ctl_defrag,
-            cluster_flags),
+    COMMAND("defrag", "", "defragment etcd members; orlop needs none", ctl_defrag, cluster_flags),
 
     GROUP("alarm", "list or clear alarms"),
     PLAIN("alarm list", "", "list all alarms", ctl_alarm_list),
