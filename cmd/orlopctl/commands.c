@@ -233,6 +233,7 @@ static const struct flag du_flags[] = {
     TEXT("separator", "/", "separator between the levels of a key"),
     INT("depth", "1", "group by this many levels below PREFIX"),
     REVISION("read at this revision or time (10m, 14:30)"),
+    SWITCH("history", "show which prefixes and keys wrote the history"),
     END,
 };
 static const struct flag quota_flags[] = {
@@ -420,8 +421,12 @@ static const struct command commands[] = {
          "changes\nnothing. Input from a pipe is written as it arrives.\n"
          "Keys are written without their leases, so they never expire; load reports how many had one.\n"),
     WITH("du", "[PREFIX]", "show key count and size by prefix", ctl_du, du_flags,
-         "Uses the counters of the server's --usage-prefix-depth, which need read permission on all keys. Without\n"
-         "them, it reads every key.\n"),
+         "Uses the counters of the server's --usage-prefix-depth, which need read\n"
+         "permission on all keys. Without them, it reads every key.\n"
+         "--history lists the prefixes and the ten keys with the most history. It is an\n"
+         "estimate: a key's versions since the last compaction, times its present size.\n"
+         "The rest, such as deleted keys, is shown as unexplained. It reads the current\n"
+         "keys in small pages with pauses, and never the history itself.\n"),
     WITH(
         "top", "[PREFIX]", "show the busiest prefixes or clients live; q quits", ctl_top, top_flags,
         "Shows writes and reads per second, keys and bytes, from the counters of the server's\n"

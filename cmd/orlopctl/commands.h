@@ -57,6 +57,7 @@ int64_t ctl_revision_since(struct ctl *c, const char *moment);           /* the 
 
 /* usage.c */
 void ctl_du(struct ctl *c);
+void ctl_du_history(struct ctl *c, struct bytes prefix);
 const char *ctl_usage_prefix(const struct ctl *c, const char *name); /* the one argument, or "" */
 void ctl_top(struct ctl *c);                                         /* top.c */
 

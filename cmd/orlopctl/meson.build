@@ -12,9 +12,9 @@ doctor_rules_dep = declare_dependency(sources: doctor_rule_sources, dependencies
 ctl_sources += doctor_rule_sources
 ctl_sources += files('etcdctl/auth.c', 'etcdctl/check.c', 'etcdctl/endpoint.c', 'etcdctl/kv.c', 'etcdctl/lease.c', 'etcdctl/maintenance.c',
     'etcdctl/member.c', 'etcdctl/mirror.c', 'etcdctl/session.c', 'etcdctl/snapshot.c', 'etcdctl/txn.c', 'etcdctl/watch.c')
-ctl_sources += files('extra/changes.c', 'extra/clients.c', 'extra/counters.c', 'extra/delete_parts.c', 'extra/difference.c', 'extra/dump.c',
+ctl_sources += files('extra/changes.c', 'extra/churn.c', 'extra/clients.c', 'extra/counters.c', 'extra/delete_parts.c', 'extra/difference.c', 'extra/dump.c',
     'extra/edit.c', 'extra/ensure.c', 'extra/history.c', 'extra/load.c', 'extra/ls.c', 'extra/prune.c', 'extra/quota.c', 'extra/since.c',
-    'extra/top.c', 'extra/usage.c')
+    'extra/top.c', 'extra/usage.c', 'extra/usage_history.c')
 ctl_sources += files('print/json.c', 'print/jsonl.c', 'print/kubernetes.c', 'print/print.c', 'print/quote.c', 'print/view.c')
 ctl_sources += files('recover/plan.c', 'recover/recover.c', 'recover/single_server.c', 'recover/survey.c')
 ctl_sources += files('shell/offer.c')

@@ -121,5 +121,10 @@ CONDITION(NOT_ENCRYPTED, "not_encrypted", NOTE, OTHER, "client traffic is not en
 CONDITION(LARGEST_PREFIX, "largest_prefix", NOTE, OTHER, LARGEST,
     STEP("Delete the keys that are not needed, then compact the history. `orlopctl du` lists all prefixes."))
 CONDITION(LARGEST_PREFIX_AND_HISTORY, "largest_prefix", NOTE, OTHER, LARGEST,
-    STEP("All current keys and values take {other}. If the rest is history, `orlopctl compaction {revision}` frees it."))
+    STEP("All current keys and values take {other}. If the rest is history, `orlopctl du --history` shows who wrote it, "
+         "and `orlopctl compaction {revision}` frees it."))
 #undef LARGEST
+CONDITION(LARGEST_HISTORY, "largest_prefix", NOTE, OTHER,
+    "{what} has the most history, with about {size} in {count}; the database has {total}",
+    STEP("Stop or slow down its writer. `orlopctl du --history` lists the prefixes and keys. After that, "
+         "`orlopctl compaction {revision}` frees the space."))

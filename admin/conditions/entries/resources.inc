@@ -67,7 +67,8 @@ CONDITION(TABLES_UNVERIFIED, "tables_unverified", WARN, OTHER, "its table files 
 
 /* Rows "with history" are for a member without --auto-compaction-at-quota. */
 #define DELETE_KEYS "Find large prefixes with `orlopctl du`, and delete keys with `orlopctl del --prefix PREFIX`."
-#define COMPACT     "Run `orlopctl compaction {revision}`, which discards the history. If that frees too little, find " \
+#define COMPACT     "`orlopctl du --history` shows which keys wrote the history. " \
+                    "Run `orlopctl compaction {revision}`, which discards the history. If that frees too little, find " \
                     "large prefixes with `orlopctl du`, delete keys, and compact again."
 #define RAISE_QUOTA " Or raise --quota-backend-bytes in {flags}."
 #define THEN_DISARM " If the alarm is still there ten seconds later, run `orlopctl alarm disarm`."

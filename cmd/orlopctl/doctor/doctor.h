@@ -4,7 +4,7 @@
  *
  *   addresses.c  finds the members, and where every address leads
  *   outside.c    what a client sees of each member
- *   space.c      the prefix that fills the quota
+ *   space.c      the prefix or the history that fills a quota
  *   managed.c    the recovery file, kept data, and k3s on this host
  *   servers.c    the servers of a managed cluster, as their peer ports show them
  *   doctor.c     the order of the steps

@@ -1,14 +1,16 @@
-/* Names the prefix that holds the data of a cluster that is at or near its quota. Both sources, the usage counters and
- * a sample of the keys, need permission to read every key. */
+/* Names the prefix that holds the data or wrote the history of a cluster that is at or near its quota, and the prefix
+ * that is near a quota of its own. All sources need permission to read every key. */
+#include "base/json/read.h"
 #include "base/key_prefix.h"
 #include "cmd/orlopctl/doctor/doctor.h"
-#include "cmd/orlopctl/extra/counters.h"
+#include "cmd/orlopctl/extra/churn.h"
 #include "cmd/orlopctl/print/print.h"
 
 enum {
     PAGE_KEYS = 16,
     PAGES_MAX = 200, /* with the next, limits the load on a cluster that is in trouble already */
     SAMPLE_BYTES_MAX = 64 << 20,
+    HISTORY_DEPTH = 4, /* down to the namespace of a custom resource */
 };
 
 struct sample {
@@ -119,7 +121,8 @@ static struct counter sum_of(const struct counters *rows, struct bytes prefix)
     return sum;
 }
 
-/* Of the prefixes with one more segment than `parent`. It is zeroed if there is none. */
+/* Of the prefixes with one more segment than `parent`. It is zeroed if there is none. The rows of each
+ * are adjacent. */
 static struct counter largest_child(const struct counters *rows, struct bytes parent)
 {
     struct counter largest = {0}, child = {0};
@@ -128,8 +131,12 @@ static struct counter largest_child(const struct counters *rows, struct bytes pa
         const struct bytes prefix =
             bytes_start_with(row->prefix, parent) ? key_prefix(row->prefix, parent.len, 1, BYTES_LIT("/")) : parent;
 
-        if (prefix.len > parent.len && !bytes_eq(prefix, child.prefix))
-            child = sum_of(rows, prefix);
+        if (prefix.len == parent.len)
+            continue;
+        if (!bytes_eq(prefix, child.prefix))
+            child = (struct counter){.prefix = prefix};
+        child.keys += row->keys;
+        child.bytes += row->bytes;
         if (child.bytes > largest.bytes)
             largest = child;
     }
@@ -151,13 +158,19 @@ static struct counter largest_prefix(const struct counters *rows)
     return found;
 }
 
+static const char *quoted(struct ctl *c, struct bytes name)
+{
+    struct buf text = {0};
+
+    print_quote(&text, name);
+    return arena_take_text(&c->arena, &text);
+}
+
 static struct survey_space summarize(const struct sample *s, uint64_t db_bytes)
 {
     const struct counter largest = largest_prefix(&s->rows);
-    struct buf name = {0};
 
-    print_quote(&name, largest.prefix);
-    return (struct survey_space){.prefix = arena_take_text(&s->c->arena, &name),
+    return (struct survey_space){.prefix = quoted(s->c, largest.prefix),
                                  .bytes = largest.bytes,
                                  .keys = largest.keys,
                                  .all_bytes = sum_of(&s->rows, BYTES_LIT("")).bytes,
@@ -165,6 +178,61 @@ static struct survey_space summarize(const struct sample *s, uint64_t db_bytes)
                                  .is_estimate = s->is_estimate,
                                  .is_complete = s->next.len == 0};
 }
+
+/* A scan that fails or runs out of time still gives lower bounds. A key is named if it has half of the prefix's history. */
+static struct survey_history survey_history(struct ctl *c)
+{
+    const struct churn_options o = {
+        .separator = BYTES_LIT("/"), .depth = HISTORY_DEPTH, .until_ms = ctl_now_ms() + ctl_timeout_ms(c)};
+    struct counter largest;
+    struct churn churn;
+    const bool is_complete = churn_scan(c, &o, &churn) == NULL;
+    bool is_key;
+
+    if (churn.key_count == 0)
+        return (struct survey_history){0};
+    largest = largest_prefix(&churn.groups);
+    is_key = 2 * churn.keys[0].bytes > largest.bytes;
+    if (is_key)
+        largest = churn.keys[0];
+    return (struct survey_history){quoted(c, largest.prefix), is_key, is_complete, largest.bytes, largest.keys};
+}
+
+/* --- quotas by prefix ------------------------------------------------------------------------- */
+
+/* NULL: the page has no prefix, or could not be read. */
+static const char *fullest_in(struct ctl *c, const char *text)
+{
+    struct json_object *page = json_read_large(bytes_str(text));
+    const struct json_object *rules = json_get(page, "rules");
+    const char *prefix = NULL;
+    uint64_t highest = 0, percent;
+
+    for (size_t i = 0; i < json_count(rules); i++) {
+        const struct json_object *use = json_at(json_get(json_at(rules, i), "fullest"), 0);
+
+        if (json_as_uint(json_get(use, "used_percent"), &percent) && percent > highest) {
+            highest = percent;
+            prefix = print_harmless(&c->arena, json_as_bytes(json_get(use, "prefix")));
+        }
+    }
+    json_read_free(page);
+    return prefix;
+}
+
+/* A report gives only the percentage, because anyone may read it. */
+static const char *fullest_prefix(struct doctor *d)
+{
+    DOCTOR_EACH(p, d) {
+        if (p->report == NULL || p->report->prefix_quota_percent < VERDICT_QUOTA_PERCENT)
+            continue;
+        http_log_in(d->c);
+        return fullest_in(d->c, probe_page(d->c, p, "/orlop/quotas"));
+    }
+    return NULL;
+}
+
+/* --- the survey ------------------------------------------------------------------------------- */
 
 /* The NOSPACE of a disk that has no space for deletes either calls for other advice. */
 static bool deletes_may_help(const struct verdict_input *in, const struct verdict_alarm *alarm)
@@ -196,14 +264,23 @@ static int64_t crowded_bytes(const struct verdict_input *in)
     return is_crowded ? bytes : 0;
 }
 
+/* An estimate far above the size of the database is wrong, and excludes nothing. */
+static bool may_be_history(const struct survey_space *space)
+{
+    return space->all_bytes < space->db_bytes / 4 * 3 || space->all_bytes > space->db_bytes / 4 * 5;
+}
+
 void doctor_survey_space(struct doctor *d)
 {
     const int64_t db_bytes = crowded_bytes(&d->survey.cluster);
     struct sample s = {.c = d->c};
 
+    d->survey.cluster.fullest_prefix = fullest_prefix(d);
     if (db_bytes == 0)
         return;
     if (!counters_read(d->c, &d->c->arena, &s.rows) || s.rows.others.keys > 0)
         sample_keys(&s);
     d->survey.space = summarize(&s, (uint64_t)db_bytes);
+    if (may_be_history(&d->survey.space))
+        d->survey.space.history = survey_history(d->c);
 }

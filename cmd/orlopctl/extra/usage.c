@@ -124,6 +124,10 @@ void ctl_du(struct ctl *c)
     struct sums sums = {
         .c = c, .progress = {.what = "scanning all keys (no usage counters)"}, .all = {.group = BYTES_LIT("total")}};
 
+    if (line_has(&c->line, "history")) {
+        ctl_du_history(c, prefix);
+        return;
+    }
     if (!add_counters(&sums, prefix))
         add_every_key(&sums, prefix);
     while (sums.count > 0)

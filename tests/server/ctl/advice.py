@@ -73,6 +73,7 @@ def history_is_compacted_near_and_at_the_quota():
         if code == "alarm_nospace":
             overwrite_until_full(member)
         finding = await_finding(member, code)
+        has(follow(member, finding, "orlopctl du --history"), "app/state")
         follow(member, finding, "orlopctl compaction")
         until(lambda member=member, code=code: not findings(member, code), f"the end of {code}")
         member.put("k", "v")

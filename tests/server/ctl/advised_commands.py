@@ -54,6 +54,7 @@ COMMANDS = {
     "orlopctl doctor": {"*": ONLY_READS},
     "orlopctl doctor --user root": {"needs_login": ("server/ctl/doctor.py", "doctor_asks_for_credentials_instead_of_replacing_members")},
     "orlopctl du": {"alarm_nospace largest_prefix quota_high": DELETES},
+    "orlopctl du --history": {"alarm_nospace largest_prefix quota_high": COMPACTS},
     "orlopctl endpoint hashkv --cluster": {"data_partial": READS},
     "orlopctl endpoint status": {"other_cluster": READS},
     "orlopctl init --recover FILE": {"host_is_copy no_data settings_lost site_down site_moved": SEARCH_ONLY},

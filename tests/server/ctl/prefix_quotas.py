@@ -27,7 +27,7 @@ def each_match_has_its_own_allowance_on_every_member():
     for route, body in (("kv/txn", {"failure": [{"request_txn": {"success": [new_key]}}]}), ("lock/lock", {"name": b64("/t/a/l")})):
         expect("has no room" in post(first.url, route, body).get("message", ""), f"{route} creates a key")
     expect_equal([refusal(first, key) for key in ("/t/a/1", "/t/b/1", "/other")], ["", "", ""], "an update, and other prefixes")
-    expect("a prefix has used 100 % of its quota" in first.attempt("doctor").stdout, "doctor does not warn")
+    expect("the prefix /t/a/ has used 100 % of its quota" in first.attempt("doctor").stdout, "doctor does not warn")
     expect_equal(metric(first.url, "orlop_prefix_quota_used_percent"), 100, "the metric")
     first.ctl("del", "/t/a/1")
     first.put("/t/a/3", "v")

@@ -32,4 +32,10 @@ def doctor_names_the_prefix_that_fills_the_quota():
 def doctor_tells_history_from_current_keys_at_nospace():
     member = Member("--quota-backend-bytes=1000000").start()
     until(lambda: "header" not in post(member.url, "kv/put", {"key": b64("app/state"), "value": b64("v" * 100000)}), "NOSPACE")
-    has(member.attempt("doctor").stdout, "NOSPACE", 'the largest prefix is "app/"', "If the rest is history")
+    has(member.attempt("doctor", "--command-timeout=1m").stdout, "NOSPACE", 'the key "app/state" has the most history')
+
+    member = Member("--quota-backend-bytes=1000000").start()
+    fill(member, "jobs/", 9, 100000)
+    member.ctl("del", "jobs/", "--prefix")
+    member.put("app/state", "v")
+    has(member.attempt("doctor").stdout, 'the largest prefix is "app/"', "If the rest is history")

@@ -1,5 +1,6 @@
 /* What only a client sees of the members. */
 #include "base/encoding/text.h"
+#include "base/min.h"
 #include "cmd/orlopctl/doctor/rules/rules.h"
 #include "proto/reason.h"
 
@@ -159,19 +160,40 @@ static const char *about(const struct survey_space *space, uint64_t bytes, struc
     return text_printf(v->arena, "%s%s", space->is_estimate ? "about " : "", verdict_size(v, (int64_t)bytes));
 }
 
+static const char *count_of(uint64_t count, const char *noun, struct verdict *v)
+{
+    return text_printf(v->arena, "%s %s%s", verdict_number(v, (int64_t)count), noun, count == 1 ? "" : "s");
+}
+
+/* The estimate is too high for a key that has grown. */
+static void add_history(const struct survey *s, struct verdict *v)
+{
+    const struct survey_history *h = &s->space.history;
+
+    VERDICT_ADD(v, NULL, CONDITION_LARGEST_HISTORY,
+                .what = text_printf(v->arena, "the %s %s", h->is_key ? "key" : "prefix", h->name),
+                .size = verdict_size(v, (int64_t)min_u64(h->bytes, s->space.db_bytes)),
+                .count = count_of(h->versions, "old version", v), .total = verdict_size(v, (int64_t)s->space.db_bytes),
+                .revision = verdict_revision(&s->cluster, v));
+}
+
 static void check_space(const struct survey *s, struct verdict *v)
 {
     const struct survey_space *space = &s->space;
-    const bool may_be_history = space->is_complete && space->all_bytes < space->db_bytes / 2;
+    const bool names_history = space->history.bytes > space->db_bytes / (space->history.is_complete ? 10 : 3);
+    const bool may_be_history = !names_history && space->is_complete && space->all_bytes < space->db_bytes / 2;
 
+    if (names_history)
+        add_history(s, v);
+    /* Beside the history, a prefix with little data would be blamed wrongly. */
+    if (names_history && space->bytes < space->db_bytes / 4)
+        return;
     /* Keys without a prefix, or those that were not reached, may hold the data; and an estimate may be far off. */
     if (space->bytes == 0 || space->bytes < (space->is_complete ? space->all_bytes / 10 : space->db_bytes / 2) ||
         space->bytes > space->db_bytes * 2)
         return;
     VERDICT_ADD(v, NULL, may_be_history ? CONDITION_LARGEST_PREFIX_AND_HISTORY : CONDITION_LARGEST_PREFIX,
-                .what = space->prefix, .size = about(space, space->bytes, v),
-                .count = text_printf(v->arena, "%s key%s", verdict_number(v, (int64_t)space->keys),
-                                     space->keys == 1 ? "" : "s"),
+                .what = space->prefix, .size = about(space, space->bytes, v), .count = count_of(space->keys, "key", v),
                 .total = verdict_size(v, (int64_t)space->db_bytes), .other = about(space, space->all_bytes, v),
                 .revision = verdict_revision(&s->cluster, v));
 }

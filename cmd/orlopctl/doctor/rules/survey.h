@@ -40,10 +40,17 @@ struct survey_member { /* what only a client sees of it */
     struct survey_period certificate; /* that it has shown */
 };
 
+struct survey_history { /* an estimate; zeroed if none was made */
+    const char *name;   /* of the prefix or key with the most, quoted */
+    bool is_key, is_complete;
+    uint64_t bytes, versions;
+};
+
 struct survey_space {   /* zeroed unless a member is near its quota */
     const char *prefix; /* the largest, quoted */
     uint64_t bytes, keys, all_bytes, db_bytes;
     bool is_estimate, is_complete;
+    struct survey_history history;
 };
 
 struct survey_server { /* of a managed cluster, as its peer port shows it */

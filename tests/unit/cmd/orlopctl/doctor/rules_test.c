@@ -74,6 +74,37 @@ static void expect_findings(const struct fixture *f, const char *wanted)
     arena_deinit(&arena);
 }
 
+Test(doctor_rules, the_space_is_blamed_on_history_or_on_current_keys)
+{
+    static const struct {
+        uint64_t live_bytes, history_bytes; /* of 1000 */
+        bool is_complete;
+        const char *wanted;
+    } rows[] = {
+        {900, 0, true, "LARGEST_PREFIX: "},
+        {70, 920, true, "LARGEST_HISTORY: "},
+        {70, 2000, true, "LARGEST_HISTORY: "},
+        {400, 550, true, "LARGEST_HISTORY: LARGEST_PREFIX: "},
+        {70, 50, true, "LARGEST_PREFIX_AND_HISTORY: "},
+        {70, 200, false, "LARGEST_PREFIX_AND_HISTORY: "},
+        {70, 600, false, "LARGEST_HISTORY: "},
+    };
+
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        struct fixture f;
+
+        set_up(&f);
+        f.s.space = (struct survey_space){
+            .prefix = "a/",
+            .bytes = rows[i].live_bytes,
+            .all_bytes = rows[i].live_bytes,
+            .db_bytes = 1000,
+            .is_complete = true,
+            .history = {.name = "b/", .is_complete = rows[i].is_complete, .bytes = rows[i].history_bytes}};
+        expect_findings(&f, rows[i].wanted);
+    }
+}
+
 Test(doctor_rules, every_endpoint_must_lead_to_a_member)
 {
     static const struct {
