@@ -228,6 +228,7 @@ enum orloputl_code orloputl_create(struct orloputl *u, const struct orloputl_mem
     struct call c = call_of(u, "create");
 
     add_member(&c, m);
+    add_text(&c, "first-quota-rule", m->rule.role);
     return run(&c, NULL);
 }
 
@@ -239,6 +240,9 @@ enum orloputl_code orloputl_import(struct orloputl *u, const char *source, const
     enum orloputl_code code;
 
     add_member(&c, m);
+    add_text(&c, "first-quota-rule", m->rule.role);
+    if (m->rule.role != NULL)
+        add_int(&c, "quota-backend-bytes", m->rule.quota_bytes);
     code = run_for_json(&c, source, "revision", &json);
     if (code != ORLOPUTL_OK)
         return code;
@@ -246,6 +250,7 @@ enum orloputl_code orloputl_import(struct orloputl *u, const char *source, const
                                     .quota_bytes = int_of(json, "quotaBackendBytes", 0),
                                     .request_bytes = int_of(json, "maxRequestBytes", 0),
                                     .source_member = text_of(u->arena, json, "sourceMember", ""),
+                                    .rule_obstacle = text_of(u->arena, json, "quotaRuleObstacle", ""),
                                     .source_term = (uint64_t)int_of(json, "sourceTerm", 0),
                                     .source_members.arena = u->arena};
     for (struct json_member one = {0}; json_next_member(json_get(json, "sourceMembers"), &one);)

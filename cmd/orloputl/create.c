@@ -1,20 +1,25 @@
 /* `orloputl create`: the data directory of an empty cluster, for a member that must never form one by itself. */
 #include <inttypes.h>
 
+#include "admin/quota/quota_rule.h"
+#include "cmd/orloputl/first_rule.h"
 #include "cmd/orloputl/new_cluster.h"
 #include "server/builder/first_state.h"
 #include "server/builder/new_member.h"
 #include "server/builder/stored_member.h"
 
-static err_t write_members(struct utl *u, const struct new_member *m, const struct bootstrap *cluster)
+static err_t write_first_state(struct utl *u, const struct new_member *m, const struct bootstrap *cluster)
 {
+    const char *obstacle; /* an empty store has none */
     struct kv_store *store;
     err_t err =
         kv_store_open(&(struct kv_store_options){.backend = m->tables}, u->task.report, sizeof u->task.report, &store);
 
     if (err != OK)
         return err;
-    err = first_state_write(store, &(struct first_state){.cluster = cluster});
+    err = first_rule_write(u, store, QUOTA_NO_LIMIT, &obstacle);
+    if (err == OK)
+        err = first_state_write(store, &(struct first_state){.cluster = cluster});
     kv_store_close(store);
     return err;
 }
@@ -42,7 +47,7 @@ err_t utl_create(struct utl *u)
     if (err == OK)
         err = refuse_kept_data(u, &m);
     if (err == OK)
-        err = write_members(u, &m, &cluster.bootstrap);
+        err = write_first_state(u, &m, &cluster.bootstrap);
     if (err == OK)
         err = new_member_write_wal(&u->task, &m, &cluster.bootstrap);
     if (err == OK)

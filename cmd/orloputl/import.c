@@ -8,8 +8,11 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "admin/quota/quota_rule.h"
 #include "base/json/write.h"
+#include "base/min.h"
 #include "base/os/shell.h"
+#include "cmd/orloputl/first_rule.h"
 #include "cmd/orloputl/k3s/import_job.h"
 #include "cmd/orloputl/k3s/zip.h"
 #include "cmd/orloputl/new_cluster.h"
@@ -86,11 +89,42 @@ static void print_notice(void)
     fflush(stdout);
 }
 
+/* 0: the default is enough. History needs room, too. */
+static int64_t needed_quota_bytes(const struct config *config, const struct kv_store_status *status)
+{
+    return status->db_bytes_in_use > config->quota_backend_bytes / 2 ? ((status->db_bytes_in_use >> 30) + 1) << 32 : 0;
+}
+
+/* The storage quota of the member, once orlopctl has raised it to what the data needs. */
+static uint64_t future_quota_bytes(const struct utl *u, const struct config *config, const struct kv_store *store)
+{
+    const int64_t given = line_int(&u->line, "quota-backend-bytes") ?: config->quota_backend_bytes;
+    struct kv_store_status status;
+
+    kv_store_status(store, &status);
+    return given < 0 ? QUOTA_NO_LIMIT : max_u64((uint64_t)given, (uint64_t)needed_quota_bytes(config, &status));
+}
+
+static err_t add_first_rule(struct import_job *job, const struct config *config)
+{
+    struct utl *u = job->u;
+    const struct kv_store_options o = {.backend = job->member.tables};
+    const char *obstacle;
+    struct kv_store *store;
+    err_t err = kv_store_open(&o, u->task.report, sizeof u->task.report, &store);
+
+    if (err != OK)
+        return err;
+    err = first_rule_write(u, store, future_quota_bytes(u, config, store), &obstacle);
+    kv_store_close(store);
+    if (err == OK && obstacle != NULL)
+        json_write_styled(&job->result, "quotaRuleObstacle", bytes_str(obstacle), JSON_STYLE_LOG);
+    return err;
+}
+
 static void print_result(struct import_job *job, const struct config *config, const struct kv_store_status *status)
 {
-    /* History needs room, too. */
-    const int64_t quota =
-        status->db_bytes_in_use > config->quota_backend_bytes / 2 ? ((status->db_bytes_in_use >> 30) + 1) << 32 : 0;
+    const int64_t quota = needed_quota_bytes(config, status);
 
     if (job->is_json) {
         json_write_int(&job->result, "revision", status->revision);
@@ -135,6 +169,8 @@ static err_t import_new_cluster(struct utl *u, const char *source, import_fn *fi
     task_progress_begin(&u->task, "importing");
     if (err == OK)
         err = fill(&job);
+    if (err == OK && line_has(&u->line, "first-quota-rule"))
+        err = add_first_rule(&job, cluster.config);
     if (err == OK)
         err = new_member_write_wal(&u->task, &job.member, job.cluster);
     if (err == OK)

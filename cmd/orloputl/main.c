@@ -120,6 +120,7 @@ static const struct flag backup_test_flags[] = {
 static const struct flag create_flags[] = {
     {"data-dir", 0, FLAG_TEXT, NULL, "the data directory to create (required)"},
     MEMBER_FLAGS,
+    {"first-quota-rule", 0, FLAG_TEXT, NULL, NULL /* for orlopctl: see first_rule.h */},
     {0},
 };
 static const struct flag import_flags[] = {
@@ -138,6 +139,8 @@ static const struct flag import_flags[] = {
     {"initial-cluster", 0, FLAG_TEXT, NULL, "new cluster: all members, as NAME=URL,NAME=URL; default: this one"},
     {"initial-cluster-token", 0, FLAG_TEXT, NULL, "new cluster: a token that distinguishes it from others"},
     {"bump-revision", 0, FLAG_INT, "1000000000", "new cluster: how much to add to the revision"},
+    {"first-quota-rule", 0, FLAG_TEXT, NULL, NULL /* for orlopctl: see first_rule.h */},
+    {"quota-backend-bytes", 0, FLAG_INT, NULL, NULL /* the member's, for the percentage of that rule */},
     {0},
 };
 static const struct flag export_flags[] = {

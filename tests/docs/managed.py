@@ -80,6 +80,7 @@ def operate_a_cluster_from_init(site):
     site.shell("test ! -e /var/lib/orlop/data; orlopctl settings show | grep -x ETCD_DATA_DIR=/mnt/ssd/data")
     control_access(site)
     site.follow(CLIENTS, "Stop a runaway client")
+    site.follow(CLIENTS, "Find the keys that fill the history")
     site.follow(CLIENTS, "Set quotas by prefix")
     expect_cluster(site, ["m1", "m2", "m3"])
     site.follow(UNINSTALL, "Uninstall orlop")

@@ -9,6 +9,7 @@
 #include "cmd/orlopctl/cluster/init_recover.h"
 #include "cmd/orlopctl/cluster/settings.h"
 #include "cmd/orlopctl/cluster/token.h"
+#include "cmd/orlopctl/k3s/k3s_quota.h"
 #include "cmd/orlopctl/k3s/migration.h"
 #include "cmd/orlopctl/restore/recovery_file.h"
 #include "server/dir/layout.h"
@@ -35,15 +36,19 @@ static struct member_survey survey_new(struct member_setup *ms, const struct pro
     if (member_setup_wants_k3s(ms, f != NULL && f->with_k3s))
         member_setup_take_k3s(ms);
     survey = member_setup_survey(ms);
+    if (ms->with_k3s)
+        k3s_quota_announce(s, ms->k3s.source != NULL);
     printf("Founding a cluster with the member %s at %s:\n", s->m.name, s->m.address);
     return survey;
 }
 
-static void create_empty(struct setup *s)
+static void create_empty(const struct member_setup *ms)
 {
-    const struct orloputl_member member = setup_stage_member(s);
+    struct orloputl_member member = setup_stage_member(ms->s);
     struct orloputl u = host_orloputl();
 
+    if (ms->with_k3s)
+        member.rule = k3s_quota_rule(ms->s);
     host_require(&u, orloputl_create(&u, &member));
 }
 
@@ -133,7 +138,7 @@ static void run_step(void *ctx, int step)
 
     switch (step) {
     case STEP_CREATE:
-        create_empty(s);
+        create_empty(&i->member);
         break;
     case STEP_RESTORE:
         init_stage_recovery(s, &i->point);

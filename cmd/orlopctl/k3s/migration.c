@@ -10,6 +10,7 @@
 
 #include "cmd/orlopctl/host/address.h"
 #include "cmd/orlopctl/host/members.h"
+#include "cmd/orlopctl/k3s/k3s_quota.h"
 
 #define LOST "lost"
 
@@ -113,11 +114,15 @@ static void take_limit(struct setup *s, int64_t bytes, const char *name)
 
 void migration_import(struct setup *s, const struct k3s *k)
 {
-    const struct orloputl_member member = setup_stage_member(s);
+    struct orloputl_member member = setup_stage_member(s);
     struct orloputl u = host_orloputl();
     struct orloputl_import result = {0};
 
+    if (s->founds || migration_is_pending(&s->m))
+        member.rule = k3s_quota_rule(s);
     host_require(&u, orloputl_import(&u, k->source, &member, &result));
+    if (*result.rule_obstacle != '\0')
+        k3s_quota_report_obstacle(s, result.rule_obstacle);
     if (s->founds) {
         shared_set(&s->m.shared, ctl_text(s->c, SHARED_IMPORTED "%s", s->m.shared.id),
                    ctl_text(s->c, "%" PRId64, result.revision));

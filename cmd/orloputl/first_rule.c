@@ -1,0 +1,114 @@
+#include "cmd/orloputl/first_rule.h"
+
+#include <inttypes.h>
+
+#include "admin/health/verdict.h"
+#include "base/encoding/text.h"
+#include "server/auth/auth_change.h"
+#include "server/usage/prefix_quotas.h"
+
+enum { STEP_ROWS = 10000 };
+
+static err_t load_auth(struct kv_store *store, struct auth_state *auth)
+{
+    struct kv_view *view = kv_store_view(store);
+    struct kv_rows *rows = kv_rows_of_meta(view, KV_META_AUTH, (struct bytes){0});
+    struct bytes key, value;
+    err_t err = OK;
+
+    while (err == OK && (err = kv_rows_next(rows, &key, &value)) == OK)
+        err = auth_state_load(auth, key, value);
+    kv_rows_free(rows);
+    kv_view_unref(view);
+    return err == ERR_NOT_FOUND ? OK : err;
+}
+
+static bool has_rule_for(const struct auth_state *auth, struct bytes pattern)
+{
+    struct quota_rule rule;
+
+    for (size_t i = 0; i < auth->roles.count; i++)
+        if (quota_rule_decode(auth->roles.items[i]->name, &rule) && bytes_eq(rule.pattern, pattern))
+            return true;
+    return false;
+}
+
+static const char *obstacle_of(struct arena *a, const struct quota_line *line)
+{
+    const struct quota_use *use = line->fullest;
+
+    if (line->fullest_count > 0 && use->percent >= VERDICT_QUOTA_PERCENT)
+        return text_printf(a, "%.*s already holds %" PRIu64 " %% of what it would allow", (int)use->prefix.len,
+                           (const char *)use->prefix.data, use->percent);
+    return line->has_uncounted ? text_printf(a, "it would match more than %d prefixes", QUOTA_MATCHES_MAX) : NULL;
+}
+
+/* Counts the keys as the member will. */
+static err_t find_obstacle(struct arena *a, struct kv_store *store, const struct quota_rule *rule, uint64_t store_bytes,
+                           const char **out)
+{
+    struct prefix_quotas *quotas = prefix_quotas_new(store_bytes);
+    err_t err = OK;
+
+    (void)prefix_quotas_set_rules(quotas, rule, 1);
+    for (bool done = false; err == OK && !done;)
+        err = prefix_quotas_count(quotas, store, STEP_ROWS, &done);
+    if (err == OK)
+        *out = obstacle_of(a, prefix_quotas_read(quotas, 1, a).items);
+    kv_store_tell_changes(store, NULL, quotas);
+    prefix_quotas_free(quotas);
+    return err;
+}
+
+static void put_row(void *ctx, struct bytes key, struct bytes value)
+{
+    kv_run_meta_put(ctx, KV_META_AUTH, key, value);
+}
+
+static void remove_row(void *ctx, struct bytes key)
+{
+    kv_run_meta_delete(ctx, KV_META_AUTH, key);
+}
+
+static err_t add_role(struct kv_store *store, struct auth_state *auth, struct bytes name)
+{
+    Internalpb__AuthNames request = INTERNALPB__AUTH_NAMES__INIT;
+    struct kv_store_status status;
+    struct kv_view *view = NULL;
+    struct auth_state *next;
+    err_t err;
+
+    request.name = pb_binary(name);
+    if (auth_change_role_add(auth, &request, &next) != STATUS_OK)
+        return ERR_EXISTS;
+    kv_store_status(store, &status);
+    kv_run_begin(store);
+    auth_state_diff(auth, next, &(struct auth_rows){put_row, remove_row, store});
+    auth_state_unref(next);
+    err = kv_run_commit(store, status.applied_index, status.term, &view);
+    kv_view_unref(view);
+    return err == OK ? kv_store_flush(store) : err;
+}
+
+err_t first_rule_write(struct utl *u, struct kv_store *store, uint64_t store_bytes, const char **obstacle)
+{
+    const struct bytes role = bytes_str(line_text(&u->line, "first-quota-rule"));
+    struct auth_state *auth;
+    struct quota_rule rule;
+    err_t err;
+
+    *obstacle = NULL;
+    if (role.len == 0)
+        return OK;
+    if (!quota_rule_decode(role, &rule))
+        return utl_misused(u, "--first-quota-rule is not the role name of a quota rule");
+    auth = auth_state_new();
+    err = load_auth(store, auth);
+    if (err == OK && !has_rule_for(auth, rule.pattern)) {
+        err = find_obstacle(&u->task.arena, store, &rule, store_bytes, obstacle);
+        if (err == OK && *obstacle == NULL)
+            err = add_role(store, auth, role);
+    }
+    auth_state_unref(auth);
+    return err == OK ? OK : utl_fail(u, err, "cannot add the quota rule: %s", err_text(err));
+}
