@@ -44,8 +44,10 @@ def start_store(kind: str, size: int, directory: str, stack: contextlib.ExitStac
     if kind == "kine":
         kine = stack.enter_context(Run(kind, parent=directory))
         return [kine.pid], [f"--etcd-servers={kine.url}"]
-    program = PROGRAMS.get(kind) or release_program()
+    program = release_program() if kind == LAST_RELEASE else PROGRAMS["etcd" if kind == "etcd" else "orlop"]
     site = steady.Site(program, size, directory, K3S_TIMEOUTS)
+    if kind == steady.WITHOUT_RULE:
+        site.remove_quota_rule()
     if size > 1:
         site.hosts[1].lead()
     pids, urls = [process.pid for process in site.processes], site.urls()[:1] if kind == "etcd" else site.urls()
@@ -94,14 +96,18 @@ SETUPS: dict[str, Callable[[float], Figures]] = {
     **{f"three members: {kind}": functools.partial(under_control_plane, kind, 3, 2) for kind in KINDS},
     **{f"three members, no client: {kind}": functools.partial(without_clients, kind) for kind in KINDS},
 }
+RULE_SETUPS: dict[str, Callable[[float], Figures]] = {
+    f"{title}: {kind}": functools.partial(under_control_plane, kind, size, 2)
+    for title, size in (("one server", 1), ("three members", 3)) for kind in (steady.WITHOUT_RULE, "orlop")}
 ONE_START_AT_A_TIME = multiprocessing.Lock()
 
 
 def measure(seconds: float, setup: str) -> Figures:
     Host.start_prefix = OWN_CLOCK
-    return SETUPS[setup](seconds)
+    return (SETUPS | RULE_SETUPS)[setup](seconds)
 
 
-def idle(minutes: float) -> list[str]:
-    found, columns = side_by_side(functools.partial(measure, 60 * minutes), SETUPS), (CPU, MEMORY, WRITTEN, SENT)
+def idle(minutes: float, compares_rule: bool) -> list[str]:
+    found = side_by_side(functools.partial(measure, 60 * minutes), RULE_SETUPS if compares_rule else SETUPS)
+    columns = CPU, MEMORY, WRITTEN, SENT
     return table(["per member", *columns], ([setup, *(figures.get(name, "") for name in columns)] for setup, figures in found.items()))

@@ -18,6 +18,7 @@ from testlib.host import Host, form_cluster
 PERIOD_S, PERIODS_MIN = 15, 2
 IDLE_SHARE, PATIENCE_S = 0.02, 120
 MEASURES = ["served/s", "CPU per update (µs)", "p50 (ms)", "p99 (ms)", "memory per member (MiB)"]
+WITHOUT_RULE = "orlop, no quota rule"
 
 
 class Site:
@@ -39,6 +40,9 @@ class Site:
     def etcdctl(self, *words: object) -> str:
         flags = [f"--{flag}={file}" for flag, file in zip(("cacert", "cert", "key"), self.files, strict=True)]
         return subprocess.check_output([f"{CLIENTS}/etcdctl", f"--endpoints={','.join(self.urls())}", *flags, *map(str, words)], text=True)
+
+    def remove_quota_rule(self) -> None:
+        self.hosts[0].ctl("quota", "remove", "/registry/*/*/")
 
     def urls(self) -> list[str]:
         return [f"https://{host.address}:2379" for host in self.hosts]
@@ -83,9 +87,11 @@ def at_rate(site: Site, load: subprocess.Popen[str], rate: int, seconds: float) 
 
 
 @contextlib.contextmanager
-def loaded(o: argparse.Namespace, program: str) -> Iterator[tuple[Site, subprocess.Popen[str]]]:
+def loaded(o: argparse.Namespace, kind: str, program: str) -> Iterator[tuple[Site, subprocess.Popen[str]]]:
     with scratch() as directory, cleanups(), contextlib.ExitStack() as stack:
         site = Site(program, o.members, directory)
+        if kind == WITHOUT_RULE:
+            site.remove_quota_rule()
         command = [f"{BUILD}/bench/scale_load", "steady", str(o.rates[0] / 1000), "random" if o.random_values else "compressible",
                    *site.files, *site.urls()]
         load = stack.enter_context(subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True))
@@ -96,11 +102,12 @@ def loaded(o: argparse.Namespace, program: str) -> Iterator[tuple[Site, subproce
 
 
 def steady(o: argparse.Namespace) -> list[str]:
-    programs = {"etcd": PROGRAMS["etcd"], LAST_RELEASE: o.other or release_program(), "orlop": ORLOP}
+    others = {WITHOUT_RULE: ORLOP} if o.quota_rule else {"etcd": PROGRAMS["etcd"], LAST_RELEASE: o.other or release_program()}
+    programs = others | {"orlop": ORLOP}
     found = {(rate, kind): list[dict[str, float]]() for rate in o.rates for kind in programs}
     for _ in range(o.rounds):
         for kind, program in programs.items():
-            with loaded(o, program) as (site, load):
+            with loaded(o, kind, program) as (site, load):
                 for rate in o.rates:
                     found[rate, kind].append(at_rate(site, load, rate, o.seconds))
                     say(f"  {kind}, {rate} a second: {found[rate, kind][-1]}")
