@@ -20,7 +20,9 @@ static bool split(struct bytes text, struct place *out)
     struct bytes host, port;
 
     if (!url_split(text, &host, &port)) {
-        host = text;
+        const bool has_brackets = text.len > 2 && text.data[0] == '[' && text.data[text.len - 1] == ']';
+
+        host = has_brackets ? bytes_of(text.data + 1, text.len - 2) : text;
         port = BYTES_LIT("");
     }
     return bytes_to_str(host, out->host, sizeof out->host) && bytes_to_str(port, out->port, sizeof out->port);
@@ -85,13 +87,30 @@ static bool is_listed(const struct place *endpoint, const char *list)
     return false;
 }
 
+/* Without a port, it has that of its scheme. False: it is no TCP endpoint. */
+static bool place_of(const char *url, struct place *out)
+{
+    struct url parts;
+
+    if (!url_parse(url, &parts) || parts.is_unix || !split(bytes_of(parts.rest, strcspn(parts.rest, "/?")), out))
+        return false;
+    if (*out->port == '\0')
+        strcpy(out->port, parts.secure ? "443" : "80");
+    return true;
+}
+
+bool proxy_is_exempt(const char *no_proxy, const char *url)
+{
+    struct place endpoint;
+
+    return place_of(url, &endpoint) && is_listed(&endpoint, no_proxy ?: "");
+}
+
 bool proxy_applies(const char *proxy, const char *no_proxy, const char *url)
 {
     struct place endpoint;
-    struct url parts;
 
-    if (proxy == NULL || *proxy == '\0' || !url_parse(url, &parts) || parts.is_unix ||
-        !split(bytes_of(parts.rest, strcspn(parts.rest, "/")), &endpoint))
+    if (proxy == NULL || *proxy == '\0' || !place_of(url, &endpoint))
         return false;
     return *endpoint.host != '\0' && strcasecmp(endpoint.host, "localhost") != 0 &&
            !is_listed(&endpoint, "127.0.0.0/8,::1") && !is_listed(&endpoint, no_proxy ?: "");

@@ -13,6 +13,8 @@
 
 /* `proxy` and `no_proxy` may be NULL. `url` is the endpoint's. */
 bool proxy_applies(const char *proxy, const char *no_proxy, const char *url);
+bool proxy_is_exempt(const char *no_proxy,
+                     const char *url); /* by that list alone, so also a loopback address may not be */
 /* Appends "http://HOST:PORT" and a 0 byte. Like etcdctl, it takes any scheme for http. */
 void proxy_url(const char *proxy, struct buf *out);
 struct bytes proxy_login(const char *proxy); /* USER:PASSWORD with percent escapes, or empty */

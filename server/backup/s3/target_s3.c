@@ -17,6 +17,7 @@
 #include "base/mem.h"
 #include "base/min.h"
 #include "base/os/clock.h"
+#include "base/os/proxy.h"
 #include "server/backup/s3/s3_private.h"
 
 enum {
@@ -196,6 +197,15 @@ static void set_trust(struct s3_http *h)
         h->setopt(h->handle, CURLOPT_CAPATH, dir);
 }
 
+/* The variables may come from k3s. Go also knows *.NAME and NAME:PORT, and prefers the name in capitals. libcurl then
+ * applies its own rules to the remaining requests. */
+static bool is_exempt_as_in_go(const char *url)
+{
+    const char *list = secure_getenv("NO_PROXY");
+
+    return proxy_is_exempt(list != NULL && *list != '\0' ? list : secure_getenv("no_proxy"), url);
+}
+
 static void set_up(struct s3_http *h, struct transfer *t, struct curl_slist *headers)
 {
     struct s3_exchange *x = t->x;
@@ -221,7 +231,7 @@ static void set_up(struct s3_http *h, struct transfer *t, struct curl_slist *hea
     h->setopt(h->handle, CURLOPT_ERRORBUFFER, x->trouble);
     h->setopt(h->handle, CURLOPT_CA_CACHE_TIMEOUT, (long)TRUST_SECONDS);
     set_trust(h);
-    if (x->direct)
+    if (x->direct || is_exempt_as_in_go(x->url))
         h->setopt(h->handle, CURLOPT_NOPROXY, "*");
     if (x->source != NULL) {
         h->setopt(h->handle, CURLOPT_UPLOAD, 1L);

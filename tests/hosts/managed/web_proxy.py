@@ -44,3 +44,14 @@ def the_proxy_of_k3s_or_the_shell_serves_the_member_and_every_command() -> None:
     new.set_up("init", f"--recover={new.root}/recovery", env=proxy).start()
     expect_equal(new.value("k"), "v", "the recovered value")
     new.ctl("settings", "set", f"--backup-target={bucket.target}-next")
+
+
+@test
+def a_bucket_is_exempt_by_the_rules_of_go_or_of_libcurl() -> None:
+    """Nothing listens at the proxy's port. libcurl resolves the names below localhost itself."""
+    bucket = Bucket()
+    port = bucket.env["AWS_ENDPOINT_URL"].rsplit(":", 1)[1]
+    env = bucket.env | PLAIN_SHELL | {"AWS_ENDPOINT_URL": f"http://s3.localhost:{port}", "http_proxy": f"http://127.0.0.1:{free_port()}"}
+    for exceptions in ({"NO_PROXY": "*.localhost"}, {"no_proxy": f"s3.localhost:{port}"}, {"NO_PROXY": "localhost", "no_proxy": "other"},
+                       {"NO_PROXY": ".s3.localhost"}):
+        Host("a").set_up("init", f"--backup-target={bucket.target}", env=env | exceptions)

@@ -26,6 +26,10 @@ Test(proxy, exceptions_are_reached_directly)
         {"http://10.0.2.9:1", "10.0.0.0/23,2.9,10.0.2.9/33,::/0", true},
         {"http://[fd00::1]:1", "fd00::/8", false},
         {"http://[fd00::1]:1", "[fd00::1]:1", false},
+        {"https://[fd00::1]/bucket", "fd00::/8", false},
+        {"https://a.example/bucket", "a.example:443", false},
+        {"http://a.example?list-type=2", "*.example:80", false},
+        {"http://a.example/bucket", "a.example:443", true},
     };
 
     for (size_t i = 0; i < ARRAY_LEN(rows); i++)
