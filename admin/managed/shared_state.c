@@ -221,7 +221,7 @@ const char *shared_settings_digest(const struct shared_state *s)
 void shared_outdate_recovery_file(struct shared_state *s)
 {
     if (*s->recovery_digest != '\0')
-        shared_set(s, SHARED_RECOVERY, "outdated");
+        shared_set(s, SHARED_RECOVERY, SHARED_OUTDATED);
 }
 
 static const char *encode_entries(const struct shared_state *s)

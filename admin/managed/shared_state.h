@@ -16,42 +16,45 @@
 #include "base/encoding/text.h"
 
 /* A recovery needs the entries below "vital/". Keys that end with a slash are prefixes. */
-#define SHARED_VITAL         "vital/"
-#define SHARED_CLIENT_CA     "vital/client-ca"
-#define SHARED_CLIENT_CA_KEY "vital/client-ca-key"
-#define SHARED_PEER_CA       "vital/peer-ca"
-#define SHARED_PEER_CA_KEY   "vital/peer-ca-key"
-#define SHARED_BACKUP_KEYS   "vital/backup-keys"
-#define SHARED_K3S_TOKEN     "vital/k3s-token"
-#define SHARED_REVOKED       "vital/revoked/" /* SERIAL: "revoked" */
-#define SHARED_SETTING       "vital/setting/" /* the name of an environment variable: its value */
-#define SHARED_CLUSTER_TOKEN SHARED_SETTING "ETCD_INITIAL_CLUSTER_TOKEN"
-#define SHARED_BACKUP_TARGET SHARED_SETTING "ETCD_BACKUP_TARGET"
-#define SHARED_BACKUP_DELAY  SHARED_SETTING "ETCD_BACKUP_DELAY"
-#define SHARED_WITNESS       SHARED_SETTING "ETCD_WITNESS"
-#define SHARED_ID            "id"           /* new at each founding and recovery; only equal ones merge */
-#define SHARED_FOUNDER       "founder"      /* the member whose staged data starts the cluster */
-#define SHARED_MEMBERS       "members"      /* NAME=PEER-URL,...; the leader keeps it current */
-#define SHARED_PREDECESSORS  "predecessors" /* the same of the cluster that a recovery has replaced */
-#define SHARED_REPLACES      "replaces/"    /* an earlier ID, or the cluster ID of a restored history */
-#define SHARED_OLD_CA        "replaces-ca/" /* the ID that dropped it: the SHA-256 of a peer CA's key */
-#define SHARED_SERVER        "server/"      /* NAME: its last known peer URL, or "left PEER-URL" */
-#define SHARED_ABSENT        "absent/"      /* NAME: the peer URL of a member that has not rejoined since a restore */
-#define SHARED_CORRECTION    "correction/"  /* NAME: "SERIAL STATE", see settings_record.h */
-#define SHARED_MARKER        "marker"       /* only in a test of targets: a file that each directory must have */
-#define SHARED_LIFETIME      "certificate-lifetime" /* in seconds */
-#define SHARED_RECOVERY      "recovery-file"        /* the digest of the vital entries in the newest one */
-#define SHARED_TOKEN         "token/"               /* SHA-256 of the secret: "FROM UNTIL" in Unix time */
-#define SHARED_ISSUED        "issued/"              /* SERIAL: "UNTIL NAME" */
-#define SHARED_OLD_SERVER    "migration/server/"    /* member ID in k3s's etcd: NAME=PEER-URL */
-#define SHARED_OLD_REPORT    "migration/report/"    /* the same ID: "TERM REVISION NAME=PEER-URL", or "lost" */
-#define SHARED_IMPORTED      "migration/revision/"  /* the ID of the state: the revision of its imported data */
+#define SHARED_VITAL          "vital/"
+#define SHARED_CLIENT_CA      "vital/client-ca"
+#define SHARED_CLIENT_CA_KEY  "vital/client-ca-key"
+#define SHARED_PEER_CA        "vital/peer-ca"
+#define SHARED_PEER_CA_KEY    "vital/peer-ca-key"
+#define SHARED_BACKUP_KEYS    "vital/backup-keys"
+#define SHARED_K3S_TOKEN      "vital/k3s-token"
+#define SHARED_REVOKED        "vital/revoked/" /* SERIAL: "revoked" */
+#define SHARED_SETTING        "vital/setting/" /* the name of an environment variable: its value */
+#define SHARED_CLUSTER_TOKEN  SHARED_SETTING "ETCD_INITIAL_CLUSTER_TOKEN"
+#define SHARED_BACKUP_TARGET  SHARED_SETTING "ETCD_BACKUP_TARGET"
+#define SHARED_BACKUP_DELAY   SHARED_SETTING "ETCD_BACKUP_DELAY"
+#define SHARED_WITNESS        SHARED_SETTING "ETCD_WITNESS"
+#define SHARED_ID             "id"           /* new at each founding and recovery; only equal ones merge */
+#define SHARED_FOUNDER        "founder"      /* the member whose staged data starts the cluster */
+#define SHARED_MEMBERS        "members"      /* NAME=PEER-URL,...; the leader keeps it current */
+#define SHARED_PREDECESSORS   "predecessors" /* the same of the cluster that a recovery has replaced */
+#define SHARED_REPLACES       "replaces/"    /* an earlier ID, or the cluster ID of a restored history */
+#define SHARED_OLD_CA         "replaces-ca/" /* the ID that dropped it: the SHA-256 of a peer CA's key */
+#define SHARED_SERVER         "server/"      /* NAME: its last known peer URL, or "left PEER-URL" */
+#define SHARED_ABSENT         "absent/"      /* NAME: the peer URL of a member that has not rejoined since a restore */
+#define SHARED_CORRECTION     "correction/"  /* NAME: "SERIAL STATE", see settings_record.h */
+#define SHARED_MARKER         "marker"       /* only in a test of targets: a file that each directory must have */
+#define SHARED_LIFETIME       "certificate-lifetime" /* in seconds */
+#define SHARED_RECOVERY       "recovery-file"        /* the digest of the vital entries in the newest one */
+#define SHARED_RECOVERY_PARTS "recovery-file-parts"  /* that digest, and one for each part; see recovery_parts.h */
+#define SHARED_TOKEN          "token/"               /* SHA-256 of the secret: "FROM UNTIL" in Unix time */
+#define SHARED_ISSUED         "issued/"              /* SERIAL: "UNTIL NAME" */
+#define SHARED_OLD_SERVER     "migration/server/"    /* member ID in k3s's etcd: NAME=PEER-URL */
+#define SHARED_OLD_REPORT     "migration/report/"    /* the same ID: "TERM REVISION NAME=PEER-URL", or "lost" */
+#define SHARED_IMPORTED       "migration/revision/"  /* the ID of the state: the revision of its imported data */
 
 #define SHARED_K3S_SETTINGS  "vital/k3s-settings"   /* NAME=VALUE lines: what all servers of k3s must have in common */
 #define SHARED_K3S_OLD_TOKEN "vital/k3s-old-token/" /* the hash in its key below /bootstrap: the token */
 #define SHARED_K3S_SERVER    "k3s-server/"          /* NAME: a comment, and its common settings at its last start */
 #define SHARED_DEFAULT       "default/"             /* a variable: its value in the member.env of each new member */
 #define SHARED_OPEN_METRICS  "expose-metrics"       /* "true": a new member has --expose-metrics by default */
+
+#define SHARED_OUTDATED "outdated" /* the value of SHARED_RECOVERY after shared_outdate_recovery_file() */
 
 enum { SHARED_BYTES_MAX = 2 << 20 }; /* of the text; a request between members holds twice that */
 

@@ -4,12 +4,15 @@
 #include <fcntl.h>
 #include <fnmatch.h>
 #include <libgen.h>
+#include <limits.h>
 #include <linux/fs.h>
+#include <mntent.h>
 #include <sys/ioctl.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
 #include <unistd.h>
 
+#include "base/buf.h"
 #include "base/crc32c.h"
 #include "base/encoding/text.h"
 #include "base/os/folders.h"
@@ -120,4 +123,25 @@ int mounts_rename_obstacle(struct arena *a, const char *path)
     if (is_protected(parent) || is_protected(path))
         return EPERM;
     return strcmp(mount_id(a, path, O_NOFOLLOW), mount_id(a, parent, 0)) != 0 ? EBUSY : 0;
+}
+
+struct mounts_entry *mounts_read_table(struct arena *a, const char *table)
+{
+    FILE *file = setmntent(table, "re");
+    struct mounts_entry *entries;
+    struct buf all = {0};
+    struct mntent m;
+    char line[3 * PATH_MAX];
+
+    while (file != NULL && getmntent_r(file, &m, line, sizeof line) != NULL) {
+        const struct mounts_entry entry = {text_printf(a, "%s", m.mnt_dir), text_printf(a, "%s", m.mnt_type)};
+
+        buf_append(&all, &entry, sizeof entry);
+    }
+    if (file != NULL)
+        endmntent(file);
+    buf_append(&all, &(struct mounts_entry){0}, sizeof *entries);
+    entries = memcpy(arena_alloc(a, all.len), all.data, all.len);
+    buf_deinit(&all);
+    return entries;
 }

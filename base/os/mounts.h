@@ -18,4 +18,11 @@ uint64_t mounts_volume_of(const char *path);
 /* The errno with which renaming this existing path would fail, or 0. EBUSY: it is a mount point. Changes nothing. */
 int mounts_rename_obstacle(struct arena *a, const char *path);
 
+struct mounts_entry {
+    const char *path, *type;
+};
+#define MOUNTS_PRESENT "/proc/self/mounts"
+/* The lines of a file in the format of fstab. A zeroed entry ends them. A missing file has none. */
+struct mounts_entry *mounts_read_table(struct arena *a, const char *table);
+
 #endif

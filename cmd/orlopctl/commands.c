@@ -295,7 +295,7 @@ static const struct flag init_flags[] = {
 static const struct flag join_flags[] = {
     SETUP_FLAGS,
     TEXT("replace", NULL, "remove this dead member; not needed if it had this host's name or address"),
-    SWITCH("k3s", "configure k3s; default: as `init` did. --k3s=false leaves k3s alone"),
+    SWITCH("k3s", "configure k3s; default: as `init` did. false undoes that, unless a k3s server is installed"),
     END,
 };
 static const struct flag provision_flags[] = {SETUP_FLAGS, END};

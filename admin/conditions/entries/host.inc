@@ -124,10 +124,14 @@ CONDITION(MIGRATION_WAITS, "migration_waits", BAD, SERVICE, "the migration from 
 
 #define LOCAL .is_local = true
 CONDITION(RECOVERY_FILE_STALE, "recovery_file_stale", WARN, OTHER,
-    "the recovery file is stale: the cluster was restored, or its keys, settings or revocations have changed",
+    "the recovery file is stale: it is older than the last change of {what}",
     STEP("Run `orlopctl recovery-file`, and replace your copy."), LOCAL)
-CONDITION(RECOVERY_FILE_HERE_STALE, "recovery_file_stale", WARN, OTHER, "{path} is stale: a newer one was written elsewhere",
+CONDITION(RECOVERY_FILE_HERE_STALE, "recovery_file_stale", WARN, OTHER,
+    "{path} is stale: a newer one was written elsewhere[, after a change of {what}]",
     STEP("Run `orlopctl recovery-file` here, or delete that file."), LOCAL)
+CONDITION(RECOVERY_FILE_OLDER, "recovery_file_older", NOTE, OTHER,
+    "the recovery file still works, but is older than the last change of {what}",
+    STEP("After a recovery, give k3s those flags again. Or run `orlopctl recovery-file`, and replace your copy."), LOCAL)
 CONDITION(COMMENT_IN_VALUE, "comment_in_value", WARN, OTHER,
     "in member.env, the comment after the value of {flag} counts as part of that value",
     STEP("Move the comment to a line of its own, or put quotes around a value that has a #."), LOCAL)
@@ -147,6 +151,21 @@ CONDITION(K3S_BYPASSES, "k3s_bypasses", WARN, OTHER, "k3s cannot start with its 
 CONDITION(K3S_UNCHECKED, "k3s_unchecked", WARN, OTHER,
     "orlop can neither copy nor compare the settings of this k3s: {reason}",
     STEP("Change that, or make sure that k3s has the same flags as on the other servers."), LOCAL)
+CONDITION(K3S_AGENT, "k3s_agent", WARN, OTHER,
+    "k3s's agent on this host reads {path}, which is for a server, and exits on its settings",
+    STEP("[The server in {other} needs that file, so uninstall the agent, or else that server. ]To keep the agent, run "
+         "`orlopctl join --k3s=false`, which removes the file, and restart the agent."), LOCAL)
+CONDITION(K3S_AGENT_FIRST, "k3s_agent", WARN, OTHER,
+    "this host runs k3s's agent, which would read {path} too, and exit on its settings for a server",
+    STEP("To add only a member, repeat this command with --k3s=false. For a k3s server, uninstall the agent first."), LOCAL)
+CONDITION(K3S_DATASTORE_MOUNTED, "k3s_datastore_mounted", BAD, OTHER,
+    "{path} is a mount point, so the next boot would bring k3s's old datastore back",
+    STEP("To give that disk to orlop, stop k3s, unmount the disk, and mount it at /mnt/ssd instead, also in /etc/fstab or its "
+         "mount unit. Run `cp -a /mnt/ssd/. {path}`, and repeat this command with --data-dir /mnt/ssd/orlop."), LOCAL)
+CONDITION(K3S_DATASTORE_WILL_MOUNT, "k3s_datastore_mounted", BAD, OTHER,
+    "{other} has the mount point {path}, so the next boot would bring k3s's old datastore back",
+    STEP("If only that disk has k3s's current data, mount it, and repeat this command. Otherwise remove that mount from the "
+         "file, or give it another place."), LOCAL)
 CONDITION(K3S_HOOK_FAILED, "k3s_hook_failed", WARN, OTHER, "orlop's hook failed at k3s's last start",
     STEP("Remove the cause that `journalctl -u k3s` shows, and restart k3s."), LOCAL)
 CONDITION(K3S_EXITED, "k3s_exited", WARN, OTHER, "k3s has exited, and is not ready again",

@@ -112,5 +112,5 @@ void ctl_cert_revoke(struct ctl *c)
         ctl_fail(CTL_ERROR, "no certificate has the name or serial number \"%s\"; see `orlopctl cert list`", which);
     members_publish(c, m);
     printf("Revoked %zu certificate%s.\n", count, count == 1 ? "" : "s");
-    recovery_file_remind(m);
+    recovery_file_remind(c, m);
 }

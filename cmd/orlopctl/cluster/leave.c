@@ -9,6 +9,7 @@
 #include "cmd/orlopctl/host/service.h"
 #include "cmd/orlopctl/k3s/gateway.h"
 #include "cmd/orlopctl/k3s/hand_back.h"
+#include "cmd/orlopctl/k3s/k3s.h"
 #include "cmd/orlopctl/k3s/migration.h"
 #include "cmd/orlopctl/restore/recovery_file.h"
 
@@ -112,6 +113,9 @@ void leave_run_step(void *leave, int step)
         break;
     case STEP_RETURN_DATASTORE:
         return_datastore(s, &l->k3s);
+        break;
+    case STEP_FREE_AGENT:
+        k3s_unconfigure(s);
         break;
     case STEP_SET_FILES_ASIDE:
         l->way_back = set_files_aside(s);
@@ -292,7 +296,8 @@ struct leave leave_survey_this_host(struct setup *s)
     else
         survey_repeat(&l);
     l.survey.has_systemd = s->has_systemd;
-    l.survey.has_k3s_unit = s->has_systemd && l.k3s.program != NULL;
+    l.survey.has_only_agent = l.k3s.agent_unit != NULL && !k3s_has_server(&l.k3s);
+    l.survey.has_k3s_unit = s->has_systemd && l.k3s.program != NULL && !l.survey.has_only_agent;
     return l;
 }
 

@@ -11,7 +11,9 @@
 #include "cmd/orlopctl/host/checks.h"
 #include "cmd/orlopctl/host/members.h"
 #include "cmd/orlopctl/host/service.h"
+#include "cmd/orlopctl/k3s/gateway.h"
 #include "cmd/orlopctl/k3s/k3s.h"
+#include "cmd/orlopctl/k3s/k3s_common.h"
 #include "cmd/orlopctl/k3s/k3s_token.h"
 #include "cmd/orlopctl/k3s/migration.h"
 #include "cmd/orlopctl/restore/point.h"
@@ -59,6 +61,22 @@ static void check_host(const struct member_setup *ms)
     checks_before_changes(ms->s, &o);
 }
 
+/* For --k3s=false. A server keeps the drop-in: it would otherwise start an empty cluster on SQLite. */
+static const char *unused_drop_in(struct setup *s)
+{
+    const char *path = local_path(s->c, K3S_DROP_IN);
+    struct k3s k3s;
+
+    if (!local_exists(path) && !local_exists(local_path(s->c, K3S_UNIT_DROP_IN)))
+        return NULL;
+    k3s = k3s_survey(s->c);
+    if (!k3s_has_server(&k3s))
+        return path;
+    setup_note(s, ctl_text(s->c, "%s stays, because this host has a k3s server: see %s.", path,
+                           k3s.server_unit ?: k3s.server_dir));
+    return NULL;
+}
+
 struct member_survey member_setup_survey(struct member_setup *ms)
 {
     struct setup *s = ms->s;
@@ -80,6 +98,8 @@ struct member_survey member_setup_survey(struct member_setup *ms)
         v.k3s.has_unit = ms->k3s.program != NULL;
         v.k3s.runs = s->has_systemd && host_is_active(s->c, "k3s");
         v.k3s.uses_etcd = ms->k3s.uses_etcd;
+    } else if (line_given(&s->c->line, "k3s")) {
+        v.k3s.unused_drop_in = unused_drop_in(s);
     }
     return v;
 }
@@ -134,6 +154,14 @@ static void stage_directories(const struct member_setup *ms)
     service_make_directory(s, managed_state_path(&s->m, MANAGED_RESTORING));
     service_make_directory(s, host_stage(setup_staged_dir(s)));
     host_stage(managed_state_path(&s->m, SETUP_SCRATCH));
+}
+
+static void unconfigure_k3s(struct setup *s)
+{
+    if (s->has_systemd)
+        gateway_remove_unit(s);
+    k3s_unconfigure(s);
+    k3s_common_forget(&s->m);
 }
 
 /* --- the commit --- */
@@ -310,6 +338,9 @@ void member_setup_run_step(struct member_setup *ms, enum step step)
     case STEP_CONFIGURE_K3S:
         k3s_configure(s, &ms->k3s);
         break;
+    case STEP_UNCONFIGURE_K3S:
+        unconfigure_k3s(s);
+        break;
     case STEP_COMMIT_MEMBER:
         commit_member(ms);
         break;
@@ -332,7 +363,7 @@ static void print_outcome(const struct member_setup *ms)
     struct setup *s = ms->s;
     struct arena *a = &s->c->arena;
 
-    if (local_exists(local_path(s->c, RECOVERY_FILE)) && !recovery_file_here_is_stale(s->c, &s->m))
+    if (local_exists(local_path(s->c, RECOVERY_FILE)) && recovery_file_changes_here(s->c, &s->m).vital == NULL)
         recovery_file_announce(stdout, local_path(s->c, RECOVERY_FILE));
     if (!s->has_systemd)
         printf("Start the member with:\n\n  %s --managed-dir %s\n\n", shell_word(a, subprocess_sibling(a, "orlop")),

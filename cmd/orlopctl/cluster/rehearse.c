@@ -75,7 +75,7 @@ void rehearse_run(struct ctl *c)
     r.point = init_require_point(point_in_backup(c, &source, init_recovery_goal(c), 0));
     founding_create_cluster(s);
     take_limits(&s->m.shared, &source.shared);
-    shared_set(&s->m.shared, SHARED_RECOVERY, shared_digest(&s->m.shared, SHARED_VITAL)); /* it needs no such file */
+    recovery_parts_record(&s->m); /* it needs no such file */
     survey.member = member_setup_survey(&r.member);
     survey.point = point_text(c, &r.point);
     plan = init_plan(&c->arena, &survey);

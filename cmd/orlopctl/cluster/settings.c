@@ -75,8 +75,8 @@ void settings_claim_directories(struct ctl *c, const struct shared_state *s)
         if (dir == NULL)
             continue;
         if (text_after(dir, "/mnt/") == NULL && text_after(dir, "/media/") == NULL && text_after(dir, "/srv/") == NULL)
-            ctl_fail(CTL_BAD_ARGUMENTS, "the service cannot write to %s; use a directory below /mnt, /media or /srv",
-                     dir);
+            ctl_fail(CTL_BAD_ARGUMENTS,
+                     "%s may not be writable for the service; use a directory below /mnt, /media or /srv", dir);
         if (stat("/var/lib/orlop", &service) == 0 && stat(dir, &status) == 0 && status.st_uid == 0 && is_unused(dir))
             (void)!chown(dir, service.st_uid, service.st_gid);
     }

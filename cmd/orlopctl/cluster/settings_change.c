@@ -132,7 +132,7 @@ static void change(struct ctl *c, const struct managed *m, struct managed *wante
     if (strcmp(digest, shared_digest(&wanted->shared, SHARED_SETTING)) != 0)
         ctl_fail(CTL_ERROR, "the settings were changed again on another member; check `orlopctl settings show`");
     puts(n->serving > 0 ? "The settings are in effect." : "The settings are stored.");
-    recovery_file_remind(wanted);
+    recovery_file_remind(c, wanted);
 }
 
 void ctl_settings_set(struct ctl *c)

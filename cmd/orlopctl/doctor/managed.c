@@ -49,6 +49,8 @@ static struct survey_k3s survey_k3s(const struct doctor *d, const struct managed
         .token_file = ctl_text(d->c, "%s/token", k3s->server_dir),
         .bypass = has_drop_in ? k3s_why_bypassing(d->c) : NULL,
         .refusal = k3s->refusal,
+        .agent_reads = has_drop_in && k3s->agent_unit != NULL ? local_path(d->c, K3S_DROP_IN) : NULL,
+        .server_unit = k3s->server_unit,
     };
 
     if (!line_given(&d->c->line, "root")) {
@@ -89,6 +91,17 @@ static void survey_kept(const struct doctor *d, const struct managed *m, struct 
     kept_find_beside(out, local_path(d->c, RECOVERY_FILE));
 }
 
+static void survey_recovery_file(struct ctl *c, const struct managed *m, struct survey_host *out)
+{
+    const struct recovery_changes newest = recovery_file_changes(c, m);
+
+    out->recovery_file_needs = newest.vital;
+    out->recovery_file_lacks = newest.other;
+    out->stale_recovery_file_needs = recovery_file_changes_here(c, m).vital;
+    if (out->stale_recovery_file_needs != NULL)
+        out->stale_recovery_file = local_path(c, RECOVERY_FILE);
+}
+
 static void survey_server(struct doctor *d, const struct managed *m, struct survey_host *out)
 {
     out->name = m->name;
@@ -98,9 +111,7 @@ static void survey_server(struct doctor *d, const struct managed *m, struct surv
     else
         doctor_survey_servers(d);
     out->commented = m->commented;
-    out->recovery_file_is_stale = recovery_file_is_stale(m);
-    if (recovery_file_here_is_stale(d->c, m))
-        out->stale_recovery_file = local_path(d->c, RECOVERY_FILE);
+    survey_recovery_file(d->c, m, out);
     out->k3s_differences = k3s_differences(m);
     survey_kept(d, m, &out->kept);
     if (local_exists(local_path(d->c, K3S_UNIT_DROP_IN))) {

@@ -14,9 +14,10 @@
 #include "cmd/orlopctl/host/service.h"
 
 enum {
-    CLOCK_MIN_S = 1735689600, /* 2025 */
-    FREE_BYTES_MIN = 1 << 30, /* `doctor` warns below that */
-    IMPORT_COPIES = 4,
+    CLOCK_MIN_S = 1735689600,       /* 2025 */
+    FREE_BYTES_MIN = 1 << 30,       /* `doctor` warns below that */
+    IMPORT_SPARE_BYTES = 256 << 20, /* a member takes no writes on a disk that has much less */
+    IMPORT_COPIES = 4,              /* of the source's size are normally enough */
 };
 
 void check_ports(struct setup *s)
@@ -28,17 +29,27 @@ void check_ports(struct setup *s)
             ctl_fail(CTL_ERROR, "port %d is in use; stop the program that `ss -ltnp 'sport = %d'` shows", port, port);
 }
 
-/* A restore needs room only for its data, and fails before the commit without that. */
-static void check_disk(const struct setup *s, const struct check_options *o)
+static void note_large_source(struct setup *s, const char *file, uint64_t available)
+{
+    struct stat source;
+
+    if (stat(file, &source) == 0 && available < FREE_BYTES_MIN + (uint64_t)source.st_size * IMPORT_COPIES)
+        setup_note(s,
+                   ctl_text(s->c,
+                            "The disk of %s has %d MiB free, and %s has %d MiB, of which only the live keys stay. If "
+                            "they do not fit, the command stops, and k3s keeps its datastore.",
+                            s->m.state_dir, (int)(available >> 20), file, (int)(source.st_size >> 20)));
+}
+
+/* The size of a source says little about that of its live keys. So an import or a restore is tried, and fails before the
+ * commit if its result does not fit. */
+static void check_disk(struct setup *s, const struct check_options *o)
 {
     const char *dir = s->m.state_dir, *existing = ctl_text(s->c, "/%.*s", (int)folders_existing_length(dir), dir);
     const uint64_t available = free_space_of(existing).bytes;
-    uint64_t needed = o->restores ? 0 : FREE_BYTES_MIN;
+    const uint64_t needed = o->restores ? 0 : o->import_file != NULL ? IMPORT_SPARE_BYTES : FREE_BYTES_MIN;
     struct statvfs disk;
-    struct stat source;
 
-    if (o->import_file != NULL && stat(o->import_file, &source) == 0)
-        needed += (uint64_t)source.st_size * IMPORT_COPIES;
     if (statvfs(existing, &disk) != 0)
         ctl_fail(CTL_IO, "cannot check the disk of %s: %s", dir, strerror(errno));
     if ((disk.f_flag & ST_RDONLY) != 0)
@@ -46,6 +57,21 @@ static void check_disk(const struct setup *s, const struct check_options *o)
     if (available < needed)
         ctl_fail(CTL_IO, "the disk of %s has %d MiB free, and needs %d MiB", dir, (int)(available >> 20),
                  (int)(needed >> 20));
+    if (o->import_file != NULL)
+        note_large_source(s, o->import_file, available);
+}
+
+/* The first backup is another copy. */
+void check_space_after_import(const struct setup *s, const char *dir)
+{
+    const uint64_t bytes = strtoull(host_run(WORDS("du", "-sk", dir)), NULL, 10) << 10;
+    const uint64_t available = free_space_of(dir).bytes;
+
+    if (available < bytes + IMPORT_SPARE_BYTES)
+        ctl_fail(CTL_IO,
+                 "the imported data takes %d MiB, and leaves too little space for its backup and for new writes. Free "
+                 "%d MiB more on the disk of %s, or choose another disk with --data-dir",
+                 (int)(bytes >> 20), (int)((bytes + IMPORT_SPARE_BYTES - available) >> 20) + 1, s->m.state_dir);
 }
 
 /* They would override member.env. */

@@ -13,6 +13,7 @@ struct check_options {
 };
 void checks_before_changes(struct setup *s, const struct check_options *o);
 void check_ports(struct setup *s);
+void check_space_after_import(const struct setup *s, const char *dir); /* into `dir`, before the commit */
 const char *check_other_store(const struct setup *s); /* its data directory; NULL: none has been written to */
 void persistence_check(struct setup *s, const char *client_dir);
 

@@ -56,6 +56,7 @@ void host_move(struct host_changes *h, const char *from, const char *to); /* lik
 const char *host_set_aside(struct host_changes *h, const char *path);     /* to PATH.aside-N; returns that, or NULL */
 const char *host_movable_data(struct ctl *c,
                               const char *data_dir);        /* that, or its `member` if it is a mount point or a link */
+void host_check_movable(struct ctl *c, const char *path);   /* for a survey; each change above does so too */
 void host_remove(struct host_changes *h, const char *path); /* no later change may create it */
 void host_enable(struct host_changes *h, const char *unit);
 void host_reenable(struct host_changes *h, const char *unit); /* if it is enabled */

@@ -73,9 +73,9 @@ static bool is_empty_directory(const char *path)
 }
 
 /* A move must not fail after the commit. */
-static void check_movable(const struct host_changes *h, const char *path)
+void host_check_movable(struct ctl *c, const char *path)
 {
-    const int obstacle = local_exists(path) ? mounts_rename_obstacle(&h->c->arena, path) : 0;
+    const int obstacle = local_exists(path) ? mounts_rename_obstacle(&c->arena, path) : 0;
 
     if (obstacle != 0)
         ctl_fail(CTL_IO, "cannot move or remove %s: %s%s", path, strerror(obstacle),
@@ -97,7 +97,7 @@ const char *host_set_aside(struct host_changes *h, const char *path)
 
     if (!local_exists(path))
         return NULL;
-    check_movable(h, path);
+    host_check_movable(h->c, path);
     if (is_empty_directory(path)) {
         add(h, (struct host_change){.kind = REMOVE_EMPTY, .path = path});
         return NULL;
@@ -109,7 +109,7 @@ const char *host_set_aside(struct host_changes *h, const char *path)
 void host_install(struct host_changes *h, const char *staged, const char *path)
 {
     if (is_empty_directory(path)) {
-        check_movable(h, path);
+        host_check_movable(h->c, path);
         add(h, (struct host_change){.kind = REPLACE, .from = staged, .path = path});
         return;
     }
@@ -119,7 +119,7 @@ void host_install(struct host_changes *h, const char *staged, const char *path)
 
 void host_move(struct host_changes *h, const char *from, const char *to)
 {
-    check_movable(h, from);
+    host_check_movable(h->c, from);
     if (!local_exists(from) || is_empty_directory(from))
         ctl_fail(CTL_IO, "cannot move %s to %s: it holds no data", from, to);
     host_install(h, from, to);
@@ -127,7 +127,7 @@ void host_move(struct host_changes *h, const char *from, const char *to)
 
 void host_remove(struct host_changes *h, const char *path)
 {
-    check_movable(h, path);
+    host_check_movable(h->c, path);
     if (local_exists(path))
         add(h, (struct host_change){.kind = REMOVE, .path = path});
 }

@@ -12,6 +12,7 @@
 #include "base/os/resource_limits.h"
 #include "cmd/orlopctl/host/address.h"
 #include "cmd/orlopctl/host/members.h"
+#include "cmd/orlopctl/host/sandbox.h"
 #include "cmd/orlopctl/host/unit_file.h"
 
 enum {
@@ -165,6 +166,15 @@ void service_note_network(struct setup *s)
                                managed_host(&s->c->arena, s->m.address), MANAGED_METRICS_PORT));
 }
 
+static const char *drop_in(struct ctl *c)
+{
+    return ctl_text(c,
+                    "# Written by orlopctl. The settings are in " MANAGED_DIR "/member.env.\n"
+                    "[Unit]\nRequiresMountsFor=" STATE_DIR "\n"
+                    "[Service]\nEnvironment=ETCD_MANAGED_DIR=" MANAGED_DIR "\n%s" SERVICE_OOM_SCORE,
+                    sandbox_of_member(c));
+}
+
 void service_configure(struct setup *s)
 {
     struct ctl *c = s->c;
@@ -182,12 +192,7 @@ void service_configure(struct setup *s)
     else
         s->needs_restart |= host_write(&s->changes, path, text, 0600);
     if (s->has_systemd)
-        s->needs_restart |= host_write(&s->changes, ORLOP_DROP_IN,
-                                       "# Written by orlopctl. The settings are in " MANAGED_DIR "/member.env.\n"
-                                       "[Unit]\nRequiresMountsFor=" STATE_DIR "\n"
-                                       "[Service]\nEnvironment=ETCD_MANAGED_DIR=" MANAGED_DIR "\n"
-                                       "ReadWritePaths=-" MANAGED_DIR " -/mnt -/media -/srv\n" SERVICE_OOM_SCORE,
-                                       0644);
+        s->needs_restart |= host_write(&s->changes, ORLOP_DROP_IN, drop_in(c), 0644);
 }
 
 /* --- starting --- */

@@ -7,6 +7,7 @@
 #include "base/os/folders.h"
 #include "base/os/whole_file.h"
 #include "cmd/orlopctl/host/install.h"
+#include "cmd/orlopctl/host/sandbox.h"
 #include "cmd/orlopctl/host/service.h"
 #include "cmd/orlopctl/host/unit_file.h"
 #include "cmd/orlopctl/k3s/k3s_survey.h"
@@ -37,8 +38,8 @@ void gateway_configure_unit(struct setup *s)
                  "RestartSec=500ms\n"
                  "# It must keep working while the disk hangs.\n"
                  "LimitMEMLOCK=infinity\n"
-                 "TimeoutStopSec=5s\n" SERVICE_OOM_SCORE "%s",
-                 install_dir(s->c), PACKAGED_SANDBOX),
+                 "TimeoutStopSec=5s\n" SERVICE_OOM_SCORE "%s%s",
+                 install_dir(s->c), PACKAGED_SANDBOX, sandbox_of_gateway(s->c)),
         0644);
     host_enable(&s->changes, GATEWAY_UNIT);
     host_will_start(&s->changes, GATEWAY_UNIT, false); /* a restart would cut a running k3s off */

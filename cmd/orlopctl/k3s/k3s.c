@@ -12,11 +12,22 @@
 
 enum { TOKEN_BYTES = 24 };
 
+const char *k3s_agent_message(struct ctl *c, const struct k3s *k)
+{
+    const struct condition agent = {local_exists(local_path(c, K3S_UNIT_DROP_IN)) ? CONDITION_K3S_AGENT
+                                                                                  : CONDITION_K3S_AGENT_FIRST,
+                                    .facts = {.path = local_path(c, K3S_DROP_IN), .other = k->server_unit}};
+
+    return condition_message(&c->arena, &agent, &installation_by_init);
+}
+
 static void check_data_and_token(struct setup *s, const struct k3s *k)
 {
     const char *token = s->m.shared.k3s_token;
     const char *own = *k->used_token != '\0' ? k->used_token : k->given_token;
 
+    if (k->agent_unit != NULL && !k3s_has_server(k))
+        ctl_fail(CTL_ERROR, "%s", k3s_agent_message(s->c, k));
     if (k->refusal != NULL)
         ctl_fail(CTL_ERROR,
                  "cannot configure this k3s: %s. Change that, or pass --k3s=false and follow \"Migrate by hand\" in "
@@ -61,6 +72,8 @@ static bool replaces_namesake(const struct setup *s)
 void k3s_check(struct setup *s, const struct k3s *k)
 {
     check_data_and_token(s, k);
+    if (k->db != NULL)
+        k3s_check_mounts(s, k);
     if (k->keeps_token_file && !k3s_same_password(k->given_token, s->m.shared.k3s_token))
         ctl_fail(CTL_ERROR,
                  "k3s's own token-file overrides orlop's settings, and lacks the cluster's token; remove that flag");
@@ -145,6 +158,16 @@ void k3s_configure(struct setup *s, const struct k3s *k)
     k3s_configure_unit(s);
     if (k->db != NULL)
         host_move(&s->changes, k->db, server_path(s, k, K3S_DB_KEPT));
+}
+
+/* The user may have edited K3S_COMMON_FILE. k3s does not read it under its new name. */
+void k3s_unconfigure(struct setup *s)
+{
+    static const char *const files[] = {K3S_DROP_IN, K3S_UNIT_DROP_IN, K3S_AGENT_TOKEN_FILE, K3S_FIRST_START_FILE};
+
+    for (size_t i = 0; i < ARRAY_LEN(files); i++)
+        host_remove(&s->changes, local_path(s->c, files[i]));
+    host_set_aside(&s->changes, local_path(s->c, K3S_COMMON_FILE));
 }
 
 /* No setting changes its effect, so this needs no commit. If it is interrupted, k3s's next start does the same. */

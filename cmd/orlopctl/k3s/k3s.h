@@ -8,7 +8,10 @@
 /* Refuses a k3s that cannot use this cluster, takes its token and settings over, and adds notes to the plan. */
 void k3s_check(struct setup *s, const struct k3s *k);
 void k3s_carry_settings(struct setup *s, const struct k3s *k); /* the part of that in k3s_fates.c */
+void k3s_check_mounts(struct setup *s, const struct k3s *k);   /* the part in k3s_mounts.c; k3s has a datastore */
 void k3s_configure(struct setup *s, const struct k3s *k);
+void k3s_unconfigure(struct setup *s); /* removes what orlop has written for a k3s server, except the gateway */
+const char *k3s_agent_message(struct ctl *c, const struct k3s *k);      /* for a host with an agent */
 MUST_CHECK const char *k3s_start(struct setup *s, const struct k3s *k); /* returns why it did not start, or NULL */
 void k3s_configure_unit(struct setup *s);
 void k3s_make_drop_ins_readable(struct setup *s); /* those of release 0.8.0 and earlier; after the commit */

@@ -239,6 +239,33 @@ void k3s_common_record(struct managed *m, const struct k3s *k)
         shared_set(&m->shared, SHARED_K3S_SETTINGS, own);
 }
 
+void k3s_common_forget(struct managed *m)
+{
+    shared_set(&m->shared, record_key(m, m->name), "");
+}
+
+struct variables k3s_common_chosen(const struct managed *m, const struct shared_state *state)
+{
+    const struct variables given = decode(m->arena, state->k3s_settings);
+    struct variables chosen = {m->arena, NULL};
+
+    VARIABLES_EACH(e, &given, "") {
+        struct variables others = {m->arena, NULL};
+
+        variables_set_all(&others, given);
+        variables_set(&others, e->key, "");
+        others = with_defaults(m, others);
+        if (strcmp(variables_get(&others, e->key), e->value) != 0)
+            variables_set(&chosen, e->key, e->value);
+    }
+    return chosen;
+}
+
+bool k3s_common_is_component(const char *setting)
+{
+    return fnmatch("@(disable?(-*)|embedded-registry)", setting, FNM_EXTMATCH) == 0;
+}
+
 /* --- the plan --- */
 
 /* Another list of components does not break a server. */

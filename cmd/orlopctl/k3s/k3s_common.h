@@ -15,8 +15,12 @@ void k3s_common_tidy(struct ctl *c, const struct k3s *k); /* likewise, but it co
 /* Makes the file readable by all, unless the user has added a setting, which may be a secret. */
 void k3s_common_write_drop_in(struct ctl *c, const char *path, const char *yaml);
 void k3s_common_record(struct managed *m, const struct k3s *k); /* in m->shared */
+void k3s_common_forget(struct managed *m);                      /* this server's record */
 bool k3s_common_is_recorded(const struct managed *m);           /* by any server */
 /* The settings in which that server's last start differed from the cluster's, each after a space. */
 const char *k3s_common_differences(const struct managed *m, const char *name);
+/* Those of the settings in `state` that are not k3s's defaults. */
+struct variables k3s_common_chosen(const struct managed *m, const struct shared_state *state);
+bool k3s_common_is_component(const char *setting); /* it only turns a part of k3s on or off */
 
 #endif

@@ -105,6 +105,8 @@ static void before_start(struct ctl *c)
                                   &installation_by_init));
     if (k3s.refusal == NULL)
         k3s_common_prepare(c, m, &k3s);
+    else if (k3s.agent_unit != NULL)
+        fprintf(stderr, "Warning: %s.\n", k3s_agent_message(c, &k3s));
     else
         fprintf(stderr, "Warning: %s.\n",
                 condition_message(&c->arena,

@@ -51,6 +51,14 @@ static void take_variables(struct survey *s, const char *path)
     (void)variables_parse(read_text(s, path), &s->unit.variables); /* systemd skips other lines too */
 }
 
+static bool runs_subcommand(struct ctl *c, const struct unit *u, const char *name)
+{
+    for (size_t i = 1; i < u->command_count; i++)
+        if (strcmp(u->command[i], name) == 0 || strstr(u->command[i], ctl_text(c, "k3s %s", name)) != NULL)
+            return true;
+    return false;
+}
+
 /* A symbolic link to k3s.service is an alias. */
 static void take_other_unit(struct survey *s, const char *path)
 {
@@ -61,9 +69,30 @@ static void take_other_unit(struct survey *s, const char *path)
     if (strcmp(basename(path), "k3s.service") == 0 ||
         (own != NULL && stat(own, &a) == 0 && stat(path, &b) == 0 && a.st_ino == b.st_ino))
         return;
-    for (size_t i = 1; i < u.command_count; i++)
-        if (strcmp(u.command[i], "server") == 0 || strstr(u.command[i], "k3s server") != NULL)
-            take_foreign(s, path);
+    if (runs_subcommand(s->c, &u, "server")) {
+        take_foreign(s, path);
+        s->k3s.server_unit = path;
+    } else if (runs_subcommand(s->c, &u, "agent")) {
+        take_foreign(s, path);
+        s->k3s.agent_unit = path;
+    }
+}
+
+static void find_role_of_unit(struct survey *s)
+{
+    const char *path = *local_glob(s->c, UNIT_DIRS "/k3s.service") ?: "k3s.service";
+
+    if (runs_subcommand(s->c, &s->unit, "agent") && !runs_subcommand(s->c, &s->unit, "server"))
+        s->k3s.agent_unit = path;
+    else if (s->unit.command_count > 0 || s->unit.error != NULL)
+        s->k3s.server_unit = path;
+    s->k3s.server_unit = s->k3s.server_unit ?: *local_glob(s->c, "/etc/init.d/k3s");
+}
+
+/* k3s's uninstaller leaves a server's files if an agent is installed too. */
+bool k3s_has_server(const struct k3s *k)
+{
+    return k->server_unit != NULL || (k->has_run && k->agent_unit == NULL);
 }
 
 static void take_unit(struct survey *s)
@@ -362,6 +391,7 @@ struct k3s k3s_survey(struct ctl *c)
               take_foreign);
     each_file(&s, UNIT_DIRS "/*k3s*.service", take_other_unit);
     take_unit(&s);
+    find_role_of_unit(&s);
     read_settings(&s, DEFAULT_CONFIG);
     find_address(&s.k3s);
     if (k3s_refused_setting(&s.k3s) != NULL)

@@ -27,6 +27,8 @@ struct k3s {
     const char *address;          /* node-ip, or that of `interface`; NULL: none */
     const char *interface;        /* of flannel-iface or vpn-auth; NULL: neither is set */
     const char *trace;            /* a file outside `server_dir` that only a server writes; NULL: none */
+    const char *agent_unit;       /* the file of a unit that runs an agent; NULL: none */
+    const char *server_unit;      /* likewise of a server, or of a k3s whose command is unclear */
     struct variables settings;    /* by the name of the flag. A list has commas, and a switch is true or false. */
     struct variables elsewhere;   /* the values from outside K3S_COMMON_FILE, each after a comma, even if empty */
     struct variables replaced;    /* those of them that replace a list, and do not add to it */
@@ -40,6 +42,7 @@ struct k3s {
 struct k3s k3s_survey(struct ctl *c);
 /* Why k3s, if it started now, would certainly not use orlop, and what to do. NULL: it would, or may. */
 const char *k3s_why_bypassing(struct ctl *c);
+bool k3s_has_server(const struct k3s *k); /* one is installed, or may run without a unit */
 bool k3s_is_list(const char *setting);
 bool k3s_is_on(const struct k3s *k, const char *setting); /* it has a value other than false */
 const char *k3s_refused_setting(const struct k3s *k);     /* in k3s_fates.c; NULL: none */

@@ -9,6 +9,7 @@
 #include <stdlib.h>
 
 #include "cmd/orlopctl/host/address.h"
+#include "cmd/orlopctl/host/checks.h"
 #include "cmd/orlopctl/host/members.h"
 #include "cmd/orlopctl/k3s/k3s_quota.h"
 
@@ -121,6 +122,7 @@ void migration_import(struct setup *s, const struct k3s *k)
     if (s->founds || migration_is_pending(&s->m))
         member.rule = k3s_quota_rule(s);
     host_require(&u, orloputl_import(&u, k->source, &member, &result));
+    check_space_after_import(s, member.data_dir);
     if (*result.rule_obstacle != '\0')
         k3s_quota_report_obstacle(s, result.rule_obstacle);
     if (s->founds) {

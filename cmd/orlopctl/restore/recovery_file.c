@@ -28,7 +28,7 @@ struct shared_state recovery_file_read(struct ctl *c, const char *path)
 
 const char *recovery_file_text(struct managed *m)
 {
-    shared_set(&m->shared, SHARED_RECOVERY, shared_digest(&m->shared, SHARED_VITAL));
+    recovery_parts_record(m);
     return text_printf(m->arena,
                        "# The keys of an orlop cluster and of its backup. Keep this file secret, and off the servers.\n"
                        "# After the loss of all servers, run: orlopctl init --recover THIS-FILE\n%s",
@@ -51,24 +51,29 @@ void recovery_file_write(struct ctl *c, struct managed *m, const char *path)
     recovery_file_announce(output_messages(&o), path);
 }
 
-bool recovery_file_is_stale(const struct managed *m)
+struct recovery_changes recovery_file_changes(struct ctl *c, const struct managed *m)
 {
-    return strcmp(m->shared.recovery_digest, shared_digest(&m->shared, SHARED_VITAL)) != 0;
+    struct shared_state kept;
+    const bool has_one = managed_read_state(&c->arena, local_path(c, RECOVERY_FILE), &kept) == NULL;
+
+    return recovery_parts_since_newest(m, has_one ? &kept : NULL);
 }
 
-bool recovery_file_here_is_stale(struct ctl *c, const struct managed *m)
+struct recovery_changes recovery_file_changes_here(struct ctl *c, const struct managed *m)
 {
     const char *path = local_path(c, RECOVERY_FILE);
     struct shared_state kept;
 
-    return access(path, R_OK) == 0 &&
-           (managed_read_state(&c->arena, path, &kept) != NULL || strcmp(kept.id, m->shared.id) != 0 ||
-            strcmp(shared_digest(&kept, SHARED_VITAL), shared_digest(&m->shared, SHARED_VITAL)) != 0);
+    if (access(path, R_OK) != 0)
+        return (struct recovery_changes){0};
+    if (managed_read_state(&c->arena, path, &kept) != NULL)
+        return (struct recovery_changes){.vital = RECOVERY_UNKNOWN_PARTS};
+    return recovery_parts_since(m, &kept);
 }
 
-void recovery_file_remind(const struct managed *m)
+void recovery_file_remind(struct ctl *c, const struct managed *m)
 {
-    if (recovery_file_is_stale(m))
+    if (recovery_file_changes(c, m).vital != NULL)
         puts("The recovery file is now stale. Run `orlopctl recovery-file`, and replace your copy.");
 }
 

@@ -254,7 +254,7 @@ static void print_outcome(struct setup *s, const char *kept_before)
         if (server_is_absent(&s->m.shared, e))
             printf("%s has not rejoined. If it is gone for good, run `orlopctl leave %s`.\n", shared_name(e),
                    shared_name(e));
-    recovery_file_remind(&s->m);
+    recovery_file_remind(s->c, &s->m);
     for (char **path = text_split(s->m.arena, kept, "\n"); *path != NULL; path++)
         if (strstr(kept_before, ctl_text(s->c, "%s\n", *path)) == NULL)
             printf("To return to the replaced data, run: orlopctl restore --whole-cluster %s\n",

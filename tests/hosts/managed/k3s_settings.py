@@ -2,7 +2,7 @@
 import re
 
 from k3s_files import CONFIG, UNIT, bootstrap_key, has_run, host_with, unit, with_sqlite
-from testlib import expect, expect_equal, test, until
+from testlib import BUILD, RELEASES, expect, expect_equal, released, test, until
 from testlib.host import DROP_IN, Host, cluster, token_in
 
 COMMON = f"{CONFIG}.d/orlop-common.yaml"
@@ -141,3 +141,39 @@ def the_users_token_wins_until_the_data_needs_one():
     expect("ignores the token" in b.attempt("k3s-prepare").stderr, "the start does not report the overridden token")
     expect_equal([host.k3s_token().split(":")[-1] for host in (a, b)], ["password"] * 2, "the tokens")
     expect("ignores the token" in " ".join(has_run(b).findings()), "doctor does not report the overridden token")
+
+
+def about_recovery_file(host: Host) -> list[str]:
+    return [text for text in host.findings() if "stale" in text or "recovery file" in text]
+
+
+@test
+def only_what_a_recovery_needs_makes_the_recovery_file_stale() -> None:
+    host, = cluster(1)
+    note, stale = (f"the recovery file {verdict} older than the last change of k3s's " for verdict in ("still works, but is", "is stale: it is"))
+    for flags, wanted in ((["--cluster-cidr=10.42.0.0/16", "--flannel-backend=vxlan"], []),
+                          (["--disable=traefik", "--disable-helm-controller"], [f"{note}disable, k3s's disable-helm-controller"]),
+                          (["--disable=traefik", "--secrets-encryption"], [f"{stale}secrets-encryption"]),
+                          (["--service-cidr=10.9.0.0/16", "--cluster-dns=10.9.0.10"], [f"{stale}service-cidr"]),
+                          (["--agent-token=secret"], [f"{stale}agent-token"])):
+        host.write(UNIT, unit(*flags))
+        start_k3s(host)
+        expect_equal(about_recovery_file(host), wanted, f"the findings after {flags}")
+    host.write(UNIT, unit("--agent-token=secret", "--disable=traefik"))
+    host.ctl("recovery-file")
+    start_k3s(host)
+    (host.root / "etc/orlop/recovery.txt").unlink()
+    expect_equal(about_recovery_file(host), [f"{note}disable"], "the findings without the file")
+    host.ctl("recovery-file")
+    expect_equal(about_recovery_file(host), [], "the findings after the advice")
+
+
+@test
+def the_recovery_file_of_the_last_release_is_compared_too() -> None:
+    host = Host("a", build=released(RELEASES[-1])).set_up("init", "--k3s")
+    host.build = BUILD
+    host.start().write(UNIT, unit("--disable=traefik"))
+    start_k3s(host)
+    expect_equal(["still works" in text for text in about_recovery_file(host)], [True], "the findings")
+    host.ctl("settings", "set", "--new-backup-key")
+    expect_equal(["stale" in text and "the backup keys" in text for text in about_recovery_file(host)], [True], "the findings")

@@ -47,7 +47,7 @@ def a_restore_replaces_moved_data_and_its_wal_and_can_be_taken_back():
     kept = re.search(r"--whole-cluster (.*)", said)[1]
     expect(kept == f"{data}/member.before-restore-1" and b.data.is_symlink() and not a.data.exists(), said)
     found = " ".join(b.findings())
-    expect(kept in found and "recovery file is stale" in found, found)
+    expect(kept in found and "recovery file is stale" in found and "by a restore" in found, found)
     a.ctl(*RESTORE, kept, "--yes")
     expect_everywhere(hosts, "new")
 

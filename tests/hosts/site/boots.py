@@ -41,6 +41,8 @@ def upgrade_beside_k3s(host: SystemdHost) -> None:
     expect_equal(host.show("MainPID", f"k3s {GATEWAY}"), before, "the processes of k3s and the gateway after the upgrade")
     expect_equal(host.sh(f"stat -c %a /{DROP_IN}"), "644\n", "the mode of the drop-in")
     expect_equal(host.show("OOMScoreAdjust", f"orlop {GATEWAY}").split(), ["-999"] * 2, "the OOM scores")
+    expect_equal([host.show("ProtectSystem", unit) for unit in ("orlop", GATEWAY)], ["full", "strict"], "the sandboxes")
+    expect_equal(host.show("ReadWritePaths"), "-/etc/orlop/managed", "the paths that the member's unit names")
     host.sh("systemctl restart k3s")
     renewed = host.show("MainPID", GATEWAY)
     host.sh(f"cmp /proc/{renewed}/exe /opt/orlop/orlop; grep :23790 /{DROP_IN}; systemctl stop k3s; systemctl start k3s")
@@ -62,6 +64,14 @@ def start_k3s_beside_a_failing_gateway(host: SystemdHost) -> None:
     until(lambda: host.show("ActiveState", GATEWAY) == "active", "the gateway to return")
 
 
+def keep_shares_out_of_the_sandbox(host: SystemdHost) -> None:
+    expect_equal(host.show("ProtectHome", f"orlop {GATEWAY}").split(), ["yes"] * 2, "ProtectHome")
+    host.sh("echo 'nas:/home /home nfs noauto' >>/etc/fstab; rmdir /srv; install -d -o orlop /usr/local/srv; ln -s usr/local/srv /srv")
+    host.ctl("join", "--yes")
+    expect_equal(host.show("ProtectHome,ProtectSystem", f"orlop {GATEWAY}").split(), ["no", "full"] * 2, "the sandboxes with a share at /home")
+    host.sh(f"nsenter --target={host.show('MainPID')} --mount sh -c 'touch /srv/a /mnt/a /etc/orlop/managed/a && ! touch /etc/a'")
+
+
 @test
 def the_gateway_runs_from_the_boot_until_the_server_leaves() -> None:
     disk = copy_disk(orlop_image())
@@ -75,6 +85,7 @@ def the_gateway_runs_from_the_boot_until_the_server_leaves() -> None:
     upgrade_beside_k3s(host)
     start_k3s_without_its_drop_in(host)
     start_k3s_beside_a_failing_gateway(host)
+    keep_shares_out_of_the_sandbox(host)
     host.sh("systemctl disable k3s")
     host.power_off()
     host.boot()

@@ -48,7 +48,7 @@ def migrate_from_sqlite(site):
     first.sh("rm /etc/fail-on-orlop; ! systemctl is-active orlop")
     site.judge("failed-migration")
     token = token_in(first.ctl("init", "--k3s", "--yes", f"--certificate-lifetime={LIFETIME}"))
-    expect_equal((first.show("User"), first.show("ProtectSystem")), ("orlop", "strict"), "the sandbox")
+    expect_equal((first.show("User"), first.show("ProtectSystem")), ("orlop", "full"), "the sandbox")
     expect("orlop.service" not in first.show("Wants,Requires", "k3s"), "k3s would start a stopped member")
     site.join("two", 2, token)
     site.join("three", 3, token)

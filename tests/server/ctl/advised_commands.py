@@ -37,6 +37,7 @@ REJOIN = {
     "even_voters": AS_IN_ANY_STATE,
 }
 COMMANDS = {
+    "cp -a /mnt/ssd/. PATH": {"k3s_datastore_mounted": (MANAGED + "k3s_disks.py", "a_disk_at_the_datastore_is_refused_until_it_is_orlops")},
     "df -i": {"*": OTHER_PROGRAM},
     "journalctl -u k3s": {"*": OTHER_PROGRAM},
     "journalctl -u orlop": {"*": OTHER_PROGRAM},
@@ -62,6 +63,7 @@ COMMANDS = {
         "migration_waits": (MANAGED + "existing_k3s.py", "a_migration_is_cancelled_or_completed_without_a_lost_server")},
     "orlopctl join": {"k3s_elsewhere": "no test makes k3s use another datastore behind a member that serves"},
     "orlopctl join --address ADDRESS": {"address_lost advertised_url": "no test takes the address from a member that keeps running"},
+    "orlopctl join --k3s=false": {"k3s_agent": (MANAGED + "k3s_agents.py", "an_agent_gets_rid_of_the_settings_for_a_server")},
     "orlopctl join TOKEN": REJOIN | {
         "not_running": GIVES_UP,
         "migration_waits": (MANAGED + "existing_k3s.py", "the_newest_server_of_an_embedded_etcd_is_imported")},
@@ -85,6 +87,7 @@ COMMANDS = {
         "no_member_list": "no member is known here, so there is no survivor to run it on; member_silent has one"},
     "orlopctl recover --peer-urls=PEER-URL-OF-THE-LEARNER": {"no_member_list": (BY_HAND, "a_learner_that_alone_survives_is_recovered")},
     "orlopctl recovery-file": {
+        "recovery_file_older": (MANAGED + "k3s_settings.py", "only_what_a_recovery_needs_makes_the_recovery_file_stale"),
         "recovery_file_stale": (MANAGED + "points.py", "a_stale_recovery_file_is_reported_on_the_server_that_keeps_it")},
     "orlopctl restore --whole-cluster --time now --history OTHER": {
         "backup_not_chosen": (MANAGED + "points.py", "after_a_rollback_doctor_names_the_restore_that_returns_the_writes")},

@@ -31,6 +31,8 @@ static void plan_on_host(struct host_plan *p, const struct leave_survey *v)
     if (v->rolls_back)
         host_plan_add(p, STEP_RETURN_DATASTORE, "Return k3s to its own datastore.%s",
                       v->withdraws ? "" : " It lacks EVERYTHING written since the migration.");
+    if (v->has_only_agent)
+        host_plan_add(p, STEP_FREE_AGENT, "Remove orlop's settings for a k3s server, which the agent here reads too.");
     if (v->has_systemd || v->hand_back_dir == NULL) /* otherwise the member still runs */
         host_plan_add(p, STEP_SET_FILES_ASIDE,
                       "Move the member's data and keys aside. Delete them before the host leaves your hands.");

@@ -33,6 +33,9 @@ void member_plan_start(struct host_plan *p, const struct member_survey *v)
 {
     if (v->k3s.drop_in != NULL)
         host_plan_add(p, STEP_CONFIGURE_K3S, "Point k3s at the cluster, in %s.", v->k3s.drop_in);
+    else if (v->k3s.unused_drop_in != NULL)
+        host_plan_add(p, STEP_UNCONFIGURE_K3S, "Remove %s, and all else that orlop has set up for a k3s server.",
+                      v->k3s.unused_drop_in);
     host_plan_add_unlisted(p, STEP_COMMIT_MEMBER);
     host_plan_add_unlisted(p, STEP_TIDY_DROP_INS);
     if (!v->has_systemd)

@@ -25,6 +25,7 @@ enum step {
     STEP_IMPORT,
     STEP_MATCH_TOKEN,
     STEP_CONFIGURE_K3S,
+    STEP_UNCONFIGURE_K3S,
     STEP_COMMIT_MEMBER,
     STEP_AWAIT_MEMBER,
     STEP_TEST_TARGETS_IN_SERVICE,
@@ -50,6 +51,7 @@ enum step {
     STEP_DISABLE_K3S,
     STEP_DISABLE_ORLOP,
     STEP_RETURN_DATASTORE,
+    STEP_FREE_AGENT,
     STEP_SET_FILES_ASIDE,
     STEP_STAGE_INSTRUCTIONS,
     STEP_ENABLE_K3S,
@@ -82,8 +84,9 @@ struct member_survey {
     const char *dir, *state_dir;
     const char *present_data; /* NULL: there is no data directory */
     struct {
-        const char *drop_in;       /* NULL: k3s is left alone */
-        const char *source, *kept; /* its own datastore, and where that goes; NULL: it has none */
+        const char *drop_in;        /* NULL: k3s is left alone */
+        const char *unused_drop_in; /* it is removed, because there is no k3s server; or NULL */
+        const char *source, *kept;  /* its own datastore, and where that goes; NULL: it has none */
         bool has_unit, runs, uses_etcd;
     } k3s;
 };
@@ -116,6 +119,7 @@ struct host_plan join_plan(struct arena *a, const struct join_survey *v);
 struct leave_survey {
     enum { LEAVE_NOBODY, LEAVE_THIS_HOST, LEAVE_OTHER_HOST } who;
     bool has_systemd, has_k3s_unit;
+    bool has_only_agent;                      /* k3s's agent reads the settings for a server that is not installed */
     bool withdraws;                           /* from a migration that has not completed */
     bool rolls_back;                          /* k3s returns to its own datastore */
     const char *removed;                      /* the member to take off the member list; NULL: none */

@@ -3,6 +3,8 @@
 
 static void check_k3s(const struct survey_k3s *k3s, const char *name, struct verdict *v)
 {
+    if (k3s->agent_reads != NULL)
+        VERDICT_ADD(v, NULL, CONDITION_K3S_AGENT, .name = name, .path = k3s->agent_reads, .other = k3s->server_unit);
     if (k3s->is_elsewhere)
         VERDICT_ADD(v, NULL, CONDITION_K3S_ELSEWHERE, .name = name);
     else if (k3s->has_other_token)
@@ -11,7 +13,7 @@ static void check_k3s(const struct survey_k3s *k3s, const char *name, struct ver
         VERDICT_ADD(v, NULL, CONDITION_K3S_TOKEN_IGNORED, .name = name);
     if (k3s->bypass != NULL)
         VERDICT_ADD(v, NULL, CONDITION_K3S_BYPASSES, .name = name, .reason = k3s->bypass);
-    else if (k3s->refusal != NULL)
+    else if (k3s->refusal != NULL && k3s->agent_reads == NULL)
         VERDICT_ADD(v, NULL, CONDITION_K3S_UNCHECKED, .name = name, .reason = k3s->refusal);
     if (k3s->hook_has_failed)
         VERDICT_ADD(v, NULL, CONDITION_K3S_HOOK_FAILED, .name = name);
@@ -31,6 +33,17 @@ static void check_gateway(const struct survey_host *host, struct verdict *v)
         VERDICT_ADD(v, NULL, CONDITION_GATEWAY_FAILS, .name = host->name, .reason = host->k3s.gateway_error);
 }
 
+static void check_recovery_file(const struct survey_host *host, struct verdict *v)
+{
+    if (host->recovery_file_needs != NULL)
+        VERDICT_ADD(v, NULL, CONDITION_RECOVERY_FILE_STALE, .what = host->recovery_file_needs);
+    else if (host->stale_recovery_file != NULL)
+        VERDICT_ADD(v, NULL, CONDITION_RECOVERY_FILE_HERE_STALE, .name = host->name, .path = host->stale_recovery_file,
+                    .what = host->stale_recovery_file_needs);
+    else if (host->recovery_file_lacks != NULL)
+        VERDICT_ADD(v, NULL, CONDITION_RECOVERY_FILE_OLDER, .what = host->recovery_file_lacks);
+}
+
 void rules_check_host(const struct survey *s, struct verdict *v)
 {
     const struct survey_host *host = &s->host;
@@ -41,10 +54,7 @@ void rules_check_host(const struct survey *s, struct verdict *v)
         VERDICT_ADD(v, NULL, CONDITION_MIGRATION_WAITS, .other = host->migration_awaits);
     if (host->commented != NULL)
         VERDICT_ADD(v, NULL, CONDITION_COMMENT_IN_VALUE, .name = host->name, .flag = host->commented);
-    if (host->recovery_file_is_stale)
-        VERDICT_ADD(v, NULL, CONDITION_RECOVERY_FILE_STALE);
-    else if (host->stale_recovery_file != NULL)
-        VERDICT_ADD(v, NULL, CONDITION_RECOVERY_FILE_HERE_STALE, .name = host->name, .path = host->stale_recovery_file);
+    check_recovery_file(host, v);
     for (const struct survey_difference *d = host->k3s_differences; d != NULL && d->server != NULL; d++)
         VERDICT_ADD(v, NULL, CONDITION_K3S_SETTINGS_DIFFER, .name = d->server, .what = d->settings);
     check_k3s(&host->k3s, host->name, v);

@@ -84,6 +84,7 @@ struct survey_site { /* `count` 0: the servers were not asked */
 struct survey_k3s { /* on this host; zeroed unless it is set up for orlop */
     bool is_elsewhere, has_other_token, ignores_token, hook_has_failed, has_exited;
     const char *token_file, *bypass, *refusal;
+    const char *agent_reads, *server_unit; /* the drop-in, if an agent is installed; and then the unit of any server */
     bool skips_gateway, has_gateway_unit;
     const char *gateway_error;
 };
@@ -97,10 +98,10 @@ struct survey_host {
     const char *lost_settings; /* the directory, if the host has only a member's data */
     bool has_unfinished_command, has_other_servers;
     const char *migration_awaits;
-    const char *commented; /* a variable of member.env whose value has a comment */
-    bool recovery_file_is_stale;
-    const char *stale_recovery_file;           /* the copy on this host */
-    struct survey_difference *k3s_differences; /* ends with a zeroed one */
+    const char *commented;                                 /* a variable of member.env whose value has a comment */
+    const char *recovery_file_needs, *recovery_file_lacks; /* what has changed since the newest one: vital, and other */
+    const char *stale_recovery_file, *stale_recovery_file_needs; /* the copy on this host, and its vital changes */
+    struct survey_difference *k3s_differences;                   /* ends with a zeroed one */
     struct survey_k3s k3s;
     struct report_kept kept; /* that its member does not report */
 };

@@ -223,7 +223,7 @@ Test(doctor_rules, a_cause_on_this_host_hides_what_follows_from_it_but_not_the_h
         f.s.site = rows[i].site;
         f.s.site.servers = f.servers;
         f.s.site.own.address = f.s.site.own.data_dir = "x";
-        f.s.host = (struct survey_host){.name = "a", .recovery_file_is_stale = true};
+        f.s.host = (struct survey_host){.name = "a", .recovery_file_needs = "the CAs"};
         report_add_kept(&f.s.host.kept, REPORT_KEPT_DAMAGED, "/kept", 5);
         if (f.s.site.serving == 0) {
             f.s.list_error = REFUSED;
@@ -244,6 +244,9 @@ Test(doctor_rules, each_fault_of_a_host_or_a_server_has_one_finding)
         {.host.lost_settings = "/etc", .wanted = ""}, /* the members respond, so they are another cluster's */
         {.host.migration_awaits = "b", .server.awaits_restart = true, .wanted = "MIGRATION_WAITS: "},
         {.host.stale_recovery_file = "/file", .wanted = "RECOVERY_FILE_HERE_STALE:a "},
+        {.host = {.recovery_file_needs = "x", .recovery_file_lacks = "y"}, .wanted = "RECOVERY_FILE_STALE: "},
+        {.host.recovery_file_lacks = "y", .wanted = "RECOVERY_FILE_OLDER: "},
+        {.host.k3s = {.agent_reads = "/drop-in", .refusal = "y"}, .wanted = "K3S_AGENT:a "},
         {.host.commented = "ETCD_DATA_DIR", .wanted = "COMMENT_IN_VALUE:a "},
         {.host.has_unfinished_command = true, .wanted = "COMMAND_UNFINISHED: "},
         {.host.k3s = {.is_elsewhere = true, .ignores_token = true}, .wanted = "K3S_ELSEWHERE:a "},
