@@ -45,8 +45,14 @@ jobs:
           path: dist
           if-no-files-found: error
 
-  publish:
+  k3s:
     needs: build
+    uses: ./.github/workflows/k3s.yml
+    with:
+      artifact: release
+
+  publish:
+    needs: [build, k3s]
     runs-on: ubuntu-24.04
     timeout-minutes: 20
     permissions:

@@ -13,6 +13,7 @@ from testlib.systemd_host import SystemdHost
 UNIT = """[Service]
 ExecStart=/opt/k3s server --disable-agent --node-ip={address} --cluster-cidr=10.200.0.0/16 --service-cidr=10.201.0.0/24 {flags}
 ExecStartPost=/bin/sh -ec 'until /opt/k3s kubectl get --raw /readyz; do kill -0 $MAINPID; sleep 1; done'
+Delegate=yes
 TimeoutStartSec=0
 
 [Install]

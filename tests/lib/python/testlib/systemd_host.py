@@ -19,6 +19,7 @@ ExecStart=/opt/k3s \\
     server \\
 
 ExecStartPost=/opt/k3s await
+Delegate=yes
 TimeoutStartSec=0
 Restart=always
 RestartSec=5s
