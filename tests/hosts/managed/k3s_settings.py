@@ -150,7 +150,8 @@ def about_recovery_file(host: Host) -> list[str]:
 @test
 def only_what_a_recovery_needs_makes_the_recovery_file_stale() -> None:
     host, = cluster(1)
-    note, stale = (f"the recovery file {verdict} older than the last change of k3s's " for verdict in ("still works, but is", "is stale: it is"))
+    note, stale = (f"the recovery file {verdict} older than the last change of k3s's "
+                   for verdict in ("still works, but is", "is stale: it is"))
     for flags, wanted in ((["--cluster-cidr=10.42.0.0/16", "--flannel-backend=vxlan"], []),
                           (["--disable=traefik", "--disable-helm-controller"], [f"{note}disable, k3s's disable-helm-controller"]),
                           (["--disable=traefik", "--secrets-encryption"], [f"{stale}secrets-encryption"]),

@@ -68,7 +68,8 @@ def keep_shares_out_of_the_sandbox(host: SystemdHost) -> None:
     expect_equal(host.show("ProtectHome", f"orlop {GATEWAY}").split(), ["yes"] * 2, "ProtectHome")
     host.sh("echo 'nas:/home /home nfs noauto' >>/etc/fstab; rmdir /srv; install -d -o orlop /usr/local/srv; ln -s usr/local/srv /srv")
     host.ctl("join", "--yes")
-    expect_equal(host.show("ProtectHome,ProtectSystem", f"orlop {GATEWAY}").split(), ["no", "full"] * 2, "the sandboxes with a share at /home")
+    expect_equal(host.show("ProtectHome,ProtectSystem", f"orlop {GATEWAY}").split(), ["no", "full"] * 2,
+                 "the sandboxes with a share at /home")
     host.sh(f"nsenter --target={host.show('MainPID')} --mount sh -c 'touch /srv/a /mnt/a /etc/orlop/managed/a && ! touch /etc/a'")
 
 
