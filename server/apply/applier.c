@@ -487,16 +487,10 @@ static uint64_t now_ns(const struct applier *a)
 static err_t apply_stamp(struct applier *a, struct bytes field)
 {
     struct time_stamp stamp;
-    err_t err;
 
     if (field.len == 0 || !time_stamp_decode(field, &stamp) || stamp.term != a->entry->term)
         return OK;
-    err = revision_times_stamp(&a->revision_times, a->entry->index, &stamp);
-    if (a->entry->index > a->o.replay_index) {
-        a->run->stamp_unix_ms = stamp.unix_ms;
-        a->run->stamp_clock_index = a->revision_times.clock_index;
-    }
-    return err;
+    return revision_times_stamp(&a->revision_times, a->entry->index, &stamp);
 }
 
 static err_t apply_request(struct applier *a, const struct raft_entry *e)

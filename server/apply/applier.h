@@ -121,8 +121,6 @@ struct applied_run {
     bool removed_self;    /* this member is no part of the cluster any more and must stop; also in the first one */
     bool raise_nospace;   /* a request was applied over the quota: propose the alarm */
     int64_t compacted_to; /* a compaction was scheduled by this run (0 is possible once); else -1 */
-    /* Of the last stamp that was not replayed from the WAL: its time, and revision_times.clock_index; 0: none. */
-    uint64_t stamp_unix_ms, stamp_clock_index;
     uint64_t entry_count, put_count, put_bytes, delete_count, txn_count, range_count;
     /* After the last entry, and after the last one whose index is a multiple of STATE_MARK_EVERY. */
     struct state_mark end_mark, multiple_mark;

@@ -114,7 +114,6 @@ static bool take_head(void *ctx, struct bytes key, struct bytes value)
                                      .row_index = w[2],
                                      .row_unix_ms = w[3],
                                      .plain_revision = (int64_t)w[4],
-                                     .clock_index = w[5],
                                      .net_step_ms = (int64_t)w[6]};
     return false;
 }
@@ -127,9 +126,13 @@ err_t revision_times_open(struct revision_times *t, struct kv_store *store, stru
 
 void revision_times_seal(struct revision_times *t)
 {
-    const uint64_t words[HEAD_WORDS] = {
-        t->term,        (uint64_t)t->revision,   t->row_index, t->row_unix_ms, (uint64_t)t->plain_revision,
-        t->clock_index, (uint64_t)t->net_step_ms};
+    const uint64_t words[HEAD_WORDS] = {t->term,
+                                        (uint64_t)t->revision,
+                                        t->row_index,
+                                        t->row_unix_ms,
+                                        (uint64_t)t->plain_revision,
+                                        0 /* only releases up to 0.9.0 read this word */,
+                                        (uint64_t)t->net_step_ms};
     uint8_t value[sizeof words];
 
     if (t->changed && !MUTANT(TIMES_HEAD_LOST))
@@ -183,7 +186,6 @@ err_t revision_times_stamp(struct revision_times *t, uint64_t index, const struc
     t->row_index = index;
     t->row_unix_ms = stamp->unix_ms;
     t->plain_revision = plain ? r.revision : 0;
-    t->clock_index = plain ? t->clock_index : index;
     t->net_step_ms = add_step(t->net_step_ms, &r);
     t->changed = true;
     return t->pruning ? revision_times_prune(t) : OK;

@@ -16,8 +16,8 @@
  *      was imported or restored; or a new cluster was forced, and the old one may have had writes that this one lacks;
  *   2. the clock skipped that time, or showed it twice;
  *   3. the clock was stepped afterwards and not stepped back, so either that clock or today's is wrong;
- *   4. it lies in a restart that may have hidden a clock step. No monotonic clock spans a restart, so the evidence is
- *      a backward step, before or after, that would fit into the pause. */
+ *   4. it lies in a restart or a leader change that may have hidden a clock step. No monotonic clock spans those, so the
+ *      evidence is a backward step, before or after, that would fit into the pause. */
 #ifndef ORLOP_SERVER_APPLY_REVISION_TIMES_H
 #define ORLOP_SERVER_APPLY_REVISION_TIMES_H
 
@@ -50,7 +50,6 @@ struct revision_times {
     uint64_t row_index;     /* of the newest row; 0: there is none */
     uint64_t row_unix_ms;   /* its time */
     int64_t plain_revision; /* its revision if the next row may replace it, else 0 */
-    uint64_t clock_index;   /* of the newest row whose clock is not known to be that of the row before it */
     int64_t net_step_ms;    /* the sum of the steps since the last restart that may have undone them */
     bool changed;           /* the head row must be written */
     bool pruning;           /* rows of compacted history are left */

@@ -56,9 +56,9 @@ void cs_times_check(struct cs_member *m)
         struct time_answer got = {0};
         const err_t err = revision_times_find(view, &now, (uint64_t)m->wall_offset_ms + ms, &got);
         const bool found = got.verdict == TIME_KNOWN || got.verdict == TIME_BEFORE_CLUSTER;
-        /* A monotonic clock that drifts against the wall clock looks like a step, and so does a lasting apply lag. */
-        const bool excused = want < kv_view_compact_rev(view) ||
-                             ((s->options.drift_ppm != 0 || s->liveness) && got.verdict != TIME_NOT_RECORDED);
+        /* A monotonic clock that drifts against the wall clock looks like a step. */
+        const bool excused =
+            want < kv_view_compact_rev(view) || (s->options.drift_ppm != 0 && got.verdict != TIME_NOT_RECORDED);
 
         CS_CHECK(s, "S6 times", err == OK && (found ? got.revision == want : excused),
                  "%s maps %" PRIu64 " ms to revision %" PRId64 " (verdict %d, %s), not %" PRId64, m->name, ms,
