@@ -250,6 +250,7 @@ struct sim_member {
     uint64_t leader_heard_ms;           /* follower: last message of its leader */
     uint64_t suspects_ms;               /* follower: told since then that its leader is down; 0: not */
     uint64_t heard_ms[SIM_MEMBERS_MAX]; /* leader: last message of its term from whom */
+    uint64_t witness_awaited_ms;        /* when its last call to the witness ended; UINT64_MAX: one is under way */
 };
 
 /* --- what the checks remember --- */

@@ -138,12 +138,22 @@ void sim_check_heard_all(struct sim_member *m)
         m->heard_ms[i] = sim_member_ms(m);
 }
 
+/* A call is under way, or was at its last check of the quorum. That call is its claim, or precedes it. */
+static bool awaits_claim(struct sim_member *m, uint64_t late_ms)
+{
+    if (m->told_conf.witness == 0 || m->told_conf.voter_count != 2 || m->witness_awaited_ms == 0)
+        return false;
+    return m->witness_awaited_ms == UINT64_MAX ||
+           sim_member_ms(m) <= m->witness_awaited_ms + m->sim->options.election_ms + late_ms;
+}
+
 /* C3. Two election timeouts are what the rule needs; the rest is for timers that fire late. */
 static void check_heard_quorum(struct sim_member *m)
 {
-    enum { CLAIM_MS = 15000 }; /* it waits for its claim: three of the slowest calls, by the fastest clock */
+    enum { CLAIM_MS = 15000 }; /* three of the slowest calls, by the fastest clock */
     const struct sim_options *o = &m->sim->options;
-    uint64_t patience = 3 * (uint64_t)o->election_ms + o->late_timer_us / 50 + (m->sim->has_witness ? CLAIM_MS : 0);
+    const uint64_t late_ms = o->election_ms + o->late_timer_us / 50;
+    const uint64_t patience = 2 * (uint64_t)o->election_ms + late_ms + (awaits_claim(m, late_ms) ? CLAIM_MS : 0);
     uint32_t heard = 0;
 
     for (uint32_t i = 0; i < m->told_conf.voter_count; i++) {

@@ -418,7 +418,7 @@ void sim_member_start(struct sim_member *m)
     m->last_ms = 0;
     m->durable_number = m->told_number = 0;
     m->apply_scheduled = false;
-    m->checked_confirmed_ms = m->leader_heard_ms = m->suspects_ms = 0;
+    m->checked_confirmed_ms = m->witness_awaited_ms = m->leader_heard_ms = m->suspects_ms = 0;
     m->timeout_now_received = m->restoring = m->stopping = false;
     m->paused_until_us = m->apply_reported_us = m->persist_reported_us = 0;
     memset(m->incoming, 0, sizeof m->incoming);

@@ -37,6 +37,7 @@ void sim_witness_stepped(struct sim_member *m, const struct witness_call *call)
                   m->status.commit);
     SIM_CHECK(sim, "W5 stopping", !m->stopping || call->op != WITNESS_WRITE || call->record.index != WITNESS_CLAIMED,
               "member %" PRIu64 " claims while it stops", m->id);
+    m->witness_awaited_ms = UINT64_MAX;
     flight = witness_model_call(&sim->witness, &sim->tape, m->id, call, !sim->healing);
     sim_schedule(sim, EVENT_WITNESS_LANDS, sim->witness.flights[flight].effect_us, NULL)->number = flight;
     sim_schedule(sim, EVENT_WITNESSED, sim->witness.flights[flight].response_us, m)->number = flight;
@@ -64,6 +65,7 @@ void sim_witness_respond(struct sim_member *m, size_t flight)
 {
     const struct witness_flight f = m->sim->witness.flights[flight];
 
+    m->witness_awaited_ms = sim_member_ms(m);
     sim_member_step(m, &(struct raft_event){.type = RAFT_WITNESSED, .witnessed = &f.result});
     if (!f.result.revoked || f.call.witness != m->told_conf.witness)
         return;
