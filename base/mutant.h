@@ -178,6 +178,7 @@
     X(RECOVERY_WITHOUT_BUMP, "a recovery reuses the revisions that were lost")                                         \
     X(RESTORE_ANY_POINT, "members form a cluster although they would restore different points")                        \
     X(RESTORE_FALLS_BACK, "a member that cannot read its backup target proposes an empty cluster")                     \
+    X(DIVERGED_MEMBER_EXITS, "a member whose log has diverged exits instead of rejoining")                             \
     X(JOIN_WAITS_SILENTLY, "a member that waits gives no reason")
 
 /* Those that are safe but stop a cluster, for the liveness mode of cluster_sim. */
@@ -251,13 +252,20 @@
     X(STRANGER_COMPARED, "a restored sole voter's data is compared, and raises the CORRUPT alarm")                     \
     X(STRANGER_FOLLOWED, "a sole voter takes Raft messages from a member that it has not added")
 
+/* these, of the rules for members that go back in time, */
+#define IMAGE_MUTANTS(X)                                                                                               \
+    X(OWN_ENTRIES_NOT_COMPARED,                                                                                        \
+      "a leader that was put back with its memory keeps other entries under committed indexes")                        \
+    X(FLOOR_IGNORED, "an election passes over entries that a reachable voter has applied")                             \
+    X(LEARNERS_NOT_AWAITED, "a restored sole voter leads before a promoted learner can reach it")                      \
+    X(UNREADY_COMPARED, "a member takes part in the consistency check before it has met the leader's history")
+
 /* and these, which need a rare order of events, with the seeds in cluster_sim.c, */
 #define RARE_IMAGE_MUTANTS(X)                                                                                          \
     X(LATER_MEMBER_UNTRUSTED, "a voter waits for ever to be accepted by an image that does not list it")               \
     X(REMOVED_VOTER_AWAITED, "a member that is behind waits for a removed voter to confirm a replacement")             \
     X(NON_VOTER_ADMITS, "a member that does not know of its own vote admits a process that has lost entries")          \
     X(OPEN_CHANGE_IGNORED, "an image counts although its predecessor may have added a voter")                          \
-    X(STAMP_TIMED_AT_APPLY, "the time that slow disks take to commit and apply is taken for a clock step")             \
     X(NEW_WITNESS_IGNORED, "a clone counts while the entry that sets up the witness is not applied")
 
 /* and clone_sim these. */
@@ -284,8 +292,8 @@ enum mutant {
 #define MUTANT_ENUM(name, text) MUTANT_##name,
     RAFT_MUTANTS(MUTANT_ENUM) MEMBER_MUTANTS(MUTANT_ENUM) JOIN_MUTANTS(MUTANT_ENUM) LIVENESS_MUTANTS(MUTANT_ENUM)
         WITNESS_RAFT_MUTANTS(MUTANT_ENUM) WITNESS_MEMBER_MUTANTS(MUTANT_ENUM) WITNESS_LIVENESS_MUTANTS(MUTANT_ENUM)
-            CLONE_MUTANTS(MUTANT_ENUM) LINEAGE_MUTANTS(MUTANT_ENUM) RARE_IMAGE_MUTANTS(MUTANT_ENUM)
-                BACKUP_MUTANTS(MUTANT_ENUM)
+            CLONE_MUTANTS(MUTANT_ENUM) LINEAGE_MUTANTS(MUTANT_ENUM) IMAGE_MUTANTS(MUTANT_ENUM)
+                RARE_IMAGE_MUTANTS(MUTANT_ENUM) BACKUP_MUTANTS(MUTANT_ENUM)
 #undef MUTANT_ENUM
 };
 

@@ -2,14 +2,9 @@
 
 #include "raft/raft_private.h"
 
-static bool is_before(struct log_position a, struct log_position b)
-{
-    return a.term != b.term ? a.term < b.term : a.index < b.index;
-}
-
 static void advance(struct log_position *position, struct log_position to)
 {
-    if (is_before(*position, to))
+    if (log_position_is_before(*position, to))
         *position = to;
 }
 
@@ -110,10 +105,14 @@ static const struct log_position *confirmation_of(const struct admission *a, uin
 }
 
 /* A list without both members is of no use: it can be that of a restored sole voter. */
+bool admission_gives_floor(const struct admission *a, const struct raft *r)
+{
+    return a->at_url && contains(&a->current.voters, r->id) && contains(&a->current.voters, a->id);
+}
+
 static bool has_newer_voters(const struct admission *a, const struct raft *r)
 {
-    return a->at_url && a->current.applied.index > r->commit && contains(&a->current.voters, r->id) &&
-           contains(&a->current.voters, a->id) && !MUTANT(REMOVED_VOTER_AWAITED);
+    return admission_gives_floor(a, r) && a->current.applied.index > r->commit && !MUTANT(REMOVED_VOTER_AWAITED);
 }
 
 static struct admission_voters newest_voters(const struct admission *a, const struct raft *r)
@@ -175,7 +174,7 @@ void admission_saved(struct admission *a, const struct admission_record *record)
 
 static bool lacks_entries(const struct admission *a)
 {
-    return is_before(a->current.last, a->record.stored);
+    return log_position_is_before(a->current.last, a->record.stored);
 }
 
 /* The predecessor may have committed a change that is still open here. With a voter more or less, half of the present
@@ -200,7 +199,7 @@ static bool predecessor_lacks_quorum(const struct admission *a, const struct raf
     for (size_t i = 0; i < voters.count; i++) {
         const struct log_position *last = confirmation_of(a, voters.ids[i]);
 
-        left -= last != NULL && (!is_before(longest, *last) || MUTANT(CONFIRMED_BY_LONGER_LOG));
+        left -= last != NULL && (!log_position_is_before(longest, *last) || MUTANT(CONFIRMED_BY_LONGER_LOG));
     }
     if (2 * left == voters.count && predecessor_may_have_other_voters(a, r))
         return false;
@@ -229,8 +228,8 @@ static bool may_admit(struct admission *a, const struct raft *r)
 static bool has_passed_predecessor(const struct admission *a)
 {
     if (a->was_ready)
-        return is_before(a->fenced_at, a->current.applied);
-    return a->current.ready && !is_before(a->current.applied, a->fenced_at);
+        return log_position_is_before(a->fenced_at, a->current.applied);
+    return a->current.ready && !log_position_is_before(a->current.applied, a->fenced_at);
 }
 
 void admission_step(struct admission *a, const struct raft *r)

@@ -25,10 +25,6 @@
 
 #include "raft/raft.h"
 
-struct log_position {
-    uint64_t term, index;
-};
-
 struct admission_voters {
     uint64_t ids[RAFT_VOTERS_MAX];
     uint32_t count;
@@ -86,6 +82,9 @@ MUST_CHECK bool admission_called(struct admission *a, const struct admission_pro
 void admission_checked(struct admission *a, uint64_t responder_run); /* 0: nobody responded */
 /* A process has responded on a new connection to the peer URL. Comes before admission_checked(). */
 void admission_dialled(struct admission *a, const struct admission_process *p);
+
+/* True: what the current process has applied is a floor for elections (RAFT_PEER_APPLIED), even before it is admitted. */
+bool admission_gives_floor(const struct admission *a, const struct raft *r);
 
 /* True: ask that member to confirm a->current.run. */
 bool admission_awaits(const struct admission *a, const struct raft *r, uint64_t voter);

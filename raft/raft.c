@@ -103,6 +103,9 @@ static err_t on_event(struct raft *r, const struct raft_event *e)
     case RAFT_PEER_DOWN:
         raft_on_peer_down(r, e->peer);
         return OK;
+    case RAFT_PEER_APPLIED:
+        raft_on_peer_applied(r, e->position);
+        return OK;
     case RAFT_LOADED:
         raft_on_loaded(r, e->loaded.term, &e->loaded.entries);
         return OK;
@@ -241,6 +244,7 @@ err_t raft_step(struct raft *r, const struct raft_event *event, struct raft_read
     if (err != OK)
         return err;
     r->applied = r->applied_told < r->commit ? r->applied_told : r->commit;
+    raft_listen_step(r);
     raft_maybe_campaign(r);
     raft_witness_step(r);
     fill_apply(r, &out); /* first: it closes the gap that keeps fill_write() from the quick way */

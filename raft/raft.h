@@ -91,6 +91,16 @@ void raft_block_unref(struct raft_block *b); /* NULL is fine */
 
 enum raft_entry_type { RAFT_ENTRY_NORMAL = 0, RAFT_ENTRY_CONF_CHANGE = 1, RAFT_ENTRY_CONF_CHANGE_V2 = 2 };
 
+struct log_position {
+    uint64_t term, index;
+};
+
+/* The order in which elections compare logs. */
+static inline bool log_position_is_before(struct log_position a, struct log_position b)
+{
+    return a.term != b.term ? a.term < b.term : a.index < b.index;
+}
+
 struct raft_entry {
     uint64_t term, index;
     enum raft_entry_type type;
@@ -222,6 +232,7 @@ struct raft_event {
         RAFT_UNREACHABLE,     /* a message to `peer` was lost */
         RAFT_SNAPSHOT_STATUS, /* the snapshot for `peer` arrived (`ok`) or not */
         RAFT_PEER_DOWN,       /* the process of `peer` seems to have exited; may be false */
+        RAFT_PEER_APPLIED,    /* another voter has applied the entry at `position` (raft_rollback.c) */
         RAFT_LOADED,          /* the result of ready.load; exactly one for each */
         RAFT_WITNESSED,       /* likewise, of ready.witness */
         RAFT_APPLY_AHEAD,     /* allowed from now on (`ok`), or not, as at the start */
@@ -235,8 +246,9 @@ struct raft_event {
             size_t count;
             bool this_term_only; /* forward as RAFT_MSG_TERM_PROP; the leader must know that type */
         } propose;
-        uint64_t persisted;                     /* write number */
-        uint64_t applied;                       /* index */
+        uint64_t persisted; /* write number */
+        uint64_t applied;   /* index */
+        struct log_position position;
         const struct raft_conf *conf;           /* borrowed for the call */
         uint64_t read_id;                       /* comes back in ready.reads */
         const struct raft_message *message;     /* borrowed; raft takes references of what it keeps */
@@ -338,8 +350,8 @@ struct raft_peer_status {
 /* ERR_CORRUPT: the recovered parts do not fit together. ERR_CONFIG: a configuration that cannot be
  * (an id twice, more than fit). Takes options->entries on success; they may begin below
  * applied_index, so that followers can be served from them. The first step must be a RAFT_TIMEOUT:
- * a sole voter campaigns in it, others start their election timer. An empty configuration waits to
- * be told (a joining member). */
+ * a sole voter without learners campaigns in it, others start their timer. An empty configuration waits
+ * to be told (a joining member). */
 MUST_CHECK err_t raft_open(struct raft_options *options, struct raft **out);
 void raft_close(struct raft *r); /* NULL is fine */
 

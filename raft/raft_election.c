@@ -139,6 +139,7 @@ static void become_leader(struct raft *r)
         r->pending_conf_index = raft_tail_last(r) + (raft_sole_voter(r) ? 0 : 1);
     raft_tail_append(r, RAFT_ENTRY_NORMAL, bytes_of(NULL, 0), NULL);
     r->term_start = raft_tail_last(r);
+    r->led = (struct led){.term = r->term};
     r->confirmed_round = r->round;
     r->heartbeat_at_ms = r->now_ms + r->heartbeat_ms;
     r->quorum_at_ms = r->run_ms + r->election_ms;
@@ -176,6 +177,11 @@ static bool is_eligible(const struct raft *r)
     return r->term < RAFT_NUMBER_MAX;
 }
 
+static bool lacks_committed_entries(const struct raft *r)
+{
+    return raft_tail_last(r) < r->lost_index || raft_is_outdated(r);
+}
+
 /* A request for votes leaves before its term is durable. After a crash the member may ask again for
  * that term and get the votes of the first request, so the log that it named must have been durable. */
 bool raft_may_campaign(const struct raft *r)
@@ -187,7 +193,7 @@ bool raft_may_campaign(const struct raft *r)
         trace(r->tracer, "campaign: a write is not durable -> wait");
         return false;
     }
-    return raft_tail_last(r) >= r->lost_index;
+    return !lacks_committed_entries(r);
 }
 
 static void tell_commit(const struct raft *r, struct raft_message *m)
@@ -260,7 +266,8 @@ void raft_campaign(struct raft *r)
  * synced first. */
 void raft_maybe_campaign(struct raft *r)
 {
-    if (!r->started || r->role == RAFT_LEADER || !raft_sole_voter(r) || !is_eligible(r))
+    if (!r->started || r->role == RAFT_LEADER || !raft_sole_voter(r) || !is_eligible(r) ||
+        r->run_ms < raft_sole_voter_waits_until(r))
         return;
     set_term(r, r->term + 1);
     set_vote(r, r->id);
@@ -319,7 +326,7 @@ void raft_learn_conf_change(struct raft *r, const struct raft_message *m)
 {
     const uint64_t sender_term = m->type == RAFT_MSG_PRE_VOTE ? m->term - 1 : m->term;
 
-    if (r->leader != 0 || m->reject_hint == 0 || raft_term_at(r, m->commit) != m->reject_hint ||
+    if (r->leader != 0 || m->reject_hint == 0 || !raft_has_position(r, m->reject_hint, m->commit) ||
         !has_conf_change(r, r->commit, m->commit))
         return;
     trace(r->tracer, "%" PRIx64 " knows of a committed configuration -> commit %" PRIu64, m->from, m->commit);
@@ -332,10 +339,9 @@ void raft_on_vote(struct raft *r, const struct raft_message *m)
     bool pre = m->type == RAFT_MSG_PRE_VOTE;
     bool may =
         MUTANT(TWO_VOTES) || r->vote == m->from || (r->vote == 0 && r->leader == 0) || (pre && m->term > r->term);
-    uint64_t last_term = raft_tail_last_term(r), last = raft_tail_last(r);
-    bool up_to_date =
-        MUTANT(SHORT_LOG_ELECTED) || m->log_term > last_term || (m->log_term == last_term && m->index >= last);
-    bool grant = may && up_to_date && m->index >= r->lost_index;
+    const struct log_position own = raft_electable_end(r), candidate = {m->log_term, m->index};
+    bool up_to_date = MUTANT(SHORT_LOG_ELECTED) || !log_position_is_before(candidate, own);
+    bool grant = may && up_to_date && m->index >= r->lost_index && !raft_is_below_floor(r, candidate);
     struct raft_message *out;
 
     if (pre && raft_vote_pending(r) && !MUTANT(POLLS_WHILE_SYNCING))
@@ -343,8 +349,8 @@ void raft_on_vote(struct raft *r, const struct raft_message *m)
     trace(r->tracer,
           "%s request from %" PRIx64 " at term %" PRIu64 ": %s(%" PRIu64 "^%" PRIu64 " to %" PRIu64 "^%" PRIu64
           ") -> %s",
-          pre ? "pre-vote" : "vote", m->from, m->term, may ? "" : "voted or led, ", m->log_term, m->index, last_term,
-          last, grant ? "grant" : "refuse");
+          pre ? "pre-vote" : "vote", m->from, m->term, may ? "" : "voted or led, ", m->log_term, m->index, own.term,
+          own.index, grant ? "grant" : "refuse");
     if (grant && !pre) {
         set_vote(r, m->from);
         raft_heard_leader(r); /* its timer, not its lease: no leader is known */
@@ -507,7 +513,7 @@ static void election_timeout(struct raft *r)
     if (r->run_ms < r->election_at_ms || raft_sole_voter(r))
         return;
     if (!raft_may_campaign(r)) {
-        if (!raft_conf_votes(&r->conf, r->id) || r->never_campaign || raft_tail_last(r) < r->lost_index)
+        if (!raft_conf_votes(&r->conf, r->id) || r->never_campaign || lacks_committed_entries(r))
             /* the leader may be dead; who asks for reads should know */
             raft_become_follower(r, r->term, 0);
         else
@@ -529,6 +535,7 @@ void raft_on_timeout(struct raft *r)
               "start at term %" PRIu64 ", log %" PRIu64 "..%" PRIu64 ", commit %" PRIu64 ", applied %" PRIu64, r->term,
               r->base_index, raft_tail_last(r), r->commit, r->applied);
         r->started = true;
+        raft_listen(r);
         draw_timeout(r);
         return;
     }
@@ -549,8 +556,12 @@ uint64_t raft_deadline_ms(const struct raft *r)
 {
     uint64_t at;
 
-    if (r->role == RAFT_LEADER ? raft_alone(r) : raft_sole_voter(r))
-        return UINT64_MAX; /* nobody to wait for; a sole voter campaigns as soon as it may, without a timer */
+    if (r->role == RAFT_LEADER && raft_alone(r))
+        return UINT64_MAX;
+    if (r->role != RAFT_LEADER && raft_sole_voter(r)) { /* it campaigns in the first step in which it may */
+        at = raft_sole_voter_waits_until(r);
+        return at > r->run_ms ? wake_ms(r, at) : UINT64_MAX;
+    }
     if (r->role == RAFT_LEADER) {
         at = min_u64(r->heartbeat_at_ms, wake_ms(r, r->quorum_at_ms));
         for (size_t i = 0; i < r->peer_count; i++)

@@ -57,6 +57,8 @@ static void reject(struct raft *r, const struct raft_message *m)
     out->index = m->index;
     /* raft #36: 0 if the answer lies below what is in memory. */
     out->reject_hint = raft_tail_find_term(r, min_u64(m->index, last), m->log_term);
+    if (raft_is_uncompared(r, out->reject_hint))
+        out->reject_hint = raft_compared_index(r);
     out->log_term = raft_term_at(r, out->reject_hint);
     trace(r->tracer,
           "append after %" PRIu64 "^%" PRIu64 " from %" PRIx64 ": log %" PRIu64 "^%" PRIu64 " -> reject, hint %" PRIu64
@@ -70,7 +72,7 @@ static bool append_entries(struct raft *r, const struct raft_entries *e)
 {
     size_t i = 0;
 
-    while (i < e->count && (raft_term_at(r, e->items[i].index) == e->items[i].term ||
+    while (i < e->count && (raft_compare_entry(r, &e->items[i]) ||
                             (MUTANT(CONFLICT_IGNORED) && e->items[i].index <= raft_tail_last(r))))
         i++;
     if (i == e->count) {
@@ -90,6 +92,7 @@ static bool append_entries(struct raft *r, const struct raft_entries *e)
         if (r->ack.index > to)
             r->ack.index = 0;
     }
+    r->led = (struct led){0}; /* the whole log is now the leader's */
     for (; i < e->count; i++)
         raft_tail_append_entry(r, &e->items[i]);
     return true;
@@ -121,7 +124,8 @@ static struct raft_message *send_log_end(struct raft *r, uint64_t to)
     if (r->write_count == 0)
         return m;
     m->index = raft_tail_last(r);
-    if (r->applies_ahead && !r->restoring && raft_tail_pending_cost(r) < r->inflight_bytes_max)
+    if (r->applies_ahead && !r->restoring && raft_tail_pending_cost(r) < r->inflight_bytes_max &&
+        !raft_is_uncompared(r, m->index))
         m->log_term = raft_tail_last_term(r);
     return m;
 }
@@ -137,7 +141,7 @@ void raft_on_app(struct raft *r, const struct raft_message *m)
         acknowledge(r, m->from, m->entries.count == 0 ? m->index : r->commit);
         return;
     }
-    if (m->index > raft_tail_last(r) || raft_term_at(r, m->index) != m->log_term) {
+    if (m->index > raft_tail_last(r) || !raft_has_position(r, m->log_term, m->index)) {
         reject(r, m);
         return;
     }
@@ -183,6 +187,7 @@ static void restore(struct raft *r, const struct raft_snapshot *s)
           s->term, s->index, raft_tail_last(r), r->commit);
     raft_tail_reset(r, s->index, s->term);
     r->commit = r->handed = r->issued = s->index;
+    r->led = (struct led){0};
     r->restore = *s;
     r->restore_due = r->restoring = true;
     r->ack.index = 0;
@@ -201,6 +206,9 @@ void raft_on_snap(struct raft *r, const struct raft_message *m)
     }
     if ((s->index <= r->commit && !MUTANT(SNAPSHOT_BACK)) || !raft_conf_has(&s->conf, r->id)) {
         trace(r->tracer, "snapshot %" PRIu64 ": commit %" PRIu64 " -> ignore", s->index, r->commit);
+    } else if (raft_term_at(r, s->index) == s->term && raft_is_uncompared(r, s->index)) {
+        /* The WAL would keep its entries beside this one. The leader's next snapshot is of its own term. */
+        trace(r->tracer, "snapshot %" PRIu64 ": that entry is not compared -> ignore", s->index);
     } else if (raft_term_at(r, s->index) == s->term) {
         trace(r->tracer, "snapshot %" PRIu64 ": in the log -> commit", s->index);
         commit_to(r, s->index);

@@ -7,6 +7,7 @@
  *   raft_failover.c   early elections, when the leader's process seems to have exited
  *   raft_stall.c      a leader that cannot commit gives way
  *   raft_witness.c    the third vote for two voters
+ *   raft_rollback.c   members that were put back to a snapshot
  *   raft_backlog.c    entries from the disk, for a follower that continues from a snapshot
  *   raft_progress.c   how far each follower is; what is on its way to it
  *   raft_replicate.c  leader: proposals, appends, acknowledgements, commit
@@ -198,6 +199,16 @@ struct raft {
     uint64_t early_campaigns;
     struct witness witness;
 
+    struct led {
+        uint64_t term;     /* in which it last led in this run; 0: none, or those entries were replaced */
+        uint64_t compared; /* a later leader has sent the same entries up to this index */
+    } led;
+    struct {
+        struct log_position position; /* the newest that another voter has applied */
+        uint64_t until_ms;            /* run_ms */
+    } floor;
+    uint64_t listen_until_ms; /* run_ms before which it does not lead as the sole voter; 0: it need not wait */
+
     /* Candidate. */
     bool transfer_campaign;
 
@@ -332,6 +343,21 @@ bool raft_witness_confirms(const struct raft *r);   /* leader: nobody else can h
 /* The other voter, if the witness is ready to stand in for either; else NULL. */
 const struct peer *raft_witness_partner(const struct raft *r);
 struct raft_witness_status raft_witness_status(const struct raft *r);
+
+/* --- raft_rollback.c --- */
+uint64_t raft_compared_index(const struct raft *r); /* no entry up to here is uncompared */
+bool raft_is_uncompared(const struct raft *r, uint64_t index);
+/* The log has the entry that another member names so. */
+bool raft_has_position(const struct raft *r, uint64_t term, uint64_t index);
+/* True: the log has it. All entries before it must have matched. */
+bool raft_compare_entry(struct raft *r, const struct raft_entry *e);
+void raft_on_peer_applied(struct raft *r, struct log_position applied);
+bool raft_is_below_floor(const struct raft *r, struct log_position end);
+struct log_position raft_electable_end(const struct raft *r); /* as far as this log counts in an election */
+bool raft_is_outdated(const struct raft *r);                  /* that is below the floor */
+void raft_listen(struct raft *r);
+void raft_listen_step(struct raft *r);                      /* once per step, before a sole voter campaigns */
+uint64_t raft_sole_voter_waits_until(const struct raft *r); /* run_ms */
 
 /* --- raft_backlog.c --- */
 void raft_backlog_hold(struct raft *r, struct peer *p);  /* it is about to get a snapshot */

@@ -108,7 +108,7 @@ static bool has_pulse(const struct raft *r)
 static bool log_reaches_pulses(const struct raft *r)
 {
     for (const struct witness_pulse *p = r->witness.pulses; p < r->witness.pulses + 2; p++)
-        if (p->index > r->commit && raft_term_at(r, p->index) != p->term)
+        if (p->index > r->commit && !raft_has_position(r, p->term, p->index))
             return MUTANT(PULSE_IGNORED);
     return true;
 }

@@ -707,6 +707,16 @@ static void retired(void *ctx, const char *reason)
         reopen_now(ctx);
 }
 
+static void diverged(void *ctx, const char *report)
+{
+    struct server *s = ctx;
+
+    snprintf(s->why, sizeof s->why, "%s", report);
+    ask_for_restart(s, SERVER_DIVERGED);
+    s->replaced = s->stopping = true;
+    runtime_stop(s->runtime, 0);
+}
+
 /* boot_close() then quarantines the database. */
 static void tables_damaged(void *ctx)
 {
@@ -978,6 +988,7 @@ static err_t start_node(struct server *s, bool reopened)
         .wall_ms = wall_ms,
         .removed = removed_from_cluster,
         .retired = retired,
+        .diverged = c->auto_join ? diverged : NULL,
         .has_unique_cluster_id = *c->managed_dir != '\0',
         .repairing = s->store.booted.repairing,
         .reopened = reopened,

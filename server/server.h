@@ -60,9 +60,10 @@ enum server_end {
     SERVER_STOPPED, /* by server_stop(), or the member was removed */
     SERVER_FATAL,   /* see server_why() */
     /* The member wants another run: */
-    SERVER_REOPEN, /* a snapshot was received, the database is corrupt, it retired, or `recover` gave an order */
-    SERVER_HEAL,   /* a sole voter's database is corrupt, as server_why() says, and it has a backup */
-    SERVER_REJOIN, /* with --auto-join, it was removed while it could not serve */
+    SERVER_REOPEN,   /* a snapshot was received, the database is corrupt, it retired, or `recover` gave an order */
+    SERVER_HEAL,     /* a sole voter's database is corrupt, as server_why() says, and it has a backup */
+    SERVER_REJOIN,   /* with --auto-join, it was removed while it could not serve */
+    SERVER_DIVERGED, /* with --auto-join, the leader contradicts its committed entries, as server_why() says */
 };
 /* After server_start(). */
 enum server_end server_run(struct server *s);

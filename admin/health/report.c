@@ -276,7 +276,8 @@ static void decode_kept(const struct json_object *list, struct report_kept *out)
         const int64_t kind = number_of(json_get(item, "kind"));
 
         if (path != NULL)
-            report_add_kept(out, kind >= 0 && kind <= REPORT_KEPT_WAL ? (enum report_kept_kind)kind : REPORT_KEPT_OTHER,
+            report_add_kept(out,
+                            kind >= 0 && kind <= REPORT_KEPT_DIVERGED ? (enum report_kept_kind)kind : REPORT_KEPT_OTHER,
                             path, number_of(json_get(item, "bytes")));
     }
 }

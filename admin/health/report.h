@@ -61,7 +61,8 @@ enum report_kept_kind {
     REPORT_KEPT_DAMAGED,
     REPORT_KEPT_REPLACED,
     REPORT_KEPT_MIGRATED,
-    REPORT_KEPT_WAL
+    REPORT_KEPT_WAL,
+    REPORT_KEPT_DIVERGED, /* within the last day; later it counts as replaced */
 };
 enum { REPORT_KEPT_MAX = 8, REPORT_PATH_BYTES = 512, REPORT_NAME_BYTES = 64 };
 

@@ -8,9 +8,10 @@
 #include <unistd.h>
 
 #include "base/encoding/text.h"
+#include "base/os/clock.h"
 #include "server/dir/layout.h"
 
-enum { BLOCK_BYTES = 512, DEPTH_MAX = 16 };
+enum { BLOCK_BYTES = 512, DEPTH_MAX = 16, DAY_S = 24 * 3600 };
 
 /* Takes `fd`. Counts the disk space, and follows no link. */
 static int64_t bytes_below(int fd, unsigned depth) /* NOLINT(misc-no-recursion): up to DEPTH_MAX */
@@ -83,9 +84,21 @@ static enum report_kept_kind kind_beside(const char *path)
     return had_peers ? REPORT_KEPT_REPLACED : REPORT_KEPT_OTHER;
 }
 
+/* The rename has set the directory's ctime. */
+static bool was_moved_within_a_day(const char *path)
+{
+    struct stat s;
+
+    return lstat(path, &s) == 0 && llabs((int64_t)(clock_unix_ms() / 1000) - s.st_ctime) < DAY_S;
+}
+
 static enum report_kept_kind kind_in_data_dir(const char *path)
 {
-    return text_after(strrchr(path, '/') + 1, DIR_KEPT_BY_SALVAGE) != NULL ? REPORT_KEPT_DAMAGED : REPORT_KEPT_REPLACED;
+    const char *name = strrchr(path, '/') + 1;
+
+    if (text_after(name, DIR_KEPT_AS_DIVERGED) != NULL && was_moved_within_a_day(path))
+        return REPORT_KEPT_DIVERGED;
+    return text_after(name, DIR_KEPT_BY_SALVAGE) != NULL ? REPORT_KEPT_DAMAGED : REPORT_KEPT_REPLACED;
 }
 
 static enum report_kept_kind kind_of_import(const char *path)

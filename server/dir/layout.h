@@ -43,6 +43,7 @@
 #define DIR_KEPT_BY_RESTORE      "member.before-restore-"
 #define DIR_KEPT_BY_SALVAGE      "member.damaged-"
 #define DIR_KEPT_BY_AUTO_JOIN    "member.aside-"
+#define DIR_KEPT_AS_DIVERGED     DIR_KEPT_BY_AUTO_JOIN "diverged-" /* older releases know it by that prefix */
 
 /* The staging directories of 0.3.0 and earlier (legacy.h). */
 #define DIR_OLD_IMPORT_PATH  "orlop.part"

@@ -184,6 +184,13 @@ void node_unreachable(struct node *n, uint64_t now_ms, uint64_t peer)
 }
 
 /* Other leaders renew leases for a whole election timeout without asking, so they keep that time. */
+void node_peer_applied(struct node *n, uint64_t now_ms, struct log_position applied)
+{
+    n->now_ms = now_ms;
+    if (n->raft_started)
+        node_step(n, &(struct raft_event){.type = RAFT_PEER_APPLIED, .now_ms = now_ms, .position = applied});
+}
+
 void node_peer_down(struct node *n, uint64_t now_ms, uint64_t peer)
 {
     n->now_ms = now_ms;

@@ -154,6 +154,8 @@ struct node_options {
     void (*removed)(void *ctx);
     /* It has met its successor, and acknowledges nothing more. It must never run on this data again. */
     void (*retired)(void *ctx, const char *reason);
+    /* The leader's log contradicts its committed entries, so it can only rejoin without its data. NULL: that is fatal. */
+    void (*diverged)(void *ctx, const char *report);
     /* node_auth() is another one, and no watcher has heard of what came with it yet. NULL: nobody cares */
     void (*users_changed)(void *ctx);
     /* once: leader, everything committed before is applied, published */
@@ -288,6 +290,7 @@ bool node_trust(struct node *n);
 void node_unreachable(struct node *n, uint64_t now_ms, uint64_t peer);
 void node_peer_down(struct node *n, uint64_t now_ms, uint64_t peer);  /* its process seems to have exited */
 void node_unknown_to(struct node *n, uint64_t now_ms, uint64_t peer); /* its peer URL has refused a stream with 404 */
+void node_peer_applied(struct node *n, uint64_t now_ms, struct log_position applied); /* admission_gives_floor() */
 /* A question of another member. Embed; `done` once, perhaps from inside node_asked(). http_status
  * 200: `body` is the answer, else a text. */
 struct node_asked {

@@ -105,6 +105,16 @@ static void note_caller(struct node *n, uint64_t caller)
     }
 }
 
+/* Until the member has applied an entry of its own, its data may be of another history, which it is about to give up. */
+static bool refuses_until_ready(const struct node *n, struct node_asked *a)
+{
+    if (MUTANT(UNREADY_COMPARED))
+        return false;
+    if (n->life != LIFE_READY)
+        a->done(a, 503, BYTES_LIT("the member is not ready"));
+    return n->life != LIFE_READY;
+}
+
 /* Older releases accept no more marks than the rings hold, so the one of the load replaces the oldest multiple. */
 void node_compare_asked(struct node *n, struct node_asked *a, struct bytes body)
 {
@@ -113,6 +123,8 @@ void node_compare_asked(struct node *n, struct node_asked *a, struct bytes body)
     const uint64_t caller = body.len == 8 ? be64_decode(body.data) : 0;
     struct buf out = {0};
 
+    if (refuses_until_ready(n, a))
+        return;
     /* This may be a restored sole voter, whose entries differ from the caller's without any corruption. */
     if (caller != 0 && cluster_info_member(n->cluster, caller) == NULL && !MUTANT(STRANGER_COMPARED)) {
         a->done(a, 503, BYTES_LIT("unknown member"));
@@ -141,6 +153,8 @@ void node_compare_chain_asked(struct node *n, struct node_asked *a, struct bytes
     const int64_t rev = kv_view_mark(n->view, &chain);
 
     (void)body;
+    if (refuses_until_ready(n, a))
+        return;
     be64_encode(out + 8, (uint64_t)kv_view_chain_from(n->view));
     be64_encode(out + 16, (uint64_t)rev);
     be64_encode(out + 24, chain);

@@ -17,7 +17,7 @@
  *
  * An untrusted member that turns out to be the sole voter need not wait for others: it becomes leader, and READY.
  *
- * The host is notified once of the event that ends the node (o.damaged, o.restored, o.retired, o.fatal), and then closes it. An
+ * The host is notified once of the event that ends the node (o.damaged, o.restored, o.retired, o.diverged, o.fatal), and then closes it. An
  * untrusted member with a corrupt database has no leadership to transfer, and must not send messages, so it becomes
  * FAILED at once.
  *

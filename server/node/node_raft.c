@@ -74,19 +74,28 @@ static bool concerns_all(const struct raft_entries *committed)
     return false;
 }
 
-/* Either history may hold acknowledged writes, so only an operator can choose. */
+/* Either history may hold acknowledged writes, so this member's data is kept in any case. */
 static void stop_diverged(struct node *n, uint64_t leader_id)
 {
+    static const char advice[] =
+        ". To keep the leader's history, move this data directory away, and replace the member. To keep this one, stop "
+        "the other members, and run `orloputl recover` on this data directory. `orloputl export` saves either history";
     const struct member_info *leader = cluster_info_member(n->cluster, leader_id);
+    bool rejoins = n->o.diverged != NULL;
     char report[512];
 
+    if (MUTANT(DIVERGED_MEMBER_EXITS))
+        rejoins = false;
     snprintf(report, sizeof report,
              "there are two histories: the leader %.64s lacks writes that this member has committed, because its disk "
-             "was rolled back or lost them, and it went on from the older data. This member's data is intact. To keep "
-             "the leader's history, move this data directory away, and replace the member. To keep this one, stop the "
-             "other members, and run `orloputl recover` on this data directory. `orloputl export` saves either history",
-             leader != NULL ? leader->name : "of the cluster");
-    node_fail(n, OK, report);
+             "was rolled back or lost them, and it went on from the older data. This member's data is intact%s",
+             leader != NULL ? leader->name : "of the cluster", rejoins ? "" : advice);
+    if (!rejoins) {
+        node_fail(n, OK, report);
+        return;
+    }
+    node_set_life(n, LIFE_FAILED);
+    n->o.diverged(n->o.ctx, report);
 }
 
 static void take_notice(struct node *n, const struct raft_notice *notice)

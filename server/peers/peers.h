@@ -114,6 +114,7 @@ struct peers_callbacks {
     void (*record)(void *ctx, uint64_t id, const struct admission_record *record, bool soon);
     void (*refused)(void *ctx); /* a peer says that this process is a copy of the member; may be repeated */
     void (*unknown_to)(void *ctx, uint64_t id); /* the process at that peer's URL does not know us; may be NULL */
+    void (*applied)(void *ctx, struct log_position applied); /* see admission_gives_floor(); may be NULL */
 };
 
 struct peers_options {
@@ -223,6 +224,7 @@ struct peer_stats {
     uint64_t last_received_ms;
     uint64_t round_trip_ns;      /* of the last probe; 0: none yet */
     int64_t clock_difference_ns; /* the peer's clock minus ours, at the last probe */
+    bool clock_differs;          /* by more than a second, whatever part of the round trip the response took */
     uint64_t sent_bytes, received_bytes, sent_failures, received_failures, disconnects;
     uint64_t incarnation;                   /* it showed last; 0: none */
     const char *capabilities;               /* likewise; "" */

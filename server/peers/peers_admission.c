@@ -198,6 +198,14 @@ static void check(struct peer *peer, bool dials)
                                                    .ctx = q});
 }
 
+static void tell_floor(const struct peer *peer)
+{
+    const struct peers *p = peer->p;
+
+    if (p->o.on.applied != NULL && raft_of(p) != NULL && admission_gives_floor(&peer->admission, raft_of(p)))
+        p->o.on.applied(p->o.ctx, peer->admission.current.applied);
+}
+
 void peers_meet(struct peer *peer, const struct admission_process *process, bool at_url)
 {
     if (process->run == 0 || (is_older_release(process) && peer->admission.current.run == 0))
@@ -210,6 +218,7 @@ void peers_meet(struct peer *peer, const struct admission_process *process, bool
         check(peer, true);
     }
     settle(peer);
+    tell_floor(peer);
 }
 
 static bool has_header(const struct http_reader *h, const char *name, uint64_t value)

@@ -96,7 +96,7 @@ struct peer {
     struct stream_in in[PEER_STREAM_KINDS];
     struct inbound *out[PEER_STREAM_KINDS]; /* streams it opened: we write */
     uint64_t probe_at_ms;
-    bool probing, clock_said;
+    bool probing;
     struct peer_stats stats;
     char capabilities[CAPABILITIES_BYTES];
     struct histogram *round_trips; /* NULL of a remote */

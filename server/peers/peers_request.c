@@ -764,10 +764,10 @@ static void note_clock(struct peer *peer, int64_t difference)
     bool far = difference > max || difference < -max;
 
     peer->stats.clock_difference_ns = difference;
-    if (far && !peer->clock_said)
+    if (far && !peer->stats.clock_differs)
         log_warn(peer->p->logger, "prober found high clock drift", F_ID("remote-peer-id", peer->id),
                  F_NS("clock-drift", difference), F_NS("rtt", (int64_t)peer->stats.round_trip_ns));
-    peer->clock_said = far;
+    peer->stats.clock_differs = far;
 }
 
 static void on_probed(void *ctx, const struct peers_response *response)

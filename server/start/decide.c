@@ -1,7 +1,7 @@
 /* The decide phase. Each step ends with a booted store or an error, or it changes the directory and is repeated.
  *
  *   dir_decide()   without --auto-join                with --auto-join
- *   use            boot it, or heal it (heal.c)       the same; if it is corrupt or was removed, as below
+ *   use            boot it, or heal it (heal.c)       the same; if it is corrupt, has diverged or was removed, as below
  *   refuse         fail                               wait for a quorum, keep the data under another name, repeat
  *   create         form or join, as the flags say     wait, and then join, form or restore a cluster */
 #include "server/start/start_private.h"
@@ -279,7 +279,7 @@ static bool has_met_others(struct data_dir *dir)
 }
 
 /* `why` says what is wrong with the data, and is the error if no cluster can replace it. */
-static err_t replace_by_auto_join(struct start *m, struct join_identity self)
+static err_t replace_by_auto_join(struct start *m, struct join_identity self, const char *kept_prefix)
 {
     const struct config *c = m->config;
     const size_t len = strlen(m->why);
@@ -290,7 +290,7 @@ static err_t replace_by_auto_join(struct start *m, struct join_identity self)
         (self.state == JOIN_STATE_CORRUPT &&
          (c->force_new_cluster || (c->initial_member_count < 2 && !has_met_others(m->dir)))))
         return ERR_CONFIG;
-    if (data_dir_name_kept(m->dir, DIR_KEPT_BY_AUTO_JOIN, LEGACY_SET_ASIDE_MAX, report, name) != OK) {
+    if (data_dir_name_kept(m->dir, kept_prefix, LEGACY_SET_ASIDE_MAX, report, name) != OK) {
         snprintf(m->why + len, sizeof m->why - len, "; %s", report);
         return ERR_CONFIG;
     }
@@ -304,7 +304,13 @@ static err_t replace_by_auto_join(struct start *m, struct join_identity self)
 static err_t replace_removed(struct start *m, uint64_t member_id, uint64_t cluster_id)
 {
     return replace_by_auto_join(
-        m, (struct join_identity){.state = JOIN_STATE_REMOVED, .member_id = member_id, .cluster_id = cluster_id});
+        m, (struct join_identity){.state = JOIN_STATE_REMOVED, .member_id = member_id, .cluster_id = cluster_id},
+        DIR_KEPT_BY_AUTO_JOIN);
+}
+
+static err_t replace_unusable(struct start *m, const char *kept_prefix)
+{
+    return replace_by_auto_join(m, (struct join_identity){.state = JOIN_STATE_CORRUPT}, kept_prefix);
 }
 
 /* --- the phase --- */
@@ -354,7 +360,7 @@ static err_t step(struct start *m, struct server_store *out)
         start_explain_damage(m, err);
     else
         start_note_damaged_directory(m);
-    return err == ERR_CORRUPT ? replace_by_auto_join(m, (struct join_identity){.state = JOIN_STATE_CORRUPT}) : err;
+    return err == ERR_CORRUPT ? replace_unusable(m, DIR_KEPT_BY_AUTO_JOIN) : err;
 }
 
 err_t start_decide(struct start *m, struct server_store *out)
@@ -366,6 +372,8 @@ err_t start_decide(struct start *m, struct server_store *out)
         snprintf(m->why, sizeof m->why, "this member was removed from the cluster");
         err = replace_removed(m, m->member_id, m->cluster_id);
     }
+    if (err == OK && m->ended == SERVER_DIVERGED)
+        err = replace_unusable(m, DIR_KEPT_AS_DIVERGED);
     if (err == OK && recover_attempt_is_pending(&m->recover) &&
         dir_decide(data_dir_state(m->dir), DIR_START, m->why) == DIR_USE)
         boot_recovered(m, out);

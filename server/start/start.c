@@ -82,7 +82,7 @@ static err_t run(struct start *m, struct server *s, const struct server_store *s
     set_running(m, s);
     m->ended = server_run(s);
     set_running(m, NULL);
-    if (m->ended == SERVER_FATAL || m->ended == SERVER_HEAL)
+    if (m->ended == SERVER_FATAL || m->ended == SERVER_HEAL || m->ended == SERVER_DIVERGED)
         snprintf(m->why, sizeof m->why, "%s", server_why(s));
     if (m->ended == SERVER_FATAL && m->o.failing != NULL)
         m->o.failing(m->o.host.ctx, m->why);

@@ -208,6 +208,8 @@ static uint64_t dial(struct sim *s, struct host *h, uint64_t id)
         return 0;
     responder = describe(&s->hosts[place]);
     admission_dialled(&h->peers[id], &responder);
+    if (admission_gives_floor(&h->peers[id], h->raft))
+        step(s, h, (struct raft_event){.type = RAFT_PEER_APPLIED, .position = responder.applied});
     return responder.run;
 }
 

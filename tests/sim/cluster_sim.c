@@ -14,12 +14,11 @@ static_assert(ARRAY_LEN(cover) <= SEEDS_COVER_MAX, "they are counted there");
 enum mutant mutant_on;
 
 /* With a witness, the kind of images, and a seed. After a change to the simulator, --mutation NAME finds a new one. */
-#define CATCH_LATER_MEMBER_UNTRUSTED true, SEEDS_IMAGES, 566
-#define CATCH_REMOVED_VOTER_AWAITED  true, SEEDS_IMAGES, 2351
-#define CATCH_NON_VOTER_ADMITS       true, SEEDS_RESTORES, 890
-#define CATCH_OPEN_CHANGE_IGNORED    false, SEEDS_IMAGES, 2299
-#define CATCH_STAMP_TIMED_AT_APPLY   true, SEEDS_IMAGES, 659803407
-#define CATCH_NEW_WITNESS_IGNORED    true, SEEDS_IMAGES, 2268
+#define CATCH_LATER_MEMBER_UNTRUSTED true, SEEDS_IMAGES, 100131
+#define CATCH_REMOVED_VOTER_AWAITED  true, SEEDS_IMAGES, 201750
+#define CATCH_NON_VOTER_ADMITS       true, SEEDS_RESTORES, 13
+#define CATCH_OPEN_CHANGE_IGNORED    false, SEEDS_IMAGES, 406
+#define CATCH_NEW_WITNESS_IGNORED    true, SEEDS_IMAGES, 21
 
 /* By the modes that catch them. */
 #define ROW_ANY(name, text)      {#name, text, false, false, SEEDS_NO_IMAGES, 0},
@@ -40,6 +39,7 @@ static const struct seeds_mutant mutants[] = {
     WITNESS_LIVENESS_MUTANTS(ROW_BOTH)
     ROLLBACK_MUTANTS(ROW_BOTH)
     LINEAGE_MUTANTS(ROW_RESTORES)
+    IMAGE_MUTANTS(ROW_RESTORES)
     RARE_IMAGE_MUTANTS(ROW_RARE)
     {"IMAGE_PULSE_IGNORED", "the witness elects a restored image", false, true, SEEDS_RESTORES, 0},
     {"IMAGE_NOT_FENCED", "a restored image counts at once", false, false, SEEDS_RESTORES, 0},
@@ -55,6 +55,7 @@ static const enum mutant numbers[] = {
     WITNESS_LIVENESS_MUTANTS(NUMBER)
     ROLLBACK_MUTANTS(NUMBER)
     LINEAGE_MUTANTS(NUMBER)
+    IMAGE_MUTANTS(NUMBER)
     RARE_IMAGE_MUTANTS(NUMBER)
     MUTANT_PULSE_IGNORED,
     MUTANT_PREDECESSOR_NOT_FENCED,

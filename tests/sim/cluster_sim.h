@@ -20,7 +20,7 @@
  * cluster_sim_join_fault (--auto-join), cluster_sim_restore (--auto-restore), cluster_sim_format (storage formats),
  * cluster_sim_lasting and cluster_sim_live (lasting faults, and progress under them), cluster_sim_services (reads, leases and the rest meanwhile),
  * cluster_sim_verdict (what the health rules say meanwhile),
- * cluster_sim_image and cluster_sim_admission (disk images that are restored or cloned, and which process counts as a member),
+ * cluster_sim_image, cluster_sim_memory and cluster_sim_admission (disk images that are restored or cloned, and which process counts as a member),
  * cluster_sim_calm (single faults after healing), cluster_sim_run (one seed
  * from start to verdict), cluster_sim (the program). Decisions come from tape, the command line is that of seeds; the network
  * and the disk of raft_sim carry bare raft messages and a toy state, and are of no use here. */
@@ -160,6 +160,7 @@ enum {
     X(AUTO_PROMOTED, "auto-join: promotions proposed")                                                                 \
     X(AUTO_UPDATED, "auto-join: new URLs proposed")                                                                    \
     X(AUTO_SET_ASIDE, "auto-join: corrupt directories set aside")                                                      \
+    X(AUTO_DIVERGED, "auto-join: members that met another history")                                                    \
     X(AUTO_COPY_REFUSED, "auto-join: copies refused")                                                                  \
     X(AUTO_REFUSED, "auto-join: processes refused")                                                                    \
     X(AUTO_MISNAMED, "auto-join: starts under another member's name")                                                  \
@@ -195,13 +196,18 @@ enum {
     X(VERDICT_CALM, "verdicts checked without a fault")                                                                \
     X(WITNESS_RECORDS, "witness mode: claims and releases")                                                            \
     X(IMAGE_RESTORED, "image mode: restores")                                                                          \
+    X(IMAGE_SEVERAL, "image mode: of them, while another member was outdated")                                         \
+    X(IMAGE_WITH_LEARNERS, "image mode: of them, sole voters with learners")                                           \
+    X(IMAGE_WITH_MEMORY, "image mode: of them, with memory")                                                           \
+    X(IMAGE_WOKEN_LEADER, "image mode: leaders that woke up in their old term")                                        \
     X(IMAGE_CLONED, "image mode: clones")                                                                              \
     X(IMAGE_REFUSED, "image mode: clones refused")                                                                     \
     X(IMAGE_FENCED, "image mode: admissions of a process that was known to be outdated")                               \
     X(IMAGE_RETIRED, "image mode: sole voters that retired")                                                           \
     X(IMAGE_UNNOTICED, "image mode: runs ended by an image that looks like a restart")                                 \
     X(IMAGE_AFTER_PULSE, "image mode: runs ended by an image as new as the last pulse")                                \
-    X(IMAGE_MISSED_CHANGE, "image mode: runs ended by an image beside a voter that missed a membership change")        \
+    X(IMAGE_OLD_MAJORITY, "image mode: runs ended by a majority that shows only old data")                             \
+    X(IMAGE_TERM_SHARED, "image mode: runs ended by a woken leader whose entries cannot be compared")                  \
     X(IMAGE_SHRUNK, "image mode: runs ended by a removal that left one voter")                                         \
     X(IMAGE_NO_QUORUM, "image mode: runs that ended without a quorum")                                                 \
     X(HEALED, "runs that healed")
@@ -239,6 +245,8 @@ struct cs_options { /* of one seed. Chances are per million, times are means; 0:
     uint32_t slow_sync_us;            /* of every other member, until the faults end */
     bool stays_small;                 /* the cluster grows and shrinks between one and three members */
     bool replaces_voters;             /* two or three voters keep changing, so that images list removed ones */
+    bool images_have_memory;          /* whenever their member is at rest */
+    bool several_images;              /* are in use at once, and need not be known as old */
     bool unchecked_changes;           /* --strict-reconfig-check=false */
 };
 
@@ -725,6 +733,9 @@ bool cs_witness_stands_by(struct cs *s); /* it would elect each running member t
 /* cluster_sim_image */
 void cs_image_options(struct cs *s);
 void cs_image_event(struct cs *s, const struct cs_event *e);
+void cs_image_leads(struct cs_member *m);  /* it has just been elected */
+void cs_image_closes(struct cs_member *m); /* before its node goes */
+void cs_image_commits(struct cs *s, const struct raft_entry *e);
 void cs_image_claims(struct cs_member *m); /* an outdated process writes to the witness */
 void cs_image_applied(struct cs *s, const struct applied_run *run);
 void cs_image_retired(void *ctx, const char *reason);
@@ -734,7 +745,8 @@ void cs_image_close(struct cs *s);
 /* cluster_sim_admission. Outside the image mode every process is admitted. */
 void cs_admission_start(struct cs_member *m);
 bool cs_admission_sends(const struct cs_member *m, const struct cs_member *to, const struct raft_message *message);
-void cs_admission_trace(const struct cs_member *m); /* whom it waits for */
+void cs_admission_trace(const struct cs_member *m);                   /* whom it waits for */
+void cs_admission_meet(struct cs_member *m, struct cs_member *other); /* `m` has connected to it */
 void cs_admission_tick(struct cs_member *m);
 uint64_t cs_admission_run(const struct cs_member *m);
 struct cs_member *cs_admission_route(const struct cs_member *m, uint64_t id); /* whom `m` sends to; NULL: nobody */
@@ -777,6 +789,7 @@ void cs_join_kill(struct cs_member *m);                            /* a process 
 void cs_join_started(struct cs_member *m);
 bool cs_join_is_copy(struct cs_member *m);
 bool cs_join_may_be_copy(void *ctx);
+void cs_join_diverged(void *ctx, const char *report);
 void cs_join_forget(struct cs_member *m); /* before its node goes */
 void cs_join_event(struct cs *s, struct cs_event *e);
 

@@ -8,7 +8,7 @@ enum { TICK_US = 150000, RESTART_US = 2000000, BACKOFF_US = 2000000 };
 
 uint64_t cs_admission_run(const struct cs_member *m)
 {
-    return (uint64_t)m->life * CS_MEMBERS_MAX + m->place;
+    return m->sim->images == NULL ? 0 : cs_host_of(m)->run;
 }
 
 /* NULL: that run has ended. */
@@ -81,7 +81,9 @@ bool cs_admission_has_stream(const struct cs_member *m, const struct cs_member *
 
 bool cs_admission_sends(const struct cs_member *m, const struct cs_member *to, const struct raft_message *message)
 {
-    return m->sim->images == NULL || !admission_drops(admission_of(m, to), message);
+    if (m->sim->images == NULL)
+        return true;
+    return (!cs_host_of(m)->has_woken || m->met[to->place]) && !admission_drops(admission_of(m, to), message);
 }
 
 bool cs_admission_passes(const struct cs_member *m, struct cs_member *from, uint64_t run,
@@ -97,19 +99,53 @@ bool cs_admission_passes(const struct cs_member *m, struct cs_member *from, uint
 
 /* --- a tick --- */
 
+/* A wrong admission of these two kinds does harm only after a rare order of events, which few seeds reach. */
+static void check_admitted_with_lost_entries(const struct cs_member *m, const struct admission *a)
+{
+    const struct admission_process own = cs_admission_describe(m);
+    struct raft_status st;
+
+    node_raft_status(m->node, &st);
+    if (a->current.applied.index > st.commit) /* its voters may be newer */
+        return;
+    CS_CHECK(m->sim, "I8 non-voter", raft_ids_contain(own.voters.ids, own.voters.count, m->id),
+             "%s knows of no vote of its own, and admits a process that has lost entries", m->name);
+    CS_CHECK(m->sim, "I8 open change",
+             own.voters.count > 2 || !a->at_url || !raft_voters_change_after(node_raft(m->node), 0),
+             "%s admits a process that has lost entries, although its predecessor may have changed the voters",
+             m->name);
+}
+
 static void settle(const struct cs_member *m, struct admission *a)
 {
     struct cs_member *process = process_of(m->sim, a->current.run);
     const bool was_admitted = a->admitted;
-    const bool is_noticed = a->record.replacing || cs_is_before(a->current.last, a->record.stored);
+    const bool has_lost_entries = log_position_is_before(a->current.last, a->record.stored);
+    const bool is_noticed = a->record.replacing || has_lost_entries;
 
     admission_step(a, node_raft(m->node));
+    if (!was_admitted && a->admitted && has_lost_entries)
+        check_admitted_with_lost_entries(m, a);
     if (!was_admitted && a->admitted && process != NULL)
         cs_image_admitted(m, process, is_noticed);
 }
 
+static void tell_floor(struct cs_member *m, const struct admission *a)
+{
+    struct cs_host *h = cs_host_of(m);
+
+    if (m->closing || !admission_gives_floor(a, node_raft(m->node)))
+        return;
+    node_peer_applied(m->node, cs_member_ms(m), a->current.applied);
+    if (!log_position_is_before(h->floor, a->current.applied))
+        return;
+    h->floor = a->current.applied;
+    h->floor_us = m->sim->now_us;
+    cs_member_touch(m);
+}
+
 /* Returns the run that responds, or 0. */
-static uint64_t probe(const struct cs_member *m, const struct cs_member *peer)
+static uint64_t probe(struct cs_member *m, const struct cs_member *peer)
 {
     struct admission_process responder;
 
@@ -117,7 +153,24 @@ static uint64_t probe(const struct cs_member *m, const struct cs_member *peer)
         return 0;
     responder = cs_admission_describe(peer);
     admission_dialled(admission_of(m, peer), &responder);
+    tell_floor(m, admission_of(m, peer));
     return responder.run;
+}
+
+/* A woken process is still admitted, so its messages wait for no tick. But its connections are new, and each begins with
+ * the description of both ends. */
+void cs_admission_meet(struct cs_member *m, struct cs_member *other)
+{
+    struct cs_member *const ends[] = {m, other};
+
+    if (m->sim->images == NULL || (!cs_host_of(m)->has_woken && !cs_host_of(other)->has_woken))
+        return;
+    for (size_t i = 0; i < 2; i++)
+        if (ends[1 - i] == at_url(ends[1 - i]) && has_peer(ends[i], ends[1 - i]))
+            probe(ends[i], ends[1 - i]);
+    for (size_t i = 0; i < 2; i++)
+        if (cs_host_of(ends[i])->has_woken)
+            cs_image_meets_woken(ends[1 - i], ends[i]);
 }
 
 static void trust(struct cs_member *m)
@@ -218,7 +271,13 @@ void cs_admission_start(struct cs_member *m)
     for (size_t i = 0; i < CS_MEMBERS_MAX; i++)
         h->peers[i] = (struct admission){.record = h->files.records[i]};
     save(h);
-    h->reached_us = 0;
+    h->run = (uint64_t)m->life * CS_MEMBERS_MAX + m->place;
+    h->has_woken = false;
+    h->floor = (struct log_position){0};
+    h->woken_term = h->reached_us = 0;
+    if (h->memory.run != 0)
+        cs_memory_wake(m, &h->memory);
+    h->memory.run = 0;
     cs_schedule(m->sim, CS_ADMISSION, tape_draw(&m->sim->tape, TAPE_NET, TICK_US), m);
 }
 

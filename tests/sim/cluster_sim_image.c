@@ -1,28 +1,41 @@
 /* The image mode. Images of running members are taken at random moments. Later one is restored over its member, or
- * started beside it as a clone, often on the other side of a partition. One image is in use at a time. All the usual
- * checks hold, and:
+ * started beside it as a clone, often on the other side of a partition. In some runs the images have the member's memory
+ * (cluster_sim_memory.c), and in some, several are restored at once. All the usual checks hold, and:
  *
  *   I1  a restored sole voter retires once a later member reaches it
  *   I2  until then it follows nobody, and nobody compares data with it
  *   I3  no other member ever retires
  *   I4  no process at its peer URL is refused as a copy
+ *   I5  nobody is elected without an entry that a reachable voter has just said it has applied
+ *   I6  a restored sole voter with learners gives them an election timeout before it leads
+ *   I7  a member that is not ready gives no digests to the consistency check
+ *   I8  a process that has lost entries is admitted neither by a non-voter, nor by one of two voters during a change
  *
  * The exceptions are those of docs/concepts/data-loss.md:
  *
- *   E1  the image has every write that some member knew its original to have: the run ends when that member admits it
+ *   E1  the image has every write that some member knew its original to have, and is a clone or has forgotten a vote of
+ *       that member's term: the run ends when that member admits it
  *   E2  the image has every write that a pulse names: the run ends when it claims the witness
  *   E3  some writes are on one disk only: that disk is not rolled back. If only non-voters keep them, nobody need lead
  *   E4  a quorum is cloned: a sole voter is not
- *   E5  a restored sole voter serves until a later member has reached it: it is `forked`, and the model ignores it
- *   E6  a sole voter's image already lists a learner: none is taken between the first `member add` and the second voter
- *   E7  after a cluster has shrunk to one voter, that voter's images are quorums too: the run ends, so it is made rare
- *   E8  the original went on with a member that a voter cannot ask, because it was just removed, or was added with the
- *       witness's vote: the run ends when that voter admits the image */
+ *   E5  members that all lack a committed entry hold an election, while no voter that has it is reachable (I5), and
+ *       fencing cannot prevent it: the run ends. A first member's image goes on as `forked` for I1 and I2, outside the model
+ *   E6  a leader that has woken up reaches a member of its old term that has applied no more, or it stops or is elected
+ *       before its entries were compared: two histories may share that term, and the run ends
+ *   E7  after a cluster has shrunk to one voter, that voter's images are quorums too: the run ends, so it is made rare */
 #include "tests/sim/cluster_sim_image.h"
 
+#include "base/min.h"
 #include "tests/lib/fake/disk_memory.h"
 
-enum { TAKE_US = 1500000, USE_US = 2000000, LOOK_US = 200000, APART_US = 5000000, RETIRE_US = 10000000 };
+enum {
+    TAKE_US = 1500000,
+    USE_US = 2000000,
+    LOOK_US = 200000,
+    APART_US = 5000000,
+    RETIRE_US = 10000000,
+    TOGETHER_US = 300000
+};
 enum step { TAKE, CHOOSE, USE, MEND, LOOK };
 
 static uint32_t draw(struct cs *s, uint32_t bound)
@@ -55,6 +68,8 @@ void cs_image_options(struct cs *s)
     o->loss_ms = o->rot_ms = o->auto_join_ms = o->format_held = o->quota_bytes = 0;
     o->auto_restore = o->stays_small = false;
     o->think_ms += 300;
+    o->images_have_memory = tape_draw(&s->tape, TAPE_OPTIONS, 4) == 3 && s->image_use != SEEDS_CLONES;
+    o->several_images = tape_draw(&s->tape, TAPE_OPTIONS, 4) == 3 && s->image_use != SEEDS_CLONES;
     later(s, TAKE, 0);
     later(s, CHOOSE, USE_US);
     later(s, LOOK, 0);
@@ -84,6 +99,7 @@ static bool has_voter(const struct cs_member *m, const struct cs_member *other)
     return row != NULL && !row->is_learner;
 }
 
+/* The original went on with a member that `m` cannot ask, because it was just removed, or was added with the witness's vote. */
 static bool original_has_hidden_partner(const struct cs_member *m, const struct cs_member *process)
 {
     struct cs *s = m->sim;
@@ -113,12 +129,90 @@ void cs_image_admitted(const struct cs_member *m, struct cs_member *process, boo
         return;
     CS_TRACE(s, "image: %s admits %s", m->name, process->name);
     cs_member_by_id(s, process->id)->outdated = true; /* its clone may now store what it lacks */
-    if (!is_noticed)
-        end_with_exception(s, CS_COVER_IMAGE_UNNOTICED);
-    else if (original_has_hidden_partner(m, process))
-        end_with_exception(s, CS_COVER_IMAGE_MISSED_CHANGE);
-    else
+    if (is_noticed && !original_has_hidden_partner(m, process))
         cs_cover(s, CS_COVER_IMAGE_FENCED);
+    else if (cs_host_of(process)->is_restored && node_term(m->node) > cs_host_of(process)->forgotten_term)
+        s->images->is_unfenced = true;
+    else
+        end_with_exception(s, is_noticed ? CS_COVER_IMAGE_OLD_MAJORITY : CS_COVER_IMAGE_UNNOTICED);
+}
+
+static struct log_position last_committed(const struct cs *s)
+{
+    const uint64_t count = s->model.commit_count;
+
+    return (struct log_position){count == 0 ? 0 : s->model.commits[count - 1].term, count};
+}
+
+/* Of a new leader, before the entries of its own term. */
+static struct log_position elected_end(const struct cs_member *m)
+{
+    const struct raft *r = node_raft(m->node);
+
+    return (struct log_position){raft_term_at(r, r->term_start - 1), r->term_start - 1};
+}
+
+static bool has_uncompared_entries(const struct cs_member *m)
+{
+    return cs_host_of(m)->woken_term != 0 && m->written_term <= cs_host_of(m)->woken_term;
+}
+
+static void check_election(const struct cs_member *m, struct log_position end)
+{
+    enum { ELECTION_US = CS_ELECTION_MS * 950 }; /* by the fastest clock */
+    struct cs *s = m->sim;
+    const struct cs_host *h = cs_host_of(m);
+
+    CS_CHECK(s, "I5 floor", !log_position_is_before(end, h->floor) || s->now_us > h->floor_us + 5 * ELECTION_US,
+             "%s is elected with index %" PRIu64 ", beside a voter that has applied %" PRIu64, m->name, end.index,
+             h->floor.index);
+    CS_CHECK(s, "I6 listens",
+             !h->is_restored || !node_is_alone(m->node) || node_cluster(m->node)->member_count < 2 ||
+                 s->now_us >= m->started_us + ELECTION_US,
+             "%s leads before its learners can have reached it", m->name);
+}
+
+void cs_image_leads(struct cs_member *m)
+{
+    struct cs *s = m->sim;
+
+    if (s->images == NULL)
+        return;
+    check_election(m, elected_end(m));
+    if (node_term(m->node) >= s->images->elected_term) {
+        s->images->elected_term = node_term(m->node);
+        s->images->elected_end = elected_end(m);
+    }
+    if (s->images->is_unfenced && log_position_is_before(elected_end(m), last_committed(s)))
+        end_with_exception(s, CS_COVER_IMAGE_OLD_MAJORITY);
+    else if (has_uncompared_entries(m))
+        end_with_exception(s, CS_COVER_IMAGE_TERM_SHARED);
+}
+
+/* The model may hear of a commit only after the election that has passed over it. */
+void cs_image_commits(struct cs *s, const struct raft_entry *e)
+{
+    if (s->images != NULL && s->images->is_unfenced && e->term < s->images->elected_term &&
+        log_position_is_before(s->images->elected_end, (struct log_position){e->term, e->index}))
+        end_with_exception(s, CS_COVER_IMAGE_OLD_MAJORITY);
+}
+
+void cs_image_meets_woken(const struct cs_member *m, struct cs_member *woken)
+{
+    const struct cs_host *h = cs_host_of(woken);
+    struct raft_status st;
+
+    cs_image_admitted(m, woken, false);
+    node_raft_status(woken->node, &st);
+    if (st.role == RAFT_LEADER && st.term == h->woken_term && node_term(m->node) <= st.term &&
+        h->floor.index <= st.commit)
+        end_with_exception(m->sim, CS_COVER_IMAGE_TERM_SHARED);
+}
+
+void cs_image_closes(struct cs_member *m)
+{
+    if (m->sim->images != NULL && has_uncompared_entries(m))
+        end_with_exception(m->sim, CS_COVER_IMAGE_TERM_SHARED);
 }
 
 void cs_image_claims(struct cs_member *m)
@@ -156,14 +250,12 @@ static bool has_only_copy(const struct cs_member *m)
 
 static bool voters_lack_writes(const struct cs *s)
 {
-    const uint64_t count = s->model.commit_count;
-    const struct log_position committed = {count == 0 ? 0 : s->model.commits[count - 1].term, count};
     bool any_rolled_back = false;
 
     for (const struct cs_member *m = s->members; m < s->members + s->member_count; m++) {
         if (!m->up || m->leaves || m->forked || node_is_learner(m->node))
             continue;
-        if (!cs_is_before(cs_admission_describe(m).last, committed))
+        if (!log_position_is_before(cs_admission_describe(m).last, last_committed(s)))
             return false;
         any_rolled_back |= m->outdated;
     }
@@ -257,37 +349,87 @@ static struct cs_member *member_to_copy(struct cs *s)
     return &s->members[draw(s, s->member_count)];
 }
 
-/* A sole voter's image stays in the first slot, so that it is still there when the cluster has grown. */
-static void take(struct cs *s)
+static bool can_be_copied(const struct cs_member *m)
 {
-    struct cs_member *m = member_to_copy(s);
-    struct cs_image *image;
-    bool is_sole_voter;
+    return m->up && !m->closing && !m->gone && !m->outdated;
+}
 
-    if (!m->up || m->closing || m->gone || m->outdated)
-        return;
-    is_sole_voter = s->options.members == 1 && m->place == 0 &&
-                    (node_is_alone(m->node) || node_cluster(m->node)->member_count == 0);
-    if (is_sole_voter && s->member_count > 1)
-        return;
-    image = &s->images->images[is_sole_voter ? 0 : 1 + draw(s, CS_IMAGES_MAX - 1)];
+static bool is_sole_voter(const struct cs_member *m)
+{
+    return m->sim->options.members == 1 && m->place == 0 &&
+           (node_is_alone(m->node) || node_cluster(m->node)->member_count == 0);
+}
+
+static void take_of(struct cs_member *m, struct cs_image *image)
+{
+    struct cs *s = m->sim;
+
     if (image->of != NULL)
         disk_destroy(image->disk);
-    *image = (struct cs_image){m, disk_memory_copy(m->disk), cs_host_of(m)->files, cs_admission_describe(m).last,
-                               is_sole_voter};
+    *image = (struct cs_image){.of = m,
+                               .files = cs_host_of(m)->files,
+                               .last = cs_admission_describe(m).last,
+                               .voted_term = m->voted_term,
+                               .is_sole_voter = is_sole_voter(m),
+                               .forks = is_sole_voter(m) && s->member_count == 1};
+    if (s->options.images_have_memory && cs_memory_take(m, &image->memory))
+        CS_TRACE(s, "image: the next has its memory");
+    image->disk = disk_memory_copy(m->disk);
     CS_TRACE(s, "image: taken of %s at index %" PRIu64, m->name, image->last.index);
+}
+
+/* A sole voter's images stay in the first two slots, so that they are still there when the cluster has grown. */
+static void take(struct cs *s)
+{
+    struct cs_member *m = s->options.images_have_memory && draw(s, 2) == 1 ? cs_leader(s) : member_to_copy(s);
+    const uint32_t kept = s->options.members == 1 ? 2 : 0;
+
+    if (m == NULL || !can_be_copied(m))
+        return;
+    take_of(m, &s->images->images[is_sole_voter(m) ? s->member_count > 1 : kept + draw(s, CS_IMAGES_MAX - kept)]);
 }
 
 static void install(struct cs_member *m, const struct cs_image *image)
 {
     disk_destroy(m->disk);
     m->disk = m->tables.disk = disk_memory_copy(image->disk);
-    m->written_index = m->conf_index = m->voted_term = m->voted_for = 0;
+    m->written_index = m->written_term = m->conf_index = m->voted_term = m->voted_for = 0;
     m->outdated = m->from_image = true;
-    m->forked = image->is_sole_voter;
+    m->forked = image->forks;
     cs_host_of(m)->files = image->files;
     CS_TRACE(m->sim, "image: %s gets that of %s at index %" PRIu64, m->name, image->of->name, image->last.index);
-    cs_schedule(m->sim, CS_START, draw(m->sim, 300000), m);
+    cs_schedule(m->sim, CS_START, draw(m->sim, image->memory.run != 0 ? APART_US : TOGETHER_US), m);
+}
+
+static bool any_is_outdated(const struct cs *s)
+{
+    for (const struct cs_member *m = s->members; m < s->members + s->member_count; m++)
+        if (m->outdated && !m->gone)
+            return true;
+    return false;
+}
+
+/* Nobody fences a sole voter, and voters that were rolled back themselves confirm anything. */
+static void restore(struct cs *s, const struct cs_image *image)
+{
+    struct cs_member *m = image->of;
+    struct cs_host *h = cs_host_of(m);
+    const uint64_t voted_term = max_u64(m->voted_term, h->forgotten_term);
+
+    if (m->up)
+        cs_member_crash(m, true);
+    cs_cover(s, CS_COVER_IMAGE_RESTORED);
+    if (any_is_outdated(s))
+        cs_cover(s, CS_COVER_IMAGE_SEVERAL);
+    if (image->is_sole_voter && !image->forks)
+        cs_cover(s, CS_COVER_IMAGE_WITH_LEARNERS);
+    if (image->memory.run != 0)
+        cs_cover(s, CS_COVER_IMAGE_WITH_MEMORY);
+    s->images->is_unfenced |= any_is_outdated(s) || (image->is_sole_voter && !image->forks);
+    h->is_restored = true;
+    h->forgotten_term = voted_term > image->voted_term ? voted_term : h->forgotten_term;
+    h->memory = image->memory;
+    install(m, image);
 }
 
 static struct cs_member *new_clone(struct cs *s, const struct cs_member *original)
@@ -325,13 +467,13 @@ static void split(struct cs *s, uint32_t side)
     cs_net_links(s);
 }
 
-static void cut_power(struct cs *s)
+static void cut_power(struct cs *s, uint32_t off_us_max)
 {
     for (struct cs_member *m = s->members; m < s->members + s->member_count; m++) {
         if (!m->up || m->gone)
             continue;
         cs_member_crash(m, true);
-        cs_schedule(s, CS_START, draw(s, APART_US), m);
+        cs_schedule(s, CS_START, draw(s, off_us_max), m);
     }
 }
 
@@ -339,51 +481,72 @@ static bool is_known_as_old(const struct cs *s, const struct cs_image *image)
 {
     for (const struct cs_member *m = s->members; m < s->members + s->member_count; m++)
         if (m != image->of && m->id != 0 && !m->gone &&
-            !cs_is_before(image->last, cs_host_of(m)->files.records[image->of->place].stored))
+            !log_position_is_before(image->last, cs_host_of(m)->files.records[image->of->place].stored))
             return false;
     return true;
 }
 
-/* Mostly one that the others can tell from a restart, because E1 ends the run. */
+/* Mostly one that the others can tell from a restart, because only that one is fenced. */
 static bool is_usable(struct cs *s, const struct cs_image *image)
 {
+    const bool several = s->options.several_images;
+
     for (const struct cs_member *m = s->members; m < s->members + s->member_count; m++)
-        if (m->forked || (m->outdated && !m->gone))
+        if (m->forked || (m->outdated && !m->gone && !(several && cs_host_of(m)->is_restored)))
             return false;
-    return image->of != NULL && !image->of->gone && (is_known_as_old(s, image) || draw(s, 8) == 7);
+    if (image->of == NULL || image->of->gone || image->of->outdated || (image->is_sole_voter && any_is_outdated(s)))
+        return false;
+    return several || is_known_as_old(s, image) || draw(s, 8) == 7;
+}
+
+static void restore_more(struct cs *s)
+{
+    for (const struct cs_image *image = s->images->images; image < s->images->images + CS_IMAGES_MAX; image++)
+        if (draw(s, 3) == 2 && is_usable(s, image) && !has_only_copy(image->of))
+            restore(s, image);
 }
 
 /* `side`: the members that were cut off from the original, and that the new process reaches; 0: no partition. */
 static void use(struct cs *s, const struct cs_image *image, uint32_t side)
 {
-    const bool clones =
-        s->image_use == SEEDS_CLONES || (s->image_use == SEEDS_IMAGES && !image->is_sole_voter && draw(s, 2) == 1);
+    const bool may_clone = !image->is_sole_voter && image->memory.run == 0 && !s->options.several_images;
+    const bool clones = s->image_use == SEEDS_CLONES || (s->image_use == SEEDS_IMAGES && may_clone && draw(s, 2) == 1);
     struct cs_member *m = image->of;
 
     if (!is_usable(s, image) || (clones ? image->is_sole_voter || s->member_count == CS_MEMBERS_MAX : has_only_copy(m)))
         return;
-    if (clones)
+    if (clones) {
         m = new_clone(s, m);
-    else if (m->up)
-        cs_member_crash(m, true);
-    cs_cover(s, clones ? CS_COVER_IMAGE_CLONED : CS_COVER_IMAGE_RESTORED);
-    install(m, image);
-    if (side != 0)
+        cs_cover(s, CS_COVER_IMAGE_CLONED);
+        install(m, image);
+    } else {
+        restore(s, image);
+    }
+    if (s->options.several_images)
+        restore_more(s);
+    if (s->options.several_images && draw(s, 2) == 1) { /* all return together */
+        cut_power(s, TOGETHER_US);
+        split(s, 0);
+    } else if (side != 0) {
         split(s, side | 1u << m->place);
-    else if (draw(s, 2) == 1)
-        cut_power(s);
+    } else if (draw(s, 2) == 1) {
+        cut_power(s, APART_US);
+    }
 }
 
 static void choose(struct cs *s)
 {
     const uint32_t slot = draw(s, CS_IMAGES_MAX);
-    const struct cs_image *image = &s->images->images[slot];
+    struct cs_image *image = &s->images->images[slot];
     struct cs_event *e;
 
     if (!is_usable(s, image)) {
         later(s, CHOOSE, draw(s, USE_US));
         return;
     }
+    /* The members that are cut off now cannot tell this one from a restart. */
+    if (s->options.several_images && !image->is_sole_voter && can_be_copied(image->of) && draw(s, 2) == 1)
+        take_of(image->of, image);
     e = later(s, USE, draw(s, USE_US));
     e->status = (int)slot;
     e->from = draw(s, 1u << s->member_count) & ~(1u << image->of->place);
@@ -398,7 +561,7 @@ static void look_at(struct cs_member *m)
     node_raft_status(m->node, &st);
     if (!m->forked && s->images->clone == NULL && m->ready && st.applied == s->model.commit_count &&
         st.persisted >= st.applied)
-        m->outdated = false;
+        m->outdated = cs_host_of(m)->is_restored = false;
 }
 
 static void look(struct cs *s)
@@ -408,6 +571,7 @@ static void look(struct cs *s)
     for (struct cs_member *m = s->members; m < s->members + s->member_count; m++)
         if (m->up && m->outdated)
             look_at(m);
+    s->images->is_unfenced &= any_is_outdated(s);
     later(s, LOOK, LOOK_US);
 }
 

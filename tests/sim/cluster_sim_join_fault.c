@@ -1,4 +1,4 @@
-/* What happens to a cluster with --auto-join, beside the usual faults: disks are lost or corrupted in any combination,
+/* What happens to a cluster with --auto-join, beside the usual faults: disks are lost, corrupted or of another history, in any combination,
  * waiting processes crash, second processes and new names start, addresses change, and an operator removes a name and
  * adds it again. In the end every name must be a voter, unless the losses have left no quorum. */
 #include <stdio.h>
@@ -108,12 +108,47 @@ static bool may_lose(struct cs *s, const struct cs_member *m)
     return may_lose_data(s, m) && (s->options.loses_quorum || s->has_witness || s->roster[0] == 0 || keeps_quorum);
 }
 
+void cs_join_diverged(void *ctx, const char *report)
+{
+    struct cs_member *m = ctx;
+
+    CS_TRACE(m->sim, "%s has diverged: %s", m->name, report);
+    m->damaged = true;
+}
+
+/* The model has one history, so the other one is only this append, which names another term for a committed entry.
+ * False: the member follows no leader that could send it. */
+static bool meet_other_history(struct cs *s, struct cs_member *m)
+{
+    struct raft_message append = {.type = RAFT_MSG_APP, .to = m->id};
+    struct raft_status st;
+
+    if (!cs_member_serves(m) || m->damaged || m->sync_failed)
+        return false;
+    node_raft_status(m->node, &st);
+    if (st.role != RAFT_FOLLOWER || st.leader == 0 || raft_term_at(node_raft(m->node), st.commit) < 2 ||
+        st.commit < st.first_index)
+        return false;
+    append.from = st.leader;
+    append.term = st.term;
+    append.index = st.commit;
+    append.log_term = raft_term_at(node_raft(m->node), st.commit) - 1;
+    node_receive(m->node, cs_member_ms(m), &append);
+    if (!m->damaged) /* it is installing a snapshot */
+        return false;
+    cs_cover(s, CS_COVER_AUTO_DIVERGED);
+    cs_member_stop(m);
+    cs_join_wait(m, JOIN_STATE_CORRUPT);
+    return true;
+}
+
 static void lose_disk(struct cs *s, struct cs_member *m)
 {
     if (!may_lose(s, m))
         return;
     CS_TRACE(s, "%s (place %u) loses its disk", m->name, m->place);
-    s->disks_lost++;
+    if (++s->disks_lost % 2 == 0 && meet_other_history(s, m))
+        return;
     kill_process(m);
     if (m->id != 0 && !m->damaged && draw(s, 4) >= (s->options.members == 1 ? 1 : 3)) {
         m->damaged = cs_loss_damage_wal(s, m);

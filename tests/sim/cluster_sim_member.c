@@ -402,6 +402,7 @@ static void open_node(struct cs_member *m)
         .damaged = damaged,
         .removed = removed,
         .retired = cs_image_retired,
+        .diverged = s->options.auto_join_ms != 0 ? cs_join_diverged : NULL,
         .ready = ready,
         .fatal = fatal,
         .ctx = m,
@@ -550,6 +551,7 @@ static void close_node(struct cs_member *m, bool clean)
 {
     struct cs *s = m->sim;
 
+    cs_image_closes(m);
     m->up = false;
     cs_load_forget(s, m);
     cs_live_forget(m);
@@ -838,6 +840,9 @@ static void note_leader(struct cs_member *m)
 
     node_raft_status(m->node, &st);
     if (st.role != RAFT_LEADER || st.term == m->leader_term || m->forked)
+        return;
+    cs_image_leads(m);
+    if (s->finished)
         return;
     m->leader_term = st.term;
     s->led_us = s->now_us;

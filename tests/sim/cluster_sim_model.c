@@ -373,6 +373,7 @@ void cs_model_entry(struct cs *s, const struct raft_entry *e)
                  c->term);
         return;
     }
+    cs_image_commits(s, e);
     if (m->commit_count == m->commit_cap) {
         m->commit_cap = m->commit_cap == 0 ? 1024 : 2 * m->commit_cap;
         m->commits = mem_realloc_array(m->commits, m->commit_cap, sizeof *m->commits);

@@ -166,6 +166,7 @@ static void meet(struct cs_member *m, struct cs_member *from)
     m->met_ever |= 1u << from->place;
     from->met_ever |= 1u << m->place;
     CS_TRACE(s, "%s and %s meet", m->name, from->name);
+    cs_admission_meet(m, from);
     for (int i = 0; i < 2 && s->images == NULL; i++) { /* cluster_sim_admission.c has stricter rules */
         struct cs_member *one = i == 0 ? m : from;
         if (!one->trusted)
@@ -410,6 +411,8 @@ static void question_done(struct node_asked *asked, int status, struct bytes bod
 
     CS_CHECK(s, "I2 compared", !q->member->forked || q->kind != ASK_MARKS || status != 200,
              "%s gives its digests to another history", q->member->name);
+    CS_CHECK(s, "I7 compared", q->member->ready || q->kind != ASK_MARKS || status != 200,
+             "%s gives its digests before it is ready", q->member->name);
     list_remove(&q->link);
     if (a != NULL && (lost || s->link_since_us[q->member->place][a->from] == 0 ||
                       is_too_large(s, q->member->place, a->from, body.len)))

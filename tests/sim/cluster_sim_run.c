@@ -478,6 +478,8 @@ void cs_options_print(const struct cs *s)
     printf("  false reset %u ms, without failover %x\n", o->reset_ms, o->no_failover);
     printf("  crash in a step %u, clients give up %u%s%s\n", o->crash_in_step, o->gives_up,
            o->stays_small ? ", stays small" : "", o->unchecked_changes ? ", unchecked changes" : "");
+    if (s->images != NULL)
+        printf("  images%s%s\n", o->images_have_memory ? ", with memory" : "", o->several_images ? ", several" : "");
     if (o->format_held != 0)
         printf("  storage format held %u\n", o->format_held);
     printf("  quota %u, auto compaction %u ms, %u revisions, fragments of %u, wall clock jumps %u s%s\n",

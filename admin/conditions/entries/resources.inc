@@ -164,6 +164,12 @@ CONDITION(KEPT_REPLACED, "kept_data", NOTE, OTHER,
     INIT("To return to that data, run `orlopctl restore --whole-cluster {path}` on that server. When you are sure that "
          "you will not, run `rm -r {path}` there."),
     .is_local = true)
+CONDITION(KEPT_DIVERGED, "kept_data", WARN, OTHER,
+    "had writes that the cluster lost when other servers were rolled back, and keeps them in {path}[ ({size})]",
+    DELETE_KEPT("This is a problem for a day. When you are sure that you need none of them")
+    INIT("To return to that data, run `orlopctl restore --whole-cluster {path}` on that server. When you are sure that "
+         "you will not, run `rm -r {path}` there. This is a problem for a day."),
+    .is_local = true)
 CONDITION(KEPT_MIGRATED, "kept_data", NOTE, OTHER,
     "keeps the datastore from before the migration in {path}[ ({size})], which lacks every later write",
     DELETE_KEPT("When you no longer want to roll back to it"), .is_local = true)

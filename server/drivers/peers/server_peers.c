@@ -420,6 +420,10 @@ static void hash_kv_page(struct server_peers *p, struct peer_request *r)
         reply_text(r, 400, "error unmarshalling request");
         return;
     }
+    if (!node_is_ready(p->node)) { /* its data may be of another history, which it is about to give up */
+        reply_text(r, 503, "the member is not ready");
+        return;
+    }
     h = mem_zalloc(sizeof *h);
     *h = (struct hash){.p = p, .request = r, .revision = revision, .view = kv_view_ref(node_view(p->node))};
     list_add_tail(&p->hashes, &h->link);
@@ -671,6 +675,14 @@ static void unknown_to(void *ctx, uint64_t id)
 
     if (p->node != NULL)
         node_unknown_to(p->node, runtime_now_ms(p->runtime), id);
+}
+
+static void peer_applied(void *ctx, struct log_position applied)
+{
+    struct server_peers *p = ctx;
+
+    if (p->node != NULL)
+        node_peer_applied(p->node, runtime_now_ms(p->runtime), applied);
 }
 
 /* Callers that never became members, and removed ones, must not keep a new member out. */
@@ -969,8 +981,8 @@ err_t server_peers_open(const struct server_peers_options *o, char *report, size
     list_init(&p->hashes);
     list_init(&p->databases);
     peers.on = (struct peers_callbacks){
-        receive, unreachable, peer_down,   removed, identity,    expected_incarnation, upload,
-        handle,  leads,       own_process, recall,  keep_record, refused_as_copy,      unknown_to};
+        receive, unreachable, peer_down, removed,     identity,        expected_incarnation, upload,      handle,
+        leads,   own_process, recall,    keep_record, refused_as_copy, unknown_to,           peer_applied};
     peers.ctx = p;
     err = peers_open(&peers, report, report_size, &p->transport);
     if (err != OK) {

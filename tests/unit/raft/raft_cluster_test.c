@@ -332,7 +332,7 @@ Test(raft_cluster, bug_10822_a_learner_never_leads)
 {
     struct net *n = net_new(1, 1, keep_all);
 
-    net_run(n, 50);
+    net_run(n, 2 * NET_ELECTION_MS); /* it first listens to its learner */
     cr_expect_eq(net_leader(n), 1u);
     cr_expect_eq(net_try(n, &n->m[1], (struct raft_event){.type = RAFT_TRANSFER, .peer = 2}), ERR_CONFIG);
     net_crash(n, 1);
@@ -348,7 +348,7 @@ Test(raft_cluster, bug_10590_a_learner_of_a_sole_voter_reads_what_was_answered)
 {
     struct net *n = net_new(1, 1, keep_all);
 
-    net_run(n, 50);
+    net_run(n, 2 * NET_ELECTION_MS); /* it first listens to its learner */
     for (int i = 0; i < 5; i++)
         cr_assert_eq(net_propose(n, 1), OK);
     cr_assert_eq(net_read(n, 2, 9), OK);

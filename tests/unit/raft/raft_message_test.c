@@ -1918,3 +1918,140 @@ Test(raft_message, a_candidate_that_cannot_win_does_not_hold_up_the_others)
     end(undisturbed);
     end(s);
 }
+
+/* --- rollbacks --- */
+
+static void peer_applied(struct story *s, uint64_t term, uint64_t index)
+{
+    cr_assert_eq(step(s, (struct raft_event){.type = RAFT_PEER_APPLIED, .position = {term, index}}), OK);
+}
+
+/* It leads term 2 and has committed 11. Entries 12 and 13 are "new", and the last one has `last_type`. */
+static struct story *leader_with_open_entries(enum raft_entry_type last_type)
+{
+    struct story *s = leader();
+
+    app_ok(s, 8, 11);
+    applied(s, 11);
+    cr_assert_eq(propose(s, 1, RAFT_ENTRY_NORMAL), OK);
+    cr_assert_eq(propose(s, 1, last_type), OK);
+    persisted(s, s->ready.write_number);
+    return s;
+}
+
+static void append_of_term_3(struct story *s, uint64_t after, struct raft_entries entries)
+{
+    receive(s, (struct raft_message){.type = RAFT_MSG_APP,
+                                     .from = 8,
+                                     .term = 3,
+                                     .index = after,
+                                     .log_term = 2,
+                                     .commit = 13,
+                                     .entries = entries});
+}
+
+static bool grants_pre_vote(struct story *s, uint64_t log_term, uint64_t index)
+{
+    receive(
+        s, (struct raft_message){
+               .type = RAFT_MSG_PRE_VOTE, .from = 9, .term = status(s).term + 1, .log_term = log_term, .index = index});
+    return !sent(s, RAFT_MSG_PRE_VOTE_RESP, 9)->reject;
+}
+
+Test(raft_message, a_deposed_leader_compares_its_uncommitted_entries_by_content)
+{
+    for (size_t equal = 0; equal <= 2; equal++) {
+        struct story *s = leader_with_open_entries(RAFT_ENTRY_NORMAL);
+        struct raft_entries theirs = entries_of(12, 2, (uint64_t[]){2, 2});
+        const struct raft_message *response;
+
+        for (size_t i = 0; i < equal; i++)
+            memcpy(theirs.items[i].block->data, "new", 3);
+        append_of_term_3(s, 13, (struct raft_entries){0});
+        persisted(s, s->ready.write_number);
+        response = sent(s, RAFT_MSG_APP_RESP, 8);
+        cr_assert(response->reject && response->reject_hint == 11 && response->log_term == 2);
+        cr_expect_eq(status(s).commit, 11u);
+        append_of_term_3(s, 11, theirs);
+        cr_expect_eq(s->ready.append.count, 2 - equal, "it keeps %zu equal entries", equal);
+        cr_expect_eq(status(s).commit, 13u);
+        for (size_t i = equal; i < 2; i++)
+            cr_expect(bytes_eq(raft_unapplied_entry(s->raft, 12 + i)->data, BYTES_LIT("old")));
+        end(s);
+    }
+}
+
+Test(raft_message, neither_a_snapshot_nor_a_vote_commits_an_uncompared_entry)
+{
+    struct story *s = leader_with_open_entries(RAFT_ENTRY_CONF_CHANGE);
+
+    receive(s, (struct raft_message){.type = RAFT_MSG_APP_RESP, .from = 8, .term = 3});
+    receive(s, (struct raft_message){.type = RAFT_MSG_PRE_VOTE,
+                                     .from = 9,
+                                     .term = 4,
+                                     .log_term = 3,
+                                     .index = 14,
+                                     .commit = 13,
+                                     .reject_hint = 2});
+    cr_expect_eq(status(s).commit, 11u);
+    receive(s, (struct raft_message){.type = RAFT_MSG_SNAP, .from = 8, .term = 3, .snapshot = {13, 2, three}});
+    cr_expect(status(s).commit == 11 && s->ready.restore == NULL);
+    receive(s, (struct raft_message){.type = RAFT_MSG_SNAP, .from = 8, .term = 3, .snapshot = {14, 3, three}});
+    cr_expect_not_null(s->ready.restore);
+    end(s);
+}
+
+Test(raft_message, a_log_below_the_floor_neither_campaigns_nor_gets_a_vote_until_the_floor_expires)
+{
+    struct story *s = follower();
+
+    peer_applied(s, 1, 12);
+    run_for(s, 4 * ELECTION_MS);
+    timeout(s);
+    cr_expect_null(sent(s, RAFT_MSG_PRE_VOTE, 8));
+    cr_expect_not(grants_pre_vote(s, 1, 11));
+    cr_expect(grants_pre_vote(s, 1, 12));
+    peer_applied(s, 1, 12); /* it has not risen */
+    run_for(s, 2 * ELECTION_MS);
+    cr_expect(grants_pre_vote(s, 1, 11));
+    timeout(s);
+    cr_expect_not_null(sent(s, RAFT_MSG_PRE_VOTE, 8));
+    end(s);
+}
+
+Test(raft_message, a_leader_gives_way_to_a_voter_that_has_applied_more_of_its_term)
+{
+    struct story *s = leader_with_open_entries(RAFT_ENTRY_NORMAL);
+
+    peer_applied(s, 2, 11);
+    cr_expect_eq(status(s).role, RAFT_LEADER);
+    peer_applied(s, 2, 12);
+    cr_expect_eq(status(s).role, RAFT_FOLLOWER);
+    run_for(s, 3 * ELECTION_MS);
+    timeout(s);
+    cr_expect_null(sent(s, RAFT_MSG_PRE_VOTE, 8));
+    cr_expect(grants_pre_vote(s, 2, 12), "although its own log is longer");
+    end(s);
+}
+
+Test(raft_message, a_sole_voter_listens_to_its_learners_after_a_start)
+{
+    static const struct raft_conf conf = {.voters = {7}, .learners = {8}, .voter_count = 1, .learner_count = 1};
+    static const struct {
+        uint64_t floor_index, leads_after_ms;
+    } rows[] = {{10, ELECTION_MS}, {11, 5 * ELECTION_MS}};
+
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        struct story *s = member(conf, 1, 10, 10, ones);
+        const uint64_t started_ms = s->now_ms;
+
+        peer_applied(s, 1, rows[i].floor_index);
+        while (status(s).role != RAFT_LEADER) {
+            cr_assert_lt(s->ready.deadline_ms, UINT64_MAX);
+            s->now_ms = s->ready.deadline_ms;
+            timeout(s);
+        }
+        cr_expect_eq(s->now_ms - started_ms, rows[i].leads_after_ms);
+        end(s);
+    }
+}

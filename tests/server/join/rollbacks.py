@@ -1,0 +1,56 @@
+"""Servers whose disks are put back to a snapshot."""
+import os
+import shutil
+
+from joining import await_problem, cluster_with_data, expect_whole
+from testlib import Cluster, Member, expect, expect_equal, test
+
+
+def take_image(member: Member) -> None:
+    member.server.pause()
+    shutil.copytree(member.data_dir, f"{member.data_dir}.image")
+    member.server.resume()
+
+
+def put_back(member: Member) -> None:
+    member.kill()
+    shutil.rmtree(member.data_dir)
+    os.rename(f"{member.data_dir}.image", member.data_dir)
+
+
+@test
+def a_member_with_writes_that_a_rolled_back_majority_lacks_rejoins_and_keeps_them() -> None:
+    cluster = cluster_with_data()
+    *old, newest = cluster
+    for member in old:
+        take_image(member)
+    for i in range(30):
+        newest.put("lost", str(i))
+    lost_term = int(newest.status()["raftTerm"])
+    newest.stop()
+    for member in old:
+        put_back(member)
+    for server in [member.launch() for member in old]:
+        server.wait_ready()
+    while int(cluster.leader().status()["raftTerm"]) <= lost_term:  # only terms tell two histories apart
+        cluster.transfer_leadership(cluster.followers()[0])
+    newest.launch().wait_log("set the old data aside")
+    expect_whole(cluster)
+    expect_equal(newest.contents(), {"key": "value"}, "the keys")
+    expect_equal(newest.ctl("alarm", "list"), "", "the alarms")
+    kept = f"{newest.data_dir}/member.aside-diverged-1"
+    await_problem(old[0], kept)
+    expect(os.path.isdir(f"{kept}/wal"), "the kept WAL")
+
+
+@test
+def a_sole_voter_that_is_put_back_follows_its_promoted_learner() -> None:
+    cluster = Cluster(size=1).start()
+    first, second = cluster[0], cluster.add("second", learner=True).start()
+    take_image(first)
+    cluster.promote(second)
+    second.put("later", "write")
+    put_back(first)
+    first.start()
+    expect_equal(first.contents(), {"later": "write"}, "the keys")
+    expect(second.running, "the member with the writes to keep running")
