@@ -19,6 +19,7 @@ struct lookup {
     struct http_request *request; /* NULL: the client went away */
     uint64_t unix_ms;
     struct time_stamp now;
+    bool clocks_differ;
     struct kv_view *view;
     struct time_answer answer;
     err_t err;
@@ -53,11 +54,18 @@ static void reply_error(struct http_request *r, const char *error)
     reply(r, 0, clock_unix_ms(), false, error);
 }
 
-static void reply_answer(struct http_request *r, const struct time_answer *a)
+static void reply_answer(struct http_request *r, const struct time_answer *a, bool clocks_differ)
 {
+    const bool is_known = a->verdict == TIME_KNOWN || a->verdict == TIME_BEFORE_CLUSTER;
     char error[256];
 
-    if (a->verdict == TIME_KNOWN || a->verdict == TIME_BEFORE_CLUSTER) {
+    if (is_known && clocks_differ) {
+        snprintf(error, sizeof error,
+                 "the members' clocks differ by more than a second; synchronize them (if the leader's clock was right, "
+                 "the revision was %" PRId64 ")",
+                 a->revision);
+        reply_error(r, error);
+    } else if (is_known) {
         reply(r, a->revision, clock_unix_ms(), a->verdict == TIME_BEFORE_CLUSTER, NULL);
     } else if (a->verdict == TIME_OTHER_CLOCK) {
         snprintf(error, sizeof error,
@@ -76,7 +84,7 @@ static void finish(struct lookup *l, const char *error)
     if (l->request != NULL && error != NULL)
         reply_error(l->request, error);
     else if (l->request != NULL)
-        reply_answer(l->request, &l->answer);
+        reply_answer(l->request, &l->answer, l->clocks_differ);
     l->page->lookups--;
     kv_view_unref(l->view);
     mem_free(l);
@@ -96,6 +104,18 @@ static void found(void *ctx)
     finish(l, l->err == OK ? NULL : err_text(l->err));
 }
 
+/* Any member may have led, and the stamps of two leaders are not compared. */
+static bool any_clock_differs(const struct revision_page *page)
+{
+    const struct cluster_info *c = node_cluster(page->node);
+    struct peer_stats peer;
+
+    for (size_t i = 0; page->peers != NULL && i < c->member_count; i++)
+        if (!c->members[i].is_learner && peers_stats_of(page->peers, c->members[i].id, &peer) && peer.clock_differs)
+            return true;
+    return false;
+}
+
 static void read_done(struct node_read *read, enum status status)
 {
     struct lookup *l = LIST_ENTRY(read, struct lookup, read);
@@ -105,6 +125,7 @@ static void read_done(struct node_read *read, enum status status)
         return;
     }
     l->now = node_stamp_now(l->page->node);
+    l->clocks_differ = any_clock_differs(l->page);
     l->view = kv_view_ref(node_view(l->page->node));
     runtime_offload(l->page->runtime, find, found, l);
 }

@@ -13,11 +13,13 @@
 #include "server/net/http/http.h"
 #include "server/net/loop/runtime.h"
 #include "server/node/node.h"
+#include "server/peers/peers.h"
 
 struct revision_page { /* outlives the runtime and node_stop() */
     struct runtime *runtime;
-    struct node *node; /* NULL until the member has one */
-    size_t lookups;    /* under way */
+    struct node *node;         /* NULL until the member has one */
+    const struct peers *peers; /* likewise */
+    size_t lookups;            /* under way */
 };
 
 void revision_page_serve(struct revision_page *page, struct http_request *r);

@@ -791,6 +791,7 @@ struct server_http *server_http_new(const struct server_http_options *o)
 void server_http_attach_peers(struct server_http *h, struct peers *peers)
 {
     h->peers = peers;
+    h->revision_page.peers = peers;
 }
 
 void server_http_attach_auto_join(struct server_http *h, const struct server_auto_join *a)

@@ -97,6 +97,18 @@ def a_clock_step_is_an_error_only_while_it_lasts():
 
 
 @test
+def a_time_is_refused_while_the_leader_has_a_wrong_clock():
+    cluster, clock = Cluster(), Clock(-60)
+    wrong, right = cluster[0], cluster[1]
+    wrong.env.update(clock.env)
+    cluster.start().transfer_leadership(wrong)
+    then = moment_ms()
+    right.put("k", "later")
+    right.server.wait_log("prober found high clock drift")
+    expect_refused(right, then, "clocks differ")
+
+
+@test
 def a_time_before_a_restore_is_an_error():
     old, new, snapshot = Member().start(), Member(), f"{folder()}/snapshot.db"
     [before] = write_history([old])
