@@ -22,7 +22,7 @@ class Loss(Enum):
 
     QUORUM = "When a quorum of members is lost"
     CLONE = "may take it for a restart of the original"
-    OLD_QUORUM = "Images of a whole quorum"
+    OLD_QUORUM = "a majority that shows only old data"
     UNREACHED = "Old members cannot reach their successor"
     TWO_RECOVERIES = "Two recoveries"
 
