@@ -63,6 +63,9 @@ enum report_kept_kind {
     REPORT_KEPT_MIGRATED,
     REPORT_KEPT_WAL,
     REPORT_KEPT_DIVERGED, /* within the last day; later it counts as replaced */
+    REPORT_KEPT_ETCD,
+    REPORT_KEPT_EARLIER_ETCD,
+    REPORT_KEPT_UNUSED
 };
 enum { REPORT_KEPT_MAX = 8, REPORT_PATH_BYTES = 512, REPORT_NAME_BYTES = 64 };
 

@@ -42,14 +42,25 @@ static void check_fsync(const struct verdict_member *m, struct verdict *v)
                     .other = text_printf(v->arena, "%d ms", VERDICT_FSYNC_P99_MS));
 }
 
-static void check_disks(const struct verdict_member *m, const struct report *r, struct verdict *v)
+static void check_disks(const struct verdict_input *in, const struct verdict_member *m, struct verdict *v)
 {
+    const struct report *r = m->report;
+    const bool store_fills_it = r->disk_free_bytes >= 0 && r->db_bytes > r->disk_free_bytes;
+    const struct condition_facts facts = {.size = verdict_size(v, r->disk_free_bytes),
+                                          .total = verdict_size(v, r->db_bytes),
+                                          .duration = verdict_duration(v, r->disk_left_s),
+                                          .revision = verdict_revision(in, v)};
+
     if (is_low(r->disk_free_bytes, r->history_bytes, r->disk_margin_bytes, r->disk_bytes))
-        VERDICT_ADD(v, m, CONDITION_DISK_LOW, .size = verdict_size(v, r->disk_free_bytes));
+        verdict_add(
+            v, m,
+            (struct condition){store_fills_it ? CONDITION_DISK_LOW_BY_STORE : CONDITION_DISK_LOW, .facts = facts});
     if (is_low(r->wal_disk_free_bytes, 0, 0, r->wal_disk_bytes))
         VERDICT_ADD(v, m, CONDITION_WAL_DISK_LOW, .size = verdict_size(v, r->wal_disk_free_bytes));
     if (r->disk_left_s != REPORT_UNKNOWN)
-        VERDICT_ADD(v, m, CONDITION_DISK_FILLS, .duration = verdict_duration(v, r->disk_left_s));
+        verdict_add(v, m,
+                    (struct condition){CONDITION_DISK_FILLS, facts,
+                                       .step_from = store_fills_it ? CONDITION_DISK_LOW_BY_STORE : CONDITION_NONE});
     if (r->free_inodes >= 0 && r->free_inodes < INODES_MIN)
         VERDICT_ADD(v, m, CONDITION_INODES_LOW, .count = verdict_number(v, r->free_inodes));
     check_fsync(m, v);
@@ -117,7 +128,7 @@ void verdict_check_resources(const struct verdict_input *in, const struct verdic
 {
     const struct report *r = m->report;
 
-    check_disks(m, r, v);
+    check_disks(in, m, v);
     check_tables(m, r, v);
     check_quota(in, m, v);
     check_prefix_quota(in->fullest_prefix, m, v);

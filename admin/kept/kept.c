@@ -104,7 +104,7 @@ static enum report_kept_kind kind_in_data_dir(const char *path)
 static enum report_kept_kind kind_of_import(const char *path)
 {
     (void)path;
-    return REPORT_KEPT_MIGRATED;
+    return REPORT_KEPT_EARLIER_ETCD;
 }
 
 static enum report_kept_kind kind_in_wal_dir(const char *path)
@@ -121,13 +121,50 @@ void kept_find_beside(struct report_kept *list, const char *path)
     arena_deinit(&arena);
 }
 
+/* Only the files of the last conversion can undo it. */
+static void find_imported(struct report_kept *list, struct arena *a, const char *data_dir)
+{
+    const size_t newest = list->count;
+
+    find_numbered(list, text_printf(a, "%s/" DIR_KEPT_BY_LATER_IMPORT, data_dir), kind_of_import);
+    kept_find_path(list, REPORT_KEPT_EARLIER_ETCD, text_printf(a, "%s/" DIR_KEPT_BY_IMPORT, data_dir));
+    if (list->count > newest)
+        list->items[newest].kind = REPORT_KEPT_ETCD;
+}
+
+static bool is_named_by_orlop(const char *name)
+{
+    static const char *const prefixes[] = {".", DIR_KEPT_BY_LATER_IMPORT, DIR_KEPT_BY_RESTORE, DIR_KEPT_BY_SALVAGE,
+                                           DIR_KEPT_BY_AUTO_JOIN};
+
+    for (size_t i = 0; i < sizeof prefixes / sizeof *prefixes; i++)
+        if (text_after(name, prefixes[i]) != NULL)
+            return true;
+    return strcmp(name, "member") == 0 || strcmp(name, DIR_KEPT_BY_IMPORT) == 0;
+}
+
+/* Such as member.bak. A start ignores it, and without `member` begins an empty store. */
+static void find_renamed(struct report_kept *list, struct arena *a, const char *data_dir)
+{
+    struct dirent **entries = NULL;
+
+    for (int i = scandir(data_dir, &entries, NULL, versionsort); i-- > 0; free(entries[i])) {
+        const char *path = text_printf(a, "%s/%s", data_dir, entries[i]->d_name);
+
+        /* The members of both orlop and etcd have this directory. */
+        if (!is_named_by_orlop(entries[i]->d_name) && access(text_printf(a, "%s/" DIR_SNAP_NAME, path), F_OK) == 0)
+            kept_find_path(list, REPORT_KEPT_UNUSED, path);
+    }
+    free(entries);
+}
+
 void kept_find_of_member(struct report_kept *list, const char *data_dir, const char *wal_dir)
 {
     static const char *const prefixes[] = {DIR_KEPT_BY_RESTORE, DIR_KEPT_BY_SALVAGE, DIR_KEPT_BY_AUTO_JOIN};
     struct arena arena = {0};
 
-    find_numbered(list, text_printf(&arena, "%s/" DIR_KEPT_BY_LATER_IMPORT, data_dir), kind_of_import);
-    kept_find_path(list, REPORT_KEPT_MIGRATED, text_printf(&arena, "%s/" DIR_KEPT_BY_IMPORT, data_dir));
+    find_renamed(list, &arena, data_dir);
+    find_imported(list, &arena, data_dir);
     kept_find_beside(list, data_dir);
     for (size_t i = 0; i < sizeof prefixes / sizeof *prefixes; i++) {
         find_numbered(list, text_printf(&arena, "%s/%s", data_dir, prefixes[i]), kind_in_data_dir);

@@ -2,11 +2,6 @@
 
 #include "base/mutant.h"
 
-bool log_end_is_newer(const struct log_end *a, const struct log_end *b)
-{
-    return a->term != b->term ? a->term > b->term : a->index > b->index;
-}
-
 bool ranking_is_removed(const struct survivor *all, size_t count, const struct survivor *s)
 {
     for (size_t i = 0; i < count; i++)

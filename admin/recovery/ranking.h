@@ -1,12 +1,11 @@
 /* ranking -- decides from the survivors' reports whether quorum is lost, and which member to recover from.
  *
- * Logs are compared as in an election: by the term of the last entry, then by its index. The best log therefore holds
- * every entry that any ranked log has committed. A member that another one knows as removed is not ranked: its log may
+ * The best survivor has the newest log (newest.h). A member that another one knows as removed is not ranked: its log may
  * belong to a history that the cluster has left. */
 #ifndef ORLOP_ADMIN_RECOVERY_RANKING_H
 #define ORLOP_ADMIN_RECOVERY_RANKING_H
 
-#include "admin/recovery/survivor.h"
+#include "admin/recovery/newest.h"
 
 enum ranking_verdict {
     RANKING_RECOVER,          /* from `best` */
@@ -25,7 +24,6 @@ struct ranking {
     size_t voters, running_voters; /* by the membership that `best` knows */
 };
 
-bool log_end_is_newer(const struct log_end *a, const struct log_end *b);
 /* The result borrows from `all`. */
 struct ranking ranking_make(const struct survivor *all, size_t count);
 bool ranking_is_removed(const struct survivor *all, size_t count, const struct survivor *s);

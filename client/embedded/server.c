@@ -342,6 +342,7 @@ static void ready(void *ctx)
 {
     struct orlop_server *s = ctx;
 
+    start_note_ready(s->start);
     pthread_mutex_lock(&s->lock);
     s->ready = true;
     pthread_mutex_unlock(&s->lock);

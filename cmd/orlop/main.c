@@ -19,8 +19,6 @@
 #include <sanitizer/lsan_interface.h>
 #endif
 
-#include "admin/conditions/catalogue.h"
-#include "admin/managed/activity.h"
 #include "base/cli/crash_log.h"
 #include "base/min.h"
 #include "cmd/orlop/failpoint_http.h"
@@ -237,46 +235,7 @@ struct life {
     struct start *member;
     struct signals *signals;
     struct logger *logger;
-    const char *managed_dir; /* "": none */
-    int activity;            /* see activity_publish() */
 };
-
-static void note_failure(const struct life *l, const char *why, struct condition damage)
-{
-    const bool is_damaged = damage.id != CONDITION_NONE;
-
-    if (*l->managed_dir != '\0')
-        activity_note_failure(l->managed_dir,
-                              (struct activity_failure){.message = why,
-                                                        .condition = is_damaged ? catalogue_entry(damage.id)->name : "",
-                                                        .reason = is_damaged ? damage.facts.reason : why});
-}
-
-static void on_busy(void *ctx, const struct condition *c)
-{
-    struct life *l = ctx;
-    const int last = l->activity;
-
-    l->activity = c == NULL || *l->managed_dir == '\0'
-                      ? -1
-                      : activity_publish(l->managed_dir, catalogue_entry(c->id)->name, c->facts.percent ?: "");
-    if (last >= 0)
-        close(last);
-}
-
-/* The advice in start_why() is for a member without `init`. */
-static void log_refusal(const struct life *l, const struct config *c)
-{
-    const struct condition damage = start_damage(l->member);
-    const bool is_only_server = *l->managed_dir != '\0' && c->initial_member_count < 2;
-    struct arena arena = {0};
-
-    log_fatal(l->logger, "cannot start",
-              F_STR("error", is_only_server && damage.id != CONDITION_NONE
-                                 ? condition_message(&arena, &damage, &installation_by_init)
-                                 : start_why(l->member)));
-    arena_deinit(&arena);
-}
 
 static void stop(void *ctx, int signal)
 {
@@ -299,8 +258,10 @@ static void on_stoppable(void *ctx, bool stoppable)
 
 static void on_member_ready(void *ctx)
 {
-    note_failure(ctx, "", (struct condition){0});
-    on_ready(((const struct life *)ctx)->logger);
+    const struct life *l = ctx;
+
+    start_note_ready(l->member);
+    on_ready(l->logger);
 }
 
 static void stop_overdue(void *logger)
@@ -314,7 +275,7 @@ static void stop_overdue(void *logger)
 static int run(const struct config *c, mode_t given_umask, struct logger *logger, struct signals *signals,
                struct managed_start *managed)
 {
-    struct life life = {.signals = signals, .logger = logger, .managed_dir = c->managed_dir, .activity = -1};
+    struct life life = {.signals = signals, .logger = logger};
     const struct start_options options = {.host = {.config = c,
                                                    .logger = logger,
                                                    .ready = on_member_ready,
@@ -322,8 +283,7 @@ static int run(const struct config *c, mode_t given_umask, struct logger *logger
                                                    .managed = managed->given == NULL ? NULL : &managed->host},
                                           .socket_mode = 0777 & ~given_umask,
                                           .waiting = on_waiting,
-                                          .stoppable = on_stoppable,
-                                          .busy = on_busy};
+                                          .stoppable = on_stoppable};
     enum start_end end;
 
     if (!owner_assume(c->data_dir))
@@ -343,9 +303,7 @@ static int run(const struct config *c, mode_t given_umask, struct logger *logger
     signals_hold(signals);
     signals_set_limit(signals, (struct signals_limit){0});
     if (end == START_REFUSED)
-        log_refusal(&life, c);
-    if (end != START_STOPPED)
-        note_failure(&life, start_why(life.member), start_damage(life.member));
+        log_fatal(logger, "cannot start", F_STR("error", start_why(life.member)));
     start_free(life.member);
     return end == START_STOPPED && managed->next != MANAGED_FAILS ? *signals_received(signals) : 1;
 }

@@ -12,6 +12,7 @@
 #include <termios.h>
 #include <unistd.h>
 
+#include "admin/activity/activity.h"
 #include "base/os/shared_socket.h"
 #include "cmd/orlopctl/discovery.h"
 #include "proto/reason.h"
@@ -121,6 +122,13 @@ struct ctl_store {
     char dir[PATH_MAX], url[SHARED_SOCKET_URL_BYTES]; /* the URL may need a descriptor, which stays open */
 };
 
+static bool explains_silence(struct ctl *c, const char *data_dir)
+{
+    const struct activity found = activity_read_data_dir(&c->arena, data_dir);
+
+    return activity_explains_silence(&found);
+}
+
 /* The socket of the embedded store in this directory. NULL: the endpoint is an address. */
 static const char *store_url(struct ctl *c, struct bytes endpoint)
 {
@@ -138,7 +146,7 @@ static const char *store_url(struct ctl *c, struct bytes endpoint)
     if (fd < 0)
         return NULL;
     if (faccessat(fd, SHARED_FILE_NAME, F_OK, 0) != 0 && faccessat(fd, SHARED_SOCKET_NAME, F_OK, 0) != 0 &&
-        errno == ENOENT)
+        errno == ENOENT && !(c->seeks_the_dead && explains_silence(c, found.dir)))
         ctl_fail(CTL_BAD_CONNECTION,
                  "%s has no socket of a running store: start its program. If that runs, read its log before "
                  "you restart it: the directory may have been moved or mounted over. For orlop itself, or a store with "

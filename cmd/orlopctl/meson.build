@@ -18,7 +18,7 @@ ctl_sources += files('extra/changes.c', 'extra/churn.c', 'extra/clients.c', 'ext
 ctl_sources += files('print/json.c', 'print/jsonl.c', 'print/kubernetes.c', 'print/print.c', 'print/quote.c', 'print/view.c')
 ctl_sources += files('recover/plan.c', 'recover/recover.c', 'recover/single_server.c', 'recover/survey.c')
 ctl_sources += files('shell/offer.c')
-ctl_deps = [cli_dep, proto_dep, crypto_dep, ssl_dep, curl_dep, json_read_dep, health_dep, kept_dep, quota_rule_dep, recovery_dep, cc.find_library('m')]
+ctl_deps = [cli_dep, proto_dep, crypto_dep, ssl_dep, curl_dep, json_read_dep, activity_dep, health_dep, kept_dep, quota_rule_dep, recovery_dep, cc.find_library('m')]
 edit_dep = dependency('libedit', include_type: 'system', required: false) # without it there is no prompt
 if edit_dep.found()
     ctl_sources += files('shell/prompt.c')

@@ -79,3 +79,10 @@ bool utl_backup_place_on_host(struct arena *a, const char *data_dir, struct back
         .url = backup.place, .key_file = managed_path(&m, "backup.key"), .is_local = backup.is_local};
     return true;
 }
+
+/* In a pod of the chart the member holds the directory, so these commands run elsewhere, as by hand. */
+struct installation utl_installation_of(struct arena *a, const char *data_dir)
+{
+    return (struct installation){.kind = find_member(a, data_dir, &(struct managed){0}) ? INSTALLED_BY_INIT
+                                                                                        : INSTALLED_BY_HAND};
+}

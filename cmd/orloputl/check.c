@@ -191,8 +191,9 @@ static err_t check_etcds_dir(struct check *c, const char *dir, const char *wal)
     return err;
 }
 
-static err_t check_member(struct check *c, const char *dir, const struct dir_state *s)
+static err_t check_member(struct check *c, const char *dir, const struct data_dir *opened)
 {
+    const struct dir_state *s = data_dir_state(opened);
     const enum dir_action action = dir_decide(s, DIR_READ, c->u->task.report);
     char wal[2 * DIR_PATH_MAX];
     err_t err;
@@ -200,8 +201,10 @@ static err_t check_member(struct check *c, const char *dir, const struct dir_sta
     snprintf(wal, sizeof wal, "%s%s%s", s->wal[0] == '/' ? "" : dir, s->wal[0] == '/' ? "" : "/", s->wal);
     if (action == DIR_IMPORT)
         return check_etcds_dir(c, dir, wal);
+    if (s->kind == DIR_CORRUPT)
+        return found(c, ERR_CORRUPT);
     if (action == DIR_REFUSE)
-        return s->kind == DIR_CORRUPT ? found(c, ERR_CORRUPT) : ERR_CONFIG;
+        return stored_member_check(&c->u->task, opened);
     if (s->kind == DIR_UNWRITTEN)
         printf("%s was never written, and counts as empty\n", dir);
     if (s->kind == DIR_REMOVED)
@@ -219,7 +222,7 @@ static err_t check_dir(struct check *c, const char *path)
 
     if (err == OK) {
         c->disk = data_dir_disk(dir);
-        err = check_member(c, data_dir_path(dir), data_dir_state(dir));
+        err = check_member(c, data_dir_path(dir), dir);
     }
     data_dir_close(dir);
     return err;

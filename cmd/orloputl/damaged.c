@@ -5,6 +5,7 @@
 #include "base/encoding/text.h"
 #include "server/backup/descent.h"
 #include "server/backup/memory.h"
+#include "server/builder/damage.h"
 
 enum { LIST_TIMEOUT_MS = 30000 }; /* for each part of the listing */
 
@@ -64,9 +65,17 @@ static bool lacks_small_file(struct data_dir *dir)
 }
 
 /* Only a managed host's settings show that this is no mistake in the flags. */
-static bool lacks_all_but_wal(struct task *task, const struct dir_state *s)
+static bool lacks_all_but_wal(const struct task *task, const struct dir_state *s)
 {
-    return s->kind == DIR_WAL_ONLY && utl_backup_place_on_host(&task->arena, s->path, &(struct backup_place){0});
+    return s->kind == DIR_WAL_ONLY && task->where.kind == INSTALLED_BY_INIT;
+}
+
+/* The refusal of an ordinary open may advise this very command. */
+static err_t refuse_unsalvageable(struct task *task, const struct dir_state *s, err_t refused)
+{
+    if (damage_of_directory(s, &task->where) != CONDITION_NONE && dir_decide(s, DIR_READ, task->report) == DIR_REFUSE)
+        damage_add_step(CONDITION_HOST_DATA_LOST, s, &task->where, task->report);
+    return refused;
 }
 
 /* `refused`: the result of an ordinary open. */
@@ -83,7 +92,7 @@ static err_t check_salvageable(struct task *task, struct data_dir *dir, err_t re
                          "its files away, and run this again",
                          s->wal, s->path, s->detail);
     if (!lost && !corrupt && !lacks_small_file(dir) && !lacks_all_but_wal(task, s))
-        return refused;
+        return refuse_unsalvageable(task, s, refused);
     if (s->is_pinned)
         return task_fail(task, ERR_CONFIG,
                          "%s/member is a symbolic link or a mount point, and cannot be replaced. Copy it into a new "
@@ -144,7 +153,7 @@ static bool may_be_damage(err_t refused)
 
 bool damaged_is_salvageable(struct utl *u, const char *data_dir, err_t refused)
 {
-    struct task quiet = {.lock_timeout_ms = 1};
+    struct task quiet = {.lock_timeout_ms = 1, .where = utl_installation_of(&u->task.arena, data_dir)};
     struct data_dir *dir = NULL;
     const bool is_salvageable = may_be_damage(refused) &&
                                 open_damaged(&quiet, data_dir, line_text(&u->line, "wal-dir"), &dir) == OK &&
@@ -161,6 +170,7 @@ err_t damaged_open(struct utl *u, const char *data_dir, struct damaged *out)
     err_t refused, err;
 
     *out = (struct damaged){0};
+    u->task.where = utl_installation_of(&u->task.arena, data_dir);
     refused = open_intact(&u->task, data_dir, wal_dir, &out->salvage.member);
     if (!may_be_damage(refused))
         return refused;

@@ -4,6 +4,7 @@
 #include <sys/time.h>
 #include <unistd.h>
 
+#include "base/encoding/text.h"
 #include "base/os/resolve.h"
 #include "base/url.h"
 #include "cmd/orloputl/damaged.h"
@@ -45,6 +46,11 @@ static bool listens(const char *peer_url)
     return found;
 }
 
+static const char *number(struct utl *u, uint64_t n)
+{
+    return text_printf(&u->task.arena, "%" PRIu64, n);
+}
+
 /* Without the member's certificates, an open peer port is all that can be seen of another member. */
 static err_t check_quorum_is_lost(struct utl *u, const struct survivor *s, bool lost_wal)
 {
@@ -62,21 +68,16 @@ static err_t check_quorum_is_lost(struct utl *u, const struct survivor *s, bool 
     }
     fflush(stdout);
     if (lost_wal && others_run)
-        return utl_fail(
-            u, ERR_CONFIG,
-            "another member runs. If the others have quorum, remove this member and add it again. Otherwise compare: "
-            "`orlopctl recover` shows their logs, and changes nothing. If none has a term above %" PRIu64
-            ", or that term and at least index %" PRIu64 ", stop the others, "
-            "and run this again. If one does, leave this member stopped, and run `orlopctl recover --yes`",
-            s->end.term, s->end.index);
+        return task_refuse(
+            &u->task, (struct condition){CONDITION_RECOVERY_OTHER_RUNS,
+                                         .facts = {.what = number(u, s->end.term), .count = number(u, s->end.index)}});
     if (lost_wal || running <= voters / 2)
         return OK;
     if (voters == 1 && s->member_count == 1)
-        return utl_fail(u, ERR_CONFIG, "%s is a cluster of one already: start it", s->name);
-    return utl_fail(u, ERR_CONFIG,
-                    "with this member, %zu of %zu voters would run, which is a quorum. Start it, and run `orlopctl "
-                    "recover` if there is still no leader. To recover offline anyway, stop the others first",
-                    running, voters);
+        return task_refuse(&u->task, (struct condition){CONDITION_RECOVERY_NOT_NEEDED, .facts.name = s->name});
+    return task_refuse(&u->task,
+                       (struct condition){CONDITION_RECOVERY_QUORUM_WOULD_RUN,
+                                          .facts = {.count = number(u, running), .total = number(u, voters)}});
 }
 
 static bool awaits_backup(struct utl *u, const struct salvage *m)
@@ -94,10 +95,7 @@ static err_t show_salvage_plan(struct utl *u, const struct salvage *m, const str
     damaged_print(u, m);
     fflush(stdout);
     if (line_has(&u->line, "yes") && awaits_backup(u, m))
-        return utl_fail(
-            u, ERR_CONFIG,
-            "nothing was changed, because the backup may have later writes. Follow the warning. To give them "
-            "up, pass --ignore-backup");
+        return task_refuse(&u->task, (struct condition){.id = CONDITION_RECOVERY_BACKUP_MAY_BE_NEWER});
     if (lacks_members)
         printf("Warning: members have joined that this data does not list. Make sure that they do not run.\n");
     if (lacks_members || s->member_count > 1)

@@ -52,6 +52,7 @@ void utl_number(struct utl_field *f, int64_t n); /* shown and exact */
 /* False unless the data directory is that of a managed member. Exports its S3 variables. */
 struct backup_place;
 bool utl_backup_place_on_host(struct arena *a, const char *data_dir, struct backup_place *out);
+struct installation utl_installation_of(struct arena *a, const char *data_dir);
 
 /* --- commands --- */
 

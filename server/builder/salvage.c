@@ -137,20 +137,10 @@ static err_t build_choice(struct task *task, struct salvage *s, const struct sou
     struct rebuild r = {task, &s->sources, s->choice, s->database, &s->wal, &s->backup, .from = s->dir};
     err_t err;
 
-    if (s->choice.last == 0 && s->backup.problem[0] != '\0')
-        return task_fail(task, ERR_CONFIG,
-                         "%s cannot be recovered without its backup. Bring the backup back, and run this again. Keep "
-                         "this directory: it may have later writes. Only if that backup is lost for good, restore "
-                         "another one (after `init`, with `orlopctl init --recover FILE`); see \"A single server is "
-                         "damaged\" in the manual",
-                         data_dir_path(s->dir));
     if (s->choice.last == 0)
-        return task_fail(task, ERR_CONFIG,
-                         "nothing can be recovered from %s: its database is corrupt or empty, the beginning of its WAL "
-                         "is lost, and no base backup is known to fit. Check that all disks are mounted. Otherwise "
-                         "restore a backup (after `init`, with `orlopctl init --recover FILE`), replace the member, "
-                         "or move the directory away to start empty",
-                         data_dir_path(s->dir));
+        return task_refuse(task, (struct condition){s->backup.problem[0] != '\0' ? CONDITION_RECOVERY_NEEDS_BACKUP
+                                                                                 : CONDITION_RECOVERY_NOTHING_LEFT,
+                                                    .facts.path = data_dir_path(s->dir)});
     err = data_dir_stage(s->dir, incarnation_of(s->dir), task->report, &r.staged);
     if (err != OK)
         return err;

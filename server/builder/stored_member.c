@@ -3,8 +3,10 @@
 #include <errno.h>
 #include <string.h>
 
+#include "admin/activity/activity.h"
 #include "base/mem.h"
 #include "base/os/clock.h"
+#include "server/builder/damage.h"
 #include "server/builder/owner.h"
 
 enum {
@@ -49,6 +51,17 @@ err_t task_assume_owner(struct task *task, const char *data_dir)
                      data_dir, strerror(errno));
 }
 
+/* The usual advice for a locked directory, to stop its process, would interrupt the heal. */
+static err_t refuse_during_heal(struct task *task, const char *data_dir)
+{
+    const struct activity now = activity_read_data_dir(&task->arena, data_dir);
+    const struct installation where = {now.member.installation, .place = task->where.place ?: data_dir,
+                                       task->where.pod};
+    const char *refusal = activity_heal_refusal(&task->arena, &now, &where);
+
+    return refusal == NULL ? OK : task_fail(task, ERR_LOCKED, "%s", refusal);
+}
+
 err_t task_dir_open(struct task *task, const char *data_dir, const char *wal_dir, struct data_dir **out)
 {
     const struct data_dir_options o = {.data_dir = data_dir, .wal_dir = wal_dir};
@@ -56,8 +69,11 @@ err_t task_dir_open(struct task *task, const char *data_dir, const char *wal_dir
     int64_t waited_ms = 0;
     err_t err, waited = OK;
 
-    while (waited == OK && (err = data_dir_open(&o, report, out)) == ERR_LOCKED)
+    while (waited == OK && (err = data_dir_open(&o, report, out)) == ERR_LOCKED) {
+        if (waited_ms == 0 && refuse_during_heal(task, data_dir) != OK)
+            return ERR_LOCKED;
         waited = task_wait_for_lock(task, &waited_ms);
+    }
     if (waited == ERR_STOPPED)
         return waited;
     return err == OK ? OK : task_fail(task, err, "%s", report);
@@ -66,7 +82,10 @@ err_t task_dir_open(struct task *task, const char *data_dir, const char *wal_dir
 err_t stored_member_check(struct task *task, const struct data_dir *dir)
 {
     const enum dir_action action = dir_decide(data_dir_state(dir), DIR_READ, task->report);
+    const enum condition_id damage = damage_of_directory(data_dir_state(dir), &task->where);
 
+    if (damage != CONDITION_NONE)
+        damage_add_step(damage, data_dir_state(dir), &task->where, task->report);
     if (action == DIR_IMPORT)
         task_fail(task, ERR_CONFIG, "%s is not an orlop data directory: it holds etcd's data", data_dir_path(dir));
     return action == DIR_USE ? OK : ERR_CONFIG;
@@ -74,12 +93,10 @@ err_t stored_member_check(struct task *task, const struct data_dir *dir)
 
 static err_t boot(struct task *task, struct stored_member *s, const struct recovery *recovery)
 {
-    char advice[DIR_REPORT_MAX];
     struct boot_options o = {.disk = data_dir_disk(s->dir),
                              .place = s->place,
                              .wal_dir = data_dir_wal(s->dir),
                              .snap_dir = DIR_SNAP_PATH,
-                             .salvage_advice = dir_salvage_advice(data_dir_state(s->dir), advice),
                              .recovery = recovery,
                              .catch_up = true,
                              .raft = {.seed = 1, .heartbeat_ms = 100, .election_ms = 1000},
@@ -100,27 +117,34 @@ static err_t boot(struct task *task, struct stored_member *s, const struct recov
 
 static err_t boot_opened(struct task *task, struct stored_member *s)
 {
-    err_t err;
-
     s->place = mem_zalloc(sizeof *s->place);
     *s->place = (struct kv_place){data_dir_disk(s->dir), "member", open_place, s};
-    err = boot(task, s, NULL);
-    if (err != OK)
-        stored_member_close(s);
-    return err;
+    return boot(task, s, NULL);
 }
 
 err_t stored_member_open(struct task *task, const char *data_dir, const char *wal_dir, struct stored_member *out)
 {
+    err_t err;
+
     *out = (struct stored_member){0};
-    return task_dir_open(task, data_dir, wal_dir, &out->dir) ?: boot_opened(task, out);
+    err = task_dir_open(task, data_dir, wal_dir, &out->dir) ?: boot_opened(task, out);
+    if (out->dir != NULL && (err == ERR_CORRUPT || err == ERR_IO))
+        damage_add_step(CONDITION_HOST_DAMAGED, data_dir_state(out->dir), &task->where, task->report);
+    if (err != OK)
+        stored_member_close(out);
+    return err;
 }
 
 err_t stored_member_open_staged(struct task *task, struct data_dir *target, struct stored_member *out)
 {
+    err_t err;
+
     *out = (struct stored_member){0};
-    return data_dir_open(&(struct data_dir_options){.staged_in = target}, task->report, &out->dir)
-               ?: boot_opened(task, out);
+    err = data_dir_open(&(struct data_dir_options){.staged_in = target}, task->report, &out->dir)
+              ?: boot_opened(task, out);
+    if (err != OK)
+        stored_member_close(out);
+    return err;
 }
 
 err_t stored_member_recover(struct task *task, struct stored_member *s, const struct recovery *recovery)

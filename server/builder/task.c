@@ -33,6 +33,11 @@ static void tell_log(struct task *task, uint64_t done, uint64_t total)
     log_info(task->logger, task->progress.what, F_UINT("done-bytes", done), F_UINT("total-bytes", total));
 }
 
+err_t task_refuse(struct task *task, struct condition why)
+{
+    return task_fail(task, ERR_CONFIG, "%s", condition_message(&task->arena, &why, &task->where));
+}
+
 void task_progress_begin(struct task *task, const char *what)
 {
     task->progress = (struct progress){.what = what};

@@ -9,6 +9,7 @@
 #include <stdint.h>
 #include <stdio.h>
 
+#include "admin/conditions/condition.h"
 #include "base/arena.h"
 #include "base/cli/progress.h"
 #include "base/err.h"
@@ -19,12 +20,13 @@ struct task {
     char report[1024];         /* of task_fail() */
     const char *const *inputs; /* words of the user that may be paths; each may be NULL */
     size_t input_count;
-    sigset_t signals;         /* held back while it runs; asked for by task_progress() */
-    atomic_int signal;        /* the one that came, or 0 */
-    const atomic_int *told;   /* who else takes signals notes them here; NULL: nobody */
-    int64_t lock_timeout_ms;  /* for a directory in use; 0: for ever */
-    const char *etcd_version; /* the cluster version that files for etcd name, as "3.5.0"; NULL: that of the data */
-    bool disables_auth;       /* in files for etcd */
+    sigset_t signals;          /* held back while it runs; asked for by task_progress() */
+    atomic_int signal;         /* the one that came, or 0 */
+    const atomic_int *told;    /* who else takes signals notes them here; NULL: nobody */
+    int64_t lock_timeout_ms;   /* for a directory in use; 0: for ever */
+    const char *etcd_version;  /* the cluster version that files for etcd name, as "3.5.0"; NULL: that of the data */
+    bool disables_auth;        /* in files for etcd */
+    struct installation where; /* of the member, for advice */
     struct progress progress;
     struct logger *logger; /* of a server, which hears of the progress in place of the terminal, or NULL */
     int64_t told_s;        /* when it last did */
@@ -34,6 +36,7 @@ struct task {
 
 /* Notes what went wrong, for people, and returns `err`. */
 err_t task_fail(struct task *task, err_t err, const char *format, ...) __attribute__((format(printf, 3, 4)));
+MUST_CHECK err_t task_refuse(struct task *task, struct condition why); /* ERR_CONFIG, in the catalogue's words */
 
 void task_progress_begin(struct task *task, const char *what); /* "restoring" */
 /* ERR_STOPPED: a signal came; clean up and return it. Call it some ten times a second or more. */

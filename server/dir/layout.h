@@ -8,7 +8,7 @@
 #define DIR_KV_PATH           "member/kv"
 #define DIR_KV_CURRENT_PATH   DIR_KV_PATH "/CURRENT" /* exists once there is a database */
 #define DIR_WAL_PATH          "member/" DIR_WAL_NAME
-#define DIR_SNAP_PATH         "member/snap"
+#define DIR_SNAP_PATH         "member/" DIR_SNAP_NAME
 #define DIR_LOCK_PATH         "member/LOCK"
 #define DIR_PEERS_PATH        "member/peers"
 #define DIR_PEERS_STORED_PATH "member/peers.stored"  /* peer_records.h */
@@ -22,6 +22,7 @@
 #define DIR_BACKUP_PATH       "member/orlop.backup"
 #define DIR_BACKUP_PLACE_PATH "member/orlop.backup-place"
 #define DIR_NO_BACKUP_PATH    "member/ignore-backup" /* 0.9.0 told operators to create it, for --ignore-backup */
+#define DIR_ACTIVITY_PATH     "member/orlop.starts-activity" /* older releases accept names with this prefix */
 #define DIR_JOINED_PATH       "member/orlop.joined"
 #define DIR_FORCED_PATH       "member/orlop.forced"
 #define DIR_ROWS_PATH         "member/rows" /* this and the next: for sorting, while a new member is built */
@@ -33,6 +34,7 @@
 #define DIR_INSTALLING_PATH   "orlop.installing"
 #define DIR_WAL_STAGING_NAME  "orloputl.wal.part"
 #define DIR_INCARNATION_NAME  "orlop.incarnation"
+#define DIR_SNAP_NAME         "snap"
 #define DIR_WAL_NAME          "wal"
 #define DIR_WAL_NOTE_NAME     "orlop.log-dir"
 #define DIR_FORMAT_NAME       "orlop.format"

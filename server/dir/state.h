@@ -90,8 +90,6 @@ enum dir_action {
 MUST_CHECK err_t dir_classify(struct disk *d, const char *path, const char *wal_dir, struct dir_state *out);
 /* Pure. `message` is empty unless the action is DIR_REFUSE. */
 enum dir_action dir_decide(const struct dir_state *s, enum dir_intent intent, char message[DIR_REPORT_MAX]);
-/* What to do if the WAL turns out to be corrupt or lost. Returns `out`. */
-const char *dir_salvage_advice(const struct dir_state *s, char out[DIR_REPORT_MAX]);
 
 /* Makes a member DIR_REMOVED, durably. Its own log never gets the entries of the recovery, so it could otherwise form a
  * quorum with other old members. */

@@ -5,11 +5,8 @@
 #include "base/os/shell.h"
 
 /* In a message $D is the data directory, $Q the same as a shell word, $W the WAL directory, $F its flag if it needs
- * one, $X the detail, and $S what the kept data in the detail lacks. */
-#define SALVAGE                                                                                                        \
-    "run `orloputl recover $Q$F` to see what is intact, or restore a backup. In a cluster with quorum, "               \
-    "remove the member and add it again instead"
-#define IF_LOST ". If the WAL is lost, " SALVAGE
+ * one, $X the detail, and $S what the kept data in the detail lacks. The catalogue has the step for damaged
+ * files (server/builder/damage.h). */
 #define MOVE_MEMBER                                                                                                    \
     ": choose another directory. To use this one, it is enough to move $D/member out of it, and to empty any "         \
     "--wal-dir"
@@ -70,19 +67,17 @@ static const struct {
                      "good, delete " DIR_REMOVED_PATH " to use this old data",
                      {[DIR_RESTORE] = IN_USE}},
     [DIR_WAL_ONLY] = {{KEEPS},
-                      NO_PAIR "$X" FIND_PAIR ". If only member/" DIR_INCARNATION_NAME
-                              " is lost, copy it from the WAL. If the rest is lost too, restore a backup with "
-                              "--set-aside. Otherwise " SALVAGE,
+                      NO_PAIR "$X" FIND_PAIR ". If only member/" DIR_INCARNATION_NAME " is lost, copy it from the WAL",
                       {[DIR_RESTORE] = "$W already exists and is not empty: choose another directory"}},
     [DIR_WAL_MISSING] = {{KEEPS},
-                         "the WAL in $W is missing, but this member has run; put its .wal files back" IF_LOST,
+                         "the WAL in $W is missing, but this member has run; put its .wal files back",
                          {[DIR_RESTORE] = IN_USE}},
-    [DIR_WAL_FOREIGN] = {{KEEPS}, NO_PAIR "$X" FIND_PAIR IF_LOST, {[DIR_RESTORE] = IN_USE}},
+    [DIR_WAL_FOREIGN] = {{KEEPS}, NO_PAIR "$X" FIND_PAIR, {[DIR_RESTORE] = IN_USE}},
     [DIR_WAL_OUTDATED] = {{KEEPS},
                           "the WAL in $W is an outdated copy: it does not list the last start or stop of $D$X. Mount "
-                          "the disk of the WAL that was used then, or pass that as --wal-dir" IF_LOST,
+                          "the disk of the WAL that was used then, or pass that as --wal-dir",
                           {[DIR_RESTORE] = IN_USE}},
-    [DIR_CORRUPT] = {{KEEPS}, "$X. Otherwise " SALVAGE, {[DIR_RESTORE] = IN_USE}},
+    [DIR_CORRUPT] = {{KEEPS}, "$X", {[DIR_RESTORE] = IN_USE}},
     [DIR_NEWER] = {{[DIR_REPLACE] = DIR_KEEP}, "$X", {[DIR_RESTORE] = IN_USE}},
     [DIR_ETCD] = {{[DIR_START] = DIR_IMPORT, [DIR_READ] = DIR_IMPORT},
                   CONVERT,
@@ -140,10 +135,4 @@ enum dir_action dir_decide(const struct dir_state *s, enum dir_intent intent, ch
 
     expand(s, action != DIR_REFUSE ? "" : own != NULL ? own : why, message);
     return action;
-}
-
-const char *dir_salvage_advice(const struct dir_state *s, char out[DIR_REPORT_MAX])
-{
-    expand(s, SALVAGE, out);
-    return out;
 }

@@ -19,21 +19,6 @@ static bool is_forced(const struct boot_options *o)
     return o->force_new_cluster || o->recovery != NULL;
 }
 
-static void add_salvage_advice(const struct boot_options *o, const char *lead, char *report, size_t size)
-{
-    const size_t len = strlen(report);
-
-    if (o->salvage_advice != NULL)
-        snprintf(report + len, size - len, "%s %s", lead, o->salvage_advice);
-}
-
-static void report_corrupt_log(const struct boot_options *o, const struct raft_log_recovered *rec, char *report,
-                               size_t size)
-{
-    snprintf(report, size, "%s", rec->report);
-    add_salvage_advice(o, "; this member cannot start:", report, size);
-}
-
 /* --- a new log ------------------------------------------------------------------------------------------------- */
 
 /* The entries come into being with the log: a log without them would never have a voter. */
@@ -123,7 +108,6 @@ static err_t create_log(const struct boot_options *o, const struct raft_log_opti
     if (applied != 0) {
         snprintf(report, size, "the WAL in %s is missing, but the database has applied entry %llu; put it back",
                  o->wal_dir, (unsigned long long)applied);
-        add_salvage_advice(o, ". If it is lost,", report, size);
         return ERR_CORRUPT;
     }
     b->fresh = true;
@@ -195,11 +179,9 @@ static err_t open_log(const struct boot_options *o, const struct raft_log_snapsh
     }
     err = raft_log_open(&log_options, repair != NULL ? repair->index : status.applied_index, rec, log);
     if (err == ERR_CORRUPT && rec->report[0] != '\0')
-        report_corrupt_log(o, rec, report, size);
-    if (err == ERR_IO && disk_why(o->disk, why, sizeof why) == err) {
+        snprintf(report, size, "%s", rec->report);
+    if (err == ERR_IO && disk_why(o->disk, why, sizeof why) == err)
         snprintf(report, size, "%s", why);
-        add_salvage_advice(o, "; check the disk. If the WAL stays unreadable,", report, size);
-    }
     if (err == OK) {
         b->member_id = rec->member_id;
         b->cluster_id = rec->cluster_id;
@@ -501,7 +483,7 @@ static err_t check_log(const struct boot_options *o, uint64_t applied, char *rep
     err_t err = raft_log_open(&options, applied, &rec, &log);
 
     if (err != OK && rec.report[0] != '\0')
-        report_corrupt_log(o, &rec, report, size);
+        snprintf(report, size, "%s", rec.report);
     raft_log_recovered_deinit(&rec);
     raft_log_close(log);
     return err;
@@ -534,8 +516,6 @@ static err_t open_behind(const struct boot_options *o, const struct raft_log_sna
     log_info(o->logger, "Recovering from snapshot backend", F_UINT("snapshot-index", restore->index));
     FAILPOINT(raftBeforeApplySnap);
     err = kv_swap_recover(o->place, restore, report, report_size);
-    if (err != OK)
-        add_salvage_advice(o, ". Otherwise", report, report_size);
     FAILPOINT(raftAfterApplySnap);
     FAILPOINT(applyBeforeOpenSnapshot);
     if (err == OK)

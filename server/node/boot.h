@@ -41,8 +41,7 @@ struct boot_options {
     size_t heads_bytes_max; /* of the store's options */
     size_t run_bytes_max;   /* of the applier's */
     const char *wal_dir, *snap_dir;
-    const char *salvage_advice; /* ends a report about a corrupt or lost WAL; NULL: none */
-    uint64_t segment_bytes;     /* 0: the default */
+    uint64_t segment_bytes; /* 0: the default */
     bool unsafe_no_sync;
     unsigned storage_format; /* --storage-format; 0: auto */
     const char *peers_path;  /* "member/peers" (incarnations.h); NULL: no such guard */

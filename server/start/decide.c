@@ -61,6 +61,7 @@ static err_t check_force(struct start *m, struct boot_options *o)
 
     log_info(m->logger, "--force-new-cluster: waiting to see whether a majority of the members runs",
              F_UINT("timeout-ms", FORCE_TIMEOUT_MS));
+    start_set_busy(m, &(struct condition){CONDITION_HOST_STARTING, .facts.other = "the other members"});
     err = ask_members_for_quorum(m, FORCE_TIMEOUT_MS, &has_quorum);
     if (err == OK && has_quorum) {
         log_error(m->logger, "ignoring --force-new-cluster: a majority of the members is running",
@@ -356,10 +357,10 @@ static err_t step(struct start *m, struct server_store *out)
     if (s->kind == DIR_REMOVED)
         return replace_removed(m, s->member_id, s->cluster_id);
     err = action == DIR_USE ? boot_or_heal(m, out) : ERR_CORRUPT;
-    if (action == DIR_USE)
-        start_explain_damage(m, err);
-    else
-        start_note_damaged_directory(m);
+    if (action != DIR_USE)
+        start_note_damaged_directory(m, may_be_only_member(m));
+    else if (err != OK)
+        start_note_damage(m, err, may_be_only_member(m));
     return err == ERR_CORRUPT ? replace_unusable(m, DIR_KEPT_BY_AUTO_JOIN) : err;
 }
 

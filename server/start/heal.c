@@ -3,6 +3,7 @@
 
 #include <inttypes.h>
 
+#include "server/builder/damage.h"
 #include "server/builder/salvage.h"
 #include "server/drivers/backup/backup_settings.h"
 #include "server/node/catch_up.h"
@@ -134,41 +135,35 @@ static void explain_failure(const struct healing *h, err_t err)
         note_damage(m, CONDITION_HOST_DAMAGED_ALONE, m->why);
 }
 
-void start_explain_damage(struct start *m, err_t cause)
+void start_note_damage(struct start *m, err_t cause, bool is_alone)
 {
-    const size_t len = strlen(m->why);
-    const char *lead = "; check the disk. If a file stays unreadable,";
-    char advice[DIR_REPORT_MAX];
-
-    if (cause != ERR_CORRUPT && cause != ERR_IO)
-        return;
-    if (cause == ERR_CORRUPT && m->damage == CONDITION_NONE)
-        note_damage(m, CONDITION_HOST_DAMAGED_ALONE, m->why);
-    if (m->damage == CONDITION_HOST_AWAITS_BACKUP)
-        lead = ". Bring the backup back, and start the member again. Only if it is lost for good,";
-    else if (cause == ERR_CORRUPT)
-        lead = ";";
-    snprintf(m->why + len, sizeof m->why - len, "%s %s", lead, dir_salvage_advice(data_dir_state(m->dir), advice));
+    if (m->damage == CONDITION_NONE && (cause == ERR_CORRUPT || cause == ERR_IO))
+        note_damage(m, is_alone ? CONDITION_HOST_DAMAGED_ALONE : CONDITION_HOST_DAMAGED, m->why);
 }
 
-/* A WAL that is only in the wrong place is no damage. */
-void start_note_damaged_directory(struct start *m)
+/* The refusal of the directory says which flags to correct, and a server of `init` has none. */
+static void drop_advice_on_flags(struct start *m, const struct dir_state *s)
 {
-    const struct dir_state *s = data_dir_state(m->dir);
-    char *reason = m->damage_reason;
-
-    if (s->kind == DIR_WAL_MISSING || s->kind == DIR_WAL_OUTDATED)
-        snprintf(reason, DIR_REPORT_MAX, "the WAL in %.900s is %s", s->wal,
-                 s->kind == DIR_WAL_MISSING ? "missing" : "an outdated copy");
-    else if (s->kind == DIR_WAL_ONLY || (s->kind == DIR_WAL_FOREIGN && !s->has_wal_inside))
-        snprintf(reason, DIR_REPORT_MAX,
+    if (s->kind == DIR_WAL_MISSING || (s->kind == DIR_WAL_FOREIGN && !s->has_wal))
+        snprintf(m->why, sizeof m->why, "the WAL in %.900s is missing", s->wal);
+    else if (s->kind == DIR_WAL_OUTDATED)
+        snprintf(m->why, sizeof m->why, "the WAL in %.900s is an outdated copy", s->wal);
+    else if (s->kind != DIR_CORRUPT)
+        snprintf(m->why, sizeof m->why,
                  "the WAL in %.300s and the data directory %.300s do not belong together: %.300s", s->wal, s->path,
                  s->detail);
-    else if (s->kind == DIR_CORRUPT)
-        snprintf(reason, DIR_REPORT_MAX, "%.1000s", s->detail);
-    else
+}
+
+void start_note_damaged_directory(struct start *m, bool is_alone)
+{
+    const struct dir_state *s = data_dir_state(m->dir);
+    const enum condition_id damage = damage_of_directory(s, &m->installation);
+
+    if (damage == CONDITION_NONE)
         return;
-    m->damage = CONDITION_HOST_DAMAGED_ALONE;
+    if (m->installation.kind == INSTALLED_BY_INIT)
+        drop_advice_on_flags(m, s);
+    note_damage(m, damage == CONDITION_HOST_DAMAGED && is_alone ? CONDITION_HOST_DAMAGED_ALONE : damage, m->why);
 }
 
 err_t start_heal_damaged(struct start *m, err_t cause)
@@ -178,6 +173,8 @@ err_t start_heal_damaged(struct start *m, err_t cause)
 
     healing_init(&h, m);
     h.salvage.distrusts_database = m->ended == SERVER_HEAL;
+    if (h.salvage.backup.access.url != NULL)
+        start_set_busy(m, &(struct condition){CONDITION_HOST_STARTING, .facts.other = "the listing of its backup"});
     err = salvage_survey(&h.task, &h.salvage, DAMAGED_TIMEOUT_MS);
     if (cause == ERR_CORRUPT || h.salvage.wal.has_read_error) {
         log_error(m->logger, "the member's data is damaged", F_STR("error", m->why));

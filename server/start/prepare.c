@@ -28,11 +28,10 @@ static err_t import_in_place(struct start *m)
                  task.report[0] != '\0' ? task.report : err_text(err));
         return err;
     }
-    log_warn(
-        m->logger,
-        "imported etcd's data; etcd's old files are kept until you delete them, and etcd must not be started on them",
-        F_STR("kept", kept), F_STR("to-go-back", "orlopctl adopt --back MEMBER-NAME"),
-        F_ID("local-member-id", r.member_id), F_ID("cluster-id", r.cluster_id), F_INT("revision", r.revision));
+    log_warn(m->logger,
+             "imported etcd's data; etcd's old files are kept until you delete them, and will lack every later write",
+             F_STR("kept", kept), F_STR("to-go-back", "orlopctl adopt --back MEMBER-NAME"),
+             F_ID("local-member-id", r.member_id), F_ID("cluster-id", r.cluster_id), F_INT("revision", r.revision));
     return OK;
 }
 
@@ -48,8 +47,10 @@ err_t start_prepare(struct start *m)
     err = data_dir_open(&dir, m->why, &m->dir);
     if (err == OK && dir_decide(data_dir_state(m->dir), DIR_START, m->why) == DIR_IMPORT)
         err = import_in_place(m);
-    if (err == OK)
+    if (err == OK) {
+        start_set_busy(m, &(struct condition){.id = CONDITION_HOST_STARTING});
         err = server_tls_open(c, m->why, sizeof m->why, &m->tls);
+    }
     if (err == OK)
         err = server_ports_bind(c, m->o.socket_mode, m->logger, m->why, sizeof m->why, &m->ports);
     if (err == OK && m->o.bound != NULL)

@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "base/mem.h"
+#include "server/drivers/server_installation.h"
 
 struct start *start_new(const struct start_options *o)
 {
@@ -11,6 +12,8 @@ struct start *start_new(const struct start_options *o)
     m->o = *o;
     m->config = o->host.config;
     m->logger = o->host.logger;
+    m->installation = server_installation(m->config, o->host.embedded != NULL);
+    m->activity = -1;
     m->auto_join = (struct auto_join){.notify = o->waiting, .ctx = o->host.ctx};
     pthread_mutex_init(&m->lock, NULL);
     return m;
@@ -31,17 +34,6 @@ err_t start_error(const struct start *m)
 const char *start_why(const struct start *m)
 {
     return m->why;
-}
-
-struct condition start_damage(const struct start *m)
-{
-    return (struct condition){m->damage, .facts.reason = m->damage_reason};
-}
-
-void start_set_busy(struct start *m, const struct condition *c)
-{
-    if (m->o.busy != NULL)
-        m->o.busy(m->o.host.ctx, c);
 }
 
 void start_set_stoppable(struct start *m, bool stoppable)
@@ -78,7 +70,7 @@ static err_t run(struct start *m, struct server *s, const struct server_store *s
     m->member_id = store->booted.member_id;
     m->cluster_id = store->booted.cluster_id;
     start_set_stoppable(m, true);
-    start_set_busy(m, NULL);
+    start_set_busy(m, &(struct condition){.id = CONDITION_NONE});
     set_running(m, s);
     m->ended = server_run(s);
     set_running(m, NULL);
@@ -103,7 +95,8 @@ static void heal(struct start *m)
     m->ended = err == OK || err == ERR_STOPPED ? SERVER_REOPEN : SERVER_FATAL;
     if (m->ended != SERVER_FATAL)
         return;
-    start_explain_damage(m, err);
+    start_note_damage(m, err, true);
+    start_add_advice(m);
     log_fatal(m->logger, "cannot replace the corrupt database", F_STR("error", m->why));
     if (m->o.failing != NULL)
         m->o.failing(m->o.host.ctx, m->why);
@@ -140,22 +133,33 @@ static err_t decide_and_run(struct start *m)
     return err;
 }
 
+static enum start_end end_of(const struct start *m)
+{
+    if (m->error != OK)
+        return m->error == ERR_STOPPED ? START_STOPPED : START_REFUSED;
+    return m->ended == SERVER_FATAL ? START_FATAL : START_STOPPED;
+}
+
 enum start_end start_run(struct start *m)
 {
-    err_t err = start_prepare(m);
+    err_t err;
 
+    start_set_busy(m, &(struct condition){.id = CONDITION_HOST_STARTING});
+    err = start_prepare(m);
     while (err == OK && !m->stop && (err = decide_and_run(m)) == OK && runs_again(m))
         continue;
+    m->error = err;
+    if (err != OK && m->why[0] == '\0')
+        snprintf(m->why, sizeof m->why, "starting the member: %s", err_text(err));
+    if (end_of(m) == START_REFUSED)
+        start_add_advice(m);
+    if (end_of(m) != START_STOPPED)
+        start_note_failure(m);
+    start_end_activity(m);
     server_ports_close(&m->ports);
     dropped_locks_deinit(&m->dropped_locks);
     server_tls_close(&m->tls);
     data_dir_close(m->dir);
     arena_deinit(&m->memory);
-    start_set_busy(m, NULL);
-    m->error = err;
-    if (err != OK && m->why[0] == '\0')
-        snprintf(m->why, sizeof m->why, "starting the member: %s", err_text(err));
-    if (err != OK)
-        return err == ERR_STOPPED ? START_STOPPED : START_REFUSED;
-    return m->ended == SERVER_FATAL ? START_FATAL : START_STOPPED;
+    return end_of(m);
 }

@@ -18,7 +18,6 @@
 #include <stdbool.h>
 #include <sys/types.h>
 
-#include "admin/conditions/condition.h"
 #include "server/drivers/server_ports.h"
 #include "server/server.h"
 
@@ -35,7 +34,6 @@ struct start_options {
     void (*running)(void *ctx, struct server *s);         /* before each server_run(), and with NULL after it */
     void (*bound)(void *ctx, struct server_ports *ports); /* once, before any URL is advertised; it may add a port */
     void (*failing)(void *ctx, const char *why);          /* after a fatal error, before the open calls end */
-    void (*busy)(void *ctx, const struct condition *c);   /* with what, while no port responds; NULL: they do again */
 };
 
 struct start *start_new(const struct start_options *o);
@@ -48,9 +46,8 @@ enum start_end {
 };
 enum start_end start_run(struct start *m);    /* call it once */
 const char *start_why(const struct start *m); /* after START_REFUSED and START_FATAL */
-/* With start_why(), if damaged files are the cause: that without advice. Otherwise its ID is CONDITION_NONE. */
-struct condition start_damage(const struct start *m);
-err_t start_error(const struct start *m); /* OK, unless it was refused or stopped before it ran */
-void start_stop(struct start *m);         /* from any thread */
+err_t start_error(const struct start *m);     /* OK, unless it was refused or stopped before it ran */
+void start_note_ready(struct start *m);       /* call it from host.ready: the last failure is over */
+void start_stop(struct start *m);             /* from any thread */
 
 #endif

@@ -5,6 +5,7 @@
 #include <pthread.h>
 #include <stdatomic.h>
 
+#include "admin/conditions/condition.h"
 #include "server/drivers/peers/join_link.h"
 #include "server/drivers/peers/server_recover.h"
 #include "server/drivers/server_boot.h"
@@ -20,8 +21,10 @@ struct start {
     struct logger *logger;
     char why[DIR_REPORT_MAX];
     err_t error;
-    enum condition_id damage; /* see start_damage() */
+    enum condition_id damage; /* if damaged files are the cause of `why` */
     char damage_reason[DIR_REPORT_MAX];
+    struct installation installation;
+    int activity; /* see activity_publish() */
 
     /* from prepare */
     struct data_dir *dir;
@@ -53,13 +56,17 @@ MUST_CHECK err_t start_decide(struct start *m, struct server_store *out);
 MUST_CHECK err_t start_wait(struct start *m, struct join_identity self);
 /* The boot or the run has failed with `cause`, as `why` says. OK: the member was rebuilt. Otherwise that error stays. */
 MUST_CHECK err_t start_heal_damaged(struct start *m, err_t cause);
-/* The boot or the heal has failed for good with `cause`. If damage may be the reason, adds the advice to `why`. */
-void start_explain_damage(struct start *m, err_t cause);
-void start_note_damaged_directory(struct start *m); /* if that is why dir_decide() has refused it */
+/* The boot or the heal has failed for good with `cause`. Sets `damage` if that may be the reason. */
+void start_note_damage(struct start *m, err_t cause, bool is_alone);
+void start_note_damaged_directory(struct start *m, bool is_alone); /* likewise, after dir_decide() has refused it */
 /* Compares a booted member with its backup, and boots it again if that changes it. On error `store` is closed. */
 MUST_CHECK err_t start_heal_behind(struct start *m, struct server_store *store);
 
 void start_set_stoppable(struct start *m, bool stoppable);
+/* Publishes what it does while no port responds; CONDITION_NONE: they do again. */
 void start_set_busy(struct start *m, const struct condition *c);
+void start_end_activity(struct start *m);
+void start_add_advice(struct start *m); /* to `why`, once the member gives up */
+void start_note_failure(const struct start *m);
 
 #endif

@@ -241,7 +241,7 @@ err_t start_wait(struct start *m, struct join_identity self)
     new_joiner(&w, self);
     start_set_stoppable(m, true);
     m->damage = CONDITION_NONE;
-    start_set_busy(m, NULL);
+    start_set_busy(m, &(struct condition){.id = CONDITION_NONE});
     err = run_loop(&w);
     start_set_busy(m, &(struct condition){.id = CONDITION_HOST_STARTING});
     if (err == OK)

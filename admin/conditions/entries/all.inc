@@ -4,4 +4,6 @@
 #include "admin/conditions/entries/settings.inc"
 #include "admin/conditions/entries/backup.inc"
 #include "admin/conditions/entries/outside.inc"
+#include "admin/conditions/entries/start.inc"
+#include "admin/conditions/entries/recovery.inc"
 #include "admin/conditions/entries/host.inc"

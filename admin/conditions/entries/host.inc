@@ -15,6 +15,8 @@ CONDITION(HOST_DISMISSED, "dismissed", BAD, SERVICE,
 CONDITION(HOST_REFUSED, "dismissed", BAD, SERVICE, "{reason}",
     STEP("Run `orlopctl token create` on a member, and `orlopctl join TOKEN` here. To take this server out instead, run "
          "`orlopctl leave --force`."), CAUSE)
+CONDITION(HOST_JUST_RESTORED, "starting", WARN, SERVICE, "the cluster was restored or recovered while doctor ran",
+    STEP("Run `orlopctl doctor` again."), CAUSE)
 CONDITION(HOST_IS_SOLE_COPY, "host_is_copy", BAD, SERVICE,
     "this host is a copy of the cluster's only member, which has run since the copy was made",
     STEP("Run `orlopctl leave --force` here. To move the server, stop the original before you copy it. Only if the "
@@ -22,32 +24,18 @@ CONDITION(HOST_IS_SOLE_COPY, "host_is_copy", BAD, SERVICE,
 CONDITION(HOST_IS_COPY, "host_is_copy", BAD, SERVICE, "this host is a copy of a member that runs elsewhere",
     STEP("Run `orlopctl leave --force` here."), CAUSE)
 
-#define STOPPED      "the member on this host does not run[: {reason}]"
-#define START        "Run `systemctl start orlop`. If it stops again, `journalctl -u orlop` says why."
-#define REMOVE_CAUSE "Remove that cause, and run `systemctl start orlop`."
-#define GIVE_UP_DATA " To give up its data while the others have a quorum, run `orlopctl leave --force`, and then " \
-                     "`orlopctl join TOKEN`."
-CONDITION(HOST_STOPPED, "not_running", BAD, SERVICE, STOPPED, STEP(START GIVE_UP_DATA), .hides_own = "member_down")
+#define STOPPED "the member on this host does not run[: {reason}]"
+#define START   "Run `systemctl start orlop`. If it stops again, `journalctl -u orlop` says why."
+CONDITION(HOST_STOPPED, "not_running", BAD, SERVICE, STOPPED,
+    STEP(START " To give up its data while the others have a quorum, run `orlopctl leave --force`, and then "
+         "`orlopctl join TOKEN`."), .hides_own = "member_down")
 CONDITION(HOST_STOPPED_ALONE, "not_running", BAD, SERVICE, STOPPED, STEP(START), CAUSE)
-CONDITION(HOST_FAILED, "not_running", BAD, SERVICE, STOPPED, STEP(REMOVE_CAUSE GIVE_UP_DATA), .hides_own = "member_down")
-CONDITION(HOST_FAILED_ALONE, "not_running", BAD, SERVICE, STOPPED, STEP(REMOVE_CAUSE), CAUSE)
-CONDITION(HOST_DAMAGED_ALONE, "not_running", BAD, SERVICE, STOPPED,
-    STEP("Mount any disk that is missing. Otherwise run `orlopctl recover`. It first shows what the database, the backup "
-         "and the WAL still have."), CAUSE)
-CONDITION(HOST_AWAITS_BACKUP, "not_running", BAD, SERVICE,
-    "the member on this host is damaged, and cannot use its backup: {reason}",
-    STEP("Bring the backup back, or correct its place or credentials with `orlopctl settings set`. The member then heals at "
-         "its next start. Only if the backup is lost for good, run `orlopctl recover`, which first shows its plan."), CAUSE)
-#define STARTS "the member on this host is starting"
-#define WAIT   STEP("Wait, and run `orlopctl doctor` again. `journalctl -u orlop` shows what it does.")
-CONDITION(HOST_STARTING, "starting", BAD, SERVICE, STARTS, WAIT, .hides_own = "member_down")
-CONDITION(HOST_STARTING_ALONE, "starting", BAD, SERVICE, STARTS, WAIT, CAUSE)
-#undef STARTS
-#undef WAIT
-CONDITION(HOST_HEALING, "healing", BAD, SERVICE,
-    "the member on this host is healing its damaged files[: {percent}% done][. Its last run failed: {reason}]",
-    STEP("Wait: it serves again when it has finished. `orlopctl doctor` shows how far it is. To give the heal up, run "
-         "`systemctl stop orlop`."), CAUSE)
+#undef STOPPED
+#undef START
+CONDITION(HOST_BACKUP_UNREAD, "data_not_compared", BAD, SERVICE,
+    "the backup in {url} may be newer than this host's data, but cannot be read: {reason}",
+    STEP("Bring the backup back, or name its new place as --backup-target, and run this again. Only if it is lost for "
+         "good, add --backup-target none, which recovers from this host's data."), CAUSE)
 CONDITION(HOST_DATA_UNREAD, "data_not_compared", BAD, SERVICE,
     "this host's data may be newer than the backup, but cannot be read: {reason}",
     STEP("To compare it, stop orlop, mount all disks, and run this again. To restore the backup anyway, add --history "
@@ -57,10 +45,6 @@ CONDITION(HOST_DATA_UNRELATED, "data_not_compared", BAD, SERVICE,
     "writes that the other lacks",
     STEP("To keep this host's data, run `systemctl start orlop`. To restore the backup, add --history {history}. This "
          "host's data is then kept aside."), CAUSE)
-#undef STOPPED
-#undef START
-#undef REMOVE_CAUSE
-#undef GIVE_UP_DATA
 CONDITION(HOST_LOST_ADDRESS, "address_lost", BAD, SERVICE, "the member runs, but this host no longer has its address {what}",
     STEP("Run `orlopctl join --address ADDRESS` here, with the new one."), CAUSE)
 CONDITION(HOST_PEER_PORT_CLOSED, "peer_port_closed", BAD, SERVICE,

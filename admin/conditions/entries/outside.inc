@@ -45,8 +45,12 @@ CONDITION(MEMBER_SILENT, "member_silent", BAD, SERVICE,
          "log: it may be opening its data, or be paused.")
     CHART("Read the pods' logs. If most volumes are permanently lost, run `orlopctl recover`, which first shows its plan."))
 
+#define CHECK_ADDRESS "Check that a member is running and listens on this address."
 CONDITION(ADDRESS_UNREACHABLE, "endpoint_down", WARN, SERVICE, "unreachable: {reason}",
-    STEP("Check that a member is running and listens on this address."))
+    STEP(CHECK_ADDRESS " If it has failed, "
+         "`orlopctl doctor --endpoints DATA-DIR` on its host says why.")
+    INIT(CHECK_ADDRESS) CHART(CHECK_ADDRESS) EMBEDDED(CHECK_ADDRESS) ETCD(CHECK_ADDRESS))
+#undef CHECK_ADDRESS
 CONDITION(ENDPOINT_DOWN, "endpoint_down", WARN, OTHER, "this endpoint does not respond: {reason}",
     STEP("If a member runs there, read its log. Otherwise start it, or remove it from --endpoints. A removed member must "
          "not start on its old data."))

@@ -28,6 +28,14 @@ CONDITION(DISK_LOW, "disk_low", WARN, OTHER, "only {size} of disk space is free"
 CONDITION(WAL_DISK_LOW, "disk_low", WARN, OTHER, "only {size} is free on the disk of its WAL", FREE_DISK_SPACE)
 CONDITION(DISK_FILLS, "disk_low", WARN, OTHER, "its disk will be full in {duration} at the present rate", FREE_DISK_SPACE)
 #undef FREE_DISK_SPACE
+/* The store itself takes more than is free. */
+#define SHRINK_STORE                                                                                                   \
+    "Run `orlopctl compaction {revision}`, which discards the history of overwritten and deleted keys. If that frees "  \
+    "too little, delete keys and compact again, or enlarge the volume"
+CONDITION(DISK_LOW_BY_STORE, "disk_low", WARN, OTHER, "only {size} of disk space is free, and its store has {total}",
+    STEP(SHRINK_STORE ". Writes are rejected when the disk is full.")
+    CHART(SHRINK_STORE " data-{name}. Writes are rejected when it is full."))
+#undef SHRINK_STORE
 CONDITION(INODES_LOW, "inodes_low", WARN, OTHER, "its disk has {count} free inodes",
     STEP("Delete other files on that file system; `df -i` shows the inodes. Without any, writes fail."))
 #define FASTER_DISK                                                                                                    \
@@ -173,6 +181,17 @@ CONDITION(KEPT_DIVERGED, "kept_data", WARN, OTHER,
 CONDITION(KEPT_MIGRATED, "kept_data", NOTE, OTHER,
     "keeps the datastore from before the migration in {path}[ ({size})], which lacks every later write",
     DELETE_KEPT("When you no longer want to roll back to it"), .is_local = true)
+CONDITION(KEPT_ETCD, "kept_data", NOTE, OTHER,
+    "keeps etcd's files from before the last conversion in {path}[ ({size})], which lack every later write",
+    DELETE_KEPT("A rollback to etcd does not need them; they can only undo a single member's conversion. When you no longer "
+                "want that"), .is_local = true)
+CONDITION(KEPT_EARLIER_ETCD, "kept_data", NOTE, OTHER,
+    "keeps etcd's files from an earlier conversion in {path}[ ({size})]; a later conversion has kept other ones",
+    DELETE_KEPT("No rollback uses them. Unless you need their old keys"), .is_local = true)
+CONDITION(KEPT_UNUSED, "kept_data", NOTE, OTHER,
+    "does not use the data in {path}[ ({size})], which was put there by hand, and may have keys that the cluster lacks",
+    DELETE_KEPT("If keys are missing from a single member, stop it, move the directory named member away, and give this one "
+                "that name. If you do not need it"), .is_local = true)
 CONDITION(KEPT_WAL, "kept_data", NOTE, OTHER, "keeps the WAL of replaced or damaged data in {path}[ ({size})]",
     DELETE_KEPT("When you delete that data"), .is_local = true)
 CONDITION(KEPT_OTHER, "kept_data", NOTE, OTHER, "keeps files that an earlier member or command left in {path}[ ({size})]",

@@ -5,8 +5,8 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
+#include "admin/activity/activity.h"
 #include "admin/conditions/condition.h"
-#include "admin/managed/activity.h"
 #include "base/os/clock.h"
 #include "base/os/whole_file.h"
 #include "cmd/orlopctl/cluster/founding.h"
@@ -89,8 +89,15 @@ static struct point with_facts_of_backup(struct ctl *c, struct point data, const
     return data;
 }
 
+/* A local backup that does not exist has nothing to compare. */
+static bool is_given_up(const struct setup *s, const struct point *backup)
+{
+    return backup->backup.is_local &&
+           (strcmp(line_text(&s->c->line, "backup-target"), "none") == 0 || !local_exists(s->m.backup_dir));
+}
+
 /* Returns the newer of the backup and this host's data, which orloputl completes from the backup if it is damaged.
- * If they cannot be compared, that is the backup, and `doubt` says why. */
+ * If they cannot be compared, that is the backup if it can be read, and `doubt` says why. */
 static struct point compare_with_data(struct member_setup *ms, struct point backup, struct condition *doubt)
 {
     struct setup *s = ms->s;
@@ -111,8 +118,13 @@ static struct point compare_with_data(struct member_setup *ms, struct point back
     if ((s->old == NULL && !ms->owns_data) || names_point(&c->line))
         return backup;
     /* Damaged files alone are the newest data only if the target is lost, which --backup-target none says. */
+    if (!has_backup && data.facts.lacks_backup && !backup.backup.is_local)
+        return backup;
+    if (!has_backup && !is_given_up(s, &backup))
+        *doubt =
+            (struct condition){CONDITION_HOST_BACKUP_UNREAD, .facts = {.url = backup.place, .reason = backup.error}};
     if (!has_backup)
-        return data.facts.lacks_backup && !backup.backup.is_local ? backup : with_facts_of_backup(c, data, &backup);
+        return with_facts_of_backup(c, data, &backup);
     newest = own_data_compare(&s->m, &data, &backup);
     if (newest == NEWEST_DATA)
         return with_facts_of_backup(c, data, &backup);

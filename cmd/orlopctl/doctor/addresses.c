@@ -154,7 +154,7 @@ static struct survey_endpoint survey_endpoint(struct doctor *d, const struct pro
     if (a->status == NULL || a->status->header == NULL) {
         e.error = a->why ?: "its response has no header";
         e.is_member = a->status == NULL && belongs_to_member(d, a);
-        e.wait = e.is_member ? e.wait : doctor_ask_wait(d->c, a);
+        e.wait = e.is_member ? e.wait : doctor_ask_wait(d, a);
         return e;
     }
     e.cluster_id = a->status->header->cluster_id;

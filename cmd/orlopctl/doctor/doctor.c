@@ -53,6 +53,10 @@ static void survey(struct doctor *d)
         if (p->status != NULL)
             probe_report(d->c, p);
     d->survey.cluster = probe_input(d->c, d->members, d->count);
+    /* A directory as the endpoint does not show whether its member is embedded. */
+    if (d->local.place != NULL && d->survey.cluster.installation.kind == INSTALLED_EMBEDDED &&
+        d->local.kind != INSTALLED_BY_CHART)
+        d->survey.cluster.installation = d->local;
     d->survey.cluster.proof_age_ms_max = 1; /* earlier proofs have not written to the disk */
     doctor_survey_members(d);
     await_proofs(d, began_ms);

@@ -12,7 +12,7 @@
 #ifndef ORLOP_CMD_ORLOPCTL_DOCTOR_DOCTOR_H
 #define ORLOP_CMD_ORLOPCTL_DOCTOR_DOCTOR_H
 
-#include "admin/managed/activity.h"
+#include "admin/activity/activity.h"
 #include "cmd/orlopctl/doctor/rules/rules.h"
 #include "cmd/orlopctl/probe.h"
 
@@ -22,12 +22,13 @@ struct doctor {
     size_t count;
     struct survey survey;
     struct activity first_activity; /* of a managed host's member, before any request */
+    struct installation local; /* of another member whose activity was found; `place` is its data directory, or NULL */
 };
 
 #define DOCTOR_EACH(p, d) for (struct probe *p = (d)->members; p < (d)->members + (d)->count; p++)
 
 void doctor_find_members(struct doctor *d);
-struct survey_wait doctor_ask_wait(struct ctl *c, const struct probe *p);
+struct survey_wait doctor_ask_wait(struct doctor *d, const struct probe *p);
 void doctor_survey_members(struct doctor *d); /* after their reports */
 void doctor_survey_space(struct doctor *d);
 void doctor_survey_host(struct doctor *d);

@@ -5,12 +5,33 @@
 #include "base/url.h"
 #include "cmd/orlopctl/doctor/doctor.h"
 #include "cmd/orlopctl/etcdctl/endpoint.h"
+#include "cmd/orlopctl/host/local_activity.h"
 
-struct survey_wait doctor_ask_wait(struct ctl *c, const struct probe *p)
+static struct survey_activity survey_activity(const struct local_activity *found)
 {
-    struct http_facts facts = {0};
-    const char *reason = text_after(probe_fetch(c, p, "/readyz", &facts), "[-]auto_join failed: ");
+    const struct activity *a = &found->activity;
 
+    return (struct survey_activity){.id = a->id,
+                                    .damage = a->failure.damage,
+                                    .percent = a->percent,
+                                    .waits_for = a->waits_for,
+                                    .failure = *a->failure.message == '\0' ? NULL : a->failure.reason,
+                                    .data_dir = found->data_dir,
+                                    .wal_dir = a->member.wal_dir};
+}
+
+struct survey_wait doctor_ask_wait(struct doctor *d, const struct probe *p)
+{
+    struct ctl *c = d->c;
+    const struct local_activity found = local_activity_find(&c->arena, p->endpoint);
+    struct http_facts facts = {0};
+    const char *reason;
+
+    if (found.data_dir != NULL) {
+        d->local = (struct installation){found.activity.member.installation, .place = found.data_dir};
+        return (struct survey_wait){.local = survey_activity(&found)};
+    }
+    reason = text_after(probe_fetch(c, p, "/readyz", &facts), "[-]auto_join failed: ");
     if (reason == NULL)
         return (struct survey_wait){.is_silent = facts.connected && facts.unreachable};
     return (struct survey_wait){.reason = ctl_text(c, "%.*s", (int)strcspn(reason, "\n"), reason)};
@@ -53,12 +74,12 @@ static bool try_reads(struct doctor *d)
     return served;
 }
 
-static struct survey_member survey_member(struct ctl *c, const struct probe *p)
+static struct survey_member survey_member(struct doctor *d, const struct probe *p)
 {
     return (struct survey_member){
         .endpoint = p->endpoint,
         .error = p->status == NULL ? p->why : NULL,
-        .wait = p->status == NULL || p->is_learner ? doctor_ask_wait(c, p) : (struct survey_wait){0},
+        .wait = p->status == NULL || p->is_learner ? doctor_ask_wait(d, p) : (struct survey_wait){0},
         .advertised_url = p->member->n_clienturls > 0 ? p->member->clienturls[0] : NULL,
         .advertised_error = p->advertised_error,
         .shares_url = p->shares_url,
@@ -92,7 +113,7 @@ void doctor_survey_members(struct doctor *d)
     s->cluster.has_quorum = try_reads(d);
     s->members = arena_alloc(&d->c->arena, (d->count + 1) * sizeof *s->members);
     for (size_t i = 0; i < d->count; i++)
-        s->members[i] = survey_member(d->c, &d->members[i]);
+        s->members[i] = survey_member(d, &d->members[i]);
 }
 
 bool doctor_has_kept_of(const struct doctor *d, const char *name)

@@ -2,7 +2,6 @@
 #include <stdlib.h>
 #include <sys/statvfs.h>
 
-#include "admin/conditions/catalogue.h"
 #include "base/os/clock.h"
 #include "cmd/orlopctl/doctor/doctor.h"
 #include "cmd/orlopctl/host/address.h"
@@ -77,8 +76,10 @@ static void survey_server(struct site *s, const struct managed_member *one)
     struct survey_server *server = &out->servers[out->count];
 
     if (out->count++ == 0)
-        out->own = (struct survey_own_member){
-            .serves = r.serves, .responds = r.status != 0, .is_unreachable = r.is_unreachable};
+        out->own = (struct survey_own_member){.serves = r.serves,
+                                              .responds = r.status != 0,
+                                              .is_unreachable = r.is_unreachable,
+                                              .is_restored = r.said.verdict == MANAGED_REPLACED};
     if (s->cluster_id == 0 && r.error == NULL)
         s->cluster_id = r.said.cluster_id;
     out->serving += r.serves && !r.said.cannot_store;
@@ -152,26 +153,27 @@ static struct activity_failure read_old_failure(struct arena *a, const char *mes
     const char *advice = strstr(message, "run `orloputl recover");
 
     if (advice == NULL)
-        return (struct activity_failure){message, "", message};
-    return (struct activity_failure){message, catalogue_entry(CONDITION_HOST_DAMAGED_ALONE)->name,
-                                     text_printf(a, "%.*srecover it", (int)(advice - message), message)};
+        return (struct activity_failure){message, message, CONDITION_NONE};
+    return (struct activity_failure){message, text_printf(a, "%.*srecover it", (int)(advice - message), message),
+                                     CONDITION_HOST_DAMAGED_ALONE};
 }
 
 /* An activity that has ended during the survey still explains the requests that got no response. */
 static void survey_activity(const struct site *s, struct survey_own_member *own)
 {
     const struct activity now = activity_read(s->m.arena, s->m.dir);
-    const bool has_ended = *now.condition == '\0' && *now.failure.message == '\0';
+    const bool has_ended = now.id == CONDITION_NONE && *now.failure.message == '\0';
     const struct activity *shown = has_ended ? &s->d->first_activity : &now;
     const struct activity_failure failure =
-        now.failure.condition != NULL ? now.failure : read_old_failure(s->m.arena, now.failure.message);
+        now.failure.reason != NULL ? now.failure : read_old_failure(s->m.arena, now.failure.message);
 
-    own->activity = catalogue_find(shown->condition ?: "");
+    own->activity = shown->id;
+    own->waits_for = shown->waits_for;
     own->percent = shown->percent;
     if (own->responds)
         return;
     own->failure = or_null(failure.reason) ?: full_disk(&s->m);
-    own->damage = catalogue_find(failure.condition);
+    own->damage = failure.damage;
 }
 
 static bool runs_without_address(const struct site *s)

@@ -3,6 +3,7 @@
 
 #include "base/cli/table.h"
 #include "base/moment.h"
+#include "cmd/orlopctl/probe.h"
 #include "cmd/orlopctl/recover/recover.h"
 
 enum { COLUMNS = 6 };
@@ -75,38 +76,36 @@ void plan_print_survivors(struct ctl *c, const struct survey *s)
 
 /* --- refusals --- */
 
+const char *plan_message(struct ctl *c, enum condition_id id, struct condition_facts facts)
+{
+    const struct installation where = probe_input(c, NULL, 0).installation;
+
+    return condition_message(&c->arena, &(struct condition){id, .facts = facts}, &where);
+}
+
 static const char *ranking_refusal(struct ctl *c, const struct survey *s)
 {
     const struct ranking *r = &s->ranking;
 
     switch (r->verdict) {
     case RANKING_HAS_LEADER:
-        return ctl_text(c,
-                        "the cluster has quorum: %s has a leader. A recovery would split it. To replace a member "
-                        "that is gone, add a new one",
-                        name_of(s, r->cause));
+        return plan_message(c, CONDITION_RECOVERY_HAS_LEADER, (struct condition_facts){.name = name_of(s, r->cause)});
     case RANKING_SEVERAL_CLUSTERS:
-        return ctl_text(c,
-                        "%s belongs to cluster %" PRIx64 ", and %s to cluster %" PRIx64 ". A restore gives a cluster a "
-                        "new ID and a higher revision. Stop the outdated member, and run this again",
-                        name_of(s, r->best), r->best->cluster_id, name_of(s, r->cause), r->cause->cluster_id);
+        return plan_message(c, CONDITION_RECOVERY_SEVERAL_CLUSTERS,
+                            (struct condition_facts){.name = name_of(s, r->best),
+                                                     .id = ctl_text(c, "%" PRIx64, r->best->cluster_id),
+                                                     .other = name_of(s, r->cause),
+                                                     .what = ctl_text(c, "%" PRIx64, r->cause->cluster_id)});
     case RANKING_UNSEEN_MEMBER:
-        return ctl_text(c,
-                        "%s is connected to %s, which does not respond to this host at %s. Run this where it does, "
-                        "or stop that member",
-                        name_of(s, r->cause), r->unseen->name, r->unseen->peer_url);
+        return plan_message(c, CONDITION_RECOVERY_UNSEEN_MEMBER,
+                            (struct condition_facts){
+                                .name = name_of(s, r->cause), .other = r->unseen->name, .url = r->unseen->peer_url});
     case RANKING_QUORUM_RUNS:
-        return ctl_text(c,
-                        "%zu of %zu voters run, which is a quorum, but they have no leader. Their logs say why: fix "
-                        "the network or the certificates between them, or start the other voters if a disk was rolled "
-                        "back. To recover anyway, stop all but the best survivor",
-                        r->running_voters, r->voters);
+        return plan_message(c, CONDITION_RECOVERY_QUORUM_RUNS,
+                            (struct condition_facts){.count = ctl_text(c, "%zu", r->running_voters),
+                                                     .total = ctl_text(c, "%zu", r->voters)});
     case RANKING_NO_DATA:
-        return "no running member has usable data. If one runs, check that --peer-urls names its peer port, usually "
-               "2380. "
-               "Start every member that still has its data, and run this again. If there is none, restore a backup "
-               "with `orloputl backup restore` or --auto-restore. For a member whose WAL is corrupt, use `orloputl "
-               "recover`";
+        return plan_message(c, CONDITION_RECOVERY_NO_DATA, (struct condition_facts){0});
     case RANKING_RECOVER:
         break;
     }
@@ -116,14 +115,15 @@ static const char *ranking_refusal(struct ctl *c, const struct survey *s)
 /* Without the witness's evidence, the plan only advises the comparison. */
 static const char *corrupt_member_refusal(struct ctl *c, const struct survey *s)
 {
+    const struct survivor *best = s->ranking.best;
+
     for (const struct peer *p = s->peers; p < s->peers + s->peer_count; p++)
-        if (p->state == PEER_CORRUPT && s->ranking.best->ran_alone != 0)
-            return ctl_text(c,
-                            "the witness shows that %s may have writes that %s lacks, and they may be intact although "
-                            "it cannot start. Stop %s, and run `orloputl "
-                            "recover` on its data directory. If that shows a revision above %" PRId64
-                            ", recover there. Otherwise leave it stopped, and run this again",
-                            p->name, name_of(s, s->ranking.best), p->name, s->ranking.best->end.revision);
+        if (p->state == PEER_CORRUPT && best->ran_alone != 0)
+            return plan_message(c, CONDITION_RECOVERY_DAMAGED_MAY_BE_NEWER,
+                                (struct condition_facts){.name = p->name,
+                                                         .other = name_of(s, best),
+                                                         .what = ctl_text(c, "%" PRIu64, best->end.term),
+                                                         .count = ctl_text(c, "%" PRIu64, best->end.index)});
     return NULL;
 }
 
@@ -133,10 +133,8 @@ const char *plan_refusal(struct ctl *c, const struct survey *s)
         if (p->state == PEER_UNKNOWN && s->ranking.verdict != RANKING_HAS_LEADER)
             return ctl_text(c, "cannot ask %s: %s", p->name, p->why);
     if (s->backup.state == BACKUP_UNREADABLE)
-        return ctl_text(c,
-                        "the backup may have writes that %s lacks, but it cannot be compared: %s. Fix that, or pass "
-                        "--ignore-backup",
-                        name_of(s, s->ranking.best), s->backup.why);
+        return plan_message(c, CONDITION_RECOVERY_BACKUP_UNREAD,
+                            (struct condition_facts){.name = name_of(s, s->ranking.best), .reason = s->backup.why});
     return ranking_refusal(c, s) ?: corrupt_member_refusal(c, s);
 }
 

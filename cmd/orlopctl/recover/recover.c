@@ -4,8 +4,10 @@
 #include <stdio.h>
 #include <unistd.h>
 
+#include "base/encoding/text.h"
 #include "base/os/clock.h"
 #include "cmd/orlopctl/commands.h"
+#include "cmd/orlopctl/host/local_activity.h"
 #include "cmd/orlopctl/http.h"
 #include "cmd/orlopctl/probe.h"
 #include "cmd/orlopctl/restore/own_data.h"
@@ -56,10 +58,7 @@ static const char *lone_leader_refusal(struct ctl *c, const struct survivor *bes
 
         probe_status(c, &p, 1);
         if (p.status != NULL && p.status->leader == best->ran_alone)
-            return ctl_text(c,
-                            "the cluster has quorum: %s serves with the witness's vote. A recovery would split it. "
-                            "Repair the network between the members",
-                            *endpoint);
+            return plan_message(c, CONDITION_RECOVERY_HAS_LONE_LEADER, (struct condition_facts){.name = *endpoint});
     }
     return NULL;
 }
@@ -129,6 +128,32 @@ static void carry_out(struct ctl *c, const struct survey *s)
     plan_print_next_steps(s, c->managed != NULL);
 }
 
+static void refuse_if_healing(struct ctl *c, const char *endpoint)
+{
+    const struct local_activity found = local_activity_find(&c->arena, endpoint);
+    const struct installation usual = probe_input(c, NULL, 0).installation;
+    const struct installation embedded = {INSTALLED_EMBEDDED, .place = found.data_dir};
+    const char *refusal = activity_heal_refusal(
+        &c->arena, &found.activity, found.activity.member.installation == INSTALLED_EMBEDDED ? &embedded : &usual);
+
+    if (refusal != NULL)
+        ctl_fail(CTL_ERROR, "%s", refusal);
+}
+
+/* A member that heals responds on no port, so the survey would take it for lost. */
+static void refuse_during_heal(struct ctl *c)
+{
+    if (line_given(&c->line, "peer-urls")) {
+        for (char **url = text_split(&c->arena, line_text(&c->line, "peer-urls"), ","); *url != NULL; url++)
+            refuse_if_healing(c, *url);
+    } else if (local_is_dialled(c)) {
+        own_data_refuse_during_heal(c, c->managed);
+    } else {
+        for (const char **endpoint = ctl_endpoints(c); *endpoint != NULL; endpoint++)
+            refuse_if_healing(c, *endpoint);
+    }
+}
+
 void ctl_recover(struct ctl *c)
 {
     struct survey *s = arena_alloc(&c->arena, sizeof *s);
@@ -136,8 +161,7 @@ void ctl_recover(struct ctl *c)
 
     if (c->line.arg_count > 0)
         ctl_fail(CTL_BAD_ARGUMENTS, "recover takes no arguments; pass peer URLs as --peer-urls");
-    if (local_is_dialled(c) && !line_given(&c->line, "peer-urls"))
-        own_data_refuse_during_heal(c, c->managed);
+    refuse_during_heal(c);
     if (single_server_is_down(c)) {
         single_server_recover(c);
         return;

@@ -6,6 +6,7 @@
 #ifndef ORLOP_CMD_ORLOPCTL_RECOVER_RECOVER_H
 #define ORLOP_CMD_ORLOPCTL_RECOVER_RECOVER_H
 
+#include "admin/conditions/condition.h"
 #include "admin/recovery/ranking.h"
 #include "cmd/orlopctl/ctl.h"
 
@@ -45,6 +46,7 @@ bool survey_backup_is_newest(const struct survey *s);
 const char *survey_first_line(struct ctl *c, const struct buf *page);
 
 void plan_print_survivors(struct ctl *c, const struct survey *s);
+const char *plan_message(struct ctl *c, enum condition_id id, struct condition_facts facts); /* for this installation */
 /* Why there must be no recovery; NULL: there may be one. */
 const char *plan_refusal(struct ctl *c, const struct survey *s);
 void plan_print(struct ctl *c, const struct survey *s);

@@ -1,7 +1,7 @@
 /* The only member of a managed cluster has no survivor to ask, so orloputl recovers its files. */
 #include "cmd/orlopctl/recover/recover.h"
 
-#include "admin/managed/activity.h"
+#include "admin/activity/activity.h"
 #include "cmd/orlopctl/host/address.h"
 #include "cmd/orlopctl/host/setup.h"
 

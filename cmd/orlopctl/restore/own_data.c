@@ -4,18 +4,16 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-#include "admin/conditions/catalogue.h"
-#include "admin/managed/activity.h"
+#include "admin/activity/activity.h"
 #include "server/dir/layout.h"
 
 void own_data_refuse_during_heal(struct ctl *c, const struct managed *m)
 {
     const struct activity now = activity_read(&c->arena, m->dir);
-    const struct condition heal = {catalogue_find(now.condition),
-                                   .facts = {.percent = now.percent, .reason = now.failure.reason}};
+    const char *refusal = activity_heal_refusal(&c->arena, &now, &installation_by_init);
 
-    if (heal.id == CONDITION_HOST_HEALING)
-        ctl_fail(CTL_ERROR, "nothing was changed: %s", condition_message(&c->arena, &heal, &installation_by_init));
+    if (refusal != NULL)
+        ctl_fail(CTL_ERROR, "%s", refusal);
 }
 
 static bool has_segment(const char *wal_dir)
@@ -54,7 +52,8 @@ static struct newest_candidate candidate_of(const struct managed *m, const struc
     const uint64_t cluster = strtoull(p->facts.cluster, NULL, 16);
     const char *record = shared_get(&m->shared, text_printf(m->arena, SHARED_REPLACES "%" PRIx64, cluster));
 
-    return (struct newest_candidate){cluster, p->facts.index, p->facts.revision, .is_replaced = *record != '\0'};
+    return (struct newest_candidate){
+        cluster, {.index = p->facts.index, .revision = p->facts.revision}, .is_replaced = *record != '\0'};
 }
 
 /* The host's state may be older than a restore. The backup's current history then succeeds its relatives (descent.h). */

@@ -91,9 +91,10 @@ static err_t save_snapshot(struct import_job *job, const char *data_dir, const c
         buf_printf(
             &job->warnings,
             "Warning: %s is one of %zu members, and may lack writes that the others have, even if it stopped last. "
-            "Keep all of them stopped, import each, and use the result with the highest revision among those with the "
-            "highest term. This one has term %" PRIu64 ".\n",
-            job->source, m.booted.first->cluster->member_count, kv_view_term(m.booted.first->view));
+            "Keep all of them stopped, import each, and use the result with the highest term, then the highest "
+            "index. This one has term %" PRIu64 " and index %" PRIu64 ".\n",
+            job->source, m.booted.first->cluster->member_count, kv_view_term(m.booted.first->view),
+            m.booted.first->applied_index);
     here = disk_posix_new(".");
     err = db_file_write(&job->u->task, here, path, m.booted.first->view, true);
     disk_destroy(here);

@@ -9,6 +9,7 @@ from pathlib import Path
 
 from testlib import (ETCD, ETCDUTL, ORLOP, ORLOPUTL, Cluster, Member, attempt, b64, expect, expect_equal, folder, free_port, get_text, post,
                      run, served, test, until)
+from testlib.findings import findings
 from testlib import etcd_files
 
 
@@ -290,6 +291,8 @@ def kept_files_block_neither_a_conversion_nor_a_restore():
         expect(Path(member.data_dir, kept, "snap/db").read_bytes() == database, f"{kept} has other data")
         copies = [str(path) for path in Path(member.data_dir).glob("member.etcd*")]
         until(lambda paths=copies: set(paths) <= set(member.attempt("doctor").stdout.split()), f"doctor to name {copies}")
+        last = [finding["what"] for finding in findings(member, "kept_data") if "the last conversion" in finding["what"]]
+        expect(len(last) == 1 and f"/{kept} " in last[0], f"doctor names other files than {kept} as the last: {last}")
         member.stop()
         shutil.rmtree(f"{member.data_dir}/member")
 

@@ -6,7 +6,7 @@ import time
 from pathlib import Path
 
 import layouts
-from doctors import NothingSurvives, advises, examine, heal
+from doctors import NothingSurvives, advises, examine, expect_patience, heal
 from history import Point, Write, read_all
 from k3s_client import ask
 from remains import Piece, backup_pieces, reached_revision, wal_pieces, whole
@@ -15,6 +15,7 @@ from testlib.isolated_host import IsolatedHost
 from world import Site
 
 SECTOR_BYTES = 512
+ACTIVITY_OFFSET = 2048  # admin/activity/activity.h
 RETURN_WRITES = "orlopctl restore --whole-cluster --time now --history"
 
 
@@ -49,6 +50,25 @@ def spoil_some(site: Site, groups: list[list[Path]], r: random.Random) -> dict[P
     return originals
 
 
+def boot_and_ask_during_heal(site: Site, host: IsolatedHost) -> None:
+    """The member is paused for the questions. A heal that ends before the pause is not asked about."""
+    record = host.files / "last-failure"
+    written_before = record.stat().st_mtime_ns
+
+    def activity() -> bytes | None:
+        return None if record.stat().st_mtime_ns == written_before else record.read_bytes()[ACTIVITY_OFFSET:].partition(b"\0")[0]
+
+    host.boot()
+    until(lambda: host.exit_status() or activity() in (b"", b"HOST_HEALING"), "the member to heal, serve or fail", poll_seconds=0.002)
+    if activity() != b"HOST_HEALING":
+        return
+    with host.paused():
+        if host.runs() and activity() == b"HOST_HEALING":
+            codes = expect_patience(site, host, "a heal", "--dial-timeout=300ms", "--command-timeout=300ms")
+            expect("healing" in codes, "doctor is wrong: it misses the heal")
+            host.refuses("is healing", "recover", "--yes")
+
+
 def follow_doctor(site: Site, host: IsolatedHost, awaits_scrub: bool) -> None:
     """One command is enough."""
     commands = []
@@ -63,7 +83,7 @@ def follow_doctor(site: Site, host: IsolatedHost, awaits_scrub: bool) -> None:
             until(lambda: site.view(host), "the recovered member to serve")
         return bool(read_all(host)) and (not awaits_scrub or "table files were verified" in host.attempt("doctor").stdout)
 
-    host.boot()
+    boot_and_ask_during_heal(site, host)
     until(lambda: host.exit_status() or site.view(host), "the member to serve or to fail")
     until(serves, "the member to serve", poll_seconds=0.5)
 

@@ -40,6 +40,16 @@ def advises(problems, command, about=""):
     return any(f"`{command}`" in f["do"] and about in f["what"] for f in problems)
 
 
+def expect_patience(site, host, moment, *flags):
+    """While orlop is at work, no finding begins with a command that gives data up. Returns the codes."""
+    done = host.attempt("doctor", "-w", "jsonl", *flags)
+    found = [f for f in map(json.loads, done.stdout.splitlines()) if f["level"] != "note"]
+    site.note(f"  doctor during {moment}: {[f['code'] for f in found]}")
+    rash = [f for f in found if re.search("`orlopctl (recover|init --recover|leave)[ `]", f["do"].split(". ")[0])]
+    expect(done.returncode in (0, 1) and not rash, f"doctor is wrong during {moment}: {rash or done.stderr}")
+    return {f["code"] for f in found}
+
+
 def rejoin(site, host, source):
     done = host.attempt_set_up("join", site.token(source))
     if not site.ran(host, done) and "stop orlop and move it away" in done.stderr:

@@ -1,10 +1,11 @@
 """Events that restore data: on the site itself, or on a copy beside it."""
 import re
 import time
+from concurrent.futures import ThreadPoolExecutor, wait
 from dataclasses import dataclass
 
 import layouts
-from doctors import heal
+from doctors import expect_patience, heal
 from history import Loss, Point, read_all
 from k3s_client import ask
 from testlib import b64, expect, folder, outlast, run, until
@@ -44,12 +45,21 @@ def choose(site, host, n):
     return saved, f"--time=@{saved.second}" if has_time else None
 
 
+def restore_and_ask(site, host, *words):
+    """On a healthy site, doctor runs again and again beside the restore."""
+    with ThreadPoolExecutor() as pool:
+        restoring = pool.submit(host.attempt, *words)
+        while site.is_healthy and not wait([restoring], timeout=0.2).done:
+            expect_patience(site, host, "a restore")
+        return restoring.result()
+
+
 def restore_cluster(site, n):
     host = pick(site.hosts, n)
     saved, by_time = choose(site, host, n // 3)
     if saved is None:
         return
-    done = host.attempt("restore", "--whole-cluster", by_time if by_time and n % 3 else saved.snapshot, "--yes")
+    done = restore_and_ask(site, host, "restore", "--whole-cluster", by_time if by_time and n % 3 else saved.snapshot, "--yes")
     expect(site.ran(host, done) or not site.is_healthy, f"a command failed on a healthy site: restore: {done.stderr}")
     if done.returncode != 0 and "no longer served" not in done.stdout and "did not confirm" not in done.stderr:
         return

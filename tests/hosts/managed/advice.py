@@ -4,7 +4,7 @@ import re
 import shutil
 from pathlib import Path
 
-from points import backed_up, site
+from points import backed_up, recovery_file, site
 from testlib import ORLOPCTL, expect, expect_equal, folder, run, spawn, test, until
 from testlib.findings import advised, await_finding, findings
 from testlib.host import Host, cluster
@@ -63,6 +63,21 @@ def a_stopped_server_gives_up_its_data_and_doctor_names_what_it_keeps():
     kept = {advised(finding, "rm -r")[2] for finding in findings(c, "kept_data")}
     expect_equal(kept, {str(path) for path in c.root.rglob("*.aside-*")}, "the kept data")
     expect(len(kept) >= 2, f"too little was kept: {kept}")
+
+
+@test
+def a_site_without_a_quorum_and_then_without_data_is_recovered():
+    a, b = site(2)
+    backed_up(a, "k", "v")
+    b.kill()
+    follow(a, await_finding(a, "site_down", "--command-timeout=1s"), "orlopctl recover", "--yes")
+    backed_up(a, "k", "recovered")
+    a.ctl("recovery-file")
+    a.lose_data()
+    finding = await_finding(a.launch(), "no_data", "--command-timeout=1s")
+    a.stop()
+    a.set_up(*advised(finding, "orlopctl init", FILE=str(recovery_file(a)))[1:])
+    expect_equal(a.start().value("k"), "recovered", "the value")
 
 
 def kept_on_disk(host):

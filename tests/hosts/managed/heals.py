@@ -6,7 +6,7 @@ import threading
 from pathlib import Path
 
 from backups import put
-from points import backed_up, recovery_file, site, start
+from points import backed_up, lose_settings, recovery_file, site, start
 from testlib import PATIENCE, at_end, expect, expect_equal, folder, test, until
 from testlib.bucket import Bucket
 from testlib.findings import advised, await_finding
@@ -82,6 +82,18 @@ def data_that_cannot_be_compared_is_given_up_only_for_a_named_point():
     os.unlink(a.data / "member")
     os.rename(linked, a.data / "member")
     expect_equal(a.set_up(*recover, f"--history={named[1]}").start().value("k"), "v", "the value")
+
+
+@test
+def a_host_without_settings_gives_up_an_unreadable_backup_only_when_told_to():
+    bucket = Bucket()
+    a = start(Host("a").set_up("init", f"--backup-target={bucket.target}", env=bucket.env))
+    backed_up(a, "k", "v")
+    recover = "init", lose_settings(a)
+    bucket.refuse = lambda _method, _name: (403, "AccessDenied")
+    a.refuses("Bring the backup back", *recover, *a.identity())
+    expect(not a.files.exists(), "the refused command has set the host up")
+    expect_equal(a.set_up(*recover, "--backup-target", "none").start().value("k"), "v", "the value")
 
 
 @test

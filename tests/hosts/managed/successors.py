@@ -4,6 +4,7 @@ import shutil
 
 from shared_settings import await_finding
 from testlib import expect, expect_equal, folder, test, until, wait_backed_up
+from testlib.findings import advised, findings
 from testlib.host import Host, cluster
 
 
@@ -58,8 +59,8 @@ def a_refused_clone_of_the_only_server_stays_out_while_the_original_is_down():
     for _ in range(2):
         expect(clone.launch().server.wait_exit() == 1 and "is a copy" in clone.server.text(), clone.server.text()[-500:])
         a.stop()
-    await_finding(clone, "is a copy")
-    expect_equal(clone.set_up("init", recover).start().value("k"), "v", "the value")
+    command = advised(findings(clone, "host_is_copy")[0], "orlopctl init", FILE=recover.partition("=")[2])
+    expect_equal(clone.set_up(*command[1:]).start().value("k"), "v", "the value")
 
 
 @test
@@ -71,6 +72,8 @@ def a_stopped_clone_changes_no_setting_and_is_no_second_cluster():
     clone.refuses("nothing was changed", "settings", "set", "--backup-delay=7s")
     clone.refuses("ignores the change", "cert", "revoke", "1" * 32)
     expect("revoked" not in (a.files / "cluster").read_text(), "the clone has revoked a certificate")
+    clone.ctl(*advised(findings(clone, "host_is_copy")[0], "orlopctl leave")[1:], "--yes")
+    expect_equal((clone.files.exists(), sorted(a.voters())), (False, ["a", "b"]), "the clone's settings, and the voters")
 
 
 def choose_the_first(a, b):

@@ -17,6 +17,8 @@ GROWS = INIT, "a_single_server_grows_by_following_the_notes"
 DEAD_SERVER = INIT, "the_dashboard_and_doctor_replace_or_remove_a_dead_server_alike"
 GIVES_UP = INIT, "a_stopped_server_gives_up_its_data_and_doctor_names_what_it_keeps"
 KEPT = INIT, "kept_data_is_named_with_its_size_until_it_is_deleted"
+OUTAGE = INIT, "a_site_without_a_quorum_and_then_without_data_is_recovered"
+BY_HAND_DAMAGE = "server/recovery/activity.py", "doctor_leads_from_a_silent_address_to_the_recovery"
 
 OTHER_PROGRAM = "it is another program's, and only reads"
 ONLY_READS = "it only reads, and does the same in every state; other tests run it"
@@ -24,6 +26,7 @@ NEEDS_KUBERNETES = "it needs a Kubernetes cluster, which CI lacks"
 NEEDS_SYSTEMD = "it needs systemd, and the tests that reach this state start and stop the member themselves"
 NO_GATEWAY = "it needs a k3s that was started under a release without the gateway; hosts/site/boots.py runs it beside a current one"
 SEARCH_ONLY =  "no fixed test reaches this state; the search over a site's life runs it when doctor prints it (hosts/life/doctors.py)"
+AFTER_REFUSAL = "the refusal leaves the state in which the command does what its own tests show (server/recovery/)"
 AS_IN_ANY_STATE = "the cluster serves in this state, so it does what its own tests show"
 
 # For each command: the codes that print it, or "*" for the rest, each with a test as (file, name), or with the reason.
@@ -49,7 +52,8 @@ COMMANDS = {
     "orlopctl adopt": {"version_differs": "it is a dialogue, which tests/etcd/migration/adopt.py holds with mixed clusters"},
     "orlopctl alarm disarm": {"alarm_corrupt": REPLACES_CORRUPT, "alarm_nospace": DELETES},
     "orlopctl alarm list": {"alarm": "no release of orlop or etcd raises an alarm of a third type"},
-    "orlopctl compaction REVISION": {"alarm_nospace largest_prefix quota_high": COMPACTS, "disk_full": FULL_VOLUME},
+    "orlopctl compaction REVISION": {"alarm_nospace largest_prefix quota_high": COMPACTS, "disk_full": FULL_VOLUME,
+                                     "disk_low": AS_IN_ANY_STATE},
     "orlopctl defrag --cluster": {"alarm_nospace": (BY_HAND, "etcd_is_defragmented_at_the_quota"), "quota_high": AS_IN_ANY_STATE},
     "orlopctl del --prefix PREFIX": {"alarm_nospace quota_high": DELETES, "disk_full": FULL_VOLUME},
     "orlopctl doctor": {"*": ONLY_READS},
@@ -58,7 +62,11 @@ COMMANDS = {
     "orlopctl du --history": {"alarm_nospace largest_prefix quota_high": COMPACTS},
     "orlopctl endpoint hashkv --cluster": {"data_partial": READS},
     "orlopctl endpoint status": {"other_cluster": READS},
-    "orlopctl init --recover FILE": {"host_is_copy no_data settings_lost site_down site_moved": SEARCH_ONLY},
+    "orlopctl init --recover FILE": {
+        "host_is_copy": (MANAGED + "successors.py", "a_refused_clone_of_the_only_server_stays_out_while_the_original_is_down"),
+        "no_data": OUTAGE,
+        "settings_lost": "doctor finds this only without --root; hosts/managed/points.py runs the command on such a host",
+        "not_running recovery_refused site_down site_moved": SEARCH_ONLY},
     "orlopctl init --without NAME": {
         "migration_waits": (MANAGED + "existing_k3s.py", "a_migration_is_cancelled_or_completed_without_a_lost_server")},
     "orlopctl join": {"k3s_elsewhere": "no test makes k3s use another datastore behind a member that serves"},
@@ -68,7 +76,10 @@ COMMANDS = {
         "not_running": GIVES_UP,
         "migration_waits": (MANAGED + "existing_k3s.py", "the_newest_server_of_an_embedded_etcd_is_imported")},
     "orlopctl join TOKEN --replace NAME": {"member_down": DEAD_SERVER},
-    "orlopctl leave --force": {"not_running": GIVES_UP, "dismissed host_is_copy member_copied": SEARCH_ONLY},
+    "orlopctl leave --force": {
+        "not_running": GIVES_UP,
+        "host_is_copy": (MANAGED + "successors.py", "a_stopped_clone_changes_no_setting_and_is_no_second_cluster"),
+        "dismissed member_copied": SEARCH_ONLY},
     "orlopctl leave NAME": {
         "member_down": DEAD_SERVER,
         "server_absent": (MANAGED + "whole_cluster.py", "doctor_reports_a_server_that_has_not_rejoined_until_it_is_given_up")},
@@ -81,7 +92,10 @@ COMMANDS = {
         "quorum_lost": (BY_HAND, "a_lost_quorum_is_recovered"),
         "lacks_writes": ("server/witness/failures.py", "a_recovery_names_the_loss_and_fences_the_other_server"),
         "not_running": (MANAGED + "points.py", "after_a_lost_wal_doctor_names_the_command_that_takes_the_backups_writes"),
-        "member_silent no_member_list site_down site_moved tables_damaged": SEARCH_ONLY},
+        "site_down": OUTAGE,
+        "recovery_refused": AFTER_REFUSAL,
+        "member_silent no_member_list site_moved tables_damaged": SEARCH_ONLY},
+    "orlopctl recover --yes": {"recovery_refused": AFTER_REFUSAL},
     "orlopctl recover --peer-urls=PEER-URL-OF-A-SURVIVOR": {
         "member_silent": (BY_HAND, "a_restarted_survivor_is_recovered"),
         "no_member_list": "no member is known here, so there is no survivor to run it on; member_silent has one"},
@@ -114,7 +128,9 @@ COMMANDS = {
     "orloputl backup list": {"*": ONLY_READS},
     "orloputl backup list --target URL": {"*": ONLY_READS},
     "orloputl backup list --target URL -w table": {"*": ONLY_READS},
+    "orloputl recover DATA-DIR": {"recovery_refused": AFTER_REFUSAL},
     "orloputl recover PATH": {
+        "not_running": BY_HAND_DAMAGE,
         "tables_damaged": ("server/recovery/scrub.py", "the_weekly_pass_finds_damage_and_only_a_cluster_repairs_it")},
     "rm -r PATH": {"kept_data": KEPT},
     "systemctl restart k3s": {"gateway_unused": NO_GATEWAY},

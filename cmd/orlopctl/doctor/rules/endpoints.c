@@ -57,10 +57,12 @@ static void check_leaders(const struct verdict_input *in, struct verdict *v)
 static void explain_no_list(const struct survey *s, struct verdict *v)
 {
     const struct survey_endpoint *learner = NULL;
-    size_t waiting = 0, silent = 0, responding = 0;
+    size_t waiting = 0, silent = 0, responding = 0, explained = 0;
 
     EACH_ENDPOINT(e, s) {
-        if (e->wait.reason != NULL)
+        if (rules_add_activity(&e->wait.local, NULL, e->name, v))
+            explained++;
+        else if (e->wait.reason != NULL)
             add_waiting(s, e, v);
         else if (e->wait.is_silent)
             VERDICT_ADD(v, NULL, CONDITION_MEMBER_SILENT, .name = e->name);
@@ -71,6 +73,8 @@ static void explain_no_list(const struct survey *s, struct verdict *v)
         responding += e->error == NULL && !e->is_lone_learner;
         learner = e->is_lone_learner ? e : learner;
     }
+    if (explained > 0 && explained == s->endpoint_count)
+        return;
     if (learner != NULL && responding == 0)
         VERDICT_ADD(v, NULL, CONDITION_ONLY_A_LEARNER, .name = learner->name);
     else if (waiting > 0) /* they close gRPC connections, which the client takes for a wrong scheme */
@@ -94,7 +98,7 @@ void rules_check_endpoints(const struct survey *s, struct verdict *v)
             check_responding(s, e, v);
         else if (e->wait.reason != NULL)
             add_waiting(s, e, v);
-        else if (!e->is_member)
+        else if (!e->is_member && !rules_add_activity(&e->wait.local, NULL, e->name, v))
             add_failed(v, CONDITION_ENDPOINT_DOWN, (struct condition_facts){.name = e->name, .reason = e->error});
     }
     check_leaders(&s->cluster, v);

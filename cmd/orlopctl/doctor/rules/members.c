@@ -64,6 +64,17 @@ static enum condition_id why_unchecked(const struct survey *s, const struct surv
     return seen->advertised_url != NULL ? CONDITION_MEMBER_OUT_OF_REACH : CONDITION_MEMBER_JOINING;
 }
 
+bool rules_add_activity(const struct survey_activity *a, const struct verdict_member *m, const char *name,
+                        struct verdict *v)
+{
+    if (a->id != CONDITION_NONE)
+        VERDICT_ADD(v, m, a->id, .name = name, .percent = a->percent, .other = a->waits_for, .reason = a->failure);
+    else if (a->failure != NULL)
+        VERDICT_ADD(v, m, a->damage ?: CONDITION_HOST_FAILED, .name = name, .reason = a->failure, .path = a->data_dir,
+                    .other = a->wal_dir);
+    return a->id != CONDITION_NONE || a->failure != NULL;
+}
+
 void rules_check_access(const struct survey *s, struct verdict_member *members, struct verdict *v)
 {
     for (size_t i = 0; i < s->cluster.member_count; i++) {
@@ -73,7 +84,9 @@ void rules_check_access(const struct survey *s, struct verdict_member *members, 
 
         if (seen->error == NULL)
             check_responding(seen, m, v);
-        if (seen->wait.reason != NULL) {
+        if (rules_add_activity(&seen->wait.local, m, m->name, v)) {
+            m->is_explained = true;
+        } else if (seen->wait.reason != NULL) {
             VERDICT_ADD(v, m, CONDITION_MEMBER_WAITS, .reason = seen->wait.reason);
             m->is_explained = true;
         } else if (unchecked != CONDITION_NONE) {

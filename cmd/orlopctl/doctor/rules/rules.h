@@ -20,6 +20,9 @@ bool rules_clocks_agree(const struct survey *s);
 
 /* The condition for an error about credentials or TLS, which says nothing about a member's health; else CONDITION_NONE. */
 enum condition_id rules_access_problem(const char *error);
+/* Adds what a member that does not respond has published. `m` may be NULL. False: it has published nothing. */
+bool rules_add_activity(const struct survey_activity *a, const struct verdict_member *m, const char *name,
+                        struct verdict *v);
 void rules_check_endpoints(const struct survey *s, struct verdict *v);
 /* Amends `members`, a copy of the survey's, where one that does not respond is not simply down. */
 void rules_check_access(const struct survey *s, struct verdict_member *members, struct verdict *v);

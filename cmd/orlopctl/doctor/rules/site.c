@@ -37,6 +37,8 @@ static enum condition_id own_fault(const struct survey_site *site)
     const struct survey_own_member *own = &site->own;
     const bool is_alone = site->count == 1;
 
+    if (own->is_restored)
+        return CONDITION_HOST_JUST_RESTORED;
     if (own->refusal != NULL)
         return CONDITION_HOST_REFUSED;
     if (own->is_dismissed)
@@ -68,7 +70,7 @@ static void check_own_member(const struct survey_site *site, const char *name, s
 
     if (fault != CONDITION_NONE)
         VERDICT_ADD(v, NULL, fault, .name = name, .reason = own->refusal ?: own->failure, .what = own->address,
-                    .percent = own->percent);
+                    .percent = own->percent, .other = own->waits_for);
     else if (site->clock_owner != NULL)
         VERDICT_ADD(v, NULL, CONDITION_HOST_CLOCK_WRONG, .time = site->own_time, .other = site->clock_owner,
                     .what = site->its_time);

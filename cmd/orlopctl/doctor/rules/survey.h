@@ -5,9 +5,16 @@
 #include "admin/health/verdict.h"
 #include "base/tls/period.h"
 
+struct survey_activity { /* what a member on this host has published, unless it is of `init`; zeroed: nothing */
+    enum condition_id id, damage; /* as in struct activity */
+    const char *percent, *waits_for, *failure;
+    const char *data_dir, *wal_dir;
+};
+
 struct survey_wait {    /* of an address that does not respond to gRPC */
     const char *reason; /* its /readyz says what --auto-join waits for */
     bool is_silent;     /* it listens but does not respond, like any member that has had no quorum since its start */
+    struct survey_activity local;
 };
 
 struct survey_endpoint { /* an address of --endpoints */
@@ -63,13 +70,14 @@ struct survey_server { /* of a managed cluster, as its peer port shows it */
 
 struct survey_own_member { /* of this host */
     const char *address, *data_dir, *backup_place;
-    const char *refusal;        /* why a member does not share its state with this host */
-    const char *failure;        /* why it last failed */
-    enum condition_id damage;   /* what that failure means for an only member, if its files are the cause */
-    enum condition_id activity; /* while it responds on no port: HOST_STARTING or HOST_HEALING */
-    const char *percent;        /* of that */
+    const char *refusal;             /* why a member does not share its state with this host */
+    const char *failure;             /* why it last failed */
+    enum condition_id damage;        /* what that failure means for an only member, if its files are the cause */
+    enum condition_id activity;      /* while it responds on no port: HOST_STARTING or HOST_HEALING */
+    const char *percent, *waits_for; /* of that */
     bool is_dismissed, is_sole_copy, is_copy, has_moved, has_data;
     bool serves, responds, is_unreachable; /* on its peer port */
+    bool is_restored;                      /* its cluster has replaced the one in the settings that doctor has read */
     bool listens_for_clients, runs_without_address;
 };
 

@@ -321,6 +321,18 @@ static void expect_first(struct fixture *f, const char *text, const char *help)
     arena_deinit(&f->arena);
 }
 
+Test(verdict, a_store_that_fills_its_disk_is_told_to_compact)
+{
+    struct fixture f;
+
+    set_up(&f, "uuu");
+    f.reports[0].disk_bytes = 400000000;
+    f.reports[0].disk_free_bytes = 30000000;
+    f.reports[0].db_bytes = 300000000;
+    f.reports[0].revision = 77;
+    expect_first(&f, "disk space is free", "`orlopctl compaction 77`");
+}
+
 Test(verdict, findings_have_their_figures_and_the_commands_of_their_member)
 {
     struct fixture f;

@@ -126,6 +126,13 @@ Test(doctor_rules, every_endpoint_must_lead_to_a_member)
         {{.error = LOGIN}, LOGIN, "NO_LIST: "},
         {{.error = REFUSED, .wait.reason = "a quorum"}, REFUSED, "MEMBER_WAITS:e NO_LIST_WHILE_WAITING: "},
         {{.error = REFUSED, .wait.is_silent = true}, REFUSED, "MEMBER_SILENT:e NO_LIST_WHILE_SILENT: "},
+        {{.error = REFUSED, .wait.local = {CONDITION_HOST_HEALING, .failure = "x"}}, REFUSED, "HOST_HEALING:e "},
+        {{.error = REFUSED, .wait.local = {CONDITION_HOST_STARTING, .failure = "x"}}, REFUSED, "HOST_STARTING:e "},
+        {{.error = REFUSED, .wait.local.failure = "x"}, REFUSED, "HOST_FAILED:e "},
+        {{.error = REFUSED, .wait.local = {.damage = CONDITION_HOST_DAMAGED, .failure = "x", .data_dir = "d"}},
+         REFUSED,
+         "HOST_DAMAGED:e "},
+        {{.error = REFUSED, .wait.local.id = CONDITION_HOST_STARTING}, NULL, "HOST_STARTING:e "},
         {{.cluster_id = CLUSTER}, LEARNER, "NO_LIST_FROM_LEARNER: "},
         {{.is_lone_learner = true}, LEARNER, "ONLY_A_LEARNER:e "},
     };
@@ -192,6 +199,7 @@ Test(doctor_rules, a_cause_on_this_host_hides_what_follows_from_it_but_not_the_h
         {{.count = 3, .serving = 2, .own = {.is_unreachable = true, .failure = "x"}}, "HOST_FAILED:a "},
         {{.count = 3, .serving = 2, .own.is_dismissed = true}, "HOST_DISMISSED:a "},
         {{.count = 3, .serving = 2, .own.refusal = "x"}, "HOST_REFUSED:a "},
+        {{.count = 3, .serving = 2, .own = {.refusal = "x", .is_restored = true}}, "HOST_JUST_RESTORED:a "},
         {{.count = 3, .serving = 2, .own.is_copy = true}, "HOST_IS_COPY:a "},
         {{.count = 3, .serving = 2, .own.runs_without_address = true}, "HOST_LOST_ADDRESS:a "},
         {{.count = 3, .serving = 2, .own = {.is_unreachable = true, .listens_for_clients = true}},
@@ -220,6 +228,7 @@ Test(doctor_rules, a_cause_on_this_host_hides_what_follows_from_it_but_not_the_h
         set_up(&f);
         silence(&f, 0, false);
         f.judged[1].is_leader = true;
+        f.s.cluster.installation = installation_by_init;
         f.s.site = rows[i].site;
         f.s.site.servers = f.servers;
         f.s.site.own.address = f.s.site.own.data_dir = "x";

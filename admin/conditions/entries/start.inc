@@ -1,0 +1,70 @@
+/* A member that does not respond on its ports: what it has published (admin/activity/activity.h), or why it has failed.
+ * A failed start prints the same step. {path} is the data directory, and {other} a separate WAL directory. */
+
+#define CAUSE .hides_cluster = true, .is_local = true
+#define OWN   .hides_own = "member_down"
+
+#define STARTS "the member on this host is starting[, and waits for {other}][. Its last run failed: {reason}]"
+#define WAIT                                                                                                           \
+    STEP("Wait, and run `orlopctl doctor` again. Its log shows what it does.")                                         \
+    INIT("Wait, and run `orlopctl doctor` again. `journalctl -u orlop` shows what it does.")
+CONDITION(HOST_STARTING, "starting", BAD, SERVICE, STARTS, WAIT, OWN)
+CONDITION(HOST_STARTING_ALONE, "starting", BAD, SERVICE, STARTS, WAIT, CAUSE)
+#undef STARTS
+#undef WAIT
+#define WAIT "Wait: it serves again when it has finished. `orlopctl doctor` shows how far it is."
+CONDITION(HOST_HEALING, "healing", BAD, SERVICE,
+    "the member on this host is healing its damaged files[: {percent}% done][. Its last run failed: {reason}]",
+    STEP(WAIT " A restart only begins the heal again.")
+    INIT(WAIT " To give the heal up, run `systemctl stop orlop`."), CAUSE)
+#undef WAIT
+
+#define STOPPED      "the member on this host does not run[: {reason}]"
+#define REMOVE_CAUSE(init)                                                                                             \
+    STEP("Remove that cause, and start the member again.")                                                             \
+    INIT("Remove that cause, and run `systemctl start orlop`." init)                                                   \
+    CHART("Remove that cause; the pod restarts by itself.")                                                            \
+    EMBEDDED("Remove that cause, and start its program again.")
+#define GIVE_UP_DATA "To give up its data while the others have a quorum, run `orlopctl leave --force`, and then " \
+                     "`orlopctl join TOKEN`."
+CONDITION(HOST_FAILED, "not_running", BAD, SERVICE, STOPPED, REMOVE_CAUSE(" " GIVE_UP_DATA), OWN)
+CONDITION(HOST_FAILED_ALONE, "not_running", BAD, SERVICE, STOPPED, REMOVE_CAUSE(""), CAUSE)
+#undef REMOVE_CAUSE
+
+#define CHECK_DISKS "Check the disk, and mount any that is missing. "
+#define RECOVER     "run `orloputl recover {path}[ --wal-dir {other}]`, which first shows what is intact."
+#define BY_SCRIPT   "restore the backup with the chart's script restore."
+#define NEW_VOLUME  "If the other pods have a quorum, delete this pod and its claim. Otherwise " BY_SCRIPT
+CONDITION(HOST_DAMAGED_ALONE, "not_running", BAD, SERVICE, STOPPED,
+    STEP(CHECK_DISKS "If the files stay damaged or lost, " RECOVER)
+    INIT(CHECK_DISKS "If the files stay damaged or lost, run `orlopctl recover`, which first shows what is intact.")
+    CHART("Check the volume. If the files stay damaged or lost, " BY_SCRIPT), CAUSE)
+/* It may have peers. */
+CONDITION(HOST_DAMAGED, "not_running", BAD, SERVICE, STOPPED,
+    STEP(CHECK_DISKS "If the files stay damaged or lost, and other members have a quorum, remove the member and add it "
+         "again. Otherwise " RECOVER)
+    INIT(CHECK_DISKS "If the files stay damaged or lost, `orlopctl doctor` names the next step.")
+    CHART("Check the volume. " NEW_VOLUME)
+    EMBEDDED(CHECK_DISKS "If the files stay damaged or lost, and other members have a quorum, move the directory away, and "
+             "start the program. Otherwise " RECOVER), OWN)
+CONDITION(HOST_DATA_LOST, "not_running", BAD, SERVICE, STOPPED,
+    STEP("If those files are lost, and other members have a quorum, remove the member and add it again. Otherwise restore "
+         "a backup with --set-aside, which keeps the remaining files.")
+    INIT("If those files are lost, and no other server has the data, run `orlopctl init --recover FILE`, with the "
+         "recovery file. " GIVE_UP_DATA)
+    CHART(NEW_VOLUME), OWN)
+CONDITION(HOST_AWAITS_BACKUP, "not_running", BAD, SERVICE,
+    "the member on this host is damaged, and cannot use its backup: {reason}",
+    STEP("Bring the backup back, and start the member again: it then heals. Only if the backup is lost for good, " RECOVER)
+    INIT("Bring the backup back, or correct its place or credentials with `orlopctl settings set`. The member then heals at "
+         "its next start. Only if the backup is lost for good, run `orlopctl recover`, which first shows its plan.")
+    CHART("Bring the backup back, or correct the chart's values under backup. The member heals when its pod restarts. "
+          "Delete no volume: it may have writes that the backup lacks."), CAUSE)
+#undef CHECK_DISKS
+#undef RECOVER
+#undef BY_SCRIPT
+#undef NEW_VOLUME
+#undef GIVE_UP_DATA
+#undef STOPPED
+#undef OWN
+#undef CAUSE
