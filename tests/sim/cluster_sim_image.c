@@ -282,6 +282,19 @@ static bool awaits_lost_change(const struct cs_member *m)
     return false;
 }
 
+/* Two voters that must confirm each other were both put back to a time before they had met. */
+static bool awaits_restored_stranger(const struct cs_member *m)
+{
+    const struct cs *s = m->sim;
+
+    for (const struct cs_member *o = s->members; o < s->members + s->member_count; o++)
+        if (o != m && o->up && cs_host_of(o)->is_restored && !cs_net_dials(m, o) && !cs_net_dials(o, m))
+            for (const struct cs_member *asker = s->members; asker < s->members + s->member_count; asker++)
+                if (awaits_confirmation(asker, o->id) && awaits_confirmation(asker, m->id))
+                    return true;
+    return false;
+}
+
 /* A forked member is lost to its cluster, which then needs a recovery unless it has three voters. Nor can it confirm
  * that the copy of another voter is gone. */
 bool cs_image_cannot_heal(struct cs *s)
@@ -293,6 +306,8 @@ bool cs_image_cannot_heal(struct cs *s)
     for (const struct cs_member *m = s->members; m < s->members + s->member_count; m++) {
         size_t voters = 0, lost = 0;
 
+        if (m->up && cs_host_of(m)->is_restored && cs_leader(s) == NULL && awaits_restored_stranger(m))
+            return true;
         for (size_t i = 0; m->cluster != NULL && !m->gone && !m->forked && i < m->cluster->member_count; i++) {
             const struct member_info *row = &m->cluster->members[i];
             const struct cs_member *voter = cs_member_by_id(s, row->id);
