@@ -8,7 +8,6 @@
 #include <unistd.h>
 
 #include "base/encoding/text.h"
-#include "base/os/clock.h"
 #include "server/dir/layout.h"
 
 enum { BLOCK_BYTES = 512, DEPTH_MAX = 16, DAY_S = 24 * 3600 };
@@ -84,21 +83,24 @@ static enum report_kept_kind kind_beside(const char *path)
     return had_peers ? REPORT_KEPT_REPLACED : REPORT_KEPT_OTHER;
 }
 
-/* The rename has set the directory's ctime. */
-static bool was_moved_within_a_day(const char *path)
-{
-    struct stat s;
-
-    return lstat(path, &s) == 0 && llabs((int64_t)(clock_unix_ms() / 1000) - s.st_ctime) < DAY_S;
-}
-
 static enum report_kept_kind kind_in_data_dir(const char *path)
 {
     const char *name = strrchr(path, '/') + 1;
 
-    if (text_after(name, DIR_KEPT_AS_DIVERGED) != NULL && was_moved_within_a_day(path))
+    if (text_after(name, DIR_KEPT_AS_DIVERGED) != NULL)
         return REPORT_KEPT_DIVERGED;
     return text_after(name, DIR_KEPT_BY_SALVAGE) != NULL ? REPORT_KEPT_DAMAGED : REPORT_KEPT_REPLACED;
+}
+
+/* After a day, diverged data is replaced data like any other. The rename has set the directory's ctime. */
+static void age_diverged(struct report_kept *list, uint64_t unix_ms)
+{
+    struct stat s;
+
+    for (struct report_kept_item *item = list->items; item < list->items + list->count; item++)
+        if (item->kind == REPORT_KEPT_DIVERGED && lstat(item->path, &s) == 0 &&
+            llabs((int64_t)(unix_ms / 1000) - s.st_ctime) >= DAY_S)
+            item->kind = REPORT_KEPT_REPLACED;
 }
 
 static enum report_kept_kind kind_of_import(const char *path)
@@ -158,7 +160,7 @@ static void find_renamed(struct report_kept *list, struct arena *a, const char *
     free(entries);
 }
 
-void kept_find_of_member(struct report_kept *list, const char *data_dir, const char *wal_dir)
+void kept_find_of_member(struct report_kept *list, const char *data_dir, const char *wal_dir, uint64_t unix_ms)
 {
     static const char *const prefixes[] = {DIR_KEPT_BY_RESTORE, DIR_KEPT_BY_SALVAGE, DIR_KEPT_BY_AUTO_JOIN};
     struct arena arena = {0};
@@ -171,5 +173,6 @@ void kept_find_of_member(struct report_kept *list, const char *data_dir, const c
         if (wal_dir != NULL && *wal_dir != '\0') /* it has the member's suffix (server/dir/replace.h) */
             find_numbered(list, text_printf(&arena, "%s/%s", wal_dir, strchr(prefixes[i], '.') + 1), kind_in_wal_dir);
     }
+    age_diverged(list, unix_ms);
     arena_deinit(&arena);
 }

@@ -9,6 +9,6 @@
 void kept_find_path(struct report_kept *list, enum report_kept_kind kind, const char *path); /* if it exists */
 void kept_find_beside(struct report_kept *list, const char *path);                           /* PATH.aside-N */
 /* In and beside a data directory, and in its WAL directory, which is NULL or "" unless it is separate. */
-void kept_find_of_member(struct report_kept *list, const char *data_dir, const char *wal_dir);
+void kept_find_of_member(struct report_kept *list, const char *data_dir, const char *wal_dir, uint64_t unix_ms);
 
 #endif

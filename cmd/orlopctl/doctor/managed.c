@@ -2,6 +2,7 @@
 #include <stdlib.h>
 
 #include "admin/kept/kept.h"
+#include "base/os/clock.h"
 #include "cmd/orlopctl/doctor/doctor.h"
 #include "cmd/orlopctl/host/members.h"
 #include "cmd/orlopctl/host/unit_file.h"
@@ -83,7 +84,7 @@ static void survey_kept(const struct doctor *d, const struct managed *m, struct 
     const char *usual_data_dir = managed_state_path(m, "data");
 
     if (!doctor_has_kept_of(d, m->name))
-        kept_find_of_member(out, m->data_dir, m->wal_dir);
+        kept_find_of_member(out, m->data_dir, m->wal_dir, clock_unix_ms());
     if (strcmp(usual_data_dir, m->data_dir) != 0)
         kept_find_beside(out, usual_data_dir);
     kept_find_beside(out, m->backup_dir);

@@ -1,12 +1,13 @@
 #include "server/drivers/health/kept_survey.h"
 
 #include "admin/kept/kept.h"
+#include "base/os/clock.h"
 
 static void find(void *ctx)
 {
     struct kept_survey *s = ctx;
 
-    kept_find_of_member(&s->finding, s->data_dir, s->wal_dir);
+    kept_find_of_member(&s->finding, s->data_dir, s->wal_dir, clock_unix_ms());
 }
 
 static void found(void *ctx)
