@@ -3,7 +3,7 @@ import os
 import shutil
 
 from joining import await_problem, cluster_with_data, expect_whole
-from testlib import Cluster, Member, expect, expect_equal, test
+from testlib import Cluster, Member, expect, expect_equal, test, until
 
 
 def take_image(member: Member) -> None:
@@ -49,6 +49,7 @@ def a_sole_voter_that_is_put_back_follows_its_promoted_learner() -> None:
     first, second = cluster[0], cluster.add("second", learner=True).start()
     take_image(first)
     cluster.promote(second)
+    until(lambda: not second.status().get("isLearner"), "the learner to apply its promotion")
     second.put("later", "write")
     put_back(first)
     first.start()
