@@ -98,10 +98,12 @@ def a_clock_step_is_an_error_only_while_it_lasts():
 
 @test
 def a_time_is_refused_while_the_leader_has_a_wrong_clock():
-    cluster, clock = Cluster(), Clock(-60)
-    wrong, right = cluster[0], cluster[1]
-    wrong.env.update(clock.env)
-    cluster.start().transfer_leadership(wrong)
+    cluster = Cluster()
+    clocks = {member: Clock(-60) for member in cluster}
+    for member, clock in clocks.items():
+        member.env.update(clock.env)
+    right = cluster.start().followers()[0]
+    clocks[right].set_offset(0)
     then = moment_ms()
     right.put("k", "later")
     right.server.wait_log("prober found high clock drift")
