@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <time.h>
 
+#include "base/history_id.h"
 #include "base/mem.h"
 #include "server/backup/fork.h"
 #include "server/backup/log.h"
@@ -354,7 +355,7 @@ static const struct backup_object *parent_of(const struct backup_catalog *c, uin
  * bounds that. */
 static uint64_t start_ms_of(const struct backup_catalog *c, uint64_t cluster, uint64_t writer)
 {
-    uint64_t start_ms = writer >> BACKUP_WRITER_RANDOM_BITS;
+    uint64_t start_ms = history_id_start_ms(writer);
 
     for (size_t i = 0; i < c->count; i++) {
         const struct backup_object *o = &c->objects[i];

@@ -33,8 +33,6 @@
 
 #include "server/backup/target.h"
 
-enum { BACKUP_WRITER_RANDOM_BITS = 20 }; /* of a writer's ID; the bits above are its start in Unix milliseconds */
-
 enum backup_reason { /* why a history began; the numbers are in the target */
                      BACKUP_NEW = 1,
                      BACKUP_RESTORED,

@@ -3,6 +3,7 @@
 #include <assert.h>
 #include <stdlib.h>
 
+#include "base/history_id.h"
 #include "base/mem.h"
 #include "base/min.h"
 #include "base/mutant.h"
@@ -88,7 +89,7 @@ static bool is_forked(struct backup_target *t, const struct backup_catalog *c, c
         differs |= match == BACKUP_MATCH_DIFFERS;
         is_reached |= o->kind == BACKUP_LOG && o->last >= tip->anchor;
     }
-    return differs || !is_reached || tip->unix_ms > (link->writer >> BACKUP_WRITER_RANDOM_BITS) + HAND_OVER_MS;
+    return differs || !is_reached || tip->unix_ms > history_id_start_ms(link->writer) + HAND_OVER_MS;
 }
 
 static void mark_forked(struct backup_target *t, struct backup_catalog *c)

@@ -3,6 +3,7 @@
 #include <assert.h>
 #include <stdlib.h>
 
+#include "base/history_id.h"
 #include "base/mem.h"
 #include "base/min.h"
 #include "base/mutant.h"
@@ -160,8 +161,7 @@ static void begin(struct backup_writer *w, const struct backup_facts *f)
     w->retry_ms = w->copy_retry_ms = 0;
     w->object = (struct backup_object){
         .cluster = w->object.cluster,
-        .writer =
-            f->unix_ms << BACKUP_WRITER_RANDOM_BITS | (prng_next(&w->random) & ((1 << BACKUP_WRITER_RANDOM_BITS) - 1)),
+        .writer = f->unix_ms << HISTORY_ID_RANDOM_BITS | (prng_next(&w->random) & ((1 << HISTORY_ID_RANDOM_BITS) - 1)),
         .kind = BACKUP_LOG,
     };
 }
@@ -240,7 +240,7 @@ static void find_tips(struct backup_writer *w, const struct backup_catalog *c)
 static void follow(struct backup_writer *w, uint64_t parent)
 {
     if (w->object.writer <= parent)
-        w->object.writer = parent + 1 + prng_below(&w->random, 1 << BACKUP_WRITER_RANDOM_BITS);
+        w->object.writer = parent + 1 + prng_below(&w->random, 1 << HISTORY_ID_RANDOM_BITS);
     w->object.parent = parent;
     w->phase = NAMES;
 }

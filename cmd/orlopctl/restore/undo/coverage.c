@@ -5,16 +5,14 @@
 #include <unistd.h>
 
 #include "base/buf.h"
+#include "base/history_id.h"
 #include "base/moment.h"
 #include "base/os/clock.h"
 #include "cmd/orlopctl/commands.h"
 #include "cmd/orlopctl/http.h"
 #include "cmd/orlopctl/restore/undo/past.h"
 
-enum {
-    UPLOAD_S = 8,        /* the wait beyond --backup-delay */
-    ID_RANDOM_BITS = 20, /* of a history's ID; the bits above are a time (server/backup/catalog.h) */
-};
+enum { UPLOAD_S = 8 }; /* the wait beyond --backup-delay */
 
 struct range_end {
     uint64_t history; /* 0: there is no range */
@@ -83,12 +81,6 @@ static void add_range(struct buf *histories, struct range_end end, int64_t from,
         last->reach = from == end.revision ? BASE_ONLY : CURRENT;
 }
 
-/* When its newest writer began. */
-static uint64_t start_ms_of(uint64_t history)
-{
-    return history >> ID_RANDOM_BITS;
-}
-
 /* 0: it is no time. */
 static uint64_t unix_ms_of(const char *time)
 {
@@ -103,7 +95,7 @@ static bool is_abandoned(const struct history *h, const struct history *all, siz
 {
     for (const struct history *other = all; other < all + count; other++)
         if (other->end.history > h->end.history && other->end.revision <= now &&
-            start_ms_of(other->end.history) >= unix_ms_of(h->end.time))
+            history_id_start_ms(other->end.history) >= unix_ms_of(h->end.time))
             return true;
     return false;
 }
@@ -257,8 +249,9 @@ uint64_t coverage_history_of(struct ctl *c, int64_t revision, const char *time)
     if (!all.has_several)
         return 0;
     if (time != NULL) /* an earlier time may be one at which the cluster had another history */
-        return strcmp(time, "now") == 0 || unix_ms_of(time) >= start_ms_of(all.own.end.history) ? all.own.end.history
-                                                                                                : 0;
+        return strcmp(time, "now") == 0 || unix_ms_of(time) >= history_id_start_ms(all.own.end.history)
+                   ? all.own.end.history
+                   : 0;
     if (all.own.end.history == 0 && revision > all.selected.revision)
         ctl_fail(CTL_ERROR,
                  "nothing was changed: the newest history in %s ends at revision %" PRId64
