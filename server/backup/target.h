@@ -23,7 +23,8 @@ struct backup_bucket;
 
 struct backup_source { /* the bytes of an object; borrowed for the call */
     uint64_t bytes;
-    uint8_t sha256[32]; /* of them: what arrives must be that */
+    bool is_in_memory;  /* so every read gives the same bytes, and nothing has to be checked */
+    uint8_t sha256[32]; /* otherwise: what is read must have this hash */
     /* Appends `len` bytes from `at`. */
     err_t (*read)(void *ctx, uint64_t at, size_t len, struct buf *out);
     void *ctx;
@@ -101,7 +102,8 @@ MUST_CHECK err_t backup_target_open_bare(const struct backup_access *a, const at
                                          size_t report_size, struct backup_target **out);
 void backup_target_close(struct backup_target *t); /* NULL is fine */
 
-/* An object that is in memory. */
+/* An object that is in memory. The source borrows `content`. */
+struct backup_source backup_source_of(struct bytes *content);
 MUST_CHECK err_t backup_target_put_bytes(struct backup_target *t, const char *name, struct bytes content);
 /* ERR_EXISTS: the name is taken. */
 MUST_CHECK err_t backup_target_create_bytes(struct backup_target *t, const char *name, struct bytes content);

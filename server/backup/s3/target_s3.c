@@ -14,6 +14,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "base/digest.h"
 #include "base/mem.h"
 #include "base/min.h"
 #include "base/os/clock.h"
@@ -292,9 +293,29 @@ static err_t request_object(struct backup_target *t, const char *name, struct s3
     return s3_request_run(s, q);
 }
 
+static err_t hash_source(struct backup_source *s)
+{
+    struct digest *d = digest_sha256_new();
+    struct buf part = {0};
+    err_t err = OK;
+
+    for (uint64_t at = 0; err == OK && at < s->bytes; at += part.len) {
+        buf_clear(&part);
+        err = s->read(s->ctx, at, min_size(s->bytes - at, BACKUP_PART_BYTES), &part);
+        digest_add(d, buf_bytes(&part));
+    }
+    digest_finish(d, s->sha256);
+    buf_deinit(&part);
+    return err;
+}
+
+/* The signature covers the hash of the body. */
 static err_t s3_put(struct backup_target *t, const char *name, const struct backup_source *source)
 {
-    return request_object(t, name, &(struct s3_request){.method = "PUT", .source = source});
+    struct backup_source hashed = *source;
+    const err_t err = source->is_in_memory ? hash_source(&hashed) : OK;
+
+    return err != OK ? err : request_object(t, name, &(struct s3_request){.method = "PUT", .source = &hashed});
 }
 
 static err_t s3_get(struct backup_target *t, const char *name, err_t (*take)(void *ctx, struct bytes part), void *ctx)

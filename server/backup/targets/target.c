@@ -2,7 +2,6 @@
 
 #include <stdio.h>
 
-#include "base/digest.h"
 #include "base/mem.h"
 #include "server/backup/bucket.h"
 
@@ -58,22 +57,24 @@ static err_t read_bytes(void *ctx, uint64_t at, size_t len, struct buf *out)
     return OK;
 }
 
-static err_t put_bytes(struct backup_target *t, const char *name, struct bytes content, bool only_new)
+struct backup_source backup_source_of(struct bytes *content)
 {
-    struct backup_source s = {.bytes = content.len, .read = read_bytes, .ctx = &content, .only_new = only_new};
-
-    digest_sha256(content, s.sha256);
-    return t->ops->put(t, name, &s);
+    return (struct backup_source){.bytes = content->len, .is_in_memory = true, .read = read_bytes, .ctx = content};
 }
 
 err_t backup_target_put_bytes(struct backup_target *t, const char *name, struct bytes content)
 {
-    return put_bytes(t, name, content, false);
+    const struct backup_source s = backup_source_of(&content);
+
+    return t->ops->put(t, name, &s);
 }
 
 err_t backup_target_create_bytes(struct backup_target *t, const char *name, struct bytes content)
 {
-    return put_bytes(t, name, content, true);
+    struct backup_source s = backup_source_of(&content);
+
+    s.only_new = true;
+    return t->ops->put(t, name, &s);
 }
 
 struct gathered {

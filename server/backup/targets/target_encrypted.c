@@ -1,8 +1,9 @@
 /* Wraps a target: encrypts uploads and decrypts downloads (cipher.h). Names are unchanged. The wrapper is also used
  * without keys, to distinguish an encrypted object from a corrupt one.
  *
- * A target needs the hash of an object before its bytes, so put reads and encrypts the source twice. get delivers
- * authenticated chunks only, but finds a truncation at the end: callers must not use what they got from a failed get. */
+ * A target needs the hash of a file before its bytes, so put reads and encrypts a file twice. An object in memory is
+ * encrypted once. get delivers authenticated chunks only, but finds a truncation at the end: callers must not use what
+ * they got from a failed get. */
 #include <inttypes.h>
 #include <stdio.h>
 
@@ -100,12 +101,41 @@ static err_t hash_encrypted(struct backup_target *t, const char *name, struct en
     return ERR_CORRUPT;
 }
 
+static err_t put_from_file(struct backup_target *t, const char *name, struct encryption *e, uint64_t sealed_bytes)
+{
+    struct backup_source sealed = {.bytes = sealed_bytes, .read = read_encrypted, .ctx = e};
+    const err_t err = hash_encrypted(t, name, e, sealed.sha256);
+
+    return err != OK ? err : pass_on(t, behind_of(t)->ops->put(behind_of(t), name, &sealed));
+}
+
+static err_t put_from_memory(struct backup_target *t, const char *name, struct encryption *e, uint64_t sealed_bytes)
+{
+    const uint64_t chunks = e->source->bytes / BACKUP_CHUNK_BYTES + 1;
+    struct backup_source sealed;
+    struct buf object = {0};
+    struct bytes content;
+    err_t err = OK;
+
+    buf_reserve(&object, sealed_bytes);
+    buf_append(&object, e->header, sizeof e->header);
+    for (uint64_t i = 0; err == OK && i < chunks; i++) {
+        err = encrypt_chunks(e, i, i + 1);
+        buf_append_bytes(&object, buf_bytes(&e->sealed));
+    }
+    content = buf_bytes(&object);
+    sealed = backup_source_of(&content);
+    if (err == OK)
+        err = pass_on(t, behind_of(t)->ops->put(behind_of(t), name, &sealed));
+    buf_deinit(&object);
+    return err;
+}
+
 static err_t encrypted_put(struct backup_target *t, const char *name, const struct backup_source *s)
 {
     const struct backup_key *key = backup_keys_find(t->keys, backup_keys_current(t->keys));
     struct backup_target *behind = behind_of(t);
     struct encryption e = {.source = s};
-    struct backup_source sealed = {.read = read_encrypted, .ctx = &e};
     err_t err;
 
     if (key == NULL)
@@ -115,10 +145,8 @@ static err_t encrypted_put(struct backup_target *t, const char *name, const stru
     if (err != OK)
         return err;
     e.cipher = backup_cipher_new(key, e.header, name);
-    sealed.bytes = backup_cipher_stored_bytes(key->id, s->bytes);
-    err = hash_encrypted(t, name, &e, sealed.sha256);
-    if (err == OK)
-        err = pass_on(t, behind->ops->put(behind, name, &sealed));
+    err =
+        (s->is_in_memory ? put_from_memory : put_from_file)(t, name, &e, backup_cipher_stored_bytes(key->id, s->bytes));
     backup_cipher_free(e.cipher);
     buf_deinit(&e.plain);
     buf_deinit(&e.sealed);

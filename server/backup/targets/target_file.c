@@ -79,11 +79,12 @@ static err_t copy_in(struct backup_target *t, int fd, const char *path, const st
         err = atomic_load(t->stop) ? ERR_STOPPED : s->read(s->ctx, at, min_size(left, BACKUP_PART_BYTES), &part);
         if (err == OK)
             err = write_all(t, fd, path, buf_bytes(&part));
-        digest_add(d, buf_bytes(&part));
+        if (!s->is_in_memory)
+            digest_add(d, buf_bytes(&part));
     }
     digest_finish(d, sha256);
     buf_deinit(&part);
-    if (err == OK && memcmp(sha256, s->sha256, sizeof sha256) != 0) {
+    if (err == OK && !s->is_in_memory && memcmp(sha256, s->sha256, sizeof sha256) != 0) {
         snprintf(t->report, sizeof t->report, "the data read for %.200s is corrupt", path);
         err = ERR_CORRUPT;
     }
