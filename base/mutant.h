@@ -284,6 +284,9 @@
     X(HOLD_LOST_AT_START, "a restarted member trims its WAL before it knows what the target has")                      \
     X(WRITER_OUTLIVES_TERM, "a leader that was elected again during an upload continues as the same writer")           \
     X(UNAPPLIED_TIP_SKIPPED, "a leader takes a log that ends with unapplied entries for another history")              \
+    X(UPLOAD_BEFORE_LOOK, "a writer that was put back notices its future only after an upload")                        \
+    X(BASE_BEFORE_UPLOAD, "a writer that was put back completes a base backup before it has looked for its future")    \
+    X(FAILED_UPLOAD_FORGOTTEN, "an upload without a response is taken for the future")                                 \
     X(BRANCHES_NOT_COMPARED, "two branches with the same entries are two histories")                                   \
     X(CONTAINED_BRANCH_KEPT, "a branch that the history contains never expires")
 

@@ -728,6 +728,17 @@ static void tables_damaged(void *ctx)
     stop_politely(s);
 }
 
+/* Clients may have seen revisions that it is about to use again. With other members, Raft brings it up to date. */
+static void found_put_back(void *ctx)
+{
+    struct server *s = ctx;
+
+    if (node_cluster(s->node)->member_count > 1)
+        return;
+    ask_for_restart(s, SERVER_PUT_BACK);
+    stop_politely(s);
+}
+
 /* The member keeps running for a moment, so that the others receive its last acknowledgements. */
 static void removed_from_cluster(void *ctx)
 {
@@ -1218,7 +1229,7 @@ static void start_services(struct server *s)
                                          s->o.recover, &s->ended,  restart_to_recover, s,       transport};
     server_peers_attach_recover(s->peers, &s->recover);
     s->check = server_check_new(&(struct server_check_options){s->config, s->runtime, transport, s->node, s->logger});
-    server_backup_start(s->backup, s->node, &s->store, transport);
+    server_backup_start(s->backup, s->node, &s->store, transport, found_put_back, s);
     server_peers_attach_backup(s->peers, s->backup);
     server_peers_attach_pages(s->peers, server_http_peer_page, s->http);
     server_http_attach_backup(s->http, s->backup);

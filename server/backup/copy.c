@@ -163,6 +163,8 @@ err_t backup_copy_put(struct backup_copy *c)
     if (err == OK)
         err = put_files(c, &there);
     backup_catalog_deinit(&there);
+    if (err == OK)
+        err = c->await_permit(c->ctx);
     if (err != OK)
         return err;
     o.last = c->last;

@@ -16,6 +16,7 @@ struct backup_copy {
     uint64_t renew_ms;           /* a file of this age is uploaded again, before it expires; 0: nothing expires */
     /* After each MiB that it has read. `left_bytes`: at most so many are still to be uploaded. */
     void (*pause)(void *ctx, uint64_t left_bytes);
+    err_t (*await_permit)(void *ctx); /* before the manifest; an error ends the base backup */
     void *ctx;
     uint64_t put_bytes; /* out: uploaded */
     uint64_t last;      /* out: its applied entry */

@@ -28,7 +28,8 @@ struct backup_source { /* the bytes of an object; borrowed for the call */
     /* Appends `len` bytes from `at`. */
     err_t (*read)(void *ctx, uint64_t at, size_t len, struct buf *out);
     void *ctx;
-    bool only_new; /* put() fails atomically with ERR_EXISTS if the name is taken; not with encryption */
+    bool only_new;         /* put() fails atomically with ERR_EXISTS if the name is taken; not with encryption */
+    bool keeps_connection; /* put() fails with ERR_BUSY unless it can use the connection of `is_connected` */
 };
 
 struct backup_target_ops {
@@ -65,6 +66,9 @@ struct backup_target {
     size_t listed_names;     /* how many names the last list() has downloaded */
     /* S3 only. Set by the caller: read each name's last version up to this time, even if it was deleted. 0: none. */
     uint64_t versions_unix_ms;
+    char lists_after[BACKUP_NAME_MAX + 1]; /* set by the caller: list() may leave out the names up to this one */
+    /* S3 only: no connection was opened since the last list() with `lists_after` (future.h) */
+    bool is_connected;
     bool lists_first_only;          /* a bare S3 target only. Set by the caller: list() may end after the lowest name */
     bool versioned;                 /* a bare S3 target only: a response has shown that the bucket keeps versions */
     uint64_t device;                /* st_dev of a directory at the last list(); 0: none */

@@ -28,6 +28,7 @@ enum {
     CHECK_SHARE = 50,        /* checks take at most a fiftieth of the time */
     CHECK_MS_PER_NAME = 100, /* and download some 3 KB a second */
     ANCHOR_ENTRIES = 16,
+    PUT_BACK_PAUSE_MS = 10000, /* for a leader to learn that it was deposed, or a sole voter to restart */
 };
 
 #define NEVER INT64_MIN /* among monotonic times, which are negative before the machine's boot */
@@ -70,6 +71,13 @@ struct backup_writer {
     uint64_t copy_ms, copy_retry_ms;
     uint64_t replay_bytes; /* of the entries that were read since the last base backup began */
     bool has_copy;
+    struct { /* backup_writer_copy_permit() */
+        uint64_t writer;
+        err_t err;
+        bool is_asked; /* the current upload began after the checkpoint */
+    } permit;
+    struct backup_attempts attempts;
+    uint64_t put_back_id;
     struct { /* the state when the last IDENTIFY or CHECK began */
         uint64_t writer, now_ms, last, voters;
         int64_t stored_ms;
@@ -127,6 +135,7 @@ void backup_writer_free(struct backup_writer *w)
     buf_deinit(&w->data);
     buf_deinit(&w->parts);
     buf_deinit(&w->garbage);
+    backup_attempts_deinit(&w->attempts);
     mem_free(w);
 }
 
@@ -135,6 +144,9 @@ void backup_writer_free(struct backup_writer *w)
 static void forget(struct backup_writer *w)
 {
     w->phase = FOLLOWS;
+    if (w->permit.err == ERR_BUSY)
+        w->permit.err = ERR_STOPPED;
+    w->permit.is_asked = false;
     w->mark_count = 0;
     w->marked_ms = 0;
     w->has_copy = false;
@@ -164,6 +176,7 @@ static void begin(struct backup_writer *w, const struct backup_facts *f)
         .writer = f->unix_ms << HISTORY_ID_RANDOM_BITS | (prng_next(&w->random) & ((1 << HISTORY_ID_RANDOM_BITS) - 1)),
         .kind = BACKUP_LOG,
     };
+    backup_attempts_reset(&w->attempts, w->object.cluster, w->object.writer);
 }
 
 static void begin_object(struct backup_writer *w, uint64_t now_ms)
@@ -242,6 +255,7 @@ static void follow(struct backup_writer *w, uint64_t parent)
     if (w->object.writer <= parent)
         w->object.writer = parent + 1 + prng_below(&w->random, 1 << HISTORY_ID_RANDOM_BITS);
     w->object.parent = parent;
+    backup_attempts_reset(&w->attempts, w->object.cluster, w->object.writer);
     w->phase = NAMES;
 }
 
@@ -310,7 +324,7 @@ static void note_mark(struct backup_writer *w, const struct backup_facts *f)
     uint64_t every = f->applied == w->marked_index ? BACKUP_QUIET_MARK_MS : MARK_EVERY_MS;
 
     if (w->marked_ms != 0 && f->now_ms < period_next_ms(w->marked_ms + every - MARK_EVERY_MS, MARK_EVERY_MS) &&
-        !(f->flush && f->applied != w->marked_index))
+        !((f->flush || w->marked_index < w->urgent_index) && f->applied != w->marked_index))
         return;
     if (w->marked_ms != 0 && every == BACKUP_QUIET_MARK_MS && w->retry_ms == 0)
         w->due_ms = f->now_ms;        /* --auto-restore takes a longer silence for a stopped cluster */
@@ -369,6 +383,8 @@ void backup_writer_read(struct backup_writer *w, uint64_t now_ms, err_t err, con
     bool gone = err == ERR_COMPACTED || err == ERR_NOT_FOUND;
 
     if (err != OK && !gone) {
+        if (w->permit.err == ERR_BUSY) /* no upload will follow, and only base backups still save the data */
+            w->permit.err = OK;
         retry(w, now_ms);
     } else if (w->phase == MATCHES) {
         match(w, now_ms, err == OK && count > 0 ? &entries[0] : NULL);
@@ -450,6 +466,9 @@ static void note_stored(struct backup_writer *w, uint64_t bytes)
 
     o.bytes = backup_cipher_stored_bytes(backup_keys_current(w->keys), bytes);
     note_part(w, &o);
+    /* The other run may have merged its parts into a segment, whose name is lower than those of the later parts. */
+    if (o.first == w->object.first)
+        backup_attempts_raise_floor(&w->attempts, &o);
     w->uploaded = o.anchor != 0 ? o.anchor - 1 : o.last; /* the next writer must read the anchor */
     w->unchecked = true;
     w->stored_ms = later_of(w->stored_ms, w->object_ms);
@@ -471,6 +490,10 @@ bool backup_writer_checked(struct backup_writer *w, uint64_t now_ms, err_t err, 
 
     if (w->phase != WRITES || w->aside.writer != w->object.writer)
         return false;
+    if (err == OK && backup_future_is_listed(&w->attempts, c)) {
+        w->put_back_id = w->object.writer;
+        return false;
+    }
     w->check_ms = now_ms + max_u64(max_u64(slow_ms, long_ms), billed_ms);
     if (err == OK)
         end = backup_stored_find_end(&w->put, c, w->object.cluster, w->object.writer);
@@ -516,6 +539,12 @@ static bool has_more(const struct backup_writer *w)
 
 void backup_writer_put(struct backup_writer *w, uint64_t now_ms, err_t err, uint64_t bytes)
 {
+    if (w->permit.is_asked && w->permit.err != OK)
+        w->permit.err = err;
+    if (err == ERR_FUTURE_REV)
+        w->put_back_id = w->object.writer;
+    if (MUTANT(FAILED_UPLOAD_FORGOTTEN) && err != OK)
+        buf_clear(&w->attempts.objects);
     if (err != OK) {
         retry(w, now_ms);
         return;
@@ -528,10 +557,16 @@ void backup_writer_put(struct backup_writer *w, uint64_t now_ms, err_t err, uint
         return;
     }
     note_stored(w, bytes);
+    if (w->permit.err == ERR_BUSY && w->object.last >= w->urgent_index)
+        w->permit.err = OK;
     w->changed = false;
     w->due_ms = has_more(w) ? now_ms : now_ms + w->delay_ms;
-    if (w->merges && is_complete(w, now_ms))
+    if (w->merges && is_complete(w, now_ms)) {
         begin_object(w, now_ms);
+        backup_attempts_raise_floor(&w->attempts, &(struct backup_object){.cluster = w->object.cluster,
+                                                                          .writer = w->object.writer,
+                                                                          .first = w->object.first});
+    }
     w->merges = false;
 }
 
@@ -547,9 +582,9 @@ void backup_writer_identified(struct backup_writer *w, uint64_t now_ms, err_t er
         w->identity = w->aside.voters == w->voters ? IDENTIFIED : OUTDATED;
 }
 
-void backup_writer_hurry(struct backup_writer *w, uint64_t index)
+uint64_t backup_writer_put_back_id(const struct backup_writer *w)
 {
-    w->urgent_index = index;
+    return w->put_back_id;
 }
 
 void backup_writer_retry_now(struct backup_writer *w)
@@ -596,13 +631,15 @@ static void read_anchor(struct backup_writer *w, const struct backup_facts *f, s
     }
 }
 
-static void put_name(const struct backup_writer *w, struct backup_step *out)
+static void put_name(struct backup_writer *w, struct backup_step *out)
 {
     struct backup_object after = w->object;
 
     after.kind = BACKUP_AFTER;
     backup_object_name(&after, out->name);
+    backup_attempts_add(&w->attempts, &after);
     out->kind = BACKUP_PUT;
+    out->attempts = &w->attempts;
 }
 
 /* A stop has little time, so it merges only a segment that cannot grow. */
@@ -615,6 +652,9 @@ static void put_log(struct backup_writer *w, const struct backup_facts *f, struc
     o = next_upload(w);
     at = w->merges ? 0 : w->part_at;
     backup_object_name(&o, out->name);
+    backup_attempts_add(&w->attempts, &o);
+    out->attempts = &w->attempts;
+    w->permit.is_asked = w->permit.writer == w->object.writer;
     /* The next leader, or IDENTIFY, may be listing the target, and could miss both parts. */
     if (!w->deposed && w->identity != UNIDENTIFIED && strcmp(w->marks_only, out->name) != 0)
         strcpy(out->old, w->marks_only);
@@ -664,9 +704,15 @@ static bool is_active(const struct backup_writer *w, const struct backup_facts *
 static void take_facts(struct backup_writer *w, const struct backup_facts *f)
 {
     /* During one slow step, another member may have led and continued this writer's log. */
-    if (w->phase == FOLLOWS || (f->leads && f->term != w->term && !MUTANT(WRITER_OUTLIVES_TERM)))
+    if (w->phase == FOLLOWS || (f->leads && f->term != w->term && !MUTANT(WRITER_OUTLIVES_TERM)) ||
+        backup_attempts_are_full(&w->attempts))
         begin(w, f);
-    if (f->leads || !w->deposed)
+    if (w->put_back_id == w->object.writer) {
+        begin(w, f);
+        w->retry_ms = PUT_BACK_PAUSE_MS;
+        w->due_ms = f->now_ms + PUT_BACK_PAUSE_MS;
+    }
+    if (f->leads || !w->deposed || w->permit.err == ERR_BUSY)
         note_mark(w, f);
     w->deposed = !f->leads;
     if (f->leads && f->voters != w->voters) {
@@ -752,7 +798,7 @@ err_t backup_step_run(const struct backup_step *s, struct backup_target *t, uint
         return t->ops->remove(t, s->name);
     if (s->log.format != 0)
         backup_log_encode(&s->log, &object);
-    err = backup_target_put_bytes(t, s->name, buf_bytes(&object));
+    err = backup_future_put(t, s->attempts, s->name, buf_bytes(&object));
     *bytes = object.len;
     buf_deinit(&object);
     if (err == OK && s->old[0] != '\0') {
@@ -775,9 +821,22 @@ bool backup_writer_lacks_copy(const struct backup_writer *w)
     return !w->has_copy || w->found == LOST;
 }
 
-void backup_writer_copy_began(struct backup_writer *w)
+void backup_writer_copy_began(struct backup_writer *w, uint64_t index)
 {
     w->replay_bytes = 0;
+    w->urgent_index = index;
+    w->permit.writer = w->object.writer;
+    w->permit.err = w->phase != WRITES ? ERR_STOPPED : w->put.newest.last < index ? ERR_BUSY : OK;
+    w->permit.is_asked = false;
+    if (w->permit.err == ERR_BUSY)
+        w->due_ms = 0; /* also ends the pause after a failure */
+}
+
+err_t backup_writer_copy_permit(const struct backup_writer *w, uint64_t writer)
+{
+    if (MUTANT(BASE_BEFORE_UPLOAD))
+        return OK;
+    return writer == w->permit.writer && writer != w->put_back_id ? w->permit.err : ERR_STOPPED;
 }
 
 void backup_writer_copied(struct backup_writer *w, uint64_t frozen_ms, uint64_t now_ms, err_t err)

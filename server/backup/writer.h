@@ -21,11 +21,13 @@
  * sizes whether the newest point can still be restored. If not, the current segment is uploaded again. If that does
  * not help, a base backup starts, and until it is complete the age is that of the newest point that can.
  *
+ * A writer that finds its own future in the target (future.h) ends. After a pause, a new one begins.
+ *
  * Invariant: only applied entries are read. They are the same on every member, for ever. */
 #ifndef ORLOP_SERVER_BACKUP_WRITER_H
 #define ORLOP_SERVER_BACKUP_WRITER_H
 
-#include "server/backup/catalog.h"
+#include "server/backup/future.h"
 #include "server/backup/log.h"
 
 struct backup_writer;
@@ -72,6 +74,7 @@ struct backup_step {
     char name[BACKUP_NAME_MAX + 1];
     char old[BACKUP_NAME_MAX + 1]; /* PUT: remove this afterwards; "": nothing */
     struct backup_log_content log; /* PUT: borrowed until the result is reported; `format` 0: an empty object */
+    const struct backup_attempts *attempts; /* PUT: borrowed likewise */
 };
 /* Performs a PUT or a REMOVE. Blocks. *bytes: the size of what was put, before encryption. */
 MUST_CHECK err_t backup_step_run(const struct backup_step *s, struct backup_target *t, uint64_t *bytes);
@@ -98,8 +101,8 @@ void backup_writer_read(struct backup_writer *w, uint64_t now_ms, err_t err, con
 void backup_writer_put(struct backup_writer *w, uint64_t now_ms, err_t err, uint64_t bytes);
 void backup_writer_identified(struct backup_writer *w, uint64_t now_ms, err_t err);
 
-/* Uploads the entries up to this one without the delay. */
-void backup_writer_hurry(struct backup_writer *w, uint64_t index);
+/* The last writer that has found its own future, because this member was put back to a snapshot; 0: none. */
+uint64_t backup_writer_put_back_id(const struct backup_writer *w);
 void backup_writer_retry_now(struct backup_writer *w); /* ends the pause after a failure */
 /* After a step with `flush`: everything is uploaded and can be restored, or this member has nothing to upload. */
 bool backup_writer_is_flushed(const struct backup_writer *w);
@@ -108,7 +111,12 @@ bool backup_writer_has_passed(const struct backup_writer *w, uint64_t index);
 
 bool backup_writer_copy_due(const struct backup_writer *w, uint64_t now_ms);
 bool backup_writer_lacks_copy(const struct backup_writer *w); /* its log cannot be restored without a new base backup */
-void backup_writer_copy_began(struct backup_writer *w);       /* its checkpoint was taken */
+/* Its checkpoint was taken, and has no entry after this one. Those up to it are uploaded without the delay. */
+void backup_writer_copy_began(struct backup_writer *w, uint64_t index);
+/* Whether its manifest may be put into the directory of this writer. A checkpoint that is ahead of the log needs a later
+ * upload to show that the directory has no other run. ERR_BUSY: not yet. ERR_STOPPED: the writer has ended.
+ * Any other error is that of the upload. */
+err_t backup_writer_copy_permit(const struct backup_writer *w, uint64_t writer);
 /* A base backup for backup_writer_id() ended; it holds the state of `frozen_ms`. */
 void backup_writer_copied(struct backup_writer *w, uint64_t frozen_ms, uint64_t now_ms, err_t err);
 uint64_t backup_writer_id(const struct backup_writer *w);

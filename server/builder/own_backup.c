@@ -278,6 +278,25 @@ static bool has_other_voters(const struct own_backup *b, uint64_t writer)
            strchr(members, ',') != NULL;
 }
 
+bool own_backup_was_joined(struct own_backup *b, uint64_t cluster)
+{
+    bool was_joined = false;
+
+    b->cluster = cluster;
+    for (size_t i = 0; i < b->catalog.count; i++) {
+        const struct backup_object *o = &b->catalog.objects[i];
+        struct backup_history h;
+
+        if (!backup_catalog_is_tip(&b->catalog, o) || !backup_history_ends(&b->catalog, o))
+            continue;
+        backup_history_find(&b->catalog, cluster, o->writer, &h);
+        was_joined |= backup_history_reach(&h, &(struct backup_object){.writer = b->writer}) != 0 &&
+                      has_other_voters(b, o->writer);
+        backup_history_deinit(&h);
+    }
+    return was_joined;
+}
+
 /* Retention may have removed all that an old image shares with a later history. */
 static void note_if_ahead(struct own_backup *b, const struct own_log *log, const struct candidate *c)
 {

@@ -42,6 +42,8 @@ MUST_CHECK err_t own_backup_await_list(struct task *task, struct own_backup *b, 
 /* By names alone: false if a member whose WAL ends at this index can lack nothing. `revision` may be too low. */
 bool own_backup_may_be_ahead(const struct own_backup *b, uint64_t index, uint64_t revision);
 void own_backup_prove(struct own_backup *b, const struct own_log *log);
+/* Whether a history that has the directory's last writer ends with several voters. */
+bool own_backup_was_joined(struct own_backup *b, uint64_t cluster);
 /* After a read has failed with `err`: whether that object is at fault, so that others are worth trying. */
 bool own_backup_blames_object(struct own_backup *b, err_t err);
 void own_backup_close(struct own_backup *b);

@@ -252,3 +252,28 @@ err_t start_heal_behind(struct start *m, struct server_store *store)
         return err;
     return raise.is_automatic ? open_raised(m, &raise, store) : open_store(m, (struct boot_options){0}, store);
 }
+
+/* As at a start on an old disk, the revision stays if other voters have joined since, because they are the cluster. */
+err_t start_heal_put_back(struct start *m)
+{
+    struct own_backup *backup;
+    struct server_store store;
+    struct recovery raise;
+    struct healing h;
+    bool raises;
+    err_t err = open_store(m, (struct boot_options){.catch_up = true}, &store);
+
+    if (err != OK)
+        return err;
+    healing_init(&h, m);
+    backup = &h.salvage.backup;
+    /* A stop ends only the listing: the next start may not see that the revision has to be raised. */
+    (void)!own_backup_await_list(&h.task, backup, data_dir_disk(m->dir), store.booted.cluster_id, DAMAGED_TIMEOUT_MS);
+    raise = raise_of(&h, &store.booted);
+    raises = is_only_member(&h, &store.booted) && !own_backup_was_joined(backup, store.booted.cluster_id);
+    healing_deinit(&h);
+    server_store_close(&store, false);
+    if (raises && (err = open_raised(m, &raise, &store)) == OK)
+        server_store_close(&store, false);
+    return err;
+}

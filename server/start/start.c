@@ -127,6 +127,10 @@ static err_t decide_and_run(struct start *m)
     server_close(s);
     if (m->ended == SERVER_HEAL)
         heal(m);
+    if (m->ended == SERVER_PUT_BACK) {
+        m->ended = SERVER_REOPEN;
+        err = start_heal_put_back(m);
+    }
     joiner_free(m->joiner);
     m->joiner = NULL;
     arena_reset(&m->memory);

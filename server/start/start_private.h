@@ -61,6 +61,8 @@ void start_note_damage(struct start *m, err_t cause, bool is_alone);
 void start_note_damaged_directory(struct start *m, bool is_alone); /* likewise, after dir_decide() has refused it */
 /* Compares a booted member with its backup, and boots it again if that changes it. On error `store` is closed. */
 MUST_CHECK err_t start_heal_behind(struct start *m, struct server_store *store);
+/* After SERVER_PUT_BACK: raises the revision above all that the backup shows. */
+MUST_CHECK err_t start_heal_put_back(struct start *m);
 
 void start_set_stoppable(struct start *m, bool stoppable);
 /* Publishes what it does while no port responds; CONDITION_NONE: they do again. */

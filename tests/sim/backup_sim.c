@@ -1,5 +1,5 @@
 /* backup_sim -- the backup of one cluster, while leaders change, members restart, and the target is slow, narrow or
- * absent. seeds.h has the command line.
+ * absent, and members are put back to a snapshot with their memory. seeds.h has the command line.
  *
  * Writers, retention and the choice of a restore are the real ones. Raft is a model: one committed log, which each
  * member applies at its own pace, and trims as far as its writer allows. After each period of faults:
@@ -8,8 +8,12 @@
  *   B3. No member holds its WAL for entries that the target has.
  * At all times:
  *   B4. A writer leads in one term. Each but the first continues a log, and needs no new base backup.
+ *   B5. No restore joins two runs of a member, and the end of an abandoned run can still be restored.
+ *   B6. Only a member that was put back finds its future.
  * After a retention period without faults:
- *   B5. The target has one range of one history. */
+ *   B7. The target has one range of one history.
+ * A cluster's only member forks its log when it is put back. From then on B2 names the history, and B1, B7 and the
+ * second half of B4 do not apply. */
 #include <assert.h>
 #include <inttypes.h>
 #include <setjmp.h>
@@ -19,6 +23,7 @@
 #include "base/mutant.h"
 #include "server/backup/choice.h"
 #include "server/backup/copy.h"
+#include "server/backup/fetch.h"
 #include "server/backup/notes.h"
 #include "tests/sim/seeds.h"
 #include "tests/unit/support/backup_target_memory.h"
@@ -35,26 +40,43 @@ enum {
     CALM_MS = 50000,
     COPY_EVERY_MS = 40000,
     RETENTION_MS = 180000,
-    SKEW_MS = 20000, /* between the members' clocks, and so the error of the retention */
+    WATCH_MS = 20000, /* after a rollback, B5 is checked at each upload */
+    SKEW_MS = 20000,  /* between the members' clocks, and so the error of the retention */
 };
-enum { COVER_CONTAINED, COVER_LATE_UPLOAD };
+enum { COVER_CONTAINED, COVER_LATE_UPLOAD, COVER_FUTURE };
 static const char *const cover[] = {"checks with a contained branch",
-                                    "uploads that arrived after their member had stopped"};
+                                    "uploads that arrived after their member had stopped",
+                                    "writers that found their future"};
 
 struct request {             /* it takes effect at its end */
     struct backup_step step; /* BACKUP_REST: none is under way */
+    struct backup_step twin_step;
     uint64_t end_ms;
 };
 
+/* A snapshot needs a copy of the writer. So a twin gets the same calls, until a snapshot takes it. */
+enum { OWN, TWIN, TWINS };
+
 struct member {
-    struct backup_writer *writer;
+    struct backup_writer *writers[TWINS]; /* the twin may be NULL */
     enum { RUNS, STOPS, DOWN } life;
     uint64_t until_ms; /* of STOPS or DOWN */
     uint64_t applied, trimmed, stalled_until_ms, clock_ahead_ms;
     uint64_t led_writer, led_term;
     struct request log, aside;
     struct backup_object copy; /* under way; `writer` 0: none */
-    uint64_t frozen_ms, copy_end_ms;
+    uint64_t frozen_ms, copy_end_ms, copy_state;
+    bool is_connected;       /* as in struct backup_target */
+    uint64_t stale_until_ms; /* it was put back, and takes itself for the leader of `led_term` */
+    bool was_put_back;       /* since its start */
+    uint64_t put_back_id;
+};
+
+struct snapshot {
+    struct member *of; /* NULL: there is none */
+    struct member member;
+    uint64_t now_ms, committed, term, term_index, election_ms;
+    bool leads;
 };
 
 struct sim {
@@ -67,15 +89,20 @@ struct sim {
     uint64_t now_ms, term, term_index, election_ms;
     struct entry {
         uint64_t term, revision, at_ms;
+        uint64_t states[2]; /* of the data, before and after it; each write makes a new one */
     } log[LOG_MAX];
-    uint64_t committed, first_revision;
-    bool is_idle, tracing;
+    uint64_t committed, first_revision, state_count;
+    struct snapshot snapshot;
+    bool has_snapshots, has_forked;
+    uint64_t watch_until_ms, abandoned_state; /* the newest state that the target had at the last rollback */
+    bool is_idle, loses_responses, tracing;
     const char *failure;
     char reason[1024];
     jmp_buf failed;
 };
 
 #define EACH_MEMBER(m, s) for (struct member *m = (s)->members; m < (s)->members + (s)->member_count; m++)
+#define EACH_WRITER(w, m) for (struct backup_writer **w = (m)->writers; w < (m)->writers + TWINS && *w != NULL; w++)
 
 __attribute__((noreturn)) static void fail(void *run, const char *check, const char *why)
 {
@@ -113,6 +140,110 @@ static bool leads(const struct sim *s, const struct member *m)
     return m == s->leader && m->applied >= s->term_index;
 }
 
+/* --- what a restore would give ------------------------------------------------------------------------------------ */
+
+static struct backup_catalog read_catalog(struct sim *s)
+{
+    const err_t trouble = s->target->trouble;
+    struct backup_catalog c;
+
+    s->target->trouble = OK;
+    if (backup_catalog_read(&s->target->base, 0, &c) != OK)
+        fail(s, "X3 listing", "the target cannot be listed");
+    s->target->trouble = trouble;
+    return c;
+}
+
+struct replay {
+    uint64_t index, state;
+    bool has_abandoned_state;
+};
+
+static void replay_log(struct sim *s, const struct backup_stretch *stretch, struct replay *r)
+{
+    struct backup_log_reader reader = {0};
+    struct backup_log_item item;
+    struct bytes rest;
+    uint64_t states[2];
+
+    if (backup_fetch_log(&s->target->base, &stretch->log, &reader, &rest) != OK)
+        fail(s, "X4 download", s->target->base.report);
+    while (backup_log_next(&rest, &item) == OK) {
+        if (item.entry.data.len == 0 || item.entry.index <= r->index || item.entry.index > stretch->last)
+            continue;
+        memcpy(states, item.entry.data.data, sizeof states);
+        if (states[0] != r->state)
+            fail(s, "B5 joined", "a restore joins two runs");
+        r->index = item.entry.index;
+        r->state = states[1];
+        r->has_abandoned_state |= r->state == s->abandoned_state;
+    }
+    backup_log_reader_deinit(&reader);
+}
+
+static struct replay replay_route(struct sim *s, const struct backup_route *route)
+{
+    const err_t trouble = s->target->trouble;
+    struct kv_manifest manifest;
+    struct replay r = {.index = route->copy.last};
+
+    s->target->trouble = OK;
+    if (backup_fetch_manifest(&s->target->base, &route->copy, &manifest) != OK)
+        fail(s, "X4 download", s->target->base.report);
+    r.state = be64_decode(manifest.files[0].hash);
+    r.has_abandoned_state = r.state == s->abandoned_state;
+    kv_manifest_deinit(&manifest);
+    for (size_t i = 0; i < route->count; i++)
+        replay_log(s, &route->logs[i], &r);
+    s->target->trouble = trouble;
+    return r;
+}
+
+/* From every base backup of a history to its end. Returns the newest state. */
+static struct replay replay_history(struct sim *s, const struct backup_catalog *c, uint64_t writer,
+                                    struct replay newest)
+{
+    struct backup_history h;
+
+    backup_history_find(c, CLUSTER, writer, &h);
+    for (const struct backup_object *o = c->objects; o < c->objects + c->count; o++) {
+        struct backup_route route;
+        struct replay r;
+
+        if (o->kind != BACKUP_COPY || o->last > backup_history_reach(&h, o))
+            continue;
+        backup_route_from(c, &h, o, &(struct backup_goal){0}, &route);
+        r = replay_route(s, &route);
+        newest.state = max_u64(newest.state, r.state);
+        newest.has_abandoned_state |= r.has_abandoned_state;
+        backup_route_deinit(&route);
+    }
+    backup_history_deinit(&h);
+    return newest;
+}
+
+static struct replay replay_all(struct sim *s)
+{
+    struct backup_catalog c = read_catalog(s);
+    struct replay newest = {0};
+    struct backup_ranges all;
+
+    backup_ranges_find(&c, CLUSTER, &all);
+    for (size_t i = 0; i < all.count; i++)
+        if (i == 0 || all.ranges[i].writer != all.ranges[i - 1].writer)
+            newest = replay_history(s, &c, all.ranges[i].writer, newest);
+    backup_ranges_deinit(&all);
+    backup_catalog_deinit(&c);
+    return newest;
+}
+
+/* The disk may be lost after any upload. */
+static void check_upload(struct sim *s)
+{
+    if (s->now_ms < s->watch_until_ms && !replay_all(s).has_abandoned_state)
+        fail(s, "B5 abandoned", "the end of the abandoned run cannot be restored");
+}
+
 /* --- the writer's steps ------------------------------------------------------------------------------------------- */
 
 static void read_wal(const struct sim *s, struct member *m, const struct backup_step *step)
@@ -123,12 +254,13 @@ static void read_wal(const struct sim *s, struct member *m, const struct backup_
     assert(step->to <= m->applied + 1);
     for (size_t i = 0; i < count; i++) {
         const struct entry *e = &s->log[step->from + i];
-        const size_t len = e->revision == e[-1].revision ? 0 : sizeof e->revision;
+        const size_t len = e->revision == e[-1].revision ? 0 : sizeof e->states;
 
         entries[i] =
-            (struct raft_log_entry){.term = e->term, .index = step->from + i, .data = bytes_of(&e->revision, len)};
+            (struct raft_log_entry){.term = e->term, .index = step->from + i, .data = bytes_of(e->states, len)};
     }
-    backup_writer_read(m->writer, s->now_ms, count == 0 ? ERR_COMPACTED : OK, entries, count);
+    EACH_WRITER(w, m)
+        backup_writer_read(*w, s->now_ms, count == 0 ? ERR_COMPACTED : OK, entries, count);
 }
 
 static void list(struct sim *s, struct member *m, const struct backup_step *step)
@@ -136,23 +268,35 @@ static void list(struct sim *s, struct member *m, const struct backup_step *step
     struct backup_catalog c = {0};
     const err_t err = backup_catalog_read(&s->target->base, CLUSTER, &c);
 
-    if (step->kind == BACKUP_LOOK)
-        backup_writer_looked(m->writer, s->now_ms, err, &c);
-    else
-        backup_writer_checked(m->writer, s->now_ms, err, &c);
+    EACH_WRITER(w, m) {
+        if (step->kind == BACKUP_LOOK)
+            backup_writer_looked(*w, s->now_ms, err, &c);
+        else
+            backup_writer_checked(*w, s->now_ms, err, &c);
+    }
     backup_catalog_deinit(&c);
 }
 
 static void put_or_remove(struct sim *s, struct member *m, const struct backup_step *step)
 {
     uint64_t bytes = 0;
-    const err_t err = backup_step_run(step, &s->target->base, &bytes);
+    err_t err;
 
+    s->target->base.is_connected = m->is_connected;
+    err = backup_step_run(step, &s->target->base, &bytes);
     if (step->kind != BACKUP_PUT)
         return;
+    if (err == OK)
+        check_upload(s);
+    if (err == OK && s->loses_responses && draw(s, 4) == 1)
+        err = ERR_IO;
+    m->is_connected = err == OK && draw(s, 16) != 1;
+    if (m == s->snapshot.of)
+        s->snapshot.member.is_connected = false;
     trace_event(s, m, err == OK ? step->name : "an upload fails");
     s->totals->cover[COVER_LATE_UPLOAD] += err == OK && m->life == DOWN;
-    backup_writer_put(m->writer, s->now_ms, err, bytes);
+    EACH_WRITER(w, m)
+        backup_writer_put(*w, s->now_ms, err, bytes);
 }
 
 static void identify(struct sim *s, struct member *m, const struct backup_step *step)
@@ -161,8 +305,10 @@ static void identify(struct sim *s, struct member *m, const struct backup_step *
                                        .writer = step->writer,
                                        .start.passed_over = step->passed_over,
                                        .members = BYTES_LIT("a=b")};
+    const err_t err = backup_identity_put(&s->target->base, &id);
 
-    backup_writer_identified(m->writer, s->now_ms, backup_identity_put(&s->target->base, &id));
+    EACH_WRITER(w, m)
+        backup_writer_identified(*w, s->now_ms, err);
 }
 
 static void complete(struct sim *s, struct member *m, struct request *r)
@@ -177,7 +323,7 @@ static void complete(struct sim *s, struct member *m, struct request *r)
         identify(s, m, &r->step);
     else
         put_or_remove(s, m, &r->step);
-    r->step = (struct backup_step){.kind = BACKUP_REST};
+    r->step = r->twin_step = (struct backup_step){.kind = BACKUP_REST};
     s->totals->work++;
 }
 
@@ -195,14 +341,17 @@ static void schedule(struct sim *s, struct request *r)
 static void begin_copy(const struct sim *s, struct member *m)
 {
     m->copy = (struct backup_object){.cluster = CLUSTER,
-                                     .writer = backup_writer_id(m->writer),
+                                     .writer = backup_writer_id(m->writers[OWN]),
                                      .kind = BACKUP_COPY,
                                      .last = m->applied,
                                      .revision = s->log[m->applied].revision,
                                      .unix_ms = unix_ms_of(s, m)};
+    m->copy_state = s->log[m->applied].states[1];
     m->frozen_ms = s->now_ms;
     m->copy_end_ms = s->now_ms + 3 * s->round_trip_ms;
-    backup_writer_copy_began(m->writer);
+    EACH_WRITER(w, m)
+        backup_writer_copy_began(*w, m->applied);
+    m->log.step.at_ms = m->log.twin_step.at_ms = 0;
 }
 
 static err_t put_manifest(struct sim *s, const struct member *m)
@@ -216,6 +365,7 @@ static err_t put_manifest(struct sim *s, const struct member *m)
     struct buf bytes = {0};
     err_t err;
 
+    be64_encode(manifest.files[0].hash, m->copy_state);
     kv_manifest_encode(&manifest, &bytes);
     backup_object_name(&m->copy, name);
     err = backup_target_put_bytes(&s->target->base, name, buf_bytes(&bytes));
@@ -234,26 +384,42 @@ static void end_copy(struct sim *s, struct member *m)
                                  .keep_ms = RETENTION_MS,
                                  .copy_every_ms = COPY_EVERY_MS,
                                  .garbage = &garbage};
-    const err_t err = put_manifest(s, m);
+    err_t err = backup_writer_copy_permit(m->writers[OWN], m->copy.writer);
 
+    if (err == ERR_BUSY)
+        return;
+    err = err ?: put_manifest(s, m);
     if (err == OK && backup_retain(&r) != OK)
         fail(s, "X2 retention", s->target->base.report);
-    if (m->copy.writer == backup_writer_id(m->writer))
-        backup_writer_copied(m->writer, m->frozen_ms, s->now_ms, err);
+    if (err == OK)
+        check_upload(s);
+    EACH_WRITER(w, m)
+        if (m->copy.writer == backup_writer_id(*w))
+            backup_writer_copied(*w, m->frozen_ms, s->now_ms, err);
     m->copy.writer = 0;
     backup_garbage_deinit(&garbage);
 }
 
 /* --- a member, as server_backup.c drives it ----------------------------------------------------------------------- */
 
+static void free_writers(struct member *m)
+{
+    EACH_WRITER(w, m)
+        backup_writer_free(*w);
+}
+
 static void start(struct sim *s, struct member *m)
 {
-    backup_writer_free(m->writer);
-    m->writer = backup_writer_new(&(struct backup_writer_options){
-        .cluster = CLUSTER, .delay_ms = 2000, .copy_every_ms = COPY_EVERY_MS, .seed = draw(s, UINT32_MAX)});
+    const struct backup_writer_options o = {
+        .cluster = CLUSTER, .delay_ms = 2000, .copy_every_ms = COPY_EVERY_MS, .seed = draw(s, UINT32_MAX)};
+
+    free_writers(m);
+    m->writers[OWN] = backup_writer_new(&o);
+    m->writers[TWIN] = backup_writer_new(&o);
     m->life = RUNS;
-    m->log.step.kind = m->aside.step.kind = BACKUP_REST;
-    m->copy.writer = 0;
+    m->log = m->aside = (struct request){.step.kind = BACKUP_REST};
+    m->copy.writer = m->stale_until_ms = m->put_back_id = 0;
+    m->is_connected = m->was_put_back = false;
     trace_event(s, m, "starts");
 }
 
@@ -275,51 +441,76 @@ static void halt(struct sim *s, struct member *m)
 
 static void check_writer(struct sim *s, struct member *m)
 {
-    if (m->led_writer == backup_writer_id(m->writer) && m->led_term != s->term)
+    if (m->led_writer == backup_writer_id(m->writers[OWN]) && m->led_term != s->term)
         fail(s, "B4 term", "a writer leads in a second term");
-    if (s->first_revision != 0 && backup_writer_history(m->writer) != 0 && backup_writer_lacks_copy(m->writer))
+    if (s->first_revision != 0 && !s->has_forked && backup_writer_history(m->writers[OWN]) != 0 &&
+        backup_writer_lacks_copy(m->writers[OWN]))
         fail(s, "B4 log", "a writer has found no log to continue");
-    m->led_writer = backup_writer_id(m->writer);
+    m->led_writer = backup_writer_id(m->writers[OWN]);
     m->led_term = s->term;
+}
+
+static void ask(struct sim *s, struct member *m, const struct backup_facts *f, struct request *r,
+                void (*next)(struct backup_writer *w, const struct backup_facts *f, struct backup_step *out))
+{
+    next(m->writers[OWN], f, &r->step);
+    if (m->writers[TWIN] != NULL)
+        next(m->writers[TWIN], f, &r->twin_step);
+    schedule(s, r);
 }
 
 static void advance(struct sim *s, struct member *m)
 {
+    const bool is_stale = s->now_ms < m->stale_until_ms && m != s->leader;
     const struct backup_facts f = {.now_ms = s->now_ms,
                                    .unix_ms = unix_ms_of(s, m),
-                                   .leads = leads(s, m),
+                                   .leads = is_stale || leads(s, m),
                                    .flush = m->life == STOPS || s->leader == NULL,
-                                   .term = s->term,
-                                   .committed = s->committed,
+                                   .term = is_stale ? m->led_term : s->term,
+                                   .committed = is_stale ? m->applied : s->committed,
                                    .applied = m->applied,
                                    .revision = (int64_t)s->log[m->applied].revision,
                                    .has_old_member = true}; /* compression would take most of the time */
 
     if (s->leader != NULL && m != s->leader && leads(s, s->leader))
-        backup_writer_heard_uploaded(m->writer, backup_writer_uploaded(s->leader->writer));
-    backup_writer_next(m->writer, &f, &m->log.step);
-    schedule(s, &m->log);
-    if (m->aside.step.kind == BACKUP_REST) {
-        backup_writer_next_aside(m->writer, &f, &m->aside.step);
-        schedule(s, &m->aside);
-    }
-    if (f.leads)
+        EACH_WRITER(w, m)
+            backup_writer_heard_uploaded(*w, backup_writer_uploaded(s->leader->writers[OWN]));
+    ask(s, m, &f, &m->log, backup_writer_next);
+    if (m->aside.step.kind == BACKUP_REST)
+        ask(s, m, &f, &m->aside, backup_writer_next_aside);
+    if (leads(s, m))
         check_writer(s, m);
-    if (f.leads && m->copy.writer == 0 && backup_writer_copy_due(m->writer, s->now_ms))
+    if (f.leads && m->copy.writer == 0 && backup_writer_copy_due(m->writers[OWN], s->now_ms))
         begin_copy(s, m);
+}
+
+/* A cluster's only member restarts. Its raised revision is left out, because no restore may depend on it. */
+static void note_future(struct sim *s, struct member *m)
+{
+    if (!m->was_put_back)
+        fail(s, "B6 future", "a member that was not put back finds its future");
+    m->put_back_id = backup_writer_put_back_id(m->writers[OWN]);
+    s->totals->cover[COVER_FUTURE]++;
+    trace_event(s, m, "finds its future");
+    if (s->member_count == 1)
+        halt(s, m);
 }
 
 static void run_member(struct sim *s, struct member *m)
 {
-    if (s->now_ms >= m->stalled_until_ms)
+    if (s->now_ms >= max_u64(m->stalled_until_ms, m->stale_until_ms))
         m->applied = s->committed;
     complete(s, m, &m->aside);
     if (m->copy.writer != 0 && s->now_ms >= m->copy_end_ms)
         end_copy(s, m);
     if (m->log.step.kind == BACKUP_REST && s->now_ms >= m->log.step.at_ms)
         advance(s, m);
-    backup_writer_tick(m->writer, s->now_ms, m->applied);
-    m->trimmed = max_u64(m->trimmed, min_u64(backup_writer_hold(m->writer), backup_writer_uploaded(m->writer)));
+    EACH_WRITER(w, m)
+        backup_writer_tick(*w, s->now_ms, m->applied);
+    m->trimmed =
+        max_u64(m->trimmed, min_u64(backup_writer_hold(m->writers[OWN]), backup_writer_uploaded(m->writers[OWN])));
+    if (backup_writer_put_back_id(m->writers[OWN]) != m->put_back_id)
+        note_future(s, m);
     if (m->life == STOPS && s->now_ms >= m->until_ms)
         halt(s, m);
 }
@@ -328,9 +519,13 @@ static void run_member(struct sim *s, struct member *m)
 
 static void commit(struct sim *s, bool is_write)
 {
+    const struct entry *last = &s->log[s->committed];
+
     assert(s->committed + 1 < LOG_MAX);
-    s->log[s->committed + 1] = (struct entry){s->term, s->log[s->committed].revision + is_write, s->now_ms};
-    s->committed++;
+    s->log[++s->committed] = (struct entry){s->term,
+                                            last->revision + is_write,
+                                            s->now_ms,
+                                            {last->states[1], is_write ? ++s->state_count : last->states[1]}};
 }
 
 static void elect(struct sim *s, struct member *m)
@@ -377,13 +572,66 @@ static void disturb_member(struct sim *s, struct member *m)
         depose(s);
 }
 
+static void take_snapshot(struct sim *s, struct member *m)
+{
+    struct member *image = &s->snapshot.member;
+
+    if (m->life != RUNS || m->writers[TWIN] == NULL)
+        return;
+    s->snapshot =
+        (struct snapshot){m, *m, s->now_ms, s->committed, s->term, s->term_index, s->election_ms, m == s->leader};
+    image->writers[OWN] = m->writers[TWIN];
+    image->writers[TWIN] = m->writers[TWIN] = NULL;
+    image->log.step = m->log.twin_step;
+    image->aside.step = m->aside.twin_step;
+    trace_event(s, m, "is in a snapshot");
+}
+
+/* Its clock goes back too, or the hypervisor corrects it. */
+static void put_cluster_back(struct sim *s)
+{
+    const struct snapshot *old = &s->snapshot;
+
+    s->now_ms = draw(s, 2) == 0 ? old->now_ms : s->now_ms;
+    s->committed = old->committed;
+    s->term = old->term;
+    s->term_index = old->term_index;
+    s->election_ms = old->election_ms;
+    s->leader = old->leads ? old->of : NULL;
+    s->has_forked = true;
+    s->abandoned_state = replay_all(s).state;
+    s->watch_until_ms = s->now_ms + WATCH_MS;
+}
+
+static void put_back(struct sim *s)
+{
+    struct member *m = s->snapshot.of;
+
+    free_writers(m);
+    *m = s->snapshot.member;
+    m->was_put_back = true;
+    if (s->member_count == 1)
+        put_cluster_back(s);
+    else if (m == s->leader)
+        depose(s);
+    if (s->member_count > 1 && s->snapshot.leads && m->led_term == s->snapshot.term)
+        m->stale_until_ms = s->now_ms + draw(s, 4000);
+    s->snapshot.of = NULL;
+    trace_event(s, m, "is put back");
+}
+
 static void disturb(struct sim *s)
 {
+    if (s->has_snapshots && s->snapshot.of == NULL && about_every(s, 10000))
+        take_snapshot(s, s->leader ?: s->members);
+    else if (s->snapshot.of != NULL && about_every(s, 10000))
+        put_back(s);
     if (about_every(s, 25000)) {
         s->target->trouble = draw(s, 3) == 1 ? ERR_IO : OK;
         s->round_trip_ms = draw(s, 2) * (uint64_t)draw(s, 3000);
         s->ms_per_entry = draw(s, 2) * (uint64_t)draw(s, 800);
         s->is_idle = draw(s, 6) == 1;
+        s->loses_responses = draw(s, 4) == 1;
     }
     if (s->leader != NULL && about_every(s, 8000))
         disturb_member(s, s->leader);
@@ -398,6 +646,7 @@ static void calm(struct sim *s, uint64_t ms)
     const uint64_t end_ms = s->now_ms + ms;
 
     s->target->trouble = OK;
+    s->loses_responses = false;
     s->round_trip_ms = s->ms_per_entry = 0;
     while (s->now_ms < end_ms) {
         s->is_idle = s->now_ms + STOP_MS >= end_ms;
@@ -408,26 +657,20 @@ static void calm(struct sim *s, uint64_t ms)
 
 /* --- the checks --------------------------------------------------------------------------------------------------- */
 
-static struct backup_catalog read_catalog(struct sim *s)
-{
-    struct backup_catalog c;
-
-    if (backup_catalog_read(&s->target->base, 0, &c) != OK)
-        fail(s, "X3 listing", "the target cannot be listed");
-    return c;
-}
-
 /* Revision 0: the newest state. */
 static void check_restore(struct sim *s, const struct backup_catalog *c, uint64_t revision)
 {
     const char *check = revision == 0 ? "B2 newest state" : "B1 revision";
+    struct backup_goal goal = {.revision = (int64_t)revision,
+                               .writer = s->has_forked ? backup_writer_id(s->members[0].writers[OWN]) : 0};
     struct backup_route route;
     char report[1024];
 
-    if (backup_choose(c, NULL, &(struct backup_goal){.revision = (int64_t)revision}, report, sizeof report, &route) !=
-        OK)
+    if (backup_choose(c, NULL, &goal, report, sizeof report, &route) != OK)
         fail(s, check, report);
-    if (route.passes_over)
+    if (revision == 0 && replay_route(s, &route).state != s->log[s->committed].states[1])
+        fail(s, check, "the restore has other data than the cluster");
+    if (route.passes_over && !s->has_forked)
         fail(s, check, "the restore warns of another history");
     if (route.revision < (revision ?: s->log[s->committed].revision))
         fail(s, check, "the route ends early");
@@ -440,11 +683,13 @@ static void check_backup(struct sim *s)
     bool has_contained = false;
 
     for (const struct entry *e = &s->log[s->committed];
-         e->revision > s->first_revision && e->at_ms + RETENTION_MS - SKEW_MS > s->now_ms; e--)
+         !s->has_forked && e->revision > s->first_revision && e->at_ms + RETENTION_MS - SKEW_MS > s->now_ms; e--)
         check_restore(s, &c, e->revision);
     check_restore(s, &c, 0);
+    if (s->has_forked)
+        replay_all(s);
     EACH_MEMBER(m, s)
-        if (s->log[backup_writer_hold(m->writer)].revision > s->log[m->trimmed].revision + 1)
+        if (s->log[backup_writer_hold(m->writers[OWN])].revision > s->log[m->trimmed].revision + 1)
             fail(s, "B3 hold", "a member keeps entries that are uploaded");
     for (size_t i = 0; i < c.count; i++)
         has_contained |= c.objects[i].contained_in != 0;
@@ -460,15 +705,16 @@ static void check_expiry(struct sim *s)
 
     backup_ranges_find(&c, 0, &all);
     backup_ranges_tell(&c, 0, report, sizeof report);
-    if (all.count != 1)
-        fail(s, "B5 expiry", report);
+    if (all.count != 1 && !s->has_forked)
+        fail(s, "B7 expiry", report);
     backup_ranges_deinit(&all);
     backup_catalog_deinit(&c);
 }
 
 static void simulate(struct sim *s, uint64_t seconds)
 {
-    s->member_count = draw(s, 4) == 1 ? 1 : MEMBERS_MAX;
+    s->member_count = draw(s, 3) == 1 ? 1 : MEMBERS_MAX;
+    s->has_snapshots = draw(s, 3) != 0;
     s->log[0].revision = 1;
     EACH_MEMBER(m, s) {
         m->clock_ahead_ms = draw(s, 2) * (uint64_t)draw(s, SKEW_MS);
@@ -531,7 +777,9 @@ static void close_run(void *run, bool ok)
     struct sim *s = run;
 
     for (size_t i = 0; ok && i < s->member_count; i++)
-        backup_writer_free(s->members[i].writer);
+        free_writers(&s->members[i]);
+    if (ok && s->snapshot.of != NULL)
+        free_writers(&s->snapshot.member);
     memory_close(&s->target->base);
     tape_deinit(&s->tape);
     mem_free(s);

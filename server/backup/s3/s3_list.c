@@ -375,6 +375,10 @@ static void write_query(const struct listing *l, struct page *p, struct buf *que
         buf_append_byte(query, '&');
         add_parameter(query, "version-id-marker", &p->version_token);
         buf_append_str(query, "versions=");
+    } else if (l->s->base.lists_after[0] != '\0' && p->token.len <= 1) {
+        buf_append_str(query, "&start-after=");
+        s3_encode(query, l->s->prefix, false);
+        s3_encode(query, l->s->base.lists_after, false);
     }
     buf_append_byte(query, 0);
 }

@@ -102,6 +102,7 @@ struct s3_http {
     CURL *handle;
     const atomic_bool *stop;
     const char *ca_file; /* borrowed; NULL: the system's */
+    bool has_connected;  /* set whenever it needs a new connection */
 };
 
 enum { S3_HEADERS_MAX = 10, S3_HEADER_BYTES = 256, S3_ANSWER_BYTES_MAX = 8 << 20 /* a page of 1000 names */ };

@@ -427,7 +427,11 @@ err_t s3_request_run(struct target_s3 *s, const struct s3_request *q)
         s->base.report[0] = '\0';
         taken = w.taken;
         err = s3_credentials_refresh(&s->credentials, &s->http, s->now_ms() / 1000, false, w.report);
+        /* The credentials may have come from the same server, on a new connection. */
+        if (err == OK && q->source != NULL && q->source->keeps_connection && s->http.has_connected)
+            err = ERR_BUSY;
         verdict = err == OK ? try_once(&w, &err) : err == ERR_IO ? AGAIN : FAILED;
+        s->base.is_connected &= !s->http.has_connected;
         w.moves += verdict == AT_ONCE;
         if (w.taken - taken >= BACKUP_PART_BYTES)
             w.tries = 0; /* it goes on */

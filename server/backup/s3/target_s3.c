@@ -153,12 +153,19 @@ static int look_at_stop(void *ctx, curl_off_t a, curl_off_t b, curl_off_t c, cur
     return atomic_load(t->http->stop) ? 1 : 0;
 }
 
-/* libcurl counts a byte as sent once the kernel has it. With megabytes waiting there, a slow upload would look silent. */
-static int limit_unsent_bytes(void *ctx, curl_socket_t fd, curlsocktype purpose)
+static int prepare_socket(void *ctx, curl_socket_t fd, curlsocktype purpose)
 {
+    const struct transfer *t = ctx;
     const int bytes = UNSENT_BYTES_MAX;
 
-    (void)ctx, (void)purpose;
+    (void)purpose;
+    t->http->has_connected = true;
+    if (t->x->source != NULL && t->x->source->keeps_connection) {
+        t->x->err = ERR_BUSY;
+        return CURL_SOCKOPT_ERROR;
+    }
+    /* libcurl counts a byte as sent once the kernel has it. With megabytes waiting there, a slow upload would look
+     * silent. */
     setsockopt(fd, IPPROTO_TCP, TCP_NOTSENT_LOWAT, &bytes, sizeof bytes);
     return CURL_SOCKOPT_OK;
 }
@@ -220,7 +227,8 @@ static void set_up(struct s3_http *h, struct transfer *t, struct curl_slist *hea
     h->setopt(h->handle, CURLOPT_CONNECTTIMEOUT, (long)CONNECT_SECONDS);
     h->setopt(h->handle, CURLOPT_LOW_SPEED_LIMIT, 1L);
     h->setopt(h->handle, CURLOPT_LOW_SPEED_TIME, (long)SILENT_SECONDS);
-    h->setopt(h->handle, CURLOPT_SOCKOPTFUNCTION, limit_unsent_bytes);
+    h->setopt(h->handle, CURLOPT_SOCKOPTFUNCTION, prepare_socket);
+    h->setopt(h->handle, CURLOPT_SOCKOPTDATA, t);
     h->setopt(h->handle, CURLOPT_NOPROGRESS, 0L);
     h->setopt(h->handle, CURLOPT_XFERINFOFUNCTION, look_at_stop);
     h->setopt(h->handle, CURLOPT_XFERINFODATA, t);
@@ -339,7 +347,14 @@ static err_t s3_remove(struct backup_target *t, const char *name)
 
 static err_t s3_names(struct backup_target *t, const char *prefix, void (*each)(void *ctx, const char *name), void *ctx)
 {
-    return s3_list((struct target_s3 *)t, prefix, each, ctx);
+    struct target_s3 *s = (struct target_s3 *)t;
+    const err_t err = s3_list(s, prefix, each, ctx);
+
+    if (err == OK && t->lists_after[0] != '\0') {
+        s->http.has_connected = false;
+        t->is_connected = true;
+    }
+    return err;
 }
 
 static void s3_close(struct backup_target *t)

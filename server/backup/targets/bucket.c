@@ -88,6 +88,7 @@ static void drop_before(struct backup_bucket *b, uint64_t event)
 static err_t pass_on(struct target_bucket *t, err_t err)
 {
     snprintf(t->base.report, sizeof t->base.report, "%s", err == OK ? "" : t->behind->report);
+    t->base.is_connected = t->behind->is_connected;
     return err;
 }
 
@@ -268,6 +269,7 @@ static err_t bucket_list(struct backup_target *target, const char *prefix, void 
     err_t err;
 
     t->behind->versions_unix_ms = target->versions_unix_ms;
+    strcpy(t->behind->lists_after, target->lists_after);
     err = strcmp(prefix, t->bucket->prefix) == 0 ? list_cluster(&l)
                                                  : t->behind->ops->list(t->behind, prefix, give_name, &l);
     t->behind->versions_unix_ms = 0; /* a member only lists versions */

@@ -219,6 +219,7 @@ static err_t call(struct backup_target *t, err_t (*what)(struct errand *e), cons
     memcpy(t->report, e->target->report, sizeof t->report);
     t->device = e->target->device;
     t->volume = e->target->volume;
+    t->is_connected = e->target->is_connected;
     return e->err;
 }
 
@@ -261,6 +262,7 @@ static err_t apart_list(struct backup_target *t, const char *prefix, void (*each
         return ERR_STOPPED;
     e->target->listed_bytes = t->listed_bytes;
     e->target->versions_unix_ms = t->versions_unix_ms;
+    strcpy(e->target->lists_after, t->lists_after);
     e->filter = (struct backup_name_filter){0};
     err = call(t, run_list, prefix);
     if (a->errand == NULL)

@@ -29,6 +29,7 @@ static err_t pass_on(struct backup_target *t, err_t err)
     t->device = behind_of(t)->device;
     t->volume = behind_of(t)->volume;
     t->listed_names = behind_of(t)->listed_names;
+    t->is_connected = behind_of(t)->is_connected;
     return err;
 }
 
@@ -125,6 +126,7 @@ static err_t put_from_memory(struct backup_target *t, const char *name, struct e
     }
     content = buf_bytes(&object);
     sealed = backup_source_of(&content);
+    sealed.keeps_connection = e->source->keeps_connection;
     if (err == OK)
         err = pass_on(t, behind_of(t)->ops->put(behind_of(t), name, &sealed));
     buf_deinit(&object);
@@ -280,6 +282,7 @@ static err_t encrypted_list(struct backup_target *t, const char *prefix, void (*
     struct backup_target *behind = behind_of(t);
 
     behind->listed_bytes = t->listed_bytes;
+    strcpy(behind->lists_after, t->lists_after);
     behind->versions_unix_ms = t->versions_unix_ms;
     return pass_on(t, behind->ops->list(behind, prefix, give_name, &(struct listing){t, each, ctx}));
 }

@@ -260,7 +260,7 @@ static err_t list_dir(const struct listing *l, const char *name)
         if (snprintf(child, sizeof child, "%s%s", name, e->d_name) >= BACKUP_NAME_MAX)
             continue;
         if (is_ours(e->d_name) && holds_objects) {
-            err = give_object(l, child);
+            err = strcmp(child, l->target->lists_after) > 0 ? give_object(l, child) : OK;
         } else if (is_ours(e->d_name)) {
             strcat(child, "/");
             err = list_dir(l, child);

@@ -538,10 +538,16 @@ static void step_ended(void *ctx)
 {
     struct log_step *l = ctx;
     struct server_backup *b = l->backup;
+    const uint64_t put_back_id = backup_writer_put_back_id(b->writer);
 
     if (!atomic_load(&b->stop))
         take_result(b, l);
     release_step(l);
+    if (backup_writer_put_back_id(b->writer) != put_back_id) {
+        log_warn(b->logger, "this server was put back to a snapshot: the backup has a later run of it, which is kept",
+                 F_ID("history", backup_writer_put_back_id(b->writer)));
+        b->put_back(b->ctx);
+    }
     server_backup_turn(b);
 }
 
@@ -901,6 +907,7 @@ void server_backup_turn(void *ctx)
     else if (l->silent_ms != 0 && now_ms >= l->silent_ms && l->step.kind != BACKUP_READ)
         server_backup_note(b, (struct backup_event){.kind = BACKUP_ON_SILENCE});
     hold_wal(b);
+    b->job.permit = backup_writer_copy_permit(b->writer, b->job.copy.writer);
     /* Only on a managed host does a recovery always have the backup's credentials. */
     stage_set_backed_up(b->store->booted.stage,
                         is_managed(b) && !verdict(b).failing && backup_writer_age_ms(b->writer, now_ms) <= RECENT_MS);
@@ -938,7 +945,8 @@ err_t server_backup_open(const struct config *config, struct runtime *runtime, s
     return err;
 }
 
-void server_backup_start(struct server_backup *b, struct node *node, struct server_store *store, struct peers *peers)
+void server_backup_start(struct server_backup *b, struct node *node, struct server_store *store, struct peers *peers,
+                         void (*put_back)(void *ctx), void *ctx)
 {
     struct stat data_dir;
 
@@ -947,6 +955,8 @@ void server_backup_start(struct server_backup *b, struct node *node, struct serv
     b->node = node;
     b->store = store;
     b->peers = peers;
+    b->put_back = put_back;
+    b->ctx = ctx;
     b->data_device = stat(b->config->data_dir, &data_dir) == 0 ? data_dir.st_dev : 0;
     b->data_volume = mounts_volume_of(b->config->data_dir);
     b->job.sample_cursor = clock_unix_ms(); /* so that frequent restarts do not check the same part each time */

@@ -24,8 +24,10 @@ struct shared_state;
  * member that only fails the backup. */
 MUST_CHECK err_t server_backup_open(const struct config *config, struct runtime *runtime, struct logger *logger,
                                     char *report, size_t report_size, struct server_backup **out);
-/* All of these take NULL. */
-void server_backup_start(struct server_backup *b, struct node *node, struct server_store *store, struct peers *peers);
+/* All of these take NULL. `put_back` is called when the target shows that this member was put back to a snapshot, with
+ * its memory (server/backup/future.h). */
+void server_backup_start(struct server_backup *b, struct node *node, struct server_store *store, struct peers *peers,
+                         void (*put_back)(void *ctx), void *ctx);
 /* Takes the target, credentials, keys and delay of a managed cluster. The old target first gets the rest of the log, for
  * five seconds at most. Returns whether these settings are in effect already. */
 bool server_backup_reconfigure(struct server_backup *b, const struct shared_state *shared);

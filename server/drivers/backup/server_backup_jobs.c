@@ -20,6 +20,7 @@ enum {
     TEST_BUFFER_BYTES = 4 << 20,
     PAUSE_MS_MAX = 200, /* a stop waits for it */
     LOOK_AGAIN_MS = 500,
+    PERMIT_POLL_MS = 10,
     LOG_WAIT_MS = 30000,
     COPY_POLL_MS = 1000, /* a base backup starts up to this long after it is due */
     SAMPLE_BYTES_MIN = 16 << 20,
@@ -145,6 +146,19 @@ static err_t test_restore(struct server_backup *b)
 
 /* --- base backups ------------------------------------------------------------------------------------------------- */
 
+static err_t await_permit(void *ctx)
+{
+    struct server_backup *b = ctx;
+    struct backup_target *t = b->job.target;
+    err_t err;
+
+    while ((err = b->job.permit) == ERR_BUSY && !atomic_load(&b->stop))
+        usleep(1000 * PERMIT_POLL_MS);
+    if (err != OK)
+        snprintf(t->report, sizeof t->report, "the base backup cannot be completed, because the log's upload failed");
+    return err == ERR_BUSY ? ERR_STOPPED : err;
+}
+
 /* Where test restores are switched off, a full upload must do. */
 static err_t verify(struct server_backup *b)
 {
@@ -248,6 +262,10 @@ static void note_base(struct server_backup *b)
 {
     struct maintenance_job *j = &b->job;
 
+    if (j->err == ERR_STOPPED) { /* its writer has ended, and the next one decides about a base backup */
+        note_verification(b);
+        return;
+    }
     if (j->copy.writer == backup_writer_id(b->writer))
         backup_writer_copied(b->writer, j->frozen_ms, runtime_now_ms(b->runtime), j->err);
     b->stats.failures += j->err != OK || j->retention_err != OK;
@@ -287,14 +305,14 @@ static void frozen(void *ctx)
         job_ended(b);
         return;
     }
-    backup_writer_copy_began(b->writer);
+    backup_writer_copy_began(b->writer, kv_view_applied_index(node_view(b->node)));
     j->copy.unix_ms = clock_unix_ms(); /* no write in it is later */
-    if (j->plan.verify) {
+    if (j->plan.verify)
         j->view = kv_view_copy(node_view(b->node));
-        backup_writer_hurry(b->writer, kv_view_applied_index(j->view));
-    }
     j->resumed_ns = runtime_fresh_ns();
+    j->permit = ERR_BUSY;
     runtime_offload(b->runtime, upload_base, job_ended, b);
+    server_backup_turn(b);
 }
 
 /* The checkpoint may have relaxed writes. */
@@ -434,6 +452,7 @@ void server_backup_start_job(struct server_backup *b, struct backup_situation si
                                    .renew_ms = b->renew_ms,
                                    .put_all = j->plan.put_all,
                                    .pause = pace,
+                                   .await_permit = await_permit,
                                    .ctx = b};
     runtime_offload(b->runtime, jobs[j->plan.kind].work, jobs[j->plan.kind].then, b);
 }

@@ -54,6 +54,7 @@ struct maintenance_job {
     uint64_t paused_bytes;       /* how much a test restore had read at its last pause */
     uint64_t resumed_ns;         /* after its last pause */
     _Atomic uint64_t left_bytes; /* of the base backup; the main loop reads it */
+    _Atomic err_t permit;        /* backup_writer_copy_permit(); the main loop writes it */
     struct backup_garbage garbage;
     uint64_t lost_unix_ms, oldest_unix_ms; /* as the last retention found them */
     uint64_t sample_cursor;
@@ -84,6 +85,8 @@ struct server_backup {
     struct node *node;
     struct server_store *store;
     struct peers *peers;
+    void (*put_back)(void *ctx);
+    void *ctx;
     struct backup_settings *settings;
     struct backup_settings *next; /* NULL: no change is under way */
     uint64_t change_ms;           /* when the upload with the old settings is given up */

@@ -41,7 +41,8 @@ class Bucket(http.server.ThreadingHTTPServer):
             self.objects = {name: item for name, item in self.objects.items() if item[1] > limit}
 
     def page(self, query: dict[str, str]) -> bytes:
-        names = sorted(name for name in self.objects if name.startswith(query["prefix"]) and name > query.get("continuation-token", ""))
+        after = query.get("continuation-token", query.get("start-after", ""))
+        names = sorted(name for name in self.objects if name.startswith(query["prefix"]) and name > after)
         page = names[:int(query.get("max-keys", PAGE_NAMES))]
         rows = "".join(f"<Contents><Key>{name}</Key><Size>{len(self.objects[name][0])}</Size>{OTHER_FIELDS}<LastModified>"
                        f"{datetime.fromtimestamp(self.objects[name][1], UTC):%FT%T.%f}Z</LastModified></Contents>" for name in page)

@@ -148,7 +148,7 @@ static void put_copy(struct leader *l, const uint8_t *file, size_t count)
     err = err == OK ? backup_target_put_bytes(&l->target->base, name, buf_bytes(&b)) : err;
     buf_deinit(&b);
     l->copies += err == OK;
-    backup_writer_copy_began(l->writer);
+    backup_writer_copy_began(l->writer, l->applied);
     backup_writer_copied(l->writer, l->now_ms, l->now_ms, err);
 }
 
@@ -283,7 +283,7 @@ Test(backup, a_long_delay_takes_few_uploads_and_never_looks_like_a_stopped_clust
     cr_expect_leq(t->puts, 40);
     expect_whole(l, 61000);
     cr_expect_leq(backup_writer_hold(l->writer), l->applied - 60 * l->entries_per_second);
-    backup_writer_hurry(l->writer, l->applied);
+    backup_writer_copy_began(l->writer, l->applied);
     lead_for(l, 2000);
     expect_whole(l, 3000);
     l->entries_per_second = 0;
