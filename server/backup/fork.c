@@ -63,13 +63,21 @@ static enum backup_match match_of(struct backup_target *t, const struct backup_o
 
 /* --- forked writers ----------------------------------------------------------------------------------------------- */
 
+/* Its writer has uploaded more than the link, or has a descendant that has. A link sorts behind all else of its writer. */
+static bool leads_to_data(const struct backup_catalog *c, const struct backup_object *link)
+{
+    return link[-1].writer == link->writer ||
+           !backup_history_ends(c, &(struct backup_object){.cluster = link->cluster, .writer = link->writer});
+}
+
 /* The link that continues most of this writer's log; NULL: none does. */
 static const struct backup_object *last_link(const struct backup_catalog *c, const struct backup_object *tip)
 {
     const struct backup_object *link = NULL;
 
     for (const struct backup_object *o = tip; o < c->objects + c->count && o->cluster == tip->cluster; o++)
-        if (o->kind == BACKUP_AFTER && o->parent == tip->writer && (link == NULL || o->last > link->last))
+        if (o->kind == BACKUP_AFTER && o->parent == tip->writer && (link == NULL || o->last > link->last) &&
+            leads_to_data(c, o))
             link = o;
     return link;
 }

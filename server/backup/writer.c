@@ -64,6 +64,7 @@ struct backup_writer {
     size_t tip_count, tip;
     bool passed_over;           /* as in struct backup_step */
     uint64_t anchor_entries;    /* how far back a new history looks for its first anchor */
+    uint64_t anchor_from;       /* the next entry that it reads for that */
     uint64_t mine;              /* the last known writer of this member's cluster; 0: none */
     struct backup_object known; /* the newest tip whose history has it; `writer` 0: none */
     uint64_t *tip_copy_unix_ms; /* the newest base backup in the history of each; 0: none */
@@ -291,15 +292,26 @@ static int64_t later_of(int64_t a_ms, int64_t b_ms)
     return a_ms > b_ms ? a_ms : b_ms;
 }
 
-/* The entry at the tip's anchor, or none. */
-static void match(struct backup_writer *w, uint64_t now_ms, const struct raft_log_entry *e)
+/* The tip has no request after its anchor. A run that was put back to that anchor may have one there. */
+static bool has_later_request(const struct raft_log_entry *entries, size_t count)
 {
+    for (size_t i = 1; i < count; i++)
+        if (backup_entry_hash(&entries[i]) != 0)
+            return true;
+    return false;
+}
+
+/* The entries from the tip's anchor to its end, or none. */
+static void match(struct backup_writer *w, uint64_t now_ms, const struct raft_log_entry *entries, size_t count)
+{
+    const struct raft_log_entry *e = count > 0 ? &entries[0] : NULL;
     const struct backup_object *tip = &w->tips[w->tip];
     const uint64_t copied = w->tip_copy_unix_ms[w->tip];
     /* The last leader's clock may be ahead of ours, but that must not delay the next copy by more than an interval. */
     const int64_t copied_ms = monotonic_of(w, now_ms, min_u64(copied, now_ms + w->unix_offset_ms));
 
-    if (e == NULL || !backup_keys_is_anchor(w->keys, backup_entry_hash(e), tip->anchor_hash)) {
+    if (e == NULL || !backup_keys_is_anchor(w->keys, backup_entry_hash(e), tip->anchor_hash) ||
+        has_later_request(entries, count)) {
         if (e != NULL && tip->writer == w->known.writer) /* the two logs have diverged */
             w->known.writer = 0;
         w->tip++;
@@ -387,10 +399,13 @@ void backup_writer_read(struct backup_writer *w, uint64_t now_ms, err_t err, con
             w->permit.err = OK;
         retry(w, now_ms);
     } else if (w->phase == MATCHES) {
-        match(w, now_ms, err == OK && count > 0 ? &entries[0] : NULL);
+        match(w, now_ms, entries, err == OK ? count : 0);
     } else if (w->phase == BEGINS && gone && w->anchor_entries > 0) {
         w->anchor_entries--; /* the log of a restored cluster is shorter */
         w->phase = MATCHES;
+    } else if (w->phase == BEGINS && count > 0 && entries[count - 1].index < w->object.last) {
+        note_anchor(w, entries, count);
+        w->anchor_from = entries[count - 1].index + 1;
     } else if (w->phase == BEGINS) {
         note_anchor(w, entries, count);
         w->copy_ms = now_ms;
@@ -619,16 +634,22 @@ static void read_anchor(struct backup_writer *w, const struct backup_facts *f, s
         w->tip++; /* another history */
     if (w->tip < w->tip_count && w->tips[w->tip].last > f->applied)
         return; /* the last leader has applied faster than this one */
-    out->kind = BACKUP_READ;
     if (w->tip < w->tip_count) {
+        out->kind = BACKUP_READ;
         out->from = w->tips[w->tip].anchor;
-        out->to = out->from + 1;
+        out->to = max_u64(out->from, w->tips[w->tip].last) + 1;
     } else { /* no log to continue; find an anchor for the next leader */
         w->phase = BEGINS;
         w->object.last = f->applied;
-        out->from = f->applied > w->anchor_entries ? f->applied - w->anchor_entries : 1;
-        out->to = f->applied + 1;
+        w->anchor_from = f->applied > w->anchor_entries ? f->applied - w->anchor_entries : 1;
     }
+}
+
+static void read_first_anchor(const struct backup_writer *w, struct backup_step *out)
+{
+    out->kind = BACKUP_READ;
+    out->from = w->anchor_from;
+    out->to = w->object.last + 1;
 }
 
 static void put_name(struct backup_writer *w, struct backup_step *out)
@@ -745,7 +766,9 @@ static void choose_step(struct backup_writer *w, const struct backup_facts *f, s
         read_anchor(w, f, out);
     else if (w->phase == NAMES)
         put_name(w, out);
-    if (w->phase == WRITES)
+    if (w->phase == BEGINS)
+        read_first_anchor(w, out);
+    else if (w->phase == WRITES)
         write_on(w, f, out);
 }
 

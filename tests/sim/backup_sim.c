@@ -614,7 +614,9 @@ static void put_back(struct sim *s)
         put_cluster_back(s);
     else if (m == s->leader)
         depose(s);
-    if (s->member_count > 1 && s->snapshot.leads && m->led_term == s->snapshot.term)
+    /* Left out: a deposed leader that still looks for its log. It cannot match a log that is ahead, and begins another. */
+    if (s->member_count > 1 && s->snapshot.leads && m->led_term == s->snapshot.term &&
+        backup_writer_history(m->writers[OWN]) != 0)
         m->stale_until_ms = s->now_ms + draw(s, 4000);
     s->snapshot.of = NULL;
     trace_event(s, m, "is put back");

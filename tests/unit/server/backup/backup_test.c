@@ -32,7 +32,8 @@ struct leader {
     struct memory_target *target;
     struct backup_writer *writer;
     uint64_t now_ms, applied, log_first;
-    uint64_t history; /* differs between clusters with the same ids */
+    uint64_t empty_from; /* these entries have no request; 0: all have one */
+    uint64_t history;    /* differs between clusters with the same ids */
     uint64_t entries_per_second, entry_bytes;
     uint64_t put_ms;         /* how long the target takes */
     uint64_t revision_ahead; /* of the entries */
@@ -73,7 +74,10 @@ static struct raft_log_entry entry_of(const struct leader *l, uint64_t index, ui
 {
     memset(data, (int)(index * 31 + l->history), l->entry_bytes);
     memcpy(data, &index, sizeof index);
-    return (struct raft_log_entry){.term = 2, .index = index, .data = bytes_of(data, l->entry_bytes)};
+    return (struct raft_log_entry){
+        .term = 2,
+        .index = index,
+        .data = bytes_of(data, l->empty_from != 0 && index >= l->empty_from ? 0 : l->entry_bytes)};
 }
 
 static uint64_t wall_ms(const struct leader *l)
@@ -516,6 +520,26 @@ Test(backup, another_cluster_with_the_same_ids_begins_a_history_of_its_own)
     leader_free(a);
     leader_free(b);
     memory_close(&t->base);
+}
+
+Test(backup, a_log_that_ends_with_an_empty_entry_is_continued_only_by_one_without_a_request_there)
+{
+    for (uint64_t empty_from = 100; empty_from <= 101; empty_from++) {
+        struct memory_target *t = memory_target_new();
+        struct leader *a = leader_new(t, 1), *b = leader_new(t, 1);
+
+        a->entries_per_second = b->entries_per_second = 0;
+        a->entry_bytes = b->entry_bytes = BACKUP_READ_BYTES / 4; /* the first anchor takes several reads */
+        a->empty_from = 100;
+        b->empty_from = empty_from;
+        lead_for(a, 10000);
+        b->now_ms = a->now_ms + 500;
+        lead_for(b, 10000);
+        cr_expect_eq(b->copies, empty_from == 100 ? 0 : 1);
+        leader_free(a);
+        leader_free(b);
+        memory_close(&t->base);
+    }
 }
 
 Test(backup, an_idle_cluster_with_a_short_log_keeps_its_history_at_a_leader_change)
