@@ -43,7 +43,7 @@ def a_waiting_member_says_why_everywhere() -> None:
 def two_empty_members_never_outvote_the_third() -> None:
     cluster = cluster_with_data()
     survivor = cluster[0]
-    survivor.kill()
+    cluster.fail_except(survivor)
     for member in cluster.members[1:]:
         lose_disk(member)
     for member in cluster.members[1:]:

@@ -62,7 +62,7 @@ def recover_takes_the_best_survivor_and_the_others_rejoin() -> None:
 def old_members_remember_that_a_recovery_removed_them() -> None:
     survivor, *old = cluster = Cluster().start()
     survivor.put("k", "v")
-    kill(*cluster)
+    cluster.fail_except(survivor)
     run(ORLOPUTL, "recover", survivor.data_dir, "--yes")
     survivor.start().put("after", "the recovery")
     for member in old:
@@ -177,7 +177,7 @@ def etcd_serves_the_data_of_a_recovered_cluster() -> None:
     cluster, etcd = Cluster().start(), Member(program=ETCD)
     survivor = cluster[0]
     revision = survivor.put("k", "v")
-    kill(*cluster)
+    cluster.fail_except(survivor)
     run(ORLOPUTL, "recover", survivor.data_dir, "--yes")
     etcd.name, etcd.peer_url = survivor.name, survivor.peer_url
     run(ORLOPUTL, "export", "--directory", etcd.data_dir, f"--data-dir={survivor.data_dir}")

@@ -25,8 +25,7 @@ def the_survivor_with_the_newest_entry_has_the_writes() -> None:
     for n in range(20):
         current.put(f"key-{n}", "value")
     status, contents = current.status(), current.contents()
-    for member in current, *cluster.running():
-        member.kill()
+    cluster.fail_except(current)
     older, newer = last_entry(away), last_entry(current)
     cluster_id = f"{int(status['header']['cluster_id']):x}"
     expect_equal(recovery_line(current)["cluster-id"], cluster_id, "the cluster ID")

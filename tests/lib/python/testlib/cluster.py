@@ -150,6 +150,13 @@ class Cluster:
         for server in servers:
             server.wait_exit()
 
+    def fail_except(self, survivor: Member) -> None:
+        """Ends all members. Only a clean stop puts every write into the survivor's WAL: a member may acknowledge a write
+        that just the others have synced."""
+        survivor.stop()
+        for member in self.running():
+            member.kill()
+
     def _agreed_leader(self) -> Member | None:
         statuses = [(m, m.status(self.token)) for m in self.running()]
         leaders = {status.get("leader") for _, status in statuses}
