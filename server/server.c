@@ -103,8 +103,8 @@ struct server {
     struct runtime_timer *timer, *prepare_timer, *stop_timer, *sample_timer;
     struct runtime_task stop, adopt, prepare_exit;
     struct server_exit exit;
-    bool exit_is_backed_up;    /* exit.done is due once the leases' checkpoints are written too */
-    struct kv_view *exit_view; /* NULL: the process is not exiting */
+    bool is_exiting;        /* the process */
+    bool exit_is_backed_up; /* exit.done is due once the leases' checkpoints are written too */
     struct server_socket adopted;
     bool serving;  /* clients */
     bool replaced; /* the database, by a snapshot or a successor, so it needs no flush */
@@ -282,7 +282,7 @@ static void report_problems(struct server *s)
 {
     struct buf list = {0};
 
-    if (s->o.host.problems == NULL || s->stopping || s->exit_view != NULL)
+    if (s->o.host.problems == NULL || s->stopping || s->is_exiting)
         return;
     server_http_check(s->http, s->logger, &list);
     s->o.host.problems(s->o.host.ctx, buf_bytes(&list));
@@ -838,18 +838,29 @@ void server_stop(struct server *s)
     runtime_post(s->runtime, &s->stop);
 }
 
-/* RocksDB may schedule a compaction when a snapshot is released, which crashes once exit() has destroyed its thread
- * pools. It does so only after a flush, or if the oldest snapshot has changed. This release settles the first, and
- * `exit_view` prevents the second. */
+static void freeze_database(void *ctx)
+{
+    struct kv_backend *tables = ((struct server *)ctx)->store.booted.tables;
+
+    tables->ops->freeze(tables);
+}
+
+static void exit_prepared(void *ctx)
+{
+    struct server *s = ctx;
+
+    s->exit.done(s->exit.ctx);
+}
+
 static void exit_if_prepared(struct server *s)
 {
-    struct kv_backend *tables = s->store.booted.tables;
-
     if (node_has_pending_checkpoints(s->node))
         return;
     s->exit_is_backed_up = false;
-    tables->ops->snapshot_free(tables, tables->ops->snapshot(tables));
-    s->exit.done(s->exit.ctx);
+    if (s->exit.freezes)
+        node_call(s->node, LANE_DATABASE, freeze_database, exit_prepared, s);
+    else
+        exit_prepared(s);
 }
 
 static void backup_flushed(void *ctx)
@@ -866,10 +877,9 @@ static void prepare_exit(struct runtime_task *t)
 
     if (s->stopping || s->ended)
         return;
-    if (s->exit_view == NULL) {
-        s->exit_view = kv_view_copy(node_view(s->node));
+    if (!s->is_exiting)
         node_checkpoint_ttls(s->node);
-    }
+    s->is_exiting = true;
     server_backup_flush(s->backup, s->exit.timeout_ms, backup_flushed, s);
 }
 
@@ -1351,7 +1361,6 @@ void server_close(struct server *s)
     tracing_close(s->tracing);
     rpc_server_free(s->rpc);
     jwt_free(s->jwt);
-    kv_view_unref(s->exit_view);
     if ((clean || s->result == SERVER_HEAL) && node_is_alone(s->node))
         server_store_record_end(&s->store);
     node_free(s->node);

@@ -73,11 +73,12 @@ void server_stop(struct server *s);
 
 struct server_exit {
     uint64_t timeout_ms;     /* of the upload */
+    bool freezes;            /* the database afterwards (kv_backend.h) */
     void (*done)(void *ctx); /* on the loop's thread; not called if the member stops first */
     void *ctx;
 };
-/* The process exits without a stop: completes the backup, stores the TTLs if it keeps them, and ends the work that
- * needs libraries which exit() tears down. The member keeps serving. From any thread, before server_close(), and
+/* The process exits without a stop: completes the backup, stores the TTLs if it keeps them, and ends the backup's
+ * other work. The member keeps serving. From any thread, before server_close(), and
  * not again before `done`. */
 void server_prepare_exit(struct server *s, const struct server_exit *request);
 

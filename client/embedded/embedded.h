@@ -54,6 +54,7 @@ struct embedded_head {
 struct embedded_exit {
     uint64_t upload_ms; /* the time for the backup */
     bool stops;         /* the member afterwards; the clients are left */
+    bool freezes;       /* its database afterwards */
 };
 
 /* What liborlop-server.so gives. */

@@ -1,5 +1,6 @@
 #include "client/embedded/exit_guard.h"
 
+#include <stdatomic.h>
 #include <stdlib.h>
 #include <sys/syscall.h>
 #include <unistd.h>
@@ -10,7 +11,7 @@
 enum {
     EXIT_MS = 5000,
     AFTER_UPLOAD_MS = 1000, /* of that, to interrupt an upload that hangs, and to log it */
-    STOP_MS = 10000,        /* in addition, for a member that stops: it would crash if exit() went on */
+    STOP_MS = 10000,        /* in addition, for a member that stops or freezes: it would crash if exit() went on */
     JOIN_POLL_US = 500,
 };
 
@@ -21,6 +22,7 @@ int add_thread_destructor(void (*run)(void *), void *arg, void *library) __asm__
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
 static struct embedded_head *servers;
 static uint64_t left_ms = EXIT_MS;
+static atomic_bool has_handler;
 
 /* pthread_timedjoin_np() would use the wall clock, which may be set back. */
 static void join_until(pthread_t thread, uint64_t deadline_ms)
@@ -34,37 +36,36 @@ static void join_until(pthread_t thread, uint64_t deadline_ms)
     }
 }
 
-/* With the lock held. */
-static void prepare_servers(bool stops_shared)
-{
-    const uint64_t deadline_ms = clock_monotonic_ms() + left_ms;
+enum exit_step { BEFORE_HANDLERS, AS_HANDLER };
 
-    if (left_ms <= AFTER_UPLOAD_MS)
-        return;
+static void prepare_servers(enum exit_step step)
+{
+    uint64_t deadline_ms, upload_ms;
+
+    pthread_mutex_lock(&lock);
+    deadline_ms = clock_monotonic_ms() + left_ms;
+    upload_ms = left_ms - min_u64(left_ms, AFTER_UPLOAD_MS);
     for (struct embedded_head *s = servers; s != NULL; s = s->guard.next) {
-        const struct embedded_exit how = {left_ms - AFTER_UPLOAD_MS, stops_shared && s->is_shared};
+        const struct embedded_exit how = {upload_ms, step == BEFORE_HANDLERS && s->is_shared, step == AS_HANDLER};
 
         s->guard.has_thread = s->library->begin_exit((struct orlop_server *)(void *)s, how, &s->guard.thread);
     }
     for (const struct embedded_head *s = servers; s != NULL; s = s->guard.next)
         if (s->guard.has_thread)
-            join_until(s->guard.thread, deadline_ms + (stops_shared && s->is_shared ? STOP_MS : 0));
+            join_until(s->guard.thread, deadline_ms + (step == AS_HANDLER || s->is_shared ? STOP_MS : 0));
     left_ms = deadline_ms - min_u64(deadline_ms, clock_monotonic_ms());
+    pthread_mutex_unlock(&lock);
 }
 
 static void before_exit_handlers(void *unused)
 {
     (void)unused;
-    pthread_mutex_lock(&lock);
-    prepare_servers(true);
-    pthread_mutex_unlock(&lock);
+    prepare_servers(BEFORE_HANDLERS);
 }
 
 static void as_exit_handler(void)
 {
-    pthread_mutex_lock(&lock);
-    prepare_servers(false);
-    pthread_mutex_unlock(&lock);
+    prepare_servers(AS_HANDLER);
 }
 
 static void forget_in_child(void)
@@ -89,14 +90,17 @@ __attribute__((constructor)) static void register_handlers(void)
     guard_main_thread();
 }
 
+void exit_guard_add_handler(void)
+{
+    has_handler = atexit(as_exit_handler) == 0;
+}
+
 void exit_guard_add(struct embedded_head *server)
 {
-    static bool has_handler;
-
     guard_main_thread();
     pthread_mutex_lock(&lock);
     if (!has_handler)
-        has_handler = atexit(as_exit_handler) == 0;
+        exit_guard_add_handler();
     server->guard.next = servers;
     servers = server;
     pthread_mutex_unlock(&lock);

@@ -20,12 +20,14 @@ static void flushed(void *ctx)
     pthread_mutex_unlock(&s->lock);
 }
 
-static void flush_backup(struct orlop_server *s, uint64_t timeout_ms)
+static void prepare_member(struct orlop_server *s, struct embedded_exit how)
 {
     pthread_mutex_lock(&s->lock);
-    if (s->member != NULL && !s->flushing) {
+    while (s->flushing) /* the step before has timed out */
+        pthread_cond_wait(&s->changed, &s->lock);
+    if (s->member != NULL) {
         s->flushing = true;
-        server_prepare_exit(s->member, &(struct server_exit){timeout_ms, flushed, s});
+        server_prepare_exit(s->member, &(struct server_exit){how.upload_ms, how.freezes, flushed, s});
     }
     while (s->flushing)
         pthread_cond_wait(&s->changed, &s->lock);
@@ -48,7 +50,7 @@ static void *run(void *arg)
 
     mem_free(arg);
     mem_use(s->allocator);
-    flush_backup(s, job.how.upload_ms);
+    prepare_member(s, job.how);
     if (job.how.stops)
         embedded_ask_to_stop(s);
     await_end(s);

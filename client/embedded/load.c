@@ -39,8 +39,10 @@ static atomic_bool guarded; /* that handler was registered after all of the engi
 
 static void engine_started(void)
 {
-    if (!atomic_load(&guarded) && on_exit(skip_engine_destructors, NULL) == 0)
-        atomic_store(&guarded, true);
+    if (atomic_load(&guarded) || on_exit(skip_engine_destructors, NULL) != 0)
+        return;
+    atomic_store(&guarded, true);
+    exit_guard_add_handler();
 }
 
 static const struct embedded_host host = {handle_over,  handle_over_socket, handle_enter, handle_leave,   handle_ref,

@@ -145,6 +145,10 @@ struct kv_backend_ops {
      * a new directory `name` beside the tables' own. Links where it can; `copy` forbids that. May
      * run while another thread writes. On error some of it may be left. */
     err_t (*checkpoint)(struct kv_backend *b, const char *name, bool copy);
+    /* For exit(), which is about to destroy RocksDB's thread pools: flushes, and ends all background work for good. Reads
+     * still work, and writes while the memtables have room. Whatever would write a file then does nothing, or fails
+     * with ERR_STOPPED. On the writer's thread. NULL: there is no background work. */
+    void (*freeze)(struct kv_backend *b);
     void (*close)(struct kv_backend *b);
 };
 

@@ -521,10 +521,8 @@ static void snapshot_free(struct kv_backend *base, struct kv_snapshot *s)
 
 /* --- open and close ------------------------------------------------------------------------------------ */
 
-static void backend_close(struct kv_backend *base)
+static void stop_jobs(struct rocksdb_backend *b)
 {
-    struct rocksdb_backend *b = kv_rocksdb_self(base);
-
     if (b->db != NULL)
         (void)!kv_rocksdb_check_path(b);
     b->merger.job.should_stop = true;
@@ -532,6 +530,26 @@ static void backend_close(struct kv_backend *base)
     if (job_is_running(&b->merger.job))
         rocksdb_disable_manual_compaction(b->db); /* also ends the one that runs */
     job_stop(&b->merger.job);
+}
+
+static void freeze(struct kv_backend *base)
+{
+    struct rocksdb_backend *b = kv_rocksdb_self(base);
+
+    if (b->is_frozen)
+        return;
+    stop_jobs(b);
+    b->is_frozen = true;
+    rocksdb_cancel_all_background_work(b->db, 1);
+}
+
+static void backend_close(struct kv_backend *base)
+{
+    struct rocksdb_backend *b = kv_rocksdb_self(base);
+
+    if (b->is_frozen) /* closing needs the thread pools, and the process is ending */
+        return;
+    stop_jobs(b);
     read_ahead_free(b->read_ahead);
     /* RocksDB asserts that no handle outlives the database. */
     for (int f = 0; f < FAMILY_COUNT; f++)
@@ -601,6 +619,7 @@ static const struct kv_backend_ops rocksdb_ops = {
     .is_damaged = is_damaged,
     .note_damage = note_damage,
     .checkpoint = kv_rocksdb_checkpoint,
+    .freeze = freeze,
     .close = backend_close,
 };
 

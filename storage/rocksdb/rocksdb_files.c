@@ -34,12 +34,22 @@ static err_t write_flush_count(struct rocksdb_backend *b, uint8_t count[8])
     return kv_rocksdb_end_write(b, "flush", text);
 }
 
+static err_t check_may_write_files(struct rocksdb_backend *b)
+{
+    return b->is_frozen ? ERR_STOPPED : kv_rocksdb_check_path(b);
+}
+
+bool kv_rocksdb_may_do_upkeep(struct rocksdb_backend *b)
+{
+    return !b->is_frozen && kv_dir_locate(&b->dir) == KV_DIR_IN_PLACE;
+}
+
 /* ERR_NOT_FOUND: RocksDB skipped the flush without an error. */
 static err_t flush_once(struct rocksdb_backend *b)
 {
     struct buf persisted = {0};
     uint8_t count[8];
-    err_t err = kv_rocksdb_check_path(b) ?: write_flush_count(b, count);
+    err_t err = check_may_write_files(b) ?: write_flush_count(b, count);
 
     if (err != OK)
         return err;
@@ -84,7 +94,7 @@ err_t kv_rocksdb_flush_soon(struct kv_backend *base)
     struct rocksdb_backend *b = kv_rocksdb_self(base);
     err_t err;
 
-    if (kv_dir_locate(&b->dir) != KV_DIR_IN_PLACE) /* it would fail; meanwhile the WAL keeps the writes */
+    if (!kv_rocksdb_may_do_upkeep(b)) /* it would fail; meanwhile the WAL keeps the writes */
         return OK;
     kv_rocksdb_tend_level0(b);
     if (job_is_running(&b->flusher))
@@ -182,7 +192,7 @@ err_t kv_rocksdb_checkpoint(struct kv_backend *base, const char *name, bool copy
     struct rocksdb_backend *b = kv_rocksdb_self(base);
     char path[DIR_PATH_MAX];
     bool refused = copy;
-    err_t err = kv_rocksdb_check_path(b) ?: dir_path(b->dir.parent.path, name, path);
+    err_t err = check_may_write_files(b) ?: dir_path(b->dir.parent.path, name, path);
 
     if (err == OK && !copy)
         err = link_checkpoint(b, path, &refused);
@@ -193,7 +203,9 @@ err_t kv_rocksdb_checkpoint(struct kv_backend *base, const char *name, bool copy
 
 err_t kv_rocksdb_compact_tables(struct kv_backend *base, enum kv_table t, struct bytes lower, struct bytes upper)
 {
-    return compact_family(kv_rocksdb_self(base), (int)t, lower, upper);
+    struct rocksdb_backend *b = kv_rocksdb_self(base);
+
+    return b->is_frozen ? ERR_STOPPED : compact_family(b, (int)t, lower, upper);
 }
 
 /* Reading every row verifies the data blocks. */

@@ -300,7 +300,7 @@ void kv_rocksdb_tend_level0(struct rocksdb_backend *b)
     uint64_t files;
 
     b->tidy.written_bytes = 0;
-    if (job_is_running(&b->merger.job))
+    if (b->is_frozen || job_is_running(&b->merger.job))
         return;
     files = kv_rocksdb_level0_files(b, KV_HISTORY);
     if (files >= KV_HISTORY_LEVEL0_FILES || (files >= KV_HISTORY_MOVED_FILES && files != b->merger.level0_files))
@@ -311,7 +311,7 @@ err_t kv_rocksdb_tidy(struct kv_backend *base, const struct kv_sizes *sizes)
 {
     struct rocksdb_backend *const b = kv_rocksdb_self(base);
 
-    if (kv_dir_locate(&b->dir) != KV_DIR_IN_PLACE)
+    if (!kv_rocksdb_may_do_upkeep(b))
         return OK;
     kv_rocksdb_tend_memory(b); /* a restore does no other maintenance, and would keep the smallest write buffers */
     if (sizes != NULL)

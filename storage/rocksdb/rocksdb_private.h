@@ -54,6 +54,7 @@ struct rocksdb_backend {
     uint64_t flush_count;
     struct job flusher; /* kv_rocksdb_flush_soon() */
     err_t flush_err;    /* its result */
+    atomic_bool is_frozen;
     /* steps of readers of `latest` over old and deleted rows, since the last compaction for that reason */
     _Atomic uint64_t stale_steps;
     struct {                       /* the writer's: when to start `merger` */
@@ -174,7 +175,8 @@ void kv_rocksdb_iter_free(struct kv_iter *i);
 /* rocksdb_files.c. link_refused: the file system does not allow the hard link, which is not an error. */
 bool kv_rocksdb_link_refused(const char *text);
 MUST_CHECK err_t kv_rocksdb_load_flush_count(struct rocksdb_backend *b);
-MUST_CHECK err_t kv_rocksdb_flush(struct kv_backend *base);
+MUST_CHECK bool kv_rocksdb_may_do_upkeep(struct rocksdb_backend *b); /* which writes files */
+err_t kv_rocksdb_flush(struct kv_backend *base);
 MUST_CHECK err_t kv_rocksdb_flush_soon(struct kv_backend *base);
 MUST_CHECK err_t kv_rocksdb_compact_tables(struct kv_backend *base, enum kv_table t, struct bytes lower,
                                            struct bytes upper);

@@ -49,10 +49,22 @@ static void failed(void *ctx, const char *why)
     exit(0);
 }
 
+/* Nothing can be flushed any more, so the writes must end with an error. */
+static void fill_memtables(void)
+{
+    static char value[1000000];
+
+    memset(value, 'v', sizeof value - 1);
+    for (int count = 0; orlop_put_str(client, "large", value) == ORLOP_OK; count++)
+        assert(count < 1000);
+}
+
 static void older_handler(void)
 {
     assert(orlop_put_str(client, "older", "v") == expected);
-    if (is("exits-in-failed"))
+    if (is("fills-late"))
+        fill_memtables();
+    if (is("exits-in-failed") || is("stops-late") || is("fills-late"))
         orlop_server_stop(server);
 }
 

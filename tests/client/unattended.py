@@ -53,7 +53,7 @@ def the_commands_in_a_problems_advice_reach_the_store() -> None:
 def an_exit_completes_the_backup_and_never_hangs() -> None:
     program = compiled("habits.c")
     env = {**INSTALLED, "ASAN_OPTIONS": "detect_leaks=0"}  # the server is never freed
-    for habit in "returns", "forks", "exits-in-log", "hangs-in-log", "exits-in-failed":
+    for habit in "returns", "stops-late", "fills-late", "forks", "exits-in-log", "hangs-in-log", "exits-in-failed":
         target = f"file://{folder()}"
         run(program, habit, target, env=env, cwd=folder())
         if habit != "exits-in-failed":
