@@ -325,7 +325,7 @@ struct txn_outcome txn_delete_range(struct txn_env *env, const Etcdserverpb__Del
 {
     const bool prevs = q->prev_kv || event_recorder_wants_prev(env->events);
     int64_t count;
-    err_t err = kv_txn_range(env->txn, range_of(q->key, q->range_end), 0, 0, false, env->arena, deleted, &count);
+    err_t err = kv_txn_range(env->txn, range_of(q->key, q->range_end), 0, 0, prevs, env->arena, deleted, &count);
 
     if (err != OK)
         return of_err(err);
@@ -334,7 +334,7 @@ struct txn_outcome txn_delete_range(struct txn_env *env, const Etcdserverpb__Del
         struct kv_pair *p = &deleted->items[i];
 
         kv_txn_remember(env->txn, p);
-        err = kv_txn_delete(env->txn, p->key, env->arena, prevs ? p : NULL);
+        err = kv_txn_delete(env->txn, p->key, env->arena, NULL);
         if (err != OK)
             return of_err(err);
         event_recorder_delete(env->events, p, env->txn->main);
