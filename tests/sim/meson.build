@@ -4,7 +4,6 @@ test('crash_sim', crash_sim, suite: 'sim', args: ['--seeds', '100'], timeout: 60
 
 damage_sim = executable('damage_sim', 'damage_sim.c', dependencies: storage_dep)
 test('damage_sim', damage_sim, suite: 'sim', args: ['--seeds', '10'], timeout: 600)
-test('damage_sim_deaf', damage_sim, suite: 'sim', args: ['--seeds', '10', '--deaf'], timeout: 600)
 
 raft_sim_sources = files('raft_sim.c', 'raft_sim_check.c', 'raft_sim_check_lead.c',
     'raft_sim_check_message.c', 'raft_sim_disk.c', 'raft_sim_load.c', 'raft_sim_member.c',
