@@ -3,6 +3,7 @@
 #include "base/mem.h"
 #include "base/mutant.h"
 #include "base/period.h"
+#include "server/node/health/node_readiness.h"
 #include "server/node/node_pacer.h"
 #include "server/node/node_private.h"
 
@@ -10,6 +11,7 @@ enum {
     EVERY_MS = 1000,
     EVERY_ENTRIES = 5000, /* so that a crash never has much more than that to replay */
     RETRY_EVERY_MS = 200,
+    POSTPONE_MS_MAX = 5 * 60 * 1000,
     /* Maintenance flushes and trims for space, so it runs when writes have taken this part of the disk's room. */
     ROOM_PART = 8,
     GROWTH_BYTES_MIN = 1 << 20,
@@ -28,6 +30,7 @@ struct upkeep {
     int64_t db_bytes;         /* at that time */
     struct holdout logged;
     uint64_t started_ms;
+    uint64_t whole_ms; /* the last maintenance that postponed nothing */
 };
 
 static struct upkeep *upkeep_of(const struct node *n)
@@ -107,7 +110,7 @@ static bool members_accept_format_2(const struct node *n)
 static void init(struct node *n, const struct applied_run *first)
 {
     (void)first;
-    upkeep_of(n)->started_ms = n->now_ms;
+    upkeep_of(n)->started_ms = upkeep_of(n)->whole_ms = n->now_ms;
     upkeep_of(n)->db_bytes = kv_view_db_bytes(n->view);
     upkeep_of(n)->due_ms = n->now_ms + EVERY_MS;
 }
@@ -147,6 +150,17 @@ static bool is_wanted(const struct node *n)
     return n->life <= LIFE_RESTORING && !upkeep_of(n)->posted && !may_block_applying(n);
 }
 
+/* Resizing RocksDB's buffers and changing the storage format take a dozen fsyncs, on the thread that applies. */
+static bool postpones(struct node *n)
+{
+    struct upkeep *u = upkeep_of(n);
+    const bool may_wait = n->status.applies_ahead && node_wal_is_slow(n) && n->now_ms < u->whole_ms + POSTPONE_MS_MAX;
+
+    if (!may_wait)
+        u->whole_ms = n->now_ms;
+    return may_wait;
+}
+
 static void timeout(struct node *n)
 {
     struct upkeep *u = upkeep_of(n);
@@ -165,6 +179,7 @@ static void timeout(struct node *n)
     w->kind = STAGE_MAINTAIN;
     w->lane = LANE_DATABASE;
     w->now_ms = n->now_ms;
+    w->postpones = postpones(n);
     w->upgrade_format = wants_format_2(n) && members_accept_format_2(n);
     node_post_upkeep(n, w);
 }

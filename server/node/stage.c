@@ -309,7 +309,7 @@ static err_t tend_format(struct stage *s, struct stage_work *w)
 {
     struct kv_store_status status;
     bool done;
-    err_t err = w->upgrade_format ? format_change_upgrade(s->o.disk, s->o.store, s->o.logger) : OK;
+    err_t err = w->upgrade_format && !w->postpones ? format_change_upgrade(s->o.disk, s->o.store, s->o.logger) : OK;
 
     kv_store_status(s->o.store, &status);
     if (err != OK || !status.converting)
@@ -383,6 +383,8 @@ static void maintain(struct stage *s, struct stage_work *w)
     err_t err;
 
     stage_space_tend(s);
+    if (s->o.tables->ops->postpone_resizing != NULL)
+        s->o.tables->ops->postpone_resizing(s->o.tables, w->postpones);
     err = s->o.files.check == NULL ? OK : s->o.files.check(s->o.files.ctx, w->report, sizeof w->report);
     if (err == OK)
         err = kv_store_persisted_index(s->o.store, &persisted);

@@ -54,6 +54,7 @@ struct stage_work {
     /* STAGE_MAINTAIN */
     uint64_t now_ms;
     bool upgrade_format; /* every member accepts storage format 2, so change to it */
+    bool postpones;      /* whatever syncs files on this thread, and can wait */
     /* STAGE_TRIM. STAGE_MAINTAIN fills it in, and uses it too, unless it sets `leaves_trim` */
     struct stage_trim trim;
     bool leaves_trim;

@@ -481,7 +481,7 @@ static err_t get_persisted(struct kv_backend *base, enum kv_table t, struct byte
 
     if (kv_faults_look(&b->faults) == ERR_CORRUPT)
         return ERR_CORRUPT;
-    if (kv_dir_locate(&b->dir) == KV_DIR_IN_PLACE)
+    if (kv_rocksdb_may_do_upkeep(b))
         kv_rocksdb_tend_memory(b); /* background maintenance calls this every second */
     return kv_rocksdb_get_with(b, b->persisted_options, (int)t, key, value);
 }
@@ -517,6 +517,11 @@ static void snapshot_free(struct kv_backend *base, struct kv_snapshot *s)
         return;
     rocksdb_release_snapshot(b->db, s->snapshot);
     snapshot_destroy(atomic_exchange(&b->spare_snapshot, s));
+}
+
+static void postpone_resizing(struct kv_backend *base, bool on)
+{
+    kv_rocksdb_self(base)->postpones_resizing = on;
 }
 
 /* --- open and close ------------------------------------------------------------------------------------ */
@@ -610,6 +615,7 @@ static const struct kv_backend_ops rocksdb_ops = {
     .flush_soon = kv_rocksdb_flush_soon,
     .is_flushing = is_flushing,
     .tidy = kv_rocksdb_tidy,
+    .postpone_resizing = postpone_resizing,
     .backlog = kv_rocksdb_backlog,
     .compact_tables = kv_rocksdb_compact_tables,
     .disk_bytes = disk_bytes,

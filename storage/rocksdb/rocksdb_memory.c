@@ -188,7 +188,7 @@ void kv_rocksdb_tend_memory(struct rocksdb_backend *b)
     (void)rocksdb_property_int_cf(b->db, b->families[KV_KEY_HISTORY], "rocksdb.live-sst-files-size", &table_bytes);
     bytes = kv_buffers_judge(&b->buffers, table_bytes, now);
     kv_rocksdb_tend_records(b, now);
-    if (bytes != b->buffers.bytes)
+    if (bytes != b->buffers.bytes && !b->postpones_resizing)
         resize_buffers(b, bytes);
     if (kv_blocks_are_due(&b->blocks, now))
         kv_blocks_tend(&b->blocks, kv_rocksdb_index_bytes(&b->base), now);

@@ -55,6 +55,7 @@ struct rocksdb_backend {
     struct job flusher; /* kv_rocksdb_flush_soon() */
     err_t flush_err;    /* its result */
     atomic_bool is_frozen;
+    bool postpones_resizing;
     /* steps of readers of `latest` over old and deleted rows, since the last compaction for that reason */
     _Atomic uint64_t stale_steps;
     struct {                       /* the writer's: when to start `merger` */

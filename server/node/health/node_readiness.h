@@ -23,5 +23,7 @@ bool node_quorum_lacks_space(const struct node *n);
 
 /* Its disk is exhausted, or has completed no write for an election timeout. It may still serve, but it completes no quorum. */
 bool node_cannot_store(const struct node *n);
+/* A write of the last few seconds has taken a quarter of a second or more. */
+bool node_wal_is_slow(const struct node *n);
 
 #endif

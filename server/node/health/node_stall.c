@@ -14,7 +14,7 @@
 #include "server/node/health/node_readiness.h"
 #include "server/node/node_private.h"
 
-enum { TICK_MS = 250 };
+enum { TICK_MS = 250, STAYS_SLOW_MS = 5000 };
 
 struct stall {
     uint64_t progress_ms;          /* node_write_progress_ms(), which the counts below belong to */
@@ -54,6 +54,11 @@ bool node_outruns_disk(const struct node *n)
 bool node_cannot_store(const struct node *n)
 {
     return stall_of(n)->waited_ms >= n->o.raft.election_ms || stage_disk_exhausted(n->o.stage);
+}
+
+bool node_wal_is_slow(const struct node *n)
+{
+    return stall_of(n)->slow_ms != 0 && n->now_ms < stall_of(n)->slow_ms + STAYS_SLOW_MS;
 }
 
 bool node_log_hangs(const struct node *n)

@@ -1,11 +1,12 @@
 """A member applies what the others have committed while its own WAL hangs."""
 import os
 import shutil
+import time
 from pathlib import Path
 
 from stalled import expect_hung_disk
 from testlib import ORLOPUTL, Cluster, Member, add_test, b64, expect, expect_equal, metric, released, run, served, test, until
-from testlib.disks import HANGING_DISK, HANGING_WAL, disk_with_a_switch
+from testlib.disks import HANGING_DISK, HANGING_WAL, SLOW_DISK, disk_with_a_switch
 from usage import get
 
 SEND_WINDOW = 512  # appends
@@ -58,6 +59,24 @@ def a_leader_with_a_smaller_budget_fills_the_room_of_a_follower():
     for _ in range(30):
         put(cluster[0], "k", "v" * 200000)
     os.remove(switch)
+
+
+@test
+def a_change_of_format_waits_while_the_wal_is_slow():
+    cluster, switch = cluster_with_a_hang(SLOW_DISK.replace("2200", "400"), 1)
+    slow = cluster[0]
+
+    def write_for(seconds):
+        end = time.monotonic() + seconds
+        until(lambda: put(slow, "k") or time.monotonic() > end, "time to pass", poll_seconds=0.1)
+
+    write_for(1)
+    put(slow, "large", "v" * 100000)
+    until(lambda: put(slow, "k") or cluster[1].storage_format() == 2, "the leader to change its format")
+    write_for(3)
+    expect_equal(slow.storage_format(), 1, "the format on the slow disk")
+    switch.unlink()
+    until(lambda: slow.storage_format() == 2, "the change of format")
 
 
 def crashed_with_the_database_ahead():
