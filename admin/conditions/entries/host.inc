@@ -134,7 +134,7 @@ CONDITION(K3S_BYPASSES, "k3s_bypasses", WARN, OTHER, "k3s cannot start with its 
     STEP("It would not use orlop: {reason}."), LOCAL)
 CONDITION(K3S_UNCHECKED, "k3s_unchecked", WARN, OTHER,
     "orlop can neither copy nor compare the settings of this k3s: {reason}",
-    STEP("Change that, or make sure that k3s has the same flags as on the other servers."), LOCAL)
+    STEP("Correct that cause. Until then, make sure that k3s has the same flags as on any other server."), LOCAL)
 CONDITION(K3S_AGENT, "k3s_agent", WARN, OTHER,
     "k3s's agent on this host reads {path}, which is for a server, and exits on its settings",
     STEP("[The server in {other} needs that file, so uninstall the agent, or else that server. ]To keep the agent, run "

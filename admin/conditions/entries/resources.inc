@@ -103,12 +103,14 @@ CONDITION(ALARM_NOSPACE_WITH_ROOM, "alarm_nospace", BAD, ALARM, NOSPACE,
 #undef THEN_DISARM
 #undef QUOTA_USED
 #undef NOSPACE
-CONDITION(PREFIX_QUOTA_HIGH, "prefix_quota_high", WARN, OTHER, "{what} has used {percent} % of its quota",
-    STEP("`orlopctl quota list` names it, and `orlopctl top --by client` shows who writes."))
+#define MAKE_ROOM \
+    STEP("Delete keys there, or raise the quota. `orlopctl quota list` shows the rule, and `orlopctl top --by client` who " \
+         "writes.")
+CONDITION(PREFIX_QUOTA_HIGH, "prefix_quota_high", WARN, OTHER,
+    "{what} has used {percent} % of its quota, and refuses a write that does not fit", MAKE_ROOM)
 CONDITION(PREFIX_QUOTA_FULL, "prefix_quota_full", WARN, OTHER,
-    "{what} has used {percent} % of its quota, and takes no new keys",
-    STEP("Delete keys there, or raise the quota. `orlopctl quota list` shows the rule, and `orlopctl top --by client` who "
-         "writes."))
+    "{what} has used {percent} % of its quota, and takes no new keys", MAKE_ROOM)
+#undef MAKE_ROOM
 CONDITION(PREFIXES_UNCOUNTED, "prefixes_uncounted", WARN, OTHER,
     "the quota rules match too many prefixes, so new ones are not limited",
     STEP("`orlopctl quota list` names the rule. Replace it by one that matches fewer prefixes."))

@@ -223,6 +223,34 @@ static void warn_of_other_members(struct ctl *c)
     buf_deinit(&text);
 }
 
+/* Of two rules for one prefix, only that with fewer stars applies. A rule for a longer prefix applies as well. */
+static void warn_of_overlap(struct ctl *c, const struct quota_rule *rule, const struct quota_rule *other)
+{
+    const char *own = print_harmless(&c->arena, rule->pattern), *theirs = print_harmless(&c->arena, other->pattern);
+    const struct bytes below = bytes_str(ctl_text(c, "%s/", c->line.args[0]));
+    const size_t matched = quota_pattern_match(other->pattern, below);
+    const bool lifts_bytes = rule->bytes == QUOTA_NO_LIMIT && other->bytes != QUOTA_NO_LIMIT;
+    const bool lifts_keys = rule->keys == QUOTA_NO_LIMIT && other->keys != QUOTA_NO_LIMIT;
+
+    if (matched == rule->pattern.len && (lifts_bytes || lifts_keys))
+        fprintf(stderr, "Warning: this rule replaces %s there, so %s has no limit of %s now. To set one, add --%s.\n",
+                theirs, own, lifts_bytes ? "bytes" : "keys", lifts_bytes ? "bytes" : "keys");
+    else if (matched == below.len)
+        fprintf(stderr, "Warning: the rule %s still limits these keys. To replace it there, set a rule for %s/\n",
+                theirs, own);
+}
+
+static void warn_of_overlaps(struct ctl *c, const char *role, const Etcdserverpb__AuthRoleListResponse *all)
+{
+    struct quota_rule rule, other;
+
+    if (!quota_rule_decode(bytes_str(role), &rule))
+        return;
+    for (size_t i = 0; i < all->n_roles; i++)
+        if (quota_rule_decode(bytes_str(all->roles[i]), &other) && !bytes_eq(other.pattern, rule.pattern))
+            warn_of_overlap(c, &rule, &other);
+}
+
 /* The new rule is added first, so the prefix is never without one. */
 void ctl_quota_set(struct ctl *c)
 {
@@ -242,6 +270,8 @@ void ctl_quota_set(struct ctl *c)
     (void)remove_rules(c, all, c->line.args[0], role);
     c->token = NULL; /* older members refuse a JSON web token from before the change */
     print_quotas(c, role);
+    fflush(stdout);
+    warn_of_overlaps(c, role, all);
 }
 
 void ctl_quota_remove(struct ctl *c)

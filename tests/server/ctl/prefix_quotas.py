@@ -41,6 +41,16 @@ def each_match_has_its_own_allowance_on_every_member():
 
 
 @test
+def set_warns_of_a_limit_that_it_lifts_and_of_one_that_still_applies():
+    member = Member().start()
+    member.ctl("quota", "set", "/t/*/", "--bytes=25%")
+    for words, warning in ((["/t/a/", "--keys=5"], "/t/a/ has no limit of bytes now"), (["/t/a/", "--bytes=40%"], ""),
+                           (["/t/b", "--bytes=40%"], "set a rule for /t/b/"), (["/u/", "--keys=5"], ""), (["/t/a/x/", "--keys=5"], "")):
+        said = member.attempt("quota", "set", *words).stderr
+        expect(warning in said and bool(said) == bool(warning), f"{words}: {said}")
+
+
+@test
 def a_flood_can_be_marked_for_deletion_far_beyond_its_quota():
     member, filler = Member().start(), "x" * 2000
     for key in "json", "encrypted", "other":
