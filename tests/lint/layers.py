@@ -118,7 +118,7 @@ NODE_WRITE = re.compile(r"\bn->(?!stats\b|times\b)[\w.]+ ?(?:[-+|&]?=(?!=)|\+\+|
 CLOCK_READERS = ("base/os/clock.h", "bench/", "tests/")
 CLOCK_READ = re.compile(r"(?<![\w.>])(?:clock_gettime|gettimeofday|timespec_get|uv_hrtime|time)\((?!\))")
 CLOCKLESS = ("admin/", "raft/", "watch/", "storage/wal/", "storage/kv/", "server/auth/", "server/apply/", "server/node/", "server/join/")
-CLOCKLESS_EXCEPT = ("storage/kv/kv_cache.c", "admin/kept/kept.c")  # the latter reads the file system, and compares its timestamps
+CLOCKLESS_EXCEPT = ("storage/kv/kv_cache.c",)
 COMMENT_OR_STRING = re.compile(r'''/\*.*?\*/|"(?:\\.|[^"\\\n])*"|'\\?.'|//[^\n]*''', re.S)
 
 # The floors of orlopctl, from the lowest. A file is on the floor with its longest prefix. Its commands share one header, so the
