@@ -107,6 +107,9 @@ static struct activity read_file(struct arena *a, const char *path)
         out.failure.reason = FIELD(a, r.failure.reason);
         out.failure.damage = catalogue_find(FIELD(a, r.failure.condition));
     }
+    /* A heal has listed the backup that the last run could not use, so that failure is over. */
+    if (out.id == CONDITION_HOST_HEALING && out.failure.damage == CONDITION_HOST_AWAITS_BACKUP)
+        out.failure = (struct activity_failure){"", "", CONDITION_NONE};
     return out;
 }
 

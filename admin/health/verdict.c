@@ -84,6 +84,16 @@ static enum witness_role check_witness(const struct verdict_input *in, struct ve
     return !configured ? WITNESS_OFF : one_copy ? WITNESS_VOTES : ready ? WITNESS_STANDS_BY : WITNESS_FAILS;
 }
 
+static const char *missing_voters(const struct verdict_input *in, struct verdict *v)
+{
+    const char *names = "";
+
+    EACH_MEMBER(m, in)
+        if (!m->is_learner && !m->is_up)
+            names = verdict_list(v, names, "", m->name);
+    return names;
+}
+
 /* Returns whether the cluster has a leader and a quorum, as far as is known. */
 static bool check_quorum(const struct verdict_input *in, struct verdict *v)
 {
@@ -111,7 +121,7 @@ static bool check_quorum(const struct verdict_input *in, struct verdict *v)
                     .other = verdict_number(v, (int64_t)v->voters - 1));
     if (v->voters_up < v->quorum && !in->has_quorum)
         VERDICT_ADD(v, NULL, CONDITION_QUORUM_LOST, .count = verdict_number(v, (int64_t)v->voters_up),
-                    .total = verdict_number(v, (int64_t)v->voters));
+                    .total = verdict_number(v, (int64_t)v->voters), .other = missing_voters(in, v));
     else if (leaderless > 0 && led == 0)
         VERDICT_ADD(v, NULL, CONDITION_NO_LEADER);
     else
@@ -144,6 +154,17 @@ static bool has_chosen_auto_join(const struct verdict_input *in)
     return has && in->installation.kind == INSTALLED_BY_HAND;
 }
 
+static void check_learner(const struct verdict_member *m, bool cluster_serves, struct verdict *v)
+{
+    enum { IN_FLIGHT_MAX = 100 }; /* log entries; under load, every member lacks a few */
+    const bool follows = cluster_serves && m->is_up && (m->report == NULL || m->report->has_leader != 0);
+
+    if (follows && m->lag != REPORT_UNKNOWN && m->lag <= IN_FLIGHT_MAX)
+        VERDICT_ADD(v, m, CONDITION_LEARNER_CAUGHT_UP);
+    else
+        VERDICT_ADD(v, m, CONDITION_LEARNER, .count = m->lag > 0 ? verdict_number(v, m->lag) : NULL);
+}
+
 static void check_service(const struct verdict_input *in, const struct verdict_member *m, bool cluster_serves,
                           struct verdict *v)
 {
@@ -164,7 +185,7 @@ static void check_service(const struct verdict_input *in, const struct verdict_m
     if (m->is_up && m->lag > VERDICT_LAG_MAX)
         VERDICT_ADD(v, m, CONDITION_MEMBER_LAGS, .count = verdict_number(v, m->lag));
     if (m->is_learner)
-        VERDICT_ADD(v, m, CONDITION_LEARNER);
+        check_learner(m, cluster_serves, v);
 }
 
 static bool all_have_room(const struct verdict_input *in)

@@ -90,6 +90,15 @@ static void add_member(struct call *c, const struct orloputl_member *m)
 
 /* --- results --- */
 
+/* The message becomes the caller's error, so the warnings that orloputl printed first go to its end. */
+static const char *error_first(struct arena *a, const char *printed)
+{
+    static const char mark[] = "\nError: ";
+    const char *error = strstr(printed, mark);
+
+    return error == NULL ? printed : text_printf(a, "%s\n%.*s", error + strlen(mark), (int)(error - printed), printed);
+}
+
 /* `path` is the command's argument, or NULL. */
 static enum orloputl_code run(struct call *c, const char *path)
 {
@@ -103,7 +112,7 @@ static enum orloputl_code run(struct call *c, const char *path)
         add(c, path);
     }
     ok = subprocess_run(u->arena, &p);
-    u->message = p.error;
+    u->message = error_first(u->arena, p.error);
     c->out = p.out;
     if (ok)
         return ORLOPUTL_OK;

@@ -141,7 +141,7 @@ static err_t rebuild(struct utl *u, struct damaged *d)
     s->sources.is_ordered = true;
     err = salvage_survey(&u->task, s, LIST_TIMEOUT_MS) ?: salvage_build(&u->task, s);
     task_progress_end(&u->task);
-    if (err != OK && s->backup.problem[0] != '\0')
+    if (err != OK && s->backup.problem[0] != '\0' && strstr(u->task.report, s->backup.problem) == NULL)
         fprintf(stderr, "Warning: cannot use the backup in %s: %s.\n", s->backup.access.url, s->backup.problem);
     return err == OK ? task_progress(&u->task, 0, 0) : err;
 }
@@ -260,7 +260,9 @@ static void print_sources(const struct salvage *s)
     printf(
         "The member's files are damaged or missing. If a disk is only not mounted, mount it instead. The sources:\n");
     print_state("database:", sources_newest(&s->sources, SOURCE_DATABASE), (uint64_t)s->database_revision);
-    if (s->backup.access.url != NULL) {
+    if (s->backup.problem[0] != '\0' && base == NULL) {
+        printf("  %-13s could not be read\n", "backup:");
+    } else if (s->backup.access.url != NULL) {
         print_state("base backup:", base, base == NULL ? 0 : base->object->revision);
         print_entries("backup's log:", &s->sources, SOURCE_LOG);
     }

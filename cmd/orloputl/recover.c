@@ -84,8 +84,8 @@ static bool awaits_backup(struct utl *u, const struct salvage *m)
 {
     err_t err = OK;
 
-    return !m->choice.reaches_end && damaged_backup_problem(u, m) != NULL && !line_has(&u->line, "ignore-backup") &&
-           !dir_has(data_dir_disk(m->dir), DIR_NO_BACKUP_PATH, &err);
+    return m->dir != NULL && !m->choice.reaches_end && damaged_backup_problem(u, m) != NULL &&
+           !line_has(&u->line, "ignore-backup") && !dir_has(data_dir_disk(m->dir), DIR_NO_BACKUP_PATH, &err);
 }
 
 static err_t show_salvage_plan(struct utl *u, const struct salvage *m, const struct survivor *s)
@@ -173,7 +173,10 @@ err_t utl_recover(struct utl *u)
     s = booted_survivor(&d.salvage.member.booted, &u->task.arena);
     err = check_and_show_plan(u, &d.salvage, &s);
     if (err == OK && !line_has(&u->line, "yes"))
-        printf("Nothing was changed. To recover, run this again with --yes.\n");
+        puts(awaits_backup(u, &d.salvage)
+                 ? "Nothing was changed. The backup may have later writes, so follow the warning, and run this again.\n"
+                   "Only to give those writes up, run this again with --ignore-backup --yes."
+                 : "Nothing was changed. To recover, run this again with --yes.");
     else if (err == OK)
         err = carry_out(u, &d.salvage, &s);
     damaged_close(&d);

@@ -1,9 +1,11 @@
 #include "server/builder/own_backup.h"
 
 #include <assert.h>
+#include <errno.h>
 #include <stdio.h>
 #include <unistd.h>
 
+#include "base/encoding/text.h"
 #include "base/mem.h"
 #include "base/min.h"
 #include "base/os/clock.h"
@@ -12,6 +14,7 @@
 #include "server/backup/log.h"
 #include "server/backup/memory.h"
 #include "server/backup/notes.h"
+#include "server/dir/layout.h"
 
 enum {
     POLL_US = 500,
@@ -67,6 +70,18 @@ static err_t list_within(struct task *task, struct own_backup *b, uint64_t clust
     return b->stop ? ERR_STOPPED : l.err;
 }
 
+/* The member remembers another target, and has not got far enough since the change to create this one. */
+static bool never_existed(const struct own_backup *b, struct disk *disk)
+{
+    const char *dir = text_after(b->access.url, "file://");
+    struct backup_memory memory;
+    err_t err = OK;
+
+    return b->is_local && dir != NULL && access(dir, F_OK) != 0 && errno == ENOENT &&
+           dir_has(disk, DIR_BACKUP_PATH, &err) && backup_memory_load(disk, b->access.url, &memory) == OK &&
+           memory.writer == 0;
+}
+
 static void open_and_list(struct task *task, struct own_backup *b, struct disk *disk, uint64_t cluster,
                           uint64_t timeout_ms)
 {
@@ -74,7 +89,7 @@ static void open_and_list(struct task *task, struct own_backup *b, struct disk *
     err_t err;
 
     b->access.progress = &b->progress;
-    if (b->access.url == NULL || b->target != NULL || b->problem[0] != '\0' ||
+    if (b->access.url == NULL || b->target != NULL || b->problem[0] != '\0' || never_existed(b, disk) ||
         backup_target_open(&b->access, &b->stop, b->problem, sizeof b->problem, &b->target) != OK)
         return;
     if (backup_memory_load(disk, b->access.url, &memory) == OK)

@@ -138,9 +138,10 @@ static err_t build_choice(struct task *task, struct salvage *s, const struct sou
     err_t err;
 
     if (s->choice.last == 0)
-        return task_refuse(task, (struct condition){s->backup.problem[0] != '\0' ? CONDITION_RECOVERY_NEEDS_BACKUP
-                                                                                 : CONDITION_RECOVERY_NOTHING_LEFT,
-                                                    .facts.path = data_dir_path(s->dir)});
+        return task_refuse(task,
+                           (struct condition){s->backup.problem[0] != '\0' ? CONDITION_RECOVERY_NEEDS_BACKUP
+                                                                           : CONDITION_RECOVERY_NOTHING_LEFT,
+                                              .facts = {.path = data_dir_path(s->dir), .reason = s->backup.problem}});
     err = data_dir_stage(s->dir, incarnation_of(s->dir), task->report, &r.staged);
     if (err != OK)
         return err;

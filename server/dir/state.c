@@ -165,9 +165,10 @@ static err_t classify_pair(struct disk *d, uint64_t of_wal, struct dir_state *s)
     s->has_wal_inside =
         s->incarnation != 0 && dir_read_incarnation(d, DIR_WAL_PATH, &inside) == OK && inside == s->incarnation;
     if (s->incarnation != 0 && of_wal != 0)
-        found(s, kind, "their incarnation ids are %016" PRIx64 " and %016" PRIx64, of_wal, s->incarnation);
+        found(s, kind, "their ID files, " DIR_INCARNATION_NAME ", have %016" PRIx64 " and %016" PRIx64, of_wal,
+              s->incarnation);
     else
-        found(s, kind, "%s has an incarnation id (the file " DIR_INCARNATION_NAME ")",
+        found(s, kind, "%s has the member's ID file, " DIR_INCARNATION_NAME,
               of_wal != 0           ? "only the WAL"
               : s->incarnation != 0 ? "only the data directory"
                                     : "neither");

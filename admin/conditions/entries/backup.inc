@@ -21,8 +21,9 @@ CONDITION(BACKUP_PARTLY_OFF, "backup_partly_off", NOTE, BACKUP,
     STEP("Run orlop with the same --backup-target on every member."))
 CONDITION(BACKUP_IS_LOCAL, "backup_is_local", NOTE, BACKUP,
     "the backup is on the members' own disks: it can undo a deletion, but does not survive the loss of all servers",
-    STEP("Back up to a bucket or a share, with --backup-target.")
-    INIT("Back up to a bucket or a share, with `orlopctl settings set --backup-target URL`."))
+    STEP("Back up to a bucket or a share, with --backup-target s3://BUCKET/PREFIX or file:///mnt/share/orlop.")
+    INIT("Run `orlopctl settings set --backup-target URL`, with a bucket (s3://BUCKET/PREFIX) or a share "
+         "(file:///mnt/share/orlop)."))
 CONDITION(BACKUP_SHARES_DISK, "backup_shares_disk", NOTE, BACKUP,
     "its backup target is on the same file system as its data directory",
     STEP("The loss of that disk loses both. If the target should be a mount, mount it. Otherwise move --backup-target to "
@@ -72,7 +73,8 @@ WARNING(BACKUP_OLD_POINTS_LOST,
     STEP("Check that nothing else deletes from it, and that a lifecycle rule keeps objects for three times "
          "--backup-retention."))
 WARNING(BACKUP_GAP,
-    STEP("Later points are not affected. Check for an outage of the target, and for a nearly full WAL disk."))
+    STEP("Later points are not affected. A gap from a recovery needs nothing. For any other, check for an outage of the "
+         "target, and for a nearly full WAL disk."))
 WARNING(BACKUP_SHORTENED, STEP("Free some space on that disk, or back up to a bucket or a share."))
 #undef WARNING
 CONDITION(BACKUP_KEPT, "kept_data", NOTE, BACKUP, "the backup target keeps a history that has ended: {reason}",
@@ -82,11 +84,12 @@ CONDITION(BACKUP_KEPT, "kept_data", NOTE, BACKUP, "the backup target keeps a his
 CONDITION(BACKUP_ROLLED_BACK, "backup_not_chosen", WARN, BACKUP,
     "a restore of this cluster would need --history: its history is {history}, but the backup also has history {other}, "
     "with writes up to {time} that this cluster lacks, as after a rollback",
-    STEP("To return those writes and undo the later ones, restore all members with --history {other}. To keep the present "
-         "data, do nothing: this finding ends after --backup-retention.")
-    INIT("To return those writes and undo the later ones, run "
-         "`orlopctl restore --whole-cluster --time now --history {other}`. To keep the present data, do nothing: this "
-         "finding ends after the backup's retention, or with a new target: `orlopctl settings set --backup-target URL`."))
+    STEP("First run `orloputl backup log --target {url} --history {other}`, which only lists its writes. If you need the "
+         "last ones more than this cluster's later ones, restore all members with that --history. Otherwise "
+         "this finding ends after --backup-retention.")
+    INIT("First run `orloputl backup log --history {other}`, which only lists its writes. If you need the last ones more "
+         "than this cluster's later ones, run `orlopctl restore --whole-cluster --time now --history {other}`. Otherwise this "
+         "finding ends after the backup's retention, or with `orlopctl settings set --backup-target URL`."))
 CONDITION(BACKUP_SECOND_WRITER, "backup_not_chosen", WARN, BACKUP,
     "a restore of this cluster would need --history: its history is {history}, but another cluster has written history "
     "{other} to the same target, last at {time}",

@@ -28,7 +28,7 @@ CONDITION(HOST_IS_COPY, "host_is_copy", BAD, SERVICE, "this host is a copy of a 
 #define START   "Run `systemctl start orlop`. If it stops again, `journalctl -u orlop` says why."
 CONDITION(HOST_STOPPED, "not_running", BAD, SERVICE, STOPPED,
     STEP(START " To give up its data while the others have a quorum, run `orlopctl leave --force`, and then "
-         "`orlopctl join TOKEN`."), .hides_own = "member_down")
+         "`orlopctl join TOKEN`, with the token that `orlopctl token create` prints on another server."), .hides_own = "member_down")
 CONDITION(HOST_STOPPED_ALONE, "not_running", BAD, SERVICE, STOPPED, STEP(START), CAUSE)
 #undef STOPPED
 #undef START

@@ -17,8 +17,9 @@ NOT_CHECKED(TLS_FAILS, "tls_fails",
 
 #define NO_LIST(id, steps) CONDITION(id, "no_member_list", BAD, SERVICE, "cannot read the member list: {reason}", steps)
 NO_LIST(NO_LIST,
-    STEP("Check that --endpoints names a running, voting member, and read its log. If most members are permanently lost, "
-         "run `orlopctl recover --peer-urls=PEER-URL-OF-A-SURVIVOR`.")
+    STEP("Check that --endpoints names a running, voting member. If it has failed, "
+         "`orlopctl doctor --endpoints DATA-DIR` on its host says why, and what to do.")
+    ETCD("Check that --endpoints names a running, voting member, and read its log.")
     INIT("Start the servers. If most are permanently lost, run `orlopctl recover`, which first shows its plan.")
     EMBEDDED("Start the program that embeds this store, and run doctor again as that program's user.")
     CHART("Read the pods' logs. If most volumes are permanently lost, run `orlopctl recover`, which first shows its plan."))

@@ -46,17 +46,23 @@ REFUSAL(RECOVERY_QUORUM_WOULD_RUN, "with this member, {count} of {total} voters 
          "first."))
 REFUSAL(RECOVERY_BACKUP_MAY_BE_NEWER, "nothing was changed, because the backup may have later writes",
     STEP("Follow the warning. To give them up, pass --ignore-backup."))
-#define BRING_BACK "Bring the backup back, and run this again. Keep this directory: it may have later writes. Only if that " \
-                   "backup is lost for good, "
-REFUSAL(RECOVERY_NEEDS_BACKUP, "{path} cannot be recovered without its backup",
-    STEP(BRING_BACK "restore another one with --set-aside; see \"A single server is damaged\" in the manual.")
-    INIT(BRING_BACK "run `orlopctl init --recover FILE`, with the recovery file, and name another as --backup-target."))
-#undef BRING_BACK
+#define BRING_BACK "Bring the backup back, and run this again. If it is lost for good, so is this data. "
+#define RESTORE    "`orloputl backup restore --target URL --data-dir {path} --set-aside`"
+#define MANUAL     "see \"No backup is left\" in the manual."
+REFUSAL(RECOVERY_NEEDS_BACKUP, "{path} cannot be recovered without its backup[: {reason}]",
+    STEP(BRING_BACK "If you have a copy of the backup, restore that with " RESTORE ". For a snapshot or an empty start, "
+         MANUAL)
+    INIT(BRING_BACK "Then restore a copy of the backup with `orlopctl init --recover FILE --backup-target URL`. Without one, "
+         "start empty with `orlopctl leave --force` and `orlopctl init`, and load any snapshot with "
+         "`orlopctl restore --whole-cluster FILE`."))
 REFUSAL(RECOVERY_NOTHING_LEFT,
     "nothing can be recovered from {path}: its database is corrupt or empty, the beginning of its WAL is lost, and no base "
     "backup is known to fit",
     STEP("Check that all disks are mounted. Otherwise replace the member if others have a quorum, or else restore a backup "
-         "with --set-aside. Without a backup, move the directory away to start empty.")
+         "with " RESTORE ". Without one, " MANUAL)
     INIT("Check that all disks are mounted. Otherwise, unless other servers have the data, restore a backup with "
-         "`orlopctl init --recover FILE`, with the recovery file."))
+         "`orlopctl init --recover FILE`, with the recovery file. Without a backup, " MANUAL))
+#undef BRING_BACK
+#undef RESTORE
+#undef MANUAL
 #undef REFUSAL

@@ -192,8 +192,8 @@ CONDITION(KEPT_EARLIER_ETCD, "kept_data", NOTE, OTHER,
     DELETE_KEPT("No rollback uses them. Unless you need their old keys"), .is_local = true)
 CONDITION(KEPT_UNUSED, "kept_data", NOTE, OTHER,
     "does not use the data in {path}[ ({size})], which was put there by hand, and may have keys that the cluster lacks",
-    DELETE_KEPT("If keys are missing from a single member, stop it, move the directory named member away, and give this one "
-                "that name. If you do not need it"), .is_local = true)
+    DELETE_KEPT("If this is the cluster's only member and it lacks keys, stop it, move the directory named member away, and "
+                "give this one that name. If you do not need it"), .is_local = true)
 CONDITION(KEPT_WAL, "kept_data", NOTE, OTHER, "keeps the WAL of replaced or damaged data in {path}[ ({size})]",
     DELETE_KEPT("When you delete that data"), .is_local = true)
 CONDITION(KEPT_OTHER, "kept_data", NOTE, OTHER, "keeps files that an earlier member or command left in {path}[ ({size})]",

@@ -18,10 +18,10 @@ CONDITION(MEMBER_UNCONFIRMED, "member_unconfirmed", WARN, SERVICE,
     STEP("Its disk was rolled back, or it is a copy. It takes part once the other voters confirm that the original is "
          "gone, so start them or repair the network."))
 
-CONDITION(QUORUM_LOST, "quorum_lost", BAD, SERVICE, "quorum lost: {count} of {total} voting members reachable",
-    STEP("Writes fail. Start the other members or repair the network. If they are permanently lost, run "
+CONDITION(QUORUM_LOST, "quorum_lost", BAD, SERVICE, "quorum lost: {count} of {total} voting members reachable[; missing: {other}]",
+    STEP("Writes fail. Start the missing members or repair the network. If they are permanently lost, run "
          "`orlopctl recover`, which shows its plan and changes nothing without --yes.")
-    ETCD("Writes fail. Start the other members or repair the network. If they are permanently lost, follow etcd's "
+    ETCD("Writes fail. Start the missing members or repair the network. If they are permanently lost, follow etcd's "
          "procedure for disaster recovery."),
     .hides = "member_leaderless")
 CONDITION(NO_LEADER, "no_leader", BAD, SERVICE, "the cluster has no leader and cannot accept writes",
@@ -42,7 +42,8 @@ CONDITION(WITNESS_AWAY, "witness_away", WARN, OTHER, "reports a failing witness:
 #define UNREACHABLE "unreachable[: {reason}]"
 CONDITION(MEMBER_DOWN, "member_down", WARN, SERVICE, UNREACHABLE,
     STEP("Start it, or read its log. If it is permanently lost, run `orlopctl member remove {id}` and "
-         "`orlopctl member add {name} --learner --peer-urls {url}`, and start it empty, with the printed settings.")
+         "`orlopctl member add {name} --learner --peer-urls {url}`. Start it empty, with the printed settings, and then "
+         "promote it, as doctor will say.")
     INIT("Run `systemctl start orlop` on that server. If it is permanently lost, run `orlopctl token create` on a server "
          "that works, and `orlopctl join TOKEN --replace {name}` on a new one; or remove it with `orlopctl leave {name}`.")
     CHART("Read `kubectl describe pod {name}`. If its volume is permanently lost, run "
@@ -74,11 +75,17 @@ CONDITION(NO_REPORT, "no_report", UNKNOWN, OTHER, "is running, but has not repor
     STEP("Its proofs, disk, memory and load are unknown. If this lasts, check the peer connections."))
 CONDITION(OTHER_PROGRAM, "other_program", NOTE, OTHER, "is etcd or an old release, which makes no report",
     STEP("Its proofs, disk, memory and load are unknown here. `orlopctl doctor` checks some of it."))
-CONDITION(LEARNER, "learner", NOTE, OTHER, "is a learner and does not vote",
-    STEP("When it has caught up, promote it with `orlopctl member promote {id}`.")
-    INIT("It becomes a voter by itself when it has caught up.")
-    CHART("It becomes a voter by itself when it has caught up.")
-    EMBEDDED("With the option peers, it becomes a voter by itself when it has caught up."))
+#define PROMOTED_BY_ITSELF                                                                                             \
+    INIT("It becomes a voter by itself when it has caught up.")                                                        \
+    CHART("It becomes a voter by itself when it has caught up.")                                                       \
+    EMBEDDED("With the option peers, it becomes a voter by itself when it has caught up.")
+#define NEXT_VOTER .hides = "one_voter even_voters"
+CONDITION(LEARNER, "learner", NOTE, OTHER, "is a learner and does not vote[; it is {count} Raft entries behind]",
+    STEP("When it runs and has caught up, promote it with `orlopctl member promote {id}`.") PROMOTED_BY_ITSELF, NEXT_VOTER)
+CONDITION(LEARNER_CAUGHT_UP, "learner", NOTE, OTHER, "is a learner that has caught up, but does not vote yet",
+    STEP("Promote it now, with `orlopctl member promote {id}`.") PROMOTED_BY_ITSELF, NEXT_VOTER)
+#undef PROMOTED_BY_ITSELF
+#undef NEXT_VOTER
 CONDITION(ONE_VOTER, "one_voter", NOTE, OTHER, "the cluster has one voting member and tolerates no failure",
     STEP("Three members tolerate one failure. Add each with `orlopctl member add NAME --learner --peer-urls URL`, start "
          "it, and promote it. Two are enough with --witness.")
@@ -136,7 +143,8 @@ CONDITION(RECENT_DELAYS, "recent_delays", WARN, OTHER,
 
 CONDITION(ALARM_CORRUPT, "alarm_corrupt", BAD, ALARM, "alarm CORRUPT: its data differs from that of the other members",
     STEP("Stop it. Run `orlopctl member remove {id}`, `orlopctl alarm disarm` and "
-         "`orlopctl member add {name} --learner --peer-urls {url}`, and start it empty, with the printed settings.")
+         "`orlopctl member add {name} --learner --peer-urls {url}`. Start it empty, with the printed settings, and then "
+         "promote it, as doctor will say.")
     INIT("On that server, run `systemctl stop orlop`, and move its data directory away. Run `orlopctl alarm disarm` on "
          "another server, and then start the member, which rejoins empty.")
     CHART("Run `kubectl delete --wait=false pvc/data-{name} pod/{name}`; the new pod replaces the member. If the alarm "

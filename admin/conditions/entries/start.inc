@@ -4,20 +4,22 @@
 #define CAUSE .hides_cluster = true, .is_local = true
 #define OWN   .hides_own = "member_down"
 
-#define STARTS "the member on this host is starting[, and waits for {other}][. Its last run failed: {reason}]"
+#define EARLIER "[ Only if it fails again, remove the cause of its earlier failure: {reason}.]"
+#define STARTS  "the member on this host is starting[, and waits for {other}]"
 #define WAIT                                                                                                           \
-    STEP("Wait, and run `orlopctl doctor` again. Its log shows what it does.")                                         \
-    INIT("Wait, and run `orlopctl doctor` again. `journalctl -u orlop` shows what it does.")
+    STEP("Wait, and run `orlopctl doctor` again. Its log shows what it does." EARLIER)                                 \
+    INIT("Wait, and run `orlopctl doctor` again. `journalctl -u orlop` shows what it does." EARLIER)
 CONDITION(HOST_STARTING, "starting", BAD, SERVICE, STARTS, WAIT, OWN)
 CONDITION(HOST_STARTING_ALONE, "starting", BAD, SERVICE, STARTS, WAIT, CAUSE)
 #undef STARTS
 #undef WAIT
 #define WAIT "Wait: it serves again when it has finished. `orlopctl doctor` shows how far it is."
 CONDITION(HOST_HEALING, "healing", BAD, SERVICE,
-    "the member on this host is healing its damaged files[: {percent}% done][. Its last run failed: {reason}]",
-    STEP(WAIT " A restart only begins the heal again.")
-    INIT(WAIT " To give the heal up, run `systemctl stop orlop`."), CAUSE)
+    "the member on this host is healing its damaged files[: {percent}% done]",
+    STEP(WAIT " A restart only begins the heal again." EARLIER)
+    INIT(WAIT " To give the heal up, run `systemctl stop orlop`." EARLIER), CAUSE)
 #undef WAIT
+#undef EARLIER
 
 #define STOPPED      "the member on this host does not run[: {reason}]"
 #define REMOVE_CAUSE(init)                                                                                             \
@@ -26,7 +28,7 @@ CONDITION(HOST_HEALING, "healing", BAD, SERVICE,
     CHART("Remove that cause; the pod restarts by itself.")                                                            \
     EMBEDDED("Remove that cause, and start its program again.")
 #define GIVE_UP_DATA "To give up its data while the others have a quorum, run `orlopctl leave --force`, and then " \
-                     "`orlopctl join TOKEN`."
+                     "`orlopctl join TOKEN`, with the token that `orlopctl token create` prints on another server."
 CONDITION(HOST_FAILED, "not_running", BAD, SERVICE, STOPPED, REMOVE_CAUSE(" " GIVE_UP_DATA), OWN)
 CONDITION(HOST_FAILED_ALONE, "not_running", BAD, SERVICE, STOPPED, REMOVE_CAUSE(""), CAUSE)
 #undef REMOVE_CAUSE
@@ -49,15 +51,15 @@ CONDITION(HOST_DAMAGED, "not_running", BAD, SERVICE, STOPPED,
              "start the program. Otherwise " RECOVER), OWN)
 CONDITION(HOST_DATA_LOST, "not_running", BAD, SERVICE, STOPPED,
     STEP("If those files are lost, and other members have a quorum, remove the member and add it again. Otherwise restore "
-         "a backup with --set-aside, which keeps the remaining files.")
-    INIT("If those files are lost, and no other server has the data, run `orlopctl init --recover FILE`, with the "
-         "recovery file. " GIVE_UP_DATA)
+         "a backup with `orloputl backup restore --target URL --data-dir {path} --set-aside`, which keeps the remaining files.")
+    INIT("If those files are lost, and no other server has the data, run `orlopctl init --recover FILE`. " GIVE_UP_DATA)
     CHART(NEW_VOLUME), OWN)
 CONDITION(HOST_AWAITS_BACKUP, "not_running", BAD, SERVICE,
     "the member on this host is damaged, and cannot use its backup: {reason}",
     STEP("Bring the backup back, and start the member again: it then heals. Only if the backup is lost for good, " RECOVER)
-    INIT("Bring the backup back, or correct its place or credentials with `orlopctl settings set`. The member then heals at "
-         "its next start. Only if the backup is lost for good, run `orlopctl recover`, which first shows its plan.")
+    INIT("Bring the backup back, or correct its place or credentials with `orlopctl settings set`. Then start the member "
+         "again with `systemctl start orlop`, and it heals. Only if the backup is lost for good, run "
+         "`orlopctl recover`, which first shows what is left.")
     CHART("Bring the backup back, or correct the chart's values under backup. The member heals when its pod restarts. "
           "Delete no volume: it may have writes that the backup lacks."), CAUSE)
 #undef CHECK_DISKS

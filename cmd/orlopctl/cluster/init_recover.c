@@ -154,15 +154,16 @@ static void refuse_doubt(struct setup *s, struct condition doubt, const struct p
 struct point init_require_point(struct point p)
 {
     if (p.error != NULL)
-        ctl_fail(CTL_ERROR,
-                 "cannot read the backup in %s: %s\nIf it is on another disk or a share, mount that. "
-                 "An unknown key means that a newer recovery file exists. For another "
-                 "place or other credentials, pass --backup-target. If someone has changed a versioned bucket, pass "
-                 "--bucket-as-of TIME%s",
-                 p.place, p.error,
-                 p.backup.earlier == NULL ? ""
-                                          : ". Only if that backup is lost: this host has an outdated local one, for "
-                                            "which you pass --backup-target none");
+        ctl_fail(
+            CTL_ERROR,
+            "cannot read the backup in %s: %s\nIf it is on another disk or a share, mount that. "
+            "An unknown key means that a newer recovery file exists. For another "
+            "place or other credentials, pass --backup-target; that place must already have the backup. If someone "
+            "has changed a versioned bucket, pass --bucket-as-of TIME%s",
+            p.place, p.error,
+            p.backup.earlier == NULL ? ". If it is lost for good, see \"No backup is left\" in the manual"
+                                     : ". Only if that backup is lost: this host has an outdated local one, for "
+                                       "which you pass --backup-target none");
     if (*p.warnings != '\0')
         fprintf(stderr, "%s\n", p.warnings);
     return p;

@@ -188,6 +188,7 @@ void doctor_find_members(struct doctor *d)
     d->count = m == NULL ? 0 : m->n_members;
     d->members = arena_zalloc(&c->arena, (d->count + 1) * sizeof *d->members);
     d->survey.cluster_id = cluster_id;
+    d->survey.has_default_endpoints = local_is_dialled(c);
     d->survey.list_error = m == NULL ? why : NULL;
     for (size_t i = 0; i < d->count; i++) {
         probe_init(c, m->members[i], &d->members[i]);

@@ -71,7 +71,7 @@ def recover_quorum(site, host):
     done = host.attempt("recover", "--yes", "--command-timeout=20s")
     if not site.ran(host, done) and "pass --ignore-backup" in done.stderr:
         site.ran(host, host.attempt("recover", "--yes", "--ignore-backup"))
-    elif "`orlopctl init --recover FILE`" in done.stderr:
+    elif "`orlopctl init --recover FILE" in done.stderr:
         recover_from_backup(site, host)
 
 

@@ -59,7 +59,7 @@ def a_stopped_server_gives_up_its_data_and_doctor_names_what_it_keeps():
     finding = await_finding(c, "not_running")
     expect_equal(findings(c, "member_down"), [], "the effects of the stop")
     follow(c, finding, "orlopctl leave", "--yes")
-    c.set_up(*advised(finding, "orlopctl join", TOKEN=a.token())[1:]).start()
+    join(c, a, finding)
     kept = {advised(finding, "rm -r")[2] for finding in findings(c, "kept_data")}
     expect_equal(kept, {str(path) for path in c.root.rglob("*.aside-*")}, "the kept data")
     expect(len(kept) >= 2, f"too little was kept: {kept}")
@@ -78,6 +78,45 @@ def a_site_without_a_quorum_and_then_without_data_is_recovered():
     a.stop()
     a.set_up(*advised(finding, "orlopctl init", FILE=str(recovery_file(a)))[1:])
     expect_equal(a.start().value("k"), "recovered", "the value")
+
+
+@test
+def after_a_recovery_doctor_does_not_miss_the_removed_servers():
+    a, b, c = cluster(3)
+    b.kill()
+    c.kill()
+    a.ctl("recover", "--yes")
+    expect_equal(findings(a, "endpoint_down"), [], "the findings about the removed servers")
+
+
+@test
+def a_damaged_server_whose_backup_is_lost_goes_on_from_a_copy_or_a_snapshot():
+    for has_copy in True, False:
+        target, copy, snapshot = folder(), Path(folder(), "copy"), f"{folder()}/saved.db"
+        (a,) = site(1, f"--backup-target=file://{target}")
+        backed_up(a, "k", "v")
+        a.ctl("snapshot", "save", snapshot)
+        a.ctl("restore", "--whole-cluster", snapshot, "--yes")  # the WAL no longer has all writes
+        backed_up(a, "other", "v")
+        until((a.data / "member/orlop.backup").exists, "the member to remember its backup")
+        a.stop()
+        shutil.move(target, copy)
+        for table in (a.data / "member/kv").glob("*.sst"):
+            table.write_bytes(b"?")
+        said = a.attempt("recover", "--ignore-backup", "--yes").stderr
+        expect("so is this data" in said and "Warning" not in said, said)
+        refusal = {"do": said}
+        if has_copy:
+            a.set_up(*advised(refusal, "orlopctl init --recover", FILE=str(recovery_file(a)), URL=f"file://{copy}")[1:]).start()
+        else:
+            a.ctl("settings", "set", "--backup-target=none")
+            a.launch().server.wait_exit()
+            expect("Bring" not in await_finding(a, "not_running")["do"], "doctor asks for a local backup that never existed")
+            a.refuses("No backup is left", "recover")
+            follow(a, refusal, "orlopctl leave", "--yes")
+            a.set_up("init", "--k3s").start()
+            follow(a, refusal, "orlopctl restore", "--yes", FILE=snapshot)
+        expect_equal(a.value("k"), "v", "the value")
 
 
 def kept_on_disk(host):

@@ -283,5 +283,7 @@ def after_a_rollback_doctor_names_the_restore_that_returns_the_writes():
     expect_equal(a.start().value("k"), "old", "the value after the rollback")
     finding = await_finding(a, "backup_not_chosen")
     expect(len(f"{finding['what']} {finding['do']}".split()) < 90, f"too many words: {finding}")
+    listed = utl(a, *advised(finding, "orloputl backup log")[2:]).stdout
+    expect("UPDATE, k" in listed, f"the lost write is not listed: {listed}")
     a.ctl(*advised(finding, f"orlopctl restore --whole-cluster --time now --history {history}")[1:], "--yes")
     expect_equal(a.value("k"), "new", "the value after the restore")

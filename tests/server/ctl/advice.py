@@ -23,7 +23,11 @@ def start_as_added(first, member, finding, **placeholders):
     member.initial_cluster = re.findall(r'ETCD_INITIAL_CLUSTER="(.*)"', printed)[0]
     shutil.rmtree(member.data_dir, ignore_errors=True)
     member.start("--initial-cluster-state=existing")
-    follow(first, await_finding(first, "learner"), "orlopctl member promote")
+    ready = until(lambda: [f for f in findings(first, "learner") if f["do"].startswith("Promote it now")], "the learner to catch up",
+                  poll_seconds=0.5)[0]
+    expect_equal(findings(first, "even_voters") + findings(first, "one_voter"), [], "the advice to add a member beside a learner")
+    follow(first, ready, "orlopctl member promote")
+    until(lambda: not member.status().get("isLearner"), "the member to apply its promotion")
     member.put("k", "v")
 
 

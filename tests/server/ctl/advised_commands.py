@@ -18,6 +18,8 @@ DEAD_SERVER = INIT, "the_dashboard_and_doctor_replace_or_remove_a_dead_server_al
 GIVES_UP = INIT, "a_stopped_server_gives_up_its_data_and_doctor_names_what_it_keeps"
 KEPT = INIT, "kept_data_is_named_with_its_size_until_it_is_deleted"
 OUTAGE = INIT, "a_site_without_a_quorum_and_then_without_data_is_recovered"
+NO_BACKUP = INIT, "a_damaged_server_whose_backup_is_lost_goes_on_from_a_copy_or_a_snapshot"
+ROLLBACK = MANAGED + "points.py", "after_a_rollback_doctor_names_the_restore_that_returns_the_writes"
 BY_HAND_DAMAGE = "server/recovery/activity.py", "doctor_leads_from_a_silent_address_to_the_recovery"
 
 OTHER_PROGRAM = "it is another program's, and only reads"
@@ -62,6 +64,8 @@ COMMANDS = {
     "orlopctl du --history": {"alarm_nospace largest_prefix quota_high": COMPACTS},
     "orlopctl endpoint hashkv --cluster": {"data_partial": READS},
     "orlopctl endpoint status": {"other_cluster": READS},
+    "orlopctl init": {"recovery_refused": NO_BACKUP},
+    "orlopctl init --recover FILE --backup-target URL": {"recovery_refused": NO_BACKUP},
     "orlopctl init --recover FILE": {
         "host_is_copy": (MANAGED + "successors.py", "a_refused_clone_of_the_only_server_stays_out_while_the_original_is_down"),
         "no_data": OUTAGE,
@@ -77,6 +81,7 @@ COMMANDS = {
         "migration_waits": (MANAGED + "existing_k3s.py", "the_newest_server_of_an_embedded_etcd_is_imported")},
     "orlopctl join TOKEN --replace NAME": {"member_down": DEAD_SERVER},
     "orlopctl leave --force": {
+        "recovery_refused": NO_BACKUP,
         "not_running": GIVES_UP,
         "host_is_copy": (MANAGED + "successors.py", "a_stopped_clone_changes_no_setting_and_is_no_second_cluster"),
         "dismissed member_copied": SEARCH_ONLY},
@@ -96,16 +101,14 @@ COMMANDS = {
         "recovery_refused": AFTER_REFUSAL,
         "member_silent no_member_list site_moved tables_damaged": SEARCH_ONLY},
     "orlopctl recover --yes": {"recovery_refused": AFTER_REFUSAL},
-    "orlopctl recover --peer-urls=PEER-URL-OF-A-SURVIVOR": {
-        "member_silent": (BY_HAND, "a_restarted_survivor_is_recovered"),
-        "no_member_list": "no member is known here, so there is no survivor to run it on; member_silent has one"},
+    "orlopctl recover --peer-urls=PEER-URL-OF-A-SURVIVOR": {"member_silent": (BY_HAND, "a_restarted_survivor_is_recovered")},
     "orlopctl recover --peer-urls=PEER-URL-OF-THE-LEARNER": {"no_member_list": (BY_HAND, "a_learner_that_alone_survives_is_recovered")},
     "orlopctl recovery-file": {
         "recovery_file_older": (MANAGED + "k3s_settings.py", "only_what_a_recovery_needs_makes_the_recovery_file_stale"),
         "recovery_file_stale": (MANAGED + "points.py", "a_stale_recovery_file_is_reported_on_the_server_that_keeps_it")},
-    "orlopctl restore --whole-cluster --time now --history OTHER": {
-        "backup_not_chosen": (MANAGED + "points.py", "after_a_rollback_doctor_names_the_restore_that_returns_the_writes")},
-    "orlopctl restore --whole-cluster FILE": {"alarm_corrupt": "no test makes the two servers of an `init` cluster differ"},
+    "orlopctl restore --whole-cluster --time now --history OTHER": {"backup_not_chosen": ROLLBACK},
+    "orlopctl restore --whole-cluster FILE": {
+        "alarm_corrupt": "no test makes the two servers of an `init` cluster differ", "recovery_refused": NO_BACKUP},
     "orlopctl restore --whole-cluster PATH": {"kept_data": KEPT},
     "orlopctl settings set": {
         "settings_differ": (MANAGED + "shared_settings.py", "a_change_without_a_quorum_is_local_until_it_is_repeated"),
@@ -119,7 +122,7 @@ COMMANDS = {
         "alarm_corrupt": ("server/recovery/backup_trust.py", "a_restore_clears_an_alarm_that_names_no_member"),
         "backup_off": GROWS_BY_HAND,
         "backup_target": AS_IN_ANY_STATE},
-    "orlopctl token create": REJOIN | {"member_down": DEAD_SERVER},
+    "orlopctl token create": REJOIN | {"member_down": DEAD_SERVER, "not_running": GIVES_UP},
     "orlopctl top": {"*": ONLY_READS},
     "orlopctl top --by client": {"prefix_quota_full prefix_quota_high": READS, "*": ONLY_READS},
     "orlopctl upgrade": {
@@ -128,6 +131,9 @@ COMMANDS = {
     "orloputl backup list": {"*": ONLY_READS},
     "orloputl backup list --target URL": {"*": ONLY_READS},
     "orloputl backup list --target URL -w table": {"*": ONLY_READS},
+    "orloputl backup log --history OTHER": {"backup_not_chosen": ROLLBACK},
+    "orloputl backup log --target URL --history OTHER": {"*": ONLY_READS},
+    "orloputl backup restore --target URL --data-dir PATH --set-aside": {"not_running recovery_refused": AFTER_REFUSAL},
     "orloputl recover DATA-DIR": {"recovery_refused": AFTER_REFUSAL},
     "orloputl recover PATH": {
         "not_running": BY_HAND_DAMAGE,

@@ -47,7 +47,7 @@ def doctor_tells_unreachable_members_from_lost_quorum():
     until(lambda: "leader" not in cluster[0].status(), "m0 to have no leader")
     report = cluster[0].attempt("doctor").stdout
     cause, advice = report.splitlines()[:2]
-    expect_equal(cause, "problem  quorum lost: 1 of 3 voting members reachable", "the first line")
+    expect_equal(cause, "problem  quorum lost: 1 of 3 voting members reachable; missing: m1, m2", "the first line")
     has(advice, "orlopctl recover")
     has(report.splitlines()[-1], "summary  ")
     lacks(report, "member remove", "has no leader")

@@ -52,7 +52,7 @@ def a_heal_is_published_and_no_command_interrupts_it():
     member.launch()
     until(downloads.is_set, "the heal")
     for endpoint in member.url, member.data_dir:
-        only_finding(endpoint, "healing")
+        expect("AccessDenied" not in str(only_finding(endpoint, "healing")), "a failure that is over is shown")
     in_pod = only_finding(member.url, "healing", ORLOP_CHART_NAMESPACE="shop", POD_NAME="m0")
     expect("`kubectl -n shop exec m0 -- orlopctl doctor`" in in_pod["do"], in_pod)
     expect_says(member.attempt("recover", "--yes"), 1, "is healing")
@@ -74,7 +74,7 @@ def doctor_leads_from_a_silent_address_to_the_recovery():
     member.stop()
     shutil.rmtree(wal_dir)
     expect_equal(member.launch().wait_exit(), 1, "the exit status without the WAL")
-    silent = await_finding(member, "endpoint_down", *QUICK)
+    silent = diagnose(member.url)[0]
     said = attempt(ORLOPCTL, *advised(silent, "orlopctl doctor", **{"DATA-DIR": member.data_dir})[1:], "-w", "jsonl").stdout
     run(ORLOPUTL, *advised(json.loads(said), "orloputl recover")[1:], "--yes")
     expect_equal(member.start().contents(), {"k": "v"}, "the keys")

@@ -87,6 +87,7 @@ static void explain_no_list(const struct survey *s, struct verdict *v)
         add_failed(v, CONDITION_NO_LIST, (struct condition_facts){.reason = s->list_error});
 }
 
+/* A default endpoint that is down and no member is a server that was removed, which needs nothing. */
 void rules_check_endpoints(const struct survey *s, struct verdict *v)
 {
     if (s->list_error != NULL) {
@@ -98,7 +99,7 @@ void rules_check_endpoints(const struct survey *s, struct verdict *v)
             check_responding(s, e, v);
         else if (e->wait.reason != NULL)
             add_waiting(s, e, v);
-        else if (!e->is_member && !rules_add_activity(&e->wait.local, NULL, e->name, v))
+        else if (!e->is_member && !s->has_default_endpoints && !rules_add_activity(&e->wait.local, NULL, e->name, v))
             add_failed(v, CONDITION_ENDPOINT_DOWN, (struct condition_facts){.name = e->name, .reason = e->error});
     }
     check_leaders(&s->cluster, v);

@@ -120,6 +120,7 @@ struct survey {
     uint64_t cluster_id;
     struct survey_endpoint *endpoints;
     size_t endpoint_count;
+    bool has_default_endpoints; /* of a server of `init`: the members that this host last knew */
     struct verdict_input cluster;
     struct survey_member *members;          /* in the order of cluster.members */
     const char *ca_file, *certificate_file; /* doctor's own */

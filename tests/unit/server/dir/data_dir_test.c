@@ -265,7 +265,7 @@ Test(data_dir, and_its_log_must_belong_together)
     cr_assert_eq(open_place(&p, true), OK, "%s", p.report);
 
     run(&p, "mv $LOG/orlop.incarnation $ROOT/kept");
-    expect_refused(&p, true, ERR_CONFIG, "only the data directory has an incarnation id");
+    expect_refused(&p, true, ERR_CONFIG, "only the data directory has the member's ID file");
     run(&p, "echo 0123456789abcdef > $LOG/orlop.incarnation");
     expect_refused(&p, true, ERR_CONFIG, "ids are 0123456789abcdef and");
     run(&p, "echo nonsense > $LOG/orlop.incarnation");
@@ -278,7 +278,7 @@ Test(data_dir, and_its_log_must_belong_together)
     p.m = NULL;
     /* the log alone: this member forgot what it applied, and must not vote again */
     run(&p, "rm -r $DATA");
-    expect_refused(&p, true, ERR_CONFIG, "only the WAL has an incarnation id");
+    expect_refused(&p, true, ERR_CONFIG, "only the WAL has the member's ID file");
     place_remove(&p);
 }
 
@@ -299,7 +299,7 @@ Test(data_dir, finds_its_log_where_it_was)
     cr_expect_str_eq(data_dir_wal(p.m), "member/wal");
 
     run(&p, "rm -r $DATA/member/wal"); /* it is nowhere */
-    expect_refused(&p, false, ERR_CONFIG, "only the data directory has an incarnation id");
+    expect_refused(&p, false, ERR_CONFIG, "only the data directory has the member's ID file");
     place_remove(&p);
 }
 
