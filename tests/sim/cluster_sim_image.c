@@ -295,13 +295,22 @@ static bool awaits_restored_stranger(const struct cs_member *m)
     return false;
 }
 
+/* All members that joined after the image was taken have been removed, so the image is the cluster now. */
+static bool only_fork_remains(const struct cs *s)
+{
+    for (const struct cs_member *m = s->members; m < s->members + s->member_count; m++)
+        if (!m->forked && !m->gone && m->cluster != NULL)
+            return false;
+    return s->members[0].forked;
+}
+
 /* A forked member is lost to its cluster, which then needs a recovery unless it has three voters. Nor can it confirm
  * that the copy of another voter is gone. */
 bool cs_image_cannot_heal(struct cs *s)
 {
     if (s->images == NULL)
         return false;
-    if (voters_lack_writes(s))
+    if (voters_lack_writes(s) || only_fork_remains(s))
         return true;
     for (const struct cs_member *m = s->members; m < s->members + s->member_count; m++) {
         size_t voters = 0, lost = 0;
