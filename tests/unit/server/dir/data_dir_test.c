@@ -267,7 +267,7 @@ Test(data_dir, and_its_log_must_belong_together)
     run(&p, "mv $LOG/orlop.incarnation $ROOT/kept");
     expect_refused(&p, true, ERR_CONFIG, "only the data directory has the member's ID file");
     run(&p, "echo 0123456789abcdef > $LOG/orlop.incarnation");
-    expect_refused(&p, true, ERR_CONFIG, "ids are 0123456789abcdef and");
+    expect_refused(&p, true, ERR_CONFIG, "have 0123456789abcdef and");
     run(&p, "echo nonsense > $LOG/orlop.incarnation");
     expect_refused(&p, true, ERR_CONFIG, "does not contain a valid incarnation id");
     run(&p, "mv $ROOT/kept $LOG/orlop.incarnation");
