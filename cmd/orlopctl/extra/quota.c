@@ -149,6 +149,9 @@ static void read_bytes_limit(struct ctl *c, const char *text, struct quota_rule 
         bytes = -1;
     if (bytes < 0)
         ctl_fail(CTL_BAD_ARGUMENTS, "invalid --bytes %s: give a size such as 500MB or 2GiB, or 0%% to 100%%", text);
+    if (bytes > 0 && bytes <= 100 && strspn(text, "0123456789") == len)
+        fprintf(stderr, "Warning: the limit is %s bytes, so nearly every write will fail. For a share, write %s%%.\n",
+                text, text);
     r->bytes = (uint64_t)bytes;
 }
 

@@ -173,9 +173,9 @@ bool local_is_dialled(struct ctl *c)
 /* Without the flags that belong to this host or its backup. */
 static const char *restore_words(struct ctl *c)
 {
-    static const char *const kept[] = {"whole-cluster", "namespace",    "crd",        "etcd-prefix",
-                                       "prefix",        "from-key",     "rev",        "time",
-                                       "overwrite",     "only-missing", "skip-leased"};
+    static const char *const kept[] = {"whole-cluster", "namespace",    "crd",         "etcd-prefix",
+                                       "prefix",        "from-key",     "rev",         "time",
+                                       "overwrite",     "only-missing", "skip-leased", "dry-run"};
     struct buf words = {0};
 
     for (size_t i = 0; i < ARRAY_LEN(kept); i++)

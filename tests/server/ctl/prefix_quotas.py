@@ -45,7 +45,8 @@ def set_warns_of_a_limit_that_it_lifts_and_of_one_that_still_applies():
     member = Member().start()
     member.ctl("quota", "set", "/t/*/", "--bytes=25%")
     for words, warning in ((["/t/a/", "--keys=5"], "/t/a/ has no limit of bytes now"), (["/t/a/", "--bytes=40%"], ""),
-                           (["/t/b", "--bytes=40%"], "set a rule for /t/b/"), (["/u/", "--keys=5"], ""), (["/t/a/x/", "--keys=5"], "")):
+                           (["/t/b", "--bytes=40%"], "set a rule for /t/b/"), (["/u/", "--bytes=40"], "write 40%"),
+                           (["/t/a/x/", "--keys=5"], "")):
         said = member.attempt("quota", "set", *words).stderr
         expect(warning in said and bool(said) == bool(warning), f"{words}: {said}")
 
