@@ -21,7 +21,8 @@
  *   E5  members that all lack a committed entry hold an election, while no voter that has it is reachable (I5), and
  *       fencing cannot prevent it: the run ends. A first member's image goes on as `forked` for I1 and I2, outside the model
  *   E6  a leader that has woken up reaches a member of its old term that has applied no more, or it stops or is elected
- *       before its entries were compared: two histories may share that term, and the run ends
+ *       before its entries were compared; or several restored voters have forgotten an election, and its term is won
+ *       again: two histories may share that term, and the run ends
  *   E7  after a cluster has shrunk to one voter, that voter's images are quorums too: the run ends, so it is made rare */
 #include "tests/sim/cluster_sim_image.h"
 
@@ -172,6 +173,19 @@ static void check_election(const struct cs_member *m, struct log_position end)
              "%s leads before its learners can have reached it", m->name);
 }
 
+static bool repeats_forgotten_term(const struct cs_member *m)
+{
+    const struct cs *s = m->sim;
+    const uint64_t term = node_term(m->node);
+    size_t forgetful = 0;
+
+    if (!s->images->is_unfenced || term >= s->term_cap || s->terms[term].leader == 0)
+        return false;
+    for (const struct cs_member *o = s->members; o < s->members + s->member_count; o++)
+        forgetful += cs_host_of(o)->is_restored && cs_host_of(o)->forgotten_term >= term;
+    return forgetful > 1;
+}
+
 void cs_image_leads(struct cs_member *m)
 {
     struct cs *s = m->sim;
@@ -185,7 +199,7 @@ void cs_image_leads(struct cs_member *m)
     }
     if (s->images->is_unfenced && log_position_is_before(elected_end(m), last_committed(s)))
         end_with_exception(s, CS_COVER_IMAGE_OLD_MAJORITY);
-    else if (has_uncompared_entries(m))
+    else if (has_uncompared_entries(m) || repeats_forgotten_term(m))
         end_with_exception(s, CS_COVER_IMAGE_TERM_SHARED);
 }
 
