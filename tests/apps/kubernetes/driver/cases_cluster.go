@@ -38,6 +38,12 @@ func testMembersKilled(t *T) {
 		victim := t.store.members[round%len(t.store.members)]
 		leads, err := t.store.leads(victim)
 		t.must(err)
+		// The leadership can move ahead of the turns.
+		for i := 0; round == rounds-1 && leaders == 0 && !leads && i < len(t.store.members); i++ {
+			victim = t.store.members[i]
+			leads, err = t.store.leads(victim)
+			t.must(err)
+		}
 		if leads {
 			leaders++
 		}
