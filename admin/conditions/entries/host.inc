@@ -55,6 +55,10 @@ CONDITION(HOST_CLOCK_WRONG, "clock_wrong", BAD, SERVICE, "this host's clock says
 CONDITION(HOST_WITHOUT_DATA, "no_data", BAD, SERVICE, "the only member has no data in {path}",
     STEP("Mount its disk. If the data is lost, `orlopctl init --recover FILE`, with the recovery file, restores the backup "
          "in {url}. If the cluster has grown and runs elsewhere, " REJOIN "."), CAUSE)
+CONDITION(HOST_GAVE_WAY, "site_down", BAD, SERVICE,
+    "this server has set its data aside, because another server has newer data, and waits to rejoin that cluster",
+    STEP("Start the other servers. If that does not help, run `orlopctl doctor` on one of them. Do not recover from this "
+         "server: its data and its local backup are older."), CAUSE)
 CONDITION(HOST_NOT_SERVING, "host_not_serving", WARN, SERVICE, "the cluster serves, but the member on this host does not",
     STEP("This is normal while it starts or catches up. Otherwise check the network, or " REJOIN "."))
 

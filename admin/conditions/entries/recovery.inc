@@ -50,8 +50,8 @@ REFUSAL(RECOVERY_BACKUP_MAY_BE_NEWER, "nothing was changed, because the backup m
 #define RESTORE    "`orloputl backup restore --target URL --data-dir {path} --set-aside`"
 #define MANUAL     "see \"No backup is left\" in the manual."
 REFUSAL(RECOVERY_NEEDS_BACKUP, "{path} cannot be recovered without its backup[: {reason}]",
-    STEP(BRING_BACK "If you have a copy of the backup, put it in the backup's place and start the member, which then heals "
-         "with its later writes. For a snapshot or an empty start, " MANUAL)
+    STEP(BRING_BACK "If you have a copy of the backup, put it in the backup's place, and start the member. "
+         "Otherwise " MANUAL)
     INIT(BRING_BACK "Then restore a copy of the backup with `orlopctl init --recover FILE --backup-target URL`. Without one, "
          "start empty with `orlopctl leave --force` and `orlopctl init`, and load any snapshot with "
          "`orlopctl restore --whole-cluster FILE`."))

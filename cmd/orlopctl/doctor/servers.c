@@ -2,6 +2,7 @@
 #include <stdlib.h>
 #include <sys/statvfs.h>
 
+#include "admin/kept/kept.h"
 #include "base/os/clock.h"
 #include "cmd/orlopctl/doctor/doctor.h"
 #include "cmd/orlopctl/host/address.h"
@@ -183,6 +184,17 @@ static bool runs_without_address(const struct site *s)
     return strcmp(dialled, s->m.address) != 0 && address_listens(managed_url(s->m.arena, dialled, MANAGED_CLIENT_PORT));
 }
 
+static bool has_set_data_aside(const char *data_dir)
+{
+    struct report_kept kept = {0};
+
+    kept_find_of_member(&kept, data_dir, "", clock_unix_ms());
+    for (size_t i = 0; i < kept.count; i++)
+        if (strstr(kept.items[i].path, "/" DIR_KEPT_BY_AUTO_JOIN) != NULL)
+            return true;
+    return false;
+}
+
 static void survey_own_member(const struct site *s, struct survey_own_member *own)
 {
     own->address = s->m.address;
@@ -193,6 +205,7 @@ static void survey_own_member(const struct site *s, struct survey_own_member *ow
     own->is_copy = !own->serves && is_copy(s);
     own->has_moved = managed_has_moved(&s->m);
     own->has_data = local_exists(managed_data_path(&s->m, DIR_KV_CURRENT_PATH));
+    own->has_set_data_aside = !own->has_data && has_set_data_aside(s->m.data_dir);
     own->runs_without_address = runs_without_address(s);
     own->listens_for_clients =
         own->is_unreachable && address_listens(managed_url(s->m.arena, s->m.address, MANAGED_CLIENT_PORT));

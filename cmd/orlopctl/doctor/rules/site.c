@@ -20,8 +20,9 @@ static struct condition outage(const struct survey_site *site, const char *name,
 {
     const struct survey_own_member *own = &site->own;
 
+    /* A first server that was put back to a snapshot has forgotten the others. */
     if (site->count == 1 && site->with_data == 0 && !own->has_data)
-        return (struct condition){CONDITION_HOST_WITHOUT_DATA,
+        return (struct condition){own->has_set_data_aside ? CONDITION_HOST_GAVE_WAY : CONDITION_HOST_WITHOUT_DATA,
                                   .facts = {.name = name, .path = own->data_dir, .url = own->backup_place}};
     if (own->has_moved && site->count > 1)
         return (struct condition){site->with_data > 0 ? CONDITION_SITE_MOVED : CONDITION_SITE_MOVED_WITHOUT_DATA,

@@ -76,6 +76,7 @@ struct survey_own_member { /* of this host */
     enum condition_id activity;      /* while it responds on no port: HOST_STARTING or HOST_HEALING */
     const char *percent, *waits_for; /* of that */
     bool is_dismissed, is_sole_copy, is_copy, has_moved, has_data;
+    bool has_set_data_aside;               /* for a cluster that it has met */
     bool serves, responds, is_unreachable; /* on its peer port */
     bool is_restored;                      /* its cluster has replaced the one in the settings that doctor has read */
     bool listens_for_clients, runs_without_address;
