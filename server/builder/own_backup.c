@@ -15,6 +15,7 @@
 #include "server/backup/memory.h"
 #include "server/backup/notes.h"
 #include "server/dir/layout.h"
+#include "storage/disk/dir_files.h"
 
 enum {
     POLL_US = 500,

@@ -1,6 +1,7 @@
 #include <stdlib.h>
 
 #include "cmd/orlopctl/doctor/doctor.h"
+#include "cmd/orlopctl/host/local.h"
 
 static bool has_url(const struct probe *addresses, size_t count, const char *url)
 {
