@@ -668,7 +668,7 @@ ORLOP_API void orlop_forward_failure(void *ctx, const char *why);
  * If the program exits without stopping the server, the backup is completed first, for five seconds
  * at most. Unless the store is `shared`, exit handlers and destructors can still use it. The backup
  * includes the writes of those that were registered after the first server started. The earlier ones
- * run after the storage engine's threads have ended, so their writes fail beyond about a megabyte.
+ * run after the storage engine's threads have ended, so their writes can fail beyond a megabyte.
  *
  * The server never exits the process. After a fatal error, requests and watches end at once with
  * ORLOP_UNAVAILABLE, and held locks and sessions are lost; orlop_reason() is SERVER_FAILED. The
