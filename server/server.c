@@ -306,6 +306,8 @@ static void end_fatally(struct server *s, const char *message, const char *error
 {
     snprintf(s->why, sizeof s->why, "%s", error);
     log_fatal(s->logger, message, F_STR("error", error));
+    if (s->o.host.failing != NULL)
+        s->o.host.failing(s->o.host.ctx, s->why);
     s->result = SERVER_FATAL;
     s->stopping = true;
     runtime_stop(s->runtime, 0);

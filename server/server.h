@@ -39,6 +39,7 @@ struct server_host {
     struct managed_host *managed; /* NULL without --managed-dir */
     /* Every few seconds, on the loop's thread, with a list of admin/health/problems.h. NULL: none are looked for. */
     void (*problems)(void *ctx, struct bytes list);
+    void (*failing)(void *ctx, const char *why); /* after a fatal error, before any call ends with it; may be NULL */
 };
 
 struct server_options { /* all borrowed, and the same for every run in a process */

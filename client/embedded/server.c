@@ -459,13 +459,12 @@ static const char *advice(const struct orlop_server *s, err_t err)
 
 enum start_end embedded_run_member(struct orlop_server *s)
 {
-    struct start *start = start_new(
-        &(struct start_options){.host = {s->config, log_logger(s->log), ready, begin_thread, s, s->embedded,
-                                         &s->publisher, s->o.shared, s->keeps_ttls, .problems = embedded_note_problems},
-                                .waiting = waiting,
-                                .running = running,
-                                .bound = bound,
-                                .failing = failing});
+    struct start *start = start_new(&(struct start_options){
+        .host = {s->config, log_logger(s->log), ready, begin_thread, s, s->embedded, &s->publisher, s->o.shared,
+                 s->keeps_ttls, .problems = embedded_note_problems, .failing = failing},
+        .waiting = waiting,
+        .running = running,
+        .bound = bound});
     enum start_end end;
     const char *why;
 

@@ -76,8 +76,6 @@ static err_t run(struct start *m, struct server *s, const struct server_store *s
     set_running(m, NULL);
     if (m->ended == SERVER_FATAL || m->ended == SERVER_HEAL || m->ended == SERVER_DIVERGED)
         snprintf(m->why, sizeof m->why, "%s", server_why(s));
-    if (m->ended == SERVER_FATAL && m->o.failing != NULL)
-        m->o.failing(m->o.host.ctx, m->why);
     return OK;
 }
 
@@ -98,8 +96,8 @@ static void heal(struct start *m)
     start_note_damage(m, err, true);
     start_add_advice(m);
     log_fatal(m->logger, "cannot replace the corrupt database", F_STR("error", m->why));
-    if (m->o.failing != NULL)
-        m->o.failing(m->o.host.ctx, m->why);
+    if (m->o.host.failing != NULL)
+        m->o.host.failing(m->o.host.ctx, m->why);
 }
 
 /* The server is opened first, so that a wrong flag is refused before the decision changes anything. */

@@ -33,7 +33,6 @@ struct start_options {
     void (*stoppable)(void *ctx, bool stoppable);
     void (*running)(void *ctx, struct server *s);         /* before each server_run(), and with NULL after it */
     void (*bound)(void *ctx, struct server_ports *ports); /* once, before any URL is advertised; it may add a port */
-    void (*failing)(void *ctx, const char *why);          /* after a fatal error, before the open calls end */
 };
 
 struct start *start_new(const struct start_options *o);
