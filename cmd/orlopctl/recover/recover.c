@@ -154,6 +154,15 @@ static void refuse_during_heal(struct ctl *c)
     }
 }
 
+static bool recovers_single_server(struct ctl *c)
+{
+    refuse_during_heal(c);
+    if (!single_server_is_down(c))
+        return false;
+    single_server_recover(c);
+    return true;
+}
+
 void ctl_recover(struct ctl *c)
 {
     struct survey *s = arena_alloc(&c->arena, sizeof *s);
@@ -161,12 +170,12 @@ void ctl_recover(struct ctl *c)
 
     if (c->line.arg_count > 0)
         ctl_fail(CTL_BAD_ARGUMENTS, "recover takes no arguments; pass peer URLs as --peer-urls");
-    refuse_during_heal(c);
-    if (single_server_is_down(c)) {
-        single_server_recover(c);
+    if (recovers_single_server(c))
         return;
-    }
     survey_until_settled(c, s);
+    /* A damaged member that was just starting has had its ports, and has failed or begun to heal meanwhile. */
+    if (plan_refusal(c, s) != NULL && recovers_single_server(c))
+        return;
     if (plan_refusal(c, s) == NULL)
         survey_backup(c, s);
     plan_print_survivors(c, s);
