@@ -176,8 +176,8 @@ void kv_rocksdb_iter_free(struct kv_iter *i);
 /* rocksdb_files.c. link_refused: the file system does not allow the hard link, which is not an error. */
 bool kv_rocksdb_link_refused(const char *text);
 MUST_CHECK err_t kv_rocksdb_load_flush_count(struct rocksdb_backend *b);
-MUST_CHECK bool kv_rocksdb_may_do_upkeep(struct rocksdb_backend *b); /* which writes files */
-err_t kv_rocksdb_flush(struct kv_backend *base);
+bool kv_rocksdb_may_do_upkeep(struct rocksdb_backend *b); /* which writes files */
+MUST_CHECK err_t kv_rocksdb_flush(struct kv_backend *base);
 MUST_CHECK err_t kv_rocksdb_flush_soon(struct kv_backend *base);
 MUST_CHECK err_t kv_rocksdb_compact_tables(struct kv_backend *base, enum kv_table t, struct bytes lower,
                                            struct bytes upper);
