@@ -53,8 +53,6 @@ static void print_commands(const char *group)
 
         if (whole ? command_is_group(c) : !command_is_of(c, group) || is_of_every_program(c))
             continue;
-        if (*group == '\0' && command_is_for_host(c))
-            continue;
         snprintf(usage, sizeof usage, "%s %s", c->name, whole ? c->arguments : "");
         printf("  %-*s %s\n", whole ? WHOLE_WIDTH : NAME_WIDTH, usage + (*group == '\0' ? 0 : strlen(group) + 1),
                c->help);
@@ -84,21 +82,6 @@ static void help_with_all_commands(void)
     printf("\nHelp for a command: %s COMMAND --help. Global flags: %s options\n", program.name, program.name);
 }
 
-/* The commands fill a screen of 80 by 40, so the description is left to the manual page. */
-static void help_with_groups(void)
-{
-    const char *const *name = program.for_host;
-
-    printf("Usage: %s [FLAGS] COMMAND [ARGUMENTS], or %s COMMAND --help\n ", program.name, program.name);
-    for (int column = 1; *name != NULL; name++) {
-        if (column + (int)strlen(*name) + 2 > 80)
-            column = printf("\n ") - 1;
-        column += printf(" %s%s", *name, name[1] != NULL ? "," : ": set up and manage servers\n");
-    }
-    print_commands("");
-    printf("Global flags: %s options. Also: version, completion, manual, help\n", program.name);
-}
-
 err_t help_of(char **words, size_t count, char *why, size_t why_size)
 {
     const struct command *command;
@@ -110,10 +93,7 @@ err_t help_of(char **words, size_t count, char *why, size_t why_size)
         help_command(command);
         return OK;
     }
-    if (program.for_host == NULL)
-        help_with_all_commands();
-    else
-        help_with_groups();
+    help_with_all_commands();
     return OK;
 }
 

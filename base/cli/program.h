@@ -72,7 +72,7 @@ extern struct program {
     /* what people look for here and another program has: "orloputl import"; ends with NULL, or is */
     const char *const *elsewhere;
     const char *const
-        *for_host;      /* commands that manage this server, and share one entry of the help; ends with NULL, or is */
+        *for_host;      /* commands that manage this server, and so ignore any saved cluster; ends with NULL, or is */
     bool offers;        /* `NAME --offer LINE` prints what may stand at its end */
     bool lists_all;     /* in its help; otherwise groups stand for their commands */
     const char *manual; /* the end of the manual page, as man reads it */

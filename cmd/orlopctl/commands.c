@@ -394,7 +394,8 @@ static const struct command commands[] = {
          "  diff 10m now app/          times also work: 14:30, 2026-01-31T14:30\n"
          "  + added key\n  - deleted key\n  ~ changed value\n"
          "A key that was written again with the same value counts as changed. Memory use is constant.\n"),
-    WITH("restore", "[KEY [END]]", "restore keys to an earlier revision or time", ctl_restore, restore_flags,
+    WITH("restore", "[KEY [END]]", "restore keys, a namespace or the cluster to an earlier time", ctl_restore,
+         restore_flags,
          "  orlopctl restore app/ --prefix --time 10m\n"
          "  orlopctl restore --namespace shop --snapshot snapshot.db\n"
          "  orlopctl restore --whole-cluster snapshot.db\n"
@@ -436,7 +437,7 @@ static const struct command commands[] = {
         "it\n"
         "its busiest connections with one of their requests. WORK is server time, partly estimated, as a share of one\n"
         "CPU. LEASES counts the grants. It needs read permission on all keys.\n"),
-    GROUP("client", "manage the connections of clients"),
+    GROUP("client", "disconnect a client"),
     WITH("client disconnect", "NAME|ADDRESS", "close a client's connections to all members", ctl_client_disconnect,
          NULL,
          "Takes a name, a host, or a host and port, as `top --by client` shows them. It needs root.\n"
@@ -451,7 +452,7 @@ static const struct command commands[] = {
     PLAIN("quota remove", "PREFIX", "remove the rule for a prefix", ctl_quota_remove),
 
     WITH(
-        "init", "", "found a cluster on this server", ctl_init, init_flags,
+        "init", "", "create a cluster, with this server as its first member", ctl_init, init_flags,
         "Sets up mutual TLS, an encrypted backup and the service, and prints the `join` command for other servers.\n"
         "It shows its plan and asks, never deletes data, and is safe to repeat. S3 settings are taken from the AWS_\n"
         "variables of its environment. With --root DIR it writes everything below DIR, starts nothing, and prints the\n"
@@ -463,29 +464,28 @@ static const struct command commands[] = {
          "Without --wait, it gives up after 10 seconds if no member responds.\n"),
     WITH("provision-file", "FILE", "write the secret file for `provision`", ctl_provision_file, provision_file_flags,
          "It runs on any machine. With an s3:// URL, the file includes the AWS_ variables of its environment.\n"),
-    WITH("provision", "FILE", "found or join a cluster unattended, with the same command on every server",
-         ctl_provision, provision_flags,
+    WITH("provision", "FILE", "create or join a cluster unattended, as from cloud-init", ctl_provision, provision_flags,
          "It joins if a listed server has the file's cluster. It founds one only before the file's deadline, when all\n"
          "listed servers run this command and are empty, and the backup target is empty too. Otherwise it waits, for\n"
          "up to --wait. It is safe to repeat.\n"),
     WITH("leave", "[NAME]", "take this server, or the member NAME, out of the cluster", ctl_leave, leave_flags,
          "On this server it also stops k3s and orlop, and moves the member's data and keys aside.\n"),
-    WITH("upgrade", "[DIR]", "restart this member with other programs", ctl_upgrade, upgrade_flags,
+    WITH("upgrade", "[DIR]", "install another release on this server, and restart orlop", ctl_upgrade, upgrade_flags,
          "Installs the programs in DIR, by default those beside this one. They may also be of the previous release.\n"
          "Servers that run it together take turns. The package orlop-server runs it by itself.\n"),
     WITH("uninstall", "", "leave the cluster, and remove orlop from this server", ctl_uninstall, leave_flags,
          "It deletes neither data nor keys, and lists those that stay.\n"),
-    GROUP("token", "manage the tokens of `join`"),
-    COMMAND("token create", "", "print a new token, which any number of servers can use", ctl_token_create,
+    GROUP("token", "create, list or revoke join tokens"),
+    COMMAND("token create", "", "print a new join token, which any number of servers can use", ctl_token_create,
             token_flags),
-    PLAIN("token list", "", "list the valid tokens", ctl_token_list),
-    PLAIN("token revoke", "ID|TOKEN|FILE", "revoke a token or a provision file", ctl_token_revoke),
-    GROUP("cert", "manage the certificates of other clients"),
+    PLAIN("token list", "", "list the valid join tokens", ctl_token_list),
+    PLAIN("token revoke", "ID|TOKEN|FILE", "revoke a join token or a provision file", ctl_token_revoke),
+    GROUP("cert", "issue, list or revoke client certificates"),
     WITH("cert issue", "NAME", "issue a client certificate", ctl_cert_issue, cert_flags,
          "It can read and write all keys. After `auth enable` it has the permissions of the user NAME.\n"),
     PLAIN("cert list", "", "list the issued certificates, with serial number, state and expiry", ctl_cert_list),
     PLAIN("cert revoke", "NAME|SERIAL", "revoke certificates on all members", ctl_cert_revoke),
-    GROUP("settings", "manage the settings that all members share"),
+    GROUP("settings", "show the settings, or set the backup target or witness"),
     WITH("settings set", "", "set the backup target, its credentials or the witness", ctl_settings_set, settings_flags,
          "Every member tests the target first. Only a change of the witness restarts them, one at a time.\n"
          "Without a quorum, the change applies only to this host.\n"
@@ -515,7 +515,7 @@ static const struct command commands[] = {
          "if orlopctl is killed with SIGKILL.\n"),
     COMMAND("elect", "NAME [PROPOSAL]", "campaign in an election and lead until Ctrl-C", ctl_elect, elect_flags),
 
-    GROUP("member", "manage the members of the cluster"),
+    GROUP("member", "list, add, promote or remove members"),
     COMMAND("member add", "NAME", "add a member", ctl_member_add, member_add_flags),
     PLAIN("member remove", "MEMBER-ID", "remove a member permanently", ctl_member_remove),
     COMMAND("member update", "MEMBER-ID", "change a member's peer URLs", ctl_member_update, member_update_flags),
@@ -579,14 +579,14 @@ static const struct command commands[] = {
     PLAIN("alarm list", "", "list all alarms", ctl_alarm_list),
     PLAIN("alarm disarm", "", "clear all alarms", ctl_alarm_disarm),
 
-    GROUP("snapshot", "save a snapshot"),
+    GROUP("snapshot", "save all data to a snapshot file"),
     WITH("snapshot save", "FILE", "save a snapshot of a member's data to a file", ctl_snapshot_save, NULL,
          "FILE is replaced atomically, after the snapshot is complete and on disk.\n"
          "If FILE is a FIFO or a device, the snapshot is written into it.\n"),
     WITH("make-mirror", "DESTINATION", "copy keys to another cluster and keep them in sync", ctl_make_mirror,
          mirror_flags, "Each revision is written in one transaction if it fits --max-txn-ops.\n"),
 
-    GROUP("downgrade", "downgrade the cluster version"),
+    GROUP("downgrade", "lower the cluster's etcd version, so an older etcd can join"),
     PLAIN("downgrade validate", "VERSION", "check whether a downgrade is possible", ctl_downgrade_validate),
     PLAIN("downgrade enable", "VERSION", "start a downgrade", ctl_downgrade_enable),
     PLAIN("downgrade cancel", "", "cancel a downgrade", ctl_downgrade_cancel),

@@ -1,6 +1,7 @@
 /* main -- finds the command, reads its flags, runs it. */
 #include "cmd/orlopctl/clusters.h"
 #include "cmd/orlopctl/commands.h"
+#include "cmd/orlopctl/overview.h"
 #include "cmd/orlopctl/shell/offer.h"
 #include "cmd/orlopctl/shell/prompt.h"
 
@@ -43,6 +44,10 @@ int main(int argc, char **argv)
     if (c.line.is_empty && prompt_is_possible())
         prompt(&c, argv + 1, (size_t)argc - 1);
 #endif
+    if (c.line.command == program_command("help") && c.line.arg_count == 0) {
+        overview_print();
+        ctl_end(&c, CTL_OK);
+    }
     err = program_run(&c.line, why, sizeof why);
     if (err == ERR_NOT_FOUND) {
         c.format = read_format(&c);
