@@ -1,4 +1,4 @@
-"""What a service needs over its life (the table in docs/embed/server.md), as one scenario for every language.
+"""What a service needs over its life (the table in docs/embed/service.md), as one scenario for every language.
 
 Each program takes NAME DIR PEERS [FLAG...], and prints its endpoint once it serves. PEERS is empty for a single store. It reads the
 commands `put`, `token` (a key with a TTL of an hour), `members`, `problems`, and the ID of a member to remove. It answers each with one
