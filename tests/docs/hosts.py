@@ -20,7 +20,8 @@ import time
 from collections.abc import Callable, Iterable
 from pathlib import Path
 
-from pages import Block, blocks, missing_lines
+from output import missing_lines
+from pages import Block, blocks
 from testlib import BUILD, ETCD, PATIENCE, ROOT, Server, add_test, at_end, expect, folder
 from testlib.cluster import STEADY_LEADER
 from testlib.programs import environment
@@ -90,14 +91,12 @@ class Reader(abc.ABC):
     def shell(self, commands: str, host_name: str, place: str = "") -> str:
         """Runs commands that must succeed, and returns their output."""
 
-    def localize(self, text: str) -> str:
-        return text
-
+    @abc.abstractmethod
     def _run(self, block: Block) -> str:
-        output = "".join(self.shell(block.text, host, block.place) for host in block.hosts or [self.default_host])
-        missing = missing_lines([self.localize(line) for line in block.expected], output)
-        expect(not missing, f"{block.place} does not print {missing}: {output[-1500:]}")
-        return output
+        """Runs a block, compares its output with the page, and returns the output."""
+
+    def _outputs(self, block: Block) -> list[str]:
+        return [self.shell(block.text, host, block.place) for host in block.hosts or [self.default_host]]
 
     def follow(self, page: str, section: str, *steps: int) -> str:
         """Runs a section of a page, or only the given steps of it. Returns the output."""
@@ -178,7 +177,10 @@ class Site(Reader):
             return ""
         if block.text.startswith("./dev run"):  # it keeps running in its own terminal
             return self.start_dev_run(shlex.split(block.text)[2:]).output()
-        return super()._run(block)
+        output = "".join(self._outputs(block))
+        missing = missing_lines([self.localize(line) for line in block.expected], output)
+        expect(not missing, f"{block.place} does not print {missing}: {output[-1500:]}")
+        return output
 
 
 def _kill_group(leader: int) -> None:

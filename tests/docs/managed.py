@@ -1,16 +1,24 @@
 """Parts 1 to 3 of the manual, on a cluster from `orlopctl init`."""
 import json
 import re
-from pathlib import Path
+import shlex
 
 from hosts import procedure
 from managed_hosts import ManagedSite
 from testlib import expect, expect_equal, until
 
-START, BROKEN = "docs/start/cluster.md", "docs/troubleshooting.md"
+ONE_SERVER, START = "docs/start/one-server.md", "docs/start/cluster.md"
+ALL_LOST, KEYS, NAMESPACE, QUORUM, MEMBER_DOWN, NOSPACE, POINT_IN_TIME, DAMAGED = (f"docs/troubleshooting/{name}.md" for name in (
+    "all-servers-lost", "deleted-keys", "deleted-namespace", "lost-quorum", "member-down", "nospace", "point-in-time-recovery",
+    "single-server"))
 ALERTS, BACKUP, CLIENTS, MONITORING, SERVERS, ACCESS, SETTINGS, TWO_SERVERS, UNINSTALL, UPGRADE = (f"docs/operate/{name}.md" for name in (
     "alerts", "backup", "clients", "monitoring", "replace-member", "security", "settings", "two-servers", "uninstall", "upgrade"))
 FILES = "/etc/orlop/managed"
+LIST_BACKUP = "orloputl backup list -w json | cat || true"  # a new target is empty at first
+TO_A_BUCKET = "Back up to an S3 server at home", "Keep the recovery file", "Rotate the key", "Save a snapshot"
+# What Kubernetes stores for the tutorials' kubectl commands.
+SHOP = ("namespaces/shop", "serviceaccounts/shop/default", "configmaps/shop/kube-root-ca.crt", "configmaps/shop/prices",
+        "secrets/shop/password")
 
 
 def put(site, key, value, name="m1"):
@@ -32,15 +40,33 @@ def expect_cluster(site, names, greeting="hello"):
     expect_equal(sorted(voters), names, "the voting members")
 
 
-def set_up(site, *steps):
-    site.follow(START, "Create the cluster", *steps)
+def set_up(site, tutorial=START):
+    site.follow(tutorial, "Create the cluster")
     put(site, "greeting", "hello")
 
 
 def await_backup(site):
     revision = json.loads(site.shell("orlopctl get greeting -w json | cat"))["header"]["revision"]
-    listing = "AWS_ACCESS_KEY_ID=KEY AWS_SECRET_ACCESS_KEY=SECRET orloputl backup list --target s3://bucket/site -w json | cat"
-    until(lambda: any(int(end) >= revision for end in re.findall(r'"toRevision":(\d+)', site.shell(listing))), "the backup", poll_seconds=1)
+    until(lambda: any(int(end) >= revision for end in re.findall(r'"toRevision":(\d+)', site.shell(LIST_BACKUP))), "the backup",
+          poll_seconds=1)
+
+
+def delete_and_restore_shop(site, page, section):
+    """The backup must have begun."""
+    for key in "namespaces/kube-system", *SHOP:
+        put(site, f"/registry/{key}", shlex.quote(json.dumps({"metadata": {"uid": key}})))
+    for key in SHOP:
+        site.shell(f"until orlopctl del /registry/{key}; do sleep 0.2; done")
+    await_backup(site)
+    site.follow(page, section)
+    expect("uid" in site.shell("orlopctl get /registry/configmaps/shop/prices | cat"), "the ConfigMap has not returned")
+
+
+def follow_tutorial(site, page):
+    set_up(site, page)
+    site.follow(page, "Check the cluster")
+    until(lambda: "toRevision" in site.shell(LIST_BACKUP), "m1's first backup", poll_seconds=1)
+    delete_and_restore_shop(site, page, "Delete a namespace, and restore it")
 
 
 def monitor(site):
@@ -52,7 +78,9 @@ def monitor(site):
 
 def upgrade(site):
     """The new release is this one with a byte appended."""
-    for name in site.machines:
+    site.placeholders["VERSION"] = "new"
+    for name, machine in site.machines.items():
+        machine.add_tarball("new", "orlop-new")
         site.shell("cp -r /opt/orlop orlop-new; echo >> orlop-new/orlop", name)
     site.follow(UPGRADE, "Rolling upgrade")
     for name, machine in site.machines.items():
@@ -68,7 +96,7 @@ def control_access(site):
     until(lambda: as_client(site, "/root/alice", "get app/color").returncode != 0, "the revocation")
 
 
-@procedure((START,), (MONITORING,), (UPGRADE,), (SETTINGS,), (CLIENTS,), (ACCESS,), (UNINSTALL,), on=ManagedSite)
+@procedure((MONITORING,), (UPGRADE,), (SETTINGS,), (CLIENTS,), (ACCESS,), (UNINSTALL,), on=ManagedSite)
 def operate_a_cluster_from_init(site):
     set_up(site)
     monitor(site)
@@ -87,45 +115,63 @@ def operate_a_cluster_from_init(site):
     expect_equal([machine.show("LoadState") for machine in site.machines.values()], ["not-found"] * 3, "the services")
 
 
-@procedure((SERVERS,), (BROKEN, "One member is down", "Lost quorum"), on=ManagedSite)
+@procedure((START,), (SERVERS,), (MEMBER_DOWN,), (QUORUM,), on=ManagedSite)
 def lose_and_replace_servers_of_init(site):
-    set_up(site)
+    follow_tutorial(site, START)
     site.shell("systemctl stop orlop; rm -r /var/lib/orlop/data", "m3")
-    site.follow(BROKEN, "One member is down")
+    site.follow(MEMBER_DOWN, "One member is down")
     expect_cluster(site, ["m1", "m2", "m3"])
     site.destroy("m3")
     site.follow(SERVERS, "Add a member", 1)
     site.follow(SERVERS, "Replace a member")
     expect_cluster(site, ["m1", "m2", "m4"])
-    site.destroy("m2", "m4")
+    site.follow(SERVERS, "Remove a member")
+    expect_cluster(site, ["m1", "m2"])
+    site.follow(SERVERS, "Add a member", 1)
+    site.shell("/opt/orlop/orlopctl join TOKEN", "m3")  # the plan of the recovery names it
+    put(site, "greeting", "hello")
+    expect_cluster(site, ["m1", "m2", "m3"])
+    site.destroy("m2", "m3", "m4")
     until(lambda: site.machine("m1").attempt_sh("/opt/orlop/orlopctl get greeting").returncode != 0, "the loss of quorum")
-    site.follow(BROKEN, "Lost quorum")
+    site.follow(QUORUM, "Lost quorum")
     site.follow(SERVERS, "Add a member")
     expect_cluster(site, ["m1", "m4"])
-    site.follow(SERVERS, "Remove a member")
-    expect_cluster(site, ["m1"])
 
 
-@procedure((BACKUP,), (BROKEN, "All data is wrong", "All servers are lost"), on=ManagedSite)
+@procedure((BACKUP, *TO_A_BUCKET, "Rehearse a recovery"), (NAMESPACE,), (POINT_IN_TIME,), (ALL_LOST,), on=ManagedSite)
 def back_up_and_restore_a_cluster_from_init(site):
     set_up(site)
-    for section in "Move the backup off the servers", "Rotate the key", "Save a snapshot":
+    for section in TO_A_BUCKET:
         site.follow(BACKUP, section)
     put(site, "greeting", "right")
     await_backup(site)
+    delete_and_restore_shop(site, NAMESPACE, "A namespace or CRD was deleted")
     site.placeholders["TIME"] = site.shell("sleep 1; date -u +%FT%TZ; sleep 2").strip()
     put(site, "greeting", "wrong")
     await_backup(site)
-    site.follow(BROKEN, "All data is wrong")
+    site.follow(POINT_IN_TIME, "Point-in-time recovery")
     expect_cluster(site, ["m1", "m2", "m3"], "right")
     put(site, "greeting", "newest")
     await_backup(site)
-    for name in "m4", "m5":
-        Path(site.machine(name).root, "root/recovery.txt").write_text(site.machine("m1").sh("cat /etc/orlop/recovery.txt"))
+    recovery_file = site.machine("m1").sh("cat /etc/orlop/recovery.txt")
+    site.machine("m5").write("/root/recovery.txt", recovery_file)
     site.follow(BACKUP, "Rehearse a recovery")
     site.destroy("m1", "m2", "m3")
-    site.follow(BROKEN, "All servers are lost")
+    site.machine("m4").write("/root/recovery.txt", recovery_file)
+    site.follow(ALL_LOST, "All servers are lost")
     expect_cluster(site, ["m4"], "newest")
+
+
+@procedure((ONE_SERVER,), (DAMAGED,), (BACKUP, "Back up to a NAS"), on=ManagedSite)
+def set_up_and_recover_a_single_server(site):
+    follow_tutorial(site, ONE_SERVER)
+    for section in "A single server is damaged", "A damaged survivor, or a member without init":
+        site.shell("systemctl stop orlop; rm -r /var/lib/orlop/data/member/wal; systemctl start --no-block orlop")
+        site.follow(DAMAGED, section)
+        expect_cluster(site, ["m1"])
+    site.shell("mkdir -p /mnt/backup")
+    site.follow(BACKUP, "Back up to a NAS")
+    await_backup(site)
 
 
 def fill_the_quota(site):
@@ -134,20 +180,18 @@ def fill_the_quota(site):
     until(lambda: "NOSPACE" in site.shell("orlopctl alarm list"), "the NOSPACE alarm")
 
 
-@procedure((ALERTS,), (TWO_SERVERS,), (BROKEN, "Keys were deleted or overwritten", "A single server is damaged"), on=ManagedSite)
+@procedure((ALERTS,), (NOSPACE,), (TWO_SERVERS,), (KEYS,), on=ManagedSite)
 def repair_one_server_of_init_and_add_a_second(site):
-    set_up(site, 1)
-    put(site, "app/newer-than-revision-2", "1")
-    site.follow(BROKEN, "Keys were deleted or overwritten")
+    set_up(site, ONE_SERVER)
+    put(site, "app/color", "blue")
+    site.follow(KEYS, "Keys were deleted or overwritten")
     expect_equal(site.shell("orlopctl get app/ --prefix | cat"), "", "the keys under app/")
     fill_the_quota(site)
-    for section in "OrlopQuotaNearlyReached", "OrlopPrefixGrows", "NOSPACE":
+    for section in "OrlopQuotaNearlyReached", "OrlopPrefixGrows":
         site.follow(ALERTS, section)
+    site.follow(NOSPACE, "Database space exceeded")
     expect_equal(site.shell("orlopctl alarm list | cat"), "", "the alarms after the runbook")
-    site.shell("systemctl stop orlop; rm -r /var/lib/orlop/data/member/wal; systemctl start --no-block orlop")
-    site.follow(BROKEN, "A single server is damaged")
-    expect_cluster(site, ["m1"])
-    site.shell("orlopctl join TOKEN", "m2")
+    site.shell("/opt/orlop/orlopctl join TOKEN", "m2")
     site.follow(TWO_SERVERS, "Add the witness")
     until(lambda: "either member can take over" in site.shell("orlopctl doctor | cat || true"), "the witness's vote", poll_seconds=1)
     site.destroy("m1")

@@ -5,10 +5,12 @@ The markup that the tests rely on:
 - Commands are in fenced `sh` blocks. A block runs under `bash -e -o pipefail`, and must succeed.
 - A first line `# On m1, m2` runs the block on each of these hosts in turn. Otherwise it runs on m1 in a cluster from `init`
   (managed_hosts.py), and elsewhere on the host `admin` (hosts.py).
-- A `text` block directly after an `sh` block lists lines that the output must contain. `...` matches any text.
+- A `text` block directly after an `sh` block lists lines that the output must contain. In a cluster from `init`, they
+  are copied from a real run, and output.py masks the values that vary. Elsewhere, `...` matches any text.
 - A block after a line that ends in "as `FILE`:" is saved under that name.
-- `<!-- not run: REASON -->` on the line before an `sh` block exempts it. Every other `sh` block must be in a section
-  that a test claims with @procedure.
+- A line `# Not tested: REASON` in an `sh` block exempts it, and tells the reader so. If another part of the tests runs
+  such commands, `<!-- not run: see PART -->` on the line before the block exempts it. Every other `sh` block must be in a
+  section that a test claims with @procedure.
 """
 import re
 import textwrap
@@ -69,17 +71,24 @@ def blocks(page: str) -> list[Block]:
             continue
         heading = list(HEADING.finditer(outside, 0, fence.start()))[-1]
         steps = re.findall(r"^(\d+)\. ", outside[heading.end():fence.start()], re.M)
-        exemption = re.search(r"<!-- not run: (.+) -->$", between)
+        exemption = re.search(r"<!-- not run: (.+) -->$", between) or re.search(r"^# Not tested: (.+)", content, re.M)
         file = re.search(r" as `([\w.]+)`:$", between)
         found.append(Block(page, text.count("\n", 0, fence.start()) + 1, heading[1], int(steps[-1]) if steps and fence[1] else 0,
                            fence[2], content, exemption[1] if exemption else "", file[1] if file else ""))
     return found
 
 
-def missing_lines(expected: list[str], output: str) -> list[str]:
-    return [line for line in expected if not re.search("^" + ".*".join(map(re.escape, line.split("..."))) + "$", output, re.M)]
+def count_words(text: str) -> int:
+    """Headings and tables count. Link targets, HTML, list numbers and punctuation do not."""
+    visible = re.sub(r"\]\([^)\s]+\)|<!--.*?-->|</?a\b[^>]*>|^ *\d+\. ", "", text, flags=re.M)
+    return sum(any(map(str.isalnum, word)) for word in visible.split())
+
+
+def anchor_of(title: str) -> str:
+    """By GitHub's rules."""
+    return re.sub(r"[^\w\- ]", "", title.lower()).replace(" ", "-")
 
 
 def anchors(page: str) -> set[str]:
-    """The fragment identifiers of the headings, by GitHub's rules."""
-    return {re.sub(r"[^\w\- ]", "", title.lower()).replace(" ", "-") for title in HEADING.findall(prose(page))}
+    text = prose(page)
+    return {*map(anchor_of, HEADING.findall(text)), *re.findall(r'<a id="([\w-]+)">', text)}
