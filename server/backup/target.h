@@ -69,10 +69,11 @@ struct backup_target {
     char lists_after[BACKUP_NAME_MAX + 1]; /* set by the caller: list() may leave out the names up to this one */
     /* S3 only: no connection was opened since the last list() with `lists_after` (future.h) */
     bool is_connected;
-    bool lists_first_only;          /* a bare S3 target only. Set by the caller: list() may end after the lowest name */
-    bool versioned;                 /* a bare S3 target only: a response has shown that the bucket keeps versions */
-    uint64_t device;                /* st_dev of a directory at the last list(); 0: none */
-    uint64_t volume;                /* likewise, its mounts_volume_of() */
+    bool lists_first_only; /* a bare S3 target only. Set by the caller: list() may end after the lowest name */
+    bool versioned;        /* a bare S3 target only: a response has shown that the bucket keeps versions */
+    bool removes_unseen;   /* a bare directory only. Set by the caller: remove() also acts in a newly mounted one */
+    uint64_t device;       /* st_dev of a directory at the last list(); 0: none */
+    uint64_t volume;       /* likewise, its mounts_volume_of() */
     const struct backup_keys *keys; /* NULL: none */
     bool accepts_plain;             /* get() gives unencrypted objects; by default only if put() writes them */
     bool hides_key_file;            /* the user did not pass --backup-key-file, so reports do not name it */

@@ -54,6 +54,9 @@ static err_t open_store(struct witness_link *l, char *report, size_t size)
     for (size_t i = 0; err == OK && i < FITNESS_RIVALS; i++)
         err = backup_target_open_bare(&access, &l->abandoned, report, size, &l->store.fitness.rivals[i]);
     l->is_open = err == OK;
+    /* A retirement only reads and removes, and must reach a share that was mounted after the last write. */
+    if (l->is_open)
+        l->store.target->removes_unseen = true;
     return err;
 }
 

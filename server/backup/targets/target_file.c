@@ -305,7 +305,8 @@ static err_t remove_from(struct target_file *f, int dir, const char *name, const
 
     if (fstat(dir, &st) != 0)
         return failed(&f->base, "open", f->dir);
-    if (f->seen.st_mode != 0 && (st.st_dev != f->seen.st_dev || st.st_ino != f->seen.st_ino)) {
+    if (!f->base.removes_unseen && f->seen.st_mode != 0 &&
+        (st.st_dev != f->seen.st_dev || st.st_ino != f->seen.st_ino)) {
         snprintf(f->base.report, sizeof f->base.report,
                  "another directory was moved or mounted over %.200s; nothing is removed until it has been listed",
                  f->dir);

@@ -2,6 +2,7 @@
 import json
 import os
 import shutil
+import time
 from pathlib import Path
 
 from pairs import doctor, failing, leave_follower_behind, one_copy, pair, records, settled, takes_over
@@ -171,6 +172,8 @@ def a_restore_retires_the_old_witness_even_if_the_share_is_late():
     run(ORLOPUTL, "snapshot", "restore", file, *restored.identity_flags())
     restored.start()
     until(lambda: Path(mount, "witness/test/exclusive").exists(), "it to use the empty mount point")
+    # The swap must follow the store's self-test, so that the member writes nothing to the share before it retires the witness.
+    until(lambda: time.time() - Path(mount, "witness/test").stat().st_mtime > 1, "the self-test to end")
     os.rename(mount, f"{mount}.empty")
     run("ln", "-sfT", share, mount)
     until(lambda: not first.exists(), "the old witness to be retired")
