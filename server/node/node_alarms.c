@@ -39,10 +39,12 @@ const struct alarm *node_alarms(const struct node *n, struct arena *arena, size_
 {
     const struct cluster_info *c = n->cluster;
     const struct alarm own = {.member_id = n->o.member_id, .type = ALARM_NOSPACE};
+    /* A client that the quota has just refused must find the alarm, although it may not be committed yet. */
+    const bool rejects_writes = stage_disk_full(n->o.stage) || alarms_of(n)->raise.in_flight;
     struct alarm *all;
 
     *count = c->alarm_count;
-    if (!stage_disk_full(n->o.stage) || find(c, own) != NULL)
+    if (!rejects_writes || find(c, own) != NULL)
         return c->alarms;
     all = arena_alloc(arena, (c->alarm_count + 1) * sizeof *all);
     for (size_t i = 0; i < c->alarm_count; i++)

@@ -91,6 +91,24 @@ static struct rig *rig_with_alarm(void)
     return g;
 }
 
+Test(node_quota, the_alarm_is_listed_as_soon_as_a_write_is_refused)
+{
+    struct rig *g = rig_with_quota(false);
+    struct arena arena = {0};
+    struct call c;
+    size_t count;
+
+    start_put(g, &c, 1, QUOTA);
+    cr_assert(c.done && c.status == STATUS_NO_SPACE);
+    node_alarms(g->n, &arena, &count);
+    cr_expect_eq(count, 1);
+    rig_settle(g);
+    node_alarms(g->n, &arena, &count);
+    cr_expect_eq(count, 1);
+    arena_deinit(&arena);
+    rig_free(g);
+}
+
 Test(node_quota, the_alarm_clears_once_the_quota_has_had_room_for_a_while)
 {
     struct rig *g = rig_with_alarm();
