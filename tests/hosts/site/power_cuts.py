@@ -88,7 +88,9 @@ def found(host):
 
 def recovery(host):
     """The host has lost its settings, and its data is newer than the backup."""
-    found(host)
+    host.ctl("init", "--yes")
+    until(lambda: "toRevision" in host.attempt_sh("/opt/orlop/orloputl backup list -w json").stdout, "the first base backup")
+    host.ctl("put", "/registry/old", "v", "--command-timeout=1m")
     host.kill()
     host.sh("rm -r /etc/orlop/managed")
     return f"{CTL} init --recover /etc/orlop/recovery.txt --yes"
