@@ -561,6 +561,13 @@ static bool measure_disk(void *ctx, uint64_t *free_bytes, uint64_t *file_bytes)
     return true;
 }
 
+static uint64_t apply_cpu_ms(void *ctx)
+{
+    const struct server *s = ctx;
+
+    return runtime_worker_cpu_ms(s->runtime);
+}
+
 static void checked(void *ctx, bool differs)
 {
     struct server *s = ctx;
@@ -1007,6 +1014,7 @@ static err_t start_node(struct server *s, bool reopened)
         .refuses_clients = refuses_clients,
         .probe_disk = probe_disk,
         .measure_disk = measure_disk,
+        .apply_cpu_ms = apply_cpu_ms,
         .fresh_ms = fresh_ms,
         .wall_ms = wall_ms,
         .removed = removed_from_cluster,

@@ -150,6 +150,7 @@ void report_encode(const struct report *r, struct buf *out)
     encode_text("path_problem", r->path_problem, out);
     encode_text("expiring_client", r->expiring_client, out);
     encode_text("disk_problem", r->disk_problem, out);
+    encode_text("long_request", r->long_request, out);
     encode_text("tables_problem", r->tables_problem, out);
     encode_proofs(r->proofs, report_own_proof_names, REPORT_OWN_PROOFS, out);
     encode_certificates("certificate_left_s", r->certificate_left_s, out);
@@ -324,6 +325,7 @@ bool report_decode(struct bytes json, struct report *out)
         decode_text(root, "expiring_client", out->expiring_client, sizeof out->expiring_client);
         decode_text(root, "path_problem", out->path_problem, sizeof out->path_problem);
         decode_text(root, "disk_problem", out->disk_problem, sizeof out->disk_problem);
+        decode_text(root, "long_request", out->long_request, sizeof out->long_request);
         decode_text(root, "tables_problem", out->tables_problem, sizeof out->tables_problem);
         out->member_id = strtoull(json_as_text(json_get(root, "member_id")) ?: "", NULL, 16);
         decode_proofs(root, report_own_proof_names, REPORT_OWN_PROOFS, out->proofs);

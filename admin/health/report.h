@@ -111,7 +111,9 @@ struct report {
     int64_t connections, connections_percent; /* of the limit */
     int64_t advertises_foreign_address;       /* a client URL has an IP address that its host does not have */
     char disk_problem[REPORT_ERROR_BYTES];    /* why its disk takes no writes, other than for space; may be empty */
-    int64_t tables_verified_age_s;            /* since the last full pass over the table files began */
+    char long_request
+        [REPORT_ERROR_BYTES];      /* what holds up writes, if `disk_hangs` is not the disk's fault; may be empty */
+    int64_t tables_verified_age_s; /* since the last full pass over the table files began */
     int64_t tables_damaged, repairs;
     char tables_problem[REPORT_ERROR_BYTES]; /* why the present pass cannot continue; may be empty */
     char start_problem[REPORT_REASON_BYTES]; /* which changed files a start could not load; may be empty */

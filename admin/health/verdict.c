@@ -39,7 +39,9 @@ static void check_causes(const struct verdict_member *m, const struct report *r,
     for (const struct report_link *link = r->links; link < r->links + r->link_count; link++)
         if (link->unconfirmed == 1)
             VERDICT_ADD(v, m, CONDITION_MEMBER_UNCONFIRMED, .other = verdict_hex(v, link->id));
-    if (r->disk_hangs == 1)
+    if (r->disk_hangs == 1 && r->long_request[0] != '\0')
+        VERDICT_ADD(v, m, CONDITION_LONG_REQUEST, .what = r->long_request);
+    else if (r->disk_hangs == 1)
         VERDICT_ADD(v, m, CONDITION_DISK_HANGS);
     if (r->disk_problem[0] != '\0')
         VERDICT_ADD(v, m, CONDITION_DISK_FAILS, .reason = r->disk_problem);

@@ -484,6 +484,27 @@ static uint64_t now_ns(const struct applier *a)
     return a->o.now_ns == NULL ? 0 : a->o.now_ns();
 }
 
+static void publish_applying(struct applier *a, struct applying request)
+{
+    atomic_store_explicit(&a->applying, (uint64_t)request.op << 32 | request.bytes, memory_order_relaxed);
+}
+
+struct applying applier_applying(const struct applier *a)
+{
+    const uint64_t packed = atomic_load_explicit(&a->applying, memory_order_relaxed);
+
+    return (struct applying){(enum request_op)(packed >> 32), (uint32_t)packed};
+}
+
+static void note_applied(struct applier *a, struct applying request, bool success, uint64_t ns)
+{
+    request_times_note(&a->times, request.op, success, ns);
+    if (a->slowest.bytes == 0 || ns > a->slowest_ns) {
+        a->slowest = request;
+        a->slowest_ns = ns;
+    }
+}
+
 static err_t apply_stamp(struct applier *a, struct bytes field)
 {
     struct time_stamp stamp;
@@ -499,6 +520,7 @@ static err_t apply_request(struct applier *a, const struct raft_entry *e)
         &internalpb__internal_raft_request__descriptor, &a->arena, e->data);
     size_t reply_at = a->run->replies.len;
     uint64_t request_id, start = now_ns(a);
+    struct applying request;
     struct txn_outcome o;
 
     if (q == NULL)
@@ -506,12 +528,14 @@ static err_t apply_request(struct applier *a, const struct raft_entry *e)
     if (q == NULL)
         return ERR_VERSION; /* no damage: what is stored and sent has checksums */
     request_id = q->id != 0 ? q->id : q->header != NULL ? q->header->id : 0;
+    request = (struct applying){request_op_of(request_kind_of(q)), (uint32_t)e->data.len};
+    publish_applying(a, request);
     o.err = apply_stamp(a, pb_bytes(q->time_stamp));
     if (o.err == OK)
         o = filter_and_dispatch(a, q);
     if (o.err != OK)
         return o.err;
-    request_times_note(&a->times, request_op_of(request_kind_of(q)), o.status == STATUS_OK, now_ns(a) - start);
+    note_applied(a, request, o.status == STATUS_OK, now_ns(a) - start);
     if (o.status != STATUS_OK)
         a->run->replies.len = reply_at;
     applier_add_result(a, request_id, o.status, reply_at);
@@ -556,6 +580,8 @@ static struct applied_run *take_run(struct applier *a)
     struct applied_run *run = a->run;
 
     a->run = NULL;
+    a->slowest = (struct applying){0};
+    publish_applying(a, a->slowest);
     return run;
 }
 
@@ -572,6 +598,7 @@ static void tell_ending_leases(struct applier *a, const struct raft_entry *entri
         if (leases == NULL)
             leases = arena_alloc(&a->arena, min_size(count - i, ENDING_LEASES_MAX) * sizeof *leases);
         leases[ending++] = lease;
+        publish_applying(a, (struct applying){REQUEST_OP_LEASE_REVOKE, (uint32_t)entries[i].data.len});
     }
     kv_run_end_leases(a->o.store, leases, ending);
     arena_reset(&a->arena);
@@ -614,6 +641,7 @@ const struct applied_run *applier_prepare(struct applier *a, const struct raft_e
                 applier_mark(a, kv_run_revision(a->o.store), kv_run_compact_rev(a->o.store), kv_run_chain(a->o.store));
     }
     revision_times_seal(&a->revision_times);
+    publish_applying(a, a->slowest);
     a->run->applied_index = a->applied_index;
     return a->run;
 }

@@ -135,6 +135,12 @@ void applied_run_free(struct applied_run *r); /* NULL is fine */
  * leases as granted. */
 MUST_CHECK err_t applier_open(const struct applier_options *o, struct applier **out, struct applied_run **first);
 void applier_close(struct applier *a);
+/* The request that is being applied, or during a commit the slowest one of its run. For messages; any thread may ask. */
+struct applying {
+    enum request_op op;
+    uint32_t bytes; /* of its log entry; 0: there is none */
+};
+struct applying applier_applying(const struct applier *a);
 struct request_times *applier_times(struct applier *a); /* of applying, without the commit; may be read by any thread */
 
 /* Applies entries with index > the applied one (others are skipped): at least one, and all unless the run

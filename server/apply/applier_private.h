@@ -52,6 +52,9 @@ struct applier {
     struct arena arena; /* of one entry */
     struct event_recorder events;
     struct request_times times;
+    _Atomic uint64_t applying; /* a packed struct applying */
+    struct applying slowest;
+    uint64_t slowest_ns;
 };
 
 /* Ends a request: status and what was appended to run->replies since reply_at; kept only when a

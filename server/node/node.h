@@ -142,6 +142,8 @@ struct node_options {
     err_t (*probe_disk)(void *ctx, bool syncs);
     /* The data's disk, and the size of the database's files on it. False: unknown. May be NULL. */
     bool (*measure_disk)(void *ctx, uint64_t *free_bytes, uint64_t *file_bytes);
+    /* The CPU time of the thread that applies. Only messages depend on it. May be NULL. */
+    uint64_t (*apply_cpu_ms)(void *ctx);
     uint64_t (*fresh_ms)(void *ctx); /* the same clock as now_ms, read anew */
     uint64_t (*wall_ms)(void *ctx);  /* Unix time, which may jump. NULL: entries get no stamps */
     /* A received snapshot waits in the log and beside the tables: close this node and its store and

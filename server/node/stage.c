@@ -135,6 +135,11 @@ struct stage_stats *stage_stats(struct stage *s)
     return &s->stats;
 }
 
+struct applying stage_applying(const struct stage *s)
+{
+    return applier_applying(s->o.applier);
+}
+
 struct request_times *stage_apply_times(struct stage *s)
 {
     return applier_times(s->o.applier);

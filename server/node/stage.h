@@ -176,5 +176,6 @@ struct stage_stats { /* counters by relaxed atomics inside */
 };
 struct stage_stats *stage_stats(struct stage *s);
 struct request_times *stage_apply_times(struct stage *s); /* the applier's */
+struct applying stage_applying(const struct stage *s);    /* likewise */
 
 #endif

@@ -3,6 +3,9 @@
 CONDITION(DISK_HANGS, "disk_hangs", BAD, SERVICE, "its disk is not completing writes",
     STEP("Check the device that holds its WAL, and the kernel log. The member resumes when the disk responds. Until then "
          "it counts as a failed member, even if it still serves clients, so restart no other member."))
+CONDITION(LONG_REQUEST, "long_request", BAD, SERVICE, "writes wait while it applies one {what}",
+    STEP("Wait, because writes resume when that request is done. Restart no member: it would apply the request again "
+         "from its start. A short request takes this long when it affects very many keys, so delete large ranges in parts."))
 CONDITION(DISK_FAILS, "disk_fails", BAD, SERVICE, "cannot write to its disk: {reason}",
     STEP("The next write may stop this member. Read the kernel log, repair the file system, and restart the member. "
          "Restart no other member before that."))

@@ -18,6 +18,7 @@ const TRUTHS = [
   ["The members' data differs", "data_differs"],
   ["A member's disk is full", "disk_full"],
   ["A member's disk hangs", "disk_hangs"],
+  ["Writes wait for a long request", "long_request"],
   ["A member's disk is failing", "disk_fails", "tables_damaged"],
   ["Writes to a full prefix are rejected", "prefix_quota_full"],
   ["A certificate has expired", "certificate_expired", "client_certificate_expired"],

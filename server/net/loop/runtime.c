@@ -486,6 +486,11 @@ bool runtime_worker_post(struct runtime *r, struct worker_item *item)
     return post_to(r, &r->posted, item);
 }
 
+uint64_t runtime_worker_cpu_ms(const struct runtime *r)
+{
+    return worker_thread_cpu_ms(r->worker);
+}
+
 bool runtime_side_post(struct runtime *r, struct worker_item *item)
 {
     assert(r->side != NULL);

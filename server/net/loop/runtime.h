@@ -39,6 +39,7 @@ struct worker_ops {
 /* From the loop. False: the thread has ended, with the loop; the item stays the caller's. */
 MUST_CHECK bool runtime_worker_post(struct runtime *r, struct worker_item *item);
 MUST_CHECK bool runtime_side_post(struct runtime *r, struct worker_item *item); /* likewise, to the side worker */
+uint64_t runtime_worker_cpu_ms(const struct runtime *r);
 
 /* --- the loop ------------------------------------------------------------------------------------------------ */
 

@@ -8,6 +8,7 @@
 #include <stdatomic.h>
 
 #include "base/mem.h"
+#include "base/os/clock.h"
 #include "base/os/thread.h"
 
 struct worker_thread {
@@ -216,6 +217,13 @@ bool worker_thread_collect(struct worker_thread *s, struct list *done)
     atomic_store_explicit(&s->has_done, false, memory_order_relaxed);
     pthread_mutex_unlock(&s->mutex);
     return !list_empty(done);
+}
+
+uint64_t worker_thread_cpu_ms(const struct worker_thread *s)
+{
+    clockid_t clock;
+
+    return !s->joined && pthread_getcpuclockid(s->thread, &clock) == 0 ? clock_read_ms(clock) : 0;
 }
 
 void worker_thread_stop(struct worker_thread *s)

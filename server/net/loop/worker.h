@@ -23,6 +23,7 @@ bool worker_thread_may_wait(struct worker_thread *s);
 bool worker_thread_submit(struct worker_thread *s, struct list *items);
 /* Moves what is complete to the end of `done`; false when there is nothing. */
 bool worker_thread_collect(struct worker_thread *s, struct list *done);
+uint64_t worker_thread_cpu_ms(const struct worker_thread *s); /* 0: it has stopped */
 /* Lets the thread finish everything that was submitted, then joins it. worker_thread_collect() still works afterwards. */
 void worker_thread_stop(struct worker_thread *s);
 void worker_thread_free(struct worker_thread *s); /* stopped; NULL is fine */

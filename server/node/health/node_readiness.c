@@ -42,6 +42,8 @@ static bool proof_fails(const struct node *n, enum report_own_proof which, const
 
 static bool cannot_write(const struct node *n, char why[READINESS_REASON_BYTES])
 {
+    if (node_log_hangs(n) && node_long_request(n) != NULL)
+        return say(why, "writes wait while this member applies one ", node_long_request(n));
     if (node_log_hangs(n))
         return say(why, "writes wait for the disk of this member, which is not responding", "");
     if (node_disk_problem(n) != NULL)
@@ -110,7 +112,8 @@ bool node_readiness_fails_now(const struct node *n, char why[READINESS_REASON_BY
     if (!n->status.hears_leader)
         return say(why, "this member has no leader", "");
     if (node_disk_lags(n))
-        return say(why, "this member is behind the cluster because of its disk", "");
+        return say(why, "this member is behind the cluster because of ",
+                   node_long_request(n) != NULL ? "a long request" : "its disk");
     if (proof_fails(n, REPORT_READS, "reads fail: ", why))
         return true;
     if (!(node_wal_waits(n) && node_outruns_disk(n)) && cannot_write(n, why))

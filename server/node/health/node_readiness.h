@@ -25,5 +25,7 @@ bool node_quorum_lacks_space(const struct node *n);
 bool node_cannot_store(const struct node *n);
 /* A write of the last few seconds has taken a quarter of a second or more. */
 bool node_wal_is_slow(const struct node *n);
+/* The kind and size of the request that writes wait for, while applying it uses CPU time. NULL: any wait is the disk's. */
+const char *node_long_request(const struct node *n);
 
 #endif

@@ -2,6 +2,7 @@
 #include <stdio.h>
 
 #include "server/node/health/node_proofs.h"
+#include "server/node/health/node_readiness.h"
 #include "server/node/node_compare.h"
 #include "server/node/node_pacer.h"
 #include "server/node/node_private.h"
@@ -50,6 +51,7 @@ void node_report(const struct node *n, struct report *out)
     out->revision = kv_view_revision(n->view);
     out->compacts_at_quota = n->o.compact_at_quota;
     out->disk_hangs = node_log_hangs(n) || node_is_stalled(n);
+    snprintf(out->long_request, sizeof out->long_request, "%s", node_long_request(n) ?: "");
     out->disk_full = stage_disk_full(n->o.stage);
     out->disk_margin_bytes = (int64_t)stage_space(n->o.stage).margin_bytes;
     out->takes_deletes = !stage_disk_exhausted(n->o.stage);

@@ -10,11 +10,19 @@
  * A member that applies ahead (raft.h) is behind only if applying waits too, or once it is short of room. It then lags at
  * once, so that its clients leave while their requests can still complete.
  *
+ * A request that takes long to apply holds up WAL writes too. It has the same effects, but messages name it instead of the disk.
+ *
  * Time is counted in ticks, so that a pause of the process counts as one tick. */
+#include <inttypes.h>
+#include <stdio.h>
+
 #include "server/node/health/node_readiness.h"
 #include "server/node/node_private.h"
 
 enum { TICK_MS = 250, STAYS_SLOW_MS = 5000 };
+
+/* A thread that only waits for a disk stays below BUSY_CPU_MS in each sample. */
+enum { SAMPLE_MS = 4 * TICK_MS, BUSY_CPU_MS = 50 };
 
 struct stall {
     uint64_t progress_ms;          /* node_write_progress_ms(), which the counts below belong to */
@@ -27,6 +35,8 @@ struct stall {
     bool stalled;
     uint64_t written_term; /* of the last completed write */
     struct log_limit hang_log;
+    uint64_t sampled_cpu_ms, sampled_applied;
+    char long_request[REPORT_ERROR_BYTES]; /* may be empty */
 };
 
 static struct stall *stall_of(const struct node *n)
@@ -66,6 +76,27 @@ bool node_log_hangs(const struct node *n)
     return stall_of(n)->waited_ms >= n->o.request_timeout_ms && !stage_disk_exhausted(n->o.stage);
 }
 
+const char *node_long_request(const struct node *n)
+{
+    return stall_of(n)->long_request[0] != '\0' ? stall_of(n)->long_request : NULL;
+}
+
+static void sample_apply(struct node *n)
+{
+    struct stall *s = stall_of(n);
+    const struct applying request = stage_applying(n->o.stage);
+    const uint64_t cpu_ms = n->o.apply_cpu_ms(n->o.ctx);
+    /* A member that applies ahead of a hung WAL uses CPU time too, but its applied index moves. */
+    const bool is_same_run = s->waited_ms > SAMPLE_MS && n->status.applied == s->sampled_applied;
+
+    s->long_request[0] = '\0';
+    if (request.bytes > 0 && is_same_run && cpu_ms >= s->sampled_cpu_ms + BUSY_CPU_MS)
+        snprintf(s->long_request, sizeof s->long_request, "%s request of %" PRIu32 " bytes",
+                 request_op_name(request.op), request.bytes);
+    s->sampled_cpu_ms = cpu_ms;
+    s->sampled_applied = n->status.applied;
+}
+
 /* A quorum has synced entries that this member has not, or a term. The leader of such a term may send no higher commit index
  * until this member has synced it too. */
 static bool is_behind_quorum(const struct node *n)
@@ -98,10 +129,11 @@ static void note_progress(struct node *n)
     if (n->now_ms > s->slow_ms + 2 * TICK_MS)
         s->lag_ms = 0;
     if (s->stalled)
-        log_info(n->o.logger, "the disk completes writes again: serving clients", waited_field(n));
+        log_info(n->o.logger, "writes complete again: serving clients", waited_field(n));
     s->progress_ms = s->tick_ms = progress_ms;
     s->waited_ms = s->behind_ms = 0;
     s->stalled = false;
+    s->long_request[0] = '\0';
 }
 
 static uint64_t deadline_ms(const struct node *n)
@@ -109,6 +141,15 @@ static uint64_t deadline_ms(const struct node *n)
     const struct stall *s = stall_of(n);
 
     return s->progress_ms == 0 ? UINT64_MAX : s->tick_ms + TICK_MS;
+}
+
+static void log_hang(const struct node *n)
+{
+    if (node_long_request(n) != NULL)
+        log_warn(n->o.logger, "writes wait for a long request that is still being applied",
+                 F_STR("request", node_long_request(n)), waited_field(n));
+    else
+        log_warn(n->o.logger, "a WAL write has not completed: the disk is not responding", waited_field(n));
 }
 
 static void tick(struct node *n)
@@ -124,12 +165,17 @@ static void tick(struct node *n)
     s->tick_commit = n->status.commit;
     s->behind_ms = is_behind_quorum(n) ? s->behind_ms + TICK_MS : 0;
     s->lag_ms += is_behind_quorum(n) ? TICK_MS : 0;
+    if (n->o.apply_cpu_ms != NULL && s->waited_ms % SAMPLE_MS == TICK_MS)
+        sample_apply(n);
     if (node_log_hangs(n) && log_limit_take(&s->hang_log, n->now_ms))
-        log_warn(n->o.logger, "a WAL write has not completed: the disk is not responding", waited_field(n));
+        log_hang(n);
     if (s->stalled || s->behind_ms < n->o.request_timeout_ms)
         return;
     s->stalled = true;
-    log_warn(n->o.logger, "this member is behind the cluster because of its disk: sending clients to other members",
+    log_warn(n->o.logger,
+             node_long_request(n) != NULL
+                 ? "this member is behind the cluster because of a long request: sending clients to other members"
+                 : "this member is behind the cluster because of its disk: sending clients to other members",
              waited_field(n), F_UINT("commit-index", n->status.commit), F_UINT("synced-index", n->status.persisted));
 }
 

@@ -239,6 +239,17 @@ Test(verdict, each_rule_fires_at_its_threshold_and_not_before)
     }
 }
 
+Test(verdict, a_long_request_is_named_instead_of_the_disk)
+{
+    struct fixture f;
+
+    set_up(&f, "uuu");
+    strcpy(f.reports[1].long_request, "DeleteRange request of 40 bytes");
+    expect_findings(&f, "");
+    f.reports[1].disk_hangs = 1;
+    expect_findings(&f, "long_request:m2 ");
+}
+
 Test(verdict, causes_come_first_and_their_effects_are_left_out)
 {
     struct fixture f;

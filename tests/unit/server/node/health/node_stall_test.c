@@ -2,6 +2,8 @@
 #include <criterion/criterion.h>
 
 #include "server/node/health/node_proofs.h"
+#include "server/node/health/node_readiness.h"
+#include "server/node/stage_private.h"
 #include "tests/unit/support/leak_check.h"
 #include "tests/unit/support/node_rig.h"
 
@@ -184,5 +186,51 @@ Test(node_stall, writes_are_not_proven_while_an_entry_waits)
     cr_expect_lt(node_own_proof(g->n, REPORT_LEASES).age_ms, 11000);
     rig_settle(g);
     cr_expect_str_empty(node_own_proof(g->n, REPORT_WRITES).error);
+    rig_free(g);
+}
+
+static uint64_t cpu_ms, cpu_step_ms;
+
+static uint64_t apply_cpu_ms(void *ctx)
+{
+    (void)ctx;
+    return cpu_ms += cpu_step_ms;
+}
+
+/* The applier is left between applying the request and committing it. */
+static void begin_delete(struct rig *g)
+{
+    const struct raft_entry entry = {
+        .term = TERM, .index = g->n->status.applied + 1, .data = BYTES_LIT("\x2a\x03\n\1k")};
+
+    cr_assert_eq(applier_prepare(g->n->o.stage->o.applier, &entry, 1, WATCH_NOTHING)->err, OK);
+}
+
+Test(node_stall, a_request_is_blamed_only_while_applying_it_uses_cpu)
+{
+    struct rig *g = follower();
+    char why[READINESS_REASON_BYTES];
+    struct report report;
+
+    g->n->o.apply_cpu_ms = apply_cpu_ms;
+    cpu_step_ms = 900;
+    begin_delete(g);
+    rig_append(g, TERM, true);
+    hang(g, 7100, 50);
+    cr_assert(node_readiness_fails(g->n, why));
+    cr_expect_str_eq(why, "orlop: writes wait while this member applies one DeleteRange request of 5 bytes");
+    cr_expect_eq(rig_logged(g, "request=DeleteRange request of 5 bytes"), 1);
+    cr_expect_eq(rig_logged(g, "disk"), 0);
+    node_report(g->n, &report);
+    cr_expect_str_eq(report.long_request, "DeleteRange request of 5 bytes");
+
+    cpu_step_ms = 1;
+    hang(g, 1100, 50);
+    cr_expect(node_readiness_fails(g->n, why) && strstr(why, "the disk") != NULL, "%s", why);
+
+    cpu_step_ms = 900;
+    applied_run_free(applier_commit(g->n->o.stage->o.applier));
+    hang(g, 1100, 50);
+    cr_expect(node_readiness_fails(g->n, why) && strstr(why, "the disk") != NULL, "%s", why);
     rig_free(g);
 }
