@@ -6,7 +6,7 @@ liborlop_parts_dep = declare_dependency(link_with: liborlop_parts, dependencies:
 
 # The member inside a process, which embedded/load.c opens: beside liborlop.so, so that it is found before it is installed, too.
 embedded_sources = files('embedded/client.c', 'embedded/endpoint.c', 'embedded/server.c', 'embedded/shared.c', 'embedded/sharing.c',
-    'embedded/exiting.c', 'embedded/log_queue.c', 'embedded/paths.c', 'embedded/problems.c', 'embedded/member_main.c', 'embedded/member_process.c', 'mem_caller.c')
+    'embedded/exiting.c', 'embedded/logging.c', 'embedded/paths.c', 'embedded/problems.c', 'embedded/member_main.c', 'embedded/member_process.c', 'mem_caller.c')
 liborlop_server = shared_library('orlop-server', embedded_sources,
     dependencies: [start_dep, proto_dep, thread_dep, dl_dep], version: meson.project_version(), soversion: '0', gnu_symbol_visibility: 'hidden',
     link_args: ['-Wl,--version-script=' + meson.current_source_dir() / 'orlop.map', '-Wl,--gc-sections', '-Wl,--entry=member_main'],

@@ -19,6 +19,8 @@ static const struct {
     const char *name;
 } faults[] = {{SIGSEGV, "SIGSEGV"}, {SIGBUS, "SIGBUS"}, {SIGILL, "SIGILL"}, {SIGFPE, "SIGFPE"}, {SIGABRT, "SIGABRT"}};
 
+static void (*flush_log)(void);
+
 /* The heap may be damaged, so nothing here allocates or uses stdio. */
 struct crash_line {
     char text[4096];
@@ -124,6 +126,8 @@ static void on_fault(int number)
     while (atomic_flag_test_and_set(&is_reporting))
         pause(); /* a second thread's fault must not end the process before the line is written */
     limit_time();
+    if (flush_log != NULL)
+        flush_log();
     add_text(&l, "{\"level\":\"fatal\",\"msg\":\"orlop crashed; please report this line\",\"signal\":\"");
     for (size_t i = 0; i < ARRAY_LEN(faults); i++)
         add_text(&l, faults[i].number == number ? faults[i].name : "");
@@ -138,7 +142,7 @@ static void on_fault(int number)
     raise(number);
 }
 
-void crash_log_install(void)
+void crash_log_install(void (*flush)(void))
 {
     static char stack[64 << 10];
     const struct sigaction action = {.sa_handler = on_fault, .sa_flags = SA_ONSTACK};
@@ -146,6 +150,7 @@ void crash_log_install(void)
 
     if (sigaction(SIGSEGV, NULL, &before) != 0 || (before.sa_flags & SA_SIGINFO)) /* a sanitizer's */
         return;
+    flush_log = flush;
     sigaltstack(&(stack_t){.ss_sp = stack, .ss_size = sizeof stack}, NULL);
     for (size_t i = 0; i < ARRAY_LEN(faults); i++)
         sigaction(faults[i].number, &action, NULL);

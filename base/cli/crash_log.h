@@ -5,7 +5,8 @@
 #ifndef ORLOP_BASE_CLI_CRASH_LOG_H
 #define ORLOP_BASE_CLI_CRASH_LOG_H
 
-/* The process still ends by its signal. A stack overflow is logged only on the calling thread. */
-void crash_log_install(void);
+/* The process still ends by its signal. A stack overflow is logged only on the calling thread.
+ * flush() runs before the line is written, unless it is NULL. It must be async-signal-safe. */
+void crash_log_install(void (*flush)(void));
 
 #endif

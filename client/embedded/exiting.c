@@ -54,7 +54,7 @@ static void *run(void *arg)
     if (job.how.stops)
         embedded_ask_to_stop(s);
     await_end(s);
-    log_queue_flush(s->log_queue, LOG_FLUSH_MS);
+    log_flush(s->log, LOG_FLUSH_MS);
     embedded_unref(s);
     return NULL;
 }

@@ -134,7 +134,7 @@ static bool handle_message(void *ctx, const char *message)
     struct orlop_server *s = ctx;
 
     if (message[0] == MEMBER_LOG) {
-        log_queue_add(s->log_queue, (enum orlop_level)(message[1] - '0'), message + 2);
+        embedded_log_line(s->log, (enum orlop_level)(message[1] - '0'), message + 2);
         return true;
     }
     pthread_mutex_lock(&s->lock);

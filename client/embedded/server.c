@@ -176,32 +176,6 @@ static void remove_directory(struct orlop_server *s)
                  F_STR("error", strerror(errno)));
 }
 
-/* --- the log ---------------------------------------------------------------------------------- */
-
-static void log_line(void *ctx, enum log_level level, const char *line)
-{
-    static const enum orlop_level levels[] = {
-        [LOG_DEBUG] = ORLOP_DEBUG, [LOG_INFO] = ORLOP_INFO,   [LOG_WARN] = ORLOP_WARN,
-        [LOG_ERROR] = ORLOP_ERROR, [LOG_PANIC] = ORLOP_FATAL, [LOG_FATAL] = ORLOP_FATAL};
-    struct orlop_server *s = ctx;
-
-    log_queue_add(s->log_queue, levels[level], line);
-}
-
-static bool open_log(struct orlop_server *s)
-{
-    struct log_options o = config_log_options(s->config);
-
-    if (s->o.log != NULL) {
-        const err_t err = log_queue_open(s->o.log, s->o.ctx, &s->log_queue);
-
-        if (err != OK)
-            return refuse(s, "cannot start a thread", err_text(err));
-        o = (struct log_options){.level = o.level, .sink = log_line, .ctx = s};
-    }
-    return log_open(&o, s->why, sizeof s->why, &s->log) == OK;
-}
-
 /* --- the loopback port, with the lock held ---------------------------------------------------- */
 
 void embedded_close_port(struct orlop_server *s)
@@ -497,7 +471,7 @@ static void call_failed(struct orlop_server *s)
 {
     sigset_t blocked;
 
-    log_queue_flush(s->log_queue, LOG_WAIT_MS);
+    log_flush(s->log, LOG_WAIT_MS);
     pthread_sigmask(SIG_SETMASK, &s->signal_mask, &blocked);
     s->calls_failed = true;
     s->o.failed(s->o.ctx, s->why);
@@ -549,8 +523,7 @@ static void close_files(struct orlop_server *s)
     if (s->dir_fd >= 0)
         close(s->dir_fd);
     remove_directory(s);
-    log_close(s->log);
-    log_queue_close(s->log_queue);
+    log_stop(s->log);
 }
 
 void embedded_unref(struct orlop_server *s)
@@ -565,7 +538,7 @@ void embedded_unref(struct orlop_server *s)
     publisher_deinit(&s->publisher);
     config_free(s->config);
     buf_deinit(&s->problems);
-    log_queue_free(s->log_queue);
+    log_close(s->log);
     mem_free(s->socket_dir);
     pthread_cond_destroy(&s->changed);
     pthread_mutex_destroy(&s->lock);
@@ -604,7 +577,7 @@ static bool start(struct orlop_server *s)
         embedded_calls_release(s->embedded); /* it may have been up for a moment */
         join_threads(s);
     }
-    log_queue_flush(s->log_queue, LOG_WAIT_MS);
+    log_flush(s->log, LOG_WAIT_MS);
     return up;
 }
 
@@ -641,8 +614,8 @@ static struct orlop_server *start_server(const struct embedded_host *host, const
     thread_cond_init(&s->changed);
     s->embedded = embedded_calls_new();
     publisher_init(&s->publisher);
-    if (load_config(s, o->flags) && choose_directory(s, o->data_dir) && open_log(s) && share_directory(s, o->flags) &&
-        start(s))
+    if (load_config(s, o->flags) && choose_directory(s, o->data_dir) && embedded_open_log(s) &&
+        share_directory(s, o->flags) && start(s))
         return s;
     if (why != NULL)
         snprintf(why, why_size, "%s", s->why);
@@ -699,9 +672,9 @@ static struct orlop_client *new_client(struct orlop_server *s, const struct orlo
 
     if (client->allocator == NULL)
         o.client.allocator = &s->allocator;
-    if (client->log == NULL && s->log_queue != NULL) {
-        o.client.log = log_queue_add;
-        o.client.log_ctx = s->log_queue;
+    if (client->log == NULL && s->o.log != NULL) {
+        o.client.log = embedded_log_line;
+        o.client.log_ctx = s->log;
     }
     atomic_fetch_add(&s->refs, 1);
     a->server = s;

@@ -8,7 +8,6 @@
 #include <sys/stat.h>
 
 #include "client/embedded/client.h"
-#include "client/embedded/log_queue.h"
 #include "server/start/start.h"
 
 enum { WHY_BYTES = 1024, LOG_WAIT_MS = 1000 /* for the lines that explain a start or a failure */ };
@@ -20,10 +19,9 @@ struct orlop_server {
     struct orlop_allocator allocator;
     struct config *config;
     struct log *log;
-    struct log_queue *log_queue; /* NULL: the program has no logger */
-    const char *settings;        /* config_settings(), with the paths as they were given */
-    const char *working_dir;     /* at the start; "": unknown */
-    const char *data_dir;        /* these three are in the configuration's arena */
+    const char *settings;    /* config_settings(), with the paths as they were given */
+    const char *working_dir; /* at the start; "": unknown */
+    const char *data_dir;    /* these three are in the configuration's arena */
     bool temporary, keeps_ttls;
     struct stat temporary_dir; /* its identity */
     atomic_uint session_count; /* for the IDs of dead_sessions.h; begins at a random number */
@@ -92,5 +90,9 @@ void shared_run(struct orlop_server *s);
 void shared_note_owner(struct orlop_server *s); /* with the lock held: some process runs the member */
 /* With the lock held. Returns as orlop_server_wait() does, with the bare reason. */
 enum orlop_code shared_state(const struct orlop_server *s, char reason[WHY_BYTES]);
+
+/* logging.c */
+bool embedded_open_log(struct orlop_server *s);                              /* false: see s->why */
+void embedded_log_line(void *log, enum orlop_level level, const char *line); /* an orlop_log_fn for s->log */
 
 #endif

@@ -160,7 +160,7 @@ static void own_once(struct orlop_server *s)
     if (sharing_is_multiuser(s->sharing))
         umask(umask(0) & ~(mode_t)OTHERS_READ);
     end = own(s);
-    log_queue_flush(s->log_queue, LOG_WAIT_MS);
+    log_flush(s->log, LOG_WAIT_MS);
     s->host->owned_once(end, s->why);
 }
 

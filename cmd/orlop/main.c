@@ -24,6 +24,7 @@
 #include "cmd/orlop/failpoint_http.h"
 #include "cmd/orlop/gateway/subcommand.h"
 #include "cmd/orlop/managed_start.h"
+#include "cmd/orlop/process_log.h"
 #include "cmd/orlop/signals.h"
 #include "cmd/orlop/trial.h"
 #include "cmd/orloputl/utl.h"
@@ -114,6 +115,7 @@ static void ignore_signals(void)
 static void end_at_once(int number)
 {
     (void)number;
+    process_log_flush_at_exit();
     _exit(0);
 }
 
@@ -206,9 +208,9 @@ static int refuse(const struct config_exit *e)
         fputs(e->out, stdout);
     if (e->err != NULL)
         fputs(e->err, stderr);
-    if (e->log_msg != NULL && log_open(&options, report, sizeof report, &log) == OK) {
+    if (e->log_msg != NULL && process_log_open(&options, report, sizeof report, &log) == OK) {
         LOG_AT(log_logger(log), e->log_level, e->log_msg, F_STR(e->log_key, e->log_value));
-        log_close(log);
+        process_log_close(log);
     }
     return e->status;
 }
@@ -326,11 +328,11 @@ static int run_subcommand(int argc, char **argv)
     struct log *log;
     int status;
 
-    if (log_open(&options, report, sizeof report, &log) != OK)
+    if (process_log_open(&options, report, sizeof report, &log) != OK)
         return 1;
     handle_signals_of_gateway();
     status = subcommand_run(argc, argv, log_logger(log), on_ready);
-    log_close(log);
+    process_log_close(log);
     return end_with(status);
 }
 
@@ -353,7 +355,7 @@ static int configure_and_run(struct managed_start *managed, mode_t given_umask, 
     fit_malloc_to(config);
     log_options = config_log_options(config);
     umask(given_umask); /* for log files and their directories */
-    opened = log_open(&log_options, report, sizeof report, &log);
+    opened = process_log_open(&log_options, report, sizeof report, &log);
     umask(077);
     if (opened != OK) {
         config_free(config);
@@ -366,7 +368,7 @@ static int configure_and_run(struct managed_start *managed, mode_t given_umask, 
     log_arguments(log_logger(log), managed->argc, managed->argv);
     config_log_notes(config, log_logger(log));
     status = run(config, given_umask, log_logger(log), signals, managed);
-    log_close(log);
+    process_log_close(log);
     config_free(config);
     return end_with(status);
 }
@@ -408,7 +410,7 @@ static int run_server(int argc, char **argv)
         return run_subcommand(argc, argv);
     if (trial_kind_of(argv[1]) != TRIAL_NONE)
         return run_trial(argc, argv, given_umask);
-    if (signals_new(GIVE_BACK_S, give_memory_back, &signals) != OK) {
+    if (signals_new(GIVE_BACK_S, give_memory_back, process_log_flush_at_exit, &signals) != OK) {
         fputs("cannot start a thread\n", stderr);
         return 1;
     }
@@ -426,7 +428,7 @@ static int run_server(int argc, char **argv)
 
 int main(int argc, char **argv)
 {
-    crash_log_install();
+    crash_log_install(process_log_flush_at_exit);
 #ifdef ORLOP_WITH_UTL
     /* Not an exact match, so that etcdutl and a copy such as orloputl-0.3.0 do not start a server. */
     if (argc > 0 && strstr(basename(argv[0]), "utl") != NULL)

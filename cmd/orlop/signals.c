@@ -18,6 +18,7 @@ struct signals {
     atomic_int signal;
     unsigned idle_s;
     void (*idle)(void);
+    void (*before_exit)(void);
     struct signals_limit limit;
     uint64_t stop_ms; /* limit.ms at the first signal; constant from then on */
 };
@@ -101,8 +102,10 @@ static void *enforce_limit(void *arg)
 static void take(struct signals *e, int number)
 {
     pthread_mutex_lock(&e->lock);
-    if (e->state == STARTING || atomic_load(&exiting))
+    if (e->state == STARTING || atomic_load(&exiting)) {
+        e->before_exit();
         signals_exit_by(number);
+    }
     if (atomic_exchange(&e->signal, number) == 0 && e->limit.ms > 0) {
         e->stop_ms = e->limit.ms;
         start_detached(enforce_limit, e);
@@ -129,7 +132,7 @@ static void *wait_for_signals(void *arg)
     return NULL;
 }
 
-err_t signals_new(unsigned idle_s, void (*idle)(void), struct signals **out)
+err_t signals_new(unsigned idle_s, void (*idle)(void), void (*before_exit)(void), struct signals **out)
 {
     struct signals *e = mem_zalloc(sizeof *e);
     pthread_t thread;
@@ -137,6 +140,7 @@ err_t signals_new(unsigned idle_s, void (*idle)(void), struct signals **out)
 
     e->idle_s = idle_s;
     e->idle = idle;
+    e->before_exit = before_exit;
     pthread_mutex_init(&e->lock, NULL);
     err = thread_start(&thread, wait_for_signals, e);
     if (err != OK) {

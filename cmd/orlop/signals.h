@@ -24,8 +24,9 @@ void signals_block(void);
 /* For programs that handle signals in another way. */
 void signals_unblock(void);
 
-/* Starts the thread, in STARTING, for the life of the process. It calls idle() after every `idle_s` without a signal. */
-MUST_CHECK err_t signals_new(unsigned idle_s, void (*idle)(void), struct signals **out);
+/* Starts the thread, in STARTING, for the life of the process. It calls idle() after every `idle_s` without a signal,
+ * and before_exit() when a signal ends the process in STARTING. */
+MUST_CHECK err_t signals_new(unsigned idle_s, void (*idle)(void), void (*before_exit)(void), struct signals **out);
 
 /* stop() is called on the signal thread, once per signal. */
 void signals_serve(struct signals *e, void (*stop)(void *ctx, int signal), void *ctx);

@@ -6,6 +6,6 @@ struct program program;
 
 int main(int argc, char **argv)
 {
-    crash_log_install();
+    crash_log_install(NULL);
     return utl_main(argc, argv);
 }

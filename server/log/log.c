@@ -1,46 +1,31 @@
 #include "server/log/log.h"
 
-#include <endian.h>
+#include <assert.h>
 #include <errno.h>
-#include <limits.h>
-#include <poll.h>
 #include <pthread.h>
 #include <stdio.h>
-#include <sys/socket.h>
-#include <sys/stat.h>
-#include <sys/un.h>
-#include <unistd.h>
 
 #include "base/mem.h"
 #include "base/os/clock.h"
-#include "server/log/log_file.h"
 #include "server/log/log_format.h"
+#include "server/log/log_outputs.h"
+#include "server/log/log_queue.h"
 
 enum {
     /* different messages told apart; more share a count, as in etcd's logger */
     SAMPLE_SLOTS = 512,
     SAMPLE_FIRST = 100,      /* of a second */
     SAMPLE_THEREAFTER = 100, /* one in so many */
-    WRITE_WAIT_MS = 100      /* for a full pipe; then lines are lost without waiting, until it moves again */
-};
-
-struct output {
-    enum { TO_FD, TO_FILE, TO_JOURNAL } kind;
-    int fd;
-    bool may_block; /* a pipe, a terminal, a socket: not a file */
-    bool stuck;     /* its reader does not read: do not wait again */
-    bool torn;      /* the last line is only partly there */
-    struct log_file *file;
+    LAST_WRITE_MS = 1000,    /* of LOG_EXIT_WAIT_MS, for the line that an output has already taken */
 };
 
 struct log {
     struct logger logger;
     bool console;
-    void (*sink)(void *ctx, enum log_level level, const char *line);
-    void *ctx;
-    pthread_mutex_t lock; /* for everything below */
-    struct output *outputs;
-    size_t output_count;
+    bool is_stopped;
+    struct log_queue **queues; /* one for each output */
+    size_t queue_count;
+    pthread_mutex_t lock; /* for the samples, and the same order in all queues */
     struct sample {
         int64_t second;
         uint64_t count;
@@ -68,72 +53,10 @@ static bool is_sampled_away(struct log *l, const struct log_line *line)
     return s->count > SAMPLE_FIRST && (s->count - SAMPLE_FIRST) % SAMPLE_THEREAFTER != 0;
 }
 
-static bool has_room(struct output *o)
+void log_add_formatted(struct log *l, enum log_level level, const char *line)
 {
-    struct pollfd p = {.fd = o->fd, .events = POLLOUT};
-
-    if (!o->may_block)
-        return true;
-    o->stuck = poll(&p, 1, o->stuck ? 0 : WRITE_WAIT_MS) <= 0;
-    return !o->stuck;
-}
-
-/* A pipe that is ready takes PIPE_BUF bytes without blocking and in one piece; more could hold up
- * the whole member when nobody reads. */
-static void write_fd(struct output *o, struct bytes line)
-{
-    while (line.len > 0 && has_room(o)) {
-        ssize_t n = write(o->fd, line.data, o->may_block && line.len > PIPE_BUF ? PIPE_BUF : line.len);
-
-        if (n >= 0)
-            line = bytes_of(line.data + n, line.len - (size_t)n);
-        else if (errno != EINTR && errno != EAGAIN)
-            return;
-        o->torn = line.len > 0;
-    }
-}
-
-static void write_stream(struct output *o, struct bytes line)
-{
-    if (o->torn)
-        write_fd(o, BYTES_LIT("\n"));
-    if (!o->torn)
-        write_fd(o, line);
-}
-
-static struct output stream(int fd)
-{
-    struct stat st;
-
-    return (struct output){.kind = TO_FD, .fd = fd, .may_block = fstat(fd, &st) != 0 || !S_ISREG(st.st_mode)};
-}
-
-/* journald's own protocol: NAME=value lines in one datagram; a value that could hold a line end as
- * its length and bytes. */
-static void write_journal(int fd, enum log_level level, struct bytes line)
-{
-    static const char priorities[] = {'7', '6', '4', '3', '2', '2'};
-    char head[] = "PRIORITY=6\nSYSLOG_IDENTIFIER=etcd\nMESSAGE\n";
-    uint64_t len = htole64(line.len - 1); /* without the line's end, which ends the field */
-    struct iovec parts[] = {{head, sizeof head - 1}, {&len, sizeof len}, {(void *)(uintptr_t)line.data, line.len}};
-    struct msghdr msg = {.msg_iov = parts, .msg_iovlen = 3};
-
-    head[9] = priorities[level];
-    (void)!sendmsg(fd, &msg, MSG_NOSIGNAL | MSG_DONTWAIT);
-}
-
-static void write_outputs(struct log *l, enum log_level level, struct bytes line)
-{
-    for (size_t i = 0; i < l->output_count; i++) {
-        struct output *o = &l->outputs[i];
-
-        if (o->kind == TO_FILE)
-            log_file_write(o->file, line);
-        else if (o->kind == TO_JOURNAL)
-            write_journal(o->fd, level, line);
-        else
-            write_stream(o, line);
-    }
+    for (size_t i = 0; i < l->queue_count; i++)
+        log_queue_add(l->queues[i], level, bytes_str(line));
 }
 
 static void write_line(struct logger *logger, enum log_level level, const char *caller, const char *msg,
@@ -151,47 +74,12 @@ static void write_line(struct logger *logger, enum log_level level, const char *
             log_format_console(&text, &line);
         else
             log_format_json(&text, &line);
-        write_outputs(l, level, buf_bytes(&text));
-        if (l->sink != NULL) {
-            text.data[text.len - 1] = '\0';
-            l->sink(l->ctx, level, (const char *)text.data);
-        }
+        text.data[text.len - 1] = '\0';
+        log_add_formatted(l, level, (const char *)text.data);
     }
     pthread_mutex_unlock(&l->lock);
     buf_deinit(&text);
     errno = saved;
-}
-
-static err_t open_journal(struct output *o, char *report, size_t report_size)
-{
-    struct sockaddr_un address = {.sun_family = AF_UNIX, .sun_path = "/run/systemd/journal/socket"};
-
-    o->fd = socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0);
-    if (o->fd >= 0 && connect(o->fd, (struct sockaddr *)&address, sizeof address) == 0)
-        return OK;
-    snprintf(report, report_size, "can't find journal (%s: %s)", address.sun_path, strerror(errno));
-    if (o->fd >= 0)
-        close(o->fd);
-    return ERR_CONFIG;
-}
-
-static err_t open_output(struct output *o, const char *name, const struct log_rotation *rotation, char *report,
-                         size_t report_size)
-{
-    err_t err = OK;
-
-    if (strcmp(name, "default") == 0 || strcmp(name, "stderr") == 0) {
-        *o = stream(STDERR_FILENO);
-    } else if (strcmp(name, "stdout") == 0) {
-        *o = stream(STDOUT_FILENO);
-    } else if (strcmp(name, "systemd/journal") == 0) {
-        o->kind = TO_JOURNAL;
-        err = open_journal(o, report, report_size);
-    } else {
-        o->kind = TO_FILE;
-        err = log_file_open(name, rotation, report, report_size, &o->file);
-    }
-    return err;
 }
 
 bool log_output_is_path(const char *output)
@@ -215,12 +103,24 @@ static err_t parse_rotation(const struct log_options *o, struct log_rotation *ro
     return log_rotation_parse(o->rotation, rotation, report, report_size);
 }
 
+static err_t add_queue(struct log *l, struct log_output output, char *report, size_t report_size)
+{
+    const err_t err = log_queue_open(output, l->console, &l->queues[l->queue_count]);
+
+    if (err == OK)
+        l->queue_count++;
+    else
+        snprintf(report, report_size, "cannot start a thread: %s", err_text(err));
+    return err;
+}
+
 err_t log_open(const struct log_options *o, char *report, size_t report_size, struct log **out)
 {
     struct log *l;
     struct log_rotation rotation;
     err_t err = OK;
 
+    assert(o->sink.write == NULL || o->rotation == NULL);
     if (o->rotation != NULL)
         err = parse_rotation(o, &rotation, report, report_size);
     if (err != OK)
@@ -228,13 +128,16 @@ err_t log_open(const struct log_options *o, char *report, size_t report_size, st
     l = mem_zalloc(sizeof *l);
     l->logger = (struct logger){.level = o->level, .write = write_line};
     l->console = o->console;
-    l->sink = o->sink;
-    l->ctx = o->ctx;
     pthread_mutex_init(&l->lock, NULL);
-    l->outputs = mem_zalloc((o->output_count + 1) * sizeof *l->outputs);
+    l->queues = (struct log_queue **)mem_zalloc((o->output_count + 1) * sizeof(struct log_queue *));
+    if (o->sink.write != NULL)
+        err = add_queue(l, o->sink, report, report_size);
     for (size_t i = 0; i < o->output_count && err == OK; i++) {
-        err = open_output(&l->outputs[i], o->outputs[i], o->rotation == NULL ? NULL : &rotation, report, report_size);
-        l->output_count += err == OK;
+        struct log_output output;
+
+        err = log_output_open(o->outputs[i], o->rotation == NULL ? NULL : &rotation, report, report_size, &output);
+        if (err == OK)
+            err = add_queue(l, output, report, report_size);
     }
     if (err != OK) {
         log_close(l);
@@ -244,16 +147,42 @@ err_t log_open(const struct log_options *o, char *report, size_t report_size, st
     return OK;
 }
 
+/* Returns the time that is left. */
+static unsigned flush_queues(const struct log *l, unsigned budget_ms)
+{
+    for (size_t i = 0; i < l->queue_count; i++)
+        log_queue_flush(l->queues[i], &budget_ms);
+    return budget_ms;
+}
+
+void log_flush(const struct log *l, unsigned timeout_ms)
+{
+    if (l != NULL)
+        flush_queues(l, timeout_ms);
+}
+
+void log_stop(struct log *l)
+{
+    unsigned budget_ms;
+
+    if (l == NULL || l->is_stopped)
+        return;
+    l->is_stopped = true;
+    budget_ms = flush_queues(l, LOG_EXIT_WAIT_MS - LAST_WRITE_MS) + LAST_WRITE_MS;
+    for (size_t i = 0; i < l->queue_count; i++)
+        log_queue_stop(l->queues[i]);
+    for (size_t i = 0; i < l->queue_count; i++)
+        log_queue_join(l->queues[i], &budget_ms);
+}
+
 void log_close(struct log *l)
 {
     if (l == NULL)
         return;
-    for (size_t i = 0; i < l->output_count; i++) {
-        log_file_close(l->outputs[i].file);
-        if (l->outputs[i].kind == TO_JOURNAL)
-            close(l->outputs[i].fd);
-    }
-    mem_free(l->outputs);
+    log_stop(l);
+    for (size_t i = 0; i < l->queue_count; i++)
+        log_queue_free(l->queues[i]);
+    mem_free((void *)l->queues);
     pthread_mutex_destroy(&l->lock);
     mem_free(l);
 }

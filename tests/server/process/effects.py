@@ -112,6 +112,7 @@ def settings_of_one_member():
         large = "x" * 5000000  # more than the budget leaves for writes may not wait
         expect("too many requests" in put(url, large) and put(bare, large) == "", "a smaller budget takes as much")
         expect("apply request took too long" not in plain.messages(), "a request took longer than an hour")
+        other.await_log()
         expect(len(os.listdir(os.path.dirname(log))) == 2 and os.path.getsize(log) < 1 << 20, "the log was not rotated")
         with open(log) as f:
             expect("apply request took too long" in f.read(), "no request took longer than a nanosecond")

@@ -6,6 +6,7 @@ import signal
 import socket
 import subprocess
 import threading
+import time
 from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any
@@ -13,6 +14,17 @@ from typing import Any
 from .programs import ORLOP, environment
 from .runner import Failed, at_end, expect, folder
 from .wait import CHORES, PATIENCE, until
+
+
+def is_logging(pid: int | str) -> bool:
+    """Whether the process, or one below it, has a log thread that is awake. That thread sleeps when its queue is empty."""
+    with contextlib.suppress(OSError):
+        for thread in os.listdir(f"/proc/{pid}/task"):
+            with contextlib.suppress(OSError), open(f"/proc/{pid}/task/{thread}/stat", "rb", buffering=0) as stat:
+                if stat.read(64).partition(b"(orlop-log) ")[2][:1] in (b"R", b"D"):
+                    return True
+        return any(map(is_logging, Path(f"/proc/{pid}/task/{pid}/children").read_text().split()))
+    return False
 
 
 class Server:
@@ -70,12 +82,20 @@ class Server:
         until(lambda: not self.running or text in self.text(), f"{text!r} in the server's log", poll_seconds=poll_seconds)
         expect(text in self.text(), f"the server exited without logging {text!r}: {self.text()[-1500:]}")
 
+    def await_log(self) -> None:
+        """A line can still be in the server's queue when a client has its response."""
+        deadline = time.monotonic() + PATIENCE  # not until(), because its chores may be the caller
+        while self.running and is_logging(self.process.pid) and time.monotonic() < deadline:
+            time.sleep(0.002)
+
     def text(self) -> str:
         """Standard error so far."""
+        self.await_log()
         return self._log.read_text(errors="replace")
 
     def output(self) -> str:
         """Standard output so far."""
+        self.await_log()
         return (self._files / "out").read_text(errors="replace")
 
     def lines(self) -> list[dict[str, Any]]:
@@ -92,6 +112,7 @@ class Server:
 
     def pause(self) -> None:
         """Sends SIGSTOP and waits until every thread has stopped."""
+        self.await_log()
         self.process.send_signal(signal.SIGSTOP)
         os.waitid(os.P_PID, self.process.pid, os.WSTOPPED | os.WEXITED | os.WNOWAIT)
 
@@ -99,10 +120,12 @@ class Server:
         self.process.send_signal(signal.SIGCONT)
 
     def stop(self, number: int = signal.SIGTERM) -> int:
+        self.await_log()
         self.process.send_signal(number)
         return self.wait_exit()
 
     def close(self) -> None:
+        self.await_log()
         self.process.kill()
         self.process.wait()
         self.notifications()

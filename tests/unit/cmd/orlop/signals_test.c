@@ -24,7 +24,7 @@ static struct signals *begin(void)
 
     alarm(PATIENCE_S); /* a process that no signal ends must not stay */
     signals_block();
-    if (signals_new(IDLE_S, idle, &e) != OK)
+    if (signals_new(IDLE_S, idle, idle, &e) != OK)
         _exit(WRONG);
     return e;
 }

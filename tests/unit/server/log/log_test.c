@@ -12,10 +12,11 @@
 #include "server/log/log.h"
 #include "server/log/log_format.h"
 #include "tests/lib/c/temp_dir.h"
-#include "tests/lib/c/until.h"
 #include "tests/unit/support/leak_check.h"
 
 TestSuite(log, .fini = leak_check);
+
+enum { FLUSH_MS = 120000 };
 
 /* --- one line --- */
 
@@ -233,6 +234,7 @@ static void write_megabytes(struct log *l, int megabytes)
     for (int i = 0; i < megabytes * 16; i++) {
         snprintf(msg, sizeof msg, "m%d", i); /* different, or they would be sampled */
         log_info(log_logger(l), msg, F_STR("t", text));
+        log_flush(l, FLUSH_MS);
     }
     mem_free(text);
 }
@@ -273,8 +275,8 @@ Test(log, a_file_that_somebody_renamed_is_made_anew)
     snprintf(old, sizeof old, "%s.1", p.path);
     l = open_at(&p, LOG_INFO, NULL);
     log_info0(log_logger(l), "before");
+    log_flush(l, FLUSH_MS);
     cr_assert_eq(rename(p.path, old), 0);
-    let_pass_ms(1000); /* it looks once a second */
     log_info0(log_logger(l), "after");
     log_close(l);
     cr_expect_eq(count_lines(old, "before"), 1u);
@@ -285,51 +287,46 @@ Test(log, a_file_that_somebody_renamed_is_made_anew)
     remove_place(&p);
 }
 
-Test(log, a_reader_that_does_not_read_holds_nobody_up)
-{
-    const char *outputs[] = {"stderr"};
-    const struct log_options o = {.level = LOG_INFO, .outputs = outputs, .output_count = 1};
-    struct timespec before, after;
-    char report[64], msg[16], *text = mem_zalloc(6001), *seen = mem_zalloc(200001);
-    struct log *l;
-    ssize_t n;
-    size_t len = 0;
-    int fds[2], saved = dup(STDERR_FILENO);
+struct gated_output {
+    pthread_mutex_t gate;
+    unsigned long lines, lost;
+};
 
-    memset(text, 'x', 6000); /* longer than a pipe takes at once */
-    cr_assert_eq(pipe(fds), 0);
-    dup2(fds[1], STDERR_FILENO);
+static void write_gated(void *ctx, enum log_level level, const char *line)
+{
+    struct gated_output *o = ctx;
+
+    pthread_mutex_lock(&o->gate);
+    if (level == LOG_ERROR)
+        o->lost += strtoul(strrchr(line, ':') + 1, NULL, 10);
+    else
+        o->lines++;
+    pthread_mutex_unlock(&o->gate);
+}
+
+static void close_gated(void *ctx)
+{
+    (void)ctx;
+}
+
+Test(log, a_stuck_output_keeps_a_megabyte_of_lines_and_counts_the_rest)
+{
+    struct gated_output output = {.gate = PTHREAD_MUTEX_INITIALIZER};
+    const struct log_options o = {.level = LOG_INFO, .sink = {write_gated, close_gated, &output}};
+    char report[64], line[1024] = "";
+    struct log *l;
+
+    memset(line, 'x', sizeof line - 1);
     cr_assert_eq(log_open(&o, report, sizeof report, &l), OK);
-    clock_gettime(CLOCK_MONOTONIC, &before);
-    for (int i = 0; i < 50; i++) {
-        snprintf(msg, sizeof msg, "m%d", i);
-        log_info(log_logger(l), msg, F_STR("t", text));
-    }
-    clock_gettime(CLOCK_MONOTONIC, &after);
-    cr_expect_lt((after.tv_sec - before.tv_sec) * 1000 + (after.tv_nsec - before.tv_nsec) / 1000000, 10000);
-    /* The reader comes back: what is there is whole lines but for one cut, and new lines begin on
-     * their own. */
-    n = read(fds[0], seen, 100000);
-    cr_assert_gt(n, 30000); /* pages of a pipe are not always full */
-    len = (size_t)n;
-    log_info0(log_logger(l), "again");
-    n = read(fds[0], seen + len, 100000);
-    cr_assert_gt(n, 0);
-    seen[len + (size_t)n] = '\0';
-    cr_expect_not_null(strstr(seen, "\"msg\":\"m0\""));
-    cr_expect_null(strstr(seen, "\"msg\":\"m49\""));
-    cr_expect_not_null(strstr(seen, "\n{\"level\":\"info\""));
-    cr_expect_str_eq(
-        strrchr(seen, '{') +
-            strlen("{\"level\":\"info\",\"ts\":\"2026-01-31T12:00:00.000000Z\",\"caller\":\"log/log_test.c:999\","),
-        "\"msg\":\"again\"}\n");
-    dup2(saved, STDERR_FILENO);
-    close(saved);
-    close(fds[0]);
-    close(fds[1]);
+    pthread_mutex_lock(&output.gate);
+    for (int i = 0; i < 3000; i++)
+        log_add_formatted(l, LOG_INFO, line);
+    log_flush(l, 10);
+    pthread_mutex_unlock(&output.gate);
+    log_flush(l, FLUSH_MS);
     log_close(l);
-    mem_free(text);
-    mem_free(seen);
+    cr_expect(output.lines == 1024 || output.lines == 1025, "%lu", output.lines); /* the output may have taken one */
+    cr_expect_eq(output.lines + output.lost, 3000);
 }
 
 static const struct {
