@@ -1,7 +1,7 @@
 /* publisher -- gives the node's newest read_state to other threads: the I/O loops and embedded callers.
  *
  * The main loop publishes a state before any response that depends on it is sent. So a thread that looks when a request arrives
- * sees every write that this member has acknowledged. The one exception is marked by `behind`.
+ * sees every write that this member has acknowledged.
  *
  * The newest state is a pointer under a mutex, which is held only to take a reference. A seqlock is the fast path:
  *
