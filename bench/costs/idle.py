@@ -17,7 +17,7 @@ from lib.etcd_hosts import K3S_TIMEOUTS
 from lib.k3s_site import GATEWAY, await_the_others, cpu_seconds, process_of, rss_mib, side_by_side
 from lib.own_clock import OWN_CLOCK
 from lib.report import table
-from lib.servers import PROGRAMS, Run, free_port
+from lib.servers import PROGRAMS, Run, free_port, median
 from testlib import cleanups, started
 from testlib.host import Host
 
@@ -107,7 +107,9 @@ def measure(seconds: float, setup: str) -> Figures:
     return (SETUPS | RULE_SETUPS)[setup](seconds)
 
 
-def idle(minutes: float, compares_rule: bool) -> list[str]:
-    found = side_by_side(functools.partial(measure, 60 * minutes), RULE_SETUPS if compares_rule else SETUPS)
+def idle(minutes: float, rounds: int, compares_rule: bool) -> list[str]:
+    runs = [side_by_side(functools.partial(measure, 60 * minutes), RULE_SETUPS if compares_rule else SETUPS) for _ in range(rounds)]
     columns = CPU, MEMORY, WRITTEN, SENT
-    return table(["per member", *columns], ([setup, *(figures.get(name, "") for name in columns)] for setup, figures in found.items()))
+    return table(["per member", *columns],
+                 ([setup, *(median([run[setup] for run in runs], name) if name in first else "" for name in columns)]
+                  for setup, first in runs[0].items()))

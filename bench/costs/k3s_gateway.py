@@ -2,6 +2,7 @@
 import contextlib
 import http.client
 import json
+import statistics
 import time
 from pathlib import Path
 
@@ -18,14 +19,14 @@ PORTS = {"directly": 2379, "through the gateway": 23790}
 
 
 def hop(site: Site, rounds: int) -> list[list[float | str]]:
-    def load(kind: str, port: int) -> dict[str, float]:
+    def load(kind: str, port: int) -> dict[str, list[float]]:
         files = site.own.files
         return dict(json.loads(run(*site.own.enter_network, LOADGEN, kind, "--url", f"https://127.0.0.1:{port}",
                                    "--clients", 1, "--conns", 1, "--keys", 100, "--seconds", 2,
                                    "--ca", files / "client-ca.crt", "--cert", files / "k3s.crt", "--key", files / "k3s.key")))
     load("fill", PORTS["directly"])
-    found = [{f"p50 of a {kind}, {way} (µs)": load(kind, port)["p50_us"] for kind in ("get", "put") for way, port in PORTS.items()}
-             for _ in range(rounds)]
+    found = [{f"p50 of a {kind}, {way} (µs)": statistics.median(load(kind, port)["latencies_us"])
+              for kind in ("get", "put") for way, port in PORTS.items()} for _ in range(rounds)]
     return [[name, median(found, name)] for name in found[0]]
 
 

@@ -2,6 +2,7 @@
 import argparse
 import contextlib
 import json
+import math
 import os
 import subprocess
 import time
@@ -10,6 +11,7 @@ from collections.abc import Iterator, Sequence
 from costs.released import LAST_RELEASE, release_program
 from lib.etcd_hosts import etcd_flags
 from lib.k3s_site import cpu_seconds, rss_mib
+from lib.latency import SAMPLES_MIN
 from lib.report import table
 from lib.servers import BUILD, CLIENTS, ORLOP, PROGRAMS, median, say, scratch
 from testlib import Server, cleanups
@@ -18,16 +20,21 @@ from testlib.host import Host, form_cluster
 PERIOD_S, PERIODS_MIN = 15, 2
 IDLE_SHARE, PATIENCE_S = 0.02, 120
 MEASURES = ["served/s", "CPU per update (µs)", "p50 (ms)", "p99 (ms)", "memory per member (MiB)"]
-WITHOUT_RULE = "orlop, no quota rule"
+WITHOUT_RULE, THREE_THREADS = "orlop, no quota rule", "orlop, three I/O threads"
+HIGHEST = "highest sustained"
+HIGH_RATES = (500, 700, 1000, 1400, 2000, 2800, 4000, 5600, 8000, 11000, 16000)
+SUSTAINED_SHARE, SUSTAINED_P99_MS = 0.98, 1000
 
 
 class Site:
     """etcd gets the certificates that `init` has written. It has no backup."""
 
-    def __init__(self, program: str, size: int, directory: str, etcd_timeouts: Sequence[str] = ()) -> None:
+    def __init__(self, program: str, size: int, directory: str, etcd_timeouts: Sequence[str] = (), io_threads: int | None = None) -> None:
         build = BUILD if program == PROGRAMS["etcd"] else os.path.dirname(os.path.abspath(program))
         self.hosts = [Host(f"m{i + 1}", build=build, root=f"{directory}/m{i + 1}") for i in range(size)]
         self.files = [f"{self.hosts[0].files}/{name}" for name in ("client-ca.crt", "k3s.crt", "k3s.key")]
+        for host in self.hosts if io_threads else ():
+            host.env["ETCD_IO_THREADS"] = str(io_threads)
         form_cluster(self.hosts)
         if program == PROGRAMS["etcd"]:
             for host in self.hosts:
@@ -69,27 +76,42 @@ def periods(site: Site, load: subprocess.Popen[str], count: int) -> None:
     for _ in range(count):
         end, revision = time.monotonic() + PERIOD_S, ask(load, "window")["revision"]
         time.sleep(end - time.monotonic())
-        site.etcdctl("compact", int(revision))
+        site.etcdctl("--command-timeout=2m", "compact", int(revision))
+
+
+def measure(site: Site, load: subprocess.Popen[str], rate: int, count: int) -> dict[str, float]:
+    ask(load, f"phase {rate / 1000}")
+    before = site.cpu_seconds()
+    periods(site, load, count)
+    f, used = ask(load, f"phase {rate / 1000}"), site.cpu_seconds() - before
+    figures = (f["events"] / f["seconds"] / len(site.processes), 1e6 * used / f["writes"], f["write_p50_ms"], f["write_p99_ms"],
+               max(rss_mib(process.pid) for process in site.processes))
+    return dict(zip(MEASURES, figures, strict=True)) | {"failures": f["failures"]}
 
 
 def at_rate(site: Site, load: subprocess.Popen[str], rate: int, seconds: float) -> dict[str, float]:
-    ask(load, f"phase {rate / 1000}")
-    periods(site, load, PERIODS_MIN)
-    ask(load, f"phase {rate / 1000}")
-    before = site.cpu_seconds()
-    periods(site, load, max(PERIODS_MIN, round(seconds / PERIOD_S)))
-    f, used = ask(load, f"phase {rate / 1000}"), site.cpu_seconds() - before
-    if f["failures"] > 0:
-        raise RuntimeError(f"updates have failed: {f}")
-    figures = (f["events"] / f["seconds"] / len(site.processes), 1e6 * used / f["writes"], f["write_p50_ms"], f["write_p99_ms"],
-               max(rss_mib(process.pid) for process in site.processes))
-    return dict(zip(MEASURES, figures, strict=True))
+    measure(site, load, rate, PERIODS_MIN)  # a warm-up, after which each compaction removes one period's updates
+    found = measure(site, load, rate, max(PERIODS_MIN, round(seconds / PERIOD_S), math.ceil(SAMPLES_MIN / rate / PERIOD_S)))
+    if found["failures"] > 0:
+        raise RuntimeError(f"updates have failed: {found}")
+    return found
+
+
+def at_highest_rate(site: Site, load: subprocess.Popen[str]) -> dict[str, float]:
+    """Raises the rate after each period, until the servers fall behind. All figures are 0 if they do at once."""
+    best = dict.fromkeys(MEASURES, 0.0)
+    for rate in HIGH_RATES:
+        found = measure(site, load, rate, 1)
+        if found["failures"] > 0 or found["served/s"] < SUSTAINED_SHARE * rate or found["p99 (ms)"] > SUSTAINED_P99_MS:
+            break
+        best = found
+    return best
 
 
 @contextlib.contextmanager
 def loaded(o: argparse.Namespace, kind: str, program: str) -> Iterator[tuple[Site, subprocess.Popen[str]]]:
     with scratch() as directory, cleanups(), contextlib.ExitStack() as stack:
-        site = Site(program, o.members, directory)
+        site = Site(program, o.members, directory, io_threads=3 if kind == THREE_THREADS else None)
         if kind == WITHOUT_RULE:
             site.remove_quota_rule()
         command = [f"{BUILD}/bench/scale_load", "steady", str(o.rates[0] / 1000), "random" if o.random_values else "compressible",
@@ -103,13 +125,16 @@ def loaded(o: argparse.Namespace, kind: str, program: str) -> Iterator[tuple[Sit
 
 def steady(o: argparse.Namespace) -> list[str]:
     others = {WITHOUT_RULE: ORLOP} if o.quota_rule else {"etcd": PROGRAMS["etcd"], LAST_RELEASE: o.other or release_program()}
-    programs = others | {"orlop": ORLOP}
-    found = {(rate, kind): list[dict[str, float]]() for rate in o.rates for kind in programs}
+    programs = others | {"orlop": ORLOP} | ({} if o.quota_rule else {THREE_THREADS: ORLOP})
+    rates = {kind: list(o.rates) for kind in programs} | {THREE_THREADS: [o.rates[len(o.rates) // 2]]}
+    for kind in () if o.quota_rule else ("etcd", "orlop"):
+        rates[kind].append(HIGHEST)
+    found = {(rate, kind): list[dict[str, float]]() for rate in [*o.rates, HIGHEST] for kind in programs if rate in rates[kind]}
     for _ in range(o.rounds):
         for kind, program in programs.items():
             with loaded(o, kind, program) as (site, load):
-                for rate in o.rates:
-                    found[rate, kind].append(at_rate(site, load, rate, o.seconds))
-                    say(f"  {kind}, {rate} a second: {found[rate, kind][-1]}")
+                for rate in rates[kind]:
+                    found[rate, kind].append(at_highest_rate(site, load) if rate == HIGHEST else at_rate(site, load, rate, o.seconds))
+                    say(f"  {kind}, {rate}: {found[rate, kind][-1]}")
     return table([f"updates/s on {'one member' if o.members == 1 else 'three members'}", "server", *MEASURES],
                  ([rate, kind, *(median(runs, name) for name in MEASURES)] for (rate, kind), runs in found.items()))

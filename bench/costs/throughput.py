@@ -1,4 +1,7 @@
 """One member under as many small requests as it serves."""
+import functools
+
+from lib.latency import repeated
 from lib.report import beside_etcd
 from lib.servers import Run, await_rest
 
@@ -18,8 +21,8 @@ def measure(kind: str, seconds: float) -> dict[str, float]:
         s.load("fill --conns 10 --clients 1000 --keys 100000", 0)
         for name, (operations, request, arguments) in LOADS.items():
             await_rest(s)
-            r = s.load(arguments, seconds)
-            figures |= {f"{name}: {operations}/s": r["per_second"], f"{name}: p99 of a {request} (ms)": r["p99_us"] / 1000}
+            r = repeated(functools.partial(s.load, arguments, seconds))
+            figures |= {f"{name}: {operations}/s": r["per_second"], f"{name}: p99 of a {request} (ms)": r["p99_ms"]}
     return figures
 
 

@@ -2,6 +2,7 @@
 
 import itertools
 import json
+import statistics
 import subprocess
 import sys
 
@@ -9,6 +10,7 @@ from lib.report import table
 from lib.servers import Trio, go_program, say
 
 ROUND_TRIPS_MS = (30, 300)
+LEASES = 1000  # in each group; a group that lost none on any server gets no row
 KINDS = ("etcd", "orlop")
 CLUSTERS = (("latency", "leases"), ("busy-leases",))  # the leases of one load would expire during the next
 
@@ -22,14 +24,19 @@ def measure(program: str, trio: Trio, load: str) -> dict[str, float | str]:
     return dict(map(json.loads, done.stdout.splitlines()))
 
 
-def distance() -> list[str]:
+def cell(values: list[float | str]) -> float | str:
+    """A round that gave a text instead of a figure has failed, which a median must not hide."""
+    return next((value for value in values if isinstance(value, str)), None) or statistics.median(map(float, values))
+
+
+def distance(rounds: int) -> list[str]:
     program = go_program("distance")
-    rows: dict[str, list[float | str]] = {}
-    for apart_ms, loads, kind in itertools.product(ROUND_TRIPS_MS, CLUSTERS, KINDS):
+    rows: dict[str, dict[str, list[float | str]]] = {}
+    for _, apart_ms, loads, kind in itertools.product(range(rounds), ROUND_TRIPS_MS, CLUSTERS, KINDS):
         with Trio(kind, apart_ms=apart_ms) as trio:
             for load in loads:
                 say(f"  {kind}: {load} at {apart_ms} ms")
                 for name, value in measure(program, trio, load).items():
-                    rows.setdefault(name, []).append(value)
-    columns = [f"{kind}, {apart_ms} ms" for apart_ms, kind in itertools.product(ROUND_TRIPS_MS, KINDS)]
-    return table(["", *columns], ([name, *values] for name, values in rows.items()))
+                    rows.setdefault(name, {}).setdefault(f"{kind}, {apart_ms} ms", []).append(value)
+    cells = {name: [cell(values) for values in columns.values()] for name, columns in rows.items()}
+    return table(["", *next(iter(rows.values()))], ([name, *row] for name, row in cells.items() if row != [LEASES] * len(row)))

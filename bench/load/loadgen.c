@@ -16,13 +16,14 @@
 #include <unistd.h>
 
 #include "base/mem.h"
+#include "base/min.h"
 #include "base/prng.h"
 #include "bench/load/calls.h"
 #include "bench/load/die.h"
 #include "bench/load/latency.h"
 #include "bench/load/values.h"
 
-enum { KEY_BYTES = 48, CLIENTS_MAX = 10000, PATIENCE_S = 600 };
+enum { KEY_BYTES = 48, CLIENTS_MAX = 10000, PATIENCE_S = 600, PRINTED_LATENCIES_MAX = 10000 };
 
 struct bench;
 struct slot { /* one client */
@@ -317,11 +318,16 @@ static const struct {
 static void report(struct bench *b)
 {
     double seconds = (double)(b->stop_ns - b->start_ns) / 1e9;
+    const uint64_t count = min_u64(b->latency.total, PRINTED_LATENCIES_MAX);
 
     printf("{\"workload\":\"%s\",\"ops\":%llu,\"seconds\":%.3f,\"per_second\":%.1f,\"errors\":%llu,"
-           "\"p50_us\":%.1f,\"p99_us\":%.1f}\n",
-           b->workload, (unsigned long long)b->done, seconds, (double)b->done / seconds, (unsigned long long)b->errors,
-           (double)latency_percentile(&b->latency, 50) / 1e3, (double)latency_percentile(&b->latency, 99) / 1e3);
+           "\"latencies_us\":[",
+           b->workload, (unsigned long long)b->done, seconds, (double)b->done / seconds, (unsigned long long)b->errors);
+    /* All of them, or as many as are printed at even ranks. */
+    for (uint64_t i = 0; i < count; i++)
+        printf("%s%.1f", i > 0 ? "," : "",
+               (double)latency_percentile(&b->latency, 100 * ((double)i + 0.5) / (double)count) / 1e3);
+    puts("]}");
 }
 
 static void give_up(int signal)

@@ -346,8 +346,22 @@ def large_reads() -> dict[str, Scenario]:
                         snapshot_large=fixed("a snapshot of 200,000 objects", "Maintenance.Snapshot", {}))
 
 
+def scattered_reads() -> dict[str, Scenario]:
+    store, usual = replace(OF_4_KIB, updated_once=True), known_losses() | large_reads()
+    works = {f"scattered-{name}": usual[name].work for name in ("list-keys", "list-old", "replay-all")}
+    return named(store, **{name: replace(work, text=f"{work.text}, each object updated once") for name, work in works.items()})
+
+
+def large_upkeep() -> dict[str, Scenario]:
+    delete = fixed("delete 100,000 keys of 700 bytes beside a watch with prev_kv", "KV.DeleteRange", under(OBJECTS), effect=Effect.DELETES)
+    large = Store(25, 1000000, updates=23, groups=2, values="random")
+    return named(Store(100000, 700, shuffled=True), delete_watched=replace(delete, streams=[[under(quiet_prefix(0)) | {"prev_kv": True}]])
+                 ) | named(large, compact_large=fixed("a physical compaction of values of 1 MB", "KV.Compact",
+                                                      {"revision": large.revision, "physical": True}, effect=Effect.COMPACTS))
+
+
 KUBERNETES = kubernetes()
-NAMED = KUBERNETES | known_losses() | large_reads()
+NAMED = KUBERNETES | known_losses() | large_reads() | scattered_reads() | large_upkeep()
 
 
 def scenario_of(name: str) -> Scenario:

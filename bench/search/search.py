@@ -18,6 +18,7 @@ from search.pair import Cost, Pair, loaded
 from search.scenarios import KINDS, NAMED, Effect, Scenario, draw_scenarios, scenario_of
 
 SCENARIOS, FLOODS, PER_STORE, WORST_ROWS, NAMED_KIND = 300, 16, 25, 15, "named"
+MEASUREMENTS = 3  # of a scenario that is repeated
 ENOUGH_S, AGAIN_S, PROFILE_S = 0.1, 0.25, 3  # of CPU time: for a first measurement, a further one, and a profile
 
 
@@ -68,16 +69,10 @@ class Row:
 
 def measured(pair: Pair, scenario: Scenario, repeat_above: float) -> Row:
     row = Row(scenario, [pair.measure(scenario, ENOUGH_S)])
-    while scenario.work.effect < Effect.DELETES and len(row.costs) < 3 and needs_repeat(row, repeat_above):
+    while scenario.work.effect < Effect.DELETES and len(row.costs) < MEASUREMENTS and not row.fault and row.ratios()[0] > repeat_above:
         row.costs.append(pair.measure(scenario, AGAIN_S, len(row.costs)))
     say(str(row))
     return row
-
-
-def needs_repeat(row: Row, above: float) -> bool:
-    """Noise does not explain a factor of three, and two measurements that agree decide the median of three."""
-    ratios = row.ratios()
-    return not row.fault and (above == 0 or above < ratios[0] < 3 and (len(ratios) == 1 or ratios[1] <= above))
 
 
 def run_store(scenarios: Sequence[Scenario], repeat_above: float) -> list[Row]:
@@ -87,11 +82,12 @@ def run_store(scenarios: Sequence[Scenario], repeat_above: float) -> list[Row]:
     with loaded(store) as pair:
         rows = [measured(pair, s, repeat_above) for s in sorted(scenarios, key=lambda s: (s.work.effect, s.restarted))]
     destructive = [row for row in rows if row.scenario.work.effect >= Effect.DELETES]
-    if any(not row.fault and row.cpu_ratio() > repeat_above for row in destructive):
+    is_repeated = any(not row.fault and row.cpu_ratio() > repeat_above for row in destructive)
+    for _ in range(MEASUREMENTS - 1 if is_repeated else 0):
         with loaded(store) as pair:
             for row in destructive:
                 row.costs.append(pair.measure(row.scenario, AGAIN_S))
-                say(f"{row} (both measurements)")
+                say(f"{row} ({len(row.costs)} measurements)")
     return rows
 
 

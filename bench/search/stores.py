@@ -1,6 +1,7 @@
 """The stores of the search: their shape, drawn from a seed, and the writes that produce it."""
 import base64
 import random
+from collections.abc import Iterable
 from dataclasses import dataclass, replace
 from typing import Any
 
@@ -34,6 +35,7 @@ class Store:
     keys: int
     value_bytes: int
     updates: int = 0  # of random keys
+    updated_once: bool = False  # no key gets two of the updates
     groups: int = 10  # prefixes, each with a run of the keys
     values: str = "compressible"
     shuffled: bool = False  # the order in which the keys are created
@@ -46,7 +48,7 @@ class Store:
 
     def __str__(self) -> str:
         facts = {f"{self.keys:,} keys of {self.value_bytes:,} {self.values} bytes in {self.groups} prefixes": True,
-                 "created in random order": self.shuffled, f"{self.updates:,} updates": self.updates,
+                 "created in random order": self.shuffled, f"{self.updates:,} updates": self.updates, "one per key": self.updated_once,
                  f"{self.deleted:.0%} deleted ({self.deleted_where})": self.deleted, f"{self.compacted:.0%} compacted": self.compacted,
                  f"{self.leases} leases": self.leases, f"--memory-budget {SMALL_BUDGET}": self.small_budget, "reopened": self.reopened}
         return ", ".join(text for text, holds in facts.items() if holds)
@@ -88,6 +90,9 @@ class Store:
     def put_object(self, n: int, rng: random.Random) -> Request:
         return self.put(self.key(n), rng) | ({"lease": 1 + n // 2 % self.leases} if self.leases and n % 2 == 0 else {})
 
+    def updated_keys(self, rng: random.Random) -> Iterable[int]:
+        return rng.sample(range(self.keys), self.updates) if self.updated_once else (rng.randrange(self.keys) for _ in range(self.updates))
+
     def writes(self) -> list[list[Call]]:
         """Steps, each of which must end before the next one begins."""
         rng, created = random.Random(0), list(range(self.keys))
@@ -96,7 +101,7 @@ class Store:
         return [[("Lease.LeaseGrant", {"ID": n + 1, "TTL": LEASE_TTL_S}) for n in range(self.leases)],
                 [("KV.Put", one(quiet_prefix(n) + "object") | {"value": encoded("random 100 0")}) for n in range(QUIET_PREFIXES)],
                 [("KV.Put", self.put_object(n, rng)) for n in created],
-                [("KV.Put", self.put_object(rng.randrange(self.keys), rng)) for _ in range(self.updates)],
+                [("KV.Put", self.put_object(n, rng)) for n in self.updated_keys(rng)],
                 [("KV.DeleteRange", one(self.key(n))) for n in self.by_deletion()[:self.deletes]],
                 [("KV.Compact", {"revision": self.compact_revision, "physical": True})] if self.compacted else []]
 

@@ -5,7 +5,8 @@ from lib.report import ratio, table
 from search.scenarios import KINDS, KUBERNETES, NAMED
 from search.search import Row, chosen, require_sound, run_all
 
-COMMON = [*KUBERNETES, "list-pages", "list-keys", "replay-all", "hashkv", "compact-physical"]
+COMMON = [*KUBERNETES, "list-pages", "list-keys", "replay-all", "hashkv", "compact-physical",
+          "scattered-list-keys", "scattered-list-old", "scattered-replay-all", "delete-watched", "compact-large"]
 SEED, SCENARIOS, WORST_ROWS = 12, 125, 8
 
 

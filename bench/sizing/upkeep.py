@@ -8,7 +8,9 @@ import subprocess
 import tempfile
 import urllib.request
 from collections.abc import Iterator
+from typing import Any
 
+from lib.latency import repeated
 from lib.report import beside_etcd
 from lib.servers import Run, scratch
 from sizing.scale import COLUMNS, REVISION, Scale, TlsMember
@@ -23,6 +25,9 @@ def filled(o: argparse.Namespace, **options: object) -> Iterator[Scale]:
     with scratch() as directory, contextlib.ExitStack() as stack:
         s = Scale(argparse.Namespace(**vars(o) | {"scale": 0.02, "members": 1} | options), directory, stack)
         s.fill()
+        # An API server has such watches. On any prefix, one makes a delete read the previous values.
+        watch = stack.enter_context(subprocess.Popen(s.members[0].etcdctl("watch", "--prev-kv", "--prefix", "/registry/quiet/")))
+        stack.callback(watch.kill)
         yield s
 
 
@@ -70,11 +75,15 @@ def upkeep(o: argparse.Namespace) -> list[str]:
     return beside_etcd("during upkeep", lambda kind: upkeep_round(o, kind), o.rounds)
 
 
-def burst_round(kind: str) -> dict[str, float]:
+def after_burst(kind: str) -> dict[str, Any]:
     with Run(kind) as server:
         server.load("fill --conns 4 --clients 64 --keys 20000 --value 4096 --varied", 60)
-        quiet = server.load("put --conns 1 --clients 1 --rate 50", 2)
-    return {"p50 (ms)": quiet["p50_us"] / 1000, "p99 (ms)": quiet["p99_us"] / 1000}
+        return dict(server.load("put --conns 1 --clients 1 --rate 50", 2))
+
+
+def burst_round(kind: str) -> dict[str, float]:
+    quiet = repeated(lambda: after_burst(kind))
+    return {"p50 (ms)": quiet["p50_ms"], "p99 (ms)": quiet["p99_ms"]}
 
 
 def burst(rounds: int) -> list[str]:
