@@ -24,7 +24,7 @@
 #define RECOVER_COMPARE                                                                                                \
     "If another member's disk can be read, even with a corrupt or lost WAL, run `orloputl recover` on it first.\n"     \
     "That shows its log, and changes nothing. Recover from the member with the highest term, then the highest "        \
-    "index, unless that member was put back to a snapshot: its newer writes continue older data.\n"
+    "index. Do not choose a server that was reverted to a VM snapshot, even if its numbers are highest.\n"
 
 #define RECOVER_OTHER_SERVES                                                                                           \
     "the other server still serves with the witness's vote, as its pulse in the witness shows. A recovery would "      \

@@ -82,6 +82,6 @@ void rehearse_run(struct ctl *c)
     printf("Rehearsing a recovery with the member %s at %s. The real cluster and its backup stay as they are:\n",
            s->m.name, s->m.address);
     member_setup_run(&r.member, &plan, run_step, &r);
-    puts("Look at the data with `orlopctl get`. To remove the trial, run `orlopctl leave --force`, and delete the "
+    puts("Look at the data with `orlopctl get`. To end the rehearsal, run `orlopctl leave --force`, and delete the "
          "directories that it names.");
 }
