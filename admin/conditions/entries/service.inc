@@ -45,7 +45,8 @@ CONDITION(MEMBER_DOWN, "member_down", WARN, SERVICE, UNREACHABLE,
          "`orlopctl member add {name} --learner --peer-urls {url}`. Start it empty, with the printed settings, and then "
          "promote it, as doctor will say.")
     INIT("Run `systemctl start orlop` on that server. If it is permanently lost, run `orlopctl token create` on a server "
-         "that works, and `orlopctl join TOKEN --replace {name}` on a new one; or remove it with `orlopctl leave {name}`.")
+         "that works, and `orlopctl join TOKEN --replace {name}` on a new one; or remove it with `orlopctl leave {name}`. "
+         "Until then, restart no other server, because that can stop the cluster.")
     CHART("Read `kubectl describe pod {name}`. If its volume is permanently lost, run "
           "`kubectl delete --wait=false pvc/data-{name} pod/{name}`; the new pod replaces the member.")
     EMBEDDED("Start its program. If its data is permanently lost, start it with an empty directory, and it replaces "
