@@ -82,7 +82,7 @@ ALLOWED: dict[str, list[str]] = {
                      "server/pages", "server/peers", "server/witness", "admin/activity"],
     "cmd/orlop/gateway": [*BASE, "base/cli", "admin/managed", "proto", "server/net/loop", "client/grpc"],
     "cmd/orlop": [*BASE, "admin/conditions", "admin/managed", "base/cli", *NET, "cmd/orlop/gateway", "server/auth", "server/builder", "server/config",
-                    "server/drivers", "server/start", "cmd/orloputl", "client/grpc"],
+                    "server/drivers", "server/log", "server/start", "cmd/orloputl", "client/grpc"],
     "client/grpc": BASE,
     "client": [*BASE, "proto", "client/grpc"],
     "cmd/orlopctl": [*BASE, "admin", "admin/activity", "admin/conditions", "admin/kept", "admin/managed", "base/cli", "proto", "client"],
