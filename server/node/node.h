@@ -352,6 +352,8 @@ void node_call_aside(struct node *n, void (*call)(void *ctx), void (*called)(voi
 bool node_log_hangs(const struct node *n);
 /* For as long, and meanwhile a quorum went on without this member: clients should use another one (node_stall.c). */
 bool node_is_stalled(const struct node *n);
+/* The disk has no space even for the WAL, so a write that Raft has taken can stay pending for any time. */
+bool node_disk_exhausted(const struct node *n);
 size_t node_works_out(const struct node *n); /* posted and not back yet */
 bool node_has_leader(const struct node *n);
 /* how long no leader has been known; 0: one is */

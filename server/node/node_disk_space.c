@@ -38,6 +38,11 @@ static bool exceeds_room(const struct node *n, size_t in_flight_bytes, size_t by
            in_flight_bytes + bytes > max_u64(IN_FLIGHT_BYTES_MIN, stage_space(n->o.stage).room_bytes / ROOM_PART);
 }
 
+bool node_disk_exhausted(const struct node *n)
+{
+    return stage_disk_exhausted(n->o.stage);
+}
+
 enum status node_disk_space_admit(const struct node *n, size_t in_flight_bytes, size_t bytes, int64_t cost)
 {
     if (stage_disk_exhausted(n->o.stage))

@@ -243,10 +243,17 @@ static void read_done(struct node_read *done, enum status status)
         grpc_call_wait_for_response_room(r->call, resume_read, r);
 }
 
+/* On an exhausted disk, those writes stay pending until somebody frees space, and reads must work meanwhile. That is
+ * still linearizable, because a write without a result may take effect at any later time. */
+static uint64_t open_writes_to_await(struct grpc_call *call, const struct rpc_server *s)
+{
+    return rpc_on_io_loop(s) || node_disk_exhausted(s->node) ? 0 : client_account_open_writes(grpc_call_client(call));
+}
+
 void rpc_read(struct grpc_call *call, struct rpc_server *s, bool serializable,
               void (*go)(struct grpc_call *call, struct rpc_server *s, void *q), void *q)
 {
-    const uint64_t open_writes = rpc_on_io_loop(s) ? 0 : client_account_open_writes(grpc_call_client(call));
+    const uint64_t open_writes = open_writes_to_await(call, s);
     const bool view_serves = serializable || (rpc_reads_now(s) && open_writes == 0);
     struct read *r;
 

@@ -3,7 +3,7 @@ from pathlib import Path
 
 from testlib import Cluster, Member, expect, expect_equal, metric, served, test, until
 from testlib.channel import Channel
-from testlib.disks import HANGING_DISK, disk_with_a_switch
+from testlib.disks import FULL_DISK, HANGING_DISK, disk_with_a_switch
 from testlib.http2 import RESET, field, frame, message, varint
 
 PUT, RANGE = "/etcdserverpb.KV/Put", "/etcdserverpb.KV/Range"
@@ -46,6 +46,21 @@ def a_read_waits_only_for_the_write_that_its_own_connection_gave_up():
         Path(switch).unlink()
         channel.wait()
         expect(b"given up" in read.response, f"the read denies the write: {read}")
+
+
+@test
+def a_read_does_not_wait_for_a_write_that_a_full_disk_holds():
+    switch, env = disk_with_a_switch(FULL_DISK)
+    member = Member(env=env).start()
+    member.put("k", "acknowledged")
+    channel = channel_to(member)
+    Path(switch).touch()
+    put_and_give_up(member, channel, b"k")
+    member.server.wait_log("still serving reads")
+    read = channel.call(RANGE, field(1, b"k"))
+    expect(b"acknowledged" in read.response, f"the read on a full disk: {read}")
+    Path(switch).unlink()
+    until(lambda: b"given up" in channel.call(RANGE, field(1, b"k")).response, "the write that was held")
 
 
 @test

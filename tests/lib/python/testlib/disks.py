@@ -1,4 +1,4 @@
-"""Disks that are slow, or hang, while a file is there."""
+"""Disks that are slow, hang or are full, while a file is there."""
 import os
 
 from .programs import preloaded
@@ -27,6 +27,18 @@ int fdatasync(int fd)
     while (readlink(link, path, sizeof path - 1) > 0 && strstr(path, "/wal/") != NULL && access(SWITCH, F_OK) == 0)
         usleep(10 * 1000);
     return 0;
+}
+"""
+FULL_DISK = """
+#include <errno.h>
+#include <sys/syscall.h>
+#include <unistd.h>
+ssize_t pwritev64(int fd, const void *parts, int count, off_t offset)
+{
+    if (access(SWITCH, F_OK) != 0)
+        return syscall(SYS_pwritev, fd, parts, count, offset, 0);
+    errno = ENOSPC;
+    return -1;
 }
 """
 
