@@ -201,6 +201,12 @@ static bool overlaps(const struct own_log *log, uint64_t first, uint64_t last)
            (wal->entry_count > 0 && first <= min_u64(last, wal->last_index) && wal->entries[0].index <= last);
 }
 
+static bool wal_has_anchor(const struct own_backup *b, const struct own_log *log, const struct backup_object *o)
+{
+    return raft_log_salvaged_find(log->wal, o->anchor) != NULL &&
+           backup_keys_is_anchor(b->access.keys, own_hash(log, o->anchor), o->anchor_hash);
+}
+
 /* Where the WAL has the anchor, the name is enough. */
 static void compare_log(struct own_backup *b, const struct own_log *log, const struct backup_object *o, uint64_t last,
                         struct candidate *c)
@@ -209,8 +215,7 @@ static void compare_log(struct own_backup *b, const struct own_log *log, const s
     struct backup_log_item item;
     struct bytes rest;
 
-    if (o->anchor <= last && raft_log_salvaged_find(log->wal, o->anchor) != NULL &&
-        backup_keys_is_anchor(b->access.keys, own_hash(log, o->anchor), o->anchor_hash)) {
+    if (o->anchor <= last && wal_has_anchor(b, log, o)) {
         c->shared = o->anchor;
         return;
     }
@@ -232,6 +237,13 @@ static uint64_t part_in(const struct own_backup *b, const struct candidate *c, c
     return o->kind == BACKUP_LOG && o->first <= min_u64(o->last, reach) ? min_u64(o->last, reach) : 0;
 }
 
+/* A base backup that no write has followed has such a log. Only its anchor ties the base backup to a WAL. */
+static bool is_empty_log_in(const struct own_backup *b, const struct candidate *c, const struct backup_object *o)
+{
+    return o->kind == BACKUP_LOG && o->cluster == b->cluster && o->first > o->last &&
+           o->anchor <= backup_history_reach(&c->history, o);
+}
+
 static struct candidate compare_history(struct own_backup *b, const struct own_log *log, uint64_t writer)
 {
     struct candidate c = {0};
@@ -241,6 +253,8 @@ static struct candidate compare_history(struct own_backup *b, const struct own_l
         const struct backup_object *o = &b->catalog.objects[i];
         const uint64_t last = part_in(b, &c, o, UINT64_MAX);
 
+        if (c.shared == 0 && is_empty_log_in(b, &c, o) && wal_has_anchor(b, log, o))
+            c.shared = o->anchor;
         if (last == 0)
             continue;
         c.last = max_u64(c.last, last);

@@ -4,7 +4,7 @@ import re
 import shutil
 from pathlib import Path
 
-from points import backed_up, recovery_file, site
+from points import backed_up, put, ranges, recovery_file, site
 from testlib import ORLOPCTL, expect, expect_equal, folder, run, spawn, test, until
 from testlib.findings import advised, await_finding, findings
 from testlib.host import Host, cluster
@@ -117,6 +117,24 @@ def a_damaged_server_whose_backup_is_lost_goes_on_from_a_copy_or_a_snapshot():
             a.set_up("init", "--k3s").start()
             follow(a, refusal, "orlopctl restore", "--yes", FILE=snapshot)
         expect_equal(a.value("k"), "v", "the value")
+
+
+@test
+def a_copy_of_the_backup_heals_a_server_that_has_not_written_since_its_base_backup():
+    target, copy, snapshot = folder(), Path(folder(), "copy"), f"{folder()}/saved.db"
+    (a,) = site(1, "--backup-target=none")
+    a.ctl("snapshot", "save", snapshot)
+    a.ctl("restore", "--whole-cluster", snapshot, "--yes")  # the WAL no longer has all writes
+    revision = put(a, "k", "v")
+    a.ctl("settings", "set", f"--backup-target=file://{target}")
+    a.ctl("recovery-file")
+    until(lambda: any(row["toRevision"] >= revision for row in ranges(a)), "the base backup")
+    a.stop()
+    shutil.move(target, copy)
+    for table in (a.data / "member/kv").glob("*.sst"):
+        table.write_bytes(b"?")
+    a.set_up("init", "--recover", str(recovery_file(a)), f"--backup-target=file://{copy}").start()
+    expect_equal(a.value("k"), "v", "the value")
 
 
 def kept_on_disk(host):
