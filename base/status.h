@@ -97,7 +97,8 @@
       "orlop: too many leases for this member's --memory-budget; reuse or revoke leases, or raise the budget")         \
     X(STATUS_KEY_TOO_LONG, 8,                                                                                          \
       "orlop: this key is too long for the member's --memory-budget; use a shorter key or raise the budget")           \
-    X(STATUS_STALLED, 14, "orlop: the disk of this member is not completing writes; use another member")               \
+    X(STATUS_STALLED, 14,                                                                                              \
+      "orlop: the disk of this member is not completing writes, or a long request delays them; use another member")    \
     X(STATUS_STORAGE, 13, "orlop: the storage of this member failed; see its log for the cause")                       \
     X(STATUS_DISK_FULL, 8,                                                                                             \
       "orlop: no space left on the disk of this member; delete keys and compact, or enlarge the volume")               \
