@@ -10,7 +10,9 @@
 enum {
     ROOM_PART = 4, /* for the writes in flight: a value may be in the WAL and in two column families */
     IN_FLIGHT_BYTES_MIN = 4 << 20,
-    TOMBSTONES_PART = 2, /* of the free space that is left; a tombstone's key is stored three times */
+    /* Of the free space that is left. A tombstone's key is stored three times, and the compaction writes it as often again.
+     * RocksDB may rewrite all the older keys meanwhile. */
+    TOMBSTONES_PART = 8,
     TOMBSTONE_BYTES_MIN = 1 << 20,
 };
 

@@ -212,8 +212,23 @@ void kv_faults_note_damage(struct kv_faults *f)
 
 void kv_faults_written(struct kv_faults *f)
 {
-    if (atomic_load_explicit(&f->full, memory_order_relaxed))
-        f->full = false;
+    if (atomic_load_explicit(&f->full_since_ms, memory_order_relaxed) != 0)
+        f->full_since_ms = 0;
+}
+
+uint64_t kv_faults_full_ms(const struct kv_faults *f)
+{
+    const uint64_t since_ms = f->full_since_ms;
+
+    return since_ms == 0 ? 0 : clock_coarse_ms() - since_ms;
+}
+
+/* False: the disk was full already. */
+static bool note_full(struct kv_faults *f)
+{
+    uint64_t not_full = 0;
+
+    return atomic_compare_exchange_strong(&f->full_since_ms, &not_full, clock_coarse_ms());
 }
 
 err_t kv_faults_note(struct kv_faults *f, const char *doing, const char *text)
@@ -232,7 +247,7 @@ err_t kv_faults_note(struct kv_faults *f, const char *doing, const char *text)
         doubt(f, &place);
     kv_fault_words(text, words, sizeof words);
     kv_dir_name_files(f->dir, words, sizeof words);
-    if (err != ERR_NO_SPACE || !atomic_exchange(&f->full, true))
+    if (err != ERR_NO_SPACE || note_full(f))
         log_error(f->logger, "rocksdb: operation failed", F_STR("operation", doing), F_STR("error", words));
     return err;
 }

@@ -31,8 +31,9 @@ struct kv_dir;
 struct kv_faults {
     struct logger *logger;
     const struct kv_dir *dir; /* of the files; may be set after kv_faults_init() */
-    _Atomic bool damaged, full, doubtful;
-    pthread_mutex_t lock; /* of: */
+    _Atomic bool damaged, doubtful;
+    _Atomic uint64_t full_since_ms; /* 0: no operation has lacked space since the last write */
+    pthread_mutex_t lock;           /* of: */
     struct kv_fault_place doubt;
     uint64_t doubt_ms; /* when it began */
 };
@@ -50,6 +51,8 @@ err_t kv_faults_note(struct kv_faults *f, const char *doing, const char *text);
 /* Somebody has found less than there is. */
 void kv_faults_note_damage(struct kv_faults *f);
 void kv_faults_written(struct kv_faults *f); /* the disk has room */
+/* How long ago an operation first lacked space, or 0 if a write has succeeded since. */
+uint64_t kv_faults_full_ms(const struct kv_faults *f);
 /* Looks again at what could not be read. ERR_CORRUPT: something is damaged; ERR_IO: not known
  * yet. */
 MUST_CHECK err_t kv_faults_look(struct kv_faults *f);

@@ -14,8 +14,8 @@
  * Checkpoints. rocksdb_checkpoint_create() flushes every family together and links the files; where
  * a link is refused (EPERM, EMLINK, EXDEV) they are copied instead (kv_copy.h), with deletions off.
  *
- * RocksDB's error texts are classified here, by kv_fault.h, and go no further. RocksDB recovers from a full disk by
- * itself. After any other failure of a flush or a compaction it accepts no writes until it is reopened: once files can
+ * RocksDB's error texts are classified here, by kv_fault.h, and go no further. RocksDB retries a flush that found the disk
+ * full. After any other failure of a flush or a compaction it accepts no writes until it is reopened: once files can
  * be written again, a write returns ERR_STOPPED.
  *
  * Reads without a snapshot come from the writer, which cannot continue without a result. They retry until a disk fault
@@ -55,6 +55,7 @@ enum {
     FILE_BUFFER_BYTES = 128 << 10,
     JOIN_BYTES_MAX = 8 << 10, /* up to here one memcpy is cheaper than RocksDB's gathered put */
     READ_TIER_PERSISTED = 2,
+    FULL_DISK_REOPEN_MS = 10000, /* RocksDB retries every 5 s */
     /* RocksDB's info log (member/kv/LOG) gets only its header. It is the only file whose failed write RocksDB does not
      * survive: the next line trips an assertion in file/writable_file_writer.h (7.8.3), and a full disk causes both.
      * The header has the path that RocksDB was given, so the file is removed after the open.
@@ -329,15 +330,16 @@ err_t kv_rocksdb_check_path(struct rocksdb_backend *b)
     return ERR_IO;
 }
 
-/* The error of a failed background job becomes the status of every later write. */
+/* The error of a failed background job becomes the status of every later write. On a full disk, it does not tell whether
+ * RocksDB will retry. The wait for that also limits how often a compaction that never fits causes a reopen. */
 err_t kv_rocksdb_end_write(struct rocksdb_backend *b, const char *doing, char *text)
 {
-    bool recovers = text != NULL && strstr(text, "No space left on device") != NULL;
+    const bool is_full = text != NULL && strstr(text, "No space left on device") != NULL;
     err_t err = kv_rocksdb_take_error(b, doing, text);
 
     if (err == OK)
         kv_faults_written(&b->faults);
-    if (err == OK || err == ERR_CORRUPT || recovers)
+    if (err == OK || err == ERR_CORRUPT || (is_full && kv_faults_full_ms(&b->faults) < FULL_DISK_REOPEN_MS))
         return err;
     err = try_file(b);
     return err == OK ? ERR_STOPPED : err;
@@ -639,11 +641,13 @@ static size_t arena_block_bytes(size_t write_buffer_bytes)
     return min_size(ARENA_BLOCK_BYTES, write_buffer_bytes / ARENA_BLOCKS_MIN);
 }
 
-/* Options that have no function in the C API. If RocksDB rejects them, it is only slower.
+/* Options that have no function in the C API.
  *   hint    An insert searches from the position of the previous one, which in history is its predecessor. The
  *           marker, whose key is empty, needs its own hint: otherwise the two would alternate, and each insert
  *           would search from the start.
  *   allow   RocksDB would preallocate 70 MB for each file that a compaction writes, however small.
+ *   2pc     A compaction that finds the disk full then ends all writing. Otherwise writes would go on, and before RocksDB 8.7
+ *           the next atomic flush would make every later one hang, and the close too.
  *   io      The last iterator of an obsolete file would delete it, on the event loop.
  *   flush   kv_backend.h: close_as_is */
 static rocksdb_options_t *options_by_name(bool close_as_is)
@@ -653,7 +657,7 @@ static rocksdb_options_t *options_by_name(bool close_as_is)
 
     snprintf(text, sizeof text,
              "memtable_insert_with_hint_prefix_extractor=fixed:1;allow_fallocate=false;"
-             "avoid_unnecessary_blocking_io=true;avoid_flush_during_shutdown=%s",
+             "allow_2pc=true;avoid_unnecessary_blocking_io=true;avoid_flush_during_shutdown=%s",
              close_as_is ? "true" : "false");
     rocksdb_get_options_from_string(defaults, text, o, &refusal);
     rocksdb_free(refusal);

@@ -7,6 +7,7 @@ from pathlib import Path
 
 from common import PATIENT, PUT, TXN, channel, expect_ok, put, txn_of_puts
 from testlib import Cluster, Member, add_test, at_end, attempt, b64, expect, folder, metric, post, run, served, skip, test, until
+from testlib.disks import FULL_DISK_FOR_COMPACTIONS, disk_with_a_switch
 
 MIB = 1 << 20
 AUTO = "--auto-compaction-at-quota"
@@ -53,9 +54,23 @@ def fill(member, value, suffix=lambda: ""):
     return batches
 
 
-def delete(member, batches):
-    for first in range(0, batches, 10):
-        served(member.url, "kv/deleterange", {"key": b64(f"fill/{first:06}"), "range_end": b64(f"fill/{min(first + 10, batches):06}")})
+def delete(member, batches, step=10):
+    """Follows the error's advice. Returns the batches before which it had to compact."""
+    refusals = []
+
+    def deleted(first):
+        bounds = {"key": b64(f"fill/{first:06}"), "range_end": b64(f"fill/{min(first + step, batches):06}")}
+        response = post(member.url, "kv/deleterange", bounds)
+        if "code" in response:
+            expect("compact, then delete the rest" in response["message"], response)
+            refusals.append(first)
+            compact(member)
+            expect_writes_to_resume(member)
+        return "code" not in response
+
+    for first in range(0, batches, step):
+        until(lambda f=first: deleted(f), "a delete")
+    return refusals
 
 
 def compact(member):
@@ -63,7 +78,8 @@ def compact(member):
 
 
 def expect_writes_to_resume(member):
-    until(lambda: "code" not in post(member.url, "kv/put", {"key": b64("later"), "value": b64("v")}), f"{member.name} to take writes")
+    """If a rewrite of files finds no space, the member closes its connections for a moment."""
+    until(lambda: member.attempt("put", "later", "v").returncode == 0, f"{member.name} to take writes")
 
 
 def describe(member):
@@ -82,7 +98,8 @@ def gets_out(mib, values, size, restarts):
         for member in cluster:
             member.kill()
         cluster.start()
-    delete(cluster[-1], batches // 2)
+    refusals = delete(cluster[-1], batches // 2)
+    expect(values == "tiny" or not refusals, f"deletes were refused before the batches {refusals}")
     compact(cluster[0])
     for member in cluster:
         expect_writes_to_resume(member)
@@ -161,26 +178,31 @@ def tombstones_leave_space_for_the_compaction(mib):
     """Each tombstone is as large as its key was, so the tombstones of all keys would not fit."""
     member = give_volume(Member(*PATIENT), mib).start()
     batches = fill(member, lambda: b"v", lambda: b64(os.urandom(750)))
-    refusals = []
-
-    def deleted(batch):
-        response = post(member.url, "kv/deleterange", {"key": b64(f"fill/{batch:06}"), "range_end": b64(f"fill/{batch + 1:06}")})
-        if "code" in response:
-            expect("compact, then delete the rest" in response["message"], response)
-            refusals.append(batch)
-            served(member.url, "kv/compaction", {"revision": member.revision(), "physical": True})
-            expect_writes_to_resume(member)
-        return "code" not in response
-
-    for batch in range(batches):
-        until(lambda b=batch: deleted(b), "a delete")
-    print(f"  compactions before the batches {refusals} of {batches}")
+    print(f"  compactions before the batches {delete(member, batches, step=1)} of {batches}")
     compact(member)
     expect_writes_to_resume(member)
 
 
 for size in 128, 1024:
     add_test(f"tombstones_leave_space_for_the_compaction_on_{size}_mib", lambda s=size: tombstones_leave_space_for_the_compaction(s))
+
+
+@test
+def writes_resume_after_a_compaction_of_files_found_no_space():
+    """The flush that followed it made RocksDB 7.8 hang, also after space had returned."""
+    switch, env = disk_with_a_switch(FULL_DISK_FOR_COMPACTIONS)
+    member = Member(*PATIENT, env=env).start()
+    member.put("acknowledged", "v")
+    Path(switch).touch()
+    with channel(member, (b"grpc-timeout", b"1S")) as c:
+        def is_refused():
+            c.call(TXN, txn_of_puts(put(os.urandom(8).hex(), VALUES["small"]()) for _ in range(128)))
+            return "No space left on device" in member.server.text()
+
+        until(is_refused, "RocksDB to refuse writes", poll_seconds=0)
+    Path(switch).unlink()
+    expect_writes_to_resume(member)
+    expect(member.ctl("get", "acknowledged", "--print-value-only").strip() == "v", "a write is lost")
 
 
 @test
@@ -199,7 +221,7 @@ def a_member_with_room_does_not_fill_the_volumes_of_a_quorum():
         give_volume(member, 128)
     batches = fill(cluster.start()[0], VALUES["large"])
     expect("no quorum has room" in cluster[0].attempt("put", "k", "v").stderr and not is_full(cluster[0]), "another refusal")
-    delete(cluster[0], batches)
+    expect(not delete(cluster[0], batches), "deletes were refused")
     compact(cluster[0])
     for member in cluster:
         expect_writes_to_resume(member)

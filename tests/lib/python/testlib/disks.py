@@ -41,6 +41,32 @@ ssize_t pwritev64(int fd, const void *parts, int count, off_t offset)
     return -1;
 }
 """
+# RocksDB's compactions run on the threads of this name, and only RocksDB asks for the free space by path.
+FULL_DISK_FOR_COMPACTIONS = """
+#include <errno.h>
+#include <string.h>
+#include <sys/prctl.h>
+#include <sys/statvfs.h>
+#include <sys/syscall.h>
+#include <unistd.h>
+ssize_t write(int fd, const void *bytes, size_t count)
+{
+    char thread[16] = "";
+
+    prctl(PR_GET_NAME, thread);
+    if (strcmp(thread, "rocksdb:low") != 0 || access(SWITCH, F_OK) != 0)
+        return syscall(SYS_write, fd, bytes, count);
+    errno = ENOSPC;
+    return -1;
+}
+int statvfs(const char *path, struct statvfs *out)
+{
+    (void)path;
+    *out = (struct statvfs){.f_bsize = 4096};
+    out->f_bfree = out->f_bavail = access(SWITCH, F_OK) == 0 ? 0 : 1 << 30;
+    return 0;
+}
+"""
 
 
 def disk_with_a_switch(source: str) -> tuple[str, dict[str, str]]:
