@@ -93,15 +93,20 @@ def each_index_lists_its_pages():
         expect_equal([page for page in pages if page not in listed], [], f"pages missing from {index}")
 
 
+def with_two_digits(text):
+    return re.sub(r"\d+(,\d{3})*(\.\d+)?", lambda number: f"{float(format(float(number[0].replace(',', '')), '.2g')):,g}", text)
+
+
 @test
 def the_figures_of_the_readme_stand_in_the_benchmarks():
+    benchmarks = with_two_digits(prose("docs/reference/benchmarks.md"))
     comparison = prose("README.md").split("## Compared with etcd")[1].split("\n#")[0]
     cells = [cell.strip(" *") for row in re.findall(r"^\|.*", comparison, re.M) for cell in row.split("|")[2:]]
     figures = {cell for cell in cells if cell[:1].isdigit()}
     expect(figures, "the README's comparison has no figure")
-    published = {cell.split("(")[0].strip().removesuffix(", clients move") for cell in prose("docs/reference/benchmarks.md").split("|")}
+    published = {cell.split("(")[0].strip().removesuffix(", clients move") for cell in benchmarks.split("|")}
     expect_equal(sorted(figures - published), [], "figures that the benchmarks do not have")
-    ratios = set(re.findall(r"([\d.]+)x\b", prose("docs/reference/benchmarks.md")))
+    ratios = set(re.findall(r"([\d.]+)x\b", benchmarks))
     expect_equal(sorted(set(re.findall(r"([\d.]+) times", prose("README.md"))) - ratios), [], "ratios that the benchmarks do not have")
 
 
