@@ -235,28 +235,28 @@ bool init_has_recovered(struct setup *s)
            (s->has_systemd ? host_is_active(s->c, "orlop") : address_listens(setup_peer_url(s)));
 }
 
-static void give_to_service(const char *dir)
+static void give_to_service(const char *dir, const char *consequence)
 {
     struct subprocess p = {.words = WORDS("chown", "-hR", "orlop", dir)};
 
     if (local_exists(dir) && !host_try(&p))
-        fprintf(stderr,
-                "Warning: cannot give %s to the user orlop. Make sure that this user can read it, or the next recovery "
-                "will need --history.\n",
-                dir);
+        fprintf(stderr, "Warning: cannot give %s to the user orlop. Make sure that this user has access, or %s.\n", dir,
+                consequence);
 }
 
 /* The user orlop may have had another ID on the lost servers. It must create the new cluster's directory, and read the
  * old ones to record that it replaces them. Groups and modes stay, because other hosts may depend on them. */
 static void take_over_backup(struct setup *s, const struct point *point, const char *dir)
 {
+    const char *consequence = "the next recovery will need --history";
+
     if (managed_backup_of(&s->m).is_local) {
-        give_to_service(dir);
+        give_to_service(dir, consequence);
         return;
     }
     host_try(&(struct subprocess){.words = WORDS("chown", "orlop", dir)});
     for (char **id = text_split(s->m.arena, point->facts.relatives, ","); *id != NULL; id++)
-        give_to_service(ctl_text(s->c, "%s/%016llx", dir, strtoull(*id, NULL, 16)));
+        give_to_service(ctl_text(s->c, "%s/%016llx", dir, strtoull(*id, NULL, 16)), consequence);
 }
 
 void init_stage_recovery(struct setup *s, const struct point *point)
@@ -267,7 +267,11 @@ void init_stage_recovery(struct setup *s, const struct point *point)
     local_write(setup_staged_path(s, RECOVERED_BY), command_digest(s->c, &s->m), 0600);
     if (point->kind == POINT_BACKUP)
         printf("%s.\n", restored);
-    if (dir != NULL && s->has_systemd)
+    if (!s->has_systemd)
+        return;
+    /* A copy from a lost server's disk has another owner, and the member must be able to move it aside. */
+    give_to_service(s->m.data_dir, "the member will not start");
+    if (dir != NULL)
         take_over_backup(s, point, dir);
 }
 
