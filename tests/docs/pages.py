@@ -11,6 +11,7 @@ The markup that the tests rely on:
 - A line `# Not tested: REASON` in an `sh` block exempts it, and tells the reader so. If another part of the tests runs
   such commands, `<!-- not run: see PART -->` on the line before the block exempts it. Every other `sh` block must be in a
   section that a test claims with @procedure.
+- Commands inside the sentences of a numbered step run only where a test asks for them, as disasters.py does.
 """
 import re
 import textwrap
@@ -76,6 +77,13 @@ def blocks(page: str) -> list[Block]:
         found.append(Block(page, text.count("\n", 0, fence.start()) + 1, heading[1], int(steps[-1]) if steps and fence[1] else 0,
                            fence[2], content, exemption[1] if exemption else "", file[1] if file else ""))
     return found
+
+
+def inline_commands(page: str, section: str, step: int) -> list[str]:
+    """The commands in the sentences of a numbered step."""
+    text = re.split(rf"^#+ {re.escape(section)}$", prose(page), flags=re.M)[1]
+    sentences = re.findall(rf"^{step}\. (.*)", text, re.M)[0]
+    return re.findall(r"`((?:orlopctl|orloputl|systemctl|cp|mv) [^`]+)`", sentences)
 
 
 def count_words(text: str) -> int:
