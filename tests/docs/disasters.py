@@ -7,6 +7,7 @@ from managed import BACKUP, ONE_SERVER, QUORUM, await_backup, expect_cluster, pu
 from managed_hosts import ManagedSite
 from pages import inline_commands
 from testlib import expect, expect_equal, run, until
+from testlib.findings import advised, await_finding
 
 CORRUPT, HISTORIES, STOLEN_KEYS, TWO_CLUSTERS = (f"docs/troubleshooting/{name}.md" for name in (
     "corrupt", "backup-histories", "stolen-keys", "two-clusters"))
@@ -23,10 +24,6 @@ def steps_of(site, page, section):
             command += f" || [ $? = {NO_SUCH_UNIT} ]"
         return [site.shell(command, name) for name in names][-1]
     return step
-
-
-def await_finding(site, name, text):
-    return until(lambda: text in (report := site.shell("orlopctl doctor -w json | cat || true", name)) and report, text, poll_seconds=1)
 
 
 def raise_corrupt(site, member_id):
@@ -53,7 +50,8 @@ def end_the_corrupt_alarm_and_replace_stolen_keys(site):
     expect_cluster(site, SERVERS, "repaired")
 
     raise_corrupt(site, 0)
-    await_finding(site, "m1", "no majority agrees")
+    finding = await_finding(site.machine("m1"), "alarm_corrupt")
+    expect("no majority agrees" in finding["what"], str(finding))
     step = steps_of(site, CORRUPT, "If no majority agrees")
     step(1, *SERVERS)
     for name in "m2", "m3":
@@ -123,8 +121,9 @@ def return_to_the_writes_that_a_revert_has_undone(site):
     await_backup(site)
     site.shell("systemctl stop orlop; rm -r /var/lib/orlop/data; mv reverted /var/lib/orlop/data; systemctl start orlop")
     put(site, "greeting", "since")
-    report = await_finding(site, "m1", "would need --history")
-    site.placeholders["OTHER"] = re.search(r"log --history ([0-9a-f]{16})", report)[1]
+    finding = await_finding(site.machine("m1"), "backup_not_chosen")
+    expect("would need --history" in finding["what"], str(finding))
+    site.placeholders["OTHER"] = advised(finding, "orloputl backup log --history")[-1]
     step = steps_of(site, HISTORIES, "The backup has writes that this cluster lacks")
     expect("UPDATE, greeting" in step(1, "m1"), "the undone write is not listed")
     step(3, "m1")
