@@ -620,8 +620,8 @@ struct orlop_server_options {
     /* Several processes on this machine may open `data_dir` at once, all with this option. One runs
      * the member, and the clients of all reach it through the socket `orlop.sock` in the directory.
      * Permission to write the directory gives root access. When that process stops or dies, another
-     * takes over: requests wait, and watches, leases and locks continue. A write that was in flight
-     * fails with ORLOP_UNAVAILABLE, and is not sent again.
+     * takes over: requests wait, and watches, leases and locks continue. A member that stops completes the
+     * writes in flight. If it is killed, they fail with ORLOP_UNAVAILABLE, and are not sent again.
      *
      * The start fails if a process has the store open with other options or flags, apart from those
      * of the log. A process whose member had a fatal error does not take over again. Requests

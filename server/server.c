@@ -46,7 +46,7 @@
 
 enum {
     STOP_GRACE_MS = 1000,         /* for open calls, when the member stops */
-    TRUSTED_GRACE_MS = 200,       /* on the socket of a shared store, whose open watches delay the next owner */
+    TRUSTED_GRACE_MS = 200,       /* for the open streams of a shared store, which delay the next owner */
     PREPARE_STEP_BYTES = 1 << 20, /* of WAL preallocation; takes less than a millisecond */
     PREPARE_EVERY_MS = 250,
     REMOVED_GRACE_MS = 1000,    /* from the member's removal to its stop, as in etcd */

@@ -79,6 +79,9 @@ static bool write_some(struct client *c, struct bytes out, size_t *done)
             continue;
         if (n < 0 && errno == EAGAIN)
             return false;
+        /* An unread GOAWAY may show that the server has not handled these calls, so the next read ends the connection. */
+        if (n < 0 && errno == EPIPE && shutdown(c->fd, SHUT_RD) == 0)
+            return false;
         if (n < 0) {
             client_lose(c, "the connection was reset");
             return false;

@@ -321,7 +321,7 @@ static void close_conns(struct listener *l)
         conn_close(LIST_ENTRY(it, struct conn, link));
 }
 
-/* A gRPC client takes a closed connection as UNAVAILABLE; an HTTP client needs a response. True: there was one to send. */
+/* A gRPC client takes a closed connection as UNAVAILABLE; an HTTP client needs a response. True: more will be sent. */
 static bool cut_off_requests(struct listener *l)
 {
     bool any = false;

@@ -44,7 +44,7 @@ void listener_serve_probes(struct listener *l, struct http_options http);
 MUST_CHECK err_t listener_add_io_listener(struct listener *l, struct runtime *r, const struct listener_options *o,
                                           char *report, size_t report_size, struct listener **out);
 /* Graceful: stops accepting, GOAWAY on every connection, streams may finish until `grace_ms`; then everything is closed and
- * `closed` is called. */
+ * `closed` is called. A trusted listener also waits for its prompt calls. */
 void listener_close(struct listener *l, uint64_t grace_ms, void (*closed)(void *ctx), void *ctx);
 
 #endif

@@ -14,7 +14,8 @@ from contextlib import closing, suppress
 from pathlib import Path
 
 from testlib import ORLOPCTL, PATIENCE, at_end, attempt, expect, expect_equal, folder, free_port, python_tool, run, test, until
-from testlib.programs import environment
+from testlib.disks import HANGING_WAL, disk_with_a_switch
+from testlib.programs import environment, preloaded
 from user_programs import HERE, INSTALLED, complaints, python
 
 # other(...) starts another process that opens a shared store, and returns when it has. Closing its input closes the store.
@@ -35,6 +36,27 @@ OTHER = '''
             process.kill()
             process.wait()
 '''
+
+# Just before the process first sends "late", it creates the file STALL, and stalls until that is removed.
+STALLED_SEND = """
+#define _GNU_SOURCE
+#include <fcntl.h>
+#include <string.h>
+#include <sys/socket.h>
+#include <unistd.h>
+ssize_t send(int fd, const void *bytes, size_t count, int flags)
+{
+    static int has_stalled;
+
+    if (!has_stalled && memmem(bytes, count, "late", 4) != NULL) {
+        has_stalled = 1;
+        close(open(STALL, O_CREAT | O_WRONLY, 0600));
+        while (access(STALL, F_OK) == 0)
+            usleep(10 * 1000);
+    }
+    return sendto(fd, bytes, count, flags, NULL, 0);
+}
+"""
 
 
 @test
@@ -76,6 +98,48 @@ def a_write_in_flight_says_so_and_is_not_sent_again():
                     assert pair.version == (await store.pair("k")).version == 1
             asyncio.run(main())
     ''')
+
+
+@test
+def an_owner_that_leaves_completes_a_write_on_a_slow_disk():
+    switch, env = disk_with_a_switch(HANGING_WAL)
+    python(OTHER + '''
+        import socket
+        from concurrent.futures import ThreadPoolExecutor
+        from pathlib import Path
+        def metrics():
+            with socket.socket(socket.AF_UNIX) as connection:
+                connection.connect("data/orlop.sock")
+                connection.sendall(b"GET /metrics HTTP/1.0\\r\\nHost: localhost\\r\\n\\r\\n")
+                return connection.makefile().read()
+        owner, switch = other("data"), Path(sys.argv[1])
+        with orlop.Server("data", shared=True) as server, server.client(timeout=120) as store, ThreadPoolExecutor() as pool:
+            watch = store.watch("k")
+            switch.touch()
+            write = pool.submit(store.put, "k", "v")
+            until(lambda: "etcd_server_proposals_pending 1" in metrics(), "the write waits for the disk")
+            owner.stdin.close()
+            time.sleep(0.6)  # longer than open streams may delay a stop
+            switch.unlink()
+            assert write.result() == next(watch).revision and store.pair("k").version == 1
+            assert owner.wait() == 0
+    ''', switch, env=env)
+
+
+@test
+def a_write_that_is_sent_after_its_owner_has_left_goes_to_the_next():
+    stall = f"{folder()}/stall"
+    python(OTHER + '''
+        from concurrent.futures import ThreadPoolExecutor
+        owner = other("data")
+        with orlop.Server("data", shared=True) as server, server.client(timeout=120) as store, ThreadPoolExecutor() as pool:
+            store.put("k", "first")
+            write = pool.submit(store.put, "k", "late")
+            until(lambda: os.path.exists(sys.argv[1]), "the client stalls")
+            leave(owner)
+            os.unlink(sys.argv[1])
+            assert write.result() == store.revision() and store.pair("k").version == 2
+    ''', stall, env=preloaded(STALLED_SEND, STALL=stall))
 
 
 @test

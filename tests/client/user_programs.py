@@ -34,11 +34,11 @@ def complaints(output):
     return [line for line in output.splitlines() if '"msg":"the store has a problem"' not in line]
 
 
-def python(source, *arguments, interpreter=sys.executable):
+def python(source, *arguments, interpreter=sys.executable, env=None):
     """Runs a program that must succeed without a word on standard error, where finalizers and threads report."""
     command = [interpreter, "-c", PRELUDE + textwrap.dedent(source), *map(str, arguments)]
     directory = folder()
-    done = attempt(*command, env={**INSTALLED, "TMPDIR": directory}, cwd=directory)
+    done = attempt(*command, env={**INSTALLED, "TMPDIR": directory, **(env or {})}, cwd=directory)
     expect(done.returncode == 0 and not complaints(done.stderr), f"exit status {done.returncode}: {done.stderr[-1000:]}")
 
 

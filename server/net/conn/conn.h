@@ -62,7 +62,7 @@ struct conn_protocol {
                    size_t limit);         /* appends about `limit` bytes at most; true: there is more */
     void (*after_output)(struct conn *c); /* calls the handlers that may send again */
     void (*shutdown)(struct conn *c);     /* accept no more requests */
-    bool (*cut_off)(struct conn *c);      /* the grace period is over; true: a last response was queued */
+    bool (*cut_off)(struct conn *c);      /* the grace period is over; true: it still has something to send */
 
     bool is_sequential; /* one request at a time, as in HTTP/1; otherwise multiplexed, as in HTTP/2 */
     /* Only if sequential: */

@@ -742,6 +742,20 @@ static void h2_shutdown(struct conn *c)
     conn_mark_dirty(c);
 }
 
+/* A client that has stalled gets the final GOAWAY unasked, because only that tells it which calls it can send again.
+ * A trusted listener serves a shared store, whose owner changes routinely, so its prompt calls finish however slow the
+ * disk is. They have a timeout of their own. */
+static bool h2_cut_off(struct conn *c)
+{
+    struct h2 *h = c->h2;
+    const bool owes_goaway = h->phase == H2_NOTICED;
+    const bool has_responded = h2_http_cut_off(c);
+
+    if (owes_goaway)
+        end_notice(h);
+    return owes_goaway || has_responded || (c->port->grpc->options.trusted && h->working_count > 0);
+}
+
 const struct conn_protocol h2_protocol = {
     .start = h2_start,
     .close = h2_close,
@@ -754,5 +768,5 @@ const struct conn_protocol h2_protocol = {
     .finished = h2_finished,
     .shed = grpc_calls_shed,
     .timer = h2_timer,
-    .cut_off = h2_http_cut_off,
+    .cut_off = h2_cut_off,
 };
