@@ -128,18 +128,20 @@ def an_owner_that_leaves_completes_a_write_on_a_slow_disk():
 
 @test
 def a_write_that_is_sent_after_its_owner_has_left_goes_to_the_next():
+    """The owner has seen nothing of the small write, and the beginning of the large one."""
     stall = f"{folder()}/stall"
-    python(OTHER + '''
+    for padding in 0, 1_000_000:
+        python(OTHER + '''
         from concurrent.futures import ThreadPoolExecutor
         owner = other("data")
         with orlop.Server("data", shared=True) as server, server.client(timeout=120) as store, ThreadPoolExecutor() as pool:
             store.put("k", "first")
-            write = pool.submit(store.put, "k", "late")
+            write = pool.submit(store.put, "k", "." * int(sys.argv[2]) + "late" * 2)
             until(lambda: os.path.exists(sys.argv[1]), "the client stalls")
             leave(owner)
             os.unlink(sys.argv[1])
             assert write.result() == store.revision() and store.pair("k").version == 2
-    ''', stall, env=preloaded(STALLED_SEND, STALL=stall))
+        ''', stall, padding, env=preloaded(STALLED_SEND, STALL=stall))
 
 
 @test

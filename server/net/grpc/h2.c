@@ -742,7 +742,23 @@ static void h2_shutdown(struct conn *c)
     conn_mark_dirty(c);
 }
 
-/* A client that has stalled gets the final GOAWAY unasked, because only that tells it which calls it can send again.
+/* True: there was one. */
+static bool refuse_incomplete_requests(struct h2 *h)
+{
+    bool any = false;
+
+    LIST_EACH(it, &h->calls) {
+        struct grpc_call *call = LIST_ENTRY(it, struct grpc_call, link);
+
+        if (call->method != NULL && call->method->kind == GRPC_UNARY && !call->has_message && !call->finished) {
+            grpc_call_reset(call, NGHTTP2_REFUSED_STREAM);
+            any = true;
+        }
+    }
+    return any;
+}
+
+/* A client that has stalled learns which calls it can send again: those after the final GOAWAY, and those refused.
  * A trusted listener serves a shared store, whose owner changes routinely, so its prompt calls finish however slow the
  * disk is. They have a timeout of their own. */
 static bool h2_cut_off(struct conn *c)
@@ -750,10 +766,11 @@ static bool h2_cut_off(struct conn *c)
     struct h2 *h = c->h2;
     const bool owes_goaway = h->phase == H2_NOTICED;
     const bool has_responded = h2_http_cut_off(c);
+    const bool has_refused = refuse_incomplete_requests(h);
 
     if (owes_goaway)
         end_notice(h);
-    return owes_goaway || has_responded || (c->port->grpc->options.trusted && h->working_count > 0);
+    return owes_goaway || has_responded || has_refused || (c->port->grpc->options.trusted && h->working_count > 0);
 }
 
 const struct conn_protocol h2_protocol = {
