@@ -26,7 +26,9 @@ def steps_of(site, page, section):
     return step
 
 
-def raise_corrupt(site, member_id):
+def raise_corrupt(site, name):
+    """Without a name, the alarm is that of a cluster in which no majority agrees."""
+    member_id = int(re.search(rf"(\w+), started, {name}", site.shell("orlopctl member list | cat"))[1], 16) if name else 0
     connection = site.machine("m1").connect_to_member()
     connection.request("POST", "/v3/maintenance/alarm", json.dumps({"action": "ACTIVATE", "alarm": "CORRUPT", "memberID": member_id}))
     expect_equal(connection.getresponse().status, 200, "the status of the request for the alarm")
@@ -42,14 +44,14 @@ def copy_data(source, target, mount_point=""):
 @procedure(on=ManagedSite)
 def end_the_corrupt_alarm_and_replace_stolen_keys(site):
     set_up(site)
-    raise_corrupt(site, int(re.search(r"(\w+), started, m3", site.shell("orlopctl member list | cat"))[1], 16))
+    raise_corrupt(site, "m3")
     step = steps_of(site, CORRUPT, "The CORRUPT alarm")
     for number, name in enumerate(("m3", "m3", "m1", "m3", "m1"), 1):
         step(number, name)
     put(site, "greeting", "repaired")
     expect_cluster(site, SERVERS, "repaired")
 
-    raise_corrupt(site, 0)
+    raise_corrupt(site, None)
     finding = await_finding(site.machine("m1"), "alarm_corrupt")
     expect("no majority agrees" in finding["what"], str(finding))
     step = steps_of(site, CORRUPT, "If no majority agrees")
@@ -108,7 +110,16 @@ def choose_one_of_two_clusters_and_recover_from_a_lost_disk(site):
     copy_data(lost, site.machine("m4"))
     site.machine("m4").write("/root/recovery.txt", recovery_file)
     site.shell("/opt/orlop/orlopctl init --recover recovery.txt", "m4")
-    expect_cluster(site, ["m4"], "newest")
+    site.shell("orlopctl join TOKEN", "m1")
+    expect_cluster(site, ["m1", "m4"], "newest")
+
+    raise_corrupt(site, "m1")
+    expect("no quorum without it" in await_finding(site.machine("m4"), "alarm_corrupt")["what"], "the alarm has other advice")
+    step = steps_of(site, CORRUPT, "If the others have no quorum")
+    for number in 1, 2:
+        step(number, "m4")
+    expect_equal(site.shell("orlopctl alarm list | cat"), "", "the alarms after the restore")
+    expect_cluster(site, ["m1", "m4"], "newest")
 
 
 @procedure(on=ManagedSite)

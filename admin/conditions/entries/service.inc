@@ -159,7 +159,9 @@ CONDITION(ALARM_CORRUPT_WITH_AUTO_JOIN, "alarm_corrupt", BAD, ALARM,
 CONDITION(ALARM_CORRUPT_WHILE_NEEDED, "alarm_corrupt", BAD, ALARM,
     "alarm CORRUPT: its data differs from that of the other members, and they have no quorum without it",
     STEP("Keep its data for now. Bring any other members back, and run doctor again. If there are only two, restore both "
-         "from a snapshot of the other one."))
+         "from a snapshot of the other one.")
+    INIT("Keep its data for now. Bring any other members back, and run doctor again. If there are only two, run "
+         "`orlopctl snapshot save FILE` on the other server, and then `orlopctl restore --whole-cluster FILE` there."))
 CONDITION(ALARM_CORRUPT_ALONE, "alarm_corrupt", BAD, ALARM,
     "alarm CORRUPT: its data is in doubt, and no other member has a copy",
     STEP("If you trust its data, run `orlopctl alarm disarm`. Otherwise restore a backup from before the alarm."))
