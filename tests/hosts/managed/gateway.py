@@ -9,7 +9,7 @@ from pathlib import Path
 from testlib import (ETCDCTL, RELEASES, VERSIONS, attempt, ended, expect, expect_equal, finish, free_port, released, spawn, started, test,
                      until)
 from testlib.disks import HANGING_WAL, disk_with_a_switch
-from testlib.host import Host, cluster, form_cluster
+from testlib.host import TEMPORARY_FILES, Host, cluster, form_cluster
 
 
 class Gateway:
@@ -119,7 +119,7 @@ def a_connection_waits_for_the_only_member_wherever_that_listens_next():
 def a_member_of_a_replaced_history_gets_no_client():
     """The copy of b's directory still lists a, which has the same CA after the restore."""
     (a, b), stale = cluster(2), Host("b")
-    shutil.copytree(b.files, stale.files)
+    shutil.copytree(b.files, stale.files, ignore=TEMPORARY_FILES)
     gateway = Gateway(stale)
     a.ctl("snapshot", "save", a.root / "saved.db")
     b.ctl("leave", "--yes")

@@ -4,7 +4,7 @@ import shutil
 from pathlib import Path
 
 from testlib import Bucket, Clock, expect, expect_equal, folder, preloaded, run, test, until, wait_backed_up
-from testlib.host import Host, cluster
+from testlib.host import TEMPORARY_FILES, Host, cluster
 
 FULL_ETC = """
 #define _GNU_SOURCE
@@ -119,7 +119,7 @@ def a_revocation_holds_on_a_full_disk_and_locks_no_server_out():
     c.refuses("revoked", "join", f"{token.rpartition(':')[0]}:{b.address}", *c.identity())
     await_finding(a, "No space left")
     full.unlink()
-    shutil.copytree(b.files, lost, dirs_exist_ok=True)
+    shutil.copytree(b.files, lost, ignore=TEMPORARY_FILES, dirs_exist_ok=True)
     k3s, peer = (run("openssl", "x509", "-noout", "-serial", "-in", lost / f"{name}.crt").strip().split("=")[1] for name in ("k3s", "peer"))
     b.refuses("cannot be revoked", "cert", "revoke", peer)
     a.ctl("cert", "revoke", k3s)

@@ -5,7 +5,7 @@ import shutil
 from shared_settings import await_finding
 from testlib import expect, expect_equal, folder, test, until, wait_backed_up
 from testlib.findings import advised, findings
-from testlib.host import Host, cluster
+from testlib.host import TEMPORARY_FILES, Host, cluster
 
 
 def stopped_cluster(size):
@@ -44,7 +44,7 @@ def new_keys_stop_an_old_server_until_it_joins():
 
 def with_settings_of(host):
     clone = Host(host.name)
-    shutil.copytree(host.files, clone.files)
+    shutil.copytree(host.files, clone.files, ignore=TEMPORARY_FILES)
     settings = (host.files / "member.env").read_text()
     (clone.files / "member.env").write_text(settings.replace(host.address, clone.address).replace(str(host.root), str(clone.root)))
     return clone

@@ -30,6 +30,8 @@ DROP_IN = "etc/rancher/k3s/config.yaml.d/zz-orlop.yaml"
 K3S = "var/lib/rancher/k3s/server"
 # A host has OpenSSL's defaults, not this machine's settings. A preference for P-384 would triple the cost of a handshake.
 STOCK_OPENSSL = {"OPENSSL_CONF": "/dev/null"}
+# For a copy of the files of a running member, which renames its temporary files at any time.
+TEMPORARY_FILES = shutil.ignore_patterns("*.part??????")
 
 
 def new_address() -> str:
