@@ -759,8 +759,8 @@ static bool refuse_incomplete_requests(struct h2 *h)
 }
 
 /* A client that has stalled learns which calls it can send again: those after the final GOAWAY, and those refused.
- * A trusted listener serves a shared store, whose owner changes routinely, so its prompt calls finish however slow the
- * disk is. They have a timeout of their own. */
+ * A trusted listener serves a shared store, whose owner changes routinely, so it waits for its prompt calls. They
+ * have a timeout of their own. */
 static bool h2_cut_off(struct conn *c)
 {
     struct h2 *h = c->h2;
