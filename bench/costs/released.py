@@ -11,7 +11,7 @@ from collections.abc import Iterator
 from dataclasses import replace
 
 from lib.report import table
-from lib.servers import PROGRAMS, say, scratch
+from lib.servers import PROGRAMS, build_facts, say, scratch
 from search.pair import REST_S, Side, job_of
 from search.scenarios import Effect, Work, conditional, fixed, update
 from search.stores import ALL, OBJECTS, Store, one, quiet_prefix, under
@@ -74,7 +74,8 @@ def instructions(kind: str, store: Store) -> dict[str, float]:
 
 
 def release_program() -> str:
-    return f"{released(RELEASES[-1])}/orlop"
+    """It has the same RocksDB as this build, because a slower one would hide a regression."""
+    return released(RELEASES[-1], ",".join(build_facts("buildoptions")["pkg_config_path"]["value"])) + "/orlop"
 
 
 def beside_release(other: str | None) -> list[str]:

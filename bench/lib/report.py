@@ -4,7 +4,7 @@ import re
 import subprocess
 from collections.abc import Callable, Iterable, Mapping, Sequence
 
-from lib.servers import PROGRAMS, median, say
+from lib.servers import PROGRAMS, build_facts, median, say
 
 
 def figure(value: float | str) -> str:
@@ -43,5 +43,6 @@ def measured_on() -> str:
         model = re.search(r"model name\s*: (.*)", f.read())
     with open("/proc/meminfo") as f:
         memory = int(f.read().split()[1]) // (1 << 20)
-    return (f"Measured with orlop {version('orlop')} and etcd {version('etcd')}, on {os.cpu_count()} CPUs"
+    rocksdb = build_facts("dependencies")["rocksdb"]["version"].partition("-")[0]  # without Debian's revision
+    return (f"Measured with orlop {version('orlop')} on RocksDB {rocksdb} and etcd {version('etcd')}, on {os.cpu_count()} CPUs"
             f" ({model.group(1) if model else 'unknown'}) with {memory} GiB and Linux {'.'.join(os.uname().release.split('.')[:2])}.")

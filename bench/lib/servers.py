@@ -11,6 +11,7 @@ import sys
 import tempfile
 import time
 import urllib.request
+from typing import Any
 
 ROOT = os.path.abspath(os.path.join(__file__, "../../.."))
 BUILD = os.environ.get("BUILD", os.path.join(ROOT, "build"))
@@ -25,6 +26,12 @@ REST_S = 10
 def scratch() -> tempfile.TemporaryDirectory[str]:
     """A directory on the disk that is measured."""
     return tempfile.TemporaryDirectory(prefix="bench-", dir=BENCH_DIR)
+
+
+def build_facts(kind: str) -> dict[str, dict[str, Any]]:
+    """Meson's "dependencies" or "buildoptions" of the measured build, by name."""
+    with open(f"{BUILD}/meson-info/intro-{kind}.json") as f:
+        return {entry["name"]: entry for entry in json.load(f)}
 
 
 def go_program(name: str) -> str:

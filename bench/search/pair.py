@@ -161,6 +161,8 @@ class Pair:
                 for meter in meters:
                     meter.run(job, rounds)
                 rounds = 0 if work.effect >= Effect.DELETES else next_rounds(scenario, [meter.read() for meter in meters], enough_s)
+            if scenario.defragments_etcd:
+                self.etcd.driver.require({"clients": [[("Maintenance.Defragment", {})]]})
             self.on_both(lambda side: side.await_rest(REST_S[work.effect]))
             return meters[0].read(), meters[1].read()
 

@@ -5,7 +5,21 @@ from dataclasses import dataclass, field, replace
 from enum import IntEnum
 from typing import Any
 
-from search.stores import ALL, LEASE_TTL_S, OBJECTS, QUIET_PREFIXES, Call, Request, Store, draw_store, encoded, one, quiet_prefix, under
+from search.stores import (
+    ALL,
+    LEASE_TTL_S,
+    OBJECTS,
+    QUIET_PREFIXES,
+    Call,
+    MixedStore,
+    Request,
+    Store,
+    draw_store,
+    encoded,
+    one,
+    quiet_prefix,
+    under,
+)
 
 RESPONSE_BYTES_MAX = 100 << 20  # for all clients of a round together
 EVENTS_MAX, KEY_BYTES = 150000, 64
@@ -36,6 +50,7 @@ class Scenario:
     store: Store
     work: Work
     restarted: bool = False  # both servers, just before its only round
+    defragments_etcd: bool = False  # after the work, because only that returns its disk space
 
 
 @dataclass(frozen=True)
@@ -332,7 +347,7 @@ def known_losses() -> dict[str, Scenario]:
         list_old=fixed("list everything at an old revision", "pages", under(ALL) | {"limit": 500, "revision": s.revision - 10000}),
         watch_one_key=Work("a watch of one key from revision 1", streams=[[one(s.key(7)) | {"start_revision": 1}]]),
         hashkv=fixed("HashKV", "Maintenance.HashKV", {}),
-        compact_physical=fixed("a physical compaction", "KV.Compact", {"revision": s.revision, "physical": True}, effect=Effect.COMPACTS),
+        compact_physical=physical_compaction("a physical compaction", s),
     ) | named(queue, queue_first=fixed("the first key of a queue, after 50,000 deletes", "KV.Range", under(OBJECTS) | {"limit": 1}))
 
 
@@ -352,12 +367,18 @@ def scattered_reads() -> dict[str, Scenario]:
     return named(store, **{name: replace(work, text=f"{work.text}, each object updated once") for name, work in works.items()})
 
 
+def physical_compaction(text: str, store: Store) -> Work:
+    return fixed(text, "KV.Compact", {"revision": store.revision, "physical": True}, effect=Effect.COMPACTS)
+
+
 def large_upkeep() -> dict[str, Scenario]:
     delete = fixed("delete 100,000 keys of 700 bytes beside a watch with prev_kv", "KV.DeleteRange", under(OBJECTS), effect=Effect.DELETES)
+    mixed = MixedStore(20000, 4096, updates=20000, updated_once=True, shuffled=True, deleted=0.5, deleted_where="scattered")
     large = Store(25, 1000000, updates=23, groups=2, values="random")
-    return named(Store(100000, 700, shuffled=True), delete_watched=replace(delete, streams=[[under(quiet_prefix(0)) | {"prev_kv": True}]])
-                 ) | named(large, compact_large=fixed("a physical compaction of values of 1 MB", "KV.Compact",
-                                                      {"revision": large.revision, "physical": True}, effect=Effect.COMPACTS))
+    found = named(Store(100000, 700, shuffled=True), delete_watched=replace(delete, streams=[[under(quiet_prefix(0)) | {"prev_kv": True}]]))
+    found |= named(mixed, compact_mixed=physical_compaction("a physical compaction of a mixed store", mixed))
+    found |= named(large, compact_large=physical_compaction("a physical compaction of values of 1 MB", large))
+    return found | {"compact-defragment": replace(found["compact-large"], id="compact-defragment", defragments_etcd=True)}
 
 
 KUBERNETES = kubernetes()

@@ -30,7 +30,8 @@ class Row:
     @property
     def text(self) -> str:
         work = self.scenario.work
-        return work.text + f", {work.clients} clients" * (work.clients > 1) + ", just restarted" * self.scenario.restarted
+        return (work.text + f", {work.clients} clients" * (work.clients > 1) + ", just restarted" * self.scenario.restarted
+                + ", and etcd's defragmentation" * self.scenario.defragments_etcd)
 
     @property
     def fault(self) -> str:
@@ -93,7 +94,8 @@ def run_store(scenarios: Sequence[Scenario], repeat_above: float) -> list[Row]:
 
 def run_all(scenarios: Sequence[Scenario], repeat_above: float = 1) -> list[Row]:
     """With `repeat_above` 0, every scenario is repeated."""
-    return [row for _, group in itertools.groupby(scenarios, lambda s: s.store) for row in run_store(list(group), repeat_above)]
+    groups = itertools.groupby(scenarios, lambda s: (s.store, s.defragments_etcd))
+    return [row for _, group in groups for row in run_store(list(group), repeat_above)]
 
 
 def worst(rows: Sequence[Row], title: str, key: Callable[[Row], float], count: int) -> list[str]:

@@ -106,6 +106,31 @@ class Store:
                 [("KV.Compact", {"revision": self.compact_revision, "physical": True})] if self.compacted else []]
 
 
+@dataclass(frozen=True)
+class MixedStore(Store):
+    """The objects are followed by the versions of one small key, small keys that are deleted again, and the versions of a large key."""
+    small_versions: int = 20000
+    deleted_small_keys: int = 50000
+    large_versions: int = 200
+
+    def __str__(self) -> str:
+        return (f"{super().__str__()}, {self.small_versions:,} versions of one key, {self.deleted_small_keys:,} deleted small keys,"
+                f" {self.large_versions} versions of 1 MB")
+
+    @property
+    def revision(self) -> int:
+        return super().revision + self.small_versions + 2 * self.deleted_small_keys + self.large_versions
+
+    def writes(self) -> list[list[Call]]:
+        rng, small, large = random.Random(1), replace(self, value_bytes=100), replace(self, value_bytes=1000000)
+        events = [f"{ALL}events/default/event-{rng.getrandbits(64):016x}" for _ in range(self.deleted_small_keys)]
+        return [*super().writes(),
+                [("KV.Put", small.put(f"{ALL}leases/leader", rng)) for _ in range(self.small_versions)],
+                [("KV.Put", small.put(key, rng)) for key in events],
+                [("KV.DeleteRange", one(key)) for key in events],
+                [("KV.Put", large.put(f"{ALL}configmaps/large", rng)) for _ in range(self.large_versions)]]
+
+
 def draw_store(seed: int) -> Store:
     rng = random.Random(f"store {seed}")
     value_bytes = rng.choice((16, 256, 1000, 2000, 4096, 4096, 16 << 10, 128 << 10, 1000000))

@@ -17,20 +17,20 @@ RELEASES = tuple(VERSIONS.values())
 BUILT_RELEASES = RELEASES if RELEASE_TIER else RELEASES[-1:]
 
 
-def released(commit: str) -> str:
-    """The build directory of a release. Its parent directory holds the release's source."""
+def released(commit: str, pkg_config_path: str = "") -> str:
+    """The build directory of a release. Its parent directory holds the release's source. `pkg_config_path` selects other libraries."""
     if commit in RELEASES and commit not in BUILT_RELEASES:
         skip(f"release tier: needs a build of {commit}; set RELEASE_TIER=1")
     CACHE.mkdir(parents=True, exist_ok=True)
-    tree = CACHE / f"release-{commit}"
+    tree = CACHE / (f"release-{commit}" + (f"-{hashlib.sha256(pkg_config_path.encode()).hexdigest()[:16]}" if pkg_config_path else ""))
     with open(CACHE / f"release-{commit}.lock", "w") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)  # parts run in parallel
         if not (tree / "complete").exists():
-            _build(commit, tree)
+            _build(commit, tree, pkg_config_path)
     return str(tree / "build")
 
 
-def _build(commit: str, tree: Path) -> None:
+def _build(commit: str, tree: Path, pkg_config_path: str) -> None:
     expect(attempt("git", "-C", ROOT, "cat-file", "-e", commit + "^{commit}").returncode == 0,
            f"this clone lacks the released commit {commit}: run git fetch --unshallow")
     print(f"building release {commit}", flush=True)
@@ -40,7 +40,8 @@ def _build(commit: str, tree: Path) -> None:
     run("tar", "-xf", "source.tar", cwd=tree)
     (tree / "source.tar").unlink()
     env = {"CCACHE_BASEDIR": str(tree), "CCACHE_NOHASHDIR": "1"}
-    run("meson", "setup", "build", "--buildtype=release", "-Db_ndebug=false", cwd=tree, env=env, seconds=600)
+    libraries = [f"-Dpkg_config_path={pkg_config_path}"] if pkg_config_path else []
+    run("meson", "setup", "build", "--buildtype=release", "-Db_ndebug=false", *libraries, cwd=tree, env=env, seconds=600)
     run("ninja", "-C", "build", "orlop", "orlopctl", "orloputl", "tests/unit/embedded_test", cwd=tree, env=env, seconds=3000)
     (tree / "complete").touch()
 
