@@ -168,6 +168,10 @@ func (p *printer) scalar(m protoreflect.Message, f protoreflect.FieldDescriptor,
 	if idFields[name] && p.members[v.Uint()] {
 		return "of this cluster" // the spread has made sure that it is that of the member asked
 	}
+	// Go's protobuf library writes one or two spaces between the fields of an alarm, chosen per build.
+	if name == "etcdserverpb.StatusResponse.errors" {
+		return strconv.Quote(strings.Replace(v.String(), "  alarm:", " alarm:", 1))
+	}
 	switch f.Kind() {
 	case protoreflect.BytesKind:
 		return blob(v.Bytes())

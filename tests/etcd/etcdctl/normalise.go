@@ -30,6 +30,8 @@ var setAside = []struct {
 	{regexp.MustCompile(`"ts":"[^"]+"`), `"ts":"TIME"`},
 	{regexp.MustCompile(`etcd-endpoints://0x[0-9a-f]+/`), `etcd-endpoints://POINTER/`},
 	{regexp.MustCompile(`LocalAddr: '[^']+'`), `LocalAddr: 'ADDRESS'`},
+	// Go's protobuf library writes one or two spaces between the fields of an alarm, chosen per build.
+	{regexp.MustCompile(`(memberID:\S+)  alarm:`), `$1 alarm:`},
 	// The keys of lock and elect end in the id of a lease that etcdctl grants itself.
 	{regexp.MustCompile(`(mutex|office)/[0-9a-f]{12,16}`), `$1/LEASE`},
 }
