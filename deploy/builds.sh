@@ -19,9 +19,9 @@ configure() {
     bundled) options+=(--buildtype=release "-Dpkg_config_path=$(bundled_rocksdb)/pkgconfig") ;;
     failpoints) options+=(--buildtype=release -Dfailpoints=true -Dtests=disabled) ;;
     debug) options+=(--buildtype=debug) ;;
-    # The sanitizers' reports need only line numbers, which every build has. -O1 would cost the tests more time than it saves the compiler.
+    # The sanitizers' reports need only line numbers, which every build has. With ASan, -O1 would cost the tests more time than it saves.
     asan) options+=(-Ddebug=false "-Db_sanitize=address,undefined" -Dtests=enabled) ;;
-    tsan) options+=(-Ddebug=false -Db_sanitize=thread -Dtests=enabled) ;;
+    tsan) options+=(-Ddebug=false -Doptimization=1 -Db_sanitize=thread -Dtests=enabled) ;; # its few tests take less than the compiler
     coverage)
         # The counters are mapped from a file, so that those of a killed server count too.
         options+=(--buildtype=release -Doptimization=1 -Dtests=enabled -Dc_link_args=-fprofile-instr-generate

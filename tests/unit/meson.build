@@ -152,7 +152,8 @@ if criterion_dep.found()
     foreach t : unit_tests
         name = fs.stem(t[0])
         test(name, executable(name, t[0], link_whole: support_lib, dependencies: t[1] + [criterion_dep, test_lib_dep],
-            c_args: ['-Wno-missing-prototypes', '-Wno-shadow', '-Wno-conversion']),
+            c_args: ['-Wno-missing-prototypes', '-Wno-shadow', '-Wno-conversion'],
+            override_options: ['optimization=g']), # halves the time to compile them; the libraries stay optimised
             suite: t[0].startswith('storage/') ? ['unit', 'storage'] : 'unit', timeout: 300, args: ['--jobs', '1'])
     endforeach
 endif
