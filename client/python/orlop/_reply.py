@@ -67,17 +67,16 @@ def _check(reply: Any) -> None:
 
 
 def _result(reply: Any, operation: Operation, revision: int) -> Result:
-    if isinstance(operation, Put) and not operation.previous:  # a transaction may have thousands, whose responses say nothing
-        return Result(revision, [], 0, False, True, [])
     if not isinstance(operation, Txn):
         return Result(revision, _pairs(reply), lib.orlop_count(reply), lib.orlop_more(reply), True, [])
     succeeded = lib.orlop_succeeded(reply)
-    results = []
-    for i, nested in enumerate(operation.then if succeeded else operation.otherwise):
-        if not (answer := lib.orlop_answer(reply, i)):
-            raise Error(constants["ORLOP_INTERNAL"], "the transaction response is incomplete")
-        results.append(_result(answer, nested, revision))
-    return Result(revision, [], 0, False, succeeded, results)
+    branch = operation.then if succeeded else operation.otherwise
+    if branch and not lib.orlop_answer(reply, len(branch) - 1):
+        raise Error(constants["ORLOP_INTERNAL"], "the transaction response is incomplete")
+    written = Result(revision, [], 0, False, True, [])  # a transaction may have thousands of puts, whose responses say nothing
+    return Result(revision, [], 0, False, succeeded,
+                  [written if isinstance(nested, Put) and not nested.previous else _result(lib.orlop_answer(reply, i), nested, revision)
+                   for i, nested in enumerate(branch)])
 
 
 class _Reply:
