@@ -199,6 +199,7 @@ struct kv_source {
     const struct kv_snapshot *snapshot; /* the view's, or NULL: newest */
     struct kv_overlay *overlay;         /* the run's, or NULL */
     bool fences_busy;                   /* they are being changed or compared, so they cannot confirm a new gap */
+    bool bypasses_cache;                /* its scans add no blocks of `latest` to the cache */
 };
 
 static inline struct kv_source kv_view_source(struct kv_view *v)

@@ -667,8 +667,9 @@ err_t kv_txn_range(struct kv_txn *t, struct kv_range range, int64_t rev, size_t 
                    struct kv_pairs *out, int64_t *count)
 {
     struct pair_list list = {.values = values, .arena = arena};
-    err_t err = kv_txn_visit(
-        t, range, rev, &(struct kv_visit){.limit = limit, .values = values, .each = list_push, .ctx = &list}, count);
+    const struct kv_visit visit = {
+        .limit = limit, .values = values, .each = list_push, .ctx = &list, .is_last_read = true};
+    err_t err = kv_txn_visit(t, range, rev, &visit, count);
 
     if (err == OK)
         *out = list.pairs;

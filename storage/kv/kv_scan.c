@@ -140,10 +140,13 @@ struct kv_iter *kv_versions_iter(const struct kv_source *from, struct bytes lowe
 
 void kv_scan_init(struct kv_scan *c, struct kv_source from, struct kv_range range, int64_t rev, bool values)
 {
+    const struct kv_backend_ops *ops = kv_ops(from.store);
+
     *c = (struct kv_scan){.from = from, .rev = rev, .values = values};
     if (!kv_range_bounds(range, &c->bounds, &c->lower, &c->upper))
         return; /* an empty range has no iterator */
-    c->latest = kv_ops(from.store)->iter_new(from.store->backend, from.snapshot, KV_LATEST, c->lower, c->upper);
+    c->latest = (from.bypasses_cache ? ops->iter_once : ops->iter_new)(from.store->backend, from.snapshot, KV_LATEST,
+                                                                       c->lower, c->upper);
     if (from.overlay != NULL) {
         kv_overlay_sorted(from.overlay);
         c->overlay_at = kv_overlay_first(from.overlay, c->lower);

@@ -160,7 +160,8 @@ MUST_CHECK err_t kv_txn_put(struct kv_txn *t, struct bytes key, struct bytes val
 MUST_CHECK err_t kv_txn_delete(struct kv_txn *t, struct bytes key, struct arena *arena, struct kv_pair *prev);
 /* Keys (and pairs) of a range in key order, as the txn sees them now, at most `limit` (0 = all).
  * With rev > 0: as of that revision (<= current; ERR_COMPACTED, ERR_FUTURE_REV). `values` false:
- * the value may be left empty for speed. *count is the number of keys in the whole range. */
+ * the value may be left empty for speed. *count is the number of keys in the whole range. It is meant for keys
+ * that are about to be deleted; see `is_last_read` below. */
 struct kv_pairs {
     struct kv_pair *items; /* in the arena */
     size_t count;
@@ -178,6 +179,7 @@ struct kv_visit {
     const bool *enough; /* optional: `each` sets it to end the visit */
     /* Begins with the last keys: the range is visited in parts, each in ascending order, and ends only between parts. */
     bool from_end;
+    bool is_last_read; /* the keys are about to be deleted, so a long visit caches none of them */
     /* Optional, for a thread that must not block: bytes that may still be read. ERR_BUSY when it has become negative. */
     int64_t *budget;
 };

@@ -1,10 +1,14 @@
 /* Visits of a range, of a view or of the open run: a scan that stops as early as its caller allows, and the range's count. */
 #include "storage/kv/kv_private.h"
 
-enum { ROW_COST_BYTES = 512 }; /* stepping to a row takes about as long as reading this much */
+enum {
+    ROW_COST_BYTES = 512, /* stepping to a row takes about as long as reading this much */
+    /* Fewer keys share much of their blocks with their neighbours, and are checked by reading them again (kv_expect.c). */
+    UNCACHED_KEYS_MIN = 4 * KV_FENCE_KEYS,
+};
 
 struct visitor {
-    const struct kv_source *from;
+    struct kv_source from;
     const struct kv_visit *v;
     int64_t rev;
     int64_t visited;
@@ -30,7 +34,7 @@ static err_t visit_part(struct visitor *t, struct kv_range part, bool may_stop)
     struct kv_pair pair;
     err_t err;
 
-    kv_scan_init_checked(&scan, *t->from, part, t->rev, t->v->values);
+    kv_scan_init_checked(&scan, t->from, part, t->rev, t->v->values);
     while ((err = kv_scan_next(&scan, &pair)) == OK && (err = visit_pair(t, &pair)) == OK &&
            !(may_stop && has_enough(t)))
         ;
@@ -67,9 +71,10 @@ static bool is_over_budget(const struct kv_visit *v, const struct kv_count_root 
 
 static err_t visit_bounds(struct visitor *t, struct bytes lower, struct bytes upper)
 {
-    struct kv_count_root *counts = kv_source_counts(t->from);
+    struct kv_count_root *counts = kv_source_counts(&t->from);
     err_t err;
 
+    t->from.bypasses_cache = t->v->is_last_read && kv_count_at_least(counts, lower, upper) >= UNCACHED_KEYS_MIN;
     if (is_over_budget(t->v, counts, lower, upper)) {
         *t->v->budget = -1;
         err = ERR_BUSY;
@@ -85,7 +90,7 @@ static err_t visit_bounds(struct visitor *t, struct bytes lower, struct bytes up
 err_t kv_visit_source(const struct kv_source *from, struct kv_range range, int64_t rev, const struct kv_visit *v,
                       int64_t *count)
 {
-    struct visitor t = {.from = from, .v = v, .rev = rev};
+    struct visitor t = {.from = *from, .v = v, .rev = rev};
     struct buf bounds = {0};
     struct bytes lower, upper;
     const err_t err = kv_range_bounds(range, &bounds, &lower, &upper) ? visit_bounds(&t, lower, upper) : ERR_NOT_FOUND;

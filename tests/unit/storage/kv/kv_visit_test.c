@@ -304,3 +304,47 @@ Test(kv_visit, changes_by_key_are_those_of_the_range_or_are_refused)
     cr_expect_eq(found.count, 0);
     world_free(w);
 }
+
+static const struct kv_backend_ops *real_ops;
+static int uncached_iterators;
+
+static struct kv_iter *counted_iter_once(struct kv_backend *b, const struct kv_snapshot *snap, enum kv_table t,
+                                         struct bytes lower, struct bytes upper)
+{
+    uncached_iterators++;
+    return real_ops->iter_once(b, snap, t, lower, upper);
+}
+
+/* Reads the first `count` keys, as a delete does. */
+static void read_to_delete(struct world *w, int count)
+{
+    char first[KEY_BYTES], end[KEY_BYTES];
+    const struct kv_range range = {key_of(w, 0, first), key_of(w, count, end)};
+    struct arena arena = {0};
+    struct kv_pairs pairs;
+    struct kv_txn t;
+
+    kv_run_begin(w->store);
+    kv_txn_begin(w->store, &t);
+    cr_assert_eq(kv_txn_range(&t, range, 0, 0, true, &arena, &pairs, NULL), OK);
+    cr_assert_eq(pairs.count, count);
+    kv_txn_end(&t);
+    commit(w);
+    arena_deinit(&arena);
+}
+
+Test(kv_visit, only_a_large_delete_bypasses_the_block_cache)
+{
+    struct world *w = world_new(1);
+    struct kv_backend_ops ops = *w->backend->ops;
+
+    write_run(w, 0, KEYS, false);
+    real_ops = w->backend->ops;
+    ops.iter_once = counted_iter_once;
+    w->backend->ops = &ops;
+    read_to_delete(w, 100);
+    cr_assert_eq(uncached_iterators, 0);
+    read_to_delete(w, KEYS);
+    cr_assert_gt(uncached_iterators, 0);
+    world_free(w);
+}
