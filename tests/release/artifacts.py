@@ -117,7 +117,8 @@ def the_libraries_under_the_lgpl_are_declared_and_come_with_their_source():
     wheel = zipfile.ZipFile(artifact(f"*_{CPUS[NATIVE]}.whl"))
     (metadata,) = (wheel.read(name).decode() for name in wheel.namelist() if name.endswith("/METADATA"))
     expect(re.search(r"^License: Apache-2.0 AND .*LGPL-2.1-or-later", metadata, re.M), metadata[:500])
-    listed = re.findall(r"^(\S+) +(\S+) +LGPL-", Path(programs(NATIVE), "THIRD-PARTY-LICENSES").read_text(), re.M)
+    table = Path(programs(NATIVE), "THIRD-PARTY-LICENSES").read_text().partition("\n========")[0]  # the licences' texts follow
+    listed = re.findall(r"^(\S+) +(\S+) +LGPL-", table, re.M)
     with tarfile.open(artifact("*-lgpl-sources.tar")) as sources:
         packed = [(name, sources.extractfile(f"{name}/debian/changelog").readline().decode().split()[1].strip("()")) for name, _ in listed]
     expect(listed and packed == listed, f"the programs contain {listed}, and the sources are {packed}")
