@@ -2,6 +2,7 @@
 
 #include <stdio.h>
 
+#include "base/min.h"
 #include "server/node/health/node_proofs.h"
 #include "server/node/node_private.h"
 #include "server/node/witness/node_witness.h"
@@ -19,9 +20,9 @@ struct readiness {
         uint64_t ask_id; /* 0: it was answered */
         uint64_t
             room_until_ms; /* it has said that it is sound. An election makes it say otherwise, so only time ends this */
-        uint64_t full_until_ms; /* it has said that its disk is full */
-        uint64_t sound_ms;      /* when it said that it is sound; 0: it has said otherwise */
-    } voters[RAFT_VOTERS_MAX];  /* as in the configuration */
+        uint64_t full_ms;  /* when it said that its disk is full; 0: it has said otherwise */
+        uint64_t sound_ms;     /* when it said that it is sound; 0: it has said otherwise */
+    } voters[RAFT_VOTERS_MAX]; /* as in the configuration */
 };
 
 static struct readiness *readiness_of(const struct node *n)
@@ -143,10 +144,15 @@ static bool leaves_quorum(const struct node *n, size_t missing)
     return 2 * missing < n->conf.voter_count + (node_needs_witness(n) ? 1u : 0u);
 }
 
+/* A member that restarts or reopens its database with room does not take back what it has said. So its word lasts only as
+ * long as its connection. */
 static bool is_full(const struct node *n, size_t voter)
 {
-    return n->conf.voters[voter] == n->o.member_id ? stage_disk_full(n->o.stage)
-                                                   : n->now_ms < readiness_of(n)->voters[voter].full_until_ms;
+    const uint64_t id = n->conf.voters[voter], said_ms = readiness_of(n)->voters[voter].full_ms;
+
+    if (id == n->o.member_id)
+        return stage_disk_full(n->o.stage);
+    return said_ms != 0 && n->now_ms - said_ms < min_u64(ANSWER_LASTS_MS, node_connected_ms(n, id));
 }
 
 static bool is_down(const struct node *n, size_t voter)
@@ -196,7 +202,7 @@ static void note_disk_of_sender(struct node *n, struct bytes body)
 {
     for (size_t i = 0; i < n->conf.voter_count && body.len >= QUESTION_BYTES; i++)
         if (n->conf.voters[i] == be64_decode(body.data))
-            readiness_of(n)->voters[i].full_until_ms = body.data[8] == 1 ? n->now_ms + ANSWER_LASTS_MS : 0;
+            readiness_of(n)->voters[i].full_ms = body.data[8] == 1 ? n->now_ms : 0;
 }
 
 void node_readiness_asked(struct node *n, struct node_asked *a, struct bytes body)

@@ -122,6 +122,20 @@ def a_full_member_keeps_its_margin_while_another_one_is_dead():
 
 
 @test
+def a_member_that_restarts_with_room_no_longer_counts_as_full():
+    cluster, full = cluster_with_a_volume()
+    cluster.transfer_leadership(cluster[2])
+    ballast = leave_free(full, 12)
+    until(lambda: full.attempt("put", "k", "v").returncode == 0, "a put to be passed on")
+    full.kill()
+    ballast.unlink()
+    full.start()
+    cluster[1].kill()
+    with channel(cluster[2]) as c:
+        expect_ok(c.call_all(PUT, (put(f"k{i}") for i in range(200)), at_once=1))
+
+
+@test
 def a_full_member_is_not_the_newest_survivor_and_freeing_it_loses_nothing():
     cluster, full = cluster_with_a_volume()
     leader, healthy = cluster[1], cluster[2]
