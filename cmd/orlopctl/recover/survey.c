@@ -114,8 +114,9 @@ void survey_add_first_peers(struct ctl *c, struct survey *s)
     if (given == NULL && s->peer_count == 0)
         add_default_urls(c, s);
     if (s->peer_count == 0)
-        ctl_fail(CTL_ERROR, "no endpoint lists the members, which is normal after a restart without quorum. Pass the "
-                            "peer URL of a survivor as --peer-urls");
+        ctl_fail(CTL_ERROR,
+                 "no endpoint lists the members, which is normal without quorum after a restart or a full disk. "
+                 "Pass the peer URL of a survivor as --peer-urls");
     use_peer_certificates(c);
 }
 
