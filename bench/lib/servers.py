@@ -249,7 +249,8 @@ def certificates(folder):
         f.write("subjectAltName=IP:127.0.0.1\nextendedKeyUsage=serverAuth,clientAuth\n")
     for name in ("ca", "cert"):
         openssl("ecparam", "-genkey", "-name", "prime256v1", "-noout", "-out", f"{name}.key")
-    openssl("req", "-x509", "-new", "-key", "ca.key", "-subj", "/CN=bench", "-days", "30", "-out", "ca.crt")
+    openssl("req", "-x509", "-new", "-key", "ca.key", "-subj", "/CN=bench", "-days", "30", "-out", "ca.crt",
+            "-addext", "keyUsage=critical,keyCertSign", "-addext", "basicConstraints=critical,CA:TRUE")  # Python 3.13 requires both
     openssl("req", "-new", "-key", "cert.key", "-subj", "/CN=member", "-out", "cert.csr")
     openssl("x509", "-req", "-in", "cert.csr", "-CA", "ca.crt", "-CAkey", "ca.key", "-CAcreateserial", "-days", "30", "-extfile", "names", "-out", "cert.crt")
     return [os.path.join(folder, name) for name in ("ca.crt", "cert.crt", "cert.key")]
