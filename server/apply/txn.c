@@ -320,25 +320,54 @@ struct txn_outcome txn_put(struct txn_env *env, const Etcdserverpb__PutRequest *
     return ok(o) ? run_put(env, q, prev_out) : o;
 }
 
-struct txn_outcome txn_delete_range(struct txn_env *env, const Etcdserverpb__DeleteRangeRequest *q,
-                                    struct kv_pairs *deleted)
+/* Deletes the first `limit` keys of the range, or with 0 all. */
+static err_t delete_part(struct txn_env *env, struct kv_range range, size_t limit, bool values, struct arena *arena,
+                         struct kv_pairs *deleted)
 {
-    const bool prevs = q->prev_kv || event_recorder_wants_prev(env->events);
-    int64_t count;
-    err_t err = kv_txn_range(env->txn, range_of(q->key, q->range_end), 0, 0, prevs, env->arena, deleted, &count);
+    err_t err = kv_txn_range(env->txn, range, 0, limit, values, arena, deleted, NULL);
 
-    if (err != OK)
-        return of_err(err);
-    env->delete_count++;
-    for (size_t i = 0; i < deleted->count; i++) {
+    for (size_t i = 0; err == OK && i < deleted->count; i++) {
         struct kv_pair *p = &deleted->items[i];
 
         kv_txn_remember(env->txn, p);
         err = kv_txn_delete(env->txn, p->key, env->arena, NULL);
-        if (err != OK)
-            return of_err(err);
-        event_recorder_delete(env->events, p, env->txn->main);
+        if (err == OK)
+            event_recorder_delete(env->events, p, env->txn->main);
     }
+    return err;
+}
+
+/* For a response without the pairs. The parts share their memory, which saves a large delete many page faults. */
+static err_t delete_in_parts(struct txn_env *env, struct kv_range rest, size_t *count)
+{
+    enum { PART_KEYS = 4096 };
+    struct arena arena = {0};
+    struct kv_pairs part = {0};
+    err_t err;
+
+    do {
+        if (part.count > 0)
+            rest.key = arena_copy(env->arena, part.items[part.count - 1].key);
+        arena_reset(&arena);
+        err = delete_part(env, rest, PART_KEYS, event_recorder_wants_prev(env->events), &arena, &part);
+        *count += part.count;
+    } while (err == OK && part.count == PART_KEYS);
+    arena_deinit(&arena);
+    return err;
+}
+
+struct txn_outcome txn_delete_range(struct txn_env *env, const Etcdserverpb__DeleteRangeRequest *q,
+                                    struct kv_pairs *deleted)
+{
+    const struct kv_range range = range_of(q->key, q->range_end);
+    err_t err;
+
+    *deleted = (struct kv_pairs){0};
+    err = q->prev_kv ? delete_part(env, range, 0, true, env->arena, deleted)
+                     : delete_in_parts(env, range, &deleted->count);
+    if (err != OK)
+        return of_err(err);
+    env->delete_count++;
     return done;
 }
 

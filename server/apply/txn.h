@@ -25,7 +25,7 @@ struct txn_outcome {
 
 /* *prev_out is set when the request asks for prev_kv and there was one (else NULL). */
 struct txn_outcome txn_put(struct txn_env *env, const Etcdserverpb__PutRequest *q, const struct kv_pair **prev_out);
-/* *deleted has values only when the request asks for prev_kv. */
+/* *deleted has only its count, unless the request asks for prev_kv. */
 struct txn_outcome txn_delete_range(struct txn_env *env, const Etcdserverpb__DeleteRangeRequest *q,
                                     struct kv_pairs *deleted);
 /* Headers inside hold only revisions; the caller fills in the outermost one. */

@@ -117,6 +117,20 @@ def a_lagging_watcher_reads_only_its_own_events():
 
 
 @test
+def a_large_delete_takes_exactly_its_keys_in_one_revision():
+    """The member reads them in parts of 4,096."""
+    member, first, counts = Member(*PATIENT).start(), 1, (4095, 4096, 4097, 8192)
+    write(member, [name(i) for i in range(sum(counts) + 2)], 16)
+    member.restart()
+    for count in counts:
+        before = member.revision()
+        done = served(member.url, "kv/deleterange", {"key": b64(name(first)), "range_end": b64(name(first + count))})
+        expect_equal((int(done["deleted"]), int(done["header"]["revision"])), (count, before + 1), "the count and the revision")
+        first += count
+    expect_equal([kv["key"] for kv in served(member.url, "kv/range", ALL)["kvs"]], [b64(name(0)), b64(name(first))], "the other keys")
+
+
+@test
 def the_head_of_a_queue_is_found_without_stepping_over_its_tombstones():
     member, head = Member(*PATIENT).start(), 20_000
     write(member, [name(i) for i in range(head + 10)], 16)
