@@ -22,7 +22,7 @@ IDLE_SHARE, PATIENCE_S = 0.02, 120
 MEASURES = ["served/s", "CPU per update (µs)", "p50 (ms)", "p99 (ms)", "memory per member (MiB)"]
 WITHOUT_RULE, THREE_THREADS = "orlop, no quota rule", "orlop, three I/O threads"
 HIGHEST = "highest sustained"
-HIGH_RATES = (500, 700, 1000, 1400, 2000, 2800, 4000, 5600, 8000, 11000, 16000)
+HIGH_RATES = (500, 700, 1000, 1400, 2000, 2800, 4000, 5600, 8000, 11000, 16000, 22000, 32000)
 SUSTAINED_SHARE, SUSTAINED_P99_MS = 0.98, 1000
 
 
@@ -44,9 +44,13 @@ class Site:
         self.processes = [host.server.process for host in self.hosts]
         self.etcdctl("--command-timeout=1m", "--dial-timeout=1m", "endpoint", "health")
 
-    def etcdctl(self, *words: object) -> str:
+    def etcdctl(self, *words: object, harmless: str | None = None) -> None:
+        """`harmless` is the text of an error to ignore."""
         flags = [f"--{flag}={file}" for flag, file in zip(("cacert", "cert", "key"), self.files, strict=True)]
-        return subprocess.check_output([f"{CLIENTS}/etcdctl", f"--endpoints={','.join(self.urls())}", *flags, *map(str, words)], text=True)
+        done = subprocess.run([f"{CLIENTS}/etcdctl", f"--endpoints={','.join(self.urls())}", *flags, *map(str, words)],
+                              capture_output=True, text=True, check=False)
+        if done.returncode != 0 and (harmless is None or harmless not in done.stderr):
+            raise RuntimeError(f"etcdctl {words} failed: {done.stderr}")
 
     def remove_quota_rules(self) -> None:
         for pattern in "/registry/*/*/", "/registry/*/":
@@ -73,11 +77,11 @@ def ask(load: subprocess.Popen[str], command: str) -> dict[str, float]:
 
 
 def periods(site: Site, load: subprocess.Popen[str], count: int) -> None:
-    """Each ends with a compaction up to its first revision."""
+    """Each ends with a compaction up to its first revision. At the highest rates, orlop's compaction at the quota comes first."""
     for _ in range(count):
         end, revision = time.monotonic() + PERIOD_S, ask(load, "window")["revision"]
         time.sleep(end - time.monotonic())
-        site.etcdctl("--command-timeout=2m", "compact", int(revision))
+        site.etcdctl("--command-timeout=2m", "compact", int(revision), harmless="has been compacted")
 
 
 def measure(site: Site, load: subprocess.Popen[str], rate: int, count: int) -> dict[str, float]:
