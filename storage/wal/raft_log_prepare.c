@@ -18,15 +18,18 @@
 #include "storage/wal/raft_log_private.h"
 
 enum {
-    SEGMENT_MS = 2000,   /* a segment lasts long enough for the next one to be zeroed in time */
-    SEGMENTS_USUAL = 16, /* a longer log gets larger segments instead of many more */
+    SEGMENT_MS = 2000,     /* a segment lasts long enough for the next one to be zeroed in time */
+    SEGMENTS_USUAL = 16,   /* a longer log gets larger segments instead of many more */
+    SEGMENTS_FREE_MIN = 4, /* with less free space than so many of the largest, trimmed segments are deleted at once */
 };
 
 void raft_log_retire(struct raft_log *l, struct segment s)
 {
     struct spare *p = &l->spare;
+    const bool has_room = raft_log_free_bytes(l) / SEGMENTS_FREE_MIN >= l->segment_bytes;
 
     pthread_mutex_lock(&p->lock);
+    p->retired_kept = has_room ? 1 : 0;
     if (p->retired_count == p->retired_cap) {
         p->retired_cap = p->retired_cap == 0 ? 8 : p->retired_cap * 2;
         p->retired = mem_realloc_array(p->retired, p->retired_cap, sizeof *p->retired);
@@ -188,7 +191,7 @@ static bool has_work(const struct spare *p)
 {
     if (p->state == SPARE_READY)
         return p->retired_count > 0;
-    return p->state == SPARE_ZEROING || !p->early || p->retired_count > 1;
+    return p->state == SPARE_ZEROING || !p->early || p->retired_count > p->retired_kept;
 }
 
 bool raft_log_needs_prepare(struct raft_log *l)

@@ -52,8 +52,9 @@ struct spare {
     enum { SPARE_NONE, SPARE_ZEROING, SPARE_READY } state;
     struct segment *retired; /* trimmed segments, oldest first, to be recycled or removed */
     size_t retired_count, retired_cap;
-    bool early;     /* the next segment can wait: raft_log_note_fill() */
-    uint64_t bytes; /* of the file, when it is ready */
+    size_t retired_kept; /* for recycling, while the next segment can wait: 1, or 0 on a nearly full disk */
+    bool early;          /* the next segment can wait: raft_log_note_fill() */
+    uint64_t bytes;      /* of the file, when it is ready */
     struct disk_file *file;
     uint64_t zeroed_to;
     uint64_t begun_ns, begun_written; /* the time and the log's bytes_written when the last one was begun */

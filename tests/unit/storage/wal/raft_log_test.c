@@ -686,11 +686,10 @@ static size_t count_files(struct rig *g)
     return count;
 }
 
-Test(raft_log, nothing_is_zeroed_for_large_appends_and_trimmed_segments_are_still_removed)
+static struct rig *rig_after_large_appends(void)
 {
     static uint8_t data[500000];
     struct rig *g = rig_new(1);
-    struct raft_log_stats stats;
 
     g->options.segment_bytes = 16 << 20;
     g->options.halvings = 4;
@@ -701,6 +700,26 @@ Test(raft_log, nothing_is_zeroed_for_large_appends_and_trimmed_segments_are_stil
 
         cr_assert_eq(raft_log_append(g->log, &w), OK);
     }
+    return g;
+}
+
+Test(raft_log, a_nearly_full_disk_keeps_no_trimmed_segment_for_recycling)
+{
+    struct rig *g = rig_after_large_appends();
+
+    disk_memory_faults(g->disk)->capacity_bytes = 6 << 20;
+    snapshot_at(g, g->last);
+    cr_assert_eq(raft_log_trim(g->log, g->last), OK);
+    zero_a_segment(g);
+    cr_expect_eq(count_files(g), 1u);
+    rig_free(g);
+}
+
+Test(raft_log, nothing_is_zeroed_for_large_appends_and_trimmed_segments_are_still_removed)
+{
+    struct rig *g = rig_after_large_appends();
+    struct raft_log_stats stats;
+
     zero_a_segment(g);
     cr_expect_eq(count_files(g), 5u, "short segments, and no spare");
     snapshot_at(g, g->last);
