@@ -160,10 +160,10 @@ def deletes_work_in_the_space_of_the_deleted_reserve():
 
 @test
 def a_volume_without_a_margin_gets_one_from_its_wal():
-    """Release 0.9.0 filled volumes that far."""
+    """Release 0.9.0 filled volumes that far. Only whole segments are trimmed, and appends this large keep them short at any speed."""
     member = give_volume(Member(*PATIENT), 1024).start()
     with channel(member) as c:
-        expect_ok(c.call_all(PUT, (put(f"fill/{i}", VALUES["large"]()) for i in range(1000)), at_once=8))
+        expect_ok(c.call_all(PUT, (put(f"fill/{i}", os.urandom(400_000)) for i in range(125)), at_once=1))
     member.stop()
     volume = Path(member.data_dir).parent
     (volume / "data/member/orlop.reserve").unlink(missing_ok=True)
