@@ -72,11 +72,12 @@ static void stop(struct runtime_task *t)
     runtime_stop(LIST_ENTRY(t, struct io_loop, stop)->r, 0);
 }
 
+/* If the main loop ends before a close is complete, the listeners close in io_loops_free(), after its runtime is gone. */
 static void io_listener_closed(void *ctx)
 {
     struct io_loop *l = ctx;
 
-    if (--l->closing == 0)
+    if (--l->closing == 0 && l->running)
         runtime_post(l->all->o.main_loop, &l->closed);
 }
 
@@ -218,6 +219,7 @@ void io_loops_stop(struct io_loops *s)
     for (size_t i = 0; i < s->o.count; i++) {
         if (s->loops[i].running)
             pthread_join(s->loops[i].thread, NULL);
+        s->loops[i].running = false;
         if (s->loops[i].relay != NULL)
             relay_stop(s->loops[i].relay);
         if (s->loops[i].rpc != NULL)

@@ -1,10 +1,11 @@
 """Requests that meet a hanging disk or a lost leader. The simulators cover the node; these cover the RPCs around it."""
+import signal
 from pathlib import Path
 
 from testlib import Cluster, Member, expect, expect_equal, metric, served, test, until
 from testlib.channel import Channel
-from testlib.disks import FULL_DISK, HANGING_DISK, disk_with_a_switch
-from testlib.http2 import RESET, field, frame, message, varint
+from testlib.disks import FULL_DISK, HANGING_DISK, HANGING_THEN_FAILING_DISK, disk_with_a_switch
+from testlib.http2 import GOAWAY, RESET, field, frame, message, varint
 
 PUT, RANGE = "/etcdserverpb.KV/Put", "/etcdserverpb.KV/Range"
 
@@ -46,6 +47,21 @@ def a_read_waits_only_for_the_write_that_its_own_connection_gave_up():
         Path(switch).unlink()
         channel.wait()
         expect(b"given up" in read.response, f"the read denies the write: {read}")
+
+
+@test
+def a_sync_may_fail_while_a_stop_waits_for_open_calls():
+    switch, env = disk_with_a_switch(HANGING_THEN_FAILING_DISK)
+    member = Member("--io-threads=2", env=env).start()
+    channels = [channel_to(member) for _ in range(6)]  # on the main loop, and on an I/O thread
+    for channel in channels:
+        channel.start(PUT, b"never sent")
+    Path(switch).touch()
+    put_and_give_up(member, channel_to(member), b"k")
+    member.server.process.send_signal(signal.SIGTERM)
+    expect(all(channel.wait_for(GOAWAY) for channel in channels), "a connection was closed without a GOAWAY")
+    Path(switch).rename(f"{switch}.failing")
+    expect_equal(member.server.wait_exit(), 1, "the exit status")
 
 
 @test

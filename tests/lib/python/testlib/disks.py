@@ -15,6 +15,20 @@ int fdatasync(int fd)
 }
 """
 HANGING_DISK = SLOW_DISK.replace("if (access", "while (access").replace("2200", "10")
+HANGING_THEN_FAILING_DISK = """
+#include <errno.h>
+#include <unistd.h>
+int fdatasync(int fd)
+{
+    (void)fd;
+    while (access(SWITCH, F_OK) == 0)
+        usleep(10 * 1000);
+    if (access(SWITCH ".failing", F_OK) != 0)
+        return 0;
+    errno = EIO;
+    return -1;
+}
+"""
 HANGING_WAL = """
 #include <stdio.h>
 #include <string.h>
