@@ -53,7 +53,7 @@ from ._server import Server
 from ._streams import Follow, Observer, Session, Watch
 from ._types import Alarm, AlarmType, Event, LeaseStatus, Member, Pair, Problem, ProblemLevel, Result, Status
 
-__version__ = "0.12.0"
+__version__ = "0.13.0"
 
 __all__ = [
     "Alarm", "AlarmType", "AsyncClient", "AsyncFollow", "AsyncLeadership", "AsyncLock", "AsyncObserver", "AsyncSession", "AsyncWatch",
