@@ -109,6 +109,7 @@ static const struct flag restore_flags[] = {
     SWITCH("allow-diverged", "also use base backups from a member that had a CORRUPT alarm"),
     SWITCH("only-missing", "only create missing keys; overwrite and delete nothing"),
     SWITCH("skip-leased", "leave alone the keys that have or had a lease, such as those of locks"),
+    SWITCH("keep-leased", "also restore the keys whose lease has expired"),
     SWITCH("dry-run", "show the changes without making them"),
     SWITCH("yes", "do not ask for confirmation"),
     INT("max-txn-ops", "128", "operations per transaction; lower it for a small --memory-budget"),

@@ -190,7 +190,7 @@ static const char *restore_words(struct ctl *c)
 {
     static const char *const kept[] = {"whole-cluster", "namespace",    "crd",         "etcd-prefix",
                                        "prefix",        "from-key",     "rev",         "time",
-                                       "overwrite",     "only-missing", "skip-leased", "dry-run"};
+                                       "overwrite",     "only-missing", "skip-leased", "keep-leased", "dry-run"};
     struct buf words = {0};
 
     for (size_t i = 0; i < ARRAY_LEN(kept); i++)
