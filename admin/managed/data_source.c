@@ -34,7 +34,20 @@ static const struct format {
     {0, "SQLite format 3", "a SQLite database, not a snapshot", "convert it with `orloputl import`"},
 };
 
-/* NULL: it has none of these, or cannot be read. */
+/* NULL: it has none of these. */
+static const struct format *format_of_start(struct bytes start)
+{
+    for (const struct format *f = formats; f < formats + ARRAY_LEN(formats); f++) {
+        const size_t magic_len = strlen(f->magic);
+
+        assert(f->at + magic_len <= START_BYTES);
+        if (f->at + magic_len <= start.len && memcmp(start.data + f->at, f->magic, magic_len) == 0)
+            return f;
+    }
+    return NULL;
+}
+
+/* NULL also if it cannot be read. */
 static const struct format *format_of(const char *path)
 {
     char start[START_BYTES];
@@ -45,14 +58,14 @@ static const struct format *format_of(const char *path)
         return NULL;
     len = fread(start, 1, sizeof start, file);
     fclose(file);
-    for (const struct format *f = formats; f < formats + ARRAY_LEN(formats); f++) {
-        const size_t magic_len = strlen(f->magic);
+    return format_of_start(bytes_of(start, len));
+}
 
-        assert(f->at + magic_len <= sizeof start);
-        if (f->at + magic_len <= len && memcmp(start + f->at, f->magic, magic_len) == 0)
-            return f;
-    }
-    return NULL;
+const char *data_source_format(struct bytes start)
+{
+    const struct format *format = format_of_start(start);
+
+    return format == NULL ? NULL : format->what;
 }
 
 /* --- directories --- */

@@ -23,6 +23,8 @@ struct data_source {
 
 /* Returns what is wrong, or NULL. A file in another well-known format, such as gzip, is refused with what to do. */
 const char *data_source_find(struct arena *a, const char *given, struct data_source *out);
+/* The well-known format of a file that begins with `start`, such as "compressed with gzip"; or NULL. */
+const char *data_source_format(struct bytes start);
 bool data_source_is_directory(const struct data_source *s);
 const char *data_source_member(struct arena *a, const struct data_source *s); /* of a directory: the member's files */
 

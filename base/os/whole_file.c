@@ -12,12 +12,12 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "base/buf.h"
 #include "base/encoding/text.h"
 #include "base/min.h"
 #include "base/os/folders.h"
+#include "base/os/input.h"
 
-enum { TEXT_BYTES_MAX = 4 << 20, READ_BYTES = 16 << 10, OPEN_DIRECTORIES_MAX = 16 };
+enum { TEXT_BYTES_MAX = 4 << 20, OPEN_DIRECTORIES_MAX = 16 };
 
 /* Returns `ok`, and keeps errno. */
 static bool close_with(int fd, bool ok)
@@ -32,20 +32,13 @@ static bool close_with(int fd, bool ok)
 
 struct bytes whole_file_read(struct arena *a, const char *path, size_t bytes_max)
 {
-    const int fd = open(path, O_RDONLY | O_CLOEXEC);
-    struct buf content = {0};
-    ssize_t got = -1;
-    size_t len;
+    struct input in = {.fd = open(path, O_RDONLY | O_CLOEXEC)};
+    struct bytes content = {0};
 
-    while (fd >= 0 && content.len <= bytes_max && (got = read(fd, buf_reserve(&content, READ_BYTES), READ_BYTES)) > 0)
-        buf_advance(&content, (size_t)got);
-    len = content.len;
-    if (close_with(fd, got == 0))
-        return bytes_of(arena_take_text(a, &content), len);
-    buf_deinit(&content);
-    if (got > 0)
-        errno = EFBIG;
-    return (struct bytes){0};
+    if (close_with(in.fd, in.fd >= 0 && input_rest(&in, bytes_max, &content)))
+        content.data = arena_copy(a, bytes_of(content.data, content.len + 1)).data;
+    input_deinit(&in);
+    return content;
 }
 
 const char *whole_file_text(struct arena *a, const char *path)

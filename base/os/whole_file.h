@@ -6,7 +6,7 @@
 
 #include "base/arena.h"
 
-/* A zero byte follows the content. .data is NULL on failure. */
+/* A zero byte follows the content. .data is NULL on failure; EFBIG: the file has more than `bytes_max`. */
 struct bytes whole_file_read(struct arena *a, const char *path, size_t bytes_max);
 /* Up to 4 MiB of text, without a byte-order mark; or NULL. */
 const char *whole_file_text(struct arena *a, const char *path);

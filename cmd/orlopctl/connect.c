@@ -22,16 +22,6 @@ enum { START_WAIT_MS = 1000 };
 
 /* --- who -------------------------------------------------------------------------------------- */
 
-char *ctl_read_line(struct ctl *c)
-{
-    char line[1024];
-
-    if (fgets(line, sizeof line, stdin) == NULL)
-        line[0] = '\0';
-    line[strcspn(line, "\r\n")] = '\0';
-    return (char *)(uintptr_t)arena_copy(&c->arena, bytes_of(line, strlen(line) + 1)).data;
-}
-
 /* False: a signal asks to stop, and waits until it is let through. */
 static bool await_line(const sigset_t *signals)
 {

@@ -134,6 +134,7 @@ unit_tests = [
     ['server/backup/s3/s3_test.c', [backup_dep]],
     ['base/moment_test.c', [base_dep]],
     ['base/os/proxy_test.c', [base_dep]],
+    ['base/os/input_test.c', [base_dep]],
     ['server/net/grpc/h2_flow_test.c', [net_fixture_dep]],
     ['server/net/tls/tls_trust_test.c', [net_fixture_dep]],
     ['server/net/tls/tls_tickets_test.c', [net_fixture_dep]],

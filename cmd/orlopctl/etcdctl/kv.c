@@ -6,6 +6,7 @@
 
 #include "base/json/write.h"
 #include "cmd/orlopctl/commands.h"
+#include "cmd/orlopctl/input.h"
 #include "cmd/orlopctl/print/print.h"
 #include "cmd/orlopctl/print/view.h"
 #include "cmd/orlopctl/snapshot.h"
@@ -193,16 +194,12 @@ void ctl_get(struct ctl *c)
 
 static struct bytes read_input(struct ctl *c)
 {
-    struct buf in = {0};
     struct bytes all;
-    ssize_t len;
 
-    while ((len = read(STDIN_FILENO, buf_reserve(&in, 65536), 65536)) > 0)
-        buf_advance(&in, (size_t)len);
-    if (len < 0)
-        ctl_fail(CTL_IO, "cannot read standard input: %s", strerror(errno));
-    all = arena_copy(&c->arena, buf_bytes(&in));
-    buf_deinit(&in);
+    if (!input_rest(ctl_stdin(), CTL_INPUT_BYTES_MAX, &all))
+        ctl_fail_value(CTL_STDIN_NAME);
+    all = arena_copy(&c->arena, all);
+    input_deinit(ctl_stdin());
     return all;
 }
 

@@ -5,7 +5,9 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/encoding/text.h"
 #include "cmd/orlopctl/commands.h"
+#include "cmd/orlopctl/input.h"
 #include "cmd/orlopctl/print/print.h"
 
 /* --- conditions: mod("key") > "0" ------------------------------------------------------------- */
@@ -101,18 +103,12 @@ static struct orlop_request *read_request(struct ctl *c, const char *text)
 /* A line without blanks around it; NULL: an empty one, which ends a list. */
 static char *next_line(struct ctl *c)
 {
-    char *line = NULL, *text;
-    size_t size = 0;
-    ssize_t len = getline(&line, &size, stdin);
+    struct bytes line;
+    char *text;
 
-    if (len < 0)
+    if (ctl_input_line(ctl_stdin(), CTL_STDIN_NAME, CTL_INPUT_BYTES_MAX, &line) == INPUT_END)
         ctl_fail(CTL_BAD_INPUT, "EOF");
-    while (len > 0 && isspace((unsigned char)line[len - 1]))
-        line[--len] = '\0';
-    text = (char *)(uintptr_t)arena_copy(&c->arena, bytes_of(line, (size_t)len + 1)).data;
-    free(line);
-    while (isspace((unsigned char)*text))
-        text++;
+    text = text_trim(text_printf(&c->arena, "%s", (const char *)line.data));
     return *text == '\0' ? NULL : text;
 }
 

@@ -11,7 +11,9 @@
 #include <unistd.h>
 
 #include "base/os/shell.h"
+#include "base/os/whole_file.h"
 #include "cmd/orlopctl/commands.h"
+#include "cmd/orlopctl/input.h"
 #include "cmd/orlopctl/print/print.h"
 
 static const char *editor(void)
@@ -46,21 +48,10 @@ static char *write_file(struct ctl *c, struct bytes value)
 /* Opens the file by name, because many editors replace it. */
 static struct bytes read_file(struct ctl *c, const char *path)
 {
-    int fd = open(path, O_RDONLY | O_CLOEXEC);
-    struct stat info;
-    struct buf in = {0};
-    struct bytes all;
-    ssize_t len = -1;
+    const struct bytes all = whole_file_read(&c->arena, path, CTL_INPUT_BYTES_MAX);
 
-    if (fd >= 0 && fstat(fd, &info) == 0) {
-        while ((len = read(fd, buf_reserve(&in, 65536), 65536)) > 0)
-            buf_advance(&in, (size_t)len);
-        close(fd);
-    }
-    if (len < 0)
-        ctl_fail(CTL_IO, "cannot read %s: %s", path, strerror(errno));
-    all = arena_copy(&c->arena, buf_bytes(&in));
-    buf_deinit(&in);
+    if (all.data == NULL)
+        ctl_fail_value(path);
     return all;
 }
 

@@ -7,22 +7,28 @@
  * A file is read to its end before anything is written, so that an invalid or oversized line changes
  * nothing. Input from a pipe is written as it arrives. */
 #include <errno.h>
+#include <fcntl.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "admin/managed/data_source.h"
 #include "base/base64.h"
 #include "base/cli/progress.h"
 #include "base/json/scan.h"
 #include "cmd/orlopctl/batch.h"
 #include "cmd/orlopctl/commands.h"
 #include "cmd/orlopctl/extra/difference.h"
+#include "cmd/orlopctl/input.h"
 
 /* --- a line ----------------------------------------------------------------------------------- */
 
-#define NOT_JSON "invalid JSON or invalid UTF-8"
+#define NEEDS_LINES "load needs one JSON object on each line, as `orlopctl dump` writes it"
+#define NOT_JSON    "invalid JSON or invalid UTF-8; " NEEDS_LINES
+#define IS_ARRAY    "this is a JSON array, but " NEEDS_LINES ". Convert it with jq -c '.[]'"
+#define IS_INDENTED "this is indented JSON, but " NEEDS_LINES ". Convert it with jq -c ."
 
 #define IS_OF_ETCD                                                                                                     \
     "this is the output of `get -w json`, whose keys and values are base64. Convert that output with "                 \
@@ -125,7 +131,7 @@ static const char *take_token(struct pair *p, const struct json_token *t, size_t
     if (t->flaw != JSON_FLAW_NONE)
         return NOT_JSON;
     if (depth == 0 && t->kind == JSON_ARRAY)
-        return "expected a JSON object";
+        return IS_ARRAY;
     if (depth != 1 || t->kind == JSON_OBJECT_END)
         return NULL;
     if (t->kind == JSON_NAME)
@@ -138,7 +144,7 @@ static const char *take_token(struct pair *p, const struct json_token *t, size_t
 }
 
 /* What is wrong with the line, or NULL. */
-static const char *read_pair(struct pair *p, const char *line, size_t len)
+static const char *read_pair(struct pair *p, struct bytes line)
 {
     struct json_scanner s;
     struct json_token token;
@@ -147,11 +153,11 @@ static const char *read_pair(struct pair *p, const char *line, size_t len)
     buf_clear(&p->fields[KEY]);
     buf_clear(&p->fields[VALUE]);
     *p = (struct pair){.fields = {p->fields[KEY], p->fields[VALUE]}, .at = NONE};
-    json_scan_init(&s, bytes_of(line, len));
+    json_scan_init(&s, line);
     for (size_t depth = 0; why == NULL && json_scan_next(&s, &token); depth = s.depth)
         why = take_token(p, &token, depth);
     if (why == NULL && !json_scan_is_whole(&s))
-        why = NOT_JSON;
+        why = bytes_eq(line, BYTES_LIT("{")) ? IS_INDENTED : NOT_JSON;
     json_scan_deinit(&s);
     if (why != NULL)
         return why;
@@ -162,11 +168,23 @@ static const char *read_pair(struct pair *p, const char *line, size_t len)
     return p->has[VALUE] ? NULL : "the value is missing";
 }
 
+/* What a file with this first line is, if it is no text in UTF-8; or NULL. */
+static const char *other_format(struct bytes first)
+{
+    enum { BBOLT_MAGIC_AT = 16 };
+
+    if (bytes_start_with(first, BYTES_LIT("\xff\xfe")) || bytes_start_with(first, BYTES_LIT("\xfe\xff")))
+        return "UTF-16 text";
+    if (first.len >= BBOLT_MAGIC_AT + 4 && memcmp(first.data + BBOLT_MAGIC_AT, "\xed\xda\x0c\xed", 4) == 0)
+        return "a snapshot (convert it with `orlopctl dump --snapshot FILE`)";
+    return data_source_format(first);
+}
+
 /* --- all lines ------------------------------------------------------------------------------ */
 
 struct load {
     struct ctl *c;
-    FILE *in;
+    struct input *in;
     const char *name;
     off_t begin, size;   /* 0: unknown */
     struct batch *batch; /* NULL: the lines are only checked */
@@ -218,35 +236,52 @@ static void take_pair(struct load *load, const struct pair *pair, uint64_t line)
     }
 }
 
+/* The lines before it are written first, unless they are only being checked. */
+static _Noreturn void refuse_line(struct load *load, enum ctl_exit code, uint64_t number, const char *why)
+{
+    if (load->batch != NULL)
+        batch_flush(load->batch);
+    ctl_fail(code, "%s, line %" PRIu64 ": %s; %" PRIu64 " keys were written", load->name, number, why,
+             load->batch == NULL ? 0 : load->batch->done);
+}
+
+/* False at the end of the input. */
+static bool next_line(struct load *load, struct bytes *line)
+{
+    const enum input_result result = input_line(load->in, CTL_INPUT_BYTES_MAX, line);
+
+    if (result == INPUT_FAILED && errno == EFBIG)
+        refuse_line(load, CTL_BAD_INPUT, load->in->lines + 1,
+                    ctl_text(load->c, "the line is longer than %d MiB; " NEEDS_LINES, CTL_INPUT_BYTES_MAX >> 20));
+    if (result == INPUT_FAILED)
+        refuse_line(load, CTL_IO, load->in->lines + 1, ctl_text(load->c, "cannot read it: %s", strerror(errno)));
+    return result == INPUT_LINE;
+}
+
 static void read_lines(struct load *load)
 {
     struct progress progress = {.what = load->batch == NULL ? "checking" : "loading"};
     struct pair pair = {0};
-    char *line = NULL, text[32];
-    size_t room = 0;
-    uint64_t number = 0;
-    ssize_t len;
+    struct bytes line;
+    char text[32];
 
-    while ((len = getline(&line, &room, load->in)) > 0) {
-        size_t mark = number++ == 0 && strncmp(line, "\xef\xbb\xbf", 3) == 0 ? 3 : 0; /* a byte-order mark */
+    while (next_line(load, &line)) {
+        const uint64_t number = load->in->lines;
         const char *why;
 
-        if (strspn(line + mark, " \t\r\n") == (size_t)len - mark)
+        if (strspn((const char *)line.data, " \t\r") == line.len)
             continue;
-        why = read_pair(&pair, line + mark, (size_t)len - mark);
-        if (why != NULL && load->batch != NULL)
-            batch_flush(load->batch);
+        why = read_pair(&pair, line);
+        if (why != NULL && number == 1 && other_format(line) != NULL)
+            why = ctl_text(load->c, "this is %s, but " NEEDS_LINES, other_format(line));
         if (why != NULL)
-            ctl_fail(CTL_BAD_INPUT, "%s, line %" PRIu64 ": %s; %" PRIu64 " keys were written", load->name, number, why,
-                     load->batch == NULL ? 0 : load->batch->done);
+            refuse_line(load, CTL_BAD_INPUT, number, why);
         take_pair(load, &pair, number);
         snprintf(text, sizeof text, "%" PRIu64 " keys", number);
-        progress_show(&progress, text, load->size > 0 ? (double)ftello(load->in) / (double)load->size : -1);
+        progress_show(&progress, text, load->size > 0 ? (double)load->in->taken / (double)load->size : -1);
     }
-    if (ferror(load->in))
-        ctl_fail(CTL_IO, "cannot read %s: %s", load->name, strerror(errno));
     progress_end(&progress);
-    free(line);
+    input_deinit(load->in);
     buf_deinit(&pair.fields[KEY]);
     buf_deinit(&pair.fields[VALUE]);
 }
@@ -274,7 +309,8 @@ void ctl_load(struct ctl *c)
 {
     const struct line *l = &c->line;
     bool is_input = l->arg_count == 0 || strcmp(l->args[0], "-") == 0;
-    struct load load = {.c = c, .in = stdin, .name = is_input ? "standard input" : l->args[0]};
+    struct input file = {0};
+    struct load load = {.c = c, .in = is_input ? ctl_stdin() : &file, .name = is_input ? CTL_STDIN_NAME : l->args[0]};
     struct batch batch = {.c = c,
                           .ops_max = batch_ops_max(l),
                           .refused = ctl_text(c, "cannot load %s", load.name),
@@ -287,15 +323,15 @@ void ctl_load(struct ctl *c)
     if (line_has(l, "dry-run"))
         difference_check_format(c);
     if (!is_input)
-        load.in = fopen(load.name, "re");
-    if (load.in == NULL || fstat(fileno(load.in), &info) != 0)
+        file.fd = open(load.name, O_RDONLY | O_CLOEXEC);
+    if (load.in->fd < 0 || fstat(load.in->fd, &info) != 0)
         ctl_fail(CTL_IO, "cannot read %s: %s", load.name, strerror(errno));
     if (S_ISREG(info.st_mode)) {
         load.size = info.st_size;
-        load.begin = ftello(load.in);
+        load.begin = lseek(load.in->fd, 0, SEEK_CUR);
         read_lines(&load);
         load.leased = 0;
-        fseeko(load.in, load.begin, SEEK_SET);
+        lseek(load.in->fd, load.begin, SEEK_SET);
     }
     batch.to = ctl_client(c);
     if (load.largest.line != 0)
@@ -307,5 +343,5 @@ void ctl_load(struct ctl *c)
     print_summary(&load);
     batch_deinit(&batch);
     if (!is_input)
-        fclose(load.in);
+        close(file.fd);
 }
