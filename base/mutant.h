@@ -148,7 +148,6 @@
     X(FORMAT_NOT_AGREED, "a member changes its storage format without looking at the others")                          \
     X(FORMAT_ABSENT_AGREES, "a member that is down counts as one that reads the new storage format")                   \
     X(FORMAT_SENT_UNASKED, "a snapshot in the new storage format is offered to a member that cannot read it")          \
-    X(FORMAT_REFERENCE_STAYS, "the conversion to the old storage format leaves references")                            \
     X(BESIDE_NOT_ASKED, "a loop beside the member's reads without asking whether that is the newest")
 
 /* Those of --auto-join, for cluster_sim too. */

@@ -78,8 +78,6 @@
     X(STATUS_AUTH_VERIFY_ONLY, 2, "auth: token signing attempted with verify-only key")                                \
     X(STATUS_AUTH_PASSWORD_TOO_LONG, 2, "bcrypt: password length exceeds 72 bytes")                                    \
     X(STATUS_AUTH_ZERO_BYTE, 3, "orlop: a name or a password holds a zero byte")                                       \
-    X(STATUS_AUTH_OLD_MEMBER, 9,                                                                                       \
-      "orlop: a member of the cluster runs a version without users and roles; upgrade it first")                       \
     X(STATUS_DOWNGRADE_BAD_FORMAT, 3, "etcdserver: wrong downgrade target version format")                             \
     X(STATUS_DOWNGRADE_BAD_TARGET, 3, "etcdserver: invalid downgrade target version")                                  \
     X(STATUS_DOWNGRADE_NO_VERSION, 9, "etcdserver: cluster version not found during downgrade")                        \

@@ -73,15 +73,6 @@ void problems_note(struct problems *p, uint64_t now_ms, const struct verdict *v,
     list_lasting(p, lasting_before_ms, v, logger, list);
 }
 
-/* For a list of release 0.9.0. */
-static enum condition_level level_of_code(const char *code)
-{
-    for (enum condition_id id = CONDITION_NONE + 1; id < CONDITION_COUNT; id++)
-        if (strcmp(catalogue_entry(id)->code, code) == 0)
-            return catalogue_entry(id)->level == LEVEL_BAD ? LEVEL_BAD : LEVEL_WARN;
-    return LEVEL_WARN;
-}
-
 size_t problems_decode(struct bytes list, struct listed_problem out[PROBLEMS_MAX])
 {
     const char *strings[PROBLEMS_MAX * STRINGS_PER_PROBLEM];
@@ -95,12 +86,9 @@ size_t problems_decode(struct bytes list, struct listed_problem out[PROBLEMS_MAX
     }
     for (size_t i = 0; i < found / STRINGS_PER_PROBLEM; i++) {
         const char **own = &strings[i * STRINGS_PER_PROBLEM];
+        const bool is_bad = start + i < list.len && list.data[start + i] == BYTE_BAD;
 
-        out[i] = (struct listed_problem){own[0], own[1], own[2], LEVEL_WARN};
-        if (start + i >= list.len)
-            out[i].level = level_of_code(own[0]);
-        else if (list.data[start + i] == BYTE_BAD)
-            out[i].level = LEVEL_BAD;
+        out[i] = (struct listed_problem){own[0], own[1], own[2], is_bad ? LEVEL_BAD : LEVEL_WARN};
     }
     return found / STRINGS_PER_PROBLEM;
 }

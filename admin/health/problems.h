@@ -6,8 +6,7 @@
  * When a lasting problem ends, the new ones count as lasting at once: it may have turned into one of them, and an alert
  * must not end meanwhile. A problem is identified by its code and its member, because the figures in its text change.
  *
- * A list has the code, text and advice of each problem, each with its zero byte, and then one byte for each level.
- * Processes of release 0.9.0, which may share a store with this one, neither write nor read the levels. */
+ * A list has the code, text and advice of each problem, each with its zero byte, and then one byte for each level. */
 #ifndef ORLOP_ADMIN_HEALTH_PROBLEMS_H
 #define ORLOP_ADMIN_HEALTH_PROBLEMS_H
 

@@ -264,17 +264,6 @@ static void decode_kept(const struct json_object *list, struct report_kept *out)
     }
 }
 
-/* Releases before 0.10.0, which name no installation, have only the text. */
-static void decode_old_backup(struct report *r)
-{
-    if (r->installation != REPORT_UNKNOWN)
-        return;
-    memcpy(r->backup_cause, r->backup_reason, sizeof r->backup_cause);
-    if (r->backup_failing != 1 && strstr(r->backup_reason, "would need --history") != NULL)
-        snprintf(r->backup_condition, sizeof r->backup_condition, "%s",
-                 catalogue_entry(CONDITION_BACKUP_NOT_CHOSEN)->name);
-}
-
 bool report_decode(struct bytes json, struct report *out)
 {
     struct json_object *root = json_read(json);
@@ -282,7 +271,6 @@ bool report_decode(struct bytes json, struct report *out)
 
     if (is_report) {
         decode_fields(root, report_fields, ARRAY_LEN(report_fields), out);
-        decode_old_backup(out);
         decode_kept(json_get(root, "kept"), &out->kept);
         out->member_id = strtoull(json_as_text(json_get(root, "member_id")) ?: "", NULL, 16);
         decode_proofs(root, report_own_proof_names, REPORT_OWN_PROOFS, out->proofs);

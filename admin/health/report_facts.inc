@@ -78,7 +78,6 @@ NUMBER(backup_failing)
 NUMBER(backup_verified_unix_s)
 NUMBER(backup_shares_disk)
 NUMBER(backup_is_local)            /* --backup-local-dir */
-TEXT(backup_reason, REASON)        /* why it fails, or a warning, with advice; for releases before 0.10.0 */
 TEXT(backup_condition, NAME)       /* the same as a row of the catalogue; the next five are its facts */
 TEXT(backup_cause, REASON)
 TEXT(backup_target, PATH)

@@ -44,14 +44,6 @@ static void check_member(const struct verdict_member *m, bool leader_works, stru
         VERDICT_ADD(v, m, CONDITION_BACKUP_SHARES_DISK);
 }
 
-/* Releases before 0.3.0 do not say whether their backup fails. */
-static bool knows_better(const struct verdict_member *m, const struct verdict_member *than)
-{
-    const bool knows = m->report->backup_failing != REPORT_UNKNOWN;
-
-    return than == NULL || (knows == (than->report->backup_failing != REPORT_UNKNOWN) ? m->is_leader : knows);
-}
-
 static void check_state(const struct report *r, struct verdict *v)
 {
     struct condition state = reported_by(r);
@@ -76,7 +68,7 @@ void verdict_check_backup(const struct verdict_input *in, struct verdict *v)
     EACH_MEMBER(m, in) {
         has_etcd |= verdict_is_etcd(m);
         without += m->report != NULL && m->report->has_backup == 0;
-        if (m->report != NULL && m->report->has_backup == 1 && knows_better(m, source))
+        if (m->report != NULL && m->report->has_backup == 1 && (source == NULL || m->is_leader))
             source = m;
     }
     if (without == in->member_count)

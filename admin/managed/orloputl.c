@@ -239,8 +239,6 @@ enum orloputl_code orloputl_describe_dir(struct orloputl *u, struct orloputl_dir
     struct call c = call_of(u, "describe --timeout=1s");
 
     add_sources(&c, dir);
-    if (dir.repairs)
-        add(&c, "--repair");
     return run_for_facts(&c, dir.data_dir, "revision", out);
 }
 

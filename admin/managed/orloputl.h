@@ -47,7 +47,6 @@ struct orloputl_dir {
     const char *target, *key_file; /* the backup that completes damaged files; NULL: the member's own */
     bool ends_log;                 /* no quorum will continue it: read all of its WAL, on a copy */
     bool is_in_use;                /* with that: a damaged member may hold its lock */
-    bool repairs; /* for orloputl_describe_dir(): first recover the directory itself, as a start would */
 };
 
 struct orloputl_rules {  /* the quota rules that a new cluster starts with */

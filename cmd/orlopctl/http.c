@@ -303,7 +303,7 @@ static const char *call(struct ctl *c, const char *endpoint, const char *path, s
         buf_append(page, response->body.data, response->body.len);
         buf_append_byte(page, 0);
     } else if (facts->lacks_call) {
-        why = "etcd, and orlop up to 0.4.0, serve it only at an http:// or https:// client URL; with "
+        why = "etcd serves it only at an http:// or https:// client URL; with "
               "--listen-client-http-urls, only at those URLs";
     } else {
         why = ctl_text(c, "%s", orlop_text(reply));
@@ -368,7 +368,7 @@ struct json_object *http_json(struct ctl *c, const char *path, const char *what,
         why = http_read(c, *endpoint, path, page, &facts);
         json = why == NULL && facts.status == 200 ? json_read_large(bytes_str((const char *)page->data)) : NULL;
         if (why == NULL && facts.status == 404)
-            why = "that needs orlop 0.5.0 or later";
+            why = "only orlop has that page";
         else if (facts.status == 401 || facts.status == 403)
             why = ctl_text(c, "%.200s; use a user who may read every key", page->data);
         else if (why == NULL)

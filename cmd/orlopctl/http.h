@@ -13,7 +13,7 @@ struct http_facts { /* Unix time; 0: nobody said */
     bool unreachable;  /* no connection, or no response in time; unlike a failure of TLS or HTTP */
     bool connected;    /* a TCP connection was open until the end, so a process listens there */
     bool is_untrusted; /* its certificate was refused */
-    bool lacks_call;   /* the server has no Pages.Get: it is etcd, or orlop up to 0.4.0 */
+    bool lacks_call;   /* the server has no Pages.Get: it is etcd */
 };
 
 /* Fills the empty `page` with the endpoint's page, whatever its status, and a 0 byte. Not NULL: why there is no

@@ -68,7 +68,7 @@ const char *probe_page(struct ctl *c, const struct probe *p, const char *path)
     return probe_fetch(c, p, path, &(struct http_facts){0});
 }
 
-/* Only orlop has this page. Without it, the version tells: orlop up to 0.4.0 reports 3.7.1. */
+/* Only orlop has this page, and the RPC that reads pages. */
 enum probe_kind probe_find_kind(struct ctl *c, const struct probe *p)
 {
     struct http_facts facts = {0};
@@ -82,7 +82,7 @@ enum probe_kind probe_find_kind(struct ctl *c, const struct probe *p)
     json_read_free(json);
     if (has_page)
         return PROBE_ORLOP;
-    if (facts.status == 404 || (facts.lacks_call && strcmp(p->status->version, "3.7.1") != 0))
+    if (facts.status == 404 || facts.lacks_call)
         return PROBE_ETCD;
     return PROBE_UNKNOWN;
 }
@@ -119,7 +119,7 @@ const char *probe_flag(struct ctl *c, const struct probe *p, const char *name)
     return found;
 }
 
-/* --- a report for etcd and for orlop up to 0.3.0, which serve none to clients ------------------- */
+/* --- a report for etcd, which serves none -------------------------------------------------------- */
 
 /* -1: there is no such series. */
 static double metric(const char *metrics, const char *name)
@@ -151,14 +151,8 @@ static int64_t fsync_p99_us(struct ctl *c, const char *metrics)
     return all < HOUR_SYNCS_MIN ? REPORT_UNKNOWN : ms * 1000;
 }
 
-/* The metrics do not say which peer a result of the consistency check is about, so every link gets the worst. */
 static void read_links(const char *metrics, struct report *r)
 {
-    const enum report_data data =
-        metric(metrics, "orlop_consistency_members{result=\"different\"}") > 0  ? REPORT_DATA_DIFFERENT
-        : metric(metrics, "orlop_consistency_members{result=\"unknown\"}") > 0  ? REPORT_DATA_UNKNOWN
-        : metric(metrics, "orlop_consistency_members{result=\"partial\"}") != 0 ? REPORT_DATA_PARTIAL
-                                                                                : REPORT_DATA_VERIFIED;
     const char *at = metrics;
     char *end;
 
@@ -172,30 +166,16 @@ static void read_links(const char *metrics, struct report *r)
                                  .connected = strncmp(end, "\"} 1", 4) == 0 ? 1 : REPORT_UNKNOWN,
                                  .silent_s = REPORT_UNKNOWN,
                                  .lag = REPORT_UNKNOWN,
-                                 .data = data};
+                                 .data = REPORT_DATA_PARTIAL};
     }
 }
 
 static void read_metrics(struct ctl *c, const char *metrics, struct report *r)
 {
-    const double age_s = metric(metrics, "orlop_backup_age_seconds");
-
     r->open_files = number(metrics, "process_open_fds");
     r->open_files_max = number(metrics, "process_max_fds");
-    r->disk_free_bytes = number(metrics, "orlop_disk_free_bytes");
-    r->disk_full = number(metrics, "orlop_disk_full");
     r->fsync_p99_us = fsync_p99_us(c, metrics);
-    r->other_history_peers = number(metrics, "orlop_other_history_peers");
-    r->force_new_cluster = number(metrics, "orlop_force_new_cluster_set");
-    r->force_names_nobody = number(metrics, "orlop_force_new_cluster_unknown_name");
-    r->split_members = number(metrics, "orlop_auto_join_split_members");
-    r->urls_pending = number(metrics, "orlop_auto_join_urls_pending");
-    r->has_backup = !(age_s < 0); /* NaN: the first backup is pending */
-    r->backup_missing = isinf(age_s) != 0;
-    r->backup_failing = number(metrics, "orlop_backup_failing");
-    /* Releases without that metric count from their election, so only a high age is a fact. */
-    if (r->backup_failing != REPORT_UNKNOWN || age_s > VERDICT_BACKUP_AGE_S)
-        r->backup_age_s = number(metrics, "orlop_backup_age_seconds");
+    r->has_backup = 0;
     read_links(metrics, r);
 }
 
@@ -235,14 +215,13 @@ void probe_report(struct ctl *c, struct probe *p)
         return;
     p->kind = probe_find_kind(c, p);
     metrics = probe_page(c, p, "/metrics");
-    if (metric(metrics, "etcd_server_has_leader") < 0)
+    if (p->kind != PROBE_ETCD || metric(metrics, "etcd_server_has_leader") < 0)
         return;
     read_metrics(c, metrics, r);
     p->vars = probe_page(c, p, "/debug/vars");
     r->unsafe_no_fsync = is_switched_on(c, p, "unsafe-no-fsync");
-    r->force_new_cluster = r->force_new_cluster == 1 || is_switched_on(c, p, "force-new-cluster");
+    r->force_new_cluster = is_switched_on(c, p, "force-new-cluster");
     r->debug_logging = strcmp(probe_flag(c, p, "log-level") ?: "", "debug") == 0;
-    r->disk_hangs = p->kind == PROBE_ORLOP && strstr(probe_page(c, p, "/readyz"), "writes wait for the disk") != NULL;
     p->report = r;
 }
 
@@ -305,8 +284,8 @@ static void read_status(struct ctl *c, const struct probe *p, struct verdict_mem
     m->is_leader = s->leader == m->id;
     if (p->kind == PROBE_ETCD)
         m->version = ctl_text(c, "etcd %s", s->version);
-    else if (p->kind == PROBE_ORLOP)
-        m->version = r->version[0] == '\0' ? "an older orlop" : ctl_text(c, "orlop %s", r->version);
+    else if (p->kind == PROBE_ORLOP && r->version[0] != '\0')
+        m->version = ctl_text(c, "orlop %s", r->version);
     for (size_t i = 0; i < s->n_errors; i++) {
         if (strstr(s->errors[i], "alarm:") != NULL)
             add_alarm(s->errors[i], alarms, alarm_count);

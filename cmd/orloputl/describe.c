@@ -87,18 +87,11 @@ static err_t describe(struct utl *u, struct damaged *d)
     return err;
 }
 
-/* --repair recovers the directory itself as a start would, so that an older release can read it after a crash. */
 static err_t open_member(struct utl *u, const struct data_source *source, struct damaged *d)
 {
-    const bool repairs = line_has(&u->line, "repair");
-    err_t err;
-
-    if (!repairs && !line_has(&u->line, "end-log"))
+    if (!line_has(&u->line, "end-log"))
         return damaged_open_source(u, source, NULL, d);
-    err = task_assume_owner(&u->task, source->path);
-    if (err != OK)
-        return err;
-    return repairs ? damaged_open(u, source->path, d) : damaged_open_copy(u, source, d);
+    return task_assume_owner(&u->task, source->path) ?: damaged_open_copy(u, source, d);
 }
 
 err_t utl_describe(struct utl *u)
@@ -108,8 +101,6 @@ err_t utl_describe(struct utl *u)
     struct damaged d;
     err_t err;
 
-    if (ends_log && line_has(&u->line, "repair"))
-        return utl_misused(u, "--end-log works on a copy, and takes no --repair");
     err = member_source_find(u, u->line.args[0], "For a snapshot file, run `orloputl snapshot status`", &source)
               ?: open_member(u, &source, &d);
     if (err != OK)

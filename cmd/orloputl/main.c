@@ -37,8 +37,7 @@ static const struct flag restore_flags[] = {
     RESTORE_FLAGS,
     {"mark-compacted", 0, FLAG_SWITCH, "true", "compact at the new revision, so that watchers and caches resync"},
     {"skip-hash-check", 0, FLAG_SWITCH, NULL, "accept a file whose checksum is missing or wrong"},
-    {"storage-format", 0, FLAG_TEXT, "auto",
-     "2 stores large values once, and needs 0.3.0 on every member; auto: 2 for a single member, else 1"},
+    {"storage-format", 0, FLAG_TEXT, "auto", "2 stores large values once; auto: 2 for a single member, else 1"},
     {"initial-memory-map-size", 0, FLAG_INT, NULL, "ignored; accepted for compatibility with etcdutl"},
     {0},
 };
@@ -175,7 +174,6 @@ static const struct flag describe_flags[] = {
     {"backup-key-file", 0, FLAG_TEXT, NULL, NULL},
     {"end-log", 0, FLAG_SWITCH, NULL, NULL},
     {"in-use", 0, FLAG_SWITCH, NULL, NULL},
-    {"repair", 0, FLAG_SWITCH, NULL, NULL /* for `orlopctl upgrade`: see describe.c */},
     {"wal-dir", 0, FLAG_TEXT, NULL, "the member's WAL directory, if it is separate"},
     {0},
 };

@@ -89,10 +89,8 @@ static err_t check_quorum_is_lost(struct utl *u, const struct survivor *s, bool 
 
 static bool awaits_backup(struct utl *u, const struct salvage *m)
 {
-    err_t err = OK;
-
     return m->dir != NULL && !m->choice.reaches_end && damaged_backup_problem(u, m) != NULL &&
-           !line_has(&u->line, "ignore-backup") && !dir_has(data_dir_disk(m->dir), DIR_NO_BACKUP_PATH, &err);
+           !line_has(&u->line, "ignore-backup");
 }
 
 static void print_other_copies(const struct utl *u)

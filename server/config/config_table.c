@@ -74,9 +74,8 @@ const struct config_flag config_table[] = {
     MEMBER("memory-budget-bytes", TYPE_SIZE, memory_budget_bytes, "0", false,
            "orlop: another name for --memory-budget."),
     MEMBER("storage-format", TYPE_STR, storage_format_text, "auto", false,
-           "orlop: 2 stores large values once, as soon as all members accept it; 1 keeps or converts back to the "
-           "format of "
-           "release 0.2.0; auto = 2 for new data directories, and no change for others."),
+           "orlop: 2 stores large values once, as soon as all members accept it; 1 keeps the present format; "
+           "auto = 2 for new data directories, and no change for others."),
     MEMBER("io-threads", TYPE_UINT, io_threads, "0", false,
            "orlop: number of I/O threads that serve clients; the first also runs the member. 0 = number of cores "
            "minus one, at most 8. gRPC connections are spread over the threads, which handle TLS, HTTP/2, gets, "

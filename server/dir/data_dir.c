@@ -580,19 +580,6 @@ err_t data_dir_name_kept(struct data_dir *m, const char *prefix, unsigned count_
                 count_max, m->path, prefix, wal[0] == '\0' ? "" : ", and their WALs in ", wal);
 }
 
-/* A tool of an earlier release locks only its staging directory. */
-static err_t check_staging_unused(const struct data_dir *m, const char *name, char *report)
-{
-    char path[DIR_PATH_MAX];
-    const int root = m->locks[LOCK_OF_DIR];
-    const int fd = dir_path(m->path, name, path) == OK ? openat(root, name, O_RDONLY | O_CLOEXEC | O_NONBLOCK) : -1;
-    const bool is_used = fd >= 0 && flock(fd, LOCK_EX | LOCK_NB) != 0 && errno == EWOULDBLOCK;
-
-    if (fd >= 0)
-        close(fd);
-    return is_used ? fail(report, ERR_LOCKED, "%s is being written by another process", path) : OK;
-}
-
 static err_t open_staged(struct data_dir *m, uint64_t incarnation, char *report, struct data_dir **out)
 {
     err_t err = data_dir_open(&(struct data_dir_options){.staged_in = m}, report, out);
@@ -614,8 +601,6 @@ err_t data_dir_stage(struct data_dir *m, uint64_t incarnation, char report[DIR_R
     const char *wal = separate_wal(m);
     err_t err = check_replaceable(m, report);
 
-    if (err == OK && (err = check_staging_unused(m, DIR_STAGING_PATH, report)) == OK)
-        err = check_staging_unused(m, DIR_OLD_IMPORT_PATH, report);
     if (err == OK && wal[0] != '\0')
         err = make_dir(m, wal, true, report);
     if (err == OK)

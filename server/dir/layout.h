@@ -21,7 +21,6 @@
 #define DIR_SCRUB_PATH        "member/orlop.scrub"
 #define DIR_BACKUP_PATH       "member/orlop.backup"
 #define DIR_BACKUP_PLACE_PATH "member/orlop.backup-place"
-#define DIR_NO_BACKUP_PATH    "member/ignore-backup" /* 0.9.0 told operators to create it, for --ignore-backup */
 #define DIR_ACTIVITY_PATH     "member/orlop.starts-activity" /* older releases accept names with this prefix */
 #define DIR_ORIGIN_PATH       "member/orlop.starts-origin"   /* likewise; see admin/kept/kept.h */
 #define DIR_JOINED_PATH       "member/orlop.joined"

@@ -428,7 +428,7 @@ static void wait_for_leader(struct visit *v)
 static void wait_for_operator(struct visit *v, bool is_barred)
 {
     ADVISE(v, is_barred ? CONDITION_JOIN_BARRED : CONDITION_JOIN_REMOVED, .name = v->q->from.name,
-           .reason = JOIN_TEXT_REMOVED, .url = v->q->urls[0]);
+           .url = v->q->urls[0]);
     v->r.is_shut_out = true;
 }
 
@@ -468,7 +468,7 @@ static void lead_joiner(struct visit *v, const struct member_info *holder)
         if (is_reachable(v) && has_been_silent(v, holder) && may_change(v, holder))
             respond(v, JOIN_RESET, "this host was rolled back to the data of an earlier member");
     } else if (from->state == JOIN_STATE_REMOVED && holder != NULL) {
-        ADVISE(v, CONDITION_JOIN_REPLACED, .reason = JOIN_TEXT_REPLACED, .id = HEX(holder->id));
+        ADVISE(v, CONDITION_JOIN_REPLACED, .id = HEX(holder->id));
         v->r.is_shut_out = true;
     } else if (holder == NULL && (barred || (from->state == JOIN_STATE_REMOVED && !v->cluster->recovered))) {
         wait_for_operator(v, barred);

@@ -146,22 +146,13 @@ static bool read_cluster(struct arena *arena, struct bytes json, struct join_res
     return r->verdict != JOIN_ADMITTED || r->admitted_id != 0;
 }
 
-static bool read_shut_out(const struct json_object *root)
-{
-    const char *text = json_as_text(json_get(root, "text")) ?: "";
-
-    if (json_has(root, "shutOut"))
-        return json_is_true(json_get(root, "shutOut"));
-    return strstr(text, JOIN_TEXT_REMOVED) != NULL || strstr(text, JOIN_TEXT_REPLACED) != NULL;
-}
-
 bool join_response_decode(struct arena *arena, struct bytes json, struct join_response *out)
 {
     struct json_object *root = json.len <= JOIN_MESSAGE_BYTES_MAX ? json_read(json) : NULL;
     const int verdict = read_word(json_get(root, "verdict"), verdicts, ARRAY_LEN(verdicts));
     struct join_response r = {.verdict = verdict < 0 ? JOIN_WAIT : (enum join_verdict)verdict,
                               .text = read_text(arena, json_get(root, "text")),
-                              .is_shut_out = read_shut_out(root),
+                              .is_shut_out = json_is_true(json_get(root, "shutOut")),
                               .from_leader = json_is_true(json_get(root, "fromLeader"))};
     const bool ok =
         verdict >= 0 && r.text != NULL && read_identity(arena, root, &r.from) &&

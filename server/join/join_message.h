@@ -10,9 +10,6 @@
 #include "server/apply/incarnations.h"
 
 #define JOIN_PATH "/orlop/join"
-/* Release 0.8.0 and earlier have no field for `is_shut_out`. They send, and look for, one of these in the text. */
-#define JOIN_TEXT_REMOVED  "was removed from the cluster and does not come back by itself"
-#define JOIN_TEXT_REPLACED "this data directory belongs to a removed member"
 
 enum { JOIN_TEXT_MAX = 768, JOIN_MESSAGE_BYTES_MAX = 256 * 1024 };
 

@@ -552,7 +552,7 @@ static err_t clean_up(const struct boot_options *o, uint64_t applied)
 static err_t open_format(const struct boot_options *o, char *report, size_t report_size, struct booted *b)
 {
     struct format_plan plan;
-    const err_t err = format_change_open(o->disk, b->store, o->storage_format, o->logger, report, report_size, &plan);
+    const err_t err = format_change_open(o->disk, b->store, o->storage_format, report, report_size, &plan);
 
     if (err == OK)
         stage_set_format_plan(b->stage, plan);

@@ -46,31 +46,26 @@ enum node_question {
     /* POST /orlop/state-marks: the asking member -> kv_view_chain_from(), then index and digests of
      * each state_mark; all 8 bytes big-endian (node_compare.c) */
     ASK_MARKS,
-    /* POST /orlop/marks, only received, from older versions: nothing -> pairs {revision, chain} */
-    ASK_CHAIN,
     /* POST /members/promote/<id>; the body is the id in decimal, and on the way out perhaps a space and a token -> JSON array of members */
     ASK_PROMOTE,
     ASK_MEMBER_VERSION, /* GET /version: nothing -> {"etcdserver":"3.7.1",...} */
     /* GET /raft/probing, which the transport answers itself: with a body of several packets, and on a new connection.
      * The first also fails while a stream from that member delivers nothing. */
-    /* POST /orlop/sound: the sender's ID (8 bytes, big-endian), and a byte that is 1 while its disk is full; 0.9.0 sends
-     * neither -> "1" if that member serves clients without a fault, else "0" */
+    /* POST /orlop/sound: the sender's ID (8 bytes, big-endian), and a byte that is 1 while its disk is full
+     * -> "1" if that member serves clients without a fault, else "0" */
     ASK_SOUND,
     ASK_LINK_MESSAGES,
     ASK_LINK_DIAL,
     ASK_LINEAGE, /* POST /orlop/lineage: see lineage.h -> nothing; status 410: the sender's history was replaced */
 };
 
-/* What a member says of itself that the released version could not. */
-#define CAPABILITY_USERS       "users"       /* the entries of the Auth service, at which others stop */
-#define CAPABILITY_CHECKPOINTS "checkpoints" /* likewise, of leases */
-#define CAPABILITY_FORMAT_2    "format-2"    /* it accepts storage format 2; an etcd does not */
+/* What a member announces to its peers. */
+#define CAPABILITY_FORMAT_2 "format-2" /* it accepts storage format 2; an etcd does not */
 /* As a leader it accepts RAFT_MSG_TERM_PROP, and expects early elections. etcd does neither. */
 #define CAPABILITY_FAILOVER    "failover"
 #define CAPABILITY_APPLY_AHEAD "ahead"       /* as the leader, it keeps sending to a follower whose disk hangs */
 #define CAPABILITY_LEASE_BATCH "lease-batch" /* it serves ASK_LEASE_BATCH; an etcd does not */
 #define CAPABILITY_WITNESS     "witness"     /* it runs with --witness; an etcd does not */
-#define CAPABILITY_PULSE       "pulse"       /* with --witness, it stores pulses (raft/witness.h) */
 
 /* Why a node ends. The host then closes it. */
 enum node_end_kind {
@@ -340,18 +335,6 @@ const struct auth_state *node_auth(const struct node *n);
 struct auth_tokens *node_tokens(struct node *n); /* the simple ones */
 /* of one of them; empty: it is none */
 struct bytes node_token_user(struct node *n, struct bytes token);
-/* False: a member would stop at an entry of the Auth service, or is not there to say that it would
- * not. */
-bool node_members_know_users(const struct node *n);
-/* Waits a little until they do: one that has just begun has not said so yet. Embed; the caller's
- * until `done` (never from inside node_await_users()) or node_users_forget(). */
-struct node_users_wait {
-    struct list link;
-    uint64_t deadline_ms;
-    void (*done)(struct node_users_wait *w, bool known);
-};
-void node_await_users(struct node *n, struct node_users_wait *w);
-void node_users_forget(struct node_users_wait *w);
 /* Runs `call` on the thread of that lane, behind what is posted already, and then `called` here; not
  * when the member fails or stops. */
 void node_call(struct node *n, enum stage_lane lane, void (*call)(void *ctx), void (*called)(void *ctx), void *ctx);

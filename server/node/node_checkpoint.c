@@ -147,7 +147,7 @@ static void tell(struct node *n, uint64_t drift_ms)
     struct lease_left left[PER_ENTRY];
     size_t at = 0, count;
 
-    if (!node_lease_leads(n) || !node_members_know(n, CAPABILITY_CHECKPOINTS))
+    if (!node_lease_leads(n))
         return;
     while ((count = lessor_drifted(node_lessor(n), n->now_ms, drift_ms, &at, left, PER_ENTRY)) > 0) {
         struct told *t = mem_zalloc(sizeof *t);

@@ -145,22 +145,6 @@ void node_compare_asked(struct node *n, struct node_asked *a, struct bytes body)
     buf_deinit(&out);
 }
 
-/* For a leader of an older version: {0, where the chain begins}, then {revision, chain} of the newest mark. */
-void node_compare_chain_asked(struct node *n, struct node_asked *a, struct bytes body)
-{
-    uint8_t out[32] = {0};
-    uint64_t chain;
-    const int64_t rev = kv_view_mark(n->view, &chain);
-
-    (void)body;
-    if (refuses_until_ready(n, a))
-        return;
-    be64_encode(out + 8, (uint64_t)kv_view_chain_from(n->view));
-    be64_encode(out + 16, (uint64_t)rev);
-    be64_encode(out + 24, chain);
-    a->done(a, 200, bytes_of(out, rev == 0 ? 16 : 32));
-}
-
 /* --- results ---------------------------------------------------------------------------------- */
 
 static enum scan_need scan_need_of(const struct node *n, const struct other *o)

@@ -246,7 +246,6 @@ void node_snapshot_offered(struct node *n, struct node_asked *a, struct bytes bo
 void node_snapshot_db_received(struct node *n, struct node_asked *a, struct bytes body);
 void node_snapshot_chunk_asked(struct node *n, struct node_asked *a, struct bytes body);
 void node_compare_asked(struct node *n, struct node_asked *a, struct bytes body);
-void node_compare_chain_asked(struct node *n, struct node_asked *a, struct bytes body);
 /* For half of the request timeout. A gateway's move fails no request, so it need not wait for node_is_stalled(). */
 bool node_disk_lags(const struct node *n);
 void node_readiness_asked(struct node *n, struct node_asked *a, struct bytes body);

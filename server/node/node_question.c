@@ -12,7 +12,6 @@ static answerer *const answerers[] = {
     [ASK_SNAPSHOT_DB] = node_snapshot_db_received,
     [ASK_SNAPSHOT_CHUNK] = node_snapshot_chunk_asked,
     [ASK_MARKS] = node_compare_asked,
-    [ASK_CHAIN] = node_compare_chain_asked,
     [ASK_PROMOTE] = node_member_asked,
     [ASK_MEMBER_VERSION] = node_version_asked,
     [ASK_LINEAGE] = node_lineage_asked,

@@ -97,12 +97,10 @@ static bool members_accept_format_2(const struct node *n)
     if (h.id != 0 && !h.connected && n->now_ms < u->started_ms + CONNECT_ELECTIONS * (uint64_t)n->o.raft.election_ms)
         return false;
     if (h.id != 0 && (h.id != u->logged.id || h.connected != u->logged.connected))
-        log_info(
-            n->o.logger, "a member holds back storage format 2", F_ID("member-id", h.id),
-            F_STR("member-name", cluster_info_member(n->cluster, h.id)->name),
-            F_STR("reason", h.connected
-                                ? "it does not accept format 2: run orlop 0.3.0 or later on it, with --storage-format=2"
-                                : "it is not connected: start it, or remove it from the cluster"));
+        log_info(n->o.logger, "a member holds back storage format 2", F_ID("member-id", h.id),
+                 F_STR("member-name", cluster_info_member(n->cluster, h.id)->name),
+                 F_STR("reason", h.connected ? "it does not accept format 2: run orlop on it, with --storage-format=2"
+                                             : "it is not connected: start it, or remove it from the cluster"));
     u->logged = h;
     return h.id == 0;
 }

@@ -484,9 +484,6 @@ static void on_closed(struct grpc_call *call)
     case RPC_STATE_OFFLOAD:
         rpc_offload_closed(state);
         break;
-    case RPC_STATE_AUTH_CHANGE:
-        auth_change_closed(state);
-        break;
     case RPC_STATE_PAGE:
         pages_get_closed(state);
         break;

@@ -180,7 +180,6 @@ enum rpc_state_kind {
     RPC_STATE_MEMBER,
     RPC_STATE_JOB,
     RPC_STATE_OFFLOAD,
-    RPC_STATE_AUTH_CHANGE,
     RPC_STATE_PAGE
 };
 struct rpc_state { /* head of everything given to grpc_call_set_state() by unary and server-stream calls */
@@ -241,7 +240,6 @@ void maintenance_downgrade(struct grpc_call *call, struct rpc_server *s, struct 
 void auth_authenticate(struct grpc_call *call, struct rpc_server *s, struct bytes message);
 void auth_status(struct grpc_call *call, struct rpc_server *s, struct bytes message);
 void auth_change(struct grpc_call *call, struct rpc_server *s, struct bytes message);
-void auth_change_closed(struct rpc_state *state);
 void auth_user_add(struct grpc_call *call, struct rpc_server *s, struct bytes message);
 void auth_user_change_password(struct grpc_call *call, struct rpc_server *s, struct bytes message);
 void auth_user_get(struct grpc_call *call, struct rpc_server *s, struct bytes message);

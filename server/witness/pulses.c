@@ -42,11 +42,9 @@ static struct witness_fields fields_of(struct pulse_source *s)
 /* A corrupt pulse counts as none: ERR_NOT_FOUND. */
 static err_t get(struct backup_target *t, uint64_t slot, struct pulse_source *s)
 {
-    struct pulse_source read = {.cluster_id = s->cluster_id, .member_id = s->member_id, .serial = UINT64_MAX};
+    struct pulse_source read = {.cluster_id = s->cluster_id, .member_id = s->member_id};
     const err_t err = witness_object_get(t, name_of(s, slot), fields_of(&read));
 
-    read.is_old = read.serial == UINT64_MAX;
-    read.serial = read.is_old ? 0 : read.serial;
     if (err == ERR_CORRUPT || (err == OK && slot != FIRST_NAME && slot != slot_of(&read)))
         return ERR_NOT_FOUND;
     if (err == OK)
@@ -174,9 +172,8 @@ err_t pulses_exchange(struct pulses *p, struct backup_target *t, uint64_t cluste
     for (size_t i = 0; i < 2; i++)
         if (p->voters[i].cluster_id != cluster_id || p->voters[i].member_id != call->voters[i])
             p->voters[i] = (struct pulse_source){.cluster_id = cluster_id, .member_id = call->voters[i]};
-    err = call->pulse.term == 0
-              ? read_pulse(t, own)
-              : write_pulse(t, own, call->pulse, (t->versioned || own->serial != 0) && !other->is_old);
+    err =
+        call->pulse.term == 0 ? read_pulse(t, own) : write_pulse(t, own, call->pulse, t->versioned || own->serial != 0);
     if (err == OK)
         err = read_pulse(t, other);
     out[0] = own->pulse;

@@ -6,9 +6,8 @@
  * A member overwrites the first name, with serial 0. A versioned bucket would keep all those versions, so there the
  * pulses are numbered, and every eighth moves to the next slot. The first name then keeps a serial above 0, which sends
  * readers to the slots. They follow from slot to slot, and list only to find their start. Slots are named in descending
- * order, so the newest is listed first, before any delete marker. The last two are kept.
- *
- * Release 0.5.0 writes no serial and reads only the first name, so its partner stays there. */
+ * order, so the newest is listed first, before any delete marker. The last two are kept. A stored
+ * pulse without a serial has serial 0. */
 #ifndef ORLOP_SERVER_WITNESS_PULSES_H
 #define ORLOP_SERVER_WITNESS_PULSES_H
 
@@ -20,7 +19,6 @@ struct pulses { /* starts zeroed */
         uint64_t cluster_id, member_id;
         struct witness_pulse pulse; /* the last one seen; all zero: none */
         uint64_t serial;
-        bool is_old;      /* it has no serial */
         unsigned repeats; /* how often it was read again */
     } voters[2];
 };

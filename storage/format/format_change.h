@@ -1,10 +1,8 @@
-/* format_change -- moves a member between storage formats 1 and 2 (kv_store.h).
+/* format_change -- moves a member from storage format 1 to format 2 (kv_store.h).
  *
- *   up     the format file, synced; then the store, which converts its old rows in the background
- *   down   all rows, flushed; then the format file
- *
- * So after a crash at any point, a release that knows only format 1 either refuses the file or finds no reference.
- * The node decides when to go up (server/node/node_upkeep.c). Only an operator decides to go down. */
+ * The format file is written and synced first. Then the store converts its old rows in the background. So after a crash
+ * at any point, the file names at least the format of the rows. The node decides when to change
+ * (server/node/node_upkeep.c). There is no way back. */
 #ifndef ORLOP_STORAGE_FORMAT_FORMAT_CHANGE_H
 #define ORLOP_STORAGE_FORMAT_FORMAT_CHANGE_H
 
@@ -16,10 +14,9 @@ struct format_plan {
     bool at_once;      /* it does not wait for a large value */
 };
 
-/* At a start. `wanted` is --storage-format, 0 for auto. With 1 it converts a store in format 2, which reads every large
- * value. */
-MUST_CHECK err_t format_change_open(struct disk *d, struct kv_store *s, unsigned wanted, struct logger *logger,
-                                    char *report, size_t report_size, struct format_plan *out);
+/* At a start. `wanted` is --storage-format: 0 for auto, and 1 to keep the present format. */
+MUST_CHECK err_t format_change_open(struct disk *d, struct kv_store *s, unsigned wanted, char *report,
+                                    size_t report_size, struct format_plan *out);
 /* The format file alone, before a database in this format comes into use. On the writer's thread, as the next. */
 MUST_CHECK err_t format_change_admit(struct disk *d, unsigned format, struct logger *logger);
 /* Outside runs only. */

@@ -4,7 +4,6 @@
  * restart the walk begins again, and passes over the rows that are done. */
 #include <assert.h>
 
-#include "base/mutant.h"
 #include "storage/kv/kv_private.h"
 
 enum { STEP_ROWS_MAX = 2000, STEP_BYTES_MAX = 2 << 20 }; /* writes wait for a step */
@@ -13,12 +12,12 @@ void kv_store_set_format(struct kv_store *s, unsigned format)
 {
     struct kv_numbers *n = &s->committed;
 
-    assert(!s->run_open && format >= KV_FORMAT_INLINE && format <= KV_FORMAT_NEWEST);
+    assert(!s->run_open && format >= s->format && format <= KV_FORMAT_NEWEST);
     if (format == s->format)
         return;
     /* A store that was never written has no rows, and no marker to change. */
     n->converting = n->applied_index > 0;
-    n->format = n->converting ? KV_FORMAT_REFERENCES : format;
+    n->format = format;
     buf_clear(&s->convert_next);
     s->format = format;
     s->converting = n->converting != 0;
@@ -55,7 +54,7 @@ static err_t convert_row(struct step *t)
         return err;
     t->alive += kv_version_alive(&v);
     t->bytes += key.len + v.value_len;
-    if (kv_is_reference(&v, value) == kv_writes_reference(s, &v) || (MUTANT(FORMAT_REFERENCE_STAYS) && v.sub == 0))
+    if (kv_is_reference(&v, value) == kv_writes_reference(s, &v))
         return OK;
     err = read_value(s, key, &v, &value);
     if (err == OK)
@@ -84,7 +83,7 @@ static err_t convert_rows(struct kv_store *s, struct buf *next)
     else if (err == OK)
         err = ops->iter_error(t.latest);
     ops->iter_free(t.latest);
-    /* A reference that the walk missed would be misread in format 1. */
+    /* A walk that ends early has met a corrupt table. */
     return err == OK ? kv_expect_keys(&newest, first, buf_bytes(next), t.alive) : err;
 }
 
@@ -97,10 +96,7 @@ static err_t convert_some(struct kv_store *s, struct buf *next)
     err = convert_rows(s, next);
     if (err != OK)
         return err;
-    if (next->len == 0) {
-        n.format = s->format;
-        n.converting = 0;
-    }
+    n.converting = next->len != 0;
     kv_numbers_put(s, s->compact_batch, &n);
     err = kv_ops(s)->write(s->backend, s->compact_batch);
     kv_ops(s)->batch_clear(s->compact_batch); /* frees its memory */

@@ -261,7 +261,7 @@ static err_t take_version(struct kv_load *l, struct bytes key, struct bytes row)
     return ops_of(l)->bulk_put(l->key_history, buf_bytes(&l->version_key), kv_version_row_encode(&v, version_row));
 }
 
-/* Members that were loaded at different moments do not know the same chain (kv_view_mark()). */
+/* Members that were loaded at different moments do not know the same chain (kv_view_chain()). */
 static err_t put_chain_start(struct kv_load *l)
 {
     uint8_t revision[8], digest[8];

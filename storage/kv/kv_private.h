@@ -31,7 +31,7 @@ struct kv_numbers {
     int64_t last_history_main;
     int64_t db_bytes;    /* all records of `history` */
     int64_t live_bytes;  /* of them, the newest ones of live keys */
-    uint64_t chain;      /* over every record ever written, in order (kv_view_mark()) */
+    uint64_t chain;      /* over every record ever written, in order (kv_view_chain()) */
     int64_t mark_rev;    /* the newest multiple of KV_MARK_EVERY, 0: none yet, */
     uint64_t mark_chain; /* and the chain at the end of that revision */
     /* The marker of format 1 ends here. Releases that know no other format refuse a longer one. */

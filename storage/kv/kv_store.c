@@ -507,12 +507,6 @@ uint64_t kv_view_term(const struct kv_view *v)
     return v->n.term;
 }
 
-int64_t kv_view_mark(const struct kv_view *v, uint64_t *chain)
-{
-    *chain = v->n.mark_chain;
-    return v->n.mark_rev;
-}
-
 uint64_t kv_view_chain(const struct kv_view *v)
 {
     return v->n.chain;

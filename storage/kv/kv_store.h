@@ -245,7 +245,7 @@ void kv_store_tell_changes(struct kv_store *s, void (*changed)(void *ctx, const 
 MUST_CHECK err_t kv_compact_step(struct kv_store *s, size_t rows_max, bool *done);
 
 /* Outside runs only. Later runs write this format, and kv_convert_step() rewrites the rows that exist. The tables are in
- * format 2 from the next write on, and in format 1 again when the conversion is done. */
+ * format 2 from the next write on. There is no way back. */
 void kv_store_set_format(struct kv_store *s, unsigned format);
 /* Rewrites a bounded amount (milliseconds); outside runs only. Makes a new newest view, as kv_compact_step() does. */
 MUST_CHECK err_t kv_convert_step(struct kv_store *s, bool *done);
@@ -270,13 +270,10 @@ bool kv_view_has_large_values(const struct kv_view *v);
 uint64_t kv_view_applied_index(const struct kv_view *v);
 uint64_t kv_view_term(const struct kv_view *v);
 int64_t kv_view_revision(const struct kv_view *v);
-/* What members compare: a hash chained over every record up to a revision, computed as they are
- * written and kept in the same batch, so that it costs nothing to ask for. Returns the newest
- * revision that is a multiple of KV_MARK_EVERY (0: none yet). Members that applied the same entries
- * have the same chain at the same revision. */
+/* What members compare: a hash chained over every record up to the view's revision. It is computed as they are written,
+ * and kept in the same batch. Members that applied the same entries have the same chain at the same revision. */
+uint64_t kv_view_chain(const struct kv_view *v);
 enum { KV_MARK_EVERY = 256 };
-int64_t kv_view_mark(const struct kv_view *v, uint64_t *chain);
-uint64_t kv_view_chain(const struct kv_view *v); /* at the view's own revision */
 /* A store that was loaded (kv_load.h) has its own chain from that revision on; 0: the chain covers all records. Only
  * chains with the same start are comparable. */
 int64_t kv_view_chain_from(const struct kv_view *v);

@@ -1,4 +1,4 @@
-/* Storage formats. In some seeds every start draws a --storage-format, as if members were upgraded and rolled back at random.
+/* Storage formats. In some seeds every start draws a --storage-format, so that members hold the change back at random.
  *
  * The simulator has no etcd files, so a snapshot for a member that is held at format 1 is lost, until the operator lifts the hold. */
 #include "tests/lib/fake/old_release.h"

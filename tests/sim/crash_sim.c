@@ -14,8 +14,7 @@
  * newest may be lost with the power, but none that anything else was acknowledged behind, and none
  * when only the process dies. What is lost stays lost.
  *
- * Each life draws a --storage-format, and some starts are cut short by a failed sync, also in the middle of a
- * conversion. After every crash a release that knows only format 1 must refuse the directory, or find no reference.
+ * Each life draws a --storage-format. After every crash, a directory whose file says format 1 must hold no reference.
  *
  * Usage: crash_sim [--seeds N] [--seed ONE] [--verbose] [--no-sync] [--all-relaxed]. Prints the seed
  * of a failure; that seed alone shows it again. --no-sync runs a member that acknowledges without a
@@ -56,7 +55,6 @@ struct sim {
     bool verbose, no_sync, all_relaxed;
     bool relaxes;
     unsigned storage_format; /* of this life; 0: auto */
-    unsigned stored_format;  /* in the format file, after the last crash */
     bool powerless;          /* the last life ended with the power, not with the process alone */
     struct disk *disk;
     struct kv_place place;
@@ -80,7 +78,7 @@ struct sim {
 
 struct totals {
     uint64_t acked, seen, lost, lives, failed_syncs, full_disks;
-    uint64_t format_2_lives, downgrades;
+    uint64_t format_2_lives;
 };
 
 #define CHECK(s, condition, ...)                                                                                       \
@@ -138,26 +136,11 @@ static void check_rollback(struct sim *s)
     err_t err = format_file_read(s->disk, "", report, sizeof report, &file);
 
     CHECK(s, err == OK || err == ERR_NOT_FOUND, "format file: %s", report);
-    s->stored_format = file.version;
     if (file.version > KV_FORMAT_INLINE)
         return;
     CHECK(s, open_tables(s, "kv", false, report, sizeof report, &tables) == OK, "tables: %s", report);
     CHECK(s, old_release_opens(tables) && old_release_misreads(tables) == 0, "format 2 in a directory of format 1");
     tables->ops->close(tables);
-}
-
-/* The power fails during a start that converts to format 1, or right after it. */
-static void interrupt_conversion(struct sim *s, const struct boot_options *o)
-{
-    char report[512];
-
-    disk_memory_faults(s->disk)->fail_sync = chance(s, 50);
-    if (boot_open(o, report, sizeof report, &s->booted) == OK)
-        boot_close(&s->booted, false);
-    *disk_memory_faults(s->disk) = (struct disk_memory_faults){0};
-    disk_memory_crash(s->disk);
-    s->powerless = true;
-    check_rollback(s);
 }
 
 static void boot(struct sim *s)
@@ -209,8 +192,6 @@ static void boot(struct sim *s)
     char report[512];
     err_t err = disk_space_init(&s->space, s->disk, "member/orlop.reserve", 1000, 8000);
 
-    if (s->storage_format == KV_FORMAT_INLINE && s->stored_format > KV_FORMAT_INLINE && chance(s, 50))
-        interrupt_conversion(s, &o);
     if (err == OK)
         err = boot_open(&o, report, sizeof report, &s->booted);
     CHECK(s, err == OK, "start: %s (%s)", report, err_text(err));
@@ -703,7 +684,6 @@ static void live(struct sim *s, struct totals *t)
     uint64_t steps = prng_below(&s->random, 2 * STEPS);
 
     s->storage_format = (unsigned)prng_below(&s->random, KV_FORMAT_NEWEST + 1);
-    t->downgrades += s->storage_format == KV_FORMAT_INLINE && s->stored_format > KV_FORMAT_INLINE;
     boot(s);
     until_ready(s);
     check_state(s);
@@ -785,10 +765,10 @@ int main(int argc, char **argv)
     for (uint64_t i = 0; i < seeds; i++)
         run_seed(first + i, &how, &t);
     printf("%llu seeds, %llu lives, %llu acknowledged, %llu writes found, %llu relaxed ones lost, %llu failed syncs, "
-           "%llu full disks, %llu lives in format 2, %llu conversions to format 1, %.1f s\n",
+           "%llu full disks, %llu lives in format 2, %.1f s\n",
            (unsigned long long)seeds, (unsigned long long)t.lives, (unsigned long long)t.acked,
            (unsigned long long)t.seen, (unsigned long long)t.lost, (unsigned long long)t.failed_syncs,
-           (unsigned long long)t.full_disks, (unsigned long long)t.format_2_lives, (unsigned long long)t.downgrades,
+           (unsigned long long)t.full_disks, (unsigned long long)t.format_2_lives,
            (double)(clock() - start) / CLOCKS_PER_SEC);
     return t.acked > 0 ? 0 : 1;
 }

@@ -26,7 +26,6 @@
 #include "base/crc32c.h"
 #include "base/prng.h"
 #include "storage/kv/kv_store.h"
-#include "tests/lib/fake/old_release.h"
 
 enum {
     KEYS = 1200,
@@ -350,13 +349,13 @@ static err_t delete_range(struct kv_store *s, struct kv_range range, struct answ
     return err;
 }
 
-static void convert(struct kv_store *s, unsigned format, struct answer *a)
+static void convert(struct kv_store *s, struct answer *a)
 {
     struct kv_view *view;
     bool done = false;
 
     if (a->err == OK)
-        kv_store_set_format(s, format);
+        kv_store_set_format(s, KV_FORMAT_REFERENCES);
     while (a->err == OK && !done)
         a->err = kv_convert_step(s, &done);
     if (a->err != OK)
@@ -396,10 +395,7 @@ static void change(struct tables *t, struct answer *a)
             copy(view, a);
         kv_view_unref(view);
     }
-    convert(t->store, KV_FORMAT_REFERENCES, a);
-    convert(t->store, KV_FORMAT_INLINE, a);
-    if (a->err == OK && old_release_misreads(t->backend) > 0)
-        a->digest++;
+    convert(t->store, a);
     arena_deinit(&arena);
 }
 

@@ -103,7 +103,6 @@ unit_tests = [
     ['server/node/node_request_test.c', [node_dep, fake_dep]],
     ['server/node/stage_test.c', [node_dep, fake_dep]],
     ['server/node/node_read_test.c', [node_dep, fake_dep]],
-    ['server/node/node_users_test.c', [node_dep, fake_dep]],
     ['server/node/node_version_test.c', [node_dep, fake_dep]],
     ['server/node/node_checkpoint_test.c', [renewal_mutants_dep, node_dep, fake_dep]],
     ['server/node/node_expiry_test.c', [node_dep, fake_dep]],

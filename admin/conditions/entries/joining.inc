@@ -30,14 +30,14 @@ WAITS(JOIN_UNREACHABLE, "the leader {other} cannot reach this process at {url} (
 WAITS(JOIN_NO_LEARNERS, "the leader admits no learners, and a member joins as one",
     STEP("On the leader, raise {--max-learners} in {flags}, and {restart}.")
     INIT("On every server, set {--max-learners}=1 in {flags}, and {rollout}."))
-/* {reason} has the words by which older releases recognise these three. */
 #define LET_IN "To let it in, run `orlopctl member add {name} --learner --peer-urls {url}`"
-WAITS(JOIN_BARRED, "{name} {reason}", STEP(LET_IN ".") INIT("To let it in, run " REJOIN " on {name}."))
-WAITS(JOIN_REMOVED, "{name} {reason}",
+WAITS(JOIN_BARRED, "{name} was removed from the cluster and does not come back by itself",
+    STEP(LET_IN ".") INIT("To let it in, run " REJOIN " on {name}."))
+WAITS(JOIN_REMOVED, "{name} was removed from the cluster and does not come back by itself",
     STEP(LET_IN ", or start it with an empty data directory.")
     INIT("To let it in, run " REJOIN " on {name}."))
 #undef LET_IN
-WAITS(JOIN_REPLACED, "{reason}, and member {id} has replaced it",
+WAITS(JOIN_REPLACED, "this data directory belongs to a removed member, and member {id} has replaced it",
     STEP("Stop this process, and if that member is gone, start it again with an empty data directory "
          "(docs/deploy/auto-join.md).")
     INIT("Another host has taken this server's place. Run `orlopctl doctor` on a server that works. If the new member "

@@ -183,13 +183,13 @@ static void on_response(void *ctx, struct client_call *call, struct bytes messag
         take_reported_members(r, response->members);
 }
 
-/* Release 0.7.0 lacks the RPC, but accepts none before it is ready. Any other refusal shows that the member runs. */
+/* A refusal shows that the member runs. */
 static enum probe_result result_of_error(const struct client_status *status)
 {
     if (status->foreign || status->code == GRPC_UNAVAILABLE || status->code == GRPC_DEADLINE_EXCEEDED ||
         status->code == GRPC_CANCELLED)
         return PROBE_FAILED;
-    return status->code == GRPC_UNIMPLEMENTED ? PROBE_READY : PROBE_UNREADY;
+    return PROBE_UNREADY;
 }
 
 static void on_probe_closed(void *ctx, struct client_call *call, const struct client_status *status)

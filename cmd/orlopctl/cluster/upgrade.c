@@ -2,35 +2,61 @@
  * `join` with other programs waits in the same way. */
 #include "cmd/orlopctl/host/local.h"
 
+#include <ctype.h>
+
+#include "admin/health/report.h"
 #include "cmd/orlopctl/cluster/programs.h"
+#include "cmd/orlopctl/host/members.h"
 #include "cmd/orlopctl/host/service.h"
 #include "cmd/orlopctl/k3s/k3s.h"
-#include "server/dir/layout.h"
+
+#define PREVIOUS_RELEASE "0.12.0"
 
 struct upgrade {
     struct setup *s;
     const char *source; /* as in host/install.h */
 };
 
-static bool needs_clean_stop(const struct setup *s, const struct install_survey *v)
+static bool is_too_old(const char *release)
 {
-    return v->change == INSTALL_OTHER && strverscmp(v->next_release, "0.9.0") < 0 &&
-           strverscmp(v->release, "0.9.0") >= 0 && local_exists(managed_data_path(&s->m, DIR_KV_CURRENT_PATH));
+    return release != NULL && isdigit((unsigned char)*release) && strverscmp(release, PREVIOUS_RELEASE) < 0;
 }
 
-/* This release's orloputl recovers the directory as a start would, in case the member has crashed. */
-static void settle_data(struct setup *s)
+/* NULL: the member does not respond. */
+static const char *release_of_member(struct setup *s, const struct managed_member *one)
 {
-    struct orloputl u = host_orloputl();
-    const struct orloputl_dir dir = {
-        .data_dir = s->m.data_dir, .wal_dir = *s->m.wal_dir != '\0' ? s->m.wal_dir : NULL, .repairs = true};
+    const struct http_request request = {.path = "/orlop/status", .body = "", .to_peer_url = true};
+    struct report *report = arena_zalloc(&s->c->arena, sizeof *report);
+    struct buf page = {0};
+    bool has_report;
 
-    host_stop("orlop");
-    if (orloputl_describe_dir(&u, dir, &(struct orloputl_facts){0}) != ORLOPUTL_OK && !line_has(&s->c->line, "force"))
+    members_authenticate(s->c, &s->m, true);
+    has_report = http_send(s->c, one->peer_url, &request, &page, &(struct http_facts){0}) == NULL &&
+                 report_decode(buf_bytes(&page), report);
+    buf_deinit(&page);
+    return has_report ? report->version : NULL;
+}
+
+/* Only consecutive releases work in one cluster, and only the previous release reads this one's data. */
+static void refuse_old_releases(struct setup *s, const char *next_release)
+{
+    if (is_too_old(next_release))
         ctl_fail(CTL_ERROR,
-                 "the programs were not changed, because the older release could misread this data: %s\n"
-                 "Run `orlopctl doctor`; --force goes on regardless",
-                 u.message);
+                 "nothing was changed, because orlop %s could misread this member's data. You can go back only to "
+                 "%s",
+                 next_release, PREVIOUS_RELEASE);
+    if (next_release != NULL && strcmp(next_release, PREVIOUS_RELEASE) == 0)
+        return;
+    MEMBERS_EACH(one, &s->m) {
+        const char *release = strcmp(one->name, s->m.name) == 0 ? NULL : release_of_member(s, one);
+
+        if (is_too_old(release))
+            ctl_fail(CTL_ERROR,
+                     "nothing was changed, because the member %s runs orlop %s, which cannot work beside this release. "
+                     "Upgrade every server through each release up to %s first, or stop orlop on all servers, and "
+                     "then upgrade each",
+                     one->name, release, PREVIOUS_RELEASE);
+    }
 }
 
 static void update_files(struct setup *s)
@@ -56,9 +82,6 @@ static void run_step(void *ctx, int step)
     const struct upgrade *u = ctx;
 
     switch (step) {
-    case STEP_SETTLE_DATA:
-        settle_data(u->s);
-        break;
     case STEP_COMMIT_UPGRADE:
         update_files(u->s);
         break;
@@ -89,7 +112,7 @@ void ctl_upgrade(struct ctl *c)
     survey.orlop_runs = host_is_active(c, "orlop");
     survey.programs.install = install_survey(u.s, u.source);
     survey.programs.awaits_turn = survey.programs.install.restarts && !line_has(&c->line, "force");
-    survey.needs_clean_stop = needs_clean_stop(u.s, &survey.programs.install);
+    refuse_old_releases(u.s, survey.programs.install.next_release);
     plan = upgrade_plan(&c->arena, &survey);
     printf("Upgrading the member %s:\n", u.s->m.name);
     setup_run(u.s, &plan, run_step, &u);

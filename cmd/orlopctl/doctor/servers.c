@@ -49,16 +49,6 @@ static bool may_serve(const struct member_reply *r)
     return r->said.serves || (r->status == 409 && r->said.protocol == MANAGED_PROTOCOL_0_6);
 }
 
-/* Releases before 0.10.0 name only replaced data, and not its size. */
-static void survey_old_kept(struct site *s, const struct managed_member *one, struct report_kept *out)
-{
-    struct ctl *c = s->d->c;
-
-    for (char **path = text_split(&c->arena, members_inspect(c, &s->m, one->peer_url).said.kept, "\n"); *path != NULL;
-         path++)
-        report_add_kept(out, REPORT_KEPT_REPLACED, *path, REPORT_UNKNOWN);
-}
-
 static const char **absent_servers(struct site *s)
 {
     struct buf names = {0};
@@ -97,8 +87,6 @@ static void survey_server(struct site *s, const struct managed_member *one)
         out->own.refusal = r.error;
     else if (r.status == 0 && !r.is_unreachable)
         survey_clock(s, one);
-    if (r.serves && server != out->servers && !doctor_has_kept_of(s->d, one->name))
-        survey_old_kept(s, one, &server->kept);
 }
 
 static bool is_listed(const struct site *s, const struct managed_message *said)
@@ -148,33 +136,20 @@ static const char *full_disk(const struct managed *m)
     return text_printf(m->arena, "the disk of %s is full", m->data_dir);
 }
 
-/* A release before 0.10.0 notes only its message, whose advice is for a host without `init`. */
-static struct activity_failure read_old_failure(struct arena *a, const char *message)
-{
-    const char *advice = strstr(message, "run `orloputl recover");
-
-    if (advice == NULL)
-        return (struct activity_failure){message, message, CONDITION_NONE};
-    return (struct activity_failure){message, text_printf(a, "%.*srecover it", (int)(advice - message), message),
-                                     CONDITION_HOST_DAMAGED_ALONE};
-}
-
 /* An activity that has ended during the survey still explains the requests that got no response. */
 static void survey_activity(const struct site *s, struct survey_own_member *own)
 {
     const struct activity now = activity_read(s->m.arena, s->m.dir);
     const bool has_ended = now.id == CONDITION_NONE && *now.failure.message == '\0';
     const struct activity *shown = has_ended ? &s->d->first_activity : &now;
-    const struct activity_failure failure =
-        now.failure.reason != NULL ? now.failure : read_old_failure(s->m.arena, now.failure.message);
 
     own->activity = shown->id;
     own->waits_for = shown->waits_for;
     own->percent = shown->percent;
     if (own->responds)
         return;
-    own->failure = or_null(failure.reason) ?: full_disk(&s->m);
-    own->damage = failure.damage;
+    own->failure = or_null(now.failure.reason ?: now.failure.message) ?: full_disk(&s->m);
+    own->damage = now.failure.damage;
 }
 
 static bool runs_without_address(const struct site *s)

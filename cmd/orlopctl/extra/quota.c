@@ -271,7 +271,6 @@ void ctl_quota_set(struct ctl *c)
         ctl_call(c, ctl_raw(ctl_client(c), "/etcdserverpb.Auth/RoleAdd", &q.base),
                  &etcdserverpb__auth_role_add_response__descriptor);
     (void)remove_rules(c, all, c->line.args[0], role);
-    c->token = NULL; /* older members refuse a JSON web token from before the change */
     print_quotas(c, role);
     fflush(stdout);
     warn_of_overlaps(c, role, all);

@@ -45,9 +45,6 @@ static void take_response(struct lookup *l, const struct json_object *response)
     if (!json_has(response, "revision")) {
         if (!l->reached)
             snprintf(l->why, sizeof l->why, "this server keeps no times (only orlop does)");
-    } else if (member_ms == 0) {
-        if (!l->reached)
-            snprintf(l->why, sizeof l->why, "this member runs an older release of orlop, whose times can be wrong");
     } else if (clock_difference_ms(l, member_ms) > CLOCKS_DIFFER_MS_MAX) {
         snprintf(l->why, sizeof l->why, "the member's clock and this machine's clock differ by %" PRId64 " s",
                  clock_difference_ms(l, member_ms) / 1000);
@@ -67,9 +64,7 @@ static void ask(struct ctl *c, const char *endpoint, struct lookup *l)
     const char *trouble;
     char path[96];
 
-    /* Older releases know only `time`. */
-    snprintf(path, sizeof path, "/orlop/revision?time=%" PRIu64 "&time_ms=%" PRIu64, l->time.unix_ms / 1000,
-             l->time.unix_ms);
+    snprintf(path, sizeof path, "/orlop/revision?time_ms=%" PRIu64, l->time.unix_ms);
     l->sent_ms = clock_unix_ms();
     trouble = http_get(c, endpoint, path, &page);
     l->received_ms = clock_unix_ms();

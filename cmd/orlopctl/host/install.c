@@ -208,13 +208,6 @@ const char *install_next_server(const struct setup *s)
     return local_exists(staged) ? staged : installed(s->c, "orlop");
 }
 
-bool install_next_precedes(const struct setup *s, const char *release)
-{
-    const char *next = printed_release(s->c, install_next_server(s), "--version", "orlop-");
-
-    return next != NULL && strverscmp(next, release) < 0;
-}
-
 static const char *source_of_server(struct ctl *c, const char *source)
 {
     return install_has_packages() ? PACKAGE_DIR "/orlop" : source_of(c, source, "orlop");

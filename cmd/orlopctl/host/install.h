@@ -28,8 +28,7 @@ void install_loose(struct setup *s, const char *source);
 void install_remove_loose(struct setup *s);
 void install_switch_to_packages(struct setup *s);
 
-/* Between those and the commit: the program that the member will run, and whether it is older than `release`. */
+/* Between those and the commit: the program that the member will run. */
 const char *install_next_server(const struct setup *s);
-bool install_next_precedes(const struct setup *s, const char *release);
 
 #endif

@@ -10,7 +10,6 @@
 #include "cmd/orlopctl/host/unit_file.h"
 
 #define LOG_DIR "/var/log/orlop"
-#define NO_FILE "/dev/null/log"
 
 enum { TRIAL_MS = 60000, GROUPS_MAX = 256 };
 
@@ -134,29 +133,11 @@ static bool passes(const struct setup *s, struct subprocess *trial)
     return host_try(trial);
 }
 
-/* Releases without --trial check their settings, then open their log, and touch data and ports only after that. So a
- * start that fails on an impossible log file has valid settings. */
-static bool older_release_passes(const struct managed *m, struct subprocess *trial)
-{
-    struct variables environment = {m->arena, NULL};
-
-    VARIABLES_EACH(e, &m->settings, "ETCD_")
-        variables_set(&environment, e->key, managed_expand(m->arena, e->value, m->address));
-    variables_set(&environment, "ETCD_MANAGED_DIR", m->dir);
-    variables_set(&environment, "ETCD_LOG_OUTPUTS", NO_FILE);
-    trial->environment = (const char *const *)variables_as_environment(&environment);
-    (void)host_try(trial);
-    return strstr(trial->error, NO_FILE) != NULL;
-}
-
 void service_try(const struct setup *s)
 {
     struct subprocess trial = {.words = WORDS(install_next_server(s)), .timeout_ms = TRIAL_MS};
-    const bool is_older = install_next_precedes(s, "0.9.0");
 
-    if (is_older && s->is_new)
-        return;
-    if (is_older ? older_release_passes(s->old, &trial) : passes(s, &trial))
+    if (passes(s, &trial))
         return;
     host_discard_staged();
     ctl_fail(CTL_ERROR, "nothing was changed, because orlop would not start: %s\n%s", trial.error, advice(s, &trial));

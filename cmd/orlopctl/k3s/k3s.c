@@ -138,17 +138,15 @@ const char *k3s_drop_in(struct ctl *c, const struct managed *m, const struct k3s
 void k3s_configure_unit(struct setup *s)
 {
     const char *orlopctl = s->has_systemd ? ctl_text(s->c, "%s/orlopctl", install_dir(s->c)) : "orlopctl";
-    /* An older hook also fails when k3s could start. */
-    const bool ignores_status = s->has_systemd && install_next_precedes(s, "0.9.0");
 
     if (s->has_systemd)
         gateway_configure_unit(s);
     host_write(&s->changes, local_path(s->c, K3S_UNIT_DROP_IN),
                ctl_text(s->c,
                         "# Written by orlopctl.\n[Unit]\nAfter=orlop.service\n%s"
-                        "[Service]\nExecStartPre=%s%s k3s-prepare\nExecStartPost=-%s k3s-prepare --started\n",
+                        "[Service]\nExecStartPre=%s k3s-prepare\nExecStartPost=-%s k3s-prepare --started\n",
                         s->has_systemd ? "Wants=" GATEWAY_UNIT ".service\nAfter=" GATEWAY_UNIT ".service\n" : "",
-                        ignores_status ? "-" : "", orlopctl, orlopctl),
+                        orlopctl, orlopctl),
                0644);
 }
 

@@ -154,7 +154,6 @@ static void add_own_files(struct ctl *c, struct survey *s)
         ctl_fail(CTL_ERROR, "%s", refusal_message(c, CONDITION_RECOVERY_NEEDS_START, (struct condition_facts){0}));
     if (!stored_has_own_files(m) || (!is_down && !runs_damaged(s)))
         return;
-    s->options.ignores_backup |= local_exists(managed_data_path(m, DIR_NO_BACKUP_PATH));
     own = stored_read_own(c, s, NULL);
     stored_add_own(c, s, &own, managed_is_refused_sole_copy(m) ? RECOVERY_DIRECTORY : RECOVERY_OWN_FILES);
 }

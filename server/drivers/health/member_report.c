@@ -92,7 +92,6 @@ static void report_backup(const struct member_facts *f, struct report *out)
     out->backup_failing = s.failing;
     out->backup_shares_disk = s.shares_disk;
     out->backup_is_local = s.is_local;
-    snprintf(out->backup_reason, sizeof out->backup_reason, "%s", s.reason);
     snprintf(out->backup_kept, sizeof out->backup_kept, "%s", s.kept);
     report_backup_condition(&s.condition, out);
     out->backup_verified_unix_s = (int64_t)s.verified_unix_s;

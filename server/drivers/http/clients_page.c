@@ -52,8 +52,7 @@ static void answered(void *ctx, const struct peers_response *r)
     if (r->status != 200 || !client_table_add_json(&p->table, r->body)) {
         json_begin_object(&p->missing, NULL);
         json_write_styled(&p->missing, "member", bytes_str(q->member), JSON_STYLE_LOG);
-        json_write_text(&p->missing, "reason",
-                        r->status == 404 ? "it runs etcd, or orlop up to 0.4.0" : "it does not respond");
+        json_write_text(&p->missing, "reason", r->status == 404 ? "it runs etcd" : "it does not respond");
         json_end_object(&p->missing);
     }
     mem_free(q);

@@ -73,13 +73,12 @@ static void report_received(void *ctx, const struct peers_response *r)
     p->asked_ms = 0;
 }
 
-/* Releases before 0.8.0 have their sample only in the report. */
 static void load_received(void *ctx, const struct peers_response *r)
 {
     struct poll *p = ctx;
 
-    if (r->status == 404) {
-        request(p, "POST", "/orlop/status", report_received);
+    if (r->status == 404) { /* it is etcd, whose version report_received() asks for */
+        report_received(p, r);
         return;
     }
     if (r->status == 200 && report_decode(r->body, &p->report))

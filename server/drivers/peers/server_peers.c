@@ -145,7 +145,6 @@ void server_peers_ask(struct server_peers *p, uint64_t to, uint64_t ask_id, enum
         snprintf(path, sizeof path, "/orlop/snapshot/chunk");
         break;
     case ASK_SNAPSHOT_DB: /* send_db() */
-    case ASK_CHAIN:
         break;
     case ASK_LINEAGE:
         snprintf(path, sizeof path, "/orlop/lineage");
@@ -521,7 +520,6 @@ static void serve(struct server_peers *p, const struct http_route *route, struct
         {ROUTE_MARKS, ASK_MARKS},
         {ROUTE_SOUND, ASK_SOUND},
         {ROUTE_LINEAGE, ASK_LINEAGE},
-        {ROUTE_CHAIN, ASK_CHAIN},
     };
 
     for (size_t i = 0; i < ARRAY_LEN(questions); i++) {
@@ -998,8 +996,9 @@ static bool knows_nobody(const struct server_store *store)
     return store->booted.raft.hard_state.commit == 0 && store->joined == NULL;
 }
 
+/* Members of 0.12.0 ask for "users", "checkpoints" and "pulse". */
 #define CAPABILITIES                                                                                                   \
-    "snapshot-pull," CAPABILITY_USERS "," CAPABILITY_CHECKPOINTS "," CAPABILITY_FAILOVER "," CAPABILITY_PULSE          \
+    "snapshot-pull,users,checkpoints," CAPABILITY_FAILOVER ",pulse"                                                    \
     "," KV_QUICK_HASHES "," BACKUP_CAPABILITY "," CAPABILITY_LEASE_BATCH "," CAPABILITY_APPLY_AHEAD
 _Static_assert(sizeof(CAPABILITIES "," CAPABILITY_WITNESS "," CAPABILITY_FORMAT_2) <= 128, "all releases refuse more");
 

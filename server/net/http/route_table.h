@@ -91,7 +91,6 @@ enum route_audit {
     X(MARKS, ON_PEER, "", "/orlop/state-marks", EXACT, MEMBER, NONE)                                                   \
     X(LEASE_BATCH, ON_PEER, "POST", "/orlop/leases", EXACT, MEMBER, NONE)                                              \
     X(SOUND, ON_PEER, "", "/orlop/sound", EXACT, MEMBER, NONE)                                                         \
-    X(CHAIN, ON_PEER, "", "/orlop/marks", EXACT, MEMBER, NONE)                                                         \
     X(PEER_STATUS, ON_PEER, "", "/orlop/status", EXACT, MEMBER, NONE)                                                  \
     X(PEER_LOAD, ON_PEER, "", "/orlop/load", EXACT, MEMBER, NONE)                                                      \
     X(PEER_CLIENTS, ON_PEER, "", "/orlop/clients", EXACT, MEMBER, NONE)                                                \

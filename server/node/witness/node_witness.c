@@ -45,8 +45,7 @@ uint64_t node_witness_responded_ms(const struct node *n)
 
 static bool store_is_shared(const struct node *n)
 {
-    return n->status.witness.shared || !node_member_knows(n, other_voter(n), CAPABILITY_PULSE) ||
-           MUTANT(WITNESS_NOT_SHARED);
+    return n->status.witness.shared || MUTANT(WITNESS_NOT_SHARED);
 }
 
 static const char *why_not_set_up(const struct node *n)

@@ -37,51 +37,6 @@ ProtobufCMessage *auth_decode(struct grpc_call *call, const ProtobufCMessageDesc
 
 /* --- changes --------------------------------------------------------------------------------------------------------- */
 
-struct held_change { /* waits until the other members have announced support for authentication */
-    struct rpc_state state;
-    struct node_users_wait wait;
-    struct grpc_call *call;
-    struct rpc_server *server;
-    enum request_kind kind;
-    struct bytes message;
-};
-
-static void go_on(struct node_users_wait *wait, bool known)
-{
-    const struct held_change *h = LIST_ENTRY(wait, struct held_change, wait);
-    enum status status = known ? rpc_judge(h->call, h->server, h->message) : STATUS_AUTH_OLD_MEMBER;
-
-    grpc_call_set_state(h->call, NULL); /* nothing is left to cancel */
-    if (status == STATUS_OK)
-        rpc_propose(h->call, h->server, h->kind, h->message);
-    else
-        rpc_finish(h->call, status);
-}
-
-void auth_change_closed(struct rpc_state *state)
-{
-    node_users_forget(&LIST_ENTRY(state, struct held_change, state)->wait);
-}
-
-void auth_propose(struct grpc_call *call, struct rpc_server *s, enum request_kind kind, struct bytes message)
-{
-    struct held_change *h;
-
-    if (node_members_know_users(s->node)) {
-        rpc_propose(call, s, kind, message);
-        return;
-    }
-    h = arena_alloc(grpc_call_arena(call), sizeof *h);
-    *h = (struct held_change){.state = {RPC_STATE_AUTH_CHANGE},
-                              .wait.done = go_on,
-                              .call = call,
-                              .server = s,
-                              .kind = kind,
-                              .message = arena_copy(grpc_call_arena(call), message)};
-    grpc_call_set_state(call, &h->state);
-    node_await_users(s->node, &h->wait);
-}
-
 void auth_change(struct grpc_call *call, struct rpc_server *s, struct bytes message)
 {
     static const struct {
@@ -106,7 +61,7 @@ void auth_change(struct grpc_call *call, struct rpc_server *s, struct bytes mess
     while (strcmp(rows[i].name, grpc_call_method(call)->name) != 0)
         i++;
     if (auth_decode(call, rows[i].request, &message) != NULL)
-        auth_propose(call, s, rows[i].kind, message);
+        rpc_propose(call, s, rows[i].kind, message);
 }
 
 /* --- queries ------------------------------------------------------------------------------------------------------ */

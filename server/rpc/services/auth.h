@@ -6,7 +6,5 @@
 
 /* As rpc_decode_write(), for messages whose texts are names and passwords. */
 ProtobufCMessage *auth_decode(struct grpc_call *call, const ProtobufCMessageDescriptor *kind, struct bytes *message);
-/* As rpc_propose(), unless a member of the cluster does not support the entry and would stop at it. */
-void auth_propose(struct grpc_call *call, struct rpc_server *s, enum request_kind kind, struct bytes message);
 
 #endif

@@ -85,7 +85,7 @@ static void propose_user(struct grpc_call *call, struct rpc_server *s, Etcdserve
 {
     q->password = no_text;
     q->hashedpassword = hash;
-    auth_propose(call, s, REQUEST_AUTH_USER_ADD, pb_encode_arena(&q->base, grpc_call_arena(call)));
+    rpc_propose(call, s, REQUEST_AUTH_USER_ADD, pb_encode_arena(&q->base, grpc_call_arena(call)));
 }
 
 static void user_hashed(struct rpc_offload *o)
@@ -112,7 +112,7 @@ static void propose_password(struct grpc_call *call, struct rpc_server *s,
 {
     q->password = no_text;
     q->hashedpassword = hash;
-    auth_propose(call, s, REQUEST_AUTH_USER_CHANGE_PASSWORD, pb_encode_arena(&q->base, grpc_call_arena(call)));
+    rpc_propose(call, s, REQUEST_AUTH_USER_CHANGE_PASSWORD, pb_encode_arena(&q->base, grpc_call_arena(call)));
 }
 
 static void password_hashed(struct rpc_offload *o)

@@ -6,7 +6,7 @@ import shutil
 import socket
 from pathlib import Path
 
-from testlib import (ETCDCTL, RELEASES, VERSIONS, attempt, ended, expect, expect_equal, finish, free_port, released, spawn, started, test,
+from testlib import (ETCDCTL, RELEASES, attempt, ended, expect, expect_equal, finish, free_port, released, spawn, started, test,
                      until)
 from testlib.disks import HANGING_WAL, disk_with_a_switch
 from testlib.host import TEMPORARY_FILES, Host, cluster, form_cluster
@@ -131,23 +131,14 @@ def a_member_of_a_replaced_history_gets_no_client():
     expect_equal(a.value("k"), "", "the value in the restored cluster")
 
 
-def use_members_of(release):
-    a, b, _ = hosts = [Host(name, build=released(release)) for name in "abc"]
+@test
+def the_gateway_uses_members_of_the_last_release():
+    a, b, _ = hosts = [Host(name, build=released(RELEASES[-1])) for name in "abc"]
     form_cluster(hosts)
     watch, own = Watch(Gateway(a)), id_of(a)
     watch.member_after_put(a)
     a.stop()
     expect(watch.member_after_put(b) != own, "a stopped member has sent an event")
-
-
-@test
-def the_gateway_uses_members_of_the_last_release():
-    use_members_of(RELEASES[-1])
-
-
-@test
-def the_gateway_uses_members_without_the_probe_rpc():
-    use_members_of(VERSIONS["0.7.0"])
 
 
 @test

@@ -1,6 +1,4 @@
 """Other programs for a managed cluster under systemd. These tests run with --long."""
-import json
-
 from testlib import LONG, RELEASES, expect, expect_equal, finish, released, test
 from testlib.host import token_in
 from testlib.images import add_program, copy_disk, current_packages, orlop_image
@@ -81,23 +79,18 @@ def packages_replace_loose_programs():
     expect("/var/lib/orlop/data.aside-1" in host.sh("orlopctl uninstall --force --yes; test ! -e /usr/bin/orlop"), "no data is listed")
 
 
-def a_rollback_to_0_8_0_first_recovers_the_data_of_a_killed_member():
-    """A script stands for that release. tests/server/process/ahead.py starts the real one on such data."""
+def a_rollback_to_0_11_0_is_refused():
+    """A script stands for that release."""
     host = SystemdHost(Network(), "host1", 1, copy_disk(orlop_image()))
     host.sh("/opt/orlop/orlopctl init --yes")
-    revision = json.loads(host.ctl("put", "greeting", "hello", "-w", "json"))["header"]["revision"]
-    host.kill()
     host.sh("mkdir /var/old; cp /opt/orlop/orlopctl /opt/orlop/orloputl /var/old")
-    host.write("/var/old/orlop", '#!/bin/sh\n[ "$1" = --version ] || exec /opt/orlop/orlop "$@"\necho "Git SHA: orlop-0.8.0"\n')
+    host.write("/var/old/orlop", '#!/bin/sh\n[ "$1" = --version ] || exec /opt/orlop/orlop "$@"\necho "Git SHA: orlop-0.11.0"\n')
     host.sh("chmod +x /var/old/orlop")
-    without_wal = ("rm -rf /var/copy; cp -a /var/lib/orlop/data /var/copy; rm /var/copy/member/wal/*.wal; "
-                   "/opt/orlop/orloputl describe /var/copy")
-    expect(f'"revision":{revision},' not in host.attempt_sh(without_wal).stdout, "the database has the write already")
-    expect("as after a clean stop" in host.ctl("upgrade", "/var/old", "--yes", "--force"), "the plan lacks the step")
-    expect_equal(json.loads(host.sh(without_wal))["revision"], revision, "the revision of the database")
+    refused = host.attempt("upgrade", "/var/old", "--yes", "--force")
+    expect("go back only to 0.12.0" in refused.stderr and runs_from(host, "/opt/orlop"), refused.stdout + refused.stderr)
 
 
 if LONG:
-    test(a_rollback_to_0_8_0_first_recovers_the_data_of_a_killed_member)
+    test(a_rollback_to_0_11_0_is_refused)
     test(a_cluster_is_upgraded_one_member_at_a_time_and_rolled_back)
     test(packages_replace_loose_programs)

@@ -1,7 +1,7 @@
-"""The last release, 0.6.0 and etcd read the lease checkpoints of a shared store. The latter two skip their milliseconds."""
+"""The last release and etcd read the lease checkpoints of a shared store. etcd skips their milliseconds."""
 import sys
 
-from testlib import BUILD, ETCD, ETCDUTL, RELEASES, ROOT, VERSIONS, Member, expect, expect_equal, folder, released, run, served, test
+from testlib import BUILD, ETCD, ETCDUTL, RELEASES, ROOT, Member, expect, expect_equal, folder, released, run, served, test
 
 WRITER = """
 import os, sys, time, orlop
@@ -33,8 +33,3 @@ def read_with_etcd_and(build: str) -> None:
 @test
 def lease_checkpoints_in_milliseconds_are_read_by_the_last_release_and_etcd() -> None:
     read_with_etcd_and(released(RELEASES[-1]))
-
-
-@test
-def lease_checkpoints_in_milliseconds_are_read_by_0_6_0() -> None:
-    read_with_etcd_and(released(VERSIONS["0.6.0"]))

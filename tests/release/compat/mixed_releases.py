@@ -1,12 +1,11 @@
-"""Members of a release and of the current version serve in one cluster."""
+"""Members of the last release and of the current version serve in one cluster."""
 import itertools
 import json
 import threading
 from collections.abc import Sequence
 
 from content import APP, credentials, enable_authentication
-from testlib import (BUILT_RELEASES, ORLOP, ORLOPCTL, RELEASES, Cluster, Member, add_test, at_end, attempt, expect, expect_equal, released,
-                     test, until)
+from testlib import ORLOP, ORLOPCTL, RELEASES, Cluster, Member, at_end, attempt, expect, expect_equal, released, test, until
 
 
 class Writer(threading.Thread):
@@ -54,24 +53,8 @@ def expect_same_data(members: Sequence[Member], keys: Sequence[str], user: Seque
 
 
 @test
-def a_rolling_upgrade_from_eacd8c9() -> None:
-    """That release stops at an entry of the Auth service, so none is written until its last member is gone."""
-    cluster = Cluster(programs=[f"{released('eacd8c9')}/orlop"] * 3)
-    for server in [member.launch() for member in cluster]:  # Cluster.start() needs the JSON gateway, which that release lacks
-        server.wait_ready()
-    writer = Writer(cluster, ())
-    writer.wait_for_more()
-    for member in cluster:
-        switch(member, ORLOP, writer)
-        done = member.attempt("role", "add", member.name)
-        expect(done.returncode == 0 or "a version without users and roles" in done.stderr, done.stderr)
-        expect_equal(done.returncode == 0, member is cluster[2], f"whether a role can be added after {member.name}")
-    writer.stop()
-    expect_same_data(cluster.members, writer.acknowledged)
-
-
-def upgrade_and_roll_back(release: str) -> None:
-    old, root = f"{released(release)}/orlop", credentials(release)
+def a_rolling_upgrade_and_its_rollback() -> None:
+    old, root = f"{released(RELEASES[-1])}/orlop", credentials(RELEASES[-1])
     cluster = Cluster("--bcrypt-cost=4", programs=[old] * 3).start()
     enable_authentication(cluster[0])
     writer = Writer(cluster, root)
@@ -83,10 +66,6 @@ def upgrade_and_roll_back(release: str) -> None:
             expect("permission denied" in member.attempt("put", "app/x", "v", APP).stderr, f"{member.name} ignores a role")
     writer.stop()
     expect_same_data(cluster.members, writer.acknowledged, root)
-
-
-for commit in RELEASES[1:]:
-    add_test(f"a_rolling_upgrade_from_{commit}_and_its_rollback", lambda commit=commit: upgrade_and_roll_back(commit))
 
 
 def a_snapshot_goes_to(joining: str, leading: str) -> None:
@@ -103,11 +82,9 @@ def a_snapshot_goes_to(joining: str, leading: str) -> None:
 
 @test
 def a_released_member_takes_a_current_snapshot() -> None:
-    for release in BUILT_RELEASES:
-        a_snapshot_goes_to(f"{released(release)}/orlop", ORLOP)
+    a_snapshot_goes_to(f"{released(RELEASES[-1])}/orlop", ORLOP)
 
 
 @test
 def a_current_member_takes_a_released_snapshot() -> None:
-    for release in BUILT_RELEASES:
-        a_snapshot_goes_to(ORLOP, f"{released(release)}/orlop")
+    a_snapshot_goes_to(ORLOP, f"{released(RELEASES[-1])}/orlop")

@@ -1,7 +1,7 @@
 """Programs of a release work with the current library and server."""
 from content import content
 from stored_data import stored, unpacked
-from testlib import BUILD, BUILT_RELEASES, Member, expect, expect_equal, folder, metrics, released, run, test
+from testlib import BUILD, RELEASES, Member, expect, expect_equal, folder, metrics, released, run, test
 
 # It poses as a newer program: it overstates struct_size, and expects an error for the extra word, which is now an option.
 # A real program gives its own size, and nothing beyond that is read. The current embedded_test covers both rules.
@@ -12,11 +12,10 @@ SETS_A_FUTURE_OPTION = "options_without_their_size_start_nothing"
 def a_released_program_runs_with_the_current_library() -> None:
     """The release's own tests of orlop.h, as they were compiled for it."""
     env = {"LD_LIBRARY_PATH": f"{BUILD}/client"}
-    for release in BUILT_RELEASES:
-        program = f"{released(release)}/tests/unit/embedded_test"
-        used = run("ldd", program, env=env)
-        expect(f"{BUILD}/client/liborlop.so" in used, f"it does not use the current library: {used}")
-        run(program, "--jobs", "1", "--filter", f"embedded/!({SETS_A_FUTURE_OPTION})", env=env, cwd=folder())
+    program = f"{released(RELEASES[-1])}/tests/unit/embedded_test"
+    used = run("ldd", program, env=env)
+    expect(f"{BUILD}/client/liborlop.so" in used, f"it does not use the current library: {used}")
+    run(program, "--jobs", "1", "--filter", f"embedded/!({SETS_A_FUTURE_OPTION})", env=env, cwd=folder())
 
 
 def symbols(build: str) -> set[str]:
@@ -25,8 +24,7 @@ def symbols(build: str) -> set[str]:
 
 @test
 def no_function_of_the_library_is_gone() -> None:
-    for release in BUILT_RELEASES:
-        expect_equal(symbols(released(release)) - symbols(BUILD), set(), f"the missing symbols of {release}")
+    expect_equal(symbols(released(RELEASES[-1])) - symbols(BUILD), set(), "the missing symbols")
 
 
 def metric_names(member: Member) -> set[str]:
@@ -37,13 +35,11 @@ def metric_names(member: Member) -> set[str]:
 @test
 def no_metric_is_gone() -> None:
     current = metric_names(Member())
-    for release in BUILT_RELEASES:
-        expect_equal(metric_names(Member(program=f"{released(release)}/orlop")) - current, set(), f"the missing metrics of {release}")
+    expect_equal(metric_names(Member(program=f"{released(RELEASES[-1])}/orlop")) - current, set(), "the missing metrics")
 
 
 @test
 def a_released_orlopctl_works_with_the_current_server() -> None:
-    for release in BUILT_RELEASES:
-        member = Member()
-        member.data_dir = f"{unpacked(release, 'stopped')}/data"
-        expect_equal(content(member.start(), release, f"{released(release)}/orlopctl"), stored(release), f"what {release} reads")
+    member = Member()
+    member.data_dir = f"{unpacked(RELEASES[-1], 'stopped')}/data"
+    expect_equal(content(member.start(), RELEASES[-1], f"{released(RELEASES[-1])}/orlopctl"), stored(RELEASES[-1]), "what it reads")

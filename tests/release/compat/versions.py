@@ -3,7 +3,7 @@ import re
 from pathlib import Path
 
 from old_programs import symbols
-from testlib import BUILD, BUILT_RELEASES, ROOT, VERSIONS, expect, expect_equal, released, run, test
+from testlib import BUILD, RELEASES, ROOT, VERSIONS, expect, expect_equal, released, run, test
 
 # tests/docs checks the charts and the image tag.
 PLACES = {"base/version.h": r'ORLOP_VERSION +"(.*)"', "debian/changelog": r"\Aorlop \((.*)\)", "README.md": r"is at version ([\d.]+),",
@@ -40,8 +40,8 @@ def every_package_has_the_same_version() -> None:
 
 @test
 def the_symbols_file_dates_each_function_to_its_first_release() -> None:
-    """dpkg derives a program's dependency on liborlop0 from it. Releases that are not built count as the oldest one that is."""
-    built = {version: released(commit) for version, commit in VERSIONS.items() if commit in BUILT_RELEASES}
+    """dpkg derives a program's dependency on liborlop0 from it. Earlier releases count as the last one."""
+    built = {version: released(commit) for version, commit in VERSIONS.items() if commit == RELEASES[-1]}
     first: dict[str, str] = {}
     for version, build in (built | {VERSION: BUILD}).items():
         first = {name.replace("@@", "@"): version for name in symbols(build) if "@@" in name} | first

@@ -15,7 +15,7 @@ from pathlib import Path
 
 from common import has, lacks
 from testlib import (ETCD, ORLOP, ORLOPCTL, Authority, Cluster, Member, at_end, attempt, expect, expect_equal, folder, free_port, metrics,
-                     port_of, released, served, skip, test, until)
+                     port_of, served, skip, test, until)
 
 
 @test
@@ -204,10 +204,10 @@ def doctor_compares_the_settings_in_effect():
 
 
 @test
-def doctor_examines_etcd_and_older_releases():
-    cluster = Cluster("--unsafe-no-fsync", programs=[ORLOP, ETCD, f"{released('2a5c00f')}/orlop"]).start()
+def doctor_examines_etcd():
+    cluster = Cluster("--unsafe-no-fsync", programs=[ORLOP, ETCD, ORLOP]).start()
     has(cluster[0].attempt("doctor").stdout, "m1: --unsafe-no-fsync", "m2: --unsafe-no-fsync", "m1: runs etcd 3.",
-        "m2: runs an older orlop", "continuous backup is not configured", "all 3 members are reachable")
+        "continuous backup is not configured", "all 3 members are reachable")
 
 
 @test

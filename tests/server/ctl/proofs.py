@@ -8,8 +8,8 @@ import time
 from pathlib import Path
 
 from common import has, lacks
-from testlib import (ETCD, ORLOPUTL, VERSIONS, Authority, Clock, Member, at_end, attempt, expect, expect_equal, folder, free_port, get_text,
-                     metric, port_of, released, run, served, skip, test, until)
+from testlib import (ETCD, ORLOPUTL, Authority, Clock, Member, at_end, attempt, expect, expect_equal, folder, free_port, get_text,
+                     metric, port_of, run, served, skip, test, until)
 from testlib.http2 import END_HEADERS, HEADERS, Connection, frame, request
 
 
@@ -137,11 +137,10 @@ def a_first_backup_that_is_pending_is_unknown():
 
 
 @test
-def a_note_says_what_etcd_and_older_releases_do_not_prove():
-    for program in ETCD, f"{released(VERSIONS['0.4.0'])}/orlop":
-        report = Member(program=program).start().attempt("doctor").stdout
-        has(report, "note     not checked on m0: writes, lease renewals")
-        lacks(report, "renewals work", "unknown ")
+def a_note_says_what_etcd_does_not_prove():
+    report = Member(program=ETCD).start().attempt("doctor").stdout
+    has(report, "note     not checked on m0: writes, lease renewals")
+    lacks(report, "renewals work", "unknown ")
 
 
 @test

@@ -4,7 +4,7 @@ import struct
 from pathlib import Path
 
 from joining import doctor, expect_refusal, expect_whole, newcomer
-from testlib import ETCD, ORLOP, VERSIONS, Cluster, expect, expect_equal, free_port, released, served, test, until
+from testlib import ETCD, ORLOP, Cluster, expect, expect_equal, free_port, served, test, until
 from testlib.etcd_files import crc32c
 
 WAITS = "a member is back without entries that it had stored"
@@ -190,18 +190,6 @@ def an_image_does_not_wait_for_a_removed_voter():
 @test
 def an_image_does_not_wait_for_a_new_voter_that_is_etcd():
     restore_an_image_from_before_a_new_voter(ETCD)
-
-
-@test
-def a_voter_of_0_5_0_does_not_hold_up_a_rolled_back_member():
-    cluster = Cluster()
-    cluster[2].program = f"{released(VERSIONS['0.5.0'])}/orlop"
-    cluster.start()[0].put("key", "value")
-    cluster.transfer_leadership(cluster[0])
-    copy = outdated_copy(cluster, cluster[1])
-    cluster[1].data_dir = copy.data_dir
-    cluster[1].restart()
-    expect_whole(cluster)
 
 
 @test

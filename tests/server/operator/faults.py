@@ -46,14 +46,13 @@ def kill_one(d: Deployment) -> None:
 
 
 def change_storage_format(d: Deployment) -> None:
-    """Back to format 1 and on to format 2, each by a rolling restart."""
-    for number in 1, 2:
-        for member in d.cluster:
-            member.flags = [flag for flag in member.flags if not flag.startswith("--storage-format=")] + [f"--storage-format={number}"]
-            member.restart()
-            d.cluster.leader()
-            d.write(3)
-        until(lambda wanted=number: all(m.storage_format() == wanted for m in d.cluster), f"storage format {number}")
+    """To format 2, by a rolling restart."""
+    for member in d.cluster:
+        member.flags = [*member.flags, "--storage-format=2"]
+        member.restart()
+        d.cluster.leader()
+        d.write(3)
+    until(lambda: all(m.storage_format() == 2 for m in d.cluster), "storage format 2")
     for member in d.cluster:
         member.flags.remove("--storage-format=2")  # etcd may be the member's next program
 

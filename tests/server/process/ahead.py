@@ -5,7 +5,7 @@ import time
 from pathlib import Path
 
 from stalled import expect_hung_disk
-from testlib import ORLOPUTL, Cluster, Member, add_test, b64, expect, expect_equal, metric, released, run, served, test, until
+from testlib import ORLOPUTL, Cluster, Member, add_test, b64, expect, expect_equal, metric, run, served, test, until
 from testlib.disks import HANGING_DISK, HANGING_WAL, SLOW_DISK, disk_with_a_switch
 from usage import get
 
@@ -115,13 +115,3 @@ def a_corrupt_database_that_was_ahead_of_its_wal_is_repaired():
     sick.launch().wait_log("corrupt database")
     sick.server.wait_ready()
     expect_equal(sick.contents(), cluster[1].contents(), "the keys")
-
-
-@test
-def release_0_8_0_opens_a_database_that_was_ahead_once_this_release_has_recovered_it():
-    """As `orlopctl upgrade` does on the way back."""
-    older = f"{released('0082f556')}/orlop"
-    cluster, sick = crashed_with_the_database_ahead()
-    run(ORLOPUTL, "describe", "--repair", sick.data_dir)
-    sick.program = older
-    expect_equal(sick.start().contents(), cluster[1].contents(), "the keys")

@@ -10,7 +10,7 @@ import urllib.request
 
 from effects import TESTS_FOLDER, shows
 from testlib import (ETCD, ORLOP, PATIENCE, Cluster, Failed, Member, b64, certificate, client_url, ended, etcdctl, expect,
-                     expect_equal, folder, free_ports, outlast, released, served, started, test, until, urls)
+                     expect_equal, folder, free_ports, outlast, served, started, test, until, urls)
 from usage import get, put, wait_counted
 
 PAGE = os.path.join(os.path.dirname(TESTS_FOLDER), "server", "dashboard", "page")
@@ -205,17 +205,16 @@ def the_dashboard_shows_a_follower_with_another_backup_target():
 
 @test
 def the_dashboard_has_a_note_on_members_that_make_no_report():
-    cluster = Cluster(programs=[ORLOP, ETCD, f"{released('d60e420')}/orlop"])
-    new, etcd, old = with_page(cluster[0]), cluster[1], cluster[2]
+    cluster = Cluster(programs=[ORLOP, ETCD, ORLOP])
+    new, etcd, other = with_page(cluster[0]), cluster[1], cluster[2]
     cluster.start()
     state = wait_state(new, lambda s: s["health"]["voters_up"] == 3 and s["has_leader"] and "etcd_version" in row(s, etcd)
                        and s["cluster_hour"]["reads"] and s["health"]["level"] == "good", "etcd's version, and a good verdict")
-    expect([note["code"] for note in state["health"]["notes"]].count("other_program") == 2, state["health"])
+    expect([note["code"] for note in state["health"]["notes"]].count("other_program") == 1, state["health"])
     expect_equal(state["health"]["may_fail"], 1, "the members that may fail")
-    expect(row(state, etcd)["etcd_version"].startswith("3.7.") and "etcd_version" not in row(state, old), state["members"])
-    for member in etcd, old:
-        shown = row(state, member)
-        expect(shown["up"] and not {"version", "uptime_s", "memory_bytes", "disk_free_bytes"} & set(shown), shown)
+    expect(row(state, etcd)["etcd_version"].startswith("3.7.") and "etcd_version" not in row(state, other), state["members"])
+    shown = row(state, etcd)
+    expect(shown["up"] and not {"version", "uptime_s", "memory_bytes", "disk_free_bytes"} & set(shown), shown)
     expect_equal(set(state["cluster_hour"]["reads"]), {None}, "the cluster's read rate")
 
 

@@ -58,12 +58,11 @@ def a_killed_member_is_read_under_each_of_its_names_and_not_changed() -> None:
 
 
 @test
-def only_the_repair_for_a_rollback_puts_a_killed_members_writes_into_its_database() -> None:
+def describe_leaves_a_killed_members_database_as_it_is() -> None:
     member = killed_member()
-    for flags, count in ([], 10), (["--repair"], 20):
-        run(ORLOPUTL, "describe", *flags, member.data_dir)
-        without_wal = shutil.copytree(member.data_dir, f"{folder()}/data", ignore=shutil.ignore_patterns("*.wal"))
-        expect_equal(json.loads(run(ORLOPUTL, "describe", without_wal))["revision"], count + 1, f"the database's revision after {flags}")
+    run(ORLOPUTL, "describe", member.data_dir)
+    without_wal = shutil.copytree(member.data_dir, f"{folder()}/data", ignore=shutil.ignore_patterns("*.wal"))
+    expect_equal(json.loads(run(ORLOPUTL, "describe", without_wal))["revision"], 11, "the database's revision")
     expect_equal(member.start().contents(), keys(20), "the keys")
 
 

@@ -72,12 +72,6 @@ def another_value_is_found_in_a_member_of_the_last_release() -> None:
 
 
 @test
-def another_value_is_found_in_a_member_of_0_2_0() -> None:
-    """The check covers that release only in part."""
-    expect_found(lambda m: m.put("k", "a"), lambda m: m.put("k", "b"), (ORLOP, ORLOP, f"{released('d60e420')}/orlop"))
-
-
-@test
 def another_lease_is_found() -> None:
     def grant(ttl: int) -> Callable[[Member], object]:
         return lambda m: served(m.url, "lease/grant", {"ID": 7, "TTL": ttl})

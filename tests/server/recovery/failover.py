@@ -1,11 +1,10 @@
 """Early elections after a leader's crash, and connection resets that only look like one."""
-import functools
 import threading
 from concurrent.futures import Future, ThreadPoolExecutor
 from typing import Any
 
-from testlib import (ETCD, ORLOP, Cluster, Member, PeerProxy, add_test, at_end, b64, expect, expect_equal, listens, metric, metrics, post,
-                     released, served, test, until)
+from testlib import (ETCD, ORLOP, Cluster, Member, PeerProxy, at_end, b64, expect, expect_equal, listens, metric, metrics, post,
+                     served, test, until)
 
 NO_TIMEOUT = "--election-timeout=50000"  # the maximum
 EARLY, RESUBMITTED = "orlop_early_elections_total", "orlop_proposals_resubmitted_total"
@@ -205,20 +204,18 @@ def a_leader_that_was_replaced_while_alive_serves_nothing_stale() -> None:
     expect_equal(versions(cluster[1], "stranded"), [1], "the version of the key")
 
 
-def older_program(name: str) -> str:
-    return ETCD if name == "etcd" else f"{released(name)}/orlop"
-
-
-def an_older_follower_accepts_an_early_election(name: str) -> None:
-    cluster = led_by_first(Cluster(programs=[ORLOP] * 4 + [older_program(name)]))
+@test
+def an_etcd_follower_accepts_an_early_election() -> None:
+    cluster = led_by_first(Cluster(programs=[ORLOP] * 4 + [ETCD]))
     cluster[0].kill()
     cluster.leader()
     cluster[4].put("after", "")
     expect(total(cluster.members[1:4], EARLY) >= 1, "no early election")
 
 
-def an_older_leader_keeps_its_election_timeout(name: str) -> None:
-    cluster = Cluster(programs=[older_program(name), ORLOP, ORLOP]).start()
+@test
+def an_etcd_leader_keeps_its_election_timeout() -> None:
+    cluster = Cluster(programs=[ETCD, ORLOP, ORLOP]).start()
     cluster.transfer_leadership(cluster[0])
     wait_connected(cluster)
     put = put_to_paused_leader(cluster[0], cluster[1])
@@ -226,8 +223,3 @@ def an_older_leader_keeps_its_election_timeout(name: str) -> None:
     expect("code" in put.result(), f"the lost put returned {put.result()}")
     expect_equal(versions(cluster.leader(), "lost"), [], "the version of the key")
     expect_equal((total(cluster.running(), EARLY), total(cluster.running(), RESUBMITTED)), (0, 0), "early elections and resubmissions")
-
-
-for older in ("etcd", "d60e420"):
-    for function in (an_older_follower_accepts_an_early_election, an_older_leader_keeps_its_election_timeout):
-        add_test(f"{function.__name__}_{older}", functools.partial(function, older))

@@ -121,19 +121,16 @@ def a_time_before_a_restore_is_an_error():
 
 
 @test
-def etcd_and_0_2_0_skip_the_stamps():
-    cluster = Cluster(programs=[ORLOP, ETCD, f"{released('d60e420')}/orlop"]).start()
-    ours, etcd, old = cluster
-    history = {}
-    for leader in etcd, old:
-        cluster.transfer_leadership(ours)
-        history |= write_history(cluster)
-        ours.put("k", "the last write with a stamp")
-        cluster.transfer_leadership(leader)
-        [unstamped] = write_history([ours])
-        expect_refused(ours, unstamped, "no times were recorded")
+def etcd_skips_the_stamps():
+    cluster = Cluster(programs=[ORLOP, ETCD, ORLOP]).start()
+    ours, etcd, _ = cluster
+    cluster.transfer_leadership(ours)
+    history = write_history(cluster)
+    ours.put("k", "the last write with a stamp")
+    cluster.transfer_leadership(etcd)
+    [unstamped] = write_history([ours])
+    expect_refused(ours, unstamped, "no times were recorded")
     expect_revisions(ours, history)
-    expect_refused(old, max(history), "older release")
     expect_refused(etcd, max(history), "keeps no times")
     expect_equal(len({json.dumps(member.contents()) for member in cluster}), 1, "different contents")
     expect_equal(len({served(member.url, "maintenance/hashkv", {})["hash"] for member in cluster}), 1, "different hashes")
@@ -146,22 +143,6 @@ def the_last_release_keeps_the_times():
         history |= write_history([member.start()])
         expect_revisions(member, history)
         member.stop()
-
-
-@test
-def release_0_2_0_opens_the_directory_and_its_writes_have_no_times():
-    member = Member().start()
-    history = write_history([member] * 2)
-    member.put("k", "new")
-    member.restart()  # the next stop flushes the database: entries that the old release replays from the WAL lose their times
-    member.program = f"{released('d60e420')}/orlop"
-    member.restart()
-    expect_equal(member.contents(), {"k": "new"}, "the keys")
-    [unstamped] = write_history([member])
-    member.program = ORLOP
-    member.restart()
-    expect_revisions(member, history | write_history([member]))
-    expect_refused(member, unstamped, "no times were recorded")
 
 
 @test

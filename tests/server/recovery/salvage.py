@@ -261,9 +261,7 @@ def the_backup_follows_a_recovery_that_lost_its_writes() -> None:
         member.kill()
         damage(wal_of(member))
         os.rename(backup, away)
-        Path(member.data_dir, "member/ignore-backup").touch()  # as 0.9.0 advised; orlopctl passes the flag instead
-        run(*advised_command(member), "--yes")
-        expect(not Path(member.data_dir, "member/ignore-backup").exists(), "the consent would cover the next recovery")
+        run(*advised_command(member), "--yes", "--ignore-backup")
         os.rename(away, backup)
         expect(member.start().revision() > seen, "a revision is used again")
         wait_backed_up(target, member.put("k", f"after {seen}"))

@@ -2,7 +2,7 @@
 from pathlib import Path
 
 from pairs import PATIENT, doctor, failing, pair, settled, takes_over
-from testlib import ORLOP, Cluster, expect, expect_equal, folder, released, test, until
+from testlib import Cluster, expect, expect_equal, folder, test, until
 
 
 @test
@@ -43,25 +43,6 @@ def the_removal_of_a_dead_member_outlives_a_crash():
     leader.ctl("member", "remove", f"{removed:x}")
     leader.kill()
     leader.start().put("k", "v")
-
-
-@test
-def release_0_3_0_delays_the_witness_and_opens_its_data():
-    old = f"{released('2a5c00f')}/orlop"
-    cluster = pair(programs=[ORLOP, old])
-    new_flags = cluster[1].flags
-    cluster[1].flags = old_flags = [flag for flag in new_flags if not flag.startswith("--witness")]
-    cluster.start().transfer_leadership(cluster[0])
-    cluster[0].put("k", "v")
-    expect("every member must be running with --witness" in doctor(*cluster), "doctor does not say what is missing")
-    cluster[1].program, cluster[1].flags = ORLOP, new_flags
-    cluster[1].stop()
-    settled(cluster)
-    cluster[1].program, cluster[1].flags = old, old_flags
-    cluster[1].kill()
-    cluster.start()
-    expect_equal(cluster[1].contents(), {"k": "v"}, "the keys after a rollback")
-    until(lambda: failing(cluster[0]), "the metric to show that the other member cannot take over")
 
 
 @test

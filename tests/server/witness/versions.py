@@ -1,10 +1,10 @@
 """A witness in a versioned bucket. tests/unit/server/witness has the names of its pulses."""
 from pairs import pair, settled, takes_over
-from testlib import ORLOP, Bucket, expect, released, test, until
+from testlib import ORLOP, RELEASES, Bucket, expect, released, test, until
 
 
 @test
-def a_versioned_bucket_serves_through_an_upgrade_from_0_5_0():
+def a_versioned_bucket_serves_through_an_upgrade():
     bucket, conflicts = Bucket(), set()
 
     def conflict_once(method, name):
@@ -13,7 +13,7 @@ def a_versioned_bucket_serves_through_an_upgrade_from_0_5_0():
         conflicts.add(name)
         return 409, "ConditionalRequestConflict"
 
-    cluster = pair(url=bucket.target, env=bucket.env, programs=[ORLOP, f"{released('ab94c79')}/orlop"])
+    cluster = pair(url=bucket.target, env=bucket.env, programs=[ORLOP, f"{released(RELEASES[-1])}/orlop"])
     settled(cluster)
     cluster[1].stop()
     cluster[1].program, bucket.refuse = ORLOP, conflict_once

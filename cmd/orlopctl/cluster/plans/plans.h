@@ -39,7 +39,6 @@ enum step {
     STEP_LIFT_BAR,
     STEP_RETIRE_DATA,
     /* upgrade.c */
-    STEP_SETTLE_DATA,
     STEP_COMMIT_UPGRADE,
     STEP_AWAIT_UPGRADE,
     /* leave.c */
@@ -72,7 +71,6 @@ void programs_plan(struct host_plan *p, const struct programs_survey *v);
 struct upgrade_survey {
     struct programs_survey programs;
     bool orlop_runs;
-    bool needs_clean_stop; /* the next release could misread a database that is ahead of its WAL */
 };
 struct host_plan upgrade_plan(struct arena *a, const struct upgrade_survey *v);
 

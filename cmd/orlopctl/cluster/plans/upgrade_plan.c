@@ -37,8 +37,6 @@ struct host_plan upgrade_plan(struct arena *a, const struct upgrade_survey *v)
     struct host_plan p = {.arena = a};
 
     programs_plan(&p, &v->programs);
-    if (v->needs_clean_stop)
-        host_plan_add(&p, STEP_SETTLE_DATA, "Stop orlop, and leave its data as after a clean stop.");
     host_plan_add(&p, STEP_COMMIT_UPGRADE, "Update the service's settings.");
     host_plan_add_unlisted(&p, STEP_TIDY_DROP_INS);
     if (!v->orlop_runs)

@@ -13,7 +13,6 @@ static void check_server(const struct survey_server *server, struct verdict *v)
         VERDICT_ADD(v, NULL, CONDITION_SERVER_AWAITS_RESTART, .name = server->name);
     if (server->has_own_settings)
         VERDICT_ADD(v, NULL, CONDITION_SERVER_HAS_OWN_SETTINGS, .name = server->name);
-    verdict_add_kept(v, &(struct verdict_member){.name = server->name}, &server->kept);
 }
 
 static struct condition outage(const struct survey_site *site, const char *name, struct verdict *v)

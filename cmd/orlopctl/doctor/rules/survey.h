@@ -66,7 +66,6 @@ struct survey_server { /* of a managed cluster, as its peer port shows it */
     const char *store_problem, *restart_problem;
     bool awaits_restart, has_own_settings;
     bool serves_second_cluster;
-    struct report_kept kept; /* only of a release whose report lacks it */
 };
 
 struct survey_own_member { /* of this host */

@@ -17,7 +17,7 @@ from .page_cache import evict_sst_files
 from .ports import free_port, free_ports, listens
 from .programs import BUILD, CLIENTS, ETCD, ETCDCTL, ETCDUTL, ORLOP, ORLOPCTL, ORLOPUTL, ROOT, attempt, finish, preloaded, run, spawn
 from .proxy import PeerProxy
-from .releases import BUILT_RELEASES, CACHE, RELEASES, VERSIONS, old_etcd, released
+from .releases import CACHE, RELEASES, VERSIONS, old_etcd, released
 from .runner import LONG, Failed, add_test, at_end, cleanups, expect, expect_equal, fixture, folder, main, skip, test
 from .s3 import start_s3
 from .server import Server, ended, started

@@ -7,20 +7,16 @@ import shutil
 from pathlib import Path
 
 from .programs import ROOT, attempt, run
-from .runner import RELEASE_TIER, expect, skip
+from .runner import expect
 
 CACHE = Path(os.environ.get("ORLOP_CACHE", Path.home() / ".cache/orlop"))
 # The commit of each released version, oldest first.
 VERSIONS: dict[str, str] = dict(re.findall(r"^\| ([\d.]+) \| (\w+) \|$", Path(ROOT, "docs/reference/compatibility.md").read_text(), re.M))
 RELEASES = tuple(VERSIONS.values())
-# The releases whose programs the tests may run. Each costs a build, so only the release tier has those before the last.
-BUILT_RELEASES = RELEASES if RELEASE_TIER else RELEASES[-1:]
 
 
 def released(commit: str, pkg_config_path: str = "") -> str:
     """The build directory of a release. Its parent directory holds the release's source. `pkg_config_path` selects other libraries."""
-    if commit in RELEASES and commit not in BUILT_RELEASES:
-        skip(f"release tier: needs a build of {commit}; set RELEASE_TIER=1")
     CACHE.mkdir(parents=True, exist_ok=True)
     tree = CACHE / (f"release-{commit}" + (f"-{hashlib.sha256(pkg_config_path.encode()).hexdigest()[:16]}" if pkg_config_path else ""))
     with open(CACHE / f"release-{commit}.lock", "w") as lock:

@@ -83,13 +83,3 @@ Test(problems, the_list_stays_filled_while_one_turns_into_another)
         arena_deinit(&arena);
     }
 }
-
-Test(problems, a_list_of_release_0_9_gets_its_levels_from_the_codes)
-{
-    static const char old[] = "disk_full\0a\0b\0disk_low\0c\0d\0unheard_of\0e\0f";
-    struct listed_problem listed[PROBLEMS_MAX];
-
-    cr_assert_eq(problems_decode(bytes_of(old, sizeof old), listed), 3);
-    cr_expect(listed[0].level == LEVEL_BAD && listed[1].level == LEVEL_WARN && listed[2].level == LEVEL_WARN);
-    cr_expect_str_eq(listed[2].advice, "f");
-}

@@ -65,7 +65,7 @@ Test(verdict, an_hour_is_kept_and_no_more)
 Test(verdict, a_report_survives_encoding)
 {
     const struct report sent = {.version = "0.2.0",
-                                .backup_reason = "cannot open \"x\"",
+                                .backup_cause = "cannot open \"x\"",
                                 .db_bytes = 1LL << 40,
                                 .disk_free_bytes = REPORT_UNKNOWN,
                                 .has_sample = true,
@@ -85,7 +85,7 @@ Test(verdict, a_report_survives_encoding)
     cr_assert(report_decode(buf_bytes(&json), &got));
     cr_expect(got.db_bytes == sent.db_bytes && got.disk_free_bytes == REPORT_UNKNOWN && got.has_sample);
     cr_expect(got.sample.per_second[0] == 1.5F && got.sample.slowest_ms[0] < 0 && got.sample.slowest_ms[1] == 0.25F);
-    cr_expect_str_eq(got.backup_reason, sent.backup_reason);
+    cr_expect_str_eq(got.backup_cause, sent.backup_cause);
     cr_expect(got.link_count == 1 && memcmp(got.links, sent.links, sizeof *got.links) == 0);
     cr_expect(memcmp(got.proofs, sent.proofs, sizeof got.proofs) == 0);
     cr_expect(memcmp(got.certificate_left_s, sent.certificate_left_s, sizeof got.certificate_left_s) == 0);
@@ -478,13 +478,11 @@ Test(verdict, a_corrupt_member_is_replaced_only_if_the_others_keep_a_quorum)
     }
 }
 
-Test(verdict, the_backups_state_is_a_condition_and_only_an_old_release_needs_its_text_read)
+Test(verdict, the_backups_state_is_a_condition_and_its_text_is_not_read)
 {
     static const struct {
         const char *json, *wanted;
     } rows[] = {
-        {"\"backup_reason\":\"a restore would need --history\"", "backup_not_chosen: "},
-        {"\"backup_reason\":\"a gap\"", "backup_warning: "},
         {"\"installation\":0,\"backup_cause\":\"would need --history\"", "backup_warning: "},
         {"\"installation\":0,\"backup_cause\":\"x\",\"backup_condition\":\"BACKUP_ROLLED_BACK\"",
          "backup_not_chosen: "},

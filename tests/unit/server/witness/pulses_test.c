@@ -68,18 +68,13 @@ Test(pulses, a_machine_that_resumes_from_a_snapshot_is_seen_again)
     memory_close(&t->base);
 }
 
-Test(pulses, a_partner_that_is_downgraded_to_0_5_0_is_read_and_finds_the_first_name)
+Test(pulses, a_stored_pulse_without_a_serial_is_read)
 {
     struct memory_target *t = versioned_bucket();
 
-    for (uint64_t beat = 1; beat <= 41; beat++)
-        exchange(t, 1 - beat % 2, beat);
     cr_assert_eq(backup_target_put_bytes(&t->base, FIRST_NAME(2),
                                          BYTES_LIT("{\"format\":1,\"term\":1,\"index\":5,\"beat\":99}")),
                  OK);
     cr_expect_eq(exchange(t, 0, 42), 99);
-    exchange(t, 0, 43);
-    cr_expect(bytes_eq(buf_bytes(&t->objects[memory_find(t, FIRST_NAME(1))].content),
-                       BYTES_LIT("{\"format\":1,\"term\":1,\"index\":43,\"beat\":43,\"serial\":0}")));
     memory_close(&t->base);
 }

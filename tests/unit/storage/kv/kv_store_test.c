@@ -605,13 +605,13 @@ static void compact_some(struct bench *b, size_t rows_max)
     kv_store_check(b->store);
 }
 
-/* The format must never show: it changes in both directions, also in the middle of a conversion. */
+/* The format must never show, not even in the middle of a conversion. */
 static void change_format(struct bench *b)
 {
     bool done;
 
     if (prng_below(&b->prng, 10) == 0)
-        kv_store_set_format(b->store, prng_below(&b->prng, 3) == 0 ? KV_FORMAT_INLINE : KV_FORMAT_REFERENCES);
+        kv_store_set_format(b->store, KV_FORMAT_REFERENCES);
     if (prng_below(&b->prng, 4) == 0)
         cr_assert_eq(kv_convert_step(b->store, &done), OK);
     cr_assert(!old_release_opens(b->backend) || old_release_misreads(b->backend) == 0);
@@ -1469,15 +1469,13 @@ static int convert(struct bench *b, unsigned format)
     return steps;
 }
 
-Test(kv_store, a_conversion_keeps_hashes_and_sizes_and_the_way_back_restores_every_row)
+Test(kv_store, a_conversion_keeps_hashes_and_sizes)
 {
     struct bench *b = bench_new(5, LARGE_KEYS, false);
-    struct buf before = {0}, after = {0};
     uint32_t hash, converted_hash;
     int64_t bytes;
 
     put_large(b);
-    dump_tables(b->backend, &before);
     bytes = kv_view_db_bytes(b->view);
     cr_assert_eq(kv_view_hash(b->view, &hash), OK);
     cr_assert_gt(convert(b, KV_FORMAT_REFERENCES), 1);
@@ -1486,11 +1484,6 @@ Test(kv_store, a_conversion_keeps_hashes_and_sizes_and_the_way_back_restores_eve
     cr_assert_eq(kv_view_hash(b->view, &converted_hash), OK);
     cr_assert_eq(converted_hash, hash);
     cr_assert_eq(kv_view_db_bytes(b->view), bytes);
-    convert(b, KV_FORMAT_INLINE);
-    dump_tables(b->backend, &after);
-    cr_assert(bytes_eq(buf_bytes(&before), buf_bytes(&after)));
-    buf_deinit(&before);
-    buf_deinit(&after);
     bench_free(b);
 }
 
@@ -1565,15 +1558,6 @@ static err_t read_by_write(struct bench *b, struct bytes key)
     return kv_txn_delete(&t, key, &b->arena, &prev);
 }
 
-static err_t read_by_conversion(struct bench *b, struct bytes key)
-{
-    bool done;
-
-    (void)key;
-    kv_store_set_format(b->store, KV_FORMAT_INLINE);
-    return kv_convert_step(b->store, &done);
-}
-
 /* Deletes the record of a key, or replaces it by that of the first key. */
 static void damage_record(struct bench *b, uint32_t key, bool replace)
 {
@@ -1594,8 +1578,7 @@ static void damage_record(struct bench *b, uint32_t key, bool replace)
 
 Test(kv_store, a_reference_without_its_value_is_corruption)
 {
-    static err_t (*const readers[])(struct bench *, struct bytes) = {read_by_get, read_by_list, read_by_write,
-                                                                     read_by_conversion};
+    static err_t (*const readers[])(struct bench *, struct bytes) = {read_by_get, read_by_list, read_by_write};
     enum { KEY = 20 };
 
     for (size_t i = 0; i < 2 * ARRAY_LEN(readers); i++) {

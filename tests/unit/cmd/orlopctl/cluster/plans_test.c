@@ -119,9 +119,6 @@ Test(plans, upgrade_restarts_only_a_member_that_runs_another_program)
         const int *steps;
     } rows[] = {
         {"stopped", {.programs = {OTHER_PROGRAMS}}, STEPS(STEP_INSTALL_PROGRAMS, UPGRADE)},
-        {"back to 0.8.0",
-         {.programs = {OTHER_PROGRAMS}, .needs_clean_stop = true},
-         STEPS(STEP_INSTALL_PROGRAMS, STEP_SETTLE_DATA, UPGRADE)},
         {"up to date", {.orlop_runs = true}, STEPS(UPGRADE, STEP_AWAIT_UPGRADE)},
         {"running",
          {.programs = {OTHER_PROGRAMS, .install.restarts = true, .awaits_turn = true}, .orlop_runs = true},
