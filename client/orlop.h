@@ -738,8 +738,9 @@ ORLOP_API struct orlop_client *orlop_server_client_as(struct orlop_server *s, co
 ORLOP_API struct orlop_client *orlop_server_client_with(struct orlop_server *s, const struct orlop_options *options);
 /* Returns a URL for any etcd client, valid until orlop_server_stop(). If the flags configure a TCP
  * listener for clients, that is its advertised URL, with the actual port in the place of port 0.
- * Otherwise the first call opens a free port on
- * 127.0.0.1, without TLS, which every local user can reach until the server is shut down. On error
+ * Otherwise the first call opens a free port on 127.0.0.1, without TLS, until the server is shut down.
+ * It serves only this process's user and root. Where the kernel cannot name a connection's user (it
+ * needs sock_diag, through AF_NETLINK), the call fails: set --listen-client-urls. On error
  * returns NULL and writes the reason to `why` (if not NULL). Thread-safe; must not be called from
  * the server's callbacks. The member list does not contain that port. A `shared` store opens no
  * port, and returns its unix:// socket instead; if that path is too long, the URL works only in this

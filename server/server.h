@@ -84,8 +84,9 @@ struct server_socket {
     /* On the member's thread, at the latest in server_close(). `error` is NULL unless the socket cannot be served. */
     void (*done)(void *ctx, const char *error);
     void *ctx;
-    bool
-        trusted; /* of a shared store: whoever can connect has root access, and waits for the next member when this one stops */
+    /* Of a shared store: whoever can connect has root access, and waits for the next member when this one stops.
+     * Otherwise it is a port on 127.0.0.1, which serves only this process's user and root. */
+    bool trusted;
 };
 /* Also serves clients on a socket of the host. From any thread, before server_close(), and not again before `done`. */
 void server_adopt_socket(struct server *s, const struct server_socket *socket);

@@ -129,7 +129,7 @@ func (s *Store) Endpoint() string {
 }
 
 // TCPEndpoint returns a URL for any etcd client. Unless the flags configure a TCP listener, the first call opens a free port on
-// 127.0.0.1, which every local user can reach. A shared store opens none.
+// 127.0.0.1, which serves only this program's user and root. A shared store opens none.
 func (s *Store) TCPEndpoint() (string, error) {
 	url, err := s.url()
 	if strings.HasPrefix(url, "unix:") {

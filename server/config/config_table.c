@@ -269,7 +269,9 @@ const struct config_flag config_table[] = {
              "1.2. Suites that OpenSSL lacks are skipped with a warning."),
     SECURITY("tls-min-version", TYPE_STR, tls_min_version, "TLS1.2", false, "Minimum TLS version: TLS1.2 or TLS1.3."),
     SECURITY("tls-max-version", TYPE_STR, tls_max_version, "", false, "Maximum TLS version: TLS1.2 or TLS1.3."),
-    SECURITY("cors", TYPE_ORIGINS, cors, "*", false, "Origins allowed for cross-origin requests (CORS)."),
+    SECURITY("cors", TYPE_ORIGINS, cors, "", false,
+             "Origins whose web pages may use the client URLs (CORS), as https://HOST:PORT, or * for all. etcd's "
+             "default is *."),
     SECURITY("host-whitelist", TYPE_SET, host_whitelist, "*", false,
              "Host names accepted in HTTP requests without TLS. A list protects against DNS rebinding."),
     SECURITY("auth-token", TYPE_STR, auth_token, "simple", false,

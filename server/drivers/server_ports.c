@@ -116,5 +116,9 @@ struct listener_options server_port_options(const struct server_port *port, cons
         .cors_count = port->use == PORT_METRICS ? 0 : c->cors.count,
         .host_whitelist = c->host_whitelist.items,
         .host_whitelist_count = c->host_whitelist.count,
+        .advertised_urls = c->advertise_client_urls.items,
+        .advertised_url_count = c->advertise_client_urls.count,
+        .passes_options = port->use == PORT_METRICS,
+        .own_user_only = port->own_user_only,
     };
 }

@@ -15,8 +15,9 @@ enum port_use { PORT_PEERS, PORT_GRPC_AND_HTTP, PORT_GRPC, PORT_HTTP, PORT_METRI
 struct server_port {
     const char *url;
     enum port_use use;
-    bool also_secure; /* the address is listed with and without TLS; the first bytes of a connection decide */
-    bool trusted;     /* see struct server_socket */
+    bool also_secure;   /* the address is listed with and without TLS; the first bytes of a connection decide */
+    bool trusted;       /* see struct server_socket */
+    bool own_user_only; /* see struct listener_options */
 };
 
 struct server_ports { /* zeroed: none */

@@ -383,8 +383,6 @@ void gateway_handle(void *ctx, struct http_request *r)
         http_reply(r, 400, "text/plain; charset=utf-8", "X-Content-Type-Options: nosniff\r\n",
                    BYTES_LIT("CommonName of client sending a request against gateway will be ignored and not used as "
                              "expected\n"));
-    else if (!http_origin_allowed(r)) /* against CSRF through an HTML form: CVE-2018-1098 */
-        reply_error(r, GRPC_PERMISSION_DENIED, BYTES_LIT("requests from this origin are not allowed (see --cors)"));
     else if (route == g->route_count)
         reply_error(r, GRPC_NOT_FOUND, BYTES_LIT("Not Found"));
     else if (bytes_eq(r->method, BYTES_LIT("POST")))

@@ -14,6 +14,7 @@
 #include "base/mem.h"
 #include "base/os/close_on_fork.h"
 #include "base/os/descriptors.h"
+#include "base/os/socket_owner.h"
 #include "base/period.h"
 #include "base/url.h"
 #include "server/net/conn/connection_memory.h"
@@ -143,6 +144,40 @@ static void wait_for_room(struct listener *l)
     net_timer_set(l->r, &l->retry, now_ms + ACCEPT_RETRY_MS);
 }
 
+static bool is_shortage(int error)
+{
+    return error == EMFILE || error == ENFILE || error == ENOBUFS || error == ENOMEM;
+}
+
+static bool admits_user(struct listener *l, int fd)
+{
+    uid_t user = 0;
+    const bool is_known = socket_owner_find(l->diag_fd, fd, &user);
+
+    if (is_known && (user == geteuid() || user == 0))
+        return true;
+    log_warn_limited(l->r->options.logger, &l->loop->stranger_log, uv_now(&l->r->loop),
+                     "net: refused a connection: this port serves only the program's user and root",
+                     F_STR("url", l->options.url),
+                     is_known ? F_UINT("uid", user) : F_STR("uid", "unknown: the client has closed its socket"),
+                     F_STR("remedy", "to serve other users, set --listen-client-urls"));
+    return false;
+}
+
+static void take_connection(struct listener *l, int fd)
+{
+    close_on_fork(fd);
+    l->accepted_ms = uv_now(&l->r->loop);
+    if (!url_is_unix(l->options.url))
+        set_tcp_options(l, fd);
+    if (l->options.own_user_only && !admits_user(l, fd))
+        close(fd);
+    else if (l->options.accepted != NULL)
+        l->options.accepted(l->options.accepted_ctx, fd);
+    else
+        conn_open(&l->port, fd);
+}
+
 static void on_acceptable(uv_poll_t *handle, int status, int events)
 {
     struct listener *l = LIST_ENTRY(handle, struct listener, poll);
@@ -153,17 +188,10 @@ static void on_acceptable(uv_poll_t *handle, int status, int events)
     for (int i = 0; i < ACCEPTS_PER_TURN && !is_full(l); i++) {
         int fd = accept4(l->fd, NULL, NULL, SOCK_NONBLOCK | SOCK_CLOEXEC);
         if (fd >= 0) {
-            close_on_fork(fd);
-            l->accepted_ms = uv_now(&r->loop);
-            if (!url_is_unix(l->options.url))
-                set_tcp_options(l, fd);
-            if (l->options.accepted != NULL)
-                l->options.accepted(l->options.accepted_ctx, fd);
-            else
-                conn_open(&l->port, fd);
+            take_connection(l, fd);
             continue;
         }
-        if (errno == EMFILE || errno == ENFILE || errno == ENOBUFS || errno == ENOMEM) {
+        if (is_shortage(errno)) {
             log_warn_limited(r->options.logger, &l->loop->accept_log, uv_now(&r->loop),
                              "net: cannot accept a connection; retrying in 100 ms", F_STR("error", strerror(errno)));
             net_timer_set(r, &l->retry, uv_now(&r->loop) + ACCEPT_RETRY_MS);
@@ -245,10 +273,13 @@ static void copy_options(struct listener *l, const struct listener_options *o)
         l->options.grpc.keepalive_timeout_ms = KEEPALIVE_TIMEOUT_MS;
     l->options.cors = copy_strings(&l->memory, o->cors, o->cors_count);
     l->options.host_whitelist = copy_strings(&l->memory, o->host_whitelist, o->host_whitelist_count);
+    l->options.advertised_urls = copy_strings(&l->memory, o->advertised_urls, o->advertised_url_count);
 }
 
 static void free_listener(struct listener *l)
 {
+    if (l->diag_fd >= 0)
+        close(l->diag_fd);
     tls_context_free(l->port.tls);
     method_table_deinit(&l->grpc.methods);
     arena_deinit(&l->memory);
@@ -282,6 +313,27 @@ static err_t open_socket(struct listener *l, const struct url *url, bool is_io_l
         return ERR_IO;
     }
     return OK;
+}
+
+/* Opened once, so that a later lack of descriptors refuses nobody. */
+static err_t open_diag(struct listener *l, char *report, size_t report_size)
+{
+    int error;
+
+    assert(l->options.socket != NULL);
+    l->diag_fd = socket_owner_open(*l->options.socket);
+    if (l->diag_fd >= 0)
+        return OK;
+    error = errno;
+    if (is_shortage(error)) {
+        snprintf(report, report_size, "listen %s: %s", l->options.url, strerror(error));
+        return err_of_errno(error);
+    }
+    snprintf(report, report_size,
+             "cannot keep other users off a loopback port, because the kernel does not tell who connects "
+             "(sock_diag: %s); to open a port for every local user, set --listen-client-urls",
+             strerror(error));
+    return ERR_CONFIG;
 }
 
 static void on_listener_closed(uv_handle_t *handle)
@@ -425,7 +477,10 @@ static void init_port(struct listener *l, bool is_secure)
                                  .cors = o->cors,
                                  .cors_count = o->cors_count,
                                  .host_whitelist = o->host_whitelist,
-                                 .host_whitelist_count = o->host_whitelist_count};
+                                 .host_whitelist_count = o->host_whitelist_count,
+                                 .advertised_urls = o->advertised_urls,
+                                 .advertised_url_count = o->advertised_url_count,
+                                 .passes_options = o->passes_options};
     l->grpc = (struct grpc_service){.loop = grpc_loop_of(l->r), .options = o->grpc};
     l->port = (struct conn_port){.r = l->r,
                                  .loop = conn_loop_of(l->r),
@@ -464,6 +519,7 @@ static err_t open_listener(struct runtime *r, const struct listener_options *o, 
     }
     l = mem_zalloc(sizeof *l);
     l->r = r;
+    l->diag_fd = -1;
     l->loop = loop_of(r);
     list_init(&l->link);
     net_timer_init(r, &l->retry, on_retry);
@@ -475,6 +531,8 @@ static err_t open_listener(struct runtime *r, const struct listener_options *o, 
         l->port.tls = tls_context_share(of->port.tls);
     else if (o->tls != NULL)
         err = tls_context_new(o->tls, r->options.logger, report, report_size, &l->port.tls);
+    if (err == OK && o->own_user_only && of == NULL)
+        err = open_diag(l, report, report_size);
     if (err == OK)
         err = open_socket(l, &url, of != NULL, report, report_size);
     if (err != OK) {

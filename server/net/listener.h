@@ -20,6 +20,10 @@ struct listener_options {
     size_t cors_count;
     const char *const *host_whitelist;
     size_t host_whitelist_count;
+    const char *const *advertised_urls; /* see http_host_is_own() */
+    size_t advertised_url_count;
+    bool passes_options; /* the method OPTIONS goes to the handler, instead of getting an empty response */
+    bool own_user_only;  /* `url` is on 127.0.0.1, and serves only this process's user and root */
     /* Set: connections are not served here but handed over as sockets, TLS and all (for peers). Takes `fd`. */
     void (*accepted)(void *ctx, int fd);
     void *accepted_ctx;

@@ -19,7 +19,7 @@ struct listener_loop {
     struct runtime_part part;
     struct list listeners;
     size_t connections_max;
-    struct log_limit full_log, accept_log;
+    struct log_limit full_log, accept_log, stranger_log;
     struct spread_lately { /* spread.c */
         uint64_t at_ns, used_ns;
         uint32_t busy; /* CPU use, in tenths of a core */
@@ -37,6 +37,7 @@ struct listener {
     struct arena memory;
     uv_poll_t poll;
     int fd;
+    int diag_fd;  /* for options.own_user_only; -1: none */
     bool serving; /* listener_serve() was called; until then connections wait in the kernel's backlog */
     bool polling, handle_open;
     struct net_timer retry; /* accept again after there was no room */

@@ -374,6 +374,8 @@ static bool check_http(struct inbound *in)
 
     if (hosts > 1 || (hosts == 0 && !speaks_http_1_0(in)) || !http_is_host(http_reader_header(h, "host")))
         refuse(in, 400, "exactly one valid Host header is required\n");
+    else if (http_reader_header_count(h, "origin") > 0) /* only a browser sends one, and this port has no pages */
+        refuse(in, 403, "the peer port takes no requests from web pages\n");
     else if (expects == HTTP_EXPECTS_TOO_MUCH)
         refuse(in, 417, "only Expect: 100-continue is supported\n");
     if (in->refused != 0) {

@@ -102,7 +102,10 @@ void server_send_clients_away(struct server *s)
 static void adopt_socket(struct runtime_task *t)
 {
     struct server *s = LIST_ENTRY(t, struct server, adopt);
-    const struct server_port port = {.url = s->adopted.url, .use = PORT_GRPC_AND_HTTP, .trusted = s->adopted.trusted};
+    const struct server_port port = {.url = s->adopted.url,
+                                     .use = PORT_GRPC_AND_HTTP,
+                                     .trusted = s->adopted.trusted,
+                                     .own_user_only = !s->adopted.trusted};
     char report[256];
     err_t err = OK;
 

@@ -197,30 +197,6 @@ bool server_dashboard_shows_keys(const struct config *c)
     return all_secure(&c->listen_metrics_urls) || needs_tls(c) || (!c->client_cert_auth && *c->trusted_ca_file == '\0');
 }
 
-/* An IP address or localhost, which DNS cannot rebind. */
-static bool is_address(struct bytes host)
-{
-    size_t i = 0;
-
-    if (host.len > 0 && host.data[0] == '[')
-        return true;
-    while (i < host.len && ((host.data[i] >= '0' && host.data[i] <= '9') || host.data[i] == '.'))
-        i++;
-    if (i == 0 && host.len >= 9 && memcmp(host.data, "localhost", 9) == 0)
-        i = 9;
-    return i == host.len || host.data[i] == ':';
-}
-
-/* The listener has already enforced a --host-whitelist without "*". */
-bool server_dashboard_host_is_safe(const struct config *c, struct bytes host)
-{
-    bool any = false;
-
-    for (size_t i = 0; i < c->host_whitelist.count; i++)
-        any = any || strcmp(c->host_whitelist.items[i], "*") == 0;
-    return !any || all_secure(&c->listen_metrics_urls) || is_address(host);
-}
-
 /* --- pages ------------------------------------------------------------------------------------ */
 
 static void state_page(const struct server_dashboard *d, const struct member_facts *facts, struct rpc_server *rpc,

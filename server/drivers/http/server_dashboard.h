@@ -6,7 +6,7 @@
  *
  * The other members' reports are polled only while somebody reads /dashboard.json, so the first reader waits for them.
  *
- * Without TLS, a host name that is not in --host-whitelist is refused, to prevent DNS rebinding. */
+ * A host name that DNS rebinding could supply is refused (http_host_is_own()). */
 #ifndef ORLOP_SERVER_DRIVERS_HTTP_SERVER_DASHBOARD_H
 #define ORLOP_SERVER_DRIVERS_HTTP_SERVER_DASHBOARD_H
 
@@ -40,8 +40,6 @@ void server_dashboard_load(const struct server_dashboard *d, struct buf *out);
 /* For an admitted request. False: not one of its pages. */
 bool server_dashboard_page(struct server_dashboard *d, const struct member_facts *facts, struct rpc_server *rpc,
                            enum route_id route, struct http_request *r);
-/* Whether a request to a metrics listener may see keys or their prefixes, by the rule against DNS rebinding above. */
-bool server_dashboard_host_is_safe(const struct config *c, struct bytes host);
 /* False: the metrics listeners lack the client certificates that protect the keys. */
 bool server_dashboard_shows_keys(const struct config *c);
 /* Whether this metrics URL serves the dashboard. A managed member with an https URL serves it only there, so that a

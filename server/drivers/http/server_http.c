@@ -619,13 +619,27 @@ static bool refuse(struct http_request *r, int status, const char *why)
     return false;
 }
 
+/* With --cors, the pages that are open to anyone respond as etcd's do. The dashboard's scripts are fetched with an
+ * Origin, and must load under any host name, because they show why the other requests fail. */
+static bool serves_any_origin(const struct server_http *h, const struct http_route *route)
+{
+    return route->rule == FOR_ANYONE && (h->o.config->cors.count > 0 || route->id == ROUTE_DASHBOARD_FILE);
+}
+
 static bool admit(void *ctx, bool client, const struct http_route *route, struct http_request *r)
 {
     const struct server_http *h = ctx;
 
-    if (!client && route->rule != FOR_ANYONE && !server_dashboard_host_is_safe(h->o.config, r->host))
+    if (!client && route->rule != FOR_ANYONE && !http_host_is_own(r))
         return refuse(r, 421,
                       "this host name is not allowed: use an IP address or https, or add it to --host-whitelist");
+    /* A page needs no preflight to post a form or to open a WebSocket, so missing CORS headers do not stop it
+     * (CVE-2018-1098). */
+    if (!http_origin_allowed(r) && !serves_any_origin(h, route))
+        return refuse(r, 403,
+                      client ? "requests from this origin are not allowed: add it to --cors, or add this member's own "
+                               "host name to --host-whitelist"
+                             : "requests from this origin are not allowed, and --cors applies only to client URLs");
     if (h->node == NULL)
         return route->rule == FOR_ANYONE || refuse(r, 503, "this member is starting");
     return rpc_admit_route(h->rpc, route, r, NULL);

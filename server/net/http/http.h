@@ -70,7 +70,10 @@ struct bytes http_tls_common_name(const struct http_request *r);
 struct bytes http_caller_name(const struct http_request *r);
 struct client_account *http_client_account(const struct http_request *r); /* borrowed; NULL: it has no connection */
 
-/* False: it is a cross-origin request from an origin that --cors does not allow. */
+/* Whether DNS rebinding cannot have supplied the Host header: the connection has TLS, or the host is missing, an IP
+ * address, localhost, advertised, or named in --host-whitelist. Only until handle() returns, as is the next. */
+bool http_host_is_own(const struct http_request *r);
+/* False: it has an Origin that --cors does not list, and that is not this member's own host and port. */
 bool http_origin_allowed(const struct http_request *r);
 
 /* The value of the next parameter with that name, decoded into the arena. Advances *query past it. *found tells whether

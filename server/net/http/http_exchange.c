@@ -1,10 +1,12 @@
 #include "server/net/http/http_private.h"
 
+#include <arpa/inet.h>
 #include <assert.h>
 #include <stdio.h>
 #include <strings.h>
 
 #include "base/mem.h"
+#include "base/url.h"
 #include "server/net/codec/http_head.h"
 #include "server/net/conn/conn.h"
 #include "server/net/http/http1.h"
@@ -15,10 +17,15 @@ static struct bytes skip(struct bytes b, size_t n)
     return bytes_of(b.data + n, b.len - n);
 }
 
+static bool equal_ignoring_case(struct bytes a, struct bytes b)
+{
+    return a.len == b.len && (a.len == 0 || strncasecmp((const char *)a.data, (const char *)b.data, a.len) == 0);
+}
+
 /* Whatever their case. */
 static bool same_letters(struct bytes a, const char *b)
 {
-    return a.len == strlen(b) && strncasecmp((const char *)a.data, b, a.len) == 0;
+    return equal_ignoring_case(a, bytes_str(b));
 }
 
 /* --- life ---------------------------------------------------------------------------------------------------- */
@@ -306,10 +313,19 @@ struct bytes http_query_next(struct arena *const arena, struct bytes *const quer
 
 /* --- what every listener does before its handler ------------------------------------------------------------------ */
 
-static bool in_list(const char *const *list, size_t count, struct bytes what)
+/* --cors requires a port, and a browser leaves out the scheme's default. */
+static bool is_same_origin(const char *listed, struct bytes origin)
 {
-    for (size_t i = 0; i < count; i++) {
-        if (strcmp(list[i], "*") == 0 || bytes_eq(bytes_str(list[i]), what))
+    const struct bytes url = bytes_str(listed);
+
+    return bytes_eq(url, origin) ||
+           (bytes_start_with(url, origin) && strcmp(listed + origin.len, url_is_secure(listed) ? ":443" : ":80") == 0);
+}
+
+static bool cors_lists(const struct http_site *o, struct bytes origin)
+{
+    for (size_t i = 0; i < o->cors_count; i++) {
+        if (strcmp(o->cors[i], "*") == 0 || is_same_origin(o->cors[i], origin))
             return true;
     }
     return false;
@@ -325,7 +341,7 @@ void http_cors_lines(const struct conn *c, struct bytes origin, struct http_cors
         if (strcmp(o->cors[i], "*") == 0)
             allowed = BYTES_LIT("*");
     }
-    if (allowed.len == 0 && in_list(o->cors, o->cors_count, origin))
+    if (allowed.len == 0 && cors_lists(o, origin))
         allowed = origin;
     if (allowed.len == 0)
         return;
@@ -363,20 +379,73 @@ static bool host_allowed(const struct conn *c, struct bytes host)
     return c->secure;
 }
 
-/* A browser names the page that asks. The page may be one of ours, whose host is the one that it
- * asks. */
+static bool is_ip_address(struct bytes name)
+{
+    char text[INET6_ADDRSTRLEN];
+    struct in6_addr address;
+
+    return bytes_to_str(name, text, sizeof text) &&
+           (inet_pton(AF_INET, text, &address) == 1 || inet_pton(AF_INET6, text, &address) == 1);
+}
+
+static bool is_host_of(const char *const *urls, size_t count, struct bytes name)
+{
+    for (size_t i = 0; i < count; i++) {
+        struct url url;
+
+        if (url_parse(urls[i], &url) && !url.is_unix && equal_ignoring_case(host_name(bytes_str(url.rest)), name))
+            return true;
+    }
+    return false;
+}
+
+/* A "*" in the whitelist is the default, and vouches for no name. */
+static bool is_whitelisted(const struct http_site *o, struct bytes name)
+{
+    for (size_t i = 0; i < o->host_whitelist_count; i++) {
+        if (strcmp(o->host_whitelist[i], "*") != 0 && same_letters(name, o->host_whitelist[i]))
+            return true;
+    }
+    return false;
+}
+
+bool http_host_is_own(const struct http_request *r)
+{
+    const struct http_exchange *x = LIST_ENTRY(r, const struct http_exchange, request);
+    const struct bytes name = host_name(r->host);
+    const struct http_site *o;
+
+    if (x->taker != NULL)
+        return x->taker->host_is_own;
+    o = x->c->port->http;
+    return x->c->secure || name.len == 0 || is_ip_address(name) || same_letters(name, "localhost") ||
+           is_host_of(o->advertised_urls, o->advertised_url_count, name) || is_whitelisted(o, name);
+}
+
+/* An origin that equals the Host header is not enough: the page's own name may have been rebound to this member. */
 bool http_origin_allowed(const struct http_request *r)
 {
     const struct http_exchange *x = LIST_ENTRY(r, const struct http_exchange, request);
-    const struct http_site *o;
-    const uint8_t *host = r->origin.len == 0 ? NULL : memmem(r->origin.data, r->origin.len, "://", 3);
+    const uint8_t *scheme_end;
 
+    if (r->origin.len == 0)
+        return true;
     if (x->taker != NULL)
         return x->taker->origin_allowed;
-    o = x->c->port->http;
-    if (r->origin.len == 0 || in_list(o->cors, o->cors_count, r->origin))
+    if (cors_lists(x->c->port->http, r->origin))
         return true;
-    return host != NULL && bytes_eq(bytes_of(host + 3, (size_t)(r->origin.data + r->origin.len - host) - 3), r->host);
+    scheme_end = memmem(r->origin.data, r->origin.len, "://", 3);
+    return scheme_end != NULL && r->host.len > 0 &&
+           equal_ignoring_case(skip(r->origin, (size_t)(scheme_end - r->origin.data) + 3), r->host) &&
+           http_host_is_own(r);
+}
+
+/* With --cors, a foreign page learns from the missing headers that it is refused, as on etcd. */
+static bool responds_to_options(const struct http_exchange *x)
+{
+    const struct http_site *o = x->c->port->http;
+
+    return !o->passes_options && (o->cors_count > 0 || http_origin_allowed(&x->request));
 }
 
 void http_exchange_dispatch(struct http_exchange *x)
@@ -392,7 +461,7 @@ void http_exchange_dispatch(struct http_exchange *x)
     if (!host_allowed(x->c, x->request.host))
         http_reply(&x->request, 421, "text/plain; charset=utf-8", "X-Content-Type-Options: nosniff\r\n",
                    BYTES_LIT(not_allowed));
-    else if (is_options && (o->cors_count > 0 || is_server))
+    else if (is_options && (is_server || responds_to_options(x)))
         http_reply(&x->request, 200, NULL, "", (struct bytes){0});
     else if (is_server)
         http_reply(&x->request, 400, NULL, "", (struct bytes){0});

@@ -16,7 +16,7 @@ struct http_taker {
     void (*end)(struct http_taker *t, bool is_complete);
     size_t (*unread)(const struct http_taker *t);
     struct bytes common_name;
-    bool origin_allowed;
+    bool host_is_own, origin_allowed;
 };
 
 /* How a listener serves HTTP. */
@@ -26,6 +26,9 @@ struct http_site {
     size_t cors_count;
     const char *const *host_whitelist;
     size_t host_whitelist_count;
+    const char *const *advertised_urls;
+    size_t advertised_url_count;
+    bool passes_options;
 };
 
 struct http_exchange;

@@ -261,6 +261,7 @@ static void handle(void *ctx, struct http_request *r)
         .end = take_end,
         .unread = unread,
         .common_name = arena_copy(&p->text, http_tls_common_name(r)),
+        .host_is_own = http_host_is_own(r),
         .origin_allowed = http_origin_allowed(r),
     };
     copy_request(&p->text, r, &p->asked);

@@ -83,6 +83,7 @@ func startSingle(name, bin string, flags []string) (*server, error) {
 		"--initial-advertise-peer-urls=" + advertisedPeer,
 		"--initial-cluster=m1=" + advertisedPeer,
 		"--listen-metrics-urls=http://" + s.metrics,
+		"--cors=*", // etcd's default
 	}, flags...)
 	for i, a := range s.args {
 		s.args[i] = strings.NewReplacer(tlsDir, filepath.Join(dir, "tls"), srvDir, dir, srvAddr, s.addr).Replace(a)
@@ -170,6 +171,7 @@ func startCluster(name, bin string, flags []string, count int) (*server, error) 
 			"--initial-advertise-peer-urls=" + peers[i],
 			"--initial-cluster=" + strings.Join(initial, ","),
 			"--listen-metrics-urls=http://" + s.metrics,
+			"--cors=*",
 		}, flags...)
 		wg.Go(func() { errs[i] = s.launch() })
 	}

@@ -174,6 +174,8 @@ def compare_row(row, room, remembered):
     for key in sorted(set(their_config) & set(our_config) - SET_ASIDE):
         if key == "feature-gates":  # a group also sets the gates that etcd 3.7 lacks
             our_config[key] = re.sub(",(NonBlockingDefrag|ResponseHeadersV38)=(true|false)", "", our_config[key])
+        if key == "cors" and (their_config[key], our_config[key]) == (["*"], []):  # by default, only etcd allows every origin
+            continue
         if their_config[key] != our_config[key]:
             return f"{key}: etcd uses {their_config[key]!r}, orlop uses {our_config[key]!r}"
     return None

@@ -88,7 +88,7 @@ Test(config, without_a_word_everything_is_at_its_default)
     cr_expect_eq(l.c->compaction_sleep_interval, 0);
     cr_expect_eq(l.c->auto_compaction_retention, 0);
     cr_expect_eq(l.c->cipher_suites.count, 0);
-    cr_expect_str_eq(joined(&l.c->cors), "*");
+    cr_expect_eq(l.c->cors.count, 0);
     cr_expect(l.c->gates[GATE_FAST_LEASE_KEEP_ALIVE]);
     cr_expect(!l.c->gates[GATE_LEASE_CHECKPOINT]);
     cr_expect_eq(l.c->log_level, LOG_INFO);
