@@ -130,6 +130,20 @@ static const char *join(struct arena *arena, const char *list, const char *more)
     return both;
 }
 
+struct line_word {
+    struct line_word *previous;
+    const struct flag *flag;
+    const char *value;
+};
+
+static void note_typed(struct line *l, const struct flag *f, const char *value)
+{
+    struct line_word *word = arena_alloc(l->arena, sizeof *word);
+
+    *word = (struct line_word){l->typed, f, value};
+    l->typed = word;
+}
+
 static err_t set(struct line *l, const struct flag *f, size_t at, const char *value, char *why, size_t why_size)
 {
     const char *problem = wanted(f, value);
@@ -142,6 +156,7 @@ static err_t set(struct line *l, const struct flag *f, size_t at, const char *va
             snprintf(why, why_size, "invalid argument \"%s\" for \"--%s\" flag: %s", value, f->name, problem);
         return ERR_CONFIG;
     }
+    note_typed(l, f, value);
     l->args_before[at] = l->arg_count;
     l->values[at] = f->kind == FLAG_LIST && l->values[at] != NULL ? join(l->arena, l->values[at], value) : value;
     return OK;
@@ -296,6 +311,22 @@ static const char *value_of(const struct line *l, const char *name, const struct
     *flag = find(l->command, name, strlen(name), &at);
     assert(*flag != NULL);
     return l->values[at] != NULL ? l->values[at] : (*flag)->preset;
+}
+
+const char **line_texts(const struct line *l, const char *name)
+{
+    size_t at, count = 0;
+    const struct flag *f = find(l->command, name, strlen(name), &at);
+    const char **texts;
+
+    assert(f != NULL);
+    for (const struct line_word *word = l->typed; word != NULL; word = word->previous)
+        count += word->flag == f;
+    texts = arena_zalloc(l->arena, (count + 1) * sizeof *texts);
+    for (const struct line_word *word = l->typed; word != NULL; word = word->previous)
+        if (word->flag == f)
+            texts[--count] = word->value;
+    return texts;
 }
 
 bool line_given(const struct line *l, const char *name)

@@ -13,7 +13,7 @@
 #include "base/arena.h"
 #include "base/cli/program.h"
 
-#define LINE_FLAGS_MAX 48
+#define LINE_FLAGS_MAX 64
 
 struct line {
     const struct command *command;
@@ -21,6 +21,7 @@ struct line {
     const char *values[LINE_FLAGS_MAX];
     bool of_environment[LINE_FLAGS_MAX]; /* it said so, and not the line */
     size_t args_before[LINE_FLAGS_MAX];  /* arguments in front of it, of the last of its kind */
+    struct line_word *typed;             /* every value on the line, the last first */
     char **args;
     size_t arg_count;
     size_t dash;   /* arguments before "--"; arg_count when there is none */
@@ -51,6 +52,8 @@ size_t line_args_before(const struct line *l, const char *flag);
 /* In place of what it has; NULL: it is not given. Returns what is wrong with the value, or NULL. */
 const char *line_set(struct line *l, const char *flag, const char *value);
 const char *line_text(const struct line *l, const char *flag);
+/* Every value that the line gives to a repeatable flag, as it was typed, in order. Ends with NULL. */
+const char **line_texts(const struct line *l, const char *flag);
 int64_t line_int(const struct line *l, const char *flag);
 int64_t line_ms(const struct line *l, const char *flag);
 

@@ -151,3 +151,18 @@ Test(cli, does_not_draw_into_files)
     cr_expect_not(terminal_draws(-1));
     cr_expect_not(terminal_has_colours(-1));
 }
+
+Test(cli, every_value_of_a_repeated_flag_is_kept_as_typed)
+{
+    struct line l;
+    char why[256];
+    const char **texts;
+
+    cr_assert_eq(read_line("get --endpoints a,b --limit 1 --endpoints= k --endpoints=c", &l, why, sizeof why), OK);
+    texts = line_texts(&l, "endpoints");
+    cr_expect_str_eq(texts[0], "a,b");
+    cr_expect_str_eq(texts[1], "");
+    cr_expect_str_eq(texts[2], "c");
+    cr_expect_null(texts[3]);
+    cr_expect_null(*line_texts(&l, "timeout"));
+}
