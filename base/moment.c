@@ -1,6 +1,7 @@
 #include "base/moment.h"
 
 #include <ctype.h>
+#include <locale.h>
 #include <stdarg.h>
 #include <stdbool.h>
 #include <stdio.h>
@@ -9,11 +10,9 @@
 #include <strings.h>
 #include <time.h>
 
-enum { DAY_S = 24 * 3600, ZONE_BYTES = 8, ZONE_HOURS_MAX = 14 };
+enum { DAY_S = 24 * 3600, ZONE_BYTES = 8, ZONE_HOURS_MAX = 14, YEAR_MIN = 1000 };
 #define MS_MAX ((uint64_t)253402300800000) /* the year 10000 */
 
-static const char *const months[] = {"January", "February", "March",     "April",   "May",      "June",
-                                     "July",    "August",   "September", "October", "November", "December"};
 static const char *const weekdays[] = {"Sunday", "Monday", "Tuesday", "Wednesday", "Thursday", "Friday", "Saturday"};
 
 struct why {
@@ -46,26 +45,11 @@ struct parts {
     int year, month, day, weekday; /* month and weekday count from 0; -1: not given */
     int days_back;                 /* 0: "today"; -1: not given */
     int hour, minute, second, ms;
-    bool has_second, has_ms;
-    enum { NO_HALF, AM, PM } half;
+    bool has_ms;
     enum { ZONE_LOCAL, ZONE_OFFSET, ZONE_NAME } zone;
     int offset_s;
-    bool has_offset; /* in figures; a name beside it says nothing new */
     char zone_name[ZONE_BYTES];
 };
-
-/* Between `min` and `max` digits; -1: others. */
-static int take_number(const char **at, size_t min, size_t max)
-{
-    size_t digits = strspn(*at, "0123456789");
-    int number = 0;
-
-    if (digits < min || digits > max)
-        return -1;
-    for (; digits > 0; digits--)
-        number = number * 10 + *(*at)++ - '0';
-    return number;
-}
 
 static bool take_char(const char **at, const char *one_of)
 {
@@ -87,199 +71,115 @@ static bool take_fraction(const char **at, struct parts *p)
     return digits > 0;
 }
 
-static bool take_clock(const char **at, struct parts *p)
-{
-    if (p->hour >= 0)
-        return false;
-    p->hour = take_number(at, 1, 2);
-    if (!take_char(at, ":") || (p->minute = take_number(at, 2, 2)) < 0)
-        return false;
-    if (!take_char(at, ":"))
-        return true;
-    p->has_second = true;
-    p->second = take_number(at, 2, 2);
-    return p->second >= 0 && (!take_char(at, ".,") || take_fraction(at, p));
-}
-
-/* Its number among `names`, which may be cut to three letters; -1: none of them. */
-static int name_number(const char *word, size_t len, const char *const *names, size_t count)
-{
-    for (size_t i = 0; i < count; i++)
-        if ((len == 3 || len == strlen(names[i])) && strncasecmp(word, names[i], len) == 0)
-            return (int)i;
-    return -1;
-}
-
-static bool take_month(const char **at, struct parts *p)
-{
-    int number = take_number(at, 1, 2);
-
-    /* month 0: refused with those above 12 */
-    p->month = number > 0 ? number - 1 : (int)ARRAY_LEN(months);
-    return number >= 0;
-}
-
-/* 2026-01-31, and the T that may follow; 2026/01/31. */
-static bool take_date(const char **at, struct parts *p)
-{
-    const char sign[] = {(*at)[4], '\0'};
-
-    if (p->year >= 0 || p->month >= 0 || p->day >= 0)
-        return false;
-    p->year = take_number(at, 4, 4);
-    if (!take_char(at, sign) || !take_month(at, p) || !take_char(at, sign) || (p->day = take_number(at, 1, 2)) < 0)
-        return false;
-    return !take_char(at, "Tt") || isdigit((unsigned char)**at);
-}
-
-/* 31.01.2026; 31/Jan/2026:12:00:00 as web servers have it. 31/01/2026 is left alone: not everybody begins with the day. */
-static bool take_day_first(const char **at, struct parts *p)
-{
-    size_t len = 0;
-
-    if (p->year >= 0 || p->month >= 0 || p->day >= 0)
-        return false;
-    p->day = take_number(at, 1, 2);
-    if (take_char(at, ".")) {
-        if (!take_month(at, p) || !take_char(at, "."))
-            return false;
-    } else {
-        ++*at;
-        while (isalpha((unsigned char)(*at)[len]))
-            len++;
-        p->month = name_number(*at, len, months, ARRAY_LEN(months));
-        *at += len;
-        if (p->month < 0 || !take_char(at, "/-"))
-            return false;
-    }
-    p->year = take_number(at, 4, 4);
-    take_char(at, ":");
-    return p->year >= 0;
-}
-
-/* +01:00, +0100, +01 */
-static bool take_offset(const char **at, struct parts *p)
-{
-    int sign = **at == '-' ? -1 : 1, hours, minutes = 0;
-
-    if (p->hour < 0 || p->has_offset)
-        return false;
-    ++*at;
-    if (strspn(*at, "0123456789") == 4) {
-        minutes = take_number(at, 4, 4);
-        hours = minutes / 100;
-        minutes %= 100;
-    } else {
-        hours = take_number(at, 2, 2);
-        minutes = take_char(at, ":") ? take_number(at, 2, 2) : 0;
-    }
-    p->zone = ZONE_OFFSET;
-    p->has_offset = true;
-    p->offset_s = sign * (hours * 3600 + minutes * 60);
-    return hours >= 0 && hours <= ZONE_HOURS_MAX && minutes >= 0 && minutes < 60;
-}
-
 static bool is_word(const char *word, size_t len, const char *other)
 {
     return len == strlen(other) && strncasecmp(word, other, len) == 0;
 }
 
-static bool take_zone_name(const char *word, size_t len, struct parts *p)
+/* Takes the first of the formats that matches. Fields that it lacks are -1 in `out`. %Y also reads a short number, such
+ * as the hour after "Jan 31", which is no match. */
+static bool take_format(const char **at, const char *const *formats, struct tm *out)
 {
-    if (p->hour < 0 || p->zone_name[0] != '\0' || len >= sizeof p->zone_name)
-        return false;
-    memcpy(p->zone_name, word, len);
-    if (!p->has_offset)
-        p->zone =
-            is_word(word, len, "Z") || is_word(word, len, "UTC") || is_word(word, len, "GMT") ? ZONE_OFFSET : ZONE_NAME;
-    return true;
-}
+    const locale_t english = newlocale(LC_ALL_MASK, "C", NULL);
+    const char *rest = NULL;
 
-static bool take_word(const char **at, struct parts *p)
-{
-    const char *word = *at;
-    size_t len = 0;
-    int month, weekday;
-
-    while (isalpha((unsigned char)word[len]))
-        len++;
-    *at += len;
-    month = name_number(word, len, months, ARRAY_LEN(months));
-    weekday = name_number(word, len, weekdays, ARRAY_LEN(weekdays));
-    if (weekday >= 0 && p->weekday < 0) {
-        p->weekday = weekday;
-        take_char(at, ",");
-    } else if (month >= 0 && p->month < 0) {
-        p->month = month;
-    } else if (p->days_back < 0 && (is_word(word, len, "today") || is_word(word, len, "yesterday"))) {
-        p->days_back = tolower((unsigned char)*word) == 'y';
-    } else if (p->hour >= 0 && p->half == NO_HALF && (is_word(word, len, "AM") || is_word(word, len, "PM"))) {
-        p->half = toupper((unsigned char)*word) == 'A' ? AM : PM;
-    } else {
-        return take_zone_name(word, len, p);
+    for (; rest == NULL && *formats != NULL; formats++) {
+        *out = (struct tm){.tm_year = -1, .tm_mon = -1, .tm_mday = -1};
+        rest = strptime_l(*at, *formats, out, english);
+        if (rest != NULL && strstr(*formats, "%Y") != NULL && out->tm_year + 1900 < YEAR_MIN)
+            rest = NULL;
     }
+    freelocale(english);
+    *at = rest ?: *at;
+    return rest != NULL;
+}
+
+#define FORMATS(...) ((const char *const[]){__VA_ARGS__, NULL})
+
+/* 31/01/2026 is left out, because not everybody begins with the day. */
+static void take_day(const char **at, struct parts *p)
+{
+    struct tm tm;
+
+    if (take_format(at, FORMATS("today", "Today"), &tm))
+        p->days_back = 0;
+    else if (take_format(at, FORMATS("yesterday", "Yesterday"), &tm))
+        p->days_back = 1;
+    if (p->days_back >= 0)
+        return;
+    if (take_format(at, FORMATS("%a, ", "%a "), &tm))
+        p->weekday = tm.tm_wday;
+    if (!take_format(at,
+                     FORMATS("%Y-%m-%d", "%Y/%m/%d", "%d.%m.%Y", "%d/%b/%Y", "%d-%b-%Y", "%d %b %Y", "%b %d %Y",
+                             "%d %b", "%b %d"),
+                     &tm))
+        return;
+    p->year = tm.tm_year == -1 ? -1 : tm.tm_year + 1900;
+    p->month = tm.tm_mon;
+    p->day = tm.tm_mday;
+}
+
+static bool take_clock(const char **at, struct parts *p)
+{
+    const char *clock = *at + (p->day >= 0 && strspn(*at, "Tt:") == 1);
+    struct tm tm;
+
+    if (!take_format(&clock, FORMATS("%I:%M:%S %p", "%I:%M %p", "%H:%M:%S", "%H:%M"), &tm))
+        return false;
+    *at = clock;
+    p->hour = tm.tm_hour;
+    p->minute = tm.tm_min;
+    p->second = tm.tm_sec;
+    if (take_char(&clock, ".,") && take_fraction(&clock, p))
+        *at = clock;
     return true;
 }
 
-static bool take_part(const char **at, struct parts *p)
+static void take_zone_name(const char **at, struct parts *p)
 {
-    size_t digits = strspn(*at, "0123456789");
-    int *number = digits == 4 ? &p->year : &p->day;
+    const char *name = *at + strspn(*at, " ");
+    size_t len = 0;
 
-    if (digits == 0)
-        return **at == '+' || **at == '-' ? take_offset(at, p) : isalpha((unsigned char)**at) && take_word(at, p);
-    if ((*at)[digits] == ':')
-        return take_clock(at, p);
-    if (digits == 4 && ((*at)[4] == '-' || (*at)[4] == '/'))
-        return take_date(at, p);
-    if (digits < 3 && (*at)[digits] != '\0' && strchr("./-", (*at)[digits]) != NULL)
-        return take_day_first(at, p);
-    if (*number >= 0)
-        return false;
-    *number = digits == 3 ? -1 : take_number(at, 1, 4);
-    return *number >= 0;
+    while (isalpha((unsigned char)name[len]))
+        len++;
+    if (len == 0 || len >= sizeof p->zone_name || p->zone_name[0] != '\0')
+        return;
+    memcpy(p->zone_name, name, len);
+    *at = name + len;
+    if (p->zone == ZONE_LOCAL)
+        p->zone =
+            is_word(name, len, "Z") || is_word(name, len, "UTC") || is_word(name, len, "GMT") ? ZONE_OFFSET : ZONE_NAME;
+}
+
+/* An offset decides, also beside a name: "GMT+0100", "+0100 CET". */
+static void take_zone(const char **at, struct parts *p)
+{
+    struct tm tm;
+
+    take_zone_name(at, p);
+    if (take_format(at, FORMATS("%z"), &tm)) {
+        p->zone = ZONE_OFFSET;
+        p->offset_s = (int)tm.tm_gmtoff;
+    }
+    take_zone_name(at, p);
 }
 
 static bool read_parts(const char *text, struct parts *p)
 {
+    struct tm tm;
+
     *p = (struct parts){.year = -1, .month = -1, .day = -1, .weekday = -1, .days_back = -1, .hour = -1};
-    while (*text != '\0') {
-        if (!take_part(&text, p))
-            return false;
-        while (*text == ' ')
-            text++;
-    }
-    if (p->month >= 0 && p->day >= 0) /* without a year in a syslog */
-        return p->days_back < 0;
-    return p->year < 0 && p->month < 0 && p->day < 0 && p->weekday < 0 && (p->hour >= 0 || p->days_back >= 0);
+    take_day(&text, p);
+    if (take_clock(&text, p))
+        take_zone(&text, p);
+    if (p->day >= 0 && p->year < 0 && take_format(&text, FORMATS("%Y"), &tm)) /* `date` prints it last */
+        p->year = tm.tm_year + 1900;
+    if (text[strspn(text, " ")] != '\0' || abs(p->offset_s) > ZONE_HOURS_MAX * 3600 || p->second > 59)
+        return false;
+    return p->day >= 0 || (p->weekday < 0 && (p->hour >= 0 || p->days_back >= 0));
 }
 
 /* --- the calendar ------------------------------------------------------------------------------------------------ */
-
-static int days_in(int year, int month)
-{
-    bool leap = year % 4 == 0 && (year % 100 != 0 || year % 400 == 0);
-
-    return month == 1 ? 28 + leap : month == 3 || month == 5 || month == 8 || month == 10 ? 30 : 31;
-}
-
-static err_t check_parts(struct parts *p, const struct why *why)
-{
-    if (p->half != NO_HALF) {
-        if (p->hour < 1 || p->hour > 12)
-            return wrong(why, "hour %d is out of range for %s", p->hour, p->half == AM ? "AM" : "PM");
-        p->hour = p->hour % 12 + (p->half == PM ? 12 : 0);
-    }
-    if (p->hour > 23 || p->minute > 59 || p->second > 59)
-        return wrong(why, "%02d:%02d:%02d is out of range", p->hour, p->minute, p->second);
-    if (p->year < 0)
-        return OK;
-    if (p->month >= (int)ARRAY_LEN(months))
-        return wrong(why, "the month must be 01 to 12");
-    if (p->day < 1 || p->day > days_in(p->year, p->month))
-        return wrong(why, "%s %d has days 1 to %d", months[p->month], p->year, days_in(p->year, p->month));
-    return OK;
-}
 
 static struct tm tm_of(const struct parts *p)
 {
@@ -341,6 +241,8 @@ static err_t find_date(const struct parts *p, const struct why *why, time_t *out
     char first[8], second[8];
 
     timegm(&day);
+    if (day.tm_mday != p->day)
+        return wrong(why, "that month has no day %d", p->day);
     if (p->weekday >= 0 && p->weekday != day.tm_wday)
         return wrong(why, "that date is a %s", weekdays[day.tm_wday]);
     local.zone = ZONE_LOCAL;
@@ -485,9 +387,7 @@ static err_t read_calendar(const char *text, uint64_t now_ms, const struct why *
     if (!read_parts(text, &p))
         return unknown(why);
     complete(&p, (time_t)(now_ms / 1000));
-    err = check_parts(&p, why);
-    if (err == OK)
-        err = p.year < 0 ? find_clock(&p, why, (time_t)(now_ms / 1000), &at) : find_date(&p, why, &at);
+    err = p.year < 0 ? find_clock(&p, why, (time_t)(now_ms / 1000), &at) : find_date(&p, why, &at);
     if (err != OK)
         return err;
     if (at < 0)
