@@ -127,7 +127,17 @@ ORLOP_API const char *orlop_code_name(enum orlop_code code);
  *     INVALID_TOKEN                  log in again
  *     PERMISSION_DENIED              the user lacks a permission
  *     AUTH_DISABLED                  authentication is not enabled
- *     SERVER_FAILED                  the embedded server has failed; the text has the cause */
+ *     SERVER_FAILED                  the embedded server has failed; the text has the cause
+ *     ROOT_USER_MISSING              authentication cannot be enabled without the user root
+ *     MEMBER_NOT_FOUND, NOT_A_VOTER  the member ID is unknown, or that member cannot lead
+ *     PEER_URL_EXISTS                another member has that peer URL
+ *     TOO_MANY_LEARNERS              promote or remove a learner first
+ *     CLUSTER_UNHEALTHY              a membership change would endanger the quorum
+ *     CONNECTION_REFUSED             nothing listens at the endpoint
+ *     PROXY_FAILED                   the web proxy is unreachable, or refuses
+ *     HANDSHAKE_FAILED               TLS failed, or the server closed the new connection
+ *     CERTIFICATE_EXPIRED            the server's certificate has expired
+ *     TIMED_OUT                      the time ran out, and no other cause is known */
 ORLOP_API const char *orlop_reason(const char *text);
 
 /* --- memory and logging ----------------------------------------------------------------------- */

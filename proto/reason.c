@@ -8,6 +8,7 @@ static const struct phrase {
     const char *text;
 } phrases[] = {
     {REASON_COMPACTED, .status = STATUS_COMPACTED},
+    {REASON_COMPACTED, .text = "the history of that time has been compacted"},
     {REASON_FUTURE_REVISION, .status = STATUS_FUTURE_REV},
     {REASON_STORE_REPLACED, .text = "the store was restored or replaced"},
     {REASON_LEASE_NOT_FOUND, .status = STATUS_LEASE_NOT_FOUND},
@@ -44,6 +45,28 @@ static const struct phrase {
     {REASON_PERMISSION_DENIED, .status = STATUS_AUTH_DENIED},
     {REASON_AUTH_DISABLED, .status = STATUS_AUTH_OFF},
     {REASON_SERVER_FAILED, .text = "the embedded server has failed"},
+    {REASON_ROOT_USER_MISSING, .status = STATUS_AUTH_ROOT_USER_MISSING},
+    {REASON_MEMBER_NOT_FOUND, .status = STATUS_MEMBER_NOT_FOUND},
+    {REASON_NOT_A_VOTER, .status = STATUS_BAD_TRANSFEREE},
+    {REASON_PEER_URL_EXISTS, .status = STATUS_PEER_URL_EXISTS},
+    {REASON_TOO_MANY_LEARNERS, .status = STATUS_TOO_MANY_LEARNERS},
+    {REASON_CLUSTER_UNHEALTHY, .status = STATUS_UNHEALTHY},
+    /* The client writes these. Each has a space, so no host name or URL before it can match. */
+    {REASON_PROXY_FAILED, .text = "cannot find the proxy"},
+    {REASON_PROXY_FAILED, .text = "cannot reach the proxy"},
+    {REASON_PROXY_FAILED, .text = "cannot send a request to the proxy"},
+    {REASON_PROXY_FAILED, .text = "the proxy refused"},
+    {REASON_PROXY_FAILED, .text = "the proxy sent no"},
+    {REASON_CONNECTION_REFUSED, .text = REASON_TEXT_REFUSED},
+    {REASON_CERTIFICATE_EXPIRED, .text = "tls: handshake: certificate has expired"},
+    {REASON_HANDSHAKE_FAILED, .text = "tls: "},
+    {REASON_HANDSHAKE_FAILED, .text = "the server closed the connection immediately"},
+    /* These stand last, because any other reason wins. */
+    {REASON_TIMED_OUT, .text = "connection timed out"},
+    {REASON_TIMED_OUT, .text = "authentication timed out"},
+    {REASON_TIMED_OUT, .text = "timed out waiting for"},
+    {REASON_TIMED_OUT, .status = STATUS_TIMEOUT},
+    {REASON_TIMED_OUT, .status = STATUS_DEADLINE},
 };
 
 enum reason reason_in(struct bytes text)
@@ -55,7 +78,7 @@ enum reason reason_in(struct bytes text)
         const char *phrase = p->text != NULL ? p->text : status_text(p->status);
         const uint8_t *at = memmem(text.data, text.len, phrase, strlen(phrase));
 
-        if (at != NULL && (first == NULL || at < first)) {
+        if (at != NULL && (first == NULL || (at < first && p->reason != REASON_TIMED_OUT))) {
             first = at;
             reason = p->reason;
         }

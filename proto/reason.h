@@ -32,8 +32,21 @@
     X(INVALID_TOKEN) \
     X(PERMISSION_DENIED) \
     X(AUTH_DISABLED) \
-    X(SERVER_FAILED)
+    X(SERVER_FAILED) \
+    X(ROOT_USER_MISSING) \
+    X(MEMBER_NOT_FOUND) \
+    X(NOT_A_VOTER) \
+    X(PEER_URL_EXISTS) \
+    X(TOO_MANY_LEARNERS) \
+    X(CLUSTER_UNHEALTHY) \
+    X(PROXY_FAILED) \
+    X(CONNECTION_REFUSED) \
+    X(HANDSHAKE_FAILED) \
+    X(CERTIFICATE_EXPIRED) \
+    X(TIMED_OUT)
 /* clang-format on */
+
+#define REASON_TEXT_REFUSED "Connection refused" /* strerror() would translate it */
 
 enum reason {
     REASON_NONE,
@@ -42,7 +55,8 @@ enum reason {
 #undef X
 };
 
-/* The phrase that comes first decides, because a key or a name after it can contain another. */
+/* The phrase that comes first decides, because a key or a name after it can contain another. A timeout is the reason only
+ * if the text names no cause for it. */
 enum reason reason_in(struct bytes text);
 enum reason reason_of(const char *text);
 const char *reason_name(enum reason reason); /* "" for REASON_NONE */

@@ -123,7 +123,7 @@ void client_timer_set(struct client_loop *loop, struct client_timer *t, uint64_t
 /* not set: nothing */
 void client_timer_clear(struct client_loop *loop, struct client_timer *t);
 
-#define CLIENT_NO_URL "neither HOST:PORT nor an http, https, unix or unixs URL"
+#define CLIENT_NO_URL "neither HOST:PORT, such as 10.0.0.1:2379, nor an http, https, unix or unixs URL"
 /* http://host:port, with a port that there is, or one of the others */
 bool client_is_url(const char *text);
 /* The addresses of a URL, given in a later step. A name is looked up on a short-lived thread, so

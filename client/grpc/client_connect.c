@@ -10,6 +10,7 @@
 #include "base/min.h"
 #include "base/os/proxy.h"
 #include "client/grpc/client_private.h"
+#include "proto/reason.h"
 
 enum { TCP_KEEPALIVE_SECONDS = 15, TCP_KEEPALIVE_PROBES = 4, PROXY_RESPONSE_BYTES_MAX = 16 * 1024 };
 
@@ -111,7 +112,8 @@ static void try_next(struct client *c, int error)
             return;
     }
     c->absent = error == ECONNREFUSED || error == ENOENT;
-    snprintf(text, sizeof text, "%s%s", c->tunnel.len > 0 ? "cannot reach the proxy: " : "", strerror(error));
+    snprintf(text, sizeof text, "%s%s", c->tunnel.len > 0 ? "cannot reach the proxy: " : "",
+             error == ECONNREFUSED ? REASON_TEXT_REFUSED : strerror(error));
     client_lose(c, text);
 }
 

@@ -1,6 +1,7 @@
 #include "cmd/orlopctl/http.h"
 
 #include <curl/curl.h>
+#include <errno.h>
 #include <openssl/ssl.h>
 #include <sys/socket.h>
 #include <time.h>
@@ -12,6 +13,7 @@
 #include "base/os/unreadable.h"
 #include "base/tls/trust.h"
 #include "pages.pb-c.h"
+#include "proto/reason.h"
 
 static size_t collect(char *data, size_t size, size_t count, void *ctx)
 {
@@ -226,6 +228,7 @@ const char *http_send(struct ctl *c, const char *endpoint, const struct http_req
     struct curl_slist *headers = NULL, *address = NULL;
     struct buf url = {0};
     CURLcode code;
+    long os_error = 0;
     bool blocked;
 
     buf_append_str(&url, ctl_with_scheme(c, endpoint, ctl_uses_tls(l)));
@@ -266,6 +269,8 @@ const char *http_send(struct ctl *c, const char *endpoint, const struct http_req
     code = curl_easy_perform(curl);
     take_certificate(curl, facts);
     curl_easy_getinfo(curl, CURLINFO_RESPONSE_CODE, &facts->status);
+    if (code == CURLE_COULDNT_CONNECT && !has_proxy)
+        curl_easy_getinfo(curl, CURLINFO_OS_ERRNO, &os_error);
     facts->unreachable =
         code == CURLE_COULDNT_RESOLVE_HOST || code == CURLE_COULDNT_CONNECT || code == CURLE_OPERATION_TIMEDOUT;
     facts->is_untrusted = code == CURLE_PEER_FAILED_VERIFICATION;
@@ -276,7 +281,7 @@ const char *http_send(struct ctl *c, const char *endpoint, const struct http_req
     curl_slist_free_all(address);
     buf_append_byte(page, 0);
     buf_deinit(&url);
-    return code == CURLE_OK ? NULL : curl_easy_strerror(code);
+    return code == CURLE_OK ? NULL : os_error == ECONNREFUSED ? REASON_TEXT_REFUSED : curl_easy_strerror(code);
 }
 
 /* As http_read(), but only over gRPC. On an error, `page` and its status stay as they are. */

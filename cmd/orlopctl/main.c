@@ -18,7 +18,7 @@ static enum ctl_format read_format(const struct ctl *c)
         if (strcmp(name, names[i]) == 0)
             return (enum ctl_format)i;
     }
-    ctl_fail(CTL_BAD_FEATURE, "unsupported output format");
+    ctl_fail(CTL_BAD_FEATURE, "unsupported output format -- use simple, fields, json, jsonl, protobuf or table");
 }
 
 /* With --snapshot, only `restore` connects. The others must work where the host's certificates cannot be read. */

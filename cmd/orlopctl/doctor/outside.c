@@ -7,6 +7,7 @@
 #include "cmd/orlopctl/doctor/doctor.h"
 #include "cmd/orlopctl/etcdctl/endpoint.h"
 #include "cmd/orlopctl/host/local_activity.h"
+#include "proto/reason.h"
 
 static struct survey_activity survey_activity(const struct local_activity *found)
 {
@@ -68,7 +69,7 @@ static bool try_reads(struct doctor *d)
         const char *why = all[i].why ?: "";
 
         served |= all[i].message != NULL;
-        if (strstr(why, "deadline exceeded") != NULL || strstr(why, "timed out") != NULL)
+        if (reason_of(why) == REASON_TIMED_OUT)
             asked[i]->read_error = why;
         orlop_client_free(all[i].client);
     }

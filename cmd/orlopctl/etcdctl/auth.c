@@ -456,7 +456,7 @@ void ctl_role_grant_permission(struct ctl *c)
     while (type < ARRAY_LEN(types) && strcasecmp(types[type], c->line.args[1]) != 0)
         type++;
     if (type == ARRAY_LEN(types))
-        ctl_fail(CTL_BAD_ARGUMENTS, "invalid permission type: %s", c->line.args[1]);
+        ctl_fail(CTL_BAD_ARGUMENTS, "invalid permission type: %s -- use read, write or readwrite", c->line.args[1]);
     permission.permtype = (Authpb__Permission__Type)type;
     read_range(c, 2, &permission.key, &permission.range_end);
     request.name = c->line.args[0];

@@ -22,7 +22,8 @@ static const char *peer_urls(const struct ctl *c)
     const char *urls = line_text(&c->line, "peer-urls");
 
     if (*urls == '\0')
-        ctl_fail(CTL_BAD_ARGUMENTS, "member peer urls not provided");
+        ctl_fail(CTL_BAD_ARGUMENTS, "member peer urls not provided -- give the member's peer URL, for example "
+                                    "--peer-urls http://10.0.0.4:2380");
     for (const char *url = urls; url != NULL; url = strchr(url, ',') == NULL ? NULL : strchr(url, ',') + 1) {
         int len = (int)strcspn(url, ",");
         struct url parsed;

@@ -1,9 +1,9 @@
 /* member ensure -- adds the members that are missing as learners, for automation that may run more than once. */
 #include <stdio.h>
 
-#include "base/status.h"
 #include "base/url.h"
 #include "cmd/orlopctl/commands.h"
+#include "proto/reason.h"
 
 enum { PAUSE_MS = 500 };
 
@@ -18,11 +18,6 @@ static bool has_member_at(struct ctl *c, const char *url)
         }
     }
     return false;
-}
-
-static bool is_status(const char *why, enum status status)
-{
-    return strstr(why, status_text(status)) != NULL;
 }
 
 /* If another client removes members meanwhile, the remaining additions are no longer wanted. */
@@ -42,9 +37,9 @@ static void add_learner(struct ctl *c, size_t index)
 
     while (ctl_try(c, orlop_with(orlop_member_add(ctl_client(c), url), ORLOP_LEARNER, 1),
                    &etcdserverpb__member_add_response__descriptor, &why) == NULL) {
-        if (is_status(why, STATUS_PEER_URL_EXISTS) || has_member_at(c, url))
+        if (reason_of(why) == REASON_PEER_URL_EXISTS || has_member_at(c, url))
             break;
-        if (!is_status(why, STATUS_UNHEALTHY) && !is_status(why, STATUS_TOO_MANY_LEARNERS))
+        if (reason_of(why) != REASON_CLUSTER_UNHEALTHY && reason_of(why) != REASON_TOO_MANY_LEARNERS)
             ctl_fail(CTL_ERROR, "cannot add %s: %s; run this command again to continue", url, why);
         if (strcmp(why, reported) != 0)
             fprintf(stderr, "Waiting to add %s: %s\n", url, why);

@@ -2,9 +2,9 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "base/status.h"
 #include "cmd/orlopctl/commands.h"
 #include "cmd/orlopctl/probe.h"
+#include "proto/reason.h"
 
 enum { REFUSAL_MS = 30 * 1000, PAUSE_MS = 200 };
 
@@ -92,7 +92,7 @@ static void remove_member(struct ctl *c, const struct probe *p, const struct pro
     (void)ctl_current_members(c, client);
     while (ctl_try(c, orlop_member_remove(client, p->member->id), &etcdserverpb__member_remove_response__descriptor,
                    &why) == NULL) {
-        if (strstr(why, status_text(STATUS_UNHEALTHY)) == NULL || ctl_now_ms() > until_ms)
+        if (reason_of(why) != REASON_CLUSTER_UNHEALTHY || ctl_now_ms() > until_ms)
             ctl_fail(CTL_ERROR, "cannot remove %s: %s; run this command again to continue", p->name, why);
         (void)ctl_next(c, NULL, NULL, PAUSE_MS);
     }

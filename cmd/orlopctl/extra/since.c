@@ -10,6 +10,7 @@
 #include "base/value.h"
 #include "cmd/orlopctl/commands.h"
 #include "cmd/orlopctl/http.h"
+#include "proto/reason.h"
 
 enum { CLOCKS_DIFFER_MS_MAX = 5000 };
 
@@ -116,8 +117,8 @@ static struct ctl_time look_up(struct ctl *c, const char *text, bool needs_recor
         ctl_fail(CTL_BAD_CONNECTION, "%s", l.why);
     moment_text(moment.from_ms, when);
     ctl_fail(CTL_ERROR, "the revision at %s is not known: %s; use %s", when, l.why,
-             strstr(l.why, "compacted") != NULL ? "a backup, for example with `orlopctl restore --backup-target`"
-                                                : "a revision");
+             reason_of(l.why) == REASON_COMPACTED ? "a backup, for example with `orlopctl restore --backup-target`"
+                                                  : "a revision");
 }
 
 struct ctl_time ctl_time_of(struct ctl *c, const char *text)

@@ -19,12 +19,9 @@ enum condition_id rules_access_problem(const char *error)
         return CONDITION_LEARNER_REFUSES_LOGIN;
     if (reason == REASON_MEMORY_LIMIT)
         return CONDITION_REFUSES_CALLS;
-    /* The rest are OpenSSL's words. */
-    if (strstr(error, "handshake: certificate has expired") != NULL)
+    if (reason == REASON_CERTIFICATE_EXPIRED)
         return CONDITION_TLS_EXPIRED;
-    if (strstr(error, "certificate") != NULL || strstr(error, "TLS") != NULL || strstr(error, " mismatch") != NULL)
-        return CONDITION_TLS_FAILS;
-    return CONDITION_NONE;
+    return reason == REASON_HANDSHAKE_FAILED ? CONDITION_TLS_FAILS : CONDITION_NONE;
 }
 
 static bool is_seen_by_peers(const struct verdict_input *in, uint64_t id)

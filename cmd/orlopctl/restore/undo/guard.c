@@ -4,6 +4,7 @@
 
 #include "cmd/orlopctl/print/kubernetes.h"
 #include "cmd/orlopctl/restore/undo/object.h"
+#include "proto/reason.h"
 
 #define TEXT(b) (int)(b).len, (const char *)(b).data
 
@@ -22,7 +23,7 @@ static struct bytes read_kube_system(struct ctl *c, struct bytes prefix)
     const Etcdserverpb__RangeResponse *found =
         ctl_try(c, orlop_get(ctl_client(c), orlop_str(key)), &etcdserverpb__range_response__descriptor, &why);
 
-    if (found == NULL && strstr(why, "permission denied") == NULL)
+    if (found == NULL && reason_of(why) != REASON_PERMISSION_DENIED)
         ctl_fail_call(why);
     if (found == NULL || found->n_kvs == 0)
         return (struct bytes){0};

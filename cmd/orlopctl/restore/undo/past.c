@@ -12,6 +12,7 @@
 #include "cmd/orlopctl/reader.h"
 #include "cmd/orlopctl/restore/point.h"
 #include "cmd/orlopctl/restore/undo/coverage.h"
+#include "proto/reason.h"
 
 enum {
     UNIX_S_MIN = 1000000000, /* 2001 */
@@ -185,7 +186,7 @@ static bool is_compacted(struct ctl *c, int64_t revision)
     struct orlop_request *r = orlop_with(orlop_get(ctl_client(c), orlop_str("/")), ORLOP_REVISION, revision);
     const char *why;
 
-    return ctl_try(c, r, &etcdserverpb__range_response__descriptor, &why) == NULL && strstr(why, "compacted") != NULL;
+    return ctl_try(c, r, &etcdserverpb__range_response__descriptor, &why) == NULL && reason_of(why) == REASON_COMPACTED;
 }
 
 /* Plain keys are restored from the store's own history, while it has them. */
