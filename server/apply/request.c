@@ -92,6 +92,19 @@ struct raft_block *request_encode(const struct request_header *h, enum request_k
     return block;
 }
 
+struct raft_block *request_encode_again(const struct request_header *h, struct bytes envelope)
+{
+    struct wire_field body;
+    const char *why;
+
+    do {
+        const err_t err = wire_read_field(&envelope, &body, &why);
+
+        assert(err == OK);
+    } while (body.number == header_field);
+    return request_encode(h, (enum request_kind)body.number, body.bytes);
+}
+
 static bool begins_with(struct bytes envelope, enum request_kind kind)
 {
     return envelope.len > 0 && envelope.data[0] == WIRE_TAG(kind);

@@ -64,6 +64,8 @@ struct request_header {
 size_t request_bytes(const struct request_header *h, enum request_kind kind, struct bytes body);
 /* One reference to a new block that holds the envelope. */
 struct raft_block *request_encode(const struct request_header *h, enum request_kind kind, struct bytes body);
+/* The same for an envelope of request_encode(), with another header. */
+struct raft_block *request_encode_again(const struct request_header *h, struct bytes envelope);
 /* Is this the envelope of a put or a transaction, as orlop and etcd encode it? By its first
  * byte. */
 bool request_writes_keys(struct bytes envelope);

@@ -218,6 +218,10 @@ struct node_request {
     enum request_op op; /* for the statistics, with the time it came */
     uint64_t started_ns;
     struct auth_caller by; /* set before it is proposed, and borrowed until then */
+    /* Called if the entry was refused because authentication was enabled, or the users changed, after it was proposed.
+     * If it sets `by` to a caller of another auth revision, the request is proposed again. An error ends the request.
+     * May be NULL. */
+    enum status (*identify)(struct node_request *r);
     struct {
         enum status status;
         bool until_removed;

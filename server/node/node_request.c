@@ -8,7 +8,10 @@
  * one from another member, and the proposals behind it wait too.
  *
  * Terms in the log never decrease. So a proposal that only the leader of term T can append is lost
- * for good if it has no result when an entry of a later term is applied. Then it is resubmitted. */
+ * for good if it has no result when an entry of a later term is applied. Then it is resubmitted.
+ *
+ * An entry names its author as of the proposal. If the auth state has changed since, the entry is refused and changes
+ * nothing, so it can be submitted again with the author as of now. */
 #include <assert.h>
 
 #include "base/mem.h"
@@ -117,6 +120,35 @@ static void answer(struct node *n, struct node_request *r, enum status status, s
     r->done(r, status, reply);
 }
 
+/* No member could read an entry with another name, which a token signed elsewhere may hold. */
+static bool has_valid_author(const struct node_request *r)
+{
+    return utf8_is_valid(r->by.name);
+}
+
+static bool may_renew_author(const struct node_request *r, enum status status)
+{
+    return (status == STATUS_AUTH_USER_EMPTY || status == STATUS_AUTH_OLD_REVISION) && r->identify != NULL &&
+           r->submitted.entry != NULL;
+}
+
+static void renew_author(struct node *n, struct node_request *r, enum status refusal)
+{
+    const uint64_t refused_revision = r->by.revision;
+    const enum status status = r->identify(r);
+    struct raft_block *const refused = r->submitted.entry;
+
+    if (status != STATUS_OK || r->by.revision == refused_revision || !has_valid_author(r)) {
+        answer(n, r, status != STATUS_OK ? status : refusal, (struct bytes){0});
+        return;
+    }
+    r->submitted.entry = request_encode_again(&(struct request_header){r->id, r->by, r->by_quota},
+                                              bytes_of(refused->data, refused->len));
+    raft_block_unref(refused);
+    r->submitted.term = 0;
+    node_request_submit(n, r);
+}
+
 static void complete(struct node *n, const struct applied_run *run)
 {
     for (size_t i = 0; i < run->result_count; i++) {
@@ -132,7 +164,10 @@ static void complete(struct node *n, const struct applied_run *run)
             node_compact_wait(n, r, result, reply);
             continue;
         }
-        answer(n, r, result->status, reply);
+        if (may_renew_author(r, result->status))
+            renew_author(n, r, result->status);
+        else
+            answer(n, r, result->status, reply);
     }
 }
 
@@ -337,8 +372,7 @@ enum status node_propose_conf(struct node *n, struct node_request *r, Raftpb__Co
 static enum status admit_request(struct node *n, const struct node_request *r, enum request_kind kind, size_t bytes,
                                  int64_t cost, bool reserve)
 {
-    /* No member could read an entry with such a name, which a token signed elsewhere may hold. */
-    if (!utf8_is_valid(r->by.name))
+    if (!has_valid_author(r))
         return STATUS_AUTH_DENIED;
     if (kind == REQUEST_LEASE_GRANT && node_leases_are_full(n))
         return STATUS_TOO_MANY_LEASES;
@@ -372,7 +406,7 @@ static enum status propose(struct node *n, struct node_request *r, enum request_
         r->submitted.entry = block;
         return STATUS_OK;
     }
-    if (!leader_only && !n->alone)
+    if (!leader_only && (!n->alone || r->identify != NULL))
         r->submitted.entry = raft_block_ref(block);
     enqueue(n, RAFT_ENTRY_NORMAL, bytes_of(block->data, block->len), block, header.id,
             leader_only ? n->status.term : 0);

@@ -8,7 +8,6 @@ struct write { /* with a turn it is on the heap and may outlive its call; else i
     struct rpc_server *server;
     struct grpc_call *call; /* NULL: the client has left */
     enum request_kind kind;
-    struct bytes body; /* .data NULL: not kept */
     int64_t cost;
     struct write_turn turn;
 };
@@ -47,19 +46,22 @@ static void propose(struct write *w, struct bytes body)
         grpc_call_set_state(w->call, &w->state);
 }
 
+static enum status identify(struct node_request *request)
+{
+    const struct write *w = LIST_ENTRY(request, struct write, request);
+
+    return w->call == NULL ? STATUS_OK : rpc_caller(w->call, w->server, &request->by);
+}
+
 static void propose_as_caller(struct write *w, struct bytes body)
 {
-    enum status status;
+    const enum status status = identify(&w->request);
 
-    w->request = (struct node_request){0};
-    status = rpc_caller(w->call, w->server, &w->request.by);
-    if (status != STATUS_OK) {
+    w->request.identify = identify;
+    if (status == STATUS_OK)
+        propose(w, body);
+    else
         end(w, status, (struct bytes){0});
-        return;
-    }
-    if (w->request.by.revision != 0 && w->body.data == NULL)
-        w->body = arena_copy(grpc_call_arena(w->call), body);
-    propose(w, body);
 }
 
 static bool is_timeout(enum status status)
@@ -67,7 +69,6 @@ static bool is_timeout(enum status status)
     return status_code(status) == GRPC_UNAVAILABLE || status == STATUS_DEADLINE;
 }
 
-/* If the users have changed on the way, a simple token may be as good as before, so it is checked again. */
 static void write_done(struct node_request *request, enum status status, struct bytes reply)
 {
     struct write *w = LIST_ENTRY(request, struct write, request);
@@ -76,10 +77,7 @@ static void write_done(struct node_request *request, enum status status, struct 
         write_turn_applied(w->server, &w->turn);
     if (w->call != NULL && is_timeout(status))
         client_account_note_open_write(grpc_call_client(w->call));
-    if (status == STATUS_AUTH_OLD_REVISION && w->call != NULL && w->server->o.jwt == NULL && w->body.data != NULL)
-        propose_as_caller(w, w->body);
-    else
-        end(w, status, reply);
+    end(w, status, reply);
 }
 
 void rpc_propose(struct grpc_call *call, struct rpc_server *s, enum request_kind kind, struct bytes body)

@@ -165,6 +165,13 @@ static void write_done(struct node_request *request, enum status status, struct 
         w->refuse(w->job.call, status);
 }
 
+static enum status identify(struct node_request *request)
+{
+    const struct inner_write *w = LIST_ENTRY(request, struct inner_write, request);
+
+    return rpc_caller(w->job.call, w->server, &request->by);
+}
+
 static void write_deinit(struct rpc_job *job)
 {
     struct inner_write *w = LIST_ENTRY(job, struct inner_write, job);
@@ -181,6 +188,7 @@ struct inner_write *inner_write_new(struct grpc_call *call, struct rpc_server *s
 
     w->job.deinit = write_deinit;
     w->request.done = write_done;
+    w->request.identify = identify;
     w->server = s;
     w->then = then;
     w->refuse = inner_refuse;

@@ -1,6 +1,7 @@
 #include "server/rpc/locks/lock_waiters.h"
 
 #include "base/mem.h"
+#include "server/rpc/caller.h"
 #include "server/rpc/locks/dropped_locks.h"
 #include "server/rpc/locks/inner.h"
 #include "server/rpc/locks/oldest.h"
@@ -486,6 +487,13 @@ static void write_done(struct node_request *request, enum status status, struct 
         take_txn(p, reply);
 }
 
+static enum status identify(struct node_request *request)
+{
+    const struct place *p = LIST_ENTRY(request, struct place, request);
+
+    return is_abandoned(p) ? STATUS_OK : rpc_caller(p->call, p->server, &request->by);
+}
+
 /* --- the call --------------------------------------------------------------------------------- */
 
 static bool slice(struct rpc_job *job)
@@ -553,6 +561,7 @@ static struct place *place_new(struct rpc_server *s)
     p->job.deinit = caller_left;
     p->server = s;
     p->request.done = write_done;
+    p->request.identify = identify;
     p->lease_ended.gone = lease_ended;
     list_init(&p->job.link);
     list_init(&p->link);
