@@ -371,7 +371,7 @@ static size_t find_route(const struct gateway *g, struct bytes path)
 
 static bool shows_a_name(const struct gateway *g, const struct http_request *r)
 {
-    return g->o.auth_enabled != NULL && http_tls_common_name(r).len > 0 && g->o.auth_enabled(g->o.ctx);
+    return !g->o.passes_certificate && http_tls_common_name(r).len > 0 && g->o.auth_enabled(g->o.ctx);
 }
 
 void gateway_handle(void *ctx, struct http_request *r)

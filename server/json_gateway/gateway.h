@@ -18,11 +18,12 @@ struct gateway;
 struct gateway_options {
     struct runtime *runtime;
     struct grpc_options grpc;
-    /* With authentication enabled, a request whose client certificate has a common name is rejected, because the
-     * gateway ignores that name. NULL: never. */
+    /* http_caller_name() counts as the certificate of a gRPC call. That is for the dashboard, and for a managed member,
+     * all of whose clients have a certificate with a name. */
+    bool passes_certificate;
+    /* Otherwise, as in etcd, a request whose certificate has a common name is rejected while this returns true. */
     bool (*auth_enabled)(void *ctx);
     void *ctx;
-    bool passes_certificate; /* for the dashboard: http_caller_name() counts as the certificate of a gRPC call */
 };
 
 struct gateway *gateway_new(const struct gateway_options *o);

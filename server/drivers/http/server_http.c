@@ -795,8 +795,11 @@ struct server_http *server_http_new(const struct server_http_options *o)
     h->outlook = (struct outlook){.tls = o->tls, .jwt = o->jwt};
     outlook_read_certificates(&h->outlook);
     if (o->config->enable_grpc_gateway) {
-        h->gateway = gateway_new(
-            &(struct gateway_options){.runtime = o->runtime, .grpc = o->grpc, .auth_enabled = auth_enabled, .ctx = h});
+        h->gateway = gateway_new(&(struct gateway_options){.runtime = o->runtime,
+                                                           .grpc = o->grpc,
+                                                           .passes_certificate = *o->config->managed_dir != '\0',
+                                                           .auth_enabled = auth_enabled,
+                                                           .ctx = h});
         endpoints.gateway = gateway_handle;
         endpoints.gateway_ctx = h->gateway;
     }
