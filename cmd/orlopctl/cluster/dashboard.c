@@ -1,7 +1,7 @@
 /* orlopctl dashboard: a proxy on loopback that adds the administrator's certificate, so a browser needs none.
  *
  * The printed URL has a secret, which becomes a cookie, and keeps other local users out. A child process serves each
- * connection, for one request. */
+ * connection, for one request. A login token is passed on, and the member prefers it to the certificate. */
 #include <errno.h>
 #include <netinet/in.h>
 #include <openssl/crypto.h>
@@ -19,6 +19,12 @@ struct proxy {
     const char *member, *secret, *cookie_name;
 };
 
+struct headers {
+    bool has_cookie;
+    size_t body_bytes;
+    const char *token; /* NULL: nobody has logged in */
+};
+
 static bool has_secret_after(const struct proxy *p, const char *text, const char *mark)
 {
     const char *at = strstr(text, mark);
@@ -32,22 +38,28 @@ static void respond(int fd, const char *status, const char *headers, const char 
     dprintf(fd, "HTTP/1.0 %s\r\n%sContent-Type: text/plain\r\n\r\n%s\n", status, headers, text);
 }
 
-/* Returns whether the cookie is there. */
-static bool read_headers(const struct proxy *p, FILE *in, size_t *body_bytes)
+static const char *token_in(const struct proxy *p, const char *authorization)
+{
+    return ctl_text(p->c, "%s", text_after(authorization, "Bearer ") ?: authorization);
+}
+
+static struct headers read_headers(const struct proxy *p, FILE *in)
 {
     char line[LINE_BYTES_MAX];
-    bool has_cookie = false;
+    struct headers h = {0};
 
     while (fgets(line, sizeof line, in) != NULL && strchr(line, ':') != NULL) {
         char *value = line;
         const char *name = strsep(&value, ":");
 
         if (strcasecmp(name, "cookie") == 0)
-            has_cookie |= has_secret_after(p, value, p->cookie_name);
+            h.has_cookie |= has_secret_after(p, value, p->cookie_name);
         else if (strcasecmp(name, "content-length") == 0)
-            *body_bytes = strtoul(value, NULL, 10);
+            h.body_bytes = strtoul(value, NULL, 10);
+        else if (strcasecmp(name, "authorization") == 0)
+            h.token = token_in(p, text_trim(value));
     }
-    return has_cookie;
+    return h;
 }
 
 static void forward(const struct proxy *p, int fd, const char *target, const char *body)
@@ -68,18 +80,18 @@ static void serve(const struct proxy *p, int fd)
     char line[LINE_BYTES_MAX], *body = arena_zalloc(&p->c->arena, BODY_BYTES_MAX + 1);
     FILE *in = fdopen(fd, "r");
     char **words = text_split(&p->c->arena, fgets(line, sizeof line, in) ?: "", " ");
-    size_t body_bytes = 0;
-    const bool has_cookie = read_headers(p, in, &body_bytes);
+    const struct headers h = read_headers(p, in);
 
-    if (words[0] == NULL || words[1] == NULL || *words[1] != '/' || body_bytes > BODY_BYTES_MAX ||
-        fread(body, 1, body_bytes, in) != body_bytes)
+    p->c->token = h.token;
+    if (words[0] == NULL || words[1] == NULL || *words[1] != '/' || h.body_bytes > BODY_BYTES_MAX ||
+        fread(body, 1, h.body_bytes, in) != h.body_bytes)
         respond(fd, "400 Bad Request", "", "invalid request");
     else if (has_secret_after(p, words[1], "/?key="))
         respond(
             fd, "303 See Other",
             ctl_text(p->c, "Location: /\r\nSet-Cookie: %s%s; HttpOnly; SameSite=Lax\r\n", p->cookie_name, p->secret),
             "");
-    else if (!has_cookie)
+    else if (!h.has_cookie)
         respond(fd, "403 Forbidden", "", "Open the URL that `orlopctl dashboard` has printed.");
     else
         forward(p, fd, words[1], strcmp(words[0], "POST") == 0 ? body : NULL);

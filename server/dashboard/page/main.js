@@ -8,6 +8,7 @@ import { showKeys } from "/dashboard/keys.js";
 
 const EVERY_MS = 5000;
 let timer, latest, shown;
+let session = 0; // a response for an earlier user is dropped
 
 function showHealth(level, words) {
   $("health").hidden = false;
@@ -25,12 +26,17 @@ function complain(error) {
   $("headline")?.replaceChildren("Status unknown");
 }
 
-function askWho(why) {
+function forgetUser() {
+  session++;
   clearTimeout(timer);
   latest = shown = undefined;
-  $("login").hidden = false;
   $("view").replaceChildren();
-  $("views").hidden = $("health").hidden = $("logout").hidden = true;
+  $("views").hidden = $("health").hidden = $("user").hidden = $("logout").hidden = true;
+}
+
+function askWho(why) {
+  forgetUser();
+  $("login").hidden = false;
   const error = $("login").querySelector(".error");
   error.hidden = why === "";
   error.textContent = why;
@@ -54,19 +60,24 @@ function draw(fresh) {
 }
 
 async function refresh() {
+  const asked = session;
   clearTimeout(timer);
   try {
-    latest = await state();
+    const fresh = await state();
+    if (asked !== session) return;
+    latest = fresh;
     complain(null);
     $("login").hidden = true;
     $("views").hidden = false;
-    $("logout").hidden = !latest.auth;
+    $("user").hidden = $("logout").hidden = !latest.auth;
+    $("user").lastChild.textContent = $("user").title = latest.user ?? "";
     $("logout").textContent = loggedIn() ? "Log out" : "Switch user"; // a certificate names the user
     $("footer").textContent = `Served by ${latest.name}, orlop ${latest.version}. Cluster ID ${latest.cluster}, cluster version ${latest.cluster_version || "unknown"}. This page is read-only.`;
     showHealth(latest.health.level, status(latest));
     draw(shown === undefined);
   } catch (error) {
     if (!(error instanceof Refused)) throw error;
+    if (asked !== session) return;
     if (error.status === 401) {
       askWho(loggedIn() ? "Your session has expired. Log in again." : "");
       logOut();
@@ -95,6 +106,7 @@ $("login").addEventListener("submit", async (event) => {
 $("logout").addEventListener("click", () => {
   if (!loggedIn()) return askWho("");
   logOut();
+  forgetUser();
   refresh();
 });
 addEventListener("hashchange", () => {

@@ -266,6 +266,8 @@ void dashboard_state(const struct member_facts *f, const struct dashboard_source
     json_write_bool(out, "shows_keys", page->shows_keys);
     json_write_bool(out, "shows_clients", page->shows_keys && reads_all);
     json_write_bool(out, "auth", node_auth(f->node)->enabled);
+    if (user != NULL)
+        json_write_styled(out, "user", user->item.name, JSON_STYLE_PLAIN);
     add_members(out, f, &view, &raft);
     add_health(out, &view, &arena);
     add_alarms(out, f);
