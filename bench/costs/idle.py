@@ -56,8 +56,7 @@ def start_store(kind: str, size: int, directory: str, stack: contextlib.ExitStac
         gateway = started(["gateway", "start", f"--managed-dir={site.hosts[0].files}", f"--listen-addr={address}"], program=program)
         pids.append(gateway.process.pid)
         urls = [f"https://{address}"]
-    return pids, [f"--etcd-servers={','.join(urls)}",
-                  *(f"--etcd-{name}file={file}" for name, file in zip(("ca", "cert", "key"), site.files, strict=True))]
+    return pids, site.api_server_flags(urls)
 
 
 def under_control_plane(kind: str, size: int, period_s: int, seconds: float) -> Figures:

@@ -59,6 +59,11 @@ class Site:
     def urls(self) -> list[str]:
         return [f"https://{host.address}:2379" for host in self.hosts]
 
+    def api_server_flags(self, urls: Sequence[str]) -> list[str]:
+        """As k3s would set them."""
+        return [f"--etcd-servers={','.join(urls)}",
+                *(f"--etcd-{name}file={file}" for name, file in zip(("ca", "cert", "key"), self.files, strict=True))]
+
     def cpu_seconds(self) -> float:
         return sum(cpu_seconds(process.pid) for process in self.processes)
 
