@@ -330,6 +330,8 @@ static const struct flag token_flags[] = {{"ttl", 0, FLAG_DURATION, "24h", "how 
 static const struct flag cert_flags[] = {
     {"ttl", 0, FLAG_DURATION, "8760h", "how long the certificate is valid"},
     TEXT("dir", ".", "where to write NAME.crt, NAME.key and NAME-ca.crt"),
+    TEXT("prefix", NULL, "let it read and write only the keys with this prefix; can be repeated"),
+    SWITCH("all-keys", "give it the role root, which opens all keys, also Kubernetes' Secrets"),
     END,
 };
 static const struct flag settings_flags[] = {
@@ -496,7 +498,10 @@ static const struct command commands[] = {
     PLAIN("token revoke", "ID|TOKEN|FILE", "revoke a join token or a provision file", ctl_token_revoke),
     GROUP("cert", "issue, list or revoke client certificates"),
     WITH("cert issue", "NAME", "issue a client certificate", ctl_cert_issue, cert_flags,
-         "It can read and write all keys. After `auth enable` it has the permissions of the user NAME.\n"),
+         "It acts as the user NAME. If the cluster serves k3s or has authentication enabled, a new user gets only the\n"
+         "keys below NAME/ by default. An existing user keeps its roles.\n"
+         "To confine a certificate, the command enables authentication. k3s, the administrator and the earlier\n"
+         "certificates then get the role root.\n"),
     PLAIN("cert list", "", "list the issued certificates, with serial number, state and expiry", ctl_cert_list),
     PLAIN("cert revoke", "NAME|SERIAL", "revoke certificates on all members", ctl_cert_revoke),
     GROUP("settings", "show the settings, or set the backup target or witness"),

@@ -91,11 +91,13 @@ def upgrade(site):
 
 def control_access(site):
     site.follow(ACCESS, "Let a client in")
-    site.follow(ACCESS, "Enable authentication")
-    until(lambda: as_client(site, "/root/alice", "put app/color blue").returncode == 0, "a write within the role")
+    until(lambda: as_client(site, "/root/alice", "put alice/color blue").returncode == 0, "a write within the role")
     expect("permission denied" in as_client(site, "/root/alice", "put other blue").stderr, "a write outside the role is not denied")
+    site.follow(ACCESS, "Change a client's permissions")
+    expect_equal(as_client(site, "/root/alice", "get shared/color").returncode, 0, "the status of a read with the new permission")
+    site.follow(ACCESS, "Enable authentication")
     site.follow(ACCESS, "Lock a client out")
-    until(lambda: as_client(site, "/root/alice", "get app/color").returncode != 0, "the revocation")
+    until(lambda: as_client(site, "/root/alice", "get alice/color").returncode != 0, "the revocation")
 
 
 @procedure((MONITORING,), (UPGRADE,), (SETTINGS,), (CLIENTS,), (ACCESS,), (UNINSTALL,), on=ManagedSite)

@@ -4,48 +4,15 @@
 #include <stdlib.h>
 
 #include "base/os/clock.h"
+#include "base/os/shell.h"
 #include "base/os/whole_file.h"
+#include "cmd/orlopctl/cluster/cert_access.h"
 #include "cmd/orlopctl/host/members.h"
 #include "cmd/orlopctl/restore/recovery_file.h"
 
 static const char *output_path(struct ctl *c, const char *suffix)
 {
     return ctl_text(c, "%s/%s%s", line_text(&c->line, "dir"), c->line.args[0], suffix);
-}
-
-/* It is recorded before it is written, so that every certificate in use can be revoked. */
-void ctl_cert_issue(struct ctl *c)
-{
-    static const char *const suffixes[] = {".key", ".crt", "-ca.crt"};
-    const int64_t ttl_s = line_ms(&c->line, "ttl") / 1000;
-    const char *name, *certificate;
-    struct issue_request r;
-    struct managed *m;
-
-    local_expect_arguments(c, 1, 1);
-    name = c->line.args[0];
-    if (!managed_is_name(name) || ttl_s < 1 || !line_has(&c->line, "dir"))
-        ctl_fail(CTL_BAD_ARGUMENTS,
-                 "NAME takes up to 64 letters, digits, '.', '-' and '_', --ttl at least 1s, and --dir a directory");
-    for (size_t i = 0; i < ARRAY_LEN(suffixes); i++)
-        if (local_exists(output_path(c, suffixes[i])))
-            ctl_fail(CTL_ERROR, "%s exists; choose another --dir", output_path(c, suffixes[i]));
-    m = local_load(c);
-    r = managed_request(&m->shared, false, name, clock_unix_s() + ttl_s);
-    r.key = issue_key(&c->arena);
-    certificate = issue_certificate(&c->arena, &r);
-    if (certificate == NULL)
-        ctl_fail(CTL_ERROR, "cannot sign with the CA in %s", m->dir);
-    local_write(output_path(c, ".key"), r.key, 0600);
-    shared_set(&m->shared, ctl_text(c, SHARED_ISSUED "%s", issue_inspect(&c->arena, certificate, NULL).serial),
-               ctl_text(c, "%" PRId64 " %s", r.until_s, name));
-    (void)members_sync(c, m);
-    local_write(output_path(c, ".crt"), certificate, 0644);
-    local_write(output_path(c, "-ca.crt"), r.ca_certificate, 0644);
-    printf("Issued a certificate for %s, which expires at %s. Connect with:\n  --endpoints %s --cacert %s --cert %s "
-           "--key %s\n",
-           name, local_time(c, r.until_s), members_endpoints(m, m->address), output_path(c, "-ca.crt"),
-           output_path(c, ".crt"), output_path(c, ".key"));
 }
 
 static const char *holder_of(const struct shared_entry *issued)
@@ -55,6 +22,71 @@ static const char *holder_of(const struct shared_entry *issued)
     return space == NULL ? "" : space + 1;
 }
 
+static const char *state_of(struct ctl *c, const struct managed *m, const struct shared_entry *issued)
+{
+    if (*shared_get(&m->shared, ctl_text(c, SHARED_REVOKED "%s", shared_name(issued))) != '\0')
+        return "revoked";
+    return strtoll(issued->value, NULL, 10) < clock_unix_s() ? "expired" : "valid";
+}
+
+static struct variables valid_holders(struct ctl *c, const struct managed *m)
+{
+    struct variables names = {.arena = &c->arena};
+
+    SHARED_EACH(e, &m->shared, SHARED_ISSUED)
+        if (strcmp(state_of(c, m, e), "valid") == 0)
+            variables_set(&names, holder_of(e), "valid");
+    return names;
+}
+
+/* A directory that takes no file must fail the command before the cluster changes. */
+static void check_output(struct ctl *c)
+{
+    static const char *const suffixes[] = {".key", ".crt", "-ca.crt"};
+
+    for (size_t i = 0; i < ARRAY_LEN(suffixes); i++)
+        if (local_exists(output_path(c, suffixes[i])))
+            ctl_fail(CTL_ERROR, "%s exists; choose another --dir", output_path(c, suffixes[i]));
+    local_write(output_path(c, ".key"), "", 0600);
+    local_remove(output_path(c, ".key"));
+}
+
+/* The user is set up before the certificate is recorded, or a repeated command would take it for an earlier one, with
+ * all keys. It is recorded before it is written, so that every certificate in use can be revoked. */
+void ctl_cert_issue(struct ctl *c)
+{
+    const int64_t ttl_s = line_ms(&c->line, "ttl") / 1000;
+    const char *name, *certificate, *access;
+    struct issue_request r;
+    struct managed *m;
+
+    local_expect_arguments(c, 1, 1);
+    name = c->line.args[0];
+    if (!managed_is_name(name) || ttl_s < 1 || !line_has(&c->line, "dir"))
+        ctl_fail(CTL_BAD_ARGUMENTS,
+                 "NAME takes up to 64 letters, digits, '.', '-' and '_', --ttl at least 1s, and --dir a directory");
+    cert_access_check_flags(c);
+    m = local_load(c);
+    check_output(c);
+    r = managed_request(&m->shared, false, name, clock_unix_s() + ttl_s);
+    r.key = issue_key(&c->arena);
+    certificate = issue_certificate(&c->arena, &r);
+    if (certificate == NULL)
+        ctl_fail(CTL_ERROR, "cannot sign with the CA in %s", m->dir);
+    (void)members_sync(c, m);
+    access = cert_access_grant(c, m, name, valid_holders(c, m));
+    local_write(output_path(c, ".key"), r.key, 0600);
+    shared_set(&m->shared, ctl_text(c, SHARED_ISSUED "%s", issue_inspect(&c->arena, certificate, NULL).serial),
+               ctl_text(c, "%" PRId64 " %s", r.until_s, name));
+    (void)members_sync(c, m);
+    local_write(output_path(c, ".crt"), certificate, 0644);
+    local_write(output_path(c, "-ca.crt"), r.ca_certificate, 0644);
+    printf("Issued a certificate for %s, which expires at %s.\n%s", name, local_time(c, r.until_s), access);
+    printf("Connect with:\n  --endpoints %s --cacert %s --cert %s --key %s\n",
+           shell_word(&c->arena, members_endpoints(m, m->address)), shell_word(&c->arena, output_path(c, "-ca.crt")),
+           shell_word(&c->arena, output_path(c, ".crt")), shell_word(&c->arena, output_path(c, ".key")));
+}
+
 void ctl_cert_list(struct ctl *c)
 {
     struct managed *m;
@@ -62,16 +94,9 @@ void ctl_cert_list(struct ctl *c)
     local_expect_arguments(c, 0, 0);
     m = local_load(c);
     (void)members_sync(c, m);
-    SHARED_EACH(e, &m->shared, SHARED_ISSUED) {
-        const int64_t until_s = strtoll(e->value, NULL, 10);
-        const bool is_revoked = *shared_get(&m->shared, ctl_text(c, SHARED_REVOKED "%s", shared_name(e))) != '\0';
-
-        printf("%s, %s, %s, %s\n", holder_of(e), shared_name(e),
-               is_revoked                 ? "revoked"
-               : until_s < clock_unix_s() ? "expired"
-                                          : "valid",
-               local_time(c, until_s));
-    }
+    SHARED_EACH(e, &m->shared, SHARED_ISSUED)
+        printf("%s, %s, %s, %s\n", holder_of(e), shared_name(e), state_of(c, m, e),
+               local_time(c, strtoll(e->value, NULL, 10)));
 }
 
 static void revoke_serial(struct ctl *c, struct managed *m, const char *serial)

@@ -1,0 +1,216 @@
+#include "cmd/orlopctl/cluster/cert_access.h"
+
+#include <stdio.h>
+
+#include "base/status.h"
+#include "cmd/orlopctl/host/members.h"
+#include "cmd/orlopctl/print/print.h"
+#include "cmd/orlopctl/probe.h"
+
+#define ANSWER(name) &etcdserverpb__auth_##name##_response__descriptor
+#define ROOT         "root" /* the administrator's user, and the role */
+#define K3S          "k3s"
+/* An earlier member fails the writes that are in its log when authentication is enabled, and then all JSON requests. */
+#define FIRST_RELEASE "0.13.0"
+
+void cert_access_check_flags(struct ctl *c)
+{
+    const char **prefixes = line_texts(&c->line, "prefix");
+
+    if (*prefixes != NULL && line_has(&c->line, "all-keys"))
+        ctl_fail(CTL_BAD_ARGUMENTS, "--prefix and --all-keys contradict each other; pass only one");
+    for (; *prefixes != NULL; prefixes++)
+        if (**prefixes == '\0')
+            ctl_fail(CTL_BAD_ARGUMENTS,
+                     "--prefix is empty, which would open all keys; pass --all-keys if you mean that");
+}
+
+/* --- users and roles ------------------------------------------------------------------------------------------------ */
+
+static bool is_auth_enabled(struct ctl *c)
+{
+    const char *why;
+    const Etcdserverpb__AuthStatusResponse *status = ctl_try(c, orlop_auth_status(c->client), ANSWER(status), &why);
+
+    if (status == NULL)
+        ctl_fail(CTL_ERROR,
+                 "no certificate was issued, because the cluster's users cannot be read: %s. The cluster needs quorum; "
+                 "run `orlopctl doctor`",
+                 why);
+    return status->enabled;
+}
+
+/* A user that does not exist has none. */
+static const Etcdserverpb__AuthUserGetResponse *roles_of(struct ctl *c, const char *name)
+{
+    static const Etcdserverpb__AuthUserGetResponse none = ETCDSERVERPB__AUTH_USER_GET_RESPONSE__INIT;
+    const char *why;
+    const Etcdserverpb__AuthUserGetResponse *user = ctl_try(c, orlop_user_get(c->client, name), ANSWER(user_get), &why);
+
+    if (user == NULL && strcmp(why, status_text(STATUS_AUTH_USER_NOT_FOUND)) != 0)
+        ctl_fail_call(why);
+    return user ?: &none;
+}
+
+static bool has_root(const Etcdserverpb__AuthUserGetResponse *user)
+{
+    for (size_t i = 0; i < user->n_roles; i++)
+        if (strcmp(user->roles[i], ROOT) == 0)
+            return true;
+    return false;
+}
+
+static bool is_always_root(const char *name)
+{
+    return strcmp(name, ROOT) == 0 || strcmp(name, K3S) == 0;
+}
+
+/* The user may exist. If it could not be added for another reason, the grant fails. */
+static void grant(struct ctl *c, const char *name, const char *role)
+{
+    const char *why;
+
+    ctl_try(c, orlop_user_add(c->client, name, NULL), ANSWER(user_add), &why);
+    ctl_call(c, orlop_user_grant(c->client, name, role), ANSWER(user_grant_role));
+}
+
+/* A role that an earlier user of this name has left is replaced, because it may have other prefixes. */
+static void grant_prefixes(struct ctl *c, const char *name)
+{
+    const char *role = ctl_text(c, "cert:%s", name), *why, *own[] = {ctl_text(c, "%s/", name), NULL};
+
+    ctl_try(c, orlop_role_delete(c->client, role), ANSWER(role_delete), &why);
+    ctl_call(c, orlop_role_add(c->client, role), ANSWER(role_add));
+    for (const char **p = line_given(&c->line, "prefix") ? line_texts(&c->line, "prefix") : own; *p != NULL; p++)
+        ctl_call(c, orlop_with(orlop_role_grant(c->client, role, ORLOP_READ_WRITE, orlop_str(*p)), ORLOP_PREFIX, 1),
+                 ANSWER(role_grant_permission));
+    grant(c, name, role);
+}
+
+/* --- enabling authentication ---------------------------------------------------------------------------------------- */
+
+static void check_releases(struct ctl *c)
+{
+    const Etcdserverpb__MemberListResponse *list = members_list(c, c->client);
+
+    for (size_t i = 0; i < list->n_members; i++) {
+        struct probe p;
+
+        probe_init(c, list->members[i], &p);
+        probe_report(c, &p);
+        if (p.report != NULL && strverscmp(p.report->version, FIRST_RELEASE) >= 0)
+            continue;
+        ctl_fail(CTL_ERROR,
+                 "cannot confine the certificate: that enables authentication, for which every member must run "
+                 "orlop " FIRST_RELEASE " or later, and %s %s. Or pass --all-keys to let it read and write all keys",
+                 print_escaped(c, p.name),
+                 p.report == NULL ? "does not respond. Start that member, or remove it with `orlopctl leave`"
+                                  : "runs an earlier release. Run `orlopctl upgrade` there");
+    }
+}
+
+static void append_name(struct buf *list, const char *name)
+{
+    buf_printf(list, "%s%s", list->len > 0 ? ", " : "", name);
+}
+
+/* The user k3s is also created for a cluster without k3s, which may get k3s later. */
+static void enable(struct ctl *c, struct variables holders)
+{
+    struct buf roots = {0}, others = {0};
+
+    variables_set(&holders, ROOT, "valid");
+    variables_set(&holders, K3S, "valid");
+    VARIABLES_EACH(e, &holders, "") {
+        const Etcdserverpb__AuthUserGetResponse *user = roles_of(c, e->key);
+        const bool gets_root = user->n_roles == 0 || is_always_root(e->key);
+
+        if (gets_root)
+            grant(c, e->key, ROOT);
+        append_name(gets_root || has_root(user) ? &roots : &others, e->key);
+    }
+    ctl_call(c, orlop_auth_enable(c->client), ANSWER(enable));
+    printf("Enabled authentication. These users have the role root, and keep all keys: %s.\n",
+           arena_take_text(&c->arena, &roots));
+    if (others.len > 0)
+        printf("These users now have only the permissions of their roles: %s.\n", arena_take_text(&c->arena, &others));
+}
+
+/* --- the description ------------------------------------------------------------------------------------------------ */
+
+static void describe_permission(struct ctl *c, const Authpb__Permission *p, struct buf *out)
+{
+    const struct bytes key = pb_bytes(p->key), end = pb_bytes(p->range_end);
+    const bool is_prefix = end.len > 0 && bytes_eq(end, ctl_prefix_end(&c->arena, key));
+
+    buf_printf(out, "  %s %s ",
+               p->permtype == AUTHPB__PERMISSION__TYPE__READ    ? "read"
+               : p->permtype == AUTHPB__PERMISSION__TYPE__WRITE ? "write"
+                                                                : "read and write",
+               end.len == 0 ? "the key"
+               : is_prefix  ? "the keys with the prefix"
+                            : "the keys from");
+    print_quote(out, key);
+    if (end.len > 0 && !is_prefix && !bytes_eq(end, BYTES_LIT("\0"))) {
+        buf_append_str(out, " up to ");
+        print_quote(out, end);
+    }
+    buf_append_byte(out, '\n');
+}
+
+/* As the cluster has it now. */
+static const char *describe(struct ctl *c, const char *name)
+{
+    const Etcdserverpb__AuthUserGetResponse *user = roles_of(c, name);
+    struct buf lines = {0};
+
+    if (has_root(user))
+        return "Access: all keys, with the role root.\n";
+    for (size_t i = 0; i < user->n_roles; i++) {
+        const Etcdserverpb__AuthRoleGetResponse *role =
+            ctl_call(c, orlop_role_get(c->client, user->roles[i]), ANSWER(role_get));
+
+        for (size_t k = 0; k < role->n_perm; k++)
+            describe_permission(c, role->perm[k], &lines);
+    }
+    return lines.len == 0 ? "Access: no keys.\n" : ctl_text(c, "Access:\n%s", arena_take_text(&c->arena, &lines));
+}
+
+/* --- the command ---------------------------------------------------------------------------------------------------- */
+
+static void check_prefix_confines(const char *name, const Etcdserverpb__AuthUserGetResponse *user)
+{
+    if (is_always_root(name))
+        ctl_fail(CTL_ERROR, "--prefix cannot confine %s, which needs all keys; choose another name", name);
+    if (has_root(user))
+        ctl_fail(CTL_ERROR,
+                 "--prefix cannot confine %s, because that user has the role root. Choose another name, or first run "
+                 "`orlopctl user revoke-role %s root`, which also affects its earlier certificates",
+                 name, name);
+}
+
+const char *cert_access_grant(struct ctl *c, const struct managed *m, const char *name, struct variables holders)
+{
+    const bool has_prefix = line_given(&c->line, "prefix"), wants_all = line_has(&c->line, "all-keys");
+    const Etcdserverpb__AuthUserGetResponse *user;
+    bool was_enabled, enables;
+
+    members_client(c, m, members_endpoints(m, local_dial_address(c, m)));
+    was_enabled = is_auth_enabled(c);
+    enables = !was_enabled && !wants_all && (has_prefix || *m->shared.k3s_token != '\0');
+    user = roles_of(c, name);
+    if (has_prefix)
+        check_prefix_confines(name, user);
+    if (enables)
+        check_releases(c);
+
+    if (user->n_roles > 0)
+        printf("The user %s exists, and keeps its roles; `orlopctl user grant-role` adds one.\n", name);
+    else if (wants_all || is_always_root(name) || (enables && !has_prefix && *variables_get(&holders, name) != '\0'))
+        grant(c, name, ROOT);
+    else if (was_enabled || enables)
+        grant_prefixes(c, name);
+    if (enables)
+        enable(c, holders);
+    return was_enabled || enables ? describe(c, name) : "Access: all keys, because authentication is disabled.\n";
+}
