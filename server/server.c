@@ -114,36 +114,51 @@ struct server_end server_run(struct server *s)
     return s->end;
 }
 
-void server_close(struct server *s)
+/* No part takes new work after this, and the other loops' threads have ended. */
+static void stop_parts(struct server *s)
 {
-    if (s == NULL)
-        return;
+    s->stop_phase = STOP_LOOP_ENDS;
     s->is_closed = true;
-    if (s->timer != NULL) {
-        runtime_timer_free(s->timer);
-        runtime_timer_free(s->prepare_timer);
-        runtime_timer_free(s->stop_timer);
-        runtime_timer_free(s->sample_timer);
-        runtime_timer_free(s->shortage_timer);
-    }
     if (s->o.host.embedded != NULL)
         embedded_calls_detach(s->o.host.embedded);
-    server_usage_stop(s->counting);
     io_loops_stop(s->loops);
     if (s->publisher != NULL)
         publisher_detach(s->publisher);
-    server_scrub_stop(s->scrub);
     server_check_stop(s->check);
     server_auto_join_stop(s->auto_join);
     server_managed_stop(s->managed);
-    server_peers_close(s->peers);
+    server_peers_stop(s->peers);
     server_backup_stop(s->backup);
     witness_link_close(s->witness);
-    runtime_free(s->runtime); /* closes the connections, before the services that their calls use */
-    io_loops_free(s->loops);
-    thread_pool_free(s->pool);
+}
+
+/* Runs every callback that is still due. The other loops and the node may post to the main loop. */
+static void drain_loops(struct server *s)
+{
+    runtime_drain(s->runtime);
+    io_loops_drain(s->loops);
     if (s->node != NULL)
-        node_stop(s->node); /* responds to waiting requests, while the services still exist */
+        node_stop(s->node);
+    runtime_drain(s->runtime);
+}
+
+static void record_end(struct server *s)
+{
+    if ((s->end.flushes || s->end.reason == SERVER_CORRUPT) && node_is_alone(s->node))
+        server_store_record_end(&s->store);
+    s->store.booted.has_only_read = s->ready_index != 0 && s->ready_index == kv_view_applied_index(node_view(s->node));
+}
+
+/* Each part goes before those that it borrows. runtime_free() asserts that no callback has become due meanwhile. */
+static void free_parts(struct server *s)
+{
+    runtime_timer_free(s->timer);
+    runtime_timer_free(s->prepare_timer);
+    runtime_timer_free(s->stop_timer);
+    runtime_timer_free(s->sample_timer);
+    runtime_timer_free(s->shortage_timer);
+    io_loops_free(s->loops);
+    server_usage_free(s->counting);
     server_scrub_free(s->scrub);
     rivals_free(s->rivals);
     server_check_free(s->check);
@@ -153,11 +168,11 @@ void server_close(struct server *s)
     tracing_close(s->tracing);
     rpc_server_free(s->rpc);
     jwt_free(s->jwt);
-    if ((s->end.flushes || s->end.reason == SERVER_CORRUPT) && node_is_alone(s->node))
-        server_store_record_end(&s->store);
-    s->store.booted.has_only_read = s->ready_index != 0 && s->ready_index == kv_view_applied_index(node_view(s->node));
     node_free(s->node);
+    server_peers_free(s->peers);
     server_backup_free(s->backup);
+    runtime_free(s->runtime);
+    thread_pool_free(s->pool);
     server_store_close(&s->store, s->end.flushes);
     usage_free(s->usage);
     prefix_quotas_free(s->quotas);
@@ -168,4 +183,15 @@ void server_close(struct server *s)
     shared_ca_deinit(&s->shared_ca);
     publisher_deinit(&s->own_publisher);
     mem_free(s);
+}
+
+/* Nothing is freed until every loop has drained, so a callback may use any part. */
+void server_close(struct server *s)
+{
+    if (s == NULL)
+        return;
+    stop_parts(s);
+    drain_loops(s);
+    record_end(s);
+    free_parts(s);
 }

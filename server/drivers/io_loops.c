@@ -33,7 +33,6 @@ struct io_loops {
     void (*closed)(void *ctx);
     void *closed_ctx;
     size_t open; /* I/O loops that are not closed yet; used by the main loop only */
-    bool stopped;
     struct io_loop loops[];
 };
 
@@ -72,12 +71,11 @@ static void stop(struct runtime_task *t)
     runtime_stop(LIST_ENTRY(t, struct io_loop, stop)->r, 0);
 }
 
-/* If the main loop ends before a close is complete, the listeners close in io_loops_free(), after its runtime is gone. */
 static void io_listener_closed(void *ctx)
 {
     struct io_loop *l = ctx;
 
-    if (--l->closing == 0 && l->running)
+    if (--l->closing == 0)
         runtime_post(l->all->o.main_loop, &l->closed);
 }
 
@@ -95,7 +93,7 @@ static void loop_closed(struct runtime_task *t)
 {
     struct io_loops *s = LIST_ENTRY(t, struct io_loop, closed)->all;
 
-    if (--s->open == 0 && !s->stopped)
+    if (--s->open == 0)
         s->closed(s->closed_ctx);
 }
 
@@ -211,7 +209,6 @@ void io_loops_stop(struct io_loops *s)
 {
     if (s == NULL)
         return;
-    s->stopped = true;
     for (size_t i = 0; i < s->o.count; i++) {
         if (s->loops[i].running)
             runtime_post(s->loops[i].r, &s->loops[i].stop);
@@ -219,12 +216,17 @@ void io_loops_stop(struct io_loops *s)
     for (size_t i = 0; i < s->o.count; i++) {
         if (s->loops[i].running)
             pthread_join(s->loops[i].thread, NULL);
-        s->loops[i].running = false;
         if (s->loops[i].relay != NULL)
             relay_stop(s->loops[i].relay);
         if (s->loops[i].rpc != NULL)
             rpc_server_detach(s->loops[i].rpc);
     }
+}
+
+void io_loops_drain(struct io_loops *s)
+{
+    for (size_t i = 0; s != NULL && i < s->o.count; i++)
+        runtime_drain(s->loops[i].r);
 }
 
 void io_loops_free(struct io_loops *s)

@@ -43,7 +43,7 @@ void io_loops_count_reads(struct io_loops *s, struct rpc_server *main_loop);
 void io_loops_close(struct io_loops *s, uint64_t grace_ms, void (*closed)(void *ctx), void *ctx);
 /* Joins the threads and ends their relayed calls. Call it after the main loop has ended, before the handlers' state is freed. */
 void io_loops_stop(struct io_loops *s);
-/* Closes the connections. Call it after io_loops_stop(), once the main loop's runtime is freed. */
+void io_loops_drain(struct io_loops *s); /* as runtime_drain() */
 void io_loops_free(struct io_loops *s);
 
 /* Adds the I/O loops' counters to `sum`. */

@@ -396,13 +396,13 @@ struct server_check *server_check_new(const struct server_check_options *o)
 
 void server_check_stop(struct server_check *c)
 {
-    if (c == NULL || c->stopped)
-        return;
-    c->stopped = true;
-    runtime_timer_free(c->timer);
+    if (c != NULL)
+        c->stopped = true;
 }
 
 void server_check_free(struct server_check *c)
 {
+    if (c != NULL)
+        runtime_timer_free(c->timer);
     mem_free(c);
 }

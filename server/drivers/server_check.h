@@ -28,7 +28,7 @@ struct server_check *server_check_new(const struct server_check_options *o);
 /* Compares this member with those that respond. `done` runs on the loop, or at once if there is nothing to compare. */
 void server_check_first(struct server_check *c, void (*done)(void *ctx, bool differs), void *ctx);
 /* Starts no more rounds, and drops the results of the current one. The node may then be freed. Accepts NULL. */
-void server_check_stop(struct server_check *c);
-void server_check_free(struct server_check *c); /* after peers_close() and runtime_free() */
+void server_check_stop(struct server_check *c); /* a round under way then has no result */
+void server_check_free(struct server_check *c);
 
 #endif

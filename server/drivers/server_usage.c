@@ -80,7 +80,7 @@ struct server_usage *server_usage_start(const struct server_usage_options *o)
     return u;
 }
 
-void server_usage_stop(struct server_usage *u)
+void server_usage_free(struct server_usage *u)
 {
     if (u == NULL)
         return;

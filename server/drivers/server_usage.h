@@ -22,6 +22,6 @@ struct server_usage_options { /* all borrowed */
 struct server_usage *server_usage_start(const struct server_usage_options *o);
 void server_usage_read_rules(struct server_usage *u); /* when the roles have changed */
 /* Call it after the loop has ended, before the runtime is freed. NULL is fine. */
-void server_usage_stop(struct server_usage *u);
+void server_usage_free(struct server_usage *u);
 
 #endif

@@ -723,9 +723,9 @@ void peers_start(struct peers *p, uint64_t id, uint64_t cluster_id, uint64_t inc
     peers_serve_unnamed(p);
 }
 
-void peers_close(struct peers *p)
+void peers_stop(struct peers *p)
 {
-    if (p == NULL)
+    if (p == NULL || p->closing)
         return;
     p->closing = true;
     for (size_t i = 0; i < p->listener_count; i++)
@@ -739,6 +739,13 @@ void peers_close(struct peers *p)
     peer_links_deinit(&p->links);
     net_timer_off(p->r, &p->timer);
     list_remove(&p->flusher.link);
+}
+
+void peers_close(struct peers *p)
+{
+    if (p == NULL)
+        return;
+    peers_stop(p);
     tls_context_free(p->tls);
     u64_map_deinit(&p->by_id);
     u64_map_deinit(&p->round_trips);

@@ -151,8 +151,9 @@ void peers_serve_unnamed(struct peers *p);
 /* For a member that does not know who the others are, and whom they know: whoever calls is dialled
  * back, as one of them. */
 void peers_dial_callers(struct peers *p);
-/* Before runtime_free(); also after runtime_run() returned. NULL is fine. */
-void peers_close(struct peers *p);
+/* Closes every connection, and fails the open requests. Call it before runtime_drain(). NULL is fine. */
+void peers_stop(struct peers *p);
+void peers_close(struct peers *p); /* stops, and frees; NULL is fine */
 
 /* Adds a peer and dials it, or replaces its URLs. Own id: ignored. A URL that cannot be dialled from
  * here is left out, with a warning. ERR_CONFIG: none is left; nothing changed. */

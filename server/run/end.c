@@ -73,7 +73,7 @@ void server_found_other_store(void *ctx, const char *report)
 {
     struct server *s = ctx;
 
-    if (!server_is_stopping(s) && !s->is_closed)
+    if (!server_is_stopping(s))
         server_end_with_error(s, OK, report);
 }
 

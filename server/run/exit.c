@@ -41,7 +41,7 @@ static void prepare_exit(struct runtime_task *t)
 {
     struct server *s = LIST_ENTRY(t, struct server, prepare_exit);
 
-    if (server_is_stopping(s) || s->is_closed)
+    if (server_is_stopping(s))
         return;
     if (s->exit_phase == EXIT_NONE)
         node_checkpoint_ttls(s->node);

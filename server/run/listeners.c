@@ -109,7 +109,7 @@ static void adopt_socket(struct runtime_task *t)
     char report[256];
     err_t err = OK;
 
-    if (!server_is_stopping(s) && !s->is_closed) {
+    if (!server_is_stopping(s)) {
         err = server_open_listener(s, port, &s->adopted.fd, report, sizeof report);
         if (err == OK && s->serving)
             serve(s, &s->served[s->served_count - 1]);

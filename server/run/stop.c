@@ -30,7 +30,6 @@ static void backup_finished(void *ctx)
     runtime_wake(s->runtime);
 }
 
-/* A node that fails during a stop ends the loop. The listeners then close in server_close(), which has freed the timers. */
 static void listener_closed(void *ctx)
 {
     struct server *s = ctx;

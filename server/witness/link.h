@@ -26,6 +26,6 @@ MUST_CHECK err_t witness_link_open(const struct witness_link_options *o, char *r
                                    struct witness_link **out);
 void witness_link_set_variables(struct witness_link *l, const char *variables); /* as in backup_access; copies */
 void witness_link_call(struct witness_link *l, const struct witness_identity *self, const struct witness_call *call);
-void witness_link_close(struct witness_link *l); /* before runtime_free(); NULL is fine */
+void witness_link_close(struct witness_link *l); /* before runtime_drain(); NULL is fine */
 
 #endif

@@ -136,8 +136,6 @@ static void step_done(void *ctx)
     struct server_scrub *s = ctx;
     uint64_t pause_ms = RETRY_MS;
 
-    if (s->timer == NULL)
-        return;
     if (s->err == OK) {
         s->status = (struct scrub_status){.verified_unix_s = s->verified_s};
         pause_ms = pacer_pause_ms(node_pacer(s->node), PACER_OPTIONAL, runtime_fresh_ns() - s->step_began_ns);
@@ -189,18 +187,12 @@ struct server_scrub *server_scrub_new(struct runtime *runtime, struct node *node
     return s;
 }
 
-void server_scrub_stop(struct server_scrub *s)
+void server_scrub_free(struct server_scrub *s)
 {
     if (s == NULL)
         return;
     runtime_timer_free(s->timer);
-    s->timer = NULL;
-}
-
-void server_scrub_free(struct server_scrub *s)
-{
-    if (s != NULL)
-        kv_scrub_close_file(&s->scrub);
+    kv_scrub_close_file(&s->scrub);
     mem_free(s);
 }
 

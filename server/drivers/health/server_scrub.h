@@ -21,8 +21,7 @@ struct server_scrub;
 /* Borrows all. `backup` may be NULL. */
 struct server_scrub *server_scrub_new(struct runtime *runtime, struct node *node, const struct server_store *store,
                                       const struct server_backup *backup, struct logger *logger);
-void server_scrub_stop(struct server_scrub *s); /* before runtime_free(); accepts NULL */
-void server_scrub_free(struct server_scrub *s); /* after it; accepts NULL */
+void server_scrub_free(struct server_scrub *s); /* accepts NULL */
 
 struct scrub_status {
     int64_t verified_unix_s; /* when the last full pass began; 0: none is known */

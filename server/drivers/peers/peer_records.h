@@ -16,7 +16,7 @@ struct peer_records;
 /* Borrows all. A file that cannot be read is logged, and counts as empty. */
 struct peer_records *peer_records_open(struct disk *disk, struct runtime *runtime, struct peers *peers,
                                        struct logger *logger);
-/* Before runtime_free(), which waits for the last write. NULL is fine. */
+/* Before runtime_drain(), which waits for the last write. NULL is fine. */
 void peer_records_close(struct peer_records *t);
 
 struct admission_record peer_records_get(const struct peer_records *t, uint64_t id);

@@ -14,7 +14,7 @@ struct server_auto_join {
     struct runtime_timer *timer;
     struct join_gate *gate;
     struct join_member *member;
-    bool may_form, settled, stopped;
+    bool may_form, settled;
     uint64_t quiet_until_ms, warn_at_ms;
 };
 
@@ -36,7 +36,7 @@ bool server_auto_join_handle(struct server_auto_join *a, struct peer_request *r)
     struct buf body = {0};
     bool may_be_client;
 
-    if (a == NULL || a->stopped)
+    if (a == NULL)
         return false;
     may_be_client = shared_ca_refuses(a->o.shared_ca, a->o.node, now_ms(a), r);
     join_link_reply(
@@ -56,24 +56,24 @@ static const char *waits_for(const struct server_auto_join *a)
 
 const char *server_auto_join_status(const struct server_auto_join *a)
 {
-    if (a == NULL || a->stopped || (node_is_ready(a->o.node) && !node_is_learner(a->o.node)))
+    if (a == NULL || (node_is_ready(a->o.node) && !node_is_learner(a->o.node)))
         return NULL;
     return waits_for(a);
 }
 
 bool server_auto_join_urls_pending(const struct server_auto_join *a)
 {
-    return !a->stopped && join_member_urls_pending(a->member);
+    return join_member_urls_pending(a->member);
 }
 
 bool server_auto_join_may_be_copy(const struct server_auto_join *a)
 {
-    return a != NULL && (a->stopped || join_member_may_be_copy(a->member));
+    return a != NULL && join_member_may_be_copy(a->member);
 }
 
 size_t server_auto_join_split_members(const struct server_auto_join *a)
 {
-    const struct cluster_info *c = a->may_form && !a->stopped ? node_cluster(a->o.node) : NULL;
+    const struct cluster_info *c = a->may_form ? node_cluster(a->o.node) : NULL;
 
     for (size_t i = 0; c != NULL && i < c->member_count; i++)
         if (!c->members[i].is_learner && c->members[i].name[0] != '\0' &&
@@ -212,16 +212,16 @@ struct server_auto_join *server_auto_join_new(const struct server_auto_join_opti
 
 void server_auto_join_stop(struct server_auto_join *a)
 {
-    if (a == NULL)
-        return;
-    a->stopped = true;
-    a->o.link.answered = NULL;
-    runtime_timer_free(a->timer);
-    join_member_free(a->member);
-    join_gate_free(a->gate);
+    if (a != NULL)
+        a->o.link.answered = NULL;
 }
 
 void server_auto_join_free(struct server_auto_join *a)
 {
+    if (a == NULL)
+        return;
+    runtime_timer_free(a->timer);
+    join_member_free(a->member);
+    join_gate_free(a->gate);
     mem_free(a);
 }

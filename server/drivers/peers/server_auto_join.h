@@ -32,7 +32,7 @@ bool server_auto_join_urls_pending(const struct server_auto_join *a); /* a ready
 /* How many members would form a second cluster by this member's flags if they all started empty; 0: none can. */
 size_t server_auto_join_split_members(const struct server_auto_join *a);
 
-void server_auto_join_stop(struct server_auto_join *a); /* before the transport and the loop close */
-void server_auto_join_free(struct server_auto_join *a); /* after them */
+void server_auto_join_stop(struct server_auto_join *a); /* it ignores further responses */
+void server_auto_join_free(struct server_auto_join *a);
 
 #endif

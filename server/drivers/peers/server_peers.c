@@ -1034,6 +1034,8 @@ void server_peers_start(struct server_peers *p, struct node *node, struct rpc_se
 
 void server_peers_stop(struct server_peers *p)
 {
+    if (p == NULL)
+        return;
     LIST_EACH_SAFE(it, next, &p->databases) {
         struct database *d = LIST_ENTRY(it, struct database, link);
         list_remove(it);
@@ -1058,16 +1060,15 @@ void server_peers_stop(struct server_peers *p)
         LIST_ENTRY(it, struct hash, link)->p = NULL;
     }
     p->node = NULL;
+    peers_stop(p->transport);
+    peer_records_close(p->records);
 }
 
-void server_peers_close(struct server_peers *p)
+void server_peers_free(struct server_peers *p)
 {
     if (p == NULL)
         return;
-    server_peers_stop(p);
     peers_close(p->transport);
-    peer_records_close(p->records);
-    if (p->exit_timer != NULL)
-        runtime_timer_free(p->exit_timer);
+    runtime_timer_free(p->exit_timer);
     mem_free(p);
 }

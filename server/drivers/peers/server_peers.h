@@ -48,8 +48,9 @@ void server_peers_attach_recover(struct server_peers *p, const struct server_rec
 /* `page` appends the JSON response to a member's POST of that path, or returns false. Attach it before the loop runs. */
 void server_peers_attach_pages(struct server_peers *p, bool (*page)(void *ctx, enum route_id route, struct buf *out),
                                void *ctx);
-void server_peers_stop(struct server_peers *p);  /* everything is dropped; the node may go */
-void server_peers_close(struct server_peers *p); /* NULL is fine */
+/* Both accept NULL. */
+void server_peers_stop(struct server_peers *p); /* drops every connection and request */
+void server_peers_free(struct server_peers *p);
 
 /* For node_options. */
 void server_peers_send(struct server_peers *p, struct raft_messages *messages);

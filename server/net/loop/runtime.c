@@ -209,7 +209,7 @@ static void arm(struct runtime *r)
     struct heap_entry *first = heap_min(&r->timers);
     uint64_t now = uv_now(&r->loop);
 
-    if (first == NULL || first->key >= r->alarm_at_ms)
+    if (first == NULL || first->key >= r->alarm_at_ms || r->is_draining)
         return; /* an alarm that comes too early finds nothing due and is armed again */
     r->alarm_at_ms = first->key > now ? first->key : now;
     uv_timer_start(&r->alarm, on_alarm, r->alarm_at_ms - now, 0);
@@ -431,11 +431,59 @@ void runtime_stop(struct runtime *r, int exit_code)
     uv_stop(&r->loop);
 }
 
+static bool is_own_handle(const struct runtime *r, const void *handle)
+{
+    return handle == &r->prepare || handle == &r->check || handle == &r->busy || handle == &r->alarm ||
+           handle == &r->signal_poll;
+}
+
 static void close_handle(uv_handle_t *handle, void *ctx)
 {
     (void)ctx;
     if (!uv_is_closing(handle))
         uv_close(handle, NULL);
+}
+
+/* The runtime's own handles stay usable for callbacks, but no longer keep the loop running. */
+static void release_handle(uv_handle_t *handle, void *ctx)
+{
+    if (is_own_handle(ctx, handle))
+        uv_unref(handle);
+    else
+        close_handle(handle, NULL);
+}
+
+/* A callback may call runtime_stop(), which makes uv_run() return early. */
+static void run_until_idle(struct runtime *r)
+{
+    while (uv_run(&r->loop, UV_RUN_DEFAULT) != 0)
+        ;
+}
+
+static void close_connections(struct runtime *r)
+{
+    stop_workers(r);
+    r->stage_ended = r->is_draining = true;
+    uv_timer_stop(&r->alarm);
+    uv_prepare_stop(&r->prepare);
+    uv_check_stop(&r->check);
+    run_tasks(r);
+    close_parts(r);
+    uv_run(&r->loop, UV_RUN_NOWAIT); /* close callbacks of connections free them */
+    uv_walk(&r->loop, release_handle, r);
+    run_until_idle(r);
+}
+
+void runtime_drain(struct runtime *r)
+{
+    if (r == NULL)
+        return;
+    if (!r->is_draining)
+        close_connections(r);
+    while (r->offloads.count > 0 || atomic_load(&r->has_task)) {
+        run_tasks(r);
+        runtime_offloads_finish(r);
+    }
 }
 
 void runtime_free(struct runtime *r)
@@ -444,16 +492,11 @@ void runtime_free(struct runtime *r)
 
     if (r == NULL)
         return;
-    stop_workers(r);
-    r->options.paused = NULL; /* a loop that never ran finds every timer late */
-    run_tasks(r);
-    close_parts(r);
-    uv_prepare_stop(&r->prepare);
-    uv_check_stop(&r->check);
-    uv_run(&r->loop, UV_RUN_NOWAIT); /* close callbacks of connections free them */
+    if (!r->is_draining)
+        runtime_drain(r);
+    assert(list_empty(&r->tasks) && r->offloads.count == 0); /* their callbacks would find freed memory */
     uv_walk(&r->loop, close_handle, NULL);
-    uv_run(&r->loop, UV_RUN_DEFAULT);
-    runtime_offloads_finish(r);
+    run_until_idle(r);
     runtime_offloads_deinit(r);
     rc = uv_loop_close(&r->loop);
     assert(rc == 0);

@@ -80,7 +80,10 @@ struct runtime_options {
 
 /* Starts the worker thread. */
 MUST_CHECK err_t runtime_new(const struct runtime_options *o, struct runtime **out);
-void runtime_free(struct runtime *r); /* after runtime_run() returned */
+/* After runtime_run() has returned: closes the connections, and runs every callback that is still due. No timer fires any
+ * more. It frees nothing that a callback can use. Call it again if another thread or loop may have posted since. */
+void runtime_drain(struct runtime *r);
+void runtime_free(struct runtime *r); /* drains first, unless the caller has; then no callback may be due */
 int runtime_run(struct runtime *r);   /* until runtime_stop(); joins the worker thread; returns the exit code */
 void runtime_stop(struct runtime *r, int exit_code); /* from the loop */
 uint64_t runtime_now_ms(const struct runtime *r);    /* the loop's cached monotonic time */
@@ -91,7 +94,7 @@ void runtime_wake(struct runtime *r);                /* from the loop: make sure
 void runtime_memory_released(struct runtime *r);
 
 /* Something that another thread wants done on the loop. Embed it; it is the runtime's until `run` is called, and is run also when
- * the loop has stopped, at the latest by runtime_free(). */
+ * the loop has stopped, at the latest by runtime_drain(). */
 struct runtime_task {
     struct list link;
     void (*run)(struct runtime_task *t);
@@ -103,7 +106,7 @@ struct runtime_timer *runtime_timer_new(struct runtime *r, void (*fire)(void *ct
 void runtime_timer_set(struct runtime_timer *t, uint64_t at_ms); /* loop time; UINT64_MAX = off */
 void runtime_timer_free(struct runtime_timer *t);
 
-/* From the loop: runs `work` on a pool thread, and then `after` on the loop, at the latest in runtime_free(). */
+/* From the loop: runs `work` on a pool thread, and then `after` on the loop, at the latest in runtime_drain(). */
 void runtime_offload(struct runtime *r, void (*work)(void *ctx), void (*after)(void *ctx), void *ctx);
 
 #endif

@@ -52,7 +52,7 @@ struct net_flusher {
 /* The state that a higher layer keeps per loop; embed it. The runtime calls the layers in the reverse order of their addition. */
 struct runtime_part;
 struct runtime_part_ops {
-    void (*close)(struct runtime_part *p); /* from runtime_free(), while handles can still be closed; may be NULL */
+    void (*close)(struct runtime_part *p); /* from runtime_drain(), while handles can still be closed; may be NULL */
     void (*free)(struct runtime_part *p);
 };
 struct runtime_part {
@@ -81,6 +81,7 @@ struct runtime {
     struct runtime_options options;
     struct worker_thread *worker, *side;
     bool stage_ended;
+    bool is_draining;                /* or has drained: no timer fires, and there are no turns */
     struct list posted, side_posted; /* struct worker_item, not handed over yet */
     bool unsettled;                  /* something happened since the last runtime_settle() */
     bool woken;                      /* turn() was asked for */
