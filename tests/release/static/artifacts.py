@@ -24,8 +24,8 @@ def tarball(architecture):
     (archive,), here = built("tarball", architecture, f"*-linux-{architecture}.tar.gz"), Path(folder())
     run("tar", "-xzf", archive, "--strip-components=1", cwd=here)
     names = sorted(file.name for file in here.iterdir())
-    expect_equal(names, ["LICENSE", "README.md", "SECURITY.md", "THIRD-PARTY-LICENSES", "alerts.yml", "docs", "grafana.json", "orlop",
-                         "orlopctl", "orloputl"], "the files")
+    expect_equal(names, ["LICENSE", "README.md", "SECURITY.md", "THIRD-PARTY-LICENSES", "alerts.yml", "debian", "docs", "grafana.json",
+                         "orlop", "orlopctl", "orloputl"], "the files")
     expect_manual(here)
     expect((here / "orloputl").samefile(here / "orlop"), "orloputl is a second copy")
     licenses = (here / "THIRD-PARTY-LICENSES").read_text()
