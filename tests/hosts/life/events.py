@@ -154,7 +154,10 @@ def revoke_token(site, n):
 
 
 def revoke_certificate(site, n):
-    command(site, pick(site.hosts, n), "cert", "issue", "app", f"--dir={folder()}")
+    """In a site that has been upgraded completely, the certificate also enables authentication."""
+    host = pick(site.hosts, n)
+    is_mixed = host.build == BUILD and any(other.build != BUILD for other in site.hosts)
+    command(site, host, "cert", "issue", "app", f"--dir={folder()}", *["--all-keys"] * is_mixed)
     command(site, pick(site.hosts, n + 1), "cert", "revoke", "app")
 
 
