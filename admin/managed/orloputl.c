@@ -7,7 +7,7 @@
 #include "base/json/read.h"
 #include "base/os/subprocess.h"
 
-enum { WORDS_MAX = 24 }; /* a restore from a backup has up to 20 */
+enum { WORDS_MAX = 26 }; /* a restore from a backup has up to 22 */
 
 struct call {
     struct orloputl *u;
@@ -314,8 +314,48 @@ enum orloputl_code orloputl_restore_backup(struct orloputl *u, const struct orlo
     struct call c = call_of(u, "backup restore");
 
     add_backup(&c, b);
+    add_text(&c, "users", b->users);
+    if (b->is_as_is)
+        add(&c, "--as-is");
     add_member(&c, m);
     return run_for_facts(&c, NULL, NULL, out);
+}
+
+static enum orloputl_code run_for_access(struct call *c, const char *path, const char **lines)
+{
+    struct json_object *json;
+    const enum orloputl_code code = run_for_json(c, path, "access", &json);
+
+    if (code != ORLOPUTL_OK)
+        return code;
+    *lines = text_of(c->u->arena, json, "access", "");
+    json_read_free(json);
+    return ORLOPUTL_OK;
+}
+
+enum orloputl_code orloputl_preview_access(struct orloputl *u, const struct orloputl_backup *b, const char **lines)
+{
+    struct call c = call_of(u, "backup restore --preview");
+
+    add_backup(&c, b);
+    add_text(&c, "users", b->users);
+    return run_for_access(&c, NULL, lines);
+}
+
+enum orloputl_code orloputl_compare_access(struct orloputl *u, const char *data_dir, const struct orloputl_newest *n,
+                                           const char **lines)
+{
+    struct call c = call_of(u, "describe");
+
+    add_text(&c, "newest", n->snapshot);
+    add_text(&c, "users", n->users);
+    add_text(&c, "source", n->source);
+    add_text(&c, "tokens", n->tokens);
+    if (n->keeps_leases)
+        add(&c, "--keep-leases");
+    if (n->takes)
+        add(&c, "--take");
+    return run_for_access(&c, data_dir, lines);
 }
 
 enum orloputl_code orloputl_export(struct orloputl *u, struct orloputl_dir dir, const char *file,

@@ -40,6 +40,8 @@ struct orloputl_backup {
     const char *cluster, *history, *bucket_as_of;
     struct orloputl_goal goal;
     bool allows_diverged, allows_unencrypted;
+    const char *users; /* of a restore or its preview: "then" or "now" */
+    bool is_as_is;     /* a restore takes no users or leases from the backup's newest point */
 };
 
 struct orloputl_dir {
@@ -47,6 +49,12 @@ struct orloputl_dir {
     const char *target, *key_file; /* the backup that completes damaged files; NULL: the member's own */
     bool ends_log;                 /* no quorum will continue it: read all of its WAL, on a copy */
     bool is_in_use;                /* with that: a damaged member may hold its lock */
+};
+
+struct orloputl_newest { /* the running cluster, as in cmd/orloputl/restore_access.h */
+    const char *snapshot, *users;
+    const char *source, *tokens;
+    bool keeps_leases, takes;
 };
 
 struct orloputl_rules {  /* the quota rules that a new cluster starts with */
@@ -120,6 +128,11 @@ MUST_CHECK enum orloputl_code orloputl_restore_snapshot(struct orloputl *u, cons
 /* `out` gets the revision and the time of the restored point, except from release 0.8.0 and earlier. */
 MUST_CHECK enum orloputl_code orloputl_restore_backup(struct orloputl *u, const struct orloputl_backup *b,
                                                       const struct orloputl_member *m, struct orloputl_facts *out);
+/* These two give the lines of a plan about users and leases; "": none differ. */
+MUST_CHECK enum orloputl_code orloputl_preview_access(struct orloputl *u, const struct orloputl_backup *b,
+                                                      const char **lines);
+MUST_CHECK enum orloputl_code orloputl_compare_access(struct orloputl *u, const char *data_dir,
+                                                      const struct orloputl_newest *n, const char **lines);
 /* Writes a snapshot. One for k3s's etcd of that version has authentication disabled. Any other may be of a damaged
  * member, with the data that orloputl_describe_dir() reports. */
 MUST_CHECK enum orloputl_code orloputl_export(struct orloputl *u, struct orloputl_dir dir, const char *file,

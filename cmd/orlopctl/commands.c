@@ -96,6 +96,7 @@ static const struct flag restore_flags[] = {
     TEXT("namespace", NULL, "undo the deletion of this Kubernetes namespace"),
     TEXT("crd", NULL, "undo the deletion of this CRD, such as widgets.example.com"),
     SWITCH("whole-cluster", "replace all data of this host's cluster; takes a time, a revision or a snapshot"),
+    TEXT("users", NULL, "with --whole-cluster, then: also restore users and roles; now: keep today's (default)"),
     SWITCH("overwrite", "with --namespace or --crd, also replace objects that exist"),
     TEXT("etcd-prefix", NULL, "the API server's --etcd-prefix; default: detected"),
     TEXT("snapshot", NULL, "read the earlier state from this snapshot or directory, as get does; uses $TMPDIR"),
@@ -288,6 +289,7 @@ static const struct flag init_flags[] = {
     TEXT("recover", NULL, "bring a lost cluster back from this recovery file and its backup"),
     TEXT("time", NULL, "with --recover, the point in time to restore; default: the newest"),
     INT("revision", NULL, "with --recover, the revision to restore"),
+    TEXT("users", NULL, "with --recover, then: take that point's users and roles; now: the newest (default)"),
     TEXT("cluster", NULL, "with --recover, which cluster ID to restore if the backup has several"),
     SWITCH("allow-diverged", "with --recover, also use base backups from a member that had a CORRUPT alarm"),
     SWITCH("allow-unencrypted", "with --recover, also use objects that are not encrypted"),
@@ -418,7 +420,8 @@ static const struct command commands[] = {
          "--namespace and --crd only create missing objects. Without --rev or --time, they undo the last deletion.\n"
          "--overwrite replaces a new PersistentVolumeClaim only if the old volume was retained, and keeps both "
          "volumes.\n"
-         "--whole-cluster restarts the members on the restored data, with its leases, and keeps the replaced data.\n"),
+         "--whole-cluster restarts the members on the restored data, and keeps the replaced data. Users, roles,\n"
+         "quota rules and authentication stay as they are, and leases that have ended stay ended.\n"),
     WITH("edit", "KEY", "edit a value in $EDITOR", ctl_edit, NULL,
          "The key is not written if the editor fails or another client has modified the key. In both cases your\ntext "
          "is kept in a file, and the error message names it.\n"

@@ -3,6 +3,7 @@
 #include <pthread.h>
 #include <string.h>
 
+#include "base/encoding/text.h"
 #include "base/json/write.h"
 #include "base/moment.h"
 #include "base/os/clock.h"
@@ -10,6 +11,7 @@
 #include "cmd/orloputl/backup.h"
 #include "cmd/orloputl/new_cluster.h"
 #include "cmd/orloputl/output_file.h"
+#include "cmd/orloputl/restore_access.h"
 #include "cmd/orloputl/restore_flags.h"
 #include "server/backup/deleted.h"
 #include "server/backup/fetch.h"
@@ -397,11 +399,14 @@ static err_t restore_file(struct utl *u, struct backup_job *j, const char *file)
     if (err == OK)
         err = output_dir_begin(u, path, &dir);
     if (err == OK)
+        err = restore_access_from_backup(u, j, text_printf(&u->task.arena, "%s/newest", dir.part));
+    if (err == OK)
         err = backup_job_write_file(&u->task, j, dir.part, output.part);
     if (err == OK)
         err = output_file_commit(u, &output);
     if (err == OK) {
         backup_time_text(j->unix_ms, when);
+        fputs(j->choice.text, stdout);
         printf("Restored %s: revision %" PRId64 ", as of %s\n", file, j->revision, when);
         print_next_step(shell_word(&u->task.arena, file), j, u->task.etcd_version != NULL);
     }
@@ -415,6 +420,7 @@ static void print_member(const char *data_dir, const char *kept, const struct ba
 {
     char when[32];
 
+    fputs(j->choice.text, stdout);
     if (*kept != '\0')
         printf("Moved the old data to %s/%s\n", data_dir, kept);
     backup_time_text(j->unix_ms, when);
@@ -437,6 +443,7 @@ static void print_member_as_json(struct utl *u, const char *kept, const struct b
     json_write_hex(&json, "cluster", j->cluster_id);
     json_write_hex(&json, "member", j->member_id);
     json_write_text(&json, "oldData", kept);
+    json_write_text(&json, "access", j->choice.text);
     json_end_object(&json);
     puts(arena_take_text(&u->task.arena, &json));
 }
@@ -457,6 +464,8 @@ static err_t restore_member(struct utl *u, struct backup_job *j, const struct co
     err_t err = new_member_begin(&u->task, data_dir, line_text(&u->line, "wal-dir"),
                                  line_has(&u->line, "set-aside") ? DIR_REPLACE : DIR_RESTORE, &m);
 
+    if (err == OK)
+        err = restore_access_from_backup(u, j, text_printf(&u->task.arena, "%s/newest", m.path));
     if (err == OK)
         err = backup_job_fill_member(&u->task, j, config, &m);
     if (err == OK)
@@ -568,10 +577,14 @@ err_t utl_backup_restore(struct utl *u)
 {
     struct backup_job j = {0};
     struct new_cluster cluster = {0};
-    err_t err = read_output(u, &j, &cluster);
+    err_t err;
 
+    if (line_has(&u->line, "preview"))
+        return restore_access_preview(u);
+    err = restore_access_read_users(u, &j.choice.users) ?: read_output(u, &j, &cluster);
     if (err == OK)
         err = utl_backup_at_point(u, &j, "restoring", restore, cluster.config);
     new_cluster_deinit(&cluster);
+    access_deinit(&j.choice.access);
     return err;
 }

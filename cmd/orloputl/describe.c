@@ -4,6 +4,7 @@
 #include "base/encoding/text.h"
 #include "base/json/write.h"
 #include "cmd/orloputl/damaged.h"
+#include "cmd/orloputl/restore_access.h"
 #include "server/drivers/backup/backup_owner.h"
 #include "server/node/health/node_survivor.h"
 
@@ -101,6 +102,8 @@ err_t utl_describe(struct utl *u)
     struct damaged d;
     err_t err;
 
+    if (line_has(&u->line, "newest"))
+        return restore_access_of_member(u);
     err = member_source_find(u, u->line.args[0], "For a snapshot file, run `orloputl snapshot status`", &source)
               ?: open_member(u, &source, &d);
     if (err != OK)

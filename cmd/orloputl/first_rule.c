@@ -5,23 +5,11 @@
 #include "admin/health/verdict.h"
 #include "base/encoding/text.h"
 #include "server/auth/auth_change.h"
+#include "server/builder/access.h"
+#include "server/builder/offline_run.h"
 #include "server/usage/prefix_quotas.h"
 
 enum { STEP_ROWS = 10000 };
-
-static err_t load_auth(struct kv_store *store, struct auth_state *auth)
-{
-    struct kv_view *view = kv_store_view(store);
-    struct kv_rows *rows = kv_rows_of_meta(view, KV_META_AUTH, (struct bytes){0});
-    struct bytes key, value;
-    err_t err = OK;
-
-    while (err == OK && (err = kv_rows_next(rows, &key, &value)) == OK)
-        err = auth_state_load(auth, key, value);
-    kv_rows_free(rows);
-    kv_view_unref(view);
-    return err == ERR_NOT_FOUND ? OK : err;
-}
 
 static bool has_rule_for(const struct auth_state *auth, struct bytes pattern)
 {
@@ -73,21 +61,15 @@ static void remove_row(void *ctx, struct bytes key)
 static err_t add_role(struct kv_store *store, struct auth_state *auth, struct bytes name)
 {
     Internalpb__AuthNames request = INTERNALPB__AUTH_NAMES__INIT;
-    struct kv_store_status status;
-    struct kv_view *view = NULL;
     struct auth_state *next;
-    err_t err;
 
     request.name = pb_binary(name);
     if (auth_change_role_add(auth, &request, &next) != STATUS_OK)
         return ERR_EXISTS;
-    kv_store_status(store, &status);
     kv_run_begin(store);
     auth_state_diff(auth, next, &(struct auth_rows){put_row, remove_row, store});
     auth_state_unref(next);
-    err = kv_run_commit(store, status.applied_index, status.term, &view);
-    kv_view_unref(view);
-    return err == OK ? kv_store_flush(store) : err;
+    return offline_run_commit(store) ?: kv_store_flush(store);
 }
 
 static err_t write_rule(struct utl *u, struct kv_store *store, uint64_t store_bytes, struct bytes role,
@@ -95,14 +77,16 @@ static err_t write_rule(struct utl *u, struct kv_store *store, uint64_t store_by
 {
     struct arena *a = &u->task.arena;
     const char *obstacle = NULL;
-    struct auth_state *auth;
+    struct auth_state *auth = NULL;
     struct quota_rule rule;
+    struct kv_view *view;
     err_t err;
 
     if (!quota_rule_decode(role, &rule))
         return utl_misused(u, "--first-quota-rule is not the role name of a quota rule");
-    auth = auth_state_new();
-    err = load_auth(store, auth);
+    view = kv_store_view(store);
+    err = access_auth_of_view(view, &auth);
+    kv_view_unref(view);
     if (err == OK && !has_rule_for(auth, rule.pattern)) {
         err = find_obstacle(a, store, &rule, store_bytes, &obstacle);
         if (err == OK && obstacle == NULL)

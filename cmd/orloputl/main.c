@@ -101,6 +101,9 @@ static const struct flag backup_restore_flags[] = {
     BACKUP_SOURCE_FLAGS,
     {"revision", 0, FLAG_INT, NULL, "the revision to restore; default: the newest"},
     {"time", 0, FLAG_TEXT, NULL, "the point in time to restore"},
+    {"users", 0, FLAG_TEXT, NULL, "then: also restore users, roles and quota rules; now: keep the newest (default)"},
+    {"as-is", 0, FLAG_SWITCH, NULL, NULL /* these are for orlopctl: see restore_access.h */},
+    {"preview", 0, FLAG_SWITCH, NULL, NULL},
     {"etcd-version", 0, FLAG_TEXT, NULL, "write FILE for this etcd, such as 3.6; default: the cluster version"},
     {"data-dir", 0, FLAG_TEXT, NULL, "create this data directory instead of FILE"},
     {"set-aside", 0, FLAG_SWITCH, NULL, "accept a --data-dir with data, and keep that in member.before-restore-N"},
@@ -175,6 +178,12 @@ static const struct flag describe_flags[] = {
     {"end-log", 0, FLAG_SWITCH, NULL, NULL},
     {"in-use", 0, FLAG_SWITCH, NULL, NULL},
     {"wal-dir", 0, FLAG_TEXT, NULL, "the member's WAL directory, if it is separate"},
+    {"newest", 0, FLAG_TEXT, NULL, NULL /* these are for `orlopctl restore`: see restore_access.h */},
+    {"users", 0, FLAG_TEXT, NULL, NULL},
+    {"take", 0, FLAG_SWITCH, NULL, NULL},
+    {"keep-leases", 0, FLAG_SWITCH, NULL, NULL},
+    {"source", 0, FLAG_TEXT, NULL, NULL},
+    {"tokens", 0, FLAG_TEXT, NULL, NULL},
     {0},
 };
 static const struct flag index_flags[] = {
@@ -253,6 +262,7 @@ static const struct command commands[] = {
      backup_restore_flags,
      "--time accepts 14:30, 2026-01-31T12:00:00Z, 10m (ago), now, or the output of `date`. If several histories\n"
      "have that revision or time, add --history. The output's disk needs twice the data size plus 200 MB.\n"
+     "Users, roles, quota rules and authentication come from the newest point. Leases that have ended stay ended.\n"
      "With --data-dir, the member starts a new cluster. For several members, run it once for each with the same\n"
      "point, --initial-cluster and --initial-cluster-token, before you start any of them.\n"},
     {"backup log",

@@ -3,5 +3,5 @@ utl_sources = files('backup.c', 'backup_init.c', 'backup_keys.c', 'backup_list.c
 utl_sources += files('backup_host.c', 'backup_target.c', 'create.c', 'damaged.c', 'describe.c', 'first_rule.c', 'member_copy.c', 'member_source.c')
 utl_sources += files('k3s/embedded_etcd.c', 'k3s/kine_endpoint.c', 'k3s/kine_indexes.c', 'k3s/kine_keys.c', 'k3s/kine_sqlite.c',
     'k3s/sqlite_file.c', 'k3s/sqlite_wal.c', 'k3s/zip.c')
-utl_sources += files('index.c', 'member_backup.c', 'snapshot_input.c')
+utl_sources += files('index.c', 'member_backup.c', 'restore_access.c', 'snapshot_input.c')
 utl_deps = [builder_dep, client_dep, zlib_dep, dependency('sqlite3', include_type: 'system')]

@@ -95,11 +95,14 @@ static err_t visit_view(void *ctx, const struct backup_restore *r)
     return v->use == NULL ? OK : v->use(v->ctx, r->view);
 }
 
-err_t backup_job_visit(struct task *task, struct backup_job *j, const char *scratch,
-                       err_t (*use)(void *ctx, struct kv_view *view), void *ctx)
+static err_t restore_in_scratch(struct task *task, struct backup_job *j, const char *scratch,
+                                err_t (*use)(void *ctx, const struct backup_restore *r), void *ctx)
 {
     const struct kv_place place = {.disk = disk_posix_new("."), .dir = scratch};
-    const err_t err = backup_job_restore(task, j, place.disk, scratch, visit_view, &(struct visit){use, ctx});
+    const err_t made = place.disk->ops->mkdir(place.disk, scratch);
+    const err_t err = made == OK || made == ERR_EXISTS
+                          ? backup_job_restore(task, j, place.disk, scratch, use, ctx)
+                          : task_fail(task, made, "cannot create %s: %s", scratch, err_text(made));
     const err_t removed = backup_restore_remove(&place);
 
     disk_destroy(place.disk);
@@ -107,24 +110,41 @@ err_t backup_job_visit(struct task *task, struct backup_job *j, const char *scra
                                       : task_fail(task, removed, "cannot remove %s: %s", scratch, err_text(removed));
 }
 
+err_t backup_job_visit(struct task *task, struct backup_job *j, const char *scratch,
+                       err_t (*use)(void *ctx, struct kv_view *view), void *ctx)
+{
+    return restore_in_scratch(task, j, scratch, visit_view, &(struct visit){use, ctx});
+}
+
 struct snapshot_file {
     struct task *task;
+    struct backup_job *job;
     const char *path;
 };
 
-static err_t write_snapshot(void *ctx, struct kv_view *view)
+static err_t write_snapshot(void *ctx, const struct backup_restore *r)
 {
     const struct snapshot_file *f = ctx;
-    struct disk *here = disk_posix_new(".");
-    const err_t err = db_file_write(f->task, here, f->path, view, true);
+    struct kv_view *view;
+    struct disk *here;
+    err_t err = access_choose(f->task, &f->job->choice, r->view);
 
+    if (err != OK)
+        return err;
+    err = access_write(&f->job->choice.access, r->store, 1, &f->job->dropped_keys);
+    if (err != OK)
+        return task_fail(f->task, err, "cannot write the newest users and leases: %s", err_text(err));
+    view = kv_store_view(r->store);
+    here = disk_posix_new(".");
+    err = db_file_write(f->task, here, f->path, view, true);
     disk_destroy(here);
+    kv_view_unref(view);
     return err;
 }
 
 err_t backup_job_write_file(struct task *task, struct backup_job *j, const char *scratch, const char *path)
 {
-    return backup_job_visit(task, j, scratch, write_snapshot, &(struct snapshot_file){task, path});
+    return restore_in_scratch(task, j, scratch, write_snapshot, &(struct snapshot_file){task, j, path});
 }
 
 err_t backup_job_name_cluster(struct task *task, const struct backup_job *j, const struct config *config,
@@ -143,7 +163,7 @@ err_t backup_job_name_cluster(struct task *task, const struct backup_job *j, con
     be64_encode(point[4], (uint64_t)j->bump);
     /* Members with and without leases must refuse each other. With them, the ID is the same as in 0.3.0. */
     digest_sha256(bytes_of(point, sizeof *point * (j->flags.drop_leases ? 6 : 5)), sha256);
-    out->cluster_id = be64_decode(sha256);
+    out->cluster_id = be64_decode(sha256) ^ j->choice.effect.digest;
     return OK;
 }
 
@@ -168,8 +188,11 @@ static err_t choose_bump(struct task *task, struct backup_job *j)
 static err_t write_first_state(const struct founding *f, const struct backup_restore *r, const struct bootstrap *b)
 {
     struct backup_job *j = f->job;
-    struct first_state state = {
-        .cluster = b, .source_cluster = j->goal.cluster, .bump = j->bump, .drop_leases = j->flags.drop_leases};
+    const struct access without_leases = {.auth = j->choice.access.auth, .has_leases = true};
+    struct first_state state = {.cluster = b,
+                                .source_cluster = j->goal.cluster,
+                                .bump = j->bump,
+                                .access = j->flags.drop_leases ? &without_leases : &j->choice.access};
     err_t err = first_state_write(r->store, &state);
 
     j->member_id = b->member_id;
@@ -189,6 +212,10 @@ static err_t found_cluster(void *ctx, const struct backup_restore *r)
     struct bootstrap b;
     err_t err = choose_bump(f->task, f->job);
 
+    if (f->job->flags.drop_leases)
+        f->job->choice.access.has_leases = false;
+    if (err == OK)
+        err = access_choose(f->task, &f->job->choice, r->view);
     if (err == OK)
         err = backup_job_name_cluster(f->task, f->job, f->config, &arena, &b);
     if (err == OK)

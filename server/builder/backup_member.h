@@ -1,11 +1,12 @@
 /* backup_member -- turns one point of a continuous backup into a database, or into a member of a new cluster.
  *
- * The point is mixed into the cluster ID. So members that were restored to different points refuse each other, and
- * they refuse the members of the old cluster. */
+ * The point is mixed into the cluster ID, and so is what the newest state changes in it (access_choice.h). So members that
+ * were restored to different states refuse each other, and they refuse the members of the old cluster. */
 #ifndef ORLOP_SERVER_BUILDER_BACKUP_MEMBER_H
 #define ORLOP_SERVER_BUILDER_BACKUP_MEMBER_H
 
 #include "server/backup/restore.h"
+#include "server/builder/access_choice.h"
 #include "server/builder/new_member.h"
 #include "server/config/config.h"
 
@@ -18,6 +19,7 @@ struct backup_job {
     uint64_t highest;                       /* revision of any cluster in the target */
     int64_t bump;                           /* of a member; BACKUP_BUMP_AUTO is replaced by backup_job_bump() */
     struct restore_flags flags;             /* of a member */
+    struct access_choice choice;            /* of a member or a file; the caller releases its access */
     const struct config *listed;            /* NULL, or the flags to compare the old voters with */
     const struct backup_observer *observer; /* may be NULL */
 
@@ -36,7 +38,7 @@ int64_t backup_job_bump(const struct backup_job *j);
 /* Restores the point into `dir`, calls `use`, and closes the database. */
 MUST_CHECK err_t backup_job_restore(struct task *task, struct backup_job *j, struct disk *disk, const char *dir,
                                     err_t (*use)(void *ctx, const struct backup_restore *r), void *ctx);
-/* Restores the point into the empty directory `scratch`, calls `use` unless that is NULL, and removes the directory. */
+/* Restores the point into the new or empty directory `scratch`, calls `use` unless that is NULL, and removes the directory. */
 MUST_CHECK err_t backup_job_visit(struct task *task, struct backup_job *j, const char *scratch,
                                   err_t (*use)(void *ctx, struct kv_view *view), void *ctx);
 /* The same, to write a snapshot file at `path`. */

@@ -1,51 +1,7 @@
 #include "server/builder/first_state.h"
 
+#include "server/builder/offline_run.h"
 #include "storage/kv/kv_origin.h"
-
-enum { DELETES_PER_RUN = 10000 };
-
-static err_t commit(struct kv_store *store)
-{
-    struct kv_store_status status;
-    struct kv_view *view = NULL;
-    err_t err;
-
-    kv_store_status(store, &status);
-    err = kv_run_commit(store, status.applied_index, status.term, &view);
-    kv_view_unref(view);
-    return err;
-}
-
-/* One revision. ERR_NOT_FOUND: the scan has ended. */
-static err_t delete_some(struct kv_store *store, struct kv_scan *keys, uint64_t count_max, uint64_t *deleted)
-{
-    struct kv_pair pair;
-    struct kv_txn txn;
-    err_t err = OK, committed;
-
-    kv_run_begin(store);
-    kv_txn_begin(store, &txn);
-    while (err == OK && (uint64_t)txn.sub < count_max && (err = kv_scan_next(keys, &pair)) == OK)
-        if (pair.lease != 0)
-            err = kv_txn_delete(&txn, pair.key, NULL, NULL);
-    *deleted += (uint64_t)txn.sub;
-    kv_txn_end(&txn);
-    committed = commit(store);
-    return committed != OK ? committed : err;
-}
-
-/* The deletions take revisions of the bump, which are compacted. */
-static err_t delete_leased_keys(struct kv_store *store, struct kv_view *old, struct first_state *f)
-{
-    const struct bytes zero = bytes_of("", 1);
-    struct kv_scan *keys = NULL;
-    err_t err = kv_scan_open(old, (struct kv_range){zero, zero}, 0, false, &keys);
-
-    for (int64_t left = f->bump; err == OK; left--)
-        err = delete_some(store, keys, left > 1 ? DELETES_PER_RUN : UINT64_MAX, &f->dropped_keys);
-    kv_scan_close(keys);
-    return err == ERR_NOT_FOUND ? OK : err;
-}
 
 /* All members start with this state, so they do not differ. An old member's quota alarm clears itself if there is room. */
 static void renew_alarm(struct kv_store *store, struct bytes key)
@@ -101,27 +57,27 @@ static err_t replace_cluster(struct kv_store *store, struct kv_view *old, const 
     static const enum kv_meta cleared[] = {KV_META_ALARM, KV_META_MEMBER, KV_META_REMOVED, KV_META_CLUSTER,
                                            KV_META_LOCAL};
     const uint64_t revision = (uint64_t)kv_view_revision(old);
-    err_t err;
+    err_t err = OK;
 
     kv_run_begin(store);
-    err = f->drop_leases ? clear_table(store, old, KV_META_LEASE) : OK;
     for (size_t i = 0; err == OK && i < ARRAY_LEN(cleared); i++)
         err = clear_table(store, old, cleared[i]);
     put_members(store, f->cluster);
     if (f->source_cluster != 0)
         kv_origin_put(store, &(struct kv_origin){KV_ORIGIN_RESTORED, f->source_cluster, kv_view_applied_index(old),
                                                  revision, revision + (uint64_t)f->bump});
-    return err == OK ? commit(store) : err;
+    return err == OK ? offline_run_commit(store) : err;
 }
 
+/* Deletions take revisions of the bump, which are compacted. Without a bump they take one more. */
 err_t first_state_write(struct kv_store *store, struct first_state *f)
 {
     const struct raft_log_snapshot at = bootstrap_restored(f->cluster);
     struct kv_view *old = kv_store_view(store);
-    const int64_t revision = kv_view_revision(old) + f->bump;
+    err_t err = f->access != NULL ? access_write(f->access, store, f->bump, &f->dropped_keys) : OK;
+    const int64_t revision = kv_view_revision(old) + (f->bump > 0 ? f->bump : f->dropped_keys > 0);
     const struct kv_load_position position = {
         at.index, at.term, revision, f->bump > 0 ? revision : kv_view_compact_rev(old), kv_view_removed_rev(old)};
-    err_t err = f->drop_leases ? delete_leased_keys(store, old, f) : OK;
 
     if (err == OK)
         err = replace_cluster(store, old, f);

@@ -5,14 +5,14 @@
 #define ORLOP_SERVER_BUILDER_FIRST_STATE_H
 
 #include "server/apply/bootstrap.h"
-#include "storage/kv/kv_store.h"
+#include "server/builder/access.h"
 
 struct first_state {
     const struct bootstrap *cluster;
-    uint64_t source_cluster; /* 0: the store is new and empty */
-    int64_t bump;            /* > 0: the revision is raised by this, and all history is compacted */
-    bool drop_leases;        /* with a bump */
-    uint64_t dropped_keys;   /* out */
+    uint64_t source_cluster;     /* 0: the store is new and empty */
+    int64_t bump;                /* > 0: the revision is raised by this, and all history is compacted */
+    const struct access *access; /* replaces that of the store; may be NULL */
+    uint64_t dropped_keys;       /* out */
 };
 
 /* The result is durable. Afterwards the store can only be closed. */

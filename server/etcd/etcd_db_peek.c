@@ -5,23 +5,43 @@
 
 #include "server/etcd/bbolt.h"
 
-/* Scans the bucket, so it is only for small ones. Appends the value. */
-static bool get(struct disk *d, const char *path, const char *bucket, const char *key, struct buf *value)
+err_t etcd_db_visit(struct disk *d, const char *path, const char *bucket,
+                    err_t (*each)(void *ctx, struct bytes key, struct bytes value), void *ctx)
 {
     struct bbolt_reader *file;
     struct bbolt_item i;
     char report[256];
-    bool found = false;
+    err_t err = bbolt_open(d, path, report, sizeof report, &file);
 
-    if (bbolt_open(d, path, report, sizeof report, &file) != OK)
-        return false;
-    if (bbolt_seek(file, bytes_str(bucket)) == OK)
-        while (!found && bbolt_next(file, &i) == OK && bytes_eq(i.bucket, bytes_str(bucket)))
-            found = bytes_eq(i.key, bytes_str(key));
-    if (found)
-        buf_append_bytes(value, i.value);
+    if (err != OK)
+        return err;
+    err = bbolt_seek(file, bytes_str(bucket));
+    while (err == OK && (err = bbolt_next(file, &i)) == OK && bytes_eq(i.bucket, bytes_str(bucket)))
+        if (i.key.len > 0)
+            err = each(ctx, i.key, i.value);
     bbolt_close(file);
-    return found;
+    return err == ERR_NOT_FOUND ? OK : err;
+}
+
+struct lookup {
+    const char *key;
+    struct buf *value;
+};
+
+static err_t stop_at_key(void *ctx, struct bytes key, struct bytes value)
+{
+    const struct lookup *l = ctx;
+
+    if (!bytes_eq(key, bytes_str(l->key)))
+        return OK;
+    buf_append_bytes(l->value, value);
+    return ERR_EXISTS;
+}
+
+/* Scans the bucket, so it is only for small ones. Appends the value. */
+static bool get(struct disk *d, const char *path, const char *bucket, const char *key, struct buf *value)
+{
+    return etcd_db_visit(d, path, bucket, stop_at_key, &(struct lookup){key, value}) == ERR_EXISTS;
 }
 
 uint64_t etcd_db_applied_index(struct disk *d, const char *path)

@@ -4,6 +4,7 @@
 
 #include "base/mem.h"
 #include "base/period.h"
+#include "server/managed/revocations.h"
 
 enum {
     CONTACTS_MAX = 3 * (RAFT_VOTERS_MAX + RAFT_LEARNERS_MAX),
@@ -40,6 +41,7 @@ struct keeper {
     const char *name, *url, *started_digest;
     struct shared_state state;
     uint64_t generation, stored_generation;
+    uint64_t taken_generation; /* the last that took a revocation from the store */
     struct contact contacts[CONTACTS_MAX];
     size_t contact_count;
     bool is_vetted, awaits_restart, is_checking;
@@ -137,6 +139,19 @@ static void record_members(struct keeper *k, const struct keeper_facts *f)
     if (*s.predecessors != '\0' && f->restored_cluster_id != 0 && f->restored_cluster_id != f->cluster_id)
         succession_add_cluster(&s, f->restored_cluster_id);
     keeper_merge(k, &s);
+}
+
+static void exchange_revocations(struct keeper *k, const struct keeper_facts *f)
+{
+    const struct shared_state own = keeper_state(k, &k->scratch), stored = revocations_of_store(&own, f->auth);
+    const char *missing = f->leads ? revocations_missing_role(&own, f->auth) : NULL;
+    const uint64_t before = k->generation;
+
+    if (missing != NULL)
+        k->o.add_role(k->o.ctx, missing);
+    keeper_merge(k, &stored);
+    if (k->generation != before)
+        k->taken_generation = k->generation;
 }
 
 /* --- whose state counts --- */
@@ -387,6 +402,12 @@ static bool has_tried_all(const struct keeper *k, const struct keeper_facts *f)
     return f->cluster == NULL || count_voters(f) > 1 || f->now_ms >= k->o.now_ms + k->o.election_ms;
 }
 
+/* A full disk must not keep a member from serving. `doctor` reports that it may accept revoked certificates. */
+static bool has_written_revocations(const struct keeper *k)
+{
+    return k->stored_generation >= k->taken_generation || k->store_problem[0] != '\0';
+}
+
 static bool voter_serves(const struct keeper *k, const struct keeper_facts *f, const struct member_info *m)
 {
     EACH_CONTACT(c, k)
@@ -441,9 +462,11 @@ enum keeper_order keeper_step(struct keeper *k, const struct keeper_facts *f)
         return k->end;
     if (f->leads)
         record_members(k, f);
+    if (f->auth != NULL)
+        exchange_revocations(k, f);
     list_contacts(k, f);
     ask_contacts(k, f);
-    k->is_vetted = k->is_vetted || has_tried_all(k, f);
+    k->is_vetted = k->is_vetted || (has_tried_all(k, f) && has_written_revocations(k));
     arena_reset(&k->scratch);
     return approach_restart(k, f);
 }

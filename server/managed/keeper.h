@@ -14,7 +14,9 @@
  *      been without a leader needs only the check.
  *   6. A state is merged only from a peer URL in the member list, because Raft lets no copy of a member register one.
  *      Any other server may read. Without a leader it may also say where the servers are, as all may have moved.
- *      The exception is a request of release 0.6.0: it has no URL, so its peer certificate alone authorizes it. */
+ *      The exception is a request of release 0.6.0: it has no URL, so its peer certificate alone authorizes it.
+ *   7. The leader copies each revocation into the store, and every member takes the store's (revocations.h). Before a
+ *      member first serves, it has tried to write those to its files. */
 #ifndef ORLOP_SERVER_MANAGED_KEEPER_H
 #define ORLOP_SERVER_MANAGED_KEEPER_H
 
@@ -27,6 +29,7 @@ struct keeper;
 struct keeper_facts {
     uint64_t now_ms;
     const struct cluster_info *cluster; /* NULL: the member waits for its data, and the rest is zero */
+    const struct auth_state *auth;
     uint64_t cluster_id, member_id, term;
     uint64_t restored_cluster_id; /* whose backup its data came from; 0: none */
     uint64_t leaderless_ms;
@@ -41,6 +44,7 @@ struct keeper_options {
      * time. keeper_answered() reports its end, never from inside this call. */
     void (*ask)(void *ctx, const char *url, const char *body);
     bool (*is_connected)(void *ctx, uint64_t member_id);
+    void (*add_role)(void *ctx, const char *name); /* proposes it; repeated at each step until the store has it */
     void *ctx;
 };
 

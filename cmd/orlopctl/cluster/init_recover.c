@@ -41,6 +41,12 @@ static bool names_point(const struct line *l)
     return false;
 }
 
+void init_note_access(struct setup *s, const struct point *p)
+{
+    if (p->kind == POINT_BACKUP && names_point(&s->c->line))
+        point_preview_access(s, p);
+}
+
 static void note_other_members(const struct setup *s, const struct point *p)
 {
     if (strchr(p->facts.members, ',') != NULL && !names_point(&s->c->line))
@@ -78,6 +84,7 @@ static const char *command_digest(struct ctl *c, const struct managed *m)
 
     for (size_t i = 0; i < ARRAY_LEN(restore_flags); i++)
         text = ctl_text(c, "%s\n%s", text, line_text(&c->line, restore_flags[i]));
+    text = ctl_text(c, "%s%s", text, line_text(&c->line, "users"));
     for (size_t i = 0; i < c->line.arg_count; i++)
         text = ctl_text(c, "%s\n%s", text, c->line.args[i]);
     return text_sha256(&c->arena, bytes_str(text));
@@ -186,6 +193,7 @@ struct member_survey init_survey_recovery(struct member_setup *ms, struct point 
     shared_set(&s->m.shared, SHARED_PREDECESSORS,
                *point->facts.members != '\0' ? point->facts.members : s->m.shared.members);
     note_consequences(s, point);
+    init_note_access(s, point);
     founding_begin_cluster(s);
     replace_clusters(s, point);
     if (line_has(&c->line, "new-keys"))
@@ -227,6 +235,9 @@ void init_check_recovery_flags(struct ctl *c)
             ctl_fail(CTL_BAD_ARGUMENTS, "--%s requires --recover", restore_flags[i]);
     if (!recovers && line_has(&c->line, "new-keys"))
         ctl_fail(CTL_BAD_ARGUMENTS, "--new-keys requires --recover");
+    if (!recovers && line_given(&c->line, "users"))
+        ctl_fail(CTL_BAD_ARGUMENTS, "--users requires --recover");
+    (void)point_users(c);
     if (!recovers && c->line.arg_count > 0)
         ctl_fail(CTL_BAD_ARGUMENTS, "init takes a directory only with --recover FILE");
     if (recovers)

@@ -10,6 +10,7 @@ struct orloputl_goal init_recovery_goal(struct ctl *c);
 bool init_has_recovered(struct setup *s); /* the member on this host is the result of the same command */
 /* Chooses the point, unless it has a place already. */
 struct member_survey init_survey_recovery(struct member_setup *ms, struct point *point);
+void init_note_access(struct setup *s, const struct point *p); /* if the flags name an earlier point */
 void init_stage_recovery(struct setup *s, const struct point *point);
 
 /* For `recover --yes`: goes on as `init --recover`, with this host's keys. */

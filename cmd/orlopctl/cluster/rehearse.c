@@ -74,6 +74,7 @@ void rehearse_run(struct ctl *c)
         ctl_fail(CTL_BAD_ARGUMENTS, "that cluster keeps its backup on its servers; copy " STATE_DIR "/backup from one, "
                                     "and pass the copy as --backup-target file:///DIR");
     r.point = init_require_point(point_in_backup(c, &source, init_recovery_goal(c), 0));
+    init_note_access(s, &r.point);
     founding_create_cluster(s);
     take_limits(&s->m.shared, &source.shared);
     recovery_parts_record(&s->m); /* it needs no such file */

@@ -37,6 +37,15 @@ static bool is_on(const struct ctl *c, const char *name)
     return line_given(&c->line, name) && line_has(&c->line, name);
 }
 
+const char *point_users(const struct ctl *c)
+{
+    const char *users = flag_of(c, "users");
+
+    if (users != NULL && strcmp(users, "then") != 0 && strcmp(users, "now") != 0)
+        ctl_fail(CTL_BAD_ARGUMENTS, "--users must be then or now, not \"%s\"", users);
+    return users;
+}
+
 static struct orloputl_backup source_of(struct ctl *c, const struct point *p)
 {
     return (struct orloputl_backup){.target = p->place,
@@ -46,7 +55,9 @@ static struct orloputl_backup source_of(struct ctl *c, const struct point *p)
                                     .bucket_as_of = flag_of(c, "bucket-as-of"),
                                     .goal = p->goal,
                                     .allows_diverged = is_on(c, "allow-diverged"),
-                                    .allows_unencrypted = is_on(c, "allow-unencrypted")};
+                                    .allows_unencrypted = is_on(c, "allow-unencrypted"),
+                                    .users = point_users(c),
+                                    .is_as_is = p->is_as_is};
 }
 
 const char *point_time(struct ctl *c, const char *text)
@@ -182,6 +193,24 @@ const char *point_text(struct ctl *c, const struct point *p)
         return ctl_text(c, "the backup in %s (%s) as of %s", p->place, p->reason, when);
     return ctl_text(c, "the backup in %s (%s): revision %" PRId64 ", %s %s", p->place, p->reason, p->facts.revision,
                     p->goal.has_revision ? "written before" : "as of", when);
+}
+
+void point_note_access(struct setup *s, const char *lines)
+{
+    if (*lines != '\0')
+        setup_note(s, ctl_text(s->c, "%.*s", (int)strlen(lines) - 1, lines));
+}
+
+void point_preview_access(struct setup *s, const struct point *p)
+{
+    const struct orloputl_backup source = source_of(s->c, p);
+    struct orloputl u = host_orloputl();
+    const char *lines = "";
+
+    fputs("Comparing the users of that point with the newest in the backup.\n", stderr);
+    u.environment = p->backup.environment;
+    host_require(&u, orloputl_preview_access(&u, &source, &lines));
+    point_note_access(s, lines);
 }
 
 static void export_directory(struct ctl *c, const struct point *p, const char *file)

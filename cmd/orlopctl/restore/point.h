@@ -23,6 +23,7 @@ struct point {
     struct orloputl_goal goal;
     struct orloputl_facts facts; /* the time of a file is that of its last change */
     const char *warnings;
+    bool is_as_is;        /* of a backup: its newest point does not give the users and leases */
     const char *fallback; /* of a backup: what to do if its restore fails; may be NULL */
 };
 
@@ -41,6 +42,10 @@ struct point point_in_copied_backup(struct ctl *c, const struct managed *m, cons
 struct point point_in_directory(struct ctl *c, struct point wanted);
 struct point point_at_path(struct ctl *c, const char *path);  /* any of admin/managed/data_source.h */
 const char *point_text(struct ctl *c, const struct point *p); /* for a plan, with its age */
+const char *point_users(const struct ctl *c);                 /* --users, checked; NULL: it was not given */
+void point_note_access(struct setup *s, const char *lines); /* adds orloputl's lines, or "", to the notes of the plan */
+/* Notes how the users and leases of a point in the backup differ from the newest. That restores both into $TMPDIR. */
+void point_preview_access(struct setup *s, const struct point *p);
 /* Builds the founder's data in SETUP_SCRATCH, with a revision above `seen` and above any earlier restore. Of a backup,
  * which may have grown since the plan, it returns "Restored revision N, as of TIME"; otherwise NULL. */
 const char *point_stage(struct setup *s, struct point p, int64_t seen);

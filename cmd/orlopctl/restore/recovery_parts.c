@@ -16,18 +16,19 @@ static const struct group {
     {"vital/@(client|peer)-ca?(-key)", "cas", "the CAs"},
     {SHARED_BACKUP_KEYS, "backup-keys", "the backup keys"},
     {"@(" SHARED_K3S_TOKEN "|" SHARED_K3S_OLD_TOKEN "*)", "k3s-token", "k3s's server token"},
-    {SHARED_REVOKED "*", "revoked", "the revoked certificates"},
     {SHARED_ID, "id", "the cluster's ID (by a restore)"},
     {SHARED_OPEN_METRICS, "expose-metrics", "--expose-metrics"},
 };
 
-/* NULL: the entry is in no part, or in several. */
+/* NULL: the entry is in no part, or in several. Revocations are in none, because the backup has them too. */
 static const char *part_of(const char *key)
 {
     for (size_t i = 0; i < ARRAY_LEN(groups); i++)
         if (fnmatch(groups[i].keys, key, FNM_EXTMATCH) == 0)
             return groups[i].part;
-    return strcmp(key, SHARED_K3S_SETTINGS) == 0 ? NULL : text_after(key, SHARED_VITAL);
+    if (strcmp(key, SHARED_K3S_SETTINGS) == 0 || text_after(key, SHARED_REVOKED) != NULL)
+        return NULL;
+    return text_after(key, SHARED_VITAL);
 }
 
 static const char *words_for(struct arena *a, const char *part)
@@ -78,7 +79,8 @@ static struct variables recorded_parts(const struct managed *m)
          line++) {
         const char *part = strsep(line, "=");
 
-        variables_set(&parts, part, *line ?: "");
+        if (strcmp(part, "revoked") != 0) /* release 0.12.0 records that part */
+            variables_set(&parts, part, *line ?: "");
     }
     return parts;
 }

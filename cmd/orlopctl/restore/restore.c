@@ -240,6 +240,8 @@ void ctl_restore(struct ctl *c)
         ctl_restore_whole_cluster(c);
         return;
     }
+    if (line_given(&c->line, "users"))
+        ctl_fail(CTL_BAD_ARGUMENTS, "--users requires --whole-cluster: a restore of keys changes no user");
     if (line_given(&c->line, "namespace") || line_given(&c->line, "crd")) {
         ctl_undo_deletion(c);
         return;

@@ -14,6 +14,7 @@
 #include "cmd/orlopctl/k3s/k3s_token.h"
 #include "cmd/orlopctl/restore/point.h"
 #include "cmd/orlopctl/restore/recovery_file.h"
+#include "cmd/orlopctl/restore/running_access.h"
 #include "cmd/orlopctl/restore/undo/past.h"
 
 enum { SILENCE_MS = 60000 }; /* a member that does not respond for this long has failed to restart */
@@ -23,6 +24,7 @@ enum { STOP_MEMBERS, AWAIT_MEMBERS }; /* the steps */
 struct restore {
     struct setup *s;
     uint64_t cluster_id; /* of the new data */
+    struct running_access access;
     const struct managed_member *reached;
     int64_t heard_ms; /* when all of those last responded */
 };
@@ -71,6 +73,7 @@ static struct point choose_in_backup(struct setup *s)
 
     past_choose(&then);
     p = past_find_on_host(&then);
+    p.is_as_is = true; /* the running cluster is newer */
     if (*p.warnings != '\0')
         fprintf(stderr, "%s\n", p.warnings);
     return p;
@@ -184,6 +187,7 @@ static void stop_members(struct restore *r)
     if (strcmp(settings, shared_settings_digest(&s->old->shared)) != 0 ||
         !shared_agree(&s->m.shared, &s->old->shared, SHARED_MEMBERS))
         ctl_fail(CTL_ERROR, "the members or the settings have changed meanwhile; run the command again");
+    running_access_take(&r->access);
     host_forbid_cancel();
     local_move(managed_state_path(&s->m, SETUP_SCRATCH "/data"), managed_next_data_path(&s->m));
     first = members_ask(s->c, &s->m, running->peer_url, MANAGED_MERGE_PATH);
@@ -288,6 +292,7 @@ void ctl_restore_whole_cluster(struct ctl *c)
         ctl_fail(
             CTL_BAD_ARGUMENTS,
             "--whole-cluster works on a server of `orlopctl init`, without --endpoints or other connection settings");
+    (void)point_users(c);
     s = r.s = setup_begin(c, SETUP_NEWEST_RELEASE);
     s->m = *local_load(c);
     c->managed = s->old; /* which gets the members' newest settings */
@@ -297,6 +302,7 @@ void ctl_restore_whole_cluster(struct ctl *c)
     p = choose_point(s);
     s->m.shared = successor_of(s->old);
     r.cluster_id = prepare_data(s, p);
+    r.access = running_access_plan(s, &p);
     MEMBERS_EACH(one, s->old)
         if (strstr(running, one->peer_url) == NULL)
             setup_note(s, ctl_text(c, "%s does not respond. It rejoins when it returns.", one->name));

@@ -38,6 +38,9 @@ struct server_managed {
     uint64_t tried_generation, refresh_ms, address_ms;
     int64_t due_s;
 
+    struct node_request role; /* of a revocation */
+    bool role_is_proposed;
+
     struct list waiting; /* calls, for the upkeep of their generation */
     size_t call_count;
     struct log_limit refusal_log, error_log;
@@ -80,6 +83,7 @@ static struct keeper_facts facts(const struct server_managed *m)
         return f;
     node_raft_status(n, &raft);
     f.cluster = node_cluster(n);
+    f.auth = node_auth(n);
     f.cluster_id = node_header(n).cluster_id;
     f.member_id = node_header(n).member_id;
     f.term = raft.term;
@@ -444,6 +448,33 @@ static bool is_connected(void *ctx, uint64_t member_id)
     return node_connected_ms(((const struct server_managed *)ctx)->o.node, member_id) > 0;
 }
 
+/* After a success the next one follows at once, and after a failure at the next tick. */
+static void role_added(struct node_request *request, enum status status, struct bytes reply)
+{
+    struct server_managed *m = LIST_ENTRY(request, struct server_managed, role);
+
+    (void)reply;
+    m->role_is_proposed = false;
+    if (status == STATUS_OK)
+        runtime_timer_set(m->timer, now_ms(m));
+}
+
+static void add_role(void *ctx, const char *name)
+{
+    struct server_managed *m = ctx;
+    Internalpb__AuthNames names = INTERNALPB__AUTH_NAMES__INIT;
+    struct buf body = {0};
+
+    if (m->role_is_proposed)
+        return;
+    names.name = pb_binary(bytes_str(name));
+    pb_encode(&names.base, &body);
+    m->role = (struct node_request){.by = auth_member, .done = role_added};
+    m->role_is_proposed =
+        node_propose_as_leader(m->o.node, &m->role, REQUEST_AUTH_ROLE_ADD, buf_bytes(&body)) == STATUS_OK;
+    buf_deinit(&body);
+}
+
 /* --- a step --- */
 
 static void apply(struct server_managed *m, const struct managed *now, const struct cluster_info *cluster)
@@ -534,7 +565,7 @@ struct server_managed *server_managed_new(const struct server_managed_options *o
     if (o->node != NULL && kv_origin_get(node_view(o->node), &origin) == OK && origin.kind == KV_ORIGIN_RESTORED)
         m->restored_cluster_id = origin.cluster;
     m->keeper = keeper_new(&(struct keeper_options){&o->host->started, now_ms(m), o->config->election_timeout_ms,
-                                                    o->host->is_vetted, ask, is_connected, m});
+                                                    o->host->is_vetted, ask, is_connected, add_role, m});
     m->timer = runtime_timer_new(o->runtime, tick, m);
     runtime_timer_set(m->timer, now_ms(m));
     return m;
@@ -545,6 +576,8 @@ void server_managed_stop(struct server_managed *m)
     if (m == NULL)
         return;
     m->stopped = m->is_ending = true;
+    if (m->role_is_proposed)
+        node_forget(m->o.node, &m->role);
     reply_to_waiting(m);
     peers_close(m->guest);
     runtime_timer_free(m->timer);

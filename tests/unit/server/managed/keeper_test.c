@@ -4,6 +4,8 @@
 #include <criterion/criterion.h>
 
 #include "base/prng.h"
+#include "server/auth/auth_change.h"
+#include "server/managed/revocations.h"
 #include "tests/unit/support/leak_check.h"
 
 enum { HOSTS_MAX = 5, STEP_MS = 100, ELECTION_MS = 1000 };
@@ -26,7 +28,9 @@ static struct host {
 static struct arena arena;
 static struct member_info rows[HOSTS_MAX];
 static struct cluster_info cluster;
+static struct auth_state *store;
 static struct prng dice;
+static const char *proposed_role;
 static uint64_t now_ms;
 static size_t host_count;
 
@@ -46,6 +50,23 @@ static bool is_connected(void *ctx, uint64_t member_id)
     return hosts[member_id - 1].keeper != NULL;
 }
 
+static void store_role(const char *name)
+{
+    Internalpb__AuthNames request = INTERNALPB__AUTH_NAMES__INIT;
+    struct auth_state *next;
+
+    request.name = pb_binary(bytes_str(name));
+    cr_assert_eq(auth_change_role_add(store, &request, &next), STATUS_OK, "%s", name);
+    auth_state_unref(store);
+    store = next;
+}
+
+static void add_role(void *ctx, const char *name)
+{
+    cr_assert(((const struct host *)ctx)->leads);
+    proposed_role = text_printf(&arena, "%s", name);
+}
+
 static void switch_off(struct host *h)
 {
     if (h->keeper != NULL) {
@@ -61,7 +82,8 @@ static void switch_off(struct host *h)
 
 static void boot(struct host *h)
 {
-    h->keeper = keeper_new(&(struct keeper_options){&h->managed, now_ms, ELECTION_MS, false, ask, is_connected, h});
+    h->keeper =
+        keeper_new(&(struct keeper_options){&h->managed, now_ms, ELECTION_MS, false, ask, is_connected, add_role, h});
     h->serve_ms = now_ms + prng_next(&dice) % 6000;
 }
 
@@ -71,6 +93,8 @@ static void clear(void)
         switch_off(h);
     arena_deinit(&arena);
     arena = (struct arena){0};
+    auth_state_unref(store);
+    store = NULL;
 }
 
 static void finish(void)
@@ -88,6 +112,7 @@ static struct keeper_facts facts_of(const struct host *h)
 
     return (struct keeper_facts){.now_ms = now_ms,
                                  .cluster = &cluster,
+                                 .auth = store,
                                  .cluster_id = 7,
                                  .member_id = (uint64_t)(h - hosts) + 1,
                                  .leaderless_ms = h->leaderless_ms,
@@ -154,6 +179,9 @@ static void step(struct host *h)
             advance_request(h, to);
     keeper_stored(h->keeper, keeper_generation(h->keeper), NULL);
     h->end = keeper_step(h->keeper, &f);
+    if (proposed_role != NULL)
+        store_role(proposed_role);
+    proposed_role = NULL;
     if (h->end == KEEPER_CHECK)
         keeper_checked(h->keeper, now_ms, h->check_problem);
     if (h->end >= KEEPER_RESTART)
@@ -193,6 +221,7 @@ static void found(size_t count, uint64_t seed)
     clear();
     prng_init(&dice, seed);
     now_ms = 1000;
+    store = auth_state_new();
     host_count = count;
     cluster = (struct cluster_info){.members = rows, .member_count = count};
     shared_set(&s, SHARED_ID, "first");
@@ -516,4 +545,60 @@ Test(keeper, a_restore_reaches_every_member_from_the_first_that_accepts_it)
         EACH_HOST(h)
             cr_assert_str_eq(value_of(h, SHARED_ID), call.state.id);
     }
+}
+
+Test(keeper, the_leader_copies_revocations_into_the_store)
+{
+    struct shared_state s;
+
+    found(3, 1);
+    s = state_of(&hosts[2]);
+    shared_set(&s, SHARED_REVOKED "0A", "revoked");
+    shared_set(&s, SHARED_REVOKED "0b", "revoked");
+    keeper_merge(hosts[2].keeper, &s);
+    run(5000);
+    cr_expect_eq(store->roles.count, 2);
+    cr_expect_not_null(auth_state_role(store, BYTES_LIT("orlop-revoked:0A")));
+}
+
+Test(keeper, a_member_writes_the_revocations_of_its_data_before_it_serves)
+{
+    struct host *h = &hosts[0];
+    struct keeper_facts f;
+
+    found(1, 1);
+    switch_off(h);
+    shared_set(&h->managed.shared, SHARED_REVOKED "01", "revoked");
+    shared_set(&h->managed.shared, SHARED_REVOKED "01", ""); /* as new keys do */
+    store_role("orlop-revoked:01");
+    store_role("orlop-revoked:02");
+    store_role("orlop-revoked:no serial");
+    boot(h);
+    now_ms += ELECTION_MS;
+    f = facts_of(h);
+    keeper_stored(h->keeper, keeper_generation(h->keeper), NULL);
+    (void)keeper_step(h->keeper, &f);
+    cr_expect_not(keeper_is_vetted(h->keeper));
+    run(STEP_MS);
+    cr_expect(keeper_is_vetted(h->keeper));
+    cr_expect_str_eq(value_of(h, SHARED_REVOKED "01"), "");
+    cr_expect_str_eq(value_of(h, SHARED_REVOKED "02"), "revoked");
+    cr_expect_str_eq(value_of(h, SHARED_REVOKED "no serial"), "");
+}
+
+Test(keeper, roles_cannot_flood_the_shared_state)
+{
+    struct shared_state s = shared_new(&arena), taken;
+    size_t count = 0;
+
+    store = auth_state_new();
+    for (int i = REVOCATIONS_TAKEN_MAX - 2; i >= 0; i--)
+        shared_put(&s, text_printf(&arena, SHARED_REVOKED "%032x", i), "revoked");
+    store_role("orlop-revoked:a");
+    store_role("orlop-revoked:b");
+    taken = revocations_of_store(&s, store);
+    SHARED_EACH(e, &taken, SHARED_REVOKED)
+        count++;
+    cr_expect_eq(count, 1);
+    cr_expect_lt(strlen(shared_encode(&s)), SHARED_BYTES_MAX / 2);
 }

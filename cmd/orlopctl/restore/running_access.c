@@ -1,0 +1,135 @@
+#include "cmd/orlopctl/restore/running_access.h"
+
+#include <stdlib.h>
+
+#include "cmd/orlopctl/host/setup.h"
+#include "cmd/orlopctl/output.h"
+
+/* Returns why it failed, or NULL. */
+static const char *receive_snapshot(struct ctl *c, const struct output *o)
+{
+    struct orlop_stream *stream = orlop_open(orlop_snapshot(ctl_client(c)), NULL, NULL);
+    struct orlop_reply *reply;
+    const char *why = NULL;
+
+    while (why == NULL && (reply = orlop_next(stream, -1)) != NULL) {
+        struct arena arena = {0};
+
+        if (orlop_code(reply) == ORLOP_OK) {
+            const Etcdserverpb__SnapshotResponse *part =
+                ctl_decode(&arena, reply, &etcdserverpb__snapshot_response__descriptor);
+
+            output_write(o, pb_bytes(part->blob));
+        } else {
+            why = ctl_text(c, "%s", orlop_text(reply));
+        }
+        orlop_reply_free(reply);
+        arena_deinit(&arena);
+        host_end_if_interrupted();
+    }
+    orlop_close(stream);
+    return why;
+}
+
+/* After a linearizable read, the member has every acknowledged write. */
+static uint64_t catch_up(struct ctl *c)
+{
+    const Etcdserverpb__RangeResponse *m =
+        ctl_call(c, orlop_with(orlop_get(ctl_client(c), orlop_str("health")), ORLOP_COUNT_ONLY, 1),
+                 &etcdserverpb__range_response__descriptor);
+
+    return m->header->cluster_id;
+}
+
+/* The restore may be meant to replace corrupt data, so --users=then must work without a snapshot. */
+static void save_snapshot(struct running_access *r)
+{
+    struct ctl *c = r->s->c;
+    struct output o;
+    const char *why;
+
+    output_open(c, r->newest.snapshot, &o);
+    why = receive_snapshot(c, &o);
+    if (why == NULL) {
+        output_commit(&o);
+        return;
+    }
+    output_abandon(&o);
+    if (strcmp(r->newest.users ?: "", "then") != 0)
+        ctl_fail(CTL_ERROR,
+                 "cannot read the users of the running cluster from a snapshot: %s. Run this on another server, or "
+                 "pass --users=then to take those of the restored point",
+                 why);
+    fprintf(stderr,
+            "Warning: cannot save a snapshot of the running cluster: %s. The users, roles and leases are those of the "
+            "restored point.\n",
+            why);
+    r->newest.snapshot = NULL;
+}
+
+static const char *compare(struct running_access *r)
+{
+    struct orloputl u = host_orloputl();
+    const char *lines = "";
+
+    if (r->newest.snapshot != NULL)
+        host_require(
+            &u, orloputl_compare_access(&u, managed_state_path(&r->s->m, SETUP_SCRATCH "/data"), &r->newest, &lines));
+    return lines;
+}
+
+/* The ID of each state before this restore was the token of its cluster. */
+static const char *predecessors(const struct setup *s)
+{
+    struct buf list = {0};
+
+    SHARED_EACH(e, &s->m.shared, SHARED_REPLACES)
+        buf_printf(&list, "%s,", shared_name(e));
+    return arena_take_text(s->m.arena, &list);
+}
+
+static bool is_own_backup(const struct setup *s, const struct point *p, uint64_t running)
+{
+    for (char **id = text_split(s->m.arena, p->facts.relatives, ","); *id != NULL; id++)
+        if (strtoull(*id, NULL, 16) == running ||
+            *shared_get(&s->m.shared, ctl_text(s->c, SHARED_REPLACES "%s", *id)) != '\0')
+            return true;
+    return !line_given(&s->c->line, "backup-target");
+}
+
+/* The running cluster never had the leases of another cluster, or those that were granted in data that it has put aside. */
+struct running_access running_access_plan(struct setup *s, const struct point *p)
+{
+    const uint64_t running = catch_up(s->c);
+    struct running_access r = {
+        s, .newest = {.snapshot = managed_state_path(&s->m, SETUP_SCRATCH "/running.db"), .users = point_users(s->c)}};
+
+    r.newest.keeps_leases = p->kind == POINT_DIRECTORY || (p->kind == POINT_BACKUP && !is_own_backup(s, p, running));
+    if (p->kind == POINT_SNAPSHOT) {
+        r.newest.source = p->place;
+        r.newest.tokens = predecessors(s);
+    }
+    save_snapshot(&r);
+    r.planned = compare(&r);
+    point_note_access(s, r.planned);
+    return r;
+}
+
+void running_access_take(struct running_access *r)
+{
+    struct ctl *c = r->s->c;
+    const char *path = r->newest.snapshot, *taken;
+
+    if (path == NULL)
+        return;
+    if (!line_has(&c->line, "yes")) { /* the question may have waited for long */
+        local_remove(path);
+        (void)catch_up(c);
+        save_snapshot(r);
+    }
+    r->newest.takes = true;
+    taken = compare(r);
+    local_remove(path);
+    if (strcmp(taken, r->planned) != 0 && *taken != '\0')
+        printf("The cluster has changed since the plan. %s", taken);
+}

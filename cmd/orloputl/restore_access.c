@@ -1,0 +1,211 @@
+#include "cmd/orloputl/restore_access.h"
+
+#include "base/encoding/text.h"
+#include "base/json/write.h"
+#include "cmd/orloputl/snapshot_input.h"
+#include "server/apply/ids.h"
+#include "server/apply/member_json.h"
+#include "server/builder/backup_access.h"
+#include "server/builder/stored_member.h"
+#include "server/dir/layout.h"
+#include "server/etcd/etcd_db_peek.h"
+#include "storage/disk/disk_posix.h"
+
+err_t restore_access_read_users(struct utl *u, enum access_users *out)
+{
+    const char *text = line_text(&u->line, "users");
+
+    if (!line_given(&u->line, "users"))
+        *out = ACCESS_USERS_DEFAULT;
+    else if (strcmp(text, "now") == 0)
+        *out = ACCESS_USERS_NOW;
+    else if (strcmp(text, "then") == 0)
+        *out = ACCESS_USERS_THEN;
+    else
+        return utl_misused(u, "--users must be then or now, not \"%s\"", text);
+    return OK;
+}
+
+static void print_plan(struct utl *u, const char *lines)
+{
+    struct buf json = {0};
+
+    json_begin_object(&json, NULL);
+    json_write_text(&json, "access", lines);
+    json_end_object(&json);
+    puts(arena_take_text(&u->task.arena, &json));
+}
+
+/* --- from a backup --- */
+
+static bool names_point(const struct utl *u, const struct backup_goal *goal)
+{
+    return goal->revision != 0 || goal->unix_ms != 0 || line_given(&u->line, "history") ||
+           line_given(&u->line, "cluster");
+}
+
+/* A job is repeated if its base backup is corrupt. */
+err_t restore_access_from_backup(struct utl *u, struct backup_job *j, const char *scratch)
+{
+    struct backup_catalog c = {0};
+    const char *warning = NULL;
+    err_t err;
+
+    if (j->choice.source != NULL || !names_point(u, &j->goal) || line_has(&u->line, "as-is"))
+        return OK;
+    err = utl_backup_catalog(u, j->target, &c) ?: backup_access_find(&u->task, &c, j, scratch, &warning);
+    backup_catalog_deinit(&c);
+    if (warning != NULL)
+        fprintf(stderr, "Warning: %s\n", warning);
+    return err;
+}
+
+struct preview {
+    struct task *task;
+    struct access_choice *choice;
+};
+
+static err_t choose_for_view(void *ctx, struct kv_view *view)
+{
+    const struct preview *p = ctx;
+
+    return access_choose(p->task, p->choice, view);
+}
+
+static err_t preview(struct utl *u, struct backup_job *j, void *ctx)
+{
+    struct output_file dir = {0};
+    err_t err = restore_access_read_users(u, &j->choice.users) ?: output_dir_begin(u, utl_scratch_path(u), &dir);
+    const char *scratch = err == OK ? text_printf(&u->task.arena, "%s/point", dir.part) : NULL;
+
+    (void)ctx;
+    if (err == OK)
+        err = restore_access_from_backup(u, j, scratch);
+    if (err == OK && j->choice.access.auth != NULL)
+        err = backup_job_visit(&u->task, j, scratch, choose_for_view, &(struct preview){&u->task, &j->choice});
+    output_file_deinit(&dir);
+    return err;
+}
+
+err_t restore_access_preview(struct utl *u)
+{
+    struct backup_job j = {0};
+    const err_t err = utl_backup_at_point(u, &j, "comparing the users", preview, NULL);
+
+    access_deinit(&j.choice.access);
+    if (err == OK)
+        print_plan(u, j.choice.text ?: "");
+    return err;
+}
+
+/* --- whose snapshot it is --- */
+
+struct kinship {
+    struct arena *arena;
+    struct disk *disk;
+    const char *source, *newest;
+    char **tokens;
+    bool is_found;
+};
+
+static bool is_in_both(const struct kinship *k, uint64_t id)
+{
+    return etcd_db_lists_member(k->disk, k->source, id) && etcd_db_lists_member(k->disk, k->newest, id);
+}
+
+/* A restore gives every member a new ID. But that of a cluster's founder follows from its peer URL and the token. */
+static err_t check_member(void *ctx, struct bytes key, struct bytes json)
+{
+    struct kinship *k = ctx;
+    struct member_context m;
+
+    (void)key;
+    if (!member_json_decode(k->arena, json, &m))
+        return ERR_CORRUPT;
+    k->is_found |= is_in_both(k, m.member->id);
+    for (char **token = k->tokens; *token != NULL; token++) {
+        const uint64_t founder = member_id_of((const char **)m.member->peerurls, m.member->n_peerurls, *token);
+
+        k->is_found |= etcd_db_lists_member(k->disk, k->source, founder);
+    }
+    return OK;
+}
+
+/* A snapshot has no cluster ID, so its members tell. */
+static err_t is_of_running_cluster(struct utl *u, bool *out)
+{
+    struct snapshot_input file;
+    err_t err = snapshot_input_open(u, line_text(&u->line, "source"), &file);
+    struct kinship k = {&u->task.arena, disk_posix_new("."), file.path, line_text(&u->line, "newest"),
+                        .tokens = text_split(&u->task.arena, line_text(&u->line, "tokens"), ",")};
+
+    if (err == OK) {
+        err = etcd_db_visit(k.disk, k.source, "members", check_member, &k)
+                  ?: etcd_db_visit(k.disk, k.newest, "members", check_member, &k);
+        if (err != OK)
+            utl_fail(u, err, "cannot compare the members in %s with the cluster's: %s", file.given, err_text(err));
+    }
+    snapshot_input_close(u, &file);
+    disk_destroy(k.disk);
+    *out = k.is_found;
+    return err;
+}
+
+/* --- a restored member --- */
+
+static err_t read_running_cluster(struct utl *u, struct access_choice *c)
+{
+    const err_t err =
+        restore_access_read_users(u, &c->users) ?: access_of_file(&u->task, line_text(&u->line, "newest"), &c->access);
+
+    c->source = "the running cluster";
+    c->access.has_leases = !line_has(&u->line, "keep-leases");
+    return err == OK && line_has(&u->line, "source") ? is_of_running_cluster(u, &c->access.has_leases) : err;
+}
+
+static err_t choose_for_store(struct utl *u, struct access_choice *c, struct kv_store *store)
+{
+    struct kv_view *view = kv_store_view(store);
+    err_t err = access_choose(&u->task, c, view);
+
+    kv_view_unref(view);
+    if (err != OK || !line_has(&u->line, "take"))
+        return err;
+    err = access_write(&c->access, store, INT64_MAX, &c->effect.ended_keys) ?: kv_store_flush(store);
+    return err == OK ? OK : utl_fail(u, err, "cannot write the users into the new database: %s", err_text(err));
+}
+
+static err_t choose_for_directory(struct utl *u, struct access_choice *c, const char *path)
+{
+    struct data_dir *dir = NULL;
+    struct kv_backend *tables = NULL;
+    struct kv_store *store = NULL;
+    err_t err = task_assume_owner(&u->task, path) ?: task_dir_open(&u->task, path, "", &dir);
+
+    if (err == OK)
+        err = stored_member_check(&u->task, dir)
+                  ?: task_tables_open(&u->task, data_dir_disk(dir), DIR_KV_PATH, false, &tables);
+    if (err == OK)
+        err =
+            kv_store_open(&(struct kv_store_options){.backend = tables}, u->task.report, sizeof u->task.report, &store);
+    if (err == OK)
+        err = choose_for_store(u, c, store);
+    kv_store_close(store);
+    if (tables != NULL)
+        tables->ops->close(tables);
+    data_dir_close(dir);
+    return err;
+}
+
+err_t restore_access_of_member(struct utl *u)
+{
+    struct access_choice choice = {0};
+    err_t err;
+
+    u->serves_program = true;
+    err = read_running_cluster(u, &choice) ?: choose_for_directory(u, &choice, u->line.args[0]);
+    access_deinit(&choice.access);
+    if (err == OK)
+        print_plan(u, choice.text);
+    return err;
+}

@@ -1,0 +1,20 @@
+/* revocations -- compares the revoked certificates of the shared state with their copies in the store. Pure.
+ *
+ * The shared state decides, because it changes without a quorum. The copies (admin/access/revocation_role.h) reach the
+ * backup, and so inform a member whose shared state is older than its data, as after a recovery from an old file. */
+#ifndef ORLOP_SERVER_MANAGED_REVOCATIONS_H
+#define ORLOP_SERVER_MANAGED_REVOCATIONS_H
+
+#include "admin/managed/shared_state.h"
+#include "server/auth/auth_store.h"
+
+/* Without authentication any client can add roles, and the shared state must stay below SHARED_BYTES_MAX. */
+enum { REVOCATIONS_TAKEN_MAX = 8192 };
+
+/* The role for a revocation that the store lacks, in the state's arena. NULL: it has all. */
+const char *revocations_missing_role(const struct shared_state *s, const struct auth_state *store);
+/* A partial state to merge into `s`, with the revocations of the store for which `s` has no entry. It lets `s` grow to
+ * REVOCATIONS_TAKEN_MAX of them. */
+struct shared_state revocations_of_store(const struct shared_state *s, const struct auth_state *store);
+
+#endif

@@ -1,0 +1,127 @@
+"""A restore changes keys, never access: `restore --whole-cluster` and `init --recover`."""
+import re
+import shlex
+import shutil
+from pathlib import Path
+
+from backups import put
+from points import backed_up, recovery_file, site, start
+from testlib import ORLOPCTL, expect, expect_equal, folder, test, until
+from testlib.host import Host, cluster
+from testlib.terminal import Terminal
+from whole_cluster import RESTORE, snapshot_of
+
+
+def run_all(host: Host, *commands: str) -> None:
+    for command in commands:
+        host.ctl(*command.split())
+
+
+def enable_authentication(host: Host) -> None:
+    run_all(host, "user add root --no-password", "user grant-role root root", "auth enable")
+
+
+def access(host: Host) -> tuple[bool, list[str]]:
+    return "true" in host.ctl("auth", "status"), host.ctl("user", "list").split()
+
+
+def logs_in(host: Host, login: str) -> bool:
+    return host.attempt(f"--user={login}", "user", "get", login.split(":")[0]).returncode == 0
+
+
+def put_leased(host: Host, key: str) -> str:
+    lease = host.ctl("lease", "grant", "3600").split()[1]
+    host.ctl("put", key, "v", f"--lease={lease}")
+    return lease
+
+
+def leased_keys(host: Host) -> list[str]:
+    return host.ctl("get", "leased/", "--prefix", "--keys-only").split()
+
+
+@test
+def a_restore_keeps_the_users_unless_it_is_asked_for_the_earlier_ones() -> None:
+    a, b = cluster(2)
+    run_all(a, "user add alice:leaked", "user add gone:secret")
+    snapshot = snapshot_of(a, "old")
+    run_all(a, "user delete alice", "user add alice:new", "user delete gone", "quota set app/ --keys=5", f"cert revoke {'1' * 32}")
+    enable_authentication(a)
+    put(a, "k", "new")
+    said = b.ctl(*RESTORE, snapshot, "--yes")
+    for line in "authentication: off then, on now", 'users added since: "k3s" "root"', 'users changed since: "alice"', \
+                'users deleted since: "gone"', 'roles added since: "orlop-quota:keys=5,prefix=app/"\n':
+        expect(line in said.partition("The old data")[0], f"the plan lacks {line}: {said}")
+    expect_equal((a.value("k"), access(a)), ("old", (True, ["alice", "k3s", "root"])), "the state")
+    expect_equal([logs_in(a, "alice:leaked"), logs_in(a, "alice:new")], [False, True], "the logins")
+    expect("app/" in a.ctl("quota", "list"), "the quota rule is gone")
+
+    a.refuses("then or now", *RESTORE, snapshot, "--users=old")
+    a.refuses("requires --whole-cluster", "restore", "k", "--rev=2", "--users=then")
+    expect("go back" in a.ctl(*RESTORE, snapshot, "--users=then", "--yes"), "the plan")
+    expect_equal(access(b), (False, ["alice", "gone"]), "the earlier users")
+    expect_equal(b.ctl("role", "list").split(), [f"orlop-revoked:{'1' * 32}"], "the roles")
+
+
+@test
+def a_restore_asks_if_authentication_was_switched_off_since() -> None:
+    (a,) = site(1)
+    enable_authentication(a)
+    then = backed_up(a, "k", "old")
+    a.ctl("auth", "disable")
+    backed_up(a, "k", "new")
+    a.refuses("--users=then", *RESTORE, f"--rev={then}", "--yes")
+    expect_equal(a.value("k"), "new", "the value")
+
+    terminal = Terminal(ORLOPCTL, f"--root={a.root}", *RESTORE, f"--rev={then}", "--users=now")
+    terminal.wait_for("Continue?")
+    a.ctl("user", "add", "late:secret")
+    terminal.type("y\n")
+    expect_equal(terminal.wait_exit(), 0, terminal.text())
+    expect_equal((a.value("k"), access(a)), ("old", (False, ["k3s", "late", "root"])), "the state")
+
+
+@test
+def ended_leases_stay_ended_unless_the_cluster_never_had_them() -> None:
+    (a,), other = cluster(1), Host("a").set_up("init").start()
+    put_leased(a, "leased/runs")
+    ended = put_leased(a, "leased/ended")
+    snapshot = snapshot_of(a, "old")
+    a.ctl("lease", "revoke", ended)
+    put_leased(a, "leased/later")
+    for restore in "first", "second":
+        said = a.ctl(*RESTORE, snapshot, "--yes")
+        expect("1 key(s) are left out" in said, said)
+        expect_equal(leased_keys(a), ["leased/runs"], f"the keys after the {restore} restore")
+        expect("found 1 leases" in a.ctl("lease", "list"), "the leases")
+    a.ctl(*RESTORE, a.data / "member.before-restore-1", "--yes")
+    expect_equal(leased_keys(a), ["leased/later", "leased/runs"], "the keys of the kept data")
+    said = other.ctl(*RESTORE, snapshot, "--yes")
+    expect_equal(leased_keys(other), ["leased/ended", "leased/runs"], "the keys in another cluster")
+    other.ctl(*shlex.split(re.findall(r"run: orlopctl (.*)", said)[0]), "--yes")
+    expect_equal(leased_keys(other), [], "its own keys")
+
+
+@test
+def a_recovery_to_an_earlier_point_takes_the_newest_users_and_revocations() -> None:
+    (a,), out = site(1, f"--backup-target=file://{folder()}"), Path(folder())
+    for name in "app", "other":
+        a.ctl("cert", "issue", name, f"--dir={out}", "--all-keys")
+    a.ctl("recovery-file")
+    shutil.copy(recovery_file(a), kept := out / "recovery.txt")
+    ended = put_leased(a, "leased/ended")
+    then = backed_up(a, "k", "old")
+    expect("stale" not in a.ctl("cert", "revoke", "app"), "it asks for a new recovery file")
+    until(lambda: "orlop-revoked:" in a.ctl("role", "list"), "the revocation in the store")
+    expect("recovery file" not in " ".join(a.findings()), "doctor asks for a new recovery file")
+    run_all(a, "user add later:secret", f"lease revoke {ended}")
+    backed_up(a, "k", "new")
+    a.server.close()
+
+    new, flags = Host("new"), (f"--recover={kept}", f"--revision={then}")
+    plan = new.ctl("init", *flags, *new.identity(), "--dry-run")
+    expect('users added since: "later"' in plan and "1 key(s) are left out" in plan, plan)
+    start(new.set_up("init", *flags))
+    expect_equal(new.request(2379, "GET /version", out / "app"), "", "the response to the revoked certificate")
+    expect("200" in new.request(2379, "GET /version", out / "other"), "another certificate is refused")
+    expect_equal((new.value("k"), leased_keys(new)), ("old", []), "the keys")
+    expect("later" in access(new)[1], "the later user is gone")
