@@ -5,7 +5,6 @@
 
 #include "base/json/read.h"
 
-#define PREFIX     "orlop1:"
 #define HEX        "0123456789abcdef"
 #define NAME_BYTES "0123456789abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ.-_"
 
@@ -41,12 +40,12 @@ static bool is_secret(const char *text)
 
 const char *join_token_encode(struct arena *a, const struct join_token *t)
 {
-    return text_printf(a, PREFIX "%s:%s:%s", t->ca_digest, t->secret, t->addresses);
+    return text_printf(a, JOIN_TOKEN_PREFIX "%s:%s:%s", t->ca_digest, t->secret, t->addresses);
 }
 
 bool join_token_decode(struct arena *a, const char *text, struct join_token *out)
 {
-    char *rest = text_printf(a, "%s", text_after(text, PREFIX) ?: "");
+    char *rest = text_printf(a, "%s", text_after(text, JOIN_TOKEN_PREFIX) ?: "");
     const char *digest = strsep(&rest, ":"), *secret = strsep(&rest, ":");
     char **addresses = text_split(a, rest ?: "", ",");
 

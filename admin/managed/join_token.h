@@ -8,6 +8,8 @@
 
 #include "admin/managed/shared_state.h"
 
+#define JOIN_TOKEN_PREFIX "orlop1:"
+
 /* A TLS client that asks the peer port for this server name needs no certificate, and gets only the first two routes. */
 #define JOIN_SERVER_NAME "join.orlop.invalid"
 /* POST, with JSON. */

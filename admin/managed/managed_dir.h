@@ -32,7 +32,8 @@
 enum { MANAGED_CLIENT_PORT = 2379, MANAGED_PEER_PORT = 2380, MANAGED_METRICS_PORT = 2381 };
 
 #define MANAGED_UNREADABLE_ADVICE                                                                                      \
-    "Correct the file. Otherwise move its directory away, and run `orlopctl join TOKEN` if other servers have the "    \
+    "Correct the file. Otherwise move its directory away, and run `echo TOKEN | orlopctl join` if other servers have " \
+    "the "                                                                                                             \
     "data, or else `orlopctl init --recover FILE`"
 
 struct managed {

@@ -477,8 +477,8 @@ static const struct command commands[] = {
         "With --recover, each DIR is a lost server's mounted disk, its /var/lib/orlop, or its data directory.\n"
         "It is only read. The newest data wins, whether it is in a DIR, on this host, or in the backup.\n"),
     WITH("join", "[TOKEN]", "add this server to a cluster, or replace a dead one", ctl_join, join_flags,
-         "It reads the token from standard input if TOKEN is - or is left out. A member needs no token: there the "
-         "command\n"
+         "Run it as `echo TOKEN | orlopctl join`, because other users can read an argument in `ps`.\n"
+         "Without TOKEN, or with -, it reads standard input, or asks. A member needs no token: there the command\n"
          "repairs the host's files, and takes a new --address. See `init` for --root.\n"
          "Without --wait, it gives up after 10 seconds if no member responds.\n"),
     WITH("provision-file", "FILE", "write the secret file for `provision`", ctl_provision_file, provision_file_flags,

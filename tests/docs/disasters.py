@@ -66,7 +66,7 @@ def end_the_corrupt_alarm_and_replace_stolen_keys(site):
     step(1, *SERVERS)
     site.shell(inline_commands(STOLEN_KEYS, "Keys were stolen", 3)[0].removesuffix(" --backup-target URL"))
     for name in SERVERS[1:]:
-        site.shell("orlopctl join TOKEN", name)
+        site.shell("echo TOKEN | orlopctl join", name)
         expect(old_authority not in site.shell("cat /etc/orlop/managed/client-ca.crt", name), f"{name} trusts the old keys")
     expect_cluster(site, SERVERS, "repaired")
 
@@ -91,7 +91,7 @@ def choose_one_of_two_clusters_and_recover_from_a_lost_disk(site):
     for number in 4, 5:
         step(number, "m1")
     for name in SERVERS[1:]:
-        site.shell("orlopctl join TOKEN", name)
+        site.shell("echo TOKEN | orlopctl join", name)
     expect_cluster(site, SERVERS, "kept")
 
     site.shell("systemctl stop orlop")
@@ -107,7 +107,7 @@ def choose_one_of_two_clusters_and_recover_from_a_lost_disk(site):
     plan = step(2, "m1")
     expect("The newest data is in /mnt/m2/" in plan, f"the plan passes over the disk: {plan}")
     step(3, "m1")
-    site.shell("/opt/orlop/orlopctl join TOKEN", "m4")
+    site.shell("echo TOKEN | /opt/orlop/orlopctl join", "m4")
     expect_cluster(site, ["m1", "m4"], "newest")
 
     raise_corrupt(site, "m1")

@@ -133,7 +133,7 @@ def lose_and_replace_servers_of_init(site):
     site.follow(SERVERS, "Remove a member")
     expect_cluster(site, ["m1", "m2"])
     site.follow(SERVERS, "Add a member", 1)
-    site.shell("/opt/orlop/orlopctl join TOKEN", "m3")  # the plan of the recovery names it
+    site.shell("echo TOKEN | /opt/orlop/orlopctl join", "m3")  # the plan of the recovery names it
     put(site, "greeting", "hello")
     expect_cluster(site, ["m1", "m2", "m3"])
     site.destroy("m2", "m3", "m4")
@@ -211,7 +211,7 @@ def repair_one_server_of_init_and_add_a_second(site):
     expect("/registry/events/" in site.follow(DISK_FULL, "The store fills the disk"), "du does not show the resource")
     site.follow(NOSPACE, "Database space exceeded")
     expect_equal(site.shell("orlopctl alarm list | cat"), "", "the alarms after the runbook")
-    site.shell("/opt/orlop/orlopctl join TOKEN", "m2")
+    site.shell("echo TOKEN | /opt/orlop/orlopctl join", "m2")
     site.follow(TWO_SERVERS, "Add the witness")
     until(lambda: "either member can take over" in site.shell("orlopctl doctor | cat || true"), "the witness's vote", poll_seconds=1)
     site.destroy("m1")

@@ -113,6 +113,6 @@ class ManagedSite(Reader):
             Path(os.environ["TRANSCRIPTS"], place.replace("/", "_")).write_text(on_screen(output))
         outcome = "is still running" if status is None else f"exited with {status}"
         expect(status == 0, f"{place or commands} on {host_name} {outcome}: {output[-1500:]}")
-        for token in re.findall(r"orlopctl join (orlop1\S+)", output):
+        for token in re.findall(r"echo (orlop1\S+) \| \S*orlopctl join", output):
             self.placeholders["TOKEN"] = token
         return output

@@ -152,7 +152,7 @@ CONDITION(BACKUP_SECOND_WRITER, "backup_not_chosen", WARN, BACKUP,
          "(docs/troubleshooting/backup-histories.md).")
     INIT("Look for the other cluster, often a cloned VM. To keep this cluster, stop the other, or take a new target "
          "with `orlopctl settings set --backup-target URL`. To give this cluster's data up instead, run "
-         "`orlopctl token create` on the other, and `orlopctl join TOKEN` on every server of this one "
+         "`orlopctl token create` on the other, and `echo TOKEN | orlopctl join` on every server of this one "
          "(docs/troubleshooting/backup-histories.md)."))
 CONDITION(BACKUP_NOT_CHOSEN, "backup_not_chosen", WARN, BACKUP, "backup: {reason}",
     STEP("Follow docs/troubleshooting/backup-histories.md, to decide which history you need. To end this finding, give "

@@ -57,8 +57,8 @@ REFUSAL(DIR_OF_REMOVED_MEMBER, "the member in {path} {reason}",
     STEP("Move the directory away, and keep it: it may have writes that the cluster lacks. If the other members "
          "have no quorum, run `orlopctl recover` there. Then add the member again. Only if that cluster is lost for "
          "good, delete member/orlop.removed to use this old data.")
-    INIT("Run `orlopctl token create` on a server that works, and `orlopctl join TOKEN` here, which keeps this data "
-         "aside."))
+    INIT("Run `orlopctl token create` on a server that works, and `echo TOKEN | orlopctl join` here, which keeps this "
+         "data aside."))
 #define NO_PAIR   "the WAL in {other} and the data directory {path} do not belong together: {reason}"
 #define FIND_PAIR "Mount all of this member's disks, with `mount -a`. If you have changed {--data-dir} or "            \
                   "{--wal-dir} in {flags}, set the earlier paths again (docs/reference/storage.md#dedicated-disks). "  \

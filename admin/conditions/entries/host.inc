@@ -1,12 +1,12 @@
 /* What doctor finds on a server of `orlopctl init`. "Here" is that server. */
 
 #define CAUSE  .hides_cluster = true, .is_local = true
-#define REJOIN "run `orlopctl token create` on a server that works, and `orlopctl join TOKEN` here"
+#define REJOIN "run `orlopctl token create` on a server that works, and `echo TOKEN | orlopctl join` here"
 
 /* --- this host's member --- */
 
 CONDITION(HOST_LOST_SETTINGS, "settings_lost", BAD, SERVICE, "this host has a member's data, but has lost {path}",
-    STEP("If other servers have the data, run `orlopctl token create` on one, and `orlopctl join TOKEN` here. "
+    STEP("If other servers have the data, run `orlopctl token create` on one, and `echo TOKEN | orlopctl join` here. "
          "Otherwise run `orlopctl init --recover FILE`, with the recovery file. That is your copy of "
          "/etc/orlop/recovery.txt."), CAUSE)
 CONDITION(HOST_NOT_SET_UP, "not_set_up", BAD, SERVICE, "no member responds on this host, and init has not set it up",
@@ -16,11 +16,11 @@ CONDITION(HOST_NOT_SET_UP, "not_set_up", BAD, SERVICE, "no member responds on th
          "docs/troubleshooting/all-servers-lost.md."), .is_local = true)
 CONDITION(HOST_DISMISSED, "dismissed", BAD, SERVICE,
     "the cluster was recovered with new keys, or without this server, so its data is outdated",
-    STEP("Run `orlopctl token create` on a member, and `orlopctl join TOKEN` here. To take this server out instead, run "
-         "`orlopctl leave --force`."), CAUSE)
+    STEP("Run `orlopctl token create` on a member, and `echo TOKEN | orlopctl join` here. To take this server out "
+         "instead, run `orlopctl leave --force`."), CAUSE)
 CONDITION(HOST_REFUSED, "dismissed", BAD, SERVICE, "{reason}",
-    STEP("Run `orlopctl token create` on a member, and `orlopctl join TOKEN` here. To take this server out instead, run "
-         "`orlopctl leave --force`."), CAUSE)
+    STEP("Run `orlopctl token create` on a member, and `echo TOKEN | orlopctl join` here. To take this server out "
+         "instead, run `orlopctl leave --force`."), CAUSE)
 CONDITION(HOST_JUST_RESTORED, "starting", WARN, SERVICE, "the cluster was restored or recovered while doctor ran",
     STEP("Run `orlopctl doctor` again."), CAUSE)
 CONDITION(HOST_IS_SOLE_COPY, "host_is_copy", BAD, SERVICE,
@@ -37,8 +37,8 @@ CONDITION(HOST_IS_COPY, "host_is_copy", BAD, SERVICE, "this host is a copy of a 
                 "again, `journalctl -u orlop` says why, in the line at level fatal."
 CONDITION(HOST_STOPPED, "not_running", BAD, SERVICE, STOPPED,
     STEP(START " To give up its data while the others have a quorum (Kubernetes still accepts changes), run "
-               "`orlopctl leave --force`, and then `orlopctl join TOKEN`, with the token that `orlopctl token create` "
-               "prints on another server."), .hides_own = "member_down")
+               "`orlopctl leave --force`, and then `echo TOKEN | orlopctl join`, with the token that `orlopctl token "
+               "create` prints on another server."), .hides_own = "member_down")
 CONDITION(HOST_STOPPED_ALONE, "not_running", BAD, SERVICE, STOPPED, STEP(START), CAUSE)
 #undef STOPPED
 #undef START
@@ -97,8 +97,8 @@ CONDITION(HOST_NOT_SERVING, "host_not_serving", WARN, SERVICE, "the cluster serv
                 "shows its plan."
 CONDITION(SITE_MOVED, "site_moved", BAD, SERVICE, "has the new address {what}, and finds no quorum",
     STEP("Start the other servers, and this one tells them its new address. If they have new addresses too, run "
-         "`orlopctl token create` on any one server, and `orlopctl join TOKEN` on each of the others, which keeps all "
-         "data." RECOVER), CAUSE)
+         "`orlopctl token create` on any one server, and `echo TOKEN | orlopctl join` on each of the others, which "
+         "keeps all data." RECOVER), CAUSE)
 CONDITION(SITE_DOWN, "site_down", BAD, SERVICE, "no member serves: {count} of {total} run with intact or damaged data",
     STEP("First run `systemctl start orlop` on every server, with its disks mounted. If all run, follow "
          "docs/troubleshooting/network.md. If the cluster has moved, and works at other addresses, "
@@ -108,8 +108,8 @@ CONDITION(SITE_DOWN, "site_down", BAD, SERVICE, "no member serves: {count} of {t
 #define TWO_CLUSTERS "there are two clusters: this server runs one from before the recovery, or from another recovery, " \
                      "and may take writes"
 #define KEEP_ONE     STEP("Follow docs/troubleshooting/two-clusters.md now. You choose one side, and stop the other. " \
-                          "Then you run `orlopctl token create` on the side that you keep, and `orlopctl join TOKEN` " \
-                          "on each server of the other, which keeps its data aside.")
+                          "Then you run `orlopctl token create` on the side that you keep, and `echo TOKEN | "         \
+                          "orlopctl join` on each server of the other, which keeps its data aside.")
 CONDITION(SERVER_OF_SECOND_CLUSTER, "two_clusters", BAD, SPLIT, TWO_CLUSTERS, KEEP_ONE)
 CONDITION(FORMER_SERVER_SERVES, "two_clusters", BAD, SPLIT, TWO_CLUSTERS, KEEP_ONE, .is_local = true)
 #undef TWO_CLUSTERS
@@ -135,8 +135,8 @@ CONDITION(SERVER_HAS_OWN_SETTINGS, "settings_differ", WARN, OTHER,
     STEP("`orlopctl settings show` on that server prints them. When the cluster has a quorum (Kubernetes accepts "
          "changes again), run `orlopctl settings set` there again, with the same values, to make them the cluster's."))
 CONDITION(MIGRATION_WAITS, "migration_waits", BAD, SERVICE, "the migration from k3s waits for {other}",
-    STEP("Run `orlopctl join TOKEN` on each, with the token that init has printed (docs/migrate/from-k3s.md). If one "
-         "is gone for good, run `orlopctl init --without NAME` here."), CAUSE)
+    STEP("Run `echo TOKEN | orlopctl join` on each, with the token that init has printed (docs/migrate/from-k3s.md). "
+         "If one is gone for good, run `orlopctl init --without NAME` here."), CAUSE)
 
 /* --- files and k3s --- */
 

@@ -3,7 +3,7 @@
 /* --- --auto-join waits (server/join/join_gate.h) --- */
 
 #define WAITS(id, text, steps) CONDITION(id, "join_waits", BAD, SERVICE, text, steps)
-#define REJOIN "`orlopctl token create` on a server that works, and `orlopctl join TOKEN`"
+#define REJOIN "`orlopctl token create` on a server that works, and `echo TOKEN | orlopctl join`"
 WAITS(JOIN_TWO_HISTORIES,
     "there are two histories: {name} has data and no quorum, and other members run with the same cluster ID but "
     "different data, as after a start with empty disks. Its revision is {revision}, in cluster {id}",

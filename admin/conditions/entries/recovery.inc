@@ -37,7 +37,7 @@ REFUSAL(RECOVERY_NEEDS_SPACE, "the disk of {name} is full, and a recovery must w
 REFUSAL(RECOVERY_OLD_MEMBER_RUNS, "the member {name} still runs at {url}, and has newer data than the backup",
     STEP("Without a quorum, run `orlopctl recover` there.")
     INIT("Run `orlopctl doctor` there. If it says that quorum is lost, run `orlopctl recover` there. Otherwise run "
-         "`orlopctl token create` there, and `orlopctl join TOKEN` here. To go back to the backup, follow "
+         "`orlopctl token create` there, and `echo TOKEN | orlopctl join` here. To go back to the backup, follow "
          "docs/troubleshooting/point-in-time-recovery.md. To only test the backup, run this again with --rehearse."))
 
 /* --- `orlopctl recover`, with its sources --- */

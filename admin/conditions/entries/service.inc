@@ -70,8 +70,8 @@ CONDITION(MEMBER_DOWN, "member_down", WARN, SERVICE, UNREACHABLE,
          "`orlopctl member add {name} --learner --peer-urls {url}`. Start it empty, with the printed settings, and then "
          "promote it, as doctor will say.")
     INIT("Run `systemctl start orlop` on that server. If it is permanently lost, run `orlopctl token create` on a server "
-         "that works, and `orlopctl join TOKEN --replace {name}` on a new one; or remove it with `orlopctl leave {name}`. "
-         "Until then, restart no other server, because that can stop the cluster.")
+         "that works, and `echo TOKEN | orlopctl join --replace {name}` on a new one; or remove it with `orlopctl "
+         "leave {name}`. Until then, restart no other server, because that can stop the cluster.")
     CHART("Read `kubectl describe pod {name}`. If its volume is permanently lost, run "
           "`kubectl delete --wait=false pvc/data-{name} pod/{name}`; the new pod replaces the member.")
     EMBEDDED("Start its program. If its data is permanently lost, start it with an empty directory, and it replaces "
@@ -121,21 +121,21 @@ CONDITION(LEARNER_CAUGHT_UP, "learner", NOTE, OTHER, "is a learner that has caug
 CONDITION(ONE_VOTER, "one_voter", NOTE, OTHER, "the cluster has one voting member and tolerates no failure",
     STEP("Three members tolerate one failure. Add each with `orlopctl member add NAME --learner --peer-urls URL`, start "
          "it, and promote it. Two are enough with --witness.")
-    INIT("Three members tolerate one failure. Run `orlopctl token create` on this server, and `orlopctl join TOKEN` on "
-         "two more.")
+    INIT("Three members tolerate one failure. Run `orlopctl token create` on this server, and `echo TOKEN | orlopctl "
+         "join` on two more.")
     CHART("Three members tolerate one failure. Upgrade the release with replicas=3.")
     EMBEDDED("Three members tolerate one failure. List three in the option peers, and start the new ones empty."))
 #define ODD_NUMBER                                                                                                     \
     STEP("Use an odd number: add or remove one member (docs/deploy/recover.md#replace-a-member).")                     \
-    INIT("Use an odd number: run `orlopctl token create` on a server, and `orlopctl join TOKEN` on a new one.")        \
+    INIT("Use an odd number: run `orlopctl token create` on a server, and `echo TOKEN | orlopctl join` on a new one.") \
     CHART("Upgrade the release with an odd number of replicas.")
 CONDITION(EVEN_VOTERS, "even_voters", NOTE, OTHER,
     "{total} voting members tolerate {count} failure(s), which is no more than {other} would", ODD_NUMBER)
 #undef ODD_NUMBER
 CONDITION(TWO_VOTERS, "even_voters", NOTE, OTHER, "2 voting members tolerate no failure: writes stop when either fails",
     STEP("Add a third member, or give both the same --witness.")
-    INIT("Add a third server, with `orlopctl token create` here and `orlopctl join TOKEN` there. Or add a witness, "
-         "with `orlopctl settings set --witness URL`. A witness is a share or a bucket that breaks the tie "
+    INIT("Add a third server, with `orlopctl token create` here and `echo TOKEN | orlopctl join` there. Or add a "
+         "witness, with `orlopctl settings set --witness URL`. A witness is a share or a bucket that breaks the tie "
          "(docs/operate/two-servers.md).")
     CHART("Upgrade the release with replicas=3.")
     ETCD("Add a third member."))

@@ -30,7 +30,7 @@ CONDITION(HOST_HEALING, "healing", BAD, SERVICE,
     CHART("Remove that cause; the pod restarts by itself. Then run `orlopctl doctor`.")                                \
     EMBEDDED("Remove that cause, start its program again, and run `orlopctl doctor`.")
 #define GIVE_UP_DATA "To give up its data while the others have a quorum (Kubernetes still accepts changes), run "     \
-                     "`orlopctl leave --force`, and then `orlopctl join TOKEN`, with the token that "                  \
+                     "`orlopctl leave --force`, and then `echo TOKEN | orlopctl join`, with the token that "           \
                      "`orlopctl token create` prints on another server."
 CONDITION(HOST_FAILED, "not_running", BAD, SERVICE, STOPPED, REMOVE_CAUSE(" " GIVE_UP_DATA), OWN)
 CONDITION(HOST_FAILED_ALONE, "not_running", BAD, SERVICE, STOPPED, REMOVE_CAUSE(""), CAUSE)

@@ -108,8 +108,8 @@ static void print_first_token(struct setup *s)
         shared_get(&s->m.shared, ctl_text(s->c, SHARED_TOKEN "%s", text_sha256(&s->c->arena, bytes_str(secret)))));
 
     if (until_s > clock_unix_s())
-        printf("To add a server, run this on it before %s. The token is a secret.\n\n  %s join %s\n",
-               local_time(s->c, until_s), shell_word(s->m.arena, program_invocation_name), token_text(&s->m, secret));
+        printf("To add a server, run this on it before %s. The token is a secret.\n\n  %s\n", local_time(s->c, until_s),
+               token_join_command(s->m.arena, token_text(&s->m, secret), program_invocation_name));
     else
         puts("To add a server, run `orlopctl token create`.");
 }

@@ -1,9 +1,8 @@
 /* orlopctl join: prepares this host. The member itself joins, or replaces its namesake, through --auto-join. */
-#include <unistd.h>
-
 #include "cmd/orlopctl/cluster/identity.h"
 #include "cmd/orlopctl/cluster/join_private.h"
 #include "cmd/orlopctl/cluster/member_setup.h"
+#include "cmd/orlopctl/cluster/token_input.h"
 #include "cmd/orlopctl/host/members.h"
 #include "cmd/orlopctl/k3s/migration.h"
 
@@ -12,22 +11,6 @@ struct join {
     struct join_survey survey;
     uint64_t replaced_id; /* of survey.replaced */
 };
-
-static struct join_token read_token(struct ctl *c)
-{
-    const bool is_typed = c->line.arg_count == 1 && strcmp(c->line.args[0], "-") != 0;
-    char *text = text_trim(is_typed               ? c->line.args[0]
-                           : isatty(STDIN_FILENO) ? ctl_ask_password(c, "Token: ")
-                                                  : ctl_read_line(c));
-    struct join_token token;
-
-    if (!join_token_decode(&c->arena, text_after(strstr(text, " join ") ?: "", " join ") ?: text, &token))
-        ctl_fail(CTL_BAD_ARGUMENTS,
-                 "that is not a complete join token; `orlopctl token create` on a member prints one");
-    if (!is_typed && !isatty(STDIN_FILENO) && isatty(STDERR_FILENO))
-        (void)!freopen("/dev/tty", "r", stdin); /* for the question */
-    return token;
-}
 
 static bool runs(struct setup *s, const char *name, const char *peer_url)
 {
@@ -132,8 +115,8 @@ struct standing {
 static struct standing learn_cluster(struct setup *s)
 {
     const bool is_member = s->old != NULL && strcmp(s->old->name, s->m.name) == 0 && !managed_is_dismissed(s->old);
-    const bool wants_token = s->c->line.arg_count == 1 || !is_member;
-    const struct join_token token = wants_token ? read_token(s->c) : (struct join_token){0};
+    const bool wants_token = !is_member || token_is_given(s->c);
+    const struct join_token token = wants_token ? token_read(s->c) : (struct join_token){0};
     bool is_barred;
 
     if (is_member && (!wants_token ||

@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "base/os/clock.h"
+#include "base/os/shell.h"
 #include "cmd/orlopctl/cluster/provision.h"
 #include "cmd/orlopctl/host/members.h"
 
@@ -18,6 +19,11 @@ const char *token_text(const struct managed *m, const char *secret)
     return join_token_encode(m->arena, &t);
 }
 
+const char *token_join_command(struct arena *a, const char *token, const char *orlopctl)
+{
+    return text_printf(a, "echo %s | %s join", token, shell_word(a, orlopctl));
+}
+
 static const char *token_create(struct ctl *c, struct managed *m, int64_t ttl_s)
 {
     const char *secret = issue_secret(&c->arena, JOIN_SECRET_BYTES);
@@ -30,11 +36,13 @@ static const char *token_create(struct ctl *c, struct managed *m, int64_t ttl_s)
 void ctl_token_create(struct ctl *c)
 {
     const int64_t ttl_s = line_ms(&c->line, "ttl") / 1000;
+    const char *token;
 
     local_expect_arguments(c, 0, 0);
     if (ttl_s < 1)
         ctl_fail(CTL_BAD_ARGUMENTS, "--ttl must be at least 1s");
-    printf("%s%s\n", c->at_terminal ? "orlopctl join " : "", token_create(c, local_load(c), ttl_s));
+    token = token_create(c, local_load(c), ttl_s);
+    puts(c->at_terminal ? token_join_command(&c->arena, token, "orlopctl") : token);
     if (c->at_terminal)
         puts("With the tarball, run it as ./orlopctl in the unpacked directory.");
 }

@@ -102,7 +102,7 @@ struct managed *local_load(struct ctl *c)
     if (!local_is_member(c))
         ctl_fail(CTL_ERROR,
                  "%s has no cluster: run this on a server that `orlopctl init` or `join` has set up. If this one was, "
-                 "run `orlopctl join TOKEN`, or `orlopctl init --recover FILE` if no other server has the data",
+                 "run `echo TOKEN | orlopctl join`, or `orlopctl init --recover FILE` if no other server has the data",
                  dir);
     why = managed_load(&c->arena, dir, &overrides, m);
     if (why != NULL)
@@ -188,9 +188,9 @@ bool local_is_dialled(struct ctl *c)
 /* Without the flags that belong to this host or its backup. */
 static const char *restore_words(struct ctl *c)
 {
-    static const char *const kept[] = {"whole-cluster", "namespace",    "crd",         "etcd-prefix",
-                                       "prefix",        "from-key",     "rev",         "time",
-                                       "overwrite",     "only-missing", "skip-leased", "keep-leased", "dry-run"};
+    static const char *const kept[] = {"whole-cluster", "namespace",   "crd",    "etcd-prefix", "prefix",
+                                       "from-key",      "rev",         "time",   "overwrite",   "only-missing",
+                                       "skip-leased",   "keep-leased", "dry-run"};
     struct buf words = {0};
 
     for (size_t i = 0; i < ARRAY_LEN(kept); i++)

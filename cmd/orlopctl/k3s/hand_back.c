@@ -119,7 +119,7 @@ static const char *reset_command(const struct setup *s, const struct k3s *k)
     const char *dir = variables_get(&k->settings, "data-dir");
 
     return text_printf(
-        a, "k3s server --cluster-reset --cluster-reset-restore-path=%s --token=\"$(cat %s)\" --etcd-s3=false%s",
+        a, "k3s server --cluster-reset --cluster-reset-restore-path=%s --token-file=%s --etcd-s3=false%s",
         shell_word(a, hand_back_path(s, k, "/snapshot.db")), shell_word(a, hand_back_path(s, k, "/token")),
         *dir == '\0' ? "" : text_printf(a, " --data-dir=%s", shell_word(a, dir)));
 }

@@ -91,6 +91,16 @@ static void append_time(struct buf *out, const char *name, struct bytes time)
         jsonl_text(out, name, text);
 }
 
+/* `kubectl apply` and kapp keep the whole object in an annotation, with a Secret's data. It is no metadata, and later
+ * changes of the object leave it outdated. */
+static bool is_applied_copy(struct bytes entry)
+{
+    const struct bytes name = kubernetes_field(entry, 1);
+
+    return bytes_eq(name, BYTES_LIT("kubectl.kubernetes.io/last-applied-configuration")) ||
+           bytes_eq(name, BYTES_LIT("kapp.k14s.io/original"));
+}
+
 /* All fields with this number: map entries, or strings. */
 static void append_all(struct buf *out, const char *name, struct bytes meta, uint64_t number, bool is_map)
 {
@@ -99,7 +109,7 @@ static void append_all(struct buf *out, const char *name, struct bytes meta, uin
     size_t count = 0;
 
     while (meta.len > 0 && wire_read_field(&meta, &f, &why) == OK) {
-        if (f.number != number || f.kind != WIRE_BYTES)
+        if (f.number != number || f.kind != WIRE_BYTES || (is_map && is_applied_copy(f.bytes)))
             continue;
         if (count++ == 0)
             (is_map ? json_begin_object : json_begin_array)(out, name);

@@ -57,7 +57,7 @@ auth:
   # After each installation and upgrade, a Job gives the user root this password, and enables authentication. It needs TLS.
   # Removing the value does not disable authentication. To change the password, change the Secret and run `helm upgrade`.
   # With requireClientCert=false, run `orlopctl user passwd root` before that, and restart the pods afterwards.
-  # Create it with `kubectl create secret generic NAME --from-literal=password=...`: a file's final newline would count.
+  # Create it with `printf %s PASSWORD | kubectl create secret generic NAME --from-file=password=/dev/stdin`: a final newline would count.
   rootPasswordSecret: ""
   rootPasswordKey: password
 

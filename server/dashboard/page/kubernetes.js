@@ -45,9 +45,12 @@ function list(message, number, convert = string) {
   return items.length === 0 ? undefined : items;
 }
 
+// These annotations hold the whole object as it was once applied, with a Secret's data.
+const APPLIED_COPIES = ["kubectl.kubernetes.io/last-applied-configuration", "kapp.k14s.io/original"];
+
 function map(message, number) {
   const entries = list(message, number, (entry) => [string(part(entry, 1)), string(part(entry, 2))]);
-  return entries && Object.fromEntries(entries);
+  return entries && Object.fromEntries(entries.filter(([name]) => !APPLIED_COPIES.includes(name)));
 }
 
 const META = [[1, "name", text], [2, "generateName", text], [3, "namespace", text], [5, "uid", text], [7, "generation", integer], [8, "creationTimestamp", time],

@@ -99,7 +99,7 @@ def remedies(site, found):
     best = max(site.hosts, key=lambda h: (views[h] is not None, h in site.successors, h not in site.clones, len(views[h] or ()),
                                           h.runs(), has_data(h)))
     outside = [h for h in site.hosts if h is not best and (views[h] is None or views[h] != views[best])]
-    two_clusters = any(advises(problems, "orlopctl join TOKEN", "two clusters") for problems in found.values())
+    two_clusters = any(advises(problems, "echo TOKEN | orlopctl join", "two clusters") for problems in found.values())
     for host in outside:
         is_spare = any(h is not host and h.name == host.name and views[h] and h not in outside for h in site.hosts)
         if is_spare and (advises(found[host], "orlopctl leave --force") or views[host] or not host.files.exists()):
@@ -107,7 +107,7 @@ def remedies(site, found):
     for host in site.hosts:
         if advises(found[host], "systemctl start orlop") and host.exit_status() == 0:
             yield f"start {host}", host.boot
-    lost = [h for h in outside if advises(found[h], "orlopctl join TOKEN") or two_clusters or views[h]]
+    lost = [h for h in outside if advises(found[h], "echo TOKEN | orlopctl join") or two_clusters or views[h]]
     if lost and (views[best] or any("new address" in f["what"] for problems in found.values() for f in problems)):
         yield f"join {lost} to {best}, {len(views[best] or ())}", lambda: [rejoin(site, host, best) for host in lost]
     for _, _, name, address, _ in views[best] or ():

@@ -17,7 +17,7 @@ def follow(host, finding, start, *flags, **placeholders):
 
 def join(new, through, finding):
     token = follow(through, finding, "orlopctl token create").strip()
-    return new.set_up(*advised(finding, "orlopctl join", TOKEN=token)[1:]).start()
+    return new.set_up(*advised(finding, "echo TOKEN | orlopctl join", TOKEN=token)[4:], stdin=token).start()
 
 
 @test

@@ -32,7 +32,7 @@ def etcd_gets_todays_data_without_authentication():
     host.ctl("user", "add", "root", "--no-password")
     host.ctl("auth", "enable")
     before = json.loads(host.ctl("get", "/", "--prefix", "-w", "json"))
-    snapshot, token = re.search(r'restore-path=(\S+) --token="\$\(cat (\S+)\)"', host.ctl(*HAND_BACK)).groups()
+    snapshot, token = re.search(r'restore-path=(\S+) --token-file=(\S+)', host.ctl(*HAND_BACK)).groups()
     after = json.loads(etcdctl(etcd_on(snapshot), "get", "/", "--prefix", "-w", "json"))
     expect_equal(after["kvs"], before["kvs"], "the keys")
     expect(after["header"]["revision"] >= before["header"]["revision"], "the revision went back")

@@ -25,11 +25,38 @@ def three_commands_give_k3s_a_secure_cluster():
     expect(any("loss of all servers" in text for text in c.findings()), c.findings())
     release = a.sh(f"{a.build}/orlopctl --version").split()[2]
     expect(f"; orlop {release};" in a.attempt("doctor").stdout, f"doctor does not name the release {release}")
-    expect(f"  {a.build}/orlopctl join " in a.said, f"the join command lacks the program's path: {a.said}")
+    expect(f"  echo {token_in(a.said)} | {a.build}/orlopctl join\n" in a.said, f"the join command lacks the program's path: {a.said}")
     for host, words in (a, ["init", "--k3s"]), (b, ["join", token_in(a.said)]), (c, ["join"]):
         expect("keeps its data" in host.set_up(*words).said, host.said)
     expect_equal(a.k3s_settings()["datastore-endpoint"].count("https"), 3, "k3s's endpoints after a repeated init")
     expect_equal(b.value("k"), "v", "the value")
+
+
+@test
+def the_printed_command_pipes_the_token_and_asks_on_the_terminal() -> None:
+    (a,), b = cluster(1), Host("b")
+    created = a.terminal(shlex.join([f"{a.build}/orlopctl", *a.ctl_flags, "token", "create"]))
+    created.wait_exit()
+    token = token_in(created.text())
+    expect(f"echo {token} | orlopctl join\n" in created.text(), created.text())
+    join = shlex.join([f"{b.build}/orlopctl", *b.ctl_flags, "join", f"--name={b.name}", f"--address={b.address}"])
+    terminal = b.terminal(f"printf '%s\\r\\nn\\n' {token} | {join}")  # the second line is no answer
+    terminal.wait_for("[y/N]")
+    terminal.type("y\n")
+    expect_equal(terminal.wait_exit(), 0, f"the exit status after {terminal.text()}")
+    a.as_k3s("put", "k", "v")
+    expect_equal(b.start().value("k"), "v", "the value")
+
+
+@test
+def a_member_reads_a_piped_token_and_no_other_input() -> None:
+    (a,), (other,) = cluster(1), cluster(1)
+    join = shlex.join([f"{a.build}/orlopctl", *a.ctl_flags, "join", *a.identity()])
+    a.write("/token", other.token())
+    for script in f"echo {other.token()} | {join}", f"{join} <{a.root}/token":
+        done = a.attempt_sh(script)
+        expect("member of another cluster" in done.stderr, f"{script}: {done}")
+    expect(a.sh(f"echo rest of a script | {{ {join}; cat; }}").endswith("\nrest of a script\n"), "the input was consumed")
 
 
 @test

@@ -99,11 +99,11 @@ COMMANDS = {
     "orlopctl join --address ADDRESS": {
         "address_lost advertised_url join_waits": "no test takes the address from a member that keeps running"},
     "orlopctl join --k3s=false": {"k3s_agent": (MANAGED + "k3s_agents.py", "an_agent_gets_rid_of_the_settings_for_a_server")},
-    "orlopctl join TOKEN": REJOIN | {
+    "echo TOKEN | orlopctl join": REJOIN | {
         "recovery_refused": AS_IN_ANY_STATE,
         "not_running": GIVES_UP,
         "migration_waits": (MANAGED + "existing_k3s.py", "the_newest_server_of_an_embedded_etcd_is_imported")},
-    "orlopctl join TOKEN --replace NAME": {"member_down": DEAD_SERVER},
+    "echo TOKEN | orlopctl join --replace NAME": {"member_down": DEAD_SERVER},
     "orlopctl leave --force": {
         "not_running": GIVES_UP,
         "host_is_copy": (MANAGED + "successors.py", "a_stopped_clone_changes_no_setting_and_is_no_second_cluster"),

@@ -85,6 +85,21 @@ def a_kubernetes_object_is_marked_as_metadata_only():
 
 
 @test
+def the_metadata_of_a_secret_lacks_the_copy_that_kubectl_applied() -> None:
+    def field(number: int, data: bytes) -> bytes:
+        return bytes([number << 3 | 2, len(data)]) + data
+
+    annotations = {b"kubectl.kubernetes.io/last-applied-configuration": b'{"password":"hush"}', b"owner": b"shop"}
+    metadata = b"".join(field(12, field(1, name) + field(2, value)) for name, value in annotations.items())
+    member = Member().start()
+    member.put("secret", b"k8s\0" + field(1, field(1, b"v1") + field(2, b"Secret")) + field(2, field(1, metadata)))
+    terminal = typed(member, "get", "secret")
+    terminal.wait_exit()
+    has(terminal.text(), '"annotations":{"owner":"shop"}')
+    lacks(terminal.text(), "hush")
+
+
+@test
 def q_quits_top_and_restores_the_terminal():
     for depth, heading in (2, "WRITES/s"), (0, "CHANGES/s"):
         terminal = typed(Member(f"--usage-prefix-depth={depth}").start(), "top", "--interval=100ms")

@@ -45,7 +45,7 @@ def bootstrap_key(token: str) -> str:
 
 
 def token_in(output: str) -> str:
-    return re.findall(r"orlopctl join (orlop1\S+)", output)[0]
+    return re.findall(r"orlop1:\S+", output)[0]
 
 
 class Host:

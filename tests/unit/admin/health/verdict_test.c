@@ -458,7 +458,7 @@ Test(verdict, findings_have_their_figures_and_the_commands_of_their_member)
     expect_first(&f, "p99", "docs/operate/settings.md#move-the-data");
     set_up(&f, "uud");
     f.in.installation.kind = INSTALLED_BY_INIT;
-    expect_first(&f, "unreachable", "`orlopctl join TOKEN --replace m3`");
+    expect_first(&f, "unreachable", "`echo TOKEN | orlopctl join --replace m3`");
 }
 
 Test(verdict, a_corrupt_member_is_replaced_only_if_the_others_keep_a_quorum)
