@@ -376,11 +376,15 @@ static err_t find_route(struct utl *u, struct backup_target *t, struct backup_go
 static void print_next_step(const char *file, const struct backup_job *j, bool is_for_etcd)
 {
     const int64_t bump = backup_job_bump(j);
+    char flags[64] = "";
 
+    /* orloputl's default also rises to the clock, which an explicit bump turns off. */
+    if (is_for_etcd || bump != BACKUP_BUMP)
+        snprintf(flags, sizeof flags, " --bump-revision %" PRId64 "%s", bump, is_for_etcd ? " --mark-compacted" : "");
     printf("Next, run this on each member, with its own DIR, NAME and PEER-URL, and a token that no cluster has used:\n"
            "  %s snapshot restore %s --data-dir DIR --name NAME --initial-advertise-peer-urls PEER-URL "
-           "--initial-cluster NAME=PEER-URL,... --initial-cluster-token TOKEN --bump-revision %" PRId64 "%s\n",
-           is_for_etcd ? "etcdutl" : "orloputl", file, bump, is_for_etcd ? " --mark-compacted" : "");
+           "--initial-cluster NAME=PEER-URL,... --initial-cluster-token TOKEN%s\n",
+           is_for_etcd ? "etcdutl" : "orloputl", file, flags);
     if (bump != BACKUP_BUMP)
         fprintf(stderr,
                 "Warning: a cluster in this target reached revision %" PRIu64 ". Pass --bump-revision %" PRId64
@@ -532,21 +536,6 @@ static err_t run_on_route(struct utl *u, struct backup_job *j, utl_backup_work *
     }
 }
 
-/* The time of an accident, copied from a log, names the second in which it happened. */
-static void warn_of_whole_second(const struct backup_job *j)
-{
-    const struct backup_goal *g = &j->goal;
-    char start[32];
-
-    if (!backup_goal_is_time(g) || g->unix_from_ms == g->unix_ms || j->unix_ms < g->unix_from_ms)
-        return;
-    backup_time_text(g->unix_from_ms, start);
-    fprintf(stderr,
-            "Warning: the restored state includes the writes of the whole second %s. For the state before them, pass "
-            "--time %.*s.000Z\n",
-            start, (int)strlen(start) - 1, start);
-}
-
 err_t utl_backup_at_point(struct utl *u, struct backup_job *j, const char *what, utl_backup_work *work, void *ctx)
 {
     err_t err = utl_backup_goal(u, &j->goal);
@@ -561,8 +550,6 @@ err_t utl_backup_at_point(struct utl *u, struct backup_job *j, const char *what,
     if (err == OK)
         err = run_on_route(u, j, work, ctx);
     task_progress_end(&u->task);
-    if (err == OK)
-        warn_of_whole_second(j);
     backup_route_deinit(&j->route);
     utl_backup_close(j->target);
     return err;

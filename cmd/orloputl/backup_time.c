@@ -4,7 +4,7 @@
 #include "cmd/orloputl/backup.h"
 
 /* The state of this very moment is on its way into the backup: whoever asks for it gets the newest
- * that has arrived. */
+ * that has arrived. A whole second means its first instant, so that a time never includes a later write. */
 static err_t read_time(struct utl *u, struct backup_goal *out)
 {
     const uint64_t now_ms = clock_unix_ms();
@@ -15,9 +15,8 @@ static err_t read_time(struct utl *u, struct backup_goal *out)
         return utl_misused(u, "--time: %s", why);
     if (at.from_ms == 0)
         return utl_misused(u, "--time must be after 1970-01-01T00:00:00Z");
-    out->newest = at.to_ms == now_ms;
-    out->unix_ms = out->newest ? 0 : at.to_ms;
-    out->unix_from_ms = out->newest ? 0 : at.from_ms;
+    out->newest = at.from_ms == now_ms;
+    out->unix_ms = out->newest ? 0 : at.from_ms;
     return OK;
 }
 

@@ -232,7 +232,7 @@ static bool is_resolved(const struct crossing *c)
 static err_t judge(const struct scan *s, uint64_t now_unix_ms, struct backup_goal *g, char *report, size_t report_size)
 {
     const struct crossing *c = trusted_crossing(s, now_unix_ms);
-    const bool at_mark = c != NULL && c->before.unix_ms >= (g->unix_from_ms != 0 ? g->unix_from_ms : g->unix_ms);
+    const bool at_mark = c != NULL && c->before.unix_ms >= g->unix_ms;
     char when[32], from[32], to[32];
 
     if (s->tight_count + s->loose_count == 0 && !s->stepped)
@@ -306,12 +306,12 @@ static err_t scan_history(struct scan *s, struct backup_target *t, const struct 
 err_t backup_point_find(struct backup_target *t, const struct backup_catalog *c, uint64_t now_unix_ms,
                         struct backup_goal *g, char *report, size_t report_size)
 {
-    const uint64_t from_ms = g->unix_from_ms != 0 ? g->unix_from_ms : g->unix_ms;
     struct scan s;
     err_t err = scan_history(&s, t, c, g, report, report_size);
 
     if (s.last.unix_ms != 0 && s.last.unix_ms <= g->unix_ms)
-        add_crossing(&s, &(struct backup_mark){s.last.unix_ms, UINT64_MAX, s.last.revision}, s.last.unix_ms >= from_ms);
+        add_crossing(&s, &(struct backup_mark){s.last.unix_ms, UINT64_MAX, s.last.revision},
+                     s.last.unix_ms == g->unix_ms);
     if (err == OK)
         err = judge(&s, now_unix_ms, g, report, report_size);
     if (err == OK)
@@ -322,7 +322,6 @@ err_t backup_point_find(struct backup_target *t, const struct backup_catalog *c,
 /* Whether the history of g->writer covers the time by its names, other than by a clock that jumped over it and back. */
 static bool may_cover(struct backup_target *t, const struct backup_catalog *c, const struct backup_goal *g)
 {
-    const uint64_t from_ms = g->unix_from_ms != 0 ? g->unix_from_ms : g->unix_ms;
     struct backup_route route;
     struct scan s;
     char report[256];
@@ -331,7 +330,7 @@ static bool may_cover(struct backup_target *t, const struct backup_catalog *c, c
         return false;
     backup_route_deinit(&route);
     return scan_history(&s, t, c, g, report, sizeof report) != OK || s.tight_count > 0 || !s.stepped ||
-           s.last.unix_ms >= from_ms;
+           s.last.unix_ms >= g->unix_ms;
 }
 
 uint64_t backup_point_history(struct backup_target *t, const struct backup_catalog *c, const struct backup_goal *g)

@@ -120,14 +120,13 @@ static uint64_t known_until(const struct backup_catalog *c, const struct backup_
 static bool find_in(const struct backup_catalog *c, const struct backup_history *h, const struct backup_goal *g,
                     struct backup_route *out)
 {
-    const uint64_t from_ms = g->unix_from_ms != 0 ? g->unix_from_ms : g->unix_ms;
     const bool by_names = backup_goal_is_time(g) && !has_point(g);
     struct backup_goal older = *g;
     const struct backup_object *copy;
 
     while ((copy = copy_before(c, h, &older)) != NULL) {
         backup_route_from(c, h, copy, g, out);
-        if (g->revision != 0 || has_point(g) ? reaches(g, out) : from_ms <= known_until(c, h, out))
+        if (g->revision != 0 || has_point(g) ? reaches(g, out) : g->unix_ms <= known_until(c, h, out))
             return true;
         backup_route_deinit(out);
         if (!by_names || copy->last == 0)
@@ -232,6 +231,13 @@ static void tell(struct report *r, const char *format, ...)
         r->len = r->len + (size_t)len < r->size ? r->len + (size_t)len : r->size - 1;
 }
 
+uint64_t backup_range_first_second(const struct backup_range *r)
+{
+    const uint64_t rounded_up = (r->from_unix_ms + 999) / 1000 * 1000;
+
+    return rounded_up <= r->unix_ms ? rounded_up : r->from_unix_ms;
+}
+
 /* The newest of them, oldest first. */
 static void tell_ranges(struct report *r, const struct backup_ranges *all)
 {
@@ -242,7 +248,7 @@ static void tell_ranges(struct report *r, const struct backup_ranges *all)
         const struct backup_range *g = &all->ranges[i];
         const size_t before = r->len;
 
-        backup_time_text(g->from_unix_ms, from);
+        backup_time_text(backup_range_first_second(g), from);
         backup_time_text(g->unix_ms, to);
         tell(r, "%s revision %" PRIu64 " to %" PRIu64 " (%s to %s)", i == first ? "" : ",", g->from_revision,
              g->revision, from, to);
@@ -301,7 +307,7 @@ static err_t tell_missing(struct report *r, const struct backup_catalog *c, cons
         early = g->revision != 0 ? (uint64_t)g->revision < only->from_revision : g->unix_ms < only->from_unix_ms;
         if (!early && backup_range_ends_at_gap(c, only, r->text, r->size))
             return ERR_NOT_FOUND;
-        backup_time_text(early ? only->from_unix_ms : only->unix_ms, when);
+        backup_time_text(early ? backup_range_first_second(only) : only->unix_ms, when);
         tell(r, "the backup %s at revision %" PRIu64 ", %s%s", early ? "begins" : "ends",
              early ? only->from_revision : only->revision, when,
              early ? "" : ": request that revision, or --time now for the newest state");

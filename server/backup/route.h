@@ -23,9 +23,8 @@ struct backup_goal { /* without revision, unix_ms and newest: the newest state *
     int64_t revision; /* 0: not by revision */
     /* the last state known at or before it; beside a revision: in the history of that time */
     uint64_t unix_ms;
-    uint64_t unix_from_ms; /* a history that reaches this far will do; 0: as far as unix_ms */
-    bool newest;           /* in the history of backup_descent_latest() */
-    uint64_t now_unix_ms;  /* a history that ends after it had a wrong clock; 0: not known */
+    bool newest;          /* in the history of backup_descent_latest() */
+    uint64_t now_unix_ms; /* a history that ends after it had a wrong clock; 0: not known */
     /* only base backups before this entry, because later ones are corrupt; 0: any */
     uint64_t copies_before;
     struct backup_point point; /* of unix_ms; without it the route to a time only tells the history */
@@ -64,6 +63,8 @@ struct backup_range {
     size_t copies;
     uint64_t last; /* its last entry */
 };
+/* Its beginning as it is shown, in Unix milliseconds: the first whole second that can be restored, if there is one. */
+uint64_t backup_range_first_second(const struct backup_range *r);
 struct backup_ranges { /* each history by itself, oldest first */
     struct backup_range *ranges;
     size_t count;

@@ -112,23 +112,19 @@ def an_outlived_history_stops_competing_and_keeps_its_beginning():
 
 
 @test
-def a_time_without_a_fraction_comes_with_advice_that_leaves_its_second_out():
+def a_time_without_a_fraction_leaves_its_second_out():
     target = f"file://{folder()}"
     member = Member(f"--backup-target={target}").start()
     wait_backed_up(target, member.put("k", "VALUE-0"))
     moment()
-    member.put("k", "VALUE-1")
     second = int(time.time())
+    member.put("k", "VALUE-1")
     moment()
     wait_backed_up(target, member.put("k", "VALUE-2"))
-    # The write was in this second, unless the second began between the write and the reading of the clock.
-    for candidate in second - 1, second:
-        done, data = restore(target, f"--time=@{candidate}")
-        if b"VALUE-1" in data:
-            break
-    advice = re.search(r"pass --time (\S+)", done.stderr)
-    expect(advice is not None, f"a warning: {done}")
-    expect_value(target, f"--time={advice[1]}", value=b"VALUE-0")
+    expect_value(target, f"--time=@{second}", value=b"VALUE-0")
+    listed, = backup_ranges(target)
+    for end in "from", "to":
+        expect_equal(restore(target, f"--time={listed[end]}")[0].returncode, 0, f"the status of a restore to the listed {end}")
 
 
 @test

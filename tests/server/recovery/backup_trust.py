@@ -207,7 +207,7 @@ def now_is_not_an_empty_history_and_a_second_restore_skips_the_first():
     seen = 0
     for _ in range(2):
         advice = run(ORLOPUTL, "backup", "restore", path, f"--target={target}", f"--revision={wanted}")
-        restore_member(member, path, *re.search(r"--bump-revision \d+", advice)[0].split())
+        restore_member(member, path, *re.findall(r"(--bump-revision) (\d+)", advice)[0] if seen else ())
         expect(member.start().revision() > seen, f"revision {seen} is used again")
         seen = member.put("k", "seen")
         wait_backed_up(target, seen)
