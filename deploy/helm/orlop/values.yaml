@@ -97,7 +97,9 @@ antiAffinity: preferred
 affinity: {}  # a podAntiAffinity here replaces antiAffinity
 nodeSelector: {}
 tolerations: []
-topologySpreadConstraints: []  # labelSelector defaults to the members
+# A new release spreads its members over the nodes, unless Helm sees fewer than three: a member waits rather than share a
+# node. An entry for kubernetes.io/hostname replaces that rule. labelSelector defaults to the members.
+topologySpreadConstraints: []
 priorityClassName: ""
 serviceAccountName: ""
 podLabels: {}  # also for the pods of Jobs

@@ -28,6 +28,7 @@ helm -n {{ .Release.Namespace }} upgrade {{ .Release.Name }} CHART --reuse-value
 orlop/members: {{ quote .Values.replicas }}
 orlop/identity: {{ include "orlop.identity" . | quote }}
 orlop/auto-compaction-at-quota: {{ include "orlop.compactsAtQuota" . | quote }}
+orlop/spread: {{ include "orlop.spreads" . | quote }}
 orlop/storage: {{ include "orlop.storage" . | quote }}
 {{- end }}
 
@@ -36,7 +37,7 @@ orlop/storage: {{ include "orlop.storage" . | quote }}
 {{- define "orlop.running" -}}
 {{- $name := include "orlop.name" . -}}
 {{- $holder := lookup "apps/v1" "StatefulSet" .Release.Namespace $name | default (lookup "v1" "Service" .Release.Namespace (printf "%s-peers" $name)) -}}
-{{- pick (dig "metadata" "annotations" dict $holder) "orlop/members" "orlop/identity" "orlop/auto-compaction-at-quota" "orlop/storage" | toJson -}}
+{{- pick (dig "metadata" "annotations" dict $holder) "orlop/members" "orlop/identity" "orlop/auto-compaction-at-quota" "orlop/spread" "orlop/storage" | toJson -}}
 {{- end }}
 
 {{- define "orlop.labels" -}}
@@ -187,6 +188,34 @@ tls.enabled={{ .Values.tls.enabled }} clusterDomain={{ .Values.clusterDomain }} 
 {{- end -}}
 {{- end }}
 
+{{/* Whether one or two nodes take ordinary pods. Kubernetes' own taints pass. Listing nodes needs cluster-wide permissions, as scaleGuard does. */}}
+{{- define "orlop.hasFewNodes" -}}
+{{- $count := 0 -}}
+{{- if .Values.scaleGuard -}}
+{{- range (lookup "v1" "Node" "" "").items -}}
+{{- $takes := true -}}
+{{- range dig "spec" "taints" list . -}}
+{{- if and (ne .effect "PreferNoSchedule") (not (hasPrefix "node.kubernetes.io/" .key)) }}{{ $takes = false }}{{ end -}}
+{{- end -}}
+{{- if $takes }}{{ $count = add1 $count }}{{ end -}}
+{{- end -}}
+{{- end -}}
+{{- if and (gt $count 0) (lt $count 3) }}true{{ end -}}
+{{- end }}
+
+{{/* Whether the scheduler must spread the members. A member cannot leave the node of its local volume, so that rule would
+     keep it from restarting if it shares the node and another has no member. So it is decided once, before any volume
+     exists, and not while there are too few nodes. */}}
+{{- define "orlop.spreads" -}}
+{{- $running := include "orlop.running" . | fromJson -}}
+{{- if $running -}}
+{{- dig "orlop/spread" "false" $running -}}
+{{- else -}}
+{{- $claim := lookup "v1" "PersistentVolumeClaim" .Release.Namespace (printf "data-%s-0" (include "orlop.name" .)) -}}
+{{- and .Release.IsInstall (not $claim) (not (include "orlop.hasFewNodes" .)) -}}
+{{- end -}}
+{{- end }}
+
 {{/* Adds the members' selector to what the values say about their placement. */}}
 {{- define "orlop.placement" -}}
 {{- $members := dict "labelSelector" (dict "matchLabels" (include "orlop.selector" . | fromYaml)) -}}
@@ -196,6 +225,13 @@ tls.enabled={{ .Values.tls.enabled }} clusterDomain={{ .Values.clusterDomain }} 
 {{- $affinity := deepCopy (.Values.affinity | default dict) -}}
 {{- $_ := set $affinity "podAntiAffinity" ($affinity.podAntiAffinity | default $apart) -}}
 {{- $spread := deepCopy (.Values.topologySpreadConstraints | default list) -}}
+{{- $byNode := false -}}
+{{- range $spread }}{{ if eq .topologyKey "kubernetes.io/hostname" }}{{ $byNode = true }}{{ end }}{{ end -}}
+{{- if and (not $byNode) (eq (include "orlop.spreads" .) "true") -}}
+{{- /* As many as may fail. */ -}}
+{{- $skew := max 1 (div (sub .Values.replicas 1) 2) -}}
+{{- $spread = append $spread (dict "maxSkew" $skew "topologyKey" "kubernetes.io/hostname" "whenUnsatisfiable" "DoNotSchedule" "nodeTaintsPolicy" "Honor") -}}
+{{- end -}}
 {{- range $spread }}{{ $_ := set . "labelSelector" (.labelSelector | default $members.labelSelector) }}{{ end -}}
 affinity: {{ toJson $affinity }}
 topologySpreadConstraints: {{ toJson $spread }}
