@@ -176,6 +176,8 @@
     X(RECOVERY_BESIDE_QUORUM, "a recovery is planned although a quorum runs")                                          \
     X(RECOVERY_NOT_RECORDED, "the members that a recovery removed cannot rejoin with their data")                      \
     X(RECOVERY_WITHOUT_BUMP, "a recovery reuses the revisions that were lost")                                         \
+    X(RAISE_IGNORES_CLOCK, "data that goes back twice gets the same revisions twice")                                  \
+    X(RISE_IS_RECOVERY, "the rise to the clock is recorded as a recovery")                                             \
     X(RESTORE_ANY_POINT, "members form a cluster although they would restore different points")                        \
     X(RESTORE_FALLS_BACK, "a member that cannot read its backup target proposes an empty cluster")                     \
     X(DIVERGED_MEMBER_EXITS, "a member whose log has diverged exits instead of rejoining")                             \

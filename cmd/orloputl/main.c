@@ -20,7 +20,7 @@ static const struct flag common_flags[] = {
 };
 #define RESTORE_FLAGS                                                                                                  \
     {"raise-to-time", 0, FLAG_TEXT, NULL,                                                                              \
-     "raise the revision to this time in microseconds, above any earlier restore"},                                    \
+     "raise the revision to this time; default: now, for one member without --bump-revision"},                         \
     {                                                                                                                  \
         "drop-leases", 0, FLAG_SWITCH, NULL,                                                                           \
             "leave out all leases and their keys, such as locks; give it on every member"                              \
@@ -230,7 +230,7 @@ static const struct command commands[] = {
      "The member starts a new cluster. For several members, run it once for each, with the same FILE,\n"
      "--initial-cluster and --initial-cluster-token. The revision is raised so that clients cannot mistake new\n"
      "revisions for old ones. With --skip-hash-check, FILE may be member/snap/db from an etcd data directory.\n"
-     "If this data was restored before, add --raise-to-time now, or the same current time on every member.\n"
+     "If this data was restored before, give several members the same current time as --raise-to-time.\n"
      "Only orlop can start on the result. For etcd, convert it with `orloputl export --directory`.\n" ABOUT_ZIP},
     {"snapshot index",
      "SOURCE",

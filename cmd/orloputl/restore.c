@@ -44,7 +44,7 @@ static err_t restore(struct utl *u, const char *file, const struct bootstrap *b,
                                         .references = allows_format_2(u, b),
                                         .new_cluster = b,
                                         .bump_revision = line_int(&u->line, "bump-revision"),
-                                        .revision_min = flags->revision_min,
+                                        .raise_unix_ms = flags->raise_unix_ms,
                                         .drop_leases = flags->drop_leases};
     struct etcd_db_summary s;
     err_t err = new_member_begin(&u->task, data_dir, line_text(&u->line, "wal-dir"), DIR_RESTORE, &m);

@@ -145,7 +145,8 @@ struct replay {
     int64_t lease_min_ttl; /* of the applier */
     uint64_t applied, last;
     int64_t revision;
-    int64_t bumped_from; /* the revision before the last bump */
+    int64_t bumped_from; /* the revision before the last run of bumps */
+    uint64_t bump_index; /* of the last bump */
     bool dated;          /* the time of the goal's revision is known */
     struct raft_entry batch[BATCH_ENTRIES];
     size_t count;
@@ -184,8 +185,10 @@ static err_t replay_entry(struct replay *p, const struct raft_log_entry *e)
         return fail(p->restore, ERR_CORRUPT, "log entry %" PRIu64 " is missing from the backup", p->applied + 1);
     if (is_bump && (err = apply_batch(p)) != OK)
         return err;
-    if (is_bump)
+    if (is_bump && (p->bump_index == 0 || p->bump_index != p->applied))
         p->bumped_from = p->revision;
+    if (is_bump)
+        p->bump_index = e->index;
     p->batch[p->count++] =
         (struct raft_entry){.term = e->term, .index = e->index, .type = (enum raft_entry_type)e->type, .data = e->data};
     p->applied = e->index;
@@ -310,9 +313,9 @@ static err_t check_goal_reached(const struct replay *p)
     if (p->revision < goal)
         return fail(p->restore, ERR_NOT_FOUND, "the backup ends at revision %" PRId64, p->revision);
     return fail(p->restore, ERR_NOT_FOUND,
-                "revision %" PRId64 " is not in the backup: a recovery raised the revision from %" PRId64 " to %" PRId64
-                ". Pass --revision %" PRId64 " for the last state before it",
-                goal, p->bumped_from, p->revision, p->bumped_from);
+                "revision %" PRId64 " is not in the backup: a recovery or a boot skipped it. Pass --revision %" PRId64
+                " for the last state before that",
+                goal, p->bumped_from);
 }
 
 static err_t replay_logs(struct backup_restore *r, struct replay *p)

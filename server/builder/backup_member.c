@@ -3,6 +3,7 @@
 #include <limits.h>
 
 #include "base/digest.h"
+#include "server/apply/revision_raise.h"
 #include "server/builder/db_file.h"
 #include "server/builder/first_state.h"
 #include "server/builder/stored_member.h"
@@ -178,9 +179,7 @@ static err_t choose_bump(struct task *task, struct backup_job *j)
 {
     if (j->bump == BACKUP_BUMP_AUTO)
         j->bump = backup_job_bump(j);
-    if (j->bump < j->flags.revision_min - j->revision)
-        j->bump = j->flags.revision_min - j->revision;
-    return j->bump <= INT64_MAX - j->revision
+    return revision_raise_restored(j->revision, j->bump, j->flags.raise_unix_ms, &j->bump) == OK
                ? OK
                : task_fail(task, ERR_CONFIG, "the revision cannot be raised by %lld", (long long)j->bump);
 }

@@ -23,7 +23,7 @@ struct new_member { /* zeroed: none */
 };
 
 struct restore_flags { /* as in struct etcd_db_load_options */
-    int64_t revision_min;
+    uint64_t raise_unix_ms;
     bool drop_leases;
 };
 

@@ -104,6 +104,7 @@ static err_t boot(struct task *task, struct stored_member *s, bool is_forced, co
                              .snap_dir = DIR_SNAP_PATH,
                              .force_new_cluster = is_forced,
                              .recovery = recovery,
+                             .unix_ms = clock_unix_ms(),
                              .catch_up = true,
                              .raft = {.seed = 1, .heartbeat_ms = 100, .election_ms = 1000},
                              .quota_bytes = INT64_MAX,

@@ -155,6 +155,7 @@ static struct boot_options with_flags(struct boot_options o, const struct config
     o.space = s->space;
     o.files = (struct stage_files){check_files, s->dir};
     o.now_ns = clock_monotonic_ns;
+    o.unix_ms = clock_unix_ms();
     return o;
 }
 

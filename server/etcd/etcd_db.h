@@ -77,7 +77,7 @@ struct etcd_db_load_options {
     /* > 0: revisions go on this much further, and everything before is compacted (etcdutl's --bump-revision with
      * --mark-compacted): watchers and caches of the old cluster notice that they must begin anew. */
     int64_t bump_revision;
-    int64_t revision_min;    /* with a bump: it grows until the revision is at least this */
+    uint64_t raise_unix_ms;  /* with a bump: the revision then rises to this time (revision_raise.h); 0: it does not */
     bool drop_leases;        /* with a bump: the result is as if every lease had been revoked first */
     uint64_t source_cluster; /* with new_cluster: the cluster that the file is of, for kv_origin.h; 0: not known */
 };

@@ -10,6 +10,7 @@
 #include "base/mem.h"
 #include "base/version.h"
 #include "server/apply/member_json.h"
+#include "server/apply/revision_raise.h"
 #include "server/etcd/bbolt.h"
 #include "server/etcd/etcd_db.h"
 #include "storage/kv/kv_origin.h"
@@ -433,9 +434,9 @@ static err_t bump(struct etcd_db_loader *l)
     struct kv_load_position *p = &l->position;
     err_t err;
 
-    l->summary.bump = max_of(l->o.bump_revision, l->o.revision_min - p->revision);
-    if (__builtin_add_overflow(p->revision, l->summary.bump, &p->revision))
+    if (revision_raise_restored(p->revision, l->o.bump_revision, l->o.raise_unix_ms, &l->summary.bump) != OK)
         return refuse(l, ERR_CONFIG, "its revision cannot be raised by %lld", (long long)l->o.bump_revision);
+    p->revision += l->summary.bump;
     p->compact_rev = p->revision;
     err = l->leased != NULL ? delete_leased_keys(l) : OK;
     if (err == OK && kv_load_revision(l->load) < p->revision)

@@ -287,7 +287,7 @@ static void open_stage(const struct boot_options *o, struct booted *b, struct ra
 static err_t open_caught_up(const struct boot_options *o, struct booted *b, struct raft_log *log,
                             struct raft_log_recovered *rec, struct applier **applier, char *report, size_t size)
 {
-    const struct catch_up c = {log, rec, *applier, b->member_id, b->first->applied_index, b->store};
+    const struct catch_up c = {log, rec, *applier, b->member_id, b->first->applied_index, b->store, o->unix_ms};
     err_t err = is_forced(o) ? catch_up_alone(&c, o->recovery, report, size) : catch_up(&c, report, size);
 
     if (err == OK && is_forced(o) && (o->recovery == NULL || !o->recovery->is_automatic))

@@ -53,6 +53,7 @@ struct boot_options {
     /* for any other one */
     bool force_new_cluster;
     const struct recovery *recovery; /* forces a new cluster too, for `recover` (catch_up.h); or NULL */
+    uint64_t unix_ms;                /* a recovery raises the revision to this time */
     /* apply what is committed before anything else, not as the member runs: for tools, which never
      * let it run */
     bool catch_up;

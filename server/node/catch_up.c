@@ -7,10 +7,13 @@
 #include "base/mutant.h"
 #include "server/apply/bootstrap.h"
 #include "server/apply/request.h"
+#include "server/apply/revision_raise.h"
+#include "server/apply/revision_times.h"
 
 enum {
     APPLY_ENTRIES_MAX = 1000, /* in one batch */
     BUMPS_MAX = 1000,
+    RISES_MAX = 500000, /* entries in one write: enough for the old factor of revision_raise.h, from revision 1 */
 };
 
 /* --- applying ------------------------------------------------------------------------------------------------------- */
@@ -114,12 +117,12 @@ static void commit_all(const struct catch_up *c, struct arena *arena)
     }
 }
 
-/* Entries that leave only this member, as a voter, with room for the bumps. ERR_CONFIG: it is no member. */
-static err_t exclusion(struct arena *arena, const struct cluster_info *cluster, uint64_t own_id,
+/* Entries that leave only this member, as a voter, with room for `spare` more. ERR_CONFIG: it is no member. */
+static err_t exclusion(struct arena *arena, const struct cluster_info *cluster, uint64_t own_id, size_t spare,
                        struct raft_log_entry **out, size_t *count, char *report, size_t size)
 {
     const struct member_info *own = cluster_info_member(cluster, own_id);
-    struct raft_log_entry *entries = arena_zalloc(arena, (cluster->member_count + 1 + BUMPS_MAX) * sizeof *entries);
+    struct raft_log_entry *entries = arena_zalloc(arena, (cluster->member_count + 1 + spare) * sizeof *entries);
     size_t n = 0;
 
     if (own == NULL) {
@@ -264,15 +267,57 @@ static err_t begin_recovery(const struct catch_up *c, const struct recovery *r, 
     return err;
 }
 
-/* One more for each bump that the data has missed. Returns their number. */
-static size_t add_bumps(struct arena *arena, const struct recovery *r, int64_t revision, struct raft_log_entry *entries)
-{
-    const uint64_t behind = r->seen_revision - min_u64(r->seen_revision, (uint64_t)revision);
-    const size_t count = (size_t)min_u64(BUMPS_MAX, (behind + RECOVERY_BUMP / 2) / RECOVERY_BUMP + 1);
+/* --- raising the revision -------------------------------------------------------------------------------------------- */
 
-    for (size_t i = 0; i < count; i++)
-        entries[i].data = request_revision_bump(arena, RECOVERY_BUMP, r->is_automatic ? revision : 0);
-    return count;
+struct raise {     /* zeroed: none */
+    int64_t from;  /* the revision before it */
+    size_t bumps;  /* entries of REVISION_BUMP_OF_RESTORE */
+    uint64_t rise; /* what further entries add */
+};
+
+static struct raise plan_raise(const struct recovery *r, int64_t revision, uint64_t unix_ms)
+{
+    const uint64_t bump = r->is_for_boot ? REVISION_BUMP_OF_BOOT : REVISION_BUMP_OF_RESTORE;
+    const uint64_t seen = min_u64(r->seen_revision, INT64_MAX / 2); /* it comes from a name in the target */
+    const uint64_t behind = seen - min_u64(seen, (uint64_t)revision);
+    const uint64_t missed = (behind + bump / 2) / bump; /* earlier bumps that this data lacks */
+    const int64_t to = revision_raise(revision + (int64_t)((missed + 1) * bump), (int64_t)bump,
+                                      MUTANT(RAISE_IGNORES_CLOCK) ? 0 : unix_ms);
+    const size_t bumps = r->is_for_boot ? 0 : (size_t)min_u64(BUMPS_MAX, missed + 1);
+
+    return (struct raise){revision, bumps,
+                          min_u64((uint64_t)(to - revision) - bumps * bump, (uint64_t)RISES_MAX * UINT32_MAX)};
+}
+
+static size_t raise_entry_count(const struct raise *raise)
+{
+    return raise->bumps + (size_t)((raise->rise + UINT32_MAX - 1) / UINT32_MAX);
+}
+
+/* The backup resolves no time that precedes an entry without a stamp, which is right only where writes were lost. */
+static struct bytes stamped(struct arena *arena, struct bytes request, const struct catch_up *c)
+{
+    struct raft_block *block =
+        time_stamp_attach(request, &(struct time_stamp){.term = c->rec->state.term, .unix_ms = c->unix_ms});
+    const struct bytes copy = arena_copy(arena, bytes_of(block->data, block->len));
+
+    raft_block_unref(block);
+    return copy;
+}
+
+static void fill_raise(struct arena *arena, const struct catch_up *c, const struct recovery *r,
+                       const struct raise *raise, struct raft_log_entry *entries)
+{
+    const int64_t bumped = raise->from + (int64_t)raise->bumps * REVISION_BUMP_OF_RESTORE;
+    const int64_t rises_from = MUTANT(RISE_IS_RECOVERY) ? 0 : r->is_automatic ? raise->from : bumped;
+    struct raft_log_entry *e = entries;
+
+    for (; e < entries + raise->bumps; e++)
+        e->data = request_revision_bump(arena, REVISION_BUMP_OF_RESTORE, r->is_automatic ? raise->from : 0);
+    for (uint64_t left = raise->rise; left > 0; left -= min_u64(left, UINT32_MAX))
+        e++->data = request_revision_bump(arena, (uint32_t)min_u64(left, UINT32_MAX), rises_from);
+    if (r->is_for_boot)
+        entries[0].data = stamped(arena, entries[0].data, c);
 }
 
 err_t catch_up_alone(const struct catch_up *c, const struct recovery *recovery, char *report, size_t size)
@@ -281,6 +326,7 @@ err_t catch_up_alone(const struct catch_up *c, const struct recovery *recovery, 
     struct raft_log_entry *entries = NULL;
     struct kv_store_status status;
     struct applied_run *state;
+    struct raise raise = {0};
     size_t at = 0, count = 0;
     err_t err;
 
@@ -290,13 +336,18 @@ err_t catch_up_alone(const struct catch_up *c, const struct recovery *recovery, 
         return err;
     commit_all(c, &arena);
     err = apply_committed(c, &at, report, size);
+    kv_store_status(c->store, &status);
+    if (recovery != NULL && !MUTANT(RECOVERY_WITHOUT_BUMP))
+        raise = plan_raise(recovery, status.revision, c->unix_ms);
     state = applier_state(c->applier);
     if (err == OK)
-        err = exclusion(&arena, state->cluster, c->member_id, &entries, &count, report, size);
+        err =
+            exclusion(&arena, state->cluster, c->member_id, raise_entry_count(&raise), &entries, &count, report, size);
     applied_run_free(state);
-    kv_store_status(c->store, &status);
-    if (err == OK && recovery != NULL && !MUTANT(RECOVERY_WITHOUT_BUMP))
-        count += add_bumps(&arena, recovery, status.revision, entries + count);
+    if (err == OK && recovery != NULL) {
+        fill_raise(&arena, c, recovery, &raise, entries + count);
+        count += raise_entry_count(&raise);
+    }
     if (err == OK && count == 0 && at < c->rec->entry_count)
         count = 1; /* an empty one, so that the entry that removes this member is gone */
     if (err == OK && count > 0)

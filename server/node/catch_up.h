@@ -10,8 +10,9 @@
  * ends the log, unless it is known to be committed. Then one synced write removes the others, so they cannot come back.
  *
  * A recovery adds two steps. Before, it appends committed entries that the member lacks, as a follower would, so a crash
- * or an error there leaves an ordinary member. And the write that removes the others also bumps the revision, because
- * clients may have seen revisions that are lost.
+ * or an error there leaves an ordinary member. And the write that removes the others also raises the revision, because
+ * clients may have seen revisions that are lost (server/apply/revision_raise.h). An entry adds less than 2^32, so the
+ * first rise to the clock takes about 4,200 entries. Only those of the bump count as a recovery.
  *
  * After either function the applier must be opened again. `rec` is updated to what a new WAL recovery would find. */
 #ifndef ORLOP_SERVER_NODE_CATCH_UP_H
@@ -19,8 +20,6 @@
 
 #include "server/apply/applier.h"
 #include "storage/wal/raft_log.h"
-
-enum { RECOVERY_BUMP = 1000000000 };
 
 struct entry_sink {
     err_t (*take)(void *ctx, const struct raft_log_entry *entries, size_t count); /* borrows them */
@@ -35,6 +34,7 @@ struct recovery {
     void *ctx;
     uint64_t seen_revision; /* the highest that a backup shows; the bump passes it too */
     bool is_automatic;      /* a cluster's only member just raises its revision, and succeeds no other history */
+    bool is_for_boot;       /* with that: no write is known to be lost, so the bump is small */
 };
 
 struct catch_up {
@@ -43,6 +43,7 @@ struct catch_up {
     struct applier *applier;
     uint64_t member_id, applied_index;
     struct kv_store *store;
+    uint64_t unix_ms;
 };
 
 /* On error `report` says what happened. */

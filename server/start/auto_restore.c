@@ -193,6 +193,8 @@ static void stage(struct auto_restore *a, const struct backup_catalog *c, struct
     err_t err;
 
     a->job = (struct backup_job){0};
+    /* Several members must propose the same revision, and would read different times. */
+    j->flags.raise_unix_ms = a->config->initial_member_count == 1 ? clock_unix_ms() : 0;
     task_progress_begin(&task, "auto-restore: restoring the backup");
     while ((err = stage_once(a, &task, j)) == ERR_CORRUPT && j->copy_damaged && choose_older_copy(a, c, j))
         log_warn(a->logger, "auto-restore: trying an older base backup", F_STR("error", task.report));

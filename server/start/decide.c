@@ -391,5 +391,9 @@ err_t start_decide(struct start *m, struct server_store *out)
         boot_recovered(m, out);
     while (err == OK && out->dir == NULL)
         err = step(m, out);
+    if (err == OK && m->may_be_reverted && may_be_only_member(m) && !out->booted.fresh && !out->booted.repairing)
+        err = start_heal_reverted(m, out);
+    if (err == OK)
+        start_record_boot(m);
     return err;
 }

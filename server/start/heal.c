@@ -3,6 +3,8 @@
 
 #include <inttypes.h>
 
+#include "base/os/clock.h"
+#include "server/apply/revision_raise.h"
 #include "server/builder/damage.h"
 #include "server/builder/salvage.h"
 #include "server/drivers/backup/backup_settings.h"
@@ -87,6 +89,7 @@ static err_t install(struct healing *h)
     if (err != OK)
         return err;
     h->start->snapshots.repairs++;
+    h->start->may_be_reverted &= !s->choice.raises;
     log_warn(h->start->logger, "rebuilt the member from its intact files and its backup; check the disk",
              F_INT("reached-revision", revision), F_BOOL("revision-raised", s->choice.raises), F_STR("kept", kept));
     if (s->choice.last > s->wal.last_index && s->choice.last != s->sources.stop_index)
@@ -252,6 +255,7 @@ static err_t open_raised(struct start *m, const struct recovery *raise, struct s
 
     if (err != OK)
         return err;
+    m->may_be_reverted = false;
     log_error(m->logger,
               "the backup has writes that this data directory lacks: starting without them, at a raised revision",
               F_UINT("backup-revision", raise->seen_revision), F_STR("advice", "run `orlopctl doctor`"));
@@ -261,16 +265,19 @@ static err_t open_raised(struct start *m, const struct recovery *raise, struct s
 err_t start_heal_behind(struct start *m, struct server_store *store)
 {
     const struct booted *b = &store->booted;
+    const uint64_t cluster_id = b->cluster_id;
     struct recovery raise = {0};
     struct healing h;
     err_t err = OK;
 
     healing_init(&h, m);
-    own_backup_list(&h.salvage.backup, data_dir_disk(m->dir), b->cluster_id, INTACT_TIMEOUT_MS);
+    own_backup_list(&h.salvage.backup, data_dir_disk(m->dir), cluster_id, INTACT_TIMEOUT_MS);
     if (own_backup_may_be_ahead(&h.salvage.backup, b->raft.snapshot_index + b->raft.entries.count,
                                 (uint64_t)kv_view_revision(b->first->view))) {
         server_store_close(store, false);
         err = compare_with_backup(&h, &raise);
+        /* If other voters have joined since, they are the cluster, and its revision may be lower than the clock. */
+        m->may_be_reverted = m->may_be_reverted && !own_backup_was_joined(&h.salvage.backup, cluster_id);
     }
     healing_deinit(&h);
     if (err != OK || store->dir != NULL)
@@ -300,5 +307,41 @@ err_t start_heal_put_back(struct start *m)
     server_store_close(&store, false);
     if (raises && (err = open_raised(m, &raise, &store)) == OK)
         server_store_close(&store, false);
+    return err;
+}
+
+static void log_raise_of_boot(struct start *m, int64_t from, const struct booted *b)
+{
+    const int64_t to = kv_view_revision(b->first->view);
+
+    log_info(m->logger, "first start since the machine booted: raised the revision, in case the disk was reverted",
+             F_INT("from", from), F_INT("to", to));
+    if (revision_of_time(clock_unix_ms(), from) <= from)
+        log_warn(m->logger,
+                 "the clock is not ahead of the revision, so a second revert to one VM snapshot would reuse revisions",
+                 F_STR("advice", "check the clock; for a day or two after a restore, this is expected"));
+}
+
+err_t start_heal_reverted(struct start *m, struct server_store *store)
+{
+    struct healing h = {.start = m, .salvage.dir = m->dir};
+    struct recovery raise;
+    int64_t revision;
+    bool raises;
+    err_t err;
+
+    server_store_close(store, false);
+    err = open_store(m, (struct boot_options){.catch_up = true}, store);
+    if (err != OK)
+        return err;
+    raise = raise_of(&h, &store->booted);
+    raise.is_for_boot = true;
+    raises = is_only_member(&h, &store->booted);
+    revision = kv_view_revision(store->booted.first->view);
+    arena_deinit(&h.task.arena);
+    server_store_close(store, false);
+    err = open_store(m, (struct boot_options){.recovery = raises ? &raise : NULL}, store);
+    if (err == OK && raises)
+        log_raise_of_boot(m, revision, &store->booted);
     return err;
 }

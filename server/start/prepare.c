@@ -48,6 +48,7 @@ err_t start_prepare(struct start *m)
     if (err == OK && dir_decide(data_dir_state(m->dir), DIR_START, &m->installation, m->why) == DIR_IMPORT)
         err = import_in_place(m);
     if (err == OK) {
+        m->may_be_reverted = start_is_first_in_boot(m);
         start_set_busy(m, &(struct condition){.id = CONDITION_HOST_STARTING});
         err = server_tls_open(c, m->why, sizeof m->why, &m->tls);
     }

@@ -35,6 +35,7 @@ struct start {
     struct server_ports ports;
     struct auto_join auto_join;
     struct snapshot_stats snapshots;
+    bool may_be_reverted; /* the machine was booted, and the revision has not been raised since */
 
     /* from decide: the run borrows from both */
     struct arena memory;
@@ -75,12 +76,18 @@ void start_claim(struct start *m, struct buf *out);
 MUST_CHECK err_t start_heal_behind(struct start *m, struct server_store *store);
 /* After SERVER_PUT_BACK: raises the revision above all that the backup shows. */
 MUST_CHECK err_t start_heal_put_back(struct start *m);
+/* If `may_be_reverted`: boots the member again, and raises its revision if it is the only one. On error `store` is closed. */
+MUST_CHECK err_t start_heal_reverted(struct start *m, struct server_store *store);
 
 /* Listens on the client ports while no member serves them. */
 MUST_CHECK err_t start_serve_probes(struct start *m, struct runtime *r, struct endpoints *e, char *report, size_t size);
 
 /* local_backup.c */
 void start_describe_local_backup(struct start *m, struct buf *out); /* see admin/recovery/survivor.h */
+
+/* machine_boot.c */
+bool start_is_first_in_boot(struct start *m); /* only ever true for a member of `init --k3s` */
+void start_record_boot(struct start *m);
 
 /* shortage.c */
 void start_note_shortage(void *start, err_t cause); /* see struct server_options */

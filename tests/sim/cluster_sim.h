@@ -781,7 +781,8 @@ bool cs_loss_has_data(const struct cs_member *m); /* it runs, with data that a c
 void cs_recover_check_ranking(struct cs *s);      /* of all members; changes nothing */
 /* Stops all members, and recovers from the best of some. Returns that member, or NULL. */
 const struct cs_member *cs_recover(struct cs *s, bool power_loss);
-bool cs_loss_of_all_but_one(struct cs *s); /* false: not in this run */
+void cs_raise_check_boots(struct cs_member *m, uint64_t unix_ms); /* it has recovered at that time, and is down */
+bool cs_loss_of_all_but_one(struct cs *s);                        /* false: not in this run */
 
 /* cluster_sim_join */
 void cs_join_wait(struct cs_member *m, enum join_state state);

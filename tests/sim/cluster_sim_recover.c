@@ -3,12 +3,13 @@
  * The model says what may be lost: only entries that neither a ranked survivor nor the backup had committed. */
 #include "admin/recovery/ranking.h"
 #include "base/mem.h"
+#include "server/apply/revision_raise.h"
 #include "server/node/catch_up.h"
 #include "server/node/health/node_survivor.h"
 #include "tests/lib/fake/disk_memory.h"
 #include "tests/sim/cluster_sim.h"
 
-enum { BATCH_ENTRIES = 7 };
+enum { BATCH_ENTRIES = 7, CLOCK_MS_MAX = 1 << 30 };
 
 struct backup { /* the committed entries in a member's WAL */
     struct buf storage;
@@ -81,18 +82,20 @@ static void draw_survivors(struct cs *s, bool all, struct scene *n)
     }
 }
 
-static void check_recovered(struct cs_member *m, uint64_t kept)
+static void check_recovered(struct cs_member *m, uint64_t kept, uint64_t unix_ms)
 {
     struct cs *s = m->sim;
     struct kv_view *view = m->booted.first->view;
     struct backup wal = {0};
 
     cs_member_check_alone(m);
-    CS_CHECK(s, "F2 kept", kv_view_revision(view) >= s->model.commits[kept - 1].rev + RECOVERY_BUMP,
+    CS_CHECK(s, "F2 kept", kv_view_revision(view) >= s->model.commits[kept - 1].rev + REVISION_BUMP_OF_RESTORE,
              "%s recovered at revision %" PRId64 ", without entry %" PRIu64 " or without the bump", m->name,
              kv_view_revision(view), kept);
     CS_CHECK(s, "F5 revisions", kv_view_compact_rev(view) == kv_view_revision(view),
              "%s would serve a watch from a lost revision", m->name);
+    CS_CHECK(s, "F5 revisions", kv_view_revision(view) >= revision_of_time(unix_ms, 0),
+             "%s would reuse the revisions of an earlier recovery from another survivor", m->name);
     CS_CHECK(s, "F6 rejoin", m->booted.first->cluster->recovered, "%s would not let the lost members rejoin", m->name);
     read_wal(m, kept, &wal);
     for (const struct raft_log_entry *e = wal.entries; e < wal.entries + wal.count; e++)
@@ -104,11 +107,13 @@ static void check_recovered(struct cs_member *m, uint64_t kept)
 static bool recover(struct cs_member *m, const struct log_end *end, struct backup *backup, uint64_t kept)
 {
     const struct recovery r = {end->term, end->index, backup->count > 0 ? fetch : NULL, .ctx = backup};
+    const uint64_t unix_ms = draw(m->sim, CLOCK_MS_MAX);
     struct boot_options o = cs_member_boot_options(m);
     char report[512] = "";
     err_t err;
 
     o.recovery = &r;
+    o.unix_ms = unix_ms;
     err = boot_open(&o, report, sizeof report, &m->booted);
     CS_TRACE(m->sim, "%s recovers up to entry %" PRIu64 ": %s %s", m->name, kept, err_text(err), report);
     if (err == ERR_CONFIG || err == ERR_NOT_FOUND) /* an unwritten tail, a removal, or a gap before the backup */
@@ -120,8 +125,9 @@ static bool recover(struct cs_member *m, const struct log_end *end, struct backu
     o.catch_up = true;
     err = boot_open(&o, report, sizeof report, &m->booted);
     CS_CHECK(m->sim, "F1 alone", err == OK, "%s does not restart: %s (%s)", m->name, report, err_text(err));
-    check_recovered(m, kept);
+    check_recovered(m, kept, unix_ms);
     boot_close(&m->booted, false);
+    cs_raise_check_boots(m, unix_ms);
     return true;
 }
 

@@ -1,4 +1,5 @@
 """Steps in which --auto-join does the operator's work. Each leaves three running orlop members."""
+import re
 import shutil
 from pathlib import Path
 
@@ -103,9 +104,10 @@ def lose_quorum(d: Deployment) -> None:
         member.kill()
         shutil.rmtree(member.data_dir)
     survivor.launch(FLAG).wait_log("recovered the WAL")
-    run(ORLOPCTL, "recover", "--yes", f"--peer-urls={survivor.peer_url}", f"--command-timeout={PATIENCE}s")
-    revision = survivor.revision() - BUMP
+    said = run(ORLOPCTL, "recover", "--yes", f"--peer-urls={survivor.peer_url}", f"--command-timeout={PATIENCE}s")
+    revision = int(re.findall(r"Kept: every write up to revision (\d+)", said)[0])
     expect(kept <= revision <= d.model.revision, f"revision {revision} was recovered, and the backup had {kept}")
-    d.model.start_new_history(revision + BUMP, d.model.states[revision])
+    expect(survivor.revision() >= revision + BUMP, "the revision was not raised")
+    d.model.start_new_history(survivor.revision(), d.model.states[revision])
     for member in lost:
         start_unaided(d, member)

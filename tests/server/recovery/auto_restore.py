@@ -5,8 +5,8 @@ import shutil
 from pathlib import Path
 
 from backup_trust import failing
-from direct_restore import BUMP
 from encryption import key_flag, new_key
+from raises import BUMP, PER_SECOND
 from testlib import (LONG, ORLOPUTL, Clock, Cluster, Member, attempt, ended, expect, expect_equal, folder, get_text, preloaded, run, test,
                      until, urls, wait_backed_up)
 
@@ -58,8 +58,13 @@ class Site:
         self.clock.set_offset(self.clock.offset + 600)
 
     def expect_state(self, value, revision):
+        """After the restore of `revision`. Only a single member also rises to the clock."""
+        clock = int(self.clock.now() * PER_SECOND)
         for member in self.cluster.start():
-            expect_equal((member.contents(), member.revision()), ({"k": value}, revision), f"the state of {member.name}")
+            expect_equal(member.contents(), {"k": value}, f"the keys of {member.name}")
+            raised = member.revision()
+            expect(raised >= max(revision + BUMP, clock - PER_SECOND) if len(self.cluster.members) == 1 else raised == revision + BUMP,
+                   f"{member.name} has restored revision {revision} as {raised}")
             expect_equal(os.listdir(member.data_dir), ["member"], f"the directory of {member.name}")
 
 
@@ -86,13 +91,13 @@ def a_single_member_comes_back_from_two_lost_disks():
     expect(attempt(ORLOPUTL, "backup", "init", f"--target={site.target}").returncode == 1, "a target with a backup is initialized")
     until(lambda: not (site.place / "setup/first-start/allowed").exists(), "the permission for an empty cluster to end")
     site.lose_all()
-    site.expect_state("first", revision + BUMP)
+    site.expect_state("first", revision)
     revision = site.write("second")
     site.lose_all()
     member.flags.append(f"--wal-dir={folder()}")
     member.peer_url = Member().peer_url  # the flags now give another cluster ID
     member.initial_cluster = ""
-    site.expect_state("second", revision + BUMP)
+    site.expect_state("second", revision)
 
 
 @test
@@ -139,7 +144,7 @@ def a_target_that_cannot_be_restored_means_waiting():
     stranger.launch()
     await_reason(stranger, "has the default token and other members")
     stranger.stop()
-    site.expect_state("first", revision + BUMP)
+    site.expect_state("first", revision)
 
 
 @test
@@ -154,7 +159,8 @@ def a_target_that_a_cluster_writes_to_is_not_restored():
     await_reason(second, "no cluster has written")
     site.lose_all()
     second.server.wait_ready()
-    expect_equal((second.contents(), second.revision()), ({"k": "last"}, revision + BUMP), "the restored state")
+    expect_equal(second.contents(), {"k": "last"}, "the restored keys")
+    expect(second.revision() >= revision + BUMP, "the revision was not raised")
 
 
 @test
@@ -175,7 +181,7 @@ def members_that_crash_in_the_restore_get_the_data_of_the_others():
         member.launch()
     for member in site.cluster:
         member.server.wait_ready()
-    site.expect_state("first", revision + BUMP)
+    site.expect_state("first", revision)
 
 
 @test
@@ -209,7 +215,7 @@ def a_founder_does_not_restore_without_the_voters_that_were_added():
     founder.stop()
     founder.initial_cluster, added.env = added.initial_cluster, site.clock.env
     added.flags.remove("--initial-cluster-state=existing")
-    site.expect_state("second", revision + BUMP)
+    site.expect_state("second", revision)
 
 
 @test
@@ -221,8 +227,8 @@ def a_competing_history_is_reported_while_the_cluster_runs_and_never_passed_over
     member.stop()
     shutil.copytree(member.data_dir, kept)
     site.lose_all()
-    site.expect_state("first", revision + BUMP)
-    wait_backed_up(site.target, revision + BUMP)
+    site.expect_state("first", revision)
+    wait_backed_up(site.target, member.revision())
     successor = next(path.parent for path in site.place.glob("*/files") if path.parent != original)
     until(lambda: any("." not in path.name for path in successor.glob("*/log-*")), "a log segment of the restored cluster")
     site.lose_all()
@@ -284,7 +290,7 @@ if LONG:
         second.launch()
         for member in site.cluster:
             member.server.wait_ready()
-        site.expect_state("second", revision + BUMP)
+        site.expect_state("second", revision)
 
         revision = site.write("third")
         first.kill()
@@ -300,7 +306,7 @@ if LONG:
         revision = site.start_new()
         site.lose_all()
         site.clock.set_offset(1000 - site.clock.now() + site.clock.offset)
-        site.expect_state("first", revision + BUMP)
+        site.expect_state("first", revision)
 
 
 @test
@@ -321,4 +327,4 @@ def a_start_on_an_old_copy_is_reported_with_advice_that_works():
     member.restart()
     revision = site.write("third")
     site.lose_all()
-    site.expect_state("third", revision + BUMP)
+    site.expect_state("third", revision)

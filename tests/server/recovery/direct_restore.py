@@ -6,9 +6,10 @@ from pathlib import Path
 
 from backups import copies
 from moments import moment
+from raises import BUMP, PER_SECOND, expect_at_clock
 from testlib import ORLOPUTL, Cluster, Member, attempt, expect, expect_equal, folder, metric, run, served, test, until, wait_backed_up
 
-BUMP, KEYS = 10**9, 40
+KEYS = 40
 
 
 def restore(target, member, *flags):
@@ -45,10 +46,10 @@ def a_backup_becomes_a_cluster_in_one_command():
     expect("come from file names" in table.stderr, "the list does not name its limit")
     source = re.search(r"^\w+", run(ORLOPUTL, "backup", "list", f"--target={target}"))[0]
     restore(target, old)
-    wait_backed_up(target, old.start().revision())
+    wait_backed_up(target, raised := expect_at_clock(old.start().revision()))
     again = Member()
     restore(target, again, f"--cluster={source}")
-    expect_equal(again.start().revision(), last + 2 * BUMP, "the revision after a second restore")
+    expect(again.start().revision() > raised + BUMP // 2, "a second restore does not pass the revisions of the first")
 
 
 def backed_up() -> str:
@@ -200,19 +201,37 @@ def a_restore_removes_the_history_that_the_log_compacts():
     expect(os.path.getsize(path) < 10**7, f"{os.path.getsize(path)} bytes of the 30 MB in the log are left")
 
 
+def restored_revision(command: list[str], member: Member, *flags: str) -> int:
+    shutil.rmtree(member.data_dir, ignore_errors=True)
+    return int(re.findall(r"of cluster \w+, revision (\d+)", run(*command, *member.identity_flags(), *flags))[0])
+
+
 @test
-def raising_to_the_time_clears_the_revisions_of_earlier_restores():
-    seen = 0
+def no_restore_into_one_member_reuses_the_revisions_of_an_earlier_one() -> None:
+    member, seen, snapshot = Member(), 0, f"{folder()}/snapshot.db"
     for command in stop_with_backups(lambda member: member.put("k", "v")) * 2:
-        member = Member()
-        run(*command, *member.identity_flags(), "--raise-to-time=now")
-        expect(member.start().revision() > seen, f"{command} uses revision {seen} again")
-        seen = member.put("k", "seen")
+        expect_equal(restored_revision(command, member, "--bump-revision=7"), 9, "the revision after an explicit bump")
+        expect(expect_at_clock(restored_revision(command, member)) > seen, f"{command} uses revision {seen} again")
+        seen = member.start().put("k", "seen")
+        member.ctl("snapshot", "save", snapshot)
         member.stop()
+    for _ in range(2):  # the bump alone now passes the clock
+        expect(restored_revision([ORLOPUTL, "snapshot", "restore", snapshot], member) > seen, f"revision {seen} is used again")
+        seen = member.start().put("k", "seen")
+        member.stop()
+
+
+@test
+def members_that_are_restored_separately_rise_only_to_one_given_time() -> None:
     cluster = Cluster(size=2)
-    advice = re.search(r"--raise-to-time @\d+", attempt(*command, *cluster[0].identity_flags(), "--raise-to-time=now").stderr)
-    expect(advice, "a relative time would give each member another revision")
-    expect_equal(len({run(*command, *m.identity_flags(), *advice[0].split()).split()[-1] for m in cluster}), 1, "the number of revisions")
+    for command in stop_with_backups(lambda member: member.put("k", "v")):
+        expect_equal({restored_revision(command, m) for m in cluster}, {2 + BUMP}, "the revisions without a time")
+        advice = re.search(r"--raise-to-time @\d+", attempt(*command, *cluster[0].identity_flags(), "--raise-to-time=now").stderr)
+        expect(advice, "a relative time would give each member another revision")
+        revision, = {restored_revision(command, m, *advice[0].split()) for m in cluster}
+        expect_at_clock(revision)
+        ahead = revision // PER_SECOND + 3600  # by the clock of the machine that runs the Helm chart's restore
+        expect_equal(restored_revision(command, cluster[0], f"--raise-to-time=@{ahead}"), ahead * PER_SECOND, "the revision")
 
 
 @test

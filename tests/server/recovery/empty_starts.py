@@ -3,7 +3,6 @@ import os
 import shutil
 
 from auto_restore import TOKEN, Site, await_reason
-from direct_restore import BUMP
 from testlib import ORLOPUTL, Cluster, Member, expect, expect_equal, folder, run, test, wait_backed_up
 
 
@@ -51,7 +50,7 @@ def auto_restore_replaces_a_store_that_was_never_written():
     for flags in (), (TOKEN,):  # the store of another cluster ID, and of the same
         site.lose_all()
         leave_unwritten_store(site.cluster[0], *flags)
-        site.expect_state("first" if not flags else "second", revision + BUMP)
+        site.expect_state("first" if not flags else "second", revision)
         revision = site.write("second")
 
 

@@ -8,6 +8,7 @@ from pathlib import Path
 
 from backup_trust import restore
 from backups import copies
+from raises import BUMP
 from testlib import (
     ORLOPUTL,
     Bucket,
@@ -23,7 +24,6 @@ from testlib import (
     wait_backed_up,
 )
 
-BUMP = 1_000_000_000
 NOTICE = "was put back to a snapshot"
 
 

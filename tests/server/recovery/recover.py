@@ -5,10 +5,9 @@ import socket
 import subprocess
 import threading
 
+from raises import recovered_revision
 from testlib import (ETCD, ORLOPCTL, ORLOPUTL, PATIENCE, Authority, Cluster, Member, attempt, expect, expect_equal, folder, run, test,
                      until, wait_backed_up)
-
-BUMP = 1_000_000_000
 
 
 def recover(member: Member, *flags: str) -> subprocess.CompletedProcess[str]:
@@ -45,7 +44,8 @@ def recover_takes_the_best_survivor_and_the_others_rejoin() -> None:
     kill(*lost)
     behind.launch().wait_log("recovered the WAL")  # it has no leader to catch up with
     expect_says(recover(behind), 0, f"{best.name} removes all other members", f"up to revision {revision}", "Nothing was changed")
-    expect_says(recover(behind, "--yes"), 0, f"Recovered: {best.name} is a cluster of one, at revision {revision + BUMP}")
+    expect_says(done := recover(behind, "--yes"), 0, f"Recovered: {best.name} is a cluster of one")
+    raised = recovered_revision(done.stdout)
     expect_says(best.attempt("get", "key-0", f"--rev={revision + 1}"), 1, "compacted")
     shutil.rmtree(lost[0].data_dir)
     for member in lost:
@@ -53,7 +53,7 @@ def recover_takes_the_best_survivor_and_the_others_rejoin() -> None:
     await_voters(best, cluster)
     for member in cluster:
         member.server.wait_ready()
-        expect_equal((member.contents(), member.revision()), (contents, revision + BUMP), member.name)
+        expect_equal((member.contents(), member.revision()), (contents, raised), member.name)
     best.restart()
     expect_says(recover(best, "--yes"), 1, "the cluster has quorum")
 
@@ -99,7 +99,8 @@ def lagging_survivor(target: str) -> tuple[Member, dict[str, str], int]:
 def recover_takes_what_only_the_backup_has() -> None:
     target = f"file://{folder()}"
     survivor, contents, revision = lagging_survivor(target)
-    expect_says(recover(survivor, "--yes"), 0, f"from the backup, up to revision {revision}", f"at revision {revision + BUMP}")
+    expect_says(done := recover(survivor, "--yes"), 0, f"from the backup, up to revision {revision}")
+    raised = recovered_revision(done.stdout)
     expect_equal(survivor.contents(), contents, "the keys")
     first = survivor.put("after", "1")
     wait_backed_up(target, survivor.put("after", "2"))
@@ -107,7 +108,8 @@ def recover_takes_what_only_the_backup_has() -> None:
         restored = Member()
         run(ORLOPUTL, "backup", "restore", f"--target={target}", *goal, *restored.identity_flags())
         expect_equal(restored.start().contents(), keys, f"a restore across the recovery, with {goal}")
-    for point, reason in (revision + 1, f"from {revision} to {revision + BUMP}"), (first + 2, f"ends at revision {first + 1}"):
+    skipped = f"skipped it. Pass --revision {revision} "
+    for point, reason in (revision + 1, skipped), (raised - 1, skipped), (first + 2, f"ends at revision {first + 1}"):
         expect_says(attempt(ORLOPUTL, "backup", "restore", f"--target={target}", f"--revision={point}", f"{folder()}/db"), 1, reason)
 
 
@@ -167,7 +169,7 @@ def a_password_does_not_authorise_a_recovery_but_the_disk_does() -> None:
     expect_says(recover(survivor, "--yes", root), 1, "orloputl recover")
     survivor.stop()
     expect_says(attempt(ORLOPUTL, "recover", survivor.data_dir), 0, f"revision {revision}", "Nothing was changed")
-    expect_says(attempt(ORLOPUTL, "recover", survivor.data_dir, "--yes"), 0, f"at revision {revision + BUMP}")
+    recovered_revision(run(ORLOPUTL, "recover", survivor.data_dir, "--yes"))
     expect_says(attempt(ORLOPUTL, "recover", survivor.data_dir, "--yes"), 1, "a cluster of one already")
     expect_equal(survivor.start().ctl("get", "k", "--print-value-only", root), "v\n", "the key")
 
@@ -176,9 +178,9 @@ def a_password_does_not_authorise_a_recovery_but_the_disk_does() -> None:
 def etcd_serves_the_data_of_a_recovered_cluster() -> None:
     cluster, etcd = Cluster().start(), Member(program=ETCD)
     survivor = cluster[0]
-    revision = survivor.put("k", "v")
+    survivor.put("k", "v")
     cluster.fail_except(survivor)
-    run(ORLOPUTL, "recover", survivor.data_dir, "--yes")
+    raised = recovered_revision(run(ORLOPUTL, "recover", survivor.data_dir, "--yes"))
     etcd.name, etcd.peer_url = survivor.name, survivor.peer_url
     run(ORLOPUTL, "export", "--directory", etcd.data_dir, f"--data-dir={survivor.data_dir}")
-    expect_equal((etcd.start().contents(), etcd.put("new", "key")), ({"k": "v"}, revision + BUMP + 1), "etcd's keys and next revision")
+    expect_equal((etcd.start().contents(), etcd.put("new", "key")), ({"k": "v"}, raised + 1), "etcd's keys and next revision")

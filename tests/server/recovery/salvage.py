@@ -4,7 +4,8 @@ import re
 import shutil
 from pathlib import Path
 
-from recover import BUMP, await_voters, expect_says, kill, recover
+from raises import expect_at_clock, recovered_revision
+from recover import await_voters, expect_says, kill, recover
 from separate_wal import INTERRUPTER
 from testlib import (ORLOPUTL, Cluster, Member, attempt, expect, expect_equal, folder, preloaded, run, test, until, wait_backed_up)
 
@@ -87,7 +88,7 @@ def advised_command(member: Member) -> list[str]:
 
 
 def expect_recovered(member: Member, count: int) -> None:
-    expect_equal(member.start().revision(), count + 1 + BUMP, "the revision")
+    expect_at_clock(member.start().revision())
     expect_equal(member.contents(), keys(count), "the keys")
     expect_says(member.attempt("get", "key-0", f"--rev={count + 2}"), 1, "compacted")
     member.put("after", "the recovery")
@@ -110,7 +111,7 @@ def recover_takes_the_entries_that_follow_the_database_without_a_gap() -> None:
         damaged = [path.read_bytes() for path in segments(wal_of(member))]
         expect_says(attempt(*command), 0, f"Kept: every write up to revision {count + 1}.", loss, "an old copy", "Nothing was changed")
         expect_equal(os.listdir(member.data_dir), ["member"], "the directory after the plan")
-        expect_says(attempt(*command, "--yes"), 0, "member.damaged-1", f"at revision {count + 1 + BUMP}")
+        expect_says(attempt(*command, "--yes"), 0, "member.damaged-1", "a cluster of one, at revision")
         expect_says(attempt(*command, "--yes"), 1, "a cluster of one already")
         expect([path.read_bytes() for path in segments(f"{member.data_dir}/member.damaged-1/wal")] == damaged, "the kept WAL")
         run(ORLOPUTL, "check", member.data_dir)
@@ -168,7 +169,8 @@ def a_linked_member_is_recovered_as_a_copy() -> None:
     os.symlink(f"{member.data_dir}/member", f"{linked}/member")
     expect_says(attempt(ORLOPUTL, "recover", linked, "--yes"), 1, "cp -aL")
     run("cp", "-aL", f"{linked}/member", copy)
-    expect_says(attempt(ORLOPUTL, "recover", copy, "--yes"), 0, f"at revision {16 + BUMP}")
+    expect_says(done := attempt(ORLOPUTL, "recover", copy, "--yes"), 0, "every write up to revision 16")
+    recovered_revision(done.stdout)
 
 
 @test

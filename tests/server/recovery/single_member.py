@@ -3,7 +3,8 @@ import os
 import shutil
 from pathlib import Path
 
-from recover import BUMP, expect_says
+from raises import expect_at_clock
+from recover import expect_says
 from salvage import advised_command, block_of, keys, overwrite, segments, wal_of, write
 from scrub import flip_bit
 from testlib import ORLOPUTL, Member, attempt, backup_ranges, expect, expect_equal, folder, run, test, until, wait_backed_up
@@ -57,11 +58,13 @@ def expect_one_history(member: Member, backup: str) -> None:
 @test
 def a_lost_table_file_loses_nothing_and_only_a_crash_raises_the_revision() -> None:
     member, backup = backed_up_member()
-    for end, count, bump in (member.stop, 25, 0), (member.kill, 30, BUMP):
+    for end, count in (member.stop, 25), (member.kill, 30):
         write(member, range(count - 5, count))
         end()
         lose_table(member)
-        expect_equal((member.start().contents(), member.revision()), (keys(count), count + 1 + bump), "the keys and the revision")
+        expect_equal(member.start().contents(), keys(count), "the keys")
+        expect_equal(member.revision() == count + 1, end == member.stop, "whether the revision is as before")
+    expect_at_clock(member.revision())
     expect(Path(member.data_dir, "member.damaged-2/kv").exists(), "the damaged files are gone")
     expect_one_history(member, backup)
 
@@ -77,7 +80,8 @@ def the_backup_fills_a_hole_in_the_wal_unless_it_is_corrupt_there() -> None:
     expect_says(attempt(*advised_command(member)), 0, "every write up to revision 16.", "later entries, which cannot be recovered")
     for path, content in logs.items():
         path.write_bytes(content)
-    expect_equal((member.start().contents(), member.revision()), (keys(20), 21 + BUMP), "the keys and the revision")
+    expect_equal(member.start().contents(), keys(20), "the keys")
+    expect_at_clock(member.revision())
 
 
 @test
@@ -85,7 +89,8 @@ def a_local_backup_completes_a_short_wal() -> None:
     member, backup = backed_up_member("--backup-local-dir=")
     member.kill()
     cut_wal(member, 15)
-    expect_equal((member.start().contents(), member.revision()), (keys(20), 21 + BUMP), "the keys and the revision")
+    expect_equal(member.start().contents(), keys(20), "the keys")
+    expect_at_clock(member.revision())
     member.server.wait_log("the WAL had lost its end")
     expect_one_history(member, backup)
 
@@ -99,8 +104,9 @@ def a_member_behind_its_target_raises_its_revision_once_and_closes_no_history() 
     cut_wal(member, 15)
     member.start()
     until(lambda: any("older data" in row["origin"] for row in backup_ranges(target)), "the record of the fork")
+    raised = expect_at_clock(member.revision())
     member.restart()
-    expect_equal((member.contents(), member.revision()), (keys(15), 16 + BUMP), "the keys and the revision")
+    expect_equal((member.contents(), member.revision()), (keys(15), raised), "the keys and the revision")
     restored = Member()
     command = ORLOPUTL, "backup", "restore", f"--target={target}", *restored.identity_flags()
     expect_says(attempt(*command), 1, f"--history {old}")

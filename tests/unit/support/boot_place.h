@@ -27,6 +27,7 @@ struct place {
     struct kv_place tables;
     struct booted b;
     const struct recovery *recovery; /* of a forced boot */
+    uint64_t unix_ms;
     char report[512];
 };
 
@@ -80,6 +81,7 @@ static inline err_t boot(struct place *p, struct how how)
                              .join = how.join,
                              .force_new_cluster = how.force,
                              .recovery = p->recovery,
+                             .unix_ms = p->unix_ms,
                              .raft = {.heartbeat_ms = 100, .election_ms = 1000, .pre_vote = true},
                              .quota_bytes = INT64_MAX,
                              .max_learners = 1,

@@ -14,6 +14,10 @@
 {{- end }}
 {{- $args = append $args (printf "--time=%s" .) }}
 {{- end }}
+{{- /* One time for all Jobs, so that the members get the same revision, above that of any earlier restore. */}}
+{{- if not (regexMatch "(^| )--(raise-to-time|bump-revision)" (join " " .Values.extraArgs)) }}
+{{- $args = append $args (printf "--raise-to-time=@%s" (now | unixEpoch)) }}
+{{- end }}
 {{- $args = concat $args .Values.extraArgs }}
 
 {{- if lookup "v1" "ConfigMap" .Release.Namespace (printf "%s-force-new-cluster" $name) }}

@@ -1,7 +1,10 @@
 /* --force-new-cluster: what is left of a member becomes a cluster of its own, at the first try, with all that it was ever told. */
 #include "base/mem.h"
 #include "server/apply/conf_change.h"
+#include "server/apply/revision_raise.h"
 #include "server/node/catch_up.h"
+#include "server/node/health/node_survivor.h"
+#include "storage/kv/kv_origin.h"
 #include "tests/lib/fake/disk_memory.h"
 #include "tests/unit/support/boot_place.h"
 #include "tests/unit/support/leak_check.h"
@@ -283,8 +286,8 @@ static void expect_recovered(struct place *p, uint64_t last_kept, uint64_t term)
     cr_expect_eq(p->b.raft.hard_state.term, term);
     expect_alone(p, id_2, last_kept + 3); /* two removals and the bump */
     cr_assert_eq(boot(p, (struct how){3, "m2", NULL, false}), OK, "%s", p->report);
-    cr_expect_eq(kv_view_revision(p->b.first->view), 1 + RECOVERY_BUMP);
-    cr_expect_eq(kv_view_compact_rev(p->b.first->view), 1 + RECOVERY_BUMP);
+    cr_expect_eq(kv_view_revision(p->b.first->view), 1 + REVISION_BUMP_OF_RESTORE);
+    cr_expect_eq(kv_view_compact_rev(p->b.first->view), 1 + REVISION_BUMP_OF_RESTORE);
     place_deinit(p);
 }
 
@@ -331,4 +334,57 @@ Test(forced_cluster, a_recovery_that_cannot_follow_its_plan_leaves_the_member_in
     cr_expect_neq(recover(&p, 7, (struct backup){&removal, 1}), OK);
     expect_refused(&p, "was removed");
     buf_deinit(&data);
+}
+
+/* --- the raise at a boot of the machine --- */
+
+static err_t fail_next_sync(void *disk, uint64_t last, const struct entry_sink *sink, char *report, size_t size)
+{
+    (void)last, (void)sink, (void)report, (void)size;
+    disk_memory_faults(disk)->fail_sync = true;
+    return OK;
+}
+
+/* Then the power fails: with `is_cut`, before the raise is synced. Returns the revision that is left. */
+static int64_t raise_at_boot(struct place *p, bool is_cut)
+{
+    struct arena arena = {0};
+    const struct log_end end = booted_survivor(&p->b, &arena).end;
+    const struct recovery r = {
+        end.term, end.index, is_cut ? fail_next_sync : NULL, p->disk, .is_automatic = true, .is_for_boot = true};
+
+    arena_deinit(&arena);
+    p->recovery = &r;
+    cr_assert_eq(boot(p, (struct how){1, "m1", NULL, true}), is_cut ? ERR_IO : OK, "%s", p->report);
+    p->recovery = NULL;
+    boot_close(&p->b, false);
+    disk_memory_crash(p->disk);
+    cr_assert_eq(boot(p, (struct how){1, "m1", NULL, true}), OK, "%s", p->report);
+    return kv_view_revision(p->b.first->view);
+}
+
+Test(forced_cluster, a_hundred_boots_with_power_cuts_follow_the_clock_and_are_no_recovery)
+{
+    struct kv_origin origin;
+    struct place p;
+    int64_t revision = 1;
+
+    place_init(&p);
+    p.unix_ms = 1800000000000;
+    cr_assert_eq(boot(&p, (struct how){1, "m1", NULL, false}), OK, "%s", p.report);
+    cr_assert_eq(boot(&p, (struct how){1, "m1", NULL, true}), OK, "%s", p.report);
+    for (uint64_t i = 0; i < 100; i++) {
+        const int64_t left = i % 3 == 0 ? raise_at_boot(&p, true) : revision;
+
+        cr_assert_geq(left, revision);
+        revision = raise_at_boot(&p, false);
+        cr_assert_geq(revision, left + REVISION_BUMP_OF_BOOT);
+        cr_assert_geq(revision, (int64_t)p.unix_ms * 10);
+        cr_assert_leq(revision, (int64_t)p.unix_ms * 10 + 2 * REVISION_BUMP_OF_BOOT);
+        cr_assert_eq(kv_view_compact_rev(p.b.first->view), revision);
+        p.unix_ms += (1 + i) * 24 * 3600 * 1000;
+    }
+    cr_assert_eq(kv_origin_get(p.b.first->view, &origin), OK);
+    cr_expect(origin.kind == KV_ORIGIN_NONE && !p.b.first->cluster->recovered);
+    place_deinit(&p);
 }
