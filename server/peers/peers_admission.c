@@ -2,13 +2,12 @@
  *
  *   X-Orlop-Run: RUN
  *   X-Orlop-Log: LAST-TERM LAST-INDEX APPLIED-TERM APPLIED-INDEX FLAGS     all in hex
- *   X-Orlop-Voters: ID...                                                  since 0.9.0
+ *   X-Orlop-Voters: ID...
  *
  * POST /orlop/confirm takes a member ID and a run, and returns the voter's ID, its term, and the term and index of its
  * last entry, as 8 bytes big-endian each.
  *
- * Releases before 0.6.0 send only the run, and etcd sends neither. They are admitted unless a newer release responds
- * as the same member. */
+ * etcd sends none of these headers, and is always admitted. */
 #include <inttypes.h>
 #include <stdio.h>
 
@@ -24,13 +23,6 @@ enum {
     WAIT_LOGGED_MS = 3000,     /* fencing is quicker while all voters run */
     COPY_REPORTED_MS = 120000, /* a refused copy exits, and its supervisor may start it again much later */
 };
-
-static const struct log_position unknown_position = {UINT64_MAX, UINT64_MAX};
-
-static bool is_older_release(const struct admission_process *process)
-{
-    return process->last.term == unknown_position.term;
-}
 
 /* NULL: this transport admits everybody. */
 static const struct raft *own_raft(const struct peers *p, struct admission_process *own)
@@ -89,7 +81,7 @@ struct admission_process peers_process_of(const struct peer *peer, const struct 
     if (!bytes_to_str(http_reader_header(h, "x-orlop-log"), text, sizeof text) ||
         sscanf(text, "%16" SCNx64 " %16" SCNx64 " %16" SCNx64 " %16" SCNx64 " %8x", &process.last.term,
                &process.last.index, &process.applied.term, &process.applied.index, &flags) != 5)
-        return (struct admission_process){.run = process.run, .last = unknown_position};
+        return (struct admission_process){0};
     process.voters = parse_voters(http_reader_header(h, "x-orlop-voters"));
     process.ready = (flags & FLAG_READY) != 0;
     process.was_refused = (flags & FLAG_WAS_REFUSED) != 0;
@@ -100,7 +92,7 @@ struct admission_process peers_process_of(const struct peer *peer, const struct 
 
 enum admission_verdict peers_verdict(const struct peer *peer, const struct admission_process *process)
 {
-    if (peer == NULL || process->run == 0 || (is_older_release(process) && peer->admission.current.run == 0))
+    if (peer == NULL || process->run == 0)
         return ADMISSION_GRANTED;
     return admission_verdict(&peer->admission, process);
 }
@@ -132,8 +124,6 @@ static void settle(struct peer *peer)
 
     if (raft_of(p) == NULL)
         return;
-    if (is_older_release(&a->current))
-        a->current = (struct admission_process){0};
     peer->settled = a->current;
     if (a->current.run != before.run) {
         peer->log_wait_at_ms = peers_now(p) + WAIT_LOGGED_MS;
@@ -208,7 +198,7 @@ static void tell_floor(const struct peer *peer)
 
 void peers_meet(struct peer *peer, const struct admission_process *process, bool at_url)
 {
-    if (process->run == 0 || (is_older_release(process) && peer->admission.current.run == 0))
+    if (process->run == 0)
         return;
     peer->met_ms = peers_now(peer->p);
     if (at_url) {

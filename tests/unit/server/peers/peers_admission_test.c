@@ -53,7 +53,7 @@ Test(peers_admission, the_longest_list_of_voters_is_read)
 Test(peers_admission, a_missing_or_malformed_list_gives_no_voters)
 {
     static const char *const headers[] = {
-        "Host: older-release",
+        "Host: peer",
         "X-Orlop-Voters:",
         "X-Orlop-Voters: 1 2 x",
         "X-Orlop-Voters: 1 2,3",
