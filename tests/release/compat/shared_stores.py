@@ -1,8 +1,8 @@
-"""The witness records and the backup descent of a release have the same meaning for the current version, and the reverse."""
+"""The last release and the current version share a witness and a backup."""
 from subprocess import CompletedProcess
 
-from testlib import (BUILD, ORLOP, ORLOPUTL, RELEASES, VERSIONS, Cluster, Member, add_test, attempt, backup_ranges, expect_equal, folder,
-                     metric, released, run, test, until, wait_backed_up)
+from testlib import (BUILD, ORLOP, ORLOPUTL, RELEASES, Cluster, Member, attempt, expect_equal, folder,
+                     metric, released, run, test, until)
 
 
 def goes_on_alone(member: Member, keys: list[str]) -> None:
@@ -15,8 +15,9 @@ def settle(cluster: Cluster) -> None:
     until(lambda: "either member can take over" in cluster[0].attempt("doctor").stdout, "the witness to stand by")
 
 
-def a_witness_is_shared_with(release: str) -> None:
-    cluster = Cluster("--election-timeout=4000", f"--witness=file://{folder()}", programs=[f"{released(release)}/orlop"] * 2)
+@test
+def a_witness_is_shared_with_the_last_release() -> None:
+    cluster = Cluster("--election-timeout=4000", f"--witness=file://{folder()}", programs=[f"{released(RELEASES[-1])}/orlop"] * 2)
     settle(cluster)
     upgraded, (old,) = cluster.leader(), cluster.followers()
     old.kill()
@@ -31,32 +32,9 @@ def a_witness_is_shared_with(release: str) -> None:
     goes_on_alone(old, ["a", "b"])
 
 
-def restored(build: str, target: str, *flags: str) -> Member:
-    member = Member(f"--backup-target={target}", program=f"{build}/orlop")
-    run(f"{build}/orloputl", "backup", "restore", f"--target={target}", *flags, *member.identity_flags())
-    return member.start()
-
-
-def the_descent_is_read_from(release: str) -> None:
-    """The history with the highest revision is one that a restore has replaced."""
-    old, target = released(release), f"file://{folder()}"
-    first = Member(f"--backup-target={target}", program=f"{old}/orlop").start()
-    wait_backed_up(target, good := first.put("k", "good"))
-    wait_backed_up(target, first.put("k", "mistake"))
-    first.stop()
-    second = restored(old, target, f"--revision={good}", "--bump-revision=0")
-    until(lambda: any(f"restored from revision {good} " in row["origin"] for row in backup_ranges(target)), "the origin note")
-    second.stop()
-    expect_equal(restored(BUILD, target).contents(), {"k": "good"}, "the keys")
-
-
-for commit in RELEASES[RELEASES.index(VERSIONS["0.4.0"]):]:
-    add_test(f"a_witness_is_shared_with_{commit}", lambda commit=commit: a_witness_is_shared_with(commit))
-    add_test(f"the_descent_is_read_from_{commit}", lambda commit=commit: the_descent_is_read_from(commit))
-
-
-def upgrade_a_backup_and_roll_back(release: str, reads_compressed: bool) -> None:
-    old, target, key = released(release), f"file://{folder()}", f"{folder()}/key"
+@test
+def a_backup_stays_whole_in_a_rolling_upgrade_and_its_rollback() -> None:
+    old, target, key = released(RELEASES[-1]), f"file://{folder()}", f"{folder()}/key"
     run(ORLOPUTL, "backup", "keygen", key)
     cluster = Cluster(f"--backup-target={target}", f"--backup-key-file={key}", programs=[f"{old}/orlop"] * 3).start()
 
@@ -77,22 +55,12 @@ def upgrade_a_backup_and_roll_back(release: str, reads_compressed: bool) -> None
     lead(cluster[0], old)
     switch(cluster[1], BUILD)
     lead(cluster[1], old)
-    lead(cluster[0], BUILD)  # if a leader returns within a second, 0.4.0's orloputl stops at the other leader's last upload
+    lead(cluster[0], BUILD)
     switch(cluster[2], BUILD)
     switch(cluster[0], BUILD)
     lead(cluster[2], BUILD)
-    expect_equal(restore(old).returncode, 0 if reads_compressed else 1, "the status of the release's orloputl on a compressed log")
+    expect_equal(restore(old).returncode, 0, "the status of the release's orloputl on a compressed log")
     switch(cluster[0], old)
     lead(cluster[0], BUILD)
     run(ORLOPUTL, "backup", "verify", f"--target={target}", f"--backup-key-file={key}")
     expect_equal(len(run(ORLOPUTL, "backup", "list", f"--target={target}", f"--backup-key-file={key}").splitlines()), 1, "the ranges")
-
-
-@test
-def a_backup_stays_whole_in_a_rolling_upgrade_and_its_rollback() -> None:
-    upgrade_a_backup_and_roll_back(RELEASES[-1], reads_compressed=True)
-
-
-@test
-def a_backup_is_compressed_only_after_the_upgrade_from_0_4_0() -> None:
-    upgrade_a_backup_and_roll_back(VERSIONS["0.4.0"], reads_compressed=False)

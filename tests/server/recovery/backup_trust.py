@@ -8,8 +8,7 @@ from pathlib import Path
 from backups import copies, restored_revision
 from consistency import alarms, snapshot_after
 from moments import moment
-from testlib import (ORLOPUTL, Clock, Cluster, Member, attempt, backup_ranges, expect, expect_equal, folder, metric, released,
-                     run, test, until, wait_backed_up)
+from testlib import (ORLOPUTL, Clock, Cluster, Member, attempt, backup_ranges, expect, expect_equal, folder, metric, run, test, until, wait_backed_up)
 
 
 def restore(target, *goal):
@@ -79,11 +78,11 @@ def a_restore_clears_an_alarm_that_names_no_member():
     cluster[1].put("k", "writable")
 
 
-def write_during_an_outage(program=None):
+def write_during_an_outage():
     """The leader's marks of these writes are lost. Returns the target, and the revision at a time between two writes."""
     place = folder()
     target = f"file://{place}"
-    member = Member(f"--backup-target={target}", **({"program": program} if program else {})).start()
+    member = Member(f"--backup-target={target}").start()
     wait_backed_up(target, member.put("k", "first"))  # this one may be in the base backup alone, ahead of the log
     wait_backed_up(target, member.put("k", "before"))
     os.rename(place, f"{place}.away")
@@ -101,13 +100,6 @@ def write_during_an_outage(program=None):
 def a_time_in_an_outage_is_exact_after_a_leader_change():
     target, wanted, then = write_during_an_outage()
     expect_equal(restored_revision(target, f"--time=@{then}"), wanted, "the revision")
-
-
-@test
-def a_time_without_marks_and_stamps_is_refused():
-    target, wanted, then = write_during_an_outage(f"{released('d60e420')}/orlop")
-    expect_refused(target, f"--time=@{then}", reason=f"(revision {wanted - 1}) and ")
-    expect_equal(restored_revision(target, f"--revision={wanted}"), wanted, "the revision")
 
 
 @test

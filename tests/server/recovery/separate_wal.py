@@ -164,14 +164,15 @@ def a_lost_wal_is_replaced_by_its_copy_as_advised():
 
 @test
 def a_failed_start_on_an_old_copy_does_not_outdate_the_right_wal():
-    """0.2.0 records no starts, so only the recovery can refuse the copy."""
+    """The directories of 0.2.0 have no record of starts, so only the recovery can refuse the copy."""
     member, right, copy = Member(), folder(), f"{folder()}/wal"
-    current, member.program = member.program, f"{released('d60e420')}/orlop"
     member.start(f"--wal-dir={right}").stop()
     shutil.copytree(right, copy)
     member.start(f"--wal-dir={right}").put("key", "v")
     member.stop()
-    member.program = current
+    for directory in f"{member.data_dir}/member", right, copy:
+        for record in Path(directory).glob("orlop.starts*"):
+            record.unlink()
     expect_equal(member.launch(f"--wal-dir={copy}").wait_exit(), 1, "the status on the copy")
     expect_equal(member.start(f"--wal-dir={right}").contents(), {"key": "v"}, "the keys")
 
