@@ -51,7 +51,6 @@ const char *managed_message_decode(struct arena *a, struct bytes text, struct ma
     const char *why;
 
     *out = (struct managed_message){
-        .protocol = *text_of(a, json, "url") != '\0' ? MANAGED_PROTOCOL_CURRENT : MANAGED_PROTOCOL_0_6,
         .state = shared_new(a),
         .name = text_of(a, json, "name"),
         .url = text_of(a, json, "url"),

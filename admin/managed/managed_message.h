@@ -1,7 +1,4 @@
-/* managed_message -- the request and the response of MANAGED_MERGE_PATH and MANAGED_TEST_PATH, as JSON.
- *
- * Release 0.6.0 sends only the state, and responds with that, `name`, `serves` and `is_current`. In place of any
- * other verdict than MANAGED_MERGED, it sends and expects status 409. */
+/* managed_message -- the request and the response of MANAGED_MERGE_PATH and MANAGED_TEST_PATH, as JSON. */
 #ifndef ORLOP_ADMIN_MANAGED_MANAGED_MESSAGE_H
 #define ORLOP_ADMIN_MANAGED_MANAGED_MESSAGE_H
 
@@ -16,11 +13,8 @@ enum managed_verdict { /* the numbers are part of the protocol */
                        MANAGED_FOLLOWS,  /* the responder has retired for the sender's state */
 };
 
-enum managed_protocol { MANAGED_PROTOCOL_CURRENT, MANAGED_PROTOCOL_0_6 };
-
 struct managed_message {
-    enum managed_protocol protocol; /* of the sender; it follows from the fields that it has sent */
-    struct shared_state state;      /* a response has no entries unless the sender may have them */
+    struct shared_state state; /* a response has no entries unless the sender may have them */
     const char *name, *url;
     uint64_t cluster_id, member_id, term; /* 0: it has no data */
     /* of a request */
@@ -35,7 +29,7 @@ struct managed_message {
     bool is_current;     /* it runs with the current settings */
     bool awaits_restart; /* for them */
     const char *store_problem, *restart_problem; /* "": none */
-    /* of a response to MANAGED_TEST_PATH, since release 0.8.0 */
+    /* of a response to MANAGED_TEST_PATH */
     const char *restore_problem; /* why it could not restart with other data; "": it could */
     const char *kept;            /* the paths of the data that it has replaced, one on each line */
 };

@@ -1,7 +1,7 @@
 /* settings_record -- the entries of the shared state that change together: the settings, the backup keys, k3s's token.
  *
  * A change gives all of them one new version, also those that are not set. So a merge entry by entry takes one whole
- * record, in release 0.6.0 too. The leader accepts a change only on top of its own record, which puts them in one order.
+ * record. The leader accepts a change only on top of its own record, which puts them in one order.
  *
  *   version:   counter, 20 bits | the leader's term, 20 | random, 12 | later changes of this entry alone, 12
  *

@@ -122,7 +122,7 @@ void shared_set(struct shared_state *s, const char *key, const char *value)
     shared_put(s, key, value);
 }
 
-/* Appends the lines that the entry lacks. Its version rises, so that release 0.6.0 takes them too. */
+/* Appends the lines that the entry lacks. That is a change, so its version rises. */
 static bool add_lines(struct shared_state *s, struct shared_entry *e, const char *lines)
 {
     const char *before = e->value;

@@ -190,15 +190,15 @@ static void merge_from(struct keeper *k, enum authority authority, const struct 
 
 /* --- requests of others --- */
 
-enum managed_verdict keeper_judge(const struct keeper *k, const struct managed_message *request, const char *remote_url)
+enum managed_verdict keeper_judge(const struct keeper *k, const struct managed_message *request)
 {
     const struct shared_state own = keeper_state(k, request->state.arena), *theirs = &request->state;
-    const bool is_named = request->protocol != MANAGED_PROTOCOL_0_6;
 
+    if (*request->url == '\0') /* it could come from a server that has left */
+        return MANAGED_FOREIGN;
     if (!shared_agree(&own, theirs, SHARED_ID))
         return succession_replaces(&own, theirs, request->cluster_id) ? MANAGED_REPLACED : MANAGED_FOREIGN;
-    if (server_has_left(&own, theirs, is_named ? request->name : server_that_left_at(&own, remote_url),
-                        is_named ? request->url : remote_url))
+    if (server_has_left(&own, theirs, request->name, request->url))
         return MANAGED_LEFT;
     return k->end > KEEPER_RESTART || server_has_left(theirs, &own, k->name, k->url) ? MANAGED_FOREIGN : MANAGED_MERGED;
 }
@@ -211,19 +211,17 @@ static bool is_listed_by_successor(const struct keeper *k, const struct keeper_f
            strcmp(managed_member_url(&r->state, k->name), k->url) == 0;
 }
 
-enum managed_verdict keeper_asked(struct keeper *k, const struct keeper_facts *f, const struct managed_message *request,
-                                  const char *remote_url)
+enum managed_verdict keeper_asked(struct keeper *k, const struct keeper_facts *f, const struct managed_message *request)
 {
     struct contact *caller = contact_at(k, request->url);
-    const enum authority authority =
-        request->protocol == MANAGED_PROTOCOL_0_6 ? AUTHORITY_FULL : authority_at(k, f, request->url);
+    const enum authority authority = authority_at(k, f, request->url);
     const struct shared_state own = keeper_state(k, &k->scratch);
     const bool may_be_copy = authority == AUTHORITY_NONE && *managed_member_url(&own, request->name) != '\0';
     enum managed_verdict verdict;
 
     if (f->leads && k->end == KEEPER_RUN)
         record_members(k, f);
-    verdict = keeper_judge(k, request, remote_url);
+    verdict = keeper_judge(k, request);
     if (k->end == KEEPER_RUN && !may_be_copy && is_listed_by_successor(k, f, request)) {
         retire(k, &request->state);
         return MANAGED_FOLLOWS;
@@ -339,7 +337,6 @@ static void ask_contacts(struct keeper *k, const struct keeper_facts *f)
     }
 }
 
-/* Release 0.6.0 restarts without regard to the others. */
 static void take_response(struct keeper *k, struct contact *c, struct managed_message *r)
 {
     const struct shared_state own = keeper_state(k, &k->scratch);
@@ -350,8 +347,7 @@ static void take_response(struct keeper *k, struct contact *c, struct managed_me
     c->last.runs_raft = (r->serves || r->cluster_id != 0) && r->verdict != MANAGED_LEFT;
     c->last.cannot_store = r->cannot_store;
     c->last.has_one_copy = r->has_one_copy;
-    c->last.restarts_first =
-        r->protocol == MANAGED_PROTOCOL_0_6 ? !r->is_current : r->awaits_restart && strcmp(r->name, k->name) < 0;
+    c->last.restarts_first = r->awaits_restart && strcmp(r->name, k->name) < 0;
     if (c->last.merged)
         merge_from(k, c->authority, &r->state);
     if (r->verdict == MANAGED_REPLACED)

@@ -14,7 +14,6 @@
  *      been without a leader needs only the check.
  *   6. A state is merged only from a peer URL in the member list, because Raft lets no copy of a member register one.
  *      Any other server may read. Without a leader it may also say where the servers are, as all may have moved.
- *      The exception is a request of release 0.6.0: it has no URL, so its peer certificate alone authorizes it.
  *   7. The leader copies each revocation into the store, and every member takes the store's (revocations.h). Before a
  *      member first serves, it has tried to write those to its files. */
 #ifndef ORLOP_SERVER_MANAGED_KEEPER_H
@@ -68,11 +67,10 @@ void keeper_stored(struct keeper *k, uint64_t generation, const char *problem);
 void keeper_checked(struct keeper *k, uint64_t now_ms, const char *problem);
 void keeper_answered(struct keeper *k, uint64_t now_ms, const char *url, int http_status, struct bytes body);
 
-/* keeper_asked() also merges the request. `remote_url` identifies a sender of release 0.6.0. */
-enum managed_verdict keeper_judge(const struct keeper *k, const struct managed_message *request,
-                                  const char *remote_url);
-enum managed_verdict keeper_asked(struct keeper *k, const struct keeper_facts *f, const struct managed_message *request,
-                                  const char *remote_url);
+/* keeper_asked() also merges the request. */
+enum managed_verdict keeper_judge(const struct keeper *k, const struct managed_message *request);
+enum managed_verdict keeper_asked(struct keeper *k, const struct keeper_facts *f,
+                                  const struct managed_message *request);
 /* Borrowed until the next event. */
 struct managed_message keeper_response(const struct keeper *k, const struct keeper_facts *f,
                                        const struct managed_message *request, enum managed_verdict verdict);

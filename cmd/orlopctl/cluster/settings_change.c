@@ -12,9 +12,8 @@ enum { ELECTION_WAIT_MS = 15000, EFFECT_WAIT_MS = 120000, POLL_US = 200000 };
 struct census {
     size_t count, running, serving;
     const char *serving_members; /* as SHARED_MEMBERS */
-    const char *leader_url;      /* NULL: there is none. Release 0.6.0 does not say, so any such member will do */
+    const char *leader_url;      /* NULL: there is none */
     struct managed_message leader;
-    bool has_old_release;
 };
 
 static struct census take_census(struct ctl *c, struct managed *m)
@@ -32,8 +31,7 @@ static struct census take_census(struct ctl *c, struct managed *m)
             continue;
         n.serving++;
         n.serving_members = ctl_text(c, "%s%s=%s,", n.serving_members, one->name, one->peer_url);
-        n.has_old_release |= r.said.protocol == MANAGED_PROTOCOL_0_6;
-        if (r.said.leads || (r.said.protocol == MANAGED_PROTOCOL_0_6 && n.leader_url == NULL)) {
+        if (r.said.leads) {
             n.leader_url = one->peer_url;
             n.leader = r.said;
         }
@@ -117,8 +115,8 @@ static void change(struct ctl *c, const struct managed *m, struct managed *wante
 {
     const char *digest = shared_digest(&wanted->shared, SHARED_SETTING);
 
-    if (n->leader_url != NULL && (n->has_old_release || strcmp(settings_restart_digest(&m->shared),
-                                                               settings_restart_digest(&wanted->shared)) != 0))
+    if (n->leader_url != NULL &&
+        strcmp(settings_restart_digest(&m->shared), settings_restart_digest(&wanted->shared)) != 0)
         announce_restarts(c, n);
     MEMBERS_EACH(one, m)
         if (strcmp(one->name, m->name) != 0 && settings_are_corrected(&m->shared, one->name))

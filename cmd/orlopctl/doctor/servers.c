@@ -43,12 +43,6 @@ static void survey_clock(struct site *s, const struct managed_member *one)
     buf_deinit(&page);
 }
 
-/* Release 0.6.0 only refuses the state. */
-static bool may_serve(const struct member_reply *r)
-{
-    return r->said.serves || (r->status == 409 && r->said.protocol == MANAGED_PROTOCOL_0_6);
-}
-
 static const char **absent_servers(struct site *s)
 {
     struct buf names = {0};
@@ -74,7 +68,7 @@ static void survey_server(struct site *s, const struct managed_member *one)
     if (s->cluster_id == 0 && r.error == NULL)
         s->cluster_id = r.said.cluster_id;
     out->serving += r.serves && !r.said.cannot_store;
-    out->with_data += r.error == NULL && (r.said.member_id != 0 || r.said.protocol == MANAGED_PROTOCOL_0_6);
+    out->with_data += r.error == NULL && r.said.member_id != 0;
     *server = (struct survey_server){.name = one->name,
                                      .peer_url = one->peer_url,
                                      .store_problem = or_null(r.said.store_problem),
@@ -113,7 +107,7 @@ static const char **serving_former_servers(struct site *s)
     VARIABLES_EACH(e, &urls, "") {
         const struct member_reply r = members_probe(s->d->c, &s->m, e->value);
 
-        if (may_serve(&r) && !is_listed(s, &r.said))
+        if (r.said.serves && !is_listed(s, &r.said))
             buf_printf(&serving, "%s\n", e->value);
     }
     return (const char **)text_split(s->m.arena, arena_take_text(s->m.arena, &serving), "\n");

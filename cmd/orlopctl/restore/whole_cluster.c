@@ -50,8 +50,6 @@ static const char *find_running(struct setup *s)
          one++, count++) {
         const struct member_reply r = members_ask(s->c, s->old, one->peer_url, MANAGED_MERGE_PATH);
 
-        if (r.status == 200 && r.said.protocol == MANAGED_PROTOCOL_0_6)
-            ctl_fail(CTL_ERROR, "nothing was changed: %s runs orlop 0.6.0; upgrade every server first", one->name);
         if (r.status == 409)
             ctl_fail(CTL_ERROR, "nothing was changed: %s says that %s. Run `orlopctl doctor`", one->name, r.error);
         if (r.error == NULL) {

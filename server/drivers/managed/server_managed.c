@@ -266,10 +266,7 @@ static void reply(struct call *c, enum managed_verdict verdict)
     response.restore_problem = c->inspection.start_problem ?: c->inspection.data_problem;
     response.kept = c->inspection.kept;
     response.is_current &= m->applied_generation >= c->generation;
-    if (c->message.protocol == MANAGED_PROTOCOL_0_6 && (verdict != MANAGED_MERGED || *response.store_problem != '\0'))
-        reply_text(c, 409, managed_verdict_text(verdict) ?: response.store_problem);
-    else
-        reply_text(c, 200, managed_message_encode(&c->arena, &response));
+    reply_text(c, 200, managed_message_encode(&c->arena, &response));
 }
 
 /* A reply can start the next request of its connection, so the list is read again after each. */
@@ -308,15 +305,6 @@ static void test_done(void *ctx)
         reply(c, MANAGED_MERGED);
 }
 
-static const char *remote_url(struct call *c)
-{
-    char address[PEER_ADDRESS_BYTES];
-
-    peer_request_address(c->request, address);
-    return text_printf(&c->arena, "https://%.*s:%d", (int)((strrchr(address, ':') ?: address) - address), address,
-                       MANAGED_PEER_PORT);
-}
-
 static void merge_or_test(struct call *c, bool tests)
 {
     struct server_managed *m = c->m;
@@ -328,8 +316,7 @@ static void merge_or_test(struct call *c, bool tests)
         reply_text(c, 409, why);
         return;
     }
-    verdict = tests ? keeper_judge(m->keeper, &c->message, remote_url(c))
-                    : keeper_asked(m->keeper, &f, &c->message, remote_url(c));
+    verdict = tests ? keeper_judge(m->keeper, &c->message) : keeper_asked(m->keeper, &f, &c->message);
     c->generation = keeper_generation(m->keeper);
     if (verdict != MANAGED_MERGED)
         reply(c, verdict);

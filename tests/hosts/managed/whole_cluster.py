@@ -9,7 +9,7 @@ from backups import put
 from k3s_files import TOKEN, bootstrap_key
 from k3s_tokens import ROTATED, migrated, rotate
 from points import backed_up, recovery_file, site, start
-from testlib import ORLOPCTL, VERSIONS, expect, expect_equal, folder, outlast, preloaded, released, test, until
+from testlib import ORLOPCTL, expect, expect_equal, folder, outlast, preloaded, test, until
 from testlib.host import Host, cluster
 from testlib.terminal import Terminal
 
@@ -172,17 +172,6 @@ def a_restore_that_is_refused_or_declined_changes_nothing():
     until(lambda: a.attempt("get", "k", "--command-timeout=2s").returncode != 0, "the loss of quorum")
     a.refuses("nothing was changed", *RESTORE, snapshot, "--yes", "--command-timeout=3s")
     expect_equal(b.start().value("k"), "new", "the value")
-
-
-@test
-def a_restore_is_refused_while_a_member_runs_0_6_0():
-    old = released(VERSIONS["0.6.0"])
-    a, b = cluster(2)
-    snapshot = snapshot_of(a, "old")
-    b.server.stop()
-    b.build = old
-    b.start()
-    a.refuses("b runs orlop 0.6.0", *RESTORE, snapshot, "--yes")
 
 
 @test

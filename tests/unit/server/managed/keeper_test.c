@@ -136,11 +136,11 @@ static const char *value_of(const struct host *h, const char *key)
     return shared_get(&s, key);
 }
 
-static struct managed_message respond(const struct host *to, const struct managed_message *request, const char *url)
+static struct managed_message respond(const struct host *to, const struct managed_message *request)
 {
     const struct keeper_facts f = facts_of(to);
 
-    return keeper_response(to->keeper, &f, request, keeper_asked(to->keeper, &f, request, url));
+    return keeper_response(to->keeper, &f, request, keeper_asked(to->keeper, &f, request));
 }
 
 /* NULL: the connection, or TLS, is refused. */
@@ -154,7 +154,7 @@ static const char *deliver(const struct host *from, const struct host *to, const
     if (to->keeper == NULL || !shared_agree(&state, &from->managed.shared, SHARED_PEER_CA_KEY))
         return NULL;
     cr_assert_null(managed_message_decode(&arena, bytes_str(body), &message));
-    message = respond(to, &message, from->url);
+    message = respond(to, &message);
     return managed_message_encode(&arena, &message);
 }
 
@@ -340,9 +340,9 @@ Test(keeper, the_leader_takes_one_of_two_changes_at_once)
     found(3, 1);
     one = change_at(&hosts[1], SHARED_BACKUP_DELAY, "1s");
     other = change_at(&hosts[2], SHARED_BACKUP_DELAY, "2s");
-    cr_assert_eq(respond(&hosts[1], &one, "").verdict, MANAGED_CONFLICT);
-    cr_assert_eq(respond(&hosts[0], &one, "").verdict, MANAGED_MERGED);
-    cr_assert_eq(respond(&hosts[0], &other, "").verdict, MANAGED_CONFLICT);
+    cr_assert_eq(respond(&hosts[1], &one).verdict, MANAGED_CONFLICT);
+    cr_assert_eq(respond(&hosts[0], &one).verdict, MANAGED_MERGED);
+    cr_assert_eq(respond(&hosts[0], &other).verdict, MANAGED_CONFLICT);
     cr_assert_eq(run(5000), 3);
     cr_assert_str_eq(value_of(&hosts[2], SHARED_BACKUP_DELAY), "1s");
 }
@@ -361,7 +361,7 @@ static void remove_third(void)
 
 Test(keeper, a_server_that_has_left_gets_nothing_and_changes_nothing)
 {
-    struct managed_message old_release;
+    struct managed_message unnamed;
 
     found(3, 1);
     remove_third();
@@ -372,9 +372,9 @@ Test(keeper, a_server_that_has_left_gets_nothing_and_changes_nothing)
     run(70000);
     cr_assert_str_eq(value_of(&hosts[2], SHARED_K3S_TOKEN), "");
     cr_assert_str_eq(value_of(&hosts[1], SHARED_BACKUP_DELAY), "");
-    old_release =
-        (struct managed_message){.protocol = MANAGED_PROTOCOL_0_6, .state = state_of(&hosts[2]), .name = "", .url = ""};
-    cr_assert_null(respond(&hosts[1], &old_release, hosts[2].url).state.entries);
+    unnamed = (struct managed_message){.state = state_of(&hosts[2]), .name = "", .url = ""};
+    cr_assert_null(respond(&hosts[1], &unnamed).state.entries);
+    cr_assert_str_eq(value_of(&hosts[1], SHARED_BACKUP_DELAY), "");
 }
 
 Test(keeper, a_copy_of_a_member_changes_nothing)
@@ -388,14 +388,14 @@ Test(keeper, a_copy_of_a_member_changes_nothing)
         copy.url = "https://copy:2380";
         server_set_url(&copy.state, "b", copy.url);
         shared_set(&copy.state, SHARED_MEMBERS, "a=https://a:2380,b=https://copy:2380");
-        cr_assert_eq(respond(&hosts[0], &copy, "").verdict, MANAGED_LEFT);
+        cr_assert_eq(respond(&hosts[0], &copy).verdict, MANAGED_LEFT);
         copy.changes_settings = false;
-        respond(&hosts[0], &copy, "");
+        respond(&hosts[0], &copy);
         cr_assert_str_empty(value_of(&hosts[0], SHARED_BACKUP_DELAY));
         cr_assert_str_eq(value_of(&hosts[0], SHARED_MEMBERS), value_of(&hosts[2], SHARED_MEMBERS));
         cr_assert_str_eq(value_of(&hosts[0], SHARED_SERVER "b"), has_leader ? hosts[1].url : copy.url);
         succession_begin(&copy.state);
-        cr_assert(!has_leader || respond(&hosts[0], &copy, "").verdict == MANAGED_FOREIGN);
+        cr_assert(!has_leader || respond(&hosts[0], &copy).verdict == MANAGED_FOREIGN);
     }
 }
 
@@ -522,7 +522,7 @@ Test(keeper, a_sole_voter_waits_to_be_dialled)
     cr_assert_not(keeper_is_vetted(hosts[0].keeper));
     call.state = state_of(&hosts[0]);
     succession_begin(&call.state);
-    respond(&hosts[0], &call, "");
+    respond(&hosts[0], &call);
     run(STEP_MS);
     cr_assert_eq(hosts[0].end, KEEPER_FOLLOW);
 }
@@ -536,7 +536,7 @@ Test(keeper, a_restore_reaches_every_member_from_the_first_that_accepts_it)
         found(3, 1);
         call.state = state_of(&hosts[0]);
         succession_begin(&call.state);
-        respond(&hosts[first], &call, "");
+        respond(&hosts[first], &call);
         run(STEP_MS);
         cr_assert_eq(hosts[first].end, KEEPER_FOLLOW);
         boot(&hosts[first]);
