@@ -23,9 +23,28 @@ size_t utf8_length(const uint8_t *const p, const size_t left)
 bool utf8_is_valid(const struct bytes text)
 {
     for (size_t at = 0, n; at < text.len; at += n) {
-        n = utf8_length(text.data + at, text.len - at);
+        n = text.data[at] < 0x80 ? 1 : utf8_length(text.data + at, text.len - at);
         if (n == 0)
             return false;
     }
     return true;
+}
+
+uint32_t utf8_decode(const uint8_t *p, size_t len)
+{
+    uint32_t point = len == 1 ? p[0] : p[0] & 0x7fU >> len;
+
+    for (size_t i = 1; i < len; i++)
+        point = point << 6 | (p[i] & 0x3fU);
+    return point;
+}
+
+void utf8_append(struct buf *out, uint32_t point)
+{
+    static const uint8_t first[] = {0, 0xc0, 0xe0, 0xf0};
+    int more = (point >= 0x80) + (point >= 0x800) + (point >= 0x10000);
+
+    buf_append_byte(out, (uint8_t)(first[more] | point >> 6 * more));
+    while (more-- > 0)
+        buf_append_byte(out, (uint8_t)(0x80 | (point >> 6 * more & 0x3f)));
 }

@@ -14,6 +14,7 @@ struct writer {
     const struct installation *where;
     struct buf out;
     const char *command; /* the template of the command that is being written; NULL: none is */
+    const char *operand; /* of that command, if it must follow "--" at the end; or NULL */
 };
 
 const char *condition_code(const struct condition *c)
@@ -70,8 +71,23 @@ static bool knows_facts_of_part(const struct writer *w, const char *part)
     return true;
 }
 
+/* Whether the next word of the command is an argument of our own tools, and not the value of a flag. */
+static bool expects_operand(const struct writer *w)
+{
+    const uint8_t *const text = w->out.data;
+
+    if (w->command == NULL || text_after(w->command, "orlop") == NULL || text[w->out.len - 1] != ' ')
+        return false;
+    return ((const uint8_t *)memrchr(text, ' ', w->out.len - 1) ?: text)[1] != '-';
+}
+
 static void write_value(struct writer *w, struct bytes name, const char *value)
 {
+    if (is_known(value) && *value == '-' && expects_operand(w)) {
+        w->operand = value;
+        w->out.len--; /* the space before it */
+        return;
+    }
     if (is_known(value))
         buf_append_str(&w->out, w->command == NULL ? value : shell_word(w->arena, value));
     else
@@ -112,8 +128,10 @@ static void end_command(struct writer *w)
         buf_append_str(&w->out, " --endpoints ");
         write_value(w, BYTES_LIT("data-dir"), w->where->place);
     }
+    if (w->operand != NULL)
+        buf_printf(&w->out, " %s", shell_operand(w->arena, w->operand));
     buf_append_byte(&w->out, '`');
-    w->command = NULL;
+    w->command = w->operand = NULL;
 }
 
 /* Writes the first character, fact or mark of a template without phrases, and returns the rest. */

@@ -1,5 +1,6 @@
 #include "admin/managed/variables.h"
 
+#include <ctype.h>
 #include <unistd.h>
 
 #include "admin/managed/join_token.h"
@@ -34,13 +35,23 @@ const struct variable *variables_find(const struct variable *e, const char *pref
     return e;
 }
 
-static const char *unquote(char *value)
+static bool is_quoted(const char *value)
 {
     const size_t len = strlen(value);
 
-    if (len < 2 || (*value != '"' && *value != '\'') || value[len - 1] != *value)
+    return len >= 2 && (*value == '"' || *value == '\'') && value[len - 1] == *value;
+}
+
+static bool seems_commented(const char *value)
+{
+    return strstr(value, " #") != NULL || strstr(value, "\t#") != NULL;
+}
+
+static const char *unquote(char *value)
+{
+    if (!is_quoted(value))
         return value;
-    value[len - 1] = '\0';
+    value[strlen(value) - 1] = '\0';
     return value + 1;
 }
 
@@ -69,10 +80,22 @@ const char *variables_find_comment(struct arena *a, const char *text)
         if (value == NULL || !managed_is_name(name))
             continue;
         value = text_trim(value);
-        if (unquote(value) == value && (strstr(value, " #") != NULL || strstr(value, "\t#") != NULL))
+        if (!is_quoted(value) && seems_commented(value))
             return name;
     }
     return NULL;
+}
+
+bool variables_append(struct buf *out, const char *name, const char *value)
+{
+    const bool is_padded =
+        *value != '\0' && (isspace((unsigned char)*value) || isspace((unsigned char)value[strlen(value) - 1]));
+    const char *quote = is_padded || is_quoted(value) || seems_commented(value) ? "'" : "";
+
+    if (!managed_is_name(name) || strpbrk(value, "\r\n") != NULL)
+        return false;
+    buf_printf(out, "%s=%s%s%s\n", name, quote, value, quote);
+    return true;
 }
 
 void variables_set_all(struct variables *v, struct variables added)

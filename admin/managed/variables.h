@@ -2,7 +2,9 @@
 #ifndef ORLOP_ADMIN_MANAGED_VARIABLES_H
 #define ORLOP_ADMIN_MANAGED_VARIABLES_H
 
+#include "base/buf.h"
 #include "base/encoding/text.h"
+#include "base/err.h"
 
 struct variable {
     struct variable *next;
@@ -20,6 +22,9 @@ void variables_set(struct variables *v, const char *key, const char *value); /* 
 const char *variables_parse(const char *text, struct variables *v);
 /* The first variable of such a file whose value seems to end in a comment, or NULL. systemd reads that as part of the value. */
 const char *variables_find_comment(struct arena *a, const char *text);
+/* Appends the line that variables_parse() reads back as exactly this value. False: no line does, because the value has a
+ * line break or the name is invalid. */
+MUST_CHECK bool variables_append(struct buf *out, const char *name, const char *value);
 void variables_set_all(struct variables *v, struct variables added);
 struct variables variables_of_process(struct arena *a);
 char **variables_as_environment(const struct variables *v); /* ends with NULL */

@@ -9,6 +9,7 @@
 
 #include "base/cli/find.h"
 #include "base/cli/similar.h"
+#include "base/encoding/printable.h"
 #include "base/moment.h"
 #include "base/os/clock.h"
 #include "base/value.h"
@@ -304,6 +305,11 @@ err_t line_parse(struct line *l, const struct command *command, char **words, si
     return read_environment(l, why, why_size);
 }
 
+struct bytes line_arg(const struct line *l, size_t i)
+{
+    return l->arg_lens == NULL ? bytes_str(l->args[i]) : bytes_of(l->args[i], l->arg_lens[i]);
+}
+
 static const char *value_of(const struct line *l, const char *name, const struct flag **flag)
 {
     size_t at;
@@ -416,8 +422,8 @@ void line_refuse(const struct line *l, const char *why)
     bool none = l->command == NULL || l->command == program_command("help");
     const char *command = none ? "" : l->command->name;
 
-    fprintf(stderr, "Error: %s\nRun '%s %s%s--help' for usage.\n", why, program.name, command,
-            *command == '\0' ? "" : " ");
+    printable_fprintf(stderr, "Error: %s\nRun '%s %s%s--help' for usage.\n", why, program.name, command,
+                      *command == '\0' ? "" : " ");
 }
 
 /* --- words -------------------------------------------------------------------------------------------------------- */

@@ -23,6 +23,7 @@ struct line {
     size_t args_before[LINE_FLAGS_MAX];  /* arguments in front of it, of the last of its kind */
     struct line_word *typed;             /* every value on the line, the last first */
     char **args;
+    const size_t *arg_lens; /* if arguments may have zero bytes; or NULL */
     size_t arg_count;
     size_t dash;   /* arguments before "--"; arg_count when there is none */
     bool is_empty; /* no command was named, and no help asked for */
@@ -42,6 +43,8 @@ MUST_CHECK err_t line_parse(struct line *l, const struct command *command, char 
 /* Splits at blanks; '...' and "..." keep them, and in "..." a backslash works as in C. NULL: a
  * quote has no end, or there is no such character (0 is none). */
 char **line_split(struct arena *arena, const char *text, size_t *count);
+
+struct bytes line_arg(const struct line *l, size_t i);
 
 /* The command must know the flag. */
 /* a switch that is on, or a flag with a value */

@@ -6,6 +6,7 @@
 
 #include "base/cli/terminal.h"
 #include "base/cli/width.h"
+#include "base/encoding/printable.h"
 #include "base/err.h"
 
 static void print_rule(const char *left, const char *cross, const char *right, const size_t *widths, size_t columns)
@@ -40,9 +41,9 @@ static void print_records(const char *const *titles, size_t columns, const char 
         printf("%s%*s  %s\n", i > 0 && i % columns == 0 ? "\n" : "", (int)width, titles[i % columns], cells[i]);
 }
 
-void print_table(const char *const *titles, size_t columns, const char *const *cells, size_t rows)
+static void print_printable(const char *const *titles, size_t columns, const char *const *cells, size_t rows)
 {
-    size_t widths[24], total = 1, screen_rows, screen_columns;
+    size_t widths[24], total = 1;
 
     for (size_t i = 0; i < columns; i++) {
         widths[i] = width_of(bytes_str(titles[i]));
@@ -53,8 +54,7 @@ void print_table(const char *const *titles, size_t columns, const char *const *c
         }
         total += widths[i] + 3;
     }
-    terminal_size(STDOUT_FILENO, &screen_rows, &screen_columns);
-    if (terminal_draws(STDOUT_FILENO) && total > screen_columns) {
+    if (total > terminal_columns(STDOUT_FILENO)) {
         print_records(titles, columns, cells, rows);
         return;
     }
@@ -64,6 +64,17 @@ void print_table(const char *const *titles, size_t columns, const char *const *c
     for (size_t row = 0; row < rows; row++)
         print_row(cells + row * columns, widths, columns, false);
     print_rule("└", "┴", "┘", widths, columns);
+}
+
+void print_table(const char *const *titles, size_t columns, const char *const *cells, size_t rows)
+{
+    struct arena scratch = {0};
+    const char **printable = arena_alloc(&scratch, rows * columns * sizeof *printable);
+
+    for (size_t i = 0; i < rows * columns; i++)
+        printable[i] = printable_text(&scratch, bytes_str(cells[i]));
+    print_printable(titles, columns, printable, rows);
+    arena_deinit(&scratch);
 }
 
 void print_rows(size_t columns, const char *const *cells, size_t rows)

@@ -1,5 +1,6 @@
 #include "base/cli/terminal.h"
 
+#include <stdint.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/ioctl.h>
@@ -22,11 +23,24 @@ bool terminal_has_colours(int fd)
     return terminal_draws(fd) && !says("NO_COLOR");
 }
 
-void terminal_size(int fd, size_t *rows, size_t *columns)
+static struct winsize window_of(int fd)
 {
-    struct winsize window = {0};
-    bool known = ioctl(fd, TIOCGWINSZ, &window) == 0;
+    struct winsize window;
 
-    *rows = known && window.ws_row > 0 ? window.ws_row : 24;
-    *columns = known && window.ws_col > 0 ? window.ws_col : 80;
+    return ioctl(fd, TIOCGWINSZ, &window) == 0 ? window : (struct winsize){0};
+}
+
+bool terminal_has_size(int fd)
+{
+    return window_of(fd).ws_col > 0;
+}
+
+size_t terminal_columns(int fd)
+{
+    return terminal_draws(fd) && terminal_has_size(fd) ? window_of(fd).ws_col : SIZE_MAX;
+}
+
+size_t terminal_rows(int fd)
+{
+    return window_of(fd).ws_row ?: SIZE_MAX;
 }

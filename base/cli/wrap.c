@@ -35,12 +35,9 @@ void wrap_text(struct buf *out, const char *text, size_t indent, size_t columns)
 
 void wrap_print(const char *text, size_t indent)
 {
-    size_t rows, columns = SIZE_MAX;
     struct buf out = {0};
 
-    if (terminal_draws(STDOUT_FILENO))
-        terminal_size(STDOUT_FILENO, &rows, &columns);
-    wrap_text(&out, text, indent, columns);
+    wrap_text(&out, text, indent, terminal_columns(STDOUT_FILENO));
     buf_append_byte(&out, '\n');
     fwrite(out.data, 1, out.len, stdout);
     buf_deinit(&out);

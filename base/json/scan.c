@@ -105,16 +105,6 @@ static bool take_low_surrogate(struct json_scanner *s, uint32_t *point)
     return false;
 }
 
-static void append_utf8(struct buf *out, uint32_t point)
-{
-    static const uint8_t first[] = {0, 0xc0, 0xe0, 0xf0};
-    int more = (point >= 0x80) + (point >= 0x800) + (point >= 0x10000);
-
-    buf_append_byte(out, (uint8_t)(first[more] | point >> 6 * more));
-    while (more-- > 0)
-        buf_append_byte(out, (uint8_t)(0x80 | (point >> 6 * more & 0x3f)));
-}
-
 /* After the backslash. */
 static bool scan_escape(struct json_scanner *s, struct json_token *t)
 {
@@ -133,7 +123,7 @@ static bool scan_escape(struct json_scanner *s, struct json_token *t)
         return fail(s, "in \\u hexadecimal character escape");
     if (point >= 0xd800 && point < 0xe000 && !take_low_surrogate(s, &point))
         note_flaw(s, t, JSON_FLAW_LONE_SURROGATE);
-    append_utf8(&s->unescaped, point);
+    utf8_append(&s->unescaped, point);
     return true;
 }
 

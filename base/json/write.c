@@ -1,6 +1,7 @@
 #include "base/json/write.h"
 
 #include "base/base64.h"
+#include "base/encoding/printable.h"
 #include "base/utf8.h"
 
 enum { DIGITS_MAX = 20 };
@@ -150,23 +151,29 @@ static size_t copied_length(const uint8_t *p, size_t left, enum json_style style
         return *p != '<' && *p != '>' && *p != '&';
     if (*p < 0x7f || style == JSON_STYLE_PLAIN)
         return 1;
-    return *p == 0x7f && style == JSON_STYLE_TERMINAL ? 0 : utf8_length(p, left);
+    return style == JSON_STYLE_TERMINAL ? printable_length(p, left) : utf8_length(p, left);
 }
 
-static void append_escape(struct buf *out, uint8_t c, enum json_style style)
+/* Escapes the character or byte at `p`, and returns its length. */
+static size_t append_escape(struct buf *out, const uint8_t *p, size_t left, enum json_style style)
 {
     static const char bytes[] = "\"\\\n\t\r\b\f", letters[] = "\"\\ntrbf";
     /* How many of them a style writes as a letter. */
     static const uint8_t letter_count[] = {
         [JSON_STYLE_PLAIN] = 7, [JSON_STYLE_HTML] = 7, [JSON_STYLE_LOG] = 5, [JSON_STYLE_TERMINAL] = 4};
+    const uint8_t c = *p;
     const char *const found = memchr(bytes, c, letter_count[style]);
+    const size_t len = c < 0x80 ? 1 : utf8_length(p, left) ?: 1;
 
-    if (found != NULL)
+    if (len > 1)
+        buf_printf(out, "\\u%04x", utf8_decode(p, len));
+    else if (found != NULL)
         buf_append(out, (char[]){'\\', letters[found - bytes]}, 2);
     else if (c >= 0x80 && style == JSON_STYLE_LOG)
         buf_append_str(out, "\\ufffd");
     else
         buf_append(out, (char[]){'\\', 'u', '0', '0', hex_digits[c >> 4], hex_digits[c & 15]}, 6);
+    return len;
 }
 
 void json_write_styled(struct buf *out, const char *name, struct bytes text, enum json_style style)
@@ -182,8 +189,8 @@ void json_write_styled(struct buf *out, const char *name, struct bytes text, enu
             continue;
         }
         buf_append(out, text.data + done, i - done);
-        append_escape(out, text.data[i], style);
-        done = ++i;
+        i += append_escape(out, text.data + i, text.len - i, style);
+        done = i;
     }
     if (done < text.len)
         buf_append(out, text.data + done, text.len - done);

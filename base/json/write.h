@@ -15,7 +15,7 @@ enum json_style {
     JSON_STYLE_PLAIN,    /* all other bytes are copied; stored data depends on this form */
     JSON_STYLE_HTML,     /* also escapes <, > and &, like Go's encoding/json */
     JSON_STYLE_LOG,      /* like etcd's log: no \b or \f, and \ufffd for a byte that is not UTF-8 */
-    JSON_STYLE_TERMINAL, /* no \b, \f or \r; DEL and a byte that is not UTF-8 become \u00XX */
+    JSON_STYLE_TERMINAL, /* no \b, \f or \r; what is not printable, or not UTF-8, becomes \uXXXX */
 };
 
 void json_write_name(struct buf *out, const char *name);

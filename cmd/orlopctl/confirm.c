@@ -5,15 +5,20 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "base/cli/terminal.h"
+#include "base/encoding/printable.h"
+#include "base/encoding/text.h"
 #include "cmd/orlopctl/commands.h"
 
-/* An interactive shell makes each command the leader of the foreground process group; a script does not. */
+/* An interactive shell makes each command the leader of the foreground process group; a script does not.
+ * `exec -t` does so too, but its terminal has no size. */
 bool ctl_is_typed(void)
 {
     const char *prompt = getenv(CTL_PROMPT_PID);
 
-    return isatty(STDOUT_FILENO) &&
-           (tcgetpgrp(STDOUT_FILENO) == getpid() || (prompt != NULL && strtol(prompt, NULL, 10) == getppid()));
+    if (prompt != NULL && strtol(prompt, NULL, 10) == getppid())
+        return isatty(STDOUT_FILENO);
+    return terminal_has_size(STDOUT_FILENO) && tcgetpgrp(STDOUT_FILENO) == getpid();
 }
 
 bool ctl_can_ask(void)
@@ -28,7 +33,7 @@ bool ctl_confirm(struct ctl *c, const char *format, ...)
 
     fflush(stdout);
     va_start(args, format);
-    vfprintf(stderr, format, args);
+    printable_fprintf(stderr, "%s", text_vprintf(&c->arena, format, args));
     va_end(args);
     fputs(" [y/N] ", stderr);
     for (answer = ctl_read_line(c); isspace((unsigned char)*answer);)

@@ -142,7 +142,7 @@ static const char *store_url(struct ctl *c, struct bytes endpoint)
                  "%s has no socket of a running store: start its program. If that runs, read its log before "
                  "you restart it: the directory may have been moved or mounted over. For orlop itself, or a store with "
                  "--listen-client-urls, pass a client URL. For the disk of a lost server, run `orlopctl recover %s`",
-                 found.dir, shell_word(&c->arena, found.dir));
+                 found.dir, shell_operand(&c->arena, found.dir));
     shared_socket_url(found.dir, fd, found.url);
     c->stores = memcpy(arena_alloc(&c->arena, sizeof found), &found, sizeof found);
     return c->stores->url;

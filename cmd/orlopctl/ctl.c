@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/encoding/printable.h"
 #include "base/encoding/text.h"
 #include "proto/reason.h"
 
@@ -55,7 +56,7 @@ void ctl_fail(enum ctl_exit code, const char *format, ...)
         abort();
     va_end(args);
     more = advice(text);
-    fprintf(stderr, "Error: %s%s%s\n", text, more == NULL ? "" : " -- ", more == NULL ? "" : more);
+    printable_fprintf(stderr, "Error: %s%s%s\n", text, more == NULL ? "" : " -- ", more == NULL ? "" : more);
     exit((int)code);
 }
 

@@ -1,6 +1,6 @@
 curl_dep = dependency('libcurl', include_type: 'system')
 ctl_sources = files('batch.c', 'clusters.c', 'commands.c', 'confirm.c', 'connect.c', 'ctl.c', 'discovery.c', 'http.c', 'input.c', 'key_range.c', 'main.c', 'output.c',
-    'overview.c', 'pieces.c', 'probe.c', 'process_tree.c', 'reader.c', 'snapshot.c', 'wait.c')
+    'overview.c', 'pieces.c', 'probe.c', 'process_tree.c', 'reader.c', 'round.c', 'snapshot.c', 'wait.c')
 ctl_sources += files('adopt/adopt.c', 'adopt/adopt_auth.c', 'adopt/adopt_back.c', 'adopt/adopt_flags.c', 'adopt/adopt_hash.c', 'adopt/adopt_lead.c',
     'adopt/adopt_look.c', 'adopt/adopt_snapshot.c', 'adopt/adopt_words.c', 'adopt/adopt_work.c')
 ctl_sources += files('doctor/addresses.c', 'doctor/doctor.c', 'doctor/managed.c', 'doctor/outside.c', 'doctor/print.c', 'doctor/servers.c',
@@ -11,7 +11,8 @@ doctor_rule_sources = files('doctor/rules/endpoints.c', 'doctor/rules/host.c', '
 doctor_rules_dep = declare_dependency(sources: doctor_rule_sources, dependencies: [health_dep, proto_dep])
 ctl_sources += doctor_rule_sources
 ctl_sources += files('etcdctl/auth.c', 'etcdctl/check.c', 'etcdctl/endpoint.c', 'etcdctl/kv.c', 'etcdctl/lease.c', 'etcdctl/maintenance.c',
-    'etcdctl/member.c', 'etcdctl/mirror.c', 'etcdctl/session.c', 'etcdctl/snapshot.c', 'etcdctl/txn.c', 'etcdctl/watch.c')
+    'etcdctl/member.c', 'etcdctl/mirror.c', 'etcdctl/session.c', 'etcdctl/snapshot.c', 'etcdctl/txn.c', 'etcdctl/watch.c',
+    'etcdctl/words.c')
 ctl_sources += files('extra/changes.c', 'extra/churn.c', 'extra/clients.c', 'extra/counters.c', 'extra/delete_parts.c', 'extra/difference.c', 'extra/dump.c',
     'extra/edit.c', 'extra/ensure.c', 'extra/get_snapshot.c', 'extra/history.c', 'extra/load.c', 'extra/ls.c', 'extra/prune.c', 'extra/quota.c', 'extra/since.c',
     'extra/top.c', 'extra/usage.c', 'extra/usage_history.c')

@@ -8,6 +8,7 @@
 #include "base/mem.h"
 #include "base/min.h"
 #include "base/mutant.h"
+#include "base/os/shell.h"
 #include "server/join/url_check.h"
 #include "server/node/node_member.h"
 #include "server/node/witness/node_witness.h"
@@ -564,6 +565,18 @@ static void judge_member(struct visit *v)
     }
 }
 
+static void ask_for_member_add(struct visit *v)
+{
+    struct arena scratch = {0};
+
+    respond(v, JOIN_WAIT,
+            "the peers' CA also signs client certificates, and this process's certificate names no member, or names "
+            "a user. For a new member, run `orlopctl member add --learner --peer-urls=%s %s`. For one that is "
+            "replaced or has moved, issue a certificate with the common name %s",
+            shell_word(&scratch, v->q->urls[0]), shell_operand(&scratch, v->q->from.name), v->q->from.name);
+    arena_deinit(&scratch);
+}
+
 static void judge(struct visit *v, bool may_be_client)
 {
     const struct join_gate_options *o = &v->g->o;
@@ -574,12 +587,7 @@ static void judge(struct visit *v, bool may_be_client)
                 "client authentication is on, so --auto-join requires peer certificates: use https peer URLs with "
                 "--peer-client-cert-auth on every member");
     else if (may_be_client)
-        respond(
-            v, JOIN_WAIT,
-            "the peers' CA also signs client certificates, and this process's certificate names no member, or names "
-            "a user. For a new member, run `orlopctl member add %s --learner --peer-urls=%s`. For one that is "
-            "replaced or has moved, issue a certificate with the common name %s",
-            q->from.name, q->urls[0], q->from.name);
+        ask_for_member_add(v);
     else if (q->from.cluster_id != 0 && q->from.cluster_id != o->own.from.cluster_id)
         ADVISE(v, CONDITION_JOIN_OTHER_CLUSTER, .id = HEX(q->from.cluster_id), .other = o->own.from.name,
                .what = HEX(o->own.from.cluster_id));

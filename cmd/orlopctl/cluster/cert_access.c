@@ -130,10 +130,11 @@ static void enable(struct ctl *c, struct variables holders)
         append_name(gets_root || has_root(user) ? &roots : &others, e->key);
     }
     ctl_call(c, orlop_auth_enable(c->client), ANSWER(enable));
-    printf("Enabled authentication. These users have the role root, and keep all keys: %s.\n",
-           arena_take_text(&c->arena, &roots));
+    printable_fprintf(stdout, "Enabled authentication. These users have the role root, and keep all keys: %s.\n",
+                      arena_take_text(&c->arena, &roots));
     if (others.len > 0)
-        printf("These users now have only the permissions of their roles: %s.\n", arena_take_text(&c->arena, &others));
+        printable_fprintf(stdout, "These users now have only the permissions of their roles: %s.\n",
+                          arena_take_text(&c->arena, &others));
 }
 
 /* --- the description ------------------------------------------------------------------------------------------------ */
@@ -150,10 +151,10 @@ static void describe_permission(struct ctl *c, const Authpb__Permission *p, stru
                end.len == 0 ? "the key"
                : is_prefix  ? "the keys with the prefix"
                             : "the keys from");
-    print_quote(out, key);
+    quote_append(out, key);
     if (end.len > 0 && !is_prefix && !bytes_eq(end, BYTES_LIT("\0"))) {
         buf_append_str(out, " up to ");
-        print_quote(out, end);
+        quote_append(out, end);
     }
     buf_append_byte(out, '\n');
 }

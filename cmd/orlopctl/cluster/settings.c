@@ -28,9 +28,12 @@ static void take_s3_variables(struct ctl *c, struct shared_state *s)
     if (*(getenv("AWS_SESSION_TOKEN") ?: "") != '\0')
         fputs("Warning: these credentials are temporary (AWS_SESSION_TOKEN), and the members cannot renew them.\n",
               stderr);
-    for (const char *const *name = managed_s3_variables; *name != NULL; name++)
+    for (const char *const *name = managed_s3_variables; *name != NULL; name++) {
+        if (strpbrk(getenv(*name) ?: "", "\r\n") != NULL) /* the members get them as lines of NAME=VALUE */
+            ctl_fail(CTL_BAD_ARGUMENTS, "%s has a line break; write its value on one line", *name);
         if (getenv(*name) != NULL)
             shared_set(s, ctl_text(c, SHARED_SETTING "%s", *name), getenv(*name));
+    }
     if (*shared_get(s, SHARED_SETTING "AWS_ACCESS_KEY_ID") == '\0' ||
         *shared_get(s, SHARED_SETTING "AWS_SECRET_ACCESS_KEY") == '\0')
         ctl_fail(CTL_BAD_ARGUMENTS, "S3 needs AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY in the environment of this "

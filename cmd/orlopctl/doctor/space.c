@@ -162,7 +162,7 @@ static const char *quoted(struct ctl *c, struct bytes name)
 {
     struct buf text = {0};
 
-    print_quote(&text, name);
+    quote_append(&text, name);
     return arena_take_text(&c->arena, &text);
 }
 
@@ -171,7 +171,7 @@ static struct survey_space summarize(const struct sample *s, uint64_t db_bytes)
     const struct counter largest = largest_prefix(&s->rows);
 
     return (struct survey_space){.prefix = quoted(s->c, largest.prefix),
-                                 .plain_prefix = print_harmless(&s->c->arena, largest.prefix),
+                                 .plain_prefix = ctl_text(s->c, "%.*s", (int)largest.prefix.len, largest.prefix.data),
                                  .bytes = largest.bytes,
                                  .keys = largest.keys,
                                  .all_bytes = sum_of(&s->rows, BYTES_LIT("")).bytes,
@@ -214,7 +214,7 @@ static const char *fullest_in(struct ctl *c, const char *text)
 
         if (json_as_uint(json_get(use, "used_percent"), &percent) && percent > highest) {
             highest = percent;
-            prefix = print_harmless(&c->arena, json_as_bytes(json_get(use, "prefix")));
+            prefix = printable_text(&c->arena, json_as_bytes(json_get(use, "prefix")));
         }
     }
     json_read_free(page);

@@ -111,7 +111,7 @@ static void begin(struct ctl *c, struct run *run)
     if (orlop_count(reply) > 0)
         ctl_fail(CTL_INTERRUPTED,
                  "prefix %s already has keys; choose another --prefix, or delete them with: orlopctl del --prefix %s",
-                 run->prefix, shell_word(&c->arena, run->prefix));
+                 run->prefix, shell_operand(&c->arena, run->prefix));
     orlop_reply_free(reply);
     ctl_catch_signals(c);
 }

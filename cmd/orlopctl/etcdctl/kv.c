@@ -14,7 +14,7 @@
 
 static struct orlop_bytes arg(const struct line *l, size_t i)
 {
-    return orlop_str(l->args[i]);
+    return ctl_bytes(line_arg(l, i));
 }
 
 struct orlop_request *ctl_with_range(struct orlop_request *r, const struct line *l)
@@ -220,7 +220,8 @@ struct orlop_request *ctl_put_request(struct ctl *c, const struct line *l)
     if (l->arg_count > 1) {
         value = arg(l, 1);
     } else if (!ignore_value) {
-        value = ctl_bytes(read_input(c));
+        if (l == &c->line) /* in a transaction, the input is the script */
+            value = ctl_bytes(read_input(c));
         if (value.len == 0)
             ctl_fail(CTL_BAD_ARGUMENTS, "put command needs 1 argument and input from stdin or 2 arguments");
     }
@@ -298,10 +299,11 @@ void ctl_del(struct ctl *c)
     ask_about_many(c);
     /* Two names mean two keys to many, and a range here. */
     if (l->arg_count == 2 && !line_has(l, "range")) {
-        fprintf(stderr,
-                "Warning: Keys between \"%s\" and \"%s\" will be deleted. Please interrupt the command within next 2 "
-                "seconds to cancel. You can provide `--range` flag to avoid the delay.\n",
-                l->args[0], l->args[1]);
+        printable_fprintf(
+            stderr,
+            "Warning: Keys between \"%s\" and \"%s\" will be deleted. Please interrupt the command within next 2 "
+            "seconds to cancel. You can provide `--range` flag to avoid the delay.\n",
+            l->args[0], l->args[1]);
         sleep(2);
     }
     m = line_has(l, "in-parts") ? ctl_delete_in_parts(c)

@@ -6,6 +6,7 @@
 #include <signal.h>
 #include <stdio.h>
 
+#include "base/encoding/text.h"
 #include "cmd/orlopctl/commands.h"
 #include "cmd/orlopctl/print/print.h"
 
@@ -88,10 +89,10 @@ static void hold(struct ctl *c, const struct session *s)
 
 static int run_locked(struct ctl *c, const struct session *s)
 {
-    char name[1024], number[64], *variables[] = {name, number, NULL};
+    char *name = text_printf(&c->arena, "ETCD_LOCK_KEY=%.*s", (int)s->key.len, (const char *)s->key.data);
+    char number[64], *variables[] = {name, number, NULL};
     int status;
 
-    snprintf(name, sizeof name, "ETCD_LOCK_KEY=%.*s", (int)s->key.len, (const char *)s->key.data);
     snprintf(number, sizeof number, "ETCD_LOCK_REV=%" PRId64, s->revision);
     fflush(stdout);
     status = ctl_run_guarded(c, c->client, s->hold, c->line.args + 1, variables);

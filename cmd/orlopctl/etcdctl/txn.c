@@ -1,14 +1,13 @@
 /* txn -- a transaction written by a person, on standard input: conditions, then what is done if
  * they hold, then what is done if not; each list ends with an empty line. */
-#include <ctype.h>
 #include <inttypes.h>
 #include <stdio.h>
-#include <stdlib.h>
 
-#include "base/encoding/text.h"
 #include "cmd/orlopctl/commands.h"
+#include "cmd/orlopctl/etcdctl/words.h"
 #include "cmd/orlopctl/input.h"
 #include "cmd/orlopctl/print/print.h"
+#include "cmd/orlopctl/round.h"
 
 /* --- conditions: mod("key") > "0" ------------------------------------------------------------- */
 
@@ -27,49 +26,59 @@ static const struct {
     enum orlop_relation relation;
 } relations[] = {{"=", ORLOP_EQUAL}, {"!=", ORLOP_NOT_EQUAL}, {">", ORLOP_GREATER}, {"<", ORLOP_LESS}};
 
-/* Makes words of a condition: what it is about, the key, the relation, the value. */
-static char **split_condition(struct ctl *c, const char *line)
-{
-    struct buf text = {0};
-    bool quoted = false;
-    char **words;
-    size_t count;
+struct comparison {
+    struct bytes target, key, relation, value;
+};
 
-    for (const char *p = line; *p != '\0'; p++) {
-        quoted ^= *p == '"' && (p == line || p[-1] != '\\');
-        buf_append_byte(&text, !quoted && (*p == '(' || *p == ')') ? ' ' : (uint8_t)*p);
-    }
-    buf_append_byte(&text, 0);
-    words = line_split(&c->arena, (const char *)text.data, &count);
-    buf_deinit(&text);
-    return words != NULL && count == 4 ? words : NULL;
+static struct bytes take_part(struct ctl *c, const char **at, const char *ends)
+{
+    *at += strspn(*at, WORDS_BLANKS);
+    return words_take(&c->arena, at, "\"'`", ends);
+}
+
+static bool take_mark(const char **at, char mark)
+{
+    *at += strspn(*at, WORDS_BLANKS);
+    if (**at != mark)
+        return false;
+    ++*at;
+    return true;
+}
+
+/* etcdctl ignores whatever follows the value. Here that may only be a comment, so that no second condition is lost. */
+static bool read_comparison(struct ctl *c, const char *at, struct comparison *out)
+{
+    return (out->target = take_part(c, &at, WORDS_BLANKS "(")).data != NULL && take_mark(&at, '(') &&
+           (out->key = take_part(c, &at, WORDS_BLANKS ")")).data != NULL && take_mark(&at, ')') &&
+           (out->relation = take_part(c, &at, WORDS_BLANKS)).data != NULL &&
+           (out->value = take_part(c, &at, WORDS_BLANKS)).data != NULL && (*at == '\0' || take_mark(&at, '#'));
 }
 
 static void add_condition(struct ctl *c, struct orlop_request *txn, const char *line)
 {
-    char **words = split_condition(c, line);
+    const struct orlop_bytes one_key = {0};
     size_t target = 0, relation = 0;
-    struct orlop_bytes key, one_key = {0};
+    struct comparison x;
     int64_t number;
 
-    if (words == NULL)
+    if (!read_comparison(c, line, &x))
         ctl_fail(CTL_BAD_INPUT, "malformed comparison: %s", line);
-    while (target < ARRAY_LEN(targets) && strcmp(words[0], targets[target].name) != 0)
+    while (target < ARRAY_LEN(targets) && !bytes_eq(x.target, bytes_str(targets[target].name)))
         target++;
     if (target == ARRAY_LEN(targets))
-        ctl_fail(CTL_BAD_INPUT, "malformed comparison: %s (unknown target %s)", line, words[0]);
-    while (relation < ARRAY_LEN(relations) && strcmp(words[2], relations[relation].name) != 0)
+        ctl_fail(CTL_BAD_INPUT, "malformed comparison: %s (unknown target %s)", line, x.target.data);
+    while (relation < ARRAY_LEN(relations) && !bytes_eq(x.relation, bytes_str(relations[relation].name)))
         relation++;
     if (relation == ARRAY_LEN(relations))
-        ctl_fail(CTL_BAD_INPUT, "malformed comparison: %s (unknown relation %s)", line, words[2]);
-    key = orlop_str(words[1]);
+        ctl_fail(CTL_BAD_INPUT, "malformed comparison: %s (unknown relation %s)", line, x.relation.data);
     if (targets[target].target == ORLOP_VALUE_OF) {
-        orlop_txn_if_value(txn, key, one_key, relations[relation].relation, orlop_str(words[3]));
+        orlop_txn_if_value(txn, ctl_bytes(x.key), one_key, relations[relation].relation, ctl_bytes(x.value));
         return;
     }
-    if (!line_read_int(words[3], targets[target].target == ORLOP_LEASE_OF ? 16 : 10, &number))
+    if (memchr(x.value.data, 0, x.value.len) != NULL ||
+        !line_read_int((const char *)x.value.data, targets[target].target == ORLOP_LEASE_OF ? 16 : 10, &number))
         ctl_fail(CTL_BAD_INPUT, "invalid txn compare request: %s", line);
-    orlop_txn_if(txn, key, one_key, targets[target].target, relations[relation].relation, number);
+    orlop_txn_if(txn, ctl_bytes(x.key), one_key, targets[target].target, relations[relation].relation, number);
 }
 
 /* --- requests: as on the command line --------------------------------------------------------- */
@@ -85,31 +94,63 @@ static struct orlop_request *read_request(struct ctl *c, const char *text)
         const char *name;
         struct orlop_request *(*make)(struct ctl *c, const struct line *l);
     } kinds[] = {{"get", ctl_get_request}, {"put", ctl_put_request}, {"del", ctl_del_request}};
-    size_t count, kind = 0;
-    char **words = line_split(&c->arena, text, &count), why[256];
+    const struct words words = words_split(&c->arena, text);
+    size_t kind = 0;
     struct line line;
 
-    while (words != NULL && kind < ARRAY_LEN(kinds) && !begins(kinds[kind].name, words[0]))
+    while (kind < ARRAY_LEN(kinds) && !begins(kinds[kind].name, words.texts[0]))
         kind++;
-    if (words == NULL || kind == ARRAY_LEN(kinds))
+    if (kind == ARRAY_LEN(kinds))
         ctl_fail(CTL_BAD_INPUT, "invalid txn request: %s", text);
-    if (line_parse(&line, program_command(kinds[kind].name), words + 1, count - 1, &c->arena, why, sizeof why) != OK)
-        ctl_fail(CTL_BAD_INPUT, "%s", why);
+    words_parse(&c->arena, &words, program_command(kinds[kind].name), CTL_BAD_INPUT, &line);
     return kinds[kind].make(c, &line);
+}
+
+static void add_success(struct ctl *c, struct orlop_request *txn, const char *line)
+{
+    orlop_txn_then(txn, read_request(c, line));
+}
+
+static void add_failure(struct ctl *c, struct orlop_request *txn, const char *line)
+{
+    orlop_txn_else(txn, read_request(c, line));
 }
 
 /* --- the whole -------------------------------------------------------------------------------- */
 
-/* A line without blanks around it; NULL: an empty one, which ends a list. */
-static char *next_line(struct ctl *c)
-{
-    struct bytes line;
-    char *text;
+/* A server's memory limits a transaction to a few hundred operations for each MiB. */
+enum { SCRIPT_LINES_MAX = 200000, SCRIPT_BYTES_MAX = 128 << 20 };
 
-    if (ctl_input_line(ctl_stdin(), CTL_STDIN_NAME, CTL_INPUT_BYTES_MAX, &line) == INPUT_END)
+/* A line without blanks around it. An empty one ends a list. */
+static const char *next_line(struct ctl *c)
+{
+    struct input *in = ctl_stdin();
+    struct bytes line;
+
+    if (ctl_input_line(in, CTL_STDIN_NAME, SCRIPT_BYTES_MAX, &line) == INPUT_END)
         ctl_fail(CTL_BAD_INPUT, "EOF");
-    text = text_trim(text_printf(&c->arena, "%s", (const char *)line.data));
-    return *text == '\0' ? NULL : text;
+    if (in->lines > SCRIPT_LINES_MAX || in->taken > SCRIPT_BYTES_MAX)
+        ctl_fail(CTL_BAD_INPUT, "the transaction has more than %d lines or %d MiB; split it, or use `orlopctl load`",
+                 SCRIPT_LINES_MAX, SCRIPT_BYTES_MAX >> 20);
+    return words_trim(&c->arena, line);
+}
+
+static void read_list(struct ctl *c, struct orlop_request *txn, const char *title,
+                      void (*add)(struct ctl *c, struct orlop_request *txn, const char *line))
+{
+    if (line_has(&c->line, "interactive")) {
+        puts(title);
+        fflush(stdout);
+    }
+    for (bool more = true; more;) {
+        struct round round = round_begin(c);
+        const char *line = next_line(c);
+
+        more = *line != '\0';
+        if (more)
+            add(c, txn, line);
+        round_end(c, &round);
+    }
 }
 
 static void print_answers(struct ctl *c, const Etcdserverpb__TxnResponse *m)
@@ -160,26 +201,15 @@ static void fields_txn(struct ctl *c, const void *message)
 
 void ctl_txn(struct ctl *c)
 {
-    bool ask = line_has(&c->line, "interactive");
     struct orlop_request *txn;
     const Etcdserverpb__TxnResponse *m;
-    char *line;
 
     if (c->line.arg_count > 0)
         ctl_fail(CTL_BAD_ARGUMENTS, "txn command does not accept argument");
     txn = orlop_txn(ctl_client(c));
-    if (ask)
-        puts("compares:");
-    while ((line = next_line(c)) != NULL)
-        add_condition(c, txn, line);
-    if (ask)
-        puts("success requests (get, put, del):");
-    while ((line = next_line(c)) != NULL)
-        orlop_txn_then(txn, read_request(c, line));
-    if (ask)
-        puts("failure requests (get, put, del):");
-    while ((line = next_line(c)) != NULL)
-        orlop_txn_else(txn, read_request(c, line));
+    read_list(c, txn, "compares:", add_condition);
+    read_list(c, txn, "success requests (get, put, del):", add_success);
+    read_list(c, txn, "failure requests (get, put, del):", add_failure);
     m = ctl_call(c, txn, &etcdserverpb__txn_response__descriptor);
     if (!print_reply(c, &m->base, fields_txn))
         print_answers(c, m);

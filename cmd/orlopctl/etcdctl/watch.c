@@ -12,7 +12,10 @@
 #include "base/json/write.h"
 #include "base/value.h"
 #include "cmd/orlopctl/commands.h"
+#include "cmd/orlopctl/etcdctl/words.h"
+#include "cmd/orlopctl/input.h"
 #include "cmd/orlopctl/print/print.h"
+#include "cmd/orlopctl/round.h"
 
 /* One watch: whose changes it prints, and what it runs for them. */
 struct watch {
@@ -101,19 +104,16 @@ static void print_events(struct ctl *c, const Etcdserverpb__WatchResponse *m)
 static char *variable(struct ctl *c, const char *name, struct bytes value)
 {
     struct buf out = {0};
-    struct bytes copy;
 
     buf_append_str(&out, name);
-    print_quote(&out, value);
-    buf_append_byte(&out, 0);
-    copy = arena_copy(&c->arena, buf_bytes(&out));
-    buf_deinit(&out);
-    return (char *)(uintptr_t)copy.data;
+    quote_append(&out, value);
+    return arena_take_text(&c->arena, &out);
 }
 
 static void run_program(const struct watch *w, const Etcdserverpb__WatchResponse *m, const Mvccpb__Event *e)
 {
     struct ctl *c = w->c;
+    struct round round = round_begin(c);
     char revision[64], *variables[] = {revision, variable(c, "ETCD_WATCH_EVENT_TYPE=", bytes_str(type_name(e))),
                                        variable(c, "ETCD_WATCH_KEY=", pb_bytes(e->kv->key)),
                                        variable(c, "ETCD_WATCH_VALUE=", pb_bytes(e->kv->value)), NULL};
@@ -122,8 +122,10 @@ static void run_program(const struct watch *w, const Etcdserverpb__WatchResponse
     snprintf(revision, sizeof revision, "ETCD_WATCH_REVISION=%" PRId64, m->header == NULL ? 0 : m->header->revision);
     fflush(stdout);
     status = ctl_run(c, NULL, w->program, variables);
-    if (status == 0)
+    if (status == 0) {
+        round_end(c, &round);
         return;
+    }
     if (status < 0)
         fprintf(stderr, "cannot run %s: %s\n", w->program[0], strerror(errno));
     else
@@ -154,7 +156,7 @@ static void print_end(struct ctl *c, const struct orlop_reply *reply)
     if (message.len > 0 && c->format != CTL_SIMPLE)
         print_events(c, (const void *)pb_decode(&etcdserverpb__watch_response__descriptor, &c->arena, message));
     fflush(stdout);
-    fprintf(stderr, "watch was canceled (%s)\n", orlop_text(reply));
+    printable_fprintf(stderr, "watch was canceled (%s)\n", orlop_text(reply));
 }
 
 /* Frees the reply. False: it was the last of this watch. */
@@ -208,9 +210,9 @@ static struct orlop_request *make_request(struct ctl *c, const struct line *l, s
         return NULL;
     w->c = c;
     w->program = l->dash < l->arg_count ? l->args + l->dash : NULL;
-    r = orlop_watch(ctl_client(c), orlop_str(key));
+    r = orlop_watch(ctl_client(c), keys > 0 ? ctl_bytes(line_arg(l, 0)) : orlop_str(key));
     if (end != NULL)
-        orlop_until(r, orlop_str(end));
+        orlop_until(r, keys > 1 ? ctl_bytes(line_arg(l, 1)) : orlop_str(end));
     if (line_has(l, "prefix"))
         orlop_with(r, ORLOP_PREFIX, 1);
     if (line_given(l, "since-time"))
@@ -226,61 +228,46 @@ static struct orlop_request *make_request(struct ctl *c, const struct line *l, s
 
 /* --- watch -i --------------------------------------------------------------------------------- */
 
+enum {
+    LINE_BYTES_MAX = 32 << 20, /* holds two of the longest keys, with an escape for each byte */
+    WATCHES_MAX = 10000,
+};
+
 static void each(void *ctx, struct orlop_reply *reply)
 {
     take(ctx, reply);
 }
 
-static void do_line(struct ctl *c, struct watch **watches, const char *text)
+/* Returns whether it has started a watch, which lives in `a`. */
+static bool do_line(struct ctl *c, struct arena *a, struct watch **watches, struct bytes text)
 {
-    size_t count;
-    char **words = line_split(&c->arena, text, &count), why[256];
+    const struct words words = words_split(a, words_trim(a, text));
     struct orlop_request *r;
     const char *problem;
     struct watch *w;
     struct line l;
 
-    if (words != NULL && count == 0)
-        return;
-    if (words != NULL && strcmp(words[0], "progress") == 0) {
+    if (words.count == 0)
+        return false;
+    if (strcmp(words.texts[0], "progress") == 0) {
         for (w = *watches; w != NULL; w = w->next)
             orlop_progress(w->stream);
-        return;
+        return false;
     }
-    if (words == NULL || strcmp(words[0], "watch") != 0) {
-        fprintf(stderr, "Invalid command %s (only support watch)\n", words == NULL ? text : words[0]);
-        return;
+    if (strcmp(words.texts[0], "watch") != 0) {
+        printable_fprintf(stderr, "Invalid command %s (only support watch)\n", words.texts[0]);
+        return false;
     }
-    if (line_parse(&l, c->line.command, words + 1, count - 1, &c->arena, why, sizeof why) != OK)
-        ctl_fail(CTL_BAD_ARGUMENTS, "%s", why);
-    w = arena_zalloc(&c->arena, sizeof *w);
+    words_parse(a, &words, c->line.command, CTL_BAD_ARGUMENTS, &l);
+    w = arena_zalloc(a, sizeof *w);
     r = make_request(c, &l, w, &problem);
     if (r == NULL) {
         fprintf(stderr, "Invalid watch command: %s\n", problem);
-        return;
+        return false;
     }
     w->stream = orlop_open(r, each, w);
     w->next = *watches;
     *watches = w;
-}
-
-/* Reads what is there and does its whole lines. False: the input has ended. */
-static bool read_lines(struct ctl *c, struct watch **watches, struct buf *in)
-{
-    ssize_t len = read(STDIN_FILENO, buf_reserve(in, 4096), 4096);
-    uint8_t *end;
-
-    if (len <= 0)
-        return false;
-    buf_advance(in, (size_t)len);
-    while ((end = memchr(in->data, '\n', in->len)) != NULL) {
-        size_t line = (size_t)(end - in->data) + 1;
-
-        *end = '\0';
-        do_line(c, watches, (const char *)in->data);
-        memmove(in->data, in->data + line, in->len - line);
-        in->len -= line;
-    }
     return true;
 }
 
@@ -289,13 +276,24 @@ static void watch_interactively(struct ctl *c)
     struct orlop_client *client = ctl_client(c);
     struct pollfd fds[] = {{STDIN_FILENO, POLLIN, 0}, {orlop_client_fd(client), POLLIN, 0}};
     struct watch *watches = NULL;
-    struct buf in = {0};
+    enum input_result result;
+    struct bytes line;
+    size_t count = 0;
 
-    do {
-        fds[0].revents = 0;
-        poll(fds, 2, orlop_client_timeout_ms(client));
+    ctl_stdin()->never_waits = true;
+    while ((result = ctl_input_line(ctl_stdin(), CTL_STDIN_NAME, LINE_BYTES_MAX, &line)) != INPUT_END) {
+        struct arena arena = {0};
+
+        if (result == INPUT_LATER) {
+            poll(fds, ARRAY_LEN(fds), orlop_client_timeout_ms(client));
+        } else if (do_line(c, &arena, &watches, line)) {
+            arena_join(&c->arena, &arena);
+            if (++count > WATCHES_MAX)
+                ctl_fail(CTL_BAD_INPUT, "more than %d watches were requested; watch a prefix instead", WATCHES_MAX);
+        }
+        arena_deinit(&arena);
         orlop_client_step(client);
-    } while (fds[0].revents == 0 || read_lines(c, &watches, &in));
+    }
     ctl_fail(CTL_BAD_INPUT, "error reading watch request line: EOF");
 }
 

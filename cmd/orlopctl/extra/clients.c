@@ -13,6 +13,7 @@
 #include "cmd/orlopctl/extra/top.h"
 #include "cmd/orlopctl/http.h"
 #include "cmd/orlopctl/print/print.h"
+#include "cmd/orlopctl/round.h"
 
 static double figure(const struct json_object *row, const char *name)
 {
@@ -24,7 +25,7 @@ static double figure(const struct json_object *row, const char *name)
 
 static const char *text_of(struct ctl *c, const struct json_object *row, const char *name)
 {
-    return print_harmless(&c->arena, json_as_bytes(json_get(row, name)));
+    return printable_text(&c->arena, json_as_bytes(json_get(row, name)));
 }
 
 enum { FIGURES_COLUMNS = 69, LABEL_INDENT = 8 };
@@ -41,13 +42,12 @@ static void print_figures(const struct json_object *row)
 }
 
 /* Returns its number of lines. A label that the terminal would break goes below its figures. */
-static size_t print_row(const struct ctl *c, const struct json_object *row, const char *label)
+static size_t print_row(const struct json_object *row, const char *label)
 {
-    size_t rows, columns = SIZE_MAX, lines = 1;
+    const size_t columns = terminal_columns(STDOUT_FILENO);
+    size_t lines = 1;
     struct buf text = {0};
 
-    if (c->at_terminal)
-        terminal_size(STDOUT_FILENO, &rows, &columns);
     print_figures(row);
     if (FIGURES_COLUMNS + width_of(bytes_str(label)) <= columns) {
         puts(label);
@@ -81,10 +81,10 @@ static void print_clients(struct ctl *c, const struct json_object *clients)
     for (size_t i = 0; i < json_count(clients) && (room > 0 || !c->at_terminal); i++) {
         const struct json_object *client = json_at(clients, i), *rows = json_get(client, "rows");
         const size_t shown = c->at_terminal ? room / 2 : SIZE_MAX;
-        size_t lines = print_row(c, client, text_of(c, client, "name"));
+        size_t lines = print_row(client, text_of(c, client, "name"));
 
         for (size_t k = 0; k < json_count(rows) && lines <= shown; k++)
-            lines += print_row(c, json_at(rows, k), connection_label(c, json_at(rows, k)));
+            lines += print_row(json_at(rows, k), connection_label(c, json_at(rows, k)));
         room -= lines < room ? lines : room;
     }
 }
@@ -110,7 +110,10 @@ static void print_page(struct ctl *c)
 void top_of_clients(struct ctl *c, int64_t interval_ms, int64_t left)
 {
     while (c->signal == 0) {
+        struct round round = round_begin(c);
+
         print_page(c);
+        round_end(c, &round);
         if (left > 0 && --left == 0)
             break;
         ctl_next(c, c->client, NULL, interval_ms);

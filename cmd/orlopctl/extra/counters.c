@@ -100,12 +100,10 @@ struct bytes counters_group(const struct line *l, struct bytes key, size_t prefi
 void counters_print_prefix(const struct ctl *c, struct bytes prefix)
 {
     struct buf quoted = {0};
-    bool text = true;
+    const bool text = printable_is(prefix, "");
 
-    for (size_t i = 0; i < prefix.len; i++)
-        text = text && prefix.data[i] >= 0x20 && prefix.data[i] != 0x7f;
     if (!text)
-        print_quote(&quoted, prefix);
+        quote_append(&quoted, prefix);
     print_bytes(c, pb_binary(prefix.len == 0 ? BYTES_LIT("(no prefix)") : text ? prefix : buf_bytes(&quoted)));
     buf_deinit(&quoted);
 }

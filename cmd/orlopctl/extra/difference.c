@@ -60,17 +60,10 @@ void print_coloured(enum mark mark, const char *text)
 
 static void append_line(struct buf *out, struct bytes b)
 {
-    size_t begin = out->len;
-
-    if (kubernetes_is_object(b)) {
+    if (kubernetes_is_object(b))
         kubernetes_title(out, b);
-        return;
-    }
-    print_quote(out, b);
-    if (out->len - begin == b.len + 2) { /* nothing had to be escaped */
-        out->len = begin;
-        buf_append_bytes(out, b);
-    }
+    else
+        print_quote_if_needed(out, b);
 }
 
 void print_short(struct orlop_bytes b)
@@ -82,14 +75,11 @@ void print_short(struct orlop_bytes b)
     buf_deinit(&out);
 }
 
-/* The columns left after this many and a tab; unlimited if the output is not a terminal. */
+/* The columns left after this many and a tab; as good as unlimited without a terminal's width. */
 static size_t room_behind(size_t used)
 {
-    size_t rows, columns;
+    const size_t columns = terminal_columns(STDOUT_FILENO);
 
-    if (!terminal_draws(STDOUT_FILENO))
-        return SIZE_MAX;
-    terminal_size(STDOUT_FILENO, &rows, &columns);
     used = (used / 8 + 1) * 8;
     return columns > used ? columns - used : 0;
 }

@@ -48,8 +48,8 @@ static void tell_of_no_keys(struct ctl *c, const struct output *o)
 
     if (l->arg_count == 1 && looks_like_a_file(prefix))
         ctl_fail(CTL_BAD_ARGUMENTS,
-                 "no key has the prefix \"%s\"; to dump all keys to that file, run: orlopctl dump '' %s%s", prefix,
-                 shell_word(&c->arena, prefix),
+                 "no key has the prefix \"%s\"; to dump all keys to that file, run: orlopctl dump '' %s%s%s", prefix,
+                 *prefix == '-' ? "./" : "", shell_word(&c->arena, prefix),
                  line_given(l, "snapshot")
                      ? ctl_text(c, " --snapshot %s", shell_word(&c->arena, line_text(l, "snapshot")))
                      : "");

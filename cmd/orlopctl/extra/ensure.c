@@ -1,6 +1,7 @@
 /* member ensure -- adds the members that are missing as learners, for automation that may run more than once. */
 #include <stdio.h>
 
+#include "base/encoding/printable.h"
 #include "base/url.h"
 #include "cmd/orlopctl/commands.h"
 #include "proto/reason.h"
@@ -42,7 +43,7 @@ static void add_learner(struct ctl *c, size_t index)
         if (reason_of(why) != REASON_CLUSTER_UNHEALTHY && reason_of(why) != REASON_TOO_MANY_LEARNERS)
             ctl_fail(CTL_ERROR, "cannot add %s: %s; run this command again to continue", url, why);
         if (strcmp(why, reported) != 0)
-            fprintf(stderr, "Waiting to add %s: %s\n", url, why);
+            printable_fprintf(stderr, "Waiting to add %s: %s\n", url, why);
         reported = why;
         (void)ctl_next(c, NULL, NULL, PAUSE_MS);
         check_still_members(c, index);

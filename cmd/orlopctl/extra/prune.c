@@ -2,6 +2,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "base/encoding/printable.h"
 #include "cmd/orlopctl/commands.h"
 #include "cmd/orlopctl/probe.h"
 #include "proto/reason.h"
@@ -78,7 +79,7 @@ static void transfer_leadership(struct ctl *c, const struct probe *from, const s
 
     (void)ctl_call(c, orlop_move_leader(client, to->member->id), &etcdserverpb__move_leader_response__descriptor);
     orlop_client_free(client);
-    printf("Leadership transferred from %s to %s\n", from->name, to->name);
+    printable_fprintf(stdout, "Leadership transferred from %s to %s\n", from->name, to->name);
 }
 
 /* The server refuses a removal until the members have been connected for a few seconds. */
@@ -97,7 +98,7 @@ static void remove_member(struct ctl *c, const struct probe *p, const struct pro
         (void)ctl_next(c, NULL, NULL, PAUSE_MS);
     }
     orlop_client_free(client);
-    printf("Member %s (%" PRIx64 ") removed\n", p->name, p->member->id);
+    printable_fprintf(stdout, "Member %s (%" PRIx64 ") removed\n", p->name, p->member->id);
     fflush(stdout);
 }
 

@@ -58,7 +58,7 @@ static void print_limits(struct ctl *c, const struct json_object *rule)
     const uint64_t percent = number_of(rule, "limit_percent"), bytes = number_of(rule, "limit_bytes");
     const uint64_t keys = number_of(rule, "limit_keys");
 
-    printf("%s ", print_harmless(&c->arena, json_as_bytes(json_get(rule, "rule"))));
+    printf("%s ", printable_text(&c->arena, json_as_bytes(json_get(rule, "rule"))));
     if (percent != QUOTA_NO_LIMIT)
         printf(" %" PRIu64 "%% of the storage quota (%s)", percent,
                bytes == QUOTA_NO_LIMIT ? "which has no limit" : print_size(&c->arena, bytes));
@@ -79,7 +79,7 @@ static void print_rule(struct ctl *c, const struct json_object *rule)
 
         printf("  %4" PRIu64 "%%  %10" PRIu64 " keys  %8s  %s\n", number_of(use, "used_percent"),
                number_of(use, "keys"), print_size(&c->arena, number_of(use, "bytes")),
-               print_harmless(&c->arena, json_as_bytes(json_get(use, "prefix"))));
+               printable_text(&c->arena, json_as_bytes(json_get(use, "prefix"))));
     }
     if (number_of(rule, "prefixes") == 0)
         puts("  no key matches");
@@ -220,8 +220,8 @@ static void warn_of_other_members(struct ctl *c)
 
     for (size_t i = 0; i < json_count(missing); i++)
         fprintf(stderr, "Warning: %s may not enforce quotas: %s\n",
-                print_harmless(&c->arena, json_as_bytes(json_get(json_at(missing, i), "member"))),
-                print_harmless(&c->arena, json_as_bytes(json_get(json_at(missing, i), "reason"))));
+                printable_text(&c->arena, json_as_bytes(json_get(json_at(missing, i), "member"))),
+                printable_text(&c->arena, json_as_bytes(json_get(json_at(missing, i), "reason"))));
     json_read_free(page);
     buf_deinit(&text);
 }
@@ -229,7 +229,7 @@ static void warn_of_other_members(struct ctl *c)
 /* Of two rules for one prefix, only that with fewer stars applies. A rule for a longer prefix applies as well. */
 static void warn_of_overlap(struct ctl *c, const struct quota_rule *rule, const struct quota_rule *other)
 {
-    const char *own = print_harmless(&c->arena, rule->pattern), *theirs = print_harmless(&c->arena, other->pattern);
+    const char *own = printable_text(&c->arena, rule->pattern), *theirs = printable_text(&c->arena, other->pattern);
     const struct bytes below = bytes_str(ctl_text(c, "%s/", c->line.args[0]));
     const size_t matched = quota_pattern_match(other->pattern, below);
     const bool lifts_bytes = rule->bytes == QUOTA_NO_LIMIT && other->bytes != QUOTA_NO_LIMIT;

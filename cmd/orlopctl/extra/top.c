@@ -4,7 +4,6 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <sys/ioctl.h>
 #include <termios.h>
 #include <unistd.h>
 
@@ -15,16 +14,15 @@
 #include "cmd/orlopctl/extra/counters.h"
 #include "cmd/orlopctl/http.h"
 #include "cmd/orlopctl/print/print.h"
+#include "cmd/orlopctl/round.h"
 
 enum { ROWS = 20, FIRST_PAGE_MS = 500 };
 
 size_t top_rows(void)
 {
-    struct winsize window = {0};
+    const size_t rows = terminal_rows(STDOUT_FILENO);
 
-    if (isatty(STDOUT_FILENO) && ioctl(STDOUT_FILENO, TIOCGWINSZ, &window) == 0 && window.ws_row > 5)
-        return (size_t)window.ws_row - 4;
-    return ROWS;
+    return rows > 5 && rows != SIZE_MAX ? rows - 4 : ROWS;
 }
 
 const char *top_begin(void)
@@ -47,9 +45,14 @@ struct look { /* one sample of the counters */
 
 static bool look(struct ctl *c, struct look *l)
 {
+    struct round round = round_begin(c);
+    bool has_counters;
+
     arena_reset(&l->arena);
     l->at_ms = ctl_now_ms();
-    return counters_read(c, &l->arena, &l->all);
+    has_counters = counters_read(c, &l->arena, &l->all);
+    round_end(c, &round);
+    return has_counters;
 }
 
 static const struct counter *find(const struct counters *all, struct bytes prefix)

@@ -196,6 +196,8 @@ static const char *restore_words(struct ctl *c)
     for (size_t i = 0; i < ARRAY_LEN(kept); i++)
         if (line_given(&c->line, kept[i]))
             buf_printf(&words, " --%s=%s", kept[i], shell_word(&c->arena, line_text(&c->line, kept[i])));
+    if (c->line.dash < c->line.arg_count)
+        buf_append_str(&words, " --");
     for (size_t i = 0; i < c->line.arg_count; i++)
         buf_printf(&words, " %s", shell_word(&c->arena, c->line.args[i]));
     return arena_take_text(&c->arena, &words);

@@ -67,6 +67,13 @@ static const char *metrics_urls(const struct setup *s)
                : ctl_text(s->c, "%s,http://%s:%d", urls, local, MANAGED_METRICS_PORT);
 }
 
+static void append_setting(struct buf *out, const char *name, const char *value)
+{
+    if (!variables_append(out, name, value))
+        ctl_fail(CTL_BAD_ARGUMENTS, "%s has a line break, which member.env cannot hold; write its value on one line",
+                 name);
+}
+
 /* Those of the service's own environment stay there. */
 static void append_outbound(const struct setup *s, struct buf *out)
 {
@@ -75,7 +82,7 @@ static void append_outbound(const struct setup *s, struct buf *out)
     buf_append_str(out, "# HTTPS_PROXY, NO_PROXY and SSL_CERT_FILE apply to buckets, and never to members.\n");
     VARIABLES_EACH(e, &outbound, "")
         if (*variables_get(&own, e->key) == '\0')
-            buf_printf(out, "%s=%s\n", e->key, e->value);
+            append_setting(out, e->key, e->value);
     buf_append_byte(out, '\n');
 }
 
@@ -89,7 +96,7 @@ static const char *first_settings(const struct setup *s)
                                            {"PEER_KEY_FILE", "peer.key"},
                                            {"PEER_TRUSTED_CA_FILE", "peer-ca.crt"},
                                            {"BACKUP_KEY_FILE", "backup.key"}};
-    const char *state = s->m.state_dir, *own = "${ORLOP_ADDRESS}";
+    const char *own = "${ORLOP_ADDRESS}";
     const char *all = local_binds_all(s->c, s->m.address) ? "0.0.0.0" : own;
     struct buf out = {0};
 
@@ -106,15 +113,16 @@ static const char *first_settings(const struct setup *s)
     buf_printf(&out, "ETCD_LISTEN_PEER_URLS=https://%s:%d\n", all, MANAGED_PEER_PORT);
     buf_printf(&out, "ETCD_LISTEN_METRICS_URLS=%s\n\n", metrics_urls(s));
     append_outbound(s, &out);
-    buf_printf(&out, "ORLOP_STATE_DIR=%s\nETCD_DATA_DIR=%s/data\nETCD_BACKUP_LOCAL_DIR=%s/backup\n", state, state,
-               state);
+    append_setting(&out, "ORLOP_STATE_DIR", s->m.state_dir);
+    append_setting(&out, "ETCD_DATA_DIR", managed_state_path(&s->m, "data"));
+    append_setting(&out, "ETCD_BACKUP_LOCAL_DIR", managed_state_path(&s->m, "backup"));
     buf_printf(&out, "ETCD_MEMORY_BUDGET=%" PRIu64 "MiB\n", budget_mib());
     SHARED_EACH(e, &s->m.shared, SHARED_DEFAULT)
-        buf_printf(&out, "%s=%s\n", shared_name(e), e->value);
+        append_setting(&out, shared_name(e), e->value);
     buf_append_str(&out, "ETCD_AUTO_JOIN=true\nETCD_AUTO_COMPACTION_AT_QUOTA=true\nETCD_USAGE_PREFIX_DEPTH=2\n"
                          "ETCD_ENABLE_DASHBOARD=true\n\n# The member writes and renews these files.\n");
     for (size_t i = 0; i < ARRAY_LEN(files); i++)
-        buf_printf(&out, "ETCD_%s=%s\n", files[i][0], managed_path(&s->m, files[i][1]));
+        append_setting(&out, ctl_text(s->c, "ETCD_%s", files[i][0]), managed_path(&s->m, files[i][1]));
     buf_append_str(&out, "ETCD_CLIENT_CERT_AUTH=true\nETCD_PEER_CLIENT_CERT_AUTH=true\n"
                          "# The peer CA signs only members, and they may connect from any of their addresses.\n"
                          "ETCD_PEER_SKIP_CLIENT_SAN_VERIFICATION=true\n");

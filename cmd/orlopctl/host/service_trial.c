@@ -6,6 +6,7 @@
 #include <pwd.h>
 #include <sys/stat.h>
 
+#include "base/os/shell.h"
 #include "cmd/orlopctl/host/install.h"
 #include "cmd/orlopctl/host/unit_file.h"
 
@@ -116,7 +117,8 @@ static const char *advice(const struct setup *s, const struct subprocess *trial)
         const char *dir = private_parent(s->c, trial->user, paths[i]);
 
         if (dir != NULL)
-            return ctl_text(s->c, "The service's user must be able to enter %s: run `chmod o+x %s`", dir, dir);
+            return ctl_text(s->c, "The service's user must be able to enter %s: run `chmod o+x %s`", dir,
+                            shell_word(&s->c->arena, dir));
     }
     return ctl_text(s->c, "Check %s and %s", s->old != NULL ? managed_path(s->old, "member.env") : "k3s's etcd-arg",
                     s->has_systemd ? MANAGED_OVERRIDES : "the ETCD_ variables of this shell");

@@ -2,7 +2,6 @@
 
 #include <errno.h>
 
-#include "base/os/shell.h"
 #include "base/os/whole_file.h"
 #include "cmd/orlopctl/host/host.h"
 
@@ -131,21 +130,21 @@ static const char *with_variables(struct ctl *c, const struct variables *all, co
 static void expand_command(struct ctl *c, struct unit *u)
 {
     const struct variables all = unit_environment(c, u);
-    struct buf line = {0};
-    size_t count = 0;
-    char **words;
+    struct buf words = {0};
 
     for (size_t i = 0; i < u->command_count; i++) {
         const char *value = variables_get(&all, text_after(u->command[i], "$") ?: "");
+        char *word = text_printf(&c->arena, "%s", with_variables(c, &all, u->command[i]));
+        size_t count;
+        char **split = *value == '\0' ? NULL : line_split(&c->arena, value, &count);
 
-        buf_printf(&line, "%s ",
-                   *value != '\0' ? value : shell_word(&c->arena, with_variables(c, &all, u->command[i])));
+        buf_append(&words, split ?: &word, (split == NULL ? 1 : count) * sizeof word);
     }
-    words = line_split(&c->arena, arena_take_text(&c->arena, &line), &count);
-    if (words != NULL) {
-        u->command = words;
-        u->command_count = count;
-    }
+    u->command_count = words.len / sizeof *u->command;
+    u->command = arena_zalloc(&c->arena, words.len + sizeof *u->command);
+    if (words.len > 0)
+        memcpy(u->command, words.data, words.len);
+    buf_deinit(&words);
 }
 
 static struct unit read_files(struct ctl *c, const char *name, char **files)

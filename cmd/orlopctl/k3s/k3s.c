@@ -1,6 +1,7 @@
 #include "cmd/orlopctl/k3s/k3s.h"
 
 #include "admin/conditions/condition.h"
+#include "base/encoding/printable.h"
 #include "base/json/write.h"
 #include "base/os/whole_file.h"
 #include "cmd/orlopctl/host/install.h"
@@ -97,8 +98,8 @@ void k3s_append_setting(struct buf *out, const char *name, const char *value)
 {
     buf_printf(out, "%s: ", name);
     if ((*value != '/' && text_after(value, "https://") == NULL && strcmp(value, "true") != 0) ||
-        strpbrk(value, " \t") != NULL)
-        json_write_text(out, NULL, value);
+        strchr(value, ' ') != NULL || !printable_is(bytes_str(value), "") || value[strlen(value) - 1] == ':')
+        json_write_styled(out, NULL, bytes_str(value), JSON_STYLE_TERMINAL);
     else
         buf_append_str(out, value);
     buf_append_byte(out, '\n');

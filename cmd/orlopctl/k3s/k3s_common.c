@@ -1,6 +1,7 @@
 #include "cmd/orlopctl/k3s/k3s_common.h"
 
 #include <arpa/inet.h>
+#include <assert.h>
 #include <fnmatch.h>
 #include <sys/stat.h>
 
@@ -43,8 +44,14 @@ static const char *normal_list(struct arena *a, const char *list, bool sorts)
     return text_after(sorts ? sorted : in_order, ",") ?: "";
 }
 
-static void set_normal(struct variables *v, const char *key, const char *value)
+/* A block of YAML has line breaks, at least at its end. */
+static void set_normal(struct variables *v, const char *key, const char *given)
 {
+    char *value = text_printf(v->arena, "%s", given);
+
+    for (char *at = value; (at = strpbrk(at, "\r\n")) != NULL;)
+        *at = ' ';
+    value = text_trim(value);
     variables_set(v, key, k3s_is_list(key) ? normal_list(v->arena, value, strcmp(key, "disable") == 0) : value);
 }
 
@@ -78,7 +85,8 @@ static const char *encode(struct variables settings)
     struct buf text = {0};
 
     VARIABLES_EACH(e, &settings, "")
-        buf_printf(&text, "%s=%s\n", e->key, e->value);
+        if (!variables_append(&text, e->key, e->value))
+            assert(!managed_is_name(e->key)); /* k3s has no such setting */
     return arena_take_text(settings.arena, &text);
 }
 

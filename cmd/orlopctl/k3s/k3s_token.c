@@ -63,20 +63,20 @@ bool k3s_token_replace(struct shared_state *s, const char *token)
 void k3s_token_take(struct ctl *c, struct managed *m)
 {
     const char *path = line_text(&c->line, "k3s-token-file"), *text = whole_file_text(&c->arena, path), *keys, *why;
-    char **lines = text_split(&c->arena, text ?: "", "\r\n");
+    const char *token = text_trim(text_printf(&c->arena, "%s", text ?: ""));
 
-    if (lines[0] == NULL || lines[1] != NULL || *text_trim(lines[0]) == '\0')
+    if (*token == '\0' || strpbrk(token, "\r\n") != NULL)
         ctl_fail(CTL_BAD_ARGUMENTS, "cannot read a token from %s: %s", path,
                  text == NULL ? strerror(errno) : "expected one line");
     keys = store_keys(c, m, K3S_BOOTSTRAP, &why);
     if (keys == NULL)
         ctl_fail(CTL_ERROR, "nothing was changed: cannot check the token against k3s's data: %s", why);
-    if (*keys != '\0' && !opens(&c->arena, text_trim(lines[0]), keys))
+    if (*keys != '\0' && !opens(&c->arena, token, keys))
         ctl_fail(CTL_ERROR,
                  "nothing was changed: the token in %s does not open k3s's data. Use the file server/token of the "
                  "server on which `k3s token rotate` has run",
                  path);
-    k3s_token_replace(&m->shared, text_trim(lines[0]));
+    k3s_token_replace(&m->shared, token);
 }
 
 /* A recovery goes on without the token, because the operator may still find it. */

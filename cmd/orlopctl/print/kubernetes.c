@@ -185,7 +185,7 @@ void kubernetes_title(struct buf *out, struct bytes value)
         if (i != 5 || parts[4].len > 0) /* no "/" without a namespace */
             buf_append_bytes(&title, parts[i]);
     }
-    print_quote(&quoted, buf_bytes(&title));
+    quote_append(&quoted, buf_bytes(&title));
     buf_append(out, quoted.data + 1, quoted.len - 2);
     buf_deinit(&title);
     buf_deinit(&quoted);

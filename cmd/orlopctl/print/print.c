@@ -37,22 +37,12 @@ bool print_reply(struct ctl *c, const ProtobufCMessage *m, print_fields_fn *fiel
 
 /* --- simple ----------------------------------------------------------------------------------- */
 
-bool print_is_plain(struct bytes b)
-{
-    for (size_t i = 0, len; i < b.len; i += len) {
-        len = b.data[i] == '\n' || b.data[i] == '\t' ? 1 : print_character(b.data + i, b.len - i);
-        if (len == 0 || (len == 2 && b.data[i] == 0xc2 && b.data[i + 1] < 0xa0))
-            return false;
-    }
-    return true;
-}
-
 void print_stored(const struct ctl *c, struct bytes b)
 {
     struct buf quoted = {0};
 
-    if (c->at_terminal && !print_is_plain(b)) {
-        print_quote(&quoted, b);
+    if (c->at_terminal && !printable_is(b, "\n\t")) {
+        quote_append(&quoted, b);
         b = buf_bytes(&quoted);
     }
     if (b.len > 0)
@@ -95,19 +85,7 @@ const char *print_size(struct arena *arena, uint64_t bytes)
 
 const char *print_escaped(struct ctl *c, const char *text)
 {
-    struct bytes b = bytes_str(text);
-    struct buf out = {0};
-
-    for (size_t i = 0, len; i < b.len; i += len) {
-        len = print_character(b.data + i, b.len - i);
-        if (len == 0 || (b.data[i] == 0xc2 && b.data[i + 1] < 0xa0)) { /* C1 controls are valid UTF-8 */
-            buf_printf(&out, "\\x%02x", b.data[i]);
-            len = 1;
-        } else {
-            buf_append(&out, b.data + i, len);
-        }
-    }
-    return arena_take_text(&c->arena, &out);
+    return printable_text(&c->arena, bytes_str(text));
 }
 
 void field_text(const char *name, const char *value)
@@ -119,7 +97,7 @@ void field_bytes(const char *name, ProtobufCBinaryData value)
 {
     struct buf out = {0};
 
-    print_quote(&out, pb_bytes(value));
+    quote_append(&out, pb_bytes(value));
     printf("\"%s\" : %.*s\n", name, (int)out.len, (const char *)out.data);
     buf_deinit(&out);
 }
@@ -216,13 +194,4 @@ void fields_delete(struct ctl *c, const void *message)
     field_int("Deleted", m->deleted);
     for (size_t i = 0; i < m->n_prev_kvs; i++)
         field_kv(c, "Prev", m->prev_kvs[i]);
-}
-
-const char *print_harmless(struct arena *arena, struct bytes text)
-{
-    char *out = arena_zalloc(arena, text.len + 1);
-
-    for (size_t i = 0; i < text.len; i++)
-        out[i] = text.data[i] < 0x20 || text.data[i] == 0x7f ? '?' : (char)text.data[i];
-    return out;
 }

@@ -7,6 +7,8 @@
 #define ORLOP_CMD_ORLOPCTL_PRINT_PRINT_H
 
 #include "base/cli/table.h"
+#include "base/encoding/printable.h"
+#include "base/encoding/quote.h"
 #include "cmd/orlopctl/ctl.h"
 
 typedef void print_fields_fn(struct ctl *c, const void *message);
@@ -23,21 +25,16 @@ void print_kv(const struct ctl *c, const Mvccpb__KeyValue *kv, bool with_value);
 /* "20 kB", "2.1 GB", as etcdctl rounds. */
 const char *print_size(struct arena *arena, uint64_t bytes);
 
-/* Text from a server for a terminal: control characters become "?". */
-const char *print_harmless(struct arena *arena, struct bytes text);
-/* Appends the bytes in quotes, with everything that is no text escaped. */
-void print_quote(struct buf *out, struct bytes b);
-/* Whether a terminal shows it as it is: UTF-8 with no control characters other than newline and tab. */
-bool print_is_plain(struct bytes b);
-/* Without a newline. On a terminal it is quoted unless it is plain; a file or a pipe gets the bytes themselves. */
+/* Appends the bytes as they are, or in quotes if any of them needs an escape. */
+void print_quote_if_needed(struct buf *out, struct bytes b);
+const char *print_key(struct ctl *c, struct bytes key); /* the same, for a message */
+/* Without a newline. On a terminal it is quoted unless it is printable; a file or a pipe gets the bytes themselves. */
 void print_stored(const struct ctl *c, struct bytes b);
 /* A name that came from the cluster: print_escaped() on a terminal, else unchanged. */
 const char *print_name(struct ctl *c, const char *name);
 /* The text with control characters and invalid UTF-8 escaped, so that it is safe to show on a terminal. */
 const char *print_escaped(struct ctl *c, const char *text);
 
-/* Length of the character at `p` if it is one of UTF-8 that can be printed, else 0. */
-size_t print_character(const uint8_t *p, size_t left);
 bool print_is_text(struct bytes b); /* UTF-8, and no 0 in it */
 
 /* --- fields: one line each, "Name" : value */

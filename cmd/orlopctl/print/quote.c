@@ -5,47 +5,29 @@
 #include "base/utf8.h"
 #include "cmd/orlopctl/print/print.h"
 
-size_t print_character(const uint8_t *p, size_t left)
+const char *print_key(struct ctl *c, struct bytes key)
 {
-    return p[0] < 0x20 || p[0] == 0x7f ? 0 : utf8_length(p, left);
+    struct buf out = {0};
+
+    print_quote_if_needed(&out, key);
+    return arena_take_text(&c->arena, &out);
 }
 
-void print_quote(struct buf *out, struct bytes b)
+void print_quote_if_needed(struct buf *out, struct bytes b)
 {
-    static const char escapes[] = "\aa\bb\ff\nn\rr\tt\vv\"\"\\\\";
+    const size_t begin = out->len;
 
-    buf_append_byte(out, '"');
-    for (size_t i = 0; i < b.len;) {
-        const char *escape = b.data[i] == 0 ? NULL : strchr(escapes, b.data[i]);
-        size_t len = print_character(b.data + i, b.len - i);
-
-        if (escape != NULL && (escape - escapes) % 2 == 0) {
-            buf_printf(out, "\\%c", escape[1]);
-            len = 1;
-        } else if (len == 2 && b.data[i] == 0xc2 && b.data[i + 1] < 0xa1) { /* control characters, the fixed blank */
-            buf_printf(out, "\\u00%02x", b.data[i + 1]);
-        } else if (len == 0) {
-            buf_printf(out, "\\x%02x", b.data[i]);
-            len = 1;
-        } else {
-            buf_append(out, b.data + i, len);
-        }
-        i += len;
+    quote_append(out, b);
+    if (out->len - begin == b.len + 2) { /* nothing had to be escaped */
+        out->len = begin;
+        buf_append_bytes(out, b);
     }
-    buf_append_byte(out, '"');
 }
 
 /* A zero byte counts as binary, because a reader may stop at it. */
 bool print_is_text(struct bytes b)
 {
-    for (size_t i = 0; i < b.len;) {
-        size_t len = b.data[i] > 0 && b.data[i] < 0x80 ? 1 : print_character(b.data + i, b.len - i);
-
-        if (len == 0)
-            return false;
-        i += len;
-    }
-    return true;
+    return (b.len == 0 || memchr(b.data, 0, b.len) == NULL) && utf8_is_valid(b);
 }
 
 void jsonl_string(struct buf *out, struct bytes b)

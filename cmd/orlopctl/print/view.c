@@ -30,10 +30,10 @@ static void append_whole(struct buf *out, struct bytes value)
         buf_append_byte(out, '\n');
         kubernetes_json(out, value);
         buf_printf(out, "\n(metadata only, not the whole object; redirect the output to get all %zu bytes)", value.len);
-    } else if (print_is_plain(value)) {
+    } else if (printable_is(value, "\n\t")) {
         buf_append_bytes(out, value);
     } else {
-        print_quote(out, value);
+        quote_append(out, value);
     }
 }
 
@@ -110,14 +110,15 @@ static void write_out(struct view *v)
 void view_begin(struct view *v, size_t count, bool with_values)
 {
     *v = (struct view){.is_single = count == 1, .with_values = with_values};
-    terminal_size(STDOUT_FILENO, &v->rows, &v->columns);
+    v->rows = terminal_rows(STDOUT_FILENO);
+    v->columns = terminal_columns(STDOUT_FILENO);
 }
 
 void view_add(struct view *v, const Mvccpb__KeyValue *kv)
 {
     append_whole(&v->text, pb_bytes(kv->key));
     buf_append_byte(&v->text, '\n');
-    if (v->with_values && v->is_single)
+    if (v->with_values && (v->is_single || v->columns == SIZE_MAX))
         append_whole(&v->text, pb_bytes(kv->value));
     else if (v->with_values)
         append_short(&v->text, pb_bytes(kv->value), v->columns);

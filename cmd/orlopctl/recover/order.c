@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <unistd.h>
 
+#include "base/encoding/printable.h"
 #include "base/os/clock.h"
 #include "cmd/orlopctl/http.h"
 
@@ -45,7 +46,7 @@ static struct survivor await_outcome(struct ctl *c, struct peer p, uint64_t atte
                      "again: that is safe",
                      p.name);
         if (ctl_now_ms() - told_ms >= PROGRESS_MS) {
-            fprintf(stderr, "Waiting for %s ...\n", p.name);
+            printable_fprintf(stderr, "Waiting for %s ...\n", p.name);
             told_ms = ctl_now_ms();
         }
     }
@@ -71,6 +72,7 @@ void order_recovery(struct ctl *c, const struct survey *s)
                  order.backup.index == 0 ? "Run this again"
                  : s->host != NULL       ? "Run this again on that server, for a plan that takes the backup alone"
                                    : "Restore the backup with `orloputl backup restore`, or pass --ignore-backup");
-    printf("Recovered: %s is a cluster of one, at revision %" PRId64 ".\n", p->name, now.end.revision);
+    printable_fprintf(stdout, "Recovered: %s is a cluster of one, at revision %" PRId64 ".\n", p->name,
+                      now.end.revision);
     plan_print_next_steps(s, c->managed != NULL);
 }

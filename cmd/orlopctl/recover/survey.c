@@ -2,6 +2,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "base/encoding/printable.h"
 #include "base/url.h"
 #include "cmd/orlopctl/host/members.h"
 #include "cmd/orlopctl/http.h"
@@ -373,7 +374,7 @@ void survey_backup_of_member(struct ctl *c, struct survey *s)
         .kind = RECOVERY_BACKUP, .name = "backup", .report.unusable = "", .is_read_by_member = true};
     struct point *origin = arena_zalloc(&c->arena, sizeof *origin);
 
-    fprintf(stderr, "Waiting for %s to read the backup ...\n", member->name);
+    printable_fprintf(stderr, "Waiting for %s to read the backup ...\n", member->name);
     if (s->host != NULL && (member->is_own || !managed_backup_of(s->host).is_local))
         origin->place = managed_backup_of(s->host).place;
     backup.origin = origin;

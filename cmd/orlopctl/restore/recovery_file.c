@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <unistd.h>
 
+#include "base/os/shell.h"
 #include "cmd/orlopctl/host/members.h"
 #include "cmd/orlopctl/output.h"
 #include "cmd/orlopctl/restore/point.h"
@@ -18,7 +19,7 @@ struct shared_state recovery_file_read(struct ctl *c, const char *path)
             CTL_BAD_ARGUMENTS,
             "that is a snapshot or a data directory, and --recover takes a recovery file. On a running cluster, or "
             "after `orlopctl init`, restore it with `orlopctl restore --whole-cluster %s`",
-            path);
+            shell_operand(&c->arena, path));
     if (why == NULL && shared_lack(&state) != NULL)
         why = "a provision file lacks the cluster's keys";
     if (why != NULL)

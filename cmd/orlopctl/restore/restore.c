@@ -54,8 +54,7 @@ static bool next_change(struct restore *r, struct difference *d, const struct or
             continue;
         if (*now != NULL && line_has(&r->c->line, "only-missing")) {
             if (*then != NULL && r->lists_kept)
-                fprintf(stderr, "exists with other content: %.*s\n", (int)(*now)->key.len,
-                        (const char *)(*now)->key.data);
+                fprintf(stderr, "exists with other content: %s\n", print_key(r->c, ctl_from((*now)->key)));
             continue;
         }
         if (!line_has(&r->c->line, "skip-leased") ||
@@ -99,8 +98,7 @@ static void tell_left(void *ctx, struct bytes key)
 {
     struct restore *r = ctx;
 
-    fprintf(stderr, "skipped, because another client changed it meanwhile: %.*s\n", (int)key.len,
-            (const char *)key.data);
+    fprintf(stderr, "skipped, because another client changed it meanwhile: %s\n", print_key(r->c, key));
     r->left++;
 }
 

@@ -2,6 +2,7 @@
 
 #include <inttypes.h>
 
+#include "base/encoding/printable.h"
 #include "base/json/write.h"
 #include "base/mem.h"
 #include "server/dir/layout.h"
@@ -114,6 +115,7 @@ static void note_size(struct kine_keys *keys, const struct kine_key *k)
 static void warn_of_oversized(const struct kine_keys *keys)
 {
     const uint64_t limit = (keys->largest_update_bytes / MIB + 2) * MIB;
+    struct arena scratch = {0};
 
     if (keys->oversized_count > 0 && keys->job->is_json)
         json_write_uint(&keys->job->result, "maxRequestBytes", limit);
@@ -121,8 +123,9 @@ static void warn_of_oversized(const struct kine_keys *keys)
         buf_printf(&keys->job->warnings,
                    "Warning: %" PRIu64
                    " of the objects may be too large to update under orlop's default request limit. "
-                   "The largest is %.*s. Start orlop with --max-request-bytes=%" PRIu64 ".\n",
-                   keys->oversized_count, (int)keys->largest_key.len, (const char *)keys->largest_key.data, limit);
+                   "The largest is %s. Start orlop with --max-request-bytes=%" PRIu64 ".\n",
+                   keys->oversized_count, printable_text(&scratch, buf_bytes(&keys->largest_key)), limit);
+    arena_deinit(&scratch);
 }
 
 err_t kine_keys_add(struct kine_keys *keys, const struct kine_key *key)

@@ -38,3 +38,15 @@ def load_names_another_format() -> None:
         file.write_bytes(content)
         has(member.attempt("load", file).stderr, cause, "one JSON object on each line")
     expect_equal(member.contents(), {}, "the keys")
+
+
+@test
+def endless_input_is_refused_under_a_cap_on_memory() -> None:
+    member, zeros = Member().start(), "cat /dev/zero"
+    for words, source, cause in ((["put", "k"], zeros, "larger than 256 MiB"), (["load"], zeros, "longer than 256 MiB"),
+                                 (["txn"], zeros, "longer than 128 MiB"), (["txn"], "(echo; yes put k v)", "more than 200000 lines"),
+                                 (["watch", "-i"], zeros, "longer than 32 MiB"), (["get", "k", "--user=me"], zeros, "longer than 1 MiB")):
+        done = capped(400, ORLOPCTL, f"--endpoints={member.url}", *words, source=source)
+        has(done.stderr, cause)
+        expect_equal(done.returncode, 3, f"the exit status of {words}")
+    expect_equal(member.contents(), {}, "the keys")

@@ -122,3 +122,29 @@ def backup_list_has_a_header_on_a_terminal_only():
 @test
 def endpoint_status_prints_the_raft_term_once():
     expect_equal(Member().start().ctl("endpoint", "status", "-w", "fields").count('"RaftTerm"'), 1, "RaftTerm lines")
+
+
+@test
+def a_terminal_without_a_size_gets_whole_values_and_no_question() -> None:
+    member, value = Member().start(), "x" * 200
+    member.ctl("load", stdin="".join(json.dumps({"key": f"k{i}\x1b", "value": value}) + "\n" for i in range(101)))
+    shown = []
+    for command in "get", "del":
+        terminal = Terminal(ORLOPCTL, f"--endpoints={member.url}", command, "k", "--prefix", env={**TIMEOUTS, "PAGER": "true"}, columns=0)
+        expect_equal(terminal.wait_exit(), 0, f"the exit status of {command}")
+        shown.append(terminal.text())
+    expect_equal((shown[0].count(value), shown[1]), (101, "101\n"), "the values that were shown, and the output of del")
+    lacks(shown[0], "\x1b")
+
+
+@test
+def a_key_in_an_error_or_a_note_stays_text() -> None:
+    member, key = Member().start(), "/t/a\x1b[7m\u009b/k"
+    member.ctl("put", key, "old")
+    member.ctl("put", key, "new")
+    note = member.attempt("restore", "/t/", "--prefix", "--rev=2", "--only-missing", "--dry-run")
+    member.ctl("quota", "set", "/t/*/", "--keys=0")
+    error = member.attempt("put", key + "2", "v")
+    for output in note.stderr, error.stderr, member.ctl("quota", "list"), member.ctl("dump"):
+        has(output, "[7m")
+        lacks(output, "\x1b", "\u009b")

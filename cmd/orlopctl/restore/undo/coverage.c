@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include "base/buf.h"
+#include "base/encoding/printable.h"
 #include "base/history_id.h"
 #include "base/moment.h"
 #include "base/os/clock.h"
@@ -188,7 +189,7 @@ static struct listing await_revision(struct ctl *c, int64_t wanted)
     unsigned pause_s = 0, waited_s = 0;
     struct listing all;
 
-    fprintf(stderr, "Waiting for the backup to reach revision %" PRId64 ".\n", wanted);
+    printable_fprintf(stderr, "Waiting for the backup to reach revision %" PRId64 ".\n", wanted);
     do {
         sleep(++pause_s);
         waited_s += pause_s;
@@ -219,10 +220,10 @@ struct coverage coverage_require(struct ctl *c)
     if (all.reach != CURRENT && !all.foreign)
         all = await_revision(c, wanted);
     if (all.foreign)
-        fprintf(stderr,
-                "This backup is of another cluster or history. It ends at revision %" PRId64
-                ", %s, so it has no later deletion.\n",
-                all.selected.revision, all.selected.time);
+        printable_fprintf(stderr,
+                          "This backup is of another cluster or history. It ends at revision %" PRId64
+                          ", %s, so it has no later deletion.\n",
+                          all.selected.revision, all.selected.time);
     else if (all.reach == BEHIND)
         ctl_fail(CTL_ERROR,
                  "nothing was changed: the backup in %s ends at revision %" PRId64

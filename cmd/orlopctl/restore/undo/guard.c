@@ -2,6 +2,7 @@
 
 #include <assert.h>
 
+#include "base/encoding/printable.h"
 #include "cmd/orlopctl/print/kubernetes.h"
 #include "cmd/orlopctl/restore/undo/object.h"
 #include "proto/reason.h"
@@ -40,10 +41,11 @@ static void check_identity(struct ctl *c, struct bytes prefix, struct bytes save
     if (saved.len == 0 && now.len == 0) /* no sign of Kubernetes */
         return;
     if (then.len == 0 || now.len == 0)
-        fprintf(stderr,
-                "Warning: cannot tell whether %s is from this Kubernetes cluster: the UID of %s cannot be read in the "
-                "%s.\n",
-                file, key, then.len == 0 ? "source" : "cluster");
+        printable_fprintf(
+            stderr,
+            "Warning: cannot tell whether %s is from this Kubernetes cluster: the UID of %s cannot be read in the "
+            "%s.\n",
+            file, key, then.len == 0 ? "source" : "cluster");
     else if (!bytes_eq(then, now))
         ctl_fail(CTL_ERROR,
                  "nothing was changed: %s is from another Kubernetes cluster: kube-system has the UID %.*s there, and "
@@ -185,7 +187,7 @@ static bool warn_of_key(struct ctl *c, const struct key_use *use)
         usage = find_usage(c, bytes_str(ctl_text(c, "%.*ssecrets/", TEXT(use->prefix))), use->encryption_key);
     if (usage != OTHER_KEYS_ONLY)
         return false;
-    fprintf(
+    printable_fprintf(
         stderr,
         "Warning: objects to restore in %.*s need %s, which no live %s uses. If the API server lacks it, every list "
         "of that resource will fail. First check its --encryption-provider-config.\n",

@@ -164,7 +164,7 @@ static void print_list(const struct plan *p, enum list list, const char *title)
         printf("  ");
         print_short(ctl_bytes(o->key));
         if (list == LIST_PROTECTED || list == LIST_BLOCKED || list == LIST_INCOMPLETE)
-            printf(": %s", o->note);
+            printf(": %s", print_escaped(p->c, o->note));
         else if (o->now.created_again)
             printf(" (%screated again)%s", o->meta.readable && o->now.meta.readable ? "" : "perhaps ",
                    list == LIST_REPLACED ? ": the garbage collector will delete what the new object owns" : "");
@@ -216,10 +216,11 @@ static void settle(void)
 /* A controller makes the same revision of a workload again, so that is no loss. */
 static void tell_left(void *ctx, struct bytes key)
 {
-    struct plan_object *o = plan_find_covered(ctx, key);
+    struct plan *p = ctx;
+    struct plan_object *o = plan_find_covered(p, key);
 
     o->lost = !object_is(&o->name, "replicasets", "controllerrevisions");
-    fprintf(stderr, "skipped, because another client wrote it meanwhile: %.*s\n", (int)key.len, (const char *)key.data);
+    fprintf(stderr, "skipped, because another client wrote it meanwhile: %s\n", print_key(p->c, key));
 }
 
 /* Writes the first `count` objects at once, if the subject's key has this create revision. */
@@ -348,7 +349,7 @@ static void check_objects(const struct plan *p)
         if (o->fate < FATE_WRITE || o->fate > FATE_DIFFERS || plan_key_exists(p, o->key))
             continue;
         progress_end(&progress);
-        fprintf(stderr, "deleted again: %.*s\n", (int)o->key.len, (const char *)o->key.data);
+        fprintf(stderr, "deleted again: %s\n", print_key(p->c, o->key));
         missing++;
     }
     progress_end(&progress);

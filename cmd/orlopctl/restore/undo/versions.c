@@ -1,6 +1,7 @@
 #include "cmd/orlopctl/restore/undo/versions.h"
 
 #include "base/crc32c.h"
+#include "base/encoding/printable.h"
 #include "base/encoding/text.h"
 #include "cmd/orlopctl/restore/undo/object.h"
 
@@ -143,10 +144,11 @@ static bool warn_of_use(const struct versions *v, const struct version_use *use)
 
     json_read_free(crd);
     if (is_lacking)
-        fprintf(stderr,
-                "Warning: objects to restore %s version %.*s, which the CRD %s no longer has, so every list of that "
-                "resource would fail. First add that version to the CRD's spec.versions again.\n",
-                is_opaque ? "may have" : "have", TEXT(version), name_of(v->past->c, use->crd_key));
+        printable_fprintf(
+            stderr,
+            "Warning: objects to restore %s version %.*s, which the CRD %s no longer has, so every list of that "
+            "resource would fail. First add that version to the CRD's spec.versions again.\n",
+            is_opaque ? "may have" : "have", TEXT(version), name_of(v->past->c, use->crd_key));
     return is_lacking;
 }
 
@@ -172,10 +174,11 @@ static bool warn_of_crd(const struct versions *v, const struct written_crd *writ
 
         is_lacking = lacks(crd, version) && u64_map_get_number(&v->changed, checksum(ctl_from(kv->key))) == 0;
         if (is_lacking)
-            fprintf(stderr,
-                    "Warning: the CRD %s to restore lacks version %.*s, which live objects have, so every list of that "
-                    "resource would fail. Keep the live CRD, or first delete those objects.\n",
-                    name, TEXT(version));
+            printable_fprintf(
+                stderr,
+                "Warning: the CRD %s to restore lacks version %.*s, which live objects have, so every list of that "
+                "resource would fail. Keep the live CRD, or first delete those objects.\n",
+                name, TEXT(version));
         arena_reset(&scratch);
     }
     pieces_close(&live);

@@ -12,9 +12,10 @@ from .wait import until
 
 class Terminal:
     def __init__(self, *command: object, env: Mapping[str, str] | None = None, columns: int = 120) -> None:
+        """With 0 columns the terminal has no size, as that of `exec -t`."""
         self._ours, self._theirs = os.openpty()
         os.set_blocking(self._ours, False)
-        termios.tcsetwinsize(self._ours, (24, columns))
+        termios.tcsetwinsize(self._ours, (24 if columns else 0, columns))
         self._shown, self._seen = b"", 0
         self.process = subprocess.Popen(["setsid", "--ctty", *map(str, command)], env=environment({"TERM": "xterm", **(env or {})}),
                                         stdin=self._theirs, stdout=self._theirs, stderr=self._theirs)
