@@ -150,10 +150,17 @@ static void close_call(struct embedded_call *c)
     call_unref(c);
 }
 
-/* Under the caller's lock. A call that is paused keeps what it has; a cancelled one gets rid of everything. */
+/* A pause holds only while the handlers run: the end of a run hands over all that is queued, even if the caller pauses
+ * the call again at each message. */
+static bool keeps_answers(const struct embedded_call *c)
+{
+    return c->caller->p->open && !c->cancelled && atomic_load(&c->paused);
+}
+
+/* Under the caller's lock. The answers of a cancelled call are dropped. */
 static void hand_over(struct embedded_call *c)
 {
-    while (!c->over && !list_empty(&c->answers) && (c->cancelled || !atomic_load(&c->paused))) {
+    while (!c->over && !list_empty(&c->answers) && !keeps_answers(c)) {
         struct answer *a = LIST_ENTRY(c->answers.next, struct answer, link);
 
         list_remove(&a->link);
@@ -518,17 +525,16 @@ void embedded_calls_detach(struct embedded_calls *p)
     p->r = NULL;
     pthread_mutex_unlock(&p->posting);
     pthread_mutex_unlock(&p->lock);
+    p->open = false;
     LIST_EACH(it, &p->calls) {
         struct embedded_call *c = LIST_ENTRY(it, struct embedded_call, link);
 
-        atomic_store(&c->paused, false);
         grpc_call_finish(c->call, GRPC_UNAVAILABLE, stopped_text);
         make_ready(c);
     }
     flush(p);
     assert(list_empty(&p->calls));
     forget(&p->held);
-    p->open = false;
     list_remove(&p->flusher.link);
     method_table_deinit(&p->methods);
     p->serving = NULL;
