@@ -624,6 +624,9 @@ static void *h2_realloc(void *p, size_t size, void *ctx)
     return mem_realloc_array(p, size, 1);
 }
 
+/* Weak, because the library at run time can have it although its headers lacked it. */
+void nghttp2_option_set_glitch_rate_limit(nghttp2_option *, uint64_t burst, uint64_t rate) __attribute__((weak));
+
 void client_h2_init(struct client_loop *loop)
 {
     int rc = nghttp2_session_callbacks_new(&loop->callbacks);
@@ -640,6 +643,9 @@ void client_h2_init(struct client_loop *loop)
     nghttp2_option_set_no_http_messaging(loop->option, 1);
     nghttp2_option_set_no_auto_window_update(loop->option, 1);
     nghttp2_option_set_peer_max_concurrent_streams(loop->option, UINT32_MAX);
+    /* nghttp2 1.67 and 1.68 count the data that is under way when a call is cancelled, and then end the connection. */
+    if (nghttp2_option_set_glitch_rate_limit != NULL)
+        nghttp2_option_set_glitch_rate_limit(loop->option, UINT32_MAX, UINT32_MAX);
 }
 
 void client_h2_deinit(struct client_loop *loop)

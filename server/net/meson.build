@@ -1,7 +1,4 @@
 net_args = []
-if cc.has_function('nghttp2_option_set_stream_reset_rate_limit', prefix: '#include <nghttp2/nghttp2.h>', dependencies: nghttp2_dep)
-    net_args += '-DHAVE_NGHTTP2_RESET_LIMIT'
-endif
 http_parser_dep = dependency('libllhttp', version: '>= 9.2', include_type: 'system', required: false)
 if http_parser_dep.found()
     net_args += '-DHAVE_LLHTTP'

@@ -22,6 +22,7 @@ enum {
     IDLE_FRAME_PER_SECOND = 330,
     SETTINGS_WEIGHT = 50,
     INFLATED_BYTES_PER_TURN = 256 * 1024,
+    DEFAULT_FRAME_BYTES = 16384,
 };
 
 static void h2_shutdown(struct conn *c);
@@ -453,6 +454,23 @@ static int on_stream_close(nghttp2_session *session, int32_t stream_id, uint32_t
     return 0;
 }
 
+/* Weak, because the library at run time can have these although its headers lacked them. */
+void nghttp2_option_set_stream_reset_rate_limit(nghttp2_option *, uint64_t burst, uint64_t rate) __attribute__((weak));
+void nghttp2_option_set_glitch_rate_limit(nghttp2_option *, uint64_t burst, uint64_t rate) __attribute__((weak));
+void nghttp2_option_set_max_continuations(nghttp2_option *, size_t count) __attribute__((weak));
+
+/* The limits above decide which connection ends. nghttp2's defaults would end that of a client which cancels 33 requests
+ * per second, sends headers within the announced size, or (in 1.67 and 1.68) has data under way when its stream is reset. */
+static void relax_library_limits(nghttp2_option *option)
+{
+    if (nghttp2_option_set_stream_reset_rate_limit != NULL)
+        nghttp2_option_set_stream_reset_rate_limit(option, 2 * RESET_BURST, 2 * RESET_PER_SECOND);
+    if (nghttp2_option_set_glitch_rate_limit != NULL)
+        nghttp2_option_set_glitch_rate_limit(option, UINT32_MAX, UINT32_MAX);
+    if (nghttp2_option_set_max_continuations != NULL)
+        nghttp2_option_set_max_continuations(option, H2_HEADER_LIST_BYTES_MAX / DEFAULT_FRAME_BYTES);
+}
+
 void h2_loop_init(struct grpc_loop *g)
 {
     nghttp2_session_callbacks *cb;
@@ -473,11 +491,7 @@ void h2_loop_init(struct grpc_loop *g)
     nghttp2_option_set_no_closed_streams(g->h2_option, 1);
     nghttp2_option_set_no_http_messaging(g->h2_option, 1);
     nghttp2_option_set_no_auto_window_update(g->h2_option, 1);
-#ifdef HAVE_NGHTTP2_RESET_LIMIT
-    /* Ours counts both sides, says why, and comes first; nghttp2's default of 33 per second would cut off a client that
-     * cancels many requests. */
-    nghttp2_option_set_stream_reset_rate_limit(g->h2_option, 2 * RESET_BURST, 2 * RESET_PER_SECOND);
-#endif
+    relax_library_limits(g->h2_option);
 }
 
 void h2_loop_deinit(struct grpc_loop *g)
@@ -495,7 +509,7 @@ static void submit_settings(struct h2 *h)
     uint32_t window = (uint32_t)reservation_threshold(h->c->r);
     uint32_t limit = h->c->port->grpc->options.concurrent_streams_max;
     nghttp2_settings_entry native[] = {
-        {NGHTTP2_SETTINGS_MAX_FRAME_SIZE, 16384},
+        {NGHTTP2_SETTINGS_MAX_FRAME_SIZE, DEFAULT_FRAME_BYTES},
         {NGHTTP2_SETTINGS_INITIAL_WINDOW_SIZE, window},
         {NGHTTP2_SETTINGS_NO_RFC7540_PRIORITIES, 1},
         {NGHTTP2_SETTINGS_MAX_CONCURRENT_STREAMS, UINT32_MAX},

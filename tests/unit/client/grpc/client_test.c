@@ -490,3 +490,24 @@ Test(client, a_paused_call_gets_no_more_than_its_window)
     cr_expect_eq(r.bytes, 8 * 1024 * 1024);
     world_close(&w);
 }
+
+Test(client, the_data_of_cancelled_calls_ends_no_connection)
+{
+    struct world w;
+    struct record r = {0};
+
+    world_open(&w, NULL);
+    for (int i = 0; i < 200 && w.lost == 0; i++) {
+        const int received = net_fixture_counters(w.f).messages;
+        struct client_call *call = start(&w, &r, "/test.Echo/Parts", 0); /* one message of 8 MiB */
+
+        client_call_send(call, BYTES_LIT("x"), true);
+        UNTIL_BY(client_loop_step(w.loop, 1), net_fixture_counters(w.f).messages > received || w.lost > 0);
+        if (r.closed == 0)
+            client_call_cancel(call);
+        client_call_send(start(&w, &r, UNARY, 0), BYTES_LIT("x"), true);
+        step_until(&w, &r.closed, 1);
+    }
+    cr_expect_eq(w.lost, 0);
+    world_close(&w);
+}

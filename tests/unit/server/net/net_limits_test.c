@@ -267,6 +267,42 @@ Test(net_limits, floods_of_frames_that_do_no_work_end_the_connection)
     net_fixture_stop(f);
 }
 
+Test(net_limits, data_for_a_stream_that_was_reset_ends_no_connection)
+{
+    struct net_fixture *f = net_fixture_start(&(struct net_fixture_options){0});
+    struct peer p;
+    struct buf out = {0};
+
+    peer_open(&p, net_fixture_dial(f));
+    peer_encode_request(&p, &out, 1, BIDI, NULL, false);
+    peer_encode_frame(&out, NGHTTP2_RST_STREAM, 0, 1, BYTES_LIT("\0\0\0\10"));
+    for (int n = 0; n < 20000; n++)
+        peer_encode_frame(&out, NGHTTP2_DATA, 0, 1, BYTES_LIT("x"));
+    peer_send(&p, buf_bytes(&out));
+    peer_request(&p, 3, UNARY, NULL, false);
+    peer_message(&p, 3, BYTES_LIT("a"), true);
+    cr_expect(strstr(peer_await(&p, "grpc-status"), "grpc-status=0") != NULL);
+    buf_deinit(&out);
+    peer_close(&p);
+    net_fixture_stop(f);
+}
+
+Test(net_limits, headers_within_the_limit_may_take_many_frames)
+{
+    struct net_fixture *f = net_fixture_start(&(struct net_fixture_options){0});
+    struct peer p;
+
+    peer_open(&p, net_fixture_dial(f));
+    peer_frame(&p, NGHTTP2_HEADERS, 0, 1, (struct bytes){0});
+    for (int n = 1; n <= 60; n++) /* each has the field x: y */
+        peer_frame(&p, NGHTTP2_CONTINUATION, n == 60 ? NGHTTP2_FLAG_END_HEADERS : 0, 1, BYTES_LIT("\0\1x\1y"));
+    peer_request(&p, 3, UNARY, NULL, false);
+    peer_message(&p, 3, BYTES_LIT("a"), true);
+    cr_expect(strstr(peer_await(&p, "grpc-status=0"), "grpc-status=0") != NULL);
+    peer_close(&p);
+    net_fixture_stop(f);
+}
+
 Test(net_limits, unknown_frame_types_are_skipped)
 {
     struct net_fixture *f = net_fixture_start(&(struct net_fixture_options){0});
