@@ -533,8 +533,8 @@ static const struct command commands[] = {
          "PROGRAM gets the lock's key in ETCD_LOCK_KEY and its revision in ETCD_LOCK_REV.\n"
          "If that key is deleted, or its lease is revoked or cannot be renewed in time, PROGRAM and its descendants\n"
          "get SIGTERM, and SIGKILL five seconds later, and the exit status is 1. Another client may hold the lock\n"
-         "before they have stopped, so use ETCD_LOCK_REV as a fencing token. PROGRAM keeps running without the lock\n"
-         "if orlopctl is killed with SIGKILL.\n"),
+         "before they have stopped, so use ETCD_LOCK_REV as a fencing token. If orlopctl itself is killed, they\n"
+         "get SIGKILL at once.\n"),
     COMMAND("elect", "NAME [PROPOSAL]", "campaign in an election and lead until Ctrl-C", ctl_elect, elect_flags),
 
     GROUP("member", "list, add, promote or remove members"),

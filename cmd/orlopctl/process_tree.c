@@ -5,6 +5,9 @@
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/prctl.h>
+#include <sys/wait.h>
+#include <unistd.h>
 
 #include "base/mem.h"
 #include "cmd/orlopctl/ctl.h"
@@ -101,4 +104,46 @@ void process_tree_stop(pid_t root)
     signal_all(&t, SIGKILL);
     kill(root, SIGKILL); /* even without /proc */
     mem_free(t.pids);
+}
+
+/* --- the watchdog --- */
+
+void process_tree_kill(pid_t root)
+{
+    struct tree t = {0};
+
+    add(&t, root);
+    signal_all(&t, SIGSTOP); /* so that none starts a process that would be missed */
+    signal_all(&t, SIGKILL);
+    mem_free(t.pids);
+}
+
+/* Its name differs from orlopctl's, so that `killall orlopctl` spares it. */
+static _Noreturn void watch(pid_t parent, pid_t root)
+{
+    sigset_t all;
+
+    sigfillset(&all);
+    sigprocmask(SIG_SETMASK, &all, NULL);
+    prctl(PR_SET_NAME, "lock-watchdog");
+    prctl(PR_SET_PDEATHSIG, SIGTERM);
+    while (getppid() == parent)
+        sigwaitinfo(&all, NULL);
+    process_tree_kill(root);
+    _exit(0);
+}
+
+pid_t process_tree_watch(pid_t root)
+{
+    const pid_t parent = getpid(), watchdog = fork();
+
+    if (watchdog == 0)
+        watch(parent, root);
+    return watchdog;
+}
+
+void process_tree_unwatch(pid_t watchdog)
+{
+    kill(watchdog, SIGKILL);
+    waitpid(watchdog, NULL, 0);
 }

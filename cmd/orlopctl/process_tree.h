@@ -9,5 +9,11 @@
 /* Sends SIGTERM to `root` and its descendants, and SIGKILL to those that still run five seconds later. The caller
  * reaps `root`. */
 void process_tree_stop(pid_t root);
+void process_tree_kill(pid_t root); /* with SIGKILL at once */
+
+/* Starts a watchdog process, which kills the tree if this process ends before process_tree_unwatch(), even by SIGKILL.
+ * Returns its ID, or -1 with errno. */
+pid_t process_tree_watch(pid_t root);
+void process_tree_unwatch(pid_t watchdog);
 
 #endif

@@ -106,31 +106,28 @@ static bool has_failed(struct orlop_stream *s)
     return failed;
 }
 
-int ctl_run(struct ctl *c, struct orlop_client *client, char *const *words, char *const *variables)
-{
-    return ctl_run_guarded(c, client, NULL, words, variables);
-}
-
-int ctl_run_guarded(struct ctl *c, struct orlop_client *client, struct orlop_stream *guard, char *const *words,
-                    char *const *variables)
+/* -1, with errno: it cannot be started. */
+static pid_t spawn(struct ctl *c, char *const *words, char *const *variables)
 {
     posix_spawnattr_t attributes;
     sigset_t none;
     pid_t pid;
-    int status;
+    int error;
 
-    if (has_failed(guard))
-        return CTL_RUN_STOPPED;
     sigemptyset(&none);
     posix_spawnattr_init(&attributes);
     posix_spawnattr_setsigmask(&attributes, &none);
     posix_spawnattr_setflags(&attributes, POSIX_SPAWN_SETSIGMASK);
-    status = posix_spawnp(&pid, words[0], NULL, &attributes, words, with_variables(c, variables));
+    error = posix_spawnp(&pid, words[0], NULL, &attributes, words, with_variables(c, variables));
     posix_spawnattr_destroy(&attributes);
-    if (status != 0) {
-        errno = status;
-        return -1;
-    }
+    errno = error;
+    return error == 0 ? pid : -1;
+}
+
+static int await(struct ctl *c, struct orlop_client *client, struct orlop_stream *guard, pid_t pid)
+{
+    int status = 0;
+
     if (c->signal_fd < 0) /* signals are for everybody, and nothing else is waited for */
         waitpid(pid, &status, 0);
     while (c->signal_fd >= 0 && waitpid(pid, &status, WNOHANG) == 0) {
@@ -145,4 +142,35 @@ int ctl_run_guarded(struct ctl *c, struct orlop_client *client, struct orlop_str
         }
     }
     return WIFEXITED(status) ? WEXITSTATUS(status) : 128 + WTERMSIG(status);
+}
+
+int ctl_run(struct ctl *c, struct orlop_client *client, char *const *words, char *const *variables)
+{
+    const pid_t pid = spawn(c, words, variables);
+
+    return pid < 0 ? -1 : await(c, client, NULL, pid);
+}
+
+/* Nothing renews the guard once this process is killed, so the program must not outlive it. */
+int ctl_run_guarded(struct ctl *c, struct orlop_client *client, struct orlop_stream *guard, char *const *words,
+                    char *const *variables)
+{
+    pid_t pid, watchdog;
+    int status;
+
+    if (has_failed(guard))
+        return CTL_RUN_STOPPED;
+    if ((pid = spawn(c, words, variables)) < 0)
+        return -1;
+    if ((watchdog = process_tree_watch(pid)) < 0) {
+        const int error = errno;
+
+        process_tree_kill(pid);
+        waitpid(pid, NULL, 0);
+        errno = error;
+        return -1;
+    }
+    status = await(c, client, guard, pid);
+    process_tree_unwatch(watchdog);
+    return status;
 }

@@ -54,6 +54,14 @@ def a_lock_that_cannot_be_renewed_stops_the_program():
 
 
 @test
+def a_killed_orlopctl_takes_the_program_and_its_children_along() -> None:
+    process, _, descendant = locked(Member().start(), f"trap '' TERM; sleep {3 * PATIENCE}")
+    process.process.kill()
+    until(lambda: not is_running(descendant), "the program's child to exit")
+    expect("finished" not in process.output(), "the program went on")
+
+
+@test
 def a_lock_that_is_lost_just_before_the_end_is_a_failure():
     member = Member().start()
     done = member.attempt("lock", "--ttl=600", "job", "--", "sh", "-c", '"$0" lease revoke ${ETCD_LOCK_KEY#job/}', ORLOPCTL,
