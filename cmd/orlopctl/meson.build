@@ -20,7 +20,7 @@ ctl_sources += files('print/json.c', 'print/jsonl.c', 'print/kubernetes.c', 'pri
 ctl_sources += files('recover/new_host.c', 'recover/old_disk.c', 'recover/order.c', 'recover/plan.c', 'recover/rebuild.c', 'recover/recover.c',
     'recover/refusal.c', 'recover/stored.c', 'recover/survey.c')
 ctl_sources += files('shell/offer.c')
-ctl_deps = [cli_dep, proto_dep, crypto_dep, ssl_dep, curl_dep, json_read_dep, activity_dep, health_dep, kept_dep, quota_rule_dep, recovery_dep, cc.find_library('m')]
+ctl_deps = [cli_dep, proto_dep, crypto_dep, ssl_dep, curl_dep, json_read_dep, activity_dep, health_dep, kept_dep, quota_rule_dep, recovery_dep, zlib_dep, cc.find_library('m')]
 edit_dep = dependency('libedit', include_type: 'system', required: false) # without it there is no prompt
 if edit_dep.found()
     ctl_sources += files('shell/prompt.c')

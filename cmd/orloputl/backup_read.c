@@ -178,8 +178,11 @@ static err_t write_value(struct reading *r, struct kv_view *view, const char *na
 
     if (err == OK)
         write_bytes(&r->line, name, pair.value);
-    if (err == OK && revision < kv_view_revision(view))
+    if (err == OK && revision < kv_view_revision(view)) {
         json_write_int(&r->line, "prev_create_revision", pair.create_rev);
+        if (pair.lease != 0)
+            json_write_hex(&r->line, "prev_lease", (uint64_t)pair.lease);
+    }
     return err == ERR_NOT_FOUND ? OK : err;
 }
 

@@ -5,6 +5,7 @@ import shutil
 import signal
 import socket
 import time
+import zlib
 from pathlib import Path
 from typing import Any
 
@@ -331,10 +332,100 @@ def an_uninstall_is_found_in_a_backup_that_was_encrypted_later() -> None:
     words = "--namespace=shop", f"--backup-key-file={key}", "--dry-run"
     for value in "k8s:enc:", json.dumps({"metadata": {"uid": release, "labels": {"status": "uninstalling"}}}):
         alive = [site.store(name) for name in ("/k/namespaces/kube-system", SHOP, job, release)][-1]
+        if value.startswith("k8s:enc:"):
+            site.member.put(release, "k8s:enc:deployed")
         site.member.put(release, value)
         site.delete(job, release, SHOP)
-        has(site.restore(*words), f"To restore those too, pass --rev {alive}.", "are not searched")
+        plan = site.restore(*words)
+        has(plan, f"return as they were last:\n  {job}\n  {release}\n", "are not searched")
+        expect("Helm was uninstalling" not in plan, plan)
     has(site.restore(*words, f"--rev={alive + 1}"), "Helm was uninstalling", "migrate: this Job had not finished")
+
+
+@test
+def objects_that_were_deleted_in_the_minute_before_return_as_they_were_last() -> None:
+    clock = Clock(-1800)
+    site = Site(env=clock.env)
+    long_ago, web, replicas, pod, bare, claim, again, updated, orphan = (f"/k/{name}" for name in (
+        "configmaps/shop/long-ago", "deployments/shop/web", "replicasets/shop/web-1", "pods/shop/web-1-a", "pods/shop/bare",
+        "persistentvolumeclaims/shop/data", "configmaps/shop/again", "secrets/shop/updated", "secrets/shop/orphan"))
+    for key in "/k/namespaces/kube-system", SHOP, long_ago, web, bare, claim, again, updated:
+        site.store(key)
+    for key, owner in (replicas, web), (pod, replicas), (orphan, long_ago):
+        site.store(key, owner)
+    site.delete(long_ago)
+    wait_backed_up(site.target, site.member.revision())
+    clock.set_offset(-900)
+    site.delete(again)
+    site.store(web, labels={"last": "value"})
+    site.store(again, uid="second")
+    expected = {key: value for key, value in site.member.contents().items() if key not in (pod, orphan)}
+    site.member.ctl("put", "/k/example.com/locks/shop/x", "x", f"--lease={site.member.ctl('lease', 'grant', 900).split()[1]}")
+    for key in claim, bare:
+        site.store(key, deletionTimestamp="now")
+    site.delete(web, replicas, pod, bare, orphan, "/k/example.com/locks/shop/x")
+    site.store(updated, labels={"later": "update"})
+    expected[updated] = site.member.contents()[updated]
+    site.store(SHOP, deletionTimestamp="now")
+    site.delete(claim, again, updated, SHOP)
+    output = site.restore("--namespace=shop", "--yes")
+    has(output, "return as they were last:\n" + "".join(f"  {key}\n" for key in (web, claim, bare, replicas)))
+    expect_equal(site.member.contents(), expected, "the objects")
+
+
+@test
+def the_last_line_gives_the_revision_before_a_longer_burst() -> None:
+    clock = Clock(-1800)
+    site, keys = Site(env=clock.env), [f"/k/configmaps/shop/{n}" for n in range(3)]
+    alive = [site.store(key) for key in ("/k/namespaces/kube-system", SHOP, *keys)][-1]
+    start = clock.now()
+    for n, key in enumerate([*keys, SHOP]):
+        clock.set_offset(start + 40 * (n + 1) - time.time())
+        site.delete(key)
+        wait_backed_up(site.target, site.member.revision())
+    output = site.restore("--namespace=shop", "--yes")
+    expect(output.endswith(f"pass --rev {alive}.\n"), output)
+    expect_equal([key for key in keys if key in site.member.contents()], keys[2:], "the objects of the last minute")
+    site.restore("--namespace=shop", "--yes", f"--rev={alive}")
+    expect(set(keys) <= set(site.member.contents()), "that revision restores the rest")
+
+
+def compressed(document: dict[str, Any]) -> bytes:
+    """As the API server stores it with --storage-compression-config."""
+    plain, deflate, crc = json.dumps(document).encode().ljust(200), zlib.compressobj(wbits=-15), 0xffffffff
+    magic, body = b"\0k8s\1", bytes([len(plain) & 127 | 128, len(plain) >> 7]) + deflate.compress(plain) + deflate.flush()
+    for byte in magic + body:
+        crc ^= byte
+        for _ in range(8):
+            crc = crc >> 1 ^ 0x82f63b78 * (crc & 1)
+    return magic + (crc ^ 0xffffffff).to_bytes(4, "little") + body
+
+
+@test
+def compressed_objects_count_as_plain_ones_do() -> None:
+    site, widget = Site(), "/k/example.com/widgets/shop/first"
+    bare, owned, damaged = (f"/k/pods/shop/{name}" for name in ("bare", "owned", "damaged"))
+
+    def store(key: str, metadata: dict[str, Any] | None = None, **fields: Any) -> int:
+        return site.member.put(key, compressed({"metadata": {"uid": key} | (metadata or {})} | fields))
+
+    site.store("/k/namespaces/kube-system")
+    store(SHOP)
+    store(CRD, spec={"versions": [{"name": "v1beta1"}]})
+    store(widget, apiVersion="example.com/v1beta1")
+    store(owned, {"ownerReferences": [{"uid": widget, "controller": True}]})
+    site.member.put(damaged, compressed({"metadata": {"uid": damaged}})[:-1])
+    store(bare)
+    stored = site.member.ctl("get", bare, "--hex")
+    began = store(SHOP, {"deletionTimestamp": "now"})
+    site.delete(widget, bare, owned, damaged, SHOP)
+    store(CRD, spec={"versions": [{"name": "v1"}]})
+    output = site.restore("--namespace=shop", "--yes", status=1)
+    has(output, f"with revision {began}.", "objects to restore have version v1beta1", f"had a controller:\n  {damaged}\n")
+    expect("inferred" not in output, output)
+    before = store(CRD, spec={"versions": [{"name": "v1beta1"}]})
+    site.restore("--namespace=shop", "--yes")
+    expect_equal((sorted(site.written(before)), site.member.ctl("get", bare, "--hex")), ([widget, SHOP, bare], stored), "what returns")
 
 
 @test

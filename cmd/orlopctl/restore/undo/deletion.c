@@ -6,6 +6,7 @@
 #include "base/moment.h"
 #include "cmd/orlopctl/restore/point.h"
 #include "cmd/orlopctl/restore/undo/coverage.h"
+#include "cmd/orlopctl/restore/undo/forerunners.h"
 #include "cmd/orlopctl/restore/undo/past.h"
 
 #define WHOLE_BACKUP "@1000000000" /* as a time */
@@ -22,7 +23,7 @@ struct position {
 
 struct burst { /* changes with at most RELATED_MS between them */
     struct position first, last;
-    uint64_t count, removed; /* all of them, and those that removed a key */
+    uint64_t count;
 };
 
 struct search {
@@ -37,6 +38,7 @@ struct search {
     bool inferred;                  /* `began` comes from the order of the changes */
     struct burst earlier;           /* the deletions of contents that led up to `began` */
     struct burst deletions;
+    struct buf removals;     /* struct position: where that of one of the contents began */
     struct burst updates;    /* of the encrypted object, since the last creation */
     struct position suspect; /* the first of these that a deletion followed */
     bool created, was_alive; /* a creation was seen; it preceded `began` */
@@ -103,16 +105,11 @@ static void take_own(struct search *s, struct past_lines *l, struct position p)
     }
 }
 
-/* A removal can begin with an update: Kubernetes sets a deletionTimestamp, and Helm a status. */
 static void take_update(struct search *s, struct past_lines *l, const struct object_name *name, struct position p)
 {
-    const struct bytes value = past_lines_bytes(l, "value");
-    const struct object_meta is = object_meta_of(&l->arena, value);
-
-    if ((is.deleting && !object_meta_of(&l->arena, past_lines_bytes(l, "prev_value")).deleting) ||
-        object_is_uninstalling(name, value)) {
+    if (forerunners_begins_removal(s->subject, l)) {
         add_to_burst(&s->deletions, p);
-    } else if (!is.readable && object_is_helm_release(name)) {
+    } else if (object_is_helm_release(name) && !object_meta_of(&l->arena, past_lines_bytes(l, "value")).readable) {
         s->release_update = p;
         buf_clear(&s->release_key);
         buf_append_bytes(&s->release_key, past_lines_bytes(l, "key"));
@@ -124,7 +121,6 @@ static void take_removal(struct search *s, struct bytes key, struct position p)
     struct burst *b = &s->deletions;
 
     add_to_burst(b, p);
-    b->removed++;
     if (!bytes_eq(key, buf_bytes(&s->release_key)))
         return;
     buf_clear(&s->release_key);
@@ -132,9 +128,14 @@ static void take_removal(struct search *s, struct bytes key, struct position p)
         b->first = s->release_update;
 }
 
+static struct position position_of(const struct past_lines *l)
+{
+    return (struct position){past_lines_int(l, "revision"), past_lines_int(l, "unix_ms")};
+}
+
 static void take_change(struct search *s, struct past_lines *l)
 {
-    const struct position p = {past_lines_int(l, "revision"), past_lines_int(l, "unix_ms")};
+    const struct position p = position_of(l);
     const struct bytes key = past_lines_bytes(l, "key"), type = past_lines_bytes(l, "type");
     const struct object_name name = object_name_of(s->subject->prefix, key);
     bool comes_and_goes;
@@ -143,6 +144,8 @@ static void take_change(struct search *s, struct past_lines *l)
         take_own(s, l, p);
     if (!subject_contains(s->subject, &name) || object_is(&name, "events"))
         return;
+    if (forerunners_begins_removal(s->subject, l))
+        buf_append(&s->removals, &p, sizeof p);
     comes_and_goes = object_is(&name, "pods", "replicasets", "jobs", "leases", "endpointslices", "services/endpoints");
     if (bytes_eq(type, BYTES_LIT("CREATE"))) {
         note_creation(s, p);
@@ -157,23 +160,75 @@ static void take_change(struct search *s, struct past_lines *l)
 }
 
 /* The subject's own key and those of its contents all have a slash and its first word. */
-static struct search search_since(struct ctl *c, const struct subject *subject, uint64_t history, const char *since)
+static void open_log(struct past_lines *l, struct ctl *c, const struct subject *subject, uint64_t history,
+                     const char *since)
 {
     const struct bytes name = object_name_of(subject->prefix, subject->key).name;
     const char *word = ctl_text(c, "%.*s", (int)name.len, (const char *)name.data);
-    struct search s = {.subject = subject, .history = history};
-    struct past_lines l;
 
-    past_lines_open(&l, c, "log", history,
+    past_lines_open(l, c, "log", history,
                     (const char *[]){"--write-out=json", ctl_text(c, "--since=%s", since),
                                      ctl_text(c, "--contains=/%.*s", (int)strcspn(word, "."), word), "--",
                                      ctl_text(c, "%.*s", (int)subject->prefix.len, (const char *)subject->prefix.data),
                                      NULL});
+}
+
+static struct search search_since(struct ctl *c, const struct subject *subject, uint64_t history, const char *since)
+{
+    struct search s = {.subject = subject, .history = history};
+    struct past_lines l;
+
+    open_log(&l, c, subject, history, since);
     while (past_lines_next(&l))
         take_change(&s, &l);
     past_lines_close(&l);
     buf_deinit(&s.release_key);
     return s;
+}
+
+static void search_deinit(struct search *s)
+{
+    buf_deinit(&s->former);
+    buf_deinit(&s->removals);
+}
+
+static bool is_just_before(struct position p, struct position began)
+{
+    return p.revision < began.revision && began.unix_ms - p.unix_ms <= FORERUNNERS_MS;
+}
+
+/* The search keeps no values, because it may go through weeks of changes. So that minute is read again, if it matters. */
+static void add_forerunners(struct past *past, const struct search *s)
+{
+    const struct position *removals = (const void *)s->removals.data;
+    struct forerunners found = {.arena = &past->c->arena, .subject = s->subject};
+    const int64_t since_s = (s->began.unix_ms - FORERUNNERS_MS) / 1000 - 1;
+    bool has_any = false;
+    struct past_lines l;
+
+    for (size_t i = 0; i < s->removals.len / sizeof *removals; i++)
+        has_any |= is_just_before(removals[i], s->began);
+    if (!has_any)
+        return;
+    open_log(&l, past->c, s->subject, s->history, ctl_text(past->c, "@%" PRId64, since_s));
+    while (past_lines_next(&l))
+        if (is_just_before(position_of(&l), s->began))
+            forerunners_take(&found, &l);
+    past_lines_close(&l);
+    forerunners_end(&found, past);
+}
+
+/* NULL: the deletions that led up to it took no more than that minute. */
+static const char *longer_burst_advice(struct ctl *c, const struct search *s)
+{
+    const struct position first = s->earlier.first;
+
+    if (s->earlier.count == 0 || first.revision >= s->began.revision || is_just_before(first, s->began))
+        return NULL;
+    return ctl_text(c,
+                    "Other objects of %s were deleted more than a minute before it, and stay deleted. To restore those "
+                    "too, pass --rev %" PRId64 ".",
+                    s->subject->text, first.revision - 1);
 }
 
 static void tell(const struct search *s)
@@ -184,14 +239,8 @@ static void tell(const struct search *s)
     fprintf(stderr, "The deletion of %s began at %s, with revision %" PRId64 ".\n", s->subject->text, when,
             s->began.revision);
     if (s->inferred)
-        fprintf(stderr, "Its object is encrypted or compressed, so that was inferred from the order of the changes. "
-                        "`orloputl backup "
+        fprintf(stderr, "Its object is encrypted, so that was inferred from the order of the changes. `orloputl backup "
                         "log` shows them, and --rev selects another state.\n");
-    if (s->earlier.count > 0 && s->earlier.first.revision < s->began.revision)
-        fprintf(stderr,
-                "%" PRIu64 " of its objects were deleted shortly before. To restore those too, pass --rev %" PRId64
-                ".\n",
-                s->earlier.removed ?: s->earlier.count, s->earlier.first.revision - 1);
 }
 
 static void tell_former(const struct search *s, int64_t before)
@@ -224,6 +273,7 @@ static void search_elsewhere(struct ctl *c, struct search *s, struct point_place
         local_use_backup(c, earlier);
     if (earlier != NULL && coverage_has_cluster(c)) {
         fprintf(stderr, "Searching this host's earlier backup in %s.\n", earlier);
+        search_deinit(s);
         *s = search_since(c, subject, 0, WHOLE_BACKUP);
     }
     if (s->began.revision == 0 && (was_deleted || s->deleted))
@@ -238,7 +288,7 @@ static void search_elsewhere(struct ctl *c, struct search *s, struct point_place
                  subject->text, others);
 }
 
-static void find(struct past *past, const struct subject *subject, struct point_places host)
+static const char *find(struct past *past, const struct subject *subject, struct point_places host)
 {
     /* Most deletions are recent, and a search replays all that follows its start. */
     static const char *const periods[][2] = {{"24h", "the last day"}, {WHOLE_BACKUP, "the whole backup"}};
@@ -246,36 +296,40 @@ static void find(struct past *past, const struct subject *subject, struct point_
     const struct coverage coverage = coverage_require(c);
     struct search s = search_since(c, subject, coverage.history, "1h");
     size_t searched = 0;
+    const char *advice;
     int64_t began;
 
     for (; searched < ARRAY_LEN(periods) && (s.began.revision == 0 || (s.inferred && !s.was_alive)); searched++) {
         fprintf(stderr, "Searching %s for the deletion of %s.\n", periods[searched][1], subject->text);
-        buf_deinit(&s.former);
+        search_deinit(&s);
         s = search_since(c, subject, s.history, periods[searched][0]);
     }
     if (s.began.revision == 0)
         search_elsewhere(c, &s, host, coverage.others);
     tell(&s);
+    add_forerunners(past, &s);
+    advice = longer_burst_advice(c, &s);
     began = s.began.revision;
     if (searched < ARRAY_LEN(periods) && s.first_created > coverage.first_revision) {
         fprintf(stderr,
                 "Searching the whole backup for other deletions. To skip that, give --rev the value %" PRId64 ".\n",
                 began - 1);
-        buf_deinit(&s.former);
+        search_deinit(&s);
         s = search_since(c, subject, s.history, WHOLE_BACKUP);
     }
     tell_former(&s, began);
-    buf_deinit(&s.former);
+    search_deinit(&s);
     past->revision = began - 1;
     past->history = s.history;
+    return advice;
 }
 
-void deletion_find(struct past *past, const struct subject *subject)
+const char *deletion_find(struct past *past, const struct subject *subject)
 {
     struct ctl *c = past->c;
     const struct point_places host = past_uses_host(c) ? point_places(c, c->managed) : (struct point_places){0};
 
     if (host.first != NULL)
         local_use_backup(c, host.first);
-    find(past, subject, host);
+    return find(past, subject, host);
 }

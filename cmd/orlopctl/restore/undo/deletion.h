@@ -8,8 +8,8 @@
 #include "cmd/orlopctl/restore/undo/object.h"
 #include "cmd/orlopctl/restore/undo/past.h"
 
-/* Says when that was, names all earlier deletions, and sets `past` to the revision before it. Ends the program if there
- * is none. */
-void deletion_find(struct past *past, const struct subject *s);
+/* Says when that was, names all earlier deletions, and sets `past` to the revision before it, with the forerunners
+ * (forerunners.h). Ends the program if there is none. Returns a line on the related deletions that this leaves, or NULL. */
+const char *deletion_find(struct past *past, const struct subject *s);
 
 #endif

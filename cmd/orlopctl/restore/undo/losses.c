@@ -94,7 +94,8 @@ static void read_addresses(struct plan *p)
 
     pieces_open(&pieces, orlop_with(orlop_get(ctl_client(p->c), ctl_bytes(prefix)), ORLOP_PREFIX, 1));
     while ((kv = pieces_next(&pieces)) != NULL)
-        add_addresses(p->c, arena_copy(&p->c->arena, ctl_from(kv->key)), ctl_from(kv->value), &p->addresses);
+        add_addresses(p->c, arena_copy(&p->c->arena, ctl_from(kv->key)),
+                      object_plain(&p->c->arena, ctl_from(kv->value)), &p->addresses);
     pieces_close(&pieces);
     p->knows_addresses = true;
 }
@@ -118,7 +119,7 @@ static void check_service(struct plan *p, struct plan_object *o)
 
     if (!p->knows_addresses)
         read_addresses(p);
-    add_addresses(p->c, o->key, o->value, &own);
+    add_addresses(p->c, o->key, o->plain, &own);
     for (size_t at = 0; holder == NULL && at < own.len; at += sizeof *holder)
         holder = find_holder(p, (const void *)(own.data + at));
     buf_deinit(&own);
@@ -126,7 +127,7 @@ static void check_service(struct plan *p, struct plan_object *o)
         o->fate = FATE_BLOCKED;
         o->note = ctl_text(p->c, "its %s was given to %.*s; create the Service again", holder->text,
                            (int)holder->key.len, (const char *)holder->key.data);
-    } else if (bytes_eq(kubernetes_field(spec_of(o->value), SERVICE_TYPE), BYTES_LIT("LoadBalancer"))) {
+    } else if (bytes_eq(kubernetes_field(spec_of(o->plain), SERVICE_TYPE), BYTES_LIT("LoadBalancer"))) {
         o->note = "its load balancer is created again, and may get another address";
     }
 }
@@ -135,14 +136,14 @@ void plan_check_losses(struct plan *p, struct plan_object *o)
 {
     const bool is_claim = object_is(&o->name, "persistentvolumeclaims");
 
-    if (object_is(&o->name, "jobs") && !is_finished(o->value))
+    if (object_is(&o->name, "jobs") && !is_finished(o->plain))
         o->note = o->meta.readable ? "this Job had not finished, so it runs again"
                                    : "this Job runs again if it had not finished";
-    if (object_is_uninstalling(&o->name, o->value))
+    if (object_is_uninstalling(&o->name, o->plain))
         o->note = "Helm was uninstalling this release, and cannot upgrade it; restore an earlier state";
     if (!is_claim && !object_is(&o->name, "services/specs"))
         return;
-    if (is_claim ? !o->meta.readable : !kubernetes_is_object(o->value))
+    if (is_claim ? !o->meta.readable : !kubernetes_is_object(o->plain))
         o->note = ctl_text(p->c, "its value cannot be decoded, so check yourself that %s",
                            is_claim ? "its volume still exists" : "no other Service has its addresses");
     else

@@ -1,8 +1,10 @@
 #include "cmd/orlopctl/restore/undo/object.h"
 
 #include <ctype.h>
+#include <zlib.h>
 
 #include "base/buf.h"
+#include "base/crc32c.h"
 #include "base/json/read.h"
 #include "base/json/scan.h"
 #include "cmd/orlopctl/print/kubernetes.h"
@@ -78,6 +80,48 @@ bool subject_contains(const struct subject *s, const struct object_name *n)
 bool subject_covers(const struct subject *s, struct bytes key, const struct object_name *n)
 {
     return bytes_eq(key, s->key) || subject_contains(s, n);
+}
+
+static bool inflate_exactly(struct bytes packed, uint8_t *out, size_t len)
+{
+    z_stream z = {.next_in = (uint8_t *)(uintptr_t)packed.data,
+                  .avail_in = (uInt)packed.len,
+                  .next_out = out,
+                  .avail_out = (uInt)len};
+    const bool is_complete = inflateInit2(&z, -MAX_WBITS) == Z_OK && inflate(&z, Z_FINISH) == Z_STREAM_END;
+
+    inflateEnd(&z);
+    return is_complete && z.avail_out == 0;
+}
+
+struct bytes object_plain(struct arena *arena, struct bytes value)
+{
+    enum { PLAIN_BYTES_MAX = 32 << 20 }; /* ten times the API server's limit for a request */
+    const struct bytes magic = BYTES_LIT("\0k8s\1");
+    struct bytes rest;
+    uint32_t crc;
+    uint64_t len;
+    uint8_t *plain;
+    const char *why;
+
+    if (value.len <= magic.len + sizeof crc || !bytes_start_with(value, magic))
+        return value;
+    memcpy(&crc, value.data + magic.len, sizeof crc);
+    rest = bytes_of(value.data + magic.len + sizeof crc, value.len - magic.len - sizeof crc);
+    if (crc != crc32c_update(crc32c_update(0, magic.data, magic.len), rest.data, rest.len) ||
+        wire_read_varint(&rest, &len, &why) != OK || len == 0 || len > PLAIN_BYTES_MAX)
+        return value;
+    plain = arena_alloc(arena, (size_t)len);
+    return inflate_exactly(rest, plain, (size_t)len) ? bytes_of(plain, (size_t)len) : value;
+}
+
+struct json_object *object_json(struct bytes value)
+{
+    struct arena scratch = {0};
+    struct json_object *document = json_read_large(object_plain(&scratch, value));
+
+    arena_deinit(&scratch);
+    return document;
 }
 
 static void add_owner(struct arena *arena, struct buf *owners, struct bytes uid)
@@ -176,7 +220,9 @@ struct object_meta object_meta_of(struct arena *arena, struct bytes value)
 {
     struct object_meta meta = {0};
     struct buf owners = {0};
+    struct arena scratch = {0};
 
+    value = object_plain(&scratch, value);
     if (kubernetes_is_object(value))
         read_protobuf(arena, value, &owners, &meta);
     else if (bytes_start_with(value, BYTES_LIT("{")))
@@ -186,6 +232,7 @@ struct object_meta object_meta_of(struct arena *arena, struct bytes value)
     if (owners.len > 0)
         meta.owners = memcpy(arena_alloc(arena, owners.len), owners.data, owners.len);
     buf_deinit(&owners);
+    arena_deinit(&scratch);
     return meta.readable ? meta : (struct object_meta){0};
 }
 
@@ -230,8 +277,12 @@ bool object_is_helm_release(const struct object_name *n)
 bool object_is_uninstalling(const struct object_name *n, struct bytes value)
 {
     const struct bytes status = BYTES_LIT("uninstalling");
+    struct arena scratch = {0};
+    const struct bytes plain = object_is_helm_release(n) ? object_plain(&scratch, value) : (struct bytes){0};
+    const bool has_status = plain.len > 0 && memmem(plain.data, plain.len, status.data, status.len) != NULL;
 
-    return object_is_helm_release(n) && value.len > 0 && memmem(value.data, value.len, status.data, status.len) != NULL;
+    arena_deinit(&scratch);
+    return has_status;
 }
 
 struct bytes object_text(struct arena *arena, struct bytes value, const struct object_field *path)
@@ -239,6 +290,7 @@ struct bytes object_text(struct arena *arena, struct bytes value, const struct o
     struct json_object *document;
     const struct json_object *at;
 
+    value = object_plain(arena, value);
     if (kubernetes_is_object(value)) {
         for (value = kubernetes_body(value); path->name != NULL; path++)
             value = kubernetes_field(value, path->number);
@@ -297,6 +349,7 @@ struct bytes object_with_text(struct arena *arena, struct bytes value, const str
     enum { MAGIC_BYTES = 4, UNKNOWN_RAW = 2 }; /* print/kubernetes.h */
     struct buf out = {0};
 
+    value = object_plain(arena, value);
     if (kubernetes_is_object(value)) {
         buf_append(&out, value.data, MAGIC_BYTES);
         edit_protobuf(bytes_of(value.data + MAGIC_BYTES, value.len - MAGIC_BYTES), UNKNOWN_RAW, path, text, &out);

@@ -3,7 +3,11 @@
  *   <prefix>/<resource>/<name>   or   <prefix>/<resource>/<namespace>/<name>
  *
  * A resource is one word, or "<group>/<plural>", or "services/<word>". A value is protobuf (print/kubernetes.h) or JSON.
- * Anything else is opaque, and usually encrypted or compressed. */
+ * With --storage-compression-config, the API server wraps a large one:
+ *
+ *   "\0k8s\1"   CRC-32C of all other bytes, little-endian   the plain length, as a varint   a raw deflate stream
+ *
+ * The functions below take both forms. Anything else is opaque, and usually encrypted. */
 #ifndef ORLOP_CMD_ORLOPCTL_RESTORE_UNDO_OBJECT_H
 #define ORLOP_CMD_ORLOPCTL_RESTORE_UNDO_OBJECT_H
 
@@ -26,6 +30,9 @@ struct bytes object_crd_name(struct arena *arena, struct bytes resource);
 /* Whether its resource is one of these, which end with NULL. */
 bool object_is_any(const struct object_name *n, const char *const *resources);
 #define object_is(n, ...) object_is_any(n, (const char *const[]){__VA_ARGS__, NULL})
+
+struct bytes object_plain(struct arena *arena, struct bytes value); /* decompressed, or else `value` itself */
+struct json_object *object_json(struct bytes value);                /* as json_read_large() */
 
 struct object_meta { /* all zero if the value is opaque */
     struct bytes uid;
@@ -51,7 +58,7 @@ struct object_field { /* in protobuf and in JSON; the numbers are those of the s
 };
 /* The string at a path that ends with a zeroed field. Empty if it is missing, or the value is opaque. Copies. */
 struct bytes object_text(struct arena *arena, struct bytes value, const struct object_field *path);
-/* The value with another string at that path, which must exist. Empty if it cannot be changed. */
+/* The value with another string at that path, which must exist. It is not compressed. Empty if it cannot be changed. */
 struct bytes object_with_text(struct arena *arena, struct bytes value, const struct object_field *path,
                               const char *text);
 

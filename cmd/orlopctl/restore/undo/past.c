@@ -256,9 +256,9 @@ static const struct orlop_kv *next_of_snapshot(void *ctx)
     return NULL;
 }
 
-static const struct orlop_kv *next_of_dump(void *ctx)
+/* Into p->kv. False: the dump has ended. */
+static bool read_dump(struct past *p)
 {
-    struct past *p = ctx;
     struct past_lines *l = &p->dump;
 
     while (past_lines_next(l)) {
@@ -273,9 +273,30 @@ static const struct orlop_kv *next_of_dump(void *ctx)
                                   .mod_revision = past_lines_int(l, "mod_revision"),
                                   .version = past_lines_int(l, "version"),
                                   .lease = lease == NULL ? 0 : (int64_t)strtoull(lease, NULL, 16)};
-        return &p->kv;
+        return true;
     }
-    return NULL;
+    return false;
+}
+
+static const struct orlop_kv *next_of_dump(void *ctx)
+{
+    struct past *p = ctx;
+    const struct orlop_kv *early;
+    int order;
+
+    p->holds_kv = p->holds_kv || read_dump(p);
+    early = p->next_forerunner < p->forerunner_count ? &p->forerunners[p->next_forerunner] : NULL;
+    if (!p->holds_kv && early == NULL)
+        return NULL;
+    order = early == NULL ? 1 : !p->holds_kv ? -1 : bytes_cmp(ctl_from(early->key), ctl_from(p->kv.key));
+    p->next_forerunner += order <= 0;
+    p->holds_kv &= order < 0;
+    return order < 0 || (order == 0 && early->create_revision == p->kv.create_revision) ? early : &p->kv;
+}
+
+bool past_is_forerunner(const struct past *p, const struct orlop_kv *kv)
+{
+    return p->next_forerunner > 0 && kv == &p->forerunners[p->next_forerunner - 1];
 }
 
 static struct orlop_request *request_of(const struct past *p)
@@ -382,6 +403,8 @@ void past_open(struct past *p, struct pieces *out)
         *out = (struct pieces){.next = next_of_snapshot, .ctx = p};
     } else if (p->dump.file != NULL) {
         rewind(p->dump.file);
+        p->next_forerunner = 0;
+        p->holds_kv = false;
         *out = (struct pieces){.next = next_of_dump, .ctx = p};
     } else {
         pieces_open(out, request_of(p));

@@ -39,6 +39,10 @@ struct past {
     struct past_lines dump;    /* of a backup, after past_read() */
     struct snapshot *snapshot; /* of --snapshot, after past_read() */
     struct orlop_kv kv;
+    /* Sorted by key, and added to a backup's state (forerunners.h). Each replaces a key of the same create revision. */
+    const struct orlop_kv *forerunners;
+    size_t forerunner_count, next_forerunner;
+    bool holds_kv; /* `kv` was read from the dump, and is not returned yet */
 };
 void past_check_flags(struct ctl *c);
 bool past_is_named(const struct ctl *c); /* by --rev, --time or --snapshot */
@@ -49,7 +53,8 @@ struct point past_find_on_host(const struct past *p); /* after that: see cmd/orl
 void past_read(struct past *p);
 /* After that: starts to go through the range. May be repeated, one at a time. */
 void past_open(struct past *p, struct pieces *out);
-const char *past_text(const struct past *p); /* "revision 5" */
+bool past_is_forerunner(const struct past *p, const struct orlop_kv *kv); /* the last one of those pieces */
+const char *past_text(const struct past *p);                              /* "revision 5" */
 void past_close(struct past *p);
 
 #endif

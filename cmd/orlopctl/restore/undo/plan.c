@@ -39,7 +39,7 @@ static struct plan_object *find_owner(const struct plan *p, const struct plan_ob
     return found == NULL || !(*found)->meta.readable ? NULL : *found;
 }
 
-static void add_object(const struct plan *p, const struct orlop_kv *kv, enum scope_need need, struct buf *all)
+static struct plan_object object_of(const struct plan *p, const struct orlop_kv *kv, enum scope_need need)
 {
     struct arena *arena = &p->c->arena;
     struct plan_object o = {
@@ -51,7 +51,8 @@ static void add_object(const struct plan *p, const struct orlop_kv *kv, enum sco
         o.meta = object_meta_of(arena, ctl_from(kv->value));
     if (!o.leased && need == SCOPE_VALUE)
         o.value = arena_copy(arena, ctl_from(kv->value));
-    buf_append(all, &o, sizeof o);
+    o.plain = object_plain(arena, o.value);
+    return o;
 }
 
 static void read_objects(struct plan *p, struct past *past)
@@ -67,8 +68,12 @@ static void read_objects(struct plan *p, struct past *past)
     for (size_t i = 0; (kv = pieces_next(&pieces)) != NULL; i++) {
         const enum scope_need need = scope_need_of(&scope, i, kv);
 
-        if (need != SCOPE_NOTHING)
-            add_object(p, kv, need, &all);
+        if (need != SCOPE_NOTHING) {
+            struct plan_object o = object_of(p, kv, need);
+
+            o.is_forerunner = past_is_forerunner(past, kv);
+            buf_append(&all, &o, sizeof o);
+        }
         progress_show(&progress, NULL, (double)i / (double)scope.count);
     }
     progress_end(&progress);
@@ -162,10 +167,20 @@ static bool is_made_again(const struct plan_object *o)
     if (object_is(&o->name, "pods", "endpointslices"))
         return o->meta.controlled || !o->meta.readable;
     if (object_is(&o->name, "services/endpoints"))
-        return has_text(o->value, "endpoints.kubernetes.io/");
+        return has_text(o->plain, "endpoints.kubernetes.io/");
     if (object_is(&o->name, "configmaps"))
         return bytes_eq(o->name.name, BYTES_LIT("kube-root-ca.crt"));
     return object_is(&o->name, "events", "leases");
+}
+
+/* The garbage collector has removed it after a deletion that is not undone, and would do so again. */
+static bool has_outlived_owner(const struct plan *p, const struct plan_object *o)
+{
+    bool has_owner = false;
+
+    for (size_t i = 0; i < o->meta.owner_count; i++)
+        has_owner |= find_owner(p, o, i) != NULL;
+    return o->is_forerunner && o->meta.controlled && !has_owner;
 }
 
 static void decide(struct plan *p, struct plan_object *o);
@@ -227,7 +242,7 @@ static void decide(struct plan *p, struct plan_object *o)
     if (!o->covered || o->fate != FATE_UNDECIDED)
         return;
     o->fate = FATE_LEFT_OUT;
-    if (o->leased || o->meta.deleting || is_made_again(o))
+    if (o->leased || o->meta.deleting || is_made_again(o) || has_outlived_owner(p, o))
         return;
     look_up(p, o);
     if (o->now.created_again && !o->now.same)
@@ -258,9 +273,8 @@ static void note_opaque_dependents(struct plan *p)
             !has_text(buf_bytes(&spaces), ctl_text(p->c, "/%.*s/", TEXT(o->name.space))) || plan_key_exists(p, o->key))
             continue;
         o->fate = FATE_BLOCKED;
-        o->note = "it was deleted too, but is encrypted or compressed, so its owner is not known. If it belongs here, "
-                  "restore this key "
-                  "with --only-missing";
+        o->note = "it was deleted too, but is encrypted, so its owner is not known. If it belongs here, restore this "
+                  "key with --only-missing";
     }
     buf_deinit(&spaces);
 }

@@ -23,12 +23,13 @@ enum { PLAN_RANK_SUBJECT, PLAN_RANK_DEFAULT_ACCOUNT };
 enum fate { FATE_UNDECIDED, FATE_WRITE, FATE_SAME, FATE_DIFFERS, FATE_LEFT_OUT, FATE_BLOCKED };
 
 struct plan_object {
-    struct bytes key, value; /* the value only if it is covered */
+    struct bytes key, value, plain; /* the value, as stored and decompressed, only if it is covered */
     struct object_name name;
     struct object_meta meta;
     int64_t create_revision;
     bool leased, covered;
-    bool lost; /* its write was skipped, or it is a claim that returns without its volume */
+    bool is_forerunner; /* forerunners.h */
+    bool lost;          /* its write was skipped, or it is a claim that returns without its volume */
     enum fate fate;
     const char *note; /* why it is blocked or never overwritten, or what does not return with it; NULL: nothing */
     struct {

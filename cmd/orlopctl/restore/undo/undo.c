@@ -123,6 +123,7 @@ static void print_resources(const struct plan *p)
 
 enum list {
     LIST_CREATED,
+    LIST_FORERUNNERS,
     LIST_REPLACED,
     LIST_DIFFERENT,
     LIST_PROTECTED,
@@ -136,6 +137,8 @@ static bool is_listed(const struct plan *p, const struct plan_object *o, enum li
     switch (list) {
     case LIST_CREATED:
         return o->fate == FATE_WRITE && o->now.mod_revision == 0 && line_has(&p->c->line, "dry-run");
+    case LIST_FORERUNNERS:
+        return o->fate == FATE_WRITE && o->is_forerunner;
     case LIST_REPLACED:
         return o->fate == FATE_WRITE && o->now.mod_revision != 0;
     case LIST_DIFFERENT:
@@ -198,10 +201,11 @@ static void print_plan(const struct plan *p)
     print_resources(p);
     puts("Objects are left out if controllers create them again, or if they had a lease or were being deleted.");
     print_list(p, LIST_CREATED, "To be created");
+    print_list(p, LIST_FORERUNNERS, "These were deleted in the minute before, and return as they were last");
     print_list(p, LIST_REPLACED, "To be overwritten");
     print_list(p, LIST_DIFFERENT, "These exist with other content, and stay unless you pass --overwrite");
     print_list(p, LIST_PROTECTED, "These were created again, and stay even with --overwrite");
-    print_list(p, LIST_OPAQUE_PODS, "These pods are encrypted or compressed, and return only if they had a controller");
+    print_list(p, LIST_OPAQUE_PODS, "These pods are encrypted, and return only if they had a controller");
     print_losses(p);
     warn_if_nearly_empty(p);
 }
@@ -399,6 +403,7 @@ void ctl_undo_deletion(struct ctl *c)
     struct subject subject;
     struct past past = {.c = c};
     struct plan plan = {.c = c, .subject = &subject};
+    const char *advice = NULL;
     struct guard guard;
 
     check_flags(c);
@@ -408,7 +413,7 @@ void ctl_undo_deletion(struct ctl *c)
     if (past_is_named(c))
         past_choose(&past);
     else
-        deletion_find(&past, &subject);
+        advice = deletion_find(&past, &subject);
     past_read(&past);
     guard_init(&guard, &past, subject.prefix);
     plan_make(&plan, &past);
@@ -421,6 +426,8 @@ void ctl_undo_deletion(struct ctl *c)
         fprintf(stderr, "There is nothing to restore.\n");
     else if (!line_has(&c->line, "dry-run"))
         carry_out(&plan, &past);
+    if (advice != NULL)
+        fprintf(stderr, "%s\n", advice);
     if (!line_has(&c->line, "dry-run"))
         fail_if_incomplete(&plan);
     plan_deinit(&plan);

@@ -91,9 +91,9 @@ static struct json_object *read_crd(const struct versions *v, struct bytes key)
 
     for (size_t i = 0; i < v->crds.len / sizeof *crds; i++)
         if (bytes_eq(crds[i].key, key))
-            return json_read_large(crds[i].value);
+            return object_json(crds[i].value);
     reply = pieces_get(v->past->c, key, &kv);
-    crd = kv == NULL ? NULL : json_read_large(ctl_from(kv->value));
+    crd = kv == NULL ? NULL : object_json(ctl_from(kv->value));
     orlop_reply_free(reply);
     return crd;
 }
@@ -110,7 +110,7 @@ static struct json_object *read_earlier_crd(struct past *past, struct bytes key)
     while ((kv = pieces_next(&pieces)) != NULL && bytes_cmp(ctl_from(kv->key), key) < 0)
         continue;
     if (kv != NULL && bytes_eq(ctl_from(kv->key), key))
-        crd = json_read_large(ctl_from(kv->value));
+        crd = object_json(ctl_from(kv->value));
     pieces_close(&pieces);
     return crd;
 }
@@ -157,7 +157,7 @@ static bool warn_of_crd(const struct versions *v, const struct written_crd *writ
 {
     struct ctl *c = v->past->c;
     const char *name = name_of(c, written->key), *dot = strchr(name, '.'), *objects;
-    struct json_object *crd = json_read_large(written->value);
+    struct json_object *crd = object_json(written->value);
     struct arena scratch = {0};
     const struct orlop_kv *kv;
     struct pieces live;

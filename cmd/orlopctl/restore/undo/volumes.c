@@ -63,7 +63,7 @@ static const char *old_volume_obstacle(const struct plan *p, const struct plan_o
         return ctl_text(p->c, "the old claim's %s", loss);
     if (!bytes_eq(object_text(&p->c->arena, read_volume(p, name).value, volume_policy), BYTES_LIT("Retain")))
         return ctl_text(p->c,
-                        "the old claim's volume %.*s is encrypted or compressed, or lacks the policy Retain, so it may "
+                        "the old claim's volume %.*s is encrypted, or lacks the policy Retain, so it may "
                         "be deleted at any time",
                         TEXT(name));
     return NULL;
