@@ -13,6 +13,7 @@
 
 #include "base/encoding/text.h"
 #include "base/min.h"
+#include "base/os/folders.h"
 #include "base/os/scratch_dir.h"
 #include "base/os/whole_file.h"
 #include "server/dir/layout.h"
@@ -201,21 +202,35 @@ static const char *incarnation_in(struct utl *u, const char *dir)
     return whole_file_text(&u->task.arena, path_in(u, dir, DIR_INCARNATION_NAME)) ?: "";
 }
 
+/* The second line of the note names the data directory that wrote it. */
+static bool is_copy_of(struct utl *u, const char *member, const char *original)
+{
+    const char *there = path_in(u, original, "member");
+
+    return strcmp(incarnation_in(u, there), incarnation_in(u, member)) == 0 && !folders_are_same(there, member);
+}
+
 /* A kept member's WAL is in a subdirectory with its suffix (server/dir/replace.h). For the directory of another server,
- * the same path may hold the WAL of this host. */
+ * the same path may hold the WAL of this host. And the WAL of a copy's original has later writes. */
 const char *member_copy_find_wal(struct utl *u, const char *member)
 {
     const char *note = whole_file_text(&u->task.arena, path_in(u, member, DIR_WAL_NOTE_NAME));
-    const char *suffix = text_after(basename(member), "member."), *wal, *found;
+    const char *suffix = text_after(basename(member), "member."), *found;
+    char **lines = text_split(&u->task.arena, note ?: "", "\n");
 
-    if (note == NULL || exists(u, member, DIR_WAL_NAME "/" DIR_INCARNATION_NAME))
+    if (lines[0] == NULL || exists(u, member, DIR_WAL_NAME "/" DIR_INCARNATION_NAME))
         return "";
-    wal = text_printf(&u->task.arena, "%.*s", (int)strcspn(note, "\n"), note);
-    found = suffix == NULL ? wal : path_in(u, wal, suffix);
-    if (strcmp(incarnation_in(u, found), incarnation_in(u, member)) == 0)
+    found = suffix == NULL ? lines[0] : path_in(u, lines[0], suffix);
+    if (strcmp(incarnation_in(u, found), incarnation_in(u, member)) != 0)
+        fprintf(stderr, "Warning: the WAL of %s is no longer in %s. If you have it, copy it to %s/" DIR_WAL_NAME ".\n",
+                member, found, member);
+    else if (suffix == NULL && lines[1] != NULL && is_copy_of(u, member, lines[1]))
+        fprintf(stderr,
+                "Warning: %s is a copy, and the WAL in %s belongs to its original, so that is not read. If you have "
+                "copied the WAL too, put it in %s/" DIR_WAL_NAME ".\n",
+                member, found, member);
+    else
         return found;
-    fprintf(stderr, "Warning: the WAL of %s is no longer in %s. If you have it, copy it to %s/" DIR_WAL_NAME ".\n",
-            member, found, member);
     return "";
 }
 

@@ -8,6 +8,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 
 #include "base/cli/table.h"
 #include "base/crc32c.h"
@@ -172,6 +173,14 @@ err_t utl_read_status(struct utl *u, struct disk *d, const char *path, const str
     return err;
 }
 
+/* A copy of etcd's database has no hash. It consists of whole pages, which are multiples of 512 bytes. */
+static bool is_bare_database(const char *path)
+{
+    struct stat status;
+
+    return stat(path, &status) == 0 && status.st_size % 512 == 0;
+}
+
 err_t utl_status(struct utl *u)
 {
     struct utl_field f[] = {
@@ -188,6 +197,8 @@ err_t utl_status(struct utl *u)
         return err;
     d = disk_posix_new(".");
     err = snapshot_input_open(u, u->line.args[0], &file) ?: utl_read_status(u, d, file.path, NULL, &s);
+    if (err == OK && !is_bare_database(file.path))
+        err = snapshot_input_check_hash(u, d, file.path);
     snapshot_input_close(u, &file);
     disk_destroy(d);
     if (err != OK)

@@ -48,6 +48,8 @@ struct bbolt_item {
     uint64_t value_at;       /* its offset in the file */
 };
 
+/* False: bbolt_open() refuses every file with these first bytes. */
+bool bbolt_may_begin_with(struct bytes head);
 /* `d` is borrowed until bbolt_close(). ERR_NOT_FOUND: no such file. ERR_CORRUPT: not a file of this kind, or one that
  * ends too early; `report` says what and where. */
 MUST_CHECK err_t bbolt_open(struct disk *d, const char *path, char *report, size_t report_size,

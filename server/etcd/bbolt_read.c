@@ -382,6 +382,20 @@ static bool meta_is_valid(const struct meta_page *m)
     return m->magic == META_MAGIC && m->version == META_VERSION && m->checksum == meta_checksum(m);
 }
 
+bool bbolt_may_begin_with(struct bytes head)
+{
+    struct meta_page m;
+
+    for (size_t at = 0; at <= PAGE_BYTES_MAX; at = at == 0 ? PAGE_BYTES_MIN : 2 * at) {
+        if (at + sizeof m > head.len)
+            return true;
+        memcpy(&m, head.data + at, sizeof m);
+        if (meta_is_valid(&m))
+            return true;
+    }
+    return false;
+}
+
 /* false: there is no valid one. */
 static err_t read_meta(struct bbolt_reader *r, uint64_t at, struct meta_page *out, bool *valid)
 {

@@ -77,7 +77,7 @@ ALLOWED: dict[str, list[str]] = {
     "cmd/orloputl": [*CORE, "base/cli", "server/apply", "server/etcd", "server/node", "server/backup", "server/config", "server/drivers",
                    "server/join", "server/dir", "server/builder", "cmd/orloputl/k3s", "admin", "admin/managed", "server/auth",
                    "server/usage", "admin/conditions"],
-    "cmd/orloputl/k3s": [*CORE, "base/cli", "server/builder", "cmd/orloputl", "client/grpc"],
+    "cmd/orloputl/k3s": [*CORE, "base/cli", "server/etcd", "server/builder", "cmd/orloputl", "client/grpc"],
     "server/start": [*CORE, *NET, "admin", "admin/conditions", "server", "server/apply", "server/backup", "server/builder",
                      "server/config", "server/dir", "server/discovery", "server/drivers", "server/join", "server/metrics", "server/node",
                      "server/pages", "server/peers", "server/witness", "admin/activity"],

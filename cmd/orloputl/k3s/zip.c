@@ -8,6 +8,7 @@
 #include <zlib.h>
 
 #include "base/mem.h"
+#include "server/etcd/bbolt.h"
 
 #define END_MAGIC "PK\5\6"
 enum {
@@ -34,6 +35,7 @@ struct archive {
     int in, out;
     uint64_t size, at;
     uint32_t crc;
+    bool has_begun; /* the first chunk was written */
     uint8_t packed[CHUNK_BYTES], plain[CHUNK_BYTES];
 };
 
@@ -68,6 +70,10 @@ static err_t read_chunk(struct archive *a, uint64_t bytes_max, size_t *len)
 
 static err_t write_chunk(struct archive *a, const uint8_t *data, size_t len)
 {
+    if (!a->has_begun && !bbolt_may_begin_with(bytes_of(data, len)))
+        return utl_fail(a->u, ERR_CORRUPT, "%s holds no etcd snapshot: use a file from `k3s etcd-snapshot ls`",
+                        a->path);
+    a->has_begun = true;
     a->crc = (uint32_t)crc32(a->crc, data, (uInt)len);
     for (size_t done = 0; done < len;) {
         const ssize_t written = write(a->out, data + done, len - done);

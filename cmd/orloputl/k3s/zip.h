@@ -6,7 +6,8 @@
 
 #define ZIP_MAGIC "PK\3\4"
 
-/* Writes to the descriptor `out`, with progress, and verifies the CRC. */
+/* Writes to the descriptor `out`, with progress, and verifies the CRC. A large file that is no snapshot is refused before
+ * any of it is written. */
 MUST_CHECK err_t zip_extract(struct utl *u, const char *path, int out);
 
 #endif

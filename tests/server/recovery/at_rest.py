@@ -88,6 +88,43 @@ def kept_data_and_its_separate_wal_are_read_beside_the_running_member() -> None:
 
 
 @test
+def a_copy_is_not_read_with_the_wal_of_its_original() -> None:
+    member, file = Member(f"--wal-dir={folder()}").start(), Path(folder(), "file")
+    member.put("early", "v")
+    member.stop()
+    copy = shutil.copytree(member.data_dir, Path(folder(), "copy"))
+    member.start().put("later", "v")
+    member.kill()
+    bare = shutil.copytree(copy / "member", Path(folder(), "bare"))
+    expect_says(attempt(ORLOPCTL, "dump", f"--snapshot={bare}"), 1, "belongs to its original")
+    expect_says(attempt(ORLOPUTL, "export", "--end-log", f"--data-dir={copy}", file), 0, "belongs to its original")
+    expect_equal(dumped(file), {"early": "v"}, "the keys of the copy")
+    file.unlink()
+    run(ORLOPUTL, "export", "--end-log", f"--data-dir={member.data_dir}", file)
+    expect_equal(dumped(file), {"early": "v", "later": "v"}, "the keys of the original")
+
+
+@test
+def snapshot_status_checks_the_hash_of_a_file_that_has_one() -> None:
+    member, file = Member().start(), Path(folder(), "file")
+    member.put("k", "0123456789abcdef")
+    member.ctl("snapshot", "save", file)
+    good = file.read_bytes()
+    for data, status in (good, 0), (good[:-32], 0), (good.replace(b"6789abcdef", b"6789abcdeF"), 1), (good[:-1], 1), (good + b"\n", 1):
+        file.write_bytes(data)
+        expect_says(attempt(ORLOPUTL, "snapshot", "status", file), status)
+
+
+@test
+def a_zip_file_of_something_else_is_refused_before_it_is_extracted() -> None:
+    file = Path(folder(), "other.zip")
+    with zipfile.ZipFile(file, "w", zipfile.ZIP_DEFLATED) as archive:
+        archive.writestr("video", b"x" * (8 << 20))
+    for command in [ORLOPUTL, "snapshot", "status"], [ORLOPUTL, "check"], [ORLOPCTL, "du", "--snapshot"]:
+        expect_says(attempt("prlimit", "--fsize=1000000", *command, file), 1, "holds no etcd snapshot")
+
+
+@test
 def an_export_may_lie_in_the_wal_directory() -> None:
     member = Member(f"--wal-dir={(wal_dir := folder())}").start()
     member.put("k", "v")
