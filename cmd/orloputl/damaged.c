@@ -149,7 +149,8 @@ static err_t rebuild(struct utl *u, const char *original, struct damaged *d)
     struct salvage *s = &d->salvage;
     err_t err;
 
-    member_backup_find(u, original, data_dir_disk(s->dir), &s->backup, &d->keys);
+    if (!d->is_behind)
+        member_backup_find(u, original, data_dir_disk(s->dir), &s->backup, &d->keys);
     s->sources.is_ordered = true;
     err = salvage_survey(&u->task, s, LIST_TIMEOUT_MS);
     if (err == OK && (err = salvage_build(&u->task, s)) == ERR_CONFIG && s->choice.last == 0)
@@ -182,10 +183,32 @@ static err_t open_rebuilt(struct utl *u, const char *original, struct data_dir_o
     return err == OK ? rebuild(u, original, d) : err;
 }
 
+/* The other members may have gone on without this one, and uploaded their writes. */
+static err_t add_backup(struct utl *u, const char *original, struct data_dir_options o, struct damaged *d)
+{
+    struct salvage *s = &d->salvage;
+    const struct booted *b = &s->member.booted;
+    struct disk *disk = data_dir_disk(s->member.dir);
+    err_t err;
+
+    if (b->first->cluster->member_count == 1 || line_has(&u->line, "ignore-backup"))
+        return OK;
+    member_backup_find(u, original, disk, &s->backup, &d->keys);
+    err = own_backup_await_list(&u->task, &s->backup, disk, b->cluster_id, LIST_TIMEOUT_MS);
+    if (err != OK ||
+        !own_backup_may_be_ahead(&s->backup, b->first->applied_index, (uint64_t)kv_view_revision(b->first->view)))
+        return err;
+    d->is_behind = true;
+    stored_member_close(&s->member);
+    return open_rebuilt(u, original, o, ERR_CORRUPT, d);
+}
+
 static err_t open_member(struct utl *u, const char *original, struct data_dir_options o, struct damaged *d)
 {
     const err_t refused = open_intact(&u->task, o, d);
 
+    if (refused == OK && d->recovers)
+        return add_backup(u, original, o, d);
     return may_be_damage(refused) ? open_rebuilt(u, original, o, refused, d) : refused;
 }
 
@@ -214,6 +237,7 @@ err_t damaged_open(struct utl *u, const char *data_dir, struct damaged *out)
 {
     const struct data_dir_options o = begin(u, data_dir, out);
 
+    out->recovers = true;
     return close_on_error(u, open_member(u, data_dir, o, out), out);
 }
 
@@ -222,7 +246,7 @@ err_t damaged_open_for_plan(struct utl *u, const char *data_dir, struct damaged 
     struct data_dir_options o = begin(u, data_dir, out);
     err_t err;
 
-    o.read_only = true;
+    o.read_only = out->recovers = true;
     err = open_damaged(&u->task, o, &out->copy.locked);
     if (err == OK && data_dir_state(out->copy.locked)->kind == DIR_INSIDE_MEMBER)
         err = stored_member_check(&u->task, out->copy.locked);
@@ -420,12 +444,15 @@ static void print_entries(const char *name, const struct sources *s, enum source
         printf(" to %" PRIu64 "\n", last);
 }
 
-void damaged_print_sources(const struct salvage *s)
+void damaged_print_sources(const struct damaged *d)
 {
+    const struct salvage *s = &d->salvage;
     const struct source_span *base = sources_newest(&s->sources, SOURCE_BASE);
 
-    printf(
-        "The member's files are damaged or missing. If a disk is only not mounted, mount it instead. The sources:\n");
+    puts(d->is_behind
+             ? "The backup has later writes than the member's database. The sources:"
+             : "The member's files are damaged or missing. If a disk is only not mounted, mount it instead. The "
+               "sources:");
     print_state("database:", sources_newest(&s->sources, SOURCE_DATABASE), (uint64_t)s->database_revision);
     if (s->backup.problem[0] != '\0' && base == NULL) {
         printf("  %-13s could not be read\n", "backup:");
@@ -448,12 +475,13 @@ void damaged_print_warnings(FILE *out, const struct salvage *s)
         fputs("Warning: members have joined that this data does not list. Make sure that they do not run.\n", out);
 }
 
-void damaged_print(struct utl *u, const struct salvage *s)
+void damaged_print(struct utl *u, const struct damaged *d)
 {
+    const struct salvage *s = &d->salvage;
     const struct applied_run *state = s->member.booted.first;
     const char *problem = damaged_backup_problem(u, s);
 
-    damaged_print_sources(s);
+    damaged_print_sources(d);
     printf("Kept: every write up to revision %" PRId64 ". That is entry %" PRIu64 ".\n", kv_view_revision(state->view),
            s->choice.last);
     if (s->choice.lost_count > 0)

@@ -10,6 +10,8 @@ struct damaged {
     struct backup_keys *keys;
     struct member_copy copy; /* zeroed: the directory itself is open */
     bool is_source;          /* the command recovers nothing */
+    bool recovers;           /* an intact member of a cluster is compared with its backup */
+    bool is_behind;          /* it is intact, and was rebuilt because the backup is ahead */
 };
 
 /* As stored_member_open(), with the command's --wal-dir. With --target and --backup-key-file, that backup takes the place
@@ -35,8 +37,8 @@ MUST_CHECK err_t damaged_end_log(struct utl *u, struct damaged *d);
 /* Why the backup may have writes that the rebuilt member lacks; NULL: it has none. */
 const char *damaged_backup_problem(struct utl *u, const struct salvage *s);
 /* What each source reaches, what is kept, and what is lost. */
-void damaged_print(struct utl *u, const struct salvage *s);
-void damaged_print_sources(const struct salvage *s);
+void damaged_print(struct utl *u, const struct damaged *d);
+void damaged_print_sources(const struct damaged *d);
 void damaged_print_warnings(FILE *out, const struct salvage *s); /* of what is kept */
 void damaged_close(struct damaged *d);
 

@@ -236,7 +236,7 @@ static err_t fill_file(struct export_job *e, struct output_file *file)
     if (err == OK)
         err = output_file_commit(u, file);
     if (err == OK && d.salvage.dir != NULL)
-        damaged_print(u, &d.salvage);
+        damaged_print(u, &d);
     if (err == OK && d.is_source)
         member_source_warn_if_short(u, &e->source, &d.salvage.member);
     damaged_close(&d);

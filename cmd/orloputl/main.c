@@ -353,10 +353,10 @@ static const struct command commands[] = {
      {.utl = utl_recover},
      recover_flags,
      "Without --yes it prints the member's term, index and revision, and the plan. Of several survivors, take the one\n"
-     "with the highest term, then the highest index. `orlopctl recover` does that for you, and also reads the "
-     "backup.\n"
-     "If files are damaged, it takes all that the database, the backup and the WAL reach without a gap, and keeps\n"
-     "the old files as member.damaged-N. In a cluster with quorum, replace the member instead.\n"},
+     "with the highest term, then the highest index. `orlopctl recover` does that for you.\n"
+     "If files are damaged, or the backup is ahead, it takes all that the database, the backup and the WAL reach\n"
+     "without a gap, and keeps the old files as member.damaged-N.\n"
+     "In a cluster with quorum, replace the member instead.\n"},
     {"describe",
      "DIR",
      "print a stopped member's cluster ID, revision and voters as JSON",

@@ -87,10 +87,30 @@ static err_t check_quorum_is_lost(struct utl *u, const struct survivor *s, bool 
                                           .facts = {.count = number(u, running), .total = number(u, voters)}});
 }
 
+/* NULL: the backup has no write that the plan lacks, or it was not read. */
+static const char *backup_problem(struct utl *u, const struct salvage *m)
+{
+    return m->dir != NULL || m->backup.problem[0] != '\0' ? damaged_backup_problem(u, m) : NULL;
+}
+
+/* Only the complete WAL of a sole member proves that the backup has nothing more. */
 static bool awaits_backup(struct utl *u, const struct salvage *m)
 {
-    return m->dir != NULL && !m->choice.reaches_end && damaged_backup_problem(u, m) != NULL &&
-           !line_has(&u->line, "ignore-backup");
+    const bool has_all = m->choice.reaches_end && m->member.booted.first->cluster->member_count == 1;
+
+    return !has_all && backup_problem(u, m) != NULL && !line_has(&u->line, "ignore-backup");
+}
+
+static err_t check_backup(struct utl *u, const struct salvage *m)
+{
+    const char *problem = backup_problem(u, m);
+
+    if (problem != NULL)
+        printf("Warning: %s.\n", problem);
+    fflush(stdout);
+    if (line_has(&u->line, "yes") && awaits_backup(u, m))
+        return task_refuse(&u->task, (struct condition){.id = CONDITION_RECOVERY_BACKUP_MAY_BE_NEWER});
+    return OK;
 }
 
 static void print_other_copies(const struct utl *u)
@@ -103,8 +123,7 @@ static void print_other_copies(const struct utl *u)
             "recover the one with the highest term, then the highest index, unless it was reverted to a VM snapshot.");
 }
 
-/* The directory may be an old copy, and no other member's files are read, so there is never a proof that nothing is lost.
- * The backup is read only for a damaged member. */
+/* The directory may be an old copy, and no other member's files are read, so there is never a proof that nothing is lost. */
 static void print_kept_and_lost(struct utl *u, const struct salvage *m, const struct survivor *s)
 {
     const bool is_damaged = m->dir != NULL;
@@ -116,25 +135,24 @@ static void print_kept_and_lost(struct utl *u, const struct salvage *m, const st
                                               .lost_entries = m->choice.lost_count};
     const struct recovery_input in = {.sources = &directory,
                                       .source_count = 1,
-                                      .o.ignores_backup = !is_damaged || damaged_backup_problem(u, m) != NULL};
+                                      .o.ignores_backup =
+                                          (!is_damaged && m->backup.target == NULL) || backup_problem(u, m) != NULL};
 
     printf("Kept: every write up to revision %" PRId64 "%s.\n", s->end.revision,
            is_damaged ? "" : ", and any later one in the WAL");
     puts(loss_text(&u->task.arena, loss_find(&u->task.arena, &in, &directory)));
 }
 
-static err_t show_salvage_plan(struct utl *u, const struct salvage *m, const struct survivor *s)
+static err_t show_salvage_plan(struct utl *u, const struct damaged *d, const struct survivor *s)
 {
-    const char *problem = damaged_backup_problem(u, m);
+    const struct salvage *m = &d->salvage;
+    err_t err;
 
-    damaged_print_sources(m);
+    damaged_print_sources(d);
     print_kept_and_lost(u, m, s);
-    if (problem != NULL)
-        printf("Warning: %s.\n", problem);
     damaged_print_warnings(stdout, m);
-    fflush(stdout);
-    if (line_has(&u->line, "yes") && awaits_backup(u, m))
-        return task_refuse(&u->task, (struct condition){.id = CONDITION_RECOVERY_BACKUP_MAY_BE_NEWER});
+    if ((err = check_backup(u, m)) != OK)
+        return err;
     if (s->member_count > 1 || salvage_lacks_members(m, m->member.booted.first->cluster)) {
         print_other_copies(u);
         puts("Old members that form a quorum would go on as a second cluster.");
@@ -148,8 +166,9 @@ static err_t show_salvage_plan(struct utl *u, const struct salvage *m, const str
     return OK;
 }
 
-static err_t show_plan(struct utl *u, const struct salvage *m, const struct survivor *s)
+static err_t show_plan(struct utl *u, const struct damaged *d, const struct survivor *s)
 {
+    const struct salvage *m = &d->salvage;
     err_t err;
 
     printf("Member %s of cluster %" PRIx64 ": term %" PRIu64 ", index %" PRIu64 ", revision %" PRId64 "\n", s->name,
@@ -157,15 +176,16 @@ static err_t show_plan(struct utl *u, const struct salvage *m, const struct surv
     if (*s->unusable != '\0')
         return utl_fail(u, ERR_CONFIG, "cannot recover from this member: %s. Use another survivor, or a backup",
                         s->unusable);
-    err = check_quorum_is_lost(u, s, m->dir != NULL);
+    err = check_quorum_is_lost(u, s, m->dir != NULL && !d->is_behind);
     if (err == OK && m->dir != NULL) {
-        err = show_salvage_plan(u, m, s);
+        err = show_salvage_plan(u, d, s);
     } else if (err == OK) {
         printf("The plan: %s removes all other members, and becomes a cluster of one. Its revision grows by\n"
                "at least 1,000,000,000 and its history is compacted, so that watchers resync.\n",
                s->name);
         print_kept_and_lost(u, m, s);
         print_other_copies(u);
+        err = check_backup(u, m);
     }
     if (err == OK && s->witness_problem != NULL)
         printf(RECOVER_WITNESS_UNREAD, s->witness_problem);
@@ -183,14 +203,14 @@ static err_t check_planned_end(struct utl *u, const struct survivor *s)
                                                     .facts.revision = number(u, (uint64_t)s->end.revision)});
 }
 
-static err_t check_and_show_plan(struct utl *u, const char *path, const struct salvage *m, const struct survivor *s)
+static err_t check_and_show_plan(struct utl *u, const char *path, const struct damaged *d, const struct survivor *s)
 {
-    struct dir_state state = *data_dir_state(m->member.dir);
+    struct dir_state state = *data_dir_state(d->salvage.member.dir);
 
     state.path = path;
     if (dir_decide(&state, DIR_START, &u->task.where, u->task.report) != DIR_USE)
         return ERR_CONFIG;
-    return line_given(&u->line, "planned-index") ? check_planned_end(u, s) : show_plan(u, m, s);
+    return line_given(&u->line, "planned-index") ? check_planned_end(u, s) : show_plan(u, d, s);
 }
 
 static err_t carry_out(struct utl *u, struct salvage *m, const struct survivor *s)
@@ -263,7 +283,7 @@ static err_t recover_directory(struct utl *u, const char *path)
     if (err != OK)
         return err;
     s = booted_survivor(&d.salvage.member.booted, &u->task.arena);
-    err = check_and_show_plan(u, path, &d.salvage, &s);
+    err = check_and_show_plan(u, path, &d, &s);
     if (err == OK && !line_has(&u->line, "yes"))
         print_next_step(u, &d.salvage, read_only);
     else if (err == OK)

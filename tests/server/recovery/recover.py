@@ -85,7 +85,8 @@ def lagging_survivor(target: str) -> tuple[Member, dict[str, str], int]:
     """The other members are dead, and the backup has writes that it lacks."""
     cluster = Cluster(f"--backup-target={target}").start()
     survivor, leader = cluster.followers()[0], cluster.leader()
-    wait_backed_up(target, survivor.put("early", "write"))
+    for _ in "in the base backup, perhaps", "in the backup's log":
+        wait_backed_up(target, survivor.put("early", "write"))
     survivor.kill()
     revision = max(leader.put(f"key-{n}", "value") for n in range(20))
     wait_backed_up(target, revision)
@@ -122,6 +123,20 @@ def recover_does_not_pass_over_a_backup_that_it_cannot_read() -> None:
     expect_says(recover(survivor, "--yes"), 1, "to read the backup", f"file://{place}", "with --ignore-backup")
     expect_says(recover(survivor, "--yes", "--ignore-backup"), 0, "or the backup", "Recovered")
     expect_equal(survivor.contents(), {"early": "write"}, "the keys")
+
+
+@test
+def orloputl_takes_what_only_the_backup_has_and_waits_for_an_unreadable_one() -> None:
+    place, away = folder(), f"{folder()}/away"
+    survivor, contents, revision = lagging_survivor(f"file://{place}")
+    survivor.kill()
+    shutil.move(place, away)
+    expect_says(attempt(ORLOPUTL, "recover", survivor.data_dir, "--yes"), 1, f"cannot use the backup in file://{place}", "--ignore-backup")
+    expect_says(attempt(ORLOPUTL, "recover", survivor.data_dir, "--ignore-backup"), 0, "or the backup", "run this again with --yes")
+    shutil.move(away, place)
+    for flags in [], ["--yes"]:
+        expect_says(attempt(ORLOPUTL, "recover", survivor.data_dir, *flags), 0, "backup has later writes", f"up to revision {revision}.")
+    expect_equal(survivor.start().contents(), contents, "the keys")
 
 
 @test
