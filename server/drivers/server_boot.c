@@ -2,6 +2,7 @@
 
 #include <stdio.h>
 
+#include "admin/managed/site_mark.h"
 #include "base/mem.h"
 #include "base/min.h"
 #include "base/os/clock.h"
@@ -200,6 +201,24 @@ static void note_backup_place(const struct config *c, struct data_dir *dir, stru
                  F_STR("path", DIR_BACKUP_PLACE_PATH), F_STR("error", err_text(err)));
 }
 
+static void note_site(const struct config *c, struct data_dir *dir, struct logger *logger)
+{
+    static const char path[] = "member/" SITE_MARK_NAME;
+    struct disk *d = data_dir_disk(dir);
+    struct arena arena = {0};
+    const struct bytes mark = bytes_str(site_mark_text(&arena, c->initial_cluster_token));
+    struct buf old = {0};
+    err_t err = dir_file_read(d, path, mark.len, &old);
+
+    if (err != OK || !bytes_eq(buf_bytes(&old), mark))
+        err = dir_file_write(d, path, mark) ?: d->ops->sync_dir(d, "member");
+    if (err != OK)
+        log_warn(logger, "cannot note whose data this is; a recovery would judge it by the members' names",
+                 F_STR("path", path), F_STR("error", err_text(err)));
+    buf_deinit(&old);
+    arena_deinit(&arena);
+}
+
 err_t server_store_open(const struct config *config, struct data_dir *dir, const struct boot_options *decided,
                         char report[DIR_REPORT_MAX], struct server_store *out)
 {
@@ -229,6 +248,8 @@ err_t server_store_open(const struct config *config, struct data_dir *dir, const
         (void)!kv_store_flush(s.booted.store);
     data_dir_pin_database(dir);
     note_backup_place(config, dir, decided->logger);
+    if (*config->managed_dir != '\0')
+        note_site(config, dir, decided->logger);
     warn_of_relaxed(config, &s.booted, decided->logger);
     s.space->data_bytes = unflushed_bytes; /* the stage has made itself the context */
     *out = s;

@@ -2,6 +2,7 @@
 
 #include <inttypes.h>
 
+#include "admin/managed/site_mark.h"
 #include "base/os/shell.h"
 #include "cmd/orlopctl/host/members.h"
 #include "cmd/orlopctl/recover/old_disk.h"
@@ -14,6 +15,9 @@ static bool is_of_cluster(struct setup *s, const struct point *data, const struc
 {
     const char *id = data->facts.cluster;
 
+    if (site_mark_read(&s->c->arena, managed_data_path(&s->m, "member"), s->m.shared.cluster_token) ==
+        SITE_MARK_FOREIGN)
+        return false;
     if (backup->error != NULL)
         return stored_lists_overlap(s->c, data->facts.members, s->m.shared.members);
     return strcmp(id, backup->facts.cluster) == 0 ||

@@ -5,6 +5,8 @@
 #include <sys/param.h>
 
 #include "admin/activity/activity.h"
+#include "admin/managed/data_source.h"
+#include "admin/managed/site_mark.h"
 #include "cmd/orlopctl/recover/old_disk.h"
 #include "server/dir/layout.h"
 
@@ -215,9 +217,18 @@ bool stored_lists_overlap(struct ctl *c, const char *list, const char *others)
     return false;
 }
 
-/* Another cluster's server may have had the same name and address, so the disk's settings decide if it has them. */
+/* Another cluster's server may have had the same name and address, so the names count only if neither the data nor the
+ * disk's settings say whose it is. */
 static bool is_stranger(struct ctl *c, const struct managed *m, const struct old_disk *d, const struct point *data)
 {
+    struct data_source source;
+    const enum site_mark mark =
+        data_source_find(&c->arena, d->data, &source) != NULL
+            ? SITE_MARK_NONE
+            : site_mark_read(&c->arena, data_source_member(&c->arena, &source), m->shared.cluster_token);
+
+    if (mark != SITE_MARK_NONE)
+        return mark == SITE_MARK_FOREIGN;
     if (d->cluster_token != NULL)
         return strcmp(d->cluster_token, m->shared.cluster_token) != 0;
     return data->error == NULL && !stored_lists_overlap(c, data->facts.members,

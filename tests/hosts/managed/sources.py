@@ -224,13 +224,15 @@ def a_share_that_is_not_mounted_is_named_and_yes_does_not_give_it_up():
 
 
 @test
-def a_stranger_with_the_same_name_and_address_is_known_by_its_settings():
+def a_stranger_with_the_same_name_and_address_is_known_by_its_data_or_its_settings():
     (stranger,) = site(1)
     stranger.stop()
     a = Host("a", stranger.address).set_up("init").start()
     a.lose_data()
     shutil.rmtree(a.data.with_name("backup"), ignore_errors=True)
-    for path in stranger.root, stranger.data.parent, stranger.data:
+    bare = shutil.copytree(stranger.data, Path(folder(), "bare"))
+    (stranger.data / "member/orlop.starts-site").unlink()  # as after an older release
+    for path in stranger.root, stranger.data.parent, stranger.data, bare:
         a.refuses("another cluster", "recover", path, "--yes")
 
 
