@@ -7,6 +7,7 @@
 #include "server/backup/newest.h"
 #include "server/backup/notes.h"
 #include "server/builder/rebuild.h"
+#include "server/dir/stamp.h"
 #include "server/dir/wal_starts.h"
 
 /* --- the survey --- */
@@ -164,18 +165,11 @@ static uint64_t incarnation_of(struct data_dir *dir)
     return dir_read_incarnation(data_dir_disk(dir), data_dir_wal(dir), &id) == OK ? id : 0;
 }
 
-static err_t build_choice(struct task *task, struct salvage *s, const struct source_span **corrupt)
+static err_t build_as(struct task *task, struct salvage *s, uint64_t incarnation, const struct source_span **corrupt)
 {
     struct rebuild r = {task, &s->sources, s->choice, s->database, &s->wal, &s->backup, .from = s->dir};
-    err_t err;
+    err_t err = data_dir_stage(s->dir, incarnation, task->report, &r.staged);
 
-    if (s->choice.last == 0)
-        return task_refuse(
-            task,
-            (struct condition){
-                s->backup.problem[0] != '\0' ? CONDITION_RECOVERY_NEEDS_BACKUP : CONDITION_RECOVERY_NOTHING_LEFT,
-                .facts = {.path = data_dir_path(s->dir), .url = s->backup.access.url, .reason = s->backup.problem}});
-    err = data_dir_stage(s->dir, incarnation_of(s->dir), task->report, &r.staged);
     if (err != OK)
         return err;
     s->is_staged = true;
@@ -183,6 +177,39 @@ static err_t build_choice(struct task *task, struct salvage *s, const struct sou
     data_dir_close(r.staged);
     *corrupt = r.corrupt;
     return err == OK ? stored_member_open_staged(task, s->dir, &s->member) : err;
+}
+
+/* 0: the member has not published one. */
+static uint64_t published_incarnation(const struct booted *b)
+{
+    const struct member_info *own = cluster_info_member(b->first->cluster, b->member_id);
+
+    return own == NULL ? 0 : own->incarnation;
+}
+
+static err_t refuse_empty_choice(struct task *task, const struct salvage *s)
+{
+    return task_refuse(
+        task, (struct condition){
+                  s->backup.problem[0] != '\0' ? CONDITION_RECOVERY_NEEDS_BACKUP : CONDITION_RECOVERY_NOTHING_LEFT,
+                  .facts = {.path = data_dir_path(s->dir), .url = s->backup.access.url, .reason = s->backup.problem}});
+}
+
+/* A member can serve only with the incarnation that its data has. If its files have another one, they have two origins,
+ * although no stamp shows it (server/dir/stamp.h). */
+static err_t build_choice(struct task *task, struct salvage *s, const struct source_span **corrupt)
+{
+    const uint64_t of_files = incarnation_of(s->dir);
+    const err_t err = s->choice.last == 0 ? refuse_empty_choice(task, s) : build_as(task, s, of_files, corrupt);
+    const uint64_t of_data = err == OK ? published_incarnation(&s->member.booted) : 0;
+
+    if (of_data == 0 || of_data == data_dir_incarnation(s->member.dir))
+        return err;
+    stored_member_close(&s->member);
+    if (of_files == 0)
+        return build_as(task, s, of_data, corrupt);
+    return task_refuse(task, (struct condition){CONDITION_DIR_IS_MIXED,
+                                                .facts = {.path = data_dir_path(s->dir), .reason = STAMP_FOREIGN}});
 }
 
 err_t salvage_build(struct task *task, struct salvage *s)

@@ -19,6 +19,7 @@
 #include "base/os/whole_file.h"
 #include "server/dir/legacy.h"
 #include "server/dir/replace.h"
+#include "server/dir/stamp.h"
 #include "server/dir/wal_starts.h"
 #include "server/dir/whereabouts.h"
 #include "storage/disk/disk_posix.h"
@@ -473,6 +474,8 @@ err_t data_dir_record_use(struct data_dir *m, char report[DIR_REPORT_MAX])
 {
     const err_t err = write_wal_note(m, m->disk);
 
+    if (err == OK)
+        stamp_renew(m->disk, m->state.incarnation);
     return explain(m, err == OK ? wal_starts_add(m->disk, m->state.wal) : err, "record the start in", report);
 }
 
@@ -631,7 +634,12 @@ err_t data_dir_replace(struct data_dir *m, const char *keep_as, char report[DIR_
         return err;
     unpin_member(m);
     err = explain(m, replace_commit(m->disk, separate_wal(m), keep_as), "replace the member in", report);
-    return err == OK ? lock_again(m, report) : err;
+    if (err == OK)
+        err = lock_again(m, report);
+    /* A restore that has never run may be copied over what a copy of it has become. */
+    if (err == OK && (m->state.kind == DIR_MEMBER || m->state.kind == DIR_UNWRITTEN))
+        stamp_renew(m->disk, m->state.incarnation);
+    return err;
 }
 
 void data_dir_unstage(struct data_dir *m)

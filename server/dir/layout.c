@@ -40,7 +40,7 @@ static const struct {
     {DIR_IN_MEMBER, DIR_ROLE_MEMBER, "orlop.log-dir*"}, /* the last --wal-dir, and where this directory was then */
     {DIR_IN_MEMBER, DIR_ROLE_MEMBER, "orlop.format*"},  /* format_file.h */
     {DIR_IN_MEMBER, DIR_ROLE_MEMBER, "orlop.reserve"},  /* disk_space.h */
-    {DIR_IN_MEMBER, DIR_ROLE_MEMBER, "orlop.starts*"},  /* wal_starts.h, boot_record.h, activity.h, kept.h */
+    {DIR_IN_MEMBER, DIR_ROLE_MEMBER, "orlop.starts*"},  /* every newer file, since older releases accept the prefix */
     {DIR_IN_MEMBER, DIR_ROLE_MEMBER, "orlop.forced*"},  /* force_once.h */
     {DIR_IN_MEMBER, DIR_ROLE_MEMBER, "orlop.joined*"},  /* joiner.h */
     {DIR_IN_MEMBER, DIR_ROLE_MEMBER, "orlop.removed*"}, /* state.h */

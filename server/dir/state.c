@@ -7,6 +7,7 @@
 #include <sys/stat.h>
 
 #include "base/os/folders.h"
+#include "server/dir/stamp.h"
 #include "server/dir/unwritten.h"
 #include "server/dir/wal_starts.h"
 #include "server/etcd/etcd_db_peek.h"
@@ -192,6 +193,14 @@ static err_t classify_pair(struct disk *d, uint64_t of_wal, struct dir_state *s)
     return found_wrong_wal(d, s, kind);
 }
 
+static err_t classify_origin(struct disk *d, struct dir_state *s)
+{
+    const char *mixture = NULL;
+    const err_t err = stamp_check(d, s->incarnation, &mixture);
+
+    return mixture == NULL ? err : found(s, DIR_MIXED, "%s", mixture);
+}
+
 /* The database of a young member is still empty on disk, so only the record of its start shows that it has run. */
 static err_t classify_member(struct disk *d, struct dir_state *s)
 {
@@ -205,6 +214,8 @@ static err_t classify_member(struct disk *d, struct dir_state *s)
         err = raft_log_exists(d, s->wal, &s->has_wal);
     if (err == OK && s->kind == DIR_EMPTY && (s->incarnation != 0 || s->has_wal))
         err = classify_pair(d, of_wal, s);
+    if (err == OK && s->kind == DIR_EMPTY && s->has_wal)
+        err = classify_origin(d, s);
     if (err == OK)
         err = dir_file_exists(d, WAL_STARTS_PATH, &has_run);
     if (err != OK || s->kind != DIR_EMPTY)

@@ -12,6 +12,7 @@
  *   WAL_MISSING      -        -        keep     -        keep     -       a member that has run, without segments
  *   WAL_FOREIGN      -        -        keep     -        keep     -       the incarnations differ
  *   WAL_OUTDATED     -        -        keep     -        keep     -       an old copy of the WAL (wal_starts.h)
+ *   MIXED            -        -        keep     -        keep     -       a copy was unpacked over it (stamp.h)
  *   CORRUPT          -        -        keep     -        keep     -       the format or an incarnation is unreadable
  *   NEWER            -        -        -        -        keep     -       written by a later release
  *   ETCD             import   -        -        -        -        import
@@ -45,6 +46,7 @@ enum dir_kind {
     DIR_WAL_MISSING,
     DIR_WAL_FOREIGN,
     DIR_WAL_OUTDATED,
+    DIR_MIXED,
     DIR_CORRUPT,
     DIR_NEWER,
     DIR_ETCD,

@@ -41,13 +41,11 @@ static void publish(struct node *n)
         p->attempt_ids[p->attempts++ % ATTEMPTS_KEPT] = p->attributes.request.id;
 }
 
-static bool has_attempt(const struct publish *p, const struct applied_run *run)
+static bool has_result(const struct publish *p, const struct applied_run *run, enum status status)
 {
-    if (MUTANT(LATE_PUBLISH_IGNORED))
-        return p->attributes.done;
     for (size_t i = 0; i < run->result_count; i++)
         for (size_t k = 0; k < p->attempts && k < ATTEMPTS_KEPT; k++)
-            if (run->results[i].request_id == p->attempt_ids[k] && run->results[i].status == STATUS_OK)
+            if (run->results[i].request_id == p->attempt_ids[k] && run->results[i].status == status)
                 return true;
     return false;
 }
@@ -116,7 +114,14 @@ static void applied(struct node *n, const struct applied_run *run)
 {
     struct publish *p = publish_of(n);
 
-    p->published = p->published || has_attempt(p, run);
+    if (has_result(p, run, STATUS_INCARNATION)) { /* every further attempt would be refused too */
+        node_fail(
+            n, ERR_CONFIG,
+            "this member's ID belongs to another data directory, as after a copy over the old data. Move the data "
+            "away. Then copy it again, or remove the member and add it again");
+        return;
+    }
+    p->published |= MUTANT(LATE_PUBLISH_IGNORED) ? p->attributes.done : has_result(p, run, STATUS_OK);
     if (run->cluster != NULL && n->o.members != NULL)
         n->o.members(n->o.ctx, n->cluster);
     if (run->removed_self)

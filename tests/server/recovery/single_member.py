@@ -143,6 +143,11 @@ def recover_replaces_a_small_file() -> None:
         Path(member.data_dir, "member", name).write_text("garbage")
         run(*advised_command(member), "--yes")
         expect_equal(member.start().contents(), keys(3), f"the keys without {name}")
+    member.stop()
+    for name in "orlop.incarnation", "wal/orlop.incarnation":
+        Path(member.data_dir, "member", name).unlink()
+    run(ORLOPUTL, "recover", member.data_dir, "--yes")
+    expect_equal(member.start().contents(), keys(3), "the keys without both copies of the incarnation")
 
 
 @test

@@ -397,7 +397,7 @@ static const char *const actions[DIR_KIND_COUNT] = {
     [DIR_WAL_ONLY] = "--k-k-",      [DIR_WAL_MISSING] = "--k-k-", [DIR_WAL_FOREIGN] = "--k-k-",
     [DIR_WAL_OUTDATED] = "--k-k-",  [DIR_CORRUPT] = "--k-k-",     [DIR_NEWER] = "----k-",
     [DIR_ETCD] = "i----i",          [DIR_ETCD_SPLIT] = "-----i",  [DIR_ETCD_RAN] = "----k-",
-    [DIR_INSIDE_MEMBER] = "------", [DIR_REMOVED] = "--k-ku",
+    [DIR_INSIDE_MEMBER] = "------", [DIR_REMOVED] = "--k-ku",     [DIR_MIXED] = "--k-k-",
 };
 
 Test(data_dir, every_state_and_intent_has_an_action_or_a_message)
@@ -419,6 +419,7 @@ Test(data_dir, every_state_and_intent_has_an_action_or_a_message)
     }
 }
 
+#define STAMP "STAMP=member/orlop.starts-stamp-1-$(cat member/orlop.incarnation) && "
 #define ETCDS "mkdir -p member/snap member/wal && touch member/snap/db member/wal/0-0.wal"
 
 /* The command runs in the data directory; $WAL is the WAL directory. Each row is tried with and without --wal-dir. */
@@ -456,6 +457,14 @@ static const struct {
     {WRITTEN, "echo 0123456789abcdef >$WAL/orlop.incarnation", DIR_WAL_FOREIGN},
     {WRITTEN, "rm -r $WAL", DIR_WAL_FOREIGN},
     {WRITTEN, "echo 0123456789abcdef >member/orlop.starts", DIR_WAL_OUTDATED},
+    {WRITTEN, "touch member/orlop.starts-stamp-1-0123456789abcdef-0000000000000001", DIR_MIXED},
+    {WRITTEN, STAMP "touch $STAMP-0000000000000001 $STAMP-7000000000000000", DIR_MIXED},
+    {WRITTEN,
+     STAMP "touch $STAMP-0000000000000001 $STAMP-7000000000000000 && "
+           "printf %s ${STAMP#member/}-7000000000000000 >member/orlop.starts-stamp",
+     DIR_MEMBER},
+    {WRITTEN, STAMP "rm -f member/orlop.starts-stamp* && touch $STAMP-7000000000000000",
+     DIR_MEMBER}, /* after a crash */
     {WRITTEN, "echo nonsense >$WAL/orlop.incarnation", DIR_CORRUPT},
     {WRITTEN, ": >member/orlop.incarnation", DIR_CORRUPT},
     {WRITTEN, ": >member/orlop.format", DIR_CORRUPT},
