@@ -302,7 +302,7 @@ def the_manual_restores_earlier_and_newest_points():
     release.keys = early_keys
     release.settle(3)
     served = release.backed_up_revision()
-    expect(served > last, f"the revision went back from {last} to {served}")
+    expect(served > then.timestamp() * 10_000, f"the revision went from {last} to {served}, which is below the clock")
 
     release.lose_everything()
     release.upgrade(f"{release.SETTINGS},backup.autoRestore=true")
@@ -483,6 +483,33 @@ def only_a_new_release_compacts_at_the_quota_by_default():
                             (["--is-upgrade", "--set=autoCompactionAtQuota=true"], True)):
         rendered = run("helm", "template", "orlop", CHART, "--kube-version=1.36.0", *options)
         expect_equal("ETCD_AUTO_COMPACTION_AT_QUOTA" in rendered, wanted, f"the setting with {options}")
+
+
+@test
+def only_members_that_start_apart_must_stay_apart() -> None:
+    release = Release()
+
+    def create(kind: str, name: str, spec: object) -> None:
+        manifest = {"apiVersion": "v1", "kind": kind, "metadata": {"name": name}, "spec": spec}
+        release.plane.kubectl("create", "-f-", stdin=json.dumps(manifest))
+
+    def rules(verb: str, *flags: str) -> list[str]:
+        if verb == "install":
+            release.helm("uninstall", "orlop", "--no-hooks", "--ignore-not-found", "--wait")
+        release.helm(verb, "orlop", CHART, "--no-hooks", "--set=stopped=true", *flags)
+        pod = release.plane.get("/apis/apps/v1/namespaces/default/statefulsets/orlop")["spec"]["template"]["spec"]
+        return [rule["whenUnsatisfiable"] for rule in pod.get("topologySpreadConstraints", [])]
+
+    for name, taints in ("a", []), ("b", []), ("tainted", [{"key": "dedicated", "effect": "NoSchedule"}]):
+        create("Node", name, {"taints": taints})
+    expect_equal(rules("install"), [], "the rules on two nodes")
+    create("Node", "c", {})
+    expect_equal(rules("upgrade"), [], "the rules of a release that began on two nodes")
+    expect_equal((rules("install"), rules("upgrade")), (["DoNotSchedule"], ["DoNotSchedule"]), "the rules on three nodes")
+    own = {"maxSkew": 1, "topologyKey": "kubernetes.io/hostname", "whenUnsatisfiable": "ScheduleAnyway"}
+    expect_equal(rules("upgrade", f"--set-json=topologySpreadConstraints={json.dumps([own])}"), ["ScheduleAnyway"], "the user's rule")
+    create("PersistentVolumeClaim", "data-orlop-0", {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "16Gi"}}})
+    expect_equal(rules("install"), [], "the rules with a kept claim")
 
 
 @test

@@ -5,7 +5,7 @@ import threading
 from collections.abc import Sequence
 
 from content import APP, credentials, enable_authentication
-from testlib import ORLOP, ORLOPCTL, RELEASES, Cluster, Member, at_end, attempt, expect, expect_equal, released, test, until
+from testlib import ORLOP, ORLOPCTL, ORLOPUTL, RELEASES, Cluster, Member, at_end, attempt, expect, expect_equal, released, run, test, until
 
 
 class Writer(threading.Thread):
@@ -66,6 +66,21 @@ def a_rolling_upgrade_and_its_rollback() -> None:
             expect("permission denied" in member.attempt("put", "app/x", "v", APP).stderr, f"{member.name} ignores a role")
     writer.stop()
     expect_same_data(cluster.members, writer.acknowledged, root)
+
+
+@test
+def released_members_rejoin_a_recovery_that_rose_to_the_clock() -> None:
+    old = f"{released(RELEASES[-1])}/orlop"
+    cluster = Cluster("--auto-join", programs=[ORLOP, old, old]).start()
+    survivor, *lost = cluster.members
+    survivor.put("k", "v")
+    cluster.stop()
+    run(ORLOPUTL, "recover", survivor.data_dir, "--yes")
+    revision = survivor.start().put("after", "v")
+    expect(revision > 10**13, f"revision {revision} is not at the clock")
+    for member in lost:
+        expect_equal(member.start().revision(), revision, f"the revision of {member.name}")
+    expect_same_data(cluster.members, ["k", "after"])
 
 
 def a_snapshot_goes_to(joining: str, leading: str) -> None:
