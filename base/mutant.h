@@ -306,6 +306,24 @@
     X(WAITING_RENEWAL_EXPIRES, "a lease expires while its renewal waits for the log")                                  \
     X(KEY_LEASE_RUNS_UNUSED, "the TTL of a per-key lease runs while its put waits")
 
+/* ttl_sim must catch these. */
+#define TTL_MUTANTS(X)                                                                                                 \
+    X(CLOSED_TIME_IGNORED, "a TTL stands still while the store is closed")                                             \
+    X(OVERDUE_LEASE_SERVED, "a store serves before it has revoked the leases that expired while it was closed")        \
+    X(GRANT_UNDATED, "a lease gets its date only with its first checkpoint")                                           \
+    X(STOP_LEAVES_UNDATED, "a stop does not date the leases that were renewed")                                        \
+    X(RENEWED_LEASE_KEEPS_DATE, "a lease has a date while its renewals are not logged")                                \
+    X(RENEWED_LEASE_DATED, "a round dates a lease that expects renewals")                                              \
+    X(RENEWAL_OUTLASTS_DATE, "behind a long write, a renewal reports more time than the lease's date leaves")          \
+    X(LATE_GRANT_KEEPS_DATE, "a grant that has waited keeps the date of its proposal")                                 \
+    X(LATE_KEY_KEEPS_DATE, "a per-key lease keeps the date of its grant, however late its key comes")                  \
+    X(PUT_OVERTAKES_DATE, "a late put is acknowledged before its lease has a new date")                                \
+    X(REPLAYED_PUT_STARTS_TTL, "a replayed put starts the TTL of its lease again")                                     \
+    X(UPTIME_IGNORED, "the wall clock counts within one boot")                                                         \
+    X(TIME_SINCE_BOOT_IGNORED, "without a wall clock, no time counts after a boot")                                    \
+    X(FOREIGN_UPTIME_COUNTS, "the uptime of a machine that the data has moved to counts as closed time")               \
+    X(CLOCK_STEP_IGNORED, "the dates stay when the wall clock is set")
+
 enum mutant {
     MUTANT_NONE,
 #define MUTANT_ENUM(name, text) MUTANT_##name,
@@ -313,7 +331,7 @@ enum mutant {
         WITNESS_RAFT_MUTANTS(MUTANT_ENUM) WITNESS_MEMBER_MUTANTS(MUTANT_ENUM) WITNESS_LIVENESS_MUTANTS(MUTANT_ENUM)
             CLONE_MUTANTS(MUTANT_ENUM) LINEAGE_MUTANTS(MUTANT_ENUM) IMAGE_MUTANTS(MUTANT_ENUM)
                 RARE_IMAGE_MUTANTS(MUTANT_ENUM) BACKUP_MUTANTS(MUTANT_ENUM) KEY_LEASE_MUTANTS(MUTANT_ENUM)
-                    RENEWAL_MUTANTS(MUTANT_ENUM)
+                    RENEWAL_MUTANTS(MUTANT_ENUM) TTL_MUTANTS(MUTANT_ENUM)
 #undef MUTANT_ENUM
 };
 

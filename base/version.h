@@ -8,6 +8,8 @@
 #define ETCD_VERSION       "3.7.1" /* the etcd we are compatible with: --version, Status, /version */
 #define ETCD_VERSION_SHORT "3.7"
 #define ORLOP_VERSION      "0.13.0"
+/* 2027-01-05, when 0.13.0 was made. A wall clock that shows an earlier time is not set. */
+#define ORLOP_RELEASE_UNIX_S 1799107200
 /* The container image. kubeadm reads the tag as an etcd version. Its last number is ORLOP_VERSION with two digits each
  * for the minor and the patch number. */
 #define ORLOP_IMAGE_REPOSITORY "localhost/orlop"

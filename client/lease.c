@@ -239,6 +239,7 @@ static void session_message(struct orlop_stream *s, struct bytes m)
 {
     struct renewal *r = s->state;
     struct orlop_reply *reply;
+    bool is_confirmed;
 
     if (r->own != 0) {
         message(s, m);
@@ -252,7 +253,10 @@ static void session_message(struct orlop_stream *s, struct bytes m)
     r->own = reply->numbers[ORLOP_LEASE_ID];
     orlop_request_free(s->request);
     s->request = orlop_lease_keep(s->client, r->own);
-    if (lives(s, reply->numbers[ORLOP_TTL]))
+    is_confirmed = lives(s, reply->numbers[ORLOP_TTL]);
+    if (s->client->transport->renews_at_once)
+        client_timer_set(s->client->loop, &s->timer, r->asked_ms);
+    if (is_confirmed)
         run_answer(s, reply);
     else
         orlop_reply_free(reply);

@@ -680,8 +680,8 @@ ORLOP_API void orlop_forward_failure(void *ctx, const char *why);
  * Relative paths in the options and flags keep their meaning after chdir().
  *
  * A sole member keeps the remaining TTLs of its leases over a restart, if it is `shared` or has no
- * --listen-client-urls. Time stands still while the store is closed. After a kill, a lease can gain
- * up to half of that run's time. Any other member gives each lease its full TTL again, as etcd does.
+ * --listen-client-urls. The time for which the store is closed counts, except after a kill for a lease
+ * that was renewed in that run. Any other member gives each lease its full TTL again, as etcd does.
  *
  * A store without `shared`, `peers` and listen URLs also ends the sessions, held locks and held
  * leaderships that the in-process clients of an earlier run have left, before this call returns.

@@ -341,6 +341,7 @@ struct transport *remote_new(struct orlop_client *c, const struct orlop_options 
                                       .get = store != NULL ? get : NULL,
                                       .explain = explain,
                                       .state = store != NULL ? store_state : NULL,
+                                      .renews_at_once = store != NULL,
                                       .stop = stop,
                                       .free = free_remote,
                                       .choices = options.count};

@@ -68,6 +68,9 @@ struct transport {
     enum orlop_code (*state)(struct transport *t, char *why, size_t why_size);
     /* A new lease ID for a session. NULL: the server chooses it. */
     int64_t (*session_id)(struct transport *t);
+    /* A session renews its lease right after the grant. A shared store can then renew it even during a long write
+     * (server/node/node_checkpoint.h). */
+    bool renews_at_once;
     void (*stop)(struct transport *t);
     void (*free)(struct transport *t);
     /* members that can be asked: so often is a failed call tried at least */

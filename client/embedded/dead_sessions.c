@@ -5,11 +5,6 @@ enum {
     TIMEOUT_MS = 10000,
 };
 
-static bool is_session(int64_t lease)
-{
-    return lease == dead_sessions_id((uint32_t)lease);
-}
-
 /* Closes the streams. A lease may have expired meanwhile. */
 static bool await_revocations(struct orlop_stream **streams, size_t count)
 {
@@ -32,7 +27,7 @@ static void revoke_sessions(struct orlop_client *c, const struct orlop_kv *lease
 
     do {
         for (opened = 0; next < count && opened < BATCH; next++)
-            if (is_session(leases[next].lease))
+            if (lease_id_is_session(leases[next].lease))
                 streams[opened++] = orlop_open(orlop_lease_revoke(c, leases[next].lease), NULL, NULL);
     } while (await_revocations(streams, opened) && next < count);
 }

@@ -7,11 +7,12 @@
 #define ORLOP_CLIENT_EMBEDDED_DEAD_SESSIONS_H
 
 #include "client/orlop.h"
+#include "server/apply/ids.h"
 
 /* The lease ID for a session of an in-process client. orlop.h reserves these IDs. */
 static inline int64_t dead_sessions_id(uint32_t number)
 {
-    return INT64_C(0x6f726c70) << 32 | number;
+    return (int64_t)SESSION_LEASE_PREFIX << SESSION_LEASE_SHIFT | number;
 }
 
 /* Before the program has a client. A lease that cannot be revoked, as on a hung disk, expires with its TTL. */

@@ -213,23 +213,31 @@ uint64_t applier_checkpoint_ms(int64_t ttl, int64_t remaining_ttl, uint32_t roun
     return (uint64_t)remaining_ttl * 1000 - rounding_ms;
 }
 
-static void store_lease(struct applier *a, int64_t id, int64_t ttl, uint64_t checkpoint_ms)
+/* For a grant or a checkpoint. */
+static void store_lease(struct applier *a, struct lease_change change)
 {
     Internalpb__Lease row = INTERNALPB__LEASE__INIT;
-    uint8_t key[8];
+    uint8_t key[8], date[CLOCK_READING_BYTES];
 
-    row.id = id;
-    row.ttl = ttl;
-    row.remainingttl = (int64_t)((checkpoint_ms + 999) / 1000);
-    row.rounding_ms = (uint32_t)((uint64_t)row.remainingttl * 1000 - checkpoint_ms);
-    be64_encode(key, (uint64_t)id);
+    if (change.checkpoint_ms == 0 && !MUTANT(RENEWED_LEASE_KEEPS_DATE))
+        change.date = (struct clock_reading){0};
+    row.id = change.id;
+    row.ttl = change.ttl;
+    row.remainingttl = (int64_t)((change.checkpoint_ms + 999) / 1000);
+    row.rounding_ms = (uint32_t)((uint64_t)row.remainingttl * 1000 - change.checkpoint_ms);
+    row.clock_reading = pb_binary(clock_reading_encode(&change.date, date));
+    be64_encode(key, (uint64_t)change.id);
     if (!MUTANT(LEASE_ROW_LOST))
         kv_run_meta_put(a->o.store, KV_META_LEASE, bytes_of(key, 8), pb_encode_arena(&row.base, &a->arena));
+    add_lease_change(a, change);
 }
 
-static struct txn_outcome apply_lease_grant(struct applier *a, const Etcdserverpb__LeaseGrantRequest *q)
+static struct txn_outcome apply_lease_grant(struct applier *a, const Etcdserverpb__LeaseGrantRequest *q,
+                                            struct clock_reading date)
 {
     int64_t ttl = q->ttl < a->o.lease_min_ttl ? a->o.lease_min_ttl : q->ttl;
+    /* A date needs a checkpoint, and the full TTL would be none. */
+    const uint64_t checkpoint_ms = date.uptime_ms != 0 && ttl > 0 ? (uint64_t)ttl * 1000 - 1 : 0;
 
     if (q->id == 0)
         return (struct txn_outcome){OK, STATUS_LEASE_NOT_FOUND};
@@ -237,9 +245,8 @@ static struct txn_outcome apply_lease_grant(struct applier *a, const Etcdserverp
         return (struct txn_outcome){OK, STATUS_LEASE_TTL_TOO_LARGE};
     if (lease_exists(a, q->id))
         return (struct txn_outcome){OK, STATUS_LEASE_EXISTS};
-    store_lease(a, q->id, ttl, 0);
+    store_lease(a, (struct lease_change){LEASE_GRANTED, q->id, ttl, checkpoint_ms, date});
     remember_lease(a, q->id, ttl);
-    add_lease_change(a, (struct lease_change){LEASE_GRANTED, q->id, ttl, 0});
     applier_reply_header(a, kv_run_revision(a->o.store));
     wire_append_uint(&a->run->replies, 2, (uint64_t)q->id);
     wire_append_uint(&a->run->replies, 3, (uint64_t)ttl);
@@ -284,23 +291,23 @@ static struct txn_outcome apply_lease_revoke(struct applier *a, const Etcdserver
     be64_encode(key, (uint64_t)q->id);
     kv_run_meta_delete(a->o.store, KV_META_LEASE, bytes_of(key, 8));
     forget_lease(a, q->id);
-    add_lease_change(a, (struct lease_change){LEASE_REVOKED, q->id, 0, 0});
+    add_lease_change(a, (struct lease_change){.kind = LEASE_REVOKED, .id = q->id});
     applier_reply_header(a, kv_run_revision(a->o.store));
     return (struct txn_outcome){OK, STATUS_OK};
 }
 
 /* Those that are gone by now are passed over. */
-static struct txn_outcome apply_lease_checkpoint(struct applier *a, const Etcdserverpb__LeaseCheckpointRequest *q)
+static struct txn_outcome apply_lease_checkpoint(struct applier *a, const Etcdserverpb__LeaseCheckpointRequest *q,
+                                                 struct clock_reading date)
 {
     for (size_t i = 0; i < q->n_checkpoints; i++) {
         const Etcdserverpb__LeaseCheckpoint *c = q->checkpoints[i];
         const int64_t ttl = (int64_t)u64_map_get_number(&a->leases, (uint64_t)c->id) - 1;
         const uint64_t left_ms = applier_checkpoint_ms(ttl, c->remaining_ttl, c->rounding_ms);
 
-        if (ttl < 0)
-            continue;
-        store_lease(a, c->id, ttl, left_ms);
-        add_lease_change(a, (struct lease_change){LEASE_CHECKPOINTED, c->id, ttl, left_ms});
+        if (ttl >= 0)
+            store_lease(a, (struct lease_change){LEASE_CHECKPOINTED, c->id, ttl, left_ms,
+                                                 c->undated ? (struct clock_reading){0} : date});
     }
     applier_reply_header(a, kv_run_revision(a->o.store));
     return (struct txn_outcome){OK, STATUS_OK};
@@ -433,11 +440,11 @@ static struct txn_outcome dispatch(struct applier *a, const Internalpb__Internal
     if (q->compaction != NULL)
         return apply_compaction(a, q->compaction->revision);
     if (q->lease_grant != NULL)
-        return apply_lease_grant(a, q->lease_grant);
+        return apply_lease_grant(a, q->lease_grant, clock_reading_decode(pb_bytes(q->clock_reading)));
     if (q->lease_revoke != NULL)
         return apply_lease_revoke(a, q->lease_revoke);
     if (q->lease_checkpoint != NULL)
-        return apply_lease_checkpoint(a, q->lease_checkpoint);
+        return apply_lease_checkpoint(a, q->lease_checkpoint, clock_reading_decode(pb_bytes(q->clock_reading)));
     if (q->alarm != NULL)
         return apply_alarm(a, q->alarm, q->by_quota);
     if (q->cluster_version_set != NULL)

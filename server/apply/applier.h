@@ -16,6 +16,7 @@
 
 #include "base/status.h"
 #include "raft/raft.h"
+#include "server/apply/clock_reading.h"
 #include "server/apply/request_times.h"
 #include "server/apply/revision_times.h"
 #include "server/apply/state_mark.h"
@@ -49,7 +50,8 @@ struct lease_change {
     /* The last two are reported only if lease_id_is_per_key(), and not for the keys that a revocation deletes. */
     enum { LEASE_GRANTED, LEASE_REVOKED, LEASE_CHECKPOINTED, LEASE_KEY_ATTACHED, LEASE_KEY_DETACHED } kind;
     int64_t id, ttl;
-    uint64_t checkpoint_ms; /* the time that is left of it, as all members know; 0: the TTL */
+    uint64_t checkpoint_ms;    /* the time that is left of it, as all members know; 0: the TTL */
+    struct clock_reading date; /* when that much was left; zeroed: unknown */
 };
 
 enum { ALARM_NOSPACE = 1, ALARM_CORRUPT = 2 };

@@ -94,7 +94,8 @@ static bool load_lease(void *ctx, struct bytes key, struct bytes value)
             run->leases = mem_realloc_array(run->leases, l->lease_cap, sizeof *run->leases);
         }
         run->leases[run->lease_count++] = (struct lease_change){
-            LEASE_GRANTED, row->id, row->ttl, applier_checkpoint_ms(row->ttl, row->remainingttl, row->rounding_ms)};
+            LEASE_GRANTED, row->id, row->ttl, applier_checkpoint_ms(row->ttl, row->remainingttl, row->rounding_ms),
+            clock_reading_decode(pb_bytes(row->clock_reading))};
         u64_map_set_number(&l->a->leases, (uint64_t)row->id, (uint64_t)row->ttl + 1);
         l->a->mark.digests[STATE_LEASES] += state_mark_lease(row->id, row->ttl);
     }

@@ -28,4 +28,11 @@ static inline bool lease_id_is_per_key(int64_t id)
     return (uint64_t)id >> PER_KEY_LEASE_SHIFT == PER_KEY_LEASE_PREFIX;
 }
 
+/* The sessions of a private embedded store have the IDs that begin with these four bytes, which orlop.h reserves too. */
+enum { SESSION_LEASE_PREFIX = 0x6f726c70, SESSION_LEASE_SHIFT = 32 };
+static inline bool lease_id_is_session(int64_t id)
+{
+    return (uint64_t)id >> SESSION_LEASE_SHIFT == SESSION_LEASE_PREFIX;
+}
+
 #endif

@@ -119,17 +119,24 @@ static err_t take_alarm(struct etcd_db_loader *l, const struct bbolt_item *i)
     return err;
 }
 
+/* A snapshot keeps its leases however old it is, and etcd may have renewed them since. So they lose their dates. */
 static err_t take_lease(struct etcd_db_loader *l, const struct bbolt_item *i)
 {
     struct arena arena = {0};
     Internalpb__Lease *lease = (Internalpb__Lease *)pb_decode(&internalpb__lease__descriptor, &arena, i->value);
-    bool ok = lease != NULL && i->key.len == 8 && lease->id != 0 && (uint64_t)lease->id == be64_decode(i->key.data) &&
-              lease->ttl >= 0;
+    err_t err = OK;
 
+    if (lease == NULL || i->key.len != 8 || lease->id == 0 || (uint64_t)lease->id != be64_decode(i->key.data) ||
+        lease->ttl < 0) {
+        err = bad_row(l, i);
+    } else if (!l->o.drop_leases) {
+        const bool is_dated = lease->clock_reading.len > 0;
+
+        lease->clock_reading.len = 0;
+        err = put(l, KV_META_LEASE, i->key, is_dated ? pb_encode_arena(&lease->base, &arena) : i->value);
+    }
     arena_deinit(&arena);
-    if (!ok)
-        return bad_row(l, i);
-    return l->o.drop_leases ? OK : put(l, KV_META_LEASE, i->key, i->value);
+    return err;
 }
 
 static err_t take_auth(struct etcd_db_loader *l, const struct bbolt_item *i)

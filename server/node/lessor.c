@@ -21,7 +21,8 @@ struct lease {
     /* key: when to look at it next = the end, or the next try of a revocation; tie: its ID */
     struct heap_entry entry;
     int64_t ttl;
-    uint64_t checkpoint_ms; /* the time that a next leader would give it; 0: the TTL */
+    uint64_t checkpoint_ms : 62; /* the time that a next leader would give it; 0: the TTL */
+    bool is_backdated : 1, expects_renewals : 1;
     uint64_t expires_ms;
     struct lease_waiters *waiters; /* NULL: there never was one */
 };
@@ -150,7 +151,7 @@ static void sort_entries(struct lessor *l)
 
 static uint64_t agreed_ms(const struct lease *lease)
 {
-    return lease->checkpoint_ms != 0 ? lease->checkpoint_ms : (uint64_t)lease->ttl * 1000;
+    return lease->checkpoint_ms != 0 ? (uint64_t)lease->checkpoint_ms : (uint64_t)lease->ttl * 1000;
 }
 
 void lessor_promote(struct lessor *l, uint64_t now_ms, uint64_t extend_ms)
@@ -173,6 +174,48 @@ void lessor_promote(struct lessor *l, uint64_t now_ms, uint64_t extend_ms)
     }
 }
 
+void lessor_backdate(struct lessor *l, int64_t id, uint64_t now_ms, uint64_t age_ms)
+{
+    struct lease *lease = find(l, id);
+
+    lease->is_backdated = true;
+    set_end(l, lease, now_ms + sub_or_zero(agreed_ms(lease), age_ms));
+}
+
+void lessor_resume(struct lessor *l, uint64_t now_ms)
+{
+    for (size_t i = 0; i < l->by_expiry.count; i++) {
+        struct lease *lease = lease_of(l->by_expiry.slots[i]);
+
+        if (!lease->is_backdated || MUTANT(CLOSED_TIME_IGNORED))
+            lease->expires_ms = lease->entry.key = now_ms + agreed_ms(lease);
+    }
+    sort_entries(l);
+}
+
+/* --- renewals --------------------------------------------------------------------------------- */
+
+void lessor_expect_renewals(struct lessor *l, int64_t id)
+{
+    find(l, id)->expects_renewals = true;
+}
+
+void lessor_expect_no_renewals(struct lessor *l)
+{
+    for (size_t i = 0; i < l->by_expiry.count; i++)
+        lease_of(l->by_expiry.slots[i])->expects_renewals = false;
+}
+
+/* A date would end the lease at the old time, so a renewal of a dated lease is assured of nothing. */
+static void await_clearing(struct lessor *l, struct lease *lease, uint64_t now_ms)
+{
+    const bool may_be_dated = !lease->expects_renewals && !MUTANT(RENEWAL_OUTLASTS_DATE);
+    const int64_t id = id_of(lease);
+
+    waiters_of(lease)->assured_ms = may_be_dated ? 0 : min_u64(lease->expires_ms - now_ms, lease->checkpoint_ms);
+    lessor_give_stale(l, &id, 1);
+}
+
 enum lease_renewal lessor_renew(struct lessor *l, int64_t id, uint64_t now_ms, int64_t *ttl)
 {
     struct lease *lease = find(l, id);
@@ -181,10 +224,9 @@ enum lease_renewal lessor_renew(struct lessor *l, int64_t id, uint64_t now_ms, i
         return LEASE_UNKNOWN;
     if (lease->expires_ms <= now_ms && !is_being_renewed(lease))
         return LEASE_NOT_NOW;
-    if (lease->checkpoint_ms != 0 && !is_being_renewed(lease)) {
-        waiters_of(lease)->assured_ms = min_u64(lease->expires_ms - now_ms, lease->checkpoint_ms);
-        lessor_give_stale(l, &id, 1);
-    }
+    if (lease->checkpoint_ms != 0 && !is_being_renewed(lease))
+        await_clearing(l, lease, now_ms);
+    lease->expects_renewals = true;
     set_end(l, lease, now_ms + (uint64_t)lease->ttl * 1000);
     if (lease->checkpoint_ms != 0) {
         *ttl = (int64_t)(lease->waiters->assured_ms / 1000);
@@ -207,7 +249,8 @@ void lessor_checkpoint(struct lessor *l, int64_t id, uint64_t left_ms)
 
     if (lease == NULL)
         return;
-    lease->checkpoint_ms = left_ms;
+    lease->checkpoint_ms = left_ms & UINT64_MAX >> 2;
+    lease->is_backdated = false;
     if (left_ms == 0 && lease->waiters != NULL) {
         lease->waiters->is_stale = false;
         lease->waiters->assured_ms = 0;
@@ -245,6 +288,25 @@ size_t lessor_take_stale(struct lessor *l, int64_t *ids, size_t max)
     return count;
 }
 
+/* Both 0 and the full TTL would clear the checkpoint, and so renew the lease. */
+static bool get_left(const struct lease *lease, uint64_t now_ms, struct lease_left *out)
+{
+    const uint64_t left_ms = max_u64(sub_or_zero(lease->expires_ms, now_ms), 1);
+
+    if (is_being_renewed(lease) || lease->ttl == 0)
+        return false; /* the renewal would overtake the checkpoint, or there is no time to keep */
+    *out =
+        (struct lease_left){id_of(lease), min_u64(left_ms, (uint64_t)lease->ttl * 1000 - 1), lease->expects_renewals};
+    return true;
+}
+
+bool lessor_left(const struct lessor *l, int64_t id, uint64_t now_ms, struct lease_left *out)
+{
+    const struct lease *lease = find(l, id);
+
+    return lease != NULL && get_left(lease, now_ms, out);
+}
+
 size_t lessor_drifted(const struct lessor *l, uint64_t now_ms, uint64_t drift_ms, size_t *at, struct lease_left *out,
                       size_t max)
 {
@@ -252,12 +314,11 @@ size_t lessor_drifted(const struct lessor *l, uint64_t now_ms, uint64_t drift_ms
 
     for (; *at < l->by_expiry.count && count < max; ++*at) {
         const struct lease *lease = lease_of(l->by_expiry.slots[*at]);
-        const uint64_t left_ms = lease->expires_ms > now_ms ? lease->expires_ms - now_ms : 1; /* 0 would renew it */
+        struct lease_left left;
 
-        if (is_being_renewed(lease))
-            continue; /* the renewal would overtake the checkpoint */
-        if (left_ms > drift_ms && left_ms < agreed_ms(lease) && agreed_ms(lease) - left_ms >= drift_ms)
-            out[count++] = (struct lease_left){id_of(lease), left_ms};
+        if (get_left(lease, now_ms, &left) && left.left_ms > drift_ms &&
+            sub_or_zero(agreed_ms(lease), left.left_ms) >= drift_ms)
+            out[count++] = left;
     }
     return count;
 }

@@ -163,6 +163,8 @@ struct node_options {
     uint64_t (*apply_cpu_ms)(void *ctx);
     uint64_t (*fresh_ms)(void *ctx); /* the same clock as now_ms, read anew */
     uint64_t (*wall_ms)(void *ctx);  /* Unix time, which may jump. NULL: entries get no stamps */
+    /* As the sole voter, it keeps TTLs over a restart (node_checkpoint.h). NULL: a start renews all leases. */
+    struct clock_reading (*read_clocks)(void *ctx);
     /* node_auth() is another one, and no watcher has heard of what came with it yet. NULL: nobody cares */
     void (*users_changed)(void *ctx);
     /* once: leader, everything committed before is applied, published */

@@ -7,6 +7,7 @@
 
 #include "base/mem.h"
 #include "base/min.h"
+#include "base/mutant.h"
 #include "server/node/node_private.h"
 
 enum {
@@ -25,7 +26,7 @@ struct checkpoints {
     int in_flight;              /* struct clearing */
     uint64_t clearing_since_ms; /* when the first of those was proposed, or the last one ended */
     size_t told_in_flight;
-    bool keeps_ttls;
+    struct clock_reading clocks;          /* at the start, or at the last step of the wall clock */
     uint64_t began_ms, takeover_round_ms; /* the first and the next round for takeovers; 0: there was none */
 };
 
@@ -59,6 +60,7 @@ static enum status propose(struct node *n, struct node_request *r, const struct 
         all[i].remaining_ttl = (int64_t)((leases[i].left_ms + 999) / 1000);
         if (node_keeps_ttls(n))
             all[i].rounding_ms = (uint32_t)((uint64_t)all[i].remaining_ttl * 1000 - leases[i].left_ms);
+        all[i].undated = node_keeps_ttls(n) && leases[i].expects_renewals && !MUTANT(RENEWED_LEASE_DATED);
         items[i] = &all[i];
     }
     q.n_checkpoints = count;
@@ -142,6 +144,21 @@ static void hold_renewals(struct node *n, const struct lease_left *leases, size_
             lessor_checkpoint(node_lessor(n), leases[i].id, (uint64_t)ttl * 1000);
 }
 
+static bool tell_some(struct node *n, const struct lease_left *leases, size_t count)
+{
+    struct told *t = mem_zalloc(sizeof *t);
+
+    t->node = n;
+    t->request.done = was_told;
+    if (propose(n, &t->request, leases, count) != STATUS_OK) {
+        mem_free(t);
+        return false;
+    }
+    checkpoints_of(n)->told_in_flight++;
+    hold_renewals(n, leases, count);
+    return true;
+}
+
 static void tell(struct node *n, uint64_t drift_ms)
 {
     struct lease_left left[PER_ENTRY];
@@ -149,35 +166,29 @@ static void tell(struct node *n, uint64_t drift_ms)
 
     if (!node_lease_leads(n))
         return;
-    while ((count = lessor_drifted(node_lessor(n), n->now_ms, drift_ms, &at, left, PER_ENTRY)) > 0) {
-        struct told *t = mem_zalloc(sizeof *t);
-
-        t->node = n;
-        t->request.done = was_told;
-        if (propose(n, &t->request, left, count) != STATUS_OK) {
-            mem_free(t);
-            return;
-        }
-        checkpoints_of(n)->told_in_flight++;
-        hold_renewals(n, left, count);
-    }
-}
-
-void node_keep_ttls(struct node *n)
-{
-    checkpoints_of(n)->keeps_ttls = true;
+    do
+        count = lessor_drifted(node_lessor(n), node_fresh_ms(n), drift_ms, &at, left, PER_ENTRY);
+    while (count > 0 && tell_some(n, left, count));
 }
 
 bool node_keeps_ttls(const struct node *n)
 {
-    return checkpoints_of(n)->keeps_ttls && n->alone;
+    return n->o.read_clocks != NULL && n->alone;
 }
 
 /* On a full disk, a renewal could not clear its checkpoint. */
+static bool can_keep_ttls(const struct node *n)
+{
+    return node_keeps_ttls(n) && n->life == LIFE_READY && !stage_disk_exhausted(n->o.stage);
+}
+
 void node_checkpoint_ttls(struct node *n)
 {
-    if (node_keeps_ttls(n) && n->life == LIFE_READY && !stage_disk_exhausted(n->o.stage))
-        tell(n, 0);
+    if (!can_keep_ttls(n))
+        return;
+    if (!MUTANT(STOP_LEAVES_UNDATED))
+        lessor_expect_no_renewals(node_lessor(n));
+    tell(n, 0);
 }
 
 bool node_has_pending_checkpoints(const struct node *n)
@@ -195,8 +206,71 @@ static void takeover_round(struct node *n)
     if (is_first)
         c->began_ms = n->now_ms;
     c->takeover_round_ms = n->now_ms + max_u64(first_ms, n->now_ms - c->began_ms);
-    if (!is_first && !node_has_pending_checkpoints(n))
-        node_checkpoint_ttls(n);
+    if (!is_first && !node_has_pending_checkpoints(n) && can_keep_ttls(n))
+        tell(n, 0);
+}
+
+/* --- dates ------------------------------------------------------------------------------------ */
+
+/* A session is renewed from the start, and the next run revokes it anyway. */
+static bool needs_date(enum request_kind kind, struct bytes envelope)
+{
+    if (kind == REQUEST_LEASE_GRANT)
+        return !lease_id_is_session(request_granted_lease(envelope)) && !MUTANT(GRANT_UNDATED);
+    return kind == REQUEST_LEASE_CHECKPOINT;
+}
+
+struct raft_block *node_date_proposal(struct node *n, enum request_kind kind, struct raft_block *envelope)
+{
+    const struct bytes data = bytes_of(envelope->data, envelope->len);
+    struct clock_reading now;
+    struct raft_block *dated;
+
+    if (!node_keeps_ttls(n) || !needs_date(kind, data))
+        return envelope;
+    now = n->o.read_clocks(n->o.ctx);
+    dated = clock_reading_attach(data, &now);
+    raft_block_unref(envelope);
+    return dated;
+}
+
+uint64_t node_date_lag_ms(const struct node *n, const struct clock_reading *date)
+{
+    struct clock_reading now;
+
+    if (n->o.read_clocks == NULL || date->uptime_ms == 0)
+        return 0;
+    now = n->o.read_clocks(n->o.ctx);
+    return clock_reading_has_stepped(date, &now) ? UINT64_MAX : clock_reading_elapsed_ms(date, &now);
+}
+
+void node_date_again(struct node *n, int64_t id)
+{
+    struct lease_left left;
+
+    if (can_keep_ttls(n) && node_lease_leads(n) && lessor_left(node_lessor(n), id, node_fresh_ms(n), &left))
+        tell_some(n, &left, 1);
+}
+
+/* The next boot would take a step of the wall clock for closed time. node_stamps.c wakes an idle member for this. */
+static void follow_wall_clock(struct node *n)
+{
+    struct checkpoints *c = checkpoints_of(n);
+    const struct clock_reading now = n->o.read_clocks(n->o.ctx);
+
+    if (!clock_reading_has_stepped(&c->clocks, &now) || MUTANT(CLOCK_STEP_IGNORED))
+        return;
+    c->clocks = now;
+    tell(n, 0);
+}
+
+/* --- the part --------------------------------------------------------------------------------- */
+
+static void init(struct node *n, const struct applied_run *first)
+{
+    (void)first;
+    if (n->o.read_clocks != NULL)
+        checkpoints_of(n)->clocks = n->o.read_clocks(n->o.ctx);
 }
 
 static bool has_running_leases(const struct node *n)
@@ -208,6 +282,8 @@ static void timeout(struct node *n)
 {
     struct checkpoints *c = checkpoints_of(n);
 
+    if (can_keep_ttls(n))
+        follow_wall_clock(n);
     if (node_keeps_ttls(n) && has_running_leases(n) && n->now_ms >= c->takeover_round_ms)
         takeover_round(n);
     if (!n->o.lease_checkpoints || n->now_ms < c->round_ms || n->life != LIFE_READY)
@@ -233,6 +309,7 @@ static void check(const struct node *n)
 
 const struct node_part node_checkpoints_part = {
     .bytes = sizeof(struct checkpoints),
+    .init = init,
     .turn = turn,
     .timeout = timeout,
     .deadline_ms = deadline_ms,

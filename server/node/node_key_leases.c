@@ -20,6 +20,7 @@
 #include "base/mem.h"
 #include "base/min.h"
 #include "base/mutant.h"
+#include "server/node/node_checkpoint.h"
 #include "server/node/node_private.h"
 
 enum {
@@ -45,7 +46,7 @@ struct candidate {
 struct key_leases {
     struct u64_map by_id; /* struct candidate */
     struct candidates waiting, due;
-    struct u64_map unused;   /* the IDs of the candidates that never had a key */
+    struct u64_map unused;   /* the candidates that never had a key: ID -> 1 + the time of its date */
     size_t grant_count;      /* since the last round */
     struct own_request last; /* revocation of a round; the next round waits for it */
 };
@@ -182,6 +183,40 @@ static uint64_t round_ms(const struct node *n)
     return oldest_plus_ms(&k->due, k->due.count >= ROUND_LEASES ? 0 : LINGER_MS);
 }
 
+/* --- the start of a TTL ----------------------------------------------------------------------- */
+
+static void note_unused(struct node *n, int64_t id, uint64_t dated_ms)
+{
+    u64_map_set_number(&key_leases_of(n)->unused, (uint64_t)id, dated_ms + 1);
+}
+
+/* Before the member is ready, the put is replayed, and the lease's date says when its TTL started. */
+static void start_ttl(struct node *n, int64_t id)
+{
+    const uint64_t noted = u64_map_get_number(&key_leases_of(n)->unused, (uint64_t)id);
+
+    if (noted == 0 || (n->life < LIFE_READY && !MUTANT(REPLAYED_PUT_STARTS_TTL)))
+        return;
+    lessor_restart(node_lessor(n), id, node_fresh_ms(n));
+    if (node_fresh_ms(n) >= noted + LEASE_DATE_LAG_MS && !MUTANT(LATE_KEY_KEEPS_DATE)) {
+        node_date_again(n, id);
+        note_unused(n, id, node_fresh_ms(n));
+    }
+}
+
+static void start_named_ttl(void *ctx, int64_t lease)
+{
+    if (lease_id_is_per_key(lease))
+        start_ttl(ctx, lease);
+}
+
+/* A checkpoint ahead of the put is durable with it, so it also holds if the program exits right after the response. */
+void node_key_leases_see_proposal(struct node *n, struct bytes envelope)
+{
+    if (key_leases_of(n)->unused.count > 0 && request_writes_keys(envelope) && !MUTANT(PUT_OVERTAKES_DATE))
+        request_each_put_lease(envelope, start_named_ttl, n);
+}
+
 /* --- the part --------------------------------------------------------------------------------- */
 
 struct start_scan { /* merges two lists in the order of IDs: all leases, and the rows of their keys */
@@ -241,7 +276,7 @@ static void take_change(struct node *n, const struct lease_change *c)
     case LEASE_GRANTED:
         k->grant_count++;
         if (node_is_embedded_sole_member(n) && !MUTANT(KEY_LEASE_RUNS_UNUSED))
-            u64_map_set_number(&k->unused, (uint64_t)c->id, 1);
+            note_unused(n, c->id, sub_or_zero(node_fresh_ms(n), node_date_lag_ms(n, &c->date)));
         nominate(n, c->id, MUTANT(KEY_LEASE_NOT_AWAITED) ? &k->due : &k->waiting);
         break;
     case LEASE_KEY_DETACHED:
@@ -249,8 +284,8 @@ static void take_change(struct node *n, const struct lease_change *c)
         break;
     case LEASE_KEY_ATTACHED:
     case LEASE_REVOKED:
-        if (u64_map_remove_number(&k->unused, (uint64_t)c->id) != 0)
-            lessor_restart(node_lessor(n), c->id, node_fresh_ms(n));
+        start_ttl(n, c->id);
+        u64_map_remove_number(&k->unused, (uint64_t)c->id);
         forget(k, c->id);
         break;
     case LEASE_CHECKPOINTED:

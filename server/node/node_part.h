@@ -233,6 +233,11 @@ void node_compact_done(struct node *n, const struct stage_work *w);
 
 /* per-key leases */
 bool node_key_lease_is_unused(const struct node *n, int64_t id); /* its TTL has not started, so it does not expire */
+void node_key_leases_see_proposal(struct node *n, struct bytes envelope); /* before it is queued; may propose */
+
+/* expiry */
+/* Before the member becomes ready: revokes the leases that expired while it was closed. False: ask again later. */
+bool node_revoke_overdue(struct node *n);
 
 /* upkeep */
 void node_upkeep_done(struct node *n, struct stage_work *w);

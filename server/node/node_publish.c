@@ -88,7 +88,7 @@ static void go_on(struct node *n)
             publish(n);
         return;
     }
-    if (n->cluster->cluster_version[0] == '\0')
+    if (n->cluster->cluster_version[0] == '\0' || !node_revoke_overdue(n))
         return;
     node_set_life(n, LIFE_READY);
     log_info(n->o.logger, "published local member to cluster through raft", F_ID("local-member-id", n->o.member_id),

@@ -19,6 +19,7 @@
 #include "base/mutant.h"
 #include "base/utf8.h"
 #include "server/apply/conf_change.h"
+#include "server/node/node_checkpoint.h"
 #include "server/node/node_pacer.h"
 #include "server/node/node_private.h"
 
@@ -401,7 +402,8 @@ static enum status propose(struct node *n, struct node_request *r, enum request_
         return s;
     }
     await(n, r, header.id, bytes, RAFT_ENTRY_NORMAL);
-    block = request_encode(&header, kind, body);
+    block = node_date_proposal(n, kind, request_encode(&header, kind, body));
+    node_key_leases_see_proposal(n, bytes_of(block->data, block->len));
     if (!reserve && node_quota_holds(n, r, cost)) {
         r->submitted.entry = block;
         return STATUS_OK;

@@ -3,8 +3,11 @@
 
 #include <sys/random.h>
 
+#include "base/crc32c.h"
 #include "base/min.h"
+#include "base/os/boot_id.h"
 #include "base/os/clock.h"
+#include "base/version.h"
 #include "server/backup/notes.h"
 #include "server/drivers/ignored_flags.h"
 #include "server/drivers/managed/server_managed.h"
@@ -13,7 +16,6 @@
 #include "server/drivers/server_check.h"
 #include "server/drivers/server_installation.h"
 #include "server/drivers/server_usage.h"
-#include "server/node/node_checkpoint.h"
 #include "server/rpc/rpc.h"
 #include "storage/kv/kv_origin.h"
 
@@ -143,6 +145,23 @@ static uint64_t wall_ms(void *ctx)
     return clock_unix_ms();
 }
 
+static uint64_t hash_boot_id(void)
+{
+    enum { HALF = BOOT_ID_BYTES / 2 };
+    char id[BOOT_ID_BYTES];
+
+    return boot_id_read(id) ? (uint64_t)crc32c_update(0, id, HALF) << 32 | crc32c_update(0, id + HALF, HALF) : 0;
+}
+
+/* A computer without a battery starts in 1970, or at the build date of its system. */
+static struct clock_reading read_clocks(void *ctx)
+{
+    const struct server *s = ctx;
+    const uint64_t unix_ms = clock_unix_ms();
+
+    return (struct clock_reading){s->boot, clock_uptime_ms(), unix_ms / 1000 >= ORLOP_RELEASE_UNIX_S ? unix_ms : 0};
+}
+
 static uint64_t fresh_ms(void *ctx)
 {
     (void)ctx;
@@ -226,6 +245,7 @@ err_t server_start_node(struct server *s, bool reopened)
         .apply_cpu_ms = apply_cpu_ms,
         .fresh_ms = fresh_ms,
         .wall_ms = wall_ms,
+        .read_clocks = s->o.host.keeps_ttls ? read_clocks : NULL,
         .can_rejoin = c->auto_join,
         .installation = server_installation(c, s->o.host.embedded != NULL),
         .has_unique_cluster_id = *c->managed_dir != '\0',
@@ -240,6 +260,7 @@ err_t server_start_node(struct server *s, bool reopened)
     };
     err_t err;
 
+    s->boot = hash_boot_id();
     if (getrandom(&o.seed, sizeof o.seed, 0) != sizeof o.seed)
         return ERR_IO;
     err = node_new(&o, s->store.booted.first, &s->node);
@@ -248,8 +269,6 @@ err_t server_start_node(struct server *s, bool reopened)
         s->untrusted = s->store.booted.untrusted;
         s->store.booted.first = NULL;
         s->store.booted.raft.entries = (struct raft_entries){0};
-        if (s->o.host.keeps_ttls)
-            node_keep_ttls(s->node);
     }
     return err;
 }

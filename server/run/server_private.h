@@ -63,6 +63,7 @@ struct server {
     struct rivals *rivals;
     struct server_store store;
     struct node *node; /* exists whenever the loop runs */
+    uint64_t boot;     /* as in struct clock_reading */
     struct rpc_server *rpc;
     struct jwt *jwt; /* NULL: simple tokens, or none */
     struct server_http *http;

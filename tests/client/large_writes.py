@@ -3,7 +3,7 @@ from testlib import test
 from testlib.disks import FULL_DISK, HANGING_WAL, disk_with_a_switch
 from user_programs import python
 
-# A commit that gets a twentieth of a CPU for as long as the switch is on.
+# A commit that gets a twentieth of a CPU for as long as the switch is on. The empty write of background maintenance is no commit.
 SLOW_COMMIT = """
 #include <dlfcn.h>
 #include <time.h>
@@ -19,9 +19,11 @@ static long cpu_ms(void)
 
 void rocksdb_write(void *db, void *options, void *batch, char **error)
 {
-    const __typeof__(&rocksdb_write) real = dlsym(dlopen("liborlop-server.so.0", RTLD_LAZY | RTLD_NOLOAD), "rocksdb_write");
+    void *library = dlopen("liborlop-server.so.0", RTLD_LAZY | RTLD_NOLOAD);
+    const __typeof__(&rocksdb_write) real = dlsym(library, "rocksdb_write");
+    int (*count)(void *batch) = dlsym(library, "rocksdb_writebatch_count");
 
-    while (access(SWITCH, F_OK) == 0) {
+    while (count(batch) > 0 && access(SWITCH, F_OK) == 0) {
         for (const long end = cpu_ms() + 5; cpu_ms() < end;)
             continue;
         usleep(95 * 1000);
@@ -65,18 +67,19 @@ def leases_and_locks_that_are_renewed_outlive_a_long_write():
     python('''
         from concurrent.futures import ThreadPoolExecutor
 
-        with orlop.Server("data") as server, server.client(timeout=600) as store, ThreadPoolExecutor() as pool:
-            with store.acquire("lock", ttl=6):  # raises at its end if the lock was lost
+        with (orlop.Server("data") as server, server.client(timeout=600) as store, ThreadPoolExecutor() as pool,
+              orlop.Server("shared", shared=True) as other, other.client(timeout=600) as shared):
+            with store.acquire("lock", ttl=6), shared.acquire("lock", ttl=6):  # each raises at its end if it was lost
                 store.put("key", "v", ttl=6)
                 lease = store.pair("key").lease
                 time.sleep(0.5)  # for a checkpoint of the leases
                 open(sys.argv[1], "w").close()
-                write = pool.submit(store.txn, then=[orlop.Put(f"k{i}", "v") for i in range(3000)])
+                write, shared_write = (pool.submit(s.txn, then=[orlop.Put(f"k{i}", "v") for i in range(3000)]) for s in (store, shared))
                 time.sleep(0.2)
                 renewal = pool.submit(store.renew, lease)
                 time.sleep(7)
                 os.unlink(sys.argv[1])
-                assert write.result().succeeded and 0 < renewal.result() <= 6
+                assert write.result().succeeded and shared_write.result().succeeded and 0 < renewal.result() <= 6
                 store.put("last", "v")
                 assert store.get("key") == b"v" and store.count("lock/") == 1
     ''', switch, env=env)

@@ -75,8 +75,8 @@ def every_one_of_many_ttls_survives_a_restart():
             until(lambda: server.client().time_to_live(3000).ttl <= 596, "time to pass")
             before = {lease: server.client().time_to_live(lease).ttl for lease in range(1, 3001, 99)}
         with orlop.Server("data") as server:
-            for lease, ttl in before.items():  # a start spreads the ends of many leases a little
-                assert server.client().time_to_live(lease).ttl <= ttl + 1, (lease, ttl)
+            for lease, ttl in before.items():
+                assert server.client().time_to_live(lease).ttl <= ttl, (lease, ttl)
     ''')
 
 

@@ -79,7 +79,7 @@ class Client(_Requests):
         """Writes a key and returns the revision of the store. With `lease`, the key is deleted when that lease or session ends.
 
         With `ttl`, it is deleted after that many seconds, unless it is overwritten. Each such call first creates a lease, which costs
-        a second write. The server raises a `ttl` below its minimum, 2 seconds by default. Time stands still while an
+        a second write. The server raises a `ttl` below its minimum, 2 seconds by default. The TTL runs on while an
         embedded store is closed. An embedded sole member revokes the lease soon after its key is overwritten or deleted.
         """
         if ttl is None:

@@ -17,6 +17,7 @@ struct rig {
     enum node_question asked_kind;
     size_t ask_count;
     struct raft_entries read_id; /* of the last ReadIndex request, until it is confirmed */
+    uint64_t start_ms;           /* of `n`, which is NULL while it starts */
     bool ready;
     struct logger logger;
     struct buf log; /* a line per message, with its text fields */
@@ -172,8 +173,10 @@ static inline void rig_pass(struct rig *g, uint64_t ms)
     }
 }
 
-static inline void rig_start(struct rig *g, size_t members, struct node_options o)
+static inline void rig_open(struct rig *g, size_t members, struct node_options o)
 {
+    g->n = NULL;
+    g->start_ms = o.now_ms;
     cr_assert_eq(boot(&g->place, (struct how){members, "m1", NULL, false}), OK, "%s", g->place.report);
     o.member_id = g->place.b.member_id;
     o.cluster_id = g->place.b.cluster_id;
@@ -182,6 +185,11 @@ static inline void rig_start(struct rig *g, size_t members, struct node_options 
     cr_assert_eq(node_new(&o, g->place.b.first, &g->n), OK);
     g->place.b.first = NULL;
     g->place.b.raft.entries = (struct raft_entries){0};
+}
+
+static inline void rig_start(struct rig *g, size_t members, struct node_options o)
+{
+    rig_open(g, members, o);
     node_timeout(g->n, o.now_ms);
     rig_settle(g);
 }
@@ -219,8 +227,8 @@ static inline struct rig *rig_new(size_t members)
     return g;
 }
 
-/* A sole member stops, and starts with the same options. */
-static inline void rig_restart(struct rig *g)
+/* A sole member stops, and is opened with the same options. It has had no event yet. */
+static inline void rig_reopen(struct rig *g)
 {
     struct node_options o = g->n->o;
 
@@ -229,7 +237,14 @@ static inline void rig_restart(struct rig *g)
     rig_drop_works(&g->posted);
     node_free(g->n);
     g->ready = false;
-    rig_start(g, 1, o);
+    rig_open(g, 1, o);
+}
+
+static inline void rig_restart(struct rig *g)
+{
+    rig_reopen(g);
+    node_timeout(g->n, g->n->now_ms);
+    rig_settle(g);
 }
 
 static inline void rig_free(struct rig *g)

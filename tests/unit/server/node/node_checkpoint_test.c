@@ -128,11 +128,18 @@ Test(node_checkpoint, a_renewal_waits_until_all_members_know)
     rig_free(g);
 }
 
+static struct clock_reading read_clocks(void *ctx)
+{
+    const struct rig *g = ctx;
+
+    return (struct clock_reading){.boot = 1, .uptime_ms = g->n == NULL ? g->start_ms : g->n->now_ms};
+}
+
 static struct rig *leader_that_expects_takeovers(void)
 {
     struct rig *g = leader_with_leases(false);
 
-    node_keep_ttls(g->n);
+    g->n->o.read_clocks = read_clocks;
     node_timeout(g->n, g->n->now_ms); /* the first round is due at once */
     return g;
 }
@@ -216,6 +223,30 @@ Test(node_checkpoint, a_renewal_clears_a_checkpoint_of_less_than_a_second)
     rig_free(g);
 }
 
+Test(node_checkpoint, a_member_starts_although_a_full_disk_holds_its_overdue_revocations_up)
+{
+    struct rig *g = leader_that_expects_takeovers();
+
+    node_checkpoint_ttls(g->n);
+    rig_settle(g);
+    g->n->now_ms += SHORT_S * 1000;
+    rig_reopen(g);
+    for (node_timeout(g->n, g->n->now_ms); g->n->stats.leases_expired == 0; node_turn(g->n, g->n->now_ms)) {
+        cr_assert_not(g->ready);
+        rig_complete(g, &g->posted);
+        node_timeout(g->n, g->n->now_ms + 10);
+    }
+    node_timeout(g->n, g->n->now_ms + 3000);
+    cr_expect_not(g->ready, "a disk that is only slow is awaited");
+    g->place.b.stage->shortages[STEP_BATCH] = ERR_NO_SPACE;
+    node_timeout(g->n, node_deadline_ms(g->n));
+    cr_expect(g->ready);
+    g->place.b.stage->shortages[STEP_BATCH] = OK;
+    rig_settle(g);
+    cr_expect_eq(lessor_count(node_lessor(g->n)), 1);
+    rig_free(g);
+}
+
 /* --- renewals behind a long write ------------------------------------------------------------- */
 
 enum { BRIEF = 3, BRIEF_S = 4, PENDING = -1 };
@@ -240,12 +271,13 @@ static void hold_up(struct rig *g, uint64_t ms)
     }
 }
 
-/* BRIEF has a checkpoint and about `left_ms` to live, and its renewal has just arrived. */
+/* BRIEF was renewed before, has a checkpoint and about `left_ms` to live, and its renewal has just arrived. */
 static struct rig *renewing_member(struct lease_call *call, uint64_t left_ms, bool applies)
 {
     struct rig *g = leader_that_expects_takeovers();
 
     grant(g, BRIEF, BRIEF_S);
+    lessor_expect_renewals(node_lessor(g->n), BRIEF);
     node_timeout(g->n, g->n->now_ms + BRIEF_S * 1000 - left_ms);
     rig_settle(g);
     g->place.b.stage->o.applier->applying = applies ? 100 : 0;
