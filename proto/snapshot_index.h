@@ -11,10 +11,11 @@
 
 #include <stdint.h>
 
-#define SNAPSHOT_INDEX_MAGIC UINT64_C(0x327865646e69726f)
+#define SNAPSHOT_INDEX_MAGIC UINT64_C(0x337865646e69726f)
 
 struct snapshot_index_entry {
     int64_t create_revision, mod_revision, version, lease;
+    int64_t lease_ttl; /* as it was granted; 0: unknown */
     uint64_t value_at, key_len;
     uint32_t value_len;
     uint32_t value_crc; /* CRC-32C: the file may change after it was verified */

@@ -35,27 +35,79 @@ static bool may_pass_in_parts(const struct batch_change *changes, size_t count, 
     return changes[0].deletes && !changes[count - 1].deletes && reason_of(orlop_text(reply)) == REASON_PREFIX_FULL;
 }
 
-/* Commits these changes in one transaction. False: a guard failed, or they must be split. */
-static bool write_some(struct batch *b, const struct batch_change *changes, size_t count)
+/* --- leases ----------------------------------------------------------------------------------- */
+
+static struct old_lease *old_leases(struct batch *b, const struct batch_change *changes, size_t count)
+{
+    struct old_lease *olds = arena_alloc(&b->arena, count * sizeof *olds);
+
+    for (size_t i = 0; i < count; i++)
+        olds[i] = changes[i].lease;
+    return olds;
+}
+
+/* Grants the leases that the changes need, and removes those that get none. Returns how many are left. */
+static size_t remove_expired(struct batch *b, struct batch_change *changes, size_t count)
+{
+    size_t kept = 0;
+
+    if (b->leases == NULL)
+        return count;
+    leases_prepare(b->leases, old_leases(b, changes, count), count);
+    for (size_t i = 0; i < count; i++) {
+        const struct old_lease *old = &changes[i].lease;
+
+        if (old->id == 0 || leases_id_for(b->leases, old) != 0 || leases_fate(b->leases, old) == LEASE_DROPPED)
+            changes[kept++] = changes[i];
+    }
+    b->expired += count - kept;
+    return kept;
+}
+
+static bool has_lease_ended(struct batch *b, const struct batch_change *changes, size_t count,
+                            const struct orlop_reply *reply)
+{
+    return reason_of(orlop_text(reply)) == REASON_LEASE_NOT_FOUND && b->leases != NULL &&
+           leases_check_again(b->leases, old_leases(b, changes, count), count);
+}
+
+/* --- writing ---------------------------------------------------------------------------------- */
+
+static struct orlop_request *request_of(const struct batch *b, const struct batch_change *change)
+{
+    const struct orlop_bytes key = ctl_bytes(change->key);
+
+    if (change->deletes)
+        return orlop_delete(b->to, key);
+    return orlop_with(orlop_put(b->to, key, ctl_bytes(change->value)), ORLOP_LEASE,
+                      b->leases == NULL ? 0 : leases_id_for(b->leases, &change->lease));
+}
+
+enum outcome { WRITTEN, NEEDS_SPLIT, LEASE_HAS_ENDED };
+
+/* Commits these changes in one transaction. A failed guard also needs a split. */
+static enum outcome write_some(struct batch *b, const struct batch_change *changes, size_t count)
 {
     struct orlop_request *txn = orlop_txn(b->to);
     struct orlop_reply *reply;
-    bool held;
+    enum outcome outcome = NEEDS_SPLIT;
 
     for (size_t i = 0; i < count; i++) {
         struct orlop_bytes key = ctl_bytes(changes[i].key), none = {0};
 
         if (changes[i].guard != BATCH_ANY)
             orlop_txn_if(txn, key, none, ORLOP_MOD_REVISION_OF, ORLOP_EQUAL, changes[i].guard);
-        orlop_txn_then(txn, changes[i].deletes ? orlop_delete(b->to, key)
-                                               : orlop_put(b->to, key, ctl_bytes(changes[i].value)));
+        orlop_txn_then(txn, request_of(b, &changes[i]));
     }
     reply = orlop_call(orlop_with(txn, ORLOP_TIMEOUT_MS, ctl_timeout_ms(b->c)));
-    if (orlop_code(reply) != ORLOP_OK && !may_pass_in_parts(changes, count, reply))
+    if (orlop_code(reply) == ORLOP_OK)
+        outcome = orlop_succeeded(reply) ? WRITTEN : NEEDS_SPLIT;
+    else if (has_lease_ended(b, changes, count, reply))
+        outcome = LEASE_HAS_ENDED;
+    else if (!may_pass_in_parts(changes, count, reply))
         fail(b, changes, count, orlop_text(reply));
-    held = orlop_code(reply) == ORLOP_OK && orlop_succeeded(reply);
     orlop_reply_free(reply);
-    return held;
+    return outcome;
 }
 
 /* A transaction without conditions never runs its else branch, but the server checks its size all the same. */
@@ -72,10 +124,18 @@ void batch_rehearse(const struct batch *b, const struct batch_change *put)
     orlop_reply_free(reply);
 }
 
-static void write_all(struct batch *b, const struct batch_change *changes, size_t count)
+static void write_all(struct batch *b, struct batch_change *changes, size_t count)
 {
-    if (write_some(b, changes, count)) {
+    enum outcome outcome;
+
+    do {
+        count = remove_expired(b, changes, count);
+        outcome = count == 0 ? WRITTEN : write_some(b, changes, count);
+    } while (outcome == LEASE_HAS_ENDED);
+    if (outcome == WRITTEN) {
         b->done += count;
+        for (size_t i = 0; i < count; i++)
+            b->dropped += changes[i].lease.id != 0 && leases_id_for(b->leases, &changes[i].lease) == 0;
     } else if (count == 1) {
         b->left(b->ctx, changes[0].key);
     } else {

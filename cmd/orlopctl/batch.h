@@ -2,17 +2,18 @@
  *
  * Changes are copied and buffered until a transaction is full. A guarded change is made only if its key's mod
  * revision is unchanged. A batch with a failed guard is bisected, so the other changes are made, and the skipped
- * keys are reported. */
+ * keys are reported. A put whose lease has expired is left out (leases.h). */
 #ifndef ORLOP_CMD_ORLOPCTL_BATCH_H
 #define ORLOP_CMD_ORLOPCTL_BATCH_H
 
-#include "cmd/orlopctl/ctl.h"
+#include "cmd/orlopctl/leases.h"
 
 enum { BATCH_ANY = -1 }; /* no guard */
 
 struct batch_change {
     struct bytes key, value;
     bool deletes;
+    struct old_lease lease;
     int64_t guard; /* the key's mod revision; 0: there is none; or BATCH_ANY */
     uint64_t line; /* of the input that it came from, for error messages; 0: none */
 };
@@ -24,7 +25,9 @@ struct batch {
     const char *refused;                       /* the prefix of a server error: "cannot load FILE" */
     void (*left)(void *ctx, struct bytes key); /* called when a guard fails; NULL: there are no guards */
     void *ctx;
+    struct leases *leases; /* NULL: no change has a lease */
     uint64_t done;
+    uint64_t expired, dropped;    /* puts that were left out; that were made without their lease */
     struct batch_change *changes; /* private; starts zeroed */
     size_t count, bytes;
     struct arena arena;

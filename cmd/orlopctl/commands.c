@@ -125,6 +125,7 @@ static const struct flag load_flags[] = {
     SWITCH("only-missing", "only create missing keys; overwrite nothing"),
     SWITCH("dry-run", "show the changes without making them"),
     SWITCH("skip-leased", "leave out the keys that had a lease, such as those of locks"),
+    SWITCH("keep-leased", "also load the keys whose lease has expired"),
     INT("max-txn-ops", "128", "maximum number of operations per transaction"),
     END,
 };
@@ -437,7 +438,8 @@ static const struct command commands[] = {
          "Each line is a JSON object with \"key\" and \"value\", or \"key_base64\" and \"value_base64\". Existing "
          "keys\nare overwritten; no key is deleted. A file is checked first: an invalid or oversized line "
          "changes\nnothing. Input from a pipe is written as it arrives.\n"
-         "Keys are written without their leases, so they never expire; load reports how many had one.\n"),
+         "A key with a lease gets what is left of its TTL, and is left out if that is nothing or unknown.\n"
+         "--keep-leased loads it all the same: with its granted TTL, or forever if that is unknown too.\n"),
     WITH("du", "[PREFIX]", "show key count and size by prefix", ctl_du, du_flags,
          "Uses the counters of the server's --usage-prefix-depth, which need read\n"
          "permission on all keys. Without them, it reads every key.\n"

@@ -171,6 +171,11 @@ const struct orlop_kv *snapshot_get(struct snapshot *s)
     return &s->kv;
 }
 
+int64_t snapshot_lease_ttl(const struct snapshot *s)
+{
+    return s->entry.lease_ttl;
+}
+
 static const struct orlop_kv *next_piece(void *ctx)
 {
     struct bytes key;
@@ -183,9 +188,10 @@ static void close_pieces(void *ctx)
     snapshot_close(ctx);
 }
 
-void snapshot_open_pieces(struct ctl *c, struct snapshot_part part, struct pieces *out)
+const struct snapshot *snapshot_open_pieces(struct ctl *c, struct snapshot_part part, struct pieces *out)
 {
     struct snapshot *s = snapshot_open(c, part);
 
     *out = (struct pieces){.revision = snapshot_revision(s), .next = next_piece, .close = close_pieces, .ctx = s};
+    return s;
 }

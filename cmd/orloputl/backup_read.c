@@ -82,8 +82,35 @@ static err_t finish(struct reading *r, err_t err)
 
 /* --- dump --------------------------------------------------------------------------------------------------------- */
 
-static err_t print_pair(struct reading *r, const struct kv_pair *p)
+static bool write_lease_ttl(void *ctx, struct bytes id, struct bytes row)
 {
+    struct reading *r = ctx;
+    const Internalpb__Lease *lease = (Internalpb__Lease *)pb_decode(&internalpb__lease__descriptor, &r->arena, row);
+
+    (void)id;
+    if (lease != NULL)
+        json_write_int(&r->line, "lease_ttl", lease->ttl);
+    arena_reset(&r->arena);
+    return false;
+}
+
+/* Renewals are not logged, so a backup does not know when a lease expires. */
+static err_t write_lease(struct reading *r, struct kv_view *view, int64_t lease)
+{
+    uint8_t id[sizeof lease];
+    err_t err;
+
+    be64_encode(id, (uint64_t)lease);
+    json_write_hex(&r->line, "lease", (uint64_t)lease);
+    err = kv_view_meta_scan(view, KV_META_LEASE, bytes_of(id, sizeof id), write_lease_ttl, r);
+    json_write_null(&r->line, "lease_expires");
+    return err;
+}
+
+static err_t print_pair(struct reading *r, struct kv_view *view, const struct kv_pair *p)
+{
+    err_t err = OK;
+
     json_begin_object(&r->line, NULL);
     write_bytes(&r->line, "key", p->key);
     write_bytes(&r->line, "value", p->value);
@@ -91,9 +118,9 @@ static err_t print_pair(struct reading *r, const struct kv_pair *p)
     json_write_int(&r->line, "mod_revision", p->mod_rev);
     json_write_int(&r->line, "version", p->version);
     if (p->lease != 0)
-        json_write_hex(&r->line, "lease", (uint64_t)p->lease);
+        err = write_lease(r, view, p->lease);
     json_end_object(&r->line);
-    return print_line(r);
+    return err == OK ? print_line(r) : err;
 }
 
 static err_t print_pairs(void *ctx, struct kv_view *view)
@@ -105,7 +132,7 @@ static err_t print_pairs(void *ctx, struct kv_view *view)
     err_t err = kv_scan_open(view, (struct kv_range){r->prefix.len > 0 ? r->prefix : zero, zero}, 0, true, &scan);
 
     while (err == OK && (err = kv_scan_next(scan, &pair)) == OK && bytes_start_with(pair.key, r->prefix))
-        err = print_pair(r, &pair);
+        err = print_pair(r, view, &pair);
     if (err == OK)
         err = kv_scan_check(scan, pair.key);
     kv_scan_close(scan);

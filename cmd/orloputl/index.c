@@ -12,6 +12,7 @@
 #include "base/crc32c.h"
 #include "base/encoding/text.h"
 #include "base/os/scratch_dir.h"
+#include "base/u64_map.h"
 #include "base/version.h"
 #include "cmd/orloputl/damaged.h"
 #include "cmd/orloputl/k3s/zip.h"
@@ -31,6 +32,7 @@ struct index {
     struct bytes prefix;     /* of the keys that are wanted */
     struct kv_sort *records; /* key -> its entry, or nothing for a tombstone */
     uint64_t record_count;
+    struct u64_map lease_ttls; /* by ID */
     bool has_corrupt_alarm;
     struct snapshot_index_trailer trailer;
 };
@@ -53,6 +55,12 @@ static err_t add_record(struct index *x, struct bytes key, struct bytes entry)
 
     x->record_count++;
     return err == OK ? OK : scratch_failed(x, err);
+}
+
+static void note_lease(struct index *x, int64_t id, int64_t ttl)
+{
+    if (id != 0 && ttl > 0)
+        u64_map_set_number(&x->lease_ttls, (uint64_t)id, (uint64_t)ttl);
 }
 
 /* --- a snapshot ------------------------------------------------------------------------------- */
@@ -89,6 +97,16 @@ static bool is_corrupt_alarm(struct arena *arena, struct bytes alarm)
     return m != NULL && m->alarm == ETCDSERVERPB__ALARM_TYPE__CORRUPT;
 }
 
+static void take_lease(struct index *x, struct bytes row)
+{
+    struct arena arena = {0};
+    const Internalpb__Lease *lease = (Internalpb__Lease *)pb_decode(&internalpb__lease__descriptor, &arena, row);
+
+    if (lease != NULL)
+        note_lease(x, lease->id, lease->ttl);
+    arena_deinit(&arena);
+}
+
 /* --bump-revision leaves an empty record, which belongs to no key. */
 static err_t take_item(void *ctx, const struct bbolt_item *i)
 {
@@ -96,6 +114,8 @@ static err_t take_item(void *ctx, const struct bbolt_item *i)
 
     if (bytes_eq(i->bucket, BYTES_LIT("alarm")))
         x->has_corrupt_alarm |= is_corrupt_alarm(&x->u->task.arena, i->key);
+    if (bytes_eq(i->bucket, BYTES_LIT("lease")))
+        take_lease(x, i->value);
     return bytes_eq(i->bucket, BYTES_LIT("key")) && i->value.len > 0 ? take_record(x, i) : OK;
 }
 
@@ -207,6 +227,8 @@ static err_t read_opened(struct index *x, const struct data_source *source, cons
     x->trailer.is_short = member_source_warn_if_short(x->u, source, m);
     for (size_t i = 0; i < state->cluster->alarm_count; i++)
         x->has_corrupt_alarm |= state->cluster->alarms[i].type == ALARM_CORRUPT;
+    for (size_t i = 0; i < state->lease_count; i++)
+        note_lease(x, state->leases[i].id, state->leases[i].ttl);
     x->trailer.revision = kv_view_revision(state->view);
     return read_pairs(x, source, state->view);
 }
@@ -231,6 +253,7 @@ static err_t read_member(struct index *x, const struct data_source *source)
 /* The newest record of a key comes first. */
 static err_t write_next(struct index *x, struct buf *previous_key)
 {
+    struct snapshot_index_entry complete;
     struct bytes key, entry;
     err_t err = kv_sort_next(x->records, &key, &entry);
 
@@ -243,7 +266,10 @@ static err_t write_next(struct index *x, struct buf *previous_key)
     if (entry.len == 0)
         return OK;
     x->trailer.entry_count++;
-    err = write_bytes(x, entry);
+    memcpy(&complete, entry.data, sizeof complete);
+    if (complete.lease != 0)
+        complete.lease_ttl = (int64_t)u64_map_get_number(&x->lease_ttls, (uint64_t)complete.lease);
+    err = write_bytes(x, bytes_of(&complete, sizeof complete));
     return err == OK ? write_bytes(x, key) : err;
 }
 
@@ -302,6 +328,7 @@ static err_t index_source(struct utl *u, const char *scratch)
     if (err == OK)
         err = write_index(&x);
     kv_sort_free(x.records);
+    u64_map_deinit(&x.lease_ttls);
     disk_destroy(x.disk);
     return err;
 }

@@ -1,6 +1,9 @@
 /* dump -- exports keys as JSON lines, to a file or to standard output. `load` (load.c) imports them.
  *
- * All keys are read at one revision. Memory does not grow with their number. */
+ * All keys are read at one revision. Memory does not grow with their number.
+ *
+ * A key with a lease also has "lease_ttl", the granted TTL if that is known, and "lease_expires", in Unix seconds. That is
+ * null if the lease has ended, or if no running server can tell. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <sys/stat.h>
@@ -11,11 +14,38 @@
 #include "base/os/shell.h"
 #include "cmd/orlopctl/commands.h"
 #include "cmd/orlopctl/extra/difference.h"
+#include "cmd/orlopctl/leases.h"
 #include "cmd/orlopctl/output.h"
 #include "cmd/orlopctl/print/print.h"
 #include "cmd/orlopctl/snapshot.h"
 
-enum { WRITE_BYTES = 256 * 1024 };
+enum { WRITE_BYTES = 256 * 1024, LEASES_KEPT_MAX = 1 << 16 };
+
+struct source {
+    struct pieces pieces;
+    const struct snapshot *snapshot; /* NULL: the keys come from the server */
+    struct leases leases;
+};
+
+static struct old_lease read_lease(struct source *s, int64_t id)
+{
+    if (s->snapshot != NULL)
+        return (struct old_lease){id, snapshot_lease_ttl(s->snapshot), 0};
+    if (s->leases.by_old_id.count > LEASES_KEPT_MAX)
+        leases_deinit(&s->leases);
+    leases_look_ahead(&s->leases, &s->pieces);
+    return leases_describe(&s->leases, id);
+}
+
+static void write_lease(struct buf *line, struct old_lease lease)
+{
+    if (lease.granted_s != 0)
+        json_write_int(line, "lease_ttl", lease.granted_s);
+    if (lease.ends_s != 0)
+        json_write_int(line, "lease_expires", lease.ends_s);
+    else
+        json_write_null(line, "lease_expires");
+}
 
 static void write_out(const struct output *o, struct buf *out)
 {
@@ -63,14 +93,16 @@ static void tell_of_no_keys(struct ctl *c, const struct output *o)
 }
 
 /* Returns the revision that was asked for; 0: the newest. */
-static int64_t open_keys(struct ctl *c, struct pieces *p)
+static int64_t open_keys(struct ctl *c, struct source *s)
 {
+    struct pieces *p = &s->pieces;
     const struct line *l = &c->line;
     const char *prefix = l->arg_count > 0 ? l->args[0] : "";
     int64_t revision;
 
     if (snapshot_is_given(l, (const char *const[]){"rev", NULL})) {
-        snapshot_open_pieces(c, (struct snapshot_part){.range = key_range_of_prefix(c, bytes_str(prefix))}, p);
+        s->snapshot =
+            snapshot_open_pieces(c, (struct snapshot_part){.range = key_range_of_prefix(c, bytes_str(prefix))}, p);
         return 0;
     }
     revision = ctl_revision(c, l, "rev");
@@ -86,7 +118,7 @@ void ctl_dump(struct ctl *c)
     struct output o = {0};
     struct buf line = {0}, out = {0};
     const struct orlop_kv *kv;
-    struct pieces p;
+    struct source source = {.leases.c = c};
     int64_t revision;
     uint64_t done = 0;
     char text[32];
@@ -97,12 +129,14 @@ void ctl_dump(struct ctl *c)
         ctl_fail(CTL_BAD_ARGUMENTS, "%s is the snapshot that dump reads: choose another FILE", l->args[1]);
     if (l->arg_count == 2 && strcmp(l->args[1], "-") != 0)
         output_open(c, output_follow_links(c, l->args[1]), &o);
-    revision = open_keys(c, &p);
-    while ((kv = pieces_next(&p)) != NULL) {
+    revision = open_keys(c, &source);
+    while ((kv = pieces_next(&source.pieces)) != NULL) {
         Mvccpb__KeyValue m = pair_message(kv);
 
         json_begin_object(&line, NULL);
         jsonl_kv(&line, &m, true);
+        if (kv->lease != 0)
+            write_lease(&line, read_lease(&source, kv->lease));
         buf_append_str(&line, "}\n");
         buf_append_bytes(&out, buf_bytes(&line));
         buf_clear(&line);
@@ -112,14 +146,15 @@ void ctl_dump(struct ctl *c)
         progress_show(&progress, text, -1);
     }
     progress_end(&progress);
-    pieces_close(&p);
+    pieces_close(&source.pieces);
+    leases_deinit(&source.leases);
     if (done == 0)
         tell_of_no_keys(c, &o);
     write_out(&o, &out);
     if (o.path != NULL) {
         output_commit(&o);
         fprintf(output_messages(&o), "%" PRIu64 " keys at revision %" PRId64 " were written to %s\n", done,
-                revision == 0 ? p.revision : revision, l->args[1]);
+                revision == 0 ? source.pieces.revision : revision, l->args[1]);
     }
     buf_deinit(&line);
     buf_deinit(&out);

@@ -1,5 +1,6 @@
 /* load -- writes the keys of a dump: one JSON object per line, with "key" and "value", or "key_base64" and
- * "value_base64". A "lease" other than zero marks a key that had a lease. Other fields are ignored.
+ * "value_base64". A "lease" other than zero marks a key that had a lease, which dump.c describes further.
+ * Other fields are ignored.
  *
  * The pairs of etcd's JSON have the same fields, but in base64. Only the order of the fields tells them from a dump's, which
  * is too weak a reason to decode them, so they are refused.
@@ -34,11 +35,17 @@
     "this is the output of `get -w json`, whose keys and values are base64. Convert that output with "                 \
     "jq -c '.kvs[] | {key_base64: .key, value_base64: (.value // \"\"), lease}'"
 
-enum field { KEY, VALUE, FIELDS, LEASE, NONE };
+#define LACKS_LEASE_END                                                                                                \
+    "this key had a lease, but the input does not say when that expires, as in a dump of orlop 0.12.0 or earlier. "    \
+    "Pass --skip-leased to leave such keys out, or --keep-leased to load them, without a TTL unless the lease still "  \
+    "runs"
+
+enum field { KEY, VALUE, FIELDS, LEASE, LEASE_TTL, LEASE_EXPIRES, NONE };
 
 struct pair {
     struct buf fields[FIELDS];
-    bool has[FIELDS], leased;
+    bool has[FIELDS], has_lease_end;
+    struct old_lease lease;
     enum field at; /* the field that the next value belongs to */
     bool base64;
     struct {
@@ -83,15 +90,41 @@ static bool is_of_etcd(const struct pair *p)
     return is;
 }
 
-/* A dump has a string of hex digits, and other programs write a number or null. */
-static bool names_lease(const struct json_token *t)
+/* False unless the text is a whole number of 64 bits. */
+static bool read_number(struct bytes text, int base, int64_t *out)
 {
-    if (t->kind != JSON_NUMBER && t->kind != JSON_STRING)
-        return t->kind != JSON_NULL && !bytes_eq(t->text, BYTES_LIT("false"));
-    for (size_t i = 0; i < t->text.len; i++)
-        if (t->text.data[i] != '0')
-            return true;
-    return false;
+    char digits[24], *end;
+
+    if (text.len >= sizeof digits)
+        return false;
+    snprintf(digits, sizeof digits, "%.*s", (int)text.len, (const char *)text.data);
+    errno = 0;
+    *out = (int64_t)strtoull(digits, &end, base);
+    return errno == 0 && end == digits + text.len;
+}
+
+/* A dump has a string of hex digits, and other programs write a number or null. Anything else names no lease of a store. */
+static int64_t read_lease_id(const struct json_token *t)
+{
+    int64_t id;
+
+    if (t->kind == JSON_NULL || (t->kind == JSON_BOOL && bytes_eq(t->text, BYTES_LIT("false"))))
+        return 0;
+    return read_number(t->text, t->kind == JSON_STRING ? 16 : 10, &id) ? id : INT64_MIN;
+}
+
+static bool read_seconds(const struct json_token *t, int64_t *out)
+{
+    return t->kind == JSON_NULL || (t->kind == JSON_NUMBER && read_number(t->text, 10, out) && *out >= 0);
+}
+
+static enum field lease_field(struct bytes name)
+{
+    if (bytes_eq(name, BYTES_LIT("lease_ttl")))
+        return LEASE_TTL;
+    if (bytes_eq(name, BYTES_LIT("lease_expires")))
+        return LEASE_EXPIRES;
+    return bytes_eq(name, BYTES_LIT("lease")) ? LEASE : NONE;
 }
 
 /* This and the next two return what is wrong, or NULL. */
@@ -99,7 +132,8 @@ static const char *take_name(struct pair *p, struct bytes name)
 {
     static const char *const names[FIELDS][2] = {{"key", "key_base64"}, {"value", "value_base64"}};
 
-    p->at = bytes_eq(name, BYTES_LIT("lease")) ? LEASE : NONE;
+    p->at = lease_field(name);
+    p->has_lease_end |= p->at == LEASE_EXPIRES;
     note_form(p, name);
     for (size_t i = 0; i < FIELDS; i++) {
         p->base64 = bytes_eq(name, bytes_str(names[i][1]));
@@ -137,7 +171,10 @@ static const char *take_token(struct pair *p, const struct json_token *t, size_t
     if (t->kind == JSON_NAME)
         return take_name(p, t->text);
     if (p->at == LEASE)
-        p->leased |= names_lease(t);
+        p->lease.id = read_lease_id(t);
+    if ((p->at == LEASE_TTL && !read_seconds(t, &p->lease.granted_s)) ||
+        (p->at == LEASE_EXPIRES && !read_seconds(t, &p->lease.ends_s)))
+        return "lease_ttl and lease_expires must be whole numbers of seconds, or null";
     if (p->at > FIELDS)
         return NULL;
     return t->kind == JSON_STRING ? take_string(p, t->text) : "key and value must be JSON strings";
@@ -188,7 +225,8 @@ struct load {
     const char *name;
     off_t begin, size;   /* 0: unknown */
     struct batch *batch; /* NULL: the lines are only checked */
-    uint64_t leased;
+    struct leases leases;
+    uint64_t skipped;             /* by --skip-leased */
     uint64_t existing, previewed; /* left by --only-missing; shown by --dry-run */
     struct batch_change largest;  /* of the lines that were checked; in `arena` */
     struct arena arena;
@@ -204,12 +242,18 @@ static void preview(struct load *load, const struct batch_change *put)
 {
     const struct orlop_kv after = {.key = ctl_bytes(put->key), .value = ctl_bytes(put->value)}, *before;
     struct orlop_reply *reply = pieces_get(load->c, put->key, &before);
+    const enum lease_fate fate = leases_fate(&load->leases, &put->lease);
 
-    if (before != NULL && put->guard != BATCH_ANY) {
+    if (fate == LEASE_EXPIRED) {
+        load->batch->expired++;
+    } else if (before != NULL && put->guard != BATCH_ANY) {
         load->existing++;
-    } else if (before == NULL || before->lease != 0 || !bytes_eq(ctl_from(before->value), put->value)) {
+    } else if (before == NULL || fate == LEASE_GRANTED_AGAIN ||
+               before->lease != leases_id_for(&load->leases, &put->lease) ||
+               !bytes_eq(ctl_from(before->value), put->value)) {
         difference_print(load->c, before, &after);
         load->previewed++;
+        load->batch->dropped += fate == LEASE_DROPPED;
     }
     orlop_reply_free(reply);
 }
@@ -218,13 +262,13 @@ static void take_pair(struct load *load, const struct pair *pair, uint64_t line)
 {
     struct batch_change put = {.key = buf_bytes(&pair->fields[KEY]),
                                .value = buf_bytes(&pair->fields[VALUE]),
+                               .lease = pair->lease,
                                .guard = line_has(&load->c->line, "only-missing") ? 0 : BATCH_ANY,
                                .line = line};
 
-    load->leased += pair->leased;
-    if (pair->leased && line_has(&load->c->line, "skip-leased"))
-        return;
-    if (load->batch != NULL && line_has(&load->c->line, "dry-run")) {
+    if (pair->lease.id != 0 && line_has(&load->c->line, "skip-leased")) {
+        load->skipped += load->batch != NULL;
+    } else if (load->batch != NULL && line_has(&load->c->line, "dry-run")) {
         preview(load, &put);
     } else if (load->batch != NULL) {
         batch_add(load->batch, &put);
@@ -258,6 +302,13 @@ static bool next_line(struct load *load, struct bytes *line)
     return result == INPUT_LINE;
 }
 
+static bool lacks_lease_end(const struct load *load, const struct pair *pair)
+{
+    const struct line *l = &load->c->line;
+
+    return pair->lease.id != 0 && !pair->has_lease_end && !line_has(l, "skip-leased") && !line_has(l, "keep-leased");
+}
+
 static void read_lines(struct load *load)
 {
     struct progress progress = {.what = load->batch == NULL ? "checking" : "loading"};
@@ -274,6 +325,8 @@ static void read_lines(struct load *load)
         why = read_pair(&pair, line);
         if (why != NULL && number == 1 && other_format(line) != NULL)
             why = ctl_text(load->c, "this is %s, but " NEEDS_LINES, other_format(line));
+        if (why == NULL && lacks_lease_end(load, &pair))
+            why = LACKS_LEASE_END;
         if (why != NULL)
             refuse_line(load, CTL_BAD_INPUT, number, why);
         take_pair(load, &pair, number);
@@ -296,13 +349,9 @@ static void print_summary(const struct load *load)
         printf("%" PRIu64 " keys were written\n", load->batch->done);
     if (load->existing > 0)
         fprintf(stderr, "%" PRIu64 " keys exist and stay as they are.\n", load->existing);
-    if (load->leased > 0 && line_has(&load->c->line, "skip-leased"))
-        fprintf(stderr, "%" PRIu64 " keys had a lease and were left out.\n", load->leased);
-    else if (load->leased > 0)
-        fprintf(stderr,
-                "%" PRIu64 " keys of the input had a lease. Such keys are loaded without one and will not expire, so a "
-                "lock among them blocks until you delete it. --skip-leased leaves them out.\n",
-                load->leased);
+    if (load->skipped > 0)
+        fprintf(stderr, "%" PRIu64 " keys had a lease and were left out.\n", load->skipped);
+    leases_print_counts(load->batch->expired, load->batch->dropped);
 }
 
 void ctl_load(struct ctl *c)
@@ -310,16 +359,19 @@ void ctl_load(struct ctl *c)
     const struct line *l = &c->line;
     bool is_input = l->arg_count == 0 || strcmp(l->args[0], "-") == 0;
     struct input file = {0};
-    struct load load = {.c = c, .in = is_input ? ctl_stdin() : &file, .name = is_input ? CTL_STDIN_NAME : l->args[0]};
+    struct load load = {
+        .c = c, .leases.c = c, .in = is_input ? ctl_stdin() : &file, .name = is_input ? CTL_STDIN_NAME : l->args[0]};
     struct batch batch = {.c = c,
                           .ops_max = batch_ops_max(l),
                           .refused = ctl_text(c, "cannot load %s", load.name),
                           .left = count_existing,
-                          .ctx = &load};
+                          .ctx = &load,
+                          .leases = &load.leases};
     struct stat info;
 
     if (l->arg_count > 1)
         ctl_fail(CTL_BAD_ARGUMENTS, "load takes one FILE, or reads standard input");
+    leases_check_flags(c);
     if (line_has(l, "dry-run"))
         difference_check_format(c);
     if (!is_input)
@@ -330,7 +382,6 @@ void ctl_load(struct ctl *c)
         load.size = info.st_size;
         load.begin = lseek(load.in->fd, 0, SEEK_CUR);
         read_lines(&load);
-        load.leased = 0;
         lseek(load.in->fd, load.begin, SEEK_SET);
     }
     batch.to = ctl_client(c);
@@ -342,6 +393,7 @@ void ctl_load(struct ctl *c)
     batch_flush(&batch);
     print_summary(&load);
     batch_deinit(&batch);
+    leases_deinit(&load.leases);
     if (!is_input)
         close(file.fd);
 }

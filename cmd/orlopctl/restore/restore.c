@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "base/cli/progress.h"
+#include "base/min.h"
 #include "cmd/orlopctl/batch.h"
 #include "cmd/orlopctl/commands.h"
 #include "cmd/orlopctl/extra/difference.h"
@@ -23,9 +24,11 @@ struct restore {
     int64_t now;
     struct past then;
     struct guard guard;
-    uint64_t puts, deletes, leases, left;
-    uint64_t skipped; /* by --skip-leased */
-    bool lists_kept;  /* the keys that --only-missing leaves */
+    struct leases leases;
+    uint64_t puts, deletes, left;
+    uint64_t expired, dropped; /* as in leases_print_counts() */
+    uint64_t skipped;          /* by --skip-leased */
+    bool is_planning;          /* next_change() lists and counts the keys that it leaves */
 };
 
 static struct orlop_request *get_present(const struct restore *r)
@@ -44,23 +47,43 @@ static void open_states(struct restore *r, struct difference *d)
     difference_open(d, now, then);
 }
 
-/* The next key with another value, or with a lease that it did not have then and that would delete it. */
+static enum lease_fate fate_of(struct restore *r, const struct difference *d, const struct orlop_kv *then)
+{
+    struct old_lease lease;
+
+    if (then == NULL || then->lease == 0)
+        return LEASE_NONE;
+    lease = past_lease(&r->then, then);
+    leases_look_ahead(&r->leases, &d->after);
+    return leases_fate(&r->leases, &lease);
+}
+
+/* A key with the same value is written only if it can get its earlier lease back, or if it had none. */
+static bool is_unchanged(const struct orlop_kv *now, const struct orlop_kv *then, enum lease_fate fate)
+{
+    return now != NULL && then != NULL && bytes_eq(ctl_from(now->value), ctl_from(then->value)) &&
+           (now->lease == then->lease || (fate != LEASE_NONE && fate != LEASE_RUNS));
+}
+
 static bool next_change(struct restore *r, struct difference *d, const struct orlop_kv **now,
                         const struct orlop_kv **then)
 {
     while (difference_next(d, now, then)) {
-        if (*now != NULL && *then != NULL && bytes_eq(ctl_from((*now)->value), ctl_from((*then)->value)) &&
-            ((*now)->lease == 0 || (*now)->lease == (*then)->lease))
+        const enum lease_fate fate = fate_of(r, d, *then);
+
+        if (is_unchanged(*now, *then, fate))
             continue;
         if (*now != NULL && line_has(&r->c->line, "only-missing")) {
-            if (*then != NULL && r->lists_kept)
+            if (*then != NULL && r->is_planning)
                 fprintf(stderr, "exists with other content: %s\n", print_key(r->c, ctl_from((*now)->key)));
             continue;
         }
-        if (!line_has(&r->c->line, "skip-leased") ||
-            ((*now == NULL || (*now)->lease == 0) && (*then == NULL || (*then)->lease == 0)))
+        if (line_has(&r->c->line, "skip-leased") && (fate != LEASE_NONE || (*now != NULL && (*now)->lease != 0)))
+            r->skipped += r->is_planning;
+        else if (fate == LEASE_EXPIRED)
+            r->expired += r->is_planning;
+        else
             return true;
-        r->skipped++;
     }
     return false;
 }
@@ -74,7 +97,7 @@ static uint64_t show(struct restore *r)
     uint64_t count;
 
     open_states(r, &d);
-    r->lists_kept = true;
+    r->is_planning = true;
     while (next_change(r, &d, &now, &then)) {
         if (!asks || r->puts + r->deletes < SHOWN_MAX)
             difference_print(r->c, now, then);
@@ -84,10 +107,10 @@ static uint64_t show(struct restore *r)
             guard_add_delete(&r->guard, ctl_from(now->key), ctl_from(now->value));
         r->puts += then != NULL;
         r->deletes += then == NULL;
-        r->leases += then != NULL && then->lease != 0;
+        r->dropped += fate_of(r, &d, then) == LEASE_DROPPED;
     }
     difference_close(&d);
-    r->lists_kept = false;
+    r->is_planning = false;
     count = r->puts + r->deletes;
     if (asks && count > SHOWN_MAX)
         printf("and %" PRIu64 " more; --dry-run shows all\n", count - SHOWN_MAX);
@@ -116,6 +139,7 @@ static void add_changes(struct restore *r, bool deletes, struct batch *batch, st
         struct batch_change one = {.key = ctl_from(either->key),
                                    .value = then == NULL ? bytes_of(NULL, 0) : ctl_from(then->value),
                                    .deletes = then == NULL,
+                                   .lease = then == NULL ? (struct old_lease){0} : past_lease(&r->then, then),
                                    .guard = now == NULL ? 0 : now->mod_revision};
 
         if (one.deletes == deletes)
@@ -134,7 +158,9 @@ static void change(struct restore *r, uint64_t count)
                           .ops_max = batch_ops_max(&r->c->line),
                           .refused = "cannot restore",
                           .left = tell_left,
-                          .ctx = r};
+                          .ctx = r,
+                          .leases = &r->leases};
+    uint64_t expired;
 
     if (r->deletes > 0)
         add_changes(r, true, &batch, &progress);
@@ -144,6 +170,9 @@ static void change(struct restore *r, uint64_t count)
     progress_end(&progress);
     fprintf(stderr, "%" PRIu64 " of %" PRIu64 " keys are as they were at %s.\n", batch.done, count,
             past_text(&r->then));
+    expired = r->expired + sub_or_zero(count, batch.done + r->left); /* some may have expired since the plan */
+    if (expired > 0)
+        fprintf(stderr, "%" PRIu64 " keys were left out, because their leases have ended.\n", expired);
     batch_deinit(&batch);
 }
 
@@ -214,15 +243,11 @@ static void print_summary(const struct restore *r, uint64_t count)
 
     if (r->skipped > 0)
         fprintf(stderr, "%" PRIu64 " keys differ, but have or had a lease and are left out.\n", r->skipped);
-    if (count == 0 && r->skipped == 0)
+    if (count + r->skipped + r->expired == 0)
         fprintf(stderr, "Nothing %s from %s.%s\n", line_has(l, "only-missing") ? "is missing" : "differs",
                 past_text(&r->then),
                 is_one_key(l) ? " Only that key was compared; add --prefix for all keys that begin with it." : "");
-    if (r->leases > 0)
-        fprintf(stderr,
-                "%" PRIu64 " of the keys to restore had a lease. They return without one and will not expire, so a "
-                "lock among them blocks until you delete it. --skip-leased leaves such keys out.\n",
-                r->leases);
+    leases_print_counts(r->expired, r->dropped);
     if (r->then.snapshot != NULL && snapshot_is_short(r->then.snapshot))
         fprintf(stderr, "Writes after %s were not compared, so the cluster may lack them: see the warning above.\n",
                 past_text(&r->then));
@@ -230,10 +255,11 @@ static void print_summary(const struct restore *r, uint64_t count)
 
 void ctl_restore(struct ctl *c)
 {
-    struct restore r = {.c = c, .then.c = c};
+    struct restore r = {.c = c, .then.c = c, .leases.c = c};
     uint64_t count;
 
     past_check_flags(c);
+    leases_check_flags(c);
     if (line_has(&c->line, "whole-cluster")) {
         ctl_restore_whole_cluster(c);
         return;
@@ -251,7 +277,7 @@ void ctl_restore(struct ctl *c)
     guard_init(&r.guard, &r.then, BYTES_LIT(OBJECT_DEFAULT_PREFIX));
     r.now = ctl_revision_now(c);
     count = show(&r);
-    if (count == 0 && r.skipped == 0)
+    if (count + r.skipped + r.expired == 0)
         require_keys(&r);
     print_summary(&r, count);
     guard_check_writes(&r.guard);
@@ -261,6 +287,7 @@ void ctl_restore(struct ctl *c)
         change(&r, count);
     }
     past_close(&r.then);
+    leases_deinit(&r.leases);
     if (r.left > 0)
         ctl_end(c, CTL_ERROR);
 }

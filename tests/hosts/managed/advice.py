@@ -123,7 +123,7 @@ def a_serving_server_with_a_damaged_table_and_no_backup_keeps_its_keys():
     expect("Do not change the backup target" in step, "doctor offers a new backup, which stops the member")
     follow(a, damaged, "orlopctl dump", FILE=dump)
     scratch = Member().start()
-    scratch.ctl("load", "--skip-leased", dump)
+    scratch.ctl("load", dump)
     scratch.ctl("snapshot", "save", snapshot)
     a.ctl("restore", "--whole-cluster", snapshot, "--yes")
     expect_equal((a.value("/registry/k"), findings(a, "tables_damaged")), ("v", []), "the value, and the findings")

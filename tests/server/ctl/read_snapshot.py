@@ -16,10 +16,10 @@ OTHERS = [["dump"], ["dump", "a/"], ["du"], ["du", "a/", "--depth=2", "-w=json"]
 
 
 def without_ids(words: list[str], output: str) -> str:
-    """The header of a source has only the revision."""
+    """The header of a source has only the revision, and only a server knows when a lease expires."""
     if "-w=protobuf" in words:
         return output[output.index("a/1"):]
-    return re.sub(r'"(cluster_id|member_id)":\d+,|,"raft_term":\d+|"(ClusterID|MemberID|RaftTerm)" : \d+', "", output)
+    return re.sub(r'"(cluster_id|member_id)":\d+,|,"raft_term":\d+|,"lease_expires":\w+|"(ClusterID|MemberID|RaftTerm)" : \d+', "", output)
 
 
 def saved(member: Member) -> Path:

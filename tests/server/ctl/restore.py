@@ -27,8 +27,6 @@ def restore_and_load_can_leave_leased_keys_out():
         member.ctl("del", "a/plain")
         has(member.attempt(*words, "--skip-leased").stderr, "had a lease", "left out")
         expect_equal(member.contents(), {"a/new-lock": "v", "a/plain": "v"}, f"the keys after {words[0]}")
-    has(member.attempt("restore", "a/", "--prefix", f"--rev={then}", "--dry-run").stderr, "1 of the keys to restore had a lease")
-    has(member.attempt("load", dump).stderr, "1 keys of the input had a lease", "--skip-leased")
 
 
 @test

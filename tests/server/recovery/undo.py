@@ -89,8 +89,10 @@ def a_namespace_returns_in_order_and_nothing_is_overwritten() -> None:
     site.store("/k/pods/shop/web-1", web)
     site.store("/k/replicasets/shop/again-1", old)
     site.member.put(secret, b"k8s:enc:\xff\x00")
-    site.member.ctl("put", "/k/example.com/locks/shop/x", "x", f"--lease={site.member.ctl('lease', 'grant', 900).split()[1]}")
+    lease = site.member.ctl("lease", "grant", 900).split()[1]
+    site.member.ctl("put", "/k/example.com/locks/shop/x", "x", f"--lease={lease}")
     began = site.store(SHOP, deletionTimestamp="now")
+    site.member.ctl("lease", "revoke", lease)
     site.delete(*(key for key in site.member.ctl("get", "/k/", "--prefix", "--keys-only").split() if "/shop" in key and key != SHOP))
     site.forget()
     has(site.restore("--namespace=shop", "--yes", status=1), "still being deleted", "--overwrite")
@@ -507,8 +509,7 @@ def a_range_is_restored_from_the_backup() -> None:
     expect_equal(stranger.contents(), {"a/2": "mine"}, "the keys after a preview")
     stranger.ctl("load", "--only-missing", stdin=dump)
     expect_equal(stranger.contents(), {"a/1": "old", "a/2": "mine", "a/3": "old"}, "the loaded keys")
-    has(stranger.attempt("load", "--only-missing", stdin='{"key": "a/1", "value": ""}\n{"key": "c", "value": "", "lease": "1"}').stderr,
-        "1 keys exist", "1 keys of the input had a lease")
+    has(stranger.attempt("load", "--only-missing", stdin='{"key": "a/1", "value": ""}').stderr, "1 keys exist")
 
 
 @test

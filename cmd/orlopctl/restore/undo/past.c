@@ -411,6 +411,17 @@ void past_open(struct past *p, struct pieces *out)
     }
 }
 
+struct old_lease past_lease(const struct past *p, const struct orlop_kv *kv)
+{
+    struct old_lease lease = {.id = kv->lease};
+
+    if (p->snapshot != NULL)
+        lease.granted_s = snapshot_lease_ttl(p->snapshot);
+    else if (p->dump.file != NULL)
+        lease.granted_s = past_lines_int(&p->dump, "lease_ttl");
+    return lease;
+}
+
 void past_close(struct past *p)
 {
     snapshot_close(p->snapshot);

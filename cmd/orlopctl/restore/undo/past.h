@@ -8,6 +8,7 @@
 #include <stdio.h>
 
 #include "base/json/read.h"
+#include "cmd/orlopctl/leases.h"
 #include "cmd/orlopctl/pieces.h"
 #include "cmd/orlopctl/snapshot.h"
 
@@ -53,8 +54,9 @@ struct point past_find_on_host(const struct past *p); /* after that: see cmd/orl
 void past_read(struct past *p);
 /* After that: starts to go through the range. May be repeated, one at a time. */
 void past_open(struct past *p, struct pieces *out);
-bool past_is_forerunner(const struct past *p, const struct orlop_kv *kv); /* the last one of those pieces */
-const char *past_text(const struct past *p);                              /* "revision 5" */
+bool past_is_forerunner(const struct past *p, const struct orlop_kv *kv);     /* the last one of those pieces */
+struct old_lease past_lease(const struct past *p, const struct orlop_kv *kv); /* likewise */
+const char *past_text(const struct past *p);                                  /* "revision 5" */
 void past_close(struct past *p);
 
 #endif

@@ -39,17 +39,26 @@ static struct plan_object *find_owner(const struct plan *p, const struct plan_ob
     return found == NULL || !(*found)->meta.readable ? NULL : *found;
 }
 
-static struct plan_object object_of(const struct plan *p, const struct orlop_kv *kv, enum scope_need need)
+/* Events are many, and never return, so the server is not asked about their leases. */
+static bool has_expired(struct plan *p, const struct plan_object *o)
+{
+    return o->lease.id != 0 && (!o->covered || object_is(&o->name, "events") || line_has(&p->c->line, "skip-leased") ||
+                                leases_fate(&p->leases, &o->lease) == LEASE_EXPIRED);
+}
+
+static struct plan_object object_of(struct plan *p, const struct orlop_kv *kv, struct old_lease lease,
+                                    enum scope_need need)
 {
     struct arena *arena = &p->c->arena;
     struct plan_object o = {
-        .key = arena_copy(arena, ctl_from(kv->key)), .create_revision = kv->create_revision, .leased = kv->lease != 0};
+        .key = arena_copy(arena, ctl_from(kv->key)), .create_revision = kv->create_revision, .lease = lease};
 
     o.name = object_name_of(p->subject->prefix, o.key);
     o.covered = subject_covers(p->subject, o.key, &o.name);
-    if (!o.leased)
+    o.expired = has_expired(p, &o);
+    if (!o.expired)
         o.meta = object_meta_of(arena, ctl_from(kv->value));
-    if (!o.leased && need == SCOPE_VALUE)
+    if (!o.expired && need == SCOPE_VALUE)
         o.value = arena_copy(arena, ctl_from(kv->value));
     o.plain = object_plain(arena, o.value);
     return o;
@@ -69,7 +78,7 @@ static void read_objects(struct plan *p, struct past *past)
         const enum scope_need need = scope_need_of(&scope, i, kv);
 
         if (need != SCOPE_NOTHING) {
-            struct plan_object o = object_of(p, kv, need);
+            struct plan_object o = object_of(p, kv, past_lease(past, kv), need);
 
             o.is_forerunner = past_is_forerunner(past, kv);
             buf_append(&all, &o, sizeof o);
@@ -242,7 +251,7 @@ static void decide(struct plan *p, struct plan_object *o)
     if (!o->covered || o->fate != FATE_UNDECIDED)
         return;
     o->fate = FATE_LEFT_OUT;
-    if (o->leased || o->meta.deleting || is_made_again(o) || has_outlived_owner(p, o))
+    if (o->expired || o->meta.deleting || is_made_again(o) || has_outlived_owner(p, o))
         return;
     look_up(p, o);
     if (o->now.created_again && !o->now.same)
@@ -269,7 +278,7 @@ static void note_opaque_dependents(struct plan *p)
         if (o->fate == FATE_WRITE && o->name.space.len > 0 && bytes_eq(o->name.resource, p->subject->resource))
             buf_printf(&spaces, "/%.*s/", TEXT(o->name.space));
     for (struct plan_object *o = p->objects; o < p->objects + p->count && spaces.len > 0; o++) {
-        if (o->covered || o->meta.readable || o->leased || o->name.space.len == 0 || is_made_again(o) ||
+        if (o->covered || o->meta.readable || o->expired || o->name.space.len == 0 || is_made_again(o) ||
             !has_text(buf_bytes(&spaces), ctl_text(p->c, "/%.*s/", TEXT(o->name.space))) || plan_key_exists(p, o->key))
             continue;
         o->fate = FATE_BLOCKED;
@@ -364,6 +373,7 @@ void plan_make(struct plan *p, struct past *past)
 {
     struct progress progress = {.what = "comparing"};
 
+    p->leases.c = p->c;
     read_objects(p, past);
     index_uids(p);
     cover_dependents(p);
@@ -385,5 +395,6 @@ void plan_deinit(struct plan *p)
     mem_free(p->objects);
     mem_free(p->live);
     buf_deinit(&p->addresses);
+    leases_deinit(&p->leases);
     *p = (struct plan){.c = p->c, .subject = p->subject};
 }

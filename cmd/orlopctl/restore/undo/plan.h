@@ -27,9 +27,10 @@ struct plan_object {
     struct object_name name;
     struct object_meta meta;
     int64_t create_revision;
-    bool leased, covered;
-    bool is_forerunner; /* forerunners.h */
-    bool lost;          /* its write was skipped, or it is a claim that returns without its volume */
+    struct old_lease lease;
+    bool expired, covered; /* expired: its lease keeps it from returning */
+    bool is_forerunner;    /* forerunners.h */
+    bool lost;             /* its write was skipped, or it is a claim that returns without its volume */
     enum fate fate;
     const char *note; /* why it is blocked or never overwritten, or what does not return with it; NULL: nothing */
     struct {
@@ -57,6 +58,7 @@ struct plan {
     struct plan_object **by_uid;
     struct plan_object **writes; /* in their order */
     size_t write_count;
+    struct leases leases;
     struct buf addresses; /* for losses.c */
     bool knows_addresses;
     struct live_object *live; /* for claims.c: the cluster's objects, by UID */

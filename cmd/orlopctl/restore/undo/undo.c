@@ -199,7 +199,7 @@ static void warn_if_nearly_empty(const struct plan *p)
 static void print_plan(const struct plan *p)
 {
     print_resources(p);
-    puts("Objects are left out if controllers create them again, or if they had a lease or were being deleted.");
+    puts("Objects are left out if controllers create them again, or if they have expired or were being deleted.");
     print_list(p, LIST_CREATED, "To be created");
     print_list(p, LIST_FORERUNNERS, "These were deleted in the minute before, and return as they were last");
     print_list(p, LIST_REPLACED, "To be overwritten");
@@ -228,7 +228,7 @@ static void tell_left(void *ctx, struct bytes key)
 }
 
 /* Writes the first `count` objects at once, if the subject's key has this create revision. */
-static bool write_first(const struct plan *p, size_t count, int64_t create_revision)
+static bool write_first(struct plan *p, size_t count, int64_t create_revision)
 {
     struct orlop_client *client = ctl_client(p->c);
     struct orlop_request *txn = orlop_txn(client);
@@ -240,7 +240,9 @@ static bool write_first(const struct plan *p, size_t count, int64_t create_revis
         orlop_txn_if(txn, ctl_bytes(o->key), (struct orlop_bytes){0},
                      i == 0 ? ORLOP_CREATE_REVISION_OF : ORLOP_MOD_REVISION_OF, ORLOP_EQUAL,
                      i == 0 ? create_revision : o->now.mod_revision);
-        orlop_txn_then(txn, orlop_put(client, ctl_bytes(o->key), ctl_bytes(o->value)));
+        leases_prepare(&p->leases, &o->lease, 1);
+        orlop_txn_then(txn, orlop_with(orlop_put(client, ctl_bytes(o->key), ctl_bytes(o->value)), ORLOP_LEASE,
+                                       leases_id_for(&p->leases, &o->lease)));
     }
     response = ctl_call(p->c, txn, &etcdserverpb__txn_response__descriptor);
     return response->succeeded;
@@ -248,7 +250,7 @@ static bool write_first(const struct plan *p, size_t count, int64_t create_revis
 
 /* Nothing may be written without the subject. A controller that is deleting it updates it all the time, and may have
  * removed it by now, so any version of it is replaced. Returns how many of the plan's first writes it has made. */
-static size_t write_subject(const struct plan *p)
+static size_t write_subject(struct plan *p)
 {
     if (p->write_count == 0 || !bytes_eq(p->writes[0]->key, p->subject->key))
         return 0;
@@ -306,6 +308,7 @@ static size_t write_family(const struct plan *p, size_t first, struct batch *bat
 
         batch_add(batch, &(struct batch_change){.key = o->key,
                                                 .value = o->value,
+                                                .lease = o->lease,
                                                 .guard = o->now.created_again ? 0 : o->now.mod_revision});
     }
     if (replaces)
@@ -322,7 +325,8 @@ static uint64_t write_objects(struct plan *p)
                           .ops_max = batch_ops_max(&p->c->line),
                           .refused = "cannot restore; repeat the command to continue",
                           .left = tell_left,
-                          .ctx = p};
+                          .ctx = p,
+                          .leases = &p->leases};
     size_t first;
 
     plan_retain_volumes(p);
@@ -336,6 +340,7 @@ static uint64_t write_objects(struct plan *p)
         }
     }
     progress_end(&progress);
+    leases_print_counts(batch.expired, batch.dropped);
     batch_deinit(&batch);
     return first + batch.done;
 }
@@ -350,7 +355,7 @@ static void check_objects(const struct plan *p)
         const struct plan_object *o = &p->objects[i];
 
         progress_show(&progress, NULL, (double)i / (double)p->count);
-        if (o->fate < FATE_WRITE || o->fate > FATE_DIFFERS || plan_key_exists(p, o->key))
+        if (o->fate < FATE_WRITE || o->fate > FATE_DIFFERS || o->lease.id != 0 || plan_key_exists(p, o->key))
             continue;
         progress_end(&progress);
         fprintf(stderr, "deleted again: %s\n", print_key(p->c, o->key));
