@@ -22,8 +22,8 @@ static void print_range(const struct utl *u, const struct backup_catalog *c, con
     snprintf(fields[0].exact, sizeof fields[0].exact, "%" PRIx64, r->cluster);
     snprintf(fields[6].exact, sizeof fields[6].exact, "%" PRIx64, r->writer);
     backup_origin_text(backup_descent_origin(c, r->cluster, r->writer), fields[7].exact);
-    backup_time_text(backup_range_first_second(r), fields[1].exact);
-    backup_time_text(r->unix_ms, fields[3].exact);
+    backup_range_time_text(r->from_unix_ms, fields[1].exact);
+    backup_range_time_text(r->unix_ms, fields[3].exact);
     utl_number(&fields[2], (int64_t)r->from_revision);
     utl_number(&fields[4], (int64_t)r->revision);
     utl_number(&fields[5], (int64_t)r->copies);

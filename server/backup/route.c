@@ -3,6 +3,7 @@
 #include <inttypes.h>
 #include <stdarg.h>
 #include <stdio.h>
+#include <string.h>
 
 #include "base/mem.h"
 
@@ -231,11 +232,10 @@ static void tell(struct report *r, const char *format, ...)
         r->len = r->len + (size_t)len < r->size ? r->len + (size_t)len : r->size - 1;
 }
 
-uint64_t backup_range_first_second(const struct backup_range *r)
+void backup_range_time_text(uint64_t unix_ms, char out[32])
 {
-    const uint64_t rounded_up = (r->from_unix_ms + 999) / 1000 * 1000;
-
-    return rounded_up <= r->unix_ms ? rounded_up : r->from_unix_ms;
+    backup_time_text(unix_ms, out);
+    snprintf(out + strlen(out) - strlen("Z"), sizeof ".000Z", ".%03uZ", (unsigned)(unix_ms % 1000));
 }
 
 /* The newest of them, oldest first. */
@@ -248,8 +248,8 @@ static void tell_ranges(struct report *r, const struct backup_ranges *all)
         const struct backup_range *g = &all->ranges[i];
         const size_t before = r->len;
 
-        backup_time_text(backup_range_first_second(g), from);
-        backup_time_text(g->unix_ms, to);
+        backup_range_time_text(g->from_unix_ms, from);
+        backup_range_time_text(g->unix_ms, to);
         tell(r, "%s revision %" PRIu64 " to %" PRIu64 " (%s to %s)", i == first ? "" : ",", g->from_revision,
              g->revision, from, to);
         if (all->ranges[0].writer != all->ranges[all->count - 1].writer)
@@ -307,7 +307,7 @@ static err_t tell_missing(struct report *r, const struct backup_catalog *c, cons
         early = g->revision != 0 ? (uint64_t)g->revision < only->from_revision : g->unix_ms < only->from_unix_ms;
         if (!early && backup_range_ends_at_gap(c, only, r->text, r->size))
             return ERR_NOT_FOUND;
-        backup_time_text(early ? backup_range_first_second(only) : only->unix_ms, when);
+        backup_range_time_text(early ? only->from_unix_ms : only->unix_ms, when);
         tell(r, "the backup %s at revision %" PRIu64 ", %s%s", early ? "begins" : "ends",
              early ? only->from_revision : only->revision, when,
              early ? "" : ": request that revision, or --time now for the newest state");

@@ -63,8 +63,8 @@ struct backup_range {
     size_t copies;
     uint64_t last; /* its last entry */
 };
-/* Its beginning as it is shown, in Unix milliseconds: the first whole second that can be restored, if there is one. */
-uint64_t backup_range_first_second(const struct backup_range *r);
+/* An end of a range, with milliseconds, because the start of its second is another point. */
+void backup_range_time_text(uint64_t unix_ms, char out[32]);
 struct backup_ranges { /* each history by itself, oldest first */
     struct backup_range *ranges;
     size_t count;

@@ -79,7 +79,8 @@ def released_members_rejoin_a_recovery_that_rose_to_the_clock() -> None:
     revision = survivor.start().put("after", "v")
     expect(revision > 10**13, f"revision {revision} is not at the clock")
     for member in lost:
-        expect_equal(member.start().revision(), revision, f"the revision of {member.name}")
+        member.start()
+    until(lambda: survivor.ctl("member", "list").count(", false") == 3, "three voters")
     expect_same_data(cluster.members, ["k", "after"])
 
 

@@ -743,7 +743,6 @@ Test(backup, what_was_before_a_new_beginning_can_be_restored)
         struct backup_goal goals[] = {
             {.cluster = CLUSTER, .unix_ms = r->from_unix_ms},
             {.cluster = CLUSTER, .unix_ms = r->unix_ms},
-            {.cluster = CLUSTER, .unix_ms = backup_range_first_second(r)},
             {.cluster = CLUSTER, .unix_ms = second},
             {.cluster = CLUSTER, .revision = (int64_t)r->revision, .unix_ms = r->unix_ms},
             {.cluster = CLUSTER, .revision = (int64_t)r->from_revision, .unix_ms = r->unix_ms},
