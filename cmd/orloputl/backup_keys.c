@@ -76,6 +76,8 @@ static void print_keys(const struct utl *u, const struct backup_keys *keys, cons
         const uint64_t id = c->objects[i].key_id;
         size_t first = 0;
 
+        if (i > 0 && c->objects[i - 1].key_id == id)
+            continue;
         while (c->objects[first].key_id != id)
             first++;
         if (first == i && backup_keys_find(keys, id) == NULL)

@@ -1,5 +1,6 @@
 #include "server/backup/catalog.h"
 
+#include <assert.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -184,6 +185,84 @@ static int by_hash(const void *left, const void *right)
     return c != 0 ? c : memcmp(a->sha256, b->sha256, sizeof a->sha256);
 }
 
+/* The first object that does not sort before `key`. */
+static struct backup_object *lower_bound(const struct backup_catalog *c, const struct backup_object *key)
+{
+    size_t low = 0, high = c->count;
+
+    while (low < high) {
+        const size_t middle = low + (high - low) / 2;
+
+        if (by_place(&c->objects[middle], key) < 0)
+            low = middle + 1;
+        else
+            high = middle;
+    }
+    return low == 0 ? c->objects : &c->objects[low]; /* an empty catalog has no array */
+}
+
+/* No kind of object sorts behind `after`. */
+static struct backup_object *end_of_writer(const struct backup_catalog *c, uint64_t cluster, uint64_t writer)
+{
+    return lower_bound(c, &(struct backup_object){.cluster = cluster, .writer = writer, .kind = BACKUP_AFTER + 1});
+}
+
+struct backup_span backup_catalog_cluster(const struct backup_catalog *c, uint64_t cluster)
+{
+    return (struct backup_span){lower_bound(c, &(struct backup_object){.cluster = cluster}),
+                                end_of_writer(c, cluster, UINT64_MAX)};
+}
+
+struct backup_span backup_catalog_writer(const struct backup_catalog *c, uint64_t cluster, uint64_t writer)
+{
+    return (struct backup_span){lower_bound(c, &(struct backup_object){.cluster = cluster, .writer = writer}),
+                                end_of_writer(c, cluster, writer)};
+}
+
+struct backup_span backup_catalog_logs(const struct backup_catalog *c, uint64_t cluster, uint64_t writer, uint64_t last)
+{
+    return (struct backup_span){
+        lower_bound(c, &(struct backup_object){.cluster = cluster, .writer = writer, .kind = BACKUP_LOG, .last = last}),
+        lower_bound(c, &(struct backup_object){.cluster = cluster, .writer = writer, .kind = BACKUP_COPY})};
+}
+
+const struct backup_object *backup_catalog_link(const struct backup_catalog *c, uint64_t cluster, uint64_t writer)
+{
+    const struct backup_object *o =
+        lower_bound(c, &(struct backup_object){.cluster = cluster, .writer = writer, .kind = BACKUP_AFTER});
+
+    return c->count > 0 && o < c->objects + c->count && o->cluster == cluster && o->writer == writer ? o : NULL;
+}
+
+const struct backup_object *backup_catalog_find(const struct backup_catalog *c, const struct backup_object *o)
+{
+    return c->count == 0 ? NULL : bsearch(o, c->objects, c->count, sizeof *o, by_place);
+}
+
+/* Whether the object links its parent to a descendant with a log or a copy. `after` sorts behind all else of its
+ * writer. */
+static bool continues(const struct backup_catalog *c, const struct backup_object *o)
+{
+    return o->kind == BACKUP_AFTER &&
+           ((o > c->objects && o[-1].writer == o->writer) || (o->writer > o->parent && o->is_continued));
+}
+
+/* From the end, because a descendant has a higher ID. */
+static void mark_continued(struct backup_catalog *c)
+{
+    for (size_t i = 0; i < c->count; i++)
+        c->objects[i].is_continued = false;
+    for (size_t i = c->count; i-- > 0;) {
+        struct backup_span parent;
+
+        if (!continues(c, &c->objects[i]))
+            continue;
+        parent = backup_catalog_writer(c, c->objects[i].cluster, c->objects[i].parent);
+        for (struct backup_object *o = parent.first; o < parent.end && !o->is_continued; o++)
+            o->is_continued = true;
+    }
+}
+
 /* A log without entries has only marks, of its entry `last`. Those may also precede or follow the other log. */
 static bool covers(const struct backup_object *o, const struct backup_object *part)
 {
@@ -243,6 +322,7 @@ static struct backup_catalog arrange(struct backup_target *t, struct backup_cata
     if (c.file_count > 0)
         qsort(c.files, c.file_count, sizeof *c.files, by_hash);
     set_merged_apart(&c);
+    mark_continued(&c);
     backup_forks_mark(t, &c);
     backup_notes_apply(&c);
     return c;
@@ -309,6 +389,18 @@ void backup_catalog_drop(struct backup_catalog *c, const struct backup_object *o
     const size_t at = (size_t)(o - c->objects);
 
     memmove(&c->objects[at], o + 1, (--c->count - at) * sizeof *o);
+    mark_continued(c);
+}
+
+void backup_catalog_drop_all(struct backup_catalog *c, const bool *dropped)
+{
+    size_t kept = 0;
+
+    for (size_t i = 0; i < c->count; i++)
+        if (!dropped[i])
+            c->objects[kept++] = c->objects[i];
+    c->count = kept;
+    mark_continued(c);
 }
 
 bool backup_catalog_has_copy(const struct backup_catalog *c)
@@ -343,45 +435,17 @@ uint64_t backup_catalog_highest_revision(const struct backup_catalog *c)
 
 /* --- histories --------------------------------------------------------------------------------------------- */
 
-static const struct backup_object *parent_of(const struct backup_catalog *c, uint64_t cluster, uint64_t writer)
-{
-    for (size_t i = 0; i < c->count; i++)
-        if (c->objects[i].kind == BACKUP_AFTER && c->objects[i].cluster == cluster && c->objects[i].writer == writer)
-            return &c->objects[i];
-    return NULL;
-}
-
 /* When a writer began. Its ID says so, unless its clock or its parent's was ahead then: the earliest time of its objects
  * bounds that. */
 static uint64_t start_ms_of(const struct backup_catalog *c, uint64_t cluster, uint64_t writer)
 {
+    const struct backup_span own = backup_catalog_writer(c, cluster, writer);
     uint64_t start_ms = history_id_start_ms(writer);
 
-    for (size_t i = 0; i < c->count; i++) {
-        const struct backup_object *o = &c->objects[i];
-
-        if (o->cluster == cluster && o->writer == writer && o->kind != BACKUP_AFTER && o->unix_ms < start_ms)
+    BACKUP_SPAN_EACH(o, own)
+        if (o->kind != BACKUP_AFTER && o->unix_ms < start_ms)
             start_ms = o->unix_ms;
-    }
     return start_ms;
-}
-
-static bool is_continued(const struct backup_catalog *c, uint64_t cluster, uint64_t writer);
-
-/* Whether the object links this writer to a descendant with a log or a copy. `after` sorts behind all else of its
- * writer. */
-static bool continues(const struct backup_catalog *c, const struct backup_object *o, uint64_t cluster, uint64_t writer)
-{
-    return o->kind == BACKUP_AFTER && o->cluster == cluster && o->parent == writer &&
-           (o[-1].writer == o->writer || (o->writer > writer && is_continued(c, cluster, o->writer)));
-}
-
-static bool is_continued(const struct backup_catalog *c, uint64_t cluster, uint64_t writer)
-{
-    for (size_t i = 1; i < c->count; i++)
-        if (continues(c, &c->objects[i], cluster, writer))
-            return true;
-    return false;
 }
 
 /* Whether a branch that is no part of this history continued the writer before that time. */
@@ -391,8 +455,8 @@ static bool went_elsewhere(const struct backup_history *h, const struct backup_c
     for (size_t i = 1; i < c->count; i++) {
         const struct backup_object *o = &c->objects[i];
 
-        if (continues(c, o, cluster, writer) && o->contained_in != h->writers[0].writer &&
-            start_ms_of(c, cluster, o->writer) < before_ms)
+        if (o->cluster == cluster && o->parent == writer && continues(c, o) &&
+            o->contained_in != h->writers[0].writer && start_ms_of(c, cluster, o->writer) < before_ms)
             return true;
     }
     return false;
@@ -400,30 +464,31 @@ static bool went_elsewhere(const struct backup_history *h, const struct backup_c
 
 bool backup_history_ends(const struct backup_catalog *c, const struct backup_object *o)
 {
-    return o->kind != BACKUP_AFTER && (o->is_forked || !is_continued(c, o->cluster, o->writer));
+    assert(c->objects <= o && o < c->objects + c->count);
+    return o->kind != BACKUP_AFTER && (o->is_forked || !o->is_continued);
 }
 
 uint64_t backup_history_main(const struct backup_catalog *c, uint64_t cluster, uint64_t writer)
 {
-    for (size_t i = 0; i < c->count; i++)
-        if (c->objects[i].cluster == cluster && c->objects[i].writer == writer)
-            return c->objects[i].contained_in ?: writer;
-    return writer;
+    const struct backup_span own = backup_catalog_writer(c, cluster, writer);
+
+    return own.first != own.end && own.first->contained_in != 0 ? own.first->contained_in : writer;
 }
 
 void backup_history_find(const struct backup_catalog *c, uint64_t cluster, uint64_t writer, struct backup_history *out)
 {
     const struct backup_object *after;
     struct backup_reach next = {writer, UINT64_MAX};
+    struct buf writers = {0};
 
-    *out = (struct backup_history){.writers = mem_alloc((c->count + 1) * sizeof *out->writers)};
     do {
-        out->writers[out->count++] = next;
-        after = parent_of(c, cluster, next.writer);
+        buf_append(&writers, &next, sizeof next);
+        after = backup_catalog_link(c, cluster, next.writer);
         if (after != NULL)
             next = (struct backup_reach){after->parent, after->last < next.last ? after->last : next.last};
         /* A parent has a lower ID. Anything else is corruption, and could make a cycle. */
     } while (after != NULL && after->parent < after->writer);
+    *out = (struct backup_history){(void *)writers.data, writers.len / sizeof next};
 }
 
 void backup_history_deinit(struct backup_history *h)
@@ -434,12 +499,11 @@ void backup_history_deinit(struct backup_history *h)
 
 static bool has_log_since(const struct backup_catalog *c, uint64_t cluster, uint64_t writer, uint64_t unix_ms)
 {
-    for (size_t i = 0; i < c->count; i++) {
-        const struct backup_object *o = &c->objects[i];
+    const struct backup_span logs = backup_catalog_logs(c, cluster, writer, 0);
 
-        if (o->kind == BACKUP_LOG && o->cluster == cluster && o->writer == writer && o->unix_ms >= unix_ms)
+    BACKUP_SPAN_EACH(o, logs)
+        if (o->unix_ms >= unix_ms)
             return true;
-    }
     return false;
 }
 
@@ -457,12 +521,17 @@ bool backup_history_skips(const struct backup_history *h, const struct backup_ca
     return false;
 }
 
+static int by_falling_writer(const void *wanted, const void *reach)
+{
+    return order(((const struct backup_reach *)reach)->writer, *(const uint64_t *)wanted);
+}
+
 uint64_t backup_history_reach(const struct backup_history *h, const struct backup_object *o)
 {
-    for (size_t i = 0; i < h->count; i++)
-        if (h->writers[i].writer == o->writer)
-            return h->writers[i].last;
-    return 0;
+    const struct backup_reach *found =
+        h->count == 0 ? NULL : bsearch(&o->writer, h->writers, h->count, sizeof *found, by_falling_writer);
+
+    return found == NULL ? 0 : found->last;
 }
 
 struct backup_object *backup_history_copy(const struct backup_history *h, const struct backup_catalog *c,

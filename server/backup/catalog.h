@@ -27,7 +27,10 @@
  * The anchor of a segment is its newest entry with a request. A writer whose WAL has the anchor of an earlier writer
  * continues that log, and records it with `after`. So does a writer that knows the earlier one as its own cluster's
  * but whose WAL no longer reaches back; it leaves a gap, and begins with a base backup. A history is a chain of
- * writers that `after` connects. */
+ * writers that `after` connects.
+ *
+ * Every start and every change of leader adds a writer, so there may be 100,000. Code that runs for each writer, note or
+ * base backup must search the sorted objects, and never scan them. */
 #ifndef ORLOP_SERVER_BACKUP_CATALOG_H
 #define ORLOP_SERVER_BACKUP_CATALOG_H
 
@@ -62,6 +65,7 @@ struct backup_object {
                         BACKUP_DISPUTED, /* the members' data differed, and this may be the wrong data */
                         BACKUP_DIVERGED, /* a CORRUPT alarm named its source: no restore starts from it */
     } trust;
+    bool is_continued;      /* its writer has a descendant with a log or a copy */
     bool is_forked;         /* its writer went on beside one that continues it (fork.h) */
     uint64_t contained_in;  /* the history that has all entries of its branch (fork.h); 0: none */
     uint64_t member, token; /* notes only */
@@ -114,10 +118,28 @@ MUST_CHECK err_t backup_catalog_read_writer(struct backup_target *t, uint64_t cl
 MUST_CHECK err_t backup_catalog_read_clusters(struct backup_target *t, const uint64_t *clusters, size_t count,
                                               struct backup_catalog *out);
 void backup_catalog_add_note(struct backup_catalog *c, const struct backup_object *note);
+
+/* Adjacent `objects` of a catalog. */
+struct backup_span {
+    struct backup_object *first, *end;
+};
+#define BACKUP_SPAN_EACH(o, span) for (struct backup_object *o = (span).first; o < (span).end; o++)
+/* These take logarithmic time. */
+struct backup_span backup_catalog_cluster(const struct backup_catalog *c, uint64_t cluster);
+struct backup_span backup_catalog_writer(const struct backup_catalog *c, uint64_t cluster, uint64_t writer);
+/* A writer's logs that end at this entry or later. */
+struct backup_span backup_catalog_logs(const struct backup_catalog *c, uint64_t cluster, uint64_t writer,
+                                       uint64_t last);
+/* A writer's `after` object; NULL: it has none. */
+const struct backup_object *backup_catalog_link(const struct backup_catalog *c, uint64_t cluster, uint64_t writer);
+/* The same log or copy in this catalog; NULL: it is not listed. */
+const struct backup_object *backup_catalog_find(const struct backup_catalog *c, const struct backup_object *o);
+
 /* Whether one of its `objects` is the last log of its writer. */
 bool backup_catalog_is_tip(const struct backup_catalog *c, const struct backup_object *o);
 void backup_catalog_deinit(struct backup_catalog *c);
 void backup_catalog_drop(struct backup_catalog *c, const struct backup_object *o); /* one of its `objects` */
+void backup_catalog_drop_all(struct backup_catalog *c, const bool *dropped);       /* has a flag for each of them */
 bool backup_catalog_has_copy(const struct backup_catalog *c);
 /* NULL: it is missing, or has another size. */
 const struct backup_file *backup_catalog_file(const struct backup_catalog *c, uint64_t cluster,
@@ -125,14 +147,14 @@ const struct backup_file *backup_catalog_file(const struct backup_catalog *c, ui
 /* Of all clusters, because a restored cluster usually has another ID. */
 uint64_t backup_catalog_highest_revision(const struct backup_catalog *c);
 
-/* A history: `writers` from the newest to the oldest, each valid up to its `last`. */
+/* A history: `writers` from the newest to the oldest, and so by falling ID, each valid up to its `last`. */
 struct backup_history {
     struct backup_reach {
         uint64_t writer, last;
     } * writers;
     size_t count;
 };
-/* Whether this log or copy belongs to a writer that no other continues, or that is forked. */
+/* Whether one of its `objects` is a log or copy of a writer that no other continues, or that is forked. */
 bool backup_history_ends(const struct backup_catalog *c, const struct backup_object *o);
 /* The history that contains this writer's branch, or else that writer. */
 uint64_t backup_history_main(const struct backup_catalog *c, uint64_t cluster, uint64_t writer);

@@ -1,6 +1,7 @@
 #include "server/backup/copy.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 
 #include "base/mem.h"
 #include "base/min.h"
@@ -329,7 +330,7 @@ static err_t remove_objects(struct backup_retention *r, struct backup_catalog *c
     uint64_t last = base == NULL ? 0 : base->last;
     struct other_histories others;
     const uint64_t verified = r->keep_verified ? backup_notes_verified(c, h) : UINT64_MAX;
-    size_t kept = 0;
+    bool *dropped = mem_alloc((c->count + 1) * sizeof *dropped);
     err_t err = OK;
 
     for (size_t i = 0; err == OK && i < c->merged_count; i++)
@@ -343,12 +344,12 @@ static err_t remove_objects(struct backup_retention *r, struct backup_catalog *c
         bool old = reach != 0 && min_u64(o->last, reach) < last && !is_shared(&others, o) &&
                    (o->last > reach || !holds_verified(o, verified));
 
-        if (old || (o->kind == BACKUP_LOG && o->writer == r->writer && is_replaced(c, i)))
-            err = err == OK ? remove_object(r, o) : err;
-        else
-            c->objects[kept++] = *o;
+        dropped[i] = old || (o->kind == BACKUP_LOG && o->writer == r->writer && is_replaced(c, i));
+        if (dropped[i] && err == OK)
+            err = remove_object(r, o);
     }
-    c->count = kept;
+    backup_catalog_drop_all(c, dropped);
+    mem_free(dropped);
     other_histories_deinit(&others);
     return err;
 }
@@ -367,11 +368,9 @@ static err_t remove_notes(struct backup_retention *r, const struct backup_catalo
 
     for (size_t i = 0; err == OK && i < c->note_count; i++) {
         const struct backup_object *n = &c->notes[i];
-        bool needed = is_lasting(n) || backup_history_reach(h, n) == 0;
+        const struct backup_span own = backup_catalog_writer(c, n->cluster, n->writer);
 
-        for (size_t k = 0; k < c->count && !needed; k++)
-            needed = c->objects[k].writer == n->writer;
-        if (!needed)
+        if (own.first == own.end && !is_lasting(n) && backup_history_reach(h, n) != 0)
             err = remove_object(r, n);
     }
     return err;
@@ -381,6 +380,7 @@ static err_t remove_notes(struct backup_retention *r, const struct backup_catalo
 static err_t remove_branch(struct backup_retention *r, struct backup_catalog *c, const struct backup_history *branch)
 {
     const struct backup_object *tip = NULL;
+    bool *dropped = mem_zalloc((c->count + 1) * sizeof *dropped);
     struct other_histories others;
     err_t err = OK;
 
@@ -390,6 +390,8 @@ static err_t remove_branch(struct backup_retention *r, struct backup_catalog *c,
 
         if (backup_history_reach(branch, o) == 0 || has_writer(&others, o))
             continue;
+        if (i >= c->merged_count)
+            dropped[i - c->merged_count] = true;
         if (i >= c->merged_count && o->writer == branch->writers[0].writer && backup_catalog_is_tip(c, o))
             tip = o;
         else
@@ -397,9 +399,9 @@ static err_t remove_branch(struct backup_retention *r, struct backup_catalog *c,
     }
     if (err == OK && tip != NULL)
         err = remove_object(r, tip);
-    for (size_t i = c->count; err == OK && i-- > 0;)
-        if (backup_history_reach(branch, &c->objects[i]) != 0 && !has_writer(&others, &c->objects[i]))
-            backup_catalog_drop(c, &c->objects[i]);
+    if (err == OK)
+        backup_catalog_drop_all(c, dropped);
+    mem_free(dropped);
     other_histories_deinit(&others);
     return err;
 }
@@ -444,12 +446,17 @@ void backup_garbage_deinit(struct backup_garbage *g)
     backup_manifests_deinit(&g->manifests);
 }
 
+static int by_hash(const void *a, const void *b)
+{
+    const struct backup_file *x = a, *y = b;
+
+    return memcmp(x->sha256, y->sha256, sizeof x->sha256);
+}
+
+/* The files have kept the catalog's order. */
 static bool is_garbage(const struct backup_garbage *g, const struct backup_file *f)
 {
-    for (size_t i = 0; i < g->count; i++)
-        if (memcmp(g->files[i].sha256, f->sha256, sizeof f->sha256) == 0)
-            return true;
-    return false;
+    return g->count > 0 && bsearch(f, g->files, g->count, sizeof *f, by_hash) != NULL;
 }
 
 static bool is_awaited(const struct backup_retention *r, const struct backup_file *f)

@@ -49,8 +49,10 @@ static bool is_empty(const struct leaf *l)
 
 static bool has_objects(const struct backup_catalog *c, uint64_t cluster)
 {
-    for (size_t i = 0; i < c->count; i++)
-        if (c->objects[i].cluster == cluster && c->objects[i].kind != BACKUP_AFTER)
+    const struct backup_span all = backup_catalog_cluster(c, cluster);
+
+    BACKUP_SPAN_EACH(o, all)
+        if (o->kind != BACKUP_AFTER)
             return true;
     return false;
 }
@@ -100,6 +102,7 @@ static void find_leaves(struct tree *t, uint64_t cluster)
 {
     const struct backup_catalog *c = t->catalog;
     struct leaf *l = NULL;
+    bool has_vanished = false;
 
     for (size_t i = 0; i < c->count; i++) {
         const struct backup_object *o = &c->objects[i];
@@ -112,7 +115,9 @@ static void find_leaves(struct tree *t, uint64_t cluster)
     for (size_t i = 0; cluster == 0 && i < c->note_count; i++) {
         const struct backup_object *n = &c->notes[i];
 
-        if (has_objects(c, n->cluster))
+        if (i == 0 || n->cluster != n[-1].cluster)
+            has_vanished = !has_objects(c, n->cluster);
+        if (!has_vanished)
             continue;
         l = find_leaf(t, n->cluster, n->writer);
         l = l != NULL ? l : add_leaf(t, n);
@@ -165,11 +170,12 @@ static bool is_outlived(const struct backup_catalog *c, const struct backup_obje
 
 bool backup_descent_is_outlived(const struct backup_catalog *c, uint64_t cluster, uint64_t writer)
 {
+    const struct backup_span own = backup_catalog_writer(c, cluster, writer);
     struct leaf l = {.end = {.cluster = cluster, .writer = writer}};
 
-    for (size_t i = 0; i < c->count; i++)
-        if (c->objects[i].cluster == cluster && c->objects[i].writer == writer && c->objects[i].kind != BACKUP_AFTER)
-            extend(&l, &c->objects[i]);
+    BACKUP_SPAN_EACH(o, own)
+        if (o->kind != BACKUP_AFTER)
+            extend(&l, o);
     return is_outlived(c, &l.end, 0);
 }
 
@@ -463,8 +469,8 @@ static uint64_t relative_of(const struct backup_catalog *c, const struct backup_
         return n->token == backup_token_hash("etcd-cluster") ? 0 : n->token;
     if (n->kind != BACKUP_REPLACES)
         return n->source_cluster;
-    origin = backup_descent_origin(c, n->cluster, n->writer);
-    return n->reason == BACKUP_RESTORED && origin != NULL && origin->source_cluster == 0 ? n->source_cluster : 0;
+    origin = n->reason == BACKUP_RESTORED ? backup_descent_origin(c, n->cluster, n->writer) : NULL;
+    return origin != NULL && origin->source_cluster == 0 ? n->source_cluster : 0;
 }
 
 static void find_family(const struct backup_catalog *c, uint64_t cluster, struct u64_map *family)

@@ -64,30 +64,35 @@ static enum backup_match match_of(struct backup_target *t, const struct backup_o
 /* --- forked writers ----------------------------------------------------------------------------------------------- */
 
 /* Its writer has uploaded more than the link, or has a descendant that has. A link sorts behind all else of its writer. */
-static bool leads_to_data(const struct backup_catalog *c, const struct backup_object *link)
+static bool leads_to_data(const struct backup_object *link)
 {
-    return link[-1].writer == link->writer ||
-           !backup_history_ends(c, &(struct backup_object){.cluster = link->cluster, .writer = link->writer});
+    return link[-1].writer == link->writer || link->is_continued;
 }
 
-/* The link that continues most of this writer's log; NULL: none does. */
-static const struct backup_object *last_link(const struct backup_catalog *c, const struct backup_object *tip)
+/* Sets, at the position of each tip, the link that continues most of its writer's log. */
+static void find_last_links(const struct backup_catalog *c, const struct backup_object **out)
 {
-    const struct backup_object *link = NULL;
+    for (size_t i = 0; i < c->count; i++) {
+        const struct backup_object *o = &c->objects[i], **link;
+        struct backup_span logs;
 
-    for (const struct backup_object *o = tip; o < c->objects + c->count && o->cluster == tip->cluster; o++)
-        if (o->kind == BACKUP_AFTER && o->parent == tip->writer && (link == NULL || o->last > link->last) &&
-            leads_to_data(c, o))
-            link = o;
-    return link;
+        if (o->kind != BACKUP_AFTER || o->writer < o->parent)
+            continue;
+        logs = backup_catalog_logs(c, o->cluster, o->parent, 0);
+        if (logs.first == logs.end)
+            continue;
+        link = &out[logs.end - 1 - c->objects];
+        if ((*link == NULL || o->last > (*link)->last) && leads_to_data(o))
+            *link = o;
+    }
 }
 
-static bool is_forked(struct backup_target *t, const struct backup_catalog *c, const struct backup_object *tip)
+static bool is_forked(struct backup_target *t, const struct backup_catalog *c, const struct backup_object *tip,
+                      const struct backup_object *link)
 {
-    const struct backup_object *link = last_link(c, tip);
     bool is_reached = false, differs = false;
 
-    if (link == NULL || tip->anchor <= link->last)
+    if (tip->anchor <= link->last)
         return false;
     for (const struct backup_object *o = tip + 1; o < c->objects + c->count && o->cluster == tip->cluster; o++) {
         const enum backup_match match = match_of(t, o, tip);
@@ -102,14 +107,20 @@ static bool is_forked(struct backup_target *t, const struct backup_catalog *c, c
 
 static void mark_forked(struct backup_target *t, struct backup_catalog *c)
 {
+    const struct backup_object **links = mem_zalloc((c->count + 1) * sizeof(struct backup_object *));
+
+    find_last_links(c, links);
     for (size_t i = 0; i < c->count; i++) {
         const struct backup_object *tip = &c->objects[i];
+        struct backup_span own;
 
-        if (!backup_catalog_is_tip(c, tip) || !is_forked(t, c, tip))
+        if (links[i] == NULL || !is_forked(t, c, tip, links[i]))
             continue;
-        for (struct backup_object *o = c->objects; o < c->objects + c->count; o++)
-            o->is_forked |= o->cluster == tip->cluster && o->writer == tip->writer;
+        own = backup_catalog_writer(c, tip->cluster, tip->writer);
+        BACKUP_SPAN_EACH(o, own)
+            o->is_forked = true;
     }
+    mem_free(links);
 }
 
 /* --- contained branches ------------------------------------------------------------------------------------------- */
@@ -133,12 +144,11 @@ static int longest_first(const void *a, const void *b)
 static bool covers_copies(const struct backup_catalog *c, const struct backup_object *longer,
                           const struct backup_object *tip)
 {
+    const struct backup_span own = backup_catalog_writer(c, tip->cluster, tip->writer);
     uint64_t revision = 0;
     bool has_own_anchor = false;
 
-    for (const struct backup_object *o = c->objects; o < c->objects + c->count; o++) {
-        if (o->cluster != tip->cluster || o->writer != tip->writer)
-            continue;
+    BACKUP_SPAN_EACH(o, own) {
         has_own_anchor |= o->kind == BACKUP_LOG && o->first <= tip->anchor;
         revision = max_u64(revision, o->kind == BACKUP_COPY ? o->revision : 0);
     }

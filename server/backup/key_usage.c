@@ -2,6 +2,8 @@
 
 #include <stdio.h>
 
+#include "base/mem.h"
+
 static err_t stop_reading(void *ctx, struct bytes part)
 {
     (void)ctx, (void)part;
@@ -107,7 +109,8 @@ static err_t check_predecessor(struct backup_target *t, uint64_t token)
 
 err_t backup_key_usage_take_over(struct backup_target *t, uint64_t token, struct backup_catalog *c)
 {
-    size_t changed, kept = 0;
+    size_t changed;
+    bool *dropped;
     err_t err;
 
     if (c->count == 0)
@@ -117,10 +120,11 @@ err_t backup_key_usage_take_over(struct backup_target *t, uint64_t token, struct
         err = backup_key_usage_check(t, &c->objects[c->count - 1], 1);
     if (err != OK)
         return err;
+    dropped = mem_alloc(c->count * sizeof *dropped);
     for (size_t i = 0; i < c->count; i++)
-        if (i >= changed || c->objects[i].kind != BACKUP_COPY)
-            c->objects[kept++] = c->objects[i];
-    c->count = kept;
+        dropped[i] = i < changed && c->objects[i].kind == BACKUP_COPY;
+    backup_catalog_drop_all(c, dropped);
+    mem_free(dropped);
     return OK;
 }
 

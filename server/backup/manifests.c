@@ -25,27 +25,6 @@ void backup_manifests_deinit(struct backup_manifests *m)
     *m = (struct backup_manifests){0};
 }
 
-static bool is_same(const struct backup_object *a, const struct backup_object *b)
-{
-    return a->kind == b->kind && a->writer == b->writer && a->last == b->last && a->unix_ms == b->unix_ms;
-}
-
-static bool is_known(const struct backup_manifests *m, const struct backup_object *copy)
-{
-    for (size_t i = 0; i < m->count; i++)
-        if (is_same(&m->all[i].copy, copy))
-            return true;
-    return false;
-}
-
-static bool is_listed(const struct backup_catalog *c, const struct backup_object *copy)
-{
-    for (size_t i = 0; i < c->count; i++)
-        if (is_same(&c->objects[i], copy))
-            return true;
-    return false;
-}
-
 static err_t download(struct backup_manifests *m, struct backup_target *t, const struct backup_object *copy)
 {
     const bool accepted_plain = t->accepts_plain;
@@ -90,43 +69,76 @@ static bool has_files(const struct backup_catalog *c, const struct known_manifes
     return true;
 }
 
-static bool keeps_its_log(const struct backup_catalog *c, const struct backup_history *h, struct known_manifest *known)
-{
-    struct backup_route r;
-    bool kept;
+/* Where the log from the next newer base backup begins and ends. */
+struct newer_route {
+    uint64_t first; /* 0: there is none */
+    uint64_t end_unix_ms;
+};
 
-    backup_route_from(c, h, &known->copy, &(struct backup_goal){0}, &r);
-    kept = r.last >= known->reached;
-    for (size_t i = 0; i < r.count && r.logs[i].log.unix_ms + SETTLED_MS < r.unix_ms; i++)
+/* Only up to the next base backup, which answers for the rest. */
+static bool keeps_its_log(const struct backup_catalog *c, const struct backup_history *h, struct known_manifest *known,
+                          struct newer_route *newer)
+{
+    const struct backup_goal goal = {.point = {.index = newer->first, .next_index = newer->first}};
+    struct backup_route r;
+    bool joins, kept;
+
+    backup_route_from(c, h, &known->copy, &goal, &r);
+    joins = newer->first != 0 && r.last >= newer->first;
+    kept = joins || r.last >= known->reached;
+    *newer = (struct newer_route){known->copy.last, joins ? newer->end_unix_ms : r.unix_ms};
+    for (size_t i = 0; i < r.count && r.logs[i].log.unix_ms + SETTLED_MS < newer->end_unix_ms; i++)
         known->reached = max_u64(known->reached, r.logs[i].last);
     backup_route_deinit(&r);
     return kept;
 }
 
+static bool is_own(const struct backup_history *h, uint64_t first, const struct backup_object *copy)
+{
+    return copy->last >= first && copy->last <= backup_history_reach(h, copy);
+}
+
+/* Sets, for each object of the catalog that is known, one more than its position in `m`. */
+static void forget_unlisted(struct backup_manifests *m, const struct backup_catalog *c, const struct backup_history *h,
+                            uint64_t first, size_t *numbers)
+{
+    size_t kept = 0;
+
+    for (size_t i = 0; i < m->count; i++) {
+        const struct known_manifest known = m->all[i];
+        const struct backup_object *listed = backup_catalog_find(c, &known.copy);
+
+        if (listed != NULL) {
+            m->all[kept++] = known;
+            numbers[listed - c->objects] = kept;
+        } else {
+            m->gone_unix_ms = max_u64(m->gone_unix_ms, is_own(h, first, &known.copy) ? known.copy.unix_ms : 0);
+            mem_free(known.files);
+        }
+    }
+    m->count = kept;
+}
+
 err_t backup_manifests_update(struct backup_manifests *m, struct backup_target *t, const struct backup_catalog *c,
                               const struct backup_history *h, uint64_t first)
 {
-    size_t kept = 0;
+    size_t *numbers = mem_zalloc((c->count + 1) * sizeof *numbers);
+    struct newer_route newer = {0};
     err_t err = OK;
 
+    forget_unlisted(m, c, h, first, numbers);
     for (size_t i = 0; err == OK && i < c->count; i++)
-        if (c->objects[i].kind == BACKUP_COPY && !is_known(m, &c->objects[i]))
-            err = download(m, t, &c->objects[i]);
+        if (c->objects[i].kind == BACKUP_COPY && numbers[i] == 0 && (err = download(m, t, &c->objects[i])) == OK)
+            numbers[i] = m->count;
     m->damaged_unix_ms = 0;
-    for (size_t i = 0; i < m->count; i++) {
-        struct known_manifest *known = &m->all[i];
-        const bool own = known->copy.last >= first && known->copy.last <= backup_history_reach(h, &known->copy);
+    for (size_t i = c->count; i-- > 0;) {
+        struct known_manifest *known = numbers[i] == 0 ? NULL : &m->all[numbers[i] - 1];
 
-        if (!is_listed(c, &known->copy)) {
-            m->gone_unix_ms = max_u64(m->gone_unix_ms, own ? known->copy.unix_ms : 0);
-            mem_free(known->files);
-            continue;
-        }
-        if (own && !(has_files(c, known) && keeps_its_log(c, h, known)))
+        if (known != NULL && is_own(h, first, &known->copy) &&
+            !(keeps_its_log(c, h, known, &newer) && has_files(c, known)))
             m->damaged_unix_ms = max_u64(m->damaged_unix_ms, known->copy.unix_ms);
-        m->all[kept++] = *known;
     }
-    m->count = kept;
+    mem_free(numbers);
     return err;
 }
 

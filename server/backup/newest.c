@@ -28,7 +28,7 @@ static err_t read_log(struct backup_target *t, const struct backup_object *log, 
     return err == ERR_NOT_FOUND ? OK : err;
 }
 
-/* The catalog has the logs of each writer in the order of their indexes. */
+/* The catalog has the logs of a history in the order of their indexes. */
 err_t backup_newest_read(const struct backup_newest *n, uint64_t from,
                          err_t (*take)(void *ctx, const struct raft_log_entry *entries, size_t count), void *ctx,
                          char *report, size_t size)
@@ -38,20 +38,18 @@ err_t backup_newest_read(const struct backup_newest *n, uint64_t from,
     err_t err = OK;
 
     backup_history_find(&n->catalog, n->route.copy.cluster, n->route.writer, &h);
-    for (size_t w = h.count; w-- > 0;) {
-        for (size_t i = 0; i < n->catalog.count && err == OK; i++) {
-            const struct backup_object *o = &n->catalog.objects[i];
-            const uint64_t last = min_u64(o->last, backup_history_reach(&h, o));
-            struct buf entries = {0};
+    for (size_t i = 0; i < n->catalog.count && err == OK; i++) {
+        const struct backup_object *o = &n->catalog.objects[i];
+        const uint64_t reach = backup_history_reach(&h, o), last = min_u64(o->last, reach);
+        struct buf entries = {0};
 
-            if (o->kind != BACKUP_LOG || o->writer != h.writers[w].writer || last < from || o->first > last)
-                continue;
-            err = target_failed(n->target, read_log(n->target, o, from, last, &reader, &entries), report, size);
-            if (err == OK)
-                err = take(ctx, (void *)entries.data, entries.len / sizeof(struct raft_log_entry));
-            from = last + 1;
-            buf_deinit(&entries);
-        }
+        if (o->kind != BACKUP_LOG || reach == 0 || last < from || o->first > last)
+            continue;
+        err = target_failed(n->target, read_log(n->target, o, from, last, &reader, &entries), report, size);
+        if (err == OK)
+            err = take(ctx, (void *)entries.data, entries.len / sizeof(struct raft_log_entry));
+        from = last + 1;
+        buf_deinit(&entries);
     }
     backup_history_deinit(&h);
     backup_log_reader_deinit(&reader);
@@ -89,10 +87,9 @@ err_t backup_route_term(struct backup_target *t, const struct backup_route *rout
 {
     const struct backup_object *last = &route->copy;
 
-    for (const struct backup_stretch *s = route->logs; route->last > route->copy.last && s < route->logs + route->count;
-         s++)
-        if (s->log.first <= route->last && route->last <= s->last)
-            last = &s->log;
+    for (size_t i = 0; route->last > route->copy.last && i < route->count; i++)
+        if (route->logs[i].log.first <= route->last && route->last <= route->logs[i].last)
+            last = &route->logs[i].log;
     return backup_object_term(t, last, route->last, term);
 }
 

@@ -4,6 +4,7 @@
 
 #include "base/digest.h"
 #include "base/mem.h"
+#include "base/u64_map.h"
 
 enum { NOTE_BYTES_MAX = 1 << 20 };
 
@@ -29,6 +30,8 @@ err_t backup_note_add(struct backup_target *t, const struct backup_catalog *ther
 
     backup_object_name(note, name);
     for (size_t i = 0; i < there->note_count; i++) {
+        if (there->notes[i].writer != note->writer)
+            continue;
         backup_object_name(&there->notes[i], other);
         if (strcmp(name, other) == 0)
             return OK;
@@ -52,10 +55,9 @@ static err_t renew(struct backup_target *t, const struct backup_object *o)
 
 static bool links_to_objects(const struct backup_catalog *c, const struct backup_object *o)
 {
-    for (size_t i = 0; (o->kind == BACKUP_AFTER || o->kind == BACKUP_REPLACES) && i < c->count; i++)
-        if (c->objects[i].writer == o->parent)
-            return true;
-    return false;
+    const struct backup_span parent = backup_catalog_writer(c, o->cluster, o->parent);
+
+    return (o->kind == BACKUP_AFTER || o->kind == BACKUP_REPLACES) && parent.first != parent.end;
 }
 
 static bool describes_writer(const struct backup_object *o)
@@ -167,19 +169,23 @@ err_t backup_members_get(struct backup_target *t, const struct backup_catalog *c
     return err;
 }
 
-/* 0: not known, because an older release wrote it. */
-static uint64_t member_of(const struct backup_catalog *c, const struct backup_object *copy)
+/* Maps a cluster's writers to the members whose data their base backups hold. Older releases did not record that. */
+static void find_sources(const struct backup_catalog *c, uint64_t cluster, struct u64_map *out)
 {
-    for (const struct backup_object *n = c->notes; n != NULL && n < c->notes + c->note_count; n++)
-        if (n->kind == BACKUP_SOURCE && n->cluster == copy->cluster && n->writer == copy->writer)
-            return n->member;
-    return 0;
+    for (size_t i = 0; i < c->note_count; i++) {
+        const struct backup_object *n = &c->notes[i];
+
+        if (n->kind == BACKUP_SOURCE && n->cluster == cluster && n->writer != 0 && n->member != 0)
+            u64_map_set_number(out, n->writer, n->member);
+    }
 }
 
 static void apply_alarm(struct backup_catalog *c, const struct backup_object *alarm)
 {
+    struct u64_map sources = {0};
     struct backup_history h;
 
+    find_sources(c, alarm->cluster, &sources);
     backup_history_find(c, alarm->cluster, alarm->writer, &h);
     for (size_t i = 0; i < c->count; i++) {
         struct backup_object *o = &c->objects[i];
@@ -188,13 +194,14 @@ static void apply_alarm(struct backup_catalog *c, const struct backup_object *al
         if (o->kind != BACKUP_COPY || o->cluster != alarm->cluster || o->last > alarm->last ||
             o->writer > alarm->writer || o->trust == BACKUP_DIVERGED)
             continue;
-        member = member_of(c, o);
+        member = o->writer == 0 ? 0 : u64_map_get_number(&sources, o->writer);
         /* An earlier history may belong to the same cluster: after an outage, a leader may find no log to continue. */
         if (member != 0 && member == alarm->member && backup_history_reach(&h, o) != 0)
             o->trust = BACKUP_DIVERGED;
         else if (member == 0 || alarm->member == 0 || member == alarm->member)
             o->trust = BACKUP_DISPUTED;
     }
+    u64_map_deinit(&sources);
     backup_history_deinit(&h);
 }
 

@@ -87,8 +87,10 @@ static uint64_t total_bytes(const struct backup_outlived *o, const struct backup
 
 static bool has_whole_cluster_ended(const struct backup_outlived *o, const bool *ended, uint64_t cluster)
 {
-    for (size_t i = 0; i < o->all->count; i++)
-        if (o->all->objects[i].cluster == cluster && !ended[i])
+    const struct backup_span all = backup_catalog_cluster(o->all, cluster);
+
+    BACKUP_SPAN_EACH(object, all)
+        if (!ended[object - o->all->objects])
             return false;
     return cluster != o->cluster;
 }
@@ -98,14 +100,15 @@ static void list_directories(const struct backup_outlived *o, const bool *ended,
 {
     const struct backup_object *objects = o->all->objects;
     size_t more = 0;
+    bool is_whole = false;
 
     for (size_t i = o->all->count; i-- > 0;) {
         const size_t before = out->len;
-        bool is_whole;
 
+        if (i + 1 == o->all->count || objects[i].cluster != objects[i + 1].cluster)
+            is_whole = has_whole_cluster_ended(o, ended, objects[i].cluster);
         if (!ended[i] || !begins_directory(o->all, &objects[i]))
             continue;
-        is_whole = has_whole_cluster_ended(o, ended, objects[i].cluster);
         if (is_whole && i > 0 && objects[i - 1].cluster == objects[i].cluster)
             continue;
         buf_printf(out, "%s%s/%016" PRIx64, before == 0 ? "" : ", ", o->url, objects[i].cluster);

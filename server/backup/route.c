@@ -6,6 +6,8 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "base/min.h"
+#include "server/backup/lineage.h"
 
 enum { TOLD_RANGES_MAX = 6 };
 
@@ -26,44 +28,75 @@ static bool reaches(const struct backup_goal *g, const struct backup_route *r)
 static void find_links(const struct backup_catalog *c, const struct backup_history *h, struct backup_route *r)
 {
     const uint64_t last_writer = r->count == 0 ? 0 : r->logs[r->count - 1].log.writer;
+    const struct backup_span between = {backup_catalog_writer(c, r->copy.cluster, r->copy.writer).end,
+                                        backup_catalog_writer(c, r->copy.cluster, last_writer).end};
+    struct buf links = {0};
 
-    for (size_t i = 0; i < c->count; i++) {
-        const struct backup_object *o = &c->objects[i];
-
-        if (o->kind != BACKUP_AFTER || o->cluster != r->copy.cluster || o->writer <= r->copy.writer ||
-            o->writer > last_writer || backup_history_reach(h, o) == 0)
-            continue;
-        r->links = mem_realloc_array(r->links, r->link_count + 1, sizeof *r->links);
-        r->links[r->link_count++] = *o;
-    }
+    BACKUP_SPAN_EACH(o, between)
+        if (o->kind == BACKUP_AFTER && backup_history_reach(h, o) != 0)
+            buf_append(&links, o, sizeof *o);
+    r->links = (void *)links.data;
+    r->link_count = links.len / sizeof *r->links;
 }
 
-/* The catalog is sorted by writer ID, which increases along a history. */
+/* How many of the history's writers are valid up to this entry. They are its newest ones. */
+static size_t writers_reaching(const struct backup_history *h, uint64_t index)
+{
+    size_t low = 0, high = h->count;
+
+    while (low < high) {
+        const size_t middle = low + (high - low) / 2;
+
+        if (h->writers[middle].last >= index)
+            low = middle + 1;
+        else
+            high = middle;
+    }
+    return low;
+}
+
+/* Appends one writer's logs to `stretches`, and moves the route's end. False: the route ends with this writer. */
+static bool follow_writer(const struct backup_catalog *c, struct backup_reach w, const struct backup_goal *g,
+                          struct buf *stretches, struct backup_route *r)
+{
+    const struct backup_span logs = backup_catalog_logs(c, r->copy.cluster, w.writer, r->last);
+
+    BACKUP_SPAN_EACH(o, logs) {
+        const struct backup_stretch s = {*o, min_u64(o->last, w.last)};
+
+        if (o->first - 1 > w.last || s.last < r->last ||
+            (s.last == r->last && o->unix_ms < r->unix_ms && stretches->len == 0))
+            continue;
+        if (o->first > r->last + 1)
+            return false; /* a gap */
+        buf_append(stretches, &s, sizeof s);
+        r->last = s.last;
+        /* The name of a deposed leader's segment describes entries beyond this history. */
+        if (o->last <= w.last) {
+            r->revision = o->revision;
+            /* A time is looked for wherever a clock showed it; else the end is dated by the newest clock. */
+            if (o->unix_ms > r->unix_ms || g->unix_ms == 0)
+                r->unix_ms = o->unix_ms;
+        }
+        if (reaches(g, r))
+            return false;
+    }
+    return true;
+}
+
 void backup_route_from(const struct backup_catalog *c, const struct backup_history *h, const struct backup_object *copy,
                        const struct backup_goal *g, struct backup_route *out)
 {
+    struct buf stretches = {0};
+    bool goes_on;
+
     *out =
         (struct backup_route){.copy = *copy, .last = copy->last, .revision = copy->revision, .unix_ms = copy->unix_ms};
-    out->logs = mem_alloc((c->count + 1) * sizeof *out->logs);
-    for (size_t i = 0; i < c->count && !reaches(g, out); i++) {
-        const struct backup_object *o = &c->objects[i];
-        uint64_t reach = o->cluster == copy->cluster && o->kind == BACKUP_LOG ? backup_history_reach(h, o) : 0;
-        uint64_t last = o->last < reach ? o->last : reach;
-
-        if (reach == 0 || o->first - 1 > reach || last < out->last ||
-            (last == out->last && o->unix_ms < out->unix_ms && out->count == 0))
-            continue;
-        if (o->first > out->last + 1)
-            break; /* a gap */
-        out->logs[out->count++] = (struct backup_stretch){*o, last};
-        out->last = last;
-        if (o->last > reach) /* a deposed leader's segment: its name describes entries beyond this history */
-            continue;
-        out->revision = o->revision;
-        /* A time is looked for wherever a clock showed it; else the end is dated by the newest clock. */
-        if (o->unix_ms > out->unix_ms || g->unix_ms == 0)
-            out->unix_ms = o->unix_ms;
-    }
+    goes_on = !reaches(g, out);
+    for (size_t i = writers_reaching(h, max_u64(copy->last, 1)); goes_on && i-- > 0;)
+        goes_on = follow_writer(c, h->writers[i], g, &stretches, out);
+    out->logs = (void *)stretches.data;
+    out->count = stretches.len / sizeof *out->logs;
     find_links(c, h, out);
 }
 
@@ -118,6 +151,19 @@ static uint64_t known_until(const struct backup_catalog *c, const struct backup_
     return unix_ms;
 }
 
+/* Whether a route from an older base backup could meet this time, before it ends where this one does. */
+static bool shows_time_earlier(const struct backup_catalog *c, const struct backup_history *h,
+                               const struct backup_route *r, uint64_t unix_ms)
+{
+    const struct backup_span all = backup_catalog_cluster(c, r->copy.cluster);
+
+    BACKUP_SPAN_EACH(o, all)
+        if (o->unix_ms >= unix_ms && backup_history_reach(h, o) != 0 &&
+            (o->kind == BACKUP_COPY ? o->revision <= r->revision : o->last <= r->last))
+            return true;
+    return false;
+}
+
 static bool find_in(const struct backup_catalog *c, const struct backup_history *h, const struct backup_goal *g,
                     struct backup_route *out)
 {
@@ -126,11 +172,14 @@ static bool find_in(const struct backup_catalog *c, const struct backup_history 
     const struct backup_object *copy;
 
     while ((copy = copy_before(c, h, &older)) != NULL) {
+        bool tries_older;
+
         backup_route_from(c, h, copy, g, out);
         if (g->revision != 0 || has_point(g) ? reaches(g, out) : g->unix_ms <= known_until(c, h, out))
             return true;
+        tries_older = by_names && copy->last != 0 && shows_time_earlier(c, h, out, g->unix_ms);
         backup_route_deinit(out);
-        if (!by_names || copy->last == 0)
+        if (!tries_older)
             break;
         older.copies_before = copy->last; /* this one may be dated by a clock that was behind */
     }
@@ -168,30 +217,40 @@ static void add_range(struct backup_ranges *r, const struct backup_object *copy,
         .cluster = copy->cluster, .writer = writer, .from_revision = copy->revision, .from_unix_ms = copy->unix_ms};
 }
 
+/* Follows the log from the range's newest base backup, and no further than to the revision of the next one, which may
+ * be NULL. Returns whether it got there. */
+static bool extend_range(const struct backup_catalog *c, const struct backup_history *h,
+                         const struct backup_object *copy, const struct backup_object *next, struct backup_range *range)
+{
+    const struct backup_goal goal = {.cluster = copy->cluster, .revision = next == NULL ? 0 : (int64_t)next->revision};
+    struct backup_route way;
+
+    backup_route_from(c, h, copy, &goal, &way);
+    range->revision = way.revision;
+    range->last = way.last;
+    range->unix_ms = way.unix_ms;
+    backup_route_deinit(&way);
+    return next != NULL && next->revision <= range->revision;
+}
+
 /* Base backups and the log are uploaded independently, so a gap can show briefly while one is ahead. */
 static void add_history(const struct backup_catalog *c, uint64_t cluster, uint64_t writer, struct backup_ranges *r)
 {
-    const struct backup_goal all = {.cluster = cluster};
+    const struct backup_span all = backup_catalog_cluster(c, cluster);
+    const struct backup_object *copy = NULL;
     struct backup_history h;
-    struct backup_route way;
-    struct backup_range *range = NULL;
 
     backup_history_find(c, cluster, writer, &h);
-    for (size_t i = 0; i < c->count; i++) {
-        const struct backup_object *o = &c->objects[i];
+    BACKUP_SPAN_EACH(o, all) {
         if (!is_copy_of(&h, cluster, o))
             continue;
-        if (range == NULL || o->revision > range->revision) {
+        if (copy == NULL || !extend_range(c, &h, copy, o, &r->ranges[r->count - 1]))
             add_range(r, o, writer);
-            range = &r->ranges[r->count - 1];
-        }
-        backup_route_from(c, &h, o, &all, &way);
-        range->revision = way.revision;
-        range->last = way.last;
-        range->unix_ms = way.unix_ms;
-        range->copies++;
-        backup_route_deinit(&way);
+        r->ranges[r->count - 1].copies++;
+        copy = o;
     }
+    if (copy != NULL)
+        (void)extend_range(c, &h, copy, NULL, &r->ranges[r->count - 1]);
     backup_history_deinit(&h);
 }
 
@@ -280,6 +339,8 @@ static bool is_skipped(const struct backup_catalog *c, const struct backup_goal 
     for (size_t i = 0; g->unix_ms != 0 && !skipped && i < all->count; i++) {
         struct backup_history h;
 
+        if (i > 0 && all->ranges[i].writer == all->ranges[i - 1].writer)
+            continue;
         backup_history_find(c, g->cluster, all->ranges[i].writer, &h);
         skipped = backup_history_skips(&h, c, g->cluster, g->unix_ms);
         backup_history_deinit(&h);
@@ -344,45 +405,42 @@ static bool is_same(const struct backup_route *a, const struct backup_route *b)
     return x->writer == y->writer && x->first == y->first;
 }
 
-static bool has_copy(const struct backup_catalog *c, const struct backup_history *h, uint64_t cluster)
+static bool has_copy(const struct backup_lineage *lineage, uint64_t writer)
 {
-    for (size_t i = 0; i < c->count; i++)
-        if (is_copy_of(h, cluster, &c->objects[i]))
-            return true;
-    return false;
+    const struct backup_object *copy = backup_lineage_copy(lineage, writer, UINT64_MAX);
+
+    while (copy != NULL && copy->trust == BACKUP_DIVERGED)
+        copy = backup_lineage_older_copy(lineage, copy);
+    return copy != NULL;
 }
 
 /* Whether a log has revisions after the end of the route, and no other history accounts for it. */
-static bool is_beyond(const struct backup_catalog *c, const struct backup_history *h, const struct backup_route *r,
-                      const struct backup_object *log)
+static bool is_beyond(const struct backup_lineage *lineage, const struct backup_history *h,
+                      const struct backup_route *r, const struct backup_object *log)
 {
-    const struct backup_object end = {.writer = r->writer};
-    struct backup_history own;
-    bool beyond;
-
     if (log->kind != BACKUP_LOG || log->cluster != r->copy.cluster || log->revision <= r->revision)
         return false;
     if (log->writer <= r->writer)
         return log->last > r->last && log->last <= backup_history_reach(h, log);
-    backup_history_find(c, log->cluster, log->writer, &own);
-    beyond = backup_history_reach(&own, &end) >= r->last || !has_copy(c, &own, log->cluster);
-    backup_history_deinit(&own);
-    return beyond;
+    return backup_lineage_reach(lineage, log->writer) >= r->last || !has_copy(lineage, log->writer);
 }
 
 /* The highest revision that the target shows after the end of the route; 0: none. */
 static uint64_t revision_beyond(const struct backup_catalog *c, const struct backup_route *r)
 {
+    struct backup_lineage lineage;
     struct backup_history h;
     uint64_t revision = 0;
 
+    backup_lineage_init(&lineage, c, r->copy.cluster, r->writer);
     backup_history_find(c, r->copy.cluster, r->writer, &h);
     for (size_t i = c->count + c->note_count; i-- > 0;) {
         const struct backup_object *o = i < c->count ? &c->objects[i] : &c->notes[i - c->count];
 
-        if (o->revision > revision && is_beyond(c, &h, r, o))
+        if (o->revision > revision && is_beyond(&lineage, &h, r, o))
             revision = o->revision;
     }
+    backup_lineage_deinit(&lineage);
     backup_history_deinit(&h);
     return revision;
 }

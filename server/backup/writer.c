@@ -1,7 +1,6 @@
 #include "server/backup/writer.h"
 
 #include <assert.h>
-#include <stdlib.h>
 
 #include "base/history_id.h"
 #include "base/mem.h"
@@ -10,7 +9,6 @@
 #include "base/period.h"
 #include "base/prng.h"
 #include "server/backup/cipher.h"
-#include "server/backup/stored.h"
 
 enum {
     MARKS_MAX = 4096,
@@ -59,16 +57,13 @@ struct backup_writer {
     struct pending_mark marks[MARKS_MAX]; /* whose entries have not been read yet */
     size_t mark_count;
     uint64_t marked_ms, marked_index;
-    /* how earlier writers ended, newest first */
-    struct backup_object *tips;
-    size_t tip_count, tip;
-    bool passed_over;           /* as in struct backup_step */
-    uint64_t anchor_entries;    /* how far back a new history looks for its first anchor */
-    uint64_t anchor_from;       /* the next entry that it reads for that */
-    uint64_t mine;              /* the last known writer of this member's cluster; 0: none */
-    struct backup_object known; /* the newest tip whose history has it; `writer` 0: none */
-    uint64_t *tip_copy_unix_ms; /* the newest base backup in the history of each; 0: none */
-    uint64_t unix_offset_ms;    /* unix time - loop time */
+    struct backup_tips tips;
+    size_t tip;              /* the next one to compare with the WAL */
+    bool passed_over;        /* as in struct backup_step */
+    uint64_t anchor_entries; /* how far back a new history looks for its first anchor */
+    uint64_t anchor_from;    /* the next entry that it reads for that */
+    uint64_t mine;           /* the last known writer of this member's cluster; 0: none */
+    uint64_t unix_offset_ms; /* unix time - loop time */
     uint64_t copy_ms, copy_retry_ms;
     uint64_t replay_bytes; /* of the entries that were read since the last base backup began */
     bool has_copy;
@@ -120,12 +115,8 @@ struct backup_writer *backup_writer_new(const struct backup_writer_options *o)
 
 static void forget_tips(struct backup_writer *w)
 {
-    mem_free(w->tips);
-    mem_free(w->tip_copy_unix_ms);
-    w->tips = NULL;
-    w->tip_copy_unix_ms = NULL;
-    w->tip_count = w->tip = 0;
-    w->known = (struct backup_object){0};
+    backup_tips_deinit(&w->tips);
+    w->tip = 0;
 }
 
 void backup_writer_free(struct backup_writer *w)
@@ -207,49 +198,6 @@ static void write_from(struct backup_writer *w, uint64_t now_ms, uint64_t last)
     forget_tips(w);
 }
 
-/* A branch that another one contains comes last, whatever its clock said. */
-static int newest_first(const void *a, const void *b)
-{
-    const struct backup_object *x = a, *y = b;
-
-    if ((x->contained_in != 0) != (y->contained_in != 0))
-        return x->contained_in != 0 ? 1 : -1;
-    return (x->writer < y->writer) - (x->writer > y->writer);
-}
-
-/* The time of the history's newest base backup; 0: none. */
-static uint64_t newest_copy(struct backup_writer *w, const struct backup_catalog *c, const struct backup_object *tip)
-{
-    const struct backup_object mine = {.writer = w->mine};
-    const struct backup_object *newest;
-    struct backup_history h;
-
-    backup_history_find(c, tip->cluster, tip->writer, &h);
-    if (w->known.writer == 0 && w->mine != 0 &&
-        (backup_history_reach(&h, &mine) != 0 || backup_history_main(c, tip->cluster, w->mine) == tip->writer))
-        w->known = *tip;
-    h.writers[0].last = tip->last; /* a base backup ahead of the uploaded log is not in a successor's history */
-    newest = backup_history_copy(&h, c, tip->cluster);
-    backup_history_deinit(&h);
-    return newest == NULL ? 0 : newest->unix_ms;
-}
-
-static void find_tips(struct backup_writer *w, const struct backup_catalog *c)
-{
-    forget_tips(w);
-    w->tips = mem_alloc((c->count + 1) * sizeof *w->tips);
-    for (size_t i = 0; i < c->count; i++) {
-        const struct backup_object *o = &c->objects[i];
-
-        if (o->cluster == w->object.cluster && backup_catalog_is_tip(c, o) && o->anchor != 0)
-            w->tips[w->tip_count++] = *o;
-    }
-    qsort(w->tips, w->tip_count, sizeof *w->tips, newest_first);
-    w->tip_copy_unix_ms = mem_alloc((w->tip_count + 1) * sizeof *w->tip_copy_unix_ms);
-    for (size_t i = 0; i < w->tip_count; i++)
-        w->tip_copy_unix_ms[i] = newest_copy(w, c, &w->tips[i]);
-}
-
 /* IDs must increase along a history, even if the parent's clock was ahead of this one. */
 static void follow(struct backup_writer *w, uint64_t parent)
 {
@@ -266,7 +214,7 @@ static void retry(struct backup_writer *w, uint64_t now_ms)
     w->due_ms = now_ms + w->retry_ms;
 }
 
-void backup_writer_looked(struct backup_writer *w, uint64_t now_ms, err_t err, const struct backup_catalog *c)
+void backup_writer_looked(struct backup_writer *w, uint64_t now_ms, err_t err, struct backup_tips *tips)
 {
     if (w->phase != LOOKS)
         return;
@@ -275,7 +223,9 @@ void backup_writer_looked(struct backup_writer *w, uint64_t now_ms, err_t err, c
         return;
     }
     w->retry_ms = 0;
-    find_tips(w, c);
+    forget_tips(w);
+    w->tips = *tips;
+    *tips = (struct backup_tips){0};
     w->phase = MATCHES;
 }
 
@@ -305,15 +255,15 @@ static bool has_later_request(const struct raft_log_entry *entries, size_t count
 static void match(struct backup_writer *w, uint64_t now_ms, const struct raft_log_entry *entries, size_t count)
 {
     const struct raft_log_entry *e = count > 0 ? &entries[0] : NULL;
-    const struct backup_object *tip = &w->tips[w->tip];
-    const uint64_t copied = w->tip_copy_unix_ms[w->tip];
+    const struct backup_tip *tip = &w->tips.all[w->tip];
+    const uint64_t copied = tip->copy_unix_ms;
     /* The last leader's clock may be ahead of ours, but that must not delay the next copy by more than an interval. */
     const int64_t copied_ms = monotonic_of(w, now_ms, min_u64(copied, now_ms + w->unix_offset_ms));
 
     if (e == NULL || !backup_keys_is_anchor(w->keys, backup_entry_hash(e), tip->anchor_hash) ||
         has_later_request(entries, count)) {
-        if (e != NULL && tip->writer == w->known.writer) /* the two logs have diverged */
-            w->known.writer = 0;
+        if (e != NULL && tip->writer == w->tips.known.writer) /* the two logs have diverged */
+            w->tips.known.writer = 0;
         w->tip++;
         return;
     }
@@ -409,8 +359,8 @@ void backup_writer_read(struct backup_writer *w, uint64_t now_ms, err_t err, con
     } else if (w->phase == BEGINS) {
         note_anchor(w, entries, count);
         w->copy_ms = now_ms;
-        if (w->known.writer != 0 && w->known.last <= w->object.last)
-            follow(w, w->known.writer); /* with a gap */
+        if (w->tips.known.writer != 0 && w->tips.known.last <= w->object.last)
+            follow(w, w->tips.known.writer); /* with a gap */
         else
             write_from(w, now_ms, w->object.last);
     } else if (gone) {
@@ -492,10 +442,10 @@ static void note_stored(struct backup_writer *w, uint64_t bytes)
 }
 
 /* One bad listing may have raced with a base backup or retention, so only the second counts. */
-bool backup_writer_checked(struct backup_writer *w, uint64_t now_ms, err_t err, const struct backup_catalog *c)
+bool backup_writer_checked(struct backup_writer *w, uint64_t now_ms, err_t err, const struct backup_excerpt *e)
 {
     const uint64_t slow_ms = min_u64((now_ms - w->aside.now_ms) * CHECK_SHARE, CHECK_MS_MAX);
-    const uint64_t long_ms = min_u64((c->count + c->file_count) * CHECK_MS_PER_NAME, SEGMENT_MS);
+    const uint64_t long_ms = min_u64(e->names * CHECK_MS_PER_NAME, SEGMENT_MS);
     /* A check downloads a manifest, and a delay above the default is chosen to save requests. */
     const uint64_t billed_ms =
         BACKUP_CHECK_EVERY_MS + (max_u64(w->delay_ms, CHECK_DELAY_MS) - CHECK_DELAY_MS) * CHECK_UPLOADS;
@@ -505,13 +455,13 @@ bool backup_writer_checked(struct backup_writer *w, uint64_t now_ms, err_t err, 
 
     if (w->phase != WRITES || w->aside.writer != w->object.writer)
         return false;
-    if (err == OK && backup_future_is_listed(&w->attempts, c)) {
+    if (err == OK && backup_future_is_listed(&w->attempts, &e->own)) {
         w->put_back_id = w->object.writer;
         return false;
     }
     w->check_ms = now_ms + max_u64(max_u64(slow_ms, long_ms), billed_ms);
     if (err == OK)
-        end = backup_stored_find_end(&w->put, c, w->object.cluster, w->object.writer);
+        end = backup_stored_find_end(&w->put, e, w->object.writer);
     if (err == OK && w->put.cut.writer != 0 && w->put.cut.first < w->object.first)
         discard(w, &w->put.cut);
     w->check_failed = end.unix_ms == 0 || end.last < w->aside.last;
@@ -630,14 +580,14 @@ static void read_anchor(struct backup_writer *w, const struct backup_facts *f, s
 {
     const uint64_t committed = MUTANT(UNAPPLIED_TIP_SKIPPED) ? f->applied : max_u64(f->committed, f->applied);
 
-    while (w->tip < w->tip_count && w->tips[w->tip].last > committed)
+    while (w->tip < w->tips.count && w->tips.all[w->tip].last > committed)
         w->tip++; /* another history */
-    if (w->tip < w->tip_count && w->tips[w->tip].last > f->applied)
+    if (w->tip < w->tips.count && w->tips.all[w->tip].last > f->applied)
         return; /* the last leader has applied faster than this one */
-    if (w->tip < w->tip_count) {
+    if (w->tip < w->tips.count) {
         out->kind = BACKUP_READ;
-        out->from = w->tips[w->tip].anchor;
-        out->to = max_u64(out->from, w->tips[w->tip].last) + 1;
+        out->from = w->tips.all[w->tip].anchor;
+        out->to = max_u64(out->from, w->tips.all[w->tip].last) + 1;
     } else { /* no log to continue; find an anchor for the next leader */
         w->phase = BEGINS;
         w->object.last = f->applied;
@@ -760,12 +710,14 @@ static void choose_step(struct backup_writer *w, const struct backup_facts *f, s
         out->at_ms = min_u64(w->due_ms, out->at_ms);
         return;
     }
-    if (w->phase == LOOKS)
+    if (w->phase == LOOKS) {
         out->kind = BACKUP_LOOK;
-    else if (w->phase == MATCHES)
+        out->writer = w->mine;
+    } else if (w->phase == MATCHES) {
         read_anchor(w, f, out);
-    else if (w->phase == NAMES)
+    } else if (w->phase == NAMES) {
         put_name(w, out);
+    }
     if (w->phase == BEGINS)
         read_first_anchor(w, out);
     else if (w->phase == WRITES)

@@ -29,6 +29,8 @@
 
 #include "server/backup/future.h"
 #include "server/backup/log.h"
+#include "server/backup/stored.h"
+#include "server/backup/tips.h"
 
 struct backup_writer;
 
@@ -66,7 +68,7 @@ struct backup_step {
         BACKUP_IDENTIFY /* backup_identity_put() */
     } kind;
     uint64_t at_ms;    /* REST: until then */
-    uint64_t writer;   /* CHECK, IDENTIFY */
+    uint64_t writer;   /* CHECK, IDENTIFY. LOOK: the known writer, for backup_tips_find() */
     uint64_t revision; /* CHECK: the member's */
     bool doubts;       /* CHECK: the last one has failed, so this one must ask the target itself */
     bool passed_over;  /* IDENTIFY: as in struct backup_start */
@@ -93,9 +95,10 @@ void backup_writer_free(struct backup_writer *w); /* NULL is fine */
 void backup_writer_next(struct backup_writer *w, const struct backup_facts *f, struct backup_step *out);
 /* After that, with the same facts. */
 void backup_writer_next_aside(struct backup_writer *w, const struct backup_facts *f, struct backup_step *out);
-void backup_writer_looked(struct backup_writer *w, uint64_t now_ms, err_t err, const struct backup_catalog *c);
-/* `c` has been through backup_copies_check(). True: this check found that uploaded objects are gone. */
-bool backup_writer_checked(struct backup_writer *w, uint64_t now_ms, err_t err, const struct backup_catalog *c);
+/* Leaves `tips` empty if it takes them. */
+void backup_writer_looked(struct backup_writer *w, uint64_t now_ms, err_t err, struct backup_tips *tips);
+/* True: this check found that uploaded objects are gone. */
+bool backup_writer_checked(struct backup_writer *w, uint64_t now_ms, err_t err, const struct backup_excerpt *e);
 void backup_writer_read(struct backup_writer *w, uint64_t now_ms, err_t err, const struct raft_log_entry *entries,
                         size_t count);
 void backup_writer_put(struct backup_writer *w, uint64_t now_ms, err_t err, uint64_t bytes);

@@ -292,6 +292,7 @@ static struct candidate compare_history(struct own_backup *b, const struct own_l
 /* The names of these objects join writers, so they must be as authentic as the logs. */
 static void drop_forged_links(struct own_backup *b)
 {
+    bool *dropped = mem_zalloc((b->catalog.count + 1) * sizeof *dropped);
     char name[BACKUP_NAME_MAX + 1];
 
     for (size_t i = b->catalog.count; i-- > 0 && b->access.keys != NULL;) {
@@ -305,10 +306,12 @@ static void drop_forged_links(struct own_backup *b)
         err = backup_target_get_bytes(b->target, name, BACKUP_PART_BYTES, &content);
         if (err != OK) {
             (void)own_backup_blames_object(b, err);
-            backup_catalog_drop(&b->catalog, o);
+            dropped[i] = true;
         }
         buf_deinit(&content);
     }
+    backup_catalog_drop_all(&b->catalog, dropped);
+    mem_free(dropped);
 }
 
 static bool has_other_voters(const struct own_backup *b, uint64_t writer)

@@ -269,10 +269,18 @@ static void list(struct sim *s, struct member *m, const struct backup_step *step
     const err_t err = backup_catalog_read(&s->target->base, CLUSTER, &c);
 
     EACH_WRITER(w, m) {
-        if (step->kind == BACKUP_LOOK)
-            backup_writer_looked(*w, s->now_ms, err, &c);
-        else
-            backup_writer_checked(*w, s->now_ms, err, &c);
+        struct backup_excerpt excerpt = {0};
+        struct backup_tips tips = {0};
+
+        if (step->kind == BACKUP_LOOK) {
+            backup_tips_find(&c, CLUSTER, step->writer, &tips);
+            backup_writer_looked(*w, s->now_ms, err, &tips);
+        } else {
+            backup_excerpt_take(&c, CLUSTER, step->writer, &excerpt);
+            backup_writer_checked(*w, s->now_ms, err, &excerpt);
+        }
+        backup_tips_deinit(&tips);
+        backup_excerpt_deinit(&excerpt);
     }
     backup_catalog_deinit(&c);
 }

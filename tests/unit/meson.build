@@ -69,6 +69,7 @@ unit_tests = [
     ['server/backup/choice_test.c', [backup_dep]],
     ['server/backup/descent_test.c', [backup_dep]],
     ['server/backup/health_test.c', [backup_dep]],
+    ['server/backup/catalog_test.c', [backup_dep]],
     ['server/backup/target_encrypted_test.c', [backup_dep]],
     ['server/etcd/bbolt_test.c', [fake_dep, etcd_dep]],
     ['storage/rocksdb/kv_backend_test.c', [fake_dep]],

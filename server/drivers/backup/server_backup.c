@@ -286,13 +286,27 @@ static err_t put_or_remove(struct server_backup *b, struct log_step *l)
     return list_or_begin(b, l) ?: backup_step_run(&l->step, l->target, &l->put_bytes);
 }
 
+static struct backup_object newest_log(const struct backup_catalog *c)
+{
+    for (size_t i = c->count; i-- > 0;)
+        if (c->objects[i].kind == BACKUP_LOG)
+            return c->objects[i];
+    return (struct backup_object){0};
+}
+
 static err_t look(struct server_backup *b, struct log_step *l)
 {
-    const err_t err = list_or_begin(b, l);
+    const err_t err =
+        list_or_begin(b, l)
+            ?: backup_key_usage_take_over(l->target, backup_token_hash(b->config->initial_cluster_token), &l->catalog);
 
-    return err != OK ? err
-                     : backup_key_usage_take_over(l->target, backup_token_hash(b->config->initial_cluster_token),
-                                                  &l->catalog);
+    l->newest = newest_log(&l->catalog);
+    l->has_doubt = backup_notes_have_doubt(&l->catalog);
+    /* A managed cluster is never formed twice, so what has its ID is its past, even if this member has no memory. */
+    if (is_managed(b) && !l->was_used && l->newest.writer != 0)
+        l->step.writer = l->newest.writer;
+    backup_tips_find(&l->catalog, b->store->booted.cluster_id, l->step.writer, &l->tips);
+    return err;
 }
 
 /* ERR_EXISTS: a restore would not take this history. Another one with the same revision will do. Gaps and missing
@@ -359,6 +373,17 @@ static err_t test_choice(struct server_backup *b, struct log_step *l, char *repo
     return err;
 }
 
+/* It changes when another writer appears, or uploads a write. */
+static uint64_t digest_other_logs(const struct backup_catalog *c, uint64_t own_writer)
+{
+    uint64_t sum = 0;
+
+    for (const struct backup_object *o = c->objects; o < c->objects + c->count; o++)
+        if (o->kind == BACKUP_LOG && o->writer != own_writer)
+            sum += o->writer + o->revision;
+    return sum;
+}
+
 static err_t check(struct server_backup *b, struct log_step *l)
 {
     err_t err = list_or_begin(b, l);
@@ -367,6 +392,8 @@ static err_t check(struct server_backup *b, struct log_step *l)
         err = backup_copies_check(l->target, l->step.writer, &l->catalog);
     if (err == OK && l->choice.detail != NULL)
         l->choice.err = test_choice(b, l, l->choice_report, sizeof l->choice_report);
+    l->other_logs = digest_other_logs(&l->catalog, l->step.writer);
+    backup_excerpt_take(&l->catalog, b->store->booted.cluster_id, l->step.writer, &l->excerpt);
     return err;
 }
 
@@ -393,6 +420,7 @@ static void run_step(void *ctx)
         l->err = l->step.kind == BACKUP_LOOK    ? look(b, l)
                  : l->step.kind == BACKUP_CHECK ? check(b, l)
                                                 : put_or_remove(b, l);
+    backup_catalog_deinit(&l->catalog);
 }
 
 /* --- their results ------------------------------------------------------------------------------------------------ */
@@ -401,14 +429,6 @@ static void note_if_emptied(struct server_backup *b, struct log_step *l)
 {
     if (b->memory.writer != 0 && !l->listed_copy)
         server_backup_note(b, (struct backup_event){.kind = BACKUP_ON_EMPTIED});
-}
-
-static struct backup_object newest_log(const struct backup_catalog *c)
-{
-    for (size_t i = c->count; i-- > 0;)
-        if (c->objects[i].kind == BACKUP_LOG)
-            return c->objects[i];
-    return (struct backup_object){0};
 }
 
 /* A follower that starts behind its own backup would fork it. After a forced recovery it may stay behind. */
@@ -423,22 +443,17 @@ static bool is_catching_up(const struct server_backup *b, uint64_t index, uint64
 
 static void looked(struct server_backup *b, struct log_step *l, uint64_t now_ms)
 {
-    const struct backup_object newest = newest_log(&l->catalog);
-
-    /* A managed cluster is never formed twice, so what has its ID is its past, even if this member has no memory. */
-    if (is_managed(b) && b->memory.writer == 0)
-        backup_writer_belongs_to(b->writer, newest.writer);
     if (l->err == OK) {
         server_backup_saw_target(b, l->target, 0);
         note_if_emptied(b, l);
     }
     if (b->alarms.count > 0)
         doubt_for_alarm(b);
-    else if (backup_notes_have_doubt(&l->catalog))
+    else if (l->has_doubt)
         server_backup_note(b, (struct backup_event){.kind = BACKUP_ON_DOUBT,
                                                     .detail = "an earlier leader found it corrupt, or had an alarm"});
     b->choice_ms = b->oldest_unix_ms = 0;
-    backup_writer_looked(b->writer, now_ms, is_catching_up(b, newest.last, now_ms) ? ERR_BUSY : l->err, &l->catalog);
+    backup_writer_looked(b->writer, now_ms, is_catching_up(b, l->newest.last, now_ms) ? ERR_BUSY : l->err, &l->tips);
 }
 
 /* The test lists the whole target. */
@@ -447,17 +462,6 @@ static uint64_t choice_pause_ms(const struct server_backup *b, const struct log_
     if (b->bucket == NULL)
         return l->choice.err == OK ? CHOOSE_AGAIN_MS : 0;
     return backup_bucket_pause_ms(l->target->listed_names) * (l->choice.err == OK ? LISTINGS_PER_CHOICE : 1);
-}
-
-/* It changes when another writer appears, or uploads a write. */
-static uint64_t digest_other_logs(const struct backup_catalog *c, uint64_t own_writer)
-{
-    uint64_t sum = 0;
-
-    for (const struct backup_object *o = c->objects; o < c->objects + c->count; o++)
-        if (o->kind == BACKUP_LOG && o->writer != own_writer)
-            sum += o->writer + o->revision;
-    return sum;
 }
 
 static void note_rival(struct server_backup *b, const struct log_step *l)
@@ -474,11 +478,9 @@ static void note_rival(struct server_backup *b, const struct log_step *l)
 
 static void checked(struct server_backup *b, struct log_step *l, uint64_t now_ms)
 {
-    const uint64_t other_logs = digest_other_logs(&l->catalog, l->step.writer);
-
     if (l->err == OK)
         server_backup_saw_target(b, l->target, 0);
-    if (backup_writer_checked(b->writer, now_ms, l->err, &l->catalog)) {
+    if (backup_writer_checked(b->writer, now_ms, l->err, &l->excerpt)) {
         b->stats.failures++;
         server_backup_note(b, (struct backup_event){.kind = BACKUP_ON_VANISHED});
         note_if_emptied(b, l);
@@ -489,9 +491,9 @@ static void checked(struct server_backup *b, struct log_step *l, uint64_t now_ms
         server_backup_note(b, (struct backup_event){.kind = BACKUP_ON_GAP, .detail = l->gap});
         server_backup_note(b, (struct backup_event){.kind = BACKUP_ON_OUTLIVED, .detail = l->outlived});
         b->choice_ms = now_ms + choice_pause_ms(b, l);
-        b->other_logs = other_logs;
+        b->other_logs = l->other_logs;
     }
-    if (l->err == OK && other_logs != b->other_logs)
+    if (l->err == OK && l->other_logs != b->other_logs)
         b->choice_ms = 0;
 }
 
@@ -523,7 +525,8 @@ static void take_result(struct server_backup *b, struct log_step *l)
 
 static void release_step(struct log_step *l)
 {
-    backup_catalog_deinit(&l->catalog);
+    backup_tips_deinit(&l->tips);
+    backup_excerpt_deinit(&l->excerpt);
     buf_deinit(&l->storage);
     buf_deinit(&l->members);
     mem_free(l->entries);

@@ -13,6 +13,7 @@
 #include "server/backup/memory.h"
 #include "server/backup/notes.h"
 #include "server/backup/space.h"
+#include "server/backup/writer.h"
 #include "server/drivers/backup/backup_settings.h"
 #include "server/drivers/backup/server_backup.h"
 
@@ -22,8 +23,13 @@ struct log_step {
     struct backup_step step;
     uint64_t silent_ms; /* when it counts as hanging; 0: no step is running */
     err_t err;
-    struct backup_catalog catalog; /* LOOK, CHECK */
+    struct backup_catalog catalog; /* only while the step runs: the main loop gets the results below */
     bool listed_copy;              /* LOOK, CHECK: the listing showed a base backup */
+    struct backup_tips tips;       /* LOOK */
+    struct backup_object newest;   /* LOOK: the last log of the last writer */
+    bool has_doubt;                /* LOOK: backup_notes_have_doubt() */
+    struct backup_excerpt excerpt; /* CHECK */
+    uint64_t other_logs;           /* CHECK: as in struct server_backup */
     struct backup_event choice;    /* CHECK: with a `detail` if the choice of a restore is to be tested */
     char choice_report[768];
     struct backup_other_leaf rival;                 /* found with that test*/

@@ -167,6 +167,8 @@ static void step(struct leader *l, uint64_t end_ms, bool leads)
                              .db_bytes = l->db_bytes,
                              .revision = (int64_t)(l->applied + l->revision_ahead)};
     struct backup_step s, aside = {0};
+    struct backup_excerpt excerpt;
+    struct backup_tips tips;
     struct backup_catalog c = {0};
     err_t err;
 
@@ -182,7 +184,9 @@ static void step(struct leader *l, uint64_t end_ms, bool leads)
         break;
     case BACKUP_LOOK:
         err = backup_catalog_read(&l->target->base, CLUSTER, &c);
-        backup_writer_looked(l->writer, l->now_ms, err, &c);
+        backup_tips_find(&c, CLUSTER, s.writer, &tips);
+        backup_writer_looked(l->writer, l->now_ms, err, &tips);
+        backup_tips_deinit(&tips);
         backup_catalog_deinit(&c);
         break;
     case BACKUP_CHECK:
@@ -190,7 +194,9 @@ static void step(struct leader *l, uint64_t end_ms, bool leads)
         if (err == OK)
             err = backup_copies_check(&l->target->base, s.writer, &c);
         pass(l, l->put_ms);
-        l->losses += backup_writer_checked(l->writer, l->now_ms, err, &c);
+        backup_excerpt_take(&c, CLUSTER, s.writer, &excerpt);
+        l->losses += backup_writer_checked(l->writer, l->now_ms, err, &excerpt);
+        backup_excerpt_deinit(&excerpt);
         backup_catalog_deinit(&c);
         break;
     case BACKUP_READ:
