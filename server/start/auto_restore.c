@@ -19,16 +19,20 @@
 enum {
     TEXT_BYTES = JOIN_TEXT_MAX,
     ROUND_PAUSE_MS = 2000,
-    NO_RESPONSE_MS = 30000,
-    CHECK_MS = 5000, /* the same without --auto-restore */
-    WATCH_MS = 5000, /* a cluster that takes writes changes its backup twice in this time */
-    RETRY_MS = 2000, /* after a failed restore; it doubles, because each attempt may download everything */
+    NO_RESPONSE_MS = 30000, /* a longer round is reported, and goes on */
+    CHECK_MS = 5000,        /* the same without --auto-restore */
+    WATCH_MS = 5000,        /* a cluster that takes writes changes its backup twice in this time */
+    RETRY_MS = 2000,        /* after a failed restore; it doubles, because each attempt may download everything */
     RETRY_MS_MAX = 60000,
 };
 
 #define WITH_IDENTITY                                                                                                  \
     ", adding --target, any --backup-key-file, and this member's --name, --initial-cluster, "                          \
     "--initial-cluster-token and --initial-advertise-peer-urls"
+
+#define UNREADABLE                                                                                                     \
+    "This member has no data, and starts no empty cluster until it knows that the cluster has had none. Make the "     \
+    "place readable, create its directory if it is new, or correct "
 
 struct point {
     uint64_t cluster, writer, last; /* the end of the chosen route */
@@ -44,7 +48,7 @@ struct auto_restore {
     atomic_int stop_signal; /* the same, as task_progress() wants it */
 
     pthread_t thread;
-    bool running, warned;
+    bool running;
     uint64_t due_ms; /* of the next round, or of the end of the running one */
     struct auto_restore_offer shown;
 
@@ -81,7 +85,10 @@ static void wait_for_operator(struct auto_restore *a, const char *reason)
 static void wait_for_target(struct auto_restore *a, const char *reason)
 {
     a->point = (struct point){0};
-    wait_for(a, "%scannot read the backup target: %s", a->config->auto_restore ? "--auto-restore " : "", reason);
+    if (a->config->auto_restore)
+        wait_for(a, "--auto-restore cannot read the backup target: %s", reason);
+    else
+        wait_for(a, "cannot read the backup target: %s. " UNREADABLE "--backup-target", reason);
     a->result.state = OFFER_UNREADABLE;
 }
 
@@ -117,7 +124,7 @@ static void check_witness(struct auto_restore *a)
             "the data disks are mounted. If the data is lost, restore a backup. To start empty, delete %s in %s",
             first, a->config->witness);
     } else if (err != ERR_NOT_FOUND) {
-        wait_for(a, "cannot read the witness: %s", report);
+        wait_for(a, "cannot read the witness: %s. " UNREADABLE "--witness", report);
         a->result.state = OFFER_UNREADABLE;
     }
 }
@@ -322,7 +329,7 @@ static void *check_round(void *ctx)
     a->result = empty_cluster;
     if (*a->config->backup_target != '\0')
         check_backup(a);
-    if (a->result.state != OFFER_NONE)
+    if (a->result.state == OFFER_READY)
         check_witness(a);
     return NULL;
 }
@@ -385,18 +392,14 @@ const struct auto_restore_offer *auto_restore_poll(struct auto_restore *a, uint6
         a->shown = a->result;
         a->due_ms = now_ms + ROUND_PAUSE_MS;
     } else if (a->running && now_ms >= a->due_ms) {
-        a->shown.state = OFFER_UNREADABLE;
-        snprintf(a->shown.text, sizeof a->shown.text, "cannot read %s: it is not responding", sources(a->config));
+        a->shown.state = OFFER_SLOW;
+        snprintf(a->shown.text, sizeof a->shown.text,
+                 "waiting for %s, which is slow or not responding: it may hold this cluster's data",
+                 sources(a->config));
     } else if (now_ms >= a->due_ms) {
         start_round(a, now_ms);
     }
-    if (a->shown.state != OFFER_UNREADABLE || a->config->auto_restore)
-        return &a->shown;
-    if (!a->warned)
-        log_warn(a->logger, "starting empty without knowing whether this cluster has had data",
-                 F_STR("error", a->shown.text));
-    a->warned = true;
-    return &empty_cluster;
+    return &a->shown;
 }
 
 static void log_restored(const struct auto_restore *a)

@@ -7,8 +7,8 @@
  *           └── no data, and marked as new (backup/first_start.h) ──► propose an empty cluster
  *
  * Without the flag a round only makes sure that the target holds no data of this cluster, and then proposes an empty one.
- * So it does, with a warning, if the target cannot be read: a new cluster does not depend on its backup.
  * With or without the flag, a witness that still serves this member's peer URL also forbids an empty cluster.
+ * So does a target or witness that cannot be read, because it fails together with the data disk, as after a power cut.
  *
  * Invariants:
  *   1. A proposal is made only for a point that this member has restored in full, and that a later round chose again.
@@ -26,8 +26,14 @@
 struct auto_restore;
 
 struct auto_restore_offer {
-    enum { OFFER_PENDING, OFFER_UNREADABLE, OFFER_NONE, OFFER_READY } state; /* pending: no round has ended yet */
-    uint64_t cluster_id;                                                     /* 0: an empty cluster */
+    enum {
+        OFFER_PENDING, /* no round has ended yet */
+        OFFER_SLOW,    /* a round has run for long, and goes on */
+        OFFER_UNREADABLE,
+        OFFER_NONE,
+        OFFER_READY
+    } state;
+    uint64_t cluster_id;      /* 0: an empty cluster */
     char text[JOIN_TEXT_MAX]; /* if ready, the proposal, which must be equal on all members; else the reason to wait */
 };
 

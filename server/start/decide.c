@@ -19,7 +19,7 @@
 #include "server/start/ask_members.h"
 #include "server/start/auto_restore.h"
 
-enum { JOIN_TIMEOUT_MS = 10000, NEW_TIMEOUT_MS = 300, FORCE_TIMEOUT_MS = 5000, POLL_US = 2000 };
+enum { JOIN_TIMEOUT_MS = 10000, NEW_TIMEOUT_MS = 300, FORCE_TIMEOUT_MS = 5000, POLL_US = 2000, TELL_EVERY_MS = 30000 };
 
 __attribute__((format(printf, 2, 3))) static err_t refuse(struct start *m, const char *format, ...)
 {
@@ -36,18 +36,42 @@ static bool flags_say_new(const struct config *c)
     return strcmp(c->initial_cluster_state, "new") == 0;
 }
 
-/* Fails if the backup target or the witness forbids an empty cluster. */
-static err_t check_backup(struct start *m)
+/* An embedded store's program waits in its call, and so gets the error. */
+static void tell_waiting(const struct start *m, const char *reason)
+{
+    if (m->o.waiting != NULL && m->o.host.embedded == NULL)
+        m->o.waiting(m->o.host.ctx, reason);
+}
+
+/* Waits for the backup target and the witness; with `is_patient`, however long they take. */
+static struct auto_restore_offer await_offer(struct start *m, bool is_patient)
 {
     struct auto_restore *check = auto_restore_new(m->config, NULL, m->logger);
-    const struct auto_restore_offer *offer;
-    err_t err;
+    struct auto_restore_offer offer;
+    uint64_t tell_ms = 0;
 
-    while ((offer = auto_restore_poll(check, clock_monotonic_ms()))->state == OFFER_PENDING && !m->stop)
-        usleep(POLL_US);
-    err = m->stop ? ERR_STOPPED : offer->state == OFFER_READY ? OK : refuse(m, "%s", offer->text);
+    for (;; usleep(POLL_US)) {
+        offer = *auto_restore_poll(check, clock_monotonic_ms());
+        if (m->stop || !(offer.state == OFFER_PENDING || (offer.state == OFFER_SLOW && is_patient)))
+            break;
+        if (offer.state == OFFER_SLOW && clock_monotonic_ms() >= tell_ms) {
+            log_warn(m->logger, "not starting an empty cluster yet", F_STR("reason", offer.text));
+            tell_waiting(m, offer.text);
+            tell_ms = clock_monotonic_ms() + TELL_EVERY_MS;
+        }
+    }
+    if (tell_ms != 0 && !m->stop)
+        tell_waiting(m, NULL);
     auto_restore_free(check);
-    return err;
+    return offer;
+}
+
+/* Fails if the backup target or the witness forbids an empty cluster, or cannot be read. */
+static err_t check_backup(struct start *m)
+{
+    const struct auto_restore_offer offer = await_offer(m, true);
+
+    return m->stop ? ERR_STOPPED : offer.state == OFFER_READY ? OK : refuse(m, "%s", offer.text);
 }
 
 /* --- a member with data --- */
@@ -128,23 +152,42 @@ static void boot_recovered(struct start *m, struct server_store *out)
         log_error(m->logger, "the recovery failed; starting as a member of the old cluster", F_STR("error", m->why));
 }
 
+/* An unwritten store may lie on the mount point of the real one. Without an answer, a member that could found a cluster
+ * fails, or under --auto-join waits like an empty one. Any other gets its data from the cluster. */
+static err_t judge_by_backup(struct start *m, bool *is_unwanted)
+{
+    const struct config *c = m->config;
+    const bool needs_answer = flags_say_new(c) && !c->auto_join;
+    const struct auto_restore_offer offer = await_offer(m, needs_answer);
+    const bool has_answer = offer.state == OFFER_READY || offer.state == OFFER_NONE;
+
+    if (m->stop)
+        return ERR_STOPPED;
+    if (needs_answer && !has_answer)
+        return refuse(m, "%s", offer.text);
+    *is_unwanted = has_answer ? offer.state == OFFER_NONE : flags_say_new(c) || c->auto_restore;
+    return OK;
+}
+
 /* A store that was never written counts as empty, unless the flags would create none at all, or the very same one while
  * the backup has nothing better. */
-static bool is_unwanted(struct start *m)
+static err_t judge_unwritten(struct start *m, bool *is_unwanted)
 {
     const struct config *c = m->config;
     const struct dir_state *s = data_dir_state(m->dir);
     const struct initial_cluster initial = member_initial_cluster(&m->memory, c);
     struct bootstrap b;
 
+    *is_unwanted = false;
     if (s->kind != DIR_UNWRITTEN || m->runs.has_run || c->force_new_cluster || discovery_wanted(c))
-        return false;
-    if (c->auto_join && !config_lists_member(c, c->name))
-        return true;
-    if (config_check_bootstrap(c, m->why, sizeof m->why) != OK || (!flags_say_new(c) && initial.count < 2) ||
+        return OK;
+    *is_unwanted = c->auto_join && !config_lists_member(c, c->name);
+    if (*is_unwanted || config_check_bootstrap(c, m->why, sizeof m->why) != OK ||
+        (!flags_say_new(c) && initial.count < 2) ||
         bootstrap_new(&m->memory, &initial, c->name, m->why, sizeof m->why, &b) != OK)
-        return false;
-    return b.cluster_id != s->cluster_id || check_backup(m) != OK;
+        return OK;
+    *is_unwanted = b.cluster_id != s->cluster_id;
+    return *is_unwanted ? OK : judge_by_backup(m, is_unwanted);
 }
 
 /* --- a new member --- */
@@ -345,11 +388,14 @@ static err_t boot_or_heal(struct start *m, struct server_store *out)
 
 static err_t step(struct start *m, struct server_store *out)
 {
-    const bool unwanted = is_unwanted(m);
     const struct dir_state *s = data_dir_state(m->dir);
-    const enum dir_action action = dir_decide(s, DIR_START, &m->installation, m->why);
-    err_t err;
+    enum dir_action action;
+    bool unwanted;
+    err_t err = judge_unwritten(m, &unwanted);
 
+    if (err != OK)
+        return err;
+    action = dir_decide(s, DIR_START, &m->installation, m->why);
     if (action == DIR_CREATE || unwanted)
         return m->config->auto_join ? boot_by_auto_join(m, out) : boot_by_flags(m, out);
     /* It needs no leader's consent, because this data must not serve again. Beside kept data, no empty cluster forms. */

@@ -14,6 +14,8 @@ def expect_in_backup(target: str, *keys: str) -> None:
 @test
 def a_broken_backup_is_reported_to_every_user_of_a_shared_store() -> None:
     said = finish(spawn_python("""
+        with orlop.Server("data") as server:
+            server.client().put("k", "v")
         owner, other = (orlop.Server("data", backup_target=f"file://{os.getcwd()}/copies", shared=True) for _ in range(2))
         def is_failing():
             return {"backup_failing" in [problem.code for problem in server.problems()] for server in (owner, other)}
@@ -66,7 +68,11 @@ def an_exit_gives_up_on_a_silent_bucket() -> None:
     bucket = socket.create_server(("127.0.0.1", 0))
     at_end(bucket.close)
     env = {"AWS_ACCESS_KEY_ID": "key", "AWS_SECRET_ACCESS_KEY": "secret", "AWS_ENDPOINT_URL": f"http://127.0.0.1:{bucket.getsockname()[1]}"}
-    said = finish(spawn_python('orlop.Server("data", backup_target="s3://bucket").client().put("k", "v")', env=env))
+    said = finish(spawn_python("""
+        with orlop.Server("data") as server:
+            server.client().put("k", "earlier")
+        orlop.Server("data", backup_target="s3://bucket").client().put("k", "v")
+    """, env=env))
     expect("the backup may lack the last writes" in said, f"the log: {said}")
 
 

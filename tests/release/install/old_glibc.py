@@ -17,6 +17,7 @@ import orlop
 ca, cert, key = sys.argv[1:]
 url = "unixs://localhost:1"
 flags = [f"--listen-client-urls={url}", f"--advertise-client-urls={url}"]
+os.makedirs("backup", exist_ok=True)
 for turn in 1, 2:
     with orlop.Server("data", flags, ca_file=ca, cert_file=cert, key_file=key, backup_target=f"file://{os.getcwd()}/backup") as server:
         with orlop.Client(url, ca_file=ca, cert_file=cert, key_file=key, timeout=120) as etcd:

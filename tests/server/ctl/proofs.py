@@ -130,7 +130,7 @@ def a_first_backup_that_is_pending_is_unknown():
     with socket.create_server(("127.0.0.1", 0)) as silent:
         env = {"AWS_ENDPOINT_URL": f"http://127.0.0.1:{silent.getsockname()[1]}", "AWS_REGION": "test", "AWS_ACCESS_KEY_ID": "id",
                "AWS_SECRET_ACCESS_KEY": "secret"}
-        done = Member("--backup-target=s3://bucket/backup", env=env).start().attempt("doctor", "--command-timeout=3s")
+        done = Member(env=env).with_data().start("--backup-target=s3://bucket/backup").attempt("doctor", "--command-timeout=3s")
     has(done.stdout, "unknown  no restorable backup is known")
     lacks(done.stdout, "good ")
     expect_equal(done.returncode, 1, "the exit status")

@@ -183,7 +183,7 @@ def the_dashboard_shows_the_problems_of_other_members():
     """Only the leader has a backup target, and that cannot be used."""
     blocker = f"{folder()}/file"
     open(blocker, "w").close()
-    cluster = Cluster(size=2)
+    cluster = Cluster(size=2).with_data()
     leader, follower = with_page(cluster[0]), with_page(cluster[1])
     leader.flags.append(f"--backup-target=file://{blocker}/backup")
     cluster.start().transfer_leadership(leader)

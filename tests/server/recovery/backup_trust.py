@@ -191,10 +191,11 @@ def now_is_not_an_empty_history_and_a_second_restore_skips_the_first():
     member.kill()
     shutil.rmtree(member.data_dir)
     os.rename(place, f"{place}.unmounted")  # otherwise it would not start empty
+    os.mkdir(place)
     member.start()
-    os.rename(f"{place}.unmounted", place)
-    until(lambda: len(backup_ranges(target)) == 2, "a backup of the empty member")
+    until(lambda: backup_ranges(target), "a backup of the empty member")
     member.kill()
+    shutil.copytree(f"{place}.unmounted", place, dirs_exist_ok=True)
     expect_refused(target, "--time=now", reason="Available: revision")
     seen = 0
     for _ in range(2):

@@ -55,7 +55,8 @@ def a_backup_that_never_was_has_no_age():
     blocker = f"{folder()}/file"
     open(blocker, "w").close()
     status_url = f"http://127.0.0.1:{free_port()}"
-    member = Member(f"--backup-target=file://{blocker}/backup", f"--listen-metrics-urls={status_url}", "--enable-dashboard").start()
+    member = Member().with_data()
+    member.start(f"--backup-target=file://{blocker}/backup", f"--listen-metrics-urls={status_url}", "--enable-dashboard")
     until(lambda: metric(member.url, "orlop_backup_failing") == 1, "the failure")
     expect(not math.isfinite(age(member)), f"an age of {age(member)}")
     report = member.attempt("doctor")

@@ -1,9 +1,10 @@
 """No empty cluster is served where data is known to exist, and a store that was never written is no data."""
 import os
 import shutil
+import threading
 
 from auto_restore import TOKEN, Site, await_reason
-from testlib import ORLOPUTL, Cluster, Member, expect, expect_equal, folder, run, test, wait_backed_up
+from testlib import ORLOPUTL, Bucket, Cluster, Member, expect, expect_equal, folder, run, test, wait_backed_up
 
 
 def leave_unwritten_store(member, *flags):
@@ -84,3 +85,38 @@ def no_empty_cluster_forms_while_the_target_holds_its_backup():
     for name in os.listdir(place):
         os.rename(f"{place}/{name}", f"{folder()}/{name}")
     member.server.wait_ready()
+
+
+@test
+def an_empty_member_fails_while_its_target_or_witness_cannot_be_read() -> None:
+    for flag in "--backup-target", "--witness":
+        place = f"{folder()}/unmounted"
+        member = Member(f"{flag}=file://{place}")
+        expect_refusal(member, f"or correct {flag}")
+        leave_unwritten_store(member)
+        expect_refusal(member, f"or correct {flag}")
+        member.launch("--auto-join")
+        await_reason(member, "cannot read the")
+        os.mkdir(place)
+        member.server.wait_ready()
+        member.put("k", "v")
+        member.stop()
+        os.rename(place, f"{place}.away")
+        expect_equal(member.start().contents(), {"k": "v"}, "the keys of a member with data")
+
+
+@test
+def an_empty_member_waits_for_a_slow_target() -> None:
+    bucket, responds = Bucket(), threading.Event()
+    member = Member(f"--backup-target={bucket.target}", env=bucket.env).start()
+    wait_backed_up(bucket.target, member.put("k", "v"), bucket.env)
+    member.kill()
+    shutil.rmtree(member.data_dir)
+
+    def hold(_method: str, _name: str) -> None:
+        responds.wait()
+
+    bucket.refuse = hold
+    member.launch().wait_log("not starting an empty cluster yet")
+    responds.set()
+    expect(member.server.wait_exit() == 1 and "holds this cluster's data" in member.server.text(), member.server.text()[-600:])

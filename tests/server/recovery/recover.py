@@ -142,7 +142,7 @@ def orloputl_takes_what_only_the_backup_has_and_waits_for_an_unreadable_one() ->
 @test
 def recover_explains_a_port_that_closes_and_a_target_that_hangs() -> None:
     with socket.create_server(("127.0.0.1", 0)) as store, socket.create_server(("127.0.0.1", 0)) as proxy:
-        survivor, other = cluster = Cluster("--backup-target=s3://bucket/shop", size=2)
+        survivor, other = cluster = Cluster(size=2).with_data("--backup-target=s3://bucket/shop")
         for member in cluster:
             member.env = {"AWS_ENDPOINT_URL": f"http://127.0.0.1:{store.getsockname()[1]}",
                           "AWS_ACCESS_KEY_ID": "key", "AWS_SECRET_ACCESS_KEY": "secret"}

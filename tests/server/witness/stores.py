@@ -13,15 +13,23 @@ def s3_at(port):
     return {"AWS_ACCESS_KEY_ID": "key", "AWS_SECRET_ACCESS_KEY": "secret", "AWS_ENDPOINT_URL": f"http://127.0.0.1:{port}"}
 
 
-class AcceptsEveryPut(http.server.BaseHTTPRequestHandler):
-    def do_PUT(self):
-        self.rfile.read(int(self.headers["Content-Length"]))
-        self.send_response(200)
+class EmptyStore(http.server.BaseHTTPRequestHandler):
+    def do_GET(self):
+        self.respond(404)
+
+    def respond(self, status):
+        self.send_response(status)
         self.send_header("Content-Length", "0")
         self.end_headers()
 
     def log_message(self, *_):
         pass
+
+
+class AcceptsEveryPut(EmptyStore):
+    def do_PUT(self):
+        self.rfile.read(int(self.headers["Content-Length"]))
+        self.respond(200)
 
 
 @test
@@ -35,7 +43,7 @@ def a_store_that_ignores_the_condition_is_refused():
     expect(not any("the witness is ready" in server.text() for server in servers), "the store is used")
 
 
-class ChecksThenWrites(http.server.BaseHTTPRequestHandler):
+class ChecksThenWrites(EmptyStore):
     """Keeps only the names. A race waits for its second writer."""
     names, overlap = set(), threading.Condition()
     waiting = []
@@ -53,14 +61,6 @@ class ChecksThenWrites(http.server.BaseHTTPRequestHandler):
 
     def do_DELETE(self):
         self.respond(204)
-
-    def respond(self, status):
-        self.send_response(status)
-        self.send_header("Content-Length", "0")
-        self.end_headers()
-
-    def log_message(self, *_):
-        pass
 
 
 @test
@@ -91,7 +91,7 @@ def a_server_whose_claim_was_overwritten_stops():
 @test
 def a_silent_store_stops_neither_the_start_nor_the_stop():
     with socket.create_server(("127.0.0.1", 0)) as store:
-        cluster = pair(url="s3://bucket/shop", env=s3_at(store.getsockname()[1])).start()
+        cluster = pair("--witness=", env=s3_at(store.getsockname()[1])).with_data("--witness=s3://bucket/shop").start()
         cluster[0].put("k", "v")
         until(lambda: "a request to it timed out" in doctor(*cluster), "doctor to report the timeout")
         cluster.stop()

@@ -54,6 +54,12 @@ class Member:
         self.launch(*flags, wrap=wrap).wait_ready()
         return self
 
+    def with_data(self) -> "Member":
+        """Leaves it stopped, with one key. An empty member does not start while its target or witness is unreadable."""
+        self.start().put("earlier", "write")
+        self.stop()
+        return self
+
     @property
     def running(self) -> bool:
         return hasattr(self, "server") and self.server.running
@@ -157,6 +163,15 @@ class Cluster:
             server.process.terminate()
         for server in servers:
             server.wait_exit()
+
+    def with_data(self, *flags: str) -> "Cluster":
+        """As for a member. `flags` are added afterwards."""
+        for member in self.start():
+            member.put("earlier", "write")
+        self.stop()
+        for member in self:
+            member.flags += flags
+        return self
 
     def fail_except(self, survivor: Member) -> None:
         """Ends all members. Only a clean stop puts every write into the survivor's WAL: a member may acknowledge a write
