@@ -13,6 +13,7 @@
 #include "server/backup/verify.h"
 
 enum { COPY_LATE_MS = 10000 }; /* how late a copy may be, beyond one more interval, before the clock is doubted */
+enum { REGULAR_STEPS = 4 };    /* so many late copies in a row are a schedule */
 /* Small files, such as RocksDB's options, never change, so every copy would depend on one upload of them. In a
  * bucket they are renewed by age like the others, because each upload may add a version. */
 enum { ALWAYS_PUT_BYTES = 256 << 10 };
@@ -222,12 +223,24 @@ static err_t remove_object(struct backup_retention *r, const struct backup_objec
     return r->target->ops->remove(r->target, name);
 }
 
-/* The time between two copies that is believed to have passed. */
-static uint64_t credited_ms(const struct backup_retention *r, uint64_t older_ms, uint64_t newer_ms)
-{
-    const uint64_t ms = newer_ms > older_ms ? newer_ms - older_ms : 0;
+struct steps {                  /* the times between copies, from the newest one back */
+    uint64_t ms[REGULAR_STEPS]; /* a ring; 0 at first */
+    size_t count;
+};
 
-    return ms > 2 * r->copy_every_ms + COPY_LATE_MS ? 0 : min_u64(ms, r->copy_every_ms);
+/* Adds the time between two copies, and returns how much of it is believed to have passed. A program that runs once a
+ * day makes only long steps. A clock does not jump that regularly, so the shortest of several in a row counts. */
+static uint64_t credit_step(const struct backup_retention *r, struct steps *s, uint64_t older_ms, uint64_t newer_ms)
+{
+    const uint64_t ms = newer_ms > older_ms ? newer_ms - older_ms : 0, usual_ms = 2 * r->copy_every_ms + COPY_LATE_MS;
+    uint64_t shortest_ms = ms;
+
+    s->ms[s->count++ % REGULAR_STEPS] = ms;
+    if (ms <= usual_ms)
+        return min_u64(ms, r->copy_every_ms);
+    for (size_t i = 0; i < REGULAR_STEPS; i++)
+        shortest_ms = min_u64(shortest_ms, s->ms[i]);
+    return shortest_ms > usual_ms ? shortest_ms : 0;
 }
 
 /* The base backup that restores the oldest point to keep. NULL: nothing is older than that point. */
@@ -236,13 +249,14 @@ static const struct backup_object *base_of(const struct backup_retention *r, con
 {
     const uint64_t verified = r->keep_verified && r->blocked == NULL ? backup_notes_verified(c, h) : UINT64_MAX;
     uint64_t age_ms = r->blocked_ms, newer_ms = r->now_unix_ms;
+    struct steps steps = {0};
 
     for (size_t i = c->count; i-- > 0;) {
         const struct backup_object *o = &c->objects[i];
 
         if (o->kind != BACKUP_COPY || o->last > backup_history_reach(h, o))
             continue;
-        age_ms += credited_ms(r, o->unix_ms, newer_ms);
+        age_ms += credit_step(r, &steps, o->unix_ms, newer_ms);
         if (o->last <= verified && o->trust != BACKUP_DIVERGED && age_ms >= r->keep_ms &&
             o->unix_ms <= r->now_unix_ms && r->now_unix_ms - o->unix_ms >= r->keep_ms)
             return o;

@@ -59,8 +59,8 @@ struct backup_retention {
 };
 /* Every point of the last keep_ms can still be restored afterwards. A copy counts as old only if the wall clock says so
  * and the copies after it span that much time in steps of about copy_every_ms. A longer step counts as zero, because a
- * clock that jumped cannot be told from an outage. ERR_CONFIG: part of the backup needs a key that the target was not
- * given, and nothing was removed. */
+ * clock that jumped cannot be told from an outage, unless it is the fourth such step in a row.
+ * ERR_CONFIG: part of the backup needs a key that the target was not given, and nothing was removed. */
 MUST_CHECK err_t backup_retain(struct backup_retention *r);
 
 #endif

@@ -809,6 +809,14 @@ static void watch_cluster(struct server_backup *b, uint64_t applied)
     }
 }
 
+/* A program that opens its store for each command never runs long enough for a base backup, so nothing would expire.
+ * In a cluster the next leader makes it. */
+static bool renews_at_stop(const struct server_backup *b)
+{
+    return (b->life == BACKUP_FINISHING || b->life == BACKUP_FLUSHING) && b->next == NULL && b->reopen_ms == 0 &&
+           node_is_alone(b->node) && leads(b) && !verdict(b).failing;
+}
+
 static struct backup_situation situation(const struct server_backup *b, const struct backup_facts *f)
 {
     struct backup_situation s = {.now_ms = f->now_ms,
@@ -819,9 +827,10 @@ static struct backup_situation situation(const struct server_backup *b, const st
     if (b->life == BACKUP_RUNNING && b->next == NULL)
         s.history = s.is_paused ? b->memory.writer : backup_writer_history(b->writer);
     if (b->life != BACKUP_RUNNING || b->next != NULL || b->reopen_ms != 0)
-        s.role = backup_writer_lacks_copy(b->writer) && backup_writer_copy_due(b->writer, f->now_ms)
-                     ? BACKUP_BASE_AT_STOP
-                     : BACKUP_NOT_READY;
+        s.role = !backup_writer_copy_due(b->writer, f->now_ms) ? BACKUP_NOT_READY
+                 : backup_writer_lacks_copy(b->writer)         ? BACKUP_BASE_AT_STOP
+                 : renews_at_stop(b)                           ? BACKUP_BASE_DUE
+                                                               : BACKUP_NOT_READY;
     else if (!f->leads)
         s.role = BACKUP_FOLLOWING;
     else if (backup_writer_copy_due(b->writer, UINT64_MAX))
@@ -859,15 +868,20 @@ static void advance(struct server_backup *b)
     server_backup_start_job(b, situation(b, &now));
 }
 
-/* The last upload ends when it is complete, with the first failure, or at its deadline. */
+/* The last upload ends when it is complete, with the first failure, or at its deadline. A base backup that is due gets
+ * the rest of that time. It stays due until its test restore and retention have ended. */
 static bool end_upload_if_over(struct server_backup *b, uint64_t now_ms)
 {
-    b->finish.is_complete = (b->log.silent_ms == 0 && backup_writer_is_flushed(b->writer)) ||
-                            (b->life == BACKUP_FLUSHING && backup_writer_has_passed(b->writer, b->finish.applied));
-    if (b->finish.is_complete)
+    const bool is_uploaded = (b->log.silent_ms == 0 && backup_writer_is_flushed(b->writer)) ||
+                             (b->life == BACKUP_FLUSHING && backup_writer_has_passed(b->writer, b->finish.applied));
+
+    b->finish.is_complete |= is_uploaded;
+    if (is_uploaded && !(renews_at_stop(b) && backup_writer_copy_due(b->writer, now_ms)))
         return true;
     if (now_ms < b->finish.deadline_ms && b->stats.failures == b->finish.failures)
         return false;
+    if (b->finish.is_complete)
+        return true;
     log_error(b->logger, "stopping although the backup may lack the last writes",
               F_STR("reason", verdict(b).failing ? verdict(b).reason : "the upload did not finish in time"));
     return true;
@@ -980,6 +994,7 @@ static void begin_last_upload(struct server_backup *b, uint64_t timeout_ms, void
 {
     b->finish.done = done;
     b->finish.ctx = ctx;
+    b->finish.is_complete = false;
     b->finish.failures = b->stats.failures;
     b->finish.applied = kv_view_applied_index(node_view(b->node));
     b->finish.deadline_ms =

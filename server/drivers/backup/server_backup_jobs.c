@@ -1,7 +1,6 @@
 /* The backup's maintenance jobs, one at a time: base backups with their test restore and retention, the check of a
  * sample, and a follower's probe. server/backup/health.h decides which is due. */
 #include <stdio.h>
-#include <time.h>
 #include <unistd.h>
 
 #include "base/min.h"
@@ -110,12 +109,12 @@ static err_t restore_and_compare(struct server_backup *b, const struct backup_ro
 /* The log upload reaches the base backup's revision in a moment. If it fails, it reports that itself. */
 static err_t wait_for_route(struct server_backup *b, const struct backup_goal *goal, struct backup_route *out)
 {
-    const struct timespec pause = {.tv_nsec = LOOK_AGAIN_MS * 1000000};
     struct backup_catalog catalog;
     err_t err = ERR_NOT_FOUND;
 
     for (int waited_ms = 0; err == ERR_NOT_FOUND && waited_ms < LOG_WAIT_MS; waited_ms += LOOK_AGAIN_MS) {
-        nanosleep(&pause, NULL);
+        if (waited_ms > 0)
+            usleep(1000 * LOOK_AGAIN_MS);
         err = atomic_load(&b->stop) ? ERR_STOPPED : backup_catalog_read(b->job.target, goal->cluster, &catalog);
         if (err != OK)
             return err;

@@ -172,3 +172,15 @@ def a_long_delay_holds_up_neither_a_test_restore_nor_a_stop():
     last = member.put("k", "last")
     member.stop()
     expect_equal(restored_revision(target), last, "the newest revision")
+
+
+@test
+def a_member_that_runs_once_a_day_for_a_moment_renews_and_expires_its_backup() -> None:
+    clock, target = Clock(), f"file://{folder()}"
+    member, revisions = Member(f"--backup-target={target}", "--backup-retention=2d", env=clock.env), []
+    for day in range(8):
+        clock.set_offset(day * 86400)
+        revisions.append(member.start().put("day", str(day)))
+        member.stop()
+    expect_equal([restored_revision(target, f"--revision={revisions[day]}") for day in (0, 5, 7)], [None, revisions[5], revisions[7]],
+                 "the restores of the first day, of two days ago, and of today")
