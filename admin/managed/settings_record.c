@@ -5,8 +5,10 @@
 #include "base/buf.h"
 #include "base/err.h"
 #include "base/min.h"
+#include "base/value.h"
 
 enum { ENTRY_BITS = 12, RANDOM_BITS = 12, TERM_BITS = 20 };
+enum { DAY_MS = 86400000, DEFAULT_RETENTION_MS = 7 * DAY_MS };
 
 static bool is_in_record(const struct shared_entry *e)
 {
@@ -31,7 +33,8 @@ static void add_if_missing(struct shared_state *s, const char *key)
 
 void settings_stamp(struct shared_state *s, uint64_t term, uint16_t random)
 {
-    static const char *const optional[] = {SHARED_BACKUP_TARGET, SHARED_BACKUP_DELAY, SHARED_WITNESS};
+    static const char *const optional[] = {SHARED_BACKUP_TARGET, SHARED_BACKUP_DELAY, SHARED_BACKUP_RETENTION,
+                                           SHARED_WITNESS};
     const uint64_t counter = (settings_serial(s) >> (TERM_BITS + RANDOM_BITS)) + 1;
     const uint64_t serial =
         (counter << TERM_BITS | min_u64(term, (1u << TERM_BITS) - 1)) << RANDOM_BITS | random % (1u << RANDOM_BITS);
@@ -88,6 +91,34 @@ struct shared_state settings_effective(struct arena *a, const struct shared_stat
     for (const struct shared_entry *e = correction_of(&effective, name); e != NULL; e = e->next)
         shared_set(&effective, e->key, e->value);
     return effective;
+}
+
+/* --- the backup's retention --- */
+
+/* A value that cannot be read deletes nothing. */
+static uint64_t retention_ms_of(const char *text)
+{
+    int64_t ns;
+
+    return (uint64_t)(value_parse_period(text, &ns) == NULL && ns > 0 ? ns : INT64_MAX) / 1000000;
+}
+
+uint64_t settings_retention_ms(const struct shared_state *s, uint64_t own_ms, bool own_is_set)
+{
+    const char *shared = shared_get(s, SHARED_BACKUP_RETENTION);
+
+    return *shared == '\0' ? own_ms : max_u64(retention_ms_of(shared), own_is_set ? own_ms : 0);
+}
+
+const char *settings_retention_to_adopt(const struct shared_state *s, uint64_t own_ms)
+{
+    const struct shared_entry *set = shared_find(s->entries, SHARED_BACKUP_RETENTION);
+    const bool was_adopted = set != NULL && set->version % (1u << ENTRY_BITS) != 0;
+
+    if (own_ms <= DEFAULT_RETENTION_MS || (set != NULL && (!was_adopted || retention_ms_of(set->value) >= own_ms)))
+        return NULL;
+    return own_ms % DAY_MS == 0 ? text_printf(s->arena, "%" PRIu64 "d", own_ms / DAY_MS)
+                                : text_printf(s->arena, "%" PRIu64 "s", (own_ms + 999) / 1000);
 }
 
 /* --- how they take effect --- */

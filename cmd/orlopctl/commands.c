@@ -340,6 +340,7 @@ static const struct flag cert_flags[] = {
 static const struct flag settings_flags[] = {
     TARGET_FLAGS,
     {"backup-delay", 0, FLAG_DURATION, NULL, "how long writes wait for their upload, from 1s to 1m; longer costs less"},
+    TEXT("backup-retention", NULL, "how long restore points are kept, such as 30d; a week until it is set"),
     SWITCH("new-backup-key", "encrypt with a new key from now on, and keep the old ones for reading"),
     TEXT("k3s-token-file", NULL, "the file with k3s's server token, after `k3s token rotate`"),
     END,

@@ -111,14 +111,17 @@ static uint64_t io_threads_for(unsigned cores)
 static void derive_backup_periods(struct config *c)
 {
     c->backup_retention_is_invalid |= lacks_unit(c->backup_retention);
-    c->backup_retention_ms = (uint64_t)(c->backup_retention_is_invalid ? INT64_MAX : c->backup_retention) / MS(1);
+    c->backup_retention_ms = c->backup_retention_is_invalid || c->backup_retention_bare_minutes > 0
+                                 ? INT64_MAX / MS(1)
+                                 : (uint64_t)c->backup_retention / MS(1);
     if (c->backup_retention_is_invalid)
         config_note(c, LOG_WARN,
                     "--backup-retention is too short to be meant, so no backup is deleted; give it a unit, such as 7d",
                     "backup-retention", config_duration_text(c, c->backup_retention), NULL, NULL);
     if (c->backup_retention_bare_minutes > 0)
         config_note(c, LOG_WARN,
-                    "--backup-retention is in minutes, not months; give months in days, and minutes in seconds",
+                    "--backup-retention may mean minutes or months, so no backup is deleted; give months in days, "
+                    "and minutes in seconds",
                     "backup-retention", config_duration_text(c, c->backup_retention), NULL, NULL);
     if (lacks_unit(c->backup_verify_interval))
         config_note(c, LOG_WARN,

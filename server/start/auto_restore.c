@@ -54,6 +54,7 @@ struct auto_restore {
 
     /* The round's while it runs. */
     struct auto_restore_offer result;
+    uint64_t retained_since_ms;
     struct point point;
     uint64_t point_since_ms;
     enum { WATCHING, ANNOUNCED, STAGED } phase;
@@ -265,7 +266,7 @@ static err_t check_deleted(struct auto_restore *a, const struct backup_catalog *
 
     if (j->route.revision > 1 && !stages)
         return OK;
-    err = backup_deleted_check(j->target, c, &j->route, backup_retained_since_ms(a->config), report, TEXT_BYTES);
+    err = backup_deleted_check(j->target, c, &j->route, a->retained_since_ms, report, TEXT_BYTES);
     if (err == OK && stages && report[0] != '\0')
         log_warn(a->logger, "auto-restore: passing over a backup that `orloputl backup restore` can read",
                  F_STR("reason", report));
@@ -342,6 +343,7 @@ static void *run_round(void *ctx)
     struct backup_target *t = NULL;
     char report[TEXT_BYTES];
 
+    a->retained_since_ms = backup_retained_since_ms(settings);
     if (backup_settings_open(settings, &a->stop, report, sizeof report, &t) == OK)
         look_at(a, t);
     else

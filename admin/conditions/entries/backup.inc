@@ -84,7 +84,10 @@ FAILING(BACKUP_FULL_AND_LOCKED,
 FAILING(BACKUP_FULL,
     STEP("If the target is full, enlarge it: retention may delete nothing more. docs/troubleshooting/backup-fails.md "
          "also has other causes. Only if you cannot enlarge it, set a shorter {--backup-retention}, such as 3d, in "
-         "{flags} for every member, and {rollout}. That gives up the oldest restore points."))
+         "{flags} for every member, and {rollout}. That gives up the oldest restore points.")
+    INIT("If the target is full, enlarge it: retention may delete nothing more. docs/troubleshooting/backup-fails.md "
+         "also has other causes. Only if you cannot enlarge it, set a shorter retention, such as 3d, with "
+         "`orlopctl settings set`. That gives up the oldest restore points."))
 FAILING(BACKUP_NOT_RESTORED,
     STEP("Compare the histories in `orloputl backup list --target {url} -w table`. If another one has writes that you "
          "need, restore it. Otherwise give this cluster a new, empty --backup-target.")
@@ -119,8 +122,8 @@ WARNING(BACKUP_OLD_POINTS_LOST,
     STEP("Find what deletes the backup's files, such as a clean-up job (docs/troubleshooting/backup-fails.md). If the "
          "bucket has a lifecycle rule, it must keep objects for three times {--backup-retention}.")
     INIT("Find what deletes the backup's files, such as a clean-up job (docs/troubleshooting/backup-fails.md). If the "
-         "bucket has a lifecycle rule, it must keep objects for three times {--backup-retention}. That setting is in "
-         "{flags}, and is a week by default."))
+         "bucket has a lifecycle rule, it must keep objects for three times the backup's retention, which is a "
+         "week by default. `orlopctl settings show` prints any other value."))
 WARNING(BACKUP_GAP,
     STEP("Later points are not affected. A gap from a recovery needs nothing. For any other, check for an outage of "
          "the target (docs/troubleshooting/backup-fails.md), and for a nearly full WAL disk "

@@ -9,7 +9,7 @@ CONDITION(INVALID_RETENTION, "invalid_retention", WARN, OTHER, "--backup-retenti
     CHART("Give the value backup.retention a unit, such as 7d or 168h, and {restart}."))
 #define MEANT "to {duration} if you meant months, or to {other} if you meant minutes"
 CONDITION(RETENTION_IN_MINUTES, "retention_in_minutes", WARN, OTHER,
-    "--backup-retention={count}m means minutes, not months, so older restore points are deleted",
+    "--backup-retention={count}m may mean minutes or months, so no backup is deleted",
     STEP("In {flags}, set {--backup-retention} " MEANT ", and {restart}.")
     CHART("Set the value backup.retention " MEANT ", and {restart}."))
 #undef MEANT

@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "base/os/whole_file.h"
+#include "base/value.h"
 #include "cmd/orlopctl/host/members.h"
 #include "cmd/orlopctl/k3s/k3s_token.h"
 
@@ -100,6 +101,26 @@ static void take_delay(struct ctl *c, struct shared_state *s)
     shared_set(s, SHARED_BACKUP_DELAY, ctl_text(c, "%ds", (int)seconds));
 }
 
+/* 0 and 6m are refused, because people mean "for ever" and "six months" by them. */
+static void take_retention(struct ctl *c, struct managed *m)
+{
+    const char *text = line_text(&c->line, "backup-retention");
+    const char *own = variables_get(&m->settings, "ETCD_BACKUP_RETENTION");
+    int64_t ns, own_ns;
+
+    if (value_parse_period(text, &ns) != NULL || ns < 1000000000 || strcmp(text + strspn(text, "0123456789"), "m") == 0)
+        ctl_fail(CTL_BAD_ARGUMENTS,
+                 "invalid --backup-retention \"%s\": expected a period in weeks, days, hours or seconds, such as 180d "
+                 "for six months",
+                 text);
+    shared_set(&m->shared, SHARED_BACKUP_RETENTION, text);
+    if (value_parse_period(own, &own_ns) == NULL && own_ns > ns)
+        fprintf(stderr,
+                "Warning: this server keeps %s while it makes the backup, because its own ETCD_BACKUP_RETENTION is "
+                "longer. Remove that from %s, and restart orlop.\n",
+                own, managed_path(m, "member.env"));
+}
+
 void settings_take_flags(struct ctl *c, struct managed *m)
 {
     const size_t keys = strlen(m->shared.backup_keys) / (2 * BACKUP_KEY_BYTES + 1);
@@ -107,6 +128,8 @@ void settings_take_flags(struct ctl *c, struct managed *m)
     settings_take_targets(c, &m->shared);
     if (line_given(&c->line, "backup-delay"))
         take_delay(c, &m->shared);
+    if (line_given(&c->line, "backup-retention"))
+        take_retention(c, m);
     if (line_has(&c->line, "new-backup-key") && keys > ROTATIONS_MAX)
         ctl_fail(CTL_ERROR,
                  "nothing was changed: the cluster keeps every backup key, and has no room for more than %zu", keys);

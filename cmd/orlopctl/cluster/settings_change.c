@@ -143,7 +143,7 @@ void ctl_settings_set(struct ctl *c)
 
     local_expect_arguments(c, 0, 0);
     if (!has_target && !line_has(l, "new-backup-key") && !line_given(l, "backup-delay") &&
-        !line_given(l, "k3s-token-file"))
+        !line_given(l, "backup-retention") && !line_given(l, "k3s-token-file"))
         ctl_fail(CTL_BAD_ARGUMENTS, "there is nothing to set; see `orlopctl settings set --help`");
     m = local_load(c);
     n = await_leader(c, m);

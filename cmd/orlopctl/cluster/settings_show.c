@@ -1,5 +1,6 @@
 /* orlopctl settings show: each setting of this host's member once, below the place whose value counts. */
 #include "base/os/whole_file.h"
+#include "base/value.h"
 #include "cmd/orlopctl/host/host.h"
 #include "cmd/orlopctl/host/members.h"
 
@@ -41,6 +42,15 @@ static void show_service(struct ctl *c, struct variables *shown)
     show_lines(shown, "orlop.service; see `systemctl cat orlop`", lines);
 }
 
+/* The longer retention holds. */
+static bool is_overridden(const struct managed *m, const struct shared_entry *e)
+{
+    int64_t shared_ns, own_ns;
+
+    return strcmp(e->key, SHARED_BACKUP_RETENTION) == 0 && value_parse_period(e->value, &shared_ns) == NULL &&
+           value_parse_period(variables_get(&m->settings, shared_name(e)), &own_ns) == NULL && own_ns > shared_ns;
+}
+
 void ctl_settings_show(struct ctl *c)
 {
     struct variables shown = {&c->arena, NULL}, common = shown, corrected = shown;
@@ -53,10 +63,12 @@ void ctl_settings_show(struct ctl *c)
     (void)members_sync(c, m);
     effective = settings_effective(&c->arena, &m->shared, m->name);
     for (const struct shared_entry *e = effective.entries; e != NULL; e = e->next)
-        if (text_after(e->key, SHARED_SETTING) != NULL && !shared_agree(&effective, &m->shared, e->key))
+        if (text_after(e->key, SHARED_SETTING) != NULL && !shared_agree(&effective, &m->shared, e->key) &&
+            !is_overridden(m, e))
             variables_set(&corrected, shared_name(e), *e->value != '\0' ? e->value : "none");
     SHARED_EACH(e, &effective, SHARED_SETTING)
-        variables_set(&common, shared_name(e), e->value);
+        if (!is_overridden(m, e))
+            variables_set(&common, shared_name(e), e->value);
     variables_set(&common, "ETCD_INITIAL_CLUSTER", m->shared.members);
     show(&shown, "this host only, set without a quorum", &corrected);
     show(&shown, "the cluster; see `orlopctl settings set --help`", &common);

@@ -1,5 +1,6 @@
 #include "server/drivers/backup/backup_settings.h"
 
+#include <inttypes.h>
 #include <stdio.h>
 
 #include "admin/managed/managed_dir.h"
@@ -29,6 +30,7 @@ static struct backup_settings *of_flags(const struct config *c, const char *targ
     s->delay_ms = interval_ms(c, "backup-delay", c->backup_delay, local ? LOCAL_DELAY_MS : 0);
     s->copy_every_ms = interval_ms(c, "backup-copy-interval", c->backup_copy_interval, local ? DAY_MS : 0);
     s->verify_every_ms = interval_ms(c, "backup-verify-interval", c->backup_verify_interval, local ? 7 * DAY_MS : 0);
+    s->retention_ms = c->backup_retention_ms;
     s->digest = "";
     return s;
 }
@@ -51,13 +53,14 @@ struct backup_settings *backup_settings_of(const struct config *config, const st
     char why[256] = "they turn encryption off";
 
     take_delay(s, delay);
+    s->retention_ms = settings_retention_ms(shared, s->retention_ms, config_given(config, "backup-retention"));
     s->access.variables = settings_s3_variables(&s->arena, shared);
     if (backup_keys_parse(bytes_str(keys), why, sizeof why, &s->keys) != OK || !s->keys->encrypts)
         snprintf(s->problem, sizeof s->problem, "cannot use the backup keys: %s", why);
     s->access.keys = s->keys;
     s->founding = backup_token_hash(shared->id);
-    s->digest = text_printf(&s->arena, "%s\n%s\n%s%s", s->access.url, delay, s->access.variables,
-                            text_sha256(&s->arena, bytes_str(keys)));
+    s->digest = text_printf(&s->arena, "%s\n%s\n%" PRIu64 "\n%s%s", s->access.url, delay, s->retention_ms,
+                            s->access.variables, text_sha256(&s->arena, bytes_str(keys)));
     return s;
 }
 
@@ -101,9 +104,9 @@ err_t backup_settings_open(const struct backup_settings *s, const atomic_bool *s
     return ERR_CONFIG;
 }
 
-uint64_t backup_retained_since_ms(const struct config *config)
+uint64_t backup_retained_since_ms(const struct backup_settings *s)
 {
     const uint64_t now_ms = clock_unix_ms();
 
-    return now_ms - min_u64(now_ms, config->backup_retention_ms);
+    return now_ms - min_u64(now_ms, s->retention_ms);
 }

@@ -12,7 +12,7 @@ struct backup_settings {
     struct backup_access access; /* `url` "": no backup is wanted */
     struct backup_keys *keys;
     const char *local_dir; /* "": the target is the cluster's */
-    uint64_t delay_ms, copy_every_ms, verify_every_ms;
+    uint64_t delay_ms, copy_every_ms, verify_every_ms, retention_ms;
     uint64_t founding;  /* as in struct backup_catalog */
     const char *digest; /* equal for equal settings of one member */
     char problem[512];  /* why no target can be opened with them; "": none */
@@ -24,6 +24,6 @@ struct backup_settings *backup_settings_of(const struct config *config, const st
 void backup_settings_free(struct backup_settings *s); /* after its targets are closed */
 MUST_CHECK err_t backup_settings_open(const struct backup_settings *s, const atomic_bool *stop, char *report,
                                       size_t report_size, struct backup_target **out);
-uint64_t backup_retained_since_ms(const struct config *config); /* in Unix time */
+uint64_t backup_retained_since_ms(const struct backup_settings *s); /* in Unix time */
 
 #endif

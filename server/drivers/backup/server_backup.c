@@ -323,7 +323,7 @@ static err_t choose(const struct server_backup *b, const struct log_step *l, con
                  route.writer, goal.cluster, route.revision);
         err = ERR_EXISTS;
     } else if (err == OK && l->step.revision <= 1) {
-        err = backup_deleted_check(l->target, all, &route, backup_retained_since_ms(b->config), report, size);
+        err = backup_deleted_check(l->target, all, &route, backup_retained_since_ms(b->settings), report, size);
     }
     backup_route_deinit(&route);
     return err == ERR_EXISTS ? err : OK;
@@ -342,7 +342,7 @@ static void survey(const struct server_backup *b, struct log_step *l, struct bac
     visible->founding = b->settings->founding;
     backup_outlived_record(&o, l->oldest_unix_ms);
     backup_outlived_describe(&o, l->outlived, sizeof l->outlived);
-    backup_gap_find(o.own, o.cluster, o.writer, backup_retained_since_ms(b->config), l->gap);
+    backup_gap_find(o.own, o.cluster, o.writer, backup_retained_since_ms(b->settings), l->gap);
 }
 
 /* Only --auto-restore must be able to list the whole target. */
@@ -576,7 +576,7 @@ static err_t open_targets(struct server_backup *b, char *report, size_t size)
 
     if (is_local(b))
         (void)!folders_make(s->local_dir, 0700); /* a failure shows as one of the target */
-    b->renew_ms = is_bucket ? b->config->backup_retention_ms ?: RENEW_MS : 0;
+    b->renew_ms = is_bucket ? b->settings->retention_ms ?: RENEW_MS : 0;
     s->access.needs_top_folder = is_managed(b) && !is_local(b) && !is_bucket;
     if (is_bucket)
         s->access.bucket = b->bucket = backup_bucket_new(b->renew_ms / LISTINGS_PER_RETENTION, b->logger);
@@ -607,10 +607,11 @@ static void log_settings(const struct server_backup *b)
     snprintf(key_id, sizeof key_id, "%016" PRIx64, backup_keys_current(b->settings->keys));
     if (is_managed(b))
         log_info(b->logger, "using the backup settings of the cluster", F_STR("target", b->settings->access.url),
-                 F_UINT("delay-seconds", b->settings->delay_ms / 1000));
+                 F_UINT("delay-seconds", b->settings->delay_ms / 1000),
+                 F_UINT("retention-seconds", b->settings->retention_ms / 1000));
     if (backup_keys_current(b->settings->keys) != 0)
         log_info(b->logger, "backups are encrypted", F_STR("key-id", key_id));
-    if (b->config->backup_retention == 0)
+    if (b->settings->retention_ms == 0)
         log_warn0(b->logger, "--backup-retention is 0, so each base backup deletes all earlier restore points; give a "
                              "long period to keep them");
 }
@@ -631,7 +632,7 @@ static void begin_writing(struct server_backup *b)
     log_settings(b);
     backup_health_init(&b->health,
                        &(struct backup_health_options){.verify_every_ms = b->settings->verify_every_ms,
-                                                       .retention_ms = b->config->backup_retention_ms,
+                                                       .retention_ms = b->settings->retention_ms,
                                                        .encrypts = backup_keys_current(b->settings->keys) != 0,
                                                        .auto_restores = b->config->auto_restore,
                                                        .logger = b->logger,

@@ -185,7 +185,7 @@ static struct backup_retention retention_of(struct server_backup *b)
                                      .cluster = j->copy.cluster,
                                      .writer = j->copy.writer,
                                      .now_unix_ms = j->copy.unix_ms,
-                                     .keep_ms = b->config->backup_retention_ms >> j->halvings,
+                                     .keep_ms = b->settings->retention_ms >> j->halvings,
                                      .copy_every_ms = b->settings->copy_every_ms + COPY_POLL_MS +
                                                       (runtime_fresh_ns() / 1000000 - j->frozen_ms),
                                      .keep_verified = b->settings->verify_every_ms != 0 && j->halvings == 0,

@@ -52,7 +52,7 @@ void server_backup_measure_space(struct server_backup *b, const struct backup_fa
         return;
     l->measure_ms = UINT64_MAX;
     l->facts = (struct backup_space_facts){.now_ms = f->now_ms,
-                                           .retention_ms = b->config->backup_retention_ms,
+                                           .retention_ms = b->settings->retention_ms,
                                            .backup_bytes = l->facts.backup_bytes,
                                            .db_bytes = (uint64_t)f->db_bytes};
     runtime_offload(b->runtime, measure, measured, b);

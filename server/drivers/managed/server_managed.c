@@ -484,6 +484,20 @@ static void apply(struct server_managed *m, const struct managed *now, const str
     }
 }
 
+/* A member that serves has the cluster's settings. A value that is taken for a mistake is not passed on. */
+static void adopt_retention(struct server_managed *m, const struct shared_state *state)
+{
+    const struct config *c = m->o.config;
+    const char *retention = settings_retention_to_adopt(state, c->backup_retention_ms);
+    struct shared_state change;
+
+    if (retention == NULL || c->backup_retention_is_invalid || c->backup_retention_bare_minutes > 0)
+        return;
+    change = shared_copy(state->arena, state);
+    shared_set(&change, SHARED_BACKUP_RETENTION, retention);
+    keeper_merge(m->keeper, &change);
+}
+
 /* A retirement is written on the loop, so that the member serves nothing meanwhile. */
 static void follow_orders(struct server_managed *m)
 {
@@ -501,6 +515,8 @@ static void follow_orders(struct server_managed *m)
         runtime_offload(m->o.runtime, check_work, check_done, call_new(m, NULL));
     else
         apply(m, &now, f.cluster);
+    if (order == KEEPER_RUN && f.serves && keeper_is_vetted(m->keeper))
+        adopt_retention(m, &now.shared);
     arena_deinit(&a);
 }
 

@@ -9,6 +9,7 @@ from backups import put
 from points import backed_up, ranges, site, utl
 from testlib import ORLOPUTL, Bucket, backup_ranges, expect, expect_equal, folder, run, test, until
 from testlib.findings import findings
+from testlib.host import Host
 
 TARGET, DELAY, KEYS = "vital/setting/ETCD_BACKUP_TARGET", "vital/setting/ETCD_BACKUP_DELAY", "vital/backup-keys"
 
@@ -97,3 +98,29 @@ def an_emptied_directory_is_unavailable_until_it_is_back_or_initialized() -> Non
     expect("will begin a new backup" in (done := utl(a, "init")).stdout, str(done))
     expect(all(path.stat().st_uid != 12345 for path in place.glob("setup")), "the marker is another user's, so the member cannot read it")
     backed_up(a, "k", "begun again")
+
+
+def await_retention(host: Host, days: int) -> None:
+    def in_effect() -> list[int]:
+        return [line["retention-seconds"] for line in host.server.lines() if "retention-seconds" in line][-1:]
+
+    until(lambda: in_effect() == [days * 86400], f"{host.name} to keep {days} days")
+
+
+@test
+def a_long_retention_is_adopted_and_a_set_one_yields_only_to_a_longer_one() -> None:
+    a, b = site(2)
+    with open(a.files / "member.env", "a") as settings:
+        settings.write("ETCD_BACKUP_RETENTION=365d\n")
+    a.stop()
+    a.start()
+    await_retention(b, 365)
+    expect("ETCD_BACKUP_RETENTION=365d" in b.ctl("settings", "show"), "the adopted value is not shown")
+    for mistake in "6m", "0", "30", "-1d", "":
+        a.refuses("such as 180d", "settings", "set", f"--backup-retention={mistake}")
+    expect("this server keeps 365d" in a.attempt("settings", "set", "--backup-retention=3d").stderr, "no warning of the longer value")
+    await_retention(b, 3)
+    await_retention(a, 365)
+    expect("=365d" in a.ctl("settings", "show") and "=3d" in b.ctl("settings", "show"), "the values in effect are not shown")
+    b.ctl("settings", "set", "--backup-retention=400d")
+    await_retention(a, 400)

@@ -123,3 +123,26 @@ Test(settings_record, only_the_witness_needs_a_restart)
     shared_set(&s, SHARED_WITNESS, "s3://bucket");
     cr_assert_str_neq(settings_restart_digest(&s), before);
 }
+
+Test(settings_record, the_longest_retention_is_adopted_until_one_is_set)
+{
+    const uint64_t day_ms = 86400000;
+    struct arena a = {0};
+    struct shared_state s = shared_new(&a);
+
+    settings_stamp(&s, 1, 0);
+    cr_expect_null(settings_retention_to_adopt(&s, 7 * day_ms));
+    cr_expect_eq(settings_retention_ms(&s, day_ms, true), day_ms);
+    shared_set(&s, SHARED_BACKUP_RETENTION, settings_retention_to_adopt(&s, 90 * day_ms));
+    cr_expect_null(settings_retention_to_adopt(&s, 90 * day_ms));
+    cr_expect_str_eq(settings_retention_to_adopt(&s, 365 * day_ms), "365d");
+    cr_expect_eq(settings_retention_ms(&s, day_ms, true), 90 * day_ms);
+    shared_set(&s, SHARED_BACKUP_RETENTION, "3d");
+    settings_stamp(&s, 1, 0);
+    cr_expect_null(settings_retention_to_adopt(&s, 365 * day_ms));
+    cr_expect_eq(settings_retention_ms(&s, 7 * day_ms, false), 3 * day_ms);
+    cr_expect_eq(settings_retention_ms(&s, 7 * day_ms, true), 7 * day_ms);
+    shared_set(&s, SHARED_BACKUP_RETENTION, "a while");
+    cr_expect_gt(settings_retention_ms(&s, 7 * day_ms, false), 36500 * day_ms);
+    arena_deinit(&a);
+}
