@@ -32,7 +32,7 @@ enum {
 #define NEVER INT64_MIN /* among monotonic times, which are negative before the machine's boot */
 
 struct pending_mark {
-    struct backup_mark mark;
+    struct backup_mark mark; /* without a time, it only gives the log's name its revision */
     uint64_t at_ms;
 };
 
@@ -95,6 +95,7 @@ struct backup_writer {
     uint64_t term, voters; /* as in the facts */
     enum { UNIDENTIFIED, OUTDATED, IDENTIFIED } identity;
     bool deposed; /* it no longer leads, and has made its last mark */
+    bool lags;    /* as in the facts */
 };
 
 struct backup_writer *backup_writer_new(const struct backup_writer_options *o)
@@ -295,7 +296,7 @@ static void note_mark(struct backup_writer *w, const struct backup_facts *f)
             w->marks[i] = w->marks[2 * i + 1];
         w->mark_count = MARKS_MAX / 2;
     }
-    w->marks[w->mark_count++] = (struct pending_mark){{f->unix_ms, f->applied, f->revision}, f->now_ms};
+    w->marks[w->mark_count++] = (struct pending_mark){{f->lags ? 0 : f->unix_ms, f->applied, f->revision}, f->now_ms};
     w->marked_ms = f->now_ms;
     w->marked_index = f->applied;
 }
@@ -305,9 +306,11 @@ static void add_marks(struct backup_writer *w)
     size_t n = 0;
 
     while (n < w->mark_count && w->marks[n].mark.index <= w->object.last) {
-        backup_log_add_mark(&w->data, &w->marks[n].mark);
-        w->object_ms = (int64_t)w->marks[n].at_ms;
-        w->object.unix_ms = w->marks[n].mark.unix_ms;
+        if (w->marks[n].mark.unix_ms != 0) {
+            backup_log_add_mark(&w->data, &w->marks[n].mark);
+            w->object_ms = (int64_t)w->marks[n].at_ms;
+            w->object.unix_ms = w->marks[n].mark.unix_ms;
+        }
         w->object.revision = (uint64_t)w->marks[n].mark.revision;
         w->changed = true;
         n++;
@@ -569,6 +572,11 @@ bool backup_writer_is_flushed(const struct backup_writer *w)
     return w->phase == FOLLOWS || (has_uploaded_all(w) && !backup_writer_lacks_copy(w));
 }
 
+bool backup_writer_has_saved(const struct backup_writer *w)
+{
+    return has_uploaded_all(w) || (w->phase == MATCHES && w->tip == w->tips.count);
+}
+
 bool backup_writer_has_passed(const struct backup_writer *w, uint64_t index)
 {
     return backup_writer_is_current(w) && w->identity == IDENTIFIED && w->put.newest.last > index;
@@ -588,7 +596,7 @@ static void read_anchor(struct backup_writer *w, const struct backup_facts *f, s
         out->kind = BACKUP_READ;
         out->from = w->tips.all[w->tip].anchor;
         out->to = max_u64(out->from, w->tips.all[w->tip].last) + 1;
-    } else { /* no log to continue; find an anchor for the next leader */
+    } else if (!f->lags) { /* no log to continue; find an anchor for the next leader */
         w->phase = BEGINS;
         w->object.last = f->applied;
         w->anchor_from = f->applied > w->anchor_entries ? f->applied - w->anchor_entries : 1;
@@ -683,6 +691,9 @@ static void take_facts(struct backup_writer *w, const struct backup_facts *f)
         w->retry_ms = PUT_BACK_PAUSE_MS;
         w->due_ms = f->now_ms + PUT_BACK_PAUSE_MS;
     }
+    if (w->lags && !f->lags)
+        w->marked_ms = 0; /* the last mark had no time */
+    w->lags = f->lags;
     if (f->leads || !w->deposed || w->permit.err == ERR_BUSY)
         note_mark(w, f);
     w->deposed = !f->leads;

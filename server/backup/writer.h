@@ -47,7 +47,10 @@ enum {
 
 struct backup_facts { /* of the member, right now */
     uint64_t now_ms, unix_ms;
-    bool leads;    /* and has applied what was committed before its term */
+    bool leads; /* and has applied what was committed before its term */
+    /* With `leads`: it only saves its applied entries. They lag the cluster's, so they get no time, and only continue a
+     * log that the target has. */
+    bool lags;
     bool flush;    /* upload what is applied at once, even if the member no longer leads */
     uint64_t term; /* a writer lasts for one; constant if no other member writes to the target */
     uint64_t committed, applied;
@@ -109,6 +112,8 @@ uint64_t backup_writer_put_back_id(const struct backup_writer *w);
 void backup_writer_retry_now(struct backup_writer *w); /* ends the pause after a failure */
 /* After a step with `flush`: everything is uploaded and can be restored, or this member has nothing to upload. */
 bool backup_writer_is_flushed(const struct backup_writer *w);
+/* After a step with `lags`: the applied entries are uploaded, or there is no log that they continue. */
+bool backup_writer_has_saved(const struct backup_writer *w);
 /* Entries after this one are uploaded and can be restored. While writes go on, it may never be flushed. */
 bool backup_writer_has_passed(const struct backup_writer *w, uint64_t index);
 

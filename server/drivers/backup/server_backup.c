@@ -27,6 +27,7 @@ enum {
     LISTINGS_PER_RETENTION = 4,  /* at least */
     RENEW_MS = 24 * 3600 * 1000, /* if the retention is 0 */
     FINISH_MS = 5000,
+    SAVE_MS = 20000,
     CATCH_UP_MS = 20000,
     REOPEN_MS = 5000,
     RECENT_MS =
@@ -443,6 +444,10 @@ static bool is_catching_up(const struct server_backup *b, uint64_t index, uint64
 
 static void looked(struct server_backup *b, struct log_step *l, uint64_t now_ms)
 {
+    struct raft_status raft;
+
+    node_raft_status(b->node, &raft);
+    b->save.is_needless = l->err == OK && l->newest.last >= raft.commit;
     if (l->err == OK) {
         server_backup_saw_target(b, l->target, 0);
         note_if_emptied(b, l);
@@ -779,13 +784,15 @@ static bool has_old_member(const struct server_backup *b)
 static struct backup_facts facts(const struct server_backup *b, const struct raft_status *raft)
 {
     struct kv_view *view = node_view(b->node);
-    const bool leading = leads(b) && b->next == NULL && b->reopen_ms == 0;
+    const bool saves = b->save.done != NULL && !b->save.is_needless && b->space.may_write;
+    const bool leading = (leads(b) || saves) && b->next == NULL && b->reopen_ms == 0;
 
     return (struct backup_facts){
         .now_ms = runtime_now_ms(b->runtime),
         .unix_ms = clock_unix_ms(),
         .leads = leading,
-        .flush = b->life == BACKUP_FINISHING || b->life == BACKUP_FLUSHING || b->next != NULL ||
+        .lags = saves,
+        .flush = saves || b->life == BACKUP_FINISHING || b->life == BACKUP_FLUSHING || b->next != NULL ||
                  (!leading && (b->life != BACKUP_RUNNING || raft->leader == 0)),
         .term = is_local(b) ? 0 : raft->term,
         .committed = raft->commit,
@@ -832,7 +839,7 @@ static struct backup_situation situation(const struct server_backup *b, const st
                  : backup_writer_lacks_copy(b->writer)         ? BACKUP_BASE_AT_STOP
                  : renews_at_stop(b)                           ? BACKUP_BASE_DUE
                                                                : BACKUP_NOT_READY;
-    else if (!f->leads)
+    else if (!f->leads || f->lags)
         s.role = BACKUP_FOLLOWING;
     else if (backup_writer_copy_due(b->writer, UINT64_MAX))
         s.role = b->space.state.wants_base || backup_writer_copy_due(b->writer, f->now_ms) ? BACKUP_BASE_DUE
@@ -896,6 +903,27 @@ static void advance_finish(struct server_backup *b, uint64_t now_ms)
     b->finish.done(b->finish.ctx);
 }
 
+static void advance_save(struct server_backup *b, uint64_t now_ms)
+{
+    void (*const done)(void *ctx) = b->save.done;
+    struct raft_status raft;
+    bool is_saved;
+
+    node_raft_status(b->node, &raft);
+    is_saved = b->save.is_needless || (b->log.silent_ms == 0 && backup_writer_has_saved(b->writer) &&
+                                       kv_view_applied_index(node_view(b->node)) >= raft.commit);
+    if (!is_saved && now_ms < b->save.deadline_ms && b->stats.failures == b->save.failures &&
+        !b->space.state.is_paused && b->reopen_ms == 0) {
+        runtime_timer_set(b->timer, now_ms + DRAIN_POLL_MS);
+        return;
+    }
+    if (!is_saved)
+        log_warn0(b->logger,
+                  "taking the leader's snapshot although the local backup may lack this member's last writes");
+    b->save.done = NULL;
+    done(b->save.ctx);
+}
+
 /* The writer repeats a step that was interrupted. */
 static void advance_flush(struct server_backup *b, uint64_t now_ms)
 {
@@ -931,6 +959,8 @@ void server_backup_turn(void *ctx)
                         is_managed(b) && !verdict(b).failing && backup_writer_age_ms(b->writer, now_ms) <= RECENT_MS);
     next_ms = l->silent_ms == 0 ? l->step.at_ms : period_next_ms(now_ms, TICK_MS);
     runtime_timer_set(b->timer, b->life == BACKUP_FINISHING ? min_u64(next_ms, b->finish.deadline_ms) : next_ms);
+    if (b->save.done != NULL)
+        advance_save(b, now_ms);
     if (b->next != NULL)
         advance_change(b, now_ms);
     else if (b->life == BACKUP_FINISHING)
@@ -983,6 +1013,19 @@ void server_backup_start(struct server_backup *b, struct node *node, struct serv
     begin_writing(b);
     b->timer = runtime_timer_new(b->runtime, server_backup_turn, b);
     runtime_timer_set(b->timer, b->started_ms);
+}
+
+/* A store that has no write, or is being repaired, has nothing to save. */
+void server_backup_save_log(struct server_backup *b, void (*done)(void *ctx), void *ctx)
+{
+    if (b == NULL || b->timer == NULL || !is_local(b) || b->life != BACKUP_RUNNING ||
+        kv_view_revision(node_view(b->node)) <= 1) {
+        done(ctx);
+        return;
+    }
+    b->save = (__typeof__(b->save)){done, ctx, runtime_now_ms(b->runtime) + SAVE_MS, b->stats.failures, false};
+    backup_writer_retry_now(b->writer);
+    server_backup_turn(b);
 }
 
 void server_backup_will_stop(struct server_backup *b)

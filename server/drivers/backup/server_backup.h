@@ -28,9 +28,13 @@ MUST_CHECK err_t server_backup_open(const struct config *config, struct runtime 
  * its memory (server/backup/future.h). */
 void server_backup_start(struct server_backup *b, struct node *node, struct server_store *store, struct peers *peers,
                          void (*put_back)(void *ctx), void *ctx);
-/* Takes the target, credentials, keys and delay of a managed cluster. The old target first gets the rest of the log, for
+/* Takes the target, credentials, keys, delay and retention of a managed cluster. The old target first gets the rest of the log, for
  * five seconds at most. Returns whether these settings are in effect already. */
 bool server_backup_reconfigure(struct server_backup *b, const struct shared_state *shared);
+/* Before a snapshot replaces the database and the WAL: a local backup gets the committed entries that it lacks, because
+ * they may exist nowhere else if the other members were reverted. Then it calls `done`, also after a failure, but not
+ * after server_backup_stop(). One call at a time. */
+void server_backup_save_log(struct server_backup *b, void (*done)(void *ctx), void *ctx);
 /* A clean stop begins. From now on the member completes its upload even if it hands over the leadership. */
 void server_backup_will_stop(struct server_backup *b);
 /* When no more writes are acknowledged: uploads the rest, for five seconds at most, and then calls `done`. Without

@@ -121,6 +121,12 @@ struct server_backup {
         uint64_t applied;               /* at its start */
         bool is_complete;
     } finish;
+    struct {
+        void (*done)(void *ctx); /* NULL: no snapshot waits */
+        void *ctx;
+        uint64_t deadline_ms, failures;
+        bool is_needless; /* the target has all committed entries */
+    } save;
 
     struct backup_writer *writer;
     struct backup_health health;

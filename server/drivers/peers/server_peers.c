@@ -25,7 +25,7 @@ struct server_peers {
     struct node *node;      /* NULL: not started, or stopped */
     struct rpc_server *rpc; /* knows the tokens */
     const struct server_store *store;
-    const struct server_backup *backup;   /* NULL: there is none */
+    struct server_backup *backup;         /* NULL: there is none */
     struct server_auto_join *auto_join;   /* likewise */
     struct server_managed *managed;       /* likewise */
     const struct server_recover *recover; /* likewise */
@@ -34,6 +34,7 @@ struct server_peers {
     struct list hashes;                   /* struct hash, on the pool */
     struct list databases;                /* struct database, on their way to etcd members */
     struct snapshot_in *snapshot_in;      /* NULL: not started, or stopped */
+    struct peer_request *offer;           /* of a snapshot, waiting for the local backup; NULL: none */
     struct snapshot_stats *snapshots;
     uint64_t election_ms;
     bool accepted;   /* a request of another member has shown that it accepts our incarnation */
@@ -292,6 +293,26 @@ static void question(struct server_peers *p, struct peer_request *r, enum node_q
     node_asked(p->node, &q->asked, kind, body);
 }
 
+static void pass_offer_on(void *ctx)
+{
+    struct server_peers *p = ctx;
+    struct peer_request *r = p->offer;
+
+    p->offer = NULL;
+    if (r != NULL)
+        question(p, r, ASK_SNAPSHOT_OFFER, r->body);
+}
+
+static void take_offer(struct server_peers *p, struct peer_request *r)
+{
+    if (p->offer != NULL) {
+        reply_text(r, 503, "another snapshot is being received");
+        return;
+    }
+    p->offer = r;
+    server_backup_save_log(p->backup, pass_offer_on, p);
+}
+
 /* --- requests that are judged by the newest state: a linearizable read comes first ------------------ */
 
 typedef void page_fn(struct server_peers *p, struct peer_request *r);
@@ -441,7 +462,7 @@ void server_peers_attach_managed(struct server_peers *p, struct server_managed *
     p->managed = m;
 }
 
-void server_peers_attach_backup(struct server_peers *p, const struct server_backup *backup)
+void server_peers_attach_backup(struct server_peers *p, struct server_backup *backup)
 {
     p->backup = backup;
 }
@@ -515,7 +536,6 @@ static void serve(struct server_peers *p, const struct http_route *route, struct
         {ROUTE_LEASE_TTL, ASK_LEASE_TTL},
         {ROUTE_LEASE_BATCH, ASK_LEASE_BATCH},
         {ROUTE_SNAPSHOT, ASK_SNAPSHOT},
-        {ROUTE_SNAPSHOT_OFFER, ASK_SNAPSHOT_OFFER},
         {ROUTE_SNAPSHOT_CHUNK, ASK_SNAPSHOT_CHUNK},
         {ROUTE_MARKS, ASK_MARKS},
         {ROUTE_SOUND, ASK_SOUND},
@@ -540,6 +560,9 @@ static void serve(struct server_peers *p, const struct http_route *route, struct
         break;
     case ROUTE_DOWNGRADE:
         after_read(p, r, downgrade_page);
+        break;
+    case ROUTE_SNAPSHOT_OFFER:
+        take_offer(p, r);
         break;
     case ROUTE_RAFT_SNAPSHOT:
         snapshot_in_end(p->snapshot_in, r, snapshot_is_here, p);
@@ -1045,6 +1068,9 @@ void server_peers_stop(struct server_peers *p)
     }
     snapshot_in_free(p->snapshot_in);
     p->snapshot_in = NULL;
+    if (p->offer != NULL)
+        reply_text(p->offer, 503, status_text(STATUS_STOPPED));
+    p->offer = NULL;
     while (!list_empty(&p->readings)) {
         struct reading *r = LIST_ENTRY(p->readings.next, struct reading, link);
         node_read_forget(&r->read);

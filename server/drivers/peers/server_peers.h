@@ -42,9 +42,9 @@ void server_peers_start(struct server_peers *p, struct node *node, struct rpc_se
                         const struct server_store *store);
 void server_peers_attach_auto_join(struct server_peers *p, struct server_auto_join *a); /* borrowed, or NULL */
 struct server_managed;
-void server_peers_attach_managed(struct server_peers *p, struct server_managed *m);          /* borrowed; may be NULL */
-void server_peers_attach_backup(struct server_peers *p, const struct server_backup *backup); /* borrowed, or NULL */
-void server_peers_attach_recover(struct server_peers *p, const struct server_recover *r);    /* borrowed */
+void server_peers_attach_managed(struct server_peers *p, struct server_managed *m);       /* borrowed; may be NULL */
+void server_peers_attach_backup(struct server_peers *p, struct server_backup *backup);    /* borrowed, or NULL */
+void server_peers_attach_recover(struct server_peers *p, const struct server_recover *r); /* borrowed */
 /* `page` appends the JSON response to a member's POST of that path, or returns false. Attach it before the loop runs. */
 void server_peers_attach_pages(struct server_peers *p, bool (*page)(void *ctx, enum route_id route, struct buf *out),
                                void *ctx);

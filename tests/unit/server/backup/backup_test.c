@@ -40,7 +40,7 @@ struct leader {
     int64_t clock_error_ms, db_bytes;
     size_t copies, losses;
     uint64_t put_bytes;
-    bool copies_fail, flush, has_old_member;
+    bool copies_fail, flush, lags, has_old_member;
 };
 
 static struct leader *leader_with_delay(struct memory_target *t, uint64_t history, uint64_t delay_ms)
@@ -162,6 +162,7 @@ static void step(struct leader *l, uint64_t end_ms, bool leads)
                              .unix_ms = wall_ms(l),
                              .leads = leads,
                              .flush = l->flush,
+                             .lags = l->lags,
                              .has_old_member = l->has_old_member,
                              .applied = l->applied,
                              .db_bytes = l->db_bytes,
@@ -1353,5 +1354,37 @@ Test(backup, nothing_is_removed_while_the_list_fails)
     cr_expect_eq(t->count, count);
     backup_garbage_deinit(&garbage);
     leader_free(l);
+    memory_close(&t->base);
+}
+
+Test(backup, a_lagging_member_saves_its_entries_without_a_time_and_begins_no_history)
+{
+    struct memory_target *t = memory_target_new();
+    struct leader *before = leader_new(t, 1), *lagging[] = {leader_new(t, 1), leader_new(t, 2)};
+    struct backup_catalog c;
+    struct backup_ranges all;
+
+    lead_for(before, 10000);
+    for (size_t i = 0; i < ARRAY_LEN(lagging); i++) {
+        struct leader *l = lagging[i];
+
+        l->now_ms = before->now_ms + 60000;
+        l->applied = before->applied + 50;
+        l->entries_per_second = 0;
+        l->lags = l->flush = true;
+        for (int steps = 0; !backup_writer_has_saved(l->writer); steps++) {
+            cr_assert_lt(steps, 20);
+            step(l, UINT64_MAX, true);
+        }
+        leader_free(l);
+    }
+    cr_assert_eq(backup_catalog_read(&t->base, 0, &c), OK);
+    backup_ranges_find(&c, CLUSTER, &all);
+    cr_assert_eq(all.count, 1);
+    cr_expect_eq(all.ranges[0].revision, before->applied + 50);
+    cr_expect_leq(all.ranges[0].unix_ms, wall_ms(before));
+    backup_ranges_deinit(&all);
+    backup_catalog_deinit(&c);
+    leader_free(before);
     memory_close(&t->base);
 }
