@@ -266,7 +266,7 @@ static struct role find_role(const struct s3_profile *p)
     struct role r = {s3_env("AWS_ROLE_ARN"), s3_env("AWS_WEB_IDENTITY_TOKEN_FILE")};
 
     if (r.token_path == NULL)
-        r = (struct role){s3_profile_config(p, "role_arn"), s3_profile_config(p, "web_identity_token_file")};
+        r = (struct role){s3_profile_setting(p, "role_arn"), s3_profile_setting(p, "web_identity_token_file")};
     return r;
 }
 
@@ -373,7 +373,7 @@ static const char *another_way(const struct s3_profile *p)
     static const char *const names[] = {"role_arn", "sso_session", "sso_start_url", "login_session"};
 
     for (size_t i = 0; i < ARRAY_LEN(names); i++)
-        if (s3_profile_config(p, names[i]) != NULL || s3_profile_credential(p, names[i]) != NULL)
+        if (s3_profile_setting(p, names[i]) != NULL)
             return names[i];
     return NULL;
 }
@@ -396,12 +396,10 @@ static err_t find_in_profile(struct s3_credentials *c, const struct s3_profile *
                              struct s3_report report)
 {
     static const char *const names[] = {"aws_access_key_id", "aws_secret_access_key", "aws_session_token"};
-    const char *process = s3_profile_credential(p, "credential_process"), *other = another_way(p);
+    const char *process = s3_profile_setting(p, "credential_process"), *other = another_way(p);
     const char *container = s3_env("AWS_CONTAINER_CREDENTIALS_FULL_URI");
     struct role role = find_role(p);
 
-    if (process == NULL)
-        process = s3_profile_config(p, "credential_process");
     if (role.token_path != NULL)
         return http == NULL ? OK : take_on_role(c, p, &role, http, report);
     if (other != NULL)

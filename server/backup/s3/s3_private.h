@@ -42,6 +42,8 @@ void s3_profile_deinit(struct s3_profile *p);
 const char *s3_profile_credential(const struct s3_profile *p, const char *name);
 /* of the other one */
 const char *s3_profile_config(const struct s3_profile *p, const char *name);
+/* of either; as in Amazon's tools, the file of credentials wins */
+const char *s3_profile_setting(const struct s3_profile *p, const char *name);
 /* of its section "services" */
 const char *s3_profile_service(const struct s3_profile *p, const char *name);
 /* What the environment and the profile say about "s3" or "sts". The endpoint is NULL for Amazon's

@@ -261,9 +261,14 @@ const char *s3_profile_config(const struct s3_profile *p, const char *name)
     return in_profile(p, &p->config, name);
 }
 
+const char *s3_profile_setting(const struct s3_profile *p, const char *name)
+{
+    return s3_profile_credential(p, name) ?: s3_profile_config(p, name);
+}
+
 const char *s3_profile_service(const struct s3_profile *p, const char *name)
 {
-    const char *services = s3_profile_config(p, "services");
+    const char *services = s3_profile_setting(p, "services");
     char section[256];
 
     snprintf(section, sizeof section, "services %s", services != NULL ? services : "");
@@ -311,7 +316,7 @@ static const char *setting(const struct s3_profile *p, const char *variable, con
     const char *value = s3_variable(p->variables, variable);
 
     if (value == NULL)
-        value = s3_profile_config(p, name);
+        value = s3_profile_setting(p, name);
     return value == NULL || value[0] == '\0' ? NULL : value;
 }
 
@@ -337,7 +342,7 @@ const char *s3_profile_endpoint(const struct s3_profile *p, const char *service)
         value = s3_variable(p->variables, "AWS_ENDPOINT_URL");
     if (value == NULL)
         value = s3_profile_service(p, name);
-    return value != NULL ? value : s3_profile_config(p, "endpoint_url");
+    return value != NULL ? value : s3_profile_setting(p, "endpoint_url");
 }
 
 const char *s3_profile_region(const struct s3_profile *p)
@@ -436,7 +441,7 @@ err_t s3_settings_read(char *const *variables, struct s3_settings *out, struct s
     if (err == OK)
         err = take_ca_file(&s, setting(&p, "AWS_CA_BUNDLE", "ca_bundle"), report);
     if (err == OK)
-        err = take_style(&s, s3_profile_config(&p, "s3.addressing_style"), report);
+        err = take_style(&s, s3_profile_setting(&p, "s3.addressing_style"), report);
     if (err == OK)
         err = take_attempts(&s, setting(&p, "AWS_MAX_ATTEMPTS", "max_attempts"), report);
     s3_profile_deinit(&p);

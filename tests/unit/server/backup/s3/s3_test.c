@@ -671,6 +671,25 @@ Test(s3, reads_the_files_of_amazons_tools)
     }
 }
 
+Test(s3, the_settings_in_the_file_of_credentials_win)
+{
+    const char *credentials = "[default]\n" KEYS("D") "region = garage\nendpoint_url = http://wanted\n";
+    const char *config = "[default]\nendpoint_url = http://other\nmax_attempts = 3\n";
+    struct s3_settings s;
+    char report[512];
+
+    unsetenv("AWS_ENDPOINT_URL");
+    unsetenv("AWS_REGION");
+    unsetenv("AWS_MAX_ATTEMPTS");
+    write_file(".aws/credentials", credentials, strlen(credentials));
+    write_file(".aws/config", config, strlen(config));
+    cr_assert_eq(s3_settings_read(NULL, &s, (struct s3_report){report, sizeof report}), OK, "%s", report);
+    cr_expect_str_eq(s.region, "garage");
+    cr_expect_str_eq(s.endpoint, "http://wanted");
+    cr_expect_eq(s.attempts, 3);
+    s3_settings_deinit(&s);
+}
+
 Test(s3, reads_a_file_in_utf_16)
 {
     const char *text = "[default]\n" KEYS("D");
