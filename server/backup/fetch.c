@@ -2,9 +2,15 @@
 
 #include <stdio.h>
 
+#include "base/digest.h"
+#include "base/min.h"
 #include "server/backup/log.h"
 
-enum { FETCH_TRIES = 5 };
+enum {
+    FETCH_TRIES = 5,
+    UNCHECKED_BYTES_MAX = 4 * BACKUP_SEGMENT_BYTES, /* only a very large request makes a longer segment */
+    SHA256_BYTES = 32,
+};
 
 void backup_log_reader_deinit(struct backup_log_reader *r)
 {
@@ -36,17 +42,59 @@ static err_t find_merged(struct backup_target *t, const struct backup_object *lo
     return err;
 }
 
+struct checksum {
+    struct digest *digest;
+    struct buf tail; /* the last bytes, which may be the stored SHA-256 */
+    uint64_t bytes;
+};
+
+static err_t add_to_checksum(void *ctx, struct bytes part)
+{
+    struct checksum *c = ctx;
+    size_t len;
+
+    c->bytes += part.len;
+    buf_append_bytes(&c->tail, part);
+    len = c->tail.len - min_size(c->tail.len, SHA256_BYTES);
+    if (len > 0) {
+        digest_add(c->digest, bytes_of(c->tail.data, len));
+        c->tail.len -= len;
+        memmove(c->tail.data, c->tail.data + len, c->tail.len);
+    }
+    return c->bytes > BACKUP_LOG_BYTES_MAX ? ERR_TOO_LARGE : OK;
+}
+
+/* Reads an object without keeping it. ERR_TOO_LARGE: it is no intact segment. */
+static err_t check_long_log(struct backup_target *t, const char *name)
+{
+    struct checksum c = {.digest = digest_sha256_new()};
+    uint8_t sha256[SHA256_BYTES];
+    err_t err = t->ops->get(t, name, add_to_checksum, &c);
+
+    digest_finish(c.digest, sha256);
+    if (err == OK && !bytes_eq(buf_bytes(&c.tail), bytes_of(sha256, sizeof sha256)))
+        err = ERR_TOO_LARGE;
+    buf_deinit(&c.tail);
+    return err;
+}
+
 err_t backup_fetch_listed_log(struct backup_target *t, const struct backup_object *log,
                               struct backup_log_reader *reader)
 {
     char name[BACKUP_NAME_MAX + 1];
     struct buf object = {0};
+    bool was_read;
     err_t err;
 
     backup_object_name(log, name);
-    err = backup_target_get_bytes(t, name, BACKUP_LOG_BYTES_MAX, &object);
+    err = backup_target_get_bytes(t, name, UNCHECKED_BYTES_MAX, &object);
+    if (err == ERR_TOO_LARGE)
+        err = check_long_log(t, name) ?: backup_target_get_bytes(t, name, BACKUP_LOG_BYTES_MAX, &object);
     reader->bytes += object.len;
-    if (err == OK && (err = backup_log_decode(buf_bytes(&object), &reader->records)) != OK)
+    was_read = err == OK || err == ERR_TOO_LARGE;
+    if (was_read)
+        err = err == OK ? backup_log_decode(buf_bytes(&object), &reader->records) : ERR_CORRUPT;
+    if (was_read && err != OK)
         snprintf(t->report, sizeof t->report, "a log segment of the backup %s: %s",
                  err == ERR_VERSION ? "needs a newer release of orlop" : "is corrupt", name);
     buf_deinit(&object);

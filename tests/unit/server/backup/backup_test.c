@@ -1388,3 +1388,28 @@ Test(backup, a_lagging_member_saves_its_entries_without_a_time_and_begins_no_his
     leader_free(before);
     memory_close(&t->base);
 }
+
+Test(backup, a_long_segment_is_kept_in_memory_only_if_it_is_intact)
+{
+    const struct backup_object log = {.cluster = CLUSTER, .writer = 1, .kind = BACKUP_LOG, .first = 1, .last = 1};
+    const size_t len = 5 * BACKUP_SEGMENT_BYTES;
+    struct memory_target *t = memory_target_new();
+    struct backup_log_reader intact = {0}, corrupt = {0};
+    char name[BACKUP_NAME_MAX + 1];
+    struct buf object = {0};
+    void *zeros = mem_zalloc(len);
+
+    backup_object_name(&log, name);
+    backup_log_encode(&(struct backup_log_content){.format = BACKUP_LOG_PLAIN, .records = bytes_of(zeros, len)}, &object);
+    cr_assert_eq(backup_target_put_bytes(&t->base, name, buf_bytes(&object)), OK);
+    cr_expect_eq(backup_fetch_listed_log(&t->base, &log, &intact), OK);
+    cr_expect_gt(intact.records.len, len);
+    t->objects[0].content.data[len / 2] ^= 1;
+    cr_expect_eq(backup_fetch_listed_log(&t->base, &log, &corrupt), ERR_CORRUPT);
+    cr_expect(corrupt.bytes < len && strstr(t->base.report, "is corrupt") != NULL, "%s", t->base.report);
+    backup_log_reader_deinit(&intact);
+    backup_log_reader_deinit(&corrupt);
+    buf_deinit(&object);
+    mem_free(zeros);
+    memory_close(&t->base);
+}
