@@ -208,8 +208,7 @@ static void on_leader_report(struct backup_health *h, uint64_t now_ms, const str
     clear(h, BACKUP_FAULT_VANISHED);
     clear(h, BACKUP_FAULT_PLAIN_LEADER);
     h->missing_reports = 0;
-    set(h, now_ms, BACKUP_FAULT_OF_LEADER, e->err != OK,
-        has_reason ? e->detail : "the leader runs an older release, and gives the reason only in its log");
+    set(h, now_ms, BACKUP_FAULT_OF_LEADER, e->err != OK, e->detail);
     set(h, now_ms, BACKUP_WARNING_OF_LEADER, e->err == OK && has_reason, e->detail);
     h->leader_writer = e->err == OK ? e->writer : 0;
     if (e->err == OK)
@@ -291,7 +290,7 @@ void backup_health_step(struct backup_health *h, uint64_t now_ms, const struct b
     case BACKUP_ON_LEADER_REPORT:
         on_leader_report(h, now_ms, e);
         break;
-    case BACKUP_ON_NO_REPORT: /* an older release writes the backup unencrypted, and does not report on it */
+    case BACKUP_ON_NO_REPORT: /* a leader without a target makes none */
         set(h, now_ms, BACKUP_FAULT_PLAIN_LEADER, h->o.encrypts && ++h->missing_reports >= MISSING_REPORTS_MAX, NULL);
         break;
     case BACKUP_ON_PROBE:

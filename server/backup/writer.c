@@ -638,7 +638,7 @@ static void put_log(struct backup_writer *w, const struct backup_facts *f, struc
     if (!w->deposed && w->identity != UNIDENTIFIED && strcmp(w->marks_only, out->name) != 0)
         strcpy(out->old, w->marks_only);
     out->kind = BACKUP_PUT;
-    out->log = (struct backup_log_content){.format = f->has_old_member ? BACKUP_LOG_PLAIN : BACKUP_LOG_COMPRESSED,
+    out->log = (struct backup_log_content){.format = f->writes_plain ? BACKUP_LOG_PLAIN : BACKUP_LOG_COMPRESSED,
                                            .lease_min_ttl = w->lease_min_ttl,
                                            .first = o.first,
                                            .last = o.last};

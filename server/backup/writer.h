@@ -56,8 +56,8 @@ struct backup_facts { /* of the member, right now */
     uint64_t committed, applied;
     int64_t revision;
     int64_t db_bytes;
-    uint64_t voters;     /* changes with the member list */
-    bool has_old_member; /* that may lead next, and cannot read a compressed log */
+    uint64_t voters;   /* changes with the member list */
+    bool writes_plain; /* logs without compression, which would take most of a simulation's time */
 };
 
 struct backup_step {

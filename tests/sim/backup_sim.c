@@ -478,7 +478,7 @@ static void advance(struct sim *s, struct member *m)
                                    .committed = is_stale ? m->applied : s->committed,
                                    .applied = m->applied,
                                    .revision = (int64_t)s->log[m->applied].revision,
-                                   .has_old_member = true}; /* compression would take most of the time */
+                                   .writes_plain = true}; /* compression would take most of the time */
 
     if (s->leader != NULL && m != s->leader && leads(s, s->leader))
         EACH_WRITER(w, m)

@@ -34,8 +34,8 @@ enum {
         2 * BACKUP_QUIET_MARK_MS, /* a backup of this age is about as new as frequent flushes keep the database */
     DRAIN_POLL_MS = 20,
     TICK_MS = 1000,
-    /* The leader's report: the age in milliseconds BE8, verified_unix_s BE8, failing. Newer releases add the writer ID
-     * BE8 (0: not current), and then the reason. Since 0.9.0 a zero byte and backup_writer_uploaded() BE8 follow. */
+    /* The leader's report: the age in milliseconds BE8, verified_unix_s BE8, failing, the writer ID BE8 (0: not
+     * current), the reason, a zero byte, and backup_writer_uploaded() BE8. */
     REPORT_WRITER_AT = 17,
     REPORT_REASON_AT = 25,
     REPORT_TAIL_BYTES = 9,
@@ -188,12 +188,10 @@ static void take_report(struct server_backup *b, struct bytes report)
 {
     const uint64_t verified_unix_s = be64_decode(report.data + 8);
     char reason[BACKUP_REASON_BYTES] = "";
-    struct backup_event e = {BACKUP_ON_LEADER_REPORT, report.data[16] != 0 ? ERR_IO : OK, reason, 0};
+    const struct backup_event e = {BACKUP_ON_LEADER_REPORT, report.data[16] != 0 ? ERR_IO : OK, reason,
+                                   be64_decode(report.data + REPORT_WRITER_AT)};
 
-    if (report.len >= REPORT_REASON_AT) {
-        e.writer = be64_decode(report.data + REPORT_WRITER_AT);
-        memcpy(reason, report.data + REPORT_REASON_AT, min_size(report.len - REPORT_REASON_AT, sizeof reason - 1));
-    }
+    memcpy(reason, report.data + REPORT_REASON_AT, min_size(report.len - REPORT_REASON_AT, sizeof reason - 1));
     backup_writer_heard(b->writer, b->asked_ms, be64_decode(report.data));
     backup_writer_heard_uploaded(b->writer, uploaded_of(report));
     backup_writer_belongs_to(b->writer, e.writer);
@@ -208,7 +206,7 @@ static void leader_responded(void *ctx, const struct peers_response *r)
     struct server_backup *b = ctx;
 
     if (r->status != 0 && !atomic_load(&b->stop) && !leads(b)) {
-        if (r->status == 200 && r->body.len >= REPORT_WRITER_AT)
+        if (r->status == 200 && r->body.len >= REPORT_REASON_AT)
             take_report(b, r->body);
         else
             server_backup_note(b, (struct backup_event){.kind = BACKUP_ON_NO_REPORT});
@@ -767,19 +765,6 @@ static uint64_t hash_of_voters(const struct cluster_info *cluster)
     return hash;
 }
 
-/* As far as it is known: a member that has not connected since the start counts as current, and etcd makes no backup. */
-static bool has_old_member(const struct server_backup *b)
-{
-    const struct cluster_info *cluster = node_cluster(b->node);
-    struct peer_stats s;
-
-    for (size_t i = 0; i < cluster->member_count; i++)
-        if (peers_stats_of(b->peers, cluster->members[i].id, &s) && s.incarnation != 0 &&
-            strstr(s.capabilities, BACKUP_CAPABILITY) == NULL)
-            return true;
-    return false;
-}
-
 /* A deposed leader finishes its upload only if no successor may do it. */
 static struct backup_facts facts(const struct server_backup *b, const struct raft_status *raft)
 {
@@ -800,7 +785,6 @@ static struct backup_facts facts(const struct server_backup *b, const struct raf
         .revision = kv_view_revision(view),
         .db_bytes = kv_view_db_bytes(view),
         .voters = leading ? hash_of_voters(node_cluster(b->node)) : 0,
-        .has_old_member = has_old_member(b),
     };
 }
 

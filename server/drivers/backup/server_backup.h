@@ -15,7 +15,7 @@
 #include "server/net/loop/runtime.h"
 #include "server/peers/peers.h"
 
-#define BACKUP_CAPABILITY "backup-3" /* announced to peers: it reads backup format 3 */
+#define BACKUP_CAPABILITY "backup-3" /* a leader of 0.12.0 compresses its log only if all peers announce it */
 
 struct server_backup;
 struct shared_state;

@@ -6,9 +6,8 @@ from pathlib import Path
 
 from backup_trust import expect_refused, failing, restore, verified
 from backups import copies
-from testlib import (ORLOPUTL, Cluster, Member, attempt, ended, expect, expect_equal, folder, metric, released, run, test, until, urls,
+from testlib import (ORLOPUTL, Cluster, Member, attempt, ended, expect, expect_equal, folder, metric, run, test, until, urls,
                      wait_backed_up)
-from testlib.releases import BUILT_RELEASES
 
 
 def new_key():
@@ -64,8 +63,6 @@ def an_encrypted_backup_shows_nothing_and_detects_changes():
     wrong = key_flag(new_key()[0])
     expect_refused(target, wrong, reason=f"key {key_id}, which is not in --backup-key-file")
     expect_equal(attempt(ORLOPUTL, "backup", "list", f"--target={target}", wrong).returncode, 1, "list with a wrong key")
-    if "d60e420" in BUILT_RELEASES:
-        expect(restore_of_release(target).returncode == 1, "0.2.0 restores something")
 
     log, manifest = max(place.glob("*/*/log-*[0-9a-f]")), next(place.glob("*/*/copy-*"))
     file = max(place.glob("*/files/*"), key=lambda path: path.stat().st_size)
@@ -82,10 +79,6 @@ def an_encrypted_backup_shows_nothing_and_detects_changes():
     run(ORLOPUTL, "backup", "restore", f"--target={target}", keys, *forgetful.identity_flags())
     forgetful.start().server.wait_log("makes none while it leads")
     expect(failing(forgetful) and objects(place) == before, "a restored member without the key writes in the clear")
-
-
-def restore_of_release(target):
-    return attempt(f"{released('d60e420')}/orloputl", "backup", "restore", f"{folder()}/restored.db", f"--target={target}")
 
 
 @test
@@ -153,33 +146,12 @@ def a_leader_without_the_key_writes_nothing():
 
 
 @test
-def a_leader_of_0_2_0_is_reported_and_deletes_nothing():
-    place, keys = Path(folder()), key_flag(new_key()[0])
-    target = f"file://{place}"
-    cluster = Cluster(f"--backup-target={target}", "--backup-verify-interval=0", size=2)
-    new, old = cluster
-    new.flags.append(keys)
-    old.flags += ["--backup-copy-interval=1s", "--backup-retention=0"]
-    cluster.start().transfer_leadership(new)
-    backed_up(new, target, "ENCRYPTED")
-    revision = new.revision()
-    old.program = f"{released('d60e420')}/orlop"
-    old.restart()
-    encrypted = [path for pattern in ("*/*/copy-*", "*/files/*") for path in place.glob(pattern) if is_encrypted(path)]
-    cluster.transfer_leadership(old)
-    until(lambda: new.put("k", "v") and copies(old) >= 3 and failing(new), "base backups of the old release, and a report")
-    expect("the leader makes no encrypted backup" in new.server.text(), "no reason is given")
-    report = new.attempt("doctor").stdout
-    expect("backup is failing: the leader makes no encrypted backup" in report and " s old" not in report, f"doctor: {report}")
-    expect(encrypted and all(path.exists() for path in encrypted), "the old release deleted encrypted objects")
-    history = encrypted[0].parent.name
-    expect(b"ENCRYPTED" in restore(target, keys, f"--history={history}", f"--revision={revision}")[1], "the encrypted history is lost")
-    cluster.transfer_leadership(new)
-    until(lambda: b"AGAIN" in restore(target, keys, "--time=now")[1] or not new.put("k", "AGAIN"), "an encrypted backup again")
-
-
-def is_encrypted(path):
-    return ".part-" not in path.name and path.read_bytes().startswith(b"orlopenc")
+def a_leader_without_a_target_is_reported():
+    cluster = Cluster(size=2)
+    encrypting, bare = cluster
+    encrypting.flags += [f"--backup-target=file://{folder()}", key_flag(new_key()[0])]
+    cluster.start().transfer_leadership(bare)
+    encrypting.server.wait_log("the leader makes no encrypted backup")
 
 
 @test

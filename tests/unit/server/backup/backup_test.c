@@ -40,7 +40,7 @@ struct leader {
     int64_t clock_error_ms, db_bytes;
     size_t copies, losses;
     uint64_t put_bytes;
-    bool copies_fail, flush, lags, has_old_member;
+    bool copies_fail, flush, lags, writes_plain;
 };
 
 static struct leader *leader_with_delay(struct memory_target *t, uint64_t history, uint64_t delay_ms)
@@ -163,7 +163,7 @@ static void step(struct leader *l, uint64_t end_ms, bool leads)
                              .leads = leads,
                              .flush = l->flush,
                              .lags = l->lags,
-                             .has_old_member = l->has_old_member,
+                             .writes_plain = l->writes_plain,
                              .applied = l->applied,
                              .db_bytes = l->db_bytes,
                              .revision = (int64_t)(l->applied + l->revision_ahead)};
@@ -317,7 +317,7 @@ Test(backup, an_entry_is_uploaded_at_most_twice_and_few_objects_stay)
         struct memory_target *t = memory_target_new();
         struct leader *l = leader_new(t, 1);
 
-        l->has_old_member = true; /* no compression, which would hide repeated uploads */
+        l->writes_plain = true; /* no compression, which would hide repeated uploads */
         l->entries_per_second = loads[i].per_second;
         l->entry_bytes = loads[i].bytes;
         lead_for(l, loads[i].ms);
@@ -1400,7 +1400,8 @@ Test(backup, a_long_segment_is_kept_in_memory_only_if_it_is_intact)
     void *zeros = mem_zalloc(len);
 
     backup_object_name(&log, name);
-    backup_log_encode(&(struct backup_log_content){.format = BACKUP_LOG_PLAIN, .records = bytes_of(zeros, len)}, &object);
+    backup_log_encode(&(struct backup_log_content){.format = BACKUP_LOG_PLAIN, .records = bytes_of(zeros, len)},
+                      &object);
     cr_assert_eq(backup_target_put_bytes(&t->base, name, buf_bytes(&object)), OK);
     cr_expect_eq(backup_fetch_listed_log(&t->base, &log, &intact), OK);
     cr_expect_gt(intact.records.len, len);
