@@ -81,7 +81,7 @@ static bool is_escape(const char *const p)
     return p[0] == '%' && isxdigit((unsigned char)p[1]) && isxdigit((unsigned char)p[2]);
 }
 
-size_t url_unescape(struct bytes text, uint8_t *out)
+static size_t unescape(struct bytes text, uint8_t plus, uint8_t *out)
 {
     size_t len = 0;
 
@@ -92,10 +92,28 @@ size_t url_unescape(struct bytes text, uint8_t *out)
             out[len++] = (uint8_t)strtoul((const char[]){at[1], at[2], '\0'}, NULL, 16);
             i += 2;
         } else {
-            out[len++] = text.data[i];
+            out[len++] = *at == '+' ? plus : text.data[i];
         }
     }
     return len;
+}
+
+size_t url_unescape(struct bytes text, uint8_t *out)
+{
+    return unescape(text, '+', out);
+}
+
+size_t url_unescape_query(struct bytes text, uint8_t *out)
+{
+    return unescape(text, ' ', out);
+}
+
+bool url_has_broken_escape(struct bytes text)
+{
+    for (size_t i = 0; i < text.len; i++)
+        if (text.data[i] == '%' && (text.len - i <= 2 || !is_escape((const char *)text.data + i)))
+            return true;
+    return false;
 }
 
 /* What stands in brackets: an address of IPv6, and perhaps its zone. */

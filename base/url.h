@@ -27,7 +27,10 @@ bool url_split(struct bytes host_port, struct bytes *host, struct bytes *port);
 bool url_is_host_byte(uint8_t c);
 /* Go's parser takes it, and it has no user. */
 bool url_is_well_formed(const struct url *url);
-/* Decodes %XX, and keeps any other percent sign. `out` has room for text.len bytes. Returns the decoded length. */
+/* Decodes %XX, and keeps any other percent sign. `out` has room for text.len bytes, and may be the text.
+ * Returns the decoded length. */
 size_t url_unescape(struct bytes text, uint8_t *out);
+size_t url_unescape_query(struct bytes text, uint8_t *out); /* a plus sign is a space */
+bool url_has_broken_escape(struct bytes text);
 
 #endif

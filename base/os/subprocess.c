@@ -14,20 +14,23 @@
 #include "base/encoding/text.h"
 #include "base/os/clock.h"
 
-enum { POLL_US = 5000, OUTPUT_BYTES_MAX = 1 << 20 };
+enum { POLL_US = 5000, OUTPUT_BYTES_MAX = 1 << 20, WRITTEN_BYTES_MAX = 64 << 20 /* the output is in memory */ };
 
 /* Returns an errno. */
 static int spawn(const struct subprocess *p, int out, int error, pid_t *pid)
 {
     posix_spawn_file_actions_t files;
     posix_spawnattr_t attributes;
-    sigset_t none;
+    sigset_t none, all;
     int failure;
 
     sigemptyset(&none);
+    sigfillset(&all);
     posix_spawnattr_init(&attributes);
     posix_spawnattr_setsigmask(&attributes, &none);
-    posix_spawnattr_setflags(&attributes, POSIX_SPAWN_SETSIGMASK);
+    posix_spawnattr_setsigdefault(&attributes, &all);
+    posix_spawnattr_setflags(&attributes, POSIX_SPAWN_SETSIGMASK |
+                                              (p->is_detached ? POSIX_SPAWN_SETSIGDEF | POSIX_SPAWN_SETPGROUP : 0));
     posix_spawn_file_actions_init(&files);
     posix_spawn_file_actions_adddup2(&files, out, STDOUT_FILENO);
     posix_spawn_file_actions_adddup2(&files, error, STDERR_FILENO);
@@ -63,15 +66,17 @@ static int spawn_as_user(const struct subprocess *p, int out, int error, pid_t *
 }
 
 /* Returns why it was killed, as an errno, or 0. */
-static int await_exit(const struct subprocess *p, pid_t pid, int *status)
+static int await_exit(const struct subprocess *p, pid_t pid, int out, int error, int *status)
 {
     const uint64_t deadline_ms = p->timeout_ms == 0 ? UINT64_MAX : clock_monotonic_ms() + p->timeout_ms;
     int failure = 0;
 
     for (; waitpid(pid, status, WNOHANG) == 0; usleep(POLL_US)) {
         failure = p->stop != NULL && *p->stop ? ECANCELED : clock_monotonic_ms() > deadline_ms ? ETIMEDOUT : 0;
+        if (failure == 0 && lseek(out, 0, SEEK_CUR) + lseek(error, 0, SEEK_CUR) > WRITTEN_BYTES_MAX)
+            failure = EFBIG;
         if (failure != 0)
-            kill(pid, SIGKILL);
+            kill(p->is_detached ? -pid : pid, SIGKILL);
     }
     return failure;
 }
@@ -97,7 +102,7 @@ bool subprocess_run(struct arena *a, struct subprocess *p)
         failure = out < 0 || error < 0 ? EMFILE : (p->user != NULL ? spawn_as_user : spawn)(p, out, error, &pid);
 
     if (failure == 0)
-        failure = await_exit(p, pid, &status);
+        failure = await_exit(p, pid, out, error, &status);
     p->exit_status = failure == 0 && WIFEXITED(status) ? WEXITSTATUS(status) : -1;
     p->out = take_output(a, out);
     p->error = take_output(a, error);

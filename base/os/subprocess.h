@@ -21,8 +21,10 @@ struct subprocess {
     uint64_t timeout_ms;                /* 0: none */
     const atomic_bool *stop;            /* kills the program; may be NULL */
     const struct subprocess_user *user; /* NULL: that of this process */
-    const char *out, *error;            /* results, in the arena and trimmed; `error` is not empty after a failure */
-    int exit_status;                    /* a result; -1: it did not start, or a signal ended it */
+    bool
+        is_detached; /* without `user`: in a process group of its own, which is killed as a whole, and with no signal ignored */
+    const char *out, *error; /* results, in the arena and trimmed; `error` is not empty after a failure */
+    int exit_status;         /* a result; -1: it did not start, or a signal ended it */
 };
 
 bool subprocess_run(struct arena *a, struct subprocess *p); /* true: its exit status was 0 */

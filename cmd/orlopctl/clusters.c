@@ -9,14 +9,16 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/encoding/text.h"
 #include "base/json/write.h"
 #include "base/os/folders.h"
+#include "base/os/whole_file.h"
 #include "cmd/orlopctl/commands.h"
 #include "cmd/orlopctl/host/local.h"
 #include "cmd/orlopctl/output.h"
 #include "cmd/orlopctl/print/print.h"
 
-enum { CLUSTERS_MAX = 1000, FILE_BYTES_MAX = 1 << 20 };
+enum { CLUSTERS_MAX = 1000 };
 
 /* The settings of a cluster. The first ones select the endpoints; the last ones are timeouts, which the environment
  * may also set. */
@@ -160,25 +162,16 @@ static _Noreturn void fail_to_read(const char *path, const char *why)
  * default endpoint. */
 static char *read_file(struct ctl *c, const char *path)
 {
-    FILE *in = fopen(path, "re");
-    int error = errno;
+    const char *text = whole_file_text(&c->arena, path);
+    const int error = errno;
     struct stat link;
-    char *all;
-    size_t len;
 
-    if (in == NULL && (error == ENOENT || error == ENOTDIR) && lstat(path, &link) != 0)
-        return NULL;
-    if (in == NULL)
-        fail_to_read(path, strerror(error));
-    all = arena_alloc(&c->arena, FILE_BYTES_MAX + 1);
-    len = fread(all, 1, FILE_BYTES_MAX, in);
-    if (ferror(in))
-        fail_to_read(path, strerror(errno));
-    fclose(in);
-    all[len] = '\0';
-    if (len == FILE_BYTES_MAX || strlen(all) != len)
-        fail_to_read(path, "it is not a text file of less than 1 MiB in UTF-8");
-    return strncmp(all, "\xef\xbb\xbf", 3) == 0 ? all + 3 : all; /* some editors write a byte-order mark */
+    if (text != NULL)
+        return text_printf(&c->arena, "%s", text);
+    if ((error != ENOENT && error != ENOTDIR) || lstat(path, &link) == 0)
+        fail_to_read(path, error == EILSEQ || error == EFBIG ? "it is not a text file of at most 4 MiB in UTF-8"
+                                                             : strerror(error));
+    return NULL;
 }
 
 static struct clusters *read_clusters(struct ctl *c)

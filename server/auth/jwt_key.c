@@ -13,6 +13,7 @@
 #include <stdio.h>
 
 #include "base/mem.h"
+#include "base/os/whole_file.h"
 
 enum { KEY_FILE_BYTES_MAX = 1 << 20, EC_BYTES_MAX = 66 };
 
@@ -54,20 +55,18 @@ static const struct method *find_method(const char *name)
 
 static err_t read_file(const char *path, struct buf *out, char *report, size_t size)
 {
-    FILE *f = fopen(path, "re");
-    err_t err = OK;
+    struct arena arena = {0};
+    const struct bytes content = whole_file_read(&arena, path, KEY_FILE_BYTES_MAX);
 
-    if (f == NULL) {
-        snprintf(report, size, "%s: %s", path, strerror(errno));
-        return ERR_CONFIG;
+    if (content.len == 0) {
+        snprintf(report, size, "%s: %s", path,
+                 content.data == NULL && errno != EFBIG ? strerror(errno) : "the file contains no key");
+    } else {
+        buf_append_bytes(out, content);
+        OPENSSL_cleanse((void *)(uintptr_t)content.data, content.len);
     }
-    buf_advance(out, fread(buf_reserve(out, KEY_FILE_BYTES_MAX), 1, KEY_FILE_BYTES_MAX, f));
-    if (ferror(f) != 0 || out->len == 0 || out->len == KEY_FILE_BYTES_MAX) {
-        snprintf(report, size, "%s: %s", path, ferror(f) != 0 ? strerror(errno) : "the file contains no key");
-        err = ERR_CONFIG;
-    }
-    fclose(f);
-    return err;
+    arena_deinit(&arena);
+    return content.len == 0 ? ERR_CONFIG : OK;
 }
 
 /* Rejects a key that has a passphrase, because the server cannot prompt for it. */

@@ -11,6 +11,7 @@
 #include <stdlib.h>
 #include <time.h>
 
+#include "base/encoding/rfc3339.h"
 #include "base/json/read.h"
 #include "base/mem.h"
 #include "base/min.h"
@@ -724,35 +725,15 @@ void request_reversals(struct peer *peer)
 
 /* --- probing ------------------------------------------------------------------------------------------------------------------------------------ */
 
-/* 2026-01-02T03:04:05.123456789Z, also with an offset such as +01:00. */
-static bool parse_time(const char *text, int64_t *ns)
-{
-    const char *at, *zone;
-    struct tm utc = {0};
-    double fraction = 0;
-    int hours = 0, minutes = 0;
-
-    at = strptime(text, "%Y-%m-%dT%H:%M:%S", &utc);
-    if (at == NULL)
-        return false;
-    zone = at;
-    if (*at == '.') {
-        zone = at + 1 + strspn(at + 1, "0123456789");
-        fraction = strtod(at, NULL);
-    }
-    if ((*zone == '+' || *zone == '-') && sscanf(zone + 1, "%2d:%2d", &hours, &minutes) != 2)
-        return false;
-    *ns = (int64_t)timegm(&utc) * 1000000000 + (int64_t)(fraction * 1e9);
-    *ns -= (*zone == '-' ? -1 : 1) * (int64_t)(hours * 3600 + minutes * 60) * 1000000000;
-    return true;
-}
-
 static bool find_time(struct bytes body, int64_t *ns)
 {
     struct json_object *probe = body.len <= PROBE_BYTES_MAX ? json_read(body) : NULL;
     const char *now = json_as_text(json_get(probe, "Now"));
-    const bool found = now != NULL && parse_time(now, ns);
+    struct timespec time;
+    const bool found = now != NULL && rfc3339_parse(now, &time) && (int64_t)time.tv_sec < INT64_MAX / 1000000000;
 
+    if (found)
+        *ns = (int64_t)time.tv_sec * 1000000000 + time.tv_nsec;
     json_read_free(probe);
     return found;
 }

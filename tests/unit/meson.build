@@ -34,6 +34,7 @@ unit_tests = [
     ['server/peers/peers_admission_test.c', [peers_dep, raft_dep]],
     ['base/os/resource_limits_test.c', [base_dep]],
     ['base/base_test.c', [base_dep]],
+    ['base/encoding/rfc3339_test.c', [base_dep]],
     ['admin/conditions/catalogue_test.c', [conditions_dep]],
     ['admin/conditions/recovery_advice_test.c', [conditions_dep]],
     ['admin/health/problems_test.c', [health_dep]],

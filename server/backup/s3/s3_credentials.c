@@ -11,28 +11,19 @@
  * error, and never passed over.
  *
  * The role of an EC2 instance is not in this list. When it is asked for, it replaces the list. */
-#include <errno.h>
-#include <fcntl.h>
-#include <poll.h>
-#include <signal.h>
-#include <spawn.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <sys/wait.h>
-#include <time.h>
-#include <unistd.h>
 
+#include "base/encoding/rfc3339.h"
 #include "base/json/read.h"
 #include "base/mem.h"
+#include "base/os/subprocess.h"
+#include "base/os/whole_file.h"
 #include "server/backup/s3/s3_private.h"
 
 enum {
     RENEW_S = 300, /* before they expire: a request may take that long */
-    PROGRAM_S_MAX = 60,
-    LOOK_MS = 100,
-    STATUS_MS = 5,
-    OUTPUT_BYTES_MAX = 64 << 10,
-    TOKEN_BYTES = 16 << 10,
+    PROGRAM_MS_MAX = 60000,
     MESSAGE_BYTES = 200,
 };
 
@@ -60,16 +51,12 @@ static const char *json_string(const struct json_object *object, const char *nam
     return json_as_text(json_get(object, name));
 }
 
-/* 2026-01-31T12:00:00Z, also with parts of a second or "+01:00" behind it. 0: none, or something else. */
-static uint64_t parse_time(const char *text)
+/* 0: none, or something else. */
+static uint64_t expiry_s(const char *text)
 {
-    struct tm tm = {0}, zone = {0};
-    const char *end = strptime(text, "%Y-%m-%dT%H:%M:%S", &tm);
+    struct timespec time;
 
-    if (end == NULL)
-        return 0;
-    end += *end == '.' ? 1 + strspn(end + 1, "0123456789") : 0;
-    return strptime(end, "%z", &zone) == NULL && *end != '\0' ? 0 : (uint64_t)(timegm(&tm) - zone.tm_gmtoff);
+    return text != NULL && rfc3339_parse(text, &time) ? (uint64_t)time.tv_sec : 0;
 }
 
 static err_t take_json(struct s3_credentials *c, const char *json, const char *token_name, const char *where,
@@ -85,97 +72,29 @@ static err_t take_json(struct s3_credentials *c, const char *json, const char *t
     else
         err = take_keys(c, id, secret, json_string(object, token_name), where, report);
     c->fetched = true;
-    c->expire_s = when != NULL ? parse_time(when) : 0;
+    c->expire_s = expiry_s(when);
     json_read_free(object);
     return err;
 }
 
 /* --- a program ---------------------------------------------------------------------------------------------------- */
 
-static int start_program(const char *command, int out, pid_t *pid)
-{
-    const char *const args[] = {"sh", "-c", command, NULL};
-    posix_spawn_file_actions_t files;
-    posix_spawnattr_t how;
-    sigset_t none, all;
-    int failed;
-
-    sigemptyset(&none);
-    sigfillset(&all);
-    posix_spawnattr_init(&how);
-    posix_spawnattr_setflags(&how, POSIX_SPAWN_SETSIGMASK | POSIX_SPAWN_SETSIGDEF | POSIX_SPAWN_SETPGROUP);
-    posix_spawnattr_setsigmask(&how, &none);
-    posix_spawnattr_setsigdefault(&how, &all);
-    posix_spawn_file_actions_init(&files);
-    /* nobody answers a question */
-    posix_spawn_file_actions_addopen(&files, 0, "/dev/null", O_RDONLY, 0);
-    posix_spawn_file_actions_adddup2(&files, out, 1);
-    failed = posix_spawn(pid, "/bin/sh", &files, &how, (char *const *)(uintptr_t)args, environ);
-    posix_spawn_file_actions_destroy(&files);
-    posix_spawnattr_destroy(&how);
-    return failed;
-}
-
-/* Until it has closed its output; false: it takes too long or says too much, or *stop was set. */
-static bool read_output(int fd, const atomic_bool *stop, struct buf *out)
-{
-    struct pollfd p = {.fd = fd, .events = POLLIN};
-
-    for (int waited_ms = 0; waited_ms < PROGRAM_S_MAX * 1000 && !atomic_load(stop) && out->len < OUTPUT_BYTES_MAX;) {
-        int ready = poll(&p, 1, LOOK_MS);
-        ssize_t got = ready > 0 ? read(fd, buf_reserve(out, 4096), 4096) : -1;
-        if (got == 0)
-            return true;
-        if (got > 0)
-            buf_advance(out, (size_t)got);
-        else
-            waited_ms += LOOK_MS;
-    }
-    return false;
-}
-
-/* Its status, which comes a moment after the end of its output; false: it goes on. */
-static bool take_status(pid_t pid, const atomic_bool *stop, int *status)
-{
-    for (int waited_ms = 0; waited_ms < PROGRAM_S_MAX * 1000 && !atomic_load(stop); waited_ms += STATUS_MS) {
-        if (waitpid(pid, status, WNOHANG) == pid)
-            return true;
-        nanosleep(&(struct timespec){.tv_nsec = STATUS_MS * 1000000}, NULL);
-    }
-    return false;
-}
-
+/* The program's arguments and its error output may be secret, so they stay out of the report. */
 static err_t run_program(struct s3_credentials *c, const char *command, const atomic_bool *stop,
                          struct s3_report report)
 {
-    struct buf out = {0};
-    int ends[2], failed, status = 0;
-    bool whole = false;
-    pid_t pid;
+    const char *const words[] = {"/bin/sh", "-c", command, NULL};
+    struct subprocess p = {.words = words, .timeout_ms = PROGRAM_MS_MAX, .stop = stop, .is_detached = true};
+    struct arena arena = {0};
     err_t err;
 
-    if (pipe2(ends, O_CLOEXEC) != 0)
-        return s3_fail(report, ERR_IO, "cannot start credential_process: %s", strerror(errno));
-    failed = start_program(command, ends[1], &pid);
-    close(ends[1]);
-    if (failed == 0) {
-        whole = read_output(ends[0], stop, &out) && take_status(pid, stop, &status);
-        if (!whole)
-            kill(-pid, SIGKILL); /* its own group: nothing else is in it */
-        while (!whole && waitpid(pid, &status, 0) < 0 && errno == EINTR)
-            ;
-    }
-    close(ends[0]);
-    buf_append_byte(&out, 0);
-    if (failed != 0 || !whole || status != 0)
-        err = s3_fail(report, ERR_CONFIG, "credential_process failed (%s): %.*s",
-                      failed != 0 ? strerror(failed)
-                      : whole     ? "non-zero exit status"
-                                  : "timed out",
-                      (int)strcspn(command, " \t="), command); /* the rest may be secret */
+    if (subprocess_run(&arena, &p))
+        err = take_json(c, p.out, "SessionToken", "credential_process", report);
     else
-        err = take_json(c, (const char *)out.data, "SessionToken", "credential_process", report);
-    buf_deinit(&out);
+        err = s3_fail(report, ERR_CONFIG, "credential_process failed (%s): %.*s",
+                      p.exit_status > 0 ? "non-zero exit status" : "it did not start, timed out or was killed",
+                      (int)strcspn(command, " \t="), command);
+    arena_deinit(&arena);
     return err;
 }
 
@@ -202,15 +121,11 @@ static bool may_give_keys(const char *url)
 }
 
 /* The first line of a small file, which may be written anew at any time; "": there is none. */
-static void read_line(const char *path, char *out, size_t size)
+static const char *read_line(struct arena *a, const char *path)
 {
-    FILE *f = path == NULL ? NULL : fopen(path, "re");
-    size_t len = f == NULL ? 0 : fread(out, 1, size - 1, f);
+    const char *text = (path == NULL ? NULL : whole_file_text(a, path)) ?: "";
 
-    out[len] = '\0';
-    out[strcspn(out, "\r\n")] = '\0';
-    if (f != NULL)
-        fclose(f);
+    return text_printf(a, "%.*s", (int)strcspn(text, "\r\n"), text);
 }
 
 static void take_message(void *ctx, const char *path, const char *text)
@@ -235,14 +150,14 @@ static err_t ask_container(struct s3_credentials *c, const char *url, struct s3_
 {
     struct s3_exchange x = {.method = "GET", .url = url, .direct = true};
     const char *text = s3_env("AWS_CONTAINER_AUTHORIZATION_TOKEN");
-    char *token;
+    struct arena arena = {0};
+    const char *token;
     err_t err;
 
     if (!may_give_keys(url))
         return s3_fail(report, ERR_CONFIG, "AWS_CONTAINER_CREDENTIALS_FULL_URI must be an https:// URL, not %.200s",
                        url);
-    token = mem_alloc(TOKEN_BYTES);
-    read_line(s3_env("AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE"), token, TOKEN_BYTES);
+    token = read_line(&arena, s3_env("AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE"));
     if (token[0] != '\0' || text != NULL)
         s3_exchange_header(&x, "authorization", token[0] != '\0' ? token : text);
     s3_exchange_run(http, &x);
@@ -251,7 +166,7 @@ static err_t ask_container(struct s3_credentials *c, const char *url, struct s3_
     else
         err = no_answer(&x, report);
     s3_exchange_deinit(&x);
-    mem_free(token);
+    arena_deinit(&arena);
     return err;
 }
 
@@ -281,10 +196,10 @@ static err_t read_form(void *ctx, uint64_t at, size_t len, struct buf *out)
 static err_t write_form(const struct role *r, struct buf *form, struct s3_report report)
 {
     const char *session = s3_env("AWS_ROLE_SESSION_NAME");
-    char *token = mem_alloc(TOKEN_BYTES);
+    struct arena arena = {0};
+    const char *token = read_line(&arena, r->token_path);
     err_t err = OK;
 
-    read_line(r->token_path, token, TOKEN_BYTES);
     if (r->arn == NULL || token[0] == '\0')
         err = s3_fail(report, ERR_CONFIG, "web identity credentials require AWS_ROLE_ARN and a token in %.200s",
                       r->token_path);
@@ -294,7 +209,7 @@ static err_t write_form(const struct role *r, struct buf *form, struct s3_report
     s3_encode(form, session != NULL ? session : "orlop", false);
     buf_append_str(form, "&WebIdentityToken=");
     s3_encode(form, token, false);
-    mem_free(token);
+    arena_deinit(&arena);
     return err;
 }
 
@@ -327,7 +242,7 @@ static err_t take_role_keys(struct s3_credentials *c, struct bytes answer, struc
     else
         err = s3_fail(report, ERR_IO, "not a valid AWS STS response");
     c->fetched = true;
-    c->expire_s = k.expiration != NULL ? parse_time(k.expiration) : 0;
+    c->expire_s = expiry_s(k.expiration);
     mem_free(k.id);
     mem_free(k.secret);
     mem_free(k.token);

@@ -8,6 +8,8 @@
 #include <stdlib.h>
 #include <time.h>
 
+#include "base/encoding/rfc3339.h"
+#include "base/url.h"
 #include "server/backup/s3/s3_private.h"
 
 /* --- XML ------------------------------------------------------------------------------------------------------- */
@@ -24,7 +26,7 @@ struct xml {
     void *ctx;
 };
 
-void s3_append_character(struct buf *out, uint32_t c)
+static void append_character(struct buf *out, uint32_t c)
 {
     if (c < 0x80)
         buf_append_byte(out, (uint8_t)c);
@@ -60,7 +62,7 @@ static bool take_entity(struct xml *x)
     c = isxdigit((unsigned char)*digits) ? strtoul(digits, &end, x->at[2] == 'x' ? 16 : 10) : 0;
     if (c == 0 || c > 0x10ffff || *end != ';' || end - digits > ENTITY_CHARS_MAX)
         return false;
-    s3_append_character(&x->text, (uint32_t)c);
+    append_character(&x->text, (uint32_t)c);
     x->at = end + 1;
     return true;
 }
@@ -187,19 +189,14 @@ static void add_size(struct page *p, const char *text)
         buf_append(&p->sizes, &bytes, sizeof bytes);
 }
 
-/* "2026-01-31T12:00:00.000Z" */
 static void add_time(struct page *p, const char *text)
 {
-    struct tm tm = {0};
-    const char *rest = strptime(text, "%Y-%m-%dT%H:%M:%S", &tm);
+    struct timespec time;
     uint64_t unix_ms;
 
-    if (rest == NULL || timegm(&tm) < 0)
+    if (!rfc3339_parse(text, &time))
         return;
-    unix_ms = (uint64_t)timegm(&tm) * 1000;
-    rest += *rest == '.';
-    for (uint64_t unit = 100; unit > 0 && isdigit((unsigned char)*rest); unit /= 10)
-        unix_ms += unit * (uint64_t)(*rest++ - '0');
+    unix_ms = (uint64_t)time.tv_sec * 1000 + (uint64_t)time.tv_nsec / 1000000;
     buf_append(&p->times, &unix_ms, sizeof unix_ms);
 }
 
@@ -276,18 +273,9 @@ static err_t read_page(void *ctx, struct bytes answer, struct s3_report report)
     return OK;
 }
 
-/* In place; a '+' is a space there. */
 static void decode(char *text)
 {
-    char *out = text;
-
-    for (; *text != '\0'; text++) {
-        char digits[3] = {text[0] == '%' ? text[1] : '\0', text[0] == '%' && text[1] != '\0' ? text[2] : '\0', '\0'};
-        bool coded = isxdigit((unsigned char)digits[0]) && isxdigit((unsigned char)digits[1]);
-        *out++ = (char)(coded ? strtoul(digits, NULL, 16) : *text == '+' ? ' ' : (unsigned char)*text);
-        text += coded ? 2 : 0;
-    }
-    *out = '\0';
+    text[url_unescape_query(bytes_str(text), (uint8_t *)text)] = '\0';
 }
 
 struct listing {

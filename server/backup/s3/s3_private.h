@@ -197,7 +197,6 @@ void s3_base64(struct bytes in, char *out);
 
 /* --- s3_list.c --------------------------------------------------------------------------------------------------- */
 
-void s3_append_character(struct buf *out, uint32_t c); /* in UTF-8 */
 /* Gives every element without others inside, in order: its path ("ListBucketResult/Contents/Key")
  * and its text. ERR_MALFORMED: this is no XML, or only a part of it. */
 MUST_CHECK err_t s3_xml_read(struct bytes document, void (*each)(void *ctx, const char *path, const char *text),

@@ -1,6 +1,6 @@
 /* The files of Amazon's tools are sections of "name = value". [default] and [other] of the file of
  * credentials are [default] and [profile other] of the file of settings; what is indented below a
- * name belongs to it. People save them as they like: with a byte-order mark, in UTF-16, with the
+ * name belongs to it. People save them as they like: with a byte-order mark, with the
  * line ends of Windows, with quotes and with a comment behind a value. */
 #include <ctype.h>
 #include <errno.h>
@@ -13,10 +13,11 @@
 
 #include "base/mem.h"
 #include "base/os/unreadable.h"
+#include "base/os/whole_file.h"
 #include "base/value.h"
 #include "server/backup/s3/s3_private.h"
 
-enum { FILE_BYTES_MAX = 1 << 20, ATTEMPTS = 8, ATTEMPTS_MAX = 100 };
+enum { ATTEMPTS = 8, ATTEMPTS_MAX = 100 };
 
 err_t s3_fail(struct s3_report r, err_t err, const char *format, ...)
 {
@@ -47,36 +48,6 @@ const char *s3_variable(char *const *variables, const char *name)
 
 /* --- text ---------------------------------------------------------------------------------------------------- */
 
-/* As UTF-8 without a mark, with a NUL at the end. Pairs of UTF-16 stay apart: no setting holds such
- * a character. */
-static void to_utf8(struct buf *text)
-{
-    const uint8_t *d = text->data;
-    struct buf out = {0};
-
-    if (text->len >= 2 && ((d[0] == 0xff && d[1] == 0xfe) || (d[0] == 0xfe && d[1] == 0xff)))
-        for (size_t i = 2, low = d[0] == 0xff ? 0 : 1; i + 1 < text->len; i += 2)
-            s3_append_character(&out, (uint32_t)(d[i + low] | d[i + 1 - low] << 8));
-    else if (text->len >= 3 && memcmp(d, "\xef\xbb\xbf", 3) == 0)
-        buf_append(&out, d + 3, text->len - 3);
-    else
-        buf_append_bytes(&out, buf_bytes(text));
-    buf_append_byte(&out, 0);
-    buf_deinit(text);
-    *text = out;
-}
-
-static char *trim(char *text)
-{
-    char *end;
-
-    while (isspace((unsigned char)*text))
-        text++;
-    for (end = text + strlen(text); end > text && isspace((unsigned char)end[-1]);)
-        *--end = '\0';
-    return text;
-}
-
 static char *unquote(char *text)
 {
     size_t len = strlen(text);
@@ -96,7 +67,7 @@ static char *value_of(char *text)
             *c = '\0';
             break;
         }
-    return unquote(trim(text));
+    return unquote(text_trim(text));
 }
 
 /* --- the files ------------------------------------------------------------------------------------------------ */
@@ -122,13 +93,13 @@ static bool take_section(struct reading *r, char *line, bool credentials)
     if (end == NULL)
         return false;
     *end = '\0';
-    name = trim(name);
+    name = text_trim(name);
     rest = name + strcspn(name, " \t");
     if (credentials || strcmp(name, "default") == 0)
         snprintf(r->section, sizeof r->section, "profile %s", unquote(name));
     else if (*rest != '\0') {
         *rest = '\0';
-        snprintf(r->section, sizeof r->section, "%.32s %.200s", name, unquote(trim(rest + 1)));
+        snprintf(r->section, sizeof r->section, "%.32s %.200s", name, unquote(text_trim(rest + 1)));
     } else
         snprintf(r->section, sizeof r->section, "%s", name);
     r->indent = -1;
@@ -150,7 +121,7 @@ static bool take_setting(struct reading *r, char *line, int indent)
     if (*sign == '\0' || sign == line)
         return inside; /* more of a value that goes over several lines: none of ours does */
     *sign = '\0';
-    name = trim(line);
+    name = text_trim(line);
     for (char *c = name; *c != '\0'; c++)
         *c = (char)tolower((unsigned char)*c);
     snprintf(full, sizeof full, "%s%s%.90s", inside ? r->parent : "", inside ? "." : "", name);
@@ -158,7 +129,7 @@ static bool take_setting(struct reading *r, char *line, int indent)
         snprintf(r->parent, sizeof r->parent, "%.63s", name);
         r->indent = indent;
     }
-    add_record(r, full, is_command(full) ? trim(sign + 1) : value_of(sign + 1));
+    add_record(r, full, is_command(full) ? text_trim(sign + 1) : value_of(sign + 1));
     return true;
 }
 
@@ -172,7 +143,7 @@ static err_t take_lines(char *text, const char *path, bool credentials, struct b
 
         text = *end == '\0' ? NULL : end + 1 + (end[0] == '\r' && end[1] == '\n');
         *end = '\0';
-        start = trim(line);
+        start = text_trim(line);
         if (*start == '[')
             good = take_section(&r, start, credentials);
         else if (*start != '\0' && *start != '#' && *start != ';')
@@ -188,25 +159,18 @@ static err_t take_lines(char *text, const char *path, bool credentials, struct b
 static err_t read_file(const char *path, bool credentials, struct buf *out, char *why, size_t why_size,
                        struct s3_report report)
 {
-    struct buf text = {0};
-    FILE *f = fopen(path, "re");
-    size_t got = 1;
-    err_t err;
+    struct arena arena = {0};
+    const char *text = whole_file_text(&arena, path);
+    err_t err = OK;
 
-    while (f != NULL && got > 0 && text.len <= FILE_BYTES_MAX) {
-        got = fread(buf_reserve(&text, 4096), 1, 4096, f);
-        buf_advance(&text, got);
-    }
-    if ((f == NULL && errno != ENOENT) || (f != NULL && ferror(f)))
+    if (text != NULL)
+        err = take_lines(text_printf(&arena, "%s", text), path, credentials, out, report);
+    else if (errno == EILSEQ || errno == EFBIG)
+        err = s3_fail(report, ERR_CONFIG, "%s is not an AWS configuration file; if it is in UTF-16, save it as UTF-8",
+                      path);
+    else if (errno != ENOENT)
         snprintf(why, why_size, " (%s cannot be read: %s)", path, strerror(errno));
-    if (f != NULL)
-        fclose(f);
-    to_utf8(&text);
-    if (text.len > FILE_BYTES_MAX || strlen((char *)text.data) + 1 != text.len)
-        err = s3_fail(report, ERR_CONFIG, "%s is not an AWS configuration file", path);
-    else
-        err = take_lines((char *)text.data, path, credentials, out, report);
-    buf_deinit(&text);
+    arena_deinit(&arena);
     return err;
 }
 

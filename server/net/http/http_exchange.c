@@ -223,33 +223,14 @@ struct bytes http_caller_name(const struct http_request *r)
 
 /* --- targets and queries --------------------------------------------------------------------------------------- */
 
-static int hex_digit(uint8_t b)
-{
-    return b >= '0' && b <= '9'   ? b - '0'
-           : b >= 'a' && b <= 'f' ? b - 'a' + 10
-           : b >= 'A' && b <= 'F' ? b - 'A' + 10
-                                  : -1;
-}
-
 /* False: a broken escape. */
 static bool percent_decode(struct arena *a, struct bytes in, bool plus_is_space, struct bytes *out)
 {
     uint8_t *to = arena_alloc(a, in.len + 1);
-    size_t n = 0;
 
-    for (size_t i = 0; i < in.len; i++) {
-        if (in.data[i] == '%') {
-            int high = i + 2 < in.len ? hex_digit(in.data[i + 1]) : -1,
-                low = i + 2 < in.len ? hex_digit(in.data[i + 2]) : -1;
-            if (high < 0 || low < 0)
-                return false;
-            to[n++] = (uint8_t)(high * 16 + low);
-            i += 2;
-        } else {
-            to[n++] = plus_is_space && in.data[i] == '+' ? ' ' : in.data[i];
-        }
-    }
-    *out = bytes_of(to, n);
+    if (url_has_broken_escape(in))
+        return false;
+    *out = bytes_of(to, plus_is_space ? url_unescape_query(in, to) : url_unescape(in, to));
     return true;
 }
 

@@ -690,10 +690,11 @@ Test(s3, the_settings_in_the_file_of_credentials_win)
     s3_settings_deinit(&s);
 }
 
-Test(s3, reads_a_file_in_utf_16)
+Test(s3, a_file_in_utf_16_is_refused_by_name)
 {
     const char *text = "[default]\n" KEYS("D");
-    struct backup_target *t;
+    struct s3_profile profile;
+    char report[512];
     struct buf wide = {0};
 
     unsetenv("AWS_ACCESS_KEY_ID");
@@ -702,9 +703,8 @@ Test(s3, reads_a_file_in_utf_16)
         buf_append(&wide, (char[]){*c, 0}, 2);
     write_file(".aws/credentials", (char *)wide.data, wide.len);
     buf_deinit(&wide);
-    t = open_target("bucket");
-    cr_expect_str_eq(((struct target_s3 *)t)->credentials.secret, "sD");
-    backup_target_close(t);
+    cr_expect_eq(s3_profile_read(NULL, &profile, (struct s3_report){report, sizeof report}), ERR_CONFIG);
+    cr_expect_not_null(strstr(report, "UTF-16"), "%s", report);
 }
 
 static const struct {
