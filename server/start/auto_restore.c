@@ -95,6 +95,11 @@ static void wait_for_target(struct auto_restore *a, const char *reason)
 
 /* --- a round ------------------------------------------------------------------------------------------------------- */
 
+static void ignore_name(void *ctx, const char *name)
+{
+    (void)ctx, (void)name;
+}
+
 static err_t find_witness(struct auto_restore *a, char report[TEXT_BYTES], char first[BACKUP_NAME_MAX + 1])
 {
     const struct config *c = a->config;
@@ -107,6 +112,10 @@ static err_t find_witness(struct auto_restore *a, char report[TEXT_BYTES], char 
     err = ERR_NOT_FOUND;
     for (size_t i = 0; err == ERR_NOT_FOUND && i < c->initial_advertise_peer_urls.count; i++)
         err = witness_store_find(t, c->initial_advertise_peer_urls.items[i], first);
+    /* A missing directory, as below a share that is not mounted, is no empty one. Only a listing tells them apart. */
+    if (err == ERR_NOT_FOUND && !backup_url_is_s3(c->witness) &&
+        t->ops->list(t, "witness/address/", ignore_name, NULL) != OK)
+        err = ERR_IO;
     snprintf(report, TEXT_BYTES, "%s", backup_target_why(t, err));
     backup_target_close(t);
     return err;
