@@ -126,6 +126,7 @@
     X(SWAP_NOT_SYNCED, "the new names of the tables are not synced")                                                   \
     X(IDS_BEGIN_ANEW, "request ids begin at the same place in each life")                                              \
     X(ALARM_ROW_LOST, "an alarm is not in the batch")                                                                  \
+    X(PUTS_TAKE_MARGIN, "puts are admitted although no quorum has room")                                               \
     X(ALARM_IGNORED, "writes are applied although there is no space")                                                  \
     X(ALARM_ORIGIN_LOST, "the row of an alarm does not say that the quota raised it")                                  \
     X(ALARM_OF_OPERATOR_CLEARED, "the leader disarms an operator's alarm")                                             \

@@ -51,7 +51,7 @@ struct server_options { /* the pointers are borrowed, and the same for every run
     struct auto_join *auto_join;
     struct recover_attempt *recover;
     struct dropped_locks *dropped_locks;
-    /* Every few seconds, on the loop's thread: as stage_shortage(). OK only once the member has served for a while. */
+    /* Every few seconds, on the loop's thread: the shortage of stage_disk(). OK only once the member has served for a while. */
     void (*shortage)(void *ctx, err_t cause);
     void *ctx;
     bool has_served; /* an earlier run has */

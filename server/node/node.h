@@ -358,8 +358,7 @@ enum status node_stall_status(const struct node *n); /* for the requests that a 
  * out soon after that (node_long_write.c). */
 uint64_t node_long_write_ms(const struct node *n);
 /* The disk has no space even for the WAL, so a write that Raft has taken can stay pending for any time. */
-bool node_disk_exhausted(const struct node *n);
-bool node_out_of_space(const struct node *n); /* its disk is full, and it has used up its margin too */
+struct disk_state node_disk(const struct node *n);
 /* It has run out of disk space, and a quorum of other members has not: clients should get no connection here. */
 bool node_sends_clients_away(const struct node *n);
 size_t node_works_out(const struct node *n); /* posted and not back yet */

@@ -42,7 +42,7 @@ const struct alarm *node_alarms(const struct node *n, struct arena *arena, size_
     const struct alarm own = {.member_id = n->o.member_id, .type = ALARM_NOSPACE};
     /* A client that the quota has just refused must find the alarm, although it may not be committed yet. */
     const bool rejects_writes =
-        (stage_disk_full(n->o.stage) && node_others_room(n) == OTHERS_LACK_ROOM) || alarms_of(n)->raise.in_flight;
+        (node_disk(n).level >= DISK_FULL && node_others_room(n) == OTHERS_LACK_ROOM) || alarms_of(n)->raise.in_flight;
     struct alarm *all;
 
     *count = c->alarm_count;

@@ -179,7 +179,7 @@ bool node_keeps_ttls(const struct node *n)
 /* On a full disk, a renewal could not clear its checkpoint. */
 static bool can_keep_ttls(const struct node *n)
 {
-    return node_keeps_ttls(n) && n->life == LIFE_READY && !stage_disk_exhausted(n->o.stage);
+    return node_keeps_ttls(n) && n->life == LIFE_READY && disk_takes_writes(node_disk(n));
 }
 
 void node_checkpoint_ttls(struct node *n)

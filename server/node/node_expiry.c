@@ -142,7 +142,7 @@ bool node_revoke_overdue(struct node *n)
     if (!node_keeps_ttls(n) || MUTANT(OVERDUE_LEASE_SERVED))
         return true;
     if (e->overdue.last.in_flight)
-        return node_disk_exhausted(n) && n->now_ms >= e->overdue.round_ms + FULL_DISK_WAIT_MS;
+        return !disk_takes_writes(node_disk(n)) && n->now_ms >= e->overdue.round_ms + FULL_DISK_WAIT_MS;
     if (e->overdue.round_ms == 0 || (e->overdue.last.done && !e->overdue.is_last_round))
         run_overdue_round(n);
     return !e->overdue.last.in_flight;

@@ -178,7 +178,7 @@ static uint64_t round_ms(const struct node *n)
 {
     const struct key_leases *k = key_leases_of(n);
 
-    if (k->due.count == 0 || k->last.in_flight || n->life != LIFE_READY || node_disk_exhausted(n))
+    if (k->due.count == 0 || k->last.in_flight || n->life != LIFE_READY || !disk_takes_writes(node_disk(n)))
         return UINT64_MAX;
     return oldest_plus_ms(&k->due, k->due.count >= ROUND_LEASES ? 0 : LINGER_MS);
 }

@@ -56,7 +56,8 @@ static uint64_t deadline_ms(const struct node *n)
 /* On an exhausted disk, and behind a flush that may hang, the thread spends its time retrying the same commit. */
 static bool is_applying(const struct node *n)
 {
-    return stage_applying(n->o.stage).bytes > 0 && !node_disk_exhausted(n) && !stage_tables(n->o.stage)->is_stalled;
+    return stage_applying(n->o.stage).bytes > 0 && disk_takes_writes(node_disk(n)) &&
+           !stage_tables(n->o.stage)->is_stalled;
 }
 
 static void timeout(struct node *n)

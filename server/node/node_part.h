@@ -173,7 +173,7 @@ void node_raise_nospace(struct node *n);
 void node_alarms_see_proposal(struct node *n, struct bytes entry); /* each one, before it enters this member's log */
 
 /* disk space */
-enum status node_disk_space_admit(const struct node *n, size_t in_flight_bytes, size_t bytes, int64_t cost);
+struct disk_verdict node_disk_verdict(const struct node *n, struct disk_write write);
 
 /* quota */
 enum status node_quota_admit(struct node *n, int64_t cost); /* raises the alarm when it rejects */

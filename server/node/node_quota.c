@@ -114,7 +114,7 @@ static int64_t history_bytes(const struct node *n)
 static bool is_worth_freeing(const struct node *n, uint64_t bytes, uint64_t of_bytes)
 {
     const uint64_t useful = max_u64(USEFUL_BYTES_MIN, of_bytes / USEFUL_PART);
-    const uint64_t shortfall = stage_space(n->o.stage).shortfall_bytes;
+    const uint64_t shortfall = node_disk(n).shortfall_bytes;
 
     if (shortfall > 0 && bytes >= shortfall)
         return true; /* puts fail until then */
@@ -149,7 +149,7 @@ static void measure_disk(struct node *n)
         q->disk.presses = false;
         return;
     }
-    q->disk.free_bytes = sub_or_zero(free_bytes, stage_space(n->o.stage).margin_bytes);
+    q->disk.free_bytes = sub_or_zero(free_bytes, node_disk(n).margin_bytes);
     q->disk.presses = history_fills_disk(n, q->disk.free_bytes, file_bytes);
     if (q->disk.presses)
         q->pace.until_ms = n->now_ms + PACE_MS;

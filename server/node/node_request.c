@@ -286,7 +286,7 @@ static enum status admit(struct node *n, size_t bytes, int64_t cost, bool reserv
         return STATUS_TOO_MANY_REQUESTS;
     if (reserve)
         return STATUS_OK;
-    status = node_disk_space_admit(n, requests_of(n)->bytes, bytes, cost);
+    status = node_disk_verdict(n, (struct disk_write){cost != 0, bytes, requests_of(n)->bytes}).status;
     if (status != STATUS_OK)
         return status;
     if (node_is_stalled(n))

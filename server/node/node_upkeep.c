@@ -52,7 +52,7 @@ static void post_trim(struct node *n, struct stage_work *maintained)
 
 void node_upkeep_done(struct node *n, struct stage_work *w)
 {
-    const bool retries_wal = w->lane == LANE_DATABASE && stage_disk_exhausted(n->o.stage);
+    const bool retries_wal = w->lane == LANE_DATABASE && !disk_takes_writes(node_disk(n));
 
     if (w->kind == STAGE_TRIM) {
         upkeep_of(n)->trims = false;
@@ -60,7 +60,7 @@ void node_upkeep_done(struct node *n, struct stage_work *w)
     }
     if ((w->leaves_trim || retries_wal) && !upkeep_of(n)->trims && n->life < LIFE_FAILED)
         post_trim(n, w);
-    if (kv_view_converting(n->view) && !stage_disk_full(n->o.stage))
+    if (kv_view_converting(n->view) && node_disk(n).level == DISK_HAS_ROOM)
         upkeep_of(n)->due_ms = n->now_ms + 1 + pacer_pause_ms(node_pacer(n), PACER_OPTIONAL, w->took_ns);
     upkeep_of(n)->posted = false;
 }
@@ -117,7 +117,7 @@ static bool takes_much_room(const struct node *n)
 {
     const int64_t growth = kv_view_db_bytes(n->view) - upkeep_of(n)->db_bytes;
 
-    return growth >= GROWTH_BYTES_MIN && (uint64_t)growth > stage_space(n->o.stage).room_bytes / ROOM_PART;
+    return growth >= GROWTH_BYTES_MIN && (uint64_t)growth > node_disk(n).room_bytes / ROOM_PART;
 }
 
 static void applied(struct node *n, const struct applied_run *run)
@@ -138,7 +138,7 @@ static void applied(struct node *n, const struct applied_run *run)
 static bool may_block_applying(const struct node *n)
 {
     return n->status.applies_ahead && node_write_progress_ms(n) != 0 && node_written_ms(n) < upkeep_of(n)->due_ms &&
-           !stage_disk_exhausted(n->o.stage);
+           disk_takes_writes(node_disk(n));
 }
 
 /* During a shortage work items are held, and each new item makes its thread retry them.
@@ -162,7 +162,7 @@ static bool postpones(struct node *n)
 static void timeout(struct node *n)
 {
     struct upkeep *u = upkeep_of(n);
-    const bool retries = stage_disk_full(n->o.stage) || stage_disk_exhausted(n->o.stage);
+    const bool retries = node_disk(n).level >= DISK_FULL || !disk_takes_writes(node_disk(n));
     struct stage_work *w;
 
     if (n->now_ms < u->due_ms || !is_wanted(n))

@@ -176,7 +176,7 @@ bool node_wal_waits(const struct node *n)
     const struct works *const o = works_of(n);
 
     return n->status.applies_ahead && o->writes_out > 0 && n->now_ms >= o->progress_ms + WAITS_MS &&
-           !stage_disk_exhausted(n->o.stage);
+           disk_takes_writes(node_disk(n));
 }
 
 static void init(struct node *n, const struct applied_run *first)

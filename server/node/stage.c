@@ -61,7 +61,8 @@ struct stage *stage_new(const struct stage_options *o)
     note_term(s, status.applied_index, status.term);
     stage_space_init(s);
     /* The next record usually waits for the next flush. On a full disk, that may need the space which the record frees. */
-    s->wal.snapshot_index = min_u64(status.applied_index, stage_disk_full(s) ? log.snapshot_index : UINT64_MAX);
+    s->wal.snapshot_index =
+        min_u64(status.applied_index, stage_disk(s).level >= DISK_FULL ? log.snapshot_index : UINT64_MAX);
     histogram_init(&s->stats.wal_write_seconds, 1000000, 14, HISTOGRAM_SECONDS);
     histogram_init(&s->stats.fsync_seconds, 1000000, 14, HISTOGRAM_SECONDS);
     histogram_init(&s->stats.backend_commit_seconds, 1000000, 14, HISTOGRAM_SECONDS);
@@ -283,7 +284,7 @@ uint64_t stage_applied_index(const struct stage *s)
  * as soon as one ends, and with half of the margin gone it may not end without that space. */
 static err_t tidy(struct stage *s)
 {
-    const struct stage_space space = stage_space(s);
+    const struct disk_state space = stage_disk(s);
     struct kv_store_status status;
 
     kv_store_status(s->o.store, &status);
@@ -293,7 +294,7 @@ static err_t tidy(struct stage *s)
     return s->o.tables->ops->tidy(s->o.tables,
                                   &(struct kv_sizes){.history_bytes = (uint64_t)status.db_bytes,
                                                      .latest_value_bytes = (uint64_t)status.latest_value_bytes,
-                                                     .disk_is_full = stage_disk_full(s)});
+                                                     .disk_is_full = stage_disk(s).level >= DISK_FULL});
 }
 
 /* The flush at the end makes the result durable, and lets tidy() see the copies that were dropped. */
@@ -385,7 +386,7 @@ static void maintain(struct stage *s, struct stage_work *w)
         if (err == OK)
             err = kv_store_persisted_index(s->o.store, &persisted);
     }
-    if (err == OK && !stage_disk_full(s))
+    if (err == OK && stage_disk(s).level == DISK_HAS_ROOM)
         err = tend_format(s, w);
     if (err == OK && s->o.tables->ops->tidy != NULL && stage_space_allows_flush(s))
         err = tidy(s);
@@ -612,7 +613,7 @@ static bool is_brief(const struct list *items)
 
 bool stage_run_brief(struct stage *s, struct list *items, struct list *done, bool *more)
 {
-    if (!list_empty(&s->held) || stage_disk_exhausted(s) || !is_brief(items))
+    if (!list_empty(&s->held) || !disk_takes_writes(stage_disk(s)) || !is_brief(items))
         return false;
     kv_store_hurry(s->o.store, true);
     *more = stage_run(s, items, done);

@@ -17,6 +17,7 @@
 #include "base/list.h"
 #include "server/apply/applier.h"
 #include "server/apply/relaxed.h"
+#include "server/node/disk_policy.h"
 #include "storage/disk/disk_space.h"
 #include "storage/format/format_change.h"
 #include "storage/snapshot/kv_snapshot.h"
@@ -139,18 +140,7 @@ bool stage_run_wal(struct stage *s, struct list *items, struct list *done);
  * quicker applied than handed over. Waits for no file to be written. False: nothing was taken; else
  * `more` is what stage_run() returned. */
 bool stage_run_brief(struct stage *s, struct list *items, struct list *done, bool *more);
-/* Any thread. The levels of disk_space.h: on a full disk, requests that add data should be rejected. On an exhausted
- * one, works may be held, so deletes should be rejected as well. It is full too, unless stage_shortage() is the cause. */
-bool stage_disk_full(const struct stage *s);
-bool stage_disk_exhausted(const struct stage *s);
-bool stage_out_of_space(
-    const struct stage *s);                    /* exhausted, and a write has found no space, or a flush would not fit */
-bool stage_holds_batch(const struct stage *s); /* applying waits for a shortage to end */
-err_t stage_shortage(const struct stage *s);   /* a passing error that has not passed, other than ERR_NO_SPACE; or OK */
-struct stage_space {                           /* as disk_space.h has them */
-    uint64_t usable_bytes, room_bytes, margin_bytes, shortfall_bytes;
-};
-struct stage_space stage_space(const struct stage *s); /* any thread */
+struct disk_state stage_disk(const struct stage *s); /* any thread */
 /* Any thread: keeps the entries after `index` for a reader, while they fit in STAGE_HOLD_SEGMENTS of the largest
  * segments (1 GB by default). A follower may hold the size of the database in addition. UINT64_MAX ends the hold. */
 enum { STAGE_HOLD_SEGMENTS = 16 };

@@ -17,7 +17,7 @@ static bool lacks_space(const struct stage *s)
     return false;
 }
 
-err_t stage_shortage(const struct stage *s)
+static err_t other_shortage(const struct stage *s)
 {
     for (enum stage_step step = 0; step < STEP_COUNT; step++) {
         const err_t err = atomic_load_explicit(&s->shortages[step], memory_order_relaxed);
@@ -36,31 +36,29 @@ void stage_note_attempt(struct stage *s, enum stage_step step, err_t err)
         s->shortages[step] = shortage;
 }
 
-bool stage_disk_full(const struct stage *s)
+static enum disk_level level_of(const struct stage *s)
 {
-    return atomic_load_explicit(&s->space.level, memory_order_relaxed) != DISK_SPACE_OK || lacks_space(s);
+    if (s->space.forbids_flush || lacks_space(s))
+        return DISK_BLOCKED;
+    switch ((enum disk_space_level)s->space.level) {
+    case DISK_SPACE_OK:
+        return DISK_HAS_ROOM;
+    case DISK_SPACE_FULL:
+        return DISK_FULL;
+    default:
+        return DISK_EXHAUSTED;
+    }
 }
 
-bool stage_disk_exhausted(const struct stage *s)
+struct disk_state stage_disk(const struct stage *s)
 {
-    return atomic_load_explicit(&s->space.level, memory_order_relaxed) == DISK_SPACE_EXHAUSTED || lacks_space(s) ||
-           stage_shortage(s) != OK;
-}
-
-bool stage_out_of_space(const struct stage *s)
-{
-    return atomic_load_explicit(&s->space.forbids_flush, memory_order_relaxed) || lacks_space(s);
-}
-
-bool stage_holds_batch(const struct stage *s)
-{
-    return atomic_load_explicit(&s->shortages[STEP_BATCH], memory_order_relaxed) != OK;
-}
-
-struct stage_space stage_space(const struct stage *s)
-{
-    return (struct stage_space){s->space.usable_bytes, s->space.room_bytes, s->space.margin_bytes,
-                                s->space.shortfall_bytes};
+    return (struct disk_state){.level = level_of(s),
+                               .shortage = other_shortage(s),
+                               .holds_batch = s->shortages[STEP_BATCH] != OK,
+                               .usable_bytes = s->space.usable_bytes,
+                               .room_bytes = s->space.room_bytes,
+                               .margin_bytes = s->space.margin_bytes,
+                               .shortfall_bytes = s->space.shortfall_bytes};
 }
 
 static void set_level(struct stage *s, enum disk_space_level level)

@@ -50,13 +50,13 @@ static uint64_t hold_of(const struct stage *s, enum stage_holder who, uint64_t e
 /* On a link that is faster than the writes, less than a snapshot's size is written during its transfer. */
 static uint64_t follower_hold(const struct stage *s, const struct stage_trim *t)
 {
-    return stage_disk_full(s) ? UINT64_MAX : hold_of(s, STAGE_HOLD_FOLLOWER, t->db_bytes);
+    return stage_disk(s).level >= DISK_FULL ? UINT64_MAX : hold_of(s, STAGE_HOLD_FOLLOWER, t->db_bytes);
 }
 
 /* Beyond the margin of the database, which is usually on the same disk. */
 static uint64_t free_bytes(const struct stage *s)
 {
-    return sub_or_zero(raft_log_free_bytes(s->o.log), stage_space(s).margin_bytes);
+    return sub_or_zero(raft_log_free_bytes(s->o.log), stage_disk(s).margin_bytes);
 }
 
 /* Every member has this hold, so an outage of the target would fill all their disks at once. The headroom is at least
@@ -146,6 +146,6 @@ err_t stage_trim_wal(struct stage *s, const struct stage_trim *t)
 
 bool stage_trim_may_be_due(const struct stage *s, const struct stage_trim *t)
 {
-    return t->state != NULL || raft_log_live_bytes(s->o.log) > stage_space(s).room_bytes ||
+    return t->state != NULL || raft_log_live_bytes(s->o.log) > stage_disk(s).room_bytes ||
            s->holds[STAGE_HOLD_UPLOAD] < s->holds[STAGE_HOLD_BACKUP];
 }

@@ -264,7 +264,9 @@ static void read_done(struct node_read *done, enum status status)
  * still linearizable, because a write without a result may take effect at any later time. */
 static uint64_t open_writes_to_await(struct grpc_call *call, const struct rpc_server *s)
 {
-    return rpc_on_io_loop(s) || node_disk_exhausted(s->node) ? 0 : client_account_open_writes(grpc_call_client(call));
+    return rpc_on_io_loop(s) || !disk_takes_writes(node_disk(s->node))
+               ? 0
+               : client_account_open_writes(grpc_call_client(call));
 }
 
 void rpc_read(struct grpc_call *call, struct rpc_server *s, bool serializable,

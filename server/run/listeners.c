@@ -94,7 +94,7 @@ void server_serve_probes(void *ctx)
 /* A member that starts without space cannot store the entries that it has missed, and so does not become ready. */
 void server_send_clients_away(struct server *s)
 {
-    if (!s->serving && s->end.needs_others && stage_out_of_space(s->store.booted.stage))
+    if (!s->serving && s->end.needs_others && stage_disk(s->store.booted.stage).level == DISK_BLOCKED)
         server_serve_probes(s);
     client_accounts_send_away(s->accounts, node_sends_clients_away(s->node));
 }

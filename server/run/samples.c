@@ -49,7 +49,7 @@ void server_sample(void *ctx)
 void server_report_shortage(void *ctx)
 {
     struct server *s = ctx;
-    const err_t cause = stage_shortage(s->store.booted.stage);
+    const err_t cause = stage_disk(s->store.booted.stage).shortage;
 
     if (server_is_stopping(s))
         return;

@@ -41,7 +41,7 @@ static bool is_disk_full(const void *ctx)
 {
     const struct server *s = ctx;
 
-    return stage_disk_full(s->store.booted.stage);
+    return stage_disk(s->store.booted.stage).level >= DISK_FULL;
 }
 
 static struct rpc_options rpc_options_of(const struct server *s)

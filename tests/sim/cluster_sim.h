@@ -18,6 +18,7 @@
  * cluster_sim_net (messages and questions), cluster_sim_load (clients), cluster_sim_users (their rights), cluster_sim_watch (watchers), cluster_sim_fault (what goes wrong),
  * cluster_sim_conf (members that come and go), cluster_sim_loss (members that lose what they had), cluster_sim_join and
  * cluster_sim_join_fault (--auto-join), cluster_sim_restore (--auto-restore), cluster_sim_format (storage formats),
+ * cluster_sim_space (disks that have only their margin left),
  * cluster_sim_lasting and cluster_sim_live (lasting faults, and progress under them), cluster_sim_services (reads, leases and the rest meanwhile),
  * cluster_sim_verdict (what the health rules say meanwhile),
  * cluster_sim_image, cluster_sim_memory and cluster_sim_admission (disk images that are restored or cloned, and which process counts as a member),
@@ -113,6 +114,7 @@ enum {
     X(STARTED_AHEAD, "starts with a database ahead of the WAL")                                                        \
     X(HANGS_HIDDEN, "checks that a member with a hung disk serves")                                                    \
     X(STALLS, "disk stalls")                                                                                           \
+    X(MARGINS_LEFT, "times that only the margins of all disks were left")                                              \
     X(DISK_FULL, "full disks")                                                                                         \
     X(PARTITIONS, "partitions")                                                                                        \
     X(ONE_WAY, "one-way partitions")                                                                                   \
@@ -321,6 +323,7 @@ struct cs_member {
 
     struct disk *disk;
     struct kv_place tables;
+    struct disk_space space;
     struct booted booted;
     struct node *node;
     struct cs_loops *loops; /* NULL: none but its own */
@@ -534,6 +537,7 @@ struct cs {
     struct tape tape;
     struct heap events;
     struct cs_event *free_events;
+    uint64_t had_room_us; /* the last time that a disk may have had more than its margin */
     struct cs_member members[CS_MEMBERS_MAX];
     uint32_t member_count; /* places in use */
     struct cs_model model;
@@ -831,5 +835,11 @@ void cs_quota_turn(struct cs_member *m);
 /* cluster_sim_times.c */
 void cs_times_appended(struct cs_member *m); /* whenever it may have */
 void cs_times_check(struct cs_member *m);
+
+/* cluster_sim_space.c */
+struct disk_space *cs_space_open(struct cs_member *m); /* NULL: the members of this seed measure no space */
+void cs_space_started(struct cs_member *m);
+bool cs_space_fill_all(struct cs *s); /* false: not this time */
+void cs_space_check_write(struct cs_member *m, bool adds_data, enum status status);
 
 #endif

@@ -232,7 +232,7 @@ void cs_fault_event(struct cs *s, struct cs_event *e)
         break;
     case FAULT_FULL: /* `from`: of this one */
         m = e->from != 0 ? &s->members[e->from - 1] : some_member(s);
-        if (m != NULL && m->up)
+        if (m != NULL && m->up && (e->from != 0 || !cs_space_fill_all(s)))
             toggle_full(s, m);
         if (e->from == 0)
             again(s, FAULT_FULL, o->full_ms);

@@ -391,6 +391,7 @@ static void write_something(struct cs_client *c, struct cs_member *m)
     body = c->kind == CS_OP_USERS ? cs_users_request(c, &arena, &kind) : bodies[c->kind](c, &arena);
     c->request = (struct node_request){.done = write_done, .by = cs_users_caller(c, m->node)};
     status = node_propose(m->node, &c->request, kind, body, c->cost, c->kind == CS_OP_REVOKE);
+    cs_space_check_write(m, c->cost != 0, status);
     if (status == STATUS_OK && c->kind == CS_OP_COMPACT)
         u64_map_set(&c->sim->compactions, c->request.id, c);
     if (status != STATUS_OK) {

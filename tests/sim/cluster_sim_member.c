@@ -507,6 +507,7 @@ void cs_member_start(struct cs_member *m)
         m->listed = places_of(s, &there);
     }
     o.storage_format = cs_format_draw(m);
+    o.space = cs_space_open(m);
     err = boot_open(&o, report, sizeof report, &m->booted);
     arena_deinit(&arena);
     /* Nobody can give others for damaged tables to a member that has met nobody. */
@@ -527,6 +528,7 @@ void cs_member_start(struct cs_member *m)
     note_start_ahead(m);
     open_node(m);
     cs_format_started(m);
+    cs_space_started(m);
     if (s->options.auto_join_ms != 0)
         cs_join_started(m);
     if (s->images != NULL)
@@ -980,7 +982,7 @@ static void note_done(struct cs_member *m, struct cs_thread *t, struct list *don
 /* What the server does on its loop, where there is no more to do than to apply a little. */
 static bool stage_runs_brief(struct cs_member *m, struct cs_thread *t, struct list *batch, struct list *done)
 {
-    if (t->has_more || t->has_failed || m->closing || m->forked || stage_disk_full(m->booted.stage) ||
+    if (t->has_more || t->has_failed || m->closing || m->forked || stage_disk(m->booted.stage).level >= DISK_FULL ||
         tape_chance(&m->sim->tape, TAPE_DISK, 500000))
         return false;
     LIST_EACH(it, batch) {

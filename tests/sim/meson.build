@@ -31,7 +31,7 @@ ttl_sim = executable('ttl_sim', 'ttl_sim.c', 'seeds.c', 'tape.c', ttl_mutant_sou
     dependencies: [node_dep, fake_dep])
 test('ttl_sim', ttl_sim, suite: 'sim', args: ['--seeds', '20'], timeout: 600)
 
-cluster_sim_sources = files('cluster_sim.c', 'cluster_sim_calm.c', 'cluster_sim_conf.c', 'cluster_sim_fault.c', 'cluster_sim_format.c', 'cluster_sim_live.c', 'cluster_sim_lasting.c', 'cluster_sim_load.c',
+cluster_sim_sources = files('cluster_sim.c', 'cluster_sim_calm.c', 'cluster_sim_conf.c', 'cluster_sim_fault.c', 'cluster_sim_format.c', 'cluster_sim_space.c', 'cluster_sim_live.c', 'cluster_sim_lasting.c', 'cluster_sim_load.c',
     'cluster_sim_admission.c', 'cluster_sim_image.c', 'cluster_sim_join.c', 'cluster_sim_join_fault.c', 'cluster_sim_loops.c', 'cluster_sim_loss.c', 'cluster_sim_member.c', 'cluster_sim_memory.c', 'cluster_sim_raise.c', 'cluster_sim_recover.c', 'cluster_sim_restore.c',
     'cluster_sim_model.c', 'cluster_sim_net.c', 'cluster_sim_quota.c', 'cluster_sim_run.c', 'cluster_sim_services.c', 'cluster_sim_times.c', 'cluster_sim_users.c', 'cluster_sim_verdict.c',
     'cluster_sim_watch.c', 'cluster_sim_witness.c', 'seeds.c', 'tape.c', 'witness_model.c')

@@ -107,6 +107,7 @@ unit_tests = [
     ['server/node/stage_test.c', [node_dep, fake_dep]],
     ['server/node/node_read_test.c', [node_dep, fake_dep]],
     ['server/node/node_version_test.c', [node_dep, fake_dep]],
+    ['server/node/disk_policy_test.c', [node_dep]],
     ['server/node/node_checkpoint_test.c', [renewal_mutants_dep, node_dep, fake_dep]],
     ['server/node/node_expiry_test.c', [node_dep, fake_dep]],
     ['server/node/node_key_leases_test.c', [key_lease_mutants_dep, node_dep, fake_dep]],

@@ -179,7 +179,7 @@ static void add_data(struct buf *out, const struct member_facts *f)
     if (kv_view_count(view, (struct kv_range){BYTES_LIT("\0"), BYTES_LIT("\0")}, 0, &keys) == OK)
         json_write_int(out, "keys", keys);
     known(out, "disk_free_bytes", member_disks(f->store).data_free_bytes);
-    json_write_bool(out, "disk_full", stage_disk_full(f->store->booted.stage));
+    json_write_bool(out, "disk_full", stage_disk(f->store->booted.stage).level >= DISK_FULL);
 }
 
 static void add_watching(struct buf *out, const struct member_facts *f)

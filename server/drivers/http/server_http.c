@@ -73,7 +73,7 @@ static unsigned alarms(void *ctx)
         all |= cluster->alarms[i].type == ALARM_NOSPACE   ? ENDPOINT_ALARM_NOSPACE
                : cluster->alarms[i].type == ALARM_CORRUPT ? ENDPOINT_ALARM_CORRUPT
                                                           : ENDPOINT_ALARM_OTHER;
-    return all | (stage_disk_full(h->store->booted.stage) ? ENDPOINT_DISK_FULL : 0);
+    return all | (stage_disk(h->store->booted.stage).level >= DISK_FULL ? ENDPOINT_DISK_FULL : 0);
 }
 
 static bool has_leader(void *ctx)
@@ -92,7 +92,7 @@ static const char *waits_for(void *ctx)
 {
     const struct server_http *h = ctx;
 
-    if (h->node != NULL && !node_is_ready(h->node) && stage_out_of_space(h->store->booted.stage))
+    if (h->node != NULL && !node_is_ready(h->node) && stage_disk(h->store->booted.stage).level == DISK_BLOCKED)
         return "no space left on the disk of this member, so it cannot catch up";
     return server_auto_join_status(h->auto_join);
 }
@@ -176,7 +176,8 @@ static void read_done(struct node_read *read, enum status status)
     if (status == STATUS_OK)
         look(r->http, false, r->page);
     else
-        endpoint_read_done(r->page, status_text(node_out_of_space(r->http->node) ? STATUS_DISK_FULL : status));
+        endpoint_read_done(r->page,
+                           status_text(node_disk(r->http->node).level >= DISK_EXHAUSTED ? STATUS_DISK_FULL : status));
     mem_free(r);
 }
 
@@ -366,7 +367,7 @@ static void set_disk(struct server_http *h)
 {
     const struct member_disks disks = member_disks(h->store);
 
-    set(h, METRIC_DISK_FULL, stage_disk_full(h->store->booted.stage));
+    set(h, METRIC_DISK_FULL, stage_disk(h->store->booted.stage).level >= DISK_FULL);
     if (disks.data_free_bytes != REPORT_UNKNOWN)
         set(h, METRIC_DISK_FREE, (uint64_t)disks.data_free_bytes);
     if (disks.wal_free_bytes != REPORT_UNKNOWN)

@@ -582,13 +582,15 @@ void server_managed_stop(struct server_managed *m)
     if (m->role_is_proposed)
         node_forget(m->o.node, &m->role);
     reply_to_waiting(m);
-    peers_close(m->guest);
-    runtime_timer_free(m->timer);
+    peers_stop(m->guest);
 }
 
 void server_managed_free(struct server_managed *m)
 {
-    if (m != NULL)
-        keeper_free(m->keeper);
+    if (m == NULL)
+        return;
+    peers_close(m->guest);
+    runtime_timer_free(m->timer);
+    keeper_free(m->keeper);
     mem_free(m);
 }

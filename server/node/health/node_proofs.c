@@ -135,7 +135,7 @@ const char *node_disk_problem(const struct node *n)
 
 err_t node_shortage(const struct node *n)
 {
-    return stage_shortage(n->o.stage) ?: err_passes(proofs_of(n)->disk.err) ? proofs_of(n)->disk.err : OK;
+    return node_disk(n).shortage ?: err_passes(proofs_of(n)->disk.err) ? proofs_of(n)->disk.err : OK;
 }
 
 static void write_to_disk(void *ctx)

@@ -56,7 +56,7 @@ static bool cannot_write(const struct node *n, char why[READINESS_REASON_BYTES])
         return say(why, "this member cannot use its files: ", err_text(node_shortage(n)));
     if (node_disk_problem(n) != NULL)
         return say(why, "this member cannot write to its disk: ", node_disk_problem(n));
-    return !stage_disk_full(n->o.stage) && proof_fails(n, REPORT_WRITES, "writes do not complete: ", why);
+    return node_disk(n).level == DISK_HAS_ROOM && proof_fails(n, REPORT_WRITES, "writes do not complete: ", why);
 }
 
 static bool refuses_clients(const struct node *n, char why[READINESS_REASON_BYTES])
@@ -87,7 +87,7 @@ static bool loses_messages(const struct node *n)
 
 static bool has_partial_fault(const struct node *n, char why[READINESS_REASON_BYTES])
 {
-    if (stage_disk_full(n->o.stage))
+    if (node_disk_verdict(n, (struct disk_write){0}).readiness != DISK_READY)
         return say(why, NO_SPACE_TEXT, "");
     if (loses_messages(n))
         return say(why, "the links to all other members lose messages", "");
@@ -108,18 +108,11 @@ static bool others_are_sound(const struct node *n)
     return r->impaired_ms != 0 && 2 * sound >= n->conf.voter_count;
 }
 
-/* Space that has run out is named before its effects. A member that still has a leader and its clients serves reads. */
-static bool is_stopped_by_full_disk(const struct node *n, char why[READINESS_REASON_BYTES])
-{
-    const bool cannot_read = n->status.leader == 0 || node_is_stalled(n);
-
-    return (node_sends_clients_away(n) || (node_out_of_space(n) && cannot_read)) && say(why, NO_SPACE_TEXT, "");
-}
-
 bool node_readiness_fails(const struct node *n, char why[READINESS_REASON_BYTES])
 {
-    return is_stopped_by_full_disk(n, why) || cannot_serve(n, why) ||
-           (others_are_sound(n) && has_partial_fault(n, why));
+    if (node_disk_verdict(n, (struct disk_write){0}).readiness == DISK_NOT_READY) /* it is named before its effects */
+        return say(why, NO_SPACE_TEXT, "");
+    return cannot_serve(n, why) || (others_are_sound(n) && has_partial_fault(n, why));
 }
 
 bool node_readiness_fails_now(const struct node *n, char why[READINESS_REASON_BYTES])
@@ -151,7 +144,7 @@ static bool is_full(const struct node *n, size_t voter)
     const uint64_t id = n->conf.voters[voter], said_ms = readiness_of(n)->voters[voter].full_ms;
 
     if (id == n->o.member_id)
-        return stage_disk_full(n->o.stage);
+        return node_disk(n).level >= DISK_FULL;
     return said_ms != 0 && n->now_ms - said_ms < min_u64(ANSWER_LASTS_MS, node_connected_ms(n, id));
 }
 
@@ -160,7 +153,8 @@ static bool is_down(const struct node *n, size_t voter)
     return node_connected_ms(n, n->conf.voters[voter]) == 0;
 }
 
-bool node_quorum_lacks_space(const struct node *n)
+/* Some voters have full disks, and those that are connected and not full are no quorum. */
+static bool quorum_lacks_space(const struct node *n)
 {
     size_t full = 0, down = 0;
 
@@ -183,7 +177,9 @@ enum others_room node_others_room(const struct node *n)
 {
     size_t lacking = 0, unheard = 0;
 
-    if (!stage_disk_full(n->o.stage) || n->life != LIFE_READY)
+    if (node_disk(n).level == DISK_HAS_ROOM)
+        return quorum_lacks_space(n) ? OTHERS_LACK_ROOM : OTHERS_HAVE_ROOM;
+    if (n->life != LIFE_READY)
         return OTHERS_LACK_ROOM;
     for (size_t i = 0; i < n->conf.voter_count; i++) {
         const bool has_said_so = n->now_ms < readiness_of(n)->voters[i].room_until_ms;
@@ -238,7 +234,7 @@ static void ask_voters(struct node *n)
     struct readiness *r = readiness_of(n);
     uint8_t question[QUESTION_BYTES];
 
-    r->told_full = stage_disk_full(n->o.stage);
+    r->told_full = node_disk(n).level >= DISK_FULL;
     be64_encode(question, n->o.member_id);
     question[8] = r->told_full;
     for (size_t i = 0; i < n->conf.voter_count; i++) {
@@ -254,7 +250,7 @@ static void ask_voters(struct node *n)
 static void timeout(struct node *n)
 {
     struct readiness *r = readiness_of(n);
-    const bool disk_changed = r->told_full != stage_disk_full(n->o.stage);
+    const bool disk_changed = r->told_full != (node_disk(n).level >= DISK_FULL);
     char why[READINESS_REASON_BYTES];
 
     if (n->life != LIFE_READY || (n->now_ms < r->round_ms + ROUND_MS && !disk_changed))
@@ -270,7 +266,7 @@ static void timeout(struct node *n)
 /* Puts are admitted while the question is open, so it must not wait for a timer. */
 static void turn(struct node *n)
 {
-    if (readiness_of(n)->told_full != stage_disk_full(n->o.stage))
+    if (readiness_of(n)->told_full != (node_disk(n).level >= DISK_FULL))
         timeout(n);
 }
 

@@ -4,7 +4,7 @@
  *
  * Other faults are partial: a full disk, failing lease renewals, and links that lose large messages. If most members share
  * one, taking them out of service would turn it into an outage. So a member with a partial fault asks the other voters, and
- * is not ready only while at least half of all voters say that they are sound. etcd and older releases never say so. */
+ * is not ready only while at least half of all voters say that they are sound. etcd never says so. */
 #ifndef ORLOP_SERVER_NODE_HEALTH_NODE_READINESS_H
 #define ORLOP_SERVER_NODE_HEALTH_NODE_READINESS_H
 
@@ -18,15 +18,6 @@ bool node_readiness_fails(const struct node *n, char why[READINESS_REASON_BYTES]
  * would not succeed, and for any partial fault. */
 bool node_readiness_fails_now(const struct node *n, char why[READINESS_REASON_BYTES]);
 
-/* Some voters have full disks, and those that are connected and not full are no quorum. Puts would take their margins. */
-bool node_quorum_lacks_space(const struct node *n);
-
-/* For a member whose disk is full: can a quorum without it store writes? */
-enum others_room {
-    OTHERS_LACK_ROOM, /* also if this member's disk is not full */
-    OTHERS_ARE_ASKED, /* none has said that it is full, and their first answers are on the way */
-    OTHERS_HAVE_ROOM, /* they have lately said that they are sound */
-};
 enum others_room node_others_room(const struct node *n);
 
 /* Its disk is exhausted, or has completed no write for an election timeout. It may still serve, but it completes no quorum. */

@@ -53,11 +53,11 @@ void node_report(const struct node *n, struct report *out)
     out->compacts_at_quota = n->o.compact_at_quota;
     out->disk_hangs = node_log_hangs(n) || node_is_stalled(n);
     snprintf(out->long_request, sizeof out->long_request, "%s", node_long_request(n) ?: "");
-    out->disk_full = stage_disk_full(n->o.stage);
-    out->disk_margin_bytes = (int64_t)stage_space(n->o.stage).margin_bytes;
-    out->disk_shortfall_bytes = (int64_t)stage_space(n->o.stage).shortfall_bytes;
-    out->takes_deletes = !stage_disk_exhausted(n->o.stage);
-    out->others_have_room = node_others_room(n) != OTHERS_LACK_ROOM;
+    out->disk_full = node_disk(n).level >= DISK_FULL;
+    out->disk_margin_bytes = (int64_t)node_disk(n).margin_bytes;
+    out->disk_shortfall_bytes = (int64_t)node_disk(n).shortfall_bytes;
+    out->takes_deletes = disk_takes_writes(node_disk(n));
+    out->others_have_room = out->disk_full && node_others_room(n) != OTHERS_LACK_ROOM;
     out->sends_clients_away = node_sends_clients_away(n);
     snprintf(out->disk_problem, sizeof out->disk_problem, "%s", node_disk_problem(n) ?: "");
     snprintf(out->shortage, sizeof out->shortage, "%s", node_shortage(n) == OK ? "" : err_text(node_shortage(n)));

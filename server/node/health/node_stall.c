@@ -52,7 +52,7 @@ bool node_is_stalled(const struct node *n)
 
 enum status node_stall_status(const struct node *n)
 {
-    return node_out_of_space(n) ? STATUS_DISK_FULL_USE_OTHERS : STATUS_STALLED;
+    return node_disk(n).level >= DISK_EXHAUSTED ? STATUS_DISK_FULL_USE_OTHERS : STATUS_STALLED;
 }
 
 int64_t node_synced_revision(const struct node *n)
@@ -75,7 +75,7 @@ bool node_outruns_disk(const struct node *n)
 
 bool node_cannot_store(const struct node *n)
 {
-    return stall_of(n)->waited_ms >= n->o.raft.election_ms || stage_disk_exhausted(n->o.stage);
+    return stall_of(n)->waited_ms >= n->o.raft.election_ms || !disk_takes_writes(node_disk(n));
 }
 
 bool node_wal_is_slow(const struct node *n)
@@ -85,7 +85,7 @@ bool node_wal_is_slow(const struct node *n)
 
 bool node_log_hangs(const struct node *n)
 {
-    return stall_of(n)->waited_ms >= n->o.request_timeout_ms && !stage_disk_exhausted(n->o.stage);
+    return stall_of(n)->waited_ms >= n->o.request_timeout_ms && disk_takes_writes(node_disk(n));
 }
 
 const char *node_long_request(const struct node *n)

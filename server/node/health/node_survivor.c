@@ -60,8 +60,8 @@ struct survivor node_survivor(const struct node *n, struct arena *arena)
     s.end.term = raft_persisted_term(n->raft);
     if (node_synced_revision(n) != s.end.revision)
         s.end = (struct log_end){s.end.term, s.end.index, node_synced_revision(n), .unix_ms = 0};
-    s.is_disk_full = stage_disk_full(n->o.stage);
-    s.is_out_of_space = node_out_of_space(n);
+    s.is_disk_full = node_disk(n).level >= DISK_FULL;
+    s.is_out_of_space = node_disk(n).level >= DISK_EXHAUSTED;
     if (n->o.repairing)
         s.unusable = RECOVER_REPAIRING;
     for (size_t i = 0; i < s.member_count; i++)
