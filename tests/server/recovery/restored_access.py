@@ -94,7 +94,7 @@ def the_users_come_from_the_current_history_as_far_as_it_is_readable() -> None:
     started(target, second).ctl("user", "add", "readable:secret")
     second.stop()
     before = set(place.glob("*/*/log-*"))
-    second.start().ctl("user", "add", "last:secret")
+    second.start(f"--backup-target={target}").ctl("user", "add", "last:secret")
     wait_backed_up(target, second.put("k", "new"))
     second.stop()
 
