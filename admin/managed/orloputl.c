@@ -120,7 +120,7 @@ static enum orloputl_code run(struct call *c, const char *path)
     c->out = p.out;
     if (ok)
         return ORLOPUTL_OK;
-    if (p.exit_status >= ORLOPUTL_OTHER_CLUSTERS && p.exit_status <= ORLOPUTL_NEEDS_BACKUP)
+    if (p.exit_status >= ORLOPUTL_OTHER_CLUSTERS && p.exit_status <= ORLOPUTL_NEEDS_USERS)
         return (enum orloputl_code)p.exit_status;
     return ORLOPUTL_FAILED;
 }

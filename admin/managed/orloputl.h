@@ -17,6 +17,7 @@ enum orloputl_code {
     ORLOPUTL_OTHER_CLUSTERS = 3, /* the cluster's backup lacks the point, and the target has those of other clusters */
     ORLOPUTL_NOTHING_LEFT = 4,   /* a damaged member's files and its backup reach no entry */
     ORLOPUTL_NEEDS_BACKUP = 5,   /* its files reach none, and its backup cannot be read */
+    ORLOPUTL_NEEDS_USERS = 6,    /* the preview of a restore needs --users */
 };
 
 struct orloputl {

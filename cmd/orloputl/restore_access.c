@@ -61,15 +61,18 @@ err_t restore_access_from_backup(struct utl *u, struct backup_job *j, const char
 }
 
 struct preview {
-    struct task *task;
+    struct utl *u;
     struct access_choice *choice;
 };
 
 static err_t choose_for_view(void *ctx, struct kv_view *view)
 {
     const struct preview *p = ctx;
+    const err_t err = access_choose(&p->u->task, p->choice, view);
 
-    return access_choose(p->task, p->choice, view);
+    if (err == ERR_EXISTS)
+        p->u->failure = ORLOPUTL_NEEDS_USERS;
+    return err;
 }
 
 static err_t preview(struct utl *u, struct backup_job *j, void *ctx)
@@ -82,7 +85,7 @@ static err_t preview(struct utl *u, struct backup_job *j, void *ctx)
     if (err == OK)
         err = restore_access_from_backup(u, j, scratch);
     if (err == OK && j->choice.access.auth != NULL)
-        err = backup_job_visit(&u->task, j, scratch, choose_for_view, &(struct preview){&u->task, &j->choice});
+        err = backup_job_visit(&u->task, j, scratch, choose_for_view, &(struct preview){u, &j->choice});
     output_file_deinit(&dir);
     return err;
 }
@@ -90,8 +93,10 @@ static err_t preview(struct utl *u, struct backup_job *j, void *ctx)
 err_t restore_access_preview(struct utl *u)
 {
     struct backup_job j = {0};
-    const err_t err = utl_backup_at_point(u, &j, "comparing the users", preview, NULL);
+    err_t err;
 
+    u->serves_program = true;
+    err = utl_backup_at_point(u, &j, "comparing the users", preview, NULL);
     access_deinit(&j.choice.access);
     if (err == OK)
         print_plan(u, j.choice.text ?: "");

@@ -41,6 +41,7 @@ struct etcd_db_writer *etcd_db_writer_new(struct kv_view *view, struct buf *out)
  * downgrade in progress. */
 void etcd_db_writer_set_version(struct etcd_db_writer *w, const char *version);
 void etcd_db_writer_disable_auth(struct etcd_db_writer *w); /* likewise; users and roles stay */
+void etcd_db_writer_omit_keys(struct etcd_db_writer *w);    /* likewise; the history is not read */
 void etcd_db_writer_free(struct etcd_db_writer *w);         /* NULL is fine */
 /* Goes over about `bytes_max` bytes of the state, first once to find out the size, when nothing
  * comes out, and then again. *more false: that was the end. (A snapshot file has the SHA-256 of all

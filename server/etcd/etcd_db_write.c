@@ -35,7 +35,7 @@ struct etcd_db_writer {
     struct bbolt_shape shape;
     bool measured;
     const char *version;
-    bool disables_auth;
+    bool disables_auth, omits_keys;
     const struct bucket *bucket; /* NULL: between two passes */
     struct kv_rows *rows;
     struct pairs pairs;
@@ -280,6 +280,8 @@ static err_t begin_bucket(struct etcd_db_writer *w, const struct bucket *b)
 
     w->bucket = b;
     bbolt_writer_bucket(w->file, bytes_str(b->name));
+    if (w->omits_keys && b->rows == kv_rows_of_history)
+        return OK;
     if (b->rows != NULL) {
         w->rows = b->rows(w->view);
         return OK;
@@ -361,6 +363,11 @@ struct etcd_db_writer *etcd_db_writer_new(struct kv_view *view, struct buf *out)
 void etcd_db_writer_disable_auth(struct etcd_db_writer *w)
 {
     w->disables_auth = true;
+}
+
+void etcd_db_writer_omit_keys(struct etcd_db_writer *w)
+{
+    w->omits_keys = true;
 }
 
 void etcd_db_writer_set_version(struct etcd_db_writer *w, const char *version)

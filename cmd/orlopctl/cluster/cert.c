@@ -8,7 +8,6 @@
 #include "base/os/whole_file.h"
 #include "cmd/orlopctl/cluster/cert_access.h"
 #include "cmd/orlopctl/host/members.h"
-#include "cmd/orlopctl/restore/recovery_file.h"
 
 static const char *output_path(struct ctl *c, const char *suffix)
 {
@@ -139,5 +138,4 @@ void ctl_cert_revoke(struct ctl *c)
         ctl_fail(CTL_ERROR, "no certificate has the name or serial number \"%s\"; see `orlopctl cert list`", which);
     members_publish(c, m);
     printf("Revoked %zu certificate%s.\n", count, count == 1 ? "" : "s");
-    recovery_file_remind(c, m);
 }

@@ -206,10 +206,17 @@ void point_preview_access(struct setup *s, const struct point *p)
     const struct orloputl_backup source = source_of(s->c, p);
     struct orloputl u = host_orloputl();
     const char *lines = "";
+    enum orloputl_code code;
 
     fputs("Comparing the users of that point with the newest in the backup.\n", stderr);
     u.environment = p->backup.environment;
-    host_require(&u, orloputl_preview_access(&u, &source, &lines));
+    code = orloputl_preview_access(&u, &source, &lines);
+    /* The restore works on another disk than $TMPDIR, and applies the same rules itself. */
+    if (code == ORLOPUTL_FAILED)
+        lines =
+            ctl_text(s->c, "This plan cannot show how the users differ from the newest in the backup: %s\n", u.message);
+    else
+        host_require(&u, code);
     point_note_access(s, lines);
 }
 

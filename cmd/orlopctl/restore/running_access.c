@@ -5,10 +5,21 @@
 #include "cmd/orlopctl/host/setup.h"
 #include "cmd/orlopctl/output.h"
 
+/* The keys may be many, or corrupt. */
+static struct orlop_stream *open_snapshot(struct ctl *c)
+{
+    Etcdserverpb__SnapshotRequest request = ETCDSERVERPB__SNAPSHOT_REQUEST__INIT;
+
+    request.without_keys = true;
+    return orlop_open(orlop_raw(ctl_client(c), "/etcdserverpb.Maintenance/Snapshot",
+                                ctl_bytes(pb_encode_arena(&request.base, &c->arena))),
+                      NULL, NULL);
+}
+
 /* Returns why it failed, or NULL. */
 static const char *receive_snapshot(struct ctl *c, const struct output *o)
 {
-    struct orlop_stream *stream = orlop_open(orlop_snapshot(ctl_client(c)), NULL, NULL);
+    struct orlop_stream *stream = open_snapshot(c);
     struct orlop_reply *reply;
     const char *why = NULL;
 
@@ -97,14 +108,24 @@ static bool is_own_backup(const struct setup *s, const struct point *p, uint64_t
     return !line_given(&s->c->line, "backup-target");
 }
 
-/* The running cluster never had the leases of another cluster, or those that were granted in data that it has put aside. */
+/* The running cluster never had the leases of another cluster, of data that it has put aside, or of the history that its
+ * disks were rolled back from. orloputl judges a snapshot. */
+static bool keeps_leases(const struct setup *s, const struct point *p, uint64_t running)
+{
+    if (p->kind != POINT_BACKUP)
+        return p->kind == POINT_DIRECTORY;
+    return !is_own_backup(s, p, running) ||
+           (line_given(&s->c->line, "history") && strcmp(p->goal.time ?: "", "now") == 0 &&
+            strtoull(p->facts.cluster, NULL, 16) == running);
+}
+
 struct running_access running_access_plan(struct setup *s, const struct point *p)
 {
     const uint64_t running = catch_up(s->c);
     struct running_access r = {
         s, .newest = {.snapshot = managed_state_path(&s->m, SETUP_SCRATCH "/running.db"), .users = point_users(s->c)}};
 
-    r.newest.keeps_leases = p->kind == POINT_DIRECTORY || (p->kind == POINT_BACKUP && !is_own_backup(s, p, running));
+    r.newest.keeps_leases = keeps_leases(s, p, running);
     if (p->kind == POINT_SNAPSHOT) {
         r.newest.source = p->place;
         r.newest.tokens = predecessors(s);
@@ -122,11 +143,8 @@ void running_access_take(struct running_access *r)
 
     if (path == NULL)
         return;
-    if (!line_has(&c->line, "yes")) { /* the question may have waited for long */
-        local_remove(path);
-        (void)catch_up(c);
-        save_snapshot(r);
-    }
+    (void)catch_up(c);
+    save_snapshot(r);
     r->newest.takes = true;
     taken = compare(r);
     local_remove(path);

@@ -8,4 +8,6 @@ history: ""
 # An earlier point than the end of that history: a time such as 2026-01-31T12:00:00Z, or a revision.
 time: ""
 revision: ""
+# then: also restore users, roles and quota rules. now: keep the newest, even if authentication was switched off since.
+users: ""
 extraArgs: []  # for `orloputl backup restore`

@@ -37,7 +37,7 @@ struct snapshot_out *snapshot_out_new(struct runtime *r, struct peers *peers, ui
     be64_encode(length, message.len);
     buf_append(&o->head, length, sizeof length);
     buf_append_bytes(&o->head, message);
-    o->stream = db_stream_new(r, view);
+    o->stream = db_stream_new(r, view, DB_STREAM_ALL);
     return o;
 }
 

@@ -62,13 +62,15 @@ static void work(struct db_stream *s)
     runtime_offload(s->runtime, make, made, s);
 }
 
-struct db_stream *db_stream_new(struct runtime *r, struct kv_view *view)
+struct db_stream *db_stream_new(struct runtime *r, struct kv_view *view, enum db_stream_content content)
 {
     struct db_stream *s = mem_zalloc(sizeof *s);
     struct kv_view *copy = kv_view_copy(view);
 
     s->runtime = r;
     s->writer = etcd_db_writer_new(copy, &s->making);
+    if (content == DB_STREAM_WITHOUT_KEYS)
+        etcd_db_writer_omit_keys(s->writer);
     kv_view_unref(copy);
     s->digest = digest_sha256_new();
     s->more = true;

@@ -18,8 +18,10 @@ struct db_stream;
 
 enum { DB_STREAM_UNIT = 32768, DB_STREAM_HASH_BYTES = 32 };
 
+enum db_stream_content { DB_STREAM_ALL, DB_STREAM_WITHOUT_KEYS };
+
 /* Begins at once. The view is the caller's. */
-struct db_stream *db_stream_new(struct runtime *r, struct kv_view *view);
+struct db_stream *db_stream_new(struct runtime *r, struct kv_view *view, enum db_stream_content content);
 void db_stream_free(struct db_stream *s);            /* work that is still going on ends by itself; NULL is fine */
 uint64_t db_stream_bytes(const struct db_stream *s); /* of the whole file; 0: not known yet */
 /* The next pages: a multiple of DB_STREAM_UNIT, except at the end; borrowed until db_stream_took(). ERR_BUSY: not made yet.

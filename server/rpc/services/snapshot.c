@@ -97,9 +97,11 @@ static void deinit(struct rpc_job *job)
 
 void maintenance_snapshot(struct grpc_call *call, struct rpc_server *server, struct bytes message)
 {
+    const Etcdserverpb__SnapshotRequest *q =
+        (Etcdserverpb__SnapshotRequest *)rpc_decode(call, &etcdserverpb__snapshot_request__descriptor, message);
     struct snapshot *s;
 
-    if (rpc_decode(call, &etcdserverpb__snapshot_request__descriptor, message) == NULL)
+    if (q == NULL)
         return;
     if (server->snapshot_count == SNAPSHOTS_MAX) {
         grpc_call_finish(call, GRPC_RESOURCE_EXHAUSTED, "orlop: other clients are taking snapshots; try again later");
@@ -111,7 +113,8 @@ void maintenance_snapshot(struct grpc_call *call, struct rpc_server *server, str
     s->server = server;
     s->header = node_header(server->node);
     snprintf(s->version, sizeof s->version, "%s", node_cluster(server->node)->cluster_version);
-    s->stream = db_stream_new(server->o.runtime, node_view(server->node));
+    s->stream = db_stream_new(server->o.runtime, node_view(server->node),
+                              q->without_keys ? DB_STREAM_WITHOUT_KEYS : DB_STREAM_ALL);
     s->started_ms = s->progress_ms = node_now_ms(server->node);
     rpc_job_start(server, call, &s->job);
 }

@@ -6,7 +6,7 @@ from pathlib import Path
 
 from backups import put
 from points import backed_up, recovery_file, site, start
-from testlib import ORLOPCTL, expect, expect_equal, folder, test, until
+from testlib import ORLOPCTL, RELEASES, expect, expect_equal, folder, released, test, until
 from testlib.host import Host, cluster
 from testlib.terminal import Terminal
 from whole_cluster import RESTORE, snapshot_of
@@ -59,7 +59,8 @@ def a_restore_keeps_the_users_unless_it_is_asked_for_the_earlier_ones() -> None:
     a.refuses("requires --whole-cluster", "restore", "k", "--rev=2", "--users=then")
     expect("go back" in a.ctl(*RESTORE, snapshot, "--users=then", "--yes"), "the plan")
     expect_equal(access(b), (False, ["alice", "gone"]), "the earlier users")
-    expect_equal(b.ctl("role", "list").split(), [f"orlop-revoked:{'1' * 32}"], "the roles")
+    roles = b.ctl("role", "list")
+    expect(f"orlop-revoked:{'1' * 32}" in roles and "prefix=app/" not in roles, roles)
 
 
 @test
@@ -125,3 +126,19 @@ def a_recovery_to_an_earlier_point_takes_the_newest_users_and_revocations() -> N
     expect("200" in new.request(2379, "GET /version", out / "other"), "another certificate is refused")
     expect_equal((new.value("k"), leased_keys(new)), ("old", []), "the keys")
     expect("later" in access(new)[1], "the later user is gone")
+
+
+@test
+def a_member_of_the_last_release_gives_its_users_and_runs_on_the_result() -> None:
+    a, b = cluster(2)
+    b.server.stop()
+    b.build, current = released(RELEASES[-1]), b.build
+    b.start()
+    a.lead()
+    snapshot = snapshot_of(a, "old")
+    run_all(a, "user add later:secret", f"cert revoke {'1' * 32}")
+    until(lambda: "orlop-revoked:" in b.ctl("role", "list"), "the revocation in the store")
+    b.build, old = current, b.build  # for the command alone: the member restarts inside its process
+    b.ctl(*RESTORE, snapshot, "--yes")
+    b.build = old
+    expect_equal((b.value("k"), access(b)[1], b.ctl("role", "list").count("orlop-revoked:")), ("old", ["later"], 1), "the state")

@@ -153,5 +153,4 @@ def enable_authentication(d: Deployment) -> None:
     d.cluster.token = served(member.url, "auth/authenticate", {"name": "root", "password": "secret"})["token"]
     for other in d.cluster:  # as in etcd, a member ignores tokens until it has applied the change
         other.contents(d.cluster.token)
-    d.model.backed_up = []  # a restore to one of these would switch it off again
     d.write()

@@ -18,6 +18,7 @@
 {{- if not (regexMatch "(^| )--(raise-to-time|bump-revision)" (join " " .Values.extraArgs)) }}
 {{- $args = append $args (printf "--raise-to-time=@%s" (now | unixEpoch)) }}
 {{- end }}
+{{- with .Values.users }}{{ $args = append $args (printf "--users=%s" .) }}{{ end }}
 {{- $args = concat $args .Values.extraArgs }}
 
 {{- if lookup "v1" "ConfigMap" .Release.Namespace (printf "%s-force-new-cluster" $name) }}
