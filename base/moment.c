@@ -45,7 +45,6 @@ struct parts {
     int year, month, day, weekday; /* month and weekday count from 0; -1: not given */
     int days_back;                 /* 0: "today"; -1: not given */
     int hour, minute, second, ms;
-    bool has_ms;
     enum { ZONE_LOCAL, ZONE_OFFSET, ZONE_NAME } zone;
     int offset_s;
     char zone_name[ZONE_BYTES];
@@ -67,7 +66,6 @@ static bool take_fraction(const char **at, struct parts *p)
     for (size_t i = 0; i < 3; i++)
         p->ms = p->ms * 10 + (i < digits ? (*at)[i] - '0' : 0);
     *at += digits;
-    p->has_ms = true;
     return digits > 0;
 }
 
@@ -358,7 +356,7 @@ static bool is_count(const char *text)
 }
 
 /* "1769860800", "1769860800.5" and the milliseconds "1769860800500" */
-static bool read_count(const char *text, struct moment *out)
+static bool read_count(const char *text, uint64_t *out)
 {
     size_t digits = strspn(text, "0123456789");
     struct parts p = {0};
@@ -369,16 +367,16 @@ static bool read_count(const char *text, struct moment *out)
     for (size_t i = 0; i < digits; i++)
         n = n * 10 + (uint64_t)(*text++ - '0');
     if (digits == MS_DIGITS) {
-        *out = (struct moment){n, n};
+        *out = n;
         return *text == '\0';
     }
     if (take_char(&text, ".") && !take_fraction(&text, &p))
         return false;
-    *out = (struct moment){n * 1000 + (uint64_t)p.ms, n * 1000 + (uint64_t)(p.has_ms ? p.ms : 999)};
+    *out = n * 1000 + (uint64_t)p.ms;
     return *text == '\0';
 }
 
-static err_t read_calendar(const char *text, uint64_t now_ms, const struct why *why, struct moment *out)
+static err_t read_calendar(const char *text, uint64_t now_ms, const struct why *why, uint64_t *out)
 {
     struct parts p;
     time_t at = 0;
@@ -392,8 +390,7 @@ static err_t read_calendar(const char *text, uint64_t now_ms, const struct why *
         return err;
     if (at < 0)
         return wrong(why, "it is before 1970");
-    *out =
-        (struct moment){(uint64_t)at * 1000 + (uint64_t)p.ms, (uint64_t)at * 1000 + (uint64_t)(p.has_ms ? p.ms : 999)};
+    *out = (uint64_t)at * 1000 + (uint64_t)p.ms;
     return OK;
 }
 
@@ -406,29 +403,28 @@ void moment_text(uint64_t unix_ms, char out[MOMENT_TEXT_BYTES])
         snprintf(out, MOMENT_TEXT_BYTES, "@%lld", (long long)seconds);
 }
 
-err_t moment_parse(const char *text, uint64_t now_ms, struct moment *out, char *why, size_t why_size)
+err_t moment_parse(const char *text, uint64_t now_ms, uint64_t *unix_ms, char *why, size_t why_size)
 {
     const struct why reason = {text, why, why_size};
-    struct moment m = {now_ms, now_ms};
+    uint64_t at_ms = now_ms;
     uint64_t ago_ms = 0;
     err_t err = OK;
 
     tzset();
     if (text[0] == '@' || is_count(text)) {
-        if (!read_count(text + (text[0] == '@'), &m))
+        if (!read_count(text + (text[0] == '@'), &at_ms))
             return wrong(&reason, "@ must be followed by the seconds since 1970");
     } else if (strcmp(text, "now") != 0 && !read_ago(text, &ago_ms)) {
-        err = read_calendar(text, now_ms, &reason, &m);
+        err = read_calendar(text, now_ms, &reason, &at_ms);
     } else if (ago_ms > now_ms) {
         err = wrong(&reason, "it is before 1970");
     } else {
-        m = (struct moment){now_ms - ago_ms, now_ms - ago_ms};
+        at_ms = now_ms - ago_ms;
     }
     if (err != OK)
         return err;
-    if (m.from_ms > now_ms || m.from_ms >= MS_MAX)
+    if (at_ms > now_ms || at_ms >= MS_MAX)
         return wrong(&reason, "it is in the future");
-    m.to_ms = m.to_ms < now_ms ? m.to_ms : now_ms;
-    *out = m;
+    *unix_ms = at_ms;
     return OK;
 }

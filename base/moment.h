@@ -21,14 +21,8 @@
 
 #include "base/err.h"
 
-/* One that is written to the second means all of that second, as far as it has passed. Unix
- * time. */
-struct moment {
-    uint64_t from_ms, to_ms;
-};
-
-/* ERR_MALFORMED: `why` says in one line what is wrong with `text`. */
-MUST_CHECK err_t moment_parse(const char *text, uint64_t now_ms, struct moment *out, char *why, size_t why_size);
+/* A whole second means its first instant. ERR_MALFORMED: `why` says in one line what is wrong with `text`. */
+MUST_CHECK err_t moment_parse(const char *text, uint64_t now_ms, uint64_t *unix_ms, char *why, size_t why_size);
 /* In local time: "2026-01-31 14:30:00 +0100". moment_parse() reads it. */
 enum { MOMENT_TEXT_BYTES = 40 };
 void moment_text(uint64_t unix_ms, char out[MOMENT_TEXT_BYTES]);

@@ -93,10 +93,10 @@ static const struct flag *find_letter(const struct command *command, char letter
 
 bool line_is_moment(const char *text)
 {
-    struct moment moment;
+    uint64_t at_ms;
     char why[256];
 
-    return moment_parse(text, clock_unix_ms(), &moment, why, sizeof why) == OK;
+    return moment_parse(text, clock_unix_ms(), &at_ms, why, sizeof why) == OK;
 }
 
 static const char *wanted(const struct flag *f, const char *value)

@@ -39,13 +39,13 @@ static void *wait_for_signal(void *ctx)
 
 err_t utl_backup_time_flag(struct utl *u, const char *flag, uint64_t *unix_ms)
 {
-    struct moment moment = {0};
+    uint64_t at_ms = 0;
     char why[256];
 
     if (line_given(&u->line, flag) &&
-        moment_parse(line_text(&u->line, flag), clock_unix_ms(), &moment, why, sizeof why) != OK)
+        moment_parse(line_text(&u->line, flag), clock_unix_ms(), &at_ms, why, sizeof why) != OK)
         return utl_misused(u, "--%s: %s", flag, why);
-    *unix_ms = moment.from_ms;
+    *unix_ms = at_ms;
     return OK;
 }
 

@@ -8,15 +8,15 @@
 static err_t read_time(struct utl *u, struct backup_goal *out)
 {
     const uint64_t now_ms = clock_unix_ms();
-    struct moment at;
+    uint64_t at_ms;
     char why[256];
 
-    if (moment_parse(line_text(&u->line, "time"), now_ms, &at, why, sizeof why) != OK)
+    if (moment_parse(line_text(&u->line, "time"), now_ms, &at_ms, why, sizeof why) != OK)
         return utl_misused(u, "--time: %s", why);
-    if (at.from_ms == 0)
+    if (at_ms == 0)
         return utl_misused(u, "--time must be after 1970-01-01T00:00:00Z");
-    out->newest = at.from_ms == now_ms;
-    out->unix_ms = out->newest ? 0 : at.from_ms;
+    out->newest = at_ms == now_ms;
+    out->unix_ms = out->newest ? 0 : at_ms;
     return OK;
 }
 

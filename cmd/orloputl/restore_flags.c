@@ -11,14 +11,14 @@
 /* Whether the text means the same time in a year. */
 static bool read_absolute(const char *text, uint64_t now_ms, uint64_t *unix_ms)
 {
-    struct moment at, later;
+    uint64_t at_ms, later_ms;
     char why[256];
 
     /* The time may come from another machine, whose clock is ahead. */
-    if (moment_parse(text, now_ms + DAY_MS, &at, why, sizeof why) != OK ||
-        moment_parse(text, now_ms + DAY_MS + YEAR_MS, &later, why, sizeof why) != OK || later.from_ms != at.from_ms)
+    if (moment_parse(text, now_ms + DAY_MS, &at_ms, why, sizeof why) != OK ||
+        moment_parse(text, now_ms + DAY_MS + YEAR_MS, &later_ms, why, sizeof why) != OK || later_ms != at_ms)
         return false;
-    *unix_ms = at.from_ms;
+    *unix_ms = at_ms;
     return true;
 }
 
@@ -26,19 +26,19 @@ static err_t read_time(struct utl *u, size_t member_count, uint64_t *unix_ms)
 {
     const char *text = line_text(&u->line, "raise-to-time");
     const uint64_t now_ms = clock_unix_ms();
-    struct moment at;
+    uint64_t at_ms;
     char why[256];
 
     if (read_absolute(text, now_ms, unix_ms))
         return OK;
-    if (moment_parse(text, now_ms, &at, why, sizeof why) != OK)
+    if (moment_parse(text, now_ms, &at_ms, why, sizeof why) != OK)
         return utl_misused(u, "--raise-to-time: %s", why);
     if (member_count > 1)
         return utl_misused(u,
                            "all members need the same revision, so give each the same absolute time, such as "
                            "--raise-to-time @%" PRIu64,
                            now_ms / 1000);
-    *unix_ms = at.from_ms;
+    *unix_ms = at_ms;
     return OK;
 }
 

@@ -101,13 +101,13 @@ static struct ctl_time look_up(struct ctl *c, const char *text, bool needs_recor
 {
     const uint64_t now_ms = clock_unix_ms();
     struct lookup l = {0};
-    struct moment moment;
+    uint64_t at_ms;
     char when[MOMENT_TEXT_BYTES];
 
-    if (moment_parse(text, now_ms, &moment, l.why, sizeof l.why) != OK)
+    if (moment_parse(text, now_ms, &at_ms, l.why, sizeof l.why) != OK)
         ctl_fail(CTL_BAD_ARGUMENTS, "%s", l.why);
-    l.time.unix_ms = moment.from_ms;
-    if (moment.from_ms == now_ms)
+    l.time.unix_ms = at_ms;
+    if (at_ms == now_ms)
         l.time.revision = ctl_revision_now(c);
     for (const char **endpoint = ctl_endpoints(c); *endpoint != NULL && l.time.revision == 0; endpoint++)
         ask(c, *endpoint, &l);
@@ -115,7 +115,7 @@ static struct ctl_time look_up(struct ctl *c, const char *text, bool needs_recor
         return l.time;
     if (!l.reached)
         ctl_fail(CTL_BAD_CONNECTION, "%s", l.why);
-    moment_text(moment.from_ms, when);
+    moment_text(at_ms, when);
     ctl_fail(CTL_ERROR, "the revision at %s is not known: %s; use %s", when, l.why,
              reason_of(l.why) == REASON_COMPACTED ? "a backup, for example with `orlopctl restore --backup-target`"
                                                   : "a revision");

@@ -63,12 +63,12 @@ static struct orloputl_backup source_of(struct ctl *c, const struct point *p)
 const char *point_time(struct ctl *c, const char *text)
 {
     const uint64_t now_ms = clock_unix_ms();
-    struct moment moment;
+    uint64_t at_ms;
     char why[256];
 
-    if (moment_parse(text, now_ms, &moment, why, sizeof why) != OK)
+    if (moment_parse(text, now_ms, &at_ms, why, sizeof why) != OK)
         ctl_fail(CTL_BAD_ARGUMENTS, "%s", why);
-    return moment.from_ms == now_ms ? "now" : ctl_text(c, "@%013" PRIu64, moment.from_ms);
+    return at_ms == now_ms ? "now" : ctl_text(c, "@%013" PRIu64, at_ms);
 }
 
 static bool is_in_past(struct orloputl_goal goal)

@@ -13,44 +13,42 @@ enum { HOUR = 3600, DAY = 24 * HOUR };
 
 struct example {
     const char *zone, *text;
-    uint64_t from_ms, to_ms;
+    uint64_t unix_ms;
 };
 
 static void check(const struct example *examples, size_t count, uint64_t now_ms)
 {
     for (size_t i = 0; i < count; i++) {
         const struct example *e = &examples[i];
-        struct moment m = {0};
+        uint64_t m = 0;
         char why[200] = "";
 
         setenv("TZ", e->zone, 1);
         cr_expect_eq(moment_parse(e->text, now_ms, &m, why, sizeof why), OK, "%s: %s", e->text, why);
-        cr_expect(m.from_ms == e->from_ms && m.to_ms == e->to_ms, "%s (%s): %lu to %lu instead of %lu to %lu", e->text,
-                  e->zone, m.from_ms, m.to_ms, e->from_ms, e->to_ms);
+        cr_expect_eq(m, e->unix_ms, "%s (%s): %lu instead of %lu", e->text, e->zone, m, e->unix_ms);
     }
 }
 
-#define SECOND(s)  (s) * UINT64_C(1000), (s)*UINT64_C(1000) + 999
-#define INSTANT(m) (m), (m)
+#define SECOND(s) ((s)*UINT64_C(1000))
 
 Test(moment, is_taken_as_people_have_it)
 {
     const uint64_t noon = 1769860800; /* 2026-01-31T12:00:00Z */
     const struct example examples[] = {
-        {"UTC", "now", INSTANT(NOW_MS)},
-        {"UTC", "4s", INSTANT(NOW_MS - 4000)},
-        {"UTC", "10m", INSTANT(NOW_MS - 600000)},
-        {"UTC", "2h", INSTANT(NOW_MS - 2 * HOUR * 1000)},
-        {"UTC", "3d", INSTANT(NOW_MS - 3 * UINT64_C(1000) * DAY)},
-        {"UTC", "1d12h", INSTANT(NOW_MS - 36 * HOUR * 1000)},
-        {"UTC", "1h30m", INSTANT(NOW_MS - 90 * 60000)},
+        {"UTC", "now", NOW_MS},
+        {"UTC", "4s", NOW_MS - 4000},
+        {"UTC", "10m", NOW_MS - 600000},
+        {"UTC", "2h", NOW_MS - 2 * HOUR * 1000},
+        {"UTC", "3d", NOW_MS - 3 * UINT64_C(1000) * DAY},
+        {"UTC", "1d12h", NOW_MS - 36 * HOUR * 1000},
+        {"UTC", "1h30m", NOW_MS - 90 * 60000},
         {"UTC", "@1769860800", SECOND(noon)},
-        {"UTC", "@1769860800.25", INSTANT(noon * 1000 + 250)},
+        {"UTC", "@1769860800.25", noon * 1000 + 250},
         {"UTC", "2026-01-31T12:00:00Z", SECOND(noon)},
-        {"CET-1", "2026-01-31T12:00:00.123Z", INSTANT(noon * 1000 + 123)},
-        {"CET-1", "2026-01-31T12:00:00.123456Z", INSTANT(noon * 1000 + 123)},
-        {"UTC", "2026-01-31T13:00:00.123+0100", INSTANT(noon * 1000 + 123)},
-        {"UTC", "2026-01-31T13:00:00.5+01:00", INSTANT(noon * 1000 + 500)},
+        {"CET-1", "2026-01-31T12:00:00.123Z", noon * 1000 + 123},
+        {"CET-1", "2026-01-31T12:00:00.123456Z", noon * 1000 + 123},
+        {"UTC", "2026-01-31T13:00:00.123+0100", noon * 1000 + 123},
+        {"UTC", "2026-01-31T13:00:00.5+01:00", noon * 1000 + 500},
         {"UTC", "2026-01-31T17:30:00+05:30", SECOND(noon)},
         {"UTC", "2026-01-31T07:00:00-05", SECOND(noon)},
         {"UTC", "2026-01-31 13:00:00 +0100", SECOND(noon)},
@@ -66,18 +64,18 @@ Test(moment, is_taken_as_people_have_it)
         {"<+03>-3", "Sat Jan 31 15:00:00 +03 2026", SECOND(noon)},
         {"UTC", "12:00", SECOND(noon)},
         /* the rest of this second is still to come */
-        {"UTC", "12:30:45", NOW_S * UINT64_C(1000), NOW_MS},
+        {"UTC", "12:30:45", SECOND(NOW_S)},
         {"UTC", "12:31", SECOND(noon + 31 * 60 - DAY)},
         {"CET-1", "14:00", SECOND(noon + HOUR - DAY)},
         {"UTC", "13:00+01:00", SECOND(noon)},
         {"UTC", "2024-02-29", SECOND(1709164800)},
-        {"UTC", "2 hours ago", INSTANT(NOW_MS - 2 * HOUR * 1000)},
-        {"UTC", "1 day 1 min", INSTANT(NOW_MS - (DAY + 60) * UINT64_C(1000))},
-        {"UTC", "-1.5h", INSTANT(NOW_MS - 90 * 60000)},
-        {"UTC", "300ms ago", INSTANT(NOW_MS - 300)},
+        {"UTC", "2 hours ago", NOW_MS - 2 * HOUR * 1000},
+        {"UTC", "1 day 1 min", NOW_MS - (DAY + 60) * UINT64_C(1000)},
+        {"UTC", "-1.5h", NOW_MS - 90 * 60000},
+        {"UTC", "300ms ago", NOW_MS - 300},
         {"UTC", "1769860800", SECOND(noon)},
-        {"UTC", "1769860800.25", INSTANT(noon * 1000 + 250)},
-        {"UTC", "1769860800250", INSTANT(noon * 1000 + 250)},
+        {"UTC", "1769860800.25", noon * 1000 + 250},
+        {"UTC", "1769860800250", noon * 1000 + 250},
         {"CET-1", "yesterday", SECOND(noon - 13 * HOUR - DAY)},
         {"CET-1", "yesterday 13:00", SECOND(noon - DAY)},
         {"CET-1", "today 13:00:00", SECOND(noon)},
@@ -91,7 +89,7 @@ Test(moment, is_taken_as_people_have_it)
         {"UTC", "Jan 31 12:00:00", SECOND(noon)},
         {"UTC", "Wed Dec 31 12:00:00", SECOND(noon - 31 * DAY)},
         /* as Go prints it */
-        {"UTC", "2026-01-31 13:00:00.123456789 +0100 CET", INSTANT(noon * 1000 + 123)},
+        {"UTC", "2026-01-31 13:00:00.123456789 +0100 CET", noon * 1000 + 123},
         /* and a browser */
         {"UTC", "Sat Jan 31 2026 13:00:00 GMT+0100", SECOND(noon)},
     };
@@ -100,13 +98,13 @@ Test(moment, is_taken_as_people_have_it)
 
 static void refuse(const char *zone, const char *text, uint64_t now_ms, const char *reason)
 {
-    struct moment m = {1, 2};
+    uint64_t m = 1;
     char why[200] = "";
 
     setenv("TZ", zone, 1);
     cr_expect_eq(moment_parse(text, now_ms, &m, why, sizeof why), ERR_MALFORMED, "\"%s\"", text);
     cr_expect(strstr(why, reason) != NULL, "\"%s\": %s", text, why);
-    cr_expect(m.from_ms == 1 && m.to_ms == 2);
+    cr_expect(m == 1);
 }
 
 Test(moment, that_does_not_exist_is_refused)

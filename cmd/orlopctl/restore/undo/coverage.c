@@ -85,10 +85,10 @@ static void add_range(struct buf *histories, struct range_end end, int64_t from,
 /* 0: it is no time. */
 static uint64_t unix_ms_of(const char *time)
 {
-    struct moment moment;
+    uint64_t at_ms;
     char why[256];
 
-    return moment_parse(time, clock_unix_ms(), &moment, why, sizeof why) == OK ? moment.from_ms : 0;
+    return moment_parse(time, clock_unix_ms(), &at_ms, why, sizeof why) == OK ? at_ms : 0;
 }
 
 /* Whether it had ended when another one began that may be the cluster's. */
