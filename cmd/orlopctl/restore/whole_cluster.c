@@ -265,8 +265,7 @@ static void print_outcome(struct setup *s, const char *kept_before)
 {
     const char *kept = members_inspect(s->c, &s->m, setup_peer_url(s)).said.kept;
 
-    printf("The cluster serves the restored data. Restart k3s on every server now, and any other client.\n%s",
-           s->notes);
+    printf("The cluster serves the restored data. Restart k3s on every server now.\n%s", s->notes);
     SHARED_EACH(e, &s->m.shared, SHARED_ABSENT)
         if (server_is_absent(&s->m.shared, e))
             printf("%s has not rejoined. If it is gone for good, run `orlopctl leave %s`.\n", shared_name(e),
