@@ -94,8 +94,8 @@ static const char *why_unreadable(struct ctl *c, const struct point *p)
 
 static struct point choose_point(struct setup *s)
 {
-    static const char *const of_keys[] = {"prefix",    "from-key",    "namespace",    "crd",
-                                          "overwrite", "etcd-prefix", "only-missing", "skip-leased"};
+    static const char *const of_keys[] = {"prefix",      "from-key",     "namespace",   "crd",        "overwrite",
+                                          "etcd-prefix", "only-missing", "skip-leased", "keep-leased"};
     const struct line *l = &s->c->line;
     struct point p;
 
