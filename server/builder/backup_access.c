@@ -97,6 +97,18 @@ static err_t read_from_copy(struct search *s, const struct backup_object *copy)
     return err;
 }
 
+/* The names alone show a segment that is missing, or has the wrong size. */
+static bool ends_at_gap(const struct search *s, uint64_t writer)
+{
+    const struct backup_goal end = {.cluster = s->job.goal.cluster, .writer = writer};
+    struct backup_route route = {0};
+    char unused[256];
+    const err_t err = backup_route_find(s->catalog, &end, unused, sizeof unused, &route);
+
+    backup_route_deinit(&route);
+    return err == ERR_NOT_FOUND;
+}
+
 /* OK also if nothing is readable. */
 static err_t read_newest(struct search *s, uint64_t writer)
 {
@@ -110,6 +122,8 @@ static err_t read_newest(struct search *s, uint64_t writer)
     backup_history_deinit(&s->history);
     if (err != OK && !is_unreadable(err))
         return err;
+    if (s->obstacle == NULL && (err != OK || ends_at_gap(s, writer)))
+        s->obstacle = "a log segment or base backup is missing or unusable";
     s->task->report[0] = '\0';
     return OK;
 }
@@ -122,7 +136,7 @@ static const char *warning_of(const struct search *s, const char *source)
         return text_printf(a,
                            "no point of the backup's current history is readable (%s). So the users, roles, quota "
                            "rules, authentication and leases are those of the restored point: repeat any later change",
-                           s->obstacle ?: "it has no base backup");
+                           s->obstacle);
     if (s->obstacle == NULL)
         return NULL;
     return text_printf(a, "a newer part of the backup is unreadable (%s). Users, roles and leases are read from %s",

@@ -105,9 +105,10 @@ def the_users_come_from_the_current_history_as_far_as_it_is_readable() -> None:
         return users(member.start())
 
     expect_equal(restored(""), ["last", "readable"], "the users")
-    for log in set(place.glob("*/*/log-*")) - before:
-        log.write_text("corrupt")
-    expect_equal(restored("a newer part of the backup is unreadable"), ["readable"], "the users before the damage")
+    for is_cut in False, True:
+        for log in set(place.glob("*/*/log-*")) - before:
+            log.write_bytes(bytes(1 if is_cut else log.stat().st_size))
+        expect_equal(restored("a newer part of the backup is unreadable"), ["readable"], "the users before the damage")
     for files in set(place.glob("*/files")) - {place / source / "files"}:
         shutil.rmtree(files)
     expect_equal(restored("are those of the restored point"), [], "the users of the chosen point")
