@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "admin/managed/outbound.h"
+#include "admin/managed/state_lines.h"
 #include "base/buf.h"
 #include "base/os/folders.h"
 #include "base/os/host_address.h"
@@ -108,7 +109,9 @@ static const char *ascii_of(struct arena *a, struct bytes content)
     struct buf text = {0};
 
     for (size_t i = 0; i < content.len; i++)
-        if (content.data[i] != 0 && content.data[i] < 0x80)
+        if (content.data[i] == 0xa0) /* of a no-break space */
+            buf_append_byte(&text, ' ');
+        else if (content.data[i] != 0 && content.data[i] < 0x80)
             buf_append_byte(&text, content.data[i]);
     return arena_take_text(a, &text);
 }
@@ -116,7 +119,7 @@ static const char *ascii_of(struct arena *a, struct bytes content)
 const char *managed_read_state(struct arena *a, const char *path, struct shared_state *out)
 {
     const struct bytes content = whole_file_read(a, path, (size_t)3 * SHARED_BYTES_MAX);
-    const char *why = content.data == NULL ? strerror(errno) : shared_decode(a, ascii_of(a, content), out);
+    const char *why = content.data == NULL ? strerror(errno) : state_lines_decode(a, ascii_of(a, content), out);
 
     return why == NULL ? NULL : text_printf(a, "cannot read %s: %s", path, why);
 }

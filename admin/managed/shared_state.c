@@ -4,6 +4,7 @@
 #include <ctype.h>
 #include <inttypes.h>
 #include <stddef.h>
+#include <stdlib.h>
 
 #include "base/buf.h"
 #include "base/err.h"
@@ -281,7 +282,7 @@ const char *shared_decode(struct arena *arena, const char *text, struct shared_s
 
     if (format == NULL)
         return "it was not written by orlopctl";
-    if (strcmp(format, FORMAT) != 0)
+    if (strtoul(format, NULL, 10) != strtoul(FORMAT, NULL, 10))
         return "it has the format of a newer release";
     while ((line = next_line(&rest)) != NULL && (sum = text_after(line, "sha256 ")) == NULL) {
         *link = decode_entry(arena, line);
@@ -290,7 +291,8 @@ const char *shared_decode(struct arena *arena, const char *text, struct shared_s
         previous = (*link)->key;
         link = &(*link)->next;
     }
-    if (sum == NULL || strcmp(sum, text_sha256(arena, bytes_str(encode_entries(&s)))) != 0)
+    if (sum == NULL || strcmp(format, FORMAT) != 0 ||
+        strcmp(sum, text_sha256(arena, bytes_str(encode_entries(&s)))) != 0)
         return "it is incomplete, or was changed";
     if (find_magic(rest ?: "") != NULL)
         return "it has the content of several files; keep only the newest";

@@ -15,7 +15,8 @@
 
 #include "base/encoding/text.h"
 
-/* A recovery needs the entries below "vital/". Keys that end with a slash are prefixes. */
+/* A recovery needs the entries below "vital/". Keys that end with a slash are prefixes. state_lines.c lists those
+ * outside "vital/" too. */
 #define SHARED_VITAL          "vital/"
 #define SHARED_CLIENT_CA      "vital/client-ca"
 #define SHARED_CLIENT_CA_KEY  "vital/client-ca-key"
@@ -53,6 +54,7 @@
 #define SHARED_K3S_SERVER    "k3s-server/"          /* NAME: a comment, and its common settings at its last start */
 #define SHARED_DEFAULT       "default/"             /* a variable: its value in the member.env of each new member */
 #define SHARED_OPEN_METRICS  "expose-metrics"       /* "true": a new member has --expose-metrics by default */
+#define SHARED_PROVISION     "provision/"           /* only in a provision file */
 
 #define SHARED_OUTDATED "outdated" /* the value of SHARED_RECOVERY after shared_outdate_recovery_file() */
 

@@ -1,7 +1,6 @@
 #include "base/tls/trust.h"
 
 #include <arpa/inet.h>
-#include <errno.h>
 #include <openssl/err.h>
 #include <openssl/pem.h>
 #include <openssl/x509v3.h>
@@ -10,6 +9,8 @@
 #include <strings.h>
 #include <time.h>
 #include <unistd.h>
+
+#include "base/tls/pem_file.h"
 
 enum {
     /* for one certificate: who connects may send as many CAs of one name as he likes */
@@ -66,57 +67,48 @@ static err_t add_block(X509_STORE *store, const char *file, const char *kind, co
     return complain(report, size, file, why);
 }
 
-static err_t add_blocks(X509_STORE *store, const char *file, BIO *in, char *report, size_t size)
+/* A block that cannot be decoded does not hide those after it. */
+static err_t add_blocks(X509_STORE *store, const char *file, struct pem_file *in, char *report, size_t size)
 {
-    char *kind, *header, why[128] = "";
-    unsigned char *data;
-    long len;
     size_t count = 0;
     err_t err = OK;
-    unsigned long e;
 
-    while (err == OK) {
-        if (PEM_read_bio(in, &kind, &header, &data, &len) == 1) {
-            if (strstr(kind, "CERTIFICATE") != NULL) { /* a key may stand beside it */
-                err = add_block(store, file, kind, data, len, report, size);
-                count++;
-            }
-            OPENSSL_free(kind);
-            OPENSSL_free(header);
-            OPENSSL_free(data);
+    for (size_t number = 1; err == OK && !BIO_eof(in->blocks); number++) {
+        char *kind, *header;
+        unsigned char *data;
+        long len;
+
+        if (PEM_read_bio(in->blocks, &kind, &header, &data, &len) != 1) {
+            if (in->flaw[0] == '\0' && ERR_GET_REASON(ERR_peek_last_error()) != PEM_R_NO_START_LINE)
+                snprintf(in->flaw, sizeof in->flaw, "PEM block %zu is corrupt: %s", number, trust_take_reason());
+            ERR_clear_error();
             continue;
         }
-        e = ERR_peek_last_error();
-        if (ERR_GET_LIB(e) != ERR_LIB_PEM || ERR_GET_REASON(e) == PEM_R_NO_START_LINE)
-            break;
-        snprintf(why, sizeof why, "a PEM block is corrupt: %s", trust_take_reason());
+        if (strstr(kind, "CERTIFICATE") != NULL) { /* a key may stand beside it */
+            err = add_block(store, file, kind, data, len, report, size);
+            count++;
+        }
+        OPENSSL_free(kind);
+        OPENSSL_free(header);
+        OPENSSL_free(data);
     }
     if (err == OK && count == 0)
-        return complain(report, size, file, why[0] != '\0' ? why : "the file contains no certificate");
-    ERR_clear_error();
-    if (err == OK && why[0] != '\0')
-        (void)complain(report, size, file, why);
+        return complain(report, size, file, in->flaw[0] != '\0' ? in->flaw : "the file contains no certificate");
+    if (err == OK && in->flaw[0] != '\0')
+        (void)complain(report, size, file, in->flaw);
     return err;
 }
 
 static err_t add_file(X509_STORE *store, const char *file, char *report, size_t size)
 {
-    FILE *f = fopen(file, "re");
-    BIO *in;
+    struct pem_file in;
+    const char *why = pem_file_read(file, &in);
     err_t err;
 
-    if (f == NULL)
-        return complain(report, size, file, strerror(errno));
-    ungetc(getc(f), f); /* a folder opens, and cannot be read */
-    if (ferror(f)) {
-        err = complain(report, size, file, strerror(errno));
-    } else if ((in = BIO_new_fp(f, BIO_NOCLOSE)) == NULL) {
-        err = complain(report, size, file, trust_take_reason());
-    } else {
-        err = add_blocks(store, file, in, report, size);
-        BIO_free(in);
-    }
-    fclose(f);
+    if (why != NULL)
+        return complain(report, size, file, why);
+    err = add_blocks(store, file, &in, report, size);
+    BIO_free(in.blocks);
     return err;
 }
 
@@ -169,6 +161,18 @@ err_t trust_open(const char *ca_file, char *report, size_t report_size, X509_STO
         return err;
     }
     X509_STORE_set_check_issued(store, check_issued);
+    *out = store;
+    return OK;
+}
+
+err_t trust_open_whole(const char *ca_file, char *report, size_t report_size, X509_STORE **out)
+{
+    X509_STORE *store = NULL;
+
+    if (trust_open(ca_file, report, report_size, &store) != OK || report[0] != '\0') {
+        X509_STORE_free(store);
+        return ERR_CONFIG;
+    }
     *out = store;
     return OK;
 }
@@ -580,18 +584,16 @@ int trust_no_passphrase(char *buf, int size, int writing, void *asked)
 
 err_t trust_read_key(const char *file, char *report, size_t report_size, EVP_PKEY **out)
 {
-    BIO *in;
+    struct pem_file in;
     EVP_PKEY *key = NULL;
     bool asked = false;
-    const char *why = "the file contains no private key, or the key is corrupt";
+    const char *why = pem_file_read(file, &in);
 
-    ERR_clear_error();
-    in = BIO_new_file(file, "r");
-    if (in == NULL)
-        why = trust_take_reason();
-    else
-        key = PEM_read_bio_PrivateKey(in, NULL, trust_no_passphrase, &asked);
-    BIO_free(in);
+    if (why == NULL) {
+        key = PEM_read_bio_PrivateKey(in.blocks, NULL, trust_no_passphrase, &asked);
+        why = in.flaw[0] != '\0' ? in.flaw : "the file contains no private key, or the key is corrupt";
+        BIO_free(in.blocks);
+    }
     ERR_clear_error();
     if (asked)
         why = "the key is protected by a passphrase, which is not supported: store the key without one";

@@ -27,6 +27,8 @@ enum { TRUST_SECURITY_LEVEL = 1 };
  * file and what is wrong with it. It is filled with OK, too, when a part of the file cannot be read
  * and was left out; else it is empty. */
 MUST_CHECK err_t trust_open(const char *ca_file, char *report, size_t report_size, X509_STORE **out);
+/* The same for a client, which has no log for a warning: a part that cannot be read is an error. */
+MUST_CHECK err_t trust_open_whole(const char *ca_file, char *report, size_t report_size, X509_STORE **out);
 /* The file with the CA certificates of this Linux distribution; NULL: there is none. */
 const char *trust_system_bundle(void);
 

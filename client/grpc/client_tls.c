@@ -68,7 +68,7 @@ static SSL_CTX *make_context(const struct client_options *o, char *why, size_t s
     SSL_CTX_set_cert_verify_callback(ctx, verify_server, NULL);
     SSL_CTX_set_session_cache_mode(ctx, SSL_SESS_CACHE_CLIENT | SSL_SESS_CACHE_NO_INTERNAL);
     SSL_CTX_sess_set_new_cb(ctx, client_ticket_given);
-    err = trust_open(o->ca_file, why, size, &trusted);
+    err = trust_open_whole(o->ca_file, why, size, &trusted);
     if (err == OK)
         SSL_CTX_set_cert_store(ctx, trusted); /* takes it */
     if (err == OK && o->cert_file != NULL)

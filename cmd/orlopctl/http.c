@@ -11,6 +11,7 @@
 #include "base/json/read.h"
 #include "base/os/proxy.h"
 #include "base/os/unreadable.h"
+#include "base/tls/tls_shown.h"
 #include "base/tls/trust.h"
 #include "pages.pb-c.h"
 #include "proto/reason.h"
@@ -61,18 +62,22 @@ static int verify_host(X509_STORE_CTX *ctx, void *curl)
     return good;
 }
 
-/* Servers are taken by the same rules as everywhere, whatever curl thinks of them. `line`: the
- * command line. */
+/* Files are read, and servers are verified, by the same rules as everywhere, and not by curl's. `line`: the command
+ * line. */
 static CURLcode trust_as_others(CURL *curl, void *ssl_ctx, void *line)
 {
-    const char *ca_file = line_text(line, "cacert");
+    const char *ca_file = line_text(line, "cacert"), *cert = line_text(line, "cert"), *key = line_text(line, "key");
     X509_STORE *store;
     char why[300];
 
-    if (trust_open(*ca_file == '\0' ? NULL : ca_file, why, sizeof why, &store) != OK)
+    if (!line_has(line, "insecure-skip-tls-verify")) {
+        if (trust_open_whole(*ca_file == '\0' ? NULL : ca_file, why, sizeof why, &store) != OK)
+            ctl_fail(CTL_BAD_ARGUMENTS, "%s", why);
+        SSL_CTX_set_cert_store(ssl_ctx, store);
+        SSL_CTX_set_cert_verify_callback(ssl_ctx, verify_host, curl);
+    }
+    if (*cert != '\0' && tls_show(ssl_ctx, cert, *key != '\0' ? key : cert, why, sizeof why) != OK)
         ctl_fail(CTL_BAD_ARGUMENTS, "%s", why);
-    SSL_CTX_set_cert_store(ssl_ctx, store);
-    SSL_CTX_set_cert_verify_callback(ssl_ctx, verify_host, curl);
     return CURLE_OK;
 }
 
@@ -131,15 +136,10 @@ static void set_tls(CURL *curl, const struct line *l)
     check_file(l, "key", "key");
     if (careless)
         (void)curl_easy_setopt(curl, CURLOPT_SSL_VERIFYPEER, 0L); /* if that fails, curl verifies */
-    else
+    if (!careless || *line_text(l, "cert") != '\0')
         set_tls_hook(curl, trust_as_others, l);
     if (*line_text(l, "cacert") != '\0')
-        set_tls_option(curl, CURLOPT_CAINFO, line_text(l, "cacert"));
-    if (*line_text(l, "cert") != '\0') {
-        set_tls_option(curl, CURLOPT_SSLCERT, line_text(l, "cert"));
-        set_tls_option(curl, CURLOPT_SSLKEY, line_text(l, "key"));
-        set_tls_option(curl, CURLOPT_KEYPASSWD, ""); /* nobody is asked for one */
-    }
+        set_tls_option(curl, CURLOPT_CAINFO, NULL);
 }
 
 /* 0: `text` has another format. The release's libcurl is built without its own parser. */

@@ -14,6 +14,8 @@
 
 #include "base/mem.h"
 #include "base/os/whole_file.h"
+#include "base/tls/pem_file.h"
+#include "base/tls/trust.h"
 
 enum { KEY_FILE_BYTES_MAX = 1 << 20, EC_BYTES_MAX = 66 };
 
@@ -53,27 +55,19 @@ static const struct method *find_method(const char *name)
 
 /* --- files ---------------------------------------------------------------------------------------------------- */
 
-static err_t read_file(const char *path, struct buf *out, char *report, size_t size)
+static err_t read_secret(const char *path, struct buf *out, char *report, size_t size)
 {
-    struct arena arena = {0};
-    const struct bytes content = whole_file_read(&arena, path, KEY_FILE_BYTES_MAX);
+    struct arena scratch = {0};
+    const struct bytes secret = whole_file_read(&scratch, path, KEY_FILE_BYTES_MAX);
 
-    if (content.len == 0) {
-        snprintf(report, size, "%s: %s", path,
-                 content.data == NULL && errno != EFBIG ? strerror(errno) : "the file contains no key");
+    if (secret.len == 0) {
+        snprintf(report, size, "%s: %s", path, secret.data == NULL ? strerror(errno) : "the file contains no key");
     } else {
-        buf_append_bytes(out, content);
-        OPENSSL_cleanse((void *)(uintptr_t)content.data, content.len);
+        buf_append_bytes(out, secret);
+        OPENSSL_cleanse((void *)(uintptr_t)secret.data, secret.len);
     }
-    arena_deinit(&arena);
-    return content.len == 0 ? ERR_CONFIG : OK;
-}
-
-/* Rejects a key that has a passphrase, because the server cannot prompt for it. */
-static int no_phrase(char *buf, int size, int writing, void *ctx)
-{
-    (void)buf, (void)size, (void)writing, (void)ctx;
-    return -1;
+    arena_deinit(&scratch);
+    return secret.len == 0 ? ERR_CONFIG : OK;
 }
 
 static EVP_PKEY *parse_public(struct bytes pem)
@@ -91,7 +85,7 @@ static EVP_PKEY *parse_public(struct bytes pem)
     if (key != NULL)
         return key;
     bio = BIO_new_mem_buf(pem.data, (int)pem.len);
-    certificate = bio == NULL ? NULL : PEM_read_bio_X509(bio, NULL, no_phrase, NULL);
+    certificate = bio == NULL ? NULL : PEM_read_bio_X509(bio, NULL, trust_no_passphrase, NULL);
     if (certificate != NULL)
         key = X509_get_pubkey(certificate);
     X509_free(certificate);
@@ -102,7 +96,7 @@ static EVP_PKEY *parse_public(struct bytes pem)
 static EVP_PKEY *parse_private(struct bytes pem)
 {
     BIO *bio = BIO_new_mem_buf(pem.data, (int)pem.len);
-    EVP_PKEY *key = bio == NULL ? NULL : PEM_read_bio_PrivateKey(bio, NULL, no_phrase, NULL);
+    EVP_PKEY *key = bio == NULL ? NULL : PEM_read_bio_PrivateKey(bio, NULL, trust_no_passphrase, NULL);
 
     BIO_free(bio);
     return key;
@@ -123,23 +117,26 @@ static bool fits(const EVP_PKEY *key, const struct method *m)
 static err_t read_key(const char *path, const struct method *m, EVP_PKEY *(*parse)(struct bytes pem), char *report,
                       size_t size, EVP_PKEY **out)
 {
-    struct buf pem = {0};
-    err_t err;
+    struct pem_file file;
+    const char *why;
+    char *pem = NULL;
+    long len;
 
     if (path[0] == '\0')
         return OK;
-    err = read_file(path, &pem, report, size);
-    if (err == OK) {
-        *out = parse(buf_bytes(&pem));
-        ERR_clear_error();
-        if (*out == NULL || !fits(*out, m)) {
-            snprintf(report, size, "%s: the file contains no key for %s", path, m->name);
-            err = ERR_CONFIG;
-        }
-        OPENSSL_cleanse(pem.data, pem.len);
+    why = pem_file_read(path, &file);
+    if (why != NULL) {
+        snprintf(report, size, "%s: %s", path, why);
+        return ERR_CONFIG;
     }
-    buf_deinit(&pem);
-    return err;
+    len = BIO_get_mem_data(file.blocks, &pem);
+    *out = len > 0 ? parse(bytes_of(pem, (size_t)len)) : NULL;
+    BIO_free(file.blocks);
+    ERR_clear_error();
+    if (*out != NULL && fits(*out, m))
+        return OK;
+    snprintf(report, size, "%s: the file contains no key for %s", path, m->name);
+    return ERR_CONFIG;
 }
 
 static err_t read_keys(struct jwt_key *k, const struct jwt_key_options *o, char *report, size_t size)
@@ -153,7 +150,7 @@ static err_t read_keys(struct jwt_key *k, const struct jwt_key_options *o, char 
         return ERR_CONFIG;
     }
     if (hmac)
-        return read_file(o->private_file, &k->secret, report, size);
+        return read_secret(o->private_file, &k->secret, report, size);
     err = read_key(o->private_file, k->method, parse_private, report, size, &k->private_key);
     if (err == OK)
         err = read_key(o->public_file, k->method, parse_public, report, size, &k->public_key);

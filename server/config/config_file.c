@@ -9,12 +9,12 @@
 
 #include <ctype.h>
 #include <errno.h>
-#include <fcntl.h>
 #include <stdlib.h>
-#include <unistd.h>
 #include <yaml.h>
 
+#include "base/encoding/yaml_bounds.h"
 #include "base/mem.h"
+#include "base/os/whole_file.h"
 #include "base/out_of_memory.h"
 
 /* a configuration is a page; whatever is bigger is a mistake */
@@ -449,9 +449,12 @@ static bool refuse_text(struct config *c, const yaml_parser_t *p, struct bytes t
 bool config_file_parse(struct config *c, struct bytes text, struct config_exit *exit)
 {
     struct file f = {.config = c, .exit = exit};
+    const char *const excess = yaml_bounds_exceeded(text);
     yaml_parser_t parser;
     bool ok;
 
+    if (excess != NULL)
+        return config_refuse(c, exit, "%s %s; check that this is the right file", c->config_file, excess);
     if (!yaml_parser_initialize(&parser))
         out_of_memory();
     yaml_parser_set_input_string(&parser, text.data, text.len);
@@ -468,25 +471,16 @@ bool config_file_parse(struct config *c, struct bytes text, struct config_exit *
 
 bool config_file_read(struct config *c, const char *path, struct config_exit *exit)
 {
-    struct buf text = {0};
-    ssize_t n;
+    struct arena scratch = {0};
+    const struct bytes text = whole_file_read(&scratch, path, FILE_BYTES_MAX);
     bool ok;
-    int fd = open(path, O_RDONLY | O_CLOEXEC);
 
-    if (fd < 0)
-        return config_refuse(c, exit, "open %s: %s", path, strerror(errno));
-    do {
-        n = read(fd, buf_reserve(&text, 65536), 65536);
-        if (n > 0)
-            buf_advance(&text, (size_t)n);
-    } while (n > 0 && text.len <= FILE_BYTES_MAX);
-    if (n < 0)
-        ok = config_refuse(c, exit, "read %s: %s", path, strerror(errno));
-    else if (text.len > FILE_BYTES_MAX)
+    if (text.data != NULL)
+        ok = config_file_parse(c, text, exit);
+    else if (errno == EFBIG)
         ok = config_refuse(c, exit, "%s is larger than %d bytes", path, FILE_BYTES_MAX);
     else
-        ok = config_file_parse(c, buf_bytes(&text), exit);
-    close(fd);
-    buf_deinit(&text);
+        ok = config_refuse(c, exit, "%s %s: %s", errno == EISDIR ? "read" : "open", path, strerror(errno));
+    arena_deinit(&scratch);
     return ok;
 }

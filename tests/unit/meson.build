@@ -43,6 +43,7 @@ unit_tests = [
     ['server/managed/keeper_test.c', [member_dep, managed_dep]],
     ['cmd/orlop/gateway/selector_test.c', [gateway_dep]],
     ['admin/managed/shared_state_test.c', [managed_dep]],
+    ['admin/managed/state_lines_test.c', [managed_dep]],
     ['admin/managed/variables_test.c', [managed_dep]],
     ['server/backup/space_test.c', [backup_dep]],
     ['admin/recovery/ranking_test.c', [recovery_dep]],

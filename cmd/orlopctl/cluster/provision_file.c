@@ -8,7 +8,7 @@
 #include "cmd/orlopctl/cluster/settings.h"
 #include "cmd/orlopctl/output.h"
 
-#define OWN    "provision/"
+#define OWN    SHARED_PROVISION
 #define FORMAT "1"
 
 enum { CLOCK_SKEW_S = 3600, SERVERS_MAX = 7 };

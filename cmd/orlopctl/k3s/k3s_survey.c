@@ -6,6 +6,7 @@
 #include <sys/stat.h>
 #include <yaml.h>
 
+#include "base/encoding/yaml_bounds.h"
 #include "base/os/host_address.h"
 #include "base/os/whole_file.h"
 #include "cmd/orlopctl/host/unit_file.h"
@@ -192,7 +193,7 @@ static void apply_variables(struct survey *s)
 
 static void take_yaml(struct survey *s, const char *path)
 {
-    const char *text = read_text(s, path);
+    const char *text = read_text(s, path), *excess = yaml_bounds_exceeded(bytes_str(text));
     const int order = strcmp(path, local_path(s->c, K3S_DROP_IN));
     const enum source source = strcmp(path, local_path(s->c, K3S_COMMON_FILE)) == 0 ? FROM_COMMON_FILE
                                : order > 0                                          ? ABOVE_DROP_IN
@@ -203,6 +204,10 @@ static void take_yaml(struct survey *s, const char *path)
 
     if (order == 0 && !s->reads_drop_in)
         return;
+    if (excess != NULL) {
+        refuse(s, ctl_text(s->c, "%s %s", path, excess));
+        return;
+    }
     yaml_parser_initialize(&parser);
     yaml_parser_set_input_string(&parser, (const unsigned char *)text, strlen(text));
     if (yaml_parser_load(&parser, &document) == 1) {

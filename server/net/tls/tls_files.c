@@ -5,7 +5,7 @@
 
 #include "base/crc32c.h"
 #include "base/mem.h"
-#include "base/os/unreadable.h"
+#include "base/tls/pem_file.h"
 #include "base/tls/tls_shown.h"
 #include "base/tls/trust.h"
 #include "server/net/tls/tls_ciphers.h"
@@ -101,28 +101,31 @@ static bool add_further_crls(BIO *file, X509_CRL *all)
 static err_t load_crl(const struct tls_options *o, char *report, size_t size, X509_CRL **out)
 {
     const char *why;
-    BIO *file;
+    struct pem_file file;
     X509_CRL *crl;
 
     *out = NULL;
     if (o->crl_file == NULL || o->crl_file[0] == '\0')
         return OK;
-    why = unreadable_why(o->crl_file);
+    why = pem_file_read(o->crl_file, &file);
     if (why != NULL) {
         snprintf(report, size, "tls: cannot open CRL %s: %s", o->crl_file, why);
         return ERR_CONFIG;
     }
-    file = BIO_new_file(o->crl_file, "r");
-    if (file == NULL)
-        return tls_complain(report, size, "cannot open CRL", o->crl_file);
-    crl = PEM_read_bio_X509_CRL(file, NULL, trust_no_passphrase, NULL);
+    if (file.flaw[0] != '\0') {
+        snprintf(report, size, "tls: cannot load CRL %s: %s", o->crl_file, file.flaw);
+        BIO_free(file.blocks);
+        return ERR_CONFIG;
+    }
+    BIO_set_flags(file.blocks, BIO_FLAGS_NONCLEAR_RST); /* BIO_reset() then rewinds it */
+    crl = PEM_read_bio_X509_CRL(file.blocks, NULL, trust_no_passphrase, NULL);
     if (crl == NULL) {
-        crl = BIO_reset(file) == 0 ? d2i_X509_CRL_bio(file, NULL) : NULL;
-    } else if (!add_further_crls(file, crl)) {
+        crl = BIO_reset(file.blocks) == 1 ? d2i_X509_CRL_bio(file.blocks, NULL) : NULL;
+    } else if (!add_further_crls(file.blocks, crl)) {
         X509_CRL_free(crl);
         crl = NULL;
     }
-    BIO_free(file);
+    BIO_free(file.blocks);
     if (crl == NULL)
         return tls_complain(report, size, "cannot load CRL", o->crl_file);
     ERR_clear_error(); /* of the form it did not have */

@@ -26,7 +26,7 @@ def set_token(host, text):
 def rotate(host):
     rekey(host, TOKEN, ROTATED)
     host.write(f"{K3S}/token", ROTATED)
-    expect_equal(set_token(host, f" {ROTATED}\r\n").stderr, "", "the errors for the right token")
+    expect_equal(set_token(host, f" {ROTATED}\r\n  \n").stderr, "", "the errors for the right token")
     until(lambda: host.k3s_token() == ROTATED, "the new token")
 
 

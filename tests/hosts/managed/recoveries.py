@@ -43,6 +43,8 @@ def a_recovery_file_is_read_as_people_copy_it():
     text = recovery_file(a).read_text()
     for content, refusal in ((f"root@orlop-cluster ~# cat\n{text}Connection closed.\n".replace("\n", "\r\n").encode(), ""),
                              (text.encode("utf-16"), ""), (text.encode("utf-16-be"), ""), (text.encode("utf-8-sig"), ""),
+                             (text.replace("\n", " ").encode(), ""), (text.replace("\n", "").encode(), ""),
+                             (text.replace(" ", "\u00a0").encode(), ""), (re.sub("(.{72})", "\\1\n", text).encode(), ""),
                              (2 * text.encode(), "several files"), (re.sub("\nid .*", "", text).encode(), "incomplete")):
         copy.write_bytes(content)
         done = a.attempt("init", f"--recover={copy}", "--dry-run")

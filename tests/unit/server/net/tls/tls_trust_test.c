@@ -104,6 +104,66 @@ Test(tls_trust, a_ca_file_without_certificates_is_an_error_that_names_it)
     remove_files();
 }
 
+/* The number of CAs in a file that has `form`, where %s is the base64 of `inner`, and then `last`. */
+static int count_of_bundle(const char *last, const char *inner, const char *form, char report[512])
+{
+    const char *body = strchr(inner, '\n') + 1, *mark = strstr(form, "%s");
+    struct buf text = {0};
+    X509_STORE *store;
+    STACK_OF(X509) * all;
+    int count;
+
+    buf_printf(&text, "%.*s%.*s%s%s%c", (int)(mark - form), form, (int)(strstr(body, "\n-----END") - body), body,
+               mark + 2, last, 0);
+    replace(ca_file, (const char *)text.data);
+    buf_deinit(&text);
+    cr_assert_eq(trust_open(ca_file, report, 512, &store), OK, "%s", report);
+    all = X509_STORE_get1_all_certs(store);
+    count = sk_X509_num(all);
+    sk_X509_pop_free(all, X509_free);
+    X509_STORE_free(store);
+    return count;
+}
+
+#define BEGIN "-----BEGIN CERTIFICATE-----"
+#define END   "-----END CERTIFICATE-----"
+
+Test(tls_trust, no_ca_of_a_bundle_is_dropped_in_silence)
+{
+    static const struct {
+        const char *form;
+        int count;
+        const char *warning;
+    } rows[] = {
+        {BEGIN "\n%s\n\n" END "\n", 2, ""},
+        {BEGIN "\r\n\r\n%s\r\n" END "\r\n", 2, ""},
+        {"text\n\xef\xbb\xbf" BEGIN "\n%s\n" END "\n", 2, ""},
+        {"  " BEGIN " %s " END, 2, ""},
+        {"# " BEGIN "\n%s\n" END "\n", 1, ""},
+        {"ca: " BEGIN "\n%s\n" END "\n", 1, "line 1 has other text"},
+        {"\n" BEGIN "\n%s\n", 1, "line 2 has no matching END"},
+        {BEGIN "\n*%s\n" END "\n", 1, "block 1 is corrupt"},
+        {BEGIN "\n" END "\n%s\n", 1, "block 1 is corrupt"},
+    };
+    char report[512], *ca, *other;
+    X509_STORE *store;
+
+    make_files();
+    ca = content(ca_file);
+    other = content(cert_file);
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        const bool warns = *rows[i].warning != '\0';
+
+        cr_expect_eq(count_of_bundle(ca, other, rows[i].form, report), rows[i].count, "row %zu", i);
+        cr_expect(warns ? strstr(report, rows[i].warning) != NULL : *report == '\0', "row %zu: %s", i, report);
+        if (warns)
+            cr_expect_eq(trust_open_whole(ca_file, report, sizeof report, &store), ERR_CONFIG, "row %zu", i);
+    }
+    free(ca);
+    free(other);
+    remove_files();
+}
+
 static int trusted_by_dial(bool skip_verify)
 {
     struct tls_options o = {.cert_file = cert_file, .key_file = key_file, .skip_verify = skip_verify};
