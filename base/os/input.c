@@ -36,8 +36,7 @@ static bool make_room(struct input *in, size_t bytes_max)
 /* Returns as read() does. */
 static ssize_t read_more(struct input *in, size_t bytes_max)
 {
-    const ssize_t got =
-        make_room(in, bytes_max) ? TEMP_FAILURE_RETRY(read(in->fd, in->data + in->len, READ_BYTES)) : -1;
+    const ssize_t got = make_room(in, bytes_max) ? read(in->fd, in->data + in->len, READ_BYTES) : -1;
 
     if (got > 0)
         in->len += (size_t)got;

@@ -1,8 +1,8 @@
 /* input -- reads a descriptor up to a limit, whole or line by line.
  *
  * Input from outside may be endless, so each read names its limit, and the reader never holds more than one read beyond
- * it. A failure is never taken for the end. errno then says why: EFBIG is the limit, and ENOMEM a lack of memory below
- * it. A zeroed struct reads standard input. */
+ * it. A failure is never taken for the end. errno then says why: EFBIG is the limit, ENOMEM a lack of memory below it,
+ * and EINTR a signal that the program catches. A zeroed struct reads standard input. */
 #ifndef ORLOP_BASE_OS_INPUT_H
 #define ORLOP_BASE_OS_INPUT_H
 

@@ -4,6 +4,7 @@
 #include <unistd.h>
 
 #include "admin/managed/orloputl.h"
+#include "base/encoding/printable.h"
 #include "base/version.h"
 #include "cmd/orloputl/utl.h"
 #include "server/builder/stored_member.h"
@@ -489,7 +490,7 @@ static int end(const struct utl *u, err_t err)
         line_refuse(&u->line, u->task.report);
         return EXIT_BAD_ARGUMENTS;
     }
-    fprintf(stderr, "Error: %s\n", u->task.report[0] != '\0' ? u->task.report : err_text(err));
+    printable_fprintf(stderr, "Error: %s\n", u->task.report[0] != '\0' ? u->task.report : err_text(err));
     return u->serves_program && u->failure != ORLOPUTL_OK ? (int)u->failure : ORLOPUTL_FAILED;
 }
 

@@ -4,6 +4,7 @@
 
 #include "admin/kept/kept.h"
 #include "base/cli/table.h"
+#include "base/encoding/printable.h"
 #include "base/moment.h"
 #include "base/os/clock.h"
 #include "cmd/orlopctl/recover/recover.h"
@@ -153,19 +154,23 @@ static void print_steps(struct ctl *c, const struct survey *s)
     if (r->member != NULL)
         printf("Quorum is lost: %zu of %zu voters %s data.\n", r->running_voters, r->voters,
                r->running_voters == 1 ? "runs with its" : "run with their");
-    printf("The newest data is %s %s. The plan:\n",
-           r->best->kind == RECOVERY_MEMBER || r->verdict == RANKING_REBUILD ? "on" : "in", plan_name(c, r->best));
+    printable_fprintf(stdout, "The newest data is %s %s. The plan:\n",
+                      r->best->kind == RECOVERY_MEMBER || r->verdict == RANKING_REBUILD ? "on" : "in",
+                      plan_name(c, r->best));
     if (r->verdict == RANKING_ORDER && r->best != r->member)
-        printf("  %d. %s takes the writes that it lacks from the backup, up to revision %" PRId64 ".\n", step++, name,
-               plan_revision(r->best));
+        printable_fprintf(stdout,
+                          "  %d. %s takes the writes that it lacks from the backup, up to revision %" PRId64 ".\n",
+                          step++, name, plan_revision(r->best));
     if (r->verdict == RANKING_REBUILD)
-        printf("  %d. %s is rebuilt from its intact files and its backup. The old files are kept.\n", step++, name);
+        printable_fprintf(stdout, "  %d. %s is rebuilt from its intact files and its backup. The old files are kept.\n",
+                          step++, name);
     if (r->verdict == RANKING_FOUND)
-        printf(
+        printable_fprintf(
+            stdout,
             "  %d. %s stops orlop and k3s, keeps any data of its own aside, and starts a new cluster of one from it.\n",
             step++, name);
     else if (s->peer_count > 1)
-        printf("  %d. %s removes all other members, and becomes a cluster of one.\n", step++, name);
+        printable_fprintf(stdout, "  %d. %s removes all other members, and becomes a cluster of one.\n", step++, name);
     printf(
         "  %d. Its revision grows by at least 1,000,000,000 and its history is compacted, so that watchers resync.\n",
         step);
@@ -186,7 +191,7 @@ static void print_warnings(const struct survey *s)
     const struct recovery_source *own = survey_find(s, RECOVERY_OWN_FILES);
 
     if (r->member != NULL && r->member->report.witness_problem != NULL)
-        printf(RECOVER_WITNESS_UNREAD, r->member->report.witness_problem);
+        printable_fprintf(stdout, RECOVER_WITNESS_UNREAD, r->member->report.witness_problem);
     if (r->member == NULL && *s->host->shared.witness != '\0' && s->peer_count > 1)
         printf(RECOVER_WITNESS_UNREAD, "only an intact member that runs reads it");
     if (p != NULL && p->warnings != NULL && *p->warnings != '\0')
@@ -217,8 +222,8 @@ static void print_other_sources(struct ctl *c, const struct survey *s)
 
     kept_find_of_member(kept, s->host->data_dir, "", clock_unix_ms());
     for (size_t i = 0; i < kept->count; i++)
-        printf("Not compared: %s, which was moved aside earlier. It counts only if you name it.\n",
-               kept->items[i].path);
+        printable_fprintf(stdout, "Not compared: %s, which was moved aside earlier. It counts only if you name it.\n",
+                          kept->items[i].path);
     if (c->line.arg_count == 0 &&
         (loss_has(s->ranking.loss, LOSS_UNREACHABLE) || loss_has(s->ranking.loss, LOSS_NO_DATA)))
         puts("To compare the disk of a lost server too, mount it, and run `orlopctl recover DIR`, with its " STATE_DIR
@@ -238,9 +243,11 @@ void plan_print(struct ctl *c, const struct survey *s)
     else if (down != NULL)
         puts("If the disk of a lost member is readable, `orloputl recover DATA-DIR` shows whether it has more.");
     if (down != NULL)
-        printf("Unreachable: %s. If you can start a quorum again, do that instead: it loses nothing. Members that\n"
-               "still run behind a network fault would go on as a second cluster.\n",
-               down);
+        printable_fprintf(
+            stdout,
+            "Unreachable: %s. If you can start a quorum again, do that instead: it loses nothing. Members that\n"
+            "still run behind a network fault would go on as a second cluster.\n",
+            down);
 }
 
 void plan_print_next_steps(const struct survey *s, bool is_managed)

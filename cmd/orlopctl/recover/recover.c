@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <unistd.h>
 
+#include "base/encoding/printable.h"
 #include "base/encoding/text.h"
 #include "cmd/orlopctl/cluster/init_recover.h"
 #include "cmd/orlopctl/host/local_activity.h"
@@ -169,8 +170,8 @@ static void carry_out(struct ctl *c, const struct survey *s)
         rebuild_own_member(c, s);
     } else {
         init_found_successor(c, stored_chosen_point(c, s));
-        printf("\nRecovered: %s is a cluster of one, with the data of %s.\n", s->host->name,
-               s->ranking.best->kind == RECOVERY_BACKUP ? "the backup" : s->ranking.best->name);
+        printable_fprintf(stdout, "\nRecovered: %s is a cluster of one, with the data of %s.\n", s->host->name,
+                          s->ranking.best->kind == RECOVERY_BACKUP ? "the backup" : s->ranking.best->name);
     }
 }
 

@@ -1,6 +1,8 @@
-"""--expose-metrics and --data-dir."""
+"""--expose-metrics, --data-dir, and unusual text in --root and the environment."""
 import json
+import os
 import re
+from pathlib import Path
 
 from k3s_files import member_settings
 from testlib import ORLOPCTL, attempt, b64, expect, expect_equal, folder, spawn, test, wait_backed_up
@@ -94,3 +96,19 @@ def a_wrong_data_directory_changes_nothing():
                              ("/ssd", "other files"), ("/usb", "another store"), ("/var/lib/rancher/k3s/orlop", "uninstaller")):
         host.refuses(named, "init", f"--data-dir={directory}", *host.identity())
     expect_equal(sorted(path.name for path in host.root.iterdir()), ["ssd", "usb"], "the files")
+
+
+@test
+def a_root_of_any_bytes_is_set_up() -> None:
+    root = Path(folder(), os.fsdecode(b"ger\xe4t's \x1b $x"))
+    root.mkdir()
+    host = Host("a", root=root).set_up("init")
+    expect((host.files / "member.env").exists(), "member.env was not committed")
+    expect_equal(os.listdir(root.parent), [root.name], "the directories")
+
+
+@test
+def a_variable_with_a_line_break_is_refused_by_name() -> None:
+    host = Host("a")
+    host.refuses("NO_PROXY has a line break", "init", *host.identity(), env={"NO_PROXY": "a.example,\nETCD_NAME=b"})
+    expect(not (host.files / "member.env").exists(), "member.env was written")
