@@ -209,8 +209,9 @@ static err_t run_loop(struct waiter *w)
     w->link.answered = NULL;
     runtime_timer_free(w->timer);
     peers_close(w->link.peers);
-    runtime_free(w->link.runtime);
+    runtime_drain(w->link.runtime);
     server_managed_free(w->managed);
+    runtime_free(w->link.runtime);
     endpoints_free(w->endpoints);
     metrics_free(w->metrics);
     return err;
