@@ -19,6 +19,7 @@ def certificates_renew_while_running_and_after_years_switched_off():
     a, clock = Host("a"), Clock(-1.5 * YEAR)
     a.env = clock.env
     a.set_up("init", "--k3s", "--certificate-lifetime=2000h").start()
+    a.ctl("cert", "issue", "app", f"--dir={folder()}")  # so the renewed certificates must name their users
     keys, first = read(a, ".key"), read(a, ".crt")
     clock.set_offset(-1.5 * YEAR + 1500 * 3600)
     until(lambda: not read(a, ".crt").items() & first.items(), "new certificates")
