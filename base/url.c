@@ -6,6 +6,7 @@
 #include <strings.h>
 
 #include "base/err.h"
+#include "base/mem.h"
 
 static const struct {
     const char *name;
@@ -150,4 +151,13 @@ bool url_is_well_formed(const struct url *const url)
         if ((uint8_t)*p < 0x20 || *p == 0x7f || (*p == '%' && !is_escape(p)))
             return false;
     return is_authority(url->rest, strcspn(url->rest, "/?#"));
+}
+
+bool url_socket_path(const struct url *url, char *out, size_t out_size)
+{
+    uint8_t *path = mem_alloc(strlen(url->rest));
+    const bool fits = bytes_to_str(bytes_of(path, url_unescape(bytes_str(url->rest), path)), out, out_size);
+
+    mem_free(path);
+    return fits;
 }

@@ -32,5 +32,7 @@ bool url_is_well_formed(const struct url *url);
 size_t url_unescape(struct bytes text, uint8_t *out);
 size_t url_unescape_query(struct bytes text, uint8_t *out); /* a plus sign is a space */
 bool url_has_broken_escape(struct bytes text);
+/* The path of a Unix socket's URL, with %XX decoded as etcd's client does. False: it does not fit. */
+bool url_socket_path(const struct url *url, char *out, size_t out_size);
 
 #endif

@@ -92,7 +92,6 @@ struct orlop_client *orlop_connect(const struct orlop_options *options)
     c = handle_new(&o);
     MEMORY_OF(c);
     options_refuse(c, &wrong);
-    options_warn_of_plaintext(c, &o);
     c->transport = remote_new(c, &o, NULL);
     return c;
 }

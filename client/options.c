@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "base/url.h"
 #include "base/version.h"
 #include "client/orlop_private.h"
 
@@ -100,6 +101,30 @@ bool options_fit_header(const char *text)
     return true;
 }
 
+static bool is_set(const char *text)
+{
+    return text != NULL && *text != 0;
+}
+
+/* A program that sets a TLS option relies on TLS, and would send its password and its data without it. */
+static void check_tls(const struct orlop_options *o, struct buf *wrong)
+{
+    char **urls;
+
+    if (!is_set(o->ca_file) && !is_set(o->cert_file) && !is_set(o->key_file) && !is_set(o->server_name) &&
+        !o->insecure_skip_verify)
+        return;
+    urls = options_urls(o);
+    for (size_t i = 0; urls[i] != NULL && wrong->len == 0; i++) {
+        struct url url;
+
+        if (url_parse(urls[i], &url) && !url.secure)
+            buf_printf(wrong, "TLS options are set, but %s would not use TLS: begin it with %s, or remove the options",
+                       urls[i], url.is_unix ? "unixs://" : "https://");
+    }
+    options_free_urls(urls);
+}
+
 /* What is impossible. Files are looked at when they are needed. */
 void options_check(const struct orlop_options *o, struct buf *wrong)
 {
@@ -107,22 +132,8 @@ void options_check(const struct orlop_options *o, struct buf *wrong)
         buf_append_str(wrong, OPTIONS_NO_TOKEN);
     else
         check_endpoints(o, wrong);
-}
-
-/* Programs rely on the scheme deciding, as in etcdctl, so this is not an error. */
-void options_warn_of_plaintext(struct orlop_client *c, const struct orlop_options *o)
-{
-    char **urls;
-
-    if (o->ca_file == NULL && o->cert_file == NULL && o->key_file == NULL && !o->insecure_skip_verify &&
-        (o->server_name == NULL || *o->server_name == 0))
-        return;
-    urls = options_urls(o);
-    for (size_t i = 0; urls[i] != NULL; i++) {
-        if (strncmp(urls[i], "http://", 7) == 0 || strncmp(urls[i], "unix://", 7) == 0)
-            handle_log(c, ORLOP_WARN, "TLS options are set, but this endpoint does not use TLS", "endpoint", urls[i]);
-    }
-    options_free_urls(urls);
+    if (wrong->len == 0)
+        check_tls(o, wrong);
 }
 
 void options_refuse(struct orlop_client *c, struct buf *wrong)

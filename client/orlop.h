@@ -25,8 +25,8 @@
  * Name resolution uses the system's timeout, up to 30 seconds. The library buffers only a few MiB
  * per stream, and opens another connection when a server's stream limit is reached.
  *
- * TLS. The endpoint's scheme decides: http:// and unix:// are plaintext even with TLS options, which
- * then cause a warning to the `log` callback. Changed certificate and CA files are loaded at the
+ * TLS. With any TLS option, every endpoint must use TLS: if one has http:// or unix://, every
+ * request fails with ORLOP_INVALID_ARGUMENT. Changed certificate and CA files are loaded at the
  * next connection. While they cannot be loaded, the client keeps using the previous ones.
  *
  * Ownership. A request copies its arguments. orlop_call(), orlop_open() and the orlop_txn_*()
@@ -165,7 +165,8 @@ struct orlop_client;
  * invalid options, every request fails with ORLOP_INVALID_ARGUMENT. */
 struct orlop_options {
     size_t struct_size;
-    /* Comma-separated: http://host:port, https://, unix://path, unixs://. Without a scheme: https
+    /* Comma-separated: http://host:port, https://, unix://path (%XX is decoded), unixs://.
+     * Without a scheme: https
      * if a client certificate or a CA is set, otherwise http. NULL: http://127.0.0.1:2379 */
     const char *endpoints;
     const char *ca_file; /* NULL: the system's CAs */
@@ -257,7 +258,7 @@ enum orlop_option {
     ORLOP_LIMIT,        /* get: maximum number of pairs */
     ORLOP_SORT,         /* get: enum orlop_sort */
     ORLOP_DESCENDING,   /* get */
-    ORLOP_SERIALIZABLE, /* get: read the member's local data, which may be stale */
+    ORLOP_SERIALIZABLE, /* get, snapshot: read the member's local data, which may be stale */
     ORLOP_KEYS_ONLY,    /* get */
     ORLOP_COUNT_ONLY,   /* get */
     ORLOP_MIN_MOD_REVISION,
@@ -436,8 +437,9 @@ ORLOP_API struct orlop_request *orlop_role_grant(struct orlop_client *c, const c
 ORLOP_API struct orlop_request *orlop_role_revoke(struct orlop_client *c, const char *role, struct orlop_bytes key);
 
 /* These go to the member that the client is connected to. A snapshot is a stream of the chunks of
- * an etcd snapshot file; see orlop_chunk(). It has that member's data, which is stale if the member
- * is cut off from the others. */
+ * an etcd snapshot file; see orlop_chunk(). It has every write that was acknowledged before it
+ * began, and so fails on a member without a quorum, on a learner, and during a CORRUPT alarm.
+ * ORLOP_SERIALIZABLE takes that member's data as it is. */
 ORLOP_API struct orlop_request *orlop_status(struct orlop_client *c);
 ORLOP_API struct orlop_request *orlop_snapshot(struct orlop_client *c);
 
@@ -609,7 +611,8 @@ struct orlop_server_options {
     /* The data directory, created if missing; overrides --data-dir. A stopped etcd's data in it is
      * imported, and etcd's files are kept there as `member.etcd`. NULL: the data-dir of a
      * --config-file, or else --data-dir, or else a temporary directory that is removed when the
-     * server stops. An empty string is an error, unless one of those two names the directory. */
+     * server stops. A store with `peers` or `shared` is never temporary. An empty string is an error,
+     * unless one of those two flags names the directory. */
     const char *data_dir;
     /* etcd's flags, such as "--name=a", in a NULL-terminated array. Without --listen-client-urls,
      * the store opens no port. Processes of the same user, such as orlopctl, then reach it on the
@@ -762,6 +765,11 @@ ORLOP_API const char *orlop_server_listen_url(struct orlop_server *s);
 /* Shuts the server's clients down, transfers leadership, syncs and closes the data directory.
  * Acknowledged writes are durable whether or not this is called. */
 ORLOP_API void orlop_server_shutdown(struct orlop_server *s);
+/* Like orlop_server_shutdown(), and reports on the backup. ORLOP_DATA_LOSS: it may lack the last
+ * writes, and `why` (if not NULL) has the reason. The store is closed all the same, and its data
+ * directory has those writes. Only the sole voter of a cluster reports that, and of a `shared` store
+ * only the last process. A repeated call has the same result. It does not free the server. */
+ORLOP_API enum orlop_code orlop_server_close(struct orlop_server *s, char *why, size_t why_size);
 /* Shuts the server down and frees it. Its clients must still be freed. */
 ORLOP_API void orlop_server_stop(struct orlop_server *s);
 

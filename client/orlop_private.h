@@ -47,7 +47,6 @@ bool options_fit_header(const char *text);
 void options_refuse(struct orlop_client *c, struct buf *wrong);
 char **options_urls(const struct orlop_options *o); /* ends with NULL */
 void options_free_urls(char **urls);
-void options_warn_of_plaintext(struct orlop_client *c, const struct orlop_options *o);
 /* server_flags.c: the named options as flags, followed by o->flags. Ends with NULL. */
 const char *const *server_flags(const struct orlop_server_options *o, struct arena *arena, struct buf *wrong);
 
@@ -110,6 +109,7 @@ struct orlop_request {
     uint64_t progress_ms;  /* watch: how often the server is asked how far it is; 0: seldom */
     bool no_resume;        /* watch: ends with ORLOP_OUT_OF_RANGE when it has reconnected */
     bool no_wait, unary;   /* ORLOP_NO_WAIT, ORLOP_UNARY */
+    bool accepts_stale;    /* snapshot: ORLOP_SERIALIZABLE */
     bool is_release;       /* txn: it runs as run_release */
     bool private_lease;    /* lock: no other request uses its lease, which is revoked afterwards */
     const char *not_found; /* txn: a false comparison is ORLOP_NOT_FOUND with this text; NULL: no error */
@@ -233,7 +233,7 @@ struct one_answer {            /* the state of run_call */
     struct orlop_reply *reply; /* until the call has ended well */
 };
 extern const struct runner run_list, run_watch, run_lease_keep, run_session, run_lock, run_leader, run_observe,
-    run_follow, run_puts, run_hold, run_lease_renew, run_release;
+    run_follow, run_puts, run_hold, run_lease_renew, run_release, run_snapshot;
 
 /* Of run_watch. */
 void watch_ask_progress(struct orlop_stream *s);

@@ -67,8 +67,8 @@ KIND(kind_member_promote, "Cluster", "MemberPromote", member_promote_request, me
 KIND(kind_move_leader, "Maintenance", "MoveLeader", move_leader_request, header_only, .repeatable = true);
 KIND(kind_status, "Maintenance", "Status", status_request, status_fields, .repeatable = true);
 KIND(kind_alarm, "Maintenance", "Alarm", alarm_request, alarm_fields, .repeatable = true);
-KIND(kind_snapshot, "Maintenance", "Snapshot", snapshot_request, snapshot_fields, .stream = &run_messages,
-     .call = &run_messages);
+KIND(kind_snapshot, "Maintenance", "Snapshot", snapshot_request, snapshot_fields, .stream = &run_snapshot,
+     .call = &run_snapshot);
 KIND(kind_watch, "Watch", "Watch", watch_create_request, reply_watch, .repeatable = true, .stream = &run_watch,
      .call = &run_watch);
 /* These are made of others: the messages only hold what they are about. */
@@ -573,6 +573,10 @@ struct orlop_request *orlop_with(struct orlop_request *r, enum orlop_option opti
     case ORLOP_UNARY:
         r->unary = value != 0;
         known = r->kind == &kind_get || r->kind == &kind_leader || r->kind == &kind_lease_keep;
+        break;
+    case ORLOP_SERIALIZABLE:
+        r->accepts_stale = value != 0;
+        known = r->kind == &kind_snapshot || set_field(r, option, value);
         break;
     case ORLOP_PROGRESS:
         r->progress_ms = value > 1 ? (uint64_t)value : 0;

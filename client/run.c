@@ -427,12 +427,10 @@ static void every_message(struct orlop_stream *s, struct bytes message)
 static void messages_closed(struct orlop_stream *s, const struct client_status *status)
 {
     struct messages *m = s->state;
-    /* a snapshot; what orlop_raw() does, nobody knows */
-    bool only_reads = s->request->kind->message != NULL;
 
     if (status->code == GRPC_OK)
         run_end(s, NULL);
-    else if (m->began || !run_again(s, status, only_reads))
+    else if (m->began || !run_again(s, status, false)) /* a request of orlop_raw() may write */
         run_end(s, run_failure(status));
 }
 

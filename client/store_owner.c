@@ -6,16 +6,15 @@
 #include <unistd.h>
 
 #include "base/os/shared_socket.h"
+#include "base/url.h"
 
 static bool socket_address(const char *url, struct sockaddr_un *address)
 {
-    const char *name = strrchr(url, '/');
+    struct url parts;
 
-    if (strncmp(url, SHARED_SOCKET_SCHEME, strlen(SHARED_SOCKET_SCHEME)) != 0 ||
-        strcmp(name + 1, SHARED_SOCKET_NAME) != 0 || strlen(url) >= SHARED_SOCKET_URL_BYTES)
-        return false;
-    strcpy(address->sun_path, url + strlen(SHARED_SOCKET_SCHEME));
-    return true;
+    return url_parse(url, &parts) && parts.is_unix && !parts.secure &&
+           strcmp(strrchr(url, '/') + 1, SHARED_SOCKET_NAME) == 0 &&
+           url_socket_path(&parts, address->sun_path, sizeof address->sun_path);
 }
 
 /* A store that is not shared has a socket of the same name. */

@@ -90,6 +90,9 @@ struct server_socket {
 };
 /* Also serves clients on a socket of the host. From any thread, before server_close(), and not again before `done`. */
 void server_adopt_socket(struct server *s, const struct server_socket *socket);
+/* On the loop's thread, between server_start() and server_close(): why the backup may lack acknowledged writes if the run
+ * ends now. NULL: it has them all, there is no backup, or other voters continue it. */
+const char *server_backup_gap(const struct server *s);
 bool server_needs_others(const struct server *s); /* after server_start(): it serves only with other members */
 void server_close(struct server *s);              /* accepts NULL */
 

@@ -18,10 +18,10 @@ static inline void shared_socket_url_by_fd(int dir_fd, char url[SHARED_SOCKET_UR
     snprintf(url, SHARED_SOCKET_URL_BYTES, SHARED_SOCKET_SCHEME "/proc/self/fd/%d/" SHARED_SOCKET_NAME, dir_fd);
 }
 
-/* If the path does not fit a socket address or a list of endpoints, the URL goes through `dir_fd`, which must stay open. */
+/* If the path does not fit a socket address, or a list of endpoints without escapes, the URL goes through `dir_fd`, which must stay open. */
 static inline void shared_socket_url(const char *dir, int dir_fd, char url[SHARED_SOCKET_URL_BYTES])
 {
-    if (strchr(dir, ',') != NULL ||
+    if (strpbrk(dir, ",%") != NULL ||
         snprintf(url, SHARED_SOCKET_URL_BYTES, SHARED_SOCKET_SCHEME "%s/" SHARED_SOCKET_NAME, dir) >=
             SHARED_SOCKET_URL_BYTES)
         shared_socket_url_by_fd(dir_fd, url);

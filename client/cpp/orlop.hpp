@@ -310,7 +310,7 @@ class client
 
 /// The settings of a server. An empty string or 0 leaves an option unset.
 struct server_options {
-    std::string data_dir; ///< Created if it is missing. Without it, the data is deleted when the server stops.
+    std::string data_dir; ///< Created if it is missing. Required, unless `temporary` is set or a flag names the directory.
     std::string name;     ///< The name of this member.
     /// The name and peer URL of every member, including this one. The members form the cluster and rejoin it by themselves
     /// (`--auto-join`). For a host name, the member listens on 0.0.0.0.
@@ -327,6 +327,7 @@ struct server_options {
     /// Called once when the member stops by itself: after a disk error, or its removal from the cluster. The rules of `log` apply,
     /// so close the server on another thread.
     std::function<void(const error &)> failed = nullptr;
+    bool temporary = false; ///< The data is deleted when the server stops, as in a test. It excludes data_dir, peers and shared.
 };
 
 /// Something that needs an operator: see server::problems().
@@ -356,9 +357,11 @@ class server
         orlop_server_options o{};
         std::string peers;
 
+        if (options.temporary && !options.data_dir.empty())
+            throw error(ORLOP_INVALID_ARGUMENT, "temporary and data_dir are both set: remove one");
         for (const auto &[name, url] : options.peers)
             peers.append(peers.empty() ? "" : ",").append(name).append("=").append(url);
-        o.data_dir = text(options.data_dir);
+        o.data_dir = options.temporary ? nullptr : c_string(options.data_dir);
         o.name = text(options.name);
         o.peers = text(peers);
         o.ca_file = text(options.ca_file);
@@ -413,7 +416,14 @@ class server
             throw_error(ORLOP_FAILED_PRECONDITION, why);
         return url;
     }
-    void close() noexcept { orlop_server_shutdown(s_.get()); }
+    /// Stops the server. Returns an error if its backup may lack the last writes: see orlop_server_close().
+    std::optional<error> close() noexcept
+    {
+        char why[2048];
+        const enum orlop_code code = orlop_server_close(s_.get(), why, sizeof why);
+
+        return code == ORLOP_OK ? std::nullopt : std::optional(error(code, why));
+    }
 
   private:
     /// A call of `log` holds a reference, because one that hangs outlives the server.

@@ -66,7 +66,7 @@ struct embedded {
                                   const struct orlop_server_options *o, char *why, size_t why_size);
     /* read, too */
     struct orlop_client *(*client)(struct orlop_server *s, const struct orlop_options *o);
-    void (*shut_down)(struct orlop_server *s);
+    enum orlop_code (*shut_down)(struct orlop_server *s, char *why, size_t why_size);
     void (*unref)(struct orlop_server *s); /* the reference of whoever started it */
     const char *(*endpoint)(struct orlop_server *s, char *why, size_t why_size);
     enum orlop_code (*wait)(struct orlop_server *s, int64_t timeout_ms, char *why, size_t why_size);

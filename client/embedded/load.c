@@ -247,17 +247,21 @@ void orlop_problems_free(struct orlop_problem *problems)
     mem_free(problems);
 }
 
+enum orlop_code orlop_server_close(struct orlop_server *s, char *why, size_t why_size)
+{
+    return s == NULL || is_inherited(s) ? ORLOP_OK : embedded_of(s)->shut_down(s, why, why == NULL ? 0 : why_size);
+}
+
 void orlop_server_shutdown(struct orlop_server *s)
 {
-    if (s != NULL && !is_inherited(s))
-        embedded_of(s)->shut_down(s);
+    orlop_server_close(s, NULL, 0);
 }
 
 void orlop_server_stop(struct orlop_server *s)
 {
     if (s == NULL || is_inherited(s))
         return;
-    embedded_of(s)->shut_down(s);
+    orlop_server_shutdown(s);
     exit_guard_remove((struct embedded_head *)(void *)s);
     embedded_of(s)->unref(s);
 }

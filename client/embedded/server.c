@@ -134,7 +134,11 @@ static bool choose_directory(struct orlop_server *s, const char *data_dir)
         return true;
     }
     if (data_dir != NULL)
-        return refuse(s, "data_dir is empty", "name a directory, or leave it unset for a temporary store");
+        return refuse(s, "data_dir is empty",
+                      "name a directory. For a temporary store, pass NULL in C, or None in Python, "
+                      "or set `Temporary` in Go, or `temporary` in C++");
+    if (s->o.peers != NULL || s->config->auto_join)
+        return refuse(s, "a member with peers needs data_dir", "without it, the data is deleted when the server stops");
     if (*s->config->wal_dir != '\0')
         return refuse(s, "--wal-dir needs data_dir", "without it, the data is deleted when the server stops");
     if (s->o.shared)
@@ -329,6 +333,7 @@ static void ready(void *ctx)
     struct orlop_server *s = ctx;
 
     start_note_ready(s->start);
+    embedded_note_backup_gap(s);
     pthread_mutex_lock(&s->lock);
     s->ready = true;
     pthread_mutex_unlock(&s->lock);
@@ -359,6 +364,8 @@ static void running(void *ctx, struct server *member)
     struct orlop_server *s = ctx;
 
     s->host->engine_started();
+    if (member == NULL && s->ready)
+        embedded_note_backup_gap(s);
     embedded_note_problems(s, (struct bytes){0});
     if (s->sharing != NULL)
         sharing_grant_files(s->sharing, false);
@@ -760,19 +767,21 @@ static bool begin_shutdown(struct orlop_server *s)
     return false;
 }
 
-static void shut_down(struct orlop_server *s)
+static enum orlop_code shut_down(struct orlop_server *s, char *why, size_t why_size)
 {
     MEMORY_OF(s);
 
     if (!begin_shutdown(s))
-        return;
+        return ORLOP_OK; /* the other thread gets the result */
     if (!s->closed) {
         shut_clients_down(s);
         embedded_ask_to_stop(s);
         join_threads(s);
         close_files(s);
+        embedded_settle_backup_gap(s);
     }
     pthread_mutex_unlock(&s->shutdown_lock);
+    return embedded_report_backup_gap(s, why, why_size);
 }
 
 static const char *endpoint(struct orlop_server *s, char *why, size_t why_size)

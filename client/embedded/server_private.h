@@ -57,6 +57,7 @@ struct orlop_server {
     char waits[WHY_BYTES]; /* the reason that --auto-join or discovery gave last; "": none */
     struct list clients;   /* struct attachment, until the client is shut down */
     char why[WHY_BYTES];
+    char backup_gap[WHY_BYTES]; /* backup_gap.c; "": none. The member's thread writes it, and then the shutdown */
     /* The port of orlop_server_endpoint(), or the socket of a shared store. It stays bound while the member restarts. */
     struct {
         enum { PORT_CLOSED, PORT_OPENING, PORT_SERVED, PORT_FAILED } state;
@@ -90,6 +91,11 @@ void shared_run(struct orlop_server *s);
 void shared_note_owner(struct orlop_server *s); /* with the lock held: some process runs the member */
 /* With the lock held. Returns as orlop_server_wait() does, with the bare reason. */
 enum orlop_code shared_state(const struct orlop_server *s, char reason[WHY_BYTES]);
+
+/* backup_gap.c */
+void embedded_note_backup_gap(struct orlop_server *s);   /* when a run begins to serve, and when that run ends */
+void embedded_settle_backup_gap(struct orlop_server *s); /* after sharing_leave() */
+enum orlop_code embedded_report_backup_gap(const struct orlop_server *s, char *why, size_t why_size);
 
 /* logging.c */
 bool embedded_open_log(struct orlop_server *s);                              /* false: see s->why */

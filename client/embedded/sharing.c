@@ -21,6 +21,7 @@
 enum lock { JOINING, OPEN, OWNER, STARTED, SERVING, SPAWNING, REPORTING };
 enum { OPTIONS_BYTES_MAX = 1 << 20, ORPHAN_WAIT_MS = 5000 };
 enum { PROBLEMS_AT = 2 * OPTIONS_BYTES_MAX, TORN_READS_MAX = 100 };
+enum { BACKUP_GAP_AT = PROBLEMS_AT - SHARING_REASON_BYTES };
 
 struct stored_problems {
     uint32_t crc, len;
@@ -29,6 +30,7 @@ struct stored_problems {
 
 struct sharing {
     char path[PATH_MAX], url[SHARED_SOCKET_URL_BYTES], pinned_url[SHARED_SOCKET_URL_BYTES];
+    char endpoint[3 * SHARED_SOCKET_URL_BYTES];
     const char *options;
     int dir;
     /* Two descriptions of the file, because one does not see its own locks. `owner_file` holds those of the owner. */
@@ -112,6 +114,21 @@ static int open_file(const struct sharing *s, int flags)
     return fd;
 }
 
+/* etcd's clients parse an endpoint as a URL, and split a list of them at commas. */
+static void set_endpoint(struct sharing *s)
+{
+    char *out = s->endpoint;
+
+    if (strlen(s->path) + sizeof SHARED_SOCKET_SCHEME "/" SHARED_SOCKET_NAME > SHARED_SOCKET_URL_BYTES) {
+        strcpy(out, s->url);
+        return;
+    }
+    out = stpcpy(out, SHARED_SOCKET_SCHEME);
+    for (const uint8_t *p = (const uint8_t *)s->path; *p != '\0'; p++)
+        out += sprintf(out, *p < ' ' || strchr("%#?,\x7f", *p) != NULL ? "%%%02X" : "%c", *p);
+    strcpy(out, "/" SHARED_SOCKET_NAME);
+}
+
 static bool open_directory(struct sharing *s, const char *data_dir, char *why, size_t why_size)
 {
     if (folders_make(data_dir, 0700) != OK)
@@ -120,6 +137,7 @@ static bool open_directory(struct sharing *s, const char *data_dir, char *why, s
         return fail(why, why_size, "open data directory", data_dir);
     shared_socket_url(s->path, s->dir, s->url);
     shared_socket_url_by_fd(s->dir, s->pinned_url);
+    set_endpoint(s);
     close_on_fork(s->dir);
     return true;
 }
@@ -134,6 +152,18 @@ static bool open_files(struct sharing *s, char *why, size_t why_size)
     if (s->file < 0 || (s->owner_file = open_file(s, 0)) < 0)
         return fail(why, why_size, "open " SHARED_FILE_NAME " in", s->path);
     return true;
+}
+
+static void read_reason(const struct sharing *s, off_t at, char reason[SHARING_REASON_BYTES])
+{
+    const ssize_t len = pread(s->file, reason, SHARING_REASON_BYTES - 1, at);
+
+    reason[len > 0 ? len : 0] = '\0';
+}
+
+static void write_reason(const struct sharing *s, off_t at, const char *reason)
+{
+    (void)!pwrite(s->owner_file, reason, strnlen(reason, SHARING_REASON_BYTES - 1) + 1, at);
 }
 
 /* --- options ---------------------------------------------------------------------------------- */
@@ -277,12 +307,12 @@ const char *sharing_directory(const struct sharing *s)
 
 const char *sharing_url(const struct sharing *s)
 {
-    return s->url;
+    return s->endpoint;
 }
 
 const char *sharing_pinned_url(const struct sharing *s)
 {
-    return access("/proc/self/fd", F_OK) == 0 ? s->pinned_url : s->url;
+    return access("/proc/self/fd", F_OK) == 0 ? s->pinned_url : s->endpoint;
 }
 
 bool sharing_was_first(const struct sharing *s)
@@ -326,15 +356,17 @@ void sharing_end_spawn(struct sharing *s)
 
 enum sharing_phase sharing_phase(const struct sharing *s, char reason[SHARING_REASON_BYTES])
 {
-    ssize_t len;
-
     if (is_held(s->file, SERVING))
         return SHARING_SERVING;
     if (!is_held(s->file, STARTED))
         return is_held(s->file, OWNER) || is_held(s->dir, OWNER) ? SHARING_STARTING : SHARING_VACANT;
-    len = pread(s->file, reason, SHARING_REASON_BYTES - 1, 0);
-    reason[len > 0 ? len : 0] = '\0';
+    read_reason(s, 0, reason);
     return SHARING_WAITING;
+}
+
+void sharing_read_backup_gap(const struct sharing *s, char reason[SHARING_REASON_BYTES])
+{
+    read_reason(s, BACKUP_GAP_AT, reason);
 }
 
 void sharing_read_problems(const struct sharing *s, struct buf *list)
@@ -401,7 +433,7 @@ void sharing_announce(struct sharing *s, const char *reason)
     if (reason == NULL) {
         try_lock(s->owner_file, SERVING);
     } else {
-        (void)!pwrite(s->owner_file, reason, strnlen(reason, SHARING_REASON_BYTES - 1) + 1, 0);
+        write_reason(s, 0, reason);
         unlock(s->owner_file, SERVING);
     }
     try_lock(s->owner_file, STARTED);
@@ -419,6 +451,11 @@ void sharing_write_problems(struct sharing *s, struct bytes list)
         try_lock(s->owner_file, REPORTING);
     else
         unlock(s->owner_file, REPORTING);
+}
+
+void sharing_write_backup_gap(struct sharing *s, const char *reason)
+{
+    write_reason(s, BACKUP_GAP_AT, reason);
 }
 
 bool sharing_lost_files(const struct sharing *s)

@@ -15,6 +15,7 @@
  *
  * The file holds the reason why the owner's member does not serve, in SHARING_REASON_BYTES, and then the options.
  * The member's problems follow after a hole, with a checksum, because readers take no lock.
+ * Just before them is the reason why the backup may lack writes (backup_gap.c), which outlasts its owner.
  *
  * Invariants:
  *   1. All processes that hold OPEN have the options in the file.
@@ -51,6 +52,7 @@ bool sharing_is_in_place(const struct sharing *s, char *why, size_t why_size);
 /* Of the owner, which may be this process. `reason` is set for SHARING_WAITING. */
 enum sharing_phase sharing_phase(const struct sharing *s, char reason[SHARING_REASON_BYTES]);
 void sharing_read_problems(const struct sharing *s, struct buf *list); /* appends those of the owner's member */
+void sharing_read_backup_gap(const struct sharing *s, char reason[SHARING_REASON_BYTES]); /* "": there is none */
 
 bool sharing_begin_spawn(struct sharing *s);
 void sharing_end_spawn(struct sharing *s);
@@ -60,6 +62,7 @@ bool sharing_try_own(struct sharing *s);
 int sharing_listen(struct sharing *s, char *why, size_t why_size);
 void sharing_announce(struct sharing *s, const char *reason); /* that the member waits for; NULL: it serves */
 void sharing_write_problems(struct sharing *s, struct bytes list);
+void sharing_write_backup_gap(struct sharing *s, const char *reason);
 bool sharing_lost_files(const struct sharing *s); /* the socket or the file was deleted or moved; the data exists */
 void sharing_grant_files(const struct sharing *s, bool repair); /* see shared_access_grant_tree() */
 void sharing_disown(struct sharing *s);

@@ -286,6 +286,20 @@ static void forward_the_log(void)
     close(ends[0]);
 }
 
+/* A job that must not report success unless its backup has its result. */
+static void close_and_check_the_backup(void)
+{
+    const char *const flags[] = {"--log-level=error", NULL};
+    struct orlop_server *s =
+        orlop_server_start(&(struct orlop_server_options){ORLOP_SERVER_OPTIONS, .flags = flags}, NULL, 0);
+    char why[1024];
+    const enum orlop_code code = orlop_server_close(s, why, sizeof why);
+
+    if (code != ORLOP_OK)
+        fprintf(stderr, "%s\n", why);
+    orlop_server_stop(s);
+}
+
 static void print_problems(struct orlop_server *s)
 {
     size_t count;
@@ -333,5 +347,6 @@ int main(void)
     print_problems(s);
     close_in_any_order(s, c);
     forward_the_log();
+    close_and_check_the_backup();
     return 0;
 }

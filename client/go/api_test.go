@@ -3,7 +3,6 @@ package orlop
 import (
 	"context"
 	"errors"
-	"log"
 	"net"
 	"os"
 	"reflect"
@@ -18,8 +17,8 @@ var background = context.Background()
 func connected(t *testing.T) *Client {
 	if endpoint := os.Getenv("TEST_ENDPOINT"); endpoint != "" {
 		o := Options{Endpoints: endpoint, CAFile: os.Getenv("TEST_CA"), CertFile: os.Getenv("TEST_CERT"), KeyFile: os.Getenv("TEST_KEY"),
-			User: "root", Password: "secret", Timeout: 2 * time.Minute}
-		return ConnectWith(o, WithServerName("member.test"), WithConnectTimeout(time.Minute))
+			User: "root", Password: "secret", Timeout: 2 * time.Minute, ServerName: "member.test", ConnectTimeout: time.Minute}
+		return Connect(o)
 	}
 	return Connect(Options{Endpoints: must(started(t).TCPEndpoint())})
 }
@@ -150,7 +149,7 @@ func TestAPIWatches(t *testing.T) {
 	equal(t, string(must(one.Next(-1))[0].Value), "2")
 	equal(t, must(follow.View(last, -1)).Len(), 1)
 	span := c.WatchContext(background, Between("a", "c"), WatchOptions{Revision: last, Previous: true})
-	equal(t, string(must(span.NextWithPrevious(-1))[0].Previous.Value), "2")
+	equal(t, string(must(span.Next(-1))[0].Previous.Value), "2")
 	is(t, c.CompactContext(background, last), nil)
 	late := c.WatchContext(ctx, Key("b"), WatchOptions{Revision: first})
 	is(t, errorOf(late.Next(-1)), ErrCompacted)
@@ -239,7 +238,7 @@ func TestAPIEndpoints(t *testing.T) {
 	defer c.Close()
 	must(c.Put("k", "v"))
 	equal(t, must(s.Get("k")), []byte("v"))
-	expectError(t, "INVALID_ARGUMENT", errorOf(ConnectWith(Options{Endpoints: s.Endpoint()}, WithToken("a\nb")).Get("k")))
+	expectError(t, "INVALID_ARGUMENT", errorOf(Connect(Options{Endpoints: s.Endpoint(), Token: "a\nb"}).Get("k")))
 	s.Close()
 	equal(t, errorOf(s.TCPEndpoint()) != nil, true)
 }
@@ -248,7 +247,7 @@ func TestAPIRefusesTruncatedAndUnusedOptions(t *testing.T) {
 	errs := []error{errorOf(Start("--data-dir=" + t.TempDir() + "\x00x"))}
 	url := must(started(t).TCPEndpoint())
 	for endpoint, name := range map[string]string{url + "\x00x": "", strings.TrimPrefix(url, "http://"): "db"} {
-		c := ConnectWith(Options{Endpoints: endpoint}, WithServerName(name))
+		c := Connect(Options{Endpoints: endpoint, ServerName: name})
 		errs = append(errs, errorOf(c.Put("k", "v")), errorOf(c.Watch("k", 0).Next(0)), errorOf(c.Follow("k").View(0, -1)),
 			errorOf(c.Session(600)))
 		c.Close()
@@ -260,34 +259,7 @@ func TestAPIRefusesTruncatedAndUnusedOptions(t *testing.T) {
 	}
 }
 
-func TestAPIWarnsOfUnusedTLSOptions(t *testing.T) {
-	defer log.SetOutput(log.Writer())
-	warnings := func(o Options, more ...ConnectOption) int {
-		var output strings.Builder
-		log.SetOutput(&output)
-		ConnectWith(o, more...).Close()
-		return strings.Count(output.String(), "does not use TLS")
-	}
-	for o, wanted := range map[Options]int{
-		{Endpoints: "http://127.0.0.1:1", CAFile: "ca"}:                               1,
-		{Endpoints: "https://127.0.0.1:1, http://127.0.0.1:2,unix://s", CAFile: "ca"}: 2,
-		{Endpoints: "127.0.0.1:1", KeyFile: "key"}:                                    1,
-		{Endpoints: "127.0.0.1:1", CertFile: "cert"}:                                  0,
-		{Endpoints: "http://127.0.0.1:1"}:                                             0,
-	} {
-		equal(t, warnings(o), wanted)
-	}
-	equal(t, warnings(Options{Endpoints: "http://127.0.0.1:1"}, WithServerName("db")), 1)
-}
-
-// Programs for release 0.2.0 may use unkeyed literals, Connect as a value, and Close on a zero value.
-func TestAPIOfEarlierReleasesCompiles(t *testing.T) {
-	var connect func(Options) *Client = Connect
-	c := connect(Options{started(t).Endpoint(), "", "", "", "", "", time.Hour})
-	defer c.Close()
-	watch, revision := c.Watch("k", 0), must(c.Put("k", "v"))
-	equal(t, must(watch.Next(-1)), []Event{{Pair{[]byte("k"), []byte("v"), revision, revision, 1, 0}, false}})
-	equal(t, (&Error{5, "NOT_FOUND", "gone"}).Error(), "NOT_FOUND: gone")
+func TestAPIClosesZeroValues(t *testing.T) {
 	new(Client).Close()
 	new(Watch).Close()
 }

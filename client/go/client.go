@@ -43,30 +43,19 @@ type Client struct {
 
 // Connect never waits: unreachable endpoints are reported by the first request.
 func Connect(o Options) *Client {
-	return ConnectWith(o)
-}
-
-// ConnectWith is Connect with more options, such as WithServerName.
-func ConnectWith(basic Options, more ...ConnectOption) *Client {
-	o := settings{Options: basic}
-	for _, set := range more {
-		set(&o)
-	}
 	var texts cStrings
 	defer texts.free()
 	text := texts.option
 	options := C.struct_orlop_options{
 		endpoints: text(o.Endpoints), ca_file: text(o.CAFile), cert_file: text(o.CertFile), key_file: text(o.KeyFile),
 		user: text(o.User), password: text(o.Password), call_timeout_ms: C.uint64_t(timeout(o.Timeout)),
-		server_name: text(o.serverName), token: text(o.token), connect_timeout_ms: C.uint64_t(timeout(o.connectTimeout)),
+		server_name: text(o.ServerName), token: text(o.Token), connect_timeout_ms: C.uint64_t(timeout(o.ConnectTimeout)),
 	}
 	options.struct_size = C.size_t(unsafe.Sizeof(options))
 	c := C.orlop_connect(&options)
 	h := ownClient(c)
 	if h.refused = o.check(); h.refused != nil {
 		C.orlop_client_shutdown(c) // so that nothing is sent
-	} else {
-		o.warnOfPlaintext()
 	}
 	return &Client{h}
 }

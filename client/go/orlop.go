@@ -9,8 +9,7 @@
 // When a context ends, the call returns ctx.Err(); a write may still be applied. The context of a watch or observer is its lifetime,
 // and that of a session, lock or campaign limits only the wait. Options.Timeout, not the context, decides how long a request is retried.
 //
-// TLS options for a plaintext endpoint cause a warning in the standard logger, and WithServerName is rejected if an endpoint
-// without a scheme would use plaintext.
+// With any TLS option, every endpoint must use TLS. Otherwise each request returns an Error named INVALID_ARGUMENT.
 //
 // Anything may be closed from any goroutine, in any order and more than once. Later use returns an Error named CANCELLED.
 //

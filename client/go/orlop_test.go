@@ -80,10 +80,13 @@ func TestAFullStoreIsRepaired(t *testing.T) {
 
 func TestServerOptionsReachTheLibrary(t *testing.T) {
 	for text, o := range map[string]ServerOptions{
-		"not use TLS":     {Name: "a", Peers: map[string]string{"a": "http://127.0.0.1:1"}, CAFile: "ca", CertFile: "cert", KeyFile: "key"},
-		"nowhere":         {BackupTarget: "nowhere"},
-		"--memory-budget": {MemoryBudget: 1},
-		"zero byte":       {DataDir: "a\x00b"},
+		"not use TLS":       {Name: "a", Peers: map[string]string{"a": "http://127.0.0.1:1"}, CAFile: "ca", CertFile: "cert", KeyFile: "key"},
+		"nowhere":           {Temporary: true, BackupTarget: "nowhere"},
+		"--memory-budget":   {Temporary: true, MemoryBudget: 1},
+		"zero byte":         {DataDir: "a\x00b"},
+		"data_dir is empty": {},
+		"remove one":        {Temporary: true, DataDir: "data"},
+		"needs data_dir":    {Temporary: true, Name: "a", Peers: map[string]string{"a": "unix://a:1"}},
 	} {
 		if _, err := StartWith(o); err == nil || !strings.Contains(err.Error(), text) {
 			t.Errorf("expected %q, got %v", text, err)
@@ -91,14 +94,26 @@ func TestServerOptionsReachTheLibrary(t *testing.T) {
 	}
 }
 
+func TestCloseReportsAnIncompleteBackup(t *testing.T) {
+	data, share := t.TempDir(), t.TempDir()
+	options := ServerOptions{DataDir: data, BackupTarget: "file://" + share, Flags: []string{"--log-level=fatal"}}
+	first := must(StartWith(options))
+	must(first.Put("k", "old"))
+	is(t, first.Close(), nil)
+	s := must(StartWith(options))
+	is(t, os.Rename(share, share+".away"), nil)
+	must(s.Put("k", "v"))
+	expectError(t, "DATA_LOSS", s.Close())
+}
+
 func TestAMemberWaitsForItsPeer(t *testing.T) {
 	peers := map[string]string{"a": "unix://" + t.TempDir() + "/a", "b": "unix://" + t.TempDir() + "/b"}
-	a := must(StartWith(ServerOptions{Name: "a", Peers: peers}))
+	a := must(StartWith(ServerOptions{DataDir: t.TempDir(), Name: "a", Peers: peers}))
 	defer a.Close()
 	ctx, cancel := context.WithTimeout(background, time.Millisecond)
 	defer cancel()
 	is(t, a.Wait(ctx), context.DeadlineExceeded)
-	b := must(StartWith(ServerOptions{Name: "b", Peers: peers}))
+	b := must(StartWith(ServerOptions{DataDir: t.TempDir(), Name: "b", Peers: peers}))
 	defer b.Close()
 	equal(t, []error{a.Wait(background), b.Wait(background)}, []error{nil, nil})
 	equal(t, len(must(a.Members(background))), 2)
@@ -160,7 +175,7 @@ func TestASharedStoreIsTakenOver(t *testing.T) {
 func TestWaitingGoroutinesShareThreads(t *testing.T) {
 	const goroutines = 1000
 	peers := map[string]string{"a": "unix://" + t.TempDir() + "/a", "b": "unix://" + t.TempDir() + "/b"}
-	s := must(StartWith(ServerOptions{Name: "a", Peers: peers}))
+	s := must(StartWith(ServerOptions{DataDir: t.TempDir(), Name: "a", Peers: peers}))
 	threads := pprof.Lookup("threadcreate")
 	before := threads.Count()
 	ctx, cancel := context.WithTimeout(context.Background(), time.Second)

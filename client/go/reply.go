@@ -13,16 +13,11 @@ type Pair struct {
 	CreateRevision, ModRevision, Version, Lease int64
 }
 
-// Event is a pair that was put, or a key that was deleted. It never gains a field, so unkeyed literals keep compiling.
+// Event is a pair that was put, or a key that was deleted. Use field names in its literals, because it may gain fields.
 type Event struct {
 	Pair
-	Deleted bool
-}
-
-// Change is an event with the key's previous pair.
-type Change struct {
-	Event
-	Previous *Pair // for a watch with WatchOptions.Previous, if the key existed
+	Deleted  bool
+	Previous *Pair // from a watch cache, or a watch with WatchOptions.Previous; nil: the key did not exist
 }
 
 func take(b C.struct_orlop_bytes) []byte {
@@ -68,23 +63,20 @@ func (r reply) pairs() []Pair {
 }
 
 func eventOf(e *C.struct_orlop_event) Event {
-	return Event{pairOf(&e.kv), e._type == C.ORLOP_DELETE}
-}
-
-func changeOf(e *C.struct_orlop_event) Change {
-	if e.prev.version == 0 {
-		return Change{eventOf(e), nil}
+	event := Event{Pair: pairOf(&e.kv), Deleted: e._type == C.ORLOP_DELETE}
+	if e.prev.version != 0 {
+		previous := pairOf(&e.prev)
+		event.Previous = &previous
 	}
-	previous := pairOf(&e.prev)
-	return Change{eventOf(e), &previous}
+	return event
 }
 
-func eventsOf[T any](r reply, convert func(*C.struct_orlop_event) T) []T {
+func (r reply) events() []Event {
 	var count C.size_t
 	first := C.orlop_events(r.r, &count)
-	raw, events := unsafe.Slice(first, int(count)), make([]T, int(count))
+	raw, events := unsafe.Slice(first, int(count)), make([]Event, int(count))
 	for i := range raw {
-		events[i] = convert(&raw[i])
+		events[i] = eventOf(&raw[i])
 	}
 	return events
 }

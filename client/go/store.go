@@ -27,8 +27,11 @@ type Store struct {
 
 // ServerOptions are the settings of StartWith. Use field names in its literals, because it may gain fields.
 type ServerOptions struct {
-	DataDir string // created if it is missing; without it, Close deletes the data
+	DataDir string // created if it is missing; required, unless Temporary is set or a flag names the directory
 	Name    string // of this member
+
+	// Temporary asks for a store whose data Close deletes, as in a test. It excludes DataDir, Peers and Shared.
+	Temporary bool
 
 	// Peers has the name and peer URL of every member, including this one. The members form the cluster and rejoin it by
 	// themselves (--auto-join). For a host name, the member listens on 0.0.0.0.
@@ -60,13 +63,16 @@ func (o ServerOptions) peerList() string {
 
 // Start starts an embedded server with server flags. Without --data-dir the data is temporary. It logs only errors by default.
 func Start(flags ...string) (*Store, error) {
-	return StartWith(ServerOptions{Flags: flags})
+	return StartWith(ServerOptions{Temporary: true, Flags: flags})
 }
 
 // StartWith is Start with named options. Neither waits for other members or for a backup: see Wait.
 func StartWith(o ServerOptions) (*Store, error) {
 	if strings.Contains(strings.Join(o.Flags, "")+o.DataDir+o.Name+o.peerList()+o.CAFile+o.CertFile+o.KeyFile+o.BackupTarget, "\x00") {
 		return nil, invalid("a flag or option contains a zero byte")
+	}
+	if o.Temporary && o.DataDir != "" {
+		return nil, invalid("Temporary and DataDir are both set: remove one")
 	}
 	if o.Log == nil {
 		o.Flags = append([]string{"--log-level=error"}, o.Flags...)
@@ -90,10 +96,13 @@ func (o ServerOptions) start(reports *reports) (*C.struct_orlop_server, error) {
 		unsafe.Slice(list, len(o.Flags))[i] = texts.add(flag)
 	}
 	options := C.struct_orlop_server_options{
-		flags: list, data_dir: texts.option(o.DataDir), name: texts.option(o.Name), peers: texts.option(o.peerList()),
+		flags: list, name: texts.option(o.Name), peers: texts.option(o.peerList()),
 		ca_file: texts.option(o.CAFile), cert_file: texts.option(o.CertFile), key_file: texts.option(o.KeyFile),
 		backup_target: texts.option(o.BackupTarget), memory_budget: C.uint64_t(o.MemoryBudget), shared: C.bool(o.Shared),
 		client_socket: true,
+	}
+	if !o.Temporary {
+		options.data_dir = texts.add(o.DataDir)
 	}
 	reports.attach(&options)
 	options.struct_size = C.size_t(unsafe.Sizeof(options))
@@ -150,10 +159,17 @@ func (s *Store) url() (string, error) {
 
 // Close stops the server, and completes its backup. Go runs no exit handlers, so without Close the backup lacks the last writes.
 // Acknowledged writes are durable either way.
+//
+// It returns an Error named DATA_LOSS if the backup may lack the last writes. The store is closed all the same. A store with peers
+// leaves the backup to them, and a shared store to its last process.
 func (s *Store) Close() error {
 	s.Client.Close()
-	C.orlop_server_shutdown(s.server.s)
+	var why [2048]C.char
+	code := C.orlop_server_close(s.server.s, &why[0], C.size_t(len(why)))
 	s.reports.close()
 	pinned.Delete(s.server)
+	if code != C.ORLOP_OK {
+		return newError(code, C.GoString(&why[0]))
+	}
 	return nil
 }

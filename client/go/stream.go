@@ -75,13 +75,13 @@ func (s *stream) nextUntil(ctx context.Context, wait time.Duration) (reply, erro
 	return read, cause(s.ctx, err)
 }
 
-func nextEvents[T any](s *stream, wait time.Duration, convert func(*C.struct_orlop_event) T) ([]T, error) {
+func (s *stream) nextEvents(wait time.Duration) ([]Event, error) {
 	r, err := s.next(wait)
 	if err != nil || r.r == nil {
 		return nil, err
 	}
 	defer r.free()
-	return eventsOf(r, convert), nil
+	return r.events(), nil
 }
 
 // Watch reports every change in order, also across lost connections.
@@ -98,7 +98,7 @@ func (c *Client) Watch(prefix string, revision int64) *Watch {
 // WatchOptions are the options of WatchContext.
 type WatchOptions struct {
 	Revision int64 // the first revision to report; 0: every write after WatchContext has returned
-	Previous bool  // request the previous pairs, which NextWithPrevious returns
+	Previous bool  // fill Event.Previous
 }
 
 // WatchContext watches a key or range until ctx ends or the watch is closed.
@@ -115,12 +115,7 @@ func (c *Client) WatchContext(ctx context.Context, keys Keys, o WatchOptions) *W
 
 // Next returns the events of one or more whole revisions, in order; none: nothing came in time. A negative time is for ever.
 func (w *Watch) Next(wait time.Duration) ([]Event, error) {
-	return nextEvents(&w.stream, wait, eventOf)
-}
-
-// NextWithPrevious is Next for a watch with WatchOptions.Previous.
-func (w *Watch) NextWithPrevious(wait time.Duration) ([]Change, error) {
-	return nextEvents(&w.stream, wait, changeOf)
+	return w.nextEvents(wait)
 }
 
 // CompactRevision is the oldest revision from which a new watch can start, after Next has reported a compaction. Otherwise it is 0.
@@ -146,7 +141,7 @@ func (c *Client) FollowContext(ctx context.Context, keys Keys) *Follow {
 // Changes returns the changes since the last call; the first call lists every key. The result is empty after wait, or if the
 // changes cancel out. A negative wait is for ever.
 func (f *Follow) Changes(wait time.Duration) ([]Event, error) {
-	return nextEvents(&f.stream, wait, eventOf)
+	return f.nextEvents(wait)
 }
 
 // View returns the contents at a revision, such as that of a put, or later. 0 accepts stale data.

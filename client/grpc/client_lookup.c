@@ -108,9 +108,7 @@ static bool known_at_once(struct client_lookup *l, const struct client_target *t
         return getaddrinfo(host, t->port, &hints, &l->list) == 0;
     path->sun_family = AF_UNIX;
     l->socket.len = sizeof *path;
-    if (strlen(t->url.rest) < sizeof path->sun_path)
-        memcpy(path->sun_path, t->url.rest, strlen(t->url.rest));
-    else
+    if (!url_socket_path(&t->url, path->sun_path, sizeof path->sun_path))
         l->why = "the Unix socket path is too long";
     return true;
 }

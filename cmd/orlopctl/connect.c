@@ -13,8 +13,10 @@
 #include <unistd.h>
 
 #include "admin/activity/activity.h"
+#include "base/encoding/text.h"
 #include "base/os/shared_socket.h"
 #include "base/os/shell.h"
+#include "base/url.h"
 #include "cmd/orlopctl/discovery.h"
 #include "proto/reason.h"
 
@@ -221,6 +223,46 @@ uint64_t ctl_start_wait_ms(const struct ctl *c)
     return line_given(&c->line, "dial-timeout") ? (uint64_t)line_ms(&c->line, "dial-timeout") : START_WAIT_MS;
 }
 
+/* The endpoints that have TLS, or those that lack it. */
+static const char *endpoints_with(struct ctl *c, char **urls, bool tls)
+{
+    struct buf list = {0};
+
+    for (; *urls != NULL; urls++)
+        if (url_is_secure(text_trim(*urls)) == tls)
+            buf_printf(&list, "%s%s", list.len > 0 ? "," : "", text_trim(*urls));
+    return arena_take_text(&c->arena, &list);
+}
+
+/* Whether one of them crosses the network without TLS. */
+static bool has_plain_tcp(char **urls)
+{
+    for (; *urls != NULL; urls++)
+        if (text_after(text_trim(*urls), "http://") != NULL)
+            return true;
+    return false;
+}
+
+/* The library refuses TLS options beside an endpoint without TLS. In etcdctl the first endpoint decides, and scripts
+ * leave ETCDCTL_CACERT set for every cluster. So only a command that would send a password or a token is refused. */
+struct orlop_client *ctl_connect(struct ctl *c, struct orlop_options o)
+{
+    char **urls = text_split(&c->arena, o.endpoints, ",");
+    const bool has_tls = o.ca_file != NULL || o.cert_file != NULL || o.key_file != NULL || o.insecure_skip_verify;
+    const bool has_secret = c->sets_password || o.token != NULL || (o.user != NULL && *o.user != '\0');
+
+    if (has_tls && *urls != NULL && !(has_secret && has_plain_tcp(urls))) {
+        const bool uses_tls = url_is_secure(text_trim(*urls));
+
+        o.endpoints = endpoints_with(c, urls, uses_tls);
+        if (!uses_tls) {
+            o.ca_file = o.cert_file = o.key_file = NULL;
+            o.insecure_skip_verify = false;
+        }
+    }
+    return orlop_connect(&o);
+}
+
 struct orlop_client *ctl_client_of(struct ctl *c, const char *endpoints)
 {
     const struct line *l = &c->line;
@@ -252,7 +294,7 @@ struct orlop_client *ctl_client_of(struct ctl *c, const char *endpoints)
         set_user(c, &o);
     if (!c->bypasses_proxy)
         ctl_set_proxy(&o);
-    return orlop_connect(&o);
+    return ctl_connect(c, o);
 }
 
 static const char *endpoints_text(struct ctl *c)

@@ -38,6 +38,7 @@ struct ctl {
     bool hex;
     bool at_terminal;            /* standard output is one */
     struct orlop_client *client; /* of all endpoints; NULL until ctl_client() */
+    bool sets_password;          /* the command sends a new one; set before the first client */
     bool knows_user;             /* these are read from --user and --password, or asked for */
     const char *user, *password;
     const char *token;             /* for pages that only users see; NULL: nobody has logged in there */
@@ -69,6 +70,8 @@ struct orlop_client *ctl_client_of(struct ctl *c, const char *endpoints);
  * missing. */
 void ctl_credentials(struct ctl *c, const char *user, const char *password, struct orlop_options *o);
 void ctl_set_proxy(struct orlop_options *o); /* from HTTPS_PROXY and NO_PROXY */
+/* orlop_connect(), but it treats TLS options beside an endpoint without TLS as etcdctl does. */
+struct orlop_client *ctl_connect(struct ctl *c, struct orlop_options o);
 /* How long a server that is not there yet is waited for; 0: as long as the command may take. */
 uint64_t ctl_start_wait_ms(const struct ctl *c);
 /* The endpoints, those without a scheme with https:// if `tls`, and the directory of a shared store as its socket. */

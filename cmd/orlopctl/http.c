@@ -348,6 +348,8 @@ void http_log_in(struct ctl *c)
 
     if (line_has(&c->line, "auth-jwt-token")) {
         c->token = line_text(&c->line, "auth-jwt-token");
+        if (!orlop_client_set_token(client, c->token)) /* libcurl would send a line break as it is */
+            ctl_fail(CTL_BAD_ARGUMENTS, "--auth-jwt-token has a line break or another control character; remove it");
         return;
     }
     if (c->token != NULL || c->user == NULL || *c->user == '\0')

@@ -106,3 +106,8 @@ void server_stop(struct server *s)
     s->stop.run = stop_asked;
     runtime_post(s->runtime, &s->stop);
 }
+
+const char *server_backup_gap(const struct server *s)
+{
+    return node_is_alone(s->node) ? server_backup_shortfall(s->backup) : NULL;
+}

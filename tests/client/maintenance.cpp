@@ -58,14 +58,22 @@ static void use_and_misuse()
     assert(second.client().get("k") == "v");
 
     options = {};
+    assert(fails("data_dir is empty", [&] { orlop::server{options}; }));
+    options.temporary = true;
+    orlop::server{options}.client().put("k", "v");
     options.name = "a";
     options.peers = {{"a", "unix://a:1"}, {"b", "unix://b:1"}};
+    assert(fails("needs data_dir", [&] { orlop::server{options}; }));
+    options.temporary = false;
+    options.data_dir = "a";
     assert(fails("does not serve yet", [&] { orlop::server{options}.wait(0); }));
 
     options = {};
+    options.temporary = true;
     options.memory_budget = 1;
     assert(fails("--memory-budget", [&] { orlop::server{options}; }));
     options = {};
+    options.temporary = true;
     options.backup_target = "nowhere";
     assert(fails("nowhere", [&] { orlop::server{options}; }));
     options.peers = {{"a", "https://127.0.0.1:1"}, {"b", "http://127.0.0.1:2"}};
@@ -73,10 +81,25 @@ static void use_and_misuse()
     assert(fails("http://127.0.0.1:2 would not use TLS", [&] { orlop::server{options}; }));
 }
 
+static void close_without_a_backup()
+{
+    const std::vector<std::string> flags{"--log-level=fatal", "--backup-target=file://" + std::filesystem::absolute("share").string()};
+
+    std::filesystem::create_directory("share");
+    orlop::server first("backed-up", flags);
+    first.client().put("k", "old");
+    assert(!first.close());
+    orlop::server server("backed-up", flags);
+    std::filesystem::rename("share", "away");
+    server.client().put("k", "v");
+    assert(server.close().value().code() == ORLOP_DATA_LOSS);
+}
+
 int main()
 {
     try {
         use_and_misuse();
+        close_without_a_backup();
     } catch (const std::exception &e) {
         return std::fprintf(stderr, "%s\n", e.what()), 1;
     }

@@ -30,21 +30,13 @@ def a_string_is_not_a_boolean():
 
 
 @test
-def unused_tls_options_are_reported():
+def unused_tls_options_are_refused():
     python('''
-        import warnings
         url = sys.argv[1]
         bare = url.removeprefix("http://")
-        for endpoint, options in (url, {"ca_file": "ca"}), (url, {"server_name": "db"}), (bare, {"key_file": "key"}):
-            with warnings.catch_warnings(record=True) as seen:
-                warnings.simplefilter("always", RuntimeWarning)
-                orlop.Client(endpoint, **options).put("k", "v")
-            assert "does not use TLS" in str(seen[0].message)
-        try:
-            orlop.Client(bare, server_name="db")
-            raise AssertionError("it was accepted")
-        except ValueError as error:
-            assert "https://" in str(error)
+        for endpoint, options in (url, {"ca_file": "ca"}), (bare, {"server_name": "db"}), (bare, {"key_file": "key"}):
+            assert "would not use TLS" in fails("INVALID_ARGUMENT", orlop.Client(endpoint, **options).put, "k", "v")
+        assert orlop.Client(url).get("k") is None
     ''', Member().start().url)
 
 
@@ -109,25 +101,16 @@ def a_timeout_just_below_zero_has_expired():
 
 
 @test
-def a_negative_timeout_waits_for_ever_in_the_methods_of_earlier_releases():
+def a_deadline_that_has_just_passed_ends_the_wait_of_a_cache_or_session():
     python('''
-        import warnings
-        def later(function, *arguments):
-            threading.Timer(0.05, function, arguments).start()
-        with orlop.Server() as server, server.client() as etcd, warnings.catch_warnings(record=True) as seen:
-            warnings.simplefilter("always", RuntimeWarning)
+        with orlop.Server() as server, server.client() as etcd:
             follow, session, first = etcd.follow("k"), etcd.session(600), etcd.put("k", "0")
             while not follow.changes():
                 pass
-            later(etcd.put, "k", "1")
-            assert follow.changes(-0.5)[0].value == b"1"
-            later(etcd.put, "k", "2")
-            assert follow.view(first + 2, -0.5).get("k").value == b"2"
-            later(etcd.acquire("l", 600).close)
-            etcd.lock("l", session, -0.5)
-            later(session.close)
-            assert session.lost(-0.5)
-            assert ["waits for ever" in str(warning.message) for warning in seen] == [True] * 3, seen
+            assert follow.changes(-0.5) == [] and not session.lost(-0.5)
+            fails("DEADLINE_EXCEEDED", follow.view, first + 1, -0.5)
+            threading.Timer(0.05, etcd.put, ("k", "1")).start()
+            assert follow.changes(-1)[0].value == b"1"
     ''')
 
 

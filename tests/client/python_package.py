@@ -105,15 +105,11 @@ def a_missing_or_old_library_is_an_import_error_with_advice():
 
 
 @test
-def an_empty_path_gives_a_temporary_store_with_a_warning():
+def a_store_is_temporary_only_on_purpose():
     python('''
-        import warnings
         for empty in "", b"":
-            with warnings.catch_warnings(record=True) as seen:
-                warnings.simplefilter("always")
-                orlop.Server(empty).close()
-            assert "data_dir is empty" in str(seen[0].message)
-        warnings.simplefilter("ignore")
+            assert "data_dir is empty" in fails("FAILED_PRECONDITION", orlop.Server, empty)
+        assert "needs data_dir" in fails("FAILED_PRECONDITION", orlop.Server, name="a", peers={"a": "unix://a:1"})
         orlop.Server("", ["--log-level=error", "--data-dir=named"]).close()
         assert os.listdir() == ["named"]
     ''')

@@ -19,17 +19,15 @@ Timeouts
     A `timeout` is in seconds. None means the client's timeout for a request, and no limit for a wait. 0 or less has already expired.
     A request that runs out of time raises Timeout, or Unavailable if it reached no member.
 
-    Calls from release 0.3.0 and earlier keep these exceptions. For Client(), AsyncClient() and lock(), 0 or less means no timeout.
-    acquire(), campaign(), next() and lost() wait for ever from -1 down. Follow.changes(), Follow.view() and Session.lost() wait for
-    ever from -0.001 down, with a RuntimeWarning above -1. For a deadline, pass them `max(left, 0)`.
+    There are two exceptions. For Client(), AsyncClient() and lock(), 0 or less means no timeout. acquire(), campaign(), next(),
+    lost(), Follow.changes() and Follow.view() wait for ever from -1 down, so for a deadline pass them `max(left, 0)`.
 
 Signals
     Ctrl-C and other signals interrupt a waiting request or stream. An interrupted read loses no event: the next read returns it. An
     interrupted acquire(), campaign() or session() holds nothing, and an interrupted Scan is closed.
 
 TLS
-    TLS options for a plaintext endpoint cause a RuntimeWarning, and `server_name` is rejected if an endpoint without a scheme would
-    use plaintext.
+    With any TLS option, every endpoint must use TLS. Otherwise each request raises an Error with Code.INVALID_ARGUMENT.
 
 Closing
     A session, lock or server runs until it is closed or its `with` block ends, even without a reference to it. Anything may be

@@ -5,7 +5,6 @@ import math
 import operator
 import os
 import time
-import warnings
 from collections.abc import Iterable, Iterator, Mapping, Sized
 from typing import Any, Optional, Union
 
@@ -95,15 +94,6 @@ def _limit_ms(timeout: float) -> int:
 def _wait_seconds(timeout: Optional[float]) -> float:
     """None, -1 and less are for ever. Between -1 and 0, a deadline has just passed."""
     return math.inf if timeout is None or timeout <= -1 else max(timeout, 0)
-
-
-def _legacy_wait(timeout: Optional[float]) -> Optional[float]:
-    """For the methods of release 0.2.0, which wait for ever from -1 ms down."""
-    if timeout is None or not -1 < timeout <= -0.001:
-        return timeout
-    warnings.warn(f"a timeout of {timeout} waits for ever: pass None for that, or max(timeout, 0) for a deadline", RuntimeWarning,
-                  stacklevel=3)
-    return None
 
 
 def _slices(timeout: Optional[float]) -> Iterator[int]:

@@ -13,7 +13,7 @@ from ._c import Handle, Kv, borrow, constants, deferred, lib, structs
 from ._forks import _PerProcess
 from ._key_leases import _KeyLeases
 from ._operations import _RELATIONS, Compare, Delete, Get, Operation, Put, Txn
-from ._options import Endpoints, _check_tls, _endpoint_list, _paths, _texts
+from ._options import Endpoints, _endpoint_list, _paths, _texts
 from ._types import Alarm
 
 
@@ -38,7 +38,6 @@ class _Requests(_PerProcess):
         endpoints = _endpoint_list(endpoints)
         given = _texts(endpoints=endpoints, user=user, password=password, server_name=server_name, token=token)
         given |= _paths(ca_file=ca_file, cert_file=cert_file, key_file=key_file)
-        _check_tls(endpoints, given)
         self._open(lib.orlop_connect, call_timeout_ms=_milliseconds(timeout), connect_timeout_ms=_milliseconds(connect_timeout), **given)
 
     def _open(self, connect: Callable[..., int], *parents: _PerProcess, **options: object) -> None:

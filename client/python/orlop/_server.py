@@ -6,7 +6,6 @@ import logging
 import os
 import sys
 import threading
-import warnings
 from collections.abc import Callable, Iterable, Mapping
 from typing import Any, Optional, TypeVar, Union
 
@@ -42,7 +41,7 @@ class Server(_PerProcess):
         """Starts the server. It does not wait for other members or for a backup: see wait().
 
         :param data_dir: is created if it is missing. Without it, close() deletes the data, so a server that is never closed leaves
-            a temporary directory behind. An empty `data_dir` counts as None, with a warning.
+            a temporary directory behind. An empty `data_dir` is an error, and so is None with `peers`.
         :param flags: any server flags, which override the other options. The default log level is `error`, or `info` with `log`.
         :param name: of this member.
         :param peers: the name and peer URL of every member, including this one: `{"a": "http://10.0.0.1:2380", ...}`. The members
@@ -66,10 +65,6 @@ class Server(_PerProcess):
             raise TypeError(f"failed must be a function, not {type(failed).__name__}")
         if isinstance(flags, (str, bytes)):
             raise TypeError("flags must be a list of strings, not one string")
-        if data_dir in ("", b""):  # programs for release 0.2.0 may rely on this meaning None
-            warnings.warn("data_dir is empty: without --data-dir, the data is deleted when the server stops; pass a path, or None",
-                          RuntimeWarning, stacklevel=2)
-            data_dir = None
         given = [_c_string("flags", os.fsencode(flag)) for flag in ("--log-level=error" if log is None else "--log-level=info", *flags)]
         options = structs["orlop_server_options"](
             flags=(c.c_char_p * (len(given) + 1))(*given, None), memory_budget=_uint64("memory_budget", memory_budget),
@@ -102,7 +97,7 @@ class Server(_PerProcess):
     def _hand_over(self) -> None:
         """A worker of multiprocessing ends with os._exit(), and its member's process would still run when join() returns."""
         if sum(not isinstance(thread, _OwnThread) for thread in threading.enumerate()) == 1:  # other threads outlive the finalizers
-            self.close()
+            self._close()
 
     def _reopen(self) -> None:
         """It must not create an empty store in the place of the parent's."""
@@ -175,17 +170,32 @@ class Server(_PerProcess):
         return url.decode()
 
     def close(self) -> None:
-        """Stops the server and closes its clients. Acknowledged writes are durable even without this call."""
+        """Stops the server and closes its clients. Acknowledged writes are durable even without this call.
+
+        The first call raises an Error with Code.DATA_LOSS if the backup may lack the last writes. The store is closed all the same.
+        A store with peers leaves the backup to them, and a shared store to its last process. A `with` block that ends with an
+        exception keeps that one.
+        """
+        is_first = not self._closed
+        if (error := self._close()) is not None and is_first:
+            raise error
+
+    def _close(self) -> Optional[Error]:
         self._closed = True
-        lib.orlop_server_shutdown(self._server)
+        why = c.create_string_buffer(2048)
+        code = lib.orlop_server_close(self._server, c.cast(why, c.c_void_p), len(why))
         _pinned.pop(self._server, None)
         if self._reports:
             self._reports.close()
         if self._at_exit:
             self._at_exit.cancel()
+        return None if code == Code.OK else _error(code, why.value.decode(errors="replace"))
 
     def __enter__(self) -> Server:
         return self
 
-    def __exit__(self, *_: object) -> None:
-        self.close()
+    def __exit__(self, pending: object = None, *_: object) -> None:
+        if pending is None:
+            self.close()
+        else:
+            self._close()

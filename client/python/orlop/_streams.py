@@ -7,7 +7,7 @@ import time
 from collections import deque
 from typing import Generic, Optional, TypeVar, Union
 
-from ._arguments import _int64, _Leased, _legacy_wait, _wait_seconds
+from ._arguments import _int64, _Leased, _wait_seconds
 from ._c import Handle, deferred, lib, open_stream
 from ._errors import Code, Error
 from ._greenlets import _waits
@@ -177,7 +177,7 @@ class Follow(_Queue[list[Event]]):
 
     def changes(self, timeout: Optional[float] = None) -> list[Event]:
         """The changes since the last call; the first call lists every key. Empty after `timeout`, or if the changes cancel out."""
-        if not (items := self._items(_legacy_wait(timeout))):
+        if not (items := self._items(timeout)):
             return []
         events = items[0]
         del items[0]
@@ -185,7 +185,7 @@ class Follow(_Queue[list[Event]]):
 
     def view(self, revision: int = 0, timeout: Optional[float] = None) -> View:
         """The contents at `revision`, such as that of a put, or later. 0 accepts stale data. Raises Timeout after `timeout`."""
-        for wait in _waits(self._stream, _legacy_wait(timeout)):
+        for wait in _waits(self._stream, timeout):
             try:
                 return View(lib.orlop_view(self._stream, _int64("revision", revision), wait))
             except Error as error:
@@ -219,7 +219,7 @@ class Session(_Stream, _Leased):
         A revoked lease is noticed at the next renewal, within a third of its TTL.
         As a condition, `lost` without parentheses is the same as lost(0).
         """
-        deadline = time.monotonic() + _wait_seconds(_legacy_wait(timeout))
+        deadline = time.monotonic() + _wait_seconds(timeout)
         try:
             while self._next(max(deadline - time.monotonic(), 0)):
                 pass  # a renewal

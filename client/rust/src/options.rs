@@ -57,7 +57,6 @@ impl Options {
         self
     }
     /// The name that the servers' certificates must be valid for. By default, each endpoint's host.
-    /// It is rejected if an endpoint without a scheme would use plaintext.
     pub fn server_name(mut self, name: &str) -> Self {
         self.server_name = self.text("server_name", name.as_bytes());
         self
@@ -83,39 +82,12 @@ impl Options {
         self
     }
     /// Never waits: unreadable files and unreachable endpoints are reported by the first request.
-    /// Prints a warning to standard error for each endpoint that does not use the TLS options.
+    /// So is an endpoint without TLS beside a TLS option: nothing is sent, and each request fails with `INVALID_ARGUMENT`.
     pub fn connect(&self) -> Result<Client<'static>> {
         if let Some(name) = self.invalid {
             return Err(error(sys::INVALID_ARGUMENT, format!("{name} contains a zero byte")));
         }
-        self.check_tls()?;
         Ok(self.client())
-    }
-    /// The endpoints that do not use TLS. The default endpoint is returned without a scheme.
-    fn plaintext_endpoints(&self) -> Vec<String> {
-        let has_certificate = self.ca_file.is_some() || self.cert_file.is_some();
-        let is_plaintext = |url: &&str| match url.split_once("://") {
-            Some((scheme, _)) => scheme == "http" || scheme == "unix",
-            None => !has_certificate && !url.is_empty(),
-        };
-        match &self.endpoints {
-            Some(urls) => urls.to_string_lossy().split(',').map(str::trim).filter(is_plaintext).map(String::from).collect(),
-            None => vec!["127.0.0.1:2379".into()],
-        }
-    }
-    fn check_tls(&self) -> Result<()> {
-        let is_set = |option: &Option<CString>| option.iter().any(|text| !text.as_bytes().is_empty());
-        if ![&self.ca_file, &self.cert_file, &self.key_file, &self.server_name].into_iter().any(is_set) {
-            return Ok(());
-        }
-        for url in self.plaintext_endpoints() {
-            if is_set(&self.server_name) && !url.contains("://") {
-                let text = format!("server_name is set, but {url} would not use TLS: pass an endpoint that begins with https://");
-                return Err(error(sys::INVALID_ARGUMENT, text));
-            }
-            eprintln!("orlop: warning: {url} does not use TLS, although TLS options are set: begin it with https:// or unixs://");
-        }
-        Ok(())
     }
     pub(crate) fn client(&self) -> Client<'static> {
         let text = |text: &Option<CString>| text.as_ref().map_or(ptr::null(), |text| text.as_ptr());

@@ -51,7 +51,8 @@ impl ServerOptions {
     pub fn new() -> Self {
         Self::default()
     }
-    /// It is created if it is missing. Without it, the data is deleted when the server stops.
+    /// It is created if it is missing. Without it, the data is deleted when the server stops. An empty path is an error, and so
+    /// are [`ServerOptions::peers`] without a directory.
     pub fn data_dir(self, path: impl AsRef<Path>) -> Self {
         ServerOptions { data_dir: path_bytes(path), ..self }
     }
@@ -221,6 +222,17 @@ impl Server {
             return Err(refusal(&why));
         }
         Ok(unsafe { CStr::from_ptr(url) }.to_string_lossy().into_owned())
+    }
+    /// Stops the server at once, also for its asynchronous clients. Unlike a drop, it reports on the backup.
+    ///
+    /// `DATA_LOSS` means that the backup may lack the last writes. The store is closed all the same. A store with peers leaves the
+    /// backup to them, and a shared store to its last process.
+    pub fn close(self) -> Result<()> {
+        let mut why = [0; 2048];
+        match unsafe { sys::orlop_server_close(self.0.server, why.as_mut_ptr(), why.len()) } {
+            0 => Ok(()),
+            code => Err(error(code, unsafe { CStr::from_ptr(why.as_ptr()) }.to_string_lossy())),
+        }
     }
     fn new_client(&self, call_timeout_ms: u64) -> Client<'static> {
         let options = sys::options { struct_size: std::mem::size_of::<sys::options>(), call_timeout_ms, ..unsafe { std::mem::zeroed() } };

@@ -215,6 +215,7 @@ extern "C" {
     pub fn orlop_server_problems(s: *mut server, count: *mut usize) -> *mut problem;
     pub fn orlop_problem_level(problem: *const problem) -> c_int;
     pub fn orlop_problems_free(problems: *mut problem);
+    pub fn orlop_server_close(s: *mut server, why: *mut c_char, size: usize) -> c_int;
     pub fn orlop_server_stop(s: *mut server);
 }
 

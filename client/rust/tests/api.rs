@@ -221,14 +221,32 @@ fn server_options_reach_the_library() {
     assert!(refusal(ServerOptions::new().backup_target("nowhere")).contains("nowhere"));
     assert!(refusal(ServerOptions::new().memory_budget(1)).contains("--memory-budget"));
     assert!(refusal(ServerOptions::new().data_dir("a\0b")).contains("zero byte"));
+    assert!(refusal(ServerOptions::new().data_dir("")).contains("data_dir is empty"));
+}
+
+#[test]
+fn close_reports_an_incomplete_backup() -> Result<()> {
+    let share = env::temp_dir().join(format!("orlop-{}-share", std::process::id()));
+    let data = share.with_extension("data");
+    let options = ServerOptions::new().data_dir(data).backup_target(&format!("file://{}", share.display())).flag("--log-level=fatal");
+    std::fs::create_dir(&share).unwrap();
+    let first = options.start()?;
+    first.client().put("k", "old")?;
+    first.close()?;
+    let server = options.start()?;
+    std::fs::rename(&share, share.with_extension("away")).unwrap();
+    server.client().put("k", "v")?;
+    assert_eq!(name(server.close()), "DATA_LOSS");
+    Ok(())
 }
 
 #[test]
 fn a_member_waits_for_its_peer() -> Result<()> {
-    let peers = ["a", "b"].map(|name| (name, format!("unix://{}/orlop-{}-{name}", env::temp_dir().display(), std::process::id())));
-    let a = ServerOptions::new().name("a").peers(&peers).start()?;
+    let path = |name: &str| format!("{}/orlop-{}-{name}", env::temp_dir().display(), std::process::id());
+    let peers = ["a", "b"].map(|name| (name, format!("unix://{}", path(name))));
+    let a = ServerOptions::new().data_dir(path("a.data")).name("a").peers(&peers).start()?;
     assert_eq!(name(a.wait(Some(Duration::ZERO))), "DEADLINE_EXCEEDED");
-    let b = ServerOptions::new().name("b").peers(&peers).start()?;
+    let b = ServerOptions::new().data_dir(path("b.data")).name("b").peers(&peers).start()?;
     a.wait(None)?;
     assert_eq!(b.client().members()?.len(), 2);
     Ok(())

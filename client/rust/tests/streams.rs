@@ -33,24 +33,10 @@ fn a_lock_with_a_tiny_timeout_gives_up() -> orlop::Result<()> {
 #[test]
 fn truncated_and_unused_options_are_refused() {
     assert_eq!(orlop::Server::start(&["--name=a\0b"]).err().map(|e| e.name), Some("INVALID_ARGUMENT"));
-    let connect = |url| orlop::Options::new(url).server_name("db").connect().err().map(|e| e.name);
-    assert_eq!((connect("127.0.0.1:1"), connect("https://127.0.0.1:1")), (Some("INVALID_ARGUMENT"), None));
-}
-
-/// Runs itself in a child process, to read standard error.
-#[test]
-fn unused_tls_options_cause_a_warning() {
-    use orlop::Options;
-    if std::env::var_os("TEST_CHILD").is_some() {
-        let unused = [Options::new("https://127.0.0.1:1, http://127.0.0.1:2").ca_file("ca"), Options::new("unix://s").server_name("db")];
-        let used = [Options::new("127.0.0.1:3").ca_file("ca"), Options::new("http://127.0.0.1:4")];
-        return assert!(unused.iter().chain(&used).all(|options| options.connect().is_ok()));
+    for options in [orlop::Options::new("127.0.0.1:1").server_name("db"), orlop::Options::new("http://127.0.0.1:1").ca_file("ca")] {
+        let error = options.connect().unwrap().put("k", "v").unwrap_err();
+        assert!(error.name == "INVALID_ARGUMENT" && error.text.contains("would not use TLS"), "{error}");
     }
-    let mut child = std::process::Command::new(std::env::current_exe().unwrap());
-    let output = child.args(["unused_tls_options_cause_a_warning", "--nocapture"]).env("TEST_CHILD", "1").output().unwrap();
-    let text = String::from_utf8_lossy(&output.stderr);
-    let warned = text.lines().filter_map(|line| line.strip_prefix("orlop: warning: ")?.split_once(" does not use TLS"));
-    assert_eq!((output.status.success(), warned.map(|(url, _)| url).collect()), (true, vec!["http://127.0.0.1:2", "unix://s"]));
 }
 
 /// Programs for release 0.2.0 may use struct literals, exhaustive matches and glob imports.

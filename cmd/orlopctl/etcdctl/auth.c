@@ -117,6 +117,7 @@ void ctl_auth_ensure(struct ctl *c)
     char root[] = "root";
     const char *why = "";
 
+    c->sets_password = true;
     want(c, 0, 0, "auth ensure does not accept any arguments");
     if (password == NULL || *password == '\0')
         ctl_fail(CTL_BAD_ARGUMENTS, "auth ensure requires root's password in ORLOPCTL_ROOT_PASSWORD");
@@ -184,6 +185,7 @@ void ctl_user_add(struct ctl *c)
     name = c->line.args[0];
     colon = strchr(name, ':');
     options.no_password = line_has(&c->line, "no-password");
+    c->sets_password = !options.no_password;
     request.options = &options;
     request.name = name;
     if (options.no_password) {
@@ -292,6 +294,7 @@ void ctl_user_passwd(struct ctl *c)
     want(c, 1, 1, "user passwd command requires user name as its argument");
     request.name = c->line.args[0];
     request.password = new_password(c, request.name);
+    c->sets_password = true;
     m = CALL(c, "UserChangePassword", request, user_change_password);
     if (!print_reply(c, m, fields_header))
         puts("Password updated");

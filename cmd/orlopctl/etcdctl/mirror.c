@@ -106,7 +106,7 @@ static struct orlop_client *connect_destination(struct ctl *c, const char *endpo
 
     ctl_credentials(c, line_text(l, "dest-user"), line_text(l, "dest-password"), &o);
     ctl_set_proxy(&o);
-    return orlop_connect(&o);
+    return ctl_connect(c, o);
 }
 
 void ctl_make_mirror(struct ctl *c)

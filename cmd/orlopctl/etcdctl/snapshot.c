@@ -86,7 +86,7 @@ static bool is_disk_full(struct ctl *c, const char *endpoint)
 
 static struct orlop_stream *open_snapshot(struct ctl *c, int64_t deadline_ms)
 {
-    struct orlop_request *r = orlop_snapshot(ctl_client(c));
+    struct orlop_request *r = orlop_with(orlop_snapshot(ctl_client(c)), ORLOP_SERIALIZABLE, 1); /* see catch_up() */
     const int64_t left_ms = deadline_ms - ctl_now_ms();
 
     if (deadline_ms != 0)

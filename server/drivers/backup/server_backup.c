@@ -1042,6 +1042,18 @@ void server_backup_finish(struct server_backup *b, void (*done)(void *ctx), void
     begin_last_upload(b, FINISH_MS, done, ctx);
 }
 
+/* A writer that does not write counts as flushed, because in a cluster another member does the upload. */
+const char *server_backup_shortfall(const struct server_backup *b)
+{
+    if (b == NULL || b->writer == NULL)
+        return NULL;
+    if (b->life != BACKUP_FINISHED)
+        return "the member ended before its last upload";
+    if (b->finish.is_complete && leads(b) && b->reopen_ms == 0)
+        return NULL;
+    return verdict(b).failing ? verdict(b).reason : "the upload did not finish in time";
+}
+
 void server_backup_flush(struct server_backup *b, uint64_t timeout_ms, void (*done)(void *ctx), void *ctx)
 {
     if (b == NULL || b->life == BACKUP_FINISHED) {

@@ -40,6 +40,9 @@ void server_backup_will_stop(struct server_backup *b);
 /* When no more writes are acknowledged: uploads the rest, for five seconds at most, and then calls `done`. Without
  * server_backup_will_stop(), as before a restart in the same process, it calls `done` at once. */
 void server_backup_finish(struct server_backup *b, void (*done)(void *ctx), void *ctx);
+/* Why a restore may lack writes of this member, if it stopped now; NULL: it has no backup, or server_backup_finish() has
+ * uploaded everything. Borrowed until the next call of this module. */
+const char *server_backup_shortfall(const struct server_backup *b);
 /* Before the process exits: uploads what is applied, interrupts all other work, for whose threads exit() would wait,
  * and calls `done`. The backup then pauses until the next call, or until server_backup_finish(), which also
  * cancels one that is under way. */

@@ -145,7 +145,8 @@ def main() -> None:
         if not fault.passes:
             until(lambda s=store: s.failure or s.serves(), "the store to serve or fail")  # type: ignore[misc]
         if store.failure and not fault.passes:
-            store.server.close()
+            with contextlib.suppress(orlop.Error):  # a failed store has not completed its backup
+                store.server.close()
             store = Store(flags, model, prng)
         until(store.serves, "the store to serve again", RECOVERY_SECONDS)
         store.verify()

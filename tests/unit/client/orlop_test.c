@@ -597,7 +597,7 @@ Test(orlop, a_slow_reader_stops_the_server)
 {
     struct server f;
     struct orlop_client *c = client_of(&f, 1, &(struct orlop_options){0});
-    struct orlop_stream *s = orlop_open(orlop_snapshot(c), NULL, NULL);
+    struct orlop_stream *s = orlop_open(orlop_with(orlop_snapshot(c), ORLOP_SERIALIZABLE, 1), NULL, NULL);
     Etcdserverpb__SnapshotResponse m = ETCDSERVERPB__SNAPSHOT_RESPONSE__INIT;
     static uint8_t blob[32768];
     int sent = 0, taken = 0;
@@ -1196,7 +1196,12 @@ static const struct {
     {"http://a:1 b:2: neither", WITH(.endpoints = "a:1 b:2")},
     {"/no/such/ca", WITH(.endpoints = "127.0.0.1:1", .ca_file = "/no/such/ca")},
     {"/no/such/cert", WITH(.endpoints = "127.0.0.1:1", .cert_file = "/no/such/cert")},
-    {NULL, WITH(.endpoints = "127.0.0.1:1", .key_file = "key")},
+    {"http://127.0.0.1:1 would not use TLS", WITH(.endpoints = "127.0.0.1:1", .key_file = "key")},
+    {"http://127.0.0.1:1 would not use TLS", WITH(.endpoints = "127.0.0.1:1", .server_name = "db")},
+    {"http://127.0.0.1:1 would not use TLS", WITH(.endpoints = "127.0.0.1:1", .insecure_skip_verify = true)},
+    {"http://127.0.0.1:2 would not use TLS", WITH(.endpoints = "127.0.0.1:1, http://127.0.0.1:2", .ca_file = "ca")},
+    {"begin it with unixs://", WITH(.endpoints = "unix://none", .cert_file = "cert")},
+    {NULL, WITH(.endpoints = "http://127.0.0.1:1", .server_name = "")},
     {NULL, WITH(.endpoints = "https://127.0.0.1:1", .server_name = "")},
     {NULL, WITH(.endpoints = "127.0.0.1:1", .password = "secret")},
     {"token", WITH(.endpoints = "127.0.0.1:1", .token = "from a file\n")},
