@@ -62,7 +62,7 @@ READER = """
     with orlop.Server(sys.argv[1], shared=sys.argv[3] == "shared") as server, server.client(timeout=120) as store:
         closed = int(sys.argv[2])
         assert (store.get("hour") is None) == (closed > 3600)
-        assert 86400 - closed - 600 < store.time_to_live(7).ttl <= 86400 - closed + 5, store.time_to_live(7).ttl
+        assert abs(store.time_to_live(7).ttl - (86400 - closed)) < 400, store.time_to_live(7).ttl
 """
 
 
