@@ -29,8 +29,7 @@
 struct check {
     struct utl *u;
     struct data_source source;
-    struct snapshot_input file; /* of a source that is one */
-    struct disk *disk;          /* at the working directory, or that of the data directory */
+    struct disk *disk; /* at the working directory, or that of the data directory */
     unsigned damages;
     err_t unread;         /* why something could not be read, which is not corruption */
     uint64_t last_index;  /* of the WAL */
@@ -51,7 +50,6 @@ static err_t found(struct check *c, err_t err)
     if (err == OK || err == ERR_STOPPED)
         return err;
     member_source_correct_report(c->u, &c->source);
-    snapshot_input_correct_report(c->u, &c->file);
     printf("%s\n", c->u->task.report[0] != '\0' ? c->u->task.report : err_text(err));
     c->u->task.report[0] = '\0';
     if (is_damage(err))
@@ -284,13 +282,13 @@ static err_t check_dir(struct check *c)
 
 static err_t check_snapshot(struct check *c)
 {
-    err_t err = snapshot_input_open(c->u, c->source.path, &c->file);
+    struct snapshot_input file;
+    err_t err = snapshot_input_open(c->u, c->source.path, &file);
 
-    c->disk = disk_posix_new(".");
+    c->disk = file.disk;
     if (err == OK)
-        err = check_file(c, c->file.path, !line_has(&c->u->line, "skip-hash-check"));
-    disk_destroy(c->disk);
-    snapshot_input_close(c->u, &c->file);
+        err = check_file(c, file.path, !line_has(&c->u->line, "skip-hash-check"));
+    snapshot_input_close(&file);
     return err;
 }
 

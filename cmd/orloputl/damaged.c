@@ -203,115 +203,85 @@ static err_t add_backup(struct utl *u, const char *original, struct data_dir_opt
     return open_rebuilt(u, original, o, ERR_CORRUPT, d);
 }
 
-static err_t open_member(struct utl *u, const char *original, struct data_dir_options o, struct damaged *d)
+static err_t open_member(struct utl *u, const struct data_source *source, const char *original, struct damaged *d)
 {
-    const err_t refused = open_intact(&u->task, o, d);
+    const struct data_dir_options o =
+        d->use == DAMAGED_RECOVER
+            ? (struct data_dir_options){.data_dir = original, .wal_dir = line_text(&u->line, "wal-dir")}
+            : (struct data_dir_options){.data_dir = d->copy.data_dir, .wal_dir = d->copy.wal_dir};
+    err_t refused;
 
-    if (refused == OK && d->recovers)
+    if (d->use == DAMAGED_READ)
+        return stored_member_open_copy(&u->task, o.data_dir, o.wal_dir, &d->salvage.member);
+    if ((refused = open_intact(&u->task, o, d)) != OK)
+        return may_be_damage(refused) ? open_rebuilt(u, original, o, refused, d) : refused;
+    if (d->use == DAMAGED_RECOVER || d->use == DAMAGED_PLAN)
         return add_backup(u, original, o, d);
-    return may_be_damage(refused) ? open_rebuilt(u, original, o, refused, d) : refused;
-}
-
-static struct data_dir_options begin(struct utl *u, const char *path, struct damaged *out)
-{
-    *out = (struct damaged){0};
-    u->task.where = utl_installation_of(&u->task.arena, path);
-    return (struct data_dir_options){.data_dir = path, .wal_dir = line_text(&u->line, "wal-dir")};
-}
-
-static err_t close_on_error(struct utl *u, err_t err, struct damaged *d)
-{
-    if (err == OK)
+    /* A WAL that has lost its end opens without an error, so only the backup reveals that damage. Only --salvage
+     * repairs it; the other commands warn. */
+    if (d->use != DAMAGED_SALVAGE || !line_given(&u->line, "salvage") ||
+        !member_source_has_lost_end(u, source, &d->salvage.member))
         return OK;
-    member_copy_explain(u, &d->copy, err);
-    damaged_close(d);
-    return err;
+    stored_member_close(&d->salvage.member);
+    return open_rebuilt(u, original, o, ERR_CORRUPT, d);
 }
 
-static struct data_dir_options options_of_copy(const struct damaged *d)
+/* Locks the original, and refuses what this use cannot read. */
+static err_t lock_original(struct utl *u, const struct data_source *source, struct damaged *d)
 {
-    return (struct data_dir_options){.data_dir = d->copy.data_dir, .wal_dir = d->copy.wal_dir};
+    const struct data_dir_options o = member_source_options(u, source);
+    struct data_dir **dir = &d->copy.locked;
+    const err_t err = d->use == DAMAGED_READ ? task_dir_open_as(&u->task, o, dir) : open_damaged(&u->task, o, dir);
+    enum dir_kind kind;
+
+    if (err != OK)
+        return err;
+    kind = data_dir_state(*dir)->kind;
+    if (d->use == DAMAGED_PLAN)
+        return kind == DIR_INSIDE_MEMBER ? stored_member_check(&u->task, *dir) : OK;
+    return d->use == DAMAGED_READ || kind == DIR_ETCD || kind == DIR_ETCD_SPLIT ? member_source_check(u, source, *dir)
+                                                                                : OK;
 }
 
-err_t damaged_open(struct utl *u, const char *data_dir, struct damaged *out)
+static err_t make_copy(struct utl *u, const struct data_source *source, struct damaged *d)
 {
-    const struct data_dir_options o = begin(u, data_dir, out);
-
-    out->recovers = true;
-    return close_on_error(u, open_member(u, data_dir, o, out), out);
-}
-
-err_t damaged_open_for_plan(struct utl *u, const char *data_dir, struct damaged *out)
-{
-    struct data_dir_options o = begin(u, data_dir, out);
-    err_t err;
-
-    o.read_only = out->recovers = true;
-    err = open_damaged(&u->task, o, &out->copy.locked);
-    if (err == OK && data_dir_state(out->copy.locked)->kind == DIR_INSIDE_MEMBER)
-        err = stored_member_check(&u->task, out->copy.locked);
-    if (err == OK)
-        err = member_copy_link(u, &(struct data_source){DATA_SOURCE_DATA_DIR, data_dir}, &out->copy);
-    return close_on_error(u, err ?: open_member(u, data_dir, options_of_copy(out), out), out);
-}
-
-err_t damaged_open_copy(struct utl *u, const struct data_source *source, struct damaged *out)
-{
-    const struct data_dir_options o = begin(u, source->path, out);
-    err_t err;
-
+    if (d->use != DAMAGED_END_LOG)
+        return lock_original(u, source, d) ?: member_copy_link(u, source, &d->copy);
     u->serves_program = true;
     u->task.where.kind = INSTALLED_BY_INIT;
-    err = member_copy_make(u, source, o.wal_dir, line_has(&u->line, "in-use"), &out->copy);
-    return close_on_error(u, err ?: open_member(u, source->path, options_of_copy(out), out), out);
+    return member_copy_make(u, source, line_text(&u->line, "wal-dir"), line_has(&u->line, "in-use"), &d->copy);
 }
 
-/* --- a source --- */
-
-static bool is_of_etcd(const struct data_dir *dir)
+/* Whether DAMAGED_SALVAGE would go on, or else say how to, where DAMAGED_READ has failed with `refused`. */
+static bool is_salvageable(const struct utl *u, struct data_dir *dir, err_t refused)
 {
-    return data_dir_state(dir)->kind == DIR_ETCD || data_dir_state(dir)->kind == DIR_ETCD_SPLIT;
-}
-
-/* A WAL that has lost its end opens without an error, so only the backup reveals that damage. Only --salvage
- * repairs it; the other commands warn. */
-static err_t open_source_copy(struct utl *u, const struct data_source *source, struct damaged *d)
-{
-    const char *data_dir = member_backup_data_dir(u, source);
-    const err_t err = open_member(u, data_dir, options_of_copy(d), d);
-
-    if (err != OK || d->salvage.dir != NULL || !line_given(&u->line, "salvage") ||
-        !member_source_has_lost_end(u, source, &d->salvage.member))
-        return err;
-    stored_member_close(&d->salvage.member);
-    return open_rebuilt(u, data_dir, options_of_copy(d), ERR_CORRUPT, d);
-}
-
-err_t damaged_open_source(struct utl *u, const struct data_source *source, const char *place, struct damaged *out)
-{
-    const char *data_dir = member_backup_data_dir(u, source);
-    err_t err;
-
-    *out = (struct damaged){.copy.place = place, .is_source = true};
-    u->task.where = utl_installation_of(&u->task.arena, data_dir);
-    err = open_damaged(&u->task, member_source_options(u, source), &out->copy.locked);
-    if (err == OK && is_of_etcd(out->copy.locked))
-        err = member_source_check(u, source, out->copy.locked);
-    if (err == OK)
-        err = member_copy_link(u, source, &out->copy);
-    err = close_on_error(u, err ?: open_source_copy(u, source, out), out);
-    member_source_correct_report(u, source);
-    return err;
-}
-
-/* Whether damaged_open_source() would go on, or else say how to, where an ordinary open has failed with `refused`. */
-static bool is_salvageable(struct utl *u, const struct data_source *source, struct data_dir *dir, err_t refused)
-{
-    struct task quiet = {.where = utl_installation_of(&u->task.arena, member_backup_data_dir(u, source))};
-    const bool found = may_be_damage(refused) && check_salvageable(&quiet, dir, refused) == OK;
+    struct task quiet = {.where = u->task.where};
+    const bool found = dir != NULL && may_be_damage(refused) && check_salvageable(&quiet, dir, refused) == OK;
 
     arena_deinit(&quiet.arena);
     return found;
+}
+
+err_t damaged_open(struct utl *u, const struct data_source *source, enum damaged_use use, const char *place,
+                   struct damaged *out)
+{
+    const char *original = use == DAMAGED_END_LOG ? source->path : member_backup_data_dir(u, source);
+    bool can_salvage;
+    err_t err;
+
+    *out =
+        (struct damaged){.use = use, .is_source = use == DAMAGED_READ || use == DAMAGED_SALVAGE, .copy.place = place};
+    u->task.where = utl_installation_of(&u->task.arena, original);
+    err = (use == DAMAGED_RECOVER ? OK : make_copy(u, source, out)) ?: open_member(u, source, original, out);
+    if (err == OK)
+        return OK;
+    can_salvage = use == DAMAGED_READ && is_salvageable(u, out->copy.locked, err);
+    member_copy_explain(u, &out->copy, err);
+    damaged_close(out);
+    member_source_correct_report(u, source);
+    if (can_salvage)
+        damaged_advise_salvage(u, source);
+    return err;
 }
 
 /* The reason is shortened if both do not fit. */
@@ -333,30 +303,6 @@ err_t damaged_explain_read(struct utl *u, const struct data_source *source, cons
         return err;
     member_copy_explain(u, &d->copy, err);
     damaged_advise_salvage(u, source);
-    return err;
-}
-
-err_t damaged_open_if_intact(struct utl *u, const struct data_source *source, const char *place, struct damaged *out)
-{
-    struct member_copy *copy = &out->copy;
-    bool can_salvage;
-    err_t err;
-
-    *out = (struct damaged){.copy.place = place, .is_source = true};
-    err = task_dir_open_as(&u->task, member_source_options(u, source), &copy->locked);
-    if (err == OK)
-        err = member_source_check(u, source, copy->locked);
-    if (err == OK)
-        err = member_copy_link(u, source, copy);
-    if (err == OK)
-        err = stored_member_open_copy(&u->task, copy->data_dir, copy->wal_dir, &out->salvage.member);
-    if (err == OK)
-        return OK;
-    can_salvage = copy->locked != NULL && is_salvageable(u, source, copy->locked, err);
-    (void)close_on_error(u, err, out);
-    member_source_correct_report(u, source);
-    if (can_salvage)
-        damaged_advise_salvage(u, source);
     return err;
 }
 

@@ -91,8 +91,8 @@ static err_t describe(struct utl *u, struct damaged *d)
 static err_t open_member(struct utl *u, const struct data_source *source, struct damaged *d)
 {
     if (!line_has(&u->line, "end-log"))
-        return damaged_open_source(u, source, NULL, d);
-    return task_assume_owner(&u->task, source->path) ?: damaged_open_copy(u, source, d);
+        return damaged_open(u, source, DAMAGED_SALVAGE, NULL, d);
+    return task_assume_owner(&u->task, source->path) ?: damaged_open(u, source, DAMAGED_END_LOG, NULL, d);
 }
 
 err_t utl_describe(struct utl *u)

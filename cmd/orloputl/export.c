@@ -155,7 +155,7 @@ static void print_next_steps(size_t member_count)
 /* The copy belongs to the owner of the directory, and the output to the user who asked for it. */
 static err_t open_ended(struct utl *u, const struct data_source *source, struct damaged *d)
 {
-    err_t err = task_assume_owner(&u->task, source->path) ?: damaged_open_copy(u, source, d);
+    err_t err = task_assume_owner(&u->task, source->path) ?: damaged_open(u, source, DAMAGED_END_LOG, NULL, d);
 
     if (err == OK && (err = damaged_end_log(u, d)) != OK)
         damaged_close(d);
@@ -172,10 +172,8 @@ static err_t open_member(struct export_job *e, const char *place, struct damaged
 
     if (line_has(&u->line, "end-log"))
         err = open_ended(u, &e->source, d);
-    else if (line_has(&u->line, "salvage"))
-        err = damaged_open_source(u, &e->source, place, d);
     else
-        err = damaged_open_if_intact(u, &e->source, place, d);
+        err = damaged_open(u, &e->source, line_has(&u->line, "salvage") ? DAMAGED_SALVAGE : DAMAGED_READ, place, d);
     if (err != OK)
         return err;
     e->revision = kv_view_revision(b->first->view);

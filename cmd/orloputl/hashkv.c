@@ -29,7 +29,7 @@ static err_t hash_view(struct utl *u, struct kv_view *view)
 static err_t hash_member(struct utl *u, const struct data_source *source)
 {
     struct damaged d;
-    err_t err = damaged_open_if_intact(u, source, NULL, &d);
+    err_t err = damaged_open(u, source, DAMAGED_READ, NULL, &d);
 
     if (err != OK)
         return err;
@@ -55,9 +55,9 @@ static err_t hash_tables(struct utl *u, struct kv_backend *tables)
     return err;
 }
 
-static err_t hash_file(struct utl *u, const char *path)
+static err_t hash_file(struct utl *u, const struct snapshot_input *file)
 {
-    struct etcd_db_load_options load = {.disk = disk_posix_new("."), .path = path};
+    struct etcd_db_load_options load = {.disk = file->disk, .path = file->path};
     struct new_member m = {0};
     struct etcd_db_summary s;
     err_t err = new_member_begin(&u->task, utl_scratch_path(u), "", DIR_RESTORE, &m);
@@ -69,7 +69,6 @@ static err_t hash_file(struct utl *u, const char *path)
     if (err == OK)
         err = hash_tables(u, m.tables);
     new_member_deinit(&m);
-    disk_destroy(load.disk);
     return err;
 }
 
@@ -83,7 +82,7 @@ err_t utl_hashkv(struct utl *u)
         return err;
     if (data_source_is_directory(&source))
         return hash_member(u, &source);
-    err = snapshot_input_open(u, source.path, &file) ?: hash_file(u, file.path);
-    snapshot_input_close(u, &file);
+    err = snapshot_input_open(u, source.path, &file) ?: hash_file(u, &file);
+    snapshot_input_close(&file);
     return err;
 }

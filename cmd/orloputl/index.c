@@ -20,6 +20,7 @@
 #include "cmd/orloputl/status.h"
 #include "proto/pb.h"
 #include "proto/snapshot_index.h"
+#include "storage/disk/disk_posix.h"
 #include "storage/kv/kv_row.h"
 #include "storage/kv/kv_sort.h"
 
@@ -140,12 +141,9 @@ static err_t read_snapshot(struct index *x, const char *path)
         err = snapshot_input_check_hash(x->u, x->disk, path);
     if (err == OK)
         err = check_version(x->u, &status);
-    if (err != OK) {
-        snapshot_input_report_as(x->u, path, x->u->line.args[0]);
-        return err;
-    }
-    x->trailer.revision = status.store_revision;
-    return OK;
+    if (err == OK)
+        x->trailer.revision = status.store_revision;
+    return err;
 }
 
 static err_t read_zipped(struct index *x, const char *path)
@@ -158,7 +156,8 @@ static err_t read_zipped(struct index *x, const char *path)
     if (err != OK)
         return err == ERR_NO_SPACE ? scratch_failed(x, err) : err;
     x->trailer.extracted_bytes = (uint64_t)lseek(STDOUT_FILENO, 0, SEEK_CUR);
-    return read_snapshot(x, OUTPUT_PATH);
+    disk_posix_show_as(x->disk, OUTPUT_PATH, path);
+    return read_snapshot(x, path);
 }
 
 /* --- a member --------------------------------------------------------------------------------- */
@@ -236,7 +235,7 @@ static err_t read_opened(struct index *x, const struct data_source *source, cons
 static err_t read_member(struct index *x, const struct data_source *source)
 {
     struct damaged d;
-    err_t err = damaged_open_if_intact(x->u, source, NULL, &d);
+    err_t err = damaged_open(x->u, source, DAMAGED_READ, NULL, &d);
 
     if (err == ERR_LOCKED)
         return utl_fail(x->u, err, "%s. To read a running member, leave out --snapshot",

@@ -268,8 +268,9 @@ static void print_next_step(struct utl *u, const struct salvage *m, const char *
         puts("Nothing was changed. To recover, run this again with --yes.");
 }
 
-static err_t recover_directory(struct utl *u, const char *path)
+static err_t recover_directory(struct utl *u, const struct data_source *source)
 {
+    const char *path = source->path;
     const char *read_only = read_only_advice(u, path);
     struct damaged d;
     struct survivor s;
@@ -279,7 +280,7 @@ static err_t recover_directory(struct utl *u, const char *path)
         return utl_fail(u, ERR_CONFIG, "%s", read_only);
     err = task_assume_owner(&u->task, path);
     if (err == OK)
-        err = (line_has(&u->line, "yes") ? damaged_open : damaged_open_for_plan)(u, path, &d);
+        err = damaged_open(u, source, line_has(&u->line, "yes") ? DAMAGED_RECOVER : DAMAGED_PLAN, NULL, &d);
     if (err != OK)
         return err;
     s = booted_survivor(&d.salvage.member.booted, &u->task.arena);
@@ -300,5 +301,5 @@ err_t utl_recover(struct utl *u)
 
     if (err != OK)
         return err;
-    return source.kind == DATA_SOURCE_KEPT ? refuse_kept(u, source.path) : recover_directory(u, source.path);
+    return source.kind == DATA_SOURCE_KEPT ? refuse_kept(u, source.path) : recover_directory(u, &source);
 }

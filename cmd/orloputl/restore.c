@@ -35,12 +35,12 @@ static bool allows_format_2(const struct utl *u, const struct bootstrap *b)
     return format_is(u, "2") || (format_is(u, "auto") && b->member_count == 1);
 }
 
-static err_t restore(struct utl *u, const char *file, const struct bootstrap *b, const struct restore_flags *flags,
-                     const char *data_dir)
+static err_t restore(struct utl *u, const struct snapshot_input *file, const struct bootstrap *b,
+                     const struct restore_flags *flags, const char *data_dir)
 {
     struct new_member m = {0};
-    struct etcd_db_load_options load = {.disk = disk_posix_new("."),
-                                        .path = file,
+    struct etcd_db_load_options load = {.disk = file->disk,
+                                        .path = file->path,
                                         .references = allows_format_2(u, b),
                                         .new_cluster = b,
                                         .bump_revision = line_int(&u->line, "bump-revision"),
@@ -60,7 +60,6 @@ static err_t restore(struct utl *u, const char *file, const struct bootstrap *b,
     if (err == OK)
         err = new_member_commit(&u->task, &m);
     new_member_deinit(&m);
-    disk_destroy(load.disk);
     if (err == OK)
         printf("Restored %s to %s: member %s (%" PRIx64 ") of cluster %" PRIx64 ", revision %" PRId64 "\n",
                u->line.args[0], data_dir, line_text(&u->line, "name"), b->member_id, b->cluster_id,
@@ -99,8 +98,8 @@ err_t utl_restore(struct utl *u)
     if (err == OK)
         err = restore_flags_read(u, cluster.bootstrap.member_count, &flags);
     if (err == OK)
-        err = restore(u, file.path, &cluster.bootstrap, &flags, data_dir);
-    snapshot_input_close(u, &file);
+        err = restore(u, &file, &cluster.bootstrap, &flags, data_dir);
+    snapshot_input_close(&file);
     new_cluster_deinit(&cluster);
     return err;
 }

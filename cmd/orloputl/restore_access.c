@@ -141,17 +141,16 @@ static err_t is_of_running_cluster(struct utl *u, bool *out)
 {
     struct snapshot_input file;
     err_t err = snapshot_input_open(u, line_text(&u->line, "source"), &file);
-    struct kinship k = {&u->task.arena, disk_posix_new("."), file.path, line_text(&u->line, "newest"),
+    struct kinship k = {&u->task.arena, file.disk, file.path, line_text(&u->line, "newest"),
                         .tokens = text_split(&u->task.arena, line_text(&u->line, "tokens"), ",")};
 
     if (err == OK) {
         err = etcd_db_visit(k.disk, k.source, "members", check_member, &k)
                   ?: etcd_db_visit(k.disk, k.newest, "members", check_member, &k);
         if (err != OK)
-            utl_fail(u, err, "cannot compare the members in %s with the cluster's: %s", file.given, err_text(err));
+            utl_fail(u, err, "cannot compare the members in %s with the cluster's: %s", file.path, err_text(err));
     }
-    snapshot_input_close(u, &file);
-    disk_destroy(k.disk);
+    snapshot_input_close(&file);
     *out = k.is_found;
     return err;
 }

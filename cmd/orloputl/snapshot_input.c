@@ -1,12 +1,11 @@
 #include "cmd/orloputl/snapshot_input.h"
 
-#include <string.h>
-
 #include "base/encoding/text.h"
 #include "base/os/scratch_dir.h"
 #include "base/os/shell.h"
 #include "cmd/orloputl/k3s/zip.h"
 #include "server/etcd/etcd_db_hash.h"
+#include "storage/disk/disk_posix.h"
 
 enum { STEP_BYTES = 4 << 20 };
 
@@ -16,13 +15,13 @@ static err_t extract(struct utl *u, struct snapshot_input *in)
 
     task_progress_begin(&u->task, "extracting");
     if (err == OK)
-        err = zip_extract(u, in->given, in->extracted.fd);
+        err = zip_extract(u, in->path, in->extracted.fd);
     task_progress_end(&u->task);
     if (err == OK)
-        in->path = in->extracted.part;
+        disk_posix_show_as(in->disk, in->extracted.part, in->path);
     if (err != ERR_NO_SPACE && in->extracted.part != NULL)
         return err;
-    return utl_fail(u, err, "cannot extract %s in %s: %s. TMPDIR selects another directory", in->given, scratch_dir(),
+    return utl_fail(u, err, "cannot extract %s in %s: %s. TMPDIR selects another directory", in->path, scratch_dir(),
                     err_text(err));
 }
 
@@ -31,7 +30,7 @@ err_t snapshot_input_open(struct utl *u, const char *given, struct snapshot_inpu
     struct data_source source;
     const err_t err = utl_find_source(u, given, &source);
 
-    *out = (struct snapshot_input){.given = given, .path = given};
+    *out = (struct snapshot_input){.path = given, .disk = disk_posix_new(".")};
     if (err != OK)
         return err;
     if (data_source_is_directory(&source))
@@ -41,15 +40,9 @@ err_t snapshot_input_open(struct utl *u, const char *given, struct snapshot_inpu
     return source.kind == DATA_SOURCE_ZIPPED ? extract(u, out) : OK;
 }
 
-void snapshot_input_correct_report(struct utl *u, const struct snapshot_input *in)
+void snapshot_input_close(struct snapshot_input *in)
 {
-    if (in->path != in->given)
-        utl_rename_in_report(u, in->path, in->given);
-}
-
-void snapshot_input_close(struct utl *u, struct snapshot_input *in)
-{
-    snapshot_input_correct_report(u, in);
+    disk_destroy(in->disk);
     output_file_deinit(&in->extracted);
 }
 
@@ -72,14 +65,4 @@ err_t snapshot_input_check_hash(struct utl *u, struct disk *d, const char *path)
         utl_fail(u, err, "%s: %s", path, etcd_db_hash_report(h));
     etcd_db_hash_free(h);
     return err;
-}
-
-void snapshot_input_report_as(struct utl *u, const char *path, const char *source)
-{
-    char reason[sizeof u->task.report];
-
-    if (strncmp(u->task.report, path, strlen(path)) != 0)
-        return;
-    snprintf(reason, sizeof reason, "%s", u->task.report + strlen(path));
-    utl_fail(u, ERR_CORRUPT, "%s%s", source, reason);
 }

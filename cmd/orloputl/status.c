@@ -190,17 +190,14 @@ err_t utl_status(struct utl *u)
     };
     struct snapshot_input file;
     struct utl_file_status s;
-    struct disk *d;
     err_t err = utl_check_format(u);
 
     if (err != OK)
         return err;
-    d = disk_posix_new(".");
-    err = snapshot_input_open(u, u->line.args[0], &file) ?: utl_read_status(u, d, file.path, NULL, &s);
-    if (err == OK && !is_bare_database(file.path))
-        err = snapshot_input_check_hash(u, d, file.path);
-    snapshot_input_close(u, &file);
-    disk_destroy(d);
+    err = snapshot_input_open(u, u->line.args[0], &file) ?: utl_read_status(u, file.disk, file.path, NULL, &s);
+    if (err == OK && !is_bare_database(file.extracted.part ?: file.path))
+        err = snapshot_input_check_hash(u, file.disk, file.path);
+    snapshot_input_close(&file);
     if (err != OK)
         return err;
     snprintf(f[0].shown, sizeof f[0].shown, "%" PRIx32, s.hash);

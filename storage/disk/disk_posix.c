@@ -38,6 +38,7 @@ struct posix_disk {
     bool is_multiuser;
     char *name, *real_name; /* of the root */
     struct pin pins[PINS_MAX];
+    const char *shown, *shown_path; /* disk_posix_show_as() */
     pthread_mutex_t lock;
     err_t failure; /* the last one; under the lock, as is `why` */
     char why[WHY_MAX];
@@ -78,7 +79,7 @@ static const char *below_root(const struct posix_disk *p, const char *path)
 static struct disk_at resolve(struct disk *d, const char *path, bool as_entry)
 {
     const struct posix_disk *p = (struct posix_disk *)d;
-    const char *relative = below_root(p, path);
+    const char *relative = below_root(p, p->shown != NULL && strcmp(path, p->shown) == 0 ? p->shown_path : path);
     struct disk_at at = {p->root, relative};
     size_t depth = 0;
 
@@ -158,6 +159,14 @@ void disk_posix_unpin(struct disk *d, const char *path)
     for (struct pin *pin = p->pins; pin < p->pins + PINS_MAX; pin++)
         if (pin->path != NULL && below(below_root(p, path), pin->path) != NULL)
             release(pin);
+}
+
+void disk_posix_show_as(struct disk *d, const char *path, const char *name)
+{
+    struct posix_disk *p = (struct posix_disk *)d;
+
+    p->shown = name;
+    p->shown_path = path;
 }
 
 const char *disk_posix_root(struct disk *d)

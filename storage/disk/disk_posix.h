@@ -24,6 +24,9 @@ bool disk_posix_pin(struct disk *d, const char *path, struct disk *resolver);
 bool disk_posix_pin_root_as(struct disk *d, const char *path); /* `path` then leads to the root itself */
 void disk_posix_unpin(struct disk *d, const char *path);       /* and the pins below it */
 int disk_posix_pinned(struct disk *d, const char *path); /* its O_PATH descriptor, borrowed; -1: it is not pinned */
+/* `name` then leads to the file `path`, so that the messages about a temporary copy name its original. For one file, and
+ * before other threads use the disk. Both are borrowed. */
+void disk_posix_show_as(struct disk *d, const char *path, const char *name);
 
 struct disk_at disk_posix_at(struct disk *d, const char *path);
 /* The entry in the parent directory. For a pinned path, that may be another directory by now. */

@@ -14,6 +14,7 @@
 #include "server/builder/db_file.h"
 #include "server/builder/etcd/etcd_member.h"
 #include "server/builder/stored_member.h"
+#include "storage/disk/disk_posix.h"
 
 struct scratch_path {
     char text[DIR_PATH_MAX + 32];
@@ -29,14 +30,16 @@ static struct scratch_path scratch_path(const struct import_job *job, const char
 
 static err_t load_snapshot(struct import_job *job, const char *path)
 {
-    const struct etcd_db_load_options o = {
-        .disk = disk_posix_new("."), .path = path, .new_cluster = job->cluster, .bump_revision = job->bump_revision};
+    const struct etcd_db_load_options o = {.disk = disk_posix_new("."),
+                                           .path = job->source,
+                                           .new_cluster = job->cluster,
+                                           .bump_revision = job->bump_revision};
     struct etcd_db_summary summary;
-    const err_t err = new_member_load_snapshot(&job->u->task, &job->member, o, &summary);
+    err_t err;
 
-    if (err != OK)
-        snapshot_input_report_as(job->u, path, job->source);
-    else if (summary.has_corrupt_alarm)
+    disk_posix_show_as(o.disk, path, job->source);
+    err = new_member_load_snapshot(&job->u->task, &job->member, o, &summary);
+    if (err == OK && summary.has_corrupt_alarm)
         buf_printf(&job->warnings, NEW_MEMBER_CORRUPT_WARNING);
     disk_destroy(o.disk);
     return err;
