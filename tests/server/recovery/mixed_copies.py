@@ -112,5 +112,5 @@ def a_mixed_member_of_a_cluster_rejoins() -> None:
     member.stop()
     unpack(copy, member)
     member.start()
-    until(lambda: member.contents() == {"k": "v"}, "the cluster's keys")
+    until(lambda: member.attempt("get", "k", "--print-value-only").stdout == "v\n", "the member to serve the cluster's keys")
     expect(Path(member.data_dir, "member.aside-1").exists(), "the mixed files are not kept")
