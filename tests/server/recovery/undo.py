@@ -376,6 +376,18 @@ def objects_that_were_deleted_in_the_minute_before_return_as_they_were_last() ->
 
 
 @test
+def the_objects_of_an_earlier_namespace_of_that_name_stay_deleted() -> None:
+    site, first, second = Site(), "/k/configmaps/shop/first", "/k/configmaps/shop/second"
+    site.store("/k/namespaces/kube-system")
+    for key in first, second:
+        site.store(SHOP, uid=key)
+        site.store(key)
+        site.delete(key, SHOP)
+    plan = site.restore("--namespace=shop", "--dry-run")
+    expect(f"as they were last:\n  {second}\n" in plan and first not in plan, plan)
+
+
+@test
 def the_last_line_gives_the_revision_before_a_longer_burst() -> None:
     clock = Clock(-1800)
     site, keys = Site(env=clock.env), [f"/k/configmaps/shop/{n}" for n in range(3)]

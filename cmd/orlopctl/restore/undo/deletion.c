@@ -30,13 +30,14 @@ struct search {
     const struct subject *subject;
     uint64_t history; /* that was read; 0: the flags or orloputl chose it */
     struct position began;
-    struct buf former;              /* struct position: earlier values of `began` */
-    int64_t first_created;          /* the create revision of the first such object that was seen; 0: none */
-    struct position release_update; /* the last of an encrypted Helm release, */
-    struct buf release_key;         /* which has this key */
-    bool deleted;                   /* there was a deletion, even if its beginning is not known */
-    bool inferred;                  /* `began` comes from the order of the changes */
-    struct burst earlier;           /* the deletions of contents that led up to `began` */
+    int64_t last_created, began_after; /* the revision of the object's last creation; that before `began` */
+    struct buf former;                 /* struct position: earlier values of `began` */
+    int64_t first_created;             /* the create revision of the first such object that was seen; 0: none */
+    struct position release_update;    /* the last of an encrypted Helm release, */
+    struct buf release_key;            /* which has this key */
+    bool deleted;                      /* there was a deletion, even if its beginning is not known */
+    bool inferred;                     /* `began` comes from the order of the changes */
+    struct burst earlier;              /* the deletions of contents that led up to `began` */
     struct burst deletions;
     struct buf removals;     /* struct position: where that of one of the contents began */
     struct burst updates;    /* of the encrypted object, since the last creation */
@@ -77,6 +78,7 @@ static void note_beginning(struct search *s, struct position p, bool inferred)
     if (s->began.revision != 0)
         buf_append(&s->former, &s->began, sizeof s->began);
     s->began = p;
+    s->began_after = s->last_created;
     s->deleted = true;
     s->inferred = inferred;
     s->was_alive = s->created;
@@ -91,6 +93,7 @@ static void take_own(struct search *s, struct past_lines *l, struct position p)
     if (s->first_created == 0)
         s->first_created = past_lines_int(l, "prev_create_revision") ?: p.revision;
     if (before.data == NULL) {
+        s->last_created = p.revision;
         s->updates = (struct burst){0};
         note_creation(s, p);
     } else if (was.deleting) {
@@ -197,6 +200,12 @@ static bool is_just_before(struct position p, struct position began)
     return p.revision < began.revision && began.unix_ms - p.unix_ms <= FORERUNNERS_MS;
 }
 
+/* The objects of an earlier namespace of that name went with its deletion, which is not the one to undo. */
+static bool may_be_forerunner(const struct search *s, struct position p)
+{
+    return p.revision > s->began_after && is_just_before(p, s->began);
+}
+
 /* The search keeps no values, because it may go through weeks of changes. So that minute is read again, if it matters. */
 static void add_forerunners(struct past *past, const struct search *s)
 {
@@ -207,12 +216,12 @@ static void add_forerunners(struct past *past, const struct search *s)
     struct past_lines l;
 
     for (size_t i = 0; i < s->removals.len / sizeof *removals; i++)
-        has_any |= is_just_before(removals[i], s->began);
+        has_any |= may_be_forerunner(s, removals[i]);
     if (!has_any)
         return;
     open_log(&l, past->c, s->subject, s->history, ctl_text(past->c, "@%" PRId64, since_s));
     while (past_lines_next(&l))
-        if (is_just_before(position_of(&l), s->began))
+        if (may_be_forerunner(s, position_of(&l)))
             forerunners_take(&found, &l);
     past_lines_close(&l);
     forerunners_end(&found, past);
