@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "base/os/folders.h"
+#include "base/os/whole_file.h"
 #include "client/orlop_private.h"
 
 static struct orlop_reply *file_error(const char *path, const char *why)
@@ -21,26 +22,13 @@ static struct orlop_reply *file_error(const char *path, const char *why)
     return reply;
 }
 
-static bool write_all(int fd, struct bytes left)
-{
-    while (left.len > 0) {
-        const ssize_t written = write(fd, left.data, left.len);
-
-        if (written < 0 && errno != EINTR)
-            return false;
-        if (written > 0)
-            left = bytes_of(left.data + written, left.len - (size_t)written);
-    }
-    return true;
-}
-
 /* Returns the error, or NULL. */
 static struct orlop_reply *receive(struct orlop_stream *s, int fd, const char *path, int64_t *size)
 {
     struct orlop_reply *reply;
 
     while ((reply = orlop_read(s, -1)) != NULL && reply->code == ORLOP_OK) {
-        struct orlop_reply *error = write_all(fd, reply->chunk) ? NULL : file_error(path, strerror(errno));
+        struct orlop_reply *error = whole_file_write_all(fd, reply->chunk) ? NULL : file_error(path, strerror(errno));
 
         *size += (int64_t)reply->chunk.len;
         orlop_reply_free(reply);

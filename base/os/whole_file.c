@@ -75,10 +75,10 @@ static bool take_owner_of_parent(int fd, const char *path)
                               (parent.st_uid == 0 || fchown(fd, parent.st_uid, parent.st_gid) == 0));
 }
 
-static bool write_all(int fd, struct bytes rest)
+bool whole_file_write_all(int fd, struct bytes rest)
 {
     for (ssize_t len; rest.len > 0; rest = bytes_of(rest.data + len, rest.len - (size_t)len))
-        if ((len = write(fd, rest.data, rest.len)) < 0)
+        if ((len = TEMP_FAILURE_RETRY(write(fd, rest.data, rest.len))) < 0)
             return false;
     return true;
 }
@@ -92,7 +92,7 @@ bool whole_file_write(const char *path, struct bytes content, mode_t mode)
     fd = mkostemp(part, O_CLOEXEC);
     if (fd < 0)
         return false;
-    if (close_with(fd, take_owner_of_parent(fd, path) && fchmod(fd, mode) == 0 && write_all(fd, content) &&
+    if (close_with(fd, take_owner_of_parent(fd, path) && fchmod(fd, mode) == 0 && whole_file_write_all(fd, content) &&
                            fsync(fd) == 0) &&
         whole_file_rename(part, path))
         return true;

@@ -10,6 +10,7 @@
 struct bytes whole_file_read(struct arena *a, const char *path, size_t bytes_max);
 /* Up to 4 MiB of text, without a byte-order mark; or NULL. */
 const char *whole_file_text(struct arena *a, const char *path);
+bool whole_file_write_all(int fd, struct bytes rest); /* continues after a short or interrupted write */
 /* Atomic and durable. A file that root writes gets the owner of its directory. */
 bool whole_file_write(const char *path, struct bytes content, mode_t mode);
 bool whole_file_rename(const char *from, const char *to);             /* durable; also for a directory */

@@ -8,7 +8,6 @@
  * reader is gone; its locale is "C", whatever the host's is. */
 #include <errno.h>
 #include <fcntl.h>
-#include <ftw.h>
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -21,6 +20,7 @@
 #include "base/os/close_on_fork.h"
 #include "base/os/descriptors.h"
 #include "base/os/thread.h"
+#include "base/os/whole_file.h"
 #include "base/version.h"
 #include "client/embedded/endpoint.h"
 #include "client/embedded/member_process.h"
@@ -166,12 +166,6 @@ static bool share_directory(struct orlop_server *s, const char *const *flags)
     return true;
 }
 
-static int remove_entry(const char *path, const struct stat *st, int type, struct FTW *at)
-{
-    (void)st, (void)type, (void)at;
-    return remove(path);
-}
-
 /* Another directory may have taken its path. */
 static bool is_temporary_directory(const struct orlop_server *s)
 {
@@ -183,11 +177,9 @@ static bool is_temporary_directory(const struct orlop_server *s)
 
 static void remove_directory(struct orlop_server *s)
 {
-    enum { OPEN_DIRECTORIES = 8 };
-
     if (s->socket_dir != NULL)
         rmdir(s->socket_dir);
-    if (is_temporary_directory(s) && nftw(s->data_dir, remove_entry, OPEN_DIRECTORIES, FTW_DEPTH | FTW_PHYS) != 0)
+    if (is_temporary_directory(s) && !whole_file_remove_tree(s->data_dir))
         log_warn(log_logger(s->log), "cannot remove the temporary data directory", F_STR("path", s->data_dir),
                  F_STR("error", strerror(errno)));
 }

@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "base/os/folders.h"
+#include "base/os/whole_file.h"
 
 static _Noreturn void fail(const struct output *o, const char *what, const char *path)
 {
@@ -85,14 +86,8 @@ void output_open(struct ctl *c, const char *path, struct output *o)
 
 void output_write(const struct output *o, struct bytes b)
 {
-    while (b.len > 0) {
-        ssize_t len = write(o->fd, b.data, b.len);
-
-        if (len < 0 && errno != EINTR)
-            fail(o, "write", o->part);
-        if (len > 0)
-            b = bytes_of(b.data + len, b.len - (size_t)len);
-    }
+    if (!whole_file_write_all(o->fd, b))
+        fail(o, "write", o->part);
 }
 
 void output_commit(struct output *o)

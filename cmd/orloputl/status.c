@@ -13,6 +13,7 @@
 #include "base/cli/table.h"
 #include "base/crc32c.h"
 #include "base/encoding/size.h"
+#include "base/fnv.h"
 #include "base/u64_map.h"
 #include "cmd/orloputl/snapshot_input.h"
 #include "storage/kv/kv_row.h"
@@ -33,14 +34,10 @@ static err_t damaged(const struct walk *w, const char *what)
     return utl_fail(w->u, ERR_CORRUPT, "%s: %s after revision %" PRId64, w->out->path, what, w->out->revision);
 }
 
-/* FNV-1a; 0 is no id. */
+/* 0 is no id. */
 static uint64_t key_hash(struct bytes key)
 {
-    uint64_t h = 0xcbf29ce484222325;
-
-    for (size_t i = 0; i < key.len; i++)
-        h = (h ^ key.data[i]) * 0x100000001b3;
-    return h | 1;
+    return fnv_hash(key) | 1;
 }
 
 static void count_unfinished(struct walk *w, struct bytes key, bool tombstone)

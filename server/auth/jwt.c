@@ -4,6 +4,7 @@
 
 #include "base/arena.h"
 #include "base/base64.h"
+#include "base/fnv.h"
 #include "base/json/read.h"
 #include "base/json/write.h"
 #include "base/mem.h"
@@ -279,13 +280,12 @@ static bool check(const struct jwt *j, struct bytes token, struct arena *arena, 
 /* A token ends with its signature, which is random enough to hash alone. */
 static struct known *place_of(struct jwt *j, struct bytes token)
 {
-    uint32_t hash = 2166136261u;
+    const size_t tail = token.len < 16 ? token.len : 16;
+    const uint64_t hash = fnv_hash(bytes_of(token.data + token.len - tail, tail));
 
     if (token.len > KNOWN_BYTES_MAX)
         return &j->known[KNOWN_TOKENS];
-    for (size_t i = token.len < 16 ? 0 : token.len - 16; i < token.len; i++)
-        hash = (hash ^ token.data[i]) * 16777619u;
-    return &j->known[(hash ^ hash >> 16) % KNOWN_TOKENS];
+    return &j->known[(hash ^ hash >> 32) % KNOWN_TOKENS];
 }
 
 /* Verifies the token and caches it. False: it is invalid, and is not cached. */

@@ -5,6 +5,7 @@
 
 #include <assert.h>
 
+#include "base/fnv.h"
 #include "server/etcd/bbolt.h"
 
 enum { PAGE_BRANCH = 0x01, PAGE_LEAF = 0x02, PAGE_META = 0x04, PAGE_FREELIST = 0x10 };
@@ -54,15 +55,9 @@ static_assert(sizeof(struct leaf_element) == 16 && sizeof(struct branch_element)
 static_assert(sizeof(struct bucket_value) == 16, "on disk");
 static_assert(sizeof(struct meta_page) == 16 + 64, "on disk");
 
-/* FNV-1a */
 static inline uint64_t meta_checksum(const struct meta_page *m)
 {
-    const uint8_t *at = (const uint8_t *)&m->magic, *end = (const uint8_t *)&m->checksum;
-    uint64_t hash = 0xcbf29ce484222325;
-
-    while (at < end)
-        hash = (hash ^ *at++) * 0x100000001b3;
-    return hash;
+    return fnv_hash(bytes_of(&m->magic, offsetof(struct meta_page, checksum) - offsetof(struct meta_page, magic)));
 }
 
 #endif

@@ -5,6 +5,7 @@
 #include <pthread.h>
 #include <stdio.h>
 
+#include "base/fnv.h"
 #include "base/mem.h"
 #include "base/os/clock.h"
 #include "server/log/log_format.h"
@@ -39,12 +40,9 @@ struct logger *log_logger(struct log *l)
 
 static bool is_sampled_away(struct log *l, const struct log_line *line)
 {
-    uint64_t hash = 1469598103934665603u + line->level; /* FNV-1a */
-    struct sample *s;
+    const uint64_t hash = fnv_hash(bytes_str(line->msg)) + line->level;
+    struct sample *s = &l->samples[(hash >> 32 ^ hash) % SAMPLE_SLOTS];
 
-    for (const char *p = line->msg; *p != '\0'; p++)
-        hash = (hash ^ (uint8_t)*p) * 1099511628211u;
-    s = &l->samples[(hash >> 32 ^ hash) % SAMPLE_SLOTS];
     if (s->second != line->time.tv_sec) {
         s->second = line->time.tv_sec;
         s->count = 0;

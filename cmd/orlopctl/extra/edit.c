@@ -40,7 +40,7 @@ static char *write_file(struct ctl *c, struct bytes value)
     buf_printf(&path, "%s/orlopctl-XXXXXX", folder == NULL || *folder == '\0' ? "/tmp" : folder);
     copy = arena_take_text(&c->arena, &path);
     fd = mkostemp(copy, O_CLOEXEC);
-    if (fd < 0 || write(fd, value.data, value.len) != (ssize_t)value.len || close(fd) != 0)
+    if (fd < 0 || !whole_file_write_all(fd, value) || close(fd) != 0)
         ctl_fail(CTL_IO, "cannot write %s: %s", copy, strerror(errno));
     return copy;
 }

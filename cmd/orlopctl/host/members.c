@@ -6,6 +6,8 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
+#include "base/os/whole_file.h"
+
 enum { CHANGE_WAIT_MS = 15000, POLL_US = 200000 }; /* a member counts as healthy five seconds after it has connected */
 enum { APPLY_US = 1500000 };                       /* a member looks for changes every second */
 
@@ -13,7 +15,7 @@ const char *members_memory_file(struct ctl *c, const char *content)
 {
     const int fd = memfd_create("orlopctl", 0);
 
-    if (fd < 0 || write(fd, content, strlen(content)) != (ssize_t)strlen(content))
+    if (fd < 0 || !whole_file_write_all(fd, bytes_str(content)))
         ctl_fail(CTL_IO, "cannot create a file in memory: %s", strerror(errno));
     return ctl_text(c, "/proc/self/fd/%d", fd);
 }

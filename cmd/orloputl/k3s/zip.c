@@ -8,6 +8,7 @@
 #include <zlib.h>
 
 #include "base/mem.h"
+#include "base/os/whole_file.h"
 #include "server/etcd/bbolt.h"
 
 #define END_MAGIC "PK\5\6"
@@ -75,13 +76,8 @@ static err_t write_chunk(struct archive *a, const uint8_t *data, size_t len)
                         a->path);
     a->has_begun = true;
     a->crc = (uint32_t)crc32(a->crc, data, (uInt)len);
-    for (size_t done = 0; done < len;) {
-        const ssize_t written = write(a->out, data + done, len - done);
-
-        if (written < 0)
-            return utl_fail(a->u, err_of_errno(errno), "cannot extract %s: %s", a->path, strerror(errno));
-        done += (size_t)written;
-    }
+    if (!whole_file_write_all(a->out, bytes_of(data, len)))
+        return utl_fail(a->u, err_of_errno(errno), "cannot extract %s: %s", a->path, strerror(errno));
     return task_progress(&a->u->task, a->at, a->size);
 }
 

@@ -16,6 +16,7 @@
 #include "base/os/clock.h"
 #include "base/os/folders.h"
 #include "base/os/mounts.h"
+#include "base/os/whole_file.h"
 #include "server/backup/target.h"
 
 #define PART_MARK ".part-"
@@ -54,18 +55,6 @@ static err_t sync_dir(struct backup_target *t, const char *path)
     return folders_sync(path) == OK ? OK : failed(t, "sync", path);
 }
 
-static err_t write_all(struct backup_target *t, int fd, const char *path, struct bytes part)
-{
-    while (part.len > 0) {
-        ssize_t n = write(fd, part.data, part.len);
-        if (n < 0 && errno != EINTR)
-            return failed(t, "write", path);
-        if (n > 0)
-            part = bytes_of(part.data + n, part.len - (size_t)n);
-    }
-    return OK;
-}
-
 static err_t copy_in(struct backup_target *t, int fd, const char *path, const struct backup_source *s)
 {
     struct digest *d = digest_sha256_new();
@@ -77,8 +66,8 @@ static err_t copy_in(struct backup_target *t, int fd, const char *path, const st
         uint64_t left = s->bytes - at;
         buf_clear(&part);
         err = atomic_load(t->stop) ? ERR_STOPPED : s->read(s->ctx, at, min_size(left, BACKUP_PART_BYTES), &part);
-        if (err == OK)
-            err = write_all(t, fd, path, buf_bytes(&part));
+        if (err == OK && !whole_file_write_all(fd, buf_bytes(&part)))
+            err = failed(t, "write", path);
         if (!s->is_in_memory)
             digest_add(d, buf_bytes(&part));
     }

@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/fnv.h"
 #include "base/mem.h"
 #include "base/min.h"
 #include "server/net/loop/runtime.h"
@@ -85,11 +86,7 @@ void client_accounts_free(struct client_accounts *all)
 
 static uint64_t hash_of(struct bytes name)
 {
-    uint64_t hash = 14695981039346656037u; /* FNV-1a */
-
-    for (size_t i = 0; i < name.len; i++)
-        hash = (hash ^ name.data[i]) * 1099511628211u;
-    return hash == 0 ? 1 : hash;
+    return fnv_hash(name) ?: 1;
 }
 
 static struct bytes host_of(const char *address)
