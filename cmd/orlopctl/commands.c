@@ -393,15 +393,19 @@ static const struct command commands[] = {
          "  orlopctl put temperature -- -3\n"),
     WITH("del", "KEY [END]", "delete a key, or the keys from KEY up to END", ctl_del, del_flags,
          "--in-parts deletes in key order, and needs read permission too. If it is interrupted, run it again.\n"),
-    WITH("txn", "", "run a transaction", ctl_txn, txn_flags,
-         "Reads three sections from standard input, each ended by an empty line: the comparisons, the requests to run\n"
-         "if all comparisons are true, and the requests to run otherwise.\n"
-         "  mod(\"key\") > \"0\"          also: create, version, value, lease, and = < !=\n"
-         "\n"
-         "  put key \"changed\"          also: get, del, with their flags\n"
-         "\n"
-         "  put key \"made\"\n"
-         "\n"),
+    WITH(
+        "txn", "", "run a transaction", ctl_txn, txn_flags,
+        "Reads three sections from standard input, each ended by an empty line: the comparisons, the requests to run\n"
+        "if all comparisons are true, and the requests to run otherwise.\n"
+        "  mod(\"key\") > \"0\"          also: create, version, value, lease, and = < !=\n"
+        "\n"
+        "  put key \"changed\"          also: get, del, with their flags\n"
+        "\n"
+        "  put key \"made\"\n"
+        "\n"
+        "As in etcdctl, \"TEXT\" has Go's escapes, such as \\n and \\u00e9, and 'TEXT' has none. Quotes inside a word\n"
+        "are kept, as in {\"a\":1}. Unlike etcdctl, it refuses a quote without an end, and text after a comparison\n"
+        "other than a # comment.\n"),
     WITH("watch", "[KEY [END]] [-- PROGRAM ...]", "print changes as they happen", ctl_watch, watch_flags,
          "PROGRAM runs for each change, with ETCD_WATCH_KEY, ETCD_WATCH_VALUE, ETCD_WATCH_EVENT_TYPE and\n"
          "ETCD_WATCH_REVISION in its environment. With -i, each line of standard input is a command:\n"

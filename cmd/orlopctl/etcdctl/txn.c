@@ -128,7 +128,7 @@ static const char *next_line(struct ctl *c)
     struct bytes line;
 
     if (ctl_input_line(in, CTL_STDIN_NAME, SCRIPT_BYTES_MAX, &line) == INPUT_END)
-        ctl_fail(CTL_BAD_INPUT, "EOF");
+        ctl_fail(CTL_BAD_INPUT, "EOF -- nothing was sent: each of the three sections must end with an empty line");
     if (in->lines > SCRIPT_LINES_MAX || in->taken > SCRIPT_BYTES_MAX)
         ctl_fail(CTL_BAD_INPUT, "the transaction has more than %d lines or %d MiB; split it, or use `orlopctl load`",
                  SCRIPT_LINES_MAX, SCRIPT_BYTES_MAX >> 20);

@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "base/cli/find.h"
+#include "base/encoding/printable.h"
 #include "cmd/orlopctl/clusters.h"
 #include "cmd/orlopctl/commands.h"
 
@@ -94,7 +95,7 @@ static bool is_harmless(const char *key)
 
 static void offer_key(const char *begun, const char *key)
 {
-    if (is_harmless(key))
+    if (is_harmless(key) && printable_is(bytes_str(key), ""))
         offer(begun, key);
 }
 

@@ -143,6 +143,8 @@ def a_key_in_an_error_or_a_note_stays_text() -> None:
     member.ctl("put", key, "old")
     member.ctl("put", key, "new")
     note = member.attempt("restore", "/t/", "--prefix", "--rev=2", "--only-missing", "--dry-run")
+    member.ctl("put", "/u\u009b", "v")
+    expect_equal(attempt(ORLOPCTL, "--offer", f"orlopctl --endpoints={member.url} get /u").stdout, "", "the completions")
     member.ctl("quota", "set", "/t/*/", "--keys=0")
     error = member.attempt("put", key + "2", "v")
     for output in note.stderr, error.stderr, member.ctl("quota", "list"), member.ctl("dump"):
