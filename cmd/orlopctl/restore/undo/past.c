@@ -1,5 +1,6 @@
 #include "cmd/orlopctl/restore/undo/past.h"
 
+#include <errno.h>
 #include <inttypes.h>
 #include <stdlib.h>
 
@@ -118,10 +119,12 @@ bool past_lines_next(struct past_lines *l)
 {
     const ssize_t len = getline(&l->text, &l->room, l->file);
 
+    if (len < 0 && !feof(l->file)) /* a lack of memory does not set ferror() */
+        ctl_fail(CTL_IO, "cannot read the output of orloputl: %s", strerror(errno));
     json_read_free(l->line);
     arena_reset(&l->arena);
     l->line = len > 0 ? json_read_large(bytes_of(l->text, (size_t)len)) : NULL;
-    if (ferror(l->file) || (len > 0 && l->line == NULL))
+    if (len > 0 && l->line == NULL)
         ctl_fail(CTL_IO, "cannot read the output of orloputl: use the one of this release");
     return len > 0;
 }
