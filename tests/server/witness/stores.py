@@ -15,12 +15,13 @@ def s3_at(port):
 
 class EmptyStore(http.server.BaseHTTPRequestHandler):
     def do_GET(self):
-        self.respond(404)
+        self.respond(404, b"<Error><Code>NoSuchKey</Code></Error>")
 
-    def respond(self, status):
+    def respond(self, status, body=b""):
         self.send_response(status)
-        self.send_header("Content-Length", "0")
+        self.send_header("Content-Length", str(len(body)))
         self.end_headers()
+        self.wfile.write(body)
 
     def log_message(self, *_):
         pass
