@@ -35,6 +35,11 @@ def seconds_of(*words: str) -> float:
     return time.monotonic() - began
 
 
+def loop_seconds(server: Server) -> float:
+    """The main thread's CPU time since the start, with that of the puts."""
+    return int(Path(f"/proc/{server.pid}/task/{server.pid}/schedstat").read_text().split()[0]) / 1e9
+
+
 def first_run(server: Server, target: Path) -> Path:
     """Returns its directory in the target."""
     server.load("put --rate 10", 0.2)
@@ -60,12 +65,12 @@ def measure(writers: int) -> list[float | str]:
             server.start()
             while not metric(server, "orlop_backup_age_seconds") < 3:
                 slowest_ms = max(slowest_ms, server.load("put --rate 100", 1)["latencies_us"][-1] / 1000)
-            return [f"{writers:,}", *tools, server.ready_ms / 1000, time.monotonic() - began, slowest_ms]
+            return [f"{writers:,}", *tools, server.ready_ms / 1000, time.monotonic() - began, slowest_ms, loop_seconds(server)]
         finally:
             server.process.kill()
             server.process.wait()
 
 
 def old_backup() -> list[str]:
-    return table(["writers", "`backup list` (s)", "restore (s)", "start (s)", "until the backup is current (s)", "slowest put meanwhile (ms)"],
-                 map(measure, WRITERS))
+    return table(["writers", "`backup list` (s)", "restore (s)", "start (s)", "until the backup is current (s)",
+                  "slowest put meanwhile (ms)", "CPU of the event loop (s)"], map(measure, WRITERS))

@@ -374,8 +374,9 @@ const struct config_flag config_table[] = {
     OPERATION(
         "backup-retention", TYPE_DURATION, backup_retention, "168h", false,
         "orlop: how far back point-in-time recovery is possible, such as 7d. 0 keeps only the newest base backup. Any "
-        "other value below 1s deletes nothing, and is reported as a problem. Outages and "
-        "jumps of the clock do not count towards it. Nothing is deleted from the newest verified base backup on, "
+        "other value below 1s, or from 1m to 24m, deletes nothing, and is reported as a problem. Occasional outages "
+        "and jumps of the clock do not count towards it. "
+        "Nothing is deleted from the newest verified base backup on, "
         "so the target grows while verification fails.",
         .is_own = true),
     OPERATION("backup-delay", TYPE_DURATION, backup_delay, "2s", false,

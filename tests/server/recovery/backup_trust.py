@@ -8,7 +8,8 @@ from pathlib import Path
 from backups import copies, restored_revision
 from consistency import alarms, snapshot_after
 from moments import moment
-from testlib import (ORLOPUTL, Clock, Cluster, Member, attempt, backup_ranges, expect, expect_equal, folder, metric, run, test, until, wait_backed_up)
+from testlib import (ORLOPUTL, Clock, Cluster, Member, attempt, backup_ranges, expect, expect_equal, folder, metric, run, test, until,
+                     wait_backed_up)
 
 
 def restore(target, *goal):
