@@ -88,7 +88,8 @@ REFUSAL(DIR_WAL_IS_OUTDATED,
          "newest WAL. Set {--wal-dir} to it in {flags}, and start again (docs/reference/storage.md#dedicated-disks)."))
 REFUSAL(DIR_IS_MIXED, "{path}/member has files of two origins, because {reason} was copied over it",
     STEP("A copy needs an empty place. Move {path}/member away, and keep it. If the member has a separate WAL "
-         "directory, move its files away too. Then copy or unpack the data again, and start the member.")
+         "directory, move its files away too. Then copy or unpack the data again, and start the member "
+         "(docs/deploy/recover.md).")
     INIT("Keep these files with `mv {path}/member {path}.mixed`. To put the cluster back to a snapshot, follow "
          "docs/troubleshooting/point-in-time-recovery.md. If no other server runs, `orlopctl recover` finds the newest data in the backup, "
          "and first shows its plan."))
