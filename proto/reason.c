@@ -1,5 +1,6 @@
 #include "proto/reason.h"
 
+#include "base/known_texts.h"
 #include "base/status.h"
 
 static const struct phrase {
@@ -57,7 +58,7 @@ static const struct phrase {
     {REASON_PROXY_FAILED, .text = "cannot send a request to the proxy"},
     {REASON_PROXY_FAILED, .text = "the proxy refused"},
     {REASON_PROXY_FAILED, .text = "the proxy sent no"},
-    {REASON_CONNECTION_REFUSED, .text = REASON_TEXT_REFUSED},
+    {REASON_CONNECTION_REFUSED, .text = TEXT_CONNECTION_REFUSED},
     {REASON_CERTIFICATE_EXPIRED, .text = "tls: handshake: certificate has expired"},
     {REASON_HANDSHAKE_FAILED, .text = "tls: "},
     {REASON_HANDSHAKE_FAILED, .text = "the server closed the connection immediately"},

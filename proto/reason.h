@@ -46,8 +46,6 @@
     X(TIMED_OUT)
 /* clang-format on */
 
-#define REASON_TEXT_REFUSED "Connection refused" /* strerror() would translate it */
-
 enum reason {
     REASON_NONE,
 #define X(name) REASON_##name,

@@ -6,11 +6,11 @@
 #include <stdlib.h>
 #include <sys/epoll.h>
 
+#include "base/known_texts.h"
 #include "base/mem.h"
 #include "base/min.h"
 #include "base/os/proxy.h"
 #include "client/grpc/client_private.h"
-#include "proto/reason.h"
 
 enum { TCP_KEEPALIVE_SECONDS = 15, TCP_KEEPALIVE_PROBES = 4, PROXY_RESPONSE_BYTES_MAX = 16 * 1024 };
 
@@ -113,7 +113,7 @@ static void try_next(struct client *c, int error)
     }
     c->absent = error == ECONNREFUSED || error == ENOENT;
     snprintf(text, sizeof text, "%s%s", c->tunnel.len > 0 ? "cannot reach the proxy: " : "",
-             error == ECONNREFUSED ? REASON_TEXT_REFUSED : strerror(error));
+             error == ECONNREFUSED ? TEXT_CONNECTION_REFUSED : strerror(error));
     client_lose(c, text);
 }
 

@@ -9,12 +9,12 @@
 
 #include "base/encoding/text.h"
 #include "base/json/read.h"
+#include "base/known_texts.h"
 #include "base/os/proxy.h"
 #include "base/os/unreadable.h"
 #include "base/tls/tls_shown.h"
 #include "base/tls/trust.h"
 #include "pages.pb-c.h"
-#include "proto/reason.h"
 
 static size_t collect(char *data, size_t size, size_t count, void *ctx)
 {
@@ -281,7 +281,7 @@ const char *http_send(struct ctl *c, const char *endpoint, const struct http_req
     curl_slist_free_all(address);
     buf_append_byte(page, 0);
     buf_deinit(&url);
-    return code == CURLE_OK ? NULL : os_error == ECONNREFUSED ? REASON_TEXT_REFUSED : curl_easy_strerror(code);
+    return code == CURLE_OK ? NULL : os_error == ECONNREFUSED ? TEXT_CONNECTION_REFUSED : curl_easy_strerror(code);
 }
 
 /* As http_read(), but only over gRPC. On an error, `page` and its status stay as they are. */
