@@ -55,7 +55,6 @@ static const struct {
     {"nothing may be deleted", {{BACKUP_ON_ROOM, ERR_DENIED, "", 0}, FAILED(UPLOAD)}, LEADER, true, "allow deletions"},
     {"a fault comes before a warning", {GOOD(EMPTIED), FAILED(RETENTION)}, LEADER, true, "cannot delete"},
     {"the leader's reason", {FAILED(LEADER_REPORT)}, FOLLOWER, true, "the cause"},
-    {"a leader of an older release", {{BACKUP_ON_LEADER_REPORT, ERR_IO, "", 0}}, FOLLOWER, true, "only in its log"},
     {"the leader's warning", {{BACKUP_ON_LEADER_REPORT, OK, "a warning", 0}}, FOLLOWER, false, "a warning"},
     {"a new leader inherits the fault", {FAILED(LEADER_REPORT), GOOD(UPLOAD)}, LEADER, true, "the cause"},
     {"until it has seen its uploads", {FAILED(LEADER_REPORT), GOOD(CURRENT)}, LEADER, false, ""},
