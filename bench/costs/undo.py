@@ -12,13 +12,13 @@ OBJECTS, OBJECT_BYTES = 240000, 4000
 
 
 def measure(*command: str) -> list[float]:
-    """Seconds, and CPU seconds with those of its children."""
+    """Seconds, CPU seconds, and the MB of memory of its largest process."""
     began = time.monotonic()
     process = subprocess.Popen(command, stdout=subprocess.DEVNULL)
     _, status, used = os.wait4(process.pid, 0)
     if status != 0:
         raise RuntimeError(f"{command} failed: status {status}")
-    return [time.monotonic() - began, used.ru_utime + used.ru_stime]
+    return [time.monotonic() - began, used.ru_utime + used.ru_stime, used.ru_maxrss * 1024 / 1e6]
 
 
 def undo(rounds: int) -> list[str]:
@@ -34,5 +34,5 @@ def undo(rounds: int) -> list[str]:
             checks.append(measure(f"{BUILD}/orloputl", "check", file))
             restores.append(measure(*ctl, "restore", f"--namespace=ns-{n}", f"--snapshot={file}", "--yes"))
     found = {"`orloputl check`": checks, "`orlopctl restore --namespace`": restores}
-    return table(["with a snapshot of 1 GB", "seconds", "CPU seconds"],
+    return table(["with a snapshot of 1 GB", "seconds", "CPU seconds", "MB of memory"],
                  ([name, *map(statistics.median, zip(*runs, strict=True))] for name, runs in found.items()))

@@ -18,6 +18,16 @@
         "rev", 0, FLAG_REVISION, NULL, help                                                                            \
     }
 #define SNAPSHOT TEXT("snapshot", NULL, "read this snapshot or directory, without a server")
+#define BACKUP_FLAGS                                                                                                   \
+    TEXT("backup-target", NULL, "read the earlier state from this backup; needs room for twice the data in $TMPDIR"),  \
+        TEXT("backup-key-file", NULL, "the keys of an encrypted backup"),                                              \
+        SWITCH("backup-s3-instance-role", "use the credentials of this EC2 instance's role for S3"),                   \
+        TEXT("cluster", NULL, "read the backup of this cluster ID; default: that of the endpoints"),                   \
+        TEXT("backup-history", NULL, "one of the backup's histories, from `orloputl backup list -w table`"),           \
+        TEXT("bucket-as-of", NULL, "read what a versioned bucket had received by this time, even if it was deleted"),  \
+        SWITCH("allow-unencrypted", "with --backup-key-file, also use objects that are not encrypted"),                \
+        SWITCH("allow-diverged", "also use base backups from a member that had a CORRUPT alarm")
+#define ETCD_PREFIX TEXT("etcd-prefix", NULL, "the API server's --etcd-prefix; default: detected")
 #define END                                                                                                            \
     {                                                                                                                  \
         NULL, 0, FLAG_TEXT, NULL, NULL                                                                                 \
@@ -67,8 +77,9 @@ static const struct flag get_flags[] = {
     INT("min-mod-rev", NULL, "only keys modified at this revision or later"),
     INT("max-mod-rev", NULL, "only keys modified at this revision or earlier"),
     SWITCH("stream", "stream the result instead of buffering it"),
-    SWITCH("history", "print all uncompacted changes, oldest first"),
+    SWITCH("history", "print the changes from --rev on, oldest first"),
     SNAPSHOT,
+    BACKUP_FLAGS,
     END,
 };
 static const struct flag put_flags[] = {
@@ -98,16 +109,10 @@ static const struct flag restore_flags[] = {
     SWITCH("whole-cluster", "replace all data of this host's cluster; takes a time, a revision or a snapshot"),
     TEXT("users", NULL, "with --whole-cluster, then: also restore users and roles; now: keep today's (default)"),
     SWITCH("overwrite", "with --namespace or --crd, also replace objects that exist"),
-    TEXT("etcd-prefix", NULL, "the API server's --etcd-prefix; default: detected"),
+    ETCD_PREFIX,
     TEXT("snapshot", NULL, "read the earlier state from this snapshot or directory, as get does; uses $TMPDIR"),
-    TEXT("backup-target", NULL, "read the earlier state from this backup; needs room for twice the data in $TMPDIR"),
-    TEXT("backup-key-file", NULL, "the keys of an encrypted backup"),
-    SWITCH("backup-s3-instance-role", "use the credentials of this EC2 instance's role for S3"),
-    TEXT("cluster", NULL, "read the backup of this cluster ID; default: that of the endpoints"),
-    TEXT("history", NULL, "one of the backup's histories, from `orloputl backup list -w table`"),
-    TEXT("bucket-as-of", NULL, "read what a versioned bucket had received by this time, even if it was deleted"),
-    SWITCH("allow-unencrypted", "with --backup-key-file, also use objects that are not encrypted"),
-    SWITCH("allow-diverged", "also use base backups from a member that had a CORRUPT alarm"),
+    BACKUP_FLAGS,
+    TEXT("history", NULL, "the same as --backup-history, as orloputl names it"),
     SWITCH("only-missing", "only create missing keys; overwrite and delete nothing"),
     SWITCH("skip-leased", "leave alone the keys that have or had a lease, such as those of locks"),
     SWITCH("keep-leased", "also restore the keys whose lease has expired"),
@@ -119,6 +124,7 @@ static const struct flag restore_flags[] = {
 static const struct flag dump_flags[] = {
     REVISION("read at this revision or time (10m, 14:30)"),
     SNAPSHOT,
+    BACKUP_FLAGS,
     END,
 };
 static const struct flag load_flags[] = {
@@ -132,6 +138,15 @@ static const struct flag load_flags[] = {
 static const struct flag ls_flags[] = {
     TEXT("separator", "/", "separator between the levels of a key"),
     REVISION("read at this revision or time (10m, 14:30)"),
+    SNAPSHOT,
+    BACKUP_FLAGS,
+    END,
+};
+static const struct flag diff_flags[] = {
+    TEXT("namespace", NULL, "compare this Kubernetes namespace, in place of PREFIX"),
+    ETCD_PREFIX,
+    TEXT("snapshot", NULL, "take the first state from this snapshot or directory"),
+    BACKUP_FLAGS,
     END,
 };
 static const struct flag txn_flags[] = {
@@ -241,6 +256,7 @@ static const struct flag du_flags[] = {
     REVISION("read at this revision or time (10m, 14:30)"),
     SWITCH("history", "show which prefixes and keys wrote the history"),
     SNAPSHOT,
+    BACKUP_FLAGS,
     END,
 };
 static const struct flag quota_flags[] = {
@@ -383,11 +399,16 @@ static const struct flag adopt_flags[] = {
     "A zip file, or the values that are read from a directory, need space in $TMPDIR\n"                                \
     "(default: /var/tmp). See docs/operate/old-data.md.\n"
 
+#define ABOUT_BACKUP                                                                                                   \
+    "On a server of `init`, a moment that has been compacted is read from the backup.\n"                               \
+    "Elsewhere, pass --backup-target.\n"
+
 static const struct command commands[] = {
     WITH("get", "KEY [END]", "print a key, or the keys from KEY up to END", ctl_get, get_flags,
          "--history prints each change as revision, PUT or DELETE, key and value, from\n"
-         "--rev on. Compacted history appears as the state at the compaction revision.\n" ABOUT_SNAPSHOT
-         "With it, get reads only the newest state, and neither sorts nor filters.\n"),
+         "--rev on. Compacted history appears as the state at the compaction revision.\n" ABOUT_BACKUP
+         "The number of a compacted revision needs that flag everywhere.\n" ABOUT_SNAPSHOT
+         "From a backup or a snapshot, get neither sorts nor filters.\n"),
     WITH("put", "KEY [VALUE]", "write a key", ctl_put, put_flags,
          "If VALUE is omitted, it is read from standard input. Put '--' before a VALUE that begins with '-':\n"
          "  orlopctl put temperature -- -3\n"),
@@ -412,10 +433,13 @@ static const struct command commands[] = {
          "`watch --prefix KEY` starts a watch, and `progress` requests a progress notification.\n"
          "--since-time may include up to 250 ms of earlier changes.\n"),
     COMMAND("compaction", "REVISION|TIME", "discard the history before a revision", ctl_compaction, compaction_flags),
-    WITH("diff", "REVISION|TIME REVISION|TIME [PREFIX]", "show the changes between two revisions", ctl_diff, NULL,
+    WITH("diff", "REVISION|TIME REVISION|TIME [PREFIX]", "show the changes between two revisions", ctl_diff, diff_flags,
          "  diff 10m now app/          times also work: 14:30, 2026-01-31T14:30\n"
+         "  diff 2h now --namespace shop\n"
+         "  diff --snapshot snapshot.db [now] [app/]\n"
          "  + added key\n  - deleted key\n  ~ changed value\n"
-         "A key that was written again with the same value counts as changed. Memory use is constant.\n"),
+         "A key that was written again with the same value counts as changed. Memory use is constant.\n" ABOUT_BACKUP
+         "`now` is always the running cluster.\n"),
     WITH("restore", "[KEY [END]]", "restore keys, a namespace or the cluster to an earlier time", ctl_restore,
          restore_flags,
          "  orlopctl restore app/ --prefix --time 10m\n"
@@ -433,12 +457,13 @@ static const struct command commands[] = {
          "is kept in a file, and the error message names it.\n"
          "An unchanged value is not written.\n"),
     WITH("ls", "[PATH]", "list one level of keys, like a directory", ctl_ls, ls_flags,
-         "Each entry has its key count. It is fast for any number of keys.\n"),
+         "Each entry has its key count. On a running cluster, it is fast for any number of keys.\n" ABOUT_BACKUP
+             ABOUT_SNAPSHOT),
     WITH("dump", "[PREFIX [FILE]]", "export keys and values as JSON lines", ctl_dump, dump_flags,
          "  orlopctl dump '' all.jsonl\nWithout FILE, or with -, it writes to standard output. `orlopctl load` imports "
          "the result.\n"
          "It follows symbolic links, writes into FIFOs, and warns if no key matches. An empty dump fails rather\n"
-         "than replace a file that has content.\n" ABOUT_SNAPSHOT),
+         "than replace a file that has content.\n" ABOUT_BACKUP ABOUT_SNAPSHOT),
     WITH("load", "[FILE]", "import keys from a dump", ctl_load, load_flags,
          "Each line is a JSON object with \"key\" and \"value\", or \"key_base64\" and \"value_base64\". Existing "
          "keys\nare overwritten; no key is deleted. A file is checked first: an invalid or oversized line "
@@ -451,7 +476,7 @@ static const struct command commands[] = {
          "--history lists the prefixes and the ten keys with the most history. It is an\n"
          "estimate: a key's versions since the last compaction, times its present size.\n"
          "The rest, such as deleted keys, is shown as unexplained. It reads the current\n"
-         "keys in small pages with pauses, and never the history itself.\n" ABOUT_SNAPSHOT),
+         "keys in small pages with pauses, and never the history itself.\n" ABOUT_BACKUP ABOUT_SNAPSHOT),
     WITH(
         "top", "[PREFIX]", "show the busiest prefixes or clients live; q quits", ctl_top, top_flags,
         "Shows writes and reads per second, keys and bytes, from the counters of the server's\n"

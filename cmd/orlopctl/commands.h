@@ -24,10 +24,11 @@ void ctl_txn(struct ctl *c);   /* txn.c */
 void ctl_watch(struct ctl *c); /* watch.c */
 
 /* history.c */
-void ctl_history(struct ctl *c);      /* get --history */
-void ctl_get_snapshot(struct ctl *c); /* get --snapshot */
+void ctl_history(struct ctl *c); /* get --history */
+struct past;
+void ctl_get_past(struct past *p); /* get_past.c; after past_read(), of a backup or a snapshot */
 
-void ctl_diff(struct ctl *c);    /* difference.c */
+void ctl_diff(struct ctl *c);    /* diff.c */
 void ctl_restore(struct ctl *c); /* restore.c */
 void ctl_edit(struct ctl *c);    /* edit.c */
 void ctl_dump(struct ctl *c);    /* dump.c */
@@ -51,7 +52,11 @@ struct ctl_time {
     uint64_t unix_ms;    /* as it was understood */
     int64_t revision;    /* that the cluster had then */
     bool before_cluster; /* the cluster was created later; the revision is 1 */
+    const char *error;   /* why the revision is 0 */
 };
+#define CTL_BACKUP_ADVICE                                                                                              \
+    "a backup: diff, get, ls, du, dump and restore take --backup-target, and find it by themselves as root on a "      \
+    "server of `orlopctl init`"
 struct ctl_time ctl_time_of(struct ctl *c, const char *moment); /* ends the program if the revision is not known */
 struct ctl_time ctl_time_if_recorded(struct ctl *c, const char *moment); /* revision 0: the members have no record */
 int64_t ctl_revision_since(struct ctl *c, const char *moment);           /* the first one after it */

@@ -15,7 +15,7 @@ static const char *advice(const char *text)
 {
     switch (reason_of(text)) {
     case REASON_COMPACTED:
-        return "use a newer revision; `orlopctl restore --backup-target` reads the old one from a backup";
+        return "use a newer revision; with --backup-target, `get` and `restore` read the old one from a backup";
     case REASON_PROXY_FAILED:
         return "check HTTPS_PROXY, or add the endpoint to NO_PROXY";
     case REASON_CONNECTION_REFUSED:

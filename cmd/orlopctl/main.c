@@ -21,11 +21,12 @@ static enum ctl_format read_format(const struct ctl *c)
     ctl_fail(CTL_BAD_FEATURE, "unsupported output format -- use simple, fields, json, jsonl, protobuf or table");
 }
 
-/* With --snapshot, only `restore` connects. The others must work where the host's certificates cannot be read. */
+/* With --snapshot, only `restore` and `diff` connect. The others must work where the host's certificates cannot be read. */
 static bool needs_cluster(const struct line *l)
 {
-    if (line_given(l, "snapshot") &&
-        (l->command->run.ctl == ctl_get || l->command->run.ctl == ctl_dump || l->command->run.ctl == ctl_du))
+    void (*const run)(struct ctl *) = l->command->run.ctl;
+
+    if (line_given(l, "snapshot") && (run == ctl_get || run == ctl_ls || run == ctl_dump || run == ctl_du))
         return false;
     return !command_is_of(l->command, "cluster") && !command_is_for_host(l->command);
 }

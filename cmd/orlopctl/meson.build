@@ -14,7 +14,7 @@ ctl_sources += files('etcdctl/auth.c', 'etcdctl/check.c', 'etcdctl/endpoint.c', 
     'etcdctl/member.c', 'etcdctl/mirror.c', 'etcdctl/session.c', 'etcdctl/snapshot.c', 'etcdctl/txn.c', 'etcdctl/watch.c',
     'etcdctl/words.c')
 ctl_sources += files('extra/changes.c', 'extra/churn.c', 'extra/clients.c', 'extra/counters.c', 'extra/delete_parts.c', 'extra/difference.c', 'extra/dump.c',
-    'extra/edit.c', 'extra/ensure.c', 'extra/get_snapshot.c', 'extra/history.c', 'extra/load.c', 'extra/ls.c', 'extra/prune.c', 'extra/quota.c', 'extra/since.c',
+    'extra/edit.c', 'extra/ensure.c', 'extra/get_past.c', 'extra/history.c', 'extra/load.c', 'extra/ls.c', 'extra/prune.c', 'extra/quota.c',
     'extra/top.c', 'extra/usage.c', 'extra/usage_history.c')
 ctl_sources += files('print/json.c', 'print/jsonl.c', 'print/kubernetes.c', 'print/print.c', 'print/quote.c', 'print/view.c')
 ctl_sources += files('recover/new_host.c', 'recover/old_disk.c', 'recover/order.c', 'recover/plan.c', 'recover/rebuild.c', 'recover/recover.c',
@@ -26,6 +26,6 @@ if edit_dep.found()
     ctl_sources += files('shell/prompt.c')
     ctl_deps += [edit_dep, declare_dependency(compile_args: '-DORLOP_PROMPT')]
 endif
-foreach folder : ['host', 'k3s', 'restore', 'cluster']
+foreach folder : ['host', 'past', 'k3s', 'restore', 'cluster']
     subdir(folder)
 endforeach

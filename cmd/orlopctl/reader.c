@@ -73,6 +73,11 @@ static int run_quietly(struct ctl *c, const struct reader *r, int output)
     return status;
 }
 
+const char *reader_failure(const struct ctl *c)
+{
+    return c->history_error ?: "nothing was changed";
+}
+
 FILE *reader_run(struct ctl *c, const struct reader *r)
 {
     FILE *output = open_scratch(c);
@@ -82,7 +87,7 @@ FILE *reader_run(struct ctl *c, const struct reader *r)
         ctl_fail(CTL_ERROR, "cannot run %s, which reads %s: install it, or run this command on a host that has it",
                  r->words[0], r->source);
     if (status != 0)
-        ctl_fail(CTL_ERROR, "nothing was changed: cannot read %s", r->source);
+        ctl_fail(CTL_ERROR, "%s: cannot read %s", reader_failure(c), r->source);
     rewind(output);
     return output;
 }

@@ -15,5 +15,7 @@ struct reader {
 };
 /* Returns the output, which the caller closes. Ends the program on an error. */
 FILE *reader_run(struct ctl *c, const struct reader *r);
+/* How an error of reading a source begins. */
+const char *reader_failure(const struct ctl *c);
 
 #endif

@@ -175,23 +175,3 @@ int64_t snapshot_lease_ttl(const struct snapshot *s)
 {
     return s->entry.lease_ttl;
 }
-
-static const struct orlop_kv *next_piece(void *ctx)
-{
-    struct bytes key;
-
-    return snapshot_next(ctx, &key) ? snapshot_get(ctx) : NULL;
-}
-
-static void close_pieces(void *ctx)
-{
-    snapshot_close(ctx);
-}
-
-const struct snapshot *snapshot_open_pieces(struct ctl *c, struct snapshot_part part, struct pieces *out)
-{
-    struct snapshot *s = snapshot_open(c, part);
-
-    *out = (struct pieces){.revision = snapshot_revision(s), .next = next_piece, .close = close_pieces, .ctx = s};
-    return s;
-}

@@ -6,7 +6,6 @@
 #define ORLOP_CMD_ORLOPCTL_SNAPSHOT_H
 
 #include "cmd/orlopctl/key_range.h"
-#include "cmd/orlopctl/pieces.h"
 
 struct snapshot;
 
@@ -29,7 +28,5 @@ bool snapshot_next(struct snapshot *s, struct bytes *key);
 /* That key with its value, borrowed likewise. */
 const struct orlop_kv *snapshot_get(struct snapshot *s);
 int64_t snapshot_lease_ttl(const struct snapshot *s); /* of that key, as it was granted; 0: unknown */
-/* Opens that part of --snapshot as pieces, which own it. */
-const struct snapshot *snapshot_open_pieces(struct ctl *c, struct snapshot_part part, struct pieces *out);
 
 #endif

@@ -1,16 +1,24 @@
 /* `orloputl backup dump` and `backup log`: the keys of a backup at one point, and their changes.
  *
- * Only a replay shows which transactions succeeded. So both restore a base backup into a scratch directory. */
+ * Only a replay shows which transactions succeeded. So both restore a base backup into a scratch directory.
+ * That may be on the disk of a member, so they leave it half of its free space. */
 #include <errno.h>
 #include <inttypes.h>
 #include <unistd.h>
 
 #include "base/json/write.h"
+#include "base/os/free_space.h"
+#include "base/os/scratch_dir.h"
 #include "base/utf8.h"
 #include "cmd/orloputl/backup.h"
 #include "server/apply/request.h"
 #include "server/backup/copy.h"
 #include "server/backup/interval.h"
+
+enum {
+    LOG_GROWTH = 2, /* tables are compressed less than logs */
+    SPACE_CHECK_BYTES = 256 << 10,
+};
 
 struct reading {
     struct utl *u;
@@ -18,6 +26,9 @@ struct reading {
     struct buf line;
     uint64_t count;
     int write_errno;
+    uint64_t free_bytes;      /* in the scratch directory, at the start */
+    uint64_t unchecked_bytes; /* printed since the last look at the free space */
+    bool omits_values;        /* of `backup dump` */
     /* of `backup log` */
     bool json;
     uint64_t since_ms, mark_ms;
@@ -28,7 +39,26 @@ struct reading {
 static struct reading reading_of(struct utl *u)
 {
     signal(SIGPIPE, SIG_IGN); /* the scratch directory must be removed */
-    return (struct reading){.u = u, .prefix = bytes_str(u->line.arg_count > 0 ? u->line.args[0] : "")};
+    return (struct reading){.u = u,
+                            .prefix = bytes_str(u->line.arg_count > 0 ? u->line.args[0] : ""),
+                            .contains = bytes_str(line_text(&u->line, "contains"))};
+}
+
+static bool has_text(struct bytes b, struct bytes text)
+{
+    return text.len == 0 || (b.len > 0 && memmem(b.data, b.len, text.data, text.len) != NULL);
+}
+
+/* What the route's logs add to its base backup. `backup log` may replay a week of them, but that replays the compactions
+ * too. */
+static uint64_t replay_bytes(const struct backup_job *j)
+{
+    uint64_t bytes = 0;
+
+    for (size_t i = 0; j->observer == NULL && i < j->route.count; i++)
+        if (j->route.logs[i].log.bytes != BACKUP_BYTES_UNKNOWN)
+            bytes += LOG_GROWTH * j->route.logs[i].log.bytes;
+    return bytes;
 }
 
 static err_t visit(struct reading *r, struct backup_job *j, err_t (*use)(void *ctx, struct kv_view *view))
@@ -36,10 +66,28 @@ static err_t visit(struct reading *r, struct backup_job *j, err_t (*use)(void *c
     struct output_file dir = {0};
     err_t err = output_dir_begin(r->u, utl_scratch_path(r->u), &dir);
 
-    if (err == OK)
+    if (err == OK) {
+        r->free_bytes = r->free_bytes ?: free_space_of(dir.part).bytes;
+        j->reserve_bytes = r->free_bytes == FREE_SPACE_UNKNOWN ? 0 : r->free_bytes / 2 + replay_bytes(j);
         err = backup_job_visit(&r->u->task, j, dir.part, use, r);
+    }
     output_file_deinit(&dir);
-    return err;
+    if (err != ERR_NO_SPACE)
+        return err;
+    return utl_fail(r->u, err,
+                    "reading the backup would take more than half of the %" PRIu64
+                    " MB that are free in %s; set TMPDIR to a directory on a disk with more space",
+                    r->free_bytes / 1000000, scratch_dir());
+}
+
+/* orlopctl keeps the output beside the scratch directory, and its size cannot be known beforehand. */
+static bool has_room_for(struct reading *r, size_t bytes)
+{
+    r->unchecked_bytes += bytes;
+    if (r->unchecked_bytes < SPACE_CHECK_BYTES || r->free_bytes == FREE_SPACE_UNKNOWN)
+        return true;
+    r->unchecked_bytes = 0;
+    return free_space_of(scratch_dir()).bytes >= r->free_bytes / 2 + bytes;
 }
 
 /* As `orlopctl dump` does. */
@@ -57,6 +105,8 @@ static void write_bytes(struct buf *out, const char *name, struct bytes b)
 
 static err_t print_line(struct reading *r)
 {
+    if (!has_room_for(r, r->line.len))
+        return ERR_NO_SPACE;
     if (r->u->task.progress.drawn_ms != 0 && isatty(STDOUT_FILENO))
         task_progress_end(&r->u->task);
     buf_append_byte(&r->line, '\n');
@@ -65,6 +115,16 @@ static err_t print_line(struct reading *r)
     r->count++;
     r->write_errno = ferror(stdout) ? errno : 0;
     return r->write_errno != 0 ? ERR_IO : task_progress(&r->u->task, 0, 0);
+}
+
+static void print_revision(struct reading *r, int64_t revision)
+{
+    if (!line_has(&r->u->line, "print-revision"))
+        return;
+    json_begin_object(&r->line, NULL);
+    json_write_int(&r->line, "revision", revision);
+    json_end_object(&r->line);
+    puts(arena_take_text(&r->arena, &r->line));
 }
 
 /* A closed pipe now ends the program silently, as it does others. */
@@ -113,7 +173,10 @@ static err_t print_pair(struct reading *r, struct kv_view *view, const struct kv
 
     json_begin_object(&r->line, NULL);
     write_bytes(&r->line, "key", p->key);
-    write_bytes(&r->line, "value", p->value);
+    if (r->omits_values)
+        json_write_uint(&r->line, "value_bytes", p->value.len);
+    else
+        write_bytes(&r->line, "value", p->value);
     json_write_int(&r->line, "create_revision", p->create_rev);
     json_write_int(&r->line, "mod_revision", p->mod_rev);
     json_write_int(&r->line, "version", p->version);
@@ -132,7 +195,7 @@ static err_t print_pairs(void *ctx, struct kv_view *view)
     err_t err = kv_scan_open(view, (struct kv_range){r->prefix.len > 0 ? r->prefix : zero, zero}, 0, true, &scan);
 
     while (err == OK && (err = kv_scan_next(scan, &pair)) == OK && bytes_start_with(pair.key, r->prefix))
-        err = print_pair(r, view, &pair);
+        err = has_text(pair.key, r->contains) ? print_pair(r, view, &pair) : task_progress(&r->u->task, 0, 0);
     if (err == OK)
         err = kv_scan_check(scan, pair.key);
     kv_scan_close(scan);
@@ -149,6 +212,8 @@ static err_t dump(struct utl *u, struct backup_job *j, void *ctx)
     task_progress_end(&u->task);
     backup_time_text(j->unix_ms, when);
     if (err == OK)
+        print_revision(r, j->revision);
+    if (err == OK)
         fprintf(stderr, "Read %" PRIu64 " keys from the backup: revision %" PRId64 "%s%s.\n", r->count, j->revision,
                 j->goal.revision == 0 ? ", as of " : "", j->goal.revision == 0 ? when : "");
     return err;
@@ -158,15 +223,11 @@ err_t utl_backup_dump(struct utl *u)
 {
     struct reading r = reading_of(u);
 
+    r.omits_values = line_has(&u->line, "keys-only");
     return finish(&r, utl_backup_at_point(u, &(struct backup_job){0}, "reading the backup", dump, &r));
 }
 
 /* --- log ---------------------------------------------------------------------------------------------------------- */
-
-static bool has_text(struct bytes b, struct bytes text)
-{
-    return text.len == 0 || (b.len > 0 && memmem(b.data, b.len, text.data, text.len) != NULL);
-}
 
 /* Of the newest entry. Older releases made no stamps. */
 static uint64_t time_of(const struct reading *r, const struct raft_log_entry *e)
@@ -205,7 +266,12 @@ static err_t write_value(struct reading *r, struct kv_view *view, const char *na
 
     if (err == OK)
         write_bytes(&r->line, name, pair.value);
-    if (err == OK && revision < kv_view_revision(view)) {
+    if (err == OK && revision == kv_view_revision(view)) {
+        json_write_int(&r->line, "create_revision", pair.create_rev);
+        json_write_int(&r->line, "version", pair.version);
+        if (pair.lease != 0)
+            json_write_hex(&r->line, "lease", (uint64_t)pair.lease);
+    } else if (err == OK) {
         json_write_int(&r->line, "prev_create_revision", pair.create_rev);
         if (pair.lease != 0)
             json_write_hex(&r->line, "prev_lease", (uint64_t)pair.lease);
@@ -352,7 +418,7 @@ static err_t replay_ranges(struct reading *r, struct backup_job *j, struct backu
                     "Warning: the backup lacks the changes after revision %" PRId64 ", until revision %" PRIu64
                     ", %s\n",
                     j->revision, copy->revision, when);
-        else if (!r->json && copy->unix_ms > r->since_ms)
+        else if ((!r->json || line_has(&r->u->line, "print-revision")) && copy->unix_ms > r->since_ms)
             fprintf(stderr, "The backup has the changes after revision %" PRIu64 ", %s.\n", copy->revision, when);
         backup_route_deinit(&j->route);
         backup_route_from(c, &h, copy, &j->goal, &j->route);
@@ -389,6 +455,8 @@ static err_t print_log(struct utl *u, struct backup_job *j, void *ctx)
         err = mention_other_clusters(u, j);
     if (err == OK)
         err = replay_ranges(ctx, j, &c);
+    if (err == OK)
+        print_revision(ctx, j->revision);
     if (j->copy_damaged)
         snprintf(u->task.report + strlen(u->task.report), sizeof u->task.report - strlen(u->task.report),
                  "; pass another --since, to start from another base backup");
@@ -410,7 +478,6 @@ err_t utl_backup_log(struct utl *u)
     err = utl_backup_time_flag(u, "since", &r.since_ms);
     if (err != OK)
         return err;
-    r.contains = bytes_str(line_text(&u->line, "contains"));
     err = utl_backup_at_point(u, &(struct backup_job){.observer = &observer}, "searching the backup", print_log, &r);
     if (err == OK && r.count == 0 && !r.json)
         fprintf(stderr, "No matching key has changed in that time.\n");

@@ -76,12 +76,17 @@ static const struct flag backup_log_flags[] = {
     BACKUP_SOURCE_FLAGS,
     {"since", 0, FLAG_TEXT, NULL, "begin at this time, such as 2h or 14:30; default: the oldest point"},
     {"contains", 0, FLAG_TEXT, NULL, "only keys that contain this text"},
+    {"print-revision", 0, FLAG_SWITCH, NULL, NULL /* for orlopctl: a last line has the revision that was reached */},
     {0},
 };
 static const struct flag backup_dump_flags[] = {
     BACKUP_SOURCE_FLAGS,
     {"revision", 0, FLAG_INT, NULL, "the revision to read; default: the newest"},
     {"time", 0, FLAG_TEXT, NULL, "the point in time to read"},
+    /* For orlopctl. With --keys-only, a line has the length of the value. */
+    {"contains", 0, FLAG_TEXT, NULL, NULL},
+    {"keys-only", 0, FLAG_SWITCH, NULL, NULL},
+    {"print-revision", 0, FLAG_SWITCH, NULL, NULL},
     {0},
 };
 static const struct flag backup_members_flags[] = {

@@ -1,6 +1,10 @@
 #include "server/builder/backup_member.h"
 
+#include <errno.h>
+#include <libgen.h>
 #include <limits.h>
+#include <stdlib.h>
+#include <sys/stat.h>
 
 #include "base/digest.h"
 #include "server/apply/revision_raise.h"
@@ -62,6 +66,7 @@ err_t backup_job_restore(struct task *task, struct backup_job *j, struct disk *d
                                .route = &j->route,
                                .goal = j->goal,
                                .place = &tables.place,
+                               .reserve_bytes = j->reserve_bytes,
                                .cache_bytes = REPLAY_CACHE_BYTES,
                                .progress = progress,
                                .ctx = task,
@@ -96,16 +101,20 @@ static err_t visit_view(void *ctx, const struct backup_restore *r)
     return v->use == NULL ? OK : v->use(v->ctx, r->view);
 }
 
+/* A disk tells the free space of its root, so that is the directory above `scratch`. */
 static err_t restore_in_scratch(struct task *task, struct backup_job *j, const char *scratch,
                                 err_t (*use)(void *ctx, const struct backup_restore *r), void *ctx)
 {
-    const struct kv_place place = {.disk = disk_posix_new("."), .dir = scratch};
-    const err_t made = place.disk->ops->mkdir(place.disk, scratch);
-    const err_t err = made == OK || made == ERR_EXISTS
-                          ? backup_job_restore(task, j, place.disk, scratch, use, ctx)
-                          : task_fail(task, made, "cannot create %s: %s", scratch, err_text(made));
-    const err_t removed = backup_restore_remove(&place);
+    char dir[PATH_MAX], parent[PATH_MAX];
+    struct kv_place place = {.dir = dir};
+    err_t err, removed;
 
+    if ((mkdir(scratch, 0700) == 0 || errno == EEXIST) && realpath(scratch, dir) != NULL)
+        place.disk = disk_posix_new(dirname(memcpy(parent, dir, sizeof parent)));
+    if (place.disk == NULL)
+        return task_fail(task, err_of_errno(errno), "cannot create %s: %s", scratch, strerror(errno));
+    err = backup_job_restore(task, j, place.disk, dir, use, ctx);
+    removed = backup_restore_remove(&place);
     disk_destroy(place.disk);
     return err != OK || removed == OK ? err
                                       : task_fail(task, removed, "cannot remove %s: %s", scratch, err_text(removed));

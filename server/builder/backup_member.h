@@ -22,6 +22,7 @@ struct backup_job {
     struct access_choice choice;            /* of a member or a file; the caller releases its access */
     const struct config *listed;            /* NULL, or the flags to compare the old voters with */
     const struct backup_observer *observer; /* may be NULL */
+    uint64_t reserve_bytes;                 /* ERR_NO_SPACE, at once, unless the base backup leaves that much free */
 
     /* out */
     char unlisted_voter[256];           /* its name and peer URL: see backup_owner_unlisted_voter(); "": none */

@@ -3,7 +3,7 @@
 #define ORLOP_CMD_ORLOPCTL_CLUSTER_INIT_RECOVER_H
 
 #include "cmd/orlopctl/cluster/member_setup.h"
-#include "cmd/orlopctl/restore/point.h"
+#include "cmd/orlopctl/past/point.h"
 
 void init_check_recovery_flags(struct ctl *c);
 struct orloputl_goal init_recovery_goal(struct ctl *c);

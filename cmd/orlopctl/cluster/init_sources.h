@@ -3,7 +3,7 @@
 #define ORLOP_CMD_ORLOPCTL_CLUSTER_INIT_SOURCES_H
 
 #include "cmd/orlopctl/cluster/member_setup.h"
-#include "cmd/orlopctl/restore/point.h"
+#include "cmd/orlopctl/past/point.h"
 
 /* `backup` is the backup's newest point, or the one that the command names. A named point gives up all that is newer, so
  * only the guards against a split apply to it. Ends the program on an obstacle. */

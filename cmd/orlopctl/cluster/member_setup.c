@@ -16,7 +16,7 @@
 #include "cmd/orlopctl/k3s/k3s_common.h"
 #include "cmd/orlopctl/k3s/k3s_token.h"
 #include "cmd/orlopctl/k3s/migration.h"
-#include "cmd/orlopctl/restore/point.h"
+#include "cmd/orlopctl/past/point.h"
 #include "cmd/orlopctl/restore/recovery_file.h"
 #include "server/dir/layout.h"
 

@@ -5,11 +5,12 @@
 #include <unistd.h>
 
 #include "base/json/write.h"
+#include "base/value.h"
 #include "cmd/orlopctl/commands.h"
 #include "cmd/orlopctl/input.h"
+#include "cmd/orlopctl/past/past.h"
 #include "cmd/orlopctl/print/print.h"
 #include "cmd/orlopctl/print/view.h"
-#include "cmd/orlopctl/snapshot.h"
 #include "proto/reason.h"
 
 static struct orlop_bytes arg(const struct line *l, size_t i)
@@ -91,8 +92,9 @@ struct orlop_request *ctl_get_request(struct ctl *c, const struct line *l)
     struct orlop_request *r;
 
     check_get(l);
-    if (line_given(l, "snapshot"))
-        ctl_fail(CTL_BAD_ARGUMENTS, "--snapshot cannot be used in a transaction, which runs on the server");
+    if (line_given(l, "snapshot") || backup_flags_given(l) != NULL)
+        ctl_fail(CTL_BAD_ARGUMENTS, "--%s cannot be used in a transaction, which runs on the server",
+                 backup_flags_given(l) ?: "snapshot");
     r = with_order(ctl_with_range(orlop_get(ctl_client(c), arg(l, 0)), l), l);
     for (size_t i = 0; i < ARRAY_LEN(numbers); i++) {
         int64_t number = ctl_revision(c, l, numbers[i].flag);
@@ -163,23 +165,57 @@ static void check_values_format(const struct ctl *c)
         ctl_fail(CTL_BAD_ARGUMENTS, "print-value-only is only for `--write-out=simple`");
 }
 
+static const char *const needs_server[] = {"history",        "order",       "sort-by",     "min-create-rev",
+                                           "max-create-rev", "min-mod-rev", "max-mod-rev", NULL};
+
+static void refuse_for_backup(const struct line *l)
+{
+    for (const char *const *flag = needs_server; *flag != NULL; flag++)
+        if (line_given(l, *flag))
+            ctl_fail(CTL_BAD_ARGUMENTS, "that state is in the backup, which is read in key order: leave out --%s",
+                     *flag);
+}
+
+/* False: the cluster serves that state, and --rev now has its revision. */
+static bool get_past(struct ctl *c)
+{
+    struct line *l = &c->line;
+    struct past past = {.c = c, .omits_values = line_has(l, "keys-only") || line_has(l, "count-only")};
+
+    check_get(l);
+    check_values_format(c);
+    if (*l->args[0] == '\0' && !line_has(l, "prefix") && !line_has(l, "from-key"))
+        ctl_fail(CTL_BAD_ARGUMENTS, "the key is empty; for all keys, add --prefix");
+    past.range = key_range_of_line(c);
+    past_name_by_flags(&past);
+    if (past.time != NULL || backup_flags_given(l) != NULL) /* before the wait, where that is known */
+        refuse_for_backup(l);
+    past_read(&past);
+    if (past_is_live(&past)) {
+        line_set(l, "rev", ctl_text(c, "%" PRId64, past.revision));
+        return false;
+    }
+    refuse_for_backup(l);
+    ctl_get_past(&past);
+    past_close(&past);
+    return true;
+}
+
 void ctl_get(struct ctl *c)
 {
-    static const char *const needs_server[] = {
-        "rev", "history", "order", "sort-by", "min-create-rev", "max-create-rev", "min-mod-rev", "max-mod-rev", NULL};
     const struct line *l = &c->line;
+    const bool names_source = snapshot_is_given(l, needs_server) || backup_flags_given(l) != NULL;
     struct orlop_request *r;
+    int64_t revision;
 
-    if (snapshot_is_given(l, needs_server)) {
-        check_get(l);
-        check_values_format(c);
-        ctl_get_snapshot(c);
-        return;
-    }
     if (line_has(l, "history")) {
         ctl_history(c);
         return;
     }
+    /* Scripts rely on etcdctl's error for the number of a compacted revision. */
+    if ((names_source || (line_has(l, "rev") && value_parse_int(line_text(l, "rev"), &revision) != NULL)) &&
+        get_past(c))
+        return;
     r = ctl_get_request(c, l);
     if (line_has(l, "count-only") && c->format != CTL_FIELDS)
         ctl_fail(CTL_BAD_ARGUMENTS, "--count-only is only for `--write-out=fields`");

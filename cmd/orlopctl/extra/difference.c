@@ -189,34 +189,3 @@ void difference_print(const struct ctl *c, const struct orlop_kv *before, const 
         print_value(mark == REMOVED ? before->value : after->value, 2 + width_of(ctl_from(key)));
     puts("");
 }
-
-/* --- diff ------------------------------------------------------------------------------------- */
-
-static struct orlop_request *state_at(struct ctl *c, const char *text)
-{
-    struct orlop_bytes prefix = orlop_str(c->line.arg_count > 2 ? c->line.args[2] : "");
-    int64_t revision;
-
-    if (!line_read_int(text, 10, &revision))
-        revision = line_is_moment(text) ? ctl_revision_of(c, text) : 0;
-    if (revision <= 0)
-        ctl_fail(CTL_BAD_ARGUMENTS, "\"%s\" is neither a revision nor a time such as 10m or 14:30", text);
-    return orlop_with(orlop_with(orlop_get(ctl_client(c), prefix), ORLOP_PREFIX, 1), ORLOP_REVISION, revision);
-}
-
-void ctl_diff(struct ctl *c)
-{
-    const struct orlop_kv *before, *after;
-    struct pieces states[2];
-    struct difference d;
-
-    difference_check_format(c);
-    if (c->line.arg_count != 2 && c->line.arg_count != 3)
-        ctl_fail(CTL_BAD_ARGUMENTS, "diff takes two revisions and an optional prefix");
-    for (size_t i = 0; i < 2; i++)
-        pieces_open(&states[i], state_at(c, c->line.args[i]));
-    difference_open(&d, states[0], states[1]);
-    while (difference_next(&d, &before, &after))
-        difference_print(c, before, after);
-    difference_close(&d);
-}

@@ -16,25 +16,25 @@
 #include "cmd/orlopctl/extra/difference.h"
 #include "cmd/orlopctl/leases.h"
 #include "cmd/orlopctl/output.h"
+#include "cmd/orlopctl/past/past.h"
 #include "cmd/orlopctl/print/print.h"
-#include "cmd/orlopctl/snapshot.h"
 
 enum { WRITE_BYTES = 256 * 1024, LEASES_KEPT_MAX = 1 << 16 };
 
 struct source {
     struct pieces pieces;
-    const struct snapshot *snapshot; /* NULL: the keys come from the server */
+    struct past past;
     struct leases leases;
 };
 
-static struct old_lease read_lease(struct source *s, int64_t id)
+static struct old_lease read_lease(struct source *s, const struct orlop_kv *kv)
 {
-    if (s->snapshot != NULL)
-        return (struct old_lease){id, snapshot_lease_ttl(s->snapshot), 0};
+    if (!past_is_live(&s->past))
+        return past_lease(&s->past, kv);
     if (s->leases.by_old_id.count > LEASES_KEPT_MAX)
         leases_deinit(&s->leases);
     leases_look_ahead(&s->leases, &s->pieces);
-    return leases_describe(&s->leases, id);
+    return leases_describe(&s->leases, kv->lease);
 }
 
 static void write_lease(struct buf *line, struct old_lease lease)
@@ -92,23 +92,13 @@ static void tell_of_no_keys(struct ctl *c, const struct output *o)
     fprintf(stderr, "Warning: the dump is empty: no key has the prefix \"%s\".\n", prefix);
 }
 
-/* Returns the revision that was asked for; 0: the newest. */
-static int64_t open_keys(struct ctl *c, struct source *s)
+static void open_keys(struct ctl *c, struct source *s)
 {
-    struct pieces *p = &s->pieces;
-    const struct line *l = &c->line;
-    const char *prefix = l->arg_count > 0 ? l->args[0] : "";
-    int64_t revision;
-
-    if (snapshot_is_given(l, (const char *const[]){"rev", NULL})) {
-        s->snapshot =
-            snapshot_open_pieces(c, (struct snapshot_part){.range = key_range_of_prefix(c, bytes_str(prefix))}, p);
-        return 0;
-    }
-    revision = ctl_revision(c, l, "rev");
-    pieces_open(p, orlop_with(orlop_with(orlop_get(ctl_client(c), orlop_str(prefix)), ORLOP_PREFIX, 1), ORLOP_REVISION,
-                              revision));
-    return revision;
+    s->past =
+        (struct past){.c = c, .range = key_range_of_prefix(c, bytes_str(c->line.arg_count > 0 ? c->line.args[0] : ""))};
+    past_name_by_flags(&s->past);
+    past_read(&s->past);
+    past_open(&s->past, &s->pieces);
 }
 
 void ctl_dump(struct ctl *c)
@@ -119,7 +109,6 @@ void ctl_dump(struct ctl *c)
     struct buf line = {0}, out = {0};
     const struct orlop_kv *kv;
     struct source source = {.leases.c = c};
-    int64_t revision;
     uint64_t done = 0;
     char text[32];
 
@@ -129,14 +118,14 @@ void ctl_dump(struct ctl *c)
         ctl_fail(CTL_BAD_ARGUMENTS, "%s is the snapshot that dump reads: choose another FILE", l->args[1]);
     if (l->arg_count == 2 && strcmp(l->args[1], "-") != 0)
         output_open(c, output_follow_links(c, l->args[1]), &o);
-    revision = open_keys(c, &source);
+    open_keys(c, &source);
     while ((kv = pieces_next(&source.pieces)) != NULL) {
         Mvccpb__KeyValue m = pair_message(kv);
 
         json_begin_object(&line, NULL);
         jsonl_kv(&line, &m, true);
         if (kv->lease != 0)
-            write_lease(&line, read_lease(&source, kv->lease));
+            write_lease(&line, read_lease(&source, kv));
         buf_append_str(&line, "}\n");
         buf_append_bytes(&out, buf_bytes(&line));
         buf_clear(&line);
@@ -147,6 +136,7 @@ void ctl_dump(struct ctl *c)
     }
     progress_end(&progress);
     pieces_close(&source.pieces);
+    past_close(&source.past);
     leases_deinit(&source.leases);
     if (done == 0)
         tell_of_no_keys(c, &o);
@@ -154,7 +144,7 @@ void ctl_dump(struct ctl *c)
     if (o.path != NULL) {
         output_commit(&o);
         fprintf(output_messages(&o), "%" PRIu64 " keys at revision %" PRId64 " were written to %s\n", done,
-                revision == 0 ? source.pieces.revision : revision, l->args[1]);
+                source.past.revision ?: source.pieces.revision, l->args[1]);
     }
     buf_deinit(&line);
     buf_deinit(&out);

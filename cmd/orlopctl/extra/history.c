@@ -1,14 +1,16 @@
 /* history -- every change of a key that is still known.
  *
  * What a compaction left of the past is the state at its revision; the changes after that are read
- * as a watch reads them. */
+ * as a watch reads them. For an earlier time, or on request, the changes in the backup come first. */
 #include <inttypes.h>
 #include <stdio.h>
+#include <sys/param.h>
 
 #include "base/cli/width.h"
 #include "base/json/write.h"
 #include "cmd/orlopctl/commands.h"
 #include "cmd/orlopctl/extra/difference.h"
+#include "cmd/orlopctl/past/past.h"
 #include "cmd/orlopctl/print/print.h"
 
 enum { ASK_MS = 20 }; /* how often the server is asked whether all of the past has come */
@@ -89,16 +91,64 @@ static int64_t print_changes(struct ctl *c, struct orlop_bytes key, int64_t from
     return compacted;
 }
 
+/* 0: the cluster has all of its history. */
+static int64_t compaction_revision(struct ctl *c, struct orlop_bytes key)
+{
+    struct orlop_request *r = orlop_with(ctl_with_range(orlop_watch(ctl_client(c), key), &c->line), ORLOP_REVISION, 1);
+    struct orlop_stream *s = orlop_open(orlop_with(r, ORLOP_PROGRESS, ASK_MS), NULL, NULL);
+    struct orlop_reply *reply = orlop_next(s, -1);
+    const int64_t compacted = orlop_number(reply, ORLOP_COMPACT_REVISION);
+
+    orlop_reply_free(reply);
+    orlop_close(s);
+    return compacted;
+}
+
+/* Prints the backup's changes from the moment of --rev on, and returns the revision at which they end. */
+static int64_t print_backup(struct past *p)
+{
+    struct ctl *c = p->c;
+    const char *time = line_is_moment(line_text(&c->line, "rev")) ? p->time : NULL;
+    const int64_t from = p->revision;
+    struct past_lines l;
+    int64_t end = 0;
+
+    /* The backup must reach the cluster's own history. */
+    p->revision = backup_flags_name_other_data(c) ? 0 : compaction_revision(c, orlop_str(c->line.args[0]));
+    p->time = p->revision == 0 ? "now" : NULL;
+    past_read_changes(p, time, &l);
+    while (past_lines_next(&l)) {
+        const struct orlop_kv kv = past_lines_pair(&l);
+
+        end = kv.mod_revision;
+        if (kv.key.len > 0 && kv.mod_revision >= from && key_range_contains(p->range, ctl_from(kv.key)))
+            print_change(c, &kv, bytes_eq(past_lines_bytes(&l, "type"), BYTES_LIT("DELETE")));
+    }
+    past_lines_close(&l);
+    return end;
+}
+
 void ctl_history(struct ctl *c)
 {
     const struct line *l = &c->line;
+    struct past past = {.c = c};
     struct orlop_bytes key;
-    int64_t from = ctl_revision(c, l, "rev"), to, compacted;
+    int64_t from, to, compacted;
 
     difference_check_format(c);
     if (l->arg_count == 0)
         ctl_fail(CTL_BAD_ARGUMENTS, "get command needs one argument as key and an optional argument as range_end");
     key = orlop_str(l->args[0]);
+    past.range = key_range_of_line(c);
+    past_name_by_flags(&past);
+    from = past.revision;
+    if (past.time != NULL || backup_flags_given(l) != NULL) {
+        const int64_t end = print_backup(&past);
+
+        from = MAX(from, end + 1);
+        if (backup_flags_name_other_data(c))
+            return;
+    }
     to = ctl_revision_now(c);
     compacted = print_changes(c, key, from > 0 ? from : 1, to);
     if (compacted == 0)

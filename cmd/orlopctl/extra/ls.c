@@ -1,7 +1,7 @@
 /* ls -- lists keys like files: one level at a time, with the number of keys in each directory.
  *
  * The server counts a directory, and the listing then skips it, so the time depends on the output and not on the
- * number of keys. */
+ * number of keys. Of a backup or a snapshot, all keys below the path are read. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <unistd.h>
@@ -10,6 +10,7 @@
 #include "base/json/write.h"
 #include "cmd/orlopctl/commands.h"
 #include "cmd/orlopctl/extra/difference.h"
+#include "cmd/orlopctl/past/past.h"
 #include "cmd/orlopctl/print/print.h"
 
 enum { PAGE = 1000, NAMES_MAX = 200 };
@@ -137,6 +138,33 @@ static void list(struct ls *ls)
     buf_deinit(&folder);
 }
 
+static void list_past(struct ls *ls, struct past *past)
+{
+    struct buf folder = {0};
+    struct pieces pieces;
+    int64_t keys = 0; /* in that directory so far */
+
+    past_open(past, &pieces);
+    for (;;) {
+        const struct orlop_kv *kv = pieces_next(&pieces);
+        struct bytes name;
+
+        if (keys > 0 && (kv == NULL || !bytes_start_with(ctl_from(kv->key), buf_bytes(&folder)))) {
+            print_entry(ls, buf_bytes(&folder), true, keys);
+            buf_clear(&folder);
+            keys = 0;
+        }
+        if (kv == NULL)
+            break;
+        if (!is_in_folder(ls, ctl_from(kv->key), &name))
+            print_entry(ls, name, false, 1);
+        else if (keys++ == 0)
+            buf_append_bytes(&folder, name);
+    }
+    pieces_close(&pieces);
+    buf_deinit(&folder);
+}
+
 /* "/registry" lists the contents of that directory. */
 static struct bytes path_of(struct ctl *c, struct bytes typed, struct bytes separator)
 {
@@ -156,7 +184,8 @@ void ctl_ls(struct ctl *c)
 {
     const struct line *l = &c->line;
     struct bytes typed = bytes_str(l->arg_count > 0 ? l->args[0] : "");
-    struct ls ls = {.c = c, .separator = bytes_str(line_text(l, "separator")), .revision = ctl_revision(c, l, "rev")};
+    struct ls ls = {.c = c, .separator = bytes_str(line_text(l, "separator"))};
+    struct past past = {.c = c, .omits_values = true};
 
     if (l->arg_count > 1)
         ctl_fail(CTL_BAD_ARGUMENTS, "ls takes one PATH");
@@ -164,7 +193,15 @@ void ctl_ls(struct ctl *c)
         ctl_fail(CTL_BAD_ARGUMENTS, "--separator must not be empty");
     difference_check_format(c);
     ls.path = path_of(c, typed, ls.separator);
-    list(&ls);
+    past.range = key_range_of_prefix(c, ls.path);
+    past_name_by_flags(&past);
+    past_read(&past);
+    ls.revision = past.revision;
+    if (past_is_live(&past))
+        list(&ls);
+    else
+        list_past(&ls, &past);
+    past_close(&past);
     if (ls.printed == 0 && typed.len > 0)
         ctl_fail(CTL_ERROR, "no keys under %s; `orlopctl ls` lists the top level", (const char *)typed.data);
 }

@@ -7,9 +7,9 @@
 #include "base/mem.h"
 #include "cmd/orlopctl/commands.h"
 #include "cmd/orlopctl/extra/counters.h"
+#include "cmd/orlopctl/past/past.h"
 #include "cmd/orlopctl/pieces.h"
 #include "cmd/orlopctl/print/print.h"
-#include "cmd/orlopctl/snapshot.h"
 
 const char *ctl_usage_prefix(const struct ctl *c, const char *name)
 {
@@ -98,27 +98,17 @@ static bool add_counters(struct sums *s, struct bytes prefix)
     return known;
 }
 
-static void open_keys(struct ctl *c, struct bytes prefix, struct pieces *p)
-{
-    struct orlop_request *r;
-
-    if (line_given(&c->line, "snapshot")) {
-        snapshot_open_pieces(c, (struct snapshot_part){key_range_of_prefix(c, prefix), .omits_values = true}, p);
-        return;
-    }
-    r = orlop_with(orlop_get(ctl_client(c), ctl_bytes(prefix)), ORLOP_PREFIX, 1);
-    if (line_given(&c->line, "rev"))
-        orlop_with(r, ORLOP_REVISION, ctl_revision(c, &c->line, "rev"));
-    pieces_open(p, r);
-}
-
 static void add_every_key(struct sums *s, struct bytes prefix)
 {
+    struct past past = {.c = s->c, .range = key_range_of_prefix(s->c, prefix), .omits_values = true};
     const struct orlop_kv *kv;
     struct pieces p;
     char count[32];
 
-    open_keys(s->c, prefix, &p);
+    past_name_by_flags(&past);
+    past_read(&past);
+    past.omits_values = !past_is_live(&past); /* the cluster tells no lengths without the values */
+    past_open(&past, &p);
     while ((kv = pieces_next(&p)) != NULL) {
         if (s->all.keys % 1024 == 1023) {
             snprintf(count, sizeof count, "%" PRIu64 " keys", s->all.keys);
@@ -128,16 +118,20 @@ static void add_every_key(struct sums *s, struct bytes prefix)
     }
     progress_end(&s->progress);
     pieces_close(&p);
+    past_close(&past);
 }
 
 void ctl_du(struct ctl *c)
 {
     struct bytes prefix = bytes_str(ctl_usage_prefix(c, "du"));
-    const bool is_at_rest = snapshot_is_given(&c->line, (const char *const[]){"rev", "history", NULL});
+    const char *backup_flag = backup_flags_given(&c->line);
+    const bool is_at_rest = snapshot_is_given(&c->line, (const char *const[]){"history", NULL}) || backup_flag != NULL;
     struct sums sums = {.c = c,
                         .progress = {.what = is_at_rest ? "counting" : "scanning all keys (no usage counters)"},
                         .all = {.group = BYTES_LIT("total")}};
 
+    if (line_has(&c->line, "history") && backup_flag != NULL)
+        ctl_fail(CTL_BAD_ARGUMENTS, "--history estimates the cluster's own history; leave out --%s", backup_flag);
     if (line_has(&c->line, "history")) {
         ctl_du_history(c, prefix);
         return;

@@ -212,9 +212,12 @@ const char *local_other_backups(struct ctl *c)
     MEMBERS_EACH(one, c->managed)
         if (strcmp(one->name, c->managed->name) != 0)
             names = ctl_text(c, "%s%s%s (%s)", names, *names == '\0' ? "" : " or ", one->name, one->address);
-    return *names == '\0' ? ""
-                          : ctl_text(c, ". Another server's local backup may have it: on %s, run `orlopctl restore%s`",
-                                     names, restore_words(c));
+    if (*names == '\0')
+        return "";
+    return ctl_text(c, ". Another server's local backup may have it: on %s, run %s", names,
+                    strcmp(c->line.command->name, "restore") == 0
+                        ? ctl_text(c, "`orlopctl restore%s`", restore_words(c))
+                        : "this command");
 }
 
 static void set_default(struct ctl *c, const char *flag, const char *value)

@@ -34,9 +34,9 @@ const char *local_own_address(struct ctl *c, const struct managed *m); /* for cl
 /* For orlopctl: the member's address, or loopback if the host has lost that. */
 const char *local_dial_address(struct ctl *c, const struct managed *m);
 bool local_is_dialled(struct ctl *c); /* the endpoints are those of this host's cluster, by default */
-/* Makes `restore` read this place of the host's backup. */
+/* Makes the command read this place of the host's backup. */
 void local_use_backup(struct ctl *c, const char *target);
-/* For an error: where to run this `restore` to read the other members' local backups. "": there are none. */
+/* For an error: where to run this command to read the other members' local backups. "": there are none. */
 const char *local_other_backups(struct ctl *c);
 /* If all --endpoints are members of this host's cluster, they are reached without a proxy, and with its certificates. */
 void local_recognize_endpoints(struct ctl *c, bool needs_certificates);

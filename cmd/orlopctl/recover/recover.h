@@ -16,7 +16,7 @@
 
 #include "admin/conditions/condition.h"
 #include "admin/recovery/ranking.h"
-#include "cmd/orlopctl/restore/point.h"
+#include "cmd/orlopctl/past/point.h"
 
 enum {
     SURVEY_PEERS_MAX = 64,

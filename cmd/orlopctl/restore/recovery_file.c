@@ -7,7 +7,7 @@
 #include "base/os/shell.h"
 #include "cmd/orlopctl/host/members.h"
 #include "cmd/orlopctl/output.h"
-#include "cmd/orlopctl/restore/point.h"
+#include "cmd/orlopctl/past/point.h"
 
 struct shared_state recovery_file_read(struct ctl *c, const char *path)
 {

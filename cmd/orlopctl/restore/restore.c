@@ -12,10 +12,10 @@
 #include "cmd/orlopctl/batch.h"
 #include "cmd/orlopctl/commands.h"
 #include "cmd/orlopctl/extra/difference.h"
+#include "cmd/orlopctl/past/past.h"
 #include "cmd/orlopctl/print/print.h"
 #include "cmd/orlopctl/restore/undo/guard.h"
 #include "cmd/orlopctl/restore/undo/object.h"
-#include "cmd/orlopctl/restore/undo/past.h"
 
 enum { SHOWN_MAX = 50 }; /* changes that are shown before the question */
 
@@ -199,6 +199,25 @@ void ctl_restore_begin(struct ctl *c, const char *question)
             signal(signals[i], SIG_IGN);
 }
 
+static void take_synonym(struct line *l, const char *synonym, const char *flag)
+{
+    if (line_given(l, synonym) && line_given(l, flag))
+        ctl_fail(CTL_BAD_ARGUMENTS, "pass only one of --%s and --%s", flag, synonym);
+    if (line_given(l, synonym))
+        line_set(l, flag, line_text(l, synonym));
+}
+
+static void check_source_flags(struct ctl *c)
+{
+    static const char *const others[] = {"rev", "revision", "time", "history", NULL};
+
+    if (snapshot_is_given(&c->line, others) && line_has(&c->line, "whole-cluster"))
+        ctl_fail(CTL_BAD_ARGUMENTS, "--whole-cluster takes the source as its argument, without --snapshot");
+    take_synonym(&c->line, "revision", "rev");
+    take_synonym(&c->line, "history", "backup-history");
+    backup_flags_check(c);
+}
+
 static void check_arguments(const struct ctl *c)
 {
     const struct line *l = &c->line;
@@ -258,7 +277,7 @@ void ctl_restore(struct ctl *c)
     struct restore r = {.c = c, .then.c = c, .leases.c = c};
     uint64_t count;
 
-    past_check_flags(c);
+    check_source_flags(c);
     leases_check_flags(c);
     if (line_has(&c->line, "whole-cluster")) {
         ctl_restore_whole_cluster(c);

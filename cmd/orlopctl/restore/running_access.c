@@ -115,7 +115,7 @@ static bool keeps_leases(const struct setup *s, const struct point *p, uint64_t 
     if (p->kind != POINT_BACKUP)
         return p->kind == POINT_DIRECTORY;
     return !is_own_backup(s, p, running) ||
-           (line_given(&s->c->line, "history") && strcmp(p->goal.time ?: "", "now") == 0 &&
+           (line_given(&s->c->line, "backup-history") && strcmp(p->goal.time ?: "", "now") == 0 &&
             strtoull(p->facts.cluster, NULL, 16) == running);
 }
 

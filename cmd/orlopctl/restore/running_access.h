@@ -6,7 +6,7 @@
 #ifndef ORLOP_CMD_ORLOPCTL_RESTORE_RUNNING_ACCESS_H
 #define ORLOP_CMD_ORLOPCTL_RESTORE_RUNNING_ACCESS_H
 
-#include "cmd/orlopctl/restore/point.h"
+#include "cmd/orlopctl/past/point.h"
 
 struct running_access {
     struct setup *s;

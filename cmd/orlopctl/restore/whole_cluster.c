@@ -12,10 +12,10 @@
 #include "cmd/orlopctl/host/members.h"
 #include "cmd/orlopctl/host/service.h"
 #include "cmd/orlopctl/k3s/k3s_token.h"
-#include "cmd/orlopctl/restore/point.h"
+#include "cmd/orlopctl/past/past.h"
+#include "cmd/orlopctl/past/point.h"
 #include "cmd/orlopctl/restore/recovery_file.h"
 #include "cmd/orlopctl/restore/running_access.h"
-#include "cmd/orlopctl/restore/undo/past.h"
 
 enum { SILENCE_MS = 60000 }; /* a member that does not respond for this long has failed to restart */
 

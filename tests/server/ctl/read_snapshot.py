@@ -1,4 +1,4 @@
-"""`get`, `dump` and `du` with --snapshot print what the server printed. tests/server/recovery/at_rest.py has the other sources."""
+"""`get`, `ls`, `dump` and `du` with --snapshot print what the server printed. tests/server/recovery/at_rest.py has the other sources."""
 import os
 import re
 from pathlib import Path
@@ -12,7 +12,7 @@ GETS = [["get", *words] for words in RANGES] + [
     ["get", "a/", "--prefix", f"--write-out={form}", *more] for form in ("json", "jsonl", "fields") for more in ([], ["--limit=1"])] + [
     ["get", "none", "-w=json"], ["get", "a/", "--prefix", "--keys-only", "-w=jsonl"], ["get", "a/", "--prefix", "--print-value-only"],
     ["get", "a/", "--prefix", "--count-only", "-w=fields"], ["get", "a/", "--prefix", "--limit=2", "-w=protobuf"]]
-OTHERS = [["dump"], ["dump", "a/"], ["du"], ["du", "a/", "--depth=2", "-w=json"]]
+OTHERS = [["ls"], ["ls", "a", "-w=json"], ["dump"], ["dump", "a/"], ["du"], ["du", "a/", "--depth=2", "-w=json"]]
 
 
 def without_ids(words: list[str], output: str) -> str:

@@ -4,10 +4,10 @@
 
 #include "base/buf.h"
 #include "base/moment.h"
-#include "cmd/orlopctl/restore/point.h"
-#include "cmd/orlopctl/restore/undo/coverage.h"
+#include "cmd/orlopctl/past/coverage.h"
+#include "cmd/orlopctl/past/past.h"
+#include "cmd/orlopctl/past/point.h"
 #include "cmd/orlopctl/restore/undo/forerunners.h"
-#include "cmd/orlopctl/restore/undo/past.h"
 
 #define WHOLE_BACKUP "@1000000000" /* as a time */
 

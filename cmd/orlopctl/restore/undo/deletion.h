@@ -5,8 +5,8 @@
 #ifndef ORLOP_CMD_ORLOPCTL_RESTORE_UNDO_DELETION_H
 #define ORLOP_CMD_ORLOPCTL_RESTORE_UNDO_DELETION_H
 
+#include "cmd/orlopctl/past/past.h"
 #include "cmd/orlopctl/restore/undo/object.h"
-#include "cmd/orlopctl/restore/undo/past.h"
 
 /* Says when that was, names all earlier deletions, and sets `past` to the revision before it, with the forerunners
  * (forerunners.h). Ends the program if there is none. Returns a line on the related deletions that this leaves, or NULL. */

@@ -6,8 +6,8 @@
 #define ORLOP_CMD_ORLOPCTL_RESTORE_UNDO_FORERUNNERS_H
 
 #include "base/buf.h"
+#include "cmd/orlopctl/past/past.h"
 #include "cmd/orlopctl/restore/undo/object.h"
-#include "cmd/orlopctl/restore/undo/past.h"
 
 enum { FORERUNNERS_MS = 60000 };
 

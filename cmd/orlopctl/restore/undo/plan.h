@@ -15,8 +15,8 @@
 #define ORLOP_CMD_ORLOPCTL_RESTORE_UNDO_PLAN_H
 
 #include "base/buf.h"
+#include "cmd/orlopctl/past/past.h"
 #include "cmd/orlopctl/restore/undo/object.h"
-#include "cmd/orlopctl/restore/undo/past.h"
 
 enum { PLAN_RANK_SUBJECT, PLAN_RANK_DEFAULT_ACCOUNT };
 

@@ -7,8 +7,8 @@
 
 #include "base/buf.h"
 #include "base/u64_map.h"
+#include "cmd/orlopctl/past/past.h"
 #include "cmd/orlopctl/restore/undo/object.h"
-#include "cmd/orlopctl/restore/undo/past.h"
 
 enum scope_need {
     SCOPE_NOTHING,

@@ -7,7 +7,7 @@
 
 #include "base/buf.h"
 #include "base/u64_map.h"
-#include "cmd/orlopctl/restore/undo/past.h"
+#include "cmd/orlopctl/past/past.h"
 
 struct versions { /* starts zeroed, but for `past` */
     struct past *past;

@@ -53,16 +53,21 @@ int fdatasync(int fd) { return report(syscall(SYS_fdatasync, fd)); }
 """
 
 
-@fixture
-def _memory() -> Path:
-    """A tmpfs for the images. The test gets a mount namespace of its own, so that no mount outlives it."""
+def tmpfs(options: str = "defaults") -> Path:
+    """The test gets a mount namespace of its own, so that no mount outlives it."""
     if ctypes.CDLL(None, use_errno=True).unshare(_CLONE_NEWNS) != 0:
         raise OSError(ctypes.get_errno(), os.strerror(ctypes.get_errno()))
     path = folder()
     run("mount", "--make-rprivate", "/")
-    run("mount", "-t", "tmpfs", "images", path)
+    run("mount", "-t", "tmpfs", "-o", options, "memory", path)
     at_end(run, "umount", "--lazy", path)
     return Path(path)
+
+
+@fixture
+def _memory() -> Path:
+    """For the images."""
+    return tmpfs()
 
 
 @fixture

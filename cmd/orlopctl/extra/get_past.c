@@ -1,4 +1,4 @@
-/* get --snapshot -- prints what `get` would print of a server that had this data.
+/* get from a backup or a snapshot -- prints what `get` would print of a server that had this data.
  *
  * The response is never in memory as a whole. Every format is printed as its header, each pair, and the count. The
  * header has only the revision. */
@@ -9,9 +9,9 @@
 #include "base/min.h"
 #include "cmd/orlopctl/commands.h"
 #include "cmd/orlopctl/extra/difference.h"
+#include "cmd/orlopctl/past/past.h"
 #include "cmd/orlopctl/print/print.h"
 #include "cmd/orlopctl/print/view.h"
-#include "cmd/orlopctl/snapshot.h"
 
 struct response {
     struct ctl *c;
@@ -162,50 +162,43 @@ static const struct format *format_of(const struct ctl *c)
     return &formats[c->format];
 }
 
-static void count_keys(struct response *r, struct snapshot *s)
+static void count_keys(struct response *r, struct past *p)
 {
     const int64_t limit = line_int(&r->c->line, "limit");
 
-    for (struct bytes key; snapshot_next(s, &key);)
-        r->count++;
-    snapshot_rewind(s);
+    r->count = past_count(p);
     if (line_has(&r->c->line, "count-only"))
         return;
     r->shown = limit > 0 ? min_u64(r->count, (uint64_t)limit) : r->count;
     r->has_more = r->shown < r->count;
 }
 
-static void print_response(struct response *r, const struct format *format, struct snapshot *s)
+static void print_response(struct response *r, const struct format *format, struct past *p)
 {
-    struct bytes key;
+    const struct orlop_kv *next;
+    struct pieces pieces;
 
+    past_open(p, &pieces);
     if (format->begin != NULL)
         format->begin(r);
-    for (uint64_t i = 0; i < r->shown && snapshot_next(s, &key); i++) {
-        Mvccpb__KeyValue kv = pair_message(snapshot_get(s));
+    for (uint64_t i = 0; i < r->shown && (next = pieces_next(&pieces)) != NULL; i++) {
+        Mvccpb__KeyValue kv = pair_message(next);
 
         if (!r->has_values)
             kv.value = (ProtobufCBinaryData){0};
         format->add(r, &kv);
     }
+    pieces_close(&pieces);
     if (format->end != NULL)
         format->end(r);
 }
 
-void ctl_get_snapshot(struct ctl *c)
+void ctl_get_past(struct past *p)
 {
-    const struct line *l = &c->line;
-    const struct format *format = format_of(c);
-    struct response r = {.c = c,
-                         .header = ETCDSERVERPB__RESPONSE_HEADER__INIT,
-                         .has_values = !line_has(l, "keys-only") && !line_has(l, "count-only")};
-    struct snapshot *s;
+    const struct format *format = format_of(p->c);
+    struct response r = {.c = p->c, .header = ETCDSERVERPB__RESPONSE_HEADER__INIT, .has_values = !p->omits_values};
 
-    if (*l->args[0] == '\0' && !line_has(l, "prefix") && !line_has(l, "from-key"))
-        ctl_fail(CTL_BAD_ARGUMENTS, "the key is empty; for all keys, add --prefix");
-    s = snapshot_open(c, (struct snapshot_part){key_range_of_line(c), .omits_values = !r.has_values});
-    r.header.revision = snapshot_revision(s);
-    count_keys(&r, s);
-    print_response(&r, format, s);
-    snapshot_close(s);
+    count_keys(&r, p);
+    r.header.revision = p->revision;
+    print_response(&r, format, p);
 }

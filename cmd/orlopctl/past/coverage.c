@@ -1,4 +1,4 @@
-#include "cmd/orlopctl/restore/undo/coverage.h"
+#include "cmd/orlopctl/past/coverage.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -11,7 +11,8 @@
 #include "base/os/clock.h"
 #include "cmd/orlopctl/commands.h"
 #include "cmd/orlopctl/http.h"
-#include "cmd/orlopctl/restore/undo/past.h"
+#include "cmd/orlopctl/past/backup_flags.h"
+#include "cmd/orlopctl/past/lines.h"
 
 enum { UPLOAD_S = 8 }; /* the wait beyond --backup-delay */
 
@@ -119,7 +120,7 @@ static void find_own(const struct buf *histories, int64_t now, struct listing *o
 
 static struct listing list_ranges(struct ctl *c, int64_t wanted)
 {
-    const uint64_t own = past_cluster_id(c), history = id_of(line_text(&c->line, "history"));
+    const uint64_t own = past_cluster_id(c), history = id_of(line_text(&c->line, "backup-history"));
     const uint64_t cluster = line_given(&c->line, "cluster") ? id_of(line_text(&c->line, "cluster")) : own;
     struct listing all = {.selected.time = "", .others = "", .foreign = cluster != own, .first_revision = INT64_MAX};
     struct range_end named = {.time = ""};
@@ -198,14 +199,6 @@ static struct listing await_revision(struct ctl *c, int64_t wanted)
     return all;
 }
 
-static bool names_source(struct ctl *c)
-{
-    const struct line *l = &c->line;
-
-    return line_given(l, "history") || line_given(l, "bucket-as-of") ||
-           (line_given(l, "cluster") && id_of(line_text(l, "cluster")) != past_cluster_id(c));
-}
-
 struct coverage coverage_require(struct ctl *c)
 {
     const char *target = line_text(&c->line, "backup-target");
@@ -232,7 +225,7 @@ struct coverage coverage_require(struct ctl *c)
                  "or --time; `orloputl backup log` lists the changes",
                  target, all.selected.revision, all.selected.time, wanted);
     return (struct coverage){others_text(c, &all), all.first_revision,
-                             all.has_several && !names_source(c) ? all.own.end.history : 0};
+                             all.has_several && !backup_flags_name_other_data(c) ? all.own.end.history : 0};
 }
 
 uint64_t coverage_history_of(struct ctl *c, int64_t revision, const char *time)
@@ -241,7 +234,7 @@ uint64_t coverage_history_of(struct ctl *c, int64_t revision, const char *time)
     struct listing all;
     bool is_on_its_way;
 
-    if (names_source(c))
+    if (backup_flags_name_other_data(c))
         return 0;
     all = list_ranges(c, wanted);
     is_on_its_way = all.selected.history != 0 && revision > all.selected.revision && revision <= wanted;
@@ -257,8 +250,8 @@ uint64_t coverage_history_of(struct ctl *c, int64_t revision, const char *time)
         ctl_fail(CTL_ERROR,
                  "nothing was changed: the newest history in %s ends at revision %" PRId64
                  ", and another one may have used revision %" PRId64
-                 " for other writes. Check that the backup runs, or pass --history with an ID from `orloputl backup "
-                 "list -w table`",
+                 " for other writes. Check that the backup runs, or pass --backup-history with an ID from "
+                 "`orloputl backup list -w table`",
                  line_text(&c->line, "backup-target"), all.selected.revision, revision);
     return revision >= all.own.first_revision ? all.own.end.history : 0;
 }

@@ -2,8 +2,8 @@
  *
  * Every restore on a host finds its point here. orloputl chooses within one place
  * (server/backup/choice.h), and builds the data. */
-#ifndef ORLOP_CMD_ORLOPCTL_RESTORE_POINT_H
-#define ORLOP_CMD_ORLOPCTL_RESTORE_POINT_H
+#ifndef ORLOP_CMD_ORLOPCTL_PAST_POINT_H
+#define ORLOP_CMD_ORLOPCTL_PAST_POINT_H
 
 #include "admin/managed/orloputl.h"
 #include "cmd/orlopctl/host/local.h"

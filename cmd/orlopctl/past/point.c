@@ -1,4 +1,4 @@
-#include "cmd/orlopctl/restore/point.h"
+#include "cmd/orlopctl/past/point.h"
 
 #include <assert.h>
 #include <errno.h>
@@ -37,6 +37,12 @@ static bool is_on(const struct ctl *c, const char *name)
     return line_given(&c->line, name) && line_has(&c->line, name);
 }
 
+/* `init --recover` calls it --history, which is another flag of `get` and `du`. */
+static const char *history_of(const struct ctl *c)
+{
+    return flag_of(c, line_given(&c->line, "recover") ? "history" : "backup-history");
+}
+
 const char *point_users(const struct ctl *c)
 {
     const char *users = flag_of(c, "users");
@@ -51,7 +57,7 @@ static struct orloputl_backup source_of(struct ctl *c, const struct point *p)
     return (struct orloputl_backup){.target = p->place,
                                     .key_file = flag_of(c, "backup-key-file") ?: members_memory_file(c, p->backup.keys),
                                     .cluster = p->facts.cluster ?: flag_of(c, "cluster"),
-                                    .history = p->facts.history ?: flag_of(c, "history"),
+                                    .history = p->facts.history ?: history_of(c),
                                     .bucket_as_of = flag_of(c, "bucket-as-of"),
                                     .goal = p->goal,
                                     .allows_diverged = is_on(c, "allow-diverged"),

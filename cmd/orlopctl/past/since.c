@@ -111,14 +111,16 @@ static struct ctl_time look_up(struct ctl *c, const char *text, bool needs_recor
         l.time.revision = ctl_revision_now(c);
     for (const char **endpoint = ctl_endpoints(c); *endpoint != NULL && l.time.revision == 0; endpoint++)
         ask(c, *endpoint, &l);
-    if (l.time.revision != 0 || (l.is_unrecorded && !needs_record))
+    if (l.time.revision != 0)
         return l.time;
     if (!l.reached)
         ctl_fail(CTL_BAD_CONNECTION, "%s", l.why);
     moment_text(at_ms, when);
-    ctl_fail(CTL_ERROR, "the revision at %s is not known: %s; use %s", when, l.why,
-             reason_of(l.why) == REASON_COMPACTED ? "a backup, for example with `orlopctl restore --backup-target`"
-                                                  : "a revision");
+    l.time.error = ctl_text(c, "the revision at %s is not known: %s", when, l.why);
+    if (l.is_unrecorded && !needs_record)
+        return l.time;
+    ctl_fail(CTL_ERROR, "%s; use %s", l.time.error,
+             reason_of(l.why) == REASON_COMPACTED ? CTL_BACKUP_ADVICE : "a revision");
 }
 
 struct ctl_time ctl_time_of(struct ctl *c, const char *text)

@@ -6,8 +6,8 @@
  *
  * A base backup can be ahead of the log by --backup-delay. It then shows as a range of one revision after a gap, and
  * the wait goes on. A gap that outlasts the wait is real, and the search warns of it. */
-#ifndef ORLOP_CMD_ORLOPCTL_RESTORE_UNDO_COVERAGE_H
-#define ORLOP_CMD_ORLOPCTL_RESTORE_UNDO_COVERAGE_H
+#ifndef ORLOP_CMD_ORLOPCTL_PAST_COVERAGE_H
+#define ORLOP_CMD_ORLOPCTL_PAST_COVERAGE_H
 
 #include "cmd/orlopctl/ctl.h"
 

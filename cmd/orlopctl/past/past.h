@@ -1,0 +1,60 @@
+/* past -- the one way from a moment to a state: a revision or a time of the cluster's own history, or else of its backup,
+ * or the source of --snapshot.
+ *
+ *   restore             past_choose()
+ *   get, ls, du, dump   past_name_by_flags()     then past_read(), past_open() and past_close()
+ *   diff                past_name()
+ *
+ * The backup is read if a flag selects it, or if this host has one and the cluster no longer has the moment. Every function
+ * ends the program on an error. */
+#ifndef ORLOP_CMD_ORLOPCTL_PAST_PAST_H
+#define ORLOP_CMD_ORLOPCTL_PAST_PAST_H
+
+#include "cmd/orlopctl/leases.h"
+#include "cmd/orlopctl/past/backup_flags.h"
+#include "cmd/orlopctl/past/lines.h"
+#include "cmd/orlopctl/pieces.h"
+#include "cmd/orlopctl/snapshot.h"
+
+struct past {
+    struct ctl *c;
+    struct key_range range;
+    bool omits_values;    /* a value then has no data, and unless it is live, its length */
+    const char *contains; /* a backup may leave out the keys that lack this text; NULL: none */
+    bool only_reads;      /* the command restores nothing */
+    bool is_snapshot;
+    int64_t revision; /* 0: `time` says which state of the backup, or else it is the cluster's newest */
+    const char *time;
+    const char *lookup_error;  /* why the cluster has no revision for `time`; NULL: it was not asked */
+    uint64_t history;          /* of the backup; 0: the flags or orloputl choose */
+    struct past_lines dump;    /* of a backup, after past_read() */
+    struct snapshot *snapshot; /* of --snapshot, after past_read() */
+    struct orlop_kv kv;
+    /* Sorted by key, and added to a backup's state (forerunners.h). Each replaces a key of the same create revision. */
+    const struct orlop_kv *forerunners;
+    size_t forerunner_count, next_forerunner;
+    bool holds_kv; /* `kv` was read from the dump, and is not returned yet */
+};
+bool past_is_named(const struct ctl *c); /* by --rev, --time or --snapshot */
+/* Sets the revision or the time from --rev or --time. A snapshot needs neither. */
+void past_choose(struct past *p);
+/* The same for a command that only reads, from a revision or a time; "": the newest state. */
+void past_name(struct past *p, const char *moment);
+void past_name_by_flags(struct past *p);              /* by --rev or --snapshot */
+struct point past_find_on_host(const struct past *p); /* after that: see cmd/orlopctl/past/point.h */
+/* Fetches the range, if it comes from a backup or a snapshot. That can take minutes. */
+void past_read(struct past *p);
+bool past_is_live(const struct past *p); /* after that: the cluster serves it */
+uint64_t past_count(struct past *p);     /* of the keys, unless it is live; it also sets the revision */
+/* After that: starts to go through the range. May be repeated, one at a time. */
+void past_open(struct past *p, struct pieces *out);
+bool past_is_forerunner(const struct past *p, const struct orlop_kv *kv);     /* the last one of those pieces */
+struct old_lease past_lease(const struct past *p, const struct orlop_kv *kv); /* likewise */
+const char *past_text(const struct past *p);                                  /* "revision 5" */
+void past_close(struct past *p);
+
+/* The changes of the range that the backup has from `time` on, or all if that is NULL, as lines of `orloputl backup log`.
+ * The last line has no key, and the revision at which they end. The backup must reach p->revision. */
+void past_read_changes(struct past *p, const char *time, struct past_lines *out);
+
+#endif
