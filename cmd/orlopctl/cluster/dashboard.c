@@ -135,6 +135,11 @@ void ctl_dashboard(struct ctl *c)
     const struct managed *m;
     int listener;
 
+    if (!local_is_member(c))
+        ctl_fail(CTL_ERROR,
+                 "this command is for a cluster that `orlopctl init` has set up, and this host is not one of "
+                 "its servers. In any other cluster, start a member with `--enable-dashboard "
+                 "--listen-metrics-urls http://127.0.0.1:2381`, and open that URL");
     local_expect_arguments(c, 0, 0);
     m = local_load(c);
     members_authenticate(c, m, false);
