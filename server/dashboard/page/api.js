@@ -23,7 +23,7 @@ async function ask(path, options) {
   if (answer.ok) return JSON.parse(text);
   let message = text;
   try {
-    message = JSON.parse(text).message ?? text;
+    message = JSON.parse(text).message ?? JSON.parse(text).reason ?? text;
   } catch {
     // plain text
   }
@@ -32,10 +32,12 @@ async function ask(path, options) {
 
 const post = (path, body) => ask(path, { method: "POST", body: JSON.stringify(body) });
 
-export async function state() {
-  const s = await ask("/dashboard.json");
-  return { ...s, clients: s.shows_clients ? await ask("/orlop/clients") : null };
-}
+export const state = () => ask("/dashboard.json");
+
+export const clients = () => ask("/orlop/clients");
+
+/** Needs no login. */
+export const lacksLeader = () => ask("/health?exclude=NOSPACE&exclude=CORRUPT").then(() => false, (error) => error.message === "RAFT NO LEADER");
 
 export async function logIn(name, password) {
   token = null;
@@ -47,6 +49,11 @@ export function logOut() {
 }
 
 export const loggedIn = () => token !== null;
+
+/** Options of range(). With keys_only the lease is left out, unless the result is sorted by value. */
+export const WITHOUT_VALUE = { keys_only: true, sort_order: "ASCEND", sort_target: "VALUE" };
+
+export const leaseOf = (kv) => (kv.lease === undefined ? "none" : BigInt.asUintN(64, BigInt(kv.lease)).toString(16));
 
 /** Numbers come as texts, and what is 0 or empty is left out. */
 export async function range(key, end, more) {

@@ -1,6 +1,12 @@
 // Keys and values are bytes: base64 on the wire, text where they are text.
 
-export const fromBase64 = (text) => Uint8Array.from(atob(text ?? ""), (c) => c.charCodeAt(0));
+export const SLASH = 47;
+
+export function fromBase64(base64) {
+  const text = atob(base64 ?? ""), bytes = new Uint8Array(text.length);
+  for (let i = 0; i < text.length; i++) bytes[i] = text.charCodeAt(i);
+  return bytes;
+}
 
 export function toBase64(bytes) {
   let text = "";
@@ -10,25 +16,55 @@ export function toBase64(bytes) {
 
 export const encode = (text) => new TextEncoder().encode(text);
 
-/** null: it is no text. */
+const utf8 = new TextDecoder("utf-8", { ignoreBOM: true });
+const REPLACEMENT = "\ufffd", SURROGATES = 0xdc00;
+
+/** null: it is not UTF-8, or has a control character other than a tab or a line end. */
 export function decode(bytes) {
   try {
     const text = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true }).decode(bytes);
-    return /[\0-\x08\x0e-\x1f\x7f]/.test(text) ? null : text;
+    return /[^\P{Cc}\t\n\r]/u.test(text) ? null : text;
   } catch {
     return null;
   }
 }
 
-/** For people: what is no text as \xff, and what could hide or turn the rest as its number. */
-export function show(bytes) {
-  const text = decode(bytes);
-  if (text === null) return Array.from(bytes, (b) => (b >= 32 && b < 127 ? String.fromCharCode(b) : `\\x${b.toString(16).padStart(2, "0")}`)).join("");
-  return text.replace(/[\t\n\r\u0080-\u009f\u200b-\u200f\u2028-\u202e\u2060-\u2069\ufeff]/g, (c) => `\\u${c.charCodeAt(0).toString(16).padStart(4, "0")}`);
+/** A byte that is not UTF-8 becomes a lone surrogate, which no UTF-8 decodes to. */
+function decodeAll(bytes) {
+  const characters = [];
+  for (let at = 0; at < bytes.length;) {
+    const lead = bytes[at], length = lead < 0xc0 ? 1 : lead < 0xe0 ? 2 : lead < 0xf0 ? 3 : 4;
+    const character = lead < 0x80 ? String.fromCharCode(lead) : utf8.decode(bytes.subarray(at, at + length));
+    const isValid = !character.includes(REPLACEMENT);
+    characters.push(isValid ? character : String.fromCharCode(SURROGATES + lead));
+    at += isValid ? length : 1;
+  }
+  return characters.join("");
 }
 
-/** What can be read of bytes that are no text. */
-export const readable = (bytes) => Array.from(bytes, (b) => (b === 10 || (b >= 32 && b < 127) ? String.fromCharCode(b) : "\0")).join("").replace(/[\0\n]*\0[\0\n]*/g, " · ").trim();
+const ESCAPES = Array.from({ length: 256 }, (_, byte) => `\\x${byte.toString(16).padStart(2, "0")}`);
+
+function escapeCharacter(character) {
+  const code = character.codePointAt(0);
+  if (code < 0x80 || (code & ~0xff) === SURROGATES) return ESCAPES[code & 0xff];
+  return Array.from(encode(character), (byte) => ESCAPES[byte]).join("");
+}
+
+/** What is no text or cannot be seen, and a backslash that would be read as an escape. */
+const UNREADABLE = /[\p{Cs}\p{Cc}\p{Cf}\p{Default_Ignorable_Code_Point}]|[^\P{Z} ]|^ | $|\\(?=x[0-9a-fA-F]{2})/gu;
+
+const escapeText = (text) => text.replace(UNREADABLE, escapeCharacter);
+
+/** A name on one line, with \xNN escapes, so that different names look different. fromShown() is its inverse. */
+export function show(bytes) {
+  const text = decodeAll(bytes), name = escapeText(text).replace(/ {2,}/g, (spaces) => ESCAPES[32].repeat(spaces.length));
+  return text === text.normalize() ? name : name.replace(/\p{M}/gu, escapeCharacter); // such accents look like composed ones
+}
+
+/** A value that is not text. It keeps its indentation, and a line ends after each escaped newline. */
+export const showBinary = (bytes) => escapeText(decodeAll(bytes)).replaceAll(ESCAPES[10], `${ESCAPES[10]}\n`);
+
+export const fromShown = (text) => join(...text.split(/\\x([0-9a-fA-F]{2})/).map((part, i) => (i % 2 === 1 ? [parseInt(part, 16)] : encode(part))));
 
 export const join = (...parts) => Uint8Array.from(parts.flatMap((part) => Array.from(part)));
 

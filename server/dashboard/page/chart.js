@@ -21,28 +21,28 @@ function path(values, x, y) {
   }).join("");
 }
 
+let pointer = null; // the chart's `id`, and the `part` of its width that is right of the pointer
+
 /** `every` and `range` are in seconds. `limit` is a level line with a `label` and a `value`. */
-export function chart({ id, title, note, unit, tick = tickNumber.format, every, range, now, lines, limit, show }) {
+export function chart({ id, title, note, unit, tick = tickNumber.format, every, range, now, lines, limit, show, redraw }) {
   const steps = range / every, series = lines.map((l) => l.values.slice(-steps - 1)), last = series[0].length - 1;
   const heading = el("div", { class: "title" }, el("h2", { id }, title), el("p", { class: "note" }, note));
   if (last < 0) return el("section", { class: "card", "aria-labelledby": id }, heading, el("p", { class: "empty" }, `The first sample takes ${every} seconds.`));
 
   const top = above(Math.max(...series.flat(), limit?.value ?? 1)), x = (i) => WIDTH - ((last - i) * WIDTH) / steps, y = (v) => HEIGHT - (v / top) * HEIGHT;
-  const numbers = lines.map(() => el("strong")), moment = el("li", { class: "moment" }), cursor = svg("path", { class: "cursor" });
-  const tell = (i) => {
-    series.forEach((values, n) => (numbers[n].textContent = values[i] === null ? "–" : show(values[i])));
-    moment.textContent = i === last ? "" : clock(now - (last - i) * every);
-    cursor.setAttribute("d", i === last ? "" : `M${x(i)} 0V${HEIGHT}`);
-  };
+  const at = pointer?.id === id ? Math.min(last, Math.max(0, Math.round(last - pointer.part * steps))) : last;
+  const numbers = series.map((values) => el("strong", {}, values[at] === null ? "–" : show(values[at])));
+  const moment = el("li", { class: "moment" }, at !== last && clock(now - (last - at) * every));
+  const cursor = svg("path", { class: "cursor", d: at !== last && `M${x(at)} 0V${HEIGHT}` });
   const point = (event) => {
     const box = event.currentTarget.getBoundingClientRect();
-    tell(Math.min(last, Math.max(0, Math.round(last - ((box.right - event.clientX) / box.width) * steps))));
+    pointer = event.type === "pointerleave" ? null : { id, part: (box.right - event.clientX) / box.width };
+    redraw();
   };
-  const drawing = svg("svg", { viewBox: `0 0 ${WIDTH} ${HEIGHT}`, preserveAspectRatio: "none", role: "img", "aria-label": `${title}, ${unit}, last ${range / 60} minutes`, onpointermove: point, onpointerleave: () => tell(last) },
+  const drawing = svg("svg", { viewBox: `0 0 ${WIDTH} ${HEIGHT}`, preserveAspectRatio: "none", role: "img", "aria-label": `${title}, ${unit}, last ${range / 60} minutes`, onpointermove: point, onpointerleave: point },
     [0, 0.5, 1].map((part) => svg("path", { class: "grid", d: `M0 ${y(part * top)}H${WIDTH}` })),
     limit ? svg("path", { class: "line line-limit", d: `M0 ${y(limit.value)}H${WIDTH}` }) : [],
     series.map((values, n) => svg("path", { class: `line line-${n}`, d: path(values, x, y) })), cursor);
-  tell(last);
   return el("section", { class: "card chart", "aria-labelledby": id }, heading,
     el("ul", { class: "legend" }, lines.map((l, n) => el("li", { class: `line-${n}` }, l.label, " ", numbers[n])),
       limit && el("li", { class: "line-limit" }, limit.label, " ", el("strong", {}, show(limit.value))), moment),

@@ -10,12 +10,12 @@ const figures = (row) => [`${count(row.work_us_per_second / 10000)} %`, rate(row
 const connection = (row) => [el("span", { class: "soft" }, `${row.address || "in process"}${row.connections === 0 ? " (closed)" : ""} on ${row.member}`),
   row.example, ...figures(row)];
 
-/** `page` is /orlop/clients, or null if this viewer may not see it. */
-export const busiestClients = (page) => table({
+/** `page` is /orlop/clients, or undefined, and then `absence` says why. */
+export const busiestClients = (page, absence) => table({
   id: "clients", title: "Clients", stacks: true,
   note: ["The last two seconds. Work is a share of one CPU.", ...(page?.missing ?? []).map((m) => `Without ${m.member}: ${m.reason}.`)].join(" "),
   columns: [["Client"], ["A recent request", "key"], ...["Work", "Requests/s", "In/s", "Out/s", "Watches", "Leases", "Refused/s"].map((name) => [name, "number"])],
   rows: (page?.clients ?? []).slice(0, CLIENTS).flatMap((client) =>
     [[client.name, null, ...figures(client)], ...client.rows.filter((row) => row.member !== "").slice(0, CONNECTIONS).map(connection)]),
-  empty: page === null ? "Shown only to those who may read every key." : "No client is connected.",
+  empty: page === undefined ? absence : "No client is connected.",
 });

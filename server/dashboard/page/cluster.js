@@ -1,14 +1,17 @@
 // The cluster view: health, totals, members, requests and prefixes.
 
-import { fromBase64, show, toPath } from "/dashboard/bytes.js";
+import { link } from "/dashboard/address.js";
+import { clients } from "/dashboard/api.js";
+import { fromBase64, show } from "/dashboard/bytes.js";
 import { busiestClients } from "/dashboard/clients.js";
 import { chart } from "/dashboard/chart.js";
 import { choice, count, duration, el, meter, rate, size, table } from "/dashboard/dom.js";
-import { headline, quorumIsLost } from "/dashboard/health.js";
+import { headline, quorumIsLost, withCode } from "/dashboard/health.js";
 import { members } from "/dashboard/members.js";
 import { charts, slowRequests } from "/dashboard/requests.js";
 
-const QUOTA_FULL = 0.8;
+const QUOTA_FULL = 0.8, HISTORY_BYTES_MIN = 100000;
+const RATE_S_MIN = 4; // the member's time comes in whole seconds
 const CONSISTENCY = { verified: ["verified", "equal on running members"], partial: ["partial", "only keys are compared"], unknown: ["unknown", "no recent result"],
   different: ["different", "members disagree"] };
 
@@ -36,7 +39,7 @@ function tiles(s) {
     tile("Consistency check", ...(CONSISTENCY[s.health.consistency] ?? ["not needed", "single member"])));
 }
 
-const sizeChart = (s) => chart({ id: "size", title: "Database size", note: `${s.name}, last hour`, unit: "with history", tick: size, show: size,
+const sizeChart = (s, redraw) => chart({ id: "size", redraw, title: "Database size", note: `${s.name}, last hour`, unit: "with history", tick: size, show: size,
   every: s.hour_every_s, now: s.now, range: 3600, lines: [{ label: "Size", values: s.hour_db_bytes }],
   limit: s.quota_bytes > 0 ? { label: "Quota", value: s.quota_bytes } : undefined });
 
@@ -45,7 +48,7 @@ let before = { at: 0, rows: new Map() }, rates = new Map();
 
 function prefixRates(s) {
   const rows = new Map(s.usage.prefixes.map((p) => [p.prefix, p]));
-  if (s.now > before.at) {
+  if (s.now >= before.at + RATE_S_MIN || s.now < before.at) {
     const growth = (now, old) => Math.max(0, now - old) / (s.now - before.at);
     rates = new Map([...rows].map(([prefix, p]) => {
       const old = before.rows.get(prefix) ?? p;
@@ -53,41 +56,57 @@ function prefixRates(s) {
     }));
     before = { at: s.now, rows };
   }
-  return rates;
+  return (p) => rates.get(p.prefix) ?? { writes: 0, reads: 0 };
 }
 
 let order = "bytes";
 const ORDERS = [["bytes", "Largest"], ["busy", "Busiest"]];
 
-function prefixes(s, again) {
-  const about = { id: "prefixes", title: "Prefixes" };
+/** The sizes of prefixes count only current keys, so they mislead when most of the database is history. */
+function historyWarning(s) {
+  const history = s.db_bytes - s.db_bytes_in_use;
+  return history > Math.max(s.db_bytes_in_use, HISTORY_BYTES_MIN) && [
+    el("strong", {}, "History fills the store."), ` Old versions of keys take ${size(history)} of ${size(s.db_bytes)}, and the sizes of prefixes leave them out. `,
+    withCode("`orlopctl du --history --depth 2` shows who wrote them.")];
+}
+
+function prefixes(s, redraw) {
+  const about = { id: "prefixes", title: "Prefixes", warning: historyWarning(s) };
   if (!s.counts_usage) return table({ ...about, empty: "Start the members with --usage-prefix-depth 2 to see size and load by prefix." });
   if (s.usage === undefined) return table({ ...about, empty: "Prefixes are shown only to users who may read every key." });
   if (!s.usage.counted) return table({ ...about, empty: "The member is counting its keys. This takes a moment after a start." });
   const speed = prefixRates(s), all = s.usage.prefixes.filter((p) => p.keys > 0 || p.writes + p.reads > 0);
-  const busy = (p) => speed.get(p.prefix).writes + speed.get(p.prefix).reads;
+  const busy = (p) => speed(p).writes + speed(p).reads;
   const largest = Math.max(1, ...all.map((p) => p.bytes));
   all.sort((a, b) => (order === "busy" && busy(b) - busy(a)) || b.bytes - a.bytes);
   const rows = all.slice(0, 15).map((p) => {
     const prefix = fromBase64(p.prefix);
-    return [prefix.length === 0 ? "(no prefix)" : el("a", { href: `#/keys/${toPath(prefix)}` }, show(prefix)),
-      [meter(p.bytes / largest, 1), el("span", { class: "size" }, size(p.bytes))], count(p.keys), rate(speed.get(p.prefix).writes), rate(speed.get(p.prefix).reads)];
+    return [prefix.length === 0 ? "(no prefix)" : link("keys", prefix, show(prefix)),
+      [meter(p.bytes / largest, 1), el("span", { class: "size" }, size(p.bytes))], count(p.keys), rate(speed(p).writes), rate(speed(p).reads)];
   });
   const others = s.usage.others;
   if (all.length > 15 || others.keys > 0) {
     const rest = all.slice(15), sum = (name) => rest.reduce((total, p) => total + p[name], others[name]);
     rows.push([others.keys > 0 ? "all others" : `${count(rest.length)} more`, size(sum("bytes")), count(sum("keys")), "", ""]);
   }
-  return table({ ...about, rows, empty: "There are no keys yet.", control: choice("order", "Order", ORDERS, order, (value) => { order = value; again(); }),
+  return table({ ...about, rows, empty: "There are no keys yet.", control: choice("order", "Order", ORDERS, order, (value) => { order = value; redraw(); }),
     note: s.members.length > 1 && `Reads are those served by ${s.name}.`,
     columns: [["Prefix"], ["Size", "number scale"], ["Keys", "number"], ["Writes/s", "number"], ["Reads/s", "number"]] });
 }
 
-/** Keeps the keyboard focus and the scroll positions. */
-export function showCluster(view, s) {
-  const focused = document.activeElement?.id, moved = new Map([...view.querySelectorAll(".scroll")].map((node) => [node.getAttribute("aria-labelledby"), node.scrollLeft]));
-  const again = () => showCluster(view, s);
-  view.replaceChildren(headline(s), tiles(s), members(s), charts(s, again), sizeChart(s), prefixes(s, again), busiestClients(s.clients), slowRequests(s));
-  for (const node of view.querySelectorAll(".scroll")) node.scrollLeft = moved.get(node.getAttribute("aria-labelledby")) ?? 0;
-  if (focused) document.getElementById(focused)?.focus({ preventScroll: true });
+export function clusterView({ redraw }) {
+  let page;
+
+  function clientTable(s, failure) {
+    if (!s.shows_clients) return busiestClients(undefined, "Shown only to those who may read every key.");
+    if (failure !== null) return busiestClients(undefined, failure.message);
+    return busiestClients(page, el("span", { class: "loading" }, "Loading…"));
+  }
+
+  return {
+    async load(s) {
+      page = s.shows_clients ? await clients() : undefined;
+    },
+    draw: (s, failure) => [headline(s), tiles(s), members(s), charts(s, redraw), sizeChart(s, redraw), prefixes(s, redraw), clientTable(s, failure), slowRequests(s)],
+  };
 }

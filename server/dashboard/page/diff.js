@@ -1,29 +1,27 @@
 // What changed between two texts, by line.
 
-const LINES_MAX = 2000;
+const LINES_MAX = 2000, UNFOLDED_MAX = 2e6;
+const INDENTS_MAX = 24; // or deep nesting would make the output quadratic
 
 /** Indents JSON without touching its values, so that long numbers stay what they are; other text stays as it is. */
 export function unfold(text) {
-  if (!/^\s*[[{]/.test(text) || text.length > 1e6) return text;
+  if (!/^\s*[[{]/.test(text) || text.length > UNFOLDED_MAX) return text;
   try {
     JSON.parse(text);
   } catch {
     return text;
   }
-  let depth = 0, out = "";
-  const line = () => `\n${"  ".repeat(depth)}`;
-  for (const [token] of text.matchAll(/"(?:[^"\\]|\\.)*"|[[\]{},:]|[^\s[\]{},:"]+/g)) {
-    if (token === "}" || token === "]") {
-      depth--;
-      out += /[[{]$/.test(out) ? token : line() + token;
-    } else {
-      if (/[[{]$/.test(out)) out += line();
-      out += token === ":" ? ": " : token;
-      if (token === "{" || token === "[") depth++;
-      if (token === ",") out += line();
-    }
+  const parts = [];
+  let depth = 0, previous = "";
+  for (const [token] of text.matchAll(/"[^"\\]*(?:\\.[^"\\]*)*"|[[\]{},:]|[^\s[\]{},:"]+/g)) {
+    const opened = previous === "{" || previous === "[", closes = token === "}" || token === "]";
+    if (opened) depth++;
+    if (closes) depth--;
+    if (opened !== closes || previous === ",") parts.push("\n", "  ".repeat(Math.min(depth, INDENTS_MAX)));
+    parts.push(token === ":" ? ": " : token);
+    previous = token;
   }
-  return out;
+  return parts.join("");
 }
 
 /** [{ kind: "same" | "old" | "new", text }]; null: too long to compare. */

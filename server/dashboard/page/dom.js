@@ -3,13 +3,19 @@
 
 const SVG = "http://www.w3.org/2000/svg";
 
+/** The event handlers of each element. update() may move them to an older element, so they must not refer to nodes. */
+export const handlers = new WeakMap();
+
+export const present = (children) => children.flat(9).filter((child) => child != null && child !== false);
+
 function fill(node, attributes, children) {
+  handlers.set(node, {});
   for (const [name, value] of Object.entries(attributes ?? {})) {
-    if (name.startsWith("on")) node.addEventListener(name.slice(2), value);
+    if (name.startsWith("on")) node[name] = handlers.get(node)[name] = value;
     else if (value === true) node.setAttribute(name, "");
     else if (value !== false && value != null) node.setAttribute(name, value);
   }
-  node.append(...children.flat(9).filter((child) => child != null && child !== false));
+  node.append(...present(children));
   return node;
 }
 
@@ -64,12 +70,15 @@ export const plural = (n, noun) => `${count(n)} ${noun}${n === 1 ? "" : "s"}`;
 export const choice = (id, label, options, current, choose) => el("div", { class: "choice", role: "group", "aria-label": label }, options.map(([value, text]) =>
   el("button", { type: "button", id: `${id}-${value}`, "aria-pressed": String(value === current), onclick: () => choose(value) }, text)));
 
-/** A table in a card; `columns` are [name, class]. A narrow screen scrolls it, or with `stacks` shows each row as a block. */
-export function table({ id, title, note, control, columns = [], rows = [], empty, stacks }) {
+/** A table in a card; `columns` are [name, class]. A narrow screen scrolls it, or with `stacks` shows each row as a block.
+ * `keys` identify the rows from one update to the next; without them, the first cell does. */
+export function table({ id, title, note, control, columns = [], rows = [], keys = [], warning, empty, stacks }) {
   const cell = (content, i) => (i === 0 ? el("th", { scope: "row" }, content) : el("td", { class: columns[i][1], "data-label": columns[i][0] }, content));
+  const row = (cells, i) => el("tr", { "data-key": keys[i] ?? cells[0].textContent }, cells);
   return el("section", { class: "card", "aria-labelledby": id },
     el("div", { class: "title" }, el("h2", { id }, title), note && el("p", { class: "note" }, note), control),
+    warning && el("p", { class: "warning" }, warning),
     rows.length === 0 ? el("p", { class: "empty" }, empty) : el("div", { class: "scroll", tabindex: 0, role: "region", "aria-labelledby": id },
       el("table", { class: stacks && "stacks" }, el("thead", {}, el("tr", {}, columns.map(([name, kind]) => el("th", { scope: "col", class: kind }, name)))),
-        el("tbody", {}, rows.map((cells) => el("tr", {}, cells.map(cell)))))));
+        el("tbody", {}, rows.map((cells) => cells.map(cell)).map(row)))));
 }

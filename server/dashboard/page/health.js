@@ -65,13 +65,13 @@ function sentences(s, findings) {
 }
 
 /** Findings quote commands in backticks. */
-const withCode = (text) => text.split(/`([^`]*)`/).map((part, i) => (i % 2 === 1 ? el("code", {}, part) : part));
+export const withCode = (text) => text.split(/`([^`]*)`/).map((part, i) => (i % 2 === 1 ? el("code", {}, part) : part));
 
 /** One item for each kind of finding. */
 function items(s, findings) {
   const alike = (a, b) => a.code === b.code && a.help === b.help;
   return findings.filter((f, i) => findings.findIndex((other) => alike(f, other)) === i).map((f) =>
-    el("li", { class: f.level }, el("strong", {}, withCode(sentences(s, findings.filter((other) => alike(f, other))))), " ", withCode(f.help)));
+    el("li", { class: f.level, "data-key": f.code }, el("strong", {}, withCode(sentences(s, findings.filter((other) => alike(f, other))))), " ", withCode(f.help)));
 }
 
 export function headline(s) {
@@ -79,7 +79,7 @@ export function headline(s) {
   const findings = [...h.findings.filter((f) => f.code !== "quorum_lost"), ...(h.level === "bad" ? [] : h.notes.filter((f) => !SHOWN_ELSEWHERE.includes(f.code)))];
   const alone = worstTruth(s) !== undefined || h.findings.some((f) => f.code === "unproven");
   return el("section", { class: `card headline ${h.level}${lost ? " lost" : ""}`, "aria-labelledby": "headline" },
-    el("h1", { id: "headline" }, alone ? status(s) : `${status(s)}: ${tolerance(h)}`),
+    el("h1", { id: "headline" }, s.stale ? "Status unknown" : alone ? status(s) : `${status(s)}: ${tolerance(h)}`),
     el("p", {}, `${h.voters_up} of ${plural(h.voters, "voting member")} ${lost ? `reachable from ${s.name}` : "up"}; quorum is ${h.quorum}. `,
       lost && withCode(h.findings.find((f) => f.code === "quorum_lost").help)),
     findings.length > 0 && el("ul", {}, items(s, findings)));

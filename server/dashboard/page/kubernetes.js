@@ -63,7 +63,10 @@ export function kubernetesObject(value) {
   return { apiVersion: text(type, 1), kind: text(type, 2), metadata: Object.fromEntries(META.map(([number, name, read]) => [name, read(meta, number)])) };
 }
 
+/** Kubernetes keeps its Secrets there, whatever its own prefix is. */
+export const isSecret = (key) => /^\/[^/]+\/secrets\//.test(show(key));
+
 /** "v1 Pod default/web-1" */
 export function kubernetesTitle({ apiVersion = "", kind = "", metadata: { namespace, name = "" } }) {
-  return show(new TextEncoder().encode(`${apiVersion} ${kind} ${namespace === undefined ? "" : `${namespace}/`}${name}`));
+  return show(new TextEncoder().encode(`${apiVersion} ${kind} ${namespace === undefined ? "" : `${namespace}/`}${name}`.trim()));
 }

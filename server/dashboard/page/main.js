@@ -1,37 +1,73 @@
-// What is shown: a view by the address, the log-in when the member asks for one, and whatever goes wrong.
+// The page: one refresh for the header and the current view, and the login when the member asks for one.
+//
+// A view has two functions. load(state) reads what it needs besides the member's state. draw(state, failure) returns its
+// nodes, where `failure` is the error of its last load, or null. It has no timer, and does not change the page itself:
+// it calls `redraw` or `reload`.
 
-import { Refused, logIn, logOut, loggedIn, state } from "/dashboard/api.js";
+import { currentAddress } from "/dashboard/address.js";
+import { Refused, lacksLeader, logIn, logOut, loggedIn, state } from "/dashboard/api.js";
+import { clusterView } from "/dashboard/cluster.js";
 import { $, clock, el } from "/dashboard/dom.js";
-import { showCluster } from "/dashboard/cluster.js";
 import { status } from "/dashboard/health.js";
-import { showKeys } from "/dashboard/keys.js";
+import { keysView } from "/dashboard/keys.js";
+import { serial } from "/dashboard/serial.js";
+import { update } from "/dashboard/update.js";
 
 const EVERY_MS = 5000;
-let timer, latest, shown;
-let session = 0; // a response for an earlier user is dropped
+let latest = null; // the member's state; null before the first, and during the login
+let trouble = null; // why the last refresh failed
+let current = null; // the open view
+let timer, turn = 0; // the response to an earlier refresh, or for an earlier user, is dropped
 
-function showHealth(level, words) {
-  $("health").hidden = false;
-  $("health").className = `pill ${level}`;
-  if ($("health").textContent !== words) $("health").textContent = words; // a screen reader announces every change
+function drawHeader() {
+  $("views").hidden = latest === null;
+  for (const link of $("views").children) link.ariaCurrent = link.dataset.view === current?.name ? "page" : null;
+  $("health").hidden = latest === null && trouble === null;
+  $("health").className = `pill ${trouble === null ? latest?.health.level : "unknown"}`;
+  update($("health"), trouble === null ? latest && status(latest) : "Unknown");
+  $("user").hidden = $("logout").hidden = !latest?.auth;
+  $("user").title = latest?.user ?? "";
+  update($("user").lastChild, latest?.user);
+  update($("logout"), loggedIn() ? "Log out" : "Switch user"); // a certificate names the user
+  document.title = latest === null ? "orlop" : `${current.name === "keys" ? "Keys" : "Cluster"} · ${latest.name} · orlop`;
 }
 
-/** Old data stays visible, but must not look current. */
-function complain(error) {
-  $("notice").hidden = error === null;
-  $("view").classList.toggle("stale", error !== null);
-  if (error === null) return;
-  $("notice").replaceChildren(el("strong", {}, error.message), " Retrying every few seconds.", latest === undefined ? "" : ` The data below is from ${clock(latest.now)}.`);
-  showHealth("unknown", "Unknown");
-  $("headline")?.replaceChildren("Status unknown");
+/** After a failed refresh the old data stays visible, but must not look current. */
+function draw() {
+  drawHeader();
+  $("notice").hidden = trouble === null;
+  update($("notice"), trouble && [el("strong", {}, trouble.message), " Retrying every few seconds.", latest && ` The data below is from ${clock(latest.now)}.`]);
+  update($("footer"), latest && `Served by ${latest.name}, orlop ${latest.version}. Cluster ID ${latest.cluster}, cluster version ${latest.cluster_version || "unknown"}. This page is read-only.`);
+  $("view").classList.toggle("stale", trouble !== null);
+  $("view").ariaBusy = "false";
+  update($("view"), current?.view.draw({ ...latest, stale: trouble !== null }, current.failure));
+}
+
+/** Resolves to null, or to the member's refusal. */
+const failureOf = (request) => request.then(() => null, (error) => {
+  if (!(error instanceof Refused)) throw error;
+  return error;
+});
+
+/** The view of the current address. Once another has replaced it, it neither loads nor draws. */
+function openView() {
+  const address = currentAddress(), opened = { name: address.view, failure: null };
+  const redraw = () => opened === current && draw();
+  opened.reload = serial(async () => {
+    if (opened !== current) return;
+    opened.failure = await failureOf(opened.view.load(latest));
+    redraw();
+  });
+  const page = { redraw, reload: opened.reload };
+  opened.view = address.view === "keys" ? keysView(address, page) : clusterView(page);
+  return opened;
 }
 
 function forgetUser() {
-  session++;
+  turn++;
   clearTimeout(timer);
-  latest = shown = undefined;
-  $("view").replaceChildren();
-  $("views").hidden = $("health").hidden = $("user").hidden = $("logout").hidden = true;
+  latest = trouble = current = null;
+  draw();
 }
 
 function askWho(why) {
@@ -43,64 +79,44 @@ function askWho(why) {
   $("login").elements.name.focus();
 }
 
-/** The address says which view; `fresh`: it has just changed. */
-function draw(fresh) {
-  const hash = location.hash.slice(1) || "/";
-  const view = hash.startsWith("/key") ? "keys" : "cluster";
-  document.title = `${view === "keys" ? "Keys" : "Cluster"} · ${latest.name} · orlop`;
-  for (const link of $("views").children) {
-    if (link.dataset.view === view) link.setAttribute("aria-current", "page");
-    else link.removeAttribute("aria-current");
-  }
-  $("view").setAttribute("aria-busy", "false");
-  const reading = !fresh && !getSelection().isCollapsed; // what somebody is about to copy stays where it is
-  if (view === "cluster" && !reading) showCluster($("view"), latest);
-  else if (fresh) showKeys($("view"), latest, hash);
-  shown = hash;
-}
-
+/** It does not wait for the view's load, which may hang just when the header matters most. */
 async function refresh() {
-  const asked = session;
+  const mine = ++turn;
   clearTimeout(timer);
-  try {
-    const fresh = await state();
-    if (asked !== session) return;
-    latest = fresh;
-    complain(null);
-    $("login").hidden = true;
-    $("views").hidden = false;
-    $("user").hidden = $("logout").hidden = !latest.auth;
-    $("user").lastChild.textContent = $("user").title = latest.user ?? "";
-    $("logout").textContent = loggedIn() ? "Log out" : "Switch user"; // a certificate names the user
-    $("footer").textContent = `Served by ${latest.name}, orlop ${latest.version}. Cluster ID ${latest.cluster}, cluster version ${latest.cluster_version || "unknown"}. This page is read-only.`;
-    showHealth(latest.health.level, status(latest));
-    draw(shown === undefined);
-  } catch (error) {
-    if (!(error instanceof Refused)) throw error;
-    if (asked !== session) return;
-    if (error.status === 401) {
-      askWho(loggedIn() ? "Your session has expired. Log in again." : "");
-      logOut();
-      return;
-    }
-    complain(error);
-    if (latest === undefined) $("view").replaceChildren();
+  const request = state(), failure = await failureOf(request), fresh = failure === null && (await request);
+  if (mine !== turn) return;
+  if (failure?.status === 401) {
+    askWho(loggedIn() ? "Your session has expired. Log in again." : "");
+    logOut();
+    return;
   }
   timer = setTimeout(refresh, document.hidden ? 6 * EVERY_MS : EVERY_MS);
+  trouble = failure;
+  if (failure === null) {
+    latest = fresh;
+    $("login").hidden = true;
+    current ??= openView();
+    current.reload();
+  }
+  draw();
+}
+
+async function whyNoLogin(failure) {
+  if (failure.status === 400) return "The user name or password is wrong.";
+  if (!(await lacksLeader())) return failure.message;
+  return "Quorum lost: this member cannot reach a majority of the cluster, and a login needs one. Start the missing members or repair the network (docs/troubleshooting/network.md).";
 }
 
 $("login").addEventListener("submit", async (event) => {
   event.preventDefault();
   const form = event.target.elements, button = event.target.querySelector("button");
   button.disabled = true;
-  try {
-    await logIn(form.name.value, form.password.value);
+  const failure = await failureOf(logIn(form.name.value, form.password.value));
+  if (failure === null) {
     form.password.value = "";
     await refresh();
     $("main").focus();
-  } catch (error) {
-    askWho(error.status === 400 ? "The user name or password is wrong." : error.message);
-  }
+  } else askWho(await whyNoLogin(failure));
   button.disabled = false;
 });
 $("logout").addEventListener("click", () => {
@@ -110,9 +126,12 @@ $("logout").addEventListener("click", () => {
   refresh();
 });
 addEventListener("hashchange", () => {
-  if (latest === undefined || !location.hash.startsWith("#/")) return;
-  draw(true);
+  if (current === null || location.hash === "#main") return; // the skip link
+  current = openView();
+  draw();
+  for (const form of $("view").querySelectorAll("form")) form.reset(); // what was typed belongs to the previous address
   scrollTo(0, 0);
+  refresh();
 });
 document.addEventListener("visibilitychange", () => {
   if (!document.hidden && $("login").hidden) refresh();
