@@ -37,7 +37,7 @@ static const struct flag global_flags[] = {
     {"endpoints", 0, FLAG_LIST, "127.0.0.1:2379", "comma-separated addresses, or the directory of a shared store"},
     {"cluster-name", 'c', FLAG_TEXT, NULL, "use a cluster saved with `orlopctl cluster add`"},
     TEXT("root", NULL, "use the member whose files are below this directory; see `init`"),
-    {"write-out", 'w', FLAG_TEXT, "simple", "output format: simple, fields, json, jsonl, protobuf or table"},
+    {"write-out", 'w', FLAG_TEXT, "simple", "output format: simple, fields, json, jsonl, object, protobuf or table"},
     SWITCH("hex", "print keys, values and IDs in hex"),
     {"command-timeout", 0, FLAG_DURATION, "5s", "timeout of a request"},
     {"dial-timeout", 0, FLAG_DURATION, "2s", "timeout for connecting; if unset, gives up after 1s at a terminal"},

@@ -30,7 +30,7 @@ enum ctl_exit {
     CTL_BAD_ARGUMENTS = 128,
 };
 
-enum ctl_format { CTL_SIMPLE, CTL_FIELDS, CTL_JSON, CTL_PROTOBUF, CTL_TABLE, CTL_JSONL };
+enum ctl_format { CTL_SIMPLE, CTL_FIELDS, CTL_JSON, CTL_PROTOBUF, CTL_TABLE, CTL_JSONL, CTL_OBJECT };
 
 struct ctl {
     struct line line;

@@ -14,11 +14,20 @@ static enum ctl_format read_format(const struct ctl *c)
     static const char *const names[] = {"simple", "fields", "json", "protobuf", "table", "jsonl"};
     const char *name = line_text(&c->line, "write-out");
 
+    if (strcmp(name, "object") == 0) {
+        const struct line *l = &c->line;
+
+        if (l->command->run.ctl != ctl_get || line_has(l, "history") || line_has(l, "keys-only") ||
+            line_has(l, "count-only"))
+            ctl_fail(CTL_BAD_FEATURE, "-w object is only for `get`, without --history, --keys-only or --count-only");
+        return CTL_OBJECT;
+    }
     for (size_t i = 0; i < ARRAY_LEN(names); i++) {
         if (strcmp(name, names[i]) == 0)
             return (enum ctl_format)i;
     }
-    ctl_fail(CTL_BAD_FEATURE, "unsupported output format -- use simple, fields, json, jsonl, protobuf or table");
+    ctl_fail(CTL_BAD_FEATURE,
+             "unsupported output format -- use simple, fields, json, jsonl, object, protobuf or table");
 }
 
 /* With --snapshot, only `restore` and `diff` connect. The others must work where the host's certificates cannot be read. */

@@ -15,8 +15,12 @@ ctl_sources += files('etcdctl/auth.c', 'etcdctl/check.c', 'etcdctl/endpoint.c', 
     'etcdctl/words.c')
 ctl_sources += files('extra/changes.c', 'extra/churn.c', 'extra/clients.c', 'extra/counters.c', 'extra/delete_parts.c', 'extra/difference.c', 'extra/dump.c',
     'extra/edit.c', 'extra/ensure.c', 'extra/get_past.c', 'extra/history.c', 'extra/load.c', 'extra/ls.c', 'extra/prune.c', 'extra/quota.c',
-    'extra/top.c', 'extra/usage.c', 'extra/usage_history.c')
-ctl_sources += files('print/json.c', 'print/jsonl.c', 'print/kubernetes.c', 'print/print.c', 'print/quote.c', 'print/view.c')
+    'extra/routine.c', 'extra/top.c', 'extra/usage.c', 'extra/usage_history.c')
+# These are pure, so their fuzz target links nothing else of orlopctl.
+object_sources = files('objects/compare.c', 'objects/decode.c', 'objects/object_wrapping.c', 'objects/readable.c', 'objects/schema.c',
+    'objects/tree.c', 'print/kubernetes.c', 'print/object_view.c', 'print/quote.c')
+ctl_sources += object_sources
+ctl_sources += files('print/json.c', 'print/jsonl.c', 'print/print.c', 'print/view.c')
 ctl_sources += files('recover/new_host.c', 'recover/old_disk.c', 'recover/order.c', 'recover/plan.c', 'recover/rebuild.c', 'recover/recover.c',
     'recover/refusal.c', 'recover/stored.c', 'recover/survey.c')
 ctl_sources += files('shell/offer.c')

@@ -41,11 +41,12 @@ def readme(site: Site) -> None:
     site.shell(advice[0])
 
 
-@procedure((LOCAL_CLUSTER,), ("docs/reference/http.md",), ("docs/reference/orlopctl.md",))
+@procedure((LOCAL_CLUSTER,), ("docs/reference/http.md",), ("docs/reference/orlopctl.md",), ("docs/reference/kubernetes-objects.md",))
 def examples_on_one_machine(site: Site) -> None:
     site.start_dev_run()
     site.follow("docs/reference/http.md", "JSON gateway")
     site.follow("docs/reference/orlopctl.md", "Output")
+    site.follow("docs/reference/kubernetes-objects.md", "JSON for scripts")
     site.follow(LOCAL_CLUSTER, "Run three members on one machine")
 
 

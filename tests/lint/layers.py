@@ -125,8 +125,8 @@ COMMENT_OR_STRING = re.compile(r'''/\*.*?\*/|"(?:\\.|[^"\\\n])*"|'\\?.'|//[^\n]*
 # The floors of orlopctl, from the lowest. A file is on the floor with its longest prefix. Its commands share one header, so the
 # check covers the names of functions as well as the includes.
 CTL = "cmd/orlopctl/"
-CTL_FLOORS = [[""], ["print/"], ["host/"], ["past/"], ["etcdctl/", "extra/", "probe."], ["k3s/"], ["restore/"], ["cluster/plans/"],
-              ["cluster/", "adopt/", "doctor/", "recover/"], ["clusters.", "shell/"], ["commands.c", "main.c"]]
+CTL_FLOORS = [[""], ["objects/", "print/"], ["host/"], ["past/"], ["etcdctl/", "extra/", "probe."], ["k3s/"], ["restore/"],
+              ["cluster/plans/"], ["cluster/", "adopt/", "doctor/", "recover/"], ["clusters.", "shell/"], ["commands.c", "main.c"]]
 CTL_CIRCLE_FILES_MAX = 8  # files that call each other in a circle can only be read together
 PUBLIC_FUNCTION = re.compile(r"^(?!static)\w[^\n(;=]*\b(\w+_\w+)\([^;{]*\)\n\{", re.M)
 

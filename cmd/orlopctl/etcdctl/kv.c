@@ -131,17 +131,19 @@ static void print_range(struct ctl *c, const Etcdserverpb__RangeResponse *m)
         print_keys(m);
         return;
     }
+    if (c->format == CTL_OBJECT) {
+        for (size_t i = 0; i < m->n_kvs; i++)
+            print_object(c, m->kvs[i]);
+        return;
+    }
     if (print_reply(c, &m->base, fields_range))
         return;
     if (view_is_wanted(c) && !values_only && !line_has(&c->line, "stream")) {
         view_keys(m->kvs, m->n_kvs, !line_has(&c->line, "keys-only"));
         return;
     }
-    for (size_t i = 0; i < m->n_kvs; i++) {
-        if (!values_only)
-            print_bytes(c, m->kvs[i]->key);
-        print_bytes(c, m->kvs[i]->value);
-    }
+    for (size_t i = 0; i < m->n_kvs; i++)
+        print_got(c, m->kvs[i]);
 }
 
 static void get_stream(struct ctl *c, struct orlop_request *r)

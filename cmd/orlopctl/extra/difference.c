@@ -8,6 +8,7 @@
 #include "base/json/write.h"
 #include "cmd/orlopctl/commands.h"
 #include "cmd/orlopctl/print/kubernetes.h"
+#include "cmd/orlopctl/print/object_view.h"
 #include "cmd/orlopctl/print/print.h"
 #include "cmd/orlopctl/print/view.h"
 
@@ -66,6 +67,12 @@ static void append_line(struct buf *out, struct bytes b)
         print_quote_if_needed(out, b);
 }
 
+static void append_value(const struct ctl *c, struct buf *out, struct bytes value)
+{
+    if (!c->at_terminal || !object_view_title(out, value))
+        append_line(out, value);
+}
+
 void print_short(struct orlop_bytes b)
 {
     struct buf out = {0};
@@ -96,23 +103,23 @@ static void print_fitting(struct bytes line, size_t room, size_t bytes)
     buf_deinit(&out);
 }
 
-void print_value(struct orlop_bytes value, size_t used)
+void print_value(const struct ctl *c, struct orlop_bytes value, size_t used)
 {
     struct buf line = {0};
 
-    append_line(&line, ctl_from(value));
+    append_value(c, &line, ctl_from(value));
     print_fitting(buf_bytes(&line), room_behind(used), value.len);
     buf_deinit(&line);
 }
 
 /* Fits both values into `room`. Their common prefix is cut if it would hide the difference. */
-static void print_both(struct orlop_bytes before, struct orlop_bytes after, size_t room)
+static void print_both(const struct ctl *c, struct orlop_bytes before, struct orlop_bytes after, size_t room)
 {
     struct buf a = {0}, b = {0};
     size_t same = 0, each = room == SIZE_MAX ? room : room / 2 - (room > 8 ? 4 : 0);
 
-    append_line(&a, ctl_from(before));
-    append_line(&b, ctl_from(after));
+    append_value(c, &a, ctl_from(before));
+    append_value(c, &b, ctl_from(after));
     while (same < a.len && same < b.len && a.data[same] == b.data[same])
         same++;
     if ((same == a.len && same == b.len) || width_of(bytes_of(a.data, same)) < each / 2)
@@ -164,6 +171,24 @@ static void append_side(const struct ctl *c, struct buf *out, const char *name, 
     json_end_object(out);
 }
 
+bool difference_shows_fields(const struct ctl *c)
+{
+    return c->format == CTL_SIMPLE && c->at_terminal;
+}
+
+bool difference_print_fields(const struct ctl *c, const struct orlop_kv *before, const struct orlop_kv *after)
+{
+    const struct object_change change = {ctl_from(before->value), ctl_from(after->value),
+                                         .is_undone = before->mod_revision > after->mod_revision};
+    struct buf out = {0};
+
+    if (!difference_shows_fields(c) || !object_view_change(&out, change))
+        return false;
+    fwrite(out.data, 1, out.len, stdout);
+    buf_deinit(&out);
+    return true;
+}
+
 void difference_print(const struct ctl *c, const struct orlop_kv *before, const struct orlop_kv *after)
 {
     static const char *const signs[] = {"+ ", "- ", "~ "}, *const names[] = {"added", "removed", "changed"};
@@ -182,10 +207,12 @@ void difference_print(const struct ctl *c, const struct orlop_kv *before, const 
     print_coloured(mark, signs[mark]);
     key = mark == REMOVED ? before->key : after->key;
     print_short(key);
+    if (mark == CHANGED && difference_print_fields(c, before, after))
+        return;
     putchar('\t');
     if (mark == CHANGED)
-        print_both(before->value, after->value, room_behind(2 + width_of(ctl_from(key))));
+        print_both(c, before->value, after->value, room_behind(2 + width_of(ctl_from(key))));
     else
-        print_value(mark == REMOVED ? before->value : after->value, 2 + width_of(ctl_from(key)));
+        print_value(c, mark == REMOVED ? before->value : after->value, 2 + width_of(ctl_from(key)));
     puts("");
 }

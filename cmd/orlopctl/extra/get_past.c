@@ -32,9 +32,7 @@ struct format {
 
 static void add_simple(struct response *r, Mvccpb__KeyValue *kv)
 {
-    if (!line_has(&r->c->line, "print-value-only"))
-        print_bytes(r->c, kv->key);
-    print_bytes(r->c, kv->value);
+    print_got(r->c, kv);
 }
 
 static void end_simple(struct response *r)
@@ -119,6 +117,11 @@ static void add_jsonl(struct response *r, Mvccpb__KeyValue *kv)
     jsonl_print(&out);
 }
 
+static void add_object(struct response *r, Mvccpb__KeyValue *kv)
+{
+    print_object(r->c, kv);
+}
+
 /* --- protobuf: messages that follow each other are one message --- */
 
 static void print_part(struct response *r, Etcdserverpb__RangeResponse part)
@@ -151,7 +154,7 @@ static const struct format *format_of(const struct ctl *c)
     static const struct format formats[] = {
         [CTL_SIMPLE] = {NULL, add_simple, end_simple}, [CTL_FIELDS] = {begin_fields, add_fields, end_fields},
         [CTL_JSON] = {begin_json, add_json, end_json}, [CTL_PROTOBUF] = {begin_protobuf, add_protobuf, end_protobuf},
-        [CTL_JSONL] = {NULL, add_jsonl, NULL},
+        [CTL_JSONL] = {NULL, add_jsonl, NULL},         [CTL_OBJECT] = {NULL, add_object, NULL},
     };
     const struct line *l = &c->line;
 

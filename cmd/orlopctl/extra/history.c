@@ -15,7 +15,8 @@
 
 enum { ASK_MS = 20 }; /* how often the server is asked whether all of the past has come */
 
-static void print_change(const struct ctl *c, const struct orlop_kv *kv, bool deleted)
+/* `previous` is NULL if the key did not exist, or its value is not known. */
+static void print_change(const struct ctl *c, const struct orlop_kv *previous, const struct orlop_kv *kv, bool deleted)
 {
     Mvccpb__KeyValue m = pair_message(kv);
     Mvccpb__Event event = MVCCPB__EVENT__INIT;
@@ -27,9 +28,11 @@ static void print_change(const struct ctl *c, const struct orlop_kv *kv, bool de
         print_coloured(deleted ? REMOVED : ADDED, deleted ? "DELETE" : "PUT");
         putchar('\t');
         print_short(kv->key);
+        if (!deleted && previous != NULL && difference_print_fields(c, previous, kv))
+            return;
         if (!deleted) {
             putchar('\t');
-            print_value(kv->value, before + width_of(ctl_from(kv->key)));
+            print_value(c, kv->value, before + width_of(ctl_from(kv->key)));
         }
         puts("");
     } else if (c->format == CTL_JSON) {
@@ -61,14 +64,15 @@ static void print_state(struct ctl *c, struct orlop_bytes key, int64_t revision)
         ctl_fail(CTL_ERROR, "%s", orlop_text(reply));
     kvs = orlop_kvs(reply, &count);
     for (size_t i = 0; i < count; i++)
-        print_change(c, &kvs[i], false);
+        print_change(c, NULL, &kvs[i], false);
     orlop_reply_free(reply);
 }
 
 /* Prints the changes from revision `from` to `to`. Returns OK, or what was compacted meanwhile. */
 static int64_t print_changes(struct ctl *c, struct orlop_bytes key, int64_t from, int64_t to)
 {
-    struct orlop_request *r = ctl_with_range(orlop_watch(ctl_client(c), key), &c->line);
+    struct orlop_request *r = orlop_with(ctl_with_range(orlop_watch(ctl_client(c), key), &c->line), ORLOP_PREV_KV,
+                                         difference_shows_fields(c));
     struct orlop_stream *s =
         orlop_open(orlop_with(orlop_with(r, ORLOP_REVISION, from), ORLOP_PROGRESS, ASK_MS), NULL, NULL);
     int64_t compacted = 0;
@@ -82,7 +86,8 @@ static int64_t print_changes(struct ctl *c, struct orlop_bytes key, int64_t from
         if (orlop_code(reply) != ORLOP_OK && compacted == 0)
             ctl_fail(CTL_ERROR, "%s", orlop_text(reply));
         for (size_t i = 0; i < count && events[i].kv.mod_revision <= to; i++)
-            print_change(c, &events[i].kv, events[i].type == ORLOP_DELETE);
+            print_change(c, events[i].prev.version > 0 ? &events[i].prev : NULL, &events[i].kv,
+                         events[i].type == ORLOP_DELETE);
         more = orlop_code(reply) == ORLOP_OK &&
                (count > 0 ? events[count - 1].kv.mod_revision : orlop_number(reply, ORLOP_HEADER_REVISION)) < to;
         orlop_reply_free(reply);
@@ -119,10 +124,12 @@ static int64_t print_backup(struct past *p)
     past_read_changes(p, time, &l);
     while (past_lines_next(&l)) {
         const struct orlop_kv kv = past_lines_pair(&l);
+        const struct orlop_kv previous = {.value = ctl_bytes(past_lines_bytes(&l, "prev_value"))};
 
         end = kv.mod_revision;
         if (kv.key.len > 0 && kv.mod_revision >= from && key_range_contains(p->range, ctl_from(kv.key)))
-            print_change(c, &kv, bytes_eq(past_lines_bytes(&l, "type"), BYTES_LIT("DELETE")));
+            print_change(c, previous.value.len > 0 ? &previous : NULL, &kv,
+                         bytes_eq(past_lines_bytes(&l, "type"), BYTES_LIT("DELETE")));
     }
     past_lines_close(&l);
     return end;

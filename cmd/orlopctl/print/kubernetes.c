@@ -91,14 +91,16 @@ static void append_time(struct buf *out, const char *name, struct bytes time)
         jsonl_text(out, name, text);
 }
 
-/* `kubectl apply` and kapp keep the whole object in an annotation, with a Secret's data. It is no metadata, and later
- * changes of the object leave it outdated. */
+const char *const kubernetes_applied_copies[] = {"kubectl.kubernetes.io/last-applied-configuration",
+                                                 "kapp.k14s.io/original", NULL};
+
 static bool is_applied_copy(struct bytes entry)
 {
-    const struct bytes name = kubernetes_field(entry, 1);
+    const char *const *name = kubernetes_applied_copies;
 
-    return bytes_eq(name, BYTES_LIT("kubectl.kubernetes.io/last-applied-configuration")) ||
-           bytes_eq(name, BYTES_LIT("kapp.k14s.io/original"));
+    while (*name != NULL && !bytes_eq(kubernetes_field(entry, 1), bytes_str(*name)))
+        name++;
+    return *name != NULL;
 }
 
 /* All fields with this number: map entries, or strings. */
@@ -177,8 +179,14 @@ void kubernetes_json(struct buf *out, struct bytes value)
 void kubernetes_title(struct buf *out, struct bytes value)
 {
     struct bytes object = unwrap(value), type = kubernetes_field(object, 1), meta = meta_of(object);
-    struct bytes parts[] = {kubernetes_field(type, 1), BYTES_LIT(" "), kubernetes_field(type, 2), BYTES_LIT(" "),
-                            kubernetes_field(meta, 3), BYTES_LIT("/"), kubernetes_field(meta, 1)};
+
+    kubernetes_title_of(out, (struct kubernetes_name){kubernetes_field(type, 1), kubernetes_field(type, 2),
+                                                      kubernetes_field(meta, 3), kubernetes_field(meta, 1)});
+}
+
+void kubernetes_title_of(struct buf *out, struct kubernetes_name n)
+{
+    struct bytes parts[] = {n.api_version, BYTES_LIT(" "), n.kind, BYTES_LIT(" "), n.space, BYTES_LIT("/"), n.name};
     struct buf title = {0}, quoted = {0};
 
     for (size_t i = 0; i < ARRAY_LEN(parts); i++) {

@@ -5,7 +5,8 @@
  *   1 typeMeta     1 apiVersion, 2 kind
  *   2 raw          the object; its field 1 is an ObjectMeta, and the rest depends on its kind
  *
- * The type and the metadata of every object can therefore be decoded without a schema, and nothing else. */
+ * The type and the metadata of every object can therefore be decoded without a schema, and nothing else.
+ * objects/decode.h decodes the rest. */
 #ifndef ORLOP_CMD_ORLOPCTL_PRINT_KUBERNETES_H
 #define ORLOP_CMD_ORLOPCTL_PRINT_KUBERNETES_H
 
@@ -20,5 +21,14 @@ uint64_t kubernetes_number(struct bytes message, uint64_t number);
 void kubernetes_json(struct buf *out, struct bytes value);
 /* Appends "v1 Pod default/web-1". */
 void kubernetes_title(struct buf *out, struct bytes value);
+
+struct kubernetes_name {
+    struct bytes api_version, kind, space, name;
+};
+void kubernetes_title_of(struct buf *out, struct kubernetes_name n);
+
+/* `kubectl apply` and kapp keep the whole object in an annotation, with a Secret's data. It is no metadata, and later
+ * changes of the object leave it outdated. The list of these annotations ends with NULL. */
+extern const char *const kubernetes_applied_copies[];
 
 #endif

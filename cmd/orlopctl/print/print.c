@@ -4,8 +4,10 @@
 #include <stdio.h>
 
 #include "base/encoding/size.h"
+#include "cmd/orlopctl/objects/readable.h"
+#include "cmd/orlopctl/print/object_view.h"
 
-static const char *const format_names[] = {"simple", "fields", "json", "protobuf", "table", "jsonl"};
+static const char *const format_names[] = {"simple", "fields", "json", "protobuf", "table", "jsonl", "object"};
 
 void print_refuse(const struct ctl *c)
 {
@@ -33,6 +35,22 @@ bool print_reply(struct ctl *c, const ProtobufCMessage *m, print_fields_fn *fiel
         buf_deinit(&out);
     }
     return true;
+}
+
+void print_object(struct ctl *c, const Mvccpb__KeyValue *kv)
+{
+    struct arena arena = {0};
+    const struct readable r = readable_whole(&arena, pb_bytes(kv->value));
+    struct buf out = {0};
+
+    if (r.flaw == NULL) {
+        tree_write(&out, r.tree);
+        json_print(&out);
+    }
+    arena_deinit(&arena);
+    if (r.flaw != NULL)
+        ctl_fail(CTL_ERROR, "cannot print %s as an object, because %s. `get -w jsonl` prints its bytes",
+                 print_key(c, pb_bytes(kv->key)), r.flaw);
 }
 
 /* --- simple ----------------------------------------------------------------------------------- */
@@ -70,6 +88,19 @@ void print_kv(const struct ctl *c, const Mvccpb__KeyValue *kv, bool with_value)
 {
     print_bytes(c, kv->key);
     if (with_value)
+        print_bytes(c, kv->value);
+}
+
+void print_got(const struct ctl *c, const Mvccpb__KeyValue *kv)
+{
+    const bool has_key = !line_has(&c->line, "print-value-only");
+    struct buf object = {0};
+
+    if (has_key)
+        print_bytes(c, kv->key);
+    if (has_key && c->at_terminal && !c->hex && object_view_whole(&object, pb_bytes(kv->value)))
+        json_print(&object);
+    else
         print_bytes(c, kv->value);
 }
 

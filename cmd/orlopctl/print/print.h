@@ -19,9 +19,14 @@ bool print_reply(struct ctl *c, const ProtobufCMessage *m, print_fields_fn *fiel
 /* Ends the program: there is no such format for what was asked. */
 _Noreturn void print_refuse(const struct ctl *c);
 
+/* -w object: the value as one line of JSON, unmasked. Ends the program if that would not be the whole value. */
+void print_object(struct ctl *c, const Mvccpb__KeyValue *kv);
+
 /* --- simple */
 void print_bytes(const struct ctl *c, ProtobufCBinaryData b); /* and a newline; \x61 with --hex */
 void print_kv(const struct ctl *c, const Mvccpb__KeyValue *kv, bool with_value);
+/* A pair of `get`, by --print-value-only. Unless that is given, a terminal gets the view of a Kubernetes object. */
+void print_got(const struct ctl *c, const Mvccpb__KeyValue *kv);
 /* "20 kB", "2.1 GB", as etcdctl rounds. */
 const char *print_size(struct arena *arena, uint64_t bytes);
 

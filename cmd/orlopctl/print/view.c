@@ -9,7 +9,7 @@
 #include "base/cli/terminal.h"
 #include "base/cli/width.h"
 #include "base/encoding/size.h"
-#include "cmd/orlopctl/print/kubernetes.h"
+#include "cmd/orlopctl/print/object_view.h"
 #include "cmd/orlopctl/print/print.h"
 
 enum {
@@ -23,18 +23,18 @@ bool view_is_wanted(const struct ctl *c)
     return c->format == CTL_SIMPLE && !c->hex && terminal_draws(STDOUT_FILENO);
 }
 
+static void append_text(struct buf *out, struct bytes value)
+{
+    if (printable_is(value, "\n\t"))
+        buf_append_bytes(out, value);
+    else
+        quote_append(out, value);
+}
+
 static void append_whole(struct buf *out, struct bytes value)
 {
-    if (kubernetes_is_object(value)) {
-        kubernetes_title(out, value);
-        buf_append_byte(out, '\n');
-        kubernetes_json(out, value);
-        buf_printf(out, "\n(metadata only, not the whole object; redirect the output to get all %zu bytes)", value.len);
-    } else if (printable_is(value, "\n\t")) {
-        buf_append_bytes(out, value);
-    } else {
-        quote_append(out, value);
-    }
+    if (!object_view_whole(out, value))
+        append_text(out, value);
 }
 
 void view_cut(struct buf *out, struct bytes line, size_t columns, size_t bytes)
@@ -56,12 +56,10 @@ static void append_short(struct buf *out, struct bytes value, size_t columns)
 
     while (len < value.len && value.data[len] >> 6 == 2) /* not inside a character */
         len--;
-    if (kubernetes_is_object(value)) {
-        kubernetes_title(&all, value);
+    if (object_view_title(&all, value))
         len = value.len;
-    } else {
-        append_whole(&all, bytes_of(value.data, len));
-    }
+    else
+        append_text(&all, bytes_of(value.data, len));
     end = memchr(all.data, '\n', all.len);
     if (end == NULL && len == value.len && width_of(buf_bytes(&all)) <= columns)
         buf_append_bytes(out, buf_bytes(&all));
@@ -116,7 +114,7 @@ void view_begin(struct view *v, size_t count, bool with_values)
 
 void view_add(struct view *v, const Mvccpb__KeyValue *kv)
 {
-    append_whole(&v->text, pb_bytes(kv->key));
+    append_text(&v->text, pb_bytes(kv->key));
     buf_append_byte(&v->text, '\n');
     if (v->with_values && (v->is_single || v->columns == SIZE_MAX))
         append_whole(&v->text, pb_bytes(kv->value));

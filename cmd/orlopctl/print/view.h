@@ -1,8 +1,8 @@
 /* view -- human-readable keys and values, used only if standard output is a terminal.
  *
  * A single key is shown in full; with several, each value gets one line. Binary data is quoted, so stored escape
- * sequences cannot control the terminal. A Kubernetes object is shown by type and name. Long output goes through
- * $PAGER, or less. */
+ * sequences cannot control the terminal. A Kubernetes object is shown as in object_view.h. Long output goes
+ * through $PAGER, or less. */
 #ifndef ORLOP_CMD_ORLOPCTL_PRINT_VIEW_H
 #define ORLOP_CMD_ORLOPCTL_PRINT_VIEW_H
 

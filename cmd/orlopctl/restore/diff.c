@@ -3,6 +3,7 @@
 
 #include "cmd/orlopctl/commands.h"
 #include "cmd/orlopctl/extra/difference.h"
+#include "cmd/orlopctl/extra/routine.h"
 #include "cmd/orlopctl/past/past.h"
 #include "cmd/orlopctl/past/point.h"
 #include "cmd/orlopctl/restore/undo/subject.h"
@@ -155,6 +156,7 @@ void ctl_diff(struct ctl *c)
     struct side sides[2] = {{.past.c = c}};
     const struct orlop_kv *before, *after;
     struct difference d;
+    uint64_t hidden = 0;
 
     difference_check_format(c);
     backup_flags_check(c);
@@ -167,8 +169,13 @@ void ctl_diff(struct ctl *c)
     sides[1] = sides[0];
     read_sides(sides, moments);
     difference_open(&d, open_side(&sides[0]), open_side(&sides[1]));
-    while (difference_next(&d, &before, &after))
-        difference_print(c, before, after);
+    while (difference_next(&d, &before, &after)) {
+        if (routine_hides(c, subject.prefix, before, after))
+            hidden++;
+        else
+            difference_print(c, before, after);
+    }
+    routine_print_count(hidden);
     difference_close(&d);
     past_close(&sides[0].past);
     past_close(&sides[1].past);

@@ -41,7 +41,7 @@ static void offer_values(struct ctl *c, const char *flag, const char *begun)
     static const struct {
         const char *flag, *values[8];
     } lists[] = {
-        {"write-out", {"simple", "fields", "json", "jsonl", "protobuf", "table"}},
+        {"write-out", {"simple", "fields", "json", "jsonl", "object", "protobuf", "table"}},
         {"order", {"ASCEND", "DESCEND"}},
         {"sort-by", {"CREATE", "KEY", "MODIFY", "VALUE", "VERSION"}},
         {"consistency", {"l", "s"}},

@@ -76,9 +76,9 @@ def stored_escape_sequences_do_not_reach_the_terminal():
 
 
 @test
-def a_kubernetes_object_is_marked_as_metadata_only():
+def a_kubernetes_object_of_an_unknown_kind_is_marked_as_metadata_only():
     member = Member().start()
-    member.put("pod", b"k8s\0\x0a\x09\x0a\x02v1\x12\x03Pod\x12\x07\x0a\x05\x0a\x03web")
+    member.put("pod", b"k8s\0\x0a\x09\x0a\x02v1\x12\x03Pad\x12\x07\x0a\x05\x0a\x03web")
     terminal = typed(member, "get", "pod")
     terminal.wait_exit()
     has(terminal.text(), '"name":"web"', "metadata only")
@@ -95,7 +95,7 @@ def the_metadata_of_a_secret_lacks_the_copy_that_kubectl_applied() -> None:
     member.put("secret", b"k8s\0" + field(1, field(1, b"v1") + field(2, b"Secret")) + field(2, field(1, metadata)))
     terminal = typed(member, "get", "secret")
     terminal.wait_exit()
-    has(terminal.text(), '"annotations":{"owner":"shop"}')
+    has(terminal.text(), '"owner": "shop"')
     lacks(terminal.text(), "hush")
 
 

@@ -3,15 +3,12 @@
  *   <prefix>/<resource>/<name>   or   <prefix>/<resource>/<namespace>/<name>
  *
  * A resource is one word, or "<group>/<plural>", or "services/<word>". A value is protobuf (print/kubernetes.h) or JSON.
- * With --storage-compression-config, the API server wraps a large one:
- *
- *   "\0k8s\1"   CRC-32C of all other bytes, little-endian   the plain length, as a varint   a raw deflate stream
- *
- * The functions below take both forms. Anything else is opaque, and usually encrypted. */
+ * The functions below also take a compressed one. Anything else is opaque, and usually encrypted. */
 #ifndef ORLOP_CMD_ORLOPCTL_RESTORE_UNDO_OBJECT_H
 #define ORLOP_CMD_ORLOPCTL_RESTORE_UNDO_OBJECT_H
 
 #include "base/arena.h"
+#include "cmd/orlopctl/objects/object_wrapping.h"
 
 #define OBJECT_NAMESPACES     "namespaces"
 #define OBJECT_CRDS           "apiextensions.k8s.io/customresourcedefinitions"
@@ -31,8 +28,7 @@ struct bytes object_crd_name(struct arena *arena, struct bytes resource);
 bool object_is_any(const struct object_name *n, const char *const *resources);
 #define object_is(n, ...) object_is_any(n, (const char *const[]){__VA_ARGS__, NULL})
 
-struct bytes object_plain(struct arena *arena, struct bytes value); /* decompressed, or else `value` itself */
-struct json_object *object_json(struct bytes value);                /* as json_read_large() */
+struct json_object *object_json(struct bytes value); /* as json_read_large() */
 
 struct object_meta { /* all zero if the value is opaque */
     struct bytes uid;
@@ -43,10 +39,8 @@ struct object_meta { /* all zero if the value is opaque */
     bool deleting;   /* it has a deletionTimestamp */
 };
 struct object_meta object_meta_of(struct arena *arena, struct bytes value); /* copies */
-/* The provider and the name of the key, as in "k8s:enc:aescbc:v1:key1". Empty: the value is not encrypted. Borrows. */
-struct bytes object_encryption_key(struct bytes value);
-/* Compares two of those. A name may have colons, as k3s's do, and nothing else separates it from the ciphertext. So about
- * one result in 700 ends with a colon and some random bytes, and such an end is ignored. */
+/* Compares two results of object_encryption_key(). A name may have colons, as k3s's do, and nothing else separates it
+ * from the ciphertext. So about one result in 700 ends with a colon and some random bytes, and such an end is ignored. */
 bool object_same_encryption_key(struct bytes a, struct bytes b);
 
 bool object_is_helm_release(const struct object_name *n);

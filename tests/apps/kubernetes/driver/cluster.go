@@ -20,6 +20,7 @@ import (
 // store every few seconds and panics on a difference, compacts every ten seconds, and lets events expire
 // after thirty. No part of it may end unless the test ends it; check() says so.
 type cluster struct {
+	version   string // of Kubernetes, in a group
 	dir       string
 	bin       string // kube-apiserver and the others
 	store     *datastore

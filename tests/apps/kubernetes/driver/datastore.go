@@ -137,13 +137,18 @@ func (d *datastore) usage() string {
 	return strings.Join(each, "; ")
 }
 
+func (d *datastore) clientFlags() []string {
+	flags := []string{"--endpoints=" + d.urls()}
+	if d.certs != nil {
+		flags = append(flags, "--cacert="+d.certs.ca, "--cert="+d.certs.clientCert, "--key="+d.certs.clientKey)
+	}
+	return flags
+}
+
 // etcdctl runs one command against the datastore and returns its output; when it fails, also what it complained of.
 // With several members one may just have died under the command, which then says so: it is asked again.
 func (d *datastore) etcdctl(args ...string) (string, error) {
-	args = append([]string{"--endpoints=" + d.urls()}, args...)
-	if d.certs != nil {
-		args = append(args, "--cacert="+d.certs.ca, "--cert="+d.certs.clientCert, "--key="+d.certs.clientKey)
-	}
+	args = append(d.clientFlags(), args...)
 	for tries := 1; ; tries++ {
 		cmd := testlib.Command(filepath.Join(options.clients, "etcdctl"), args...)
 		var stdout, stderr strings.Builder

@@ -69,6 +69,7 @@ var tlsFeatures = []test{{"mutual-tls", testMutualTLS, true}}
 
 // One after another, after all features.
 var faults = []test{
+	{"stored-objects", testStoredObjects, false},
 	{"apiserver-restart", testAPIServerRestart, false},
 	{"datastore-restart", testDatastoreRestart, false},
 	{"datastore-kill", testDatastoreKill, true},
@@ -122,6 +123,8 @@ var groups = []group{
 
 var alone = []test{
 	{"quickstart", testQuickstart, true},
+	{"random-objects", testRandomObjects("1.36"), true},
+	{"random-objects-1.38", testRandomObjects("1.38"), false},
 	{"k3s-http", testK3sHTTP, true},
 	{"k3s-https", testK3sHTTPS, true},
 	{"from-kine", testFromKine, true},
@@ -270,6 +273,7 @@ func openGroup(g group, dir string) (*cluster, error) {
 		return c, err
 	}
 	c.encrypted = g.tls
+	c.version = g.version
 	c.streams = g.version != "1.36"
 	c.admin.rides = g.members > 1
 	return c, c.start()

@@ -1,0 +1,15 @@
+/* routine -- the changes that Kubernetes makes all the time: Leases, Events, and changes of an object's status alone.
+ *
+ * On a terminal, `diff` counts these instead of listing them, so that the changes that people made can be seen. */
+#ifndef ORLOP_CMD_ORLOPCTL_EXTRA_ROUTINE_H
+#define ORLOP_CMD_ORLOPCTL_EXTRA_ROUTINE_H
+
+#include "cmd/orlopctl/ctl.h"
+
+/* Whether to count this change instead of printing it. Never if the diff's `prefix` names the object's resource. A side
+ * is NULL if the key did not exist. */
+bool routine_hides(const struct ctl *c, struct bytes prefix, const struct orlop_kv *before,
+                   const struct orlop_kv *after);
+void routine_print_count(uint64_t count);
+
+#endif

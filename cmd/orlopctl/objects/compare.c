@@ -1,0 +1,336 @@
+#include "cmd/orlopctl/objects/compare.h"
+
+#include <ctype.h>
+#include <stdlib.h>
+
+#include "base/encoding/quote.h"
+#include "base/fnv.h"
+#include "base/mem.h"
+
+enum {
+    TABLE_CELLS_MAX = 1 << 20, /* the subsequence takes quadratic time; longer runs are compared by position */
+    LINES_MAX = 1 << 17,       /* a text with more lines is compared as a whole */
+};
+
+struct comparison {
+    struct arena arena;
+    struct buf path;
+    compare_fn *found;
+    void *ctx;
+    size_t count;
+};
+
+struct item {
+    const struct tree *tree;
+    size_t position;
+    struct bytes name; /* for matching by name */
+    bool is_matched;
+    uint64_t hash; /* for matching by subsequence */
+};
+
+struct items {
+    struct item *at;
+    size_t count;
+};
+
+static void compare(struct comparison *c, const struct tree *a, const struct tree *b);
+
+static void report(struct comparison *c, const struct tree *a, const struct tree *b)
+{
+    c->count++;
+    if (c->found != NULL)
+        c->found(c->ctx, buf_bytes(&c->path), a, b);
+}
+
+static struct items items_of(struct comparison *c, const struct tree *parent)
+{
+    struct items items = {arena_alloc(&c->arena, (1 + (parent == NULL ? 0 : tree_count(parent))) * sizeof *items.at),
+                          0};
+
+    for (const struct tree *t = parent == NULL ? NULL : parent->first; t != NULL; t = t->next, items.count++)
+        items.at[items.count] = (struct item){.tree = t, .position = items.count, .name = t->name};
+    return items;
+}
+
+/* --- matching by name ------------------------------------------------------------------------- */
+
+static int order_by_position(const void *left, const void *right)
+{
+    const struct item *a = left, *b = right;
+
+    return (a->position > b->position) - (a->position < b->position);
+}
+
+static int order_by_name(const void *left, const void *right)
+{
+    const int order = bytes_cmp(((const struct item *)left)->name, ((const struct item *)right)->name);
+
+    return order != 0 ? order : order_by_position(left, right);
+}
+
+static bool is_word(struct bytes name, const char *also)
+{
+    for (size_t i = 0; i < name.len; i++) {
+        if (name.data[i] == 0 || name.data[i] > 127 || (!isalnum(name.data[i]) && strchr(also, name.data[i]) == NULL))
+            return false;
+    }
+    return name.len > 0;
+}
+
+static void append_name(struct buf *path, struct bytes name, bool is_member)
+{
+    if (is_member && is_word(name, "_-")) {
+        buf_append_str(path, path->len > 0 ? "." : "");
+        buf_append_bytes(path, name);
+        return;
+    }
+    buf_append_byte(path, '[');
+    if (!is_member && is_word(name, "_-./:"))
+        buf_append_bytes(path, name);
+    else
+        quote_append(path, name);
+    buf_append_byte(path, ']');
+}
+
+static void compare_by_name(struct comparison *c, struct items a, struct items b, bool are_members)
+{
+    const size_t path_len = c->path.len;
+
+    qsort(a.at, a.count, sizeof *a.at, order_by_name);
+    qsort(b.at, b.count, sizeof *b.at, order_by_name);
+    for (size_t i = 0, k = 0; i < a.count || k < b.count;) {
+        const int order = i == a.count ? 1 : k == b.count ? -1 : bytes_cmp(a.at[i].name, b.at[k].name);
+
+        if (order == 0)
+            a.at[i].is_matched = b.at[k].is_matched = true;
+        append_name(&c->path, order <= 0 ? a.at[i].name : b.at[k].name, are_members);
+        compare(c, order <= 0 ? a.at[i].tree : NULL, order >= 0 ? b.at[k].tree : NULL);
+        c->path.len = path_len;
+        i += order <= 0;
+        k += order >= 0;
+    }
+}
+
+/* Names each element by its member `key`, and leaves their order. False: an element lacks it, or two share a name. */
+static bool name_by(struct items items, const char *key)
+{
+    bool are_distinct = true;
+
+    for (size_t i = 0; i < items.count; i++) {
+        const struct tree *member = tree_get(items.at[i].tree, key);
+
+        if (member == NULL || (member->kind != TREE_STRING && member->kind != TREE_LITERAL))
+            return false;
+        items.at[i].name = member->text;
+    }
+    qsort(items.at, items.count, sizeof *items.at, order_by_name);
+    for (size_t i = 1; i < items.count; i++)
+        are_distinct &= !bytes_eq(items.at[i - 1].name, items.at[i].name);
+    qsort(items.at, items.count, sizeof *items.at, order_by_position);
+    return are_distinct;
+}
+
+static struct tree *matched_names(struct comparison *c, struct items items)
+{
+    struct tree *names = tree_new(&c->arena, TREE_ARRAY, (struct bytes){0});
+
+    qsort(items.at, items.count, sizeof *items.at, order_by_position);
+    for (size_t i = 0; i < items.count; i++) {
+        if (items.at[i].is_matched)
+            tree_add(names, (struct bytes){0}, tree_new(&c->arena, TREE_STRING, items.at[i].name));
+    }
+    return names;
+}
+
+/* The order has a meaning in some lists, such as initContainers and env. */
+static void compare_order(struct comparison *c, struct items a, struct items b)
+{
+    const struct tree *before = matched_names(c, a), *after = matched_names(c, b);
+    const struct tree *x = before->first, *y = after->first;
+    const size_t path_len = c->path.len;
+
+    while (x != NULL && y != NULL && bytes_eq(x->text, y->text)) {
+        x = x->next;
+        y = y->next;
+    }
+    if (x == NULL)
+        return;
+    buf_append_str(&c->path, " (order)");
+    report(c, before, after);
+    c->path.len = path_len;
+}
+
+/* --- matching by subsequence ------------------------------------------------------------------ */
+
+/* Only guides the matching. Matched items are still compared, so a collision hides nothing. */
+static uint64_t hash_of(const struct tree *t)
+{
+    uint64_t hash = fnv_hash(t->text) + t->kind;
+
+    for (const struct tree *child = t->first; child != NULL; child = child->next)
+        hash = hash * (t->kind == TREE_ARRAY ? 31 : 1) +
+               (hash_of(child) ^ fnv_hash(child->name)) * (fnv_hash(child->name) | 1);
+    return hash;
+}
+
+/* The position shown is the one in `b`, unless the item was removed. */
+static void compare_items(struct comparison *c, const struct item *a, const struct item *b, bool are_lines)
+{
+    const size_t path_len = c->path.len, position = (b != NULL ? b : a)->position;
+
+    if (are_lines)
+        buf_printf(&c->path, " line %zu", position + 1);
+    else
+        buf_printf(&c->path, "[%zu]", position);
+    compare(c, a == NULL ? NULL : a->tree, b == NULL ? NULL : b->tree);
+    c->path.len = path_len;
+}
+
+static struct items slice(struct items items, size_t from, size_t to)
+{
+    return (struct items){items.at + from, to - from};
+}
+
+static void compare_by_position(struct comparison *c, struct items a, struct items b, bool are_lines)
+{
+    for (size_t i = 0; i < a.count || i < b.count; i++)
+        compare_items(c, i < a.count ? &a.at[i] : NULL, i < b.count ? &b.at[i] : NULL, are_lines);
+}
+
+/* Cell [i][k] is the length of the longest common subsequence of a from i and b from k. The caller frees the table. */
+static uint16_t *subsequence_table(struct items a, struct items b)
+{
+    const size_t row = b.count + 1;
+    uint16_t *table = mem_zalloc((a.count + 1) * row * sizeof *table);
+
+    for (size_t i = a.count; i-- > 0;) {
+        for (size_t k = b.count; k-- > 0;) {
+            uint16_t *cell = &table[i * row + k];
+
+            if (a.at[i].hash == b.at[k].hash)
+                *cell = (uint16_t)(cell[row + 1] + 1);
+            else
+                *cell = cell[row] > cell[1] ? cell[row] : cell[1];
+        }
+    }
+    return table;
+}
+
+/* The items between two of the subsequence are compared by position. */
+static void compare_by_subsequence(struct comparison *c, struct items a, struct items b, bool are_lines)
+{
+    const size_t row = b.count + 1;
+    uint16_t *table = subsequence_table(a, b);
+    size_t a_done = 0, b_done = 0;
+
+    for (size_t i = 0, k = 0; i < a.count && k < b.count;) {
+        if (a.at[i].hash == b.at[k].hash) {
+            compare_by_position(c, slice(a, a_done, i), slice(b, b_done, k), are_lines);
+            compare_items(c, &a.at[i], &b.at[k], are_lines);
+            a_done = ++i;
+            b_done = ++k;
+        } else if (table[(i + 1) * row + k] >= table[i * row + k + 1]) {
+            i++;
+        } else {
+            k++;
+        }
+    }
+    mem_free(table);
+    compare_by_position(c, slice(a, a_done, a.count), slice(b, b_done, b.count), are_lines);
+}
+
+static void compare_sequences(struct comparison *c, struct items a, struct items b, bool are_lines)
+{
+    size_t head = 0, a_end = a.count, b_end = b.count;
+
+    for (size_t i = 0; i < a.count; i++)
+        a.at[i].hash = hash_of(a.at[i].tree);
+    for (size_t i = 0; i < b.count; i++)
+        b.at[i].hash = hash_of(b.at[i].tree);
+    while (head < a_end && head < b_end && a.at[head].hash == b.at[head].hash)
+        head++;
+    while (head < a_end && head < b_end && a.at[a_end - 1].hash == b.at[b_end - 1].hash) {
+        a_end--;
+        b_end--;
+    }
+    compare_by_position(c, slice(a, 0, head), slice(b, 0, head), are_lines);
+    if ((a_end - head) * (b_end - head) <= TABLE_CELLS_MAX)
+        compare_by_subsequence(c, slice(a, head, a_end), slice(b, head, b_end), are_lines);
+    else
+        compare_by_position(c, slice(a, head, a_end), slice(b, head, b_end), are_lines);
+    compare_by_position(c, slice(a, a_end, a.count), slice(b, b_end, b.count), are_lines);
+}
+
+/* --- values ----------------------------------------------------------------------------------- */
+
+static void compare_arrays(struct comparison *c, struct items a, struct items b, const char *merge_key)
+{
+    const char *const keys[] = {merge_key, "name", "type"};
+
+    for (size_t i = 0; i < sizeof keys / sizeof *keys; i++) {
+        if (keys[i] != NULL && name_by(a, keys[i]) && name_by(b, keys[i])) {
+            compare_by_name(c, a, b, false);
+            compare_order(c, a, b);
+            return;
+        }
+    }
+    compare_sequences(c, a, b, false);
+}
+
+static size_t count_lines(struct bytes text)
+{
+    size_t count = 1;
+
+    for (size_t i = 0; i < text.len; i++)
+        count += text.data[i] == '\n';
+    return count;
+}
+
+static struct items lines_of(struct comparison *c, struct bytes text)
+{
+    struct tree lines = {0};
+
+    for (size_t begin = 0, end = 0; end <= text.len; end++) {
+        if (end == text.len || text.data[end] == '\n') {
+            tree_add(&lines, (struct bytes){0},
+                     tree_new(&c->arena, TREE_STRING, bytes_of(text.data + begin, end - begin)));
+            begin = end + 1;
+        }
+    }
+    return items_of(c, &lines);
+}
+
+static bool has_lines(const struct tree *t)
+{
+    const size_t count = t != NULL && t->kind == TREE_STRING ? count_lines(t->text) : 0;
+
+    return count > 1 && count <= LINES_MAX;
+}
+
+static void compare(struct comparison *c, const struct tree *a, const struct tree *b)
+{
+    const struct tree *either = a != NULL ? a : b;
+    const bool are_both = a != NULL && b != NULL;
+    const bool have_children = (a != NULL && a->first != NULL) || (b != NULL && b->first != NULL);
+
+    if (either == NULL || (are_both && !have_children && a->kind == b->kind && bytes_eq(a->text, b->text)))
+        return;
+    if (has_lines(a) && has_lines(b))
+        compare_sequences(c, lines_of(c, a->text), lines_of(c, b->text), true);
+    else if (!have_children || (are_both && a->kind != b->kind))
+        report(c, a, b);
+    else if (either->kind == TREE_OBJECT)
+        compare_by_name(c, items_of(c, a), items_of(c, b), true);
+    else
+        compare_arrays(c, items_of(c, a), items_of(c, b), either->merge_key);
+}
+
+size_t compare_trees(const struct tree *before, const struct tree *after, compare_fn *found, void *ctx)
+{
+    struct comparison c = {.found = found, .ctx = ctx};
+
+    compare(&c, before, after);
+    arena_deinit(&c.arena);
+    buf_deinit(&c.path);
+    return c.count;
+}

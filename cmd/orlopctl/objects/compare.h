@@ -1,0 +1,20 @@
+/* compare -- the differences between two JSON values, leaf by leaf.
+ *
+ * Members of objects are matched by name. Elements of arrays are matched by their merge key, or by `name` or `type`, if
+ * that identifies every element. Other elements, and the lines of a text, are matched by a longest common subsequence.
+ * A path reads like one of these:
+ *
+ *   spec.containers[web].args[2]     metadata.labels["app.kubernetes.io/name"]
+ *   spec.initContainers (order)      data["app.conf"] line 12 */
+#ifndef ORLOP_CMD_ORLOPCTL_OBJECTS_COMPARE_H
+#define ORLOP_CMD_ORLOPCTL_OBJECTS_COMPARE_H
+
+#include "cmd/orlopctl/objects/tree.h"
+
+/* A side is NULL if it lacks the value. `path` is printable. All are borrowed for the call. */
+typedef void compare_fn(void *ctx, struct bytes path, const struct tree *before, const struct tree *after);
+
+/* Returns the number of differences. Either tree may be NULL, and so may `found`. */
+size_t compare_trees(const struct tree *before, const struct tree *after, compare_fn *found, void *ctx);
+
+#endif

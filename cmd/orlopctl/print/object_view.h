@@ -1,0 +1,23 @@
+/* object_view -- Kubernetes objects and other JSON, as they are shown on a terminal.
+ *
+ * Every function reads values through readable_shown(), so none can show a value of a Secret. All output is printable.
+ * A function that returns false has appended nothing, and the caller shows the value as text or bytes. */
+#ifndef ORLOP_CMD_ORLOPCTL_PRINT_OBJECT_VIEW_H
+#define ORLOP_CMD_ORLOPCTL_PRINT_OBJECT_VIEW_H
+
+#include "base/buf.h"
+
+/* "v1 Pod default/web-1", or that the object is encrypted. False: the value is no Kubernetes object. */
+bool object_view_title(struct buf *out, struct bytes value);
+/* The object as indented JSON, without a last newline. False: the value is no Kubernetes object. */
+bool object_view_whole(struct buf *out, struct bytes value);
+
+struct object_change {
+    struct bytes before, after;
+    bool is_undone; /* `before` is the later write, as in the plan of a restore */
+};
+/* Continues the line that names the key: the field managers that made the change, and then a line for each field. False:
+ * one of the values cannot be read as JSON. */
+bool object_view_change(struct buf *out, struct object_change change);
+
+#endif

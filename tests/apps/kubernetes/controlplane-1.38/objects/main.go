@@ -1,0 +1,1 @@
+../../controlplane/objects/main.go

@@ -1,0 +1,173 @@
+"""Kubernetes objects and other JSON in `get`, `diff`, `get --history` and a restore's plan.
+
+tests/apps/kubernetes compares the decoder with Kubernetes' own types."""
+import base64
+import json
+import re
+from typing import Any
+
+from common import has, lacks, typed
+from testlib import Member, expect_equal, test
+
+WEB, PASSWORD = "/registry/deployments/shop/web", "/registry/secrets/shop/password"
+ENCRYPTED = b"k8s:enc:aescbc:v1:key1:\x01\x02"
+
+
+def varint(number: int) -> bytes:
+    return bytes([number]) if number < 128 else bytes([number & 127 | 128]) + varint(number >> 7)
+
+
+def field(number: int, *parts: str | bytes) -> bytes:
+    body = b"".join(part.encode() if isinstance(part, str) else part for part in parts)
+    return varint(number << 3 | 2) + varint(len(body)) + body
+
+
+def integer(number: int, value: int) -> bytes:
+    return varint(number << 3) + varint(value)
+
+
+def entry(number: int, name: str, value: str) -> bytes:
+    return field(number, field(1, name), field(2, value))
+
+
+def stored(api: str, kind: str, name: str, *rest: bytes, metadata: bytes = b"") -> bytes:
+    return b"k8s\0" + field(1, field(1, api), field(2, kind)) + field(2, field(1, field(1, name), field(3, "shop"), metadata), *rest)
+
+
+def manager(name: str, seconds: int, fields: str) -> bytes:
+    return field(17, field(1, name), field(4, integer(1, seconds)), field(7, field(1, fields)))
+
+
+def deployment(image: str, metadata: bytes = b"", ready: int = 0) -> bytes:
+    containers = field(2, field(1, "proxy"), field(2, "proxy:1")), field(2, field(1, "web"), field(2, image))
+    return stored("apps/v1", "Deployment", "web", field(2, field(3, field(2, *containers))), field(3, integer(7, ready)), metadata=metadata)
+
+
+def shown(member: Member, *words: str) -> str:
+    terminal = typed(member, *words, PAGER="")
+    expect_equal(terminal.wait_exit(), 0, f"the exit status of {words}")
+    return re.sub(r"\x1b\[[0-9;]*m|\r", "", terminal.text())
+
+
+@test
+def a_diff_a_history_and_a_plan_name_the_changed_field_and_its_manager() -> None:
+    member = Member().start()
+    applied = "kubectl.kubernetes.io/last-applied-configuration"
+    member.put(WEB, deployment("web:1.0", manager("helm", 1, '{"f:image":{}}') + entry(12, applied, "1")))
+    member.put(WEB, deployment("web:2.0", manager("helm", 1, "{}") + manager("kubectl-set", 2, '{"f:image":{}}') + field(6, "7")))
+    change = WEB + "  (kubectl-set)\n    spec.template.spec.containers[web].image: web:%s -> web:%s\n"
+    expect_equal(shown(member, "diff", "2", "3"), "~ " + change % ("1.0", "2.0"), "the diff")
+    has(shown(member, "get", WEB, "--history"), "3\tPUT\t" + change % ("1.0", "2.0"))
+    has(shown(member, "get", WEB, "--history", "--rev=3"), change % ("1.0", "2.0"))
+    has(shown(member, "restore", WEB, "--rev=2", "--dry-run"), "~ " + change % ("2.0", "1.0"))
+    expect_equal(member.ctl("diff", "2", "3"), f"~ {WEB}\tapps/v1 Deployment shop/web -> apps/v1 Deployment shop/web\n", "a pipe")
+    whole = shown(member, "get", WEB)
+    has(whole, '"image": "web:2.0"')
+    lacks(whole, "managedFields", "resourceVersion")
+    member.ctl("restore", WEB, "--rev=2", "--yes")
+    has(shown(member, "diff", "3", "4"), f"~ {WEB}\n    spec")  # no manager made that change
+
+
+@test
+def json_is_compared_by_field() -> None:
+    long = "x" * 300
+    rows: list[tuple[Any, Any, list[str]]] = [
+        ({"a": 1, "b": 2}, {"b": 2, "a": 1}, ["(no field differs)"]),
+        ({"a": 1}, {"a": "1"}, ['a: 1 -> "1"']),
+        ({"a": 2**63 + 1}, {"a": 2**63}, [f"a: {2**63 + 1} -> {2**63}"]),
+        ({"a": ""}, {"b": {"c.d": [True]}}, ['a: "" -> (none)', 'b["c.d"][0]: (none) -> true']),
+        ({"a": {"b": 1}}, {"a": None}, ['a: {"b":1} -> null']),
+        ({"\x1b[2J": "\x1b[2J"}, {}, [r'["\x1b[2J"]: "\u001b[2J" -> (none)']),
+        (["a", "b", "c", "d", "e"], ["new", "a", "b", "d", "f"], ["[0]: (none) -> new", "[2]: c -> (none)", "[4]: e -> f"]),
+        ([{"name": "a"}, {"name": "b", "n": 1}], [{"name": "b", "n": 2}, {"name": "a"}],
+         ["[b].n: 1 -> 2", ' (order): ["a","b"] -> ["b","a"]']),
+        ([{"name": "a", "n": 1}, {"name": "a", "n": 2}], [{"name": "a", "n": 1}, {"name": "a", "n": 3}], ["[1].n: 2 -> 3"]),
+        ({"t": "a\nb\nc\nd\n"}, {"t": "a\nnew\nb\nc\ne\n"}, ["t line 2: (none) -> new", "t line 5: d -> e"]),
+        ({"t": long + "a"}, {"t": long + "b"}, [f"t: …{long[:20]}a -> …{long[:20]}b"]),
+        ([], [0] * 203, [f"[{i}]: (none) -> 0" for i in range(200)] + ["and 3 more; `orlopctl get -w object` prints each version"]),
+    ]
+    member = Member().start()
+    for side in 0, 1:
+        for i, row in enumerate(rows):
+            member.put(f"k{i:02}", json.dumps(row[side]))
+    changes = re.split(r"~ k\d\d\n", shown(member, "diff", str(1 + len(rows)), str(1 + 2 * len(rows))))[1:]
+    for (before, _, lines), change in zip(rows, changes, strict=True):
+        expect_equal(change, "".join(f"    {line}\n" for line in lines), f"the change of {before}")
+
+
+@test
+def no_view_shows_a_value_of_a_secret() -> None:
+    def as_protobuf(value: str) -> bytes:
+        copies = entry(12, "kubectl.kubernetes.io/last-applied-configuration", value) + entry(12, "objectset.rio.cattle.io/applied", value)
+        unknown = field(99, value) if value.endswith("1") else b""
+        return stored("v1", "Secret", "password", entry(2, "same", "hush"), entry(2, "word", value), unknown, metadata=copies)
+
+    def as_json(value: str) -> bytes:
+        data = {"same": "aHVzaA==", "word": base64.b64encode(value.encode()).decode()}
+        return json.dumps({"data": data, "kind": "Secret", "apiVersion": "v1", "metadata": {"name": "password"}}).encode()
+
+    for encode in as_protobuf, as_json:
+        member = Member().start()
+        for value in "hush\n1", "hush\n2":
+            member.put(PASSWORD, encode(value))
+        member.put(PASSWORD + "2", encode("hush"))
+        member.put(PASSWORD, ENCRYPTED)
+        views = [shown(member, *words) for words in (
+            ["diff", "2", "4"], ["diff", "4", "5"], ["get", PASSWORD, "--rev=3"], ["get", PASSWORD, "--prefix"],
+            ["get", PASSWORD, "--rev=2", "--stream"], ["get", PASSWORD, "--history"], ["restore", PASSWORD, "--rev=2", "--dry-run"])]
+        lacks("".join(views), "hush", "aHVza")
+        has(views[0], "    data.word: (masked) -> (masked)\n")
+        lacks(views[0], "data.same")
+        has(views[1], "-> (encrypted")
+        has(views[2], '"word": "(masked)"')
+        has(views[3], "(encrypted: k8s:enc:aescbc:v1:key1)")
+        word = json.loads(member.ctl("get", PASSWORD, "--rev=3", "-w", "object"))["data"]["word"]
+        expect_equal(base64.b64decode(word), b"hush\n2", "the value in -w object")
+
+
+@test
+def a_diff_counts_leases_events_and_status_unless_it_names_them() -> None:
+    member = Member().start()
+    lease = "/registry/leases/shop/node"
+    for turn in 0, 1:
+        member.put(WEB, deployment("web:1.0", ready=1 + turn))
+        member.put(lease, stored("coordination.k8s.io/v1", "Lease", "node", field(2, field(1, f"holder-{turn}"))))
+        member.put("/app/events/first", str(turn))
+    member.put("/registry/events/shop/pulled", ENCRYPTED)
+    lines = shown(member, "diff", "4", "8").splitlines()
+    expect_equal((lines[0], len(lines)), ("~ /app/events/first\t0 -> 1", 2), "the first line, and the number of lines")
+    has(lines[1], "Not shown: 3 changes")
+    has(shown(member, "diff", "4", "8", "/registry/leases"), "spec.holderIdentity: holder-0 -> holder-1")
+    has(shown(member, "diff", "4", "8", WEB), "status.readyReplicas: 1 -> 2")
+    expect_equal(len(member.ctl("diff", "4", "8").splitlines()), 4, "the lines in a pipe")
+    has(shown(member, "restore", "/registry/", "--prefix", "--rev=4", "--dry-run"), lease, "status.readyReplicas")
+
+
+@test
+def an_object_is_printed_whole_or_refused() -> None:
+    member = Member().start()
+    settings = stored("v1", "ConfigMap", "settings", entry(2, "a", "1"), metadata=field(15, ""))  # as Kubernetes 1.24 wrote it
+    member.put("settings", settings)
+    whole = {"kind": "ConfigMap", "apiVersion": "v1", "metadata": {"name": "settings", "namespace": "shop"}, "data": {"a": "1"}}
+    expect_equal(json.loads(member.ctl("get", "settings", "-w", "object")), whole, "the object")
+
+    nested = b""
+    for _ in range(1000):
+        nested = field(9, nested)
+    refused = {
+        "has a field that": stored("v1", "ConfigMap", "settings", field(99, "new")),
+        "does not know its kind": stored("v9", "ConfigMap", "settings"),
+        "malformed": settings[:-1],
+        "not UTF-8": stored("v1", "ConfigMap", "settings", field(2, field(1, "a"), field(2, b"\xff"))),
+        "nested too deeply": stored("scheduling.k8s.io/v1beta1", "Workload", "w", field(2, field(3, nested))),
+        "encrypted": ENCRYPTED,
+        "nor a JSON object": b"[" * 1000 + b"]" * 1000,
+    }
+    for reason, value in refused.items():
+        member.put(reason, value)
+        done = member.attempt("get", reason, "-w", "object")
+        expect_equal((done.returncode, done.stdout), (1, ""), f"the exit status and the output for {reason}")
+        has(done.stderr.split("because")[1], reason)
+    has(shown(member, "get", "has a field that"), '"99": "new"')
+    has(member.attempt("del", "settings", "-w", "object").stderr, "only for `get`")
+    has(member.ctl("get", "settings", "--keys-only"), "settings")
