@@ -3,10 +3,10 @@
 #include <errno.h>
 #include <libgen.h>
 #include <limits.h>
-#include <stdlib.h>
 #include <sys/stat.h>
 
 #include "base/digest.h"
+#include "base/encoding/text.h"
 #include "server/apply/revision_raise.h"
 #include "server/builder/db_file.h"
 #include "server/builder/first_state.h"
@@ -105,15 +105,14 @@ static err_t visit_view(void *ctx, const struct backup_restore *r)
 static err_t restore_in_scratch(struct task *task, struct backup_job *j, const char *scratch,
                                 err_t (*use)(void *ctx, const struct backup_restore *r), void *ctx)
 {
-    char dir[PATH_MAX], parent[PATH_MAX];
-    struct kv_place place = {.dir = dir};
+    struct kv_place place = {.dir = basename(text_printf(&task->arena, "%s", scratch))};
     err_t err, removed;
 
-    if ((mkdir(scratch, 0700) == 0 || errno == EEXIST) && realpath(scratch, dir) != NULL)
-        place.disk = disk_posix_new(dirname(memcpy(parent, dir, sizeof parent)));
+    if (mkdir(scratch, 0700) == 0 || errno == EEXIST)
+        place.disk = disk_posix_new(dirname(text_printf(&task->arena, "%s", scratch)));
     if (place.disk == NULL)
         return task_fail(task, err_of_errno(errno), "cannot create %s: %s", scratch, strerror(errno));
-    err = backup_job_restore(task, j, place.disk, dir, use, ctx);
+    err = backup_job_restore(task, j, place.disk, place.dir, use, ctx);
     removed = backup_restore_remove(&place);
     disk_destroy(place.disk);
     return err != OK || removed == OK ? err
