@@ -185,7 +185,7 @@ def an_undo_after_a_rollback_reads_the_clusters_own_history() -> None:
     alive = site.store(SHOP, uid="present")
     site.delete(SHOP)
     has(site.restore(SHOP, f"--rev={alive}", "--dry-run"), "present")
-    has(site.restore(SHOP, f"--rev={lost}", "--dry-run", status=1), "raised the revision")
+    has(site.restore(SHOP, f"--rev={lost}", "--dry-run", status=1), "a recovery or a boot skipped it")
     for words in [f"--rev={lost}", f"--history={abandoned}"], [then]:
         has(site.restore(SHOP, *words, "--dry-run"), "abandoned")
     site.restore("--namespace=shop", "--yes")
