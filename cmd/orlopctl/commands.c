@@ -18,15 +18,20 @@
         "rev", 0, FLAG_REVISION, NULL, help                                                                            \
     }
 #define SNAPSHOT TEXT("snapshot", NULL, "read this snapshot or directory, without a server")
-#define BACKUP_FLAGS                                                                                                   \
-    TEXT("backup-target", NULL, "read the earlier state from this backup; needs room for twice the data in $TMPDIR"),  \
-        TEXT("backup-key-file", NULL, "the keys of an encrypted backup"),                                              \
-        SWITCH("backup-s3-instance-role", "use the credentials of this EC2 instance's role for S3"),                   \
-        TEXT("cluster", NULL, "read the backup of this cluster ID; default: that of the endpoints"),                   \
-        TEXT("backup-history", NULL, "one of the backup's histories, from `orloputl backup list -w table`"),           \
-        TEXT("bucket-as-of", NULL, "read what a versioned bucket had received by this time, even if it was deleted"),  \
-        SWITCH("allow-unencrypted", "with --backup-key-file, also use objects that are not encrypted"),                \
-        SWITCH("allow-diverged", "also use base backups from a member that had a CORRUPT alarm")
+/* Only the help of `restore` lists them all, so that the others fit a screen. */
+#define SHOWN(help)  help
+#define HIDDEN(help) NULL
+#define BACKUP_FLAGS(HELP)                                                                                             \
+    TEXT("backup-target", NULL, "read the earlier state from this backup"),                                            \
+        TEXT("backup-key-file", NULL, HELP("the keys of an encrypted backup")),                                        \
+        SWITCH("backup-s3-instance-role", HELP("use the credentials of this EC2 instance's role for S3")),             \
+        TEXT("cluster", NULL, HELP("read the backup of this cluster ID; default: that of the endpoints")),             \
+        TEXT("backup-history", NULL,                                                                                   \
+             HELP("one of the backup's histories, from `orloputl backup list -w table`; or --history")),               \
+        TEXT("bucket-as-of", NULL,                                                                                     \
+             HELP("read what a versioned bucket had received by this time, even if it was deleted")),                  \
+        SWITCH("allow-unencrypted", HELP("with --backup-key-file, also use objects that are not encrypted")),          \
+        SWITCH("allow-diverged", HELP("also use base backups from a member that had a CORRUPT alarm"))
 #define ETCD_PREFIX TEXT("etcd-prefix", NULL, "the API server's --etcd-prefix; default: detected")
 #define END                                                                                                            \
     {                                                                                                                  \
@@ -79,7 +84,7 @@ static const struct flag get_flags[] = {
     SWITCH("stream", "stream the result instead of buffering it"),
     SWITCH("history", "print the changes from --rev on, oldest first"),
     SNAPSHOT,
-    BACKUP_FLAGS,
+    BACKUP_FLAGS(HIDDEN),
     END,
 };
 static const struct flag put_flags[] = {
@@ -101,8 +106,8 @@ static const struct flag del_flags[] = {
 static const struct flag restore_flags[] = {
     SWITCH("prefix", "all keys with the prefix KEY"),
     SWITCH("from-key", "all keys greater than or equal to KEY"),
-    REVISION("restore to this revision"),
-    INT("revision", NULL, "the same as --rev, as orloputl names it"),
+    REVISION("restore to this revision; or --revision"),
+    INT("revision", NULL, NULL /* --rev, as orloputl names it */),
     TEXT("time", NULL, "restore to this time: 10m (ten minutes ago), 14:30, 2026-01-31T14:30"),
     TEXT("namespace", NULL, "undo the deletion of this Kubernetes namespace"),
     TEXT("crd", NULL, "undo the deletion of this CRD, such as widgets.example.com"),
@@ -111,8 +116,8 @@ static const struct flag restore_flags[] = {
     SWITCH("overwrite", "with --namespace or --crd, also replace objects that exist"),
     ETCD_PREFIX,
     TEXT("snapshot", NULL, "read the earlier state from this snapshot or directory, as get does; uses $TMPDIR"),
-    BACKUP_FLAGS,
-    TEXT("history", NULL, "the same as --backup-history, as orloputl names it"),
+    BACKUP_FLAGS(SHOWN),
+    TEXT("history", NULL, NULL /* --backup-history, as orloputl names it */),
     SWITCH("only-missing", "only create missing keys; overwrite and delete nothing"),
     SWITCH("skip-leased", "leave alone the keys that have or had a lease, such as those of locks"),
     SWITCH("keep-leased", "also restore the keys whose lease has expired"),
@@ -124,7 +129,7 @@ static const struct flag restore_flags[] = {
 static const struct flag dump_flags[] = {
     REVISION("read at this revision or time (10m, 14:30)"),
     SNAPSHOT,
-    BACKUP_FLAGS,
+    BACKUP_FLAGS(HIDDEN),
     END,
 };
 static const struct flag load_flags[] = {
@@ -139,14 +144,14 @@ static const struct flag ls_flags[] = {
     TEXT("separator", "/", "separator between the levels of a key"),
     REVISION("read at this revision or time (10m, 14:30)"),
     SNAPSHOT,
-    BACKUP_FLAGS,
+    BACKUP_FLAGS(HIDDEN),
     END,
 };
 static const struct flag diff_flags[] = {
     TEXT("namespace", NULL, "compare this Kubernetes namespace, in place of PREFIX"),
     ETCD_PREFIX,
     TEXT("snapshot", NULL, "take the first state from this snapshot or directory"),
-    BACKUP_FLAGS,
+    BACKUP_FLAGS(HIDDEN),
     END,
 };
 static const struct flag txn_flags[] = {
@@ -256,7 +261,7 @@ static const struct flag du_flags[] = {
     REVISION("read at this revision or time (10m, 14:30)"),
     SWITCH("history", "show which prefixes and keys wrote the history"),
     SNAPSHOT,
-    BACKUP_FLAGS,
+    BACKUP_FLAGS(HIDDEN),
     END,
 };
 static const struct flag quota_flags[] = {
@@ -401,13 +406,14 @@ static const struct flag adopt_flags[] = {
 
 #define ABOUT_BACKUP                                                                                                   \
     "On a server of `init`, a moment that has been compacted is read from the backup.\n"                               \
-    "Elsewhere, pass --backup-target.\n"
+    "Elsewhere, pass --backup-target. The other backup flags of `restore`, such as\n"                                  \
+    "--backup-key-file and --backup-history, work here too.\n"
 
 static const struct command commands[] = {
     WITH("get", "KEY [END]", "print a key, or the keys from KEY up to END", ctl_get, get_flags,
          "--history prints each change as revision, PUT or DELETE, key and value, from\n"
          "--rev on. Compacted history appears as the state at the compaction revision.\n" ABOUT_BACKUP
-         "The number of a compacted revision needs that flag everywhere.\n" ABOUT_SNAPSHOT
+         "The number of a compacted revision always needs --backup-target.\n" ABOUT_SNAPSHOT
          "From a backup or a snapshot, get neither sorts nor filters.\n"),
     WITH("put", "KEY [VALUE]", "write a key", ctl_put, put_flags,
          "If VALUE is omitted, it is read from standard input. Put '--' before a VALUE that begins with '-':\n"
@@ -440,18 +446,19 @@ static const struct command commands[] = {
          "  + added key\n  - deleted key\n  ~ changed value\n"
          "A key that was written again with the same value counts as changed. Memory use is constant.\n" ABOUT_BACKUP
          "`now` is always the running cluster.\n"),
-    WITH("restore", "[KEY [END]]", "restore keys, a namespace or the cluster to an earlier time", ctl_restore,
-         restore_flags,
-         "  orlopctl restore app/ --prefix --time 10m\n"
-         "  orlopctl restore --namespace shop --snapshot snapshot.db\n"
-         "  orlopctl restore --whole-cluster snapshot.db\n"
-         "Shows the changes and asks for confirmation. Newer keys are deleted, and keys that another client\n"
-         "modifies meanwhile are skipped. Restored keys have no lease. An interrupted restore can be repeated.\n"
-         "--namespace and --crd only create missing objects. Without --rev or --time, they undo the last deletion.\n"
-         "--overwrite replaces a new PersistentVolumeClaim only if the old volume was retained, and keeps both "
-         "volumes.\n"
-         "--whole-cluster restarts the members on the restored data, and keeps the replaced data. Users, roles,\n"
-         "quota rules and authentication stay as they are, and leases that have ended stay ended.\n"),
+    WITH(
+        "restore", "[KEY [END]]", "restore keys, a namespace or the cluster to an earlier time", ctl_restore,
+        restore_flags,
+        "  orlopctl restore app/ --prefix --time 10m\n"
+        "  orlopctl restore --namespace shop --snapshot snapshot.db\n"
+        "Shows the changes and asks for confirmation. Newer keys are deleted, and keys that another client modifies\n"
+        "meanwhile are skipped. An interrupted restore can be repeated. --namespace and --crd only create missing "
+        "objects;\n"
+        "without --rev or --time, they undo the last deletion. --overwrite replaces a new PersistentVolumeClaim only "
+        "if the\n"
+        "old volume was retained, and keeps both. --whole-cluster restarts the members on the restored data, and keeps "
+        "the\n"
+        "replaced data. Users, roles, quota rules and authentication stay as they are, and ended leases stay ended.\n"),
     WITH("edit", "KEY", "edit a value in $EDITOR", ctl_edit, NULL,
          "The key is not written if the editor fails or another client has modified the key. In both cases your\ntext "
          "is kept in a file, and the error message names it.\n"
