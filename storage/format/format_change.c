@@ -65,11 +65,15 @@ err_t format_change_open(struct disk *d, struct kv_store *s, unsigned wanted, ch
         f.version = format_of(s);
         err = write_file(d, f);
     }
+    if (err == OK && wanted == KV_FORMAT_INLINE && (f.compatible & FORMAT_FILE_AUTO_UPGRADE) != 0) {
+        f.compatible &= ~(uint64_t)FORMAT_FILE_AUTO_UPGRADE; /* so that the format also stays without the flag */
+        err = write_file(d, f);
+    }
     if (err != OK) {
         snprintf(report, report_size, "cannot update " FORMAT_FILE_PATH ": %s", err_text(err));
         return err;
     }
-    upgrades = wanted == KV_FORMAT_REFERENCES || (wanted == 0 && (f.compatible & FORMAT_FILE_AUTO_UPGRADE) != 0);
+    upgrades = wanted == KV_FORMAT_REFERENCES || (f.compatible & FORMAT_FILE_AUTO_UPGRADE) != 0;
     *out = (struct format_plan){.accepted = upgrades ? KV_FORMAT_REFERENCES : f.version,
                                 .at_once = wanted == KV_FORMAT_REFERENCES};
     return OK;

@@ -71,6 +71,13 @@ def a_new_member_changes_with_its_first_large_value_for_good() -> None:
 
 
 @test
+def a_new_member_that_was_held_at_format_1_stays_there() -> None:
+    member = Member().start("--storage-format=1")
+    member.restart()
+    expect_format_1(member)
+
+
+@test
 def a_lost_format_file_is_written_again() -> None:
     member = Member("--storage-format=2").start()
     keys = write(member, "k", 20)
