@@ -49,7 +49,6 @@ static err_t found(struct check *c, err_t err)
 {
     if (err == OK || err == ERR_STOPPED)
         return err;
-    member_source_correct_report(c->u, &c->source);
     printf("%s\n", c->u->task.report[0] != '\0' ? c->u->task.report : err_text(err));
     c->u->task.report[0] = '\0';
     if (is_damage(err))
@@ -189,13 +188,21 @@ static err_t check_store(struct check *c, const char *path, struct kv_backend *t
     return err != OK ? err : check_position(c, path, status.applied_index);
 }
 
+/* The absolute path of `member/NAME`. A kept member has no directory `member`. */
+static const char *in_member(struct check *c, const char *dir, const char *path)
+{
+    struct arena *a = &c->u->task.arena;
+
+    return text_printf(a, "%s%s", data_source_member(a, &(struct data_source){c->source.kind, dir}),
+                       text_after(path, "member"));
+}
+
 static err_t check_tables(struct check *c, const char *dir)
 {
+    const char *path = in_member(c, dir, DIR_KV_PATH);
     struct kv_backend *tables;
-    char path[4096];
     err_t err;
 
-    snprintf(path, sizeof path, "%s/" DIR_KV_PATH, dir);
     err = task_tables_open(&c->u->task, c->disk, path, true, &tables);
     if (err != OK)
         return err;
@@ -207,12 +214,11 @@ static err_t check_tables(struct check *c, const char *dir)
 /* A running etcd holds an exclusive lock on its database. */
 static err_t check_etcds_dir(struct check *c, const char *dir, const char *wal)
 {
-    char path[4096];
+    const char *path = in_member(c, dir, DIR_ETCD_DB_PATH);
     const struct disk_at db = disk_posix_at(c->disk, DIR_ETCD_DB_PATH);
     int fd;
     err_t err;
 
-    snprintf(path, sizeof path, "%s/" DIR_ETCD_DB_PATH, dir);
     fd = openat(db.dir, db.name, O_RDONLY | O_CLOEXEC);
     if (fd < 0)
         return utl_fail(c->u, err_of_errno(errno), "cannot open %s: %s", path, strerror(errno));
@@ -241,10 +247,9 @@ static err_t check_member(struct check *c, const char *dir, const struct data_di
 {
     const struct dir_state *s = data_dir_state(opened);
     const enum dir_action action = dir_decide(s, DIR_READ, &c->u->task.where, c->u->task.report);
-    char wal[2 * DIR_PATH_MAX];
+    const char *wal = s->wal[0] == '/' ? s->wal : in_member(c, dir, s->wal);
     err_t err;
 
-    snprintf(wal, sizeof wal, "%s%s%s", s->wal[0] == '/' ? "" : dir, s->wal[0] == '/' ? "" : "/", s->wal);
     c->is_of_etcd = action == DIR_IMPORT;
     if (c->is_of_etcd)
         return check_etcds_dir(c, dir, wal);
@@ -274,7 +279,6 @@ static err_t check_dir(struct check *c)
         err = check_member(c, data_dir_path(dir), dir);
     }
     data_dir_close(dir);
-    member_source_correct_report(c->u, &c->source);
     return err;
 }
 

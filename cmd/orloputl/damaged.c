@@ -47,7 +47,7 @@ static err_t open_damaged(struct task *task, struct data_dir_options o, struct d
         return err;
     if (dir_classify(data_dir_disk(*out), data_dir_path(*out), "", &usual) == OK && usual.kind == DIR_MEMBER)
         return task_fail(task, ERR_CONFIG, "the WAL of this member is in %s, not in %s: run this without --wal-dir",
-                         usual.wal, data_dir_wal(*out));
+                         usual.wal_name, data_dir_state(*out)->wal_name);
     if (*o.wal_dir != '\0')
         return OK;
     if (!dir_read_wal_note(data_dir_disk(*out), DIR_WAL_NOTE_PATH, last))
@@ -98,7 +98,7 @@ static err_t check_salvageable(struct task *task, struct data_dir *dir, err_t re
                          "the WAL in %s and the data directory %s do not belong together: %s. If only the "
                          "file " DIR_INCARNATION_NAME " was lost, copy it from member. To go on without this WAL, move "
                          "its files away, and run this again",
-                         s->wal, s->path, s->detail);
+                         s->wal_name, s->name, s->detail);
     if (!lost && !corrupt && !lacks_small_file(dir) && !lacks_all_but_wal(task, s))
         return refuse_unsalvageable(task, s, refused);
     return OK;
@@ -111,7 +111,7 @@ static err_t check_replaceable(struct task *task, const struct dir_state *s)
     return task_fail(task, ERR_CONFIG,
                      "%s/member is a symbolic link or a mount point, and cannot be replaced. Copy it into a new "
                      "data directory with `cp -aL`, and run this on the copy",
-                     s->path);
+                     s->name);
 }
 
 /* --- the member --- */
@@ -120,8 +120,7 @@ static err_t check_replaceable(struct task *task, const struct dir_state *s)
 static err_t open_intact(struct task *task, struct data_dir_options o, struct damaged *d)
 {
     struct stored_member *m = &d->salvage.member;
-    err_t err =
-        (d->copy.data_dir != NULL ? stored_member_open_copy : stored_member_open)(task, o.data_dir, o.wal_dir, m);
+    err_t err = stored_member_open(task, o, m);
 
     if (err == OK)
         err = m->booted.tables->ops->verify(m->booted.tables, NULL, task->report, sizeof task->report);
@@ -136,7 +135,7 @@ static void explain_unreadable_source(struct utl *u, const struct salvage *s)
     const bool lacks_backup = u->failure == ORLOPUTL_NEEDS_BACKUP;
     const struct condition why = {
         lacks_backup ? CONDITION_RECOVERY_NEEDS_BACKUP : CONDITION_RECOVERY_NOTHING_LEFT,
-        .facts = {.path = data_dir_path(s->dir), .url = s->backup.access.url, .reason = s->backup.problem}};
+        .facts = {.path = data_dir_name(s->dir), .url = s->backup.access.url, .reason = s->backup.problem}};
 
     utl_fail(u, ERR_CONFIG, "%s. %s", condition_text(&u->task.arena, &why),
              lacks_backup ? "Bring the backup back, and run this again; a share may be unmounted"
@@ -205,14 +204,15 @@ static err_t add_backup(struct utl *u, const char *original, struct data_dir_opt
 
 static err_t open_member(struct utl *u, const struct data_source *source, const char *original, struct damaged *d)
 {
-    const struct data_dir_options o =
-        d->use == DAMAGED_RECOVER
-            ? (struct data_dir_options){.data_dir = original, .wal_dir = line_text(&u->line, "wal-dir")}
-            : (struct data_dir_options){.data_dir = d->copy.data_dir, .wal_dir = d->copy.wal_dir};
+    const struct data_dir_options o = d->use == DAMAGED_RECOVER
+                                          ? (struct data_dir_options){.data_dir = original,
+                                                                      .wal_dir = line_text(&u->line, "wal-dir"),
+                                                                      .is_for_tool = true}
+                                          : member_copy_options(&d->copy);
     err_t refused;
 
     if (d->use == DAMAGED_READ)
-        return stored_member_open_copy(&u->task, o.data_dir, o.wal_dir, &d->salvage.member);
+        return stored_member_open(&u->task, o, &d->salvage.member);
     if ((refused = open_intact(&u->task, o, d)) != OK)
         return may_be_damage(refused) ? open_rebuilt(u, original, o, refused, d) : refused;
     if (d->use == DAMAGED_RECOVER || d->use == DAMAGED_PLAN)
@@ -278,7 +278,6 @@ err_t damaged_open(struct utl *u, const struct data_source *source, enum damaged
     can_salvage = use == DAMAGED_READ && is_salvageable(u, out->copy.locked, err);
     member_copy_explain(u, &out->copy, err);
     damaged_close(out);
-    member_source_correct_report(u, source);
     if (can_salvage)
         damaged_advise_salvage(u, source);
     return err;
@@ -297,12 +296,10 @@ void damaged_advise_salvage(struct utl *u, const struct data_source *source)
     utl_fail(u, ERR_CORRUPT, "%.*s%s", (int)room, reason, advice);
 }
 
-err_t damaged_explain_read(struct utl *u, const struct data_source *source, const struct damaged *d, err_t err)
+err_t damaged_explain_read(struct utl *u, const struct data_source *source, err_t err)
 {
-    if (err != ERR_CORRUPT && err != ERR_IO)
-        return err;
-    member_copy_explain(u, &d->copy, err);
-    damaged_advise_salvage(u, source);
+    if (err == ERR_CORRUPT || err == ERR_IO)
+        damaged_advise_salvage(u, source);
     return err;
 }
 

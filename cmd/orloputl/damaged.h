@@ -30,8 +30,7 @@ MUST_CHECK err_t damaged_open(struct utl *u, const struct data_source *source, e
                               struct damaged *out);
 void damaged_advise_salvage(struct utl *u, const struct data_source *source); /* appends that command to the report */
 /* For the result of a later read of a DAMAGED_READ member, which it returns. Damage gets the same advice. */
-MUST_CHECK err_t damaged_explain_read(struct utl *u, const struct data_source *source, const struct damaged *d,
-                                      err_t err);
+MUST_CHECK err_t damaged_explain_read(struct utl *u, const struct data_source *source, err_t err);
 /* Applies the entries of a DAMAGED_END_LOG copy that are not known to be committed. Each was acknowledged, or never answered. */
 MUST_CHECK err_t damaged_end_log(struct utl *u, struct damaged *d);
 /* Why the backup may have writes that the rebuilt member lacks; NULL: it has none. */

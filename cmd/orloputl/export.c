@@ -230,7 +230,7 @@ static err_t fill_file(struct export_job *e, struct output_file *file)
     disk_destroy(here);
     task_progress_end(&u->task);
     if (err == ERR_CORRUPT && !line_has(&u->line, "salvage"))
-        err = damaged_explain_read(u, &e->source, &d, err);
+        err = damaged_explain_read(u, &e->source, err);
     if (err == OK)
         err = output_file_commit(u, file);
     if (err == OK && d.salvage.dir != NULL)

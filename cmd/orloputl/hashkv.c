@@ -34,7 +34,7 @@ static err_t hash_member(struct utl *u, const struct data_source *source)
     if (err != OK)
         return err;
     member_source_warn_if_short(u, source, &d.salvage.member);
-    err = damaged_explain_read(u, source, &d, hash_view(u, d.salvage.member.booted.first->view));
+    err = damaged_explain_read(u, source, hash_view(u, d.salvage.member.booted.first->view));
     damaged_close(&d);
     return err;
 }

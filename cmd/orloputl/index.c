@@ -242,7 +242,7 @@ static err_t read_member(struct index *x, const struct data_source *source)
                         text_printf(&x->u->task.arena, "%s", x->u->task.report));
     if (err != OK)
         return err;
-    err = damaged_explain_read(x->u, source, &d, read_opened(x, source, &d.salvage.member));
+    err = damaged_explain_read(x->u, source, read_opened(x, source, &d.salvage.member));
     damaged_close(&d);
     return err;
 }

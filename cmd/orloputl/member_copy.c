@@ -318,17 +318,19 @@ err_t member_copy_make(struct utl *u, const struct data_source *source, const ch
     return err;
 }
 
+struct data_dir_options member_copy_options(const struct member_copy *c)
+{
+    return (struct data_dir_options){
+        .data_dir = c->data_dir,
+        .wal_dir = c->wal_dir,
+        .is_for_tool = true,
+        .original = {c->original, c->original_wal, strcmp(c->original, c->original_member) == 0}};
+}
+
 void member_copy_explain(struct utl *u, const struct member_copy *c, err_t err)
 {
-    if (c->data_dir == NULL)
-        return;
-    if (err == ERR_NO_SPACE || err == ERR_NO_SPACE_LATE) {
+    if (c->data_dir != NULL && (err == ERR_NO_SPACE || err == ERR_NO_SPACE_LATE))
         (void)cannot_use_scratch(u, c, err, strerror(ENOSPC));
-        return;
-    }
-    utl_rename_in_report(u, path_in(u, c->data_dir, "member"), c->original_member);
-    utl_rename_in_report(u, c->data_dir, c->original);
-    utl_rename_in_report(u, c->wal_dir, c->original_wal);
 }
 
 void member_copy_remove(struct member_copy *c)

@@ -27,7 +27,8 @@ MUST_CHECK err_t member_copy_link(struct utl *u, const struct data_source *sourc
 /* `wal_dir` "": the member knows where its WAL is. Unless it `is_in_use`, a locked directory is refused. */
 MUST_CHECK err_t member_copy_make(struct utl *u, const struct data_source *source, const char *wal_dir, bool is_in_use,
                                   struct member_copy *c);
-/* For an error in the use of the copy: makes the report name the original's files, or the lack of space. */
+struct data_dir_options member_copy_options(const struct member_copy *c); /* to open it under the original's name */
+/* For an error in the use of the copy: a lack of space is that of the scratch directory. */
 void member_copy_explain(struct utl *u, const struct member_copy *c, err_t err);
 void member_copy_remove(struct member_copy *c);
 

@@ -24,7 +24,7 @@ struct data_dir_options member_source_options(struct utl *u, const struct data_s
     if (is_kept && *wal_dir == '\0')
         wal_dir = member_copy_find_wal(u, source->path);
     return (struct data_dir_options){
-        .data_dir = source->path, .wal_dir = wal_dir, .read_only = true, .is_member = is_kept};
+        .data_dir = source->path, .wal_dir = wal_dir, .read_only = true, .is_member = is_kept, .is_for_tool = true};
 }
 
 const char *member_source_wal_flag(struct utl *u)
@@ -58,17 +58,6 @@ err_t member_source_check(struct utl *u, const struct data_source *source, const
     if (action == DIR_IMPORT)
         return refuse_etcds(u, source);
     return action == DIR_USE ? OK : ERR_CONFIG;
-}
-
-void member_source_correct_report(struct utl *u, const struct data_source *source)
-{
-    struct arena *a = &u->task.arena;
-
-    utl_rename_in_report(u, DIR_DENIED_ADVICE, "; run this as root, or as the owner of the files");
-    if (source->kind != DATA_SOURCE_KEPT)
-        return;
-    utl_rename_in_report(u, text_printf(a, "%s/member", source->path), source->path);
-    utl_rename_in_report(u, " member/", text_printf(a, " %s/", source->path));
 }
 
 static struct member_end end_of(struct utl *u, const struct booted *b)

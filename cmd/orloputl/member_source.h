@@ -15,9 +15,6 @@ struct data_dir_options member_source_options(struct utl *u, const struct data_s
 const char *member_source_wal_flag(struct utl *u); /* that flag for an advised command, after a space; or "" */
 /* Fails unless `dir`, opened with those options, holds a member that orlop can read. */
 MUST_CHECK err_t member_source_check(struct utl *u, const struct data_source *source, const struct data_dir *dir);
-/* The lower layers word their errors for a member that runs. This adapts the report to a reader, and to kept data, whose
- * paths have no `member`. */
-void member_source_correct_report(struct utl *u, const struct data_source *source);
 /* Whether the local backup shows that the opened member lacks writes (member_backup.h). */
 bool member_source_has_lost_end(struct utl *u, const struct data_source *source, const struct stored_member *m);
 /* The same, with a warning. */

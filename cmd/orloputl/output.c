@@ -9,17 +9,6 @@
 
 enum { FIELDS_MAX = 8 };
 
-void utl_rename_in_report(struct utl *u, const char *old, const char *new)
-{
-    const char *rest = u->task.report, *found;
-    struct buf text = {0};
-
-    for (; *old != '\0' && (found = strstr(rest, old)) != NULL; rest = found + strlen(old))
-        buf_printf(&text, "%.*s%s", (int)(found - rest), rest, new);
-    buf_append_str(&text, rest);
-    snprintf(u->task.report, sizeof u->task.report, "%s", arena_take_text(&u->task.arena, &text));
-}
-
 void utl_number(struct utl_field *f, int64_t n)
 {
     snprintf(f->shown, sizeof f->shown, "%lld", (long long)n);

@@ -207,7 +207,7 @@ static err_t check_and_show_plan(struct utl *u, const char *path, const struct d
 {
     struct dir_state state = *data_dir_state(d->salvage.member.dir);
 
-    state.path = path;
+    snprintf(state.name, sizeof state.name, "%s", path);
     if (dir_decide(&state, DIR_START, &u->task.where, u->task.report) != DIR_USE)
         return ERR_CONFIG;
     return line_given(&u->line, "planned-index") ? check_planned_end(u, s) : show_plan(u, d, s);

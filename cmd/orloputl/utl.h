@@ -44,8 +44,6 @@ MUST_CHECK err_t utl_find_source(struct utl *u, const char *given, struct data_s
 
 /* --- output.c --- */
 
-void utl_rename_in_report(struct utl *u, const char *old, const char *new); /* every occurrence; `old` may be "" */
-
 struct utl_field {
     const char *title, *field, *json; /* its name in a table, in `fields` and in JSON */
     char shown[96];                   /* simple and table */

@@ -27,7 +27,7 @@ enum condition_id damage_of_directory(const struct dir_state *s, const struct in
 void damage_add_step(enum condition_id damage, const struct dir_state *s, const struct installation *where,
                      char report[DIR_REPORT_MAX])
 {
-    const struct condition c = {damage, .facts = {.path = s->path, .other = s->wal[0] == '/' ? s->wal : NULL}};
+    const struct condition c = {damage, .facts = {.path = s->name, .other = s->wal[0] == '/' ? s->wal_name : NULL}};
     struct arena arena = {0};
     const char *step = condition_step(&arena, &c, where);
     const size_t step_len = min_u64(strlen(step) - 1, DIR_REPORT_MAX * 3 / 4); /* an error has no final full stop */

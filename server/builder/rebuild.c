@@ -126,7 +126,7 @@ static err_t find_ids(const struct rebuild *r, const struct cluster_info *c, str
     return task_fail(r->task, ERR_CONFIG,
                      "the database in %s does not say which member it belongs to, because that member had only just "
                      "joined or been restored. Use another member, or a backup",
-                     data_dir_path(r->from));
+                     data_dir_name(r->from));
 }
 
 static err_t write_wal(struct rebuild *r, const struct applied_run *state)
@@ -258,6 +258,6 @@ err_t rebuild_member(struct rebuild *r)
     if (err == OK) /* outdates the old WAL, in case its disk comes back */
         err = wal_starts_add(data_dir_disk(r->staged), data_dir_wal(r->staged));
     if (err != OK && r->task->report[0] == '\0')
-        task_fail(r->task, err, "cannot write to %s: %s", data_dir_path(r->staged), err_text(err));
+        task_fail(r->task, err, "cannot write to %s: %s", data_dir_name(r->staged), err_text(err));
     return err;
 }

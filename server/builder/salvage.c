@@ -192,7 +192,7 @@ static err_t refuse_empty_choice(struct task *task, const struct salvage *s)
     return task_refuse(
         task, (struct condition){
                   s->backup.problem[0] != '\0' ? CONDITION_RECOVERY_NEEDS_BACKUP : CONDITION_RECOVERY_NOTHING_LEFT,
-                  .facts = {.path = data_dir_path(s->dir), .url = s->backup.access.url, .reason = s->backup.problem}});
+                  .facts = {.path = data_dir_name(s->dir), .url = s->backup.access.url, .reason = s->backup.problem}});
 }
 
 /* A member can serve only with the incarnation that its data has. If its files have another one, they have two origins,
@@ -209,7 +209,7 @@ static err_t build_choice(struct task *task, struct salvage *s, const struct sou
     if (of_files == 0)
         return build_as(task, s, of_data, corrupt);
     return task_refuse(task, (struct condition){CONDITION_DIR_IS_MIXED,
-                                                .facts = {.path = data_dir_path(s->dir), .reason = STAMP_FOREIGN}});
+                                                .facts = {.path = data_dir_name(s->dir), .reason = STAMP_FOREIGN}});
 }
 
 err_t salvage_build(struct task *task, struct salvage *s)

@@ -92,7 +92,7 @@ err_t stored_member_check(struct task *task, const struct data_dir *dir)
     if (damage != CONDITION_NONE)
         damage_add_step(damage, data_dir_state(dir), &task->where, task->report);
     if (action == DIR_IMPORT)
-        task_fail(task, ERR_CONFIG, "%s is not an orlop data directory: it holds etcd's data", data_dir_path(dir));
+        task_fail(task, ERR_CONFIG, "%s is not an orlop data directory: it holds etcd's data", data_dir_name(dir));
     return action == DIR_USE ? OK : ERR_CONFIG;
 }
 
@@ -129,25 +129,14 @@ static err_t boot_opened(struct task *task, struct stored_member *s)
     return boot(task, s, false, NULL);
 }
 
-err_t stored_member_open(struct task *task, const char *data_dir, const char *wal_dir, struct stored_member *out)
+err_t stored_member_open(struct task *task, struct data_dir_options o, struct stored_member *out)
 {
     err_t err;
 
-    *out = (struct stored_member){0};
-    err = task_dir_open(task, data_dir, wal_dir, &out->dir) ?: boot_opened(task, out);
-    if (out->dir != NULL && (err == ERR_CORRUPT || err == ERR_IO))
+    *out = (struct stored_member){.is_copy = o.original.data_dir != NULL};
+    err = task_dir_open_as(task, o, &out->dir) ?: boot_opened(task, out);
+    if (out->dir != NULL && !out->is_copy && (err == ERR_CORRUPT || err == ERR_IO))
         damage_add_step(CONDITION_HOST_DAMAGED, data_dir_state(out->dir), &task->where, task->report);
-    if (err != OK)
-        stored_member_close(out);
-    return err;
-}
-
-err_t stored_member_open_copy(struct task *task, const char *data_dir, const char *wal_dir, struct stored_member *out)
-{
-    err_t err;
-
-    *out = (struct stored_member){.is_copy = true};
-    err = task_dir_open(task, data_dir, wal_dir, &out->dir) ?: boot_opened(task, out);
     if (err != OK)
         stored_member_close(out);
     return err;

@@ -22,11 +22,8 @@ MUST_CHECK err_t stored_member_check(struct task *task, const struct data_dir *d
 /* These wait for the lock as --timeout says. `wal_dir` may be "". */
 MUST_CHECK err_t task_dir_open_as(struct task *task, struct data_dir_options o, struct data_dir **out);
 MUST_CHECK err_t task_dir_open(struct task *task, const char *data_dir, const char *wal_dir, struct data_dir **out);
-MUST_CHECK err_t stored_member_open(struct task *task, const char *data_dir, const char *wal_dir,
-                                    struct stored_member *out);
-/* The same for a copy that will be deleted: its close writes nothing, and no error advises a recovery of it. */
-MUST_CHECK err_t stored_member_open_copy(struct task *task, const char *data_dir, const char *wal_dir,
-                                         struct stored_member *out);
+/* A copy (`o.original`) will be deleted: its close writes nothing, and no error advises a recovery of it. */
+MUST_CHECK err_t stored_member_open(struct task *task, struct data_dir_options o, struct stored_member *out);
 /* The member that is staged in `target`. */
 MUST_CHECK err_t stored_member_open_staged(struct task *task, struct data_dir *target, struct stored_member *out);
 /* Opens it again as a cluster of one, with its whole WAL applied (server/node/catch_up.h). `recovery` may be NULL. Close

@@ -30,8 +30,10 @@ enum lock { LOCK_OF_DIR, LOCK_OF_MEMBER, LOCK_OF_WAL, LOCK_COUNT };
 struct data_dir {
     struct disk *disk;
     char path[DIR_PATH_MAX], wal_dir[DIR_PATH_MAX]; /* the options, as dir_classify() takes them */
-    size_t path_existed, wal_existed;               /* for folders_unmake() */
-    bool read_only, is_member, is_staged;
+    char name[DIR_PATH_MAX];
+    const char *denied_advice;
+    size_t path_existed, wal_existed; /* for folders_unmake() */
+    bool read_only, is_member, is_kept, is_staged;
     int locks[LOCK_COUNT];
     struct dir_state state;
 };
@@ -46,12 +48,14 @@ __attribute__((format(printf, 3, 4))) static err_t fail(char *report, err_t err,
     return err;
 }
 
-static err_t fail_errno(char *report, const char *action, const char *path)
+static err_t fail_errno(const struct data_dir *m, char *report, const char *action, const char *path)
 {
-    const err_t err = err_of_errno(errno);
+    const int number = errno;
+    const err_t err = err_of_errno(number);
+    char name[DIR_PATH_MAX];
 
-    return fail(report, err, "cannot %s %s: %s%s", action, path, strerror(errno),
-                err == ERR_DENIED ? DIR_DENIED_ADVICE : "");
+    return fail(report, err, "cannot %s %s: %s%s", action, disk_posix_name(m->disk, path, name), strerror(number),
+                err == ERR_DENIED ? m->denied_advice : "");
 }
 
 static err_t fail_to_create(char *report, const char *path)
@@ -72,9 +76,9 @@ static err_t explain(const struct data_dir *m, err_t err, const char *action, ch
 
     if (err == OK)
         return OK;
-    return fail(report, err, "cannot %s data directory %s: %s%s", action, m->path,
+    return fail(report, err, "cannot %s data directory %s: %s%s", action, m->name,
                 disk_why(m->disk, why, sizeof why) == err ? why : err_text(err),
-                err == ERR_DENIED ? DIR_DENIED_ADVICE : "");
+                err == ERR_DENIED ? m->denied_advice : "");
 }
 
 /* "" if the WAL moves with `member`. */
@@ -111,11 +115,11 @@ static err_t take_lock(struct data_dir *m, enum lock lock, const char *dir, cons
     at = disk_posix_at(m->disk, path);
     *fd = openat(at.dir, at.name, (lock == LOCK_OF_DIR || m->read_only ? O_RDONLY : O_RDWR) | O_CLOEXEC | O_NONBLOCK);
     if (*fd < 0)
-        return errno == ENOENT ? OK : fail_errno(report, "open", path);
+        return errno == ENOENT ? OK : fail_errno(m, report, "open", path);
     close_on_fork(*fd);
     if (flock(*fd, (m->read_only ? LOCK_SH : LOCK_EX) | LOCK_NB) == 0)
         return OK;
-    err = errno != EWOULDBLOCK ? fail_errno(report, "lock", path)
+    err = errno != EWOULDBLOCK ? fail_errno(m, report, "lock", path)
                                : fail(report, ERR_LOCKED, "%s %s is in use by another process: stop that first",
                                       lock == LOCK_OF_WAL ? "the WAL in" : "data directory", dir);
     unlock(m, lock);
@@ -186,6 +190,7 @@ static err_t classify(struct data_dir *m, char *report)
         err = explain(m, dir_classify(m->disk, m->path, m->wal_dir, &m->state), "read", report);
     if (err != OK)
         return err;
+    m->state.is_kept = m->is_kept;
     if (m->is_member && m->state.kind == DIR_INSIDE_MEMBER)
         m->state.kind = m->state.has_wal ? DIR_MEMBER : DIR_EMPTY;
     if (last_wal[0] != '\0' && strcmp(last_wal, m->state.wal) != 0)
@@ -245,7 +250,10 @@ static err_t open_root(struct data_dir *m, const struct data_dir_options *o, cha
         return fail_to_create(report, m->path);
     if (stat(m->path, &st) != 0 || (m->disk = disk_posix_new(m->path)) == NULL ||
         (m->is_member && !disk_posix_pin_root_as(m->disk, "member")))
-        return fail_errno(report, "open data directory", m->path);
+        return fail_errno(m, report, "open data directory", m->name);
+    if (m->is_kept)
+        disk_posix_set_name(m->disk, "member", m->name);
+    disk_posix_set_name(m->disk, m->path, m->name);
     snprintf(mode, sizeof mode, "%04o", st.st_mode & 07777u);
     if ((st.st_mode & 0077) != 0)
         log_warn(o->logger, "the data directory is accessible to other users; 0700 is recommended",
@@ -258,10 +266,13 @@ static err_t open_paths(struct data_dir *m, const struct data_dir_options *o, ch
     err_t err;
 
     make_absolute(o->data_dir, m->path);
+    snprintf(m->name, sizeof m->name, "%s", o->original.data_dir ?: m->path);
     m->path_existed = folders_existing_length(m->path);
     err = open_root(m, o, report);
     if (err == OK && o->wal_dir != NULL && o->wal_dir[0] != '\0')
         set_wal_dir(m, o->wal_dir);
+    if (err == OK && m->wal_dir[0] == '/' && o->original.data_dir != NULL)
+        disk_posix_set_name(m->disk, m->wal_dir, o->original.wal_dir);
     return err;
 }
 
@@ -269,18 +280,23 @@ static err_t open_paths(struct data_dir *m, const struct data_dir_options *o, ch
 static err_t open_staging(struct data_dir *m, const struct data_dir *outer, char *report)
 {
     const char *wal = outer->state.wal;
+    char wal_name[DIR_PATH_MAX];
     err_t err = dir_path(outer->path, DIR_STAGING_PATH, m->path);
 
     if (err == OK && wal[0] == '/')
         err = separate_wal(outer)[0] == '\0' ? ERR_CONFIG : dir_path(wal, DIR_WAL_STAGING_NAME, m->wal_dir);
     if (err != OK)
-        return fail(report, err, "cannot build a member in %s with its WAL in %s", outer->path, wal);
+        return fail(report, err, "cannot build a member in %s with its WAL in %s", outer->name, outer->state.wal_name);
     m->is_staged = true;
+    disk_posix_name(outer->disk, m->path, m->name);
     m->disk = disk_posix_new_in(outer->disk, m->path);
     if (m->disk == NULL)
-        return fail_errno(report, "open data directory", m->path);
+        return fail_errno(m, report, "open data directory", m->name);
+    if (wal[0] == '/')
+        disk_posix_set_name(m->disk, m->wal_dir, disk_posix_name(outer->disk, m->wal_dir, wal_name));
+    disk_posix_set_name(m->disk, m->path, m->name);
     if (wal[0] == '/' && !disk_posix_pin(m->disk, m->wal_dir, outer->disk))
-        return fail_errno(report, "open", m->wal_dir);
+        return fail_errno(m, report, "open", m->wal_dir);
     return take_lock(m, LOCK_OF_DIR, m->path, ".", report);
 }
 
@@ -297,7 +313,7 @@ static err_t recover(struct data_dir *m, struct logger *logger, char *report)
         return fail(report, err,
                     "cannot complete the interrupted replacement of %s/member: its staged files are missing. Mount "
                     "the disk of --wal-dir. If they are lost, delete " DIR_RETIRING_PATH " or " DIR_INSTALLING_PATH,
-                    m->path);
+                    m->name);
     if (explain(m, err, "complete an interrupted operation in", report) != OK || (err = lock_again(m, report)) != OK)
         return err;
     if (completed)
@@ -316,6 +332,8 @@ err_t data_dir_open(const struct data_dir_options *o, char report[DIR_REPORT_MAX
     assert(o->read_only || !o->is_member);
     m->read_only = o->read_only;
     m->is_member = o->is_member;
+    m->is_kept = o->is_member || o->original.is_member;
+    m->denied_advice = o->is_for_tool ? "; run this as root, or as the owner of the files" : DIR_DENIED_ADVICE;
     err = o->staged_in != NULL ? open_staging(m, o->staged_in, report) : open_paths(m, o, report);
     if (err == OK)
         err = classify(m, report);
@@ -378,12 +396,12 @@ static err_t make_dir(struct data_dir *m, const char *name, bool pinned, char *r
 
     snprintf(path, sizeof path, "%s%s%s", name[0] == '/' ? "" : m->path, name[0] == '/' ? "" : "/", name);
     if (!create_dir(m, name) || !disk_posix_pin(m->disk, name, m->disk))
-        return fail_errno(report, "create directory", path);
+        return fail_errno(m, report, "create directory", path);
     at = disk_posix_at(m->disk, name);
     if (name[0] != '/' && shared_access_is_multiuser(m->locks[LOCK_OF_DIR]))
         shared_access_grant_at(m->locks[LOCK_OF_DIR], at.dir, at.name);
     if (faccessat(at.dir, at.name, R_OK | W_OK | X_OK, AT_EACCESS) != 0)
-        return fail_errno(report, "use directory", path);
+        return fail_errno(m, report, "use directory", path);
     if (!pinned)
         disk_posix_unpin(m->disk, name);
     return OK;
@@ -532,7 +550,7 @@ static err_t check_replaceable(const struct data_dir *m, char *report)
         return OK;
     return fail(report, ERR_CONFIG,
                 "%s/member is a symbolic link or a mount point, and cannot be replaced: move its data away yourself",
-                m->path);
+                m->name);
 }
 
 static bool is_free(const struct data_dir *m, const char *dir, const char *name)
@@ -625,7 +643,7 @@ err_t data_dir_replace(struct data_dir *m, const char *keep_as, char report[DIR_
     err_t err = data_dir_classify(m, report);
 
     if (err == OK && keep_as[0] == '\0' && m->state.kind > DIR_UNWRITTEN)
-        err = fail(report, ERR_EXISTS, "another program has written to %s meanwhile: stop it, and try again", m->path);
+        err = fail(report, ERR_EXISTS, "another program has written to %s meanwhile: stop it, and try again", m->name);
     if (err == OK && keep_as[0] == '\0' && m->state.has_foreign) {
         err = data_dir_name_kept(m, DIR_KEPT_BY_RESTORE, DIR_KEPT_MAX, report, name);
         keep_as = name;
@@ -660,6 +678,11 @@ struct disk *data_dir_disk(struct data_dir *m)
 const char *data_dir_path(const struct data_dir *m)
 {
     return m->path;
+}
+
+const char *data_dir_name(const struct data_dir *m)
+{
+    return m->name;
 }
 
 const char *data_dir_wal(const struct data_dir *m)

@@ -9,7 +9,7 @@
  * directory may also name.
  *
  * The disk has `member` and the WAL directory pinned (storage/disk/disk_posix.h), so nothing that takes their paths, or that
- * of the data directory, is touched. All access to files must go through that disk. The paths below are for messages.
+ * of the data directory, is touched. All access to files must go through that disk.
  *
  * The incarnation is a random ID of one life of the member. `member` and the WAL directory each have a copy, which ties
  * them together: a member that ran with another WAL would have forgotten its votes. The WAL's copy is written first, and
@@ -24,13 +24,22 @@ struct data_dir;
 
 enum { DIR_KEPT_MAX = 10000 }; /* members that restores have replaced */
 
+/* The directory of which a scratch copy is opened. Messages name it in place of the copy. It is never opened. */
+struct dir_original {
+    const char *data_dir; /* NULL: this is no copy */
+    const char *wal_dir;  /* if the copy has one */
+    bool is_member;       /* as below */
+};
+
 struct data_dir_options {
     const char *data_dir;
     const char *wal_dir;   /* NULL or "": inside `member`, or where the WAL was at the last start */
     bool create;           /* a missing directory, with mode 0700; it is removed at the close if it is still empty */
     bool read_only;        /* the locks are shared, and an interrupted replacement is not completed */
     bool is_member;        /* with that: the path is a kept member, and `member` below it stands for the path itself */
+    bool is_for_tool;      /* a lack of permission is then no reason to change the owner */
     struct logger *logger; /* borrowed; may be NULL */
+    struct dir_original original;
     /* Borrowed. In place of the two paths: the member that is staged in this directory. */
     struct data_dir *staged_in;
 };
@@ -77,6 +86,7 @@ void data_dir_unstage(struct data_dir *m);
 const struct dir_state *data_dir_state(const struct data_dir *m);
 struct disk *data_dir_disk(struct data_dir *m);
 const char *data_dir_path(const struct data_dir *m); /* absolute */
+const char *data_dir_name(const struct data_dir *m); /* for messages: that path, or that of the original */
 const char *data_dir_wal(const struct data_dir *m);  /* DIR_WAL_PATH, or an absolute path */
 uint64_t data_dir_incarnation(const struct data_dir *m);
 

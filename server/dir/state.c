@@ -150,13 +150,14 @@ static err_t classify_owner(struct disk *d, const char *wal_dir, struct dir_stat
 static err_t read_incarnation(struct disk *d, const char *dir, struct dir_state *s, uint64_t *out)
 {
     const err_t err = dir_read_incarnation(d, dir, out);
+    char name[DIR_PATH_MAX];
 
     if (err != ERR_CORRUPT || s->kind == DIR_CORRUPT)
         return err == ERR_CORRUPT ? OK : err;
     return found(s, DIR_CORRUPT,
                  "%s/" DIR_INCARNATION_NAME " (of data directory %s) does not contain a valid incarnation id. The WAL "
                  "directory and member each have a copy of that file: if they belong together, copy the intact one",
-                 dir, s->path);
+                 disk_posix_name(d, dir, name), s->name);
 }
 
 /* Sets the kind, and adds to the detail where else the WAL may be. */
@@ -166,7 +167,7 @@ static err_t found_wrong_wal(struct disk *d, struct dir_state *s, enum dir_kind 
 
     dir_read_wal_note(d, DIR_WAL_NOTE_PATH, last);
     s->kind = kind;
-    return last[0] == '\0' || strcmp(last, s->wal) == 0 ? OK : found(s, kind, ". The last --wal-dir was %s", last);
+    return last[0] == '\0' || strcmp(last, s->wal_name) == 0 ? OK : found(s, kind, ". The last --wal-dir was %s", last);
 }
 
 static err_t classify_pair(struct disk *d, uint64_t of_wal, struct dir_state *s)
@@ -280,7 +281,8 @@ static void classify_entry(struct dir_state *s, enum dir_place place, const char
     else if (role == DIR_ROLE_STAGING && (s->kind <= DIR_FOREIGN || s->kind == DIR_UNWRITTEN))
         found(s, DIR_UNFINISHED, "%s", name);
     else if (role == DIR_ROLE_FOREIGN && s->kind == DIR_EMPTY)
-        found(s, DIR_FOREIGN, "%s%s%s/%s", dir[0] == '/' ? "" : s->path, in_member ? "/" : "", is_top ? "" : dir, name);
+        found(s, DIR_FOREIGN, "%s%s%s/%s", dir[0] == '/' ? s->wal_name : s->name, in_member ? "/" : "",
+              in_member ? dir : "", name);
 }
 
 static err_t classify_entries(struct disk *d, struct dir_state *s)
@@ -307,7 +309,11 @@ static err_t classify(struct disk *d, const char *path, const char *wal_dir, str
     err_t err;
 
     *out = (struct dir_state){.kind = DIR_EMPTY, .path = path, .is_pinned = member_is_pinned(d)};
-    err = find_wal(d, wal_dir, out) ?: classify_owner(d, wal_dir, out);
+    err = find_wal(d, wal_dir, out);
+    disk_posix_name(d, path, out->name);
+    disk_posix_name(d, out->wal, out->wal_name);
+    if (err == OK)
+        err = classify_owner(d, wal_dir, out);
     if (err == OK && out->kind == DIR_EMPTY)
         err = classify_member(d, out);
     if (err == OK && out->kind == DIR_MEMBER)

@@ -58,16 +58,18 @@ enum dir_kind {
 
 struct dir_state {
     enum dir_kind kind;
-    const char *path;            /* of the data directory; borrowed */
-    char wal[DIR_PATH_MAX];      /* DIR_WAL_PATH, or an absolute path */
-    char detail[DIR_REPORT_MAX]; /* the evidence, for the message */
-    uint64_t incarnation;        /* of `member`; 0: none */
-    uint64_t cluster_id;         /* of an unwritten or a removed member */
-    uint64_t member_id;          /* of a removed member */
-    bool has_wal;                /* in the first five states: that of an unwritten store, which `create` must delete */
+    const char *path;                                /* of the data directory; borrowed */
+    char name[DIR_PATH_MAX], wal_name[DIR_PATH_MAX]; /* what messages call it and `wal` (disk_posix_name()) */
+    char wal[DIR_PATH_MAX];                          /* DIR_WAL_PATH, or an absolute path */
+    char detail[DIR_REPORT_MAX];                     /* the evidence, for the message */
+    uint64_t incarnation;                            /* of `member`; 0: none */
+    uint64_t cluster_id;                             /* of an unwritten or a removed member */
+    uint64_t member_id;                              /* of a removed member */
+    bool has_wal;        /* in the first five states: that of an unwritten store, which `create` must delete */
     bool has_wal_inside; /* of DIR_WAL_FOREIGN: the member's WAL is in `member`, although a --wal-dir is given */
     bool has_foreign;    /* in the first five states: `member` holds files that are not its own */
     bool is_pinned;      /* `member` is a symbolic link or a mount point, so it cannot be replaced */
+    bool is_kept;        /* it is a kept member, or a copy of one, so a refusal has no step; set by data_dir_open() */
 };
 
 enum dir_intent {

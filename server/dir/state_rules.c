@@ -51,14 +51,15 @@ static const char *what_kept_data_lacks(const struct dir_state *s)
 
 static struct condition refusal(const struct dir_state *s, enum dir_intent intent)
 {
-    const enum condition_id usual =
-        s->has_wal_inside && s->kind == DIR_WAL_FOREIGN ? CONDITION_DIR_WAL_IS_INSIDE : rules[s->kind].why;
+    const enum condition_id usual = s->has_wal_inside && !s->is_kept && s->kind == DIR_WAL_FOREIGN
+                                        ? CONDITION_DIR_WAL_IS_INSIDE
+                                        : rules[s->kind].why;
     const enum condition_id id = rules[s->kind].why_for[intent] ?: usual;
     /* The detail of another state says why it cannot be used, which is not the point. */
     const bool has_detail = id != CONDITION_DIR_NOT_EMPTY || s->kind == DIR_MEMBER;
 
-    return (struct condition){id, .facts = {.path = s->path,
-                                            .other = s->wal,
+    return (struct condition){id, .facts = {.path = s->name,
+                                            .other = s->wal_name,
                                             .reason = has_detail ? s->detail : NULL,
                                             .what = what_kept_data_lacks(s)}};
 }
@@ -73,7 +74,9 @@ enum dir_action dir_decide(const struct dir_state *s, enum dir_intent intent, co
     message[0] = '\0';
     if (action == DIR_REFUSE)
         snprintf(message, DIR_REPORT_MAX, "%s",
-                 why.id == CONDITION_NONE ? s->detail : condition_message(&arena, &why, where));
+                 why.id == CONDITION_NONE ? s->detail
+                 : s->is_kept             ? condition_text(&arena, &why)
+                                          : condition_message(&arena, &why, where));
     arena_deinit(&arena);
     return action;
 }

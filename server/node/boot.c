@@ -8,6 +8,7 @@
 #include "base/mutant.h"
 #include "server/node/catch_up.h"
 #include "server/node/unsynced.h"
+#include "storage/disk/disk_posix.h"
 
 enum {
     KEEP_ENTRIES = 10000, /* of the log's tail in memory, while there are followers */
@@ -106,8 +107,10 @@ static err_t create_log(const struct boot_options *o, const struct raft_log_opti
                         char *report, size_t size, struct booted *b)
 {
     if (applied != 0) {
+        char name[DIR_PATH_MAX];
+
         snprintf(report, size, "the WAL in %s is missing, but the database has applied entry %llu; put it back",
-                 o->wal_dir, (unsigned long long)applied);
+                 disk_posix_name(o->disk, o->wal_dir, name), (unsigned long long)applied);
         return ERR_CORRUPT;
     }
     b->fresh = true;

@@ -24,7 +24,7 @@
 #include "base/os/shared_access.h"
 #include "base/prng.h"
 
-enum { WHY_MAX = 512, PINS_MAX = 4 };
+enum { WHY_MAX = 512, PINS_MAX = 4, NAMES_MAX = 3 };
 #define SYNC "sync" /* its errors never pass */
 
 struct pin {
@@ -39,6 +39,10 @@ struct posix_disk {
     char *name, *real_name; /* of the root */
     struct pin pins[PINS_MAX];
     const char *shown, *shown_path; /* disk_posix_show_as() */
+    struct {
+        char *path, *name;
+    } names[NAMES_MAX]; /* disk_posix_set_name() */
+    size_t name_count;
     pthread_mutex_t lock;
     err_t failure; /* the last one; under the lock, as is `why` */
     char why[WHY_MAX];
@@ -51,6 +55,8 @@ struct disk_file {
 
 /* Parts per system call; well below IOV_MAX, and it bounds the stack. */
 enum { PARTS_MAX = 256 };
+
+static const struct disk_ops posix_ops;
 
 static int root_of(struct disk *d)
 {
@@ -169,6 +175,34 @@ void disk_posix_show_as(struct disk *d, const char *path, const char *name)
     p->shown_path = path;
 }
 
+void disk_posix_set_name(struct disk *d, const char *path, const char *name)
+{
+    struct posix_disk *p = (struct posix_disk *)d;
+
+    assert(p->name_count < NAMES_MAX);
+    p->names[p->name_count].path = mem_strdup(path);
+    p->names[p->name_count++].name = mem_strdup(name);
+}
+
+const char *disk_posix_name(struct disk *d, const char *path, char out[DIR_PATH_MAX])
+{
+    const struct posix_disk *p = d != NULL && d->ops == &posix_ops ? (struct posix_disk *)d : NULL;
+
+    for (size_t i = 0; p != NULL && i < p->name_count; i++) {
+        const char *dir = p->names[i].path, *rest = below(dir, dir[0] == '/' ? path : below_root(p, path));
+
+        if (rest == NULL)
+            continue;
+        if (strcmp(rest, ".") == 0)
+            snprintf(out, DIR_PATH_MAX, "%s", p->names[i].name);
+        else
+            snprintf(out, DIR_PATH_MAX, "%s/%s", p->names[i].name, rest);
+        return out;
+    }
+    snprintf(out, DIR_PATH_MAX, "%s", path);
+    return out;
+}
+
 const char *disk_posix_root(struct disk *d)
 {
     return ((struct posix_disk *)d)->name;
@@ -200,14 +234,16 @@ static err_t failed(struct disk *d, const char *what, const char *path)
     bool inside = path[0] != '/' && strcmp(p->name, ".") != 0;
     int number = errno;
     err_t err = err_of_errno(number);
+    char whole[DIR_PATH_MAX], name[DIR_PATH_MAX];
 
     if (err == ERR_NOT_FOUND || err == ERR_EXISTS)
         return err;
     if (strcmp(what, SYNC) == 0)
         err = err_final(err);
+    snprintf(whole, sizeof whole, "%s%s%s", inside ? p->name : "", inside ? "/" : "", path);
     pthread_mutex_lock(&p->lock);
     p->failure = err;
-    snprintf(p->why, sizeof p->why, "cannot %s %s%s%s: %s", what, inside ? p->name : "", inside ? "/" : "", path,
+    snprintf(p->why, sizeof p->why, "cannot %s %s: %s", what, disk_posix_name(d, whole, name),
              err == ERR_NOT_REGULAR ? err_text(err) : strerror(number));
     pthread_mutex_unlock(&p->lock);
     return err;
@@ -566,6 +602,10 @@ static void destroy(struct disk *d)
 
     for (size_t i = 0; i < PINS_MAX; i++)
         release(&p->pins[i]);
+    for (size_t i = 0; i < p->name_count; i++) {
+        mem_free(p->names[i].path);
+        mem_free(p->names[i].name);
+    }
     close(p->root);
     pthread_mutex_destroy(&p->lock);
     mem_free(p->name);

@@ -2,14 +2,14 @@
  *
  * A path can come to lead elsewhere at any time, by a rename or a mount. So the root is opened once, and so is every
  * directory that is pinned. A path at or below one of them is resolved from its descriptor, also if the path is absolute.
- * Callers keep using ordinary paths, which are right for messages and records.
+ * Callers keep using ordinary paths, which are right for records.
  *
  * Every `struct disk` here is from disk_posix_new(). One thread may add pins while others use the disk, but none may
  * use it while a pin is removed. */
 #ifndef ORLOP_STORAGE_DISK_DISK_POSIX_H
 #define ORLOP_STORAGE_DISK_DISK_POSIX_H
 
-#include "storage/disk/disk.h"
+#include "storage/disk/dir_files.h"
 
 struct disk_at { /* the arguments for openat() and its relatives; both are borrowed */
     int dir;
@@ -27,6 +27,11 @@ int disk_posix_pinned(struct disk *d, const char *path); /* its O_PATH descripto
 /* `name` then leads to the file `path`, so that the messages about a temporary copy name its original. For one file, and
  * before other threads use the disk. Both are borrowed. */
 void disk_posix_show_as(struct disk *d, const char *path, const char *name);
+/* Messages call the directory `path` by `name`, which leads nowhere on this disk. A relative `path` also covers its
+ * absolute form, and the first directory that covers a file decides. Before other threads use the disk. Copies both. */
+void disk_posix_set_name(struct disk *d, const char *path, const char *name);
+/* What messages call `path`; returns `out`. Never open it. Accepts any disk, and NULL. */
+const char *disk_posix_name(struct disk *d, const char *path, char out[DIR_PATH_MAX]);
 
 struct disk_at disk_posix_at(struct disk *d, const char *path);
 /* The entry in the parent directory. For a pinned path, that may be another directory by now. */

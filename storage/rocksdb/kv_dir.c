@@ -17,7 +17,7 @@
 enum { DIR_MODE = 0755 }; /* as RocksDB would create it */
 
 /* Errors must name files independently of the working directory. */
-static char *absolute_name(struct disk *disk, const char *path)
+static char *absolute_path(struct disk *disk, const char *path)
 {
     const char *root = disk == NULL || path[0] == '/' ? "." : disk_posix_root(disk);
     char here[DIR_PATH_MAX];
@@ -34,7 +34,7 @@ static char *absolute_name(struct disk *disk, const char *path)
 /* /proc may be missing, or be that of another PID namespace. */
 static int open_handle(struct kv_dir_handle *h, struct disk *disk, const char *path)
 {
-    char by_descriptor[sizeof BY_DESCRIPTOR "2147483647"];
+    char by_descriptor[sizeof BY_DESCRIPTOR "2147483647"], name[DIR_PATH_MAX];
     int error = 0;
 
     if (disk != NULL) {
@@ -44,8 +44,9 @@ static int open_handle(struct kv_dir_handle *h, struct disk *disk, const char *p
         error = h->fd < 0 ? errno : 0;
     }
     snprintf(by_descriptor, sizeof by_descriptor, BY_DESCRIPTOR "%d", h->fd);
-    h->name = absolute_name(disk, path);
-    h->path = h->fd >= 0 && folders_is_at(h->fd, AT_FDCWD, by_descriptor) ? mem_strdup(by_descriptor) : h->name;
+    h->location = absolute_path(disk, path);
+    h->name = mem_strdup(disk_posix_name(disk, h->location, name));
+    h->path = h->fd >= 0 && folders_is_at(h->fd, AT_FDCWD, by_descriptor) ? mem_strdup(by_descriptor) : h->location;
     return error;
 }
 
@@ -72,8 +73,9 @@ static void close_handle(struct kv_dir_handle *h)
 {
     if (h->fd >= 0)
         close(h->fd);
-    if (h->path != h->name)
+    if (h->path != h->location)
         mem_free(h->path);
+    mem_free(h->location);
     mem_free(h->name);
 }
 
@@ -85,28 +87,28 @@ void kv_dir_close(struct kv_dir *d)
 
 enum kv_dir_location kv_dir_locate(const struct kv_dir *d)
 {
-    if (d->own.fd < 0 || d->own.path != d->own.name || folders_is_at(d->own.fd, AT_FDCWD, d->own.path))
+    if (d->own.fd < 0 || d->own.path != d->own.location || folders_is_at(d->own.fd, AT_FDCWD, d->own.path))
         return KV_DIR_IN_PLACE;
     return folders_is_other(d->own.fd, AT_FDCWD, d->own.path) ? KV_DIR_TAKEN : KV_DIR_MISSING;
 }
 
 bool kv_dir_has_lost_proc(const struct kv_dir *d)
 {
-    return d->own.path != d->own.name && access(d->own.path, F_OK) != 0 && errno == ENOENT;
+    return d->own.path != d->own.location && access(d->own.path, F_OK) != 0 && errno == ENOENT;
 }
 
 static bool begins_with_path(const char *text, const struct kv_dir_handle *h)
 {
     const size_t len = strlen(h->path);
 
-    return h->path != h->name && strncmp(text, h->path, len) == 0 && !isdigit((unsigned char)text[len]);
+    return strncmp(text, h->path, len) == 0 && !isdigit((unsigned char)text[len]);
 }
 
 void kv_dir_name_files(const struct kv_dir *d, char *text, size_t size)
 {
     struct buf named = {0};
 
-    if (d == NULL || size == 0 || strstr(text, BY_DESCRIPTOR) == NULL)
+    if (d == NULL || size == 0 || text[0] == '\0')
         return;
     for (const char *at = text; *at != '\0';) {
         const struct kv_dir_handle *h = begins_with_path(at, &d->own) ? &d->own : &d->parent;

@@ -12,9 +12,10 @@
 #include "storage/disk/disk.h"
 
 struct kv_dir_handle {
-    int fd;     /* -1: none */
-    char *name; /* absolute; for messages */
-    char *path; /* for RocksDB and for system calls */
+    int fd;         /* -1: none */
+    char *location; /* its own path, which is absolute */
+    char *name;     /* for messages only */
+    char *path;     /* for RocksDB and for system calls */
 };
 
 struct kv_dir {

@@ -41,7 +41,7 @@ static err_t open_file(struct kv_scrub *s)
     uint64_t bytes = 0;
     err_t err;
 
-    snprintf(path, sizeof path, "%s/%06" PRIu64 ".sst", dir->name, s->at.file);
+    snprintf(path, sizeof path, "%s/%06" PRIu64 ".sst", dir->location, s->at.file);
     err = s->disk->ops->open(s->disk, path, DISK_READ_ONLY | DISK_UNCACHED, &s->file);
     if (err == OK)
         err = s->disk->ops->size(s->disk, s->file, &bytes);

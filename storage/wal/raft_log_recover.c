@@ -29,6 +29,7 @@
 #include "base/crc32c.h"
 #include "base/mem.h"
 #include "base/mutant.h"
+#include "storage/disk/disk_posix.h"
 #include "storage/wal/raft_log_reader.h"
 
 /* Zeros to write again behind the end of a zeroed segment: more than one group commit. */
@@ -76,15 +77,15 @@ struct scan {
 
 __attribute__((format(printf, 3, 4))) static err_t damaged(struct scan *s, uint64_t at, const char *format, ...)
 {
-    char what[192], name[SEGMENT_NAME_BYTES];
+    char what[192], name[SEGMENT_NAME_BYTES], dir[DIR_PATH_MAX];
     va_list args;
 
     va_start(args, format);
     vsnprintf(what, sizeof what, format, args);
     va_end(args);
     segment_name_format(s->reader.segment, name);
-    snprintf(s->rec->report, sizeof s->rec->report, "WAL is corrupt: %.120s/%s, offset %" PRIu64 ": %.140s",
-             s->log->dir, name, at, what);
+    snprintf(s->rec->report, sizeof s->rec->report, "WAL is corrupt: %.240s/%s, offset %" PRIu64 ": %.140s",
+             disk_posix_name(s->log->disk, s->log->dir, dir), name, at, what);
     return ERR_CORRUPT;
 }
 
@@ -272,10 +273,12 @@ static err_t on_metadata(struct scan *s, const struct record *r, uint64_t at)
     if (s->rec->member_id != 0 && (member != s->rec->member_id || cluster != s->rec->cluster_id))
         return damaged(s, at, "this segment and the previous one belong to different members");
     if ((l->member_id != 0 && member != l->member_id) || (l->cluster_id != 0 && cluster != l->cluster_id)) {
+        char dir[DIR_PATH_MAX];
+
         snprintf(s->rec->report, sizeof s->rec->report,
                  "WAL %.180s belongs to member %" PRIx64 " of cluster %" PRIx64 ", not to member %" PRIx64
                  " of cluster %" PRIx64,
-                 l->dir, member, cluster, l->member_id, l->cluster_id);
+                 disk_posix_name(l->disk, l->dir, dir), member, cluster, l->member_id, l->cluster_id);
         return ERR_CONFIG;
     }
     s->rec->member_id = member;

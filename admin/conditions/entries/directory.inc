@@ -86,7 +86,7 @@ REFUSAL(DIR_WAL_IS_OUTDATED,
     INIT("The WAL was probably moved, and this is the old copy. Delete neither. Run `mount -a` and "
          "`systemctl start orlop`. If this error returns, `find / -name '*.wal' -ls` shows the directory with the "
          "newest WAL. Set {--wal-dir} to it in {flags}, and start again (docs/reference/storage.md#dedicated-disks)."))
-REFUSAL(DIR_IS_MIXED, "{path}/member has files of two origins, because {reason} was copied over it",
+REFUSAL(DIR_IS_MIXED, "the member in {path} has files of two origins, because {reason} was copied over it",
     STEP("A copy needs an empty place. Move {path}/member away, and keep it. If the member has a separate WAL "
          "directory, move its files away too. Then copy or unpack the data again, and start the member "
          "(docs/deploy/recover.md).")
@@ -105,7 +105,7 @@ REFUSAL(DIR_OF_ETCD, "data directory {path} holds an etcd database (member/snap/
 REFUSAL(DIR_MAY_RUN_ETCD, "{path} holds etcd's data",
     STEP("These files are never replaced, so repeat the command with another directory. To use this one, stop etcd if "
          "`pgrep -a etcd` lists it, rename {path} to keep its data, and repeat the command."))
-REFUSAL(DIR_USED_BY_BOTH, "{path}/member holds the files of both orlop and etcd",
+REFUSAL(DIR_USED_BY_BOTH, "the member in {path} holds the files of both orlop and etcd",
     STEP("If a restored member was copied over it, move {path}/member away, and restore again. Otherwise etcd has "
          "run in orlop's data directory. If other members run orlop, remove this member and add it again. If not, "
          "run `orloputl import {path} --data-dir NEW-DIR`, and start orlop on NEW-DIR.")

@@ -84,7 +84,7 @@ static err_t save_snapshot(struct import_job *job, const char *data_dir, const c
 {
     struct stored_member m;
     struct disk *here;
-    err_t err = stored_member_open(&job->u->task, data_dir, "", &m);
+    err_t err = stored_member_open(&job->u->task, (struct data_dir_options){.data_dir = data_dir}, &m);
 
     if (err != OK)
         return err;

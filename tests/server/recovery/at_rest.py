@@ -1,11 +1,13 @@
 """The commands that only read take a stopped member or kept data, and change nothing there."""
 import http.client
+import itertools
 import json
 import os
 import shlex
 import shutil
 import subprocess
 import zipfile
+from collections.abc import Callable
 from pathlib import Path
 
 from recover import expect_says
@@ -283,3 +285,31 @@ def each_command_refuses_only_the_sources_that_make_no_sense_for_it() -> None:
     os.rename(f"{of_etcd}/member", kept := f"{of_etcd}/member.etcd")
     expect_says(attempt(ORLOPUTL, "describe", kept), 1, "orloputl import")
     run(ORLOPUTL, "check", kept)
+
+
+@test
+def no_message_names_the_scratch_copy() -> None:
+    def spoil_every_table(files: Path, _: Path) -> None:
+        for table in files.glob("kv/*.sst"):
+            table.write_bytes(bytes(table.stat().st_size))
+
+    damages: dict[str, Callable[[Path, Path], object]] = {
+        "a WAL record": lambda _, wal: overwrite(*block_of(wal, 15)),
+        "the WAL": lambda _, wal: [segment.unlink() for segment in wal.glob("*.wal")],
+        "the tables": spoil_every_table,
+        "the manifest": lambda files, _: (files / "kv/CURRENT").write_text("MANIFEST-999999\n"),
+        "the format": lambda files, _: (files / "orlop.format").write_text("?"),
+        "the ID of the WAL": lambda _, wal: (wal / "orlop.incarnation").write_text("?"),
+    }
+    member, scratch = killed_member(), folder()
+    for (what, damage), name in itertools.product(damages.items(), ["member", "member.damaged-1", "separate"]):
+        data = Path(folder())
+        files = shutil.copytree(f"{member.data_dir}/member", data / name.replace("separate", "member"))
+        wal = (files / "wal").rename(f"{folder()}/wal") if name == "separate" else files / "wal"
+        source = [files if name == "member.damaged-1" else data, *([f"--wal-dir={wal}"] if name == "separate" else [])]
+        damage(files, wal)
+        for words in ["hashkv"], ["check"], ["export", "--salvage", f"{folder()}/file", "--data-dir"]:
+            done = attempt(ORLOPUTL, *words, *source, env={"TMPDIR": scratch})
+            said = done.stdout + done.stderr
+            expect(scratch not in said and ".part" not in said and f"{files}/member" not in said, f"{what} in {name}: {done}")
+            expect(done.returncode == 0 or str(data) in said or str(wal) in said, f"{what} in {name}: {done}")

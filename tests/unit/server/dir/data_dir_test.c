@@ -404,7 +404,7 @@ Test(data_dir, every_state_and_intent_has_an_action_or_a_message)
 {
     static const char letters[] = {
         [DIR_REFUSE] = '-', [DIR_USE] = 'u', [DIR_CREATE] = 'c', [DIR_KEEP] = 'k', [DIR_IMPORT] = 'i'};
-    struct dir_state s = {.path = "/place/data", .wal = "/place/wal", .detail = "/place/detail"};
+    struct dir_state s = {.name = "/place/data", .wal_name = "/place/wal", .detail = "/place/detail"};
     char message[DIR_REPORT_MAX];
 
     for (s.kind = 0; s.kind < DIR_KIND_COUNT; s.kind++) {
