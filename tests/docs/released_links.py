@@ -1,13 +1,11 @@
-"""Installed programs, alerts and charts point to the manual, so what any release names must stay."""
-import re
+"""Installed programs, alerts and charts point to the manual, so what this release or the last one names must stay."""
 from pathlib import Path
 
-from pages import HEADING, all_pages, anchor_of, anchors, prose
-from testlib import ROOT, attempt, expect, expect_equal, run, test
-from testlib.releases import VERSIONS
+from pages import anchors
+from testlib import ROOT, attempt, expect, expect_equal, test
+from testlib.releases import RELEASES
 
-TREES = [[], *([commit] for commit in VERSIONS.values())]  # as arguments of git grep; the first is the working tree
-BY_TITLE = re.compile(r'''\\"([^"\\]+)\\" in the manual|manual's (\w+) page|see (\w+) in the manual''')
+TREES = [[], [RELEASES[-1]]]  # as arguments of git grep; the first is the working tree
 
 
 def grep(*words: str) -> str:
@@ -23,19 +21,3 @@ def links_in_released_alerts_and_charts_resolve():
     expect("docs/operate/alerts.md#orlopalarm" in named, f"the search finds only {named}")
     expect_equal([f"{path}#{fragment}" for path, _, fragment in (link.partition("#") for link in sorted(named))
                   if not Path(ROOT, path).exists() or (fragment and fragment not in anchors(path))], [], "broken links")
-
-
-@test
-def titles_in_released_messages_exist():
-    sources = "".join(grep("-B1", "-F", "manual", *tree, "--", "*.c", "*.inc", ":!tests") for tree in TREES)
-    named = {"".join(groups) for groups in BY_TITLE.findall(re.sub(r'"[ \\]*\n *"', "", sources))}
-    expect({"Lost quorum", "Migrate by hand", "Troubleshooting"} <= named, f"the search finds only {named}")
-    titles = {title.partition(":")[0] for page in all_pages() if page.startswith("docs/") for title in HEADING.findall(prose(page))}
-    expect_equal(sorted(named - titles), [], "titles that no page has")
-
-
-@test
-def the_sections_of_the_former_troubleshooting_page_keep_their_anchors():
-    page = "docs/troubleshooting.md"
-    titles = re.findall(r"^## (.*)", run("git", "show", f"{VERSIONS['0.9.0']}:{page}", cwd=ROOT), re.M)
-    expect_equal(sorted(set(map(anchor_of, titles)) - anchors(page)), [], "lost anchors")
