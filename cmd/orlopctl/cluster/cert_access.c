@@ -2,7 +2,6 @@
 
 #include <stdio.h>
 
-#include "base/status.h"
 #include "cmd/orlopctl/host/members.h"
 #include "cmd/orlopctl/print/print.h"
 #include "cmd/orlopctl/probe.h"
@@ -44,12 +43,12 @@ static bool is_auth_enabled(struct ctl *c)
 static const Etcdserverpb__AuthUserGetResponse *roles_of(struct ctl *c, const char *name)
 {
     static const Etcdserverpb__AuthUserGetResponse none = ETCDSERVERPB__AUTH_USER_GET_RESPONSE__INIT;
-    const char *why;
-    const Etcdserverpb__AuthUserGetResponse *user = ctl_try(c, orlop_user_get(c->client, name), ANSWER(user_get), &why);
+    const Etcdserverpb__AuthUserListResponse *all = ctl_call(c, orlop_users(c->client), ANSWER(user_list));
 
-    if (user == NULL && strcmp(why, status_text(STATUS_AUTH_USER_NOT_FOUND)) != 0)
-        ctl_fail_call(why);
-    return user ?: &none;
+    for (size_t i = 0; i < all->n_users; i++)
+        if (strcmp(all->users[i], name) == 0)
+            return ctl_call(c, orlop_user_get(c->client, name), ANSWER(user_get));
+    return &none;
 }
 
 static bool has_root(const Etcdserverpb__AuthUserGetResponse *user)
