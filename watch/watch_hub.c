@@ -240,7 +240,6 @@ bool watch_events_send(struct watcher *w, struct watch_frames *f, int64_t header
     size_t part = h->o.fragment_bytes < WATCH_RESPONSE_BYTES ? h->o.fragment_bytes : WATCH_RESPONSE_BYTES;
 
     h->events_sent += f->count;
-    h->bytes_sent += f->bytes.len;
     w->sent = true;
     w->future = false;
     return watch_frames_send(f, &header, w->id, w->fragment ? part : 0, &w->stream->sink);

@@ -112,7 +112,7 @@ struct watch_hub {
     size_t touched_count, touched_cap;
     uint32_t *selected;
     size_t selected_cap;
-    uint64_t bytes_sent, events_sent;
+    uint64_t events_sent;
 };
 
 /* --- watch_slice.c ------------------------------------------------------------------------------------ */

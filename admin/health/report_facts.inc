@@ -16,7 +16,7 @@ NUMBER(compact_revision)
 NUMBER(installation)               /* enum installation_kind */
 TEXT(chart_namespace, NAME)
 TEXT(data_dir, PATH)               /* absolute */
-NUMBER(has_proofs)                 /* 1 from release 0.5.0 on; 0: set by a reader that got no response. Proofs need 1 */
+NUMBER(has_proofs)                 /* 1, but unknown for etcd; 0: set by a reader that got no response. Proofs need 1 */
 /* Space. */
 NUMBER(db_bytes)
 NUMBER(table_bytes)                /* what its table files take on the disk */

@@ -13,15 +13,13 @@ enum {
 };
 
 /* The store's WAL and the garbage in its tables may take as much again as its keys. Small values are stored twice,
- * which only the size of the tables shows. Old releases report no disk size. */
+ * which only the size of the tables shows. */
 bool verdict_store_fills_disk(const struct report *r)
 {
     const int64_t used_bytes = r->disk_bytes - r->disk_free_bytes;
 
-    if (r->disk_free_bytes < 0)
+    if (r->disk_free_bytes < 0 || r->disk_bytes <= 0)
         return false;
-    if (r->disk_bytes <= 0)
-        return r->db_bytes > r->disk_free_bytes;
     return r->db_bytes * 3 > used_bytes || r->table_bytes * 2 > used_bytes;
 }
 

@@ -126,7 +126,7 @@ MUST_CHECK enum orloputl_code orloputl_import(struct orloputl *u, const char *so
                                               struct orloputl_import *out);
 MUST_CHECK enum orloputl_code orloputl_restore_snapshot(struct orloputl *u, const char *file,
                                                         const struct orloputl_member *m);
-/* `out` gets the revision and the time of the restored point, except from release 0.8.0 and earlier. */
+/* `out` gets the revision and the time of the restored point. */
 MUST_CHECK enum orloputl_code orloputl_restore_backup(struct orloputl *u, const struct orloputl_backup *b,
                                                       const struct orloputl_member *m, struct orloputl_facts *out);
 /* These two give the lines of a plan about users and leases; "": none differ. */

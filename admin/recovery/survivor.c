@@ -96,7 +96,7 @@ static bool read_membership(const struct json_object *json, struct arena *arena,
     return valid;
 }
 
-/* Release 0.4.0 does not send it. A value of a later release counts as the one that forbids a recovery. */
+/* A value of a later release counts as the one that forbids a recovery. */
 static enum witness_partner read_partner(const struct json_object *json)
 {
     uint64_t partner = WITNESS_PARTNER_STILL;

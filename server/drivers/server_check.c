@@ -195,7 +195,7 @@ static void came(struct server_check *c)
 
 /* --- a round ---------------------------------------------------------------------------------- */
 
-/* A removed member may still run at the URL of its successor. etcd and older releases do not say who responds. */
+/* A removed member may still run at the URL of its successor. etcd does not say who responds. */
 static bool is_from(struct json_object *root, uint64_t member)
 {
     uint64_t id;

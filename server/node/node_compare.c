@@ -346,7 +346,7 @@ static void end_round(struct node *n)
     c->next_ms = n->now_ms + (settled ? ROUND_EVERY_MS : c->retry_ms);
 }
 
-/* etcd and older versions answer 404. Results about another program or another store are dropped. */
+/* etcd answers 404. Results about another program or another store are dropped. */
 static void take_answer(const struct node *n, struct other *o, int http_status, struct bytes body)
 {
     const bool has_marks = http_status == 200 && body.len % MARK_BYTES == HEAD_BYTES &&

@@ -390,7 +390,6 @@ static void maintain(struct stage *s, struct stage_work *w)
         err = tend_format(s, w);
     if (err == OK && s->o.tables->ops->tidy != NULL && stage_space_allows_flush(s))
         err = tidy(s);
-    w->persisted_index = persisted;
     note_upkeep_result(s, w, STEP_MAINTAIN, err);
     if (w->err != OK)
         return;

@@ -75,7 +75,6 @@ struct stage_work {
     bool compact_found;        /* there was something to do, if only to say that it is done */
     bool unsynced;             /* the write is in the log, and applied, but not durable: relaxed.h */
     err_t err;                 /* not OK: the member must stop, or boot again if it passes */
-    uint64_t persisted_index;
     /* with an error in LANE_BOTH: 1 when the log has all that the tables are made of */
     uint64_t first_log_index;
     /* large, rarely of use, and last: a write leaves their memory alone */

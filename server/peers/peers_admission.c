@@ -252,7 +252,7 @@ static void on_confirmed(void *ctx, const struct peers_response *r)
         c.term = be64_decode(r->body.data + 8);
         c.last = (struct log_position){be64_decode(r->body.data + 16), be64_decode(r->body.data + 24)};
     } else if (r->status != 404 || !is_known_at_url(voter)) {
-        return; /* with 404 it is etcd or an older release, which would be awaited for ever */
+        return; /* with 404 it is etcd, which would be awaited for ever */
     }
     admission_confirmed(&peer->admission, q.run, &c);
     settle(peer);

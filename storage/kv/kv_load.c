@@ -394,8 +394,7 @@ err_t kv_load_move(struct kv_store *s, const struct kv_load_position *at, bool p
     err_t err = phantom ? move_phantom(&l, s->chain_from, at->revision) : OK;
 
     take_digests(&l, s);
-    l.n.chain = l.n.mark_chain = 0;
-    l.n.mark_rev = 0;
+    l.n.chain = l.n.old_mark[0] = l.n.old_mark[1] = 0;
     set_position(&l, at);
     if (err == OK)
         err = end_load(&l);

@@ -29,11 +29,10 @@ struct kv_numbers {
     int64_t removed_rev;
     /* main revision of the last record of `history`; 0: none. Never removed */
     int64_t last_history_main;
-    int64_t db_bytes;    /* all records of `history` */
-    int64_t live_bytes;  /* of them, the newest ones of live keys */
-    uint64_t chain;      /* over every record ever written, in order (kv_view_chain()) */
-    int64_t mark_rev;    /* the newest multiple of KV_MARK_EVERY, 0: none yet, */
-    uint64_t mark_chain; /* and the chain at the end of that revision */
+    int64_t db_bytes;     /* all records of `history` */
+    int64_t live_bytes;   /* of them, the newest ones of live keys */
+    uint64_t chain;       /* over every record ever written, in order (kv_view_chain()) */
+    uint64_t old_mark[2]; /* up to 0.12.0, an earlier revision and its chain; zeros mean none */
     /* The marker of format 1 ends here. Releases that know no other format refuse a longer one. */
     uint32_t format;
     uint32_t converting; /* 1: rows of `latest` may be of either format */

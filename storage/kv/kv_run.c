@@ -435,20 +435,11 @@ void kv_txn_begin(struct kv_store *s, struct kv_txn *t)
     *t = (struct kv_txn){.store = s, .main = s->run.revision + 1};
 }
 
-static void note_revision(struct kv_numbers *n, int64_t revision)
-{
-    n->revision = revision;
-    if (revision % KV_MARK_EVERY != 0)
-        return;
-    n->mark_rev = revision;
-    n->mark_chain = n->chain;
-}
-
 void kv_txn_end(struct kv_txn *t)
 {
     assert(t->main == t->store->run.revision + 1);
     if (t->sub > 0)
-        note_revision(&t->store->run, t->main);
+        t->store->run.revision = t->main;
 }
 
 err_t kv_txn_get(struct kv_txn *t, struct bytes key, bool value, struct arena *arena, struct kv_pair *out)

@@ -273,7 +273,6 @@ int64_t kv_view_revision(const struct kv_view *v);
 /* What members compare: a hash chained over every record up to the view's revision. It is computed as they are written,
  * and kept in the same batch. Members that applied the same entries have the same chain at the same revision. */
 uint64_t kv_view_chain(const struct kv_view *v);
-enum { KV_MARK_EVERY = 256 };
 /* A store that was loaded (kv_load.h) has its own chain from that revision on; 0: the chain covers all records. Only
  * chains with the same start are comparable. */
 int64_t kv_view_chain_from(const struct kv_view *v);

@@ -29,9 +29,8 @@ struct stage_file {
 struct kv_incoming {
     const struct kv_place *place;
     struct kv_manifest manifest;
-    struct stage_file *files;       /* as in the manifest */
-    size_t good_count, found_count; /* found_count: found, and not checked yet */
-    uint64_t good_bytes;
+    struct stage_file *files;         /* as in the manifest */
+    size_t good_count, found_count;   /* found_count: found, and not checked yet */
     struct kv_chunk asked[ASKED_MAX]; /* oldest first */
     size_t asked_count;
     uint32_t ask_file; /* where the next chunk to ask for begins */
@@ -346,7 +345,6 @@ static err_t judge(struct kv_incoming *s, bool good)
     if (good) {
         f->state = GOOD;
         s->good_count++;
-        s->good_bytes += s->manifest.files[s->hash_file].bytes;
         return OK;
     }
     f->state = MISSING;
@@ -392,11 +390,6 @@ bool kv_incoming_complete(const struct kv_incoming *s)
     return s->good_count == s->manifest.file_count;
 }
 
-uint64_t kv_incoming_progress(const struct kv_incoming *s)
-{
-    return s->good_bytes;
-}
-
 /* --- the end --------------------------------------------------------------------------------------------- */
 
 err_t kv_incoming_adopt(const struct kv_place *p, const struct kv_manifest *m)
@@ -427,7 +420,6 @@ static void forget_all(struct kv_incoming *s)
 {
     memset(s->files, 0, s->manifest.file_count * sizeof *s->files);
     s->good_count = 0;
-    s->good_bytes = 0;
 }
 
 unsigned kv_incoming_format(const struct kv_incoming *s)

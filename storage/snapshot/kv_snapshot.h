@@ -165,8 +165,6 @@ void kv_incoming_rewind(struct kv_incoming *s);
 MUST_CHECK err_t kv_incoming_write(struct kv_incoming *s, const struct kv_chunk *chunk, struct bytes data);
 /* All files are there and good. */
 bool kv_incoming_complete(const struct kv_incoming *s);
-/* Bytes that need not be fetched any more, of kv_manifest_bytes(). */
-uint64_t kv_incoming_progress(const struct kv_incoming *s);
 /* Once it is complete: opens the incoming tables and compares what they say with the manifest.
  * ERR_CORRUPT: `report` says what; the incoming set was removed. On OK it is durable and may be
  * swapped in, now or after any crash. */

@@ -46,7 +46,7 @@ CONDITION(BACKUP_OLD, "backup_old", BAD, BACKUP, "the newest backup is {count} m
     STEP("Newer writes would be lost with the cluster. Follow docs/troubleshooting/backup-fails.md, which begins with "
          "a test of the backup target."))
 CONDITION(BACKUP_UNKNOWN, "backup_unknown", WARN, BACKUP, "no restorable backup is known",
-    STEP("The first base backup may still be running, or the leader is etcd or an older release. If this lasts five "
+    STEP("The first base backup may still be running, or the leader is etcd. If this lasts five "
          "minutes, follow docs/troubleshooting/backup-fails.md."))
 CONDITION(BACKUP_PENDING, "backup_pending", UNKNOWN, BACKUP, "no restorable backup is known",
     STEP("The first base backup may still be running. Run `orlopctl doctor` again in a minute."))
@@ -104,9 +104,10 @@ FAILING(BACKUP_OTHER_TARGET,
     INIT("Mount the same share on every server (docs/troubleshooting/backup-fails.md). `orlopctl settings show` "
          "names the target."))
 FAILING(BACKUP_PLAIN_LEADER,
-    STEP("Upgrade it, and give it --backup-target and --backup-key-file (docs/deploy/operate.md#back-up).")
-    INIT("The leader, which doctor names, runs an old release. Install the other servers' release on it, and run "
-         "`orlopctl upgrade` there (docs/operate/upgrade.md)."))
+    STEP("Run orlop on the leader, with the --backup-target and --backup-key-file of this member "
+         "(docs/deploy/operate.md#back-up).")
+    INIT("The leader, which doctor names, runs etcd or has other backup settings. Finish the migration "
+         "(docs/migrate/from-etcd.md), or compare `orlopctl settings show` on both servers."))
 FAILING(BACKUP_PAUSED, STEP("Free space on the member's own disk (docs/troubleshooting/disk-full.md), until this "
                             "finding ends. The backup needs 5 % of that disk and at least 512 MiB, besides room for "
                             "two copies of the database."))

@@ -115,8 +115,8 @@ CONDITION(REPORT_UNREAD, "report_unread", UNKNOWN, OTHER, NO_REPORT_READ,
     STEP("It has answered other requests. Run `orlopctl doctor` again; if this lasts five minutes, check the MTU on "
          "the way to it (docs/troubleshooting/network.md), and read {log}."))
 CONDITION(REPORT_ONLY_OVER_HTTP, "report_unread", NOTE, OTHER, NO_REPORT_READ,
-    STEP("No action is needed. etcd and old releases of orlop report only over HTTP, and this address serves only "
-         "gRPC. To get these checks, run the current orlop on that member (docs/operate/upgrade.md)."))
+    STEP("No action is needed. etcd reports only over HTTP, and this address serves only "
+         "gRPC. To get these checks, run orlop on that member (docs/migrate/from-etcd.md)."))
 #undef NO_REPORT_READ
 CONDITION(MEMBER_JOINING, "member_joining", WARN, SERVICE, "connected to its peers, but has not finished joining",
     STEP("It needs a leader, and time to catch up. If this lasts five minutes, read {log}, and check the network "

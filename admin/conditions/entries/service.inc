@@ -103,9 +103,9 @@ CONDITION(MEMBER_LAGS, "member_lags", WARN, SERVICE, "is {count} Raft entries be
 CONDITION(NO_REPORT, "no_report", UNKNOWN, OTHER, "is running, but has not reported its status",
     STEP("Its self-tests, disk, memory and load are unknown. If this lasts five minutes, check the peer connections "
          "(docs/troubleshooting/network.md)."))
-CONDITION(OTHER_PROGRAM, "other_program", NOTE, OTHER, "is etcd or an old release, which makes no report",
-    STEP("No action is needed. Its self-tests, disk, memory and load stay unknown until it runs the current orlop "
-         "(docs/operate/upgrade.md)."))
+CONDITION(OTHER_PROGRAM, "other_program", NOTE, OTHER, "is etcd, which makes no report",
+    STEP("No action is needed. Its self-tests, disk, memory and load stay unknown until it runs orlop "
+         "(docs/migrate/from-etcd.md)."))
 #define PROMOTED_BY_ITSELF                                                                                             \
     INIT("Wait, because this server is still joining. It becomes a voter by itself when it has caught up. If that "    \
          "takes more than ten minutes, check the network (docs/troubleshooting/network.md).")                          \
@@ -175,7 +175,7 @@ CONDITION(UNPROVEN, "unproven", UNKNOWN, SERVICE, "no recent proof of: {what}",
          "the member."))
 CONDITION(WITHOUT_PROOFS, "without_proofs", NOTE, OTHER,
     "not checked on {other}: writes, lease renewals, new peer connections, peer certificates, and growth",
-    STEP("etcd and old releases of orlop do not check these. Run the current release there (docs/operate/upgrade.md)."))
+    STEP("etcd does not check these. Run orlop there (docs/migrate/from-etcd.md)."))
 CONDITION(RECENT_DELAYS, "recent_delays", WARN, OTHER,
     "stalls in which requests timed out or took seconds: {count} recently, the last one {duration} ago",
     STEP("`orlopctl top --by client` shows the load, and the member's log the slow requests. Check the members' "
@@ -239,8 +239,8 @@ CONDITION(DATA_UNVERIFIED, "data_unverified", UNKNOWN, OTHER, "consistency check
 CONDITION(DATA_PARTIAL, "data_partial", NOTE, OTHER,
     "consistency check: not all data could be compared between the members",
     STEP("No action is needed: keys and history were found equal, which `orlopctl endpoint hashkv --cluster` confirms. "
-         "Leases and users are not compared with a member that runs etcd or an old release. If doctor's table shows "
-         "only current versions, the members' password hashes differ (docs/reference/health.md#consistency-check)."))
+         "Leases and users are not compared with a member that runs etcd. If doctor's table shows "
+         "no etcd, the members' password hashes differ (docs/reference/health.md#consistency-check)."))
 
 /* Only problems() has these. */
 CONDITION(EMBEDDED_WAITS, "not_running", WARN, SERVICE, "{reason}",

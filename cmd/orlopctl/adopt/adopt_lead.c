@@ -19,7 +19,7 @@ static const struct probe *heir(const struct adopt *a, const struct probe *from)
     return best;
 }
 
-/* A new leader that is etcd or an older release drops membership changes without an answer until it has applied an
+/* A new leader that is etcd drops membership changes without an answer until it has applied an
  * entry of its own term. A linearizable read waits for that entry. */
 static bool has_settled(struct adopt *a, const struct probe *leader)
 {

@@ -167,7 +167,7 @@ static const char *others_text(struct ctl *c, const struct listing *all)
                                            all->others);
 }
 
-/* 0: no endpoint tells, as before release 0.6.0. */
+/* 0: no endpoint tells. */
 static unsigned long read_delay_s(struct ctl *c)
 {
     static const char name[] = "\norlop_backup_delay_seconds ";

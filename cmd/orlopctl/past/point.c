@@ -251,8 +251,6 @@ static const char *restore_backup(struct ctl *c, const struct point *p, const st
     if (code != ORLOPUTL_OK && p->fallback != NULL)
         u.message = ctl_text(c, "%s\n%s", u.message, p->fallback);
     host_require(&u, code);
-    if (restored.revision == 0) /* the package of orloputl may be older */
-        return "Restored the backup";
     return ctl_text(c, "Restored revision %" PRId64 ", as of %s", restored.revision,
                     local_time(c, restored.unix_ms / 1000));
 }

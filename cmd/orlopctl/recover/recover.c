@@ -41,8 +41,8 @@ static void survey_until_settled(struct ctl *c, struct survey *s)
     }
 }
 
-/* A member that leads with the witness's vote may be cut off on its peer port only. Release 0.4.0 has no pulse,
- * so the endpoints are asked too. NULL: nothing shows such a member. */
+/* A member that leads with the witness's vote may be cut off on its peer port only. `best` sees its pulse only while it
+ * can read the witness, so the endpoints are asked too. NULL: nothing shows such a member. */
 static const char *lone_leader_refusal(struct ctl *c, const struct survivor *best)
 {
     c->seeks_the_dead = true;

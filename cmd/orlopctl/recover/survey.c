@@ -221,7 +221,7 @@ static const char *why_unknown(struct ctl *c, const char *url, const char *error
     if (status == 403)
         return survey_first_line(c, page);
     return ctl_text(c,
-                    "HTTP status %ld. Either this is not a peer URL, or the member runs etcd or an older orlop: "
+                    "HTTP status %ld. Either this is not a peer URL, or the member runs etcd: "
                     "upgrade it, or stop it to recover without it",
                     status);
 }
@@ -339,7 +339,7 @@ void survey_members(struct ctl *c, struct survey *s)
 
 /* --- the backup of a member --- */
 
-/* Any response will do: the full request explains an error, and release 0.4.0 does not know the route. */
+/* Any response will do: the full request explains an error. */
 static bool target_responds(struct ctl *c, const char *url)
 {
     const struct http_request request = {.path = RECOVER_TARGET_PATH, .to_peer_url = true};

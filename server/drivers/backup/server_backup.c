@@ -1094,7 +1094,6 @@ void server_backup_stats(const struct server_backup *b, struct server_backup_sta
     out->delay_seconds = b->settings->delay_ms / 1000;
     out->verify_seconds = (b->settings->verify_every_ms + 999) / 1000;
     out->failing = verdict(b).failing;
-    out->reason = verdict(b).reason;
     out->condition = verdict(b).condition;
     out->kept = verdict(b).kept;
     server_backup_report_space(b, out);

@@ -53,11 +53,9 @@ void server_backup_free(struct server_backup *b); /* after the node, before the 
 
 struct server_backup_stats {
     enum { BACKUP_AGE_KNOWN, BACKUP_AGE_PENDING, BACKUP_AGE_MISSING /* unknown for over a minute */ } age;
-    uint64_t age_seconds; /* if it is known */
-    bool failing;         /* the target cannot be used, or what it holds cannot be restored */
-    /* Why it is failing; else a warning, or "". It has no credentials, and is borrowed until the loop goes on. */
-    const char *reason;
-    struct condition condition; /* these two as in struct backup_verdict, and borrowed likewise */
+    uint64_t age_seconds;       /* if it is known */
+    bool failing;               /* the target cannot be used, or what it holds cannot be restored */
+    struct condition condition; /* these two as in struct backup_verdict, and borrowed until the loop goes on */
     const char *kept;
     bool shares_disk; /* the target is a directory on the file system of the data directory */
     bool is_local;    /* --backup-local-dir */

@@ -61,12 +61,13 @@ void server_backup_measure_space(struct server_backup *b, const struct backup_fa
 void server_backup_report_space(const struct server_backup *b, struct server_backup_stats *out)
 {
     const bool is_paused = b->space.state.is_paused;
+    const char *reason;
 
     if (!is_paused && (b->space.state.halvings == 0 || out->condition.id != CONDITION_NONE))
         return;
     out->failing = is_paused;
-    out->reason = is_paused ? "it is paused, so that it does not fill this member's disk"
-                            : "it keeps less than --backup-retention, because this member's disk is short of space";
-    out->condition = (struct condition){is_paused ? CONDITION_BACKUP_PAUSED : CONDITION_BACKUP_SHORTENED,
-                                        .facts.reason = out->reason};
+    reason = is_paused ? "it is paused, so that it does not fill this member's disk"
+                       : "it keeps less than --backup-retention, because this member's disk is short of space";
+    out->condition =
+        (struct condition){is_paused ? CONDITION_BACKUP_PAUSED : CONDITION_BACKUP_SHORTENED, .facts.reason = reason};
 }

@@ -164,8 +164,7 @@ COMMANDS = {
     "orlopctl top --by client": {"prefix_quota_full prefix_quota_high": READS, "*": ONLY_READS},
     "orlopctl upgrade": {
         "version_differs": ("hosts/site/upgrades.py", "a_cluster_is_upgraded_one_member_at_a_time_and_rolled_back"),
-        "gateway_unused": NO_GATEWAY,
-        "backup_failing": AS_IN_ANY_STATE},
+        "gateway_unused": NO_GATEWAY},
     "orloputl backup init": {"backup_failing": (MANAGED + "backup_settings.py",
                                                 "an_emptied_directory_is_unavailable_until_it_is_back_or_initialized")},
     "orloputl backup list": {"*": ONLY_READS},

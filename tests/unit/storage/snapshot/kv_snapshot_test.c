@@ -686,7 +686,6 @@ Test(kv_snapshot, what_does_not_fit_on_the_disk_is_not_begun)
     kv_incoming_rewind(g);
     cr_assert_eq(fetch(g, s, SIZE_MAX, &fetched), OK);
     cr_expect(kv_incoming_complete(g));
-    cr_expect_eq(kv_incoming_progress(g), bytes);
     kv_incoming_free(g);
     kv_send_free(s);
     member_free(leader);
