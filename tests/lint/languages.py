@@ -8,6 +8,7 @@ OLDER_FILES_AT = "d60e420"
 ALWAYS = ("client/python", "client/go", "client/rust", "tests/lib", ":!tests/lib/tools")
 JAVASCRIPT_TOOLS = ("eslint@9.39.1", "@eslint/js@9.39.1", "globals@16.5.0")
 INTERPRETERS = {".py": ("python",), ".sh": ("/sh", "bash")}
+KUBERNETES_FLAGS = "-gcflags=k8s.io/...=-l -dwarf=false"  # as in tests/apps/kubernetes/build, so that Go's cache has the packages
 SECONDS = 1200  # a first run downloads or compiles
 
 
@@ -72,7 +73,7 @@ def go_vet():
     packages = {Path(ROOT, name).parent for name in files_of(".go") if "//go:build tools" not in Path(ROOT, name).read_text()}
     for package in sorted(packages):
         cgo = {"CGO_ENABLED": "1", "PKG_CONFIG_PATH": f"{BUILD}/meson-uninstalled"} if "client/go" in str(package) else {}
-        run(os.environ.get("GO", "go"), "vet", "-trimpath", ".", cwd=package, env=cgo, seconds=SECONDS)
+        run(os.environ.get("GO", "go"), "vet", "-trimpath", KUBERNETES_FLAGS, ".", cwd=package, env=cgo, seconds=SECONDS)
 
 
 @test

@@ -21,7 +21,7 @@ static struct bytes resource_of(struct bytes key)
 static bool is_lease_or_event(struct bytes resource)
 {
     return bytes_eq(resource, BYTES_LIT("leases")) || bytes_eq(resource, BYTES_LIT("masterleases")) ||
-           bytes_eq(resource, BYTES_LIT("events"));
+           bytes_eq(resource, BYTES_LIT("peerserverleases")) || bytes_eq(resource, BYTES_LIT("events"));
 }
 
 static bool is_kubernetes(struct bytes value)

@@ -1,1 +1,0 @@
-../../controlplane/objects/main.go
