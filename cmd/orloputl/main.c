@@ -266,8 +266,8 @@ static const struct command commands[] = {
      "restore a point in time to a data directory or snapshot file",
      {.utl = utl_backup_restore},
      backup_restore_flags,
-     "--time accepts 14:30, 2026-01-31T12:00:00Z, 10m (ago), now, or the output of `date`. If several histories\n"
-     "have that revision or time, add --history. The output's disk needs twice the data size plus 200 MB.\n"
+     "--time accepts 14:30, 2026-01-31T12:00:00Z, 10m (ago), now, or the output of `LC_ALL=C date`. If several\n"
+     "histories have that revision or time, add --history. The output's disk needs twice the data size plus 200 MB.\n"
      "Users, roles, quota rules and authentication come from the newest point. Leases that have ended stay ended.\n"
      "With --data-dir, the member starts a new cluster. For several members, run it once for each with the same\n"
      "point, --initial-cluster and --initial-cluster-token, before you start any of them.\n"},
