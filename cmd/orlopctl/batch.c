@@ -71,6 +71,21 @@ static bool has_lease_ended(struct batch *b, const struct batch_change *changes,
            leases_check_again(b->leases, old_leases(b, changes, count), count);
 }
 
+/* The server does not say which permission is missing. */
+static const char *explain_refusal(const struct batch *b, const struct batch_change *changes, size_t count,
+                                   const struct orlop_reply *reply)
+{
+    if (reason_of(orlop_text(reply)) != REASON_PERMISSION_DENIED || b->leases == NULL)
+        return orlop_text(reply);
+    for (size_t i = 0; i < count; i++)
+        if (leases_fate(b->leases, &changes[i].lease) == LEASE_RUNS)
+            return ctl_text(b->c,
+                            "%s. Keys return on their leases, so you need write permission for these keys and for all "
+                            "others on those leases. Log in as a user who has it, or pass --skip-leased",
+                            orlop_text(reply));
+    return orlop_text(reply);
+}
+
 /* --- writing ---------------------------------------------------------------------------------- */
 
 static struct orlop_request *request_of(const struct batch *b, const struct batch_change *change)
@@ -105,7 +120,7 @@ static enum outcome write_some(struct batch *b, const struct batch_change *chang
     else if (has_lease_ended(b, changes, count, reply))
         outcome = LEASE_HAS_ENDED;
     else if (!may_pass_in_parts(changes, count, reply))
-        fail(b, changes, count, orlop_text(reply));
+        fail(b, changes, count, explain_refusal(b, changes, count, reply));
     orlop_reply_free(reply);
     return outcome;
 }

@@ -120,7 +120,7 @@ static const struct flag restore_flags[] = {
     TEXT("history", NULL, NULL /* --backup-history, as orloputl names it */),
     SWITCH("only-missing", "only create missing keys; overwrite and delete nothing"),
     SWITCH("skip-leased", "leave alone the keys that have or had a lease, such as those of locks"),
-    SWITCH("keep-leased", "also restore the keys whose lease has expired"),
+    SWITCH("keep-leased", "also restore the keys whose lease has ended; by default they count as absent"),
     SWITCH("dry-run", "show the changes without making them"),
     SWITCH("yes", "do not ask for confirmation"),
     INT("max-txn-ops", "128", "operations per transaction; lower it for a small --memory-budget"),
@@ -476,7 +476,8 @@ static const struct command commands[] = {
          "keys\nare overwritten; no key is deleted. A file is checked first: an invalid or oversized line "
          "changes\nnothing. Input from a pipe is written as it arrives.\n"
          "A key with a lease gets what is left of its TTL, and is left out if that is nothing or unknown.\n"
-         "--keep-leased loads it all the same: with its granted TTL, or forever if that is unknown too.\n"),
+         "--keep-leased loads it all the same: with its granted TTL, or forever if that is unknown too.\n"
+         "A dump does not identify its store, so a key returns even if its lease was revoked after the dump.\n"),
     WITH("du", "[PREFIX]", "show key count and size by prefix", ctl_du, du_flags,
          "Uses the counters of the server's --usage-prefix-depth, which need read\n"
          "permission on all keys. Without them, it reads every key.\n"

@@ -5,6 +5,7 @@
 
 #include "base/min.h"
 #include "base/os/clock.h"
+#include "base/version.h"
 
 enum { CALLS_MAX = 256 }; /* in flight; grants share their fsyncs */
 
@@ -55,6 +56,11 @@ static int64_t now_s(void)
     return (int64_t)(clock_unix_ms() / 1000);
 }
 
+static bool is_clock_set(void)
+{
+    return now_s() >= ORLOP_RELEASE_UNIX_S;
+}
+
 /* --- concurrent calls ------------------------------------------------------------------------- */
 
 static void finish_calls(struct calls *calls)
@@ -89,7 +95,7 @@ static void take_ttl(struct lease *lease, const struct orlop_reply *reply)
     if (!lease->runs)
         return;
     lease->granted_s = orlop_number(reply, ORLOP_GRANTED_TTL);
-    lease->ends_s = now_s() + orlop_number(reply, ORLOP_TTL) + 1;
+    lease->ends_s = is_clock_set() ? now_s() + orlop_number(reply, ORLOP_TTL) + 1 : 0;
 }
 
 static void begin_asking(struct calls *calls, struct leases *l)
@@ -151,7 +157,7 @@ static bool serves(const struct lease *lease, const struct old_lease *old)
 static int64_t new_ttl_s(const struct leases *l, const struct lease *lease, const struct old_lease *old)
 {
     const int64_t granted_s = old->granted_s != 0 ? old->granted_s : lease->granted_s;
-    const int64_t left_s = old->ends_s - now_s();
+    const int64_t left_s = is_clock_set() ? old->ends_s - now_s() : 0;
 
     if (left_s > 0)
         return granted_s != 0 && granted_s < left_s ? granted_s : left_s;
@@ -224,16 +230,39 @@ bool leases_check_again(struct leases *l, const struct old_lease *olds, size_t c
     return count_served(l, olds, count) < served;
 }
 
+/* --- messages --------------------------------------------------------------------------------- */
+
+static const char *keys(uint64_t count)
+{
+    return count == 1 ? "key" : "keys";
+}
+
+void leases_warn_of_clock(void)
+{
+    if (!is_clock_set())
+        fputs("Warning: this machine's clock is not set, so the time at which a lease ends is unknown. Set the clock, "
+              "and "
+              "repeat the command.\n",
+              stderr);
+}
+
 void leases_print_counts(uint64_t expired, uint64_t dropped)
 {
     if (expired > 0)
         fprintf(stderr,
-                "%" PRIu64 " keys are left out, because their leases have ended or are unknown here. --keep-leased "
-                "writes them all the same.\n",
-                expired);
+                "Left out: %" PRIu64 " %s whose lease has ended or is unknown here. --keep-leased writes such keys all "
+                "the same.\n",
+                expired, keys(expired));
     if (dropped > 0)
         fprintf(stderr,
-                "%" PRIu64 " keys had a lease whose TTL is unknown. They will not expire, so a lock among them blocks "
+                "%" PRIu64
+                " %s had a lease whose TTL is unknown. Such keys will not expire, so a lock among them blocks "
                 "until you delete it.\n",
-                dropped);
+                dropped, keys(dropped));
+}
+
+void leases_print_skipped(uint64_t count)
+{
+    if (count > 0)
+        fprintf(stderr, "--skip-leased left out %" PRIu64 " %s with a lease.\n", count, keys(count));
 }

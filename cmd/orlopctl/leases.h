@@ -6,6 +6,9 @@
  *   has expired, or its end is unknown          is left out. With --keep-leased it gets a new lease with the granted TTL,
  *                                               or none if that is unknown too
  *
+ * An end is also unknown while this machine's clock is not set. A lease that was revoked after a dump looks like one of
+ * another store, because stores with the same name and peer URL have the same cluster ID.
+ *
  * A new lease has a new ID, so that a former holder cannot renew it. The server is asked once about each lease, and about
  * many at a time. Every function ends the program on an error. */
 #ifndef ORLOP_CMD_ORLOPCTL_LEASES_H
@@ -42,7 +45,9 @@ int64_t leases_id_for(const struct leases *l, const struct old_lease *old); /* a
 /* After a write has found no lease. False: all of these are still there. */
 bool leases_check_again(struct leases *l, const struct old_lease *olds, size_t count);
 
+void leases_warn_of_clock(void); /* if it is not set */
 /* Prints how many keys have the last two fates. */
 void leases_print_counts(uint64_t expired, uint64_t dropped);
+void leases_print_skipped(uint64_t count); /* by --skip-leased */
 
 #endif

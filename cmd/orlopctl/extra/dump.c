@@ -3,7 +3,7 @@
  * All keys are read at one revision. Memory does not grow with their number.
  *
  * A key with a lease also has "lease_ttl", the granted TTL if that is known, and "lease_expires", in Unix seconds. That is
- * null if the lease has ended, or if no running server can tell. */
+ * null if the lease has ended, if no running server can tell, or if this machine's clock is not set. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <sys/stat.h>
@@ -137,6 +137,8 @@ void ctl_dump(struct ctl *c)
     progress_end(&progress);
     pieces_close(&source.pieces);
     past_close(&source.past);
+    if (source.leases.by_old_id.count > 0)
+        leases_warn_of_clock();
     leases_deinit(&source.leases);
     if (done == 0)
         tell_of_no_keys(c, &o);

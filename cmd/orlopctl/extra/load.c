@@ -244,10 +244,10 @@ static void preview(struct load *load, const struct batch_change *put)
     struct orlop_reply *reply = pieces_get(load->c, put->key, &before);
     const enum lease_fate fate = leases_fate(&load->leases, &put->lease);
 
-    if (fate == LEASE_EXPIRED) {
-        load->batch->expired++;
-    } else if (before != NULL && put->guard != BATCH_ANY) {
+    if (before != NULL && put->guard != BATCH_ANY) {
         load->existing++;
+    } else if (fate == LEASE_EXPIRED) {
+        load->batch->expired++;
     } else if (before == NULL || fate == LEASE_GRANTED_AGAIN ||
                before->lease != leases_id_for(&load->leases, &put->lease) ||
                !bytes_eq(ctl_from(before->value), put->value)) {
@@ -255,6 +255,21 @@ static void preview(struct load *load, const struct batch_change *put)
         load->previewed++;
         load->batch->dropped += fate == LEASE_DROPPED;
     }
+    orlop_reply_free(reply);
+}
+
+/* A lease is granted before the transaction that tests the guard, so it would be left over if the key exists. */
+static void add_put(struct load *load, const struct batch_change *put)
+{
+    const struct orlop_kv *existing = NULL;
+    struct orlop_reply *reply = NULL;
+
+    if (put->lease.id != 0 && put->guard != BATCH_ANY)
+        reply = pieces_get(load->c, put->key, &existing);
+    if (existing != NULL)
+        load->existing++;
+    else
+        batch_add(load->batch, put);
     orlop_reply_free(reply);
 }
 
@@ -271,7 +286,7 @@ static void take_pair(struct load *load, const struct pair *pair, uint64_t line)
     } else if (load->batch != NULL && line_has(&load->c->line, "dry-run")) {
         preview(load, &put);
     } else if (load->batch != NULL) {
-        batch_add(load->batch, &put);
+        add_put(load, &put);
     } else if (put.key.len + put.value.len > load->largest.key.len + load->largest.value.len) {
         arena_reset(&load->arena);
         put.key = arena_copy(&load->arena, put.key);
@@ -349,8 +364,9 @@ static void print_summary(const struct load *load)
         printf("%" PRIu64 " keys were written\n", load->batch->done);
     if (load->existing > 0)
         fprintf(stderr, "%" PRIu64 " keys exist and stay as they are.\n", load->existing);
-    if (load->skipped > 0)
-        fprintf(stderr, "%" PRIu64 " keys had a lease and were left out.\n", load->skipped);
+    leases_print_skipped(load->skipped);
+    if (load->batch->expired > 0)
+        leases_warn_of_clock();
     leases_print_counts(load->batch->expired, load->batch->dropped);
 }
 

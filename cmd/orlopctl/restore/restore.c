@@ -1,7 +1,9 @@
 /* restore -- resets keys to their state at an earlier revision or time, from the cluster, its backup or a snapshot.
  *
  * The current and the earlier state, each at a fixed revision, are merged to show the changes, and again to
- * make them. Each write is conditional on the key's mod revision, so a concurrent write is never overwritten. */
+ * make them. Each write is conditional on the key's mod revision, so a concurrent write is never overwritten.
+ *
+ * A key whose earlier lease has ended would be gone by now, so it counts as absent in the earlier state. */
 #include <inttypes.h>
 #include <signal.h>
 #include <stdio.h>
@@ -27,7 +29,10 @@ struct restore {
     struct leases leases;
     uint64_t puts, deletes, left;
     uint64_t expired, dropped; /* as in leases_print_counts() */
+    uint64_t overwrites;       /* of the puts */
+    uint64_t expired_deletes;  /* of the deletes: those of expired keys that have another value now */
     uint64_t skipped;          /* by --skip-leased */
+    bool asks;                 /* for confirmation */
     bool is_planning;          /* next_change() lists and counts the keys that it leaves */
 };
 
@@ -58,11 +63,29 @@ static enum lease_fate fate_of(struct restore *r, const struct difference *d, co
     return leases_fate(&r->leases, &lease);
 }
 
+/* Whether the plan lists its next change. */
+static bool is_shown(const struct restore *r)
+{
+    return !r->asks || r->puts + r->deletes < SHOWN_MAX;
+}
+
 /* A key with the same value is written only if it can get its earlier lease back, or if it had none. */
 static bool is_unchanged(const struct orlop_kv *now, const struct orlop_kv *then, enum lease_fate fate)
 {
     return now != NULL && then != NULL && bytes_eq(ctl_from(now->value), ctl_from(then->value)) &&
            (now->lease == then->lease || (fate != LEASE_NONE && fate != LEASE_RUNS));
+}
+
+/* Counts and names a key whose earlier lease has ended. */
+static void plan_expired(struct restore *r, const struct orlop_kv *now)
+{
+    r->expired++;
+    if (now == NULL)
+        return;
+    r->expired_deletes++;
+    if (is_shown(r))
+        fprintf(stderr, "to be deleted, because its earlier lease has ended or is unknown here: %s\n",
+                print_key(r->c, ctl_from(now->key)));
 }
 
 static bool next_change(struct restore *r, struct difference *d, const struct orlop_kv **now,
@@ -78,11 +101,15 @@ static bool next_change(struct restore *r, struct difference *d, const struct or
                 fprintf(stderr, "exists with other content: %s\n", print_key(r->c, ctl_from((*now)->key)));
             continue;
         }
-        if (line_has(&r->c->line, "skip-leased") && (fate != LEASE_NONE || (*now != NULL && (*now)->lease != 0)))
+        if (line_has(&r->c->line, "skip-leased") && (fate != LEASE_NONE || (*now != NULL && (*now)->lease != 0))) {
             r->skipped += r->is_planning;
-        else if (fate == LEASE_EXPIRED)
-            r->expired += r->is_planning;
-        else
+            continue;
+        }
+        if (fate == LEASE_EXPIRED && r->is_planning)
+            plan_expired(r, *now);
+        if (fate == LEASE_EXPIRED)
+            *then = NULL;
+        if (*now != NULL || *then != NULL)
             return true;
     }
     return false;
@@ -91,28 +118,29 @@ static bool next_change(struct restore *r, struct difference *d, const struct or
 /* Returns how many changes there are. */
 static uint64_t show(struct restore *r)
 {
-    bool asks = ctl_can_ask() && !line_has(&r->c->line, "yes") && !line_has(&r->c->line, "dry-run");
     const struct orlop_kv *now, *then;
     struct difference d;
     uint64_t count;
 
     open_states(r, &d);
+    r->asks = ctl_can_ask() && !line_has(&r->c->line, "yes") && !line_has(&r->c->line, "dry-run");
     r->is_planning = true;
     while (next_change(r, &d, &now, &then)) {
-        if (!asks || r->puts + r->deletes < SHOWN_MAX)
+        if (is_shown(r))
             difference_print(r->c, now, then);
         if (then != NULL)
             guard_add_write(&r->guard, ctl_from(then->key), ctl_from(then->value));
         else
             guard_add_delete(&r->guard, ctl_from(now->key), ctl_from(now->value));
         r->puts += then != NULL;
+        r->overwrites += then != NULL && now != NULL;
         r->deletes += then == NULL;
         r->dropped += fate_of(r, &d, then) == LEASE_DROPPED;
     }
     difference_close(&d);
     r->is_planning = false;
     count = r->puts + r->deletes;
-    if (asks && count > SHOWN_MAX)
+    if (r->asks && count > SHOWN_MAX)
         printf("and %" PRIu64 " more; --dry-run shows all\n", count - SHOWN_MAX);
     return count;
 }
@@ -149,6 +177,25 @@ static void add_changes(struct restore *r, bool deletes, struct batch *batch, st
     difference_close(&d);
 }
 
+static void print_result(struct restore *r, uint64_t done, uint64_t count)
+{
+    const uint64_t late = sub_or_zero(count, done + r->left); /* puts whose lease has ended since the plan */
+
+    if (r->expired_deletes == 0)
+        fprintf(stderr, "%" PRIu64 " of %" PRIu64 " keys are as they were at %s.\n", done, count, past_text(&r->then));
+    else
+        fprintf(stderr,
+                "%" PRIu64 " of %" PRIu64
+                " changes were made. The keys that are left out are not as they were at %s.\n",
+                done, count, past_text(&r->then));
+    leases_print_counts(r->expired + late, 0);
+    if (late > 0 && r->overwrites > 0) {
+        fputs("A lease has ended since the plan, so its keys may still have their newer values. Repeat the restore.\n",
+              stderr);
+        r->left += late;
+    }
+}
+
 /* Deletes come first, to make room under a quota. */
 static void change(struct restore *r, uint64_t count)
 {
@@ -160,7 +207,6 @@ static void change(struct restore *r, uint64_t count)
                           .left = tell_left,
                           .ctx = r,
                           .leases = &r->leases};
-    uint64_t expired;
 
     if (r->deletes > 0)
         add_changes(r, true, &batch, &progress);
@@ -168,11 +214,7 @@ static void change(struct restore *r, uint64_t count)
         add_changes(r, false, &batch, &progress);
     batch_flush(&batch);
     progress_end(&progress);
-    fprintf(stderr, "%" PRIu64 " of %" PRIu64 " keys are as they were at %s.\n", batch.done, count,
-            past_text(&r->then));
-    expired = r->expired + sub_or_zero(count, batch.done + r->left); /* some may have expired since the plan */
-    if (expired > 0)
-        fprintf(stderr, "%" PRIu64 " keys were left out, because their leases have ended.\n", expired);
+    print_result(r, batch.done, count);
     batch_deinit(&batch);
 }
 
@@ -260,8 +302,7 @@ static void print_summary(const struct restore *r, uint64_t count)
 {
     const struct line *l = &r->c->line;
 
-    if (r->skipped > 0)
-        fprintf(stderr, "%" PRIu64 " keys differ, but have or had a lease and are left out.\n", r->skipped);
+    leases_print_skipped(r->skipped);
     if (count + r->skipped + r->expired == 0)
         fprintf(stderr, "Nothing %s from %s.%s\n", line_has(l, "only-missing") ? "is missing" : "differs",
                 past_text(&r->then),

@@ -101,7 +101,7 @@ static struct point choose_point(struct setup *s)
 
     for (size_t i = 0; i < ARRAY_LEN(of_keys); i++)
         if (line_given(l, of_keys[i]))
-            ctl_fail(CTL_BAD_ARGUMENTS, "--whole-cluster restores all keys, and takes no --%s", of_keys[i]);
+            ctl_fail(CTL_BAD_ARGUMENTS, "--%s applies only to a restore of keys, not to --whole-cluster", of_keys[i]);
     if (l->arg_count + line_given(l, "rev") + line_given(l, "time") != 1)
         ctl_fail(CTL_BAD_ARGUMENTS, "--whole-cluster takes one of --time, --rev, a snapshot file or a data directory");
     if (l->arg_count == 0)

@@ -4,8 +4,19 @@ import subprocess
 import time
 from pathlib import Path
 
-from common import has
-from testlib import ORLOPCTL, ORLOPUTL, Member, expect, expect_equal, folder, run, test, until
+from common import has, lacks, typed
+from testlib import ORLOPCTL, ORLOPUTL, Member, expect, expect_equal, folder, preloaded, run, test, until
+
+CLOCK_IN_1970 = """
+#include <sys/syscall.h>
+#include <time.h>
+#include <unistd.h>
+
+int clock_gettime(clockid_t clock, struct timespec *t)
+{
+    return syscall(SYS_clock_gettime, clock == CLOCK_REALTIME ? CLOCK_BOOTTIME : clock, t);
+}
+"""
 
 
 def put_leased(member: Member, key: str, ttl: int, value: str = "v") -> str:
@@ -35,12 +46,85 @@ def a_restored_key_returns_on_its_lease_or_is_left_out() -> None:
     member.ctl("del", "a/", "--prefix")
     member.put("a/detached", "v")
     member.ctl("lease", "revoke", ended)
-    has(member.attempt(*restore, "--dry-run").stderr, "1 keys are left out", "--keep-leased")
-    has(member.attempt(*restore).stderr, "3 of 3 keys", "1 keys were left out")
+    has(member.attempt(*restore, "--dry-run").stderr, "Left out: 1 key whose", "--keep-leased")
+    has(member.attempt(*restore).stderr, "3 of 3 keys", "Left out: 1 key whose")
     expect_equal(leases(member), {"a/detached": running, "a/plain": None, "a/running": running}, "the leases")
     has(member.attempt(*restore, "--keep-leased").stderr, "1 of 1 keys", "will not expire")
     has(member.attempt(*restore, "--keep-leased").stderr, "Nothing differs")
     has(member.attempt(*restore, "--keep-leased", "--skip-leased").stderr, "only one of")
+
+
+@test
+def a_key_whose_earlier_lease_has_ended_counts_as_absent() -> None:
+    member = Member().start()
+    lease = put_leased(member, "a/token", 600)
+    restore = "restore", "a/", "--prefix", f"--rev={member.put('a/plain', 'v')}", "--yes"
+    member.put("a/token", "DAMAGED")
+    member.ctl("lease", "revoke", lease)
+    has(member.attempt(*restore, "--dry-run").stderr, "to be deleted, because its earlier lease", "a/token", "--keep-leased")
+    for flag in "--only-missing", "--skip-leased":
+        member.ctl(*restore, flag)
+        expect_equal(member.contents(), {"a/plain": "v", "a/token": "DAMAGED"}, f"the keys after {flag}")
+    member.ctl(*restore, "--keep-leased")
+    expect_equal(member.contents(), {"a/plain": "v", "a/token": "v"}, "the keys after --keep-leased")
+    member.put("a/token", "DAMAGED")
+    done = member.attempt(*restore)
+    has(done.stderr, "1 of 1 changes", "Left out: 1 key whose lease has ended or is unknown here")
+    lacks(done.stderr, "keys are as they were")
+    expect_equal((done.returncode, member.contents()), (0, {"a/plain": "v"}), "the status and the keys")
+
+
+@test
+def a_lease_that_ends_after_the_plan_fails_a_restore_that_leaves_a_newer_value() -> None:
+    member = Member().start()
+    lease = put_leased(member, "token", 600)
+    terminal = typed(member, "restore", "token", f"--rev={member.put('token', 'DAMAGED') - 1}")
+    terminal.wait_for("[y/N]")
+    member.ctl("lease", "revoke", lease)
+    terminal.type("y\n")
+    expect_equal(terminal.wait_exit(), 1, "the status")
+    has(terminal.text(), "0 of 1 keys", "Repeat the restore")
+
+
+@test
+def the_help_and_the_refusals_say_what_happens_to_leases() -> None:
+    has(run(ORLOPCTL, "restore", "--help"), "count as absent")
+    has(run(ORLOPCTL, "load", "--help"), "revoked after the dump")
+    member = Member().start()
+    lease = put_leased(member, "other", 600)
+    member.ctl("put", "p/x", "v", f"--lease={lease}")
+    then, dump = member.put("p/plain", "v"), member.ctl("dump", "p/")
+    member.ctl("del", "p/", "--prefix")
+    for words in ("user add root:r", "user grant-role root root", "user add u:u", "role add r",
+                  "role grant-permission r readwrite p/ --prefix", "user grant-role u r", "auth enable"):
+        member.ctl(*words.split())
+    for command in ["restore", "p/", "--prefix", f"--rev={then}", "--yes"], ["load"]:
+        has(member.attempt("--user=u:u", *command, stdin=dump).stderr, "permission denied", "all others on those leases",
+            "--skip-leased")
+        member.ctl("--user=u:u", *command, "--skip-leased", stdin=dump)
+        expect_equal(member.ctl("--user=u:u", "del", "p/", "--prefix").strip(), "1", "the number of keys")
+
+
+@test
+def a_clock_in_1970_does_not_know_when_a_lease_ends() -> None:
+    member, unset = Member().start(), preloaded(CLOCK_IN_1970)
+    lease = put_leased(member, "running", 600)
+    done = member.attempt("dump", env=unset)
+    expect_equal(json.loads(done.stdout)["lease_expires"], None, "the end in the dump")
+    has(done.stderr, "clock is not set")
+    member.ctl("del", "running")
+    dump = done.stdout + line("expired", "1", lease_ttl=500, lease_expires=int(time.time()) - 1)
+    has(member.attempt("load", stdin=dump, env=unset).stderr, "clock is not set", "Left out: 1 key")
+    expect_equal(leases(member), {"running": lease}, "the keys")
+
+
+@test
+def load_grants_no_lease_for_a_key_that_it_does_not_write() -> None:
+    member, ends = Member().start(), int(time.time()) + 600
+    member.put("a", "mine")
+    member.ctl("load", "--only-missing", stdin=line("a", "1", lease_expires=ends) + line("b", "2", lease_expires=ends))
+    expect_equal(member.contents(), {"a": "mine", "b": "v"}, "the keys")
+    has(member.ctl("lease", "list"), "found 1 leases")
 
 
 @test
@@ -55,7 +139,7 @@ def a_snapshot_a_directory_and_a_backup_know_the_granted_ttl() -> None:
     other = Member().start()
     for words in ([ORLOPCTL, "dump", f"--snapshot={snapshot}"], [ORLOPCTL, "dump", f"--snapshot={source.data_dir}"],
                   [ORLOPUTL, "backup", "dump", f"--target={target}"]):
-        has(other.attempt("load", stdin=run(*words)).stderr, "1 keys are left out")
+        has(other.attempt("load", stdin=run(*words)).stderr, "Left out: 1 key whose")
         other.ctl("load", "--keep-leased", stdin=run(*words))
         expect_equal(granted_ttls(other), {"token": 700}, f"the TTLs from {words}")
         other.ctl("del", "token")
@@ -109,9 +193,9 @@ def load_judges_each_kind_of_recorded_lease() -> None:
             line("same ID", foreign, lease_ttl=300, lease_expires=now + 10 ** 4))
     wanted: dict[str, int | None] = {"foreign": 9000, "clock is behind": 400, "same ID": 300}
     for flags in ["--dry-run"], []:
-        has(member.attempt("load", *flags, stdin=dump).stderr, "2 keys are left out")
+        has(member.attempt("load", *flags, stdin=dump).stderr, "Left out: 2 keys")
     expect_equal(granted_ttls(member), wanted, "the TTLs")
-    has(member.attempt("load", "--keep-leased", stdin=dump).stderr, "1 keys had a lease whose TTL is unknown")
+    has(member.attempt("load", "--keep-leased", stdin=dump).stderr, "1 key had a lease whose TTL is unknown")
     expect_equal(granted_ttls(member), {**wanted, "expired": 500, "unknown": None}, "the TTLs with --keep-leased")
     for value in "soon", -1, 1.5, [1]:
         has(member.attempt("load", stdin=line("bad", "1", lease_expires=value)).stderr, "whole numbers", "0 keys were written")
@@ -139,7 +223,7 @@ def a_lease_that_ends_during_a_load_costs_only_its_keys() -> None:
         load.stdin.flush()
         until(lambda: "a" in leases(member), "the first transaction")
         member.ctl("lease", "revoke", lease)
-        has(load.communicate('{"key":"plain","value":"v"}\n')[1], "1 keys are left out")
+        has(load.communicate('{"key":"plain","value":"v"}\n')[1], "Left out: 1 key whose")
     expect_equal((load.returncode, leases(member)), (0, {"plain": None}), "the status and the keys")
 
 

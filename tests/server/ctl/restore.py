@@ -25,7 +25,7 @@ def restore_and_load_can_leave_leased_keys_out():
     member.ctl("put", "a/new-lock", "v", f"--lease={new}")
     for words in ("restore", "a/", "--prefix", f"--rev={then}", "--yes"), ("load", dump):
         member.ctl("del", "a/plain")
-        has(member.attempt(*words, "--skip-leased").stderr, "had a lease", "left out")
+        has(member.attempt(*words, "--skip-leased").stderr, "with a lease", "left out")
         expect_equal(member.contents(), {"a/new-lock": "v", "a/plain": "v"}, f"the keys after {words[0]}")
 
 
