@@ -4,9 +4,9 @@ import os
 import re
 import time
 
-from testlib import ORLOPCTL, attempt, backup_ranges, expect, expect_equal, folder, skip, test
+from testlib import ORLOPCTL, Terminal, attempt, backup_ranges, expect, expect_equal, folder, skip, test
 from testlib.loop_host import tmpfs
-from undo import Site, has
+from undo import Site, compressed, has
 
 READS = [["get", "a/1"], ["get", "a/", "--prefix", "-w=jsonl"], ["get", "a/1", "a/3", "--keys-only"],
          ["get", "", "--from-key", "--limit=2"], ["get", "a/", "--prefix", "--limit=1", "-w=json"],
@@ -85,6 +85,19 @@ def a_history_goes_on_from_the_backup_into_the_cluster() -> None:
     for start in first, then:
         expect_equal(read(site, "get", "k", "--history", f"--rev={start}", "-w=jsonl"), before + after, f"the changes since {start}")
     expect_equal([line.split()[-1] for line in read(site, "get", "k", "--history").splitlines()], ["0", "1", "k", "2"], "all changes")
+
+
+@test
+def compressed_objects_in_the_backup_are_shown_by_field() -> None:
+    site, key = Site(), "/k/example.com/widgets/shop/w"
+    versions = [{"apiVersion": "example.com/v1", "kind": "Widget", "spec": {"size": size}} for size in (1, 2)]
+    old, new = (site.member.put(key, compressed(version)) for version in versions)
+    site.forget()
+    for words in ["diff", str(old), str(new)], ["get", key, "--history"]:
+        terminal = Terminal(ORLOPCTL, f"--endpoints={site.member.url}", *words, f"--backup-target={site.target}", env=site.env)
+        expect_equal(terminal.wait_exit(), 0, f"the exit status of {words}")
+        has(terminal.text(), "spec.size: 1 -> 2")
+    expect_equal(json.loads(read(site, "get", key, f"--rev={old}", "-w=object")), versions[0], "the old object")
 
 
 @test
