@@ -2,8 +2,9 @@
 
 #include "base/mutant.h"
 
-/* A recovery raises the revision by twice this much, and no member lags as far behind its own log. */
-enum { REVISION_LAG_MAX = 500000000 };
+/* How far a member's revision can lag behind its own log. A recovery adds more than the first, unless it comes within
+ * 100 seconds of the last rise to the clock. The database of a damaged member may lack such a rise. */
+enum { REVISION_LAG_MAX = 1000000, DAMAGED_REVISION_LAG_MAX = 500000000 };
 
 static bool is_intact_member(const struct recovery_source *s)
 {
@@ -166,6 +167,7 @@ static bool is_unrelated(const struct recovery_source *best, const struct recove
 static bool contradicts(const struct recovery_source *best, const struct recovery_source *other)
 {
     const int64_t revision = other->report.end.revision;
+    const int64_t lag_max = best->is_damaged ? DAMAGED_REVISION_LAG_MAX : REVISION_LAG_MAX;
 
     if (source_is_claim(best) || source_is_of_other_cluster(best, other))
         return false;
@@ -173,7 +175,7 @@ static bool contradicts(const struct recovery_source *best, const struct recover
         return true;
     if (best->last_revision != 0)
         return revision > best->last_revision;
-    return revision > REVISION_LAG_MAX && revision - REVISION_LAG_MAX > best->report.end.revision;
+    return revision > lag_max && revision - lag_max > best->report.end.revision;
 }
 
 /* Beside an unrelated source the best one is arbitrary, so that source is named before any fork. */

@@ -159,10 +159,9 @@ static err_t show_salvage_plan(struct utl *u, const struct damaged *d, const str
     }
     if (m->backup.cluster == 0)
         printf("The cluster ID was lost with the WAL, so %" PRIx64 " may be a new one.\n", s->cluster_id);
-    printf(
-        "The plan: %s becomes a cluster of one with a new WAL, and the old files are kept. Its revision grows by\n"
-        "at least 1,000,000,000 and its history is compacted, so that clients that have seen lost revisions resync.\n",
-        s->name);
+    printf("The plan: %s becomes a cluster of one with a new WAL, and the old files are kept. Its revision is raised\n"
+           "and its history is compacted, so that clients that have seen lost revisions resync.\n",
+           s->name);
     return OK;
 }
 
@@ -180,8 +179,8 @@ static err_t show_plan(struct utl *u, const struct damaged *d, const struct surv
     if (err == OK && m->dir != NULL) {
         err = show_salvage_plan(u, d, s);
     } else if (err == OK) {
-        printf("The plan: %s removes all other members, and becomes a cluster of one. Its revision grows by\n"
-               "at least 1,000,000,000 and its history is compacted, so that watchers resync.\n",
+        printf("The plan: %s removes all other members, and becomes a cluster of one. Its revision is raised\n"
+               "and its history is compacted, so that watchers resync.\n",
                s->name);
         print_kept_and_lost(u, m, s);
         print_other_copies(u);

@@ -45,6 +45,7 @@ static err_t restore(struct utl *u, const struct snapshot_input *file, const str
                                         .new_cluster = b,
                                         .bump_revision = line_int(&u->line, "bump-revision"),
                                         .raise_unix_ms = flags->raise_unix_ms,
+                                        .is_default_bump = !line_given(&u->line, "bump-revision"),
                                         .drop_leases = flags->drop_leases};
     struct etcd_db_summary s;
     err_t err = new_member_begin(&u->task, data_dir, line_text(&u->line, "wal-dir"), DIR_RESTORE, &m);

@@ -324,6 +324,12 @@ static void tree_deinit(struct tree *t)
 
 /* --- the current history ------------------------------------------------------------------------------------------ */
 
+bool backup_origin_passes(const struct backup_object *origin, uint64_t revision)
+{
+    return origin != NULL && (origin->reason == BACKUP_RESTORED || origin->reason == BACKUP_FORCED) &&
+           origin->revision > revision;
+}
+
 void backup_origin_text(const struct backup_object *origin, char out[BACKUP_ORIGIN_TEXT_BYTES])
 {
     static const char *const words[] = {"not recorded",    "new cluster",           "restored",
@@ -440,6 +446,7 @@ static err_t find_latest(const struct tree *t, uint64_t now_unix_ms, char *repor
         if (!l->restorable && l->end.revision > latest->end.revision)
             return refuse_unrestorable(l, report, size);
         if (is_empty(latest) || is_bumped(l->end.revision, latest->end.revision) ||
+            backup_origin_passes(origin_of(t->catalog, l->end.cluster, &l->history), latest->end.revision) ||
             (now_unix_ms != 0 && latest->end.unix_ms > now_unix_ms + CLOCKS_DIFFER_MS))
             return refuse_two(t, l, latest, report, size);
     }

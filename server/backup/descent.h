@@ -25,7 +25,7 @@
 #include "server/backup/catalog.h"
 #include "storage/kv/kv_origin.h"
 
-/* The least that a restore adds to the revision. */
+/* What a restore adds to the revision without a clock. It may add less with one (base/revision_raise.h). */
 #define BACKUP_BUMP ((uint64_t)1000000000)
 
 struct backup_current {
@@ -61,6 +61,8 @@ bool backup_descent_is_outlived(const struct backup_catalog *c, uint64_t cluster
 bool backup_descent_was_replaced(const struct backup_catalog *c, uint64_t cluster, uint64_t writer);
 /* The origin note of a history; NULL: none. */
 const struct backup_object *backup_descent_origin(const struct backup_catalog *c, uint64_t cluster, uint64_t writer);
+/* Whether this note is of a restore or a recovery that went on above `revision`. Takes NULL. */
+bool backup_origin_passes(const struct backup_object *origin, uint64_t revision);
 /* For people, such as "restored from revision 42 of cluster 1f". Takes NULL. */
 enum { BACKUP_ORIGIN_TEXT_BYTES = 96 };
 void backup_origin_text(const struct backup_object *origin, char out[BACKUP_ORIGIN_TEXT_BYTES]);

@@ -558,6 +558,8 @@ static enum reuse find_reuse(const struct backup_catalog *c, const struct backup
             continue;
         }
         origin = backup_descent_origin(c, other->cluster, other->writer);
+        if (backup_origin_passes(origin, revision) && origin->source_revision < revision)
+            continue;
         if (origin != NULL && !follows_gap(all, origin) && origin->source_revision < revision &&
             !backup_descent_is_outlived(c, g->cluster, other->writer))
             return REUSED;

@@ -7,7 +7,8 @@
 
 #include "base/digest.h"
 #include "base/encoding/text.h"
-#include "server/apply/revision_raise.h"
+#include "base/min.h"
+#include "base/revision_raise.h"
 #include "server/builder/db_file.h"
 #include "server/builder/first_state.h"
 #include "server/builder/stored_member.h"
@@ -185,9 +186,13 @@ struct founding {
 
 static err_t choose_bump(struct task *task, struct backup_job *j)
 {
-    if (j->bump == BACKUP_BUMP_AUTO)
+    int64_t known = 0;
+
+    if (j->bump == BACKUP_BUMP_AUTO) {
+        known = (int64_t)max_u64(min_u64(j->highest, INT64_MAX), (uint64_t)j->revision);
         j->bump = backup_job_bump(j);
-    return revision_raise_restored(j->revision, j->bump, j->flags.raise_unix_ms, &j->bump) == OK
+    }
+    return revision_raise_restored(j->revision, known, j->bump, j->flags.raise_unix_ms, &j->bump) == OK
                ? OK
                : task_fail(task, ERR_CONFIG, "the revision cannot be raised by %lld", (long long)j->bump);
 }

@@ -8,9 +8,9 @@
 
 #include "base/json/read.h"
 #include "base/mem.h"
+#include "base/revision_raise.h"
 #include "base/version.h"
 #include "server/apply/member_json.h"
-#include "server/apply/revision_raise.h"
 #include "server/etcd/bbolt.h"
 #include "server/etcd/etcd_db.h"
 #include "storage/kv/kv_origin.h"
@@ -441,7 +441,8 @@ static err_t bump(struct etcd_db_loader *l)
     struct kv_load_position *p = &l->position;
     err_t err;
 
-    if (revision_raise_restored(p->revision, l->o.bump_revision, l->o.raise_unix_ms, &l->summary.bump) != OK)
+    if (revision_raise_restored(p->revision, l->o.is_default_bump ? p->revision : 0, l->o.bump_revision,
+                                l->o.raise_unix_ms, &l->summary.bump) != OK)
         return refuse(l, ERR_CONFIG, "its revision cannot be raised by %lld", (long long)l->o.bump_revision);
     p->revision += l->summary.bump;
     p->compact_rev = p->revision;

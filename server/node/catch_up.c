@@ -5,9 +5,9 @@
 #include "base/mem.h"
 #include "base/min.h"
 #include "base/mutant.h"
+#include "base/revision_raise.h"
 #include "server/apply/bootstrap.h"
 #include "server/apply/request.h"
-#include "server/apply/revision_raise.h"
 #include "server/apply/revision_times.h"
 
 enum {
@@ -271,7 +271,7 @@ static err_t begin_recovery(const struct catch_up *c, const struct recovery *r, 
 
 struct raise {     /* zeroed: none */
     int64_t from;  /* the revision before it */
-    size_t bumps;  /* entries of REVISION_BUMP_OF_RESTORE */
+    uint64_t bump; /* what the first entries add, at most REVISION_BUMP_OF_RESTORE each */
     uint64_t rise; /* what further entries add */
 };
 
@@ -281,17 +281,18 @@ static struct raise plan_raise(const struct recovery *r, int64_t revision, uint6
     const uint64_t seen = min_u64(r->seen_revision, INT64_MAX / 2); /* it comes from a name in the target */
     const uint64_t behind = seen - min_u64(seen, (uint64_t)revision);
     const uint64_t missed = (behind + bump / 2) / bump; /* earlier bumps that this data lacks */
-    const int64_t to = revision_raise(revision + (int64_t)((missed + 1) * bump), (int64_t)bump,
-                                      MUTANT(RAISE_IGNORES_CLOCK) ? 0 : unix_ms);
-    const size_t bumps = r->is_for_boot ? 0 : (size_t)min_u64(BUMPS_MAX, missed + 1);
+    const int64_t bumped = revision + (int64_t)((missed + 1) * bump);
+    const int64_t to = revision_raise(revision + (int64_t)behind, bumped, MUTANT(RAISE_IGNORES_CLOCK) ? 0 : unix_ms);
+    const uint64_t added = (uint64_t)(to - revision);
+    const uint64_t first = r->is_for_boot ? 0 : min_u64(added, min_u64(BUMPS_MAX, missed + 1) * bump);
 
-    return (struct raise){revision, bumps,
-                          min_u64((uint64_t)(to - revision) - bumps * bump, (uint64_t)RISES_MAX * UINT32_MAX)};
+    return (struct raise){revision, first, min_u64(added - first, (uint64_t)RISES_MAX * UINT32_MAX)};
 }
 
 static size_t raise_entry_count(const struct raise *raise)
 {
-    return raise->bumps + (size_t)((raise->rise + UINT32_MAX - 1) / UINT32_MAX);
+    return (size_t)((raise->bump + REVISION_BUMP_OF_RESTORE - 1) / REVISION_BUMP_OF_RESTORE +
+                    (raise->rise + UINT32_MAX - 1) / UINT32_MAX);
 }
 
 /* The backup resolves no time that precedes an entry without a stamp, which is right only where writes were lost. */
@@ -308,12 +309,13 @@ static struct bytes stamped(struct arena *arena, struct bytes request, const str
 static void fill_raise(struct arena *arena, const struct catch_up *c, const struct recovery *r,
                        const struct raise *raise, struct raft_log_entry *entries)
 {
-    const int64_t bumped = raise->from + (int64_t)raise->bumps * REVISION_BUMP_OF_RESTORE;
+    const int64_t bumped = raise->from + (int64_t)raise->bump;
     const int64_t rises_from = MUTANT(RISE_IS_RECOVERY) ? 0 : r->is_automatic ? raise->from : bumped;
     struct raft_log_entry *e = entries;
 
-    for (; e < entries + raise->bumps; e++)
-        e->data = request_revision_bump(arena, REVISION_BUMP_OF_RESTORE, r->is_automatic ? raise->from : 0);
+    for (uint64_t left = raise->bump; left > 0; left -= min_u64(left, REVISION_BUMP_OF_RESTORE))
+        e++->data = request_revision_bump(arena, (uint32_t)min_u64(left, REVISION_BUMP_OF_RESTORE),
+                                          r->is_automatic ? raise->from : 0);
     for (uint64_t left = raise->rise; left > 0; left -= min_u64(left, UINT32_MAX))
         e++->data = request_revision_bump(arena, (uint32_t)min_u64(left, UINT32_MAX), rises_from);
     if (r->is_for_boot)

@@ -11,8 +11,8 @@
  *
  * A recovery adds two steps. Before, it appends committed entries that the member lacks, as a follower would, so a crash
  * or an error there leaves an ordinary member. And the write that removes the others also raises the revision, because
- * clients may have seen revisions that are lost (server/apply/revision_raise.h). An entry adds less than 2^32, so the
- * first rise to the clock takes about 4,200 entries. Only those of the bump count as a recovery.
+ * clients may have seen revisions that are lost (base/revision_raise.h). An entry adds less than 2^32, so the
+ * first rise to the clock takes about 4,200 entries. Only the first, up to the size of the bump, count as a recovery.
  *
  * After either function the applier must be opened again. `rec` is updated to what a new WAL recovery would find. */
 #ifndef ORLOP_SERVER_NODE_CATCH_UP_H

@@ -4,7 +4,7 @@
 #include <inttypes.h>
 
 #include "base/os/clock.h"
-#include "server/apply/revision_raise.h"
+#include "base/revision_raise.h"
 #include "server/builder/damage.h"
 #include "server/builder/salvage.h"
 #include "server/drivers/backup/backup_settings.h"
@@ -316,10 +316,12 @@ static void log_raise_of_boot(struct start *m, int64_t from, const struct booted
 
     log_info(m->logger, "first start since the machine booted: raised the revision, in case the disk was reverted",
              F_INT("from", from), F_INT("to", to));
-    if (revision_of_time(clock_unix_ms(), from) <= from)
-        log_warn(m->logger,
-                 "the clock is not ahead of the revision, so a second revert to one VM snapshot would reuse revisions",
-                 F_STR("advice", "check the clock; for a day or two after a restore, this is expected"));
+    if (!revision_is_behind_clock(from, clock_unix_ms()))
+        log_warn(
+            m->logger,
+            "the clock is not ahead of the revision, so a second revert to one VM snapshot would reuse revisions",
+            F_STR("advice",
+                  "check the clock; for a day or two after a restore that did not use the clock, this is expected"));
 }
 
 err_t start_heal_reverted(struct start *m, struct server_store *store)

@@ -1,7 +1,7 @@
 /* After a recovery at the end of a run: the only member is booted, and its disk is reverted, several times.
  *
  * Clients may have seen the revision of each start, and one more for each millisecond of that run. */
-#include "server/apply/revision_raise.h"
+#include "base/revision_raise.h"
 #include "server/node/catch_up.h"
 #include "server/node/health/node_survivor.h"
 #include "storage/kv/kv_origin.h"
@@ -74,13 +74,14 @@ void cs_raise_check_boots(struct cs_member *m, uint64_t unix_ms)
     struct cs *s = m->sim;
     const struct stored first = read_stored(m);
     struct disk *image = disk_memory_copy(m->disk);
+    const bool is_clock_set = revision_is_behind_clock(0, unix_ms);
     int64_t seen = first.end.revision;
 
     CS_CHECK(s, "F7 origin",
              first.origin.first_revision - first.origin.revision == REVISION_BUMP_OF_RESTORE &&
                  first.origin.revision < REVISION_BUMP_OF_RESTORE,
              "%s has recorded a recovery from revision %" PRIu64, m->name, first.origin.revision);
-    /* Until the clock has passed the recovery's bump, only the first revert is safe. */
+    /* An unset clock first has to pass the recovery's bump. Until then, only the first revert is safe. */
     unix_ms += (uint64_t)(first.end.revision - revision_of_time(unix_ms, 0)) / 10;
     for (int i = 0; i < BOOTS; i++) {
         const uint32_t run_ms = 1 + draw(s, draw(s, 2) == 0 ? RUN_MS_MAX : 1000);
@@ -93,13 +94,15 @@ void cs_raise_check_boots(struct cs_member *m, uint64_t unix_ms)
             m->disk = m->tables.disk = disk_memory_copy(image);
         }
         if (draw(s, 3) == 1)
-            raise_at_boot(m, unix_ms, true);
+            raise_at_boot(m, unix_ms++, true); /* its write may survive */
         raise_at_boot(m, unix_ms, false);
         now = read_stored(m);
         CS_CHECK(
             s, "F5 revisions",
             now.compact_rev == now.end.revision && (now.end.revision > seen || seen >= revision_of_time(unix_ms, 0)),
             "%s boots at revision %" PRId64 ", but its clients have seen %" PRId64, m->name, now.end.revision, seen);
+        CS_CHECK(s, "F5 revisions", !is_clock_set || now.end.revision == revision_of_time(unix_ms, 0),
+                 "%s boots at revision %" PRId64 ", which is not the clock's", m->name, now.end.revision);
         CS_CHECK(s, "F7 origin", now.origin.index == first.origin.index, "%s takes a boot for a recovery", m->name);
         seen = now.end.revision > seen ? now.end.revision : seen;
     }

@@ -3,7 +3,8 @@
  * The model says what may be lost: only entries that neither a ranked survivor nor the backup had committed. */
 #include "admin/recovery/ranking.h"
 #include "base/mem.h"
-#include "server/apply/revision_raise.h"
+#include "base/revision_raise.h"
+#include "base/version.h"
 #include "server/node/catch_up.h"
 #include "server/node/health/node_survivor.h"
 #include "tests/lib/fake/disk_memory.h"
@@ -107,7 +108,9 @@ static void check_recovered(struct cs_member *m, uint64_t kept, uint64_t unix_ms
 static bool recover(struct cs_member *m, const struct log_end *end, struct backup *backup, uint64_t kept)
 {
     const struct recovery r = {end->term, end->index, backup->count > 0 ? fetch : NULL, .ctx = backup};
-    const uint64_t unix_ms = draw(m->sim, CLOCK_MS_MAX);
+    const uint64_t drawn_ms = draw(m->sim, CLOCK_MS_MAX);
+    /* Most clocks are not set, because the first rise to a real date takes thousands of entries. */
+    const uint64_t unix_ms = drawn_ms + (drawn_ms % 8 == 7 ? UINT64_C(1000) * ORLOP_RELEASE_UNIX_S : 0);
     struct boot_options o = cs_member_boot_options(m);
     char report[512] = "";
     err_t err;

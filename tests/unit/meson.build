@@ -130,7 +130,7 @@ unit_tests = [
     ['server/log/log_test.c', [server_base_dep]],
     ['server/metrics/metrics_test.c', [server_base_dep]],
     ['server/pages/endpoints_test.c', [server_base_dep]],
-    ['server/apply/revision_raise_test.c', [apply_dep]],
+    ['base/revision_raise_test.c', [base_dep]],
     ['server/apply/revision_times_test.c', [apply_dep, fake_dep]],
     ['cmd/orlop/signals_test.c', [signals_dep]],
     ['storage/rocksdb/kv_damage_test.c', [fake_dep]],

@@ -10,11 +10,10 @@
 #include "admin/managed/data_source.h"
 #include "base/moment.h"
 #include "base/os/clock.h"
+#include "base/revision_raise.h"
 #include "cmd/orlopctl/host/members.h"
 #include "cmd/orlopctl/host/setup.h"
 #include "server/dir/layout.h"
-
-enum { REVISION_BUMP = 1000000000 };
 
 static struct point with_outcome(struct point p, const struct orloputl *u, enum orloputl_code code)
 {
@@ -255,7 +254,16 @@ static const char *restore_backup(struct ctl *c, const struct point *p, const st
                     local_time(c, restored.unix_ms / 1000));
 }
 
-/* The time covers restores that nothing here knows of, and the bump a clock that is behind. */
+/* orloputl adds at least this, and then rises to the clock, which covers restores that nothing here knows of. */
+static int64_t least_bump(const struct orloputl_facts *f, int64_t seen)
+{
+    const int64_t known = MAX(MAX(seen, f->highest_revision), f->revision);
+
+    if (revision_is_behind_clock(known, clock_unix_ms()))
+        return known - f->revision + 1;
+    return known - f->revision_min + REVISION_BUMP_OF_RESTORE;
+}
+
 const char *point_stage(struct setup *s, struct point p, int64_t seen)
 {
     const char *exported = managed_state_path(&s->m, SETUP_SCRATCH "/snapshot.db");
@@ -263,7 +271,7 @@ const char *point_stage(struct setup *s, struct point p, int64_t seen)
     struct orloputl u = host_orloputl();
 
     assert(p.error == NULL);
-    member.bump = MAX(seen, p.facts.highest_revision) - p.facts.revision_min + REVISION_BUMP;
+    member.bump = least_bump(&p.facts, seen);
     if (p.kind == POINT_BACKUP)
         return restore_backup(s->c, &p, &member);
     if (p.kind == POINT_DIRECTORY)

@@ -171,9 +171,7 @@ static void print_steps(struct ctl *c, const struct survey *s)
             step++, name);
     else if (s->peer_count > 1)
         printable_fprintf(stdout, "  %d. %s removes all other members, and becomes a cluster of one.\n", step++, name);
-    printf(
-        "  %d. Its revision grows by at least 1,000,000,000 and its history is compacted, so that watchers resync.\n",
-        step);
+    printf("  %d. Its revision is raised and its history is compacted, so that watchers resync.\n", step);
 }
 
 static void print_kept(struct ctl *c, const struct survey *s)

@@ -70,6 +70,41 @@ def a_reverted_server_reuses_no_revision() -> None:
     expect(NOT_AHEAD not in a.server.text(), "a warning about a right clock")
 
 
+def image_of(host: Host) -> str:
+    host.stop()
+    run("cp", "-a", host.root, image := f"{folder()}/image")
+    host.start()
+    return image
+
+
+def expect_revert_to_pass(host: Host, image: str, seen: int) -> None:
+    shutil.rmtree(reboot(host).root)
+    run("cp", "-a", image, host.root)
+    expect(seen < revision_of(host.start()) <= time.time() * PER_SECOND, f"revision {seen} is used again, or the clock is passed")
+    host.refuses("compacted", "watch", "k", f"--rev={seen + 1}")
+
+
+@test
+def a_revert_reuses_no_revision_of_a_restore_or_of_the_boots_after_it() -> None:
+    a, = site(1)
+    put(reboot(a).start(), "k", "then")
+    a.ctl("snapshot", "save", snapshot := f"{folder()}/snapshot.db")
+    before = image_of(a)
+    a.ctl("restore", "--whole-cluster", snapshot, "--yes")
+    after = image_of(a)
+    expect_revert_to_pass(a, after, put(reboot(a).start(), "k", "undone"))
+    expect_revert_to_pass(a, before, put(a, "k", "undone"))
+
+
+@test
+def a_restore_from_a_base_backup_of_before_a_boot_stays_at_the_clock() -> None:
+    a, = site(1)
+    backed_up(a, "k", "before")
+    revision = backed_up(reboot(a).start(), "k", "after")
+    a.ctl("restore", "--whole-cluster", f"--rev={revision}", "--yes")
+    expect(revision < revision_of(a) <= time.time() * PER_SECOND, "the revision is not at the clock")
+
+
 @test
 def boots_are_no_recoveries_and_earlier_times_can_be_restored() -> None:
     a, = site(1)
@@ -79,7 +114,7 @@ def boots_are_no_recoveries_and_earlier_times_can_be_restored() -> None:
         revision = put(a, "k", f"boot-{boot}")
         reboot(a)
         times[f"boot-{boot}"] = now()
-        expect(revision_of(a.start()) >= revision + BOOT_BUMP, f"boot {boot} has not raised the revision")
+        expect(revision_of(a.start()) > revision + 1, f"boot {boot} has not raised the revision")
     backed_up(a, "k", "last")
     expect_one_history(a)
     for value in "boot-0", "boot-1", f"boot-{len(times) - 1}":

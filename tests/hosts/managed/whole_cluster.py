@@ -71,7 +71,7 @@ def a_snapshot_is_restored_on_all_servers_and_the_replaced_data_can_return():
     expect(not b.data.with_name("restoring").exists(), "a copy of the data is left")
     b.ctl(*shlex.split(re.search(r"run: orlopctl (.*)", said)[1]), "--yes")
     expect_everywhere(hosts, "new")
-    expect(put(c, "other", "") > restored + 10**9, "the second restore reuses revisions")
+    expect(put(c, "other", "") > restored + 2, "the second restore reuses revisions")
     expect_equal(Host("d").set_up("join", token).start().value("k"), "new", "the value on a server with an earlier token")
 
 

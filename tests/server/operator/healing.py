@@ -5,7 +5,6 @@ from pathlib import Path
 
 from deployment import Deployment
 from faults import add_voter
-from recovery import BUMP
 from testlib import ORLOP, ORLOPCTL, PATIENCE, Member, expect, free_port, run, served, until
 
 FLAG = "--auto-join"
@@ -107,7 +106,7 @@ def lose_quorum(d: Deployment) -> None:
     said = run(ORLOPCTL, "recover", "--yes", f"--peer-urls={survivor.peer_url}", f"--command-timeout={PATIENCE}s")
     revision = int(re.findall(r"Kept: every write up to revision (\d+)", said)[0])
     expect(kept <= revision <= d.model.revision, f"revision {revision} was recovered, and the backup had {kept}")
-    expect(survivor.revision() >= revision + BUMP, "the revision was not raised")
+    expect(survivor.revision() > d.model.revision, "the revision was not raised")
     d.model.start_new_history(survivor.revision(), d.model.states[revision])
     for member in lost:
         start_unaided(d, member)

@@ -2,11 +2,12 @@
 import os
 import re
 import shutil
+import time
 from pathlib import Path
 
 from backups import copies
 from moments import moment
-from raises import BUMP, PER_SECOND, expect_at_clock
+from raises import BUMP, PER_SECOND, expect_at_clock, recovered_revision
 from testlib import ORLOPUTL, Cluster, Member, attempt, expect, expect_equal, folder, metric, run, served, test, until, wait_backed_up
 
 KEYS = 40
@@ -49,7 +50,7 @@ def a_backup_becomes_a_cluster_in_one_command():
     wait_backed_up(target, raised := expect_at_clock(old.start().revision()))
     again = Member()
     restore(target, again, f"--cluster={source}")
-    expect(again.start().revision() > raised + BUMP // 2, "a second restore does not pass the revisions of the first")
+    expect(again.start().revision() > raised, "a second restore does not pass the revisions of the first")
 
 
 def backed_up() -> str:
@@ -215,10 +216,46 @@ def no_restore_into_one_member_reuses_the_revisions_of_an_earlier_one() -> None:
         seen = member.start().put("k", "seen")
         member.ctl("snapshot", "save", snapshot)
         member.stop()
-    for _ in range(2):  # the bump alone now passes the clock
-        expect(restored_revision([ORLOPUTL, "snapshot", "restore", snapshot], member) > seen, f"revision {seen} is used again")
+    older = shutil.copy(snapshot, folder())
+    for file in snapshot, older, snapshot, snapshot:  # their revisions are less than a bump behind the clock
+        revision = restored_revision([ORLOPUTL, "snapshot", "restore", file], member)
+        expect(expect_at_clock(revision) > seen, f"revision {seen} is used again")
         seen = member.start().put("k", "seen")
+        if file == older:
+            member.ctl("snapshot", "save", snapshot)
         member.stop()
+    command = [ORLOPUTL, "snapshot", "restore", older, f"--bump-revision={BUMP}", "--raise-to-time=now"]
+    expect(restored_revision(command, member) > seen + BUMP // 2, "the time has replaced an explicit bump")
+
+
+@test
+def recoveries_from_two_survivors_of_a_restored_cluster_share_no_revision() -> None:
+    cluster, command = Cluster(size=2), stop_with_backups(lambda member: member.put("k", "v"))[1]
+    one_time = f"--raise-to-time=@{int(time.time())}"
+    for member in cluster:
+        restored_revision(command, member, one_time)
+    seen = cluster.start().leader().put("k", "seen")
+    cluster.stop()
+    for survivor in cluster:
+        revision = recovered_revision(run(ORLOPUTL, "recover", survivor.data_dir, "--yes"))
+        expect(revision > seen, f"revision {seen} is used again")
+        seen = revision
+
+
+@test
+def a_revision_that_a_second_restore_has_skipped_names_the_replaced_history() -> None:
+    target, snapshot = f"file://{folder()}", f"{folder()}/snapshot.db"
+    member = Member(f"--backup-target={target}")
+    restored_revision(stop_with_backups(lambda member: member.put("k", "v"))[1], member)
+    member.start().ctl("snapshot", "save", snapshot)
+    wait_backed_up(target, member.revision())
+    wait_backed_up(target, replaced := member.put("k", "replaced"))
+    member.stop()
+    restored_revision([ORLOPUTL, "snapshot", "restore", snapshot], member)
+    wait_backed_up(target, member.start().put("k", "since"))
+    member.stop()
+    restored_revision([ORLOPUTL, "backup", "restore", f"--target={target}", f"--revision={replaced}"], again := Member())
+    expect_equal(again.start().contents(), {"k": "replaced"}, "the keys")
 
 
 @test

@@ -9,7 +9,7 @@ _STARTED = time.time()
 
 
 def expect_at_clock(revision: int, offset: float = 0) -> int:
-    """For data that had not risen to the clock before. `offset` is that of the program's clock."""
+    """`offset` is that of the program's clock."""
     expect(_STARTED - 1 <= revision / PER_SECOND - offset <= time.time(), f"revision {revision} is not at the clock")
     return revision
 

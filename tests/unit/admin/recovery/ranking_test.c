@@ -658,3 +658,14 @@ Test(ranking, a_report_is_decoded_whole_or_not_at_all)
     buf_deinit(&again);
     arena_deinit(&arena);
 }
+
+Test(ranking, a_recovery_that_added_less_than_a_bump_contradicts_a_member_that_it_left_behind)
+{
+    const int64_t clock = INT64_C(18000000000000), ten_minutes = 6000000;
+    struct recovery_source all[] = {member(1, 7, 30), settled(source(RECOVERY_BACKUP, 1, 3, 20), clock + ten_minutes)};
+
+    all[0].report.end.revision = clock;
+    cr_expect_eq(rank_with(all, 2, (struct recovery_options){0}).verdict, RANKING_FORKED);
+    all[1] = settled(all[1], clock + 1);
+    cr_expect_neq(rank_with(all, 2, (struct recovery_options){0}).verdict, RANKING_FORKED);
+}

@@ -222,6 +222,23 @@ Test(descent, a_replaced_history_cannot_close_its_successor_later)
     memory_close(&t->base);
 }
 
+Test(descent, the_latest_timestamp_does_not_outweigh_a_restore_that_added_less_than_a_bump)
+{
+    const struct run runs[RUNS_MAX] = {{7, 1, 1, 2, 1, 50, .kind = STARTS},
+                                       {3, 2, 3, 4, 900, 901, .stored = RESTORED(7, 20, 900)},
+                                       {7, 1, 5, 6, 50, 60, .kind = GOES_ON}};
+    struct memory_target *t = memory_target_new();
+    struct backup_current current;
+    struct backup_catalog c;
+    char report[768] = "";
+
+    play_all(t, runs);
+    cr_assert_eq(backup_catalog_read(&t->base, 0, &c), OK);
+    cr_expect_eq(backup_descent_latest(&c, 0, 0, report, sizeof report, &current), ERR_EXISTS);
+    backup_catalog_deinit(&c);
+    memory_close(&t->base);
+}
+
 Test(descent, only_recorded_restores_connect_clusters)
 {
     const struct run runs[] = {{7, 1, 1, 2, 1, 50, .kind = STARTS},

@@ -1,7 +1,8 @@
 /* --force-new-cluster: what is left of a member becomes a cluster of its own, at the first try, with all that it was ever told. */
 #include "base/mem.h"
+#include "base/revision_raise.h"
+#include "base/version.h"
 #include "server/apply/conf_change.h"
-#include "server/apply/revision_raise.h"
 #include "server/node/catch_up.h"
 #include "server/node/health/node_survivor.h"
 #include "storage/kv/kv_origin.h"
@@ -370,7 +371,7 @@ Test(forced_cluster, a_hundred_boots_with_power_cuts_follow_the_clock_and_are_no
     int64_t revision = 1;
 
     place_init(&p);
-    p.unix_ms = 1800000000000;
+    p.unix_ms = UINT64_C(1000) * ORLOP_RELEASE_UNIX_S;
     cr_assert_eq(boot(&p, (struct how){1, "m1", NULL, false}), OK, "%s", p.report);
     cr_assert_eq(boot(&p, (struct how){1, "m1", NULL, true}), OK, "%s", p.report);
     for (uint64_t i = 0; i < 100; i++) {
@@ -378,7 +379,7 @@ Test(forced_cluster, a_hundred_boots_with_power_cuts_follow_the_clock_and_are_no
 
         cr_assert_geq(left, revision);
         revision = raise_at_boot(&p, false);
-        cr_assert_geq(revision, left + REVISION_BUMP_OF_BOOT);
+        cr_assert_gt(revision, left);
         cr_assert_geq(revision, (int64_t)p.unix_ms * 10);
         cr_assert_leq(revision, (int64_t)p.unix_ms * 10 + 2 * REVISION_BUMP_OF_BOOT);
         cr_assert_eq(kv_view_compact_rev(p.b.first->view), revision);
