@@ -627,11 +627,20 @@ static bool serves_any_origin(const struct server_http *h, const struct http_rou
     return route->rule == FOR_ANYONE && (h->o.config->cors.count > 0 || route->id == ROUTE_DASHBOARD_FILE);
 }
 
+/* A browser sends no Origin with a page's GET to its own name, which may have been rebound. But it sends Accept-Language,
+ * and orlopctl and curl, which may dial any name, do not. A page can replace User-Agent in some browsers. */
+static bool needs_own_host(bool client, const struct http_route *route, const struct http_request *r)
+{
+    if (!client)
+        return route->rule != FOR_ANYONE;
+    return r->headers[HTTP_ACCEPT_LANGUAGE].data != NULL && bytes_start_with(r->path, BYTES_LIT("/orlop/"));
+}
+
 static bool admit(void *ctx, bool client, const struct http_route *route, struct http_request *r)
 {
     const struct server_http *h = ctx;
 
-    if (!client && route->rule != FOR_ANYONE && !http_host_is_own(r))
+    if (needs_own_host(client, route, r) && !http_host_is_own(r))
         return refuse(r, 421,
                       "this host name is not allowed: use an IP address or https, or add it to --host-whitelist");
     /* A page needs no preflight to post a form or to open a WebSocket, so missing CORS headers do not stop it

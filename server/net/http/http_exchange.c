@@ -46,6 +46,7 @@ bool http_header_find(struct bytes name, enum http_header *out)
         [HTTP_WEBSOCKET_PROTOCOL] = BYTES_LIT("sec-websocket-protocol"),
         [HTTP_FORWARDED] = BYTES_LIT("forwarded"),
         [HTTP_FORWARDED_FOR] = BYTES_LIT("x-forwarded-for"),
+        [HTTP_ACCEPT_LANGUAGE] = BYTES_LIT("accept-language"),
     };
 
     for (size_t i = 0; i < HTTP_HEADER_COUNT; i++) {

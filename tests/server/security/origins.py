@@ -30,6 +30,16 @@ def only_the_members_own_origin_is_served_by_default() -> None:
 
 
 @test
+def a_rebound_page_cannot_read_the_pages_of_orlop() -> None:
+    member = Member("--host-whitelist=*,alias.test").start()
+    browser = {"Accept-Language": "en"}
+    for headers, wanted in (({"Host": "rebound.test", **browser}, 421), ({"Host": "rebound.test"}, 200),
+                            ({"Host": "alias.test", **browser}, 200), (browser, 200)):
+        for page in "status", "clients", "quotas":
+            expect_equal(status_of(member.url, f"/orlop/{page}", method="GET", headers=headers), wanted, f"{page} with {headers}")
+
+
+@test
 def a_foreign_page_changes_nothing_and_is_told_the_flag() -> None:
     metrics_url = f"http://127.0.0.1:{free_port()}"
     member = Member(f"--listen-metrics-urls={metrics_url}").start()
