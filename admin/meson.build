@@ -19,5 +19,5 @@ quota_rule_lib = static_library('quota_rule', 'quota/quota_rule.c', dependencies
 quota_rule_dep = declare_dependency(link_with: quota_rule_lib, dependencies: base_dep)
 
 managed_lib = static_library('managed', 'managed/data_source.c', 'managed/join_token.c', 'managed/managed_backup.c', 'managed/managed_dir.c', 'managed/managed_files.c', 'managed/managed_targets.c', 'managed/orloputl.c',
-    'managed/managed_message.c', 'managed/outbound.c', 'managed/settings_record.c', 'managed/shared_state.c', 'managed/state_lines.c', 'managed/site_mark.c', 'managed/succession.c', 'managed/variables.c', dependencies: json_read_dep)
+    'managed/issued.c', 'managed/managed_message.c', 'managed/outbound.c', 'managed/settings_record.c', 'managed/shared_state.c', 'managed/state_lines.c', 'managed/site_mark.c', 'managed/succession.c', 'managed/variables.c', dependencies: json_read_dep)
 managed_dep = declare_dependency(link_with: managed_lib, dependencies: json_read_dep)

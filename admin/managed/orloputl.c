@@ -308,13 +308,20 @@ enum orloputl_code orloputl_restore_snapshot(struct orloputl *u, const char *fil
     return run(&c, file);
 }
 
+static void add_users(struct call *c, const char *users, bool serves_k3s)
+{
+    add_text(c, "users", users);
+    if (serves_k3s)
+        add(c, "--serves-k3s");
+}
+
 enum orloputl_code orloputl_restore_backup(struct orloputl *u, const struct orloputl_backup *b,
                                            const struct orloputl_member *m, struct orloputl_facts *out)
 {
     struct call c = call_of(u, "backup restore");
 
     add_backup(&c, b);
-    add_text(&c, "users", b->users);
+    add_users(&c, b->users, b->serves_k3s);
     if (b->is_as_is)
         add(&c, "--as-is");
     add_member(&c, m);
@@ -338,7 +345,7 @@ enum orloputl_code orloputl_preview_access(struct orloputl *u, const struct orlo
     struct call c = call_of(u, "backup restore --preview");
 
     add_backup(&c, b);
-    add_text(&c, "users", b->users);
+    add_users(&c, b->users, b->serves_k3s);
     return run_for_access(&c, NULL, lines);
 }
 
@@ -348,7 +355,9 @@ enum orloputl_code orloputl_compare_access(struct orloputl *u, const char *data_
     struct call c = call_of(u, "describe");
 
     add_text(&c, "newest", n->snapshot);
-    add_text(&c, "users", n->users);
+    add_users(&c, n->users, n->serves_k3s);
+    if (n->is_stopped)
+        add(&c, "--stopped");
     add_text(&c, "source", n->source);
     add_text(&c, "tokens", n->tokens);
     if (n->keeps_leases)

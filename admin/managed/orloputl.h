@@ -42,6 +42,7 @@ struct orloputl_backup {
     struct orloputl_goal goal;
     bool allows_diverged, allows_unencrypted;
     const char *users; /* of a restore or its preview: "then" or "now" */
+    bool serves_k3s;   /* with that: the user k3s keeps its access */
     bool is_as_is;     /* a restore takes no users or leases from the backup's newest point */
 };
 
@@ -55,7 +56,7 @@ struct orloputl_dir {
 struct orloputl_newest { /* the running cluster, as in cmd/orloputl/restore_access.h */
     const char *snapshot, *users;
     const char *source, *tokens;
-    bool keeps_leases, takes;
+    bool keeps_leases, takes, serves_k3s, is_stopped;
 };
 
 struct orloputl_rules {  /* the quota rules that a new cluster starts with */

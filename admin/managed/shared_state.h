@@ -44,7 +44,7 @@
 #define SHARED_RECOVERY       "recovery-file"        /* the digest of the vital entries in the newest one */
 #define SHARED_RECOVERY_PARTS "recovery-file-parts"  /* that digest, and one for each part; see recovery_parts.h */
 #define SHARED_TOKEN          "token/"               /* SHA-256 of the secret: "FROM UNTIL" in Unix time */
-#define SHARED_ISSUED         "issued/"              /* SERIAL: "UNTIL NAME" */
+#define SHARED_ISSUED         "issued/"              /* SERIAL: see issued.h */
 #define SHARED_OLD_SERVER     "migration/server/"    /* member ID in k3s's etcd: NAME=PEER-URL */
 #define SHARED_OLD_REPORT     "migration/report/"    /* the same ID: "TERM REVISION NAME=PEER-URL", or "lost" */
 #define SHARED_IMPORTED       "migration/revision/"  /* the ID of the state: the revision of its imported data */

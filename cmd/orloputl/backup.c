@@ -568,7 +568,7 @@ err_t utl_backup_restore(struct utl *u)
 
     if (line_has(&u->line, "preview"))
         return restore_access_preview(u);
-    err = restore_access_read_users(u, &j.choice.users) ?: read_output(u, &j, &cluster);
+    err = restore_access_read_users(u, &j.choice) ?: read_output(u, &j, &cluster);
     if (err == OK)
         err = utl_backup_at_point(u, &j, "restoring", restore, cluster.config);
     new_cluster_deinit(&cluster);

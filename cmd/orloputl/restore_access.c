@@ -11,16 +11,17 @@
 #include "server/etcd/etcd_db_peek.h"
 #include "storage/disk/disk_posix.h"
 
-err_t restore_access_read_users(struct utl *u, enum access_users *out)
+err_t restore_access_read_users(struct utl *u, struct access_choice *c)
 {
     const char *text = line_text(&u->line, "users");
 
+    c->serves_k3s = line_has(&u->line, "serves-k3s");
     if (!line_given(&u->line, "users"))
-        *out = ACCESS_USERS_DEFAULT;
+        c->users = ACCESS_USERS_DEFAULT;
     else if (strcmp(text, "now") == 0)
-        *out = ACCESS_USERS_NOW;
+        c->users = ACCESS_USERS_NOW;
     else if (strcmp(text, "then") == 0)
-        *out = ACCESS_USERS_THEN;
+        c->users = ACCESS_USERS_THEN;
     else
         return utl_misused(u, "--users must be then or now, not \"%s\"", text);
     return OK;
@@ -78,7 +79,7 @@ static err_t choose_for_view(void *ctx, struct kv_view *view)
 static err_t preview(struct utl *u, struct backup_job *j, void *ctx)
 {
     struct output_file dir = {0};
-    err_t err = restore_access_read_users(u, &j->choice.users) ?: output_dir_begin(u, utl_scratch_path(u), &dir);
+    err_t err = restore_access_read_users(u, &j->choice) ?: output_dir_begin(u, utl_scratch_path(u), &dir);
     const char *scratch = err == OK ? text_printf(&u->task.arena, "%s/point", dir.part) : NULL;
 
     (void)ctx;
@@ -160,9 +161,9 @@ static err_t is_of_running_cluster(struct utl *u, bool *out)
 static err_t read_running_cluster(struct utl *u, struct access_choice *c)
 {
     const err_t err =
-        restore_access_read_users(u, &c->users) ?: access_of_file(&u->task, line_text(&u->line, "newest"), &c->access);
+        restore_access_read_users(u, c) ?: access_of_file(&u->task, line_text(&u->line, "newest"), &c->access);
 
-    c->source = "the running cluster";
+    c->source = line_has(&u->line, "stopped") ? "this host's data" : "the running cluster";
     c->access.has_leases = !line_has(&u->line, "keep-leases");
     return err == OK && line_has(&u->line, "source") ? is_of_running_cluster(u, &c->access.has_leases) : err;
 }

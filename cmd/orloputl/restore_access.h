@@ -1,13 +1,14 @@
 /* restore_access -- --users, and the newest state from which a restore takes users and leases
  * (server/builder/access_choice.h).
  *
- * `backup restore --as-is` reads no newest state, because orlopctl has a newer one. */
+ * `backup restore --as-is` reads no newest state, because orlopctl has a newer one. With --serves-k3s, the user k3s
+ * keeps its access. */
 #ifndef ORLOP_CMD_ORLOPUTL_RESTORE_ACCESS_H
 #define ORLOP_CMD_ORLOPUTL_RESTORE_ACCESS_H
 
 #include "cmd/orloputl/backup.h"
 
-MUST_CHECK err_t restore_access_read_users(struct utl *u, enum access_users *out);
+MUST_CHECK err_t restore_access_read_users(struct utl *u, struct access_choice *c);
 /* Reads the backup's newest state into j->choice, in the directory `scratch`, and prints any warning. */
 MUST_CHECK err_t restore_access_from_backup(struct utl *u, struct backup_job *j, const char *scratch);
 
@@ -19,6 +20,7 @@ MUST_CHECK err_t restore_access_preview(struct utl *u);
  * a snapshot of the running cluster, and prints the lines for the plan as JSON.
  *
  *   --take          also writes the result into DIR
+ *   --stopped       FILE is of this host's data instead, for `orlopctl init --recover`
  *   --keep-leases   DIR's leases stay
  *   --source FILE   they also stay if this snapshot, from which DIR was restored, is of another cluster
  *   --tokens LIST   with that: the tokens of the running cluster and of those that it has replaced */

@@ -19,8 +19,9 @@ static struct auth_state *next_state_for_role(const struct auth_state *s, struct
 {
     struct auth_state *next = next_state(s);
 
-    /* The copy of a revoked certificate is a role that nobody has, as a quota rule is. */
-    if (bytes_start_with(name, BYTES_LIT("orlop-quota:")) || bytes_start_with(name, BYTES_LIT("orlop-revoked:")))
+    /* The copy of an issued or revoked certificate is a role that nobody has, as a quota rule is. */
+    if (bytes_start_with(name, BYTES_LIT("orlop-quota:")) || bytes_start_with(name, BYTES_LIT("orlop-revoked:")) ||
+        bytes_start_with(name, BYTES_LIT("orlop-issued:")))
         next->quota_changes = s->quota_changes + 1;
     return next;
 }

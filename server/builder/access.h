@@ -1,5 +1,5 @@
 /* access -- the part of a store that a restore does not take back: users, roles, the authentication switch, and which
- * leases still run. Quota rules and revoked certificates are roles.
+ * leases still run. Quota rules and the records of certificates are roles.
  *
  *   the newest state ──access_of_view(), access_of_file()──► access ──access_choose()──► access ──access_write()──► store
  *                                                                       (access_choice.h)

@@ -2,16 +2,13 @@
 
 #include <inttypes.h>
 
-#include "admin/access/revocation_role.h"
+#include "admin/access/certificate_role.h"
+#include "base/encoding/text.h"
 #include "base/json/write.h"
 #include "base/min.h"
+#include "server/auth/auth_change.h"
 
 enum { NAMES_SHOWN_MAX = 50 }; /* in one line */
-
-static bool is_revocation(const struct auth_item *role)
-{
-    return revocation_role_serial(role->name).len > 0;
-}
 
 /* --- what differs --- */
 
@@ -28,7 +25,7 @@ static void list_names(struct buf *out, const char *title, const struct auth_set
         const struct auth_item *item = set->items[i], *twin = auth_set_get(other, item->name);
         const bool differs = wanted == CHANGED ? twin != NULL && !bytes_eq(item->row, twin->row) : twin == NULL;
 
-        if (!differs || (are_roles && is_revocation(item)) || count++ >= NAMES_SHOWN_MAX)
+        if (!differs || (are_roles && certificate_role_is(item->name)) || count++ >= NAMES_SHOWN_MAX)
             continue;
         if (count == 1)
             buf_printf(out, "  %s %s:", are_roles ? "roles" : "users", title);
@@ -84,12 +81,12 @@ static const char *describe(struct arena *a, const struct access_choice *c, cons
 
 /* --- the choice --- */
 
-static void add_revocations(struct auth_state *to, const struct auth_state *from)
+static void add_certificates(struct auth_state *to, const struct auth_state *from)
 {
     for (size_t i = 0; i < from->roles.count; i++) {
         struct auth_item *role = from->roles.items[i];
 
-        if (!is_revocation(role) || auth_set_get(&to->roles, role->name) != NULL)
+        if (!certificate_role_is(role->name) || auth_set_get(&to->roles, role->name) != NULL)
             continue;
         atomic_fetch_add(&role->refs, 1);
         auth_set_put(&to->roles, role);
@@ -107,8 +104,34 @@ static struct auth_state *combine(const struct auth_state *then, const struct au
     result->revision = max_u64(then->revision, now->revision) + goes_back;
     result->users = auth_set_copy(&taken->users);
     result->roles = auth_set_copy(&taken->roles);
-    add_revocations(result, goes_back ? now : then);
+    add_certificates(result, goes_back ? now : then);
     return result;
+}
+
+/* As `orlopctl auth enable` does. Returns whether it has changed *auth. */
+static bool let_k3s_in(struct auth_state **auth)
+{
+    const struct auth_user *user = auth_state_user(*auth, BYTES_LIT("k3s"));
+    Internalpb__AuthUserAdd add = INTERNALPB__AUTH_USER_ADD__INIT;
+    Authpb__UserAddOptions options = AUTHPB__USER_ADD_OPTIONS__INIT;
+    Internalpb__AuthNames grant = INTERNALPB__AUTH_NAMES__INIT;
+    struct auth_state *next;
+
+    if (!(*auth)->enabled || (user != NULL && user->m->n_roles > 0))
+        return false;
+    options.no_password = true;
+    add.options = &options;
+    add.name = grant.name = pb_binary(BYTES_LIT("k3s"));
+    grant.role = pb_binary(BYTES_LIT("root"));
+    if (auth_change_user_add(*auth, &add, &next) == STATUS_OK) {
+        auth_state_unref(*auth);
+        *auth = next;
+    }
+    if (auth_change_user_grant_role(*auth, &grant, &next) != STATUS_OK)
+        return false;
+    auth_state_unref(*auth);
+    *auth = next;
+    return true;
 }
 
 static err_t choose_users(struct task *task, struct access_choice *c, const struct auth_state *then,
@@ -124,6 +147,9 @@ static err_t choose_users(struct task *task, struct access_choice *c, const stru
     *differences = list_differences(&task->arena, then, now);
     c->access.auth = combine(then, now, c->users == ACCESS_USERS_THEN && **differences != '\0');
     auth_state_unref(now);
+    if (c->serves_k3s && c->users == ACCESS_USERS_THEN && **differences != '\0' && let_k3s_in(&c->access.auth))
+        *differences =
+            text_printf(&task->arena, "%s  but \"k3s\" gets the role root, or k3s would be locked out\n", *differences);
     return OK;
 }
 

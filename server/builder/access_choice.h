@@ -2,7 +2,7 @@
  *
  *                                        by default, --users=now   --users=then
  *   users, roles, quota rules, switch    the newest state          the restored point
- *   revoked certificates                 both                      both
+ *   issued and revoked certificates      both                      both
  *   leases                               those that both have      those that both have
  *
  * An intruder or a cluster that was re-created empty may have switched authentication off. So if it was on at the restored
@@ -16,6 +16,7 @@ enum access_users { ACCESS_USERS_DEFAULT, ACCESS_USERS_NOW, ACCESS_USERS_THEN };
 
 struct access_choice { /* zeroed: the restored point stays as it is */
     enum access_users users;
+    bool serves_k3s;      /* its user keeps its access if the users go back */
     struct access access; /* of the newest state; access_choose() turns it into that for the restored store */
     const char *source;   /* of that state, such as "the running cluster" */
 

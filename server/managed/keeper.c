@@ -4,7 +4,7 @@
 
 #include "base/mem.h"
 #include "base/period.h"
-#include "server/managed/revocations.h"
+#include "server/managed/certificate_copies.h"
 
 enum {
     CONTACTS_MAX = 3 * (RAFT_VOTERS_MAX + RAFT_LEARNERS_MAX),
@@ -141,10 +141,11 @@ static void record_members(struct keeper *k, const struct keeper_facts *f)
     keeper_merge(k, &s);
 }
 
-static void exchange_revocations(struct keeper *k, const struct keeper_facts *f)
+static void exchange_certificates(struct keeper *k, const struct keeper_facts *f)
 {
     const struct shared_state own = keeper_state(k, &k->scratch), stored = revocations_of_store(&own, f->auth);
-    const char *missing = f->leads ? revocations_missing_role(&own, f->auth) : NULL;
+    const struct shared_state issued = issued_of_store(&own, f->auth);
+    const char *missing = f->leads ? certificate_copies_missing_role(&own, f->auth) : NULL;
     const uint64_t before = k->generation;
 
     if (missing != NULL)
@@ -152,6 +153,7 @@ static void exchange_revocations(struct keeper *k, const struct keeper_facts *f)
     keeper_merge(k, &stored);
     if (k->generation != before)
         k->taken_generation = k->generation;
+    keeper_merge(k, &issued);
 }
 
 /* --- whose state counts --- */
@@ -459,7 +461,7 @@ enum keeper_order keeper_step(struct keeper *k, const struct keeper_facts *f)
     if (f->leads)
         record_members(k, f);
     if (f->auth != NULL)
-        exchange_revocations(k, f);
+        exchange_certificates(k, f);
     list_contacts(k, f);
     ask_contacts(k, f);
     k->is_vetted = k->is_vetted || (has_tried_all(k, f) && has_written_revocations(k));

@@ -14,8 +14,8 @@
  *      been without a leader needs only the check.
  *   6. A state is merged only from a peer URL in the member list, because Raft lets no copy of a member register one.
  *      Any other server may read. Without a leader it may also say where the servers are, as all may have moved.
- *   7. The leader copies each revocation into the store, and every member takes the store's (revocations.h). Before a
- *      member first serves, it has tried to write those to its files. */
+ *   7. The leader copies each issued and revoked certificate into the store, and every member takes the store's
+ *      (certificate_copies.h). Before a member first serves, it has tried to write the revocations to its files. */
 #ifndef ORLOP_SERVER_MANAGED_KEEPER_H
 #define ORLOP_SERVER_MANAGED_KEEPER_H
 

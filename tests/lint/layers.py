@@ -28,7 +28,7 @@ ALLOWED: dict[str, list[str]] = {
     "admin": ["base", "base/json", "base/tls", "raft", "admin/conditions"],
     "admin/activity": ["base", "base/os", "admin/conditions"],
     "admin/kept": [*BASE, "admin"],
-    "admin/managed": BASE,
+    "admin/managed": [*BASE, "admin"],
     "proto": ["base"],
     "raft": ["base", "proto"],
     "watch": ["base", "proto"],

@@ -152,6 +152,10 @@ CONDITION(RECOVERY_FILE_OLDER, "recovery_file_older", NOTE, OTHER,
     "the recovery file still works, but is older than the last change of {what}",
     STEP("Run `orlopctl recovery-file`, and replace your copy (docs/operate/backup.md#keep-the-recovery-file). "
          "Otherwise k3s would lack those settings after a recovery."), LOCAL)
+CONDITION(CERTIFICATES_UNCONFINED, "certificates_unconfined", WARN, OTHER,
+    "authentication is disabled, so certificates that were confined open all keys: {what}",
+    STEP("Check the users with `orlopctl user list`, and run `orlopctl auth enable` "
+         "(docs/operate/security.md#enable-authentication). Or revoke them with `orlopctl cert revoke NAME`."), LOCAL)
 CONDITION(COMMENT_IN_VALUE, "comment_in_value", WARN, OTHER,
     "in member.env, the comment after the value of {flag} counts as part of that value",
     STEP("In {flags}, move the comment to a line of its own, or put quotes around a value that has a #. Then "

@@ -1,41 +1,59 @@
 /* orlopctl cert: certificates for clients on other hosts. */
-#include <inttypes.h>
 #include <stdio.h>
-#include <stdlib.h>
 
 #include "base/os/clock.h"
 #include "base/os/shell.h"
 #include "base/os/whole_file.h"
 #include "cmd/orlopctl/cluster/cert_access.h"
 #include "cmd/orlopctl/host/members.h"
+#include "cmd/orlopctl/print/print.h"
 
 static const char *output_path(struct ctl *c, const char *suffix)
 {
     return ctl_text(c, "%s/%s%s", line_text(&c->line, "dir"), c->line.args[0], suffix);
 }
 
-static const char *holder_of(const struct shared_entry *issued)
-{
-    const char *space = strchr(issued->value, ' ');
-
-    return space == NULL ? "" : space + 1;
-}
-
-static const char *state_of(struct ctl *c, const struct managed *m, const struct shared_entry *issued)
-{
-    if (*shared_get(&m->shared, ctl_text(c, SHARED_REVOKED "%s", shared_name(issued))) != '\0')
-        return "revoked";
-    return strtoll(issued->value, NULL, 10) < clock_unix_s() ? "expired" : "valid";
-}
-
 static struct variables valid_holders(struct ctl *c, const struct managed *m)
 {
     struct variables names = {.arena = &c->arena};
 
-    SHARED_EACH(e, &m->shared, SHARED_ISSUED)
-        if (strcmp(state_of(c, m, e), "valid") == 0)
-            variables_set(&names, holder_of(e), "valid");
+    SHARED_EACH(e, &m->shared, SHARED_ISSUED) {
+        const struct issued i = issued_of(e);
+
+        if (strcmp(issued_state(&m->shared, &i, clock_unix_s()), "valid") == 0 &&
+            strcmp(variables_get(&names, i.name), HOLDER_OF_USER) != 0)
+            variables_set(&names, i.name, i.access == ISSUED_OPEN ? HOLDER_OF_ALL_KEYS : HOLDER_OF_USER);
+    }
     return names;
+}
+
+static bool lists_role(const Etcdserverpb__AuthRoleListResponse *list, const char *role)
+{
+    for (size_t i = 0; i < list->n_roles; i++)
+        if (strcmp(list->roles[i], role) == 0)
+            return true;
+    return false;
+}
+
+/* A leader of 0.12.0 does not copy the records into the store, and a later one may be first. Returns why one is still
+ * missing there, or NULL. */
+static const char *store_records(struct ctl *c, const struct managed *m)
+{
+    struct orlop_client *client = members_client(c, m, members_endpoints(m, local_dial_address(c, m)));
+    const char *why, *unused;
+    const Etcdserverpb__AuthRoleListResponse *list =
+        ctl_try(c, orlop_roles(client), &etcdserverpb__auth_role_list_response__descriptor, &why);
+
+    if (list == NULL)
+        return why;
+    for (const char **role = issued_roles(&m->shared); *role != NULL; role++)
+        if (!lists_role(list, *role) &&
+            ctl_try(c, orlop_role_add(client, *role), &etcdserverpb__auth_role_add_response__descriptor, &why) ==
+                NULL &&
+            ctl_try(c, orlop_role_get(client, *role), &etcdserverpb__auth_role_get_response__descriptor, &unused) ==
+                NULL)
+            return why;
+    return NULL;
 }
 
 /* A directory that takes no file must fail the command before the cluster changes. */
@@ -55,7 +73,8 @@ static void check_output(struct ctl *c)
 void ctl_cert_issue(struct ctl *c)
 {
     const int64_t ttl_s = line_ms(&c->line, "ttl") / 1000;
-    const char *name, *certificate, *access;
+    const char *name, *certificate, *access, *why;
+    struct issued record;
     struct issue_request r;
     struct managed *m;
 
@@ -73,11 +92,19 @@ void ctl_cert_issue(struct ctl *c)
     if (certificate == NULL)
         ctl_fail(CTL_ERROR, "cannot sign with the CA in %s", m->dir);
     (void)members_sync(c, m);
-    access = cert_access_grant(c, m, name, valid_holders(c, m));
+    access = cert_access_grant(c, m, name, valid_holders(c, m), &record.access);
     local_write(output_path(c, ".key"), r.key, 0600);
-    shared_set(&m->shared, ctl_text(c, SHARED_ISSUED "%s", issue_inspect(&c->arena, certificate, NULL).serial),
-               ctl_text(c, "%" PRId64 " %s", r.until_s, name));
+    record.serial = issue_inspect(&c->arena, certificate, NULL).serial;
+    record.name = name;
+    record.until_s = r.until_s;
+    issued_set(&m->shared, &record);
     (void)members_sync(c, m);
+    why = store_records(c, m);
+    if (why != NULL) {
+        local_remove(output_path(c, ".key"));
+        ctl_fail(CTL_ERROR, "no certificate was written, because the store cannot record it: %s. Run `orlopctl doctor`",
+                 why);
+    }
     local_write(output_path(c, ".crt"), certificate, 0644);
     local_write(output_path(c, "-ca.crt"), r.ca_certificate, 0644);
     printf("Issued a certificate for %s, which expires at %s.\n%s", name, local_time(c, r.until_s), access);
@@ -95,9 +122,12 @@ void ctl_cert_list(struct ctl *c)
     local_expect_arguments(c, 0, 0);
     m = local_load(c);
     (void)members_sync(c, m);
-    SHARED_EACH(e, &m->shared, SHARED_ISSUED)
-        printf("%s, %s, %s, %s\n", holder_of(e), shared_name(e), state_of(c, m, e),
-               local_time(c, strtoll(e->value, NULL, 10)));
+    SHARED_EACH(e, &m->shared, SHARED_ISSUED) {
+        const struct issued i = issued_of(e);
+
+        printf("%s, %s, %s, %s\n", i.name, i.serial, issued_state(&m->shared, &i, clock_unix_s()),
+               local_time(c, i.until_s));
+    }
 }
 
 static void revoke_serial(struct ctl *c, struct managed *m, const char *serial)
@@ -105,11 +135,11 @@ static void revoke_serial(struct ctl *c, struct managed *m, const char *serial)
     shared_set(&m->shared, ctl_text(c, SHARED_REVOKED "%s", serial), "revoked");
 }
 
-/* A recovery forgets the certificates that were issued after its file was written, so any serial number is accepted. */
+/* A recovery forgets a certificate that neither its file nor the backup has, so any serial number is accepted. */
 void ctl_cert_revoke(struct ctl *c)
 {
     enum { SERIAL_LEN = 32 };
-    const char *which;
+    const char *which, *why;
     struct managed *m;
     size_t count = 0;
 
@@ -123,7 +153,7 @@ void ctl_cert_revoke(struct ctl *c)
                             "replaces all keys");
     (void)members_sync(c, m);
     SHARED_EACH(e, &m->shared, SHARED_ISSUED) {
-        if (strcmp(holder_of(e), which) == 0 || strcasecmp(shared_name(e), which) == 0) {
+        if (strcmp(issued_of(e).name, which) == 0 || strcasecmp(shared_name(e), which) == 0) {
             revoke_serial(c, m, shared_name(e));
             count++;
         }
@@ -138,4 +168,11 @@ void ctl_cert_revoke(struct ctl *c)
         ctl_fail(CTL_ERROR, "no certificate has the name or serial number \"%s\"; see `orlopctl cert list`", which);
     members_publish(c, m);
     printf("Revoked %zu certificate%s.\n", count, count == 1 ? "" : "s");
+    fflush(stdout);
+    why = store_records(c, m);
+    if (why != NULL)
+        printable_fprintf(stderr,
+                          "Warning: the revocation is not in the store yet, so a recovery from the backup would undo "
+                          "it: %s. Repeat this command when the cluster has quorum.\n",
+                          why);
 }

@@ -113,20 +113,25 @@ static void append_name(struct buf *list, const char *name)
     buf_printf(list, "%s%s", list->len > 0 ? ", " : "", name);
 }
 
+static bool keeps_all_keys(const struct variables *holders, const char *name)
+{
+    return strcmp(variables_get(holders, name), HOLDER_OF_ALL_KEYS) == 0;
+}
+
 /* The user k3s is also created for a cluster without k3s, which may get k3s later. */
 static void enable(struct ctl *c, struct variables holders)
 {
-    struct buf roots = {0}, others = {0};
+    struct buf roots = {0}, others = {0}, barred = {0};
 
-    variables_set(&holders, ROOT, "valid");
-    variables_set(&holders, K3S, "valid");
+    variables_set(&holders, ROOT, HOLDER_OF_ALL_KEYS);
+    variables_set(&holders, K3S, HOLDER_OF_ALL_KEYS);
     VARIABLES_EACH(e, &holders, "") {
         const Etcdserverpb__AuthUserGetResponse *user = roles_of(c, e->key);
-        const bool gets_root = user->n_roles == 0 || is_always_root(e->key);
+        const bool gets_root = user->n_roles == 0 ? keeps_all_keys(&holders, e->key) : is_always_root(e->key);
 
         if (gets_root)
             grant(c, e->key, ROOT);
-        append_name(gets_root || has_root(user) ? &roots : &others, e->key);
+        append_name(gets_root || has_root(user) ? &roots : user->n_roles > 0 ? &others : &barred, e->key);
     }
     ctl_call(c, orlop_auth_enable(c->client), ANSWER(enable));
     printable_fprintf(stdout, "Enabled authentication. These users have the role root, and keep all keys: %s.\n",
@@ -134,6 +139,11 @@ static void enable(struct ctl *c, struct variables holders)
     if (others.len > 0)
         printable_fprintf(stdout, "These users now have only the permissions of their roles: %s.\n",
                           arena_take_text(&c->arena, &others));
+    if (barred.len > 0)
+        printable_fprintf(stdout,
+                          "These have no access, because their users or roles were removed: %s. `orlopctl cert issue "
+                          "NAME` gives access again.\n",
+                          arena_take_text(&c->arena, &barred));
 }
 
 /* --- the description ------------------------------------------------------------------------------------------------ */
@@ -189,7 +199,8 @@ static void check_prefix_confines(const char *name, const Etcdserverpb__AuthUser
                  name, name);
 }
 
-const char *cert_access_grant(struct ctl *c, const struct managed *m, const char *name, struct variables holders)
+const char *cert_access_grant(struct ctl *c, const struct managed *m, const char *name, struct variables holders,
+                              enum issued_access *access)
 {
     const bool has_prefix = line_given(&c->line, "prefix"), wants_all = line_has(&c->line, "all-keys");
     const Etcdserverpb__AuthUserGetResponse *user;
@@ -206,11 +217,16 @@ const char *cert_access_grant(struct ctl *c, const struct managed *m, const char
 
     if (user->n_roles > 0)
         printf("The user %s exists, and keeps its roles; `orlopctl user grant-role` adds one.\n", name);
-    else if (wants_all || is_always_root(name) || (enables && !has_prefix && *variables_get(&holders, name) != '\0'))
+    else if (wants_all || is_always_root(name) || (enables && !has_prefix && keeps_all_keys(&holders, name)))
         grant(c, name, ROOT);
     else if (was_enabled || enables)
         grant_prefixes(c, name);
     if (enables)
         enable(c, holders);
-    return was_enabled || enables ? describe(c, name) : "Access: all keys, because authentication is disabled.\n";
+    if (!was_enabled && !enables) {
+        *access = ISSUED_OPEN;
+        return "Access: all keys, because authentication is disabled.\n";
+    }
+    *access = has_root(roles_of(c, name)) ? ISSUED_USER : ISSUED_CONFINED;
+    return describe(c, name);
 }

@@ -43,7 +43,12 @@ static bool names_point(const struct line *l)
 
 void init_note_access(struct setup *s, const struct point *p)
 {
-    if (p->kind == POINT_BACKUP && names_point(&s->c->line))
+    if (p->newest != NULL)
+        setup_note(s, strcmp(point_users(s->c) ?: "", "then") == 0
+                          ? "Users, roles, quota rules and authentication go back to the restored point."
+                          : "Users, roles, quota rules and authentication stay as they are in this host's data, which "
+                            "is newer than the backup.");
+    else if (p->kind == POINT_BACKUP && names_point(&s->c->line))
         point_preview_access(s, p);
 }
 
@@ -130,8 +135,10 @@ static void take_over_backup(struct setup *s, const struct point *point, const c
 void init_stage_recovery(struct setup *s, const struct point *point)
 {
     const char *dir = text_after(managed_backup_of(&s->m).place, "file://");
-    const char *restored = point_stage(s, *point, 0);
+    const char *restored = point_stage(s, *point, point->newest != NULL ? point->newest->facts.revision : 0);
 
+    if (point->newest != NULL)
+        fputs(point_take_newest_access(s, point), stdout);
     local_write(setup_staged_path(s, RECOVERED_BY), command_digest(s->c, &s->m), 0600);
     if (point->kind == POINT_BACKUP)
         printf("%s.\n", restored);

@@ -1,6 +1,7 @@
 #include "cmd/orlopctl/cluster/init_sources.h"
 
 #include <inttypes.h>
+#include <sys/param.h>
 
 #include "admin/managed/site_mark.h"
 #include "base/os/shell.h"
@@ -41,6 +42,39 @@ static void survey_own_data(struct member_setup *ms, struct survey *v, const str
     ms->owns_data = s->old == NULL && data.error == NULL && is_of_cluster(s, &data, backup);
     if ((s->old != NULL || ms->owns_data) && !is_named)
         stored_add_own(s->c, v, &data, RECOVERY_DIRECTORY);
+}
+
+/* Log positions compare only within a cluster. If a flag names the history, this host's data may be a fork of it, or of
+ * a cluster that was replaced since, so the time must agree. */
+static bool is_newer_than_backup(struct setup *s, const struct orloputl_facts *own, const struct point *named)
+{
+    const struct line *l = &s->c->line;
+    const struct point end = point_in_backup(s->c, &s->m, (struct orloputl_goal){0}, 0);
+    const bool is_later = own->last_write_unix_ms > MAX(named->facts.written_unix_ms, end.facts.written_unix_ms);
+
+    if (end.error != NULL || strcmp(own->cluster, end.facts.cluster) != 0)
+        return own->revision > 1 && is_later;
+    if (!is_later && (line_given(l, "history") || line_given(l, "cluster")))
+        return false;
+    return own->term >= end.facts.term && own->index > end.facts.index;
+}
+
+/* A named point gives up the keys of this host's data, but not its users. NULL: the backup has the newest ones. */
+static const struct point *newer_own_data(struct member_setup *ms, const struct survey *v, const struct point *named)
+{
+    struct setup *s = ms->s;
+    struct point own;
+
+    if (!stored_has_own_files(&s->m) || (s->old == NULL && !ms->owns_data))
+        return NULL;
+    own = stored_read_own(s->c, v, NULL);
+    if (own.error != NULL) {
+        setup_note(s, "This host's data cannot be read, so changes of users that the backup lacks are lost.");
+        return NULL;
+    }
+    if (!is_newer_than_backup(s, &own.facts, named))
+        return NULL;
+    return memcpy(arena_alloc(&s->c->arena, sizeof own), &own, sizeof own);
 }
 
 /* On a new host, a local backup that does not exist has not been copied. */
@@ -259,6 +293,10 @@ struct point init_choose_point(struct member_setup *ms, const struct point *back
         setup_note(s, ctl_text(c, "WARNING: this plan leaves data out. %s.", disk_advice));
     chosen = stored_chosen_point(c, v);
     chosen.fallback = fallback_advice(c, v);
+    if (is_named && chosen.error == NULL) {
+        chosen.newest = newer_own_data(ms, v, &chosen);
+        chosen.is_as_is = chosen.newest != NULL;
+    }
     return init_require_point(chosen);
 }
 

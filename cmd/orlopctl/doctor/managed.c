@@ -2,6 +2,7 @@
 #include <stdlib.h>
 
 #include "admin/kept/kept.h"
+#include "admin/managed/issued.h"
 #include "base/os/clock.h"
 #include "cmd/orlopctl/doctor/doctor.h"
 #include "cmd/orlopctl/host/members.h"
@@ -103,6 +104,22 @@ static void survey_recovery_file(struct ctl *c, const struct managed *m, struct 
         out->stale_recovery_file = local_path(c, RECOVERY_FILE);
 }
 
+static const char *confined_holders(struct ctl *c, const struct managed *m)
+{
+    struct variables names = {.arena = &c->arena};
+    struct buf list = {0};
+
+    SHARED_EACH(e, &m->shared, SHARED_ISSUED) {
+        const struct issued i = issued_of(e);
+
+        if (i.access == ISSUED_CONFINED && strcmp(issued_state(&m->shared, &i, clock_unix_s()), "valid") == 0)
+            variables_set(&names, i.name, "confined");
+    }
+    VARIABLES_EACH(e, &names, "")
+        buf_printf(&list, "%s%s", list.len > 0 ? ", " : "", e->key);
+    return list.len > 0 ? arena_take_text(&c->arena, &list) : NULL;
+}
+
 static void survey_server(struct doctor *d, const struct managed *m, struct survey_host *out)
 {
     out->name = m->name;
@@ -111,6 +128,7 @@ static void survey_server(struct doctor *d, const struct managed *m, struct surv
         out->migration_awaits = migration_awaited(m);
     else
         doctor_survey_servers(d);
+    out->confined = confined_holders(d->c, m);
     out->commented = m->commented;
     survey_recovery_file(d->c, m, out);
     out->k3s_differences = k3s_differences(m);

@@ -62,6 +62,7 @@ static struct orloputl_backup source_of(struct ctl *c, const struct point *p)
                                     .allows_diverged = is_on(c, "allow-diverged"),
                                     .allows_unencrypted = is_on(c, "allow-unencrypted"),
                                     .users = point_users(c),
+                                    .serves_k3s = p->serves_k3s,
                                     .is_as_is = p->is_as_is};
 }
 
@@ -114,8 +115,11 @@ struct point_places point_places(struct ctl *c, const struct managed *m)
 struct point point_in_backup(struct ctl *c, const struct managed *m, struct orloputl_goal goal, uint64_t running)
 {
     const struct point_places places = point_places(c, m);
-    struct point wanted = {
-        .place = places.first, .reason = places.reason, .backup = managed_backup_of(m), .goal = goal};
+    struct point wanted = {.place = places.first,
+                           .reason = places.reason,
+                           .backup = managed_backup_of(m),
+                           .goal = goal,
+                           .serves_k3s = *m->shared.k3s_token != '\0'};
     const struct point found = in_place(c, wanted, running);
     struct point earlier;
 
@@ -291,4 +295,23 @@ struct point point_of_staged(struct setup *s)
     if (orloputl_describe_dir(&u, (struct orloputl_dir){.data_dir = p.place}, &p.facts) != ORLOPUTL_OK)
         ctl_fail(CTL_ERROR, "cannot read the new data: %s", u.message);
     return p;
+}
+
+/* Only the same history has known the point's leases. */
+const char *point_take_newest_access(struct setup *s, const struct point *p)
+{
+    const struct orloputl_newest newest = {.snapshot = managed_state_path(&s->m, SETUP_SCRATCH "/newest.db"),
+                                           .users = point_users(s->c),
+                                           .keeps_leases = history_of(s->c) != NULL ||
+                                                           strcmp(p->facts.cluster, p->newest->facts.cluster) != 0,
+                                           .takes = true,
+                                           .serves_k3s = p->serves_k3s,
+                                           .is_stopped = true};
+    struct orloputl u = host_orloputl();
+    const char *lines = "";
+
+    export_directory(s->c, p->newest, newest.snapshot);
+    host_require(&u, orloputl_compare_access(&u, managed_state_path(&s->m, SETUP_SCRATCH "/data"), &newest, &lines));
+    local_remove(newest.snapshot);
+    return lines;
 }

@@ -23,8 +23,10 @@ struct point {
     struct orloputl_goal goal;
     struct orloputl_facts facts; /* the time of a file is that of its last change */
     const char *warnings;
-    bool is_as_is;        /* of a backup: its newest point does not give the users and leases */
-    const char *fallback; /* of a backup: what to do if its restore fails; may be NULL */
+    bool is_as_is;              /* of a backup: its newest point does not give the users and leases */
+    const struct point *newest; /* with that: the directory that gives them; may be NULL */
+    bool serves_k3s;            /* of a backup: its cluster does */
+    const char *fallback;       /* of a backup: what to do if its restore fails; may be NULL */
 };
 
 /* A time as orloputl's --time. A whole second means its first instant, so that a time never includes a later write. */
@@ -49,6 +51,8 @@ void point_preview_access(struct setup *s, const struct point *p);
 /* Builds the founder's data in SETUP_SCRATCH, with a revision above `seen` and above any earlier restore. Of a backup,
  * which may have grown since the plan, it returns "Restored revision N, as of TIME"; otherwise NULL. */
 const char *point_stage(struct setup *s, struct point p, int64_t seen);
+/* Gives the data in SETUP_SCRATCH the users and leases of p->newest. Returns the lines that say what differed. */
+const char *point_take_newest_access(struct setup *s, const struct point *p);
 struct point point_of_staged(struct setup *s); /* the data in SETUP_SCRATCH; ends the program on an error */
 
 #endif

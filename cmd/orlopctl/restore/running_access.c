@@ -125,6 +125,7 @@ struct running_access running_access_plan(struct setup *s, const struct point *p
     struct running_access r = {
         s, .newest = {.snapshot = managed_state_path(&s->m, SETUP_SCRATCH "/running.db"), .users = point_users(s->c)}};
 
+    r.newest.serves_k3s = *s->m.shared.k3s_token != '\0';
     r.newest.keeps_leases = keeps_leases(s, p, running);
     if (p->kind == POINT_SNAPSHOT) {
         r.newest.source = p->place;

@@ -273,8 +273,8 @@ static void print_outcome(struct setup *s, const char *kept_before)
     recovery_file_remind(s->c, &s->m);
     for (char **path = text_split(s->m.arena, kept, "\n"); *path != NULL; path++)
         if (strstr(kept_before, ctl_text(s->c, "%s\n", *path)) == NULL)
-            printf("To return to the replaced data, run: orlopctl restore --whole-cluster %s\n",
-                   shell_word(s->m.arena, *path));
+            printf("To return to the replaced data, run: orlopctl restore --whole-cluster %s%s\n",
+                   shell_word(s->m.arena, *path), strcmp(point_users(s->c) ?: "", "then") == 0 ? " --users=then" : "");
 }
 
 void ctl_restore_whole_cluster(struct ctl *c)

@@ -38,7 +38,7 @@ struct server_managed {
     uint64_t tried_generation, refresh_ms, address_ms;
     int64_t due_s;
 
-    struct node_request role; /* of a revocation */
+    struct node_request role; /* of a certificate */
     bool role_is_proposed;
 
     struct list waiting; /* calls, for the upkeep of their generation */

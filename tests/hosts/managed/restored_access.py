@@ -5,6 +5,7 @@ import shutil
 from pathlib import Path
 
 from backups import put
+from client_access import SECRET, Client, is_enabled, issue
 from points import backed_up, recovery_file, site, start
 from testlib import ORLOPCTL, RELEASES, expect, expect_equal, folder, released, test, until
 from testlib.host import Host, cluster
@@ -142,3 +143,90 @@ def a_member_of_the_last_release_gives_its_users_and_runs_on_the_result() -> Non
     b.ctl(*RESTORE, snapshot, "--yes")
     b.build = old
     expect_equal((b.value("k"), access(b)[1], b.ctl("role", "list").count("orlop-revoked:")), ("old", ["later"], 1), "the state")
+
+
+@test
+def a_recovery_from_an_older_file_knows_the_certificates_issued_since() -> None:
+    (a,), kept = site(1, f"--backup-target=file://{folder()}"), Path(folder(), "recovery.txt")
+    issue(a, "app")
+    a.ctl("recovery-file")
+    shutil.copy(recovery_file(a), kept)
+    renewed, listed = issue(a, "app")[0], a.ctl("cert", "list")
+    backed_up(a, "k", "v")
+    a.server.close()
+
+    new = start(Host("new").set_up("init", f"--recover={kept}"))
+    expect_equal(new.ctl("cert", "list"), listed, "the certificates")
+    expect("200" in new.request(2379, "GET /version", renewed), "the renewed certificate is refused")
+    expect("Revoked 2 certificates" in new.ctl("cert", "revoke", "app"), "the revocation misses one")
+    until(lambda: new.request(2379, "GET /version", renewed) == "", "the refusal of the renewed certificate")
+    new.server.close()
+    rekeyed = start(Host("rekeyed").set_up("init", f"--recover={kept}", "--new-keys"))
+    expect_equal(rekeyed.ctl("cert", "list"), "", "the certificates of the replaced CA")
+
+
+@test
+def a_revocation_reaches_the_store_under_the_last_release_or_the_command_says_so() -> None:
+    a = Host("a", build=released(RELEASES[-1])).set_up("init").start()
+    a.build = Host("b").build  # for the commands alone
+    issue(a, "app")
+    expect_equal(a.attempt("cert", "revoke", "app").stderr, "", "the warnings")
+    expect_equal([role.split(":")[0] for role in a.ctl("role", "list").split()], ["orlop-issued", "orlop-revoked"], "the roles")
+    a.stop()
+    result = a.attempt("cert", "revoke", "1" * 32, "--command-timeout=1s", "--dial-timeout=1s")
+    expect(result.returncode == 0 and "not in the store yet" in result.stderr, result.stderr)
+
+
+@test
+def certificates_get_no_root_when_authentication_is_enabled_again() -> None:
+    (a,) = cluster(1)
+    before = snapshot_of(a, "old")
+    admin, app = issue(a, "admin", "--all-keys")[0], issue(a, "app")[0]
+    run_all(a, "user revoke-role admin root", "user delete app", "auth disable")
+    expect("open all keys: app" in " ".join(a.findings()), "doctor is silent")
+    job, said = issue(a, "job")
+    expect("keep all keys: k3s, root." in said and "were removed: admin, app." in said, said)
+    expect_equal([Client(a, who).opens("app/k", SECRET) for who in (admin, app)], [[], []], "the keys of each")
+    expect("open all keys" not in " ".join(a.findings()), "doctor still warns")
+
+    said = a.ctl(*RESTORE, before, "--users=then", "--yes")
+    expect(re.search(r"run: orlopctl restore .* --users=then\n", said), said)
+    expect("open all keys: app, job" in " ".join(a.findings()), "doctor is silent after the restore")
+    issue(a, "app")
+    expect_equal([Client(a, who).opens("app/k", SECRET) for who in (app, job)], [["app/k"], []], "the keys after the restore")
+
+
+@test
+def a_recovery_to_an_earlier_point_takes_the_users_of_the_hosts_newer_data() -> None:
+    share, lagging = Path(folder()), Path(folder(), "copy")
+    (a,) = site(1, f"--backup-target=file://{share}")
+    then = backed_up(a, "k", "old")
+    backed_up(a, "k", "new")
+    a.stop()
+    shutil.copytree(share, lagging)
+    a.start()
+    app = issue(a, "app")[0]
+    a.stop()
+    shutil.rmtree(share)
+    lagging.rename(share)
+    a.set_up("init", f"--recover={recovery_file(a)}", f"--revision={then}")
+    expect("stay as they are in this host's data" in a.said and "off then, on now" in a.said, a.said)
+    a.start()
+    expect_equal((a.value("k"), is_enabled(a), Client(a, app).opens("app/k", SECRET)), ("old", True, ["app/k"]), "the state")
+
+
+@test
+def the_earlier_users_do_not_lock_k3s_out() -> None:
+    (a,) = site(1)
+    enable_authentication(a)
+    a.ctl("user", "delete", "k3s")
+    then, snapshot = backed_up(a, "k", "old"), snapshot_of(a, "old")
+    a.ctl("auth", "disable")
+    expect('"k3s" gets the role root' in a.ctl(*RESTORE, snapshot, "--users=then", "--yes"), "the plan")
+    a.as_k3s("put", SECRET, "v")
+    backed_up(a, "k", "new")
+    a.stop()
+    shutil.rmtree(a.data)
+    a.set_up("init", f"--recover={recovery_file(a)}", f"--revision={then}", "--users=then").start()
+    expect(is_enabled(a), "authentication is off")
+    a.as_k3s("put", SECRET, "v")

@@ -54,6 +54,14 @@ static bool finds_no_member(const struct survey *s)
     return s->cluster.member_count == 0 && s->cluster.installation.kind == INSTALLED_BY_HAND;
 }
 
+static bool lacks_authentication(const struct verdict_input *cluster)
+{
+    for (const struct verdict_member *m = cluster->members; m < cluster->members + cluster->member_count; m++)
+        if (m->report != NULL && m->report->auth_enabled == 0)
+            return true;
+    return false;
+}
+
 void rules_check_host(const struct survey *s, struct verdict *v)
 {
     const struct survey_host *host = &s->host;
@@ -66,6 +74,8 @@ void rules_check_host(const struct survey *s, struct verdict *v)
         VERDICT_ADD(v, NULL, CONDITION_MIGRATION_WAITS, .other = host->migration_awaits);
     if (host->commented != NULL)
         VERDICT_ADD(v, NULL, CONDITION_COMMENT_IN_VALUE, .name = host->name, .flag = host->commented);
+    if (host->confined != NULL && lacks_authentication(&s->cluster))
+        VERDICT_ADD(v, NULL, CONDITION_CERTIFICATES_UNCONFINED, .what = host->confined);
     check_recovery_file(host, v);
     for (const struct survey_difference *d = host->k3s_differences; d != NULL && d->server != NULL; d++)
         VERDICT_ADD(v, NULL, CONDITION_K3S_SETTINGS_DIFFER, .name = d->server, .what = d->settings);

@@ -108,7 +108,8 @@ struct survey_host {
     bool lacks_cluster;        /* it is no server, and doctor has asked only the default endpoint */
     bool has_unfinished_command, has_other_servers;
     const char *migration_awaits;
-    const char *commented;                                 /* a variable of member.env whose value has a comment */
+    const char *confined;  /* the names of the valid certificates that were issued confined */
+    const char *commented; /* a variable of member.env whose value has a comment */
     const char *recovery_file_needs, *recovery_file_lacks; /* what has changed since the newest one: vital, and other */
     const char *stale_recovery_file, *stale_recovery_file_needs; /* the copy on this host, and its vital changes */
     struct survey_difference *k3s_differences;                   /* ends with a zeroed one */

@@ -3,9 +3,10 @@
 
 #include <criterion/criterion.h>
 
+#include "admin/managed/issued.h"
 #include "base/prng.h"
 #include "server/auth/auth_change.h"
-#include "server/managed/revocations.h"
+#include "server/managed/certificate_copies.h"
 #include "tests/unit/support/leak_check.h"
 
 enum { HOSTS_MAX = 5, STEP_MS = 100, ELECTION_MS = 1000 };
@@ -584,6 +585,29 @@ Test(keeper, a_member_writes_the_revocations_of_its_data_before_it_serves)
     cr_expect_str_eq(value_of(h, SHARED_REVOKED "01"), "");
     cr_expect_str_eq(value_of(h, SHARED_REVOKED "02"), "revoked");
     cr_expect_str_eq(value_of(h, SHARED_REVOKED "no serial"), "");
+}
+
+Test(keeper, issued_certificates_return_from_the_store_with_their_marks)
+{
+    struct shared_state s = shared_new(&arena), old, taken;
+
+    store = auth_state_new();
+    shared_set(&s, SHARED_ISSUED "01", "9 first");
+    old = shared_copy(&arena, &s);
+    store_role(issued_roles(&s)[0]);
+    shared_set(&s, SHARED_ISSUED "01", "9,user first");
+    shared_set(&s, SHARED_ISSUED "02", "9,confined second");
+    shared_set(&s, SHARED_ISSUED "03", "9 third");
+    for (const char **role = issued_roles(&s); *role != NULL; role++)
+        store_role(*role);
+    store_role("orlop-issued:04:other-ca:9:fourth");
+    store_role("orlop-issued:05");
+    store_role(text_printf(&arena, "orlop-issued:06:%s:9:no name", issued_role_tag(&s)));
+    taken = issued_of_store(&old, store);
+    cr_expect_str_eq(shared_digest(&taken, SHARED_ISSUED), shared_digest(&s, SHARED_ISSUED));
+    store->enabled = true;
+    taken = issued_of_store(&old, store);
+    cr_expect_str_eq(shared_get(&taken, SHARED_ISSUED "03"), "9,user third");
 }
 
 Test(keeper, roles_cannot_flood_the_shared_state)
