@@ -154,7 +154,7 @@ CONDITION(RECOVERY_FILE_OLDER, "recovery_file_older", NOTE, OTHER,
          "Otherwise k3s would lack those settings after a recovery."), LOCAL)
 CONDITION(CERTIFICATES_UNCONFINED, "certificates_unconfined", WARN, OTHER,
     "authentication is disabled, so certificates that were confined open all keys: {what}",
-    STEP("Check the users with `orlopctl user list`, and run `orlopctl auth enable` "
+    STEP("Run `orlopctl auth enable`, which locks out every client without a user "
          "(docs/operate/security.md#enable-authentication). Or revoke them with `orlopctl cert revoke NAME`."), LOCAL)
 CONDITION(COMMENT_IN_VALUE, "comment_in_value", WARN, OTHER,
     "in member.env, the comment after the value of {flag} counts as part of that value",

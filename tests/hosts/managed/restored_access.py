@@ -214,6 +214,17 @@ def a_recovery_to_an_earlier_point_takes_the_users_of_the_hosts_newer_data() -> 
     a.start()
     expect_equal((a.value("k"), is_enabled(a), Client(a, app).opens("app/k", SECRET)), ("old", True, ["app/k"]), "the state")
 
+    then = backed_up(a, "k", "with authentication")
+    backed_up(a, "k", "new")
+    a.stop()
+    shutil.copytree(share, lagging)
+    a.start().ctl("auth", "disable")
+    a.stop()
+    shutil.rmtree(share)
+    lagging.rename(share)
+    a.refuses("is off in this host's data", "init", f"--recover={recovery_file(a)}", f"--revision={then}", *a.identity())
+    expect_equal(a.start().value("k"), "new", "the value after the refusal")
+
 
 @test
 def the_earlier_users_do_not_lock_k3s_out() -> None:
