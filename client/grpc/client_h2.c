@@ -625,7 +625,9 @@ static void *h2_realloc(void *p, size_t size, void *ctx)
 }
 
 /* Weak, because the library at run time can have it although its headers lacked it. */
+/* NOLINTBEGIN(readability-redundant-declaration) */
 void nghttp2_option_set_glitch_rate_limit(nghttp2_option *, uint64_t burst, uint64_t rate) __attribute__((weak));
+/* NOLINTEND(readability-redundant-declaration) */
 
 void client_h2_init(struct client_loop *loop)
 {

@@ -572,6 +572,16 @@ bool backup_writer_is_flushed(const struct backup_writer *w)
     return w->phase == FOLLOWS || (has_uploaded_all(w) && !backup_writer_lacks_copy(w));
 }
 
+bool backup_writer_is_confirmed(const struct backup_writer *w)
+{
+    return w->phase == FOLLOWS || (!w->unchecked && !w->check_failed);
+}
+
+static bool confirmation_due(const struct backup_writer *w, uint64_t now_ms)
+{
+    return backup_writer_is_flushed(w) && (w->unchecked || (w->check_failed && now_ms >= w->check_ms));
+}
+
 bool backup_writer_has_saved(const struct backup_writer *w)
 {
     return has_uploaded_all(w) || (w->phase == MATCHES && w->tip == w->tips.count);
@@ -767,7 +777,7 @@ void backup_writer_next_aside(struct backup_writer *w, const struct backup_facts
     w->aside = (__typeof__(w->aside)){w->object.writer, f->now_ms, w->put.newest.last, w->voters, w->stored_ms};
     if (identity_due(w, f->now_ms)) {
         out->kind = BACKUP_IDENTIFY;
-    } else if (!f->flush && check_due(w, f->now_ms)) {
+    } else if (f->confirms ? confirmation_due(w, f->now_ms) : !f->flush && check_due(w, f->now_ms)) {
         out->kind = BACKUP_CHECK;
         w->unchecked = false;
     } else if (!f->flush && w->garbage.len > 0 && w->retry_ms == 0) {

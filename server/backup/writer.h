@@ -52,6 +52,7 @@ struct backup_facts { /* of the member, right now */
      * log that the target has. */
     bool lags;
     bool flush;    /* upload what is applied at once, even if the member no longer leads */
+    bool confirms; /* with `flush`: then check that the target still has the base backup and the log */
     uint64_t term; /* a writer lasts for one; constant if no other member writes to the target */
     uint64_t committed, applied;
     int64_t revision;
@@ -112,6 +113,8 @@ uint64_t backup_writer_put_back_id(const struct backup_writer *w);
 void backup_writer_retry_now(struct backup_writer *w); /* ends the pause after a failure */
 /* After a step with `flush`: everything is uploaded and can be restored, or this member has nothing to upload. */
 bool backup_writer_is_flushed(const struct backup_writer *w);
+/* With `confirms`, and no CHECK under way: one has passed since the last upload. */
+bool backup_writer_is_confirmed(const struct backup_writer *w);
 /* After a step with `lags`: the applied entries are uploaded, or there is no log that they continue. */
 bool backup_writer_has_saved(const struct backup_writer *w);
 /* Entries after this one are uploaded and can be restored. While writes go on, it may never be flushed. */

@@ -30,12 +30,18 @@ static void backup_finished(void *ctx)
     runtime_wake(s->runtime);
 }
 
+/* The close of an embedded store tells its program whether the backup is complete. */
+static bool reports_backup(const struct server *s)
+{
+    return s->o.host.embedded != NULL && node_is_alone(s->node);
+}
+
 static void listener_closed(void *ctx)
 {
     struct server *s = ctx;
 
     if (--s->closing == 0 && s->stop_phase == STOP_CLOSING)
-        server_backup_finish(s->backup, backup_finished, s);
+        server_backup_finish(s->backup, reports_backup(s), backup_finished, s);
 }
 
 void server_stop_now(struct server *s)

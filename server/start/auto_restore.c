@@ -321,15 +321,16 @@ static void check_backup(struct auto_restore *a)
     if (err != OK)
         return;
     backup_time_text(own.unix_ms, when);
-    wait_for(
-        a,
-        "the backup target holds this cluster's data (revision %" PRIu64
-        ", as of %s), so no empty cluster is started. %s%s%s"
-        "If the data is lost, restore it with --auto-restore or `orloputl backup restore`. To start empty, use an "
-        "empty --backup-target",
-        own.revision, when, own.unlisted_voter[0] == '\0' ? "Check that the data disks are mounted. " : "Its voter ",
-        own.unlisted_voter,
-        own.unlisted_voter[0] == '\0' ? "" : " is not in --initial-cluster, and may still run: list all members. ");
+    wait_for(a,
+             "the backup target holds this cluster's data (revision %" PRIu64
+             ", as of %s), so no empty cluster is started. %s%s%s"
+             "If the data is lost, restore it with --auto-restore or `orloputl backup restore`. To start empty, use an "
+             "empty --backup-%s",
+             own.revision, when,
+             own.unlisted_voter[0] == '\0' ? "Check that the data disks are mounted. " : "Its voter ",
+             own.unlisted_voter,
+             own.unlisted_voter[0] == '\0' ? "" : " is not in --initial-cluster, and may still run: list all members. ",
+             *a->config->backup_target == '\0' ? "local-dir" : "target");
 }
 
 static void *check_round(void *ctx)

@@ -163,11 +163,11 @@ static char *new_password(struct ctl *c, const char *name)
 
     if (!line_has(&c->line, "interactive"))
         return ctl_read_line(c);
-    snprintf(what, sizeof what, "Password of %s: ", name);
+    snprintf(what, sizeof what, "Password of %s: ", print_escaped(c, name));
     password = ctl_ask_password(c, what);
     if (*password == '\0')
         ctl_fail(CTL_BAD_ARGUMENTS, "empty password");
-    snprintf(what, sizeof what, "Type password of %s again for confirmation: ", name);
+    snprintf(what, sizeof what, "Type password of %s again for confirmation: ", print_escaped(c, name));
     again = ctl_ask_password(c, what);
     if (strcmp(password, again) != 0)
         ctl_fail(CTL_BAD_ARGUMENTS, "given passwords are different");
@@ -202,7 +202,7 @@ void ctl_user_add(struct ctl *c)
     }
     m = CALL(c, "UserAdd", request, user_add);
     if (!print_reply(c, m, fields_header))
-        printf("User %s created\n", request.name);
+        printf("User %s created\n", print_name(c, request.name));
 }
 
 /* A change that is said with texts alone: the arguments are the fields of the request, in their
@@ -234,7 +234,7 @@ static void run_change(struct ctl *c, const struct change *change)
     for (const char *p = change->done, *arg; *p != '\0'; p++) {
         arg = *p >= '0' && *p <= '9' ? c->line.args[*p - '0'] : NULL;
         if (arg != NULL)
-            fputs(arg, stdout);
+            fputs(print_name(c, arg), stdout);
         else
             putchar(*p);
     }
@@ -258,7 +258,7 @@ void ctl_user_get(struct ctl *c)
     request.name = c->line.args[0];
     m = CALL(c, "UserGet", request, user_get);
     if (line_has(&c->line, "detail")) {
-        printf("User: %s\n", request.name);
+        printf("User: %s\n", print_name(c, request.name));
         for (size_t i = 0; i < m->n_roles; i++) {
             puts("");
             print_role(c, m->roles[i]);
@@ -267,7 +267,7 @@ void ctl_user_get(struct ctl *c)
     }
     if (print_reply(c, &m->base, NULL))
         return;
-    printf("User: %s\nRoles:", request.name);
+    printf("User: %s\nRoles:", print_name(c, request.name));
     for (size_t i = 0; i < m->n_roles; i++)
         printf(" %s", print_name(c, m->roles[i]));
     puts("");
@@ -466,7 +466,7 @@ void ctl_role_grant_permission(struct ctl *c)
     request.perm = &permission;
     m = CALL(c, "RoleGrantPermission", request, role_grant_permission);
     if (!print_reply(c, m, fields_header))
-        printf("Role %s updated\n", request.name);
+        printf("Role %s updated\n", print_name(c, request.name));
 }
 
 void ctl_role_revoke_permission(struct ctl *c)
@@ -482,5 +482,5 @@ void ctl_role_revoke_permission(struct ctl *c)
         return;
     printf("Permission of %s", request.range_end.len == 0 ? "key " : "range ");
     print_range(c, pb_bytes(request.key), pb_bytes(request.range_end));
-    printf(" is revoked from role %s\n", request.role);
+    printf(" is revoked from role %s\n", print_name(c, request.role));
 }

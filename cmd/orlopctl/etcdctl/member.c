@@ -64,7 +64,7 @@ static const char *joined(struct ctl *c, char *const *texts, size_t count)
 /* What the new member is started with. */
 static void print_settings(struct ctl *c, const Etcdserverpb__MemberAddResponse *m)
 {
-    const char *name = c->line.args[0], *separator = "";
+    const char *name = print_name(c, c->line.args[0]), *separator = "";
 
     printf("\nETCD_NAME=\"%s\"\nETCD_INITIAL_CLUSTER=\"", name);
     for (size_t i = 0; i < m->n_members; i++) {

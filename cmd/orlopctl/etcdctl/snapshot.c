@@ -117,7 +117,7 @@ void ctl_snapshot_save_until(struct ctl *c, int64_t deadline_ms)
                  (unsigned long long)bytes);
     }
     output_commit(&o);
-    fprintf(output_messages(&o), "Snapshot saved at %s\n", o.path);
+    fprintf(output_messages(&o), "Snapshot saved at %s\n", print_name(c, o.path));
     if (*version != '\0')
         fprintf(output_messages(&o), "Server version %s\n", version);
     if (why_stale != NULL)

@@ -779,6 +779,7 @@ static struct backup_facts facts(const struct server_backup *b, const struct raf
         .lags = saves,
         .flush = saves || b->life == BACKUP_FINISHING || b->life == BACKUP_FLUSHING || b->next != NULL ||
                  (!leading && (b->life != BACKUP_RUNNING || raft->leader == 0)),
+        .confirms = b->finish.confirms,
         .term = is_local(b) ? 0 : raft->term,
         .committed = raft->commit,
         .applied = kv_view_applied_index(view),
@@ -864,7 +865,8 @@ static void advance(struct server_backup *b)
  * the rest of that time. It stays due until its test restore and retention have ended. */
 static bool end_upload_if_over(struct server_backup *b, uint64_t now_ms)
 {
-    const bool is_uploaded = (b->log.silent_ms == 0 && backup_writer_is_flushed(b->writer)) ||
+    const bool is_confirmed = !b->finish.confirms || (b->aside.silent_ms == 0 && backup_writer_is_confirmed(b->writer));
+    const bool is_uploaded = (b->log.silent_ms == 0 && backup_writer_is_flushed(b->writer) && is_confirmed) ||
                              (b->life == BACKUP_FLUSHING && backup_writer_has_passed(b->writer, b->finish.applied));
 
     b->finish.is_complete |= is_uploaded;
@@ -1031,7 +1033,7 @@ static void begin_last_upload(struct server_backup *b, uint64_t timeout_ms, void
     server_backup_turn(b);
 }
 
-void server_backup_finish(struct server_backup *b, void (*done)(void *ctx), void *ctx)
+void server_backup_finish(struct server_backup *b, bool confirms, void (*done)(void *ctx), void *ctx)
 {
     if (b == NULL || b->writer == NULL ||
         (b->life != BACKUP_STOPPING && b->life != BACKUP_FLUSHING && b->life != BACKUP_PAUSED)) {
@@ -1039,6 +1041,7 @@ void server_backup_finish(struct server_backup *b, void (*done)(void *ctx), void
         return;
     }
     b->life = BACKUP_FINISHING;
+    b->finish.confirms = confirms;
     begin_last_upload(b, FINISH_MS, done, ctx);
 }
 

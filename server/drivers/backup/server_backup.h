@@ -38,8 +38,9 @@ void server_backup_save_log(struct server_backup *b, void (*done)(void *ctx), vo
 /* A clean stop begins. From now on the member completes its upload even if it hands over the leadership. */
 void server_backup_will_stop(struct server_backup *b);
 /* When no more writes are acknowledged: uploads the rest, for five seconds at most, and then calls `done`. Without
- * server_backup_will_stop(), as before a restart in the same process, it calls `done` at once. */
-void server_backup_finish(struct server_backup *b, void (*done)(void *ctx), void *ctx);
+ * server_backup_will_stop(), as before a restart in the same process, it calls `done` at once. `confirms`: it also
+ * checks that the target was not emptied or unmounted meanwhile. */
+void server_backup_finish(struct server_backup *b, bool confirms, void (*done)(void *ctx), void *ctx);
 /* Why a restore may lack writes of this member, if it stopped now; NULL: it has no backup, or server_backup_finish() has
  * uploaded everything. Borrowed until the next call of this module. */
 const char *server_backup_shortfall(const struct server_backup *b);

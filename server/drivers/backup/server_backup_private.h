@@ -120,6 +120,7 @@ struct server_backup {
         uint64_t deadline_ms, failures; /* `failures`: stats.failures at its start */
         uint64_t applied;               /* at its start */
         bool is_complete;
+        bool confirms; /* as in struct backup_facts */
     } finish;
     struct {
         void (*done)(void *ctx); /* NULL: no snapshot waits */

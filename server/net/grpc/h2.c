@@ -455,9 +455,11 @@ static int on_stream_close(nghttp2_session *session, int32_t stream_id, uint32_t
 }
 
 /* Weak, because the library at run time can have these although its headers lacked them. */
+/* NOLINTBEGIN(readability-redundant-declaration) */
 void nghttp2_option_set_stream_reset_rate_limit(nghttp2_option *, uint64_t burst, uint64_t rate) __attribute__((weak));
 void nghttp2_option_set_glitch_rate_limit(nghttp2_option *, uint64_t burst, uint64_t rate) __attribute__((weak));
 void nghttp2_option_set_max_continuations(nghttp2_option *, size_t count) __attribute__((weak));
+/* NOLINTEND(readability-redundant-declaration) */
 
 /* The limits above decide which connection ends. nghttp2's defaults would end that of a client which cancels 33 requests
  * per second, sends headers within the announced size, or (in 1.67 and 1.68) has data under way when its stream is reset. */

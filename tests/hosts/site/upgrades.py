@@ -79,8 +79,8 @@ def packages_replace_loose_programs():
     expect("/var/lib/orlop/data.aside-1" in host.sh("orlopctl uninstall --force --yes; test ! -e /usr/bin/orlop"), "no data is listed")
 
 
-def a_rollback_to_0_11_0_is_refused():
-    """A script stands for that release."""
+def a_rollback_that_could_lose_data_is_refused():
+    """A script stands for the old releases."""
     host = SystemdHost(Network(), "host1", 1, copy_disk(orlop_image()))
     host.sh("/opt/orlop/orlopctl init --yes")
     host.sh("mkdir /var/old; cp /opt/orlop/orlopctl /opt/orlop/orloputl /var/old")
@@ -88,9 +88,13 @@ def a_rollback_to_0_11_0_is_refused():
     host.sh("chmod +x /var/old/orlop")
     refused = host.attempt("upgrade", "/var/old", "--yes", "--force")
     expect("go back only to 0.12.0" in refused.stderr and runs_from(host, "/opt/orlop"), refused.stdout + refused.stderr)
+    host.ctl("settings", "set", "--backup-retention=30d", "--yes")
+    host.sh("sed -i s/0.11.0/0.12.0/ /var/old/orlop")
+    refused = host.attempt("upgrade", "/var/old", "--yes", "--force")
+    expect("ETCD_BACKUP_RETENTION=30d" in refused.stderr and runs_from(host, "/opt/orlop"), refused.stdout + refused.stderr)
 
 
 if LONG:
-    test(a_rollback_to_0_11_0_is_refused)
+    test(a_rollback_that_could_lose_data_is_refused)
     test(a_cluster_is_upgraded_one_member_at_a_time_and_rolled_back)
     test(packages_replace_loose_programs)
