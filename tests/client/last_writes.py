@@ -43,6 +43,23 @@ def close_reports_a_backup_that_lacks_the_last_writes() -> None:
 
 
 @test
+def close_does_not_trust_a_target_that_was_emptied() -> None:
+    """A share that is unmounted leaves an empty directory, which takes uploads."""
+    python(BACKED_UP + """
+        server = start()
+        os.rename("share", "away")
+        os.mkdir("share")
+        server.client().put("last", "v")
+        try:
+            server.close()
+        except orlop.Error as error:
+            assert error.code is orlop.Code.DATA_LOSS, error
+        else:
+            assert backup_has("last")
+    """)
+
+
+@test
 def a_shared_store_reports_its_backup_in_its_last_process() -> None:
     """The last one closes before or after it has taken the member over. The second round runs the member in a child process."""
     python(BACKED_UP + """
