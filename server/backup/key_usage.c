@@ -4,6 +4,8 @@
 
 #include "base/mem.h"
 
+enum { RECENT_WRITERS = 3 };
+
 static err_t stop_reading(void *ctx, struct bytes part)
 {
     (void)ctx, (void)part;
@@ -71,10 +73,14 @@ err_t backup_key_usage_check(struct backup_target *t, const struct backup_object
 }
 
 /* Reads the keys of the newest writers, back to a base backup or a change of the key. *changed: objects before this
- * position may have another key than the current one, and no base backup follows them that has it. */
+ * position may have another key than the current one, and no base backup follows them that has it.
+ *
+ * Each read is a request, and a program that runs for moments has thousands of writers since its base backup. The first
+ * writer after a change of the key takes a base backup, so only the recent ones and that of the base backup are read. */
 static err_t read_newest(struct backup_target *t, struct backup_catalog *c, size_t *changed)
 {
     bool has_copy = false;
+    size_t writers = 0;
 
     *changed = 0;
     for (size_t end = c->count, first = end; end > 0 && !has_copy && *changed == 0; end = first) {
@@ -82,6 +88,8 @@ static err_t read_newest(struct backup_target *t, struct backup_catalog *c, size
 
         for (; first > 0 && c->objects[first - 1].writer == c->objects[end - 1].writer; first--)
             has_copy = has_copy || c->objects[first - 1].kind == BACKUP_COPY;
+        if (++writers > RECENT_WRITERS && !has_copy)
+            continue;
         err = read_writer(t, &c->objects[first], end - first);
         if (err != OK)
             return err;

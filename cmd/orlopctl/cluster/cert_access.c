@@ -142,7 +142,7 @@ static void enable(struct ctl *c, struct variables holders)
     if (barred.len > 0)
         printable_fprintf(stdout,
                           "These have no access, because their users or roles were removed: %s. `orlopctl cert issue "
-                          "NAME` gives access again.\n",
+                          "NAME` with --prefix or --all-keys gives access again.\n",
                           arena_take_text(&c->arena, &barred));
 }
 

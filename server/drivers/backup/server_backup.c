@@ -861,6 +861,15 @@ static void advance(struct server_backup *b)
     server_backup_start_job(b, situation(b, &now));
 }
 
+static const char *why_incomplete(const struct server_backup *b)
+{
+    if (verdict(b).failing)
+        return verdict(b).reason;
+    return b->finish.confirms && b->log.silent_ms == 0 && backup_writer_is_flushed(b->writer)
+               ? "the upload has finished, but the target did not confirm in time that it has the whole backup"
+               : "the upload did not finish in time";
+}
+
 /* The last upload ends when it is complete, with the first failure, or at its deadline. A base backup that is due gets
  * the rest of that time. It stays due until its test restore and retention have ended. */
 static bool end_upload_if_over(struct server_backup *b, uint64_t now_ms)
@@ -876,8 +885,7 @@ static bool end_upload_if_over(struct server_backup *b, uint64_t now_ms)
         return false;
     if (b->finish.is_complete)
         return true;
-    log_error(b->logger, "stopping although the backup may lack the last writes",
-              F_STR("reason", verdict(b).failing ? verdict(b).reason : "the upload did not finish in time"));
+    log_error(b->logger, "stopping although the backup may lack the last writes", F_STR("reason", why_incomplete(b)));
     return true;
 }
 
@@ -1054,7 +1062,7 @@ const char *server_backup_shortfall(const struct server_backup *b)
         return "the member ended before its last upload";
     if (b->finish.is_complete && leads(b) && b->reopen_ms == 0)
         return NULL;
-    return verdict(b).failing ? verdict(b).reason : "the upload did not finish in time";
+    return why_incomplete(b);
 }
 
 void server_backup_flush(struct server_backup *b, uint64_t timeout_ms, void (*done)(void *ctx), void *ctx)

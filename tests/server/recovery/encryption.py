@@ -6,7 +6,7 @@ from pathlib import Path
 
 from backup_trust import expect_refused, failing, restore, verified
 from backups import copies
-from testlib import (ORLOPUTL, Cluster, Member, attempt, ended, expect, expect_equal, folder, metric, run, test, until, urls,
+from testlib import (ORLOPUTL, Bucket, Cluster, Member, attempt, ended, expect, expect_equal, folder, metric, run, test, until, urls,
                      wait_backed_up)
 
 
@@ -161,3 +161,16 @@ def a_key_file_that_cannot_be_used_stops_the_start():
     for flag, reason in (f"--backup-key-file={gone}", "No such file"), (key_flag(), "no key"), (key_flag("password\n"), "line 1"):
         status, _, log = ended([*urls(), f"--backup-target=file://{folder()}", flag])
         expect(status == 1 and reason in log and "password" not in log, f"{reason}: {log[-500:]}")
+
+
+@test
+def a_start_does_not_read_every_earlier_writer_for_its_key():
+    bucket, reads = Bucket(), []
+    member = Member(f"--backup-target={bucket.target}", env=bucket.env)
+    for number in range(12):
+        member.start().put("k", str(number))
+        member.stop()
+    bucket.refuse = lambda method, name: reads.append(name) if method == "GET" and "/after-" in name else None
+    member.start().put("k", "last")
+    member.stop()
+    expect(len(bucket.names("/after-")) >= 11 and 0 < len(reads) <= 4, f"it has read {reads}")
