@@ -8,6 +8,7 @@
 
 #include "base/encoding/printable.h"
 #include "base/encoding/text.h"
+#include "cmd/orlopctl/fail.h"
 #include "proto/reason.h"
 
 /* etcd's errors do not say what to do. */
@@ -44,20 +45,28 @@ static const char *advice(const char *text)
     }
 }
 
+static _Noreturn void fail(enum ctl_exit code, const char *text, const char *more)
+{
+    fflush(stdout);
+    printable_fprintf(stderr, "Error: %s%s%s\n", text, more == NULL ? "" : " -- ", more == NULL ? "" : more);
+    exit((int)code);
+}
+
+void ctl_fail_explained(enum ctl_exit code, const char *text)
+{
+    fail(code, text, NULL);
+}
+
 void ctl_fail(enum ctl_exit code, const char *format, ...)
 {
     char *text = NULL;
-    const char *more;
     va_list args;
 
-    fflush(stdout);
     va_start(args, format);
     if (vasprintf(&text, format, args) < 0)
         abort();
     va_end(args);
-    more = advice(text);
-    printable_fprintf(stderr, "Error: %s%s%s\n", text, more == NULL ? "" : " -- ", more == NULL ? "" : more);
-    exit((int)code);
+    fail(code, text, advice(text));
 }
 
 const char *ctl_text(struct ctl *c, const char *format, ...)

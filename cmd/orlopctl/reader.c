@@ -11,6 +11,7 @@
 
 #include "base/cli/terminal.h"
 #include "base/os/scratch_dir.h"
+#include "cmd/orlopctl/fail.h"
 
 enum {
     NOT_STARTED = 127,
@@ -87,7 +88,7 @@ FILE *reader_run(struct ctl *c, const struct reader *r)
         ctl_fail(CTL_ERROR, "cannot run %s, which reads %s: install it, or run this command on a host that has it",
                  r->words[0], r->source);
     if (status != 0)
-        ctl_fail(CTL_ERROR, "%s: cannot read %s", reader_failure(c), r->source);
+        ctl_fail_explained(CTL_ERROR, ctl_text(c, "%s: cannot read %s", reader_failure(c), r->source));
     rewind(output);
     return output;
 }

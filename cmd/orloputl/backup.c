@@ -178,6 +178,17 @@ static void advise_on_corrupt_log(struct utl *u, struct backup_target *t, const 
                  revision, route->writer);
 }
 
+static void advise_on_early_time(struct utl *u, const struct backup_catalog *c, const struct backup_goal *goal)
+{
+    const size_t len = strlen(u->task.report);
+    struct backup_ranges all;
+
+    backup_ranges_find(c, goal->cluster, &all);
+    if (all.count == 1 && goal->unix_ms != 0 && goal->unix_ms < all.ranges[0].from_unix_ms)
+        snprintf(u->task.report + len, sizeof u->task.report - len, "; give a later time");
+    backup_ranges_deinit(&all);
+}
+
 static err_t find_by_names(struct utl *u, struct backup_target *t, const struct backup_catalog *c,
                            struct backup_goal *goal, struct backup_route *out)
 {
@@ -186,6 +197,8 @@ static err_t find_by_names(struct utl *u, struct backup_target *t, const struct 
     u->misused = err == ERR_EXISTS && goal->cluster == 0;
     if (err == ERR_NOT_FOUND && !backup_catalog_has_copy(c))
         return utl_fail(u, err, "there is no complete backup in %s", line_text(&u->line, "target"));
+    if (err == ERR_NOT_FOUND)
+        advise_on_early_time(u, c, goal);
     if (err != ERR_EXISTS || u->misused || goal->writer != 0 || goal->unix_ms == 0)
         return err;
     goal->writer = backup_point_history(t, c, goal);

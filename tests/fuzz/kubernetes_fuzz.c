@@ -19,7 +19,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     assert(meta.readable || meta.owner_count == 0);
     if (kubernetes_is_object(input)) {
         kubernetes_title(&out, input);
-        kubernetes_json(&out, input);
+        kubernetes_json(&out, input, true);
         assert(memchr(out.data, '\033', out.len) == NULL);
     }
     buf_deinit(&out);

@@ -42,8 +42,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         change.after = bytes_of(separator + strlen(SEPARATOR), size - change.before.len - strlen(SEPARATOR));
     }
     check_whole(change.before);
-    object_view_whole(&out, change.before);
-    object_view_title(&out, change.after);
+    object_view_whole(&out, change.key, change.before);
+    object_view_title(&out, change.key, change.after);
     object_view_change(&out, change);
     assert(printable_is(buf_bytes(&out), "\n"));
     buf_deinit(&out);

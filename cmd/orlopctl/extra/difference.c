@@ -12,7 +12,10 @@
 #include "cmd/orlopctl/print/print.h"
 #include "cmd/orlopctl/print/view.h"
 
-enum { SHARED_SHOWN = 8 }; /* bytes of the common prefix that are shown before the first difference */
+enum {
+    SHARED_SHOWN = 8,    /* bytes of the common prefix that are shown before the first difference */
+    TITLE_COLUMNS = 160, /* a title is cut only beyond these, because both its beginning and its end matter */
+};
 
 void difference_open(struct difference *d, struct pieces before, struct pieces after)
 {
@@ -67,10 +70,13 @@ static void append_line(struct buf *out, struct bytes b)
         print_quote_if_needed(out, b);
 }
 
-static void append_value(const struct ctl *c, struct buf *out, struct bytes value)
+/* Returns whether it has appended a title in place of the value. */
+static bool append_value(const struct ctl *c, struct buf *out, const struct orlop_kv *kv)
 {
-    if (!c->at_terminal || !object_view_title(out, value))
-        append_line(out, value);
+    if (c->at_terminal && object_view_title(out, ctl_from(kv->key), ctl_from(kv->value)))
+        return true;
+    append_line(out, ctl_from(kv->value));
+    return false;
 }
 
 void print_short(struct orlop_bytes b)
@@ -103,23 +109,24 @@ static void print_fitting(struct bytes line, size_t room, size_t bytes)
     buf_deinit(&out);
 }
 
-void print_value(const struct ctl *c, struct orlop_bytes value, size_t used)
+void print_value(const struct ctl *c, const struct orlop_kv *kv, size_t used)
 {
     struct buf line = {0};
 
-    append_value(c, &line, ctl_from(value));
-    print_fitting(buf_bytes(&line), room_behind(used), value.len);
+    append_value(c, &line, kv);
+    print_fitting(buf_bytes(&line), room_behind(used), kv->value.len);
     buf_deinit(&line);
 }
 
 /* Fits both values into `room`. Their common prefix is cut if it would hide the difference. */
-static void print_both(const struct ctl *c, struct orlop_bytes before, struct orlop_bytes after, size_t room)
+static void print_both(const struct ctl *c, const struct orlop_kv *before, const struct orlop_kv *after, size_t room)
 {
     struct buf a = {0}, b = {0};
     size_t same = 0, each = room == SIZE_MAX ? room : room / 2 - (room > 8 ? 4 : 0);
+    const bool is_title_a = append_value(c, &a, before), is_title_b = append_value(c, &b, after);
 
-    append_value(c, &a, ctl_from(before));
-    append_value(c, &b, ctl_from(after));
+    if (is_title_a && is_title_b && each < TITLE_COLUMNS)
+        each = TITLE_COLUMNS;
     while (same < a.len && same < b.len && a.data[same] == b.data[same])
         same++;
     if ((same == a.len && same == b.len) || width_of(bytes_of(a.data, same)) < each / 2)
@@ -128,9 +135,9 @@ static void print_both(const struct ctl *c, struct orlop_bytes before, struct or
     while (same > 0 && a.data[same] >> 6 == 2) /* not inside a character */
         same--;
     printf("%s", same > 0 ? "…" : "");
-    print_fitting(bytes_of(a.data + same, a.len - same), each, before.len);
+    print_fitting(bytes_of(a.data + same, a.len - same), each, before->value.len);
     printf(" -> %s", same > 0 ? "…" : "");
-    print_fitting(bytes_of(b.data + same, b.len - same), each, after.len);
+    print_fitting(bytes_of(b.data + same, b.len - same), each, after->value.len);
     buf_deinit(&a);
     buf_deinit(&b);
 }
@@ -176,10 +183,10 @@ bool difference_shows_fields(const struct ctl *c)
     return c->format == CTL_SIMPLE && c->at_terminal;
 }
 
-bool difference_print_fields(const struct ctl *c, const struct orlop_kv *before, const struct orlop_kv *after)
+static bool print_fields(const struct ctl *c, const struct orlop_kv *before, const struct orlop_kv *after, bool is_plan)
 {
-    const struct object_change change = {ctl_from(before->value), ctl_from(after->value),
-                                         .is_undone = before->mod_revision > after->mod_revision};
+    const struct object_change change = {ctl_from(after->key), ctl_from(before->value), ctl_from(after->value),
+                                         .is_undone = before->mod_revision > after->mod_revision, .is_plan = is_plan};
     struct buf out = {0};
 
     if (!difference_shows_fields(c) || !object_view_change(&out, change))
@@ -189,7 +196,12 @@ bool difference_print_fields(const struct ctl *c, const struct orlop_kv *before,
     return true;
 }
 
-void difference_print(const struct ctl *c, const struct orlop_kv *before, const struct orlop_kv *after)
+bool difference_print_fields(const struct ctl *c, const struct orlop_kv *before, const struct orlop_kv *after)
+{
+    return print_fields(c, before, after, false);
+}
+
+static void print_change(const struct ctl *c, const struct orlop_kv *before, const struct orlop_kv *after, bool is_plan)
 {
     static const char *const signs[] = {"+ ", "- ", "~ "}, *const names[] = {"added", "removed", "changed"};
     enum mark mark = before == NULL ? ADDED : after == NULL ? REMOVED : CHANGED;
@@ -207,12 +219,22 @@ void difference_print(const struct ctl *c, const struct orlop_kv *before, const 
     print_coloured(mark, signs[mark]);
     key = mark == REMOVED ? before->key : after->key;
     print_short(key);
-    if (mark == CHANGED && difference_print_fields(c, before, after))
+    if (mark == CHANGED && print_fields(c, before, after, is_plan))
         return;
     putchar('\t');
     if (mark == CHANGED)
-        print_both(c, before->value, after->value, room_behind(2 + width_of(ctl_from(key))));
+        print_both(c, before, after, room_behind(2 + width_of(ctl_from(key))));
     else
-        print_value(c, mark == REMOVED ? before->value : after->value, 2 + width_of(ctl_from(key)));
+        print_value(c, mark == REMOVED ? before : after, 2 + width_of(ctl_from(key)));
     puts("");
+}
+
+void difference_print(const struct ctl *c, const struct orlop_kv *before, const struct orlop_kv *after)
+{
+    print_change(c, before, after, false);
+}
+
+void difference_print_planned(const struct ctl *c, const struct orlop_kv *before, const struct orlop_kv *after)
+{
+    print_change(c, before, after, true);
 }

@@ -23,9 +23,9 @@ void difference_close(struct difference *d);
 enum mark { ADDED, REMOVED, CHANGED };
 void print_coloured(enum mark mark, const char *text);
 void print_short(struct orlop_bytes b); /* unchanged if it is one line of text, otherwise quoted */
-/* The same, but on a terminal a Kubernetes object is only named, and the line is cut to the width that is left after
+/* The same for a value, but on a terminal a Kubernetes object is only named, and the line is cut to the width that is left after
  * `used` columns and a tab. */
-void print_value(const struct ctl *c, struct orlop_bytes value, size_t used);
+void print_value(const struct ctl *c, const struct orlop_kv *kv, size_t used);
 Mvccpb__KeyValue pair_message(const struct orlop_kv *kv); /* borrows */
 /* Ends the program unless the format is simple, json or jsonl. */
 void difference_check_format(const struct ctl *c);
@@ -34,5 +34,7 @@ bool difference_shows_fields(const struct ctl *c); /* only on a terminal */
  * fields are not shown, or a value has none. */
 bool difference_print_fields(const struct ctl *c, const struct orlop_kv *before, const struct orlop_kv *after);
 void difference_print(const struct ctl *c, const struct orlop_kv *before, const struct orlop_kv *after);
+/* The same for a change that is still to be made. It names no field manager. */
+void difference_print_planned(const struct ctl *c, const struct orlop_kv *before, const struct orlop_kv *after);
 
 #endif

@@ -32,7 +32,7 @@ static void print_change(const struct ctl *c, const struct orlop_kv *previous, c
             return;
         if (!deleted) {
             putchar('\t');
-            print_value(c, kv->value, before + width_of(ctl_from(kv->key)));
+            print_value(c, kv, before + width_of(ctl_from(kv->key)));
         }
         puts("");
     } else if (c->format == CTL_JSON) {

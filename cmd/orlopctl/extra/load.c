@@ -251,7 +251,7 @@ static void preview(struct load *load, const struct batch_change *put)
     } else if (before == NULL || fate == LEASE_GRANTED_AGAIN ||
                before->lease != leases_id_for(&load->leases, &put->lease) ||
                !bytes_eq(ctl_from(before->value), put->value)) {
-        difference_print(load->c, before, &after);
+        difference_print_planned(load->c, before, &after);
         load->previewed++;
         load->batch->dropped += fate == LEASE_DROPPED;
     }

@@ -24,19 +24,19 @@ static bool is_lease_or_event(struct bytes resource)
            bytes_eq(resource, BYTES_LIT("peerserverleases")) || bytes_eq(resource, BYTES_LIT("events"));
 }
 
-static bool is_kubernetes(struct bytes value)
+static bool is_kubernetes(struct bytes key, struct bytes value)
 {
     struct arena arena = {0};
-    const enum readable_kind kind = readable_shown(&arena, value).kind;
+    const enum readable_kind kind = readable_shown(&arena, key, value).kind;
 
     arena_deinit(&arena);
     return kind != READABLE_OTHER && kind != READABLE_JSON;
 }
 
-static bool differ_only_in_status(struct bytes before, struct bytes after)
+static bool differ_only_in_status(struct bytes key, struct bytes before, struct bytes after)
 {
     struct arena arenas[2] = {0};
-    const struct readable a = readable_shown(&arenas[0], before), b = readable_shown(&arenas[1], after);
+    const struct readable a = readable_shown(&arenas[0], key, before), b = readable_shown(&arenas[1], key, after);
     const bool result = a.kind == READABLE_OBJECT && b.kind == READABLE_OBJECT &&
                         compare_trees(tree_take(a.tree, "status"), tree_take(b.tree, "status"), NULL, NULL) > 0 &&
                         compare_trees(a.tree, b.tree, NULL, NULL) == 0;
@@ -55,8 +55,9 @@ bool routine_hides(const struct ctl *c, struct bytes prefix, const struct orlop_
     if (!difference_shows_fields(c) || prefix.len >= (size_t)(resource.data - key.data) + resource.len)
         return false;
     if (is_lease_or_event(resource))
-        return is_kubernetes(ctl_from(either->value));
-    return before != NULL && after != NULL && differ_only_in_status(ctl_from(before->value), ctl_from(after->value));
+        return is_kubernetes(key, ctl_from(either->value));
+    return before != NULL && after != NULL &&
+           differ_only_in_status(key, ctl_from(before->value), ctl_from(after->value));
 }
 
 void routine_print_count(uint64_t count)

@@ -1,13 +1,34 @@
 #include "cmd/orlopctl/objects/readable.h"
 
+#include <assert.h>
+
+#include "base/json/scan.h"
 #include "cmd/orlopctl/objects/decode.h"
 #include "cmd/orlopctl/objects/object_wrapping.h"
 #include "cmd/orlopctl/print/kubernetes.h"
+
+static bool is_too_deep(struct bytes text)
+{
+    struct json_scanner s;
+    struct json_token token;
+    bool result = false;
+
+    json_scan_init(&s, text);
+    while (!result && json_scan_next(&s, &token))
+        result = s.depth > TREE_DEPTH_MAX;
+    json_scan_deinit(&s);
+    return result;
+}
 
 static void read_json(struct arena *arena, struct readable *r)
 {
     struct tree *t = tree_parse(arena, r->plain, TREE_DEPTH_MAX);
 
+    static_assert(TREE_DEPTH_MAX == 256, "the message names the limit");
+    if (t == NULL && is_too_deep(r->plain)) {
+        r->flaw = "its JSON is nested deeper than the limit of 256 levels";
+        return;
+    }
     if (t == NULL || (t->kind != TREE_OBJECT && t->kind != TREE_ARRAY)) {
         r->flaw = "it is neither a Kubernetes object nor a JSON object or array";
         return;
@@ -43,7 +64,6 @@ static void hide_bookkeeping(struct readable *r)
     r->managers = tree_take(metadata, "managedFields");
     for (const char *const *name = kubernetes_applied_copies; *name != NULL; name++)
         tree_take(annotations, *name);
-    tree_take(annotations, "objectset.rio.cattle.io/applied"); /* k3s's compressed copy */
     if (annotations != NULL && annotations->kind == TREE_OBJECT && annotations->first == NULL)
         tree_take(metadata, "annotations");
 }
@@ -71,15 +91,19 @@ static void mask_secret(struct arena *arena, struct tree *secret)
     }
 }
 
-struct readable readable_shown(struct arena *arena, struct bytes value)
+struct readable readable_shown(struct arena *arena, struct bytes key, struct bytes value)
 {
+    /* Only Kubernetes' default prefix: other programs have keys such as /app/secrets/, whose values they expect to see. */
+    const bool has_secret_key = bytes_start_with(key, BYTES_LIT("/registry/secrets/"));
     struct readable r = readable_whole(arena, value);
 
+    if (has_secret_key && value.len > 0 && (r.kind == READABLE_OTHER || r.kind == READABLE_JSON))
+        return (struct readable){.kind = READABLE_MASKED, .flaw = "it cannot be read as a Secret"};
     if (r.kind != READABLE_OBJECT)
         return r;
     hide_bookkeeping(&r);
-    if (bytes_eq(tree_text(r.tree, "apiVersion"), BYTES_LIT("v1")) &&
-        bytes_eq(tree_text(r.tree, "kind"), BYTES_LIT("Secret")))
+    if (has_secret_key || (bytes_eq(tree_text(r.tree, "apiVersion"), BYTES_LIT("v1")) &&
+                           bytes_eq(tree_text(r.tree, "kind"), BYTES_LIT("Secret"))))
         mask_secret(arena, r.tree);
     return r;
 }

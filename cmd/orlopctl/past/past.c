@@ -8,6 +8,7 @@
 #include "base/os/clock.h"
 #include "base/value.h"
 #include "cmd/orlopctl/commands.h"
+#include "cmd/orlopctl/fail.h"
 #include "cmd/orlopctl/past/coverage.h"
 #include "cmd/orlopctl/past/point.h"
 #include "cmd/orlopctl/reader.h"
@@ -236,8 +237,8 @@ static struct point find_on_host(const struct past *p, bool reads_own_history)
     if (reads_own_history && select_own_history(p, found.place))
         found = point_in_backup(c, c->managed, goal, running);
     if (found.error != NULL)
-        ctl_fail(CTL_ERROR, "%s: cannot read the backup in %s: %s%s", reader_failure(c), found.place, found.error,
-                 local_other_backups(c));
+        ctl_fail_explained(CTL_ERROR, ctl_text(c, "%s: cannot read the backup in %s: %s%s", reader_failure(c),
+                                               found.place, found.error, local_other_backups(c)));
     if (found.facts.revision < required)
         ctl_fail(CTL_ERROR,
                  "nothing was changed: the backup in %s ends at revision %" PRId64 ", but the cluster is at %" PRId64
@@ -319,7 +320,7 @@ void past_read(struct past *p)
         read_state(p, p->lookup_error);
     } else if (p->revision > 0 && (error = compaction_error(p)) != NULL) {
         if (!past_uses_host(p->c))
-            ctl_fail(CTL_ERROR, "%s; use " CTL_BACKUP_ADVICE, error);
+            ctl_fail_explained(CTL_ERROR, ctl_text(p->c, "%s; use " CTL_BACKUP_ADVICE, error));
         read_state(p, error);
     }
 }

@@ -9,6 +9,7 @@
 #include "base/os/clock.h"
 #include "base/value.h"
 #include "cmd/orlopctl/commands.h"
+#include "cmd/orlopctl/fail.h"
 #include "cmd/orlopctl/http.h"
 #include "proto/reason.h"
 
@@ -119,8 +120,8 @@ static struct ctl_time look_up(struct ctl *c, const char *text, bool needs_recor
     l.time.error = ctl_text(c, "the revision at %s is not known: %s", when, l.why);
     if (l.is_unrecorded && !needs_record)
         return l.time;
-    ctl_fail(CTL_ERROR, "%s; use %s", l.time.error,
-             reason_of(l.why) == REASON_COMPACTED ? CTL_BACKUP_ADVICE : "a revision");
+    ctl_fail_explained(CTL_ERROR, ctl_text(c, "%s; use %s", l.time.error,
+                                           reason_of(l.why) == REASON_COMPACTED ? CTL_BACKUP_ADVICE : "a revision"));
 }
 
 struct ctl_time ctl_time_of(struct ctl *c, const char *text)

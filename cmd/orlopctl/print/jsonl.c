@@ -7,6 +7,7 @@
 
 #include <inttypes.h>
 #include <stdio.h>
+#include <unistd.h>
 
 #include "base/json/write.h"
 #include "cmd/orlopctl/print/kubernetes.h"
@@ -26,7 +27,7 @@ void jsonl_kv(struct buf *out, const Mvccpb__KeyValue *kv, bool with_value)
         jsonl_bytes(out, "value", pb_bytes(kv->value));
         if (kubernetes_is_object(pb_bytes(kv->value))) {
             json_write_name(out, "object");
-            kubernetes_json(out, pb_bytes(kv->value));
+            kubernetes_json(out, pb_bytes(kv->value), isatty(STDOUT_FILENO));
         }
     }
     json_write_int(out, "create_revision", kv->create_revision);

@@ -92,7 +92,7 @@ static void append_time(struct buf *out, const char *name, struct bytes time)
 }
 
 const char *const kubernetes_applied_copies[] = {"kubectl.kubernetes.io/last-applied-configuration",
-                                                 "kapp.k14s.io/original", NULL};
+                                                 "kapp.k14s.io/original", "objectset.rio.cattle.io/applied", NULL};
 
 static bool is_applied_copy(struct bytes entry)
 {
@@ -104,14 +104,15 @@ static bool is_applied_copy(struct bytes entry)
 }
 
 /* All fields with this number: map entries, or strings. */
-static void append_all(struct buf *out, const char *name, struct bytes meta, uint64_t number, bool is_map)
+static void append_all(struct buf *out, const char *name, struct bytes meta, uint64_t number, bool is_map,
+                       bool hides_copies)
 {
     struct wire_field f;
     const char *why;
     size_t count = 0;
 
     while (meta.len > 0 && wire_read_field(&meta, &f, &why) == OK) {
-        if (f.number != number || f.kind != WIRE_BYTES || (is_map && is_applied_copy(f.bytes)))
+        if (f.number != number || f.kind != WIRE_BYTES || (is_map && hides_copies && is_applied_copy(f.bytes)))
             continue;
         if (count++ == 0)
             (is_map ? json_begin_object : json_begin_array)(out, name);
@@ -141,7 +142,7 @@ static void append_text(struct buf *out, const char *name, struct bytes text)
     jsonl_string(out, text);
 }
 
-static void append_meta(struct buf *out, struct bytes meta)
+static void append_meta(struct buf *out, struct bytes meta, bool hides_copies)
 {
     for (size_t i = 0; i < ARRAY_LEN(fields); i++) {
         switch (fields[i].kind) {
@@ -156,14 +157,14 @@ static void append_meta(struct buf *out, struct bytes meta)
             break;
         case MAP:
         case LIST:
-            append_all(out, fields[i].name, meta, fields[i].number, fields[i].kind == MAP);
+            append_all(out, fields[i].name, meta, fields[i].number, fields[i].kind == MAP, hides_copies);
         }
     }
 }
 
 /* --- the whole -------------------------------------------------------------------------------- */
 
-void kubernetes_json(struct buf *out, struct bytes value)
+void kubernetes_json(struct buf *out, struct bytes value, bool hides_copies)
 {
     struct bytes object = unwrap(value), type = kubernetes_field(object, 1);
 
@@ -171,7 +172,7 @@ void kubernetes_json(struct buf *out, struct bytes value)
     append_text(out, "apiVersion", kubernetes_field(type, 1));
     append_text(out, "kind", kubernetes_field(type, 2));
     json_begin_object(out, "metadata");
-    append_meta(out, meta_of(object));
+    append_meta(out, meta_of(object), hides_copies);
     json_end_object(out);
     json_end_object(out);
 }

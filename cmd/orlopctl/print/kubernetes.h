@@ -17,8 +17,9 @@ struct bytes kubernetes_body(struct bytes value); /* the message `raw` of an obj
 /* The first field with this number; empty or 0: there is none. */
 struct bytes kubernetes_field(struct bytes message, uint64_t number);
 uint64_t kubernetes_number(struct bytes message, uint64_t number);
-/* Appends {"apiVersion":"v1","kind":"Pod","metadata":{...}}; what cannot be read is left out. */
-void kubernetes_json(struct buf *out, struct bytes value);
+/* Appends {"apiVersion":"v1","kind":"Pod","metadata":{...}}; what cannot be read is left out.
+ * `hides_copies` also leaves out kubernetes_applied_copies. */
+void kubernetes_json(struct buf *out, struct bytes value, bool hides_copies);
 /* Appends "v1 Pod default/web-1". */
 void kubernetes_title(struct buf *out, struct bytes value);
 
@@ -27,7 +28,7 @@ struct kubernetes_name {
 };
 void kubernetes_title_of(struct buf *out, struct kubernetes_name n);
 
-/* `kubectl apply` and kapp keep the whole object in an annotation, with a Secret's data. It is no metadata, and later
+/* `kubectl apply`, kapp and k3s keep the whole object in an annotation, with a Secret's data. It is no metadata, and later
  * changes of the object leave it outdated. The list of these annotations ends with NULL. */
 extern const char *const kubernetes_applied_copies[];
 

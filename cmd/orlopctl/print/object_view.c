@@ -27,6 +27,8 @@ static bool append_title(struct buf *out, const struct readable *r)
         buf_append_str(out, "(encrypted: ");
         print_quote_if_needed(out, object_encryption_key(r->plain));
         buf_append_byte(out, ')');
+    } else if (r->kind == READABLE_MASKED) {
+        buf_append_str(out, "(masked: cannot be read as a Secret)");
     } else if (r->kind == READABLE_UNDECODED) {
         kubernetes_title(out, r->plain);
     } else if (r->kind == READABLE_OBJECT) {
@@ -37,27 +39,27 @@ static bool append_title(struct buf *out, const struct readable *r)
     return r->kind != READABLE_OTHER && r->kind != READABLE_JSON;
 }
 
-bool object_view_title(struct buf *out, struct bytes value)
+bool object_view_title(struct buf *out, struct bytes key, struct bytes value)
 {
     struct arena arena = {0};
-    const struct readable r = readable_shown(&arena, value);
+    const struct readable r = readable_shown(&arena, key, value);
     const bool is_object = append_title(out, &r);
 
     arena_deinit(&arena);
     return is_object;
 }
 
-bool object_view_whole(struct buf *out, struct bytes value)
+bool object_view_whole(struct buf *out, struct bytes key, struct bytes value)
 {
     struct arena arena = {0};
-    const struct readable r = readable_shown(&arena, value);
+    const struct readable r = readable_shown(&arena, key, value);
     const bool is_object = r.kind == READABLE_OBJECT || append_title(out, &r);
 
     if (r.kind == READABLE_OBJECT)
         tree_write_indented(out, r.tree);
     if (r.kind == READABLE_UNDECODED) {
         buf_append_byte(out, '\n');
-        kubernetes_json(out, r.plain);
+        kubernetes_json(out, r.plain, true);
         buf_printf(out, "\n(metadata only, because %s; redirect the output to get all %zu bytes)", r.flaw, value.len);
     }
     arena_deinit(&arena);
@@ -66,10 +68,25 @@ bool object_view_whole(struct buf *out, struct bytes value)
 
 /* --- field managers --------------------------------------------------------------------------- */
 
+static void note_gain(void *ctx, struct bytes path, const struct tree *before, const struct tree *after)
+{
+    (void)path;
+    *(bool *)ctx |= before == NULL && after != NULL;
+}
+
+static bool has_gained_fields(const struct tree *earlier, const struct tree *later)
+{
+    bool has_gained = false;
+
+    compare_trees(tree_get(earlier, "fieldsV1"), tree_get(later, "fieldsV1"), note_gain, &has_gained);
+    return has_gained;
+}
+
+/* `with_fields`: the entry that is found must also have all fields of `entry`. */
 static bool has_entry(const struct tree *entries, const struct tree *entry, bool with_fields)
 {
-    static const char *const names[] = {"manager", "operation", "subresource", "time", "fieldsV1"};
-    const size_t count = ARRAY_LEN(names) - !with_fields;
+    static const char *const names[] = {"manager", "operation", "subresource", "time"};
+    const size_t count = ARRAY_LEN(names);
 
     for (const struct tree *other = entries == NULL ? NULL : entries->first; other != NULL; other = other->next) {
         size_t same = 0;
@@ -77,7 +94,7 @@ static bool has_entry(const struct tree *entries, const struct tree *entry, bool
         while (same < count &&
                compare_trees(tree_get(entry, names[same]), tree_get(other, names[same]), NULL, NULL) == 0)
             same++;
-        if (same == count)
+        if (same == count && !(with_fields && has_gained_fields(other, entry)))
             return true;
     }
     return false;
@@ -112,7 +129,7 @@ static struct bytes newest_time(const struct tree *entries)
 }
 
 /* A write also changes the entries of the managers from which it takes fields, but only its own entry gets a new time.
- * That time is in seconds, so the fields decide if no time has changed. */
+ * That time is in seconds, so if no time has changed, the writer is the manager that has gained fields. */
 static void append_managers(struct buf *out, const struct tree *earlier, const struct tree *later)
 {
     struct bytes names[MANAGERS_MAX];
@@ -204,11 +221,13 @@ static void append_field(void *ctx, struct bytes path, const struct tree *before
     buf_deinit(&b);
 }
 
-static void append_change(struct buf *out, const struct readable *a, const struct readable *b, bool is_undone)
+static void append_change(struct buf *out, const struct readable *a, const struct readable *b,
+                          struct object_change change)
 {
     struct lines lines = {.out = out};
 
-    append_managers(out, (is_undone ? b : a)->managers, (is_undone ? a : b)->managers);
+    if (!change.is_plan)
+        append_managers(out, (change.is_undone ? b : a)->managers, (change.is_undone ? a : b)->managers);
     buf_append_byte(out, '\n');
     compare_trees(a->tree, b->tree, append_field, &lines);
     if (lines.count > FIELDS_MAX)
@@ -221,11 +240,12 @@ static void append_change(struct buf *out, const struct readable *a, const struc
 bool object_view_change(struct buf *out, struct object_change change)
 {
     struct arena arenas[2] = {0}; /* each tree has its own limit */
-    const struct readable a = readable_shown(&arenas[0], change.before), b = readable_shown(&arenas[1], change.after);
+    const struct readable a = readable_shown(&arenas[0], change.key, change.before),
+                          b = readable_shown(&arenas[1], change.key, change.after);
     const bool has_fields = a.tree != NULL && b.tree != NULL;
 
     if (has_fields)
-        append_change(out, &a, &b, change.is_undone);
+        append_change(out, &a, &b, change);
     arena_deinit(&arenas[0]);
     arena_deinit(&arenas[1]);
     return has_fields;

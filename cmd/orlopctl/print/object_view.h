@@ -7,14 +7,15 @@
 
 #include "base/buf.h"
 
-/* "v1 Pod default/web-1", or that the object is encrypted. False: the value is no Kubernetes object. */
-bool object_view_title(struct buf *out, struct bytes value);
+/* "v1 Pod default/web-1", or that the value is encrypted or masked. False: the value is no Kubernetes object. */
+bool object_view_title(struct buf *out, struct bytes key, struct bytes value);
 /* The object as indented JSON, without a last newline. False: the value is no Kubernetes object. */
-bool object_view_whole(struct buf *out, struct bytes value);
+bool object_view_whole(struct buf *out, struct bytes key, struct bytes value);
 
 struct object_change {
-    struct bytes before, after;
-    bool is_undone; /* `before` is the later write, as in the plan of a restore */
+    struct bytes key, before, after;
+    bool is_undone; /* `before` is the later write */
+    bool is_plan;   /* the change is still to be made, so it has no field manager */
 };
 /* Continues the line that names the key: the field managers that made the change, and then a line for each field. False:
  * one of the values cannot be read as JSON. */

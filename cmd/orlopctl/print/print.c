@@ -98,7 +98,7 @@ void print_got(const struct ctl *c, const Mvccpb__KeyValue *kv)
 
     if (has_key)
         print_bytes(c, kv->key);
-    if (has_key && c->at_terminal && !c->hex && object_view_whole(&object, pb_bytes(kv->value)))
+    if (has_key && c->at_terminal && !c->hex && object_view_whole(&object, pb_bytes(kv->key), pb_bytes(kv->value)))
         json_print(&object);
     else
         print_bytes(c, kv->value);

@@ -31,9 +31,9 @@ static void append_text(struct buf *out, struct bytes value)
         quote_append(out, value);
 }
 
-static void append_whole(struct buf *out, struct bytes value)
+static void append_whole(struct buf *out, struct bytes key, struct bytes value)
 {
-    if (!object_view_whole(out, value))
+    if (!object_view_whole(out, key, value))
         append_text(out, value);
 }
 
@@ -48,7 +48,7 @@ void view_cut(struct buf *out, struct bytes line, size_t columns, size_t bytes)
 }
 
 /* Prints the first line as far as it fits, and the total size if anything was cut. */
-static void append_short(struct buf *out, struct bytes value, size_t columns)
+static void append_short(struct buf *out, struct bytes key, struct bytes value, size_t columns)
 {
     size_t len = value.len < BYTES_A_COLUMN * columns ? value.len : BYTES_A_COLUMN * columns;
     struct buf all = {0};
@@ -56,7 +56,7 @@ static void append_short(struct buf *out, struct bytes value, size_t columns)
 
     while (len < value.len && value.data[len] >> 6 == 2) /* not inside a character */
         len--;
-    if (object_view_title(&all, value))
+    if (object_view_title(&all, key, value))
         len = value.len;
     else
         append_text(&all, bytes_of(value.data, len));
@@ -117,9 +117,9 @@ void view_add(struct view *v, const Mvccpb__KeyValue *kv)
     append_text(&v->text, pb_bytes(kv->key));
     buf_append_byte(&v->text, '\n');
     if (v->with_values && (v->is_single || v->columns == SIZE_MAX))
-        append_whole(&v->text, pb_bytes(kv->value));
+        append_whole(&v->text, pb_bytes(kv->key), pb_bytes(kv->value));
     else if (v->with_values)
-        append_short(&v->text, pb_bytes(kv->value), v->columns);
+        append_short(&v->text, pb_bytes(kv->key), pb_bytes(kv->value), v->columns);
     buf_append_byte(&v->text, '\n');
     if (v->text.len > PAGED_BYTES_MAX) {
         write_out(v);

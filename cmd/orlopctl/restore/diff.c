@@ -103,10 +103,11 @@ static void name_side(struct side *s, const char *text)
 {
     struct ctl *c = s->past.c;
     int64_t revision;
+    const bool is_number = line_read_int(text, 10, &revision);
 
-    if (!is_moment(text))
+    if (is_number && revision <= 0)
         ctl_fail(CTL_BAD_ARGUMENTS, "\"%s\" is neither a revision nor a time such as 10m or 14:30", text);
-    if (line_read_int(text, 10, &revision))
+    if (is_number)
         text = ctl_text(c, "%" PRId64, revision); /* a leading zero does not mean octal here */
     else
         s->is_now = strcmp(point_time(c, text), "now") == 0;

@@ -127,7 +127,7 @@ static uint64_t show(struct restore *r)
     r->is_planning = true;
     while (next_change(r, &d, &now, &then)) {
         if (is_shown(r))
-            difference_print(r->c, now, then);
+            difference_print_planned(r->c, now, then);
         if (then != NULL)
             guard_add_write(&r->guard, ctl_from(then->key), ctl_from(then->value));
         else

@@ -41,6 +41,9 @@ def an_owner_finds_a_compacted_change_and_puts_the_object_back() -> None:
         done = a.attempt(*words)
         expect(done.returncode == 0 and "backup" not in done.stderr, f"{words} needs no backup: {done}")
     a.refuses("etcdserver: mvcc: required revision has been compacted", "get", PRICES, f"--rev={old}")
+    done = a.attempt("diff", "2h", "now", "--namespace=shop")
+    expect(done.returncode == 1 and "the backup begins at" in done.stderr and done.stderr.endswith("; give a later time\n"),
+           f"a time before the backup: {done}")
     a.ctl("restore", PRICES, f"--time={then}", "--yes")
     expect_equal(a.value(PRICES), prices("cheap"), "the object")
 

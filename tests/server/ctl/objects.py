@@ -59,13 +59,67 @@ def a_diff_a_history_and_a_plan_name_the_changed_field_and_its_manager() -> None
     expect_equal(shown(member, "diff", "2", "3"), "~ " + change % ("1.0", "2.0"), "the diff")
     has(shown(member, "get", WEB, "--history"), "3\tPUT\t" + change % ("1.0", "2.0"))
     has(shown(member, "get", WEB, "--history", "--rev=3"), change % ("1.0", "2.0"))
-    has(shown(member, "restore", WEB, "--rev=2", "--dry-run"), "~ " + change % ("2.0", "1.0"))
+    has(shown(member, "restore", WEB, "--rev=2", "--dry-run"), f"~ {WEB}\n    spec.template.spec.containers[web].image: web:2.0 -> web:1.0")
     expect_equal(member.ctl("diff", "2", "3"), f"~ {WEB}\tapps/v1 Deployment shop/web -> apps/v1 Deployment shop/web\n", "a pipe")
     whole = shown(member, "get", WEB)
     has(whole, '"image": "web:2.0"')
     lacks(whole, "managedFields", "resourceVersion")
     member.ctl("restore", WEB, "--rev=2", "--yes")
     has(shown(member, "diff", "3", "4"), f"~ {WEB}\n    spec")  # no manager made that change
+
+
+@test
+def a_manager_that_has_only_lost_fields_is_not_named() -> None:
+    member = Member().start()
+    for image, fields in (("1", '{"f:spec":{"f:replicas":{},"f:template":{}}}'), ("2", '{"f:spec":{"f:template":{}}}'),
+                          ("3", '{"f:spec":{"f:paused":{}}}')):
+        member.put(WEB, deployment(image, manager("apply", 1, fields)))
+    has(shown(member, "diff", "2", "3"), f"~ {WEB}\n")
+    has(shown(member, "diff", "3", "4"), f"~ {WEB}  (apply)\n")
+
+
+@test
+def only_a_terminal_lacks_the_applied_copy() -> None:
+    member = Member().start()
+    annotations = {"kubectl.kubernetes.io/last-applied-configuration": "hush", "objectset.rio.cattle.io/applied": "hush", "owner": "shop"}
+    member.put(WEB, stored("v9", "Future", "web", metadata=b"".join(entry(12, *pair) for pair in annotations.items())))
+    for words in ["dump"], ["get", WEB, "-w", "jsonl"]:
+        expect_equal(json.loads(member.ctl(*words).splitlines()[0])["object"]["metadata"]["annotations"], annotations, f"{words} in a pipe")
+    for words in ["get", WEB], ["get", WEB, "-w", "jsonl"]:
+        text = shown(member, *words)
+        has(text, "owner")
+        lacks(text, "hush")
+
+
+@test
+def a_secret_that_cannot_be_decoded_is_masked_by_its_key() -> None:
+    member = Member().start()
+    for value in b'{"kind":"Secret","data":{"p":"hush', b"\xd9\xd9\xf7\xa1\x64data\x64hush", b'{"p":"hush1"}', b'{"p":"hush2"}':
+        member.put(PASSWORD, value)
+    member.put(PASSWORD + "2", "hush")
+    for words in (["get", PASSWORD, "--rev=2"], ["get", PASSWORD, "--prefix"], ["get", PASSWORD, "--stream"],
+                  ["get", PASSWORD, "--history"], ["diff", "2", "3"], ["diff", "4", "6"],
+                  ["restore", PASSWORD, "--rev=2", "--dry-run"]):
+        text = shown(member, *words)
+        has(text, "(masked")
+        lacks(text, "hush")
+    lacks(shown(member, "get", PASSWORD, "--keys-only"), "masked")
+    expect_equal(member.ctl("get", PASSWORD + "2"), f"{PASSWORD}2\nhush\n", "a pipe")
+
+
+@test
+def a_diff_shows_both_keys_of_a_rotated_encryption() -> None:
+    member = Member().start()
+    for value in ENCRYPTED, ENCRYPTED.replace(b"key1", b"key2"):
+        member.put(PASSWORD, value)
+    has(shown(member, "diff", "2", "3"), "(encrypted: k8s:enc:aescbc:v1:key1) -> (encrypted: k8s:enc:aescbc:v1:key2)")
+
+
+@test
+def a_diff_refuses_a_time_in_the_future() -> None:
+    done = Member().start().attempt("diff", "2999-01-01T00:00:00Z", "now")
+    expect_equal(done.returncode, 128, "the exit status")
+    has(done.stderr, "in the future")
 
 
 @test
@@ -161,7 +215,8 @@ def an_object_is_printed_whole_or_refused() -> None:
         "not UTF-8": stored("v1", "ConfigMap", "settings", field(2, field(1, "a"), field(2, b"\xff"))),
         "nested too deeply": stored("scheduling.k8s.io/v1beta1", "Workload", "w", field(2, field(3, nested))),
         "encrypted": ENCRYPTED,
-        "nor a JSON object": b"[" * 1000 + b"]" * 1000,
+        "nor a JSON object": b"[1,",
+        "limit of 256 levels": b"[" * 257 + b"]" * 257,
     }
     for reason, value in refused.items():
         member.put(reason, value)

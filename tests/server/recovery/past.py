@@ -57,6 +57,7 @@ def the_backup_gives_the_output_that_the_history_gave() -> None:
         done = member.attempt(*words)
         expect_equal((done.returncode, done.stdout), (1, ""), f"the outcome of {words}")
         has(done.stderr, "required revision has been compacted", "--backup-target")
+        expect_equal(done.stderr.count("--backup-target"), 1, f"how often {done} advises the flag")
     target = f"--backup-target={site.target}"
     for words, reason in ((["get", "a", target, "--sort-by=VALUE"], "leave out --sort-by"), (["du", "--history", target], "leave out"),
                           (["ls", "--backup-history=1"], "requires --backup-target"), (["dump", "--backup-target="], "is empty"),
