@@ -37,6 +37,18 @@ void issued_set(struct shared_state *s, const struct issued *i)
                text_printf(s->arena, "%" PRId64 "%s %s", i->until_s, marks[i->access], i->name));
 }
 
+void issued_mark_users(struct shared_state *s)
+{
+    SHARED_EACH(e, s, SHARED_ISSUED) {
+        struct issued i = issued_of(e);
+
+        if (i.access == ISSUED_OPEN) {
+            i.access = ISSUED_USER;
+            issued_set(s, &i);
+        }
+    }
+}
+
 const char *issued_state(const struct shared_state *s, const struct issued *i, int64_t now_s)
 {
     if (*shared_get(s, text_printf(s->arena, SHARED_REVOKED "%s", i->serial)) != '\0')

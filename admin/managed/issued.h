@@ -21,6 +21,7 @@ struct issued {
 
 struct issued issued_of(const struct shared_entry *e); /* borrows from an entry below SHARED_ISSUED */
 void issued_set(struct shared_state *s, const struct issued *i);
+void issued_mark_users(struct shared_state *s); /* while authentication is enabled: no record stays ISSUED_OPEN */
 const char *issued_state(const struct shared_state *s, const struct issued *i,
                          int64_t now_s); /* "valid", "expired" or "revoked" */
 

@@ -51,18 +51,6 @@ struct shared_state revocations_of_store(const struct shared_state *s, const str
     return taken;
 }
 
-static void mark_users(struct shared_state *s)
-{
-    SHARED_EACH(e, s, SHARED_ISSUED) {
-        struct issued i = issued_of(e);
-
-        if (i.access == ISSUED_OPEN) {
-            i.access = ISSUED_USER;
-            issued_set(s, &i);
-        }
-    }
-}
-
 /* A certificate that was marked later has two roles, and the marked one counts. */
 struct shared_state issued_of_store(const struct shared_state *s, const struct auth_state *store)
 {
@@ -92,6 +80,6 @@ struct shared_state issued_of_store(const struct shared_state *s, const struct a
         }
     }
     if (store->enabled)
-        mark_users(&taken);
+        issued_mark_users(&taken);
     return taken;
 }

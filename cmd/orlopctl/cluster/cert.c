@@ -98,6 +98,8 @@ void ctl_cert_issue(struct ctl *c)
     record.name = name;
     record.until_s = r.until_s;
     issued_set(&m->shared, &record);
+    if (record.access != ISSUED_OPEN)
+        issued_mark_users(&m->shared);
     (void)members_sync(c, m);
     why = store_records(c, m);
     if (why != NULL) {
@@ -109,10 +111,8 @@ void ctl_cert_issue(struct ctl *c)
     local_write(output_path(c, "-ca.crt"), r.ca_certificate, 0644);
     printf("Issued a certificate for %s, which expires at %s.\n%s", name, local_time(c, r.until_s), access);
     printf("Connect with:\n  --endpoints %s --cacert %s --cert %s --key %s\n",
-           shell_word(&c->arena, shell_word(&c->arena, members_endpoints(m, m->address))),
-           shell_word(&c->arena, shell_word(&c->arena, output_path(c, "-ca.crt"))),
-           shell_word(&c->arena, shell_word(&c->arena, output_path(c, ".crt"))),
-           shell_word(&c->arena, shell_word(&c->arena, output_path(c, ".key"))));
+           shell_word(&c->arena, members_endpoints(m, m->address)), shell_word(&c->arena, output_path(c, "-ca.crt")),
+           shell_word(&c->arena, output_path(c, ".crt")), shell_word(&c->arena, output_path(c, ".key")));
 }
 
 void ctl_cert_list(struct ctl *c)

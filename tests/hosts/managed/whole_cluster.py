@@ -154,7 +154,7 @@ def a_restore_that_is_refused_or_declined_changes_nothing():
     snapshot, damaged = snapshot_of(a, "old"), Path(folder(), "damaged.db")
     damaged.write_bytes(Path(snapshot).read_bytes()[:-100])
     put(a, "k", "new")
-    for text, *words in (("one of --time",), ("one of --time", snapshot, "--rev=2"), ("no --prefix", snapshot, "--prefix"),
+    for text, *words in (("one of --time",), ("one of --time", snapshot, "--rev=2"), ("--prefix applies", snapshot, "--prefix"),
                          ("No such file", "missing.db"), ("cannot read", damaged), ("cannot read", a.data),
                          ("without --endpoints", "--endpoints=x")):
         a.refuses(text, *RESTORE, "--yes", *words)

@@ -1,5 +1,6 @@
 """What a release stored opens without loss."""
 import json
+import re
 from pathlib import Path
 from typing import Any
 
@@ -28,6 +29,11 @@ def expect_content(member: Member, release: str, but: tuple[str, ...] = ()) -> N
         expect(member.attempt("get", "app/00").returncode != 0, "authentication is off")
 
 
+def without_ends(dump: str) -> str:
+    """Only a running member knows when a lease ends."""
+    return re.sub(r',"lease_expires":\w+', "", dump)
+
+
 def opens(release: str, name: str) -> None:
     member = Member()
     member.data_dir = f"{unpacked(release, name)}/data"
@@ -35,7 +41,7 @@ def opens(release: str, name: str) -> None:
     at_rest = run(ORLOPCTL, "dump", f"--snapshot={member.data_dir}")
     for _ in range(2):  # the second time as the current version left it
         expect_content(member.start(), release)
-        expect_equal(at_rest, member.ctl("dump", *credentials(release)), "the keys that were read without a server")
+        expect_equal(without_ends(at_rest), without_ends(member.ctl("dump", *credentials(release))), "the keys that were read without a server")
         member.stop()
     member.start().ctl("put", "new", "write", *credentials(release))
     expect_equal(member.ctl("get", "new", "--print-value-only", *credentials(release)), "write\n", "a new write")
