@@ -76,11 +76,10 @@ static err_t extend(struct disk *d, const char *dir, struct memory_files *f, str
         err = dir_path(dir, "CURRENT", path);
     if (err == OK)
         err = dir_file_write(d, path, bytes_str(current));
-    if (err == OK)
-        err = d->ops->sync_dir(d, dir);
-    if (err == OK)
-        *f = next;
-    return err;
+    if (err != OK)
+        return err;
+    *f = next; /* even if the sync fails: a retry must not overwrite the parts that this CURRENT names */
+    return d->ops->sync_dir(d, dir);
 }
 
 err_t memory_files_write(struct disk *d, const char *dir, struct memory_files *f, struct bytes content)
@@ -88,7 +87,7 @@ err_t memory_files_write(struct disk *d, const char *dir, struct memory_files *f
     struct memory_files next = {.generation = f->generation + 1};
     err_t err = extend(d, dir, &next, content);
 
-    if (err == OK)
+    if (err == OK || next.parts > 0)
         *f = next;
     return err == OK ? memory_files_clean(d, dir, next.generation) : err;
 }
