@@ -174,7 +174,7 @@ def limits_are_kept():
         tries["a key"] = lambda: post_text(client_url(small.process.args), "kv/put", {"key": text64("k" * 5000)})
         tries["keys on one lease"] = lambda: fill_lease(client_url(small.process.args))
         tries["leases"] = lambda: many_leases(port_of(small))
-        documented = rows()
+        documented = rows() | {"the configuration file": ["is larger than 1048576 bytes"]}  # from the page's other table
         expect(tries.keys() == documented.keys(), f"only in one: {tries.keys() ^ documented.keys()}")
         for what, says in documented.items():
             try:
