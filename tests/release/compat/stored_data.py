@@ -41,7 +41,8 @@ def opens(release: str, name: str) -> None:
     at_rest = run(ORLOPCTL, "dump", f"--snapshot={member.data_dir}")
     for _ in range(2):  # the second time as the current version left it
         expect_content(member.start(), release)
-        expect_equal(without_ends(at_rest), without_ends(member.ctl("dump", *credentials(release))), "the keys that were read without a server")
+        expect_equal(without_ends(at_rest), without_ends(member.ctl("dump", *credentials(release))),
+                     "the keys that were read without a server")
         member.stop()
     member.start().ctl("put", "new", "write", *credentials(release))
     expect_equal(member.ctl("get", "new", "--print-value-only", *credentials(release)), "write\n", "a new write")
