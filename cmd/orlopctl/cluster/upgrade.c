@@ -34,7 +34,7 @@ static const char *release_of_member(struct setup *s, const struct managed_membe
 
     members_authenticate(s->c, &s->m, true);
     has_report = http_send(s->c, one->peer_url, &request, &page, &(struct http_facts){0}) == NULL &&
-                 report_decode(buf_bytes(&page), report);
+                 report_decode(bytes_str((const char *)page.data), report);
     buf_deinit(&page);
     return has_report ? report->version : NULL;
 }

@@ -88,7 +88,7 @@ def a_rollback_that_could_lose_data_is_refused():
     host.sh("chmod +x /var/old/orlop")
     refused = host.attempt("upgrade", "/var/old", "--yes", "--force")
     expect("go back only to 0.12.0" in refused.stderr and runs_from(host, "/opt/orlop"), refused.stdout + refused.stderr)
-    host.ctl("settings", "set", "--backup-retention=30d", "--yes")
+    host.ctl("settings", "set", "--backup-retention=30d")
     host.sh("sed -i s/0.11.0/0.12.0/ /var/old/orlop")
     refused = host.attempt("upgrade", "/var/old", "--yes", "--force")
     expect("ETCD_BACKUP_RETENTION=30d" in refused.stderr and runs_from(host, "/opt/orlop"), refused.stdout + refused.stderr)
