@@ -128,6 +128,8 @@ ORLOP_API const char *orlop_code_name(enum orlop_code code);
  *     PERMISSION_DENIED              the user lacks a permission
  *     AUTH_DISABLED                  authentication is not enabled
  *     SERVER_FAILED                  the embedded server has failed; the text has the cause
+ *     DIRECTORY_IN_USE               a start failed because another server has the data directory
+ *     VIEW_BEHIND                    orlop_view() timed out, and the watch cache goes on
  *     ROOT_USER_MISSING              authentication cannot be enabled without the user root
  *     MEMBER_NOT_FOUND, NOT_A_VOTER  the member ID is unknown, or that member cannot lead
  *     PEER_URL_EXISTS                another member has that peer URL

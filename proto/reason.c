@@ -62,6 +62,11 @@ static const struct phrase {
     {REASON_CERTIFICATE_EXPIRED, .text = "tls: handshake: certificate has expired"},
     {REASON_HANDSHAKE_FAILED, .text = "tls: "},
     {REASON_HANDSHAKE_FAILED, .text = "the server closed the connection immediately"},
+    {REASON_VIEW_BEHIND, .text = "the view has not come up to"},
+    /* These are from the start of an embedded server. */
+    {REASON_DIRECTORY_IN_USE, .text = "is in use by another process"},
+    {REASON_DIRECTORY_IN_USE, .text = "is in use: stop etcd first"},
+    {REASON_DIRECTORY_IN_USE, .text = "the options differ from those of the processes that share the store"},
     /* These stand last, because any other reason wins. */
     {REASON_TIMED_OUT, .text = "connection timed out"},
     {REASON_TIMED_OUT, .text = "authentication timed out"},

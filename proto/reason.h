@@ -43,6 +43,8 @@
     X(CONNECTION_REFUSED) \
     X(HANDSHAKE_FAILED) \
     X(CERTIFICATE_EXPIRED) \
+    X(DIRECTORY_IN_USE) \
+    X(VIEW_BEHIND) \
     X(TIMED_OUT)
 /* clang-format on */
 

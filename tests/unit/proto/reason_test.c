@@ -44,6 +44,7 @@ Test(reason, the_first_phrase_decides)
     cr_expect_eq(reason_of("orlop: the prefix etcdserver: requested lease not found has no room"), REASON_PREFIX_FULL);
     cr_expect_eq(reason_of("cannot create data: No space left on device"), REASON_DISK_FULL);
     cr_expect_eq(reason_of("the embedded server has failed: no space left on device"), REASON_SERVER_FAILED);
+    cr_expect_eq(reason_of("data directory d is in use by another process"), REASON_DIRECTORY_IN_USE);
     cr_expect_eq(reason_of("context deadline exceeded"), REASON_TIMED_OUT);
     cr_expect_eq(reason_of("context deadline exceeded: etcdserver: no leader"), REASON_NO_LEADER);
     cr_expect_eq(reason_of("not sent: http://tls.certificates:1: Connection refused"), REASON_CONNECTION_REFUSED);
