@@ -7,6 +7,7 @@ import shutil
 from hosts import Site, procedure
 from pages import blocks
 from testlib import BUILD, ETCDCTL, ROOT, Server, expect, run
+from testlib.clock import Clock
 
 INSTALL = "docs/start/install.md"
 LOCAL_CLUSTER = "docs/internals/local-cluster.md"
@@ -61,6 +62,16 @@ def install_and_embed(site: Site) -> None:
     site.follow("docs/embed/python.md", "asyncio")
     site.follow("README.md", "Embedded in a program")
     expect("hello" in site.shell("python3 store.py"), "the README's program does not print the value")
+
+
+@procedure(("docs/embed/service.md",))
+def an_embedded_store_restores_itself(site: Site) -> None:
+    """The second run's clock is ahead, as on a machine that is set up ten minutes later."""
+    clock = Clock()
+    site.env |= {"LD_LIBRARY_PATH": f"{BUILD}/client", "PYTHONPATH": f"{ROOT}/client/python", "PYTHONDONTWRITEBYTECODE": "1", **clock.env}
+    site.follow("docs/embed/service.md", "Restore it", 1)
+    clock.set_offset(600)
+    site.follow("docs/embed/service.md", "Restore it", 2)
 
 
 @procedure(("docs/embed/rust.md",), needs="cargo")
