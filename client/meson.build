@@ -1,5 +1,5 @@
 # liborlop: orlop.h.
-liborlop_sources = files('auth.c', 'callbacks.c', 'embedded/dead_sessions.c', 'embedded/exit_guard.c', 'embedded/load.c', 'endpoints.c', 'follow.c', 'forks.c', 'forward.c', 'hold.c', 'lease.c', 'lifecycle.c', 'list.c', 'lock.c', 'lock_withdraw.c', 'log.c', 'mem_caller.c', 'open_writes.c', 'options.c', 'orlop.c', 'puts.c', 'release.c', 'remote.c', 'reply.c', 'request.c', 'run.c', 'server_flags.c', 'snapshot.c', 'snapshot_file.c', 'store_owner.c', 'stream.c', 'strings.c', 'turns.c', 'users.c', 'view.c', 'watch.c', 'watch_history.c')
+liborlop_sources = files('auth.c', 'callbacks.c', 'embedded/dead_sessions.c', 'embedded/exit_guard.c', 'embedded/load.c', 'endpoints.c', 'follow.c', 'forks.c', 'forward.c', 'hold.c', 'lease.c', 'lifecycle.c', 'list.c', 'lock.c', 'lock_withdraw.c', 'log.c', 'mem_caller.c', 'open_writes.c', 'options.c', 'orlop.c', 'put_ttl.c', 'puts.c', 'release.c', 'remote.c', 'reply.c', 'request.c', 'run.c', 'server_flags.c', 'snapshot.c', 'snapshot_file.c', 'store_owner.c', 'stream.c', 'strings.c', 'turns.c', 'users.c', 'view.c', 'watch.c', 'watch_history.c')
 liborlop_parts = static_library('orlop_parts', liborlop_sources, dependencies: [client_dep, proto_dep, nghttp2_dep, ssl_dep],
     gnu_symbol_visibility: 'hidden')
 liborlop_parts_dep = declare_dependency(link_with: liborlop_parts, dependencies: [client_dep, proto_dep])

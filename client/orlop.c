@@ -23,11 +23,16 @@ static struct orlop_stream *refuse(struct orlop_stream *s, enum orlop_code code,
     return s;
 }
 
+static const struct runner *unary_runner(const struct orlop_request *r)
+{
+    return r->is_release ? &run_release : r->ttl != 0 ? &run_put_ttl : &run_call;
+}
+
 /* `is_awaited`: the caller steps the loop until the response, so the client needs no thread. */
 static struct orlop_stream *begin(struct orlop_client *c, struct orlop_request *r, const struct runner *runner,
                                   bool is_awaited, void (*each)(void *ctx, struct orlop_reply *reply), void *ctx)
 {
-    struct orlop_stream *s = run_new(r, runner != NULL ? runner : r->is_release ? &run_release : &run_call);
+    struct orlop_stream *s = run_new(r, runner != NULL ? runner : unary_runner(r));
 
     s->each = each;
     s->ctx = ctx;

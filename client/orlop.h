@@ -281,6 +281,7 @@ enum orlop_option {
     ORLOP_LEARNER,  /* member_add */
     ORLOP_NO_WAIT,  /* lock, campaign, hold: fail with ORLOP_ALREADY_EXISTS instead of waiting */
     ORLOP_UNARY,    /* get, leader, lease_keep: orlop_open() yields one response, as orlop_call() does */
+    ORLOP_PUT_TTL,  /* put: the key is deleted after this many seconds; see orlop_put() */
 };
 enum orlop_sort { ORLOP_BY_KEY = 1, ORLOP_BY_VERSION, ORLOP_BY_CREATE_REVISION, ORLOP_BY_MOD_REVISION, ORLOP_BY_VALUE };
 
@@ -292,6 +293,10 @@ ORLOP_API struct orlop_request *orlop_with(struct orlop_request *r, enum orlop_o
 ORLOP_API struct orlop_request *orlop_until(struct orlop_request *r, struct orlop_bytes end);
 
 ORLOP_API struct orlop_request *orlop_get(struct orlop_client *c, struct orlop_bytes key);
+/* With ORLOP_PUT_TTL, the key is deleted after that many seconds, unless it is overwritten. The library gives it a
+ * per-key lease (see orlop_lease_grant()), and one timeout covers the grant and the put. The server raises a TTL below
+ * its minimum, 2 seconds by default. The option fails with ORLOP_INVALID_ARGUMENT inside a transaction, beside
+ * ORLOP_LEASE or ORLOP_IGNORE_LEASE, and for 0 seconds or less. */
 ORLOP_API struct orlop_request *orlop_put(struct orlop_client *c, struct orlop_bytes key, struct orlop_bytes value);
 ORLOP_API struct orlop_request *orlop_delete(struct orlop_client *c, struct orlop_bytes key);
 ORLOP_API struct orlop_request *orlop_compact(struct orlop_client *c, int64_t revision);
@@ -351,11 +356,10 @@ ORLOP_API struct orlop_request *orlop_follow(struct orlop_client *c, struct orlo
  * The IDs from 0x6f726c7000000000 to 0x6f726c70ffffffff are reserved for the sessions of embedded
  * servers. orlop_server_start() says what a restart does to a lease.
  *
- * The IDs from 0x6f72740000000000 to 0x6f7274ffffffffff are reserved for per-key leases, such as those
- * of Python's put(ttl=). Grant one for a single put, and choose another ID if it exists. An embedded sole
- * member revokes it soon after it has lost its last key. One that never had a key is revoked after ten
- * seconds, or by a restart; if the put then fails with LEASE_NOT_FOUND, grant another. There, its TTL
- * starts with its first key. */
+ * The IDs from 0x6f72740000000000 to 0x6f7274ffffffffff are reserved for per-key leases, which
+ * ORLOP_PUT_TTL grants. An embedded sole member revokes such a lease soon after it has lost its last key.
+ * One that never had a key is revoked after ten seconds, or by a restart. There, its TTL starts with its
+ * first key. Other servers keep it until it expires. */
 ORLOP_API struct orlop_request *orlop_lease_grant(struct orlop_client *c, int64_t ttl, int64_t id);
 ORLOP_API struct orlop_request *orlop_lease_revoke(struct orlop_client *c, int64_t id);
 ORLOP_API struct orlop_request *orlop_lease_keep(struct orlop_client *c, int64_t id);

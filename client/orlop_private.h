@@ -8,7 +8,7 @@
  *   lifecycle.c  creates, shuts down and frees the handle; forks.c detects an inherited one
  *
  * A request knows how it runs (`struct runner`): most are one call, the others (watch.c, list.c,
- * lease.c, lock.c, hold.c, release.c, follow.c, puts.c) are small state machines over calls. */
+ * lease.c, lock.c, hold.c, release.c, follow.c, puts.c, put_ttl.c) are small state machines over calls. */
 #ifndef ORLOP_CLIENT_ORLOP_PRIVATE_H
 #define ORLOP_CLIENT_ORLOP_PRIVATE_H
 
@@ -107,6 +107,7 @@ struct orlop_request {
     bool repeatable;
     int64_t timeout_ms;    /* -1: the client's, if it is answered at once */
     uint64_t progress_ms;  /* watch: how often the server is asked how far it is; 0: seldom */
+    int64_t ttl;           /* put: ORLOP_PUT_TTL, and it runs as run_put_ttl; 0: none */
     bool no_resume;        /* watch: ends with ORLOP_OUT_OF_RANGE when it has reconnected */
     bool no_wait, unary;   /* ORLOP_NO_WAIT, ORLOP_UNARY */
     bool accepts_stale;    /* snapshot: ORLOP_SERIALIZABLE */
@@ -233,7 +234,7 @@ struct one_answer {            /* the state of run_call */
     struct orlop_reply *reply; /* until the call has ended well */
 };
 extern const struct runner run_list, run_watch, run_lease_keep, run_session, run_lock, run_leader, run_observe,
-    run_follow, run_puts, run_hold, run_lease_renew, run_release, run_snapshot;
+    run_follow, run_puts, run_put_ttl, run_hold, run_lease_renew, run_release, run_snapshot;
 
 /* Of run_watch. */
 void watch_ask_progress(struct orlop_stream *s);
@@ -364,7 +365,8 @@ struct orlop_client {
     size_t farewells; /* streams of run_farewell() */
     /* In order: watches without a revision that are not created yet, and the writes behind them. */
     struct list starting;
-    int64_t held_revision; /* the highest create revision of a lock that it has acquired */
+    int64_t held_revision;     /* the highest create revision of a lock that it has acquired */
+    uint64_t key_lease_number; /* of its next per-key lease; 0: none is chosen */
     uint64_t call_timeout_ms, start_wait_ms;
     bool had_response;
     /* The writes that have ended without a result, and how many of them a read has waited for. Also read without the lock */

@@ -582,6 +582,12 @@ struct orlop_request *orlop_with(struct orlop_request *r, enum orlop_option opti
         r->progress_ms = value > 1 ? (uint64_t)value : 0;
         known = set_field(r, option, value);
         break;
+    case ORLOP_PUT_TTL:
+        r->ttl = value;
+        known = r->kind == &kind_put;
+        if (value <= 0)
+            r->wrong = "the TTL of a put must be a positive number of seconds";
+        break;
     default:
         known = set_field(r, option, value);
     }
@@ -698,6 +704,8 @@ static Etcdserverpb__RequestOp *operation(struct orlop_request *txn, struct orlo
     }
     if (txn->kind != &kind_txn)
         txn->wrong = "only a transaction can contain other requests";
+    if (r->ttl != 0)
+        txn->wrong = "a put in a transaction cannot have a TTL: grant a lease first, and give the put that lease";
     if (r->wrong != NULL)
         txn->wrong = r->wrong;
     arena_join(&txn->arena, &r->arena);

@@ -80,7 +80,7 @@ def short_runs_leave_no_leases_behind():
 
 
 @test
-def a_put_with_a_ttl_takes_another_lease_if_its_own_is_taken_or_gone():
+def a_put_with_a_ttl_takes_another_lease_if_its_own_is_taken():
     python('''
         with orlop.Server() as server, server.client() as store, server.client() as other:
             async_store = server.async_client()
@@ -90,15 +90,6 @@ def a_put_with_a_ttl_takes_another_lease_if_its_own_is_taken_or_gone():
                 taken = other.grant(5000, other.pair("first").lease + 1)
                 wait(client.put("second", "v", ttl=600))
                 assert (lease := other.pair("second").lease) != taken and other.time_to_live(lease).granted_ttl == 600
-
-                build, revoked = client._put, []
-                def after_a_revocation(key, value, lease):
-                    if not revoked:
-                        revoked.append(other.revoke(lease))
-                    return build(key, value, lease)
-                client._put = after_a_revocation
-                wait(client.put("third", "v", ttl=600))
-                assert revoked and other.time_to_live(other.pair("third").lease)
             async_store.close()
             loop.close()
     ''')

@@ -12,7 +12,7 @@ from ._async_locks import AsyncLeadership, AsyncLock
 from ._async_streams import AsyncObserver, AsyncSession, AsyncWatch, Opening, _Answers, _AsyncHandle, _Changes
 from ._c import Handle, lib
 from ._errors import Code, Error
-from ._operations import Compare, Get, Operation, Order, Put, Txn
+from ._operations import Compare, Get, Operation, Order, Txn
 from ._reply import _Reply
 from ._requests import _Requests
 from ._scan import _AsyncScan
@@ -116,17 +116,7 @@ class AsyncClient(_Requests):
         a second write. The server raises a `ttl` below its minimum, 2 seconds by default. An embedded sole member revokes the
         lease soon after its key is overwritten or deleted.
         """
-        if ttl is None:
-            return (await self._call(self._put(key, value, lease))).revision
-        put, failures = Put(key, value, lease), 0
-        while True:
-            try:
-                lease = (await self._call(self._grant_for(put, ttl))).number("LEASE_ID")
-                return (await self._call(self._put(key, value, lease))).revision
-            except Error as error:
-                failures += 1
-                if not self._key_leases.may_retry(error, failures):
-                    raise
+        return (await self._call(self._put(key, value, lease, ttl))).revision
 
     async def put_all(self, pairs: Pairs) -> int:
         """Puts many pairs concurrently, those of one key in order, and returns the revision of the store.

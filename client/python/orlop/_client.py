@@ -11,7 +11,7 @@ from ._c import borrow, lib
 from ._errors import Code, Error
 from ._greenlets import _hub, _waits
 from ._locks import Leadership, Lock
-from ._operations import Compare, Get, Operation, Order, Put, Txn
+from ._operations import Compare, Get, Operation, Order, Txn
 from ._reply import _Reply
 from ._requests import _Requests
 from ._scan import Scan
@@ -82,17 +82,7 @@ class Client(_Requests):
         a second write. The server raises a `ttl` below its minimum, 2 seconds by default. The TTL runs on while an
         embedded store is closed. An embedded sole member revokes the lease soon after its key is overwritten or deleted.
         """
-        if ttl is None:
-            return self._call(self._put(key, value, lease)).revision
-        put, failures = Put(key, value, lease), 0
-        while True:
-            try:
-                lease = self._call(self._grant_for(put, ttl)).number("LEASE_ID")
-                return self._call(self._put(key, value, lease)).revision
-            except Error as error:
-                failures += 1
-                if not self._key_leases.may_retry(error, failures):
-                    raise
+        return self._call(self._put(key, value, lease, ttl)).revision
 
     def put_all(self, pairs: Pairs) -> int:
         """Puts many pairs concurrently, those of one key in order, and returns the revision of the store.

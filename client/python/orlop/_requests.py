@@ -11,7 +11,6 @@ from ._arguments import (Lease, Pairs, Path, Text, _bytes, _flag, _int64, _key_a
                          _range, _uint64, _wait_seconds)
 from ._c import Handle, Kv, borrow, constants, deferred, lib, structs
 from ._forks import _PerProcess
-from ._key_leases import _KeyLeases
 from ._operations import _RELATIONS, Compare, Delete, Get, Operation, Put, Txn
 from ._options import Endpoints, _endpoint_list, _paths, _texts
 from ._types import Alarm
@@ -53,7 +52,6 @@ class _Requests(_PerProcess):
 
     def _reopen(self) -> None:
         self._handle = self._new_handle(self._own_loop)
-        self._key_leases = _KeyLeases()
         self._begin()
 
     @property
@@ -76,19 +74,14 @@ class _Requests(_PerProcess):
     def _get(self, key: Text, **options: int) -> int:
         return self._with(lib.orlop_get(self._client, borrow(_bytes(key))), UNARY=1, **options)
 
-    def _put(self, key: Text, value: Text, lease: Lease) -> int:
+    def _put(self, key: Text, value: Text, lease: Lease, ttl: Optional[int] = None) -> int:
         lease = _lease(lease)
-        request: int = lib.orlop_put(self._client, borrow(_bytes(key)), borrow(_bytes(value)))
-        return self._with(request, LEASE=lease) if lease else request
-
-    def _grant_for(self, put: Put, ttl: int) -> int:
-        """`put` has checked its arguments, so that a mistake leaves no lease behind."""
-        if put.lease:
+        if ttl is not None and lease:
             raise ValueError("pass either lease or ttl, not both")
-        if _int64("ttl", ttl) <= 0:
+        if ttl is not None and _int64("ttl", ttl) <= 0:
             raise ValueError(f"ttl must be a positive number of seconds, not {ttl}")
-        client = self._client  # first, because a forked child then gets IDs of its own
-        return int(lib.orlop_lease_grant(client, ttl, self._key_leases.next_id()))
+        request: int = lib.orlop_put(self._client, borrow(_bytes(key)), borrow(_bytes(value)))
+        return self._with(request, LEASE=lease, PUT_TTL=ttl or 0) if lease or ttl else request
 
     def _put_all(self, pairs: Pairs) -> int:
         given = [_key_and_value(pair) for pair in (pairs.items() if isinstance(pairs, Mapping) else pairs)]
