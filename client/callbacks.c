@@ -99,6 +99,8 @@ void orlop_pause(struct orlop_stream *s, bool paused)
         return;
     handle_lock(c);
     s->paused = paused;
+    if (!paused && s->each != NULL && !s->calling)
+        run_note_waiting(s);
     if (!paused && s->each != NULL && !list_empty(&s->answers) && list_empty(&s->owed)) {
         list_add_tail(&c->owed, &s->owed);
         handle_wake_sleepers(c, s);

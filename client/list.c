@@ -3,30 +3,48 @@
  * The first piece is a small Range, which is the whole answer most of the time, and fixes the
  * revision. The rest comes by RangeStream, or by more such pages where the server does not know it.
  * A call that fails after it has brought pairs is continued after the last of them, at the same revision: the connection
- * may be lost, and a server ends a stream that is read too slowly. An order of its own cannot be cut: such a get has one
- * answer.
+ * may be lost, and a server ends a stream that is read too slowly. Only an order by key can be cut: a get with
+ * another one has one answer.
+ *
+ * A server sizes a piece by its number of pairs, so large values after small ones can make it huge. Such a piece is
+ * refused before it is received, and asked for again in smaller ones.
  *
  * A later call may reach another store that has the same revision. Its cluster ID shows that, or the number of pairs. */
+#include "base/min.h"
 #include "base/status.h"
 #include "client/orlop_private.h"
+#include "proto/reason.h"
 #include "proto/wire.h"
 
-enum { FIRST_PAGE = 10, PAGE_BYTES_WANTED = 1024 * 1024, STARVED_MS = 2000 };
+enum {
+    FIRST_PAGE = 10,
+    PAGE_BYTES_WANTED = 1024 * 1024,
+    PIECE_BYTES_MAX = 16 * 1024 * 1024, /* a first page of the largest values that etcd accepts by default */
+    PAGE_SHRINK = 8,                    /* after a page above that */
+    STARVED_MS = 2000,
+};
 
 struct pieces {
-    Etcdserverpb__RangeRequest next; /* what is still missing; its key lives in `key` */
+    Etcdserverpb__RangeRequest next; /* what is still missing; the bound that moves lives in `key` */
     struct buf key;
     int64_t count, page;
     int64_t cluster_id, received;
     bool whole, no_stream, streaming;
     bool more;     /* the last piece was not the last */
     bool advanced; /* the last call has brought pairs */
+    struct orlop_stream *stream;
+    struct client_timer overdue; /* set while the reader waits */
+    struct orlop_reply *failure; /* of the last attempt since a piece came; NULL: none */
 };
 
 static bool can_be_cut(const Etcdserverpb__RangeRequest *m)
 {
-    return m->range_end.len > 0 && !m->count_only && m->sort_target == ETCDSERVERPB__RANGE_REQUEST__SORT_TARGET__KEY &&
-           m->sort_order != ETCDSERVERPB__RANGE_REQUEST__SORT_ORDER__DESCEND;
+    return m->range_end.len > 0 && !m->count_only && m->sort_target == ETCDSERVERPB__RANGE_REQUEST__SORT_TARGET__KEY;
+}
+
+static bool is_descending(const Etcdserverpb__RangeRequest *m)
+{
+    return m->sort_order == ETCDSERVERPB__RANGE_REQUEST__SORT_ORDER__DESCEND;
 }
 
 static bool is_filtered(const Etcdserverpb__RangeRequest *m)
@@ -57,8 +75,56 @@ static void cancel_unread_streams(struct client_timer *t)
 
 static void expect_piece(struct orlop_stream *s)
 {
+    const uint64_t wait_ms = s->retry_until_ms == 0 ? STARVED_MS : min_u64(STARVED_MS, s->client->call_timeout_ms / 2);
+
     s->timer.due = cancel_unread_streams;
-    client_timer_set(s->client->loop, &s->timer, client_now_ms() + STARVED_MS);
+    client_timer_set(s->client->loop, &s->timer, client_now_ms() + wait_ms);
+}
+
+/* Takes `failure`, which may be NULL. */
+static void set_failure(struct pieces *p, struct orlop_reply *failure)
+{
+    orlop_reply_free(p->failure);
+    p->failure = failure;
+}
+
+static struct orlop_reply *timeout_error(struct transport *t)
+{
+    struct buf text = {0};
+    struct orlop_reply *reply;
+
+    buf_append_str(&text, "context deadline exceeded: the server sent no page of the scan within the client's timeout");
+    if (t->explain != NULL)
+        t->explain(t, &(struct client_status){.code = GRPC_DEADLINE_EXCEEDED}, &text);
+    reply = reply_error(ORLOP_DEADLINE_EXCEEDED, buf_bytes(&text));
+    buf_deinit(&text);
+    return reply;
+}
+
+/* The error of an attempt says more than the timeout does. */
+static void time_out(struct client_timer *t)
+{
+    struct pieces *p = LIST_ENTRY(t, struct pieces, overdue);
+    struct orlop_stream *s = p->stream;
+    struct orlop_reply *failure = p->failure;
+
+    if (s->ended || s->paused)
+        return;
+    p->failure = NULL;
+    run_end(s, failure != NULL ? failure : timeout_error(s->client->transport));
+}
+
+/* A request with a timeout of its own has no retry_until_ms. After the last piece there is nothing to wait for. */
+static void awaited(struct orlop_stream *s)
+{
+    struct pieces *p = s->state;
+
+    if (s->retry_until_ms == 0 || client_timer_is_set(&p->overdue) || (s->heard && !p->more))
+        return;
+    s->retry_until_ms = client_now_ms() + s->client->call_timeout_ms;
+    p->stream = s;
+    p->overdue.due = time_out;
+    client_timer_set(s->client->loop, &p->overdue, s->retry_until_ms);
 }
 
 static void ask(struct orlop_stream *s)
@@ -74,6 +140,7 @@ static void ask(struct orlop_stream *s)
     p->streaming = p->more && !p->no_stream && !p->whole;
     if (!p->streaming && !p->whole && (m.limit == 0 || m.limit > p->page))
         m.limit = p->page;
+    s->message_bytes_max = p->whole || (!p->streaming && m.limit == 1) ? 0 : PIECE_BYTES_MAX;
     pb_encode(&m.base, &message);
     run_begin_call(s, p->streaming ? "/etcdserverpb.KV/RangeStream" : s->request->kind->path, buf_bytes(&message),
                    true);
@@ -88,7 +155,9 @@ static void start(struct orlop_stream *s)
         p->next = s->request->m.range;
         p->page = FIRST_PAGE;
         p->whole = !can_be_cut(&p->next);
-        p->no_stream = is_filtered(&p->next);
+        p->no_stream = is_filtered(&p->next) || is_descending(&p->next);
+        if (p->next.limit < 0) /* means no limit, and to RangeStream also one chunk */
+            p->next.limit = 0;
     }
     ask(s);
 }
@@ -110,8 +179,12 @@ static void go_behind(struct pieces *p, const struct orlop_reply *reply)
 
     buf_clear(&p->key);
     buf_append(&p->key, last->key.data, last->key.len);
-    buf_append_byte(&p->key, 0);
-    p->next.key = pb_binary(buf_bytes(&p->key));
+    if (is_descending(&p->next)) {
+        p->next.range_end = pb_binary(buf_bytes(&p->key));
+    } else {
+        buf_append_byte(&p->key, 0);
+        p->next.key = pb_binary(buf_bytes(&p->key));
+    }
     if (p->next.limit > 0) {
         p->next.limit -= (int64_t)reply->kv_count;
         p->more = p->more && p->next.limit > 0;
@@ -183,6 +256,8 @@ static void message(struct orlop_stream *s, struct bytes m)
     }
     p->received += (int64_t)reply->kv_count;
     expect_piece(s);
+    client_timer_clear(s->client->loop, &p->overdue);
+    set_failure(p, NULL);
     s->failures = 0;
     p->advanced |= reply->kv_count > 0;
     if (p->next.revision <= 0)
@@ -232,7 +307,13 @@ static void closed(struct orlop_stream *s, const struct client_status *status)
     } else if (status->code == ORLOP_UNIMPLEMENTED && p->streaming) {
         p->no_stream = true;
         ask(s);
-    } else if (!run_again(s, status, true)) {
+    } else if (reason_in(status->text) == REASON_RESPONSE_TOO_LARGE && s->message_bytes_max != 0) {
+        p->no_stream |= p->streaming;
+        p->page = (p->page + PAGE_SHRINK - 1) / PAGE_SHRINK;
+        ask(s);
+    } else if (run_again(s, status, true)) {
+        set_failure(p, run_failure(status));
+    } else {
         run_end(s, failure_of(p, status));
     }
 }
@@ -241,6 +322,8 @@ static void stop(struct orlop_stream *s)
 {
     struct pieces *p = s->state;
 
+    client_timer_clear(s->client->loop, &p->overdue);
+    set_failure(p, NULL);
     buf_deinit(&p->key);
 }
 
@@ -249,4 +332,5 @@ const struct runner run_list = {.state_bytes = sizeof(struct pieces),
                                 .message = message,
                                 .closed = closed,
                                 .drained = drained,
+                                .awaited = awaited,
                                 .stop = stop};

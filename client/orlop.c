@@ -130,6 +130,8 @@ struct orlop_stream *orlop_open(struct orlop_request *r, void (*each)(void *ctx,
         return open_inherited(r, each, ctx);
     handle_lock(c);
     s = begin(c, r, r->unary ? r->kind->call : r->kind->stream, false, each, ctx);
+    if (each != NULL)
+        run_note_waiting(s);
     if (!c->has_thread && !c->own_loop && c->closed == NULL)
         handle_pay(c); /* no other thread can pass the error to `each` */
     turns_flush(c);

@@ -182,8 +182,9 @@ struct orlop_options {
      * in parallel before the timeout expires. */
     uint64_t connect_timeout_ms;
     /* Timeout of a request without ORLOP_TIMEOUT_MS; 0: none. It also limits a whole
-     * orlop_put_all(), the start of a session and orlop_wait_ready(), but not streams, locks or
-     * campaigns. Those are retried for this long if they cannot start. */
+     * orlop_put_all(), the start of a session, orlop_wait_ready() and the wait for each page of a
+     * scan, but not other streams, locks or campaigns. Those are retried for this long if they cannot
+     * start. */
     uint64_t call_timeout_ms;
     /* Keepalive pings detect a hung member. A ping is sent when responses are pending and nothing
      * has arrived for keepalive_ms (0: 30 s; at least 10 s; doubled if a server reports too many
@@ -476,9 +477,15 @@ ORLOP_API struct orlop_reply *orlop_try_call(struct orlop_request *r, int64_t wa
 /* Runs the request without blocking. With a callback `each`, every response is passed to it, and it
  * owns the reply; without one, read the responses with orlop_next(). A response whose orlop_code()
  * is not ORLOP_OK is the last, as is the only response of a unary request; a complete list ends
- * with orlop_more() false. A streamed get arrives in pages, all at the same revision, and buffers
- * only a few. A slow reader applies backpressure to the server. If the server or the connection ends
- * the stream, the get continues after its last key, or fails if that revision was compacted. */
+ * with orlop_more() false.
+ *
+ * A streamed get is a scan: it arrives in pages, all at the same revision, and buffers only a few.
+ * That holds for ascending and descending keys. With any other ORLOP_SORT it has one response of any
+ * size, so set ORLOP_LIMIT. A slow reader applies backpressure to the server. If the server or the
+ * connection ends the stream, the get continues after its last key, or fails if that revision was
+ * compacted. If the reader has to wait longer than call_timeout_ms for a page, the scan ends with
+ * ORLOP_DEADLINE_EXCEEDED, or with the error of its last retry. The reader's own time does not
+ * count. ORLOP_TIMEOUT_MS replaces that limit with one for the whole scan. */
 ORLOP_API struct orlop_stream *orlop_open(struct orlop_request *r, void (*each)(void *ctx, struct orlop_reply *reply),
                                           void *ctx);
 /* Returns the next response, or NULL if none arrived within `timeout_ms` (-1: no timeout) or the

@@ -225,6 +225,7 @@ struct runner {
     void (*message)(struct orlop_stream *s, struct bytes m); /* of stream->call */
     void (*closed)(struct orlop_stream *s, const struct client_status *status);
     void (*drained)(struct orlop_stream *s); /* the last answer was taken; may be NULL */
+    void (*awaited)(struct orlop_stream *s); /* the reader wants an answer, and there is none; may be NULL */
     void (*expire)(struct orlop_stream *s);  /* before a reader looks: ends it if it is overdue; may be NULL */
     void (*stop)(struct orlop_stream *s);    /* gives back what `state` holds; may be NULL */
 };
@@ -259,6 +260,7 @@ struct orlop_stream {
     uint64_t deadline_ms;           /* 0: none */
     uint64_t retry_until_ms;        /* without a deadline: the client's call timeout, for the start of a stream */
     uint64_t attempt_ms;            /* for one attempt; 0: as long as the deadline allows */
+    size_t message_bytes_max;       /* for its calls: see transport_call_options */
     unsigned failures;              /* in a row */
     unsigned refusals;              /* those of them with a rejected token or at a learner */
     uint64_t absent_ms;             /* since when nobody listens anywhere; 0: somebody did */
@@ -305,6 +307,7 @@ void run_watch_started(struct orlop_stream *s);
 struct orlop_stream *run_part(struct orlop_stream *s, struct orlop_request *r, const struct runner *runner,
                               void (*sink)(void *ctx, struct orlop_stream *part, struct orlop_reply *reply));
 struct orlop_reply *run_take_answer(struct orlop_stream *s); /* NULL: there is none */
+void run_note_waiting(struct orlop_stream *s);               /* its reader is ready for an answer */
 /* Stops its work and ends it with this error, unless it has ended. It is not freed. */
 void run_abort(struct orlop_stream *s, uint32_t code, const char *why);
 void run_drop_answers(struct orlop_stream *s);

@@ -235,6 +235,7 @@ static struct transport_call *start(struct transport *transport, const struct tr
     t->call = client_call_new(r->owner->loop, &(struct client_call_options){.path = o->path,
                                                                             .timeout_ms = o->timeout_ms,
                                                                             .repeatable = o->repeatable,
+                                                                            .message_bytes_max = o->message_bytes_max,
                                                                             .headers = t->headers,
                                                                             .header_count = count,
                                                                             .message = on_message,

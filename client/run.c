@@ -46,10 +46,17 @@ void run_answer(struct orlop_stream *s, struct orlop_reply *reply)
     handle_wake_sleepers(c, s);
 }
 
+void run_note_waiting(struct orlop_stream *s)
+{
+    if (list_empty(&s->answers) && !s->ended && s->runner->awaited != NULL)
+        s->runner->awaited(s);
+}
+
 struct orlop_reply *run_take_answer(struct orlop_stream *s)
 {
     struct orlop_reply *reply;
 
+    run_note_waiting(s);
     if (list_empty(&s->answers))
         return NULL;
     reply = LIST_ENTRY(s->answers.next, struct orlop_reply, link);
@@ -330,6 +337,7 @@ void run_begin_call(struct orlop_stream *s, const char *path, struct bytes messa
                                                                                         : 1,
                                                        .needs_leader = s->runner->needs_leader || s->seeks_leader,
                                                        .repeatable = s->request->repeatable,
+                                                       .message_bytes_max = s->message_bytes_max,
                                                        .token = c->token,
                                                        .by_master = atomic_load(&c->by_master),
                                                        .message = call_message,

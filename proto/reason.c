@@ -26,6 +26,7 @@ static const struct phrase {
     {REASON_WRITE_TOO_LARGE, .text = "orlop: this transaction needs more memory"},
     {REASON_RESPONSE_TOO_LARGE, .text = "orlop: a sorted, filtered or compressed answer"},
     {REASON_RESPONSE_TOO_LARGE, .text = "trying to send message larger than max"},
+    {REASON_RESPONSE_TOO_LARGE, .text = "the response is larger than this call accepts"},
     {REASON_RESPONSE_DROPPED, .text = "the call was carried out"},
     {REASON_MEMORY_LIMIT, .text = "hold too much of this member's memory"},
     {REASON_MEMORY_LIMIT, .text = "orlop: this lease has too many keys"},

@@ -85,7 +85,8 @@ struct client_call_options {
     uint64_t timeout_ms; /* sent as grpc-timeout and kept here too; 0: none */
     const struct client_header *headers;
     size_t header_count;
-    bool repeatable; /* rather given up than waited for: see silence_ms */
+    bool repeatable;          /* rather given up than waited for: see silence_ms */
+    size_t message_bytes_max; /* a longer one ends the call with RESOURCE_EXHAUSTED, unread. 0: gRPC's limit */
     /* borrowed for the call */
     void (*message)(void *ctx, struct client_call *call, struct bytes message);
     void (*closed)(void *ctx, struct client_call *call, const struct client_status *status);
@@ -122,6 +123,10 @@ uint64_t client_now_ms(void);
 void client_timer_set(struct client_loop *loop, struct client_timer *t, uint64_t at_ms);
 /* not set: nothing */
 void client_timer_clear(struct client_loop *loop, struct client_timer *t);
+static inline bool client_timer_is_set(const struct client_timer *t)
+{
+    return t->entry.place != 0;
+}
 
 #define CLIENT_NO_URL "neither HOST:PORT, such as 10.0.0.1:2379, nor an http, https, unix or unixs URL"
 /* http://host:port, with a port that there is, or one of the others */

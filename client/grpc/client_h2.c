@@ -397,6 +397,10 @@ static void input(struct client_call *call, struct bytes in)
                 reset_and_end(call, GRPC_INTERNAL, "the response exceeds the size limit");
                 return;
             }
+            if (call->o.message_bytes_max != 0 && call->message_len > call->o.message_bytes_max) {
+                reset_and_end(call, GRPC_RESOURCE_EXHAUSTED, "the response is larger than this call accepts");
+                return;
+            }
             continue;
         }
         missing = call->message_len - call->in.len;

@@ -84,6 +84,34 @@ def a_scan_takes_little_memory_and_may_be_left_early():
 
 
 @test
+def large_values_after_small_ones_come_in_bounded_pages():
+    """A server sizes a page by the pairs before it. The C library's pages are read directly, with each option that a scan has."""
+    member = Member().start()
+    python(FILL + '''
+        from orlop._c import borrow, lib
+        from orlop._streams import _Stream
+
+        store = orlop.Client(sys.argv[1], timeout=600)
+        small = fill(store, 700, 1)
+        large = [b"k/000350/%02d" % i for i in range(40)]
+        for key in large:
+            store.put(key, bytes(1000000))
+        keys = sorted(small + large)
+        for options, expected in (({}, keys), ({"LIMIT": -1}, keys), ({"LIMIT": 380}, keys[:380]), ({"MIN_MOD_REVISION": 1}, keys),
+                                  ({"DESCENDING": 1}, keys[::-1]), ({"DESCENDING": 1, "LIMIT": 380}, keys[:-381:-1])):
+            request = store._with(lib.orlop_get(store._client, borrow(b"k/")), PREFIX=1, **options)
+            found, more = [], True
+            with _Stream(store._client, request) as stream:
+                while more:
+                    page = stream._next(None)
+                    pairs, more = page.pairs(), page._more
+                    assert sum(len(pair.value) for pair in pairs) <= 16 << 20, options
+                    found += [pair.key for pair in pairs]
+            assert found == expected, options
+    ''', member.url)
+
+
+@test
 def a_scan_that_loses_its_stream_resumes_or_raises():
     python(FILL + '''
         url = f"http://127.0.0.1:{sys.argv[1]}"

@@ -78,24 +78,6 @@ class _Answers:
             await self._came.wait()
         return reply
 
-    async def next_within(self, seconds: Optional[float]) -> Optional[_Reply]:
-        """None after `seconds`. Unlike wait_for(), this loses no reply when the task is cancelled."""
-        if seconds is None:
-            return await self.next()
-        expired: list[bool] = []
-
-        def expire() -> None:
-            expired.append(True)
-            self._came.set()
-
-        alarm = asyncio.get_running_loop().call_later(seconds, expire)
-        try:
-            while (reply := self._pop_or_resume()) is None and not expired:
-                await self._came.wait()
-            return reply
-        finally:
-            alarm.cancel()
-
     def poll(self) -> Optional[_Reply]:
         """Also notices a lease that expired while the event loop was blocked."""
         if self._error is None and not self._replies:

@@ -65,7 +65,7 @@ class Client(_Requests):
 
     def scan(self, prefix: Text) -> Scan:
         """Iterates over the pairs of a prefix as they are now, sorted by key, in bounded memory. The loop may write meanwhile."""
-        return Scan(self._client, self._scan(prefix), self._timeout_ms)._first_page()
+        return Scan(self._client, self._scan(prefix))._first_page()
 
     def count(self, prefix: Text) -> int:
         """The number of keys that begin with `prefix`."""

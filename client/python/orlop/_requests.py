@@ -47,7 +47,6 @@ class _Requests(_PerProcess):
             return Handle(deferred(connect, *[parent._own_handle() for parent in parents], c.byref(given)), lib.orlop_client_free)
 
         self._new_handle, self._pid = new_handle, os.getpid()
-        self._timeout_ms = cast(int, options.get("call_timeout_ms", 0))
         self._reopen()
 
     def _reopen(self) -> None:

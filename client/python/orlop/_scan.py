@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING, Optional
 
 from ._async_streams import _Answers, _Generator
 from ._c import Handle
-from ._errors import Code, Error, Timeout
+from ._errors import Code, Error
 from ._reply import _Reply
 from ._streams import _Stream
 from ._types import Pair
@@ -15,21 +15,17 @@ if TYPE_CHECKING:
     from ._async_client import AsyncClient
 
 _BATCH_PAIRS = 256  # as objects, the small pairs of a page would take ten times its size
-_RETRY_SECONDS = 2  # the library's last retry may begin after the timeout, and its error says more
 
 
 class _Pages:
     """Hands out the pairs of each page in batches."""
 
-    def __init__(self, timeout_ms: int) -> None:
-        self.timeout = timeout_ms / 1000 + _RETRY_SECONDS if timeout_ms else None
+    def __init__(self) -> None:
         self.more = True
         self._page: Optional[_Reply] = None
         self._taken = 0
 
-    def add(self, page: Optional[_Reply]) -> None:
-        if page is None:
-            raise Timeout(Code.DEADLINE_EXCEEDED, "the server sent no pairs of the scan within the client's timeout")
+    def add(self, page: _Reply) -> None:
         self._page, self._taken, self.more = page, 0, page._more
 
     def batch(self) -> list[Pair]:
@@ -49,16 +45,16 @@ class Scan(_Stream):
     It never ends short: after an error, an interrupted wait or close(), reading on raises an Error.
     """
 
-    def __init__(self, client: Handle, request: int, timeout_ms: int) -> None:
+    def __init__(self, client: Handle, request: int) -> None:
         super().__init__(client, request)
-        self._pages = _Pages(timeout_ms)
+        self._pages = _Pages()
         self._batch: Iterator[Pair] = iter(())
 
     def close(self) -> None:
         """Ends it, and frees the pages that were not read."""
         self._batch = iter(())
         super().close()
-        self._pages = _Pages(0)
+        self._pages = _Pages()
 
     def __iter__(self) -> Scan:
         return self
@@ -81,7 +77,8 @@ class Scan(_Stream):
             raise Error(Code.CANCELLED, "the scan was closed or has failed; start another")
         try:
             while not (pairs := pages.batch()) and pages.more:
-                pages.add(self._next(pages.timeout))
+                if (page := self._next(None)) is not None:
+                    pages.add(page)
             self._batch = iter(pairs)
         except BaseException:
             self.close()
@@ -92,9 +89,9 @@ class Scan(_Stream):
 class _AsyncScan(_Generator[Pair]):
     def __init__(self, client: AsyncClient, request: Callable[[], int]) -> None:
         super().__init__(client, request)
-        self._pages = _Pages(client._timeout_ms)
+        self._pages = _Pages()
 
     async def _read(self, answers: _Answers) -> Optional[list[Pair]]:
         while not (pairs := self._pages.batch()) and self._pages.more:
-            self._pages.add(await answers.next_within(self._pages.timeout))
+            self._pages.add(await answers.next())
         return pairs or None

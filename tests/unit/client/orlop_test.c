@@ -460,14 +460,6 @@ static const char *revisions(struct orlop_stream *s)
     return text;
 }
 
-static Etcdserverpb__RangeRequest *asked_range(struct transport_call *call, struct arena *arena)
-{
-    ProtobufCMessage *m = pb_decode(&etcdserverpb__range_request__descriptor, arena, buf_bytes(&call->sent));
-
-    cr_assert_not_null(m);
-    return (Etcdserverpb__RangeRequest *)m;
-}
-
 Test(orlop, a_write_waits_for_the_watches_before_it)
 {
     struct server f;
@@ -615,81 +607,6 @@ Test(orlop, a_slow_reader_stops_the_server)
     cr_expect_eq(taken, sent);
     cr_expect_not(f.calls[0].paused);
     orlop_close(s);
-    orlop_client_free(c);
-}
-
-/* --- lists ------------------------------------------------------------------------------------ */
-
-/* "k000..k009 more" for the next piece. */
-static const char *piece(struct orlop_stream *s)
-{
-    static char text[100];
-    struct orlop_reply *r = now(s);
-    const struct orlop_kv *kvs;
-    size_t n;
-
-    if (r == NULL)
-        return "nothing";
-    kvs = orlop_kvs(r, &n);
-    if (orlop_code(r) != ORLOP_OK || n == 0)
-        snprintf(text, sizeof text, "%d, %zu pairs", orlop_code(r), n);
-    else
-        snprintf(text, sizeof text, "%.4s..%.4s of %d%s", (const char *)kvs[0].key.data,
-                 (const char *)kvs[n - 1].key.data, (int)orlop_count(r), orlop_more(r) ? " more" : "");
-    orlop_reply_free(r);
-    return text;
-}
-
-Test(orlop, a_list_comes_in_pieces_of_one_revision)
-{
-    struct server f;
-    struct orlop_client *c = client_of(&f, 2, &(struct orlop_options){0});
-    struct orlop_stream *s = orlop_open(orlop_with(orlop_get(c, S("k")), ORLOP_PREFIX, 1), NULL, NULL);
-    struct arena arena = {0};
-    Etcdserverpb__RangeRequest *m;
-
-    say_range(c, &f.calls[0], 0, 10, 100, true, false, false);
-    hang_up(c, &f.calls[0], 0, "", false);
-    cr_expect_eq(f.count, 1, "the next piece is asked for when this one is taken");
-    cr_expect_str_eq(piece(s), "k000..k009 of 100 more");
-    m = asked_range(&f.calls[1], &arena);
-    cr_expect_str_eq(f.calls[1].o.path, "/etcdserverpb.KV/RangeStream");
-    cr_expect(m->revision == 50 && m->limit == 0 && bytes_eq(pb_bytes(m->key), bytes_of("k009", 5)));
-    say_range(c, &f.calls[1], 10, 5, 0, false, true, false);
-    cr_expect_str_eq(piece(s), "k010..k014 of 100 more");
-    hang_up(c, &f.calls[1], ORLOP_UNAVAILABLE, "gone", false); /* goes on behind what has come */
-    m = asked_range(await(c, &f, 2), &arena);
-    cr_expect(m->revision == 50 && bytes_eq(pb_bytes(m->key), bytes_of("k014", 5)));
-    /* an older member: by pages */
-    hang_up(c, &f.calls[2], ORLOP_UNIMPLEMENTED, "unknown method RangeStream", false);
-    m = asked_range(await(c, &f, 3), &arena);
-    cr_expect_str_eq(f.calls[3].o.path, "/etcdserverpb.KV/Range");
-    cr_expect(m->revision == 50 && m->limit == 20);
-    say_range(c, &f.calls[3], 15, 85, 85, false, false, false);
-    hang_up(c, &f.calls[3], 0, "", false);
-    cr_expect_str_eq(piece(s), "k015..k099 of 100");
-    cr_expect_str_eq(piece(s), "nothing");
-    orlop_close(s);
-    arena_deinit(&arena);
-    orlop_client_free(c);
-}
-
-Test(orlop, a_list_in_an_order_of_its_own_has_one_answer)
-{
-    struct server f;
-    struct orlop_client *c = client_of(&f, 1, &(struct orlop_options){0});
-    struct orlop_request *r =
-        orlop_with(orlop_with(orlop_get(c, S("k")), ORLOP_PREFIX, 1), ORLOP_SORT, ORLOP_BY_VERSION);
-    struct orlop_stream *s = orlop_open(r, NULL, NULL);
-    struct arena arena = {0};
-
-    cr_expect_eq(asked_range(&f.calls[0], &arena)->limit, 0);
-    say_range(c, &f.calls[0], 0, 30, 30, false, false, false);
-    hang_up(c, &f.calls[0], 0, "", false);
-    cr_expect_str_eq(piece(s), "k000..k029 of 30");
-    cr_expect_str_eq(piece(s), "nothing");
-    orlop_close(s);
-    arena_deinit(&arena);
     orlop_client_free(c);
 }
 

@@ -144,6 +144,14 @@ static inline bool holds(struct orlop_bytes b, const char *text)
     return bytes_eq(bytes_of(b.data, b.len), bytes_str(text));
 }
 
+static inline Etcdserverpb__RangeRequest *asked_range(struct transport_call *call, struct arena *arena)
+{
+    ProtobufCMessage *m = pb_decode(&etcdserverpb__range_request__descriptor, arena, buf_bytes(&call->sent));
+
+    cr_assert_not_null(m);
+    return (Etcdserverpb__RangeRequest *)m;
+}
+
 /* A RangeResponse with pairs FIRST.. of "kNNN". */
 static inline void say_range(struct orlop_client *c, struct transport_call *call, int first, int n, int64_t count,
                              bool more, bool stream, bool last)
