@@ -7,6 +7,8 @@ executable('kv_bench', 'costs/kv_bench.c', dependencies: [storage_dep])
 
 executable('embedded_loads', 'costs/embedded_loads.c', dependencies: [liborlop_dep, dependency('sqlite3', include_type: 'system')])
 
+executable('usage', 'load/usage.c', include_directories: top_inc)
+
 # Files for the measurements of orloputl.
 executable('snapshot_file', 'load/snapshot_file.c', 'load/stored_objects.c', dependencies: etcd_dep)
 

@@ -49,7 +49,24 @@ def free_port():
         return s.getsockname()[1]
 
 
-class Server:
+class Process:
+    def __init__(self, pid):
+        self.pid = pid
+
+    def cpu_us(self):
+        """From the CPU-time clock of the process (clock_getcpuclockid): the ticks in /proc are too coarse for an idle server."""
+        return time.clock_gettime_ns(~self.pid << 3 | 2) / 1000
+
+    def rss_kib(self, high=False):
+        with open(f"/proc/{self.pid}/status") as f:
+            return int(re.search(r"Vm(?:HWM|RSS):\s+(\d+)" if high else r"VmRSS:\s+(\d+)", f.read()).group(1))
+
+    def forget_high(self):
+        with open(f"/proc/{self.pid}/clear_refs", "w") as f:
+            f.write("5")
+
+
+class Server(Process):
     """A member, alone unless `cluster` says otherwise. `tls`: what a client needs to be let in."""
 
     def __init__(self, kind, directory, flags=(), tls=None, start=True):
@@ -115,18 +132,6 @@ class Server:
             return self.process.pid
         with open(f"/proc/{self.process.pid}/task/{self.process.pid}/children") as f:
             return int([*f.read().split(), self.process.pid][0])
-
-    def cpu_us(self):
-        """From the CPU-time clock of the process (clock_getcpuclockid): the ticks in /proc are too coarse for an idle server."""
-        return time.clock_gettime_ns(~self.pid << 3 | 2) / 1000
-
-    def rss_kib(self, high=False):
-        with open(f"/proc/{self.pid}/status") as f:
-            return int(re.search(r"Vm(?:HWM|RSS):\s+(\d+)" if high else r"VmRSS:\s+(\d+)", f.read()).group(1))
-
-    def forget_high(self):
-        with open(f"/proc/{self.pid}/clear_refs", "w") as f:
-            f.write("5")
 
     def load(self, arguments, seconds, program=LOADGEN):
         arguments = arguments.split()
@@ -265,7 +270,7 @@ def disk_bytes(folder):
     return sum(os.stat(os.path.join(d, n)).st_blocks * 512 for d, _, names in os.walk(folder) for n in names)
 
 
-def await_rest(*servers: Server) -> None:
+def await_rest(*servers: Process) -> None:
     """What one load leaves to be done in the background is not the next one's."""
     for _ in range(10 * REST_S):
         before = [s.cpu_us() for s in servers]

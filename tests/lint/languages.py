@@ -67,18 +67,29 @@ def shellcheck():
     run("shellcheck", "--format=gcc", *files_of(".sh"), cwd=ROOT)
 
 
+def uses_liborlop(package: Path) -> bool:
+    return any(package.is_relative_to(Path(ROOT, module)) for module in ("client/go", "bench/interfaces/go"))
+
+
 @test
 def go_vet():
     """The modules in tests/lib/tools that only pin the versions of other people's programs have nothing to check."""
     packages = {Path(ROOT, name).parent for name in files_of(".go") if "//go:build tools" not in Path(ROOT, name).read_text()}
     for package in sorted(packages):
-        cgo = {"CGO_ENABLED": "1", "PKG_CONFIG_PATH": f"{BUILD}/meson-uninstalled"} if "client/go" in str(package) else {}
+        cgo = {"CGO_ENABLED": "1", "PKG_CONFIG_PATH": f"{BUILD}/meson-uninstalled"} if uses_liborlop(package) else {}
         run(os.environ.get("GO", "go"), "vet", "-trimpath", KUBERNETES_FLAGS, ".", cwd=package, env=cgo, seconds=SECONDS)
 
 
 @test
 def clippy():
     run("cargo", "clippy", "--quiet", "--offline", "--all-targets", "--all-features", "--", "--deny=warnings", cwd=f"{ROOT}/client/rust",
+        env={"ORLOP_LIB_DIR": f"{BUILD}/client", "CARGO_TARGET_DIR": folder()}, seconds=SECONDS)
+
+
+@test
+def clippy_on_the_benchmark():
+    """Without redb, which needs a newer Rust than Debian's."""
+    run("cargo", "clippy", "--quiet", "--locked", "--", "--deny=warnings", cwd=f"{ROOT}/bench/interfaces/rust",
         env={"ORLOP_LIB_DIR": f"{BUILD}/client", "CARGO_TARGET_DIR": folder()}, seconds=SECONDS)
 
 

@@ -1,0 +1,7 @@
+module loads
+
+go 1.19
+
+require orlop v0.0.0
+
+replace orlop => ../../../client/go

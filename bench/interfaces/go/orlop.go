@@ -1,0 +1,52 @@
+package main
+
+import (
+	"context"
+
+	"orlop"
+)
+
+func open(engine, target string) (map[string]load, func()) {
+	if engine == "embedded" {
+		store := must(orlop.Start("--data-dir="+target, "--log-level=error"))
+		return loadsOf(&store.Client), func() { check(store.Close()) }
+	}
+	client := orlop.Connect(orlop.Options{Endpoints: target})
+	return loadsOf(client), client.Close
+}
+
+func loadsOf(c *orlop.Client) map[string]load {
+	ctx := context.Background()
+	between := func(first, end int) orlop.Keys { return orlop.Between(keyTexts[first], keyTexts[end]) }
+	return map[string]load{
+		"get": func(first, _ int, t *tally) {
+			t.add(keys[first], must(c.Get(keyTexts[first])))
+		},
+		"list": func(first, end int, t *tally) {
+			for _, pair := range must(c.Do(ctx, orlop.Get{Keys: between(first, end)})).Pairs {
+				t.add(pair.Key, pair.Value)
+			}
+		},
+		"watch": func(first, end int, t *tally) {
+			watch := c.WatchContext(ctx, between(first, end), orlop.WatchOptions{Revision: 1})
+			defer watch.Close()
+			for goal := t.items + end - first; t.items < goal; {
+				for _, event := range must(watch.Next(-1)) {
+					t.add(event.Key, event.Value)
+				}
+			}
+		},
+		"put": func(first, _ int, t *tally) {
+			must(c.Put(keyTexts[first], valueTexts[first]))
+			t.add(keys[first], values[first])
+		},
+		"txn": func(first, end int, t *tally) {
+			puts := make([]orlop.Op, 0, end-first)
+			for i := first; i < end; i++ {
+				puts = append(puts, orlop.Put{Key: keyTexts[i], Value: valueTexts[i]})
+				t.add(keys[i], values[i])
+			}
+			must(c.Do(ctx, orlop.Txn{Then: puts}))
+		},
+	}
+}

@@ -1,0 +1,110 @@
+"""The loads on grpcio, with the classes that protoc generates from proto/. They use protobuf's messages as they are."""
+import asyncio
+import operator
+from typing import Any
+
+import grpc  # type: ignore
+import rpc_pb2 as pb  # type: ignore
+from interfaces.python.loop import ENGINE, KEYS, TARGET, TTL, VALUES, Tally, serve, serve_async
+
+PAGE_KEYS = 1000
+OPTIONS = [("grpc.max_receive_message_length", -1), ("grpc.enable_http_proxy", 0)]
+PAIR_OF = operator.attrgetter("kv")
+
+
+class Stubs:
+    def __init__(self, channel: Any) -> None:
+        def stub(kind: Any, service: str, name: str) -> Any:
+            request, response = getattr(pb, f"{name}Request"), getattr(pb, f"{name}Response")
+            return kind(f"/etcdserverpb.{service}/{name}", request.SerializeToString, response.FromString, _registered_method=True)
+
+        self.Range, self.Put, self.Txn = (stub(channel.unary_unary, "KV", name) for name in ("Range", "Put", "Txn"))
+        self.LeaseGrant, self.Watch = stub(channel.unary_unary, "Lease", "LeaseGrant"), stub(channel.stream_stream, "Watch", "Watch")
+
+    def history(self, first: int, end: int) -> Any:
+        create = pb.WatchCreateRequest(key=KEYS[first], range_end=KEYS[end], start_revision=1)
+        return self.Watch(iter([pb.WatchRequest(create_request=create)]))
+
+
+def puts(first: int, end: int) -> Any:
+    return pb.TxnRequest(success=[pb.RequestOp(request_put=pb.PutRequest(key=KEYS[i], value=VALUES[i])) for i in range(first, end)])
+
+
+def take_page(request: Any, page: Any, t: Tally) -> bool:
+    """Returns whether another page follows, for which it changes the request."""
+    t.add_all(page.kvs)
+    if page.more:
+        request.key, request.revision = page.kvs[-1].key + b"\0", request.revision or page.header.revision
+    return bool(page.more)
+
+
+class Blocking(Stubs):
+    def get(self, first: int, end: int, t: Tally) -> None:
+        t.add(KEYS[first], self.Range(pb.RangeRequest(key=KEYS[first])).kvs[0].value)
+
+    def list(self, first: int, end: int, t: Tally) -> None:
+        t.add_all(self.Range(pb.RangeRequest(key=KEYS[first], range_end=KEYS[end])).kvs)
+
+    def scan(self, first: int, end: int, t: Tally) -> None:
+        request = pb.RangeRequest(key=KEYS[first], range_end=KEYS[end], limit=PAGE_KEYS)
+        while take_page(request, self.Range(request), t):
+            pass
+
+    def watch(self, first: int, end: int, t: Tally) -> None:
+        watch, goal = self.history(first, end), t.items + end - first
+        while t.items < goal:
+            t.add_all(map(PAIR_OF, next(watch).events))
+        watch.cancel()
+
+    def put(self, first: int, end: int, t: Tally, lease: int = 0) -> None:
+        self.Put(pb.PutRequest(key=KEYS[first], value=VALUES[first], lease=lease))
+        t.add_written(first, end)
+
+    def put_ttl(self, first: int, end: int, t: Tally) -> None:
+        self.put(first, end, t, self.LeaseGrant(pb.LeaseGrantRequest(TTL=TTL)).ID)
+
+    def txn(self, first: int, end: int, t: Tally) -> None:
+        self.Txn(puts(first, end))
+        t.add_written(first, end)
+
+
+class Asynchronous(Stubs):
+    async def get(self, first: int, end: int, t: Tally) -> None:
+        t.add(KEYS[first], (await self.Range(pb.RangeRequest(key=KEYS[first]))).kvs[0].value)
+
+    async def list(self, first: int, end: int, t: Tally) -> None:
+        t.add_all((await self.Range(pb.RangeRequest(key=KEYS[first], range_end=KEYS[end]))).kvs)
+
+    async def scan(self, first: int, end: int, t: Tally) -> None:
+        request = pb.RangeRequest(key=KEYS[first], range_end=KEYS[end], limit=PAGE_KEYS)
+        while take_page(request, await self.Range(request), t):
+            pass
+
+    async def watch(self, first: int, end: int, t: Tally) -> None:
+        watch, goal = self.history(first, end), t.items + end - first
+        while t.items < goal:
+            t.add_all(map(PAIR_OF, (await watch.read()).events))
+        watch.cancel()
+
+    async def put(self, first: int, end: int, t: Tally, lease: int = 0) -> None:
+        await self.Put(pb.PutRequest(key=KEYS[first], value=VALUES[first], lease=lease))
+        t.add_written(first, end)
+
+    async def put_ttl(self, first: int, end: int, t: Tally) -> None:
+        await self.put(first, end, t, (await self.LeaseGrant(pb.LeaseGrantRequest(TTL=TTL))).ID)
+
+    async def txn(self, first: int, end: int, t: Tally) -> None:
+        await self.Txn(puts(first, end))
+        t.add_written(first, end)
+
+
+async def main_async() -> None:
+    async with grpc.aio.insecure_channel(TARGET, OPTIONS) as channel:
+        await serve_async(Asynchronous(channel))
+
+
+if ENGINE == "asyncio":
+    asyncio.run(main_async())
+else:
+    with grpc.insecure_channel(TARGET, OPTIONS) as blocking:
+        serve(Blocking(blocking))

@@ -1,0 +1,76 @@
+"""The loads on the orlop package."""
+import asyncio
+import itertools
+
+import orlop
+from interfaces.python.loop import ENGINE, KEYS, TARGET, TTL, VALUES, Tally, serve, serve_async
+
+
+def puts(first: int, end: int) -> list[orlop.Put]:
+    return [orlop.Put(KEYS[i], VALUES[i]) for i in range(first, end)]
+
+
+class Blocking:
+    def __init__(self, client: orlop.Client) -> None:
+        self.client = client
+
+    def get(self, first: int, end: int, t: Tally) -> None:
+        t.add(KEYS[first], self.client.get(KEYS[first]))
+
+    def list(self, first: int, end: int, t: Tally) -> None:
+        t.add_all(self.client.range(KEYS[first], KEYS[end]).pairs)
+
+    def watch(self, first: int, end: int, t: Tally) -> None:
+        with self.client.watch(KEYS[first], end=KEYS[end], revision=1) as watch:
+            t.add_all(itertools.islice(watch, end - first))
+
+    def put(self, first: int, end: int, t: Tally) -> None:
+        self.client.put(KEYS[first], VALUES[first])
+        t.add_written(first, end)
+
+    def put_ttl(self, first: int, end: int, t: Tally) -> None:
+        self.client.put(KEYS[first], VALUES[first], ttl=TTL)
+        t.add_written(first, end)
+
+    def txn(self, first: int, end: int, t: Tally) -> None:
+        self.client.txn(then=puts(first, end))
+        t.add_written(first, end)
+
+
+class Asynchronous:
+    def __init__(self, client: orlop.AsyncClient) -> None:
+        self.client = client
+
+    async def get(self, first: int, end: int, t: Tally) -> None:
+        t.add(KEYS[first], await self.client.get(KEYS[first]))
+
+    async def list(self, first: int, end: int, t: Tally) -> None:
+        t.add_all((await self.client.range(KEYS[first], KEYS[end])).pairs)
+
+    async def watch(self, first: int, end: int, t: Tally) -> None:
+        async with self.client.watch(KEYS[first], end=KEYS[end], revision=1) as watch:
+            await t.add_some(watch, end - first)
+
+    async def put(self, first: int, end: int, t: Tally) -> None:
+        await self.client.put(KEYS[first], VALUES[first])
+        t.add_written(first, end)
+
+    async def put_ttl(self, first: int, end: int, t: Tally) -> None:
+        await self.client.put(KEYS[first], VALUES[first], ttl=TTL)
+        t.add_written(first, end)
+
+    async def txn(self, first: int, end: int, t: Tally) -> None:
+        await self.client.txn(then=puts(first, end))
+        t.add_written(first, end)
+
+
+async def main_async() -> None:
+    async with orlop.AsyncClient(TARGET) as client:
+        await serve_async(Asynchronous(client))
+
+
+if ENGINE == "asyncio":
+    asyncio.run(main_async())
+else:
+    with orlop.Client(TARGET) as blocking:
+        serve(Blocking(blocking))

@@ -1,0 +1,42 @@
+//! The loads on the orlop crate, as a client or with an embedded store.
+use std::ops::Range;
+
+use orlop::{Client, Get, Keys, Put, Server, Txn, WatchOptions};
+use orlop_loads::{argument, serve, Pairs, Result, Tally};
+
+fn call(client: &Client, load: &str, pairs: &Pairs, range: Range<usize>, tally: &mut Tally) -> Result {
+    let (key, value) = (pairs.key(range.start), pairs.value(range.start));
+    let keys = || Keys::between(key, pairs.key(range.end));
+    match load {
+        "get" => tally.add(key, &client.get(key)?.ok_or("a key is missing")?),
+        "list" => client.execute(Get::new(keys()))?.pairs().for_each(|pair| tally.add(pair.key(), pair.value())),
+        "watch" => {
+            let (mut watch, goal) = (client.watch_keys(keys(), WatchOptions::new().revision(1)), tally.items + range.len());
+            while tally.items < goal {
+                for orlop::Event::Put(pair) | orlop::Event::Delete(pair) in watch.next(None)?.ok_or("the watch has ended")?.events() {
+                    tally.add(pair.key(), pair.value());
+                }
+            }
+        }
+        "put" => {
+            client.put(key, value)?;
+            tally.add(key, value);
+        }
+        "txn" => {
+            client.execute(range.clone().fold(Txn::new(), |txn, i| txn.then(Put::new(pairs.key(i), pairs.value(i)))))?;
+            range.for_each(|i| tally.add(pairs.key(i), pairs.value(i)));
+        }
+        _ => return Err(format!("no load is named {load}").into()),
+    }
+    Ok(())
+}
+
+fn main() -> Result {
+    let run = |client: Client| serve(|load, pairs, range, tally| call(&client, load, pairs, range, tally));
+    if argument(1) == "embedded" {
+        let server = Server::start(&["--data-dir", &argument(2), "--log-level=error"])?;
+        run(server.client())?;
+        return Ok(server.close()?);
+    }
+    run(Client::connect(&argument(2)))
+}

@@ -1,0 +1,200 @@
+"""The three kinds of side that a row has: a command, a load program, and requests to the JSON gateway.
+
+A load program is started as PROGRAM ENGINE TARGET VALUES KEYS. TARGET is an address or a path, VALUES a file with the values of
+Data.values(), and KEYS their number in the store. For each line LOAD SIZE STRIDE THREADS CALLS, its threads share CALLS calls of
+LOAD. Call N takes SIZE keys from number N * STRIDE % (KEYS - SIZE + 1) on. It then prints the number of pairs that it has read or
+written, and a checksum: the sum of each key's last byte and each value's length.
+"""
+import base64
+import contextlib
+import http.client
+import json
+import os
+import re
+import shutil
+import subprocess
+import zlib
+from collections.abc import Callable, Iterator
+from concurrent.futures import ThreadPoolExecutor
+from dataclasses import dataclass
+from pathlib import Path
+from typing import IO, Any
+
+from interfaces.meter import Cost, metered
+from interfaces.programs import ENVIRONMENT
+from interfaces.store import Store
+from lib.servers import BUILD, Process, Server, await_rest
+
+Measure = Callable[[int, int, int], Cost]  # takes the size, the threads and the calls
+STRIDE, FILL_KEYS = 7919, 100
+CALLS_MAX, WATCHES_MAX = 1_000_000, 200  # the server ends a connection that cancels thousands of streams in a second
+
+
+def read_until(stream: IO[bytes] | http.client.HTTPResponse, proof: bytes, count: int) -> bytes:
+    """For a watch, which does not end by itself."""
+    output, at, pattern = bytearray(), 0, re.compile(proof)
+    while count > 0 and (chunk := stream.read1(1 << 20)):  # type: ignore[union-attr]
+        output += chunk
+        ends = [match.end() for match in pattern.finditer(output, at)]
+        at, count = max(ends, default=at), count - len(ends)
+    return bytes(output)
+
+
+def count_items(cost: Cost, output: bytes, proof: bytes, has_checksum: bool) -> None:
+    """`proof` matches each item, or its group captures their number. The checksum leaves out the header before the first."""
+    pattern = re.compile(proof)
+    cost.items += sum(map(int, pattern.findall(output))) if pattern.groups else len(pattern.findall(output))
+    if has_checksum and (first := pattern.search(output)):
+        cost.checksum += zlib.crc32(output[first.start():].translate(None, b" \n"))  # etcd's JSON has spaces at random
+
+
+@dataclass(frozen=True)
+class Command:
+    """The CPU time is that of the command and its server, and the memory that of the command."""
+    text: str
+    server: str | None  # its name in Store
+    proof: bytes
+    has_checksum: bool = False  # the peer must print the same
+    before: str = ""  # a command that prepares the call, so that a measurement has only one
+    after: str = ""  # a command whose output is checked in place of this one's
+    input: Callable[[int], bytes] = lambda size: b""
+
+    @property
+    def name(self) -> str:
+        return " ".join(word for word in self.text.split() if "{" not in word)
+
+    @property
+    def calls_max(self) -> int:
+        return 1 if self.before else CALLS_MAX
+
+    def call(self, store: Store, server: Server | None, size: int, cost: Cost) -> bytes:
+        shutil.rmtree(store.output, ignore_errors=True)
+        os.mkdir(store.output)
+        with subprocess.Popen([f"{BUILD}/bench/usage", f"{store.output}/usage", *store.words(self.text, server)],
+                              stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.PIPE) as process:
+            assert process.stdout
+            watched = b""
+            if self.text.split()[1] == "watch":
+                watched = read_until(process.stdout, self.proof, size)
+                process.terminate()
+            output, errors = process.communicate(self.input(size))
+        if process.returncode != 0:
+            raise SystemExit(f"bench: {self.name}: {errors.decode()}")
+        cpu_us, memory_kib = map(int, Path(store.output, "usage").read_text().split())
+        cost.cpu_us, cost.memory_kib = cost.cpu_us + cpu_us, max(cost.memory_kib, memory_kib)
+        return watched or output
+
+    @contextlib.contextmanager
+    def opened(self, store: Store, writes: bool) -> Iterator[Measure]:
+        server = getattr(store, self.server) if self.server else None
+        store.words(self.text, server)  # makes the files that it names
+
+        def measure(size: int, threads: int, calls: int) -> Cost:
+            if self.before:
+                assert server
+                store.run(self.before, server)
+                await_rest(server)
+            with metered(calls, [server] if server else [], server, writes) as cost:
+                outputs = [self.call(store, server, size, cost) for _ in range(calls)]
+            for output in [store.run(self.after, server)] * calls if self.after else outputs:
+                count_items(cost, output, self.proof, self.has_checksum)
+            return cost
+
+        yield measure
+
+
+@dataclass(frozen=True)
+class Program:
+    """The CPU time and the memory are those of the program alone. Every client talks to the same orlop."""
+    name: str
+    command: Callable[[], list[str]]
+    engine: str
+    is_embedded: bool = False
+    load: str = ""
+
+    @property
+    def calls_max(self) -> int:
+        return WATCHES_MAX if self.load == "watch" else CALLS_MAX
+
+    @contextlib.contextmanager
+    def started(self, store: Store, target: str) -> Iterator[tuple[Process, Callable[..., list[int]]]]:
+        def ask(*words: object) -> list[int]:
+            assert child.stdin and child.stdout
+            print(*words, file=child.stdin, flush=True)
+            if not (line := child.stdout.readline()):
+                raise SystemExit(f"bench: {self.name} has failed in {words[0]}")
+            return list(map(int, line.split()))
+
+        with subprocess.Popen([*self.command(), self.engine, target, store.values, str(store.data.size)], env=os.environ | ENVIRONMENT,
+                              stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as child:
+            yield Process(child.pid), ask
+
+    def filled(self, store: Store) -> str:
+        """The path of the embedded store, which is opened again for each row."""
+        path, batch = f"{store.folder}/{self.name}", min(FILL_KEYS, store.data.size)
+        if not os.path.exists(path):
+            with self.started(store, path) as (_, ask):
+                ask("txn", batch, batch, 1, store.data.size // batch)
+        return path
+
+    @contextlib.contextmanager
+    def opened(self, store: Store, writes: bool) -> Iterator[Measure]:
+        def measure(size: int, threads: int, calls: int) -> Cost:
+            process.forget_high()
+            with metered(calls, [process], server, writes and self.is_embedded) as cost:
+                cost.items, cost.checksum = ask(self.load, size, 0 if self.load == "watch" else STRIDE, threads, calls)
+            cost.memory_kib = process.rss_kib(high=True)
+            return cost
+
+        server = None if self.is_embedded else store.orlop
+        with self.started(store, f"127.0.0.1:{server.port}" if server else self.filled(store)) as (process, ask):
+            ask("get", 1, 0, 1, 1)  # connects
+            if self.is_embedded:
+                ask("list", batch := min(FILL_KEYS, store.data.size), batch, 1, store.data.size // batch)  # fills the caches
+                await_rest(process)
+            yield measure
+
+
+def encoded(content: bytes) -> str:
+    return base64.b64encode(content).decode()
+
+
+@dataclass(frozen=True)
+class Post:
+    """The CPU time and the memory are the server's. Each thread keeps its connection."""
+    name: str
+    server: str  # its name in Store
+    path: str
+    body: Callable[[int, bytes], dict[str, Any]]  # takes the size and a value
+    proof: bytes
+    calls_max = CALLS_MAX
+
+    def send(self, server: Server, body: bytes, headers: dict[str, str], size: int, calls: int) -> list[bytes]:
+        outputs = []
+        with contextlib.closing(http.client.HTTPConnection("127.0.0.1", server.port)) as connection:
+            for _ in range(calls):
+                connection.request("POST", f"/v3/{self.path}", body, headers)
+                response = connection.getresponse()
+                outputs.append(read_until(response, self.proof, size) if self.path == "watch" else response.read())
+                if self.path == "watch":
+                    connection.close()
+        return outputs
+
+    @contextlib.contextmanager
+    def opened(self, store: Store, writes: bool) -> Iterator[Measure]:
+        def measure(size: int, threads: int, calls: int) -> Cost:
+            body = json.dumps(self.body(size, value)).encode()
+            server.forget_high()
+            with metered(calls, [server], server, writes) as cost, ThreadPoolExecutor(threads) as pool:
+                shares = list(pool.map(lambda _: self.send(server, body, headers, size, calls // threads), range(threads)))
+            cost.memory_kib = server.rss_kib(high=True)
+            for output in (output for share in shares for output in share):
+                count_items(cost, output, self.proof, has_checksum=self.path == "kv/range")
+            return cost
+
+        server, value, headers = getattr(store, self.server), store.data.values()[0], {}
+        if self.server.endswith("_with_users"):
+            with contextlib.closing(http.client.HTTPConnection("127.0.0.1", server.port)) as login:
+                login.request("POST", "/v3/auth/authenticate", json.dumps({"name": "app", "password": "secret"}))
+                headers["Authorization"] = json.load(login.getresponse())["token"]
+        yield measure

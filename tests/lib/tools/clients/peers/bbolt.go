@@ -1,0 +1,68 @@
+package main
+
+import (
+	"bytes"
+	"encoding/binary"
+	"time"
+
+	bolt "go.etcd.io/bbolt"
+)
+
+var pairsBucket, expiryBucket = []byte("pairs"), []byte("expiry")
+
+// bbolt's bytes are valid only during their transaction, so a get and a list copy them. A scan does not.
+func openBolt(path string) (map[string]load, func()) {
+	db := must(bolt.Open(path, 0o600, nil))
+	check(db.Update(func(tx *bolt.Tx) error {
+		must(tx.CreateBucketIfNotExists(pairsBucket))
+		must(tx.CreateBucketIfNotExists(expiryBucket))
+		return nil
+	}))
+	visit := func(first, end int, each func(key, value []byte)) {
+		check(db.View(func(tx *bolt.Tx) error {
+			cursor := tx.Bucket(pairsBucket).Cursor()
+			for key, value := cursor.Seek(keys[first]); key != nil && bytes.Compare(key, keys[end]) < 0; key, value = cursor.Next() {
+				each(key, value)
+			}
+			return nil
+		}))
+	}
+	write := func(first, end int, t *tally) {
+		check(db.Update(func(tx *bolt.Tx) error {
+			bucket := tx.Bucket(pairsBucket)
+			for i := first; i < end; i++ {
+				check(bucket.Put(keys[i], values[i]))
+				t.add(keys[i], values[i])
+			}
+			return nil
+		}))
+	}
+	return map[string]load{
+		"get": func(first, _ int, t *tally) {
+			var value []byte
+			check(db.View(func(tx *bolt.Tx) error {
+				value = bytes.Clone(tx.Bucket(pairsBucket).Get(keys[first]))
+				return nil
+			}))
+			t.add(keys[first], value)
+		},
+		"list": func(first, end int, t *tally) {
+			var pairs [][2][]byte
+			visit(first, end, func(key, value []byte) { pairs = append(pairs, [2][]byte{bytes.Clone(key), bytes.Clone(value)}) })
+			for _, pair := range pairs {
+				t.add(pair[0], pair[1])
+			}
+		},
+		"scan": func(first, end int, t *tally) { visit(first, end, t.add) },
+		"put":  write,
+		"txn":  write,
+		"put_ttl": func(first, _ int, t *tally) {
+			check(db.Update(func(tx *bolt.Tx) error {
+				expiry := binary.BigEndian.AppendUint64(nil, uint64(time.Now().Unix()+ttl))
+				check(tx.Bucket(expiryBucket).Put(append(expiry, keys[first]...), nil))
+				return tx.Bucket(pairsBucket).Put(keys[first], values[first])
+			}))
+			t.add(keys[first], values[first])
+		},
+	}, func() { check(db.Close()) }
+}

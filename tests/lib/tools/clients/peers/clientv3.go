@@ -1,0 +1,68 @@
+// peers runs the loads of `./dev bench interfaces` on clientv3 and on bbolt.
+package main
+
+import (
+	"context"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+)
+
+const pageKeys = 1000
+
+func open(engine, target string) (map[string]load, func()) {
+	if engine == "bbolt" {
+		return openBolt(target)
+	}
+	client := must(clientv3.New(clientv3.Config{Endpoints: []string{target}}))
+	return clientLoads(client), func() { check(client.Close()) }
+}
+
+func clientLoads(c *clientv3.Client) map[string]load {
+	ctx := context.Background()
+	get := func(t *tally, key string, options ...clientv3.OpOption) *clientv3.GetResponse {
+		response := must(c.Get(ctx, key, options...))
+		for _, pair := range response.Kvs {
+			t.add(pair.Key, pair.Value)
+		}
+		return response
+	}
+	return map[string]load{
+		"get":  func(first, _ int, t *tally) { get(t, keyTexts[first]) },
+		"list": func(first, end int, t *tally) { get(t, keyTexts[first], clientv3.WithRange(keyTexts[end])) },
+		"scan": func(first, end int, t *tally) {
+			until, limit := clientv3.WithRange(keyTexts[end]), clientv3.WithLimit(pageKeys)
+			page := get(t, keyTexts[first], until, limit)
+			for revision := clientv3.WithRev(page.Header.Revision); page.More; {
+				page = get(t, string(page.Kvs[len(page.Kvs)-1].Key)+"\x00", until, limit, revision)
+			}
+		},
+		"watch": func(first, end int, t *tally) {
+			ctx, cancel := context.WithCancel(ctx)
+			defer cancel()
+			watch := c.Watch(ctx, keyTexts[first], clientv3.WithRange(keyTexts[end]), clientv3.WithRev(1))
+			for goal := t.items + end - first; t.items < goal; {
+				response := <-watch
+				check(response.Err())
+				for _, event := range response.Events {
+					t.add(event.Kv.Key, event.Kv.Value)
+				}
+			}
+		},
+		"put": func(first, _ int, t *tally) {
+			must(c.Put(ctx, keyTexts[first], valueTexts[first]))
+			t.add(keys[first], values[first])
+		},
+		"put_ttl": func(first, _ int, t *tally) {
+			must(c.Put(ctx, keyTexts[first], valueTexts[first], clientv3.WithLease(must(c.Grant(ctx, ttl)).ID)))
+			t.add(keys[first], values[first])
+		},
+		"txn": func(first, end int, t *tally) {
+			puts := make([]clientv3.Op, 0, end-first)
+			for i := first; i < end; i++ {
+				puts = append(puts, clientv3.OpPut(keyTexts[i], valueTexts[i]))
+				t.add(keys[i], values[i])
+			}
+			must(c.Txn(ctx).Then(puts...).Commit())
+		},
+	}
+}

@@ -1,0 +1,1 @@
+../../../../../bench/interfaces/go/loads.go
