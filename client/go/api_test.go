@@ -13,14 +13,30 @@ import (
 
 var background = context.Background()
 
-// connected is a client of the server that tests/client has started, or else of an embedded one.
+// securedOptions are for the server that tests/client has started. Without it, Endpoints is empty.
+func securedOptions() Options {
+	return Options{Endpoints: os.Getenv("TEST_ENDPOINT"), CAFile: os.Getenv("TEST_CA"), CertFile: os.Getenv("TEST_CERT"),
+		KeyFile: os.Getenv("TEST_KEY"), User: "root", Password: "secret", Timeout: 2 * time.Minute, ServerName: "member.test",
+		ConnectTimeout: time.Minute}
+}
+
+// connected is a client of that server, or else of an embedded one.
 func connected(t *testing.T) *Client {
-	if endpoint := os.Getenv("TEST_ENDPOINT"); endpoint != "" {
-		o := Options{Endpoints: endpoint, CAFile: os.Getenv("TEST_CA"), CertFile: os.Getenv("TEST_CERT"), KeyFile: os.Getenv("TEST_KEY"),
-			User: "root", Password: "secret", Timeout: 2 * time.Minute, ServerName: "member.test", ConnectTimeout: time.Minute}
+	if o := securedOptions(); o.Endpoints != "" {
 		return Connect(o)
 	}
 	return Connect(Options{Endpoints: must(started(t).TCPEndpoint())})
+}
+
+// connectedLike is another client of the same server.
+func connectedLike(t *testing.T, c *Client) *Client {
+	o := securedOptions()
+	if o.Endpoints == "" {
+		o = Options{Endpoints: must(c.Members(background))[0].ClientURLs[0]}
+	}
+	other := Connect(o)
+	t.Cleanup(other.Close)
+	return other
 }
 
 func emptied(t *testing.T) *Client {
@@ -139,6 +155,21 @@ func TestAPILeases(t *testing.T) {
 	is(t, errorOf(c.KeepAlive(background, lease)), ErrLost)
 }
 
+func TestAPIAPutWithATTLHasItsOwnLease(t *testing.T) {
+	c := emptied(t)
+	must(c.Put("k", "old"))
+	put := must(c.Do(background, Put{Key: "k", Value: "new", TTL: 600, Previous: true}))
+	pair := must(c.GetPair(background, "k"))
+	equal(t, []any{string(put.Pairs[0].Value), put.Revision}, []any{"old", pair.ModRevision})
+	equal(t, must(c.TimeToLive(background, pair.Lease, false)).GrantedTTL, 600)
+	for _, op := range []Op{Put{Key: "k", TTL: -1}, Put{Key: "k", TTL: 5, Lease: pair.Lease}, Txn{Then: []Op{Put{Key: "k", TTL: 5}}}} {
+		expectError(t, "INVALID_ARGUMENT", errorOf(c.Do(background, op)))
+	}
+	equal(t, must(c.GetPair(background, "k")), pair)
+	equal(t, must(c.GrantID(background, 600, 77)), 77)
+	expectError(t, "FAILED_PRECONDITION", errorOf(c.GrantID(background, 600, 77)))
+}
+
 func TestAPIWatches(t *testing.T) {
 	c := emptied(t)
 	ctx, cancel := context.WithCancel(background)
@@ -217,6 +248,17 @@ func TestAPIAContextEndsCallsToAServerThatHangs(t *testing.T) {
 	for _, use := range []func(context.Context) error{
 		func(ctx context.Context) error { return errorOf(c.GetContext(ctx, "k")) },
 		func(ctx context.Context) error { return errorOf(c.PutAllContext(ctx, []Pair{{Key: []byte("k")}})) },
+		func(ctx context.Context) error { return errorOf(c.GetAtContext(ctx, "k", 1)) },
+		func(ctx context.Context) error { return errorOf(c.ListContext(ctx, "k")) },
+		func(ctx context.Context) error { return errorOf(c.CountContext(ctx, "k")) },
+		func(ctx context.Context) error { return errorOf(c.RevisionContext(ctx)) },
+		func(ctx context.Context) error { return errorOf(c.PutWithContext(ctx, "k", "v", 1)) },
+		func(ctx context.Context) error { return errorOf(c.CreateContext(ctx, "k", "v")) },
+		func(ctx context.Context) error { return errorOf(c.ReplaceContext(ctx, "k", "v", "w")) },
+		func(ctx context.Context) error { return errorOf(c.Do(ctx, Put{Key: "k", TTL: 5})) },
+		func(ctx context.Context) error { return errorOf(c.LockContext(ctx, "l", &Session{lease: 1})) },
+		func(ctx context.Context) error { return errorOf(c.Follow("k").ViewContext(ctx, 0)) },
+		func(ctx context.Context) error { return c.Scan(ctx, Get{Keys: Prefix("k")}).Err() },
 		func(ctx context.Context) error { return errorOf(c.SessionContext(ctx, 5)) },
 		func(ctx context.Context) error { return errorOf(c.Acquire(ctx, "l", 5)) },
 		func(ctx context.Context) error {
@@ -262,6 +304,7 @@ func TestAPIRefusesTruncatedAndUnusedOptions(t *testing.T) {
 func TestAPIClosesZeroValues(t *testing.T) {
 	new(Client).Close()
 	new(Watch).Close()
+	new(Scan).Close()
 }
 
 func TestAPIStatusAndSnapshot(t *testing.T) {

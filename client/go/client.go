@@ -50,6 +50,7 @@ func Connect(o Options) *Client {
 		endpoints: text(o.Endpoints), ca_file: text(o.CAFile), cert_file: text(o.CertFile), key_file: text(o.KeyFile),
 		user: text(o.User), password: text(o.Password), call_timeout_ms: C.uint64_t(timeout(o.Timeout)),
 		server_name: text(o.ServerName), token: text(o.Token), connect_timeout_ms: C.uint64_t(timeout(o.ConnectTimeout)),
+		allocator: countingAllocator(),
 	}
 	options.struct_size = C.size_t(unsafe.Sizeof(options))
 	c := C.orlop_connect(&options)
@@ -65,9 +66,9 @@ func (c *Client) Close() {
 	if c.h == nil {
 		return
 	}
+	c.h.closed.set() // first, so that a woken reader knows the cause
 	C.orlop_client_shutdown(c.h.c)
 	runtime.KeepAlive(c.h)
-	c.h.closed.set()
 	unpinSessionsOf(c.h)
 }
 
@@ -78,15 +79,16 @@ func (c *Client) Get(key string) ([]byte, error) {
 
 // GetContext is Get with a context.
 func (c *Client) GetContext(ctx context.Context, key string) ([]byte, error) {
-	return c.value(ctx, key, 0)
+	return c.GetAtContext(ctx, key, 0)
 }
 
 // GetAt returns the value of a key at a revision.
 func (c *Client) GetAt(key string, revision int64) ([]byte, error) {
-	return c.value(context.Background(), key, revision)
+	return c.GetAtContext(context.Background(), key, revision)
 }
 
-func (c *Client) value(ctx context.Context, key string, revision int64) ([]byte, error) {
+// GetAtContext is GetAt with a context.
+func (c *Client) GetAtContext(ctx context.Context, key string, revision int64) ([]byte, error) {
 	value, err := ask(ctx, c.h, Get{Keys: Key(key), Revision: revision}.request(c.h.c), reply.value)
 	if err == nil && value == nil {
 		err = ErrNotFound
@@ -94,26 +96,34 @@ func (c *Client) value(ctx context.Context, key string, revision int64) ([]byte,
 	return value, err
 }
 
-// run is for an operation that needs no check and has no context.
-func run[T any](c *Client, op Op, read func(reply) T) (T, error) {
-	return ask(context.Background(), c.h, op.request(c.h.c), read)
+// List returns all pairs below a prefix, sorted by key. For more than fit into memory, use Scan.
+func (c *Client) List(prefix string) ([]Pair, error) {
+	return c.ListContext(context.Background(), prefix)
 }
 
-// List returns all pairs below a prefix, sorted by key.
-func (c *Client) List(prefix string) ([]Pair, error) {
-	return run(c, Get{Keys: Prefix(prefix)}, reply.pairs)
+// ListContext is List with a context.
+func (c *Client) ListContext(ctx context.Context, prefix string) ([]Pair, error) {
+	return ask(ctx, c.h, Get{Keys: Prefix(prefix)}.request(c.h.c), reply.pairs)
 }
 
 // Count returns the number of keys below a prefix.
 func (c *Client) Count(prefix string) (int64, error) {
-	return run(c, Get{Keys: Prefix(prefix), CountOnly: true}, reply.count)
+	return c.CountContext(context.Background(), prefix)
 }
 
-var revisionOnly = Get{Keys: Key("\x00"), CountOnly: true}
+// CountContext is Count with a context.
+func (c *Client) CountContext(ctx context.Context, prefix string) (int64, error) {
+	return ask(ctx, c.h, Get{Keys: Prefix(prefix), CountOnly: true}.request(c.h.c), reply.count)
+}
 
 // Revision returns the current revision of the store.
 func (c *Client) Revision() (int64, error) {
-	return run(c, revisionOnly, reply.revision)
+	return c.RevisionContext(context.Background())
+}
+
+// RevisionContext is Revision with a context.
+func (c *Client) RevisionContext(ctx context.Context) (int64, error) {
+	return ask(ctx, c.h, Get{Keys: Key("\x00"), CountOnly: true}.request(c.h.c), reply.revision)
 }
 
 // Put writes a key durably, and returns the revision of the store.
@@ -126,9 +136,14 @@ func (c *Client) PutContext(ctx context.Context, key, value string) (int64, erro
 	return ask(ctx, c.h, Put{Key: key, Value: value}.request(c.h.c), reply.revision)
 }
 
-// PutWith writes a key that is deleted when the lease ends.
+// PutWith writes a key that is deleted when the lease ends. For a key with a TTL of its own, use Do with Put.TTL.
 func (c *Client) PutWith(key, value string, lease int64) (int64, error) {
-	return run(c, Put{Key: key, Value: value, Lease: lease}, reply.revision)
+	return c.PutWithContext(context.Background(), key, value, lease)
+}
+
+// PutWithContext is PutWith with a context.
+func (c *Client) PutWithContext(ctx context.Context, key, value string, lease int64) (int64, error) {
+	return ask(ctx, c.h, Put{Key: key, Value: value, Lease: lease}.request(c.h.c), reply.revision)
 }
 
 // PutAll puts many pairs concurrently, those of one key in order. It is not atomic. It reads only Key, Value and Lease.
@@ -139,7 +154,7 @@ func (c *Client) PutAll(pairs []Pair) (int64, error) {
 // PutAllContext is PutAll with a context. If ctx interrupts it, any of the pairs may have been written.
 func (c *Client) PutAllContext(ctx context.Context, pairs []Pair) (int64, error) {
 	if len(pairs) == 0 {
-		return ask(ctx, c.h, revisionOnly.request(c.h.c), reply.revision)
+		return c.RevisionContext(ctx)
 	}
 	var kv C.struct_orlop_kv
 	list := C.malloc(C.size_t(len(pairs)) * C.size_t(unsafe.Sizeof(kv)))
@@ -171,12 +186,24 @@ func (c *Client) DeleteContext(ctx context.Context, key string) (int64, error) {
 
 // Create puts only if there is no such key.
 func (c *Client) Create(key, value string) (bool, error) {
-	return run(c, Txn{If: []Compare{Key(key).Version(Equal, 0)}, Then: []Op{Put{Key: key, Value: value}}}, reply.succeeded)
+	return c.CreateContext(context.Background(), key, value)
+}
+
+// CreateContext is Create with a context.
+func (c *Client) CreateContext(ctx context.Context, key, value string) (bool, error) {
+	txn := Txn{If: []Compare{Key(key).Version(Equal, 0)}, Then: []Op{Put{Key: key, Value: value}}}
+	return ask(ctx, c.h, txn.request(c.h.c), reply.succeeded)
 }
 
 // Replace puts only if the value is the old one.
 func (c *Client) Replace(key, old, value string) (bool, error) {
-	return run(c, Txn{If: []Compare{Key(key).Value(Equal, old)}, Then: []Op{Put{Key: key, Value: value}}}, reply.succeeded)
+	return c.ReplaceContext(context.Background(), key, old, value)
+}
+
+// ReplaceContext is Replace with a context.
+func (c *Client) ReplaceContext(ctx context.Context, key, old, value string) (bool, error) {
+	txn := Txn{If: []Compare{Key(key).Value(Equal, old)}, Then: []Op{Put{Key: key, Value: value}}}
+	return ask(ctx, c.h, txn.request(c.h.c), reply.succeeded)
 }
 
 // Compact discards the history before a revision. Its space is freed in the background.

@@ -7,11 +7,12 @@ package orlop
 import "C"
 
 import (
+	"context"
 	"errors"
 	"unsafe"
 )
 
-// Errors for errors.Is.
+// Errors for errors.Is. Besides, every timeout matches context.DeadlineExceeded, and every cancellation context.Canceled.
 var (
 	ErrNotFound  = errors.New("key not found")
 	ErrNoLeader  = errors.New("the election has no leader")
@@ -21,6 +22,18 @@ var (
 	ErrCompacted = errors.New("the revision is compacted or not available") // OUT_OF_RANGE, after a compaction or a restore
 	ErrFailed    = errors.New("the embedded server has failed")             // the reason SERVER_FAILED: see Store.Done
 	ErrDiskFull  = errors.New("the disk is full")                           // the reason DISK_FULL, also from Start
+
+	// ErrUnavailable: no member could serve the request. A write may have been applied, unless Error.Text begins with "not sent".
+	ErrUnavailable = errors.New("the cluster is unavailable")
+
+	// ErrQuotaExceeded: delete keys. If the reason is DATABASE_FULL, also compact, and then disarm the NoSpace alarm.
+	ErrQuotaExceeded = errors.New("a quota is reached")
+
+	// ErrPermissionDenied: the credentials are missing or wrong, or the user lacks a permission.
+	ErrPermissionDenied = errors.New("permission denied")
+
+	// ErrDirectoryInUse is from Start: another store has the data directory, or shares it with other options.
+	ErrDirectoryInUse = errors.New("the data directory is in use")
 )
 
 // Error is a gRPC status: its code, the code's name such as "OUT_OF_RANGE", and the message.
@@ -40,27 +53,55 @@ func (e *Error) Reason() string {
 	return C.GoString(C.orlop_reason(text))
 }
 
-// Is matches the errors of this package by their status code.
+// Is matches the errors of this package and of the context package. etcd uses some codes for unrelated errors, such as a
+// compacted and a future revision, so those also need the reason.
 func (e *Error) Is(target error) bool {
-	return target == ErrLost && e.Code == C.ORLOP_NOT_FOUND || target == ErrLocked && e.Code == C.ORLOP_ALREADY_EXISTS ||
-		target == ErrClosed && e.Code == C.ORLOP_CANCELLED || target == ErrCompacted && e.historyIsGone() ||
-		target == ErrFailed && e.Reason() == "SERVER_FAILED" || target == ErrDiskFull && e.Reason() == "DISK_FULL"
+	switch target {
+	case context.DeadlineExceeded: // a request that timed out before it was sent has the code UNAVAILABLE
+		return e.Code == C.ORLOP_DEADLINE_EXCEEDED || e.Code == C.ORLOP_UNAVAILABLE && e.hasReason("TIMED_OUT")
+	case context.Canceled, ErrClosed:
+		return e.Code == C.ORLOP_CANCELLED
+	case ErrLost:
+		return e.Code == C.ORLOP_NOT_FOUND && !e.hasReason("MEMBER_NOT_FOUND")
+	case ErrLocked:
+		return e.Code == C.ORLOP_ALREADY_EXISTS
+	case ErrCompacted:
+		return e.Code == C.ORLOP_OUT_OF_RANGE && e.hasReason("COMPACTED", "STORE_REPLACED")
+	case ErrFailed:
+		return e.hasReason("SERVER_FAILED")
+	case ErrDiskFull:
+		return e.hasReason("DISK_FULL")
+	case ErrUnavailable:
+		return e.Code == C.ORLOP_UNAVAILABLE
+	case ErrQuotaExceeded:
+		return e.hasReason("DATABASE_FULL", "PREFIX_FULL")
+	case ErrPermissionDenied:
+		return e.Code == C.ORLOP_PERMISSION_DENIED || e.Code == C.ORLOP_UNAUTHENTICATED || e.hasReason("LOGIN_FAILED", "LOGIN_REQUIRED")
+	case ErrDirectoryInUse:
+		return e.hasReason("DIRECTORY_IN_USE")
+	}
+	return false
 }
 
-// historyIsGone tells a compaction or a restore from a future revision or a TTL that is too large, which have the same code.
-func (e *Error) historyIsGone() bool {
-	return e.Code == C.ORLOP_OUT_OF_RANGE && (e.Reason() == "COMPACTED" || e.Reason() == "STORE_REPLACED")
+func (e *Error) hasReason(names ...string) bool {
+	reason := e.Reason()
+	for _, name := range names {
+		if name == reason {
+			return true
+		}
+	}
+	return false
 }
 
-// startError is the cause of a failed start. It has no status code.
+// startError is the cause of a failed start. Its message has no status code.
 type startError string
 
 func (e startError) Error() string {
 	return string(e)
 }
 
-func (e startError) Is(target error) bool {
-	return target == ErrDiskFull && (&Error{Text: string(e)}).Is(target)
+func (e startError) Unwrap() error {
+	return newError(C.ORLOP_FAILED_PRECONDITION, string(e))
 }
 
 func newError(code C.enum_orlop_code, text string) error {

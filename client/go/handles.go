@@ -18,8 +18,8 @@ import (
 
 // signal is a channel that may be closed more than once.
 type signal struct {
-	once sync.Once
-	done chan struct{}
+	raised atomic.Bool
+	done   chan struct{}
 }
 
 func newSignal() *signal {
@@ -27,7 +27,13 @@ func newSignal() *signal {
 }
 
 func (s *signal) set() {
-	s.once.Do(func() { close(s.done) })
+	if !s.raised.Swap(true) {
+		close(s.done)
+	}
+}
+
+func (s *signal) isSet() bool {
+	return s.raised.Load()
 }
 
 type clientHandle struct {
@@ -57,7 +63,7 @@ var pinned sync.Map
 
 func ownClient(c *C.struct_orlop_client) *clientHandle {
 	h := &clientHandle{c: c, closed: newSignal(), threads: make(chan struct{}, threadsMax)}
-	runtime.SetFinalizer(h, func(h *clientHandle) { C.orlop_client_free(h.c) })
+	freeWhenForgotten(h, func(h *clientHandle) { C.orlop_client_free(h.c) })
 	return h
 }
 
@@ -67,7 +73,7 @@ func newStream(client *clientHandle, s *C.struct_orlop_stream) *streamHandle {
 
 func ownStream(client *clientHandle, s *C.struct_orlop_stream) *streamHandle {
 	h := newStream(client, C.orlop_retain(s))
-	runtime.SetFinalizer(h, (*streamHandle).free)
+	freeWhenForgotten(h, (*streamHandle).free)
 	return h
 }
 
@@ -86,7 +92,7 @@ func (h *streamHandle) free() {
 
 func ownServer(s *C.struct_orlop_server) *serverHandle {
 	h := &serverHandle{s}
-	runtime.SetFinalizer(h, func(h *serverHandle) { C.orlop_server_stop(h.s) })
+	freeWhenForgotten(h, func(h *serverHandle) { C.orlop_server_stop(h.s) })
 	pinned.Store(h, nil)
 	return h
 }

@@ -11,9 +11,14 @@ import (
 	"time"
 )
 
-// Grant creates a lease of ttl seconds and returns its ID.
+// Grant creates a lease of ttl seconds and returns its ID. For the TTL of a single key, use Put.TTL instead.
 func (c *Client) Grant(ctx context.Context, ttl int64) (int64, error) {
-	return ask(ctx, c.h, C.orlop_lease_grant(c.h.c, C.int64_t(ttl), 0), reply.lease)
+	return c.GrantID(ctx, ttl, 0)
+}
+
+// GrantID is Grant with an ID of the caller's choice; 0: the server chooses. It fails if that lease exists.
+func (c *Client) GrantID(ctx context.Context, ttl, id int64) (int64, error) {
+	return ask(ctx, c.h, C.orlop_lease_grant(c.h.c, C.int64_t(ttl), C.int64_t(id)), reply.lease)
 }
 
 // Renew renews a lease once and returns its TTL, or ErrLost.

@@ -39,8 +39,17 @@ import (
 // Lock waits for it, at most so long (0: for ever), and returns the key that stands for it. Delete that one, or close the session, to give it up.
 // Callers that share a session share the lock. Most programs should use Acquire.
 func (c *Client) Lock(name string, s *Session, wait time.Duration) (string, error) {
+	return c.lock(context.Background(), name, s, wait)
+}
+
+// LockContext is Lock with a context, which limits the wait.
+func (c *Client) LockContext(ctx context.Context, name string, s *Session) (string, error) {
+	return c.lock(ctx, name, s, 0)
+}
+
+func (c *Client) lock(ctx context.Context, name string, s *Session, wait time.Duration) (string, error) {
 	request := with(C.lock(c.h.c, name, C.int64_t(s.lease)), C.ORLOP_TIMEOUT_MS, timeout(wait))
-	pairs, err := ask(context.Background(), c.h, request, reply.pairs)
+	pairs, err := ask(ctx, c.h, request, reply.pairs)
 	if err != nil {
 		return "", err
 	}
@@ -175,4 +184,13 @@ func (o *Observer) Next() (Pair, error) {
 	}
 	defer r.free()
 	return r.pairs()[0], nil
+}
+
+// All returns an iter.Seq2 of the leaders and values. An error, also that of the context, is its last item. After Close it ends
+// without one. Leaving the loop closes the observer.
+func (o *Observer) All() func(yield func(Pair, error) bool) {
+	return each(&o.stream, func() ([]Pair, error) {
+		leader, err := o.Next()
+		return []Pair{leader}, err
+	})
 }

@@ -6,8 +6,9 @@
 //	store, err := orlop.Start("--data-dir=store.data")
 //	_, err = store.Put("greeting", "hello")
 //
-// When a context ends, the call returns ctx.Err(); a write may still be applied. The context of a watch or observer is its lifetime,
-// and that of a session, lock or campaign limits only the wait. Options.Timeout, not the context, decides how long a request is retried.
+// A request without a context has a twin with one, such as ListContext. When a context ends, the call returns ctx.Err(); a write may
+// still be applied. The context of a scan, watch or observer is its lifetime, and that of a session, lock or campaign limits only the
+// wait. Options.Timeout, not the context, decides how long a request is retried.
 //
 // With any TLS option, every endpoint must use TLS. Otherwise each request returns an Error named INVALID_ARGUMENT.
 //

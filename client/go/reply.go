@@ -34,12 +34,16 @@ type reply struct {
 }
 
 func checked(r *C.struct_orlop_reply) (reply, error) {
-	code := C.orlop_code(r)
-	if code == C.ORLOP_OK {
+	if C.orlop_code(r) == C.ORLOP_OK {
 		return reply{r}, nil
 	}
+	return reply{}, failure(r)
+}
+
+// failure frees a reply that is an error.
+func failure(r *C.struct_orlop_reply) error {
 	defer C.orlop_reply_free(r)
-	return reply{}, newError(code, C.GoString(C.orlop_text(r)))
+	return newError(C.orlop_code(r), C.GoString(C.orlop_text(r)))
 }
 
 func (r reply) free() {
@@ -54,8 +58,16 @@ func (r reply) kvs() []C.struct_orlop_kv {
 }
 
 func (r reply) pairs() []Pair {
+	return r.pairsIn(nil)
+}
+
+// pairsIn reuses the memory of a list, if that is large enough.
+func (r reply) pairsIn(pairs []Pair) []Pair {
 	kvs := r.kvs()
-	pairs := make([]Pair, len(kvs))
+	if pairs == nil || cap(pairs) < len(kvs) {
+		pairs = make([]Pair, len(kvs))
+	}
+	pairs = pairs[:len(kvs)]
 	for i := range kvs {
 		pairs[i] = pairOf(&kvs[i])
 	}
@@ -91,6 +103,10 @@ func (r reply) value() []byte {
 
 func (r reply) count() int64 {
 	return int64(C.orlop_count(r.r))
+}
+
+func (r reply) more() bool {
+	return bool(C.orlop_more(r.r))
 }
 
 func (r reply) succeeded() bool {

@@ -48,7 +48,7 @@ type ServerOptions struct {
 	Shared bool
 
 	// Log gets the server's log instead of standard error, one JSON object at a time, from LevelInfo unless a flag sets another level.
-	// It must not use the Store. If it blocks, lines are lost.
+	// It must not use the Store. If it blocks, lines are lost. LogTo makes one from a *slog.Logger.
 	Log func(level Level, line string)
 }
 
@@ -84,7 +84,13 @@ func StartWith(o ServerOptions) (*Store, error) {
 		return nil, err
 	}
 	endpoint := C.GoString(C.orlop_server_listen_url(server))
-	return &Store{Client{ownClient(C.orlop_server_client(server))}, ownServer(server), reports, endpoint}, nil
+	return &Store{clientOf(server), ownServer(server), reports, endpoint}, nil
+}
+
+func clientOf(server *C.struct_orlop_server) Client {
+	options := C.struct_orlop_options{allocator: countingAllocator()}
+	options.struct_size = C.size_t(unsafe.Sizeof(options))
+	return Client{ownClient(C.orlop_server_client_with(server, &options))}
 }
 
 func (o ServerOptions) start(reports *reports) (*C.struct_orlop_server, error) {

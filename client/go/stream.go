@@ -2,20 +2,12 @@ package orlop
 
 /*
 #include <orlop.h>
-
-#define BORROW(s) ((struct orlop_bytes){_GoStringPtr(s), _GoStringLen(s)})
-
-static const struct orlop_kv *find(const struct orlop_reply *r, _GoString_ key) { return orlop_find(r, BORROW(key)); }
-static struct orlop_request *watch(struct orlop_client *c, _GoString_ key) { return orlop_watch(c, BORROW(key)); }
-static struct orlop_request *follow(struct orlop_client *c, _GoString_ key) { return orlop_follow(c, BORROW(key)); }
 */
 import "C"
 
 import (
 	"context"
 	"runtime"
-	"strings"
-	"sync"
 	"time"
 )
 
@@ -36,8 +28,8 @@ func (s *stream) Close() {
 	if s.h == nil {
 		return
 	}
+	s.h.closed.set() // first, so that a woken reader knows the cause
 	s.h.cancel()
-	s.h.closed.set()
 	pinned.Delete(s.h)
 }
 
@@ -68,132 +60,52 @@ func (s *stream) nextUntil(ctx context.Context, wait time.Duration) (reply, erro
 	if r == nil {
 		return reply{}, nil
 	}
+	if C.orlop_code(r) == C.ORLOP_OK {
+		return reply{r}, nil
+	}
 	if revision := (reply{r}).number(C.ORLOP_COMPACT_REVISION); revision != 0 {
 		s.h.compacted.Store(revision)
 	}
-	read, err := checked(r)
-	return read, cause(s.ctx, err)
+	return reply{}, cause(s.ctx, failure(r))
 }
 
-func (s *stream) nextEvents(wait time.Duration) ([]Event, error) {
-	r, err := s.next(wait)
-	if err != nil || r.r == nil {
-		return nil, err
+// interruption is the error of a stream that the program has ended, through its context, Close, or the client's Close.
+func (s *stream) interruption() error {
+	if s.h.closed.isSet() || s.h.client.closed.isSet() {
+		return cause(s.ctx, newError(C.ORLOP_CANCELLED, "the stream or its client was closed"))
 	}
-	defer r.free()
-	return r.events(), nil
+	return s.ctx.Err()
 }
 
-// Watch reports every change in order, also across lost connections.
-type Watch struct {
-	stream
-}
-
-// Watch reports every change below a prefix from a revision on; 0: every write after Watch has returned.
-// If the watch could not be created, Next returns the error at once.
-func (c *Client) Watch(prefix string, revision int64) *Watch {
-	return c.WatchContext(context.Background(), Prefix(prefix), WatchOptions{Revision: revision})
-}
-
-// WatchOptions are the options of WatchContext.
-type WatchOptions struct {
-	Revision int64 // the first revision to report; 0: every write after WatchContext has returned
-	Previous bool  // fill Event.Previous
-}
-
-// WatchContext watches a key or range until ctx ends or the watch is closed.
-// If the watch could not be created, Next returns the error at once.
-func (c *Client) WatchContext(ctx context.Context, keys Keys, o WatchOptions) *Watch {
-	request := with(keys.bound(C.watch(c.h.c, keys.key)), C.ORLOP_REVISION, o.Revision)
-	s := openUntil(ctx, c.h, withFlag(request, C.ORLOP_PREV_KV, o.Previous))
-	const checkTimeout = 50 * time.Millisecond // the library checks the client's timeout only while it is asked
-	for ready := false; !ready; {
-		ready = s.h.await(context.Background(), checkTimeout, func(ms C.int64_t) bool { return bool(C.orlop_wait_ready(s.h.s, ms)) })
+// dropUnread frees the replies that Close leaves: those of a stream that was complete before.
+func (s *stream) dropUnread() {
+	if s.h == nil {
+		return
 	}
-	return &Watch{s}
-}
-
-// Next returns the events of one or more whole revisions, in order; none: nothing came in time. A negative time is for ever.
-func (w *Watch) Next(wait time.Duration) ([]Event, error) {
-	return w.nextEvents(wait)
-}
-
-// CompactRevision is the oldest revision from which a new watch can start, after Next has reported a compaction. Otherwise it is 0.
-func (w *Watch) CompactRevision() int64 {
-	return w.h.compacted.Load()
-}
-
-// Follow is a watch cache: a copy of a prefix in memory, which a watch keeps current.
-type Follow struct {
-	stream
-}
-
-// Follow starts a watch cache of a prefix.
-func (c *Client) Follow(prefix string) *Follow {
-	return c.FollowContext(context.Background(), Prefix(prefix))
-}
-
-// FollowContext keeps a key or range in memory until ctx ends or the result is closed.
-func (c *Client) FollowContext(ctx context.Context, keys Keys) *Follow {
-	return &Follow{openUntil(ctx, c.h, keys.bound(C.follow(c.h.c, keys.key)))}
-}
-
-// Changes returns the changes since the last call; the first call lists every key. The result is empty after wait, or if the
-// changes cancel out. A negative wait is for ever.
-func (f *Follow) Changes(wait time.Duration) ([]Event, error) {
-	return f.nextEvents(wait)
-}
-
-// View returns the contents at a revision, such as that of a put, or later. 0 accepts stale data.
-func (f *Follow) View(revision int64, wait time.Duration) (*View, error) {
-	if err := f.h.client.refused; err != nil {
-		return nil, err
-	}
-	var r reply
-	var err error
-	f.h.await(context.Background(), wait, func(ms C.int64_t) bool {
-		r, err = checked(C.orlop_view(f.h.s, C.int64_t(revision), ms))
-		return err == nil || !strings.Contains(err.Error(), "the view has not come") // else the stream has ended, whatever the code
+	s.h.client.enter(func() {
+		for r := C.orlop_next(s.h.s, 0); r != nil; r = C.orlop_next(s.h.s, 0) {
+			C.orlop_reply_free(r)
+		}
 	})
-	runtime.KeepAlive(f.h)
-	if err != nil {
-		return nil, cause(f.ctx, err)
+	runtime.KeepAlive(s.h)
+}
+
+// each is the iter.Seq2 of a stream without an end of its own. read waits for its next items.
+func each[T any](s *stream, read func() ([]T, error)) func(yield func(T, error) bool) {
+	return func(yield func(T, error) bool) {
+		defer s.Close()
+		for !s.h.closed.isSet() {
+			items, err := read()
+			if err != nil && !s.h.closed.isSet() {
+				var none T
+				yield(none, err)
+				return
+			}
+			for _, item := range items {
+				if s.h.closed.isSet() || !yield(item, nil) {
+					return
+				}
+			}
+		}
 	}
-	h := &viewHandle{r: r}
-	runtime.SetFinalizer(h, func(h *viewHandle) { h.r.free() })
-	return &View{h}, nil
-}
-
-// View is the contents of a watch cache at one revision. It is immutable, and copies pairs only on request.
-type View struct {
-	h *viewHandle
-}
-
-type viewHandle struct {
-	r      reply
-	listed sync.Once // the library builds the list of pairs at the first request
-}
-
-// Get returns nil when there is no such key.
-func (v *View) Get(key string) *Pair {
-	defer runtime.KeepAlive(v.h)
-	found := C.find(v.h.r.r, key)
-	if found == nil {
-		return nil
-	}
-	pair := pairOf(found)
-	return &pair
-}
-
-// Pairs are sorted by their keys.
-func (v *View) Pairs() []Pair {
-	defer runtime.KeepAlive(v.h)
-	v.h.listed.Do(func() { v.h.r.kvs() })
-	return v.h.r.pairs()
-}
-
-// Len returns the number of pairs.
-func (v *View) Len() int {
-	defer runtime.KeepAlive(v.h)
-	return int(v.h.r.count())
 }

@@ -117,11 +117,15 @@ func (g Get) request(c *C.struct_orlop_client) *C.struct_orlop_request {
 	return withFlag(r, C.ORLOP_SERIALIZABLE, g.Serializable)
 }
 
-// Put writes a key.
+// Put writes a key. Use field names in its literals, because it may gain fields.
 type Put struct {
 	Key, Value string
 	Lease      int64 // 0: none
 	Previous   bool  // return the previous pair
+
+	// TTL is the number of seconds after which the key is deleted, unless it is overwritten; 0: never. The server raises a TTL
+	// below its minimum, 2 seconds by default. It cannot be used with Lease, or in a Txn.
+	TTL int64
 }
 
 func (Put) check() error {
@@ -129,7 +133,10 @@ func (Put) check() error {
 }
 
 func (p Put) request(c *C.struct_orlop_client) *C.struct_orlop_request {
-	return withFlag(with(C.put(c, p.Key, p.Value), C.ORLOP_LEASE, p.Lease), C.ORLOP_PREV_KV, p.Previous)
+	r := C.put(c, p.Key, p.Value)
+	with(r, C.ORLOP_LEASE, p.Lease)
+	with(r, C.ORLOP_PUT_TTL, p.TTL)
+	return withFlag(r, C.ORLOP_PREV_KV, p.Previous)
 }
 
 // Delete removes keys.
@@ -250,7 +257,7 @@ type Result struct {
 }
 
 func (r reply) result(revision int64) Result {
-	result := Result{revision, r.pairs(), r.count(), bool(C.orlop_more(r.r)), r.succeeded(), nil}
+	result := Result{revision, r.pairs(), r.count(), r.more(), r.succeeded(), nil}
 	for i := C.size_t(0); ; i++ {
 		nested := C.orlop_answer(r.r, i)
 		if nested == nil {

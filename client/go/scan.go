@@ -1,0 +1,110 @@
+package orlop
+
+/*
+#include <orlop.h>
+*/
+import "C"
+
+import "context"
+
+// Scan reads a range of any size at one revision, sorted by key, in bounded memory. Use it in a range loop with All, or like
+// sql.Rows with Next, Pair, Err and Close. One goroutine reads it, and any may close it. The loop may write to the store.
+//
+// It resumes after a lost connection. It fails with ErrCompacted if its revision is gone by then, and with a timeout if a page
+// takes longer than Options.Timeout. It never ends short without an error.
+type Scan struct {
+	stream   stream
+	page     []Pair
+	taken    int // of the page
+	more     bool
+	revision int64
+	err      error
+}
+
+// Scan starts a scan, which lives until its end, Close, or the end of ctx. It waits for the first pairs, so the scan misses every
+// later write. It takes any Get without Order, Descending and CountOnly. If it could not start, Err has the error at once.
+func (c *Client) Scan(ctx context.Context, get Get) *Scan {
+	s := &Scan{err: get.check()}
+	if get.Order != ByKey || get.Descending || get.CountOnly {
+		s.err = invalid("a scan returns pairs in the order of their keys: use Do for Order, Descending and CountOnly")
+	}
+	if s.err == nil {
+		s.stream = openUntil(ctx, c.h, get.request(c.h.c))
+		s.readPage()
+	}
+	return s
+}
+
+func (s *Scan) readPage() {
+	r, err := s.stream.next(-1)
+	defer r.free()
+	if err == nil {
+		err = s.stream.interruption() // Close may have dropped the page before this one
+	}
+	if err != nil {
+		s.fail(err)
+		return
+	}
+	s.page, s.taken, s.more, s.revision = r.pairsIn(s.page), 0, r.more(), r.revision()
+}
+
+func (s *Scan) fail(err error) {
+	s.page, s.taken, s.more, s.err = nil, 0, false, err
+	s.Close()
+}
+
+// Next advances to the next pair. It returns false, and closes the scan, at the end or after an error: see Err.
+func (s *Scan) Next() bool {
+	for s.taken == len(s.page) && s.more {
+		s.readPage()
+	}
+	if s.taken == len(s.page) {
+		s.Close()
+		return false
+	}
+	if err := s.stream.interruption(); err != nil {
+		s.fail(err)
+		return false
+	}
+	s.taken++
+	return true
+}
+
+// Pair returns the pair that Next has advanced to. The caller may keep it.
+func (s *Scan) Pair() Pair {
+	if s.taken == 0 {
+		return Pair{}
+	}
+	return s.page[s.taken-1]
+}
+
+// Err tells why Next has returned false. It is nil if the scan was complete.
+func (s *Scan) Err() error {
+	return s.err
+}
+
+// Revision is the revision of all the pairs. A watch from the next one reports every later change.
+func (s *Scan) Revision() int64 {
+	return s.revision
+}
+
+// Close ends the scan early, and frees the pages that were not read.
+func (s *Scan) Close() {
+	s.stream.Close()
+	s.stream.dropUnread()
+}
+
+// All returns an iter.Seq2 of the remaining pairs. An error is its last item. Leaving the loop closes the scan.
+func (s *Scan) All() func(yield func(Pair, error) bool) {
+	return func(yield func(Pair, error) bool) {
+		defer s.Close()
+		for s.Next() {
+			if !yield(s.Pair(), nil) {
+				return
+			}
+		}
+		if s.err != nil {
+			yield(Pair{}, s.err)
+		}
+	}
+}
