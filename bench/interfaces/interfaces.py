@@ -146,7 +146,7 @@ def headline_and_losses(cases: Sequence[Case]) -> list[str]:
 
 def add_options(parser: argparse.ArgumentParser) -> None:
     group = parser.add_argument_group("interfaces, which also takes --seed")
-    group.add_argument("--rows", type=re.compile, default="", help="only the rows whose names match this regular expression, as '^Go: list'")
+    group.add_argument("--rows", type=re.compile, default="", help="only the rows whose names match this regular expression, as ^Go")
     group.add_argument("--goals", action="store_true", help="only the rows with a goal, at their fixed sizes")
     group.add_argument("--keys", type=int, help="the largest size, in place of a drawn one; leaves out the goals")
 

@@ -76,7 +76,6 @@ def commands() -> Iterator[Row]:
                after="orloputl snapshot status {s.output}/file -w json")
 
     yield own(Command(f"orlopctl {GET} -w jsonl", "orlop", KEY), Command(f"etcdctl {GET} -w json", "etcd", JSON_KEY))
-    yield own(Command(f"orlopctl {GET} -w table", "orlop", KEY), ETCDCTL_GET)
     yield own(Command(f"orlopctl {GET} -w object", "orlop", rb'"ConfigMap"'), ETCDCTL_GET, kinds=KUBERNETES)
     yield own(Command(f"orlopctl {GET} --history --rev 1", "orlop", KEY), Command(f"etcdctl {WATCH}", "etcd", KEY))
     yield own(Command("orlopctl ls {s.prefix}", "orlop", KEY), Command(f"etcdctl {GET} --keys-only", "etcd", PORT), "ls of folders",
