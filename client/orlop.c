@@ -85,7 +85,7 @@ struct orlop_reply *orlop_try_call(struct orlop_request *r, int64_t wait_ms, str
     if (reply != NULL)
         return reply;
     handle_lock(c);
-    c->called_ms = client_now_ms();
+    turns_note_call(c, wait_ms);
     s = begin(c, r, r->kind->call, true, NULL, NULL);
     reply = turns_next_answer(c, s, turns_deadline_ms(wait_ms));
     if (reply == NULL && s->ended)
@@ -95,7 +95,7 @@ struct orlop_reply *orlop_try_call(struct orlop_request *r, int64_t wait_ms, str
     else
         run_stop(s);
     callbacks_send_farewells(c);
-    turns_pass(c);
+    turns_pass(c, wait_ms);
     pthread_mutex_unlock(&c->lock);
     return reply;
 }

@@ -20,7 +20,7 @@ static struct orlop_reply *read_stream(struct orlop_stream *s, int64_t timeout_m
         reply = reply_error(s->error->code, bytes_str(s->error->text));
     if (c->closed == NULL)
         client_loop_flush(c->loop); /* taking it may have asked for more */
-    turns_pass(c);
+    turns_pass(c, timeout_ms);
     pthread_mutex_unlock(&c->lock);
     return reply;
 }
@@ -56,7 +56,7 @@ bool orlop_wait_ready(struct orlop_stream *s, int64_t timeout_ms)
     }
     turns_end_wait(s);
     ready = list_empty(&s->starting);
-    turns_pass(c);
+    turns_pass(c, timeout_ms);
     pthread_mutex_unlock(&c->lock);
     return ready;
 }
@@ -81,7 +81,7 @@ struct orlop_reply *orlop_view(struct orlop_stream *s, int64_t revision, int64_t
             turns_wait(c, s, until_ms);
         }
         turns_end_wait(s);
-        turns_pass(c);
+        turns_pass(c, timeout_ms);
     }
     pthread_mutex_unlock(&c->lock);
     return reply != NULL

@@ -92,7 +92,8 @@ void turns_wait(struct orlop_client *c, const struct orlop_stream *s, uint64_t u
     if (c->stepping) {
         /* what was started meanwhile must not wait for whoever sleeps in the step */
         client_loop_flush(c->loop);
-        turns_sleep_until(c, s, until_ms, true);
+        if (!turns_has_passed(until_ms))
+            turns_sleep_until(c, s, until_ms, true);
         return;
     }
     now = until_ms == UINT64_MAX ? 0 : client_now_ms();
@@ -103,9 +104,15 @@ void turns_wait(struct orlop_client *c, const struct orlop_stream *s, uint64_t u
     give_way(c);
 }
 
-void turns_pass(struct orlop_client *c)
+void turns_note_call(struct orlop_client *c, int64_t timeout_ms)
 {
-    c->called_ms = client_now_ms();
+    if (timeout_ms != 0)
+        c->called_ms = client_now_ms();
+}
+
+void turns_pass(struct orlop_client *c, int64_t timeout_ms)
+{
+    turns_note_call(c, timeout_ms);
     if (c->stepping)
         return;
     LIST_EACH(it, &c->sleepers) {

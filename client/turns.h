@@ -16,7 +16,10 @@ bool turns_has_passed(uint64_t moment_ms);
 void turns_wait(struct orlop_client *c, const struct orlop_stream *s, uint64_t until_ms);
 /* Until handle_wake_sleepers() for `s`, or with `wants_turn` until the turn is free. */
 void turns_sleep_until(struct orlop_client *c, const struct orlop_stream *s, uint64_t until_ms, bool wants_turn);
-void turns_pass(struct orlop_client *c); /* for a thread that has stopped waiting */
+/* The client's own thread leaves the loop to a caller that waits, and to its next call. A caller with a timeout of 0 only
+ * polls, and needs that thread to keep stepping. */
+void turns_note_call(struct orlop_client *c, int64_t timeout_ms);
+void turns_pass(struct orlop_client *c, int64_t timeout_ms); /* for a thread that has stopped waiting */
 /* Sends what was started, and makes the thread that steps look at its stream and its timers again. */
 void turns_flush(struct orlop_client *c);
 
