@@ -1,20 +1,13 @@
 //! The asynchronous client. The library's own thread does the I/O and wakes the tasks, so no runtime is linked.
 use std::path::Path;
-use std::sync::Arc;
-use std::thread;
+use std::sync::{Arc, Mutex};
+use std::{ptr, thread};
 
-use crate::async_replies::{Inbox, Replies};
+use crate::async_wait::{AsyncStream, Signal};
 use crate::error::error;
 use crate::maintenance::save;
-use crate::server::Running;
-use crate::stream::Stream;
-use crate::{sys, Client, Options, Result};
-
-/// The client is dropped first, so that it can release its locks.
-struct Shared {
-    client: Client<'static>,
-    _server: Option<Arc<Running>>,
-}
+use crate::stream::{CancelOnDrop, Stream};
+use crate::{sys, Client, Options, Reply, Result};
 
 /// A client for tokio or another runtime. It needs the feature `async`.
 ///
@@ -28,41 +21,65 @@ struct Shared {
 /// Clones share one connection. The client and its streams borrow nothing, so they can move into a spawned task.
 ///
 /// Dropping a future cancels its request, so `tokio::time::timeout` and `select!` limit any wait. A cancelled write may still be
-/// applied. A cancelled read of a stream loses no event, and a cancelled wait for a lock leaves its queue.
+/// applied. A cancelled read of a watch or a scan loses nothing, and a cancelled wait for a lock leaves its queue.
+///
+/// A get of one key or of a short range from an embedded store runs inside the poll. If its data is not cached, it reads the disk there.
 ///
 /// Dropping the last clone or stream blocks for up to half a second if a lock or session is still being released.
-#[derive(Clone)]
-pub struct AsyncClient(Arc<Shared>);
+#[derive(Debug, Clone)]
+pub struct AsyncClient(pub(crate) Client<'static>);
 
 impl Options {
     /// Like [`Options::connect`], for an asynchronous client.
     pub fn connect_async(&self) -> Result<AsyncClient> {
-        Ok(AsyncClient::new(self.connect()?, None))
+        self.connect().map(AsyncClient)
+    }
+}
+
+/// A request with one response. It is started outside the future, because a future that holds a raw pointer is not `Send`.
+pub(crate) enum Call {
+    Done(Result<Reply>),
+    Running(AsyncStream),
+}
+
+impl Call {
+    pub(crate) fn start(client: &Client<'_>, build: impl FnOnce(*mut sys::client) -> *mut sys::request) -> Self {
+        let mut pending = ptr::null_mut();
+        let reply = unsafe { sys::orlop_try_call(build(client.raw()), 0, &mut pending) };
+        if reply.is_null() {
+            return Call::Running(AsyncStream::new(Stream::adopt(client, pending)));
+        }
+        Call::Done(Reply::checked(reply))
+    }
+    pub(crate) async fn reply(self) -> Result<Reply> {
+        match self {
+            Call::Done(reply) => reply,
+            Call::Running(stream) => stream.reply().await,
+        }
     }
 }
 
 impl AsyncClient {
-    pub(crate) fn new(client: Client<'static>, server: Option<Arc<Running>>) -> Self {
-        AsyncClient(Arc::new(Shared { client, _server: server }))
+    pub(crate) fn open(&self, build: impl FnOnce(*mut sys::client) -> *mut sys::request) -> AsyncStream {
+        AsyncStream::new(Stream::open(&self.0, build(self.0.raw())))
     }
-    fn raw(&self) -> *mut sys::client {
-        self.0.client.0
-    }
-    /// Starts a request. A closure builds it, because a future that holds a raw pointer is not `Send`.
-    pub(crate) fn call(&self, build: impl FnOnce(*mut sys::client) -> *mut sys::request) -> Replies {
-        Replies::open(self.clone(), build(self.raw()))
+    /// Like [`Client::close`].
+    pub fn close(&self) {
+        self.0.close()
     }
     /// Like [`Client::snapshot`]. A thread writes the file.
     pub async fn snapshot(&self, path: impl AsRef<Path>) -> Result<u64> {
-        let (client, path, inbox) = (self.clone(), path.as_ref().to_owned(), Arc::new(Inbox::default()));
-        let stream = Stream::of(unsafe { sys::orlop_snapshot(self.raw()) });
-        let (_cancel_on_drop, sender) = (stream.share(), inbox.clone());
+        let stream = Stream::open(&self.0, unsafe { sys::orlop_snapshot(self.0.raw()) });
+        let _cancel_on_drop = CancelOnDrop(stream.canceller());
+        let outcome = Arc::new((Mutex::new(None), Signal::default()));
+        let (path, sender) = (path.as_ref().to_owned(), outcome.clone());
         let work = move || {
             let saved = save(&stream, &path);
-            drop((stream, client)); // first, so that the caller can stop the server as soon as it has the result
-            sender.push(saved)
+            drop(stream); // first, so that the caller can stop the server as soon as it has the result
+            *sender.0.lock().unwrap() = Some(saved);
+            sender.1.notify()
         };
         thread::Builder::new().spawn(work).map_err(|e| error(sys::RESOURCE_EXHAUSTED, format!("cannot start a thread: {e}")))?;
-        Ok(inbox.next().await?.count() as u64)
+        outcome.1.until(|| outcome.0.lock().unwrap().take()).await
     }
 }

@@ -1,5 +1,6 @@
 //! Leases and sessions.
-use std::time::{Duration, Instant};
+use std::marker::PhantomData;
+use std::time::Duration;
 
 use crate::stream::Stream;
 use crate::{sys, Client, Reply, Result};
@@ -23,16 +24,17 @@ impl LeaseStatus {
 }
 
 /// A lease, renewed until this is dropped.
+#[derive(Debug)]
 pub struct Session<'c> {
-    stream: Stream<'c>,
+    stream: Stream,
     lease: i64,
+    lifetime: PhantomData<&'c ()>,
 }
 
 impl Session<'_> {
-    fn of(request: *mut sys::request) -> Result<Self> {
-        let mut stream = Stream::of(request);
+    fn start(stream: Stream) -> Result<Self> {
         let lease = stream.wait()?.number(sys::LEASE_ID);
-        Ok(Session { stream, lease })
+        Ok(Session { stream, lease, lifetime: PhantomData })
     }
     /// The ID of the lease.
     pub fn lease(&self) -> i64 {
@@ -40,23 +42,17 @@ impl Session<'_> {
     }
     /// True as soon as the lease may have expired. Waits up to `wait` for that.
     pub fn lost(&mut self, wait: Duration) -> bool {
-        let began = Instant::now();
-        loop {
-            match self.stream.next(Some(wait.saturating_sub(began.elapsed()))) {
-                Ok(Some(_renewal)) => continue,
-                last => return last.is_err(),
-            }
-        }
+        self.stream.end(wait).is_some()
     }
 }
 
 impl Client<'_> {
     /// Creates a lease of `ttl` seconds and renews it. Dropping the session revokes it.
-    pub fn session(&self, ttl: i64) -> Result<Session<'_>> {
-        Session::of(unsafe { sys::orlop_session(self.0, ttl) })
+    pub fn session(&self, ttl: i64) -> Result<Session<'static>> {
+        Session::start(Stream::open(self, unsafe { sys::orlop_session(self.raw(), ttl) }))
     }
     /// Renews an existing lease until the result is dropped, which does not revoke it.
-    pub fn keep_alive(&self, lease: i64) -> Result<Session<'_>> {
-        Session::of(unsafe { sys::orlop_lease_keep(self.0, lease) })
+    pub fn keep_alive(&self, lease: i64) -> Result<Session<'static>> {
+        Session::start(Stream::open(self, unsafe { sys::orlop_lease_keep(self.raw(), lease) }))
     }
 }

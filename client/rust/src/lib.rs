@@ -7,17 +7,23 @@
 //! # Ok::<(), orlop::Error>(())
 //! ```
 //!
-//! Streams borrow their client, and a client of a [`Server`] borrows the server, so they are dropped in the right order.
+//! Clients, watches, sessions and locks borrow nothing, so one struct can hold them together with their [`Server`]. Where a type has
+//! a lifetime parameter, write `'static`.
 //!
-//! A write that fails with `DEADLINE_EXCEEDED` or `UNAVAILABLE` may have been applied, unless the error's text begins with "not sent".
+//! A write that fails with [`ErrorKind::Timeout`] or [`ErrorKind::Unavailable`] may have been applied, unless the error's text begins
+//! with "not sent".
 //!
 //! The feature `async` adds `AsyncClient`, for tokio or another runtime.
+#![deny(missing_debug_implementations)]
+
 #[cfg(feature = "async")]
 mod async_client;
 #[cfg(feature = "async")]
-mod async_replies;
+mod async_locks;
 #[cfg(feature = "async")]
 mod async_streams;
+#[cfg(feature = "async")]
+mod async_wait;
 mod client;
 mod error;
 mod lease;
@@ -28,16 +34,20 @@ mod options;
 mod reply;
 mod reports;
 mod requests;
+mod scan;
 mod server;
 mod stream;
 mod sys;
+mod watch;
 
 #[cfg(feature = "async")]
 pub use async_client::AsyncClient;
 #[cfg(feature = "async")]
-pub use async_streams::{AsyncFollow, AsyncLeadership, AsyncLock, AsyncObserver, AsyncSession, AsyncWatch};
+pub use async_locks::{AsyncLeadership, AsyncLock, AsyncObserver, AsyncSession};
+#[cfg(feature = "async")]
+pub use async_streams::{AsyncFollow, AsyncScan, AsyncWatch};
 pub use client::Client;
-pub use error::{Error, Result};
+pub use error::{Error, ErrorKind, Result};
 pub use lease::{LeaseStatus, Session};
 pub use lock::{Leadership, Lock, Observer};
 pub use maintenance::{Alarm, AlarmKind, Member, Status};
@@ -45,5 +55,7 @@ pub use operation::{Compare, Delete, Get, Keys, Operation, Order, Put, Relation,
 pub use options::Options;
 pub use reply::{Event, KeyValue, Nested, Pair, Reply};
 pub use reports::Level;
+pub use scan::Scan;
 pub use server::{Problem, ProblemLevel, Server, ServerOptions};
-pub use stream::{Canceller, Follow, Watch, WatchOptions};
+pub use stream::Canceller;
+pub use watch::{Follow, Watch, WatchOptions};

@@ -107,15 +107,15 @@ impl Alarm {
     }
 }
 
-pub(crate) fn save(snapshot: &Stream<'_>, path: &Path) -> Result<Reply> {
+pub(crate) fn save(snapshot: &Stream, path: &Path) -> Result<u64> {
     let path = CString::new(path.as_os_str().as_bytes()).map_err(|_| error(sys::INVALID_ARGUMENT, "the path contains a zero byte"))?;
-    Reply::checked(unsafe { sys::orlop_snapshot_save(snapshot.raw(), path.as_ptr()) })
+    Ok(Reply::checked(unsafe { sys::orlop_snapshot_save(snapshot.raw(), path.as_ptr()) })?.count() as u64)
 }
 
 impl Client<'_> {
     /// Saves an etcd snapshot file and returns its size. The file is replaced atomically, and only its owner can read it.
     /// The client's timeout limits only the start.
     pub fn snapshot(&self, path: impl AsRef<Path>) -> Result<u64> {
-        Ok(save(&Stream::of(unsafe { sys::orlop_snapshot(self.0) }), path.as_ref())?.count() as u64)
+        save(&Stream::open(self, unsafe { sys::orlop_snapshot(self.raw()) }), path.as_ref())
     }
 }

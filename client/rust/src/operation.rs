@@ -1,6 +1,7 @@
 //! Operations and comparisons, from which transactions are built.
 use std::os::raw::c_int;
 
+use crate::error::{error, Result};
 use crate::sys::{self, bytes};
 
 /// One key or a range of keys.
@@ -95,13 +96,19 @@ impl Get {
         self.serializable = true;
         self
     }
-    fn request(&self, client: *mut sys::client) -> *mut sys::request {
+    /// The library can cut a range into pages only in the order of its keys.
+    pub(crate) fn for_scan(self) -> Result<Self> {
+        if self.order != Order::Key || self.count_only {
+            return Err(error(sys::INVALID_ARGUMENT, "a scan returns pairs in the order of their keys; for another order or a count, use execute()"));
+        }
+        Ok(self)
+    }
+    pub(crate) fn request(&self, client: *mut sys::client) -> *mut sys::request {
         let r = self.keys.bound(unsafe { sys::orlop_get(client, self.keys.first()) });
         if self.order != Order::Key || self.descending {
             sys::with(r, &[(sys::SORT, self.order as i64), (sys::DESCENDING, self.descending.into())]);
         }
         let options = [
-            (sys::UNARY, 1),
             (sys::LIMIT, i64::try_from(self.limit).ok().filter(|&limit| limit < i64::MAX).unwrap_or(0)),
             (sys::REVISION, self.revision),
             (sys::KEYS_ONLY, self.keys_only.into()),
@@ -112,6 +119,12 @@ impl Get {
     }
 }
 
+impl From<Keys> for Get {
+    fn from(keys: Keys) -> Self {
+        Get::new(keys)
+    }
+}
+
 /// Writes a key.
 #[derive(Debug, Clone)]
 #[must_use]
@@ -119,15 +132,24 @@ pub struct Put {
     key: Vec<u8>,
     value: Vec<u8>,
     lease: i64,
+    ttl: Option<i64>,
     previous: bool,
 }
 
 impl Put {
     pub fn new(key: impl AsRef<[u8]>, value: impl AsRef<[u8]>) -> Self {
-        Put { key: key.as_ref().to_vec(), value: value.as_ref().to_vec(), lease: 0, previous: false }
+        Put { key: key.as_ref().to_vec(), value: value.as_ref().to_vec(), lease: 0, ttl: None, previous: false }
     }
     pub fn lease(mut self, lease: i64) -> Self {
         self.lease = lease;
+        self
+    }
+    /// The key is deleted after so many seconds, unless it is overwritten. The server raises a TTL below its minimum, 2 seconds by
+    /// default. The TTL runs on while an embedded store is closed.
+    ///
+    /// The key gets a lease of its own, so such a put is refused beside [`Put::lease`], and inside a [`Txn`].
+    pub fn ttl(mut self, seconds: i64) -> Self {
+        self.ttl = Some(seconds);
         self
     }
     /// Returns the previous pair.
@@ -137,6 +159,7 @@ impl Put {
     }
     fn request(&self, client: *mut sys::client) -> *mut sys::request {
         let r = unsafe { sys::orlop_put(client, bytes(&self.key), bytes(&self.value)) };
+        let r = self.ttl.map_or(r, |ttl| sys::with(r, &[(sys::PUT_TTL, ttl)]));
         sys::with(r, &[(sys::LEASE, self.lease), (sys::PREV_KV, self.previous.into())])
     }
 }

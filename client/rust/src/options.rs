@@ -1,10 +1,9 @@
 //! Connection options.
 use std::ffi::CString;
-use std::marker::PhantomData;
 use std::os::unix::ffi::OsStrExt;
 use std::path::Path;
-use std::ptr;
 use std::time::Duration;
+use std::{fmt, ptr};
 
 use crate::error::error;
 use crate::sys::{self, milliseconds};
@@ -25,6 +24,21 @@ pub struct Options {
     timeout_ms: u64,
     connect_timeout_ms: u64,
     invalid: Option<&'static str>,
+}
+
+/// It leaves out the password, the token, and endpoints that may contain a password.
+impl fmt::Debug for Options {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Options")
+            .field("endpoints", &self.endpoints.as_ref().filter(|endpoints| !endpoints.as_bytes().contains(&b'@')))
+            .field("ca_file", &self.ca_file)
+            .field("cert_file", &self.cert_file)
+            .field("server_name", &self.server_name)
+            .field("user", &self.user)
+            .field("timeout_ms", &self.timeout_ms)
+            .field("connect_timeout_ms", &self.connect_timeout_ms)
+            .finish_non_exhaustive()
+    }
 }
 
 /// At least 1, because 0 means no timeout.
@@ -105,6 +119,6 @@ impl Options {
             connect_timeout_ms: self.connect_timeout_ms,
             ..unsafe { std::mem::zeroed() }
         };
-        Client(unsafe { sys::orlop_connect(&options) }, PhantomData)
+        Client::new(unsafe { sys::orlop_connect(&options) }, None)
     }
 }

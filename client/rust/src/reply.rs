@@ -4,12 +4,13 @@ use std::marker::PhantomData;
 use std::mem::ManuallyDrop;
 use std::ops::Deref;
 use std::os::raw::c_int;
-use std::slice;
+use std::{fmt, slice};
 
 use crate::error::{error, Result};
 use crate::sys::{self, bytes};
 
 /// An empty array of the library may be null.
+#[inline]
 unsafe fn borrow<'a, T>(first: *const T, count: usize) -> &'a [T] {
     if count == 0 {
         return &[];
@@ -17,32 +18,51 @@ unsafe fn borrow<'a, T>(first: *const T, count: usize) -> &'a [T] {
     slice::from_raw_parts(first, count)
 }
 
-/// A key and its value, borrowed from a [`Reply`].
+/// A key and its value, borrowed from a [`Reply`]. A task can hold it across an `await`.
 #[derive(Clone, Copy)]
-#[repr(transparent)]
-pub struct Pair<'a>(sys::kv, PhantomData<&'a Reply>);
+pub struct Pair<'a>(&'a sys::kv);
 
 impl<'a> Pair<'a> {
+    #[inline]
     fn slice(&self, b: sys::bytes) -> &'a [u8] {
         unsafe { borrow(b.data.cast(), b.len) }
     }
+    #[inline]
     pub fn key(&self) -> &'a [u8] {
         self.slice(self.0.key)
     }
+    #[inline]
     pub fn value(&self) -> &'a [u8] {
         self.slice(self.0.value)
     }
+    #[inline]
     pub fn create_revision(&self) -> i64 {
         self.0.create_revision
     }
+    #[inline]
     pub fn mod_revision(&self) -> i64 {
         self.0.mod_revision
     }
+    #[inline]
     pub fn version(&self) -> i64 {
         self.0.version
     }
+    #[inline]
     pub fn lease(&self) -> i64 {
         self.0.lease
+    }
+}
+
+impl fmt::Debug for Pair<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Pair")
+            .field("key", &format_args!("b\"{}\"", self.key().escape_ascii()))
+            .field("value", &format_args!("b\"{}\"", self.value().escape_ascii()))
+            .field("create_revision", &self.create_revision())
+            .field("mod_revision", &self.mod_revision())
+            .field("version", &self.version())
+            .field("lease", &self.lease())
+            .finish()
     }
 }
 
@@ -59,24 +79,56 @@ pub struct KeyValue {
 
 impl From<Pair<'_>> for KeyValue {
     fn from(pair: Pair<'_>) -> Self {
-        let sys::kv { create_revision, mod_revision, version, lease, .. } = pair.0;
+        let sys::kv { create_revision, mod_revision, version, lease, .. } = *pair.0;
         KeyValue { key: pair.key().to_vec(), value: pair.value().to_vec(), create_revision, mod_revision, version, lease }
     }
 }
 
 /// A change of one key. The pair of a deletion has only its key and `mod_revision`.
+#[derive(Debug, Clone, Copy)]
 pub enum Event<'a> {
     Put(Pair<'a>),
     Delete(Pair<'a>),
 }
 
+impl<'a> Event<'a> {
+    /// The pair of either kind of event.
+    #[inline]
+    pub fn pair(&self) -> Pair<'a> {
+        let (Event::Put(pair) | Event::Delete(pair)) = *self;
+        pair
+    }
+}
+
 /// A successful response.
+///
+/// It is `Send`, but not `Sync`, because the library lists the pairs and events of a view when they are first read. Its pairs and
+/// events are both. So give an `async fn` the reply itself, or its pairs, instead of a reference to it.
+///
+/// ```compile_fail,E0277
+/// fn share<T: Sync>() {}
+/// share::<orlop::Reply>();
+/// ```
 pub struct Reply(*mut sys::reply);
 unsafe impl Send for Reply {}
 
 impl Drop for Reply {
     fn drop(&mut self) {
         unsafe { sys::orlop_reply_free(self.0) }
+    }
+}
+
+impl fmt::Debug for Reply {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Reply")
+            .field("revision", &self.revision())
+            .field("count", &self.count())
+            .field("more", &self.more())
+            .field("succeeded", &self.succeeded())
+            .field("pairs", &self.pairs().collect::<Vec<_>>())
+            .field("events", &self.events().collect::<Vec<_>>())
+            .field("results", &self.results().collect::<Vec<_>>())
+            .finish()
     }
 }
 
@@ -109,30 +161,28 @@ impl Reply {
         let first = unsafe { accessor(self.0, &mut count) };
         unsafe { borrow(first, count) }
     }
+    #[inline]
+    pub(crate) fn pair_at(&self, index: usize) -> Option<Pair<'_>> {
+        self.array(sys::orlop_kvs).get(index).map(Pair)
+    }
     /// The pairs that a get has found, or the previous pairs of a put or delete.
     pub fn pairs(&self) -> impl Iterator<Item = Pair<'_>> {
-        let mut count = 0;
-        let first = unsafe { sys::orlop_kvs(self.0, &mut count) };
-        (0..count).map(move |i| Pair(unsafe { *first.add(i) }, PhantomData))
+        self.array(sys::orlop_kvs).iter().map(Pair)
     }
     pub fn events(&self) -> impl Iterator<Item = Event<'_>> {
         self.events_with_previous().map(|(event, _)| event)
     }
     /// Each event with the key's previous pair, if the key existed and the watch has [`crate::WatchOptions::previous`].
     pub fn events_with_previous(&self) -> impl Iterator<Item = (Event<'_>, Option<Pair<'_>>)> {
-        let mut count = 0;
-        let first = unsafe { sys::orlop_events(self.0, &mut count) };
-        (0..count).map(move |i| {
-            let e = unsafe { &*first.add(i) };
-            let pair = Pair(e.kv, PhantomData);
+        self.array(sys::orlop_events).iter().map(|e| {
+            let pair = Pair(&e.kv);
             let event = if e.kind == sys::DELETE { Event::Delete(pair) } else { Event::Put(pair) };
-            (event, (e.prev.version != 0).then_some(Pair(e.prev, PhantomData)))
+            (event, (e.prev.version != 0).then_some(Pair(&e.prev)))
         })
     }
     /// The pair of one key, if it is there.
     pub fn find(&self, key: impl AsRef<[u8]>) -> Option<Pair<'_>> {
-        let found = unsafe { sys::orlop_find(self.0, bytes(key.as_ref())).as_ref() };
-        found.map(|kv| Pair(*kv, PhantomData))
+        unsafe { sys::orlop_find(self.0, bytes(key.as_ref())).as_ref() }.map(Pair)
     }
     /// The keys in the whole range of a get, regardless of its limit; or the deleted keys.
     pub fn count(&self) -> i64 {
@@ -148,10 +198,11 @@ impl Reply {
     }
     /// The responses to the branch of a transaction that ran, in order.
     pub fn results(&self) -> impl Iterator<Item = Nested<'_>> {
-        (0..).map_while(move |i| {
+        let all = (0..).map_while(|i| {
             let nested = unsafe { sys::orlop_answer(self.0, i) };
             (!nested.is_null()).then(|| Nested(ManuallyDrop::new(Reply(nested as *mut _)), PhantomData))
-        })
+        });
+        all.collect::<Vec<_>>().into_iter() // holds no `&Reply`, so it is `Send`
     }
     /// The revision of the store at the time of the response.
     pub fn revision(&self) -> i64 {
@@ -161,6 +212,14 @@ impl Reply {
 
 /// The response to one operation of a transaction. Only the outermost [`Reply`] is sure to have a revision.
 pub struct Nested<'a>(ManuallyDrop<Reply>, PhantomData<&'a Reply>);
+// Two threads can then read the same response. That is safe, because it is never a view, so no accessor changes it.
+unsafe impl Send for Nested<'_> {}
+
+impl fmt::Debug for Nested<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        Reply::fmt(self, f)
+    }
+}
 
 impl Deref for Nested<'_> {
     type Target = Reply;

@@ -13,7 +13,7 @@ macro_rules! requests {
         impl Client<'_> {$(
             $(#[$doc])*
             pub fn $name $(<$($generic: $bound),*>)? (&self, $($argument: $kind),*) -> Result<$output> {
-                let $client = self.0;
+                let $client = self.raw();
                 let $reply = Reply::of($request);
                 $read
             }
@@ -23,8 +23,9 @@ macro_rules! requests {
         impl crate::AsyncClient {$(
             $(#[$doc])*
             pub async fn $name $(<$($generic: $bound),*>)? (&self, $($argument: $kind),*) -> Result<$output> {
-                let mut replies = self.call(|$client| $request);
-                let $reply = replies.next().await;
+                crate::async_wait::Cooperate.await;
+                let call = crate::async_client::Call::start(&self.0, |$client| $request);
+                let $reply = call.reply().await;
                 $read
             }
         )*}
@@ -32,7 +33,7 @@ macro_rules! requests {
 }
 
 fn get(client: *mut sys::client, key: &[u8], options: &[(i32, i64)]) -> *mut sys::request {
-    with(with(unsafe { sys::orlop_get(client, bytes(key)) }, &[(sys::UNARY, 1)]), options)
+    with(unsafe { sys::orlop_get(client, bytes(key)) }, options)
 }
 
 fn put(client: *mut sys::client, key: &[u8], value: &[u8], lease: i64) -> *mut sys::request {
@@ -77,13 +78,17 @@ requests! {
     fn get_at(key: impl AsRef<[u8]>, revision: i64) -> Option<Vec<u8>> {
         |c| get(c, key.as_ref(), &[(sys::REVISION, revision)]), |reply| Ok(reply?.value())
     }
-    /// All pairs whose keys begin with `prefix`: see [`Reply::pairs`].
+    /// All pairs whose keys begin with `prefix`: see [`Reply::pairs`]. For more than fit into memory, use [`Self::scan`].
     fn list(prefix: impl AsRef<[u8]>) -> Reply {
         |c| get(c, prefix.as_ref(), &[(sys::PREFIX, 1)]), |reply| reply
     }
     /// The number of keys that begin with `prefix`.
     fn count(prefix: impl AsRef<[u8]>) -> i64 {
         |c| get(c, prefix.as_ref(), &[(sys::PREFIX, 1), (sys::COUNT_ONLY, 1)]), |reply| Ok(reply?.count())
+    }
+    /// The current revision of the store.
+    fn revision() -> i64 {
+        |c| get(c, &[0], &[(sys::COUNT_ONLY, 1)]), |reply| Ok(reply?.revision())
     }
     /// Writes a key and returns the revision of the store.
     fn put(key: impl AsRef<[u8]>, value: impl AsRef<[u8]>) -> i64 {
@@ -92,6 +97,10 @@ requests! {
     /// Writes a key that is deleted when the lease ends.
     fn put_with(key: impl AsRef<[u8]>, value: impl AsRef<[u8]>, lease: i64) -> i64 {
         |c| put(c, key.as_ref(), value.as_ref(), lease), |reply| Ok(reply?.revision())
+    }
+    /// Writes a key that is deleted after `ttl` seconds, unless it is overwritten. See [`Put::ttl`].
+    fn put_with_ttl(key: impl AsRef<[u8]>, value: impl AsRef<[u8]>, ttl: i64) -> i64 {
+        |c| with(put(c, key.as_ref(), value.as_ref(), 0), &[(sys::PUT_TTL, ttl)]), |reply| Ok(reply?.revision())
     }
     /// Puts many pairs concurrently, those of one key in order. It is not atomic: after an error, any of them may have been written.
     fn put_all<K: AsRef<[u8]>, V: AsRef<[u8]>>(pairs: &[(K, V)]) -> i64 {
@@ -110,9 +119,13 @@ requests! {
     fn grant(ttl: i64) -> i64 {
         |c| unsafe { sys::orlop_lease_grant(c, ttl, 0) }, |reply| Ok(reply?.number(sys::LEASE_ID))
     }
-    /// Renews a lease once and returns its TTL. Fails with `NOT_FOUND` if it has ended.
+    /// Like [`Self::grant`], with an ID that the caller chooses. Fails if that lease exists.
+    fn grant_with_id(ttl: i64, id: i64) -> i64 {
+        |c| unsafe { sys::orlop_lease_grant(c, ttl, id) }, |reply| Ok(reply?.number(sys::LEASE_ID))
+    }
+    /// Renews a lease once and returns its TTL. Fails with [`crate::ErrorKind::NotFound`] if it has ended.
     fn renew(lease: i64) -> i64 {
-        |c| with(unsafe { sys::orlop_lease_keep(c, lease) }, &[(sys::UNARY, 1)]), |reply| Ok(reply?.number(sys::TTL))
+        |c| unsafe { sys::orlop_lease_keep(c, lease) }, |reply| Ok(reply?.number(sys::TTL))
     }
     /// None if the lease has expired or was revoked.
     fn time_to_live(lease: i64, keys: bool) -> Option<LeaseStatus> {
@@ -124,7 +137,7 @@ requests! {
     }
     /// The key and value of an election's leader, if it has one.
     fn leader(name: impl AsRef<[u8]>) -> Option<KeyValue> {
-        |c| with(unsafe { sys::orlop_leader(c, bytes(name.as_ref())) }, &[(sys::UNARY, 1)]), |reply| leader(reply)
+        |c| unsafe { sys::orlop_leader(c, bytes(name.as_ref())) }, |reply| leader(reply)
     }
 
     /// Discards the history before `revision`. Its space is freed in the background.

@@ -1,12 +1,11 @@
 //! The embedded server.
 use std::ffi::{CStr, CString};
-use std::marker::PhantomData;
 use std::os::raw::c_char;
 use std::os::unix::ffi::OsStrExt;
 use std::path::Path;
-use std::ptr;
 use std::sync::Arc;
 use std::time::Duration;
+use std::{fmt, ptr};
 
 use crate::error::error;
 use crate::options::timeout_ms;
@@ -32,7 +31,7 @@ fn path_bytes(path: impl AsRef<Path>) -> Option<Vec<u8>> {
 /// let server = orlop::ServerOptions::new().data_dir("data").name("a").peers(&peers).start()?;
 /// # Ok::<(), orlop::Error>(())
 /// ```
-#[derive(Debug, Clone, Default)]
+#[derive(Clone, Default)]
 #[must_use]
 pub struct ServerOptions {
     data_dir: Option<Vec<u8>>,
@@ -44,6 +43,19 @@ pub struct ServerOptions {
     shared: bool,
     flags: Vec<String>,
     reports: Reports,
+}
+
+/// It leaves out the flags and the URLs, which may contain secrets.
+impl fmt::Debug for ServerOptions {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("ServerOptions")
+            .field("data_dir", &self.data_dir.as_deref().map(String::from_utf8_lossy))
+            .field("name", &self.name.as_deref().map(String::from_utf8_lossy))
+            .field("memory_budget", &self.memory_budget)
+            .field("shared", &self.shared)
+            .field("reports", &self.reports)
+            .finish_non_exhaustive()
+    }
 }
 
 impl ServerOptions {
@@ -172,7 +184,7 @@ impl Problem {
     }
 }
 
-pub(crate) struct Running {
+struct Running {
     server: *mut sys::server,
     _reports: Arc<Reports>, // the library calls them until it has stopped
 }
@@ -185,8 +197,17 @@ impl Drop for Running {
     }
 }
 
-/// An embedded server: a member that runs on its own threads inside the program. Dropping it blocks until it has stopped.
+/// An embedded server: a member that runs on its own threads inside the program.
+///
+/// It runs until [`Server::close`], or until its last clone, client and stream is dropped. That drop blocks until it has stopped.
+#[derive(Clone)]
 pub struct Server(Arc<Running>);
+
+impl fmt::Debug for Server {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Server").finish_non_exhaustive()
+    }
+}
 
 impl Server {
     /// Starts it with server flags, such as `--data-dir=store`; without that one the data is temporary. See also [`ServerOptions`].
@@ -195,8 +216,9 @@ impl Server {
     }
     /// Blocks until the member has joined its cluster and serves requests. With a timeout of zero, it only checks.
     ///
-    /// `DEADLINE_EXCEEDED` says what the member waits for, and the member goes on trying. Drop the server to cancel the start.
-    /// `UNAVAILABLE` means that it has failed. Asynchronous code need not call this, because requests wait too.
+    /// [`crate::ErrorKind::Timeout`] says what the member waits for, and the member goes on trying. To cancel the start, close a clone.
+    /// [`crate::ErrorKind::Unavailable`] means that it has failed or was closed. Asynchronous code need not call this, because
+    /// requests wait too.
     pub fn wait(&self, timeout: Option<Duration>) -> Result<()> {
         let mut why = [0; 1024];
         match unsafe { sys::orlop_server_wait(self.0.server, sys::milliseconds(timeout), why.as_mut_ptr(), why.len()) } {
@@ -223,10 +245,11 @@ impl Server {
         }
         Ok(unsafe { CStr::from_ptr(url) }.to_string_lossy().into_owned())
     }
-    /// Stops the server at once, also for its asynchronous clients. Unlike a drop, it reports on the backup.
+    /// Stops the server at once, and blocks until it has stopped. The requests and streams of its clients end with
+    /// [`crate::ErrorKind::Cancelled`]. Unlike a drop, it reports on the backup.
     ///
-    /// `DATA_LOSS` means that the backup may lack the last writes. The store is closed all the same. A store with peers leaves the
-    /// backup to them, and a shared store to its last process.
+    /// [`crate::ErrorKind::DataLoss`] means that the backup may lack the last writes. The store is closed all the same. A store with
+    /// peers leaves the backup to them, and a shared store to its last process.
     pub fn close(self) -> Result<()> {
         let mut why = [0; 2048];
         match unsafe { sys::orlop_server_close(self.0.server, why.as_mut_ptr(), why.len()) } {
@@ -236,19 +259,24 @@ impl Server {
     }
     fn new_client(&self, call_timeout_ms: u64) -> Client<'static> {
         let options = sys::options { struct_size: std::mem::size_of::<sys::options>(), call_timeout_ms, ..unsafe { std::mem::zeroed() } };
-        Client(unsafe { sys::orlop_server_client_with(self.0.server, &options) }, PhantomData)
+        Client::new(unsafe { sys::orlop_server_client_with(self.0.server, &options) }, Some(self.clone()))
     }
-    /// An in-process client with root access, which uses no socket.
-    pub fn client(&self) -> Client<'_> {
+    /// An in-process client with root access, which uses no socket. It keeps the server running.
+    pub fn client(&self) -> Client<'static> {
         self.new_client(0)
     }
     /// Like [`Server::client`], with a timeout for each request.
-    pub fn client_with_timeout(&self, timeout: Duration) -> Client<'_> {
+    pub fn client_with_timeout(&self, timeout: Duration) -> Client<'static> {
         self.new_client(timeout_ms(timeout))
     }
-    /// Like [`Server::client`], for asynchronous code. The server runs until this client and its streams are dropped too.
+    /// Like [`Server::client`], for asynchronous code.
     #[cfg(feature = "async")]
     pub fn async_client(&self) -> crate::AsyncClient {
-        crate::AsyncClient::new(self.new_client(0), Some(self.0.clone()))
+        crate::AsyncClient(self.client())
+    }
+    /// Like [`Server::client_with_timeout`], for asynchronous code.
+    #[cfg(feature = "async")]
+    pub fn async_client_with_timeout(&self, timeout: Duration) -> crate::AsyncClient {
+        crate::AsyncClient(self.client_with_timeout(timeout))
     }
 }

@@ -1,147 +1,145 @@
-//! Streams: watches and watch caches.
-use std::marker::PhantomData;
-use std::ptr;
+//! A running request, which both clients read.
+use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
+use std::{fmt, ptr};
 
-use crate::sys::{self, bytes, milliseconds};
-use crate::{Client, Keys, Reply, Result};
+use crate::sys::{self, milliseconds};
+use crate::{Client, Error, Reply, Result};
 
 /// A retained stream, which may outlive its client.
-struct Handle(*mut sys::stream);
+struct Handle {
+    raw: *mut sys::stream,
+    cancelled: AtomicBool,
+}
+// The library uses a stream only under the lock of its client.
 unsafe impl Send for Handle {}
-unsafe impl Sync for Handle {} // a Canceller only calls orlop_cancel(), which is thread-safe
+unsafe impl Sync for Handle {}
 
 impl Drop for Handle {
     fn drop(&mut self) {
-        unsafe { sys::orlop_close(self.0) }
+        unsafe { sys::orlop_close(self.raw) }
     }
 }
 
-/// Ends a stream from any thread. The thread that reads it wakes up with the error `CANCELLED`.
+/// Ends a stream from any thread. A `for` loop over the stream ends, and any other read fails with
+/// [`crate::ErrorKind::Cancelled`]. It keeps neither the client nor the server running.
 #[derive(Clone)]
 pub struct Canceller(Arc<Handle>);
 
 impl Canceller {
     pub fn cancel(&self) {
-        unsafe { sys::orlop_cancel(self.0 .0) }
+        self.0.cancelled.store(true, Ordering::Release);
+        unsafe { sys::orlop_cancel(self.0.raw) }
     }
 }
 
-/// The number is the compact revision of the error that ended it, or 0.
-pub(crate) struct Stream<'c>(Canceller, i64, PhantomData<(&'c (), *mut sys::stream)>);
-unsafe impl Send for Stream<'_> {}
+impl fmt::Debug for Canceller {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Canceller").field("cancelled", &self.0.cancelled).finish_non_exhaustive()
+    }
+}
 
-impl Drop for Stream<'_> {
+pub(crate) struct CancelOnDrop(pub(crate) Canceller);
+
+impl Drop for CancelOnDrop {
     fn drop(&mut self) {
         self.0.cancel()
     }
 }
 
-impl Stream<'_> {
-    pub(crate) fn of(request: *mut sys::request) -> Self {
-        let stream = unsafe { sys::orlop_retain(sys::orlop_open(request, None, ptr::null_mut())) };
-        Stream(Canceller(Arc::new(Handle(stream))), 0, PhantomData)
+/// Dropping it cancels the request.
+pub(crate) struct Stream {
+    guard: CancelOnDrop,
+    /// It is dropped after the guard, so that it still sends the release of a lock or a session.
+    pub(crate) client: Client<'static>,
+    compact_revision: AtomicI64,
+}
+
+impl Stream {
+    pub(crate) fn open(client: &Client<'_>, request: *mut sys::request) -> Self {
+        Stream::adopt(client, unsafe { sys::orlop_open(request, None, ptr::null_mut()) })
+    }
+    pub(crate) fn adopt(client: &Client<'_>, raw: *mut sys::stream) -> Self {
+        let handle = Handle { raw: unsafe { sys::orlop_retain(raw) }, cancelled: AtomicBool::new(false) };
+        Stream { guard: CancelOnDrop(Canceller(Arc::new(handle))), client: client.share(), compact_revision: AtomicI64::new(0) }
     }
     pub(crate) fn raw(&self) -> *mut sys::stream {
-        self.0 .0 .0
-    }
-    /// Dropping either one ends the stream.
-    #[cfg(feature = "async")]
-    pub(crate) fn share(&self) -> Self {
-        Stream(self.canceller(), 0, PhantomData)
+        self.guard.0 .0.raw
     }
     pub(crate) fn canceller(&self) -> Canceller {
-        self.0.clone()
+        self.guard.0.clone()
     }
-    pub(crate) fn next(&mut self, wait: Option<Duration>) -> Result<Option<Reply>> {
+    pub(crate) fn is_cancelled(&self) -> bool {
+        self.guard.0 .0.cancelled.load(Ordering::Acquire)
+    }
+    /// Of the error that ended a watch.
+    pub(crate) fn compact_revision(&self) -> Option<i64> {
+        Some(self.compact_revision.load(Ordering::Relaxed)).filter(|&revision| revision != 0)
+    }
+    /// None: nothing came in time. After an error, every call returns that error.
+    pub(crate) fn next(&self, wait: Option<Duration>) -> Result<Option<Reply>> {
         let r = unsafe { sys::orlop_read(self.raw(), milliseconds(wait)) };
         if r.is_null() {
             return Ok(None);
         }
-        self.1 = self.1.max(unsafe { sys::orlop_number(r, sys::COMPACT_REVISION) });
+        self.compact_revision.fetch_max(unsafe { sys::orlop_number(r, sys::COMPACT_REVISION) }, Ordering::Relaxed);
         Reply::checked(r).map(Some)
     }
-    /// Waits for the next reply of a stream that ends only with an error.
-    pub(crate) fn wait(&mut self) -> Result<Reply> {
-        Reply::checked(unsafe { sys::orlop_read(self.raw(), -1) })
+    /// The caller must know that another reply, or an error, is due.
+    pub(crate) fn wait(&self) -> Result<Reply> {
+        Ok(self.next(None)?.expect("the stream has not had its last reply"))
+    }
+    /// Skips replies until the error that ends the stream. None: it has not ended within `wait`.
+    pub(crate) fn end(&self, wait: Duration) -> Option<Error> {
+        let began = Instant::now();
+        loop {
+            match self.next(Some(wait.saturating_sub(began.elapsed()))) {
+                Ok(Some(_renewal)) => continue,
+                last => return last.err(),
+            }
+        }
+    }
+    pub(crate) fn view(&self, revision: i64, wait: Option<Duration>) -> Result<Reply> {
+        Reply::checked(unsafe { sys::orlop_view(self.raw(), revision, milliseconds(wait)) })
+    }
+    pub(crate) fn request_progress(&self) {
+        unsafe { sys::orlop_progress(self.raw()) }
     }
 }
 
-/// The options of [`Client::watch_keys`].
-#[derive(Debug, Clone, Default)]
-pub struct WatchOptions {
-    pub(crate) revision: i64,
-    previous: bool,
-}
-
-impl WatchOptions {
-    pub fn new() -> Self {
-        Self::default()
-    }
-    /// The first revision to report. By default, the watch reports every write after its creation.
-    pub fn revision(self, revision: i64) -> Self {
-        WatchOptions { revision, ..self }
-    }
-    /// Requests the pairs of [`Reply::events_with_previous`].
-    pub fn previous(self) -> Self {
-        WatchOptions { previous: true, ..self }
-    }
-    pub(crate) fn request(&self, client: *mut sys::client, keys: &Keys) -> *mut sys::request {
-        let r = keys.bound(unsafe { sys::orlop_watch(client, keys.first()) });
-        sys::with(r, &[(sys::REVISION, self.revision), (sys::PREV_KV, self.previous.into())])
+impl fmt::Debug for Stream {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Stream").field("cancelled", &self.is_cancelled()).finish_non_exhaustive()
     }
 }
 
-/// Reports every change in order, also across lost connections.
-pub struct Watch<'c>(Stream<'c>);
+/// Lets `for` loop over a type whose first field is a [`Stream`], given the method that reads it.
+///
+/// The type is no `Iterator` itself, because that trait's `next` would hide the type's own `next(wait)` behind a `Box`.
+macro_rules! iterable {
+    ($name:ident::$read:ident -> $item:ty) => {
+        iterable!(@for $name<'a>, $read, $item);
+        iterable!(@for &'a mut $name<'_>, $read, $item);
+    };
+    (@for $owner:ty, $read:ident, $item:ty) => {
+        /// Blocks for each item. The loop ends after the first error, or without an error after [`Canceller::cancel`].
+        impl<'a> IntoIterator for $owner {
+            type Item = Result<$item>;
+            type IntoIter = Box<dyn Iterator<Item = Self::Item> + Send + 'a>;
 
-impl Watch<'_> {
-    /// After [`Watch::next`] has reported a compaction: the oldest revision from which a new watch can start.
-    pub fn compact_revision(&self) -> Option<i64> {
-        (self.0 .1 != 0).then_some(self.0 .1)
-    }
-    /// None: nothing came in time. After an error, every call returns that error.
-    pub fn next(&mut self, wait: Option<Duration>) -> Result<Option<Reply>> {
-        self.0.next(wait)
-    }
-    pub fn canceller(&self) -> Canceller {
-        self.0.canceller()
-    }
+            fn into_iter(self) -> Self::IntoIter {
+                let mut running = Some(self);
+                Box::new(std::iter::from_fn(move || {
+                    let item = running.as_mut()?.$read(None).transpose();
+                    let is_last = !matches!(item, Some(Ok(_)));
+                    if is_last && running.take()?.0.is_cancelled() {
+                        return None;
+                    }
+                    item
+                }))
+            }
+        }
+    };
 }
-
-/// A watch cache: a copy of a prefix in memory, which a watch keeps current.
-pub struct Follow<'c>(Stream<'c>);
-
-impl Follow<'_> {
-    /// The changes since the last call, at first every key: see [`Reply::events`].
-    pub fn changes(&mut self, wait: Option<Duration>) -> Result<Option<Reply>> {
-        self.0.next(wait)
-    }
-    pub fn canceller(&self) -> Canceller {
-        self.0.canceller()
-    }
-    /// The contents at `revision`, such as that of a put, or later. 0 accepts stale data.
-    pub fn view(&self, revision: i64, wait: Option<Duration>) -> Result<Reply> {
-        Reply::checked(unsafe { sys::orlop_view(self.0.raw(), revision, milliseconds(wait)) })
-    }
-}
-
-impl Client<'_> {
-    /// Everything below a prefix from a revision on; 0: every write after this call has returned.
-    /// If the watch could not be created, [`Watch::next`] returns the error at once.
-    pub fn watch(&self, prefix: impl AsRef<[u8]>, revision: i64) -> Watch<'_> {
-        self.watch_keys(Keys::prefix(prefix), WatchOptions::new().revision(revision))
-    }
-    /// Watches a key or range until the watch is dropped or cancelled. [`Watch::next`] reports any error.
-    pub fn watch_keys(&self, keys: Keys, options: WatchOptions) -> Watch<'_> {
-        let stream = Stream::of(options.request(self.0, &keys));
-        unsafe { sys::orlop_wait_ready(stream.raw(), -1) };
-        Watch(stream)
-    }
-    /// Starts a watch cache of a prefix.
-    pub fn follow(&self, prefix: impl AsRef<[u8]>) -> Follow<'_> {
-        let r = unsafe { sys::orlop_follow(self.0, bytes(prefix.as_ref())) };
-        Follow(Stream::of(unsafe { sys::orlop_with(r, sys::PREFIX, 1) }))
-    }
-}
+pub(crate) use iterable;

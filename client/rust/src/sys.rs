@@ -33,6 +33,9 @@ pub struct kv {
     pub lease: i64,
 }
 
+// The library does not change a pair, or the bytes that it points to, once an accessor has returned it.
+unsafe impl Sync for kv {}
+
 #[repr(C)]
 pub struct event {
     pub kind: c_int,
@@ -114,10 +117,13 @@ pub const KEYS_ONLY: c_int = 8;
 pub const COUNT_ONLY: c_int = 9;
 pub const LEASE: c_int = 14;
 pub const PREV_KV: c_int = 15;
+pub const NO_PUT: c_int = 18;
+pub const NO_DELETE: c_int = 19;
+pub const PROGRESS: c_int = 20;
 pub const KEYS: c_int = 21;
 pub const PHYSICAL: c_int = 22;
 pub const NO_WAIT: c_int = 24;
-pub const UNARY: c_int = 25;
+pub const PUT_TTL: c_int = 26;
 pub const VERSION_OF: c_int = 0;
 pub const CREATE_REVISION_OF: c_int = 1;
 pub const MOD_REVISION_OF: c_int = 2;
@@ -137,17 +143,24 @@ pub const RAFT_INDEX: c_int = 11;
 pub const APPLIED_INDEX: c_int = 15;
 pub const QUOTA_BYTES: c_int = 16;
 pub const IS_LEARNER: c_int = 17;
+pub const CANCELLED: c_int = 1;
 pub const INVALID_ARGUMENT: c_int = 3;
+pub const DEADLINE_EXCEEDED: c_int = 4;
 pub const NOT_FOUND: c_int = 5;
-#[cfg(feature = "async")]
+pub const ALREADY_EXISTS: c_int = 6;
+pub const PERMISSION_DENIED: c_int = 7;
 pub const RESOURCE_EXHAUSTED: c_int = 8;
 pub const FAILED_PRECONDITION: c_int = 9;
+pub const OUT_OF_RANGE: c_int = 11;
 pub const INTERNAL: c_int = 13;
 pub const UNAVAILABLE: c_int = 14;
+pub const DATA_LOSS: c_int = 15;
+pub const UNAUTHENTICATED: c_int = 16;
 
 #[link(name = "orlop")]
 extern "C" {
     pub fn orlop_connect(o: *const options) -> *mut client;
+    pub fn orlop_client_shutdown(c: *mut client);
     pub fn orlop_client_free(c: *mut client);
     pub fn orlop_with(r: *mut request, option: c_int, value: i64) -> *mut request;
     pub fn orlop_get(c: *mut client, key: bytes) -> *mut request;
@@ -182,13 +195,16 @@ extern "C" {
     pub fn orlop_snapshot(c: *mut client) -> *mut request;
     pub fn orlop_snapshot_save(s: *mut stream, path: *const c_char) -> *mut reply;
     pub fn orlop_call(r: *mut request) -> *mut reply;
+    #[cfg(feature = "async")]
+    pub fn orlop_try_call(r: *mut request, wait_ms: i64, pending: *mut *mut stream) -> *mut reply;
     pub fn orlop_open(r: *mut request, each: Option<unsafe extern "C" fn(*mut c_void, *mut reply)>, ctx: *mut c_void) -> *mut stream;
     pub fn orlop_read(s: *mut stream, timeout_ms: i64) -> *mut reply;
     pub fn orlop_wait_ready(s: *mut stream, timeout_ms: i64) -> bool;
     pub fn orlop_view(s: *mut stream, revision: i64, timeout_ms: i64) -> *mut reply;
     pub fn orlop_retain(s: *mut stream) -> *mut stream;
     #[cfg(feature = "async")]
-    pub fn orlop_pause(s: *mut stream, paused: bool);
+    pub fn orlop_notify(s: *mut stream, changed: Option<unsafe extern "C" fn(*mut c_void)>, ctx: *mut c_void);
+    pub fn orlop_progress(s: *mut stream);
     pub fn orlop_cancel(s: *mut stream);
     pub fn orlop_close(s: *mut stream);
     pub fn orlop_reply_free(r: *mut reply);
@@ -220,6 +236,7 @@ extern "C" {
 }
 
 /// The library copies what it is given before it returns.
+#[inline]
 pub fn bytes(b: &[u8]) -> bytes {
     bytes { data: b.as_ptr().cast(), len: b.len() }
 }
@@ -229,7 +246,9 @@ pub fn milliseconds(time: Option<Duration>) -> i64 {
     time.map_or(-1, |t| i64::try_from((t.as_nanos() + 999_999) / 1_000_000).unwrap_or(i64::MAX))
 }
 
-/// Sets options of a request, and returns it.
+/// Sets options of a request, and returns it. 0 is the default of every option but a timeout and a TTL, and needs no call.
+#[inline]
 pub fn with(request: *mut request, options: &[(c_int, i64)]) -> *mut request {
-    options.iter().fold(request, |r, &(option, value)| unsafe { orlop_with(r, option, value) })
+    let needed = options.iter().filter(|&&(option, value)| value != 0 || option == TIMEOUT_MS || option == PUT_TTL);
+    needed.fold(request, |r, &(option, value)| unsafe { orlop_with(r, option, value) })
 }

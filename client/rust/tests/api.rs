@@ -3,7 +3,8 @@ use std::time::Duration;
 use std::{env, thread};
 
 use orlop::Relation::{Equal, Greater, Less, NotEqual};
-use orlop::{AlarmKind, Client, Compare, Delete, Get, KeyValue, Keys, Options, Order, Put, Reply, Result, Server, ServerOptions, Txn, WatchOptions};
+use orlop::{AlarmKind, Client, Compare, Delete, ErrorKind, Get, KeyValue, Keys, Options, Order, Put, Reply, Result};
+use orlop::{Server, ServerOptions, Txn, WatchOptions};
 
 fn with_client(test: impl FnOnce(&Client) -> Result<()>) -> Result<()> {
     let endpoint = env::var("TEST_ENDPOINT").unwrap_or_default();
@@ -97,6 +98,71 @@ fn leases() -> Result<()> {
         assert!(!c.keep_alive(lease)?.lost(Duration::from_millis(1)));
         c.revoke(lease)?;
         assert_eq!((c.time_to_live(lease, false)?, name(c.renew(lease)), name(c.keep_alive(lease))), (None, "NOT_FOUND", "NOT_FOUND"));
+        Ok(())
+    })
+}
+
+#[test]
+fn puts_with_a_ttl() -> Result<()> {
+    with_client(|c| {
+        let granted = || Ok(c.time_to_live(c.pair("p")?.unwrap().lease, false)?.unwrap().granted_ttl);
+        assert_eq!((c.put_with_ttl("p", "1", 600)?, granted()?), (c.pair("p")?.unwrap().mod_revision, 600));
+        let reply = c.execute(Put::new("p", "2").ttl(700).previous())?;
+        assert_eq!((keys(&reply), granted()?), ("p".into(), 700));
+        let put = || Put::new("p", "3").ttl(600);
+        assert_eq!(c.grant_with_id(600, 77)?, 77);
+        for refused in [c.execute(put().ttl(0)), c.execute(put().lease(77)), c.execute(Txn::new().then(put()))] {
+            assert_eq!(refused.unwrap_err().kind(), ErrorKind::InvalidArgument);
+        }
+        assert_eq!(c.get("p")?, Some("2".into()));
+        Ok(())
+    })
+}
+
+#[test]
+fn scans() -> Result<()> {
+    with_client(|c| {
+        let key = |i: usize| format!("n/{i:02}").into_bytes();
+        let before = c.put_all(&(0..50).map(|i| (key(i), "v")).collect::<Vec<_>>())?;
+        let all = || Get::new(Keys::prefix("n/"));
+        for (get, wanted) in [
+            (all(), (0..50).collect::<Vec<_>>()),
+            (all().limit(25), (0..25).collect()),
+            (all().descending(), (0..50).rev().collect()),
+            (Keys::between(key(5), key(30)).into(), (5..30).collect()),
+            (Keys::key(key(7)).into(), vec![7]),
+            (Keys::prefix("n/none").into(), vec![]),
+        ] {
+            let found = c.scan(get.clone())?.map(|pair| Ok(pair?.key)).collect::<Result<Vec<_>>>()?;
+            assert_eq!(found, wanted.into_iter().map(key).collect::<Vec<_>>(), "{get:?}");
+        }
+        let mut scan = c.scan(all())?;
+        c.execute(Delete::new(Keys::prefix("n/")))?;
+        assert_eq!((scan.next_pair()?.unwrap().version(), scan.by_ref().flatten().count()), (1, 49));
+        assert!(scan.revision() >= before && scan.next_pair()?.is_none());
+        assert_eq!(c.scan(all().revision(before).keys_only())?.flatten().filter(|pair| pair.value.is_empty()).count(), 50);
+        let kinds = [all().order(Order::Value), all().count_only(), all().revision(i64::MAX)].map(|get| c.scan(get).unwrap_err().kind());
+        assert_eq!(kinds, [ErrorKind::InvalidArgument, ErrorKind::InvalidArgument, ErrorKind::FutureRevision]);
+        Ok(())
+    })
+}
+
+#[test]
+fn watches_with_filters_and_progress() -> Result<()> {
+    with_client(|c| {
+        let watch = |options| c.watch_keys(Keys::key("f"), options).into_iter().map(Result::unwrap);
+        let (mut puts, mut deletes) = (watch(WatchOptions::new().no_delete()), watch(WatchOptions::new().no_put()));
+        let mut progress = watch(WatchOptions::new().no_put().no_delete().progress(Duration::from_millis(10)));
+        c.put("f", "1")?;
+        c.delete("f")?;
+        let last = c.put("f", "2")?;
+        assert!(matches!(deletes.next().unwrap().events().next(), Some(orlop::Event::Delete(_))));
+        let mut values = Vec::new();
+        while values.len() < 2 {
+            values.extend(puts.next().unwrap().events().map(|event| event.pair().value().to_vec()));
+        }
+        assert_eq!(values, [b"1", b"2"]);
+        assert_eq!(progress.find(|reply| reply.revision() >= last).unwrap().events().count(), 0);
         Ok(())
     })
 }
@@ -203,7 +269,8 @@ fn a_full_store_is_repaired() -> Result<()> {
     let c = server.client_with_timeout(Duration::from_secs(120));
     let member = c.members()?.remove(0);
     assert_eq!((&*member.name, member.peer_urls.len(), c.status()?.quota_bytes), ("small", 1, 1_000_000));
-    assert_eq!(name((0..100).try_for_each(|i| c.put(i.to_string(), vec![0; 400_000]).map(drop))), "RESOURCE_EXHAUSTED");
+    let full = (0..100).try_for_each(|i| c.put(i.to_string(), vec![0; 400_000]).map(drop)).unwrap_err();
+    assert_eq!((full.name, full.kind()), ("RESOURCE_EXHAUSTED", ErrorKind::QuotaExceeded));
     while c.alarms()?.is_empty() {} // the member raises it after the refusal
     let alarm = c.alarms()?[0];
     assert_eq!((alarm.member_id, alarm.kind), (member.id, AlarmKind::NOSPACE));
@@ -236,7 +303,7 @@ fn close_reports_an_incomplete_backup() -> Result<()> {
     let server = options.start()?;
     std::fs::rename(&share, share.with_extension("away")).unwrap();
     server.client().put("k", "v")?;
-    assert_eq!(name(server.close()), "DATA_LOSS");
+    assert_eq!(server.close().map_err(|e| (e.name, e.kind())), Err(("DATA_LOSS", ErrorKind::DataLoss)));
     Ok(())
 }
 

@@ -1,6 +1,8 @@
 //! Streams and timeouts, against an embedded server.
 use std::time::Duration;
 
+use orlop::{ErrorKind, Keys, ServerOptions};
+
 #[test]
 fn a_watch_has_later_writes_and_repeats_its_error() -> orlop::Result<()> {
     let server = orlop::Server::start(&["--log-level=error"])?;
@@ -15,6 +17,35 @@ fn a_watch_has_later_writes_and_repeats_its_error() -> orlop::Result<()> {
         assert_eq!(compacted.next(None).err().map(|e| (e.name, e.reason())), Some(("OUT_OF_RANGE", "COMPACTED")));
     }
     assert_eq!((watch.compact_revision(), compacted.compact_revision()), (None, Some(3)));
+    Ok(())
+}
+
+#[test]
+fn a_loop_over_a_watch_ends_after_a_cancel_or_an_error() -> orlop::Result<()> {
+    let client = ServerOptions::new().start()?.client();
+    let (mut cancelled, closed) = (client.watch("k", 0), client.watch("other", 0));
+    let (canceller, mut replies) = (cancelled.canceller(), 0);
+    client.put("k", "v")?;
+    for reply in &mut cancelled {
+        replies += reply?.events().count();
+        canceller.cancel();
+    }
+    assert_eq!((replies, cancelled.next(None).unwrap_err().kind()), (1, ErrorKind::Cancelled));
+    let reader = std::thread::spawn(|| closed.into_iter().map(|reply| reply.unwrap_err().kind()).collect::<Vec<_>>());
+    client.close();
+    assert_eq!(reader.join().unwrap(), [ErrorKind::Cancelled]);
+    Ok(())
+}
+
+#[test]
+fn a_scan_that_ends_short_has_an_error() -> orlop::Result<()> {
+    let server = ServerOptions::new().start()?;
+    let client = server.client();
+    client.put_all(&(0..64).map(|i| (i.to_string(), vec![0; 500_000])).collect::<Vec<_>>())?;
+    let mut scan = client.scan(Keys::prefix(""))?;
+    server.close()?;
+    let errors: Vec<_> = scan.by_ref().filter_map(|pair| pair.err()).map(|error| error.kind()).collect();
+    assert_eq!((errors, scan.next_pair().unwrap_err().kind()), (vec![ErrorKind::Cancelled], ErrorKind::Cancelled));
     Ok(())
 }
 

@@ -1,9 +1,10 @@
 //! The asynchronous client on tokio: on one thread and on several, in-process and over a socket.
 #![cfg(test)]
 use std::future::Future;
+use std::sync::Arc;
 use std::time::Duration;
 
-use orlop::{AsyncClient, Delete, Event, Get, Keys, Options, Put, Result, ServerOptions, Txn};
+use orlop::{AsyncClient, Delete, ErrorKind, Event, Get, Keys, Options, Put, Result, ServerOptions, Txn, WatchOptions};
 use tokio::runtime::Builder;
 use tokio::time::timeout;
 
@@ -82,7 +83,7 @@ fn a_cancelled_waiter_leaves_the_queue_of_a_lock() -> Result<()> {
         assert!(c.execute(Txn::new().when(lock.guard()).then(Put::new("k", "v"))).await?.succeeded());
         lock.release().await?;
 
-        let mut next = c.acquire("l", 600).await?;
+        let next = c.acquire("l", 600).await?;
         c.execute(Delete::new(Keys::key(next.key()))).await?;
         assert_eq!(next.lost().await.name, "NOT_FOUND");
         Ok(())
@@ -129,7 +130,7 @@ fn a_client_keeps_its_server_running() -> Result<()> {
 #[test]
 fn the_first_poll_reports_a_lock_that_is_lost() -> Result<()> {
     run(|c| async move {
-        let mut lock = c.acquire("lock", 600).await?;
+        let lock = c.acquire("lock", 600).await?;
         let mut cache = c.follow("lock/");
         while cache.changes().await?.count() != 1 {}
         c.execute(Delete::new(Keys::key(lock.key()))).await?;
@@ -151,4 +152,117 @@ fn a_shared_store_is_taken_over() -> Result<()> {
     drop(first);
     assert_eq!(second.client().get("k")?, Some("v".into()));
     Ok(())
+}
+
+#[test]
+fn pairs_and_events_are_held_across_an_await() -> Result<()> {
+    run(|c| async move {
+        let mut watch = c.watch_keys(Keys::prefix("a/"), WatchOptions::new().no_put().previous()).await?;
+        c.put_all(&[("a/1", "1"), ("a/2", "2")]).await?;
+        let reply = c.execute(Txn::new().then(Get::new(Keys::prefix("a/")))).await?;
+        for result in reply.results() {
+            for pair in result.pairs() {
+                c.put([b"b/", pair.key()].concat(), pair.value()).await?;
+            }
+        }
+        c.execute(Delete::new(Keys::prefix("a/"))).await?;
+        let reply = watch.next().await?;
+        for (event, previous) in reply.events_with_previous() {
+            assert_eq!(c.get([b"b/", event.pair().key()].concat()).await?.as_deref(), Some(previous.unwrap().value()));
+        }
+        assert_eq!(reply.events().count(), 2);
+
+        let revision = c.put("elsewhere", "v").await?;
+        let progress = loop {
+            watch.request_progress(); // the server ignores it while the watch is behind
+            if let Ok(reply) = timeout(SHORT, watch.next()).await {
+                break reply?;
+            }
+        };
+        assert_eq!((progress.events().count(), progress.revision(), c.revision().await?), (0, revision, revision));
+        Ok(())
+    })
+}
+
+#[test]
+fn a_scan_loses_nothing_to_cancelled_reads() -> Result<()> {
+    run(|c| async move {
+        let pairs: Vec<_> = (0..300).map(|i| (format!("k/{i:03}").into_bytes(), vec![i as u8; 20_000])).collect();
+        let revision = c.put_all(&pairs).await?;
+        let mut scan = c.scan(Keys::prefix("k/")).await?;
+        c.execute(Delete::new(Keys::prefix("k/"))).await?;
+        let mut found = Vec::new();
+        loop {
+            tokio::select! {
+                biased;
+                pair = scan.next() => match pair? {
+                    Some(pair) => found.push((pair.key, pair.value)),
+                    None => break,
+                },
+                () = std::future::ready(()) => tokio::task::yield_now().await,
+            }
+        }
+        assert!(found == pairs && scan.revision() == revision && scan.next().await?.is_none());
+        Ok(())
+    })
+}
+
+#[test]
+fn tasks_wait_for_views_of_one_cache() -> Result<()> {
+    run(|c| async move {
+        let cache = Arc::new(c.follow("k"));
+        let next = c.put_with_ttl("k", "old", 600).await? + 1;
+        assert!(timeout(SHORT, cache.view(next)).await.is_err());
+        let view = |revision| {
+            let cache = cache.clone();
+            tokio::spawn(async move { cache.view(revision).await })
+        };
+        let (waiters, in_vain) = ([view(next), view(next + 1), view(next + 1)], view(i64::MAX));
+        c.put("k", "new").await?;
+        c.put("outside the cache", "v").await?;
+        for waiter in waiters {
+            assert_eq!(waiter.await.unwrap()?.find("k").unwrap().value(), b"new");
+        }
+        c.close();
+        assert_eq!(in_vain.await.unwrap().unwrap_err().kind(), ErrorKind::Cancelled);
+        Ok(())
+    })
+}
+
+#[test]
+fn a_lock_of_a_session_and_a_campaign_can_be_given_up() -> Result<()> {
+    run(|c| async move {
+        let (holder, waiter) = (c.session(600).await?, c.session(600).await?);
+        let key = c.lock("l", &holder).await?;
+        tokio::select! {
+            second = c.lock("l", &waiter) => panic!("two holders: {second:?}"),
+            queued = await_count(&c, "l/", 2) => queued?,
+        }
+        await_count(&c, "l/", 1).await?;
+        assert_eq!(c.pair(key).await?.unwrap().lease, holder.lease());
+
+        let _leadership = c.try_campaign("e", "one", 600).await?;
+        assert_eq!(c.try_campaign("e", "two", 600).await.unwrap_err().kind(), ErrorKind::LockHeld);
+        Ok(())
+    })
+}
+
+#[tokio::test(flavor = "current_thread")]
+async fn embedded_gets_do_not_starve_other_tasks() -> Result<()> {
+    let c = ServerOptions::new().start()?.async_client_with_timeout(Duration::from_secs(120));
+    c.put("first", "v").await?;
+    let writer = c.clone();
+    tokio::spawn(async move { writer.put("k", "v").await });
+    while c.get("k").await?.is_none() {}
+    Ok(())
+}
+
+mod scheduler {
+    include!("scheduler.rs");
+
+    #[test]
+    fn the_program_of_the_manual_runs() -> Result<()> {
+        assert!(include_str!("../../../docs/embed/rust.md").contains(include_str!("scheduler.rs")));
+        main()
+    }
 }
