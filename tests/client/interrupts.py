@@ -49,6 +49,25 @@ def an_interrupted_read_loses_nothing():
 
 
 @test
+def an_interrupt_between_the_batches_of_a_response_loses_nothing():
+    python(INTERRUPT + '''
+    from orlop._objects import BATCH_ITEMS
+    keys = [b"k/%04d" % i for i in range(2 * BATCH_ITEMS)]
+    etcd.put_all((key, "v") for key in keys)
+    deleted = etcd.execute(orlop.Delete("k/", prefix=True)).revision
+    for point in itertools.count(1):
+        with etcd.watch("k/", prefix=True, revision=deleted) as watch:
+            got = list(itertools.islice(watch, BATCH_ITEMS))
+            hit = interrupted(point, lambda: got.append(next(watch)))
+            got += itertools.islice(watch, len(keys) - len(got))
+            assert [event.key for event in got] == keys and watch.next(0) is None, point
+        if not hit:
+            break
+    assert point > 5
+    ''')
+
+
+@test
 def a_signal_that_arrives_with_an_event_loses_nothing():
     python('''
         signal.signal(signal.SIGINT, signal.default_int_handler)
@@ -56,7 +75,7 @@ def a_signal_that_arrives_with_an_event_loses_nothing():
             got = []
             for i in range(10):
                 def interrupt_and_put():
-                    until(lambda: sys._current_frames()[threading.main_thread().ident].f_code.co_name == "_items", "the wait")
+                    until(lambda: sys._current_frames()[threading.main_thread().ident].f_code.co_name == "_wait", "the wait")
                     signal.raise_signal(signal.SIGINT)
                     etcd.put("k", str(i))
                 writer = threading.Thread(target=interrupt_and_put)

@@ -176,6 +176,40 @@ scenario("watches", '''
         assert (error.code.name, error.compact_revision) == ("OUT_OF_RANGE", last)
 ''')
 
+scenario("watch_filters_and_progress", '''
+    puts, deletes = await do(etcd.watch("k", no_delete=True)), await do(etcd.watch("k", no_put=True))
+    other.put("k", "1"), other.delete("k"), other.put("k", "2")
+    assert [(await take(watch)).value for watch in (puts, deletes, puts)] == [b"1", None, b"2"]
+    last = other.put("elsewhere", "v")
+    assert puts.progress == 0
+    puts.request_progress()
+    assert await do(puts.next()) is None and puts.progress == last
+    regular = await do(etcd.watch("k", progress=0.01))
+    last = other.put("elsewhere", "v")
+    while regular.progress < last:
+        assert await do(regular.next()) is None
+    other.put("k", "3")
+    assert (await take(regular)).value == b"3", "the iteration skips notifications"
+    for wrong, kind in ({"progress": 0}, ValueError), ({"progress": True}, TypeError), ({"no_put": "k"}, TypeError):
+        try:
+            await do(etcd.watch("k", **wrong))
+            raise AssertionError(wrong)
+        except kind:
+            pass
+''')
+
+scenario("scans_of_any_range", '''
+    async def scan(*arguments, **options):
+        pairs = etcd.scan(*arguments, **options)
+        return [pair[:2] for pair in ([pair async for pair in pairs] if hasattr(pairs, "__anext__") else pairs)]
+    before = other.put_all({"a": "1", "b": "2", "c": "3"})
+    other.put("b", "new")
+    assert await scan("a", end="c") == [(b"a", b"1"), (b"b", b"new")]
+    assert await scan("b", end="\\0", revision=before) == [(b"b", b"2"), (b"c", b"3")]
+    assert await scan("", keys_only=True) == [(b"a", b""), (b"b", b""), (b"c", b"")]
+    assert await code_of(scan, "", revision=before + 1000) == "OUT_OF_RANGE"
+''')
+
 scenario("locks", '''
     first = await do(etcd.acquire("l", 600, timeout=0))
     assert await code_of(etcd.acquire, "l", 600, timeout=0) == "ALREADY_EXISTS"

@@ -69,6 +69,51 @@ def python_types_are_taken_or_refused():
 
 
 @test
+def pairs_and_events_equal_those_that_python_builds():
+    python('''
+        import pickle
+        from orlop import Event, Pair
+        from orlop._objects import BATCH_ITEMS
+
+        def expect_same(got, expected):
+            for made in got, pickle.loads(pickle.dumps(got)):
+                assert (type(made), made, hash(made), repr(made)) == (type(expected), expected, hash(expected), repr(expected))
+                assert not isinstance(made, Event) or (made.pair, made.previous) == (expected.pair, expected.previous)
+
+        def event(key, value, revision, pair=None, previous=None):
+            made = Event(key, value, revision)
+            made.pair, made.previous = pair, previous
+            return made
+
+        with orlop.Server() as server, server.client() as etcd:
+            key, lease = bytes(range(256)), etcd.grant(600, 2**63 - 1)
+            etcd.put(key, ""), etcd.put(key, b"\\0", lease), etcd.delete(key)
+            first, second = Pair(key, b"", 2, 2, 1, 0), Pair(key, b"\\0", 2, 3, 2, lease)
+            expect_same(etcd.pair(key, revision=3), second)
+            with etcd.watch(key, revision=2, previous=True) as watch:
+                for expected in event(key, b"", 2, first), event(key, b"\\0", 3, second, first), event(key, None, 4, None, second):
+                    expect_same(next(watch), expected)
+
+            keys = [b"k/%04d" % i for i in range(2 * BATCH_ITEMS + 1)]
+            etcd.put_all(zip(keys, keys))
+            for count in 1, BATCH_ITEMS - 1, BATCH_ITEMS, BATCH_ITEMS + 1, 2 * BATCH_ITEMS:
+                assert [pair.value for pair in etcd.range("k/", prefix=True, limit=count)] == keys[:count]
+                assert [pair.value for pair in etcd.scan("k/", end=keys[count])] == keys[:count]
+
+            def read_all():
+                with etcd.follow("k/") as follow, etcd.watch("", prefix=True, revision=2, previous=True) as watch:
+                    view = follow.view()
+                    assert len(follow.changes()) == len(view.pairs()) == len(list(itertools.islice(watch, len(keys))))
+                    assert all(view.get(key).value == key and view.get(key + b"x") is None for key in keys)
+                del follow, watch, view
+                gc.collect()
+                return sys.getallocatedblocks(), sys.getrefcount(Pair), sys.getrefcount(Event), sys.getrefcount(None)
+            read_all()
+            assert all(abs(after - before) < 100 for before, after in zip(read_all(), read_all())), "a reference count is wrong"
+    ''')
+
+
+@test
 def tls_files_may_be_paths():
     identity = Authority().issue()
     member = Member(*identity.server_flags(), f"--trusted-ca-file={identity.ca}", "--client-cert-auth")

@@ -104,7 +104,7 @@ def large_values_after_small_ones_come_in_bounded_pages():
             with _Stream(store._client, request) as stream:
                 while more:
                     page = stream._next(None)
-                    pairs, more = page.pairs(), page._more
+                    pairs, more = page.pairs(), lib.orlop_more(page._reply)
                     assert sum(len(pair.value) for pair in pairs) <= 16 << 20, options
                     found += [pair.key for pair in pairs]
             assert found == expected, options

@@ -1,6 +1,7 @@
 """Checks and converts arguments for the library."""
 from __future__ import annotations
 
+import itertools
 import math
 import operator
 import os
@@ -91,6 +92,17 @@ def _limit_ms(timeout: float) -> int:
     return max(_milliseconds(timeout), 1)
 
 
+def _progress_ms(seconds: Optional[float]) -> int:
+    """For the library, 0 is no notifications, and 1 is the default interval."""
+    if seconds is None:
+        return 0
+    if isinstance(seconds, bool):
+        raise TypeError("progress must be an interval in seconds or None, not bool")
+    if not seconds > 0:
+        raise ValueError(f"progress must be a positive number of seconds, not {seconds}")
+    return max(_milliseconds(seconds), 2)
+
+
 def _wait_seconds(timeout: Optional[float]) -> float:
     """None, -1 and less are for ever. Between -1 and 0, a deadline has just passed."""
     return math.inf if timeout is None or timeout <= -1 else max(timeout, 0)
@@ -98,7 +110,10 @@ def _wait_seconds(timeout: Optional[float]) -> float:
 
 def _slices(timeout: Optional[float]) -> Iterator[int]:
     """Waits in milliseconds that add up to the timeout."""
-    deadline = time.monotonic() + _wait_seconds(timeout)
+    return itertools.repeat(_SLICE_MS) if timeout is None else _slices_until(time.monotonic() + _wait_seconds(timeout))
+
+
+def _slices_until(deadline: float) -> Iterator[int]:
     while (left := _milliseconds(deadline - time.monotonic())) > _SLICE_MS:
         yield _SLICE_MS
     yield left

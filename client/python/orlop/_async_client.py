@@ -9,13 +9,13 @@ from typing import Optional
 from ._arguments import Lease, Pairs, Path, Text, _bytes
 from ._async_follow import AsyncFollow
 from ._async_locks import AsyncLeadership, AsyncLock
-from ._async_streams import AsyncObserver, AsyncSession, AsyncWatch, Opening, _Answers, _AsyncHandle, _Changes
+from ._async_streams import AsyncObserver, AsyncSession, AsyncWatch, Opening, _Answers, _AsyncHandle, _AsyncScan, _Generator
 from ._c import Handle, lib
 from ._errors import Code, Error
+from ._objects import decode_events, decode_pairs
 from ._operations import Compare, Get, Operation, Order, Txn
 from ._reply import _Reply
 from ._requests import _Requests
-from ._scan import _AsyncScan
 from ._snapshot import _Saving
 from ._types import Alarm, Event, LeaseStatus, Member, Pair, Result, Status
 
@@ -141,7 +141,7 @@ class AsyncClient(_Requests):
 
         It does not say when the first listing is complete. follow() does.
         """
-        return _Changes(self, lambda: self._follow(prefix))
+        return _Generator(self, lambda: self._follow(prefix), decode_events)
 
     def follow(self, prefix: Text) -> Opening[AsyncFollow]:
         """Starts a watch cache of a prefix. Once it has been awaited or entered, it holds every key."""
@@ -151,13 +151,13 @@ class AsyncClient(_Requests):
         """All pairs whose keys begin with `prefix`, sorted by key. For more than fit into memory, use scan()."""
         return (await self._call(self._get(prefix, PREFIX=1))).pairs()
 
-    def scan(self, prefix: Text) -> AsyncGenerator[Pair, None]:
+    def scan(self, prefix: Text, *, end: Optional[Text] = None, revision: int = 0, keys_only: bool = False) -> AsyncGenerator[Pair, None]:
         """Yields the pairs of a prefix as they were when the loop began, sorted by key, in bounded memory.
 
         The loop may write meanwhile, and may be left early. It continues after a cancelled read. See Scan for its errors.
+        With `end`, the range is the keys from `prefix` up to `end`, exclusive. See Get for the options.
         """
-        key = _bytes(prefix)
-        return _AsyncScan(self, lambda: self._scan(key))
+        return _AsyncScan(self, self._scan(prefix, end, revision, keys_only), decode_pairs)
 
     async def count(self, prefix: Text) -> int:
         """The number of keys that begin with `prefix`."""
@@ -211,9 +211,13 @@ class AsyncClient(_Requests):
         return None
 
     def watch(self, key: Text, prefix: bool = False, revision: int = 0, *, end: Optional[Text] = None,
-              previous: bool = False) -> Opening[AsyncWatch]:
-        """Once it has been awaited or entered, the watch reports every later write. Raises an Error if it cannot be created."""
-        return Opening(lambda: AsyncWatch(self, self._watch(key, prefix, revision, end, previous)))
+              previous: bool = False, no_put: bool = False, no_delete: bool = False,
+              progress: Optional[float] = None) -> Opening[AsyncWatch]:
+        """Once it has been awaited or entered, the watch reports every later write. Raises an Error if it cannot be created.
+
+        `no_put` and `no_delete` leave out those events. `progress` is the interval of progress notifications, in seconds.
+        """
+        return Opening(lambda: AsyncWatch(self, self._watch(key, prefix, revision, end, previous, no_put, no_delete, progress)))
 
     def session(self, ttl: int) -> Opening[AsyncSession]:
         """Creates a lease of `ttl` seconds, and renews it until the result is closed."""

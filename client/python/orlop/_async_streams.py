@@ -14,8 +14,10 @@ from ._c import Handle, lib, open_stream
 from ._coroutine import _WrappedCoroutine
 from ._errors import Code, Error
 from ._lost import _Lost
-from ._reply import _Reply
+from ._objects import Decoder, decode_events, decode_pairs
+from ._reply import _check, _Reply
 from ._types import Event, Pair
+from ._unread import _Unread
 
 if TYPE_CHECKING:
     from ._async_client import AsyncClient
@@ -50,36 +52,48 @@ class _Answers:
         if self._stream is not None:
             lib.orlop_pause(self._stream, True)
 
-    def _pop(self) -> Optional[_Reply]:
+    def _pop(self) -> Optional[int]:
+        """The caller owns the reply."""
         if self._error is not None:
             raise self._error.with_traceback(None)
         try:
-            return _Reply(self._replies.popleft()) if self._replies else None
+            if self._replies:
+                _check(self._replies[0])
         except Error as error:
             self._error = error
+            lib.orlop_reply_free(self._replies.popleft())
             raise
+        return self._replies.popleft() if self._replies else None
 
-    def _pop_or_resume(self) -> Optional[_Reply]:
+    def _pop_or_resume(self) -> Optional[int]:
         """None: wait for `_came`."""
         if (reply := self._pop()) is not None:
             return reply
         if self._client._closed:
             raise Error(Code.CANCELLED, "the client was closed")
         self._client._check_loop()
-        if self._handle is not self._client._handle and (reply := self.poll()):  # raises the error of an inherited stream
+        if self._handle is not self._client._handle and (reply := self._poll()):  # raises the error of an inherited stream
             return reply
         self._came.clear()
         lib.orlop_pause(self._stream, False)
         self._client._arm()
         return None
 
-    async def next(self) -> _Reply:
+    async def next_pointer(self) -> int:
+        """The caller owns the reply."""
         while (reply := self._pop_or_resume()) is None:
             await self._came.wait()
         return reply
 
+    async def next(self) -> _Reply:
+        return _Reply(await self.next_pointer())
+
     def poll(self) -> Optional[_Reply]:
         """Also notices a lease that expired while the event loop was blocked."""
+        reply = self._poll()
+        return None if reply is None else _Reply(reply)
+
+    def _poll(self) -> Optional[int]:
         if self._error is None and not self._replies:
             if reply := lib.orlop_read(self._stream, 0):
                 self._take(None, reply)
@@ -102,6 +116,12 @@ class _Answers:
         self._client._arm()
         if self._replies and lib.orlop_code(self._replies[0]) not in (Code.OK, Code.OUT_OF_RANGE):
             self._pop()
+
+    def request_progress(self) -> None:
+        self._client._check_loop()
+        if self._stream is not None:
+            lib.orlop_progress(self._stream)
+            self._client._arm()
 
     def close(self) -> None:
         stream, self._stream = self._stream, None
@@ -209,22 +229,23 @@ class Opening(_WrappedCoroutine[_S]):
 
 
 class _AsyncItems(_AsyncStream, Generic[_T]):
-    def __init__(self, owner: AsyncClient, request: int) -> None:
+    def __init__(self, owner: AsyncClient, request: int, decode: Decoder[_T]) -> None:
         super().__init__(owner, request)
-        self._items: deque[_T] = deque()  # kept here, so that a cancelled task loses none
+        self._unread = _Unread(decode)  # kept here, so that a cancelled task loses nothing
 
-    def _read(self, reply: _Reply) -> list[_T]:
-        raise NotImplementedError
+    async def _fill(self) -> None:
+        while not self._unread.fill():
+            self._unread.replies.append(await self._answers.next_pointer())
 
     def __aiter__(self: _S) -> _S:
         return self
 
     async def __anext__(self) -> _T:
         while not self._closed:
-            if self._items:
-                return self._items.popleft()
+            for item in self._unread.items:
+                return item
             try:
-                self._items.extend(self._read(await self._answers.next()))
+                await self._fill()
             except Error:
                 if not self._closed:
                     raise
@@ -234,12 +255,26 @@ class _AsyncItems(_AsyncStream, Generic[_T]):
 class AsyncWatch(_AsyncItems[Event]):
     """Yields every event, in order. The iteration ends when the watch is closed."""
 
+    def __init__(self, owner: AsyncClient, request: int) -> None:
+        super().__init__(owner, request, decode_events)
+
     async def _start(self) -> None:
         await self._answers.ready()
         self._answers.check_created()
 
-    def _read(self, reply: _Reply) -> list[Event]:
-        return reply.events()
+    async def next(self) -> Optional[Event]:
+        """The next event; None at a progress notification."""
+        await self._fill()
+        return next(self._unread.items, None)
+
+    @property
+    def progress(self) -> int:
+        """The revision of the last progress notification that a read has passed, or 0. No event up to it is still to come."""
+        return self._unread.progress
+
+    def request_progress(self) -> None:
+        """Asks for one progress notification."""
+        self._answers.request_progress()
 
 
 async def _until_dropped(client: AsyncClient, request: Callable[[], int]) -> AsyncGenerator[_Answers, None]:
@@ -254,31 +289,32 @@ async def _until_dropped(client: AsyncClient, request: Callable[[], int]) -> Asy
 class _Generator(AsyncGenerator[_T, None]):
     """A generator that continues after a cancelled wait or an error, which would silently end a native one."""
 
-    def __init__(self, client: AsyncClient, request: Callable[[], int]) -> None:
+    def __init__(self, client: AsyncClient, request: Callable[[], int], decode: Decoder[_T]) -> None:
         self._open = functools.partial(_until_dropped, client, request)
         self._owner: Optional[AsyncGenerator[_Answers, None]] = None
-        self._items: deque[_T] = deque()
+        self._unread = _Unread(decode)
         self._closed = False
 
-    async def _read(self, answers: _Answers) -> Optional[list[_T]]:
-        """The next items, or None at the end."""
-        raise NotImplementedError
+    def _is_complete(self) -> bool:
+        return False
 
-    async def asend(self, value: None) -> _T:
-        if self._owner is None and not self._closed:
-            owner = self._open()
-            self._answers, self._owner = await owner.__anext__(), owner
+    async def asend(self, value: None = None) -> _T:
+        unread = self._unread
         while not self._closed:
-            if self._items:
-                return self._items.popleft()
-            if (items := await self._read(self._answers)) is None:
+            for item in unread.items:
+                return item
+            if self._owner is None:
+                owner = self._open()
+                self._answers, self._owner = await owner.__anext__(), owner
+            if unread.fill():
+                continue
+            if self._is_complete():
                 await self.aclose()
             else:
-                self._items.extend(items)
+                unread.replies.append(await self._answers.next_pointer())
         raise StopAsyncIteration
 
-    def __anext__(self) -> Coroutine[Any, Any, _T]:
-        return self.asend(None)  # the inherited method costs a second coroutine for each item
+    __anext__ = asend  # the inherited method costs a second coroutine for each item
 
     async def athrow(self, error: Any, value: Any = None, traceback: Any = None) -> _T:
         self._closed = True
@@ -287,16 +323,16 @@ class _Generator(AsyncGenerator[_T, None]):
         raise error if value is None else value
 
 
-class _Changes(_Generator[Event]):
-    async def _read(self, answers: _Answers) -> list[Event]:
-        return (await answers.next()).events()
+class _AsyncScan(_Generator[Pair]):
+    def _is_complete(self) -> bool:
+        return not self._unread.more
 
 
 class AsyncObserver(_AsyncItems[Pair]):
     """Yields the leader of an election, then every new leader or value. The iteration ends when the observer is closed."""
 
-    def _read(self, reply: _Reply) -> list[Pair]:
-        return reply.pairs()
+    def __init__(self, owner: AsyncClient, request: int) -> None:
+        super().__init__(owner, request, decode_pairs)
 
 
 class AsyncSession(_AsyncStream, _Leased):

@@ -6,7 +6,7 @@ import struct
 import sys
 from collections.abc import Callable, Iterable, Iterator
 from functools import partial
-from itertools import compress, starmap
+from itertools import compress, repeat, starmap, takewhile
 from pathlib import Path
 from types import SimpleNamespace
 from typing import Any, NoReturn
@@ -47,8 +47,16 @@ def _fields(body: str) -> list[tuple[str, Any]]:
     return found
 
 
-def _load() -> c.CDLL:
-    lib = open_library()
+def bind(name: str, result: Any, arguments: list[Any], keeps_gil: bool) -> Any:
+    """A function of the library. One that never waits keeps the GIL, because handing it to another thread costs more than the call."""
+    function = getattr(_keeping_gil if keeps_gil else lib, name, None)
+    if function is None:
+        raise ImportError(f"{lib._name} is older than this package: it lacks {name}(). {ADVICE}")
+    function.restype, function.argtypes = result, arguments
+    return function
+
+
+def _declare() -> None:
     header = re.sub(r"/\*.*?\*/", " ", Path(__file__).with_name("orlop.h").read_text(), flags=re.S)
     for name, body in re.findall(r"^struct (\w+) \{(.*?)^\};", header, re.S | re.M):
         # A c_char_p takes a bytes object without a cast, which would cost more than a get. Only take() reads the field.
@@ -60,21 +68,18 @@ def _load() -> c.CDLL:
             value = int(given) if given else value + 1
             constants[name] = value
     for result, name, arguments in re.findall(r"^ORLOP_API ([^;]*?)(\w+)\(((?:[^()]|\([^()]*\))*)\);", header, re.S | re.M):
-        function = getattr(lib, name, None)
-        if function is None:
-            raise ImportError(f"{lib._name} is older than this package: it lacks {name}(). {ADVICE}")
-        function.restype = _type(result)
-        function.argtypes = [c.c_void_p if "(*" in a else _type(re.sub(r"\w+\s*$", "", a.strip()))
-                             for a in re.split(r",(?![^(]*\))", arguments) if a != "void"]
-    return lib
+        types = [c.c_void_p if "(*" in a else _type(re.sub(r"\w+\s*$", "", a.strip()))
+                 for a in re.split(r",(?![^(]*\))", arguments) if a != "void"]
+        builds_request, reads_reply = "orlop_request" in result, re.match(r"(const )?struct orlop_reply", arguments) is not None
+        setattr(lib, name, bind(name, _type(result), types, keeps_gil=builds_request or reads_reply))
 
 
-lib = _load()
+lib = open_library()
+_keeping_gil = c.PyDLL(lib._name, handle=lib._handle)
+_declare()
 Bytes = structs["orlop_bytes"]
 Kv = structs["orlop_kv"]
 _BYTES = struct.Struct("PN")
-KV_LAYOUT = struct.Struct("PNPNqqqq")
-assert KV_LAYOUT.size == c.sizeof(Kv)
 
 
 def deferred(function: Callable[..., int], *arguments: object) -> Iterator[int]:
@@ -90,15 +95,21 @@ _POINTER = ("_as_parameter_",)
 _NOT_EXITING = map(operator.not_, iter(sys.is_finalizing, None))
 
 
-class Handle:
+class _Finalized:
+    # Only built-ins run in the finalizer: in Python code, it would swallow a KeyboardInterrupt.
+    _finalize: Callable[[], object] = tuple
+    __del__ = property(operator.attrgetter("_finalize"))
+
+    def __reduce__(self) -> NoReturn:
+        raise TypeError("a handle of liborlop cannot be copied or pickled")
+
+
+class Handle(_Finalized):
     """Owns a pointer of the library, and is passed to functions in its place.
 
     A call holds a reference to its arguments, so the pointer is never freed under a thread that uses it.
     The library allows handles to be freed in any order.
     """
-    # Only built-ins run in the finalizer: in Python code, it would swallow a KeyboardInterrupt.
-    _finalize: Callable[[], object] = tuple
-    __del__ = property(operator.attrgetter("_finalize"))
 
     def __init__(self, pointer: Iterable[int], free: Callable[[int], None]) -> None:
         """`pointer` yields one pointer or none: see deferred()."""
@@ -111,8 +122,14 @@ class Handle:
     def is_null(self) -> bool:
         return not vars(self._as_parameter_)
 
-    def __reduce__(self) -> NoReturn:
-        raise TypeError("a handle of liborlop cannot be copied or pickled")
+
+class Pointers(_Finalized):
+    """Owns the pointers that are in its list."""
+
+    def __init__(self, free: Callable[[int], None]) -> None:
+        self.pointers: list[int] = []
+        taken = map(list.pop, takewhile(bool, repeat(self.pointers)))
+        self._finalize = partial(list, map(free, compress(taken, _NOT_EXITING)))
 
 
 def open_stream(request: int, each: object = None) -> Handle:
@@ -127,15 +144,3 @@ def borrow(data: bytes) -> Any:
 def take(b: Any) -> bytes:
     address, length = _BYTES.unpack(b)
     return c.string_at(address, length) if length else b""
-
-
-# A slice of this pointer copies memory at a tenth of the cost of string_at(). Offsets from it are signed, and with this
-# origin they reach every address on 32 bits too.
-ORIGIN = 1 << 31
-MEMORY: Any = c.cast(ORIGIN, c.POINTER(c.c_char))
-
-
-def rows(first: Any, start: int, stop: int, layout: struct.Struct) -> Iterator[tuple[Any, ...]]:
-    """The fields of each struct in a slice of an array. ctypes would create an object for every one."""
-    at = c.addressof(first.contents) - ORIGIN
-    return layout.iter_unpack(MEMORY[at + start * layout.size:at + stop * layout.size])

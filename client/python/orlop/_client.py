@@ -63,9 +63,12 @@ class Client(_Requests):
         """All pairs whose keys begin with `prefix`, sorted by key. For more than fit into memory, use scan()."""
         return self._call(self._get(prefix, PREFIX=1)).pairs()
 
-    def scan(self, prefix: Text) -> Scan:
-        """Iterates over the pairs of a prefix as they are now, sorted by key, in bounded memory. The loop may write meanwhile."""
-        return Scan(self._client, self._scan(prefix))._first_page()
+    def scan(self, prefix: Text, *, end: Optional[Text] = None, revision: int = 0, keys_only: bool = False) -> Scan:
+        """Iterates over the pairs of a prefix as they are now, sorted by key, in bounded memory. The loop may write meanwhile.
+
+        With `end`, the range is the keys from `prefix` up to `end`, exclusive. See Get for the options.
+        """
+        return Scan(self._client, self._scan(prefix, end, revision, keys_only)())._first_page()
 
     def count(self, prefix: Text) -> int:
         """The number of keys that begin with `prefix`."""
@@ -122,14 +125,15 @@ class Client(_Requests):
         return Session(self._client, self._session(ttl))._start()
 
     def watch(self, key: Text, prefix: bool = False, revision: int = 0, *, end: Optional[Text] = None, previous: bool = False,
-              check: bool = False) -> Watch:
+              check: bool = False, no_put: bool = False, no_delete: bool = False, progress: Optional[float] = None) -> Watch:
         """Waits until the server has created the watch, which then reports every later write, or until that has failed.
 
         With `check`, this call raises the failure. Otherwise every read of the watch raises it.
         The server reports a compacted `revision` only after it has created the watch, so that error always comes from a read.
+        `no_put` and `no_delete` leave out those events. `progress` is the interval of progress notifications, in seconds.
         """
         check = _flag("check", check)
-        return Watch(self._client, self._watch(key, prefix, revision, end, previous))._created(check)
+        return Watch(self._client, self._watch(key, prefix, revision, end, previous, no_put, no_delete, progress))._created(check)
 
     def follow(self, prefix: Text) -> Follow:
         """Starts a watch cache of a prefix."""

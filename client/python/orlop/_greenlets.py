@@ -34,9 +34,11 @@ def _await_change(hub: Any, fd: int, seconds: float) -> None:
 
 def _waits(stream: object, timeout: Optional[float]) -> Iterator[int]:
     """Timeouts in milliseconds for successive reads of a stream. With gevent they are 0, and the waits are between the reads."""
-    if (hub := _hub()) is None or timeout == 0:
-        yield from _slices(timeout)
-        return
+    hub = _hub()
+    return _slices(timeout) if hub is None or timeout == 0 else _waits_in(hub, stream, timeout)
+
+
+def _waits_in(hub: Any, stream: object, timeout: Optional[float]) -> Iterator[int]:
     deadline, fd = time.monotonic() + _wait_seconds(timeout), lib.orlop_stream_fd(stream)
     yield 0
     while (left := deadline - time.monotonic()) > 0:

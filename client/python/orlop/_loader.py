@@ -1,6 +1,7 @@
 """Finds and opens liborlop: the file named by ORLOP_LIBRARY, else the copy in this package, else the system's."""
 import ctypes
 import os
+import sys
 from pathlib import Path
 
 ADVICE = ("Install the package liborlop0, or reinstall this package with pip, "
@@ -8,6 +9,8 @@ ADVICE = ("Install the package liborlop0, or reinstall this package with pip, "
 
 
 def open_library() -> ctypes.CDLL:
+    if sys.implementation.name != "cpython":
+        raise ImportError(f"orlop builds its results with CPython's C API, which {sys.implementation.name} lacks: run it with CPython")
     bundled = Path(__file__).resolve().with_name("liborlop.so.0")
     try:
         return ctypes.CDLL(os.environ.get("ORLOP_LIBRARY") or (str(bundled) if bundled.exists() else bundled.name))

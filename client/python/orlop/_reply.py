@@ -3,20 +3,16 @@ from __future__ import annotations
 
 import ctypes as c
 import itertools
-import sys
 import threading
 from collections.abc import Callable, Iterator
 from typing import Any, Optional
 
 from ._arguments import Text, _bytes
-from ._c import KV_LAYOUT, MEMORY, ORIGIN, Handle, borrow, constants, lib, rows, take
+from ._c import Handle, borrow, constants, lib, take
 from ._errors import Error, _error
+from ._objects import decode_all, decode_events, decode_pairs, find_pair
 from ._operations import Operation, Put, Txn
 from ._types import Alarm, AlarmType, Event, LeaseStatus, Member, Pair, Result, Status
-
-
-def _pair(kv: Any) -> Pair:
-    return Pair(take(kv.key), take(kv.value), kv.create_revision, kv.mod_revision, kv.version, kv.lease)
 
 
 def _array(accessor: Callable[..., Any], reply: Any) -> list[Any]:
@@ -24,31 +20,6 @@ def _array(accessor: Callable[..., Any], reply: Any) -> list[Any]:
     count = c.c_size_t()
     first = accessor(reply, c.byref(count))
     return list(first[:count.value]) if count.value else []
-
-
-def _pairs(reply: Any, start: int = 0, stop: int = sys.maxsize) -> list[Pair]:
-    count, new = c.c_size_t(), tuple.__new__
-    first = lib.orlop_kvs(reply, count)
-    if count.value < stop:
-        stop = count.value
-    if start >= stop:
-        return []
-    return [new(Pair, (MEMORY[key - ORIGIN:key - ORIGIN + key_len], MEMORY[value - ORIGIN:value - ORIGIN + value_len],
-                       created, modified, version, lease))
-            for key, key_len, value, value_len, created, modified, version, lease in rows(first, start, stop, KV_LAYOUT)]
-
-
-def _event(raw: Any) -> Event:
-    pair = _pair(raw.kv)
-    put = raw.type == constants["ORLOP_PUT"]
-    event = Event(pair.key, pair.value if put else None, pair.mod_revision)
-    event.pair = pair if put else None
-    event.previous = _pair(raw.prev) if raw.prev.version else None
-    return event
-
-
-def _events(reply: Any) -> list[Event]:
-    return list(map(_event, _array(lib.orlop_events, reply)))
 
 
 def _text(raw: bytes) -> str:
@@ -68,7 +39,7 @@ def _check(reply: Any) -> None:
 
 def _result(reply: Any, operation: Operation, revision: int) -> Result:
     if not isinstance(operation, Txn):
-        return Result(revision, _pairs(reply), lib.orlop_count(reply), lib.orlop_more(reply), True, [])
+        return Result(revision, decode_all(decode_pairs, reply), lib.orlop_count(reply), lib.orlop_more(reply), True, [])
     succeeded = lib.orlop_succeeded(reply)
     branch = operation.then if succeeded else operation.otherwise
     if branch and not lib.orlop_answer(reply, len(branch) - 1):
@@ -99,21 +70,14 @@ class _Reply:
         return int(lib.orlop_count(self._reply))
 
     def pairs(self) -> list[Pair]:
-        return _pairs(self._reply)
-
-    @property
-    def _more(self) -> bool:
-        return bool(lib.orlop_more(self._reply))
-
-    def _slice(self, start: int, stop: int) -> list[Pair]:
-        return _pairs(self._reply, start, stop)
+        return decode_all(decode_pairs, self._reply)
 
     def value(self) -> Optional[bytes]:
         pairs = self.pairs()
         return pairs[0].value if pairs else None
 
     def events(self) -> list[Event]:
-        return _events(self._reply)
+        return decode_all(decode_events, self._reply)
 
     def first(self) -> Optional[Pair]:
         return next(iter(self.pairs()), None)
@@ -156,8 +120,7 @@ class View(_Reply):
 
     def get(self, key: Text) -> Optional[Pair]:
         """The pair of one key; None if it does not exist."""
-        found = lib.orlop_find(self._reply, borrow(_bytes(key)))
-        return _pair(found[0]) if found else None
+        return find_pair(self._reply, borrow(_bytes(key)))
 
     def __len__(self) -> int:
         return self.count

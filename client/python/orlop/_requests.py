@@ -8,7 +8,7 @@ from collections.abc import Callable, Mapping
 from typing import Optional, cast
 
 from ._arguments import (Lease, Pairs, Path, Text, _bytes, _flag, _int64, _key_and_value, _lease, _limit_ms, _milliseconds,
-                         _range, _uint64, _wait_seconds)
+                         _progress_ms, _range, _uint64, _wait_seconds)
 from ._c import Handle, Kv, borrow, constants, deferred, lib, structs
 from ._forks import _PerProcess
 from ._operations import _RELATIONS, Compare, Delete, Get, Operation, Put, Txn
@@ -92,11 +92,15 @@ class _Requests(_PerProcess):
     def _replace(self, key: Text, old: Optional[Text], new: Text) -> Txn:
         return Txn([Compare(key, "version", "==", 0) if old is None else Compare(key, "value", "==", old)], [Put(key, new)])
 
-    def _watch(self, key: Text, prefix: bool, revision: int, end: Optional[Text], previous: bool) -> int:
-        return self._ranged("orlop_watch", key, end, prefix, REVISION=revision, PREV_KV=_flag("previous", previous))
+    def _watch(self, key: Text, prefix: bool, revision: int, end: Optional[Text], previous: bool, no_put: bool, no_delete: bool,
+               progress: Optional[float]) -> int:
+        return self._ranged("orlop_watch", key, end, prefix, REVISION=revision, PREV_KV=_flag("previous", previous),
+                            NO_PUT=_flag("no_put", no_put), NO_DELETE=_flag("no_delete", no_delete), PROGRESS=_progress_ms(progress))
 
-    def _scan(self, prefix: Text) -> int:
-        return self._with(lib.orlop_get(self._client, borrow(_bytes(prefix))), PREFIX=1)
+    def _scan(self, key: Text, end: Optional[Text], revision: int, keys_only: bool) -> Callable[[], int]:
+        """Checks the arguments now, and builds the request later."""
+        get = Get(_bytes(key), None if end is None else _bytes(end), prefix=end is None, revision=revision, keys_only=keys_only)
+        return lambda: self._ranged("orlop_get", get.key, get.end, get.prefix, REVISION=get.revision, KEYS_ONLY=bool(get.keys_only))
 
     def _follow(self, prefix: Text) -> int:
         return self._with(lib.orlop_follow(self._client, borrow(_bytes(prefix))), PREFIX=1)

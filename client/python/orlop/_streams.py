@@ -2,18 +2,18 @@
 from __future__ import annotations
 
 import os
-import threading
 import time
-from collections import deque
-from typing import Generic, Optional, TypeVar, Union
+from typing import Generic, Optional, TypeVar
 
 from ._arguments import _int64, _Leased, _wait_seconds
 from ._c import Handle, deferred, lib, open_stream
 from ._errors import Code, Error
 from ._greenlets import _waits
 from ._lost import _Lost
-from ._reply import View, _check, _events, _pairs, _Reply
+from ._objects import Decoder, decode_all, decode_events, decode_pairs
+from ._reply import View, _Reply
 from ._types import Event, Pair
+from ._unread import _Unread
 
 _S = TypeVar("_S", bound="_Stream")
 _T = TypeVar("_T")
@@ -66,49 +66,24 @@ class _Stream:
 class _Queue(_Stream, Generic[_T]):
     """A stream that loses no item when a signal handler raises an exception.
 
-    A reply is queued by the call that reads it, and is replaced by its items in one assignment. An item is removed last, by
-    the public method itself and without a call, because Python runs signal handlers after calls.
+    A reply is queued by the call that reads it. An item is removed last, by the public method itself and without a call,
+    because Python runs signal handlers after calls.
     """
 
-    def __init__(self, client: Handle, request: int) -> None:
-        self._queue: deque[Union[int, deque[_T]]] = deque()
-        self._decoding = threading.RLock()
+    def __init__(self, client: Handle, request: int, decode: Decoder[_T]) -> None:
+        self._unread = _Unread(decode)
         super().__init__(client, request)
 
-    def _decode(self, reply: int) -> list[_T]:
-        raise NotImplementedError
-
-    def _head(self) -> Optional[deque[_T]]:
-        with self._decoding:
-            while self._queue:
-                head = self._queue[0]
-                if isinstance(head, int):
-                    self._replace_head(head)
-                elif head:
-                    return head
-                else:
-                    del self._queue[0]
-        return None
-
-    def _replace_head(self, reply: int) -> None:
-        try:
-            _check(reply)
-            self._queue[0] = deque(self._decode(reply))
-        except Error:  # the library repeats it for the next read
-            del self._queue[0]
-            lib.orlop_reply_free(reply)
-            raise
-        lib.orlop_reply_free(reply)
-
-    def _items(self, timeout: Optional[float]) -> Optional[deque[_T]]:
-        """The oldest unread items, of which the caller removes the first; None if none arrived in time."""
+    def _wait(self, timeout: Optional[float]) -> bool:
+        """Waits for unread items or a progress notification. False if none arrived in time."""
+        unread = self._unread
+        if unread.fill():
+            return True
         for wait in _waits(self._stream, timeout):
-            if (items := self._head()) is None:
-                self._queue.extend(deferred(lib.orlop_read, self._stream, wait))
-                items = self._head()
-            if items is not None:
-                return items
-        return None
+            unread.replies.extend(deferred(lib.orlop_read, self._stream, wait))
+            if unread.fill():
+                return True
+        return False
 
 
 class _Items(_Queue[_T]):
@@ -117,33 +92,39 @@ class _Items(_Queue[_T]):
 
     def __next__(self) -> _T:
         while not self._closed:
+            for item in self._unread.items:
+                return item
             try:
-                items = self._items(None)
+                self._wait(None)
             except Error:
                 if not self._closed:
                     raise
-                break
-            if items:
-                item = items[0]
-                del items[0]
-                return item
         raise StopIteration
 
     def next(self, timeout: Optional[float] = None) -> Optional[_T]:
-        """The next item; None if none arrived in time."""
-        while (items := self._items(timeout)) is not None:
-            if items:  # unless another thread took it
-                item = items[0]
-                del items[0]
+        """The next item; None if none arrived in time, or at a watch's progress notification."""
+        notifications = self._unread.notifications
+        while True:
+            for item in self._unread.items:
                 return item
-        return None
+            if self._unread.notifications != notifications or not self._wait(timeout):
+                return None
 
 
 class Watch(_Items[Event]):
     """Yields every event, in order, also across lost connections. The iteration ends when the watch is closed."""
 
-    def _decode(self, reply: int) -> list[Event]:
-        return _events(reply)
+    def __init__(self, client: Handle, request: int) -> None:
+        super().__init__(client, request, decode_events)
+
+    @property
+    def progress(self) -> int:
+        """The revision of the last progress notification that a read has passed, or 0. No event up to it is still to come."""
+        return self._unread.progress
+
+    def request_progress(self) -> None:
+        """Asks for one progress notification."""
+        lib.orlop_progress(self._stream)
 
     def _created(self, check: bool) -> Watch:
         try:
@@ -158,30 +139,29 @@ class Watch(_Items[Event]):
             raise
 
     def _check_created(self) -> None:
-        self._queue.extend(deferred(lib.orlop_read, self._stream, 0))
-        first = self._queue[0] if self._queue else None
-        if isinstance(first, int) and lib.orlop_code(first) != Code.OUT_OF_RANGE:  # a compaction is reported after the creation
-            self._head()
+        replies = self._unread.replies
+        replies.extend(deferred(lib.orlop_read, self._stream, 0))
+        if replies and lib.orlop_code(replies[0]) not in (Code.OK, Code.OUT_OF_RANGE):  # a compaction is reported after the creation
+            self._unread.fill()
 
 
 def _is_behind(error: Error) -> bool:
     """For an error of orlop_view(). Otherwise the stream has ended, whatever the code."""
-    return str(error).startswith("the view has not come")
+    return error.reason == "VIEW_BEHIND"
 
 
 class Follow(_Queue[list[Event]]):
     """A watch cache: a copy of a prefix in memory, which a watch keeps current."""
 
-    def _decode(self, reply: int) -> list[list[Event]]:
-        return [_events(reply)]
+    def __init__(self, client: Handle, request: int) -> None:
+        super().__init__(client, request, lambda reply, _start, _count: [decode_all(decode_events, reply)])
 
     def changes(self, timeout: Optional[float] = None) -> list[Event]:
         """The changes since the last call; the first call lists every key. Empty after `timeout`, or if the changes cancel out."""
-        if not (items := self._items(timeout)):
-            return []
-        events = items[0]
-        del items[0]
-        return events
+        if self._wait(timeout):
+            for events in self._unread.items:
+                return events
+        return []
 
     def view(self, revision: int = 0, timeout: Optional[float] = None) -> View:
         """The contents at `revision`, such as that of a put, or later. 0 accepts stale data. Raises Timeout after `timeout`."""
@@ -197,8 +177,8 @@ class Follow(_Queue[list[Event]]):
 class Observer(_Items[Pair]):
     """Yields the leader of an election, then every new leader or value. The iteration ends when the observer is closed."""
 
-    def _decode(self, reply: int) -> list[Pair]:
-        return _pairs(reply)
+    def __init__(self, client: Handle, request: int) -> None:
+        super().__init__(client, request, decode_pairs)
 
 
 class Session(_Stream, _Leased):

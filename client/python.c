@@ -1,0 +1,183 @@
+/* python -- builds the pairs and events of the Python package. These functions are exported for that package alone.
+ *
+ * Python code takes several times as long, much of it in the garbage collector, which visits every instance of a
+ * subclass of tuple again and again. A Pair holds only bytes and integers, so it cannot be part of a cycle, and is
+ * untracked here, as CPython does with such a plain tuple. An Event can be given any attribute, so it stays tracked.
+ *
+ * The library is not linked with Python: the caller passes the functions, which are all in CPython's stable ABI, and
+ * holds the GIL. An object is returned as a new reference. With NULL or false, Python's exception is set. */
+#include "client/orlop.h"
+
+enum { PAIR_KEY, PAIR_VALUE, PAIR_CREATE_REVISION, PAIR_MOD_REVISION, PAIR_VERSION, PAIR_LEASE, PAIR_FIELDS };
+enum { EVENT_KEY, EVENT_VALUE, EVENT_REVISION, EVENT_FIELDS };
+
+/* client/python/orlop/_objects.py fills it. Older packages use newer libraries, so its layout must not change. */
+struct python {
+    void *pair_type, *event_type, *none, *pair_name, *previous_name;
+    void *(*tuple_new)(void *type, void *arguments, void *keywords); /* also initializes what newer tuples cache */
+    void *(*PyBytes_FromStringAndSize)(const void *data, ptrdiff_t len);
+    void *(*PyLong_FromLongLong)(long long number);
+    void *(*PyTuple_New)(ptrdiff_t count);
+    void *(*PyTuple_GetItem)(void *tuple, ptrdiff_t index);
+    int (*PyTuple_SetItem)(void *tuple, ptrdiff_t index, void *item);
+    void *(*PyList_New)(ptrdiff_t count);
+    int (*PyList_Append)(void *list, void *item);
+    int (*PyObject_SetAttr)(void *object, void *name, void *value);
+    void (*PyObject_GC_UnTrack)(void *object);
+    void (*Py_IncRef)(void *object);
+    void (*Py_DecRef)(void *object); /* accepts NULL */
+};
+
+/* Lists of at most `count` items of the reply, from item `start` on. */
+ORLOP_API void *orlop_python_pairs(const struct python *py, const struct orlop_reply *r, size_t start, size_t count);
+ORLOP_API void *orlop_python_events(const struct python *py, const struct orlop_reply *r, size_t start, size_t count);
+/* The pair that orlop_find() finds, or None. */
+ORLOP_API void *orlop_python_find(const struct python *py, const struct orlop_reply *r, struct orlop_bytes key);
+
+/* --- objects ---------------------------------------------------------------------------------- */
+
+/* The arguments of tuple_new(): one plain tuple, which is filled again for each object. */
+struct scratch {
+    void *arguments;
+    void *fields; /* borrowed from `arguments` */
+};
+
+/* Takes `item`, which is NULL after a failure. */
+static bool set(const struct python *py, void *tuple, ptrdiff_t index, void *item)
+{
+    return item != NULL && py->PyTuple_SetItem(tuple, index, item) == 0;
+}
+
+static void *ref(const struct python *py, void *object)
+{
+    py->Py_IncRef(object);
+    return object;
+}
+
+static void *new_bytes(const struct python *py, struct orlop_bytes b)
+{
+    return py->PyBytes_FromStringAndSize(b.data, (ptrdiff_t)b.len);
+}
+
+/* PyTuple_SetItem() needs the only reference, so the tuples are hidden from gc.get_objects(). */
+static bool scratch_init(const struct python *py, struct scratch *s, ptrdiff_t field_count)
+{
+    s->arguments = py->PyTuple_New(1);
+    if (s->arguments == NULL)
+        return false;
+    py->PyObject_GC_UnTrack(s->arguments);
+    s->fields = py->PyTuple_New(field_count);
+    if (!set(py, s->arguments, 0, s->fields))
+        return false;
+    py->PyObject_GC_UnTrack(s->fields);
+    return true;
+}
+
+static void *new_pair(const struct python *py, const struct scratch *s, const struct orlop_kv *kv)
+{
+    void *pair;
+
+    if (!set(py, s->fields, PAIR_KEY, new_bytes(py, kv->key)) ||
+        !set(py, s->fields, PAIR_VALUE, new_bytes(py, kv->value)) ||
+        !set(py, s->fields, PAIR_CREATE_REVISION, py->PyLong_FromLongLong(kv->create_revision)) ||
+        !set(py, s->fields, PAIR_MOD_REVISION, py->PyLong_FromLongLong(kv->mod_revision)) ||
+        !set(py, s->fields, PAIR_VERSION, py->PyLong_FromLongLong(kv->version)) ||
+        !set(py, s->fields, PAIR_LEASE, py->PyLong_FromLongLong(kv->lease)))
+        return NULL;
+    pair = py->tuple_new(py->pair_type, s->arguments, NULL);
+    if (pair != NULL)
+        py->PyObject_GC_UnTrack(pair);
+    return pair;
+}
+
+/* The event shares the objects of `pair`. */
+static void *new_event_of(const struct python *py, const struct scratch *s, void *pair, bool is_put)
+{
+    if (!set(py, s->fields, EVENT_KEY, ref(py, py->PyTuple_GetItem(pair, PAIR_KEY))) ||
+        !set(py, s->fields, EVENT_VALUE, ref(py, is_put ? py->PyTuple_GetItem(pair, PAIR_VALUE) : py->none)) ||
+        !set(py, s->fields, EVENT_REVISION, ref(py, py->PyTuple_GetItem(pair, PAIR_MOD_REVISION))))
+        return NULL;
+    return py->tuple_new(py->event_type, s->arguments, NULL);
+}
+
+/* Takes `value`, which is NULL after a failure. */
+static bool set_attribute(const struct python *py, void *object, void *name, void *value)
+{
+    const bool ok = value != NULL && py->PyObject_SetAttr(object, name, value) == 0;
+
+    py->Py_DecRef(value);
+    return ok;
+}
+
+/* An attribute that is not set is the class's None. */
+static void *new_event(const struct python *py, const struct scratch *events, const struct scratch *pairs,
+                       const struct orlop_event *e)
+{
+    const bool is_put = e->type == ORLOP_PUT;
+    void *pair = new_pair(py, pairs, &e->kv);
+    void *event = pair == NULL ? NULL : new_event_of(py, events, pair, is_put);
+    const bool ok =
+        event != NULL && (!is_put || set_attribute(py, event, py->pair_name, ref(py, pair))) &&
+        (e->prev.version == 0 || set_attribute(py, event, py->previous_name, new_pair(py, pairs, &e->prev)));
+
+    py->Py_DecRef(pair);
+    if (ok)
+        return event;
+    py->Py_DecRef(event);
+    return NULL;
+}
+
+/* --- lists ------------------------------------------------------------------------------------ */
+
+/* Takes both. After a failure, which a NULL `item` also is, the list is freed. */
+static void *append(const struct python *py, void *list, void *item)
+{
+    const bool ok = item != NULL && py->PyList_Append(list, item) == 0;
+
+    py->Py_DecRef(item);
+    if (ok)
+        return list;
+    py->Py_DecRef(list);
+    return NULL;
+}
+
+void *orlop_python_pairs(const struct python *py, const struct orlop_reply *r, size_t start, size_t count)
+{
+    size_t total;
+    const struct orlop_kv *kvs = orlop_kvs(r, &total);
+    struct scratch pairs;
+    void *list = scratch_init(py, &pairs, PAIR_FIELDS) ? py->PyList_New(0) : NULL;
+
+    for (size_t i = start; list != NULL && i < total && i - start < count; i++)
+        list = append(py, list, new_pair(py, &pairs, &kvs[i]));
+    py->Py_DecRef(pairs.arguments);
+    return list;
+}
+
+void *orlop_python_events(const struct python *py, const struct orlop_reply *r, size_t start, size_t count)
+{
+    size_t total;
+    const struct orlop_event *all = orlop_events(r, &total);
+    struct scratch pairs, events = {0};
+    const bool ready = scratch_init(py, &pairs, PAIR_FIELDS) && scratch_init(py, &events, EVENT_FIELDS);
+    void *list = ready ? py->PyList_New(0) : NULL;
+
+    for (size_t i = start; list != NULL && i < total && i - start < count; i++)
+        list = append(py, list, new_event(py, &events, &pairs, &all[i]));
+    py->Py_DecRef(pairs.arguments);
+    py->Py_DecRef(events.arguments);
+    return list;
+}
+
+void *orlop_python_find(const struct python *py, const struct orlop_reply *r, struct orlop_bytes key)
+{
+    const struct orlop_kv *kv = orlop_find(r, key);
+    struct scratch pairs;
+    void *pair;
+
+    if (kv == NULL)
+        return ref(py, py->none);
+    pair = scratch_init(py, &pairs, PAIR_FIELDS) ? new_pair(py, &pairs, kv) : NULL;
+    py->Py_DecRef(pairs.arguments);
+    return pair;
+}
