@@ -119,16 +119,19 @@ def worst_of_each_row(cases: Sequence[Case]) -> list[Case]:
     return sorted(worst, key=Case.ratio, reverse=True)
 
 
+def section(header: Sequence[str], rows: Sequence[Sequence[float | str]]) -> list[str]:
+    return ["", *table(header, rows)] if rows else []
+
+
 def report(goals: Sequence[Case], drawn: Sequence[Case]) -> list[str]:
     header = ["input", "peer", "CPU, ours / peer", *(f"{name}, ours / peer" for name in Cost(1).figures())]
-    flagged = [each for each in steep_growth(drawn, 0) if each in set(steep_growth(drawn, 1))]
+    repeated = set(steep_growth(drawn, 1))
     growth = [[small.row.name, name, *(f"{figure(case.costs[1][0].figures()[name])} at {case.input}" for case in (small, large))]
-              for small, large, name in flagged]
-    tables = [(["each row at its worst size", *header], [case.cells() for case in worst_of_each_row(drawn)]),
-              (["rows with a goal", *header, "goal"],
-               [[*case.cells(), f"{case.goal}x" + ", MISSED" * (case.ratio() > case.goal)] for case in goals]),
-              (["FLAGGED: grew too fast in two runs", "cost", "from", "to"], growth)]
-    return [line for titles, rows in tables if rows for line in ("", *table(titles, rows))]
+              for small, large, name in steep_growth(drawn, 0) if (small, large, name) in repeated]
+    return [*section(["each row at its worst size", *header], [case.cells() for case in worst_of_each_row(drawn)]),
+            *section(["rows with a goal", *header, "goal"],
+                     [[*case.cells(), f"{case.goal}x" + ", MISSED" * (case.ratio() > case.goal)] for case in goals]),
+            *section(["FLAGGED: grew too fast in two runs", "cost", "from", "to"], growth)]
 
 
 def headline_and_losses(cases: Sequence[Case]) -> list[str]:

@@ -35,8 +35,10 @@ ETCDCTL_GET = Command(f"etcdctl {GET}", "etcd", KEY)
 LOAD = Command(LOAD_ALL, "orlop", KEY, has_checksum=True, before=DELETE_ALL, after=GET_ALL)
 BACKUP_DUMP = Command("orloputl backup dump {s.prefix} --target={s.backup} --revision={s.then}", None, KEY)
 ETCDUTL_STATUS = Command("etcdutl snapshot status {s.snapshot} -w json", None, rb'"totalKey":(\d+)')
+ETCDUTL_HASH = Command("etcdutl hashkv {s.snapshot_copy}", None, rb"^\d+, ", has_checksum=True, is_summary=True)
 ETCDUTL_RESTORE = Command("etcdutl snapshot restore {s.snapshot} --data-dir={s.output}/data", None, ETCDUTL_STATUS.proof,
                           after="etcdutl snapshot status {s.output}/data/member/snap/db -w json")
+DIFF_NAMESPACE = "diff {s.then} now --namespace=bench --etcd-prefix=/registry"
 RESTORED = "orlopctl get {s.prefix} --prefix --keys-only --snapshot={s.output}/data"
 
 
@@ -48,6 +50,11 @@ def own(ours: Command, peer: Command, feature: str = "", **row: Any) -> Row:
 def like_etcdctl(text: str, proof: bytes = KEY, has_checksum: bool = True, users: str = "", **row: Any) -> Row:
     ours = Command(f"orlopctl {text}", f"orlop{users}", proof, has_checksum)
     return own(ours, replace(ours, text=f"etcdctl {text}", server=f"etcd{users}"), **row)
+
+
+def from_backup(feature: str, text: str) -> Row:
+    ours = Command(f"orlopctl {text} --backup-target={{s.backup}}", "past", KEY)
+    return own(ours, BACKUP_DUMP, f"{feature}, from the backup", kinds=KUBERNETES)
 
 
 def both(row: Row, **command: Any) -> Row:
@@ -72,6 +79,8 @@ def commands() -> Iterator[Row]:
     yield like_etcdctl(f"{WATCH} -w json", JSON_KEY, has_checksum=False)
     yield like_etcdctl("member list -w table", rb"started", has_checksum=False, most=1)
     yield like_etcdctl("endpoint status -w table", rb"127\.0\.0\.1", has_checksum=False, most=1)
+    yield both(like_etcdctl("endpoint hashkv", rb"(?<=, )\d+, "), is_summary=True)
+    yield both(like_etcdctl(GET, has_checksum=False, feature="get on a terminal", kinds=KUBERNETES), on_terminal=True)
     yield both(like_etcdctl("snapshot save {s.output}/file", ETCDUTL_STATUS.proof, has_checksum=False),
                after="orloputl snapshot status {s.output}/file -w json")
 
@@ -80,19 +89,20 @@ def commands() -> Iterator[Row]:
     yield own(Command(f"orlopctl {GET} --history --rev 1", "orlop", KEY), Command(f"etcdctl {WATCH}", "etcd", KEY))
     yield own(Command("orlopctl ls {s.prefix}", "orlop", KEY), Command(f"etcdctl {GET} --keys-only", "etcd", PORT), "ls of folders",
               kinds=("folders",))
-    yield own(Command("orlopctl du {s.prefix} -w json", "orlop", rb'"prefix":"bench/item'), Command(f"etcdctl {GET}", "etcd", PORT),
-              "du of folders", kinds=("folders",))
+    yield own(Command("orlopctl du {s.prefix} -w json", "orlop", rb'"keys":(\d+)'), ETCDCTL_GET)
     yield own(Command("orlopctl dump {s.prefix}", "orlop", KEY), Command(f"etcdctl {GET} -w json", "etcd", JSON_KEY))
     yield own(Command("orlopctl diff 1 now {s.prefix}", "orlop", KEY), ETCDCTL_GET)
     yield own(Command(f"orlopctl {GET} --snapshot={{s.snapshot}}", None, KEY), ETCDUTL_STATUS, "get from a snapshot")
 
-    backup = "--backup-target={s.backup}"
-    for feature, text in (("get", f"{GET} --rev={{s.then}}"), ("ls", "ls {s.prefix} --rev={s.then}"),
-                          ("diff --namespace", "diff {s.then} now --namespace=bench --etcd-prefix=/registry")):
-        yield own(Command(f"orlopctl {text} {backup}", "past", KEY), BACKUP_DUMP, f"{feature} from the backup", kinds=KUBERNETES)
+    yield from_backup("get", f"{GET} --rev={{s.then}}")
+    yield from_backup("diff --namespace", DIFF_NAMESPACE)
+    yield both(from_backup("diff --namespace on a terminal", DIFF_NAMESPACE), on_terminal=True)
 
     yield own(replace(ETCDUTL_STATUS, text="orloputl snapshot status {s.snapshot} -w json"), ETCDUTL_STATUS)
     yield own(Command("orloputl snapshot restore {s.snapshot} --data-dir={s.output}/data", None, KEY, after=RESTORED), ETCDUTL_RESTORE)
+    yield own(Command("orloputl import {s.snapshot} --data-dir={s.output}/data", None, KEY, after=RESTORED), ETCDUTL_RESTORE)
+    yield own(Command("orloputl check {s.snapshot}", None, rb"is intact", is_summary=True), ETCDUTL_STATUS)
+    yield own(replace(ETCDUTL_HASH, text="orloputl hashkv {s.snapshot}"), ETCDUTL_HASH)
     yield own(BACKUP_DUMP, ETCDCTL_GET, kinds=KUBERNETES)
     yield own(Command("orloputl backup restore --target={s.backup} --revision={s.then} --data-dir={s.output}/data", None, KEY,
                       after=RESTORED), ETCDUTL_RESTORE, kinds=KUBERNETES)
@@ -144,7 +154,7 @@ LANGUAGES = {
     "embedded Go": (Program("embedded Go", programs.go_orlop, "embedded", True), Program("bbolt", programs.go_peers, "bbolt", True)),
     "embedded Rust": (Program("embedded Rust", programs.rust_orlop, "embedded", True), Program("redb", programs.rust_redb, "redb", True)),
 }
-LOADS = {"get": 1, "list": MOST, "watch": MOST, "put": 1, "txn": TXN_OPS}
+LOADS = {"get": 1, "list": MOST, "scan": MOST, "watch": MOST, "put": 1, "put_ttl": 1, "txn": TXN_OPS}
 
 
 def languages() -> Iterator[Row]:

@@ -8,17 +8,19 @@ written, and a checksum: the sum of each key's last byte and each value's length
 import base64
 import contextlib
 import http.client
+import io
 import json
 import os
 import re
 import shutil
 import subprocess
+import termios
 import zlib
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from pathlib import Path
-from typing import IO, Any
+from typing import Any
 
 from interfaces.meter import Cost, metered
 from interfaces.programs import ENVIRONMENT
@@ -26,17 +28,31 @@ from interfaces.store import Store
 from lib.servers import BUILD, Process, Server, await_rest
 
 Measure = Callable[[int, int, int], Cost]  # takes the size, the threads and the calls
-STRIDE, FILL_KEYS = 7919, 100
+STRIDE, FILL_KEYS, CHUNK_BYTES = 7919, 100, 1 << 16
 CALLS_MAX, WATCHES_MAX = 1_000_000, 200  # the server ends a connection that cancels thousands of streams in a second
 
 
-def read_until(stream: IO[bytes] | http.client.HTTPResponse, proof: bytes, count: int) -> bytes:
+def read_until(stream: io.BufferedIOBase, proof: bytes, count: int) -> bytes:
     """For a watch, which does not end by itself."""
     output, at, pattern = bytearray(), 0, re.compile(proof)
-    while count > 0 and (chunk := stream.read1(1 << 20)):  # type: ignore[union-attr]
+    while count > 0 and (chunk := stream.read1(CHUNK_BYTES)):
         output += chunk
         ends = [match.end() for match in pattern.finditer(output, at)]
         at, count = max(ends, default=at), count - len(ends)
+    return bytes(output)
+
+
+def terminal() -> tuple[int, int]:
+    ends = os.openpty()
+    termios.tcsetwinsize(ends[0], (24, 120))
+    return ends
+
+
+def read_all(stream: io.BufferedIOBase) -> bytes:
+    output = bytearray()
+    with contextlib.suppress(OSError):  # a terminal ends with EIO
+        while chunk := stream.read1(CHUNK_BYTES):
+            output += chunk
     return bytes(output)
 
 
@@ -55,6 +71,8 @@ class Command:
     server: str | None  # its name in Store
     proof: bytes
     has_checksum: bool = False  # the peer must print the same
+    is_summary: bool = False  # the proof matches once, for all items
+    on_terminal: bool = False
     before: str = ""  # a command that prepares the call, so that a measurement has only one
     after: str = ""  # a command whose output is checked in place of this one's
     input: Callable[[int], bytes] = lambda size: b""
@@ -70,19 +88,22 @@ class Command:
     def call(self, store: Store, server: Server | None, size: int, cost: Cost) -> bytes:
         shutil.rmtree(store.output, ignore_errors=True)
         os.mkdir(store.output)
-        with subprocess.Popen([f"{BUILD}/bench/usage", f"{store.output}/usage", *store.words(self.text, server)],
-                              stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.PIPE) as process:
-            assert process.stdout
-            watched = b""
+        reader, writer = terminal() if self.on_terminal else os.pipe()
+        with open(reader, "rb") as stream, subprocess.Popen(
+                [f"{BUILD}/bench/usage", f"{store.output}/usage", *store.words(self.text, server)],
+                stdin=subprocess.PIPE, stdout=writer, stderr=subprocess.PIPE) as process, ThreadPoolExecutor(1) as pool:
+            os.close(writer)
+            errors = pool.submit(lambda: process.communicate(self.input(size))[1])
+            output = b""
             if self.text.split()[1] == "watch":
-                watched = read_until(process.stdout, self.proof, size)
+                output = read_until(stream, self.proof, size)
                 process.terminate()
-            output, errors = process.communicate(self.input(size))
+            output += read_all(stream)
         if process.returncode != 0:
-            raise SystemExit(f"bench: {self.name}: {errors.decode()}")
+            raise SystemExit(f"bench: {self.name}: {errors.result().decode()}")
         cpu_us, memory_kib = map(int, Path(store.output, "usage").read_text().split())
         cost.cpu_us, cost.memory_kib = cost.cpu_us + cpu_us, max(cost.memory_kib, memory_kib)
-        return watched or output
+        return output
 
     @contextlib.contextmanager
     def opened(self, store: Store, writes: bool) -> Iterator[Measure]:
@@ -98,6 +119,7 @@ class Command:
                 outputs = [self.call(store, server, size, cost) for _ in range(calls)]
             for output in [store.run(self.after, server)] * calls if self.after else outputs:
                 count_items(cost, output, self.proof, self.has_checksum)
+            cost.items *= size if self.is_summary else 1
             return cost
 
         yield measure

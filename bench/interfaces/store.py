@@ -3,6 +3,7 @@ import contextlib
 import json
 import os
 import shlex
+import shutil
 import subprocess
 from functools import cached_property
 from pathlib import Path
@@ -67,6 +68,11 @@ class Store:
     def snapshot(self) -> str:
         assert self.orlop
         return f"{self.folder}/snapshot.db"
+
+    @cached_property
+    def snapshot_copy(self) -> str:
+        """For `etcdutl hashkv`, which writes to its file."""
+        return shutil.copy(self.snapshot, f"{self.folder}/copy.db")
 
     @cached_property
     def etcd(self) -> Server:

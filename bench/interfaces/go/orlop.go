@@ -27,6 +27,15 @@ func loadsOf(c *orlop.Client) map[string]load {
 				t.add(pair.Key, pair.Value)
 			}
 		},
+		"scan": func(first, end int, t *tally) {
+			scan := c.Scan(ctx, orlop.Get{Keys: between(first, end)})
+			defer scan.Close()
+			for scan.Next() {
+				pair := scan.Pair()
+				t.add(pair.Key, pair.Value)
+			}
+			check(scan.Err())
+		},
 		"watch": func(first, end int, t *tally) {
 			watch := c.WatchContext(ctx, between(first, end), orlop.WatchOptions{Revision: 1})
 			defer watch.Close()
@@ -38,6 +47,10 @@ func loadsOf(c *orlop.Client) map[string]load {
 		},
 		"put": func(first, _ int, t *tally) {
 			must(c.Put(keyTexts[first], valueTexts[first]))
+			t.add(keys[first], values[first])
+		},
+		"put_ttl": func(first, _ int, t *tally) {
+			must(c.Do(ctx, orlop.Put{Key: keyTexts[first], Value: valueTexts[first], TTL: ttl}))
 			t.add(keys[first], values[first])
 		},
 		"txn": func(first, end int, t *tally) {

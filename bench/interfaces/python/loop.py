@@ -31,7 +31,7 @@ class Tally:
             total += pair.key[-1] + len(pair.value)
         self.items, self.sum = items, total
 
-    async def add_some(self, pairs: AsyncIterable[Any], most: int) -> None:
+    async def add_async(self, pairs: AsyncIterable[Any], most: int = sys.maxsize) -> None:
         items, total, goal = self.items, self.sum, self.items + most
         async for pair in pairs:
             items += 1

@@ -20,6 +20,9 @@ class Blocking:
     def list(self, first: int, end: int, t: Tally) -> None:
         t.add_all(self.client.range(KEYS[first], KEYS[end]).pairs)
 
+    def scan(self, first: int, end: int, t: Tally) -> None:
+        t.add_all(self.client.scan(KEYS[first], end=KEYS[end]))
+
     def watch(self, first: int, end: int, t: Tally) -> None:
         with self.client.watch(KEYS[first], end=KEYS[end], revision=1) as watch:
             t.add_all(itertools.islice(watch, end - first))
@@ -47,9 +50,12 @@ class Asynchronous:
     async def list(self, first: int, end: int, t: Tally) -> None:
         t.add_all((await self.client.range(KEYS[first], KEYS[end])).pairs)
 
+    async def scan(self, first: int, end: int, t: Tally) -> None:
+        await t.add_async(self.client.scan(KEYS[first], end=KEYS[end]))
+
     async def watch(self, first: int, end: int, t: Tally) -> None:
         async with self.client.watch(KEYS[first], end=KEYS[end], revision=1) as watch:
-            await t.add_some(watch, end - first)
+            await t.add_async(watch, end - first)
 
     async def put(self, first: int, end: int, t: Tally) -> None:
         await self.client.put(KEYS[first], VALUES[first])

@@ -2,7 +2,7 @@
 use std::ops::Range;
 
 use orlop::{Client, Get, Keys, Put, Server, Txn, WatchOptions};
-use orlop_loads::{argument, serve, Pairs, Result, Tally};
+use orlop_loads::{argument, serve, Pairs, Result, Tally, TTL};
 
 fn call(client: &Client, load: &str, pairs: &Pairs, range: Range<usize>, tally: &mut Tally) -> Result {
     let (key, value) = (pairs.key(range.start), pairs.value(range.start));
@@ -10,6 +10,12 @@ fn call(client: &Client, load: &str, pairs: &Pairs, range: Range<usize>, tally: 
     match load {
         "get" => tally.add(key, &client.get(key)?.ok_or("a key is missing")?),
         "list" => client.execute(Get::new(keys()))?.pairs().for_each(|pair| tally.add(pair.key(), pair.value())),
+        "scan" => {
+            let mut scan = client.scan(Get::new(keys()))?;
+            while let Some(pair) = scan.next_pair()? {
+                tally.add(pair.key(), pair.value());
+            }
+        }
         "watch" => {
             let (mut watch, goal) = (client.watch_keys(keys(), WatchOptions::new().revision(1)), tally.items + range.len());
             while tally.items < goal {
@@ -20,6 +26,10 @@ fn call(client: &Client, load: &str, pairs: &Pairs, range: Range<usize>, tally: 
         }
         "put" => {
             client.put(key, value)?;
+            tally.add(key, value);
+        }
+        "put_ttl" => {
+            client.execute(Put::new(key, value).ttl(TTL))?;
             tally.add(key, value);
         }
         "txn" => {
