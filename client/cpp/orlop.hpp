@@ -15,9 +15,11 @@
 #ifndef ORLOP_HPP
 #define ORLOP_HPP
 
+#include <chrono>
 #include <cstdint>
 #include <functional>
 #include <initializer_list>
+#include <iterator>
 #include <map>
 #include <memory>
 #include <optional>
@@ -188,6 +190,68 @@ class stream
     std::unique_ptr<orlop_stream, freed_by<orlop_close>> s_;
 };
 
+/// The pairs of a range at one revision, in bounded memory, for one pass of a `for` loop.
+///
+/// A pair is valid until the iterator advances. The scan never ends short: begin() and `++` throw the error that ended it.
+class scan
+{
+  public:
+    class iterator
+    {
+      public:
+        using iterator_category = std::input_iterator_tag;
+        using value_type = orlop_kv;
+        using difference_type = std::ptrdiff_t;
+        using pointer = const orlop_kv *;
+        using reference = const orlop_kv &;
+
+        iterator() noexcept = default;
+        explicit iterator(scan *s) : scan_(s->fill() ? s : nullptr) {}
+        reference operator*() const noexcept { return scan_->page_[scan_->position_]; }
+        pointer operator->() const noexcept { return &**this; }
+        iterator &operator++()
+        {
+            scan_->position_++;
+            return *this = iterator(scan_);
+        }
+        void operator++(int) { ++*this; }
+        bool operator==(const iterator &other) const noexcept { return scan_ == other.scan_; }
+        bool operator!=(const iterator &other) const noexcept { return scan_ != other.scan_; }
+
+      private:
+        scan *scan_ = nullptr;
+    };
+
+    /// `get` is a request of orlop_get(). Waits for the first page, so that the scan sees no later write.
+    explicit scan(orlop_request *get) : stream_(get) { fill(); }
+    iterator begin() { return iterator(this); }
+    iterator end() const noexcept { return {}; }
+    /// The revision of all pairs. A watch continues from this plus one.
+    std::int64_t revision() const noexcept { return revision_; }
+    /// Also wakes the thread that waits for a page.
+    void close() noexcept { stream_.close(); }
+
+  private:
+    /// False at the end. With a filter, a page may be empty.
+    bool fill()
+    {
+        while (position_ == page_.size() && more_) {
+            const reply page = stream_.next().value();
+
+            page_ = page.pairs();
+            position_ = 0;
+            more_ = orlop_more(page);
+            revision_ = page.revision();
+        }
+        return position_ < page_.size();
+    }
+    stream stream_;
+    list<orlop_kv> page_{nullptr, 0};
+    std::size_t position_ = 0;
+    bool more_ = true;
+    std::int64_t revision_ = 0;
+};
+
 /// A lease that is renewed as long as this object lives.
 class session
 {
@@ -235,6 +299,11 @@ class client
     {
         return call(orlop_with(orlop_put(not_moved(c_), bytes(key), bytes(value)), ORLOP_LEASE, lease)).revision();
     }
+    /// The key is deleted after `ttl`, unless it is overwritten: see ORLOP_PUT_TTL.
+    std::int64_t put(std::string_view key, std::string_view value, std::chrono::seconds ttl) const
+    {
+        return call(orlop_with(orlop_put(not_moved(c_), bytes(key), bytes(value)), ORLOP_PUT_TTL, ttl.count())).revision();
+    }
     /// Puts many pairs concurrently, those of one key in order. It is not atomic.
     std::int64_t put_all(const std::vector<std::pair<std::string, std::string>> &pairs) const
     {
@@ -253,6 +322,16 @@ class client
     reply list(std::string_view prefix, std::initializer_list<option> options = {}) const
     {
         return call(with(orlop_with(orlop_get(not_moved(c_), bytes(prefix)), ORLOP_PREFIX, 1), options));
+    }
+    /// Like list(), for more pairs than fit into memory. The loop may write meanwhile.
+    orlop::scan scan(std::string_view prefix, std::initializer_list<option> options = {}) const
+    {
+        return orlop::scan(with(orlop_with(orlop_get(not_moved(c_), bytes(prefix)), ORLOP_PREFIX, 1), options));
+    }
+    /// The same for the keys from `first` up to `end`, exclusive.
+    orlop::scan scan(std::string_view first, std::string_view end, std::initializer_list<option> options = {}) const
+    {
+        return orlop::scan(with(orlop_until(orlop_get(not_moved(c_), bytes(first)), bytes(end)), options));
     }
     stream watch(std::string_view key, std::initializer_list<option> options = {}) const
     {

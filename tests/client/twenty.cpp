@@ -79,10 +79,10 @@ class test
         last = revision;
         return "ok";
     }
-    std::string list(const orlop::reply &r) const
+    template <class Pairs> std::string list(Pairs pairs) const
     {
         std::string out;
-        for (const orlop_kv &kv : r.pairs())
+        for (const orlop_kv &kv : pairs)
             out += (out.empty() ? "" : " ") + shown(kv.key) + "=" + quote(orlop::view(kv.value));
         return out.empty() ? "-" : out;
     }
@@ -136,7 +136,14 @@ class test
              return value ? quote(*value) : "-";
          }},
         {"delete", [this](const words &w) { return std::to_string(etcd.remove(key(w[1]))); }},
-        {"list", [this](const words &w) { return list(etcd.list(key(w[1]))); }},
+        {"list", [this](const words &w) { return list(etcd.list(key(w[1])).pairs()); }},
+        {"scan", [this](const words &w) { return list(etcd.scan(key(w[1]))); }},
+        {"put-ttl", [this](const words &w) { return ok(etcd.put(key(w[1]), w[2], std::chrono::seconds(std::stoi(w[3])))); }},
+        {"granted-ttl",
+         [this](const words &w) {
+             const std::int64_t lease = etcd.list(key(w[1])).pairs()[0].lease;
+             return std::to_string(orlop::call(orlop_lease_ttl(etcd, lease)).number(ORLOP_GRANTED_TTL));
+         }},
         {"count", [this](const words &w) { return std::to_string(etcd.list(key(w[1]), {{ORLOP_COUNT_ONLY}}).count()); }},
         {"fill", [this](const words &w) { return fill(w[1], std::stoi(w[2])); }},
         {"create",
@@ -165,7 +172,7 @@ class test
          }},
         {"event", [this](const words &) { return next(*watch); }},
         {"follow", [this](const words &w) { follow = etcd.follow(key(w[1])); return ""; }},
-        {"view", [this](const words &) { return list(follow->view(last, PATIENCE_MS)); }},
+        {"view", [this](const words &) { return list(follow->view(last, PATIENCE_MS).pairs()); }},
         {"change", [this](const words &) { return next(*follow); }},
         {"session", [this](const words &w) { sessions.emplace(w[1], etcd.session(std::stoi(w[2]))); return ""; }},
         {"hold", [this](const words &w) { return ok(etcd.put(key(w[1]), w[2], sessions.at(w[3]).lease())); }},

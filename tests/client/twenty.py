@@ -73,6 +73,16 @@ class Test:
     def do_list(self, prefix: str) -> str:
         return self.shown(self.etcd.pairs(self.key(prefix)))
 
+    def do_scan(self, prefix: str) -> str:
+        return self.shown(list(self.etcd.scan(self.key(prefix))))
+
+    def do_put_ttl(self, key: str, value: str, ttl: str) -> str:
+        return self.ok(self.etcd.put(self.key(key), value, ttl=int(ttl)))
+
+    def do_granted_ttl(self, key: str) -> str:
+        status = self.etcd.time_to_live(self.etcd.pairs(self.key(key))[0].lease)
+        return str(status.granted_ttl) if status else "-"
+
     def do_count(self, prefix: str) -> str:
         return str(self.etcd.count(self.key(prefix)))
 

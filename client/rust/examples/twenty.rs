@@ -1,7 +1,7 @@
 //! Runs the tests of tests/client/twenty.txt.
 //!
 //!     twenty ENDPOINTS PREFIX < twenty.txt
-use orlop::{Client, Event, Follow, Pair, Reply, Result, Session, Watch};
+use orlop::{Client, Event, Follow, Keys, Pair, Reply, Result, Session, Watch};
 use std::collections::{HashMap, VecDeque};
 use std::io::BufRead;
 use std::time::Duration;
@@ -54,6 +54,13 @@ impl<'c> Test<'c> {
         let all: Vec<_> = r.pairs().map(|p| self.shown(p)).collect();
         if all.is_empty() { "-".into() } else { all.join(" ") }
     }
+    fn scan(&self, prefix: Vec<u8>) -> Result<String> {
+        let (mut scan, mut all) = (self.etcd.scan(Keys::prefix(prefix))?, Vec::new());
+        while let Some(pair) = scan.next_pair()? {
+            all.push(self.shown(pair));
+        }
+        Ok(if all.is_empty() { "-".into() } else { all.join(" ") })
+    }
     fn ok(&mut self, revision: i64) -> String {
         self.last = revision;
         "ok".into()
@@ -88,6 +95,9 @@ impl<'c> Test<'c> {
             "get" => self.value(w[1], 0),
             "delete" => Ok(etcd.delete(key)?.to_string()),
             "list" => Ok(self.list(&etcd.list(key)?)),
+            "scan" => self.scan(key),
+            "put-ttl" => etcd.put_with_ttl(key, w[2], w[3].parse().unwrap()).map(|r| self.ok(r)),
+            "granted-ttl" => Ok(etcd.time_to_live(etcd.pair(key)?.unwrap().lease, false)?.unwrap().granted_ttl.to_string()),
             "count" => Ok(etcd.count(key)?.to_string()),
             "fill" => {
                 let text = |i: u32| i.to_string().into_bytes();

@@ -5,6 +5,7 @@ package main
 
 import (
 	"bufio"
+	"context"
 	"errors"
 	"fmt"
 	"math"
@@ -99,6 +100,24 @@ func (t *test) list(pairs []orlop.Pair, err error) (string, error) {
 	return strings.Join(all, " "), err
 }
 
+func (t *test) scan(prefix string) (string, error) {
+	var pairs []orlop.Pair
+	scan := t.etcd.Scan(context.Background(), orlop.Get{Keys: orlop.Prefix(prefix)})
+	for scan.Next() {
+		pairs = append(pairs, scan.Pair())
+	}
+	return t.list(pairs, scan.Err())
+}
+
+func (t *test) grantedTTL(key string) (string, error) {
+	pair, err := t.etcd.GetPair(context.Background(), key)
+	if err != nil {
+		return "", err
+	}
+	status, err := t.etcd.TimeToLive(context.Background(), pair.Lease, false)
+	return fmt.Sprint(status.GrantedTTL), err
+}
+
 func (t *test) value(key string, revision int64) (string, error) {
 	value, err := t.etcd.GetAt(key, revision)
 	if err == orlop.ErrNotFound {
@@ -178,6 +197,14 @@ func (t *test) step(w []string) (said string, err error) {
 		return fmt.Sprint(count), err
 	case "list":
 		return t.list(t.etcd.List(key))
+	case "scan":
+		return t.scan(key)
+	case "put-ttl":
+		ttl, _ := strconv.ParseInt(w[3], 10, 64)
+		result, err := t.etcd.Do(context.Background(), orlop.Put{Key: key, Value: w[2], TTL: ttl})
+		return t.ok(result.Revision, err)
+	case "granted-ttl":
+		return t.grantedTTL(key)
 	case "count":
 		count, err := t.etcd.Count(key)
 		return fmt.Sprint(count), err
