@@ -22,11 +22,11 @@ type Scan struct {
 }
 
 // Scan starts a scan, which lives until its end, Close, or the end of ctx. It waits for the first pairs, so the scan misses every
-// later write. It takes any Get without Order, Descending and CountOnly. If it could not start, Err has the error at once.
+// later write. It takes any Get without Order and CountOnly. If it could not start, Err has the error at once.
 func (c *Client) Scan(ctx context.Context, get Get) *Scan {
 	s := &Scan{err: get.check()}
-	if get.Order != ByKey || get.Descending || get.CountOnly {
-		s.err = invalid("a scan returns pairs in the order of their keys: use Do for Order, Descending and CountOnly")
+	if get.Order != ByKey || get.CountOnly {
+		s.err = invalid("a scan returns pairs in the order of their keys: use Do for Order and CountOnly")
 	}
 	if s.err == nil {
 		s.stream = openUntil(ctx, c.h, get.request(c.h.c))

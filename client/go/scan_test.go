@@ -46,7 +46,7 @@ func TestAPIAScanReadsAnyRangeAtOneRevision(t *testing.T) {
 	equal(t, []any{scan.Next(), scan.Err(), scan.Revision()}, []any{false, nil, revision})
 	for _, get := range []Get{
 		{Keys: Between(numbered(5), numbered(50))}, {Keys: Key(numbered(7))}, {Keys: Prefix("none")}, {Keys: Prefix(""), Limit: 25},
-		{Keys: Between("", ""), Revision: revision, KeysOnly: true},
+		{Keys: Between("", ""), Revision: revision, KeysOnly: true}, {Keys: Prefix("k/"), Descending: true, Limit: 150},
 	} {
 		pairs, err := collected(c.Scan(background, get).All(), -1)
 		is(t, err, nil)
@@ -74,7 +74,7 @@ func TestAPIAScanNeverEndsShortWithoutAnError(t *testing.T) {
 	}
 	is(t, c.Compact(revision), nil)
 	is(t, errorOf(collected(c.Scan(background, Get{Keys: Prefix("k/"), Revision: revision - 1}).All(), -1)), ErrCompacted)
-	for _, get := range []Get{{Descending: true}, {Order: ByValue}, {CountOnly: true}, {Limit: -1}} {
+	for _, get := range []Get{{Order: ByValue}, {CountOnly: true}, {Limit: -1}} {
 		get.Keys = Prefix("k/")
 		expectError(t, "INVALID_ARGUMENT", errorOf(collected(c.Scan(background, get).All(), -1)))
 	}

@@ -59,6 +59,7 @@ def install_and_embed(site: Site) -> None:
     site.follow("docs/embed/server.md", "A first program")
     for page, language in (("cpp", "C++"), ("python", "Python"), ("go", "Go")):
         site.follow(f"docs/embed/{page}.md", f"Use liborlop from {language}")
+    site.follow("docs/embed/go.md", "Scans and watches")
     site.follow("docs/embed/python.md", "asyncio")
     site.follow("README.md", "Embedded in a program")
     expect("hello" in site.shell("python3 store.py"), "the README's program does not print the value")
