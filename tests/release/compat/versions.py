@@ -8,7 +8,7 @@ from testlib import BUILD, RELEASES, ROOT, VERSIONS, expect, expect_equal, relea
 # tests/docs checks the charts and the image tag.
 PLACES = {"base/version.h": r'ORLOP_VERSION +"(.*)"', "debian/changelog": r"\Aorlop \((.*)\)", "README.md": r"is at version ([\d.]+),",
           "client/python/orlop/__init__.py": r'^__version__ = "(.*)"', "client/rust/Cargo.toml": r'^version = "(.*)"',
-          "docs/embed/go.md": r"orlop@v(\S+)", "bench/interfaces/rust/Cargo.lock": r'^name = "orlop"\nversion = "(.*)"'}
+          "docs/embed/go.md": r"-require=\S+@v(\S+)", "bench/interfaces/rust/Cargo.lock": r'^name = "orlop"\nversion = "(.*)"'}
 
 
 def found_in(name: str, pattern: str) -> list[str]:
