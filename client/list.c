@@ -1,7 +1,7 @@
 /* list -- a get of any size, a piece at a time, all of one revision.
  *
- * The first piece is a small Range, which is the whole answer most of the time, and fixes the
- * revision. The rest comes by RangeStream, or by more such pages where the server does not know it.
+ * The first piece is a small Range, or is read on the caller's thread (local_get.h). It is the whole answer most of the
+ * time, and fixes the revision. The rest comes by RangeStream, or by more such pages where the server does not know it.
  * A call that fails after it has brought pairs is continued after the last of them, at the same revision: the connection
  * may be lost, and a server ends a stream that is read too slowly. Only an order by key can be cut: a get with
  * another one has one answer.
@@ -147,21 +147,6 @@ static void ask(struct orlop_stream *s)
     buf_deinit(&message);
 }
 
-static void start(struct orlop_stream *s)
-{
-    struct pieces *p = s->state;
-
-    if (p->page == 0) {
-        p->next = s->request->m.range;
-        p->page = FIRST_PAGE;
-        p->whole = !can_be_cut(&p->next);
-        p->no_stream = is_filtered(&p->next) || is_descending(&p->next);
-        if (p->next.limit < 0) /* means no limit, and to RangeStream also one chunk */
-            p->next.limit = 0;
-    }
-    ask(s);
-}
-
 /* As the server does it for a stream: pages grow until they are worth the way, and shrink when
  * pairs are large. */
 static void fit_page(struct pieces *p, size_t bytes)
@@ -234,19 +219,11 @@ static struct orlop_reply *failure_of(const struct pieces *p, const struct clien
     return p->received > 0 && lacks_revision ? store_replaced() : run_failure(status);
 }
 
-static void message(struct orlop_stream *s, struct bytes m)
+/* Takes a piece of `bytes`. `last`: it ends a stream. */
+static void accept_piece(struct orlop_stream *s, struct orlop_reply *reply, size_t bytes, bool last)
 {
     struct pieces *p = s->state;
-    struct orlop_reply *reply;
-    bool last = false;
 
-    if (p->streaming)
-        m = unwrap(m, &last);
-    reply = reply_new(s->request->kind->answer, m);
-    if (reply->code != ORLOP_OK) {
-        run_end(s, reply);
-        return;
-    }
     if (p->received == 0) {
         p->cluster_id = reply->numbers[ORLOP_CLUSTER_ID];
     } else if (is_from_another_store(s, reply, p->streaming ? last : !reply->more)) {
@@ -255,7 +232,8 @@ static void message(struct orlop_stream *s, struct bytes m)
         return;
     }
     p->received += (int64_t)reply->kv_count;
-    expect_piece(s);
+    if (s->call != NULL)
+        expect_piece(s);
     client_timer_clear(s->client->loop, &p->overdue);
     set_failure(p, NULL);
     s->failures = 0;
@@ -268,11 +246,56 @@ static void message(struct orlop_stream *s, struct bytes m)
     if (reply->kv_count > 0 && !p->whole)
         go_behind(p, reply);
     if (!p->streaming)
-        fit_page(p, m.len);
+        fit_page(p, bytes);
     reply->more = p->whole ? reply->more : p->more;
     reply->count = p->count;
     reply->numbers[ORLOP_HEADER_REVISION] = p->next.revision;
     run_answer(s, reply);
+}
+
+static void message(struct orlop_stream *s, struct bytes m)
+{
+    const struct pieces *p = s->state;
+    struct orlop_reply *reply;
+    bool last = false;
+
+    if (p->streaming)
+        m = unwrap(m, &last);
+    reply = reply_new(s->request->kind->answer, m);
+    if (reply->code == ORLOP_OK)
+        accept_piece(s, reply, m.len, last);
+    else
+        run_end(s, reply);
+}
+
+/* The first piece was read on the caller's thread. */
+static void accept_head(struct orlop_stream *s)
+{
+    const struct pieces *p = s->state;
+    struct orlop_reply *head = s->request->head;
+
+    s->request->head = NULL;
+    accept_piece(s, head, 0, false);
+    if (!p->more)
+        run_end(s, NULL);
+}
+
+static void start(struct orlop_stream *s)
+{
+    struct pieces *p = s->state;
+
+    if (p->page == 0) {
+        p->next = s->request->m.range;
+        p->page = FIRST_PAGE;
+        p->whole = !can_be_cut(&p->next);
+        p->no_stream = is_filtered(&p->next) || is_descending(&p->next);
+        if (p->next.limit < 0) /* means no limit, and to RangeStream also one chunk */
+            p->next.limit = 0;
+    }
+    if (s->request->head != NULL)
+        accept_head(s);
+    else
+        ask(s);
 }
 
 /* The reader may have taken any time, so the time for retries begins again. */

@@ -1,11 +1,11 @@
 # liborlop: orlop.h.
-liborlop_sources = files('auth.c', 'callbacks.c', 'embedded/dead_sessions.c', 'embedded/exit_guard.c', 'embedded/load.c', 'endpoints.c', 'follow.c', 'forks.c', 'forward.c', 'hold.c', 'lease.c', 'lifecycle.c', 'list.c', 'lock.c', 'lock_withdraw.c', 'log.c', 'mem_caller.c', 'open_writes.c', 'options.c', 'orlop.c', 'put_ttl.c', 'puts.c', 'python.c', 'release.c', 'remote.c', 'reply.c', 'request.c', 'run.c', 'server_flags.c', 'snapshot.c', 'snapshot_file.c', 'store_owner.c', 'stream.c', 'strings.c', 'turns.c', 'users.c', 'view.c', 'watch.c', 'watch_history.c')
+liborlop_sources = files('auth.c', 'callbacks.c', 'embedded/dead_sessions.c', 'embedded/exit_guard.c', 'embedded/load.c', 'endpoints.c', 'follow.c', 'forks.c', 'forward.c', 'hold.c', 'lease.c', 'lifecycle.c', 'list.c', 'local_get.c', 'lock.c', 'lock_withdraw.c', 'log.c', 'mem_caller.c', 'open_writes.c', 'options.c', 'orlop.c', 'put_ttl.c', 'puts.c', 'python.c', 'release.c', 'remote.c', 'reply.c', 'request.c', 'run.c', 'server_flags.c', 'snapshot.c', 'snapshot_file.c', 'store_owner.c', 'stream.c', 'strings.c', 'turns.c', 'users.c', 'view.c', 'watch.c', 'watch_history.c')
 liborlop_parts = static_library('orlop_parts', liborlop_sources, dependencies: [client_dep, proto_dep, nghttp2_dep, ssl_dep],
     gnu_symbol_visibility: 'hidden')
 liborlop_parts_dep = declare_dependency(link_with: liborlop_parts, dependencies: [client_dep, proto_dep])
 
 # The member inside a process, which embedded/load.c opens: beside liborlop.so, so that it is found before it is installed, too.
-embedded_sources = files('embedded/backup_gap.c', 'embedded/client.c', 'embedded/endpoint.c', 'embedded/server.c', 'embedded/shared.c', 'embedded/sharing.c',
+embedded_sources = files('embedded/backup_gap.c', 'embedded/client.c', 'embedded/endpoint.c', 'embedded/get.c', 'embedded/server.c', 'embedded/shared.c', 'embedded/sharing.c',
     'embedded/exiting.c', 'embedded/logging.c', 'embedded/paths.c', 'embedded/problems.c', 'embedded/member_main.c', 'embedded/member_process.c', 'mem_caller.c')
 liborlop_server = shared_library('orlop-server', embedded_sources,
     dependencies: [start_dep, proto_dep, thread_dep, dl_dep], version: meson.project_version(), soversion: '0', gnu_symbol_visibility: 'hidden',

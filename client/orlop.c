@@ -4,12 +4,10 @@
 #include "base/version.h"
 #include "client/callbacks.h"
 #include "client/grpc/client_private.h"
+#include "client/local_get.h"
 #include "client/turns.h"
 
-enum {
-    STALE_MS = 5,           /* after so long without a step, a connection may have been lost unnoticed */
-    PAIR_BYTES_USUAL = 512, /* of a key and its value: both come with the reply's own memory */
-};
+enum { STALE_MS = 5 }; /* after so long without a step, a connection may have been lost unnoticed */
 
 const char *orlop_version(void)
 {
@@ -50,26 +48,6 @@ static struct orlop_stream *begin(struct orlop_client *c, struct orlop_request *
     return s;
 }
 
-/* What a transport can answer without waiting for anybody, on this thread and without the lock.
- * NULL: it cannot. */
-static struct orlop_reply *get_at_once(struct orlop_client *c, struct orlop_request *r)
-{
-    struct transport_pairs got;
-    struct orlop_reply *reply;
-
-    if (c->transport->get == NULL || c->wrong.len > 0 || c->closed != NULL || r->wrong != NULL ||
-        r->kind->message != &etcdserverpb__range_request__descriptor || open_writes_hold(r))
-        return NULL;
-    reply = reply_empty(PAIR_BYTES_USUAL);
-    if (!c->transport->get(c->transport, atomic_load(&c->by_master), &r->m.range, reply->arena, &got)) {
-        orlop_reply_free(reply);
-        return NULL;
-    }
-    reply_set_pairs(reply, &got);
-    orlop_request_free(r);
-    return reply;
-}
-
 struct orlop_reply *orlop_try_call(struct orlop_request *r, int64_t wait_ms, struct orlop_stream **pending)
 {
     struct orlop_client *c = r->client;
@@ -81,12 +59,12 @@ struct orlop_reply *orlop_try_call(struct orlop_request *r, int64_t wait_ms, str
         orlop_request_free(r);
         return handle_inherited_error();
     }
-    reply = get_at_once(c, r);
+    reply = local_get_call(r, wait_ms);
     if (reply != NULL)
         return reply;
     handle_lock(c);
     turns_note_call(c, wait_ms);
-    s = begin(c, r, r->kind->call, true, NULL, NULL);
+    s = begin(c, r, r->head != NULL ? &run_get_rest : r->kind->call, true, NULL, NULL);
     reply = turns_next_answer(c, s, turns_deadline_ms(wait_ms));
     if (reply == NULL && s->ended)
         reply = reply_error(ORLOP_INTERNAL, BYTES_LIT("the request ended without a response"));
@@ -128,6 +106,8 @@ struct orlop_stream *orlop_open(struct orlop_request *r, void (*each)(void *ctx,
 
     if (handle_is_inherited(c))
         return open_inherited(r, each, ctx);
+    if (r->kind->stream == &run_list && !r->unary && each == NULL && !c->own_loop)
+        local_get_head(r); /* not on an event loop, which must not wait for the disk */
     handle_lock(c);
     s = begin(c, r, r->unary ? r->kind->call : r->kind->stream, false, each, ctx);
     if (each != NULL)

@@ -746,8 +746,10 @@ ORLOP_API enum orlop_problem_level orlop_problem_level(const struct orlop_proble
 ORLOP_API void orlop_problems_free(struct orlop_problem *problems); /* accepts NULL */
 
 /* Returns an in-process client, which uses no socket. It is shut down with the server. It has root
- * access, even with authentication enabled. A get of one key or of a short range runs on the calling
- * thread, waits for no other request, and sees every acknowledged put. With `shared`, it uses the store's socket,
+ * access, even with authentication enabled. A get of one key, or of a range at the newest revision in
+ * key order, runs on the calling thread, waits for no other request, and sees every acknowledged put.
+ * So does the first page of such a scan, unless it has a callback or the client has `own_loop`.
+ * With `shared`, it uses the store's socket,
  * except for those gets in the process that runs the member.
  *
  * After a write of this client has timed out or was cancelled, its next get waits for the outcome, unless it is

@@ -105,16 +105,17 @@ struct orlop_request {
     struct arena arena; /* holds this struct, too */
     const char *wrong;  /* what is wrong with it; NULL: nothing */
     bool repeatable;
-    int64_t timeout_ms;    /* -1: the client's, if it is answered at once */
-    uint64_t progress_ms;  /* watch: how often the server is asked how far it is; 0: seldom */
-    int64_t ttl;           /* put: ORLOP_PUT_TTL, and it runs as run_put_ttl; 0: none */
-    bool no_resume;        /* watch: ends with ORLOP_OUT_OF_RANGE when it has reconnected */
-    bool no_wait, unary;   /* ORLOP_NO_WAIT, ORLOP_UNARY */
-    bool accepts_stale;    /* snapshot: ORLOP_SERIALIZABLE */
-    bool is_release;       /* txn: it runs as run_release */
-    bool private_lease;    /* lock: no other request uses its lease, which is revoked afterwards */
-    const char *not_found; /* txn: a false comparison is ORLOP_NOT_FOUND with this text; NULL: no error */
-    struct bytes raw;      /* orlop_raw(): its message */
+    int64_t timeout_ms;       /* -1: the client's, if it is answered at once */
+    uint64_t progress_ms;     /* watch: how often the server is asked how far it is; 0: seldom */
+    int64_t ttl;              /* put: ORLOP_PUT_TTL, and it runs as run_put_ttl; 0: none */
+    bool no_resume;           /* watch: ends with ORLOP_OUT_OF_RANGE when it has reconnected */
+    bool no_wait, unary;      /* ORLOP_NO_WAIT, ORLOP_UNARY */
+    bool accepts_stale;       /* snapshot: ORLOP_SERIALIZABLE */
+    bool is_release;          /* txn: it runs as run_release */
+    bool private_lease;       /* lock: no other request uses its lease, which is revoked afterwards */
+    const char *not_found;    /* txn: a false comparison is ORLOP_NOT_FOUND with this text; NULL: no error */
+    struct bytes raw;         /* orlop_raw(): its message */
+    struct orlop_reply *head; /* get: its first pairs (local_get.h); NULL: none */
     union {
         ProtobufCMessage base;
         Etcdserverpb__RangeRequest range;
@@ -193,8 +194,10 @@ struct orlop_reply {
 };
 
 struct orlop_reply *reply_empty(size_t room); /* with so many bytes to come in its arena */
-/* The pair is in the reply's arena already. */
+/* The pairs are in the reply's arena already. */
 void reply_set_pairs(struct orlop_reply *r, const struct transport_pairs *p);
+/* `rest` has the pairs that follow those of `r`. Takes it. */
+void reply_append(struct orlop_reply *r, struct orlop_reply *rest);
 /* Copies `message` and reads it; malformed: an answer with ORLOP_INTERNAL. */
 struct orlop_reply *reply_new(const struct reply_field *fields, struct bytes message);
 struct orlop_reply *reply_error(uint32_t code, struct bytes text);

@@ -264,12 +264,11 @@ static void pause_call(struct transport_call *t, bool on)
     client_call_pause(t->call, on);
 }
 
-static bool get(struct transport *transport, bool by_master, const Etcdserverpb__RangeRequest *q, struct arena *arena,
-                struct transport_pairs *out)
+static bool get(struct transport *transport, const struct transport_get *request, struct transport_pairs *out)
 {
     const struct remote *r = LIST_ENTRY(transport, struct remote, transport);
 
-    return r->store.get(r->store.ctx, by_master, q, arena, out);
+    return r->store.get(r->store.ctx, request, out);
 }
 
 /* --- life ------------------------------------------------------------------------------------- */

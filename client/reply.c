@@ -357,15 +357,23 @@ void reply_set_pairs(struct orlop_reply *r, const struct transport_pairs *p)
     r->more = p->more;
     r->kv_count = p->kv_count;
     if (p->kv_count > 1)
-        r->kvs = arena_alloc(r->arena, p->kv_count * sizeof *r->kvs);
-    for (size_t i = 0; i < p->kv_count; i++)
-        r->kvs[i] = (struct orlop_kv){.key = borrow(p->kvs[i].key),
-                                      .value = borrow(p->kvs[i].value),
-                                      .create_revision = p->kvs[i].create_revision,
-                                      .mod_revision = p->kvs[i].mod_revision,
-                                      .version = p->kvs[i].version,
-                                      .lease = p->kvs[i].lease};
+        r->kvs = p->kvs;
+    else if (p->kv_count == 1)
+        r->one = p->kvs[0];
     r->unencoded = true;
+}
+
+void reply_append(struct orlop_reply *r, struct orlop_reply *rest)
+{
+    struct orlop_kv *kvs = arena_alloc(r->arena, (r->kv_count + rest->kv_count) * sizeof *kvs);
+
+    memcpy(kvs, r->kvs, r->kv_count * sizeof *kvs);
+    memcpy(kvs + r->kv_count, rest->kvs, rest->kv_count * sizeof *kvs);
+    r->kvs = kvs;
+    r->kv_count += rest->kv_count;
+    r->more = rest->more;
+    r->unencoded = true;
+    arena_join(r->arena, rest->arena);
 }
 
 struct orlop_reply *reply_kv(const struct orlop_reply *of, const struct orlop_kv *kv)

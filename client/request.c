@@ -113,6 +113,7 @@ void orlop_request_free(struct orlop_request *r)
 
     if (r == NULL)
         return;
+    orlop_reply_free(r->head);
     arena = r->arena;
     arena_deinit(&arena);
 }

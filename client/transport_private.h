@@ -48,10 +48,20 @@ struct transport_call_options {
     void *ctx;
 };
 
-struct transport_pairs { /* the response to a get of one key, or of a short range */
+struct transport_get {
+    const Etcdserverpb__RangeRequest *q;
+    bool by_master;      /* as in the options of a call */
+    struct arena *arena; /* for what the response points to */
+    /* Asked between the slices of a range. NULL: only one is read. */
+    bool (*goes_on)(void *ctx);
+    void *ctx;
+};
+
+/* The response to it. One that was stopped early has at least one pair, `more`, and the count of the whole range. */
+struct transport_pairs {
     struct wire_header header;
-    struct wire_kv *kvs; /* may point to `one` */
-    struct wire_kv one;
+    struct orlop_kv *kvs; /* may point to `one` */
+    struct orlop_kv one;
     size_t kv_count;
     int64_t count;
     bool more;
@@ -62,9 +72,7 @@ struct transport {
     void (*send)(struct transport_call *call, struct bytes message, bool last); /* copies */
     void (*cancel)(struct transport_call *call);
     void (*pause)(struct transport_call *call, bool on);
-    /* What `out` points to is in `arena`. `by_master`: as in the options of a call. */
-    bool (*get)(struct transport *t, bool by_master, const Etcdserverpb__RangeRequest *q, struct arena *arena,
-                struct transport_pairs *out);
+    bool (*get)(struct transport *t, const struct transport_get *get, struct transport_pairs *out);
     void (*explain)(struct transport *t, const struct client_status *status, struct buf *text);
     /* orlop_server_wait() without a wait. NULL unless the server is embedded. */
     enum orlop_code (*state)(struct transport *t, char *why, size_t why_size);
@@ -90,8 +98,7 @@ struct orlop_client *handle_over(struct transport *t, const struct orlop_options
 struct shared_store {
     const char *url;
     enum orlop_code (*state)(void *ctx, char *why, size_t why_size);
-    bool (*get)(void *ctx, bool by_master, const Etcdserverpb__RangeRequest *q, struct arena *arena,
-                struct transport_pairs *out);
+    bool (*get)(void *ctx, const struct transport_get *get, struct transport_pairs *out);
     void (*stopped)(void *ctx);
     void (*freed)(void *ctx);
     void *ctx;

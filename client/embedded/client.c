@@ -2,10 +2,9 @@
 
 #include "base/mem.h"
 #include "client/embedded/dead_sessions.h"
+#include "client/embedded/get.h"
 #include "client/orlop_private.h"
-#include "proto/pb.h"
 #include "proto/reason.h"
-#include "server/apply/range.h"
 
 enum { OVERDUE_MS = 100 }; /* a running member responds first, and knows more */
 
@@ -95,55 +94,17 @@ static void pause_call(struct transport_call *call, bool on)
     embedded_call_pause(call->call, on);
 }
 
-static bool get_key(struct publisher *p, bool by_master, const Etcdserverpb__RangeRequest *q, struct arena *arena,
-                    struct transport_pairs *out)
-{
-    struct kv_pair pair;
-    const err_t err = publisher_get(p, by_master, pb_bytes(q->key), q->revision, arena, &out->header, &pair);
-
-    out->count = err == OK;
-    out->kv_count = err == OK && !q->count_only;
-    out->kvs = &out->one;
-    out->more = false;
-    if (out->kv_count > 0)
-        out->one = range_wire_kv(q, &pair);
-    return err == OK || err == ERR_NOT_FOUND;
-}
-
-static bool get_range(struct publisher *p, bool by_master, const Etcdserverpb__RangeRequest *q, struct arena *arena,
-                      struct transport_pairs *out)
-{
-    struct range_result found;
-
-    /* The count at an old revision can take long, and the caller could not time out. */
-    if (q->revision > 0 || publisher_list(p, by_master, q, arena, &out->header, &found) != OK)
-        return false;
-    out->count = found.count;
-    out->more = found.more;
-    out->kv_count = found.pairs.count;
-    out->kvs = arena_alloc(arena, found.pairs.count * sizeof *out->kvs);
-    for (size_t i = 0; i < found.pairs.count; i++)
-        out->kvs[i] = range_wire_kv(q, &found.pairs.items[i]);
-    return true;
-}
-
-/* The everyday get. Whatever is not as usual goes the way of all calls, errors too, so that there
- * is one place that words them. */
-static bool get_pairs(void *ctx, bool by_master, const Etcdserverpb__RangeRequest *q, struct arena *arena,
-                      struct transport_pairs *out)
+static bool get_pairs(void *ctx, const struct transport_get *get, struct transport_pairs *out)
 {
     struct embedded_transport *t = ctx;
     MEMORY_OF(t);
 
-    if (range_validate(q) != STATUS_OK || !range_is_plain(q))
-        return false;
-    return (q->range_end.len == 0 ? get_key : get_range)(t->o.publisher, by_master, q, arena, out);
+    return embedded_get(t->o.publisher, get, out);
 }
 
-static bool get(struct transport *base, bool by_master, const Etcdserverpb__RangeRequest *q, struct arena *arena,
-                struct transport_pairs *out)
+static bool get(struct transport *base, const struct transport_get *request, struct transport_pairs *out)
 {
-    return get_pairs(base, by_master, q, arena, out);
+    return get_pairs(base, request, out);
 }
 
 static enum orlop_code state(void *ctx, char *why, size_t why_size)

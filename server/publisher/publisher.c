@@ -9,7 +9,6 @@
 
 enum {
     DETACH_POLL_NS = 100 * 1000,
-    LIST_BYTES_MAX = 16 * 1024, /* of a scan: a longer list has then lost about as much time as a short one saves */
     /* The units of readers_and_hits. */
     READER = 1,
     HIT_SHIFT = 16,
@@ -182,37 +181,41 @@ err_t publisher_get(struct publisher *p, bool as_root, struct bytes key, int64_t
     return err;
 }
 
-static err_t list(const struct read_state *s, const Etcdserverpb__RangeRequest *q, struct arena *arena,
-                  struct range_result *out)
-{
-    int64_t budget = LIST_BYTES_MAX;
-    const struct reader r = {.view = s->view, .scan_budget = &budget};
-
-    return range_select(&r, q, 0, arena, out) ?: range_load_values(&r, &out->pairs, 0, arena);
-}
-
-err_t publisher_list(struct publisher *p, bool as_root, const Etcdserverpb__RangeRequest *q, struct arena *arena,
-                     struct wire_header *header, struct range_result *out)
+bool publisher_read_begin(struct publisher *p, bool as_root, struct publisher_read *out)
 {
     const size_t slot = (unsigned)sched_getcpu() % PUBLISHER_SLOTS;
     struct read_state *s;
-    err_t err = ERR_BUSY;
 
     atomic_fetch_add(&p->slots[slot].readers_and_hits, READER);
     s = take_readable(p, as_root);
-    if (s != NULL) {
-        const uint64_t started_ns = node_clock_ns(p->source.node);
+    if (s == NULL)
+        atomic_fetch_sub(&p->slots[slot].readers_and_hits, READER);
+    else
+        *out = (struct publisher_read){s, p, slot, node_clock_ns(p->source.node)};
+    return s != NULL;
+}
 
-        *header = s->header;
-        err = list(s, q, arena, out);
-        if (err == OK) {
-            node_note_range(p->source.node, started_ns, true, true);
-            atomic_fetch_add_explicit(&p->slots[slot].lookups, 1, memory_order_relaxed);
-        }
+bool publisher_read_may_continue(const struct publisher_read *r)
+{
+    struct publisher *const p = r->publisher;
+    bool serves;
+
+    pthread_mutex_lock(&p->lock);
+    serves = p->newest != NULL;
+    pthread_mutex_unlock(&p->lock);
+    return serves;
+}
+
+void publisher_read_end(struct publisher_read *r, bool served)
+{
+    struct publisher *const p = r->publisher;
+
+    if (served) {
+        node_note_range(p->source.node, r->started_ns, true, true);
+        atomic_fetch_add_explicit(&p->slots[r->slot].lookups, 1, memory_order_relaxed);
     }
-    read_state_unref(s);
-    atomic_fetch_sub(&p->slots[slot].readers_and_hits, READER);
-    return err;
+    read_state_unref(r->state);
+    atomic_fetch_sub(&p->slots[r->slot].readers_and_hits, READER);
 }
 
 struct publisher_stats publisher_stats(const struct publisher *p)

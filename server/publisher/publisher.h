@@ -70,11 +70,18 @@ void publisher_refresh(struct publisher *p, struct read_state **held, uint64_t *
 MUST_CHECK err_t publisher_get(struct publisher *p, bool as_root, struct bytes key, int64_t rev, struct arena *arena,
                                struct wire_header *header, struct kv_pair *out);
 
-/* The same for a range. ERR_BUSY also if it is not short. */
-MUST_CHECK err_t publisher_list(struct publisher *p, bool as_root, const Etcdserverpb__RangeRequest *q,
-                                struct arena *arena, struct wire_header *header, struct range_result *out);
+/* A longer read of the newest state. publisher_detach() waits for its end, so it must ask now and then whether it may continue. */
+struct publisher_read {
+    struct read_state *state; /* a reference */
+    struct publisher *publisher;
+    size_t slot;
+    uint64_t started_ns;
+};
+bool publisher_read_begin(struct publisher *p, bool as_root, struct publisher_read *out); /* false: as ERR_BUSY above */
+bool publisher_read_may_continue(const struct publisher_read *r);
+void publisher_read_end(struct publisher_read *r, bool served);
 
-struct publisher_stats { /* reads that these two have served */
+struct publisher_stats { /* reads that were served in these two ways */
     uint64_t cache_hits, lookups;
 };
 struct publisher_stats publisher_stats(const struct publisher *p);

@@ -20,6 +20,7 @@ unit_tests = [
     ['client/orlop_test.c', [liborlop_parts_dep, net_fixture_dep]],
     ['client/follow_test.c', [liborlop_parts_dep]],
     ['client/list_test.c', [liborlop_parts_dep]],
+    ['client/local_get_test.c', [liborlop_parts_dep]],
     ['client/embedded/embedded_test.c', [liborlop_dep, base_dep]],
     ['server/net/grpc/grpc_call_test.c', [net_fixture_dep]],
     ['server/net/codec/http_reader_test.c', [net_dep]],

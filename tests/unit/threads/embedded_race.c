@@ -13,6 +13,7 @@
 #include "tests/lib/c/until.h"
 
 enum { WRITERS = 4, READERS = 2, LOOKERS = 2, WATCHERS = 2, ROUNDS = 60 };
+enum { LARGE_VALUES = 4, LARGE_VALUE_BYTES = 150000 }; /* a list takes several slices */
 enum { WORKERS = WRITERS + READERS + LOOKERS + WATCHERS };
 
 static atomic_bool stop;
@@ -62,6 +63,30 @@ static void *write_and_read(void *arg)
     return NULL;
 }
 
+/* Only puts are written, so the newest pair of one state has that state's revision. */
+static void list_all(struct orlop_client *c)
+{
+    const int64_t least = atomic_load(&revision);
+    struct orlop_reply *r = answer_to(orlop_with(orlop_get(c, orlop_str("")), ORLOP_PREFIX, 1));
+    size_t count;
+    const struct orlop_kv *kvs = orlop_kvs(r, &count);
+    int64_t newest = 0;
+
+    for (size_t n = 0; n < count; n++)
+        newest = kvs[n].mod_revision > newest ? kvs[n].mod_revision : newest;
+    assert(count >= LARGE_VALUES && newest >= least && newest == orlop_number(r, ORLOP_HEADER_REVISION));
+    orlop_reply_free(r);
+}
+
+static void put_large_values(struct orlop_client *c)
+{
+    static const char value[LARGE_VALUE_BYTES];
+
+    for (int i = 0; i < LARGE_VALUES; i++)
+        orlop_reply_free(answer_to(
+            orlop_put(c, (struct orlop_bytes){(char[]){'a', (char)i}, 2}, (struct orlop_bytes){value, sizeof value})));
+}
+
 static void *read_others(void *arg)
 {
     struct worker *w = arg;
@@ -81,6 +106,7 @@ static void *read_others(void *arg)
         assert(found + 1 >= least);
         assert(count == 0 || kv->mod_revision <= orlop_number(r, ORLOP_HEADER_REVISION));
         orlop_reply_free(r);
+        list_all(w->client);
     }
     return NULL;
 }
@@ -164,6 +190,7 @@ int main(void)
     }
     for (int i = 0; i < 2; i++)
         clients[i] = orlop_server_client(server);
+    put_large_values(clients[0]);
     followed = orlop_open(orlop_with(orlop_follow(clients[0], orlop_str("k")), ORLOP_PREFIX, 1), NULL, NULL);
     for (int i = 0; i < WORKERS; i++) {
         void *(*work)(void *) = i < WRITERS                       ? write_and_read

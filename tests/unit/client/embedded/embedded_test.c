@@ -14,6 +14,7 @@
 #include <sys/un.h>
 #include <unistd.h>
 
+#include "base/prng.h"
 #include "client/orlop.h"
 #include "tests/lib/c/temp_dir.h"
 #include "tests/lib/c/until.h"
@@ -333,6 +334,102 @@ Test(embedded, a_get_is_answered_as_by_the_handlers)
     orlop_server_stop(s);
 }
 
+enum { LISTED_KEYS = 9000, LISTED_KEY_BYTES = 6 };
+
+static struct orlop_bytes listed_key(char text[16], uint64_t number)
+{
+    snprintf(text, 16, "k%05u", (unsigned)number);
+    return orlop_str(text);
+}
+
+/* Values from empty to larger than a slice, and more deleted keys in a row than a slice passes. */
+static void fill_for_lists(struct orlop_client *c, struct prng *prng)
+{
+    static uint8_t value[300000];
+    char key[16], end[16];
+
+    for (size_t i = 0; i < sizeof value; i++)
+        value[i] = (uint8_t)prng_below(prng, 256);
+    for (unsigned i = 0; i < LISTED_KEYS;) {
+        struct orlop_request *txn = orlop_txn(c);
+
+        do {
+            const size_t len = i % 1000 == 999 ? sizeof value : prng_below(prng, i % 50 == 0 ? 5000 : 100);
+
+            orlop_txn_then(txn,
+                           orlop_put(c, listed_key(key, i), (struct orlop_bytes){value + sizeof value - len, len}));
+        } while (++i % 100 != 0);
+        orlop_reply_free(orlop_call(txn));
+    }
+    orlop_reply_free(orlop_call(orlop_until(orlop_delete(c, listed_key(key, 3000)), listed_key(end, 5500))));
+}
+
+struct listed {
+    uint64_t first, end, limit;
+    bool keys_only;
+};
+
+static struct orlop_request *request_of(struct orlop_client *c, const struct listed *l)
+{
+    char key[16], end[16];
+    struct orlop_request *r = orlop_until(orlop_get(c, listed_key(key, l->first)), listed_key(end, l->end));
+
+    return orlop_with(orlop_with(r, ORLOP_LIMIT, (int64_t)l->limit), ORLOP_KEYS_ONLY, l->keys_only);
+}
+
+static void expect_scan(struct orlop_request *request, const struct orlop_reply *whole)
+{
+    struct orlop_stream *s = orlop_open(request, NULL, NULL);
+    size_t left, count;
+    const struct orlop_kv *expected = orlop_kvs(whole, &left);
+
+    for (struct orlop_reply *page; (page = orlop_next(s, -1)) != NULL; orlop_reply_free(page)) {
+        const struct orlop_kv *kv = orlop_kvs(page, &count);
+
+        cr_assert(orlop_code(page) == ORLOP_OK && count <= left && orlop_count(page) == orlop_count(whole));
+        cr_assert_eq(orlop_more(page), count < left);
+        for (left -= count; count > 0; count--, kv++, expected++)
+            if (memcmp(kv->key.data, expected->key.data, LISTED_KEY_BYTES) != 0 || kv->value.len != expected->value.len)
+                cr_assert_fail("%.6s is not as listed", (const char *)kv->key.data);
+    }
+    cr_assert_eq(left, 0);
+    orlop_close(s);
+}
+
+/* A transaction's get always goes to the member. */
+Test(embedded, a_range_of_any_size_is_answered_as_by_the_handlers)
+{
+    struct orlop_server *s = start(NULL, NULL);
+    struct orlop_client *c = orlop_server_client(s);
+    struct prng prng;
+
+    prng_init(&prng, 1);
+    fill_for_lists(c, &prng);
+    for (unsigned i = 0; i < 100; i++) {
+        const uint64_t first = prng_below(&prng, LISTED_KEYS);
+        const struct listed l = {first, first + prng_below(&prng, 2U << i % 14),
+                                 i % 3 == 0 ? 1 + prng_below(&prng, 1U << i % 13) : 0, i % 5 == 0};
+        struct orlop_reply *got = orlop_call(request_of(c, &l));
+        struct orlop_reply *txn = orlop_call(orlop_txn_then(orlop_txn(c), request_of(c, &l)));
+        const struct orlop_reply *expected = orlop_answer(txn, 0);
+        size_t count, expected_count;
+        const struct orlop_kv *a = orlop_kvs(got, &count), *b = orlop_kvs(expected, &expected_count);
+
+        cr_assert(count == expected_count && orlop_count(got) == orlop_count(expected), "round %u", i);
+        cr_assert_eq(orlop_more(got), orlop_more(expected), "round %u", i);
+        for (; count > 0; count--, a++, b++)
+            if (memcmp(a->key.data, b->key.data, LISTED_KEY_BYTES) != 0 || a->mod_revision != b->mod_revision ||
+                a->value.len != b->value.len ||
+                (a->value.len > 0 && memcmp(a->value.data, b->value.data, a->value.len) != 0))
+                cr_assert_fail("round %u: %.6s differs", i, (const char *)a->key.data);
+        expect_scan(request_of(c, &l), got);
+        orlop_reply_free(got);
+        orlop_reply_free(txn);
+    }
+    orlop_client_free(c);
+    orlop_server_stop(s);
+}
+
 Test(embedded, a_temporary_directory_goes_with_its_server)
 {
     char command[96];
@@ -578,6 +675,35 @@ Test(embedded, gets_are_counted_as_etcd_counts_them)
     cr_expect_eq(metric(port, "etcd_mvcc_range_total"), before + 200);
     cr_expect_eq(metric(port, "etcd_server_range_duration_seconds_count{success=\"true\"}"), 200);
     cr_expect_eq(metric(port, "etcd_server_request_duration_seconds_count{success=\"true\",type=\"Range\"}"), 200);
+    orlop_client_free(c);
+    orlop_server_stop(s);
+}
+
+Test(embedded, a_long_list_is_read_once_and_not_by_the_member)
+{
+    static const char started[] =
+        "grpc_server_started_total{grpc_method=\"Range\",grpc_service=\"etcdserverpb.KV\",grpc_type=\"unary\"}";
+    char metrics[64];
+    const char *const flags[] = {metrics, NULL};
+    const int port = free_port();
+    struct orlop_server *s;
+    struct orlop_client *c;
+    struct orlop_reply *r;
+    struct prng prng;
+    long calls, reads;
+
+    snprintf(metrics, sizeof metrics, "--listen-metrics-urls=http://127.0.0.1:%d", port);
+    s = start(NULL, flags);
+    c = orlop_server_client(s);
+    prng_init(&prng, 1);
+    fill_for_lists(c, &prng);
+    calls = metric(port, started);
+    reads = metric(port, "etcd_mvcc_range_total");
+    r = orlop_call(request_of(c, &(struct listed){.end = LISTED_KEYS}));
+    cr_expect_eq(orlop_count(r), 6500);
+    cr_expect_eq(metric(port, "etcd_mvcc_range_total"), reads + 1);
+    cr_expect_eq(metric(port, started), calls);
+    orlop_reply_free(r);
     orlop_client_free(c);
     orlop_server_stop(s);
 }
