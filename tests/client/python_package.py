@@ -142,6 +142,36 @@ def a_slow_async_reader_gets_the_latest_change_only():
 
 
 @test
+def a_cancelled_async_call_disturbs_no_other():
+    """The tasks are cancelled after more and more iterations of the loop: before they send, while they wait, and after the response."""
+    python('''
+        async def main():
+            async with orlop.AsyncClient(sys.argv[1]) as etcd:
+                keys = [b"%d" % i for i in range(20)]
+                await etcd.put_all(zip(keys, keys))
+                for iterations in itertools.count():
+                    doomed, kept = ([asyncio.ensure_future(etcd.get(key)) for key in keys] for _ in range(2))
+                    for _ in range(iterations):
+                        await asyncio.sleep(0)
+                        time.sleep(0.001)
+                    cancelled = [task.cancel() for task in doomed]
+                    assert await asyncio.gather(*kept) == keys
+                    await asyncio.wait(doomed)
+                    assert [task.cancelled() for task in doomed] == cancelled and not etcd._calls._waiting
+                    if not any(cancelled):
+                        break
+        asyncio.run(main())
+    ''', Member().start().url)
+
+
+@test
+def a_blocking_program_does_not_import_asyncio():
+    program = "import sys, orlop\nwith orlop.Server() as s: s.client().put('k', 'v')\nprint('asyncio' in sys.modules)"
+    done = attempt(sys.executable, "-c", program, env={**INSTALLED, "TMPDIR": folder()})
+    expect(done.stdout == "False\n", done.stdout + done.stderr)
+
+
+@test
 def a_missing_or_old_library_is_an_import_error_with_advice():
     for library in f"{folder()}/liborlop.so.0", "libc.so.6":
         last = attempt(sys.executable, "-c", "try:\n import orlop\nexcept ImportError as e:\n print(e)",

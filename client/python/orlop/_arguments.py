@@ -50,7 +50,7 @@ def _integer(name: str, number: int) -> int:
 
 def _int64(name: str, number: int) -> int:
     """ctypes would silently drop the high bits."""
-    if not -(1 << 63) <= _integer(name, number) < 1 << 63:
+    if not -(1 << 63) <= (number if type(number) is int else _integer(name, number)) < 1 << 63:
         raise OverflowError(f"{name} does not fit in a signed 64-bit integer: {number}")
     return number
 
@@ -67,6 +67,8 @@ def _lease(lease: Lease) -> int:
 
 def _flag(name: str, value: object) -> bool:
     """A key in the place of a flag would count as true: delete("a", "b") must not delete the prefix "a"."""
+    if type(value) is bool:
+        return value
     if isinstance(value, (Sized, os.PathLike)):
         advice = "; for a range, pass end=..." if name == "prefix" else ""
         raise TypeError(f"{name} must be True or False, not {type(value).__name__}{advice}")

@@ -1,15 +1,16 @@
 """The asyncio client."""
 from __future__ import annotations
 
-import asyncio
 import os
-from collections.abc import AsyncGenerator, Callable, Sequence
-from typing import Optional
+from collections.abc import AsyncGenerator, Callable, Coroutine, Sequence
+from typing import Any, Optional
 
 from ._arguments import Lease, Pairs, Path, Text, _bytes
+from ._async_calls import _Calls
 from ._async_follow import AsyncFollow
 from ._async_locks import AsyncLeadership, AsyncLock
-from ._async_streams import AsyncObserver, AsyncSession, AsyncWatch, Opening, _Answers, _AsyncHandle, _AsyncScan, _Generator
+from ._async_streams import AsyncObserver, AsyncSession, AsyncWatch, Opening, _AsyncHandle, _AsyncScan, _Generator
+from ._asyncio import asyncio
 from ._c import Handle, lib
 from ._errors import Code, Error
 from ._objects import decode_events, decode_pairs
@@ -43,6 +44,8 @@ class AsyncClient(_Requests):
         self._threaded: Optional[Handle] = None  # for snapshots
         self._fd = lib.orlop_client_fd(self._handle)
         self._timer: Optional[asyncio.TimerHandle] = None
+        self._timer_due = 0.0
+        self._calls = _Calls()
         self._streams: set[_AsyncHandle] = set()  # the library calls back into them, so they must not be collected
         self._join_loop()
 
@@ -86,24 +89,35 @@ class AsyncClient(_Requests):
         self.close()
 
     def _arm(self) -> None:
-        """Schedules a step for the library's next timer."""
-        if self._closed or self._loop is None or self._loop.is_closed():
-            return
-        if self._timer is not None:
-            self._timer.cancel()
+        """Schedules a step for the library's next timer, unless an earlier one is scheduled."""
         ms = lib.orlop_client_timeout_ms(self._handle)
-        self._timer = self._loop.call_later(ms / 1000, self._step) if ms >= 0 else None
+        if ms < 0 or self._closed or self._loop is None or self._loop.is_closed():
+            return
+        due = self._loop.time() + ms / 1000
+        if self._timer is not None:
+            if self._timer_due <= due:
+                return
+            self._timer.cancel()
+        self._timer, self._timer_due = self._loop.call_at(due, self._timer_expired), due
+
+    def _timer_expired(self) -> None:
+        self._timer = None
+        self._step()
 
     def _step(self) -> None:
         lib.orlop_client_step(self._handle)
         self._arm()
 
-    async def _call(self, request: int) -> _Reply:
-        answers = _Answers(self, request)
+    def _call(self, request: int) -> Coroutine[Any, Any, _Reply]:
         try:
-            return await answers.next()
-        finally:
-            answers.close()
+            self._check_loop()
+            if self._closed:
+                raise Error(Code.CANCELLED, "the client was closed")
+            loop = self._loop or asyncio.get_running_loop()
+        except BaseException:
+            lib.orlop_request_free(request)
+            raise
+        return self._calls.run(request, loop, self._arm)
 
     async def get(self, key: Text, revision: int = 0) -> Optional[bytes]:
         """The value of a key, now or at `revision`; None if the key does not exist."""

@@ -1,7 +1,6 @@
 """The watch cache of the asyncio client."""
 from __future__ import annotations
 
-import asyncio
 import ctypes as c
 import math
 import time
@@ -10,6 +9,7 @@ from typing import TYPE_CHECKING, Optional, TypeVar
 
 from ._arguments import _int64, _wait_seconds
 from ._async_streams import _AsyncHandle
+from ._asyncio import asyncio
 from ._c import lib, open_stream
 from ._errors import Error
 from ._reply import View, _Reply

@@ -1,7 +1,6 @@
 """The streams of the asyncio client."""
 from __future__ import annotations
 
-import asyncio
 import ctypes as c
 import functools
 import math
@@ -10,6 +9,8 @@ from collections.abc import AsyncGenerator, Callable, Coroutine
 from typing import TYPE_CHECKING, Any, Generic, Optional, TypeVar
 
 from ._arguments import _Leased, _wait_seconds
+from ._async_calls import _EACH
+from ._asyncio import asyncio
 from ._c import Handle, lib, open_stream
 from ._coroutine import _WrappedCoroutine
 from ._errors import Code, Error
@@ -22,7 +23,6 @@ from ._unread import _Unread
 if TYPE_CHECKING:
     from ._async_client import AsyncClient
 
-_EACH = c.CFUNCTYPE(None, c.c_void_p, c.c_void_p)
 _READY_POLL_SECONDS = 0.05
 
 _S = TypeVar("_S", bound="_AsyncHandle")

@@ -1,13 +1,13 @@
 """ctypes bindings for liborlop. The declarations are parsed from its header, so that none is written twice."""
 import ctypes as c
 import operator
+import os
 import re
 import struct
 import sys
 from collections.abc import Callable, Iterable, Iterator
 from functools import partial
 from itertools import compress, repeat, starmap, takewhile
-from pathlib import Path
 from types import SimpleNamespace
 from typing import Any, NoReturn
 
@@ -57,7 +57,8 @@ def bind(name: str, result: Any, arguments: list[Any], keeps_gil: bool) -> Any:
 
 
 def _declare() -> None:
-    header = re.sub(r"/\*.*?\*/", " ", Path(__file__).with_name("orlop.h").read_text(), flags=re.S)
+    with open(os.path.join(os.path.dirname(__file__), "orlop.h")) as file:
+        header = re.sub(r"/\*.*?\*/", " ", file.read(), flags=re.S)
     for name, body in re.findall(r"^struct (\w+) \{(.*?)^\};", header, re.S | re.M):
         # A c_char_p takes a bytes object without a cast, which would cost more than a get. Only take() reads the field.
         fields = [("data", c.c_char_p), ("len", c.c_size_t)] if name == "orlop_bytes" else _fields(body)

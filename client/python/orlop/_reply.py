@@ -5,10 +5,11 @@ import ctypes as c
 import itertools
 import threading
 from collections.abc import Callable, Iterator
+from functools import partial
 from typing import Any, Optional
 
 from ._arguments import Text, _bytes
-from ._c import Handle, borrow, constants, lib, take
+from ._c import Handle, _Finalized, borrow, constants, lib, take
 from ._errors import Error, _error
 from ._objects import decode_all, decode_events, decode_pairs, find_pair
 from ._operations import Operation, Put, Txn
@@ -50,12 +51,17 @@ def _result(reply: Any, operation: Operation, revision: int) -> Result:
                    for i, nested in enumerate(branch)])
 
 
-class _Reply:
+class _Reply(_Finalized):
     """Owns a reply of the library. Raises its error, if it is one."""
+    _reply: object
 
     def __init__(self, reply: int) -> None:
-        self._reply = Handle([reply], lib.orlop_reply_free)
+        self._own(reply)
         _check(reply)
+
+    def _own(self, reply: int) -> None:
+        """It needs no Handle, which is slow: the program never has this object, so none of its finalizers can use it."""
+        self._reply, self._finalize = reply, partial(lib.orlop_reply_free, reply)
 
     @property
     def revision(self) -> int:
@@ -73,7 +79,7 @@ class _Reply:
         return decode_all(decode_pairs, self._reply)
 
     def value(self) -> Optional[bytes]:
-        pairs = self.pairs()
+        pairs = decode_pairs(self._reply, 0, 1)
         return pairs[0].value if pairs else None
 
     def events(self) -> list[Event]:
@@ -112,6 +118,9 @@ class View(_Reply):
     def __init__(self, reply: int) -> None:
         super().__init__(reply)
         self._listing = threading.RLock()  # the library builds the list at the first request
+
+    def _own(self, reply: int) -> None:
+        self._reply = Handle([reply], lib.orlop_reply_free)
 
     def pairs(self) -> list[Pair]:
         """All pairs, sorted by key."""
