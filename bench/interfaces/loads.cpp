@@ -13,6 +13,7 @@ namespace
 {
 
 constexpr std::size_t distinct_values = 1000;
+constexpr std::chrono::seconds ttl{3600};
 
 std::vector<std::string> keys;
 std::string values;
@@ -75,6 +76,11 @@ std::map<std::string, load> cpp_loads()
              for (const orlop_kv &pair : orlop::call(range(c, first, end)).pairs())
                  t.add(pair);
          }},
+        {"scan",
+         [](auto &c, auto first, auto end, auto &t) {
+             for (const orlop_kv &pair : c.scan(keys[first], keys[end]))
+                 t.add(pair);
+         }},
         {"watch",
          [](auto &c, auto first, auto end, auto &t) {
              orlop::stream watch{history(c, first, end)};
@@ -86,6 +92,11 @@ std::map<std::string, load> cpp_loads()
         {"put",
          [](auto &c, auto first, auto, auto &t) {
              c.put(keys[first], value_of(first));
+             t.add(keys[first], value_of(first));
+         }},
+        {"put_ttl",
+         [](auto &c, auto first, auto, auto &t) {
+             c.put(keys[first], value_of(first), ttl);
              t.add(keys[first], value_of(first));
          }},
         {"txn", [](auto &c, auto first, auto end, auto &t) { orlop::call(txn(c, first, end, t)); }},
@@ -133,6 +144,8 @@ std::map<std::string, load> c_loads()
              orlop_close(watch);
          }},
         {"put", [](auto &c, auto first, auto, auto &t) { consume(orlop_call(put(c, first, t)), t); }},
+        {"put_ttl", [](auto &c, auto first, auto,
+                       auto &t) { consume(orlop_call(orlop_with(put(c, first, t), ORLOP_PUT_TTL, ttl.count())), t); }},
         {"txn", [](auto &c, auto first, auto end, auto &t) { consume(orlop_call(txn(c, first, end, t)), t); }},
     };
 }
