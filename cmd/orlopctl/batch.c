@@ -86,6 +86,66 @@ static const char *explain_refusal(const struct batch *b, const struct batch_cha
     return orlop_text(reply);
 }
 
+/* --- reading ---------------------------------------------------------------------------------- */
+
+struct reading {
+    struct batch *b;
+    struct batch_change *changes;
+    size_t kept;
+};
+
+static void read_keys(struct reading *r, size_t count, lookup_fn *each)
+{
+    struct batch *b = r->b;
+    struct bytes *keys = arena_alloc(&b->arena, count * sizeof *keys);
+    const char *why;
+
+    if (b->lookup.c == NULL)
+        b->lookup = (struct lookup){.c = b->c, .client = b->to, .ops_max = b->ops_max, .omits_values = !b->preview};
+    for (size_t i = 0; i < count; i++)
+        keys[i] = r->changes[i].key;
+    why = lookup_keys(&b->lookup, keys, count, each, r);
+    if (why != NULL && b->preview != NULL)
+        ctl_fail(CTL_ERROR, "%s", why);
+    if (why != NULL)
+        fail(b, r->changes, count, why);
+}
+
+static void test_guard(void *ctx, size_t index, const struct orlop_kv *now)
+{
+    struct reading *r = ctx;
+    const struct batch_change *change = &r->changes[index];
+
+    if (change->guard == BATCH_ANY || change->guard == (now == NULL ? 0 : now->mod_revision))
+        r->changes[r->kept++] = *change;
+    else
+        r->b->left(r->b->ctx, change->key);
+}
+
+/* Reports and removes the changes whose guards would fail. Returns how many are left. */
+static size_t remove_conflicts(struct batch *b, struct batch_change *changes, size_t count)
+{
+    struct reading r = {.b = b, .changes = changes};
+
+    read_keys(&r, count, test_guard);
+    b->reads_first = r.kept < count;
+    return r.kept;
+}
+
+static void preview_one(void *ctx, size_t index, const struct orlop_kv *now)
+{
+    const struct reading *r = ctx;
+
+    r->b->preview(r->b->ctx, &r->changes[index], now);
+}
+
+static void preview_all(struct batch *b)
+{
+    if (b->leases != NULL)
+        leases_look_up(b->leases, old_leases(b, b->changes, b->count), b->count);
+    read_keys(&(struct reading){.b = b, .changes = b->changes}, b->count, preview_one);
+}
+
 /* --- writing ---------------------------------------------------------------------------------- */
 
 static struct orlop_request *request_of(const struct batch *b, const struct batch_change *change)
@@ -98,9 +158,9 @@ static struct orlop_request *request_of(const struct batch *b, const struct batc
                       b->leases == NULL ? 0 : leases_id_for(b->leases, &change->lease));
 }
 
-enum outcome { WRITTEN, NEEDS_SPLIT, LEASE_HAS_ENDED };
+enum outcome { WRITTEN, GUARD_HAS_FAILED, NEEDS_SPLIT, LEASE_HAS_ENDED };
 
-/* Commits these changes in one transaction. A failed guard also needs a split. */
+/* Commits these changes in one transaction. */
 static enum outcome write_some(struct batch *b, const struct batch_change *changes, size_t count)
 {
     struct orlop_request *txn = orlop_txn(b->to);
@@ -116,7 +176,7 @@ static enum outcome write_some(struct batch *b, const struct batch_change *chang
     }
     reply = orlop_call(orlop_with(txn, ORLOP_TIMEOUT_MS, ctl_timeout_ms(b->c)));
     if (orlop_code(reply) == ORLOP_OK)
-        outcome = orlop_succeeded(reply) ? WRITTEN : NEEDS_SPLIT;
+        outcome = orlop_succeeded(reply) ? WRITTEN : GUARD_HAS_FAILED;
     else if (has_lease_ended(b, changes, count, reply))
         outcome = LEASE_HAS_ENDED;
     else if (!may_pass_in_parts(changes, count, reply))
@@ -142,6 +202,7 @@ void batch_rehearse(const struct batch *b, const struct batch_change *put)
 static void write_all(struct batch *b, struct batch_change *changes, size_t count)
 {
     enum outcome outcome;
+    size_t kept;
 
     do {
         count = remove_expired(b, changes, count);
@@ -153,7 +214,9 @@ static void write_all(struct batch *b, struct batch_change *changes, size_t coun
             b->dropped += changes[i].lease.id != 0 && leases_id_for(b->leases, &changes[i].lease) == 0;
     } else if (count == 1) {
         b->left(b->ctx, changes[0].key);
-    } else {
+    } else if (outcome == GUARD_HAS_FAILED && (kept = remove_conflicts(b, changes, count)) < count) {
+        write_all(b, changes, kept);
+    } else { /* also if a key has come and gone before it was read */
         write_all(b, changes, count / 2);
         write_all(b, changes + count / 2, count - count / 2);
     }
@@ -161,15 +224,20 @@ static void write_all(struct batch *b, struct batch_change *changes, size_t coun
 
 void batch_flush(struct batch *b)
 {
-    if (b->count > 0)
-        write_all(b, b->changes, b->count);
+    if (b->count > 0 && b->preview != NULL)
+        preview_all(b);
+    else if (b->count > 0)
+        write_all(b, b->changes, b->reads_first ? remove_conflicts(b, b->changes, b->count) : b->count);
+    b->highest_key = (struct bytes){0};
     b->count = b->bytes = 0;
     arena_reset(&b->arena);
 }
 
-/* No transaction may write a key twice. */
+/* No transaction may write a key twice. Keys usually come in order, and then need no search. */
 static bool has(const struct batch *b, struct bytes key)
 {
+    if (bytes_cmp(key, b->highest_key) > 0)
+        return false;
     for (size_t i = 0; i < b->count; i++) {
         if (bytes_eq(b->changes[i].key, key))
             return true;
@@ -187,6 +255,8 @@ void batch_add(struct batch *b, const struct batch_change *change)
         batch_flush(b);
     b->changes[b->count] = *change;
     b->changes[b->count].key = arena_copy(&b->arena, change->key);
+    if (bytes_cmp(change->key, b->highest_key) > 0)
+        b->highest_key = b->changes[b->count].key;
     b->changes[b->count++].value = arena_copy(&b->arena, change->value);
     b->bytes += bytes;
 }

@@ -116,7 +116,7 @@ static void ask(struct calls *calls, int64_t old_id)
     add_call(calls, lease, orlop_lease_ttl(ctl_client(calls->leases->c), lease->id));
 }
 
-static void look_up(struct leases *l, const struct old_lease *olds, size_t count)
+void leases_look_up(struct leases *l, const struct old_lease *olds, size_t count)
 {
     struct calls calls;
 
@@ -141,7 +141,7 @@ void leases_look_ahead(struct leases *l, const struct pieces *p)
 
 struct old_lease leases_describe(struct leases *l, int64_t id)
 {
-    look_up(l, &(struct old_lease){.id = id}, 1);
+    leases_look_up(l, &(struct old_lease){.id = id}, 1);
     return (struct old_lease){id, lease_of(l, id)->granted_s, lease_of(l, id)->ends_s};
 }
 
@@ -170,7 +170,7 @@ enum lease_fate leases_fate(struct leases *l, const struct old_lease *old)
 
     if (old->id == 0)
         return LEASE_NONE;
-    look_up(l, old, 1);
+    leases_look_up(l, old, 1);
     lease = lease_of(l, old->id);
     if (serves(lease, old))
         return lease->is_new ? LEASE_GRANTED_AGAIN : LEASE_RUNS;
@@ -190,7 +190,7 @@ void leases_prepare(struct leases *l, const struct old_lease *olds, size_t count
 {
     struct calls calls = {.leases = l, .goal = "grant a lease for a key with a TTL", .take = take_grant};
 
-    look_up(l, olds, count);
+    leases_look_up(l, olds, count);
     for (const struct old_lease *old = olds; old < olds + count; old++) {
         struct lease *lease = old->id == 0 ? NULL : lease_of(l, old->id);
         const int64_t ttl_s = lease == NULL || serves(lease, old) ? 0 : new_ttl_s(l, lease, old);
@@ -226,7 +226,7 @@ bool leases_check_again(struct leases *l, const struct old_lease *olds, size_t c
     for (size_t i = 0; i < count; i++)
         if (olds[i].id != 0)
             lease_of(l, olds[i].id)->is_asked = false;
-    look_up(l, olds, count);
+    leases_look_up(l, olds, count);
     return count_served(l, olds, count) < served;
 }
 

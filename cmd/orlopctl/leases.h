@@ -36,7 +36,8 @@ void leases_deinit(struct leases *l); /* it can then be used again */
 
 /* Saves round trips: asks about the lease of the pair that `p` has just returned, and about those of the next pairs. */
 void leases_look_ahead(struct leases *l, const struct pieces *p);
-struct old_lease leases_describe(struct leases *l, int64_t id); /* as it is in the store now */
+void leases_look_up(struct leases *l, const struct old_lease *olds, size_t count); /* the same for these */
+struct old_lease leases_describe(struct leases *l, int64_t id);                    /* as it is in the store now */
 enum lease_fate leases_fate(struct leases *l, const struct old_lease *old);
 
 /* Grants the new leases that these need. */

@@ -1,6 +1,6 @@
 curl_dep = dependency('libcurl', include_type: 'system')
-ctl_sources = files('batch.c', 'clusters.c', 'commands.c', 'confirm.c', 'connect.c', 'ctl.c', 'discovery.c', 'http.c', 'input.c', 'key_range.c', 'leases.c', 'main.c', 'output.c',
-    'overview.c', 'pieces.c', 'probe.c', 'process_tree.c', 'reader.c', 'round.c', 'snapshot.c', 'wait.c')
+ctl_sources = files('batch.c', 'clusters.c', 'commands.c', 'confirm.c', 'connect.c', 'ctl.c', 'discovery.c', 'http.c', 'input.c', 'key_range.c', 'leases.c', 'lookup.c', 'main.c',
+    'output.c', 'overview.c', 'pieces.c', 'probe.c', 'process_tree.c', 'reader.c', 'round.c', 'snapshot.c', 'wait.c')
 ctl_sources += files('adopt/adopt.c', 'adopt/adopt_auth.c', 'adopt/adopt_back.c', 'adopt/adopt_flags.c', 'adopt/adopt_hash.c', 'adopt/adopt_lead.c',
     'adopt/adopt_look.c', 'adopt/adopt_snapshot.c', 'adopt/adopt_words.c', 'adopt/adopt_work.c')
 ctl_sources += files('doctor/addresses.c', 'doctor/doctor.c', 'doctor/managed.c', 'doctor/outside.c', 'doctor/print.c', 'doctor/servers.c',

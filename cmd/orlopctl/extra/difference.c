@@ -54,12 +54,14 @@ void difference_close(struct difference *d)
 
 /* --- printing --------------------------------------------------------------------------------- */
 
-void print_coloured(enum mark mark, const char *text)
+void print_coloured(const struct ctl *c, enum mark mark, const char *text)
 {
     static const char *const colours[] = {"\033[32m", "\033[31m", "\033[33m"};
-    bool coloured = terminal_has_colours(STDOUT_FILENO);
 
-    printf("%s%s%s", coloured ? colours[mark] : "", text, coloured ? "\033[0m" : "");
+    if (c->at_terminal && terminal_has_colours(STDOUT_FILENO))
+        printf("%s%s\033[0m", colours[mark], text);
+    else
+        fputs(text, stdout);
 }
 
 static void append_line(struct buf *out, struct bytes b)
@@ -88,12 +90,14 @@ void print_short(struct orlop_bytes b)
     buf_deinit(&out);
 }
 
-/* The columns left after this many and a tab; as good as unlimited without a terminal's width. */
-static size_t room_behind(size_t used)
+/* The columns left after this many, the key and a tab; SIZE_MAX without a terminal's width. */
+static size_t room_behind(const struct ctl *c, size_t used, struct orlop_bytes key)
 {
-    const size_t columns = terminal_columns(STDOUT_FILENO);
+    const size_t columns = c->at_terminal ? terminal_columns(STDOUT_FILENO) : SIZE_MAX;
 
-    used = (used / 8 + 1) * 8;
+    if (columns == SIZE_MAX)
+        return SIZE_MAX;
+    used = ((used + width_of(ctl_from(key))) / 8 + 1) * 8;
     return columns > used ? columns - used : 0;
 }
 
@@ -101,11 +105,12 @@ static void print_fitting(struct bytes line, size_t room, size_t bytes)
 {
     struct buf out = {0};
 
-    if (width_of(line) <= room)
-        buf_append_bytes(&out, line);
-    else
+    if (room != SIZE_MAX && width_of(line) > room) {
         view_cut(&out, line, room, bytes);
-    fwrite(out.data, 1, out.len, stdout);
+        line = buf_bytes(&out);
+    }
+    if (line.len > 0)
+        fwrite(line.data, 1, line.len, stdout);
     buf_deinit(&out);
 }
 
@@ -114,7 +119,7 @@ void print_value(const struct ctl *c, const struct orlop_kv *kv, size_t used)
     struct buf line = {0};
 
     append_value(c, &line, kv);
-    print_fitting(buf_bytes(&line), room_behind(used), kv->value.len);
+    print_fitting(buf_bytes(&line), room_behind(c, used, kv->key), kv->value.len);
     buf_deinit(&line);
 }
 
@@ -127,16 +132,16 @@ static void print_both(const struct ctl *c, const struct orlop_kv *before, const
 
     if (is_title_a && is_title_b && each < TITLE_COLUMNS)
         each = TITLE_COLUMNS;
-    while (same < a.len && same < b.len && a.data[same] == b.data[same])
+    while (room != SIZE_MAX && same < a.len && same < b.len && a.data[same] == b.data[same])
         same++;
     if ((same == a.len && same == b.len) || width_of(bytes_of(a.data, same)) < each / 2)
         same = 0;
     same -= same < SHARED_SHOWN ? same : SHARED_SHOWN;
     while (same > 0 && a.data[same] >> 6 == 2) /* not inside a character */
         same--;
-    printf("%s", same > 0 ? "…" : "");
+    fputs(same > 0 ? "…" : "", stdout);
     print_fitting(bytes_of(a.data + same, a.len - same), each, before->value.len);
-    printf(" -> %s", same > 0 ? "…" : "");
+    fputs(same > 0 ? " -> …" : " -> ", stdout);
     print_fitting(bytes_of(b.data + same, b.len - same), each, after->value.len);
     buf_deinit(&a);
     buf_deinit(&b);
@@ -216,16 +221,16 @@ static void print_change(const struct ctl *c, const struct orlop_kv *before, con
         jsonl_print(&out);
         return;
     }
-    print_coloured(mark, signs[mark]);
+    print_coloured(c, mark, signs[mark]);
     key = mark == REMOVED ? before->key : after->key;
     print_short(key);
     if (mark == CHANGED && print_fields(c, before, after, is_plan))
         return;
     putchar('\t');
     if (mark == CHANGED)
-        print_both(c, before, after, room_behind(2 + width_of(ctl_from(key))));
+        print_both(c, before, after, room_behind(c, 2, key));
     else
-        print_value(c, mark == REMOVED ? before : after, 2 + width_of(ctl_from(key)));
+        print_value(c, mark == REMOVED ? before : after, 2);
     puts("");
 }
 

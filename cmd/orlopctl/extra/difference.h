@@ -21,10 +21,10 @@ void difference_close(struct difference *d);
 
 /* --- printing */
 enum mark { ADDED, REMOVED, CHANGED };
-void print_coloured(enum mark mark, const char *text);
+void print_coloured(const struct ctl *c, enum mark mark, const char *text);
 void print_short(struct orlop_bytes b); /* unchanged if it is one line of text, otherwise quoted */
 /* The same for a value, but on a terminal a Kubernetes object is only named, and the line is cut to the width that is left after
- * `used` columns and a tab. */
+ * `used` columns, the key and a tab. */
 void print_value(const struct ctl *c, const struct orlop_kv *kv, size_t used);
 Mvccpb__KeyValue pair_message(const struct orlop_kv *kv); /* borrows */
 /* Ends the program unless the format is simple, json or jsonl. */

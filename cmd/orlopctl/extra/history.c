@@ -6,7 +6,6 @@
 #include <stdio.h>
 #include <sys/param.h>
 
-#include "base/cli/width.h"
 #include "base/json/write.h"
 #include "cmd/orlopctl/commands.h"
 #include "cmd/orlopctl/extra/difference.h"
@@ -25,14 +24,14 @@ static void print_change(const struct ctl *c, const struct orlop_kv *previous, c
     if (c->format == CTL_SIMPLE) {
         size_t before = (size_t)printf("%" PRId64 "\t", kv->mod_revision) < 9 ? 16 : 24; /* with their tabs */
 
-        print_coloured(deleted ? REMOVED : ADDED, deleted ? "DELETE" : "PUT");
+        print_coloured(c, deleted ? REMOVED : ADDED, deleted ? "DELETE" : "PUT");
         putchar('\t');
         print_short(kv->key);
         if (!deleted && previous != NULL && difference_print_fields(c, previous, kv))
             return;
         if (!deleted) {
             putchar('\t');
-            print_value(c, kv, before + width_of(ctl_from(kv->key)));
+            print_value(c, kv, before);
         }
         puts("");
     } else if (c->format == CTL_JSON) {

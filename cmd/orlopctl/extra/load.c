@@ -226,6 +226,7 @@ struct load {
     off_t begin, size;   /* 0: unknown */
     struct batch *batch; /* NULL: the lines are only checked */
     struct leases leases;
+    int64_t guard;                /* of every put */
     uint64_t skipped;             /* by --skip-leased */
     uint64_t existing, previewed; /* left by --only-missing; shown by --dry-run */
     struct batch_change largest;  /* of the lines that were checked; in `arena` */
@@ -238,10 +239,10 @@ static void count_existing(void *ctx, struct bytes key)
     ((struct load *)ctx)->existing++;
 }
 
-static void preview(struct load *load, const struct batch_change *put)
+static void preview(void *ctx, const struct batch_change *put, const struct orlop_kv *before)
 {
-    const struct orlop_kv after = {.key = ctl_bytes(put->key), .value = ctl_bytes(put->value)}, *before;
-    struct orlop_reply *reply = pieces_get(load->c, put->key, &before);
+    struct load *load = ctx;
+    const struct orlop_kv after = {.key = ctl_bytes(put->key), .value = ctl_bytes(put->value)};
     const enum lease_fate fate = leases_fate(&load->leases, &put->lease);
 
     if (before != NULL && put->guard != BATCH_ANY) {
@@ -255,22 +256,6 @@ static void preview(struct load *load, const struct batch_change *put)
         load->previewed++;
         load->batch->dropped += fate == LEASE_DROPPED;
     }
-    orlop_reply_free(reply);
-}
-
-/* A lease is granted before the transaction that tests the guard, so it would be left over if the key exists. */
-static void add_put(struct load *load, const struct batch_change *put)
-{
-    const struct orlop_kv *existing = NULL;
-    struct orlop_reply *reply = NULL;
-
-    if (put->lease.id != 0 && put->guard != BATCH_ANY)
-        reply = pieces_get(load->c, put->key, &existing);
-    if (existing != NULL)
-        load->existing++;
-    else
-        batch_add(load->batch, put);
-    orlop_reply_free(reply);
 }
 
 static void take_pair(struct load *load, const struct pair *pair, uint64_t line)
@@ -278,15 +263,15 @@ static void take_pair(struct load *load, const struct pair *pair, uint64_t line)
     struct batch_change put = {.key = buf_bytes(&pair->fields[KEY]),
                                .value = buf_bytes(&pair->fields[VALUE]),
                                .lease = pair->lease,
-                               .guard = line_has(&load->c->line, "only-missing") ? 0 : BATCH_ANY,
+                               .guard = load->guard,
                                .line = line};
 
     if (pair->lease.id != 0 && line_has(&load->c->line, "skip-leased")) {
         load->skipped += load->batch != NULL;
-    } else if (load->batch != NULL && line_has(&load->c->line, "dry-run")) {
-        preview(load, &put);
     } else if (load->batch != NULL) {
-        add_put(load, &put);
+        batch_add(load->batch, &put);
+        /* A lease is granted before the transaction that tests the guard, so it would be left over if the key exists. */
+        load->batch->reads_first |= put.lease.id != 0 && put.guard != BATCH_ANY;
     } else if (put.key.len + put.value.len > load->largest.key.len + load->largest.value.len) {
         arena_reset(&load->arena);
         put.key = arena_copy(&load->arena, put.key);
@@ -381,6 +366,7 @@ void ctl_load(struct ctl *c)
                           .ops_max = batch_ops_max(l),
                           .refused = ctl_text(c, "cannot load %s", load.name),
                           .left = count_existing,
+                          .preview = line_has(l, "dry-run") ? preview : NULL,
                           .ctx = &load,
                           .leases = &load.leases};
     struct stat info;
@@ -388,6 +374,7 @@ void ctl_load(struct ctl *c)
     if (l->arg_count > 1)
         ctl_fail(CTL_BAD_ARGUMENTS, "load takes one FILE, or reads standard input");
     leases_check_flags(c);
+    load.guard = line_has(l, "only-missing") ? 0 : BATCH_ANY;
     if (line_has(l, "dry-run"))
         difference_check_format(c);
     if (!is_input)

@@ -1,38 +1,45 @@
 /* ls -- lists keys like files: one level at a time, with the number of keys in each directory.
  *
- * The server counts a directory, and the listing then skips it, so the time depends on the output and not on the
- * number of keys. Of a backup or a snapshot, all keys below the path are read. */
+ * The keys are read in pages and counted here. The next page begins behind the directory in which the last one has ended.
+ * Each response says how many keys are left, which gives the number of those that were skipped. So small directories share
+ * a request, and a large one costs a short page. Of a backup or a snapshot, all keys below the path are read. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <unistd.h>
 
 #include "base/cli/terminal.h"
 #include "base/json/write.h"
+#include "base/min.h"
 #include "cmd/orlopctl/commands.h"
 #include "cmd/orlopctl/extra/difference.h"
 #include "cmd/orlopctl/past/past.h"
 #include "cmd/orlopctl/print/print.h"
 
-enum { PAGE = 1000, NAMES_MAX = 200 };
+enum {
+    PAGE_MIN = 32,
+    PAGE_FIRST = 512,
+    PAGE_MAX = 16384,
+    REQUEST_COST_KEYS = 256, /* a request takes about as long as reading this many keys */
+    NAMES_MAX = 200,
+};
 
 struct ls {
     struct ctl *c;
     struct bytes separator, path; /* the common prefix, which is not printed */
     int64_t revision;             /* 0 until the first response */
     uint64_t printed;
+    struct buf folder;                                 /* the directory that is being counted; empty: none */
+    int64_t folder_keys;                               /* so far */
     void (*each)(const char *begun, const char *name); /* receives the names; NULL: they are printed */
 };
 
-/* Reads the keys from `from` on, or counts them up to `end`. */
-static struct orlop_reply *ask(struct ls *ls, struct bytes from, struct bytes end, bool count)
+static struct orlop_reply *read_page(struct ls *ls, struct bytes from, struct bytes end, size_t limit)
 {
     struct orlop_request *r = orlop_get(ctl_client(ls->c), ctl_bytes(from));
     struct orlop_reply *reply;
 
     r = end.len == 0 ? orlop_with(r, ORLOP_FROM_KEY, 1) : orlop_until(r, ctl_bytes(end));
-    orlop_with(r, count ? ORLOP_COUNT_ONLY : ORLOP_KEYS_ONLY, 1);
-    if (!count)
-        orlop_with(r, ORLOP_LIMIT, PAGE);
+    orlop_with(orlop_with(r, ORLOP_KEYS_ONLY, 1), ORLOP_LIMIT, (int64_t)limit);
     reply =
         orlop_call(orlop_with(orlop_with(r, ORLOP_REVISION, ls->revision), ORLOP_TIMEOUT_MS, ctl_timeout_ms(ls->c)));
     if (orlop_code(reply) != ORLOP_OK)
@@ -59,7 +66,7 @@ static bool is_in_folder(const struct ls *ls, struct bytes key, struct bytes *na
 static void print_entry(struct ls *ls, struct bytes name, bool is_folder, int64_t keys)
 {
     struct bytes shown = bytes_of(name.data + ls->path.len, name.len - ls->path.len);
-    bool coloured = is_folder && terminal_has_colours(STDOUT_FILENO);
+    bool coloured = is_folder && ls->c->at_terminal && terminal_has_colours(STDOUT_FILENO);
     struct buf out = {0};
 
     ls->printed++;
@@ -81,88 +88,84 @@ static void print_entry(struct ls *ls, struct bytes name, bool is_folder, int64_
     puts(coloured ? "\033[0m" : "");
 }
 
-/* Prints the entries for one page of keys; `folder` is the last directory that was printed. */
-static void print_page(struct ls *ls, const struct orlop_kv *kvs, size_t count, struct buf *folder)
+static void end_folder(struct ls *ls)
 {
-    for (size_t i = 0; i < count; i++) {
-        struct bytes key = ctl_from(kvs[i].key), name;
-        struct arena arena = {0};
-        struct orlop_reply *inside;
+    if (ls->folder.len > 0)
+        print_entry(ls, buf_bytes(&ls->folder), true, ls->folder_keys);
+    buf_clear(&ls->folder);
+}
 
-        if (folder->len > 0 && bytes_start_with(key, buf_bytes(folder)))
-            continue;
-        buf_clear(folder);
-        if (!is_in_folder(ls, key, &name)) {
-            print_entry(ls, key, false, 1);
-            continue;
-        }
-        buf_append_bytes(folder, name);
-        if (ls->each != NULL) {
-            print_entry(ls, name, true, 0);
-            continue;
-        }
-        inside = ask(ls, name, ctl_prefix_end(&arena, name), true);
-        print_entry(ls, name, true, orlop_count(inside));
-        orlop_reply_free(inside);
-        arena_deinit(&arena);
+/* The keys come in order. */
+static void add_key(struct ls *ls, struct bytes key)
+{
+    struct bytes name;
+
+    if (ls->folder.len > 0 && bytes_start_with(key, buf_bytes(&ls->folder))) {
+        ls->folder_keys++;
+        return;
     }
+    end_folder(ls);
+    ls->folder_keys = 1;
+    if (is_in_folder(ls, key, &name))
+        buf_append_bytes(&ls->folder, name);
+    else
+        print_entry(ls, key, false, 1);
+}
+
+/* Where the page after the one with this last key begins. Empty: no key can follow. */
+static struct bytes next_start(struct ls *ls, struct bytes last)
+{
+    struct arena *arena = &ls->c->arena;
+
+    if (ls->folder.len > 0)
+        return ctl_prefix_end(arena, buf_bytes(&ls->folder));
+    return bytes_of(memcpy(arena_zalloc(arena, last.len + 1), last.data, last.len), last.len + 1);
+}
+
+/* Long pages pay off unless the last one has passed over large directories. */
+static size_t next_limit(size_t limit, int64_t keys, uint64_t entries)
+{
+    return (uint64_t)keys > entries * REQUEST_COST_KEYS ? PAGE_MIN : min_size(4 * limit, PAGE_MAX);
 }
 
 static void list(struct ls *ls)
 {
-    struct bytes end = ctl_prefix_end(&ls->c->arena, ls->path);
-    struct buf from = {0}, folder = {0};
-    bool more = true;
+    const struct bytes end = ctl_prefix_end(&ls->c->arena, ls->path);
+    struct bytes from = ls->path.len > 0 ? ls->path : BYTES_LIT("\0"); /* the lowest possible key */
+    size_t limit = PAGE_FIRST;
+    int64_t unread = 0; /* keys after the last page */
 
-    buf_append_bytes(&from, ls->path);
-    if (from.len == 0)
-        buf_append_byte(&from, 0); /* the lowest possible key */
-    while (more) {
-        struct orlop_reply *reply = ask(ls, buf_bytes(&from), end, false);
+    while (from.len > 0 && (ls->each == NULL || ls->printed < NAMES_MAX)) {
+        struct orlop_reply *reply = read_page(ls, from, end, limit);
+        const int64_t skipped = unread > 0 ? unread - orlop_count(reply) : 0;
+        const uint64_t printed = ls->printed;
         size_t count;
         const struct orlop_kv *kvs = orlop_kvs(reply, &count);
 
-        print_page(ls, kvs, count, &folder);
-        more = orlop_more(reply) && (ls->each == NULL || ls->printed < NAMES_MAX);
-        buf_clear(&from);
-        if (more && folder.len > 0) {
-            buf_append_bytes(&from, ctl_prefix_end(&ls->c->arena, buf_bytes(&folder)));
-            more = from.len > 0;
-        } else if (more) {
-            buf_append_bytes(&from, ctl_from(kvs[count - 1].key));
-            buf_append_byte(&from, 0);
-        }
+        ls->folder_keys += skipped;
+        for (size_t i = 0; i < count; i++)
+            add_key(ls, ctl_from(kvs[i].key));
+        unread = orlop_count(reply) - (int64_t)count;
+        from = orlop_more(reply) && count > 0 ? next_start(ls, ctl_from(kvs[count - 1].key)) : (struct bytes){0};
+        limit = next_limit(limit, skipped + (int64_t)count, ls->printed - printed);
         orlop_reply_free(reply);
     }
-    buf_deinit(&from);
-    buf_deinit(&folder);
+    ls->folder_keys += unread;
+    end_folder(ls);
+    buf_deinit(&ls->folder);
 }
 
 static void list_past(struct ls *ls, struct past *past)
 {
-    struct buf folder = {0};
+    const struct orlop_kv *kv;
     struct pieces pieces;
-    int64_t keys = 0; /* in that directory so far */
 
     past_open(past, &pieces);
-    for (;;) {
-        const struct orlop_kv *kv = pieces_next(&pieces);
-        struct bytes name;
-
-        if (keys > 0 && (kv == NULL || !bytes_start_with(ctl_from(kv->key), buf_bytes(&folder)))) {
-            print_entry(ls, buf_bytes(&folder), true, keys);
-            buf_clear(&folder);
-            keys = 0;
-        }
-        if (kv == NULL)
-            break;
-        if (!is_in_folder(ls, ctl_from(kv->key), &name))
-            print_entry(ls, name, false, 1);
-        else if (keys++ == 0)
-            buf_append_bytes(&folder, name);
-    }
+    while ((kv = pieces_next(&pieces)) != NULL)
+        add_key(ls, ctl_from(kv->key));
     pieces_close(&pieces);
-    buf_deinit(&folder);
+    end_folder(ls);
+    buf_deinit(&ls->folder);
 }
 
 /* "/registry" lists the contents of that directory. */

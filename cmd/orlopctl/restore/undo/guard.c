@@ -94,6 +94,7 @@ void guard_init(struct guard *g, struct past *past, struct bytes prefix)
 void guard_deinit(struct guard *g)
 {
     buf_deinit(&g->prefixes);
+    buf_deinit(&g->misses);
     buf_deinit(&g->uses);
     versions_deinit(&g->versions);
 }
@@ -121,6 +122,28 @@ static bool is_like_object(struct bytes value)
     return is_like;
 }
 
+/* Keys come in order, so a prefix that this key lacks will not be asked about again. */
+static bool is_cluster(struct guard *g, struct bytes key, struct bytes prefix)
+{
+    struct bytes *misses = (void *)g->misses.data;
+    size_t kept = 0;
+    bool is_missed = false;
+
+    for (size_t i = 0; i < g->misses.len / sizeof *misses; i++) {
+        is_missed |= bytes_eq(misses[i], prefix);
+        if (bytes_start_with(key, misses[i]))
+            misses[kept++] = misses[i];
+    }
+    g->misses.len = kept * sizeof *misses;
+    if (is_missed)
+        return false;
+    if (read_kube_system(g->c, prefix).len > 0)
+        return true;
+    prefix = arena_copy(&g->c->arena, prefix);
+    buf_append(&g->misses, &prefix, sizeof prefix);
+    return false;
+}
+
 /* An API server can have any --etcd-prefix. The value is looked at first, so that other keys cost no request. */
 static struct bytes find_cluster(struct guard *g, struct bytes key, struct bytes value)
 {
@@ -131,8 +154,7 @@ static struct bytes find_cluster(struct guard *g, struct bytes key, struct bytes
     for (size_t len = 1; len < key.len; len++) {
         const struct bytes prefix = bytes_of(key.data, len);
 
-        if (key.data[len - 1] == '/' && object_name_of(prefix, key).name.len > 0 &&
-            read_kube_system(g->c, prefix).len > 0)
+        if (key.data[len - 1] == '/' && object_name_of(prefix, key).name.len > 0 && is_cluster(g, key, prefix))
             return add_cluster(g, prefix);
     }
     return (struct bytes){0};

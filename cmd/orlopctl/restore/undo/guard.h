@@ -17,6 +17,7 @@
 struct guard {
     struct ctl *c;
     struct buf prefixes; /* struct bytes: those of the Kubernetes clusters that have keys in the range */
+    struct buf misses;   /* struct bytes: prefixes of the last key that are known to be of no cluster */
     struct buf uses;     /* the distinct pairs of a resource and an encryption key */
     struct versions versions;
 };

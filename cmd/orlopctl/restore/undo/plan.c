@@ -4,6 +4,7 @@
 
 #include "base/cli/progress.h"
 #include "base/mem.h"
+#include "cmd/orlopctl/batch.h"
 #include "cmd/orlopctl/restore/undo/scope.h"
 
 #define TEXT(b) (int)(b).len, (const char *)(b).data
@@ -117,19 +118,24 @@ static void cover_dependents(struct plan *p)
 
 /* --- the cluster ------------------------------------------------------------------------------ */
 
-bool plan_key_exists(const struct plan *p, struct bytes key)
-{
-    const struct orlop_kv *kv;
-    struct orlop_reply *reply = pieces_get(p->c, key, &kv);
-    const bool exists = kv != NULL;
-
-    orlop_reply_free(reply);
-    return exists;
-}
-
 struct bytes plan_key(const struct plan *p, const char *resource, struct bytes name)
 {
     return bytes_str(ctl_text(p->c, "%.*s%s/%.*s", TEXT(p->subject->prefix), resource, TEXT(name)));
+}
+
+static void note_present(const struct plan *p, struct plan_object *o, const struct orlop_kv *kv)
+{
+    o->now.known = true;
+    if (kv == NULL)
+        return;
+    o->now.create_revision = kv->create_revision;
+    o->now.mod_revision = kv->mod_revision;
+    o->now.same = bytes_eq(ctl_from(kv->value), o->value);
+    o->now.meta = object_meta_of(&p->c->arena, ctl_from(kv->value));
+    if (object_is(&o->name, "persistentvolumeclaims"))
+        o->now.volume_name = plan_volume_name(p, ctl_from(kv->value));
+    o->now.created_again = o->meta.readable && o->now.meta.readable ? !bytes_eq(o->meta.uid, o->now.meta.uid)
+                                                                    : o->create_revision != kv->create_revision;
 }
 
 static void look_up(const struct plan *p, struct plan_object *o)
@@ -140,18 +146,49 @@ static void look_up(const struct plan *p, struct plan_object *o)
     if (o->now.known)
         return;
     reply = pieces_get(p->c, o->key, &kv);
-    o->now.known = true;
-    if (kv != NULL) {
-        o->now.create_revision = kv->create_revision;
-        o->now.mod_revision = kv->mod_revision;
-        o->now.same = bytes_eq(ctl_from(kv->value), o->value);
-        o->now.meta = object_meta_of(&p->c->arena, ctl_from(kv->value));
-        if (object_is(&o->name, "persistentvolumeclaims"))
-            o->now.volume_name = plan_volume_name(p, ctl_from(kv->value));
-        o->now.created_again = o->meta.readable && o->now.meta.readable ? !bytes_eq(o->meta.uid, o->now.meta.uid)
-                                                                        : o->create_revision != kv->create_revision;
-    }
+    note_present(p, o, kv);
     orlop_reply_free(reply);
+}
+
+struct reading {
+    const struct plan *p;
+    const struct plan_reader *reader;
+    struct plan_object **objects;
+    size_t count;
+    struct progress progress;
+};
+
+static void take_present(void *ctx, size_t index, const struct orlop_kv *kv)
+{
+    struct reading *r = ctx;
+
+    r->reader->take(r->p, r->objects[index], kv);
+    progress_show(&r->progress, NULL, (double)index / (double)r->count);
+}
+
+void plan_read_present(const struct plan *p, const struct plan_reader *reader)
+{
+    struct lookup lookup = {.c = p->c,
+                            .client = ctl_client(p->c),
+                            .ops_max = batch_ops_max(&p->c->line),
+                            .omits_values = reader->omits_values};
+    struct reading r = {.p = p,
+                        .reader = reader,
+                        .objects = arena_alloc(&p->c->arena, p->count * sizeof *r.objects),
+                        .progress.what = "comparing"};
+    struct bytes *keys = arena_alloc(&p->c->arena, p->count * sizeof *keys);
+    const char *why;
+
+    for (struct plan_object *o = p->objects; o < p->objects + p->count; o++) {
+        if (!reader->wants(p, o))
+            continue;
+        keys[r.count] = o->key;
+        r.objects[r.count++] = o;
+    }
+    why = lookup_keys(&lookup, keys, r.count, take_present, &r);
+    progress_end(&r.progress);
+    if (why != NULL)
+        ctl_fail(CTL_ERROR, "%s", why);
 }
 
 struct plan_object *plan_find_covered(const struct plan *p, struct bytes key)
@@ -190,6 +227,16 @@ static bool has_outlived_owner(const struct plan *p, const struct plan_object *o
     for (size_t i = 0; i < o->meta.owner_count; i++)
         has_owner |= find_owner(p, o, i) != NULL;
     return o->is_forerunner && o->meta.controlled && !has_owner;
+}
+
+static bool may_return(const struct plan *p, const struct plan_object *o)
+{
+    return o->covered && !o->expired && !o->meta.deleting && !is_made_again(o) && !has_outlived_owner(p, o);
+}
+
+static bool needs_look_up(const struct plan *p, const struct plan_object *o)
+{
+    return !o->now.known && may_return(p, o);
 }
 
 static void decide(struct plan *p, struct plan_object *o);
@@ -251,7 +298,7 @@ static void decide(struct plan *p, struct plan_object *o)
     if (!o->covered || o->fate != FATE_UNDECIDED)
         return;
     o->fate = FATE_LEFT_OUT;
-    if (o->expired || o->meta.deleting || is_made_again(o) || has_outlived_owner(p, o))
+    if (!may_return(p, o))
         return;
     look_up(p, o);
     if (o->now.created_again && !o->now.same)
@@ -269,23 +316,31 @@ static void decide(struct plan *p, struct plan_object *o)
     place(p, o);
 }
 
+static bool may_be_opaque_dependent(const struct plan *p, const struct plan_object *o)
+{
+    return !o->covered && !o->meta.readable && !o->expired && o->name.space.len > 0 && !is_made_again(o) &&
+           has_text(buf_bytes(&p->spaces), ctl_text(p->c, "/%.*s/", TEXT(o->name.space)));
+}
+
+static void block_if_missing(const struct plan *p, struct plan_object *o, const struct orlop_kv *kv)
+{
+    (void)p;
+    if (kv != NULL)
+        return;
+    o->fate = FATE_BLOCKED;
+    o->note = "it was deleted too, but is encrypted, so its owner is not known. If it belongs here, restore this "
+              "key with --only-missing";
+}
+
 /* The garbage collector may have removed them with a CRD's objects. */
 static void note_opaque_dependents(struct plan *p)
 {
-    struct buf spaces = {0}; /* "/a//b/" */
-
     for (const struct plan_object *o = p->objects; o < p->objects + p->count; o++)
-        if (o->fate == FATE_WRITE && o->name.space.len > 0 && bytes_eq(o->name.resource, p->subject->resource))
-            buf_printf(&spaces, "/%.*s/", TEXT(o->name.space));
-    for (struct plan_object *o = p->objects; o < p->objects + p->count && spaces.len > 0; o++) {
-        if (o->covered || o->meta.readable || o->expired || o->name.space.len == 0 || is_made_again(o) ||
-            !has_text(buf_bytes(&spaces), ctl_text(p->c, "/%.*s/", TEXT(o->name.space))) || plan_key_exists(p, o->key))
-            continue;
-        o->fate = FATE_BLOCKED;
-        o->note = "it was deleted too, but is encrypted, so its owner is not known. If it belongs here, restore this "
-                  "key with --only-missing";
-    }
-    buf_deinit(&spaces);
+        if (o->fate == FATE_WRITE && o->name.space.len > 0 && bytes_eq(o->name.resource, p->subject->resource) &&
+            !has_text(buf_bytes(&p->spaces), ctl_text(p->c, "/%.*s/", TEXT(o->name.space))))
+            buf_printf(&p->spaces, "/%.*s/", TEXT(o->name.space));
+    if (p->spaces.len > 0)
+        plan_read_present(p, &(struct plan_reader){may_be_opaque_dependent, block_if_missing, .omits_values = true});
 }
 
 /* --- the order -------------------------------------------------------------------------------- */
@@ -378,6 +433,7 @@ void plan_make(struct plan *p, struct past *past)
     index_uids(p);
     cover_dependents(p);
     check_subject(p, past);
+    plan_read_present(p, &(struct plan_reader){.wants = needs_look_up, .take = note_present});
     p->writes = arena_alloc(&p->c->arena, p->count * sizeof *p->writes);
     for (size_t i = 0; i < p->count; i++) {
         decide(p, &p->objects[i]);
@@ -394,6 +450,7 @@ void plan_deinit(struct plan *p)
 {
     mem_free(p->objects);
     mem_free(p->live);
+    buf_deinit(&p->spaces);
     buf_deinit(&p->addresses);
     leases_deinit(&p->leases);
     *p = (struct plan){.c = p->c, .subject = p->subject};

@@ -30,6 +30,7 @@ struct plan_object {
     struct old_lease lease;
     bool expired, covered; /* expired: its lease keeps it from returning */
     bool is_forerunner;    /* forerunners.h */
+    bool is_deleted_again; /* after the writes */
     bool lost;             /* its write was skipped, or it is a claim that returns without its volume */
     enum fate fate;
     const char *note; /* why it is blocked or never overwritten, or what does not return with it; NULL: nothing */
@@ -59,6 +60,7 @@ struct plan {
     struct plan_object **writes; /* in their order */
     size_t write_count;
     struct leases leases;
+    struct buf spaces;    /* "/a//b/": the namespaces in which objects of the CRD return */
     struct buf addresses; /* for losses.c */
     bool knows_addresses;
     struct live_object *live; /* for claims.c: the cluster's objects, by UID */
@@ -71,9 +73,16 @@ void plan_deinit(struct plan *p); /* it can then be made again */
 
 /* An object of the earlier state, with `now` filled in. NULL: the plan does not cover that key. */
 struct plan_object *plan_find_covered(const struct plan *p, struct bytes key);
-bool plan_key_exists(const struct plan *p, struct bytes key);
 struct bytes plan_key(const struct plan *p, const char *resource, struct bytes name);
 struct plan_object *plan_find_crd(const struct plan *p, const struct plan_object *o); /* NULL: its resource has none */
+
+struct plan_reader {
+    bool (*wants)(const struct plan *p, const struct plan_object *o);
+    void (*take)(const struct plan *p, struct plan_object *o, const struct orlop_kv *kv); /* NULL: the key is missing */
+    bool omits_values;
+};
+/* Reads the present pairs of some objects, many in one request. Ends the program on an error. */
+void plan_read_present(const struct plan *p, const struct plan_reader *reader);
 
 /* losses.c: for an object that is to be written, notes what cannot return with it, and blocks it if it would do harm. */
 void plan_check_losses(struct plan *p, struct plan_object *o);

@@ -281,23 +281,29 @@ static uint64_t write_objects(struct plan *p)
     return first + batch.done;
 }
 
+static bool should_exist(const struct plan *p, const struct plan_object *o)
+{
+    (void)p;
+    return o->fate >= FATE_WRITE && o->fate <= FATE_DIFFERS && o->lease.id == 0;
+}
+
+static void note_if_missing(const struct plan *p, struct plan_object *o, const struct orlop_kv *kv)
+{
+    (void)p;
+    o->is_deleted_again = kv == NULL;
+}
+
 /* A deletion that was still under way, or an owner that could not be seen, removes objects again. */
 static void check_objects(const struct plan *p)
 {
-    struct progress progress = {.what = "checking"};
     size_t missing = 0;
 
-    for (size_t i = 0; i < p->count; i++) {
-        const struct plan_object *o = &p->objects[i];
-
-        progress_show(&progress, NULL, (double)i / (double)p->count);
-        if (o->fate < FATE_WRITE || o->fate > FATE_DIFFERS || o->lease.id != 0 || plan_key_exists(p, o->key))
-            continue;
-        progress_end(&progress);
-        fprintf(stderr, "deleted again: %s\n", print_key(p->c, o->key));
-        missing++;
+    plan_read_present(p, &(struct plan_reader){should_exist, note_if_missing, .omits_values = true});
+    for (const struct plan_object *o = p->objects; o < p->objects + p->count; o++) {
+        if (o->is_deleted_again)
+            fprintf(stderr, "deleted again: %s\n", print_key(p->c, o->key));
+        missing += o->is_deleted_again;
     }
-    progress_end(&progress);
     if (missing > 0)
         ctl_fail(CTL_ERROR,
                  "a controller deleted %zu objects during the restore; repeat the command if they should exist",
