@@ -20,10 +20,22 @@ size_t utf8_length(const uint8_t *const p, const size_t left)
     return n;
 }
 
+/* `*p` is ASCII. Eight bytes if they all are, or else one. */
+static size_t ascii_length(const uint8_t *p, size_t left)
+{
+    uint64_t word;
+
+    if (left < sizeof word)
+        return 1;
+    memcpy(&word, p, sizeof word);
+    return (word & UINT64_MAX / 255 * 0x80) == 0 ? sizeof word : 1;
+}
+
 bool utf8_is_valid(const struct bytes text)
 {
     for (size_t at = 0, n; at < text.len; at += n) {
-        n = text.data[at] < 0x80 ? 1 : utf8_length(text.data + at, text.len - at);
+        n = text.data[at] < 0x80 ? ascii_length(text.data + at, text.len - at)
+                                 : utf8_length(text.data + at, text.len - at);
         if (n == 0)
             return false;
     }

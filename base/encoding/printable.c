@@ -7,11 +7,8 @@
 size_t printable_length(const uint8_t *p, size_t left)
 {
     const size_t len = utf8_length(p, left);
-    const uint32_t c = len == 0 ? 0 : utf8_decode(p, len);
-    const bool is_control = c < 0x20 || (c >= 0x7f && c < 0xa0);
-    const bool moves_text = (c >= 0x2028 && c <= 0x202e) || (c >= 0x2066 && c <= 0x2069);
 
-    return is_control || moves_text ? 0 : len;
+    return len > 0 && printable_is_point(utf8_decode(p, len)) ? len : 0;
 }
 
 static size_t allowed_length(struct bytes text, size_t at, const char *also)

@@ -9,6 +9,15 @@
 
 #include "base/arena.h"
 
+/* Whether a code point may be shown; printable_length() says which may not. */
+static inline bool printable_is_point(uint32_t c)
+{
+    const bool is_control = c < 0x20 || (c >= 0x7f && c < 0xa0);
+    const bool moves_text = (c >= 0x2028 && c <= 0x202e) || (c >= 0x2066 && c <= 0x2069);
+
+    return !is_control && !moves_text;
+}
+
 /* The length of the character at `p`, where `left` bytes (at least one) are readable. 0: it is not UTF-8, or a control
  * character (C0, DEL or C1), a line or paragraph separator, or a mark that reorders the text after it. */
 size_t printable_length(const uint8_t *p, size_t left);

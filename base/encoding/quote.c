@@ -2,32 +2,115 @@
 
 #include <stdlib.h>
 
+#include "base/encoding/plain_ascii.h"
 #include "base/encoding/printable.h"
+#include "base/min.h"
 #include "base/utf8.h"
 
 static const char escaped[] = "\a\b\f\n\r\t\v\"\\", letters[] = "abfnrtv\"\\";
 
-enum { NO_BREAK_SPACE = 0xa0 }; /* Go escapes it, because it looks like a space */
+enum {
+    NO_BREAK_SPACE = 0xa0, /* Go escapes it, because it looks like a space */
+    HEX_BYTES = 4,         /* \x61; no byte takes more, also as part of a character */
+    CHARACTER_BYTES_MAX = 4,
+    PART_BYTES = 32, /* after a byte that is not plain, this many are looked up one by one */
+};
+
+/* How each byte is written if it is no part of a longer character. A table needs no branch, which binary values would
+ * make unpredictable. */
+struct spelling {
+    uint8_t text[HEX_BYTES];
+    uint32_t len;
+};
+
+#define DIGIT(n)    ((n) < 10 ? '0' + (n) : 'a' - 10 + (n))
+#define IS_PLAIN(c) ((c) >= ' ' && (c) <= '~' && (c) != '"' && (c) != '\\')
+#define LETTER(c)                                                                                                      \
+    ((c) == '\a'   ? 'a'                                                                                               \
+     : (c) == '\b' ? 'b'                                                                                               \
+     : (c) == '\f' ? 'f'                                                                                               \
+     : (c) == '\n' ? 'n'                                                                                               \
+     : (c) == '\r' ? 'r'                                                                                               \
+     : (c) == '\t' ? 't'                                                                                               \
+     : (c) == '\v' ? 'v'                                                                                               \
+     : (c) == '"'  ? '"'                                                                                               \
+     : (c) == '\\' ? '\\'                                                                                              \
+                   : 'x')
+#define SPELL_1(c)                                                                                                     \
+    {                                                                                                                  \
+        {IS_PLAIN(c) ? (c) : '\\', LETTER(c), DIGIT((c) / 16), DIGIT((c) % 16)}, IS_PLAIN(c)        ? 1                \
+                                                                                 : LETTER(c) != 'x' ? 2                \
+                                                                                                    : HEX_BYTES        \
+    }
+#define SPELL_4(c)  SPELL_1(c), SPELL_1((c) + 1), SPELL_1((c) + 2), SPELL_1((c) + 3)
+#define SPELL_16(c) SPELL_4(c), SPELL_4((c) + 4), SPELL_4((c) + 8), SPELL_4((c) + 12)
+#define SPELL_64(c) SPELL_16(c), SPELL_16((c) + 16), SPELL_16((c) + 32), SPELL_16((c) + 48)
+static const struct spelling spellings[256] = {SPELL_64(0), SPELL_64(64), SPELL_64(128), SPELL_64(192)};
+
+/* The last two bytes of every spelling are the byte's digits. */
+static uint8_t *put_digits(uint8_t *to, uint8_t byte)
+{
+    return mempcpy(to, spellings[byte].text + 2, 2);
+}
+
+/* The valid character of `len` bytes at `p`, which is not ASCII. All that are escaped have four digits. */
+static uint8_t *put_character(uint8_t *to, const uint8_t *p, size_t len)
+{
+    const uint32_t point = utf8_decode(p, len);
+
+    if (!printable_is_point(point) || point == NO_BREAK_SPACE)
+        return put_digits(put_digits(mempcpy(to, "\\u", 2), (uint8_t)(point >> 8)), (uint8_t)point);
+    for (size_t i = 0; i < len; i++)
+        *to++ = p[i];
+    return to;
+}
+
+/* Appends about PART_BYTES of the text from `at` on, and returns where it has stopped. */
+static size_t append_part(struct buf *out, struct bytes text, size_t at)
+{
+    const size_t end = min_size(text.len, at + PART_BYTES);
+    uint8_t *const begin = buf_reserve(out, (size_t)HEX_BYTES * (PART_BYTES + CHARACTER_BYTES_MAX)), *to = begin;
+
+    while (at < end) {
+        const uint8_t *const p = text.data + at;
+        const unsigned pair = (unsigned)p[0] << 8 | p[at + 1 < text.len];
+        const size_t len = (pair & 0xc0c0) == 0xc080 ? utf8_length(p, text.len - at) : 0;
+
+        if (len > 0) {
+            to = put_character(to, p, len);
+            at += len;
+        } else {
+            memcpy(to, spellings[*p].text, HEX_BYTES);
+            to += spellings[*p].len;
+            at++;
+        }
+    }
+    buf_advance(out, (size_t)(to - begin));
+    return at;
+}
 
 void quote_append(struct buf *out, struct bytes text)
 {
     buf_append_byte(out, '"');
     for (size_t at = 0; at < text.len;) {
-        const uint8_t *const p = text.data + at;
-        const char *const found = memchr(escaped, *p, strlen(escaped));
-        const size_t len = utf8_length(p, text.len - at);
+        const size_t plain = plain_ascii_skip(text.data + at, text.len - at);
 
-        if (found != NULL)
-            buf_append(out, (char[]){'\\', letters[found - escaped]}, 2);
-        else if (printable_length(p, text.len - at) > 0 && utf8_decode(p, len) != NO_BREAK_SPACE)
-            buf_append(out, p, len);
-        else if (len > 1)
-            buf_printf(out, "\\u%04x", utf8_decode(p, len));
-        else
-            buf_printf(out, "\\x%02x", *p);
-        at += len ?: 1;
+        buf_append(out, text.data + at, plain);
+        at = append_part(out, text, at + plain);
     }
     buf_append_byte(out, '"');
+}
+
+void quote_append_hex(struct buf *out, struct bytes text)
+{
+    uint8_t *to;
+
+    if (text.len == 0)
+        return;
+    to = buf_reserve(out, HEX_BYTES * text.len);
+    for (size_t i = 0; i < text.len; i++)
+        to = put_digits(mempcpy(to, "\\x", 2), text.data[i]);
+    buf_advance(out, HEX_BYTES * text.len);
 }
 
 static bool read_digits(const char **text, size_t count, int base, uint32_t *out)

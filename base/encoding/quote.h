@@ -7,6 +7,8 @@
 
 /* The result is printable (printable.h). */
 void quote_append(struct buf *out, struct bytes text);
+/* Every byte as \x61, without quotes. */
+void quote_append_hex(struct buf *out, struct bytes text);
 /* Appends the content of the string with which `*text` begins, and advances `*text` past it. False: the string has no
  * end, or an escape that Go lacks. */
 MUST_CHECK bool quote_read(const char **text, struct buf *out);

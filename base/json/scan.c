@@ -2,6 +2,7 @@
 
 #include <stdio.h>
 
+#include "base/encoding/plain_ascii.h"
 #include "base/utf8.h"
 
 enum expected { VALUE, FIRST_ELEMENT, NAME, FIRST_NAME, COLON, COMMA, COMPLETE, FAILED };
@@ -48,22 +49,9 @@ static struct bytes since(const struct json_scanner *s, size_t start)
 
 /* --- strings --- */
 
-/* Skips ASCII that stands for itself, eight bytes at a time: most of a request is base64. */
 static void skip_plain(struct json_scanner *s)
 {
-    const uint64_t ones = UINT64_MAX / 255;
-    size_t at = s->at;
-
-    for (uint64_t w; s->in.len - at >= sizeof w; at += sizeof w) {
-        memcpy(&w, s->in.data + at, sizeof w);
-        /* The top bit is set in the first byte that is above 0x7f, below 0x20, a quote or a backslash. */
-        w = (w | (w - ones * 0x20) | ((w ^ ones * '"') - ones) | ((w ^ ones * '\\') - ones)) & ones * 0x80;
-        if (w != 0) {
-            at += (size_t)__builtin_ctzll(w) / 8;
-            break;
-        }
-    }
-    s->at = at;
+    s->at += plain_ascii_skip(s->in.data + s->at, s->in.len - s->at);
 }
 
 static void note_flaw(const struct json_scanner *s, struct json_token *t, enum json_flaw flaw)

@@ -1,6 +1,7 @@
 #include "base/json/write.h"
 
 #include "base/base64.h"
+#include "base/encoding/plain_ascii.h"
 #include "base/encoding/printable.h"
 #include "base/utf8.h"
 
@@ -186,6 +187,8 @@ void json_write_styled(struct buf *out, const char *name, struct bytes text, enu
 
         if (len > 0) {
             i += len;
+            if (len == 1 && style != JSON_STYLE_HTML)
+                i += plain_ascii_skip(text.data + i, text.len - i);
             continue;
         }
         buf_append(out, text.data + done, i - done);

@@ -1,6 +1,7 @@
 /* connect -- from the flags to clients, and from requests to answers. */
 #include "cmd/orlopctl/ctl.h"
 
+#include <assert.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
@@ -373,17 +374,29 @@ struct orlop_request *ctl_raw(struct orlop_client *client, const char *path, con
     return r;
 }
 
-void *ctl_decode(struct arena *arena, const struct orlop_reply *r, const ProtobufCMessageDescriptor *kind)
+static struct bytes message_of(const struct orlop_reply *r)
 {
-    ProtobufCMessage *m;
-
     if (orlop_code(r) != ORLOP_OK)
         ctl_fail(CTL_ERROR, "%s", orlop_text(r));
-    m = pb_decode(kind, arena, ctl_from(orlop_message(r)));
+    return ctl_from(orlop_message(r));
+}
+
+static void *expect_decoded(void *m)
+{
     if (m == NULL)
         ctl_fail(CTL_ERROR,
                  "cannot decode the server's response; check that --endpoints names an orlop or etcd member");
     return m;
+}
+
+void *ctl_decode(struct arena *arena, const struct orlop_reply *r, const ProtobufCMessageDescriptor *kind)
+{
+    return expect_decoded(pb_decode(kind, arena, message_of(r)));
+}
+
+void *ctl_decode_in_place(struct arena *arena, const struct orlop_reply *r, const ProtobufCMessageDescriptor *kind)
+{
+    return expect_decoded(pb_decode_in_place(kind, arena, message_of(r)));
 }
 
 void *ctl_try(struct ctl *c, struct orlop_request *r, const ProtobufCMessageDescriptor *kind, const char **why)
@@ -412,6 +425,15 @@ void *ctl_call(struct ctl *c, struct orlop_request *r, const ProtobufCMessageDes
     if (m == NULL)
         ctl_fail_call(why);
     return m;
+}
+
+void *ctl_call_last(struct ctl *c, struct orlop_request *r, const ProtobufCMessageDescriptor *kind)
+{
+    assert(c->last_reply == NULL);
+    c->last_reply = orlop_call(orlop_with(r, ORLOP_TIMEOUT_MS, ctl_timeout_ms(c)));
+    if (orlop_code(c->last_reply) != ORLOP_OK)
+        ctl_fail_call(orlop_text(c->last_reply));
+    return ctl_decode_in_place(&c->arena, c->last_reply, kind);
 }
 
 struct bytes ctl_prefix_end(struct arena *arena, struct bytes prefix)

@@ -82,6 +82,7 @@ const char *ctl_text(struct ctl *c, const char *format, ...)
 
 void ctl_end(struct ctl *c, int code)
 {
+    orlop_reply_free(c->last_reply);
     orlop_client_free(c->client);
     arena_deinit(&c->arena);
     if (fflush(stdout) != 0 || ferror(stdout))

@@ -41,15 +41,16 @@ struct ctl {
     bool sets_password;          /* the command sends a new one; set before the first client */
     bool knows_user;             /* these are read from --user and --password, or asked for */
     const char *user, *password;
-    const char *token;             /* for pages that only users see; NULL: nobody has logged in there */
-    int signal, signal_fd;         /* see ctl_catch_signals() */
-    bool quits_on_q;               /* the key q ends the waits below, as SIGINT does */
-    bool seeks_the_dead;           /* who does not listen is not waited for: it is what the command wants to know */
-    bool limits_calls;             /* --command-timeout also limits the calls that liborlop makes for a stream */
-    bool bypasses_proxy;           /* the endpoints are members of this host's cluster */
-    struct ctl_store *stores;      /* the endpoints so far that are directories */
-    const struct managed *managed; /* the command works on this host's managed cluster; or NULL */
-    const char *history_error;     /* while the backup is read in place of the history: what is wrong with that */
+    const char *token;              /* for pages that only users see; NULL: nobody has logged in there */
+    int signal, signal_fd;          /* see ctl_catch_signals() */
+    bool quits_on_q;                /* the key q ends the waits below, as SIGINT does */
+    bool seeks_the_dead;            /* who does not listen is not waited for: it is what the command wants to know */
+    bool limits_calls;              /* --command-timeout also limits the calls that liborlop makes for a stream */
+    bool bypasses_proxy;            /* the endpoints are members of this host's cluster */
+    struct ctl_store *stores;       /* the endpoints so far that are directories */
+    const struct managed *managed;  /* the command works on this host's managed cluster; or NULL */
+    const char *history_error;      /* while the backup is read in place of the history: what is wrong with that */
+    struct orlop_reply *last_reply; /* of ctl_call_last() */
     struct arena arena;
 };
 
@@ -102,12 +103,16 @@ struct orlop_request *ctl_raw(struct orlop_client *client, const char *path, con
 /* Runs it within --command-timeout, ends the program if it fails, and decodes the answer into the
  * arena. */
 void *ctl_call(struct ctl *c, struct orlop_request *r, const ProtobufCMessageDescriptor *kind);
+/* The same for a command's last call, whose response may be large: its keys and values are not copied. */
+void *ctl_call_last(struct ctl *c, struct orlop_request *r, const ProtobufCMessageDescriptor *kind);
 _Noreturn void ctl_fail_call(const char *why); /* as ctl_call() does, with orlop_text() */
 /* The same as ctl_call(), but it returns NULL when it fails, and why. */
 void *ctl_try(struct ctl *c, struct orlop_request *r, const ProtobufCMessageDescriptor *kind, const char **why);
 /* The message of an answer that is there already; ends the program if it is an error. Never
  * NULL. */
 void *ctl_decode(struct arena *arena, const struct orlop_reply *r, const ProtobufCMessageDescriptor *kind);
+/* The same, but keys and values are borrowed from the reply. */
+void *ctl_decode_in_place(struct arena *arena, const struct orlop_reply *r, const ProtobufCMessageDescriptor *kind);
 
 static inline struct orlop_bytes ctl_bytes(struct bytes b)
 {

@@ -43,10 +43,13 @@ static bool needs_cluster(const struct line *l)
 int main(int argc, char **argv)
 {
     struct ctl c = {.signal_fd = -1, .at_terminal = isatty(STDOUT_FILENO)};
+    static char output[64 * 1024]; /* a pipe holds as much; libc would write 4 KiB at a time */
     char why[256];
     err_t err;
 
     setlocale(LC_CTYPE, "C.UTF-8"); /* what is typed and shown, whatever the terminal was told about languages */
+    if (!c.at_terminal)
+        setvbuf(stdout, output, _IOFBF, sizeof output);
     if (argc == 3 && strcmp(argv[1], "--offer") == 0) {
         offer_words(&c, argv[2]);
         ctl_end(&c, CTL_OK);

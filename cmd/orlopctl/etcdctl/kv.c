@@ -143,7 +143,7 @@ static void print_range(struct ctl *c, const Etcdserverpb__RangeResponse *m)
         return;
     }
     for (size_t i = 0; i < m->n_kvs; i++)
-        print_got(c, m->kvs[i]);
+        print_got(c, m->kvs[i], !values_only);
 }
 
 static void get_stream(struct ctl *c, struct orlop_request *r)
@@ -153,7 +153,7 @@ static void get_stream(struct ctl *c, struct orlop_request *r)
     struct arena arena = {0};
 
     while ((reply = orlop_next(s, -1)) != NULL) {
-        print_range(c, ctl_decode(&arena, reply, &etcdserverpb__range_response__descriptor));
+        print_range(c, ctl_decode_in_place(&arena, reply, &etcdserverpb__range_response__descriptor));
         orlop_reply_free(reply);
         arena_reset(&arena);
     }
@@ -225,7 +225,7 @@ void ctl_get(struct ctl *c)
     if (line_has(l, "stream"))
         get_stream(c, r);
     else
-        print_range(c, ctl_call(c, r, &etcdserverpb__range_response__descriptor));
+        print_range(c, ctl_call_last(c, r, &etcdserverpb__range_response__descriptor));
 }
 
 /* --- put -------------------------------------------------------------------------------------- */
@@ -344,8 +344,9 @@ void ctl_del(struct ctl *c)
             l->args[0], l->args[1]);
         sleep(2);
     }
-    m = line_has(l, "in-parts") ? ctl_delete_in_parts(c)
-                                : ctl_call(c, ctl_del_request(c, l), &etcdserverpb__delete_range_response__descriptor);
+    m = line_has(l, "in-parts")
+            ? ctl_delete_in_parts(c)
+            : ctl_call_last(c, ctl_del_request(c, l), &etcdserverpb__delete_range_response__descriptor);
     if (print_reply(c, &m->base, fields_delete))
         return;
     printf("%" PRId64 "\n", m->deleted);

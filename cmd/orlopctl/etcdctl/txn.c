@@ -210,7 +210,7 @@ void ctl_txn(struct ctl *c)
     read_list(c, txn, "compares:", add_condition);
     read_list(c, txn, "success requests (get, put, del):", add_success);
     read_list(c, txn, "failure requests (get, put, del):", add_failure);
-    m = ctl_call(c, txn, &etcdserverpb__txn_response__descriptor);
+    m = ctl_call_last(c, txn, &etcdserverpb__txn_response__descriptor);
     if (!print_reply(c, &m->base, fields_txn))
         print_answers(c, m);
 }

@@ -70,8 +70,10 @@ static void print_json(const Etcdserverpb__WatchResponse *m)
         json_write_null(&out, "Events");
     } else {
         json_begin_array(&out, "Events");
-        for (size_t i = 0; i < m->n_events; i++)
+        for (size_t i = 0; i < m->n_events; i++) {
             json_message(&out, &m->events[i]->base, false);
+            json_print_part(&out);
+        }
         json_end_array(&out);
     }
     json_write_int(&out, "CompactRevision", m->compact_revision);
@@ -167,7 +169,7 @@ static bool take(const struct watch *w, struct orlop_reply *reply)
     struct arena arena = {0};
 
     if (more) {
-        m = ctl_decode(&arena, reply, &etcdserverpb__watch_response__descriptor);
+        m = ctl_decode_in_place(&arena, reply, &etcdserverpb__watch_response__descriptor);
         if (m->n_events == 0 && m->header != NULL && w->c->format == CTL_JSONL)
             print_progress_line(m->header->revision);
         else if (m->n_events == 0 && m->header != NULL)

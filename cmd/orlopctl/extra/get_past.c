@@ -17,7 +17,7 @@ struct response {
     struct ctl *c;
     Etcdserverpb__ResponseHeader header;
     uint64_t count, shown; /* of the keys in the range, and of those within --limit */
-    bool has_values, has_more;
+    bool has_keys, has_values, has_more;
     struct view view;
     struct buf out; /* JSON that is not printed yet */
 };
@@ -32,7 +32,7 @@ struct format {
 
 static void add_simple(struct response *r, Mvccpb__KeyValue *kv)
 {
-    print_got(r->c, kv);
+    print_got(r->c, kv, r->has_keys);
 }
 
 static void end_simple(struct response *r)
@@ -85,14 +85,9 @@ static void begin_json(struct response *r)
         json_begin_array(&r->out, "kvs");
 }
 
-/* The last byte stays, because it tells the writer whether a comma is due. */
 static void add_json(struct response *r, Mvccpb__KeyValue *kv)
 {
-    const uint8_t last = r->out.data[r->out.len - 1];
-
-    fwrite(r->out.data, 1, r->out.len - 1, stdout);
-    buf_clear(&r->out);
-    buf_append_byte(&r->out, last);
+    json_print_part(&r->out);
     json_message(&r->out, &kv->base, false);
 }
 
@@ -199,7 +194,10 @@ static void print_response(struct response *r, const struct format *format, stru
 void ctl_get_past(struct past *p)
 {
     const struct format *format = format_of(p->c);
-    struct response r = {.c = p->c, .header = ETCDSERVERPB__RESPONSE_HEADER__INIT, .has_values = !p->omits_values};
+    struct response r = {.c = p->c,
+                         .header = ETCDSERVERPB__RESPONSE_HEADER__INIT,
+                         .has_keys = !line_has(&p->c->line, "print-value-only"),
+                         .has_values = !p->omits_values};
 
     count_keys(&r, p);
     r.header.revision = p->revision;

@@ -6,6 +6,8 @@
 
 #include "base/json/write.h"
 
+enum { PART_BYTES = 64 * 1024 };
+
 void json_text(struct buf *out, const char *name, const char *text)
 {
     json_write_styled(out, name, bytes_str(text), JSON_STYLE_HTML);
@@ -45,12 +47,29 @@ void json_print(struct buf *out)
     buf_deinit(out);
 }
 
+/* The last byte stays, because it tells the writer whether a comma is due. */
+void json_print_part(struct buf *out)
+{
+    if (out->len < PART_BYTES)
+        return;
+    fwrite(out->data, 1, out->len - 1, stdout);
+    out->data[0] = out->data[out->len - 1];
+    out->len = 1;
+}
+
+struct manner {
+    bool hex_ids;
+    bool prints; /* `out` goes to standard output as it grows */
+};
+
+static void append_message(struct buf *out, const ProtobufCMessage *m, struct manner how);
+
 /* What lies at `at`: one value of the field. */
-static void append_value(struct buf *out, const ProtobufCFieldDescriptor *f, const void *at, bool hex_ids)
+static void append_value(struct buf *out, const ProtobufCFieldDescriptor *f, const void *at, struct manner how)
 {
     switch (f->type) {
     case PROTOBUF_C_TYPE_MESSAGE:
-        json_message(out, *(ProtobufCMessage *const *)at, hex_ids);
+        append_message(out, *(ProtobufCMessage *const *)at, how);
         return;
     case PROTOBUF_C_TYPE_STRING:
         json_text(out, NULL, *(char *const *)at);
@@ -62,7 +81,7 @@ static void append_value(struct buf *out, const ProtobufCFieldDescriptor *f, con
         json_write_bool(out, NULL, *(const protobuf_c_boolean *)at);
         return;
     case PROTOBUF_C_TYPE_UINT64:
-        if (hex_ids && strcasestr(f->name, "id") != NULL)
+        if (how.hex_ids && strcasestr(f->name, "id") != NULL)
             json_write_hex(out, NULL, *(const uint64_t *)at);
         else
             json_write_uint(out, NULL, *(const uint64_t *)at);
@@ -110,7 +129,7 @@ static bool is_empty(const ProtobufCMessage *m, const ProtobufCFieldDescriptor *
     return memcmp(at, zeros, value_bytes(f)) == 0;
 }
 
-void json_message(struct buf *out, const ProtobufCMessage *m, bool hex_ids)
+static void append_message(struct buf *out, const ProtobufCMessage *m, struct manner how)
 {
     /* Go writes the one of several under the name that they have together; the answers have it in
      * one place only. */
@@ -131,14 +150,30 @@ void json_message(struct buf *out, const ProtobufCMessage *m, bool hex_ids)
             const uint8_t *values = *(const uint8_t *const *)(const void *)at;
 
             json_begin_array(out, NULL);
-            for (size_t n = 0; n < count; n++)
-                append_value(out, f, values + n * value_bytes(f), hex_ids);
+            for (size_t n = 0; n < count; n++) {
+                append_value(out, f, values + n * value_bytes(f), how);
+                if (how.prints)
+                    json_print_part(out);
+            }
             json_end_array(out);
         } else {
-            append_value(out, f, at, hex_ids);
+            append_value(out, f, at, how);
         }
     }
     if (together)
         json_end_object(out);
     json_end_object(out);
+}
+
+void json_message(struct buf *out, const ProtobufCMessage *m, bool hex_ids)
+{
+    append_message(out, m, (struct manner){.hex_ids = hex_ids});
+}
+
+void json_print_message(const ProtobufCMessage *m)
+{
+    struct buf out = {0};
+
+    append_message(&out, m, (struct manner){.prints = true});
+    json_print(&out);
 }

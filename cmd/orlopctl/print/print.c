@@ -4,8 +4,11 @@
 #include <stdio.h>
 
 #include "base/encoding/size.h"
+#include "base/json/write.h"
 #include "cmd/orlopctl/objects/readable.h"
 #include "cmd/orlopctl/print/object_view.h"
+
+enum { FIELDS_BYTES = 384 }; /* the names and numbers of a pair, and some escapes */
 
 static const char *const format_names[] = {"simple", "fields", "json", "protobuf", "table", "jsonl", "object"};
 
@@ -25,8 +28,7 @@ bool print_reply(struct ctl *c, const ProtobufCMessage *m, print_fields_fn *fiel
     if (c->format == CTL_FIELDS) {
         fields(c, m);
     } else if (c->format == CTL_JSON) {
-        json_message(&out, m, false);
-        json_print(&out);
+        json_print_message(m);
     } else if (c->format == CTL_JSONL) {
         jsonl_reply(m);
     } else {
@@ -75,13 +77,15 @@ const char *print_name(struct ctl *c, const char *name)
 
 void print_bytes(const struct ctl *c, ProtobufCBinaryData b)
 {
+    struct buf out = {0};
+
     if (c->hex) {
-        for (size_t i = 0; i < b.len; i++)
-            printf("\\x%02x", b.data[i]);
+        quote_append_hex(&out, pb_bytes(b));
+        json_print(&out);
     } else {
         print_stored(c, pb_bytes(b));
+        putchar('\n');
     }
-    putchar('\n');
 }
 
 void print_kv(const struct ctl *c, const Mvccpb__KeyValue *kv, bool with_value)
@@ -91,9 +95,8 @@ void print_kv(const struct ctl *c, const Mvccpb__KeyValue *kv, bool with_value)
         print_bytes(c, kv->value);
 }
 
-void print_got(const struct ctl *c, const Mvccpb__KeyValue *kv)
+void print_got(const struct ctl *c, const Mvccpb__KeyValue *kv, bool has_key)
 {
-    const bool has_key = !line_has(&c->line, "print-value-only");
     struct buf object = {0};
 
     if (has_key)
@@ -124,18 +127,58 @@ void field_text(const char *name, const char *value)
     field_bytes(name, pb_binary(bytes_str(value)));
 }
 
+static void append_name(struct buf *out, const char *before, const char *name)
+{
+    uint8_t *const begin = buf_reserve(out, strlen(before) + strlen(name) + sizeof "\"\" : ");
+    char *const end = stpcpy(stpcpy(stpcpy(stpcpy((char *)begin, "\""), before), name), "\" : ");
+
+    buf_advance(out, (size_t)((uint8_t *)end - begin));
+}
+
+static void append_bytes(struct buf *out, const char *before, const char *name, ProtobufCBinaryData value)
+{
+    append_name(out, before, name);
+    quote_append(out, pb_bytes(value));
+    buf_append_byte(out, '\n');
+}
+
+static void append_int(struct buf *out, const char *before, const char *name, int64_t value)
+{
+    append_name(out, before, name);
+    json_write_int(out, NULL, value);
+    buf_append_byte(out, '\n');
+}
+
+static void append_lease(const struct ctl *c, struct buf *out, const char *before, const char *name, int64_t id)
+{
+    if (c->hex) {
+        append_name(out, before, name);
+        buf_printf(out, "%016" PRIx64 "\n", (uint64_t)id);
+    } else {
+        append_int(out, before, name, id);
+    }
+}
+
+static void print_lines(struct buf *lines)
+{
+    fwrite(lines->data, 1, lines->len, stdout);
+    buf_deinit(lines);
+}
+
 void field_bytes(const char *name, ProtobufCBinaryData value)
 {
     struct buf out = {0};
 
-    quote_append(&out, pb_bytes(value));
-    printf("\"%s\" : %.*s\n", name, (int)out.len, (const char *)out.data);
-    buf_deinit(&out);
+    append_bytes(&out, "", name, value);
+    print_lines(&out);
 }
 
 void field_int(const char *name, int64_t value)
 {
-    printf("\"%s\" : %" PRId64 "\n", name, value);
+    struct buf out = {0};
+
+    append_int(&out, "", name, value);
+    print_lines(&out);
 }
 
 void field_uint(const char *name, uint64_t value)
@@ -158,10 +201,10 @@ void field_id(const struct ctl *c, const char *name, uint64_t id)
 
 void field_lease(const struct ctl *c, const char *name, int64_t id)
 {
-    if (c->hex)
-        printf("\"%s\" : %016" PRIx64 "\n", name, (uint64_t)id);
-    else
-        field_int(name, id);
+    struct buf out = {0};
+
+    append_lease(c, &out, "", name, id);
+    print_lines(&out);
 }
 
 void field_header(struct ctl *c, const Etcdserverpb__ResponseHeader *h)
@@ -179,16 +222,16 @@ void field_header(struct ctl *c, const Etcdserverpb__ResponseHeader *h)
 
 void field_kv(struct ctl *c, const char *before, const Mvccpb__KeyValue *kv)
 {
-    char name[32];
+    struct buf out = {0};
 
-#define NAME(n) (snprintf(name, sizeof name, "%s" n, before), name)
-    field_bytes(NAME("Key"), kv->key);
-    field_int(NAME("CreateRevision"), kv->create_revision);
-    field_int(NAME("ModRevision"), kv->mod_revision);
-    field_int(NAME("Version"), kv->version);
-    field_bytes(NAME("Value"), kv->value);
-    field_lease(c, NAME("Lease"), kv->lease);
-#undef NAME
+    buf_reserve(&out, kv->key.len + kv->value.len + FIELDS_BYTES);
+    append_bytes(&out, before, "Key", kv->key);
+    append_int(&out, before, "CreateRevision", kv->create_revision);
+    append_int(&out, before, "ModRevision", kv->mod_revision);
+    append_int(&out, before, "Version", kv->version);
+    append_bytes(&out, before, "Value", kv->value);
+    append_lease(c, &out, before, "Lease", kv->lease);
+    print_lines(&out);
 }
 
 void fields_header(struct ctl *c, const void *message)

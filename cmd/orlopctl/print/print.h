@@ -25,8 +25,8 @@ void print_object(struct ctl *c, const Mvccpb__KeyValue *kv);
 /* --- simple */
 void print_bytes(const struct ctl *c, ProtobufCBinaryData b); /* and a newline; \x61 with --hex */
 void print_kv(const struct ctl *c, const Mvccpb__KeyValue *kv, bool with_value);
-/* A pair of `get`, by --print-value-only. Unless that is given, a terminal gets the view of a Kubernetes object. */
-void print_got(const struct ctl *c, const Mvccpb__KeyValue *kv);
+/* A pair of `get`. With its key, a terminal gets the view of a Kubernetes object. */
+void print_got(const struct ctl *c, const Mvccpb__KeyValue *kv, bool has_key);
 /* "20 kB", "2.1 GB", as etcdctl rounds. */
 const char *print_size(struct arena *arena, uint64_t bytes);
 
@@ -62,12 +62,15 @@ void fields_delete(struct ctl *c, const void *message);
 
 /* --- json */
 void json_message(struct buf *out, const ProtobufCMessage *m, bool hex_ids);
+void json_print_message(const ProtobufCMessage *m); /* with a newline; a long list is printed in parts */
 void json_text(struct buf *out, const char *name, const char *text); /* escaped as by etcdctl */
 void json_fraction(struct buf *out, const char *name, double value, int decimals);
 /* its fields, all of them, without braces */
 void json_header(struct buf *out, const Etcdserverpb__ResponseHeader *h);
 /* {"prefix":"..." as the format has bytes; without data it is null */
 void json_prefix(const struct ctl *c, struct buf *out, struct bytes prefix);
+/* Prints the beginning of a document once it is long, and keeps what is needed to continue it. */
+void json_print_part(struct buf *out);
 /* with a newline, and frees it */
 void json_print(struct buf *out);
 

@@ -72,6 +72,57 @@ Test(foreign_text, quoted_bytes_read_back)
     arena_deinit(&a);
 }
 
+static void quote_simply(struct buf *out, struct bytes text)
+{
+    static const char escaped[] = "\a\b\f\n\r\t\v\"\\", letters[] = "abfnrtv\"\\";
+
+    buf_append_byte(out, '"');
+    for (size_t at = 0, len; at < text.len; at += len ?: 1) {
+        const uint8_t *p = text.data + at;
+        const char *found = memchr(escaped, *p, strlen(escaped));
+
+        len = utf8_length(p, text.len - at);
+        if (found != NULL)
+            buf_printf(out, "\\%c", letters[found - escaped]);
+        else if (printable_length(p, text.len - at) > 0 && utf8_decode(p, len) != 0xa0)
+            buf_append(out, p, len);
+        else if (len > 1)
+            buf_printf(out, "\\u%04x", utf8_decode(p, len));
+        else
+            buf_printf(out, "\\x%02x", *p);
+    }
+    buf_append_byte(out, '"');
+}
+
+/* Long text is looked at in words and in parts, whose ends can fall anywhere. */
+Test(foreign_text, long_text_is_escaped_as_its_characters_are)
+{
+    struct arena a = {0};
+    struct prng random;
+
+    prng_init(&random, 5);
+    for (int i = 0; i < 2000; i++) {
+        struct buf text = {0}, fast = {0}, simple = {0}, json = {0};
+
+        for (uint64_t left = 1 + prng_below(&random, 12); left > 0; left--)
+            buf_printf(&text, "%*s%s", (int)prng_below(&random, 20), "~", random_text(&a, &random));
+        quote_append(&fast, buf_bytes(&text));
+        quote_append_hex(&fast, buf_bytes(&text));
+        quote_simply(&simple, buf_bytes(&text));
+        for (size_t at = 0; at < text.len; at++)
+            buf_printf(&simple, "\\x%02x", text.data[at]);
+        cr_assert(bytes_eq(buf_bytes(&fast), buf_bytes(&simple)), "text %d", i);
+        buf_deinit(&fast);
+        buf_deinit(&simple);
+        json_write_styled(&json, NULL, buf_bytes(&text), JSON_STYLE_TERMINAL);
+        cr_assert(printable_is(buf_bytes(&json), ""), "text %d", i);
+        buf_deinit(&json);
+        buf_deinit(&text);
+        arena_reset(&a);
+    }
+    arena_deinit(&a);
+}
+
 Test(foreign_text, an_escape_that_go_lacks_is_refused)
 {
     static const char *const rows[] = {"\"a",      "\"\\",      "\"\\d\"",     "\"\\'\"",
