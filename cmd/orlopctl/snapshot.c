@@ -171,6 +171,11 @@ const struct orlop_kv *snapshot_get(struct snapshot *s)
     return &s->kv;
 }
 
+int64_t snapshot_lease(const struct snapshot *s)
+{
+    return s->entry.lease;
+}
+
 int64_t snapshot_lease_ttl(const struct snapshot *s)
 {
     return s->entry.lease_ttl;

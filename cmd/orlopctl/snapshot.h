@@ -27,6 +27,7 @@ void snapshot_rewind(struct snapshot *s);
 bool snapshot_next(struct snapshot *s, struct bytes *key);
 /* That key with its value, borrowed likewise. */
 const struct orlop_kv *snapshot_get(struct snapshot *s);
+int64_t snapshot_lease(const struct snapshot *s);     /* of that key; 0: none */
 int64_t snapshot_lease_ttl(const struct snapshot *s); /* of that key, as it was granted; 0: unknown */
 
 #endif

@@ -53,11 +53,11 @@ static uint64_t id_of(const char *text)
     return text != NULL && line_read_id(text, &id) ? id : 0;
 }
 
-static struct range_end end_of(struct ctl *c, const struct past_lines *l)
+static struct range_end end_of(struct ctl *c, struct past_lines *l)
 {
-    const char *time = json_as_text(json_get(l->line, "to"));
+    const char *time = past_lines_text(l, "to");
 
-    return (struct range_end){.history = id_of(json_as_text(json_get(l->line, "history"))),
+    return (struct range_end){.history = id_of(past_lines_text(l, "history")),
                               .revision = past_lines_int(l, "toRevision"),
                               .time = ctl_text(c, "%s", time == NULL ? "" : time)};
 }
@@ -131,7 +131,7 @@ static struct listing list_ranges(struct ctl *c, int64_t wanted)
     past_lines_open(&l, c, "list", 0, (const char *[]){"--write-out=json", NULL});
     now = ctl_revision_now(c);
     while (past_lines_next(&l)) {
-        const uint64_t id = id_of(json_as_text(json_get(l.line, "cluster")));
+        const uint64_t id = id_of(past_lines_text(&l, "cluster"));
         const char *word = ctl_text(c, " %" PRIx64, id);
         const struct range_end end = end_of(c, &l);
         const int64_t from = past_lines_int(&l, "fromRevision");

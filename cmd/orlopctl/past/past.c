@@ -14,6 +14,7 @@
 #include "cmd/orlopctl/reader.h"
 #include "proto/reason.h"
 
+enum { LEASES_AT_ONCE = 256 };
 enum { UNIX_S_MIN = 1000000000 }; /* 2001 */
 
 /* --- which state ------------------------------------------------------------------------------ */
@@ -379,6 +380,45 @@ struct old_lease past_lease(const struct past *p, const struct orlop_kv *kv)
     else if (p->dump.file != NULL)
         lease.granted_s = past_lines_int(&p->dump, "lease_ttl");
     return lease;
+}
+
+/* The lease of the next key, for which a snapshot reads no value. False: there is no more. */
+static bool next_lease(struct past *p, struct pieces *pieces, int64_t *id)
+{
+    const struct orlop_kv *kv;
+    struct bytes key;
+
+    if (p->snapshot != NULL) {
+        if (!snapshot_next(p->snapshot, &key))
+            return false;
+        *id = key_range_contains(p->range, key) ? snapshot_lease(p->snapshot) : 0;
+        return true;
+    }
+    kv = pieces_next(pieces);
+    *id = kv == NULL ? 0 : kv->lease;
+    return kv != NULL;
+}
+
+void past_look_up_leases(struct past *p, struct leases *leases)
+{
+    struct old_lease olds[LEASES_AT_ONCE];
+    struct pieces pieces;
+    size_t count = 0;
+    int64_t id;
+
+    if (past_is_live(p))
+        return;
+    past_open(p, &pieces);
+    while (next_lease(p, &pieces, &id)) {
+        olds[count].id = id;
+        count += id != 0;
+        if (count == LEASES_AT_ONCE) {
+            leases_look_up(leases, olds, count);
+            count = 0;
+        }
+    }
+    leases_look_up(leases, olds, count);
+    pieces_close(&pieces);
 }
 
 void past_close(struct past *p)

@@ -50,7 +50,9 @@ uint64_t past_count(struct past *p);     /* of the keys, unless it is live; it a
 void past_open(struct past *p, struct pieces *out);
 bool past_is_forerunner(const struct past *p, const struct orlop_kv *kv);     /* the last one of those pieces */
 struct old_lease past_lease(const struct past *p, const struct orlop_kv *kv); /* likewise */
-const char *past_text(const struct past *p);                                  /* "revision 5" */
+/* Saves round trips where leases_look_ahead() cannot: asks about all leases of a backup's or a snapshot's range. */
+void past_look_up_leases(struct past *p, struct leases *leases);
+const char *past_text(const struct past *p); /* "revision 5" */
 void past_close(struct past *p);
 
 /* The changes of the range that the backup has from `time` on, or all if that is NULL, as lines of `orloputl backup log`.

@@ -335,6 +335,7 @@ void ctl_restore(struct ctl *c)
     past_choose(&r.then);
     past_read(&r.then);
     guard_init(&r.guard, &r.then, BYTES_LIT(OBJECT_DEFAULT_PREFIX));
+    past_look_up_leases(&r.then, &r.leases);
     r.now = ctl_revision_now(c);
     count = show(&r);
     if (count + r.skipped + r.expired == 0)

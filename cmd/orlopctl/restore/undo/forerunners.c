@@ -13,7 +13,7 @@ bool forerunners_begins_removal(const struct subject *s, struct past_lines *l)
     const struct object_name name = object_name_of(s->prefix, past_lines_bytes(l, "key"));
 
     return subject_contains(s, &name) && !object_is(&name, "events", "leases") &&
-           json_get(l->line, "prev_lease") == NULL && is_leaving(l, &name, past_lines_bytes(l, "value")) &&
+           past_lines_text(l, "prev_lease") == NULL && is_leaving(l, &name, past_lines_bytes(l, "value")) &&
            !is_leaving(l, &name, past_lines_bytes(l, "prev_value"));
 }
 

@@ -2,6 +2,7 @@
  * Job or of Helm. Field numbers are those of the stable APIs. */
 #include <inttypes.h>
 
+#include "base/json/read.h"
 #include "cmd/orlopctl/print/kubernetes.h"
 #include "cmd/orlopctl/restore/undo/plan.h"
 #include "proto/wire.h"

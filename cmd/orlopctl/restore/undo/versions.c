@@ -3,6 +3,7 @@
 #include "base/crc32c.h"
 #include "base/encoding/printable.h"
 #include "base/encoding/text.h"
+#include "base/json/read.h"
 #include "cmd/orlopctl/restore/undo/object.h"
 
 #define TEXT(b) (int)(b).len, (const char *)(b).data
