@@ -56,7 +56,7 @@ def cpp_names():
     names = qualified("server_options", fields(bodies(text, "struct server_options")))
     for owner in "client", "server", "stream", "session", "error":
         public = bodies(text, rf"class {owner}\b").partition("private:")[0]
-        names |= qualified(owner, re.findall(r"^    (?!operator)\w[^(=\n]*?(\w+)\(", public, re.M))
+        names |= qualified(owner, re.findall(r"^    (?!operator| )[^(=\n]*?(\w+)\(", public, re.M))
     return names - {"stream.stream", "stream.close", "session.session", "session.close", "error.error"}
 
 
