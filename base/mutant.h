@@ -320,6 +320,9 @@
     X(LATE_KEY_KEEPS_DATE, "a per-key lease keeps the date of its grant, however late its key comes")                  \
     X(PUT_OVERTAKES_DATE, "a late put is acknowledged before its lease has a new date")                                \
     X(REPLAYED_PUT_STARTS_TTL, "a replayed put starts the TTL of its lease again")                                     \
+    X(PUT_TTL_MISSES_LEASE, "a put with a TTL takes the ID of a lease that exists")                                    \
+    X(PUT_TTL_MISSES_NEW_GRANT, "the free IDs of puts with a TTL stay free when a grant of one is queued")             \
+    X(PUT_TTL_MISSES_OLD_GRANT, "the free IDs of puts with a TTL are chosen without a look at the log")                \
     X(UPTIME_IGNORED, "the wall clock counts within one boot")                                                         \
     X(TIME_SINCE_BOOT_IGNORED, "without a wall clock, no time counts after a boot")                                    \
     X(FOREIGN_UPTIME_COUNTS, "the uptime of a machine that the data has moved to counts as closed time")               \

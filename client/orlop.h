@@ -294,10 +294,10 @@ ORLOP_API struct orlop_request *orlop_with(struct orlop_request *r, enum orlop_o
 ORLOP_API struct orlop_request *orlop_until(struct orlop_request *r, struct orlop_bytes end);
 
 ORLOP_API struct orlop_request *orlop_get(struct orlop_client *c, struct orlop_bytes key);
-/* With ORLOP_PUT_TTL, the key is deleted after that many seconds, unless it is overwritten. The library gives it a
- * per-key lease (see orlop_lease_grant()), and one timeout covers the grant and the put. The server raises a TTL below
- * its minimum, 2 seconds by default. The option fails with ORLOP_INVALID_ARGUMENT inside a transaction, beside
- * ORLOP_LEASE or ORLOP_IGNORE_LEASE, and for 0 seconds or less. */
+/* With ORLOP_PUT_TTL, the key is deleted after that many seconds, unless it is overwritten. It gets a per-key lease (see
+ * orlop_lease_grant()): with one fsync in an embedded sole member, and elsewhere with two writes under one timeout. The
+ * server raises a TTL below its minimum, 2 seconds by default. The option fails with ORLOP_INVALID_ARGUMENT in a
+ * transaction, on orlop_put_all(), beside ORLOP_LEASE or ORLOP_IGNORE_LEASE, and for 0 seconds or less. */
 ORLOP_API struct orlop_request *orlop_put(struct orlop_client *c, struct orlop_bytes key, struct orlop_bytes value);
 ORLOP_API struct orlop_request *orlop_delete(struct orlop_client *c, struct orlop_bytes key);
 ORLOP_API struct orlop_request *orlop_compact(struct orlop_client *c, int64_t revision);

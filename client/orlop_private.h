@@ -157,7 +157,7 @@ struct orlop_request {
 struct orlop_request *request_new(struct orlop_client *c, const struct request_kind *kind);
 char *request_text(struct orlop_request *r, const char *text); /* a copy that it keeps */
 void request_encode(const struct orlop_request *r, struct buf *out);
-extern const struct request_kind request_authenticate;
+extern const struct request_kind request_authenticate, request_put_ttl;
 
 /* --- answers ---------------------------------------------------------------------------------- */
 

@@ -4,7 +4,10 @@
  *     ^  |     |
  *     +--+-----+  the ID is taken, or the lease has ended before the put arrived
  *
- * Neither of those errors has written the key. A lease that gets no key is never revoked from here, because a put that
+ * An embedded server is first asked to do both in one call (server/rpc/services/key_leases.c). If it cannot, as in a
+ * cluster, or in a shared store that an older release runs, it responds with ORLOP_UNIMPLEMENTED.
+ *
+ * None of those errors has written the key. A lease that gets no key is never revoked from here, because a put that
  * ended without a result may have attached one. It expires, or an embedded member revokes it. */
 #include "base/status.h"
 #include "client/orlop_private.h"
@@ -50,6 +53,16 @@ static void begin_part(struct orlop_stream *s, struct orlop_request *r,
     run_end(s, reply_error(ORLOP_DEADLINE_EXCEEDED, BYTES_LIT("not sent: context deadline exceeded")));
 }
 
+/* It borrows the key and the value. */
+static struct orlop_request *borrow_put(const struct orlop_stream *s, const struct request_kind *kind, int64_t lease)
+{
+    struct orlop_request *r = request_new(s->client, kind);
+
+    r->m.put = s->request->m.put;
+    r->m.put.lease = lease;
+    return r;
+}
+
 static void grant(struct orlop_stream *s);
 
 static void end_attempt(void *ctx, struct orlop_stream *part, struct orlop_reply *reply)
@@ -80,9 +93,7 @@ static void granted(void *ctx, struct orlop_stream *part, struct orlop_reply *re
         end_attempt(s, part, reply);
         return;
     }
-    put = request_new(s->client, s->request->kind);
-    put->m.put = s->request->m.put; /* borrows the key and the value */
-    put->m.put.lease = part->request->m.lease_grant.id;
+    put = borrow_put(s, s->request->kind, part->request->m.lease_grant.id);
     orlop_reply_free(reply);
     stop(s);
     begin_part(s, put, end_attempt);
@@ -96,6 +107,20 @@ static void grant(struct orlop_stream *s)
     begin_part(s, orlop_lease_grant(s->client, s->request->ttl, next_id(s->client)), granted);
 }
 
+static void end_single_call(void *ctx, struct orlop_stream *part, struct orlop_reply *reply)
+{
+    struct orlop_stream *s = ctx;
+
+    (void)part;
+    stop(s);
+    if (reply->code != ORLOP_UNIMPLEMENTED) {
+        run_end(s, reply);
+        return;
+    }
+    orlop_reply_free(reply);
+    grant(s);
+}
+
 /* A put that is sure to be refused gets no lease. */
 static void start(struct orlop_stream *s)
 {
@@ -106,6 +131,8 @@ static void start(struct orlop_stream *s)
                                BYTES_LIT("a put with a TTL gets a lease of its own: pass either a lease or a TTL")));
     else if (put->key.len == 0)
         run_end(s, reply_error(ORLOP_INVALID_ARGUMENT, bytes_str(status_text(STATUS_EMPTY_KEY))));
+    else if (s->client->transport->state != NULL) /* the server is embedded */
+        begin_part(s, borrow_put(s, &request_put_ttl, s->request->ttl), end_single_call);
     else
         grant(s);
 }

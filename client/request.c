@@ -81,6 +81,8 @@ static const struct request_kind kind_leader = {
 KIND(kind_session, "Lease", "LeaseGrant", lease_grant_request, lease_fields, .repeatable = true, .stream = &run_session,
      .call = &run_session);
 static const struct request_kind kind_follow = {.stream = &run_follow, .call = &run_follow};
+const struct request_kind request_put_ttl = {
+    .path = "/orloppb.KeyLeases/Put", .message = &etcdserverpb__put_request__descriptor, .answer = put_fields};
 const struct request_kind request_authenticate = {.path = "/etcdserverpb.Auth/Authenticate",
                                                   .message = &etcdserverpb__authenticate_request__descriptor,
                                                   .answer = token_fields,
@@ -585,10 +587,11 @@ struct orlop_request *orlop_with(struct orlop_request *r, enum orlop_option opti
         break;
     case ORLOP_PUT_TTL:
         r->ttl = value;
-        known = r->kind == &kind_put;
-        if (value <= 0)
+        if (r->kind != &kind_put)
+            r->wrong = "only a single put takes a TTL: for other writes, grant a lease and give it to each key";
+        else if (value <= 0)
             r->wrong = "the TTL of a put must be a positive number of seconds";
-        break;
+        return r;
     default:
         known = set_field(r, option, value);
     }

@@ -100,13 +100,9 @@ static void put_orlop(unsigned key)
     call(new_put(key));
 }
 
-/* With a per-key lease, as orlop.h describes. */
 static void put_ttl_orlop(unsigned key)
 {
-    static int64_t lease = 0x6f72740000000000;
-
-    call(orlop_lease_grant(client, TTL, ++lease));
-    call(orlop_with(new_put(key), ORLOP_LEASE, lease));
+    call(orlop_with(new_put(key), ORLOP_PUT_TTL, TTL));
 }
 
 static void load_orlop(unsigned first, unsigned count)

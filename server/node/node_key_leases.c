@@ -25,7 +25,8 @@
 
 enum {
     WAIT_MS = 10000,
-    /* A round costs an fsync, so it waits until this many leases are due, or until one has been due for LINGER_MS. */
+    /* A round costs an fsync, so it waits until this many leases are due, or until one has been due for LINGER_MS.
+     * A put with a TTL takes it along for free when half of either is reached. */
     ROUND_LEASES = 64,
     LINGER_MS = 1000,
     ROUND_LEASES_MAX = 8192, /* tens of milliseconds of the loop */
@@ -174,13 +175,24 @@ static void run_round(struct node *n)
     mem_free(ids);
 }
 
-static uint64_t round_ms(const struct node *n)
+static uint64_t gathered_ms(const struct node *n, size_t count, uint64_t linger_ms)
 {
     const struct key_leases *k = key_leases_of(n);
 
     if (k->due.count == 0 || k->last.in_flight || n->life != LIFE_READY || !disk_takes_writes(node_disk(n)))
         return UINT64_MAX;
-    return oldest_plus_ms(&k->due, k->due.count >= ROUND_LEASES ? 0 : LINGER_MS);
+    return oldest_plus_ms(&k->due, k->due.count >= count ? 0 : linger_ms);
+}
+
+static uint64_t round_ms(const struct node *n)
+{
+    return gathered_ms(n, ROUND_LEASES, LINGER_MS);
+}
+
+void node_key_leases_share_sync(struct node *n)
+{
+    if (n->now_ms >= gathered_ms(n, ROUND_LEASES / 2, LINGER_MS / 2))
+        run_round(n);
 }
 
 /* --- the start of a TTL ----------------------------------------------------------------------- */

@@ -28,6 +28,7 @@
     X(ALARMS, alarms)           /* likewise */                                                                         \
     X(QUOTA, quota)             /* likewise */                                                                         \
     X(PROOFS, proofs)           /* before reads and lease calls, which serve its own */                                \
+    X(PUT_TTL, put_ttl)                                                                                                \
     X(DISK_SPACE, disk_space)                                                                                          \
     X(READINESS, readiness)                                                                                            \
     X(REQUESTS, requests) /* before reads: Raft sees a write before a read that arrived after it */                    \
@@ -156,6 +157,9 @@ struct own_request { /* a proposal by the member itself; one at a time */
 void node_propose_own(struct node *n, struct own_request *r, enum request_kind kind, const ProtobufCMessage *body);
 /* As node_propose_as_leader(), but nobody learns the result, so it takes nothing from the budget of waiting requests. */
 void node_propose_unawaited(struct node *n, enum request_kind kind, const ProtobufCMessage *body);
+/* Queues the grant and then the put, or neither. STATUS_LEASE_NOT_FOUND: the put would have to wait for the quota. */
+enum status node_propose_behind_grant(struct node *n, struct node_request *r,
+                                      const Etcdserverpb__LeaseGrantRequest *grant, struct bytes put, int64_t cost);
 /* Whether `test` holds for every entry that the view lacks, and that a sole member would apply before one that it proposes
  * now: the end of the log, and the queued proposals. */
 bool node_all_pending(const struct node *n, bool (*test)(void *ctx, enum raft_entry_type type, struct bytes entry),
@@ -234,6 +238,10 @@ void node_compact_done(struct node *n, const struct stage_work *w);
 /* per-key leases */
 bool node_key_lease_is_unused(const struct node *n, int64_t id); /* its TTL has not started, so it does not expire */
 void node_key_leases_see_proposal(struct node *n, struct bytes envelope); /* before it is queued; may propose */
+void node_key_leases_share_sync(struct node *n); /* a put was queued: revocations that are due soon go with it */
+
+/* put with a TTL */
+void node_put_ttl_see_proposal(struct node *n, enum raft_entry_type type, struct bytes entry); /* as it is queued */
 
 /* expiry */
 /* Before the member becomes ready: revokes the leases that expired while it was closed. False: ask again later. */

@@ -307,6 +307,7 @@ static void enqueue(struct node *n, enum raft_entry_type type, struct bytes data
         q->queued = mem_realloc_array(q->queued, q->proposal_cap, sizeof *q->queued);
     }
     node_alarms_see_proposal(n, data);
+    node_put_ttl_see_proposal(n, type, data);
     q->queued[q->proposal_count] = (struct queued){
         .until_ms = request_id == 0 ? deadline_for(n, type) : 0, .request_id = request_id, .leader_term = leader_term};
     q->proposals[q->proposal_count++] = (struct raft_proposal){type, data, block};
@@ -387,13 +388,13 @@ void node_request_submit(struct node *n, struct node_request *r)
     enqueue(n, RAFT_ENTRY_NORMAL, bytes_of(block->data, block->len), block, r->id, 0);
 }
 
-static enum status propose(struct node *n, struct node_request *r, enum request_kind kind, struct bytes body,
-                           int64_t cost, bool reserve, bool leader_only)
+/* Admits the request, which then waits for its result. The caller queues `*entry`. */
+static enum status accept_request(struct node *n, struct node_request *r, enum request_kind kind, struct bytes body,
+                                  int64_t cost, bool reserve, struct raft_block **entry)
 {
     const struct request_header header = {id_source_next(&n->ids), r->by, r->by_quota};
     size_t bytes = request_bytes(&header, kind, body);
     const enum status s = admit_request(n, r, kind, bytes, cost, reserve);
-    struct raft_block *block;
 
     r->op = request_op_of(kind);
     r->started_ns = node_clock_ns(n);
@@ -402,7 +403,18 @@ static enum status propose(struct node *n, struct node_request *r, enum request_
         return s;
     }
     await(n, r, header.id, bytes, RAFT_ENTRY_NORMAL);
-    block = node_date_proposal(n, kind, request_encode(&header, kind, body));
+    *entry = node_date_proposal(n, kind, request_encode(&header, kind, body));
+    return STATUS_OK;
+}
+
+static enum status propose(struct node *n, struct node_request *r, enum request_kind kind, struct bytes body,
+                           int64_t cost, bool reserve, bool leader_only)
+{
+    struct raft_block *block;
+    const enum status s = accept_request(n, r, kind, body, cost, reserve, &block);
+
+    if (s != STATUS_OK)
+        return s;
     node_key_leases_see_proposal(n, bytes_of(block->data, block->len));
     if (!reserve && node_quota_holds(n, r, cost)) {
         r->submitted.entry = block;
@@ -410,8 +422,25 @@ static enum status propose(struct node *n, struct node_request *r, enum request_
     }
     if (!leader_only && (!n->alone || r->identify != NULL))
         r->submitted.entry = raft_block_ref(block);
-    enqueue(n, RAFT_ENTRY_NORMAL, bytes_of(block->data, block->len), block, header.id,
-            leader_only ? n->status.term : 0);
+    enqueue(n, RAFT_ENTRY_NORMAL, bytes_of(block->data, block->len), block, r->id, leader_only ? n->status.term : 0);
+    return STATUS_OK;
+}
+
+enum status node_propose_behind_grant(struct node *n, struct node_request *r,
+                                      const Etcdserverpb__LeaseGrantRequest *grant, struct bytes put, int64_t cost)
+{
+    struct raft_block *block;
+    const enum status s = accept_request(n, r, REQUEST_PUT, put, cost, false, &block);
+
+    if (s != STATUS_OK)
+        return s;
+    if (node_quota_holds(n, r, cost)) {
+        raft_block_unref(block);
+        unlink_request(n, r);
+        return STATUS_LEASE_NOT_FOUND;
+    }
+    node_propose_unawaited(n, REQUEST_LEASE_GRANT, &grant->base);
+    enqueue(n, RAFT_ENTRY_NORMAL, bytes_of(block->data, block->len), block, r->id, 0);
     return STATUS_OK;
 }
 
@@ -457,7 +486,7 @@ void node_propose_unawaited(struct node *n, enum request_kind kind, const Protob
 
     pb_encode(body, &encoded);
     if (admit(n, request_bytes(&header, kind, buf_bytes(&encoded)), 0, true) == STATUS_OK) {
-        struct raft_block *block = request_encode(&header, kind, buf_bytes(&encoded));
+        struct raft_block *block = node_date_proposal(n, kind, request_encode(&header, kind, buf_bytes(&encoded)));
 
         enqueue(n, RAFT_ENTRY_NORMAL, bytes_of(block->data, block->len), block, 0, n->status.term);
     }

@@ -1,5 +1,6 @@
 /* Proposes the request of a call, and responds with its result. */
 #include "base/mem.h"
+#include "server/node/node_put_ttl.h"
 #include "server/rpc/caller.h"
 
 struct write { /* with a turn it is on the heap and may outlive its call; else it is in the call's arena */
@@ -9,8 +10,21 @@ struct write { /* with a turn it is on the heap and may outlive its call; else i
     struct grpc_call *call; /* NULL: the client has left */
     enum request_kind kind;
     int64_t cost;
+    int64_t ttl; /* of a put that gets a per-key lease; 0: none */
     struct write_turn turn;
 };
+
+void rpc_decline_put_ttl(struct grpc_call *call)
+{
+    grpc_call_finish(call, GRPC_UNIMPLEMENTED, "orlop: this member cannot grant a lease with this put; grant it first");
+}
+
+/* It has got no lease, or its author has to be identified again, which only an ordinary write can wait for. */
+static bool needs_grant_first(const struct write *w, enum status status)
+{
+    return w->ttl != 0 &&
+           (status == STATUS_LEASE_NOT_FOUND || status == STATUS_AUTH_USER_EMPTY || status == STATUS_AUTH_OLD_REVISION);
+}
 
 static void end(struct write *w, enum status status, struct bytes reply)
 {
@@ -18,6 +32,8 @@ static void end(struct write *w, enum status status, struct bytes reply)
         grpc_call_set_state(w->call, NULL);
         if (status == STATUS_OK)
             rpc_reply(w->call, reply);
+        else if (needs_grant_first(w, status))
+            rpc_decline_put_ttl(w->call);
         else if (status == STATUS_WRITE_TOO_LARGE) /* the node judges its bytes, so fewer keys may not help */
             grpc_call_finish(w->call, GRPC_RESOURCE_EXHAUSTED,
                              "orlop: this write needs more memory than this member has for one; send less data at a "
@@ -39,7 +55,10 @@ static void propose(struct write *w, struct bytes body)
 
     w->state.kind = RPC_STATE_WRITE;
     w->request.done = write_done;
-    status = node_propose(w->server->node, &w->request, w->kind, body, w->cost, w->turn.lane == NULL);
+    if (w->ttl != 0)
+        status = node_propose_put_ttl(w->server->node, &w->request, body, w->ttl, w->cost);
+    else
+        status = node_propose(w->server->node, &w->request, w->kind, body, w->cost, w->turn.lane == NULL);
     if (status != STATUS_OK)
         end(w, status, (struct bytes){0});
     else
@@ -95,6 +114,19 @@ void rpc_propose_write(struct grpc_call *call, struct rpc_server *s, enum reques
 
     *w = (struct write){.server = s, .call = call, .kind = kind, .cost = cost, .turn = write_turn_move(turn)};
     propose_as_caller(w, body);
+}
+
+void rpc_propose_put_ttl(struct grpc_call *call, struct rpc_server *s, const struct key_write *put, int64_t ttl)
+{
+    struct write *w = mem_alloc(sizeof *w);
+
+    *w = (struct write){.server = s,
+                        .call = call,
+                        .kind = put->kind,
+                        .cost = put->cost,
+                        .ttl = ttl,
+                        .turn = write_turn_move(put->turn)};
+    propose_as_caller(w, put->message);
 }
 
 void rpc_propose_as(struct grpc_call *call, struct rpc_server *s, struct auth_caller who, enum request_kind kind,

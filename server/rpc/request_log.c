@@ -40,13 +40,13 @@ static struct request_part key_of_txn(struct request_part txn)
     return key;
 }
 
-/* Only the KV service has keys. Other requests begin with user names and passwords. */
+/* Only the KV service and the put with a TTL have keys. Other requests begin with user names and passwords. */
 struct request_part request_log_key(const struct grpc_method *method, struct bytes head)
 {
     const struct request_part request = {.bytes = head};
     const char *name = method->name;
 
-    if (strcmp(method->service, "etcdserverpb.KV") != 0 || strcmp(name, "Compact") == 0)
+    if ((strcmp(method->service, "etcdserverpb.KV") != 0 && strcmp(name, "Put") != 0) || strcmp(name, "Compact") == 0)
         return (struct request_part){0};
     return strcmp(name, "Txn") == 0 ? key_of_txn(request) : field_of(request, 1);
 }

@@ -518,7 +518,8 @@ static void keep_alive_start(struct grpc_call *call)
 /* --- the table ------------------------------------------------------------------------------------------------------------ */
 
 #define IS_KV_OR_LEASE(service)                                                                                        \
-    (__builtin_strcmp(service, "etcdserverpb.KV") == 0 || __builtin_strcmp(service, "etcdserverpb.Lease") == 0)
+    (__builtin_strcmp(service, "etcdserverpb.KV") == 0 || __builtin_strcmp(service, "etcdserverpb.Lease") == 0 ||      \
+     __builtin_strcmp(service, "orloppb.KeyLeases") == 0)
 
 static const struct grpc_method methods[] = {
 #define RPC_METHOD(service_, name_, kind_, auth_, learner_, handler)                                                   \

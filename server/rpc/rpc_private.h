@@ -128,6 +128,13 @@ struct key_write {
     int64_t cost;
     struct write_turn *turn;
 };
+/* propose.c. As rpc_propose_write(), for a put that gets a new per-key lease (server/node/node_put_ttl.h). */
+void rpc_propose_put_ttl(struct grpc_call *call, struct rpc_server *s, const struct key_write *put, int64_t ttl);
+void rpc_decline_put_ttl(struct grpc_call *call); /* ends it: the client has to grant the lease first */
+/* services/kv.c. As rpc_decode_write(), and it also ends the call if the put is invalid. */
+Etcdserverpb__PutRequest *kv_decode_put(struct grpc_call *call, const struct rpc_server *s, struct bytes *message);
+/* services/lease.c. The last eighth of the memory for leases is kept from a connection that was granted many of them. */
+bool lease_would_take_the_reserve(struct grpc_call *call, struct rpc_server *s);
 /* write_quota.c. False: a quota of a prefix refuses it, and the call is ended. */
 bool write_quota_allows(struct grpc_call *call, struct rpc_server *s, const struct key_write *w);
 bool write_quota_allows_put(struct grpc_call *call, struct rpc_server *s, struct bytes key, struct bytes value);
@@ -252,6 +259,7 @@ void election_campaign(struct grpc_call *call, struct rpc_server *s, struct byte
 void election_proclaim(struct grpc_call *call, struct rpc_server *s, struct bytes message);
 void election_leader(struct grpc_call *call, struct rpc_server *s, struct bytes message);
 void election_resign(struct grpc_call *call, struct rpc_server *s, struct bytes message);
+void key_leases_put(struct grpc_call *call, struct rpc_server *s, struct bytes message);
 void pages_get(struct grpc_call *call, struct rpc_server *s, struct bytes message);
 void pages_get_closed(struct rpc_state *state);
 void clients_probe(struct grpc_call *call, struct rpc_server *s, struct bytes message);

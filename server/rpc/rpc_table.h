@@ -55,6 +55,7 @@
     X("v3electionpb.Election", "Leader", UNARY, KEYS, false, election_leader)                                          \
     X("v3electionpb.Election", "Observe", SERVER_STREAM, KEYS, false, election_leader)                                 \
     X("v3electionpb.Election", "Resign", UNARY, KEYS, false, election_resign)                                          \
+    X("orloppb.KeyLeases", "Put", UNARY, KEYS, false, key_leases_put)                                                  \
     X("orloppb.Pages", "Get", UNARY, USER, true, pages_get)                                                            \
     X("orloppb.Clients", "Disconnect", UNARY, ROOT, true, clients_disconnect)                                          \
     X("orloppb.Clients", "Probe", UNARY, ROOT, true, clients_probe)                                                    \

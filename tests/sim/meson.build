@@ -26,7 +26,7 @@ test('clone_sim', clone_sim, suite: 'sim', args: ['--seeds', '30'], timeout: 600
 # These replace the same files of the libraries.
 ttl_mutant_sources = files('../../server/apply/applier.c', '../../server/apply/clock_reading.c', '../../server/node/lessor.c',
     '../../server/node/node_checkpoint.c', '../../server/node/node_expiry.c', '../../server/node/node_key_leases.c',
-    '../../server/node/node_lease.c')
+    '../../server/node/node_lease.c', '../../server/node/node_put_ttl.c')
 ttl_sim = executable('ttl_sim', 'ttl_sim.c', 'seeds.c', 'tape.c', ttl_mutant_sources, c_args: '-DMUTATIONS',
     dependencies: [node_dep, fake_dep])
 test('ttl_sim', ttl_sim, suite: 'sim', args: ['--seeds', '20'], timeout: 600)

@@ -2,7 +2,8 @@
  *
  * The member is the real one, on a disk in memory. Clients grant leases, put the keys of per-key leases early or late, and
  * renew, also behind long writes. A boot may have no wall clock, or one that is behind until it is set. The data may also
- * move to a machine that has been up for days.
+ * move to a machine that has been up for days. Other keys are put with a TTL in one request (server/node/node_put_ttl.h),
+ * while a rival grants the IDs that the member is about to choose. Such a key must get a lease of its own.
  *
  * The model has the earliest and the latest end of each lease, in true time. Every start checks:
  *
@@ -21,23 +22,42 @@
 #include "server/apply/applier_private.h"
 #include "server/node/boot.h"
 #include "server/node/node_checkpoint.h"
+#include "server/node/node_put_ttl.h"
 #include "server/node/stage_private.h"
 #include "tests/lib/fake/disk_memory.h"
 #include "tests/lib/fake/memory_backend.h"
 #include "tests/sim/seeds.h"
 
-enum { LEASES = 6, HOUR_MS = 3600000, DAY_MS = 24 * HOUR_MS };
+enum { LEASES = 6, RIVAL_TTL_S = 1000, HOUR_MS = 3600000, DAY_MS = 24 * HOUR_MS };
 
 static const uint64_t epoch_ms = 1800000000000;
 
-enum { COVER_STOP, COVER_KILL, COVER_BOOT, COVER_MOVE, COVER_KEPT, COVER_EXPIRED, COVER_SHORT_RENEWAL };
-static const char *const cover[] = {
-    "stop", "kill", "boot", "move to another machine", "lease kept", "lease expired", "renewal behind a long write"};
+enum {
+    COVER_STOP,
+    COVER_KILL,
+    COVER_BOOT,
+    COVER_MOVE,
+    COVER_KEPT,
+    COVER_EXPIRED,
+    COVER_SHORT_RENEWAL,
+    COVER_PUT_TTL,
+    COVER_DECLINED
+};
+static const char *const cover[] = {"stop",
+                                    "kill",
+                                    "boot",
+                                    "move to another machine",
+                                    "lease kept",
+                                    "lease expired",
+                                    "renewal behind a long write",
+                                    "put with a TTL",
+                                    "put with a TTL declined"};
 
 struct lease {
     struct sim *sim;
     enum { FREE, GRANTING, AWAITS_KEY, PUTTING, LIVE } state;
-    int64_t id, ttl_s;
+    int64_t id, ttl_s; /* ID 0: the member chooses it */
+    int64_t key;
     struct node_request request;
     struct lease_call renewal;
     bool is_renewing;
@@ -63,6 +83,9 @@ struct sim {
     bool is_ready, is_busy; /* busy: with a long write */
     struct lease leases[LEASES];
     int64_t lease_count;
+    int64_t chosen_id; /* by the member, for the last put with a TTL */
+    struct node_request rival;
+    bool rival_waits;
 };
 
 #define EACH_LEASE(l, s) for (struct lease *l = (s)->leases; l < (s)->leases + LEASES; l++)
@@ -187,6 +210,9 @@ static void close_member(struct sim *s, bool flushes)
         l->is_renewing = false;
         l->settled_earliest_ms = 0;
     }
+    if (s->rival_waits)
+        node_forget(s->node, &s->rival);
+    s->rival_waits = false;
     free_works(&s->posted);
     node_free(s->node);
     boot_close(&s->booted, flushes);
@@ -235,6 +261,27 @@ static uint64_t end_after(uint64_t start_ms, int64_t ttl_s)
     return start_ms + (uint64_t)ttl_s * 1000 - 1;
 }
 
+static struct bytes key_of(const struct lease *l)
+{
+    return bytes_of(&l->key, sizeof l->key);
+}
+
+static void learn_id(struct lease *l)
+{
+    struct sim *s = l->sim;
+    struct arena arena = {0};
+    struct kv_pair pair;
+    const err_t err = kv_view_get(node_view(s->node), key_of(l), 0, &arena, &pair);
+    int64_t ttl, left_ms;
+
+    arena_deinit(&arena);
+    CHECK(s, err == OK && lease_id_is_per_key(pair.lease), "a put with a TTL has no per-key lease");
+    CHECK(s, lessor_get(node_lessor(s->node), pair.lease, 0, &ttl, &left_ms) && ttl == l->ttl_s,
+          "a put with a TTL has the lease of another client");
+    l->id = s->chosen_id = pair.lease;
+    s->totals->cover[COVER_PUT_TTL]++;
+}
+
 static void request_done(struct node_request *request, enum status status, struct bytes reply)
 {
     struct lease *l = LIST_ENTRY(request, struct lease, request);
@@ -245,6 +292,8 @@ static void request_done(struct node_request *request, enum status status, struc
     l->state = status != STATUS_OK ? FREE : was_put || !lease_id_is_per_key(l->id) ? LIVE : AWAITS_KEY;
     if (l->state != LIVE)
         return;
+    if (l->id == 0)
+        learn_id(l);
     l->earliest_ms = end_after(l->asked_ms, l->ttl_s) - (was_put ? LEASE_DATE_LAG_MS : 0);
     l->settled_earliest_ms = end_after(l->sim->now_ms, l->ttl_s) - LEASE_DATE_LAG_MS;
     l->latest_ms = end_after(l->sim->now_ms, l->ttl_s) + 1;
@@ -267,8 +316,12 @@ static void grant(struct sim *s, struct lease *l)
 
     q.id = ++s->lease_count + (draw(s, 2) == 1 ? (int64_t)PER_KEY_LEASE_PREFIX << PER_KEY_LEASE_SHIFT : 0);
     q.ttl = 2 + draw(s, 20);
-    *l = (struct lease){
-        .sim = s, .state = GRANTING, .id = q.id, .ttl_s = q.ttl, .saw_wrong_clock = s->wall != WALL_RIGHT};
+    *l = (struct lease){.sim = s,
+                        .state = GRANTING,
+                        .id = q.id,
+                        .ttl_s = q.ttl,
+                        .key = s->lease_count,
+                        .saw_wrong_clock = s->wall != WALL_RIGHT};
     propose(l, REQUEST_LEASE_GRANT, &q.base);
 }
 
@@ -276,10 +329,56 @@ static void put_key(struct lease *l)
 {
     Etcdserverpb__PutRequest q = ETCDSERVERPB__PUT_REQUEST__INIT;
 
-    q.key = pb_binary(bytes_of(&l->id, sizeof l->id));
+    q.key = pb_binary(key_of(l));
     q.lease = l->id;
     l->state = PUTTING;
     propose(l, REQUEST_PUT, &q.base);
+}
+
+static void put_with_ttl(struct sim *s, struct lease *l)
+{
+    Etcdserverpb__PutRequest q = ETCDSERVERPB__PUT_REQUEST__INIT;
+    struct buf body = {0};
+    enum status status;
+
+    *l = (struct lease){.sim = s,
+                        .ttl_s = 2 + draw(s, 20),
+                        .key = ++s->lease_count,
+                        .request.done = request_done,
+                        .asked_ms = s->now_ms,
+                        .saw_wrong_clock = s->wall != WALL_RIGHT};
+    q.key = pb_binary(key_of(l));
+    pb_encode(&q.base, &body);
+    status = node_propose_put_ttl(s->node, &l->request, buf_bytes(&body), l->ttl_s, 0);
+    buf_deinit(&body);
+    CHECK(s, status == STATUS_OK || status == STATUS_LEASE_NOT_FOUND, status_text(status));
+    l->state = status == STATUS_OK ? PUTTING : FREE;
+    s->totals->cover[COVER_DECLINED] += status != STATUS_OK;
+}
+
+static void rival_done(struct node_request *request, enum status status, struct bytes reply)
+{
+    struct sim *s = LIST_ENTRY(request, struct sim, rival);
+
+    (void)reply;
+    CHECK(s, status == STATUS_OK || status == STATUS_LEASE_EXISTS, status_text(status));
+    s->rival_waits = false;
+}
+
+static void grant_as_rival(struct sim *s)
+{
+    Etcdserverpb__LeaseGrantRequest q = ETCDSERVERPB__LEASE_GRANT_REQUEST__INIT;
+    struct buf body = {0};
+
+    if (s->rival_waits || s->chosen_id == 0)
+        return;
+    q.id = s->chosen_id + 1 + draw(s, 2);
+    q.ttl = RIVAL_TTL_S;
+    pb_encode(&q.base, &body);
+    s->rival = (struct node_request){.done = rival_done};
+    s->rival_waits = true;
+    CHECK(s, node_propose(s->node, &s->rival, REQUEST_LEASE_GRANT, buf_bytes(&body), 0, false) == STATUS_OK, "refused");
+    buf_deinit(&body);
 }
 
 static void renewed(struct lease_call *c, enum status status, Etcdserverpb__LeaseTimeToLiveResponse *reply)
@@ -316,7 +415,11 @@ static void use_lease(struct sim *s)
     struct lease *l = &s->leases[index];
 
     s->totals->work++;
-    if (l->state == FREE)
+    if (draw(s, 8) == 1)
+        grant_as_rival(s);
+    if (l->state == FREE && draw(s, 2) == 1)
+        put_with_ttl(s, l);
+    else if (l->state == FREE)
         grant(s, l);
     else if (l->state == AWAITS_KEY)
         put_key(l);

@@ -126,9 +126,9 @@ class AsyncClient(_Requests):
     async def put(self, key: Text, value: Text, lease: Lease = 0, *, ttl: Optional[int] = None) -> int:
         """Writes a key and returns the revision of the store. With `lease`, the key is deleted when that lease or session ends.
 
-        With `ttl`, it is deleted after that many seconds, unless it is overwritten. Each such call first creates a lease, which costs
-        a second write. The server raises a `ttl` below its minimum, 2 seconds by default. An embedded sole member revokes the
-        lease soon after its key is overwritten or deleted.
+        With `ttl`, it is deleted after that many seconds, unless it is overwritten. The server raises a `ttl` below its minimum,
+        2 seconds by default. The TTL runs on while an embedded store is closed. Each such put gets a lease of its own. An embedded
+        sole member revokes that soon after its key is overwritten or deleted; on other servers it stays, and costs a second write.
         """
         return (await self._call(self._put(key, value, lease, ttl))).revision
 

@@ -19,20 +19,28 @@ static void propose_write(struct grpc_call *call, struct rpc_server *s, const st
         prefetch_for_write(call, s, key);
 }
 
-static void start_put(struct grpc_call *call, struct rpc_server *s, struct bytes message, struct write_turn *turn)
+Etcdserverpb__PutRequest *kv_decode_put(struct grpc_call *call, const struct rpc_server *s, struct bytes *message)
 {
     Etcdserverpb__PutRequest *q =
-        (Etcdserverpb__PutRequest *)rpc_decode_write(call, &etcdserverpb__put_request__descriptor, &message);
+        (Etcdserverpb__PutRequest *)rpc_decode_write(call, &etcdserverpb__put_request__descriptor, message);
     enum status status;
 
     if (q == NULL)
-        return;
+        return NULL;
     status = put_validate(q);
     if (status == STATUS_OK && q->key.len > s->o.key_bytes_max)
         status = STATUS_KEY_TOO_LONG;
-    if (status != STATUS_OK)
-        rpc_finish(call, status);
-    else if (write_turn_take(call, s, turn, message, write_work_of_bytes(message.len), start_put))
+    if (status == STATUS_OK)
+        return q;
+    rpc_finish(call, status);
+    return NULL;
+}
+
+static void start_put(struct grpc_call *call, struct rpc_server *s, struct bytes message, struct write_turn *turn)
+{
+    const Etcdserverpb__PutRequest *q = kv_decode_put(call, s, &message);
+
+    if (q != NULL && write_turn_take(call, s, turn, message, write_work_of_bytes(message.len), start_put))
         propose_write(call, s, &(struct key_write){REQUEST_PUT, message, &q->base, put_cost(q), turn},
                       pb_bytes(q->key));
 }

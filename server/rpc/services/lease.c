@@ -4,8 +4,7 @@
 #include "server/rpc/caller.h"
 #include "server/rpc/write_work.h"
 
-/* The last eighth of the memory for leases is kept from a connection that was granted many of them. */
-static bool would_take_the_reserve(struct grpc_call *call, struct rpc_server *s)
+bool lease_would_take_the_reserve(struct grpc_call *call, struct rpc_server *s)
 {
     enum { LARGE_HOLDER_PARTS = 64 };
     const uint64_t granted = (uint64_t)client_account_get(grpc_call_client(call), CLIENT_LEASES);
@@ -21,7 +20,7 @@ static void start_grant(struct grpc_call *call, struct rpc_server *s, struct byt
 
     if (q == NULL || !write_turn_take(call, s, turn, message, write_work_of_bytes(message.len), start_grant))
         return;
-    if (would_take_the_reserve(call, s)) {
+    if (lease_would_take_the_reserve(call, s)) {
         rpc_finish(call, STATUS_TOO_MANY_LEASES);
         return;
     }
