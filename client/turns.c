@@ -44,9 +44,9 @@ void handle_wake_sleepers(struct orlop_client *c, struct orlop_stream *s)
 {
     if (s != NULL && s->event_fd >= 0)
         eventfd_write(s->event_fd, 1);
-    if (s != NULL && s->changed != NULL && list_empty(&s->owed)) {
+    if (s != NULL && s->changed != NULL && !s->closing && list_empty(&s->owed)) {
         list_add_tail(&c->owed, &s->owed);
-        if (c->stepping)
+        if (c->stepping && c->loop->sleeps_until_ms != 0) /* otherwise this is the thread that steps */
             client_loop_wake(c->loop);
     }
     LIST_EACH(it, &c->sleepers) {
