@@ -58,7 +58,7 @@ pub struct AsyncScan {
 impl AsyncScan {
     /// The revision of all its pairs. A watch from the next revision reports every later change.
     pub fn revision(&self) -> i64 {
-        self.page.revision()
+        self.page.revision
     }
     /// None at the end. After an error, every call returns that error.
     pub async fn next(&mut self) -> Result<Option<KeyValue>> {
@@ -66,7 +66,7 @@ impl AsyncScan {
     }
     /// Like [`AsyncScan::next`], without a copy.
     pub async fn next_pair(&mut self) -> Result<Option<Pair<'_>>> {
-        while self.page.needs_next() {
+        while self.page.make_room() {
             self.page = Page::new(self.stream.reply().await?);
         }
         Ok(self.page.take())

@@ -41,7 +41,7 @@ impl Session<'_> {
         self.lease
     }
     /// True as soon as the lease may have expired. Waits up to `wait` for that.
-    pub fn lost(&mut self, wait: Duration) -> bool {
+    pub fn lost(&self, wait: Duration) -> bool {
         self.stream.end(wait).is_some()
     }
 }

@@ -76,7 +76,7 @@ impl Lock<'_> {
     }
     ownership!();
     /// True as soon as the lock may no longer be held. Waits up to `wait` for that.
-    pub fn lost(&mut self, wait: Duration) -> bool {
+    pub fn lost(&self, wait: Duration) -> bool {
         self.stream.end(wait).is_some()
     }
     /// Like dropping it, but fails with [`crate::ErrorKind::NotFound`] if the lock was lost before.

@@ -1,34 +1,44 @@
 //! Scans. The library reads the pages, and keeps them at one revision.
+use std::fmt;
 use std::iter::FusedIterator;
 
 use crate::stream::Stream;
 use crate::{Client, Get, KeyValue, Pair, Reply, Result};
 
 /// The page that a scan is reading, and the position in it.
-#[derive(Debug)]
 pub(crate) struct Page {
-    reply: Reply,
+    /// None once it is used up.
+    reply: Option<Reply>,
     taken: usize,
     len: usize,
+    more: bool,
+    pub(crate) revision: i64,
 }
 
 impl Page {
     pub(crate) fn new(reply: Reply) -> Self {
-        Page { taken: 0, len: reply.pairs().count(), reply }
+        Page { taken: 0, len: reply.pairs().count(), more: reply.more(), revision: reply.revision(), reply: Some(reply) }
     }
-    pub(crate) fn revision(&self) -> i64 {
-        self.reply.revision()
-    }
-    /// True if it is used up, and another one follows.
+    /// True if it is used up, and another one follows. It then frees its pairs, so that the next page can reuse their memory.
     #[inline]
-    pub(crate) fn needs_next(&self) -> bool {
-        self.taken == self.len && self.reply.more()
+    pub(crate) fn make_room(&mut self) -> bool {
+        if self.taken < self.len {
+            return false;
+        }
+        self.reply = None;
+        self.more
     }
     #[inline]
     pub(crate) fn take(&mut self) -> Option<Pair<'_>> {
-        let pair = self.reply.pair_at(self.taken)?;
+        let pair = self.reply.as_ref()?.pair_at(self.taken);
         self.taken += 1;
-        Some(pair)
+        pair
+    }
+}
+
+impl fmt::Debug for Page {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Page").field("revision", &self.revision).field("more", &self.more).finish_non_exhaustive()
     }
 }
 
@@ -56,12 +66,12 @@ pub struct Scan {
 impl Scan {
     /// The revision of all its pairs. A watch from the next revision reports every later change.
     pub fn revision(&self) -> i64 {
-        self.page.revision()
+        self.page.revision
     }
     /// The next pair, without the copy that the iterator makes. None at the end. After an error, every call returns that error.
     #[inline]
     pub fn next_pair(&mut self) -> Result<Option<Pair<'_>>> {
-        while self.page.needs_next() {
+        while self.page.make_room() {
             self.page = Page::new(self.stream.wait()?);
         }
         Ok(self.page.take())

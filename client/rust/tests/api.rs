@@ -186,7 +186,7 @@ fn watches() -> Result<()> {
 #[test]
 fn locks() -> Result<()> {
     with_client(|c| {
-        let mut first = c.acquire("l", 600, Some(Duration::ZERO))?;
+        let first = c.acquire("l", 600, Some(Duration::ZERO))?;
         assert_eq!(name(c.acquire("l", 600, Some(Duration::ZERO))), "ALREADY_EXISTS");
         assert!(c.acquire("l", 600, Some(Duration::from_millis(20))).is_err());
         await_count(c, "l/", 1)?;
@@ -195,7 +195,7 @@ fn locks() -> Result<()> {
         drop(first);
         assert_eq!(c.get(key)?, None);
 
-        let mut second = c.acquire("l", 600, None)?;
+        let second = c.acquire("l", 600, None)?;
         c.revoke(second.lease())?;
         assert!(second.revision() > token && second.lost(Duration::MAX) && !c.execute(Txn::new().when(second.guard()))?.succeeded());
         assert_eq!(name(second.release()), "NOT_FOUND");

@@ -21,7 +21,7 @@ fn one_struct_holds_everything_until_the_server_is_closed() -> Result<()> {
     let server = stored("closed").start()?;
     let client = server.client();
     let (session, leadership) = (client.session(600)?, client.campaign("e", "v", 600, None)?);
-    let mut node = Node { cache: client.follow("k"), server, client, session, leadership };
+    let node = Node { cache: client.follow("k"), server, client, session, leadership };
     let revision = node.client.clone().put("k", "v")?;
     assert_eq!(std::thread::scope(|scope| scope.spawn(|| node.cache.view(revision, None)).join().unwrap())?.count(), 1);
 
