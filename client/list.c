@@ -261,7 +261,7 @@ static void message(struct orlop_stream *s, struct bytes m)
 
     if (p->streaming)
         m = unwrap(m, &last);
-    reply = reply_new(s->request->kind->answer, m);
+    reply = run_read_message(s, m);
     if (reply->code == ORLOP_OK)
         accept_piece(s, reply, m.len, last);
     else

@@ -169,7 +169,8 @@ struct orlop_reply {
     uint32_t code;
     const char *text;
     struct bytes message;
-    bool unencoded; /* `message` is made when somebody asks for it */
+    struct buf received; /* holds the message, if the arena does not */
+    bool unencoded;      /* `message` is made when somebody asks for it */
     int64_t numbers[ORLOP_IS_LEARNER + 1];
     int64_t count;
     bool more, succeeded;
@@ -200,6 +201,8 @@ void reply_set_pairs(struct orlop_reply *r, const struct transport_pairs *p);
 void reply_append(struct orlop_reply *r, struct orlop_reply *rest);
 /* Copies `message` and reads it; malformed: an answer with ORLOP_INTERNAL. */
 struct orlop_reply *reply_new(const struct reply_field *fields, struct bytes message);
+/* The same without a copy, if `holder` has the message and is not empty. Takes `holder`. */
+struct orlop_reply *reply_in(const struct reply_field *fields, struct bytes message, struct buf holder);
 struct orlop_reply *reply_error(uint32_t code, struct bytes text);
 /* An answer that holds one pair, with the header of `of`. */
 struct orlop_reply *reply_kv(const struct orlop_reply *of, const struct orlop_kv *kv);
@@ -322,6 +325,8 @@ void run_farewell(struct orlop_client *c, struct orlop_request *r);
 /* For runners. */
 void run_begin_call(struct orlop_stream *s, const char *path, struct bytes message, bool last);
 void run_cancel_call(struct orlop_stream *s);
+/* In a runner's `message`, once: reads that message, or a part of it, as the request's answer. */
+struct orlop_reply *run_read_message(struct orlop_stream *s, struct bytes message);
 void run_answer(struct orlop_stream *s, struct orlop_reply *reply);
 /* the last one; NULL: it has ended well */
 void run_end(struct orlop_stream *s, struct orlop_reply *reply);

@@ -264,6 +264,11 @@ static void pause_call(struct transport_call *t, bool on)
     client_call_pause(t->call, on);
 }
 
+static struct buf take_message(struct transport_call *t)
+{
+    return client_call_take_message(t->call);
+}
+
 static bool get(struct transport *transport, const struct transport_get *request, struct transport_pairs *out)
 {
     const struct remote *r = LIST_ENTRY(transport, struct remote, transport);
@@ -338,6 +343,7 @@ struct transport *remote_new(struct orlop_client *c, const struct orlop_options 
                                       .send = send_message,
                                       .cancel = cancel,
                                       .pause = pause_call,
+                                      .take_message = take_message,
                                       .get = store != NULL ? get : NULL,
                                       .explain = explain,
                                       .state = store != NULL ? store_state : NULL,

@@ -1,8 +1,11 @@
 /* reply -- reads answers. Nothing is copied out of the message: what the accessors give points into
  * it. */
+#include <assert.h>
+
 #include "base/mem.h"
+#include "base/os/huge_pages.h"
 #include "client/orlop_private.h"
-#include "proto/wire.h"
+#include "proto/wire_next.h"
 
 enum {
     TXN_DEPTH_MAX = 200,
@@ -16,13 +19,6 @@ static struct orlop_bytes borrow(struct bytes b)
     return (struct orlop_bytes){b.data, b.len};
 }
 
-static bool next(struct bytes *in, struct wire_field *f)
-{
-    const char *why;
-
-    return wire_read_field(in, f, &why) == OK;
-}
-
 static bool read_header(struct orlop_reply *r, struct bytes in)
 {
     static const uint8_t numbers[] = {0,          ORLOP_CLUSTER_ID, ORLOP_MEMBER_ID, ORLOP_HEADER_REVISION,
@@ -30,7 +26,7 @@ static bool read_header(struct orlop_reply *r, struct bytes in)
     struct wire_field f;
 
     while (in.len > 0) {
-        if (!next(&in, &f))
+        if (!wire_next(&in, &f))
             return false;
         if (f.number < ARRAY_LEN(numbers))
             r->numbers[numbers[f.number]] = (int64_t)f.value;
@@ -43,7 +39,7 @@ static bool read_kv(struct orlop_kv *kv, struct bytes in)
     struct wire_field f;
 
     while (in.len > 0) {
-        if (!next(&in, &f))
+        if (!wire_next(&in, &f))
             return false;
         switch (f.number) {
         case 1:
@@ -74,7 +70,7 @@ static bool read_event(struct orlop_event *e, struct bytes in)
     struct wire_field f;
 
     while (in.len > 0) {
-        if (!next(&in, &f))
+        if (!wire_next(&in, &f))
             return false;
         if (f.number == 1)
             e->type = f.value == 1 ? ORLOP_DELETE : ORLOP_PUT;
@@ -89,7 +85,7 @@ static bool read_lease(struct orlop_kv *kv, struct bytes in)
     struct wire_field f;
 
     while (in.len > 0) {
-        if (!next(&in, &f))
+        if (!wire_next(&in, &f))
             return false;
         if (f.number == 1)
             kv->lease = (int64_t)f.value;
@@ -108,7 +104,7 @@ static bool read_answer(struct orlop_reply *r, const struct orlop_reply *parent,
     if (r->depth > TXN_DEPTH_MAX)
         return false;
     while (in.len > 0) {
-        if (!next(&in, &f))
+        if (!wire_next(&in, &f))
             return false;
         if (f.number > 0 && f.number < REPLY_TXN_ANSWERS && !read_into(r, reply_txn_answers[f.number], f.bytes))
             return false;
@@ -134,7 +130,7 @@ static bool read_member(struct orlop_reply *r, struct orlop_member *m, struct by
     size_t counts[2] = {0};
 
     for (struct bytes left = in; left.len > 0;) {
-        if (!next(&left, &f))
+        if (!wire_next(&left, &f))
             return false;
         if (f.number == 3 || f.number == 4)
             counts[f.number - 3]++;
@@ -144,7 +140,7 @@ static bool read_member(struct orlop_reply *r, struct orlop_member *m, struct by
     m->name = "";
     m->peer_urls = urls[0];
     m->client_urls = urls[1];
-    while (in.len > 0 && next(&in, &f)) {
+    while (in.len > 0 && wire_next(&in, &f)) {
         if (f.number == 1)
             m->id = f.value;
         else if (f.number == 2)
@@ -175,7 +171,7 @@ static bool read_alarm(struct orlop_alarm *alarm, struct bytes in)
     struct wire_field f;
 
     while (in.len > 0) {
-        if (!next(&in, &f))
+        if (!wire_next(&in, &f))
             return false;
         if (f.number == 1)
             alarm->member_id = f.value;
@@ -190,7 +186,7 @@ static bool read_permission(struct orlop_permission *p, struct bytes in)
     struct wire_field f;
 
     while (in.len > 0) {
-        if (!next(&in, &f))
+        if (!wire_next(&in, &f))
             return false;
         if (f.number == 1)
             p->right = (enum orlop_right)f.value;
@@ -209,40 +205,55 @@ static const struct reply_field *find(const struct reply_field *fields, uint64_t
     return fields;
 }
 
+/* Its items are zeroed one by one, just before they are read. */
+static void *long_array(struct orlop_reply *r, size_t bytes)
+{
+    return huge_pages_advise(arena_alloc(r->arena, bytes), bytes);
+}
+
+static struct orlop_kv *add_kv(struct orlop_reply *r)
+{
+    r->kvs[r->kv_count] = (struct orlop_kv){0};
+    return &r->kvs[r->kv_count++];
+}
+
+static struct orlop_event *add_event(struct orlop_reply *r)
+{
+    struct orlop_event *e = &r->events[r->event_count++];
+
+    e->type = ORLOP_PUT;
+    e->kv = (struct orlop_kv){0};
+    e->prev = (struct orlop_kv){0};
+    return e;
+}
+
 /* Makes room for everything that may be there many times. */
 static bool make_room(struct orlop_reply *r, const struct reply_field *fields, struct bytes in)
 {
-    size_t kvs = 0, events = 0, answers = 0, members = 0, alarms = 0, names = 0, permissions = 0;
+    size_t counts[M_NUMBER + 1] = {0}, kvs;
     struct wire_field f;
 
     while (in.len > 0) {
         const struct reply_field *field;
-        if (!next(&in, &f))
+        if (!wire_next(&in, &f))
             return false;
         field = find(fields, f.number);
-        if (field->number == 0)
-            continue;
-        kvs += field->meaning == M_KV || field->meaning == M_KEY || field->meaning == M_LEASE;
-        events += field->meaning == M_EVENT;
-        answers += field->meaning == M_ANSWER;
-        members += field->meaning == M_MEMBER;
-        alarms += field->meaning == M_ALARM;
-        names += field->meaning == M_NAME;
-        permissions += field->meaning == M_PERMISSION;
+        counts[field->meaning] += field->number != 0;
     }
-    r->kvs = kvs > 1 ? arena_zalloc(r->arena, kvs * sizeof *r->kvs) : &r->one;
-    if (events > 0)
-        r->events = arena_zalloc(r->arena, events * sizeof *r->events);
-    if (answers > 0)
-        r->answers = arena_zalloc(r->arena, answers * sizeof *r->answers);
-    if (members > 0)
-        r->members = arena_zalloc(r->arena, members * sizeof *r->members);
-    if (alarms > 0)
-        r->alarms = arena_zalloc(r->arena, alarms * sizeof *r->alarms);
-    if (names > 0)
-        r->names = arena_zalloc(r->arena, names * sizeof *r->names);
-    if (permissions > 0)
-        r->permissions = arena_zalloc(r->arena, permissions * sizeof *r->permissions);
+    kvs = counts[M_KV] + counts[M_KEY] + counts[M_LEASE];
+    r->kvs = kvs > 1 ? long_array(r, kvs * sizeof *r->kvs) : &r->one;
+    if (counts[M_EVENT] > 0)
+        r->events = long_array(r, counts[M_EVENT] * sizeof *r->events);
+    if (counts[M_ANSWER] > 0)
+        r->answers = arena_zalloc(r->arena, counts[M_ANSWER] * sizeof *r->answers);
+    if (counts[M_MEMBER] > 0)
+        r->members = arena_zalloc(r->arena, counts[M_MEMBER] * sizeof *r->members);
+    if (counts[M_ALARM] > 0)
+        r->alarms = arena_zalloc(r->arena, counts[M_ALARM] * sizeof *r->alarms);
+    if (counts[M_NAME] > 0)
+        r->names = arena_zalloc(r->arena, counts[M_NAME] * sizeof *r->names);
+    if (counts[M_PERMISSION] > 0)
+        r->permissions = arena_zalloc(r->arena, counts[M_PERMISSION] * sizeof *r->permissions);
     return true;
 }
 
@@ -252,14 +263,14 @@ static bool read_field(struct orlop_reply *r, const struct reply_field *field, c
     case M_HEADER:
         return read_header(r, f->bytes);
     case M_KV:
-        return read_kv(&r->kvs[r->kv_count++], f->bytes);
+        return read_kv(add_kv(r), f->bytes);
     case M_KEY:
-        r->kvs[r->kv_count++].key = borrow(f->bytes);
+        add_kv(r)->key = borrow(f->bytes);
         return true;
     case M_LEASE:
-        return read_lease(&r->kvs[r->kv_count++], f->bytes);
+        return read_lease(add_kv(r), f->bytes);
     case M_EVENT:
-        return read_event(&r->events[r->event_count++], f->bytes);
+        return read_event(add_event(r), f->bytes);
     case M_ANSWER:
         return read_answer(&r->answers[r->answer_count++], r, f->bytes);
     case M_MEMBER:
@@ -302,7 +313,7 @@ static bool read_into(struct orlop_reply *r, const struct reply_field *fields, s
         return false;
     while (in.len > 0) {
         const struct reply_field *field;
-        if (!next(&in, &f))
+        if (!wire_next(&in, &f))
             return false;
         field = find(fields, f.number);
         if (field->number != 0 && !read_field(r, field, &f))
@@ -326,15 +337,21 @@ struct orlop_reply *reply_empty(size_t room)
     return r;
 }
 
-struct orlop_reply *reply_new(const struct reply_field *fields, struct bytes message)
+struct orlop_reply *reply_in(const struct reply_field *fields, struct bytes message, struct buf holder)
 {
-    struct orlop_reply *r = reply_empty(message.len);
+    struct orlop_reply *r = reply_empty(holder.data == NULL ? message.len : 0);
 
-    if (!read_into(r, fields, arena_copy(r->arena, message))) {
+    r->received = holder;
+    if (!read_into(r, fields, holder.data == NULL ? arena_copy(r->arena, message) : message)) {
         orlop_reply_free(r);
         return reply_error(ORLOP_INTERNAL, BYTES_LIT("the response is not a valid protobuf message"));
     }
     return r;
+}
+
+struct orlop_reply *reply_new(const struct reply_field *fields, struct bytes message)
+{
+    return reply_in(fields, message, (struct buf){0});
 }
 
 struct orlop_reply *reply_error(uint32_t code, struct bytes text)
@@ -373,6 +390,8 @@ void reply_append(struct orlop_reply *r, struct orlop_reply *rest)
     r->kv_count += rest->kv_count;
     r->more = rest->more;
     r->unencoded = true;
+    assert(r->received.data == NULL);
+    r->received = rest->received;
     arena_join(r->arena, rest->arena);
 }
 
@@ -415,6 +434,7 @@ void orlop_reply_free(struct orlop_reply *r)
         return;
     view_unref(r->view);
     view_unref(r->before);
+    buf_deinit(&r->received);
     arena = r->own_arena;
     arena_deinit(&arena);
 }

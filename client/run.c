@@ -239,6 +239,14 @@ bool run_again(struct orlop_stream *s, const struct client_status *status, bool 
     return true;
 }
 
+struct orlop_reply *run_read_message(struct orlop_stream *s, struct bytes message)
+{
+    const struct transport *t = s->client->transport;
+
+    return reply_in(s->request->kind->answer, message,
+                    t->take_message != NULL ? t->take_message(s->call) : (struct buf){0});
+}
+
 static void call_message(void *ctx, struct bytes message)
 {
     struct orlop_stream *s = ctx;
@@ -376,7 +384,7 @@ static void keep_answer(struct orlop_stream *s, struct bytes message)
     struct one_answer *one = s->state;
 
     orlop_reply_free(one->reply);
-    one->reply = reply_new(s->request->kind->answer, message);
+    one->reply = run_read_message(s, message);
     if (s->request->not_found != NULL && one->reply->code == ORLOP_OK && !one->reply->succeeded) {
         orlop_reply_free(one->reply);
         one->reply = reply_error(ORLOP_NOT_FOUND, bytes_str(s->request->not_found));
@@ -429,7 +437,7 @@ static void every_message(struct orlop_stream *s, struct bytes message)
     struct messages *m = s->state;
 
     m->began = true;
-    run_answer(s, reply_new(s->request->kind->answer, message));
+    run_answer(s, run_read_message(s, message));
 }
 
 static void messages_closed(struct orlop_stream *s, const struct client_status *status)

@@ -47,7 +47,7 @@ static void message(struct orlop_stream *s, struct bytes m)
     if (!state->is_current)
         return;
     state->began = true;
-    run_answer(s, reply_new(s->request->kind->answer, m));
+    run_answer(s, run_read_message(s, m));
 }
 
 /* An error of the connection or the login would also have ended the download, and needs no explanation. */

@@ -10,6 +10,7 @@
  *   send     a message of the call's; `last`: there are no more. Unary calls and server streams send one, with `last`.
  *   cancel   ends it. A `closed` may come before this returns, nothing comes after.
  *   pause    the reader is slow: hold back what has not been given yet, with bounded memory, until it is taken back.
+ *   take_message  optional; inside the callback `message`, moves out the buffer that holds it. Empty: it has none of its own.
  *   get      optional; makes gets inside a process cheap: answers one at once, on the caller's thread, and nothing is
  *            encoded. False: not this one; it then comes by `start`.
  *   explain  optional; appends to the text of a timeout why the member does not serve, if that is known.
@@ -71,6 +72,7 @@ struct transport {
     struct transport_call *(*start)(struct transport *t, const struct transport_call_options *o);
     void (*send)(struct transport_call *call, struct bytes message, bool last); /* copies */
     void (*cancel)(struct transport_call *call);
+    struct buf (*take_message)(struct transport_call *call);
     void (*pause)(struct transport_call *call, bool on);
     bool (*get)(struct transport *t, const struct transport_get *get, struct transport_pairs *out);
     void (*explain)(struct transport *t, const struct client_status *status, struct buf *text);

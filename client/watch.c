@@ -10,7 +10,7 @@
 #include "client/orlop_private.h"
 #include "client/watch_history.h"
 #include "proto/reason.h"
-#include "proto/wire.h"
+#include "proto/wire_next.h"
 
 enum { ASK_PROGRESS_MS = 60 * 1000 };
 
@@ -104,21 +104,18 @@ bool watch_was_interrupted(const struct orlop_stream *s)
 static int64_t number_in(struct bytes in, uint64_t number)
 {
     struct wire_field f;
-    const char *why;
-    int64_t v = 0;
 
-    while (in.len > 0 && wire_read_field(&in, &f, &why) == OK)
+    while (in.len > 0 && wire_next(&in, &f))
         if (f.number == number)
-            v = (int64_t)f.value;
-    return v;
+            return (int64_t)f.value;
+    return 0;
 }
 
 static int64_t event_revision(struct bytes event)
 {
     struct wire_field f;
-    const char *why;
 
-    while (event.len > 0 && wire_read_field(&event, &f, &why) == OK)
+    while (event.len > 0 && wire_next(&event, &f))
         if (f.number == 2)
             return number_in(f.bytes, 3);
     return 0;
@@ -127,10 +124,10 @@ static int64_t event_revision(struct bytes event)
 static bool read_notice(struct notice *n, struct bytes in)
 {
     struct wire_field f;
-    const char *why;
+    struct bytes last_event = {0};
 
     while (in.len > 0) {
-        if (wire_read_field(&in, &f, &why) != OK)
+        if (!wire_next(&in, &f))
             return false;
         switch (f.number) {
         case 1:
@@ -153,11 +150,35 @@ static bool read_notice(struct notice *n, struct bytes in)
             n->fragment = f.value != 0;
             break;
         case 11:
-            n->last_event = event_revision(f.bytes);
+            last_event = f.bytes;
             break;
         }
     }
+    n->last_event = event_revision(last_event);
     return true;
+}
+
+/* Moves the fields of `in` to `out`, except for the events of revision `held_revision`, which are held. Returns the
+ * revision of the last event that it has moved; 0: there is none. */
+static int64_t hold_back(struct watch *w, int64_t held_revision, struct bytes in, struct buf *out)
+{
+    const uint8_t *unmoved = in.data, *field = in.data;
+    int64_t last = 0;
+    struct wire_field f;
+
+    for (; in.len > 0 && wire_next(&in, &f); field = in.data) {
+        const int64_t revision = f.number == 11 ? event_revision(f.bytes) : 0;
+
+        if (revision != 0 && revision == held_revision) {
+            buf_append(out, unmoved, (size_t)(field - unmoved));
+            buf_append(&w->held, field, (size_t)(in.data - field));
+            unmoved = in.data;
+        } else if (revision != 0) {
+            last = revision;
+        }
+    }
+    buf_append(out, unmoved, (size_t)(field - unmoved));
+    return last;
 }
 
 /* Puts what was held before the events of this part. Of a fragment, the events of the last revision
@@ -166,29 +187,12 @@ static bool read_notice(struct notice *n, struct bytes in)
 static int64_t join_parts(struct watch *w, const struct notice *n, struct bytes in, struct buf *out)
 {
     struct buf held = buf_take(&w->held);
-    struct bytes events = buf_bytes(&held);
-    int64_t last = 0;
-    struct wire_field f;
-    const char *why;
+    const int64_t held_revision = n->fragment ? n->last_event : 0;
+    const int64_t last_held = hold_back(w, held_revision, buf_bytes(&held), out);
+    const int64_t last = hold_back(w, held_revision, in, out);
 
-    for (int pass = 0; pass < 2; pass++) {
-        struct bytes left = pass == 0 ? events : in;
-        while (left.len > 0) {
-            const uint8_t *begin = left.data;
-            int64_t revision;
-            if (wire_read_field(&left, &f, &why) != OK)
-                break; /* read before: cannot be */
-            revision = f.number == 11 ? event_revision(f.bytes) : 0;
-            if (n->fragment && revision == n->last_event && revision != 0) {
-                buf_append(&w->held, begin, (size_t)(left.data - begin));
-                continue;
-            }
-            buf_append(out, begin, (size_t)(left.data - begin));
-            last = revision != 0 ? revision : last;
-        }
-    }
     buf_deinit(&held);
-    return last;
+    return last != 0 ? last : last_held;
 }
 
 /* --- how it ends ------------------------------------------------------------------------------ */
@@ -296,11 +300,11 @@ static void message(struct orlop_stream *s, struct bytes m)
             buf_deinit(&joined);
             return; /* all of it is held */
         }
-        m = buf_bytes(&joined);
+        reply = reply_in(reply_watch, buf_bytes(&joined), joined);
+    } else {
+        reply = run_read_message(s, m);
     }
     w->next = n.last_event + 1;
-    reply = reply_new(reply_watch, m);
-    buf_deinit(&joined);
     watch_history_note_events(&w->history, reply);
     run_answer(s, reply);
 }

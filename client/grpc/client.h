@@ -175,6 +175,8 @@ void client_call_half_close(struct client_call *call);
 void client_call_cancel(struct client_call *call); /* closed with CANCELLED */
 /* the server may send what fits into the window, no more */
 void client_call_pause(struct client_call *call, bool on);
+/* Inside the callback `message`: moves out the buffer in which it was assembled. Empty: it came in one piece. */
+struct buf client_call_take_message(struct client_call *call);
 /* bytes that wait for the connection or its window */
 size_t client_call_queued(const struct client_call *call);
 

@@ -5,10 +5,12 @@
 #include <strings.h>
 
 #include "base/mem.h"
+#include "base/min.h"
+#include "base/os/huge_pages.h"
 #include "base/out_of_memory.h"
 #include "client/grpc/client_private.h"
 
-enum { HEADERS_MAX = 24, FRAME_HEADER_BYTES = 9, HTTP_STATUS_LAST = 999 };
+enum { HEADERS_MAX = 24, FRAME_HEADER_BYTES = 9, HTTP_STATUS_LAST = 999, ANNOUNCED_BYTES_MAX = 64 * 1024 * 1024 };
 
 /* --- calls ------------------------------------------------------------------------------------ */
 
@@ -382,6 +384,34 @@ static bool deliver(struct client_call *call, struct bytes payload)
     return nghttp2_session_get_stream_user_data(c->session, id) == call;
 }
 
+/* The size is only the server's word, so a huge message grows as it arrives. */
+static void begin_assembly(struct client_call *call)
+{
+    const size_t bytes = min_size(call->message_len, ANNOUNCED_BYTES_MAX);
+
+    buf_deinit(&call->in);
+    call->in = (struct buf){.data = huge_pages_advise(mem_alloc(bytes), bytes), .cap = bytes};
+}
+
+/* The buffer outlives the call, which the callback may end. */
+static bool deliver_assembled(struct client_call *call)
+{
+    struct buf whole = buf_take(&call->in);
+    bool goes_on;
+
+    call->assembled = &whole;
+    goes_on = deliver(call, buf_bytes(&whole));
+    if (goes_on)
+        call->assembled = NULL;
+    buf_deinit(&whole);
+    return goes_on;
+}
+
+struct buf client_call_take_message(struct client_call *call)
+{
+    return call->assembled != NULL ? buf_take(call->assembled) : (struct buf){0};
+}
+
 static void input(struct client_call *call, struct bytes in)
 {
     while (in.len > 0 || (call->prefix_len == CLIENT_PREFIX_BYTES && call->message_len == call->in.len)) {
@@ -412,15 +442,12 @@ static void input(struct client_call *call, struct bytes in)
                 return;
             continue;
         }
+        if (call->in.len == 0)
+            begin_assembly(call);
         buf_append(&call->in, in.data, n);
         in = bytes_of(in.data + n, in.len - n);
-        if (n == missing) {
-            struct buf whole = buf_take(&call->in);
-            bool go_on = deliver(call, buf_bytes(&whole));
-            buf_deinit(&whole);
-            if (!go_on)
-                return;
-        }
+        if (n == missing && !deliver_assembled(call))
+            return;
     }
 }
 

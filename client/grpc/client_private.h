@@ -153,6 +153,7 @@ struct client_call {
     uint8_t prefix_len;
     uint32_t message_len;
     struct buf in;
+    struct buf *assembled; /* the message that is being delivered, if it came in pieces */
 };
 
 /* client_lookup.c */

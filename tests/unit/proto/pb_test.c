@@ -3,6 +3,7 @@
 #include "base/prng.h"
 #include "proto/pb.h"
 #include "proto/pb_read.h"
+#include "proto/wire_next.h"
 #include "tests/unit/support/leak_check.h"
 
 TestSuite(pb, .fini = leak_check);
@@ -352,4 +353,26 @@ Test(pb, what_is_read_in_one_pass_is_what_protobuf_c_reads)
     cr_expect_gt(taken, 10000);
     arena_deinit(&a);
     arena_deinit(&samples);
+}
+
+Test(pb, the_inline_reader_of_fields_agrees_with_the_general_one)
+{
+    struct prng prng;
+
+    prng_init(&prng, 1);
+    for (int round = 0; round < 200000; round++) {
+        uint8_t data[14];
+        struct bytes a = bytes_of(data, 1 + prng_below(&prng, sizeof data)), b = a;
+        struct wire_field f, g;
+        const char *why;
+        bool ok;
+
+        for (size_t i = 0; i < sizeof data; i++)
+            data[i] =
+                (uint8_t)(prng_below(&prng, round % 2 ? 256 : 20) | (round % 3 == 0 && i > 0 && i < 10 ? 0x80 : 0));
+        ok = wire_read_field(&a, &f, &why) == OK;
+        if (wire_next(&b, &g) != ok || (ok && (a.len != b.len || f.number != g.number || f.kind != g.kind ||
+                                               f.value != g.value || !bytes_eq(f.bytes, g.bytes))))
+            cr_assert_fail("round %d", round);
+    }
 }
