@@ -1,7 +1,8 @@
 /* restore -- resets keys to their state at an earlier revision or time, from the cluster, its backup or a snapshot.
  *
- * The current and the earlier state, each at a fixed revision, are merged to show the changes, and again to
- * make them. Each write is conditional on the key's mod revision, so a concurrent write is never overwritten.
+ * The current and the earlier state, each at a fixed revision, are merged to show the changes. If those are too
+ * many to keep in memory, the states are merged again to make them. Each write is conditional on the key's mod revision,
+ * so a concurrent write is never overwritten.
  *
  * A key whose earlier lease has ended would be gone by now, so it counts as absent in the earlier state. */
 #include <inttypes.h>
@@ -20,6 +21,13 @@
 #include "cmd/orlopctl/restore/undo/object.h"
 
 enum { SHOWN_MAX = 50 }; /* changes that are shown before the question */
+enum { KEPT_BYTES_MAX = 64 << 20 };
+
+struct kept_changes {
+    struct buf deletes, puts; /* struct batch_change */
+    struct arena arena;
+    bool are_dropped; /* they are too many, or will not be made */
+};
 
 struct restore {
     struct ctl *c;
@@ -27,13 +35,15 @@ struct restore {
     struct past then;
     struct guard guard;
     struct leases leases;
+    struct kept_changes kept;
     uint64_t puts, deletes, left;
     uint64_t expired, dropped; /* as in leases_print_counts() */
     uint64_t overwrites;       /* of the puts */
     uint64_t expired_deletes;  /* of the deletes: those of expired keys that have another value now */
     uint64_t skipped;          /* by --skip-leased */
-    bool asks;                 /* for confirmation */
-    bool is_planning;          /* next_change() lists and counts the keys that it leaves */
+    bool only_missing, skips_leased;
+    bool asks;        /* for confirmation */
+    bool is_planning; /* next_change() lists and counts the keys that it leaves */
 };
 
 static struct orlop_request *get_present(const struct restore *r)
@@ -96,12 +106,12 @@ static bool next_change(struct restore *r, struct difference *d, const struct or
 
         if (is_unchanged(*now, *then, fate))
             continue;
-        if (*now != NULL && line_has(&r->c->line, "only-missing")) {
+        if (*now != NULL && r->only_missing) {
             if (*then != NULL && r->is_planning)
                 fprintf(stderr, "exists with other content: %s\n", print_key(r->c, ctl_from((*now)->key)));
             continue;
         }
-        if (line_has(&r->c->line, "skip-leased") && (fate != LEASE_NONE || (*now != NULL && (*now)->lease != 0))) {
+        if (r->skips_leased && (fate != LEASE_NONE || (*now != NULL && (*now)->lease != 0))) {
             r->skipped += r->is_planning;
             continue;
         }
@@ -113,6 +123,36 @@ static bool next_change(struct restore *r, struct difference *d, const struct or
             return true;
     }
     return false;
+}
+
+/* It borrows from the two pairs. */
+static struct batch_change change_of(const struct restore *r, const struct orlop_kv *now, const struct orlop_kv *then)
+{
+    if (then == NULL)
+        return (struct batch_change){.key = ctl_from(now->key), .deletes = true, .guard = now->mod_revision};
+    return (struct batch_change){.key = ctl_from(then->key),
+                                 .value = ctl_from(then->value),
+                                 .lease = past_lease(&r->then, then),
+                                 .guard = now == NULL ? 0 : now->mod_revision};
+}
+
+static void drop_changes(struct kept_changes *k)
+{
+    buf_deinit(&k->deletes);
+    buf_deinit(&k->puts);
+    arena_deinit(&k->arena);
+    k->are_dropped = true;
+}
+
+static void keep_change(struct kept_changes *k, struct batch_change change)
+{
+    if (k->are_dropped)
+        return;
+    change.key = arena_copy(&k->arena, change.key);
+    change.value = arena_copy(&k->arena, change.value);
+    buf_append(change.deletes ? &k->deletes : &k->puts, &change, sizeof change);
+    if (k->arena.bytes + k->deletes.len + k->puts.len > KEPT_BYTES_MAX)
+        drop_changes(k);
 }
 
 /* Returns how many changes there are. */
@@ -132,6 +172,7 @@ static uint64_t show(struct restore *r)
             guard_add_write(&r->guard, ctl_from(then->key), ctl_from(then->value));
         else
             guard_add_delete(&r->guard, ctl_from(now->key), ctl_from(now->value));
+        keep_change(&r->kept, change_of(r, now, then));
         r->puts += then != NULL;
         r->overwrites += then != NULL && now != NULL;
         r->deletes += then == NULL;
@@ -153,26 +194,34 @@ static void tell_left(void *ctx, struct bytes key)
     r->left++;
 }
 
-static void add_changes(struct restore *r, bool deletes, struct batch *batch, struct progress *progress)
+struct writing {
+    struct batch batch;
+    struct progress progress;
+    const char *total; /* "12 keys" */
+};
+
+static void add_change(const struct restore *r, struct writing *w, const struct batch_change *change)
 {
-    const uint64_t count = r->puts + r->deletes;
+    batch_add(&w->batch, change);
+    progress_show(&w->progress, w->total, (double)(w->batch.done + r->left) / (double)(r->puts + r->deletes));
+}
+
+static void add_changes(struct restore *r, bool deletes, struct writing *w)
+{
+    const struct buf *kept = deletes ? &r->kept.deletes : &r->kept.puts;
     const struct orlop_kv *now, *then;
     struct difference d;
-    char text[32];
 
+    for (size_t at = 0; at < kept->len; at += sizeof(struct batch_change))
+        add_change(r, w, (const void *)(kept->data + at));
+    if (!r->kept.are_dropped)
+        return;
     open_states(r, &d);
-    snprintf(text, sizeof text, "%" PRIu64 " keys", count);
     while (next_change(r, &d, &now, &then)) {
-        const struct orlop_kv *either = then == NULL ? now : then;
-        struct batch_change one = {.key = ctl_from(either->key),
-                                   .value = then == NULL ? bytes_of(NULL, 0) : ctl_from(then->value),
-                                   .deletes = then == NULL,
-                                   .lease = then == NULL ? (struct old_lease){0} : past_lease(&r->then, then),
-                                   .guard = now == NULL ? 0 : now->mod_revision};
+        const struct batch_change change = change_of(r, now, then);
 
-        if (one.deletes == deletes)
-            batch_add(batch, &one);
-        progress_show(progress, text, (double)(batch->done + r->left) / (double)count);
+        if (change.deletes == deletes)
+            add_change(r, w, &change);
     }
     difference_close(&d);
 }
@@ -199,23 +248,23 @@ static void print_result(struct restore *r, uint64_t done, uint64_t count)
 /* Deletes come first, to make room under a quota. */
 static void change(struct restore *r, uint64_t count)
 {
-    struct progress progress = {.what = "restoring"};
-    struct batch batch = {.c = r->c,
-                          .to = ctl_client(r->c),
-                          .ops_max = batch_ops_max(&r->c->line),
-                          .refused = "cannot restore",
-                          .left = tell_left,
-                          .ctx = r,
-                          .leases = &r->leases};
+    struct writing w = {.progress.what = "restoring", .total = ctl_text(r->c, "%" PRIu64 " keys", count)};
 
+    w.batch = (struct batch){.c = r->c,
+                             .to = ctl_client(r->c),
+                             .ops_max = batch_ops_max(&r->c->line),
+                             .refused = "cannot restore",
+                             .left = tell_left,
+                             .ctx = r,
+                             .leases = &r->leases};
     if (r->deletes > 0)
-        add_changes(r, true, &batch, &progress);
+        add_changes(r, true, &w);
     if (r->puts > 0)
-        add_changes(r, false, &batch, &progress);
-    batch_flush(&batch);
-    progress_end(&progress);
-    print_result(r, batch.done, count);
-    batch_deinit(&batch);
+        add_changes(r, false, &w);
+    batch_flush(&w.batch);
+    progress_end(&w.progress);
+    print_result(r, w.batch.done, count);
+    batch_deinit(&w.batch);
 }
 
 static void tell_interrupted(int number)
@@ -331,6 +380,9 @@ void ctl_restore(struct ctl *c)
         return;
     }
     check_arguments(c);
+    r.only_missing = line_has(&c->line, "only-missing");
+    r.skips_leased = line_has(&c->line, "skip-leased");
+    r.kept.are_dropped = line_has(&c->line, "dry-run");
     r.then.range = key_range_of_line(c);
     past_choose(&r.then);
     past_read(&r.then);
@@ -347,6 +399,7 @@ void ctl_restore(struct ctl *c)
         ctl_restore_begin(c, ctl_text(c, "Write %" PRIu64 " keys and delete %" PRIu64 "?", r.puts, r.deletes));
         change(&r, count);
     }
+    drop_changes(&r.kept);
     past_close(&r.then);
     leases_deinit(&r.leases);
     if (r.left > 0)

@@ -10,6 +10,7 @@ from common import has
 from testlib import ETCD, Member, expect, expect_equal, folder, metrics, test
 
 REQUESTS, SYNCS = "grpc_server_started_total", "etcd_disk_wal_fsync_duration_seconds_count"
+RANGES = REQUESTS + '{grpc_method="Range",'
 
 
 def lines(keys: Iterable[str], value: str = "v", **more: int) -> str:
@@ -105,3 +106,19 @@ def a_restore_from_a_snapshot_asks_once_about_each_lease() -> None:
     with at_most(member, 300 + 20):
         member.ctl("restore", "app/", "--prefix", f"--snapshot={snapshot}", "--yes")
     expect_equal([json.loads(line)["lease"] for line in member.ctl("dump").splitlines()], wanted, "the leases")
+
+
+@test
+def a_restore_reads_the_states_again_only_if_its_plan_is_too_large_to_keep() -> None:
+    member = Member("--unsafe-no-fsync").start()
+    reads = []
+    for count in 2, 70:
+        member.ctl("load", stdin=lines(names(count), "v" * 1_000_000))
+        then = f"--rev={member.revision()}"
+        member.ctl("del", "app/", "--prefix")
+        member.put("app/new", "v")
+        before = total(member, RANGES)
+        member.ctl("restore", "app/", "--prefix", then, "--yes")
+        reads.append(total(member, RANGES) - before)
+        expect_equal(member.ctl("get", "app/", "--prefix", "--keys-only").split(), names(count), "the keys")
+    expect_equal(reads[1] - reads[0], 4, "the further lists, of both states for the deletes and for the puts")
