@@ -85,6 +85,7 @@ thread_dep = declare_dependency(dependencies: [dependency('threads'), cc.find_li
 dl_dep = dependency('dl')
 resolv_dep = cc.find_library('resolv')
 curl_headers_dep = dependency('libcurl', include_type: 'system').partial_dependency(compile_args: true, includes: true)
+libcurl_source = files('base/os/libcurl.c') # not in libbase, which must build without libcurl's headers
 criterion_dep = dependency('criterion', include_type: 'system', required: get_option('tests'))
 if criterion_dep.found()
     # No code refers to the section that lists the tests, so --gc-sections in LDFLAGS would drop them all.
@@ -113,7 +114,7 @@ else
 endif
 
 # A static program loads nothing while it runs.
-static_system = get_option('prefer_static') ? files('base/platform/static_system.c') : []
+static_system = get_option('prefer_static') ? files('base/platform/static_system.c', 'base/platform/static_libcurl.c') : []
 
 arm_sources = host_machine.cpu_family() == 'arm' ? files('base/platform/readdir32.c') : []
 server_sources += arm_sources
@@ -121,7 +122,7 @@ server_sources += arm_sources
 # Here, so that they stand at the top of the build folder.
 if get_option('prefer_static')
     # One file with two names, because each would carry its own RocksDB and OpenSSL.
-    orlop = executable('orlop', server_sources, utl_sources, static_system, 'server/backup/s3/s3_linked.c',
+    orlop = executable('orlop', server_sources, utl_sources, static_system,
         c_args: '-DORLOP_WITH_UTL', dependencies: [start_dep, gateway_dep, utl_deps, dependency('libcurl', include_type: 'system')], install: true)
     orloputl = custom_target('orloputl', input: orlop, output: 'orloputl', command: ['ln', '-f', '@INPUT@', '@OUTPUT@'],
         install: true, install_dir: get_option('bindir'))

@@ -28,7 +28,7 @@ if get_option('prefer_static')
     liborlop_dep = declare_dependency(sources: liborlop_static, include_directories: include_directories('.', 'cpp'),
         dependencies: [nghttp2_dep, ssl_dep, crypto_dep, protobuf_c_dep, resolv_dep, thread_dep])
     # For deploy/package/lib/static-liborlop.
-    static_library('orlop_embedded', embedded_sources, '../base/platform/static_system.c', '../server/backup/s3/s3_linked.c',
+    static_library('orlop_embedded', embedded_sources, '../base/platform/static_system.c', '../base/platform/static_libcurl.c',
         host_machine.cpu_family() == 'arm' ? '../base/platform/readdir32.c' : [], dependencies: [start_dep, proto_dep, curl_headers_dep])
 endif
 

@@ -1,6 +1,5 @@
 #include "cmd/orlopctl/http.h"
 
-#include <curl/curl.h>
 #include <errno.h>
 #include <openssl/ssl.h>
 #include <sys/socket.h>
@@ -10,11 +9,21 @@
 #include "base/encoding/text.h"
 #include "base/json/read.h"
 #include "base/known_texts.h"
+#include "base/os/libcurl.h"
 #include "base/os/proxy.h"
 #include "base/os/unreadable.h"
 #include "base/tls/tls_shown.h"
 #include "base/tls/trust.h"
 #include "pages.pb-c.h"
+
+static struct libcurl libcurl; /* after the first new_handle() */
+
+static CURL *new_handle(void)
+{
+    if (libcurl.init == NULL && !libcurl_load(&libcurl))
+        ctl_fail(CTL_ERROR, "this command needs " LIBCURL_FILE ": install the package libcurl4");
+    return libcurl.init();
+}
 
 static size_t collect(char *data, size_t size, size_t count, void *ctx)
 {
@@ -25,16 +34,16 @@ static size_t collect(char *data, size_t size, size_t count, void *ctx)
 /* A request must not be sent with weaker TLS settings than were asked for. */
 static void set_tls_option(CURL *curl, CURLoption option, const void *value)
 {
-    const CURLcode code = curl_easy_setopt(curl, option, value);
+    const CURLcode code = libcurl.setopt(curl, option, value);
 
     if (code != CURLE_OK)
-        ctl_fail(CTL_ERROR, "cannot set up TLS in libcurl: %s", curl_easy_strerror(code));
+        ctl_fail(CTL_ERROR, "cannot set up TLS in libcurl: %s", libcurl.strerror(code));
 }
 
 /* The hook gets libcurl's SSL_CTX, which another major version of OpenSSL would corrupt. */
 static void set_tls_hook(CURL *curl, curl_ssl_ctx_callback hook, const void *ctx)
 {
-    const char *library = curl_version_info(CURLVERSION_NOW)->ssl_version ?: "no TLS library";
+    const char *library = libcurl.version_info(CURLVERSION_NOW)->ssl_version ?: "no TLS library";
     char wanted[32];
 
     snprintf(wanted, sizeof wanted, "OpenSSL/%d.", OPENSSL_VERSION_MAJOR);
@@ -50,15 +59,15 @@ static void set_tls_hook(CURL *curl, curl_ssl_ctx_callback hook, const void *ctx
 
 static int verify_host(X509_STORE_CTX *ctx, void *curl)
 {
-    CURLU *parts = curl_url();
+    CURLU *parts = libcurl.url();
     char *url, *host = NULL;
-    const bool has_host = curl_easy_getinfo(curl, CURLINFO_EFFECTIVE_URL, &url) == CURLE_OK &&
-                          curl_url_set(parts, CURLUPART_URL, url, 0) == CURLUE_OK &&
-                          curl_url_get(parts, CURLUPART_HOST, &host, 0) == CURLUE_OK;
+    const bool has_host = libcurl.getinfo(curl, CURLINFO_EFFECTIVE_URL, &url) == CURLE_OK &&
+                          libcurl.url_set(parts, CURLUPART_URL, url, 0) == CURLUE_OK &&
+                          libcurl.url_get(parts, CURLUPART_HOST, &host, 0) == CURLUE_OK;
     const int good = trust_verify_server(ctx, has_host ? host : NULL);
 
-    curl_url_cleanup(parts);
-    curl_free(host);
+    libcurl.url_cleanup(parts);
+    libcurl.free_text(host);
     return good;
 }
 
@@ -109,12 +118,12 @@ static CURLcode trust_digest(CURL *curl, void *ssl_ctx, void *digest)
 static struct curl_slist *set_pinned_tls(CURL *curl, struct ctl *c, const char *endpoint, const struct http_request *r)
 {
     struct curl_slist *address =
-        curl_slist_append(NULL, ctl_text(c, "::%s", text_after(endpoint, "https://") ?: endpoint));
+        libcurl.slist_append(NULL, ctl_text(c, "::%s", text_after(endpoint, "https://") ?: endpoint));
 
-    curl_easy_setopt(curl, CURLOPT_URL, ctl_text(c, "https://%s%s", r->server_name, r->path));
+    libcurl.setopt(curl, CURLOPT_URL, ctl_text(c, "https://%s%s", r->server_name, r->path));
     set_tls_option(curl, CURLOPT_CONNECT_TO, address);
     set_tls_option(curl, CURLOPT_CAINFO, NULL);
-    (void)curl_easy_setopt(curl, CURLOPT_CAPATH, NULL); /* verify_by_digest() ignores the CAs in any case */
+    (void)libcurl.setopt(curl, CURLOPT_CAPATH, NULL); /* verify_by_digest() ignores the CAs in any case */
     set_tls_hook(curl, trust_digest, r->ca_digest);
     return address;
 }
@@ -135,7 +144,7 @@ static void set_tls(CURL *curl, const struct line *l)
     check_file(l, "cert", "certificate");
     check_file(l, "key", "key");
     if (careless)
-        (void)curl_easy_setopt(curl, CURLOPT_SSL_VERIFYPEER, 0L); /* if that fails, curl verifies */
+        (void)libcurl.setopt(curl, CURLOPT_SSL_VERIFYPEER, 0L); /* if that fails, curl verifies */
     if (!careless || *line_text(l, "cert") != '\0')
         set_tls_hook(curl, trust_as_others, l);
     if (*line_text(l, "cacert") != '\0')
@@ -168,7 +177,7 @@ static void take_certificate(CURL *curl, struct http_facts *facts)
 {
     struct curl_certinfo *info = NULL;
 
-    if (curl_easy_getinfo(curl, CURLINFO_CERTINFO, &info) != CURLE_OK || info == NULL || info->num_of_certs < 1)
+    if (libcurl.getinfo(curl, CURLINFO_CERTINFO, &info) != CURLE_OK || info == NULL || info->num_of_certs < 1)
         return;
     for (const struct curl_slist *line = info->certinfo[0]; line != NULL; line = line->next) {
         if (strncmp(line->data, "Start date:", 11) == 0)
@@ -200,14 +209,14 @@ static bool set_proxy(CURL *curl, struct ctl *c, const char *endpoint)
     if (!proxy_applies(o.proxy, o.no_proxy, ctl_with_scheme(c, endpoint, true)))
         return false;
     proxy_url(o.proxy, &url);
-    curl_easy_setopt(curl, CURLOPT_PROXY, url.data);
+    libcurl.setopt(curl, CURLOPT_PROXY, url.data);
     buf_deinit(&url);
     login = proxy_login(o.proxy);
     if (login.len > 0)
-        curl_easy_setopt(curl, CURLOPT_PROXYUSERPWD, ctl_text(c, "%.*s", (int)login.len, (const char *)login.data));
-    curl_easy_setopt(curl, CURLOPT_NOPROXY, "");
-    curl_easy_setopt(curl, CURLOPT_HTTPPROXYTUNNEL, 1L);
-    curl_easy_setopt(curl, CURLOPT_SUPPRESS_CONNECT_HEADERS, 1L);
+        libcurl.setopt(curl, CURLOPT_PROXYUSERPWD, ctl_text(c, "%.*s", (int)login.len, (const char *)login.data));
+    libcurl.setopt(curl, CURLOPT_NOPROXY, "");
+    libcurl.setopt(curl, CURLOPT_HTTPPROXYTUNNEL, 1L);
+    libcurl.setopt(curl, CURLOPT_SUPPRESS_CONNECT_HEADERS, 1L);
     return true;
 }
 
@@ -215,7 +224,7 @@ static bool has_tunnel(CURL *curl)
 {
     long status = 0;
 
-    curl_easy_getinfo(curl, CURLINFO_HTTP_CONNECTCODE, &status);
+    libcurl.getinfo(curl, CURLINFO_HTTP_CONNECTCODE, &status);
     return status == 200;
 }
 
@@ -223,7 +232,7 @@ const char *http_send(struct ctl *c, const char *endpoint, const struct http_req
                       struct http_facts *facts)
 {
     const struct line *l = &c->line;
-    CURL *curl = curl_easy_init();
+    CURL *curl = new_handle();
     const bool has_proxy = !r->to_peer_url && !c->bypasses_proxy && set_proxy(curl, c, endpoint);
     struct curl_slist *headers = NULL, *address = NULL;
     struct buf url = {0};
@@ -236,17 +245,17 @@ const char *http_send(struct ctl *c, const char *endpoint, const struct http_req
         url.len--;
     buf_append_str(&url, r->path);
     buf_append_byte(&url, 0);
-    curl_easy_setopt(curl, CURLOPT_URL, url.data);
+    libcurl.setopt(curl, CURLOPT_URL, url.data);
     /* orlop serves HTTP/1 on every TLS port, also on one that keeps HTTP/2 for gRPC. */
-    curl_easy_setopt(curl, CURLOPT_HTTP_VERSION, (long)CURL_HTTP_VERSION_1_1);
+    libcurl.setopt(curl, CURLOPT_HTTP_VERSION, (long)CURL_HTTP_VERSION_1_1);
     if (!has_proxy)
-        curl_easy_setopt(curl, CURLOPT_NOPROXY, "*");
-    curl_easy_setopt(curl, CURLOPT_WRITEFUNCTION, collect);
-    curl_easy_setopt(curl, CURLOPT_WRITEDATA, page);
-    curl_easy_setopt(curl, CURLOPT_CONNECTTIMEOUT_MS, (long)line_ms(l, "dial-timeout"));
-    curl_easy_setopt(curl, CURLOPT_TIMEOUT_MS, (long)(ctl_timeout_ms(c) + r->extra_ms));
+        libcurl.setopt(curl, CURLOPT_NOPROXY, "*");
+    libcurl.setopt(curl, CURLOPT_WRITEFUNCTION, collect);
+    libcurl.setopt(curl, CURLOPT_WRITEDATA, page);
+    libcurl.setopt(curl, CURLOPT_CONNECTTIMEOUT_MS, (long)line_ms(l, "dial-timeout"));
+    libcurl.setopt(curl, CURLOPT_TIMEOUT_MS, (long)(ctl_timeout_ms(c) + r->extra_ms));
     if (r->body != NULL)
-        curl_easy_setopt(curl, CURLOPT_POSTFIELDS, r->body);
+        libcurl.setopt(curl, CURLOPT_POSTFIELDS, r->body);
     if (r->ca_digest != NULL)
         address = set_pinned_tls(curl, c, endpoint, r);
     else if (strncasecmp((const char *)url.data, "http://", 7) != 0)
@@ -256,32 +265,32 @@ const char *http_send(struct ctl *c, const char *endpoint, const struct http_req
 
         buf_printf(&header, "Authorization: Bearer %s", c->token);
         buf_append_byte(&header, 0);
-        headers = curl_slist_append(NULL, (const char *)header.data);
+        headers = libcurl.slist_append(NULL, (const char *)header.data);
         buf_deinit(&header);
-        curl_easy_setopt(curl, CURLOPT_HTTPHEADER, headers);
+        libcurl.setopt(curl, CURLOPT_HTTPHEADER, headers);
     }
     *facts = (struct http_facts){0};
-    curl_easy_setopt(curl, CURLOPT_HEADERFUNCTION, r->head != NULL ? collect : take_header);
-    curl_easy_setopt(curl, CURLOPT_HEADERDATA, r->head != NULL ? (void *)r->head : facts);
-    curl_easy_setopt(curl, CURLOPT_CLOSESOCKETFUNCTION, close_socket);
-    curl_easy_setopt(curl, CURLOPT_CLOSESOCKETDATA, facts);
-    curl_easy_setopt(curl, CURLOPT_CERTINFO, 1L);
-    code = curl_easy_perform(curl);
+    libcurl.setopt(curl, CURLOPT_HEADERFUNCTION, r->head != NULL ? collect : take_header);
+    libcurl.setopt(curl, CURLOPT_HEADERDATA, r->head != NULL ? (void *)r->head : facts);
+    libcurl.setopt(curl, CURLOPT_CLOSESOCKETFUNCTION, close_socket);
+    libcurl.setopt(curl, CURLOPT_CLOSESOCKETDATA, facts);
+    libcurl.setopt(curl, CURLOPT_CERTINFO, 1L);
+    code = libcurl.perform(curl);
     take_certificate(curl, facts);
-    curl_easy_getinfo(curl, CURLINFO_RESPONSE_CODE, &facts->status);
+    libcurl.getinfo(curl, CURLINFO_RESPONSE_CODE, &facts->status);
     if (code == CURLE_COULDNT_CONNECT && !has_proxy)
-        curl_easy_getinfo(curl, CURLINFO_OS_ERRNO, &os_error);
+        libcurl.getinfo(curl, CURLINFO_OS_ERRNO, &os_error);
     facts->unreachable =
         code == CURLE_COULDNT_RESOLVE_HOST || code == CURLE_COULDNT_CONNECT || code == CURLE_OPERATION_TIMEDOUT;
     facts->is_untrusted = code == CURLE_PEER_FAILED_VERIFICATION;
     blocked = has_proxy && !has_tunnel(curl);
-    curl_easy_cleanup(curl); /* may set facts->connected */
+    libcurl.cleanup(curl); /* may set facts->connected */
     facts->connected &= !blocked;
-    curl_slist_free_all(headers);
-    curl_slist_free_all(address);
+    libcurl.slist_free_all(headers);
+    libcurl.slist_free_all(address);
     buf_append_byte(page, 0);
     buf_deinit(&url);
-    return code == CURLE_OK ? NULL : os_error == ECONNREFUSED ? TEXT_CONNECTION_REFUSED : curl_easy_strerror(code);
+    return code == CURLE_OK ? NULL : os_error == ECONNREFUSED ? TEXT_CONNECTION_REFUSED : libcurl.strerror(code);
 }
 
 /* As http_read(), but only over gRPC. On an error, `page` and its status stay as they are. */

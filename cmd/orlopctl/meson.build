@@ -1,4 +1,4 @@
-curl_dep = dependency('libcurl', include_type: 'system')
+curl_dep = get_option('prefer_static') ? dependency('libcurl', include_type: 'system') : curl_headers_dep
 ctl_sources = files('batch.c', 'clusters.c', 'commands.c', 'confirm.c', 'connect.c', 'ctl.c', 'discovery.c', 'http.c', 'input.c', 'key_range.c', 'leases.c', 'lookup.c', 'main.c',
     'output.c', 'overview.c', 'pieces.c', 'probe.c', 'process_tree.c', 'reader.c', 'round.c', 'snapshot.c', 'wait.c')
 ctl_sources += files('adopt/adopt.c', 'adopt/adopt_auth.c', 'adopt/adopt_back.c', 'adopt/adopt_flags.c', 'adopt/adopt_hash.c', 'adopt/adopt_lead.c',
@@ -23,8 +23,8 @@ ctl_sources += object_sources
 ctl_sources += files('print/json.c', 'print/jsonl.c', 'print/print.c', 'print/view.c')
 ctl_sources += files('recover/new_host.c', 'recover/old_disk.c', 'recover/order.c', 'recover/plan.c', 'recover/rebuild.c', 'recover/recover.c',
     'recover/refusal.c', 'recover/stored.c', 'recover/survey.c')
-ctl_sources += files('shell/offer.c')
-ctl_deps = [cli_dep, proto_dep, crypto_dep, ssl_dep, curl_dep, json_read_dep, activity_dep, health_dep, kept_dep, quota_rule_dep, recovery_dep, zlib_dep, cc.find_library('m')]
+ctl_sources += files('shell/offer.c') + libcurl_source
+ctl_deps = [cli_dep, proto_dep, crypto_dep, ssl_dep, curl_dep, dl_dep, json_read_dep, activity_dep, health_dep, kept_dep, quota_rule_dep, recovery_dep, zlib_dep, cc.find_library('m')]
 edit_dep = dependency('libedit', include_type: 'system', required: false) # without it there is no prompt
 if edit_dep.found()
     ctl_sources += files('shell/prompt.c')

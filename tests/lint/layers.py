@@ -105,7 +105,7 @@ LIBRARIES = [
                    "server/backup/cipher.c", "cmd/orlopctl/", "tests/")),
     (r"crypt\.h", ("server/auth/password.c",)),
     (r"rocksdb/", ("storage/rocksdb/rocksdb_private.h",)),
-    (r"curl/", ("server/backup/s3/", "cmd/orlopctl/")),
+    (r"curl/", ("base/os/libcurl.h",)),
     (r"(http_parser|llhttp)\.h", ("server/net/codec/http_reader.c",)),
     (r"sqlite3\.h", ("cmd/orloputl/k3s/", "bench/costs/")),
     (r"json-c/", ("base/json/read.c",)),

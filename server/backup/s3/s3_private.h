@@ -10,9 +10,8 @@
 #ifndef ORLOP_SERVER_BACKUP_S3_PRIVATE_H
 #define ORLOP_SERVER_BACKUP_S3_PRIVATE_H
 
-#include <curl/curl.h>
-
 #include "base/encoding/text.h"
+#include "base/os/libcurl.h"
 #include "base/prng.h"
 #include "server/backup/target.h"
 
@@ -83,24 +82,8 @@ void s3_settings_url(const struct s3_settings *s, const char *bucket, struct buf
 
 /* --- target_s3.c: one exchange ----------------------------------------------------------------------------------- */
 
-/* name in libcurl */
-#define S3_CURL_CALLS(X)                                                                                               \
-    X(curl_global_init)                                                                                                \
-    X(curl_easy_init)                                                                                                  \
-    X(curl_easy_reset)                                                                                                 \
-    X(curl_easy_perform)                                                                                               \
-    X(curl_easy_cleanup)                                                                                               \
-    X(curl_easy_strerror)                                                                                              \
-    X(curl_slist_append)                                                                                               \
-    X(curl_slist_free_all)
-
 struct s3_http {
-#define S3_CURL_MEMBER(name) __typeof__(&(name)) name;
-    S3_CURL_CALLS(S3_CURL_MEMBER)
-#undef S3_CURL_MEMBER
-    /* curl.h hides the real ones behind macros */
-    CURLcode (*setopt)(CURL *h, CURLoption option, ...);
-    CURLcode (*getinfo)(CURL *h, CURLINFO info, ...);
+    struct libcurl curl;
     CURL *handle;
     const atomic_bool *stop;
     const char *ca_file; /* borrowed; NULL: the system's */

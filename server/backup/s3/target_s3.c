@@ -5,7 +5,6 @@
  * loaded and not linked: with everything it brings along it would cost each start time and memory,
  * also where there is no backup. */
 #include <ctype.h>
-#include <dlfcn.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <stdio.h>
@@ -34,20 +33,9 @@ enum {
 
 err_t s3_http_open(struct s3_http *h, const atomic_bool *stop, struct s3_report report)
 {
-    void *lib = dlopen("libcurl.so.4", RTLD_NOW | RTLD_NODELETE);
-    bool all = lib != NULL;
-
-    if (all) {
-#define CURL_LOAD(name) all = (*(void **)(void *)&h->name = dlsym(lib, #name)) != NULL && all;
-        S3_CURL_CALLS(CURL_LOAD)
-#undef CURL_LOAD
-        all = (*(void **)(void *)&h->setopt = dlsym(lib, "curl_easy_setopt")) != NULL && all;
-        all = (*(void **)(void *)&h->getinfo = dlsym(lib, "curl_easy_getinfo")) != NULL && all;
-        dlclose(lib); /* it stays */
-    }
     h->stop = stop;
-    if (all && h->curl_global_init(CURL_GLOBAL_DEFAULT) == CURLE_OK)
-        h->handle = h->curl_easy_init();
+    if (libcurl_load(&h->curl))
+        h->handle = h->curl.init();
     return h->handle != NULL
                ? OK
                : s3_fail(report, ERR_CONFIG, "a backup to s3:// needs libcurl.so.4: install the package libcurl4");
@@ -56,7 +44,7 @@ err_t s3_http_open(struct s3_http *h, const atomic_bool *stop, struct s3_report 
 void s3_http_close(struct s3_http *h)
 {
     if (h->handle != NULL)
-        h->curl_easy_cleanup(h->handle);
+        h->curl.cleanup(h->handle);
 }
 
 struct transfer {
@@ -182,14 +170,14 @@ static int prepare_socket(void *ctx, curl_socket_t fd, curlsocktype purpose)
 static struct curl_slist *headers_of(struct s3_http *h, const struct s3_exchange *x)
 {
     /* nobody waits for "100 Continue" */
-    struct curl_slist *all = h->curl_slist_append(NULL, "Expect:");
+    struct curl_slist *all = h->curl.slist_append(NULL, "Expect:");
     struct buf line = {0};
 
     for (size_t i = 0; i < x->header_count; i++) {
         buf_clear(&line);
         buf_printf(&line, "%s: %s", x->headers[i].name, x->headers[i].value);
         buf_append_byte(&line, 0);
-        all = h->curl_slist_append(all, (const char *)line.data);
+        all = h->curl.slist_append(all, (const char *)line.data);
     }
     buf_deinit(&line);
     return all;
@@ -207,9 +195,10 @@ static const char *trust_variable(const char *name)
 static CURLcode set_trust(struct s3_http *h)
 {
     const char *file = h->ca_file ?: trust_variable("SSL_CERT_FILE"), *dir = trust_variable("SSL_CERT_DIR");
-    const CURLcode code = file == NULL ? CURLE_OK : h->setopt(h->handle, CURLOPT_CAINFO, file);
+    const CURLcode code = file == NULL ? CURLE_OK : h->curl.setopt(h->handle, CURLOPT_CAINFO, file);
 
-    return code != CURLE_OK || dir == NULL || h->ca_file != NULL ? code : h->setopt(h->handle, CURLOPT_CAPATH, dir);
+    return code != CURLE_OK || dir == NULL || h->ca_file != NULL ? code
+                                                                 : h->curl.setopt(h->handle, CURLOPT_CAPATH, dir);
 }
 
 /* The variables may come from k3s. Go also knows *.NAME and NAME:PORT, and prefers the name in capitals. libcurl then
@@ -225,38 +214,38 @@ static void set_up(struct s3_http *h, struct transfer *t, struct curl_slist *hea
 {
     struct s3_exchange *x = t->x;
 
-    h->curl_easy_reset(h->handle);
-    h->setopt(h->handle, CURLOPT_URL, x->url);
-    h->setopt(h->handle, CURLOPT_PATH_AS_IS, 1L);
-    h->setopt(h->handle, CURLOPT_HTTP_VERSION, (long)CURL_HTTP_VERSION_1_1);
-    h->setopt(h->handle, CURLOPT_NOSIGNAL, 1L);
-    h->setopt(h->handle, CURLOPT_BUFFERSIZE, (long)RECEIVE_BYTES);
-    h->setopt(h->handle, CURLOPT_CONNECTTIMEOUT, (long)CONNECT_SECONDS);
-    h->setopt(h->handle, CURLOPT_LOW_SPEED_LIMIT, 1L);
-    h->setopt(h->handle, CURLOPT_LOW_SPEED_TIME, (long)SILENT_SECONDS);
-    h->setopt(h->handle, CURLOPT_SOCKOPTFUNCTION, prepare_socket);
-    h->setopt(h->handle, CURLOPT_SOCKOPTDATA, t);
-    h->setopt(h->handle, CURLOPT_NOPROGRESS, 0L);
-    h->setopt(h->handle, CURLOPT_XFERINFOFUNCTION, look_at_stop);
-    h->setopt(h->handle, CURLOPT_XFERINFODATA, t);
-    h->setopt(h->handle, CURLOPT_HTTPHEADER, headers);
-    h->setopt(h->handle, CURLOPT_HEADERFUNCTION, receive_header);
-    h->setopt(h->handle, CURLOPT_HEADERDATA, t);
-    h->setopt(h->handle, CURLOPT_WRITEFUNCTION, receive_some);
-    h->setopt(h->handle, CURLOPT_WRITEDATA, t);
-    h->setopt(h->handle, CURLOPT_ERRORBUFFER, x->trouble);
-    h->setopt(h->handle, CURLOPT_CA_CACHE_TIMEOUT, (long)TRUST_SECONDS);
+    h->curl.reset(h->handle);
+    h->curl.setopt(h->handle, CURLOPT_URL, x->url);
+    h->curl.setopt(h->handle, CURLOPT_PATH_AS_IS, 1L);
+    h->curl.setopt(h->handle, CURLOPT_HTTP_VERSION, (long)CURL_HTTP_VERSION_1_1);
+    h->curl.setopt(h->handle, CURLOPT_NOSIGNAL, 1L);
+    h->curl.setopt(h->handle, CURLOPT_BUFFERSIZE, (long)RECEIVE_BYTES);
+    h->curl.setopt(h->handle, CURLOPT_CONNECTTIMEOUT, (long)CONNECT_SECONDS);
+    h->curl.setopt(h->handle, CURLOPT_LOW_SPEED_LIMIT, 1L);
+    h->curl.setopt(h->handle, CURLOPT_LOW_SPEED_TIME, (long)SILENT_SECONDS);
+    h->curl.setopt(h->handle, CURLOPT_SOCKOPTFUNCTION, prepare_socket);
+    h->curl.setopt(h->handle, CURLOPT_SOCKOPTDATA, t);
+    h->curl.setopt(h->handle, CURLOPT_NOPROGRESS, 0L);
+    h->curl.setopt(h->handle, CURLOPT_XFERINFOFUNCTION, look_at_stop);
+    h->curl.setopt(h->handle, CURLOPT_XFERINFODATA, t);
+    h->curl.setopt(h->handle, CURLOPT_HTTPHEADER, headers);
+    h->curl.setopt(h->handle, CURLOPT_HEADERFUNCTION, receive_header);
+    h->curl.setopt(h->handle, CURLOPT_HEADERDATA, t);
+    h->curl.setopt(h->handle, CURLOPT_WRITEFUNCTION, receive_some);
+    h->curl.setopt(h->handle, CURLOPT_WRITEDATA, t);
+    h->curl.setopt(h->handle, CURLOPT_ERRORBUFFER, x->trouble);
+    h->curl.setopt(h->handle, CURLOPT_CA_CACHE_TIMEOUT, (long)TRUST_SECONDS);
     if (x->direct || is_exempt_as_in_go(x->url))
-        h->setopt(h->handle, CURLOPT_NOPROXY, "*");
+        h->curl.setopt(h->handle, CURLOPT_NOPROXY, "*");
     if (x->source != NULL) {
-        h->setopt(h->handle, CURLOPT_UPLOAD, 1L);
-        h->setopt(h->handle, CURLOPT_INFILESIZE_LARGE, (curl_off_t)x->source->bytes);
-        h->setopt(h->handle, CURLOPT_READFUNCTION, send_some);
-        h->setopt(h->handle, CURLOPT_READDATA, t);
-        h->setopt(h->handle, CURLOPT_SEEKFUNCTION, rewind_unsent);
-        h->setopt(h->handle, CURLOPT_SEEKDATA, t);
+        h->curl.setopt(h->handle, CURLOPT_UPLOAD, 1L);
+        h->curl.setopt(h->handle, CURLOPT_INFILESIZE_LARGE, (curl_off_t)x->source->bytes);
+        h->curl.setopt(h->handle, CURLOPT_READFUNCTION, send_some);
+        h->curl.setopt(h->handle, CURLOPT_READDATA, t);
+        h->curl.setopt(h->handle, CURLOPT_SEEKFUNCTION, rewind_unsent);
+        h->curl.setopt(h->handle, CURLOPT_SEEKDATA, t);
     }
-    h->setopt(h->handle, CURLOPT_CUSTOMREQUEST, x->method);
+    h->curl.setopt(h->handle, CURLOPT_CUSTOMREQUEST, x->method);
 }
 
 /* Trouble that no repetition mends. */
@@ -279,16 +268,16 @@ void s3_exchange_run(struct s3_http *h, struct s3_exchange *x)
     CURLcode code;
 
     set_up(h, &t, headers);
-    code = set_trust(h) ?: h->curl_easy_perform(h->handle);
+    code = set_trust(h) ?: h->curl.perform(h->handle);
     if (code != CURLE_OK && x->trouble[0] == '\0')
-        snprintf(x->trouble, sizeof x->trouble, "%s", h->curl_easy_strerror(code));
+        snprintf(x->trouble, sizeof x->trouble, "%s", h->curl.strerror(code));
     if (code == CURLE_OK)
         x->trouble[0] = '\0';
     x->final = stays(code);
     buf_append_byte(&x->answer, 0);
     x->answer.len--;
     buf_deinit(&t.part);
-    h->curl_slist_free_all(headers);
+    h->curl.slist_free_all(headers);
 }
 
 void s3_exchange_deinit(struct s3_exchange *x)

@@ -86,11 +86,17 @@ def debian(downloads: list[str]) -> Path:
     return done
 
 
+def libcurl() -> str:
+    """The file that orlopctl loads when it first needs it, and that ldd therefore does not list."""
+    return os.path.normpath(run("cc", "-print-file-name=libcurl.so.4").strip())
+
+
 def add_program(root: Path, program: str, path: str) -> None:
     """Copies a program of this machine to that path of an image, with the libraries that the image lacks."""
     (root / path).parent.mkdir(exist_ok=True)
     shutil.copy(program, root / path)
-    for library in re.findall(r"=> /(\S+)", run("ldd", program)):
+    loaded = [libcurl()] if "orlopctl" in Path(program).name else []
+    for library in [*(file[1:] for file in loaded), *re.findall(r"=> /(\S+)", run("ldd", program, *loaded))]:
         copy = root / "usr/lib" / Path(library).name
         if not (root / library).exists() and not copy.exists():  # an existing copy is a hard link, which other hosts have mapped
             shutil.copy(f"/{library}", copy)

@@ -1,22 +1,25 @@
-/* A static program cannot load libcurl, so it links this replacement for dlopen(), which target_s3.c calls. It resolves
+/* A static program cannot load libcurl, so it links this replacement for dlopen(), which libcurl_load() calls. It resolves
  * only libcurl's symbols, so OpenSSL loads no modules either. */
 #include <dlfcn.h>
+#include <stdint.h>
+#include <string.h>
 
-#include "server/backup/s3/s3_private.h"
+#include "base/err.h"
+#include "base/os/libcurl.h"
 
 static const struct {
     const char *name;
     void (*function)(void);
 } functions[] = {
-#define LINKED(name) {#name, (void (*)(void))(name)},
-    S3_CURL_CALLS(LINKED) LINKED(curl_easy_setopt) LINKED(curl_easy_getinfo)
+#define LINKED(member, name) {#name, (void (*)(void))(name)},
+    LIBCURL_CALLS(LINKED)
 #undef LINKED
 };
 
 void *dlopen(const char *file, int mode)
 {
     (void)mode;
-    return file != NULL && strcmp(file, "libcurl.so.4") == 0 ? (void *)(uintptr_t)functions : NULL;
+    return file != NULL && strcmp(file, LIBCURL_FILE) == 0 ? (void *)(uintptr_t)functions : NULL;
 }
 
 void *dlsym(void *restrict library, const char *restrict name)
