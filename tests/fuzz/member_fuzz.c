@@ -219,7 +219,8 @@ static enum caller choose_caller(struct run *r)
     return r->has_rights ? ROOT : GUEST;
 }
 
-/* RangeStream takes Range's request. The other methods that the gateway lacks take one string. */
+/* RangeStream takes Range's request, and the put with a TTL takes Put's. The other methods that the gateway lacks take
+ * one string. */
 static const ProtobufCMessageDescriptor *request_of(const char *path)
 {
     size_t count;
@@ -228,6 +229,8 @@ static const ProtobufCMessageDescriptor *request_of(const char *path)
     for (size_t i = 0; i < count; i++)
         if (strcmp(routes[i].method, path) == 0)
             return routes[i].request;
+    if (strstr(path, "/Put") != NULL)
+        return &etcdserverpb__put_request__descriptor;
     return strstr(path, "Range") != NULL ? &etcdserverpb__range_request__descriptor
                                          : &orloppb__page_request__descriptor;
 }
