@@ -55,7 +55,9 @@ static bool has_time(void *ctx)
 
     if (p->began_ms == 0)
         p->began_ms = now;
-    return p->request->client->closed == NULL && (timeout_ms == 0 || now - p->began_ms < timeout_ms) &&
+    /* A caller that does not wait at all is an event loop, which must get its thread back after the first slice. */
+    return p->wait_ms != 0 && p->request->client->closed == NULL &&
+           (timeout_ms == 0 || now - p->began_ms < timeout_ms) &&
            (p->wait_ms < 0 || now - p->began_ms < max_u64((uint64_t)p->wait_ms, READ_MS_MIN));
 }
 

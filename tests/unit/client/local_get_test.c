@@ -29,12 +29,12 @@ static struct orlop_client *client_with_get(struct server *f, uint64_t call_time
     return c;
 }
 
-static struct orlop_stream *begin_get(struct orlop_client *c, int64_t limit)
+static struct orlop_stream *begin_get(struct orlop_client *c, int64_t limit, int64_t wait_ms)
 {
     struct orlop_request *r = orlop_with(orlop_with(orlop_get(c, S("k")), ORLOP_PREFIX, 1), ORLOP_LIMIT, limit);
     struct orlop_stream *s;
 
-    cr_assert_null(orlop_try_call(r, 0, &s));
+    cr_assert_null(orlop_try_call(r, wait_ms, &s));
     return s;
 }
 
@@ -42,7 +42,7 @@ Test(local_get, the_member_reads_only_the_rest)
 {
     struct server f;
     struct orlop_client *c = client_with_get(&f, 0);
-    struct orlop_stream *s = begin_get(c, 3);
+    struct orlop_stream *s = begin_get(c, 3, 0);
     struct arena arena = {0};
     const Etcdserverpb__RangeRequest *m = asked_range(&f.calls[0], &arena);
     const struct orlop_kv *kvs;
@@ -67,7 +67,7 @@ Test(local_get, a_compaction_before_the_rest_is_no_error)
 {
     struct server f;
     struct orlop_client *c = client_with_get(&f, 0);
-    struct orlop_stream *s = begin_get(c, 0);
+    struct orlop_stream *s = begin_get(c, 0, 0);
     struct arena arena = {0};
     const Etcdserverpb__RangeRequest *m;
     struct orlop_reply *r;
@@ -94,9 +94,26 @@ Test(local_get, the_timeout_stops_the_read_and_covers_the_rest)
     struct orlop_stream *s;
 
     reads_until_stopped = true;
-    s = begin_get(c, 0);
+    s = begin_get(c, 0, 1);
     cr_expect_eq(f.calls[0].o.timeout_ms, 1);
     orlop_close(s);
+    orlop_client_free(c);
+}
+
+static bool get_one_slice(struct transport *t, const struct transport_get *get, struct transport_pairs *out)
+{
+    cr_expect_not(get->goes_on(get->ctx));
+    return get_first(t, get, out);
+}
+
+Test(local_get, a_caller_that_does_not_wait_reads_one_slice)
+{
+    struct server f;
+    struct orlop_client *c = client_with_get(&f, 0);
+
+    f.transport.get = get_one_slice;
+    orlop_close(begin_get(c, 0, 0));
+    cr_expect_eq(f.count, 1);
     orlop_client_free(c);
 }
 
@@ -106,7 +123,7 @@ Test(local_get, a_caller_that_waits_briefly_gets_its_thread_back)
     struct orlop_client *c = client_with_get(&f, 0);
 
     reads_until_stopped = true;
-    orlop_close(begin_get(c, 0));
+    orlop_close(begin_get(c, 0, 1));
     cr_expect_eq(f.count, 1);
     orlop_client_free(c);
 }
