@@ -23,7 +23,7 @@ use crate::{sys, Client, Options, Reply, Result};
 /// Dropping a future cancels its request, so `tokio::time::timeout` and `select!` limit any wait. A cancelled write may still be
 /// applied. A cancelled read of a watch or a scan loses nothing, and a cancelled wait for a lock leaves its queue.
 ///
-/// A get of one key or of a short range from an embedded store runs inside the poll. If its data is not cached, it reads the disk there.
+/// From an embedded store, a get or a scan reads up to about 256 KiB inside the poll, from the disk if that data is not cached.
 ///
 /// Dropping the last clone or stream blocks for up to half a second if a lock or session is still being released.
 #[derive(Debug, Clone)]

@@ -104,11 +104,6 @@ impl<'a> Event<'a> {
 ///
 /// It is `Send`, but not `Sync`, because the library lists the pairs and events of a view when they are first read. Its pairs and
 /// events are both. So give an `async fn` the reply itself, or its pairs, instead of a reference to it.
-///
-/// ```compile_fail,E0277
-/// fn share<T: Sync>() {}
-/// share::<orlop::Reply>();
-/// ```
 pub struct Reply(*mut sys::reply);
 unsafe impl Send for Reply {}
 

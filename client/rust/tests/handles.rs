@@ -1,7 +1,7 @@
-//! Who keeps a server running, the kinds of errors, and `Debug`.
+//! Who keeps a server running, the kinds of errors, `Debug`, and what threads may share.
 use std::time::Duration;
 
-use orlop::{Client, ErrorKind, Follow, Leadership, Options, Result, Server, ServerOptions, Session};
+use orlop::{Client, ErrorKind, Event, Follow, Leadership, Nested, Options, Pair, Reply, Result, Server, ServerOptions, Session};
 
 fn stored(name: &str) -> ServerOptions {
     ServerOptions::new().data_dir(std::env::temp_dir().join(format!("orlop-{}-{name}", std::process::id())))
@@ -72,4 +72,18 @@ fn debug_shows_no_secret() -> Result<()> {
     assert!(shown.contains("alice") && shown.contains("node") && !shown.contains("secret"), "{shown}");
     assert!(!shown.contains("115, 101, 99"), "{shown}");
     Ok(())
+}
+
+/// The library fills a view when it is first read, so two threads must not share a reply.
+#[test]
+fn a_pair_is_sync_and_a_reply_is_not() {
+    struct Probe<T>(std::marker::PhantomData<T>);
+    trait Fallback {
+        const IS_SYNC: bool = false;
+    }
+    impl<T> Fallback for Probe<T> {}
+    impl<T: Sync> Probe<T> {
+        const IS_SYNC: bool = true;
+    }
+    assert_eq!([Probe::<Pair>::IS_SYNC, Probe::<Event>::IS_SYNC, Probe::<Reply>::IS_SYNC, Probe::<Nested>::IS_SYNC], [true, true, false, false]);
 }
