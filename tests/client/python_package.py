@@ -165,10 +165,10 @@ def a_cancelled_async_call_disturbs_no_other():
 
 
 @test
-def a_blocking_program_does_not_import_asyncio():
-    program = "import sys, orlop\nwith orlop.Server() as s: s.client().put('k', 'v')\nprint('asyncio' in sys.modules)"
-    done = attempt(sys.executable, "-c", program, env={**INSTALLED, "TMPDIR": folder()})
-    expect(done.stdout == "False\n", done.stdout + done.stderr)
+def a_simple_program_imports_no_module_that_it_does_not_need():
+    program = "import sys, orlop\nwith orlop.Server() as s: s.client().put('k', 'v')\nprint({'asyncio', 'logging'} & {*sys.modules})"
+    done = attempt(sys.executable, "-S", "-c", program, env={**INSTALLED, "TMPDIR": folder()})
+    expect(done.stdout == "set()\n", done.stdout + done.stderr)
 
 
 @test

@@ -6,8 +6,8 @@ from collections.abc import Callable
 from functools import partial
 from typing import Optional
 
-from ._asyncio import asyncio
 from ._c import deferred, lib
+from ._imports import asyncio
 from ._reply import _Reply
 
 _EACH = c.CFUNCTYPE(None, c.c_void_p, c.c_void_p)

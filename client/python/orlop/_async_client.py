@@ -10,9 +10,9 @@ from ._async_calls import _Calls
 from ._async_follow import AsyncFollow
 from ._async_locks import AsyncLeadership, AsyncLock
 from ._async_streams import AsyncObserver, AsyncSession, AsyncWatch, Opening, _AsyncHandle, _AsyncScan, _Generator
-from ._asyncio import asyncio
 from ._c import Handle, lib
 from ._errors import Code, Error
+from ._imports import asyncio
 from ._objects import decode_events, decode_pairs
 from ._operations import Compare, Get, Operation, Order, Txn
 from ._reply import _Reply

@@ -9,9 +9,9 @@ from typing import TYPE_CHECKING, Optional, TypeVar
 
 from ._arguments import _int64, _wait_seconds
 from ._async_streams import _AsyncHandle
-from ._asyncio import asyncio
 from ._c import lib, open_stream
 from ._errors import Error
+from ._imports import asyncio
 from ._reply import View, _Reply
 from ._streams import _is_behind
 from ._types import Event

@@ -10,10 +10,10 @@ from typing import TYPE_CHECKING, Any, Generic, Optional, TypeVar
 
 from ._arguments import _Leased, _wait_seconds
 from ._async_calls import _EACH
-from ._asyncio import asyncio
 from ._c import Handle, lib, open_stream
 from ._coroutine import _WrappedCoroutine
 from ._errors import Code, Error
+from ._imports import asyncio
 from ._lost import _Lost
 from ._objects import Decoder, decode_events, decode_pairs
 from ._reply import _check, _Reply

@@ -8,20 +8,17 @@ from __future__ import annotations
 import atexit
 import contextlib
 import ctypes as c
-import logging
 import os
-import queue
-import socket
 import sys
 import threading
-import traceback
 from collections.abc import Callable
 from typing import Any, Optional
 
 from ._c import lib
 from ._errors import Code, Error, Unavailable
+from ._imports import logging, queue, socket, traceback
 
-_LEVELS = logging.DEBUG, logging.INFO, logging.WARNING, logging.ERROR, logging.CRITICAL
+_LEVELS = "DEBUG", "INFO", "WARNING", "ERROR", "CRITICAL"
 _PACKET_BYTES_MAX = 64 * 1024
 _DRAIN_SECONDS = 3  # a signal handler that closes the server may have interrupted the holder of the logger's lock
 _LINES_MAX = 4096
@@ -103,7 +100,7 @@ class _Reports(_OwnThread):
         if kind == b"F":  # on another thread, so that the log is still read while the callback closes the server
             threading.Thread(target=self._report_failure, args=[text], name="orlop-failed", daemon=True).start()
         elif self._logger is not None:
-            self._logger.add(_LEVELS[int(kind)], text)
+            self._logger.add(getattr(logging, _LEVELS[int(kind)]), text)
 
     def _report_failure(self, cause: str) -> None:
         assert self._failed is not None

@@ -2,7 +2,6 @@
 from __future__ import annotations
 
 import ctypes as c
-import logging
 import os
 import sys
 import threading
@@ -16,6 +15,7 @@ from ._client import Client
 from ._errors import Code, Error, _error
 from ._forks import _PerProcess
 from ._greenlets import _blocking
+from ._imports import logging
 from ._options import _paths, _texts
 from ._reports import _OwnThread, _Reports
 from ._streams import _pinned

@@ -3,11 +3,11 @@ from __future__ import annotations
 
 import threading
 from collections.abc import Callable
-from concurrent.futures import Future
 
 from ._arguments import Path
 from ._c import lib, open_stream
 from ._greenlets import _blocking
+from ._imports import futures
 from ._options import _paths
 from ._reply import _Reply
 
@@ -18,7 +18,7 @@ class _Saving:
     def __init__(self, path: Path, request: Callable[[], int]) -> None:
         self._path = _paths(path=path)["path"]
         self._stream = open_stream(request())
-        self._size: Future[int] = Future()
+        self._size: futures.Future[int] = futures.Future()
         self._size.set_running_or_notify_cancel()
 
     def _save(self) -> None:
@@ -27,7 +27,7 @@ class _Saving:
         except BaseException as error:
             self._size.set_exception(error)
 
-    def __enter__(self) -> Future[int]:
+    def __enter__(self) -> futures.Future[int]:
         threading.Thread(target=self._save, name="orlop snapshot").start()
         return self._size
 
