@@ -104,6 +104,7 @@ def pairs_and_events_equal_those_that_python_builds():
                 with etcd.follow("k/") as follow, etcd.watch("", prefix=True, revision=2, previous=True) as watch:
                     view = follow.view()
                     assert len(follow.changes()) == len(view.pairs()) == len(list(itertools.islice(watch, len(keys))))
+                    assert list(follow.view()) == view.pairs() and next(iter(follow.view())).key == keys[0]
                     assert all(view.get(key).value == key and view.get(key + b"x") is None for key in keys)
                 del follow, watch, view
                 gc.collect()

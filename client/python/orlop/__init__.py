@@ -45,11 +45,11 @@ from ._client import Client
 from ._errors import Code, Compacted, DiskFull, Error, LockHeld, PermissionDenied, QuotaExceeded, Timeout, Unavailable
 from ._locks import Leadership, Lock
 from ._operations import Compare, Delete, Get, Operation, Put, Txn
-from ._reply import View
 from ._scan import Scan
 from ._server import Server
 from ._streams import Follow, Observer, Session, Watch
 from ._types import Alarm, AlarmType, Event, LeaseStatus, Member, Pair, Problem, ProblemLevel, Result, Status
+from ._view import View
 
 __version__ = "0.13.0"
 

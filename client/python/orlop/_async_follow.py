@@ -12,9 +12,10 @@ from ._async_streams import _AsyncHandle
 from ._c import lib, open_stream
 from ._errors import Error
 from ._imports import asyncio
-from ._reply import View, _Reply
+from ._reply import _Reply
 from ._streams import _is_behind
 from ._types import Event
+from ._view import View
 
 if TYPE_CHECKING:
     from ._async_client import AsyncClient

@@ -127,7 +127,7 @@ class Handle(_Finalized):
 class Pointers(_Finalized):
     """Owns the pointers that are in its list."""
 
-    def __init__(self, free: Callable[[int], None]) -> None:
+    def __init__(self, free: Callable[[int], object]) -> None:
         self.pointers: list[int] = []
         taken = map(list.pop, takewhile(bool, repeat(self.pointers)))
         self._finalize = partial(list, map(free, compress(taken, _NOT_EXITING)))

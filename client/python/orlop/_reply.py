@@ -3,15 +3,13 @@ from __future__ import annotations
 
 import ctypes as c
 import itertools
-import threading
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
 from functools import partial
 from typing import Any, Optional
 
-from ._arguments import Text, _bytes
-from ._c import Handle, _Finalized, borrow, constants, lib, take
+from ._c import _Finalized, constants, lib, take
 from ._errors import Error, _error
-from ._objects import decode_all, decode_events, decode_pairs, find_pair
+from ._objects import decode_all, decode_events, decode_pairs
 from ._operations import Operation, Put, Txn
 from ._types import Alarm, AlarmType, Event, LeaseStatus, Member, Pair, Result, Status
 
@@ -110,29 +108,3 @@ class _Reply(_Finalized):
 
     def alarms(self) -> list[Alarm]:
         return [Alarm(a.member_id, AlarmType(a.type)) for a in _array(lib.orlop_alarm_list, self._reply) if a.type]
-
-
-class View(_Reply):
-    """The contents of a watch cache at one `revision`. It is immutable, iterable and thread-safe."""
-
-    def __init__(self, reply: int) -> None:
-        super().__init__(reply)
-        self._listing = threading.RLock()  # the library builds the list at the first request
-
-    def _own(self, reply: int) -> None:
-        self._reply = Handle([reply], lib.orlop_reply_free)
-
-    def pairs(self) -> list[Pair]:
-        """All pairs, sorted by key."""
-        with self._listing:
-            return super().pairs()
-
-    def get(self, key: Text) -> Optional[Pair]:
-        """The pair of one key; None if it does not exist."""
-        return find_pair(self._reply, borrow(_bytes(key)))
-
-    def __len__(self) -> int:
-        return self.count
-
-    def __iter__(self) -> Iterator[Pair]:
-        return iter(self.pairs())

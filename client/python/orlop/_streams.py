@@ -11,9 +11,10 @@ from ._errors import Code, Error
 from ._greenlets import _waits
 from ._lost import _Lost
 from ._objects import Decoder, decode_all, decode_events, decode_pairs
-from ._reply import View, _Reply
+from ._reply import _Reply
 from ._types import Event, Pair
 from ._unread import _Unread
+from ._view import View
 
 _S = TypeVar("_S", bound="_Stream")
 _T = TypeVar("_T")

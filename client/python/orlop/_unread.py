@@ -2,9 +2,9 @@
 from __future__ import annotations
 
 import threading
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from operator import length_hint
-from typing import Generic, TypeVar
+from typing import Any, Generic, TypeVar
 
 from ._c import Pointers, constants, lib
 from ._errors import Error
@@ -22,9 +22,9 @@ class _Unread(Generic[_T]):
     either, and is atomic among threads.
     """
 
-    def __init__(self, decode: Decoder[_T]) -> None:
-        self._owner = Pointers(lib.orlop_reply_free)
-        self.replies = self._owner.pointers  # the reader appends to it
+    def __init__(self, decode: Decoder[_T], free: Callable[[Any], object] = lib.orlop_reply_free) -> None:
+        self._free, self._owner = free, Pointers(free)
+        self.replies: list[Any] = self._owner.pointers  # the reader appends to it
         self.items: Iterator[_T] = iter(())
         self.more = True  # of a scan: pages follow those that are decoded
         self.notifications = 0  # replies without items
@@ -48,7 +48,7 @@ class _Unread(Generic[_T]):
             _check(reply)
         except Error:  # the library repeats it for the next read
             del self.replies[0]
-            lib.orlop_reply_free(reply)
+            self._free(reply)
             raise
         batch = self._decode(reply, self._decoded, BATCH_ITEMS)
         if len(batch) == BATCH_ITEMS:
@@ -60,4 +60,4 @@ class _Unread(Generic[_T]):
             self.notifications += 1
         self.items, self.more, self._decoded = iter(batch), lib.orlop_more(reply), 0
         del self.replies[0]
-        lib.orlop_reply_free(reply)
+        self._free(reply)

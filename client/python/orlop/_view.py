@@ -1,0 +1,61 @@
+"""A view of a watch cache."""
+from __future__ import annotations
+
+import ctypes as c
+import threading
+from collections.abc import Iterator
+from typing import Optional
+
+from ._arguments import Text, _bytes
+from ._c import Handle, borrow, lib
+from ._objects import decode_pairs, find_pair
+from ._reply import _Reply
+from ._types import Pair
+from ._unread import _Unread
+
+
+class _Pairs(Iterator[Pair]):
+    """Decodes as the loop goes, so that the pairs reuse the same memory."""
+
+    def __init__(self, handle: object) -> None:
+        self._unread = _Unread(decode_pairs, free=id)  # a built-in that does nothing: the handle frees the view
+        self._unread.replies.append(handle)
+
+    def __next__(self) -> Pair:
+        while True:
+            for pair in self._unread.items:
+                return pair
+            if not self._unread.fill():
+                raise StopIteration
+
+
+class View(_Reply):
+    """The contents of a watch cache at one `revision`. It is immutable, iterable and thread-safe."""
+
+    def __init__(self, reply: int) -> None:
+        super().__init__(reply)
+        self._listing = threading.RLock()
+
+    def _own(self, reply: int) -> None:
+        self._reply = Handle([reply], lib.orlop_reply_free)
+
+    def _build_list(self) -> None:
+        """The library does that at the first request, which must be the only one."""
+        with self._listing:
+            lib.orlop_kvs(self._reply, c.c_size_t())
+
+    def pairs(self) -> list[Pair]:
+        """All pairs, sorted by key."""
+        self._build_list()
+        return super().pairs()
+
+    def get(self, key: Text) -> Optional[Pair]:
+        """The pair of one key; None if it does not exist."""
+        return find_pair(self._reply, borrow(_bytes(key)))
+
+    def __len__(self) -> int:
+        return self.count
+
+    def __iter__(self) -> Iterator[Pair]:
+        self._build_list()
+        return _Pairs(self._reply)
