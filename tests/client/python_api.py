@@ -182,8 +182,9 @@ scenario("watch_filters_and_progress", '''
     assert [(await take(watch)).value for watch in (puts, deletes, puts)] == [b"1", None, b"2"]
     last = other.put("elsewhere", "v")
     assert puts.progress == 0
-    puts.request_progress()
-    assert await do(puts.next()) is None and puts.progress == last
+    while puts.progress != last:  # a server may respond to a put before its watches have seen it
+        puts.request_progress()
+        assert await do(puts.next()) is None
     regular = await do(etcd.watch("k", progress=0.01))
     last = other.put("elsewhere", "v")
     while regular.progress < last:

@@ -115,6 +115,28 @@ def pairs_and_events_equal_those_that_python_builds():
 
 
 @test
+def threads_that_share_a_watch_or_a_view_get_each_item_once():
+    python('''
+        from concurrent.futures import ThreadPoolExecutor
+        sys.setswitchinterval(1e-6)
+        with orlop.Server() as server, server.client() as etcd, ThreadPoolExecutor(4) as pool:
+            keys, found = [b"%04d" % i for i in range(2000)], []
+            for at in range(0, len(keys), 100):
+                etcd.txn(then=[orlop.Put(key, "v") for key in keys[at:at + 100]])
+            def read(items):
+                for item in items:
+                    found.append(item.key)
+            with etcd.watch("", prefix=True, revision=1) as watch:
+                reading = pool.map(read, [watch] * 4)
+                until(lambda: len(found) >= len(keys), "every event")
+            assert len(list(reading)) == 4 and sorted(found) == keys
+            found.clear()
+            list(pool.map(read, [iter(etcd.follow("").view())] * 4))
+            assert sorted(found) == keys
+    ''')
+
+
+@test
 def tls_files_may_be_paths():
     identity = Authority().issue()
     member = Member(*identity.server_flags(), f"--trusted-ca-file={identity.ca}", "--client-cert-auth")
