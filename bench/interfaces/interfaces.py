@@ -135,16 +135,16 @@ def report(goals: Sequence[Case], drawn: Sequence[Case]) -> list[str]:
 
 
 def headline_and_losses(cases: Sequence[Case]) -> list[str]:
-    ratios: dict[str, list[float]] = {}
-    for case in cases:
-        ratios.setdefault(case.row.interface, []).append(case.ratio())
-    peers = {row.interface: row.peer.name.split()[0] for row in reversed(ROWS.values())}
+    def headline(interface: str) -> list[str]:
+        found = [case for case in cases if case.row.interface == interface]
+        peers = dict.fromkeys(case.row.peer.name.split()[0] for case in found)
+        return [interface, f"median of {len(found)}", ", ".join(peers), ratio(statistics.median(map(Case.ratio, found)), 1)]
+
     worst = worst_of_each_row(cases)
     lost = [case for case in worst if case.ratio() > LOSS]
     return table([f"{len(worst)} rows, of which {len(lost)} cost over {LOSS} times their peer at some size", "input", "peer",
                   "CPU time, ours / peer"],
-                 [*([name, f"median of {len(found)}", peers[name], ratio(statistics.median(found), 1)] for name, found in ratios.items()),
-                  *(case.cells()[:4] for case in lost[:LOSS_ROWS])])
+                 [*map(headline, dict.fromkeys(case.row.interface for case in cases)), *(case.cells()[:4] for case in lost[:LOSS_ROWS])])
 
 
 def add_options(parser: argparse.ArgumentParser) -> None:
