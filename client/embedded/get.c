@@ -43,14 +43,13 @@ static bool get_key(struct publisher *p, const struct transport_get *get, struct
 
 /* --- the pairs of a range --------------------------------------------------------------------- */
 
-/* A long list takes one array and one block, sized by an estimate. malloc keeps those for the next list, whereas it
- * returns many smaller ones to the kernel, and their page faults cost more than the scan. */
+/* After its first slice, a list takes one array and one block, sized by an estimate. malloc keeps those for the next list,
+ * whereas it returns many smaller ones to the kernel, and their page faults cost more than the scan. */
 struct list_read {
     const struct transport_get *get;
     struct transport_pairs *out;
     size_t limit;    /* of pairs; SIZE_MAX: none */
-    size_t at_least; /* pairs that the response is known to have */
-    bool is_long;    /* it has gone on after the first slice */
+    size_t at_least; /* pairs that the response is known to have; 0 in the first slice */
     size_t kv_cap;
     size_t bytes;      /* of the keys and values so far */
     uint8_t *free_at;  /* in the newest block, */
@@ -66,7 +65,7 @@ static void grow_pairs(struct list_read *l)
 {
     const size_t count = l->out->kv_count;
     const size_t likely = l->at_least > count ? l->at_least + UNCOUNTED_KEYS_MAX : 0;
-    const size_t allowed = l->is_long ? LIST_BYTES_MAX / ROW_COST_BYTES + SLICE_ROWS : SLICE_ROWS;
+    const size_t allowed = LIST_BYTES_MAX / ROW_COST_BYTES + SLICE_ROWS;
     struct orlop_kv *kvs;
 
     l->kv_cap = min_size(l->limit, max_u64(max_u64(2 * count, FIRST_PAIRS), min_size(likely, allowed)));
@@ -81,8 +80,7 @@ static void add_block(struct list_read *l, size_t len)
 {
     const size_t count = l->out->kv_count, mean = (l->bytes + len) / (count + 1);
     const size_t left = l->at_least > count ? min_size(l->at_least + UNCOUNTED_KEYS_MAX / 2, l->limit) - count : 0;
-    const size_t allowed = l->is_long ? LIST_BYTES_MAX : SLICE_BYTES;
-    const size_t likely = min_size(left, allowed / mean) * mean;
+    const size_t likely = min_size(left, LIST_BYTES_MAX / mean) * mean;
     const size_t doubled = (size_t)max_u64(FIRST_BLOCK_BYTES, min_size(l->bytes, DOUBLING_BYTES_MAX));
 
     l->free_bytes = (size_t)max_u64(len, max_u64(likely + likely / 16, doubled));
@@ -107,6 +105,11 @@ static void add_pair(struct list_read *l, const struct kv_pair *p)
 }
 
 /* --- reading a range -------------------------------------------------------------------------- */
+
+static struct bytes key_at(const struct transport_pairs *pairs, size_t index)
+{
+    return bytes_of(pairs->kvs[index].key.data, pairs->kvs[index].key.len);
+}
 
 /* ERR_NOT_FOUND: the range has ended. */
 static err_t read_slice(struct list_read *l, struct kv_scan *scan)
@@ -139,15 +142,29 @@ static err_t read_pairs(struct list_read *l, const struct publisher_read *read, 
     if (err != OK)
         return err;
     while ((err = read_slice(l, scan)) == OK && goes_on(l, read))
-        l->is_long = true;
-    if (err == OK && l->out->kv_count == 0) {
+        if (l->at_least == 0)
+            l->at_least = min_size(l->limit, (size_t)kv_view_count_at_least(read->state->view, range));
+    if (err == OK && l->out->kv_count == 0)
         err = ERR_BUSY;
-    } else if (err == OK) {
-        const struct orlop_bytes last = l->out->kvs[l->out->kv_count - 1].key;
-
-        err = kv_scan_check(scan, bytes_of(last.data, last.len));
-    }
+    else if (err == OK)
+        err = kv_scan_check(scan, key_at(l->out, l->out->kv_count - 1));
     kv_scan_close(scan);
+    return err;
+}
+
+/* A count steps over rows up to the next fence, and adds up the fences from there. So it begins at the last fence that the
+ * pairs have passed, or else at the last pair. */
+static err_t count_range(struct kv_view *view, struct kv_range range, struct transport_pairs *out)
+{
+    size_t before = out->kv_count - 1;
+    const struct bytes last = key_at(out, before), fence = kv_view_fence_of(view, last);
+    err_t err;
+
+    range.key = bytes_cmp(fence, range.key) >= 0 ? fence : last;
+    while (before > 0 && bytes_cmp(key_at(out, before - 1), range.key) >= 0)
+        before--;
+    err = kv_view_count(view, range, 0, &out->count);
+    out->count += (int64_t)before;
     return err;
 }
 
@@ -165,12 +182,11 @@ static err_t read_range(const struct publisher_read *read, const struct transpor
     *out = (struct transport_pairs){.header = read->state->header};
     if (q->count_only)
         return kv_view_count(view, range, 0, &out->count);
-    l.at_least = min_size(l.limit, (size_t)kv_view_count_at_least(view, range));
     err = read_pairs(&l, read, range);
     out->count = (int64_t)out->kv_count;
     if (err != OK)
         return err == ERR_NOT_FOUND ? OK : err;
-    err = kv_view_count(view, range, 0, &out->count);
+    err = count_range(view, range, out);
     out->more = out->count > (int64_t)out->kv_count;
     return err;
 }

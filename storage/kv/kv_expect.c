@@ -267,6 +267,11 @@ int64_t kv_view_count_at_least(struct kv_view *v, struct kv_range range)
     return count;
 }
 
+struct bytes kv_view_fence_of(const struct kv_view *v, struct bytes key)
+{
+    return kv_count_span(v->counts, key).from;
+}
+
 /* --- other rows ------------------------------------------------------------------------------------------ */
 
 err_t kv_damaged(struct kv_store *s)

@@ -300,6 +300,8 @@ MUST_CHECK err_t kv_view_find(struct kv_view *v, struct bytes key, int64_t rev, 
 MUST_CHECK err_t kv_view_count(struct kv_view *v, struct kv_range range, int64_t rev, int64_t *count);
 /* A lower bound for the newest revision, from memory alone. It misses at most 1024 keys. */
 int64_t kv_view_count_at_least(struct kv_view *v, struct kv_range range);
+/* The nearest key at or below `key` from which a count reads no rows; empty: the start. Borrowed from the view. */
+struct bytes kv_view_fence_of(const struct kv_view *v, struct bytes key);
 
 /* As kv_txn_visit(). */
 MUST_CHECK err_t kv_view_visit(struct kv_view *view, struct kv_range range, int64_t rev, const struct kv_visit *v,
