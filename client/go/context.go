@@ -2,6 +2,22 @@ package orlop
 
 /*
 #include <orlop.h>
+
+// A result by value needs no allocation in Go, unlike an output parameter.
+struct attempt {
+	struct orlop_reply *reply;
+	struct orlop_stream *pending;
+	bool succeeded;
+};
+
+static struct attempt try_call(struct orlop_request *r, int64_t wait_ms)
+{
+	struct attempt a = {0};
+
+	a.reply = orlop_try_call(r, wait_ms, &a.pending);
+	a.succeeded = a.reply != NULL && orlop_code(a.reply) == ORLOP_OK;
+	return a;
+}
 */
 import "C"
 
@@ -44,15 +60,22 @@ func call(ctx context.Context, client *clientHandle, request *C.struct_orlop_req
 		C.orlop_request_free(request)
 		return reply{}, err
 	}
-	var pending *C.struct_orlop_stream
+	var attempt C.struct_attempt
+	client.enterBlocking(-1, func(ms C.int64_t) { attempt = C.try_call(request, ms) })
+	if attempt.succeeded {
+		return reply{attempt.reply}, nil
+	}
+	if attempt.reply != nil {
+		return reply{}, failure(attempt.reply)
+	}
+	// While many requests wait, the client's thread is running anyway, and a blocked thread only adds a hand-over.
+	client.blocking.Add(1)
+	defer client.blocking.Add(-1)
+	h := newStream(client, attempt.pending)
+	defer h.free()
 	var r *C.struct_orlop_reply
-	client.enterBlocking(-1, func(ms C.int64_t) { r = C.orlop_try_call(request, ms, &pending) })
-	if r == nil {
-		h := newStream(client, pending)
-		defer h.free()
-		if !h.park(ctx, -1, h.reading(&r)) {
-			return reply{}, ctx.Err()
-		}
+	if !h.park(ctx, -1, h.reading(&r)) {
+		return reply{}, ctx.Err()
 	}
 	return checked(r)
 }

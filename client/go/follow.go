@@ -95,7 +95,8 @@ func (v *View) Get(key string) *Pair {
 	if found == nil {
 		return nil
 	}
-	pair := pairOf(found)
+	var pair Pair
+	new(pairCopier).copy(&pair, found, 1)
 	return &pair
 }
 

@@ -2,6 +2,20 @@ package orlop
 
 /*
 #include <orlop.h>
+
+// A result by value needs no allocation in Go, unlike an output parameter.
+struct kvs {
+	const struct orlop_kv *first;
+	size_t count;
+};
+
+static struct kvs kvs(const struct orlop_reply *r)
+{
+	struct kvs list;
+
+	list.first = orlop_kvs(r, &list.count);
+	return list;
+}
 */
 import "C"
 
@@ -18,14 +32,6 @@ type Event struct {
 	Pair
 	Deleted  bool
 	Previous *Pair // from a watch cache, or a watch with WatchOptions.Previous; nil: the key did not exist
-}
-
-func take(b C.struct_orlop_bytes) []byte {
-	return append([]byte{}, unsafe.Slice((*byte)(b.data), int(b.len))...)
-}
-
-func pairOf(kv *C.struct_orlop_kv) Pair {
-	return Pair{take(kv.key), take(kv.value), int64(kv.create_revision), int64(kv.mod_revision), int64(kv.version), int64(kv.lease)}
 }
 
 // reply is an answer of the library's that is no error.
@@ -52,9 +58,8 @@ func (r reply) free() {
 
 // kvs live as long as the reply.
 func (r reply) kvs() []C.struct_orlop_kv {
-	var count C.size_t
-	first := C.orlop_kvs(r.r, &count)
-	return unsafe.Slice(first, int(count))
+	list := C.kvs(r.r)
+	return unsafe.Slice(list.first, int(list.count))
 }
 
 func (r reply) pairs() []Pair {
@@ -68,27 +73,26 @@ func (r reply) pairsIn(pairs []Pair) []Pair {
 		pairs = make([]Pair, len(kvs))
 	}
 	pairs = pairs[:len(kvs)]
+	var copier pairCopier
 	for i := range kvs {
-		pairs[i] = pairOf(&kvs[i])
+		copier.copy(&pairs[i], &kvs[i], len(kvs)-i)
 	}
 	return pairs
-}
-
-func eventOf(e *C.struct_orlop_event) Event {
-	event := Event{Pair: pairOf(&e.kv), Deleted: e._type == C.ORLOP_DELETE}
-	if e.prev.version != 0 {
-		previous := pairOf(&e.prev)
-		event.Previous = &previous
-	}
-	return event
 }
 
 func (r reply) events() []Event {
 	var count C.size_t
 	first := C.orlop_events(r.r, &count)
 	raw, events := unsafe.Slice(first, int(count)), make([]Event, int(count))
+	var current, previous pairCopier
 	for i := range raw {
-		events[i] = eventOf(&raw[i])
+		from, to := &raw[i], &events[i]
+		current.copy(&to.Pair, &from.kv, len(raw)-i)
+		to.Deleted = from._type == C.ORLOP_DELETE
+		if from.prev.version != 0 {
+			to.Previous = new(Pair)
+			previous.copy(to.Previous, &from.prev, len(raw)-i)
+		}
 	}
 	return events
 }

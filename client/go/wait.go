@@ -37,11 +37,13 @@ func (h *clientHandle) enterBlocking(wait time.Duration, call func(ms C.int64_t)
 	if wait >= 0 && timeout(wait) < blockingMs {
 		ms = C.int64_t(timeout(wait))
 	}
-	if h.blocking.Add(1) > blockingMax {
-		ms = 0
+	if h.blocking.Add(1) <= blockingMax {
+		call(ms)
+		h.blocking.Add(-1)
+		return
 	}
-	defer h.blocking.Add(-1)
-	h.enter(func() { call(ms) })
+	h.blocking.Add(-1)
+	h.enter(func() { call(0) })
 }
 
 // notifier tells the goroutines that wait for a stream of its changes.
