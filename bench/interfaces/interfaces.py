@@ -20,7 +20,8 @@ from lib.servers import say, scratch
 
 THREADS_MAX, STORE_BYTES_MAX, DENSE_BELOW = 8, 24 << 20, 1000
 ENOUGH_CPU_US, ENOUGH_S = 60_000, 0.3  # for both sides together; calls are added until a measurement has either
-LOSS, LOSS_ROWS = 1.2, 12
+GOAL_EFFORT = 10  # times as much: a single long call of Go does or does not include a garbage collection
+LOSS, LOSS_ROWS, REPEAT_BELOW_US = 1.2, 12, 500_000
 
 
 @dataclass(eq=False)
@@ -82,13 +83,19 @@ def measure(case: Case, ours: Measure, peer: Measure) -> tuple[Cost, Cost]:
             raise SystemExit(f"bench: {case.row.name}, {case.input}: both sides must have {calls * case.size} items and one checksum,"
                              f" but they have {costs[0]} and {costs[1]}")
         progress = max(sum(cost.cpu_us for cost in costs) / ENOUGH_CPU_US, sum(cost.seconds for cost in costs) / ENOUGH_S)
+        progress /= GOAL_EFFORT if case.goal else 1
         if progress >= 1 or calls >= case.row.ours.calls_max:
             return costs
         calls = math.ceil(min(1.5 * calls / progress, 100 * calls, case.row.ours.calls_max) / case.threads) * case.threads
 
 
+def needs_rounds(case: Case) -> bool:
+    """The worst of many short measurements would mostly be noise."""
+    return bool(case.goal) or case.ratio() > LOSS and sum(cost.cpu_us for cost in case.costs[-1]) < REPEAT_BELOW_US
+
+
 def measure_all(cases: Sequence[Case], rounds: int) -> None:
-    """Those with the same data share a store, whose writes come last. A case with a goal is measured `rounds` times."""
+    """Those with the same data share a store, whose writes come last."""
     order = sorted(cases, key=lambda case: (case.data, case.row.writes, list(ROWS).index(case.row.name), case.size))
     for data, of_store in itertools.groupby(order, lambda case: case.data):
         with scratch() as folder, contextlib.ExitStack() as servers:
@@ -96,7 +103,9 @@ def measure_all(cases: Sequence[Case], rounds: int) -> None:
             for row, of_row in itertools.groupby(of_store, lambda case: case.row):
                 with row.ours.opened(store, row.writes) as ours, row.peer.opened(store, row.writes) as peer:
                     for case in of_row:
-                        case.costs += [measure(case, ours, peer) for _ in range(rounds if case.goal else 1)]
+                        case.costs.append(measure(case, ours, peer))
+                        while len(case.costs) < rounds and needs_rounds(case):
+                            case.costs.append(measure(case, ours, peer))
                         say("  " + " | ".join(map(figure, case.cells())))
 
 
@@ -105,7 +114,7 @@ def steep_growth(cases: Sequence[Case], run: int) -> Iterator[tuple[Case, Case, 
     for _, of_row in itertools.groupby(cases, lambda case: case.row):
         for (i, small), (j, large) in itertools.combinations(enumerate(of_row), 2):
             factor = large.size / small.size
-            if min(len(small.costs), len(large.costs)) > run and (limit := 1.5 if 8 <= factor <= 12.5 else 2 if j == i + 1 else 0):
+            if limit := 1.5 if 8 <= factor <= 12.5 else 2 if j == i + 1 else 0:
                 before, after = small.costs[run][0].figures(), large.costs[run][0].figures()
                 for name in before:
                     if after[name] > limit * factor * max(before[name], 1 if name in ("requests", "fsyncs") else 0):
@@ -125,8 +134,8 @@ def section(header: Sequence[str], rows: Sequence[Sequence[float | str]]) -> lis
 
 def report(goals: Sequence[Case], drawn: Sequence[Case]) -> list[str]:
     header = ["input", "peer", "CPU, ours / peer", *(f"{name}, ours / peer" for name in Cost(1).figures())]
-    repeated = set(steep_growth(drawn, 1))
-    growth = [[small.row.name, name, *(f"{figure(case.costs[1][0].figures()[name])} at {case.input}" for case in (small, large))]
+    repeated = set(steep_growth(drawn, -1))
+    growth = [[small.row.name, name, *(f"{figure(case.costs[-1][0].figures()[name])} at {case.input}" for case in (small, large))]
               for small, large, name in steep_growth(drawn, 0) if (small, large, name) in repeated]
     return [*section(["each row at its worst size", *header], [case.cells() for case in worst_of_each_row(drawn)]),
             *section(["rows with a goal", *header, "goal"],
