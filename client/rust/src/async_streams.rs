@@ -86,7 +86,7 @@ impl AsyncClient {
         }
         Ok(AsyncWatch(self.open(|c| options.request(c, &keys))))
     }
-    /// Starts a watch cache of a prefix.
+    /// Like [`crate::Client::follow`].
     pub fn follow(&self, prefix: impl AsRef<[u8]>) -> AsyncFollow {
         AsyncFollow(self.open(|c| follow(c, prefix.as_ref())))
     }

@@ -21,6 +21,11 @@ impl Keys {
     }
     /// From `start` up to `end`, exclusive. An empty `start` or `end` leaves that side open.
     pub fn between(start: impl AsRef<[u8]>, end: impl AsRef<[u8]>) -> Self {
+        // To etcd, this end means "all later keys". No key is below it, so the range must be empty instead.
+        if end.as_ref() == [0] {
+            let key = [start.as_ref(), &[1]].concat();
+            return Keys { end: key.clone(), key, prefix: false };
+        }
         let side = |key: &[u8]| if key.is_empty() { vec![0] } else { key.to_vec() };
         Keys { key: side(start.as_ref()), end: side(end.as_ref()), prefix: false }
     }

@@ -121,7 +121,7 @@ impl Client<'_> {
         unsafe { sys::orlop_wait_ready(stream.raw(), -1) };
         Watch(stream, PhantomData)
     }
-    /// Starts a watch cache of a prefix.
+    /// Starts a watch cache of a prefix. If its first read fails, it stays failed: create another. Later it outlasts lost connections.
     pub fn follow(&self, prefix: impl AsRef<[u8]>) -> Follow<'static> {
         Follow(Stream::open(self, follow(self.raw(), prefix.as_ref())), PhantomData)
     }

@@ -78,6 +78,8 @@ fn ranges() -> Result<()> {
             (all().revision(before), ("r1 r2", false, 2)),
             (all().count_only(), ("", false, 3)),
             (Get::new(Keys::between("r2", "r3")), ("r2", false, 1)),
+            (Get::new(Keys::between("r2", "\0")), ("", false, 0)),
+            (Get::new(Keys::between("", "\0")), ("", false, 0)),
         ] {
             let reply = c.execute(get)?;
             assert_eq!((keys(&reply).as_str(), reply.more(), reply.count()), wanted);
