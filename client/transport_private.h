@@ -40,7 +40,7 @@ struct transport_call_options {
     bool needs_leader;
     /* better asked elsewhere than waited for, when the member says nothing at all */
     bool repeatable;
-    /* A longer message from a socket ends it with the reason RESPONSE_TOO_LARGE. 0: gRPC's limit */
+    /* A longer message ends it with the reason RESPONSE_TOO_LARGE. 0: gRPC's limit */
     size_t message_bytes_max;
     const char *token;                                /* of authentication; NULL: none. Copied */
     bool by_master;                                   /* root access to an embedded server, without a user */

@@ -64,14 +64,16 @@ static struct transport_call *start(struct transport *base, const struct transpo
 
     call->transport = t;
     call->o = *o;
-    call->call = embedded_call_start(t->caller, &(struct embedded_call_options){.path = o->path,
-                                                                                .timeout_ms = o->timeout_ms,
-                                                                                .token = o->token,
-                                                                                .by_master = o->by_master,
-                                                                                .needs_leader = o->needs_leader,
-                                                                                .message = call_message,
-                                                                                .closed = call_closed,
-                                                                                .ctx = call});
+    call->call =
+        embedded_call_start(t->caller, &(struct embedded_call_options){.path = o->path,
+                                                                       .timeout_ms = o->timeout_ms,
+                                                                       .token = o->token,
+                                                                       .by_master = o->by_master,
+                                                                       .needs_leader = o->needs_leader,
+                                                                       .message_bytes_max = o->message_bytes_max,
+                                                                       .message = call_message,
+                                                                       .closed = call_closed,
+                                                                       .ctx = call});
     return call;
 }
 

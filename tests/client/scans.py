@@ -91,23 +91,27 @@ def large_values_after_small_ones_come_in_bounded_pages():
         from orlop._c import borrow, lib
         from orlop._streams import _Stream
 
-        store = orlop.Client(sys.argv[1], timeout=600)
-        small = fill(store, 700, 1)
-        large = [b"k/000350/%02d" % i for i in range(40)]
-        for key in large:
-            store.put(key, bytes(1000000))
-        keys = sorted(small + large)
-        for options, expected in (({}, keys), ({"LIMIT": -1}, keys), ({"LIMIT": 380}, keys[:380]), ({"MIN_MOD_REVISION": 1}, keys),
-                                  ({"DESCENDING": 1}, keys[::-1]), ({"DESCENDING": 1, "LIMIT": 380}, keys[:-381:-1])):
-            request = store._with(lib.orlop_get(store._client, borrow(b"k/")), PREFIX=1, **options)
-            found, more = [], True
-            with _Stream(store._client, request) as stream:
-                while more:
-                    page = stream._next(None)
-                    pairs, more = page.pairs(), lib.orlop_more(page._reply)
-                    assert sum(len(pair.value) for pair in pairs) <= 16 << 20, options
-                    found += [pair.key for pair in pairs]
-            assert found == expected, options
+        def check(store):
+            small = fill(store, 700, 1)
+            large = [b"k/000350/%02d" % i for i in range(40)]
+            for key in large:
+                store.put(key, bytes(1000000))
+            keys = sorted(small + large)
+            for options, expected in (({}, keys), ({"LIMIT": -1}, keys), ({"LIMIT": 380}, keys[:380]), ({"MIN_MOD_REVISION": 1}, keys),
+                                      ({"DESCENDING": 1}, keys[::-1]), ({"DESCENDING": 1, "LIMIT": 380}, keys[:-381:-1])):
+                request = store._with(lib.orlop_get(store._client, borrow(b"k/")), PREFIX=1, **options)
+                found, more = [], True
+                with _Stream(store._client, request) as stream:
+                    while more:
+                        page = stream._next(None)
+                        pairs, more = page.pairs(), lib.orlop_more(page._reply)
+                        assert sum(len(pair.value) for pair in pairs) <= 16 << 20, options
+                        found += [pair.key for pair in pairs]
+                assert found == expected, options
+
+        check(orlop.Client(sys.argv[1], timeout=600))
+        with orlop.Server() as server, server.client(timeout=600) as embedded:
+            check(embedded)
     ''', member.url)
 
 

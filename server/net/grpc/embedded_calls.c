@@ -427,7 +427,8 @@ struct embedded_call *embedded_call_start(struct embedded_caller *caller, const 
     size_t token_size = o->token == NULL ? 0 : strlen(o->token) + 1;
     struct embedded_call *c = mem_zalloc(sizeof *c + token_size);
 
-    c->taker = (struct grpc_taker){.message = take_message, .ended = take_end, .unread = unread};
+    c->taker = (struct grpc_taker){
+        .message = take_message, .ended = take_end, .unread = unread, .message_bytes_max = o->message_bytes_max};
     c->caller = caller;
     atomic_fetch_add(&caller->refs, 1);
     c->o = *o;

@@ -52,6 +52,7 @@ struct embedded_call_options {
     const char *token;                                /* of authentication, copied; NULL: none */
     bool by_master;                                   /* whoever holds the member asks, and no user */
     bool needs_leader;                                /* the header `hasleader` */
+    size_t message_bytes_max;                         /* of a response; 0: gRPC's limit */
     void (*message)(void *ctx, struct bytes message); /* borrowed for the call */
     /* Once, the last, and the call is gone. `begun` false: no handler has seen it. */
     void (*closed)(void *ctx, enum grpc_code code, struct bytes text, bool begun);

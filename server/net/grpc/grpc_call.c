@@ -504,13 +504,16 @@ static void queue_prefix(struct grpc_call *call, uint8_t flag, size_t len)
     response_queue_append(&call->out, bytes_of(prefix, sizeof prefix));
 }
 
-/* Counts the message. False: no client takes one of this size. */
+/* Counts the message. False: the client takes none of this size. */
 static bool begin_message(struct grpc_call *call, uint64_t bytes)
 {
-    if (bytes > INT32_MAX) {
+    const size_t bytes_max =
+        call->taker != NULL && call->taker->message_bytes_max != 0 ? call->taker->message_bytes_max : INT32_MAX;
+
+    if (bytes > bytes_max) {
         grpc_call_finish(call, GRPC_RESOURCE_EXHAUSTED,
-                         grpc_printf(&call->arena, "grpc: trying to send message larger than max (%llu vs. %d)",
-                                     (unsigned long long)bytes, INT32_MAX));
+                         grpc_printf(&call->arena, "grpc: trying to send message larger than max (%llu vs. %zu)",
+                                     (unsigned long long)bytes, bytes_max));
         return false;
     }
     stat_add(&call->stats->sent, 1);

@@ -42,6 +42,7 @@ struct grpc_taker {
     /* For a message that is sent in parts. Without `part`, they are collected and delivered as one message. */
     void (*begin)(struct grpc_taker *t, uint64_t message_bytes); /* may be NULL */
     void (*part)(struct grpc_taker *t, struct bytes part);
+    size_t message_bytes_max; /* a longer one ends the call before it is collected; 0: gRPC's limit */
 };
 
 struct grpc_call {
