@@ -3,9 +3,14 @@
 #include "base/base64.h"
 #include "base/encoding/plain_ascii.h"
 #include "base/encoding/printable.h"
+#include "base/min.h"
 #include "base/utf8.h"
 
-enum { DIGITS_MAX = 20 };
+enum {
+    DIGITS_MAX = 20,
+    ESCAPE_BYTES = 6, /* \u001b; no byte or character takes more */
+    PART_BYTES = 32,  /* after a byte that is not plain, this many are looked at one by one */
+};
 
 static const char hex_digits[] = "0123456789abcdef";
 
@@ -143,60 +148,98 @@ void json_write_hex(struct buf *out, const char *name, uint64_t id)
 
 /* --- strings --- */
 
-/* The length of the character at `p` if it is copied, or 0 if its first byte is escaped. */
-static size_t copied_length(const uint8_t *p, size_t left, enum json_style style)
+static uint8_t *put_point(uint8_t *to, uint32_t point)
 {
-    if (*p < 0x20 || *p == '"' || *p == '\\')
-        return 0;
-    if (style == JSON_STYLE_HTML)
-        return *p != '<' && *p != '>' && *p != '&';
-    if (*p < 0x7f || style == JSON_STYLE_PLAIN)
-        return 1;
-    return style == JSON_STYLE_TERMINAL ? printable_length(p, left) : utf8_length(p, left);
+    to = mempcpy(to, "\\u", 2);
+    for (int shift = 12; shift >= 0; shift -= 4)
+        *to++ = (uint8_t)hex_digits[point >> shift & 15];
+    return to;
 }
 
-/* Escapes the character or byte at `p`, and returns its length. */
-static size_t append_escape(struct buf *out, const uint8_t *p, size_t left, enum json_style style)
+/* The letter that follows the backslash; 0: the style writes the character's number. */
+static uint8_t letter_of(uint8_t c, enum json_style style)
 {
-    static const char bytes[] = "\"\\\n\t\r\b\f", letters[] = "\"\\ntrbf";
-    /* How many of them a style writes as a letter. */
-    static const uint8_t letter_count[] = {
-        [JSON_STYLE_PLAIN] = 7, [JSON_STYLE_HTML] = 7, [JSON_STYLE_LOG] = 5, [JSON_STYLE_TERMINAL] = 4};
-    const uint8_t c = *p;
-    const char *const found = memchr(bytes, c, letter_count[style]);
-    const size_t len = c < 0x80 ? 1 : utf8_length(p, left) ?: 1;
+    const bool has_all = style == JSON_STYLE_PLAIN || style == JSON_STYLE_HTML;
 
-    if (len > 1)
-        buf_printf(out, "\\u%04x", utf8_decode(p, len));
-    else if (found != NULL)
-        buf_append(out, (char[]){'\\', letters[found - bytes]}, 2);
-    else if (c >= 0x80 && style == JSON_STYLE_LOG)
-        buf_append_str(out, "\\ufffd");
-    else
-        buf_append(out, (char[]){'\\', 'u', '0', '0', hex_digits[c >> 4], hex_digits[c & 15]}, 6);
-    return len;
+    switch (c) {
+    case '"':
+    case '\\':
+        return c;
+    case '\n':
+        return 'n';
+    case '\t':
+        return 't';
+    case '\r':
+        return style != JSON_STYLE_TERMINAL ? 'r' : 0;
+    case '\b':
+        return has_all ? 'b' : 0;
+    case '\f':
+        return has_all ? 'f' : 0;
+    default:
+        return 0;
+    }
+}
+
+/* An ASCII character, or any byte in a style that does not look at longer characters. */
+static uint8_t *put_byte(uint8_t *to, uint8_t c, enum json_style style)
+{
+    const bool is_escaped = c < 0x20 || c == '"' || c == '\\' ||
+                            (style == JSON_STYLE_TERMINAL && !printable_is_point(c)) ||
+                            (style == JSON_STYLE_HTML && (c == '<' || c == '>' || c == '&'));
+
+    if (!is_escaped) {
+        *to = c;
+        return to + 1;
+    }
+    to[0] = '\\';
+    to[1] = letter_of(c, style);
+    return to[1] != 0 ? to + 2 : put_point(to, c);
+}
+
+/* A character of `len` bytes that is not ASCII. 0: the byte at `p` belongs to none. */
+static uint8_t *put_character(uint8_t *to, const uint8_t *p, size_t len, enum json_style style)
+{
+    if (len == 0)
+        return put_point(to, style == JSON_STYLE_LOG ? 0xfffd : *p);
+    if (style == JSON_STYLE_TERMINAL && !printable_is_point(utf8_decode(p, len)))
+        return put_point(to, utf8_decode(p, len));
+    for (size_t i = 0; i < len; i++)
+        *to++ = p[i];
+    return to;
+}
+
+/* Appends about PART_BYTES of the text from `at` on, and returns where it has stopped. */
+static size_t append_part(struct buf *out, struct bytes text, size_t at, enum json_style style)
+{
+    const size_t end = min_size(text.len, at + PART_BYTES);
+    uint8_t *to = buf_reserve(out, ESCAPE_BYTES * (end - at));
+
+    while (at < end) {
+        const uint8_t *const p = text.data + at;
+
+        if (*p < 0x80 || style == JSON_STYLE_PLAIN || style == JSON_STYLE_HTML) {
+            to = put_byte(to, *p, style);
+            at++;
+        } else {
+            const size_t len = utf8_length(p, text.len - at);
+
+            to = put_character(to, p, len, style);
+            at += len ?: 1;
+        }
+    }
+    finish(out, to);
+    return at;
 }
 
 void json_write_styled(struct buf *out, const char *name, struct bytes text, enum json_style style)
 {
-    size_t done = 0;
-
     begin(out, name, '"');
-    for (size_t i = 0; i < text.len;) {
-        const size_t len = copied_length(text.data + i, text.len - i, style);
+    for (size_t at = 0; at < text.len;) {
+        const size_t plain = style == JSON_STYLE_HTML ? 0 : plain_ascii_skip(text.data + at, text.len - at);
 
-        if (len > 0) {
-            i += len;
-            if (len == 1 && style != JSON_STYLE_HTML)
-                i += plain_ascii_skip(text.data + i, text.len - i);
-            continue;
-        }
-        buf_append(out, text.data + done, i - done);
-        i += append_escape(out, text.data + i, text.len - i, style);
-        done = i;
+        buf_append(out, text.data + at, plain);
+        at = append_part(out, text, at + plain, style);
     }
-    if (done < text.len)
-        buf_append(out, text.data + done, text.len - done);
     buf_append_byte(out, '"');
 }
 
