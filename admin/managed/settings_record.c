@@ -8,7 +8,7 @@
 #include "base/value.h"
 
 enum { ENTRY_BITS = 12, RANDOM_BITS = 12, TERM_BITS = 20 };
-enum { DAY_MS = 86400000, DEFAULT_RETENTION_MS = 7 * DAY_MS };
+enum { DAY_MS = 86400000 };
 
 static bool is_in_record(const struct shared_entry *e)
 {
@@ -115,7 +115,8 @@ const char *settings_retention_to_adopt(const struct shared_state *s, uint64_t o
     const struct shared_entry *set = shared_find(s->entries, SHARED_BACKUP_RETENTION);
     const bool was_adopted = set != NULL && set->version % (1u << ENTRY_BITS) != 0;
 
-    if (own_ms <= DEFAULT_RETENTION_MS || (set != NULL && (!was_adopted || retention_ms_of(set->value) >= own_ms)))
+    if (own_ms <= BACKUP_RETENTION_DEFAULT_MS ||
+        (set != NULL && (!was_adopted || retention_ms_of(set->value) >= own_ms)))
         return NULL;
     return own_ms % DAY_MS == 0 ? text_printf(s->arena, "%" PRIu64 "d", own_ms / DAY_MS)
                                 : text_printf(s->arena, "%" PRIu64 "s", (own_ms + 999) / 1000);

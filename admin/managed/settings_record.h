@@ -12,6 +12,7 @@
 #include "admin/managed/shared_state.h"
 
 #define SHARED_BACKUP_RETENTION SHARED_SETTING "ETCD_BACKUP_RETENTION"
+enum { BACKUP_RETENTION_DEFAULT_MS = 7 * 24 * 3600 * 1000 }; /* of --backup-retention */
 
 extern const char *const managed_s3_variables[]; /* those that members share; ends with NULL */
 

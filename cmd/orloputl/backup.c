@@ -3,6 +3,7 @@
 #include <pthread.h>
 #include <string.h>
 
+#include "admin/managed/settings_record.h"
 #include "base/encoding/text.h"
 #include "base/json/write.h"
 #include "base/moment.h"
@@ -17,10 +18,6 @@
 #include "server/backup/fetch.h"
 #include "server/backup/point.h"
 #include "server/builder/stored_member.h"
-
-/* For this long after its end, a deleted history keeps an empty one from being restored; later it gives a warning. A
- * target does not record its cluster's --backup-retention, so this is the default of that flag. */
-enum { DEFAULT_RETENTION_MS = 168 * 3600 * 1000 };
 
 static atomic_bool stop;
 static struct backup_keys *keys;
@@ -174,7 +171,8 @@ static void advise_on_corrupt_log(struct utl *u, struct backup_target *t, const 
     backup_log_reader_deinit(&reader);
     if (err == ERR_CORRUPT)
         snprintf(u->task.report + len, sizeof u->task.report - len,
-                 "; pass --revision %" PRIu64 " --history %" PRIx64 " to restore the newest state before the damage",
+                 "; pass --revision %" PRIu64 " --history %" PRIx64
+                 " to restore the newest state before the damage (in orlopctl, that revision with --backup-history)",
                  revision, route->writer);
 }
 
@@ -293,11 +291,14 @@ err_t utl_backup_catalog_or_deleted(struct utl *u, struct backup_target *t, stru
     return OK;
 }
 
+/* For the retention after its end, a deleted history keeps an empty one from being restored; later it gives a warning. A
+ * target does not record its cluster's --backup-retention, so this takes the default. */
 static err_t check_deleted(struct utl *u, struct backup_target *t, const struct backup_catalog *c,
                            const struct backup_route *route)
 {
     char text[512];
-    const err_t err = backup_deleted_check(t, c, route, clock_unix_ms() - DEFAULT_RETENTION_MS, text, sizeof text);
+    const err_t err =
+        backup_deleted_check(t, c, route, clock_unix_ms() - BACKUP_RETENTION_DEFAULT_MS, text, sizeof text);
 
     if (err == OK && text[0] != '\0')
         fprintf(stderr, "Warning: %s\n", text);

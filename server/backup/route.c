@@ -455,7 +455,7 @@ static err_t check_end(struct report *text, const struct backup_catalog *c, cons
     tell(text,
          "the newest state cannot be restored: the cluster reached revision %" PRIu64 ", but a log segment or base "
          "backup after revision %" PRIu64 " is missing or unusable; pass --revision %" PRIu64 " --history %" PRIx64
-         " to restore up to the gap",
+         " to restore up to the gap (in orlopctl, that revision with --backup-history)",
          revision, r->revision, r->revision, r->writer);
     return ERR_NOT_FOUND;
 }

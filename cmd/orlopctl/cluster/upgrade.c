@@ -5,14 +5,14 @@
 #include <ctype.h>
 
 #include "admin/health/report.h"
+#include "admin/managed/settings_record.h"
 #include "base/value.h"
 #include "cmd/orlopctl/cluster/programs.h"
 #include "cmd/orlopctl/host/members.h"
 #include "cmd/orlopctl/host/service.h"
 #include "cmd/orlopctl/k3s/k3s.h"
 
-#define PREVIOUS_RELEASE     "0.12.0"
-#define DEFAULT_RETENTION_NS (INT64_C(7) * 24 * 3600 * 1000000000)
+#define PREVIOUS_RELEASE "0.12.0"
 
 struct upgrade {
     struct setup *s;
@@ -43,7 +43,7 @@ static const char *release_of_member(struct setup *s, const struct managed_membe
 static void require_own_retention(const struct managed *m)
 {
     const char *shared = shared_get(&m->shared, SHARED_BACKUP_RETENTION);
-    int64_t own_ns = DEFAULT_RETENTION_NS, shared_ns;
+    int64_t own_ns = BACKUP_RETENTION_DEFAULT_MS * INT64_C(1000000), shared_ns;
 
     (void)value_parse_period(variables_get(&m->settings, "ETCD_BACKUP_RETENTION"), &own_ns);
     if (value_parse_period(shared, &shared_ns) == NULL && shared_ns > own_ns)
