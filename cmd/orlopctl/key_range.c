@@ -34,3 +34,8 @@ const char *key_range_prefix(struct ctl *c, struct key_range r)
         len++;
     return len == 0 ? "" : ctl_text(c, "%.*s", (int)len, (const char *)r.key.data);
 }
+
+struct bytes key_range_after(struct arena *arena, struct bytes key)
+{
+    return bytes_of(memcpy(arena_zalloc(arena, key.len + 1), key.data, key.len), key.len + 1);
+}

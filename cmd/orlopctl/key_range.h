@@ -10,6 +10,7 @@ struct key_range {
 struct key_range key_range_of_prefix(struct ctl *c, struct bytes prefix);
 struct key_range key_range_of_line(struct ctl *c); /* of KEY [END], --prefix and --from-key */
 bool key_range_contains(struct key_range r, struct bytes key);
-const char *key_range_prefix(struct ctl *c, struct key_range r); /* a prefix that all its keys have */
+const char *key_range_prefix(struct ctl *c, struct key_range r);     /* a prefix that all its keys have */
+struct bytes key_range_after(struct arena *arena, struct bytes key); /* the next possible key */
 
 #endif

@@ -4,6 +4,7 @@
 #include "base/key_prefix.h"
 #include "cmd/orlopctl/doctor/doctor.h"
 #include "cmd/orlopctl/extra/churn.h"
+#include "cmd/orlopctl/key_range.h"
 #include "cmd/orlopctl/print/print.h"
 
 enum {
@@ -51,11 +52,6 @@ static void add_key(struct sample *s, const struct orlop_kv *kv, unsigned depth)
     s->read_bytes += kv->key.len + kv->value.len;
 }
 
-static struct bytes key_after(struct arena *arena, struct bytes key)
-{
-    return bytes_of(memcpy(arena_zalloc(arena, key.len + 1), key.data, key.len), key.len + 1);
-}
-
 /* Counts the remaining keys of the row's prefix, and takes them to be as large as those that were read. */
 static bool skip_prefix(struct sample *s, struct counter *row)
 {
@@ -86,7 +82,7 @@ static bool read_page(struct sample *s, unsigned depth)
     kvs = orlop_kvs(reply, &count);
     for (size_t i = 0; i < count && i < PAGE_KEYS; i++)
         add_key(s, &kvs[i], depth);
-    s->next = count < PAGE_KEYS ? (struct bytes){0} : key_after(&s->c->arena, ctl_from(kvs[PAGE_KEYS - 1].key));
+    s->next = count < PAGE_KEYS ? (struct bytes){0} : key_range_after(&s->c->arena, ctl_from(kvs[PAGE_KEYS - 1].key));
     orlop_reply_free(reply);
     if (s->next.len == 0)
         return true;

@@ -7,6 +7,7 @@
 #include "base/key_prefix.h"
 #include "base/mem.h"
 #include "base/min.h"
+#include "cmd/orlopctl/key_range.h"
 
 /* etcd holds all values of a page in memory, even for keys_only. It also counts the rest of the range for every page,
  * so pages must not stay small. They grow large only within one resource, whose values are likely to be alike. */
@@ -103,11 +104,6 @@ static void find_compact_revision(struct scan *s)
     s->out->compact_revision = high;
 }
 
-static struct bytes key_after(struct arena *arena, struct orlop_bytes key)
-{
-    return bytes_of(memcpy(arena_zalloc(arena, key.len + 1), key.data, key.len), key.len + 1);
-}
-
 /* Keys must be asked for in their order. NULL: that page does not have it. */
 static const struct orlop_kv *find_in_past(struct scan *s, struct bytes key)
 {
@@ -123,7 +119,8 @@ static const struct orlop_kv *find_in_past(struct scan *s, struct bytes key)
 /* From `key` to the end of the current page. */
 static bool read_past(struct scan *s, struct bytes key)
 {
-    struct orlop_request *r = range_of(s, key, key_after(&s->arena, s->now.kvs[s->now.count - 1].key), s->now.count);
+    struct orlop_request *r =
+        range_of(s, key, key_range_after(&s->arena, ctl_from(s->now.kvs[s->now.count - 1].key)), s->now.count);
 
     s->past_at = 0;
     orlop_with(orlop_with(r, ORLOP_KEYS_ONLY, 1), ORLOP_REVISION, s->out->compact_revision);
@@ -241,7 +238,7 @@ static void plan_after_full_page(struct scan *s, struct arena *arena)
     const struct bytes resource = key_prefix(ctl_from(last), 0, RESOURCE_DEPTH, BYTES_LIT("/"));
     const bool is_alike = bytes_start_with(ctl_from(s->now.kvs[0].key), resource);
 
-    s->next = key_after(arena, last);
+    s->next = key_range_after(arena, ctl_from(last));
     s->end = ctl_prefix_end(arena, is_alike && resource.len > s->o->prefix.len ? resource : s->o->prefix);
     s->limit = min_size(min_size(2 * s->limit, is_alike ? PAGE_KEYS_MAX : PAGE_KEYS_MIXED),
                         PAGE_BYTES / largest_pair_bytes(&s->now) + 1);

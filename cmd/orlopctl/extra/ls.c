@@ -117,9 +117,7 @@ static struct bytes next_start(struct ls *ls, struct bytes last)
 {
     struct arena *arena = &ls->c->arena;
 
-    if (ls->folder.len > 0)
-        return ctl_prefix_end(arena, buf_bytes(&ls->folder));
-    return bytes_of(memcpy(arena_zalloc(arena, last.len + 1), last.data, last.len), last.len + 1);
+    return ls->folder.len > 0 ? ctl_prefix_end(arena, buf_bytes(&ls->folder)) : key_range_after(arena, last);
 }
 
 /* Long pages pay off unless the last one has passed over large directories. */

@@ -87,8 +87,11 @@ def a_restore_and_an_undo_read_objects_together() -> None:
     maps = [f"configmaps/shop/{i}" for i in range(500)]
     for prefix, keys in ("/registry/", ["namespaces/kube-system", "namespaces/shop", *maps]), ("/other/", maps):
         member.ctl("load", stdin="".join(lines([prefix + key], json.dumps({"metadata": {"uid": key}})) for key in keys))
+    claim = {"metadata": {"uid": "claim"}, "spec": {"volumeName": "disk"}}
+    member.ctl("load", stdin=lines((f"/registry/persistentvolumeclaims/shop/{i}" for i in range(50)), json.dumps(claim)))
+    member.put("/registry/persistentvolumes/disk", json.dumps({"metadata": {"uid": "disk"}}))
     before, wanted = f"--rev={member.revision()}", member.contents()
-    for deleted in "/other/", "/registry/configmaps/", "/registry/namespaces/shop":
+    for deleted in "/other/", "/registry/configmaps/", "/registry/persistentvolumeclaims/", "/registry/namespaces/shop":
         member.ctl("del", deleted, "--prefix")
     for words in ["--namespace=shop"], ["/other/", "--prefix"]:
         with at_most(member, 40):

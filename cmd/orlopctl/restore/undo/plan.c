@@ -424,6 +424,14 @@ static void check_subject(const struct plan *p, const struct past *past)
             text);
 }
 
+static bool covers_claim(const struct plan *p)
+{
+    for (const struct plan_object *o = p->objects; o < p->objects + p->count; o++)
+        if (o->covered && object_is(&o->name, "persistentvolumeclaims"))
+            return true;
+    return false;
+}
+
 void plan_make(struct plan *p, struct past *past)
 {
     struct progress progress = {.what = "comparing"};
@@ -434,6 +442,8 @@ void plan_make(struct plan *p, struct past *past)
     cover_dependents(p);
     check_subject(p, past);
     plan_read_present(p, &(struct plan_reader){.wants = needs_look_up, .take = note_present});
+    if (covers_claim(p))
+        plan_read_volumes(p);
     p->writes = arena_alloc(&p->c->arena, p->count * sizeof *p->writes);
     for (size_t i = 0; i < p->count; i++) {
         decide(p, &p->objects[i]);
@@ -451,6 +461,7 @@ void plan_deinit(struct plan *p)
     mem_free(p->objects);
     mem_free(p->live);
     buf_deinit(&p->spaces);
+    buf_deinit(&p->volumes);
     buf_deinit(&p->addresses);
     leases_deinit(&p->leases);
     *p = (struct plan){.c = p->c, .subject = p->subject};

@@ -61,6 +61,7 @@ struct plan {
     size_t write_count;
     struct leases leases;
     struct buf spaces;    /* "/a//b/": the namespaces in which objects of the CRD return */
+    struct buf volumes;   /* for volumes.c: those of the cluster, by key */
     struct buf addresses; /* for losses.c */
     bool knows_addresses;
     struct live_object *live; /* for claims.c: the cluster's objects, by UID */
@@ -90,6 +91,7 @@ void plan_check_losses(struct plan *p, struct plan_object *o);
 const char *plan_volume_at_risk(struct plan *p, struct plan_object *o);
 
 /* volumes.c */
+void plan_read_volumes(struct plan *p); /* once, before the next functions are called for a claim */
 struct bytes plan_volume_name(const struct plan *p, struct bytes claim);
 /* Why the volume of this earlier claim cannot return with it. NULL: it can, or there was none. */
 const char *plan_volume_loss(const struct plan *p, const struct plan_object *claim);

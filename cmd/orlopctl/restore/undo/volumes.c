@@ -1,5 +1,7 @@
 /* The volumes of claims. An earlier claim replaces one that was created again only if its own volume still waits for it.
  * The new claim's volume is set to Retain before that, so the volume controller releases it and keeps its data. */
+#include <stdlib.h>
+
 #include "cmd/orlopctl/commands.h"
 #include "cmd/orlopctl/restore/undo/plan.h"
 
@@ -15,18 +17,41 @@ struct volume {
     int64_t mod_revision; /* 0: it does not exist */
 };
 
-static struct volume read_volume(const struct plan *p, struct bytes name)
+void plan_read_volumes(struct plan *p)
+{
+    const struct bytes prefix = plan_key(p, "persistentvolumes", BYTES_LIT(""));
+    struct arena *arena = &p->c->arena;
+    const struct orlop_kv *kv;
+    struct pieces pieces;
+
+    pieces_open(&pieces, orlop_with(orlop_get(ctl_client(p->c), ctl_bytes(prefix)), ORLOP_PREFIX, 1));
+    while ((kv = pieces_next(&pieces)) != NULL) {
+        const struct volume v = {.key = arena_copy(arena, ctl_from(kv->key)),
+                                 .value = arena_copy(arena, ctl_from(kv->value)),
+                                 .mod_revision = kv->mod_revision};
+
+        buf_append(&p->volumes, &v, sizeof v);
+    }
+    pieces_close(&pieces);
+}
+
+static int by_key(const void *left, const void *right)
+{
+    const struct volume *a = left, *b = right;
+
+    return bytes_cmp(a->key, b->key);
+}
+
+static struct volume find_volume(const struct plan *p, struct bytes name)
 {
     struct volume v = {.key = plan_key(p, "persistentvolumes", name)};
-    const struct orlop_kv *kv;
-    struct orlop_reply *reply = pieces_get(p->c, v.key, &kv);
+    const size_t count = p->volumes.len / sizeof v;
+    const struct volume *found = count == 0 ? NULL : bsearch(&v, p->volumes.data, count, sizeof v, by_key);
 
-    if (kv != NULL) {
-        v.value = arena_copy(&p->c->arena, ctl_from(kv->value));
+    if (found != NULL) {
+        v = *found;
         v.meta = object_meta_of(&p->c->arena, v.value);
-        v.mod_revision = kv->mod_revision;
     }
-    orlop_reply_free(reply);
     return v;
 }
 
@@ -43,7 +68,7 @@ const char *plan_volume_loss(const struct plan *p, const struct plan_object *cla
 
     if (name.len == 0)
         return NULL;
-    v = read_volume(p, name);
+    v = find_volume(p, name);
     if (v.mod_revision == 0 || v.meta.deleting)
         return ctl_text(p->c, "volume %.*s was deleted, and this backup does not hold its data", TEXT(name));
     holder = object_text(&p->c->arena, v.value, volume_holder);
@@ -61,7 +86,7 @@ static const char *old_volume_obstacle(const struct plan *p, const struct plan_o
         return "the old claim had no volume";
     if (loss != NULL)
         return ctl_text(p->c, "the old claim's %s", loss);
-    if (!bytes_eq(object_text(&p->c->arena, read_volume(p, name).value, volume_policy), BYTES_LIT("Retain")))
+    if (!bytes_eq(object_text(&p->c->arena, find_volume(p, name).value, volume_policy), BYTES_LIT("Retain")))
         return ctl_text(p->c,
                         "the old claim's volume %.*s is encrypted, or lacks the policy Retain, so it may "
                         "be deleted at any time",
@@ -85,7 +110,7 @@ const char *plan_claim_obstacle(const struct plan *p, struct plan_object *claim)
     if (obstacle != NULL)
         return obstacle;
     if (claim->now.volume_name.len > 0 && !bytes_eq(claim->now.volume_name, plan_volume_name(p, claim->value)))
-        v = read_volume(p, claim->now.volume_name);
+        v = find_volume(p, claim->now.volume_name);
     if (v.mod_revision != 0) {
         claim->volume.retained = object_with_text(&p->c->arena, v.value, volume_policy, "Retain");
         if (claim->volume.retained.len == 0 || v.meta.deleting)
