@@ -29,6 +29,7 @@ from lib.servers import BUILD, Process, Server, await_rest
 
 Measure = Callable[[int, int, int], Cost]  # takes the size, the threads and the calls
 STRIDE, FILL_KEYS, CHUNK_BYTES = 7919, 100, 1 << 16
+WARM_UP_PASSES = 4  # over an embedded store, because the block cache starts small and grows with its misses
 CALLS_MAX, WATCHES_MAX = 1_000_000, 200  # the server ends a connection that cancels thousands of streams in a second
 
 
@@ -172,7 +173,7 @@ class Program:
         with self.started(store, f"127.0.0.1:{server.port}" if server else self.filled(store)) as (process, ask):
             ask("get", 1, 0, 1, 1)  # connects
             if self.is_embedded:
-                ask("list", batch := min(FILL_KEYS, store.data.size), batch, 1, store.data.size // batch)  # fills the caches
+                ask("list", batch := min(FILL_KEYS, store.data.size), batch, 1, WARM_UP_PASSES * store.data.size // batch)
                 await_rest(process)
             yield measure
 
