@@ -30,12 +30,14 @@ static bool may_have_expired(const struct renewal *r)
 }
 
 /* How long one attempt may take: a third of the lease's life, and not beyond its end. */
-static uint64_t patience(const struct renewal *r, uint64_t now)
+static uint64_t patience(const struct orlop_stream *s, uint64_t now)
 {
+    const struct renewal *r = s->state;
+    const uint64_t call_ms = s->client->call_timeout_ms;
     uint64_t third = r->ttl_ms / 3 > ATTEMPT_MIN_MS ? r->ttl_ms / 3 : ATTEMPT_MIN_MS;
 
     if (r->ends_ms == 0)
-        return FIRST_ATTEMPT_MS;
+        return s->retry_until_ms != 0 && call_ms < FIRST_ATTEMPT_MS ? call_ms : FIRST_ATTEMPT_MS;
     return now < r->ends_ms && r->ends_ms - now < third ? r->ends_ms - now : third;
 }
 
@@ -99,7 +101,7 @@ static void renew(struct orlop_stream *s)
     run_cancel_call(s); /* one that was answered and has not ended */
     r->answered = false;
     note_request(r);
-    s->attempt_ms = patience(r, now);
+    s->attempt_ms = patience(s, now);
     request_encode(s->request, &message);
     run_begin_call(s, s->request->kind->path, buf_bytes(&message), true);
     buf_deinit(&message);

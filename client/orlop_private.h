@@ -245,6 +245,7 @@ extern const struct runner run_list, run_watch, run_lease_keep, run_session, run
 
 /* Of run_watch. */
 void watch_ask_progress(struct orlop_stream *s);
+void watch_give_up(struct orlop_stream *s); /* ends a watch that was not created in time */
 bool watch_was_interrupted(const struct orlop_stream *s);
 /* Deletes the key in the background, unless another request may hold the lock through it. */
 void lock_withdraw(struct orlop_client *c, const struct lock_entry *entry);

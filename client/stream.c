@@ -52,7 +52,7 @@ bool orlop_wait_ready(struct orlop_stream *s, int64_t timeout_ms)
         last = turns_has_passed(until_ms);
         turns_wait(c, s, until_ms < s->ready_by_ms ? until_ms : s->ready_by_ms);
         if (!list_empty(&s->starting) && turns_has_passed(s->ready_by_ms))
-            run_abort(s, ORLOP_DEADLINE_EXCEEDED, "the server did not create the watch in time");
+            watch_give_up(s);
     }
     turns_end_wait(s);
     ready = list_empty(&s->starting);

@@ -19,6 +19,7 @@ struct watch {
     bool asked;       /* by the user, how far the server is; not answered yet */
     struct buf held;  /* events of a revision that has not come whole, as fields of the message */
     bool interrupted; /* an attempt has failed */
+    struct buf cause; /* of the last failure */
     struct watch_history history;
 };
 
@@ -96,6 +97,20 @@ bool watch_was_interrupted(const struct orlop_stream *s)
     const struct watch *w = s->state;
 
     return w->interrupted;
+}
+
+void watch_give_up(struct orlop_stream *s)
+{
+    const struct watch *w = s->state;
+    struct buf text = {0};
+
+    buf_append_str(&text, "the server did not create the watch in time");
+    if (w->cause.len > 0)
+        buf_append_str(&text, ": ");
+    buf_append_bytes(&text, buf_bytes(&w->cause));
+    buf_append_byte(&text, 0);
+    run_abort(s, ORLOP_DEADLINE_EXCEEDED, (const char *)text.data);
+    buf_deinit(&text);
 }
 
 /* --- reading ---------------------------------------------------------------------------------- */
@@ -316,6 +331,8 @@ static void closed(struct orlop_stream *s, const struct client_status *status)
 
     buf_deinit(&w->held);
     w->interrupted = true;
+    buf_clear(&w->cause);
+    buf_append_bytes(&w->cause, status->text);
     if (status->code == GRPC_OK)
         again = (struct client_status){.code = GRPC_UNAVAILABLE, .text = BYTES_LIT("the server ended the watch")};
     else if (status->code == GRPC_INTERNAL)
@@ -329,6 +346,7 @@ static void stop(struct orlop_stream *s)
     struct watch *w = s->state;
 
     buf_deinit(&w->held);
+    buf_deinit(&w->cause);
     watch_history_deinit(&w->history);
 }
 
