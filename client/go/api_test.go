@@ -128,12 +128,14 @@ func TestAPIRanges(t *testing.T) {
 		{Keys: all, Order: ByValue}:             {"c b a", false, int64(3)},
 		{Keys: all, Revision: before}:           {"a b", false, int64(2)},
 		{Keys: all, CountOnly: true}:            {"", false, int64(3)},
+		{Keys: Between("", "\x00")}:             {"", false, int64(0)},
 		{Keys: Between("b", "c")}:               {"b", false, int64(1)},
 	} {
 		r := must(c.Do(background, get))
 		equal(t, []any{keysOf(r), r.More, r.Count}, wanted)
 	}
 	equal(t, must(c.Do(background, Get{Keys: Key("a"), KeysOnly: true})).Pairs[0].Value, []byte{})
+	equal(t, must(c.Do(background, Delete{Keys: Between("a", "\x00")})).Count, 0)
 	equal(t, must(c.DeleteContext(background, "a")), 1)
 }
 
@@ -214,6 +216,7 @@ func TestAPILocks(t *testing.T) {
 	equal(t, must(c.Do(background, Txn{If: []Compare{first.Guard()}})).Succeeded, true)
 	equal(t, []error{first.Err(), first.Release(), first.Release()}, []error{nil, nil, nil})
 	is(t, errorOf(c.Get(first.Key())), ErrNotFound)
+	isOnly(t, first.Err(), ErrClosed, context.Canceled)
 
 	second := must(c.Acquire(background, "l", 600))
 	is(t, c.Revoke(second.Lease()), nil)

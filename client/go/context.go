@@ -28,21 +28,23 @@ import (
 )
 
 // cancelWith cancels a stream when ctx ends. After stop has returned, it no longer touches the stream.
-func cancelWith(ctx context.Context, s *C.struct_orlop_stream) (stop func()) {
+// It holds no handle of the stream, so that a forgotten one is freed although ctx lives on.
+func cancelWith(ctx context.Context, client *clientHandle, s *C.struct_orlop_stream) (stop func()) {
 	if ctx.Done() == nil {
 		return func() {}
 	}
-	stopping, stopped := make(chan struct{}), make(chan struct{})
+	stopping, stopped := newSignal(), make(chan struct{})
 	go func() {
 		defer close(stopped)
 		select {
 		case <-ctx.Done():
-			C.orlop_cancel(s)
-		case <-stopping:
+			client.enter(func() { C.orlop_cancel(s) })
+		case <-stopping.done:
+		case <-client.closed.done:
 		}
 	}()
 	return func() {
-		close(stopping)
+		stopping.set()
 		<-stopped
 	}
 }
@@ -94,23 +96,6 @@ func ask[T any](ctx context.Context, client *clientHandle, request *C.struct_orl
 	return answer, err
 }
 
-// openUntil opens a stream that ends with ctx.
-func openUntil(ctx context.Context, client *clientHandle, request *C.struct_orlop_request) stream {
-	s := open(client, request)
-	s.ctx = ctx
-	if ctx.Done() != nil {
-		go func(h *streamHandle) {
-			select {
-			case <-ctx.Done():
-				h.cancel()
-			case <-h.closed.done:
-			case <-client.closed.done:
-			}
-		}(s.h)
-	}
-	return s
-}
-
 // start opens a stream that lives until Close, and reads its first reply. ctx limits only that wait.
 func start(ctx context.Context, client *clientHandle, request *C.struct_orlop_request, read func(reply)) (stream, error) {
 	if err := ctx.Err(); err != nil {
@@ -118,7 +103,7 @@ func start(ctx context.Context, client *clientHandle, request *C.struct_orlop_re
 		runtime.KeepAlive(client)
 		return stream{}, err
 	}
-	s := open(client, request)
+	s := open(context.Background(), client, request)
 	r, err := s.nextUntil(ctx, -1)
 	defer r.free()
 	if err == nil {

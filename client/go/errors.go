@@ -72,7 +72,7 @@ func (e *Error) Is(target error) bool {
 	case ErrDiskFull:
 		return e.hasReason("DISK_FULL")
 	case ErrUnavailable:
-		return e.Code == C.ORLOP_UNAVAILABLE
+		return e.Code == C.ORLOP_UNAVAILABLE || e.hasReason("CONNECTION_REFUSED", "NO_LEADER") // also as the cause of a timeout
 	case ErrQuotaExceeded:
 		return e.hasReason("DATABASE_FULL", "PREFIX_FULL")
 	case ErrPermissionDenied:

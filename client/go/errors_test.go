@@ -34,12 +34,22 @@ func TestATimeoutOrAMissingServerMatchesItsSentinel(t *testing.T) {
 	c := Connect(Options{Endpoints: "unix://" + silent.Addr().String(), Timeout: 20 * time.Millisecond})
 	is(t, errorOf(c.Get("k")), context.DeadlineExceeded)
 	is(t, c.Scan(background, Get{Keys: Prefix("k")}).Err(), context.DeadlineExceeded)
+	ctx, cancel := context.WithTimeout(background, 4*time.Second) // less than a first renewal takes without Options.Timeout
+	defer cancel()
+	is(t, errorOf(c.KeepAlive(ctx, 1)), context.DeadlineExceeded)
+	is(t, ctx.Err(), nil)
 	c.Close()
 	isOnly(t, errorOf(c.Get("k")), ErrClosed, context.Canceled)
+	silent.(*net.UnixListener).SetUnlinkOnClose(false)
 	silent.Close()
 	c = Connect(Options{Endpoints: "unix://" + silent.Addr().String()})
 	defer c.Close()
 	isOnly(t, errorOf(c.Get("k")), ErrUnavailable)
+	c = Connect(Options{Endpoints: "unix://" + silent.Addr().String(), Timeout: 500 * time.Millisecond})
+	defer c.Close()
+	err := errorOf(c.Watch("k", 0).Next(-1))
+	is(t, err, ErrUnavailable)
+	equal(t, err.(*Error).Reason(), "CONNECTION_REFUSED")
 }
 
 func TestARefusalMatchesItsSentinel(t *testing.T) {

@@ -57,7 +57,7 @@ func (s *eventStream) All() func(yield func(Event, error) bool) {
 // unless the program ended the watch through its context, Close, or the client's Close.
 func (s *eventStream) Chan() <-chan WatchResponse {
 	s.channel.once.Do(func() {
-		s.channel.responses = make(chan WatchResponse)
+		s.channel.responses = make(chan WatchResponse, 1) // so that an error that is never read leaves no goroutine
 		go s.forward(s.channel.responses)
 	})
 	return s.channel.responses

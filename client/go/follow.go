@@ -23,14 +23,15 @@ type Follow struct {
 	eventStream
 }
 
-// Follow starts a watch cache of a prefix.
+// Follow starts a watch cache of a prefix. Once it has read the keys, it outlasts any outage. Before that it is retried only as
+// a request is, for Options.Timeout. Every error but the timeout of a View is final: start another cache.
 func (c *Client) Follow(prefix string) *Follow {
 	return c.FollowContext(context.Background(), Prefix(prefix))
 }
 
-// FollowContext keeps a key or range in memory until ctx ends or the result is closed.
+// FollowContext is Follow for a key or range, which it keeps in memory until ctx ends or the result is closed.
 func (c *Client) FollowContext(ctx context.Context, keys Keys) *Follow {
-	f := &Follow{newEventStream(openUntil(ctx, c.h, keys.bound(C.follow(c.h.c, keys.key))))}
+	f := &Follow{newEventStream(open(ctx, c.h, keys.bound(C.follow(c.h.c, keys.key))))}
 	f.merges = true
 	return f
 }
@@ -56,8 +57,8 @@ func (f *Follow) view(ctx context.Context, revision int64, wait time.Duration) (
 	if err := ctx.Err(); err != nil {
 		return nil, err
 	}
-	if err := f.h.client.refused; err != nil {
-		return nil, err
+	if f.refused != nil {
+		return nil, f.refused
 	}
 	var r reply
 	var err error

@@ -7,6 +7,7 @@ package orlop
 import "C"
 
 import (
+	"context"
 	"runtime"
 	"sync"
 	"sync/atomic"
@@ -51,6 +52,8 @@ type streamHandle struct {
 	closed    *signal
 	notifier  *notifier // apart, because C's reference to it must not keep this handle alive
 	notifying sync.Once
+
+	leaveContext func() // see cancelWith
 }
 
 type serverHandle struct {
@@ -68,11 +71,12 @@ func ownClient(c *C.struct_orlop_client) *clientHandle {
 }
 
 func newStream(client *clientHandle, s *C.struct_orlop_stream) *streamHandle {
-	return &streamHandle{s: s, client: client, closed: newSignal(), notifier: &notifier{}}
+	return &streamHandle{s: s, client: client, closed: newSignal(), notifier: &notifier{}, leaveContext: func() {}}
 }
 
-func ownStream(client *clientHandle, s *C.struct_orlop_stream) *streamHandle {
+func ownStream(ctx context.Context, client *clientHandle, s *C.struct_orlop_stream) *streamHandle {
 	h := newStream(client, C.orlop_retain(s))
+	h.leaveContext = cancelWith(ctx, client, s)
 	freeWhenForgotten(h, (*streamHandle).free)
 	return h
 }
@@ -83,6 +87,7 @@ func (h *streamHandle) cancel() {
 }
 
 func (h *streamHandle) free() {
+	h.leaveContext()
 	h.client.enter(func() { C.orlop_close(h.s) })
 	if ctx := h.notifier.ctx; ctx != nil {
 		ctx.Delete()

@@ -33,6 +33,7 @@ import (
 	"context"
 	"errors"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -62,6 +63,7 @@ type Lock struct {
 	owner    Pair
 	once     sync.Once
 	released error
+	givenUp  atomic.Bool // Release is deleting the key, or has done so
 }
 
 func (c *Client) hold(ctx context.Context, request *C.struct_orlop_request) (*Lock, error) {
@@ -113,9 +115,13 @@ func (l *Lock) Done() <-chan struct{} {
 	return l.session.Done()
 }
 
-// Err is nil while the lock is held.
+// Err is nil while the lock is held. Then it tells why it ended: ErrLost, or ErrClosed after Release.
 func (l *Lock) Err() error {
-	return l.session.Err()
+	err := l.session.Err()
+	if err != nil && l.givenUp.Load() {
+		return newError(C.ORLOP_CANCELLED, "the lock or leadership was released")
+	}
+	return err
 }
 
 // Release returns when the lock is released, or ErrLost if it was lost before. Later calls return the same result.
@@ -125,7 +131,9 @@ func (l *Lock) Release() error {
 		defer l.session.Close()
 		if l.released = l.Err(); l.released == nil {
 			client := l.session.h.client
+			l.givenUp.Store(true)
 			_, l.released = ask(context.Background(), client, C.release(client.c, l.Key(), C.int64_t(l.Revision())), reply.revision)
+			l.givenUp.Store(l.released == nil)
 		}
 	})
 	return l.released
@@ -173,7 +181,7 @@ type Observer struct {
 
 // Observe follows an election until ctx ends or the observer is closed.
 func (c *Client) Observe(ctx context.Context, name string) *Observer {
-	return &Observer{openUntil(ctx, c.h, C.leader(c.h.c, name))}
+	return &Observer{open(ctx, c.h, C.leader(c.h.c, name))}
 }
 
 // Next waits for the next leader or value.

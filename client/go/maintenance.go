@@ -110,7 +110,7 @@ func (c *Client) Snapshot(ctx context.Context, path string) (int64, error) {
 	defer runtime.KeepAlive(c.h)
 	s := C.orlop_open(C.orlop_snapshot(c.h.c), nil, nil)
 	defer C.orlop_close(s)
-	defer cancelWith(ctx, s)()
+	defer cancelWith(ctx, c.h, s)()
 	r, err := checked(C.orlop_snapshot_save(s, name))
 	if err != nil {
 		return 0, cause(ctx, err)

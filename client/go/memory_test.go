@@ -1,6 +1,7 @@
 package orlop
 
 import (
+	"context"
 	"runtime"
 	"runtime/debug"
 	"strings"
@@ -24,9 +25,11 @@ func TestForgottenHandlesDoNotPileUp(t *testing.T) {
 	defer s.Close()
 	value, cache := strings.Repeat("v", valueBytes), s.Follow("k")
 	must(s.Put("large", value))
+	lasting, cancel := context.WithCancel(background)
+	defer cancel()
 	for name, forget := range map[string]func(){
 		"view":        func() { must(cache.View(must(s.Put("k", value)), -1)) },
-		"watch cache": func() { must(s.Follow("large").View(0, -1)) },
+		"watch cache": func() { must(s.FollowContext(lasting, Key("large")).View(0, -1)) },
 		"client": func() {
 			must(Connect(Options{Endpoints: s.Endpoint()}).Follow("large").View(0, -1))
 		},

@@ -29,7 +29,7 @@ func (c *Client) Scan(ctx context.Context, get Get) *Scan {
 		s.err = invalid("a scan returns pairs in the order of their keys: use Do for Order and CountOnly")
 	}
 	if s.err == nil {
-		s.stream = openUntil(ctx, c.h, get.request(c.h.c))
+		s.stream = open(ctx, c.h, get.request(c.h.c))
 		s.readPage()
 	}
 	return s
@@ -78,7 +78,7 @@ func (s *Scan) Pair() Pair {
 	return s.page[s.taken-1]
 }
 
-// Err tells why Next has returned false. It is nil if the scan was complete.
+// Err returns the error that made Next return false. It is nil at the end of the range, and after the caller has left it early.
 func (s *Scan) Err() error {
 	return s.err
 }

@@ -13,13 +13,15 @@ import (
 
 // stream may be closed by any goroutine. After an error, every read returns that error.
 type stream struct {
-	h   *streamHandle
-	ctx context.Context // ends it
+	h       *streamHandle
+	ctx     context.Context // ends it
+	refused error           // invalid options, its own or the client's: the result of every read
 }
 
-func open(client *clientHandle, request *C.struct_orlop_request) stream {
-	s := stream{ctx: context.Background()}
-	client.enter(func() { s.h = ownStream(client, C.orlop_open(request, nil, nil)) })
+// open opens a stream that ends with ctx.
+func open(ctx context.Context, client *clientHandle, request *C.struct_orlop_request) stream {
+	s := stream{ctx: ctx, refused: client.refused}
+	client.enter(func() { s.h = ownStream(ctx, client, C.orlop_open(request, nil, nil)) })
 	return s
 }
 
@@ -30,6 +32,7 @@ func (s *stream) Close() {
 	}
 	s.h.closed.set() // first, so that a woken reader knows the cause
 	s.h.cancel()
+	s.h.leaveContext()
 	pinned.Delete(s.h)
 }
 
@@ -51,8 +54,8 @@ func (s *stream) nextUntil(ctx context.Context, wait time.Duration) (reply, erro
 	if err := s.ctx.Err(); err != nil {
 		return reply{}, err
 	}
-	if err := s.h.client.refused; err != nil {
-		return reply{}, err
+	if s.refused != nil {
+		return reply{}, s.refused
 	}
 	var r *C.struct_orlop_reply
 	s.h.await(ctx, wait, s.h.reading(&r))

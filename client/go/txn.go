@@ -46,6 +46,9 @@ func Prefix(prefix string) Keys {
 
 // Between selects the keys from start up to end, exclusive. An empty start or end leaves that side open.
 func Between(start, end string) Keys {
+	if end == "\x00" { // to etcd this end is open, but no key is below it
+		return Keys{key: start + "\x01", end: start + "\x01"}
+	}
 	if start == "" {
 		start = "\x00"
 	}

@@ -17,6 +17,7 @@ import (
 )
 
 // Watch reports every change in order, also across lost connections. Read it with one of All, Chan and Next.
+// Its creation is retried only as a request is, for Options.Timeout. Every error is final: start another watch.
 type Watch struct {
 	eventStream
 }
@@ -29,6 +30,17 @@ type WatchOptions struct {
 
 	// Progress is the interval of progress notifications, which Chan delivers; 0: none.
 	Progress time.Duration
+}
+
+// check refuses what a Get refuses. etcd would watch the key "\x00", or report a compaction.
+func (o WatchOptions) check(keys Keys) error {
+	if keys == Key("") {
+		return invalid(`the key of a watch is empty: for all keys, use Prefix("")`)
+	}
+	if o.Revision < 0 {
+		return invalid("Revision must not be negative")
+	}
+	return nil
 }
 
 func (o WatchOptions) apply(request *C.struct_orlop_request) *C.struct_orlop_request {
@@ -52,7 +64,11 @@ func (c *Client) Watch(prefix string, revision int64) *Watch {
 // WatchContext watches a key or range until ctx ends or the watch is closed.
 // If the watch could not be created, its first read returns the error at once.
 func (c *Client) WatchContext(ctx context.Context, keys Keys, o WatchOptions) *Watch {
-	s := openUntil(ctx, c.h, o.apply(keys.bound(C.watch(c.h.c, keys.key))))
+	s := open(ctx, c.h, o.apply(keys.bound(C.watch(c.h.c, keys.key))))
+	if err := o.check(keys); err != nil {
+		s.refused = err
+		s.h.cancel()
+	}
 	const checkTimeout = 50 * time.Millisecond // the library checks the client's timeout only while it is asked
 	for ready := false; !ready; {
 		ready = s.h.await(context.Background(), checkTimeout, func(ms C.int64_t) bool { return bool(C.orlop_wait_ready(s.h.s, ms)) })

@@ -59,6 +59,14 @@ func TestAPIAChannelEndsWithItsWatch(t *testing.T) {
 	equal(t, []any{isOpen, late.CompactRevision()}, []any{false, revision})
 }
 
+func TestAPIAnInvalidWatchReportsItsCause(t *testing.T) {
+	c := emptied(t)
+	for keys, revision := range map[Keys]int64{{}: 0, Key("k"): -1} {
+		expectError(t, "INVALID_ARGUMENT", errorOf(collected(c.WatchContext(background, keys, WatchOptions{Revision: revision}).All(), -1)))
+		expectError(t, "INVALID_ARGUMENT", (<-c.WatchContext(background, keys, WatchOptions{Revision: revision}).Chan()).Err)
+	}
+}
+
 func TestAPIALoopEndsSilentlyOnlyAfterClose(t *testing.T) {
 	c := emptied(t)
 	ctx, cancel := context.WithCancel(background)
