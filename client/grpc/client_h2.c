@@ -68,10 +68,31 @@ void client_end_call(struct client_call *call, uint32_t code, const char *text)
         client_tell_ready(c);
 }
 
+/* A server takes many resets for an attack, and closes the connection with all its calls. orlop allows 500 a second. */
+enum { RESETS_MAX = 1000, RESET_PERIOD_MS = 2000 };
+
+bool client_has_reset_too_often(const struct client *c)
+{
+    return c->resets >= RESETS_MAX && client_now_ms() < c->resets_until_ms;
+}
+
+static void reset(struct client_call *call, uint32_t error_code)
+{
+    struct client *c = call->c;
+    const uint64_t now = client_now_ms();
+
+    if (now >= c->resets_until_ms) {
+        c->resets = 0;
+        c->resets_until_ms = now + RESET_PERIOD_MS;
+    }
+    c->resets++;
+    nghttp2_submit_rst_stream(c->session, NGHTTP2_FLAG_NONE, call->stream_id, error_code);
+}
+
 static void reset_and_end(struct client_call *call, uint32_t code, const char *text)
 {
     if (call->c != NULL && !call->c->lost) {
-        nghttp2_submit_rst_stream(call->c->session, NGHTTP2_FLAG_NONE, call->stream_id, NGHTTP2_CANCEL);
+        reset(call, NGHTTP2_CANCEL);
         client_mark_dirty(call->c);
     }
     client_end_call(call, code, text);
@@ -520,7 +541,7 @@ static void end_answer(struct client_call *call)
     char text[80];
 
     if (nghttp2_session_get_stream_local_close(c->session, call->stream_id) == 0)
-        nghttp2_submit_rst_stream(c->session, NGHTTP2_FLAG_NONE, call->stream_id, NGHTTP2_NO_ERROR);
+        reset(call, NGHTTP2_NO_ERROR);
     call->foreign = !call->has_status;
     if (call->has_status && call->code == GRPC_OK && call->prefix_len > 0) {
         call->foreign = true;

@@ -93,6 +93,8 @@ struct client {
     int fd;
     uint32_t epoll_events;
     bool lost, retired;
+    unsigned resets; /* that it has sent in the period that ends at `resets_until_ms` */
+    uint64_t resets_until_ms;
     bool was_full;     /* somebody waits for `ready` */
     bool has_writable; /* some call's queue was emptied and it wants to know */
     err_t lost_err;
@@ -176,6 +178,7 @@ void client_lookups_end(struct client_loop *loop); /* tells what has been found 
 void client_h2_init(struct client_loop *loop);
 void client_h2_deinit(struct client_loop *loop);
 void client_h2_start(struct client *c);
+bool client_has_reset_too_often(const struct client *c); /* then new calls need another connection for a while */
 void client_h2_input(struct client *c, struct bytes in);
 /* true: there is more */
 bool client_h2_output(struct client *c, struct buf *out);

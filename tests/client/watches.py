@@ -110,3 +110,27 @@ def a_replaced_store_with_a_higher_revision_is_noticed():
 @test
 def a_restart_with_the_same_data_ends_nothing():
     across_a_restart(3, None, 'etcd.put("app/end", ""); assert [e.key for e in itertools.islice(watch, 2)] == [b"app/last", b"app/end"]')
+
+
+@test
+def closing_many_watches_quickly_ends_no_other_request():
+    """Each close resets a stream, and the server closes a connection after 5,000 more than it allows."""
+    python('''
+        import urllib.request
+
+        def watches_begun():
+            page = urllib.request.build_opener(urllib.request.ProxyHandler({})).open(sys.argv[1] + "/metrics").read().decode()
+            return sum(int(row.split()[-1]) for row in page.splitlines() if row.startswith("grpc_server_started") and '"Watch"' in row)
+
+        async def open_and_close(etcd):
+            for _ in range(80):
+                async with etcd.watch("brief"):
+                    pass
+
+        async def main():
+            async with orlop.AsyncClient(sys.argv[1]) as etcd, etcd.watch("lasting"):
+                await asyncio.gather(*(open_and_close(etcd) for _ in range(100)))
+                assert watches_begun() == 8001, "a watch had to begin again"
+
+        asyncio.run(main())
+    ''', Member().start().url)
