@@ -47,7 +47,7 @@ err_t utl_create(struct utl *u)
     if (err == OK)
         err = new_member_begin(&u->task, dir, "", DIR_RESTORE, &m);
     if (err == OK)
-        err = refuse_kept_data(u, &m);
+        err = refuse_kept_data(u, &m) ?: new_member_open_database(&u->task, &m);
     if (err == OK)
         err = write_first_state(u, &m, &cluster.bootstrap);
     if (err == OK)

@@ -62,6 +62,8 @@ static err_t hash_file(struct utl *u, const struct snapshot_input *file)
     struct etcd_db_summary s;
     err_t err = new_member_begin(&u->task, utl_scratch_path(u), "", DIR_RESTORE, &m);
 
+    if (err == OK)
+        err = new_member_open_database(&u->task, &m);
     task_progress_begin(&u->task, "reading");
     if (err == OK)
         err = new_member_load(&u->task, &m, load, &s);

@@ -167,6 +167,8 @@ static err_t import_new_cluster(struct utl *u, const char *source, import_fn *fi
     if (err == OK)
         err = new_member_begin(&u->task, line_text(&u->line, "data-dir"), line_text(&u->line, "wal-dir"), DIR_RESTORE,
                                &job.member);
+    if (err == OK)
+        err = new_member_open_database(&u->task, &job.member);
     task_progress_begin(&u->task, "importing");
     if (err == OK)
         err = fill(&job);

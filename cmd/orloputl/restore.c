@@ -50,6 +50,8 @@ static err_t restore(struct utl *u, const struct snapshot_input *file, const str
     struct etcd_db_summary s;
     err_t err = new_member_begin(&u->task, data_dir, line_text(&u->line, "wal-dir"), DIR_RESTORE, &m);
 
+    if (err == OK)
+        err = new_member_open_database(&u->task, &m);
     task_progress_begin(&u->task, "restoring");
     if (err == OK && line_has(&u->line, "skip-hash-check"))
         err = new_member_load(&u->task, &m, load, &s);

@@ -1,5 +1,6 @@
 #include "server/builder/backup_member.h"
 
+#include <assert.h>
 #include <errno.h>
 #include <libgen.h>
 #include <limits.h>
@@ -238,13 +239,11 @@ static err_t found_cluster(void *ctx, const struct backup_restore *r)
     return err;
 }
 
-/* The files of the base backup replace the member's empty database. */
 err_t backup_job_fill_member(struct task *task, struct backup_job *j, const struct config *config, struct new_member *m)
 {
     char dir[PATH_MAX + 16];
 
+    assert(m->tables == NULL);
     snprintf(dir, sizeof dir, "%s/member", m->path);
-    m->tables->ops->close(m->tables);
-    m->tables = NULL;
     return backup_job_restore(task, j, m->disk, dir, found_cluster, &(struct founding){task, j, config, m});
 }

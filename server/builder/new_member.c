@@ -1,5 +1,7 @@
 #include "server/builder/new_member.h"
 
+#include <assert.h>
+
 #include "server/builder/hash_check.h"
 #include "server/builder/stored_member.h"
 #include "server/dir/layout.h"
@@ -41,10 +43,7 @@ err_t new_member_begin_in(struct task *task, struct data_dir *target, const char
     snprintf(out->keep_as, sizeof out->keep_as, "%s", keep_as);
     snprintf(out->path, sizeof out->path, "%s", data_dir_path(dir));
     snprintf(out->wal, sizeof out->wal, "%s", data_dir_wal(dir));
-    err = task_tables_open(task, out->disk, DIR_KV_PATH, false, &out->tables);
-    if (err != OK)
-        new_member_deinit(out);
-    return err;
+    return OK;
 }
 
 err_t new_member_begin(struct task *task, const char *data_dir, const char *wal_dir, enum dir_intent intent,
@@ -63,6 +62,12 @@ err_t new_member_begin(struct task *task, const char *data_dir, const char *wal_
     else
         data_dir_close(target);
     return err;
+}
+
+err_t new_member_open_database(struct task *task, struct new_member *m)
+{
+    assert(m->tables == NULL);
+    return task_tables_open(task, m->disk, DIR_KV_PATH, false, &m->tables);
 }
 
 static err_t load_all(struct task *task, struct new_member *m, struct etcd_db_loader *l)
@@ -91,6 +96,7 @@ static err_t load(struct task *task, struct new_member *m, struct etcd_db_load_o
     struct etcd_db_loader *l;
     err_t err;
 
+    assert(m->tables != NULL);
     o.tables = m->tables;
     o.scratch_disk = m->disk;
     o.scratch = DIR_ROWS_PATH;

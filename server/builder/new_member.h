@@ -1,9 +1,10 @@
 /* new_member -- a member that is built in the staging directory of a data directory (server/dir/replace.h).
  *
- *   new_member_begin()       the directories, and an empty database
- *   new_member_load()        fills the database from a file in etcd's format
- *   new_member_write_wal()   or the caller writes a WAL to `disk` and `wal`
- *   new_member_commit()      it becomes `member` */
+ *   new_member_begin()           the directories
+ *   new_member_open_database()   an empty database; or backup_job_fill_member() brings the files of one
+ *   new_member_load()            fills the database from a file in etcd's format
+ *   new_member_write_wal()       or the caller writes a WAL to `disk` and `wal`
+ *   new_member_commit()          it becomes `member` */
 #ifndef ORLOP_SERVER_BUILDER_NEW_MEMBER_H
 #define ORLOP_SERVER_BUILDER_NEW_MEMBER_H
 
@@ -19,7 +20,7 @@ struct new_member { /* zeroed: none */
     char path[DIR_PATH_MAX], wal[DIR_PATH_MAX]; /* of the staging directory, which also takes scratch files */
     struct data_dir *dir;                       /* the same; NULL once it is closed */
     struct disk *disk;                          /* borrowed from `dir` */
-    struct kv_backend *tables;
+    struct kv_backend *tables;                  /* NULL until the database is opened */
 };
 
 struct restore_flags { /* as in struct etcd_db_load_options */
@@ -42,6 +43,7 @@ MUST_CHECK err_t new_member_begin(struct task *task, const char *data_dir, const
 /* In a server's own directory, which is borrowed. `incarnation` 0: a new one. */
 MUST_CHECK err_t new_member_begin_in(struct task *task, struct data_dir *target, const char *keep_as,
                                      uint64_t incarnation, struct new_member *out);
+MUST_CHECK err_t new_member_open_database(struct task *task, struct new_member *m);
 /* Shows progress. o.disk and o.path name the file; o.tables and the scratch file are set here. */
 MUST_CHECK err_t new_member_load(struct task *task, struct new_member *m, struct etcd_db_load_options o,
                                  struct etcd_db_summary *out);

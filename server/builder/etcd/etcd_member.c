@@ -421,7 +421,7 @@ static err_t fill(struct task *task, const struct etcd_member_options *o, struct
 {
     struct etcd_db_load_options load = {.disk = s->disk, .path = s->db};
     struct etcd_db_summary summary;
-    err_t err = choose_file(task, s, m, &summary);
+    err_t err = new_member_open_database(task, m) ?: choose_file(task, s, m, &summary);
 
     if (err == OK && summary.at.term == 0)
         err = task_fail(
