@@ -34,12 +34,14 @@ DELETE_ALL, LOAD_ALL, GET_ALL = "orlopctl del {s.prefix} --prefix", "orlopctl lo
 ETCDCTL_GET = Command(f"etcdctl {GET}", "etcd", KEY)
 LOAD = Command(LOAD_ALL, "orlop", KEY, has_checksum=True, before=DELETE_ALL, after=GET_ALL)
 BACKUP_DUMP = Command("orloputl backup dump {s.prefix} --target={s.backup} --revision={s.then}", None, KEY)
+BOTH_STATES = replace(BACKUP_DUMP, server="past", plus=GET_ALL)
 ETCDUTL_STATUS = Command("etcdutl snapshot status {s.snapshot} -w json", None, rb'"totalKey":(\d+)')
 ETCDUTL_HASH = Command("etcdutl hashkv {s.snapshot_copy}", None, rb"^\d+, ", has_checksum=True, is_summary=True)
 ETCDUTL_RESTORE = Command("etcdutl snapshot restore {s.snapshot} --data-dir={s.output}/data", None, ETCDUTL_STATUS.proof,
                           after="etcdutl snapshot status {s.output}/data/member/snap/db -w json")
 DIFF_NAMESPACE = "diff {s.then} now --namespace=bench --etcd-prefix=/registry"
 RESTORED = "orlopctl get {s.prefix} --prefix --keys-only --snapshot={s.output}/data"
+BACKUP_RESTORE = Command("orloputl backup restore --target={s.backup} --data-dir={s.output}/data", None, KEY, after=RESTORED)
 
 
 def own(ours: Command, peer: Command, feature: str = "", **row: Any) -> Row:
@@ -52,9 +54,9 @@ def like_etcdctl(text: str, proof: bytes = KEY, has_checksum: bool = True, users
     return own(ours, replace(ours, text=f"etcdctl {text}", server=f"etcd{users}"), **row)
 
 
-def from_backup(feature: str, text: str) -> Row:
+def from_backup(feature: str, text: str, peer: Command) -> Row:
     ours = Command(f"orlopctl {text} --backup-target={{s.backup}}", "past", KEY)
-    return own(ours, BACKUP_DUMP, f"{feature}, from the backup", kinds=KUBERNETES)
+    return own(ours, peer, f"{feature}, from the backup", kinds=KUBERNETES)
 
 
 def both(row: Row, **command: Any) -> Row:
@@ -94,9 +96,9 @@ def commands() -> Iterator[Row]:
     yield own(Command("orlopctl diff 1 now {s.prefix}", "orlop", KEY), ETCDCTL_GET)
     yield own(Command(f"orlopctl {GET} --snapshot={{s.snapshot}}", None, KEY), ETCDUTL_STATUS, "get from a snapshot")
 
-    yield from_backup("get", f"{GET} --rev={{s.then}}")
-    yield from_backup("diff --namespace", DIFF_NAMESPACE)
-    yield both(from_backup("diff --namespace on a terminal", DIFF_NAMESPACE), on_terminal=True)
+    yield from_backup("get", f"{GET} --rev={{s.then}}", BACKUP_DUMP)
+    yield from_backup("diff --namespace", DIFF_NAMESPACE, BOTH_STATES)
+    yield both(from_backup("diff --namespace on a terminal", DIFF_NAMESPACE, BOTH_STATES), on_terminal=True)
 
     yield own(replace(ETCDUTL_STATUS, text="orloputl snapshot status {s.snapshot} -w json"), ETCDUTL_STATUS)
     yield own(Command("orloputl snapshot restore {s.snapshot} --data-dir={s.output}/data", None, KEY, after=RESTORED), ETCDUTL_RESTORE)
@@ -104,8 +106,10 @@ def commands() -> Iterator[Row]:
     yield own(Command("orloputl check {s.snapshot}", None, rb"is intact", is_summary=True), ETCDUTL_STATUS)
     yield own(replace(ETCDUTL_HASH, text="orloputl hashkv {s.snapshot}"), ETCDUTL_HASH)
     yield own(BACKUP_DUMP, ETCDCTL_GET, kinds=KUBERNETES)
-    yield own(Command("orloputl backup restore --target={s.backup} --revision={s.then} --data-dir={s.output}/data", None, KEY,
-                      after=RESTORED), ETCDUTL_RESTORE, kinds=KUBERNETES)
+    yield own(replace(BACKUP_RESTORE, text=BACKUP_RESTORE.text.replace("s.backup", "s.base_backup")), ETCDUTL_RESTORE, kinds=KUBERNETES)
+    # It also reads the newest point, for the users and leases.
+    yield own(replace(BACKUP_RESTORE, text=f"{BACKUP_RESTORE.text} --revision={{s.then}}"), BACKUP_RESTORE,
+              "backup restore of an earlier point", kinds=KUBERNETES)
 
     yield like_etcdctl("put other value", rb"OK", most=1, writes=True)
     yield like_etcdctl("lease grant 3600", rb"granted", has_checksum=False, most=1, writes=True)

@@ -18,7 +18,7 @@ import termios
 import zlib
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any
 
@@ -76,11 +76,12 @@ class Command:
     on_terminal: bool = False
     before: str = ""  # a command that prepares the call, so that a measurement has only one
     after: str = ""  # a command whose output is checked in place of this one's
+    plus: str = ""  # a second command whose cost is added, for a side that reads two states
     input: Callable[[int], bytes] = lambda size: b""
 
     @property
     def name(self) -> str:
-        return " ".join(word for word in self.text.split() if "{" not in word)
+        return " + ".join(" ".join(word for word in text.split() if "{" not in word) for text in (self.text, self.plus) if text)
 
     @property
     def calls_max(self) -> int:
@@ -118,6 +119,9 @@ class Command:
                 await_rest(server)
             with metered(calls, [server] if server else [], server, writes) as cost:
                 outputs = [self.call(store, server, size, cost) for _ in range(calls)]
+                others = [replace(self, text=self.plus).call(store, server, size, cost) for _ in range(calls if self.plus else 0)]
+            if any(len(re.findall(self.proof, output)) != size for output in others):
+                raise SystemExit(f"bench: {self.plus} must print {size} items")
             for output in [store.run(self.after, server)] * calls if self.after else outputs:
                 count_items(cost, output, self.proof, self.has_checksum)
             cost.items *= size if self.is_summary else 1

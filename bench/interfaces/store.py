@@ -115,3 +115,13 @@ class Store:
     def backup(self) -> str:
         assert self.past
         return f"file://{self.folder}/backup"
+
+    @cached_property
+    def base_backup(self) -> str:
+        """It has the keys of the snapshot, and no later values."""
+        os.mkdir(f"{self.folder}/base-backup")
+        target = f"file://{self.folder}/base-backup"
+        with Run("orlop", [f"--backup-target={target}"], self.snapshot, parent=self.folder) as server:
+            self.run("orlopctl put tick 1", server)
+            await_backup(target, self.revision_of(server))
+        return target
