@@ -204,16 +204,27 @@ static void enter(struct orlop_stream *s)
     t->part = run_part(s, r, &run_call, entered);
 }
 
+static void withdraw(struct orlop_stream *s)
+{
+    struct turn *t = s->state;
+    struct lock_entry entry = {of(&t->prefix), of(&t->key), t->revision, t->created, t->held_before, NULL};
+
+    if (t->revision == 0 && t->part != NULL && t->part->call != NULL) {
+        entry.in_flight = t->part;
+        t->part = NULL;
+    }
+    lock_withdraw(s->client, &entry);
+}
+
 /* Whoever no longer waits, or never learned that it was its turn, must not keep the others waiting
  * until its lease ends. */
 static void stop_turn(struct orlop_stream *s)
 {
     struct turn *t = s->state;
 
-    stop_parts(t);
     if (t->key.len > 0 && !s->request->private_lease && (!t->held || !list_empty(&s->answers)))
-        lock_withdraw(s->client,
-                      &(struct lock_entry){of(&t->prefix), of(&t->key), t->revision, t->created, t->held_before});
+        withdraw(s);
+    stop_parts(t);
     buf_deinit(&t->key);
     buf_deinit(&t->prefix);
 }

@@ -6,8 +6,13 @@
  *   - this request created it and its version is still 1: no other request has found it, or
  *   - an older key exists: the lock is not held through this key.
  *
- * Otherwise the key stays until it is deleted by the user or its lease ends. */
+ * Otherwise the key stays until it is deleted by the user or its lease ends.
+ *
+ * etcd handles the calls of a connection concurrently, and may apply one that was cancelled. So a transaction that is
+ * still in flight is not cancelled: the withdrawal waits for its response, or else it could overtake it. */
 #include "client/orlop_private.h"
+
+enum { RESPONSE_WAIT_MS = 2000 };
 
 struct withdrawal {
     struct orlop_stream *part;
@@ -66,7 +71,7 @@ static void found(void *ctx, struct orlop_stream *part, struct orlop_reply *repl
     delete_key(s);
 }
 
-/* The request's transaction was not answered. The branch that never runs makes this read a write, so
+/* The request's transaction may have ended without a response. The branch that never runs makes this read a write, so
  * that it is ordered behind that transaction in the log. */
 static void find_key(struct orlop_stream *s)
 {
@@ -79,9 +84,44 @@ static void find_key(struct orlop_stream *s)
     w->part = run_part(s, r, &run_call, found);
 }
 
+static void end_wait(struct client_timer *t)
+{
+    struct orlop_stream *s = LIST_ENTRY(t, struct orlop_stream, timer);
+    struct withdrawal *w = s->state;
+
+    run_stop(w->part);
+    find_key(s);
+}
+
+static void responded(void *ctx, struct orlop_stream *part, struct orlop_reply *reply)
+{
+    struct orlop_stream *s = ctx;
+
+    (void)part;
+    orlop_reply_free(reply);
+    client_timer_clear(s->client->loop, &s->timer);
+    end_wait(&s->timer);
+}
+
+static void await_response(struct orlop_stream *s, struct orlop_stream *in_flight)
+{
+    struct withdrawal *w = s->state;
+
+    w->part = in_flight;
+    run_adopt_part(s, in_flight, responded);
+    in_flight->request->repeatable = false; /* a second run would find the key, and fence off this withdrawal */
+    s->deadline_ms += RESPONSE_WAIT_MS;
+    s->timer.due = end_wait;
+    client_timer_set(s->client->loop, &s->timer, client_now_ms() + RESPONSE_WAIT_MS);
+}
+
 static void start(struct orlop_stream *s)
 {
-    if (s->request->m.withdraw.revision == 0)
+    const struct lock_entry *e = &s->request->m.withdraw;
+
+    if (e->in_flight != NULL)
+        await_response(s, e->in_flight);
+    else if (e->revision == 0)
         find_key(s);
     else
         delete_key(s);

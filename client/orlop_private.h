@@ -91,6 +91,8 @@ struct lock_entry {
     int64_t revision;               /* its create revision; 0: unknown */
     bool created;                   /* by this request */
     int64_t held_before;            /* the client's `held_revision` when the request started */
+    struct orlop_stream
+        *in_flight; /* the transaction that puts it, if that has no response yet; the withdrawal owns it */
 };
 
 struct hold_request {
@@ -324,6 +326,9 @@ void run_stop(struct orlop_stream *s);
  * whoever frees the client, for a moment. */
 void run_farewell(struct orlop_client *c, struct orlop_request *r);
 /* For runners. */
+/* Makes a running part of another stream a part of `s`. It keeps its deadline. */
+void run_adopt_part(struct orlop_stream *s, struct orlop_stream *part,
+                    void (*sink)(void *ctx, struct orlop_stream *part, struct orlop_reply *reply));
 void run_begin_call(struct orlop_stream *s, const char *path, struct bytes message, bool last);
 void run_cancel_call(struct orlop_stream *s);
 /* In a runner's `message`, once: reads that message, or a part of it, as the request's answer. */

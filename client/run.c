@@ -562,6 +562,15 @@ struct orlop_stream *run_part(struct orlop_stream *s, struct orlop_request *r, c
     return part;
 }
 
+void run_adopt_part(struct orlop_stream *s, struct orlop_stream *part,
+                    void (*sink)(void *ctx, struct orlop_stream *part, struct orlop_reply *reply))
+{
+    part->sink = sink;
+    part->ctx = s;
+    list_remove(&part->link); /* a shutdown stops streams in this order, and must reach the owner first */
+    list_add_tail(&s->client->streams, &part->link);
+}
+
 static void halt(struct orlop_stream *s)
 {
     if (s->halted)

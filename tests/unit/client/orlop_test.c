@@ -956,6 +956,8 @@ Test(orlop, who_stops_waiting_for_a_lock_takes_its_key_away)
 
     cr_expect_str_eq(f.calls[0].o.path, "/etcdserverpb.KV/Txn");
     orlop_close(s);
+    cr_assert(f.count == 1 && !f.calls[0].closed, "the withdrawal could overtake the transaction");
+    hang_up(c, &f.calls[0], ORLOP_UNAVAILABLE, "lost", false);
     cr_assert_eq(f.count, 2, "the key is looked for");
     wire_append_kv(&found, WIRE_TAG(2),
                    &(struct wire_kv){.key = BYTES_LIT("l/ab"), .create_revision = 7, .version = 1});
@@ -976,6 +978,8 @@ Test(orlop, who_stops_waiting_for_a_lock_takes_its_key_away)
     hang_up(c, &f.calls[2], ORLOP_CANCELLED, "", false);
     cr_expect_str_eq(await(c, &f, 3)->o.path, "/etcdserverpb.KV/Txn");
     orlop_close(s);
+    await(c, &f, 4); /* a transaction without a response is not awaited for ever */
+    cr_expect(f.calls[3].closed);
     hang_up(c, &f.calls[4], ORLOP_CANCELLED, "", false);
     buf_deinit(&found);
     buf_deinit(&op);
