@@ -17,6 +17,7 @@ enum { VERDICT_MS = 10000 }; /* smaller values, and fewer leases, make room too 
 struct estimated_lease {
     struct write_estimate_part part; /* .added_bytes: how much all puts of the write grow it */
     uint64_t epoch;                  /* of the view that is read */
+    uint64_t own_bytes;              /* what the keys of the write take on it, without any other */
     bool is_full;
 };
 
@@ -120,11 +121,13 @@ static void keep_lease(struct admission *const w, const struct write_estimate_pa
     growth = write_estimate_growth(rpc_view(w->server), p);
     if (l != NULL) {
         l->part.added_bytes += growth;
+        l->own_bytes += p->added_bytes;
     } else if (growth > 0 || !was_full(w->server, p->lease)) {
         l = arena_zalloc(&w->arena, sizeof *l);
         l->part = *p;
         l->part.range = (struct kv_range){0};
         l->part.added_bytes = growth;
+        l->own_bytes = p->added_bytes;
         l->epoch = epoch_of(w->server, p->lease);
         u64_map_set(&w->by_lease, (uint64_t)p->lease, l);
         buf_append(&w->leases, &l, sizeof(void *));
@@ -196,11 +199,28 @@ static bool has_full_lease(const struct admission *w)
     return false;
 }
 
+/* The lease is not to blame then, and the member is not overloaded. */
+static bool fits_no_lease(const struct admission *w)
+{
+    for (size_t i = 0; i < w->by_lease.count; i++) {
+        const struct estimated_lease *const l = lease_at(w, i);
+
+        if (l->is_full && l->part.added_bytes > 0 && l->own_bytes > w->bytes_max)
+            return true;
+    }
+    return false;
+}
+
 static void judge(struct rpc_offload *o)
 {
     struct admission *const w = o->ctx;
 
-    if (note_leases(o->server, w))
+    if (fits_no_lease(w))
+        grpc_call_finish(
+            o->call, GRPC_RESOURCE_EXHAUSTED,
+            "orlop: this write needs more memory than this member has for one, because its keys have a TTL or "
+            "lease and must expire together; write less data with it, or raise --memory-budget");
+    else if (note_leases(o->server, w))
         rpc_finish(o->call, STATUS_LEASE_TOO_LARGE);
     else if (w->bytes > w->bytes_max)
         rpc_finish(o->call, STATUS_WRITE_TOO_LARGE);
@@ -232,7 +252,8 @@ void write_admission_check_and_propose(struct grpc_call *call, struct rpc_server
     struct write_estimate_walk by = {.prev_events = wants_prev_events(s), .each = keep_part};
     struct admission *w;
 
-    if (rpc_user(call, s, &by.user) != STATUS_OK) { /* the normal path reports the auth error */
+    /* The normal path reports these errors. */
+    if (write->message.len > s->o.request_bytes_max || rpc_user(call, s, &by.user) != STATUS_OK) {
         rpc_propose_write(call, s, write->kind, write->message, write->cost, write->turn);
         return;
     }

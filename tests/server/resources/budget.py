@@ -73,6 +73,19 @@ def a_lease_leaves_room_for_the_previous_values_of_a_later_watcher():
 
 
 @test
+def a_value_that_fits_no_lease_is_too_large_and_no_overload() -> None:
+    member = small_member("--memory-budget=16MiB")
+    with channel(member) as c:
+        grant(c, 7)
+        expect_ok([c.call(PUT, put("plain", bytes(1_000_000)))])
+        error = c.call(PUT, put("k", bytes(1_000_000), lease=7)).error
+        expect(error.startswith("orlop: this write needs more memory") and "TTL or lease" in error, error)
+        expect_equal(c.call(PUT, put("k", bytes(1_700_000), lease=7)).error, "etcdserver: request is too large", "the error")
+        expect_ok([c.call(PUT, put("k", bytes(300_000), lease=7))])
+        expect("overload" not in (report := member.attempt("doctor").stdout), report)
+
+
+@test
 def overwriting_the_keys_of_a_lease_does_not_fill_it():
     member = small_member()
     with channel(member) as c:
