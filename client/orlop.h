@@ -114,11 +114,13 @@ ORLOP_API const char *orlop_code_name(enum orlop_code code);
  *     COMPACTED, FUTURE_REVISION     the revision is too old, or too new
  *     STORE_REPLACED                 a watch or a streamed get cannot resume after a restore
  *     LEASE_NOT_FOUND                the lease has expired or was revoked
+ *     LEASE_EXISTS, TTL_TOO_LARGE    a grant names the ID of another lease, or too many seconds
  *     DATABASE_FULL, PREFIX_FULL     the storage quota, or a prefix quota, is reached
  *     DISK_FULL, DISK_STALLED        a disk is full (deletes may still work), or completes no writes,
  *                                    or the member cannot use its files for now
  *     REQUEST_TOO_LARGE              see --max-request-bytes
- *     WRITE_TOO_LARGE                change fewer keys at a time
+ *     TOO_MANY_OPERATIONS            see --max-txn-ops
+ *     WRITE_TOO_LARGE                change fewer keys, or less data, at a time
  *     RESPONSE_TOO_LARGE             read in pages
  *     RESPONSE_DROPPED               the request was applied, but its response was dropped
  *     MEMORY_LIMIT                   a limit that follows from --memory-budget
@@ -129,6 +131,8 @@ ORLOP_API const char *orlop_code_name(enum orlop_code code);
  *     PERMISSION_DENIED              the user lacks a permission
  *     AUTH_DISABLED                  authentication is not enabled
  *     SERVER_FAILED                  the embedded server has failed; the text has the cause
+ *     SERVER_STOPPED                 the program has stopped the embedded server
+ *     INVALID_OPTION                 a start failed because an option or a flag is wrong
  *     DIRECTORY_IN_USE               a start failed because another server has the data directory
  *     VIEW_BEHIND                    orlop_view() timed out, and the watch cache goes on
  *     ROOT_USER_MISSING              authentication cannot be enabled without the user root
@@ -338,7 +342,8 @@ ORLOP_API struct orlop_request *orlop_txn_else(struct orlop_request *txn, struct
  * bumps the revision is always detected.
  *
  * Without ORLOP_REVISION it starts when the server has created it. Later writes of the same client
- * wait for that. To see the writes of other clients from a known moment, call orlop_wait_ready(). */
+ * wait for that. To see the writes of other clients from a known moment, call orlop_wait_ready().
+ * A negative revision, or an empty key without a range, is ORLOP_INVALID_ARGUMENT. */
 ORLOP_API struct orlop_request *orlop_watch(struct orlop_client *c, struct orlop_bytes key);
 
 /* A watch cache: the keys are read into memory, then watched, and read again if the watch falls

@@ -69,7 +69,7 @@ static void end_attempt(void *ctx, struct orlop_stream *part, struct orlop_reply
 {
     struct orlop_stream *s = ctx;
     const struct put_ttl *p = s->state;
-    const bool is_taken = strcmp(reply->text, status_text(STATUS_LEASE_EXISTS)) == 0;
+    const bool is_taken = reply->code == ORLOP_FAILED_PRECONDITION && reason_of(reply->text) == REASON_LEASE_EXISTS;
     const bool has_ended = reply->code == ORLOP_NOT_FOUND && reason_of(reply->text) == REASON_LEASE_NOT_FOUND;
 
     (void)part;

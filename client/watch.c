@@ -43,12 +43,25 @@ static void send(struct orlop_stream *s, Etcdserverpb__WatchRequest *m)
     buf_deinit(&message);
 }
 
+/* etcd would watch the key "\0" for an empty one, and report a compaction for a negative revision. NULL: it is valid. */
+static const char *find_mistake(const Etcdserverpb__WatchCreateRequest *create)
+{
+    if (create->key.len == 0 && create->range_end.len == 0)
+        return "the key of a watch is empty: for all keys, watch the empty prefix";
+    return create->start_revision < 0 ? "the revision of a watch must not be negative" : NULL;
+}
+
 static void start(struct orlop_stream *s)
 {
     struct watch *w = s->state;
     Etcdserverpb__WatchRequest m = ETCDSERVERPB__WATCH_REQUEST__INIT;
     Etcdserverpb__WatchCreateRequest create = s->request->m.watch;
+    const char *mistake = find_mistake(&create);
 
+    if (mistake != NULL) {
+        run_end(s, reply_error(ORLOP_INVALID_ARGUMENT, bytes_str(mistake)));
+        return;
+    }
     if (!run_authorise(s))
         return;
     if (w->next != 0)

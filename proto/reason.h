@@ -45,8 +45,15 @@
     X(CERTIFICATE_EXPIRED) \
     X(DIRECTORY_IN_USE) \
     X(VIEW_BEHIND) \
+    X(LEASE_EXISTS) \
+    X(TTL_TOO_LARGE) \
+    X(TOO_MANY_OPERATIONS) \
+    X(INVALID_OPTION) \
+    X(SERVER_STOPPED) \
     X(TIMED_OUT)
 /* clang-format on */
+
+#define TEXT_INVALID_OPTION "invalid server options: " /* begins the error of such a start */
 
 enum reason {
     REASON_NONE,

@@ -12,6 +12,7 @@
 #include "client/embedded/exit_guard.h"
 #include "client/grpc/client_private.h"
 #include "client/orlop_private.h"
+#include "proto/reason.h"
 
 /* forks_count() + 1 of the process that has started the storage engine; 0: none has. The engine's
  * thread pools are global, and a child inherits them without their threads. */
@@ -108,12 +109,15 @@ struct orlop_server *orlop_server_start(const struct orlop_server_options *optio
     options_read(&o, sizeof o, options, "ORLOP_SERVER_OPTIONS", &wrong);
     if (wrong.len == 0)
         o.flags = server_flags(&o, &flags, &wrong);
-    if (wrong.len == 0 && engine_is_inherited() && !o.shared)
-        buf_append_str(&wrong, EMBEDDED_AFTER_FORK);
     if (wrong.len > 0) {
         if (why != NULL)
-            snprintf(why, why_size, "%.*s", (int)wrong.len, (const char *)wrong.data);
+            snprintf(why, why_size, TEXT_INVALID_OPTION "%.*s", (int)wrong.len, (const char *)wrong.data);
         buf_deinit(&wrong);
+        return NULL;
+    }
+    if (engine_is_inherited() && !o.shared) {
+        if (why != NULL)
+            snprintf(why, why_size, "%s", EMBEDDED_AFTER_FORK);
         return NULL;
     }
     embedded = find_server();

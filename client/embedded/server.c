@@ -27,6 +27,7 @@
 #include "client/embedded/paths.h"
 #include "client/embedded/sharing.h"
 #include "client/orlop_private.h"
+#include "proto/reason.h"
 #include "server/config/config.h"
 
 enum { HAND_OVER_MS = 4000 };                             /* of a shortage; most bursts are over by then */
@@ -43,13 +44,20 @@ struct attachment {
 
 static bool refuse(struct orlop_server *s, const char *what, const char *text)
 {
-    snprintf(s->why, sizeof s->why, "%s%s%.*s", what, *what == '\0' ? "" : ": ", (int)strcspn(text, "\n"), text);
+    snprintf(s->why, sizeof s->why, "%s: %s", what, text);
+    return false;
+}
+
+static bool refuse_option(struct orlop_server *s, const char *what, const char *text)
+{
+    snprintf(s->why, sizeof s->why, TEXT_INVALID_OPTION "%s%s%.*s", what, *what == '\0' ? "" : ": ",
+             (int)strcspn(text, "\n"), text);
     return false;
 }
 
 static bool load_config(struct orlop_server *s, const char *const *flags)
 {
-    char *no_environment[] = {NULL};
+    char *no_environment[] = {NULL}, why[WHY_BYTES];
     struct config_exit exit;
     size_t count = 0;
     char **argv;
@@ -64,22 +72,24 @@ static bool load_config(struct orlop_server *s, const char *const *flags)
     outcome = config_load((int)count + 1, argv, no_environment, &s->config, &exit);
     mem_free(argv);
     if (outcome != CONFIG_OK)
-        return refuse(s, "",
-                      exit.err != NULL ? exit.err
-                      : exit.log_value != NULL
-                          ? exit.log_value
-                          : "a flag that only prints and exits, such as --help, has no use here: remove it");
+        return refuse_option(s, "",
+                             exit.err != NULL ? exit.err
+                             : exit.log_value != NULL
+                                 ? exit.log_value
+                                 : "a flag that only prints and exits, such as --help, has no use here: remove it");
     if (*s->config->managed_dir != '\0')
-        return refuse(s, "--managed-dir", "an embedded server cannot restart its host program; run the program orlop");
+        return refuse_option(s, "--managed-dir",
+                             "an embedded server cannot restart its host program; run the program orlop");
     if (s->config->memory_mlock)
-        return refuse(s, "--memory-mlock",
-                      "an embedded server cannot lock the memory of its host program; call mlockall() in the program");
+        return refuse_option(
+            s, "--memory-mlock",
+            "an embedded server cannot lock the memory of its host program; call mlockall() in the program");
     if (!config_given(s->config, "auto-compaction-at-quota"))
         s->config->auto_compaction_at_quota = true;
     if (!config_gate_given(s->config, GATE_RESPONSE_HEADERS_V38)) /* orlop.h promises ORLOP_LEADER_ID */
         s->config->gates[GATE_RESPONSE_HEADERS_V38] = true;
-    if (config_close_listeners(s->config, s->why, sizeof s->why) != OK)
-        return false;
+    if (config_close_listeners(s->config, why, sizeof why) != OK)
+        return refuse_option(s, "", why);
     endpoint_drop_placeholders(s->config);
     s->settings = config_settings(s->config);
     /* Clients on the network expect etcd's grace period, because they cannot renew their leases during a restart. */
@@ -134,15 +144,16 @@ static bool choose_directory(struct orlop_server *s, const char *data_dir)
         return true;
     }
     if (data_dir != NULL)
-        return refuse(s, "data_dir is empty",
-                      "name a directory. For a temporary store, pass NULL in C, or None in Python, "
-                      "or set `Temporary` in Go, or `temporary` in C++");
+        return refuse_option(s, "data_dir is empty",
+                             "name a directory. For a temporary store, pass NULL in C, or None in Python, "
+                             "or set `Temporary` in Go, or `temporary` in C++, or do not call data_dir() in Rust");
     if (s->o.peers != NULL || s->config->auto_join)
-        return refuse(s, "a member with peers needs data_dir", "without it, the data is deleted when the server stops");
+        return refuse_option(s, "a member with peers needs data_dir",
+                             "without it, the data is deleted when the server stops");
     if (*s->config->wal_dir != '\0')
-        return refuse(s, "--wal-dir needs data_dir", "without it, the data is deleted when the server stops");
+        return refuse_option(s, "--wal-dir needs data_dir", "without it, the data is deleted when the server stops");
     if (s->o.shared)
-        return refuse(s, "a shared store needs data_dir", "name the same directory in every process");
+        return refuse_option(s, "a shared store needs data_dir", "name the same directory in every process");
     snprintf(path, sizeof path, "%s/orlop-XXXXXX", parent == NULL || *parent == '\0' ? "/tmp" : parent);
     if (mkdtemp(path) == NULL || stat(path, &s->temporary_dir) != 0)
         return refuse(s, copy_text(s, path), strerror(errno));
@@ -453,6 +464,12 @@ static const char *advice(const struct orlop_server *s, err_t err)
                          "process, if it has opened the store twice";
 }
 
+/* Some options, such as the backup target and the TLS files, are checked only when the member starts. */
+static bool blames_options(const struct orlop_server *s, const struct start *start)
+{
+    return s->state == STARTING && start_error(start) == ERR_CONFIG && reason_of(start_why(start)) == REASON_NONE;
+}
+
 enum start_end embedded_run_member(struct orlop_server *s)
 {
     struct start *start = start_new(&(struct start_options){
@@ -473,7 +490,8 @@ enum start_end embedded_run_member(struct orlop_server *s)
     end = start_run(start);
     why = end == START_STOPPED ? "the member was removed from its cluster" : start_why(start);
     pthread_mutex_lock(&s->lock);
-    snprintf(s->why, sizeof s->why, "%s%s", why, advice(s, start_error(start)));
+    snprintf(s->why, sizeof s->why, "%s%s%s", blames_options(s, start) ? TEXT_INVALID_OPTION : "", why,
+             advice(s, start_error(start)));
     s->start = NULL;
     pthread_mutex_unlock(&s->lock);
     if (end == START_REFUSED && start_has_run(start))

@@ -15,6 +15,9 @@ Test(reason, a_reworded_status_keeps_its_reason)
     } rows[] = {
         {STATUS_OK, ""},
         {STATUS_EMPTY_KEY, ""},
+        {STATUS_LEASE_EXISTS, "LEASE_EXISTS"},
+        {STATUS_LEASE_TTL_TOO_LARGE, "TTL_TOO_LARGE"},
+        {STATUS_TOO_MANY_OPS, "TOO_MANY_OPERATIONS"},
         {STATUS_NO_SPACE, "DATABASE_FULL"},
         {STATUS_NO_DISK_SPACE, "DISK_FULL"},
         {STATUS_TOO_MANY_FILES, "DISK_STALLED"},

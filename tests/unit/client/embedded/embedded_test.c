@@ -471,6 +471,7 @@ Test(embedded, a_start_that_cannot_work_says_why)
 
         cr_expect_null(orlop_server_start(&o, why, sizeof why), "%s", cases[i].name);
         cr_expect_not_null(strstr(why, cases[i].why), "%s: %s", cases[i].name, why);
+        cr_expect_eq(strcmp(orlop_reason(why), "INVALID_OPTION") == 0, cases[i].data_dir == NULL, "%s", why);
     }
     orlop_server_stop(first);
 }
