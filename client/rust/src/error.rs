@@ -39,6 +39,10 @@ pub enum ErrorKind {
     DiskFull,
     /// The request or its response is too large: write fewer keys at a time, or use a scan.
     TooLarge,
+    /// A limit that follows from the server's memory budget is reached, such as the number of leases or the length of a key.
+    MemoryLimit,
+    /// A lease with that ID exists already.
+    LeaseExists,
     /// The member is overloaded. Try again later.
     TooManyRequests,
     /// Another server, in this process or another, has the data directory open.
@@ -59,6 +63,8 @@ impl Error {
             (sys::DEADLINE_EXCEEDED, _) => ErrorKind::Timeout,
             (sys::UNAVAILABLE, _) => ErrorKind::Unavailable,
             (sys::CANCELLED, _) => ErrorKind::Cancelled,
+            (sys::FAILED_PRECONDITION, "SERVER_STOPPED") => ErrorKind::Cancelled,
+            (sys::FAILED_PRECONDITION, "SERVER_FAILED") => ErrorKind::Unavailable,
             (sys::OUT_OF_RANGE, "COMPACTED" | "STORE_REPLACED") => ErrorKind::Compacted,
             (sys::OUT_OF_RANGE, "FUTURE_REVISION") => ErrorKind::FutureRevision,
             (sys::PERMISSION_DENIED | sys::UNAUTHENTICATED, _) => ErrorKind::PermissionDenied,
@@ -68,9 +74,13 @@ impl Error {
             (sys::RESOURCE_EXHAUSTED, "DATABASE_FULL" | "PREFIX_FULL") => ErrorKind::QuotaExceeded,
             (sys::RESOURCE_EXHAUSTED | sys::FAILED_PRECONDITION, "DISK_FULL") => ErrorKind::DiskFull,
             (sys::RESOURCE_EXHAUSTED | sys::INVALID_ARGUMENT, "REQUEST_TOO_LARGE" | "WRITE_TOO_LARGE" | "RESPONSE_TOO_LARGE") => ErrorKind::TooLarge,
+            (sys::INVALID_ARGUMENT, "TOO_MANY_OPERATIONS") => ErrorKind::TooLarge,
+            (sys::RESOURCE_EXHAUSTED, "MEMORY_LIMIT") => ErrorKind::MemoryLimit,
+            (sys::FAILED_PRECONDITION, "LEASE_EXISTS") => ErrorKind::LeaseExists,
             (sys::RESOURCE_EXHAUSTED, "TOO_MANY_REQUESTS") => ErrorKind::TooManyRequests,
             (sys::FAILED_PRECONDITION, "DIRECTORY_IN_USE") => ErrorKind::DirectoryInUse,
             (sys::DATA_LOSS, _) => ErrorKind::DataLoss,
+            (sys::FAILED_PRECONDITION, "INVALID_OPTION") | (sys::OUT_OF_RANGE, "TTL_TOO_LARGE") => ErrorKind::InvalidArgument,
             (sys::INVALID_ARGUMENT, _) => ErrorKind::InvalidArgument,
             _ => ErrorKind::Other,
         }

@@ -53,7 +53,7 @@ pub use lock::{Leadership, Lock, Observer};
 pub use maintenance::{Alarm, AlarmKind, Member, Status};
 pub use operation::{Compare, Delete, Get, Keys, Operation, Order, Put, Relation, Txn};
 pub use options::Options;
-pub use reply::{Event, KeyValue, Nested, Pair, Reply};
+pub use reply::{Event, Events, KeyValue, Nested, Pair, Pairs, Reply};
 pub use reports::Level;
 pub use scan::Scan;
 pub use server::{Problem, ProblemLevel, Server, ServerOptions};

@@ -1,11 +1,14 @@
 //! Operations and comparisons, from which transactions are built.
+use std::fmt;
+use std::ops::{Bound, Range, RangeBounds, RangeFrom, RangeFull, RangeInclusive, RangeTo, RangeToInclusive};
 use std::os::raw::c_int;
 
 use crate::error::{error, Result};
+use crate::reply::Literal;
 use crate::sys::{self, bytes};
 
-/// One key or a range of keys.
-#[derive(Debug, Clone, PartialEq, Eq)]
+/// One key or a range of keys. Ranges such as `"a".."b"`, `"a"..` and `..="b"` convert to it.
+#[derive(Clone, PartialEq, Eq)]
 pub struct Keys {
     key: Vec<u8>,
     end: Vec<u8>,
@@ -39,6 +42,44 @@ impl Keys {
     /// Sets the range end of a request for the first key, or of a transaction's last comparison.
     pub(crate) fn bound(&self, request: *mut sys::request) -> *mut sys::request {
         if self.prefix { sys::with(request, &[(sys::PREFIX, 1)]) } else { unsafe { sys::orlop_until(request, bytes(&self.end)) } }
+    }
+}
+
+impl fmt::Debug for Keys {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Keys").field("key", &Literal(&self.key)).field("end", &Literal(&self.end)).field("prefix", &self.prefix).finish()
+    }
+}
+
+fn keys_in<K: AsRef<[u8]>>(range: impl RangeBounds<K>) -> Keys {
+    let after = |key: &K| [key.as_ref(), &[0]].concat();
+    let start = match range.start_bound() {
+        Bound::Included(key) => key.as_ref().to_vec(),
+        Bound::Excluded(key) => after(key),
+        Bound::Unbounded => Vec::new(),
+    };
+    match range.end_bound() {
+        Bound::Included(key) => Keys::between(start, after(key)),
+        Bound::Excluded(key) if key.as_ref().is_empty() => Keys::between(start, [0]), // no key is below it
+        Bound::Excluded(key) => Keys::between(start, key),
+        Bound::Unbounded => Keys::between(start, ""),
+    }
+}
+
+macro_rules! keys_from {
+    ($($range:ty),*) => {$(
+        impl<K: AsRef<[u8]>> From<$range> for Keys {
+            fn from(range: $range) -> Self {
+                keys_in::<K>(range)
+            }
+        }
+    )*};
+}
+keys_from!(Range<K>, RangeInclusive<K>, RangeFrom<K>, RangeTo<K>, RangeToInclusive<K>, (Bound<K>, Bound<K>));
+
+impl From<RangeFull> for Keys {
+    fn from(_: RangeFull) -> Self {
+        Keys::prefix("")
     }
 }
 
@@ -83,7 +124,7 @@ impl Get {
         self.descending = true;
         self
     }
-    /// Reads the keys as they were at a revision.
+    /// Reads the keys as they were at a revision. With 0, it reads the latest.
     pub fn revision(mut self, revision: i64) -> Self {
         self.revision = revision;
         self
@@ -106,6 +147,9 @@ impl Get {
         if self.order != Order::Key || self.count_only {
             return Err(error(sys::INVALID_ARGUMENT, "a scan returns pairs in the order of their keys; for another order or a count, use execute()"));
         }
+        if self.revision < 0 {
+            return Err(error(sys::INVALID_ARGUMENT, "the revision of a scan must not be negative"));
+        }
         Ok(self)
     }
     pub(crate) fn request(&self, client: *mut sys::client) -> *mut sys::request {
@@ -124,9 +168,9 @@ impl Get {
     }
 }
 
-impl From<Keys> for Get {
-    fn from(keys: Keys) -> Self {
-        Get::new(keys)
+impl<T: Into<Keys>> From<T> for Get {
+    fn from(keys: T) -> Self {
+        Get::new(keys.into())
     }
 }
 

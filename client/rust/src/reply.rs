@@ -53,11 +53,20 @@ impl<'a> Pair<'a> {
     }
 }
 
+/// Its `Debug` is a byte string literal, instead of a list of numbers.
+pub(crate) struct Literal<'a>(pub(crate) &'a [u8]);
+
+impl fmt::Debug for Literal<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "b\"{}\"", self.0.escape_ascii())
+    }
+}
+
 impl fmt::Debug for Pair<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Pair")
-            .field("key", &format_args!("b\"{}\"", self.key().escape_ascii()))
-            .field("value", &format_args!("b\"{}\"", self.value().escape_ascii()))
+            .field("key", &Literal(self.key()))
+            .field("value", &Literal(self.value()))
             .field("create_revision", &self.create_revision())
             .field("mod_revision", &self.mod_revision())
             .field("version", &self.version())
@@ -67,7 +76,7 @@ impl fmt::Debug for Pair<'_> {
 }
 
 /// An owned copy of a [`Pair`].
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Clone, PartialEq, Eq)]
 pub struct KeyValue {
     pub key: Vec<u8>,
     pub value: Vec<u8>,
@@ -75,6 +84,19 @@ pub struct KeyValue {
     pub mod_revision: i64,
     pub version: i64,
     pub lease: i64,
+}
+
+impl fmt::Debug for KeyValue {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("KeyValue")
+            .field("key", &Literal(&self.key))
+            .field("value", &Literal(&self.value))
+            .field("create_revision", &self.create_revision)
+            .field("mod_revision", &self.mod_revision)
+            .field("version", &self.version)
+            .field("lease", &self.lease)
+            .finish()
+    }
 }
 
 impl From<Pair<'_>> for KeyValue {
@@ -92,6 +114,10 @@ pub enum Event<'a> {
 }
 
 impl<'a> Event<'a> {
+    #[inline]
+    fn of(event: &'a sys::event) -> Self {
+        if event.kind == sys::DELETE { Event::Delete(Pair(&event.kv)) } else { Event::Put(Pair(&event.kv)) }
+    }
     /// The pair of either kind of event.
     #[inline]
     pub fn pair(&self) -> Pair<'a> {
@@ -99,6 +125,53 @@ impl<'a> Event<'a> {
         pair
     }
 }
+
+/// The iterator of [`Reply::pairs`].
+#[derive(Clone)]
+pub struct Pairs<'a>(slice::Iter<'a, sys::kv>);
+
+/// The iterator of [`Reply::events`].
+#[derive(Clone)]
+pub struct Events<'a>(slice::Iter<'a, sys::event>);
+
+// These types have names because an `impl Iterator` borrows until it is dropped: a block could not end with `reply.pairs().len()`.
+macro_rules! iterator {
+    ($name:ident, $item:ident, $convert:expr) => {
+        impl<'a> Iterator for $name<'a> {
+            type Item = $item<'a>;
+
+            #[inline]
+            fn next(&mut self) -> Option<Self::Item> {
+                self.0.next().map($convert)
+            }
+            #[inline]
+            fn size_hint(&self) -> (usize, Option<usize>) {
+                self.0.size_hint()
+            }
+            #[inline]
+            fn nth(&mut self, n: usize) -> Option<Self::Item> {
+                self.0.nth(n).map($convert)
+            }
+        }
+
+        impl DoubleEndedIterator for $name<'_> {
+            #[inline]
+            fn next_back(&mut self) -> Option<Self::Item> {
+                self.0.next_back().map($convert)
+            }
+        }
+
+        impl ExactSizeIterator for $name<'_> {}
+
+        impl fmt::Debug for $name<'_> {
+            fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+                f.debug_list().entries(self.clone()).finish()
+            }
+        }
+    };
+}
+iterator!(Pairs, Pair, Pair);
+iterator!(Events, Event, Event::of);
 
 /// A successful response.
 ///
@@ -120,8 +193,8 @@ impl fmt::Debug for Reply {
             .field("count", &self.count())
             .field("more", &self.more())
             .field("succeeded", &self.succeeded())
-            .field("pairs", &self.pairs().collect::<Vec<_>>())
-            .field("events", &self.events().collect::<Vec<_>>())
+            .field("pairs", &self.pairs())
+            .field("events", &self.events())
             .field("results", &self.results().collect::<Vec<_>>())
             .finish()
     }
@@ -161,19 +234,15 @@ impl Reply {
         self.array(sys::orlop_kvs).get(index).map(Pair)
     }
     /// The pairs that a get has found, or the previous pairs of a put or delete.
-    pub fn pairs(&self) -> impl Iterator<Item = Pair<'_>> {
-        self.array(sys::orlop_kvs).iter().map(Pair)
+    pub fn pairs(&self) -> Pairs<'_> {
+        Pairs(self.array(sys::orlop_kvs).iter())
     }
-    pub fn events(&self) -> impl Iterator<Item = Event<'_>> {
-        self.events_with_previous().map(|(event, _)| event)
+    pub fn events(&self) -> Events<'_> {
+        Events(self.array(sys::orlop_events).iter())
     }
     /// Each event with the key's previous pair, if the key existed and the watch has [`crate::WatchOptions::previous`].
-    pub fn events_with_previous(&self) -> impl Iterator<Item = (Event<'_>, Option<Pair<'_>>)> {
-        self.array(sys::orlop_events).iter().map(|e| {
-            let pair = Pair(&e.kv);
-            let event = if e.kind == sys::DELETE { Event::Delete(pair) } else { Event::Put(pair) };
-            (event, (e.prev.version != 0).then_some(Pair(&e.prev)))
-        })
+    pub fn events_with_previous(&self) -> impl DoubleEndedIterator<Item = (Event<'_>, Option<Pair<'_>>)> + ExactSizeIterator {
+        self.array(sys::orlop_events).iter().map(|e| (Event::of(e), (e.prev.version != 0).then_some(Pair(&e.prev))))
     }
     /// The pair of one key, if it is there.
     pub fn find(&self, key: impl AsRef<[u8]>) -> Option<Pair<'_>> {
@@ -192,7 +261,7 @@ impl Reply {
         unsafe { sys::orlop_succeeded(self.0) }
     }
     /// The responses to the branch of a transaction that ran, in order.
-    pub fn results(&self) -> impl Iterator<Item = Nested<'_>> {
+    pub fn results(&self) -> impl DoubleEndedIterator<Item = Nested<'_>> + ExactSizeIterator {
         let all = (0..).map_while(|i| {
             let nested = unsafe { sys::orlop_answer(self.0, i) };
             (!nested.is_null()).then(|| Nested(ManuallyDrop::new(Reply(nested as *mut _)), PhantomData))

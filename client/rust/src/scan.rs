@@ -17,7 +17,7 @@ pub(crate) struct Page {
 
 impl Page {
     pub(crate) fn new(reply: Reply) -> Self {
-        Page { taken: 0, len: reply.pairs().count(), more: reply.more(), revision: reply.revision(), reply: Some(reply) }
+        Page { taken: 0, len: reply.pairs().len(), more: reply.more(), revision: reply.revision(), reply: Some(reply) }
     }
     /// True if it is used up, and another one follows. It then frees its pairs, so that the next page can reuse their memory.
     #[inline]
@@ -44,9 +44,12 @@ impl fmt::Debug for Page {
 
 /// The pairs of a range at one revision, sorted by key, in bounded memory. Drop it to stop early.
 ///
-/// After a lost connection it resumes after its last key. It never ends short without an error:
-/// [`crate::ErrorKind::Compacted`] if its revision is gone by then, or [`crate::ErrorKind::Timeout`] if a page takes longer than
-/// the client's timeout. The iterator ends after it has returned an error.
+/// After a lost connection it resumes after its last key. To outlast the restart of a server, the client needs an
+/// [`crate::Options::timeout`] that is longer than the restart.
+///
+/// It never ends short without an error: [`crate::ErrorKind::Compacted`] if its revision is gone, [`crate::ErrorKind::Unavailable`]
+/// if no member can be reached, or [`crate::ErrorKind::Timeout`] if a page takes longer than the client's timeout. The iterator
+/// ends after it has returned an error.
 ///
 /// ```no_run
 /// # let etcd = orlop::Client::connect("127.0.0.1:2379");
@@ -94,7 +97,8 @@ impl Iterator for Scan {
 impl FusedIterator for Scan {}
 
 impl Client<'_> {
-    /// Starts a scan of some [`crate::Keys`] as they are now, and waits for its first page. The loop over it may write.
+    /// Starts a scan of some [`crate::Keys`], or of a range such as `"a".."b"`, as they are now, and waits for its first page.
+    /// The loop over it may write.
     ///
     /// For a revision, a limit, descending keys or no values, pass a [`Get`]. One that sorts by another field, or only counts, is refused.
     pub fn scan(&self, range: impl Into<Get>) -> Result<Scan> {

@@ -112,7 +112,10 @@ impl ServerOptions {
         self.flags.push(flag.into());
         self
     }
-    /// Starts the server. It does not wait for other members or for a backup: see [`Server::wait`].
+    /// Starts the server. It does not wait for other members, or for a restore from the backup: see [`Server::wait`].
+    ///
+    /// A wrong option fails with [`crate::ErrorKind::InvalidArgument`]. The start can also fail if the directory of a `file://`
+    /// backup target is missing.
     pub fn start(&self) -> Result<Server> {
         let level = if self.reports.log.is_some() { "--log-level=info" } else { "--log-level=error" };
         self.start_with([level].into_iter().chain(self.flags.iter().map(String::as_str)))

@@ -1,7 +1,8 @@
 //! Who keeps a server running, the kinds of errors, `Debug`, and what threads may share.
 use std::time::Duration;
 
-use orlop::{Client, ErrorKind, Event, Follow, Leadership, Nested, Options, Pair, Reply, Result, Server, ServerOptions, Session};
+use orlop::{Client, ErrorKind, Event, Follow, Get, Keys, Leadership, Nested, Options, Pair, Put, Reply, Result, Server, ServerOptions};
+use orlop::{Session, Txn, WatchOptions};
 
 fn stored(name: &str) -> ServerOptions {
     ServerOptions::new().data_dir(std::env::temp_dir().join(format!("orlop-{}-{name}", std::process::id())))
@@ -27,6 +28,7 @@ fn one_struct_holds_everything_until_the_server_is_closed() -> Result<()> {
 
     node.server.clone().close()?;
     assert_eq!(node.client.get("k").unwrap_err().kind(), ErrorKind::Cancelled);
+    assert_eq!(node.server.endpoint().unwrap_err().kind(), ErrorKind::Cancelled);
     assert!(node.session.lost(Duration::ZERO) && node.leadership.lost(Duration::ZERO));
     assert_eq!(stored("closed").start()?.client().get("k")?, Some("v".into()));
     Ok(())
@@ -54,6 +56,12 @@ fn errors_have_kinds() -> Result<()> {
         (c.put("k", vec![0; 1_800_000]).unwrap_err(), ErrorKind::TooLarge),
         (c.put("k", vec![0; 5_000_000]).unwrap_err(), ErrorKind::TooLarge),
         (c.put("", "v").unwrap_err(), ErrorKind::InvalidArgument),
+        (c.put_with_ttl("k", "v", 1 << 62).unwrap_err(), ErrorKind::InvalidArgument),
+        (c.watch("k", -1).next(None).unwrap_err(), ErrorKind::InvalidArgument),
+        (c.watch_keys(Keys::key(""), WatchOptions::new()).next(None).unwrap_err(), ErrorKind::InvalidArgument),
+        (c.scan(Get::from(..).revision(-5)).unwrap_err(), ErrorKind::InvalidArgument),
+        (c.grant_with_id(600, c.grant(600)?).unwrap_err(), ErrorKind::LeaseExists),
+        (c.execute((0..129).fold(Txn::new(), |txn, i| txn.then(Put::new([i], "")))).unwrap_err(), ErrorKind::TooLarge),
         (c.acquire("l", 600, Some(Duration::ZERO)).unwrap_err(), ErrorKind::LockHeld),
         (c.follow("k").view(i64::MAX, Some(Duration::ZERO)).unwrap_err(), ErrorKind::Timeout),
         (Client::connect(&format!("unix://{}", missing.display())).get("k").unwrap_err(), ErrorKind::Unavailable),
@@ -61,6 +69,32 @@ fn errors_have_kinds() -> Result<()> {
     ] {
         assert_eq!(error.kind(), kind, "{error}");
     }
+    Ok(())
+}
+
+#[test]
+fn wrong_server_options_are_invalid_arguments() {
+    let new = ServerOptions::new;
+    let peers = [("a", "http://127.0.0.1:1")];
+    for options in [new().flag("--nope"), new().data_dir(""), new().memory_budget(1), new().backup_target("ftp:x"), new().peers(&peers)] {
+        let error = options.start().unwrap_err();
+        assert_eq!((error.kind(), error.name), (ErrorKind::InvalidArgument, "FAILED_PRECONDITION"), "{error}");
+    }
+}
+
+#[test]
+fn the_limits_of_a_small_budget_have_kinds() -> Result<()> {
+    let c = ServerOptions::new().memory_budget(16 << 20).start()?.client();
+    assert_eq!(c.put(vec![b'k'; 500_000], "v").unwrap_err().kind(), ErrorKind::MemoryLimit);
+    assert_eq!(c.put_with("k", vec![0; 1_000_000], c.grant(600)?).unwrap_err().kind(), ErrorKind::TooLarge);
+    Ok(())
+}
+
+#[test]
+fn debug_shows_keys_as_text() -> Result<()> {
+    let lock = ServerOptions::new().start()?.client().acquire("name", 600, None)?;
+    assert!(format!("{lock:?}").contains(r#"key: b"name/"#), "{lock:?}");
+    assert!(format!("{:?}", Keys::key(b"a\xff")).contains(r#"b"a\xff""#));
     Ok(())
 }
 

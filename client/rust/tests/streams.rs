@@ -50,6 +50,31 @@ fn a_scan_that_ends_short_has_an_error() -> orlop::Result<()> {
 }
 
 #[test]
+fn a_scan_takes_ranges_and_pairs_have_two_ends() -> orlop::Result<()> {
+    use std::ops::Bound::{Excluded, Unbounded};
+    let c = ServerOptions::new().start()?.client();
+    c.put_all(&[("a", ""), ("b", ""), ("bb", ""), ("c", "")])?;
+    for (scan, expected) in [
+        (c.scan("a".."bb"), "a b"),
+        (c.scan("a"..="b"), "a b"),
+        (c.scan("b"..), "b bb c"),
+        (c.scan(.."b"), "a"),
+        (c.scan(..="b"), "a b"),
+        (c.scan(..), "a b bb c"),
+        (c.scan((Excluded("b"), Unbounded)), "bb c"),
+        (c.scan("a"..""), ""),
+        (c.scan("c".."a"), ""),
+    ] {
+        let keys = scan?.map(|pair| Ok(pair?.key)).collect::<orlop::Result<Vec<_>>>()?;
+        assert_eq!(keys.join(&b' '), expected.as_bytes());
+    }
+    let reply = c.list("b")?;
+    assert_eq!((reply.pairs().len(), reply.pairs().next_back().unwrap().key()), (2, &b"bb"[..]));
+    assert_eq!(c.watch("b", 1).next(None)?.unwrap().events().rev().len(), 2);
+    Ok(())
+}
+
+#[test]
 fn a_lock_with_a_tiny_timeout_gives_up() -> orlop::Result<()> {
     let server = orlop::Server::start(&["--log-level=error"])?;
     let client = server.client();
