@@ -16,7 +16,7 @@
 #include "base/mem.h"
 #include "client/orlop_private.h"
 
-enum { LOOK_AGAIN_MS = 5 };
+enum { LOOK_AGAIN_MS = 5, GRACE_MS = 1000 };
 
 struct turn {
     struct buf prefix, key; /* NAME/ and NAME/LEASE */
@@ -132,6 +132,7 @@ static void entered(void *ctx, struct orlop_stream *part, struct orlop_reply *re
     const struct orlop_reply *own, *first;
 
     (void)part;
+    client_timer_clear(s->client->loop, &s->timer);
     stop_parts(t);
     if (reply->code != ORLOP_OK) {
         run_end(s, reply);
@@ -178,6 +179,24 @@ static struct orlop_request *enter_again(struct orlop_stream *s, bool campaign, 
     return orlop_txn_else(orlop_txn_then(news, put_own(s, value, lease)), fence);
 }
 
+static void time_out(struct client_timer *t)
+{
+    run_abort(LIST_ENTRY(t, struct orlop_stream, timer), ORLOP_DEADLINE_EXCEEDED, "context deadline exceeded");
+}
+
+/* The deadline must not cancel the transaction either, so that the withdrawal can wait for its response. An embedded
+ * member keeps the order of its calls, and a server that has never responded is left to report its own error. */
+static void outlast_deadline(struct orlop_stream *s, struct orlop_request *txn)
+{
+    const struct orlop_client *c = s->client;
+
+    if (s->deadline_ms == 0 || s->request->private_lease || c->transport->state != NULL || !c->had_response)
+        return;
+    txn->grace_ms = GRACE_MS;
+    s->timer.due = time_out;
+    client_timer_set(c->loop, &s->timer, s->deadline_ms);
+}
+
 static void enter(struct orlop_stream *s)
 {
     struct orlop_client *c = s->client;
@@ -201,6 +220,7 @@ static void enter(struct orlop_stream *s)
     orlop_txn_else(r, oldest(c, &t->prefix));
     r->repeatable = true; /* whoever is there already stays where it is */
     t->held_before = c->held_revision;
+    outlast_deadline(s, r);
     t->part = run_part(s, r, &run_call, entered);
 }
 

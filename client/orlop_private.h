@@ -112,6 +112,7 @@ struct orlop_request {
     int64_t ttl;              /* put: ORLOP_PUT_TTL, and it runs as run_put_ttl; 0: none */
     bool no_resume;           /* watch: ends with ORLOP_OUT_OF_RANGE when it has reconnected */
     bool no_wait, unary;      /* ORLOP_NO_WAIT, ORLOP_UNARY */
+    uint64_t grace_ms;        /* a call may outlast the deadline by this much, but no attempt starts after it */
     bool accepts_stale;       /* snapshot: ORLOP_SERIALIZABLE */
     bool is_release;          /* txn: it runs as run_release */
     bool private_lease;       /* lock: no other request uses its lease, which is revoked afterwards */

@@ -327,6 +327,8 @@ void run_begin_call(struct orlop_stream *s, const char *path, struct bytes messa
     struct orlop_client *c = s->client;
     uint64_t left = run_left_ms(s);
 
+    if (left != UINT64_MAX)
+        left += s->request->grace_ms;
     if (s->attempt_ms > 0 && s->attempt_ms < left)
         left = s->attempt_ms;
     s->call_timer.due = call_overdue;

@@ -988,6 +988,28 @@ Test(orlop, who_stops_waiting_for_a_lock_takes_its_key_away)
     orlop_client_free(c);
 }
 
+Test(orlop, the_timeout_of_a_lock_does_not_cancel_its_transaction)
+{
+    struct server f;
+    struct orlop_client *c = client_of(&f, 1, &(struct orlop_options){0});
+    struct orlop_stream *s = orlop_open(orlop_put(c, S("k"), S("v")), NULL, NULL);
+    struct orlop_reply *reply;
+
+    say(c, &f.calls[0], (struct bytes){0});
+    hang_up(c, &f.calls[0], 0, "", false);
+    orlop_close(s);
+    s = orlop_open(orlop_with(orlop_lock(c, S("l"), 0xab), ORLOP_TIMEOUT_MS, 1), NULL, NULL);
+    cr_expect_geq(f.calls[1].o.timeout_ms, 1000);
+    cr_assert(EVENTUALLY((orlop_client_step(c), (reply = now(s)) != NULL)));
+    cr_expect_eq(orlop_code(reply), ORLOP_DEADLINE_EXCEEDED);
+    orlop_reply_free(reply);
+    orlop_close(s);
+    cr_assert(f.count == 2 && !f.calls[1].closed, "the withdrawal could overtake the transaction");
+    hang_up(c, &f.calls[1], ORLOP_UNAVAILABLE, "lost", false);
+    hang_up(c, await(c, &f, 2), ORLOP_CANCELLED, "", false);
+    orlop_client_free(c);
+}
+
 /* --- the handle ------------------------------------------------------------------------------- */
 
 struct counted {
