@@ -1,4 +1,6 @@
 /* A get that the transport begins on the caller's thread, and that a scripted member completes. */
+#include "client/local_get.h"
+
 #include "tests/unit/support/leak_check.h"
 #include "tests/unit/support/transport_rig.h"
 
@@ -125,5 +127,110 @@ Test(local_get, a_caller_that_waits_briefly_gets_its_thread_back)
     reads_until_stopped = true;
     orlop_close(begin_get(c, 0, 1));
     cr_expect_eq(f.count, 1);
+    orlop_client_free(c);
+}
+
+/* --- scans ------------------------------------------------------------------------------------ */
+
+static struct orlop_stream *cancelled_during_read;
+static bool refuses_pages;
+
+/* All the rest, of which it does not know that it is the end. */
+static bool get_later_page(struct transport *t, const struct transport_get *get, struct transport_pairs *out)
+{
+    static struct orlop_kv rest[4] = {{.key = {"k1", 2}}, {.key = {"k2", 2}}, {.key = {"k3", 2}}, {.key = {"k4", 2}}};
+
+    (void)t;
+    orlop_cancel(cancelled_during_read);
+    cr_expect(get->uncounted && get->q->revision == 49 && bytes_eq(pb_bytes(get->q->key), bytes_of("k000", 5)));
+    *out = (struct transport_pairs){.header = {.revision = 60}, .kvs = rest, .kv_count = 4, .more = true};
+    return !refuses_pages;
+}
+
+/* Takes the first page with `wait_ms`. That is read here, because orlop_open() does not read it for a client with `own_loop`. */
+static struct orlop_stream *begin_scan(struct orlop_client *c, struct server *f, int64_t wait_ms)
+{
+    struct orlop_request *r = orlop_with(orlop_get(c, S("k")), ORLOP_PREFIX, 1);
+    struct orlop_stream *s;
+
+    local_get_head(r);
+    f->transport.get = get_later_page;
+    s = orlop_open(r, NULL, NULL);
+    orlop_reply_free(orlop_next(s, wait_ms));
+    return s;
+}
+
+static void expect_member_streams_rest(struct orlop_client *c, struct server *f, struct orlop_stream *s)
+{
+    struct arena arena = {0};
+    const Etcdserverpb__RangeRequest *m = asked_range(await(c, f, 0), &arena);
+
+    cr_expect_str_eq(f->calls[0].o.path, "/etcdserverpb.KV/RangeStream");
+    cr_expect(f->count == 1 && m->revision == 49 && bytes_eq(pb_bytes(m->key), bytes_of("k000", 5)));
+    hang_up(c, &f->calls[0], ORLOP_OUT_OF_RANGE, "etcdserver: mvcc: required revision has been compacted", false);
+    expect_end(s, ORLOP_OUT_OF_RANGE, "compacted");
+    orlop_close(s);
+    arena_deinit(&arena);
+    orlop_client_free(c);
+}
+
+Test(local_get, the_reader_of_a_scan_reads_its_later_pages)
+{
+    struct server f;
+    struct orlop_client *c = client_with_get(&f, 0);
+    struct orlop_stream *s = begin_scan(c, &f, -1);
+    struct orlop_reply *r = orlop_next(s, 1);
+    size_t count;
+
+    cr_assert_not_null(r);
+    cr_expect(holds(orlop_kvs(r, &count)->key, "k1"));
+    cr_expect(count == 4 && orlop_count(r) == 5 && !orlop_more(r) && orlop_number(r, ORLOP_HEADER_REVISION) == 49);
+    cr_expect(orlop_next(s, -1) == NULL && f.count == 0);
+    orlop_reply_free(r);
+    orlop_close(s);
+    orlop_client_free(c);
+}
+
+Test(local_get, the_member_reads_a_page_that_the_reader_cannot)
+{
+    struct server f;
+    struct orlop_client *c = client_with_get(&f, 0);
+    struct orlop_stream *s = begin_scan(c, &f, -1);
+
+    refuses_pages = true;
+    cr_expect_null(orlop_next(s, 1));
+    cr_expect_eq(f.count, 1);
+    expect_member_streams_rest(c, &f, s);
+}
+
+Test(local_get, an_event_loop_leaves_later_pages_to_the_member)
+{
+    struct server f;
+    struct orlop_client *c = client_with_get(&f, 0);
+    struct orlop_stream *s = begin_scan(c, &f, 0);
+
+    cr_expect_eq(f.count, 1);
+    expect_member_streams_rest(c, &f, s);
+}
+
+Test(local_get, the_member_takes_over_a_scan_that_is_not_read)
+{
+    struct server f;
+    struct orlop_client *c = client_with_get(&f, 0);
+
+    expect_member_streams_rest(c, &f, begin_scan(c, &f, -1));
+}
+
+Test(local_get, a_scan_that_is_cancelled_during_a_read_drops_that_page)
+{
+    struct server f;
+    struct orlop_client *c = client_with_get(&f, 0);
+    struct orlop_reply *r;
+
+    cancelled_during_read = begin_scan(c, &f, -1);
+    r = orlop_next(cancelled_during_read, 1);
+    cr_expect(r != NULL && orlop_code(r) == ORLOP_CANCELLED && f.count == 0);
+    orlop_reply_free(r);
+    orlop_close(cancelled_during_read);
     orlop_client_free(c);
 }
