@@ -6,19 +6,13 @@
  * may be lost, and a server ends a stream that is read too slowly. Only an order by key can be cut: a get with
  * another one has one answer.
  *
- * After a first piece from the caller's thread, the reader reads the next ones there too, which saves their encoding and a
- * thread switch. But only the member's stream protects the revision from a compaction, so that takes over after HERE_MS.
- *
  * A server sizes a piece by its number of pairs, so large values after small ones can make it huge. Such a piece is
  * refused before it is received, and asked for again in smaller ones.
  *
  * A later call may reach another store that has the same revision. Its cluster ID shows that, or the number of pairs. */
-#include "client/list.h"
-
 #include "base/min.h"
 #include "base/status.h"
-#include "client/local_get.h"
-#include "client/turns.h"
+#include "client/orlop_private.h"
 #include "proto/reason.h"
 #include "proto/wire.h"
 
@@ -28,7 +22,6 @@ enum {
     PIECE_BYTES_MAX = 16 * 1024 * 1024, /* a first page of the largest values that etcd accepts by default */
     PAGE_SHRINK = 8,                    /* after a page above that */
     STARVED_MS = 2000,
-    HERE_MS = 1000,
 };
 
 struct pieces {
@@ -36,7 +29,6 @@ struct pieces {
     struct buf key;
     int64_t count, page;
     int64_t cluster_id, received;
-    uint64_t here_until_ms; /* the reader's thread reads the pages until then; 0: the server does */
     bool whole, no_stream, streaming;
     bool more;     /* the last piece was not the last */
     bool advanced; /* the last call has brought pairs */
@@ -276,91 +268,16 @@ static void message(struct orlop_stream *s, struct bytes m)
         run_end(s, reply);
 }
 
-/* The reader may have taken any time, so the time for retries begins again. */
-static void ask_for_more(struct orlop_stream *s)
-{
-    if (s->retry_until_ms != 0)
-        s->retry_until_ms = client_now_ms() + s->client->call_timeout_ms;
-    ask(s);
-}
-
-static void hand_over(struct orlop_stream *s)
-{
-    struct pieces *p = s->state;
-
-    if (s->ended || p->here_until_ms == 0)
-        return;
-    p->here_until_ms = 0;
-    if (list_empty(&s->answers))
-        ask_for_more(s);
-}
-
-static void hand_over_when_due(struct client_timer *t)
-{
-    hand_over(LIST_ENTRY(t, struct orlop_stream, timer));
-}
-
-/* Takes a piece that was read on the caller's thread. */
-static void accept_local(struct orlop_stream *s, struct orlop_reply *piece)
-{
-    const struct pieces *p = s->state;
-
-    accept_piece(s, piece, 0, false);
-    if (!p->more && !s->ended)
-        run_end(s, NULL);
-}
-
+/* The first piece was read on the caller's thread. */
 static void accept_head(struct orlop_stream *s)
 {
-    struct pieces *p = s->state;
+    const struct pieces *p = s->state;
     struct orlop_reply *head = s->request->head;
 
     s->request->head = NULL;
-    accept_local(s, head);
-    if (s->ended)
-        return;
-    p->here_until_ms = client_now_ms() + min_u64(HERE_MS, run_left_ms(s));
-    s->timer.due = hand_over_when_due;
-    client_timer_set(s->client->loop, &s->timer, p->here_until_ms);
-}
-
-/* Another thread may cancel the stream meanwhile, which frees p->key. A closer waits until the read has ended. */
-static struct orlop_reply *read_unlocked(struct orlop_stream *s)
-{
-    const struct pieces *p = s->state;
-    Etcdserverpb__RangeRequest rest = p->next;
-    struct orlop_reply *page;
-    struct buf key = {0};
-
-    buf_append_bytes(&key, pb_bytes(rest.key));
-    rest.key = pb_binary(buf_bytes(&key));
-    turns_begin_wait(s);
-    pthread_mutex_unlock(&s->client->lock);
-    page = local_get_page(s->request, &rest);
-    handle_lock(s->client);
-    turns_end_wait(s);
-    buf_deinit(&key);
-    return page;
-}
-
-void list_read_here(struct orlop_stream *s, bool may_block)
-{
-    const struct pieces *p = s->state;
-    const int64_t received = p->received;
-    struct orlop_reply *page = NULL;
-
-    if (s->ended || p->here_until_ms == 0 || (may_block && !list_empty(&s->answers)))
-        return;
-    if (may_block && client_now_ms() < p->here_until_ms)
-        page = read_unlocked(s);
-    /* The page is stale if the timer or another reader came first. */
-    if (page == NULL || s->ended || p->here_until_ms == 0 || p->received != received) {
-        orlop_reply_free(page);
-        hand_over(s);
-        return;
-    }
-    page->more = page->more && received + (int64_t)page->kv_count < p->count;
-    accept_local(s, page);
+    accept_piece(s, head, 0, false);
+    if (!p->more)
+        run_end(s, NULL);
 }
 
 static void start(struct orlop_stream *s)
@@ -381,13 +298,21 @@ static void start(struct orlop_stream *s)
         ask(s);
 }
 
+/* The reader may have taken any time, so the time for retries begins again. */
+static void ask_for_more(struct orlop_stream *s)
+{
+    if (s->retry_until_ms != 0)
+        s->retry_until_ms = client_now_ms() + s->client->call_timeout_ms;
+    ask(s);
+}
+
 static void drained(struct orlop_stream *s)
 {
     struct pieces *p = s->state;
 
     if (s->call != NULL)
         expect_piece(s);
-    else if (p->more && p->here_until_ms == 0)
+    else if (p->more)
         ask_for_more(s);
 }
 

@@ -8,18 +8,18 @@ enum {
     READ_MS_MIN = 50,
 };
 
-static struct orlop_reply *read_here(const struct orlop_request *r, struct transport_get get)
+static struct orlop_reply *read_here(struct orlop_request *r, bool (*goes_on)(void *ctx), void *ctx)
 {
     struct orlop_client *c = r->client;
     struct transport_pairs got;
+    struct transport_get get;
     struct orlop_reply *reply;
 
     if (c->transport->get == NULL || c->wrong.len > 0 || c->closed != NULL || r->wrong != NULL ||
         r->kind->message != &etcdserverpb__range_request__descriptor || open_writes_hold(r))
         return NULL;
     reply = reply_empty(PAIR_BYTES_USUAL);
-    get.by_master = atomic_load(&c->by_master);
-    get.arena = reply->arena;
+    get = (struct transport_get){&r->m.range, atomic_load(&c->by_master), reply->arena, goes_on, ctx};
     if (!c->transport->get(c->transport, &get, &got)) {
         orlop_reply_free(reply);
         return NULL;
@@ -30,12 +30,7 @@ static struct orlop_reply *read_here(const struct orlop_request *r, struct trans
 
 void local_get_head(struct orlop_request *r)
 {
-    r->head = read_here(r, (struct transport_get){.q = &r->m.range});
-}
-
-struct orlop_reply *local_get_page(const struct orlop_request *r, const Etcdserverpb__RangeRequest *rest)
-{
-    return read_here(r, (struct transport_get){.q = rest, .uncounted = true});
+    r->head = read_here(r, NULL, NULL);
 }
 
 /* --- a call ----------------------------------------------------------------------------------- */
@@ -69,8 +64,7 @@ static bool has_time(void *ctx)
 struct orlop_reply *local_get_call(struct orlop_request *r, int64_t wait_ms)
 {
     struct patience patience = {.request = r, .wait_ms = wait_ms};
-    struct orlop_reply *reply =
-        read_here(r, (struct transport_get){.q = &r->m.range, .goes_on = has_time, .ctx = &patience});
+    struct orlop_reply *reply = read_here(r, has_time, &patience);
     const uint64_t timeout_ms = timeout_of(r);
 
     if (reply != NULL && (!reply->more || (int64_t)reply->kv_count == r->m.range.limit)) {

@@ -12,9 +12,6 @@
 struct orlop_reply *local_get_call(struct orlop_request *r, int64_t wait_ms);
 /* For a scan: reads its first page into the request's head, if it can. */
 void local_get_head(struct orlop_request *r);
-/* A later page: the start of `rest`, which names the scan's revision. It has no count, and `more` may be true although nothing
- * follows. NULL: the member must read it. */
-struct orlop_reply *local_get_page(const struct orlop_request *r, const Etcdserverpb__RangeRequest *rest);
 
 extern const struct runner run_get_rest;
 

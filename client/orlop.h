@@ -754,9 +754,9 @@ ORLOP_API void orlop_problems_free(struct orlop_problem *problems); /* accepts N
 /* Returns an in-process client, which uses no socket. It is shut down with the server. It has root
  * access, even with authentication enabled. A get of one key, or of a range at the newest revision in
  * key order, runs on the calling thread, waits for no other request, and sees every acknowledged put.
- * So does the first page of such a scan, unless it has a callback or the client has `own_loop`, and
- * for a second also the later pages that a reader blocks for. Only after that is it safe from compaction.
- * With `shared`, it uses the store's socket, except for those gets in the process that runs the member.
+ * So does the first page of such a scan, unless it has a callback or the client has `own_loop`.
+ * With `shared`, it uses the store's socket,
+ * except for those gets in the process that runs the member.
  *
  * After a write of this client has timed out or was cancelled, its next get waits for the outcome, unless it is
  * serializable or the disk is full. While a sole member is busy applying a long write, only the client's own timeout

@@ -1,7 +1,6 @@
 /* stream -- reads an open stream, cancels it and closes it. */
 #include "client/callbacks.h"
 #include "client/grpc/client_private.h"
-#include "client/list.h"
 #include "client/turns.h"
 
 static struct orlop_reply *read_stream(struct orlop_stream *s, int64_t timeout_ms, bool repeat_error)
@@ -16,8 +15,6 @@ static struct orlop_reply *read_stream(struct orlop_stream *s, int64_t timeout_m
         return reply;
     }
     handle_lock(c);
-    if (s->runner == &run_list) /* a reader that asked for notifications may wait for one next */
-        list_read_here(s, timeout_ms != 0 && s->event_fd < 0 && s->changed == NULL);
     reply = turns_next_answer(c, s, turns_deadline_ms(timeout_ms));
     if (reply == NULL && repeat_error && s->error != NULL)
         reply = reply_error(s->error->code, bytes_str(s->error->text));

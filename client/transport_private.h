@@ -56,7 +56,6 @@ struct transport_get {
     /* Asked between the slices of a range. NULL: only one is read. */
     bool (*goes_on)(void *ctx);
     void *ctx;
-    bool uncounted; /* a later page of a scan: it needs no count, and `more` only says that the read was stopped */
 };
 
 /* The response to it. One that was stopped early has at least one pair, `more`, and the count of the whole range. */

@@ -8,8 +8,6 @@ enum {
     SLICE_BYTES = 256 * 1024, /* a fraction of a millisecond, unless it comes from the disk */
     ROW_COST_BYTES = 128,     /* what a row counts beside its key and value */
     SLICE_ROWS = SLICE_BYTES / ROW_COST_BYTES,
-    /* Of a scan. kv_scan_check() counts up to a fence at both ends of each page that came from a file. */
-    LATER_PAGE_BYTES = 4 * SLICE_BYTES,
     /* The member finds the size of the rest before it allocates anything, and refuses a response that is too large. */
     LIST_BYTES_MAX = 256 * 1024 * 1024,
     UNCOUNTED_KEYS_MAX = 1024, /* by kv_view_count_at_least() */
@@ -116,10 +114,8 @@ static struct bytes key_at(const struct transport_pairs *pairs, size_t index)
 /* ERR_NOT_FOUND: the range has ended. */
 static err_t read_slice(struct list_read *l, struct kv_scan *scan)
 {
-    const size_t cost_max = l->get->uncounted ? LATER_PAGE_BYTES : SLICE_BYTES;
-
     kv_scan_limit_dead(scan, SLICE_ROWS);
-    for (size_t cost = 0; cost < cost_max && l->out->kv_count < l->limit;) {
+    for (size_t cost = 0; cost < SLICE_BYTES && l->out->kv_count < l->limit;) {
         struct kv_pair pair;
         const err_t err = kv_scan_next(scan, &pair);
 
@@ -141,7 +137,7 @@ static bool goes_on(const struct list_read *l, const struct publisher_read *read
 static err_t read_pairs(struct list_read *l, const struct publisher_read *read, struct kv_range range)
 {
     struct kv_scan *scan;
-    err_t err = kv_scan_open(read->state->view, range, l->get->q->revision, !l->get->q->keys_only, &scan);
+    err_t err = kv_scan_open(read->state->view, range, 0, !l->get->q->keys_only, &scan);
 
     if (err != OK)
         return err;
@@ -181,15 +177,14 @@ static err_t read_range(const struct publisher_read *read, const struct transpor
     err_t err;
 
     /* The count at an old revision can take long, and cannot be stopped. */
-    if (!get->uncounted && q->revision > 0 && q->revision != kv_view_revision(view))
+    if (q->revision > 0 && q->revision != kv_view_revision(view))
         return ERR_BUSY;
     *out = (struct transport_pairs){.header = read->state->header};
     if (q->count_only)
         return kv_view_count(view, range, 0, &out->count);
     err = read_pairs(&l, read, range);
     out->count = (int64_t)out->kv_count;
-    out->more = err == OK;
-    if (err != OK || get->uncounted)
+    if (err != OK)
         return err == ERR_NOT_FOUND ? OK : err;
     err = count_range(view, range, out);
     out->more = out->count > (int64_t)out->kv_count;

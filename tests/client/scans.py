@@ -2,16 +2,6 @@
 from testlib import Member, free_port, test
 from user_programs import python
 
-OPEN_STREAMS = '''
-        import urllib.request
-
-        def open_streams():
-            page = urllib.request.build_opener(urllib.request.ProxyHandler({})).open(server.endpoint() + "/metrics").read().decode()
-            rows = [line for line in page.splitlines() if 'grpc_method="RangeStream"' in line]
-            return sum(float(row.split()[-1]) * (row.startswith("grpc_server_started") - row.startswith("grpc_server_handled"))
-                       for row in rows)
-'''
-
 FILL = '''
         def fill(store, count, value_bytes):
             keys = [b"k/%06d" % i for i in range(count)]
@@ -55,8 +45,14 @@ def a_scan_yields_one_revision_while_its_loop_writes():
 
 @test
 def a_scan_takes_little_memory_and_may_be_left_early():
-    python(FILL + OPEN_STREAMS + '''
-        import tracemalloc
+    python(FILL + '''
+        import tracemalloc, urllib.request
+
+        def open_streams():
+            page = urllib.request.build_opener(urllib.request.ProxyHandler({})).open(server.endpoint() + "/metrics").read().decode()
+            rows = [line for line in page.splitlines() if 'grpc_method="RangeStream"' in line]
+            return sum(float(row.split()[-1]) * (row.startswith("grpc_server_started") - row.startswith("grpc_server_handled"))
+                       for row in rows)
 
         async def leave_async():
             async with server.async_client() as store:
@@ -77,27 +73,13 @@ def a_scan_takes_little_memory_and_may_be_left_early():
             gc.disable()
             for pair in store.scan("k/"):
                 if pair.key == keys[100]:
-                    until(lambda: open_streams() == 1, "the member to take over")
+                    assert open_streams() == 1
                     break
             until(lambda: open_streams() == 0, "the dropped scan to end")
             with store.scan("k/") as scan:
                 next(scan)
             fails("CANCELLED", next, scan)
             asyncio.run(leave_async())
-    ''')
-
-
-@test
-def a_slow_embedded_scan_outlasts_a_compaction():
-    python(FILL + OPEN_STREAMS + '''
-        with orlop.Server() as server, server.client(timeout=600) as store:
-            keys = fill(store, 2000, 10000)
-            scan = store.scan("k/")
-            found = [next(scan).key for _ in range(100)]
-            until(lambda: open_streams() == 1, "the member to take over")
-            store.delete(keys[-1])
-            store.compact(store.put("k/later", "v"))
-            assert found + [pair.key for pair in scan] == keys
     ''')
 
 

@@ -78,25 +78,6 @@ static void list_all(struct orlop_client *c)
     orlop_reply_free(r);
 }
 
-/* The same for pages, between which the writers go on. */
-static void scan_all(struct orlop_client *c)
-{
-    struct orlop_stream *s = orlop_open(orlop_with(orlop_get(c, orlop_str("")), ORLOP_PREFIX, 1), NULL, NULL);
-    int64_t newest = 0, at = 0;
-
-    for (struct orlop_reply *page; (page = orlop_next(s, -1)) != NULL; orlop_reply_free(page)) {
-        size_t count;
-        const struct orlop_kv *kvs = orlop_kvs(page, &count);
-
-        assert(orlop_code(page) == ORLOP_OK);
-        at = orlop_number(page, ORLOP_HEADER_REVISION);
-        for (size_t n = 0; n < count; n++)
-            newest = kvs[n].mod_revision > newest ? kvs[n].mod_revision : newest;
-    }
-    assert(at > 0 && newest == at);
-    orlop_close(s);
-}
-
 static void put_large_values(struct orlop_client *c)
 {
     static const char value[LARGE_VALUE_BYTES];
@@ -126,7 +107,6 @@ static void *read_others(void *arg)
         assert(count == 0 || kv->mod_revision <= orlop_number(r, ORLOP_HEADER_REVISION));
         orlop_reply_free(r);
         list_all(w->client);
-        scan_all(w->client);
     }
     return NULL;
 }
