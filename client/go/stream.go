@@ -15,7 +15,7 @@ import (
 type stream struct {
 	h       *streamHandle
 	ctx     context.Context // ends it
-	refused error           // invalid options, its own or the client's: the result of every read
+	refused error           // the client's invalid options: the result of every read
 }
 
 // open opens a stream that ends with ctx.

@@ -32,17 +32,6 @@ type WatchOptions struct {
 	Progress time.Duration
 }
 
-// check refuses what a Get refuses. etcd would watch the key "\x00", or report a compaction.
-func (o WatchOptions) check(keys Keys) error {
-	if keys == Key("") {
-		return invalid(`the key of a watch is empty: for all keys, use Prefix("")`)
-	}
-	if o.Revision < 0 {
-		return invalid("Revision must not be negative")
-	}
-	return nil
-}
-
 func (o WatchOptions) apply(request *C.struct_orlop_request) *C.struct_orlop_request {
 	progressMs := timeout(o.Progress)
 	if progressMs == 1 {
@@ -65,10 +54,6 @@ func (c *Client) Watch(prefix string, revision int64) *Watch {
 // If the watch could not be created, its first read returns the error at once.
 func (c *Client) WatchContext(ctx context.Context, keys Keys, o WatchOptions) *Watch {
 	s := open(ctx, c.h, o.apply(keys.bound(C.watch(c.h.c, keys.key))))
-	if err := o.check(keys); err != nil {
-		s.refused = err
-		s.h.cancel()
-	}
 	const checkTimeout = 50 * time.Millisecond // the library checks the client's timeout only while it is asked
 	for ready := false; !ready; {
 		ready = s.h.await(context.Background(), checkTimeout, func(ms C.int64_t) bool { return bool(C.orlop_wait_ready(s.h.s, ms)) })
