@@ -108,7 +108,7 @@ def commands() -> Iterator[Row]:
     yield own(BACKUP_DUMP, ETCDCTL_GET, kinds=KUBERNETES)
     yield own(replace(BACKUP_RESTORE, text=BACKUP_RESTORE.text.replace("s.backup", "s.base_backup")), ETCDUTL_RESTORE, kinds=KUBERNETES)
     # It also reads the newest point, for the users and leases.
-    yield own(replace(BACKUP_RESTORE, text=f"{BACKUP_RESTORE.text} --revision={{s.then}}"), BACKUP_RESTORE,
+    yield own(replace(BACKUP_RESTORE, text=f"{BACKUP_RESTORE.text} --revision={{s.then}}"), ETCDUTL_RESTORE,
               "backup restore of an earlier point", kinds=KUBERNETES)
 
     yield like_etcdctl("put other value", rb"OK", most=1, writes=True)
