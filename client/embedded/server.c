@@ -132,12 +132,27 @@ static void lift_txn_limit(struct config *c)
         c->max_txn_ops = UINT32_MAX;
 }
 
-static bool choose_directory(struct orlop_server *s, const char *data_dir)
+/* As from an unset variable. The configuration has taken it for etcd's default, which depends on the working directory. */
+static bool has_empty_directory_flag(const char *const *flags)
 {
-    const char *named = data_dir != NULL && *data_dir != '\0' ? data_dir : configured_directory(s->config);
+    for (; flags != NULL && *flags != NULL; flags++) {
+        const char *name = *flags + strspn(*flags, "-");
+
+        if (strcmp(name, "data-dir=") == 0 || (strcmp(name, "data-dir") == 0 && flags[1] != NULL && *flags[1] == '\0'))
+            return true;
+    }
+    return false;
+}
+
+static bool choose_directory(struct orlop_server *s, const char *data_dir, const char *const *flags)
+{
+    const bool is_option = data_dir != NULL && *data_dir != '\0';
+    const char *named = is_option ? data_dir : configured_directory(s->config);
     const char *parent = getenv("TMPDIR");
     char path[PATH_MAX];
 
+    if (!is_option && has_empty_directory_flag(flags))
+        return refuse_option(s, "--data-dir is empty", "name a directory, or leave the flag out for a temporary store");
     if (named != NULL) {
         use_directory(s, named);
         lift_txn_limit(s->config);
@@ -658,7 +673,7 @@ static struct orlop_server *start_server(const struct embedded_host *host, const
     thread_cond_init(&s->changed);
     s->embedded = embedded_calls_new();
     publisher_init(&s->publisher);
-    if (load_config(s, o->flags) && choose_directory(s, o->data_dir) && embedded_open_log(s) &&
+    if (load_config(s, o->flags) && choose_directory(s, o->data_dir, o->flags) && embedded_open_log(s) &&
         share_directory(s, o->flags) && start(s))
         return s;
     if (why != NULL)

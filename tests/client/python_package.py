@@ -207,6 +207,8 @@ def a_store_is_temporary_only_on_purpose():
     python('''
         for empty in "", b"":
             assert "data_dir is empty" in fails("FAILED_PRECONDITION", orlop.Server, empty)
+        for flags in ["--data-dir="], ["--data-dir", ""], ["-data-dir=", "--name=a"]:
+            assert "--data-dir is empty" in fails("FAILED_PRECONDITION", orlop.Server, flags=flags)
         assert "needs data_dir" in fails("FAILED_PRECONDITION", orlop.Server, name="a", peers={"a": "unix://a:1"})
         orlop.Server("", ["--log-level=error", "--data-dir=named"]).close()
         assert os.listdir() == ["named"]
