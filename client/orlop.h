@@ -386,9 +386,9 @@ ORLOP_API struct orlop_request *orlop_session(struct orlop_client *c, int64_t tt
  * leader's pair and, as a stream, each later one.
  *
  * The lease identifies the holder, so lease 0 is rejected, and callers that share a lease share the
- * lock. A waiter whose lease expires or is revoked gets ORLOP_NOT_FOUND. A request that times out
- * or is cancelled gives up its place in the queue, but never releases a lock that an earlier
- * request acquired. */
+ * lock, and one place in its queue. A request that times out or is cancelled gives up that place,
+ * but never releases a lock that an earlier request acquired. A waiter that loses its place, or
+ * whose lease expires or is revoked, gets ORLOP_NOT_FOUND. */
 ORLOP_API struct orlop_request *orlop_lock(struct orlop_client *c, struct orlop_bytes name, int64_t lease);
 ORLOP_API struct orlop_request *orlop_campaign(struct orlop_client *c, struct orlop_bytes name, int64_t lease,
                                                struct orlop_bytes value);

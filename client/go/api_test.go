@@ -285,7 +285,8 @@ func TestAPIEndpoints(t *testing.T) {
 	equal(t, must(s.Get("k")), []byte("v"))
 	expectError(t, "INVALID_ARGUMENT", errorOf(Connect(Options{Endpoints: s.Endpoint(), Token: "a\nb"}).Get("k")))
 	s.Close()
-	equal(t, errorOf(s.TCPEndpoint()) != nil, true)
+	is(t, errorOf(s.TCPEndpoint()), ErrClosed)
+	is(t, s.Wait(context.Background()), ErrClosed)
 }
 
 func TestAPIRefusesTruncatedAndUnusedOptions(t *testing.T) {

@@ -60,7 +60,7 @@ func (e *Error) Is(target error) bool {
 	case context.DeadlineExceeded: // a request that timed out before it was sent has the code UNAVAILABLE
 		return e.Code == C.ORLOP_DEADLINE_EXCEEDED || e.Code == C.ORLOP_UNAVAILABLE && e.hasReason("TIMED_OUT")
 	case context.Canceled, ErrClosed:
-		return e.Code == C.ORLOP_CANCELLED
+		return e.Code == C.ORLOP_CANCELLED || e.hasReason("SERVER_STOPPED")
 	case ErrLost:
 		return e.Code == C.ORLOP_NOT_FOUND && !e.hasReason("MEMBER_NOT_FOUND")
 	case ErrLocked:
@@ -72,7 +72,8 @@ func (e *Error) Is(target error) bool {
 	case ErrDiskFull:
 		return e.hasReason("DISK_FULL")
 	case ErrUnavailable:
-		return e.Code == C.ORLOP_UNAVAILABLE || e.hasReason("CONNECTION_REFUSED", "NO_LEADER") // also as the cause of a timeout
+		return e.Code == C.ORLOP_UNAVAILABLE && !e.hasReason("SERVER_STOPPED") ||
+			e.hasReason("CONNECTION_REFUSED", "NO_LEADER") // also as the cause of a timeout
 	case ErrQuotaExceeded:
 		return e.hasReason("DATABASE_FULL", "PREFIX_FULL")
 	case ErrPermissionDenied:
@@ -93,7 +94,7 @@ func (e *Error) hasReason(names ...string) bool {
 	return false
 }
 
-// startError is the cause of a failed start. Its message has no status code.
+// startError is the cause of a failed start, of the server or of its listener. Its message has no status code.
 type startError string
 
 func (e startError) Error() string {

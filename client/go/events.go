@@ -54,7 +54,8 @@ func (s *eventStream) All() func(yield func(Event, error) bool) {
 }
 
 // Chan returns the channel of the responses, for select or range. It is closed when the watch ends. The last response has the error,
-// unless the program ended the watch through its context, Close, or the client's Close.
+// unless the program ended the watch through its context, Close, or the client's Close. Do one of those when you stop reading,
+// or a goroutine stays behind the channel.
 func (s *eventStream) Chan() <-chan WatchResponse {
 	s.channel.once.Do(func() {
 		s.channel.responses = make(chan WatchResponse, 1) // so that an error that is never read leaves no goroutine

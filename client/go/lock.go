@@ -38,7 +38,8 @@ import (
 )
 
 // Lock waits for it, at most so long (0: for ever), and returns the key that stands for it. Delete that one, or close the session, to give it up.
-// Callers that share a session share the lock. Most programs should use Acquire.
+// Callers that share a session share the lock, and one place in its queue: if one gives up, the others get ErrLost.
+// Most programs should use Acquire.
 func (c *Client) Lock(name string, s *Session, wait time.Duration) (string, error) {
 	return c.lock(context.Background(), name, s, wait)
 }

@@ -158,7 +158,7 @@ func (s *Store) url() (string, error) {
 	var why [512]C.char
 	url := C.orlop_server_endpoint(s.server.s, &why[0], C.size_t(len(why)))
 	if url == nil {
-		return "", errors.New(C.GoString(&why[0]))
+		return "", startError(C.GoString(&why[0]))
 	}
 	return C.GoString(url), nil
 }

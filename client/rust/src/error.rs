@@ -61,9 +61,8 @@ impl Error {
         // etcd uses some codes for unrelated errors, so those rows also need a reason.
         match (self.code, self.reason()) {
             (sys::DEADLINE_EXCEEDED, _) => ErrorKind::Timeout,
+            (sys::CANCELLED, _) | (_, "SERVER_STOPPED") => ErrorKind::Cancelled,
             (sys::UNAVAILABLE, _) => ErrorKind::Unavailable,
-            (sys::CANCELLED, _) => ErrorKind::Cancelled,
-            (sys::FAILED_PRECONDITION, "SERVER_STOPPED") => ErrorKind::Cancelled,
             (sys::FAILED_PRECONDITION, "SERVER_FAILED") => ErrorKind::Unavailable,
             (sys::OUT_OF_RANGE, "COMPACTED" | "STORE_REPLACED") => ErrorKind::Compacted,
             (sys::OUT_OF_RANGE, "FUTURE_REVISION") => ErrorKind::FutureRevision,
