@@ -195,8 +195,7 @@ def a_refusal_names_the_limit_that_the_write_has_met():
         nested = [orlop.Txn(then=small[at:at + 100]) for at in range(0, len(small), 100)]
         large = [orlop.Put(f"k{i}", bytes(1000000)) for i in range(3)]
         assert reason(small) == reason(nested, "--max-txn-ops=300") == "WRITE_TOO_LARGE"
-        assert "too many operations" in reason(small, "--max-txn-ops=19999")
-        assert "too many operations" in reason(nested, "--max-txn-ops=299")
+        assert reason(small, "--max-txn-ops=19999") == reason(nested, "--max-txn-ops=299") == "TOO_MANY_OPERATIONS"
         assert reason(small, "--max-request-bytes=100000") == reason(large[:2]) == "REQUEST_TOO_LARGE"
         assert reason(large, "--max-request-bytes=10000000") == "WRITE_TOO_LARGE"
         assert reason(large[:2], "--max-request-bytes=10000000") is None
