@@ -1,6 +1,28 @@
 #include "cmd/orlopctl/restore/undo/subject.h"
 
 #include "cmd/orlopctl/pieces.h"
+#include "proto/reason.h"
+
+static struct orlop_request *get_all(struct ctl *c, enum orlop_option without_values)
+{
+    return orlop_with(orlop_with(orlop_get(ctl_client(c), orlop_str("/")), ORLOP_PREFIX, 1), without_values, 1);
+}
+
+/* The default is no safe guess, because such a user may have access to several clusters. */
+static void need_access_to_all(struct ctl *c)
+{
+    struct orlop_reply *reply =
+        orlop_call(orlop_with(get_all(c, ORLOP_COUNT_ONLY), ORLOP_TIMEOUT_MS, ctl_timeout_ms(c)));
+
+    if (reason_of(orlop_text(reply)) == REASON_PERMISSION_DENIED)
+        ctl_fail(CTL_ERROR,
+                 "%s: this user may not list all keys below /, so the cluster's prefix cannot be detected; pass the "
+                 "API server's, such as --etcd-prefix=/registry",
+                 orlop_text(reply));
+    if (orlop_code(reply) != ORLOP_OK)
+        ctl_fail(CTL_ERROR, "%s", orlop_text(reply));
+    orlop_reply_free(reply);
+}
 
 static const char *find_prefix(struct ctl *c)
 {
@@ -8,8 +30,8 @@ static const char *find_prefix(struct ctl *c)
     const struct orlop_kv *kv;
     struct pieces keys;
 
-    pieces_open(&keys,
-                orlop_with(orlop_with(orlop_get(ctl_client(c), orlop_str("/")), ORLOP_PREFIX, 1), ORLOP_KEYS_ONLY, 1));
+    need_access_to_all(c);
+    pieces_open(&keys, get_all(c, ORLOP_KEYS_ONLY));
     while ((kv = pieces_next(&keys)) != NULL) {
         const struct bytes cluster = object_cluster_prefix(ctl_from(kv->key));
         const char *found;
