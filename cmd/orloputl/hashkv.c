@@ -66,7 +66,7 @@ static err_t hash_file(struct utl *u, const struct snapshot_input *file)
         err = new_member_open_database(&u->task, &m);
     task_progress_begin(&u->task, "reading");
     if (err == OK)
-        err = new_member_load(&u->task, &m, load, &s);
+        err = (snapshot_input_has_hash(file) ? new_member_load_snapshot : new_member_load)(&u->task, &m, load, &s);
     task_progress_end(&u->task);
     if (err == OK)
         err = hash_tables(u, m.tables);

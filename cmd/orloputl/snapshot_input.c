@@ -1,5 +1,7 @@
 #include "cmd/orloputl/snapshot_input.h"
 
+#include <sys/stat.h>
+
 #include "base/encoding/text.h"
 #include "base/os/scratch_dir.h"
 #include "base/os/shell.h"
@@ -44,6 +46,14 @@ void snapshot_input_close(struct snapshot_input *in)
 {
     disk_destroy(in->disk);
     output_file_deinit(&in->extracted);
+}
+
+/* etcd's database consists of whole pages, which are multiples of 512 bytes. */
+bool snapshot_input_has_hash(const struct snapshot_input *in)
+{
+    struct stat status;
+
+    return stat(in->extracted.part ?: in->path, &status) != 0 || status.st_size % 512 != 0;
 }
 
 err_t snapshot_input_check_hash(struct utl *u, struct disk *d, const char *path)

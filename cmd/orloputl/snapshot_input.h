@@ -15,6 +15,7 @@ struct snapshot_input { /* zeroed: none */
 /* Refuses a directory. Close it also after an error. */
 MUST_CHECK err_t snapshot_input_open(struct utl *u, const char *given, struct snapshot_input *out);
 void snapshot_input_close(struct snapshot_input *in);
+bool snapshot_input_has_hash(const struct snapshot_input *in); /* a copy of etcd's database has none */
 /* Compares the file with the SHA-256 at its end, with progress. */
 MUST_CHECK err_t snapshot_input_check_hash(struct utl *u, struct disk *d, const char *path);
 

@@ -8,7 +8,6 @@
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/stat.h>
 
 #include "base/cli/table.h"
 #include "base/crc32c.h"
@@ -170,14 +169,6 @@ err_t utl_read_status(struct utl *u, struct disk *d, const char *path, const str
     return err;
 }
 
-/* A copy of etcd's database has no hash. It consists of whole pages, which are multiples of 512 bytes. */
-static bool is_bare_database(const char *path)
-{
-    struct stat status;
-
-    return stat(path, &status) == 0 && status.st_size % 512 == 0;
-}
-
 err_t utl_status(struct utl *u)
 {
     struct utl_field f[] = {
@@ -192,7 +183,7 @@ err_t utl_status(struct utl *u)
     if (err != OK)
         return err;
     err = snapshot_input_open(u, u->line.args[0], &file) ?: utl_read_status(u, file.disk, file.path, NULL, &s);
-    if (err == OK && !is_bare_database(file.extracted.part ?: file.path))
+    if (err == OK && snapshot_input_has_hash(&file))
         err = snapshot_input_check_hash(u, file.disk, file.path);
     snapshot_input_close(&file);
     if (err != OK)

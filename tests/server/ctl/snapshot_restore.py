@@ -137,6 +137,28 @@ def an_encryption_key_that_is_out_of_use_needs_a_confirmation() -> None:
 
 
 @test
+def a_user_who_cannot_detect_the_prefix_is_told_to_name_it() -> None:
+    site = Site()
+    file = site.save()
+    site.delete(SHOP)
+    for words in ("user add root:r", "user grant-role root root", "user add u:u", "role add r",
+                  "role grant-permission r readwrite /k/ --prefix", "user grant-role u r", "auth enable"):
+        site.etcd.ctl(*words.split())
+    has(site.restore(file, "--namespace=shop", "--yes", "--user=u:u", status=1), "permission denied", "--etcd-prefix")
+    site.restore(file, "--namespace=shop", "--yes", "--user=u:u", "--etcd-prefix=/k")
+    has(site.etcd.ctl("--user=u:u", "get", SHOP), "metadata")
+
+
+@test
+def hashkv_refuses_a_damaged_snapshot() -> None:
+    data = Site().save().read_bytes()
+    expect_equal(run(ORLOPUTL, "hashkv", written(data[:-32])), run(ORLOPUTL, "hashkv", written(data)), "the hash of the bare database")
+    done = attempt(ORLOPUTL, "hashkv", written(data.replace(b"decoy", b"decay")))
+    expect_equal((done.returncode, done.stdout), (1, ""), "the status and the output")
+    has(done.stderr, "SHA-256")
+
+
+@test
 def a_bad_snapshot_or_flag_changes_nothing() -> None:
     site = Site()
     file = site.save()
