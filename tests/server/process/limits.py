@@ -87,6 +87,11 @@ def many_halves(port):
         return next_end(c)["grpc-message"]
 
 
+def large_leased_value(url):
+    lease = etcdctl(url, "lease", "grant", "600").split()[1]
+    return post_text(url, "kv/put", {"key": text64("leased"), "value": text64("x" * 1200000), "lease": int(lease, 16)})
+
+
 def fill_lease(url: str) -> str:
     served(url, "lease/grant", {"ID": 7, "TTL": 3600})
     for n in range(50):
@@ -173,6 +178,8 @@ def limits_are_kept():
         tries["partly received requests"] = lambda: many_halves(port_of(small))
         tries["a key"] = lambda: post_text(client_url(small.process.args), "kv/put", {"key": text64("k" * 5000)})
         tries["keys on one lease"] = lambda: fill_lease(client_url(small.process.args))
+        tries["a value with a lease, or with a TTL unless the store is an embedded sole member"] = lambda: large_leased_value(
+            client_url(small.process.args))
         tries["leases"] = lambda: many_leases(port_of(small))
         documented = rows() | {"the configuration file": ["is larger than 1048576 bytes"]}  # from the page's other table
         expect(tries.keys() == documented.keys(), f"only in one: {tries.keys() ^ documented.keys()}")
