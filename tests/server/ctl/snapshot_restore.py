@@ -171,12 +171,26 @@ def a_bad_snapshot_or_flag_changes_nothing() -> None:
         has(site.refusal(bad, "--namespace=shop"), reason, "nothing was changed")
     for flag in "--rev=2", "--time=1m", "--backup-target=file:///none", "--history=1", "--whole-cluster", "--snapshot=":
         has(site.refusal(file, SHOP, flag, status=128), "--snapshot")
-    terminal = typed(site.etcd, "restore", SHOP, f"--snapshot={file}")
-    terminal.wait_for("Write 1 keys")
-    file.write_bytes(changed)
-    terminal.type("y\n")
-    terminal.wait_for("has changed meanwhile")
     expect_equal(list(site.etcd.contents()), [SYSTEM], "the keys")
+
+
+@test
+def a_snapshot_that_changes_after_the_plan_is_not_restored() -> None:
+    """A small plan is kept in memory. A large one is read again, which notices the change."""
+    site = Site()
+    wanted, small = site.etcd.contents(), site.save()
+    for i in range(70):
+        site.etcd.ctl("put", f"/large/{i}", stdin="decoy" * 200000)
+    large = site.save()
+    site.etcd.ctl("del", "/large/", "--prefix")
+    site.delete(SHOP)
+    for file, words, outcome in (small, [SHOP], "keys are as they were"), (large, ["/large/", "--prefix"], "has changed meanwhile"):
+        terminal = typed(site.etcd, "restore", *words, f"--snapshot={file}")
+        terminal.wait_for("keys and delete")
+        file.write_bytes(file.read_bytes().replace(b"decoy", b"decay"))
+        terminal.type("y\n")
+        terminal.wait_for(outcome)
+        expect_equal(site.etcd.contents(), wanted, "the keys")
 
 
 @test
