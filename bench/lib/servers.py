@@ -1,4 +1,5 @@
 """The servers that are measured, in folders of their own, and the load on them."""
+import contextlib
 import json
 import os
 import re
@@ -11,6 +12,7 @@ import sys
 import tempfile
 import time
 import urllib.request
+from collections.abc import Callable
 from typing import Any
 
 ROOT = os.path.abspath(os.path.join(__file__, "../../.."))
@@ -21,6 +23,7 @@ BENCH_DIR = os.environ.get("BENCH_DIR", BUILD)
 LOADGEN = os.path.join(BUILD, "bench/loadgen")
 PROGRAMS = {"orlop": ORLOP, "etcd": os.path.join(CLIENTS, "etcd")}
 REST_S = 10
+TCP_LISTEN = "0A"  # the state in /proc/net/tcp
 
 
 def scratch() -> tempfile.TemporaryDirectory[str]:
@@ -47,6 +50,24 @@ def free_port():
     with socket.socket() as s:
         s.bind(("127.0.0.1", 0))
         return s.getsockname()[1]
+
+
+def sockets_of(pid: int) -> set[str]:
+    """Each as socket:[INODE]."""
+    files = set()
+    for descriptor in os.listdir(f"/proc/{pid}/fd"):
+        with contextlib.suppress(FileNotFoundError):  # it has been closed meanwhile
+            files.add(os.readlink(f"/proc/{pid}/fd/{descriptor}"))
+    return {file for file in files if file.startswith("socket:")}
+
+
+def listens_on(pid: int, port: int) -> bool:
+    """Whether this very process does, on IPv4."""
+    if not (sockets := sockets_of(pid)):
+        return False  # reading the table takes milliseconds, which would count as the time of a start
+    with open("/proc/net/tcp") as table:
+        return any(local.endswith(f":{port:04X}") and state == TCP_LISTEN and f"socket:[{inode}]" in sockets
+                   for _, local, _, state, _, _, _, _, _, inode, *_ in map(str.split, table))
 
 
 class Process:
@@ -107,13 +128,17 @@ class Server(Process):
                                         stderr=subprocess.DEVNULL)
 
     def wait(self):
-        while True:
-            if self.answers():
-                break
-            if self.process.poll() is not None:
-                sys.exit(f"bench: {self.kind} ended while starting")
-            time.sleep(0.001)
+        """Sends nothing until the port is this server's, because another process may have taken it since free_port()."""
+        self.wait_until(lambda: listens_on(self.find_pid(), self.port))
+        self.wait_until(self.answers)
         self.pid = self.find_pid()
+
+    def wait_until(self, condition: Callable[[], bool]) -> None:
+        while self.process.poll() is None:
+            if condition():
+                return
+            time.sleep(0.001)
+        sys.exit(f"bench: {self.kind} ended while starting on port {self.port}")
 
     def answers(self):
         try:
