@@ -175,7 +175,7 @@ class Program:
 
         server = None if self.is_embedded else store.orlop
         with self.started(store, f"127.0.0.1:{server.port}" if server else self.filled(store)) as (process, ask):
-            ask("get", 1, 0, 1, 1)  # connects
+            ask(self.load, 1, 0, 1, 1)  # connects
             if self.is_embedded:
                 ask("list", batch := min(FILL_KEYS, store.data.size), batch, 1, WARM_UP_PASSES * store.data.size // batch)
                 await_rest(process)
