@@ -14,11 +14,12 @@ BACKUP_SECONDS_MAX = 600
 
 
 def await_backup(target: str, revision: int) -> None:
-    for _ in range(BACKUP_SECONDS_MAX):
+    deadline = time.monotonic() + BACKUP_SECONDS_MAX
+    while time.monotonic() < deadline:
         listed = subprocess.run([f"{BUILD}/orloputl", "backup", "list", f"--target={target}", "-w=json"], capture_output=True, check=False)
         if any(json.loads(line)["toRevision"] >= revision for line in listed.stdout.splitlines()):
             return
-        time.sleep(1)
+        time.sleep(0.1)
     raise RuntimeError(f"the backup has not reached revision {revision}")
 
 

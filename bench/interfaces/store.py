@@ -13,6 +13,7 @@ from interfaces.data import Data
 from lib.servers import BUILD, CLIENTS, Run, Server, await_rest
 
 TOOLS = {"orlopctl": BUILD, "orloputl": BUILD, "etcdctl": CLIENTS, "etcdutl": CLIENTS}
+SHORTEST_DELAY = "--backup-delay=1s"  # the set-up waits for it
 
 
 class Store:
@@ -101,7 +102,7 @@ class Store:
     def past(self) -> Server:
         """Every value has changed since `then`, which only the backup has."""
         os.mkdir(f"{self.folder}/backup")
-        server = self.start("orlop", f"--backup-target=file://{self.folder}/backup", snapshot=self.snapshot)
+        server = self.start("orlop", f"--backup-target=file://{self.folder}/backup", SHORTEST_DELAY, snapshot=self.snapshot)
         self.run("orlopctl put tick 1", server)
         self.then = self.revision_of(server)
         await_backup(f"file://{self.folder}/backup", self.then)
@@ -121,7 +122,7 @@ class Store:
         """It has the keys of the snapshot, and no later values."""
         os.mkdir(f"{self.folder}/base-backup")
         target = f"file://{self.folder}/base-backup"
-        with Run("orlop", [f"--backup-target={target}"], self.snapshot, parent=self.folder) as server:
+        with Run("orlop", [f"--backup-target={target}", SHORTEST_DELAY], self.snapshot, parent=self.folder) as server:
             self.run("orlopctl put tick 1", server)
             await_backup(target, self.revision_of(server))
         return target
