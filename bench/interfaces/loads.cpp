@@ -27,6 +27,7 @@ std::string_view value_of(std::size_t i)
 
 struct tally {
     std::size_t items = 0, sum = 0;
+    std::string lock; /* no other thread takes it */
 
     void add(std::string_view key, std::string_view value)
     {
@@ -67,6 +68,18 @@ orlop_request *txn(orlop_client *c, std::size_t first, std::size_t end, tally &t
     return r;
 }
 
+orlop_request *lock(const orlop::client &c, const tally &t)
+{
+    static const orlop::session session = c.session(ttl.count());
+
+    return orlop_lock(c, orlop::bytes(t.lock), session.lease());
+}
+
+orlop_request *campaign(orlop_client *c, std::size_t i, const tally &t)
+{
+    return orlop_hold_leadership(c, orlop::bytes(t.lock), ttl.count(), orlop::bytes(value_of(i)));
+}
+
 std::map<std::string, load> cpp_loads()
 {
     return {
@@ -100,6 +113,19 @@ std::map<std::string, load> cpp_loads()
              t.add(keys[first], value_of(first));
          }},
         {"txn", [](auto &c, auto first, auto end, auto &t) { orlop::call(txn(c, first, end, t)); }},
+        {"lock",
+         [](auto &c, auto, auto, auto &t) {
+             c.remove(orlop::view(orlop::call(lock(c, t)).pairs()[0].key));
+             t.items++;
+         }},
+        {"elect",
+         [](auto &c, auto first, auto, auto &t) {
+             orlop::stream hold{campaign(c, first, t)};
+             const auto won = hold.next().value().pairs();
+
+             orlop::call(orlop_release(c, won[0].key, won[0].create_revision));
+             t.items++;
+         }},
     };
 }
 
@@ -119,6 +145,16 @@ bool consume(orlop_reply *r, tally &t)
         t.add(events[i].kv);
     orlop_reply_free(r);
     return more;
+}
+
+/* The pair of a lock that was acquired. */
+const orlop_kv &holder(const orlop_reply *r)
+{
+    std::size_t count;
+
+    if (orlop_code(r) != ORLOP_OK)
+        throw std::runtime_error(orlop_text(r));
+    return *orlop_kvs(r, &count);
 }
 
 std::map<std::string, load> c_loads()
@@ -147,6 +183,25 @@ std::map<std::string, load> c_loads()
         {"put_ttl", [](auto &c, auto first, auto,
                        auto &t) { consume(orlop_call(orlop_with(put(c, first, t), ORLOP_PUT_TTL, ttl.count())), t); }},
         {"txn", [](auto &c, auto first, auto end, auto &t) { consume(orlop_call(txn(c, first, end, t)), t); }},
+        {"lock",
+         [](auto &c, auto, auto, auto &t) {
+             orlop_reply *held = orlop_call(lock(c, t));
+
+             consume(orlop_call(orlop_delete(c, holder(held).key)), t);
+             orlop_reply_free(held);
+             t.items++;
+         }},
+        {"elect",
+         [](auto &c, auto first, auto, auto &t) {
+             orlop_stream *hold = orlop_open(campaign(c, first, t), nullptr, nullptr);
+             orlop_reply *won = orlop_next(hold, -1);
+             const orlop_kv &own = holder(won);
+
+             consume(orlop_call(orlop_release(c, own.key, own.create_revision)), t);
+             orlop_reply_free(won);
+             orlop_close(hold);
+             t.items++;
+         }},
     };
 }
 
@@ -160,6 +215,7 @@ void serve(const orlop::client &client, const std::map<std::string, load> &loads
         const auto work = [&, call = loads.at(name)](std::size_t thread) {
             tally t;
 
+            t.lock = "lock/" + std::to_string(thread);
             for (std::size_t i = thread; i < calls; i += threads) {
                 const std::size_t first = i * stride % (keys.size() - size);
 

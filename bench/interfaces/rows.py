@@ -8,6 +8,8 @@ from interfaces.data import Data
 from interfaces.sides import Command, Post, Program, encoded
 
 MOST, TXN_OPS = 100_000, 128
+MIRROR_KEYS = 1000  # etcdctl waits for an fsync after each
+LOCK_REVISIONS = 2  # its key is put, and deleted
 Side = Command | Program | Post
 
 
@@ -42,6 +44,8 @@ ETCDUTL_RESTORE = Command("etcdutl snapshot restore {s.snapshot} --data-dir={s.o
 DIFF_NAMESPACE = "diff {s.then} now --namespace=bench --etcd-prefix=/registry"
 RESTORED = "orlopctl get {s.prefix} --prefix --keys-only --snapshot={s.output}/data"
 BACKUP_RESTORE = Command("orloputl backup restore --target={s.backup} --data-dir={s.output}/data", None, KEY, after=RESTORED)
+SAVED = "etcdutl snapshot status {s.output}/file -w json"
+ETCDCTL_SAVE = Command("etcdctl snapshot save {s.output}/file", "etcd", ETCDUTL_STATUS.proof, after=SAVED)
 
 
 def own(ours: Command, peer: Command, feature: str = "", **row: Any) -> Row:
@@ -67,6 +71,18 @@ def txn_input(size: int) -> bytes:
     return b"\n" + b"".join(b"put other/%06d value\n" % i for i in range(size)) + b"\n\n"
 
 
+def lock(text: str, feature: str) -> Row:
+    """The command prints its key once it holds the lock."""
+    row = like_etcdctl(text, rb"name/[0-9a-f]+\n", has_checksum=False, feature=feature, most=1, writes=True)
+    return both(row, revisions=LOCK_REVISIONS)
+
+
+def mirror(tool: str, server: str) -> Command:
+    """The server is also the destination, so that both ends count."""
+    return Command(f"{tool} make-mirror {{s.{server}.url}} --prefix={{s.prefix}} --dest-prefix=mirror/", server, KEY, has_checksum=True,
+                   before="orlopctl del mirror/ --prefix", until="mirror/{s.last_name}", after="orlopctl get mirror/ --prefix")
+
+
 def commands() -> Iterator[Row]:
     yield like_etcdctl(GET)
     yield like_etcdctl(f"{GET} --keys-only")
@@ -81,6 +97,10 @@ def commands() -> Iterator[Row]:
     yield like_etcdctl(f"{WATCH} -w json", JSON_KEY, has_checksum=False)
     yield like_etcdctl("member list -w table", rb"started", has_checksum=False, most=1)
     yield like_etcdctl("endpoint status -w table", rb"127\.0\.0\.1", has_checksum=False, most=1)
+    yield like_etcdctl("endpoint health", rb"is healthy", has_checksum=False, most=1)
+    yield like_etcdctl("lease list", rb"found (\d+) leases", most=1)
+    yield like_etcdctl("lease timetolive {s.lease}", rb"granted with TTL\(3600s\)", has_checksum=False, most=1)
+    yield like_etcdctl("lease keep-alive {s.lease} --once", rb"keepalived with TTL\(3600\)", most=1)
     yield both(like_etcdctl("endpoint hashkv", rb"(?<=, )\d+, "), is_summary=True)
     yield both(like_etcdctl(GET, has_checksum=False, feature="get on a terminal", kinds=KUBERNETES), on_terminal=True)
     yield both(like_etcdctl("snapshot save {s.output}/file", ETCDUTL_STATUS.proof, has_checksum=False),
@@ -105,6 +125,9 @@ def commands() -> Iterator[Row]:
     yield own(Command("orloputl import {s.snapshot} --data-dir={s.output}/data", None, KEY, after=RESTORED), ETCDUTL_RESTORE)
     yield own(Command("orloputl check {s.snapshot}", None, rb"is intact", is_summary=True), ETCDUTL_STATUS)
     yield own(replace(ETCDUTL_HASH, text="orloputl hashkv {s.snapshot}"), ETCDUTL_HASH)
+    yield own(Command("orloputl export --data-dir={s.stopped} {s.output}/file", None, ETCDCTL_SAVE.proof, after=SAVED), ETCDCTL_SAVE)
+    yield own(Command("orloputl backup verify --target={s.base_backup}", None, rb"is intact: [1-9]", is_summary=True), ETCDUTL_STATUS,
+              kinds=KUBERNETES)
     yield own(BACKUP_DUMP, ETCDCTL_GET, kinds=KUBERNETES)
     yield own(replace(BACKUP_RESTORE, text=BACKUP_RESTORE.text.replace("s.backup", "s.base_backup")), ETCDUTL_RESTORE, kinds=KUBERNETES)
     # It also reads the newest point, for the users and leases.
@@ -114,6 +137,9 @@ def commands() -> Iterator[Row]:
     yield like_etcdctl("put other value", rb"OK", most=1, writes=True)
     yield like_etcdctl("lease grant 3600", rb"granted", has_checksum=False, most=1, writes=True)
     yield both(like_etcdctl("txn", rb"OK", most=TXN_OPS, writes=True), input=txn_input)
+    yield lock("lock name printenv ETCD_LOCK_KEY", "lock")
+    yield lock("elect name value", "elect")
+    yield own(mirror("orlopctl", "orlop"), mirror("etcdctl", "etcd"), "make-mirror", most=MIRROR_KEYS, writes=True)
     yield both(like_etcdctl("del {s.prefix} --prefix", rb"(\d+)", writes=True), before=LOAD_ALL)
     yield own(replace(LOAD, text=f"{LOAD_ALL} --only-missing", before=LOAD_ALL), replace(LOAD, before=LOAD_ALL),
               "load --only-missing of keys that exist", writes=True)
@@ -158,14 +184,17 @@ LANGUAGES = {
     "embedded Go": (Program("embedded Go", programs.go_orlop, "embedded", True), Program("bbolt", programs.go_peers, "bbolt", True)),
     "embedded Rust": (Program("embedded Rust", programs.rust_orlop, "embedded", True), Program("redb", programs.rust_redb, "redb", True)),
 }
-LOADS = {"get": 1, "list": MOST, "scan": MOST, "watch": MOST, "put": 1, "put_ttl": 1, "txn": TXN_OPS}
+READS = {"get": 1, "list": MOST, "scan": MOST, "watch": MOST}
+WRITES = {"put": 1, "put_ttl": 1, "txn": TXN_OPS, "lock": 1, "elect": 1}
+LOCKS = ("lock", "elect")
 
 
 def languages() -> Iterator[Row]:
     for interface, (ours, peer) in LANGUAGES.items():
-        for load, most in LOADS.items():
-            if not (ours.is_embedded and load == "watch"):  # bbolt and redb have none
-                yield Row(interface, load, replace(ours, load=load), replace(peer, load=load), most, load in ("put", "put_ttl", "txn"))
+        for load, most in (READS | WRITES).items():
+            if not (ours.is_embedded and load in ("watch", *LOCKS)):  # bbolt and redb have none
+                row = Row(interface, load, ours, peer, most, load in WRITES)
+                yield both(row, load=load, revisions=LOCK_REVISIONS if load in LOCKS else 0)
 
 
 ROWS = {row.name: row for row in (*commands(), *gateway(), *languages())}

@@ -3,7 +3,8 @@
 A load program is started as PROGRAM ENGINE TARGET VALUES KEYS. TARGET is an address or a path, VALUES a file with the values of
 Data.values(), and KEYS their number in the store. For each line LOAD SIZE STRIDE THREADS CALLS, its threads share CALLS calls of
 LOAD. Call N takes SIZE keys from number N * STRIDE % (KEYS - SIZE + 1) on. It then prints the number of pairs that it has read or
-written, and a checksum: the sum of each key's last byte and each value's length.
+written, and a checksum: the sum of each key's last byte and each value's length. The loads `lock` and `elect` count their calls
+instead, and each thread has a lock of its own. The first line has one thread, so that a load can create its session then.
 """
 import base64
 import contextlib
@@ -12,6 +13,7 @@ import io
 import json
 import os
 import re
+import select
 import shutil
 import subprocess
 import termios
@@ -20,7 +22,7 @@ from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, replace
 from pathlib import Path
-from typing import Any
+from typing import IO, Any
 
 from interfaces.meter import Cost, metered
 from interfaces.programs import ENVIRONMENT
@@ -34,7 +36,7 @@ CALLS_MAX, WATCHES_MAX = 1_000_000, 200  # the server ends a connection that can
 
 
 def read_until(stream: io.BufferedIOBase, proof: bytes, count: int) -> bytes:
-    """For a watch, which does not end by itself."""
+    """For a watch or a leader, which does not end by itself."""
     output, at, pattern = bytearray(), 0, re.compile(proof)
     while count > 0 and (chunk := stream.read1(CHUNK_BYTES)):
         output += chunk
@@ -76,6 +78,8 @@ class Command:
     on_terminal: bool = False
     before: str = ""  # a command that prepares the call, so that a measurement has only one
     after: str = ""  # a command whose output is checked in place of this one's
+    until: str = ""  # a key whose write ends the call, for a command that neither ends nor prints; it needs `before`
+    revisions: int = 0  # if not 0, each call must make so many
     plus: str = ""  # a second command whose cost is added, for a side that reads two states
     input: Callable[[int], bytes] = lambda size: b""
 
@@ -87,7 +91,7 @@ class Command:
     def calls_max(self) -> int:
         return 1 if self.before else CALLS_MAX
 
-    def call(self, store: Store, server: Server | None, size: int, cost: Cost) -> bytes:
+    def call(self, store: Store, server: Server | None, size: int, cost: Cost, written: IO[bytes] | None = None) -> bytes:
         shutil.rmtree(store.output, ignore_errors=True)
         os.mkdir(store.output)
         reader, writer = terminal() if self.on_terminal else os.pipe()
@@ -97,8 +101,11 @@ class Command:
             os.close(writer)
             errors = pool.submit(lambda: process.communicate(self.input(size))[1])
             output = b""
-            if self.text.split()[1] == "watch":
+            if self.text.split()[1] in ("watch", "elect"):
                 output = read_until(stream, self.proof, size)
+                process.terminate()
+            elif written:
+                select.select([written, stream], [], [])  # the stream ends if the command fails
                 process.terminate()
             output += read_all(stream)
         if process.returncode != 0:
@@ -108,17 +115,26 @@ class Command:
         return output
 
     @contextlib.contextmanager
+    def prepared(self, store: Store, server: Server | None) -> Iterator[IO[bytes] | None]:
+        """Runs `before`, and yields the watch of `until`."""
+        if not self.before:
+            yield None
+            return
+        assert server
+        store.run(self.before, server)
+        with store.watching(self.until, server) if self.until else contextlib.nullcontext() as written:
+            await_rest(server)
+            yield written
+
+    @contextlib.contextmanager
     def opened(self, store: Store, writes: bool) -> Iterator[Measure]:
         server = getattr(store, self.server) if self.server else None
         store.words(self.text, server)  # makes the files that it names
 
         def measure(size: int, threads: int, calls: int) -> Cost:
-            if self.before:
-                assert server
-                store.run(self.before, server)
-                await_rest(server)
-            with metered(calls, [server] if server else [], server, writes) as cost:
-                outputs = [self.call(store, server, size, cost) for _ in range(calls)]
+            with (self.prepared(store, server) as written, store.advancing(server, calls * self.revisions, self.name),
+                  metered(calls, [server] if server else [], server, writes) as cost):
+                outputs = [self.call(store, server, size, cost, written) for _ in range(calls)]
                 others = [replace(self, text=self.plus).call(store, server, size, cost) for _ in range(calls if self.plus else 0)]
             if any(len(re.findall(self.proof, output)) != size for output in others):
                 raise SystemExit(f"bench: {self.plus} must print {size} items")
@@ -138,6 +154,7 @@ class Program:
     engine: str
     is_embedded: bool = False
     load: str = ""
+    revisions: int = 0  # if not 0, each call must make so many
 
     @property
     def calls_max(self) -> int:
@@ -168,7 +185,8 @@ class Program:
     def opened(self, store: Store, writes: bool) -> Iterator[Measure]:
         def measure(size: int, threads: int, calls: int) -> Cost:
             process.forget_high()
-            with metered(calls, [process], server, writes and self.is_embedded) as cost:
+            with (store.advancing(server, calls * self.revisions, f"{self.name}'s {self.load}"),
+                  metered(calls, [process], server, writes and self.is_embedded) as cost):
                 cost.items, cost.checksum = ask(self.load, size, 0 if self.load == "watch" else STRIDE, threads, calls)
             cost.memory_kib = process.rss_kib(high=True)
             return cost

@@ -5,8 +5,10 @@ import os
 import shlex
 import shutil
 import subprocess
+from collections.abc import Iterator
 from functools import cached_property
 from pathlib import Path
+from typing import IO
 
 from costs.past import await_backup
 from interfaces.data import Data
@@ -20,6 +22,7 @@ class Store:
     def __init__(self, data: Data, folder: str, stack: contextlib.ExitStack) -> None:
         self.data, self.folder, self.stack = data, folder, stack
         self.prefix, self.output = data.prefix, f"{folder}/output"
+        self.last_name = f"item-{data.size - 1:06}"  # of the last key, without the prefix
         self.then = 0  # the last revision of `past` before its values changed
 
     def words(self, command: str, server: Server | None) -> list[str]:
@@ -56,11 +59,33 @@ class Store:
     def revision_of(self, server: Server) -> int:
         return int(json.loads(self.run("orlopctl get none -w json", server))["header"]["revision"])
 
+    @contextlib.contextmanager
+    def watching(self, key: str, server: Server) -> Iterator[IO[bytes] | None]:
+        """A pipe that becomes readable when the key is next written."""
+        words = self.words(f"orlopctl watch {key} --rev={self.revision_of(server) + 1}", server)
+        with subprocess.Popen(words, stdout=subprocess.PIPE) as watch:
+            try:
+                yield watch.stdout
+            finally:
+                watch.terminate()
+
+    @contextlib.contextmanager
+    def advancing(self, server: Server | None, revisions: int, name: str) -> Iterator[None]:
+        """Unless `revisions` is 0, the server must make exactly so many."""
+        if not server or not revisions:
+            yield
+            return
+        start = self.revision_of(server)
+        yield
+        if (made := self.revision_of(server) - start) != revisions:
+            raise SystemExit(f"bench: {name} must make {revisions} revisions, but has made {made}")
+
     @cached_property
     def orlop(self) -> Server:
         server = self.start("orlop")
         self.run("orlopctl load {s.dump}", server)
         self.revision = self.revision_of(server)
+        self.lease = self.run("orlopctl lease grant 3600", server).split()[1].decode()  # etcd gets it with the snapshot
         self.run("orlopctl snapshot save {s.folder}/snapshot.db", server)
         await_rest(server)
         return server
@@ -74,6 +99,14 @@ class Store:
     def snapshot_copy(self) -> str:
         """For `etcdutl hashkv`, which writes to its file."""
         return shutil.copy(self.snapshot, f"{self.folder}/copy.db")
+
+    @cached_property
+    def stopped(self) -> str:
+        """The data directory of a member that has received the writes."""
+        server = self.start("orlop")
+        self.run("orlopctl load {s.dump}", server)
+        server.stop()
+        return f"{server.directory}/data"
 
     @cached_property
     def etcd(self) -> Server:

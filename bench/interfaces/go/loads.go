@@ -14,7 +14,10 @@ const (
 	ttl            = 3600
 )
 
-type tally struct{ items, sum int }
+type tally struct {
+	items, sum int
+	lock       string // no other thread takes it
+}
 
 func (t *tally) add(key, value []byte) {
 	t.items++
@@ -57,14 +60,15 @@ func run(call load, size, stride, threads, calls int) (total tally) {
 		group.Add(1)
 		go func(thread int) {
 			defer group.Done()
-			var t tally
+			t := tally{lock: fmt.Sprint("lock/", thread)}
 			for i := thread; i < calls; i += threads {
 				first := i * stride % (len(keys) - size)
 				call(first, first+size, &t)
 			}
 			lock.Lock()
 			defer lock.Unlock()
-			total = tally{total.items + t.items, total.sum + t.sum}
+			total.items += t.items
+			total.sum += t.sum
 		}(thread)
 	}
 	group.Wait()

@@ -18,6 +18,7 @@ func open(engine, target string) (map[string]load, func()) {
 func loadsOf(c *orlop.Client) map[string]load {
 	ctx := context.Background()
 	between := func(first, end int) orlop.Keys { return orlop.Between(keyTexts[first], keyTexts[end]) }
+	var session *orlop.Session
 	return map[string]load{
 		"get": func(first, _ int, t *tally) {
 			t.add(keys[first], must(c.Get(keyTexts[first])))
@@ -60,6 +61,17 @@ func loadsOf(c *orlop.Client) map[string]load {
 				t.add(keys[i], values[i])
 			}
 			must(c.Do(ctx, orlop.Txn{Then: puts}))
+		},
+		"lock": func(_, _ int, t *tally) {
+			if session == nil {
+				session = must(c.Session(ttl))
+			}
+			must(c.Delete(must(c.Lock(t.lock, session, 0))))
+			t.items++
+		},
+		"elect": func(first, _ int, t *tally) {
+			check(must(c.Campaign(ctx, t.lock, valueTexts[first], ttl)).Resign())
+			t.items++
 		},
 	}
 }

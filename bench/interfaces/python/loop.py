@@ -14,7 +14,9 @@ VALUES = [FILE[at:at + SIZE] for at in range(0, len(FILE), SIZE)] * (len(KEYS) /
 
 
 class Tally:
-    items = sum = 0
+    def __init__(self) -> None:
+        self.items = self.sum = 0
+        self.lock = b"lock/%d" % id(self)  # no other thread takes it
 
     def add(self, key: bytes, value: Any) -> None:
         self.items += 1

@@ -1,6 +1,7 @@
 """The loads on grpcio, with the classes that protoc generates from proto/. They use protobuf's messages as they are."""
 import asyncio
 import operator
+from functools import cached_property
 from typing import Any
 
 import grpc  # type: ignore
@@ -20,6 +21,8 @@ class Stubs:
 
         self.Range, self.Put, self.Txn = (stub(channel.unary_unary, "KV", name) for name in ("Range", "Put", "Txn"))
         self.LeaseGrant, self.Watch = stub(channel.unary_unary, "Lease", "LeaseGrant"), stub(channel.stream_stream, "Watch", "Watch")
+        self.DeleteRange = stub(channel.unary_unary, "KV", "DeleteRange")
+        self.LeaseRevoke = stub(channel.unary_unary, "Lease", "LeaseRevoke")
 
     def history(self, first: int, end: int) -> Any:
         create = pb.WatchCreateRequest(key=KEYS[first], range_end=KEYS[end], start_revision=1)
@@ -28,6 +31,23 @@ class Stubs:
 
 def puts(first: int, end: int) -> Any:
     return pb.TxnRequest(success=[pb.RequestOp(request_put=pb.PutRequest(key=KEYS[i], value=VALUES[i])) for i in range(first, end)])
+
+
+def enter(name: bytes, lease: int, value: bytes = b"") -> Any:
+    """The transaction that joins a lock's queue, and reads its oldest key."""
+    key = b"%s/%x" % (name, lease)
+    oldest = pb.RequestOp(request_range=pb.RangeRequest(key=name + b"/", range_end=name + b"0", limit=1, sort_order=pb.RangeRequest.ASCEND,
+                                                        sort_target=pb.RangeRequest.CREATE))
+    return pb.TxnRequest(compare=[pb.Compare(key=key, target=pb.Compare.CREATE, create_revision=0)],
+                         success=[pb.RequestOp(request_put=pb.PutRequest(key=key, value=value, lease=lease)), oldest],
+                         failure=[pb.RequestOp(request_range=pb.RangeRequest(key=key)), oldest])
+
+
+def leave(entered: Any, t: Tally) -> Any:
+    """Counts the lock if the key that enter() has put is the oldest, and returns the request that releases it."""
+    holder = entered.responses[1].response_range.kvs[0]
+    t.items += holder.create_revision == entered.header.revision
+    return pb.DeleteRangeRequest(key=holder.key)
 
 
 def take_page(request: Any, page: Any, t: Tally) -> bool:
@@ -67,6 +87,18 @@ class Blocking(Stubs):
         self.Txn(puts(first, end))
         t.add_written(first, end)
 
+    @cached_property
+    def session(self) -> Any:
+        return self.LeaseGrant(pb.LeaseGrantRequest(TTL=TTL))
+
+    def lock(self, first: int, end: int, t: Tally) -> None:
+        self.DeleteRange(leave(self.Txn(enter(t.lock, self.session.ID)), t))
+
+    def elect(self, first: int, end: int, t: Tally) -> None:
+        lease = self.LeaseGrant(pb.LeaseGrantRequest(TTL=TTL)).ID
+        self.DeleteRange(leave(self.Txn(enter(t.lock, lease, VALUES[first])), t))
+        self.LeaseRevoke(pb.LeaseRevokeRequest(ID=lease))
+
 
 class Asynchronous(Stubs):
     async def get(self, first: int, end: int, t: Tally) -> None:
@@ -96,6 +128,15 @@ class Asynchronous(Stubs):
     async def txn(self, first: int, end: int, t: Tally) -> None:
         await self.Txn(puts(first, end))
         t.add_written(first, end)
+
+    async def lock(self, first: int, end: int, t: Tally, value: bytes = b"") -> None:
+        """With its own lease, as ours."""
+        lease = (await self.LeaseGrant(pb.LeaseGrantRequest(TTL=TTL))).ID
+        await self.DeleteRange(leave(await self.Txn(enter(t.lock, lease, value)), t))
+        await self.LeaseRevoke(pb.LeaseRevokeRequest(ID=lease))
+
+    async def elect(self, first: int, end: int, t: Tally) -> None:
+        await self.lock(first, end, t, VALUES[first])
 
 
 async def main_async() -> None:

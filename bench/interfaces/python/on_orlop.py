@@ -1,6 +1,7 @@
 """The loads on the orlop package."""
 import asyncio
 import itertools
+from functools import cached_property
 
 import orlop
 from interfaces.python.loop import ENGINE, KEYS, TARGET, TTL, VALUES, Tally, serve, serve_async
@@ -39,6 +40,18 @@ class Blocking:
         self.client.txn(then=puts(first, end))
         t.add_written(first, end)
 
+    @cached_property
+    def session(self) -> orlop.Session:
+        return self.client.session(TTL)
+
+    def lock(self, first: int, end: int, t: Tally) -> None:
+        self.client.delete(self.client.lock(t.lock, self.session))
+        t.items += 1
+
+    def elect(self, first: int, end: int, t: Tally) -> None:
+        with self.client.campaign(t.lock, VALUES[first], TTL):
+            t.items += 1
+
 
 class Asynchronous:
     def __init__(self, client: orlop.AsyncClient) -> None:
@@ -68,6 +81,15 @@ class Asynchronous:
     async def txn(self, first: int, end: int, t: Tally) -> None:
         await self.client.txn(then=puts(first, end))
         t.add_written(first, end)
+
+    async def lock(self, first: int, end: int, t: Tally) -> None:
+        """AsyncClient has no lock on a session, so this one has its own lease."""
+        async with self.client.acquire(t.lock, TTL):
+            t.items += 1
+
+    async def elect(self, first: int, end: int, t: Tally) -> None:
+        async with self.client.campaign(t.lock, VALUES[first], TTL):
+            t.items += 1
 
 
 async def main_async() -> None:

@@ -11,6 +11,8 @@ const DISTINCT_VALUES: usize = 1000;
 pub struct Tally {
     pub items: usize,
     sum: usize,
+    /// No other thread takes it.
+    pub lock: String,
 }
 
 impl Tally {
@@ -49,7 +51,7 @@ pub fn serve(call: impl Fn(&str, &Pairs, Range<usize>, &mut Tally) -> Result + S
         let words: Vec<_> = line.split(' ').collect();
         let [size, stride, threads, calls]: [usize; 4] = [words[1].parse()?, words[2].parse()?, words[3].parse()?, words[4].parse()?];
         let work = &|thread| {
-            let mut tally = Tally::default();
+            let mut tally = Tally { lock: format!("lock/{thread}"), ..Tally::default() };
             for i in (thread..calls).step_by(threads) {
                 let first = i * stride % (pairs.keys.len() - size);
                 call(words[0], &pairs, first..first + size, &mut tally).expect("a call has failed");

@@ -1,10 +1,10 @@
 //! The loads on the orlop crate, as a client or with an embedded store.
 use std::ops::Range;
 
-use orlop::{Client, Get, Keys, Put, Server, Txn, WatchOptions};
+use orlop::{Client, Get, Keys, Put, Server, Session, Txn, WatchOptions};
 use orlop_loads::{argument, serve, Pairs, Result, Tally, TTL};
 
-fn call(client: &Client, load: &str, pairs: &Pairs, range: Range<usize>, tally: &mut Tally) -> Result {
+fn call(client: &Client, session: Option<&Session>, load: &str, pairs: &Pairs, range: Range<usize>, tally: &mut Tally) -> Result {
     let (key, value) = (pairs.key(range.start), pairs.value(range.start));
     let keys = || Keys::between(key, pairs.key(range.end));
     match load {
@@ -36,17 +36,27 @@ fn call(client: &Client, load: &str, pairs: &Pairs, range: Range<usize>, tally: 
             client.execute(range.clone().fold(Txn::new(), |txn, i| txn.then(Put::new(pairs.key(i), pairs.value(i)))))?;
             range.for_each(|i| tally.add(pairs.key(i), pairs.value(i)));
         }
+        "lock" => {
+            client.delete(client.lock(&tally.lock, session.ok_or("there is no session")?, None)?)?;
+            tally.items += 1;
+        }
+        "elect" => {
+            client.campaign(&tally.lock, value, TTL, None)?.resign()?;
+            tally.items += 1;
+        }
         _ => return Err(format!("no load is named {load}").into()),
     }
     Ok(())
 }
 
 fn main() -> Result {
-    let run = |client: Client| serve(|load, pairs, range, tally| call(&client, load, pairs, range, tally));
+    let run = |client: &Client, session| serve(|load, pairs, range, tally| call(client, session, load, pairs, range, tally));
     if argument(1) == "embedded" {
         let server = Server::start(&["--data-dir", &argument(2), "--log-level=error"])?;
-        run(server.client())?;
+        run(&server.client(), None)?;
         return Ok(server.close()?);
     }
-    run(Client::connect(&argument(2)))
+    let client = Client::connect(&argument(2));
+    let session = client.session(TTL)?;
+    run(&client, Some(&session))
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
+	"go.etcd.io/etcd/client/v3/concurrency"
 )
 
 const pageKeys = 1000
@@ -26,6 +27,7 @@ func clientLoads(c *clientv3.Client) map[string]load {
 		}
 		return response
 	}
+	var session *concurrency.Session
 	return map[string]load{
 		"get":  func(first, _ int, t *tally) { get(t, keyTexts[first]) },
 		"list": func(first, end int, t *tally) { get(t, keyTexts[first], clientv3.WithRange(keyTexts[end])) },
@@ -63,6 +65,23 @@ func clientLoads(c *clientv3.Client) map[string]load {
 				t.add(keys[i], values[i])
 			}
 			must(c.Txn(ctx).Then(puts...).Commit())
+		},
+		"lock": func(_, _ int, t *tally) {
+			if session == nil {
+				session = must(concurrency.NewSession(c, concurrency.WithTTL(ttl)))
+			}
+			mutex := concurrency.NewMutex(session, t.lock)
+			check(mutex.Lock(ctx))
+			check(mutex.Unlock(ctx))
+			t.items++
+		},
+		"elect": func(first, _ int, t *tally) {
+			own := must(concurrency.NewSession(c, concurrency.WithTTL(ttl)))
+			election := concurrency.NewElection(own, t.lock)
+			check(election.Campaign(ctx, valueTexts[first]))
+			check(election.Resign(ctx))
+			check(own.Close())
+			t.items++
 		},
 	}
 }
