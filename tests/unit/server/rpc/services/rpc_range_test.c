@@ -498,7 +498,7 @@ static void expect_list(struct bench *b, const char *name, int64_t limit)
     cr_expect_eq(r->more, want < LIVE, "%s, limit %d", name, (int)limit);
     cr_assert_eq(r->n_kvs, want, "%s, limit %d: %zu keys", name, (int)limit, r->n_kvs);
     for (size_t i = 0; i < want; i++) {
-        char key[16];
+        char key[32];
         snprintf(key, sizeof key, "live%04zu", i);
         cr_expect(bytes_eq(pb_bytes(r->kvs[i]->key), bytes_str(key)), "%s, limit %d", name, (int)limit);
     }
