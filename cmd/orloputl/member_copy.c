@@ -17,6 +17,7 @@
 #include "base/os/scratch_dir.h"
 #include "base/os/whole_file.h"
 #include "server/dir/layout.h"
+#include "storage/wal/raft_log.h"
 
 enum {
     CHUNK_BYTES = 64 << 10,
@@ -120,14 +121,6 @@ static bool link_file(const struct member_copy *c, const char *source, bool has_
     return is_table && linkat(AT_FDCWD, source, AT_FDCWD, target, AT_SYMLINK_FOLLOW) == 0;
 }
 
-static bool is_segment(const char *name)
-{
-    static const char digits[] = "0123456789abcdef";
-
-    return strspn(name, digits) == 16 && name[16] == '-' && strspn(name + 17, digits) == 16 &&
-           strcmp(name + 33, ".wal") == 0;
-}
-
 /* These can be large, and hold none of the member's data. */
 static bool is_left_out(const char *name)
 {
@@ -172,9 +165,9 @@ static err_t copy_directory(struct utl *u, const struct member_copy *c, const ch
         const char *name = entries[count]->d_name;
 
         if (err == OK)
-            err = copy_tree(u, c, path_in(u, source, name), has_met_segment && is_segment(name),
+            err = copy_tree(u, c, path_in(u, source, name), has_met_segment && raft_log_is_segment_name(name),
                             path_in(u, target, name));
-        has_met_segment |= is_segment(name);
+        has_met_segment |= raft_log_is_segment_name(name);
     }
     free(entries);
     return err;

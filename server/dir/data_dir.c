@@ -407,6 +407,30 @@ static err_t make_dir(struct data_dir *m, const char *name, bool pinned, char *r
     return OK;
 }
 
+/* A member writes its incarnation first. Without that, a file with a name of the WAL is somebody else's. */
+static err_t check_wal_names_are_free(const struct data_dir *m, char *report)
+{
+    const char *wal = separate_wal(m);
+    struct buf names = {0};
+    uint64_t incarnation;
+    err_t err;
+
+    if (wal[0] == '\0' || m->state.kind > DIR_UNWRITTEN)
+        return OK;
+    err = dir_read_incarnation(m->disk, wal, &incarnation);
+    if (err == OK && incarnation == 0)
+        err = m->disk->ops->list(m->disk, wal, &names);
+    err = explain(m, err == ERR_NOT_FOUND ? OK : err, "read the WAL of", report);
+    DIR_EACH_NAME(name, &names)
+        if (dir_role_of(DIR_IN_WAL, name) == DIR_ROLE_MEMBER && strcmp(name, DIR_INCARNATION_NAME ".tmp") != 0)
+            err = fail(report, ERR_CONFIG,
+                       "cannot create a WAL in %s, because it would replace a file that is not this member's: move "
+                       "%s/%s away, or choose another --wal-dir",
+                       m->state.wal_name, m->state.wal_name, name);
+    buf_deinit(&names);
+    return err;
+}
+
 static err_t write_file(struct disk *d, const char *dir, const char *name, const char *text)
 {
     char path[DIR_PATH_MAX];
@@ -471,7 +495,7 @@ err_t data_dir_init_member(struct data_dir *m, uint64_t incarnation, char report
         bool pinned;
     } dirs[] = {{"member", true}, {DIR_SNAP_PATH, false}, {DIR_KV_PATH, false}, {m->state.wal, true}};
     struct disk_file *lock;
-    err_t err = check_whereabouts(m, report);
+    err_t err = check_whereabouts(m, report) ?: check_wal_names_are_free(m, report);
 
     for (size_t i = 0; err == OK && i < ARRAY_LEN(dirs); i++)
         err = make_dir(m, dirs[i].name, dirs[i].pinned, report);
@@ -620,7 +644,7 @@ static err_t open_staged(struct data_dir *m, uint64_t incarnation, char *report,
 err_t data_dir_stage(struct data_dir *m, uint64_t incarnation, char report[DIR_REPORT_MAX], struct data_dir **staged)
 {
     const char *wal = separate_wal(m);
-    err_t err = check_replaceable(m, report);
+    err_t err = check_replaceable(m, report) ?: check_wal_names_are_free(m, report);
 
     if (err == OK && wal[0] != '\0')
         err = make_dir(m, wal, true, report);

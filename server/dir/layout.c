@@ -5,6 +5,7 @@
 
 #include "base/err.h"
 #include "base/os/shared_socket.h"
+#include "storage/wal/raft_log.h"
 
 /* A `*` after the name of a file covers NAME.tmp, under which dir_file_write() writes it. */
 static const struct {
@@ -52,7 +53,6 @@ static const struct {
 
     {DIR_IN_SNAP, DIR_ROLE_MEMBER, "*.snap*"}, /* for etcd's tools */
 
-    {DIR_IN_WAL, DIR_ROLE_MEMBER, "*.wal"},
     {DIR_IN_WAL, DIR_ROLE_MEMBER, "new.tmp"}, /* segments that are being prepared */
     {DIR_IN_WAL, DIR_ROLE_MEMBER, "zeroing.tmp"},
     {DIR_IN_WAL, DIR_ROLE_MEMBER, "zeroed.tmp"},
@@ -67,6 +67,8 @@ static const struct {
 
 enum dir_role dir_role_of(enum dir_place place, const char *name)
 {
+    if (place == DIR_IN_WAL && raft_log_is_segment_name(name))
+        return DIR_ROLE_MEMBER;
     for (size_t i = 0; i < ARRAY_LEN(entries); i++)
         if (entries[i].place == place && fnmatch(entries[i].pattern, name, 0) == 0)
             return entries[i].role;

@@ -272,6 +272,8 @@ static void classify_entry(struct dir_state *s, enum dir_place place, const char
     s->has_foreign = s->has_foreign || (in_member && role != DIR_ROLE_MEMBER);
     if (s->kind == DIR_INSIDE_MEMBER)
         return;
+    if (role == DIR_ROLE_FOREIGN && s->kind == DIR_EMPTY)
+        s->is_wal_used = dir[0] == '/';
     if (is_top && strcmp(name, "orlop.format") == 0)
         found(s, DIR_INSIDE_MEMBER, "%s", name);
     else if (role == DIR_ROLE_KEPT && !s->has_wal)

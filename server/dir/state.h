@@ -22,7 +22,7 @@
  *
  * Invariants:
  *   1. `create` is the only action that deletes, and only in the first five states, where `member` holds no write.
- *      It deletes no file that layout.h does not know.
+ *      It deletes no file that layout.h does not know, and none in a WAL directory that has no incarnation.
  *   2. No empty cluster is formed where data is known to exist.
  *   3. Every refusal (-) has a message that says what to do (admin/conditions/entries/directory.inc). */
 #ifndef ORLOP_SERVER_DIR_STATE_H
@@ -68,6 +68,7 @@ struct dir_state {
     bool has_wal;        /* in the first five states: that of an unwritten store, which `create` must delete */
     bool has_wal_inside; /* of DIR_WAL_FOREIGN: the member's WAL is in `member`, although a --wal-dir is given */
     bool has_foreign;    /* in the first five states: `member` holds files that are not its own */
+    bool is_wal_used;    /* of DIR_FOREIGN: those files are in a separate WAL directory */
     bool is_pinned;      /* `member` is a symbolic link or a mount point, so it cannot be replaced */
     bool is_kept;        /* it is a kept member, or a copy of one, so a refusal has no step; set by data_dir_open() */
 };

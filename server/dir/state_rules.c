@@ -49,12 +49,20 @@ static const char *what_kept_data_lacks(const struct dir_state *s)
                                                          : "That data lacks every write since it was set aside";
 }
 
+static enum condition_id why_refused(const struct dir_state *s, enum dir_intent intent)
+{
+    const enum condition_id own = rules[s->kind].why_for[intent];
+
+    if (own != CONDITION_NONE)
+        return s->kind == DIR_FOREIGN && s->is_wal_used ? CONDITION_DIR_WAL_NOT_EMPTY : own;
+    if (s->kind == DIR_WAL_FOREIGN && s->has_wal_inside && !s->is_kept)
+        return CONDITION_DIR_WAL_IS_INSIDE;
+    return rules[s->kind].why;
+}
+
 static struct condition refusal(const struct dir_state *s, enum dir_intent intent)
 {
-    const enum condition_id usual = s->has_wal_inside && !s->is_kept && s->kind == DIR_WAL_FOREIGN
-                                        ? CONDITION_DIR_WAL_IS_INSIDE
-                                        : rules[s->kind].why;
-    const enum condition_id id = rules[s->kind].why_for[intent] ?: usual;
+    const enum condition_id id = why_refused(s, intent);
     /* The detail of another state says why it cannot be used, which is not the point. */
     const bool has_detail = id != CONDITION_DIR_NOT_EMPTY || s->kind == DIR_MEMBER;
 

@@ -62,6 +62,11 @@ bool segment_name_parse(const char *name, struct segment *out)
            strcmp(name + 33, ".wal") == 0 && (out->sequence == 0 || out->first_index > 0);
 }
 
+bool raft_log_is_segment_name(const char *name)
+{
+    return segment_name_parse(name, &(struct segment){0});
+}
+
 err_t raft_log_path(const struct raft_log *l, const char *name, char out[LOG_PATH_MAX])
 {
     int n = snprintf(out, LOG_PATH_MAX, "%s/%s", l->dir, name);
@@ -457,12 +462,11 @@ static err_t write_first_segment(struct raft_log *l, const struct raft_log_write
 err_t raft_log_exists(struct disk *d, const char *dir, bool *out)
 {
     struct buf names = {0};
-    struct segment s;
     bool found = false;
     err_t err = d->ops->list(d, dir, &names);
 
     for (size_t at = 0; err == OK && at < names.len; at += strlen((char *)names.data + at) + 1)
-        found = found || segment_name_parse((char *)names.data + at, &s);
+        found = found || raft_log_is_segment_name((char *)names.data + at);
     buf_deinit(&names);
     if (err != OK && err != ERR_NOT_FOUND)
         return err;

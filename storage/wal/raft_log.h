@@ -89,6 +89,7 @@ struct raft_log_recovered {
 };
 void raft_log_recovered_deinit(struct raft_log_recovered *r);
 
+bool raft_log_is_segment_name(const char *name);
 /* Whether `dir` holds a segment; a missing directory holds none. */
 MUST_CHECK err_t raft_log_exists(struct disk *d, const char *dir, bool *out);
 /* A new log in a missing directory or one without a segment (else ERR_EXISTS): its first segment is written under a

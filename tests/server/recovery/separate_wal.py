@@ -85,6 +85,44 @@ def a_restore_without_the_wal_directory_is_refused_with_advice_that_works():
         expect_restored(member, wal_dir)
 
 
+def directory_with(name):
+    file = Path(folder(), name)
+    file.write_text("the user's")
+    return file.parent
+
+
+def expect_untouched(wal_dir, name):
+    expect_equal({file.name: file.read_text() for file in wal_dir.iterdir()}, {name: "the user's"}, "the WAL directory")
+
+
+@test
+def a_restore_refuses_a_wal_directory_with_a_file_of_the_user():
+    snapshot = snapshot_after(lambda m: m.put("key", "value"))
+    for name in "notes", "notes.wal", f"{1:016x}-{0:016x}.wal", f"{0:016x}-{0:016x}.wal", "new.tmp", "orlop.starts.txt":
+        wal_dir = directory_with(name)
+        done = attempt(*restore_command(Member(), snapshot, wal_dir))
+        expect_untouched(wal_dir, name)
+        expect(done.returncode == 1 and (f"ls -A {wal_dir}`" in done.stderr or f"{wal_dir}/{name} away" in done.stderr), f"{done}")
+
+
+@test
+def a_start_keeps_a_file_of_the_user_in_the_wal_directory():
+    snapshot, wal_dir, member = snapshot_after(lambda m: m.put("key", "value")), directory_with("notes.wal"), Member()
+    member.start(f"--wal-dir={wal_dir}").stop()
+    run(*restore_command(member, snapshot, wal_dir))  # in place of the unwritten store
+    expect_restored(member, wal_dir)
+    expect_equal((wal_dir / "notes.wal").read_text(), "the user's", "the file")
+
+
+@test
+def a_start_refuses_a_wal_directory_in_which_it_would_overwrite_a_file():
+    for name in "new.tmp", "zeroing.tmp", "zeroed.tmp", "orlop.starts":
+        wal_dir, member = directory_with(name), Member()
+        expect(member.launch(f"--wal-dir={wal_dir}").wait_exit() == 1 and f"{wal_dir}/{name} away" in member.server.text(),
+               member.server.text()[-600:])
+        expect_untouched(wal_dir, name)
+
+
 @test
 def the_wal_directory_may_be_the_data_directory_or_lie_in_it():
     snapshot = snapshot_after(lambda m: m.put("key", "value"))

@@ -524,6 +524,24 @@ Test(data_dir, deletes_neither_data_nor_unknown_files)
     place_remove(&p);
 }
 
+Test(data_dir, takes_a_log_directory_in_which_its_first_start_has_crashed)
+{
+    static const char *const remains[] = {
+        "touch $LOG/orlop.incarnation.tmp",
+        "echo 0123456789abcdef >$LOG/orlop.incarnation && touch $LOG/new.tmp",
+    };
+
+    for (size_t i = 0; i < ARRAY_LEN(remains); i++) {
+        struct place p = place_new();
+
+        run(&p, "mkdir $LOG");
+        run(&p, remains[i]);
+        cr_assert_eq(open_place(&p, true), OK, "%s: %s", remains[i], p.report);
+        create_log(&p);
+        place_remove(&p);
+    }
+}
+
 Test(data_dir, numbers_kept_data_above_all_that_exists)
 {
     struct place p = place_new();

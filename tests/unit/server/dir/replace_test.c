@@ -10,6 +10,8 @@
 
 TestSuite(replace, .fini = leak_check);
 
+#define SEGMENT(digit) "000000000000000" #digit "-0000000000000001.wal"
+
 enum { NEVER = 1 << 20, SEEDS = 3 };
 
 enum fault { POWER_LOSS, KILL, ONE_ERROR, FAULT_COUNT };
@@ -97,8 +99,8 @@ static void put_member(struct disk *d, const char *member, const char *wal, cons
     put(d, path_of(member, "kv"), "1.sst", text);
     wal = wal[0] != '\0' ? wal : path_of(member, "wal");
     put(d, wal, DIR_INCARNATION_NAME, text);
-    put(d, wal, "0.wal", text);
-    put(d, wal, strcmp(text, "old") == 0 ? "1.wal" : "2.wal", text);
+    put(d, wal, SEGMENT(0), text);
+    put(d, wal, strcmp(text, "old") == 0 ? SEGMENT(1) : SEGMENT(2), text);
 }
 
 /* `text` NULL: there is no such file. */
@@ -119,8 +121,8 @@ static bool holds_member(struct disk *d, const char *member, const char *wal, co
     if (!holds(d, member, DIR_INCARNATION_NAME, text) || !holds(d, member, "kv/1.sst", text))
         return false;
     wal = wal[0] != '\0' ? wal : path_of(member, "wal");
-    return holds(d, wal, DIR_INCARNATION_NAME, text) && holds(d, wal, "0.wal", text) &&
-           holds(d, wal, "1.wal", is_old ? text : NULL) && holds(d, wal, "2.wal", is_old ? NULL : text);
+    return holds(d, wal, DIR_INCARNATION_NAME, text) && holds(d, wal, SEGMENT(0), text) &&
+           holds(d, wal, SEGMENT(1), is_old ? text : NULL) && holds(d, wal, SEGMENT(2), is_old ? NULL : text);
 }
 
 static void set_up(struct disk *d, const struct scene *s)
