@@ -3,15 +3,14 @@
 #include <stdlib.h>
 
 #include "base/encoding/plain_ascii.h"
-#include "base/encoding/printable.h"
+#include "base/encoding/visible.h"
 #include "base/min.h"
 #include "base/utf8.h"
 
 static const char escaped[] = "\a\b\f\n\r\t\v\"\\", letters[] = "abfnrtv\"\\";
 
 enum {
-    NO_BREAK_SPACE = 0xa0, /* Go escapes it, because it looks like a space */
-    HEX_BYTES = 4,         /* \x61; no byte takes more, also as part of a character */
+    HEX_BYTES = 4, /* \x61; no byte takes more, also as part of a character */
     CHARACTER_BYTES_MAX = 4,
     PART_BYTES = 32, /* after a byte that is not plain, this many are looked up one by one */
 };
@@ -53,13 +52,22 @@ static uint8_t *put_digits(uint8_t *to, uint8_t byte)
     return mempcpy(to, spellings[byte].text + 2, 2);
 }
 
-/* The valid character of `len` bytes at `p`, which is not ASCII. All that are escaped have four digits. */
+static uint8_t *put_escape(uint8_t *to, uint32_t point)
+{
+    if (point > UINT16_MAX)
+        to = put_digits(mempcpy(to, "\\U00", 4), (uint8_t)(point >> 16));
+    else
+        to = mempcpy(to, "\\u", 2);
+    return put_digits(put_digits(to, (uint8_t)(point >> 8)), (uint8_t)point);
+}
+
+/* The valid character of `len` bytes at `p`, which is not ASCII. */
 static uint8_t *put_character(uint8_t *to, const uint8_t *p, size_t len)
 {
     const uint32_t point = utf8_decode(p, len);
 
-    if (!printable_is_point(point) || point == NO_BREAK_SPACE)
-        return put_digits(put_digits(mempcpy(to, "\\u", 2), (uint8_t)(point >> 8)), (uint8_t)point);
+    if (!visible_is_point(point))
+        return put_escape(to, point);
     for (size_t i = 0; i < len; i++)
         *to++ = p[i];
     return to;

@@ -5,7 +5,7 @@
 #include "base/buf.h"
 #include "base/err.h"
 
-/* The result is printable (printable.h). */
+/* As Go's %q: all that is not visible (visible.h) is escaped. */
 void quote_append(struct buf *out, struct bytes text);
 /* Every byte as \x61, without quotes. */
 void quote_append_hex(struct buf *out, struct bytes text);

@@ -409,7 +409,7 @@ static void fields_roles(struct ctl *c, const void *message)
     field_header(c, m->header);
     printf("\"Roles\" :");
     for (size_t i = 0; i < m->n_roles; i++)
-        printf(" \"%s\"", print_name(c, m->roles[i]));
+        printf(" %s", print_quoted(c, m->roles[i]));
     puts("");
 }
 

@@ -175,8 +175,8 @@ static void print_health(struct ctl *c, const struct answer *all, size_t count)
         else if (c->format == CTL_SIMPLE)
             fprintf(stderr, "%s is unhealthy: failed to commit proposal: %s\n", h->endpoint, error);
         else if (c->format == CTL_FIELDS)
-            printf("\"Endpoint\" : \"%s\"\n\"Health\" : %s\n\"Took\" : %s\n\"Error\" : %s\n\n", h->endpoint, health,
-                   h->took, error);
+            printf("\"Endpoint\" : %s\n\"Health\" : %s\n\"Took\" : %s\n\"Error\" : %s\n\n",
+                   print_quoted(c, h->endpoint), health, h->took, error);
         json_begin_object(&out, NULL);
         json_text(&out, "endpoint", h->endpoint);
         json_write_bool(&out, "health", h->why == NULL);

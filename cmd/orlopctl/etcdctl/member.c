@@ -61,23 +61,30 @@ static const char *joined(struct ctl *c, char *const *texts, size_t count)
 
 /* --- changes ---------------------------------------------------------------------------------- */
 
-/* What the new member is started with. */
-static void print_settings(struct ctl *c, const Etcdserverpb__MemberAddResponse *m)
+static const char *initial_cluster(struct ctl *c, const Etcdserverpb__MemberAddResponse *m, const char *name)
 {
-    const char *name = print_name(c, c->line.args[0]), *separator = "";
+    struct buf list = {0};
 
-    printf("\nETCD_NAME=\"%s\"\nETCD_INITIAL_CLUSTER=\"", name);
     for (size_t i = 0; i < m->n_members; i++) {
         const Etcdserverpb__Member *other = m->members[i];
 
-        for (size_t n = 0; n < other->n_peerurls; n++) {
-            printf("%s%s=%s", separator, other->id == m->member->id ? name : print_name(c, other->name),
-                   print_name(c, other->peerurls[n]));
-            separator = ",";
-        }
+        for (size_t n = 0; n < other->n_peerurls; n++)
+            buf_printf(&list, "%s%s=%s", list.len > 0 ? "," : "", other->id == m->member->id ? name : other->name,
+                       other->peerurls[n]);
     }
-    printf("\"\nETCD_INITIAL_ADVERTISE_PEER_URLS=\"%s\"\nETCD_INITIAL_CLUSTER_STATE=\"existing\"\n",
-           joined(c, m->member->peerurls, m->member->n_peerurls));
+    return arena_take_text(&c->arena, &list);
+}
+
+/* What the new member is started with. */
+static void print_settings(struct ctl *c, const Etcdserverpb__MemberAddResponse *m)
+{
+    const char *name = c->line.args[0];
+
+    printf("\nETCD_NAME=%s\n", print_quoted(c, name));
+    printf("ETCD_INITIAL_CLUSTER=%s\n", print_quoted(c, initial_cluster(c, m, name)));
+    printf("ETCD_INITIAL_ADVERTISE_PEER_URLS=%s\n",
+           print_quoted(c, joined(c, m->member->peerurls, m->member->n_peerurls)));
+    puts("ETCD_INITIAL_CLUSTER_STATE=\"existing\"");
 }
 
 void ctl_member_add(struct ctl *c)

@@ -32,7 +32,8 @@ const char *print_size(struct arena *arena, uint64_t bytes);
 
 /* Appends the bytes as they are, or in quotes if any of them needs an escape. */
 void print_quote_if_needed(struct buf *out, struct bytes b);
-const char *print_key(struct ctl *c, struct bytes key); /* the same, for a message */
+const char *print_key(struct ctl *c, struct bytes key);    /* the same, for a message */
+const char *print_quoted(struct ctl *c, const char *text); /* always in quotes */
 /* Without a newline. On a terminal it is quoted unless it is printable; a file or a pipe gets the bytes themselves. */
 void print_stored(const struct ctl *c, struct bytes b);
 /* A name that came from the cluster: print_escaped() on a terminal, else unchanged. */

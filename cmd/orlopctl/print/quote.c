@@ -13,6 +13,14 @@ const char *print_key(struct ctl *c, struct bytes key)
     return arena_take_text(&c->arena, &out);
 }
 
+const char *print_quoted(struct ctl *c, const char *text)
+{
+    struct buf out = {0};
+
+    quote_append(&out, bytes_str(text));
+    return arena_take_text(&c->arena, &out);
+}
+
 void print_quote_if_needed(struct buf *out, struct bytes b)
 {
     const size_t begin = out->len;

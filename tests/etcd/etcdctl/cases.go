@@ -27,7 +27,17 @@ const someKeys = `
 	put other value
 `
 
+// A quote, a backslash, invisible characters, an unassigned code point, and text that needs no escape.
+const oddName = "'a\"b\\c\u200b\u202e\u00ad\u3000\u0378\U000e0041\u00e9\U0001f642'"
+
 var cases = []testCase{
+	{name: "quoting", script: `
+		put ` + oddName + ` ` + oddName + `
+		get a --prefix --write-out=fields
+		role add ` + oddName + `
+		role list --write-out=fields
+		member add ` + oddName + ` --learner --peer-urls=http://127.0.0.1:1
+	`},
 	{name: "put", script: `
 		put a 1
 		put a 2 --prev-kv

@@ -89,6 +89,7 @@ func tests() []suite.Test[*setup] {
 	return append(all, []suite.Test[*setup]{
 		{Name: discovery.name, Run: compareDiscovery},
 		{Name: "checks", Run: checks},
+		{Name: "every_code_point", Run: everyCodePoint},
 		{Name: "unseen_password", Run: unseenPassword},
 		{Name: "terminals", Run: beside(terminals)},
 		{Name: "screens", Run: beside(screens)},

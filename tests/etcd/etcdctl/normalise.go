@@ -61,7 +61,7 @@ func (r *script) normalise(line, text string) string {
 
 var (
 	aMember       = regexp.MustCompile(`\{"ID":[^{}]*\}|(?m:^#M\d+(?:,|\|).*|^\d{12,20}\|.*|^[0-9a-f]{10,16}(?:,|\|).*)`)
-	aMemberToJoin = regexp.MustCompile(`[^",=]+=http[^",]+`)
+	aMemberToJoin = regexp.MustCompile(`(?:\\"|[^",=])+=http[^",]+`)
 )
 
 // sortMembers puts members in the order of their text: they come by ids, of which a new member's is made up.

@@ -4,6 +4,7 @@
 #include "base/encoding/printable.h"
 #include "base/encoding/quote.h"
 #include "base/encoding/text.h"
+#include "base/encoding/visible.h"
 #include "base/json/scan.h"
 #include "base/json/write.h"
 #include "base/os/shell.h"
@@ -72,6 +73,13 @@ Test(foreign_text, quoted_bytes_read_back)
     arena_deinit(&a);
 }
 
+Test(foreign_text, every_visible_code_point_is_printable)
+{
+    for (uint32_t point = 0; point <= 0x10ffff; point++)
+        if (visible_is_point(point) && !printable_is_point(point))
+            cr_assert_fail("U+%04X", point);
+}
+
 static void quote_simply(struct buf *out, struct bytes text)
 {
     static const char escaped[] = "\a\b\f\n\r\t\v\"\\", letters[] = "abfnrtv\"\\";
@@ -84,10 +92,10 @@ static void quote_simply(struct buf *out, struct bytes text)
         len = utf8_length(p, text.len - at);
         if (found != NULL)
             buf_printf(out, "\\%c", letters[found - escaped]);
-        else if (printable_length(p, text.len - at) > 0 && utf8_decode(p, len) != 0xa0)
+        else if (len > 0 && visible_is_point(utf8_decode(p, len)))
             buf_append(out, p, len);
         else if (len > 1)
-            buf_printf(out, "\\u%04x", utf8_decode(p, len));
+            buf_printf(out, len < 4 ? "\\u%04x" : "\\U%08x", utf8_decode(p, len));
         else
             buf_printf(out, "\\x%02x", *p);
     }
