@@ -23,8 +23,8 @@
  *
  * Connections. The addresses of a host name are tried 250 ms apart, while earlier attempts continue.
  * Name resolution uses the system's timeout, up to 30 seconds. The library buffers only a few MiB
- * per stream, and opens another connection when a server's stream limit is reached, or when it has
- * cancelled more than 500 streams a second.
+ * per stream, and opens another connection when a server's stream limit is reached, or when 4,000
+ * streams are open or have just been cancelled.
  *
  * TLS. With any TLS option, every endpoint must use TLS: if one has http:// or unix://, every
  * request fails with ORLOP_INVALID_ARGUMENT. Changed certificate and CA files are loaded at the

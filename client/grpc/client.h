@@ -154,8 +154,8 @@ void client_retire(struct client *c);
 bool client_is_up(const struct client *c); /* connected, and not lost since */
 /* lost, or the server wants no new calls; those under way go on */
 bool client_is_retired(const struct client *c);
-/* It is up, has fewer calls than the server allows on one connection, and has not just cancelled very many. If it is
- * full, `ready` says when it no longer is. */
+/* It is up, and has fewer calls than the server allows to be open, or to be cancelled at once, on one connection. If it
+ * is full, `ready` says when the end of a call has made room. */
 bool client_takes_calls(struct client *c);
 bool client_is_idle(const struct client *c); /* it has no calls */
 

@@ -377,7 +377,7 @@ bool client_takes_calls(struct client *c)
     if (!client_is_up(c) || c->retired)
         return false;
     c->was_full =
-        client_has_reset_too_often(c) ||
+        !client_could_reset_another(c) ||
         c->call_count >= nghttp2_session_get_remote_settings(c->session, NGHTTP2_SETTINGS_MAX_CONCURRENT_STREAMS);
     return !c->was_full;
 }

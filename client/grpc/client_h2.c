@@ -68,24 +68,23 @@ void client_end_call(struct client_call *call, uint32_t code, const char *text)
         client_tell_ready(c);
 }
 
-/* A server takes many resets for an attack, and closes the connection with all its calls. orlop allows 500 a second. */
-enum { RESETS_MAX = 1000, RESET_PERIOD_MS = 2000 };
+/* A server takes many resets for an attack, and closes the connection with all its calls. orlop allows 5,000 at once,
+ * and regains one every 2 ms. The margin is for resets that are delayed, and so arrive together. */
+enum { RESETS_MAX = 4000, RESET_REGAINED_MS = 2 };
 
-bool client_has_reset_too_often(const struct client *c)
+bool client_could_reset_another(const struct client *c)
 {
-    return c->resets >= RESETS_MAX && client_now_ms() < c->resets_until_ms;
+    const uint64_t now = client_now_ms();
+    const uint64_t spent = (max_u64(c->resets_regained_ms, now) - now) / RESET_REGAINED_MS;
+
+    return spent + c->call_count < RESETS_MAX;
 }
 
 static void reset(struct client_call *call, uint32_t error_code)
 {
     struct client *c = call->c;
-    const uint64_t now = client_now_ms();
 
-    if (now >= c->resets_until_ms) {
-        c->resets = 0;
-        c->resets_until_ms = now + RESET_PERIOD_MS;
-    }
-    c->resets++;
+    c->resets_regained_ms = max_u64(c->resets_regained_ms, client_now_ms()) + RESET_REGAINED_MS;
     nghttp2_submit_rst_stream(c->session, NGHTTP2_FLAG_NONE, call->stream_id, error_code);
 }
 

@@ -93,8 +93,8 @@ struct client {
     int fd;
     uint32_t epoll_events;
     bool lost, retired;
-    unsigned resets; /* that it has sent in the period that ends at `resets_until_ms` */
-    uint64_t resets_until_ms;
+    /* when the server no longer counts any of the resets that were sent */
+    uint64_t resets_regained_ms;
     bool was_full;     /* somebody waits for `ready` */
     bool has_writable; /* some call's queue was emptied and it wants to know */
     err_t lost_err;
@@ -178,7 +178,8 @@ void client_lookups_end(struct client_loop *loop); /* tells what has been found 
 void client_h2_init(struct client_loop *loop);
 void client_h2_deinit(struct client_loop *loop);
 void client_h2_start(struct client *c);
-bool client_has_reset_too_often(const struct client *c); /* then new calls need another connection for a while */
+/* Whether the server would tolerate it if all its calls, and one more, were cancelled at once. */
+bool client_could_reset_another(const struct client *c);
 void client_h2_input(struct client *c, struct bytes in);
 /* true: there is more */
 bool client_h2_output(struct client *c, struct buf *out);

@@ -112,16 +112,19 @@ def a_restart_with_the_same_data_ends_nothing():
     across_a_restart(3, None, 'etcd.put("app/end", ""); assert [e.key for e in itertools.islice(watch, 2)] == [b"app/last", b"app/end"]')
 
 
-@test
-def closing_many_watches_quickly_ends_no_other_request():
-    """Each close resets a stream, and the server closes a connection after 5,000 more than it allows."""
-    python('''
+WATCHES_BEGUN = '''
         import urllib.request
 
         def watches_begun():
             page = urllib.request.build_opener(urllib.request.ProxyHandler({})).open(sys.argv[1] + "/metrics").read().decode()
             return sum(int(row.split()[-1]) for row in page.splitlines() if row.startswith("grpc_server_started") and '"Watch"' in row)
+'''
 
+
+@test
+def closing_many_watches_quickly_ends_no_other_request():
+    """Each close resets a stream, and the server closes a connection after 5,000 more than it allows."""
+    python(WATCHES_BEGUN + '''
         async def open_and_close(etcd):
             for _ in range(80):
                 async with etcd.watch("brief"):
@@ -133,4 +136,30 @@ def closing_many_watches_quickly_ends_no_other_request():
                 assert watches_begun() == 8001, "a watch had to begin again"
 
         asyncio.run(main())
+    ''', Member().start().url)
+
+
+@test
+def closing_20000_watches_at_once_ends_no_write_or_other_watch():
+    python(WATCHES_BEGUN + '''
+        import threading
+        from concurrent.futures import ThreadPoolExecutor
+
+        def write(etcd, done):
+            while not done.is_set():
+                etcd.put("written", "")
+
+        with orlop.Client(sys.argv[1], timeout=60) as etcd, etcd.watch("last") as lasting, ThreadPoolExecutor(4) as pool:
+            watches, done = [etcd.watch("quiet") for _ in range(20000)], threading.Event()
+            writers = [pool.submit(write, etcd, done) for _ in range(4)]
+            try:
+                for watch in watches:
+                    watch.close()
+                etcd.put("last", "")
+                next(iter(lasting))
+            finally:
+                done.set()
+            for writer in writers:
+                writer.result()
+            assert watches_begun() == 20001, "a watch had to begin again"
     ''', Member().start().url)
