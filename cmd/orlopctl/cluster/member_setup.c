@@ -7,6 +7,7 @@
 #include "cmd/orlopctl/cluster/identity.h"
 #include "cmd/orlopctl/cluster/leave.h"
 #include "cmd/orlopctl/cluster/programs.h"
+#include "cmd/orlopctl/cluster/releases.h"
 #include "cmd/orlopctl/cluster/settings.h"
 #include "cmd/orlopctl/host/checks.h"
 #include "cmd/orlopctl/host/members.h"
@@ -88,6 +89,8 @@ struct member_survey member_setup_survey(struct member_setup *ms)
     check_host(ms);
     v.present_data = local_exists(s->m.data_dir) ? s->m.data_dir : NULL;
     v.programs.install = install_survey(s, NULL);
+    if (v.programs.install.restarts)
+        releases_refuse_old(s, v.programs.install.next_release);
     /* These commands also repair a member, which cannot wait for its own health. */
     v.programs.awaits_turn =
         v.programs.install.restarts && members_ask(s->c, &s->m, setup_peer_url(s), MANAGED_MERGE_PATH).serves;

@@ -1,8 +1,11 @@
-"""Other programs for a managed cluster under systemd. These tests run with --long."""
+"""Other programs for a managed cluster under systemd. Most of these tests run only with --long."""
+import re
+
 from testlib import LONG, RELEASES, expect, expect_equal, finish, released, test
 from testlib.host import token_in
 from testlib.images import add_program, copy_disk, current_packages, orlop_image
 from testlib.lan import Network
+from testlib.releases import VERSIONS
 from testlib.systemd_host import SystemdHost
 
 
@@ -92,6 +95,27 @@ def a_rollback_that_could_lose_data_is_refused():
     host.sh("sed -i s/0.11.0/0.12.0/ /var/old/orlop")
     refused = host.attempt("upgrade", "/var/old", "--yes", "--force")
     expect("ETCD_BACKUP_RETENTION=30d" in refused.stderr and runs_from(host, "/opt/orlop"), refused.stdout + refused.stderr)
+
+
+@test
+def an_upgrade_beside_a_member_that_is_too_old_is_refused():
+    """The programs in /var/new stand for release 1.0.0, which follows 0.99.0."""
+    network = Network()
+    first, second = (SystemdHost(network, f"host{number}", number, copy_disk(orlop_image())) for number in (1, 2))
+    token = token_in(first.sh("/opt/orlop/orlopctl init --yes"))
+    second.sh(f"/opt/orlop/orlopctl join --yes {token}")
+    previous = re.escape(list(VERSIONS)[-1])
+    first.sh(f"cp -r /opt/orlop /var/new; sed -i 's/{previous}/0.99.0/g' /var/new/orlopctl; rm /var/new/orlop")
+    first.write("/var/new/orlop", '#!/bin/sh\n[ "$1" = --version ] || exec /opt/orlop/orlop "$@"\necho "Git SHA: orlop-1.0.0"\n')
+    first.sh("chmod +x /var/new/orlop")
+    before = first.show("MainPID")
+    for command in "upgrade", "upgrade --force", "init", "join":
+        refused = first.attempt_sh(f"/var/new/orlopctl {command} --yes")
+        expect(refused.returncode == 1 and "the member host2 runs orlop" in refused.stderr, f"{refused}")
+        expect_equal(first.show("MainPID"), before, f"the process after {command}")
+    for host in second, first:
+        host.sh("systemctl stop orlop")
+    first.sh("/var/new/orlopctl upgrade --yes; cmp /var/new/orlop /usr/local/bin/orlop")
 
 
 if LONG:
