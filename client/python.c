@@ -39,7 +39,8 @@ ORLOP_API void *orlop_python_find(const struct python *py, const struct orlop_re
 /* The arguments of tuple_new(): one plain tuple, which is filled again for each object. */
 struct scratch {
     void *arguments;
-    void *fields; /* borrowed from `arguments` */
+    void *fields;                /* borrowed from `arguments` */
+    const struct orlop_kv *last; /* the pair that `fields` holds; NULL: none */
 };
 
 /* Takes `item`, which is NULL after a failure. */
@@ -62,7 +63,7 @@ static void *new_bytes(const struct python *py, struct orlop_bytes b)
 /* PyTuple_SetItem() needs the only reference, so the tuples are hidden from gc.get_objects(). */
 static bool scratch_init(const struct python *py, struct scratch *s, ptrdiff_t field_count)
 {
-    s->arguments = py->PyTuple_New(1);
+    *s = (struct scratch){.arguments = py->PyTuple_New(1)};
     if (s->arguments == NULL)
         return false;
     py->PyObject_GC_UnTrack(s->arguments);
@@ -73,17 +74,39 @@ static bool scratch_init(const struct python *py, struct scratch *s, ptrdiff_t f
     return true;
 }
 
-static void *new_pair(const struct python *py, const struct scratch *s, const struct orlop_kv *kv)
+static bool set_number(const struct python *py, const struct scratch *s, ptrdiff_t index, int64_t number)
+{
+    return set(py, s->fields, index, py->PyLong_FromLongLong(number));
+}
+
+/* A key that was written once has one revision. */
+static bool set_mod_revision(const struct python *py, const struct scratch *s, const struct orlop_kv *kv)
+{
+    if (kv->mod_revision != kv->create_revision)
+        return set_number(py, s, PAIR_MOD_REVISION, kv->mod_revision);
+    return set(py, s->fields, PAIR_MOD_REVISION, ref(py, py->PyTuple_GetItem(s->fields, PAIR_CREATE_REVISION)));
+}
+
+/* Pairs share the numbers that they have in common with their neighbour. */
+static bool set_numbers(const struct python *py, const struct scratch *s, const struct orlop_kv *kv)
+{
+    const struct orlop_kv *last = s->last;
+
+    return ((last != NULL && last->create_revision == kv->create_revision) ||
+            set_number(py, s, PAIR_CREATE_REVISION, kv->create_revision)) &&
+           ((last != NULL && last->mod_revision == kv->mod_revision) || set_mod_revision(py, s, kv)) &&
+           ((last != NULL && last->version == kv->version) || set_number(py, s, PAIR_VERSION, kv->version)) &&
+           ((last != NULL && last->lease == kv->lease) || set_number(py, s, PAIR_LEASE, kv->lease));
+}
+
+static void *new_pair(const struct python *py, struct scratch *s, const struct orlop_kv *kv)
 {
     void *pair;
 
     if (!set(py, s->fields, PAIR_KEY, new_bytes(py, kv->key)) ||
-        !set(py, s->fields, PAIR_VALUE, new_bytes(py, kv->value)) ||
-        !set(py, s->fields, PAIR_CREATE_REVISION, py->PyLong_FromLongLong(kv->create_revision)) ||
-        !set(py, s->fields, PAIR_MOD_REVISION, py->PyLong_FromLongLong(kv->mod_revision)) ||
-        !set(py, s->fields, PAIR_VERSION, py->PyLong_FromLongLong(kv->version)) ||
-        !set(py, s->fields, PAIR_LEASE, py->PyLong_FromLongLong(kv->lease)))
+        !set(py, s->fields, PAIR_VALUE, new_bytes(py, kv->value)) || !set_numbers(py, s, kv))
         return NULL;
+    s->last = kv;
     pair = py->tuple_new(py->pair_type, s->arguments, NULL);
     if (pair != NULL)
         py->PyObject_GC_UnTrack(pair);
@@ -110,7 +133,7 @@ static bool set_attribute(const struct python *py, void *object, void *name, voi
 }
 
 /* An attribute that is not set is the class's None. */
-static void *new_event(const struct python *py, const struct scratch *events, const struct scratch *pairs,
+static void *new_event(const struct python *py, const struct scratch *events, struct scratch *pairs,
                        const struct orlop_event *e)
 {
     const bool is_put = e->type == ORLOP_PUT;

@@ -140,6 +140,17 @@ scenario("ranges", '''
     assert await do(etcd.delete(names[0], end=names[5])) == 5 and await do(etcd.count("r/")) == 25
 ''')
 
+scenario("neighbours_keep_their_own_numbers", '''
+    leases = [0, await do(etcd.grant(600)), await do(etcd.grant(600))]
+    names = [f"n/{i:02}" for i in range(48)]
+    await do(etcd.put_all((name, "") for name in names[:24]))
+    for step in 1, 2, 3, 5:
+        await do(etcd.txn(then=[Put(name, "v", leases[i // 4 % 3]) for i, name in enumerate(names) if i // step % 3 == 1]))
+    alone = [pair for pair in [await do(etcd.pair(name)) for name in names] if pair]
+    assert len({pair[2:] for pair in alone}) > 20
+    assert await do(etcd.pairs("n/")) == alone
+''')
+
 scenario("leases", '''
     lease = await do(etcd.grant(600))
     await do(etcd.put("k", "v", lease))
