@@ -105,12 +105,13 @@ static void changed(void *ctx, struct orlop_stream *part, struct orlop_reply *re
     struct orlop_stream *s = ctx;
     struct follow *f = s->state;
     int64_t revision = reply->numbers[ORLOP_HEADER_REVISION];
-    size_t count = reply->event_count;
+    size_t count;
+    const struct orlop_event *events = orlop_events(reply, &count);
 
     if (failed(s, part, reply))
         return;
     for (size_t i = 0; i < count; i++) {
-        const struct orlop_event *e = &reply->events[i];
+        const struct orlop_event *e = &events[i];
         if (e->type == ORLOP_PUT)
             view_put(&f->now, &e->kv);
         else

@@ -306,10 +306,11 @@ static void somebody_came(void *ctx, struct orlop_stream *part, struct orlop_rep
     struct orlop_stream *s = ctx;
     struct observer *o = s->state;
     int64_t revision;
+    size_t count;
 
     if (observer_failed(s, part, reply))
         return;
-    revision = reply->events[0].kv.mod_revision;
+    revision = orlop_events(reply, &count)[0].kv.mod_revision;
     o->part = NULL;
     run_stop(part);
     orlop_reply_free(reply);
@@ -320,15 +321,17 @@ static void leader_changed(void *ctx, struct orlop_stream *part, struct orlop_re
 {
     struct orlop_stream *s = ctx;
     struct observer *o = s->state;
+    size_t count;
+    const struct orlop_event *events = orlop_events(reply, &count);
     int64_t gone = 0;
 
     if (observer_failed(s, part, reply))
         return;
-    for (size_t i = 0; i < reply->event_count && gone == 0; i++) {
-        if (reply->events[i].type == ORLOP_DELETE)
-            gone = reply->events[i].kv.mod_revision;
+    for (size_t i = 0; i < count && gone == 0; i++) {
+        if (events[i].type == ORLOP_DELETE)
+            gone = events[i].kv.mod_revision;
         else
-            run_answer(s, reply_kv(reply, &reply->events[i].kv));
+            run_answer(s, reply_kv(reply, &events[i].kv));
     }
     orlop_reply_free(reply);
     if (gone == 0)

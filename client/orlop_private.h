@@ -179,8 +179,10 @@ struct orlop_reply {
     bool more, succeeded;
     struct orlop_kv *kvs, one; /* `one` spares the most frequent answers an allocation */
     size_t kv_count;
-    struct orlop_event *events;
+    struct orlop_event *events; /* made by orlop_events() */
     size_t event_count;
+    uint64_t event_field;     /* their number in `message` */
+    struct orlop_kv last_put; /* among the events; mod_revision 0: there is none */
     struct orlop_reply *answers;
     size_t answer_count;
     struct orlop_member *members;

@@ -69,6 +69,9 @@ static bool read_event(struct orlop_event *e, struct bytes in)
 {
     struct wire_field f;
 
+    e->type = ORLOP_PUT;
+    e->kv = (struct orlop_kv){0};
+    e->prev = (struct orlop_kv){0};
     while (in.len > 0) {
         if (!wire_next(&in, &f))
             return false;
@@ -217,14 +220,30 @@ static struct orlop_kv *add_kv(struct orlop_reply *r)
     return &r->kvs[r->kv_count++];
 }
 
-static struct orlop_event *add_event(struct orlop_reply *r)
+/* Events are checked now, and listed by orlop_events(). Their array can be several times as large as the message, and a
+ * watch that catches up has megabytes of unread responses. */
+static bool check_event(struct orlop_reply *r, const struct wire_field *f)
 {
-    struct orlop_event *e = &r->events[r->event_count++];
+    struct orlop_event e;
 
-    e->type = ORLOP_PUT;
-    e->kv = (struct orlop_kv){0};
-    e->prev = (struct orlop_kv){0};
-    return e;
+    if (!read_event(&e, f->bytes))
+        return false;
+    r->event_field = f->number;
+    r->event_count++;
+    if (e.type == ORLOP_PUT)
+        r->last_put = e.kv;
+    return true;
+}
+
+static void list_events(struct orlop_reply *r)
+{
+    struct orlop_event *next = r->events = long_array(r, r->event_count * sizeof *r->events);
+    struct wire_field f;
+
+    for (struct bytes in = r->message; in.len > 0 && wire_next(&in, &f);)
+        if (f.number == r->event_field)
+            read_event(next++, f.bytes);
+    assert(next == r->events + r->event_count);
 }
 
 /* Makes room for everything that may be there many times. */
@@ -242,8 +261,6 @@ static bool make_room(struct orlop_reply *r, const struct reply_field *fields, s
     }
     kvs = counts[M_KV] + counts[M_KEY] + counts[M_LEASE];
     r->kvs = kvs > 1 ? long_array(r, kvs * sizeof *r->kvs) : &r->one;
-    if (counts[M_EVENT] > 0)
-        r->events = long_array(r, counts[M_EVENT] * sizeof *r->events);
     if (counts[M_ANSWER] > 0)
         r->answers = arena_zalloc(r->arena, counts[M_ANSWER] * sizeof *r->answers);
     if (counts[M_MEMBER] > 0)
@@ -270,7 +287,7 @@ static bool read_field(struct orlop_reply *r, const struct reply_field *field, c
     case M_LEASE:
         return read_lease(add_kv(r), f->bytes);
     case M_EVENT:
-        return read_event(add_event(r), f->bytes);
+        return check_event(r, f);
     case M_ANSWER:
         return read_answer(&r->answers[r->answer_count++], r, f->bytes);
     case M_MEMBER:
@@ -530,6 +547,9 @@ const struct orlop_event *orlop_events(const struct orlop_reply *reply, size_t *
         r->event_count = view_compare(r->before, r->view, NULL);
         r->events = arena_alloc(r->arena, (r->event_count + 1) * sizeof *r->events);
         view_compare(r->before, r->view, r->events);
+    } else if (r->event_count > 0 && r->events == NULL) {
+        MEMORY_OF_REPLY(r);
+        list_events(r);
     }
     *count = r->event_count;
     return r->events;

@@ -16,14 +16,10 @@ void watch_history_note_revision(struct watch_history *h, int64_t revision)
 
 void watch_history_note_events(struct watch_history *h, const struct orlop_reply *reply)
 {
-    size_t count = reply->event_count;
-    const struct orlop_kv *kv;
+    const struct orlop_kv *kv = &reply->last_put;
 
-    while (count > 0 && reply->events[count - 1].type != ORLOP_PUT)
-        count--;
-    if (count == 0 || h->read != NULL) /* the running check compares with the old put */
+    if (kv->mod_revision == 0 || h->read != NULL) /* the running check compares with the old put */
         return;
-    kv = &reply->events[count - 1].kv;
     buf_clear(&h->put.key);
     buf_append(&h->put.key, kv->key.data, kv->key.len);
     buf_clear(&h->put.value_start);

@@ -1054,6 +1054,36 @@ Test(orlop, memory_is_the_users_and_comes_back)
     cr_expect_eq(mine.blocks, 0);
 }
 
+Test(orlop, events_take_memory_only_when_they_are_read)
+{
+    enum { EVENTS = 1000 };
+    struct counted mine = {0};
+    struct server f;
+    struct orlop_client *c =
+        client_of(&f, 1, &(struct orlop_options){.allocator = &(struct orlop_allocator){count_resize, &mine}});
+    struct orlop_stream *s = orlop_open(orlop_watch(c, S("k")), NULL, NULL);
+    struct buf message = {0};
+    struct orlop_reply *r;
+    size_t count;
+    long unread;
+
+    for (int i = 0; i < EVENTS; i++)
+        buf_append_bytes(&message, BYTES_LIT("\x5a\x07\x12\x05\x0a\x01k\x18\x0b")); /* a put of k at revision 11 */
+    say_watch(c, &f.calls[0], (struct watch_says){.revision = 10, .created = true});
+    say(c, &f.calls[0], buf_bytes(&message));
+    buf_deinit(&message);
+    r = now(s);
+    orlop_close(s);
+    orlop_client_free(c);
+    unread = mine.blocks;
+    cr_expect_eq(orlop_events(r, &count)[EVENTS - 1].kv.mod_revision, 11);
+    cr_expect_eq(count, EVENTS);
+    cr_expect_eq(mine.blocks, unread + 1);
+    orlop_reply_free(r);
+    buf_deinit(&f.calls[0].sent);
+    cr_expect_eq(mine.blocks, 0);
+}
+
 struct heard {
     struct orlop_stream *s;
     int answers, codes[8];
