@@ -319,7 +319,8 @@ static err_t recover(struct data_dir *m, struct logger *logger, char *report)
     if (completed)
         log_warn(logger, "completed an interrupted replacement of the member", F_STR("data-dir", m->path));
     if (completed && m->state.kind == DIR_MEMBER)
-        strcpy(m->state.detail, " (an interrupted restore or import has now been completed there)");
+        strcpy(m->state.detail,
+               " (an interrupted restore or import has now been completed there; to use it, start the member)");
     return OK;
 }
 
