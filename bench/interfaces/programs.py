@@ -35,8 +35,9 @@ def python_grpcio() -> list[str]:
 
 @functools.cache
 def go_orlop() -> list[str]:
+    """Go's build cache ignores what pkg-config prints. The linker flags keep this build apart from those of the tests."""
     build(os.environ.get("GO", "go"), "build", "-o", f"{OUTPUT}/go_loads", ".", cwd=f"{HERE}/go", CGO_ENABLED="1",
-          PKG_CONFIG_PATH=f"{BUILD}/meson-uninstalled")
+          PKG_CONFIG_PATH=f"{BUILD}/meson-uninstalled", CGO_LDFLAGS=f"-L{BUILD}/client")
     return [f"{OUTPUT}/go_loads"]
 
 
