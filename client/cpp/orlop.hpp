@@ -236,10 +236,12 @@ class scan
     bool fill()
     {
         while (position_ == page_.size() && more_) {
+            page_ = {nullptr, 0}; // so that the next page can reuse its memory
+            position_ = 0;
+
             const reply page = stream_.next().value();
 
             page_ = page.pairs();
-            position_ = 0;
             more_ = orlop_more(page);
             revision_ = page.revision();
         }
