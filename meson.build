@@ -1,8 +1,9 @@
+# gnu2x is C23, by the name that Debian 12's Meson and cross compilers know.
 project('orlop', 'c',
     version: '0.13.0',
     license: 'Apache-2.0',
     meson_version: '>= 1.0.0',
-    default_options: ['c_std=gnu17', 'warning_level=2', 'b_ndebug=false', 'buildtype=debugoptimized'])
+    default_options: ['c_std=gnu2x', 'warning_level=2', 'b_ndebug=false', 'buildtype=debugoptimized'])
 
 if host_machine.system() != 'linux' or host_machine.endian() != 'little' or host_machine.cpu_family() not in ['x86_64', 'aarch64', 'arm']
     error('orlop runs only on little-endian Linux, on x86-64 and ARM')

@@ -86,7 +86,7 @@ static double written_mib(void)
 
 static struct bytes key_of(uint64_t i, char out[KEY_BYTES + 1])
 {
-    snprintf(out, KEY_BYTES + 1, "/registry/pods/some-namespace/some-pod-%09llu", (unsigned long long)i);
+    snprintf(out, KEY_BYTES + 1, "/registry/pods/some-namespace/some-pod-%09u", (unsigned)(i % 1000000000));
     return bytes_of(out, KEY_BYTES);
 }
 

@@ -449,7 +449,7 @@ static void report_lost(struct peers *p)
             ids[count++] = peer->id;
         }
         for (size_t i = 0; i < count; i++)
-            p->o.on.unreachable(p->o.ctx, ids[i]);
+            p->o.on.peer_unreachable(p->o.ctx, ids[i]);
         if (count < ARRAY_LEN(ids))
             break; /* what is lost by now is said in the next turn */
     }

@@ -84,7 +84,7 @@ struct peers_callbacks {
      * there, the sender hears 500. */
     bool (*receive)(void *ctx, struct raft_message *m);
     /* A message to this peer was lost. At most once per peer and turn. */
-    void (*unreachable)(void *ctx, uint64_t id);
+    void (*peer_unreachable)(void *ctx, uint64_t id);
     /* The peer's process seems to have exited: all four streams are closed and a new connection was
      * refused or closed without a response, or another process has introduced itself with its ID.
      * Once per outage. A proxy or a firewall can cause this too. NULL: nobody cares. */

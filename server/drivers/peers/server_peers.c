@@ -674,7 +674,7 @@ static bool receive(void *ctx, struct raft_message *m)
     return true;
 }
 
-static void unreachable(void *ctx, uint64_t id)
+static void peer_unreachable(void *ctx, uint64_t id)
 {
     struct server_peers *p = ctx;
 
@@ -1001,8 +1001,8 @@ err_t server_peers_open(const struct server_peers_options *o, char *report, size
     list_init(&p->hashes);
     list_init(&p->databases);
     peers.on = (struct peers_callbacks){
-        receive, unreachable, peer_down, removed,     identity,        expected_incarnation, upload,      handle,
-        leads,   own_process, recall,    keep_record, refused_as_copy, unknown_to,           peer_applied};
+        receive, peer_unreachable, peer_down, removed,     identity,        expected_incarnation, upload,      handle,
+        leads,   own_process,      recall,    keep_record, refused_as_copy, unknown_to,           peer_applied};
     peers.ctx = p;
     err = peers_open(&peers, report, report_size, &p->transport);
     if (err != OK) {

@@ -42,7 +42,7 @@ def programs_and_libraries_are_hardened():
         expect_hardened(file)
         if "clang version" in run("readelf", "--string-dump=.comment", file):
             continue  # it does not record its options
-        units = re.findall(r"GNU C17 .*-fno-omit-frame-pointer.*", run("readelf", "--string-dump=.debug_str", file))
+        units = re.findall(r"GNU C2[3X] .*-fno-omit-frame-pointer.*", run("readelf", "--string-dump=.debug_str", file))
         for option in "-fstack-clash-protection", "-ftrivial-auto-var-init=zero", "-fcf-protection=full|-mbranch-protection=standard":
             expect(units and all(re.search(option, unit) for unit in units), f"a part of {file} lacks {option}")
 

@@ -102,7 +102,7 @@ static bool receive(void *ctx, struct raft_message *m)
     return true;
 }
 
-static void unreachable(void *ctx, uint64_t id)
+static void peer_unreachable(void *ctx, uint64_t id)
 {
     struct server *me = ctx;
 
@@ -192,7 +192,7 @@ static void open_member(struct world *w, uint64_t id, const struct tls_options *
         .cluster_version = "3.0.0",
         .election_ms = 1000,
         .on = {.receive = receive,
-               .unreachable = unreachable,
+               .peer_unreachable = peer_unreachable,
                .down = down,
                .removed = removed,
                .identity = identity,
