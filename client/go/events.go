@@ -1,6 +1,7 @@
 package orlop
 
 import (
+	"iter"
 	"sync"
 	"time"
 )
@@ -44,9 +45,9 @@ func (s *eventStream) response(wait time.Duration) WatchResponse {
 	return WatchResponse{Events: events, Revision: events[len(events)-1].ModRevision}
 }
 
-// All returns an iter.Seq2 of the events. An error, also that of the context, is its last item. After Close it ends without one.
+// All iterates over the events. An error, also that of the context, is its last item. After Close it ends without one.
 // Leaving the loop closes the watch.
-func (s *eventStream) All() func(yield func(Event, error) bool) {
+func (s *eventStream) All() iter.Seq2[Event, error] {
 	return each(&s.stream, func() ([]Event, error) {
 		response := s.response(-1)
 		return response.Events, response.Err

@@ -65,7 +65,7 @@ func TestAWatchRepeatsTheErrorThatEndedIt(t *testing.T) {
 		t.Fatal("cannot write and compact:", err)
 	}
 	watch := s.Watch("", 1)
-	for i := 0; i < 2; i++ {
+	for range 2 {
 		_, err = watch.Next(-1)
 		expectError(t, "OUT_OF_RANGE", err)
 	}

@@ -32,6 +32,7 @@ import "C"
 import (
 	"context"
 	"errors"
+	"iter"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -195,9 +196,9 @@ func (o *Observer) Next() (Pair, error) {
 	return r.pairs()[0], nil
 }
 
-// All returns an iter.Seq2 of the leaders and values. An error, also that of the context, is its last item. After Close it ends
+// All iterates over the leaders and values. An error, also that of the context, is its last item. After Close it ends
 // without one. Leaving the loop closes the observer.
-func (o *Observer) All() func(yield func(Pair, error) bool) {
+func (o *Observer) All() iter.Seq2[Pair, error] {
 	return each(&o.stream, func() ([]Pair, error) {
 		leader, err := o.Next()
 		return []Pair{leader}, err

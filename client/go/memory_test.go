@@ -35,7 +35,7 @@ func TestForgottenHandlesDoNotPileUp(t *testing.T) {
 		},
 	} {
 		least, most := allocatedInC(), int64(0)
-		for i := 0; i < rounds; i++ {
+		for range rounds {
 			forget()
 			awaitCollection()
 			if growth := allocatedInC() - least; growth < 0 {
@@ -56,7 +56,7 @@ func TestAScanIsBoundedAndFreedWhenItsLoopIsLeft(t *testing.T) {
 	fill(&s.Client, 3000, 10000)
 	before := allocatedInC()
 	var scans []*Scan
-	for i := 0; i < 20; i++ {
+	for i := range 20 {
 		scans = append(scans, s.Scan(background, Get{Keys: Prefix("k/")}))
 		equal(t, len(must(collected(scans[i].All(), 500))), 500)
 	}

@@ -15,7 +15,7 @@ import (
 
 func TestWhatIsPutIsThereAndStays(t *testing.T) {
 	folder := "--data-dir=" + t.TempDir()
-	for round := 0; round < 2; round++ {
+	for round := range 2 {
 		s, err := Start(folder)
 		if err != nil {
 			t.Fatal(err)
@@ -189,10 +189,10 @@ func TestWaitingGoroutinesShareThreads(t *testing.T) {
 		func() error { return s.Wait(ctx) },
 	}
 	results := make(chan error)
-	for i := 0; i < goroutines; i++ {
+	for i := range goroutines {
 		go func(wait func() error) { results <- wait() }(waits[i%len(waits)])
 	}
-	for i := 0; i < goroutines; i++ {
+	for range goroutines {
 		if <-results == nil {
 			t.Error("a call succeeded without a quorum")
 		}

@@ -5,7 +5,10 @@ package orlop
 */
 import "C"
 
-import "context"
+import (
+	"context"
+	"iter"
+)
 
 // Scan reads a range of any size at one revision, sorted by key, in bounded memory. Use it in a range loop with All, or like
 // sql.Rows with Next, Pair, Err and Close. One goroutine reads it, and any may close it. The loop may write to the store.
@@ -94,8 +97,8 @@ func (s *Scan) Close() {
 	s.stream.dropUnread()
 }
 
-// All returns an iter.Seq2 of the remaining pairs. An error is its last item. Leaving the loop closes the scan.
-func (s *Scan) All() func(yield func(Pair, error) bool) {
+// All iterates over the remaining pairs. An error is its last item. Leaving the loop closes the scan.
+func (s *Scan) All() iter.Seq2[Pair, error] {
 	return func(yield func(Pair, error) bool) {
 		defer s.Close()
 		for s.Next() {

@@ -3,6 +3,7 @@ package orlop
 import (
 	"context"
 	"fmt"
+	"iter"
 	"strings"
 	"testing"
 )
@@ -21,14 +22,16 @@ func fill(c *Client, count, valueBytes int) int64 {
 	return must(c.Revision())
 }
 
-// collected is a range loop over an iter.Seq2, which Go 1.19 cannot write. It leaves the loop after limit items.
-func collected[T any](all func(func(T, error) bool), limit int) (items []T, last error) {
-	all(func(item T, err error) bool {
+// collected leaves the loop after limit items.
+func collected[T any](all iter.Seq2[T, error], limit int) (items []T, last error) {
+	for item, err := range all {
 		if last = err; err == nil {
 			items = append(items, item)
 		}
-		return len(items) != limit
-	})
+		if len(items) == limit {
+			break
+		}
+	}
 	return items, last
 }
 
@@ -62,7 +65,7 @@ func TestAPIAScanNeverEndsShortWithoutAnError(t *testing.T) {
 			ctx, cancel := context.WithCancel(background)
 			reader := connectedLike(t, c)
 			scan := reader.Scan(ctx, Get{Keys: Prefix("k/")})
-			for i := 0; i < taken; i++ {
+			for range taken {
 				equal(t, scan.Next(), true)
 			}
 			map[string]func(){"scan": scan.Close, "context": cancel, "client": reader.Close}[how]()

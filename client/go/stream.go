@@ -7,6 +7,7 @@ import "C"
 
 import (
 	"context"
+	"iter"
 	"runtime"
 	"time"
 )
@@ -94,7 +95,7 @@ func (s *stream) dropUnread() {
 }
 
 // each is the iter.Seq2 of a stream without an end of its own. read waits for its next items.
-func each[T any](s *stream, read func() ([]T, error)) func(yield func(T, error) bool) {
+func each[T any](s *stream, read func() ([]T, error)) iter.Seq2[T, error] {
 	return func(yield func(T, error) bool) {
 		defer s.Close()
 		for !s.h.closed.isSet() {

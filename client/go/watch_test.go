@@ -10,7 +10,7 @@ func TestAPIWatchFilters(t *testing.T) {
 	c := emptied(t)
 	puts := c.WatchContext(background, Key("k"), WatchOptions{NoDelete: true})
 	deletions := c.WatchContext(background, Key("k"), WatchOptions{NoPut: true})
-	for i := 0; i < 2; i++ {
+	for range 2 {
 		must(c.Put("k", "v"))
 		must(c.Delete("k"))
 	}

@@ -1,6 +1,6 @@
 module loads
 
-go 1.19
+go 1.27
 
 require orlop v0.0.0
 

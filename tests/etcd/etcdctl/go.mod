@@ -1,6 +1,6 @@
 module etcdctltest
 
-go 1.26
+go 1.27
 
 require orlop/testlib v0.0.0
 

@@ -1,3 +1,3 @@
 module orlop/testlib
 
-go 1.26
+go 1.27

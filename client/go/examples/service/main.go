@@ -46,7 +46,7 @@ func execute(ctx context.Context, store *orlop.Store, command string) error {
 
 func start(name, directory, peers string, flags []string) (*orlop.Store, error) {
 	options := orlop.ServerOptions{Name: name, DataDir: directory, Peers: map[string]string{}, Flags: flags}
-	for _, peer := range strings.Split(peers, ",") {
+	for peer := range strings.SplitSeq(peers, ",") {
 		if name, url, found := strings.Cut(peer, "="); found {
 			options.Peers[name] = url
 		}
@@ -76,10 +76,9 @@ func main() {
 	}
 	fmt.Println(store.Endpoint())
 	for input := bufio.NewScanner(os.Stdin); input.Scan(); {
-		var status *orlop.Error
 		if err := execute(context.Background(), store, input.Text()); errors.Is(err, orlop.ErrDiskFull) {
 			fmt.Println("disk full")
-		} else if errors.As(err, &status) {
+		} else if status, ok := errors.AsType[*orlop.Error](err); ok {
 			fmt.Println(status.Reason(), status.Text)
 		} else if err != nil {
 			fmt.Println(err)
