@@ -104,7 +104,7 @@ fn build_from_source(out: &Path) -> io::Result<()> {
     let done = Command::new(builder).arg(out).output()?;
     if !done.status.success() {
         let log = String::from_utf8_lossy(&done.stdout) + String::from_utf8_lossy(&done.stderr);
-        return Err(io::Error::new(io::ErrorKind::Other, log.trim_end()));
+        return Err(io::Error::other(log.trim_end()));
     }
     watch_sources()
 }

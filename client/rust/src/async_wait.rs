@@ -100,7 +100,7 @@ impl Future for Cooperate {
 }
 
 unsafe extern "C" fn on_change(signal: *mut c_void) {
-    (*signal.cast::<Signal>()).notify()
+    unsafe { &*signal.cast::<Signal>() }.notify()
 }
 
 /// A stream that tasks can wait for. It must have no [`crate::Canceller`], which would keep it open beyond its signal.

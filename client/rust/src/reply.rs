@@ -15,7 +15,7 @@ unsafe fn borrow<'a, T>(first: *const T, count: usize) -> &'a [T] {
     if count == 0 {
         return &[];
     }
-    slice::from_raw_parts(first, count)
+    unsafe { slice::from_raw_parts(first, count) }
 }
 
 /// A key and its value, borrowed from a [`Reply`]. A task can hold it across an `await`.

@@ -41,15 +41,16 @@ pub(crate) unsafe extern "C" fn on_log(ctx: *mut c_void, level: c_int, line: *co
     // A panic must not unwind into C. The panic hook has reported it.
     let _ = catch_unwind(|| {
         // A clone, because a call that hangs outlives the server.
-        if let Some(log) = (*ctx.cast::<Reports>()).log.clone() {
-            log(level, &CStr::from_ptr(line).to_string_lossy());
+        if let Some(log) = unsafe { &*ctx.cast::<Reports>() }.log.clone() {
+            log(level, &unsafe { CStr::from_ptr(line) }.to_string_lossy());
         }
     });
 }
 
 pub(crate) unsafe extern "C" fn on_failure(ctx: *mut c_void, why: *const c_char) {
-    if let Some(failed) = (*ctx.cast::<Reports>()).failed.clone() {
-        let cause = error(sys::UNAVAILABLE, format!("the embedded server has failed: {}", CStr::from_ptr(why).to_string_lossy()));
+    if let Some(failed) = unsafe { &*ctx.cast::<Reports>() }.failed.clone() {
+        let why = unsafe { CStr::from_ptr(why) }.to_string_lossy();
+        let cause = error(sys::UNAVAILABLE, format!("the embedded server has failed: {why}"));
         thread::spawn(move || failed(cause));
     }
 }

@@ -181,8 +181,9 @@ pub struct Problem {
 
 impl Problem {
     unsafe fn copy_of(problem: &sys::problem) -> Self {
-        let copy = |text| CStr::from_ptr(text).to_string_lossy().into_owned();
-        let level = if sys::orlop_problem_level(problem) == ProblemLevel::Bad as _ { ProblemLevel::Bad } else { ProblemLevel::Warn };
+        let copy = |text| unsafe { CStr::from_ptr(text) }.to_string_lossy().into_owned();
+        let is_bad = unsafe { sys::orlop_problem_level(problem) } == ProblemLevel::Bad as _;
+        let level = if is_bad { ProblemLevel::Bad } else { ProblemLevel::Warn };
         Problem { code: copy(problem.code), text: copy(problem.text), advice: copy(problem.advice), level }
     }
 }

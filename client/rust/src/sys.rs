@@ -158,7 +158,7 @@ pub const DATA_LOSS: c_int = 15;
 pub const UNAUTHENTICATED: c_int = 16;
 
 #[link(name = "orlop")]
-extern "C" {
+unsafe extern "C" {
     pub fn orlop_connect(o: *const options) -> *mut client;
     pub fn orlop_client_shutdown(c: *mut client);
     pub fn orlop_client_free(c: *mut client);
@@ -243,7 +243,7 @@ pub fn bytes(b: &[u8]) -> bytes {
 
 /// Rounded up.
 pub fn milliseconds(time: Option<Duration>) -> i64 {
-    time.map_or(-1, |t| i64::try_from((t.as_nanos() + 999_999) / 1_000_000).unwrap_or(i64::MAX))
+    time.map_or(-1, |t| i64::try_from(t.as_nanos().div_ceil(1_000_000)).unwrap_or(i64::MAX))
 }
 
 /// Sets options of a request, and returns it. 0 is the default of every option but a timeout and a TTL, and needs no call.
