@@ -94,7 +94,7 @@ def _stage(project: Path, libraries: dict[str, Path]) -> None:
 
 def get_requires_for_build_wheel(config_settings: Any = None) -> Any:
     _must_build()
-    return ["wheel"]  # for setuptools before 70.1
+    return []
 
 
 def build_wheel(wheel_directory: str, config_settings: Any = None, metadata_directory: str | None = None) -> Any:

@@ -7,11 +7,11 @@ import operator
 import os
 import time
 from collections.abc import Iterable, Iterator, Mapping, Sized
-from typing import Any, Optional, Union
+from typing import Any
 
-Text = Union[str, bytes, bytearray, memoryview]
-Path = Union[str, bytes, "os.PathLike[str]", "os.PathLike[bytes]"]
-Pairs = Union[Mapping[Any, Text], Iterable[tuple[Text, Text]]]
+Text = str | bytes | bytearray | memoryview
+Path = str | bytes | os.PathLike[str] | os.PathLike[bytes]
+Pairs = Mapping[Any, Text] | Iterable[tuple[Text, Text]]
 
 
 class _Leased:
@@ -19,7 +19,7 @@ class _Leased:
     lease: int
 
 
-Lease = Union[int, _Leased]
+Lease = int | _Leased
 
 _SLICE_MS = 100  # Python runs signal handlers only between calls of the library, so no call waits longer
 _FOREVER_MS = 1 << 40
@@ -82,7 +82,7 @@ def _key_and_value(pair: tuple[Text, Text]) -> tuple[bytes, bytes]:
     return _bytes(key), _bytes(value)
 
 
-def _milliseconds(seconds: Optional[float]) -> int:
+def _milliseconds(seconds: float | None) -> int:
     """Rounded up, because 0 means no timeout. So do None and a negative number."""
     if seconds is None:
         return 0
@@ -94,7 +94,7 @@ def _limit_ms(timeout: float) -> int:
     return max(_milliseconds(timeout), 1)
 
 
-def _progress_ms(seconds: Optional[float]) -> int:
+def _progress_ms(seconds: float | None) -> int:
     """For the library, 0 is no notifications, and 1 is the default interval."""
     if seconds is None:
         return 0
@@ -105,12 +105,12 @@ def _progress_ms(seconds: Optional[float]) -> int:
     return max(_milliseconds(seconds), 2)
 
 
-def _wait_seconds(timeout: Optional[float]) -> float:
+def _wait_seconds(timeout: float | None) -> float:
     """None, -1 and less are for ever. Between -1 and 0, a deadline has just passed."""
     return math.inf if timeout is None or timeout <= -1 else max(timeout, 0)
 
 
-def _slices(timeout: Optional[float]) -> Iterator[int]:
+def _slices(timeout: float | None) -> Iterator[int]:
     """Waits in milliseconds that add up to the timeout."""
     return itertools.repeat(_SLICE_MS) if timeout is None else _slices_until(time.monotonic() + _wait_seconds(timeout))
 
@@ -121,7 +121,7 @@ def _slices_until(deadline: float) -> Iterator[int]:
     yield left
 
 
-def _range(key: Text, end: Optional[Text], prefix: bool) -> tuple[bytes, bytes]:
+def _range(key: Text, end: Text | None, prefix: bool) -> tuple[bytes, bytes]:
     """The key and the explicit range end, which is empty for one key or a prefix."""
     _flag("prefix", prefix)
     if end is None:

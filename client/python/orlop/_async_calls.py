@@ -4,7 +4,6 @@ from __future__ import annotations
 import ctypes as c
 from collections.abc import Callable
 from functools import partial
-from typing import Optional
 
 from ._c import deferred, lib
 from ._imports import asyncio
@@ -31,7 +30,7 @@ class _Calls:
     async def run(self, request: int, loop: asyncio.AbstractEventLoop, started: Callable[[], None]) -> _Reply:
         future: asyncio.Future[int] = loop.create_future()
         opened: list[int] = []
-        reply: Optional[int] = None
+        reply: int | None = None
         try:
             self._waiting[id(future)] = future
             opened.extend(map(lib.orlop_retain, deferred(lib.orlop_open, request, self._each, id(future))))

@@ -3,7 +3,7 @@ from __future__ import annotations
 
 import os
 from collections.abc import AsyncGenerator, Callable, Coroutine, Sequence
-from typing import Any, Optional
+from typing import Any
 
 from ._arguments import Lease, Pairs, Path, Text, _bytes
 from ._async_calls import _Calls
@@ -21,7 +21,7 @@ from ._snapshot import _Saving
 from ._types import Alarm, Event, LeaseStatus, Member, Pair, Result, Status
 
 
-def _running_loop() -> Optional[asyncio.AbstractEventLoop]:
+def _running_loop() -> asyncio.AbstractEventLoop | None:
     try:
         return asyncio.get_running_loop()
     except RuntimeError:
@@ -40,10 +40,10 @@ class AsyncClient(_Requests):
     _own_loop = True
 
     def _begin(self) -> None:
-        self._loop: Optional[asyncio.AbstractEventLoop] = None
-        self._threaded: Optional[Handle] = None  # for snapshots
+        self._loop: asyncio.AbstractEventLoop | None = None
+        self._threaded: Handle | None = None  # for snapshots
         self._fd = lib.orlop_client_fd(self._handle)
-        self._timer: Optional[asyncio.TimerHandle] = None
+        self._timer: asyncio.TimerHandle | None = None
         self._timer_due = 0.0
         self._calls = _Calls()
         self._streams: set[_AsyncHandle] = set()  # the library calls back into them, so they must not be collected
@@ -119,11 +119,11 @@ class AsyncClient(_Requests):
             raise
         return self._calls.run(request, loop, self._arm)
 
-    async def get(self, key: Text, revision: int = 0) -> Optional[bytes]:
+    async def get(self, key: Text, revision: int = 0) -> bytes | None:
         """The value of a key, now or at `revision`; None if the key does not exist."""
         return (await self._call(self._get(key, REVISION=revision))).value()
 
-    async def put(self, key: Text, value: Text, lease: Lease = 0, *, ttl: Optional[int] = None) -> int:
+    async def put(self, key: Text, value: Text, lease: Lease = 0, *, ttl: int | None = None) -> int:
         """Writes a key and returns the revision of the store. With `lease`, the key is deleted when that lease or session ends.
 
         With `ttl`, it is deleted after that many seconds, unless it is overwritten. The server raises a `ttl` below its minimum,
@@ -139,11 +139,11 @@ class AsyncClient(_Requests):
         """
         return (await self._call(self._put_all(pairs))).revision
 
-    async def delete(self, key: Text, prefix: bool = False, *, end: Optional[Text] = None) -> int:
+    async def delete(self, key: Text, prefix: bool = False, *, end: Text | None = None) -> int:
         """Returns the number of deleted keys. For a range, pass `end` by name."""
         return (await self._call(self._delete(key, prefix, end))).count
 
-    async def replace(self, key: Text, old: Optional[Text], new: Text) -> bool:
+    async def replace(self, key: Text, old: Text | None, new: Text) -> bool:
         """Compare and swap: puts `new` only if the value is `old`, or with None if the key does not exist.
 
         Like a put without a lease, it removes the key's TTL.
@@ -165,7 +165,7 @@ class AsyncClient(_Requests):
         """All pairs whose keys begin with `prefix`, sorted by key. For more than fit into memory, use scan()."""
         return (await self._call(self._get(prefix, PREFIX=1))).pairs()
 
-    def scan(self, prefix: Text, *, end: Optional[Text] = None, revision: int = 0, keys_only: bool = False) -> AsyncGenerator[Pair, None]:
+    def scan(self, prefix: Text, *, end: Text | None = None, revision: int = 0, keys_only: bool = False) -> AsyncGenerator[Pair, None]:
         """Yields the pairs of a prefix as they were when the loop began, sorted by key, in bounded memory.
 
         The loop may write meanwhile, and may be left early. It continues after a cancelled read. See Scan for its errors.
@@ -185,7 +185,7 @@ class AsyncClient(_Requests):
         """Ends a lease, which deletes its keys."""
         await self._call(self._revoke(lease))
 
-    async def pair(self, key: Text, revision: int = 0) -> Optional[Pair]:
+    async def pair(self, key: Text, revision: int = 0) -> Pair | None:
         """The key with its value, revisions, version and lease; None if it does not exist."""
         return (await self._call(self._get(key, REVISION=revision))).first()
 
@@ -193,7 +193,7 @@ class AsyncClient(_Requests):
         """Runs a Get, Put, Delete or Txn."""
         return (await self._call(self._operation(operation))).result(operation)
 
-    async def range(self, key: Text, end: Optional[Text] = None, *, prefix: bool = False, limit: int = 0, order: Order = "key",
+    async def range(self, key: Text, end: Text | None = None, *, prefix: bool = False, limit: int = 0, order: Order = "key",
                     descending: bool = False, revision: int = 0, keys_only: bool = False, count_only: bool = False,
                     serializable: bool = False) -> Result:
         """Reads a prefix, or the keys up to `end`, exclusive. See Get for the options."""
@@ -211,11 +211,11 @@ class AsyncClient(_Requests):
         """Renews a lease once and returns its TTL. Raises an Error with Code.NOT_FOUND if it has ended."""
         return (await self._call(self._keep(lease, once=True))).number("TTL")
 
-    async def time_to_live(self, lease: Lease, keys: bool = False) -> Optional[LeaseStatus]:
+    async def time_to_live(self, lease: Lease, keys: bool = False) -> LeaseStatus | None:
         """None if the lease has expired or was revoked."""
         return (await self._call(self._time_to_live(lease, keys))).lease_status()
 
-    async def leader(self, name: Text) -> Optional[Pair]:
+    async def leader(self, name: Text) -> Pair | None:
         """The key and value of an election's leader; None if it has none."""
         try:
             return (await self._call(self._leader(name, once=True))).first()
@@ -224,9 +224,9 @@ class AsyncClient(_Requests):
                 raise
         return None
 
-    def watch(self, key: Text, prefix: bool = False, revision: int = 0, *, end: Optional[Text] = None,
+    def watch(self, key: Text, prefix: bool = False, revision: int = 0, *, end: Text | None = None,
               previous: bool = False, no_put: bool = False, no_delete: bool = False,
-              progress: Optional[float] = None) -> Opening[AsyncWatch]:
+              progress: float | None = None) -> Opening[AsyncWatch]:
         """Once it has been awaited or entered, the watch reports every later write. Raises an Error if it cannot be created.
 
         `no_put` and `no_delete` leave out those events. `progress` is the interval of progress notifications, in seconds.
@@ -241,11 +241,11 @@ class AsyncClient(_Requests):
         """Renews a lease until the result is closed."""
         return Opening(lambda: AsyncSession(self, self._keep(lease, once=False)))
 
-    def acquire(self, name: Text, ttl: int = 10, timeout: Optional[float] = None) -> Opening[AsyncLock]:
+    def acquire(self, name: Text, ttl: int = 10, timeout: float | None = None) -> Opening[AsyncLock]:
         """Waits for a lock with its own lease of `ttl` seconds. Raises Timeout after `timeout`, or LockHeld if that is 0."""
         return Opening(lambda: AsyncLock(self, self._hold(name, None, ttl, timeout)))
 
-    def campaign(self, name: Text, value: Text, ttl: int = 10, timeout: Optional[float] = None) -> Opening[AsyncLeadership]:
+    def campaign(self, name: Text, value: Text, ttl: int = 10, timeout: float | None = None) -> Opening[AsyncLeadership]:
         """Waits until this candidate leads the election. `ttl` and `timeout` are those of acquire()."""
         return Opening(lambda: AsyncLeadership(self, self._hold(name, _bytes(value), ttl, timeout)))
 
@@ -253,31 +253,31 @@ class AsyncClient(_Requests):
         """Follows the leader of an election."""
         return Opening(lambda: AsyncObserver(self, self._leader(name, once=False)))
 
-    async def status(self, *, timeout: Optional[float] = None) -> Status:
+    async def status(self, *, timeout: float | None = None) -> Status:
         """The state of the member that the client is connected to."""
         return (await self._call(self._timed(lib.orlop_status, timeout, self._client))).status()
 
-    async def members(self, *, timeout: Optional[float] = None) -> list[Member]:
+    async def members(self, *, timeout: float | None = None) -> list[Member]:
         """The members of the cluster. It needs a quorum."""
         return (await self._call(self._timed(lib.orlop_members, timeout, self._client))).members()
 
-    async def remove_member(self, member_id: int, *, timeout: Optional[float] = None) -> None:
+    async def remove_member(self, member_id: int, *, timeout: float | None = None) -> None:
         """Removes a member for good, given its ID. It needs a quorum. A dead member counts as a voter until it is removed."""
         await self._call(self._remove_member(member_id, timeout))
 
-    async def alarms(self, *, timeout: Optional[float] = None) -> list[Alarm]:
+    async def alarms(self, *, timeout: float | None = None) -> list[Alarm]:
         """The active alarms of all members."""
         return (await self._call(self._timed(lib.orlop_alarms, timeout, self._client))).alarms()
 
-    async def disarm(self, alarm: Alarm, *, timeout: Optional[float] = None) -> None:
+    async def disarm(self, alarm: Alarm, *, timeout: float | None = None) -> None:
         """Clears an alarm. Remove its cause first, or it returns."""
         await self._call(self._disarm(alarm, timeout))
 
-    async def compact(self, revision: int, *, physical: bool = False, timeout: Optional[float] = None) -> None:
+    async def compact(self, revision: int, *, physical: bool = False, timeout: float | None = None) -> None:
         """Discards the history before `revision`. With `physical`, waits until its space is free."""
         await self._call(self._compact(revision, physical, timeout))
 
-    async def snapshot(self, path: Path, *, timeout: Optional[float] = None) -> int:
+    async def snapshot(self, path: Path, *, timeout: float | None = None) -> int:
         """Saves an etcd snapshot file and returns its size. The file is replaced atomically, and only its owner can read it.
 
         The client's timeout limits only the start. A thread writes the file, over a second connection.

@@ -5,7 +5,7 @@ import ctypes as c
 import math
 import time
 from collections.abc import Callable
-from typing import TYPE_CHECKING, Optional, TypeVar
+from typing import TYPE_CHECKING, TypeVar
 
 from ._arguments import _int64, _wait_seconds
 from ._async_streams import _AsyncHandle
@@ -43,12 +43,12 @@ class AsyncFollow(_AsyncHandle):
         lib.orlop_cancel(self._stream)
         self._wake()
 
-    def _wake(self, _ctx: Optional[int] = None) -> None:
+    def _wake(self, _ctx: int | None = None) -> None:
         for waiter in self._waiters:
             if not waiter.done():
                 waiter.set_result(None)
 
-    async def _until(self, poll: Callable[[], Optional[_T]], timeout: Optional[float]) -> Optional[_T]:
+    async def _until(self, poll: Callable[[], _T | None], timeout: float | None) -> _T | None:
         deadline = time.monotonic() + _wait_seconds(None if timeout is None else max(timeout, 0))
         self._owner._check_loop()
         while True:
@@ -65,11 +65,11 @@ class AsyncFollow(_AsyncHandle):
             finally:
                 self._waiters.discard(waiter)
 
-    def _poll_changes(self) -> Optional[list[Event]]:
+    def _poll_changes(self) -> list[Event] | None:
         reply = lib.orlop_read(self._stream, 0)
         return _Reply(reply).events() if reply else None
 
-    def _poll_view(self, revision: int) -> Optional[View]:
+    def _poll_view(self, revision: int) -> View | None:
         try:
             return View(lib.orlop_view(self._stream, revision, 0))
         except Error as error:
@@ -77,11 +77,11 @@ class AsyncFollow(_AsyncHandle):
                 raise
         return None
 
-    async def changes(self, timeout: Optional[float] = None) -> list[Event]:
+    async def changes(self, timeout: float | None = None) -> list[Event]:
         """The changes since the last call; the first call lists every key. Empty after `timeout`, or if the changes cancel out."""
         return await self._until(self._poll_changes, timeout) or []
 
-    async def view(self, revision: int = 0, timeout: Optional[float] = None) -> View:
+    async def view(self, revision: int = 0, timeout: float | None = None) -> View:
         """The contents at `revision`, such as that of a put, or later. 0 accepts stale data. Raises Timeout after `timeout`."""
         view = await self._until(lambda: self._poll_view(_int64("revision", revision)), timeout)
         return View(lib.orlop_view(self._stream, revision, 0)) if view is None else view

@@ -1,7 +1,7 @@
 """Locks and leaderships for asyncio."""
 from __future__ import annotations
 
-from typing import Optional, TypeVar
+from typing import TypeVar
 
 from ._arguments import Text
 from ._async_streams import _AsyncStream
@@ -29,7 +29,7 @@ class AsyncLock(_AsyncStream, _Ownership):
         return ended
 
     @_Lost
-    async def lost(self, timeout: Optional[float] = 0) -> bool:
+    async def lost(self, timeout: float | None = 0) -> bool:
         """True as soon as it may no longer be held. Waits up to `timeout` seconds for that; None waits for ever.
 
         As a condition, `lost` without parentheses or await checks without waiting.

@@ -6,7 +6,7 @@ import functools
 import math
 from collections import deque
 from collections.abc import AsyncGenerator, Callable, Coroutine
-from typing import TYPE_CHECKING, Any, Generic, Optional, TypeVar
+from typing import TYPE_CHECKING, Any, Generic, TypeVar
 
 from ._arguments import _Leased, _wait_seconds
 from ._async_calls import _EACH
@@ -40,19 +40,19 @@ class _Answers:
             raise
         self._client, self._handle = client, client._handle
         self._replies: deque[int] = deque()
-        self._error: Optional[Error] = None  # ended the stream
+        self._error: Error | None = None  # ended the stream
         self._came = asyncio.Event()
-        self._stream: Optional[Handle] = None
+        self._stream: Handle | None = None
         self._each = _EACH(self._take)  # as long as the stream lives
         self._stream = open_stream(request, c.cast(self._each, c.c_void_p))
 
-    def _take(self, _ctx: Optional[int], reply: int) -> None:
+    def _take(self, _ctx: int | None, reply: int) -> None:
         self._replies.append(reply)
         self._came.set()
         if self._stream is not None:
             lib.orlop_pause(self._stream, True)
 
-    def _pop(self) -> Optional[int]:
+    def _pop(self) -> int | None:
         """The caller owns the reply."""
         if self._error is not None:
             raise self._error.with_traceback(None)
@@ -65,7 +65,7 @@ class _Answers:
             raise
         return self._replies.popleft() if self._replies else None
 
-    def _pop_or_resume(self) -> Optional[int]:
+    def _pop_or_resume(self) -> int | None:
         """None: wait for `_came`."""
         if (reply := self._pop()) is not None:
             return reply
@@ -88,12 +88,12 @@ class _Answers:
     async def next(self) -> _Reply:
         return _Reply(await self.next_pointer())
 
-    def poll(self) -> Optional[_Reply]:
+    def poll(self) -> _Reply | None:
         """Also notices a lease that expired while the event loop was blocked."""
         reply = self._poll()
         return None if reply is None else _Reply(reply)
 
-    def _poll(self) -> Optional[int]:
+    def _poll(self) -> int | None:
         if self._error is None and not self._replies:
             if reply := lib.orlop_read(self._stream, 0):
                 self._take(None, reply)
@@ -173,7 +173,7 @@ class _AsyncStream(_AsyncHandle):
     def _end(self) -> None:
         self._answers.close()
 
-    async def _ended(self, timeout: Optional[float]) -> bool:
+    async def _ended(self, timeout: float | None) -> bool:
         """Skips replies until the stream ends or the timeout expires."""
         async def drain() -> None:
             try:
@@ -262,7 +262,7 @@ class AsyncWatch(_AsyncItems[Event]):
         await self._answers.ready()
         self._answers.check_created()
 
-    async def next(self) -> Optional[Event]:
+    async def next(self) -> Event | None:
         """The next event; None at a progress notification."""
         await self._fill()
         return next(self._unread.items, None)
@@ -291,7 +291,7 @@ class _Generator(AsyncGenerator[_T, None]):
 
     def __init__(self, client: AsyncClient, request: Callable[[], int], decode: Decoder[_T]) -> None:
         self._open = functools.partial(_until_dropped, client, request)
-        self._owner: Optional[AsyncGenerator[_Answers, None]] = None
+        self._owner: AsyncGenerator[_Answers, None] | None = None
         self._unread = _Unread(decode)
         self._closed = False
 
@@ -344,7 +344,7 @@ class AsyncSession(_AsyncStream, _Leased):
         self.lease = (await self._answers.next()).number("LEASE_ID")
 
     @_Lost
-    async def lost(self, timeout: Optional[float] = 0) -> bool:
+    async def lost(self, timeout: float | None = 0) -> bool:
         """True as soon as the lease may have expired. Waits up to `timeout` seconds for that; None waits for ever.
 
         A revoked lease is noticed at the next renewal, within a third of its TTL.

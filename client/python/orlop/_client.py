@@ -4,7 +4,6 @@ from __future__ import annotations
 import ctypes as c
 import os
 from collections.abc import Sequence
-from typing import Optional
 
 from ._arguments import _SLICE_MS, Lease, Pairs, Path, Text, _bytes, _flag
 from ._c import borrow, lib
@@ -55,7 +54,7 @@ class Client(_Requests):
             if pending:
                 lib.orlop_close(pending)
 
-    def get(self, key: Text, revision: int = 0) -> Optional[bytes]:
+    def get(self, key: Text, revision: int = 0) -> bytes | None:
         """The value of a key, now or at `revision`; None if the key does not exist."""
         return self._call(self._get(key, REVISION=revision)).value()
 
@@ -63,7 +62,7 @@ class Client(_Requests):
         """All pairs whose keys begin with `prefix`, sorted by key. For more than fit into memory, use scan()."""
         return self._call(self._get(prefix, PREFIX=1)).pairs()
 
-    def scan(self, prefix: Text, *, end: Optional[Text] = None, revision: int = 0, keys_only: bool = False) -> Scan:
+    def scan(self, prefix: Text, *, end: Text | None = None, revision: int = 0, keys_only: bool = False) -> Scan:
         """Iterates over the pairs of a prefix as they are now, sorted by key, in bounded memory. The loop may write meanwhile.
 
         With `end`, the range is the keys from `prefix` up to `end`, exclusive. See Get for the options.
@@ -78,7 +77,7 @@ class Client(_Requests):
         """The current revision of the store."""
         return self._call(self._get("\0", COUNT_ONLY=1)).revision
 
-    def put(self, key: Text, value: Text, lease: Lease = 0, *, ttl: Optional[int] = None) -> int:
+    def put(self, key: Text, value: Text, lease: Lease = 0, *, ttl: int | None = None) -> int:
         """Writes a key and returns the revision of the store. With `lease`, the key is deleted when that lease or session ends.
 
         With `ttl`, it is deleted after that many seconds, unless it is overwritten. The server raises a `ttl` below its minimum,
@@ -94,11 +93,11 @@ class Client(_Requests):
         """
         return self._call(self._put_all(pairs)).revision
 
-    def delete(self, key: Text, prefix: bool = False, *, end: Optional[Text] = None) -> int:
+    def delete(self, key: Text, prefix: bool = False, *, end: Text | None = None) -> int:
         """Returns the number of deleted keys. For a range, pass `end` by name."""
         return self._call(self._delete(key, prefix, end)).count
 
-    def replace(self, key: Text, old: Optional[Text], new: Text) -> bool:
+    def replace(self, key: Text, old: Text | None, new: Text) -> bool:
         """Compare and swap: puts `new` only if the value is `old`, or with None if the key does not exist.
 
         Like a put without a lease, it removes the key's TTL.
@@ -109,7 +108,7 @@ class Client(_Requests):
         """Ends a lease, which deletes its keys."""
         self._call(self._revoke(lease))
 
-    def lock(self, name: Text, session: Session, timeout: Optional[float] = 0) -> bytes:
+    def lock(self, name: Text, session: Session, timeout: float | None = 0) -> bytes:
         """Waits for a lock with a session's lease, and returns its key. Deleting the key or closing the session releases it.
 
         Unlike in acquire(), a timeout of 0 or less waits for ever.
@@ -124,8 +123,8 @@ class Client(_Requests):
         """Creates a lease of `ttl` seconds, and renews it until the result is closed."""
         return Session(self._client, self._session(ttl))._start()
 
-    def watch(self, key: Text, prefix: bool = False, revision: int = 0, *, end: Optional[Text] = None, previous: bool = False,
-              check: bool = False, no_put: bool = False, no_delete: bool = False, progress: Optional[float] = None) -> Watch:
+    def watch(self, key: Text, prefix: bool = False, revision: int = 0, *, end: Text | None = None, previous: bool = False,
+              check: bool = False, no_put: bool = False, no_delete: bool = False, progress: float | None = None) -> Watch:
         """Waits until the server has created the watch, which then reports every later write, or until that has failed.
 
         With `check`, this call raises the failure. Otherwise every read of the watch raises it.
@@ -139,7 +138,7 @@ class Client(_Requests):
         """Starts a watch cache of a prefix."""
         return Follow(self._client, self._follow(prefix))
 
-    def pair(self, key: Text, revision: int = 0) -> Optional[Pair]:
+    def pair(self, key: Text, revision: int = 0) -> Pair | None:
         """The key with its value, revisions, version and lease; None if it does not exist."""
         return self._call(self._get(key, REVISION=revision)).first()
 
@@ -147,7 +146,7 @@ class Client(_Requests):
         """Runs a Get, Put, Delete or Txn."""
         return self._call(self._operation(operation)).result(operation)
 
-    def range(self, key: Text, end: Optional[Text] = None, *, prefix: bool = False, limit: int = 0, order: Order = "key",
+    def range(self, key: Text, end: Text | None = None, *, prefix: bool = False, limit: int = 0, order: Order = "key",
               descending: bool = False, revision: int = 0, keys_only: bool = False, count_only: bool = False,
               serializable: bool = False) -> Result:
         """Reads a prefix, or the keys up to `end`, exclusive. See Get for the options."""
@@ -165,11 +164,11 @@ class Client(_Requests):
         """Renews a lease once and returns its TTL. Raises an Error with Code.NOT_FOUND if it has ended."""
         return self._call(self._keep(lease, once=True)).number("TTL")
 
-    def time_to_live(self, lease: Lease, keys: bool = False) -> Optional[LeaseStatus]:
+    def time_to_live(self, lease: Lease, keys: bool = False) -> LeaseStatus | None:
         """None if the lease has expired or was revoked."""
         return self._call(self._time_to_live(lease, keys)).lease_status()
 
-    def leader(self, name: Text) -> Optional[Pair]:
+    def leader(self, name: Text) -> Pair | None:
         """The key and value of an election's leader; None if it has none."""
         try:
             return self._call(self._leader(name, once=True)).first()
@@ -182,11 +181,11 @@ class Client(_Requests):
         """Renews a lease in the background until the result is closed."""
         return Session(self._client, self._keep(lease, once=False))._start()
 
-    def acquire(self, name: Text, ttl: int = 10, timeout: Optional[float] = None) -> Lock:
+    def acquire(self, name: Text, ttl: int = 10, timeout: float | None = None) -> Lock:
         """Waits for a lock with its own lease of `ttl` seconds. Raises Timeout after `timeout`, or LockHeld if that is 0."""
         return Lock(self, self._hold(name, None, ttl, timeout))._start()
 
-    def campaign(self, name: Text, value: Text, ttl: int = 10, timeout: Optional[float] = None) -> Leadership:
+    def campaign(self, name: Text, value: Text, ttl: int = 10, timeout: float | None = None) -> Leadership:
         """Waits until this candidate leads the election. `ttl` and `timeout` are those of acquire()."""
         return Leadership(self, self._hold(name, _bytes(value), ttl, timeout))._start()
 
@@ -194,31 +193,31 @@ class Client(_Requests):
         """Follows the leader of an election."""
         return Observer(self._client, self._leader(name, once=False))
 
-    def status(self, *, timeout: Optional[float] = None) -> Status:
+    def status(self, *, timeout: float | None = None) -> Status:
         """The state of the member that the client is connected to."""
         return self._call(self._timed(lib.orlop_status, timeout, self._client)).status()
 
-    def members(self, *, timeout: Optional[float] = None) -> list[Member]:
+    def members(self, *, timeout: float | None = None) -> list[Member]:
         """The members of the cluster. It needs a quorum."""
         return self._call(self._timed(lib.orlop_members, timeout, self._client)).members()
 
-    def remove_member(self, member_id: int, *, timeout: Optional[float] = None) -> None:
+    def remove_member(self, member_id: int, *, timeout: float | None = None) -> None:
         """Removes a member for good, given its ID. It needs a quorum. A dead member counts as a voter until it is removed."""
         self._call(self._remove_member(member_id, timeout))
 
-    def alarms(self, *, timeout: Optional[float] = None) -> list[Alarm]:
+    def alarms(self, *, timeout: float | None = None) -> list[Alarm]:
         """The active alarms of all members."""
         return self._call(self._timed(lib.orlop_alarms, timeout, self._client)).alarms()
 
-    def disarm(self, alarm: Alarm, *, timeout: Optional[float] = None) -> None:
+    def disarm(self, alarm: Alarm, *, timeout: float | None = None) -> None:
         """Clears an alarm. Remove its cause first, or it returns."""
         self._call(self._disarm(alarm, timeout))
 
-    def compact(self, revision: int, *, physical: bool = False, timeout: Optional[float] = None) -> None:
+    def compact(self, revision: int, *, physical: bool = False, timeout: float | None = None) -> None:
         """Discards the history before `revision`. With `physical`, waits until its space is free."""
         self._call(self._compact(revision, physical, timeout))
 
-    def snapshot(self, path: Path, *, timeout: Optional[float] = None) -> int:
+    def snapshot(self, path: Path, *, timeout: float | None = None) -> int:
         """Saves an etcd snapshot file and returns its size. The file is replaced atomically, and only its owner can read it.
 
         The client's timeout limits only the start.

@@ -6,7 +6,7 @@ import sys
 import time
 from collections.abc import Callable, Iterator
 from contextlib import suppress
-from typing import Any, Optional, TypeVar
+from typing import Any, TypeVar
 
 from ._arguments import _SLICE_MS, _slices, _wait_seconds
 from ._c import lib
@@ -32,13 +32,13 @@ def _await_change(hub: Any, fd: int, seconds: float) -> None:
         os.read(fd, 8)
 
 
-def _waits(stream: object, timeout: Optional[float]) -> Iterator[int]:
+def _waits(stream: object, timeout: float | None) -> Iterator[int]:
     """Timeouts in milliseconds for successive reads of a stream. With gevent they are 0, and the waits are between the reads."""
     hub = _hub()
     return _slices(timeout) if hub is None or timeout == 0 else _waits_in(hub, stream, timeout)
 
 
-def _waits_in(hub: Any, stream: object, timeout: Optional[float]) -> Iterator[int]:
+def _waits_in(hub: Any, stream: object, timeout: float | None) -> Iterator[int]:
     deadline, fd = time.monotonic() + _wait_seconds(timeout), lib.orlop_stream_fd(stream)
     yield 0
     while (left := deadline - time.monotonic()) > 0:

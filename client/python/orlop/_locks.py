@@ -1,7 +1,7 @@
 """Locks and leaderships that release themselves."""
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Optional, TypeVar
+from typing import TYPE_CHECKING, TypeVar
 
 from ._arguments import Text, _bytes, _Leased
 from ._c import Handle, borrow, lib
@@ -74,7 +74,7 @@ class Lock(_Stream, _Ownership):
         return self.lost(0)
 
     @_Lost
-    def lost(self, timeout: Optional[float] = 0) -> bool:
+    def lost(self, timeout: float | None = 0) -> bool:
         """True as soon as it may no longer be held. Waits up to `timeout` seconds for that; None waits for ever.
 
         As a condition, `lost` without parentheses is the same as lost(0).

@@ -2,7 +2,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Coroutine
-from typing import Any, Generic, Optional, TypeVar, cast
+from typing import Any, Generic, TypeVar, cast
 
 from ._coroutine import _WrappedCoroutine
 
@@ -27,10 +27,10 @@ class _MustAwait(_WrappedCoroutine[bool]):
 class _BoundLost(Generic[_R]):
     """A plain bound method is always true, so `while not lock.lost:` would never run."""
 
-    def __init__(self, method: Callable[[Any, Optional[float]], _R], owner: Any) -> None:
+    def __init__(self, method: Callable[[Any, float | None], _R], owner: Any) -> None:
         self._method, self._owner, self.__doc__ = method, owner, method.__doc__
 
-    def __call__(self, timeout: Optional[float] = 0) -> _R:
+    def __call__(self, timeout: float | None = 0) -> _R:
         result = self._method(self._owner, timeout)
         return cast(_R, _MustAwait(result)) if isinstance(result, Coroutine) else result
 
@@ -50,7 +50,7 @@ class _BoundLost(Generic[_R]):
 class _Lost(Generic[_R]):
     """Decorates `lost` in a class that has `_is_lost()`, which does not wait."""
 
-    def __init__(self, method: Callable[[Any, Optional[float]], _R]) -> None:
+    def __init__(self, method: Callable[[Any, float | None], _R]) -> None:
         self._method, self.__doc__ = method, method.__doc__
 
     def __get__(self, owner: Any, kind: Any = None) -> _BoundLost[_R]:

@@ -4,7 +4,7 @@ from __future__ import annotations
 import ctypes as c
 from collections.abc import Callable
 from functools import partial
-from typing import Any, Optional, TypeVar
+from typing import Any, TypeVar
 
 from ._c import Bytes, bind
 from ._types import Event, Pair
@@ -25,7 +25,7 @@ _FUNCTIONS = ("PyBytes_FromStringAndSize", "PyLong_FromLongLong", "PyTuple_New",
 def _interpreter() -> c.c_void_p:
     """A `struct python`. The result keeps its memory alive."""
     get_slot = c.PYFUNCTYPE(c.c_void_p, c.py_object, c.c_int)(("PyType_GetSlot", c.pythonapi))
-    tuple_new = get_slot(type("Tuple", (tuple,), {}), _TP_NEW_SLOT)  # Python 3.9 refuses a built-in type
+    tuple_new = get_slot(tuple, _TP_NEW_SLOT)
     fields = [*map(id, _OBJECTS), tuple_new, *(c.cast(c.pythonapi[name], c.c_void_p) for name in _FUNCTIONS)]
     return c.cast((c.c_void_p * len(fields))(*fields), c.c_void_p)
 
@@ -38,7 +38,7 @@ def _builder(name: str, *arguments: Any) -> Any:
 
 decode_pairs: Decoder[Pair] = _builder("orlop_python_pairs", c.c_size_t, c.c_size_t)
 decode_events: Decoder[Event] = _builder("orlop_python_events", c.c_size_t, c.c_size_t)
-find_pair: Callable[[Any, Any], Optional[Pair]] = _builder("orlop_python_find", Bytes)
+find_pair: Callable[[Any, Any], Pair | None] = _builder("orlop_python_find", Bytes)
 
 
 def decode_all(decode: Decoder[_T], reply: Any) -> list[_T]:

@@ -3,7 +3,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from dataclasses import dataclass
-from typing import Literal, Optional, Union
+from typing import Literal
 
 from ._arguments import Lease, Text, _bytes, _flag, _int64, _lease, _Leased, _range
 
@@ -27,8 +27,8 @@ class Compare:
     key: Text
     target: Target
     relation: Relation
-    operand: Union[Lease, Text]
-    end: Optional[Text] = None
+    operand: Lease | Text
+    end: Text | None = None
     prefix: bool = False
 
     def __post_init__(self) -> None:
@@ -49,7 +49,7 @@ class Compare:
 class Get:
     """One key, a prefix, or the keys up to `end`, exclusive. An `end` of "\\0" means every key from the key on."""
     key: Text
-    end: Optional[Text] = None
+    end: Text | None = None
     prefix: bool = False
     limit: int = 0
     """The maximum number of pairs; 0 is no limit."""
@@ -89,7 +89,7 @@ class Put:
 class Delete:
     """Deletes one key, a prefix, or the keys up to `end`, exclusive."""
     key: Text
-    end: Optional[Text] = None
+    end: Text | None = None
     prefix: bool = False
     previous: bool = False
     """Return the deleted pairs."""
@@ -115,4 +115,4 @@ class Txn:
                     raise TypeError(f"`{name}` of a transaction cannot contain {type(item).__name__}")
 
 
-Operation = Union[Get, Put, Delete, Txn]
+Operation = Get | Put | Delete | Txn

@@ -3,14 +3,13 @@ from __future__ import annotations
 
 import os
 from collections.abc import Sequence
-from typing import Optional, Union
 
 from ._arguments import Path, _c_string
 
-Endpoints = Union[str, Sequence[str]]
+Endpoints = str | Sequence[str]
 
 
-def _texts(**options: Optional[str]) -> dict[str, bytes]:
+def _texts(**options: str | None) -> dict[str, bytes]:
     """The options that are set, as C strings."""
     for name, text in options.items():
         if not (text is None or isinstance(text, str)):
@@ -18,11 +17,11 @@ def _texts(**options: Optional[str]) -> dict[str, bytes]:
     return {name: _c_string(name, text.encode()) for name, text in options.items() if text is not None}
 
 
-def _paths(**options: Optional[Path]) -> dict[str, bytes]:
+def _paths(**options: Path | None) -> dict[str, bytes]:
     return {name: _c_string(name, os.fsencode(path)) for name, path in options.items() if path is not None}
 
 
-def _endpoint_list(endpoints: Optional[Endpoints]) -> Optional[str]:
+def _endpoint_list(endpoints: Endpoints | None) -> str | None:
     if endpoints is None or isinstance(endpoints, str):
         return endpoints
     if isinstance(endpoints, (bytes, bytearray)) or not isinstance(endpoints, Sequence) or not all(isinstance(e, str) for e in endpoints):

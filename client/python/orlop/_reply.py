@@ -5,7 +5,7 @@ import ctypes as c
 import itertools
 from collections.abc import Callable
 from functools import partial
-from typing import Any, Optional
+from typing import Any
 
 from ._c import _Finalized, constants, lib, take
 from ._errors import Error, _error
@@ -76,20 +76,20 @@ class _Reply(_Finalized):
     def pairs(self) -> list[Pair]:
         return decode_all(decode_pairs, self._reply)
 
-    def value(self) -> Optional[bytes]:
+    def value(self) -> bytes | None:
         pairs = decode_pairs(self._reply, 0, 1)
         return pairs[0].value if pairs else None
 
     def events(self) -> list[Event]:
         return decode_all(decode_events, self._reply)
 
-    def first(self) -> Optional[Pair]:
+    def first(self) -> Pair | None:
         return next(iter(self.pairs()), None)
 
     def result(self, operation: Operation) -> Result:
         return _result(self._reply, operation, self.revision)
 
-    def lease_status(self) -> Optional[LeaseStatus]:
+    def lease_status(self) -> LeaseStatus | None:
         if self.number("TTL") < 0:
             return None
         return LeaseStatus(self.number("TTL"), self.number("GRANTED_TTL"), [p.key for p in self.pairs()])

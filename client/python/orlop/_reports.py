@@ -12,7 +12,7 @@ import os
 import sys
 import threading
 from collections.abc import Callable
-from typing import Any, Optional
+from typing import Any
 
 from ._c import lib
 from ._errors import Code, Error, Unavailable
@@ -48,7 +48,7 @@ class _Logger(_OwnThread):
     def __init__(self, log: logging.Logger) -> None:
         super().__init__(name="orlop-log", daemon=True)
         self._log = log
-        self._jobs: queue.Queue[Optional[Callable[[], object]]] = queue.Queue()
+        self._jobs: queue.Queue[Callable[[], object] | None] = queue.Queue()
 
     def run(self) -> None:
         while job := self._jobs.get():
@@ -71,7 +71,7 @@ class _Logger(_OwnThread):
 
 
 class _Reports(_OwnThread):
-    def __init__(self, log: Optional[logging.Logger], failed: Optional[Callable[[Error], object]]) -> None:
+    def __init__(self, log: logging.Logger | None, failed: Callable[[Error], object] | None) -> None:
         super().__init__(name="orlop-reports", daemon=True)
         self._logger = None if log is None else _Logger(log)
         self._threads = [self] if self._logger is None else [self, self._logger]

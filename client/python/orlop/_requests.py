@@ -5,7 +5,7 @@ import ctypes as c
 import math
 import os
 from collections.abc import Callable, Mapping
-from typing import Optional, cast
+from typing import cast
 
 from ._arguments import (Lease, Pairs, Path, Text, _bytes, _flag, _int64, _key_and_value, _lease, _limit_ms, _milliseconds,
                          _progress_ms, _range, _uint64, _wait_seconds)
@@ -20,10 +20,10 @@ class _Requests(_PerProcess):
     """The base class of both clients. Its methods return requests of the library."""
     _own_loop = False
 
-    def __init__(self, endpoints: Optional[Endpoints] = None, *, user: Optional[str] = None, password: Optional[str] = None,
-                 timeout: Optional[float] = 0, ca_file: Optional[Path] = None, cert_file: Optional[Path] = None,
-                 key_file: Optional[Path] = None, server_name: Optional[str] = None, token: Optional[str] = None,
-                 connect_timeout: Optional[float] = 0) -> None:
+    def __init__(self, endpoints: Endpoints | None = None, *, user: str | None = None, password: str | None = None,
+                 timeout: float | None = 0, ca_file: Path | None = None, cert_file: Path | None = None,
+                 key_file: Path | None = None, server_name: str | None = None, token: str | None = None,
+                 connect_timeout: float | None = 0) -> None:
         """Never waits: unreachable endpoints and unreadable files are reported by the first request.
 
         :param endpoints: URLs or HOST:PORT, as a list or separated by commas. The default is 127.0.0.1:2379.
@@ -73,7 +73,7 @@ class _Requests(_PerProcess):
     def _get(self, key: Text, **options: int) -> int:
         return self._with(lib.orlop_get(self._client, borrow(_bytes(key))), UNARY=1, **options)
 
-    def _put(self, key: Text, value: Text, lease: Lease, ttl: Optional[int] = None) -> int:
+    def _put(self, key: Text, value: Text, lease: Lease, ttl: int | None = None) -> int:
         lease = _lease(lease)
         if ttl is not None and lease:
             raise ValueError("pass either lease or ttl, not both")
@@ -86,18 +86,18 @@ class _Requests(_PerProcess):
         given = [_key_and_value(pair) for pair in (pairs.items() if isinstance(pairs, Mapping) else pairs)]
         return int(lib.orlop_put_all(self._client, (Kv * len(given))(*((borrow(k), borrow(v)) for k, v in given)), len(given)))
 
-    def _delete(self, key: Text, prefix: bool, end: Optional[Text]) -> int:
+    def _delete(self, key: Text, prefix: bool, end: Text | None) -> int:
         return self._ranged("orlop_delete", key, end, prefix)
 
-    def _replace(self, key: Text, old: Optional[Text], new: Text) -> Txn:
+    def _replace(self, key: Text, old: Text | None, new: Text) -> Txn:
         return Txn([Compare(key, "version", "==", 0) if old is None else Compare(key, "value", "==", old)], [Put(key, new)])
 
-    def _watch(self, key: Text, prefix: bool, revision: int, end: Optional[Text], previous: bool, no_put: bool, no_delete: bool,
-               progress: Optional[float]) -> int:
+    def _watch(self, key: Text, prefix: bool, revision: int, end: Text | None, previous: bool, no_put: bool, no_delete: bool,
+               progress: float | None) -> int:
         return self._ranged("orlop_watch", key, end, prefix, REVISION=revision, PREV_KV=_flag("previous", previous),
                             NO_PUT=_flag("no_put", no_put), NO_DELETE=_flag("no_delete", no_delete), PROGRESS=_progress_ms(progress))
 
-    def _scan(self, key: Text, end: Optional[Text], revision: int, keys_only: bool) -> Callable[[], int]:
+    def _scan(self, key: Text, end: Text | None, revision: int, keys_only: bool) -> Callable[[], int]:
         """Checks the arguments now, and builds the request later."""
         get = Get(_bytes(key), None if end is None else _bytes(end), prefix=end is None, revision=revision, keys_only=keys_only)
         return lambda: self._ranged("orlop_get", get.key, get.end, get.prefix, REVISION=get.revision, KEYS_ONLY=bool(get.keys_only))
@@ -105,7 +105,7 @@ class _Requests(_PerProcess):
     def _follow(self, prefix: Text) -> int:
         return self._with(lib.orlop_follow(self._client, borrow(_bytes(prefix))), PREFIX=1)
 
-    def _ranged(self, build: str, key: Text, end: Optional[Text], prefix: bool, **options: int) -> int:
+    def _ranged(self, build: str, key: Text, end: Text | None, prefix: bool, **options: int) -> int:
         first, last = _range(key, end, prefix)
         request = self._with(getattr(lib, build)(self._client, borrow(first)), PREFIX=bool(prefix), **options)
         return int(lib.orlop_until(request, borrow(last))) if last else request
@@ -149,18 +149,18 @@ class _Requests(_PerProcess):
             raise
         return txn
 
-    def _timed(self, build: Callable[..., int], timeout: Optional[float], *arguments: object) -> int:
+    def _timed(self, build: Callable[..., int], timeout: float | None, *arguments: object) -> int:
         limit = {} if timeout is None else {"TIMEOUT_MS": _limit_ms(timeout)}
         return self._with(build(*arguments), **limit)
 
-    def _compact(self, revision: int, physical: bool, timeout: Optional[float]) -> int:
+    def _compact(self, revision: int, physical: bool, timeout: float | None) -> int:
         physical = _flag("physical", physical)
         return self._with(self._timed(lib.orlop_compact, timeout, self._client, _int64("revision", revision)), PHYSICAL=physical)
 
-    def _remove_member(self, member_id: int, timeout: Optional[float]) -> int:
+    def _remove_member(self, member_id: int, timeout: float | None) -> int:
         return self._timed(lib.orlop_member_remove, timeout, self._client, _uint64("member_id", member_id))
 
-    def _disarm(self, alarm: Alarm, timeout: Optional[float]) -> int:
+    def _disarm(self, alarm: Alarm, timeout: float | None) -> int:
         if not isinstance(alarm, Alarm):
             raise TypeError(f"expected an Alarm from alarms(), not {type(alarm).__name__}")
         return self._timed(lib.orlop_alarm_disarm, timeout, self._client, _uint64("member_id", alarm.member_id), alarm.type)
@@ -181,11 +181,11 @@ class _Requests(_PerProcess):
     def _session(self, ttl: int) -> int:
         return int(lib.orlop_session(self._client, _int64("ttl", ttl)))
 
-    def _lock_wait(self, timeout: Optional[float]) -> dict[str, int]:
+    def _lock_wait(self, timeout: float | None) -> dict[str, int]:
         seconds = _wait_seconds(timeout)
         return {} if seconds == math.inf else {"TIMEOUT_MS": _milliseconds(seconds), "NO_WAIT": seconds == 0}
 
-    def _hold(self, name: Text, value: Optional[Text], ttl: int, timeout: Optional[float]) -> int:
+    def _hold(self, name: Text, value: Text | None, ttl: int, timeout: float | None) -> int:
         """A lock, or with a value a leadership."""
         wait = self._lock_wait(timeout)
         given = self._client, borrow(_bytes(name)), _int64("ttl", ttl)

@@ -6,7 +6,7 @@ import os
 import sys
 import threading
 from collections.abc import Callable, Iterable, Mapping
-from typing import Any, Optional, TypeVar, Union
+from typing import Any, TypeVar
 
 from ._arguments import Path, _c_string, _flag, _limit_ms, _slices, _uint64
 from ._async_client import AsyncClient
@@ -25,19 +25,19 @@ _C = TypeVar("_C", Client, AsyncClient)
 _AFTER_OTHER_FINALIZERS = -1000
 
 
-def _peer_list(peers: Union[Mapping[str, str], str, None]) -> Optional[str]:
+def _peer_list(peers: Mapping[str, str] | str | None) -> str | None:
     return ",".join(f"{name}={url}" for name, url in peers.items()) if isinstance(peers, Mapping) else peers
 
 
 class Server(_PerProcess):
     """An embedded server: a member that runs on its own threads inside the program."""
     _at_exit: Any = None
-    _reports: Optional[_Reports] = None
+    _reports: _Reports | None = None
 
-    def __init__(self, data_dir: Optional[Path] = None, flags: Iterable[str] = (), *, name: Optional[str] = None,
-                 peers: Union[Mapping[str, str], str, None] = None, ca_file: Optional[Path] = None, cert_file: Optional[Path] = None,
-                 key_file: Optional[Path] = None, backup_target: Optional[str] = None, memory_budget: int = 0,
-                 shared: bool = False, log: Optional[logging.Logger] = None, failed: Optional[Callable[[Error], object]] = None) -> None:
+    def __init__(self, data_dir: Path | None = None, flags: Iterable[str] = (), *, name: str | None = None,
+                 peers: Mapping[str, str] | str | None = None, ca_file: Path | None = None, cert_file: Path | None = None,
+                 key_file: Path | None = None, backup_target: str | None = None, memory_budget: int = 0,
+                 shared: bool = False, log: logging.Logger | None = None, failed: Callable[[Error], object] | None = None) -> None:
         """Starts the server. It does not wait for other members or for a backup: see wait().
 
         :param data_dir: is created if it is missing. Without it, close() deletes the data, so a server that is never closed leaves
@@ -116,7 +116,7 @@ class Server(_PerProcess):
     def _server(self) -> Handle:
         return self._own_handle()
 
-    def wait(self, timeout: Optional[float] = None) -> None:
+    def wait(self, timeout: float | None = None) -> None:
         """Waits until the member has joined its cluster and begun to serve. It does not notice a later loss of quorum. With a `timeout`
         of 0, it only checks.
 
@@ -145,16 +145,16 @@ class Server(_PerProcess):
         finally:
             lib.orlop_problems_free(found)
 
-    def _client(self, kind: type[_C], timeout: Optional[float]) -> _C:
+    def _client(self, kind: type[_C], timeout: float | None) -> _C:
         client = kind.__new__(kind)
         client._open(lib.orlop_server_client_with, self, call_timeout_ms=0 if timeout is None else _limit_ms(timeout))
         return client
 
-    def client(self, *, timeout: Optional[float] = None) -> Client:
+    def client(self, *, timeout: float | None = None) -> Client:
         """A client with root access, which uses no socket unless the store is shared. `timeout` is that of each request."""
         return self._client(Client, timeout)
 
-    def async_client(self, *, timeout: Optional[float] = None) -> AsyncClient:
+    def async_client(self, *, timeout: float | None = None) -> AsyncClient:
         """Like client(), for asyncio."""
         return self._client(AsyncClient, timeout)
 
@@ -164,7 +164,7 @@ class Server(_PerProcess):
         A shared store returns its Unix socket instead.
         """
         why = c.create_string_buffer(512)
-        url: Optional[bytes] = lib.orlop_server_endpoint(self._server, c.cast(why, c.c_void_p), len(why))
+        url: bytes | None = lib.orlop_server_endpoint(self._server, c.cast(why, c.c_void_p), len(why))
         if url is None:
             raise Error(Code.FAILED_PRECONDITION, why.value.decode(errors="replace"))
         return url.decode()
@@ -180,7 +180,7 @@ class Server(_PerProcess):
         if (error := self._close()) is not None and is_first:
             raise error
 
-    def _close(self) -> Optional[Error]:
+    def _close(self) -> Error | None:
         self._closed = True
         why = c.create_string_buffer(2048)
         code = lib.orlop_server_close(self._server, c.cast(why, c.c_void_p), len(why))

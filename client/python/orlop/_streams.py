@@ -3,7 +3,7 @@ from __future__ import annotations
 
 import os
 import time
-from typing import Generic, Optional, TypeVar
+from typing import Generic, TypeVar
 
 from ._arguments import _int64, _Leased, _wait_seconds
 from ._c import Handle, deferred, lib, open_stream
@@ -21,7 +21,7 @@ _T = TypeVar("_T")
 
 # Open sessions, locks and servers, each with the client that it needs. Dropping the last reference to one must not release its locks
 # or stop it: only close() does.
-_pinned: dict[Handle, Optional[Handle]] = {}
+_pinned: dict[Handle, Handle | None] = {}
 
 
 class _Stream:
@@ -42,7 +42,7 @@ class _Stream:
     def __exit__(self, *_: object) -> None:
         self.close()
 
-    def _next(self, timeout: Optional[float]) -> Optional[_Reply]:
+    def _next(self, timeout: float | None) -> _Reply | None:
         for wait in _waits(self._stream, timeout):
             if reply := lib.orlop_read(self._stream, wait):
                 return _Reply(reply)
@@ -75,7 +75,7 @@ class _Queue(_Stream, Generic[_T]):
         self._unread = _Unread(decode)
         super().__init__(client, request)
 
-    def _wait(self, timeout: Optional[float]) -> bool:
+    def _wait(self, timeout: float | None) -> bool:
         """Waits for unread items or a progress notification. False if none arrived in time."""
         unread = self._unread
         if unread.fill():
@@ -102,7 +102,7 @@ class _Items(_Queue[_T]):
                     raise
         raise StopIteration
 
-    def next(self, timeout: Optional[float] = None) -> Optional[_T]:
+    def next(self, timeout: float | None = None) -> _T | None:
         """The next item; None if none arrived in time, or at a watch's progress notification."""
         notifications = self._unread.notifications
         while True:
@@ -157,14 +157,14 @@ class Follow(_Queue[list[Event]]):
     def __init__(self, client: Handle, request: int) -> None:
         super().__init__(client, request, lambda reply, _start, _count: [decode_all(decode_events, reply)])
 
-    def changes(self, timeout: Optional[float] = None) -> list[Event]:
+    def changes(self, timeout: float | None = None) -> list[Event]:
         """The changes since the last call; the first call lists every key. Empty after `timeout`, or if the changes cancel out."""
         if self._wait(timeout):
             for events in self._unread.items:
                 return events
         return []
 
-    def view(self, revision: int = 0, timeout: Optional[float] = None) -> View:
+    def view(self, revision: int = 0, timeout: float | None = None) -> View:
         """The contents at `revision`, such as that of a put, or later. 0 accepts stale data. Raises Timeout after `timeout`."""
         for wait in _waits(self._stream, timeout):
             try:
@@ -194,7 +194,7 @@ class Session(_Stream, _Leased):
         return self.lost(0)
 
     @_Lost
-    def lost(self, timeout: Optional[float] = 0) -> bool:
+    def lost(self, timeout: float | None = 0) -> bool:
         """True as soon as the lease may have expired. Waits up to `timeout` seconds for that; None waits for ever.
 
         A revoked lease is noticed at the next renewal, within a third of its TTL.

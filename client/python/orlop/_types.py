@@ -4,7 +4,7 @@ from __future__ import annotations
 import enum
 from collections.abc import Iterator
 from dataclasses import dataclass
-from typing import NamedTuple, Optional
+from typing import NamedTuple
 
 
 class Pair(NamedTuple):
@@ -23,15 +23,15 @@ class Pair(NamedTuple):
 
 class _EventFields(NamedTuple):
     key: bytes
-    value: Optional[bytes]
+    value: bytes | None
     revision: int
 
 
 class Event(_EventFields):
     """A tuple (key, value, revision), in which `value` is None if the key was deleted. It has two more attributes."""
-    pair: Optional[Pair] = None
+    pair: Pair | None = None
     """The new pair of a put."""
-    previous: Optional[Pair] = None
+    previous: Pair | None = None
     """For a watch with previous=True, if the key existed."""
 
 

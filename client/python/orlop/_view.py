@@ -4,7 +4,6 @@ from __future__ import annotations
 import ctypes as c
 import threading
 from collections.abc import Iterator
-from typing import Optional
 
 from ._arguments import Text, _bytes
 from ._c import Handle, borrow, lib
@@ -49,7 +48,7 @@ class View(_Reply):
         self._build_list()
         return super().pairs()
 
-    def get(self, key: Text) -> Optional[Pair]:
+    def get(self, key: Text) -> Pair | None:
         """The pair of one key; None if it does not exist."""
         return find_pair(self._reply, borrow(_bytes(key)))
 
