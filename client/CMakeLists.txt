@@ -1,6 +1,6 @@
 # For FetchContent (SOURCE_SUBDIR client) and add_subdirectory(). Provides the target orlop::orlop for C and C++, as
 # find_package(orlop) does. Meson does the build.
-cmake_minimum_required(VERSION 3.18...3.31)
+cmake_minimum_required(VERSION 4.4)
 project(orlop LANGUAGES NONE)
 
 if(CMAKE_CROSSCOMPILING)

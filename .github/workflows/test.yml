@@ -37,6 +37,14 @@ jobs:
         with:
           fetch-depth: 0 # the linters and the compatibility tests read earlier releases
           persist-credentials: false
+      - uses: actions/setup-python@v6
+        with:
+          python-version: "3.15"
+      - name: Install Rust
+        run: |
+          apt-get install -y --no-install-recommends rustup
+          rustup toolchain install 1.100 --profile minimal --component clippy
+          rustup default 1.100
       - uses: actions/cache@v5
         with:
           path: |

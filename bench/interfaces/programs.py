@@ -48,7 +48,7 @@ def go_peers() -> list[str]:
 
 @functools.cache
 def cpp() -> list[str]:
-    build("c++", "-std=c++17", "-O2", "-pthread", "-Iclient", "-Iclient/cpp", "-o", f"{OUTPUT}/cpp_loads", f"{HERE}/loads.cpp",
+    build("c++", "-std=c++23", "-O2", "-pthread", "-Iclient", "-Iclient/cpp", "-o", f"{OUTPUT}/cpp_loads", f"{HERE}/loads.cpp",
           f"-L{BUILD}/client", "-lorlop")
     return [f"{OUTPUT}/cpp_loads"]
 

@@ -1,5 +1,5 @@
 /// \file
-/// orlop.h for C++17, with RAII and exceptions.
+/// orlop.h for C++17 to C++23, with RAII and exceptions.
 ///
 ///     orlop::client etcd{"127.0.0.1:2379"};
 ///     etcd.put("greeting", "hello");

@@ -10,7 +10,7 @@ HERE = Path(__file__).resolve().parent
 
 # MALLOC_PERTURB_ overwrites freed memory, so that a use of it crashes.
 # gcc 12's LeakSanitizer guesses the bounds of a loaded library's thread-local block, and crashes if it starts 16 bytes into a page.
-# From 3.12 on, Python warns when a process with threads forks, which these tests do on purpose.
+# Python warns when a process with threads forks, which these tests do on purpose.
 INSTALLED = {"LD_LIBRARY_PATH": f"{BUILD}/client", "PYTHONPATH": f"{ROOT}/client/python", "PYTHONDONTWRITEBYTECODE": "1",
              "PYTHONWARNINGS": "ignore:This process:DeprecationWarning",
              "MALLOC_PERTURB_": "165", "GLIBC_TUNABLES": "glibc.malloc.tcache_count=0", "ASAN_OPTIONS": "intercept_tls_get_addr=0"}
@@ -64,7 +64,7 @@ def install_wheel():
 def compiled(name):
     """A C or C++ program of this directory."""
     program = f"{folder()}/program"
-    compiler = [*(["c++", "-std=c++17"] if name.endswith(".cpp") else ["cc", "-D_GNU_SOURCE"]), "-g", "-pthread", "-fsanitize=address"]
+    compiler = [*(["c++", "-std=c++23"] if name.endswith(".cpp") else ["cc", "-D_GNU_SOURCE"]), "-g", "-pthread", "-fsanitize=address"]
     run("ccache", *compiler, "-Wall", "-Wextra", "-Werror", "-Iclient", "-Iclient/cpp", "-c", "-o", f"{program}.o", HERE / name, cwd=ROOT)
     run(*compiler, "-o", program, f"{program}.o", f"-L{BUILD}/client", "-lorlop")
     return program

@@ -9,9 +9,10 @@ from concurrent.futures import ThreadPoolExecutor
 from testlib import BUILD, ROOT, add_test, expect, fixture, run
 from unchanged import Unchanged, compile_commands, content
 
+CLANG_TIDY = "clang-tidy-22"
 FINDING = re.compile(r"^(.+?):(\d+):\d+: (?:warning|error): (.*)$", re.M)
 DEFINED = re.compile(r" -D\S+")
-NEWER_THAN_CLANG = re.compile(r" -f(trivial-auto-var-init|strict-flex-arrays|zero-init-padding-bits)=\w+")
+NEWER_THAN_CLANG = re.compile(r" -fzero-init-padding-bits=\w+")
 
 
 def not_built(rows: list[dict[str, str]]) -> list[dict[str, str]]:
@@ -46,7 +47,7 @@ def findings(path: str, rows: list[dict[str, str]], known: Unchanged) -> list[st
     with tempfile.TemporaryDirectory() as folder:
         with open(os.path.join(folder, "compile_commands.json"), "w", encoding="utf-8") as f:
             json.dump([row | {"command": NEWER_THAN_CLANG.sub("", row["command"])} for row in rows], f)
-        command = ["clang-tidy", "-quiet", "-p", folder, "--extra-arg=-Wno-unknown-warning-option", path]
+        command = [CLANG_TIDY, "-quiet", "-p", folder, "--extra-arg=-Wno-unknown-warning-option", path]
         done = subprocess.run(command, cwd=ROOT, capture_output=True, text=True)
     found = [f"{os.path.relpath(os.path.join(known.build, file), ROOT)}:{line}: {text}"
              for file, line, text in FINDING.findall(done.stdout)]
@@ -60,7 +61,7 @@ def findings(path: str, rows: list[dict[str, str]], known: Unchanged) -> list[st
 
 @fixture
 def known_files() -> Unchanged:
-    return Unchanged(BUILD, "lint", run("clang-tidy", "--version") + content(os.path.join(ROOT, ".clang-tidy")).hex())
+    return Unchanged(BUILD, "lint", run(CLANG_TIDY, "--version") + content(os.path.join(ROOT, ".clang-tidy")).hex())
 
 
 def check(files: dict[str, list[dict[str, str]]]) -> None:

@@ -2,11 +2,12 @@
 import os
 from pathlib import Path
 
+from clang_tidy import CLANG_TIDY
 from testlib import BUILD, CACHE, ROOT, expect, fixture, folder, installed, python_tool, run, test
 
 OLDER_FILES_AT = "d60e420"
 ALWAYS = ("client/python", "client/go", "client/rust", "tests/lib", ":!tests/lib/tools")
-JAVASCRIPT_TOOLS = ("eslint@9.39.1", "@eslint/js@9.39.1", "globals@16.5.0")
+JAVASCRIPT_TOOLS = ("eslint@10.17.0", "@eslint/js@10.0.1", "globals@17.16.0")
 INTERPRETERS = {".py": ("python",), ".sh": ("/sh", "bash")}
 KUBERNETES_FLAGS = "-gcflags=k8s.io/...=-l -dwarf=false"  # as in tests/apps/kubernetes/build, so that Go's cache has the packages
 SECONDS = 1200  # a first run downloads or compiles
@@ -88,8 +89,7 @@ def clippy():
 
 @test
 def clippy_on_the_benchmark():
-    """Without redb, which needs a newer Rust than Debian's."""
-    run("cargo", "clippy", "--quiet", "--locked", "--", "--deny=warnings", cwd=f"{ROOT}/bench/interfaces/rust",
+    run("cargo", "clippy", "--quiet", "--locked", "--all-features", "--", "--deny=warnings", cwd=f"{ROOT}/bench/interfaces/rust",
         env={"ORLOP_LIB_DIR": f"{BUILD}/client", "CARGO_TARGET_DIR": folder()}, seconds=SECONDS)
 
 
@@ -103,4 +103,4 @@ def eslint():
 
 @test
 def clang_tidy_on_cpp():
-    run("clang-tidy", "-quiet", "--header-filter=orlop.hpp", *files_of(".cpp"), "--", "-std=c++17", "-Iclient", "-Iclient/cpp", cwd=ROOT)
+    run(CLANG_TIDY, "-quiet", "--header-filter=orlop.hpp", *files_of(".cpp"), "--", "-std=c++23", "-Iclient", "-Iclient/cpp", cwd=ROOT)

@@ -4,10 +4,10 @@ import shutil
 import subprocess
 from pathlib import Path
 
-from testlib import CACHE, at_end, attempt, cleanups, expect, folder, run
+from testlib import CACHE, ROOT, at_end, attempt, cleanups, expect, folder, run
 
 SECONDS = 3000
-ENV = ["env", "-i", "PATH=/usr/sbin:/usr/bin:/sbin:/bin", "HOME=/root", "DEBIAN_FRONTEND=noninteractive", "ORLOP_SOURCE=/srv/orlop",
+ENV = ["env", "-i", "PATH=/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin", "HOME=/root", "DEBIAN_FRONTEND=noninteractive", "ORLOP_SOURCE=/srv/orlop",
        "PIP_NO_INDEX=1", "PIP_FIND_LINKS=/srv/wheels", "CCACHE_DIR=/srv/ccache"]
 # Mounted per command, so that removing the test's directory can never descend into them.
 _ENTER = """mount -t proc proc "$0/proc"; mount --rbind /dev "$0/dev"; mount --bind "$1" "$0/srv/ccache"; shift
@@ -43,6 +43,14 @@ def with_packages(layers, packages):
 
     key = hashlib.sha256(repr(([layer.name for layer in layers], packages)).encode()).hexdigest()[:16]
     return [_cached(f"{layers[-1].name}-{key}", install), *layers]
+
+
+def with_toolchains(layers, *names):
+    """Copies of this machine's. They are not cached, so that the tests follow its updates."""
+    upper = Path(folder())
+    run(f"{ROOT}/tests/release/copy-toolchains", upper, *names, seconds=SECONDS)
+    upper.chmod(0o755)
+    return [upper, *layers]
 
 
 class Debian:

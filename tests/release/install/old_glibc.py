@@ -32,8 +32,8 @@ def old_python(arch):
     cpu, subdir, loader = TARGETS[arch]
     libraries = Path(run(run(f"{ROOT}/deploy/package/lib/wheel-compiler", arch).strip() + "-gcc", "-print-sysroot").strip(), "lib64")
     create = ("env", f"CONDA_OVERRIDE_GLIBC={GLIBC}", "micromamba", "create", "--yes", "--no-pyc", "--prefix=./env", f"--platform={subdir}",
-              "--override-channels", "--channel=conda-forge", "python=3.9", "pip")
-    python = installed(f"conda-{subdir}", ("python=3.9",), create) / "env/bin/python"
+              "--override-channels", "--channel=conda-forge", "python=3.15", "pip")
+    python = installed(f"conda-{subdir}", ("python=3.15",), create) / "env/bin/python"
     return [*([] if cpu == platform.machine() else [f"qemu-{cpu}"]), libraries / loader, "--library-path", libraries, python]
 
 

@@ -5,7 +5,7 @@ import shutil
 import sys
 from pathlib import Path
 
-from debian import SECONDS, Debian, bare, with_packages
+from debian import SECONDS, Debian, bare, with_packages, with_toolchains
 from pages import blocks
 from testlib import BUILD, ROOT, expect, expect_equal, fixture, folder, run, test
 
@@ -47,7 +47,7 @@ def served():
     run("sh", "-ec", "git init -q -b main; git add -A; git -c user.name=test -c user.email=test@localhost commit -q -m test",
         cwd=srv / "orlop")
     run(sys.executable, "-m", "venv", srv / "venv")
-    run(srv / "venv/bin/pip", "download", "--dest", srv / "wheels", "setuptools", "wheel", seconds=SECONDS)
+    run(srv / "venv/bin/pip", "download", "--dest", srv / "wheels", "setuptools", seconds=SECONDS)
     shutil.rmtree(srv / "venv")
     return srv
 
@@ -60,12 +60,17 @@ def wheel():
 
 
 def python_only():
-    return with_packages(bare(), "python3-venv")
+    return with_toolchains(bare(), "python")
 
 
+def developer_packages():
+    return with_packages(bare(), "git make g++ ccache")
+
+
+@fixture
 def toolchains():
     """What a developer in these languages has. None of orlop's dependencies is added."""
-    return with_packages(python_only(), "git cargo cmake make g++ golang-go ccache")
+    return with_toolchains(developer_packages(), "python", "go", "rust", "cmake")
 
 
 def workstation(layers):
@@ -86,7 +91,8 @@ def apt_packages(system, script):
 @fixture
 def ready():
     """After the one apt command from the message."""
-    return with_packages(toolchains(), apt_packages(workstation(toolchains()), manual("Python from git")))
+    packages = apt_packages(workstation(toolchains()), manual("Python from git"))
+    return [toolchains()[0], *with_packages(developer_packages(), packages)]
 
 
 def rust_project(system):

@@ -33,5 +33,5 @@ def a_go_service_runs_on_a_bare_host():
 @test
 def a_cpp_service_runs_on_a_bare_host():
     root, flags = empty_root(), run("pkg-config", "--cflags", "--libs", "orlop", env=LIBRARY).split()
-    run("c++", "-std=c++17", "-o", f"{root}/service", f"{ROOT}/tests/client/service/service.cpp", *flags)
+    run("c++", "-std=c++23", "-o", f"{root}/service", f"{ROOT}/tests/client/service/service.cpp", *flags)
     serves_alone(root)

@@ -7,7 +7,7 @@ from pathlib import Path
 from .programs import run
 from .releases import CACHE
 
-PYTHON_TOOLS = {"ruff": "0.17.8", "mypy": "2.5.0", "pytest": "9.2.0", "setuptools": "84.2.1", "uvicorn": "0.58.0",
+PYTHON_TOOLS = {"ruff": "0.17.9", "mypy": "2.5.0", "pytest": "9.2.0", "setuptools": "84.2.1", "uvicorn": "0.59.1",
                 "gunicorn": "27.0.1", "gevent": "26.9.0", "packaging": "26.4", "celery": "5.7.0"}
 INSTALL_SECONDS = 1200
 
