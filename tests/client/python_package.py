@@ -195,6 +195,23 @@ def a_simple_program_imports_no_module_that_it_does_not_need():
 
 
 @test
+def a_first_snapshot_without_file_descriptors_fails_like_any_request():
+    program = """import orlop, resource
+with orlop.Server() as s, s.client() as c:
+    c.put('k', 'v')
+    limits = resource.getrlimit(resource.RLIMIT_NOFILE)
+    resource.setrlimit(resource.RLIMIT_NOFILE, (3, limits[1]))
+    try:
+        c.snapshot('saved.db')
+    except orlop.Error as error:
+        print(error)
+    resource.setrlimit(resource.RLIMIT_NOFILE, limits)
+    print(c.snapshot('saved.db') > 0)"""
+    done = attempt(sys.executable, "-S", "-c", program, env={**INSTALLED, "TMPDIR": folder()}, cwd=folder())
+    expect(done.stdout.endswith("Too many open files\nTrue\n"), done.stdout + done.stderr)
+
+
+@test
 def a_missing_or_old_library_is_an_import_error_with_advice():
     for library in f"{folder()}/liborlop.so.0", "libc.so.6":
         last = attempt(sys.executable, "-c", "try:\n import orlop\nexcept ImportError as e:\n print(e)",

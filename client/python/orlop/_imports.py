@@ -1,17 +1,27 @@
 """Standard modules that are imported at their first use. Many programs need none, and they would double the time of the import."""
 import functools
 import importlib
+from types import ModuleType
 from typing import TYPE_CHECKING, Any
+
+from ._errors import Code, Error
 
 __all__ = ["asyncio", "futures", "logging", "queue", "socket", "traceback"]
 
 
-def _deferred(name: str) -> Any:
-    module = functools.cache(functools.partial(importlib.import_module, name))
+@functools.cache
+def _module(name: str) -> ModuleType:
+    """The first use may be in a request, which reports a lack of file descriptors as an Error."""
+    try:
+        return importlib.import_module(name)
+    except OSError as error:
+        raise Error(Code.RESOURCE_EXHAUSTED, f"cannot import {name}: {error.strerror}") from error
 
+
+def _deferred(name: str) -> Any:
     class Deferred:
         def __getattribute__(self, attribute: str) -> Any:
-            return getattr(module(), attribute)
+            return getattr(_module(name), attribute)
 
     return Deferred()
 

@@ -17,9 +17,9 @@ class _Saving:
 
     def __init__(self, path: Path, request: Callable[[], int]) -> None:
         self._path = _paths(path=path)["path"]
-        self._stream = open_stream(request())
         self._size: futures.Future[int] = futures.Future()
         self._size.set_running_or_notify_cancel()
+        self._stream = open_stream(request())
 
     def _save(self) -> None:
         try:
