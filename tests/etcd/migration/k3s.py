@@ -69,7 +69,8 @@ def copy_of_crashed():
 def checkpointed(*statements):
     database = copy_of_crashed()
     with contextlib.closing(sqlite3.connect(database, isolation_level=None)) as connection:
-        for statement in (*statements, "PRAGMA wal_checkpoint"):
+        # Without secure_delete, which only some builds of SQLite default to, a test could damage a stale copy of a row.
+        for statement in ("PRAGMA secure_delete = ON", *statements, "PRAGMA wal_checkpoint"):
             connection.execute(statement)
     return database
 
