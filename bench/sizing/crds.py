@@ -69,7 +69,7 @@ def crds() -> list[str]:
         members = stack.enter_context(members_with_tls(ca, cert, key))
         flags = f"--etcd-cafile={ca}", f"--etcd-certfile={cert}", f"--etcd-keyfile={key}"
         apis = [stack.enter_context(api_server(members, *flags, version="1.36")) for _ in range(3)]
-        for step, numbers in enumerate(map(range, (0, *COUNTS), COUNTS)):
+        for step, numbers in enumerate(map(range, (0, *COUNTS), COUNTS, strict=False)):
             client = apis[0].client()
             for number in numbers:
                 client.request("POST", DEFINITIONS, definition(number))

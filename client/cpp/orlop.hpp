@@ -522,7 +522,7 @@ class server
         o.ctx = s_.get_deleter().options.get();
         if (options.log)
             o.log = [](void *ctx, orlop_level level, const char *line) noexcept {
-                static_cast<callbacks *>(ctx)->shared_from_this()->log(level, line);
+                static_cast<callbacks *>(ctx)->weak_from_this().lock()->log(level, line);
             };
         if (options.failed)
             o.failed = [](void *ctx, const char *why) noexcept {

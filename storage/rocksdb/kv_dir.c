@@ -34,7 +34,7 @@ static char *absolute_path(struct disk *disk, const char *path)
 /* /proc may be missing, or be that of another PID namespace. */
 static int open_handle(struct kv_dir_handle *h, struct disk *disk, const char *path)
 {
-    char by_descriptor[sizeof BY_DESCRIPTOR "2147483647"], name[DIR_PATH_MAX];
+    char by_descriptor[sizeof BY_DESCRIPTOR "-2147483648"], name[DIR_PATH_MAX];
     int error = 0;
 
     if (disk != NULL) {

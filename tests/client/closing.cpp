@@ -14,6 +14,7 @@ template <class F> static bool cancelled(F use)
     return false;
 }
 
+// NOLINTNEXTLINE(bugprone-exception-escape): an exception ends the program, which fails the test
 int main()
 {
     auto server = std::make_optional<orlop::server>(nullptr, std::vector<std::string>{"--log-level=error"});

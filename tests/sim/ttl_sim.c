@@ -90,7 +90,7 @@ struct sim {
 
 #define EACH_LEASE(l, s) for (struct lease *l = (s)->leases; l < (s)->leases + LEASES; l++)
 
-static _Noreturn void fail(void *run, const char *check, const char *why)
+__attribute__((noreturn)) static void fail(void *run, const char *check, const char *why)
 {
     struct sim *s = run;
 

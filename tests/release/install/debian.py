@@ -7,8 +7,8 @@ from pathlib import Path
 from testlib import CACHE, ROOT, at_end, attempt, cleanups, expect, folder, run
 
 SECONDS = 3000
-ENV = ["env", "-i", "PATH=/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin", "HOME=/root", "DEBIAN_FRONTEND=noninteractive", "ORLOP_SOURCE=/srv/orlop",
-       "PIP_NO_INDEX=1", "PIP_FIND_LINKS=/srv/wheels", "CCACHE_DIR=/srv/ccache"]
+ENV = ["env", "-i", "PATH=/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin", "HOME=/root", "DEBIAN_FRONTEND=noninteractive",
+       "ORLOP_SOURCE=/srv/orlop", "PIP_NO_INDEX=1", "PIP_FIND_LINKS=/srv/wheels", "CCACHE_DIR=/srv/ccache"]
 # Mounted per command, so that removing the test's directory can never descend into them.
 _ENTER = """mount -t proc proc "$0/proc"; mount --rbind /dev "$0/dev"; mount --bind "$1" "$0/srv/ccache"; shift
 exec chroot "$0" "$@" """

@@ -700,7 +700,7 @@ static void check_fragments(size_t limit)
     create(c, (struct watch_create){KEY("k05"), .watch_id = 6, .fragment = true});
     c->read = c->count;
     for (int i = 0; i < 50; i++) {
-        char key[8];
+        char key[16];
         snprintf(key, sizeof key, "k%02d", i);
         store_change(&f->store, key, "a value");
     }
@@ -855,7 +855,7 @@ Test(watch_hub, catch_up_responses_are_smaller_when_many_are_behind)
 
     while (f->store.rev < 1001) {
         for (int k = 0; k < 20; k++) {
-            char key[8];
+            char key[16];
             snprintf(key, sizeof key, "k%02d", k);
             store_change(&f->store, key, "value");
         }
@@ -1289,7 +1289,7 @@ static struct fake_history resume_quiet_watchers(uint64_t by_key_changes_min)
     struct fixture *f = setup();
     struct client *c = &f->clients[0];
     struct fake_history used;
-    char key[8];
+    char key[16];
 
     f->store.history.by_key_changes_min = by_key_changes_min;
     for (int round = 0; round < 2; round++) {

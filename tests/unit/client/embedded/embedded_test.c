@@ -525,7 +525,7 @@ Test(embedded, events_of_two_clients_meet)
     put(b, "k0", "first");
     /* The watch may begin behind the first put; from then on it misses nothing. */
     for (int i = 1; i <= 100; i++) {
-        char key[8];
+        char key[16];
         snprintf(key, sizeof key, "k%d", i);
         put(b, key, "v");
     }
