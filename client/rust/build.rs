@@ -55,8 +55,8 @@ fn library_directories() -> io::Result<Vec<PathBuf>> {
         installed.iter().for_each(|directory| println!("cargo:rerun-if-changed={}", directory.display()));
         return Ok(installed);
     }
-    if links_with(&installed, &out)? {
-        return Ok(installed);
+    if let Some(directory) = probe(&installed, &out)? {
+        return Ok(vec![directory]);
     }
     build_from_source(&out)?;
     Ok(vec![out.join("static")])
@@ -84,16 +84,20 @@ RUSTFLAGS='-C target-feature=+crt-static' cargo build --target {target}"
 }
 
 /// Links a C program that calls every function of src/sys.rs. Builds of different commits can have the same version.
-fn links_with(directories: &[PathBuf], out: &Path) -> io::Result<bool> {
+/// Returns the library's directory, because rustc's linker has fewer default directories than the system's.
+fn probe(directories: &[PathBuf], out: &Path) -> io::Result<Option<PathBuf>> {
     let names = include_str!("src/sys.rs").split("pub fn orlop_").skip(1).filter_map(|rest| rest.split('(').next());
     let calls: Vec<_> = names.map(|name| format!("void orlop_{name}(void); orlop_{name}();")).collect();
     fs::write(out.join("probe.c"), format!("int main(void) {{ {} }}\n", calls.join("\n")))?;
     let mut cc = Command::new("cc");
-    cc.current_dir(out).args(["-o", "probe", "probe.c", "-lorlop"]);
+    cc.current_dir(out).args(["-o", "probe", "probe.c", "-lorlop", "-Wl,--trace"]);
     for directory in directories {
         cc.arg("-L").arg(directory);
     }
-    Ok(cc.output().map(|o| o.status.success()).unwrap_or(false))
+    let Some(linked) = cc.output().ok().filter(|o| o.status.success()) else { return Ok(None) };
+    let inputs = String::from_utf8_lossy(&linked.stdout);
+    let library = inputs.lines().map(Path::new).find(|input| input.ends_with("liborlop.so") || input.ends_with("liborlop.a"));
+    Ok(library.and_then(Path::parent).map(PathBuf::from))
 }
 
 fn build_from_source(out: &Path) -> io::Result<()> {
