@@ -53,9 +53,9 @@ def cpp() -> list[str]:
     return [f"{OUTPUT}/cpp_loads"]
 
 
-def rust(name: str, *flags: str) -> list[str]:
+def rust(name: str) -> list[str]:
     """Checkouts share the target directory, so that redb is compiled once."""
-    build("cargo", "install", "--quiet", "--locked", "--no-track", "--force", "--path=.", f"--bin={name}", f"--root={OUTPUT}", *flags,
+    build("cargo", "install", "--quiet", "--locked", "--no-track", "--force", "--path=.", f"--bin={name}", f"--root={OUTPUT}",
           f"--target-dir={CACHE}/bench-cargo", cwd=f"{HERE}/rust", ORLOP_LIB_DIR=f"{BUILD}/client")
     return [f"{OUTPUT}/bin/{name}"]
 
@@ -67,4 +67,4 @@ def rust_orlop() -> list[str]:
 
 @functools.cache
 def rust_redb() -> list[str]:
-    return rust("on_redb", "--features=redb")
+    return rust("on_redb")

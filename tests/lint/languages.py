@@ -89,7 +89,7 @@ def clippy():
 
 @test
 def clippy_on_the_benchmark():
-    run("cargo", "clippy", "--quiet", "--locked", "--all-features", "--", "--deny=warnings", cwd=f"{ROOT}/bench/interfaces/rust",
+    run("cargo", "clippy", "--quiet", "--locked", "--", "--deny=warnings", cwd=f"{ROOT}/bench/interfaces/rust",
         env={"ORLOP_LIB_DIR": f"{BUILD}/client", "CARGO_TARGET_DIR": folder()}, seconds=SECONDS)
 
 
