@@ -6,6 +6,7 @@ import ssl
 import time
 import urllib.request
 from collections.abc import Iterator
+from itertools import pairwise, starmap
 
 from lib.apiserver import ApiServer, api_server, play_node
 from lib.servers import Server, certificates, free_port, say, scratch
@@ -69,7 +70,7 @@ def crds() -> list[str]:
         members = stack.enter_context(members_with_tls(ca, cert, key))
         flags = f"--etcd-cafile={ca}", f"--etcd-certfile={cert}", f"--etcd-keyfile={key}"
         apis = [stack.enter_context(api_server(members, *flags, version="1.36")) for _ in range(3)]
-        for step, numbers in enumerate(map(range, (0, *COUNTS), COUNTS, strict=False)):
+        for step, numbers in enumerate(starmap(range, pairwise((0, *COUNTS)))):
             client = apis[0].client()
             for number in numbers:
                 client.request("POST", DEFINITIONS, definition(number))
