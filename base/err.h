@@ -38,7 +38,8 @@
     X(ERR_CONFIG, "invalid configuration")                                                                             \
     X(ERR_REOPEN, "the database is read-only until it is reopened")
 
-typedef enum {
+/* Ignoring a result of this type is a warning, so a function that returns one needs no MUST_CHECK. */
+typedef enum [[nodiscard]] {
 #define ERR_ENUM(name, text) name,
     ERR_LIST(ERR_ENUM)
 #undef ERR_ENUM

@@ -281,6 +281,12 @@
     X(CONFIRMED_BY_LONGER_LOG, "a replacement votes for a log that lacks committed entries")                           \
     X(REPLACEMENT_NOT_RECORDED, "a voter takes back the predecessor that it promised to refuse")
 
+/* rise_sim must catch these. */
+#define RISE_MUTANTS(X)                                                                                                \
+    X(RISE_NOT_RESUMED, "a new leader takes the part of a rise that it has for the whole")                             \
+    X(RISE_HOLDS_NOTHING, "a restored cluster's leader accepts proposals before its rise")                             \
+    X(RISE_AFTER_SERVING, "a restored cluster rises again after it has served clients")
+
 /* backup_sim must catch these. */
 #define BACKUP_MUTANTS(X)                                                                                              \
     X(HOLD_ENDS_AT_READ, "entries leave the WAL while they wait in memory for their upload")                           \
@@ -302,9 +308,11 @@
     X(KEY_LEASE_NOT_AWAITED, "a new per-key lease is revoked before its put has arrived")                              \
     X(KEY_LEASE_KEPT_AT_START, "a per-key lease that lost its key before a restart stays")
 
-/* node_checkpoint_test must catch the first, and node_key_leases_test the second. */
+/* node_checkpoint_test must catch the first two, node_expiry_test the third, and node_key_leases_test the last. */
 #define RENEWAL_MUTANTS(X)                                                                                             \
     X(WAITING_RENEWAL_EXPIRES, "a lease expires while its renewal waits for the log")                                  \
+    X(UNSET_CLOCK_NO_ROUNDS, "without a wall clock, a run that ends by a power loss does not count")                   \
+    X(EXPIRY_ROUNDS_FIXED, "a round of expiry never takes more than 64 leases")                                        \
     X(KEY_LEASE_RUNS_UNUSED, "the TTL of a per-key lease runs while its put waits")
 
 /* ttl_sim must catch these. */
@@ -313,10 +321,8 @@
     X(OVERDUE_LEASE_SERVED, "a store serves before it has revoked the leases that expired while it was closed")        \
     X(GRANT_UNDATED, "a lease gets its date only with its first checkpoint")                                           \
     X(STOP_LEAVES_UNDATED, "a stop does not date the leases that were renewed")                                        \
-    X(RENEWED_LEASE_KEEPS_DATE, "a lease has a date while its renewals are not logged")                                \
-    X(RENEWED_LEASE_DATED, "a round dates a lease that expects renewals")                                              \
+    X(RENEWED_LEASE_DATED, "a long lease is dated again after its renewal")                                            \
     X(RENEWAL_OUTLASTS_DATE, "behind a long write, a renewal reports more time than the lease's date leaves")          \
-    X(LATE_GRANT_KEEPS_DATE, "a grant that has waited keeps the date of its proposal")                                 \
     X(LATE_KEY_KEEPS_DATE, "a per-key lease keeps the date of its grant, however late its key comes")                  \
     X(PUT_OVERTAKES_DATE, "a late put is acknowledged before its lease has a new date")                                \
     X(REPLAYED_PUT_STARTS_TTL, "a replayed put starts the TTL of its lease again")                                     \
@@ -326,16 +332,30 @@
     X(UPTIME_IGNORED, "the wall clock counts within one boot")                                                         \
     X(TIME_SINCE_BOOT_IGNORED, "without a wall clock, no time counts after a boot")                                    \
     X(FOREIGN_UPTIME_COUNTS, "the uptime of a machine that the data has moved to counts as closed time")               \
+    X(RENEWAL_OVERTAKES_DATE, "a renewal is acknowledged while the lease's date is in flight")                         \
+    X(TAKEOVER_LEAVES_UNDATED, "a start leaves a renewed lease undated")                                               \
+    X(DATE_AHEAD_KEPT, "a date stays although the next start cannot judge it")                                         \
+    X(SUSPEND_IGNORED, "a TTL stands still while the machine is suspended")                                            \
+    X(CLOSED_STEP_IGNORED, "the dates stay when the wall clock was set while the store was closed")                    \
     X(CLOCK_STEP_IGNORED, "the dates stay when the wall clock is set")
+
+/* ttl_cluster_sim must catch these. */
+#define CLUSTER_TTL_MUTANTS(X)                                                                                         \
+    X(SHORT_LEASE_DATED, "a session on a server is dated, so its renewal writes")                                      \
+    X(OTHER_CLOCK_TRUSTED, "another machine's date gets no allowance for its clock")                                   \
+    X(CLOCK_UNCHECKED, "a leader trusts a wall clock that the others contradict")                                      \
+    X(NO_GRACE, "a new leader ends a long lease before its holder can renew it")                                       \
+    X(DATED_BESIDE_ETCD, "leases keep their dates beside an etcd member")                                              \
+    X(REVOCATION_OVERTAKEN, "a forwarded put comes between the check of a keyless lease and its revocation")
 
 enum mutant {
     MUTANT_NONE,
 #define MUTANT_ENUM(name, text) MUTANT_##name,
     RAFT_MUTANTS(MUTANT_ENUM) MEMBER_MUTANTS(MUTANT_ENUM) JOIN_MUTANTS(MUTANT_ENUM) LIVENESS_MUTANTS(MUTANT_ENUM)
         WITNESS_RAFT_MUTANTS(MUTANT_ENUM) WITNESS_MEMBER_MUTANTS(MUTANT_ENUM) WITNESS_LIVENESS_MUTANTS(MUTANT_ENUM)
-            CLONE_MUTANTS(MUTANT_ENUM) LINEAGE_MUTANTS(MUTANT_ENUM) IMAGE_MUTANTS(MUTANT_ENUM)
+            CLONE_MUTANTS(MUTANT_ENUM) RISE_MUTANTS(MUTANT_ENUM) LINEAGE_MUTANTS(MUTANT_ENUM) IMAGE_MUTANTS(MUTANT_ENUM)
                 RARE_IMAGE_MUTANTS(MUTANT_ENUM) BACKUP_MUTANTS(MUTANT_ENUM) KEY_LEASE_MUTANTS(MUTANT_ENUM)
-                    RENEWAL_MUTANTS(MUTANT_ENUM) TTL_MUTANTS(MUTANT_ENUM)
+                    RENEWAL_MUTANTS(MUTANT_ENUM) TTL_MUTANTS(MUTANT_ENUM) CLUSTER_TTL_MUTANTS(MUTANT_ENUM)
 #undef MUTANT_ENUM
 };
 

@@ -21,6 +21,11 @@ bool revision_is_behind_clock(int64_t known, uint64_t unix_ms)
     return unix_ms / 1000 >= ORLOP_RELEASE_UNIX_S && revision_of_time(unix_ms, known) > known;
 }
 
+bool revision_was_raised(uint64_t from, uint64_t to)
+{
+    return to > from && to - from >= REVISION_BUMP_OF_RESTORE / 2;
+}
+
 int64_t revision_raise(int64_t known, int64_t bumped, uint64_t unix_ms)
 {
     const int64_t clock = revision_of_time(unix_ms, known);

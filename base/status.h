@@ -87,8 +87,8 @@
       "orlop: a sorted, filtered or compressed answer this large is refused, and so is a transaction's; use limit "    \
       "and pages")                                                                                                     \
     X(STATUS_WRITE_TOO_LARGE, 8,                                                                                       \
-      "orlop: this write needs more memory than this member has for one; touch fewer keys at a time, as orlopctl del " \
-      "--in-parts does, or raise --memory-budget")                                                                     \
+      "orlop: this write needs more memory than this member has for one; touch fewer keys at a time, or raise "        \
+      "--memory-budget. To delete a large range, use liborlop's delete in parts, or orlopctl del --in-parts")          \
     X(STATUS_LEASE_TOO_LARGE, 8,                                                                                       \
       "orlop: this lease has too many keys to expire within --memory-budget; use another lease or raise the budget")   \
     X(STATUS_TOO_MUCH_HELD, 8, "orlop: open calls and watchers hold too much of this member's memory")                 \

@@ -5,7 +5,10 @@ endforeach
 # CPU per operation of the key space alone.
 executable('kv_bench', 'costs/kv_bench.c', dependencies: [storage_dep])
 
-executable('embedded_loads', 'costs/embedded_loads.c', dependencies: [liborlop_dep, dependency('sqlite3', include_type: 'system')])
+executable('embedded_loads', 'costs/embedded_loads.c', 'load/values.c',
+    dependencies: [liborlop_dep, proto_dep, dependency('sqlite3', include_type: 'system')])
+executable('counter_loads', 'costs/counter_loads.c', include_directories: top_inc,
+    dependencies: [liborlop_dep, thread_dep, dependency('sqlite3', include_type: 'system')])
 
 executable('usage', 'load/usage.c', include_directories: top_inc)
 

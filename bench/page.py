@@ -18,7 +18,8 @@ TABLE = re.compile(r"^<!-- \./dev bench (.+) -->\n(?:\|.*\n)*(?:\n<sub>(.*)</sub
 def publish(command: str, lines: list[str]) -> None:
     """The last release is measured to show regressions, and is not published."""
     rows = "".join(f"{line}\n" for line in lines if LAST_RELEASE not in line)
-    new = f"<!-- ./dev bench {command} -->\n{rows}\n<sub>{measured_on()}</sub>\n"
+    rounds = " The figures are from one round." if re.search(r"--rounds 1\b", command) else ""
+    new = f"<!-- ./dev bench {command} -->\n{rows}\n<sub>{measured_on()}{rounds}</sub>\n"
     PAGE.write_text(TABLE.sub(lambda old: new if old[1] == command else old[0], PAGE.read_text()))
 
 

@@ -10,16 +10,13 @@
  * the placeholder, whereas it would run a call without a token as the user that the client certificate names. */
 #include "base/mem.h"
 #include "client/orlop_private.h"
-#include "proto/reason.h"
-
-static const struct bytes not_sent = BYTES_LIT("not sent: ");
 
 static void give_up_waiting(struct client_timer *t)
 {
     struct orlop_stream *s = LIST_ENTRY(t, struct orlop_stream, timer);
 
     list_remove(&s->waits_for_token);
-    run_end(s, reply_error(ORLOP_UNAVAILABLE, BYTES_LIT("not sent: authentication timed out")));
+    run_end(s, reply_unsent(ORLOP_UNAVAILABLE, BYTES_LIT(TEXT_TIMED_OUT "authentication")));
 }
 
 /* Starts the waiting requests, or ends them with the login's error. None of them has been sent. */
@@ -43,11 +40,10 @@ static void end_waiting(struct orlop_client *c, const struct client_status *fail
 /* run_failure() says for each of them that it was not sent. */
 static struct client_status failure_of(const struct orlop_reply *login)
 {
-    struct client_status status = {.code = login->code, .text = bytes_str(login->text), .unprocessed = true};
+    const char *cause = login->text + (login->is_unsent ? strlen(TEXT_NOT_SENT) : 0);
 
-    if (bytes_start_with(status.text, not_sent))
-        status.text = bytes_of(status.text.data + not_sent.len, status.text.len - not_sent.len);
-    return status;
+    return (struct client_status){
+        .code = login->code, .text = bytes_str(cause), .reason = login->reason, .unprocessed = true};
 }
 
 static void logged_in(void *ctx, struct orlop_stream *login, struct orlop_reply *reply)
@@ -58,7 +54,7 @@ static void logged_in(void *ctx, struct orlop_stream *login, struct orlop_reply 
     if (reply->code == ORLOP_OK) {
         c->token = mem_zalloc(reply->chunk.len + 1);
         memcpy(c->token, reply->chunk.data, reply->chunk.len);
-    } else if (reason_of(reply->text) == REASON_AUTH_DISABLED) {
+    } else if (reply->reason == REASON_AUTH_DISABLED) {
         c->no_auth = true;
         c->token = c->no_auth_refused ? NULL : mem_strdup("none");
     }
@@ -93,9 +89,8 @@ bool run_authorise(struct orlop_stream *s)
     return false;
 }
 
-bool run_token_refused(struct orlop_stream *s, struct bytes why)
+bool run_token_refused(struct orlop_stream *s, enum reason reason)
 {
-    const enum reason reason = reason_in(why);
     struct orlop_client *c = s->client;
 
     /* Without a token, the server takes the client certificate's name for the user. */

@@ -169,7 +169,7 @@ static void waited_long(struct client_timer *t)
     char text[300];
 
     e->absent = false;
-    snprintf(text, sizeof text, "%s: connection timed out", n->endpoint->url);
+    snprintf(text, sizeof text, "%s: " TEXT_CONNECT_TIMED_OUT, n->endpoint->url);
     note(e, GRPC_UNAVAILABLE, text);
     n->endpoint->bad = n->address;
     list_remove(&n->link);
@@ -248,7 +248,8 @@ static void found(void *ctx, const struct client_address *list, size_t count, co
     p->lookup = NULL;
     if (why != NULL) {
         e->absent &= client_is_unknown_name(why);
-        snprintf(text, sizeof text, "%s: %s%s", p->url, p->proxy_url.len > 0 ? "cannot find the proxy: " : "", why);
+        snprintf(text, sizeof text, "%s: %s%s", p->url,
+                 p->proxy_url.len > 0 ? TEXT_PROXY_FAILED "cannot find it: " : "", why);
         note(e, GRPC_UNAVAILABLE, text);
         go_on(e);
         return;

@@ -50,7 +50,7 @@ struct orlop_reply *follow_view(struct orlop_stream *s, int64_t revision)
     struct follow *f = s->state;
 
     if (s->ended)
-        return reply_error(s->error->code, bytes_str(s->error->text));
+        return reply_copy_error(s->error);
     if (f->now == NULL || (revision > 0 && (f->part->runner != &run_watch || watch_was_interrupted(f->part))))
         return NULL;
     if (view_revision(f->now) >= revision)

@@ -10,7 +10,6 @@
  *      creates it is still in flight, because a put with a revoked lease fails.
  *   2. A first response that is still unread when the lock is lost is dropped. */
 #include "client/orlop_private.h"
-#include "proto/reason.h"
 
 enum { RELEASE_TIMEOUT_MS = 10000 }; /* a destructor must not wait for ever for a hung member */
 
@@ -37,7 +36,7 @@ static void stop_part(struct hold *h)
 static void fail(struct orlop_stream *s, struct orlop_reply *error)
 {
     struct hold *h = s->state;
-    const enum reason reason = reason_of(error->text);
+    const enum reason reason = error->reason;
 
     if (h->revision != 0 && (reason == REASON_SERVER_FAILED || reason == REASON_DISK_STALLED))
         error->code = ORLOP_NOT_FOUND; /* the code of a lost lock */
@@ -121,7 +120,7 @@ static void acquired(void *ctx, struct orlop_stream *part, struct orlop_reply *r
 static void timed_out(struct client_timer *t)
 {
     fail(LIST_ENTRY(t, struct orlop_stream, timer),
-         reply_error(ORLOP_DEADLINE_EXCEEDED, BYTES_LIT("timed out waiting for the lock or leadership")));
+         reply_error(ORLOP_DEADLINE_EXCEEDED, BYTES_LIT(TEXT_TIMED_OUT "the lock or leadership")));
 }
 
 /* From here on the parts retry for as long as the lease lives, and the timer enforces the timeout. */

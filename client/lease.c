@@ -47,7 +47,7 @@ static void end_lost(struct orlop_stream *s)
     struct buf text = {0};
     struct orlop_reply *reply;
 
-    buf_append_str(&text, "the lease has expired: no member renewed it in time");
+    buf_append_str(&text, TEXT_LEASE_NOT_RENEWED);
     if (r->obstacle.len > 0)
         buf_append_str(&text, ": ");
     buf_append_bytes(&text, buf_bytes(&r->obstacle));

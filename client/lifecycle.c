@@ -45,6 +45,7 @@ static struct orlop_client *handle_new(const struct orlop_options *o)
     list_init(&c->owed);
     list_init(&c->starting);
     list_init(&c->waits_for_token);
+    list_init(&c->counters.idle);
     c->loop = client_loop_new();
     client_loop_share(c->loop, &c->lock);
     c->own_loop = o->own_loop;
@@ -176,7 +177,7 @@ void handle_orphan(struct orlop_client *c)
 {
     MEMORY_OF(c);
 
-    shut_down(c, "the embedded server was stopped", !c->own_loop); /* else its next step calls back */
+    shut_down(c, TEXT_SERVER_STOPPED, !c->own_loop); /* else its next step calls back */
 }
 
 /* --- references ------------------------------------------------------------------------------- */
@@ -194,6 +195,7 @@ void handle_unref(struct orlop_client *c)
         return;
     while (!list_empty(&c->streams))
         run_stop(LIST_ENTRY(c->streams.next, struct orlop_stream, link));
+    add_free_counters(c);
     client_loop_free(c->loop);
     if (c->transport->free != NULL)
         c->transport->free(c->transport);

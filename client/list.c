@@ -13,7 +13,6 @@
 #include "base/min.h"
 #include "base/status.h"
 #include "client/orlop_private.h"
-#include "proto/reason.h"
 #include "proto/wire.h"
 
 enum {
@@ -93,7 +92,7 @@ static struct orlop_reply *timeout_error(struct transport *t)
     struct buf text = {0};
     struct orlop_reply *reply;
 
-    buf_append_str(&text, "context deadline exceeded: the server sent no page of the scan within the client's timeout");
+    buf_append_str(&text, TEXT_DEADLINE ": the server sent no page of the scan within the client's timeout");
     if (t->explain != NULL)
         t->explain(t, &(struct client_status){.code = GRPC_DEADLINE_EXCEEDED}, &text);
     reply = reply_error(ORLOP_DEADLINE_EXCEEDED, buf_bytes(&text));
@@ -206,15 +205,14 @@ static bool is_from_another_store(const struct orlop_stream *s, const struct orl
 
 static struct orlop_reply *store_replaced(void)
 {
-    return reply_error(ORLOP_OUT_OF_RANGE,
-                       BYTES_LIT("the get cannot resume: the store was restored or replaced; discard its "
-                                 "pairs and read again"));
+    return reply_error(ORLOP_OUT_OF_RANGE, BYTES_LIT(TEXT_STORE_REPLACED ", so the get cannot resume; discard its "
+                                                                         "pairs and read again"));
 }
 
 /* Once pairs have come, only another store can lack their revision. */
 static struct orlop_reply *failure_of(const struct pieces *p, const struct client_status *status)
 {
-    const bool lacks_revision = bytes_eq(status->text, bytes_str(status_text(STATUS_FUTURE_REV)));
+    const bool lacks_revision = status->reason == REASON_FUTURE_REVISION;
 
     return p->received > 0 && lacks_revision ? store_replaced() : run_failure(status);
 }
@@ -330,7 +328,7 @@ static void closed(struct orlop_stream *s, const struct client_status *status)
     } else if (status->code == ORLOP_UNIMPLEMENTED && p->streaming) {
         p->no_stream = true;
         ask(s);
-    } else if (reason_in(status->text) == REASON_RESPONSE_TOO_LARGE && s->message_bytes_max != 0) {
+    } else if (status->reason == REASON_RESPONSE_TOO_LARGE && s->message_bytes_max != 0) {
         p->no_stream |= p->streaming;
         p->page = (p->page + PAGE_SHRINK - 1) / PAGE_SHRINK;
         ask(s);

@@ -181,7 +181,7 @@ static struct orlop_request *enter_again(struct orlop_stream *s, bool campaign, 
 
 static void time_out(struct client_timer *t)
 {
-    run_abort(LIST_ENTRY(t, struct orlop_stream, timer), ORLOP_DEADLINE_EXCEEDED, "context deadline exceeded");
+    run_abort(LIST_ENTRY(t, struct orlop_stream, timer), ORLOP_DEADLINE_EXCEEDED, TEXT_DEADLINE);
 }
 
 /* The deadline must not cancel the transaction either, so that the withdrawal can wait for its response. An embedded

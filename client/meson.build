@@ -1,5 +1,5 @@
 # liborlop: orlop.h.
-liborlop_sources = files('auth.c', 'callbacks.c', 'embedded/dead_sessions.c', 'embedded/exit_guard.c', 'embedded/load.c', 'endpoints.c', 'follow.c', 'forks.c', 'forward.c', 'hold.c', 'lease.c', 'lifecycle.c', 'list.c', 'local_get.c', 'lock.c', 'lock_withdraw.c', 'log.c', 'mem_caller.c', 'open_writes.c', 'options.c', 'orlop.c', 'put_ttl.c', 'puts.c', 'python.c', 'release.c', 'remote.c', 'reply.c', 'request.c', 'run.c', 'server_flags.c', 'snapshot.c', 'snapshot_file.c', 'store_owner.c', 'stream.c', 'strings.c', 'turns.c', 'users.c', 'view.c', 'watch.c', 'watch_history.c')
+liborlop_sources = files('add.c', 'add_pace.c', 'auth.c', 'callbacks.c', 'delete_parts.c', 'embedded/dead_sessions.c', 'embedded/exit_guard.c', 'embedded/load.c', 'endpoints.c', 'errors.c', 'follow.c', 'forks.c', 'forward.c', 'go_calls.c', 'hold.c', 'lease.c', 'lifecycle.c', 'list.c', 'local_get.c', 'lock.c', 'lock_withdraw.c', 'log.c', 'mem_caller.c', 'open_writes.c', 'options.c', 'orlop.c', 'put_ttl.c', 'puts.c', 'python.c', 'release.c', 'remote.c', 'reply.c', 'request.c', 'revision.c', 'run.c', 'server_flags.c', 'snapshot.c', 'snapshot_file.c', 'store_owner.c', 'stream.c', 'strings.c', 'turns.c', 'users.c', 'view.c', 'watch.c', 'watch_history.c')
 liborlop_parts = static_library('orlop_parts', liborlop_sources, dependencies: [client_dep, proto_dep, nghttp2_dep, ssl_dep],
     gnu_symbol_visibility: 'hidden')
 liborlop_parts_dep = declare_dependency(link_with: liborlop_parts, dependencies: [client_dep, proto_dep])
@@ -27,9 +27,10 @@ liborlop_static = custom_target('liborlop.a', output: 'liborlop.a', build_by_def
 if get_option('prefer_static')
     liborlop_dep = declare_dependency(sources: liborlop_static, include_directories: include_directories('.', 'cpp'),
         dependencies: [nghttp2_dep, ssl_dep, crypto_dep, protobuf_c_dep, resolv_dep, thread_dep])
-    # For deploy/package/lib/static-liborlop.
-    static_library('orlop_embedded', embedded_sources, '../base/platform/static_system.c', '../base/platform/static_libcurl.c',
-        host_machine.cpu_family() == 'arm' ? '../base/platform/readdir32.c' : [], dependencies: [start_dep, proto_dep, curl_headers_dep])
+    # For deploy/package/lib/static-liborlop. The profile has counts only for the objects of the shared library.
+    static_library('orlop_embedded', '../base/platform/static_system.c', '../base/platform/static_libcurl.c',
+        host_machine.cpu_family() == 'arm' ? '../base/platform/readdir32.c' : [],
+        objects: liborlop_server.extract_all_objects(recursive: false), dependencies: [start_dep, proto_dep, curl_headers_dep])
 endif
 
 install_headers('orlop.h', 'cpp/orlop.hpp')

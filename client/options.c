@@ -37,6 +37,16 @@ void options_read(void *own, size_t own_size, const void *given, const char *mac
 
 static const char spaces[] = " \t\r\n";
 
+/* In an error, ": " ends the endpoint (proto/reason.h). Only a socket's path can have it, and there %XX is decoded. */
+static void append_escaped(struct buf *url, const char *text, size_t len)
+{
+    for (size_t i = 0; i < len; i++)
+        if (text[i] == ' ' && i > 0 && text[i - 1] == ':')
+            buf_append_str(url, "%20");
+        else
+            buf_append_byte(url, (uint8_t)text[i]);
+}
+
 /* "a:1, http://b:2" -> "http://a:1", "http://b:2". What has no scheme is http, or https when there
  * are certificates. */
 char **options_urls(const struct orlop_options *o)
@@ -57,7 +67,7 @@ char **options_urls(const struct orlop_options *o)
         if (len > 0) {
             if (memmem(p, len, "://", 3) == NULL)
                 buf_append_str(&url, scheme);
-            buf_append(&url, p, len);
+            append_escaped(&url, p, len);
             buf_append_byte(&url, 0);
             urls = mem_realloc_array(urls, count + 2, sizeof *urls);
             urls[count++] = (char *)url.data;

@@ -21,31 +21,40 @@ static struct orlop_stream *refuse(struct orlop_stream *s, enum orlop_code code,
     return s;
 }
 
-static const struct runner *unary_runner(const struct orlop_request *r)
-{
-    return r->is_release ? &run_release : r->ttl != 0 ? &run_put_ttl : &run_call;
-}
-
 /* `is_awaited`: the caller steps the loop until the response, so the client needs no thread. */
 static struct orlop_stream *begin(struct orlop_client *c, struct orlop_request *r, const struct runner *runner,
                                   bool is_awaited, void (*each)(void *ctx, struct orlop_reply *reply), void *ctx)
 {
-    struct orlop_stream *s = run_new(r, runner != NULL ? runner : unary_runner(r));
+    struct orlop_stream *s = run_new(r, runner != NULL ? runner : run_unary_runner(r));
 
     s->each = each;
     s->ctx = ctx;
     if (c->closed != NULL)
         return refuse(s, ORLOP_CANCELLED, c->closed);
     if (!client_loop_open(c->loop))
-        return refuse(s, ORLOP_RESOURCE_EXHAUSTED, "not sent: the process is out of file descriptors");
+        return refuse(s, ORLOP_RESOURCE_EXHAUSTED, TEXT_NOT_SENT "the process is out of file descriptors");
     if (!is_awaited && !callbacks_need_thread(c))
-        return refuse(s, ORLOP_RESOURCE_EXHAUSTED, "not sent: " THREAD_SHORTAGE);
+        return refuse(s, ORLOP_RESOURCE_EXHAUSTED, TEXT_NOT_SENT THREAD_SHORTAGE);
     /* A server that has closed the connection meanwhile must be noticed before anything is sent to
      * it. */
     if (!c->stepping && client_now_ms() - c->stepped_ms > STALE_MS)
         handle_step(c, 0);
     run_begin_in_order(s);
     return s;
+}
+
+struct orlop_stream *handle_begin_call(struct orlop_request *r)
+{
+    return begin(r->client, r, r->head != NULL ? &run_get_rest : r->kind->call, true, NULL, NULL);
+}
+
+struct orlop_reply *handle_end_call(struct orlop_stream *s, struct orlop_reply *reply)
+{
+    if (reply == NULL && s->ended)
+        reply = reply_error(ORLOP_INTERNAL, BYTES_LIT("the request ended without a response"));
+    if (reply != NULL)
+        run_stop(s);
+    return reply;
 }
 
 struct orlop_reply *orlop_try_call(struct orlop_request *r, int64_t wait_ms, struct orlop_stream **pending)
@@ -64,14 +73,10 @@ struct orlop_reply *orlop_try_call(struct orlop_request *r, int64_t wait_ms, str
         return reply;
     handle_lock(c);
     turns_note_call(c, wait_ms);
-    s = begin(c, r, r->head != NULL ? &run_get_rest : r->kind->call, true, NULL, NULL);
-    reply = turns_next_answer(c, s, turns_deadline_ms(wait_ms));
-    if (reply == NULL && s->ended)
-        reply = reply_error(ORLOP_INTERNAL, BYTES_LIT("the request ended without a response"));
+    s = handle_begin_call(r);
+    reply = handle_end_call(s, turns_next_answer(c, s, turns_deadline_ms(wait_ms)));
     if (reply == NULL)
         *pending = s;
-    else
-        run_stop(s);
     callbacks_send_farewells(c);
     turns_pass(c, wait_ms);
     pthread_mutex_unlock(&c->lock);

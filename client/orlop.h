@@ -101,15 +101,15 @@ enum orlop_code {
     ORLOP_OUT_OF_RANGE = 11, /* the revision was compacted, or is in the future */
     ORLOP_UNIMPLEMENTED = 12,
     ORLOP_INTERNAL = 13,
-    /* a write may have been applied, unless orlop_text() begins with "not sent" */
-    ORLOP_UNAVAILABLE = 14,
+    ORLOP_UNAVAILABLE = 14, /* see orlop_may_be_applied() */
     ORLOP_DATA_LOSS = 15,
     ORLOP_UNAUTHENTICATED = 16,
 };
 /* The name without its prefix, such as "UNAVAILABLE"; "UNKNOWN" for an invalid code. */
 ORLOP_API const char *orlop_code_name(enum orlop_code code);
 /* The stable reason of an error, given its orlop_text(): compare this instead of the message. It is
- * a constant string, or "" if the error has none. Later releases may add reasons.
+ * a constant string, or "" if the error has none. Pass the text as it is, without a prefix of your own.
+ * Later releases may add reasons.
  *
  *     COMPACTED, FUTURE_REVISION     the revision is too old, or too new
  *     STORE_REPLACED                 a watch or a streamed get cannot resume after a restore
@@ -126,6 +126,8 @@ ORLOP_API const char *orlop_code_name(enum orlop_code code);
  *     MEMORY_LIMIT                   a limit that follows from --memory-budget
  *     TOO_MANY_REQUESTS              try again later
  *     NO_LEADER, LEARNER, CORRUPT    why the member cannot serve the request
+ *     LEADER_CHANGED                 an election has interrupted the request
+ *     NOT_AN_INTEGER, OVERFLOW       orlop_add() found another value, or the sum is beyond 64 bits
  *     LOGIN_REQUIRED, LOGIN_FAILED   the credentials are missing, or wrong
  *     INVALID_TOKEN                  log in again
  *     PERMISSION_DENIED              the user lacks a permission
@@ -136,7 +138,9 @@ ORLOP_API const char *orlop_code_name(enum orlop_code code);
  *     DIRECTORY_IN_USE               a start failed because another server has the data directory
  *     VIEW_BEHIND                    orlop_view() timed out, and the watch cache goes on
  *     ROOT_USER_MISSING              authentication cannot be enabled without the user root
+ *     ROOT_ROLE_MISSING              nor while that user lacks the role root
  *     MEMBER_NOT_FOUND, NOT_A_VOTER  the member ID is unknown, or that member cannot lead
+ *     NOT_A_LEARNER, LEARNER_BEHIND  why a member cannot be promoted
  *     PEER_URL_EXISTS                another member has that peer URL
  *     TOO_MANY_LEARNERS              promote or remove a learner first
  *     CLUSTER_UNHEALTHY              a membership change would endanger the quorum
@@ -146,6 +150,38 @@ ORLOP_API const char *orlop_code_name(enum orlop_code code);
  *     CERTIFICATE_EXPIRED            the server's certificate has expired
  *     TIMED_OUT                      the time ran out, and no other cause is known */
 ORLOP_API const char *orlop_reason(const char *text);
+
+/* What a program can do about an error. The language packages name their errors after these. Later
+ * releases may add kinds. */
+enum orlop_kind {
+    ORLOP_KIND_OTHER,
+    ORLOP_KIND_TIMEOUT,
+    ORLOP_KIND_UNAVAILABLE,         /* no member could serve the request */
+    ORLOP_KIND_UNAVAILABLE_TIMEOUT, /* both: the time ran out while no member could */
+    ORLOP_KIND_CANCELLED,           /* the stream, the client or its server was closed */
+    ORLOP_KIND_SERVER_STOPPED,      /* a function of the embedded server was called after its close */
+    ORLOP_KIND_COMPACTED,           /* or the store was restored: read again, and watch from there */
+    ORLOP_KIND_FUTURE_REVISION,
+    ORLOP_KIND_PERMISSION_DENIED, /* or the credentials are missing, wrong or outdated */
+    ORLOP_KIND_LOCK_HELD,
+    ORLOP_KIND_LOST, /* the lease, lock or leadership has ended */
+    ORLOP_KIND_MEMBER_NOT_FOUND,
+    ORLOP_KIND_QUOTA_EXCEEDED,
+    ORLOP_KIND_DISK_FULL,
+    ORLOP_KIND_TOO_LARGE, /* the request, the write or the response */
+    ORLOP_KIND_MEMORY_LIMIT,
+    ORLOP_KIND_LEASE_EXISTS,
+    ORLOP_KIND_TOO_MANY_REQUESTS,
+    ORLOP_KIND_DIRECTORY_IN_USE,
+    ORLOP_KIND_DATA_LOSS,
+    ORLOP_KIND_INVALID_ARGUMENT,
+};
+/* These take an error's orlop_code() and orlop_text(). For a failed orlop_server_start(), pass
+ * ORLOP_FAILED_PRECONDITION and `why`. */
+ORLOP_API enum orlop_kind orlop_error_kind(enum orlop_code code, const char *text);
+/* False: the write that failed so has changed nothing, and can be repeated safely. That holds for a
+ * single write, and not for orlop_put_all() or ORLOP_IN_PARTS as a whole. */
+ORLOP_API bool orlop_may_be_applied(enum orlop_code code, const char *text);
 
 /* --- memory and logging ----------------------------------------------------------------------- */
 
@@ -273,21 +309,22 @@ enum orlop_option {
     ORLOP_MAX_MOD_REVISION,
     ORLOP_MIN_CREATE_REVISION,
     ORLOP_MAX_CREATE_REVISION, /* get */
-    ORLOP_LEASE,               /* put: the key is deleted when this lease expires */
+    ORLOP_LEASE,               /* put, create, replace: the key is deleted when this lease expires */
     ORLOP_PREV_KV,             /* put, delete, watch: return the previous pairs */
     ORLOP_IGNORE_VALUE,
-    ORLOP_IGNORE_LEASE, /* put: keep the current value, or lease */
+    ORLOP_IGNORE_LEASE, /* put: keep the current value, or the lease and so the TTL; replace: the lease */
     ORLOP_NO_PUT,
     ORLOP_NO_DELETE, /* watch: filter out these events */
     /* watch: periodic progress notifications (responses without events); above 1: their interval in
      * ms */
     ORLOP_PROGRESS,
     ORLOP_KEYS,     /* lease_ttl: also return the attached keys */
-    ORLOP_PHYSICAL, /* compact: respond only when the space is free */
+    ORLOP_PHYSICAL, /* compact: respond only when the old revisions are removed */
     ORLOP_LEARNER,  /* member_add */
     ORLOP_NO_WAIT,  /* lock, campaign, hold: fail with ORLOP_ALREADY_EXISTS instead of waiting */
     ORLOP_UNARY,    /* get, leader, lease_keep: orlop_open() yields one response, as orlop_call() does */
-    ORLOP_PUT_TTL,  /* put: the key is deleted after this many seconds; see orlop_put() */
+    ORLOP_PUT_TTL,  /* put, create, replace, add: the key is deleted after this many seconds; see orlop_put() */
+    ORLOP_IN_PARTS, /* delete: in several writes; see orlop_delete() */
 };
 enum orlop_sort { ORLOP_BY_KEY = 1, ORLOP_BY_VERSION, ORLOP_BY_CREATE_REVISION, ORLOP_BY_MOD_REVISION, ORLOP_BY_VALUE };
 
@@ -299,12 +336,19 @@ ORLOP_API struct orlop_request *orlop_with(struct orlop_request *r, enum orlop_o
 ORLOP_API struct orlop_request *orlop_until(struct orlop_request *r, struct orlop_bytes end);
 
 ORLOP_API struct orlop_request *orlop_get(struct orlop_client *c, struct orlop_bytes key);
-/* With ORLOP_PUT_TTL, the key is deleted after that many seconds, unless it is overwritten. It gets a per-key lease (see
- * orlop_lease_grant()): with one fsync in an embedded sole member, and elsewhere with two writes under one timeout. The
- * server raises a TTL below its minimum, 2 seconds by default. The option fails with ORLOP_INVALID_ARGUMENT in a
- * transaction, on orlop_put_all(), beside ORLOP_LEASE or ORLOP_IGNORE_LEASE, and for 0 seconds or less. */
+/* With ORLOP_PUT_TTL, the key is deleted after that many seconds, unless it is overwritten: docs/concepts/ttl.md. It gets
+ * a per-key lease (see orlop_lease_grant()), which the puts of one transaction share if their TTLs are equal. The grant
+ * is a second write under the same timeout, except for a single put in an embedded sole member. The server raises a TTL
+ * below its minimum, 2 seconds by default. The option fails with ORLOP_INVALID_ARGUMENT on orlop_put_all(), beside
+ * ORLOP_LEASE or ORLOP_IGNORE_LEASE, and for 0 seconds or less. */
 ORLOP_API struct orlop_request *orlop_put(struct orlop_client *c, struct orlop_bytes key, struct orlop_bytes value);
+/* With ORLOP_IN_PARTS, a range of any size is deleted in key order, in several writes, and so not atomically. That needs
+ * read permission too. The timeout applies to each part. After an error, orlop_count() is the number of keys that are
+ * known to be deleted: repeat the request for the rest. With ORLOP_PROGRESS too, orlop_open() yields a response after each
+ * part, with orlop_more() until the last. */
 ORLOP_API struct orlop_request *orlop_delete(struct orlop_client *c, struct orlop_bytes key);
+/* Asks for the store's current revision, ORLOP_HEADER_REVISION. It is linearizable, and needs no permission for any key. */
+ORLOP_API struct orlop_request *orlop_revision(struct orlop_client *c);
 ORLOP_API struct orlop_request *orlop_compact(struct orlop_client *c, int64_t revision);
 
 struct orlop_kv {
@@ -332,6 +376,19 @@ ORLOP_API struct orlop_request *orlop_txn_if_value(struct orlop_request *txn, st
                                                    struct orlop_bytes value);
 ORLOP_API struct orlop_request *orlop_txn_then(struct orlop_request *txn, struct orlop_request *r);
 ORLOP_API struct orlop_request *orlop_txn_else(struct orlop_request *txn, struct orlop_request *r);
+/* Transactions that put the key only if it does not exist, or only if its value is `old`: see orlop_succeeded(). Like a
+ * put, a replace removes the key's TTL, unless it has ORLOP_PUT_TTL or ORLOP_IGNORE_LEASE. */
+ORLOP_API struct orlop_request *orlop_create(struct orlop_client *c, struct orlop_bytes key, struct orlop_bytes value);
+ORLOP_API struct orlop_request *orlop_replace(struct orlop_client *c, struct orlop_bytes key, struct orlop_bytes old,
+                                              struct orlop_bytes value);
+
+/* Adds `amount`, which may be negative, to a counter, atomically. The number ORLOP_SUM is its new value. A counter is a
+ * key whose value is a decimal integer, and a missing key counts as 0. ORLOP_PUT_TTL applies only if the add creates the
+ * key; an existing key keeps its TTL. With another value, or a sum beyond 64 bits, the add fails and changes nothing.
+ *
+ * The waiting adds of one client to one key are merged into one write, so let threads share a client. An add whose
+ * outcome is unknown is not repeated, and may have been applied. */
+ORLOP_API struct orlop_request *orlop_add(struct orlop_client *c, struct orlop_bytes key, int64_t amount);
 
 /* A watch is a stream; see orlop_open(). It resumes automatically on another member without losing
  * or repeating events. All events of one revision arrive in one response. If its next revision has
@@ -361,12 +418,8 @@ ORLOP_API struct orlop_request *orlop_follow(struct orlop_client *c, struct orlo
  * response. Time that the process was paused or the machine was suspended counts.
  *
  * The IDs from 0x6f726c7000000000 to 0x6f726c70ffffffff are reserved for the sessions of embedded
- * servers. orlop_server_start() says what a restart does to a lease.
- *
- * The IDs from 0x6f72740000000000 to 0x6f7274ffffffffff are reserved for per-key leases, which
- * ORLOP_PUT_TTL grants. An embedded sole member revokes such a lease soon after it has lost its last key.
- * One that never had a key is revoked after ten seconds, or by a restart. There, its TTL starts with its
- * first key. Other servers keep it until it expires. */
+ * servers. Those from 0x6f72740000000000 to 0x6f7274ffffffffff are reserved for per-key leases, which
+ * ORLOP_PUT_TTL grants, and which orlop may revoke once they have no key. docs/concepts/ttl.md says when a lease ends. */
 ORLOP_API struct orlop_request *orlop_lease_grant(struct orlop_client *c, int64_t ttl, int64_t id);
 ORLOP_API struct orlop_request *orlop_lease_revoke(struct orlop_client *c, int64_t id);
 ORLOP_API struct orlop_request *orlop_lease_keep(struct orlop_client *c, int64_t id);
@@ -522,6 +575,12 @@ ORLOP_API void orlop_progress(struct orlop_stream *watch);
  * returns NULL. A view is immutable and copies no data: read it with orlop_find(), orlop_kvs() and
  * orlop_count(). */
 ORLOP_API struct orlop_reply *orlop_view(struct orlop_stream *follow, int64_t revision, int64_t timeout_ms);
+/* Return the pairs of a view that begin with `prefix`, or that lie from `key` up to `end`, exclusive, as a new reply.
+ * With an `end` that is empty or one zero byte, the range has no end. They copy no data, and their time depends on
+ * the number of those pairs. Thread-safe. A reply that is no view gives ORLOP_INVALID_ARGUMENT. */
+ORLOP_API struct orlop_reply *orlop_view_prefix(const struct orlop_reply *view, struct orlop_bytes prefix);
+ORLOP_API struct orlop_reply *orlop_view_range(const struct orlop_reply *view, struct orlop_bytes key,
+                                               struct orlop_bytes end);
 /* Blocks until an unread stream of orlop_snapshot() is saved as a file that only its owner can read.
  * The file is replaced atomically, once the snapshot is complete and on disk. In the reply,
  * orlop_count() is its size; a file error is ORLOP_FAILED_PRECONDITION. orlop_cancel() interrupts
@@ -586,8 +645,10 @@ enum orlop_number {
     ORLOP_AUTH_ENABLED,
     ORLOP_AUTH_REVISION, /* auth_status */
     ORLOP_APPLIED_INDEX,
-    ORLOP_QUOTA_BYTES, /* 0 from etcd before 3.6 */
-    ORLOP_IS_LEARNER,  /* status */
+    ORLOP_QUOTA_BYTES,    /* 0 from etcd before 3.6 */
+    ORLOP_IS_LEARNER,     /* status */
+    ORLOP_SUM,            /* add: the counter's new value */
+    ORLOP_REMAINING_KEYS, /* delete in parts */
 };
 /* Returns 0 if the response has no such number. IDs are unsigned: cast them. */
 ORLOP_API int64_t orlop_number(const struct orlop_reply *r, enum orlop_number which);
@@ -701,9 +762,7 @@ ORLOP_API void orlop_forward_failure(void *ctx, const char *why);
  *
  * Relative paths in the options and flags keep their meaning after chdir().
  *
- * A sole member keeps the remaining TTLs of its leases over a restart, if it is `shared` or has no
- * --listen-client-urls. The time for which the store is closed counts, except after a kill for a lease
- * that was renewed in that run. Any other member gives each lease its full TTL again, as etcd does.
+ * TTLs run on while the store is closed: see docs/concepts/ttl.md.
  *
  * A store without `shared`, `peers` and listen URLs also ends the sessions, held locks and held
  * leaderships that the in-process clients of an earlier run have left, before this call returns.

@@ -2,13 +2,15 @@
  *
  *   request.c  makes requests,       run.c     one call: attempts, deadline, answers in a queue
  *   users.c    those about users     auth.c    as whom calls are made
+ *   errors.c   creates errors
  *   reply.c    reads answers         orlop.c   starts calls and streams; stream.c reads and closes streams
  *   turns.c    which thread waits    callbacks.c  the client's own thread, and the program's event loop
  *   remote.c   calls over sockets, below it (transport_private.h); endpoints.c finds the members
  *   lifecycle.c  creates, shuts down and frees the handle; forks.c detects an inherited one
  *
  * A request knows how it runs (`struct runner`): most are one call, the others (watch.c, list.c,
- * lease.c, lock.c, hold.c, release.c, follow.c, puts.c, put_ttl.c) are small state machines over calls. */
+ * lease.c, lock.c, hold.c, release.c, follow.c, puts.c, put_ttl.c, add.c, delete_parts.c, revision.c)
+ * are small state machines over calls. */
 #ifndef ORLOP_CLIENT_ORLOP_PRIVATE_H
 #define ORLOP_CLIENT_ORLOP_PRIVATE_H
 
@@ -17,9 +19,11 @@
 
 #include "base/list.h"
 #include "base/prng.h"
+#include "base/u64_map.h"
 #include "client/transport_private.h"
 #include "client/view.h"
 #include "proto/pb.h"
+#include "proto/reason.h"
 
 /* --- memory (mem_caller.c) -------------------------------------------------------------------- */
 
@@ -107,18 +111,23 @@ struct orlop_request {
     struct arena arena; /* holds this struct, too */
     const char *wrong;  /* what is wrong with it; NULL: nothing */
     bool repeatable;
-    int64_t timeout_ms;       /* -1: the client's, if it is answered at once */
-    uint64_t progress_ms;     /* watch: how often the server is asked how far it is; 0: seldom */
-    int64_t ttl;              /* put: ORLOP_PUT_TTL, and it runs as run_put_ttl; 0: none */
-    bool no_resume;           /* watch: ends with ORLOP_OUT_OF_RANGE when it has reconnected */
-    bool no_wait, unary;      /* ORLOP_NO_WAIT, ORLOP_UNARY */
-    uint64_t grace_ms;        /* a call may outlast the deadline by this much, but no attempt starts after it */
-    bool accepts_stale;       /* snapshot: ORLOP_SERIALIZABLE */
-    bool is_release;          /* txn: it runs as run_release */
-    bool private_lease;       /* lock: no other request uses its lease, which is revoked afterwards */
-    const char *not_found;    /* txn: a false comparison is ORLOP_NOT_FOUND with this text; NULL: no error */
-    struct bytes raw;         /* orlop_raw(): its message */
-    struct orlop_reply *head; /* get: its first pairs (local_get.h); NULL: none */
+    int64_t timeout_ms;   /* -1: the client's, if it is answered at once */
+    uint64_t progress_ms; /* watch: how often the server is asked how far it is; 0: seldom */
+    int64_t ttl;          /* put, add: ORLOP_PUT_TTL; 0: none */
+    /* The puts with a TTL: this one, or those of a transaction. With any, it runs as run_put_ttl. */
+    struct orlop_request *ttl_puts, *next_ttl_put;
+    struct orlop_request *put;    /* create, replace: the put in the transaction, which takes the options of a put */
+    bool no_resume;               /* watch: ends with ORLOP_OUT_OF_RANGE when it has reconnected */
+    bool no_wait, unary;          /* ORLOP_NO_WAIT, ORLOP_UNARY */
+    uint64_t grace_ms;            /* a call may outlast the deadline by this much, but no attempt starts after it */
+    bool accepts_stale;           /* snapshot: ORLOP_SERIALIZABLE */
+    bool is_release;              /* txn: it runs as run_release */
+    bool is_revision;             /* get: it runs as run_revision */
+    bool in_parts, reports_parts; /* delete: ORLOP_IN_PARTS, and it runs as run_delete_parts; ORLOP_PROGRESS */
+    bool private_lease;           /* lock: no other request uses its lease, which is revoked afterwards */
+    const char *not_found;        /* txn: a false comparison is ORLOP_NOT_FOUND with this text; NULL: no error */
+    struct bytes raw;             /* orlop_raw(): its message */
+    struct orlop_reply *head;     /* get: its first pairs (local_get.h); NULL: none */
     union {
         ProtobufCMessage base;
         Etcdserverpb__RangeRequest range;
@@ -152,6 +161,10 @@ struct orlop_request {
             struct put *all; /* puts.c */
             size_t count;
         } puts;
+        struct {
+            ProtobufCBinaryData key;
+            int64_t amount;
+        } add;
         struct lock_entry withdraw;
         struct hold_request hold;
     } m;
@@ -170,11 +183,13 @@ struct orlop_reply {
     struct arena own_arena, *arena;
     unsigned depth;
     uint32_t code;
+    enum reason reason;
+    bool is_unsent; /* an error: no server has begun the request */
     const char *text;
     struct bytes message;
     struct buf received; /* holds the message, if the arena does not */
     bool unencoded;      /* `message` is made when somebody asks for it */
-    int64_t numbers[ORLOP_IS_LEARNER + 1];
+    int64_t numbers[ORLOP_REMAINING_KEYS + 1];
     int64_t count;
     bool more, succeeded;
     struct orlop_kv *kvs, one; /* `one` spares the most frequent answers an allocation */
@@ -197,6 +212,7 @@ struct orlop_reply {
     /* Of a followed range: what it holds, and held when the answer before was given. Lists are made
      * of them when somebody asks. */
     struct view *view, *before;
+    struct view *source; /* holds the pairs of a view's range */
 };
 
 struct orlop_reply *reply_empty(size_t room); /* with so many bytes to come in its arena */
@@ -209,6 +225,11 @@ struct orlop_reply *reply_new(const struct reply_field *fields, struct bytes mes
 /* The same without a copy, if `holder` has the message and is not empty. Takes `holder`. */
 struct orlop_reply *reply_in(const struct reply_field *fields, struct bytes message, struct buf holder);
 struct orlop_reply *reply_error(uint32_t code, struct bytes text);
+struct orlop_reply *reply_unsent(uint32_t code, struct bytes cause); /* no server has begun the request */
+struct orlop_reply *reply_copy_error(const struct orlop_reply *error);
+bool reply_may_be_applied(const struct orlop_reply *error); /* of a write */
+/* Takes the error of a call that prepares a write, and returns that of the write, which was not sent. */
+struct orlop_reply *reply_before_write(struct orlop_reply *error);
 /* An answer that holds one pair, with the header of `of`. */
 struct orlop_reply *reply_kv(const struct orlop_reply *of, const struct orlop_kv *kv);
 /* Of what `before` (NULL: nothing) has become; holds both. */
@@ -246,7 +267,10 @@ struct one_answer {            /* the state of run_call */
     struct orlop_reply *reply; /* until the call has ended well */
 };
 extern const struct runner run_list, run_watch, run_lease_keep, run_session, run_lock, run_leader, run_observe,
-    run_follow, run_puts, run_put_ttl, run_hold, run_lease_renew, run_release, run_snapshot;
+    run_follow, run_puts, run_put_ttl, run_add, run_delete_parts, run_revision, run_hold, run_lease_renew, run_release,
+    run_snapshot;
+
+const struct runner *run_unary_runner(const struct orlop_request *r); /* for a kind that names none */
 
 /* Of run_watch. */
 void watch_ask_progress(struct orlop_stream *s);
@@ -306,6 +330,8 @@ struct orlop_stream {
     unsigned waiters; /* threads that wait for it */
     bool retained;    /* holds a reference to the client */
     bool told_fork;   /* in a child: the error was returned */
+    /* A thread waits for any of several streams, and sleeps for this one of them; NULL: none does. */
+    const struct orlop_stream *awaited_with;
 };
 
 /* takes the request */
@@ -343,13 +369,22 @@ void run_end(struct orlop_stream *s, struct orlop_reply *reply);
  * more. */
 bool run_again(struct orlop_stream *s, const struct client_status *status, bool repeatable);
 struct orlop_reply *run_failure(const struct client_status *status);
+struct orlop_reply *run_too_late(void); /* the deadline has passed before the request was sent */
 /* False: it waits for a token, and will be started again when there is one. */
 bool run_authorise(struct orlop_stream *s);
 /* True: nothing was done because of the token, and another attempt will have another one. */
-bool run_token_refused(struct orlop_stream *s, struct bytes why);
+bool run_token_refused(struct orlop_stream *s, enum reason reason);
 uint64_t run_left_ms(const struct orlop_stream *s); /* UINT64_MAX: no deadline */
 
 /* --- the handle ------------------------------------------------------------------------------- */
+
+/* The keys that adds are in flight for, or recently were (add.c). */
+struct counters {
+    struct u64_map by_hash;
+    struct list idle; /* the oldest first */
+    size_t idle_count;
+};
+void add_free_counters(struct orlop_client *c); /* after its streams have stopped */
 
 struct orlop_client {
     struct orlop_allocator allocator;
@@ -387,6 +422,7 @@ struct orlop_client {
     struct list starting;
     int64_t held_revision;     /* the highest create revision of a lock that it has acquired */
     uint64_t key_lease_number; /* of its next per-key lease; 0: none is chosen */
+    struct counters counters;
     uint64_t call_timeout_ms, start_wait_ms;
     bool had_response;
     /* The writes that have ended without a result, and how many of them a read has waited for. Also read without the lock */
@@ -413,6 +449,9 @@ void handle_wake_sleepers(struct orlop_client *c, struct orlop_stream *s);
 void handle_sleep(struct orlop_client *c); /* until handle_wake_sleepers(c, NULL) */
 void handle_step(struct orlop_client *c, int timeout_ms);
 void handle_pay(struct orlop_client *c); /* calls `each` for everything owed, without the lock */
+/* A call that its thread waits for. It ends with its first answer, or with the stream; NULL: it goes on. */
+struct orlop_stream *handle_begin_call(struct orlop_request *r);
+struct orlop_reply *handle_end_call(struct orlop_stream *s, struct orlop_reply *reply);
 uint64_t handle_limit_ms(uint64_t ms);
 /* `store`: NULL, unless the endpoint is the socket of a shared store */
 struct transport *remote_new(struct orlop_client *c, const struct orlop_options *o, const struct shared_store *store);
@@ -436,10 +475,10 @@ static inline bool handle_is_inherited(const struct orlop_client *c)
 {
     return c->forks != forks_count();
 }
-#define FORKS_INHERITED "not sent: this handle belongs to the parent process; create a new client after fork()"
+#define FORKS_INHERITED "this handle belongs to the parent process; create a new client after fork()"
 static inline struct orlop_reply *handle_inherited_error(void)
 {
-    return reply_error(ORLOP_FAILED_PRECONDITION, BYTES_LIT(FORKS_INHERITED));
+    return reply_unsent(ORLOP_FAILED_PRECONDITION, BYTES_LIT(FORKS_INHERITED));
 }
 
 #endif

@@ -32,8 +32,8 @@ struct puts {
     struct call calls[CALLS_MAX];
 };
 
-static const char not_tried[] = "not sent: an earlier put of the same key failed";
-static const char too_late[] = "not sent: context deadline exceeded";
+static const char not_tried[] = TEXT_NOT_SENT "an earlier put of the same key failed";
+static const char too_late[] = TEXT_NOT_SENT TEXT_DEADLINE;
 
 /* --- the request ------------------------------------------------------------------------------ */
 
@@ -132,6 +132,7 @@ static struct orlop_reply *result(const struct orlop_stream *s)
                                   : (const char *)arena_copy(r->arena, bytes_of(put->why, strlen(put->why) + 1)).data;
     }
     r->text = r->names[0];
+    r->reason = reason_of(r->text);
     return r;
 }
 

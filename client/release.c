@@ -3,7 +3,6 @@
  * A member holds a write without a leader until its own timeout of 7 seconds. Programs release their locks as they exit,
  * and when all members stop together the last ones would wait that long. So while the call is pending, small reads ask
  * whether there is a leader. The call itself stays in flight, and an ordinary election or a slow disk does not fail it. */
-#include "base/status.h"
 #include "client/orlop_private.h"
 
 enum { PROBE_MS = 200, LEADERLESS_MS = 1000 /* the default election timeout */ };
@@ -21,7 +20,7 @@ static void probed(void *ctx, struct orlop_stream *probe, struct orlop_reply *re
     struct release *r = s->state;
     const uint64_t now = client_now_ms();
 
-    if (strcmp(reply->text, status_text(STATUS_NO_LEADER)) != 0)
+    if (reply->reason != REASON_NO_LEADER)
         r->leader_ms = now;
     orlop_reply_free(reply);
     run_stop(probe);

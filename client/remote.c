@@ -13,7 +13,6 @@
 #include "client/endpoints.h"
 #include "client/orlop_private.h"
 #include "client/store_owner.h"
-#include "proto/reason.h"
 
 enum {
     CONNECT_TIMEOUT_MS = 2000,

@@ -371,15 +371,6 @@ struct orlop_reply *reply_new(const struct reply_field *fields, struct bytes mes
     return reply_in(fields, message, (struct buf){0});
 }
 
-struct orlop_reply *reply_error(uint32_t code, struct bytes text)
-{
-    struct orlop_reply *r = reply_empty(text.len + 1);
-
-    r->code = code;
-    r->text = text_of(r, text);
-    return r;
-}
-
 void reply_set_pairs(struct orlop_reply *r, const struct transport_pairs *p)
 {
     r->numbers[ORLOP_CLUSTER_ID] = (int64_t)p->header.cluster_id;
@@ -451,6 +442,7 @@ void orlop_reply_free(struct orlop_reply *r)
         return;
     view_unref(r->view);
     view_unref(r->before);
+    view_unref(r->source);
     buf_deinit(&r->received);
     arena = r->own_arena;
     arena_deinit(&arena);
@@ -526,6 +518,42 @@ const struct orlop_kv *orlop_find(const struct orlop_reply *r, struct orlop_byte
         if (bytes_eq(bytes_of(r->kvs[i].key.data, r->kvs[i].key.len), bytes_of(key.data, key.len)))
             return &r->kvs[i];
     return NULL;
+}
+
+/* It reads nothing of `of` that another thread may change. */
+static struct orlop_reply *select_range(const struct orlop_reply *of, const struct view_range *range)
+{
+    struct orlop_allocator before __attribute__((unused, cleanup(mem_use_back))) = mem_use(mem_origin(of->view));
+    struct orlop_reply *r = reply_empty(0);
+
+    r->source = view_ref(of->view);
+    r->numbers[ORLOP_HEADER_REVISION] = view_revision(r->source);
+    r->kv_count = view_list_range(r->source, range, NULL);
+    r->count = (int64_t)r->kv_count;
+    if (r->kv_count > 1)
+        r->kvs = arena_alloc(r->arena, r->kv_count * sizeof *r->kvs);
+    view_list_range(r->source, range, r->kvs);
+    return r;
+}
+
+static struct orlop_reply *no_view(const struct orlop_reply *r)
+{
+    MEMORY_OF_REPLY(r);
+
+    return reply_error(ORLOP_INVALID_ARGUMENT, BYTES_LIT("only the view of a watch cache has ranges"));
+}
+
+struct orlop_reply *orlop_view_prefix(const struct orlop_reply *view, struct orlop_bytes prefix)
+{
+    return view->view != NULL ? select_range(view, &(struct view_range){prefix, prefix, {0}}) : no_view(view);
+}
+
+struct orlop_reply *orlop_view_range(const struct orlop_reply *view, struct orlop_bytes key, struct orlop_bytes end)
+{
+    const bool is_open = bytes_eq(bytes_of(end.data, end.len), BYTES_LIT("\0"));
+    const struct view_range range = {key, {0}, is_open ? (struct orlop_bytes){0} : end};
+
+    return view->view != NULL ? select_range(view, &range) : no_view(view);
 }
 
 int64_t orlop_count(const struct orlop_reply *r)

@@ -3,14 +3,8 @@
 
 /* --- what there is ---------------------------------------------------------------------------- */
 
-#define HEADER                                                                                                         \
-    {                                                                                                                  \
-        1, M_HEADER, 0                                                                                                 \
-    }
-#define END                                                                                                            \
-    {                                                                                                                  \
-        0, 0, 0                                                                                                        \
-    }
+#define HEADER {1, M_HEADER, 0}
+#define END    {0, 0, 0}
 static const struct reply_field header_only[] = {HEADER, END};
 const struct reply_field reply_range[] = {HEADER, {2, M_KV, 0}, {3, M_MORE, 0}, {4, M_COUNT, 0}, END};
 static const struct reply_field put_fields[] = {HEADER, {2, M_KV, 0}, END};
@@ -81,6 +75,7 @@ static const struct request_kind kind_leader = {
 KIND(kind_session, "Lease", "LeaseGrant", lease_grant_request, lease_fields, .repeatable = true, .stream = &run_session,
      .call = &run_session);
 static const struct request_kind kind_follow = {.stream = &run_follow, .call = &run_follow};
+static const struct request_kind kind_add = {.stream = &run_add, .call = &run_add};
 const struct request_kind request_put_ttl = {
     .path = "/orloppb.KeyLeases/Put", .message = &etcdserverpb__put_request__descriptor, .answer = put_fields};
 const struct request_kind request_authenticate = {.path = "/etcdserverpb.Auth/Authenticate",
@@ -155,6 +150,16 @@ struct orlop_request *orlop_put(struct orlop_client *c, struct orlop_bytes key, 
 
     r->m.put.key = keep(r, key);
     r->m.put.value = keep(r, value);
+    return r;
+}
+
+struct orlop_request *orlop_add(struct orlop_client *c, struct orlop_bytes key, int64_t amount)
+{
+    MEMORY_OF(c);
+    struct orlop_request *r = request_new(c, &kind_add);
+
+    r->m.add.key = keep(r, key);
+    r->m.add.amount = amount;
     return r;
 }
 
@@ -396,13 +401,9 @@ static const struct {
     size_t offset;
 } fields[] = {
 #define NUMBER(option, type, struct_type, field)                                                                       \
-    {                                                                                                                  \
-        option, false, &etcdserverpb__##type##__descriptor, offsetof(Etcdserverpb__##struct_type, field)               \
-    }
+    {option, false, &etcdserverpb__##type##__descriptor, offsetof(Etcdserverpb__##struct_type, field)}
 #define FLAG(option, type, struct_type, field)                                                                         \
-    {                                                                                                                  \
-        option, true, &etcdserverpb__##type##__descriptor, offsetof(Etcdserverpb__##struct_type, field)                \
-    }
+    {option, true, &etcdserverpb__##type##__descriptor, offsetof(Etcdserverpb__##struct_type, field)}
     NUMBER(ORLOP_REVISION, range_request, RangeRequest, revision),
     NUMBER(ORLOP_LIMIT, range_request, RangeRequest, limit),
     NUMBER(ORLOP_MIN_MOD_REVISION, range_request, RangeRequest, min_mod_revision),
@@ -548,6 +549,23 @@ static bool set_filter(struct orlop_request *r, enum orlop_option option, int64_
     return true;
 }
 
+static void set_ttl(struct orlop_request *r, int64_t seconds)
+{
+    struct orlop_request *put = r->put != NULL ? r->put : r;
+
+    if (put->kind != &kind_put && put->kind != &kind_add) {
+        r->wrong = "only a put, a create, a replace and an add take a TTL: in a transaction, set it on each put";
+    } else if (seconds <= 0) {
+        r->wrong = "a TTL must be a positive number of seconds";
+    } else {
+        if (put->ttl == 0 && put->kind == &kind_put) {
+            put->next_ttl_put = r->ttl_puts;
+            r->ttl_puts = put;
+        }
+        put->ttl = seconds;
+    }
+}
+
 struct orlop_request *orlop_with(struct orlop_request *r, enum orlop_option option, int64_t value)
 {
     MEMORY_OF(r->client);
@@ -583,15 +601,20 @@ struct orlop_request *orlop_with(struct orlop_request *r, enum orlop_option opti
         break;
     case ORLOP_PROGRESS:
         r->progress_ms = value > 1 ? (uint64_t)value : 0;
-        known = set_field(r, option, value);
+        r->reports_parts = value != 0;
+        known = r->kind == &kind_delete || set_field(r, option, value);
+        break;
+    case ORLOP_IN_PARTS:
+        r->in_parts = value != 0;
+        known = r->kind == &kind_delete;
         break;
     case ORLOP_PUT_TTL:
-        r->ttl = value;
-        if (r->kind != &kind_put)
-            r->wrong = "only a single put takes a TTL: for other writes, grant a lease and give it to each key";
-        else if (value <= 0)
-            r->wrong = "the TTL of a put must be a positive number of seconds";
+        set_ttl(r, value);
         return r;
+    case ORLOP_LEASE:
+    case ORLOP_IGNORE_LEASE:
+        known = set_field(r->put != NULL ? r->put : r, option, value);
+        break;
     default:
         known = set_field(r, option, value);
     }
@@ -708,8 +731,15 @@ static Etcdserverpb__RequestOp *operation(struct orlop_request *txn, struct orlo
     }
     if (txn->kind != &kind_txn)
         txn->wrong = "only a transaction can contain other requests";
-    if (r->ttl != 0)
-        txn->wrong = "a put in a transaction cannot have a TTL: grant a lease first, and give the put that lease";
+    if (r->in_parts)
+        txn->wrong = "a transaction is one write, and cannot contain a delete in parts";
+    while (r->ttl_puts != NULL) {
+        struct orlop_request *put = r->ttl_puts;
+
+        r->ttl_puts = put->next_ttl_put;
+        put->next_ttl_put = txn->ttl_puts;
+        txn->ttl_puts = put;
+    }
     if (r->wrong != NULL)
         txn->wrong = r->wrong;
     arena_join(&txn->arena, &r->arena);
@@ -740,4 +770,22 @@ struct orlop_request *orlop_txn_else(struct orlop_request *txn, struct orlop_req
     m->failure = grow(txn, m->failure, m->n_failure);
     m->failure[m->n_failure++] = op;
     return txn;
+}
+
+static struct orlop_request *put_if(struct orlop_request *txn, struct orlop_bytes key, struct orlop_bytes value)
+{
+    txn->put = orlop_put(txn->client, key, value);
+    return orlop_txn_then(txn, txn->put);
+}
+
+struct orlop_request *orlop_create(struct orlop_client *c, struct orlop_bytes key, struct orlop_bytes value)
+{
+    return put_if(orlop_txn_if(orlop_txn(c), key, (struct orlop_bytes){0}, ORLOP_VERSION_OF, ORLOP_EQUAL, 0), key,
+                  value);
+}
+
+struct orlop_request *orlop_replace(struct orlop_client *c, struct orlop_bytes key, struct orlop_bytes old,
+                                    struct orlop_bytes value)
+{
+    return put_if(orlop_txn_if_value(orlop_txn(c), key, (struct orlop_bytes){0}, ORLOP_EQUAL, old), key, value);
 }

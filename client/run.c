@@ -11,9 +11,7 @@
 #include <unistd.h>
 
 #include "base/mem.h"
-#include "base/status.h"
 #include "client/orlop_private.h"
-#include "proto/reason.h"
 
 enum {
     PAUSE_BYTES = 1024 * 1024, /* not taken yet: the server waits */
@@ -95,7 +93,7 @@ void run_end(struct orlop_stream *s, struct orlop_reply *reply)
     if (!s->halted)
         stop_waiting(s); /* whatever the server still has to say */
     if (reply != NULL && reply->code != ORLOP_OK && s->sink == NULL && s->error == NULL)
-        s->error = reply_error(reply->code, bytes_str(reply->text));
+        s->error = reply_copy_error(reply);
     if (reply != NULL)
         run_answer(s, reply);
     else
@@ -110,16 +108,12 @@ static bool unsent(const struct client_status *status)
 
 struct orlop_reply *run_failure(const struct client_status *status)
 {
-    struct buf text = {0};
-    struct orlop_reply *reply;
+    return unsent(status) ? reply_unsent(GRPC_UNAVAILABLE, status->text) : reply_error(status->code, status->text);
+}
 
-    if (!unsent(status))
-        return reply_error(status->code, status->text);
-    buf_append_str(&text, "not sent: ");
-    buf_append_bytes(&text, status->text);
-    reply = reply_error(GRPC_UNAVAILABLE, buf_bytes(&text));
-    buf_deinit(&text);
-    return reply;
+struct orlop_reply *run_too_late(void)
+{
+    return reply_unsent(ORLOP_DEADLINE_EXCEEDED, BYTES_LIT(TEXT_DEADLINE));
 }
 
 /* --- attempts --------------------------------------------------------------------------------- */
@@ -131,15 +125,10 @@ uint64_t run_left_ms(const struct orlop_stream *s)
     return s->deadline_ms == 0 ? UINT64_MAX : s->deadline_ms > now ? s->deadline_ms - now : 0;
 }
 
-static bool says(const struct client_status *status, enum reason reason)
-{
-    return reason_in(status->text) == reason;
-}
-
 /* The same member can respond once the election is over. */
 static bool met_election(const struct client_status *status)
 {
-    return bytes_eq(status->text, bytes_str(status_text(STATUS_LEADER_CHANGED)));
+    return status->reason == REASON_LEADER_CHANGED;
 }
 
 static void try_again(struct client_timer *t)
@@ -181,7 +170,7 @@ static uint64_t start_wait_left_ms(struct orlop_stream *s, const struct client_s
 /* A member ends a user's watches when the password changes. The program may soon supply the new one. */
 static bool awaits_new_password(struct orlop_stream *s, const struct client_status *status)
 {
-    if (!s->lasting || !says(status, REASON_LOGIN_FAILED)) {
+    if (!s->lasting || status->reason != REASON_LOGIN_FAILED) {
         s->denied_ms = 0;
         return false;
     }
@@ -194,22 +183,22 @@ static bool has_stalled_too_long(struct orlop_stream *s, const struct client_sta
 {
     if (s->failures == 0)
         s->failing_ms = client_now_ms();
-    return s->stall_timeout_ms != 0 && says(status, REASON_DISK_STALLED) &&
+    return s->stall_timeout_ms != 0 && status->reason == REASON_DISK_STALLED &&
            client_now_ms() - s->failing_ms >= s->stall_timeout_ms;
 }
 
 /* The member has not begun the call, and another one may. */
 static bool belongs_elsewhere(const struct orlop_stream *s, const struct client_status *status)
 {
-    return says(status, REASON_LEARNER) || says(status, REASON_DISK_STALLED) ||
-           (status->code == GRPC_UNAVAILABLE && says(status, REASON_DISK_FULL)) ||
-           (s->seeks_leader && status->code == GRPC_UNAVAILABLE && says(status, REASON_NO_LEADER));
+    return status->reason == REASON_LEARNER || status->reason == REASON_DISK_STALLED ||
+           (status->code == GRPC_UNAVAILABLE && status->reason == REASON_DISK_FULL) ||
+           (s->seeks_leader && status->code == GRPC_UNAVAILABLE && status->reason == REASON_NO_LEADER);
 }
 
 bool run_again(struct orlop_stream *s, const struct client_status *status, bool repeatable)
 {
     struct orlop_client *c = s->client;
-    bool refused = run_token_refused(s, status->text);
+    bool refused = run_token_refused(s, status->reason);
     bool elsewhere = belongs_elsewhere(s, status);
     size_t mending = refused ? REFUSALS_MAX : elsewhere ? ELSEWHERE_TRIES : 0;
     uint64_t left = run_left_ms(s), start_left = start_wait_left_ms(s, status), wait = 0;
@@ -263,8 +252,9 @@ static void tell_closed(struct orlop_stream *s, const struct client_status *stat
     struct buf text = {0};
     char why[1200];
 
+    told.reason = reason_in(status->text);
     /* A member that joins is a learner until it has caught up. That is part of its start, for which requests wait. */
-    if (says(status, REASON_LEARNER) && t->state != NULL && t->state(t, why, sizeof why) == ORLOP_DEADLINE_EXCEEDED) {
+    if (told.reason == REASON_LEARNER && t->state != NULL && t->state(t, why, sizeof why) == ORLOP_DEADLINE_EXCEEDED) {
         told = (struct client_status){
             .code = GRPC_UNAVAILABLE, .text = bytes_str(why), .unprocessed = true, .pending = true};
     } else if (status->code == GRPC_DEADLINE_EXCEEDED && t->explain != NULL) {
@@ -293,8 +283,7 @@ static void call_closed(void *ctx, const struct client_status *status)
 
 static void call_overdue(struct client_timer *t)
 {
-    static const struct client_status overdue = {.code = GRPC_DEADLINE_EXCEEDED,
-                                                 .text = BYTES_LIT("context deadline exceeded")};
+    static const struct client_status overdue = {.code = GRPC_DEADLINE_EXCEEDED, .text = BYTES_LIT(TEXT_DEADLINE)};
     struct orlop_stream *s = LIST_ENTRY(t, struct orlop_stream, call_timer);
 
     run_cancel_call(s);
@@ -457,6 +446,17 @@ const struct runner run_messages = {
 
 /* --- life ------------------------------------------------------------------------------------- */
 
+const struct runner *run_unary_runner(const struct orlop_request *r)
+{
+    if (r->is_release)
+        return &run_release;
+    if (r->is_revision)
+        return &run_revision;
+    if (r->in_parts)
+        return &run_delete_parts;
+    return r->ttl_puts != NULL ? &run_put_ttl : &run_call;
+}
+
 struct orlop_stream *run_new(struct orlop_request *r, const struct runner *runner)
 {
     struct orlop_client *c = r->client;
@@ -498,9 +498,8 @@ static void begin_now(struct client_timer *t)
 
 static void give_up_on_watch(struct client_timer *t)
 {
-    run_end(
-        LIST_ENTRY(t, struct orlop_stream, timer),
-        reply_error(ORLOP_UNAVAILABLE, BYTES_LIT("not sent: an earlier watch of this client did not start in time")));
+    run_end(LIST_ENTRY(t, struct orlop_stream, timer),
+            reply_unsent(ORLOP_UNAVAILABLE, BYTES_LIT("an earlier watch of this client did not start in time")));
 }
 
 static bool changes_keys(const struct orlop_stream *s)
@@ -509,7 +508,7 @@ static bool changes_keys(const struct orlop_stream *s)
 
     return m == &etcdserverpb__put_request__descriptor || m == &etcdserverpb__delete_range_request__descriptor ||
            m == &etcdserverpb__txn_request__descriptor || m == &etcdserverpb__lease_revoke_request__descriptor ||
-           s->runner == &run_puts || s->runner == &run_lock || s->runner == &run_hold;
+           s->runner == &run_puts || s->runner == &run_add || s->runner == &run_lock || s->runner == &run_hold;
 }
 
 void run_begin_in_order(struct orlop_stream *s)

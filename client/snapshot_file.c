@@ -11,15 +11,20 @@
 #include "base/os/whole_file.h"
 #include "client/orlop_private.h"
 
-static struct orlop_reply *file_error(const char *path, const char *why)
+static struct orlop_reply *failure(const char *phrase, const char *path, const char *why)
 {
     struct buf text = {0};
     struct orlop_reply *reply;
 
-    buf_printf(&text, "cannot save the snapshot as %s: %s", path, why);
+    buf_printf(&text, "%scannot save the snapshot as %s: %s", phrase, path, why);
     reply = reply_error(ORLOP_FAILED_PRECONDITION, buf_bytes(&text));
     buf_deinit(&text);
     return reply;
+}
+
+static struct orlop_reply *file_error(const char *path, int error)
+{
+    return failure(reason_phrase_of_err(err_of_errno(error)), path, strerror(error));
 }
 
 /* Returns the error, or NULL. */
@@ -28,7 +33,7 @@ static struct orlop_reply *receive(struct orlop_stream *s, int fd, const char *p
     struct orlop_reply *reply;
 
     while ((reply = orlop_read(s, -1)) != NULL && reply->code == ORLOP_OK) {
-        struct orlop_reply *error = whole_file_write_all(fd, reply->chunk) ? NULL : file_error(path, strerror(errno));
+        struct orlop_reply *error = whole_file_write_all(fd, reply->chunk) ? NULL : file_error(path, errno);
 
         *size += (int64_t)reply->chunk.len;
         orlop_reply_free(reply);
@@ -36,8 +41,8 @@ static struct orlop_reply *receive(struct orlop_stream *s, int fd, const char *p
             return error;
     }
     if (reply == NULL && *size == 0)
-        return file_error(path, "the stream is not an unread snapshot");
-    return reply != NULL || fsync(fd) == 0 ? reply : file_error(path, strerror(errno));
+        return failure("", path, "the stream is not an unread snapshot");
+    return reply != NULL || fsync(fd) == 0 ? reply : file_error(path, errno);
 }
 
 /* Overwrites `part`. Returns 0 or an errno. */
@@ -61,7 +66,7 @@ static struct orlop_reply *save(struct orlop_stream *s, char *part, const char *
     int error;
 
     if (fd < 0)
-        return file_error(path, strerror(errno));
+        return file_error(path, errno);
     reply = receive(s, fd, path, &size);
     close(fd);
     if (reply != NULL) {
@@ -70,7 +75,7 @@ static struct orlop_reply *save(struct orlop_stream *s, char *part, const char *
     }
     error = publish(part, path);
     if (error != 0)
-        return file_error(path, strerror(error));
+        return file_error(path, error);
     reply = reply_empty(0);
     reply->count = size;
     return reply;
@@ -84,7 +89,7 @@ struct orlop_reply *orlop_snapshot_save(struct orlop_stream *snapshot, const cha
     struct stat st;
 
     if (stat(path, &st) == 0 && !S_ISREG(st.st_mode))
-        return file_error(path, "it exists, and is not a regular file");
+        return failure("", path, "it exists, and is not a regular file");
     buf_printf(&part, "%s.part-XXXXXX", path);
     buf_append_byte(&part, 0);
     reply = save(snapshot, (char *)part.data, path);

@@ -17,7 +17,7 @@ static struct orlop_reply *read_stream(struct orlop_stream *s, int64_t timeout_m
     handle_lock(c);
     reply = turns_next_answer(c, s, turns_deadline_ms(timeout_ms));
     if (reply == NULL && repeat_error && s->error != NULL)
-        reply = reply_error(s->error->code, bytes_str(s->error->text));
+        reply = reply_copy_error(s->error);
     if (c->closed == NULL)
         client_loop_flush(c->loop); /* taking it may have asked for more */
     turns_pass(c, timeout_ms);
@@ -84,10 +84,7 @@ struct orlop_reply *orlop_view(struct orlop_stream *s, int64_t revision, int64_t
         turns_pass(c, timeout_ms);
     }
     pthread_mutex_unlock(&c->lock);
-    return reply != NULL
-               ? reply
-               : reply_error(ORLOP_DEADLINE_EXCEEDED,
-                             BYTES_LIT("the view has not come up to the requested revision before the timeout"));
+    return reply != NULL ? reply : reply_error(ORLOP_DEADLINE_EXCEEDED, BYTES_LIT(TEXT_VIEW_BEHIND));
 }
 
 void orlop_progress(struct orlop_stream *s)
@@ -118,6 +115,9 @@ static void cancel(struct orlop_stream *s)
         turns_flush(c);
     else
         client_loop_flush(c->loop);
+    /* The caller's loop may wait with an older timeout, and others may depend on what the end of this stream made due. */
+    if (c->own_loop && c->closed == NULL && client_loop_timeout_ms(c->loop) == 0)
+        client_loop_wake(c->loop);
 }
 
 void orlop_cancel(struct orlop_stream *s)

@@ -1,37 +1,6 @@
 /* strings -- a put and a get for programs whose keys and values are strings. */
 #include "base/mem.h"
 #include "client/orlop_private.h"
-#include "proto/reason.h"
-
-const char *orlop_reason(const char *text)
-{
-    return text == NULL ? "" : reason_name(reason_of(text));
-}
-
-const char *orlop_code_name(enum orlop_code code)
-{
-    static const char *const names[GRPC_CODE_COUNT] = {
-        [ORLOP_OK] = "OK",
-        [ORLOP_CANCELLED] = "CANCELLED",
-        [ORLOP_UNKNOWN] = "UNKNOWN",
-        [ORLOP_INVALID_ARGUMENT] = "INVALID_ARGUMENT",
-        [ORLOP_DEADLINE_EXCEEDED] = "DEADLINE_EXCEEDED",
-        [ORLOP_NOT_FOUND] = "NOT_FOUND",
-        [ORLOP_ALREADY_EXISTS] = "ALREADY_EXISTS",
-        [ORLOP_PERMISSION_DENIED] = "PERMISSION_DENIED",
-        [ORLOP_RESOURCE_EXHAUSTED] = "RESOURCE_EXHAUSTED",
-        [ORLOP_FAILED_PRECONDITION] = "FAILED_PRECONDITION",
-        [ORLOP_ABORTED] = "ABORTED",
-        [ORLOP_OUT_OF_RANGE] = "OUT_OF_RANGE",
-        [ORLOP_UNIMPLEMENTED] = "UNIMPLEMENTED",
-        [ORLOP_INTERNAL] = "INTERNAL",
-        [ORLOP_UNAVAILABLE] = "UNAVAILABLE",
-        [ORLOP_DATA_LOSS] = "DATA_LOSS",
-        [ORLOP_UNAUTHENTICATED] = "UNAUTHENTICATED",
-    };
-
-    return names[(size_t)code < ARRAY_LEN(names) ? code : ORLOP_UNKNOWN];
-}
 
 enum orlop_code orlop_put_str(struct orlop_client *c, const char *key, const char *value)
 {

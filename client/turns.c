@@ -42,6 +42,8 @@ static bool has_callback(const struct orlop_stream *s)
 
 void handle_wake_sleepers(struct orlop_client *c, struct orlop_stream *s)
 {
+    const struct orlop_stream *const awaited = s != NULL && s->awaited_with != NULL ? s->awaited_with : s;
+
     if (s != NULL && s->event_fd >= 0)
         eventfd_write(s->event_fd, 1);
     if (s != NULL && s->changed != NULL && !s->closing && list_empty(&s->owed)) {
@@ -51,7 +53,7 @@ void handle_wake_sleepers(struct orlop_client *c, struct orlop_stream *s)
     }
     LIST_EACH(it, &c->sleepers) {
         struct sleeper *sleeper = LIST_ENTRY(it, struct sleeper, link);
-        if (sleeper->s == s || (sleeper->s == NULL && has_callback(s))) /* NULL: the client's own thread */
+        if (sleeper->s == awaited || (sleeper->s == NULL && has_callback(s))) /* NULL: the client's own thread */
             pthread_cond_signal(&sleeper->wake);
     }
 }
@@ -192,7 +194,7 @@ void turns_end_wait(struct orlop_stream *s)
         handle_wake_sleepers(c, NULL);
 }
 
-static struct orlop_reply *take_answer(struct orlop_stream *s)
+struct orlop_reply *turns_take_answer(struct orlop_stream *s)
 {
     if (s->runner->expire != NULL && !s->ended)
         s->runner->expire(s);
@@ -204,7 +206,7 @@ struct orlop_reply *turns_next_answer(struct orlop_client *c, struct orlop_strea
     struct orlop_reply *reply;
 
     turns_begin_wait(s);
-    for (bool last = false; (reply = take_answer(s)) == NULL && !s->ended && !last;) {
+    for (bool last = false; (reply = turns_take_answer(s)) == NULL && !s->ended && !last;) {
         last = turns_has_passed(until_ms); /* who only looks does a turn, too */
         turns_wait(c, s, until_ms);
     }

@@ -26,6 +26,7 @@ void turns_flush(struct orlop_client *c);
 /* Around a wait for `s`. A thread that closes the stream or its client waits until all waiters have left. */
 void turns_begin_wait(struct orlop_stream *s);
 void turns_end_wait(struct orlop_stream *s);
+struct orlop_reply *turns_take_answer(struct orlop_stream *s); /* without a wait; NULL: there is none */
 /* NULL: none has arrived in time, or the stream has ended. */
 struct orlop_reply *turns_next_answer(struct orlop_client *c, struct orlop_stream *s, uint64_t until_ms);
 

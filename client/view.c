@@ -5,6 +5,7 @@
 
 #include "base/bytes.h"
 #include "base/mem.h"
+#include "base/min.h"
 
 enum { PAIRS_MAX = 64 };
 
@@ -312,6 +313,39 @@ void view_list(const struct view *v, struct orlop_kv *out)
 
     for (struct cursor c = {.v = v}; (p = at(&c)) != NULL; forward(&c))
         *out++ = p->kv;
+}
+
+/* At the first pair that is not before `key`. */
+static struct cursor seek(const struct view *v, struct orlop_bytes key)
+{
+    struct place place;
+
+    if (v->count == 0)
+        return (struct cursor){.v = v};
+    place = find(v, key);
+    if (place.pair == v->chunks[place.chunk]->count)
+        return (struct cursor){v, place.chunk + 1, 0};
+    return (struct cursor){v, place.chunk, place.pair};
+}
+
+static bool is_past(const struct view_range *range, struct orlop_bytes key)
+{
+    const struct orlop_bytes start = {key.data, min_size(key.len, range->prefix.len)};
+
+    return compare(start, range->prefix) != 0 || (range->end.len > 0 && compare(key, range->end) >= 0);
+}
+
+size_t view_list_range(const struct view *v, const struct view_range *range, struct orlop_kv *out)
+{
+    const struct pair *p;
+    size_t count = 0;
+
+    for (struct cursor c = seek(v, range->first); (p = at(&c)) != NULL && !is_past(range, p->kv.key); forward(&c)) {
+        if (out != NULL)
+            out[count] = p->kv;
+        count++;
+    }
+    return count;
 }
 
 /* Both are at the beginning of a chunk that they share. */

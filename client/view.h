@@ -25,6 +25,12 @@ int64_t view_revision(const struct view *v);
 size_t view_count(const struct view *v);
 const struct orlop_kv *view_find(const struct view *v, struct orlop_bytes key); /* NULL: not found */
 void view_list(const struct view *v, struct orlop_kv *out);                     /* writes view_count() pairs */
+/* The keys from `first` on that begin with `prefix`, and lie before `end`, unless that is empty. */
+struct view_range {
+    struct orlop_bytes first, prefix, end;
+};
+/* Returns the number of those pairs. `out` NULL: only counts. */
+size_t view_list_range(const struct view *v, const struct view_range *range, struct orlop_kv *out);
 /* The events that turn `from` into `to`, one per key, in key order. Returns their number. `from` NULL: an empty view.
  * `out` NULL: only counts. */
 size_t view_compare(const struct view *from, const struct view *to, struct orlop_event *out);

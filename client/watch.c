@@ -9,7 +9,6 @@
 #include "base/status.h"
 #include "client/orlop_private.h"
 #include "client/watch_history.h"
-#include "proto/reason.h"
 #include "proto/wire_next.h"
 
 enum { ASK_PROGRESS_MS = 60 * 1000 };
@@ -117,7 +116,7 @@ void watch_give_up(struct orlop_stream *s)
     const struct watch *w = s->state;
     struct buf text = {0};
 
-    buf_append_str(&text, "the server did not create the watch in time");
+    buf_append_str(&text, TEXT_WATCH_NOT_CREATED);
     if (w->cause.len > 0)
         buf_append_str(&text, ": ");
     buf_append_bytes(&text, buf_bytes(&w->cause));
@@ -248,7 +247,8 @@ static struct client_status refusal(const struct notice *n)
         if (n->reason.len > start.len)
             status.text = bytes_of(n->reason.data + start.len, n->reason.len - start.len);
     }
-    if (reason_in(status.text) == REASON_COMPACTED)
+    status.reason = reason_in(status.text);
+    if (status.reason == REASON_COMPACTED)
         status.code = ORLOP_OUT_OF_RANGE;
     if (status.text.len == 0)
         status.text = BYTES_LIT("the server cancelled the watch");
@@ -263,6 +263,7 @@ static void end_canceled(struct orlop_stream *s, const struct notice *n, struct 
     if (n->compact_revision != 0) {
         reply = reply_new(reply_watch, m);
         reply->code = ORLOP_OUT_OF_RANGE;
+        reply->reason = REASON_COMPACTED;
         reply->text = status_text(STATUS_COMPACTED);
         run_end(s, reply);
         return;

@@ -1,5 +1,4 @@
 #include "client/watch_history.h"
-#include "proto/reason.h"
 
 enum { VALUE_START_BYTES = 64 }; /* a longer copy would slow every watch down */
 
@@ -40,8 +39,9 @@ static bool has_last_put(const struct watch_history *h, const struct orlop_reply
 
 static void end_replaced(struct orlop_stream *watch)
 {
-    run_end(watch, reply_error(ORLOP_OUT_OF_RANGE, BYTES_LIT("the watch cannot resume: the store was restored or "
-                                                             "replaced; read the keys again and start a new watch")));
+    run_end(watch, reply_error(ORLOP_OUT_OF_RANGE,
+                               BYTES_LIT(TEXT_STORE_REPLACED
+                                         ", so the watch cannot resume; read the keys again and start a new watch")));
 }
 
 static void read_store(struct watch_history *h);
@@ -49,7 +49,7 @@ static void read_store(struct watch_history *h);
 static void answered(void *ctx, struct orlop_stream *read, struct orlop_reply *reply)
 {
     struct watch_history *h = ctx;
-    bool compacted = reason_of(reply->text) == REASON_COMPACTED;
+    bool compacted = reply->reason == REASON_COMPACTED;
     bool same =
         reply->code == ORLOP_OK && reply->numbers[ORLOP_HEADER_REVISION] >= h->expected && has_last_put(h, reply);
 

@@ -4,19 +4,29 @@
 build_dir() {
     case $1 in
     release) echo "$ROOT/build" ;;
-    bundled | debug | asan | tsan | fuzz | failpoints | coverage) echo "$ROOT/build-$1" ;;
+    bundled | training | debug | asan | tsan | fuzz | failpoints | coverage) echo "$ROOT/build-$1" ;;
     *) die "unknown build '$1' (choose release, bundled, static, debug, asan, tsan, fuzz, failpoints)" ;;
     esac
 }
 
-bundled_rocksdb() { "$ROOT/deploy/package/lib/rocksdb" "$(dpkg --print-architecture)"; }
+# bundled_rocksdb bundled|training
+bundled_rocksdb() { "$ROOT/deploy/package/lib/rocksdb" "$(dpkg --print-architecture)" "${1#bundled}"; }
+has_bundled_rocksdb() { [[ $1 == bundled || $1 == training ]]; }
+
+# The builds with the bundled RocksDB use the compiler and the profile of the tarball. With the same name, ccache shares their objects.
+debian_gcc() { echo "$(/usr/bin/gcc -dumpmachine)-gcc"; }
+native_profile() { profile_file "$(dpkg --print-architecture)" "$(debian_gcc)"; }
+
+# Meson adds ccache only to its own choice of a compiler.
+with_ccache() { echo "$(command -v ccache || true) $1"; }
 
 configure() {
-    local kind=$1 dir=$2
+    local kind=$1 dir=$2 variables=()
     local options=(-Db_ndebug=false) # asserts stay on in every build
     case $kind in
     release) options+=(--buildtype=release) ;;
-    bundled) options+=(--buildtype=release "-Dpkg_config_path=$(bundled_rocksdb)/pkgconfig") ;;
+    bundled) variables+=("CFLAGS=${CFLAGS:-} $(profile_cflags "$(native_profile)")") ;;
+    training) variables+=("CFLAGS=-DORLOP_TRAINING $TRAINING_FLAGS" "LDFLAGS=$TRAINING_FLAGS") ;;
     failpoints) options+=(--buildtype=release -Dfailpoints=true -Dtests=disabled) ;;
     debug) options+=(--buildtype=debug) ;;
     # The sanitizers' reports need only line numbers, which every build has. With ASan, -O1 would cost the tests more time than it saves.
@@ -33,21 +43,25 @@ configure() {
             -Dfuzz=true -Doptimization=1 -Dc_args=-fsanitize=fuzzer-no-link)
         ;;
     esac
+    [[ $kind != fuzz && $kind != coverage ]] || variables+=("CC=$(with_ccache clang)")
+    if has_bundled_rocksdb "$kind"; then
+        options+=(--buildtype=release "-Dpkg_config_path=$(bundled_rocksdb "$kind")/pkgconfig")
+        variables+=("CC=$(with_ccache "$(debian_gcc)")")
+    fi
     [ ! -f /etc/debian_version ] || options+=("--libdir=$(debian_libdir)")
     # An earlier, interrupted setup leaves a folder that meson will not take again.
     [ ! -d "$dir" ] || find "$dir" -mindepth 1 -maxdepth 1 ! -name packages -exec rm -rf {} +
-    if [[ $kind == fuzz || $kind == coverage ]]; then
-        CC="$(command -v ccache || true) clang" meson setup "$dir" "$ROOT" "${options[@]}" # Meson adds ccache only to its own choice
-    else
-        meson setup "$dir" "$ROOT" "${options[@]}"
-    fi
+    env "${variables[@]}" meson setup "$dir" "$ROOT" "${options[@]}" || return
+    [ "$kind" != bundled ] || unpack_profile "$(native_profile)" orlop "$dir"
 }
 
 # What Meson fixes when it sets a directory up. The first line identifies the sources; a change of the others alone is ignored,
 # so that a shell with other variables can use the same build.
 setup_facts() {
-    local name
-    echo "$ROOT $([ "$1" != bundled ] || hash_of "$ROOT/deploy/package/lib/rocksdb")"
+    local name inputs=''
+    ! has_bundled_rocksdb "$1" || inputs=$(hash_of <(cat "$ROOT"/deploy/{package/lib/rocksdb,profiles/profile.sh}))
+    [ "$1" != bundled ] || inputs+=" $(profile_hash "$(native_profile)")"
+    echo "$ROOT $inputs"
     for name in CC CFLAGS CPPFLAGS LDFLAGS PKG_CONFIG_PATH; do echo "$name=${!name:-}"; done
 }
 
@@ -55,7 +69,7 @@ set_up_again() {
     local kind=$1 dir out
     dir=$(build_dir "$kind")
     say "setting up ${dir#"$ROOT"/}/ ($kind)" >&2
-    [ "$kind" != bundled ] || bundled_rocksdb >/dev/null || die "the bundled RocksDB is not available, see above" # with its progress
+    ! has_bundled_rocksdb "$kind" || bundled_rocksdb "$kind" >/dev/null || die "the bundled RocksDB is not available, see above" # with its progress
     out=$(configure "$kind" "$dir" 2>&1) || { printf '%s\n' "$out" >&2; die "meson setup failed, see above"; }
     setup_facts "$kind" >"$dir/set-up-for"
 }

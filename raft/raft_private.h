@@ -246,7 +246,7 @@ struct raft {
     struct held {
         struct raft_message message;
         uint64_t write_number;
-    } * held;
+    } *held;
     size_t held_count, held_cap;
 };
 

@@ -92,6 +92,7 @@ err_t server_start(struct server *s, const struct server_store *store, bool reop
     s->sample_timer = runtime_timer_new(s->runtime, server_sample, s);
     s->shortage_timer = runtime_timer_new(s->runtime, server_report_shortage, s);
     server_start_services(s);
+    s->has_services = true;
     server_sample(s);
     server_report_shortage(s);
     server_set_node_timer(s);
@@ -146,7 +147,7 @@ static void record_end(struct server *s)
 {
     if ((s->end.flushes || s->end.reason == SERVER_CORRUPT) && node_is_alone(s->node))
         server_store_record_end(&s->store);
-    s->store.booted.has_only_read = s->ready_index != 0 && s->ready_index == kv_view_applied_index(node_view(s->node));
+    server_plan_last_maintenance(s);
 }
 
 /* Each part goes before those that it borrows. runtime_free() asserts that no callback has become due meanwhile. */

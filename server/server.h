@@ -36,7 +36,7 @@ struct server_host {
     struct embedded_calls *embedded;
     struct publisher *publisher;
     bool shared;                  /* another process may take the member over at any time */
-    bool keeps_ttls;              /* as the only voter, also over a restart: server/node/node_checkpoint.h */
+    bool keeps_ttls;              /* as the only voter, it is a lone store: server/node/lessor.h */
     struct managed_host *managed; /* NULL without --managed-dir */
     /* Every few seconds, on the loop's thread, with a list of admin/health/problems.h. NULL: none are looked for. */
     void (*problems)(void *ctx, struct bytes list);
@@ -53,6 +53,8 @@ struct server_options { /* the pointers are borrowed, and the same for every run
     struct dropped_locks *dropped_locks;
     /* Every few seconds, on the loop's thread: the shortage of stage_disk(). OK only once the member has served for a while. */
     void (*shortage)(void *ctx, err_t cause);
+    /* Asked likewise. True: a cluster's only member ends its run, so that the next one raises the revision. */
+    bool (*clock_has_stepped)(void *ctx);
     void *ctx;
     bool has_served; /* an earlier run has */
 };

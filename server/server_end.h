@@ -8,8 +8,8 @@ enum server_end_reason {
     SERVER_STOPPED,     /* by server_stop(), or the member was removed */
     SERVER_FATAL,       /* it acknowledges nothing more */
     SERVER_NOT_STARTED, /* opening the server or booting its data has failed with `cause` */
-    /* A snapshot was received, the database is corrupt or has been read-only since `cause`, the member has retired, or
-     * `recover` gave an order. */
+    /* A snapshot was received, the database is corrupt or has been read-only since `cause`, the member has retired,
+     * `recover` gave an order, or the clock has stepped. */
     SERVER_REOPEN,
     SERVER_SHORT,    /* the passing error `cause` has interrupted a step that only a boot undoes */
     SERVER_CORRUPT,  /* the database of a sole voter, which has a backup */

@@ -49,6 +49,7 @@ storage_sources = files(
     'kv/kv_visit.c',
     'kv/kv_work.c',
     'snapshot/kv_swap.c',
+    'rocksdb/kv_meta_reader.c',
     'rocksdb/kv_scrub.c',
     'rocksdb/kv_table_blocks.c',
     'rocksdb/kv_table_file.c',

@@ -169,7 +169,7 @@ static err_t turn_gather(struct watch_hub *h, struct watch_slice *s, size_t *cos
 static size_t turn_step(struct watch_hub *h, uint64_t now_ms)
 {
     const size_t gathered = h->turn.frames.bytes.len;
-    struct watch_slice *slice = watch_tail_slice(h, h->turn.rev, h->turn.watcher->prev_kv);
+    struct watch_slice *slice = watch_tail_slice(h, h->turn.watcher, h->turn.rev);
     const struct fair_key client = h->turn.watcher->stream->client;
     size_t cost = TURN_COST;
     bool ends = false;

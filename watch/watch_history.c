@@ -19,7 +19,10 @@ enum {
     SLICE_BYTES_MAX = 512 * 1024, /* ... or at any revision, */
     SLICE_SHARE = 8,              /* or at this fraction of the memory for responses */
     SLICES_MAX = 1024,
-    CACHE_SHARE = 2, /* the cache's fraction of the memory for responses */
+    CACHE_SHARE = 2,   /* the cache's fraction of the memory for responses */
+    GUESSES_SHARE = 8, /* likewise, and within the cache */
+    GUESSES_BYTES_MAX = 1024 * 1024,
+    CHANGES_PER_REV_MAX = 128, /* one huge revision says little about the others */
     LOAD_BYTES = 128 * 1024,
     LOAD_EVENTS_MAX = 256,
     EVENT_COST_BYTES = 256, /* finding or loading an event takes about as long as reading this much */
@@ -117,12 +120,15 @@ void watch_history_drop(struct watch_hub *h)
         forget(h, h->read_count - 1);
     mem_free(h->read);
     h->read = NULL;
+    h->read_bytes -= watch_guesses_bytes(&h->guesses);
+    watch_guesses_deinit(&h->guesses);
 }
 
 /* --- reading ----------------------------------------------------------------------------------------------- */
 
 struct reading {
     struct watch_slice *slice;
+    struct watch_guesses *guesses;
     size_t cap, bytes_max;
 };
 
@@ -153,6 +159,7 @@ static struct watch_event *add_event(void *ctx, const struct watch_event *e, siz
     copy = &s->own[s->count++];
     *copy = *e;
     copy->key = arena_copy(&s->keys, e->key);
+    watch_guesses_pass(r->guesses, copy);
     s->covered_bytes += sizeof *copy + e->key.len + stored_bytes;
     return copy;
 }
@@ -164,6 +171,12 @@ static int event_cmp(const void *left, const void *right)
     return a->rev != b->rev ? (a->rev < b->rev ? -1 : 1) : (a->sub > b->sub) - (a->sub < b->sub);
 }
 
+/* The watcher's share of a pass over so many revisions. */
+static uint64_t share_of_changes(const struct watch_hub *h, const struct watcher *w, int64_t revs)
+{
+    return (uint64_t)revs * max_u64(w->changes_per_rev, 1) / h->behind_count;
+}
+
 /* Up to the next cached slice. `range` NULL: of all keys. */
 static err_t read_slice(struct watch_hub *h, const struct watcher *w, struct watch_range *range, int64_t rev,
                         struct watch_slice **out)
@@ -172,15 +185,15 @@ static err_t read_slice(struct watch_hub *h, const struct watcher *w, struct wat
     void *const view = h->o.source.view(h->o.source.ctx);
     struct watch_slice *s = watch_slice_new(
         rev, next < h->read_count && h->read[next]->range == range ? h->read[next]->first_rev - 1 : h->rev);
-    struct reading reading = {.slice = s, .bytes_max = min_size(SLICE_BYTES_MAX, h->o.catch_up_bytes / SLICE_SHARE)};
+    struct reading reading = {
+        .slice = s, .guesses = &h->guesses, .bytes_max = min_size(SLICE_BYTES_MAX, h->o.catch_up_bytes / SLICE_SHARE)};
     const struct watch_read read = {rev, s->last_rev, w->range, add_event, &reading, &s->loaded};
     err_t err = ERR_STOPPED;
 
     s->range = range;
     if (view != NULL)
-        err = range == NULL
-                  ? h->o.source.history->by_revision(view, &read)
-                  : h->o.source.history->by_key(view, &read, (uint64_t)(s->last_rev - rev + 1) / h->behind_count);
+        err = range == NULL ? h->o.source.history->by_revision(view, &read)
+                            : h->o.source.history->by_key(view, &read, share_of_changes(h, w, s->last_rev - rev + 1));
     if (err != OK) {
         watch_slice_free(s);
         return err;
@@ -209,16 +222,37 @@ static err_t cached_or_read(struct watch_hub *h, const struct watcher *w, struct
     return err;
 }
 
+static void start_guessing(struct watch_hub *h)
+{
+    if (h->guesses.slots != NULL)
+        return;
+    watch_guesses_init(&h->guesses, min_size(GUESSES_BYTES_MAX, h->o.catch_up_bytes / GUESSES_SHARE));
+    h->read_bytes += watch_guesses_bytes(&h->guesses);
+}
+
+/* The first search by key assumes one change per revision. If there are several, it gets a second try. */
+static void note_changes_per_rev(struct watcher *w, const struct watch_slice *all_keys)
+{
+    const uint64_t mean = all_keys->count / (uint64_t)(all_keys->last_rev - all_keys->first_rev + 1);
+
+    w->changes_per_rev = (uint8_t)min_u64(max_u64(mean, 1), CHANGES_PER_REV_MAX);
+    w->wide = w->changes_per_rev == 1;
+}
+
 err_t watch_history_slice(struct watch_hub *h, struct watcher *w, int64_t rev, struct watch_slice **out, size_t *cost)
 {
     err_t err = ERR_TOO_LARGE;
 
+    if (w->prev_kv && w->changes_per_rev > 0) /* one slice of all keys was not enough */
+        start_guessing(h);
     make_room(h);
     if (!w->wide)
         err = cached_or_read(h, w, w->range, rev, out, cost);
     if (err == ERR_TOO_LARGE) {
         w->wide = true;
         err = cached_or_read(h, w, NULL, rev, out, cost);
+        if (err == OK && w->changes_per_rev == 0)
+            note_changes_per_rev(w, *out);
     }
     if (err == OK)
         (*out)->used = ++h->read_clock;

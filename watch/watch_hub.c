@@ -17,12 +17,14 @@ void watch_batch_unref(struct watch_batch *b)
 
 /* --- life ------------------------------------------------------------------------------------------------ */
 
-struct watch_hub *watch_hub_new(const struct watch_hub_options *o)
+/* Takes the reference to `prev_ranges`. */
+static struct watch_hub *hub_new(const struct watch_hub_options *o, struct watch_prev_ranges *prev_ranges)
 {
     enum { PROGRESS_DEFAULT_MS = 600000, CATCH_UP_DEFAULT_BYTES = 16 << 20 };
     struct watch_hub *h = mem_zalloc(sizeof *h);
 
     h->o = *o;
+    h->prev_ranges = prev_ranges;
     if (h->o.progress_interval_ms == 0)
         h->o.progress_interval_ms = PROGRESS_DEFAULT_MS;
     if (h->o.catch_up_bytes == 0)
@@ -36,6 +38,11 @@ struct watch_hub *watch_hub_new(const struct watch_hub_options *o)
     return h;
 }
 
+struct watch_hub *watch_hub_new(const struct watch_hub_options *o)
+{
+    return hub_new(o, watch_prev_ranges_new(o->seed));
+}
+
 void watch_hub_free(struct watch_hub *h)
 {
     if (h == NULL)
@@ -43,6 +50,7 @@ void watch_hub_free(struct watch_hub *h)
     assert(h->stream_count == 0 && list_empty(&h->followers));
     watch_slices_drop(h);
     watch_index_deinit(&h->index);
+    watch_prev_ranges_unref(h->prev_ranges);
     heap_deinit(&h->ticks);
     fair_queue_deinit(&h->ready);
     for (size_t i = 0; i < ARRAY_LEN(h->frames); i++)
@@ -83,6 +91,11 @@ int watch_hub_demand(const struct watch_hub *h)
     return demand;
 }
 
+struct watch_prev_ranges *watch_hub_prev_ranges(const struct watch_hub *h)
+{
+    return h->prev_ranges;
+}
+
 static void own_stats(const struct watch_hub *h, struct watch_hub_stats *out)
 {
     *out = (struct watch_hub_stats){
@@ -116,7 +129,7 @@ struct watch_hub *watch_hub_new_beside(struct watch_hub *h, const struct watch_s
     o.source = *source;
     o.seed = prng_next(&h->prng);
     list_add_tail(&h->followers, &f->link);
-    return watch_hub_new(&o);
+    return hub_new(&o, watch_prev_ranges_ref(h->prev_ranges));
 }
 
 void watch_follower_end(struct watch_follower *f)
@@ -187,6 +200,7 @@ void watcher_go_behind(struct watcher *w, int64_t next_rev)
     w->state = WATCHER_BEHIND;
     w->next_rev = next_rev;
     w->future = w->wide = false;
+    w->changes_per_rev = 0;
     list_add_tail(&w->stream->behind, &w->place);
     w->stream->hub->behind_count++;
     w->stream->hub->behind_rev_sum += (uint64_t)next_rev;
@@ -202,14 +216,16 @@ void watcher_move_on(struct watcher *w, int64_t next_rev)
 void watcher_go_compacted(struct watcher *w)
 {
     struct watch_hub *h = w->stream->hub;
+    const int64_t compact_rev = h->o.source.compact_rev(h->o.source.ctx);
 
     leave_state(w);
     w->state = WATCHER_COMPACTED;
+    w->future = false;
     h->prev_count -= w->prev_kv;
+    /* A watcher that is far ahead also ends in a store that was never compacted, and clients need a revision. */
     watch_control(w->stream, 0,
-                  &(struct watch_control){.watch_id = w->id,
-                                          .canceled = true,
-                                          .compact_revision = h->o.source.compact_rev(h->o.source.ctx)});
+                  &(struct watch_control){
+                      .watch_id = w->id, .canceled = true, .compact_revision = compact_rev > 0 ? compact_rev : 1});
 }
 
 /* --- sending --------------------------------------------------------------------------------------------- */

@@ -3,7 +3,7 @@
  * A pure step machine for the loop's thread. The member tells it about applied revisions (a `struct
  * watch_batch`, events encoded once, shared and counted), the RPC layer creates streams and
  * watchers and drains responses at the speed of its flow control. A watcher is a cursor plus a
- * filter, never a copy of events: about 350 bytes or less.
+ * filter, never a copy of events: about 350 bytes or less, and with prev_kv a second copy of its range.
  *
  * Live ("synced") watchers are found through an interval index over ranges and served from the
  * batch at hand. A watcher whose stream is full, or that starts in the past, or that needs a
@@ -28,6 +28,7 @@
 #include "base/list.h"
 #include "base/queue/fair_queue.h"
 #include "watch/watch_index.h"
+#include "watch/watch_prev_ranges.h"
 
 struct watch_hub;
 struct watch_stream;
@@ -39,10 +40,13 @@ struct watch_event {
     struct bytes key;
     bool is_delete;
     bool is_create;    /* a put that made the key: never has a prev_kv */
+    bool has_prev;     /* prev was captured (or the event needs none) */
     uint32_t sub;      /* its place in the revision; set only in events from history */
     struct bytes body; /* mvccpb.Event fields type and kv, encoded; empty: not loaded yet */
     struct bytes prev; /* field prev_kv with its tag, encoded; empty: none, or not captured */
-    bool has_prev;     /* prev was captured (or the event needs none) */
+    struct {
+        uint32_t revs_back, sub;
+    } guess; /* of the key's previous change (watch_guesses.h); revs_back 0: none */
 };
 
 static inline bool watch_event_has_prev(const struct watch_event *e)
@@ -141,6 +145,7 @@ void watch_hub_tick(struct watch_hub *h, uint64_t now_ms, uint64_t *next_ms);
 /* What the apply stage should capture; each is more than the one before. */
 enum { WATCH_NOTHING, WATCH_EVENTS, WATCH_EVENTS_WITH_PREV };
 int watch_hub_demand(const struct watch_hub *h);
+struct watch_prev_ranges *watch_hub_prev_ranges(const struct watch_hub *h); /* borrowed; its followers share them */
 
 struct watch_stream *watch_stream_open(struct watch_hub *h, const struct watch_sink *sink, uint64_t now_ms);
 void watch_stream_set_client(struct watch_stream *s, struct fair_key client); /* whose turns it uses to catch up */
@@ -164,6 +169,10 @@ size_t watch_stream_watchers(const struct watch_stream *s);
  * or NULL. */
 void watch_stream_expel(struct watch_stream *s, const char *(*denied)(void *ctx, struct bytes key, struct bytes end),
                         void *ctx);
+/* Whether a watcher that starts there waits for more than WATCH_FAR_AHEAD revisions. */
+enum { WATCH_FAR_AHEAD = 100000 };
+bool watch_stream_is_far_ahead(const struct watch_stream *s, int64_t start_rev);
+void watch_stream_end_far_ahead(struct watch_stream *s); /* tells those watchers that their revision is compacted */
 
 struct watch_hub_stats {
     uint64_t streams, watchers, slow_watchers;

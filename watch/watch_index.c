@@ -260,6 +260,30 @@ static void tree_find(struct watch_range *n, struct bytes key, void (*found)(voi
     }
 }
 
+/* Of the ranges that end after `key`, the one that begins first; or NULL. */
+static const struct watch_range *tree_first_ending_after(const struct watch_range *n, struct bytes key)
+{
+    while (n != NULL) {
+        if (n->tree.left != NULL && before_end(key, watch_range_end(n->tree.left->tree.furthest)))
+            n = n->tree.left;
+        else if (before_end(key, watch_range_end(n)))
+            break;
+        else
+            n = n->tree.right;
+    }
+    return n;
+}
+
+bool watch_index_overlaps(const struct watch_index *x, struct bytes begin, struct bytes end)
+{
+    const struct watch_range *first = tree_first_ending_after(x->tree, begin);
+
+    assert(x->key_count == 0);
+    if (first == NULL)
+        return false;
+    return end.len == 0 ? watch_range_holds(first, begin) : before_end(watch_range_begin(first), end);
+}
+
 /* --- both ------------------------------------------------------------------------------------------------ */
 
 struct watch_range *watch_index_get(struct watch_index *x, struct bytes begin, struct bytes end)

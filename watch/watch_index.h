@@ -50,6 +50,8 @@ void watch_index_put(struct watch_index *x, struct watch_range *r);
  * `found` must not get or put. */
 void watch_index_find(const struct watch_index *x, struct bytes key, void (*found)(void *ctx, struct watch_range *r),
                       void *ctx);
+/* Whether a range shares a key with this one, whose end is as for watch_index_get(). The index must have no single keys. */
+bool watch_index_overlaps(const struct watch_index *x, struct bytes begin, struct bytes end);
 
 static inline struct bytes watch_range_begin(const struct watch_range *r)
 {

@@ -56,13 +56,13 @@ static bool frame(struct watch_hub *h, struct watch_slice *s, struct watcher *w,
 
     if (s->count == 1 && !wants_one(w, &s->events[0]))
         return false;
-    if (!s->prevs && w->prev_kv) {
-        watcher_go_behind(w, s->last_rev); /* history has the previous values */
-        return false;
-    }
     if (can_resend(last, w, s))
         return last->count > 0;
     count = watch_slice_select(h, s, w, s->first_rev);
+    if (w->prev_kv && !watch_selected_have_prevs(h, s, count)) {
+        watcher_go_behind(w, s->last_rev); /* history has the previous values */
+        return false;
+    }
     watch_frames_clear(f);
     for (size_t i = 0; i < count; i++)
         watch_frames_add(f, &s->events[h->selected[i]], w->prev_kv);
@@ -97,12 +97,10 @@ static void deliver(struct watch_hub *h, struct watch_slice *s)
 static size_t deliver_revision(struct watch_hub *h, const struct watch_batch *batch, size_t first)
 {
     int64_t rev = batch->events[first].rev;
-    struct watch_slice s = {.first_rev = rev, .last_rev = rev, .events = &batch->events[first], .prevs = true};
+    struct watch_slice s = {.first_rev = rev, .last_rev = rev, .events = &batch->events[first]};
 
-    for (size_t i = first; i < batch->count && batch->events[i].rev == rev; i++) {
+    for (size_t i = first; i < batch->count && batch->events[i].rev == rev; i++)
         s.count++;
-        s.prevs = s.prevs && watch_event_has_prev(&batch->events[i]);
-    }
     if (rev > h->rev)
         deliver(h, &s);
     mem_free(s.by_key);

@@ -21,6 +21,7 @@
 #include "base/heap.h"
 #include "base/list.h"
 #include "watch/watch_encode.h"
+#include "watch/watch_guesses.h"
 #include "watch/watch_hub.h"
 #include "watch/watch_index.h"
 
@@ -32,8 +33,10 @@ struct watcher {
     struct watcher *next_in_bucket; /* hub->ids */
     struct watch_stream *stream;
     struct watch_range *range;
+    struct watch_range *prev_range; /* with prev_kv: its entry in hub->prev_ranges */
     int64_t id, next_rev;
     uint8_t state;
+    uint8_t changes_per_rev; /* in the first slice of all keys since it fell behind; 0: it has read none */
     bool prev_kv : 1, fragment : 1, no_put : 1, no_delete : 1, progress_notify : 1;
     /* never served yet and next_rev is what the client asked for: no progress before it */
     bool future : 1;
@@ -62,7 +65,7 @@ struct watch_slice {
     const struct watch_event *events;
     size_t count, bytes;       /* bytes: in memory, without `loaded` */
     size_t covered_bytes;      /* of its events as they are stored */
-    bool prevs;                /* of a batch: every event carries what prev_kv needs */
+    bool prevs;                /* in the tail: every event carries what prev_kv needs */
     uint32_t *by_key;          /* event numbers in order of key; made when it pays */
     uint32_t searches;         /* so far */
     struct watch_batch *batch; /* whose events they are, or NULL: read from history, */
@@ -78,7 +81,8 @@ struct watch_hub {
     uint64_t term, leader_id;
     int64_t rev; /* everything up to here has been notified or skipped */
     struct watch_index index;
-    struct watcher **ids; /* buckets by (stream, id) */
+    struct watch_prev_ranges *prev_ranges; /* a reference */
+    struct watcher **ids;                  /* buckets by (stream, id) */
     size_t id_bucket_count;
     struct list streams;
     struct fair_queue ready;
@@ -96,9 +100,10 @@ struct watch_hub {
     struct watch_slice **read; /* slices read from history (watch_history.c), likewise */
     size_t read_count, read_bytes;
     uint64_t read_clock;
-    uint64_t retry_ms;           /* reading history failed: not before */
-    struct {                     /* the catch-up response that is being gathered (watch_catch_up.c) */
-        struct watcher *watcher; /* NULL: none */
+    struct watch_guesses guesses; /* part of that cache, and of read_bytes */
+    uint64_t retry_ms;            /* reading history failed: not before */
+    struct {                      /* the catch-up response that is being gathered (watch_catch_up.c) */
+        struct watcher *watcher;  /* NULL: none */
         struct watch_frames frames;
         int64_t rev;      /* where to look next */
         int64_t last_rev; /* of the last event gathered */
@@ -122,8 +127,10 @@ void watch_slice_free(struct watch_slice *s); /* also takes it out of its list *
 /* Fills hub->selected with the numbers of the slice's events from `rev` on that `w` wants,
  * ascending; returns how many. */
 size_t watch_slice_select(struct watch_hub *h, struct watch_slice *s, const struct watcher *w, int64_t rev);
-/* The slice of the tail that holds `rev`, with previous values if asked; or NULL. */
-struct watch_slice *watch_tail_slice(const struct watch_hub *h, int64_t rev, bool want_prev);
+/* Whether the first `count` events of hub->selected have what prev_kv needs. */
+bool watch_selected_have_prevs(const struct watch_hub *h, const struct watch_slice *s, size_t count);
+/* The slice of the tail that holds `rev`, and the previous values that `w` needs; or NULL. Overwrites hub->selected. */
+struct watch_slice *watch_tail_slice(struct watch_hub *h, const struct watcher *w, int64_t rev);
 void watch_tail_keep(struct watch_hub *h, struct watch_batch *batch);
 void watch_slices_drop(struct watch_hub *h); /* tail and cache */
 

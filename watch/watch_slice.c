@@ -146,6 +146,14 @@ size_t watch_slice_select(struct watch_hub *h, struct watch_slice *s, const stru
     return count;
 }
 
+bool watch_selected_have_prevs(const struct watch_hub *h, const struct watch_slice *s, size_t count)
+{
+    for (size_t i = 0; i < count; i++)
+        if (!watch_event_has_prev(&s->events[h->selected[i]]))
+            return false;
+    return true;
+}
+
 /* --- the tail ------------------------------------------------------------------------------------------------ */
 
 static struct watch_slice *oldest(struct list *slices)
@@ -190,13 +198,18 @@ void watch_slices_drop(struct watch_hub *h)
     watch_history_drop(h);
 }
 
-struct watch_slice *watch_tail_slice(const struct watch_hub *h, int64_t rev, bool want_prev)
+static bool lacks_prevs(struct watch_hub *h, struct watch_slice *s, const struct watcher *w, int64_t rev)
+{
+    return w->prev_kv && !s->prevs && !watch_selected_have_prevs(h, s, watch_slice_select(h, s, w, rev));
+}
+
+struct watch_slice *watch_tail_slice(struct watch_hub *h, const struct watcher *w, int64_t rev)
 {
     LIST_EACH(it, &h->tail) {
         struct watch_slice *s = LIST_ENTRY(it, struct watch_slice, link);
 
         if (rev <= s->last_rev)
-            return s->first_rev <= rev && (s->prevs || !want_prev) ? s : NULL;
+            return s->first_rev <= rev && !lacks_prevs(h, s, w, rev) ? s : NULL;
     }
     return NULL;
 }

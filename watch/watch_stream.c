@@ -104,11 +104,16 @@ void watch_stream_set_client(struct watch_stream *s, struct fair_key client)
     s->client = client;
 }
 
+static size_t range_bytes(const struct watch_range *const r)
+{
+    return r == NULL ? 0 : sizeof *r + r->begin_len + r->end_len;
+}
+
 static size_t watcher_bytes(const struct watcher *const w)
 {
     enum { SLOT_BYTES = 64 }; /* in two hash tables, and of malloc */
 
-    return sizeof *w + sizeof *w->range + SLOT_BYTES + w->range->begin_len + w->range->end_len;
+    return sizeof *w + SLOT_BYTES + range_bytes(w->range) + range_bytes(w->prev_range);
 }
 
 size_t watch_stream_bytes(const struct watch_stream *const s)
@@ -144,6 +149,8 @@ static void watcher_free(struct watcher *w)
     s->watcher_count--;
     s->bytes -= watcher_bytes(w);
     watch_index_put(&h->index, w->range);
+    if (w->prev_kv)
+        watch_prev_ranges_remove(h->prev_ranges, w->prev_range);
     mem_free(w);
     if (h->behind_count == 0)
         watch_slices_drop(h);
@@ -198,6 +205,7 @@ static struct watcher *watcher_new(struct watch_stream *s, const struct watch_cr
     w->stream = s;
     w->id = id;
     w->range = watch_index_get(&s->hub->index, key, c->end);
+    w->prev_range = c->prev_kv ? watch_prev_ranges_add(s->hub->prev_ranges, w->range) : NULL;
     w->next_rev = c->start_rev == 0 ? current + 1 : c->start_rev;
     w->future = c->start_rev > current;
     w->prev_kv = c->prev_kv;
@@ -278,6 +286,21 @@ void watch_stream_expel(struct watch_stream *s, const char *(*denied)(void *ctx,
             watch_control(s, h->o.source.revision(h->o.source.ctx),
                           &(struct watch_control){.watch_id = w->id, .canceled = true, .cancel_reason = reason});
         watcher_free(w);
+    }
+}
+
+bool watch_stream_is_far_ahead(const struct watch_stream *s, int64_t start_rev)
+{
+    return start_rev > s->hub->rev && start_rev - s->hub->rev > WATCH_FAR_AHEAD;
+}
+
+void watch_stream_end_far_ahead(struct watch_stream *s)
+{
+    LIST_EACH(it, &s->watchers) {
+        struct watcher *w = LIST_ENTRY(it, struct watcher, in_stream);
+
+        if (w->state == WATCHER_LIVE && watch_stream_is_far_ahead(s, w->next_rev))
+            watcher_go_compacted(w);
     }
 }
 

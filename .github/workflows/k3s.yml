@@ -32,17 +32,17 @@ jobs:
           apt-get update
           apt-get install -y --no-install-recommends ca-certificates git zstd
           git config --system --add safe.directory "$GITHUB_WORKSPACE"
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
-      - uses: actions/cache@v5
+      - uses: actions/cache@v6
         with:
           path: ~/.cache/ccache
           key: tarball-${{ github.sha }}
           restore-keys: tarball-
       - name: Build the tarball
         run: ./dev package tarball amd64
-      - uses: actions/upload-artifact@v6
+      - uses: actions/upload-artifact@v7
         with:
           name: tarball
           path: build/packages/orlop-*-linux-amd64.tar.gz
@@ -58,10 +58,10 @@ jobs:
     runs-on: ubuntu-24.04 # a virtual machine, because both k3s and orlop need systemd
     timeout-minutes: 40
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
-      - uses: actions/download-artifact@v7
+      - uses: actions/download-artifact@v8
         with:
           name: ${{ inputs.artifact || 'tarball' }}
           path: dist

@@ -32,7 +32,7 @@ jobs:
           apt-get update
           apt-get install -y --no-install-recommends ca-certificates git
           git config --system --add safe.directory "$GITHUB_WORKSPACE"
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
         with:
           fetch-depth: 0 # the part clones the repository
           persist-credentials: false
@@ -43,7 +43,7 @@ jobs:
         run: ./dev test ${{ matrix.part }}
       - name: Keep the logs of failed tests
         if: failure()
-        uses: actions/upload-artifact@v6
+        uses: actions/upload-artifact@v7
         with:
           name: failed-tests-${{ matrix.part }}
           path: build/failed-tests

@@ -1,4 +1,4 @@
-# A pull request gets the quick tests and the linters. main gets the tier `ci`; tests/parts lists the tiers.
+# A pull request gets the quick tests and the linters. main gets the tier `ci`, in one job for each build; tests/parts lists the tiers.
 name: test
 
 on:
@@ -19,6 +19,10 @@ defaults:
 
 jobs:
   test:
+    strategy:
+      fail-fast: false
+      matrix:
+        build: ${{ fromJSON(github.event_name == 'push' && '["release", "asan", "bundled", "tsan"]' || '["release"]') }}
     runs-on: ubuntu-24.04
     timeout-minutes: 240
     container:
@@ -33,11 +37,11 @@ jobs:
           apt-get update
           apt-get install -y --no-install-recommends ca-certificates git zstd
           git config --system --add safe.directory "$GITHUB_WORKSPACE"
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
         with:
           fetch-depth: 0 # the linters and the compatibility tests read earlier releases
           persist-credentials: false
-      - uses: actions/setup-python@v6
+      - uses: actions/setup-python@v7
         with:
           python-version: "3.15"
       - name: Install Rust
@@ -45,26 +49,31 @@ jobs:
           apt-get install -y --no-install-recommends rustup
           rustup toolchain install 1.100 --profile minimal --component clippy
           rustup default 1.100
-      - uses: actions/cache@v5
+      - uses: actions/cache@v6
         with:
           path: |
             ~/.cache/ccache
             ~/.cache/go-build
-          key: compilers-${{ github.sha }}
-          restore-keys: compilers-
+          key: compilers-${{ matrix.build }}-${{ github.sha }}
+          restore-keys: compilers-${{ matrix.build }}-
+      - uses: actions/cache@v6 # the pinned programs, the last release and RocksDB; without restore-keys, so that outdated ones are dropped
+        with:
+          path: ~/.cache/orlop
+          key: orlop-${{ matrix.build }}-${{ hashFiles('tests/**/go.sum', 'docs/reference/compatibility.md', 'deploy/*.sh', 'deploy/package/lib/**') }}
       - name: Quick tests
         if: github.event_name == 'pull_request'
         run: ./dev test
       - name: Linters
         if: ${{ !cancelled() && github.event_name == 'pull_request' }}
         run: ./dev test lint
-      - name: All tests of CI
+      - name: The parts of CI that use this build
         if: github.event_name == 'push'
-        run: .ci/run
+        run: |
+          awk -F ' *[|] *' '$2 ~ /^(quick|ci)$/ && $6 == "${{ matrix.build }}" { print $1 }' tests/parts | xargs ./dev test
       - name: Keep the logs of failed tests
         if: failure()
-        uses: actions/upload-artifact@v6
+        uses: actions/upload-artifact@v7
         with:
-          name: failed-tests
+          name: failed-tests-${{ matrix.build }}
           path: build/failed-tests
           if-no-files-found: ignore

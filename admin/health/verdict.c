@@ -178,6 +178,13 @@ static bool check_quorum(const struct verdict_input *in, struct verdict *v)
     return false;
 }
 
+/* A member's report has only the message of a link's error, which begins with its cause. */
+static bool is_refusal(struct bytes error)
+{
+    return bytes_start_with(error, BYTES_LIT(TEXT_TLS_ALERT)) ||
+           bytes_start_with(error, BYTES_LIT(TEXT_CLOSED_BY_PEER));
+}
+
 /* Something listens at its peer URL, and ends TLS connections. In TLS 1.3 the alert may be lost with the connection. */
 static bool check_refusal(const struct verdict_input *in, const struct verdict_member *m, struct verdict *v)
 {
@@ -185,7 +192,7 @@ static bool check_refusal(const struct verdict_input *in, const struct verdict_m
         const char *error = verdict_link_error(other, m, REPORT_DIAL);
 
         if (error != NULL && other->report->certificate_left_s[REPORT_PEER_CERTIFICATE] > 0 &&
-            (strstr(error, TEXT_TLS_ALERT) != NULL || strstr(error, TEXT_CLOSED_BY_PEER) != NULL)) {
+            is_refusal(bytes_str(error))) {
             VERDICT_ADD(v, m, CONDITION_MEMBER_REFUSES, .other = other->name, .reason = error);
             return true;
         }

@@ -66,8 +66,8 @@ static bool is_fresh(const struct verdict_input *in, const struct report_proof *
 /* "": nothing. */
 static const char *missing_proofs(const struct verdict_input *in, const struct verdict_member *m, struct verdict *v)
 {
-    static const char *const of_link[] = {
-        [REPORT_MESSAGES] = "large messages to ", [REPORT_DIAL] = "a new connection to "};
+    static const char *const of_link[] = {[REPORT_MESSAGES] = "large messages to ",
+                                          [REPORT_DIAL] = "a new connection to "};
     const char *missing = "";
 
     for (size_t i = 0; i < REPORT_OWN_PROOFS; i++)

@@ -6,6 +6,7 @@
 #include <sys/file.h>
 #include <unistd.h>
 
+#include "admin/managed/issued.h"
 #include "admin/managed/outbound.h"
 #include "admin/managed/state_lines.h"
 #include "base/buf.h"
@@ -116,9 +117,11 @@ static const char *ascii_of(struct arena *a, struct bytes content)
     return arena_take_text(a, &text);
 }
 
+enum { STATE_FILE_BYTES_MAX = 6 << 20 }; /* a recovery file may have comments and other line endings */
+
 const char *managed_read_state(struct arena *a, const char *path, struct shared_state *out)
 {
-    const struct bytes content = whole_file_read(a, path, (size_t)3 * SHARED_BYTES_MAX);
+    const struct bytes content = whole_file_read(a, path, STATE_FILE_BYTES_MAX);
     const char *why = content.data == NULL ? strerror(errno) : state_lines_decode(a, ascii_of(a, content), out);
 
     return why == NULL ? NULL : text_printf(a, "cannot read %s: %s", path, why);
@@ -221,19 +224,16 @@ static const char *merge_file(const char *dir, struct shared_state *s)
 {
     const char *path = text_printf(s->arena, "%s/cluster", dir);
     struct shared_state stored = shared_new(s->arena);
-    const char *why = managed_read_state(s->arena, path, &stored), *text;
+    const char *why = managed_read_state(s->arena, path, &stored);
 
     if (why != NULL)
         return why;
     if (!shared_agree(s, &stored, SHARED_ID))
         return "this member belongs to another cluster, or to this one before or after a recovery";
     shared_merge(s, &stored);
-    if (!shared_merge(&stored, s))
-        return NULL;
-    text = shared_encode(s);
-    if (strlen(text) > SHARED_BYTES_MAX)
-        return "the cluster's records of tokens and certificates have reached their limit of 2 MiB";
-    return write_file(s->arena, path, text);
+    if (issued_state_bytes(s) > SHARED_BYTES_MAX && issued_state_bytes(s) > issued_state_bytes(&stored))
+        return "the cluster's records of tokens and certificates have reached their limit of about 4 MiB";
+    return shared_merge(&stored, s) ? write_file(s->arena, path, shared_encode(s)) : NULL;
 }
 
 static const char *replace_file(const char *dir, struct shared_state *s)

@@ -5,6 +5,7 @@
 #include "admin/managed/managed_dir.h"
 
 #include <errno.h>
+#include <inttypes.h>
 #include <stdlib.h>
 
 #include "base/buf.h"
@@ -111,7 +112,10 @@ static const char *refresh_identity(const struct managed *m, const struct identi
 /* Signatures are random, so a first line says what the list holds. */
 static const char *refresh_crl(const struct managed *m)
 {
-    const char *head = text_printf(m->arena, "Revocations %s\n", shared_digest(&m->shared, SHARED_REVOKED)), *crl;
+    const int64_t horizon_s = shared_horizon_s(&m->shared);
+    const char *head = text_printf(m->arena, "Revocations %s since %" PRId64 "\n",
+                                   shared_digest(&m->shared, SHARED_REVOKED), horizon_s),
+               *crl;
     struct buf serials = {0};
 
     if (text_after(read_file(m, "clients.crl"), head) != NULL)
@@ -119,7 +123,7 @@ static const char *refresh_crl(const struct managed *m)
     SHARED_EACH(e, &m->shared, SHARED_REVOKED)
         buf_printf(&serials, "%s ", shared_name(e));
     crl = issue_crl(m->arena, m->shared.client_ca, m->shared.client_ca_key,
-                    text_split(m->arena, arena_take_text(m->arena, &serials), " "));
+                    text_split(m->arena, arena_take_text(m->arena, &serials), " "), horizon_s);
     return put_file(m, "clients.crl", crl == NULL ? NULL : text_printf(m->arena, "%s%s", head, crl));
 }
 
@@ -133,6 +137,8 @@ const char *managed_files_refresh(const struct managed *m, int64_t now_s, int64_
     const char *why = NULL;
 
     *due_s = INT64_MAX;
+    if (now_s < shared_horizon_s(&m->shared)) /* a certificate that ends before it would be refused */
+        now_s = shared_horizon_s(&m->shared);
     for (size_t i = 0; i < ARRAY_LEN(copies); i++)
         why = put_file(m, copies[i][0], shared_get(&effective, copies[i][1])) ?: why;
     for (size_t i = 0; i < ARRAY_LEN(identities); i++)

@@ -15,6 +15,7 @@ const char *managed_message_encode(struct arena *a, const struct managed_message
     json_write_uint(&out, "clusterID", m->cluster_id);
     json_write_uint(&out, "memberID", m->member_id);
     json_write_uint(&out, "term", m->term);
+    json_write_bool(&out, "horizon", true);
     if (m->changes_settings)
         json_write_uint(&out, "base", m->base);
     json_write_uint(&out, "verdict", m->verdict);
@@ -57,6 +58,7 @@ const char *managed_message_decode(struct arena *a, struct bytes text, struct ma
         .cluster_id = number_of(json, "clusterID"),
         .member_id = number_of(json, "memberID"),
         .term = number_of(json, "term"),
+        .knows_horizon = json_is_true(json_get(json, "horizon")),
         .changes_settings = json_has(json, "base"),
         .base = number_of(json, "base"),
         .verdict = verdict <= MANAGED_FOLLOWS ? (enum managed_verdict)verdict : MANAGED_FOREIGN,

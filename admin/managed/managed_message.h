@@ -17,6 +17,7 @@ struct managed_message {
     struct shared_state state; /* a response has no entries unless the sender may have them */
     const char *name, *url;
     uint64_t cluster_id, member_id, term; /* 0: it has no data */
+    bool knows_horizon;                   /* the sender is of 0.14.0 or later; set by the decoder */
     /* of a request */
     bool changes_settings;
     uint64_t base; /* the settings_serial() before that change */

@@ -2,6 +2,7 @@
 #include "admin/managed/managed_dir.h"
 
 #include <errno.h>
+#include <stdlib.h>
 #include <unistd.h>
 
 #include "admin/managed/orloputl.h"
@@ -30,6 +31,8 @@ const char *const *managed_s3_environment(const struct shared_state *s, struct v
     for (const char *const *name = managed_s3_variables; *name != NULL; name++)
         variables_set(&all, *name, shared_get(s, text_printf(s->arena, SHARED_SETTING "%s", *name)));
     variables_set(&all, "HOME", "/nonexistent");
+    if (getenv("TMPDIR") != NULL) /* a restore may need room for a copy of the database there */
+        variables_set(&all, "TMPDIR", getenv("TMPDIR"));
     return (const char *const *)variables_as_environment(&all);
 }
 
@@ -50,8 +53,11 @@ static const char *test(const struct shared_state *s, struct variables settings,
                          .timeout_ms = MANAGED_TEST_MS,
                          .stop = stop};
     const char *dir = text_after(url, "file://");
+    const char *words[] = {
+        "backup", "test", text_printf(s->arena, "--target=%s", url),
+        cluster_token == NULL ? "--witness" : text_printf(s->arena, "--initial-cluster-token=%s", cluster_token), NULL};
 
-    if (*url != '\0' && orloputl_test_target(&u, url, cluster_token) != ORLOPUTL_OK)
+    if (*url != '\0' && orloputl_run(&u, words) != ORLOPUTL_OK)
         return text_printf(s->arena, "cannot use %s: %s. %s", url, u.message, advice(s->arena, settings, dir != NULL));
     if (dir != NULL && access(text_printf(s->arena, "%s/%s", dir, shared_get(s, SHARED_MARKER)), F_OK) != 0 &&
         errno == ENOENT)

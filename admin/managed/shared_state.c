@@ -8,6 +8,7 @@
 
 #include "base/buf.h"
 #include "base/err.h"
+#include "base/min.h"
 #include "base/url.h"
 #include "base/value.h"
 
@@ -137,14 +138,74 @@ static bool add_lines(struct shared_state *s, struct shared_entry *e, const char
     return e->value != before;
 }
 
+/* --- forgetting --- */
+
+int64_t shared_horizon_s(const struct shared_state *s)
+{
+    const struct shared_entry *e = shared_find(s->entries, SHARED_HORIZON);
+
+    return e == NULL || e->version > INT64_MAX ? 0 : (int64_t)e->version;
+}
+
+void shared_set_horizon(struct shared_state *s, int64_t horizon_s)
+{
+    struct shared_entry e = {.key = SHARED_HORIZON, .value = "certificates", .version = (uint64_t)horizon_s};
+
+    if (horizon_s > 0)
+        shared_merge_entries(s, &e, 1);
+}
+
+void shared_remove_horizon(struct shared_state *s)
+{
+    struct shared_entry **link = place(s, &s->entries, SHARED_HORIZON);
+
+    *link = (*link)->next;
+}
+
+/* A record begins with its expiry time (issued.h). *records is for shared_seek(), in the state that has `e`. */
+static bool is_forgotten(const struct shared_entry *e, const struct shared_entry **records, int64_t horizon_s)
+{
+    const char *revoked = text_after(e->key, SHARED_REVOKED);
+
+    if (revoked != NULL && shared_seek(records, SHARED_ISSUED, revoked))
+        e = *records;
+    return text_after(e->key, SHARED_ISSUED) != NULL && strtoll(e->value, NULL, 10) < horizon_s;
+}
+
+static bool drop_forgotten(struct shared_state *s, const char *prefix, int64_t horizon_s)
+{
+    const struct shared_entry *records = s->entries;
+    bool changed = false;
+
+    for (struct shared_entry **link = &s->entries; *link != NULL;) {
+        if (text_after((*link)->key, prefix) != NULL && is_forgotten(*link, &records, horizon_s)) {
+            *link = (*link)->next;
+            changed = true;
+        } else {
+            link = &(*link)->next;
+        }
+    }
+    return changed;
+}
+
+/* --- merging --- */
+
 bool shared_merge(struct shared_state *s, const struct shared_state *other)
 {
+    const int64_t horizon_s = (int64_t)max_u64((uint64_t)shared_horizon_s(s), (uint64_t)shared_horizon_s(other));
+    const struct shared_entry *records = other->entries;
     struct shared_entry **link = &s->entries;
     bool changed = false;
 
+    if (horizon_s != 0) { /* a revocation needs its record to be judged */
+        changed |= drop_forgotten(s, SHARED_REVOKED, horizon_s);
+        changed |= drop_forgotten(s, SHARED_ISSUED, horizon_s);
+    }
     for (const struct shared_entry *o = other->entries; o != NULL; o = o->next) {
         const char *loser = o->value;
 
+        if (horizon_s != 0 && is_forgotten(o, &records, horizon_s))
+            continue;
         link = place(s, link, o->key);
         if (o->version > (*link)->version || (o->version == (*link)->version && strcmp(o->value, (*link)->value) > 0)) {
             loser = (*link)->value;
@@ -157,6 +218,19 @@ bool shared_merge(struct shared_state *s, const struct shared_state *other)
     }
     update_fields(s);
     return changed;
+}
+
+static int by_key(const void *a, const void *b)
+{
+    return strcmp(((const struct shared_entry *)a)->key, ((const struct shared_entry *)b)->key);
+}
+
+void shared_merge_entries(struct shared_state *s, struct shared_entry *entries, size_t count)
+{
+    qsort(entries, count, sizeof *entries, by_key);
+    for (size_t i = 0; i < count; i++)
+        entries[i].next = i + 1 < count ? &entries[i + 1] : NULL;
+    shared_merge(s, &(struct shared_state){.entries = count > 0 ? entries : NULL});
 }
 
 struct shared_state shared_copy(struct arena *a, const struct shared_state *s)
@@ -192,6 +266,13 @@ const char *shared_name(const struct shared_entry *e)
     return slash == NULL ? e->key : slash + 1;
 }
 
+bool shared_seek(const struct shared_entry **from, const char *prefix, const char *name)
+{
+    while ((*from = shared_find(*from, prefix)) != NULL && strcmp(shared_name(*from), name) < 0)
+        *from = (*from)->next;
+    return *from != NULL && strcmp(shared_name(*from), name) == 0;
+}
+
 static void append_line(struct buf *out, const struct shared_entry *e, uint64_t version)
 {
     buf_printf(out, "%s %" PRIu64 "%s", e->key, version, *e->value == '\0' ? "" : " ");
@@ -202,6 +283,17 @@ static void append_line(struct buf *out, const struct shared_entry *e, uint64_t 
             buf_append_byte(out, *p);
     }
     buf_append_byte(out, '\n');
+}
+
+size_t shared_entry_bytes(const struct shared_entry *e)
+{
+    struct buf line = {0};
+    size_t bytes;
+
+    append_line(&line, e, e->version);
+    bytes = line.len;
+    buf_deinit(&line);
+    return bytes;
 }
 
 const char *shared_digest(const struct shared_state *s, const char *prefix)

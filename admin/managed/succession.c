@@ -1,6 +1,7 @@
 #include "admin/managed/succession.h"
 
 #include <inttypes.h>
+#include <stdlib.h>
 
 #include "admin/managed/managed_dir.h"
 #include "base/buf.h"
@@ -90,8 +91,12 @@ void succession_inherit(struct shared_state *s, const struct shared_state *old)
     add_replaced(s, old->id);
     SHARED_EACH(e, old, SHARED_REPLACES)
         shared_set(s, e->key, e->value);
+    SHARED_EACH(e, old, SHARED_RESTORED)
+        shared_set(s, e->key, e->value);
     SHARED_EACH(e, old, SHARED_REVOKED)
         shared_set(s, e->key, e->value);
+    if (shared_agree(s, old, SHARED_CLIENT_CA))
+        shared_set_horizon(s, shared_horizon_s(old));
     shared_put(&keys, SHARED_BACKUP_KEYS, old->backup_keys); /* in version 0 */
     shared_merge(s, &keys);
 }
@@ -106,6 +111,41 @@ bool succession_replaces(const struct shared_state *s, const struct shared_state
     return !shared_agree(s, other, SHARED_ID) &&
            (*shared_get(s, text_printf(s->arena, SHARED_REPLACES "%s", other->id)) != '\0' ||
             *shared_get(s, text_printf(s->arena, SHARED_REPLACES "%" PRIx64, its_cluster_id)) != '\0');
+}
+
+/* --- revisions --- */
+
+void succession_add_restore(struct shared_state *s, int64_t first_revision, int64_t point_revision)
+{
+    shared_set(s, text_printf(s->arena, SHARED_RESTORED "%" PRId64, first_revision),
+               text_printf(s->arena, "%" PRId64, point_revision));
+}
+
+struct restore_record {
+    int64_t first, point; /* revisions; `first` 0: there is none */
+};
+
+/* The restore that began the history with this revision. */
+static struct restore_record restore_before(const struct shared_state *s, int64_t revision)
+{
+    struct restore_record found = {0};
+
+    SHARED_EACH(e, s, SHARED_RESTORED) {
+        const struct restore_record r = {strtoll(shared_name(e), NULL, 10), strtoll(e->value, NULL, 10)};
+
+        if (r.first <= revision && r.first > found.first && r.point < r.first)
+            found = r;
+    }
+    return found;
+}
+
+enum succession_descent succession_descent(const struct shared_state *s, int64_t revision, int64_t earlier)
+{
+    enum succession_descent descent = SUCCESSION_DIRECT;
+
+    for (struct restore_record r; (r = restore_before(s, revision)).first > earlier && r.first > 0; revision = r.point)
+        descent = SUCCESSION_BY_RESTORE;
+    return earlier <= revision ? descent : SUCCESSION_NONE;
 }
 
 /* --- a new CA --- */

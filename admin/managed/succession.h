@@ -28,6 +28,13 @@ void succession_inherit(struct shared_state *s, const struct shared_state *old);
 void succession_add_cluster(struct shared_state *s, uint64_t cluster_id); /* of the history that was restored */
 bool succession_replaces(const struct shared_state *s, const struct shared_state *other, uint64_t its_cluster_id);
 
+/* A restore raises the revision above all earlier ones, so a revision tells its history. `point_revision` 0: the data is of
+ * another cluster. */
+void succession_add_restore(struct shared_state *s, int64_t first_revision, int64_t point_revision);
+/* How the state at `revision` descends from the one at `earlier`, as far as the recorded restores tell. */
+enum succession_descent { SUCCESSION_NONE, SUCCESSION_DIRECT, SUCCESSION_BY_RESTORE };
+enum succession_descent succession_descent(const struct shared_state *s, int64_t revision, int64_t earlier);
+
 /* With a new CA, old members cannot verify their successor by TLS. It proves instead that it knew the old CA's key. */
 void succession_drop_ca(struct shared_state *s); /* before it is overwritten */
 const char *succession_proofs(const struct shared_state *s, const char *own_url);

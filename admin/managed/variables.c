@@ -104,14 +104,19 @@ void variables_set_all(struct variables *v, struct variables added)
         variables_set(v, e->key, e->value);
 }
 
-struct variables variables_of_process(struct arena *a)
+struct variables variables_of_list(struct arena *a, char *const *list, size_t count)
 {
     struct variables all = {a, NULL};
 
-    for (char **v = environ; *v != NULL; v++)
+    for (char *const *v = list; count-- > 0 && *v != NULL; v++)
         if (strchr(*v, '=') != NULL)
             variables_set(&all, text_printf(a, "%.*s", (int)strcspn(*v, "="), *v), strchr(*v, '=') + 1);
     return all;
+}
+
+struct variables variables_of_process(struct arena *a)
+{
+    return variables_of_list(a, environ, SIZE_MAX);
 }
 
 char **variables_as_environment(const struct variables *v)

@@ -26,6 +26,7 @@ const char *variables_find_comment(struct arena *a, const char *text);
  * line break or the name is invalid. */
 MUST_CHECK bool variables_append(struct buf *out, const char *name, const char *value);
 void variables_set_all(struct variables *v, struct variables added);
+struct variables variables_of_list(struct arena *a, char *const *list, size_t count); /* of NAME=VALUE; NULL ends it */
 struct variables variables_of_process(struct arena *a);
 char **variables_as_environment(const struct variables *v); /* ends with NULL */
 

@@ -36,11 +36,10 @@ struct spelling {
      : (c) == '\\' ? '\\'                                                                                              \
                    : 'x')
 #define SPELL_1(c)                                                                                                     \
-    {                                                                                                                  \
-        {IS_PLAIN(c) ? (c) : '\\', LETTER(c), DIGIT((c) / 16), DIGIT((c) % 16)}, IS_PLAIN(c)        ? 1                \
-                                                                                 : LETTER(c) != 'x' ? 2                \
-                                                                                                    : HEX_BYTES        \
-    }
+    {{IS_PLAIN(c) ? (c) : '\\', LETTER(c), DIGIT((c) / 16), DIGIT((c) % 16)},                                          \
+     IS_PLAIN(c)        ? 1                                                                                            \
+     : LETTER(c) != 'x' ? 2                                                                                            \
+                        : HEX_BYTES}
 #define SPELL_4(c)  SPELL_1(c), SPELL_1((c) + 1), SPELL_1((c) + 2), SPELL_1((c) + 3)
 #define SPELL_16(c) SPELL_4(c), SPELL_4((c) + 4), SPELL_4((c) + 8), SPELL_4((c) + 12)
 #define SPELL_64(c) SPELL_16(c), SPELL_16((c) + 16), SPELL_16((c) + 32), SPELL_16((c) + 48)

@@ -1,6 +1,11 @@
 #include "base/os/job.h"
 
+#include <unistd.h>
+
+#include "base/os/clock.h"
 #include "base/os/thread.h"
+
+enum { POLL_US = 250 };
 
 static void *run_on_thread(void *arg)
 {
@@ -30,6 +35,14 @@ bool job_start(struct job *j, const char *name, void (*run)(void *ctx), void *ct
 bool job_is_running(const struct job *j)
 {
     return j->has_thread && !j->is_done;
+}
+
+/* pthread_timedjoin_np() would use the wall clock, which may be set back. */
+bool job_await(const struct job *j, uint64_t deadline_ms)
+{
+    while (job_is_running(j) && clock_monotonic_ms() < deadline_ms)
+        usleep(POLL_US);
+    return !job_is_running(j);
 }
 
 void job_stop(struct job *j)

@@ -10,9 +10,13 @@ bool libcurl_load(struct libcurl *out)
 
     if (library == NULL)
         return false;
-#define LOAD(member, function) has_all &= (*(void **)(void *)&calls.member = dlsym(library, #function)) != NULL;
+#define LOAD(member, function)    *(void **)(void *)&calls.member = dlsym(library, #function);
+#define REQUIRE(member, function) has_all &= calls.member != NULL;
     LIBCURL_CALLS(LOAD)
+    LIBCURL_URL_CALLS(LOAD)
+    LIBCURL_CALLS(REQUIRE)
 #undef LOAD
+#undef REQUIRE
     dlclose(library);
     if (!has_all || calls.global_init(CURL_GLOBAL_DEFAULT) != CURLE_OK)
         return false;

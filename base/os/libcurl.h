@@ -20,7 +20,10 @@
     X(cleanup, curl_easy_cleanup)                                                                                      \
     X(strerror, curl_easy_strerror)                                                                                    \
     X(slist_append, curl_slist_append)                                                                                 \
-    X(slist_free_all, curl_slist_free_all)                                                                             \
+    X(slist_free_all, curl_slist_free_all)
+
+/* These are NULL with a libcurl before 7.62, such as RHEL 8's. Only orlopctl calls them. */
+#define LIBCURL_URL_CALLS(X)                                                                                           \
     X(url, curl_url)                                                                                                   \
     X(url_set, curl_url_set)                                                                                           \
     X(url_get, curl_url_get)                                                                                           \
@@ -30,6 +33,7 @@
 struct libcurl {
 #define LIBCURL_MEMBER(member, function) __typeof__(&(function)) member;
     LIBCURL_CALLS(LIBCURL_MEMBER)
+    LIBCURL_URL_CALLS(LIBCURL_MEMBER)
 #undef LIBCURL_MEMBER
 };
 

@@ -38,7 +38,8 @@ const char *shell_word(struct arena *arena, const char *text)
     struct bytes head = bytes_str(text);
     struct buf out = {0};
 
-    if (*text != '\0' && text[strspn(text, plain)] == '\0')
+    /* zsh replaces a word that begins with "=" by the path of that command. */
+    if (*text != '\0' && *text != '=' && text[strspn(text, plain)] == '\0')
         return text;
     while (head.len > 0 && text[head.len - 1] == '\n') /* $(...) would drop these */
         head.len--;

@@ -65,6 +65,12 @@ int socket_owner_open(int listening)
     return -1;
 }
 
+/* A client may shut its sending side down after its request, and still wait for the response. */
+static bool can_receive(uint8_t state)
+{
+    return state == TCP_ESTABLISHED || state == TCP_FIN_WAIT1 || state == TCP_FIN_WAIT2;
+}
+
 bool socket_owner_find(int diag, int fd, uid_t *out)
 {
     struct sockaddr_in ours = {0}, theirs = {0};
@@ -76,7 +82,7 @@ bool socket_owner_find(int diag, int fd, uid_t *out)
         return false;
     /* A socket that was closed has no inode, and reports user 0. If the client's socket is gone altogether, the kernel
      * describes a listener on its port instead, which may be another user's. */
-    if (found.idiag_state != TCP_ESTABLISHED || found.idiag_inode == 0)
+    if (!can_receive(found.idiag_state) || found.idiag_inode == 0)
         return false;
     *out = found.idiag_uid;
     return true;

@@ -8,7 +8,7 @@
 /* Returns a netlink socket for socket_owner_find(), after a trial with this listening socket. -1, with errno set: the
  * kernel or a sandbox does not support the query. */
 int socket_owner_open(int listening);
-/* False: the other end of the connection `fd` is not an open, established socket of this network namespace. */
+/* False: the other end of the connection `fd` is not an open, connected socket of this network namespace. */
 bool socket_owner_find(int diag, int fd, uid_t *out);
 
 #endif

@@ -65,20 +65,23 @@ static int spawn_as_user(const struct subprocess *p, int out, int error, pid_t *
     _exit(1);
 }
 
-/* Returns why it was killed, as an errno, or 0. */
+/* Returns why it was killed or has no status, as an errno, or 0. */
 static int await_exit(const struct subprocess *p, pid_t pid, int out, int error, int *status)
 {
     const uint64_t deadline_ms = p->timeout_ms == 0 ? UINT64_MAX : clock_monotonic_ms() + p->timeout_ms;
     int failure = 0;
+    pid_t ended;
 
-    for (; waitpid(pid, status, WNOHANG) == 0; usleep(POLL_US)) {
+    for (; (ended = waitpid(pid, status, WNOHANG)) == 0; usleep(POLL_US)) {
+        if (p->waiting != NULL)
+            p->waiting(p->ctx);
         failure = p->stop != NULL && *p->stop ? ECANCELED : clock_monotonic_ms() > deadline_ms ? ETIMEDOUT : 0;
         if (failure == 0 && lseek(out, 0, SEEK_CUR) + lseek(error, 0, SEEK_CUR) > WRITTEN_BYTES_MAX)
             failure = EFBIG;
         if (failure != 0)
             kill(p->is_detached ? -pid : pid, SIGKILL);
     }
-    return failure;
+    return failure == 0 && ended < 0 ? errno : failure;
 }
 
 static const char *take_output(struct arena *a, int fd)
@@ -98,12 +101,14 @@ bool subprocess_run(struct arena *a, struct subprocess *p)
 {
     const int out = memfd_create("out", MFD_CLOEXEC), error = memfd_create("error", MFD_CLOEXEC);
     pid_t pid = 0;
-    int status = -1,
-        failure = out < 0 || error < 0 ? EMFILE : (p->user != NULL ? spawn_as_user : spawn)(p, out, error, &pid);
+    int status = -1, failure = out < 0 || error < 0 ? EMFILE
+                                                    : (p->user != NULL ? spawn_as_user : spawn)(
+                                                          p, out, p->shows_errors ? STDERR_FILENO : error, &pid);
 
     if (failure == 0)
         failure = await_exit(p, pid, out, error, &status);
     p->exit_status = failure == 0 && WIFEXITED(status) ? WEXITSTATUS(status) : -1;
+    p->is_status_lost = failure == ECHILD;
     p->out = take_output(a, out);
     p->error = take_output(a, error);
     if (failure != 0)

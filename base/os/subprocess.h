@@ -23,8 +23,12 @@ struct subprocess {
     const struct subprocess_user *user; /* NULL: that of this process */
     bool
         is_detached; /* without `user`: in a process group of its own, which is killed as a whole, and with no signal ignored */
+    bool shows_errors;          /* it gets the standard error of this process */
+    void (*waiting)(void *ctx); /* called often while it runs; may be NULL */
+    void *ctx;
     const char *out, *error; /* results, in the arena and trimmed; `error` is not empty after a failure */
     int exit_status;         /* a result; -1: it did not start, or a signal ended it */
+    bool is_status_lost;     /* a result: it has ended, but the host program ignores SIGCHLD or has reaped it */
 };
 
 bool subprocess_run(struct arena *a, struct subprocess *p); /* true: its exit status was 0 */

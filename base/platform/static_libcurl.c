@@ -12,7 +12,7 @@ static const struct {
     void (*function)(void);
 } functions[] = {
 #define LINKED(member, name) {#name, (void (*)(void))(name)},
-    LIBCURL_CALLS(LINKED)
+    LIBCURL_CALLS(LINKED) LIBCURL_URL_CALLS(LINKED)
 #undef LINKED
 };
 

@@ -186,7 +186,23 @@ static bool add_revoked(X509_CRL *crl, const char *hex, ASN1_TIME *since)
     return ok;
 }
 
-const char *issue_crl(struct arena *a, const char *ca_certificate, const char *ca_key, char *const *serials)
+static bool add_horizon(X509_CRL *crl, int64_t horizon_s)
+{
+    ASN1_GENERALIZEDTIME *time = ASN1_GENERALIZEDTIME_set(NULL, (time_t)horizon_s);
+    ASN1_STRING *value = time == NULL ? NULL : ASN1_item_pack(time, ASN1_ITEM_rptr(ASN1_GENERALIZEDTIME), NULL);
+    ASN1_OBJECT *name = OBJ_txt2obj(ISSUE_CRL_HORIZON_OID, 1);
+    X509_EXTENSION *extension = value == NULL ? NULL : X509_EXTENSION_create_by_OBJ(NULL, name, 0, value);
+    const bool ok = extension != NULL && X509_CRL_add_ext(crl, extension, -1) == 1;
+
+    X509_EXTENSION_free(extension);
+    ASN1_OBJECT_free(name);
+    ASN1_STRING_free(value);
+    ASN1_GENERALIZEDTIME_free(time);
+    return ok;
+}
+
+const char *issue_crl(struct arena *a, const char *ca_certificate, const char *ca_key, char *const *serials,
+                      int64_t horizon_s)
 {
     X509 *ca = read_certificate(ca_certificate);
     EVP_PKEY *key = read_key(ca_key);
@@ -199,6 +215,7 @@ const char *issue_crl(struct arena *a, const char *ca_certificate, const char *c
 
     for (; ok && *serials != NULL; serials++)
         ok = add_revoked(crl, *serials, X509_getm_notBefore(ca));
+    ok = ok && (horizon_s == 0 || add_horizon(crl, horizon_s));
     ok = ok && X509_CRL_sign(crl, key, EVP_sha256()) > 0 && PEM_write_bio_X509_CRL(out, crl) == 1;
     X509_CRL_free(crl);
     X509_free(ca);

@@ -16,8 +16,11 @@ struct issue_request {
 const char *issue_secret(struct arena *a, size_t bytes); /* random, in hexadecimal */
 const char *issue_key(struct arena *a);                  /* P-256 */
 const char *issue_certificate(struct arena *a, const struct issue_request *r);
-/* `serials` are hexadecimal, up to a NULL. */
-const char *issue_crl(struct arena *a, const char *ca_certificate, const char *ca_key, char *const *serials);
+/* X.509's CRL extension expiredCertsOnCRL: the list may lack the certificates that expired before this time. */
+#define ISSUE_CRL_HORIZON_OID "2.5.29.60"
+/* `serials` are hexadecimal, up to a NULL. `horizon_s` is for that extension; 0: none. */
+const char *issue_crl(struct arena *a, const char *ca_certificate, const char *ca_key, char *const *serials,
+                      int64_t horizon_s);
 
 struct issue_facts {
     int64_t until_s;

@@ -4,9 +4,14 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <openssl/crypto.h>
+#include <openssl/err.h>
+#include <openssl/pem.h>
 #include <stdio.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/base64.h"
+#include "base/mem.h"
 #include "base/os/input.h"
 #include "base/out_of_memory.h"
 
@@ -14,11 +19,7 @@
 #define END    "-----END "
 #define DASHES "-----"
 
-enum {
-    FILE_BYTES_MAX = 32 << 20 /* holds a CRL with half a million entries */,
-    LINE_CHARACTERS = 64,
-    LABEL_BYTES_MAX = 64
-};
+enum { LINE_CHARACTERS = 64, LABEL_BYTES_MAX = 64 };
 
 static void put(BIO *out, const void *data, size_t len)
 {
@@ -89,15 +90,15 @@ static void note_flaw(struct pem_file *f, const char *text, const char *at, cons
     snprintf(f->flaw, sizeof f->flaw, "the PEM block in line %zu %s", line, what);
 }
 
-/* A zero byte follows the text. */
-static void put_blocks(struct pem_file *f, struct bytes content)
+/* False: there is none. A zero byte follows the text. */
+static bool put_blocks(struct pem_file *f, struct bytes content)
 {
     const char *const text = (const char *)content.data, *const end = text + content.len;
     const char *done = text, *begin = find(text, end, BEGIN);
     bool is_commented = false;
 
     if (begin == NULL)
-        put(f->blocks, text, content.len);
+        return false;
     while (begin != NULL) {
         const char *const next = find(begin + strlen(BEGIN), end, BEGIN), *const first = first_on_line(done, begin);
         const char *last = NULL;
@@ -110,21 +111,67 @@ static void put_blocks(struct pem_file *f, struct bytes content)
         done = last ?: begin + strlen(BEGIN);
         begin = next;
     }
+    return true;
+}
+
+/* False: the content is not exactly one certificate in DER. */
+static bool put_der_certificate(struct pem_file *f, struct bytes content)
+{
+    const unsigned char *end = content.data;
+    X509 *certificate;
+    bool is_whole;
+
+    ERR_set_mark();
+    certificate = d2i_X509(NULL, &end, (long)content.len);
+    ERR_pop_to_mark();
+    is_whole = certificate != NULL && end == content.data + content.len;
+    if (is_whole && PEM_write_bio_X509(f->blocks, certificate) != 1)
+        out_of_memory();
+    X509_free(certificate);
+    return is_whole;
+}
+
+/* False: the content is not the base64 of PEM blocks or of a certificate. */
+static bool put_decoded(struct pem_file *f, struct bytes content)
+{
+    uint8_t *data = mem_zalloc(content.len + 1);
+    size_t len = 0;
+    bool is_known;
+
+    for (size_t i = 0; i < content.len; i++) /* base64_decode() would count line ends towards the padding */
+        if (!isspace(content.data[i]))
+            data[len++] = content.data[i];
+    is_known = base64_decode(bytes_of(data, len), data, &len);
+    data[len] = '\0';
+    is_known = is_known && (put_blocks(f, bytes_of(data, len)) || put_der_certificate(f, bytes_of(data, len)));
+    OPENSSL_cleanse(data, content.len);
+    mem_free(data);
+    return is_known;
+}
+
+static bool is_pipe(int fd)
+{
+    struct stat file;
+
+    return fstat(fd, &file) == 0 && S_ISFIFO(file.st_mode);
 }
 
 static const char *read_blocks(struct input *in, struct pem_file *out)
 {
     struct bytes content;
 
-    if (!input_rest(in, FILE_BYTES_MAX, &content))
+    if (!input_rest(in, PEM_FILE_BYTES_MAX, &content))
         return errno == EFBIG ? "the file is larger than 32 MiB" : strerror(errno);
+    if (content.len == 0 && is_pipe(in->fd))
+        return "the pipe is empty; it can be read only once, so use a regular file";
     if (bytes_start_with(content, BYTES_LIT("\xff\xfe")) || bytes_start_with(content, BYTES_LIT("\xfe\xff")))
         return "the file is in UTF-16; save it as UTF-8";
     *out = (struct pem_file){.blocks = BIO_new(BIO_s_mem())};
     if (out->blocks == NULL)
         out_of_memory();
     BIO_set_mem_eof_return(out->blocks, 0);
-    put_blocks(out, content);
+    if (!put_blocks(out, content) && !put_der_certificate(out, content) && !put_decoded(out, content))
+        put(out->blocks, content.data, content.len);
     return NULL;
 }
 

@@ -42,7 +42,7 @@ def authentication(o: argparse.Namespace) -> list[str]:
     with scratch() as directory, cleanups():
         site = Site(ORLOP, o.members, directory)
         site.hosts[0].ctl("cert", "issue", "app", f"--dir={directory}")
-        with api_server([], *site.api_server_flags(site.urls()), version="1.36") as api:
+        with api_server([], *site.api_server_flags(site.urls())) as api:
             clients = [api.client() for _ in range(CLIENTS)]
             for number, client in enumerate(clients):
                 client.request("POST", LEASES, {"metadata": {"name": f"node-{number}"}})

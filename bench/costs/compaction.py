@@ -9,7 +9,7 @@ from lib.report import table
 from lib.servers import CLIENTS, Run, Server, await_rest, median, say
 
 OBJECTS = "--varied --conns 4 --clients 64 --keys 20000 --value 4096"
-PERIOD_S, RATE, PERIODS = 300, 30, 4
+PERIOD_S, RATE, PERIODS = 300, 30, 12
 PER_DAY = 86400 // PERIOD_S
 REWRITE_DELAY_S = 1.5  # orlop can start to rewrite files a second after a compaction
 CPU, WRITTEN = "CPU (s)", "written (GB)"
@@ -31,14 +31,14 @@ def cost_of(server: Server, *words: str) -> Cost:
 
 
 def daily_compactions(server: Server) -> Cost:
-    """Each is to the revision of one period ago, so the first period has none."""
+    """Each is to the revision of one period ago, so the first period has none. Like those of Kubernetes, they are not physical."""
     server.load(f"fill {OBJECTS}", 0)
     costs = []
     for period in range(PERIODS + 1):
         revision = server.revision()
         server.load(f"put --uniform {OBJECTS} --total {PERIOD_S * RATE} --seed {period + 2}", 0)
         if period > 0:
-            costs.append(cost_of(server, "compact", "--physical", str(revision)))
+            costs.append(cost_of(server, "compact", str(revision)))
     return {name: PER_DAY * statistics.mean(cost[name] for cost in costs) for name in (CPU, WRITTEN)}
 
 

@@ -8,6 +8,8 @@
 #include <stdlib.h>
 #include <time.h>
 
+#include "bench/load/values.h"
+
 enum { KEYS = 100000, BATCH = 10000, KEY_BYTES = 10, VALUE_BYTES = 100, SESSIONS = 100, TTL = 86400 };
 
 struct engine {
@@ -28,12 +30,12 @@ static void check(bool ok, const char *what)
     exit(1);
 }
 
+static uint64_t draw_state;
+
 static unsigned draw(void)
 {
-    static uint64_t state = 1;
-
-    state = state * 6364136223846793005u + 1442695040888963407u;
-    return (unsigned)(state >> 33);
+    draw_state = draw_state * 6364136223846793005u + 1442695040888963407u;
+    return (unsigned)(draw_state >> 33);
 }
 
 static const char *key_text(unsigned key)
@@ -292,6 +294,7 @@ int main(int argc, char **argv)
                                          load_sqlite, get_sqlite,   list_sqlite};
 
     check(argc == 2, "usage: embedded_loads orlop|sqlite");
+    draw_state = load_seed();
     engine = strcmp(argv[1], "orlop") == 0 ? &orlop : &sqlite;
     engine->open("large");
     measure("load", load_batch, KEYS / BATCH);

@@ -23,6 +23,8 @@ from testlib.host import Host
 
 WARM_UP_S, KUBELET_S, DAY_S = 60, 10, 86400
 OTHER_ELECTIONS = ("cloud-controller-manager", "k3s")
+LONG_PERIOD_S = 20  # what `k3s-prepare` sets on an only server
+TOTAL_CPU = "CPU with the control plane (%)"
 CPU, MEMORY, WRITTEN, SENT = "CPU (% of one core)", "memory (MiB)", "written per day (MiB)", "a follower sends per day (MB)"
 Figures = dict[str, float]
 
@@ -65,12 +67,14 @@ def under_control_plane(kind: str, size: int, period_s: int, seconds: float) -> 
     with own_device() as device, cleanups(), contextlib.ExitStack() as stack:
         pids, flags = start_store(kind, size, device.directory, stack)
         with ONE_START_AT_A_TIME:
-            api = stack.enter_context(api_server([], *flags, version="1.36"))
-            stack.enter_context(controllers(api, period_s))
+            api = stack.enter_context(api_server([], *flags))
+            all_pids = [*pids, api.process.pid, *stack.enter_context(controllers(api, period_s))]
             for name in periods:
                 api.client().request("POST", LEASES, {"metadata": {"name": name}})
-        return observe(pids, size, lambda: {WRITTEN: device.written() * DAY_S / (1 << 20)} if size == 1 else {},
-                       functools.partial(renew_leases, api, periods), seconds)
+
+        def of_one_server() -> Figures:
+            return {WRITTEN: device.written() * DAY_S / (1 << 20), TOTAL_CPU: 100 * sum(map(cpu_seconds, all_pids))}
+        return observe(pids, size, of_one_server if size == 1 else dict, functools.partial(renew_leases, api, periods), seconds)
 
 
 def without_clients(kind: str, seconds: float) -> Figures:
@@ -90,8 +94,9 @@ def without_clients(kind: str, seconds: float) -> Figures:
 KINDS = ("etcd", LAST_RELEASE, "orlop")
 SETUPS: dict[str, Callable[[float], Figures]] = {
     "one server: kine": functools.partial(under_control_plane, "kine", 1, 0),
-    **{f"one server: {kind}": functools.partial(under_control_plane, kind, 1, 2) for kind in KINDS},
-    "one server: orlop, longer election periods": functools.partial(under_control_plane, "orlop", 1, 20),
+    "one server: etcd": functools.partial(under_control_plane, "etcd", 1, 2),
+    **{f"one server: {kind}": functools.partial(under_control_plane, kind, 1, LONG_PERIOD_S) for kind in (LAST_RELEASE, "orlop")},
+    "one server: orlop, k3s's default election periods": functools.partial(under_control_plane, "orlop", 1, 2),
     **{f"three members: {kind}": functools.partial(under_control_plane, kind, 3, 2) for kind in KINDS},
     **{f"three members, no client: {kind}": functools.partial(without_clients, kind) for kind in KINDS},
 }
@@ -101,14 +106,15 @@ RULE_SETUPS: dict[str, Callable[[float], Figures]] = {
 ONE_START_AT_A_TIME = multiprocessing.Lock()
 
 
-def measure(seconds: float, setup: str) -> Figures:
+def measure(setups: dict[str, Callable[[float], Figures]], seconds: float, name: str) -> Figures:
     Host.start_prefix = OWN_CLOCK
-    return (SETUPS | RULE_SETUPS)[setup](seconds)
+    return setups[name](seconds)
 
 
 def idle(minutes: float, rounds: int, compares_rule: bool) -> list[str]:
-    runs = [side_by_side(functools.partial(measure, 60 * minutes), RULE_SETUPS if compares_rule else SETUPS) for _ in range(rounds)]
-    columns = CPU, MEMORY, WRITTEN, SENT
+    setups = RULE_SETUPS if compares_rule else SETUPS
+    runs = [side_by_side(functools.partial(measure, setups, 60 * minutes), setups) for _ in range(rounds)]
+    columns = CPU, TOTAL_CPU, MEMORY, WRITTEN, SENT
     return table(["per member", *columns],
                  ([setup, *(median([run[setup] for run in runs], name) if name in first else "" for name in columns)]
                   for setup, first in runs[0].items()))

@@ -1,4 +1,4 @@
-"""`orlopctl diff --namespace` beside `restore --namespace --dry-run`, for a moment that only the backup has."""
+"""For moments that only the backup has: `diff --namespace` beside `restore --namespace --dry-run`, and `diff` beside `dump`."""
 import json
 import os
 import statistics
@@ -39,9 +39,11 @@ def past(gib: float, rounds: int) -> list[str]:
             await_backup(target, then := write("put", "tick", ""))
             await_backup(target, now := write("del", "/registry/configmaps/ns-1/", "--prefix"))
             subprocess.check_output([*ctl, "compaction", str(now)])
-            commands = {"`restore --namespace --dry-run`": ["restore", f"--rev={then}", "--dry-run"],
-                        "`diff --namespace`": ["diff", str(then), "now"]}
-            runs = [[measure(*ctl, *words, "--namespace=ns-1", f"--backup-target={target}") for words in commands.values()]
+            commands = {"`restore --namespace --dry-run`": ["restore", f"--rev={then}", "--dry-run", "--namespace=ns-1"],
+                        "`diff --namespace`": ["diff", str(then), "now", "--namespace=ns-1"],
+                        "`dump` of the later moment": ["dump", f"--rev={now}"],
+                        "`diff` of two moments in the backup": ["diff", str(then), str(now)]}
+            runs = [[measure(*ctl, *words, f"--backup-target={target}") for words in commands.values()]
                     for _ in range(rounds)]
     return table([f"with a backup of {gib:g} GiB", "seconds", "CPU seconds", "MB of memory"],
                  ([name, *map(statistics.median, zip(*(run[i] for run in runs), strict=True))] for i, name in enumerate(commands)))

@@ -1,9 +1,11 @@
 """One member under as many small requests as it serves."""
-import functools
+import statistics
+import subprocess
+from typing import Any
 
 from lib.latency import repeated
 from lib.report import beside_etcd
-from lib.servers import Run, await_rest
+from lib.servers import PROGRAMS, Run, Server, await_rest
 
 # The operations, the request whose latency is measured, and loadgen's arguments.
 LOADS = {
@@ -15,16 +17,28 @@ LOADS = {
 }
 
 
+def measure_load(s: Server, arguments: str, seconds: float) -> dict[str, float]:
+    def once() -> dict[str, Any]:
+        results.append(s.load(arguments, seconds))
+        return results[-1]
+
+    results: list[dict[str, Any]] = []
+    await_rest(s)
+    return repeated(once) | {"cpu_us": statistics.mean(result["cpu_us"] for result in results)}
+
+
 def measure(kind: str, seconds: float) -> dict[str, float]:
     figures: dict[str, float] = {}
     with Run(kind) as s:
         s.load("fill --conns 10 --clients 1000 --keys 100000", 0)
         for name, (operations, request, arguments) in LOADS.items():
-            await_rest(s)
-            r = repeated(functools.partial(s.load, arguments, seconds))
+            r = measure_load(s, arguments, seconds)
             figures |= {f"{name}: {operations}/s": r["per_second"], f"{name}: p99 of a {request} (ms)": r["p99_ms"]}
+            if name == "1 writer":
+                figures[f"{name}: the server's CPU time per put (µs)"] = r["cpu_us"]
     return figures
 
 
 def throughput(rounds: int, seconds: float) -> list[str]:
-    return beside_etcd("load", lambda kind: measure(kind, seconds), rounds)
+    t4_version = subprocess.check_output([PROGRAMS["T4"], "version", "--short"], text=True).strip().removeprefix("v")
+    return beside_etcd("load", lambda kind: measure(kind, seconds), rounds, {"T4": f"T4 {t4_version}"})

@@ -165,7 +165,8 @@ def add_options(parser: argparse.ArgumentParser) -> None:
 
 def interfaces(o: argparse.Namespace) -> list[str]:
     rows = [row for row in ROWS.values() if o.rows.search(row.name)]
-    goals = [] if o.keys else [Case(ROWS[name], data, size, goal=goal) for name, data, size, goal in GOALS if ROWS[name] in rows]
+    goals = [] if o.keys else [Case(ROWS[name], data, size, threads, goal)
+                               for name, data, size, goal, threads in GOALS if ROWS[name] in rows]
     drawn = [] if o.goals else [case for row in rows for case in drawn_cases(row, o.seed, o.keys)]
     if not goals + drawn:
         raise SystemExit("\n  ".join(["bench: no row is selected. The rows are:", *ROWS]))

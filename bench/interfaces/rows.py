@@ -9,6 +9,7 @@ from interfaces.sides import Command, Post, Program, encoded
 
 MOST, TXN_OPS = 100_000, 128
 MIRROR_KEYS = 1000  # etcdctl waits for an fsync after each
+PUT_ALL_KEYS = 1000  # several transactions of the peer
 LOCK_REVISIONS = 2  # its key is put, and deleted
 Side = Command | Program | Post
 
@@ -34,6 +35,7 @@ KEY, HEX_KEY, JSON_KEY, PORT = rb"item-", rb"\\x69\\x74\\x65\\x6d\\x2d", rb'"key
 GET, WATCH, KUBERNETES = "get {s.prefix} --prefix", "watch {s.prefix} --prefix --rev 1", ("Kubernetes",)
 DELETE_ALL, LOAD_ALL, GET_ALL = "orlopctl del {s.prefix} --prefix", "orlopctl load {s.dump}", f"orlopctl {GET}"
 ETCDCTL_GET = Command(f"etcdctl {GET}", "etcd", KEY)
+ETCDCTL_DELETE = Command("etcdctl del {s.prefix} --prefix", "etcd", rb"(\d+)", has_checksum=True, before=LOAD_ALL)
 LOAD = Command(LOAD_ALL, "orlop", KEY, has_checksum=True, before=DELETE_ALL, after=GET_ALL)
 BACKUP_DUMP = Command("orloputl backup dump {s.prefix} --target={s.backup} --revision={s.then}", None, KEY)
 BOTH_STATES = replace(BACKUP_DUMP, server="past", plus=GET_ALL)
@@ -91,6 +93,7 @@ def commands() -> Iterator[Row]:
     yield like_etcdctl(f"{GET} -w json", JSON_KEY)
     yield like_etcdctl(f"{GET} -w protobuf")
     yield like_etcdctl(f"{GET} --sort-by=VALUE", has_checksum=False)
+    yield like_etcdctl(f"{GET} --order=DESCEND")
     yield like_etcdctl(f"{GET} --count-only -w fields", rb'"Count" : (\d+)')
     yield like_etcdctl(f"{GET} --user=app:secret", users="_with_users", kinds=("text",))
     yield like_etcdctl(WATCH, has_checksum=False)
@@ -130,7 +133,7 @@ def commands() -> Iterator[Row]:
               kinds=KUBERNETES)
     yield own(BACKUP_DUMP, ETCDCTL_GET, kinds=KUBERNETES)
     yield own(replace(BACKUP_RESTORE, text=BACKUP_RESTORE.text.replace("s.backup", "s.base_backup")), ETCDUTL_RESTORE, kinds=KUBERNETES)
-    # It also reads the newest point, for the users and leases.
+    # It also reads the newest users and leases.
     yield own(replace(BACKUP_RESTORE, text=f"{BACKUP_RESTORE.text} --revision={{s.then}}"), ETCDUTL_RESTORE,
               "backup restore of an earlier point", kinds=KUBERNETES)
 
@@ -140,7 +143,8 @@ def commands() -> Iterator[Row]:
     yield lock("lock name printenv ETCD_LOCK_KEY", "lock")
     yield lock("elect name value", "elect")
     yield own(mirror("orlopctl", "orlop"), mirror("etcdctl", "etcd"), "make-mirror", most=MIRROR_KEYS, writes=True)
-    yield both(like_etcdctl("del {s.prefix} --prefix", rb"(\d+)", writes=True), before=LOAD_ALL)
+    yield own(replace(ETCDCTL_DELETE, text=DELETE_ALL, server="orlop"), ETCDCTL_DELETE, writes=True)
+    yield own(replace(ETCDCTL_DELETE, text=f"{DELETE_ALL} --in-parts", server="orlop"), ETCDCTL_DELETE, writes=True)
     yield own(replace(LOAD, text=f"{LOAD_ALL} --only-missing", before=LOAD_ALL), replace(LOAD, before=LOAD_ALL),
               "load --only-missing of keys that exist", writes=True)
     yield own(replace(LOAD, text=f"{LOAD_ALL} --only-missing"), LOAD, "load --only-missing of missing keys", writes=True)
@@ -184,34 +188,65 @@ LANGUAGES = {
     "embedded Go": (Program("embedded Go", programs.go_orlop, "embedded", True), Program("bbolt", programs.go_peers, "bbolt", True)),
     "embedded Rust": (Program("embedded Rust", programs.rust_orlop, "embedded", True), Program("redb", programs.rust_redb, "redb", True)),
 }
-READS = {"get": 1, "list": MOST, "scan": MOST, "watch": MOST}
-WRITES = {"put": 1, "put_ttl": 1, "txn": TXN_OPS, "lock": 1, "elect": 1}
-LOCKS = ("lock", "elect")
+EMBEDDED = ("embedded Go", "embedded Rust")
+CLIENTS = tuple(interface for interface in LANGUAGES if interface not in EMBEDDED)
+MAIN_CLIENTS = ("Python", "Go")  # to keep the run short, some loads leave out asyncio, and the thin wrappers of the C functions
+
+
+@dataclass(frozen=True)
+class Load:
+    name: str
+    most: int
+    interfaces: tuple[str, ...] = tuple(LANGUAGES)
+    writes: bool = False
+    revisions: int = 0  # if not 0, each call must make so many
+    instead: str = ""  # the peer's load, if it lacks this one
+
+
+LOADS = [
+    Load("get", 1),
+    Load("list", MOST),
+    Load("scan", MOST),
+    Load("watch", MOST, CLIENTS),
+    Load("follow", MOST, ("Go",)),  # Python's takes no range
+    Load("view_prefix", 1, MAIN_CLIENTS, instead="list"),
+    Load("view_range", MOST, MAIN_CLIENTS, instead="list"),
+    Load("put", 1, writes=True),
+    Load("put_ttl", 1, writes=True),
+    Load("create_ttl", 1, MAIN_CLIENTS + EMBEDDED, writes=True),
+    Load("add", 1, MAIN_CLIENTS + EMBEDDED, writes=True),
+    Load("txn", TXN_OPS, writes=True),
+    Load("put_all", PUT_ALL_KEYS, MAIN_CLIENTS, writes=True),
+    Load("lock", 1, CLIENTS, writes=True, revisions=LOCK_REVISIONS),
+    Load("elect", 1, CLIENTS, writes=True, revisions=LOCK_REVISIONS),
+]
 
 
 def languages() -> Iterator[Row]:
     for interface, (ours, peer) in LANGUAGES.items():
-        for load, most in (READS | WRITES).items():
-            if not (ours.is_embedded and load in ("watch", *LOCKS)):  # bbolt and redb have none
-                row = Row(interface, load, ours, peer, most, load in WRITES)
-                yield both(row, load=load, revisions=LOCK_REVISIONS if load in LOCKS else 0)
+        for load in LOADS:
+            if interface in load.interfaces:
+                sides = replace(ours, load=load.name), replace(peer, load=load.instead or load.name)
+                yield both(Row(interface, load.name, *sides, load.most, load.writes), revisions=load.revisions)
 
 
 ROWS = {row.name: row for row in (*commands(), *gateway(), *languages())}
 
-# Measured at every seed, on one thread: the row, its data, its size, and the ratio of CPU time that it should not exceed.
-LARGE, BINARY = Data("text", 100, MOST), Data("binary", 1000, 10_000)
+# Measured at every seed: the row, its data, its size, the ratio of CPU time that it should not exceed, and its threads.
+SMALL, LARGE, BINARY = Data("text", 100, 3000), Data("text", 100, MOST), Data("binary", 1000, 10_000)
 GOALS = [
-    ("orlopctl: load --only-missing of keys that exist", Data("text", 100, 3000), 3000, 1),
-    ("orlopctl: ls of folders", Data("folders", 100, 5000), 5000, 0.5),
-    ("orlopctl: restore --prefix", LARGE, MOST, 1.5),
-    ("orlopctl: get --prefix --hex", BINARY, BINARY.size, 0.5),
-    ("orlopctl: get --prefix -w fields", BINARY, BINARY.size, 0.5),
-    ("Python: watch", LARGE, 50_000, 0.8),
-    ("Python: list", LARGE, 50_000, 1),
-    ("Go: watch", LARGE, 50_000, 0.8),
-    ("Go: list", LARGE, 50_000, 0.8),
-    ("embedded Go: list", LARGE, 100, 1.2),
-    ("embedded Rust: list", LARGE, 100, 3),
-    ("embedded Go: list", LARGE, MOST, 1.5),
+    ("orlopctl: load --only-missing of keys that exist", SMALL, 3000, 1, 1),
+    ("orlopctl: ls of folders", Data("folders", 100, 5000), 5000, 0.5, 1),
+    ("orlopctl: restore --prefix", LARGE, MOST, 1.5, 1),
+    ("orlopctl: get --prefix --hex", BINARY, BINARY.size, 0.5, 1),
+    ("orlopctl: get --prefix -w fields", BINARY, BINARY.size, 0.5, 1),
+    ("Python: watch", LARGE, 50_000, 0.8, 1),
+    ("Python: list", LARGE, 50_000, 1, 1),
+    ("Go: get", SMALL, 1, 0.6, 8),
+    ("Go: get", SMALL, 1, 0.6, 64),
+    ("Go: watch", LARGE, 50_000, 0.8, 1),
+    ("Go: list", LARGE, 50_000, 0.8, 1),
+    ("embedded Go: list", LARGE, 100, 1.2, 1),
+    ("embedded Rust: list", LARGE, 100, 3, 1),
+    ("embedded Go: list", LARGE, MOST, 1.5, 1),
 ]

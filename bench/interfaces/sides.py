@@ -4,7 +4,9 @@ A load program is started as PROGRAM ENGINE TARGET VALUES KEYS. TARGET is an add
 Data.values(), and KEYS their number in the store. For each line LOAD SIZE STRIDE THREADS CALLS, its threads share CALLS calls of
 LOAD. Call N takes SIZE keys from number N * STRIDE % (KEYS - SIZE + 1) on. It then prints the number of pairs that it has read or
 written, and a checksum: the sum of each key's last byte and each value's length. The loads `lock` and `elect` count their calls
-instead, and each thread has a lock of its own. The first line has one thread, so that a load can create its session then.
+instead, and each thread has a lock of its own. `create_ttl` counts the keys that it has created, each with a new name. In `add`, all
+threads share a new counter, and the checksum is the sum of its values. The first line has one thread, so that a load can create its
+session or its watch cache then.
 """
 import base64
 import contextlib
@@ -158,7 +160,7 @@ class Program:
 
     @property
     def calls_max(self) -> int:
-        return WATCHES_MAX if self.load == "watch" else CALLS_MAX
+        return WATCHES_MAX if self.load in ("watch", "follow") else CALLS_MAX
 
     @contextlib.contextmanager
     def started(self, store: Store, target: str) -> Iterator[tuple[Process, Callable[..., list[int]]]]:

@@ -14,7 +14,8 @@ PROGRAMS = ("kube-controller-manager", "kube-scheduler")
 
 
 @contextlib.contextmanager
-def controllers(api: ApiServer, period_s: int) -> Iterator[None]:
+def controllers(api: ApiServer, period_s: int) -> Iterator[list[int]]:
+    """Yields their processes."""
     directory = Path(api.log).parent
     (directory / "kubeconfig").write_text(json.dumps({
         "apiVersion": "v1", "kind": "Config", "current-context": "c", "contexts": [{"name": "c", "context": {"cluster": "c", "user": "u"}}],
@@ -29,7 +30,7 @@ def controllers(api: ApiServer, period_s: int) -> Iterator[None]:
                      for name in PROGRAMS]
         for process in processes:
             stack.callback(process.kill)
-        yield
+        yield [process.pid for process in processes]
         if any(process.poll() is not None for process in processes):
             raise RuntimeError("a controller has exited")
 

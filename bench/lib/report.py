@@ -22,15 +22,18 @@ def table(header: Sequence[str], rows: Iterable[Sequence[float | str]]) -> list[
     return ["| " + " | ".join(map(figure, row)) + " |" for row in (header, ["---"] * len(header), *rows)]
 
 
-def beside_etcd(title: str, measure: Callable[[str], Mapping[str, float]], rounds: int) -> list[str]:
-    """Measures etcd and orlop in turn. Each figure gets a row of medians."""
-    results: dict[str, list[Mapping[str, float]]] = {"etcd": [], "orlop": []}
+def beside_etcd(title: str, measure: Callable[[str], Mapping[str, float]], rounds: int,
+                more_peers: Mapping[str, str] | None = None) -> list[str]:
+    """Measures the peers and orlop in turn. Each figure gets a row of medians. `more_peers` has the heading of each further kind."""
+    peers = {"etcd": "etcd", **(more_peers or {})}
+    results: dict[str, list[Mapping[str, float]]] = {kind: [] for kind in (*peers, "orlop")}
     for n in range(rounds):
-        for kind in sorted(results, reverse=n % 2 == 1):
+        for kind in reversed(results) if n % 2 == 1 else results:
             results[kind].append(measure(kind))
             say(f"  {kind}: {results[kind][-1]}")
-    pairs = {name: [median(runs, name) for runs in results.values()] for name in results["etcd"][0]}
-    return table([title, *results, "orlop / etcd"], ([name, a, b, ratio(b, a)] for name, (a, b) in pairs.items()))
+    medians = {name: [median(runs, name) for runs in results.values()] for name in results["orlop"][0]}
+    return table([title, *peers.values(), "orlop", *(f"orlop / {kind}" for kind in peers)],
+                 ([name, *theirs, ours, *(ratio(ours, base) for base in theirs)] for name, (*theirs, ours) in medians.items()))
 
 
 def version(kind: str) -> str:
@@ -44,5 +47,7 @@ def measured_on() -> str:
     with open("/proc/meminfo") as f:
         memory = int(f.read().split()[1]) // (1 << 20)
     rocksdb = build_facts("dependencies")["rocksdb"]["version"].partition("-")[0]  # without Debian's revision
-    return (f"Measured with orlop {version('orlop')} on RocksDB {rocksdb} and etcd {version('etcd')}, on {os.cpu_count()} CPUs"
-            f" ({model.group(1) if model else 'unknown'}) with {memory} GiB and Linux {'.'.join(os.uname().release.split('.')[:2])}.")
+    linux = ".".join(os.uname().release.split(".")[:2])
+    build = "with" if "-fprofile-use" in build_facts("buildoptions")["c_args"]["value"] else "without"
+    return (f"Measured with orlop {version('orlop')} on RocksDB {rocksdb}, built {build} a profile, and etcd {version('etcd')},"
+            f" on {os.cpu_count()} CPUs ({model.group(1) if model else 'unknown'}) with {memory} GiB and Linux {linux}.")

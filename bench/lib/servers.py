@@ -21,7 +21,7 @@ ORLOP = os.environ.get("ORLOP", os.path.join(BUILD, "orlop"))
 CLIENTS = os.environ.get("CLIENTS", os.path.join(ROOT, ".cache/clients/bin"))
 BENCH_DIR = os.environ.get("BENCH_DIR", BUILD)
 LOADGEN = os.path.join(BUILD, "bench/loadgen")
-PROGRAMS = {"orlop": ORLOP, "etcd": os.path.join(CLIENTS, "etcd")}
+PROGRAMS = {"orlop": ORLOP, "etcd": os.path.join(CLIENTS, "etcd"), "T4": os.path.join(CLIENTS, "t4")}
 REST_S = 10
 TCP_LISTEN = "0A"  # the state in /proc/net/tcp
 
@@ -105,6 +105,10 @@ class Server(Process):
         if self.kind == "kine":
             return [os.path.join(CLIENTS, "kine"), f"--listen-address={self.url}", "--endpoint=sqlite://",
                     "--metrics-bind-address=0"]
+        if self.kind == "T4":
+            # Variables could give it a bucket, a peer port or a collector for traces. Its metrics default to all interfaces.
+            return ["env", "-i", PROGRAMS["T4"], "run", f"--data-dir={self.directory}/data", f"--listen=127.0.0.1:{self.port}",
+                    f"--metrics-addr=127.0.0.1:{free_port()}", "--log-level=error"]
         return [PROGRAMS[self.kind], "--name", self.name, "--data-dir", os.path.join(self.directory, "data"), "--listen-client-urls", self.url,
                 "--advertise-client-urls", self.url, "--listen-peer-urls", self.peer, "--initial-advertise-peer-urls", self.peer,
                 "--initial-cluster", self.cluster, "--quota-backend-bytes", "16000000000", "--log-level", "error",
@@ -143,7 +147,7 @@ class Server(Process):
     def answers(self):
         try:
             with socket.create_connection(("127.0.0.1", self.port), timeout=60) as plain:
-                if self.kind == "kine":
+                if self.kind in ("kine", "T4"):
                     return True
                 s = self.tls.wrap_socket(plain, server_hostname="127.0.0.1") if self.tls else plain
                 s.sendall(b"GET /health HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n")

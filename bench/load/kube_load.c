@@ -513,7 +513,7 @@ int main(int argc, char **argv)
         die("--nodes", "must be between 1 and 1000");
     if (argc < 2 || (strcmp(argv[1], "fill") != 0 && strcmp(argv[1], "run") != 0))
         die("usage", "kube_load fill|run [--url U] [--nodes N] [--seconds S] [--speed N]");
-    prng_init(&l.random, 1);
+    prng_init(&l.random, load_seed());
     values_init(&l.values, VALUES_COMPRESSIBLE, VALUE_BYTES_MAX, &l.random);
     connect_all(&l);
     start_ns = now_ns();

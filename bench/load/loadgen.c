@@ -238,7 +238,7 @@ static void wait_for_turn(struct bench *b, uint64_t begun)
 
 static void run_at_rate(struct bench *b)
 {
-    void (*begin)(struct slot * s) = b->begin;
+    void (*begin)(struct slot *s) = b->begin;
 
     b->begin = NULL; /* an answer calls for no next one */
     set_clock(b);
@@ -345,7 +345,7 @@ static const char usage[] =
 
 static void parse(struct bench *b, int argc, char **argv)
 {
-    uint64_t seed = 1;
+    uint64_t seed = load_seed();
 
     for (int i = 2; i < argc; i++) {
         const char *flag = argv[i], *value = i + 1 < argc ? argv[i + 1] : "";

@@ -458,7 +458,7 @@ int main(int argc, char **argv)
     l.urls = argv + 7;
     l.url_count = (uint32_t)argc - 7;
     l.loop = client_loop_new();
-    prng_init(&l.random, 1);
+    prng_init(&l.random, load_seed());
     for (int i = 0; i < POOLS; i++)
         values_init(&l.pools[i], strcmp(argv[3], "random") == 0 ? VALUES_RANDOM : VALUES_COMPRESSIBLE, VALUE_BYTES_MAX,
                     &l.random);

@@ -1,11 +1,18 @@
 #include "bench/load/values.h"
 
+#include <stdlib.h>
+
 #include "base/mem.h"
 
 enum { VARIED_STARTS = 1 << 20, FIELD_BYTES = 64 };
 
 /* The fixed part of each field of a compressible value. The rest of the field is random. */
 static const char field_name[] = "{\"metadata\":{\"annotations\":{\"example.com/hash\":\"";
+
+uint64_t load_seed(void)
+{
+    return strtoull(getenv("LOAD_SEED") ?: "1", NULL, 10);
+}
 
 void values_init(struct values *v, enum values_kind kind, size_t value_bytes_max, struct prng *random)
 {

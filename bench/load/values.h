@@ -16,6 +16,9 @@ struct values {
     size_t starts; /* the number of offsets at which a value can start */
 };
 
+/* The variable LOAD_SEED, or 1. The training of a profile sets it, so that its requests are not those that are measured. */
+uint64_t load_seed(void);
+
 /* The pool lives until the program exits. */
 void values_init(struct values *v, enum values_kind kind, size_t value_bytes_max, struct prng *random);
 ProtobufCBinaryData values_next(const struct values *v, size_t value_bytes, struct prng *random);

@@ -10,6 +10,7 @@ from search.stores import (
     LEASE_TTL_S,
     OBJECTS,
     QUIET_PREFIXES,
+    BatchedStore,
     Call,
     MixedStore,
     Request,
@@ -367,6 +368,11 @@ def scattered_reads() -> dict[str, Scenario]:
     return named(store, **{name: replace(work, text=f"{work.text}, each object updated once") for name, work in works.items()})
 
 
+def batched_replay() -> dict[str, Scenario]:
+    store, work = BatchedStore(20000, 4096, updates=20000, updated_once=True, shuffled=True), large_reads()["replay-all"].work
+    return named(store, batched_replay_all=replace(work, text=f"{work.text}, written 100 to a transaction"))
+
+
 def physical_compaction(text: str, store: Store) -> Work:
     return fixed(text, "KV.Compact", {"revision": store.revision, "physical": True}, effect=Effect.COMPACTS)
 
@@ -382,7 +388,7 @@ def large_upkeep() -> dict[str, Scenario]:
 
 
 KUBERNETES = kubernetes()
-NAMED = KUBERNETES | known_losses() | large_reads() | scattered_reads() | large_upkeep()
+NAMED = KUBERNETES | known_losses() | large_reads() | scattered_reads() | batched_replay() | large_upkeep()
 
 
 def scenario_of(name: str) -> Scenario:

@@ -1,5 +1,7 @@
 """The stores of the search: their shape, drawn from a seed, and the writes that produce it."""
 import base64
+import itertools
+import math
 import random
 from collections.abc import Iterable
 from dataclasses import dataclass, replace
@@ -93,6 +95,9 @@ class Store:
     def updated_keys(self, rng: random.Random) -> Iterable[int]:
         return rng.sample(range(self.keys), self.updates) if self.updated_once else (rng.randrange(self.keys) for _ in range(self.updates))
 
+    def object_writes(self, puts: list[Request]) -> list[Call]:
+        return [("KV.Put", put) for put in puts]
+
     def writes(self) -> list[list[Call]]:
         """Steps, each of which must end before the next one begins."""
         rng, created = random.Random(0), list(range(self.keys))
@@ -100,8 +105,8 @@ class Store:
             rng.shuffle(created)
         return [[("Lease.LeaseGrant", {"ID": n + 1, "TTL": LEASE_TTL_S}) for n in range(self.leases)],
                 [("KV.Put", one(quiet_prefix(n) + "object") | {"value": encoded("random 100 0")}) for n in range(QUIET_PREFIXES)],
-                [("KV.Put", self.put_object(n, rng)) for n in created],
-                [("KV.Put", self.put_object(n, rng)) for n in self.updated_keys(rng)],
+                self.object_writes([self.put_object(n, rng) for n in created]),
+                self.object_writes([self.put_object(n, rng) for n in self.updated_keys(rng)]),
                 [("KV.DeleteRange", one(self.key(n))) for n in self.by_deletion()[:self.deletes]],
                 [("KV.Compact", {"revision": self.compact_revision, "physical": True})] if self.compacted else []]
 
@@ -129,6 +134,23 @@ class MixedStore(Store):
                 [("KV.Put", small.put(key, rng)) for key in events],
                 [("KV.DeleteRange", one(key)) for key in events],
                 [("KV.Put", large.put(f"{ALL}configmaps/large", rng)) for _ in range(self.large_versions)]]
+
+
+@dataclass(frozen=True)
+class BatchedStore(Store):
+    """The objects and their updates are written in transactions. No key may have two puts in one of them."""
+    batch: int = 100
+
+    def __str__(self) -> str:
+        return f"{super().__str__()}, {self.batch} puts to a transaction"
+
+    @property
+    def revision(self) -> int:
+        return 1 + QUIET_PREFIXES + math.ceil(self.keys / self.batch) + math.ceil(self.updates / self.batch) + self.deletes
+
+    def object_writes(self, puts: list[Request]) -> list[Call]:
+        return [("KV.Txn", {"success": [{"request_put": put} for put in batch]})
+                for batch in itertools.batched(puts, self.batch, strict=False)]
 
 
 def draw_store(seed: int) -> Store:

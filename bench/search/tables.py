@@ -6,7 +6,7 @@ from search.scenarios import KINDS, KUBERNETES, NAMED
 from search.search import Row, chosen, require_sound, run_all
 
 COMMON = [*KUBERNETES, "list-pages", "list-keys", "replay-all", "hashkv", "compact-physical",
-          "scattered-list-keys", "scattered-list-old", "scattered-replay-all", "delete-watched",
+          "scattered-list-keys", "scattered-list-old", "scattered-replay-all", "batched-replay-all", "delete-watched",
           "compact-mixed", "compact-large", "compact-defragment"]
 SEED, SCENARIOS, WORST_ROWS = 12, 125, 8
 

@@ -69,7 +69,7 @@ def crds() -> list[str]:
         ca, cert, key = certificates(directory)
         members = stack.enter_context(members_with_tls(ca, cert, key))
         flags = f"--etcd-cafile={ca}", f"--etcd-certfile={cert}", f"--etcd-keyfile={key}"
-        apis = [stack.enter_context(api_server(members, *flags, version="1.36")) for _ in range(3)]
+        apis = [stack.enter_context(api_server(members, *flags)) for _ in range(3)]
         for step, numbers in enumerate(starmap(range, pairwise((0, *COUNTS)))):
             client = apis[0].client()
             for number in numbers:

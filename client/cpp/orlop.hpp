@@ -26,6 +26,7 @@
 #include <stdexcept>
 #include <string>
 #include <string_view>
+#include <type_traits>
 #include <utility>
 #include <vector>
 
@@ -50,6 +51,10 @@ class error : public std::runtime_error
     enum orlop_code code() const noexcept { return code_; }
     /// A stable name such as "PREFIX_FULL", or "": see orlop_reason().
     std::string_view reason() const noexcept { return orlop_reason(what()); }
+    /// What a program can do about it, such as ORLOP_KIND_TIMEOUT.
+    orlop_kind kind() const noexcept { return orlop_error_kind(code_, what()); }
+    /// False if the write has changed nothing: see orlop_may_be_applied().
+    bool may_be_applied() const noexcept { return orlop_may_be_applied(code_, what()); }
 
   private:
     enum orlop_code code_;
@@ -130,6 +135,9 @@ class reply
     list<const char *> names() const { return get<const char *>(orlop_names); }
     /// nullptr if the key is absent.
     const orlop_kv *find(std::string_view key) const noexcept { return orlop_find(r_.get(), bytes(key)); }
+    /// Of a view: its pairs that begin with `start`, or that lie from `first` up to `end`. See orlop_view_range().
+    reply prefix(std::string_view start) const { return reply(orlop_view_prefix(r_.get(), bytes(start))).checked(); }
+    reply range(std::string_view first, std::string_view end) const { return reply(orlop_view_range(r_.get(), bytes(first), bytes(end))).checked(); }
     std::int64_t count() const noexcept { return orlop_count(r_.get()); }
     std::int64_t number(enum orlop_number which) const noexcept { return orlop_number(r_.get(), which); }
     std::int64_t revision() const noexcept { return number(ORLOP_HEADER_REVISION); }
@@ -296,6 +304,8 @@ class client
         reply r = call(orlop_get(not_moved(c_), bytes(key)));
         return r.pairs().empty() ? std::nullopt : std::optional<std::string>(orlop::view(r.pairs()[0].value));
     }
+    /// The current revision of the store.
+    std::int64_t revision() const { return call(orlop_revision(not_moved(c_))).revision(); }
     /// Returns the revision of the store.
     std::int64_t put(std::string_view key, std::string_view value, std::int64_t lease = 0) const
     {
@@ -305,6 +315,23 @@ class client
     std::int64_t put(std::string_view key, std::string_view value, std::chrono::seconds ttl) const
     {
         return call(orlop_with(orlop_put(not_moved(c_), bytes(key), bytes(value)), ORLOP_PUT_TTL, ttl.count())).revision();
+    }
+    /// Puts only if the key does not exist. For a TTL, pass `{{ORLOP_PUT_TTL, 60}}`.
+    bool create(std::string_view key, std::string_view value, std::initializer_list<option> options = {}) const
+    {
+        return orlop_succeeded(call(with(orlop_create(not_moved(c_), bytes(key), bytes(value)), options)));
+    }
+    /// Puts only if the value is `old`. It removes the key's TTL, unless ORLOP_PUT_TTL sets one or ORLOP_IGNORE_LEASE keeps it.
+    bool replace(std::string_view key, std::string_view old, std::string_view value, std::initializer_list<option> options = {}) const
+    {
+        return orlop_succeeded(call(with(orlop_replace(not_moved(c_), bytes(key), bytes(old), bytes(value)), options)));
+    }
+    /// Adds to a decimal counter, and returns its new value. `ttl` applies only if that creates the key: see orlop_add().
+    std::int64_t add(std::string_view key, std::int64_t amount = 1, std::optional<std::chrono::seconds> ttl = std::nullopt) const
+    {
+        orlop_request *r = orlop_add(not_moved(c_), bytes(key), amount);
+
+        return call(ttl ? orlop_with(r, ORLOP_PUT_TTL, ttl->count()) : r).number(ORLOP_SUM);
     }
     /// Puts many pairs concurrently, those of one key in order. It is not atomic.
     std::int64_t put_all(const std::vector<std::pair<std::string, std::string>> &pairs) const
@@ -365,7 +392,7 @@ class client
     orlop::list<orlop_alarm> alarms() const { return call(orlop_alarms(not_moved(c_))).alarms(); }
     /// Clears an alarm. Remove its cause first, or it returns.
     void disarm(const orlop_alarm &alarm) const { call(orlop_alarm_disarm(not_moved(c_), alarm.member_id, alarm.type)); }
-    /// Discards the history before `revision`. With ORLOP_PHYSICAL, waits until its space is free.
+    /// Discards the history before `revision`. With ORLOP_PHYSICAL, waits until it is removed.
     void compact(std::int64_t revision, std::initializer_list<option> options = {}) const
     {
         call(with(orlop_compact(not_moved(c_), revision), options));
@@ -423,11 +450,19 @@ struct problem {
 class server
 {
   public:
-    /// Without `data_dir`, the data is temporary. `flags` are server flags, such as `--name=a`.
-    explicit server(const char *data_dir = nullptr, const std::vector<std::string> &flags = {})
+    /// A temporary store. Only the literal `nullptr` asks for one, and not a null pointer, as from getenv().
+    template <class Null = std::nullptr_t, class = std::enable_if_t<std::is_null_pointer_v<Null>>>
+    explicit server(Null = nullptr, const std::vector<std::string> &flags = {})
+    {
+        start({}, {}, flags);
+    }
+    /// `flags` are server flags, such as `--name=a`.
+    explicit server(const char *data_dir, const std::vector<std::string> &flags = {})
     {
         orlop_server_options o{};
 
+        if (data_dir == nullptr)
+            throw error(ORLOP_INVALID_ARGUMENT, "data_dir is a null pointer: name a directory, or leave it out for a temporary store");
         o.data_dir = data_dir;
         start(o, {}, flags);
     }

@@ -4,7 +4,8 @@
  * thread-local destructors run before all of those. So there are two steps, which share five seconds:
  *
  *   1. A thread-local destructor of the main thread. It also stops the members of shared stores: other processes keep those
- *      busy, and a takeover can begin at any time. Any other member keeps serving the program's exit handlers.
+ *      busy, and a takeover can begin at any time. Any other member runs its last maintenance, and keeps serving the program's exit
+ *      handlers.
  *   2. An exit handler, for the writes of the handlers before it, and for an exit() on another thread. RocksDB's thread
  *      pools are destroyed next, so it also freezes the databases. Older handlers can still read, write and stop a server.
  *

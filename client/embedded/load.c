@@ -153,8 +153,8 @@ static struct orlop_client *client_of(struct orlop_server *s, const struct orlop
         return embedded_of(s)->client(s, o);
     c = orlop_connect(&(const struct orlop_options){ORLOP_OPTIONS}); /* never connects */
     buf_clear(&c->wrong);
-    buf_append_str(&c->wrong, "not sent: this server belongs to the parent process; connect to its client URL, "
-                              "or open a shared store after fork()");
+    buf_append_str(&c->wrong, TEXT_NOT_SENT "this server belongs to the parent process; connect to its client URL, "
+                                            "or open a shared store after fork()");
     c->wrong_code = ORLOP_FAILED_PRECONDITION;
     return c;
 }

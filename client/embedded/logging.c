@@ -10,9 +10,9 @@ struct program_logger {
 
 static void call_program(void *ctx, enum log_level level, const char *line)
 {
-    static const enum orlop_level levels[] = {
-        [LOG_DEBUG] = ORLOP_DEBUG, [LOG_INFO] = ORLOP_INFO,   [LOG_WARN] = ORLOP_WARN,
-        [LOG_ERROR] = ORLOP_ERROR, [LOG_PANIC] = ORLOP_FATAL, [LOG_FATAL] = ORLOP_FATAL};
+    static const enum orlop_level levels[] = {[LOG_DEBUG] = ORLOP_DEBUG, [LOG_INFO] = ORLOP_INFO,
+                                              [LOG_WARN] = ORLOP_WARN,   [LOG_ERROR] = ORLOP_ERROR,
+                                              [LOG_PANIC] = ORLOP_FATAL, [LOG_FATAL] = ORLOP_FATAL};
     const struct program_logger *logger = ctx;
 
     logger->log(logger->ctx, levels[level], line);

@@ -42,12 +42,6 @@ struct attachment {
 
 /* --- configuration ---------------------------------------------------------------------------- */
 
-static bool refuse(struct orlop_server *s, const char *what, const char *text)
-{
-    snprintf(s->why, sizeof s->why, "%s: %s", what, text);
-    return false;
-}
-
 static bool refuse_option(struct orlop_server *s, const char *what, const char *text)
 {
     snprintf(s->why, sizeof s->why, TEXT_INVALID_OPTION "%s%s%.*s", what, *what == '\0' ? "" : ": ",
@@ -66,7 +60,7 @@ static bool load_config(struct orlop_server *s, const char *const *flags)
     while (flags != NULL && flags[count] != NULL)
         count++;
     argv = mem_zalloc((count + 2) * sizeof *argv);
-    argv[0] = (char *)(uintptr_t) "orlop";
+    argv[0] = (char *)(uintptr_t)"orlop";
     for (size_t i = 0; i < count; i++)
         argv[i + 1] = (char *)(uintptr_t)flags[i];
     outcome = config_load((int)count + 1, argv, no_environment, &s->config, &exit);
@@ -170,8 +164,11 @@ static bool choose_directory(struct orlop_server *s, const char *data_dir, const
     if (s->o.shared)
         return refuse_option(s, "a shared store needs data_dir", "name the same directory in every process");
     snprintf(path, sizeof path, "%s/orlop-XXXXXX", parent == NULL || *parent == '\0' ? "/tmp" : parent);
-    if (mkdtemp(path) == NULL || stat(path, &s->temporary_dir) != 0)
-        return refuse(s, copy_text(s, path), strerror(errno));
+    if (mkdtemp(path) == NULL || stat(path, &s->temporary_dir) != 0) {
+        snprintf(s->why, sizeof s->why, "%scannot create %.512s: %s", reason_phrase_of_err(err_of_errno(errno)), path,
+                 strerror(errno));
+        return false;
+    }
     s->temporary = true;
     if (!config_given(s->config, "unsafe-no-fsync")) /* its data is deleted anyway */
         s->config->unsafe_no_fsync = true;
@@ -262,9 +259,9 @@ static const char *find_endpoint(struct orlop_server *s, char *why, size_t why_s
     while (s->port.state == PORT_OPENING && s->member != NULL) /* otherwise connections wait for the member */
         pthread_cond_wait(&s->changed, &s->lock);
     if (s->closed)
-        snprintf(why, why_size, "the embedded server was stopped");
+        snprintf(why, why_size, TEXT_SERVER_STOPPED);
     else if (s->state != UP)
-        snprintf(why, why_size, "the embedded server has failed: %s", s->why);
+        snprintf(why, why_size, TEXT_SERVER_FAILED ": %s", s->why);
     else if (url == NULL && s->port.state == PORT_FAILED)
         snprintf(why, why_size, "%s", s->port.why);
     else
@@ -313,14 +310,12 @@ enum orlop_code embedded_state(const struct orlop_server *s, char *why, size_t w
     enum orlop_code code;
 
     if (s->closed) {
-        snprintf(why, why_size, "the embedded server was stopped");
+        snprintf(why, why_size, TEXT_SERVER_STOPPED);
         return ORLOP_UNAVAILABLE;
     }
     code = s->sharing != NULL ? shared_state(s, reason) : own_state(s, reason);
     if (code != ORLOP_OK)
-        snprintf(why, why_size, "%s: %s",
-                 code == ORLOP_UNAVAILABLE ? "the embedded server has failed" : "the member does not serve yet",
-                 reason);
+        snprintf(why, why_size, "%s: %s", code == ORLOP_UNAVAILABLE ? TEXT_SERVER_FAILED : TEXT_NOT_SERVING, reason);
     return code;
 }
 
@@ -479,10 +474,12 @@ static const char *advice(const struct orlop_server *s, err_t err)
                          "process, if it has opened the store twice";
 }
 
-/* Some options, such as the backup target and the TLS files, are checked only when the member starts. */
-static bool blames_options(const struct orlop_server *s, const struct start *start)
+/* Of a start that has failed. Some options, such as the backup target and the TLS files, are checked only by the member. */
+static const char *phrase_of(const struct orlop_server *s, err_t err)
 {
-    return s->state == STARTING && start_error(start) == ERR_CONFIG && reason_of(start_why(start)) == REASON_NONE;
+    if (s->state != STARTING)
+        return "";
+    return err == ERR_CONFIG ? TEXT_INVALID_OPTION : reason_phrase_of_err(err);
 }
 
 enum start_end embedded_run_member(struct orlop_server *s)
@@ -505,8 +502,7 @@ enum start_end embedded_run_member(struct orlop_server *s)
     end = start_run(start);
     why = end == START_STOPPED ? "the member was removed from its cluster" : start_why(start);
     pthread_mutex_lock(&s->lock);
-    snprintf(s->why, sizeof s->why, "%s%s%s", blames_options(s, start) ? TEXT_INVALID_OPTION : "", why,
-             advice(s, start_error(start)));
+    snprintf(s->why, sizeof s->why, "%s%s%s", phrase_of(s, start_error(start)), why, advice(s, start_error(start)));
     s->start = NULL;
     pthread_mutex_unlock(&s->lock);
     if (end == START_REFUSED && start_has_run(start))
@@ -624,8 +620,10 @@ static bool start(struct orlop_server *s)
     bool up;
 
     pthread_sigmask(SIG_SETMASK, NULL, &s->signal_mask);
-    if (s->host->thread_start(&s->thread, run, s) != OK)
-        return refuse(s, "cannot start a thread", THREAD_SHORTAGE);
+    if (s->host->thread_start(&s->thread, run, s) != OK) {
+        snprintf(s->why, sizeof s->why, "cannot start a thread: " THREAD_SHORTAGE);
+        return false;
+    }
     pthread_mutex_lock(&s->lock);
     while (s->state == STARTING)
         pthread_cond_wait(&s->changed, &s->lock);

@@ -17,6 +17,7 @@
 #include "base/os/folders.h"
 #include "base/os/shared_access.h"
 #include "base/os/shared_socket.h"
+#include "proto/reason.h"
 
 enum lock { JOINING, OPEN, OWNER, STARTED, SERVING, SPAWNING, REPORTING };
 enum { OPTIONS_BYTES_MAX = 1 << 20, ORPHAN_WAIT_MS = 5000 };
@@ -73,7 +74,8 @@ static bool is_held(int fd, enum lock lock)
 
 static bool fail(char *why, size_t why_size, const char *action, const char *path)
 {
-    snprintf(why, why_size, "cannot %s %s: %s%s", action, path, strerror(errno),
+    snprintf(why, why_size, "%scannot %s %s: %s%s", reason_phrase_of_err(err_of_errno(errno)), action, path,
+             strerror(errno),
              errno == EACCES ? "; run as the owner of the files (chown -R), or in a group that may write them" : "");
     return false;
 }
@@ -203,8 +205,9 @@ static bool refuse_options(const struct sharing *s, const char *own, const char 
 {
     struct buf text = {0};
 
-    buf_append_str(&text, "the options differ from those of the processes that share the store: use the same in each, "
-                          "or stop them all first. This process has ");
+    buf_append_str(&text, TEXT_DIRECTORY_IN_USE
+                   "the options differ from those of the processes that share the store: use the same in each, "
+                   "or stop them all first. This process has ");
     append_missing(&text, own, theirs);
     buf_append_str(&text, ", and they have ");
     append_missing(&text, theirs, own);
@@ -410,7 +413,7 @@ int sharing_listen(struct sharing *s, char *why, size_t why_size)
     memcpy(address.sun_path, s->url + strlen(SHARED_SOCKET_SCHEME), sizeof address.sun_path);
     s->socket = (struct stat){0};
     if (has_listener(&address)) { /* a store that is not shared takes none of our locks, and must keep its socket */
-        snprintf(why, why_size, "%s is in use by another process" SHARING_NOT_SHARED, s->path);
+        snprintf(why, why_size, TEXT_DIRECTORY_IN_USE "%s is in use by another process" SHARING_NOT_SHARED, s->path);
         return -1;
     }
     if (unlinkat(s->dir, SHARED_SOCKET_NAME, 0) != 0 && err_passes(err_of_errno(errno))) {

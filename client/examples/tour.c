@@ -17,6 +17,9 @@ static enum orlop_code attempt(struct orlop_request *r)
 
     if (code != ORLOP_OK)
         printf("%s: %s [%s]\n", orlop_code_name(code), orlop_text(reply), orlop_reason(orlop_text(reply)));
+    if (orlop_error_kind(code, orlop_text(reply)) == ORLOP_KIND_TIMEOUT &&
+        orlop_may_be_applied(code, orlop_text(reply)))
+        puts("read the key before you repeat the write");
     orlop_reply_free(reply);
     return code;
 }
@@ -55,6 +58,7 @@ static void keys(struct orlop_client *c)
     printf("%zu bytes as they came\n", orlop_message(r).len);
     orlop_reply_free(r);
     run(orlop_until(orlop_delete(c, orlop_str("n/1")), orlop_str("n/2")));
+    run(orlop_revision(c));
     orlop_request_free(orlop_get(c, orlop_str("never asked")));
     run(orlop_raw(c, "/etcdserverpb.Maintenance/Status", (struct orlop_bytes){0}));
 }
@@ -73,6 +77,12 @@ static void transactions(struct orlop_client *c)
     r = orlop_call(txn);
     if (!orlop_succeeded(r))
         print(orlop_kvs(orlop_answer(r, 0), &count)->value);
+    orlop_reply_free(r);
+
+    run(orlop_with(orlop_create(c, orlop_str("order"), orlop_str("new")), ORLOP_PUT_TTL, 60));
+    run(orlop_with(orlop_replace(c, orlop_str("order"), orlop_str("new"), orlop_str("paid")), ORLOP_IGNORE_LEASE, 1));
+    r = orlop_call(orlop_with(orlop_add(c, orlop_str("requests"), 1), ORLOP_PUT_TTL, 60));
+    printf("%d requests in this minute\n", (int)orlop_number(r, ORLOP_SUM));
     orlop_reply_free(r);
 }
 
@@ -111,6 +121,8 @@ static void streams(struct orlop_client *c)
     orlop_reply_free(orlop_next(watch, -1)); /* the progress notification */
     r = orlop_view(all, 0, -1);
     printf("%d keys in memory\n", (int)orlop_count(r));
+    orlop_reply_free(orlop_view_prefix(r, orlop_str("n/")));
+    orlop_reply_free(orlop_view_range(r, orlop_str("a"), orlop_str("m")));
     orlop_reply_free(r);
     while ((r = orlop_next(backup, -1)) != NULL) {
         bytes += orlop_chunk(r).len; /* write it to a file */

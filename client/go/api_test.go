@@ -164,12 +164,41 @@ func TestAPIAPutWithATTLHasItsOwnLease(t *testing.T) {
 	pair := must(c.GetPair(background, "k"))
 	equal(t, []any{string(put.Pairs[0].Value), put.Revision}, []any{"old", pair.ModRevision})
 	equal(t, must(c.TimeToLive(background, pair.Lease, false)).GrantedTTL, 600)
-	for _, op := range []Op{Put{Key: "k", TTL: -1}, Put{Key: "k", TTL: 5, Lease: pair.Lease}, Txn{Then: []Op{Put{Key: "k", TTL: 5}}}} {
+	for _, op := range []Op{Put{Key: "k", TTL: -1}, Put{Key: "k", TTL: 5, Lease: pair.Lease}, Put{Key: "k", TTL: 5, KeepTTL: true}} {
 		expectError(t, "INVALID_ARGUMENT", errorOf(c.Do(background, op)))
 	}
 	equal(t, must(c.GetPair(background, "k")), pair)
 	equal(t, must(c.GrantID(background, 600, 77)), 77)
 	expectError(t, "FAILED_PRECONDITION", errorOf(c.GrantID(background, 600, 77)))
+}
+
+func TestAPIConditionalWritesAndCountersTakeATTL(t *testing.T) {
+	c := emptied(t)
+	ttl := func(key string) int64 {
+		return must(c.TimeToLive(background, must(c.GetPair(background, key)).Lease, false)).GrantedTTL
+	}
+	equal(t, []any{must(c.CreateWithTTL(background, "k", "a", 600)), must(c.CreateWithTTL(background, "k", "b", 9))}, []any{true, false})
+	equal(t, []any{must(c.ReplaceKeepingTTL(background, "k", "a", "b")), ttl("k")}, []any{true, int64(600)})
+	equal(t, []any{must(c.ReplaceWithTTL(background, "k", "b", "c", 700)), ttl("k")}, []any{true, int64(700)})
+	must(c.Do(background, Txn{Then: []Op{Put{Key: "k", KeepTTL: true}, Put{Key: "t", TTL: 800}}}))
+	equal(t, []int64{must(c.Add(background, "n", 5, 900)), must(c.Add(background, "n", -7, 0))}, []int64{5, -2})
+	equal(t, []int64{ttl("k"), ttl("t"), ttl("n")}, []int64{700, 800, 900})
+	equal(t, errorOf(c.CreateWithTTL(background, "zero", "", 0)) != nil, true)
+}
+
+func TestAPIViewsHaveRangesAndADeleteHasParts(t *testing.T) {
+	c := emptied(t)
+	for _, key := range []string{"a", "b/1", "b/2", "c"} {
+		must(c.Put(key, ""))
+	}
+	cache := c.Follow("")
+	defer cache.Close()
+	view := must(cache.View(must(c.Revision()), -1))
+	for keys, wanted := range map[Keys]string{Prefix("b"): "b/1 b/2", Key("b"): "", Key("a"): "a", Key(""): "", Between("b/2", ""): "b/2 c"} {
+		equal(t, keysOf(Result{Pairs: view.Select(keys)}), wanted)
+	}
+	equal(t, must(c.Do(background, Delete{Keys: Prefix("b"), InParts: true})).Count, 2)
+	equal(t, errorOf(c.Do(background, Txn{Then: []Op{Delete{Keys: Key("a"), InParts: true}}})).(*Error).MayBeApplied(), false)
 }
 
 func TestAPIWatches(t *testing.T) {

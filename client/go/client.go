@@ -55,6 +55,7 @@ func Connect(o Options) *Client {
 	options.struct_size = C.size_t(unsafe.Sizeof(options))
 	c := C.orlop_connect(&options)
 	h := ownClient(c)
+	h.groups = newGroups()
 	if h.refused = o.check(); h.refused != nil {
 		C.orlop_client_shutdown(c) // so that nothing is sent
 	}
@@ -123,7 +124,7 @@ func (c *Client) Revision() (int64, error) {
 
 // RevisionContext is Revision with a context.
 func (c *Client) RevisionContext(ctx context.Context) (int64, error) {
-	return ask(ctx, c.h, Get{Keys: Key("\x00"), CountOnly: true}.request(c.h.c), reply.revision)
+	return ask(ctx, c.h, C.orlop_revision(c.h.c), reply.revision)
 }
 
 // Put writes a key durably, and returns the revision of the store.
@@ -182,28 +183,6 @@ func (c *Client) Delete(key string) (int64, error) {
 // DeleteContext is Delete with a context.
 func (c *Client) DeleteContext(ctx context.Context, key string) (int64, error) {
 	return ask(ctx, c.h, Delete{Keys: Key(key)}.request(c.h.c), reply.count)
-}
-
-// Create puts only if there is no such key.
-func (c *Client) Create(key, value string) (bool, error) {
-	return c.CreateContext(context.Background(), key, value)
-}
-
-// CreateContext is Create with a context.
-func (c *Client) CreateContext(ctx context.Context, key, value string) (bool, error) {
-	txn := Txn{If: []Compare{Key(key).Version(Equal, 0)}, Then: []Op{Put{Key: key, Value: value}}}
-	return ask(ctx, c.h, txn.request(c.h.c), reply.succeeded)
-}
-
-// Replace puts only if the value is the old one.
-func (c *Client) Replace(key, old, value string) (bool, error) {
-	return c.ReplaceContext(context.Background(), key, old, value)
-}
-
-// ReplaceContext is Replace with a context.
-func (c *Client) ReplaceContext(ctx context.Context, key, old, value string) (bool, error) {
-	txn := Txn{If: []Compare{Key(key).Value(Equal, old)}, Then: []Op{Put{Key: key, Value: value}}}
-	return ask(ctx, c.h, txn.request(c.h.c), reply.succeeded)
 }
 
 // Compact discards the history before a revision. Its space is freed in the background.

@@ -25,6 +25,7 @@ import (
 	"context"
 	"errors"
 	"runtime"
+	"sync"
 )
 
 // cancelWith cancels a stream when ctx ends. After stop has returned, it no longer touches the stream.
@@ -33,20 +34,16 @@ func cancelWith(ctx context.Context, client *clientHandle, s *C.struct_orlop_str
 	if ctx.Done() == nil {
 		return func() {}
 	}
-	stopping, stopped := newSignal(), make(chan struct{})
-	go func() {
-		defer close(stopped)
-		select {
-		case <-ctx.Done():
-			client.enter(func() { C.orlop_cancel(s) })
-		case <-stopping.done:
-		case <-client.closed.done:
+	cancelled := make(chan struct{})
+	prevent := context.AfterFunc(ctx, func() {
+		defer close(cancelled)
+		client.enter(func() { C.orlop_cancel(s) })
+	})
+	return sync.OnceFunc(func() {
+		if !prevent() {
+			<-cancelled
 		}
-	}()
-	return func() {
-		stopping.set()
-		<-stopped
-	}
+	})
 }
 
 // cause replaces the error of a stream that ctx has cancelled with the context's own.
@@ -57,22 +54,41 @@ func cause(ctx context.Context, err error) error {
 	return err
 }
 
+// An attempt is the first moments of a call. It has a reply, or else the call goes on as a pending stream.
+type attempt struct {
+	reply     *C.struct_orlop_reply
+	pending   *C.struct_orlop_stream
+	succeeded bool
+}
+
+func attemptAlone(client *clientHandle, request *C.struct_orlop_request) attempt {
+	var a C.struct_attempt
+	client.enterBlocking(-1, func(ms C.int64_t) { a = C.try_call(request, ms) })
+	return attempt{a.reply, a.pending, bool(a.succeeded)}
+}
+
 func call(ctx context.Context, client *clientHandle, request *C.struct_orlop_request) (reply, error) {
 	if err := ctx.Err(); err != nil {
 		C.orlop_request_free(request)
 		return reply{}, err
 	}
-	var attempt C.struct_attempt
-	client.enterBlocking(-1, func(ms C.int64_t) { attempt = C.try_call(request, ms) })
+	var attempt attempt
+	if client.groups != nil {
+		attempt = client.groups.attempt(client, request)
+	} else {
+		attempt = attemptAlone(client, request)
+	}
 	if attempt.succeeded {
 		return reply{attempt.reply}, nil
 	}
 	if attempt.reply != nil {
 		return reply{}, failure(attempt.reply)
 	}
-	// While many requests wait, the client's thread is running anyway, and a blocked thread only adds a hand-over.
-	client.blocking.Add(1)
-	defer client.blocking.Add(-1)
+	if client.groups == nil {
+		// While many requests wait, the client's thread is running anyway, and a thread that blocks for one only adds a hand-over.
+		client.blocking.Add(1)
+		defer client.blocking.Add(-1)
+	}
 	h := newStream(client, attempt.pending)
 	defer h.free()
 	var r *C.struct_orlop_reply

@@ -9,6 +9,7 @@ import "C"
 import (
 	"context"
 	"errors"
+	"slices"
 	"unsafe"
 )
 
@@ -23,7 +24,7 @@ var (
 	ErrFailed    = errors.New("the embedded server has failed")             // the reason SERVER_FAILED: see Store.Done
 	ErrDiskFull  = errors.New("the disk is full")                           // the reason DISK_FULL, also from Start
 
-	// ErrUnavailable: no member could serve the request. A write may have been applied, unless Error.Text begins with "not sent".
+	// ErrUnavailable: no member could serve the request. For a write, see Error.MayBeApplied.
 	ErrUnavailable = errors.New("the cluster is unavailable")
 
 	// ErrQuotaExceeded: delete keys. If the reason is DATABASE_FULL, also compact, and then disarm the NoSpace alarm.
@@ -53,45 +54,38 @@ func (e *Error) Reason() string {
 	return C.GoString(C.orlop_reason(text))
 }
 
-// Is matches the errors of this package and of the context package. etcd uses some codes for unrelated errors, such as a
-// compacted and a future revision, so those also need the reason.
-func (e *Error) Is(target error) bool {
-	switch target {
-	case context.DeadlineExceeded: // a request that timed out before it was sent has the code UNAVAILABLE
-		return e.Code == C.ORLOP_DEADLINE_EXCEEDED || e.Code == C.ORLOP_UNAVAILABLE && e.hasReason("TIMED_OUT")
-	case context.Canceled, ErrClosed:
-		return e.Code == C.ORLOP_CANCELLED || e.hasReason("SERVER_STOPPED")
-	case ErrLost:
-		return e.Code == C.ORLOP_NOT_FOUND && !e.hasReason("MEMBER_NOT_FOUND")
-	case ErrLocked:
-		return e.Code == C.ORLOP_ALREADY_EXISTS
-	case ErrCompacted:
-		return e.Code == C.ORLOP_OUT_OF_RANGE && e.hasReason("COMPACTED", "STORE_REPLACED")
-	case ErrFailed:
-		return e.hasReason("SERVER_FAILED")
-	case ErrDiskFull:
-		return e.hasReason("DISK_FULL")
-	case ErrUnavailable:
-		return e.Code == C.ORLOP_UNAVAILABLE && !e.hasReason("SERVER_STOPPED") ||
-			e.hasReason("CONNECTION_REFUSED", "NO_LEADER") // also as the cause of a timeout
-	case ErrQuotaExceeded:
-		return e.hasReason("DATABASE_FULL", "PREFIX_FULL")
-	case ErrPermissionDenied:
-		return e.Code == C.ORLOP_PERMISSION_DENIED || e.Code == C.ORLOP_UNAUTHENTICATED || e.hasReason("LOGIN_FAILED", "LOGIN_REQUIRED")
-	case ErrDirectoryInUse:
-		return e.hasReason("DIRECTORY_IN_USE")
-	}
-	return false
+// MayBeApplied is false if the write has changed nothing, and can be repeated. PutAll and a Delete with InParts may have been
+// applied in part.
+func (e *Error) MayBeApplied() bool {
+	text := C.CString(e.Text)
+	defer C.free(unsafe.Pointer(text))
+	return bool(C.orlop_may_be_applied(C.enum_orlop_code(e.Code), text))
 }
 
-func (e *Error) hasReason(names ...string) bool {
-	reason := e.Reason()
-	for _, name := range names {
-		if name == reason {
-			return true
-		}
+var sentinels = map[C.enum_orlop_kind][]error{
+	C.ORLOP_KIND_TIMEOUT:             {context.DeadlineExceeded},
+	C.ORLOP_KIND_UNAVAILABLE:         {ErrUnavailable},
+	C.ORLOP_KIND_UNAVAILABLE_TIMEOUT: {ErrUnavailable, context.DeadlineExceeded},
+	C.ORLOP_KIND_CANCELLED:           {ErrClosed, context.Canceled},
+	C.ORLOP_KIND_SERVER_STOPPED:      {ErrClosed, context.Canceled},
+	C.ORLOP_KIND_COMPACTED:           {ErrCompacted},
+	C.ORLOP_KIND_PERMISSION_DENIED:   {ErrPermissionDenied},
+	C.ORLOP_KIND_LOCK_HELD:           {ErrLocked},
+	C.ORLOP_KIND_LOST:                {ErrLost},
+	C.ORLOP_KIND_QUOTA_EXCEEDED:      {ErrQuotaExceeded},
+	C.ORLOP_KIND_DISK_FULL:           {ErrDiskFull},
+	C.ORLOP_KIND_DIRECTORY_IN_USE:    {ErrDirectoryInUse},
+}
+
+// Is matches the errors of this package and of the context package. ErrFailed and ErrDiskFull are also the cause of other kinds,
+// such as a lost lock.
+func (e *Error) Is(target error) bool {
+	if target == ErrFailed && e.Reason() == "SERVER_FAILED" || target == ErrDiskFull && e.Reason() == "DISK_FULL" {
+		return true
 	}
-	return false
+	text := C.CString(e.Text)
+	defer C.free(unsafe.Pointer(text))
+	return slices.Contains(sentinels[C.orlop_error_kind(C.enum_orlop_code(e.Code), text)], target)
 }
 
 // startError is the cause of a failed start, of the server or of its listener. Its message has no status code.

@@ -7,13 +7,17 @@ package orlop
 
 static const struct orlop_kv *find(const struct orlop_reply *r, _GoString_ key) { return orlop_find(r, BORROW(key)); }
 static struct orlop_request *follow(struct orlop_client *c, _GoString_ key) { return orlop_follow(c, BORROW(key)); }
+static struct orlop_reply *view_prefix(const struct orlop_reply *r, _GoString_ prefix) { return orlop_view_prefix(r, BORROW(prefix)); }
+static struct orlop_reply *view_range(const struct orlop_reply *r, _GoString_ key, _GoString_ end)
+{
+	return orlop_view_range(r, BORROW(key), BORROW(end));
+}
 */
 import "C"
 
 import (
 	"context"
 	"runtime"
-	"sync"
 	"time"
 )
 
@@ -85,8 +89,7 @@ type View struct {
 }
 
 type viewHandle struct {
-	r      reply
-	listed sync.Once // the library builds the list of pairs at the first request
+	r reply
 }
 
 // Get returns nil when there is no such key.
@@ -103,9 +106,25 @@ func (v *View) Get(key string) *Pair {
 
 // Pairs are sorted by their keys.
 func (v *View) Pairs() []Pair {
+	return v.Select(Prefix(""))
+}
+
+// Select returns the pairs of a prefix or range, sorted by their keys. Its time depends on their number, not on the view's size.
+func (v *View) Select(keys Keys) []Pair {
 	defer runtime.KeepAlive(v.h)
-	v.h.listed.Do(func() { v.h.r.kvs() })
-	return v.h.r.pairs()
+	var found reply
+	switch {
+	case keys.prefix:
+		found.r = C.view_prefix(v.h.r.r, keys.key)
+	case keys.key == "" && keys.end == "": // no key is empty
+		return nil
+	case keys.end == "":
+		found.r = C.view_range(v.h.r.r, keys.key, keys.key+"\x00")
+	default:
+		found.r = C.view_range(v.h.r.r, keys.key, keys.end)
+	}
+	defer found.free()
+	return found.pairs()
 }
 
 // Len returns the number of pairs.

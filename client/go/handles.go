@@ -43,6 +43,7 @@ type clientHandle struct {
 	closed   *signal
 	threads  chan struct{} // see enter
 	blocking atomic.Int32
+	groups   *groups // nil for an embedded store, whose gets run in parallel on their own threads
 }
 
 type streamHandle struct {

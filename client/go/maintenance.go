@@ -87,7 +87,7 @@ func (c *Client) Disarm(ctx context.Context, alarm Alarm) error {
 	return err
 }
 
-// CompactPhysical is like CompactContext, but waits until the space is free.
+// CompactPhysical is like CompactContext, but waits until the old revisions are removed.
 func (c *Client) CompactPhysical(ctx context.Context, revision int64) error {
 	_, err := ask(ctx, c.h, withFlag(C.orlop_compact(c.h.c, C.int64_t(revision)), C.ORLOP_PHYSICAL, true), reply.revision)
 	return err

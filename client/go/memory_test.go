@@ -70,3 +70,19 @@ func TestAScanIsBoundedAndFreedWhenItsLoopIsLeft(t *testing.T) {
 	}
 	runtime.KeepAlive(scans)
 }
+
+func TestAScanOfOnePageKeepsNothingInC(t *testing.T) {
+	const count, bytesMax = 10_000, 100
+	s := started(t)
+	must(s.Put("k", "v"))
+	scans, before := make([]*Scan, count), allocatedInC()
+	for i := range scans {
+		scans[i] = s.Scan(background, Get{Keys: Prefix("k")})
+	}
+	if each := (allocatedInC() - before) / count; each > bytesMax {
+		t.Errorf("a scan keeps %d bytes", each)
+	}
+	for _, scan := range scans {
+		equal(t, []any{scan.Next(), string(scan.Pair().Value), scan.Next(), scan.Err()}, []any{true, "v", false, nil})
+	}
+}

@@ -17,6 +17,7 @@ import (
 // takes longer than Options.Timeout. It never ends short without an error.
 type Scan struct {
 	stream   stream
+	freed    bool // the stream in C; it never changes after start
 	page     []Pair
 	taken    int // of the page
 	more     bool
@@ -32,10 +33,25 @@ func (c *Client) Scan(ctx context.Context, get Get) *Scan {
 		s.err = invalid("a scan returns pairs in the order of their keys: use Do for Order and CountOnly")
 	}
 	if s.err == nil {
-		s.stream = open(ctx, c.h, get.request(c.h.c))
-		s.readPage()
+		s.start(ctx, c.h, get.request(c.h.c))
 	}
 	return s
+}
+
+// start reads the first page. If that is the last, it frees the stream at once, which costs less than a finalizer.
+// That is safe because no other goroutine has the scan yet.
+func (s *Scan) start(ctx context.Context, client *clientHandle, request *C.struct_orlop_request) {
+	h := newStream(client, nil)
+	client.enter(func() { h.s = C.orlop_retain(C.orlop_open(request, nil, nil)) })
+	h.leaveContext = cancelWith(ctx, client, h.s)
+	s.stream = stream{h: h, ctx: ctx, refused: client.refused}
+	s.readPage()
+	if s.more {
+		freeWhenForgotten(h, (*streamHandle).free)
+		return
+	}
+	h.free()
+	s.freed = true
 }
 
 func (s *Scan) readPage() {
@@ -93,6 +109,10 @@ func (s *Scan) Revision() int64 {
 
 // Close ends the scan early, and frees the pages that were not read.
 func (s *Scan) Close() {
+	if s.freed {
+		s.stream.h.closed.set()
+		return
+	}
 	s.stream.Close()
 	s.stream.dropUnread()
 }

@@ -126,9 +126,14 @@ type Put struct {
 	Lease      int64 // 0: none
 	Previous   bool  // return the previous pair
 
-	// TTL is the number of seconds after which the key is deleted, unless it is overwritten; 0: never. The server raises a TTL
-	// below its minimum, 2 seconds by default. It cannot be used with Lease, or in a Txn.
+	// TTL is the number of seconds after which the key is deleted, unless it is overwritten. The server raises a TTL below its
+	// minimum, 2 seconds by default. It cannot be used with Lease.
+	//
+	// 0 means never. A time.Duration of under a second converts to 0, so write max(1, int64(d/time.Second)).
 	TTL int64
+
+	// KeepTTL keeps the lease of the key, which must exist. It cannot be used with Lease or TTL.
+	KeepTTL bool
 }
 
 func (Put) check() error {
@@ -139,13 +144,18 @@ func (p Put) request(c *C.struct_orlop_client) *C.struct_orlop_request {
 	r := C.put(c, p.Key, p.Value)
 	with(r, C.ORLOP_LEASE, p.Lease)
 	with(r, C.ORLOP_PUT_TTL, p.TTL)
+	withFlag(r, C.ORLOP_IGNORE_LEASE, p.KeepTTL)
 	return withFlag(r, C.ORLOP_PREV_KV, p.Previous)
 }
 
-// Delete removes keys.
+// Delete removes keys. Use field names in its literals, because it may gain fields.
 type Delete struct {
 	Keys     Keys
 	Previous bool // return the deleted pairs
+
+	// InParts deletes a range of any size in several writes, and so not atomically. After an error, run it again.
+	// It cannot be used with Previous, or in a Txn.
+	InParts bool
 }
 
 func (Delete) check() error {
@@ -153,7 +163,8 @@ func (Delete) check() error {
 }
 
 func (d Delete) request(c *C.struct_orlop_client) *C.struct_orlop_request {
-	return withFlag(d.Keys.bound(C.del(c, d.Keys.key)), C.ORLOP_PREV_KV, d.Previous)
+	r := withFlag(d.Keys.bound(C.del(c, d.Keys.key)), C.ORLOP_PREV_KV, d.Previous)
+	return withFlag(r, C.ORLOP_IN_PARTS, d.InParts)
 }
 
 // Relation is the operator of a comparison.

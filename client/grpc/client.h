@@ -27,11 +27,13 @@
 #include "base/err.h"
 #include "base/grpc_code.h"
 #include "base/heap.h"
+#include "proto/reason.h"
 
 struct client_status {
-    uint32_t code;     /* enum grpc_code, or what the server made up */
-    struct bytes text; /* decoded; borrowed for the callback */
-    bool unprocessed;  /* surely no server has begun it: sending it again cannot do it twice */
+    uint32_t code;      /* enum grpc_code, or what the server made up */
+    struct bytes text;  /* decoded; borrowed for the callback */
+    enum reason reason; /* set by liborlop's client, as the status arrives there */
+    bool unprocessed;   /* surely no server has begun it: sending it again cannot do it twice */
     /* unprocessed, because a server that works would not take it on this connection */
     bool refused;
     /* there was no gRPC status: a proxy, or something else that is no member, ended it */

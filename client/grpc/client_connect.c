@@ -38,7 +38,7 @@ static void connected(struct client *c)
     c->state = CLIENT_TUNNELING;
     client_set_events(c, EPOLLIN);
     if (send(c->fd, c->tunnel.data, c->tunnel.len, MSG_NOSIGNAL) != (ssize_t)c->tunnel.len)
-        client_lose(c, "cannot send a request to the proxy");
+        client_lose(c, TEXT_PROXY_FAILED "it took no request");
     buf_clear(&c->tunnel);
 }
 
@@ -53,7 +53,7 @@ static void proxy_responded(struct client *c)
         reached_server(c);
         return;
     }
-    snprintf(text, sizeof text, "the proxy refused the connection with status %lu",
+    snprintf(text, sizeof text, TEXT_PROXY_FAILED "it refused the connection with status %lu",
              strtoul(head + strcspn(head, " "), NULL, 10));
     client_lose(c, text);
 }
@@ -72,7 +72,7 @@ static void read_proxy(struct client *c)
         }
     }
     if (n >= 0 || (errno != EAGAIN && errno != EINTR))
-        client_lose(c, "the proxy sent no HTTP response");
+        client_lose(c, TEXT_PROXY_FAILED "it sent no HTTP response");
 }
 
 /* Begins with an address; 0, or an errno. */
@@ -112,7 +112,7 @@ static void try_next(struct client *c, int error)
             return;
     }
     c->absent = error == ECONNREFUSED || error == ENOENT;
-    snprintf(text, sizeof text, "%s%s", c->tunnel.len > 0 ? "cannot reach the proxy: " : "",
+    snprintf(text, sizeof text, "%s%s", c->tunnel.len > 0 ? TEXT_PROXY_FAILED "cannot reach it: " : "",
              error == ECONNREFUSED ? TEXT_CONNECTION_REFUSED : strerror(error));
     client_lose(c, text);
 }
@@ -182,7 +182,7 @@ void client_up(struct client *c)
 
 static void connect_timed_out(struct client_timer *t)
 {
-    client_lose(LIST_ENTRY(t, struct client, connect_timer), "connection timed out");
+    client_lose(LIST_ENTRY(t, struct client, connect_timer), TEXT_CONNECT_TIMED_OUT);
 }
 
 /* The keepalive and the check for silence share an unanswered ping. */

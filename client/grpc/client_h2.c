@@ -116,7 +116,7 @@ void client_end_repeatable(struct client *c)
 
 static void expire(struct client_timer *t)
 {
-    reset_and_end(LIST_ENTRY(t, struct client_call, deadline), GRPC_DEADLINE_EXCEEDED, "context deadline exceeded");
+    reset_and_end(LIST_ENTRY(t, struct client_call, deadline), GRPC_DEADLINE_EXCEEDED, TEXT_DEADLINE);
 }
 
 /* --- output ----------------------------------------------------------------------------------- */
@@ -448,7 +448,7 @@ static void input(struct client_call *call, struct bytes in)
                 return;
             }
             if (call->o.message_bytes_max != 0 && call->message_len > call->o.message_bytes_max) {
-                reset_and_end(call, GRPC_RESOURCE_EXHAUSTED, "the response is larger than this call accepts");
+                reset_and_end(call, GRPC_RESOURCE_EXHAUSTED, TEXT_RESPONSE_TOO_LARGE);
                 return;
             }
             continue;
@@ -571,7 +571,7 @@ static int on_stream_close(nghttp2_session *session, int32_t stream_id, uint32_t
     if (error_code == NGHTTP2_CANCEL && call->deadline.entry.place != 0 &&
         client_now_ms() + 1 >= call->deadline.entry.key) {
         /* the server's clock was first */
-        client_end_call(call, GRPC_DEADLINE_EXCEEDED, "context deadline exceeded");
+        client_end_call(call, GRPC_DEADLINE_EXCEEDED, TEXT_DEADLINE);
         return 0;
     }
     snprintf(text, sizeof text, "the server reset the stream: %s", nghttp2_http2_strerror(error_code));

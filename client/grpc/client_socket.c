@@ -35,9 +35,10 @@ static void decrypt(struct client *c)
 static const char *why_closed(const struct client *c)
 {
     return c->state == CLIENT_UP ? "the server closed the connection"
-                                 : "the server closed the connection immediately: check the address, whether it "
-                                   "expects http or https, whether the member is still waiting to join a cluster, and "
-                                   "whether a client certificate is revoked";
+                                 : TEXT_CLOSED_AT_ONCE
+               ": check the address, whether it "
+               "expects http or https, whether the member is still waiting to join a cluster, and "
+               "whether a client certificate is revoked";
 }
 
 void client_read(struct client *c)

@@ -14,7 +14,8 @@ void client_lose_tls(struct client *c, const char *what)
     const char *reason = trust_take_reason();
     char why[256];
 
-    snprintf(why, sizeof why, "tls: %s: %s", what, verified == X509_V_OK ? reason : trust_refusal_text(verified));
+    snprintf(why, sizeof why, TEXT_TLS_FAILED "%s: %s", what,
+             verified == X509_V_OK ? reason : trust_refusal_text(verified));
     client_lose(c, why);
 }
 
@@ -154,7 +155,7 @@ void client_tls_setup(struct client *c, const struct client_options *o, const ch
     c->lost_err = ERR_CONFIG; /* whatever is wrong up to the end of this function */
     context = find_context(c->loop, o, why, sizeof why);
     if (context == NULL) {
-        snprintf(text, sizeof text, "tls: %s", why);
+        snprintf(text, sizeof text, TEXT_TLS_FAILED "%s", why);
         client_lose(c, text);
         return;
     }

@@ -1,7 +1,7 @@
 """setuptools' build backend, plus liborlop, orlopctl and orloputl. It never produces a package that cannot be imported.
 
 The wheel gets the libraries from the first of these that applies:
-1. ORLOP_LIBRARY is set: that file and the server library next to it are copied, and those two programs if they are there too.
+1. ORLOP_LIBRARY is set: that file and the server library next to it are copied, and those two programs if they are nearby.
 2. The repository and the build dependencies are present: Meson builds them.
 3. A system-wide liborlop has every function of this package: the wheel contains no library.
 """
@@ -64,6 +64,13 @@ def _must_build() -> bool:
     return not obstacle
 
 
+def _find_tools(directory: Path) -> dict[str, Path]:
+    """Beside the libraries, or where client/install/build or Meson puts them. A build's plain orlopctl needs its liborlop.so."""
+    places = directory, directory.parent / "bin", directory.parent
+    candidates = {name: [place / file for place in places for file in (f"{name}-standalone", name)] for name in TOOLS}
+    return {name: path for name, paths in candidates.items() if (path := next(filter(Path.is_file, paths), None))}
+
+
 def _find_libraries(scratch: Path) -> dict[str, Path]:
     if _must_build():
         # pip's PYTHONPATH would hide Meson's own modules from it.
@@ -75,7 +82,7 @@ def _find_libraries(scratch: Path) -> dict[str, Path]:
         libraries = {CLIENT: Path(given), SERVER: Path(given).parent / SERVER}
         if missing := [str(path) for path in libraries.values() if not path.exists()]:
             sys.exit(f"ORLOP_LIBRARY must be the absolute path of {CLIENT}, with {SERVER} next to it. Missing: {' '.join(missing)}")
-        return libraries | {name: path for name in TOOLS if (path := Path(given).parent / name).is_file()}
+        return libraries | _find_tools(Path(given).parent)
     return {}
 
 

@@ -11,8 +11,11 @@ const NO_SOURCE: &str = "liborlop is not installed, or is older than this crate,
 Install the package liborlop-dev, or set ORLOP_LIB_DIR to the directory of liborlop.so, or add the crate with `cargo add orlop --git URL`.";
 
 fn main() {
-    for name in ["ORLOP_LIB_DIR", "PKG_CONFIG_PATH", "LIBRARY_PATH"] {
+    for name in ["ORLOP_LIB_DIR", "PKG_CONFIG_PATH", "LIBRARY_PATH", "DOCS_RS"] {
         println!("cargo:rerun-if-env-changed={name}");
+    }
+    if env::var_os("DOCS_RS").is_some() {
+        return; // documentation links nothing
     }
     match library_directories().and_then(with_run_directory) {
         Ok(directories) => directories.iter().for_each(|d| println!("cargo:rustc-link-search=native={}", d.display())),

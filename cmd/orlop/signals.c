@@ -4,6 +4,9 @@
 #include <signal.h>
 #include <time.h>
 #include <unistd.h>
+#ifdef ORLOP_TRAINING
+#include <gcov.h>
+#endif
 
 #include "base/mem.h"
 #include "base/os/thread.h"
@@ -53,6 +56,9 @@ void signals_unblock(void)
 
 void signals_exit_by(int number)
 {
+#ifdef ORLOP_TRAINING
+    __gcov_dump(); /* only exit() writes the counters of a profile by itself */
+#endif
     if (getpid() == 1)
         _exit(0);
     atomic_store(&exiting, true);

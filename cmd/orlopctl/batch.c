@@ -3,6 +3,7 @@
 #include <inttypes.h>
 
 #include "base/mem.h"
+#include "cmd/orlopctl/fail.h"
 #include "proto/reason.h"
 
 enum { BATCH_BYTES = 1024 * 1024 /* servers accept 1.5 MiB */, CHANGE_BYTES = 64, OPS_MAX = 100000 };
@@ -76,7 +77,7 @@ static const char *explain_refusal(const struct batch *b, const struct batch_cha
                                    const struct orlop_reply *reply)
 {
     if (reason_of(orlop_text(reply)) != REASON_PERMISSION_DENIED || b->leases == NULL)
-        return orlop_text(reply);
+        return ctl_note_error(orlop_text(reply));
     for (size_t i = 0; i < count; i++)
         if (leases_fate(b->leases, &changes[i].lease) == LEASE_RUNS)
             return ctl_text(b->c,
@@ -195,7 +196,7 @@ void batch_rehearse(const struct batch *b, const struct batch_change *put)
     if (reason_of(orlop_text(reply)) == REASON_REQUEST_TOO_LARGE)
         fail(b, put, 1, orlop_text(reply));
     if (orlop_code(reply) != ORLOP_OK)
-        ctl_fail(CTL_ERROR, "%s: %s (no keys were written)", b->refused, orlop_text(reply));
+        ctl_fail(CTL_ERROR, "%s: %s (no keys were written)", b->refused, ctl_note_error(orlop_text(reply)));
     orlop_reply_free(reply);
 }
 

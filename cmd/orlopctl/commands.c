@@ -1,23 +1,11 @@
 /* Every command and flag of orlopctl. */
 #include "cmd/orlopctl/commands.h"
 
-#define SWITCH(name, help)                                                                                             \
-    {                                                                                                                  \
-        name, 0, FLAG_SWITCH, NULL, help                                                                               \
-    }
-#define TEXT(name, preset, help)                                                                                       \
-    {                                                                                                                  \
-        name, 0, FLAG_TEXT, preset, help                                                                               \
-    }
-#define INT(name, preset, help)                                                                                        \
-    {                                                                                                                  \
-        name, 0, FLAG_INT, preset, help                                                                                \
-    }
-#define REVISION(help)                                                                                                 \
-    {                                                                                                                  \
-        "rev", 0, FLAG_REVISION, NULL, help                                                                            \
-    }
-#define SNAPSHOT TEXT("snapshot", NULL, "read this snapshot or directory, without a server")
+#define SWITCH(name, help)       {name, 0, FLAG_SWITCH, NULL, help}
+#define TEXT(name, preset, help) {name, 0, FLAG_TEXT, preset, help}
+#define INT(name, preset, help)  {name, 0, FLAG_INT, preset, help}
+#define REVISION(help)           {"rev", 0, FLAG_REVISION, NULL, help}
+#define SNAPSHOT                 TEXT("snapshot", NULL, "read this snapshot or directory, without a server")
 /* Only the help of `restore` lists them all, so that the others fit a screen. */
 #define SHOWN(help)  help
 #define HIDDEN(help) NULL
@@ -33,10 +21,7 @@
         SWITCH("allow-unencrypted", HELP("with --backup-key-file, also use objects that are not encrypted")),          \
         SWITCH("allow-diverged", HELP("also use base backups from a member that had a CORRUPT alarm"))
 #define ETCD_PREFIX TEXT("etcd-prefix", NULL, "the API server's --etcd-prefix; default: detected")
-#define END                                                                                                            \
-    {                                                                                                                  \
-        NULL, 0, FLAG_TEXT, NULL, NULL                                                                                 \
-    }
+#define END         {NULL, 0, FLAG_TEXT, NULL, NULL}
 
 static const struct flag global_flags[] = {
     {"endpoints", 0, FLAG_LIST, "127.0.0.1:2379", "comma-separated addresses, or the directory of a shared store"},
@@ -120,7 +105,7 @@ static const struct flag restore_flags[] = {
     TEXT("history", NULL, NULL /* --backup-history, as orloputl names it */),
     SWITCH("only-missing", "only create missing keys; overwrite and delete nothing"),
     SWITCH("skip-leased", "leave alone the keys that have or had a lease, such as those of locks"),
-    SWITCH("keep-leased", "also restore the keys whose lease has ended; by default they count as absent"),
+    SWITCH("keep-leased", "also restore the keys whose lease has ended; by default they are left as they are"),
     SWITCH("dry-run", "show the changes without making them"),
     SWITCH("yes", "do not ask for confirmation"),
     INT("max-txn-ops", "128", "operations per transaction; lower it for a small --memory-budget"),
@@ -296,14 +281,13 @@ static const struct flag recover_flags[] = {
         TEXT("address", NULL, "where the other servers reach this one; default: k3s's, or from the routing table"),    \
         TEXT("data-dir", NULL, "the directory for the data and the local backup; default: /var/lib/orlop"),            \
         SWITCH("expose-metrics", "serve metrics, and no keys, over plain HTTP on port 2381; default: as last given"),  \
-    {                                                                                                                  \
-        "wait", 0, FLAG_DURATION, "10m", "how long to wait for orlop, and for k3s, to become ready"                    \
-    }
+        {"wait", 0, FLAG_DURATION, "10m", "how long to wait for orlop, and for k3s, to become ready"}
 #define TARGET_FLAGS                                                                                                   \
     TEXT("backup-target", NULL, "s3://BUCKET/PREFIX, file:///DIR on a share, or none: each member's own disk"),        \
         TEXT("witness", NULL, "the deciding vote of two members: s3://BUCKET/PREFIX, file:///DIR or none")
 static const struct flag init_flags[] = {
     SWITCH("k3s", "configure k3s on every server, and migrate its data if it has any"),
+    TEXT("from", NULL, "with --k3s, a snapshot or the stopped data directory of its datastore-endpoint"),
     SETUP_FLAGS,
     TARGET_FLAGS,
     {"certificate-lifetime", 0, FLAG_DURATION, "8760h", "of the certificates that the members renew"},
@@ -381,22 +365,10 @@ static const struct flag adopt_flags[] = {
     END,
 };
 
-#define GROUP(name, help)                                                                                              \
-    {                                                                                                                  \
-        name, "COMMAND", help, {NULL}, NULL, NULL                                                                      \
-    }
-#define PLAIN(name, arguments, help, run)                                                                              \
-    {                                                                                                                  \
-        name, arguments, help, {run}, NULL, NULL                                                                       \
-    }
-#define COMMAND(name, arguments, help, run, flags)                                                                     \
-    {                                                                                                                  \
-        name, arguments, help, {run}, flags, NULL                                                                      \
-    }
-#define WITH(name, arguments, help, run, flags, ...)                                                                   \
-    {                                                                                                                  \
-        name, arguments, help, {run}, flags, __VA_ARGS__                                                               \
-    }
+#define GROUP(name, help)                            {name, "COMMAND", help, {NULL}, NULL, NULL}
+#define PLAIN(name, arguments, help, run)            {name, arguments, help, {run}, NULL, NULL}
+#define COMMAND(name, arguments, help, run, flags)   {name, arguments, help, {run}, flags, NULL}
+#define WITH(name, arguments, help, run, flags, ...) {name, arguments, help, {run}, flags, __VA_ARGS__}
 
 #define ABOUT_SNAPSHOT                                                                                                 \
     "--snapshot takes a snapshot file of etcd or orlop, zipped or not, a stopped data\n"                               \
@@ -541,8 +513,9 @@ static const struct command commands[] = {
     PLAIN("token revoke", "ID|TOKEN|FILE", "revoke a join token or a provision file", ctl_token_revoke),
     GROUP("cert", "issue, list or revoke client certificates"),
     WITH("cert issue", "NAME", "issue a client certificate", ctl_cert_issue, cert_flags,
-         "It acts as the user NAME. If the cluster serves k3s or has authentication enabled, a new user gets only the\n"
-         "keys below NAME/ by default. An existing user keeps its roles.\n"
+         "It acts as the user NAME. If the cluster serves Kubernetes or has authentication enabled, a new user gets "
+         "only\n"
+         "the keys below NAME/ by default. An existing user keeps its roles.\n"
          "To confine a certificate, the command enables authentication. k3s, the administrator and the earlier\n"
          "certificates then get the role root.\n"),
     PLAIN("cert list", "", "list the issued certificates, with serial number, state and expiry", ctl_cert_list),

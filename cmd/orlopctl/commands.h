@@ -25,8 +25,6 @@ void ctl_watch(struct ctl *c); /* watch.c */
 
 /* history.c */
 void ctl_history(struct ctl *c); /* get --history */
-struct past;
-void ctl_get_past(struct past *p); /* get_past.c; after past_read(), of a backup or a snapshot */
 
 void ctl_diff(struct ctl *c);    /* diff.c */
 void ctl_restore(struct ctl *c); /* restore.c */

@@ -19,6 +19,7 @@
 #include "base/os/shell.h"
 #include "base/url.h"
 #include "cmd/orlopctl/discovery.h"
+#include "cmd/orlopctl/fail.h"
 #include "proto/reason.h"
 
 enum { START_WAIT_MS = 1000 };
@@ -403,10 +404,9 @@ void *ctl_try(struct ctl *c, struct orlop_request *r, const ProtobufCMessageDesc
 {
     struct orlop_reply *reply = orlop_call(orlop_with(r, ORLOP_TIMEOUT_MS, ctl_timeout_ms(c)));
     void *m = orlop_code(reply) == ORLOP_OK ? ctl_decode(&c->arena, reply, kind) : NULL;
-    const char *text = orlop_text(reply);
 
     if (m == NULL)
-        *why = (const char *)arena_copy(&c->arena, bytes_of(text, strlen(text) + 1)).data;
+        *why = ctl_note_error(ctl_text(c, "%s", orlop_text(reply)));
     orlop_reply_free(reply);
     return m;
 }

@@ -11,10 +11,23 @@
 #include "cmd/orlopctl/fail.h"
 #include "proto/reason.h"
 
+/* The last error of a call, which a command may quote in its own. */
+static _Thread_local struct {
+    enum reason reason;
+    char start[128];
+} last_error;
+
+const char *ctl_note_error(const char *why)
+{
+    last_error.reason = reason_of(why);
+    snprintf(last_error.start, sizeof last_error.start, "%s", why);
+    return why;
+}
+
 /* etcd's errors do not say what to do. */
 static const char *advice(const char *text)
 {
-    switch (reason_of(text)) {
+    switch (reason_of(text) ?: strstr(text, last_error.start) != NULL ? last_error.reason : REASON_NONE) {
     case REASON_COMPACTED:
         return "use a newer revision; with --backup-target, `get` and `restore` read the old one from a backup";
     case REASON_PROXY_FAILED:

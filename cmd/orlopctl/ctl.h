@@ -49,7 +49,6 @@ struct ctl {
     bool bypasses_proxy;            /* the endpoints are members of this host's cluster */
     struct ctl_store *stores;       /* the endpoints so far that are directories */
     const struct managed *managed;  /* the command works on this host's managed cluster; or NULL */
-    const char *history_error;      /* while the backup is read in place of the history: what is wrong with that */
     struct orlop_reply *last_reply; /* of ctl_call_last() */
     struct arena arena;
 };

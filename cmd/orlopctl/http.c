@@ -20,8 +20,9 @@ static struct libcurl libcurl; /* after the first new_handle() */
 
 static CURL *new_handle(void)
 {
-    if (libcurl.init == NULL && !libcurl_load(&libcurl))
-        ctl_fail(CTL_ERROR, "this command needs " LIBCURL_FILE ": install the package libcurl4");
+    if (libcurl.init == NULL && (!libcurl_load(&libcurl) || libcurl.url == NULL))
+        ctl_fail(CTL_ERROR,
+                 "this command needs " LIBCURL_FILE ", of version 7.62 or later: install the package libcurl4");
     return libcurl.init();
 }
 

@@ -2,10 +2,14 @@
 
 #include <inttypes.h>
 #include <stdio.h>
+#include <sys/random.h>
 
 #include "base/min.h"
 #include "base/os/clock.h"
 #include "base/version.h"
+#include "cmd/orlopctl/fail.h"
+#include "proto/per_key_lease.h"
+#include "proto/reason.h"
 
 enum { CALLS_MAX = 256 }; /* in flight; grants share their fsyncs */
 
@@ -36,7 +40,7 @@ void leases_deinit(struct leases *l)
 {
     u64_map_deinit(&l->by_old_id);
     arena_deinit(&l->arena);
-    *l = (struct leases){.c = l->c};
+    *l = (struct leases){.c = l->c, .is_load = l->is_load};
 }
 
 static struct lease *lease_of(struct leases *l, int64_t old_id)
@@ -68,8 +72,8 @@ static void finish_calls(struct calls *calls)
     for (size_t i = 0; i < calls->count; i++) {
         struct orlop_reply *reply = orlop_next(calls->open[i].stream, -1);
 
-        if (orlop_code(reply) != ORLOP_OK)
-            ctl_fail(CTL_ERROR, "cannot %s: %s", calls->goal, orlop_text(reply));
+        if (orlop_code(reply) != ORLOP_OK && reason_of(orlop_text(reply)) != REASON_LEASE_EXISTS)
+            ctl_fail(CTL_ERROR, "cannot %s: %s", calls->goal, ctl_note_error(orlop_text(reply)));
         calls->take(calls->open[i].lease, reply);
         orlop_reply_free(reply);
         orlop_close(calls->open[i].stream);
@@ -157,7 +161,7 @@ static bool serves(const struct lease *lease, const struct old_lease *old)
 static int64_t new_ttl_s(const struct leases *l, const struct lease *lease, const struct old_lease *old)
 {
     const int64_t granted_s = old->granted_s != 0 ? old->granted_s : lease->granted_s;
-    const int64_t left_s = is_clock_set() ? old->ends_s - now_s() : 0;
+    const int64_t left_s = is_clock_set() && (l->is_load || lease_id_is_per_key(old->id)) ? old->ends_s - now_s() : 0;
 
     if (left_s > 0)
         return granted_s != 0 && granted_s < left_s ? granted_s : left_s;
@@ -179,28 +183,60 @@ enum lease_fate leases_fate(struct leases *l, const struct old_lease *old)
     return line_has(&l->c->line, "keep-leased") ? LEASE_DROPPED : LEASE_EXPIRED;
 }
 
+struct old_lease leases_of_rewritten(struct leases *l, struct old_lease old, int64_t present)
+{
+    const enum lease_fate fate = leases_fate(l, &old);
+
+    return lease_id_is_per_key(old.id) && lease_id_is_per_key(present) &&
+                   (fate == LEASE_EXPIRED || fate == LEASE_DROPPED)
+               ? (struct old_lease){.id = present}
+               : old;
+}
+
 /* --- writing ---------------------------------------------------------------------------------- */
+
+/* 0: the server chooses. The others count up from a random start, because a server revokes neighbouring leases faster. */
+static int64_t new_id(struct leases *l, const struct old_lease *old)
+{
+    if (!lease_id_is_per_key(old->id))
+        return 0;
+    if (l->per_key_number == 0 && getrandom(&l->per_key_number, sizeof l->per_key_number, 0) < 0)
+        ctl_fail(CTL_ERROR, "cannot choose the ID of a lease: the system gives no random bytes");
+    return per_key_lease_id(l->per_key_number++);
+}
 
 static void take_grant(struct lease *lease, const struct orlop_reply *reply)
 {
-    lease->id = orlop_number(reply, ORLOP_LEASE_ID);
+    lease->runs = orlop_code(reply) == ORLOP_OK;
+    if (lease->runs)
+        lease->id = orlop_number(reply, ORLOP_LEASE_ID);
 }
 
-void leases_prepare(struct leases *l, const struct old_lease *olds, size_t count)
+/* Returns whether any was needed. One whose ID was taken is still needed afterwards. */
+static bool grant_needed(struct leases *l, const struct old_lease *olds, size_t count)
 {
     struct calls calls = {.leases = l, .goal = "grant a lease for a key with a TTL", .take = take_grant};
+    bool was_needed = false;
 
-    leases_look_up(l, olds, count);
     for (const struct old_lease *old = olds; old < olds + count; old++) {
         struct lease *lease = old->id == 0 ? NULL : lease_of(l, old->id);
         const int64_t ttl_s = lease == NULL || serves(lease, old) ? 0 : new_ttl_s(l, lease, old);
 
         if (ttl_s == 0)
             continue;
-        lease->runs = lease->is_new = true;
-        add_call(&calls, lease, orlop_lease_grant(ctl_client(l->c), ttl_s, 0));
+        was_needed = lease->runs = lease->is_new = true;
+        add_call(&calls, lease, orlop_lease_grant(ctl_client(l->c), ttl_s, new_id(l, old)));
     }
     finish_calls(&calls);
+    return was_needed;
+}
+
+void leases_prepare(struct leases *l, const struct old_lease *olds, size_t count)
+{
+    leases_look_up(l, olds, count);
+    for (bool is_repeated = false; grant_needed(l, olds, count); is_repeated = true)
+        if (is_repeated)
+            l->per_key_number = 0;
 }
 
 int64_t leases_id_for(const struct leases *l, const struct old_lease *old)

@@ -6,10 +6,12 @@
  *   has expired, or its end is unknown          is left out. With --keep-leased it gets a new lease with the granted TTL,
  *                                               or none if that is unknown too
  *
+ * Except for `load`, only the end of a per-key lease counts: any other that this store has lost was revoked on purpose.
  * An end is also unknown while this machine's clock is not set. A lease that was revoked after a dump looks like one of
  * another store, because stores with the same name and peer URL have the same cluster ID.
  *
- * A new lease has a new ID, so that a former holder cannot renew it. The server is asked once about each lease, and about
+ * A new lease has a new ID, so that a former holder cannot renew it. That of a per-key lease is per-key too. The
+ * server is asked once about each lease, and about
  * many at a time. Every function ends the program on an error. */
 #ifndef ORLOP_CMD_ORLOPCTL_LEASES_H
 #define ORLOP_CMD_ORLOPCTL_LEASES_H
@@ -25,9 +27,11 @@ struct old_lease {
 
 enum lease_fate { LEASE_NONE, LEASE_RUNS, LEASE_GRANTED_AGAIN, LEASE_DROPPED, LEASE_EXPIRED };
 
-struct leases { /* starts zeroed, except `c` */
+struct leases { /* starts zeroed, except the first two */
     struct ctl *c;
+    bool is_load;
     struct u64_map by_old_id;
+    uint64_t per_key_number; /* of the next new one; 0: not drawn yet */
     struct arena arena;
 };
 
@@ -39,6 +43,9 @@ void leases_look_ahead(struct leases *l, const struct pieces *p);
 void leases_look_up(struct leases *l, const struct old_lease *olds, size_t count); /* the same for these */
 struct old_lease leases_describe(struct leases *l, int64_t id);                    /* as it is in the store now */
 enum lease_fate leases_fate(struct leases *l, const struct old_lease *old);
+/* For a key that was rewritten, and now has the lease `present`. Each put with a TTL brings a new lease, and the old one is
+ * revoked before its time. So if both are per-key and `old` can give the key no TTL, it returns `present`; otherwise `old`. */
+struct old_lease leases_of_rewritten(struct leases *l, struct old_lease old, int64_t present);
 
 /* Grants the new leases that these need. */
 void leases_prepare(struct leases *l, const struct old_lease *olds, size_t count);

@@ -2,6 +2,7 @@
 
 #include "base/encoding/printable.h"
 #include "base/min.h"
+#include "cmd/orlopctl/fail.h"
 
 enum {
     FIRST_VALUES = 16,              /* their size is not known yet */
@@ -53,7 +54,8 @@ const char *lookup_keys(struct lookup *l, const struct bytes *keys, size_t count
             l->step = l->ops_max = asked / 2;
         } else {
             why = ctl_text(l->c, "cannot read %s: %s", printable_text(&l->c->arena, keys[done]),
-                           orlop_code(reply) == ORLOP_OK ? "the response is incomplete" : orlop_text(reply));
+                           orlop_code(reply) == ORLOP_OK ? "the response is incomplete"
+                                                         : ctl_note_error(orlop_text(reply)));
         }
         orlop_reply_free(reply);
     }

@@ -2,10 +2,12 @@
 #include "cmd/orlopctl/clusters.h"
 #include "cmd/orlopctl/commands.h"
 #include "cmd/orlopctl/overview.h"
+#include "cmd/orlopctl/piped_tls_files.h"
 #include "cmd/orlopctl/shell/offer.h"
 #include "cmd/orlopctl/shell/prompt.h"
 
 #include <locale.h>
+#include <signal.h>
 #include <stdio.h>
 #include <unistd.h>
 
@@ -48,6 +50,7 @@ int main(int argc, char **argv)
     err_t err;
 
     setlocale(LC_CTYPE, "C.UTF-8"); /* what is typed and shown, whatever the terminal was told about languages */
+    signal(SIGCHLD, SIG_DFL);       /* if the caller ignores it, no child would have an exit status */
     if (!c.at_terminal)
         setvbuf(stdout, output, _IOFBF, sizeof output);
     if (argc == 3 && strcmp(argv[1], "--offer") == 0) {
@@ -76,6 +79,7 @@ int main(int argc, char **argv)
         c.hex = line_has(&c.line, "hex");
         if (needs_cluster(&c.line))
             clusters_apply(&c);
+        piped_tls_files_keep(&c);
         c.line.command->run.ctl(&c);
     } else if (err != OK) {
         ctl_fail(CTL_ERROR, "%s", why);

@@ -1,6 +1,7 @@
 #include "cmd/orlopctl/pieces.h"
 
 #include "base/encoding/printable.h"
+#include "cmd/orlopctl/fail.h"
 
 void pieces_open(struct pieces *p, struct orlop_request *r)
 {
@@ -41,7 +42,7 @@ struct orlop_reply *pieces_get(struct ctl *c, struct bytes key, const struct orl
     size_t count;
 
     if (orlop_code(reply) != ORLOP_OK)
-        ctl_fail(CTL_ERROR, "cannot read %s: %s", printable_text(&c->arena, key), orlop_text(reply));
+        ctl_fail(CTL_ERROR, "cannot read %s: %s", printable_text(&c->arena, key), ctl_note_error(orlop_text(reply)));
     *kv = orlop_kvs(reply, &count);
     *kv = count > 0 ? *kv : NULL;
     return reply;

@@ -1,6 +1,8 @@
 #include "cmd/orlopctl/process_tree.h"
 
 #include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
 #include <poll.h>
 #include <signal.h>
 #include <stdio.h>
@@ -10,6 +12,7 @@
 #include <unistd.h>
 
 #include "base/mem.h"
+#include "base/os/whole_file.h"
 #include "cmd/orlopctl/ctl.h"
 
 enum { GRACE_MS = 5000, PAUSE_MS = 50 };
@@ -118,14 +121,27 @@ void process_tree_kill(pid_t root)
     mem_free(t.pids);
 }
 
-/* Its name differs from orlopctl's, so that `killall orlopctl` spares it. */
+/* So that killall, pidof and `pkill -f` spare it when they look for orlopctl. The kernel reads the command line from the
+ * memory of argv. */
+static void rename_self(void)
+{
+    static const char name[] = "lock-watchdog";
+    struct arena arena = {0};
+    const size_t len = whole_file_read(&arena, "/proc/self/cmdline", SIZE_MAX / 2).len;
+
+    prctl(PR_SET_NAME, name);
+    memset(program_invocation_name, 0, len);
+    snprintf(program_invocation_name, len, "%s", name);
+    arena_deinit(&arena);
+}
+
 static _Noreturn void watch(pid_t parent, pid_t root)
 {
     sigset_t all;
 
     sigfillset(&all);
     sigprocmask(SIG_SETMASK, &all, NULL);
-    prctl(PR_SET_NAME, "lock-watchdog");
+    rename_self();
     prctl(PR_SET_PDEATHSIG, SIGTERM);
     while (getppid() == parent)
         sigwaitinfo(&all, NULL);
@@ -133,17 +149,38 @@ static _Noreturn void watch(pid_t parent, pid_t root)
     _exit(0);
 }
 
-pid_t process_tree_watch(pid_t root)
+/* When one end of a pipe is closed for the last time, the kernel signals the owner of the other end. Only this process
+ * and the watchdog hold the two ends, which close in either order. */
+static bool arm(int end, pid_t root)
 {
-    const pid_t parent = getpid(), watchdog = fork();
-
-    if (watchdog == 0)
-        watch(parent, root);
-    return watchdog;
+    return fcntl(end, F_SETOWN, root) == 0 && fcntl(end, F_SETSIG, SIGKILL) == 0 && fcntl(end, F_SETFL, O_ASYNC) == 0;
 }
 
-void process_tree_unwatch(pid_t watchdog)
+bool process_tree_watch(pid_t root, struct tree_watch *out)
 {
-    kill(watchdog, SIGKILL);
-    waitpid(watchdog, NULL, 0);
+    const pid_t parent = getpid();
+    struct tree_watch w;
+
+    if (pipe2(w.tripwire, O_CLOEXEC) != 0)
+        return false;
+    if (arm(w.tripwire[0], root)) /* some sandboxes lack this, and then the watchdog is enough */
+        arm(w.tripwire[1], root);
+    w.watchdog = fork();
+    if (w.watchdog == 0)
+        watch(parent, root);
+    if (w.watchdog < 0) {
+        close(w.tripwire[0]);
+        close(w.tripwire[1]);
+        return false;
+    }
+    *out = w;
+    return true;
+}
+
+void process_tree_unwatch(const struct tree_watch *w)
+{
+    kill(w->watchdog, SIGKILL);
+    waitpid(w->watchdog, NULL, 0);
+    close(w->tripwire[0]);
+    close(w->tripwire[1]);
 }

@@ -4,6 +4,7 @@
 #ifndef ORLOP_CMD_ORLOPCTL_PROCESS_TREE_H
 #define ORLOP_CMD_ORLOPCTL_PROCESS_TREE_H
 
+#include <stdbool.h>
 #include <sys/types.h>
 
 /* Sends SIGTERM to `root` and its descendants, and SIGKILL to those that still run five seconds later. The caller
@@ -11,9 +12,14 @@
 void process_tree_stop(pid_t root);
 void process_tree_kill(pid_t root); /* with SIGKILL at once */
 
+struct tree_watch {
+    pid_t watchdog;
+    int tripwire[2];
+};
+
 /* Starts a watchdog process, which kills the tree if this process ends before process_tree_unwatch(), even by SIGKILL.
- * Returns its ID, or -1 with errno. */
-pid_t process_tree_watch(pid_t root);
-void process_tree_unwatch(pid_t watchdog);
+ * If the watchdog is killed too, the kernel still kills `root`. False: see errno. */
+bool process_tree_watch(pid_t root, struct tree_watch *out);
+void process_tree_unwatch(const struct tree_watch *w); /* after `root` has ended */
 
 #endif

@@ -155,14 +155,15 @@ int ctl_run(struct ctl *c, struct orlop_client *client, char *const *words, char
 int ctl_run_guarded(struct ctl *c, struct orlop_client *client, struct orlop_stream *guard, char *const *words,
                     char *const *variables)
 {
-    pid_t pid, watchdog;
+    struct tree_watch watch;
+    pid_t pid;
     int status;
 
     if (has_failed(guard))
         return CTL_RUN_STOPPED;
     if ((pid = spawn(c, words, variables)) < 0)
         return -1;
-    if ((watchdog = process_tree_watch(pid)) < 0) {
+    if (!process_tree_watch(pid, &watch)) {
         const int error = errno;
 
         process_tree_kill(pid);
@@ -171,6 +172,6 @@ int ctl_run_guarded(struct ctl *c, struct orlop_client *client, struct orlop_str
         return -1;
     }
     status = await(c, client, guard, pid);
-    process_tree_unwatch(watchdog);
+    process_tree_unwatch(&watch);
     return status;
 }

@@ -5,10 +5,12 @@
 
 #include "admin/managed/settings_record.h"
 #include "base/encoding/text.h"
+#include "base/history_id.h"
 #include "base/json/write.h"
 #include "base/moment.h"
 #include "base/os/clock.h"
 #include "base/os/shell.h"
+#include "base/revision_raise.h"
 #include "cmd/orloputl/backup.h"
 #include "cmd/orloputl/new_cluster.h"
 #include "cmd/orloputl/output_file.h"
@@ -34,13 +36,12 @@ static void *wait_for_signal(void *ctx)
     return NULL;
 }
 
-err_t utl_backup_time_flag(struct utl *u, const char *flag, uint64_t *unix_ms)
+err_t utl_backup_time_flag(struct utl *u, const char *flag, const char *text, uint64_t *unix_ms)
 {
     uint64_t at_ms = 0;
     char why[256];
 
-    if (line_given(&u->line, flag) &&
-        moment_parse(line_text(&u->line, flag), clock_unix_ms(), &at_ms, why, sizeof why) != OK)
+    if (text != NULL && moment_parse(text, clock_unix_ms(), &at_ms, why, sizeof why) != OK)
         return utl_misused(u, "--%s: %s", flag, why);
     *unix_ms = at_ms;
     return OK;
@@ -49,25 +50,24 @@ err_t utl_backup_time_flag(struct utl *u, const char *flag, uint64_t *unix_ms)
 err_t utl_backup_open(struct utl *u, struct backup_target **out)
 {
     err_t err = utl_backup_take_host(u);
-    struct backup_access access = {.url = line_text(&u->line, "target"),
-                                   .instance_role = line_has(&u->line, "backup-s3-instance-role")};
+    struct backup_access access = {.url = u->backup.target, .instance_role = u->backup.uses_instance_role};
     pthread_t thread;
 
     if (err != OK)
         return err;
-    if (!line_has(&u->line, "target"))
+    if (access.url == NULL || *access.url == '\0')
         return utl_misused(u, "--target is required: use the value of the server's --backup-target");
-    if (line_given(&u->line, "backup-key-file") && !line_has(&u->line, "backup-key-file"))
+    if (u->backup.key_file != NULL && *u->backup.key_file == '\0')
         return utl_misused(u, "--backup-key-file is empty");
-    if (line_given(&u->line, "bucket-as-of") && !backup_url_is_s3(access.url))
+    if (u->backup.bucket_as_of != NULL && !backup_url_is_s3(access.url))
         return utl_misused(u, "--bucket-as-of requires a target of the form s3://BUCKET/PREFIX");
     if (pthread_create(&thread, NULL, wait_for_signal, u) == 0)
         pthread_detach(thread);
-    err = backup_keys_load(line_text(&u->line, "backup-key-file"), u->task.report, sizeof u->task.report, &keys);
+    err = backup_keys_load(u->backup.key_file ?: "", u->task.report, sizeof u->task.report, &keys);
     access.keys = keys;
     if (err == OK)
         err = backup_target_open(&access, &stop, u->task.report, sizeof u->task.report, out);
-    return err == OK ? utl_backup_time_flag(u, "bucket-as-of", &(*out)->versions_unix_ms) : err;
+    return err == OK ? utl_backup_time_flag(u, "bucket-as-of", u->backup.bucket_as_of, &(*out)->versions_unix_ms) : err;
 }
 
 void utl_backup_close(struct backup_target *t)
@@ -87,7 +87,7 @@ err_t utl_backup_catalog(struct utl *u, struct backup_target *t, struct backup_c
 
 err_t utl_backup_cluster(struct utl *u, uint64_t *out)
 {
-    const char *text = line_text(&u->line, "cluster");
+    const char *text = u->backup.cluster;
 
     if (line_read_id(text, out) && *out != 0)
         return OK;
@@ -116,9 +116,8 @@ static bool is_side_branch(const struct backup_catalog *c, const struct backup_r
 
 /* Applies --history. A history is listed under its newest writer, so an ID from before a leader change names an earlier
  * writer of it. */
-static err_t find_history(struct utl *u, const struct backup_catalog *c, struct backup_goal *goal)
+static err_t find_history(struct utl *u, const struct backup_catalog *c, const char *text, struct backup_goal *goal)
 {
-    const char *text = line_text(&u->line, "history");
     struct backup_ranges all;
     uint64_t id;
     size_t count = 0;
@@ -146,12 +145,23 @@ static err_t find_history(struct utl *u, const struct backup_catalog *c, struct 
                     count == 0 ? "is not in the backup" : "has forked since it was listed");
 }
 
+/* NULL: the running cluster's history is not known, or the goal is from before it, such as a time before a rollback. */
+static const char *running_history(struct utl *u, const struct backup_goal *goal)
+{
+    const Orloputl__Running *r = u->backup.running;
+
+    if (r == NULL || r->history == 0 || (goal->revision != 0 && goal->revision < r->first_revision) ||
+        (goal->unix_ms != 0 && goal->unix_ms < history_id_start_ms(r->history)))
+        return NULL;
+    return text_printf(&u->task.arena, "%" PRIx64, r->history);
+}
+
 static err_t find_source(struct utl *u, const struct backup_catalog *c, struct backup_goal *goal)
 {
-    const bool by_history = line_given(&u->line, "history");
-    const err_t err = line_given(&u->line, "cluster") ? utl_backup_cluster(u, &goal->cluster) : OK;
+    const char *history = u->backup.history ?: running_history(u, goal);
+    const err_t err = u->backup.cluster != NULL ? utl_backup_cluster(u, &goal->cluster) : OK;
 
-    return err == OK && by_history ? find_history(u, c, goal) : err;
+    return err == OK && history != NULL ? find_history(u, c, history, goal) : err;
 }
 
 /* Appends to the report how far the route leads before its first corrupt log. */
@@ -194,7 +204,7 @@ static err_t find_by_names(struct utl *u, struct backup_target *t, const struct 
 
     u->misused = err == ERR_EXISTS && goal->cluster == 0;
     if (err == ERR_NOT_FOUND && !backup_catalog_has_copy(c))
-        return utl_fail(u, err, "there is no complete backup in %s", line_text(&u->line, "target"));
+        return utl_fail(u, err, "there is no complete backup in %s", u->backup.target);
     if (err == ERR_NOT_FOUND)
         advise_on_early_time(u, c, goal);
     if (err != ERR_EXISTS || u->misused || goal->writer != 0 || goal->unix_ms == 0)
@@ -225,7 +235,7 @@ static bool admit_diverged(const struct utl *u, struct backup_catalog *c)
     bool excluded = false;
 
     for (size_t i = 0; i < c->count; i++) {
-        if (c->objects[i].trust == BACKUP_DIVERGED && line_has(&u->line, "allow-diverged"))
+        if (c->objects[i].trust == BACKUP_DIVERGED && u->backup.allows_diverged)
             c->objects[i].trust = BACKUP_DISPUTED;
         excluded = excluded || c->objects[i].trust == BACKUP_DIVERGED;
     }
@@ -321,7 +331,7 @@ void utl_backup_explain_choice(struct utl *u, struct backup_target *t, const str
     if (err == OK)
         err = check_deleted(u, t, c, &route);
     /* Scripts that read both outputs take every line for a range, and several ranges speak for themselves. */
-    if (err == ERR_EXISTS && (route.writer != 0 || u->line.command->run.utl != utl_backup_list || utl_is_for_people(u)))
+    if (err == ERR_EXISTS && (route.writer != 0 || u->run != utl_backup_list || utl_is_for_people(u)))
         fprintf(stderr, "Warning: `orloputl backup restore` would refuse: %s\n", u->task.report);
     u->task.report[0] = '\0';
     backup_route_deinit(&route);
@@ -343,10 +353,11 @@ static err_t find_in_any_version(struct utl *u, struct backup_target *t, struct 
                                  struct backup_goal *goal, struct backup_route *out)
 {
     const struct backup_goal asked = *goal;
-    const bool is_newest = goal->revision == 0 && goal->unix_ms == 0 && !line_given(&u->line, "history");
+    const bool is_newest =
+        goal->revision == 0 && goal->unix_ms == 0 && u->backup.history == NULL && running_history(u, goal) == NULL;
     err_t err = find_in_catalog(u, t, c, goal, out);
 
-    if (err == OK && is_newest && u->line.command->run.utl != utl_backup_log) {
+    if (err == OK && is_newest && u->run != utl_backup_log) {
         warn_of_deleted_end(t, out);
         return check_deleted(u, t, c, out);
     }
@@ -377,7 +388,7 @@ static err_t find_route(struct utl *u, struct backup_target *t, struct backup_go
     if ((err == ERR_NOT_FOUND || err == ERR_EXISTS) && excluded)
         snprintf(u->task.report + strlen(u->task.report), sizeof u->task.report - strlen(u->task.report),
                  ". Base backups from a member with a CORRUPT alarm were left out; --allow-diverged uses them");
-    if (err == ERR_NOT_FOUND && line_given(&u->line, "cluster") && backup_has_other_cluster(&c, goal->cluster)) {
+    if (err == ERR_NOT_FOUND && u->backup.cluster != NULL && backup_has_other_cluster(&c, goal->cluster)) {
         u->failure = ORLOPUTL_OTHER_CLUSTERS;
         snprintf(u->task.report + strlen(u->task.report), sizeof u->task.report - strlen(u->task.report),
                  ". The target has backups of other clusters: `orloputl backup list` shows them, and --cluster "
@@ -393,13 +404,13 @@ static void print_next_step(const char *file, const struct backup_job *j, bool i
     char flags[64] = "";
 
     /* orloputl's default also rises to the clock, which an explicit bump turns off. */
-    if (is_for_etcd || bump != BACKUP_BUMP)
+    if (is_for_etcd || bump != REVISION_BUMP_OF_RESTORE)
         snprintf(flags, sizeof flags, " --bump-revision %" PRId64 "%s", bump, is_for_etcd ? " --mark-compacted" : "");
     printf("Next, run this on each member, with its own DIR, NAME and PEER-URL, and a token that no cluster has used:\n"
            "  %s snapshot restore %s --data-dir DIR --name NAME --initial-advertise-peer-urls PEER-URL "
            "--initial-cluster NAME=PEER-URL,... --initial-cluster-token TOKEN%s\n",
            is_for_etcd ? "etcdutl" : "orloputl", file, flags);
-    if (bump != BACKUP_BUMP)
+    if (bump != REVISION_BUMP_OF_RESTORE)
         fprintf(stderr,
                 "Warning: a cluster in this target reached revision %" PRIu64 ". Pass --bump-revision %" PRId64
                 " to `snapshot restore`; the default would reuse revisions that its clients have seen\n",
@@ -409,15 +420,12 @@ static void print_next_step(const char *file, const struct backup_job *j, bool i
 /* The database is built beside the file. */
 static err_t restore_file(struct utl *u, struct backup_job *j, const char *file)
 {
-    char path[4096], when[32];
+    char when[32];
     struct output_file dir = {0}, output = {0};
     err_t err = output_file_begin(u, file, &output);
 
-    snprintf(path, sizeof path, "%s.tables", file);
     if (err == OK)
-        err = output_dir_begin(u, path, &dir);
-    if (err == OK)
-        err = restore_access_from_backup(u, j, text_printf(&u->task.arena, "%s/newest", dir.part));
+        err = output_dir_begin(u, output_scratch_path(u, &output, ".tables"), &dir);
     if (err == OK)
         err = backup_job_write_file(&u->task, j, dir.part, output.part);
     if (err == OK)
@@ -477,18 +485,19 @@ static void warn_of_reused_revisions(const struct backup_job *j)
 
 static err_t restore_member(struct utl *u, struct backup_job *j, const struct config *config)
 {
-    const char *data_dir = line_text(&u->line, "data-dir");
+    const char *data_dir = u->options.data_dir;
     struct new_member m = {0};
-    err_t err = new_member_begin(&u->task, data_dir, line_text(&u->line, "wal-dir"),
-                                 line_has(&u->line, "set-aside") ? DIR_REPLACE : DIR_RESTORE, &m);
+    err_t err =
+        new_member_begin(&u->task, data_dir, u->options.wal_dir, u->options.sets_aside ? DIR_REPLACE : DIR_RESTORE, &m);
 
-    if (err == OK)
-        err = restore_access_from_backup(u, j, text_printf(&u->task.arena, "%s/newest", m.path));
     if (err == OK)
         err = backup_job_fill_member(&u->task, j, config, &m);
     if (err == OK)
         err = new_member_commit(&u->task, &m);
-    if (err == OK && strcmp(line_text(&u->line, "write-out"), "json") == 0)
+    if (err == OK && u->request != NULL)
+        err = utl_send_facts(
+            u, (Orloputl__Facts){.revision = j->revision, .unix_ms = (int64_t)j->unix_ms, .access = j->choice.text});
+    else if (err == OK && strcmp(line_text(&u->line, "write-out"), "json") == 0)
         print_member_as_json(u, m.keep_as, j);
     else if (err == OK)
         print_member(data_dir, m.keep_as, j, config);
@@ -510,10 +519,10 @@ static err_t read_output(struct utl *u, struct backup_job *j, struct new_cluster
                                             "set-aside",
                                             "raise-to-time",
                                             "drop-leases"};
-    const bool to_member = line_has(&u->line, "data-dir");
+    const bool to_member = *u->options.data_dir != '\0';
     err_t err;
 
-    if (to_member == (u->line.arg_count > 0))
+    if (to_member == (u->options.argument != NULL))
         return utl_misused(u, "backup restore requires either FILE or --data-dir");
     for (size_t i = 0; !to_member && i < ARRAY_LEN(of_member); i++)
         if (line_given(&u->line, of_member[i]))
@@ -522,23 +531,30 @@ static err_t read_output(struct utl *u, struct backup_job *j, struct new_cluster
         return utl_read_etcd_version(u);
     if (line_given(&u->line, "etcd-version"))
         return utl_misused(u, "--etcd-version requires FILE, because only orlop can start on a --data-dir");
-    if (line_int(&u->line, "bump-revision") < 0)
+    if (u->options.bump < 0)
         return utl_misused(u, "--bump-revision must not be negative");
-    j->bump = line_given(&u->line, "bump-revision") ? line_int(&u->line, "bump-revision") : BACKUP_BUMP_AUTO;
+    j->bump = u->options.has_bump ? u->options.bump : BACKUP_BUMP_AUTO;
     err = new_cluster_init(u, cluster);
     if (err == OK)
         err = restore_flags_read(u, cluster->bootstrap.member_count, &j->flags);
-    return err == OK ? task_assume_owner(&u->task, line_text(&u->line, "data-dir")) : err;
+    return err == OK ? task_assume_owner(&u->task, u->options.data_dir) : err;
 }
 
-static err_t run_on_route(struct utl *u, struct backup_job *j, utl_backup_work *work, void *ctx)
+err_t utl_backup_find_route(struct utl *u, struct backup_job *j)
+{
+    return j->route.writer != 0 ? OK : find_route(u, j->target, &j->goal, &j->route, &j->highest);
+}
+
+err_t utl_backup_on_route(struct utl *u, struct backup_job *j, utl_backup_work *work, void *ctx)
 {
     for (;;) {
-        err_t err = find_route(u, j->target, &j->goal, &j->route, &j->highest);
+        err_t err = utl_backup_find_route(u, j);
 
         j->copy_damaged = j->log_damaged = false;
         if (err == OK)
             err = work(u, j, ctx);
+        if (j->choice.warning != NULL)
+            fprintf(stderr, "Warning: %s\n", j->choice.warning);
         if (j->log_damaged)
             advise_on_corrupt_log(u, j->target, &j->route);
         if (!j->copy_damaged)
@@ -547,22 +563,23 @@ static err_t run_on_route(struct utl *u, struct backup_job *j, utl_backup_work *
         j->goal.copies_before = j->route.copy.last;
         j->goal.writer = j->route.writer;
         backup_route_deinit(&j->route);
+        j->route = (struct backup_route){0};
     }
 }
 
 err_t utl_backup_at_point(struct utl *u, struct backup_job *j, const char *what, utl_backup_work *work, void *ctx)
 {
-    err_t err = utl_backup_goal(u, &j->goal);
+    err_t err = utl_backup_goal(u, u->backup.moment, &j->goal);
 
     if (err == OK)
         err = utl_backup_open(u, &j->target);
-    if (err == OK && line_has(&u->line, "allow-unencrypted"))
+    if (err == OK && u->backup.allows_unencrypted)
         j->target->accepts_plain = true;
     if (err == OK)
-        j->target->hides_key_file = u->serves_program;
+        j->target->hides_key_file = u->backup.hides_key_file;
     task_progress_begin(&u->task, what);
     if (err == OK)
-        err = run_on_route(u, j, work, ctx);
+        err = utl_backup_on_route(u, j, work, ctx);
     task_progress_end(&u->task);
     backup_route_deinit(&j->route);
     utl_backup_close(j->target);
@@ -571,7 +588,8 @@ err_t utl_backup_at_point(struct utl *u, struct backup_job *j, const char *what,
 
 static err_t restore(struct utl *u, struct backup_job *j, void *config)
 {
-    return config != NULL ? restore_member(u, j, config) : restore_file(u, j, u->line.args[0]);
+    restore_access_from_backup(u, j);
+    return config != NULL ? restore_member(u, j, config) : restore_file(u, j, u->options.argument);
 }
 
 err_t utl_backup_restore(struct utl *u)
@@ -580,8 +598,6 @@ err_t utl_backup_restore(struct utl *u)
     struct new_cluster cluster = {0};
     err_t err;
 
-    if (line_has(&u->line, "preview"))
-        return restore_access_preview(u);
     err = restore_access_read_users(u, &j.choice) ?: read_output(u, &j, &cluster);
     if (err == OK)
         err = utl_backup_at_point(u, &j, "restoring", restore, cluster.config);

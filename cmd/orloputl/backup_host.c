@@ -33,19 +33,18 @@ static const char *other_backups(const struct managed *m, const struct managed_b
 err_t utl_backup_take_host(struct utl *u)
 {
     struct arena *a = &u->task.arena;
-    const char *dir = text_printf(a, "%s" MANAGED_DIR, line_text(&u->line, "root")), *why;
+    const char *dir = text_printf(a, "%s" MANAGED_DIR, u->options.root ?: ""), *why;
     struct managed_backup backup;
     struct managed m;
 
-    if (line_given(&u->line, "target") || (!line_given(&u->line, "root") && access(dir, F_OK) != 0 && errno == ENOENT))
+    if (u->backup.target != NULL || (u->options.root == NULL && access(dir, F_OK) != 0 && errno == ENOENT))
         return OK;
-    why = load(a, line_text(&u->line, "root"), &m);
+    why = load(a, u->options.root ?: "", &m);
     if (why != NULL)
         return utl_misused(u, "%s; run this as root on a server of the cluster, or pass --target", why);
     backup = managed_backup_of(&m);
-    line_set(&u->line, "target", backup.place);
-    if (!line_given(&u->line, "backup-key-file"))
-        line_set(&u->line, "backup-key-file", managed_path(&m, "backup.key"));
+    u->backup.target = backup.place;
+    u->backup.key_file = u->backup.key_file ?: managed_path(&m, "backup.key");
     managed_backup_export(&backup);
     u->managed_dir = dir;
     u->founding = backup_token_hash(m.shared.id);

@@ -9,7 +9,7 @@ err_t utl_backup_init(struct utl *u)
     struct backup_catalog c = {0};
     struct backup_target *t = NULL;
     err_t err = utl_backup_open(u, &t);
-    const char *url = line_text(&u->line, "target");
+    const char *url = u->backup.target;
 
     if (err == OK)
         err = utl_backup_catalog(u, t, &c);
@@ -19,7 +19,7 @@ err_t utl_backup_init(struct utl *u)
     if (err == OK && strncmp(url, "file://", 7) == 0)
         err = task_assume_owner(&u->task, u->managed_dir ?: url + 7);
     if (err == OK && (err = backup_first_start_allow(t)) != OK)
-        utl_fail(u, err, "%s", backup_target_why(t, err));
+        (void)utl_fail(u, err, "%s", backup_target_why(t, err));
     if (err == OK && u->founding != 0)
         printf("Initialized %s: the cluster will begin a new backup there.\n", url);
     else if (err == OK)

@@ -10,7 +10,7 @@
 
 err_t utl_backup_keygen(struct utl *u)
 {
-    const char *file = u->line.args[0];
+    const char *file = u->options.argument;
     struct output_file output = {0};
     struct buf line = {0};
     uint64_t id = 0;
@@ -96,13 +96,13 @@ err_t utl_backup_keys(struct utl *u)
     if (err == OK)
         err = utl_backup_catalog(u, t, &c);
     if (err == OK && c.count == 0) /* an unmounted target must not make every key look unused */
-        err = utl_fail(u, ERR_NOT_FOUND, "there is no backup in %s", line_text(&u->line, "target"));
+        err = utl_fail(u, ERR_NOT_FOUND, "there is no backup in %s", u->backup.target);
     if (err == OK && (err = backup_key_usage_read(t, &c)) != OK)
-        utl_fail(u, err, "%s", backup_target_why(t, err));
+        (void)utl_fail(u, err, "%s", backup_target_why(t, err));
     if (err == OK)
         print_keys(u, t->keys, &c);
     if (err == OK && t->keys != NULL && (err = backup_key_usage_check(t, c.objects, c.count)) != OK)
-        utl_fail(u, err, "%s", t->report);
+        (void)utl_fail(u, err, "%s", t->report);
     backup_catalog_deinit(&c);
     utl_backup_close(t);
     return err;

@@ -3,6 +3,8 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/encoding/text.h"
+#include "base/min.h"
 #include "cmd/orloputl/backup.h"
 #include "server/backup/key_usage.h"
 
@@ -149,6 +151,77 @@ err_t utl_backup_list(struct utl *u)
     warn_of_diverged(&c);
     if (err == OK)
         err = check_keys(u, t, &c);
+    backup_ranges_deinit(&all);
+    backup_catalog_deinit(&c);
+    utl_backup_close(t);
+    return err;
+}
+
+/* --- for a running cluster --- */
+
+static void cover_running(const struct backup_catalog *c, const struct backup_ranges *all, const Orloputl__Running *r,
+                          Orloputl__Coverage *out)
+{
+    const struct backup_running own = backup_descent_running(c, r->cluster, (uint64_t)r->revision);
+
+    *out = (Orloputl__Coverage){.rival_revision = (int64_t)own.rival_revision, .has_several = own.has_several};
+    for (const struct backup_range *g = all->ranges; g < all->ranges + all->count; g++) {
+        if (g->cluster != r->cluster || g->writer != own.writer)
+            continue;
+        if (g->revision >= (uint64_t)r->revision) { /* its end may lie behind a gap */
+            out->is_base_only = (out->history == 0 || out->is_base_only) && out->history_first_revision != 0 &&
+                                g->from_revision == g->revision;
+            out->history = own.writer;
+            out->revision = (int64_t)own.revision;
+        }
+        out->history_first_revision = out->history_first_revision ?: (int64_t)g->from_revision;
+    }
+}
+
+static void cover_selected(struct utl *u, const struct backup_catalog *c, const struct backup_ranges *all,
+                           Orloputl__Coverage *out)
+{
+    const uint64_t running = u->backup.running->cluster;
+    uint64_t cluster = running, history = 0, first = INT64_MAX;
+    struct backup_range newest = {0}, named = {0};
+    char *time = arena_zalloc(&u->task.arena, 32);
+
+    if (u->backup.cluster != NULL && !line_read_id(u->backup.cluster, &cluster))
+        cluster = 0; /* the read refuses an invalid ID */
+    (void)line_read_id(u->backup.history ?: "", &history);
+    out->others = "";
+    for (const struct backup_range *g = all->ranges; g < all->ranges + all->count; g++) {
+        if (g->cluster != cluster && (g == all->ranges || g[-1].cluster != g->cluster))
+            out->others = text_printf(&u->task.arena, "%s %" PRIx64, out->others, g->cluster);
+        if (g->cluster == cluster || history != 0)
+            first = min_u64(first, g->from_revision);
+        if (g->writer == history && g->unix_ms >= named.unix_ms)
+            named = *g;
+        if (g->cluster == cluster && g->unix_ms >= newest.unix_ms && !is_covered(c, all, g))
+            newest = *g;
+    }
+    out->is_foreign = cluster != running || (named.writer != 0 && named.writer != newest.writer);
+    newest = named.writer != 0 ? named : newest;
+    backup_range_time_text(newest.unix_ms, time);
+    out->first_revision = (int64_t)first;
+    out->last_revision = (int64_t)newest.revision;
+    out->last_time = time;
+}
+
+err_t utl_backup_cover(struct utl *u)
+{
+    struct backup_catalog c = {0};
+    struct backup_ranges all = {0};
+    struct backup_target *t = NULL;
+    Orloputl__Coverage coverage;
+    err_t err = utl_backup_open(u, &t) ?: utl_backup_catalog_or_deleted(u, t, &c);
+
+    if (err == OK) {
+        backup_ranges_find(&c, 0, &all);
+        cover_running(&c, &all, u->backup.running, &coverage);
+        cover_selected(u, &c, &all, &coverage);
+        err = utl_send(u, (Orloputl__Result){.coverage = &coverage});
+    }
     backup_ranges_deinit(&all);
     backup_catalog_deinit(&c);
     utl_backup_close(t);

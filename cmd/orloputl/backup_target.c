@@ -2,7 +2,6 @@
 #include <inttypes.h>
 
 #include "base/encoding/text.h"
-#include "base/json/write.h"
 #include "base/min.h"
 #include "base/tls/issue.h"
 #include "cmd/orloputl/backup.h"
@@ -37,7 +36,7 @@ static err_t write_and_read(struct utl *u, struct backup_target *t, bool is_witn
         return utl_fail(u, err, "%s", backup_target_why(t, err));
     err = backup_target_get_bytes(t, name, CONTENT_BYTES_MAX, &read);
     if (err != OK)
-        utl_fail(u, err, "%s", backup_target_why(t, err));
+        (void)utl_fail(u, err, "%s", backup_target_why(t, err));
     else if (!bytes_eq(buf_bytes(&read), bytes_str(name)))
         err = utl_fail(u, ERR_CORRUPT, "it returned other bytes than were written");
     else if (is_witness && backup_target_create_bytes(t, name, BYTES_LIT("again")) != ERR_EXISTS)
@@ -60,7 +59,7 @@ err_t utl_backup_test(struct utl *u)
     if (err == OK)
         err = write_and_read(u, t, line_has(&u->line, "witness"));
     if (err == OK)
-        printf("%s can be listed, written and read.\n", line_text(&u->line, "target"));
+        printf("%s can be listed, written and read.\n", u->backup.target);
     backup_catalog_deinit(&c);
     utl_backup_close(t);
     return err;
@@ -111,47 +110,42 @@ static err_t read_overview(struct utl *u, struct backup_target *t, uint64_t clus
 }
 
 /* A route may lead past the point. Its end then bounds the point's revision or time, whichever was not asked for. */
-static err_t print_point(struct utl *u, struct backup_job *j, void *ctx)
+static err_t send_point(struct utl *u, struct backup_job *j, void *)
 {
     struct overview all = {0};
     const err_t err = read_overview(u, j->target, j->goal.cluster, &all);
-    struct buf json = {0};
-    uint64_t term;
+    Orloputl__Facts f = {.cluster = text_printf(&u->task.arena, "%" PRIx64, j->goal.cluster),
+                         .members = all.members,
+                         .clusters = all.clusters,
+                         .relatives = all.relatives,
+                         .history = text_printf(&u->task.arena, "%" PRIx64, j->route.writer),
+                         .revision = j->goal.revision ?: (int64_t)j->route.revision,
+                         .revision_min = (int64_t)j->route.copy.revision,
+                         .highest_revision = (int64_t)j->highest,
+                         .index = j->route.last,
+                         .committed_index = j->route.last,
+                         .unix_ms = (int64_t)(backup_goal_is_time(&j->goal) ? j->goal.unix_ms : j->route.unix_ms),
+                         .written_unix_ms = (int64_t)all.unix_ms};
 
-    (void)ctx;
     if (err != OK)
         return err;
-    json_begin_object(&json, NULL);
-    json_write_text(&json, "members", all.members);
-    json_write_text(&json, "clusters", all.clusters);
-    json_write_text(&json, "relatives", all.relatives);
-    json_write_uint(&json, "writtenUnixMs", all.unix_ms);
-    json_write_hex(&json, "cluster", j->goal.cluster);
-    json_write_hex(&json, "history", j->route.writer);
-    json_write_uint(&json, "revision", (uint64_t)j->goal.revision ?: j->route.revision);
-    json_write_uint(&json, "index", j->route.last);
-    if (backup_route_term(j->target, &j->route, &term) == OK) /* otherwise the restore says what is left */
-        json_write_uint(&json, "lastTerm", term);
-    json_write_uint(&json, "baseRevision", j->route.copy.revision);
-    json_write_uint(&json, "highestRevision", j->highest);
-    json_write_uint(&json, "unixMs", backup_goal_is_time(&j->goal) ? j->goal.unix_ms : j->route.unix_ms);
-    json_end_object(&json);
-    puts(arena_take_text(&u->task.arena, &json));
-    return OK;
+    f.committed_revision = f.revision;
+    (void)!backup_route_term(j->target, &j->route, &f.term); /* if it fails, the restore says what is left */
+    return utl_send_facts(u, f);
+}
+
+err_t utl_backup_find(struct utl *u)
+{
+    u->founding = backup_token_hash(u->request->state_id);
+    return utl_backup_at_point(u, &(struct backup_job){0}, "reading the backup", send_point, NULL);
 }
 
 err_t utl_backup_members(struct utl *u)
 {
     struct backup_target *t = NULL;
     struct overview all = {.members = ""};
-    err_t err;
+    err_t err = utl_backup_open(u, &t);
 
-    if (line_has(&u->line, "point-for")) {
-        u->serves_program = true;
-        u->founding = backup_token_hash(line_text(&u->line, "point-for"));
-        return utl_backup_at_point(u, &(struct backup_job){0}, "reading the backup", print_point, NULL);
-    }
-    err = utl_backup_open(u, &t);
     if (err == OK)
         err = read_overview(u, t, 0, &all);
     if (err == OK && *all.members == '\0')

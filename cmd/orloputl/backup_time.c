@@ -5,13 +5,13 @@
 
 /* The state of this very moment is on its way into the backup: whoever asks for it gets the newest
  * that has arrived. A whole second means its first instant, so that a time never includes a later write. */
-static err_t read_time(struct utl *u, struct backup_goal *out)
+static err_t read_time(struct utl *u, const char *text, struct backup_goal *out)
 {
     const uint64_t now_ms = clock_unix_ms();
     uint64_t at_ms;
     char why[256];
 
-    if (moment_parse(line_text(&u->line, "time"), now_ms, &at_ms, why, sizeof why) != OK)
+    if (moment_parse(text, now_ms, &at_ms, why, sizeof why) != OK)
         return utl_misused(u, "--time: %s", why);
     if (at_ms == 0)
         return utl_misused(u, "--time must be after 1970-01-01T00:00:00Z");
@@ -20,10 +20,10 @@ static err_t read_time(struct utl *u, struct backup_goal *out)
     return OK;
 }
 
-err_t utl_backup_goal(struct utl *u, struct backup_goal *out)
+err_t utl_backup_goal(struct utl *u, const Orloputl__Moment *m, struct backup_goal *out)
 {
     *out = (struct backup_goal){.now_unix_ms = clock_unix_ms()};
-    if (line_given(&u->line, "revision") && (out->revision = line_int(&u->line, "revision")) <= 0)
+    if (m->has_revision && (out->revision = m->revision) <= 0)
         return utl_misused(u, "--revision must be positive");
-    return line_given(&u->line, "time") ? read_time(u, out) : OK;
+    return m->time != NULL ? read_time(u, m->time, out) : OK;
 }

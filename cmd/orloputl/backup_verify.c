@@ -85,7 +85,8 @@ static err_t verify(struct utl *u, struct backup_target *t, const struct backup_
     struct backup_verifier verifier = {.target = t};
     struct backup_ranges all;
     struct tally tally = {0};
-    err_t err = utl_backup_time_flag(u, "since", &tally.since_ms);
+    err_t err = utl_backup_time_flag(u, "since", line_given(&u->line, "since") ? line_text(&u->line, "since") : NULL,
+                                     &tally.since_ms);
 
     if (err != OK)
         return err;
@@ -98,7 +99,7 @@ static err_t verify(struct utl *u, struct backup_target *t, const struct backup_
     name_gaps(c, &all, tally.since_ms);
     fflush(stdout); /* before the error, where both go to one file */
     if (err == OK && all.count == 0)
-        err = utl_fail(u, ERR_NOT_FOUND, "there is no complete backup in %s", line_text(&u->line, "target"));
+        err = utl_fail(u, ERR_NOT_FOUND, "there is no complete backup in %s", u->backup.target);
     else if (err == OK && tally.problems > 0)
         err = utl_fail(u, ERR_CORRUPT,
                        "backup verification found %zu problem(s), so some points cannot be restored. If the cluster "
@@ -119,16 +120,16 @@ err_t utl_backup_verify(struct utl *u)
     struct backup_catalog c = {0};
     struct backup_target *t = NULL;
     uint64_t cluster = 0;
-    err_t err = line_given(&u->line, "cluster") ? utl_backup_cluster(u, &cluster) : OK;
+    err_t err = u->backup.cluster != NULL ? utl_backup_cluster(u, &cluster) : OK;
 
     if (err == OK)
         err = utl_backup_open(u, &t);
-    if (err == OK && line_has(&u->line, "allow-unencrypted"))
+    if (err == OK && u->backup.allows_unencrypted)
         t->accepts_plain = true;
     if (err == OK && cluster == 0 && (err = utl_backup_catalog_or_deleted(u, t, &c)) == OK)
         utl_backup_explain_choice(u, t, &c);
     else if (err == OK && (err = backup_catalog_read(t, cluster, &c)) != OK)
-        utl_fail(u, err, "%s", backup_target_why(t, err));
+        (void)utl_fail(u, err, "%s", backup_target_why(t, err));
     if (err == OK)
         err = verify(u, t, &c);
     backup_catalog_deinit(&c);

@@ -79,8 +79,8 @@ static void advise_recovery(struct check *c)
 {
     struct utl *u = c->u;
 
-    utl_fail(u, ERR_CORRUPT, "%s. Mount any missing disk. %s", text_printf(&u->task.arena, "%s", u->task.report),
-             recovery_advice(u, c->source.path));
+    (void)utl_fail(u, ERR_CORRUPT, "%s. Mount any missing disk. %s", text_printf(&u->task.arena, "%s", u->task.report),
+                   recovery_advice(u, c->source.path));
 }
 
 /* --- files ----------------------------------------------------------------------------------------------------- */
@@ -291,7 +291,7 @@ static err_t check_snapshot(struct check *c)
 
     c->disk = file.disk;
     if (err == OK)
-        err = check_file(c, file.path, !line_has(&c->u->line, "skip-hash-check"));
+        err = check_file(c, file.path, !c->u->options.skips_hash_check);
     snapshot_input_close(&file);
     return err;
 }
@@ -305,7 +305,7 @@ static err_t refuse_corrupt(struct check *c, const char *path)
     if (c->is_of_etcd)
         return utl_fail(u, ERR_CORRUPT,
                         "%s is corrupt: restore a backup, or in a cluster remove the member and add it again", path);
-    utl_fail(u, ERR_CORRUPT, "%s is corrupt", path);
+    (void)utl_fail(u, ERR_CORRUPT, "%s is corrupt", path);
     if (c->source.kind != DATA_SOURCE_KEPT)
         advise_recovery(c);
     damaged_advise_salvage(u, &c->source);
@@ -315,7 +315,7 @@ static err_t refuse_corrupt(struct check *c, const char *path)
 err_t utl_check(struct utl *u)
 {
     struct check c = {.u = u};
-    const char *path = u->line.args[0];
+    const char *path = u->options.argument;
     err_t err = utl_find_source(u, path, &c.source);
 
     if (err == OK)

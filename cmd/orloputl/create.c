@@ -36,7 +36,7 @@ static err_t refuse_kept_data(struct utl *u, const struct new_member *m)
 
 err_t utl_create(struct utl *u)
 {
-    const char *dir = line_text(&u->line, "data-dir");
+    const char *dir = u->options.data_dir;
     struct new_cluster cluster = {0};
     struct new_member m = {0};
     struct kv_store_status status;

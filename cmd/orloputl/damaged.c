@@ -137,10 +137,11 @@ static void explain_unreadable_source(struct utl *u, const struct salvage *s)
         lacks_backup ? CONDITION_RECOVERY_NEEDS_BACKUP : CONDITION_RECOVERY_NOTHING_LEFT,
         .facts = {.path = data_dir_name(s->dir), .url = s->backup.access.url, .reason = s->backup.problem}};
 
-    utl_fail(u, ERR_CONFIG, "%s. %s", condition_text(&u->task.arena, &why),
-             lacks_backup ? "Bring the backup back, and run this again; a share may be unmounted"
-                          : "Check that all disks are mounted. On a server, `orlopctl recover` shows what the other "
-                            "servers and the backup have. Otherwise read a backup with `orloputl backup dump`");
+    (void)utl_fail(u, ERR_CONFIG, "%s. %s", condition_text(&u->task.arena, &why),
+                   lacks_backup
+                       ? "Bring the backup back, and run this again; a share may be unmounted"
+                       : "Check that all disks are mounted. On a server, `orlopctl recover` shows what the other "
+                         "servers and the backup have. Otherwise read a backup with `orloputl backup dump`");
 }
 
 static err_t rebuild(struct utl *u, const char *original, struct damaged *d)
@@ -190,7 +191,7 @@ static err_t add_backup(struct utl *u, const char *original, struct data_dir_opt
     struct disk *disk = data_dir_disk(s->member.dir);
     err_t err;
 
-    if (b->first->cluster->member_count == 1 || line_has(&u->line, "ignore-backup"))
+    if (b->first->cluster->member_count == 1 || u->options.ignores_backup)
         return OK;
     member_backup_find(u, original, disk, &s->backup, &d->keys);
     err = own_backup_await_list(&u->task, &s->backup, disk, b->cluster_id, LIST_TIMEOUT_MS);
@@ -204,11 +205,10 @@ static err_t add_backup(struct utl *u, const char *original, struct data_dir_opt
 
 static err_t open_member(struct utl *u, const struct data_source *source, const char *original, struct damaged *d)
 {
-    const struct data_dir_options o = d->use == DAMAGED_RECOVER
-                                          ? (struct data_dir_options){.data_dir = original,
-                                                                      .wal_dir = line_text(&u->line, "wal-dir"),
-                                                                      .is_for_tool = true}
-                                          : member_copy_options(&d->copy);
+    const struct data_dir_options o =
+        d->use == DAMAGED_RECOVER
+            ? (struct data_dir_options){.data_dir = original, .wal_dir = u->options.wal_dir, .is_for_tool = true}
+            : member_copy_options(&d->copy);
     err_t refused;
 
     if (d->use == DAMAGED_READ)
@@ -219,8 +219,7 @@ static err_t open_member(struct utl *u, const struct data_source *source, const 
         return add_backup(u, original, o, d);
     /* A WAL that has lost its end opens without an error, so only the backup reveals that damage. Only --salvage
      * repairs it; the other commands warn. */
-    if (d->use != DAMAGED_SALVAGE || !line_given(&u->line, "salvage") ||
-        !member_source_has_lost_end(u, source, &d->salvage.member))
+    if (d->use != DAMAGED_SALVAGE || !u->options.salvages || !member_source_has_lost_end(u, source, &d->salvage.member))
         return OK;
     stored_member_close(&d->salvage.member);
     return open_rebuilt(u, original, o, ERR_CORRUPT, d);
@@ -247,9 +246,8 @@ static err_t make_copy(struct utl *u, const struct data_source *source, struct d
 {
     if (d->use != DAMAGED_END_LOG)
         return lock_original(u, source, d) ?: member_copy_link(u, source, &d->copy);
-    u->serves_program = true;
     u->task.where.kind = INSTALLED_BY_INIT;
-    return member_copy_make(u, source, line_text(&u->line, "wal-dir"), line_has(&u->line, "in-use"), &d->copy);
+    return member_copy_make(u, source, u->options.wal_dir, u->request != NULL && u->request->dir->is_in_use, &d->copy);
 }
 
 /* Whether DAMAGED_SALVAGE would go on, or else say how to, where DAMAGED_READ has failed with `refused`. */
@@ -293,7 +291,7 @@ void damaged_advise_salvage(struct utl *u, const struct data_source *source)
         shell_word(a, source->path), member_source_wal_flag(u));
     const size_t room = sizeof u->task.report - 1 - min_u64(strlen(advice), sizeof u->task.report / 2);
 
-    utl_fail(u, ERR_CORRUPT, "%.*s%s", (int)room, reason, advice);
+    (void)utl_fail(u, ERR_CORRUPT, "%.*s%s", (int)room, reason, advice);
 }
 
 err_t damaged_explain_read(struct utl *u, const struct data_source *source, err_t err)

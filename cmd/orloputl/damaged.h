@@ -10,8 +10,7 @@ enum damaged_use {
     DAMAGED_PLAN,    /* the same on a copy, which checks the directory and its lock, and changes nothing there */
     DAMAGED_SALVAGE, /* a copy, for a command that only reads a source (member_source.h) */
     DAMAGED_READ,    /* likewise, but it refuses the damage that a start would find, and names `export --salvage` */
-    /* A copy for --end-log, by which orlopctl reads data that no quorum will continue. With --in-use, a damaged member
-     * holds the lock. */
+    /* A copy of data that no quorum will continue, with all of its WAL. */
     DAMAGED_END_LOG,
 };
 
@@ -24,7 +23,7 @@ struct damaged {
     bool is_behind;          /* it is intact, and was rebuilt because the backup is ahead */
 };
 
-/* As stored_member_open(), with the command's --wal-dir. With --target and --backup-key-file, that backup takes the place
+/* As stored_member_open(), with the command's --wal-dir. A target in u->backup takes the place
  * of the member's own, and the credentials are those of the environment. `place` is as in struct member_copy. */
 MUST_CHECK err_t damaged_open(struct utl *u, const struct data_source *source, enum damaged_use use, const char *place,
                               struct damaged *out);

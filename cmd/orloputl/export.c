@@ -103,7 +103,7 @@ static err_t write_dir(struct utl *u, struct disk *target, const char *path, con
         err = snap_file_write(d, DIR_SNAP_PATH, &at, buf_bytes(&json));
     buf_deinit(&json);
     if (err != OK)
-        utl_fail(u, err, "cannot write the new WAL: %s", err_text(err));
+        (void)utl_fail(u, err, "cannot write the new WAL: %s", err_text(err));
     if (err == OK)
         err = db_file_write(&u->task, d, DIR_ETCD_DB_PATH, b->first->view, false);
     for (size_t i = ARRAY_LEN(dirs); err == OK && i > 0; i--)
@@ -170,10 +170,10 @@ static err_t open_member(struct export_job *e, const char *place, struct damaged
     const struct booted *b = &d->salvage.member.booted;
     err_t err;
 
-    if (line_has(&u->line, "end-log"))
+    if (u->options.ends_log)
         err = open_ended(u, &e->source, d);
     else
-        err = damaged_open(u, &e->source, line_has(&u->line, "salvage") ? DAMAGED_SALVAGE : DAMAGED_READ, place, d);
+        err = damaged_open(u, &e->source, u->options.salvages ? DAMAGED_SALVAGE : DAMAGED_READ, place, d);
     if (err != OK)
         return err;
     e->revision = kv_view_revision(b->first->view);
@@ -221,7 +221,7 @@ static err_t fill_file(struct export_job *e, struct output_file *file)
     struct utl *u = e->u;
     struct disk *here;
     struct damaged d;
-    err_t err = open_member(e, text_printf(&u->task.arena, "%s.source", file->path), &d);
+    err_t err = open_member(e, output_scratch_path(u, file, ".source"), &d);
 
     if (err != OK)
         return err;
@@ -229,7 +229,7 @@ static err_t fill_file(struct export_job *e, struct output_file *file)
     err = db_file_write(&u->task, here, file->part, d.salvage.member.booted.first->view, true);
     disk_destroy(here);
     task_progress_end(&u->task);
-    if (err == ERR_CORRUPT && !line_has(&u->line, "salvage"))
+    if (err == ERR_CORRUPT && !u->options.salvages)
         err = damaged_explain_read(u, &e->source, err);
     if (err == OK)
         err = output_file_commit(u, file);
@@ -252,12 +252,12 @@ static err_t export_file(struct export_job *e)
 
 static err_t export_member(struct export_job *e)
 {
-    const bool is_directory = line_has(&e->u->line, "directory");
+    const bool is_directory = e->u->options.writes_directory;
     const err_t err = is_directory ? export_dir(e) : export_file(e);
 
     if (err != OK)
         return err;
-    printf("Exported %s to %s: revision %" PRId64 "\n", line_text(&e->u->line, "data-dir"), e->target, e->revision);
+    printf("Exported %s to %s: revision %" PRId64 "\n", e->u->options.data_dir, e->target, e->revision);
     print_version(e);
     if (is_directory)
         print_next_steps(e->member_count);
@@ -281,7 +281,7 @@ static bool is_in_member(struct arena *a, const char *member_dir, const char *ta
 
 static const char *advice_for_file(const struct utl *u)
 {
-    if (!line_has(&u->line, "salvage"))
+    if (!u->options.salvages)
         return "To convert a snapshot file, first run `orloputl snapshot restore`";
     return "A damaged snapshot file cannot be salvaged: use another one. If only its hash is missing or wrong, "
            "`orloputl snapshot restore --skip-hash-check` makes a directory of it";
@@ -289,21 +289,21 @@ static const char *advice_for_file(const struct utl *u)
 
 err_t utl_export(struct utl *u)
 {
-    struct export_job e = {.u = u, .target = u->line.args[0]};
+    struct export_job e = {.u = u, .target = u->options.argument};
     err_t err;
 
-    if (!line_has(&u->line, "data-dir"))
+    if (*u->options.data_dir == '\0')
         return utl_misused(u, "export requires --data-dir, the directory to read");
-    if ((line_has(&u->line, "salvage") || line_has(&u->line, "end-log")) && line_has(&u->line, "directory"))
+    if ((u->options.salvages || u->options.ends_log) && u->options.writes_directory)
         return utl_misused(u,
                            "--salvage writes only a snapshot file, because the member may have lost votes and writes");
-    u->task.disables_auth = line_has(&u->line, "disable-auth");
-    if (u->task.disables_auth && line_has(&u->line, "directory"))
+    u->task.disables_auth = u->options.disables_auth;
+    if (u->task.disables_auth && u->options.writes_directory)
         return utl_misused(u,
                            "--disable-auth writes only a snapshot file, because all members must have the same state");
     err = utl_read_etcd_version(u);
     if (err == OK)
-        err = member_source_find(u, line_text(&u->line, "data-dir"), advice_for_file(u), &e.source);
+        err = member_source_find(u, u->options.data_dir, advice_for_file(u), &e.source);
     if (err != OK)
         return err;
     if (is_in_member(&u->task.arena, data_source_member(&u->task.arena, &e.source), e.target))

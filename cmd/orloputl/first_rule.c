@@ -83,7 +83,7 @@ static err_t write_rule(struct utl *u, struct kv_store *store, uint64_t store_by
     err_t err;
 
     if (!quota_rule_decode(role, &rule))
-        return utl_misused(u, "--first-quota-rule is not the role name of a quota rule");
+        return utl_fail(u, ERR_CONFIG, "the request has an invalid quota rule");
     view = kv_store_view(store);
     err = access_auth_of_view(view, &auth);
     kv_view_unref(view);
@@ -101,7 +101,7 @@ static err_t write_rule(struct utl *u, struct kv_store *store, uint64_t store_by
 
 err_t first_rules_write(struct utl *u, struct kv_store *store, uint64_t store_bytes, struct variables *obstacles)
 {
-    char **roles = text_split(&u->task.arena, line_text(&u->line, "first-quota-rule"), "\n");
+    char **roles = text_split(&u->task.arena, u->request == NULL ? "" : u->request->member->quota_roles ?: "", "\n");
     err_t err = OK;
 
     *obstacles = (struct variables){&u->task.arena, NULL};

@@ -1,6 +1,6 @@
 /* first_rule -- the quota rules that a new cluster starts with (admin/quota/quota_rule.h).
  *
- * orlopctl passes them in the unlisted flag --first-quota-rule, one per line. They are written into the first state, so
+ * orlopctl passes them in its request. They are written into the first state, so
  * that they are in force before the first client connects, and an interrupted `init` cannot leave a cluster without
  * them. */
 #ifndef ORLOP_CMD_ORLOPUTL_FIRST_RULE_H

@@ -4,6 +4,7 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "base/encoding/text.h"
 #include "cmd/orloputl/damaged.h"
 #include "cmd/orloputl/snapshot_input.h"
 #include "server/builder/new_member.h"
@@ -60,7 +61,10 @@ static err_t hash_file(struct utl *u, const struct snapshot_input *file)
     struct etcd_db_load_options load = {.disk = file->disk, .path = file->path};
     struct new_member m = {0};
     struct etcd_db_summary s;
-    err_t err = new_member_begin(&u->task, utl_scratch_path(u), "", DIR_RESTORE, &m);
+    struct output_file scratch = {0};
+    err_t err =
+        output_dir_begin(u, utl_scratch_path(u), &scratch)
+            ?: new_member_begin(&u->task, text_printf(&u->task.arena, "%s/data", scratch.part), "", DIR_RESTORE, &m);
 
     if (err == OK)
         err = new_member_open_database(&u->task, &m);
@@ -71,6 +75,7 @@ static err_t hash_file(struct utl *u, const struct snapshot_input *file)
     if (err == OK)
         err = hash_tables(u, m.tables);
     new_member_deinit(&m);
+    output_file_deinit(&scratch);
     return err;
 }
 
@@ -78,7 +83,7 @@ err_t utl_hashkv(struct utl *u)
 {
     struct snapshot_input file;
     struct data_source source;
-    err_t err = utl_check_format(u) ?: utl_find_source(u, u->line.args[0], &source);
+    err_t err = utl_check_format(u) ?: utl_find_source(u, u->options.argument, &source);
 
     if (err != OK)
         return err;

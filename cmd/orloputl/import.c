@@ -9,7 +9,6 @@
 #include <unistd.h>
 
 #include "admin/quota/quota_rule.h"
-#include "base/json/write.h"
 #include "base/min.h"
 #include "base/os/shell.h"
 #include "cmd/orloputl/first_rule.h"
@@ -39,11 +38,11 @@ static const char *first_given(const struct utl *u, const char *const *flags)
 
 static err_t import_same_member(struct utl *u)
 {
-    const struct etcd_member_options o = {.from = u->line.args[0],
-                                          .from_wal_dir = line_text(&u->line, "from-wal-dir"),
-                                          .data_dir = line_text(&u->line, "data-dir"),
-                                          .wal_dir = line_text(&u->line, "wal-dir"),
-                                          .drop_v2_data = line_has(&u->line, "drop-v2-data")};
+    const struct etcd_member_options o = {.from = u->options.argument,
+                                          .from_wal_dir = u->options.from_wal_dir,
+                                          .data_dir = u->options.data_dir,
+                                          .wal_dir = u->options.wal_dir,
+                                          .drop_v2_data = u->options.drops_v2_data};
     struct etcd_member_result r;
     err_t err;
 
@@ -97,7 +96,7 @@ static int64_t needed_quota_bytes(const struct config *config, const struct kv_s
 /* The storage quota of the member, once orlopctl has raised it to what the data needs. */
 static uint64_t future_quota_bytes(const struct utl *u, const struct config *config, const struct kv_store *store)
 {
-    const int64_t given = line_int(&u->line, "quota-backend-bytes") ?: config->quota_backend_bytes;
+    const int64_t given = u->request->member->quota_bytes ?: config->quota_backend_bytes;
     struct kv_store_status status;
 
     kv_store_status(store, &status);
@@ -108,71 +107,72 @@ static err_t add_first_rules(struct import_job *job, const struct config *config
 {
     struct utl *u = job->u;
     const struct kv_store_options o = {.backend = job->member.tables};
-    struct variables obstacles;
     struct kv_store *store;
     err_t err = kv_store_open(&o, u->task.report, sizeof u->task.report, &store);
 
     if (err != OK)
         return err;
-    err = first_rules_write(u, store, future_quota_bytes(u, config, store), &obstacles);
+    err = first_rules_write(u, store, future_quota_bytes(u, config, store), &job->rule_obstacles);
     kv_store_close(store);
-    json_begin_object(&job->result, "quotaRuleObstacles");
-    VARIABLES_EACH(e, &obstacles, "")
-        json_write_styled(&job->result, e->key, bytes_str(e->value), JSON_STYLE_LOG);
-    json_end_object(&job->result);
     return err;
+}
+
+static char **list_of(const struct variables *v, size_t *count)
+{
+    VARIABLES_EACH(e, v, "")
+        ++*count;
+    return variables_as_environment(v);
+}
+
+static err_t send_result(struct import_job *job, const struct config *config, const struct kv_store_status *status)
+{
+    Orloputl__Import *r = &job->result;
+
+    r->revision = status->revision;
+    r->quota_bytes = needed_quota_bytes(config, status);
+    r->rule_obstacles = list_of(&job->rule_obstacles, &r->n_rule_obstacles);
+    r->source_members = list_of(&job->source_members, &r->n_source_members);
+    return utl_send(job->u, (Orloputl__Result){.import = r});
 }
 
 static void print_result(struct import_job *job, const struct config *config, const struct kv_store_status *status)
 {
     const int64_t quota = needed_quota_bytes(config, status);
 
-    if (job->is_json) {
-        json_write_int(&job->result, "revision", status->revision);
-        json_write_int(&job->result, "quotaBackendBytes", quota);
-        json_end_object(&job->result);
-        printf("%.*s\n", (int)job->result.len, job->result.data);
-    } else {
-        printf("Imported revision %" PRId64 " of %s to %s: member %s (%" PRIx64 ") of the new cluster %" PRIx64
-               ", revision %" PRId64 "\n",
-               status->revision - job->bump_revision, job->source, line_text(&job->u->line, "data-dir"), config->name,
-               job->cluster->member_id, job->cluster->cluster_id, status->revision);
-        print_start_command(job->u);
-    }
+    printf("Imported revision %" PRId64 " of %s to %s: member %s (%" PRIx64 ") of the new cluster %" PRIx64
+           ", revision %" PRId64 "\n",
+           status->revision - job->bump_revision, job->source, job->u->options.data_dir, config->name,
+           job->cluster->member_id, job->cluster->cluster_id, status->revision);
+    print_start_command(job->u);
     fflush(stdout);
-    if (quota != 0 && !job->is_json)
+    if (quota != 0)
         buf_printf(&job->warnings,
                    "Warning: the data takes %" PRId64
                    " MiB, and orlop rejects writes above its default quota of %" PRId64
                    " MiB. Start it with --quota-backend-bytes=%" PRId64 ".\n",
                    status->db_bytes_in_use >> 20, config->quota_backend_bytes >> 20, quota);
-    if (job->warnings.len > 0)
-        fwrite(job->warnings.data, 1, job->warnings.len, stderr);
 }
 
 static err_t import_new_cluster(struct utl *u, const char *source, import_fn *fill)
 {
     struct new_cluster cluster = {0};
-    struct import_job job = {
-        .u = u, .source = source, .cluster = &cluster.bootstrap, .bump_revision = line_int(&u->line, "bump-revision")};
+    struct import_job job = {.u = u, .source = source, .cluster = &cluster.bootstrap, .bump_revision = u->options.bump};
     struct kv_store_status status;
     err_t err = new_cluster_init(u, &cluster);
 
-    job.is_json = strcmp(line_text(&u->line, "write-out"), "json") == 0;
-    json_begin_object(&job.result, NULL);
+    job.source_members.arena = job.rule_obstacles.arena = &u->task.arena;
     if (err == OK)
         job.max_request_bytes = cluster.config->max_request_bytes;
-    if (err == OK && !job.is_json)
+    if (err == OK)
         print_notice();
     if (err == OK)
-        err = new_member_begin(&u->task, line_text(&u->line, "data-dir"), line_text(&u->line, "wal-dir"), DIR_RESTORE,
-                               &job.member);
+        err = new_member_begin(&u->task, u->options.data_dir, u->options.wal_dir, DIR_RESTORE, &job.member);
     if (err == OK)
         err = new_member_open_database(&u->task, &job.member);
     task_progress_begin(&u->task, "importing");
     if (err == OK)
         err = fill(&job);
-    if (err == OK && line_has(&u->line, "first-quota-rule"))
+    if (err == OK && u->request != NULL)
         err = add_first_rules(&job, cluster.config);
     if (err == OK)
         err = new_member_write_wal(&u->task, &job.member, job.cluster);
@@ -181,11 +181,14 @@ static err_t import_new_cluster(struct utl *u, const char *source, import_fn *fi
     task_progress_end(&u->task);
     if (err == OK)
         err = new_member_commit(&u->task, &job.member);
-    if (err == OK)
+    if (err == OK && u->request != NULL)
+        err = send_result(&job, cluster.config, &status);
+    else if (err == OK)
         print_result(&job, cluster.config, &status);
+    if (err == OK && job.warnings.len > 0)
+        fwrite(job.warnings.data, 1, job.warnings.len, stderr);
     new_member_deinit(&job.member);
     buf_deinit(&job.warnings);
-    buf_deinit(&job.result);
     new_cluster_deinit(&cluster);
     return err;
 }
@@ -211,7 +214,8 @@ static err_t import_directory(struct utl *u, const char *dir)
         if (!contains(dir, "member") && contains(dir, inside[i].evidence))
             return utl_fail(u, ERR_NOT_FOUND, "%s is not a data directory: import %s/%s instead", dir, dir,
                             inside[i].source);
-    if ((contains(dir, "name") && contains(dir, "config")) || first_given(u, cluster_flags) != NULL)
+    if ((contains(dir, "name") && contains(dir, "config")) || u->request != NULL ||
+        first_given(u, cluster_flags) != NULL)
         return import_new_cluster(u, dir, import_etcd_directory);
     return import_same_member(u);
 }
@@ -248,15 +252,15 @@ static err_t check_flags(struct utl *u, bool is_endpoint, bool is_file)
 {
     const char *for_endpoint = first_given(u, endpoint_flags), *for_directory = first_given(u, directory_flags);
 
-    if (is_endpoint == (u->line.arg_count == 1))
+    if (is_endpoint == (u->options.argument != NULL))
         return utl_misused(u, "import requires either SOURCE or --from-endpoint");
-    if (!line_has(&u->line, "data-dir"))
+    if (*u->options.data_dir == '\0')
         return utl_misused(u, "import requires --data-dir, the directory to create");
     if (for_endpoint != NULL && !is_endpoint)
         return utl_misused(u, "--%s requires --from-endpoint", for_endpoint);
     if (for_directory != NULL && (is_endpoint || is_file))
         return utl_misused(u, "--%s applies only to an etcd data directory", for_directory);
-    if (line_int(&u->line, "bump-revision") <= 0)
+    if (u->options.bump <= 0)
         return utl_misused(u, "--bump-revision must be positive");
     return OK;
 }
@@ -264,13 +268,13 @@ static err_t check_flags(struct utl *u, bool is_endpoint, bool is_file)
 err_t utl_import(struct utl *u)
 {
     const bool is_endpoint = line_given(&u->line, "from-endpoint");
-    const char *source = u->line.arg_count == 1 ? u->line.args[0] : line_text(&u->line, "from-endpoint");
+    const char *source = u->options.argument ?: line_text(&u->line, "from-endpoint");
     struct stat st = {0};
     const int error = is_endpoint || stat(source, &st) == 0 ? 0 : errno;
     err_t err = check_flags(u, is_endpoint, S_ISREG(st.st_mode));
 
     if (err == OK)
-        err = task_assume_owner(&u->task, line_text(&u->line, "data-dir"));
+        err = task_assume_owner(&u->task, u->options.data_dir);
     if (err != OK)
         return err;
     if (is_endpoint)

@@ -9,8 +9,6 @@
 #include "cmd/orloputl/utl.h"
 #include "server/builder/stored_member.h"
 
-enum { EXIT_BAD_ARGUMENTS = 128 }; /* as etcdutl */
-
 /* --- what it can do ------------------------------------------------------------------------------------------------- */
 
 static const struct flag common_flags[] = {
@@ -21,11 +19,9 @@ static const struct flag common_flags[] = {
 };
 #define RESTORE_FLAGS                                                                                                  \
     {"raise-to-time", 0, FLAG_TEXT, NULL,                                                                              \
-     "raise the revision to this time; default: now, for one member without --bump-revision"},                         \
-    {                                                                                                                  \
-        "drop-leases", 0, FLAG_SWITCH, NULL,                                                                           \
-            "leave out all leases and their keys, such as locks; give it on every member"                              \
-    }
+     "raise the revision to this time; default without --bump-revision: now, or the first start of several members"},  \
+        {"drop-leases", 0, FLAG_SWITCH, NULL,                                                                          \
+         "leave out all leases and their keys, such as locks; give it on every member"}
 static const struct flag restore_flags[] = {
     {"data-dir", 0, FLAG_TEXT, NULL, "the data directory to create; default: NAME.etcd"},
     {"wal-dir", 0, FLAG_TEXT, NULL, "a separate directory for the new WAL"},
@@ -46,15 +42,11 @@ static const struct flag restore_flags[] = {
     {"target", 0, FLAG_TEXT, NULL, "the server's --backup-target; default: that of this host's `orlopctl init`"},      \
         {"root", 0, FLAG_TEXT, NULL, "the --root that `orlopctl init` or `join` was given"},                           \
         {"backup-key-file", 0, FLAG_TEXT, NULL, "the keys of an encrypted backup"},                                    \
-    {                                                                                                                  \
-        "backup-s3-instance-role", 0, FLAG_SWITCH, NULL, "use the credentials of this EC2 instance's role for S3"      \
-    }
+        {"backup-s3-instance-role", 0, FLAG_SWITCH, NULL, "use the credentials of this EC2 instance's role for S3"}
 static const struct flag backup_target_flags[] = {BACKUP_TARGET_FLAGS, {0}};
 #define BUCKET_AS_OF_FLAG                                                                                              \
-    {                                                                                                                  \
-        "bucket-as-of", 0, FLAG_TEXT, NULL,                                                                            \
-            "read what a versioned bucket had received by this time, even if it was deleted or overwritten"            \
-    }
+    {"bucket-as-of", 0, FLAG_TEXT, NULL,                                                                               \
+     "read what a versioned bucket had received by this time, even if it was deleted or overwritten"}
 static const struct flag backup_list_flags[] = {BACKUP_TARGET_FLAGS, BUCKET_AS_OF_FLAG, {0}};
 static const struct flag backup_verify_flags[] = {
     BACKUP_TARGET_FLAGS,
@@ -69,48 +61,30 @@ static const struct flag backup_verify_flags[] = {
         {"cluster", 0, FLAG_TEXT, NULL, "the cluster ID, if the target holds backups of several clusters"},            \
         {"history", 0, FLAG_TEXT, NULL, "one of several histories, by its ID in `backup list -w table`"},              \
         {"allow-diverged", 0, FLAG_SWITCH, NULL, "also use base backups from a member that had a CORRUPT alarm"},      \
-    {                                                                                                                  \
-        "allow-unencrypted", 0, FLAG_SWITCH, NULL, "with --backup-key-file, also use objects that are not encrypted"   \
-    }
+        {"allow-unencrypted", 0, FLAG_SWITCH, NULL, "with --backup-key-file, also use objects that are not encrypted"}
 static const struct flag backup_log_flags[] = {
     BACKUP_SOURCE_FLAGS,
     {"since", 0, FLAG_TEXT, NULL, "begin at this time, such as 2h or 14:30; default: the oldest point"},
     {"contains", 0, FLAG_TEXT, NULL, "only keys that contain this text"},
-    {"print-revision", 0, FLAG_SWITCH, NULL, NULL /* for orlopctl: a last line has the revision that was reached */},
     {0},
 };
 static const struct flag backup_dump_flags[] = {
     BACKUP_SOURCE_FLAGS,
     {"revision", 0, FLAG_INT, NULL, "the revision to read; default: the newest"},
     {"time", 0, FLAG_TEXT, NULL, "the point in time to read"},
-    /* For orlopctl. With --keys-only, a line has the length of the value. */
-    {"contains", 0, FLAG_TEXT, NULL, NULL},
-    {"keys-only", 0, FLAG_SWITCH, NULL, NULL},
-    {"print-revision", 0, FLAG_SWITCH, NULL, NULL},
     {0},
 };
-static const struct flag backup_members_flags[] = {
-    BACKUP_SOURCE_FLAGS,
-    {"point-for", 0, FLAG_TEXT, NULL, "for orlopctl: also find the point that a recovery file with this ID restores"},
-    {"revision", 0, FLAG_INT, NULL, "with --point-for, the revision to find"},
-    {"time", 0, FLAG_TEXT, NULL, "with --point-for, the time to find"},
-    {0},
-};
+static const struct flag backup_members_flags[] = {BACKUP_SOURCE_FLAGS, {0}};
 #define MEMBER_FLAGS                                                                                                   \
     {"name", 0, FLAG_TEXT, NULL, "the member's name; this and the next three flags default as in the server"},         \
         {"initial-cluster", 0, FLAG_TEXT, NULL, "all members of the new cluster, as NAME=URL,NAME=URL"},               \
         {"initial-cluster-token", 0, FLAG_TEXT, NULL, "a token that distinguishes the new cluster from others"},       \
-    {                                                                                                                  \
-        "initial-advertise-peer-urls", 0, FLAG_TEXT, NULL, "this member's peer URLs"                                   \
-    }
+        {"initial-advertise-peer-urls", 0, FLAG_TEXT, NULL, "this member's peer URLs"}
 static const struct flag backup_restore_flags[] = {
     BACKUP_SOURCE_FLAGS,
     {"revision", 0, FLAG_INT, NULL, "the revision to restore; default: the newest"},
     {"time", 0, FLAG_TEXT, NULL, "the point in time to restore"},
     {"users", 0, FLAG_TEXT, NULL, "then: also restore users, roles and quota rules; now: keep the newest (default)"},
-    {"serves-k3s", 0, FLAG_SWITCH, NULL, NULL},
-    {"as-is", 0, FLAG_SWITCH, NULL, NULL /* these are for orlopctl: see restore_access.h */},
-    {"preview", 0, FLAG_SWITCH, NULL, NULL},
     {"etcd-version", 0, FLAG_TEXT, NULL, "write FILE for this etcd, such as 3.6; default: the cluster version"},
     {"data-dir", 0, FLAG_TEXT, NULL, "create this data directory instead of FILE"},
     {"set-aside", 0, FLAG_SWITCH, NULL, "accept a --data-dir with data, and keep that in member.before-restore-N"},
@@ -129,7 +103,6 @@ static const struct flag backup_test_flags[] = {
 static const struct flag create_flags[] = {
     {"data-dir", 0, FLAG_TEXT, NULL, "the data directory to create (required)"},
     MEMBER_FLAGS,
-    {"first-quota-rule", 0, FLAG_TEXT, NULL, NULL /* for orlopctl: see first_rule.h */},
     {0},
 };
 static const struct flag import_flags[] = {
@@ -148,8 +121,6 @@ static const struct flag import_flags[] = {
     {"initial-cluster", 0, FLAG_TEXT, NULL, "new cluster: all members, as NAME=URL,NAME=URL; default: this one"},
     {"initial-cluster-token", 0, FLAG_TEXT, NULL, "new cluster: a token that distinguishes it from others"},
     {"bump-revision", 0, FLAG_INT, "1000000000", "new cluster: how much to add to the revision"},
-    {"first-quota-rule", 0, FLAG_TEXT, NULL, NULL /* for orlopctl: see first_rule.h */},
-    {"quota-backend-bytes", 0, FLAG_INT, NULL, NULL /* the member's, for the percentage of that rule */},
     {0},
 };
 static const struct flag export_flags[] = {
@@ -160,10 +131,8 @@ static const struct flag export_flags[] = {
     {"disable-auth", 0, FLAG_SWITCH, NULL, "turn authentication off in the snapshot file; users and roles stay"},
     {"salvage", 0, FLAG_SWITCH, NULL,
      "if files are damaged or lost, export what is intact, as `recover` would keep it"},
-    {"target", 0, FLAG_TEXT, NULL, NULL /* these are for orlopctl: see damaged.h */},
-    {"backup-key-file", 0, FLAG_TEXT, NULL, NULL},
+    {"backup-key-file", 0, FLAG_TEXT, NULL, NULL /* the messages that need these two name them */},
     {"end-log", 0, FLAG_SWITCH, NULL, NULL},
-    {"in-use", 0, FLAG_SWITCH, NULL, NULL},
     {0},
 };
 static const struct flag check_flags[] = {
@@ -175,30 +144,10 @@ static const struct flag recover_flags[] = {
     {"wal-dir", 0, FLAG_TEXT, NULL, "the member's WAL directory, if it is separate"},
     {"yes", 0, FLAG_SWITCH, NULL, "carry out the plan"},
     {"ignore-backup", 0, FLAG_SWITCH, NULL, NULL /* the refusal that needs it names it */},
-    {"planned-term", 0, FLAG_INT, NULL, NULL /* these are for orlopctl: see recover.c */},
-    {"planned-index", 0, FLAG_INT, NULL, NULL},
     {0},
 };
 static const struct flag describe_flags[] = {
-    {"target", 0, FLAG_TEXT, NULL, NULL /* these are for orlopctl: see damaged.h */},
-    {"backup-key-file", 0, FLAG_TEXT, NULL, NULL},
-    {"end-log", 0, FLAG_SWITCH, NULL, NULL},
-    {"in-use", 0, FLAG_SWITCH, NULL, NULL},
     {"wal-dir", 0, FLAG_TEXT, NULL, "the member's WAL directory, if it is separate"},
-    {"newest", 0, FLAG_TEXT, NULL, NULL /* these are for `orlopctl restore`: see restore_access.h */},
-    {"users", 0, FLAG_TEXT, NULL, NULL},
-    {"serves-k3s", 0, FLAG_SWITCH, NULL, NULL},
-    {"stopped", 0, FLAG_SWITCH, NULL, NULL},
-    {"take", 0, FLAG_SWITCH, NULL, NULL},
-    {"keep-leases", 0, FLAG_SWITCH, NULL, NULL},
-    {"source", 0, FLAG_TEXT, NULL, NULL},
-    {"tokens", 0, FLAG_TEXT, NULL, NULL},
-    {0},
-};
-static const struct flag index_flags[] = {
-    {"prefix", 0, FLAG_TEXT, NULL, NULL /* these are for orlopctl: see its snapshot.h */},
-    {"keys-only", 0, FLAG_SWITCH, NULL, NULL},
-    {"wal-dir", 0, FLAG_TEXT, NULL, NULL},
     {0},
 };
 static const struct flag hashkv_flags[] = {
@@ -239,15 +188,8 @@ static const struct command commands[] = {
      "The member starts a new cluster. For several members, run it once for each, with the same FILE,\n"
      "--initial-cluster and --initial-cluster-token. The revision is raised so that clients cannot mistake new\n"
      "revisions for old ones. With --skip-hash-check, FILE may be member/snap/db from an etcd data directory.\n"
-     "If this data was restored before, give several members the same current time as --raise-to-time.\n"
+     "If another member runs etcd, give every member the same --bump-revision.\n"
      "Only orlop can start on the result. For etcd, convert it with `orloputl export --directory`.\n" ABOUT_ZIP},
-    {"snapshot index",
-     "SOURCE",
-     "for orlopctl: verify a snapshot or a directory, and locate its keys",
-     {.utl = utl_index},
-     index_flags,
-     "The --snapshot of orlopctl's commands runs this. The output is binary, and may change with any release. It\n"
-     "includes the snapshot in a zip archive, or the values in a directory.\n"},
     {"backup", "COMMAND", "continuous backups", {NULL}, NULL, NULL},
     {"backup list",
      "",
@@ -412,7 +354,7 @@ static const struct program orloputl = {
 /* Both say so only of what is there. */
 static err_t nothing_to_do(struct utl *u, const char *what)
 {
-    const char *dir = line_text(&u->line, "data-dir");
+    const char *dir = u->options.data_dir;
     struct data_dir *opened = NULL;
     err_t err;
 
@@ -489,17 +431,17 @@ static int end_by_signal(const struct utl *u)
 static int end(const struct utl *u, err_t err)
 {
     if (err == OK)
-        return fflush(stdout) == 0 ? 0 : 1;
+        return fflush(NULL) == 0 ? 0 : 1;
     if (err == ERR_STOPPED && u->task.signal != 0) {
         fprintf(stderr, "Interrupted: nothing was changed.\n");
         return end_by_signal(u);
     }
-    if (u->misused && !u->serves_program) {
+    if (u->misused && u->request == NULL) {
         line_refuse(&u->line, u->task.report);
-        return EXIT_BAD_ARGUMENTS;
+        return ORLOPUTL_MISUSED;
     }
     printable_fprintf(stderr, "Error: %s\n", u->task.report[0] != '\0' ? u->task.report : err_text(err));
-    return u->serves_program && u->failure != ORLOPUTL_OK ? (int)u->failure : ORLOPUTL_FAILED;
+    return u->request != NULL && u->failure != ORLOPUTL_OK ? (int)u->failure : ORLOPUTL_FAILED;
 }
 
 err_t utl_find_source(struct utl *u, const char *given, struct data_source *out)
@@ -509,20 +451,21 @@ err_t utl_find_source(struct utl *u, const char *given, struct data_source *out)
     return why == NULL ? OK : utl_fail(u, ERR_CONFIG, "%s", why);
 }
 
-/* No command may delete a path that the command line names. */
+/* No command may delete a path that the command line or the request names. */
 static void note_inputs(struct utl *u)
 {
-    const struct line *l = &u->line;
-    const size_t count = l->arg_count + LINE_FLAGS_MAX;
-    const char **inputs = arena_alloc(&u->task.arena, count * sizeof *inputs);
+    const struct options *o = &u->options;
+    const char *named[] = {o->argument, *o->data_dir != '\0' ? o->data_dir : NULL,
+                           *o->wal_dir != '\0' ? o->wal_dir : NULL, u->backup.target};
+    const char **inputs = arena_alloc(&u->task.arena, sizeof named + sizeof u->line.values);
 
-    for (size_t i = 0; i < count; i++)
-        inputs[i] = i < l->arg_count ? l->args[i] : l->values[i - l->arg_count];
+    memcpy(inputs, named, sizeof named);
+    memcpy(inputs + ARRAY_LEN(named), u->line.values, sizeof u->line.values);
     u->task.inputs = inputs;
-    u->task.input_count = count;
+    u->task.input_count = ARRAY_LEN(named) + LINE_FLAGS_MAX;
 }
 
-static err_t run(struct utl *u)
+static err_t take_line(struct utl *u)
 {
     const struct command *c = u->line.command;
     const bool wanted = *c->arguments != '\0'; /* all have one or none */
@@ -532,17 +475,36 @@ static err_t run(struct utl *u)
         return utl_misused(u, "%s takes at most one argument", c->name);
     if (!optional && u->line.arg_count != wanted)
         return utl_misused(u, wanted ? "%s requires %s" : "%s takes no arguments", c->name, c->arguments);
+    u->backup = options_backup_of_line(&u->line);
+    u->options = options_of_line(&u->line);
+    u->run = c->run.utl;
     u->task.lock_timeout_ms = line_ms(&u->line, "timeout");
+    return OK;
+}
+
+static err_t run(struct utl *u)
+{
     note_inputs(u);
     sigprocmask(SIG_BLOCK, &u->task.signals, NULL);
-    return c->run.utl(u);
+    return u->run(u);
+}
+
+static err_t run_words(struct utl *u, char **words, size_t count)
+{
+    err_t err;
+
+    if (count == 2 && strcmp(words[0], "call") == 0)
+        return utl_call_read(u, words[1]) ?: run(u);
+    err = line_read(&u->line, words, count, &u->task.arena, u->task.report, sizeof u->task.report)
+              ?: program_run(&u->line, u->task.report, sizeof u->task.report);
+    u->misused = err != OK && err != ERR_NOT_FOUND;
+    return err == ERR_NOT_FOUND ? take_line(u) ?: run(u) : err;
 }
 
 int utl_main(int argc, char **argv)
 {
     struct utl u = {0};
     struct sigaction hangup;
-    err_t err;
     int status;
 
     program = orloputl;
@@ -552,11 +514,9 @@ int utl_main(int argc, char **argv)
     sigaddset(&u.task.signals, SIGTERM);
     if (sigaction(SIGHUP, NULL, &hangup) != 0 || hangup.sa_handler != SIG_IGN) /* as under nohup */
         sigaddset(&u.task.signals, SIGHUP);
-    err = line_read(&u.line, argv + 1, (size_t)argc - 1, &u.task.arena, u.task.report, sizeof u.task.report);
-    if (err == OK)
-        err = program_run(&u.line, u.task.report, sizeof u.task.report);
-    u.misused = err != OK && err != ERR_NOT_FOUND;
-    status = end(&u, err == ERR_NOT_FOUND ? run(&u) : err);
+    status = end(&u, run_words(&u, argv + 1, (size_t)argc - 1));
+    if (u.results != NULL) /* its buffer is in the arena */
+        fclose(u.results);
     arena_deinit(&u.task.arena);
     return status;
 }

@@ -43,8 +43,7 @@ static bool find_place(struct utl *u, const char *data_dir, struct disk *disk, s
     if (!utl_backup_place_on_host(a, data_dir, out) && !backup_place_load(disk, a, out) &&
         !find_beside(a, data_dir, disk, out))
         return false;
-    if (line_typed(&u->line, "backup-key-file"))
-        out->key_file = line_text(&u->line, "backup-key-file");
+    out->key_file = u->backup.key_file ?: out->key_file;
     return true;
 }
 
@@ -53,9 +52,8 @@ void member_backup_find(struct utl *u, const char *data_dir, struct disk *disk, 
 {
     struct backup_place place;
 
-    if (line_typed(&u->line, "target"))
-        place = (struct backup_place){.url = line_text(&u->line, "target"),
-                                      .key_file = line_text(&u->line, "backup-key-file")};
+    if (u->backup.target != NULL)
+        place = (struct backup_place){.url = u->backup.target, .key_file = u->backup.key_file ?: ""};
     else if (!find_place(u, data_dir, disk, &place))
         return;
     b->access = (struct backup_access){.url = place.url, .instance_role = place.instance_role};

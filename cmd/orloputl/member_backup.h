@@ -6,9 +6,9 @@
 #include "cmd/orloputl/utl.h"
 #include "server/builder/own_backup.h"
 
-/* Fills in the caller's fields of `b`, unless there is no backup. `disk` is that of `data_dir`, or of its copy. With
- * --target and --backup-key-file, that backup takes the place of the member's own. --backup-key-file alone
- * replaces only its keys. The caller frees `*keys`. */
+/* Fills in the caller's fields of `b`, unless there is no backup. `disk` is that of `data_dir`, or of its copy. A
+ * target in u->backup takes the place of the member's own, and a key file alone replaces only its keys.
+ * The caller frees `*keys`. */
 void member_backup_find(struct utl *u, const char *data_dir, struct disk *disk, struct own_backup *b,
                         struct backup_keys **keys);
 /* The settings of a host name the data directory, which is the parent of its kept members. */

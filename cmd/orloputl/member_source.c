@@ -19,7 +19,7 @@ err_t member_source_find(struct utl *u, const char *given, const char *for_files
 struct data_dir_options member_source_options(struct utl *u, const struct data_source *source)
 {
     const bool is_kept = source->kind == DATA_SOURCE_KEPT;
-    const char *wal_dir = line_text(&u->line, "wal-dir");
+    const char *wal_dir = u->options.wal_dir;
 
     if (is_kept && *wal_dir == '\0')
         wal_dir = member_copy_find_wal(u, source->path);
@@ -29,7 +29,7 @@ struct data_dir_options member_source_options(struct utl *u, const struct data_s
 
 const char *member_source_wal_flag(struct utl *u)
 {
-    const char *wal_dir = line_text(&u->line, "wal-dir");
+    const char *wal_dir = u->options.wal_dir;
 
     return *wal_dir == '\0' ? "" : text_printf(&u->task.arena, " --wal-dir %s", shell_word(&u->task.arena, wal_dir));
 }

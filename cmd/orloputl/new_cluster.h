@@ -12,8 +12,7 @@ struct new_cluster { /* zeroed: none */
     struct bootstrap bootstrap;
 };
 
-/* Reads --name, --initial-cluster, --initial-cluster-token and --initial-advertise-peer-urls. A flag
- * without a value has the server's default. Call new_cluster_deinit() also after an error. */
+/* From u->options. Call new_cluster_deinit() also after an error. */
 MUST_CHECK err_t new_cluster_init(struct utl *u, struct new_cluster *c);
 void new_cluster_deinit(struct new_cluster *c);
 

@@ -1,5 +1,6 @@
 #include "cmd/orloputl/output_file.h"
 
+#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <libgen.h>
@@ -9,10 +10,14 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/encoding/text.h"
 #include "base/mem.h"
+#include "base/os/clock.h"
 #include "base/os/folders.h"
 #include "base/os/scratch_dir.h"
 #include "storage/disk/dir_files.h"
+
+enum { LOCK_DELAY_S = 60 }; /* far longer than a run takes from creating a directory to locking it */
 
 static err_t failed(struct utl *u, const char *what, const char *path)
 {
@@ -54,7 +59,7 @@ static err_t remove_leftover(struct utl *u, struct output_file *f, bool director
     if (err != OK || (err = lock(u, f, O_RDONLY)) != OK)
         return err;
     if ((err = remove_part(f)) != OK)
-        utl_fail(u, err, "cannot remove %s: %s", f->part, err_text(err));
+        (void)utl_fail(u, err, "cannot remove %s: %s", f->part, err_text(err));
     close(f->fd);
     f->fd = -1;
     return err;
@@ -98,12 +103,41 @@ err_t output_dir_begin(struct utl *u, const char *path, struct output_file *out)
     return begin(u, path, true, out);
 }
 
+/* A free lock proves that its run has ended, unless that is only about to take it. The process ID may be of another
+ * namespace, or in use again, so it only shortens that doubt. */
+static void remove_if_abandoned(struct utl *u, const char *name)
+{
+    struct output_file f = {.part = text_printf(&u->task.arena, "%s/%s", scratch_dir(), name)};
+    const pid_t pid = (pid_t)strtol(strchr(name, '-') + 1, NULL, 10);
+    struct stat st;
+
+    if (pid <= 0 || strcmp(strrchr(name, '.') ?: "", ".part") != 0 || lstat(f.part, &st) != 0 || st.st_uid != geteuid())
+        return;
+    if ((kill(pid, 0) != 0 && errno == ESRCH) || clock_unix_s() - st.st_mtime > LOCK_DELAY_S)
+        if (remove_leftover(u, &f, S_ISDIR(st.st_mode)) != OK) /* it is in use, or the next run tries again */
+            u->task.report[0] = '\0';
+}
+
 const char *utl_scratch_path(struct utl *u)
 {
-    struct buf path = {0};
+    DIR *dir = opendir(scratch_dir());
 
-    buf_printf(&path, "%s/orloputl-%d", scratch_dir(), (int)getpid());
-    return arena_take_text(&u->task.arena, &path);
+    for (const struct dirent *e; dir != NULL && (e = readdir(dir)) != NULL;)
+        if (text_after(e->d_name, "orloputl-") != NULL)
+            remove_if_abandoned(u, e->d_name);
+    if (dir != NULL)
+        closedir(dir);
+    return text_printf(&u->task.arena, "%s/orloputl-%d", scratch_dir(), (int)getpid());
+}
+
+const char *output_scratch_path(struct utl *u, const struct output_file *f, const char *suffix)
+{
+    const int fd = open(f->parent, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    const bool refuses_sync = fd >= 0 && fsync(fd) != 0 && (errno == EINVAL || errno == EOPNOTSUPP);
+
+    if (fd >= 0)
+        close(fd);
+    return refuses_sync ? utl_scratch_path(u) : text_printf(&u->task.arena, "%s%s", f->path, suffix);
 }
 
 err_t output_file_commit(struct utl *u, struct output_file *f)

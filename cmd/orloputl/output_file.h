@@ -20,8 +20,11 @@ struct output_file { /* zeroed: none */
 MUST_CHECK err_t output_file_begin(struct utl *u, const char *path, struct output_file *out);
 /* A scratch directory, which is never committed. */
 MUST_CHECK err_t output_dir_begin(struct utl *u, const char *path, struct output_file *out);
-/* A name for it in scratch_dir(). */
+/* A name for it in scratch_dir(). Also removes what killed runs of this user have left there, which may hold Secrets. */
 const char *utl_scratch_path(struct utl *u);
+/* A name for a scratch database beside that file, so that no other disk needs space. RocksDB insists on syncing its
+ * directory, so on a share that cannot do that, it is utl_scratch_path(). */
+const char *output_scratch_path(struct utl *u, const struct output_file *f, const char *suffix);
 /* Renames it durably. The caller has synced the contents. */
 MUST_CHECK err_t output_file_commit(struct utl *u, struct output_file *f);
 void output_file_deinit(struct output_file *f); /* deletes what was not committed */

@@ -1,7 +1,7 @@
 /* `orloputl recover`: the offline form of `orlopctl recover`, for one stopped member, even a damaged one.
  *
- * `orlopctl recover` passes the end of the log that its plan has chosen, as --planned-term and --planned-index. That plan
- * has asked the other members, so it replaces the guards and the plan here. */
+ * `orlopctl recover` passes the end of the log that its plan has chosen. That plan has asked the other members, so it
+ * replaces the guards and the plan here. */
 #include <errno.h>
 #include <inttypes.h>
 #include <sys/socket.h>
@@ -81,7 +81,7 @@ static err_t check_quorum_is_lost(struct utl *u, const struct survivor *s, bool 
         return OK;
     if (voters == 1 && s->member_count == 1)
         return task_refuse(&u->task, (struct condition){CONDITION_RECOVERY_NOT_NEEDED,
-                                                        .facts = {.name = s->name, .path = u->line.args[0]}});
+                                                        .facts = {.name = s->name, .path = u->options.argument}});
     return task_refuse(&u->task,
                        (struct condition){CONDITION_RECOVERY_QUORUM_WOULD_RUN,
                                           .facts = {.count = number(u, running), .total = number(u, voters)}});
@@ -98,7 +98,7 @@ static bool awaits_backup(struct utl *u, const struct salvage *m)
 {
     const bool has_all = m->choice.reaches_end && m->member.booted.first->cluster->member_count == 1;
 
-    return !has_all && backup_problem(u, m) != NULL && !line_has(&u->line, "ignore-backup");
+    return !has_all && backup_problem(u, m) != NULL && !u->options.ignores_backup;
 }
 
 static err_t check_backup(struct utl *u, const struct salvage *m)
@@ -108,7 +108,7 @@ static err_t check_backup(struct utl *u, const struct salvage *m)
     if (problem != NULL)
         printf("Warning: %s.\n", problem);
     fflush(stdout);
-    if (line_has(&u->line, "yes") && awaits_backup(u, m))
+    if (u->options.is_confirmed && awaits_backup(u, m))
         return task_refuse(&u->task, (struct condition){.id = CONDITION_RECOVERY_BACKUP_MAY_BE_NEWER});
     return OK;
 }
@@ -128,7 +128,7 @@ static void print_kept_and_lost(struct utl *u, const struct salvage *m, const st
 {
     const bool is_damaged = m->dir != NULL;
     const struct recovery_source directory = {.kind = RECOVERY_DIRECTORY,
-                                              .name = u->line.args[0],
+                                              .name = u->options.argument,
                                               .report = *s,
                                               .is_damaged = is_damaged,
                                               .reaches_end = !is_damaged || m->choice.reaches_end,
@@ -193,8 +193,7 @@ static err_t show_plan(struct utl *u, const struct damaged *d, const struct surv
 
 static err_t check_planned_end(struct utl *u, const struct survivor *s)
 {
-    const struct log_end planned = {.term = (uint64_t)line_int(&u->line, "planned-term"),
-                                    .index = (uint64_t)line_int(&u->line, "planned-index")};
+    const struct log_end planned = {.term = u->request->planned_end->term, .index = u->request->planned_end->index};
 
     if (!log_end_is_newer(&planned, &s->end))
         return OK;
@@ -209,7 +208,7 @@ static err_t check_and_show_plan(struct utl *u, const char *path, const struct d
     snprintf(state.name, sizeof state.name, "%s", path);
     if (dir_decide(&state, DIR_START, &u->task.where, u->task.report) != DIR_USE)
         return ERR_CONFIG;
-    return line_given(&u->line, "planned-index") ? check_planned_end(u, s) : show_plan(u, d, s);
+    return u->request != NULL ? check_planned_end(u, s) : show_plan(u, d, s);
 }
 
 static err_t carry_out(struct utl *u, struct salvage *m, const struct survivor *s)
@@ -275,16 +274,16 @@ static err_t recover_directory(struct utl *u, const struct data_source *source)
     struct survivor s;
     err_t err;
 
-    if (read_only != NULL && line_has(&u->line, "yes"))
+    if (read_only != NULL && u->options.is_confirmed)
         return utl_fail(u, ERR_CONFIG, "%s", read_only);
     err = task_assume_owner(&u->task, path);
     if (err == OK)
-        err = damaged_open(u, source, line_has(&u->line, "yes") ? DAMAGED_RECOVER : DAMAGED_PLAN, NULL, &d);
+        err = damaged_open(u, source, u->options.is_confirmed ? DAMAGED_RECOVER : DAMAGED_PLAN, NULL, &d);
     if (err != OK)
         return err;
     s = booted_survivor(&d.salvage.member.booted, &u->task.arena);
     err = check_and_show_plan(u, path, &d, &s);
-    if (err == OK && !line_has(&u->line, "yes"))
+    if (err == OK && !u->options.is_confirmed)
         print_next_step(u, &d.salvage, read_only);
     else if (err == OK)
         err = carry_out(u, &d.salvage, &s);
@@ -296,7 +295,7 @@ err_t utl_recover(struct utl *u)
 {
     struct data_source source;
     const err_t err =
-        member_source_find(u, u->line.args[0], "For a snapshot file, run `orloputl snapshot restore`", &source);
+        member_source_find(u, u->options.argument, "For a snapshot file, run `orloputl snapshot restore`", &source);
 
     if (err != OK)
         return err;

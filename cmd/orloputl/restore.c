@@ -12,21 +12,22 @@
 
 static err_t check_revision_flags(struct utl *u)
 {
-    int64_t bump = line_int(&u->line, "bump-revision");
-    bool mark = line_has(&u->line, "mark-compacted");
+    int64_t bump = u->options.bump;
+    const bool has_mark = line_given(&u->line, "mark-compacted");
+    const bool mark = !has_mark || line_has(&u->line, "mark-compacted");
 
     if (bump < 0)
         return utl_misused(u, "--bump-revision must be positive");
     if (bump > 0 && !mark)
         return utl_misused(u, "--mark-compacted is required if --bump-revision > 0");
-    if (bump == 0 && mark && line_given(&u->line, "mark-compacted"))
+    if (bump == 0 && mark && has_mark)
         return utl_misused(u, "--mark-compacted needs --bump-revision > 0");
     return OK;
 }
 
 static bool format_is(const struct utl *u, const char *value)
 {
-    return strcmp(line_text(&u->line, "storage-format"), value) == 0;
+    return strcmp(u->options.storage_format, value) == 0;
 }
 
 /* Other members may run an older release or etcd. Only the operator knows. */
@@ -43,17 +44,18 @@ static err_t restore(struct utl *u, const struct snapshot_input *file, const str
                                         .path = file->path,
                                         .references = allows_format_2(u, b),
                                         .new_cluster = b,
-                                        .bump_revision = line_int(&u->line, "bump-revision"),
+                                        .bump_revision = u->options.bump,
                                         .raise_unix_ms = flags->raise_unix_ms,
-                                        .is_default_bump = !line_given(&u->line, "bump-revision"),
+                                        .is_default_bump = !u->options.has_bump,
+                                        .leader_rises = flags->leader_rises,
                                         .drop_leases = flags->drop_leases};
     struct etcd_db_summary s;
-    err_t err = new_member_begin(&u->task, data_dir, line_text(&u->line, "wal-dir"), DIR_RESTORE, &m);
+    err_t err = new_member_begin(&u->task, data_dir, u->options.wal_dir, DIR_RESTORE, &m);
 
     if (err == OK)
         err = new_member_open_database(&u->task, &m);
     task_progress_begin(&u->task, "restoring");
-    if (err == OK && line_has(&u->line, "skip-hash-check"))
+    if (err == OK && u->options.skips_hash_check)
         err = new_member_load(&u->task, &m, load, &s);
     else if (err == OK)
         err = new_member_load_snapshot(&u->task, &m, load, &s);
@@ -65,8 +67,7 @@ static err_t restore(struct utl *u, const struct snapshot_input *file, const str
     new_member_deinit(&m);
     if (err == OK)
         printf("Restored %s to %s: member %s (%" PRIx64 ") of cluster %" PRIx64 ", revision %" PRId64 "\n",
-               u->line.args[0], data_dir, line_text(&u->line, "name"), b->member_id, b->cluster_id,
-               s.revision + s.bump);
+               u->options.argument, data_dir, u->options.name, b->member_id, b->cluster_id, s.revision + s.bump);
     if (err == OK)
         restore_flags_print(flags, s.dropped_keys);
     if (err == OK)
@@ -89,13 +90,12 @@ err_t utl_restore(struct utl *u)
     if (err != OK)
         return err;
     if (!format_is(u, "auto") && !format_is(u, "1") && !format_is(u, "2"))
-        return utl_misused(u, "--storage-format must be auto, 1 or 2, not \"%s\"",
-                           line_text(&u->line, "storage-format"));
-    if (line_has(&u->line, "data-dir"))
-        snprintf(data_dir, sizeof data_dir, "%s", line_text(&u->line, "data-dir"));
+        return utl_misused(u, "--storage-format must be auto, 1 or 2, not \"%s\"", u->options.storage_format);
+    if (*u->options.data_dir != '\0')
+        snprintf(data_dir, sizeof data_dir, "%s", u->options.data_dir);
     else
-        snprintf(data_dir, sizeof data_dir, "%s.etcd", line_text(&u->line, "name"));
-    err = snapshot_input_open(u, u->line.args[0], &file) ?: task_assume_owner(&u->task, data_dir);
+        snprintf(data_dir, sizeof data_dir, "%s.etcd", u->options.name);
+    err = snapshot_input_open(u, u->options.argument, &file) ?: task_assume_owner(&u->task, data_dir);
     if (err == OK)
         err = new_cluster_init(u, &cluster);
     if (err == OK)

@@ -1,11 +1,9 @@
 #include "cmd/orloputl/restore_access.h"
 
 #include "base/encoding/text.h"
-#include "base/json/write.h"
 #include "cmd/orloputl/snapshot_input.h"
 #include "server/apply/ids.h"
 #include "server/apply/member_json.h"
-#include "server/builder/backup_access.h"
 #include "server/builder/stored_member.h"
 #include "server/dir/layout.h"
 #include "server/etcd/etcd_db_peek.h"
@@ -13,10 +11,10 @@
 
 err_t restore_access_read_users(struct utl *u, struct access_choice *c)
 {
-    const char *text = line_text(&u->line, "users");
+    const char *text = u->options.users.choice;
 
-    c->serves_k3s = line_has(&u->line, "serves-k3s");
-    if (!line_given(&u->line, "users"))
+    c->serves_k3s = u->options.users.serves_k3s;
+    if (text == NULL)
         c->users = ACCESS_USERS_DEFAULT;
     else if (strcmp(text, "now") == 0)
         c->users = ACCESS_USERS_NOW;
@@ -27,38 +25,18 @@ err_t restore_access_read_users(struct utl *u, struct access_choice *c)
     return OK;
 }
 
-static void print_plan(struct utl *u, const char *lines)
-{
-    struct buf json = {0};
-
-    json_begin_object(&json, NULL);
-    json_write_text(&json, "access", lines);
-    json_end_object(&json);
-    puts(arena_take_text(&u->task.arena, &json));
-}
-
 /* --- from a backup --- */
 
 static bool names_point(const struct utl *u, const struct backup_goal *goal)
 {
-    return goal->revision != 0 || goal->unix_ms != 0 || line_given(&u->line, "history") ||
-           line_given(&u->line, "cluster");
+    return goal->revision != 0 || goal->unix_ms != 0 || u->backup.history != NULL || u->backup.cluster != NULL;
 }
 
-/* A job is repeated if its base backup is corrupt. */
-err_t restore_access_from_backup(struct utl *u, struct backup_job *j, const char *scratch)
+void restore_access_from_backup(struct utl *u, struct backup_job *j)
 {
-    struct backup_catalog c = {0};
-    const char *warning = NULL;
-    err_t err;
-
-    if (j->choice.source != NULL || !names_point(u, &j->goal) || line_has(&u->line, "as-is"))
-        return OK;
-    err = utl_backup_catalog(u, j->target, &c) ?: backup_access_find(&u->task, &c, j, scratch, &warning);
-    backup_catalog_deinit(&c);
-    if (warning != NULL)
-        fprintf(stderr, "Warning: %s\n", warning);
-    return err;
+    j->founding = u->founding;
+    if (names_point(u, &j->goal))
+        j->newer = u->options.users.is_as_is ? BACKUP_NEWER_LEASES : BACKUP_NEWER_ACCESS;
 }
 
 struct preview {
@@ -83,9 +61,8 @@ static err_t preview(struct utl *u, struct backup_job *j, void *ctx)
     const char *scratch = err == OK ? text_printf(&u->task.arena, "%s/point", dir.part) : NULL;
 
     (void)ctx;
-    if (err == OK)
-        err = restore_access_from_backup(u, j, scratch);
-    if (err == OK && j->choice.access.auth != NULL)
+    restore_access_from_backup(u, j);
+    if (err == OK && j->newer != BACKUP_NEWER_NOTHING)
         err = backup_job_visit(&u->task, j, scratch, choose_for_view, &(struct preview){u, &j->choice});
     output_file_deinit(&dir);
     return err;
@@ -94,14 +71,10 @@ static err_t preview(struct utl *u, struct backup_job *j, void *ctx)
 err_t restore_access_preview(struct utl *u)
 {
     struct backup_job j = {0};
-    err_t err;
+    const err_t err = utl_backup_at_point(u, &j, "comparing the users", preview, NULL);
 
-    u->serves_program = true;
-    err = utl_backup_at_point(u, &j, "comparing the users", preview, NULL);
     access_deinit(&j.choice.access);
-    if (err == OK)
-        print_plan(u, j.choice.text ?: "");
-    return err;
+    return err ?: utl_send(u, (Orloputl__Result){.access = j.choice.text ?: ""});
 }
 
 /* --- whose snapshot it is --- */
@@ -141,15 +114,15 @@ static err_t check_member(void *ctx, struct bytes key, struct bytes json)
 static err_t is_of_running_cluster(struct utl *u, bool *out)
 {
     struct snapshot_input file;
-    err_t err = snapshot_input_open(u, line_text(&u->line, "source"), &file);
-    struct kinship k = {&u->task.arena, file.disk, file.path, line_text(&u->line, "newest"),
-                        .tokens = text_split(&u->task.arena, line_text(&u->line, "tokens"), ",")};
+    err_t err = snapshot_input_open(u, u->request->newest->source, &file);
+    struct kinship k = {&u->task.arena, file.disk, file.path, u->request->newest->snapshot,
+                        .tokens = text_split(&u->task.arena, u->request->newest->tokens, ",")};
 
     if (err == OK) {
         err = etcd_db_visit(k.disk, k.source, "members", check_member, &k)
                   ?: etcd_db_visit(k.disk, k.newest, "members", check_member, &k);
         if (err != OK)
-            utl_fail(u, err, "cannot compare the members in %s with the cluster's: %s", file.path, err_text(err));
+            (void)utl_fail(u, err, "cannot compare the members in %s with the cluster's: %s", file.path, err_text(err));
     }
     snapshot_input_close(&file);
     *out = k.is_found;
@@ -161,11 +134,11 @@ static err_t is_of_running_cluster(struct utl *u, bool *out)
 static err_t read_running_cluster(struct utl *u, struct access_choice *c)
 {
     const err_t err =
-        restore_access_read_users(u, c) ?: access_of_file(&u->task, line_text(&u->line, "newest"), &c->access);
+        restore_access_read_users(u, c) ?: access_of_file(&u->task, u->request->newest->snapshot, &c->access);
 
-    c->source = line_has(&u->line, "stopped") ? "this host's data" : "the running cluster";
-    c->access.has_leases = !line_has(&u->line, "keep-leases");
-    return err == OK && line_has(&u->line, "source") ? is_of_running_cluster(u, &c->access.has_leases) : err;
+    c->source = u->request->newest->is_stopped ? "this host's data" : "the running cluster";
+    c->access.has_leases = !u->request->newest->keeps_leases;
+    return err == OK && u->request->newest->source != NULL ? is_of_running_cluster(u, &c->access.has_leases) : err;
 }
 
 static err_t choose_for_store(struct utl *u, struct access_choice *c, struct kv_store *store)
@@ -174,7 +147,7 @@ static err_t choose_for_store(struct utl *u, struct access_choice *c, struct kv_
     err_t err = access_choose(&u->task, c, view);
 
     kv_view_unref(view);
-    if (err != OK || !line_has(&u->line, "take"))
+    if (err != OK || !u->request->newest->takes)
         return err;
     err = access_write(&c->access, store, INT64_MAX, &c->effect.ended_keys) ?: kv_store_flush(store);
     return err == OK ? OK : utl_fail(u, err, "cannot write the users into the new database: %s", err_text(err));
@@ -205,12 +178,8 @@ static err_t choose_for_directory(struct utl *u, struct access_choice *c, const 
 err_t restore_access_of_member(struct utl *u)
 {
     struct access_choice choice = {0};
-    err_t err;
+    const err_t err = read_running_cluster(u, &choice) ?: choose_for_directory(u, &choice, u->options.argument);
 
-    u->serves_program = true;
-    err = read_running_cluster(u, &choice) ?: choose_for_directory(u, &choice, u->line.args[0]);
     access_deinit(&choice.access);
-    if (err == OK)
-        print_plan(u, choice.text);
-    return err;
+    return err ?: utl_send(u, (Orloputl__Result){.access = choice.text});
 }

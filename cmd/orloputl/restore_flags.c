@@ -46,21 +46,26 @@ err_t restore_flags_read(struct utl *u, size_t member_count, struct restore_flag
 {
     const bool by_time = line_given(&u->line, "raise-to-time");
 
-    *out = (struct restore_flags){.drop_leases = line_has(&u->line, "drop-leases")};
-    if ((by_time || out->drop_leases) && line_given(&u->line, "bump-revision") &&
-        line_int(&u->line, "bump-revision") == 0)
+    *out = (struct restore_flags){.drop_leases = u->options.drops_leases};
+    if ((by_time || out->drop_leases) && line_given(&u->line, "bump-revision") && u->options.bump == 0)
         return utl_misused(u, "--%s changes the revision, so it needs --bump-revision > 0",
                            by_time ? "raise-to-time" : "drop-leases");
     if (by_time)
         return read_time(u, member_count, &out->raise_unix_ms);
-    /* Members that are restored separately would read different times. An explicit bump is exact, as in etcdutl. */
-    if (member_count == 1 && !line_given(&u->line, "bump-revision"))
+    if (line_given(&u->line, "bump-revision")) /* it is exact, as in etcdutl */
+        return OK;
+    /* Members that are restored separately would read different times. */
+    if (member_count == 1)
         out->raise_unix_ms = clock_unix_ms();
+    else
+        out->leader_rises = true;
     return OK;
 }
 
 void restore_flags_print(const struct restore_flags *f, uint64_t dropped_keys)
 {
+    if (f->leader_rises)
+        puts("The revision will rise to the clock when the cluster first starts.");
     if (f->drop_leases)
         printf("Left out all leases, and %" PRIu64 " key(s) that were attached to them\n", dropped_keys);
 }

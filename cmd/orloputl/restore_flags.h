@@ -7,7 +7,7 @@
 
 /* `member_count` is that of the new cluster. */
 MUST_CHECK err_t restore_flags_read(struct utl *u, size_t member_count, struct restore_flags *out);
-/* After the restore: prints what --drop-leases did. */
+/* After the restore: prints what becomes of the revision, and what --drop-leases did. */
 void restore_flags_print(const struct restore_flags *f, uint64_t dropped_keys);
 
 #endif

@@ -72,7 +72,7 @@ err_t snapshot_input_check_hash(struct utl *u, struct disk *d, const char *path)
     }
     task_progress_end(&u->task);
     if (err != OK && err != ERR_STOPPED)
-        utl_fail(u, err, "%s: %s", path, etcd_db_hash_report(h));
+        (void)utl_fail(u, err, "%s: %s", path, etcd_db_hash_report(h));
     etcd_db_hash_free(h);
     return err;
 }

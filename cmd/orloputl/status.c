@@ -156,6 +156,7 @@ err_t utl_read_status(struct utl *u, struct disk *d, const char *path, const str
     if (err != OK)
         return err;
     status.bytes = bbolt_info(w.file)->pages * bbolt_info(w.file)->page_bytes;
+    status.was_opened_by_etcd = bbolt_info(w.file)->txid != BBOLT_WRITTEN_TXID;
     task_progress_begin(&u->task, "reading");
     err = read_meta(&w);
     if (err == OK)
@@ -182,12 +183,14 @@ err_t utl_status(struct utl *u)
 
     if (err != OK)
         return err;
-    err = snapshot_input_open(u, u->line.args[0], &file) ?: utl_read_status(u, file.disk, file.path, NULL, &s);
+    err = snapshot_input_open(u, u->options.argument, &file) ?: utl_read_status(u, file.disk, file.path, NULL, &s);
     if (err == OK && snapshot_input_has_hash(&file))
         err = snapshot_input_check_hash(u, file.disk, file.path);
     snapshot_input_close(&file);
     if (err != OK)
         return err;
+    if (u->request != NULL)
+        return utl_send_facts(u, (Orloputl__Facts){.revision = s.revision, .committed_revision = s.revision});
     snprintf(f[0].shown, sizeof f[0].shown, "%" PRIx32, s.hash);
     snprintf(f[0].exact, sizeof f[0].exact, "%" PRIu32, s.hash);
     utl_number(&f[1], s.revision);

@@ -12,7 +12,8 @@ struct utl_file_status {
     int64_t revision, keys;
     int64_t store_revision; /* above `revision` if a compaction has removed the last records */
     uint64_t bytes;
-    char version[16]; /* "" before 3.6 */
+    char version[16];        /* "" before 3.6 */
+    bool was_opened_by_etcd; /* which renews a lease without removing its date */
 };
 
 struct utl_file_visitor { /* gets each record of each bucket, once it is checked; an error ends the walk */

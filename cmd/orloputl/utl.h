@@ -1,6 +1,8 @@
 /* utl -- orloputl: works on backup files and on the data directories of stopped members, without a server.
  *
  *   main.c          the table of commands and their flags; turns an error into a message and an exit status
+ *   call.c          the typed call of orlopctl
+ *   options.c       the options of a command, from its flags or from that call
  *   output.c        results in the format of --write-out
  *   output_file.c   a file that appears only when it is complete
  *   member_source.c a stopped or kept member that a command only reads
@@ -21,14 +23,20 @@
 #include "admin/managed/data_source.h"
 #include "admin/managed/orloputl.h"
 #include "base/cli/line.h"
+#include "cmd/orloputl/options.h"
 #include "cmd/orloputl/output_file.h"
+#include "proto/call_frame.h"
 #include "server/builder/task.h"
 
 struct utl {
-    struct line line;           /* in task.arena */
-    bool misused;               /* it was the command line that was wrong */
-    bool serves_program;        /* its flags are not the user's, and it exits as admin/managed/orloputl.h says */
-    enum orloputl_code failure; /* for that program; ORLOPUTL_OK: no particular kind */
+    struct line line;                 /* in task.arena; empty for a request */
+    err_t (*run)(struct utl *u);      /* the command, or the operation of the request */
+    bool misused;                     /* it was the command line that was wrong */
+    const Orloputl__Request *request; /* NULL: a person has run a command */
+    FILE *results;                    /* of the request */
+    enum orloputl_code failure;       /* for the request; ORLOPUTL_OK: no particular kind */
+    Orloputl__Backup backup;          /* of the request, or else of the flags */
+    struct options options;           /* likewise */
     struct task task;
     const char *managed_dir;   /* whose backup is the target; NULL: a flag has named it */
     uint64_t founding;         /* as in struct backup_catalog */
@@ -41,6 +49,14 @@ int utl_main(int argc, char **argv); /* returns the exit status */
 #define utl_misused(u, ...) ((u)->misused = true, utl_fail(u, ERR_CONFIG, __VA_ARGS__))
 
 MUST_CHECK err_t utl_find_source(struct utl *u, const char *given, struct data_source *out); /* data_source_find() */
+
+/* --- call.c --- */
+
+err_t utl_call_read(struct utl *u, const char *descriptor); /* sets all that the request says */
+err_t utl_send(struct utl *u, Orloputl__Result result);
+err_t utl_send_facts(struct utl *u, Orloputl__Facts f); /* fills in those that follow from others */
+struct kv_pair;
+Orloputl__Pair utl_pair(const struct kv_pair *p, bool has_value); /* borrows */
 
 /* --- output.c --- */
 
@@ -70,7 +86,7 @@ MUST_CHECK err_t utl_read_etcd_version(struct utl *u);
 
 err_t utl_status(struct utl *u);
 err_t utl_restore(struct utl *u);
-err_t utl_index(struct utl *u);
+err_t utl_read_source(struct utl *u);
 err_t utl_import(struct utl *u);
 err_t utl_export(struct utl *u);
 err_t utl_describe(struct utl *u);
@@ -78,6 +94,8 @@ err_t utl_hashkv(struct utl *u);
 err_t utl_check(struct utl *u);
 err_t utl_recover(struct utl *u);
 err_t utl_backup_list(struct utl *u);
+err_t utl_backup_cover(struct utl *u);
+err_t utl_backup_find(struct utl *u);
 err_t utl_backup_verify(struct utl *u);
 err_t utl_backup_restore(struct utl *u);
 err_t utl_backup_dump(struct utl *u);

@@ -190,16 +190,22 @@ static struct txn_outcome apply_revision_bump(struct applier *a, const Internalp
 
 /* --- leases --------------------------------------------------------------------------------------------------- */
 
-/* The map keeps TTL + 1, so that no lease has the value 0. */
-static void remember_lease(struct applier *a, int64_t id, int64_t ttl)
+#define DATED_BIT (UINT64_C(1) << 63)
+
+uint64_t applier_lease_value(int64_t ttl, bool is_dated)
 {
-    u64_map_set_number(&a->leases, (uint64_t)id, (uint64_t)ttl + 1);
-    a->mark.digests[STATE_LEASES] += state_mark_lease(id, ttl);
+    return min_u64((uint64_t)ttl + 1, DATED_BIT - 1) | (is_dated ? DATED_BIT : 0);
+}
+
+/* -1: there is no such lease. */
+static int64_t ttl_of_value(uint64_t value)
+{
+    return (int64_t)(value & ~DATED_BIT) - 1;
 }
 
 static void forget_lease(struct applier *a, int64_t id)
 {
-    const int64_t ttl = (int64_t)u64_map_remove_number(&a->leases, (uint64_t)id) - 1;
+    const int64_t ttl = ttl_of_value(u64_map_remove_number(&a->leases, (uint64_t)id));
 
     a->mark.digests[STATE_LEASES] -= state_mark_lease(id, ttl);
 }
@@ -219,7 +225,7 @@ static void store_lease(struct applier *a, struct lease_change change)
     Internalpb__Lease row = INTERNALPB__LEASE__INIT;
     uint8_t key[8], date[CLOCK_READING_BYTES];
 
-    if (change.checkpoint_ms == 0 && !MUTANT(RENEWED_LEASE_KEEPS_DATE))
+    if (change.checkpoint_ms == 0)
         change.date = (struct clock_reading){0};
     row.id = change.id;
     row.ttl = change.ttl;
@@ -229,7 +235,23 @@ static void store_lease(struct applier *a, struct lease_change change)
     be64_encode(key, (uint64_t)change.id);
     if (!MUTANT(LEASE_ROW_LOST))
         kv_run_meta_put(a->o.store, KV_META_LEASE, bytes_of(key, 8), pb_encode_arena(&row.base, &a->arena));
+    u64_map_set_number(&a->leases, (uint64_t)change.id, applier_lease_value(change.ttl, change.date.uptime_ms != 0));
     add_lease_change(a, change);
+}
+
+/* The leases are listed first, because storing one changes the map. */
+void applier_drop_dates(struct applier *a)
+{
+    struct u64_map_slot *dated = arena_alloc(&a->arena, (a->leases.count + 1) * sizeof *dated);
+    size_t count = 0;
+
+    for (size_t i = 0; i < a->leases.cap; i++)
+        if (a->leases.slots[i].id != 0 && (a->leases.slots[i].value & DATED_BIT) != 0)
+            dated[count++] = a->leases.slots[i];
+    for (size_t i = 0; i < count; i++)
+        store_lease(a, (struct lease_change){.kind = LEASE_DATE_DROPPED,
+                                             .id = (int64_t)dated[i].id,
+                                             .ttl = ttl_of_value(dated[i].value)});
 }
 
 static struct txn_outcome apply_lease_grant(struct applier *a, const Etcdserverpb__LeaseGrantRequest *q,
@@ -246,11 +268,21 @@ static struct txn_outcome apply_lease_grant(struct applier *a, const Etcdserverp
     if (lease_exists(a, q->id))
         return (struct txn_outcome){OK, STATUS_LEASE_EXISTS};
     store_lease(a, (struct lease_change){LEASE_GRANTED, q->id, ttl, checkpoint_ms, date});
-    remember_lease(a, q->id, ttl);
+    a->mark.digests[STATE_LEASES] += state_mark_lease(q->id, ttl);
     applier_reply_header(a, kv_run_revision(a->o.store));
     wire_append_uint(&a->run->replies, 2, (uint64_t)q->id);
     wire_append_uint(&a->run->replies, 3, (uint64_t)ttl);
     return (struct txn_outcome){OK, STATUS_OK};
+}
+
+/* The smallest range that holds these keys, which are in ascending order. */
+static struct kv_range range_around(const struct bytes *keys, size_t count, struct arena *arena)
+{
+    const struct bytes last = keys[count - 1];
+    uint8_t *const end = arena_zalloc(arena, last.len + 1);
+
+    memcpy(end, last.data, last.len);
+    return (struct kv_range){keys[0], bytes_of(end, last.len + 1)};
 }
 
 /* All keys of the lease go in one revision, in key order. */
@@ -259,20 +291,23 @@ static err_t delete_lease_keys(struct applier *a, int64_t id)
     struct kv_txn txn;
     struct bytes *keys;
     size_t count;
+    bool wants_prev;
     err_t err = kv_run_lease_keys(a->o.store, id, &a->arena, &keys, &count);
 
-    if (err != OK)
+    if (err != OK || count == 0)
         return err;
+    wants_prev = event_recorder_wants_deleted(&a->events, range_around(keys, count, &a->arena));
     kv_txn_begin(a->o.store, &txn);
-    if (!event_recorder_wants_prev(&a->events))
+    if (!wants_prev)
         err = kv_txn_remember_keys(&txn, keys, count, &a->arena);
     if (MUTANT(LEASE_KEY_STAYS) && count > 1)
         count--;
     for (size_t i = 0; i < count && err == OK; i++) {
-        struct kv_pair prev = {.key = keys[i]};
-        err = kv_txn_delete(&txn, keys[i], &a->arena, event_recorder_wants_prev(&a->events) ? &prev : NULL);
+        struct kv_pair pair, *const prev = wants_prev ? &pair : NULL;
+
+        err = kv_txn_delete(&txn, keys[i], &a->arena, prev);
         if (err == OK)
-            event_recorder_delete(&a->events, &prev, txn.main);
+            event_recorder_delete(&a->events, keys[i], prev, txn.main);
     }
     kv_txn_end(&txn);
     return err == ERR_NOT_FOUND ? ERR_CORRUPT : err; /* a row without its key */
@@ -302,7 +337,7 @@ static struct txn_outcome apply_lease_checkpoint(struct applier *a, const Etcdse
 {
     for (size_t i = 0; i < q->n_checkpoints; i++) {
         const Etcdserverpb__LeaseCheckpoint *c = q->checkpoints[i];
-        const int64_t ttl = (int64_t)u64_map_get_number(&a->leases, (uint64_t)c->id) - 1;
+        const int64_t ttl = ttl_of_value(u64_map_get_number(&a->leases, (uint64_t)c->id));
         const uint64_t left_ms = applier_checkpoint_ms(ttl, c->remaining_ttl, c->rounding_ms);
 
         if (ttl >= 0)
@@ -628,6 +663,12 @@ static bool run_is_full(const struct applier *const a)
     const size_t bytes = kv_run_bytes(a->o.store) + a->run->replies.len + a->events.storage.len;
 
     return a->run->entry_count > 0 && bytes > (a->o.run_bytes_max == 0 ? RUN_BYTES_DEFAULT : a->o.run_bytes_max);
+}
+
+void applier_set_prev_ranges(struct applier *a, struct watch_prev_ranges *ranges)
+{
+    assert(a->events.prev_ranges == NULL);
+    a->events.prev_ranges = watch_prev_ranges_ref(ranges);
 }
 
 const struct applied_run *applier_prepare(struct applier *a, const struct raft_entry *entries, size_t count,

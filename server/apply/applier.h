@@ -47,12 +47,22 @@ struct applied_result { /* one per request of this member's own */
 };
 
 struct lease_change {
-    /* The last two are reported only if lease_id_is_per_key(), and not for the keys that a revocation deletes. */
-    enum { LEASE_GRANTED, LEASE_REVOKED, LEASE_CHECKPOINTED, LEASE_KEY_ATTACHED, LEASE_KEY_DETACHED } kind;
+    enum {
+        LEASE_GRANTED,
+        LEASE_REVOKED,
+        LEASE_CHECKPOINTED,
+        LEASE_DATE_DROPPED, /* without a checkpoint entry */
+        /* These are reported only if lease_id_is_per_key(), and not for the keys that a revocation deletes. */
+        LEASE_KEY_ATTACHED,
+        LEASE_KEY_DETACHED,
+    } kind;
     int64_t id, ttl;
     uint64_t checkpoint_ms;    /* the time that is left of it, as all members know; 0: the TTL */
     struct clock_reading date; /* when that much was left; zeroed: unknown */
 };
+
+/* From the fields of a lease checkpoint or row. 0: the full TTL. */
+uint64_t applier_checkpoint_ms(int64_t ttl, int64_t remaining_ttl, uint32_t rounding_ms);
 
 enum { ALARM_NOSPACE = 1, ALARM_CORRUPT = 2 };
 struct alarm {
@@ -146,6 +156,8 @@ struct applying {
 struct applying applier_applying(const struct applier *a);
 struct request_times *applier_times(struct applier *a); /* of applying, without the commit; may be read by any thread */
 
+/* Once, outside a run. Deletes then capture previous values only where they overlap these ranges. Takes a reference. */
+void applier_set_prev_ranges(struct applier *a, struct watch_prev_ranges *ranges);
 /* Applies entries with index > the applied one (others are skipped): at least one, and all unless the run
  * becomes too large; its `applied_index` tells. watch_demand as watch_hub_demand(). Requests whose id
  * begins with this member's prefix get a result. */

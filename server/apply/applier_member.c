@@ -393,7 +393,8 @@ void applier_record_origin(struct applier *a, uint64_t index, uint64_t bump)
 {
     const uint64_t revision = (uint64_t)kv_run_revision(a->o.store);
 
-    kv_origin_put(a->o.store, &(struct kv_origin){KV_ORIGIN_FORCED, a->o.cluster_id, index, revision, revision + bump});
+    kv_origin_put(a->o.store,
+                  &(struct kv_origin){KV_ORIGIN_FORCED, a->o.cluster_id, index, revision, revision + bump, false});
 }
 
 err_t applier_conf_change(struct applier *a, const struct raft_entry *e)
@@ -443,6 +444,9 @@ struct txn_outcome applier_member_attributes(struct applier *a, const Internalpb
     member_store(a, m);
     if (with->incarnation != 0 && row->incarnation == 0)
         incarnation_store(a, row, with->incarnation);
+    /* It is an etcd, which would renew a lease without removing its date. */
+    if (with->incarnation == 0 && !MUTANT(DATED_BESIDE_ETCD))
+        applier_drop_dates(a);
     return (struct txn_outcome){OK, STATUS_OK};
 }
 

@@ -24,7 +24,7 @@ struct applier {
     uint64_t applied_index, applied_term;
     int64_t revision, db_bytes; /* after the last committed run */
     int64_t run_cost;           /* quota cost of the open run's requests */
-    struct u64_map leases;      /* id -> TTL + 1 */
+    struct u64_map leases;      /* id -> applier_lease_value() */
     struct alarm *alarms;
     size_t alarm_count;
     struct member_row *members; /* by id */
@@ -62,8 +62,8 @@ struct applier {
 void applier_add_result(struct applier *a, uint64_t request_id, enum status status, size_t reply_at);
 Etcdserverpb__ResponseHeader *applier_pb_header(struct applier *a, int64_t revision); /* in the entry's arena */
 
-/* From the fields of a lease checkpoint or row. 0: the full TTL. */
-uint64_t applier_checkpoint_ms(int64_t ttl, int64_t remaining_ttl, uint32_t rounding_ms);
+uint64_t applier_lease_value(int64_t ttl, bool is_dated);       /* never 0 */
+void applier_drop_dates(struct applier *a);                     /* of all leases, with their checkpoints */
 void applier_reply_header(struct applier *a, int64_t revision); /* an answer of nothing but that */
 
 /* Stores the origin of a forced recovery (kv_origin.h), before the revision is raised by `bump`. */

@@ -96,7 +96,7 @@ static bool load_lease(void *ctx, struct bytes key, struct bytes value)
         run->leases[run->lease_count++] = (struct lease_change){
             LEASE_GRANTED, row->id, row->ttl, applier_checkpoint_ms(row->ttl, row->remainingttl, row->rounding_ms),
             clock_reading_decode(pb_bytes(row->clock_reading))};
-        u64_map_set_number(&l->a->leases, (uint64_t)row->id, (uint64_t)row->ttl + 1);
+        u64_map_set_number(&l->a->leases, (uint64_t)row->id, applier_lease_value(row->ttl, row->clock_reading.len > 0));
         l->a->mark.digests[STATE_LEASES] += state_mark_lease(row->id, row->ttl);
     }
     arena_deinit(&arena);

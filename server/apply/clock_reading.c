@@ -9,25 +9,46 @@
 
 enum { ENVELOPE_FIELD = 2005 };
 
-uint64_t clock_reading_elapsed_ms(const struct clock_reading *then, const struct clock_reading *now)
+bool clock_reading_has_same_boot(const struct clock_reading *a, const struct clock_reading *b)
 {
-    const bool is_same_boot = then->boot != 0 && then->boot == now->boot;
-    const bool is_other_boot = then->boot != 0 && now->boot != 0 && !is_same_boot;
-    const bool knows_dates = then->unix_ms != 0 && now->unix_ms != 0;
+    return a->boot != 0 && a->boot == b->boot;
+}
 
-    /* Another time namespace can show a shorter uptime. */
-    if (is_same_boot && now->uptime_ms >= then->uptime_ms && !MUTANT(UPTIME_IGNORED))
-        return now->uptime_ms - then->uptime_ms;
-    /* A wall clock that has not gone back outranks a longer uptime. The data may have moved to a machine that was running
-     * already, and a container can have a boot ID of its own with the host's uptime. */
-    if (knows_dates && now->unix_ms + CLOCK_READING_SKEW_MS >= then->unix_ms)
-        return max_u64(sub_or_zero(now->unix_ms, then->unix_ms), MUTANT(FOREIGN_UPTIME_COUNTS) ? now->uptime_ms : 0);
-    return is_other_boot && !MUTANT(TIME_SINCE_BOOT_IGNORED) ? now->uptime_ms : 0;
+/* Readings come from disks and peers. Within this range, no sum of a difference and a TTL overflows. */
+static int64_t difference_ms(uint64_t then_ms, uint64_t now_ms)
+{
+    const uint64_t max_ms = UINT64_C(1) << 60;
+
+    return (int64_t)min_u64(now_ms, max_ms) - (int64_t)min_u64(then_ms, max_ms);
+}
+
+struct clock_progress clock_reading_progress(const struct clock_reading *then, const struct clock_reading *now)
+{
+    const bool has_wall = then->unix_ms != 0 && now->unix_ms != 0;
+    const int64_t by_wall = difference_ms(then->unix_ms, now->unix_ms);
+    const int64_t by_uptime = difference_ms(then->uptime_ms, now->uptime_ms);
+
+    if (!clock_reading_has_same_boot(then, now) || MUTANT(UPTIME_IGNORED))
+        return has_wall ? (struct clock_progress){true, by_wall, by_wall} : (struct clock_progress){0};
+    if (!has_wall)
+        return (struct clock_progress){true, by_uptime, by_uptime};
+    return by_wall < by_uptime ? (struct clock_progress){true, by_wall, by_uptime}
+                               : (struct clock_progress){true, by_uptime, by_wall};
+}
+
+struct clock_reading clock_reading_moved(const struct clock_reading *r, int64_t ms)
+{
+    const uint64_t back_ms = ms < 0 ? (uint64_t)-ms : 0;
+    const uint64_t unix_ms = r->unix_ms > back_ms ? r->unix_ms + (uint64_t)ms : 0;
+
+    if (r->uptime_ms <= back_ms)
+        return (struct clock_reading){.uptime_ms = 1, .unix_ms = unix_ms};
+    return (struct clock_reading){r->boot, r->uptime_ms + (uint64_t)ms, unix_ms};
 }
 
 static int64_t offset_ms(const struct clock_reading *r)
 {
-    return r->unix_ms == 0 ? 0 : (int64_t)(r->unix_ms - r->uptime_ms);
+    return r->unix_ms == 0 ? 0 : difference_ms(r->uptime_ms, r->unix_ms);
 }
 
 bool clock_reading_has_stepped(const struct clock_reading *then, const struct clock_reading *now)
@@ -50,12 +71,13 @@ struct clock_reading clock_reading_decode(struct bytes field)
     return (struct clock_reading){be64_decode(field.data), be64_decode(field.data + 8), be64_decode(field.data + 16)};
 }
 
-struct raft_block *clock_reading_attach(struct bytes envelope, const struct clock_reading *r)
+void clock_reading_attach(struct raft_block **block, struct bytes envelope, const struct clock_reading *r)
 {
     const uint64_t tag = WIRE_TAG(ENVELOPE_FIELD);
-    struct raft_block *block = raft_block_new(envelope.len + wire_varint_bytes(tag) + 1 + CLOCK_READING_BYTES);
+    struct raft_block *dated = raft_block_new(envelope.len + wire_varint_bytes(tag) + 1 + CLOCK_READING_BYTES);
 
-    memcpy(block->data, envelope.data, envelope.len);
-    clock_reading_encode(r, varint_put(varint_put(block->data + envelope.len, tag), CLOCK_READING_BYTES));
-    return block;
+    memcpy(dated->data, envelope.data, envelope.len);
+    clock_reading_encode(r, varint_put(varint_put(dated->data + envelope.len, tag), CLOCK_READING_BYTES));
+    raft_block_unref(*block);
+    *block = dated;
 }

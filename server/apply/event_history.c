@@ -1,5 +1,7 @@
 #include "server/apply/event_history.h"
 
+#include <assert.h>
+
 #include "base/encoding/varint.h"
 #include "base/mutant.h"
 #include "server/apply/events.h"
@@ -22,6 +24,17 @@ static struct bytes field_of(struct arena *arena, int field, struct bytes record
     start[0] = (uint8_t)WIRE_TAG(field);
     memcpy(contents, record.data, record.len);
     return bytes_of(start, (size_t)(contents - start) + record.len);
+}
+
+/* The inverse of field_of(). */
+static struct bytes record_of(struct bytes field)
+{
+    struct bytes rest = bytes_of(field.data + 1, field.len - 1);
+    uint64_t len;
+    const bool is_read = varint_read(&rest, VARINT_BYTES_MAX, &len);
+
+    assert(is_read && len == rest.len);
+    return rest;
 }
 
 /* The record of a tombstone has only the key. */
@@ -89,11 +102,23 @@ static err_t load_body(struct kv_values *values, struct watch_event *e, struct a
     return err;
 }
 
+/* A delete has no version by which a guess could be verified. */
+static err_t find_prev(struct kv_values *values, const struct watch_event *e, struct bytes *record)
+{
+    err_t err = ERR_NOT_FOUND;
+
+    if (e->guess.revs_back > 0 && !e->is_delete)
+        err = kv_values_record_before(values, record_of(e->body), e->rev - e->guess.revs_back, e->guess.sub, record);
+    if (err == ERR_NOT_FOUND)
+        err = kv_values_record_at(values, e->key, MUTANT(WATCH_PREV_NEW) ? e->rev : e->rev - 1, record);
+    return err;
+}
+
 /* The event has none if the key did not exist in the revision before, or if that is compacted. */
 static err_t load_prev(struct kv_values *values, struct watch_event *e, struct arena *arena)
 {
     struct bytes record;
-    const err_t err = kv_values_record_at(values, e->key, MUTANT(WATCH_PREV_NEW) ? e->rev : e->rev - 1, &record);
+    const err_t err = find_prev(values, e, &record);
 
     if (err != OK && err != ERR_NOT_FOUND && err != ERR_COMPACTED)
         return err;

@@ -36,8 +36,8 @@ static void record(struct event_recorder *r, const struct wire_kv *kv, bool is_d
     wire_append_kv(&r->storage, WIRE_TAG(EVENT_KV), kv);
     e->body_len = r->storage.len - e->body_at;
     /* The previous value is that of the revision before; one written in this very revision has to be looked up. */
-    e->has_prev = e->is_create || (event_recorder_wants_prev(r) && (prev == NULL || prev->mod_rev < kv->mod_revision));
-    if (e->has_prev && prev != NULL && !e->is_create) {
+    e->has_prev = e->is_create || (event_recorder_wants_prev(r) && prev != NULL && prev->mod_rev < kv->mod_revision);
+    if (e->has_prev && !e->is_create) {
         struct wire_kv before = wire_of_pair(prev);
         wire_append_kv(&r->storage, WIRE_TAG(EVENT_PREV_KV), &before);
         e->prev_len = r->storage.len - e->body_at - e->body_len;
@@ -50,9 +50,15 @@ void event_recorder_put(struct event_recorder *r, const struct kv_pair *now, con
     record(r, &kv, false, prev);
 }
 
-void event_recorder_delete(struct event_recorder *r, const struct kv_pair *prev, int64_t rev)
+bool event_recorder_wants_deleted(const struct event_recorder *r, struct kv_range keys)
 {
-    struct wire_kv kv = {.key = prev->key, .mod_revision = rev};
+    return event_recorder_wants_prev(r) &&
+           (r->prev_ranges == NULL || watch_prev_ranges_overlap(r->prev_ranges, keys.key, keys.end));
+}
+
+void event_recorder_delete(struct event_recorder *r, struct bytes key, const struct kv_pair *prev, int64_t rev)
+{
+    struct wire_kv kv = {.key = key, .mod_revision = rev};
     record(r, &kv, true, prev);
 }
 
@@ -88,6 +94,7 @@ struct watch_batch *event_recorder_take(struct event_recorder *r, int64_t first_
 
 void event_recorder_deinit(struct event_recorder *r)
 {
+    watch_prev_ranges_unref(r->prev_ranges);
     buf_deinit(&r->storage);
     mem_free(r->items);
     *r = (struct event_recorder){0};

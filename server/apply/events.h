@@ -10,6 +10,8 @@ enum { EVENT_TYPE = 1, EVENT_KV = 2, EVENT_PREV_KV = 3 }; /* fields of mvccpb.Ev
 
 struct event_recorder { /* zeroed = nobody watches, records nothing */
     int demand;         /* watch_hub_demand() */
+    /* A reference. NULL: they are unknown, so the demand holds for all keys. */
+    struct watch_prev_ranges *prev_ranges;
     struct buf storage; /* keys and bodies, one after the other */
     struct recorded_event *items;
     size_t count, cap;
@@ -20,9 +22,12 @@ static inline bool event_recorder_wants_prev(const struct event_recorder *r)
 {
     return r->demand == WATCH_EVENTS_WITH_PREV;
 }
-/* `prev` NULL: the key did not exist, or nobody wants it. For a delete `now` holds only key and mod_rev. */
+/* Whether event_recorder_delete() has a use for the previous pairs of these keys. */
+bool event_recorder_wants_deleted(const struct event_recorder *r, struct kv_range keys);
+/* `prev` NULL: the key did not exist, or nobody wants it. */
 void event_recorder_put(struct event_recorder *r, const struct kv_pair *now, const struct kv_pair *prev);
-void event_recorder_delete(struct event_recorder *r, const struct kv_pair *prev, int64_t rev);
+/* `prev` NULL: nobody wants it. */
+void event_recorder_delete(struct event_recorder *r, struct bytes key, const struct kv_pair *prev, int64_t rev);
 /* A batch with one reference that covers [first_rev, last_rev], or NULL when nothing was asked for; empties the recorder. */
 struct watch_batch *event_recorder_take(struct event_recorder *r, int64_t first_rev, int64_t last_rev);
 void event_recorder_deinit(struct event_recorder *r);

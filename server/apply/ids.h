@@ -3,6 +3,7 @@
 #define ORLOP_SERVER_APPLY_IDS_H
 
 #include "base/bytes.h"
+#include "proto/per_key_lease.h"
 
 /* SHA-1 of the sorted peer URLs, concatenated, and the token; first 8 bytes. Sorts `urls` in place. */
 uint64_t member_id_of(const char **urls, size_t count, const char *token);
@@ -19,14 +20,6 @@ void id_source_init(struct id_source *s, uint64_t member_id, uint64_t seed);
 uint64_t id_source_next(struct id_source *s);
 /* A request id with the top bit cleared; never 0, and never that of a per-key lease. */
 int64_t id_source_next_lease(struct id_source *s);
-
-/* Per-key leases have the IDs that begin with these three bytes, which orlop.h reserves. A client grants such a lease for
- * one put, and an embedded sole member revokes it once it has no key (server/node/node_key_leases.c). */
-enum { PER_KEY_LEASE_PREFIX = 0x6f7274, PER_KEY_LEASE_PREFIX_BYTES = 3, PER_KEY_LEASE_SHIFT = 40 };
-static inline bool lease_id_is_per_key(int64_t id)
-{
-    return (uint64_t)id >> PER_KEY_LEASE_SHIFT == PER_KEY_LEASE_PREFIX;
-}
 
 /* The sessions of a private embedded store have the IDs that begin with these four bytes, which orlop.h reserves too. */
 enum { SESSION_LEASE_PREFIX = 0x6f726c70, SESSION_LEASE_SHIFT = 32 };

@@ -139,28 +139,33 @@ bool request_is_revision_bump(struct bytes envelope)
     return envelope.len > 0 && wire_read_field(&envelope, &first, &why) == OK && first.number == REQUEST_REVISION_BUMP;
 }
 
-static int64_t lease_of(struct bytes envelope, enum request_kind kind, uint32_t id_field)
+static int64_t number_in(struct bytes envelope, enum request_kind kind, uint32_t number_field)
 {
     struct wire_field body, field;
     const char *why;
-    int64_t id = 0;
+    int64_t number = 0;
 
     if (!begins_with(envelope, kind) || wire_read_field(&envelope, &body, &why) != OK)
         return 0;
     while (body.bytes.len > 0 && wire_read_field(&body.bytes, &field, &why) == OK)
-        if (field.number == id_field && field.kind == WIRE_VARINT)
-            id = (int64_t)field.value;
-    return id;
+        if (field.number == number_field && field.kind == WIRE_VARINT)
+            number = (int64_t)field.value;
+    return number;
 }
 
 int64_t request_ended_lease(struct bytes envelope)
 {
-    return lease_of(envelope, REQUEST_LEASE_REVOKE, 1);
+    return number_in(envelope, REQUEST_LEASE_REVOKE, 1);
 }
 
 int64_t request_granted_lease(struct bytes envelope)
 {
-    return lease_of(envelope, REQUEST_LEASE_GRANT, 2);
+    return number_in(envelope, REQUEST_LEASE_GRANT, 2);
+}
+
+int64_t request_granted_ttl(struct bytes envelope)
+{
+    return number_in(envelope, REQUEST_LEASE_GRANT, 1);
 }
 
 /* Reads the wire format, because a decoded transaction takes many times its size. */

@@ -76,6 +76,7 @@ bool request_is_revision_bump(struct bytes envelope);
 /* The lease that it revokes, as far as its first bytes say so; 0: none. */
 int64_t request_ended_lease(struct bytes envelope);
 int64_t request_granted_lease(struct bytes envelope); /* likewise */
+int64_t request_granted_ttl(struct bytes envelope);   /* of that lease */
 /* Calls `each` with the lease of every put that has one, in both branches of a transaction and at any depth. False: the
  * envelope is malformed, so there may be more. */
 bool request_each_put_lease(struct bytes envelope, void (*each)(void *ctx, int64_t lease), void *ctx);

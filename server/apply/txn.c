@@ -332,7 +332,7 @@ static err_t delete_part(struct txn_env *env, struct kv_range range, size_t limi
         kv_txn_remember(env->txn, p);
         err = kv_txn_delete(env->txn, p->key, env->arena, NULL);
         if (err == OK)
-            event_recorder_delete(env->events, p, env->txn->main);
+            event_recorder_delete(env->events, p->key, values ? p : NULL, env->txn->main);
     }
     return err;
 }
@@ -341,6 +341,7 @@ static err_t delete_part(struct txn_env *env, struct kv_range range, size_t limi
 static err_t delete_in_parts(struct txn_env *env, struct kv_range rest, size_t *count)
 {
     enum { PART_KEYS = 4096 };
+    const bool values = event_recorder_wants_deleted(env->events, rest);
     struct arena arena = {0};
     struct kv_pairs part = {0};
     err_t err;
@@ -349,7 +350,7 @@ static err_t delete_in_parts(struct txn_env *env, struct kv_range rest, size_t *
         if (part.count > 0)
             rest.key = arena_copy(env->arena, part.items[part.count - 1].key);
         arena_reset(&arena);
-        err = delete_part(env, rest, PART_KEYS, event_recorder_wants_prev(env->events), &arena, &part);
+        err = delete_part(env, rest, PART_KEYS, values, &arena, &part);
         *count += part.count;
     } while (err == OK && part.count == PART_KEYS);
     arena_deinit(&arena);

@@ -151,7 +151,7 @@ uint64_t backup_catalog_highest_revision(const struct backup_catalog *c);
 struct backup_history {
     struct backup_reach {
         uint64_t writer, last;
-    } * writers;
+    } *writers;
     size_t count;
 };
 /* Whether one of its `objects` is a log or copy of a writer that no other continues, or that is forked. */

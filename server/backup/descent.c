@@ -3,8 +3,10 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "base/history_id.h"
 #include "base/mem.h"
 #include "base/min.h"
+#include "base/revision_raise.h"
 #include "base/u64_map.h"
 #include "server/backup/notes.h"
 
@@ -245,11 +247,6 @@ static const struct backup_object *origin_of(const struct backup_catalog *c, uin
     return newest;
 }
 
-static bool is_bumped(uint64_t revision, uint64_t over)
-{
-    return revision > over && revision - over >= BACKUP_BUMP / 2;
-}
-
 /* Releases up to 0.7.0 could leave a base backup behind when its writer's links expired. Its notes stayed. */
 static bool shares_origin(const struct backup_catalog *c, const struct leaf *l, const struct backup_object *origin)
 {
@@ -285,7 +282,7 @@ static enum closure closure_by_leaf(const struct backup_catalog *c, const struct
     if (is_copy_of(old, l))
         return OPEN;
     if ((origin == NULL || shares_origin(c, old, origin)) && old->end.unix_ms <= ours.first_unix_ms)
-        return is_bumped(ours.first_revision, old->end.revision) ? CLOSED : PRESUMED_CLOSED;
+        return revision_was_raised(old->end.revision, ours.first_revision) ? CLOSED : PRESUMED_CLOSED;
     return same_cluster && theirs.fork_revision == 0 && theirs.first_revision == old->end.revision &&
                    ours.first_revision == old->end.revision
                ? PRESUMED_CLOSED
@@ -383,7 +380,8 @@ static err_t refuse_unrestorable(const struct leaf *l, char *report, size_t size
 
 static struct backup_current current_of(const struct tree *t, const struct leaf *l)
 {
-    struct backup_current current = {l->end.cluster, l->end.writer, l->end.revision, l->end.unix_ms, false};
+    struct backup_current current = {l->end.cluster, l->end.writer, l->end.revision, l->end.unix_ms,
+                                     .last = l->end.last};
 
     for (size_t i = 0; i < t->count; i++)
         current.presumed |= &t->leaves[i] != l && t->leaves[i].closure != CLOSED;
@@ -424,6 +422,23 @@ err_t backup_descent_current(const struct backup_catalog *c, uint64_t cluster, c
     return err;
 }
 
+bool backup_descent_baseless(const struct backup_catalog *c, struct backup_current *out)
+{
+    size_t open = 0;
+    bool is_baseless = false;
+    struct tree t;
+
+    tree_init(&t, c, 0);
+    for (const struct leaf *l = t.leaves; l < t.leaves + t.count; l++) {
+        if (l->closure != OPEN)
+            continue;
+        is_baseless = ++open == 1 && !l->restorable && !l->vanished;
+        *out = current_of(&t, l);
+    }
+    tree_deinit(&t);
+    return is_baseless;
+}
+
 static err_t find_latest(const struct tree *t, uint64_t now_unix_ms, char *report, size_t size,
                          struct backup_current *out)
 {
@@ -445,7 +460,7 @@ static err_t find_latest(const struct tree *t, uint64_t now_unix_ms, char *repor
             continue;
         if (!l->restorable && l->end.revision > latest->end.revision)
             return refuse_unrestorable(l, report, size);
-        if (is_empty(latest) || is_bumped(l->end.revision, latest->end.revision) ||
+        if (is_empty(latest) || revision_was_raised(latest->end.revision, l->end.revision) ||
             backup_origin_passes(origin_of(t->catalog, l->end.cluster, &l->history), latest->end.revision) ||
             (now_unix_ms != 0 && latest->end.unix_ms > now_unix_ms + CLOCKS_DIFFER_MS))
             return refuse_two(t, l, latest, report, size);
@@ -464,6 +479,42 @@ err_t backup_descent_latest(const struct backup_catalog *c, uint64_t cluster, ui
     err = find_latest(&t, now_unix_ms, report, report_size, out);
     tree_deinit(&t);
     return err;
+}
+
+static bool may_run(const struct leaf *l)
+{
+    return l->restorable && !l->is_contained;
+}
+
+/* Whether it had ended when another one began that is no further ahead. */
+static bool is_abandoned(const struct tree *t, const struct leaf *l)
+{
+    for (const struct leaf *other = t->leaves; other < t->leaves + t->count; other++)
+        if (may_run(other) && other->end.writer > l->end.writer && other->end.revision <= l->end.revision &&
+            history_id_start_ms(other->end.writer) >= l->end.unix_ms)
+            return true;
+    return false;
+}
+
+struct backup_running backup_descent_running(const struct backup_catalog *c, uint64_t cluster, uint64_t revision)
+{
+    struct backup_running r = {0};
+    size_t count = 0;
+    struct tree t;
+
+    tree_init(&t, c, cluster);
+    for (const struct leaf *l = t.leaves; l < t.leaves + t.count; l++) {
+        count += may_run(l);
+        if (!may_run(l) || l->end.revision < revision || is_abandoned(&t, l))
+            continue;
+        if (r.writer == 0 || l->end.revision < r.revision)
+            r = (struct backup_running){l->end.writer, l->end.revision, .rival_revision = r.revision};
+        else if (r.rival_revision == 0 || l->end.revision < r.rival_revision)
+            r.rival_revision = l->end.revision;
+    }
+    tree_deinit(&t);
+    r.has_several = count > 1;
+    return r;
 }
 
 /* The cluster or token that a note connects its cluster with; 0: none. A snapshot file names no source, so the
@@ -622,7 +673,7 @@ static struct backup_object observe_origin(const struct tree *t, const struct le
     if (origin.reason == 0 && highest > first)
         origin.reason = is_root ? BACKUP_NEW : BACKUP_RESUMED;
     else if (origin.reason == 0 && is_root)
-        origin.reason = highest == 0 ? BACKUP_NEW : is_bumped(first, highest) ? BACKUP_RESTORED : BACKUP_GAP;
+        origin.reason = highest == 0 ? BACKUP_NEW : revision_was_raised(highest, first) ? BACKUP_RESTORED : BACKUP_GAP;
     return origin;
 }
 

@@ -25,23 +25,35 @@
 #include "server/backup/catalog.h"
 #include "storage/kv/kv_origin.h"
 
-/* What a restore adds to the revision without a clock. It may add less with one (base/revision_raise.h). */
-#define BACKUP_BUMP ((uint64_t)1000000000)
-
 struct backup_current {
     uint64_t cluster, writer; /* the end of the history */
     uint64_t revision, unix_ms;
     bool presumed;
+    uint64_t last; /* its last entry */
 };
 
 /* `cluster` 0: among all clusters. ERR_NOT_FOUND: there is no history. ERR_EXISTS: it is ambiguous, or the current
  * history has no usable base backup. `report` says which. */
 MUST_CHECK err_t backup_descent_current(const struct backup_catalog *c, uint64_t cluster, char *report,
                                         size_t report_size, struct backup_current *out);
+/* Whether backup_descent_current() of all clusters fails only because that history has no usable base backup. */
+bool backup_descent_baseless(const struct backup_catalog *c, struct backup_current *out);
 /* For `--time now`: of several open leaves, takes the one with the latest timestamp, as presumed. ERR_EXISTS if that
  * one is empty, or only a wrong clock can make it the latest. `now_unix_ms` 0: not known. */
 MUST_CHECK err_t backup_descent_latest(const struct backup_catalog *c, uint64_t cluster, uint64_t now_unix_ms,
                                        char *report, size_t report_size, struct backup_current *out);
+
+/* The history that a running cluster writes, which had `revision` just before the listing.
+ *
+ * It ends between that revision and the one that the cluster has after the listing, which only the caller can ask for.
+ * So this is the first to end at `revision` or later. It does not count a history that a rollback has abandoned, even
+ * one that ends at that very revision. */
+struct backup_running {
+    uint64_t writer, revision; /* its end; 0: the backup is behind */
+    uint64_t rival_revision;   /* the next end; if the cluster has passed that too, it is ambiguous. 0: none */
+    bool has_several;          /* histories of that cluster ID */
+};
+struct backup_running backup_descent_running(const struct backup_catalog *c, uint64_t cluster, uint64_t revision);
 
 /* The newest open leaf that shares an ancestor with this writer's history, and can be restored. */
 struct backup_other_leaf {

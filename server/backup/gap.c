@@ -4,6 +4,8 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "base/revision_raise.h"
+
 /* If not, the next base backup is only ahead of the log's upload. */
 static bool log_resumes_after(const struct backup_catalog *c, const struct backup_range *r)
 {
@@ -46,7 +48,7 @@ bool backup_gap_precedes(const struct backup_catalog *c, const struct backup_ran
     backup_time_text(after->from_unix_ms, to);
     snprintf(text, BACKUP_GAP_TEXT_BYTES, "revisions %" PRIu64 " to %" PRIu64 " (%s to %s) cannot be restored%s",
              before->revision + 1, after->from_revision - 1, from, to,
-             after->from_revision - before->revision >= BACKUP_BUMP / 2 ? ": a recovery or a boot skipped them" : "");
+             revision_was_raised(before->revision, after->from_revision) ? ": a recovery or a boot skipped them" : "");
     return true;
 }
 

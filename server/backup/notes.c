@@ -242,6 +242,23 @@ uint64_t backup_notes_verified(const struct backup_catalog *c, const struct back
     return last == 0 ? UINT64_MAX : last;
 }
 
+uint64_t backup_notes_verified_unix_ms(const struct backup_catalog *c, uint64_t cluster, uint64_t writer)
+{
+    struct backup_history h;
+    uint64_t last, unix_ms = 0;
+
+    backup_history_find(c, cluster, writer, &h);
+    last = backup_notes_verified(c, &h);
+    for (size_t i = 0; i < c->count && unix_ms == 0; i++) {
+        const struct backup_object *o = &c->objects[i];
+
+        if (o->kind == BACKUP_COPY && o->last == last && o->last <= backup_history_reach(&h, o))
+            unix_ms = o->unix_ms;
+    }
+    backup_history_deinit(&h);
+    return unix_ms;
+}
+
 err_t backup_notes_settle(struct backup_target *t, const struct backup_object *verified)
 {
     struct backup_catalog c;

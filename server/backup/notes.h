@@ -35,6 +35,8 @@ void backup_notes_apply(struct backup_catalog *c);
 bool backup_notes_have_doubt(const struct backup_catalog *c);
 /* The last entry of the newest verified base backup in this history; UINT64_MAX: there is none. */
 uint64_t backup_notes_verified(const struct backup_catalog *c, const struct backup_history *h);
+/* When that base backup was made, which is just before its verification; 0: there is none. */
+uint64_t backup_notes_verified_unix_ms(const struct backup_catalog *c, uint64_t cluster, uint64_t writer);
 /* Stores this BACKUP_VERIFIED note, and removes the doubts and the older notes of its kind. */
 MUST_CHECK err_t backup_notes_settle(struct backup_target *t, const struct backup_object *verified);
 

@@ -50,11 +50,6 @@ static void find_objects(const struct backup_outlived *o, const struct backup_hi
     }
 }
 
-static uint64_t known(uint64_t bytes)
-{
-    return bytes == BACKUP_BYTES_UNKNOWN ? 0 : bytes;
-}
-
 /* Of the files in a cluster's directory that the own history does not need. */
 static uint64_t file_bytes(const struct backup_outlived *o, const struct backup_history *own, uint64_t cluster)
 {
@@ -66,7 +61,7 @@ static uint64_t file_bytes(const struct backup_outlived *o, const struct backup_
         return backup_manifests_other_bytes(o->manifests, o->own, own);
     }
     for (size_t i = 0; i < o->all->file_count; i++)
-        bytes += o->all->files[i].cluster == cluster ? known(o->all->files[i].bytes) : 0;
+        bytes += o->all->files[i].cluster == cluster ? backup_known_bytes(o->all->files[i].bytes) : 0;
     return bytes;
 }
 
@@ -79,7 +74,8 @@ static uint64_t total_bytes(const struct backup_outlived *o, const struct backup
 
         if (!ended[i])
             continue;
-        bytes += known(object->bytes) + (object->cluster != cluster ? file_bytes(o, own, object->cluster) : 0);
+        bytes +=
+            backup_known_bytes(object->bytes) + (object->cluster != cluster ? file_bytes(o, own, object->cluster) : 0);
         cluster = object->cluster;
     }
     return bytes;

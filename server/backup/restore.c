@@ -5,7 +5,6 @@
 #include <stdio.h>
 
 #include "base/mem.h"
-#include "server/apply/applier.h"
 #include "server/apply/request.h"
 #include "server/backup/fetch.h"
 
@@ -13,7 +12,6 @@ enum {
     HASH_BYTES = 4 << 20,
     BATCH_ENTRIES = 1000,
     COMPACT_ROWS = 10000,
-    LEASE_MIN_TTL = 2, /* for logs of older releases, which do not say: that of the default election timeout */
 };
 
 /* --- the full copy -------------------------------------------------------------------------------------------- */
@@ -29,9 +27,10 @@ static err_t fail(struct backup_restore *r, err_t err, const char *format, ...)
     return err;
 }
 
-static err_t advance(struct backup_restore *r, uint64_t done, uint64_t total)
+static err_t advance(struct backup_restore *r, uint64_t bytes)
 {
-    return r->progress == NULL ? OK : r->progress(r->ctx, done, total);
+    r->done_bytes += bytes;
+    return r->progress == NULL ? OK : r->progress(r->ctx, r->done_bytes, r->total_bytes);
 }
 
 struct fetch {
@@ -42,7 +41,6 @@ struct fetch {
     struct buf data;       /* of it, so far */
     uint32_t file;         /* that is coming in */
     uint64_t key_id;       /* of the manifest */
-    uint64_t fetched, total;
 };
 
 static bool in_file(const struct fetch *f)
@@ -53,7 +51,7 @@ static bool in_file(const struct fetch *f)
 static err_t take_part(void *ctx, struct bytes part)
 {
     struct fetch *f = ctx;
-    err_t err = advance(f->restore, f->fetched += part.len, f->total);
+    err_t err = advance(f->restore, part.len);
 
     while (err == OK && part.len > 0 && in_file(f)) {
         size_t want = f->chunk.len - f->data.len, n = part.len < want ? part.len : want;
@@ -100,20 +98,22 @@ static err_t check_stage(struct fetch *f)
     while (err == OK && more) {
         err = kv_incoming_step(f->incoming, HASH_BYTES, &more);
         if (err == ERR_CORRUPT)
-            fail(f->restore, err, "a file of the base backup is corrupt");
+            (void)fail(f->restore, err, "a file of the base backup is corrupt");
         if (err == OK)
-            err = advance(f->restore, f->fetched, f->total);
+            err = advance(f->restore, 0);
     }
     return err;
 }
 
 static err_t fetch_files(struct backup_restore *r, const struct kv_manifest *m)
 {
-    struct fetch f = {.restore = r, .key_id = r->target->key_id, .total = kv_manifest_bytes(m)};
+    struct fetch f = {.restore = r, .key_id = r->target->key_id};
     err_t err = kv_incoming_open(r->place, m, r->reserve_bytes, &f.incoming);
 
     if (err != OK)
-        return fail(r, err, "cannot store the base backup (%" PRIu64 " bytes): %s", f.total, err_text(err));
+        return fail(r, err, "cannot store the base backup (%" PRIu64 " bytes): %s", kv_manifest_bytes(m),
+                    err_text(err));
+    r->total_bytes += kv_manifest_bytes(m);
     f.more = kv_incoming_next(f.incoming, &f.chunk);
     while (err == OK && (err = check_stage(&f)) == OK && f.more) /* each file, while it is in the page cache */
         err = fetch_file(&f);
@@ -225,9 +225,11 @@ static err_t remove_compacted(struct replay *p)
 
     kv_store_status(p->restore->store, &status);
     done = status.db_bytes < 2 * status.db_bytes_in_use;
-    while (err == OK && !done)
+    while (err == OK && !done) {
         err = kv_compact_step(p->restore->store, COMPACT_ROWS, &done);
-    kv_store_status(p->restore->store, &status);
+        kv_store_status(p->restore->store, &status);
+        done |= status.removal_waits; /* for the view that backup_restore_later() keeps */
+    }
     return err != OK || tables->ops->tidy == NULL
                ? err
                : tables->ops->tidy(tables,
@@ -235,17 +237,30 @@ static err_t remove_compacted(struct replay *p)
                                                       .latest_value_bytes = (uint64_t)status.latest_value_bytes});
 }
 
+bool backup_restore_changes_min_ttl(const struct backup_log_item *setting, int64_t lease_min_ttl)
+{
+    return setting->lease_min_ttl != lease_min_ttl && setting->lease_min_ttl >= 0 &&
+           setting->lease_min_ttl <= INT32_MAX;
+}
+
+struct applier_options backup_restore_applier_options(struct kv_store *store, uint64_t cluster, int64_t lease_min_ttl)
+{
+    return (struct applier_options){.store = store,
+                                    .cluster_id = cluster,
+                                    .quota_bytes = INT64_MAX,
+                                    .lease_min_ttl = lease_min_ttl,
+                                    .max_learners = 1,
+                                    .replay_index = UINT64_MAX};
+}
+
 static err_t open_applier(struct replay *p, int64_t lease_min_ttl)
 {
-    const struct applier_options o = {.store = p->restore->store,
-                                      .cluster_id = p->restore->route->copy.cluster,
-                                      .quota_bytes = INT64_MAX,
-                                      .lease_min_ttl = lease_min_ttl,
-                                      .max_learners = 1,
-                                      .replay_index = UINT64_MAX};
+    struct applier_options o =
+        backup_restore_applier_options(p->restore->store, p->restore->route->copy.cluster, lease_min_ttl);
     struct applied_run *first = NULL;
     err_t err;
 
+    o.run_bytes_max = p->restore->run_bytes_max;
     applier_close(p->applier);
     p->applier = NULL;
     p->lease_min_ttl = lease_min_ttl;
@@ -274,9 +289,7 @@ static err_t replay_item(struct replay *p, const struct backup_stretch *s, const
     const struct backup_observer *o = p->restore->observer;
 
     if (item->is_setting) /* the first record of a log: no entry waits in the batch */
-        return item->lease_min_ttl == p->lease_min_ttl || item->lease_min_ttl < 0 || item->lease_min_ttl > INT32_MAX
-                   ? OK
-                   : open_applier(p, item->lease_min_ttl);
+        return backup_restore_changes_min_ttl(item, p->lease_min_ttl) ? open_applier(p, item->lease_min_ttl) : OK;
     if (o != NULL && (item->is_mark ? item->mark.index : item->entry.index) <= s->last && o->wants(o->ctx, item) &&
         !item->is_mark)
         return replay_observed(p, &item->entry);
@@ -327,7 +340,7 @@ static err_t replay_logs(struct backup_restore *r, struct replay *p)
         if (err == OK)
             err = remove_compacted(p);
         if (err == OK)
-            err = advance(r, i + 1, r->route->count);
+            err = advance(r, backup_known_bytes(r->route->logs[i].log.bytes));
     }
     return err == OK ? check_goal_reached(p) : err;
 }
@@ -348,7 +361,7 @@ static err_t replay(struct backup_restore *r)
         if (p->last > p->applied || (p->last == p->applied && r->goal.point.unix_ms != 0))
             r->unix_ms = r->goal.point.unix_ms;
     }
-    err = open_applier(p, LEASE_MIN_TTL);
+    err = open_applier(p, BACKUP_RESTORE_MIN_TTL);
     if (err == OK)
         err = replay_logs(r, p);
     if (err == OK) /* a new applier reports the members */
@@ -380,8 +393,11 @@ static err_t check_links(struct backup_restore *r)
 err_t backup_restore(struct backup_restore *r)
 {
     struct kv_store_options store = {.heads_bytes_max = r->cache_bytes};
-    err_t err = r->route->copy.kind == BACKUP_COPY ? fetch_copy(r) : OK;
+    err_t err;
 
+    for (size_t i = 0; i < r->route->count; i++)
+        r->total_bytes += backup_known_bytes(r->route->logs[i].log.bytes);
+    err = r->route->copy.kind == BACKUP_COPY ? fetch_copy(r) : OK;
     r->unread = err == OK ? NULL : &r->route->copy;
     r->copy_damaged = err == ERR_CORRUPT;
     if (err == OK)
@@ -397,6 +413,29 @@ err_t backup_restore(struct backup_restore *r)
         r->view = kv_store_view(r->store);
     else
         backup_restore_close(r);
+    return err;
+}
+
+err_t backup_restore_later(const struct backup_restore *r, const struct backup_route *route, struct backup_goal goal,
+                           struct kv_view **out)
+{
+    const uint64_t applied = kv_view_applied_index(r->view);
+    struct backup_restore next = *r;
+    struct backup_route rest = *route;
+    err_t err;
+
+    if (backup_goal_is_time(&goal) ? goal.point.index < applied
+                                   : goal.revision != 0 && goal.revision < kv_view_revision(r->view))
+        return ERR_NOT_FOUND;
+    for (; rest.count > 0 && rest.logs->last <= applied; rest.count--)
+        rest.logs++;
+    next.route = &rest;
+    next.goal = goal;
+    next.cluster = NULL;
+    err = check_links(&next) ?: replay(&next);
+    cluster_info_unref(next.cluster);
+    if (err == OK)
+        *out = kv_store_view(r->store);
     return err;
 }
 

@@ -7,12 +7,11 @@
 #ifndef ORLOP_SERVER_BACKUP_RESTORE_H
 #define ORLOP_SERVER_BACKUP_RESTORE_H
 
+#include "server/apply/applier.h"
 #include "server/backup/log.h"
 #include "server/backup/route.h"
 #include "storage/kv/kv_store.h"
 #include "storage/snapshot/kv_snapshot.h"
-
-struct cluster_info;
 
 /* Follows the replay of the log. */
 struct backup_observer {
@@ -29,13 +28,15 @@ struct backup_restore {
     const struct kv_place *place;     /* an empty one: the tables come to be in its `kv` */
     uint64_t reserve_bytes;           /* of its disk, to be left free */
     size_t cache_bytes;               /* for the replay: kv_store_options.heads_bytes_max */
-    /* Often; not OK: stop with that. May be NULL. */
+    size_t run_bytes_max;             /* likewise, as in struct applier_options */
+    /* Often, in bytes of the route; not OK: stop with that. May be NULL. */
     err_t (*progress)(void *ctx, uint64_t done, uint64_t total);
     void *ctx;
     const struct backup_observer *observer; /* may be NULL */
     char report[512];                       /* out, on error: for people */
     bool copy_damaged;                      /* out, with ERR_CORRUPT: an older copy and a longer log may do */
     const struct backup_object *unread;     /* out, on error: the object of the route that was being fetched, or NULL */
+    uint64_t done_bytes, total_bytes;
     struct kv_backend *tables;
     struct kv_store *store;
     struct kv_view *view;         /* out: the state */
@@ -44,8 +45,18 @@ struct backup_restore {
 };
 /* ERR_NOT_FOUND: the entries end before the goal. */
 MUST_CHECK err_t backup_restore(struct backup_restore *r);
+/* Replays on to a later goal, along a route from the same base backup. r->view stays as it is, and the caller releases
+ * `*out`. ERR_NOT_FOUND also if the goal is not later. */
+err_t backup_restore_later(const struct backup_restore *r, const struct backup_route *route, struct backup_goal goal,
+                           struct kv_view **out);
 void backup_restore_close(struct backup_restore *r); /* the files stay */
 /* Removes all that a restore may have left in a place, and the place; not there: OK. */
 MUST_CHECK err_t backup_restore_remove(const struct kv_place *place);
+
+/* For any replay of a backup's log. A segment's first record gives the minimum lease TTL. The logs of older releases lack
+ * it, and get that of the default election timeout. */
+enum { BACKUP_RESTORE_MIN_TTL = 2 };
+bool backup_restore_changes_min_ttl(const struct backup_log_item *setting, int64_t lease_min_ttl);
+struct applier_options backup_restore_applier_options(struct kv_store *store, uint64_t cluster, int64_t lease_min_ttl);
 
 #endif

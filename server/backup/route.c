@@ -7,6 +7,7 @@
 
 #include "base/mem.h"
 #include "base/min.h"
+#include "base/revision_raise.h"
 #include "server/backup/lineage.h"
 
 enum { TOLD_RANGES_MAX = 6 };
@@ -550,7 +551,7 @@ static enum reuse find_reuse(const struct backup_catalog *c, const struct backup
     for (const struct backup_range *other = all->ranges; other < all->ranges + all->count; other++) {
         const struct backup_object *origin;
 
-        if (other->revision < revision || other->from_revision >= revision + BACKUP_BUMP / 2 ||
+        if (other->revision < revision || revision_was_raised(revision, other->from_revision) ||
             is_one_history(c, g->cluster, other->writer, chosen))
             continue;
         if (find_both(c, other->writer, g, &r)) {

@@ -40,7 +40,7 @@ struct backup_route {
     struct backup_stretch {
         struct backup_object log;
         uint64_t last; /* later entries belong to another history */
-    } * logs;
+    } *logs;
     size_t count;
     struct backup_object *links; /* the `after` objects between the copy and the last log */
     size_t link_count;

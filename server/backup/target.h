@@ -48,6 +48,12 @@ enum { BACKUP_NAME_MAX = 255, BACKUP_PART_BYTES = 1 << 20 };
 
 #define BACKUP_BYTES_UNKNOWN UINT64_MAX
 
+/* For sums, to which an unknown size adds nothing. */
+static inline uint64_t backup_known_bytes(uint64_t bytes)
+{
+    return bytes == BACKUP_BYTES_UNKNOWN ? 0 : bytes;
+}
+
 /* The last results of fork.h, each of which has cost a download. */
 struct backup_comparisons {
     struct backup_comparison {

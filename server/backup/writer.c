@@ -356,6 +356,10 @@ void backup_writer_read(struct backup_writer *w, uint64_t now_ms, err_t err, con
     } else if (w->phase == BEGINS && gone && w->anchor_entries > 0) {
         w->anchor_entries--; /* the log of a restored cluster is shorter */
         w->phase = MATCHES;
+    } else if (w->phase == BEGINS && count > 0 && w->anchor_entries < ANCHOR_ENTRIES && w->tips.known.writer == 0) {
+        /* With all of such a log, the cluster can be restored before its first base backup (baseless.h). */
+        w->copy_ms = now_ms;
+        write_from(w, now_ms, entries[0].index - 1);
     } else if (w->phase == BEGINS && count > 0 && entries[count - 1].index < w->object.last) {
         note_anchor(w, entries, count);
         w->anchor_from = entries[count - 1].index + 1;
@@ -713,9 +717,15 @@ static void take_facts(struct backup_writer *w, const struct backup_facts *f)
     }
 }
 
+/* The next writer can continue a log only at its anchor, so the first request must not wait for the delay. */
+static bool lacks_anchor(const struct backup_writer *w, const struct backup_facts *f)
+{
+    return w->phase == WRITES && w->put.count > 0 && w->put.newest.anchor == 0 && w->put.newest.last < f->applied;
+}
+
 static bool is_urgent(const struct backup_writer *w, const struct backup_facts *f)
 {
-    return f->flush || w->repeats || w->put.newest.last < w->urgent_index;
+    return f->flush || w->repeats || w->put.newest.last < w->urgent_index || lacks_anchor(w, f);
 }
 
 static void choose_step(struct backup_writer *w, const struct backup_facts *f, struct backup_step *out)

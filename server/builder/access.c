@@ -1,6 +1,11 @@
 #include "server/builder/access.h"
 
+#include <errno.h>
+#include <sys/stat.h>
+
 #include "base/digest.h"
+#include "proto/per_key_lease.h"
+#include "server/builder/lease_date.h"
 #include "server/builder/offline_run.h"
 #include "server/etcd/etcd_db_peek.h"
 #include "storage/disk/disk_posix.h"
@@ -27,7 +32,7 @@ static err_t take_lease_row(void *ctx, struct bytes key, struct bytes value)
     return OK;
 }
 
-static err_t visit_table(struct kv_view *view, enum kv_meta table,
+err_t access_visit_table(struct kv_view *view, enum kv_meta table,
                          err_t (*each)(void *ctx, struct bytes key, struct bytes value), void *ctx)
 {
     struct kv_rows *rows = kv_rows_of_meta(view, table, (struct bytes){0});
@@ -43,7 +48,7 @@ static err_t visit_table(struct kv_view *view, enum kv_meta table,
 err_t access_auth_of_view(struct kv_view *view, struct auth_state **out)
 {
     struct auth_state *auth = auth_state_new();
-    const err_t err = visit_table(view, KV_META_AUTH, take_auth_row, auth);
+    const err_t err = access_visit_table(view, KV_META_AUTH, take_auth_row, auth);
 
     if (err == OK)
         *out = auth;
@@ -52,10 +57,10 @@ err_t access_auth_of_view(struct kv_view *view, struct auth_state **out)
     return err;
 }
 
-err_t access_of_view(struct kv_view *view, struct access *out)
+err_t access_of_view(struct kv_view *view, uint64_t unix_ms, struct access *out)
 {
-    struct access a = {.has_leases = true};
-    const err_t err = access_auth_of_view(view, &a.auth) ?: visit_table(view, KV_META_LEASE, take_lease_row, &a);
+    struct access a = {.has_leases = true, .unix_ms = unix_ms};
+    const err_t err = access_auth_of_view(view, &a.auth) ?: access_visit_table(view, KV_META_LEASE, take_lease_row, &a);
 
     if (err == OK)
         *out = a;
@@ -87,7 +92,9 @@ err_t access_of_file(struct task *task, const char *snapshot, struct access *out
     static const char *const buckets[] = {"auth", "authRoles", "authUsers"};
     struct access a = {.auth = auth_state_new(), .has_leases = true};
     struct disk *here = disk_posix_new(".");
-    err_t err = etcd_db_visit(here, snapshot, "lease", take_lease_row, &a);
+    struct stat file = {0};
+    err_t err =
+        stat(snapshot, &file) == 0 ? etcd_db_visit(here, snapshot, "lease", take_lease_row, &a) : err_of_errno(errno);
 
     for (size_t i = 0; err == OK && i < ARRAY_LEN(buckets); i++)
         err = etcd_db_visit(here, snapshot, buckets[i], take_bucket_row, &(struct auth_bucket){buckets[i], a.auth});
@@ -96,6 +103,7 @@ err_t access_of_file(struct task *task, const char *snapshot, struct access *out
         access_deinit(&a);
         return task_fail(task, err, "cannot read the users and leases in %s: %s", snapshot, err_text(err));
     }
+    a.unix_ms = (uint64_t)file.st_mtim.tv_sec * 1000 + (uint64_t)file.st_mtim.tv_nsec / 1000000;
     *out = a;
     return OK;
 }
@@ -106,6 +114,25 @@ void access_deinit(struct access *a)
     u64_map_deinit(&a->leases);
     arena_deinit(&a->arena);
     *a = (struct access){0};
+}
+
+/* A date without the wall clock cannot be compared. The restored member ends that lease in time by its uptime. */
+static err_t spare_lease(void *ctx, struct bytes key, struct bytes value)
+{
+    struct access *a = ctx;
+    const uint64_t id = key.len == sizeof id ? be64_decode(key.data) : 0;
+    struct lease_date date;
+
+    if (!lease_id_is_per_key((int64_t)id) || u64_map_get(&a->leases, id) != NULL)
+        return OK;
+    date = lease_date_of_row(value);
+    return date.is_dated && (date.end_unix_ms == 0 || date.end_unix_ms > a->unix_ms) ? take_lease_row(a, key, value)
+                                                                                     : OK;
+}
+
+err_t access_spare_leases(struct access *a, struct kv_view *restored)
+{
+    return a->has_leases ? access_visit_table(restored, KV_META_LEASE, spare_lease, a) : OK;
 }
 
 /* --- the rows that change --- */
@@ -156,16 +183,53 @@ static err_t list_changes(struct kv_view *view, struct changes *c)
         auth_state_diff(old, c->access->auth, &(struct auth_rows){put_auth_row, remove_auth_row, c});
         auth_state_unref(old);
     }
-    return c->access->has_leases ? visit_table(view, KV_META_LEASE, compare_lease_row, c) : OK;
+    return c->access->has_leases ? access_visit_table(view, KV_META_LEASE, compare_lease_row, c) : OK;
 }
 
 /* --- the keys of ended leases --- */
 
-static err_t scan_all_keys(struct kv_view *view, struct kv_scan **out)
-{
-    const struct bytes zero = bytes_of("", 1);
+struct ended_keys {
+    const struct access *access;
+    uint64_t count;
+    struct buf first, last;
+};
 
-    return kv_scan_open(view, (struct kv_range){zero, zero}, 0, false, out);
+static void set_key(struct buf *to, struct bytes key)
+{
+    buf_clear(to);
+    buf_append_bytes(to, key);
+}
+
+static err_t note_if_ended(void *ctx, struct bytes row, struct bytes)
+{
+    struct ended_keys *e = ctx;
+    struct bytes key;
+
+    if (row.len <= sizeof(uint64_t) || be64_decode(row.data) == 0)
+        return ERR_CORRUPT;
+    if (u64_map_get(&e->access->leases, be64_decode(row.data)) != NULL)
+        return OK;
+    key = bytes_of(row.data + sizeof(uint64_t), row.len - sizeof(uint64_t));
+    if (e->count++ == 0 || bytes_cmp(key, buf_bytes(&e->first)) < 0)
+        set_key(&e->first, key);
+    if (bytes_cmp(key, buf_bytes(&e->last)) > 0)
+        set_key(&e->last, key);
+    return OK;
+}
+
+/* It reads only the keys that have a lease. *scan, unless `scan` is NULL, covers those that were counted; NULL: none. */
+static err_t find_ended_keys(const struct access *a, struct kv_view *view, uint64_t *count, struct kv_scan **scan)
+{
+    struct ended_keys e = {.access = a};
+    err_t err = access_visit_table(view, KV_META_LEASE_KEY, note_if_ended, &e);
+
+    buf_append_byte(&e.last, 0);
+    if (err == OK && e.count > 0 && scan != NULL)
+        err = kv_scan_open(view, (struct kv_range){buf_bytes(&e.first), buf_bytes(&e.last)}, 0, false, scan);
+    *count = e.count;
+    buf_deinit(&e.first);
+    buf_deinit(&e.last);
+    return err;
 }
 
 /* ERR_NOT_FOUND: there are no more. */
@@ -179,21 +243,8 @@ static err_t next_ended_key(const struct access *a, struct kv_scan *keys, struct
     return err;
 }
 
-static err_t count_ended_keys(const struct access *a, struct kv_view *view, uint64_t *count)
-{
-    struct kv_scan *keys = NULL;
-    struct kv_pair pair;
-    err_t err = scan_all_keys(view, &keys);
-
-    while (err == OK && (err = next_ended_key(a, keys, &pair)) == OK)
-        ++*count;
-    kv_scan_close(keys);
-    return err == ERR_NOT_FOUND ? OK : err;
-}
-
 /* One revision. ERR_NOT_FOUND: the scan has ended. */
-static err_t delete_some(const struct access *a, struct kv_store *store, struct kv_scan *keys, uint64_t count_max,
-                         uint64_t *deleted)
+static err_t delete_some(const struct access *a, struct kv_store *store, struct kv_scan *keys, uint64_t count_max)
 {
     struct kv_pair pair;
     struct kv_txn txn;
@@ -203,7 +254,6 @@ static err_t delete_some(const struct access *a, struct kv_store *store, struct 
     kv_txn_begin(store, &txn);
     while (err == OK && (uint64_t)txn.sub < count_max && (err = next_ended_key(a, keys, &pair)) == OK)
         err = kv_txn_delete(&txn, pair.key, NULL, NULL);
-    *deleted += (uint64_t)txn.sub;
     kv_txn_end(&txn);
     return offline_run_commit(store) ?: err;
 }
@@ -212,10 +262,10 @@ static err_t delete_ended_keys(const struct access *a, struct kv_store *store, s
                                int64_t revisions_max, uint64_t *deleted)
 {
     struct kv_scan *keys = NULL;
-    err_t err = scan_all_keys(old, &keys);
+    err_t err = find_ended_keys(a, old, deleted, &keys);
 
-    for (int64_t left = revisions_max; err == OK; left--)
-        err = delete_some(a, store, keys, left > 1 ? DELETES_PER_RUN : UINT64_MAX, deleted);
+    for (int64_t left = revisions_max; err == OK && keys != NULL; left--)
+        err = delete_some(a, store, keys, left > 1 ? DELETES_PER_RUN : UINT64_MAX);
     kv_scan_close(keys);
     return err == ERR_NOT_FOUND ? OK : err;
 }
@@ -249,7 +299,7 @@ err_t access_effect_on(const struct access *a, struct kv_view *view, struct acce
         digest_finish(digest, sha256);
     effect.digest = be64_decode(sha256);
     if (err == OK && a->has_leases)
-        err = count_ended_keys(a, view, &effect.ended_keys);
+        err = find_ended_keys(a, view, &effect.ended_keys, NULL);
     if (err == OK)
         *out = effect;
     return err;

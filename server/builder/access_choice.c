@@ -173,7 +173,7 @@ err_t access_choose(struct task *task, struct access_choice *c, struct kv_view *
         if (err != OK)
             return err;
     }
-    err = access_effect_on(&c->access, restored, &c->effect);
+    err = access_spare_leases(&c->access, restored) ?: access_effect_on(&c->access, restored, &c->effect);
     if (err != OK)
         return unreadable(task, err);
     c->text = describe(&task->arena, c, differences);

@@ -3,7 +3,7 @@
  *                                        by default, --users=now   --users=then
  *   users, roles, quota rules, switch    the newest state          the restored point
  *   issued and revoked certificates      both                      both
- *   leases                               those that both have      those that both have
+ *   leases                               as access.h says          likewise
  *
  * An intruder or a cluster that was re-created empty may have switched authentication off. So if it was on at the restored
  * point and is off now, there is no default. */
@@ -19,6 +19,7 @@ struct access_choice { /* zeroed: the restored point stays as it is */
     bool serves_k3s;      /* its user keeps its access if the users go back */
     struct access access; /* of the newest state; access_choose() turns it into that for the restored store */
     const char *source;   /* of that state, such as "the running cluster" */
+    const char *warning;  /* why a newer one could not be read; NULL: there is none */
 
     /* out */
     struct access_effect effect;

@@ -1,18 +1,18 @@
 #include "server/builder/backup_access.h"
 
 #include "base/encoding/text.h"
+#include "server/backup/descendant.h"
+#include "server/builder/keyless_replay.h"
 
 struct search {
-    struct task *task;
-    const struct backup_catalog *catalog;
-    const char *scratch;
-    struct backup_history history;
-    struct backup_job job;
-    struct access *found;
-    const char *obstacle; /* why the end of the history cannot be read; NULL: it can */
+    const struct backup_job *job;
+    struct backup_catalog catalog;
+    struct backup_ancestor point;
+    struct keyless_replay replay;
+    const char *obstacle; /* why the end of a history cannot be read; NULL: each can */
 };
 
-/* --- the history --- */
+/* --- the current history --- */
 
 static struct backup_current latest_relative(const struct backup_catalog *c, struct backup_current latest)
 {
@@ -39,131 +39,147 @@ static struct backup_current current_history(const struct backup_catalog *c, con
     return backup_descent_was_replaced(c, chosen.cluster, chosen.writer) ? latest_relative(c, chosen) : chosen;
 }
 
-/* --- its newest readable point --- */
+/* --- the newest readable state of a history --- */
 
 /* NULL: there is none. */
-static const struct backup_object *newest_copy_before(const struct search *s, uint64_t index)
+static const struct backup_object *newest_copy_before(const struct backup_catalog *c, uint64_t cluster,
+                                                      const struct backup_history *h, uint64_t index)
 {
+    const struct backup_span all = backup_catalog_cluster(c, cluster);
     const struct backup_object *newest = NULL;
 
-    for (const struct backup_object *o = s->catalog->objects; o < s->catalog->objects + s->catalog->count; o++)
-        if (o->kind == BACKUP_COPY && o->cluster == s->job.goal.cluster && o->trust != BACKUP_DIVERGED &&
-            o->last < index && o->last <= backup_history_reach(&s->history, o) &&
-            (newest == NULL || o->last >= newest->last))
+    BACKUP_SPAN_EACH(o, all)
+        if (o->kind == BACKUP_COPY && o->trust != BACKUP_DIVERGED && o->last < index &&
+            o->last <= backup_history_reach(h, o) && (newest == NULL || o->last >= newest->last))
             newest = o;
     return newest;
 }
 
-static bool is_unreadable(err_t err)
-{
-    return err == ERR_CORRUPT || err == ERR_NOT_FOUND || err == ERR_VERSION || err == ERR_CONFIG;
-}
-
-static err_t take_access(void *ctx, struct kv_view *view)
-{
-    const struct search *s = ctx;
-    const err_t err = access_of_view(view, s->found);
-
-    return err == OK ? OK : task_fail(s->task, err, "cannot read the newest users and leases: %s", err_text(err));
-}
-
-/* Sets the goal to the last entry before the log segment that the job could not read. False: it failed at none. */
-static bool stop_before_unread(const struct backup_job *j, struct backup_goal *goal)
-{
-    for (size_t i = 0; i < j->route.count; i++) {
-        if (j->unread != &j->route.logs[i].log)
-            continue;
-        goal->point = (struct backup_point){.index = i == 0 ? j->route.copy.last : j->route.logs[i - 1].last,
-                                            .next_index = UINT64_MAX};
-        return true;
-    }
-    return false;
-}
-
-static err_t read_from_copy(struct search *s, const struct backup_object *copy)
-{
-    struct backup_goal goal = s->job.goal;
-    bool repeats;
-    err_t err;
-
-    do {
-        backup_route_from(s->catalog, &s->history, copy, &goal, &s->job.route);
-        err = backup_job_visit(s->task, &s->job, s->scratch, take_access, s);
-        if (is_unreadable(err) && s->obstacle == NULL)
-            s->obstacle = text_printf(&s->task->arena, "%s", s->task->report);
-        repeats = is_unreadable(err) && stop_before_unread(&s->job, &goal);
-        backup_route_deinit(&s->job.route);
-    } while (repeats);
-    return err;
-}
-
 /* The names alone show a segment that is missing, or has the wrong size. */
-static bool ends_at_gap(const struct search *s, uint64_t writer)
+static bool ends_at_gap(const struct backup_catalog *c, struct backup_current end)
 {
-    const struct backup_goal end = {.cluster = s->job.goal.cluster, .writer = writer};
+    const struct backup_goal goal = {.cluster = end.cluster, .writer = end.writer};
     struct backup_route route = {0};
     char unused[256];
-    const err_t err = backup_route_find(s->catalog, &end, unused, sizeof unused, &route);
+    const err_t err = backup_route_find(c, &goal, unused, sizeof unused, &route);
 
     backup_route_deinit(&route);
     return err == ERR_NOT_FOUND;
 }
 
-/* OK also if nothing is readable. */
-static err_t read_newest(struct search *s, uint64_t writer)
+static err_t read_from(struct search *s, const struct backup_history *h, const struct backup_object *base,
+                       struct access *out)
 {
-    const struct backup_object *copy;
-    err_t err = ERR_NOT_FOUND;
-
-    backup_history_find(s->catalog, s->job.goal.cluster, writer, &s->history);
-    for (uint64_t before = UINT64_MAX; is_unreadable(err) && (copy = newest_copy_before(s, before)) != NULL;
-         before = copy->last)
-        err = read_from_copy(s, copy);
-    backup_history_deinit(&s->history);
-    if (err != OK && !is_unreadable(err))
-        return err;
-    if (s->obstacle == NULL && (err != OK || ends_at_gap(s, writer)))
-        s->obstacle = "a log segment or base backup is missing or unusable";
-    s->task->report[0] = '\0';
-    return OK;
-}
-
-static const char *warning_of(const struct search *s, const char *source)
-{
-    struct arena *a = &s->task->arena;
-
-    if (s->found->auth == NULL)
-        return text_printf(a,
-                           "no point of the backup's current history is readable (%s). So the users, roles, quota "
-                           "rules, authentication and leases are those of the restored point: repeat any later change",
-                           s->obstacle);
-    if (s->obstacle == NULL)
-        return NULL;
-    return text_printf(a, "a newer part of the backup is unreadable (%s). Users, roles and leases are read from %s",
-                       s->obstacle, source);
-}
-
-err_t backup_access_find(struct task *task, const struct backup_catalog *c, struct backup_job *j, const char *scratch,
-                         const char **warning)
-{
-    const struct backup_current current = current_history(c, j);
-    const bool is_chosen = current.cluster == j->goal.cluster && current.writer == j->route.writer;
-    struct search s = {task, c, scratch, .job = {.target = j->target, .goal.cluster = current.cluster},
-                       .found = &j->choice.access};
-    char when[32];
+    struct backup_route route;
     err_t err;
 
-    *warning = NULL;
-    if (is_chosen && j->goal.revision == 0 && j->goal.unix_ms == 0)
+    backup_route_from(&s->catalog, h, base, &(struct backup_goal){.cluster = base->cluster}, &route);
+    err = keyless_replay_run(&s->replay, &route, out);
+    s->obstacle = s->obstacle ?: s->replay.obstacle;
+    backup_route_deinit(&route);
+    return err;
+}
+
+/* Begins at the newest readable base backup, or at the point itself if that is later. OK also if nothing is readable. */
+static err_t read_end(struct search *s, struct backup_current end, struct access *out)
+{
+    const struct backup_object point = {.cluster = end.cluster,
+                                        .kind = BACKUP_LOG,
+                                        .last = s->point.index,
+                                        .revision = s->point.revision,
+                                        .unix_ms = s->job->unix_ms};
+    const struct backup_object *copy;
+    struct backup_history h;
+    bool has_point;
+    err_t err = OK;
+
+    backup_history_find(&s->catalog, end.cluster, end.writer, &h);
+    has_point = backup_descendant_has_point(&s->catalog, &s->point, end.cluster, &h);
+    for (uint64_t before = UINT64_MAX; err == OK && out->auth == NULL; before = copy->last) {
+        copy = newest_copy_before(&s->catalog, end.cluster, &h, before);
+        if (copy == NULL || (has_point && copy->last <= point.last))
+            break;
+        err = read_from(s, &h, copy, out);
+    }
+    if (err == OK && out->auth == NULL && has_point)
+        err = read_from(s, &h, &point, out);
+    backup_history_deinit(&h);
+    if (s->obstacle == NULL && (out->auth == NULL || ends_at_gap(&s->catalog, end)))
+        s->obstacle = "a log segment or base backup is missing or unusable";
+    return err;
+}
+
+/* --- both parts of the access --- */
+
+static bool is_same(struct backup_current a, struct backup_current b)
+{
+    return a.cluster == b.cluster && a.writer == b.writer;
+}
+
+static bool is_point_at_end(const struct backup_job *j, struct backup_current history)
+{
+    return history.cluster == j->goal.cluster && history.writer == j->route.writer && j->goal.revision == 0 &&
+           j->goal.unix_ms == 0;
+}
+
+static void describe(struct arena *a, const struct search *s, const struct access *read, struct access_choice *c)
+{
+    char when[32];
+
+    backup_time_text(read->unix_ms, when);
+    c->source = text_printf(a, "the backup as of %s", when);
+    if (s->job->newer == BACKUP_NEWER_LEASES)
+        return;
+    if (read->auth == NULL)
+        c->warning =
+            text_printf(a,
+                        "no point of the backup's current history is readable (%s). So the users, roles, quota "
+                        "rules and authentication are those of the restored point: repeat any later change",
+                        s->obstacle);
+    else if (s->obstacle != NULL)
+        c->warning =
+            text_printf(a, "a newer part of the backup is unreadable (%s). Users, roles and leases are read from %s",
+                        s->obstacle, c->source);
+}
+
+static err_t find_both(struct search *s, struct access_choice *c)
+{
+    const struct backup_job *j = s->job;
+    const struct backup_current current = current_history(&s->catalog, j);
+    const struct backup_current descendant = backup_descendant_newest(&s->catalog, &s->point, current);
+    const bool takes_users = j->newer == BACKUP_NEWER_ACCESS, are_apart = takes_users && !is_same(current, descendant);
+    struct access users = {0};
+    err_t err = OK;
+
+    if (is_point_at_end(j, current))
         return OK;
-    err = read_newest(&s, current.writer);
+    if (!is_point_at_end(j, descendant))
+        err = read_end(s, descendant, &c->access);
+    if (err == OK && are_apart)
+        err = read_end(s, current, &users);
+    describe(&s->replay.task->arena, s, are_apart ? &users : &c->access, c);
+    if (are_apart || !takes_users) {
+        auth_state_unref(c->access.auth);
+        c->access.auth = users.auth;
+        users.auth = NULL;
+    }
+    access_deinit(&users);
+    return err;
+}
+
+err_t backup_access_find(struct task *task, struct backup_job *j, const struct backup_restore *r)
+{
+    struct search s = {.job = j,
+                       .point = {&j->route, j->index, (uint64_t)j->revision},
+                       .replay = {task, j->target, r->view, r->place->disk,
+                                  .scratch = text_printf(&task->arena, "%s/newest", r->place->dir)}};
+    err_t err = backup_catalog_read(j->target, 0, &s.catalog);
+
     if (err != OK)
-        return err;
-    /* A cluster that was re-created, or resumed from older data, lacks leases that have not ended. */
-    if (!is_chosen && !backup_descent_was_replaced(c, j->goal.cluster, j->route.writer))
-        j->choice.access.has_leases = false;
-    backup_time_text(s.job.unix_ms, when);
-    j->choice.source = text_printf(&task->arena, "the backup as of %s", when);
-    *warning = warning_of(&s, j->choice.source);
-    return OK;
+        return task_fail(task, err, "%s", backup_target_why(j->target, err));
+    s.catalog.founding = j->founding;
+    access_deinit(&j->choice.access);
+    err = find_both(&s, &j->choice);
+    backup_catalog_deinit(&s.catalog);
+    return err;
 }

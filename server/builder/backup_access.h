@@ -1,19 +1,19 @@
-/* backup_access -- finds the access (access.h) of the newest readable point of a backup's current history.
+/* backup_access -- finds the access (access.h) that a point of a backup gets from the later states in that backup.
  *
- * The current history is that of server/backup/descent.h, if restores connect it with the chosen point. Otherwise it is
- * the chosen history, or the latest of its relatives if a restore has replaced it.
+ * The users are those of the current history. That is the one of server/backup/descent.h, if restores connect it with the
+ * chosen point. Otherwise it is the chosen history, or the latest of its relatives if a restore has replaced it.
  *
- * Only damage, an unknown key or an unknown format make a point unreadable, because every member of a restore meets those
- * alike. Any other error fails the restore. */
+ * The leases are those of the newest history that descends from the point (server/backup/descendant.h). Any other may lack
+ * a lease because it has never had it.
+ *
+ * Each history counts as far as it can be read (keyless_replay.h). */
 #ifndef ORLOP_SERVER_BUILDER_BACKUP_ACCESS_H
 #define ORLOP_SERVER_BUILDER_BACKUP_ACCESS_H
 
 #include "server/builder/backup_member.h"
 
-/* Sets j->choice's access and source for the job's route, unless that leads to the newest point itself. It restores that
- * point into the directory `scratch`, and removes it. *warning, in the task's arena, says what was unreadable; NULL:
- * nothing. */
-MUST_CHECK err_t backup_access_find(struct task *task, const struct backup_catalog *c, struct backup_job *j,
-                                    const char *scratch, const char **warning);
+/* Sets the access, the source and the warning of j->choice, for the point that the job has just restored. It works in a
+ * directory below r->place. */
+err_t backup_access_find(struct task *task, struct backup_job *j, const struct backup_restore *r);
 
 #endif

@@ -10,6 +10,7 @@
 #include "base/encoding/text.h"
 #include "base/min.h"
 #include "base/revision_raise.h"
+#include "server/builder/backup_access.h"
 #include "server/builder/db_file.h"
 #include "server/builder/first_state.h"
 #include "server/builder/stored_member.h"
@@ -17,13 +18,12 @@
 #include "server/drivers/server_boot.h"
 #include "storage/format/format_change.h"
 
-enum { REPLAY_CACHE_BYTES = 32 << 20 };
-
 int64_t backup_job_bump(const struct backup_job *j)
 {
     const uint64_t ahead = j->highest > (uint64_t)j->revision ? j->highest - (uint64_t)j->revision : 0;
 
-    return (int64_t)(((ahead + BACKUP_BUMP / 2) / BACKUP_BUMP + 1) * BACKUP_BUMP);
+    return (int64_t)(((ahead + REVISION_BUMP_OF_RESTORE / 2) / REVISION_BUMP_OF_RESTORE + 1) *
+                     REVISION_BUMP_OF_RESTORE);
 }
 
 struct tables { /* of a restore that is under way */
@@ -69,7 +69,8 @@ err_t backup_job_restore(struct task *task, struct backup_job *j, struct disk *d
                                .goal = j->goal,
                                .place = &tables.place,
                                .reserve_bytes = j->reserve_bytes,
-                               .cache_bytes = REPLAY_CACHE_BYTES,
+                               .cache_bytes = task_memory_share(task),
+                               .run_bytes_max = task_memory_share(task) / 2,
                                .progress = progress,
                                .ctx = task,
                                .observer = j->observer};
@@ -79,14 +80,16 @@ err_t backup_job_restore(struct task *task, struct backup_job *j, struct disk *d
     j->copy_damaged = r.copy_damaged;
     j->log_damaged = err == ERR_CORRUPT && !r.copy_damaged;
     if (err != OK && err != ERR_STOPPED)
-        task_fail(task, err, "%s", r.report[0] != '\0' ? r.report : err_text(err));
+        (void)task_fail(task, err, "%s", r.report[0] != '\0' ? r.report : err_text(err));
     if (err == OK) {
         j->revision = kv_view_revision(r.view);
         j->index = kv_view_applied_index(r.view);
         j->unix_ms = r.unix_ms;
         note_unlisted_voter(j, r.cluster);
-        err = use(ctx, &r);
+        err = j->newer == BACKUP_NEWER_NOTHING ? OK : backup_access_find(task, j, &r);
     }
+    if (err == OK)
+        err = use(ctx, &r);
     backup_restore_close(&r);
     return err;
 }
@@ -158,24 +161,29 @@ err_t backup_job_write_file(struct task *task, struct backup_job *j, const char 
     return restore_in_scratch(task, j, scratch, write_snapshot, &(struct snapshot_file){task, j, path});
 }
 
-err_t backup_job_name_cluster(struct task *task, const struct backup_job *j, const struct config *config,
-                              struct arena *arena, struct bootstrap *out)
+uint64_t backup_job_cluster_id(const struct backup_job *j, uint64_t id)
 {
-    const struct initial_cluster initial = member_initial_cluster(arena, config);
-    const err_t err = bootstrap_new(arena, &initial, config->name, task->report, sizeof task->report, out);
     uint8_t point[6][8] = {0}, sha256[32];
 
-    if (err != OK)
-        return err;
-    be64_encode(point[0], out->cluster_id);
+    be64_encode(point[0], id);
     be64_encode(point[1], j->goal.cluster);
     be64_encode(point[2], j->index);
     be64_encode(point[3], (uint64_t)j->revision);
     be64_encode(point[4], (uint64_t)j->bump);
     /* Members with and without leases must refuse each other. With them, the ID is the same as in 0.3.0. */
     digest_sha256(bytes_of(point, sizeof *point * (j->flags.drop_leases ? 6 : 5)), sha256);
-    out->cluster_id = be64_decode(sha256) ^ j->choice.effect.digest;
-    return OK;
+    return be64_decode(sha256) ^ j->choice.effect.digest;
+}
+
+err_t backup_job_name_cluster(struct task *task, const struct backup_job *j, const struct config *config,
+                              struct arena *arena, struct bootstrap *out)
+{
+    const struct initial_cluster initial = member_initial_cluster(arena, config);
+    const err_t err = bootstrap_new(arena, &initial, config->name, task->report, sizeof task->report, out);
+
+    if (err == OK)
+        out->cluster_id = backup_job_cluster_id(j, out->cluster_id);
+    return err;
 }
 
 struct founding {
@@ -198,13 +206,14 @@ static err_t choose_bump(struct task *task, struct backup_job *j)
                : task_fail(task, ERR_CONFIG, "the revision cannot be raised by %lld", (long long)j->bump);
 }
 
-static err_t write_first_state(const struct founding *f, const struct backup_restore *r, const struct bootstrap *b)
+err_t backup_job_write_first_state(struct task *task, struct backup_job *j, const struct backup_restore *r,
+                                   const struct bootstrap *b)
 {
-    struct backup_job *j = f->job;
     const struct access without_leases = {.auth = j->choice.access.auth, .has_leases = true};
     struct first_state state = {.cluster = b,
                                 .source_cluster = j->goal.cluster,
                                 .bump = j->bump,
+                                .leader_rises = j->flags.leader_rises,
                                 .access = j->flags.drop_leases ? &without_leases : &j->choice.access};
     err_t err = first_state_write(r->store, &state);
 
@@ -212,10 +221,10 @@ static err_t write_first_state(const struct founding *f, const struct backup_res
     j->cluster_id = b->cluster_id;
     j->dropped_keys = state.dropped_keys;
     if (err == OK)
-        err = format_change_admit(f->member->disk, kv_view_format(r->view), NULL);
+        err = format_change_admit(r->place->disk, kv_view_format(r->view), NULL);
     if (err == OK)
         err = kv_swap_clean(r->place);
-    return err == OK ? OK : task_fail(f->task, err, "cannot write the new database: %s", err_text(err));
+    return err == OK ? OK : task_fail(task, err, "cannot write the new database: %s", err_text(err));
 }
 
 static err_t found_cluster(void *ctx, const struct backup_restore *r)
@@ -232,7 +241,7 @@ static err_t found_cluster(void *ctx, const struct backup_restore *r)
     if (err == OK)
         err = backup_job_name_cluster(f->task, f->job, f->config, &arena, &b);
     if (err == OK)
-        err = write_first_state(f, r, &b);
+        err = backup_job_write_first_state(f->task, f->job, r, &b);
     if (err == OK)
         err = new_member_write_wal(f->task, f->member, &b);
     arena_deinit(&arena);

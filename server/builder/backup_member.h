@@ -16,10 +16,16 @@ struct backup_job {
     struct backup_target *target;
     struct backup_goal goal;
     struct backup_route route;
-    uint64_t highest;                       /* revision of any cluster in the target */
-    int64_t bump;                           /* of a member; BACKUP_BUMP_AUTO is replaced by backup_job_bump() */
-    struct restore_flags flags;             /* of a member */
-    struct access_choice choice;            /* of a member or a file; the caller releases its access */
+    uint64_t highest;            /* revision of any cluster in the target */
+    int64_t bump;                /* of a member; BACKUP_BUMP_AUTO is replaced by backup_job_bump() */
+    struct restore_flags flags;  /* of a member */
+    struct access_choice choice; /* of a member or a file; the caller releases its access */
+    enum backup_newer {          /* what later states in the backup give to `choice` (backup_access.h) */
+                        BACKUP_NEWER_NOTHING,
+                        BACKUP_NEWER_LEASES,
+                        BACKUP_NEWER_ACCESS
+    } newer;
+    uint64_t founding;                      /* with that: as in struct backup_catalog */
     const struct config *listed;            /* NULL, or the flags to compare the old voters with */
     const struct backup_observer *observer; /* may be NULL */
     uint64_t reserve_bytes;                 /* ERR_NO_SPACE, at once, unless the base backup leaves that much free */
@@ -47,6 +53,10 @@ MUST_CHECK err_t backup_job_write_file(struct task *task, struct backup_job *j, 
 /* Fills `m`, which is then ready for new_member_commit(). `config` gives the name, the members and the token. */
 MUST_CHECK err_t backup_job_fill_member(struct task *task, struct backup_job *j, const struct config *config,
                                         struct new_member *m);
+/* Two of its steps, once the job has run and chosen its access. `id` is the one that the members and the token alone give. */
+uint64_t backup_job_cluster_id(const struct backup_job *j, uint64_t id);
+err_t backup_job_write_first_state(struct task *task, struct backup_job *j, const struct backup_restore *r,
+                                   const struct bootstrap *b);
 /* The identity of that member, once the job has run. */
 MUST_CHECK err_t backup_job_name_cluster(struct task *task, const struct backup_job *j, const struct config *config,
                                          struct arena *arena, struct bootstrap *out);

@@ -34,7 +34,7 @@ static err_t write_pages(struct task *task, struct output *o, struct kv_view *vi
     while (err == OK && more) {
         err = etcd_db_write(w, STEP_BYTES, &more);
         if (err != OK)
-            task_fail(task, err, "cannot read the database: %s", err_text(err));
+            (void)task_fail(task, err, "cannot read the database: %s", err_text(err));
         digest_add(o->digest, buf_bytes(&pages));
         if (err == OK)
             err = put(task, o, buf_bytes(&pages));
@@ -64,7 +64,7 @@ err_t db_file_write(struct task *task, struct disk *d, const char *path, struct 
     if (err == OK) {
         err = d->ops->sync(d, o.file);
         if (err != OK)
-            task_fail(task, err, "cannot sync %s: %s", path, err_text(err));
+            (void)task_fail(task, err, "cannot sync %s: %s", path, err_text(err));
     }
     d->ops->close(d, o.file);
     return err;

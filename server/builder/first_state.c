@@ -65,7 +65,7 @@ static err_t replace_cluster(struct kv_store *store, struct kv_view *old, const 
     put_members(store, f->cluster);
     if (f->source_cluster != 0)
         kv_origin_put(store, &(struct kv_origin){KV_ORIGIN_RESTORED, f->source_cluster, kv_view_applied_index(old),
-                                                 revision, revision + (uint64_t)f->bump});
+                                                 revision, revision + (uint64_t)f->bump, f->leader_rises});
     return err == OK ? offline_run_commit(store) : err;
 }
 

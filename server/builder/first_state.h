@@ -11,6 +11,7 @@ struct first_state {
     const struct bootstrap *cluster;
     uint64_t source_cluster;     /* 0: the store is new and empty */
     int64_t bump;                /* > 0: the revision is raised by this, and all history is compacted */
+    bool leader_rises;           /* as in struct kv_origin */
     const struct access *access; /* replaces that of the store; may be NULL */
     uint64_t dropped_keys;       /* out */
 };

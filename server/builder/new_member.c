@@ -80,12 +80,12 @@ static err_t load_all(struct task *task, struct new_member *m, struct etcd_db_lo
         err = etcd_db_load(l, STEP_BYTES, &more);
         etcd_db_loader_progress(l, &done, &total);
         if (err != OK)
-            task_fail(task, err, "%s", etcd_db_loader_report(l));
+            (void)task_fail(task, err, "%s", etcd_db_loader_report(l));
         else
             err = task_progress(task, done, total);
     }
     if (err == OK && (err = format_change_admit(m->disk, etcd_db_loader_format(l), NULL)) != OK)
-        task_fail(task, err, "cannot write " FORMAT_FILE_PATH ": %s", err_text(err));
+        (void)task_fail(task, err, "cannot write " FORMAT_FILE_PATH ": %s", err_text(err));
     return err;
 }
 

@@ -25,7 +25,7 @@ struct new_member { /* zeroed: none */
 
 struct restore_flags { /* as in struct etcd_db_load_options */
     uint64_t raise_unix_ms;
-    bool drop_leases;
+    bool leader_rises, drop_leases;
 };
 
 /* For a file with has_corrupt_alarm that founds a new cluster, which starts without the alarm. */

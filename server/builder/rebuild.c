@@ -258,6 +258,6 @@ err_t rebuild_member(struct rebuild *r)
     if (err == OK) /* outdates the old WAL, in case its disk comes back */
         err = wal_starts_add(data_dir_disk(r->staged), data_dir_wal(r->staged));
     if (err != OK && r->task->report[0] == '\0')
-        task_fail(r->task, err, "cannot write to %s: %s", data_dir_name(r->staged), err_text(err));
+        (void)task_fail(r->task, err, "cannot write to %s: %s", data_dir_name(r->staged), err_text(err));
     return err;
 }

@@ -73,7 +73,7 @@ static err_t survey_wal(struct task *task, struct salvage *s)
     const err_t err = raft_log_salvage(disk, data_dir_wal(s->dir), &s->wal);
 
     if (err != OK) {
-        disk_why(disk, task->report, sizeof task->report);
+        (void)disk_why(disk, task->report, sizeof task->report);
         return err;
     }
     for (size_t i = 0; i < s->wal.entry_count; i++) {

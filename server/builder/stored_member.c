@@ -9,25 +9,27 @@
 #include "server/builder/damage.h"
 #include "server/builder/owner.h"
 
-enum {
-    CACHE_BYTES = 32 << 20,
-    WRITE_BUFFER_BYTES = 32 << 20, /* per column family */
-    FLUSH_ENTRIES = 25000,
-};
+enum { FLUSH_ENTRIES = 25000 };
 
-static struct rocksdb_backend_options tables_options(struct disk *disk, const char *path, bool read_only)
+static struct rocksdb_backend_options tables_options(size_t share, struct disk *disk, const char *path, bool read_only)
 {
     return (struct rocksdb_backend_options){.disk = disk,
                                             .path = path,
-                                            .cache_bytes = CACHE_BYTES,
-                                            .write_buffer_bytes = WRITE_BUFFER_BYTES,
+                                            .cache_bytes = share,
+                                            .write_buffer_bytes = share,
                                             .create = !read_only,
                                             .read_only = read_only};
 }
 
+struct rocksdb_backend_options task_tables_options(const struct task *task, struct disk *disk, const char *path,
+                                                   bool read_only)
+{
+    return tables_options(task_memory_share(task), disk, path, read_only);
+}
+
 err_t task_tables_open(struct task *task, struct disk *disk, const char *path, bool read_only, struct kv_backend **out)
 {
-    const struct rocksdb_backend_options o = tables_options(disk, path, read_only);
+    const struct rocksdb_backend_options o = task_tables_options(task, disk, path, read_only);
 
     return rocksdb_backend_open(&o, task->report, sizeof task->report, out);
 }
@@ -36,7 +38,7 @@ static err_t open_place(void *ctx, const char *name, bool read_only, char *repor
 {
     const struct stored_member *s = ctx;
     char path[DIR_PATH_MAX];
-    struct rocksdb_backend_options o = tables_options(data_dir_disk(s->dir), path, read_only);
+    struct rocksdb_backend_options o = tables_options(s->memory_share, data_dir_disk(s->dir), path, read_only);
 
     o.close_as_is = s->is_copy;
     return dir_path("member", name, path) ?: rocksdb_backend_open(&o, report, size, out);
@@ -92,7 +94,8 @@ err_t stored_member_check(struct task *task, const struct data_dir *dir)
     if (damage != CONDITION_NONE)
         damage_add_step(damage, data_dir_state(dir), &task->where, task->report);
     if (action == DIR_IMPORT)
-        task_fail(task, ERR_CONFIG, "%s is not an orlop data directory: it holds etcd's data", data_dir_name(dir));
+        (void)task_fail(task, ERR_CONFIG, "%s is not an orlop data directory: it holds etcd's data",
+                        data_dir_name(dir));
     return action == DIR_USE ? OK : ERR_CONFIG;
 }
 
@@ -118,12 +121,13 @@ static err_t boot(struct task *task, struct stored_member *s, bool is_forced, co
     if (err == OK)
         err = boot_open(&o, task->report, sizeof task->report, &s->booted);
     if (err != OK && task->report[0] == '\0' && disk_why(o.disk, task->report, sizeof task->report) != err)
-        task_fail(task, err, "cannot open the data directory: %s", err_text(err));
+        (void)task_fail(task, err, "cannot open the data directory: %s", err_text(err));
     return err;
 }
 
 static err_t boot_opened(struct task *task, struct stored_member *s)
 {
+    s->memory_share = task_memory_share(task);
     s->place = mem_zalloc(sizeof *s->place);
     *s->place = (struct kv_place){data_dir_disk(s->dir), "member", open_place, s};
     return boot(task, s, false, NULL);

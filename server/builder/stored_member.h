@@ -13,6 +13,7 @@ struct stored_member { /* zeroed: none */
     struct kv_place *place;
     struct booted booted; /* booted.first is the state */
     bool is_copy;
+    size_t memory_share; /* task_memory_share() */
 };
 
 /* owner_assume(), for a command that is about to write in `data_dir`. */
@@ -31,7 +32,9 @@ MUST_CHECK err_t stored_member_open_staged(struct task *task, struct data_dir *t
 MUST_CHECK err_t stored_member_recover(struct task *task, struct stored_member *s, const struct recovery *recovery);
 void stored_member_close(struct stored_member *s);
 
-/* Opens the database in `path` on that disk. Unless `read_only`, a missing one is created. */
+/* For the database in `path` on that disk. Unless `read_only`, a missing one is created. */
+struct rocksdb_backend_options task_tables_options(const struct task *task, struct disk *disk, const char *path,
+                                                   bool read_only);
 MUST_CHECK err_t task_tables_open(struct task *task, struct disk *disk, const char *path, bool read_only,
                                   struct kv_backend **out);
 

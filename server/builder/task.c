@@ -6,9 +6,12 @@
 #include <string.h>
 #include <time.h>
 
+#include "base/min.h"
 #include "base/os/clock.h"
+#include "server/config/memory_budget.h"
 
 enum { LOCK_RETRY_MS = 50, LOG_EVERY_S = 5 };
+enum { SHARES = 32, SHARE_BYTES_MAX = 32 << 20 };
 
 err_t task_fail(struct task *task, err_t err, const char *format, ...)
 {
@@ -36,6 +39,13 @@ static void tell_log(struct task *task, uint64_t done, uint64_t total)
 err_t task_refuse(struct task *task, struct condition why)
 {
     return task_fail(task, ERR_CONFIG, "%s", condition_message(&task->arena, &why, &task->where));
+}
+
+size_t task_memory_share(const struct task *task)
+{
+    const struct memory_limit limit = memory_limit_of_process();
+
+    return (size_t)min_u64(memory_budget_of(&limit, task->memory_bytes).cache_basis / SHARES, SHARE_BYTES_MAX);
 }
 
 void task_progress_begin(struct task *task, const char *what)

@@ -27,6 +27,7 @@ struct task {
     const char *etcd_version;  /* the cluster version that files for etcd name, as "3.5.0"; NULL: that of the data */
     bool disables_auth;        /* in files for etcd */
     struct installation where; /* of the member, for advice */
+    uint64_t memory_bytes;     /* the budget of a server; 0: the default on this machine */
     struct progress progress;
     struct logger *logger; /* of a server, which hears of the progress in place of the terminal, or NULL */
     int64_t told_s;        /* when it last did */
@@ -37,6 +38,9 @@ struct task {
 /* Notes what went wrong, for people, and returns `err`. */
 err_t task_fail(struct task *task, err_t err, const char *format, ...) __attribute__((format(printf, 3, 4)));
 MUST_CHECK err_t task_refuse(struct task *task, struct condition why); /* ERR_CONFIG, in the catalogue's words */
+
+/* The size of each cache and write buffer. All of them together take about half of the budget. */
+size_t task_memory_share(const struct task *task);
 
 void task_progress_begin(struct task *task, const char *what); /* "restoring" */
 /* ERR_STOPPED: a signal came; clean up and return it. Call it some ten times a second or more. */

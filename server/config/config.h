@@ -162,7 +162,7 @@ struct config {
         enum log_level level;
         const char *msg, *key, *value; /* key NULL: no field */
         const char *key2, *value2;
-    } * notes;
+    } *notes;
     size_t note_count, note_cap;
 
     bool *given; /* by row of the table: set by flag, variable or file */

@@ -11,8 +11,8 @@
 #include "base/mem.h"
 #include "base/utf8.h"
 
-#define MS(n)      ((int64_t)(n)*1000000)
-#define SECONDS(n) MS((n)*1000LL)
+#define MS(n)      ((int64_t)(n) * 1000000)
+#define SECONDS(n) MS((n) * 1000LL)
 
 enum {
     ELECTION_TIMEOUT_MAX_MS = 50000,

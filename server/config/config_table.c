@@ -8,20 +8,19 @@
 /* The rows read as: name, type and field, default, section, shown by --help, help text, then
  * what is special. */
 #define ROW(n, t, f, d, s, com, h, ...)                                                                                \
-    {                                                                                                                  \
-        .name = (n), .type = (t), .offset = AT(f), .initial = (d), .section = (s), .common = (com), .help = (h),       \
-        ##__VA_ARGS__                                                                                                  \
-    }
+    {.name = (n), .type = (t), .offset = AT(f), .initial = (d), .section = (s), .common = (com), .help = (h), ##__VA_ARGS__}
 #define MEMBER(n, t, f, d, com, h, ...)    ROW(n, t, f, d, SECTION_MEMBER, com, h, ##__VA_ARGS__)
 #define CLUSTER(n, t, f, d, com, h, ...)   ROW(n, t, f, d, SECTION_CLUSTER, com, h, ##__VA_ARGS__)
 #define SECURITY(n, t, f, d, com, h, ...)  ROW(n, t, f, d, SECTION_SECURITY, com, h, ##__VA_ARGS__)
 #define OPERATION(n, t, f, d, com, h, ...) ROW(n, t, f, d, SECTION_OPERATION, com, h, ##__VA_ARGS__)
 #define UNSAFE(n, t, f, d, com, h, ...)    ROW(n, t, f, d, SECTION_UNSAFE, com, h, ##__VA_ARGS__)
 #define IGNORED(n)                                                                                                     \
-    {                                                                                                                  \
-        .name = (n), .type = TYPE_IGNORED, .initial = "", .section = SECTION_OLD, .key = "",                           \
-        .help = "Accepted and ignored, as etcd does."                                                                  \
-    }
+    {.name = (n),                                                                                                      \
+     .type = TYPE_IGNORED,                                                                                             \
+     .initial = "",                                                                                                    \
+     .section = SECTION_OLD,                                                                                           \
+     .key = "",                                                                                                        \
+     .help = "Accepted and ignored, as etcd does."}
 
 #define NONE(reason)     .effect = EFFECT_NONE, .why = (reason)
 #define KEY(k)           .key = (k)
@@ -54,7 +53,8 @@ const struct config_flag config_table[] = {
     MEMBER("snapshot-count", TYPE_UINT, snapshot_count, "10000", false,
            "Number of applied entries after which the Raft log is compacted."),
     MEMBER("snapshot-catchup-entries", TYPE_UINT, snapshot_catchup_entries, "5000", false,
-           "Number of Raft log entries kept after a snapshot so that slow followers can catch up."),
+           "Number of Raft log entries kept after a snapshot so that slow followers can catch up, at most 256 MiB. "
+           "Without this flag, a cluster of one member keeps none."),
     MEMBER("max-snapshots", TYPE_UINT, max_snapshots, "5", false, "Number of snapshot files to keep.",
            NONE("only the newest snapshot record is kept"),
            .warning = "--max-snapshots is deprecated in 3.6 and will be decommissioned in 3.8."),
@@ -120,8 +120,8 @@ const struct config_flag config_table[] = {
            "responses have a header. "
            "CompactHashCheck reads all data after every compaction, up to three times while a member cannot "
            "be compared. With InitialCorruptCheck, a member whose data differs from another's exits before it "
-           "serves. LeaseCheckpoint replicates the remaining TTL of long leases every five minutes; without it, a "
-           "new leader resets every lease to its full TTL. SetMemberLocalAddr connects to peers from the first "
+           "serves. LeaseCheckpoint replicates the remaining TTL of long leases that have no date, every five "
+           "minutes; see docs/concepts/ttl.md. SetMemberLocalAddr connects to peers from the first "
            "advertised peer URL that is an IP address. FastLeaseKeepAlive, PriorityRequest and "
            "LeaseCheckpointPersist are always on. The other gates have no effect; defragmentation never blocks."),
     MEMBER("config-file", TYPE_STR, config_file, "", true,
@@ -391,8 +391,8 @@ const struct config_flag config_table[] = {
     OPERATION("backup-verify-interval", TYPE_DURATION, backup_verify_interval, "24h", false,
               "orlop: interval between test restores, which verify the next base backup; 0 = never. It is at most "
               "--backup-retention. The leader restores into member/backup-trial, compares the hash with its own, and "
-              "records a success in orlop_backup_verified_timestamp_seconds, which is 0 after all members have "
-              "restarted. A failure is recorded in the target; until the next success, each base backup uploads all "
+              "records a success in orlop_backup_verified_timestamp_seconds. "
+              "A failure is recorded in the target; until the next success, each base backup uploads all "
               "files and is verified.",
               .is_own = true),
 

@@ -269,6 +269,8 @@ static err_t open_paths(struct data_dir *m, const struct data_dir_options *o, ch
     snprintf(m->name, sizeof m->name, "%s", o->original.data_dir ?: m->path);
     m->path_existed = folders_existing_length(m->path);
     err = open_root(m, o, report);
+    if (err == OK && o->original.data_dir != NULL)
+        disk_posix_skip_syncs(m->disk);
     if (err == OK && o->wal_dir != NULL && o->wal_dir[0] != '\0')
         set_wal_dir(m, o->wal_dir);
     if (err == OK && m->wal_dir[0] == '/' && o->original.data_dir != NULL)

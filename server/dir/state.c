@@ -184,13 +184,13 @@ static err_t classify_pair(struct disk *d, uint64_t of_wal, struct dir_state *s)
     s->has_wal_inside =
         s->incarnation != 0 && dir_read_incarnation(d, DIR_WAL_PATH, &inside) == OK && inside == s->incarnation;
     if (s->incarnation != 0 && of_wal != 0)
-        found(s, kind, "their ID files, " DIR_INCARNATION_NAME ", have %016" PRIx64 " and %016" PRIx64, of_wal,
-              s->incarnation);
+        (void)found(s, kind, "their ID files, " DIR_INCARNATION_NAME ", have %016" PRIx64 " and %016" PRIx64, of_wal,
+                    s->incarnation);
     else
-        found(s, kind, "%s has the member's ID file, " DIR_INCARNATION_NAME,
-              of_wal != 0           ? "only the WAL"
-              : s->incarnation != 0 ? "only the data directory"
-                                    : "neither");
+        (void)found(s, kind, "%s has the member's ID file, " DIR_INCARNATION_NAME,
+                    of_wal != 0           ? "only the WAL"
+                    : s->incarnation != 0 ? "only the data directory"
+                                          : "neither");
     return found_wrong_wal(d, s, kind);
 }
 
@@ -275,16 +275,17 @@ static void classify_entry(struct dir_state *s, enum dir_place place, const char
     if (role == DIR_ROLE_FOREIGN && s->kind == DIR_EMPTY)
         s->is_wal_used = dir[0] == '/';
     if (is_top && strcmp(name, "orlop.format") == 0)
-        found(s, DIR_INSIDE_MEMBER, "%s", name);
+        (void)found(s, DIR_INSIDE_MEMBER, "%s", name);
     else if (role == DIR_ROLE_KEPT && !s->has_wal)
-        found(s, DIR_KEPT, "%s%s%s%s", s->kind == DIR_KEPT ? " and " : "", is_top ? "" : dir, is_top ? "" : "/", name);
+        (void)found(s, DIR_KEPT, "%s%s%s%s", s->kind == DIR_KEPT ? " and " : "", is_top ? "" : dir, is_top ? "" : "/",
+                    name);
     else if (role == DIR_ROLE_KEPT || (s->has_foreign && s->has_wal)) /* such as the import of an unwritten etcd */
         s->kind = DIR_MEMBER;
     else if (role == DIR_ROLE_STAGING && (s->kind <= DIR_FOREIGN || s->kind == DIR_UNWRITTEN))
-        found(s, DIR_UNFINISHED, "%s", name);
+        (void)found(s, DIR_UNFINISHED, "%s", name);
     else if (role == DIR_ROLE_FOREIGN && s->kind == DIR_EMPTY)
-        found(s, DIR_FOREIGN, "%s%s%s/%s", dir[0] == '/' ? s->wal_name : s->name, in_member ? "/" : "",
-              in_member ? dir : "", name);
+        (void)found(s, DIR_FOREIGN, "%s%s%s/%s", dir[0] == '/' ? s->wal_name : s->name, in_member ? "/" : "",
+                    in_member ? dir : "", name);
 }
 
 static err_t classify_entries(struct disk *d, struct dir_state *s)

@@ -15,6 +15,7 @@ enum {
     FLUSH_ENTRIES = 25000,         /* replayed in about 250 ms */
     SNAPSHOT_COUNT_USUAL = 10000,  /* the default of --snapshot-count */
     TRIM_BYTES = 4 << 20,          /* one small memtable, so at most one WAL snapshot record per flush */
+    CATCHUP_BYTES_MAX = 256 << 20, /* the default number of entries could take 7.5 GB */
     DISK_LOW_BYTES = 16 << 20,     /* of free space: below it deletes are rejected too */
     DISK_RESERVE_BYTES = 64 << 20, /* at most: two write buffers, and what a start writes */
     /* times the WAL's bytes: a value may be in two column families, and each row has metadata */
@@ -146,6 +147,8 @@ static struct boot_options with_flags(struct boot_options o, const struct config
         .inflight_bytes_max = memory.log_tail};
     o.limits = (struct stage_limits){.snapshot_count = c->snapshot_count,
                                      .catchup_entries = c->snapshot_catchup_entries,
+                                     .catchup_bytes_max = CATCHUP_BYTES_MAX,
+                                     .catchup_needs_peers = !config_given(c, "snapshot-catchup-entries"),
                                      .trim_bytes = trim_bytes(c),
                                      .segments_kept = segments_kept(c),
                                      .flush_entries = flush_entries(c),

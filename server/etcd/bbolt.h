@@ -34,6 +34,9 @@ enum {
 
 struct bbolt_reader;
 
+/* Of every file that is written here. etcd and etcdutl commit a transaction whenever they open one for writing. */
+enum { BBOLT_WRITTEN_TXID = 2 };
+
 struct bbolt_info {
     uint32_t page_bytes;
     /* allocated ones: pages * page_bytes is the size of the database, and not more than the

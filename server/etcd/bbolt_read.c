@@ -111,7 +111,7 @@ static err_t read_at(struct bbolt_reader *r, uint64_t at, void *out, size_t len)
     buf_clear(&r->ahead);
     err = r->disk->ops->read(r->disk, r->file, at, out, len, &got);
     if (err != OK)
-        damaged(r, "%zu bytes at byte %llu cannot be read: %s", len, (unsigned long long)at, err_text(err));
+        (void)damaged(r, "%zu bytes at byte %llu cannot be read: %s", len, (unsigned long long)at, err_text(err));
     else if (got < len)
         err = damaged(r, "the file ends at byte %llu, in the middle of a page", (unsigned long long)(at + got));
     return err;
@@ -425,7 +425,7 @@ static err_t find_meta(struct bbolt_reader *r)
         }
     }
     if (err != OK)
-        return damaged(r, "the file cannot be read: %s", err_text(err)), err;
+        return (void)damaged(r, "the file cannot be read: %s", err_text(err)), err;
     if (!found && r->disk->ops->size(r->disk, r->file, &bytes) == OK && bytes == 0)
         return damaged(r, "the file is empty");
     return found ? OK : damaged(r, "not a bbolt file, or both of its meta pages are corrupt");
@@ -438,7 +438,7 @@ static err_t check_meta(struct bbolt_reader *r)
     err_t err = r->disk->ops->size(r->disk, r->file, &file_bytes);
 
     if (err != OK)
-        return damaged(r, "the size of the file is unknown: %s", err_text(err)), err;
+        return (void)damaged(r, "the size of the file is unknown: %s", err_text(err)), err;
     if (m->page_bytes < PAGE_BYTES_MIN || m->page_bytes > PAGE_BYTES_MAX || (m->page_bytes & (m->page_bytes - 1)) != 0)
         return damaged(r, "pages of %u bytes are not supported", m->page_bytes);
     if (m->pages > file_bytes / m->page_bytes)

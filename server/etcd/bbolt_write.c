@@ -231,8 +231,8 @@ struct bbolt_writer *bbolt_writer_new(const struct bbolt_shape *shape, struct bu
     w->shape = *shape;
     w->out = out;
     /* The next transaction, 3, will overwrite the older one. */
-    write_meta(w, 0, 2);
-    write_meta(w, 1, 1);
+    write_meta(w, 0, BBOLT_WRITTEN_TXID);
+    write_meta(w, 1, BBOLT_WRITTEN_TXID - 1);
     return w;
 }
 

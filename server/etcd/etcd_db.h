@@ -80,6 +80,7 @@ struct etcd_db_load_options {
     int64_t bump_revision;
     uint64_t raise_unix_ms;  /* with a bump: the revision then rises to this time (revision_raise.h); 0: it does not */
     bool is_default_bump;    /* that time may then replace the bump */
+    bool leader_rises;       /* as in struct kv_origin */
     bool drop_leases;        /* with a bump: the result is as if every lease had been revoked first */
     uint64_t source_cluster; /* with new_cluster: the cluster that the file is of, for kv_origin.h; 0: not known */
 };

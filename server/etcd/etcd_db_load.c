@@ -119,7 +119,7 @@ static err_t take_alarm(struct etcd_db_loader *l, const struct bbolt_item *i)
     return err;
 }
 
-/* A snapshot keeps its leases however old it is, and etcd may have renewed them since. So they lose their dates. */
+/* etcd renews a lease without changing its row. So in a file that etcd has opened, a date says nothing any more. */
 static err_t take_lease(struct etcd_db_loader *l, const struct bbolt_item *i)
 {
     struct arena arena = {0};
@@ -130,10 +130,12 @@ static err_t take_lease(struct etcd_db_loader *l, const struct bbolt_item *i)
         lease->ttl < 0) {
         err = bad_row(l, i);
     } else if (!l->o.drop_leases) {
-        const bool is_dated = lease->clock_reading.len > 0;
+        const bool loses_date = lease->clock_reading.len > 0 && bbolt_info(l->file)->txid != BBOLT_WRITTEN_TXID;
+        Internalpb__Lease undated = INTERNALPB__LEASE__INIT;
 
-        lease->clock_reading.len = 0;
-        err = put(l, KV_META_LEASE, i->key, is_dated ? pb_encode_arena(&lease->base, &arena) : i->value);
+        undated.id = lease->id;
+        undated.ttl = lease->ttl;
+        err = put(l, KV_META_LEASE, i->key, loses_date ? pb_encode_arena(&undated.base, &arena) : i->value);
     }
     arena_deinit(&arena);
     return err;
@@ -465,8 +467,12 @@ static err_t put_new_members(struct etcd_db_loader *l, const struct bootstrap *b
 
 static err_t put_origin(struct etcd_db_loader *l)
 {
-    const struct kv_origin origin = {KV_ORIGIN_RESTORED, l->o.source_cluster, l->summary.at.index,
-                                     (uint64_t)l->summary.revision, (uint64_t)l->position.revision};
+    const struct kv_origin origin = {KV_ORIGIN_RESTORED,
+                                     l->o.source_cluster,
+                                     l->summary.at.index,
+                                     (uint64_t)l->summary.revision,
+                                     (uint64_t)l->position.revision,
+                                     l->o.leader_rises};
     const err_t err = kv_origin_load(l->load, &origin);
 
     return err == OK ? OK : refuse(l, err, "cannot write the new database: %s", err_text(err));
@@ -568,7 +574,7 @@ err_t etcd_db_loader_new(const struct etcd_db_load_options *o, char *report, siz
     if (err == OK) {
         err = kv_load_new(o->tables, o->scratch_disk, o->scratch, &l->load);
         if (err != OK)
-            refuse(l, err, "the new database is not empty or cannot be read: %s", err_text(err));
+            (void)refuse(l, err, "the new database is not empty or cannot be read: %s", err_text(err));
     }
     if (err != OK) {
         snprintf(report, report_size, "%s", l->report);

@@ -5,6 +5,7 @@
 
 #include "base/json/write.h"
 #include "base/mem.h"
+#include "server/apply/applier.h"
 #include "server/apply/member_json.h"
 #include "server/etcd/bbolt.h"
 #include "server/etcd/etcd_db.h"
@@ -311,6 +312,26 @@ static err_t next_pair(struct etcd_db_writer *w, struct bytes *key, struct bytes
     return OK;
 }
 
+/* etcd never clears a remainder, and would renew the lease only for so long. So the same date is given as the full TTL
+ * from an earlier reading. */
+static struct bytes with_full_ttl(struct bytes value, struct arena *arena)
+{
+    Internalpb__Lease *row = (Internalpb__Lease *)pb_decode(&internalpb__lease__descriptor, arena, value);
+    uint8_t encoded[CLOCK_READING_BYTES];
+    struct clock_reading date;
+    uint64_t left_ms;
+
+    if (row == NULL || row->clock_reading.len == 0 || row->remainingttl >= row->ttl)
+        return value;
+    left_ms = applier_checkpoint_ms(row->ttl, row->remainingttl, row->rounding_ms);
+    date = clock_reading_decode(pb_bytes(row->clock_reading));
+    date = clock_reading_moved(&date, (int64_t)(left_ms + 1 - (uint64_t)row->ttl * 1000));
+    row->remainingttl = row->ttl;
+    row->rounding_ms = 1;
+    row->clock_reading = pb_binary(clock_reading_encode(&date, encoded));
+    return pb_encode_arena(&row->base, arena);
+}
+
 /* *bytes counts down. ERR_NOT_FOUND: the bucket is complete. */
 static err_t copy_pairs(struct etcd_db_writer *w, size_t *bytes)
 {
@@ -326,6 +347,10 @@ static err_t copy_pairs(struct etcd_db_writer *w, size_t *bytes)
             return ERR_CORRUPT;
         if (w->disables_auth && w->bucket->rows == rows_of_auth && bytes_eq(key, BYTES_LIT("authEnabled")))
             value = BYTES_LIT("\0");
+        if (w->bucket->rows == rows_of_leases) {
+            arena_reset(&w->pairs.arena);
+            value = with_full_ttl(value, &w->pairs.arena);
+        }
         bbolt_writer_put(w->file, key, value);
         len = key.len + value.len;
         *bytes -= len < *bytes ? len : *bytes;

@@ -4,7 +4,6 @@
 
 #include "base/mem.h"
 #include "base/period.h"
-#include "server/managed/certificate_copies.h"
 
 enum {
     CONTACTS_MAX = 3 * (RAFT_VOTERS_MAX + RAFT_LEARNERS_MAX),
@@ -30,9 +29,14 @@ struct contact {
     struct result {
         uint64_t ms, generation; /* 0: no request has ended yet */
         char name[NAME_BYTES];
-        bool merged, serves, cannot_store, has_one_copy, restarts_first;
+        bool merged, serves, cannot_store, has_one_copy, restarts_first, knows_horizon;
         bool runs_raft; /* it may admit a joiner: also while it stops, or soon after an election */
     } last;
+};
+
+struct comparison { /* of the state's certificates with the store's; it is repeated only after a change */
+    uint64_t generation, auth_revision;
+    bool is_auth_enabled;
 };
 
 struct keeper {
@@ -41,7 +45,8 @@ struct keeper {
     const char *name, *url, *started_digest;
     struct shared_state state;
     uint64_t generation, stored_generation;
-    uint64_t taken_generation; /* the last that took a revocation from the store */
+    uint64_t taken_generation; /* the last that took certificates from the store */
+    struct comparison taken, copied;
     struct contact contacts[CONTACTS_MAX];
     size_t contact_count;
     bool is_vetted, awaits_restart, is_checking;
@@ -141,19 +146,71 @@ static void record_members(struct keeper *k, const struct keeper_facts *f)
     keeper_merge(k, &s);
 }
 
+/* --- certificates --- */
+
+static bool knows_horizon(const struct keeper *k, const struct member_info *m)
+{
+    EACH_CONTACT(c, k)
+        if (m->peer_url_count > 0 && strcmp(c->url, m->peer_urls[0]) == 0)
+            return c->last.merged && c->last.knows_horizon;
+    return false;
+}
+
+/* A member of 0.13.0 ignores the horizon, so with a wrong clock it would accept a forgotten certificate. */
+static void forget_certificates(struct keeper *k, const struct keeper_facts *f)
+{
+    const struct shared_state own = keeper_state(k, &k->scratch);
+    struct shared_state change = shared_new(&k->scratch);
+
+    for (const struct member_info *m = f->cluster->members; m < f->cluster->members + f->cluster->member_count; m++)
+        if (m->id != f->member_id && !knows_horizon(k, m))
+            return;
+    shared_put(&change, SHARED_ID, own.id);
+    shared_set_horizon(&change, certificate_copies_next_horizon_s(&own, (int64_t)(f->agreed_unix_ms / 1000)));
+    keeper_merge(k, &change);
+}
+
+static struct comparison comparison_of(const struct keeper *k, const struct keeper_facts *f)
+{
+    return (struct comparison){k->generation, f->auth->revision, f->auth->enabled};
+}
+
+static bool is_current(struct comparison last, const struct keeper *k, const struct keeper_facts *f)
+{
+    return last.generation == k->generation && last.auth_revision == f->auth->revision &&
+           last.is_auth_enabled == f->auth->enabled;
+}
+
+static void take_certificates(struct keeper *k, const struct keeper_facts *f)
+{
+    const struct shared_state own = keeper_state(k, &k->scratch), taken = certificate_copies_take(&own, f->auth);
+
+    k->taken = comparison_of(k, f);
+    keeper_merge(k, &taken);
+    if (k->generation != k->taken.generation)
+        k->taken_generation = k->generation;
+}
+
+static void copy_certificates(struct keeper *k, const struct keeper_facts *f)
+{
+    const struct shared_state own = keeper_state(k, &k->scratch);
+    struct role_changes changes;
+
+    certificate_copies_changes(&own, f->auth, &changes);
+    if (changes.count > 0)
+        k->o.change_roles(k->o.ctx, &changes);
+    else
+        k->copied = comparison_of(k, f);
+}
+
 static void exchange_certificates(struct keeper *k, const struct keeper_facts *f)
 {
-    const struct shared_state own = keeper_state(k, &k->scratch), stored = revocations_of_store(&own, f->auth);
-    const struct shared_state issued = issued_of_store(&own, f->auth);
-    const char *missing = f->leads ? certificate_copies_missing_role(&own, f->auth) : NULL;
-    const uint64_t before = k->generation;
-
-    if (missing != NULL)
-        k->o.add_role(k->o.ctx, missing);
-    keeper_merge(k, &stored);
-    if (k->generation != before)
-        k->taken_generation = k->generation;
-    keeper_merge(k, &issued);
+    if (!is_current(k->taken, k, f))
+        take_certificates(k, f);
+    if (f->leads && f->agreed_unix_ms != 0)
+        forget_certificates(k, f);
+    if (f->leads && !f->changes_roles && !is_current(k->copied, k, f))
+        copy_certificates(k, f);
 }
 
 /* --- whose state counts --- */
@@ -228,6 +285,8 @@ enum managed_verdict keeper_asked(struct keeper *k, const struct keeper_facts *f
         retire(k, &request->state);
         return MANAGED_FOLLOWS;
     }
+    if (caller != NULL) /* it may have been rolled back since its last response */
+        caller->last.knows_horizon &= request->knows_horizon;
     if (verdict == MANAGED_FOREIGN && caller != NULL)
         caller->has_called = true;
     if (verdict != MANAGED_MERGED)
@@ -349,6 +408,7 @@ static void take_response(struct keeper *k, struct contact *c, struct managed_me
     c->last.runs_raft = (r->serves || r->cluster_id != 0) && r->verdict != MANAGED_LEFT;
     c->last.cannot_store = r->cannot_store;
     c->last.has_one_copy = r->has_one_copy;
+    c->last.knows_horizon = r->knows_horizon;
     c->last.restarts_first = r->awaits_restart && strcmp(r->name, k->name) < 0;
     if (c->last.merged)
         merge_from(k, c->authority, &r->state);

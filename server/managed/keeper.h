@@ -15,13 +15,16 @@
  *   6. A state is merged only from a peer URL in the member list, because Raft lets no copy of a member register one.
  *      Any other server may read. Without a leader it may also say where the servers are, as all may have moved.
  *   7. The leader copies each issued and revoked certificate into the store, and every member takes the store's
- *      (certificate_copies.h). Before a member first serves, it has tried to write the revocations to its files. */
+ *      (certificate_copies.h). Before a member first serves, it has tried to write the revocations to its files.
+ *   8. Only the leader forgets certificates, by a time on which a majority agrees, and only while every member's last
+ *      message has shown that it refuses the forgotten ones. */
 #ifndef ORLOP_SERVER_MANAGED_KEEPER_H
 #define ORLOP_SERVER_MANAGED_KEEPER_H
 
 #include "admin/managed/managed_dir.h"
 #include "admin/managed/managed_message.h"
 #include "server/apply/applier.h"
+#include "server/managed/certificate_copies.h"
 
 struct keeper;
 
@@ -32,6 +35,8 @@ struct keeper_facts {
     uint64_t cluster_id, member_id, term;
     uint64_t restored_cluster_id; /* whose backup its data came from; 0: none */
     uint64_t leaderless_ms;
+    uint64_t agreed_unix_ms;                        /* node_agreed_unix_ms() */
+    bool changes_roles;                             /* the last change_roles() has not ended yet */
     bool serves, leads, cannot_store, has_one_copy; /* as in struct managed_message */
 };
 
@@ -43,7 +48,8 @@ struct keeper_options {
      * time. keeper_answered() reports its end, never from inside this call. */
     void (*ask)(void *ctx, const char *url, const char *body);
     bool (*is_connected)(void *ctx, uint64_t member_id);
-    void (*add_role)(void *ctx, const char *name); /* proposes it; repeated at each step until the store has it */
+    /* Proposes them. Those that fail are repeated at a later step. */
+    void (*change_roles)(void *ctx, const struct role_changes *changes);
     void *ctx;
 };
 

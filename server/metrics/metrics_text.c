@@ -95,7 +95,7 @@ static void render_grpc_counter(const struct metrics_grpc *g, size_t offset, con
 
         buf_printf(out, "%s{", name);
         append_method_labels(out, &g->methods[i]);
-        buf_printf(out, "} %s\n", metrics_integer((int64_t) * (const uint64_t *)value, text));
+        buf_printf(out, "} %s\n", metrics_integer((int64_t)*(const uint64_t *)value, text));
     }
 }
 

@@ -588,6 +588,7 @@ err_t boot_open(const struct boot_options *o, char *report, size_t report_size, 
     return err == OK ? open_format(o, report, report_size, out) : err;
 }
 
+/* On a full disk, a run may have only read because its writes were rejected. */
 static bool may_skip_flush(const struct booted *b)
 {
     enum { UNFLUSHED_ENTRIES_MAX = 32 }; /* a start adds two */
@@ -595,27 +596,25 @@ static bool may_skip_flush(const struct booted *b)
     uint64_t persisted;
 
     kv_store_status(b->store, &status);
-    return b->has_only_read && kv_store_persisted_index(b->store, &persisted) == OK &&
+    return b->has_only_read && stage_disk(b->stage).level == DISK_HAS_ROOM &&
+           kv_store_persisted_index(b->store, &persisted) == OK &&
            status.applied_index - persisted <= UNFLUSHED_ENTRIES_MAX;
 }
 
-/* If the flush fails, the WAL has everything, and only the next start takes longer. */
-static void flush_and_merge(struct booted *b)
+void boot_finish(struct booted *b)
 {
-    if (kv_store_flush(b->store) == OK && b->tables->ops->merge_small_files != NULL)
-        b->tables->ops->merge_small_files(b->tables);
+    if (!may_skip_flush(b))
+        stage_finish(b->stage, b->may_trim_wal);
 }
 
 void boot_close(struct booted *b, bool clean)
 {
-    const bool flush = clean && b->store != NULL && !b->damaged && !may_skip_flush(b);
-
+    if (clean && b->stage != NULL && !b->damaged)
+        boot_finish(b);
     raft_entries_deinit(&b->raft.entries);
     applied_run_free(b->first);
     stage_free(b->stage);
     incarnations_close(b->incarnations);
-    if (flush)
-        flush_and_merge(b);
     kv_store_close(b->store);
     if (b->tables != NULL)
         b->tables->ops->close(b->tables);

@@ -88,9 +88,11 @@ struct booted {
     /* For the host to set when the node says so: boot_close() sets the tables aside, and the next
      * boot_open() goes on from there. */
     bool damaged;
-    /* For the host to set before boot_close(), if only the entries of the start were applied. A few of those are then
+    /* For the host to set before boot_finish(), if only the entries of the start were applied. A few of those are then
      * left to the WAL, which saves a short run its flush. */
     bool has_only_read;
+    /* Likewise, if it is the only voter, and has told the stage which entries its backup needs. */
+    bool may_trim_wal;
     const struct kv_place *place; /* borrowed */
 };
 
@@ -98,8 +100,9 @@ struct booted {
 MUST_CHECK err_t boot_is_fresh(const struct boot_options *o, bool *fresh);
 /* On error `report` holds a sentence for people, or is empty. */
 MUST_CHECK err_t boot_open(const struct boot_options *o, char *report, size_t report_size, struct booted *out);
-/* The node is gone, all views are released. With `clean` the tables are made durable first, so that
- * the next start is quick; but the first few entries are left to the log. */
+/* Calls stage_finish(), unless the run has only read: its few entries are left to the log. */
+void boot_finish(struct booted *b);
+/* The node is gone, all views are released. With `clean`, boot_finish() runs first, so that the next start is quick. */
 void boot_close(struct booted *b, bool clean);
 
 #endif

@@ -1,24 +1,50 @@
-/* lessor -- the clocks of the leases, on the loop of the member that leads.
+/* lessor -- the timers of the leases, which run on the leader, and the rule that ties them to the replicated rows.
  *
- * Which leases exist and which keys hang on them is replicated state (applier, store). Here is only
- * when each one ends, in monotonic milliseconds that come in with every call. A lease is never
- * reported as expired early; after a start (or a change of leader) each one gets its full TTL and
- * an election timeout more.
+ * Which leases exist, their keys and their rows are replicated state. A row may have a checkpoint, which is the time that
+ * was left, and with it a clock reading. Such a lease is dated: its row says when it ends. The timers are local, in the
+ * monotonic milliseconds that come in with every call.
  *
- * Unless the members have agreed on a checkpoint: what was left of it some time ago. A renewal then
- * waits until that is cleared, or the next leader would end the lease too early. */
+ * The rule: no acknowledged renewal outlasts the row. So a new leader ends a dated lease at its date. It gives an undated
+ * lease its TTL, as etcd does, and then dates it, so that this happens only once.
+ *
+ *                       per-key                        long                            short
+ *   grant               dated                          dated                           never dated
+ *   renewal             a later date, with slack       the date is removed             nothing is written
+ *   takeover, dated     ends at its date               likewise, but after the grace
+ *   takeover, undated   its TTL, and a date            likewise                        its TTL
+ *
+ * A lease is short up to LEASE_SHORT_TTL_S. In a lone store (node_keeps_ttls()), only its own sessions are short, and
+ * there is no grace, because no client can have been waiting to renew.
+ *
+ * lessor.c has the timers, and lessor_rows.c the rule. node_checkpoint.c appends the checkpoints that the rule asks for.
+ *
+ * Invariants:
+ *   1. A renewal reports only the time that the row, and every checkpoint in flight, would leave after a takeover.
+ *   2. A dated lease has a checkpoint, so every release removes the date before it renews the lease.
+ *   3. A date only ever shortens the timer that etcd would start. */
 #ifndef ORLOP_SERVER_NODE_LESSOR_H
 #define ORLOP_SERVER_NODE_LESSOR_H
 
 #include "base/heap.h"
 #include "base/list.h"
 #include "base/u64_map.h"
+#include "server/apply/clock_reading.h"
+
+enum {
+    LEASE_SHORT_TTL_S = 60,
+    LEASE_GRACE_MS = 60 * 1000, /* for the holder of a long lease to reach a new leader */
+    /* A renewal waits this long for the log. A session with the shortest TTL, 2 s, needs a response within a second. */
+    LEASE_RENEWAL_WAIT_MS = 400,
+    LEASE_REVOKE_RETRY_MS = 7000,
+    /* A per-key lease is dated at its grant, and its TTL starts with its key. A longer delay is worth a checkpoint. */
+    LEASE_DATE_LAG_MS = 200,
+};
 
 struct lessor { /* init with zeroes */
-    struct u64_map leases;
+    struct u64_map leases, waiters;
     struct heap by_expiry;
-    int64_t *stale; /* ids whose checkpoints hold up a renewal */
-    size_t stale_count, stale_cap;
+    int64_t *queue; /* a stack of the leases that need a checkpoint; it may also name others */
+    size_t queue_count, queue_cap;
 };
 
 /* Somebody who waits for a lease. Embed; `gone` may free it. */
@@ -27,57 +53,30 @@ struct lease_waiter {
     void (*gone)(struct lease_waiter *w);
 };
 
-struct lease_left {
-    int64_t id;
-    uint64_t left_ms;
-    bool expects_renewals;
+/* What the rule needs to know of the present. */
+struct lease_time {
+    uint64_t now_ms;
+    struct clock_reading clocks; /* zeroed: dates do not count now (node_clocks.h) */
+    bool is_lone;
+    uint64_t election_ms; /* for so long, an earlier leader may have gone on renewing; 0: there is no other voter */
 };
 
-enum { LEASE_REVOKE_RETRY_MS = 7000 };
+/* --- timers ----------------------------------------------------------------------------------- */
 
 void lessor_deinit(struct lessor *l);
 void lessor_grant(struct lessor *l, int64_t id, int64_t ttl, uint64_t now_ms);
-void lessor_restart(struct lessor *l, int64_t id,
-                    uint64_t now_ms);              /* its full TTL, even if it has ended; unknown: ignored */
+/* Gives it its full TTL, even if it has ended. An unknown lease is ignored. */
+void lessor_restart(struct lessor *l, int64_t id, uint64_t now_ms);
 void lessor_revoked(struct lessor *l, int64_t id); /* wakes its waiters */
-/* Starts every clock anew at now + extend + TTL, or what its checkpoint says; with 1000 leases or
- * more, spread so that at most 20,000 a second end. */
+/* etcd's takeover: every timer starts at now + extend + TTL, or what an undated checkpoint says. With 1000 leases or more, they
+ * are spread so that at most 20,000 a second end. */
 void lessor_promote(struct lessor *l, uint64_t now_ms, uint64_t extend_ms);
-/* After a grant or a checkpoint from before the start: the lease's date (node_checkpoint.h) is so old. */
-void lessor_backdate(struct lessor *l, int64_t id, uint64_t now_ms, uint64_t age_ms);
-/* As lessor_promote(), but the backdated leases keep their ends, and nothing is extended or spread. */
-void lessor_resume(struct lessor *l, uint64_t now_ms);
-
-enum lease_renewal { LEASE_RENEWED, LEASE_UNKNOWN, LEASE_NOT_NOW };
-/* LEASE_NOT_NOW: it has ended and will be revoked, or its checkpoint must be cleared. In that case it does not
- * expire meanwhile, and *ttl is what even a restart would leave it. Ask again when more entries are applied.
- * LEASE_RENEWED: *ttl is the granted one. */
-enum lease_renewal lessor_renew(struct lessor *l, int64_t id, uint64_t now_ms, int64_t *ttl);
-/* A lease expects renewals from its first one. Its checkpoints then have no date, so they do not run out. */
-void lessor_expect_renewals(struct lessor *l, int64_t id);
-void lessor_expect_no_renewals(struct lessor *l); /* of any lease */
-/* until it is gone; it must exist */
+/* Until it is gone. It must exist. */
 void lessor_wait(struct lessor *l, int64_t id, struct lease_waiter *w);
-
-/* What the members agree on; 0: the full TTL. */
-void lessor_checkpoint(struct lessor *l, int64_t id, uint64_t left_ms);
-bool lessor_has_stale(const struct lessor *l);
-/* Checkpoints that must be cleared, up to `max` ids; and what was taken in vain is to be taken
- * again. */
-size_t lessor_take_stale(struct lessor *l, int64_t *ids, size_t max);
-void lessor_give_stale(struct lessor *l, const int64_t *ids, size_t count);
-/* Leases that have run for `drift_ms` since the last checkpoint or renewal, and have more than that
- * left. With `drift_ms` 0, all that lessor_left() accepts. *at: 0 at first, goes on from there. */
-size_t lessor_drifted(const struct lessor *l, uint64_t now_ms, uint64_t drift_ms, size_t *at, struct lease_left *out,
-                      size_t max);
-/* For a checkpoint of one lease. False: it is unknown, or a renewal waits for the log. */
-bool lessor_left(const struct lessor *l, int64_t id, uint64_t now_ms, struct lease_left *out);
 
 /* false: unknown. *remaining_ms is negative after the end. */
 bool lessor_get(const struct lessor *l, int64_t id, uint64_t now_ms, int64_t *ttl, int64_t *remaining_ms);
-
-/* Up to `max` leases that have ended and whose revocation was not asked for in the last 7 s; marks
- * them as asked. */
+/* Up to `max` leases that have ended, and that were not taken in the last LEASE_REVOKE_RETRY_MS. */
 size_t lessor_take_expired(struct lessor *l, uint64_t now_ms, int64_t *ids, size_t max);
 /* When the next one ends, UINT64_MAX: none. */
 uint64_t lessor_next_ms(const struct lessor *l);
@@ -85,5 +84,44 @@ uint64_t lessor_next_ms(const struct lessor *l);
 size_t lessor_count(const struct lessor *l);
 /* All ids, soonest end first, into `ids` (room for lessor_count()). */
 void lessor_list(const struct lessor *l, int64_t *ids);
+
+/* --- rows ------------------------------------------------------------------------------------- */
+
+/* Whether a grant with this ID and TTL gets a date. */
+bool lease_takes_date(int64_t id, int64_t ttl, bool is_lone);
+/* `checkpoint_ms` 0: it has none. */
+void lessor_set_row(struct lessor *l, int64_t id, uint64_t checkpoint_ms, const struct clock_reading *date);
+void lessor_checkpoint_applied(struct lessor *l, int64_t id, uint64_t now_ms);
+bool lessor_is_dated(const struct lessor *l, int64_t id);
+/* After lessor_promote(), or a suspend: shortens the timers to the dates. */
+void lessor_follow_dates(struct lessor *l, const struct lease_time *t);
+
+enum lease_renewal { LEASE_RENEWED, LEASE_UNKNOWN, LEASE_NOT_NOW };
+/* LEASE_RENEWED: *ttl is the granted one or, once the renewal has waited for the log, what the row assures.
+ * LEASE_NOT_NOW: it has ended and will be revoked, or its row must change first. In that case it does not expire
+ * meanwhile. Ask again with the same `arrived_ms` when entries were applied, or after LEASE_RENEWAL_WAIT_MS.
+ * Only a dated lease needs more of `t` than now_ms. */
+enum lease_renewal lessor_renew(struct lessor *l, int64_t id, uint64_t arrived_ms, const struct lease_time *t,
+                                int64_t *ttl);
+
+/* Which leases get a checkpoint from their timers. */
+enum lease_review {
+    REVIEW_DATES,   /* those that lack a date, or whose date another start would misjudge */
+    REVIEW_ALL,     /* and every dated one */
+    REVIEW_DRIFTED, /* etcd's periodic checkpoints: the undated ones that a takeover would extend by minutes */
+};
+void lessor_review(struct lessor *l, enum lease_review which, const struct lease_time *t);
+void lessor_review_one(struct lessor *l, int64_t id, enum lease_review which, const struct lease_time *t);
+/* No more renewals are expected, so the next review dates the renewed leases too. */
+void lessor_forget_renewals(struct lessor *l);
+
+struct lease_checkpoint {
+    int64_t id;
+    uint64_t left_ms; /* 0: the checkpoint and the date are removed */
+    bool is_dated;
+    uint64_t ahead_ms; /* how far the reading of its date lies after the present */
+};
+/* False: none is needed. The caller must append it in this term; it is in flight until it is applied. */
+bool lessor_take_checkpoint(struct lessor *l, const struct lease_time *t, struct lease_checkpoint *out);
 
 #endif

@@ -128,9 +128,12 @@ void node_done(struct node *n, uint64_t now_ms, struct stage_work *w)
 
 static void stamp_forwarded(struct node *n, struct raft_entries *entries)
 {
-    for (size_t i = 0; i < entries->count && !MUTANT(FORWARDED_NOT_STAMPED); i++)
-        if (node_stamp(n, entries->items[i].type, &entries->items[i].data, &entries->items[i].block))
-            return;
+    bool done = MUTANT(FORWARDED_NOT_STAMPED);
+
+    for (struct raft_entry *e = entries->items; e < entries->items + entries->count; e++) {
+        node_date_grant(n, e->type, &e->data, &e->block);
+        done = done || node_stamp(n, e->type, &e->data, &e->block);
+    }
 }
 
 /* A sole voter has added every member itself. Any other sender has another log, with the same terms and indexes.

@@ -86,6 +86,12 @@ struct node_end {
     const char *report; /* of the last three kinds; borrowed */
 };
 
+struct peer_clock {
+    uint64_t uptime_ms; /* at this uptime of ours, */
+    uint64_t unix_ms;   /* the peer's wall clock showed this, */
+    uint64_t error_ms;  /* give or take half a round trip */
+};
+
 struct node_options {
     uint64_t member_id, cluster_id;
     uint64_t incarnation; /* of the data directory, published with the name; 0: none */
@@ -106,7 +112,8 @@ struct node_options {
     uint64_t token_ttl_ms; /* of who has logged in */
     uint64_t downgrade_check_ms;
     bool is_embedded;       /* see node_is_embedded_sole_member() */
-    bool lease_checkpoints; /* node_checkpoint.c */
+    bool keeps_ttls;        /* see node_keeps_ttls() */
+    bool lease_checkpoints; /* node_checkpoint.h */
     bool headers_v38;       /* responses have the headers of etcd 3.8 */
     uint64_t request_timeout_ms;
     uint64_t watch_progress_ms;
@@ -163,8 +170,10 @@ struct node_options {
     uint64_t (*apply_cpu_ms)(void *ctx);
     uint64_t (*fresh_ms)(void *ctx); /* the same clock as now_ms, read anew */
     uint64_t (*wall_ms)(void *ctx);  /* Unix time, which may jump. NULL: entries get no stamps */
-    /* As the sole voter, it keeps TTLs over a restart (node_checkpoint.h). NULL: a start renews all leases. */
+    /* For the dates of leases (node_clocks.h). NULL: they get none. */
     struct clock_reading (*read_clocks)(void *ctx);
+    /* The last measurement of another member's wall clock. False: there is none. May be NULL. */
+    bool (*peer_clock)(void *ctx, uint64_t peer, struct peer_clock *out);
     /* node_auth() is another one, and no watcher has heard of what came with it yet. NULL: nobody cares */
     void (*users_changed)(void *ctx);
     /* once: leader, everything committed before is applied, published */
@@ -322,12 +331,14 @@ void node_answered(struct node *n, uint64_t ask_id, int http_status, struct byte
 
 /* --- state ------------------------------------------------------------------------------------------------------------- */
 
-struct kv_view *node_view(const struct node *n);        /* the newest, borrowed for this turn */
-uint64_t node_now_ms(const struct node *n);             /* of the last event */
-uint64_t node_fresh_ms(const struct node *n);           /* read anew */
-uint64_t node_term(const struct node *n);               /* of the last applied entry */
-struct wire_header node_header(const struct node *n);   /* ids, current revision, term, leader */
-bool node_has_headers_v38(const struct node *n);        /* false: that leader is always 0 */
+struct kv_view *node_view(const struct node *n);      /* the newest, borrowed for this turn */
+uint64_t node_now_ms(const struct node *n);           /* of the last event */
+uint64_t node_fresh_ms(const struct node *n);         /* read anew */
+uint64_t node_term(const struct node *n);             /* of the last applied entry */
+struct wire_header node_header(const struct node *n); /* ids, current revision, term, leader */
+bool node_has_headers_v38(const struct node *n);      /* false: that leader is always 0 */
+/* Any thread. Has the disk space of compacted history returned soon, as after a physical compaction. */
+void node_collect_garbage(struct node *n);
 struct time_stamp node_stamp_now(const struct node *n); /* for revision_times_find(); needs wall_ms */
 struct lessor *node_lessor(struct node *n);
 size_t node_lease_bytes(const struct node *n); /* the memory of all leases, up to lease_bytes_max */

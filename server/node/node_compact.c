@@ -50,6 +50,19 @@ static uint64_t owed_rows(const struct node *n)
     return ROWS_PER_ENTRY * (kv_view_applied_index(n->view) - compaction_of(n)->step_index);
 }
 
+static bool has_physical_compaction(const struct applied_run *run)
+{
+    for (size_t i = 0; i < run->result_count; i++)
+        if (run->results[i].wait_compaction)
+            return true;
+    return false;
+}
+
+void node_collect_garbage(struct node *n)
+{
+    stage_set_may_keep_garbage(n->o.stage, false);
+}
+
 static void applied(struct node *n, const struct applied_run *run)
 {
     struct compaction *c = compaction_of(n);
@@ -58,6 +71,7 @@ static void applied(struct node *n, const struct applied_run *run)
         c->step_ms = n->now_ms;
     if (run->compacted_to < 0)
         return;
+    stage_set_may_keep_garbage(n->o.stage, !has_physical_compaction(run));
     n->stats.compactions++;
     note_start(n);
     c->running = true;

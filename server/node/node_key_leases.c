@@ -1,26 +1,28 @@
-/* Revokes the per-key leases (server/apply/ids.h) of an embedded sole member once they have no key. A program that rewrites
- * a key with a TTL would otherwise leave one lease behind for each write, until the leases are full.
+/* Revokes the per-key leases (proto/per_key_lease.h) that have no key. A program that rewrites a key with a TTL would otherwise
+ * leave one lease behind for each write, until the leases are full. A lone store revokes them at once. Any other leader
+ * keeps them until the leases take half of their memory, because an undo of the rewrite needs the earlier lease.
  *
  *   granted --> waiting --WAIT_MS--> due --a round--> revoked, or forgotten if it has a key after all
  *                                     ^
  *     a key is detached, or the member starts and finds it without one
  *
  * A lease leaves both lists when a key is attached. The wait is for the put that follows a grant, which may have been refused.
- * That put can wait behind a long write, so the TTL starts with the first key, and the lease does not expire before.
+ * That put can wait behind a long write, so the TTL starts with the first key, and the lease does not expire while it waits.
+ * Every member keeps the lists, because it may become the leader.
  *
  * A revocation is an ordinary log entry, so a replay, a backup and an older release all reach the same state. It would delete
  * any key that the lease has by then. So the lists only nominate leases, and a round checks each of them:
  *
  *   1. It has no key in the view.
- *   2. No entry between the view and the revocation names it. The check and the proposal are one step of the node, and the
- *      queue of proposals keeps its order. A later put finds no lease, and fails.
- *   3. None of those entries adds a member, whose writes would enter the log without passing that queue. */
+ *   2. No entry between the view and the revocation names it. The check and the append are one step of the node, so no
+ *      forwarded put comes between them. A later put finds no lease, and fails. */
 #include <assert.h>
+#include <stdlib.h>
 
 #include "base/mem.h"
 #include "base/min.h"
 #include "base/mutant.h"
-#include "server/node/node_checkpoint.h"
+#include "server/node/node_clocks.h"
 #include "server/node/node_private.h"
 
 enum {
@@ -47,9 +49,10 @@ struct candidate {
 struct key_leases {
     struct u64_map by_id; /* struct candidate */
     struct candidates waiting, due;
-    struct u64_map unused;   /* the candidates that never had a key: ID -> 1 + the time of its date */
-    size_t grant_count;      /* since the last round */
-    struct own_request last; /* revocation of a round; the next round waits for it */
+    struct u64_map unused; /* the candidates that never had a key: ID -> 1 + the time of its date */
+    size_t grant_count;    /* since the last round */
+    uint64_t last_index;   /* of that round; the next one waits until it is applied */
+    bool shares_sync;      /* a put with a TTL is queued */
 };
 
 static struct key_leases *key_leases_of(const struct node *n)
@@ -109,7 +112,7 @@ static void note_named(void *ctx, int64_t lease)
 static bool collect_named(void *ctx, enum raft_entry_type type, struct bytes entry)
 {
     if (type != RAFT_ENTRY_NORMAL)
-        return false;
+        return true;
     note_named(ctx, request_granted_lease(entry)); /* another lease may be about to take the ID */
     return request_each_put_lease(entry, note_named, ctx);
 }
@@ -162,37 +165,35 @@ static void run_round(struct node *n)
     const size_t count = min_size(k->due.count, min_size(ROUND_LEASES + 2 * k->grant_count, ROUND_LEASES_MAX));
     int64_t *ids = mem_realloc_array(NULL, count, sizeof *ids);
     const size_t found = take_revocable(n, count, ids);
-    Etcdserverpb__LeaseRevokeRequest q = ETCDSERVERPB__LEASE_REVOKE_REQUEST__INIT;
 
     k->grant_count = 0;
-    for (size_t i = 0; i < found; i++) {
-        q.id = ids[i];
-        if (i + 1 < found)
-            node_propose_unawaited(n, REQUEST_LEASE_REVOKE, &q.base);
-        else
-            node_propose_own(n, &k->last, REQUEST_LEASE_REVOKE, &q.base);
-    }
+    k->last_index = node_revoke_leases(n, ids, found);
     mem_free(ids);
 }
 
-static uint64_t gathered_ms(const struct node *n, size_t count, uint64_t linger_ms)
+static bool may_run_round(const struct node *n)
 {
-    const struct key_leases *k = key_leases_of(n);
+    const bool is_needed =
+        node_keeps_ttls(n) || (n->o.lease_bytes_max > 0 && node_lease_bytes(n) > n->o.lease_bytes_max / 2);
 
-    if (k->due.count == 0 || k->last.in_flight || n->life != LIFE_READY || !disk_takes_writes(node_disk(n)))
-        return UINT64_MAX;
-    return oldest_plus_ms(&k->due, k->due.count >= count ? 0 : linger_ms);
+    return is_needed && n->life == LIFE_READY && node_lease_is_promoted(n) &&
+           kv_view_applied_index(n->view) >= key_leases_of(n)->last_index && disk_takes_writes(node_disk(n)) &&
+           node_can_append(n);
 }
 
 static uint64_t round_ms(const struct node *n)
 {
-    return gathered_ms(n, ROUND_LEASES, LINGER_MS);
+    const struct key_leases *k = key_leases_of(n);
+    const unsigned part = k->shares_sync ? 2 : 1;
+
+    if (k->due.count == 0 || !may_run_round(n))
+        return UINT64_MAX;
+    return oldest_plus_ms(&k->due, k->due.count >= ROUND_LEASES / part ? 0 : LINGER_MS / part);
 }
 
 void node_key_leases_share_sync(struct node *n)
 {
-    if (n->now_ms >= gathered_ms(n, ROUND_LEASES / 2, LINGER_MS / 2))
-        run_round(n);
+    key_leases_of(n)->shares_sync = true;
 }
 
 /* --- the start of a TTL ----------------------------------------------------------------------- */
@@ -202,17 +203,32 @@ static void note_unused(struct node *n, int64_t id, uint64_t dated_ms)
     u64_map_set_number(&key_leases_of(n)->unused, (uint64_t)id, dated_ms + 1);
 }
 
-/* Before the member is ready, the put is replayed, and the lease's date says when its TTL started. */
+/* When its date was read, on the timers' clock. */
+static uint64_t dated_ms(const struct node *n, const struct lease_change *grant)
+{
+    struct lease_time t;
+    struct clock_progress age;
+
+    if (grant->date.uptime_ms == 0 || !node_lease_is_promoted(n))
+        return n->now_ms;
+    t = node_lease_time(n);
+    age = clock_reading_progress(&grant->date, &t.clocks);
+    return age.is_known ? sub_or_zero(t.now_ms, (uint64_t)llabs(age.most_ms) + (uint64_t)(age.most_ms - age.least_ms))
+                        : 0;
+}
+
 static void start_ttl(struct node *n, int64_t id)
 {
     const uint64_t noted = u64_map_get_number(&key_leases_of(n)->unused, (uint64_t)id);
 
-    if (noted == 0 || (n->life < LIFE_READY && !MUTANT(REPLAYED_PUT_STARTS_TTL)))
+    if (noted == 0 || !node_lease_is_promoted(n))
         return;
     lessor_restart(node_lessor(n), id, node_fresh_ms(n));
     if (node_fresh_ms(n) >= noted + LEASE_DATE_LAG_MS && !MUTANT(LATE_KEY_KEEPS_DATE)) {
-        node_date_again(n, id);
-        note_unused(n, id, node_fresh_ms(n));
+        const struct lease_time t = node_lease_time(n);
+
+        lessor_review_one(node_lessor(n), id, REVIEW_ALL, &t);
+        note_unused(n, id, t.now_ms);
     }
 }
 
@@ -222,7 +238,7 @@ static void start_named_ttl(void *ctx, int64_t lease)
         start_ttl(ctx, lease);
 }
 
-/* A checkpoint ahead of the put is durable with it, so it also holds if the program exits right after the response. */
+/* The checkpoint is appended with the put, so it also holds if the program exits right after the response. */
 void node_key_leases_see_proposal(struct node *n, struct bytes envelope)
 {
     if (key_leases_of(n)->unused.count > 0 && request_writes_keys(envelope) && !MUTANT(PUT_OVERTAKES_DATE))
@@ -269,15 +285,13 @@ static void init(struct node *n, const struct applied_run *first)
 
     list_init(&k->waiting.all);
     list_init(&k->due.all);
-    k->last.as_leader = true;
-    k->last.request.by = auth_member;
-    if (n->o.is_embedded && first->lease_count > 0 && !MUTANT(KEY_LEASE_KEPT_AT_START))
+    if (first->lease_count > 0 && !MUTANT(KEY_LEASE_KEPT_AT_START))
         nominate_at_start(n, first);
 }
 
 bool node_key_lease_is_unused(const struct node *n, int64_t id)
 {
-    return u64_map_get_number(&key_leases_of(n)->unused, (uint64_t)id) != 0 && node_is_embedded_sole_member(n);
+    return u64_map_get_number(&key_leases_of(n)->unused, (uint64_t)id) != 0;
 }
 
 static void take_change(struct node *n, const struct lease_change *c)
@@ -287,8 +301,9 @@ static void take_change(struct node *n, const struct lease_change *c)
     switch (c->kind) {
     case LEASE_GRANTED:
         k->grant_count++;
-        if (node_is_embedded_sole_member(n) && !MUTANT(KEY_LEASE_RUNS_UNUSED))
-            note_unused(n, c->id, sub_or_zero(node_fresh_ms(n), node_date_lag_ms(n, &c->date)));
+        /* Before the member is ready, the grant is replayed, and its date says when the TTL started. */
+        if ((n->life >= LIFE_READY || MUTANT(REPLAYED_PUT_STARTS_TTL)) && !MUTANT(KEY_LEASE_RUNS_UNUSED))
+            note_unused(n, c->id, dated_ms(n, c));
         nominate(n, c->id, MUTANT(KEY_LEASE_NOT_AWAITED) ? &k->due : &k->waiting);
         break;
     case LEASE_KEY_DETACHED:
@@ -301,13 +316,14 @@ static void take_change(struct node *n, const struct lease_change *c)
         forget(k, c->id);
         break;
     case LEASE_CHECKPOINTED:
+    case LEASE_DATE_DROPPED:
         break;
     }
 }
 
 static void applied(struct node *n, const struct applied_run *run)
 {
-    for (size_t i = 0; i < run->lease_count && n->o.is_embedded; i++)
+    for (size_t i = 0; i < run->lease_count; i++)
         if (lease_id_is_per_key(run->leases[i].id))
             take_change(n, &run->leases[i]);
 }
@@ -316,14 +332,22 @@ static void turn(struct node *n)
 {
     struct key_leases *k = key_leases_of(n);
 
-    while (n->now_ms >= oldest_plus_ms(&k->waiting, WAIT_MS))
-        nominate(n, oldest(&k->waiting)->id, &k->due);
-    if (n->now_ms < round_ms(n))
-        return;
-    if (node_is_embedded_sole_member(n))
+    while (n->now_ms >= oldest_plus_ms(&k->waiting, WAIT_MS)) {
+        const int64_t id = oldest(&k->waiting)->id;
+
+        /* A lone store's round will find out whether the put is still on its way. */
+        if (!node_keeps_ttls(n))
+            u64_map_remove_number(&k->unused, (uint64_t)id);
+        nominate(n, id, &k->due);
+    }
+    if (n->now_ms >= round_ms(n))
         run_round(n);
-    else
-        forget_all(k, &k->due);
+    k->shares_sync = false;
+}
+
+static void leader_changed(struct node *n)
+{
+    key_leases_of(n)->last_index = 0;
 }
 
 static uint64_t deadline_ms(const struct node *n)
@@ -355,8 +379,8 @@ const struct node_part node_key_leases_part = {
     .init = init,
     .applied = applied,
     .turn = turn,
-    .timeout = turn,
     .deadline_ms = deadline_ms,
+    .leader_changed = leader_changed,
     .deinit = deinit,
     .check = check,
 };

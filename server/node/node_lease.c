@@ -4,11 +4,11 @@
 
 #include "base/min.h"
 #include "base/mutant.h"
-#include "server/node/node_checkpoint.h"
+#include "server/node/node_clocks.h"
 #include "server/node/node_private.h"
 
 /* Of one lease: its clock, its slots in the lessor's and the applier's tables, and its place in a list of all leases. */
-enum { LEASE_BYTES = 176 };
+enum { LEASE_BYTES = 192 };
 
 struct leases {
     struct lessor lessor;
@@ -26,6 +26,11 @@ static struct leases *leases_of(const struct node *n)
 struct lessor *node_lessor(struct node *n)
 {
     return &leases_of(n)->lessor;
+}
+
+bool node_lease_is_promoted(const struct node *n)
+{
+    return leases_of(n)->promoted;
 }
 
 uint64_t node_lease_next_ms(const struct node *n)
@@ -92,28 +97,10 @@ static void set_charge(struct node *n, size_t lease_bytes)
 
 /* --- the part --------------------------------------------------------------------------------- */
 
-/* The timers run only later, so this is a lease or a checkpoint from before the start. */
-static void take_date(struct node *n, const struct lease_change *c)
-{
-    if (c->date.uptime_ms != 0 && n->o.read_clocks != NULL && n->life < LIFE_READY) {
-        const struct clock_reading now = n->o.read_clocks(n->o.ctx);
-
-        lessor_backdate(node_lessor(n), c->id, node_fresh_ms(n), clock_reading_elapsed_ms(&c->date, &now));
-    }
-}
-
-/* A per-key lease is dated again only when it gets its key (node_key_leases.c). */
 static void take_grant(struct node *n, const struct lease_change *c)
 {
     lessor_grant(node_lessor(n), c->id, c->ttl, n->now_ms);
-    lessor_checkpoint(node_lessor(n), c->id, c->checkpoint_ms);
-    if (!leases_of(n)->promoted)
-        take_date(n, c);
-    else if (lease_id_is_session(c->id))
-        lessor_expect_renewals(node_lessor(n), c->id);
-    else if (!lease_id_is_per_key(c->id) && node_date_lag_ms(n, &c->date) > LEASE_DATE_LAG_MS &&
-             !MUTANT(LATE_GRANT_KEEPS_DATE))
-        node_date_again(n, c->id);
+    lessor_set_row(node_lessor(n), c->id, c->checkpoint_ms, &c->date);
 }
 
 /* Those from before the start are not counted. */
@@ -124,22 +111,13 @@ static void init(struct node *n, const struct applied_run *first)
     set_charge(n, node_lease_bytes(n));
 }
 
-/* Only a renewal clears a checkpoint. It takes effect now, however long it has waited behind other writes. */
-static void take_checkpoint(struct node *n, const struct lease_change *c)
-{
-    int64_t ttl;
-
-    if (c->checkpoint_ms == 0 && leases_of(n)->promoted && node_keeps_ttls(n))
-        lessor_renew(node_lessor(n), c->id, node_fresh_ms(n), &ttl);
-    lessor_checkpoint(node_lessor(n), c->id, c->checkpoint_ms);
-    if (!leases_of(n)->promoted)
-        take_date(n, c);
-}
-
 static void take_change(struct node *n, const struct lease_change *c)
 {
     if (c->kind == LEASE_CHECKPOINTED) {
-        take_checkpoint(n, c);
+        lessor_set_row(node_lessor(n), c->id, c->checkpoint_ms, &c->date);
+        lessor_checkpoint_applied(node_lessor(n), c->id, node_fresh_ms(n));
+    } else if (c->kind == LEASE_DATE_DROPPED) {
+        lessor_set_row(node_lessor(n), c->id, c->checkpoint_ms, &c->date);
     } else if (c->kind == LEASE_GRANTED) {
         n->stats.leases_granted++;
         histogram_observe(&n->times.lease_ttl_seconds, (uint64_t)c->ttl);
@@ -150,18 +128,15 @@ static void take_change(struct node *n, const struct lease_change *c)
     }
 }
 
-/* Its own term's first entry is applied, and so everything its predecessors left: from here on
- * its clocks count. A takeover has no election to make up for, and frequent ones would add more time than passes.
- * Dates count only at a start, because a member that becomes the sole voter later has missed its leader's renewals. */
+/* Its own term's first entry is applied, and so everything its predecessors left: from here on its timers count. A lone
+ * store has no election to make up for, and its frequent takeovers would add more time than passes. */
 static void promote(struct node *n)
 {
     struct leases *l = leases_of(n);
 
     if (l->promoted || n->status.role != RAFT_LEADER || node_term(n) != n->status.term)
         return;
-    if (node_keeps_ttls(n) && n->life < LIFE_READY)
-        lessor_resume(&l->lessor, n->now_ms);
-    else if (!MUTANT(LEASE_NOT_EXTENDED))
+    if (!MUTANT(LEASE_NOT_EXTENDED))
         lessor_promote(&l->lessor, n->now_ms, node_keeps_ttls(n) ? 0 : n->o.raft.election_ms);
     l->promoted = true;
 }

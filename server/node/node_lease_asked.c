@@ -73,12 +73,12 @@ static bool is_batch(struct bytes body)
 }
 
 /* Replaces the request's record with the response's. */
-static void answer_record(struct node *n, uint8_t *record)
+static void answer_record(const struct lease_call *c, uint8_t *record)
 {
     const enum node_question kind = be64_decode(record) == LEASE_BATCH_RENEW ? ASK_LEASE_RENEW : ASK_LEASE_TTL;
     Etcdserverpb__LeaseTimeToLiveResponse reply;
 
-    if (!lease_call_answer(n, kind, (int64_t)be64_decode(record + 8), &reply))
+    if (!lease_call_answer(c->node, kind, (int64_t)be64_decode(record + 8), c->arrived_ms, &reply))
         reply.grantedttl = LEASE_BATCH_DEFERRED;
     be64_encode(record, (uint64_t)reply.ttl);
     be64_encode(record + 8, (uint64_t)reply.grantedttl);
@@ -93,7 +93,7 @@ static void batch_confirmed(struct lease_call *c, enum status status, Etcdserver
     a->lease_batch = (struct buf){0};
     if (status == STATUS_OK) {
         for (size_t at = 0; at < batch.len; at += LEASE_BATCH_RECORD_BYTES)
-            answer_record(c->node, batch.data + at);
+            answer_record(c, batch.data + at);
         a->done(a, 200, buf_bytes(&batch));
     } else {
         asked_reply(a, 408, status_text(status));

@@ -9,10 +9,10 @@
 #include "base/mem.h"
 #include "base/min.h"
 #include "base/mutant.h"
-#include "server/node/node_checkpoint.h"
+#include "server/node/node_clocks.h"
 #include "server/node/node_lease_private.h"
 
-enum { HELD_UP_POLL_MS = 100 };
+enum { RENEWAL_POLL_MS = 100 };
 
 static struct lease_call *call_of(struct list *link)
 {
@@ -51,18 +51,22 @@ static void start_round(struct node *n, const struct lease_call *c)
 
 /* --- the leader's answer ---------------------------------------------------------------------- */
 
-/* A session gives up its locks if it gets no response within its TTL. So a renewal does not wait behind a long write for
- * its checkpoint to be cleared. It reports the shorter TTL that holds even if the member is killed before that. */
-static bool renew(struct node *n, int64_t id, uint64_t now_ms, int64_t *ttl)
+static enum lease_renewal extend(struct node *n, int64_t id, uint64_t arrived_ms, int64_t *ttl)
+{
+    struct lessor *l = node_lessor(n);
+    const struct lease_time t = lessor_is_dated(l, id) ? node_lease_time(n) : (struct lease_time){.now_ms = call_ms(n)};
+
+    return lessor_renew(l, id, arrived_ms, &t, ttl);
+}
+
+static bool renew(struct node *n, int64_t id, uint64_t arrived_ms, int64_t *ttl)
 {
     enum lease_renewal result;
 
     *ttl = 0;
     if (!node_lease_is_settled(n, id) || (MUTANT(RENEWAL_AWAITS_APPLY) && n->status.applied < n->status.commit))
         return false;
-    result = lessor_renew(node_lessor(n), id, now_ms, ttl);
-    if (result == LEASE_NOT_NOW && *ttl > 0 && node_is_clearing_held_up(n))
-        result = LEASE_RENEWED;
+    result = extend(n, id, arrived_ms, ttl);
     n->stats.leases_renewed += result == LEASE_RENEWED;
     return result != LEASE_NOT_NOW;
 }
@@ -79,10 +83,10 @@ void lease_call_stamp(struct node *n, int64_t id)
     int64_t ttl;
 
     if (n->status.role == RAFT_LEADER)
-        lessor_renew(node_lessor(n), id, call_ms(n), &ttl);
+        extend(n, id, call_ms(n), &ttl);
 }
 
-bool lease_call_answer(struct node *n, enum node_question kind, int64_t id,
+bool lease_call_answer(struct node *n, enum node_question kind, int64_t id, uint64_t arrived_ms,
                        Etcdserverpb__LeaseTimeToLiveResponse *reply)
 {
     int64_t remaining_ms;
@@ -90,7 +94,7 @@ bool lease_call_answer(struct node *n, enum node_question kind, int64_t id,
     etcdserverpb__lease_time_to_live_response__init(reply);
     reply->id = id;
     if (kind == ASK_LEASE_RENEW)
-        return renew(n, id, call_ms(n), &reply->ttl);
+        return renew(n, id, arrived_ms, &reply->ttl);
     reply->ttl = -1;
     /* Some of the last second has always passed: a fresh 100 s lease reads 99. */
     if (lessor_get(node_lessor(n), id, node_fresh_ms(n), &reply->grantedttl, &remaining_ms))
@@ -136,14 +140,14 @@ static void finish_with_keys(struct node *n, struct lease_call *c, Etcdserverpb_
     arena_deinit(&arena);
 }
 
-/* No event tells the loop that a write takes long. */
+/* No event tells the loop that a renewal has waited for LEASE_RENEWAL_WAIT_MS. */
 static void defer(struct node *n, struct lease_call *c)
 {
     struct lease_calls *l = lease_calls_of(n);
 
     lease_call_move(c, &l->deferred);
-    if (node_keeps_ttls(n) && c->kind == ASK_LEASE_RENEW && l->retry_ms == 0)
-        l->retry_ms = n->now_ms + HELD_UP_POLL_MS;
+    if (c->kind == ASK_LEASE_RENEW && l->retry_ms == 0)
+        l->retry_ms = n->now_ms + RENEWAL_POLL_MS;
 }
 
 /* Any entry may attach a key, so a list of keys waits for all that were committed when its turn came. */
@@ -155,7 +159,7 @@ static void serve(struct node *n, struct lease_call *c)
         c->commit = n->status.commit;
     if (c->kind == ASK_LEASE_BATCH)
         lease_call_finish(c, STATUS_OK, NULL); /* its callback answers each record */
-    else if (n->status.applied < c->commit || !lease_call_answer(n, c->kind, c->id, &reply))
+    else if (n->status.applied < c->commit || !lease_call_answer(n, c->kind, c->id, c->arrived_ms, &reply))
         defer(n, c);
     else if (c->want_keys)
         finish_with_keys(n, c, &reply);

@@ -55,7 +55,7 @@ void lease_call_finish(struct lease_call *c, enum status status, Etcdserverpb__L
 /* Extends a lease when its renewal arrives, so that it does not expire while the response waits. */
 void lease_call_stamp(struct node *n, int64_t id);
 /* On a confirmed leader; without keys. False: it must apply an entry first. */
-bool lease_call_answer(struct node *n, enum node_question kind, int64_t id,
+bool lease_call_answer(struct node *n, enum node_question kind, int64_t id, uint64_t arrived_ms,
                        Etcdserverpb__LeaseTimeToLiveResponse *reply);
 
 void lease_forward_waiting(struct node *n);

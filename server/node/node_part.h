@@ -24,6 +24,7 @@
     X(PROMOTIONS, promotions)   /* before requests, so that its proposals are submitted in the same iteration */       \
     X(CHECKPOINTS, checkpoints) /* likewise */                                                                         \
     X(KEY_LEASES, key_leases)   /* likewise */                                                                         \
+    X(EXPIRY, expiry)           /* likewise */                                                                         \
     X(STAMPS, stamps)           /* likewise */                                                                         \
     X(ALARMS, alarms)           /* likewise */                                                                         \
     X(QUOTA, quota)             /* likewise */                                                                         \
@@ -31,6 +32,7 @@
     X(PUT_TTL, put_ttl)                                                                                                \
     X(DISK_SPACE, disk_space)                                                                                          \
     X(READINESS, readiness)                                                                                            \
+    X(RISE, rise)         /* before requests, which wait for it */                                                     \
     X(REQUESTS, requests) /* before reads: Raft sees a write before a read that arrived after it */                    \
     X(READS, reads)                                                                                                    \
     X(LEASE_CALLS, lease_calls)                                                                                        \
@@ -45,7 +47,6 @@
     X(COMPARE, compare)                                                                                                \
     X(VERSION, version) /* before parts that become ready once there is a cluster version */                           \
     X(PUBLISH, publish)                                                                                                \
-    X(EXPIRY, expiry)                                                                                                  \
     X(COMPACTION, compaction)                                                                                          \
     X(AUTO_COMPACTION, auto_compaction)                                                                                \
     X(UPKEEP, upkeep)
@@ -134,6 +135,7 @@ void node_written(struct node *n, const struct stage_work *w); /* the write has 
 bool node_sync_due(const struct node *n);                      /* some acknowledged writes are not durable yet */
 
 /* leases */
+bool node_lease_is_promoted(const struct node *n); /* it leads, and the lease timers run */
 /* the lease timers run, and a quorum has confirmed this leader recently enough */
 bool node_lease_leads(struct node *n);
 /* On such a leader: no committed entry that is not applied yet grants or revokes this lease. */
@@ -148,6 +150,9 @@ int node_watch_demand(const struct node *n); /* watch_hub_demand() */
 /* Raft has been told that a client here waits for new commits */
 bool node_watch_raft_told(const struct node *n);
 
+/* rise */
+bool node_rise_holds_proposals(const struct node *n); /* this leader must first raise the revision */
+
 /* requests */
 struct own_request { /* a proposal by the member itself; one at a time */
     struct node_request request;
@@ -155,13 +160,19 @@ struct own_request { /* a proposal by the member itself; one at a time */
     bool as_leader; /* dropped unless this member still leads */
 };
 void node_propose_own(struct node *n, struct own_request *r, enum request_kind kind, const ProtobufCMessage *body);
-/* As node_propose_as_leader(), but nobody learns the result, so it takes nothing from the budget of waiting requests. */
-void node_propose_unawaited(struct node *n, enum request_kind kind, const ProtobufCMessage *body);
+/* Queues an entry of this leader, whose result nobody learns. `date` may be NULL. */
+void node_queue_own(struct node *n, enum request_kind kind, const ProtobufCMessage *body,
+                    const struct clock_reading *date);
+/* Raft would take all queued proposals now, and more entries behind them. */
+bool node_can_append(const struct node *n);
+/* Then, after node_queue_own(): appends the queue at once, so that no forwarded proposal comes between the caller's
+ * checks and its entries. Returns the last index. */
+uint64_t node_append_queued(struct node *n);
 /* Queues the grant and then the put, or neither. STATUS_LEASE_NOT_FOUND: the put would have to wait for the quota. */
 enum status node_propose_behind_grant(struct node *n, struct node_request *r,
                                       const Etcdserverpb__LeaseGrantRequest *grant, struct bytes put, int64_t cost);
-/* Whether `test` holds for every entry that the view lacks, and that a sole member would apply before one that it proposes
- * now: the end of the log, and the queued proposals. */
+/* Whether `test` holds for every entry that the view lacks, and that precedes one that this leader appends now: the end of
+ * the log, and the queued proposals. */
 bool node_all_pending(const struct node *n, bool (*test)(void *ctx, enum raft_entry_type type, struct bytes entry),
                       void *ctx);
 /* Proposes a configuration entry; `change->id` becomes the request's. Travels to the leader like
@@ -235,16 +246,23 @@ bool node_compact_holds(const struct node *n, const struct applied_run *run, con
 void node_compact_wait(struct node *n, struct node_request *r, const struct applied_result *result, struct bytes reply);
 void node_compact_done(struct node *n, const struct stage_work *w);
 
+/* checkpoints */
+/* For each entry that the leader is about to append: replaces a grant by a dated copy, if it gets a date. */
+void node_date_grant(struct node *n, enum raft_entry_type type, struct bytes *data, struct raft_block **block);
+void node_checkpoint_start(struct node *n); /* the member has become ready */
+
 /* per-key leases */
 bool node_key_lease_is_unused(const struct node *n, int64_t id); /* its TTL has not started, so it does not expire */
-void node_key_leases_see_proposal(struct node *n, struct bytes envelope); /* before it is queued; may propose */
+void node_key_leases_see_proposal(struct node *n, struct bytes envelope); /* before it is queued */
 void node_key_leases_share_sync(struct node *n); /* a put was queued: revocations that are due soon go with it */
 
 /* put with a TTL */
 void node_put_ttl_see_proposal(struct node *n, enum raft_entry_type type, struct bytes entry); /* as it is queued */
 
 /* expiry */
-/* Before the member becomes ready: revokes the leases that expired while it was closed. False: ask again later. */
+/* If node_can_append(). Returns the index of the last revocation; 0: `count` is 0. */
+uint64_t node_revoke_leases(struct node *n, const int64_t *ids, size_t count);
+/* Before the member becomes ready. False: it is revoking the leases that expired while it was down. */
 bool node_revoke_overdue(struct node *n);
 
 /* upkeep */

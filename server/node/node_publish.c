@@ -91,6 +91,7 @@ static void go_on(struct node *n)
     if (n->cluster->cluster_version[0] == '\0' || !node_revoke_overdue(n))
         return;
     node_set_life(n, LIFE_READY);
+    node_checkpoint_start(n);
     log_info(n->o.logger, "published local member to cluster through raft", F_ID("local-member-id", n->o.member_id),
              F_STR("local-member-attributes", p->name), F_ID("cluster-id", n->o.cluster_id));
     n->o.ready(n->o.ctx);

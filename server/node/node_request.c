@@ -19,7 +19,6 @@
 #include "base/mutant.h"
 #include "base/utf8.h"
 #include "server/apply/conf_change.h"
-#include "server/node/node_checkpoint.h"
 #include "server/node/node_pacer.h"
 #include "server/node/node_private.h"
 
@@ -326,7 +325,7 @@ static bool has_conf_change(const struct raft_entries *entries)
 /* During a leader transfer Raft would drop a follower's proposal, and its client would wait in vain. So the proposal is
  * queued here, and goes to the next leader. With a full backlog it is dropped, as the network might do. A proposal that
  * is bound to this term is kept only in case the transfer is aborted, because its member resubmits it to the next
- * leader. A membership change is always queued. */
+ * leader. A membership change is always queued, and so is everything before a restored cluster's rise. */
 void node_take_proposals(struct node *n, struct raft_message *m)
 {
     struct requests *q = requests_of(n);
@@ -341,8 +340,8 @@ void node_take_proposals(struct node *n, struct raft_message *m)
         raft_entries_deinit(&m->entries);
     for (size_t i = 0; i < m->entries.count; i++)
         node_alarms_see_proposal(n, m->entries.items[i].data);
-    if (!life_takes_requests(n->life) ||
-        (n->status.transferee == 0 && !(n->status.role == RAFT_LEADER && has_conf_change(&m->entries))))
+    if (!life_takes_requests(n->life) || (n->status.transferee == 0 && !node_rise_holds_proposals(n) &&
+                                          !(n->status.role == RAFT_LEADER && has_conf_change(&m->entries))))
         return;
     for (size_t i = 0; i < m->entries.count && q->proposal_count < TAKEN_MAX; i++) {
         const struct raft_entry *e = &m->entries.items[i];
@@ -403,7 +402,7 @@ static enum status accept_request(struct node *n, struct node_request *r, enum r
         return s;
     }
     await(n, r, header.id, bytes, RAFT_ENTRY_NORMAL);
-    *entry = node_date_proposal(n, kind, request_encode(&header, kind, body));
+    *entry = request_encode(&header, kind, body);
     return STATUS_OK;
 }
 
@@ -439,7 +438,7 @@ enum status node_propose_behind_grant(struct node *n, struct node_request *r,
         unlink_request(n, r);
         return STATUS_LEASE_NOT_FOUND;
     }
-    node_propose_unawaited(n, REQUEST_LEASE_GRANT, &grant->base);
+    node_queue_own(n, REQUEST_LEASE_GRANT, &grant->base, NULL);
     enqueue(n, RAFT_ENTRY_NORMAL, bytes_of(block->data, block->len), block, r->id, 0);
     return STATUS_OK;
 }
@@ -479,18 +478,20 @@ void node_propose_own(struct node *n, struct own_request *r, enum request_kind k
     buf_deinit(&encoded);
 }
 
-void node_propose_unawaited(struct node *n, enum request_kind kind, const ProtobufCMessage *body)
+void node_queue_own(struct node *n, enum request_kind kind, const ProtobufCMessage *body,
+                    const struct clock_reading *date)
 {
     const struct request_header header = {.id = id_source_next(&n->ids), .by = auth_member};
     struct buf encoded = {0};
+    struct raft_block *block;
 
     pb_encode(body, &encoded);
-    if (admit(n, request_bytes(&header, kind, buf_bytes(&encoded)), 0, true) == STATUS_OK) {
-        struct raft_block *block = node_date_proposal(n, kind, request_encode(&header, kind, buf_bytes(&encoded)));
-
-        enqueue(n, RAFT_ENTRY_NORMAL, bytes_of(block->data, block->len), block, 0, n->status.term);
-    }
+    block = request_encode(&header, kind, buf_bytes(&encoded));
     buf_deinit(&encoded);
+    if (date != NULL)
+        clock_reading_attach(&block, bytes_of(block->data, block->len), date);
+    enqueue(n, RAFT_ENTRY_NORMAL, bytes_of(block->data, block->len), block, 0,
+            MUTANT(LEASE_DEPOSED) ? 0 : n->status.term);
 }
 
 bool node_all_pending(const struct node *n, bool (*test)(void *ctx, enum raft_entry_type type, struct bytes entry),
@@ -557,11 +558,12 @@ static void stamp_proposals(struct node *n, size_t count)
     struct requests *q = requests_of(n);
     bool done = false;
 
-    for (size_t i = 0; i < count && !done; i++) {
+    for (size_t i = 0; i < count; i++) {
         struct raft_proposal *p = &q->proposals[i];
 
         q->proposal_bytes -= p->data.len;
-        done = node_stamp(n, p->type, &p->data, &p->block);
+        node_date_grant(n, p->type, &p->data, &p->block);
+        done = done || node_stamp(n, p->type, &p->data, &p->block);
         q->proposal_bytes += p->data.len;
     }
 }
@@ -632,12 +634,28 @@ static void submit_proposals(struct node *n)
 {
     size_t count;
 
-    if (requests_of(n)->proposal_count == 0 || is_gathering(n) || !leader_can_be_reached(n))
+    if (requests_of(n)->proposal_count == 0 || is_gathering(n) || !leader_can_be_reached(n) ||
+        node_rise_holds_proposals(n))
         return;
     sieve_proposals(n, n->life == LIFE_FAILED ? NULL : is_wanted);
     count = count_acceptable(n);
     if (count > 0)
         submit(n, count);
+}
+
+bool node_can_append(const struct node *n)
+{
+    return n->status.role == RAFT_LEADER && n->status.transferee == 0 && n->life <= LIFE_READY &&
+           !node_rise_holds_proposals(n) && cluster_info_member(n->cluster, n->o.member_id) != NULL &&
+           count_acceptable(n) == requests_of(n)->proposal_count;
+}
+
+uint64_t node_append_queued(struct node *n)
+{
+    sieve_proposals(n, is_wanted);
+    if (!MUTANT(REVOCATION_OVERTAKEN))
+        submit(n, requests_of(n)->proposal_count);
+    return n->status.last_index;
 }
 
 /* Two changes that are safe alone can cost the quorum together. One of another member times out there. */

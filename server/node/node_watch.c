@@ -67,6 +67,7 @@ static void init(struct node *n, const struct applied_run *first)
     };
 
     *w = (struct watch){.hub = watch_hub_new(&hub), .rev = kv_view_revision(n->view), .raft_told = true};
+    stage_set_prev_ranges(n->o.stage, watch_hub_prev_ranges(w->hub));
     watch_hub_set_term(w->hub, first->term);
     leader_changed(n);
 }

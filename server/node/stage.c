@@ -106,6 +106,16 @@ void stage_set_backed_up(struct stage *s, bool is_backed_up)
     atomic_store_explicit(&s->is_backed_up, is_backed_up, memory_order_relaxed);
 }
 
+void stage_set_may_keep_garbage(struct stage *s, bool may_keep)
+{
+    atomic_store_explicit(&s->may_keep_garbage, may_keep, memory_order_relaxed);
+}
+
+void stage_set_prev_ranges(struct stage *s, struct watch_prev_ranges *ranges)
+{
+    applier_set_prev_ranges(s->o.applier, ranges);
+}
+
 void stage_set_format_plan(struct stage *s, struct format_plan plan)
 {
     s->format_plan = plan;
@@ -280,21 +290,28 @@ uint64_t stage_applied_index(const struct stage *s)
     return s->applied_index;
 }
 
+static struct kv_sizes sizes_of(const struct stage *s, const struct kv_store_status *status)
+{
+    return (struct kv_sizes){.history_bytes = (uint64_t)status->db_bytes,
+                             .latest_value_bytes = (uint64_t)status->latest_value_bytes,
+                             .disk_is_full = stage_disk(s).level >= DISK_FULL,
+                             .may_keep_garbage = s->may_keep_garbage};
+}
+
 /* Files that were rewritten in the middle of a compaction would have to be rewritten again. But the next one may begin
  * as soon as one ends, and with half of the margin gone it may not end without that space. */
 static err_t tidy(struct stage *s)
 {
     const struct disk_state space = stage_disk(s);
     struct kv_store_status status;
+    struct kv_sizes sizes;
 
     kv_store_status(s->o.store, &status);
     if (status.compacting && status.removed_rev == s->tidied_rev && space.usable_bytes >= space.margin_bytes / 2)
         return s->o.tables->ops->tidy(s->o.tables, NULL);
     s->tidied_rev = status.removed_rev;
-    return s->o.tables->ops->tidy(s->o.tables,
-                                  &(struct kv_sizes){.history_bytes = (uint64_t)status.db_bytes,
-                                                     .latest_value_bytes = (uint64_t)status.latest_value_bytes,
-                                                     .disk_is_full = stage_disk(s).level >= DISK_FULL});
+    sizes = sizes_of(s, &status);
+    return s->o.tables->ops->tidy(s->o.tables, &sizes);
 }
 
 /* The flush at the end makes the result durable, and lets tidy() see the copies that were dropped. */
@@ -395,6 +412,41 @@ static void maintain(struct stage *s, struct stage_work *w)
         return;
     w->trim = plan_trim(s, MUTANT(TRIM_BY_APPLIED) ? s->applied_index : persisted);
     trim_wal(s, w);
+}
+
+/* A snapshot record may only cover entries that the WAL has. */
+static bool has_written_all(const struct stage *s)
+{
+    struct raft_log_stats log;
+
+    raft_log_stats(s->o.log, &log);
+    return s->failed == OK && s->wal.failed == OK && s->run_held == NULL && list_empty(&s->wal.held) &&
+           log.last_index >= s->applied_index;
+}
+
+static err_t trim_applied(struct stage *s)
+{
+    const struct stage_trim trim = plan_trim(s, s->applied_index);
+    const err_t err = stage_wal_sync(s) ?: stage_trim_wal(s, &trim) ?: raft_log_delete_trimmed(s->o.log);
+
+    applied_run_free(trim.state);
+    return err;
+}
+
+/* After an error the WAL still has everything, so only the next start takes longer. */
+void stage_finish(struct stage *s, bool trims_wal)
+{
+    struct kv_store_status status;
+    struct kv_sizes sizes;
+
+    if (kv_store_flush(s->o.store) != OK)
+        return;
+    if (trims_wal && has_written_all(s))
+        (void)!trim_applied(s);
+    kv_store_status(s->o.store, &status);
+    sizes = sizes_of(s, &status);
+    if (s->o.tables->ops->settle != NULL)
+        s->o.tables->ops->settle(s->o.tables, &sizes);
 }
 
 /* Files that are free of what was removed are written from files: the deletions must be in one. */

@@ -91,11 +91,13 @@ struct stage_limits {
     /* entries behind the newest snapshot record, after which there is another and the log is
      * trimmed */
     uint64_t snapshot_count;
-    uint64_t trim_bytes;      /* the same happens earlier if it frees this much; 0: never */
-    uint64_t catchup_entries; /* that stay in it even so, while its disk has room */
-    size_t segments_kept;     /* WAL segments that stay even so (--max-wals) */
-    uint64_t flush_entries;   /* flush the tables when a crash would replay more than this */
-    uint64_t slow_apply_ns;   /* a run that takes longer is worth a warning; 0: none is */
+    uint64_t trim_bytes;        /* the same happens earlier if it frees this much; 0: never */
+    uint64_t catchup_entries;   /* that stay in it even so, while its disk has room */
+    uint64_t catchup_bytes_max; /* of those entries; 0: no limit */
+    bool catchup_needs_peers;   /* none of them stay in a cluster of one member */
+    size_t segments_kept;       /* WAL segments that stay even so (--max-wals) */
+    uint64_t flush_entries;     /* flush the tables when a crash would replay more than this */
+    uint64_t slow_apply_ns;     /* a run that takes longer is worth a warning; 0: none is */
     /* what a sole voter acknowledges before the sync */
     struct relaxed_prefixes relaxed;
 };
@@ -127,6 +129,9 @@ struct stage_options {
 };
 
 struct stage *stage_new(const struct stage_options *o);
+/* The last round of maintenance, at a clean stop or exit: flushes the database, and returns disk space. A store whose runs are shorter
+ * than the interval of maintenance, or of flushes, has no other. Call it while nothing runs, or in a STAGE_CALL of LANE_BOTH. */
+void stage_finish(struct stage *s, bool trims_wal);
 void stage_free(struct stage *s); /* closes log and applier */
 
 uint64_t stage_applied_index(const struct stage *s); /* while nothing runs */
@@ -152,6 +157,10 @@ enum stage_holder {
 void stage_hold_log(struct stage *s, enum stage_holder who, uint64_t index);
 /* Any thread. While a backup has the recent writes, a flush by age protects nothing more, and is made only hourly. */
 void stage_set_backed_up(struct stage *s, bool is_backed_up);
+/* Any thread. See struct kv_sizes. It is false after a start. */
+void stage_set_may_keep_garbage(struct stage *s, bool may_keep);
+/* Before anything runs. See applier_set_prev_ranges(). */
+void stage_set_prev_ranges(struct stage *s, struct watch_prev_ranges *ranges);
 void stage_set_format_plan(struct stage *s, struct format_plan plan); /* before anything runs */
 struct format_plan stage_format_plan(const struct stage *s);          /* any thread */
 struct raft_log *stage_log(struct stage *s);

@@ -33,7 +33,7 @@ struct stage {
     struct stage_options o;
     struct stage_stats stats;
     struct format_plan format_plan;
-    _Atomic bool is_backed_up;
+    _Atomic bool is_backed_up, may_keep_garbage;
     struct { /* for other threads */
         _Atomic enum disk_space_level level;
         _Atomic bool forbids_flush;

@@ -73,13 +73,23 @@ static uint64_t wal_bytes_max(const struct stage *s)
     return max_u64(CATCHUP_BYTES_MIN, free_bytes(s) / CATCHUP_FREE_PART);
 }
 
-/* The entries for slow followers can take 7.5 GB by default, and deleting keys does not free them. So fewer are kept on a
- * disk with little space. */
+/* A member that joins later gets a snapshot, and follower_hold() keeps the entries after it. */
+static uint64_t catchup_entries(const struct stage *s, const struct stage_trim *t)
+{
+    const bool is_alone = t->state != NULL && t->state->conf.voter_count + t->state->conf.learner_count == 1;
+
+    return is_alone && s->o.limits.catchup_needs_peers ? 0 : s->o.limits.catchup_entries;
+}
+
+/* Deleting keys does not free the entries for slow followers. So their size is limited, and more so on a disk with little
+ * space. */
 static uint64_t catchup_index(const struct stage *s, const struct stage_trim *t)
 {
-    const uint64_t excess = sub_or_zero(raft_log_live_bytes(s->o.log), wal_bytes_max(s));
-    const uint64_t wanted = min_u64(excess, raft_log_trimmable_bytes(s->o.log, t->index));
-    uint64_t kept = min_u64(t->index, s->o.limits.catchup_entries);
+    const uint64_t flushed = raft_log_trimmable_bytes(s->o.log, t->index);
+    const uint64_t over_disk = sub_or_zero(raft_log_live_bytes(s->o.log), wal_bytes_max(s));
+    const uint64_t over_limit = sub_or_zero(flushed, s->o.limits.catchup_bytes_max ?: UINT64_MAX);
+    const uint64_t wanted = max_u64(min_u64(over_disk, flushed), over_limit);
+    uint64_t kept = min_u64(t->index, catchup_entries(s, t));
 
     while (raft_log_trimmable_bytes(s->o.log, t->index - kept) < wanted)
         kept /= 2;

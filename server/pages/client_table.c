@@ -29,6 +29,7 @@ void client_table_deinit(struct client_table *t)
 {
     arena_deinit(&t->arena);
     buf_deinit(&t->rows);
+    buf_deinit(&t->recent_rows);
 }
 
 static const char *keep(struct client_table *t, const char *text)
@@ -36,23 +37,28 @@ static const char *keep(struct client_table *t, const char *text)
     return text == NULL ? "" : (const char *)arena_copy(&t->arena, bytes_of(text, strlen(text) + 1)).data;
 }
 
-void client_table_add_accounts(struct client_table *t, struct client_accounts *all, const char *member)
+static void add_lines(struct buf *rows, struct client_lines lines, const char *member)
 {
-    const struct client_lines lines = client_accounts_read(all, &t->arena);
     const double per_second = lines.interval_ms == 0 ? 0 : 1000 / (double)lines.interval_ms;
 
-    member = keep(t, member);
     for (const struct client_line *l = lines.items; l < lines.items + lines.count; l++) {
         struct row row = {.name = l->name, .member = member, .address = l->address, .example = l->example};
 
         for (size_t i = 0; i < CLIENT_COUNTERS; i++)
             row.figures[i] = (double)l->values[i] * (i < CLIENT_RATES ? per_second : 1);
         row.figures[CONNECTIONS] = !l->is_closed;
-        buf_append(&t->rows, &row, sizeof row);
+        buf_append(rows, &row, sizeof row);
     }
 }
 
-static void add_row(struct client_table *t, const char *name, const struct json_object *json)
+void client_table_add_accounts(struct client_table *t, struct client_accounts *all, const char *member)
+{
+    member = keep(t, member);
+    add_lines(&t->rows, client_accounts_read(all, &t->arena), member);
+    add_lines(&t->recent_rows, client_accounts_read_recent(all, &t->arena), member);
+}
+
+static void add_row(struct client_table *t, struct buf *to, const char *name, const struct json_object *json)
 {
     struct row row = {.name = name,
                       .member = keep(t, json_as_text(json_get(json, "member"))),
@@ -61,22 +67,27 @@ static void add_row(struct client_table *t, const char *name, const struct json_
 
     for (size_t i = 0; i < FIGURES; i++)
         (void)json_as_double(json_get(json, figure_names[i]), &row.figures[i]);
-    buf_append(&t->rows, &row, sizeof row);
+    buf_append(to, &row, sizeof row);
 }
 
-bool client_table_add_json(struct client_table *t, struct bytes json)
+static void add_clients(struct client_table *t, struct buf *to, const struct json_object *clients)
 {
-    struct json_object *document = json_read(json);
-    const struct json_object *clients = json_get(document, "clients");
-    const bool is_table = json_is_array(clients);
-
     for (size_t i = 0; i < json_count(clients); i++) {
         const char *name = keep(t, json_as_text(json_get(json_at(clients, i), "name")));
         const struct json_object *rows = json_get(json_at(clients, i), "rows");
 
         for (size_t k = 0; k < json_count(rows); k++)
-            add_row(t, name, json_at(rows, k));
+            add_row(t, to, name, json_at(rows, k));
     }
+}
+
+bool client_table_add_json(struct client_table *t, struct bytes json)
+{
+    struct json_object *document = json_read(json);
+    const bool is_table = json_is_array(json_get(document, "clients"));
+
+    add_clients(t, &t->rows, json_get(document, "clients"));
+    add_clients(t, &t->recent_rows, json_get(document, "recent"));
     json_read_free(document);
     return is_table;
 }
@@ -157,11 +168,10 @@ static void write_client(const struct row *client, size_t rows_max, struct buf *
     json_end_object(out);
 }
 
-void client_table_write(struct client_table *t, struct buf *out)
+static void write_clients(struct arena *arena, const char *name, struct buf *all, struct buf *out)
 {
-    const size_t count = t->rows.len / sizeof(struct row);
-    struct row *rows = (struct row *)(void *)t->rows.data,
-               *clients = arena_alloc(&t->arena, (count + 1) * sizeof *clients);
+    const size_t count = all->len / sizeof(struct row);
+    struct row *rows = (struct row *)(void *)all->data, *clients = arena_alloc(arena, (count + 1) * sizeof *clients);
     size_t client_count = 0;
 
     if (count > 0)
@@ -172,7 +182,7 @@ void client_table_write(struct client_table *t, struct buf *out)
         clients[client_count++] = sum_of(rows[first].name, rows + first, end - first);
     }
     qsort(clients, client_count, sizeof *clients, by_weight);
-    json_begin_array(out, "clients");
+    json_begin_array(out, name);
     for (size_t i = 0; i < client_count && i < CLIENTS_MAX; i++)
         write_client(&clients[i], ROWS_MAX, out);
     if (client_count > CLIENTS_MAX) {
@@ -181,4 +191,10 @@ void client_table_write(struct client_table *t, struct buf *out)
         write_client(&others, 0, out);
     }
     json_end_array(out);
+}
+
+void client_table_write(struct client_table *t, struct buf *out)
+{
+    write_clients(&t->arena, "clients", &t->rows, out);
+    write_clients(&t->arena, "recent", &t->recent_rows, out);
 }

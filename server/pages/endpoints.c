@@ -336,8 +336,8 @@ static void health_page(struct endpoints *e, struct http_request *r)
     const struct endpoint_facts *f = &e->options.facts;
     const bool serializable = is_liveness_probe(r);
     const unsigned alarms = serializable ? 0 : f->alarms(f->ctx);
-    const bool checks[CHECK_COUNT] = {
-        [CHECK_SERIALIZABLE_READ] = serializable, [CHECK_LINEARIZABLE_READ] = !serializable};
+    const bool checks[CHECK_COUNT] = {[CHECK_SERIALIZABLE_READ] = serializable,
+                                      [CHECK_LINEARIZABLE_READ] = !serializable};
 
     if ((alarms & ENDPOINT_ALARM_NOSPACE) && !is_excluded(r, "NOSPACE"))
         reply_health(e, r, "ALARM NOSPACE");

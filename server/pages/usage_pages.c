@@ -67,6 +67,20 @@ static void append_numbers(struct buf *out, const struct usage_line *l)
     json_write_uint(out, "bytes", l->bytes);
     json_write_uint(out, "writes", l->writes);
     json_write_uint(out, "reads", l->reads);
+    json_write_uint(out, "history_bytes", l->history_bytes);
+}
+
+static void append_busy(struct buf *out, const struct usage_lines *lines)
+{
+    json_begin_array(out, "busy_others");
+    for (const struct usage_line *l = lines->busy; l < lines->busy + lines->busy_count; l++) {
+        json_begin_object(out, NULL);
+        json_write_base64(out, "prefix", l->prefix);
+        json_write_uint(out, "writes", l->writes);
+        json_write_uint(out, "history_bytes", l->history_bytes);
+        json_end_object(out);
+    }
+    json_end_array(out);
 }
 
 void usage_json(struct usage *u, struct buf *out)
@@ -89,6 +103,7 @@ void usage_json(struct usage *u, struct buf *out)
     json_begin_object(out, "others");
     append_numbers(out, &lines.others);
     json_end_object(out);
+    append_busy(out, &lines);
     json_end_object(out);
     arena_deinit(&arena);
 }

@@ -8,10 +8,8 @@ enum {
     FRAME_KEEP_ALIVE = 0,
     FRAME_ENTRIES = 1,
     FRAME_MESSAGE = 2,
-    EAGER_BYTES =
-        /* a block of this size is made on a length's word alone; beyond, it doubles as bytes
-         * come */
-    1024 * 1024,
+    /* a block of this size is made on a length's word alone; beyond, it doubles as bytes come */
+    EAGER_BYTES = 1024 * 1024,
 };
 
 /* --- scanning: where does the frame end? ------------------------------------------------------------------------- */

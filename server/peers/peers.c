@@ -315,6 +315,8 @@ void peers_update_active(struct peer *peer, const char *why)
     s->active_since_ms = active ? peers_now(peer->p) : 0;
     if (active) {
         log_info(peer->p->logger, "peer became active", F_ID("peer-id", peer->id));
+        peer->probe_at_ms = 0; /* a leader dates no lease until it knows the peers' clocks */
+        peers_tick_by(peer->p, peers_now(peer->p));
     } else {
         s->disconnects++;
         log_warn(peer->p->logger, "peer became inactive (message send to peer failed)", F_ID("peer-id", peer->id),

@@ -226,6 +226,10 @@ struct peer_stats {
     uint64_t round_trip_ns;      /* of the last probe; 0: none yet */
     int64_t clock_difference_ns; /* the peer's clock minus ours, at the last probe */
     bool clock_differs;          /* by more than a second, whatever part of the round trip the response took */
+    struct {
+        uint64_t uptime_ms; /* of this machine; 0: it was never measured */
+        uint64_t unix_ms, error_ms;
+    } clock; /* its wall clock, at the last probe that was quick enough to tell */
     uint64_t sent_bytes, received_bytes, sent_failures, received_failures, disconnects;
     uint64_t incarnation;                   /* it showed last; 0: none */
     const char *capabilities;               /* likewise; "" */

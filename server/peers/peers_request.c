@@ -751,6 +751,18 @@ static void note_clock(struct peer *peer, int64_t difference)
     peer->stats.clock_differs = far;
 }
 
+/* After a slow probe, the previous measurement says more. */
+static void keep_clock(struct peer *peer, int64_t unix_ns)
+{
+    const uint64_t half_trip_ms = peer->stats.round_trip_ns / 2000000;
+
+    if (half_trip_ms > CLOCK_DIFFERENCE_MAX_MS / 2 || unix_ns < 0)
+        return;
+    peer->stats.clock.uptime_ms = clock_uptime_ms() - half_trip_ms;
+    peer->stats.clock.unix_ms = (uint64_t)unix_ns / 1000000;
+    peer->stats.clock.error_ms = half_trip_ms;
+}
+
 static void on_probed(void *ctx, const struct peers_response *response)
 {
     struct posted *probe = ctx;
@@ -766,8 +778,10 @@ static void on_probed(void *ctx, const struct peers_response *response)
     peer->stats.round_trip_ns = response->elapsed_ns;
     histogram_observe(peer->round_trips, response->elapsed_ns);
     ours = (int64_t)clock_unix_ns() - (int64_t)response->elapsed_ns / 2;
-    if (find_time(response->body, &theirs))
-        note_clock(peer, theirs - ours);
+    if (!find_time(response->body, &theirs))
+        return;
+    note_clock(peer, theirs - ours);
+    keep_clock(peer, theirs);
 }
 
 void request_probe(struct peer *peer)

@@ -133,8 +133,9 @@ void rpc_propose_put_ttl(struct grpc_call *call, struct rpc_server *s, const str
 void rpc_decline_put_ttl(struct grpc_call *call); /* ends it: the client has to grant the lease first */
 /* services/kv.c. As rpc_decode_write(), and it also ends the call if the put is invalid. */
 Etcdserverpb__PutRequest *kv_decode_put(struct grpc_call *call, const struct rpc_server *s, struct bytes *message);
-/* services/lease.c. The last eighth of the memory for leases is kept from a connection that was granted many of them. */
-bool lease_would_take_the_reserve(struct grpc_call *call, struct rpc_server *s);
+/* services/lease_reserve.c */
+bool lease_reserve_is_reached(const struct rpc_server *s);
+bool lease_reserve_take(struct rpc_server *s, struct client_account *client, int64_t id); /* false: it holds its part */
 /* write_quota.c. False: a quota of a prefix refuses it, and the call is ended. */
 bool write_quota_allows(struct grpc_call *call, struct rpc_server *s, const struct key_write *w);
 bool write_quota_allows_put(struct grpc_call *call, struct rpc_server *s, struct bytes key, struct bytes value);

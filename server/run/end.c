@@ -93,6 +93,16 @@ void server_found_put_back(void *ctx)
     server_stop_politely(s);
 }
 
+void server_check_clock(struct server *s)
+{
+    if (!s->serving || server_is_stopping(s) || s->exit_phase != EXIT_NONE || node_cluster(s->node)->member_count > 1 ||
+        !s->o.clock_has_stepped(s->o.ctx))
+        return;
+    log_info0(s->logger, "the clock has stepped forward: restarting the member to raise its revision");
+    ask_for_restart(s, SERVER_REOPEN);
+    server_stop_politely(s);
+}
+
 void server_restart_to_recover(void *ctx)
 {
     ask_for_restart(ctx, SERVER_REOPEN);

@@ -61,11 +61,18 @@ err_t server_open_listener(struct server *s, struct server_port port, const int 
     return err;
 }
 
+static const char *serving_text(const struct server_port *port, bool secure)
+{
+    if (secure)
+        return "serving client traffic securely";
+    return port->own_user_only || url_is_unix(port->url)
+               ? "serving client traffic on a local socket"
+               : "serving client traffic insecurely; this is strongly discouraged!";
+}
+
 static void log_serving(const struct server *s, const struct server_port *port, bool secure)
 {
-    log_info(s->logger,
-             secure ? "serving client traffic securely"
-                    : "serving client traffic insecurely; this is strongly discouraged!",
+    log_info(s->logger, serving_text(port, secure),
              F_STR("traffic", port->use == PORT_GRPC   ? "grpc"
                               : port->use == PORT_HTTP ? "http"
                                                        : "grpc+http"),

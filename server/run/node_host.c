@@ -162,6 +162,13 @@ static struct clock_reading read_clocks(void *ctx)
     return (struct clock_reading){s->boot, clock_uptime_ms(), unix_ms / 1000 >= ORLOP_RELEASE_UNIX_S ? unix_ms : 0};
 }
 
+static bool peer_clock(void *ctx, uint64_t peer, struct peer_clock *out)
+{
+    const struct server *s = ctx;
+
+    return server_peers_clock(s->peers, peer, out);
+}
+
 static uint64_t fresh_ms(void *ctx)
 {
     (void)ctx;
@@ -213,6 +220,7 @@ err_t server_start_node(struct server *s, bool reopened)
         .max_learners = c->max_learners,
         .token_ttl_ms = server_token_ttl_ms(c),
         .is_embedded = s->o.host.embedded != NULL,
+        .keeps_ttls = s->o.host.keeps_ttls,
         .lease_checkpoints = c->gates[GATE_LEASE_CHECKPOINT],
         .headers_v38 = c->gates[GATE_RESPONSE_HEADERS_V38],
         .downgrade_check_ms = c->downgrade_check_time < 100000000 ? 100 : (uint64_t)c->downgrade_check_time / 1000000,
@@ -245,7 +253,8 @@ err_t server_start_node(struct server *s, bool reopened)
         .apply_cpu_ms = apply_cpu_ms,
         .fresh_ms = fresh_ms,
         .wall_ms = wall_ms,
-        .read_clocks = s->o.host.keeps_ttls ? read_clocks : NULL,
+        .read_clocks = read_clocks,
+        .peer_clock = peer_clock,
         .can_rejoin = c->auto_join,
         .installation = server_installation(c, s->o.host.embedded != NULL),
         .has_unique_cluster_id = *c->managed_dir != '\0',

@@ -39,7 +39,7 @@ void server_prepare_next(void *ctx)
 {
     struct server *s = ctx;
 
-    if (s->prepare_phase == PREPARE_WORKS || server_is_stopping(s))
+    if (s->prepare_phase == PREPARE_WORKS || server_is_stopping(s) || s->exit_phase != EXIT_NONE)
         return;
     if (!raft_log_needs_prepare(stage_log(s->store.booted.stage))) { /* an idle member wakes no other thread */
         s->prepare_phase = PREPARE_DONE;

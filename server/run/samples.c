@@ -44,6 +44,7 @@ void server_sample(void *ctx)
     report_problems(s);
     path_check_start(&s->paths);
     runtime_timer_set(s->sample_timer, period_next_ms(runtime_now_ms(s->runtime), SERVER_HTTP_SAMPLE_MS));
+    server_check_clock(s);
 }
 
 void server_report_shortage(void *ctx)

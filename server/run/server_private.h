@@ -91,6 +91,7 @@ struct server {
     struct runtime_task stop, adopt, prepare_exit;
     struct server_exit exit;
     enum exit_phase exit_phase;
+    bool has_services; /* server_start_services() has run */
     struct server_socket adopted;
     bool serving;         /* clients */
     uint64_t ready_index; /* applied when an embedded member began to serve; 0: it is not embedded, or has not */
@@ -154,6 +155,7 @@ void server_end_with_error(struct server *s, err_t cause, const char *report);
 void server_found_other_store(void *ctx, const char *report);
 void server_join_refused(void *ctx, const char *error);
 void server_found_put_back(void *ctx);
+void server_check_clock(struct server *s);
 void server_restart_to_recover(void *ctx);
 void server_retired_by_restore(void *ctx, bool is_stored);
 void server_removed(void *ctx);
@@ -167,6 +169,7 @@ void server_advance_stop(struct server *s);
 void server_stop_timer_fired(void *ctx);
 
 /* exit.c */
+void server_plan_last_maintenance(struct server *s); /* before boot_finish() or boot_close() */
 void server_advance_exit(struct server *s);
 
 #endif

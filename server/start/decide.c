@@ -430,6 +430,7 @@ err_t start_decide(struct start *m, struct server_store *out)
     err_t err = m->runs.has_run ? data_dir_classify(m->dir, m->why) : OK;
 
     *out = (struct server_store){0};
+    start_note_clock_step(m);
     if (err == OK && m->runs.rejoin != REJOIN_NONE)
         err = rejoin(m);
     if (err == OK && recover_attempt_is_pending(&m->recover) &&

@@ -39,7 +39,11 @@ static void healing_init(struct healing *h, struct start *m)
 {
     *h = (struct healing){.start = m,
                           .settings = backup_settings_load(m->config),
-                          .task = {.logger = m->logger, .told = &m->stop, .advanced = publish_progress, .ctx = h},
+                          .task = {.logger = m->logger,
+                                   .told = &m->stop,
+                                   .memory_bytes = m->config->cache_basis_bytes,
+                                   .advanced = publish_progress,
+                                   .ctx = h},
                           .salvage.dir = m->dir};
     task_progress_begin(&h->task, "rebuilding the member");
     if (*h->settings->access.url == '\0')
@@ -314,7 +318,10 @@ static void log_raise_of_boot(struct start *m, int64_t from, const struct booted
 {
     const int64_t to = kv_view_revision(b->first->view);
 
-    log_info(m->logger, "first start since the machine booted: raised the revision, in case the disk was reverted",
+    log_info(m->logger,
+             m->boot.offset_ms == BOOT_CLOCK_STEPPED
+                 ? "the clock has stepped forward: raised the revision, in case the machine was reverted"
+                 : "first start since the machine booted: raised the revision, in case the disk was reverted",
              F_INT("from", from), F_INT("to", to));
     if (!revision_is_behind_clock(from, clock_unix_ms()))
         log_warn(

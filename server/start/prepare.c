@@ -12,7 +12,10 @@ static err_t import_in_place(struct start *m)
     const char *data_dir = m->config->data_dir;
     const struct etcd_member_options o = {
         .from = data_dir, .from_wal_dir = "", .data_dir = data_dir, .in_place = m->dir};
-    struct task task = {.logger = m->logger, .lock_timeout_ms = LOCK_TIMEOUT_MS, .told = &m->stop};
+    struct task task = {.logger = m->logger,
+                        .lock_timeout_ms = LOCK_TIMEOUT_MS,
+                        .told = &m->stop,
+                        .memory_bytes = m->config->cache_basis_bytes};
     struct etcd_member_result r;
     char kept[DIR_PATH_MAX];
     err_t err;
@@ -48,7 +51,7 @@ err_t start_prepare(struct start *m)
     if (err == OK && dir_decide(data_dir_state(m->dir), DIR_START, &m->installation, m->why) == DIR_IMPORT)
         err = import_in_place(m);
     if (err == OK) {
-        m->may_be_reverted = start_is_first_in_boot(m);
+        start_read_boot(m);
         start_set_busy(m, &(struct condition){.id = CONDITION_HOST_STARTING});
         err = server_tls_open(c, m->why, sizeof m->why, &m->tls);
     }

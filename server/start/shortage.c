@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include "base/os/clock.h"
+#include "proto/reason.h"
 #include "server/pages/endpoints.h"
 
 enum { PAUSE_MS = 1000 };
@@ -25,7 +26,7 @@ void start_note_shortage(void *start, err_t cause)
 struct pause {
     struct start *m;
     uint64_t until_ms;
-    char reason[DIR_REPORT_MAX + 64];
+    char reason[DIR_REPORT_MAX + 128];
     struct runtime *runtime;
     struct runtime_timer *timer;
 };
@@ -76,7 +77,7 @@ void start_pause(struct start *m, err_t cause)
 {
     struct pause p = {.m = m, .until_ms = clock_monotonic_ms() + PAUSE_MS};
 
-    snprintf(p.reason, sizeof p.reason, "it cannot reopen its database yet: %s",
+    snprintf(p.reason, sizeof p.reason, TEXT_CANNOT_REOPEN "%s%s", reason_phrase_of_err(cause),
              m->why[0] != '\0' ? m->why : err_text(cause));
     log_warn_limited(m->logger, &m->shortage.log, clock_monotonic_ms(), "cannot reopen the database yet; trying again",
                      F_STR("error", m->why[0] != '\0' ? m->why : err_text(cause)));

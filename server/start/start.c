@@ -100,6 +100,7 @@ static struct server_end decide_and_run(struct start *m, struct server **opened)
                                      .recover = &m->recover,
                                      .dropped_locks = &m->dropped_locks,
                                      .shortage = start_note_shortage,
+                                     .clock_has_stepped = start_clock_has_stepped,
                                      .ctx = m,
                                      .has_served = m->runs.has_served};
     struct server_store store;
@@ -146,7 +147,7 @@ static enum next_action carry_out(struct start *m, const struct next_step *next)
         m->error = start_heal_put_back(m);
         return m->error == OK ? NEXT_REOPEN : NEXT_REFUSE;
     case NEXT_REFUSE:
-        m->error = next->cause;
+        m->error = m->damage != CONDITION_NONE ? ERR_CORRUPT : next->cause;
         break;
     case NEXT_STOP:
     case NEXT_FAIL:

@@ -6,6 +6,7 @@
 #include <stdatomic.h>
 
 #include "admin/conditions/condition.h"
+#include "server/dir/boot_record.h"
 #include "server/drivers/peers/join_link.h"
 #include "server/drivers/peers/server_recover.h"
 #include "server/drivers/server_boot.h"
@@ -35,7 +36,9 @@ struct start {
     struct server_ports ports;
     struct auto_join auto_join;
     struct snapshot_stats snapshots;
-    bool may_be_reverted; /* the machine was booted, and the revision has not been raised since */
+    bool watches_boots; /* only a member of `init --k3s` does */
+    struct boot_record boot;
+    bool may_be_reverted; /* the machine was booted or its clock stepped, and the revision has not been raised since */
 
     /* from decide: the run borrows from both */
     struct arena memory;
@@ -86,7 +89,9 @@ MUST_CHECK err_t start_serve_probes(struct start *m, struct runtime *r, struct e
 void start_describe_local_backup(struct start *m, struct buf *out); /* see admin/recovery/survivor.h */
 
 /* machine_boot.c */
-bool start_is_first_in_boot(struct start *m); /* only ever true for a member of `init --k3s` */
+void start_read_boot(struct start *m);       /* may set `may_be_reverted` */
+void start_note_clock_step(struct start *m); /* likewise */
+bool start_clock_has_stepped(void *start);   /* see struct server_options */
 void start_record_boot(struct start *m);
 
 /* shortage.c */

@@ -6,6 +6,8 @@
 
 #include "base/key_prefix.h"
 #include "base/mem.h"
+#include "base/min.h"
+#include "server/usage/usage_busy.h"
 #include "server/usage/usage_table.h"
 #include "storage/kv/kv_overlay.h"
 
@@ -29,6 +31,7 @@ struct usage {
     pthread_mutex_t lock;     /* guards the rest */
     struct usage_table shown; /* complete, once `counted` */
     struct usage_table next;  /* being counted */
+    struct usage_busy busy;   /* among the others of `shown` */
     bool counted, counting, told;
     int64_t others_bytes; /* at the end of the last scan */
 };
@@ -137,6 +140,12 @@ static struct usage_row *change(struct usage_table *t, struct bytes prefix, cons
     return r;
 }
 
+/* Versions that the run itself has replaced are taken to be as large as the last one. */
+static uint64_t replaced_bytes(const struct kv_key_change *c)
+{
+    return (uint64_t)((c->before < 0 ? 0 : c->before) + (c->after < 0 ? 0 : c->after * (c->writes - 1)));
+}
+
 static void key_changed(void *ctx, const struct kv_key_change *c)
 {
     struct usage *u = ctx;
@@ -148,7 +157,10 @@ static void key_changed(void *ctx, const struct kv_key_change *c)
     if (u->counted) {
         struct usage_row *r = change(&u->shown, prefix, c);
 
-        if (r->reads_at == 0 && r != &u->shown.others)
+        r->history_bytes += replaced_bytes(c);
+        if (r == &u->shown.others)
+            usage_busy_add(&u->busy, prefix, hash_of(prefix), c->writes, replaced_bytes(c));
+        else if (r->reads_at == 0)
             claim_place(u, r);
     }
     pthread_mutex_unlock(&u->lock);
@@ -166,8 +178,10 @@ static void keep_counters(struct usage *u)
             continue;
         }
         r->writes = old->writes;
+        r->history_bytes = old->history_bytes;
         r->reads_at = old->reads_at;
     }
+    u->next.others.history_bytes = u->shown.others.history_bytes;
     if (u->counted)
         u->next.others.writes = u->shown.others.writes;
 }
@@ -257,6 +271,39 @@ static err_t count_on(struct usage *u, struct kv_store *s, size_t rows_max)
     return err;
 }
 
+static void scale(uint64_t *bytes, double factor)
+{
+    *bytes = (uint64_t)((double)*bytes * factor);
+}
+
+static void forget_compacted(struct usage *u, uint64_t history_bytes)
+{
+    uint64_t estimated = u->shown.others.history_bytes;
+    double factor;
+
+    for (size_t i = 0; i < u->shown.count; i++)
+        estimated += u->shown.rows[i]->history_bytes;
+    if (estimated <= history_bytes)
+        return;
+    factor = (double)history_bytes / (double)estimated;
+    scale(&u->shown.others.history_bytes, factor);
+    for (size_t i = 0; i < u->shown.count; i++)
+        scale(&u->shown.rows[i]->history_bytes, factor);
+    for (size_t i = 0; i < u->busy.count; i++)
+        scale(&u->busy.slots[i].history_bytes, factor);
+}
+
+static void age(struct usage *u, struct kv_store *s)
+{
+    struct kv_view *view = kv_store_view(s);
+
+    pthread_mutex_lock(&u->lock);
+    forget_compacted(u, sub_or_zero((uint64_t)kv_view_db_bytes(view), (uint64_t)kv_view_db_bytes_in_use(view)));
+    usage_busy_age(&u->busy);
+    pthread_mutex_unlock(&u->lock);
+    kv_view_unref(view);
+}
+
 err_t usage_count(struct usage *u, struct kv_store *s, size_t rows_max, bool *done)
 {
     err_t err = OK;
@@ -264,6 +311,8 @@ err_t usage_count(struct usage *u, struct kv_store *s, size_t rows_max, bool *do
     if (!u->told)
         kv_store_tell_changes(s, key_changed, u);
     u->told = true;
+    if (!u->counting)
+        age(u, s);
     *done = !is_due(u);
     if (*done)
         return OK;
@@ -291,7 +340,21 @@ static struct usage_line line_of(const struct usage *u, const struct usage_row *
                                .keys = (uint64_t)r->keys,
                                .bytes = (uint64_t)r->bytes,
                                .writes = r->writes,
+                               .history_bytes = r->history_bytes,
                                .reads = r->reads_at > 0 || r == &u->shown.others ? reads_at(u, r->reads_at) : 0};
+}
+
+/* A scan may have given a busy prefix its own row. */
+static void read_busy(const struct usage *u, struct arena *arena, struct usage_lines *out)
+{
+    out->busy = arena_alloc(arena, (u->busy.count + 1) * sizeof *out->busy);
+    for (const struct usage_busy_slot *s = u->busy.slots; s < u->busy.slots + u->busy.count; s++) {
+        const struct bytes prefix = bytes_of(s->prefix, s->prefix_len);
+
+        if (usage_table_find(&u->shown, prefix) == NULL)
+            out->busy[out->busy_count++] = (struct usage_line){
+                .prefix = arena_copy(arena, prefix), .writes = s->writes, .history_bytes = s->history_bytes};
+    }
 }
 
 void usage_read(struct usage *u, struct arena *arena, struct usage_lines *out)
@@ -304,5 +367,6 @@ void usage_read(struct usage *u, struct arena *arena, struct usage_lines *out)
     for (size_t i = 0; i < out->count; i++)
         out->items[i] = line_of(u, u->shown.rows[i], arena);
     out->others = line_of(u, &u->shown.others, arena);
+    read_busy(u, arena, out);
     pthread_mutex_unlock(&u->lock);
 }

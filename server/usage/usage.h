@@ -6,6 +6,9 @@
  * "others" row may have outgrown one with its own row (usage_table.h), all keys are scanned again into a second table,
  * while the first is still shown.
  *
+ * A prefix's history is an estimate: the bytes of the versions that writes have replaced since the start. When a
+ * compaction has left less history than the sum of the estimates, all are scaled down alike.
+ *
  * Reads are counted where requests are served, on any thread and without a lock. Each prefix with a row has a counter
  * slot, found by its hash. Two prefixes with the same hash would share a slot. */
 #ifndef ORLOP_SERVER_USAGE_USAGE_H
@@ -25,7 +28,8 @@ void usage_free(struct usage *u); /* NULL is fine */
 /* --- on the thread that writes the store */
 
 /* One step of the scan, of about `rows_max` keys. *done: all keys are counted, and no new scan is needed. From the
- * first call on, the store reports its changes to `u`. After an error the scan restarts. */
+ * first call on, the store reports its changes to `u`. After an error the scan restarts. Call it every few seconds
+ * after that too, which ages the estimates. */
 MUST_CHECK err_t usage_count(struct usage *u, struct kv_store *s, size_t rows_max, bool *done);
 
 /* --- on any thread */
@@ -35,7 +39,7 @@ void usage_note_read(struct usage *u, struct bytes key, struct bytes end);
 
 struct usage_line {
     struct bytes prefix;
-    uint64_t keys, bytes, writes, reads;
+    uint64_t keys, bytes, writes, reads, history_bytes;
 };
 
 struct usage_lines {
@@ -44,6 +48,8 @@ struct usage_lines {
     struct usage_line *items;
     size_t count;
     struct usage_line others; /* all prefixes without a line; its prefix is empty */
+    struct usage_line *busy;  /* the most written of those (usage_busy.h), unsorted, with only writes and history */
+    size_t busy_count;
 };
 
 /* The lines are allocated in the arena, and sorted by prefix. */

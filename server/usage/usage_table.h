@@ -19,7 +19,8 @@ enum {
 struct usage_row {
     int64_t keys, bytes; /* of live keys, including their values */
     uint64_t writes;
-    size_t reads_at; /* for the owner: the slot that counts its reads */
+    uint64_t history_bytes; /* for the owner */
+    size_t reads_at;        /* for the owner: the slot that counts its reads */
     struct bytes prefix;
 };
 

@@ -35,7 +35,7 @@ struct pin {
 struct posix_disk {
     struct disk base;
     int root;
-    bool is_multiuser;
+    bool is_multiuser, skips_syncs;
     char *name, *real_name; /* of the root */
     struct pin pins[PINS_MAX];
     const char *shown, *shown_path; /* disk_posix_show_as() */
@@ -429,7 +429,7 @@ static err_t write_file(struct disk *d, struct disk_file *f, uint64_t at, const 
 static err_t sync_file(struct disk *d, struct disk_file *f)
 {
     /* Not repeated on EINTR: after a failed sync nobody can tell what is on the platter. */
-    return fdatasync(f->fd) == 0 ? OK : file_failed(d, SYNC, f);
+    return ((struct posix_disk *)d)->skips_syncs || fdatasync(f->fd) == 0 ? OK : file_failed(d, SYNC, f);
 }
 
 static void write_back(struct disk *d, struct disk_file *f, uint64_t at, uint64_t len)
@@ -541,7 +541,7 @@ static err_t sync_dir(struct disk *d, const char *path)
 
     if (err != OK)
         return err;
-    err = fsync(fd) == 0 ? OK : failed(d, SYNC, path);
+    err = ((struct posix_disk *)d)->skips_syncs || fsync(fd) == 0 ? OK : failed(d, SYNC, path);
     close(fd);
     return err;
 }
@@ -660,5 +660,14 @@ struct disk *disk_posix_new(const char *root)
 
 struct disk *disk_posix_new_in(struct disk *outer, const char *root)
 {
-    return open_root(disk_posix_at(outer, root), root);
+    struct disk *d = open_root(disk_posix_at(outer, root), root);
+
+    if (d != NULL && ((struct posix_disk *)outer)->skips_syncs)
+        disk_posix_skip_syncs(d);
+    return d;
+}
+
+void disk_posix_skip_syncs(struct disk *d)
+{
+    ((struct posix_disk *)d)->skips_syncs = true;
 }

@@ -19,6 +19,9 @@ struct disk_at { /* the arguments for openat() and its relatives; both are borro
 /* As disk_posix_new(), but `outer` resolves `root`. */
 struct disk *disk_posix_new_in(struct disk *outer, const char *root);
 
+/* For a scratch copy, which no run reads after a crash. Disks that are opened in it inherit that. */
+void disk_posix_skip_syncs(struct disk *d);
+
 /* Pins the directory that `resolver`, usually `d` itself, finds at `path`. An existing pin stays. False: see errno. */
 bool disk_posix_pin(struct disk *d, const char *path, struct disk *resolver);
 bool disk_posix_pin_root_as(struct disk *d, const char *path); /* `path` then leads to the root itself */

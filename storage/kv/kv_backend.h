@@ -42,6 +42,7 @@ struct kv_sizes {
     uint64_t history_bytes;      /* keys and values of the rows that KV_HISTORY has */
     uint64_t latest_value_bytes; /* an upper bound of the values in KV_LATEST */
     bool disk_is_full;           /* so even a little garbage is worth rewriting files */
+    bool may_keep_garbage;       /* nobody has asked for the space, so files can wait for more garbage */
 };
 
 struct kv_space_needs {       /* free disk space that the backend needs before it can return any */
@@ -126,8 +127,9 @@ struct kv_backend_ops {
      * space, if that is worth it. `sizes` NULL: rows are being removed, so it is too early to measure the garbage.
      * Errors as of flush_soon. NULL: nothing does. */
     err_t (*tidy)(struct kv_backend *b, const struct kv_sizes *sizes);
-    /* Before a close, for a store whose runs are too short for `tidy`: merges small files, and waits. May be NULL. */
-    void (*merge_small_files)(struct kv_backend *b);
+    /* Between the last flush and the close: does what `tidy` would begin, and waits for it, for at most two seconds. May be
+     * NULL. */
+    void (*settle)(struct kv_backend *b, const struct kv_sizes *sizes);
     /* A new size of the write buffers takes a dozen fsyncs on the writer's thread. NULL: it never changes. */
     void (*postpone_resizing)(struct kv_backend *b, bool on);
     void (*backlog)(struct kv_backend *b, struct kv_backlog *out); /* any thread. NULL: there is never any */

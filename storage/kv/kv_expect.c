@@ -156,16 +156,20 @@ struct kv_count_root *kv_source_counts(const struct kv_source *from)
     return from->view != NULL ? kv_count_root_ref(from->view->counts) : kv_count_publish(from->store->counts);
 }
 
+/* The rest of a fence is counted by rows. For a queue that is read from a cursor, those are the tombstones of all earlier
+ * items, so the gaps among them are kept: a sum that is right shows that no part of it has left out a key. */
 err_t kv_compare_keys(const struct kv_source *from, struct bytes lower, struct bytes upper, int64_t alive)
 {
     static const struct kv_count_io io = {.count_rows = count_unchecked};
     struct kv_count_root *root = kv_source_counts(from);
     int64_t now = from->view != NULL ? from->view->n.revision : INT64_MAX;
     struct kv_source copy = *from;
+    struct kv_found_gaps gaps = {0};
     err_t err;
 
-    copy.fences_busy = true;
+    copy.unconfirmed = &gaps;
     err = kv_count_expect(root, &io, &copy, lower, upper, now, alive);
+    kv_found_gaps_finish(&gaps, from, err == OK);
     kv_count_root_unref(root);
     return err;
 }

@@ -24,8 +24,8 @@ err_t kv_history_open(struct kv_view *v, int64_t from, struct kv_history **out)
     h = mem_zalloc(sizeof *h);
     kv_revision_encode(from < 0 ? 0 : from, 0, false, h->from);
     h->view = kv_view_ref(v);
-    h->i = ops->iter_new(v->store->backend, v->snapshot, KV_HISTORY, bytes_of(h->from, KV_REVISION_BYTES),
-                         (struct bytes){0});
+    h->i = ops->iter_once(v->store->backend, v->snapshot, KV_HISTORY, bytes_of(h->from, KV_REVISION_BYTES),
+                          (struct bytes){0});
     h->at = (struct kv_position){from > v->n.compact_rev ? from - 1 : from, UINT32_MAX};
     *out = h;
     return OK;

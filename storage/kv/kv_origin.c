@@ -2,7 +2,7 @@
 
 #define ROW_KEY   BYTES_LIT("origin")
 #define RAISE_KEY BYTES_LIT("raised")
-enum { ROW_BYTES = 40, RAISE_BYTES = 16 };
+enum { REQUIRED_BYTES = 40, ROW_BYTES = 41, RAISE_BYTES = 16 };
 
 static struct bytes encode(const struct kv_origin *o, uint8_t row[ROW_BYTES])
 {
@@ -11,6 +11,7 @@ static struct bytes encode(const struct kv_origin *o, uint8_t row[ROW_BYTES])
     be64_encode(row + 16, o->index);
     be64_encode(row + 24, o->revision);
     be64_encode(row + 32, o->first_revision);
+    row[40] = o->leader_rises;
     return bytes_of(row, ROW_BYTES);
 }
 
@@ -32,10 +33,13 @@ static bool take_row(void *ctx, struct bytes key, struct bytes value)
 {
     const uint8_t *row = value.data;
 
-    if (bytes_eq(key, ROW_KEY) && value.len >= ROW_BYTES && be64_decode(row) <= KV_ORIGIN_FORCED)
-        *(struct kv_origin *)ctx =
-            (struct kv_origin){(enum kv_origin_kind)be64_decode(row), be64_decode(row + 8), be64_decode(row + 16),
-                               be64_decode(row + 24), be64_decode(row + 32)};
+    if (bytes_eq(key, ROW_KEY) && value.len >= REQUIRED_BYTES && be64_decode(row) <= KV_ORIGIN_FORCED)
+        *(struct kv_origin *)ctx = (struct kv_origin){(enum kv_origin_kind)be64_decode(row),
+                                                      be64_decode(row + 8),
+                                                      be64_decode(row + 16),
+                                                      be64_decode(row + 24),
+                                                      be64_decode(row + 32),
+                                                      value.len >= ROW_BYTES && row[40] != 0};
     return true;
 }
 

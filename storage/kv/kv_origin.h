@@ -11,6 +11,7 @@ struct kv_origin {
     enum kv_origin_kind { KV_ORIGIN_NONE, KV_ORIGIN_RESTORED, KV_ORIGIN_FORCED } kind; /* the numbers are on disk */
     uint64_t cluster, index, revision; /* the point; cluster 0: not known, as for a snapshot file */
     uint64_t first_revision;           /* the revision after any bump */
+    bool leader_rises; /* to the clock, before the restored cluster serves (server/node/node_rise.c); since 0.14.0 */
 };
 
 MUST_CHECK err_t kv_origin_load(struct kv_load *l, const struct kv_origin *o);

@@ -191,14 +191,21 @@ bool kv_prefix_end(struct bytes prefix, struct buf *out);
 
 /* --- kv_scan.c --- */
 
+struct kv_found_gaps {
+    struct found_gap *newest; /* a list in the arena */
+    struct arena arena;
+};
+
 /* A state to read: the newest committed one plus the open run's overlay, or a snapshot alone. */
 struct kv_source {
     struct kv_store *store;
     struct kv_view *view;               /* NULL: the open run */
     const struct kv_snapshot *snapshot; /* the view's, or NULL: newest */
     struct kv_overlay *overlay;         /* the run's, or NULL */
-    bool fences_busy;                   /* they are being changed or compared, so they cannot confirm a new gap */
-    bool bypasses_cache;                /* its scans add no blocks of `latest` to the cache */
+    /* Set while the fences are being changed or compared, so that they cannot confirm a new gap. Scans then leave their
+     * gaps here, and whoever checks their counts confirms them. */
+    struct kv_found_gaps *unconfirmed;
+    bool bypasses_cache; /* its scans add no blocks of `latest` to the cache */
 };
 
 static inline struct kv_source kv_view_source(struct kv_view *v)
@@ -211,8 +218,7 @@ struct kv_skip {
     struct buf from, to; /* the run's bounds */
     size_t rows;         /* of the run that the scan has stepped over */
     int64_t since, alive_before;
-    struct found_gap *found; /* newest first, in the arena */
-    struct arena arena;
+    struct kv_found_gaps found;
 };
 
 struct kv_scan {
@@ -263,6 +269,8 @@ void kv_skip_next(struct kv_scan *c);
 void kv_skip_tombstone(struct kv_scan *c, struct bytes key, int64_t rev);
 void kv_skip_end_run(struct kv_scan *c);
 void kv_skip_finish(struct kv_scan *c); /* hands over the gaps that were found, and frees */
+/* Frees them. `are_true`: their scans have left out no live key, so later scans may seek past them. */
+void kv_found_gaps_finish(struct kv_found_gaps *found, const struct kv_source *from, bool are_true);
 
 /* --- kv_paged.c --- */
 

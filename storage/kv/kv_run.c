@@ -674,12 +674,13 @@ static err_t run_key_at(void *store, struct bytes from, struct bytes to, int64_t
 {
     struct kv_store *s = store;
     struct kv_source source = run_source(s);
+    struct kv_found_gaps gaps = {0};
     struct kv_scan scan;
     struct kv_pair pair;
     int64_t passed = 0;
     err_t err;
 
-    source.fences_busy = true;
+    source.unconfirmed = &gaps;
     kv_scan_init(&scan, source, kv_range_of_bounds(from, to), INT64_MAX, false);
     while ((err = kv_scan_next(&scan, &pair)) == OK && passed++ < n)
         ;
@@ -692,6 +693,7 @@ static err_t run_key_at(void *store, struct bytes from, struct bytes to, int64_t
             err = passed == 2 * n ? OK : ERR_CORRUPT;
     }
     kv_scan_deinit(&scan);
+    kv_found_gaps_finish(&gaps, &source, err == OK);
     return err;
 }
 

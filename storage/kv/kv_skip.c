@@ -37,19 +37,20 @@ static void begin_run(struct kv_scan *c, struct bytes from)
 void kv_skip_end_run(struct kv_scan *c)
 {
     struct kv_skip *k = &c->skip;
+    struct kv_found_gaps *found = c->from.unconfirmed ?: &k->found;
     struct found_gap *f;
 
     if (!k->in_run)
         return;
     k->in_run = false;
-    if (k->rows < GAP_ROWS_MIN || c->from.fences_busy || k->arena.bytes > FOUND_BYTES_MAX)
+    if (k->rows < GAP_ROWS_MIN || found->arena.bytes > FOUND_BYTES_MAX)
         return;
-    f = arena_alloc(&k->arena, sizeof *f);
+    f = arena_alloc(&found->arena, sizeof *f);
     *f = (struct found_gap){
-        k->found,
-        {arena_copy(&k->arena, buf_bytes(&k->from)), arena_copy(&k->arena, buf_bytes(&k->to)), k->since},
+        found->newest,
+        {arena_copy(&found->arena, buf_bytes(&k->from)), arena_copy(&found->arena, buf_bytes(&k->to)), k->since},
         k->alive_before};
-    k->found = f;
+    found->newest = f;
 }
 
 /* Seeks to the end of the gap that holds `key`, if there is one. */
@@ -165,8 +166,7 @@ static bool skips(struct kv_scan *c, struct bytes key)
 
     if (rows % ASK_EVERY_ROWS == ASK_AT_ROW)
         return jump(c, key);
-    return rows >= SEARCH_FROM_ROWS && (rows & (rows - 1)) == 0 && c->from.view != NULL && !c->from.fences_busy &&
-           search_end(c, key);
+    return rows >= SEARCH_FROM_ROWS && (rows & (rows - 1)) == 0 && c->from.view != NULL && search_end(c, key);
 }
 
 void kv_skip_next(struct kv_scan *c)
@@ -178,10 +178,17 @@ void kv_skip_next(struct kv_scan *c)
 }
 
 /* An iterator that has read a corrupt file may have left out live keys (kv_expect.c). */
-static bool are_true(struct kv_scan *c, const struct found_gap *last)
+static bool is_complete(struct kv_scan *c, const struct found_gap *last)
 {
     return !kv_ops(c->from.store)->iter_read_files(c->latest) ||
            kv_compare_keys(&c->from, c->lower, last->gap.to, last->alive_before) == OK;
+}
+
+void kv_found_gaps_finish(struct kv_found_gaps *found, const struct kv_source *from, bool are_true)
+{
+    for (const struct found_gap *f = found->newest; are_true && f != NULL; f = f->older)
+        kv_gaps_add(from->store->gaps, f->gap, numbers_of(from)->revision);
+    arena_deinit(&found->arena);
 }
 
 void kv_skip_finish(struct kv_scan *c)
@@ -189,10 +196,7 @@ void kv_skip_finish(struct kv_scan *c)
     struct kv_skip *k = &c->skip;
 
     kv_skip_end_run(c);
-    if (k->found != NULL && are_true(c, k->found))
-        for (const struct found_gap *f = k->found; f != NULL; f = f->older)
-            kv_gaps_add(c->from.store->gaps, f->gap, numbers_of(&c->from)->revision);
+    kv_found_gaps_finish(&k->found, &c->from, k->found.newest != NULL && is_complete(c, k->found.newest));
     buf_deinit(&k->from);
     buf_deinit(&k->to);
-    arena_deinit(&k->arena);
 }

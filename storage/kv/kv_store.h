@@ -323,6 +323,10 @@ MUST_CHECK err_t kv_values_record(struct kv_values *values, struct bytes key, in
                                   struct bytes *record);
 /* The same for the version that a view has at `rev`. ERR_NOT_FOUND, ERR_COMPACTED. */
 MUST_CHECK err_t kv_values_record_at(struct kv_values *values, struct bytes key, int64_t rev, struct bytes *record);
+/* A cheaper way to the version before the put `record`, for a caller that guesses its place. It is borrowed in the same way.
+ * ERR_NOT_FOUND: the guess is wrong. ERR_COMPACTED: the revision before the put is. */
+MUST_CHECK err_t kv_values_record_before(struct kv_values *values, struct bytes record, int64_t main, uint32_t sub,
+                                         struct bytes *before);
 void kv_values_deinit(struct kv_values *values);
 
 /* A scan of keys in order at `rev`. `values` false leaves the value unset where that is

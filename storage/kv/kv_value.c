@@ -108,6 +108,37 @@ err_t kv_values_record_at(struct kv_values *values, struct bytes key, int64_t re
     return err == OK ? kv_values_record(values, key, v.main, v.sub, record) : err;
 }
 
+static bool precedes(struct bytes record, struct bytes key, const struct kv_version *next)
+{
+    struct kv_version v;
+    struct bytes stored_key, value;
+
+    return kv_record_decode(record, &stored_key, &v, &value) == OK && bytes_eq(stored_key, key) &&
+           v.create == next->create && v.version == next->version - 1 && v.main < next->main;
+}
+
+err_t kv_values_record_before(struct kv_values *values, struct bytes record, int64_t main, uint32_t sub,
+                              struct bytes *before)
+{
+    struct kv_store *s = values->store;
+    uint8_t revision[KV_TOMBSTONE_REVISION_BYTES];
+    struct kv_version v;
+    struct bytes key, value;
+    err_t err = kv_record_decode(record, &key, &v, &value);
+
+    if (err == OK)
+        err = kv_check_rev(&values->view->n, &(int64_t){v.main - 1});
+    if (err == OK)
+        err = kv_ops(s)->get_record(s->backend, values->view->snapshot, kv_revision_encode(main, sub, false, revision),
+                                    &values->record);
+    if (err != OK)
+        return err;
+    if (!precedes(values->record.bytes, key, &v))
+        return ERR_NOT_FOUND;
+    *before = values->record.bytes;
+    return OK;
+}
+
 void kv_values_deinit(struct kv_values *values)
 {
     kv_ops(values->store)->release_record(&values->record);

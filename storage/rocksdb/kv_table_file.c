@@ -20,7 +20,7 @@ enum {
     CHECKSUM_CRC32C = 1,
 };
 
-#define CRC_MASK      0xa282ead8u /* a checksum of data that holds checksums says little: they are stored in another form */
+#define CRC_MASK 0xa282ead8u /* a checksum of data that holds checksums says little: they are stored in another form */
 #define LAST_BYTE_MIX 0x6b9083d9u
 
 struct table_file {

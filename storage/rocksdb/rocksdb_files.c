@@ -11,12 +11,11 @@
 
 static const struct bytes flush_key = {(const uint8_t *)"flush", 5};
 
-static err_t compact_family(struct rocksdb_backend *b, int family, struct bytes lower, struct bytes upper)
+static void compact_family(struct rocksdb_backend *b, int family, struct bytes lower, struct bytes upper)
 {
     rocksdb_compact_range_cf_opt(b->db, b->families[family], b->compact_options,
                                  lower.len > 0 ? (const char *)lower.data : NULL, lower.len,
                                  upper.len > 0 ? (const char *)upper.data : NULL, upper.len);
-    return OK;
 }
 
 static err_t write_flush_count(struct rocksdb_backend *b, uint8_t count[8])
@@ -81,7 +80,7 @@ static void flush_and_merge(void *ctx)
 
     b->flush_err = kv_rocksdb_flush(&b->base);
     if (b->flush_err == OK)
-        kv_rocksdb_merge(b);
+        kv_rocksdb_merge(b, false);
 }
 
 /* A flush takes a tenth of a second, or a whole second on a busy machine, and clients are waiting for the writer. */
@@ -154,9 +153,8 @@ static inline void call_without(enable_without *enable, rocksdb_t *db, char **te
 
 static void enable_file_deletions(rocksdb_t *db, char **text)
 {
-    _Generic(&rocksdb_enable_file_deletions, enable_with_force *
-             : call_with_force, enable_without *
-             : call_without)(rocksdb_enable_file_deletions, db, text);
+    _Generic(&rocksdb_enable_file_deletions, enable_with_force *: call_with_force, enable_without *: call_without)(
+        rocksdb_enable_file_deletions, db, text);
 }
 
 static err_t copy_checkpoint(struct rocksdb_backend *b, const char *path)
@@ -202,7 +200,10 @@ err_t kv_rocksdb_compact_tables(struct kv_backend *base, enum kv_table t, struct
 {
     struct rocksdb_backend *b = kv_rocksdb_self(base);
 
-    return b->is_frozen ? ERR_REOPEN : compact_family(b, (int)t, lower, upper);
+    if (b->is_frozen)
+        return ERR_REOPEN;
+    compact_family(b, (int)t, lower, upper);
+    return OK;
 }
 
 /* Reading every row verifies the data blocks. */

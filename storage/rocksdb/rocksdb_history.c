@@ -237,8 +237,17 @@ static bool should_rewrite(struct rocksdb_backend *b, const struct history_file 
     return false;
 }
 
-/* Handles the first group after the key in `cursor`, and moves that to its end. A single file has garbage if a snapshot
- * pinned it when the file was written. */
+/* Such files have garbage if a snapshot pinned it when they were written. Several form a group where RocksDB has put a row
+ * and its deletion on either side of a file's end. */
+static bool is_at_bottom(const struct history_file *group, size_t count)
+{
+    for (size_t i = 0; i < count; i++)
+        if (group[i].level < KV_LAST_LEVEL)
+            return false;
+    return true;
+}
+
+/* Handles the first group after the key in `cursor`, and moves that to its end. */
 static bool collect_next_group(struct rocksdb_backend *b, struct buf *cursor, bool *lacks_room)
 {
     struct history_files all = files_list(b);
@@ -256,7 +265,8 @@ static bool collect_next_group(struct rocksdb_backend *b, struct buf *cursor, bo
         b->merger.left_bytes = bytes_of_files(all.lower + first, all.lower_count - first);
         is_rewritten = should_rewrite(b, all.lower + first, end - first, lacks_room);
         if (is_rewritten)
-            kv_rocksdb_merge_range(b, KV_HISTORY, all.lower[first].first, last, end - first == 1);
+            kv_rocksdb_merge_range(b, KV_HISTORY, all.lower[first].first, last,
+                                   is_at_bottom(all.lower + first, end - first));
     }
     files_deinit(&all);
     return is_rewritten;

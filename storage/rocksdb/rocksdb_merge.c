@@ -4,7 +4,8 @@
  * find such garbage: the number of deletions times the mean row size, and for the column families that hold values,
  * whose rows differ widely in size, the uncompressed bytes in the SST files minus the bytes that the store still has.
  * `history` has only the second: most of its deletions are of small rows, and most of its bytes are in large ones.
- * rocksdb_history.c then chooses among its files.
+ * rocksdb_history.c then chooses among its files. A rewrite copies their live rows however little it frees, so `history`
+ * may gather further garbage first, unless somebody has asked for the space.
  *
  * On a full disk, puts fail until that space returns. Every column family is then compacted once after each MVCC compaction,
  * unless it has hardly any garbage, or there is no room for what remains (rocksdb_space.c).
@@ -21,6 +22,8 @@
 #include <string.h>
 
 #include "base/min.h"
+#include "base/os/clock.h"
+#include "base/os/free_space.h"
 #include "storage/disk/dir_files.h"
 #include "storage/kv/kv_row.h"
 #include "storage/rocksdb/record_file.h"
@@ -31,6 +34,9 @@ enum {
     GARBAGE_BYTES_MIN = 64 << 20,
     /* The same for measured garbage. */
     MEASURED_BYTES_MIN = 16 << 20,
+    /* Further garbage in `history`, and the part of the free space that it may take. */
+    SLACK_BYTES_MAX = 64 << 20,
+    SLACK_FREE_PART = 16,
     HISTORY_GARBAGE_PART = 8,      /* only its files with much garbage are then rewritten */
     ROW_OVERHEAD_BYTES = 24,       /* at most, of a row in an SST file over its record in history */
     ROW_OVERHEAD_PART = 8,         /* likewise, of all rows */
@@ -43,6 +49,7 @@ enum {
     STALE_STEPS_MIN = 200000,
     SMALL_FILE_BYTES = 256 << 10,
     SMALL_FILES_MAX = 16,
+    SETTLE_MS = 2000,
     BOTTOMMOST_FORCE = 2, /* RocksDB's BottommostLevelCompaction::kForce */
 };
 
@@ -114,6 +121,13 @@ static bool is_garbage_pinned(const struct rocksdb_backend *b)
     return oldest != 0 && oldest < b->merger.garbage.sequence;
 }
 
+static uint64_t history_slack_bytes(const struct rocksdb_backend *b)
+{
+    if (!b->merger.garbage.sizes.may_keep_garbage)
+        return 0;
+    return min_u64(free_space_of_fd(b->dir.own.fd).bytes / SLACK_FREE_PART, SLACK_BYTES_MAX);
+}
+
 static void collect_garbage(struct rocksdb_backend *b)
 {
     /* Garbage that is still in a memtable is not measured. */
@@ -127,7 +141,8 @@ static void collect_garbage(struct rocksdb_backend *b)
     rocksdb_livefiles_destroy(files);
     in_latest = exceeds(&latest, sizes.history_bytes, true, GARBAGE_PART) ||
                 exceeds(&latest, sizes.latest_value_bytes, false, GARBAGE_PART);
-    in_history = !b->merger.is_collected && exceeds(&history, sizes.history_bytes, true, HISTORY_GARBAGE_PART);
+    in_history = !b->merger.is_collected &&
+                 exceeds(&history, sizes.history_bytes + history_slack_bytes(b), true, HISTORY_GARBAGE_PART);
     b->merger.merges_latest = in_latest;
     b->merger.is_clean = !in_latest && !in_history && is_flushed && is_whole;
     if (in_history && !is_garbage_pinned(b) && kv_rocksdb_flush(&b->base) == OK)
@@ -180,6 +195,7 @@ static void note_sizes(struct rocksdb_backend *b, struct kv_sizes now)
     b->tidy.garbage = (struct kv_garbage){now, b->tidy.deleted_sequence};
     b->tidy.has_new_garbage |=
         before.sequence != b->tidy.deleted_sequence || (now.disk_is_full && !before.sizes.disk_is_full) ||
+        (before.sizes.may_keep_garbage && !now.may_keep_garbage) ||
         now.history_bytes + now.latest_value_bytes < before.sizes.history_bytes + before.sizes.latest_value_bytes;
 }
 
@@ -217,15 +233,15 @@ static bool slows_lists(const struct rocksdb_backend *b)
                                                     of_latest(b, "rocksdb.live-sst-files-size") / BYTES_PER_STALE_STEP;
 }
 
-/* RocksDB chooses the time. But it ignores the suggestion if all files are in level 0; such a column family is
- * small. */
-static void merge(struct rocksdb_backend *b, enum kv_table t, const struct family_rows *r)
+/* Unless it is `at_once`, RocksDB chooses the time. But it ignores the suggestion if all files are in level 0; such a column
+ * family is small. */
+static void merge(struct rocksdb_backend *b, enum kv_table t, const struct family_rows *r, bool at_once)
 {
     char *text = NULL;
 
     if (!kv_rocksdb_has_room(b, kv_rocksdb_rewrite_bytes(b, t)))
         return;
-    if (r->last_level == 0)
+    if (at_once || r->last_level == 0)
         rocksdb_compact_range_cf_opt(b->db, b->families[t], b->compact_options, NULL, 0, NULL, 0);
     else
         rocksdb_suggest_compact_range_cf(b->db, b->families[t], NULL, 0, NULL, 0, &text);
@@ -267,7 +283,7 @@ static void merge_small_files(struct rocksdb_backend *b, enum kv_table t, const 
     }
 }
 
-void kv_rocksdb_merge(struct rocksdb_backend *b)
+void kv_rocksdb_merge(struct rocksdb_backend *b, bool at_once)
 {
     const rocksdb_livefiles_t *const files = rocksdb_livefiles(b->db);
     const bool for_space = atomic_exchange(&b->merger.merges_latest, false);
@@ -280,7 +296,7 @@ void kv_rocksdb_merge(struct rocksdb_backend *b)
             continue;
         count_rows(files, kv_rocksdb_families[t], &r);
         if (for_lists || (t == KV_LATEST && for_space) || has_much_garbage(&r))
-            merge(b, t, &r);
+            merge(b, t, &r, at_once);
         else
             merge_small_files(b, t, files);
         if (for_lists)
@@ -301,21 +317,6 @@ static void run_merger(void *ctx)
     kv_rocksdb_lower_history(b, KV_HISTORY_LEVEL0_FILES);
     files = rocksdb_livefiles(b->db);
     merge_small_files(b, KV_HISTORY, files);
-    rocksdb_livefiles_destroy(files);
-}
-
-/* A running job shows that the run was long enough for the usual maintenance. */
-void kv_rocksdb_merge_small_files(struct kv_backend *base)
-{
-    struct rocksdb_backend *const b = kv_rocksdb_self(base);
-    const rocksdb_livefiles_t *files;
-
-    if (!kv_rocksdb_may_do_upkeep(b) || job_is_running(&b->merger.job) || job_is_running(&b->flusher))
-        return;
-    kv_rocksdb_lower_history(b, KV_HISTORY_LEVEL0_FILES);
-    files = rocksdb_livefiles(b->db);
-    for (enum kv_table t = 0; t < KV_TABLE_COUNT; t++)
-        merge_small_files(b, t, files);
     rocksdb_livefiles_destroy(files);
 }
 
@@ -356,4 +357,25 @@ err_t kv_rocksdb_tidy(struct kv_backend *base, const struct kv_sizes *sizes)
         start_merger(b, true);
     kv_rocksdb_tend_level0(b);
     return sizes != NULL && (b->merger.merges_latest || slows_lists(b)) ? kv_rocksdb_flush_soon(base) : OK;
+}
+
+static void run_last_merger(void *ctx)
+{
+    run_merger(ctx);
+    kv_rocksdb_merge(ctx, true);
+}
+
+/* The close cancels what still runs after the time limit. Groups of `history` that are done by then stay done. */
+void kv_rocksdb_settle(struct kv_backend *base, const struct kv_sizes *sizes)
+{
+    struct rocksdb_backend *const b = kv_rocksdb_self(base);
+    const uint64_t deadline_ms = clock_monotonic_ms() + SETTLE_MS;
+
+    if (!kv_rocksdb_may_do_upkeep(b) || !job_await(&b->flusher, deadline_ms) || !job_await(&b->merger.job, deadline_ms))
+        return;
+    note_sizes(b, *sizes);
+    b->tidy.pause = 0;
+    b->merger.measures = is_measurement_due(b);
+    if (job_start(&b->merger.job, "merge", run_last_merger, b))
+        (void)job_await(&b->merger.job, deadline_ms);
 }

@@ -216,8 +216,9 @@ MUST_CHECK err_t kv_rocksdb_verify(struct kv_backend *base, const struct kv_revi
 MUST_CHECK err_t kv_rocksdb_checkpoint(struct kv_backend *base, const char *name, bool copy);
 
 /* rocksdb_merge.c */
-void kv_rocksdb_merge(struct rocksdb_backend *b); /* compacts where worthwhile, after a flush; may take a second */
-void kv_rocksdb_merge_small_files(struct kv_backend *base);
+/* Compacts where worthwhile, after a flush. That may take a second, or with `at_once` as long as the compactions do. */
+void kv_rocksdb_merge(struct rocksdb_backend *b, bool at_once);
+void kv_rocksdb_settle(struct kv_backend *base, const struct kv_sizes *sizes);
 MUST_CHECK err_t kv_rocksdb_tidy(struct kv_backend *base, const struct kv_sizes *sizes);
 void kv_rocksdb_tend_level0(struct rocksdb_backend *b); /* on the writer's thread, when there may be new files */
 /* For `merger`: `bytes`, or less if the store had less left after its last removal. */

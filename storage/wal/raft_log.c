@@ -694,15 +694,11 @@ static err_t next_segment(struct raft_log *l, uint64_t spare_bytes)
     return sync_name(l);
 }
 
-/* No zeroed segment will replace one that grows by large appends. It ends at a quarter of the log, so that the log can be
- * trimmed. */
-static uint64_t current_limit(const struct raft_log *l)
+/* With large appends or short runs, no zeroed segment replaces one that grows. It ends at a quarter of the log, so that the log
+ * can be trimmed. */
+static bool has_grown_enough(const struct raft_log *l)
 {
-    const uint64_t least = l->segment_bytes / 16, part = l->inner_bytes / 4;
-
-    if (l->zeroed || l->append_bytes < LARGE_APPEND_BYTES)
-        return l->limit;
-    return min_u64(l->limit, part > least ? part : least);
+    return l->at >= max_u64(l->segment_bytes / 16, l->inner_bytes / 4);
 }
 
 /* The next segment is begun when the write does not fit, and as soon as a zeroed one can replace
@@ -714,7 +710,7 @@ static err_t make_room(struct raft_log *l, uint64_t bytes)
 
     if (bytes > ready)
         ready = 0;
-    if (l->at + bytes <= current_limit(l) && (l->zeroed || ready == 0))
+    if (l->at + bytes <= l->limit && (l->zeroed || (ready == 0 && !has_grown_enough(l))))
         return OK;
     if (l->at == 0 && !l->zeroed && ready == 0)
         return OK; /* empty already: nothing better to be had */

@@ -133,6 +133,8 @@ uint64_t raft_log_free_bytes(const struct raft_log *l);
  * left. After an error that passes, such as that of a nearly full disk, the log continues without a prepared segment; try
  * again later. Any other error is final. May run on another thread than append, one call at a time. */
 MUST_CHECK err_t raft_log_prepare(struct raft_log *l, size_t bytes_max, bool *more);
+/* Before a close, and not during raft_log_prepare(): deletes the trimmed segments, which otherwise wait for that. */
+MUST_CHECK err_t raft_log_delete_trimmed(struct raft_log *l);
 /* Whether raft_log_prepare() has anything to do. Any thread may ask, and never waits for the disk. */
 bool raft_log_needs_prepare(struct raft_log *l);
 

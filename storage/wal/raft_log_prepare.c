@@ -70,6 +70,15 @@ static bool has_retired(struct spare *p)
     return any;
 }
 
+err_t raft_log_delete_trimmed(struct raft_log *l)
+{
+    err_t err = OK;
+
+    while (err == OK && has_retired(&l->spare))
+        err = remove_retired(l, NULL);
+    return err;
+}
+
 static err_t check_room(struct raft_log *l, uint64_t wanted)
 {
     uint64_t bytes;

@@ -71,7 +71,7 @@ static err_t check_end(struct raft_log_walk *w)
     const err_t err = w->mark.number == 0 ? OK : raft_log_scan_rest(&w->reader, w->at, w->mark.number, &rest);
 
     if (err != OK)
-        return (damaged(w, "it cannot be read: %s", err_text(err)), err);
+        return ((void)damaged(w, "it cannot be read: %s", err_text(err)), err);
     return rest.has_later_write ? damaged(w, "a bad frame before the last write") : ERR_NOT_FOUND;
 }
 
@@ -91,7 +91,7 @@ static err_t view(struct raft_log_walk *w, uint64_t at, uint64_t len, const uint
 {
     err_t err = raft_log_reader_view(&w->reader, at, (size_t)len, out);
 
-    return err == OK ? OK : (damaged(w, "it cannot be read: %s", err_text(err)), err);
+    return err == OK ? OK : ((void)damaged(w, "it cannot be read: %s", err_text(err)), err);
 }
 
 /* A frame that is not whole: the end of the last segment, or damage. */
@@ -136,7 +136,7 @@ static err_t read_frame(struct raft_log_walk *w, struct record *out)
     }
     err = raft_log_sector_missing(&w->reader, w->at, FRAME_LENGTH_BYTES + len, &torn);
     if (err != OK)
-        return (damaged(w, "it cannot be read: %s", err_text(err)), err);
+        return ((void)damaged(w, "it cannot be read: %s", err_text(err)), err);
     if (torn)
         return end_torn(w, "a torn frame");
     return damaged(w, "frame checksum mismatch");

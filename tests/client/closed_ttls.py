@@ -79,10 +79,10 @@ def the_closed_time_counts_within_a_boot_and_across_boots() -> None:
     library, date = preloaded(MACHINE), 1_900_000_000
     rows = [  # how the first run ends; its wall clock; the boot, uptime and wall clock of the second; the time that counts
         ("close", "private", date, (1, 100 + 2 * HOUR, date + 20 * HOUR), 2 * HOUR),
-        ("exit", "private", date, (1, 100 + 2 * HOUR, date), 2 * HOUR),
+        ("exit", "private", date, (1, 100 + 20 * HOUR, date + 2 * HOUR), 2 * HOUR),  # the smaller progress counts
         ("exit", "shared", date, (2, 100, date + 2 * HOUR), 2 * HOUR),
-        ("close", "private", 5000, (2, 1000, date), 1000),  # a computer without a battery
-        ("close", "private", date, (2, 2 * HOUR, 5000), 2 * HOUR),
+        ("close", "private", 5000, (2, 1000, date), 0),  # with a wall clock, the uptime may be another machine's
+        ("close", "private", date, (2, 2 * HOUR, 5000), 2 * HOUR),  # a computer without a battery
         ("close", "private", date, (2, 1000 * HOUR, date + 1000), 1000),  # the data has moved to another machine
     ]
     for end, kind, wall, second, closed in rows:
@@ -105,7 +105,7 @@ def thousands_of_expired_keys_are_gone_at_the_first_read() -> None:
     python('''
         with orlop.Server(sys.argv[1]) as server:
             assert server.client(timeout=120).count("k/") == 0
-    ''', data, env=machine(library, 1, 2 * HOUR, time.time()))
+    ''', data, env=machine(library, 1, 2 * HOUR, time.time() + 2 * HOUR))
 
 
 @test

@@ -80,6 +80,30 @@ def the_endpoint_refuses_a_client_that_has_closed_before_the_accept() -> None:
 
 
 @test
+def a_client_that_has_finished_sending_is_served() -> None:
+    python('''
+        import socket
+        with orlop.Server() as server:
+            for _ in range(50):
+                with socket.create_connection(("127.0.0.1", int(server.endpoint().rsplit(":", 1)[1]))) as connection:
+                    connection.sendall(b"GET /version HTTP/1.0\\r\\n\\r\\n")
+                    connection.shutdown(socket.SHUT_WR)
+                    assert b" 200" in connection.recv(100)
+    ''')
+
+
+@test
+def a_private_port_is_not_called_insecure() -> None:
+    log = Path(folder(), "log")
+    python('''
+        with orlop.Server(flags=["--log-level=info", f"--log-outputs={sys.argv[1]}"]) as server:
+            orlop.Client(server.endpoint()).put("k", "v")
+    ''', log)
+    said = log.read_text()
+    expect("on a local socket" in said and "insecurely" not in said, said)
+
+
+@test
 def there_is_no_endpoint_where_the_kernel_names_no_user() -> None:
     directory = Path(folder())
     (directory / "sandbox.c").write_text(WITHOUT_NETLINK)

@@ -16,7 +16,7 @@ C_MECHANICS = """answer call cancel chunk client_fd client_step client_timeout_m
 # For tools such as orlopctl, which is written in C: administration, and the corners of etcd's API and of connections.
 C_ONLY = """auth_disable auth_enable auth_status permissions role_add role_delete role_get role_grant role_revoke roles user_add
     user_delete user_get user_grant user_password user_revoke users client_set_token client_set_user server_client_as
-    member_add member_promote member_update move_leader LEARNER leases message raw IGNORE_LEASE IGNORE_VALUE
+    member_add member_promote member_update move_leader LEARNER leases message raw IGNORE_VALUE
     MAX_CREATE_REVISION MAX_MOD_REVISION MIN_CREATE_REVISION MIN_MOD_REVISION options.allocator server_options.allocator
     options.insecure_skip_verify options.keepalive_ms options.keepalive_timeout_ms options.log options.log_ctx options.no_proxy
     options.proxy options.start_wait_ms"""
@@ -46,6 +46,7 @@ def fields(body):
 def c_names():
     text = code("orlop.h")
     names = {*re.findall(r"^ORLOP_API[^;(]*\borlop_(\w+)\(", text, re.M), *re.findall(r"ORLOP_(\w+)", bodies(text, "enum orlop_option "))}
+    names |= set(re.findall(r"ORLOP_(\w+)", bodies(text, "enum orlop_kind ")))
     for struct in "options", "server_options":
         names |= qualified(struct, fields(bodies(text, f"struct orlop_{struct} ")))
     return names - {*C_MECHANICS.split(), *C_ONLY.split()}
@@ -57,6 +58,7 @@ def cpp_names():
     for owner in "client", "server", "stream", "session", "error":
         public = bodies(text, rf"class {owner}\b").partition("private:")[0]
         names |= qualified(owner, re.findall(r"^    (?!operator| )[^(=\n]*?(\w+)\(", public, re.M))
+    names |= qualified("reply", re.findall(r"^    reply (prefix|range)\(", text, re.M))
     return names - {"stream.stream", "stream.close", "session.session", "session.close", "error.error"}
 
 
@@ -83,6 +85,9 @@ def print_python_names():
         names |= options(owner, getattr(orlop, owner))
     for method in "put", "scan", "watch":
         names |= options(method, getattr(orlop.Client, method)) - {"put.key", "put.value"}
+    for method in "create", "replace", "add", "delete":
+        names |= {name for name in options(method, getattr(orlop.Client, method)) if name.endswith(("ttl", "in_parts"))}
+    names |= {f"View.{name}" for name in ("pairs", "range") if name in vars(orlop.View)}
     print(json.dumps(sorted(names)))
 
 
@@ -95,6 +100,7 @@ def go_names():
     for owner in "Options", "ServerOptions", "Store", "Get", "Put", "Delete", "WatchOptions":
         lines = re.findall(r"^\t\*?([A-Z]\w*(?:, \w+)*)", bodies(text, f"type {owner} struct"), re.M)
         names |= qualified(owner, ", ".join(lines).split(", "))
+    names |= qualified("View", re.findall(r"^func \(v \*View\) (Select)\(", text, re.M))
     return names - {"Session.Close", "Error.Error"}
 
 
@@ -109,10 +115,18 @@ def rust_names():
     for owner in ("Client", "Options", "Server", "ServerOptions", "Get", "Put", "Delete", "WatchOptions", "Watch", "Follow", "Session",
                   "Lock", "Leadership", "Error"):
         names |= qualified(owner, rust_methods(text, owner) - {"canceller"})
-    return names
+    return names | qualified("Reply", rust_methods(text, "Reply") & {"select"})
 
 
 LANGUAGES = {"c": c_names, "cpp": cpp_names, "python": python_names, "go": go_names, "rust": rust_names}
+
+
+def named_kinds(language):
+    """What a package calls each kind of error. The others are plain errors."""
+    file, row = {"python": ("python/orlop/_errors.py", r'"ORLOP_(KIND_\w+)"\]: (.*),'),
+                 "go": ("go/errors.go", r"ORLOP_(KIND_\w+): +\{(.*)\}"),
+                 "rust": ("rust/src/error.rs", r"sys::(KIND_\w+) => (.*),")}[language]
+    return {kind: names.replace("::", ".").replace(",", "") for kind, names in re.findall(row, code(file))}
 
 
 def check(language):
@@ -120,7 +134,12 @@ def check(language):
     listed = set()
     for feature, *cells in (line.split("|") for line in lines):
         expect(len(cells) == len(LANGUAGES) and all(map(str.strip, cells)), f"'{feature.strip()}' lacks a language")
-        listed.update(dict(zip(LANGUAGES, cells, strict=True))[language].split())
+        row = dict(zip(LANGUAGES, map(str.strip, cells), strict=True))
+        if row["c"].startswith("KIND_") and language not in ("c", "cpp"):
+            name = named_kinds(language).get(row["c"], "ErrorKind.Other" if language == "rust" else "Error")
+            expect(name == row[language], f"{row['c']} is {name}, but features.txt has {row[language]}")
+        else:
+            listed.update(row[language].split())
     listed -= {"="} if language == "cpp" else set()
     names = LANGUAGES[language]()
     expect(listed <= names, f"features.txt has names that do not exist: {sorted(listed - names)}")
@@ -147,3 +166,10 @@ def the_async_python_client_has_the_methods_of_the_blocking_one():
             missing = set(dir(getattr(orlop, owner))) - set(dir(getattr(orlop, "Async" + owner)))
             assert {name for name in missing if name[0] != "_"} <= {"lock"}, (owner, missing)
     """)
+
+
+@test
+def rust_has_the_numbers_of_the_kinds():
+    kinds = re.findall(r"ORLOP_(\w+)", bodies(code("orlop.h"), "enum orlop_kind "))
+    declared = re.findall(r"const (KIND_\w+): c_int = (\d+)", code("rust/src/sys.rs"))
+    expect(declared == [(kind, str(number)) for number, kind in enumerate(kinds)][1:], f"sys.rs differs from orlop.h: {declared}")

@@ -33,6 +33,13 @@ def go_api_and_embedded_server():
     run(os.environ.get("GO", "go"), "test", "-count=1", ".", cwd=f"{ROOT}/client/go", env=BUILDING, seconds=600)
 
 
+@test
+def go_without_cgo_fails_with_one_error_that_says_so():
+    done = attempt(os.environ.get("GO", "go"), "build", ".", cwd=f"{ROOT}/client/go", env={"CGO_ENABLED": "0"})
+    errors = [line for line in done.stderr.splitlines() if ".go:" in line]
+    expect(done.returncode != 0 and len(errors) == 1 and "needs_cgo" in errors[0], done.stderr)
+
+
 def rust(program):
     """Without LD_LIBRARY_PATH: cargo must find the library in ORLOP_LIB_DIR."""
     done = attempt("cargo", "test", "--quiet", "--offline", "--tests", cwd=f"{ROOT}/client/rust",

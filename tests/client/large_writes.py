@@ -219,4 +219,5 @@ def the_advice_for_a_request_beyond_the_budget_fits_that_request():
                     assert advice(store.txn, then=[operation(f"k{at + i}") for i in range(2400)]) is None
             assert advice(store.put, "k", bytes(2500000)).startswith("send less data")
             assert "--in-parts" in advice(store.delete, "k", prefix=True)
+            assert store.delete("k", prefix=True, in_parts=True) == 4800 and store.count("k") == 0
     ''')

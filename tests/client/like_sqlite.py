@@ -1,5 +1,7 @@
 """What users of SQLite expect of an embedded store: large transactions, short runs, and a fast temporary store."""
-from testlib import ORLOPUTL, folder, free_port, preloaded, test
+from pathlib import Path
+
+from testlib import ORLOPUTL, expect, folder, free_port, preloaded, run, test
 from user_programs import python
 
 NOTE_WAL_SYNCS = """
@@ -39,7 +41,7 @@ def only_a_private_store_with_a_directory_has_no_limit_on_operations():
         for directory, flags, options in ((None, [], {}), ("flag", ["--max-txn-ops=128"], {}),
                                           ("client", [f"--listen-client-urls={client}", f"--advertise-client-urls={client}"], {}),
                                           ("peer", [], {"name": "a", "peers": f"a={peer}"})):
-            with orlop.Server(directory, flags, **options) as server, server.client() as store:
+            with orlop.Server(*filter(None, [directory]), flags=flags, **options) as server, server.client() as store:
                 server.wait()
                 store.txn(then=puts[:128])
                 assert "too many operations" in fails("INVALID_ARGUMENT", store.txn, then=puts[:129]), directory
@@ -52,7 +54,7 @@ def a_temporary_store_syncs_its_backup_but_not_its_wal():
     python('''
         def synced_during_puts(directory):
             os.mkdir(backup := os.path.abspath(f"backup-{directory}"))
-            with orlop.Server(directory, backup_target=f"file://{backup}") as server, server.client() as store:
+            with orlop.Server(*filter(None, [directory]), backup_target=f"file://{backup}") as server, server.client() as store:
                 open(sys.argv[1], "w").close()
                 for i in range(50):
                     store.put("k", "v")
@@ -110,3 +112,38 @@ def short_runs_leave_few_files_and_reading_runs_write_none():
             seen.add(tables()[-1])
         assert len(seen) <= 8, seen
     ''')
+
+
+QUEUE_RUN = """
+    from testlib import ORLOPUTL, attempt
+    directory, number, end, target = sys.argv[1:]
+    server = orlop.Server(directory, backup_target=target or None)
+    store = server.client()
+    for batch in range(100):
+        store.txn(then=[orlop.Put(f"outbox/{batch}/{i}", os.urandom(8000)) for i in range(10)])
+    store.delete("outbox/", prefix=True)
+    store.put(f"done/{number}", "")
+    store.compact(store.revision(), physical=True)
+    if target:  # a close gives the upload only five seconds
+        until(lambda: f"done/{number}" in attempt(ORLOPUTL, "backup", "dump", f"--target={target}").stdout, "the backup", poll_seconds=1)
+    if end == "close":
+        server.close()
+"""
+
+
+@test
+def short_runs_of_a_queue_return_their_space():
+    """As docs/embed/queue.md says. Each run writes 8 MB in small appends, and may end before the first periodic maintenance."""
+    runs, stores, backup = 5, Path(folder()), f"file://{folder()}"
+    for name, *arguments in ("closed", "close", ""), ("exited", "exit", ""), ("backed-up", "close", backup):
+        for number in range(runs):
+            python(QUEUE_RUN, stores / name, number, *arguments)
+        for part in "kv", "wal":
+            size = sum(file.stat().st_size for file in (stores / name / "member" / part).iterdir())
+            expect(size < 30 << 20, f"{name}: {part} has {size} bytes")
+    run(ORLOPUTL, "backup", "restore", f"--target={backup}", f"--data-dir={stores}/restored")
+    python(f'''
+        for directory in sys.argv[1:]:
+            with orlop.Server(directory) as server:
+                assert server.client().count("done/") == {runs}, directory
+    ''', *(stores / name for name in ("closed", "exited", "backed-up", "restored")))

@@ -46,6 +46,11 @@ static void use_and_misuse()
     const orlop::client c = server.client(120000);
 
     assert(c.members()[0].name == options.name && std::filesystem::exists("data"));
+    assert(c.create("once", "a", {{ORLOP_PUT_TTL, 600}}) && !c.create("once", "b"));
+    assert(c.replace("once", "a", "b", {{ORLOP_IGNORE_LEASE}}) && c.list("once").pairs()[0].lease != 0);
+    assert(c.add("n", 5, std::chrono::minutes(10)) == 5 && c.add("n") == 6 && c.list("n").pairs()[0].lease != 0);
+    const orlop::reply view = c.follow("").view(c.revision());
+    assert(view.prefix("on").count() == 1 && view.range("a", "p").count() == 2);
     fill_and_repair(c);
     const auto size = static_cast<std::uintmax_t>(c.snapshot("saved.db"));
     assert(size == std::filesystem::file_size("saved.db"));
@@ -57,6 +62,7 @@ static void use_and_misuse()
     first.client().put("k", "v");
     assert(second.client().get("k") == "v");
 
+    assert(fails("null pointer", [] { orlop::server{static_cast<const char *>(nullptr)}; }));
     options = {};
     assert(fails("data_dir is empty", [&] { orlop::server{options}; }));
     options.temporary = true;

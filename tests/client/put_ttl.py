@@ -23,6 +23,7 @@ USERS = '''
         run(ORLOPCTL, f"--endpoints={url}", "--user=root:secret", "role", "add", "other")
         check(app)
         fails("PERMISSION_DENIED", app.put, "other", "v", ttl=600)
+        assert app.put("app/k", "v") == app.revision()
 '''
 
 

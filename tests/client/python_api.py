@@ -51,6 +51,20 @@ def scenario(name, source):
         add_test(f"python_{name}_on_{server}", lambda path=path: python(program, Member(program=path).start().url))
 
 
+scenario("views_have_ranges_and_a_delete_has_parts", '''
+    await do(etcd.put_all({key: "" for key in ("a", "b/1", "b/2", "b0", "c")}))
+    cache = await do(etcd.follow(""))
+    view = await do(cache.view(await do(etcd.revision())))
+    names = lambda pairs: b" ".join(pair.key for pair in pairs).decode()
+    found = view.pairs("b/"), view.pairs("x"), view.range("", "b/2"), view.range("b/2", "\\0"), view.range("c", "a")
+    assert list(map(names, found)) == ["b/1 b/2", "", "a b/1", "b/2 b0 c", ""] and len(view.pairs()) == 5
+    cache.close()
+    last = etcd.scan("b", descending=True, limit=2)
+    assert names([pair async for pair in last] if hasattr(last, "__anext__") else last) == "b0 b/2"
+    assert await do(etcd.delete("b", True, in_parts=True)) == 3 and await do(etcd.delete("a", in_parts=True)) == 1
+    assert names(other.pairs("")) == "c"
+''')
+
 scenario("sessions_stand_for_leases_and_puts_have_a_ttl", '''
     session = await do(etcd.session(600))
     await do(etcd.put("a", "1", session))

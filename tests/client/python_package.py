@@ -258,19 +258,20 @@ def each_kind_of_failure_has_its_class():
     python('''
         import pickle
 
-        def raises(kind, function, *arguments, **options):
+        def raises(kind, function, *arguments, or_kind=None, **options):
             try:
                 function(*arguments, **options)
             except orlop.Error as error:
                 copy = pickle.loads(pickle.dumps(error))
-                assert type(error) is type(copy) is kind and (copy.code, str(copy)) == (error.code, error.args[0]), repr(error)
+                assert type(error) in (kind, or_kind) and type(error) is type(copy), repr(error)
+                assert (copy.code, str(copy)) == (error.code, error.args[0]), repr(error)
                 return
             raise AssertionError(f"no {kind}")
 
         for login in {}, {"user": "root", "password": "wrong"}, {"user": "guest", "password": "secret"}, {"token": "made up"}:
             raises(orlop.PermissionDenied, orlop.Client(sys.argv[1], **login).put, "k", "v")
-        for timeout in 0, -1:
-            raises(orlop.Unavailable, orlop.Client("unix://nobody", timeout=600).status, timeout=timeout)
+        for timeout in 0, -1:  # the deadline may pass before the connection fails
+            raises(orlop.Unavailable, orlop.Client("unix://nobody", timeout=600).status, timeout=timeout, or_kind=orlop.UnavailableTimeout)
         with orlop.Server(flags=["--quota-backend-bytes=1000000"]) as server, server.client() as etcd:
             with etcd.acquire("l"):
                 raises(orlop.LockHeld, etcd.acquire, "l", timeout=0)

@@ -213,3 +213,26 @@ def a_scan_goes_on_after_a_cancelled_read_and_times_out_on_a_frozen_server():
 
         asyncio.run(main())
     ''', member.url, member.server.process.pid)
+
+
+@test
+def a_failed_async_scan_leaves_no_trace():
+    python("""
+        async def count(store, revision):
+            try:
+                return len([pair async for pair in store.scan("k", revision=revision)])
+            except orlop.Compacted:
+                return -1
+
+        async def main():
+            with orlop.Server() as server:
+                async with server.async_client() as store:
+                    old = await store.put("k", "a")
+                    await store.compact(await store.put("k", "b"))
+                    assert await count(store, old) == -1
+                    gc.collect()
+                    for _ in range(3):  # the loop closes the dropped generator in a task
+                        await asyncio.sleep(0)
+                    gc.collect()
+        asyncio.run(main())
+    """)

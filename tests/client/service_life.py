@@ -227,6 +227,38 @@ def a_logger_survives_a_fork_and_an_exit_without_close():
 
 
 @test
+def a_logger_gets_messages_and_fields_also_in_a_subinterpreter():
+    python("""
+        source = '''if True:
+            import logging, orlop
+            records, log = [], logging.Logger("store")
+            log.handle = records.append
+            orlop.Server(log=log).close()
+            closed = next(record for record in records if record.orlop["msg"] == "closed etcd server")
+            assert closed.getMessage().startswith("closed etcd server") and f' name="{closed.orlop["name"]}"' in closed.getMessage()
+        '''
+        exec(source, {})
+        if sys.version_info >= (3, 14):
+            from concurrent import interpreters
+            other = interpreters.create()
+            other.exec(source)
+            other.close()
+    """)
+
+
+@test
+def a_data_directory_of_none_is_refused():
+    python("""
+        try:
+            orlop.Server(os.getenv("UNSET_DATA_DIR"))
+        except TypeError as error:
+            assert "data_dir is None" in str(error)
+        else:
+            raise AssertionError("a temporary store was opened")
+    """)
+
+
+@test
 def a_store_with_a_wal_directory_is_not_temporary():
     python("""assert "needs data_dir" in fails("FAILED_PRECONDITION", orlop.Server, flags=["--wal-dir=wal"])""")
 

@@ -147,17 +147,12 @@ def a_write_that_is_sent_after_its_owner_has_left_goes_to_the_next():
 @test
 def a_takeover_keeps_the_remaining_ttl():
     python(OTHER + '''
-        from testlib import ORLOPCTL, run
-        def index():
-            return run(ORLOPCTL, "--endpoints=data", "--command-timeout=120s", "endpoint", "status", "-w", "fields").split("Applied")[1]
         owner = other("data")
         with orlop.Client("unix://data/orlop.sock", timeout=120) as store:
             began, lease = time.monotonic(), store.grant(600)
             def left():
                 return store.time_to_live(lease).ttl
             until(lambda: left() < 598, "time passes")
-            before = index()
-            until(lambda: index() != before, "a checkpoint")
             kill(owner)
             owner = other("data")
             assert (first := left()) < 599
@@ -261,7 +256,7 @@ def options_must_agree_while_the_store_is_open():
         def refusal(*arguments, **options):
             return fails("FAILED_PRECONDITION", orlop.Server, *arguments, **options)
         with orlop.Server("data", ["--memory-budget=256MiB"], name="a", shared=True):
-            orlop.Server(None, ["--name", "a", "--log-level=fatal", "--data-dir=./data", "--memory-budget=268435456"],
+            orlop.Server(flags=["--name", "a", "--log-level=fatal", "--data-dir=./data", "--memory-budget=268435456"],
                          shared=True).close()
             text = refusal("data", name="a", shared=True)
             assert "has the default, and they have --memory-budget=268435456" in text, text

@@ -81,15 +81,16 @@ def every_one_of_many_ttls_survives_a_restart():
 
 
 @test
-def a_store_with_a_listener_restarts_its_ttls_as_etcd_does():
+def a_store_with_a_listener_restarts_only_its_short_ttls():
     python(OTHER + '''
         with orlop.Server("data", LISTENING) as server, server.client() as store:
-            store.grant(600, 7)
-            until(lambda: store.time_to_live(7).ttl < 598, "time to pass")
+            store.grant(600, 7), store.grant(60, 8)
+            until(lambda: store.time_to_live(8).ttl < 58, "time to pass")
             assert not os.path.exists("data/orlop.sock")
         began = time.monotonic()
         with orlop.Server("data", LISTENING) as server:
-            assert server.client().time_to_live(7).ttl >= 599 - (time.monotonic() - began)
+            assert server.client().time_to_live(8).ttl >= 59 - (time.monotonic() - began)
+            assert server.client().time_to_live(7).ttl < 598
     ''')
 
 
@@ -113,9 +114,8 @@ def an_idle_store_without_leases_writes_nothing():
     python('''
         with orlop.Server("data") as server, server.client() as store:
             store.revoke(store.grant(600))
-            store.delete("absent")  # follows any checkpoint that was proposed while the revoke was in flight
             index = store.status().raft_index
-            time.sleep(1.1)  # a store with a lease has written eight checkpoints by now
+            time.sleep(1.1)  # the leader has looked at its clocks by now
             assert store.status().raft_index == index
     ''')
 

@@ -33,7 +33,7 @@ def a_start_is_no_problem_until_it_has_lasted() -> None:
         began = time.monotonic()
         with orlop.Server("data", ["--log-level=fatal"], name="a", peers=sys.argv[1]) as server:
             found = until(lambda: [problem for problem in server.problems() if problem.code == "not_running"], "the problem")
-            assert time.monotonic() - began >= 10 and found[0].level == orlop.ProblemLevel.WARN, found
+            assert time.monotonic() - began >= 10 and found[0].level == orlop.ProblemLevel.BAD, found
     """, ",".join(f"{name}=http://127.0.0.1:{free_port()}" for name in "abc"))
 
 
@@ -95,7 +95,7 @@ def python_exits_from_the_failure_callback_beside_a_stuck_logger() -> None:
     program = spawn_python("""
         import atexit, types
         atexit.register(print, "cleaned up")
-        stuck = types.SimpleNamespace(log=lambda *_: threading.Event().wait())
+        stuck = types.SimpleNamespace(log=lambda *_, **__: threading.Event().wait())
         server = orlop.Server("data", log=stuck, failed=lambda _: sys.exit(7))
         os.remove("data/member/orlop.incarnation")
         threading.Event().wait()

@@ -10,6 +10,7 @@ from testlib import BUILD, ETCDCTL, ROOT, Server, expect, run
 from testlib.clock import Clock
 
 INSTALL = "docs/start/install.md"
+UNINSTALLED_PACKAGE = {"LD_LIBRARY_PATH": f"{BUILD}/client", "PYTHONPATH": f"{ROOT}/client/python", "PYTHONDONTWRITEBYTECODE": "1"}
 LOCAL_CLUSTER = "docs/internals/local-cluster.md"
 
 
@@ -65,11 +66,23 @@ def install_and_embed(site: Site) -> None:
     expect("hello" in site.shell("python3 store.py"), "the README's program does not print the value")
 
 
+@procedure(("docs/embed/cache.md",))
+def the_rate_limiter_counts(site: Site) -> None:
+    site.env |= UNINSTALLED_PACKAGE
+    site.follow("docs/embed/cache.md", "Count requests")
+
+
+@procedure(("docs/embed/queue.md",))
+def the_outbox_is_drained(site: Site) -> None:
+    site.env |= UNINSTALLED_PACKAGE
+    site.follow("docs/embed/queue.md", "Add and take items")
+
+
 @procedure(("docs/embed/service.md",))
 def an_embedded_store_restores_itself(site: Site) -> None:
     """The second run's clock is ahead, as on a machine that is set up ten minutes later."""
     clock = Clock()
-    site.env |= {"LD_LIBRARY_PATH": f"{BUILD}/client", "PYTHONPATH": f"{ROOT}/client/python", "PYTHONDONTWRITEBYTECODE": "1", **clock.env}
+    site.env |= UNINSTALLED_PACKAGE | clock.env
     site.follow("docs/embed/service.md", "Restore it", 1)
     clock.set_offset(600)
     site.follow("docs/embed/service.md", "Restore it", 2)

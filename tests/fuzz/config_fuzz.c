@@ -51,7 +51,7 @@ static void load_file(struct bytes text)
 
 static void load_words(struct bytes text, bool as_environment)
 {
-    char *copy = mem_zalloc(text.len + 1), *words[WORDS_MAX + 2] = {(char *)(uintptr_t) "orlop"}, *none[] = {NULL};
+    char *copy = mem_zalloc(text.len + 1), *words[WORDS_MAX + 2] = {(char *)(uintptr_t)"orlop"}, *none[] = {NULL};
     struct config *c;
     struct config_exit e;
     int count = 1;

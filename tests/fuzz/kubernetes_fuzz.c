@@ -2,7 +2,7 @@
  * character for the terminal. */
 #include <assert.h>
 
-#include "cmd/orlopctl/print/kubernetes.h"
+#include "cmd/orlopctl/objects/kubernetes.h"
 #include "cmd/orlopctl/restore/undo/object.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);

@@ -1,6 +1,7 @@
 """Linters for the language packages, tests/lib, and every file added after release d60e420. Older scripts are left as they are."""
 import os
 from pathlib import Path
+from typing import Any
 
 from clang_tidy import CLANG_TIDY
 from testlib import BUILD, CACHE, ROOT, expect, fixture, folder, installed, python_tool, run, test
@@ -10,7 +11,7 @@ ALWAYS = ("client/python", "client/go", "client/rust", "tests/lib", ":!tests/lib
 JAVASCRIPT_TOOLS = ("eslint@10.17.0", "@eslint/js@10.0.1", "globals@17.16.0")
 INTERPRETERS = {".py": ("python",), ".sh": ("/sh", "bash")}
 KUBERNETES_FLAGS = "-gcflags=k8s.io/...=-l -dwarf=false"  # as in tests/apps/kubernetes/build, so that Go's cache has the packages
-SECONDS = 1200  # a first run downloads or compiles
+SECONDS = 1200  # a first run downloads or compiles, and CI may leave a linter a tenth of a core
 
 
 def git(*words: str) -> list[str]:
@@ -48,24 +49,28 @@ def files_of(suffix: str) -> list[str]:
     return found
 
 
+def lint(*command: object, **options: Any) -> None:
+    run(*command, seconds=SECONDS, **options)
+
+
 @test
 def ruff():
-    run(python_tool("ruff"), "check", "--no-cache", "--output-format=concise", *files_of(".py"), cwd=ROOT)
+    lint(python_tool("ruff"), "check", "--no-cache", "--output-format=concise", *files_of(".py"), cwd=ROOT)
 
 
 @test
 def mypy():
     """Source only: tests need no annotations."""
     program, cache = python_tool("mypy", "pytest"), f"--cache-dir={CACHE}/mypy"
-    run(program, cache, "--strict", "client/python/orlop", "client/python/pytest_orlop.py", "client/python/build_backend.py", cwd=ROOT)
+    lint(program, cache, "--strict", "client/python/orlop", "client/python/pytest_orlop.py", "client/python/build_backend.py", cwd=ROOT)
     scripts = [name for name in files_of(".py") if not name.startswith(("tests/", "client/python/"))]
-    run(program, cache, "--disallow-untyped-defs", "--follow-imports=silent", "--scripts-are-modules", *scripts, cwd=ROOT,
-        env={"MYPYPATH": "client/python:tests/lib/python"})
+    lint(program, cache, "--disallow-untyped-defs", "--follow-imports=silent", "--scripts-are-modules", *scripts, cwd=ROOT,
+         env={"MYPYPATH": "client/python:tests/lib/python"})
 
 
 @test
 def shellcheck():
-    run("shellcheck", "--format=gcc", *files_of(".sh"), cwd=ROOT)
+    lint("shellcheck", "--format=gcc", *files_of(".sh"), cwd=ROOT)
 
 
 def uses_liborlop(package: Path) -> bool:
@@ -78,19 +83,19 @@ def go_vet():
     packages = {Path(ROOT, name).parent for name in files_of(".go") if "//go:build tools" not in Path(ROOT, name).read_text()}
     for package in sorted(packages):
         cgo = {"CGO_ENABLED": "1", "PKG_CONFIG_PATH": f"{BUILD}/meson-uninstalled"} if uses_liborlop(package) else {}
-        run(os.environ.get("GO", "go"), "vet", "-trimpath", KUBERNETES_FLAGS, ".", cwd=package, env=cgo, seconds=SECONDS)
+        lint(os.environ.get("GO", "go"), "vet", "-trimpath", KUBERNETES_FLAGS, ".", cwd=package, env=cgo)
 
 
 @test
 def clippy():
-    run("cargo", "clippy", "--quiet", "--offline", "--all-targets", "--all-features", "--", "--deny=warnings", cwd=f"{ROOT}/client/rust",
-        env={"ORLOP_LIB_DIR": f"{BUILD}/client", "CARGO_TARGET_DIR": folder()}, seconds=SECONDS)
+    lint("cargo", "clippy", "--quiet", "--offline", "--all-targets", "--all-features", "--", "--deny=warnings", cwd=f"{ROOT}/client/rust",
+         env={"ORLOP_LIB_DIR": f"{BUILD}/client", "CARGO_TARGET_DIR": folder()})
 
 
 @test
 def clippy_on_the_benchmark():
-    run("cargo", "clippy", "--quiet", "--locked", "--", "--deny=warnings", cwd=f"{ROOT}/bench/interfaces/rust",
-        env={"ORLOP_LIB_DIR": f"{BUILD}/client", "CARGO_TARGET_DIR": folder()}, seconds=SECONDS)
+    lint("cargo", "clippy", "--quiet", "--locked", "--", "--deny=warnings", cwd=f"{ROOT}/bench/interfaces/rust",
+         env={"ORLOP_LIB_DIR": f"{BUILD}/client", "CARGO_TARGET_DIR": folder()})
 
 
 @test
@@ -98,9 +103,9 @@ def eslint():
     tools = installed("eslint", JAVASCRIPT_TOOLS, ("npm", "install", "--prefix", ".", *JAVASCRIPT_TOOLS))
     (tools / "eslint.config.cjs").write_text(
         'module.exports = [require("@eslint/js").configs.recommended, {languageOptions: {globals: require("globals").browser}}];\n')
-    run(tools / "node_modules/.bin/eslint", "--config", tools / "eslint.config.cjs", *files_of(".js"), cwd=ROOT)
+    lint(tools / "node_modules/.bin/eslint", "--config", tools / "eslint.config.cjs", *files_of(".js"), cwd=ROOT)
 
 
 @test
 def clang_tidy_on_cpp():
-    run(CLANG_TIDY, "-quiet", "--header-filter=orlop.hpp", *files_of(".cpp"), "--", "-std=c++23", "-Iclient", "-Iclient/cpp", cwd=ROOT)
+    lint(CLANG_TIDY, "-quiet", "--header-filter=orlop.hpp", *files_of(".cpp"), "--", "-std=c++23", "-Iclient", "-Iclient/cpp", cwd=ROOT)

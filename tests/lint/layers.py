@@ -84,7 +84,7 @@ ALLOWED: dict[str, list[str]] = {
     "cmd/orlop/gateway": [*BASE, "base/cli", "admin/managed", "proto", "server/net/loop", "client/grpc"],
     "cmd/orlop": [*BASE, "admin/conditions", "admin/managed", "base/cli", *NET, "cmd/orlop/gateway", "server/auth", "server/builder",
                   "server/config", "server/drivers", "server/log", "server/start", "cmd/orloputl", "client/grpc"],
-    "client/grpc": BASE,
+    "client/grpc": [*BASE, "proto"],
     "client": [*BASE, "proto", "client/grpc"],
     "cmd/orlopctl": [*BASE, "admin", "admin/activity", "admin/conditions", "admin/kept", "admin/managed", "base/cli", "proto", "client"],
     # The one place where the client meets the server: a member inside the host's process.
@@ -126,7 +126,8 @@ COMMENT_OR_STRING = re.compile(r'''/\*.*?\*/|"(?:\\.|[^"\\\n])*"|'\\?.'|//[^\n]*
 # check covers the names of functions as well as the includes.
 CTL = "cmd/orlopctl/"
 CTL_FLOORS = [[""], ["objects/", "print/"], ["host/"], ["past/"], ["etcdctl/", "extra/", "probe."], ["k3s/"], ["restore/"],
-              ["cluster/plans/"], ["cluster/", "adopt/", "doctor/", "recover/"], ["clusters.", "shell/"], ["commands.c", "main.c"]]
+              ["changes/", "cluster/plans/"], ["cluster/", "adopt/", "doctor/", "recover/"], ["clusters.", "shell/"],
+              ["commands.c", "main.c"]]
 CTL_CIRCLE_FILES_MAX = 8  # files that call each other in a circle can only be read together
 PUBLIC_FUNCTION = re.compile(r"^(?!static)\w[^\n(;=]*\b(\w+_\w+)\([^;{]*\)\n\{", re.M)
 

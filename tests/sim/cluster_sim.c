@@ -102,7 +102,7 @@ static void end(void *run, struct seeds_end *out)
                               .reason = s->reason,
                               .hash = s->hash,
                               .tape = &s->tape,
-                              .lines = (const char(*)[SEEDS_LINE_BYTES])s->lines,
+                              .lines = (const char (*)[SEEDS_LINE_BYTES])s->lines,
                               .line_count = s->line_count,
                               .line_cap = CS_TRACE_LINES};
 }

@@ -575,7 +575,7 @@ struct cs {
     int64_t acked_rev;
     struct {
         uint64_t leader;
-    } * terms; /* by term */
+    } *terms; /* by term */
     size_t term_cap;
     uint64_t led_us; /* since when the last leader leads */
     bool liveness, has_witness, healing, finished;

@@ -5,7 +5,13 @@
 #include "server/apply/txn_check.h"
 #include "tests/sim/cluster_sim.h"
 
-enum { OWN_KEYS = 2, SHARED_KEYS = CS_KEYS - CS_CLIENTS * OWN_KEYS, RETRY_MS = 50, LEASE_LATE_S = 12 };
+enum {
+    OWN_KEYS = 2,
+    SHARED_KEYS = CS_KEYS - CS_CLIENTS * OWN_KEYS,
+    RETRY_MS = 50,
+    LEASE_LATE_S = 12,
+    KEYLESS_WAIT_S = 10
+};
 
 static uint32_t draw(struct cs *s, uint32_t bound)
 {
@@ -322,6 +328,8 @@ static struct bytes grant_body(struct cs_client *c, struct arena *a)
     c->lease = &s->leases[s->lease_count++];
     *c->lease = (struct cs_lease){
         .id = 1000 + s->lease_count, .ttl = 1 + draw(s, s->options.lease_ttl_s), .touched_us = s->now_us};
+    if (s->lease_count % 3 == 0) /* it is dated */
+        c->lease->id += (int64_t)PER_KEY_LEASE_PREFIX << PER_KEY_LEASE_SHIFT;
     q.id = c->lease->id;
     q.ttl = c->lease->ttl;
     c->cost = LEASE_GRANT_COST;
@@ -638,7 +646,9 @@ void cs_leases_end(struct cs *s)
     for (uint32_t i = 0; i < s->lease_count; i++) {
         const struct cs_lease *l = &s->leases[i];
         uint64_t from_us = l->touched_us > s->led_us ? l->touched_us : s->led_us;
-        if (s->now_us < from_us + (uint64_t)(l->ttl + LEASE_LATE_S) * 1000000)
+        /* A per-key lease without a key waits for its put. */
+        const int64_t late_s = LEASE_LATE_S + (lease_id_is_per_key(l->id) ? KEYLESS_WAIT_S : 0);
+        if (s->now_us < from_us + (uint64_t)(l->ttl + late_s) * 1000000)
             continue;
         cs_cover(s, CS_COVER_LEASES_ENDED);
         CS_CHECK(s, "L3 late", u64_map_get(&s->model.leases, (uint64_t)l->id) == NULL,
@@ -683,7 +693,9 @@ static void renewed(struct lease_call *call, enum status status, Etcdserverpb__L
         node_raft_status(member_of(c)->node, &st);
         if (st.role != RAFT_LEADER)
             cs_cover(s, CS_COVER_LEASES_RENEWED_ELSEWHERE);
-        CS_CHECK(s, "L2 lease", reply->ttl > 0 ? reply->ttl == c->lease->ttl : !there,
+        /* Behind a slow disk, a dated lease is renewed for less. */
+        const int64_t ttl_min = lease_id_is_per_key(c->lease->id) ? 1 : c->lease->ttl;
+        CS_CHECK(s, "L2 lease", reply->ttl > 0 ? reply->ttl >= ttl_min && reply->ttl <= c->lease->ttl : !there,
                  "a renewal of lease %" PRId64 " says ttl %" PRId64 ", granted %" PRId64 "%s", c->lease->id, reply->ttl,
                  c->lease->ttl, there ? ", it is there" : "");
         CS_CHECK(s, "L2 revoked", reply->ttl == 0 || c->lease->revoked_us == 0 || c->lease->revoked_us >= c->call_us,

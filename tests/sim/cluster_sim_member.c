@@ -352,6 +352,8 @@ struct boot_options cs_member_boot_options(struct cs_member *m)
         .run_bytes_max = o->run_bytes,
         .limits = {.snapshot_count = o->snapshot_count,
                    .catchup_entries = o->catchup_entries,
+                   .catchup_bytes_max = (uint64_t)(o->catchup_entries % 3) * o->segment_bytes,
+                   .catchup_needs_peers = o->catchup_entries % 2 == 0,
                    .flush_entries = o->flush_entries},
     };
 }
@@ -372,6 +374,23 @@ static uint64_t running_wall_ms(void *ctx)
     const struct cs_member *m = ctx;
 
     return (uint64_t)(m->wall_offset_ms + (int64_t)(m->sim->now_us / 1000));
+}
+
+/* The dates of leases have a clock of their own, which is right. ttl_cluster_sim has the wrong ones. */
+static struct clock_reading read_clocks(void *ctx)
+{
+    struct cs_member *m = ctx;
+
+    return (struct clock_reading){(uint64_t)m->life << 8 | (m->place + 1), cs_member_ms(m) + 1,
+                                  UNIX_START_MS * 1000ull + m->sim->now_us / 1000};
+}
+
+static bool peer_clock(void *ctx, uint64_t peer, struct peer_clock *out)
+{
+    const struct clock_reading now = read_clocks(ctx);
+
+    *out = (struct peer_clock){now.uptime_ms, now.unix_ms, 0};
+    return cs_net_connected_ms(ctx, peer) > 0;
 }
 
 static void open_node(struct cs_member *m)
@@ -416,6 +435,8 @@ static void open_node(struct cs_member *m)
         .members = cs_net_members,
         .fresh_ms = fresh_ms,
         .wall_ms = running_wall_ms,
+        .read_clocks = read_clocks,
+        .peer_clock = peer_clock,
         .can_rejoin = s->options.auto_join_ms != 0,
         .ready = ready,
         .ended = ended,
@@ -584,6 +605,7 @@ static void close_node(struct cs_member *m, bool clean)
     end_thread(&m->storage);
     end_thread(&m->wal);
     free_works(&m->finished);
+    m->booted.may_trim_wal = node_is_alone(m->node);
     node_free(m->node);
     m->node = NULL;
     boot_close(&m->booted, clean);

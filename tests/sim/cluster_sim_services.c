@@ -141,7 +141,7 @@ static void renew_due(struct cs_services *v)
 
 void cs_services_lease_expired(struct cs *s, int64_t id)
 {
-    CS_CHECK(s, "SV2 leases", s->live.services == NULL || id < FIRST_LEASE_ID,
+    CS_CHECK(s, "SV2 leases", s->live.services == NULL || id < FIRST_LEASE_ID || lease_id_is_per_key(id),
              "lease %" PRId64 " expires, although it is renewed", id);
 }
 

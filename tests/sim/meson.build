@@ -25,11 +25,20 @@ test('clone_sim', clone_sim, suite: 'sim', args: ['--seeds', '30'], timeout: 600
 
 # These replace the same files of the libraries.
 ttl_mutant_sources = files('../../server/apply/applier.c', '../../server/apply/clock_reading.c', '../../server/node/lessor.c',
-    '../../server/node/node_checkpoint.c', '../../server/node/node_expiry.c', '../../server/node/node_key_leases.c',
+    '../../server/node/lessor_rows.c', '../../server/node/node_clocks.c', '../../server/node/node_request.c',
+    '../../server/apply/applier_member.c', '../../server/node/node_checkpoint.c', '../../server/node/node_expiry.c', '../../server/node/node_key_leases.c',
     '../../server/node/node_lease.c', '../../server/node/node_put_ttl.c')
-ttl_sim = executable('ttl_sim', 'ttl_sim.c', 'seeds.c', 'tape.c', ttl_mutant_sources, c_args: '-DMUTATIONS',
+ttl_mutants = static_library('ttl_mutants', 'ttl_member.c', 'seeds.c', 'tape.c', ttl_mutant_sources, c_args: '-DMUTATIONS',
     dependencies: [node_dep, fake_dep])
+ttl_sim = executable('ttl_sim', 'ttl_sim.c', c_args: '-DMUTATIONS', link_whole: ttl_mutants, dependencies: [node_dep, fake_dep])
 test('ttl_sim', ttl_sim, suite: 'sim', args: ['--seeds', '20'], timeout: 600)
+ttl_cluster_sim = executable('ttl_cluster_sim', 'ttl_cluster_sim.c', 'ttl_cluster_sim_leases.c', c_args: '-DMUTATIONS',
+    link_whole: ttl_mutants, dependencies: [node_dep, fake_dep])
+test('ttl_cluster_sim', ttl_cluster_sim, suite: 'sim', args: ['--seeds', '2'], timeout: 600)
+
+rise_sim = executable('rise_sim', 'rise_sim.c', 'seeds.c', 'tape.c', '../../server/node/node_rise.c', c_args: '-DMUTATIONS',
+    dependencies: [builder_dep, fake_dep])
+test('rise_sim', rise_sim, suite: 'sim', args: ['--seeds', '4'], timeout: 600)
 
 cluster_sim_sources = files('cluster_sim.c', 'cluster_sim_calm.c', 'cluster_sim_conf.c', 'cluster_sim_fault.c', 'cluster_sim_format.c', 'cluster_sim_space.c', 'cluster_sim_live.c', 'cluster_sim_lasting.c', 'cluster_sim_load.c',
     'cluster_sim_admission.c', 'cluster_sim_image.c', 'cluster_sim_join.c', 'cluster_sim_join_fault.c', 'cluster_sim_loops.c', 'cluster_sim_loss.c', 'cluster_sim_member.c', 'cluster_sim_memory.c', 'cluster_sim_raise.c', 'cluster_sim_recover.c', 'cluster_sim_restore.c',

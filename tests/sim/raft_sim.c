@@ -82,7 +82,7 @@ static void end(void *run, struct seeds_end *out)
                               .reason = sim->reason,
                               .hash = hash_of(sim),
                               .tape = &sim->tape,
-                              .lines = (const char(*)[SEEDS_LINE_BYTES])sim->lines,
+                              .lines = (const char (*)[SEEDS_LINE_BYTES])sim->lines,
                               .line_count = sim->line_count,
                               .line_cap = SIM_TRACE_LINES};
 }

@@ -1,4 +1,4 @@
-/* ttl_sim -- an embedded sole member that keeps TTLs (server/node/node_checkpoint.h), over stops, kills and boots.
+/* ttl_sim -- the TTLs of a lone store (server/node/lessor.h), over stops, kills, boots and suspends.
  *
  * The member is the real one, on a disk in memory. Clients grant leases, put the keys of per-key leases early or late, and
  * renew, also behind long writes. A boot may have no wall clock, or one that is behind until it is set. The data may also
@@ -8,8 +8,11 @@
  * The model has the earliest and the latest end of each lease, in true time. Every start checks:
  *
  *   1. No lease ends before its earliest end, unless a wrong clock has dated it.
- *   2. No lease ends after its latest end. Only a kill after a renewal, or a boot with a wrong clock, moves that.
+ *   2. No lease ends after its latest end. Only a kill after the renewal of a long lease, or a boot with a wrong clock,
+ *      moves that, and only until a start has committed its dates.
  *   3. The member is not ready while it has a lease that expired before the start.
+ *
+ * And while it runs, a long lease that was renewed gets no date, so that its renewals write only once.
  *
  * The command line is that of seeds.h. */
 #include <inttypes.h>
@@ -20,15 +23,14 @@
 #include "base/min.h"
 #include "base/mutant.h"
 #include "server/apply/applier_private.h"
-#include "server/node/boot.h"
 #include "server/node/node_checkpoint.h"
 #include "server/node/node_put_ttl.h"
 #include "server/node/stage_private.h"
 #include "tests/lib/fake/disk_memory.h"
-#include "tests/lib/fake/memory_backend.h"
 #include "tests/sim/seeds.h"
+#include "tests/sim/ttl_member.h"
 
-enum { LEASES = 6, RIVAL_TTL_S = 1000, HOUR_MS = 3600000, DAY_MS = 24 * HOUR_MS };
+enum { LEASES = 6, RIVAL_TTL_S = 1000, WATCH_MS = 1000, HOUR_MS = 3600000, DAY_MS = 24 * HOUR_MS };
 
 static const uint64_t epoch_ms = 1800000000000;
 
@@ -37,21 +39,18 @@ enum {
     COVER_KILL,
     COVER_BOOT,
     COVER_MOVE,
+    COVER_SUSPEND,
     COVER_KEPT,
     COVER_EXPIRED,
     COVER_SHORT_RENEWAL,
     COVER_PUT_TTL,
     COVER_DECLINED
 };
-static const char *const cover[] = {"stop",
-                                    "kill",
-                                    "boot",
-                                    "move to another machine",
-                                    "lease kept",
-                                    "lease expired",
-                                    "renewal behind a long write",
-                                    "put with a TTL",
-                                    "put with a TTL declined"};
+static const char *const cover[] = {"stop",           "kill",
+                                    "boot",           "move to another machine",
+                                    "suspend",        "lease kept",
+                                    "lease expired",  "renewal behind a long write",
+                                    "put with a TTL", "put with a TTL declined"};
 
 struct lease {
     struct sim *sim;
@@ -63,9 +62,12 @@ struct lease {
     bool is_renewing;
     uint64_t asked_ms; /* of the request or the renewal in flight */
     uint64_t earliest_ms, latest_ms;
-    uint64_t settled_earliest_ms; /* holds once the log is durable */
-    bool was_renewed;             /* since the last stop */
-    bool saw_boot, saw_wrong_clock;
+    uint64_t settled_earliest_ms;  /* holds once the log is durable */
+    bool is_renewal_open;          /* it may take effect at any time until the log is durable */
+    bool was_renewed, was_cleared; /* a long lease, in this run */
+    bool may_be_undated;           /* at the next start */
+    bool may_be_misdated;          /* after a boot with a wrong clock, or from one */
+    bool has_wrong_date, has_date_behind, saw_boot;
 };
 
 struct sim {
@@ -73,14 +75,10 @@ struct sim {
     struct seeds_totals *totals;
     jmp_buf failed;
     const char *failure, *reason;
-    uint64_t now_ms, boot, boot_ms;
+    uint64_t now_ms, boot, boot_ms, suspended_ms;
     enum { WALL_RIGHT, WALL_UNKNOWN, WALL_BEHIND } wall;
-    struct disk *disk;
-    struct kv_place place;
-    struct booted booted;
-    struct node *node;
-    struct list posted, finished;
-    bool is_ready, is_busy; /* busy: with a long write */
+    struct ttl_member member;
+    bool is_busy; /* with a long write */
     struct lease leases[LEASES];
     int64_t lease_count;
     int64_t chosen_id; /* by the member, for the last put with a TTL */
@@ -108,149 +106,113 @@ static uint32_t draw(struct sim *s, uint32_t bound)
 
 /* --- the member ------------------------------------------------------------------------------- */
 
-static void post(void *ctx, struct stage_work *w)
+static void advance(struct sim *s, uint64_t ms)
 {
-    list_add_tail(&((struct sim *)ctx)->posted, &w->link);
-}
-
-static void on_ready(void *ctx)
-{
-    ((struct sim *)ctx)->is_ready = true;
-}
-
-static void on_end(void *ctx, const struct node_end *end)
-{
-    CHECK(ctx, end == NULL, "the member has failed");
-}
-
-static uint64_t fresh_ms(void *ctx)
-{
-    return ((struct sim *)ctx)->now_ms;
+    s->now_ms += ms;
+    s->member.now_ms = s->now_ms - s->suspended_ms;
 }
 
 static struct clock_reading read_clocks(void *ctx)
 {
-    const struct sim *s = ctx;
+    const struct sim *s = LIST_ENTRY(ctx, struct sim, member);
     const uint64_t unix_ms = epoch_ms + s->now_ms - (s->wall == WALL_BEHIND ? HOUR_MS : 0);
 
     return (struct clock_reading){s->boot, s->now_ms - s->boot_ms, s->wall == WALL_UNKNOWN ? 0 : unix_ms};
 }
 
-static err_t open_tables(void *ctx, const char *name, bool read_only, char *report, size_t report_size,
-                         struct kv_backend **out)
+static void observe(struct ttl_member *m, const struct lease_change *change)
 {
-    struct sim *s = ctx;
-    char dir[64];
+    struct sim *s = LIST_ENTRY(m, struct sim, member);
 
-    snprintf(dir, sizeof dir, "member/%s", name);
-    return memory_backend_open(s->disk, dir, s->now_ms, read_only, report, report_size, out);
+    EACH_LEASE(l, s) {
+        if (l->id != change->id || change->kind != LEASE_CHECKPOINTED || !l->was_renewed)
+            continue;
+        CHECK(s, !l->was_cleared || change->checkpoint_ms == 0, "a renewed lease is dated again");
+        l->was_cleared |= change->checkpoint_ms == 0;
+    }
 }
 
 static void open_member(struct sim *s)
 {
-    static const char *const urls[] = {"http://localhost:2380"};
-    static const struct initial_member self = {"default", urls, 1};
-    static const struct initial_cluster initial = {&self, 1, "etcd-cluster", NULL};
-    const struct boot_options o = {.disk = s->disk,
-                                   .place = &s->place,
-                                   .wal_dir = "member/wal",
-                                   .snap_dir = "member/snap",
-                                   .segment_bytes = 16 * 1024,
-                                   .name = "default",
-                                   .initial = &initial,
-                                   .raft = {.seed = 1, .heartbeat_ms = 100, .election_ms = 1000},
-                                   .quota_bytes = INT64_MAX,
-                                   .limits = {.snapshot_count = 50, .flush_entries = 1 + draw(s, 60)}};
-    struct node_options n = {.name = "default",
-                             .client_urls = urls,
-                             .client_url_count = 1,
-                             .seed = s->now_ms << 16,
-                             .now_ms = s->now_ms,
-                             .request_bytes_max = 1 << 20,
-                             .inflight_bytes_max = 1 << 20,
-                             .quota_bytes = INT64_MAX,
-                             .request_timeout_ms = HOUR_MS,
-                             .compaction_batch = 20,
-                             .is_embedded = true,
-                             .post = post,
-                             .fresh_ms = fresh_ms,
-                             .read_clocks = read_clocks,
-                             .ready = on_ready,
-                             .ended = on_end,
-                             .ctx = s};
-    char report[512];
-
-    CHECK(s, boot_open(&o, report, sizeof report, &s->booted) == OK, "the data does not open");
-    n.member_id = s->booted.member_id;
-    n.cluster_id = s->booted.cluster_id;
-    n.raft = s->booted.raft;
-    n.stage = s->booted.stage;
-    CHECK(s, node_new(&n, s->booted.first, &s->node) == OK, "the node does not start");
-    s->booted.first = NULL;
-    s->booted.raft.entries = (struct raft_entries){0};
+    ttl_member_open(&s->member, 0, 1, 1 + draw(s, 60),
+                    (struct node_options){.incarnation = 1,
+                                          .request_timeout_ms = DAY_MS,
+                                          .is_embedded = true,
+                                          .keeps_ttls = true,
+                                          .read_clocks = read_clocks});
 }
 
-static void free_works(struct list *works)
+static uint64_t ttl_ms(const struct lease *l)
 {
-    LIST_EACH_SAFE(it, next, works) {
-        list_remove(it);
-        stage_work_free(LIST_ENTRY(it, struct stage_work, link));
+    return (uint64_t)l->ttl_s * 1000;
+}
+
+/* A renewed per-key date has a tenth of the TTL as slack, and at least a second. */
+static void follow_time(struct sim *s)
+{
+    EACH_LEASE(l, s) {
+        if (l->is_renewal_open)
+            l->latest_ms = s->now_ms + ttl_ms(l) + (lease_id_is_per_key(l->id) ? max_u64(ttl_ms(l) / 10, 1000) : 0);
+        l->has_wrong_date |= s->wall != WALL_RIGHT;
+        l->has_date_behind |= s->wall == WALL_BEHIND;
     }
 }
 
 static void close_member(struct sim *s, bool flushes)
 {
-    EACH_LEASE(l, s)
-    {
+    follow_time(s);
+    EACH_LEASE(l, s) {
         if (l->state == GRANTING || l->state == PUTTING)
-            node_forget(s->node, &l->request);
+            node_forget(s->member.node, &l->request);
         if (l->is_renewing)
             node_lease_forget(&l->renewal);
         l->state = l->state == LIVE ? LIVE : FREE;
-        l->is_renewing = false;
+        l->is_renewing = l->is_renewal_open = l->was_renewed = l->was_cleared = false;
         l->settled_earliest_ms = 0;
     }
     if (s->rival_waits)
-        node_forget(s->node, &s->rival);
+        node_forget(s->member.node, &s->rival);
     s->rival_waits = false;
-    free_works(&s->posted);
-    node_free(s->node);
-    boot_close(&s->booted, flushes);
-    s->node = NULL;
-    s->is_ready = s->is_busy = false;
+    ttl_member_close(&s->member, flushes);
+    s->is_busy = false;
 }
 
-/* Completes the work that was posted so far. A long write ends with that. */
+/* A long write ends with this. */
 static void run_stage(struct sim *s)
 {
-    struct list batch;
-
     s->is_busy = false;
-    s->booted.stage->o.applier->applying = 0;
-    list_init(&batch);
-    list_move_all(&batch, &s->posted);
-    while (!list_empty(&batch) && stage_run(s->booted.stage, &batch, &s->finished))
-        continue;
-    LIST_EACH_SAFE(it, next, &s->finished) {
-        list_remove(it);
-        node_done(s->node, s->now_ms, LIST_ENTRY(it, struct stage_work, link));
-    }
+    s->member.booted.stage->o.applier->applying = 0;
+    ttl_member_run_stage(&s->member);
+    CHECK(s, !s->member.has_failed, "the member has failed");
 }
 
+/* Afterwards the dates are durable, and were read from the present clocks. */
 static void settle(struct sim *s)
 {
-    for (node_turn(s->node, s->now_ms); !list_empty(&s->posted); node_turn(s->node, s->now_ms))
-        run_stage(s);
-    EACH_LEASE(l, s)
-    l->earliest_ms = max_u64(l->earliest_ms, l->settled_earliest_ms);
+    struct ttl_member *m = &s->member;
+
+    /* A renewal that is judged again in one turn may need a checkpoint in the next. */
+    for (int idle_turns = 0; idle_turns < 2; idle_turns++) {
+        for (node_turn(m->node, m->now_ms); !list_empty(&m->posted); node_turn(m->node, m->now_ms)) {
+            run_stage(s);
+            idle_turns = 0;
+        }
+    }
+    follow_time(s);
+    EACH_LEASE(l, s) {
+        l->earliest_ms = max_u64(l->earliest_ms, l->settled_earliest_ms);
+        l->is_renewal_open = l->may_be_misdated = false;
+        l->may_be_undated = l->was_renewed;
+        l->has_wrong_date = s->wall != WALL_RIGHT;
+        l->has_date_behind = s->wall == WALL_BEHIND;
+    }
 }
 
 static void pass_time(struct sim *s, uint64_t ms)
 {
-    s->now_ms += ms;
-    if (node_deadline_ms(s->node) <= s->now_ms)
-        node_timeout(s->node, s->now_ms);
-    node_turn(s->node, s->now_ms);
+    advance(s, ms);
+    ttl_member_tick(&s->member);
+    node_turn(s->member.node, s->member.now_ms);
 }
 
 /* --- clients ---------------------------------------------------------------------------------- */
@@ -271,12 +233,12 @@ static void learn_id(struct lease *l)
     struct sim *s = l->sim;
     struct arena arena = {0};
     struct kv_pair pair;
-    const err_t err = kv_view_get(node_view(s->node), key_of(l), 0, &arena, &pair);
+    const err_t err = kv_view_get(node_view(s->member.node), key_of(l), 0, &arena, &pair);
     int64_t ttl, left_ms;
 
     arena_deinit(&arena);
     CHECK(s, err == OK && lease_id_is_per_key(pair.lease), "a put with a TTL has no per-key lease");
-    CHECK(s, lessor_get(node_lessor(s->node), pair.lease, 0, &ttl, &left_ms) && ttl == l->ttl_s,
+    CHECK(s, lessor_get(node_lessor(s->member.node), pair.lease, 0, &ttl, &left_ms) && ttl == l->ttl_s,
           "a put with a TTL has the lease of another client");
     l->id = s->chosen_id = pair.lease;
     s->totals->cover[COVER_PUT_TTL]++;
@@ -295,19 +257,15 @@ static void request_done(struct node_request *request, enum status status, struc
     if (l->id == 0)
         learn_id(l);
     l->earliest_ms = end_after(l->asked_ms, l->ttl_s) - (was_put ? LEASE_DATE_LAG_MS : 0);
-    l->settled_earliest_ms = end_after(l->sim->now_ms, l->ttl_s) - LEASE_DATE_LAG_MS;
+    l->settled_earliest_ms = was_put ? end_after(l->sim->now_ms, l->ttl_s) - LEASE_DATE_LAG_MS : 0;
     l->latest_ms = end_after(l->sim->now_ms, l->ttl_s) + 1;
 }
 
 static void propose(struct lease *l, enum request_kind kind, const ProtobufCMessage *message)
 {
-    struct buf body = {0};
-
-    pb_encode(message, &body);
     l->asked_ms = l->sim->now_ms;
     l->request = (struct node_request){.done = request_done};
-    CHECK(l->sim, node_propose(l->sim->node, &l->request, kind, buf_bytes(&body), 0, false) == STATUS_OK, "refused");
-    buf_deinit(&body);
+    CHECK(l->sim, ttl_member_propose(&l->sim->member, &l->request, kind, message) == STATUS_OK, "refused");
 }
 
 static void grant(struct sim *s, struct lease *l)
@@ -316,12 +274,7 @@ static void grant(struct sim *s, struct lease *l)
 
     q.id = ++s->lease_count + (draw(s, 2) == 1 ? (int64_t)PER_KEY_LEASE_PREFIX << PER_KEY_LEASE_SHIFT : 0);
     q.ttl = 2 + draw(s, 20);
-    *l = (struct lease){.sim = s,
-                        .state = GRANTING,
-                        .id = q.id,
-                        .ttl_s = q.ttl,
-                        .key = s->lease_count,
-                        .saw_wrong_clock = s->wall != WALL_RIGHT};
+    *l = (struct lease){.sim = s, .state = GRANTING, .id = q.id, .ttl_s = q.ttl, .key = s->lease_count};
     propose(l, REQUEST_LEASE_GRANT, &q.base);
 }
 
@@ -345,11 +298,10 @@ static void put_with_ttl(struct sim *s, struct lease *l)
                         .ttl_s = 2 + draw(s, 20),
                         .key = ++s->lease_count,
                         .request.done = request_done,
-                        .asked_ms = s->now_ms,
-                        .saw_wrong_clock = s->wall != WALL_RIGHT};
+                        .asked_ms = s->now_ms};
     q.key = pb_binary(key_of(l));
     pb_encode(&q.base, &body);
-    status = node_propose_put_ttl(s->node, &l->request, buf_bytes(&body), l->ttl_s, 0);
+    status = node_propose_put_ttl(s->member.node, &l->request, buf_bytes(&body), l->ttl_s, 0);
     buf_deinit(&body);
     CHECK(s, status == STATUS_OK || status == STATUS_LEASE_NOT_FOUND, status_text(status));
     l->state = status == STATUS_OK ? PUTTING : FREE;
@@ -368,17 +320,14 @@ static void rival_done(struct node_request *request, enum status status, struct 
 static void grant_as_rival(struct sim *s)
 {
     Etcdserverpb__LeaseGrantRequest q = ETCDSERVERPB__LEASE_GRANT_REQUEST__INIT;
-    struct buf body = {0};
 
     if (s->rival_waits || s->chosen_id == 0)
         return;
     q.id = s->chosen_id + 1 + draw(s, 2);
     q.ttl = RIVAL_TTL_S;
-    pb_encode(&q.base, &body);
     s->rival = (struct node_request){.done = rival_done};
     s->rival_waits = true;
-    CHECK(s, node_propose(s->node, &s->rival, REQUEST_LEASE_GRANT, buf_bytes(&body), 0, false) == STATUS_OK, "refused");
-    buf_deinit(&body);
+    CHECK(s, ttl_member_propose(&s->member, &s->rival, REQUEST_LEASE_GRANT, &q.base) == STATUS_OK, "refused");
 }
 
 static void renewed(struct lease_call *c, enum status status, Etcdserverpb__LeaseTimeToLiveResponse *reply)
@@ -394,18 +343,20 @@ static void renewed(struct lease_call *c, enum status status, Etcdserverpb__Leas
 
 static void renew(struct lease *l)
 {
-    l->is_renewing = l->was_renewed = true;
+    l->is_renewing = l->is_renewal_open = true;
+    l->was_renewed = !lease_id_is_per_key(l->id);
+    l->may_be_undated |= l->was_renewed;
     l->asked_ms = l->sim->now_ms;
     l->renewal = (struct lease_call){.kind = ASK_LEASE_RENEW, .id = l->id, .done = renewed};
-    node_lease_call(l->sim->node, &l->renewal);
+    node_lease_call(l->sim->member.node, &l->renewal);
 }
 
 /* 0: it is gone. */
 static uint64_t end_of(const struct lease *l)
 {
-    int64_t ttl, left_ms;
+    int64_t left_ms;
 
-    return lessor_get(node_lessor(l->sim->node), l->id, 0, &ttl, &left_ms) ? (uint64_t)left_ms : 0;
+    return ttl_member_left_ms(&l->sim->member, l->id, &left_ms) ? l->sim->now_ms + (uint64_t)left_ms : 0;
 }
 
 /* Only every other lease is ever renewed. */
@@ -429,8 +380,7 @@ static void use_lease(struct sim *s)
 
 static void check_expiries(struct sim *s)
 {
-    EACH_LEASE(l, s)
-    {
+    EACH_LEASE(l, s) {
         if (l->state != LIVE || l->is_renewing || end_of(l) != 0)
             continue;
         CHECK(s, s->now_ms >= l->earliest_ms, "a lease has expired early");
@@ -444,8 +394,23 @@ static void check_expiries(struct sim *s)
 static void set_wall_clock(struct sim *s)
 {
     s->wall = WALL_RIGHT;
-    node_timeout(s->node, s->now_ms);
+    pass_time(s, WATCH_MS);
     settle(s);
+}
+
+/* The timers of undated leases stand still. */
+static void suspend(struct sim *s)
+{
+    const uint64_t slept_ms = 2000 + draw(s, 15000);
+
+    s->totals->cover[COVER_SUSPEND]++;
+    settle(s);
+    s->suspended_ms += slept_ms;
+    pass_time(s, slept_ms + WATCH_MS);
+    EACH_LEASE(l, s) {
+        l->latest_ms += l->may_be_undated ? slept_ms : 0;
+        CHECK(s, l->state != LIVE || end_of(l) <= max_u64(l->latest_ms, s->now_ms), "a suspend has extended a lease");
+    }
 }
 
 static void step(struct sim *s)
@@ -460,26 +425,29 @@ static void step(struct sim *s)
         pass_time(s, draw(s, 600));
     } else if (roll < 85) {
         run_stage(s);
-    } else if (roll < 97) {
+    } else if (roll < 96) {
         settle(s);
+    } else if (roll < 97) {
+        suspend(s);
     } else if (roll < 99) {
         s->is_busy = true;
-        s->booted.stage->o.applier->applying = 1;
+        s->member.booted.stage->o.applier->applying = 1;
     } else {
         set_wall_clock(s);
     }
-    node_check(s->node);
+    node_check(s->member.node);
+    follow_time(s);
     check_expiries(s);
 }
 
 static void check_start(struct sim *s, struct lease *l, uint64_t started_ms)
 {
-    const uint64_t end_ms = end_of(l), ttl_ms = (uint64_t)l->ttl_s * 1000;
+    const uint64_t end_ms = end_of(l);
 
-    if (l->was_renewed)
-        l->latest_ms = s->now_ms + ttl_ms;
-    if (l->saw_boot && l->saw_wrong_clock)
-        l->latest_ms = max_u64(l->latest_ms, s->boot_ms + ttl_ms);
+    if (l->may_be_undated || (l->may_be_misdated && s->wall != WALL_UNKNOWN))
+        l->latest_ms = max_u64(l->latest_ms, s->now_ms + ttl_ms(l));
+    else if (l->may_be_misdated)
+        l->latest_ms = max_u64(l->latest_ms, s->boot_ms + ttl_ms(l));
     CHECK(s, end_ms >= l->earliest_ms, "a start has shortened a lease");
     CHECK(s, end_ms <= l->latest_ms, "a start has extended a lease");
     CHECK(s, end_ms > started_ms, "the member serves an expired lease");
@@ -488,50 +456,53 @@ static void check_start(struct sim *s, struct lease *l, uint64_t started_ms)
 
 static void start(struct sim *s)
 {
-    const uint64_t started_ms = ++s->now_ms;
+    const uint64_t started_ms = s->now_ms + 1;
 
+    advance(s, 1);
     open_member(s);
-    for (int turn = 0; !s->is_ready; turn++) {
+    for (int turn = 0; !s->member.is_ready; turn++) {
         CHECK(s, turn < 100, "the member does not become ready");
         pass_time(s, 1);
         run_stage(s);
     }
     check_expiries(s);
     EACH_LEASE(l, s)
-    if (l->state == LIVE)
-        check_start(s, l, started_ms);
+        if (l->state == LIVE)
+            check_start(s, l, started_ms);
 }
 
 static void stop(struct sim *s)
 {
     settle(s);
-    node_checkpoint_ttls(s->node);
-    settle(s);
     EACH_LEASE(l, s)
-    {
-        if (l->state == LIVE && l->was_renewed)
-            l->latest_ms = end_of(l);
         l->was_renewed = false;
-    }
+    node_checkpoint_ttls(s->member.node);
+    settle(s);
     close_member(s, true);
 }
 
 static void boot_machine(struct sim *s, bool is_another)
 {
-    const bool was_behind = s->wall == WALL_BEHIND;
-
     s->totals->cover[is_another ? COVER_MOVE : COVER_BOOT]++;
-    disk_memory_crash(s->disk);
+    disk_memory_crash(s->member.disk);
     s->boot++;
     s->boot_ms = is_another ? s->now_ms - DAY_MS : s->now_ms;
     s->wall = is_another || draw(s, 2) == 0 ? WALL_RIGHT : draw(s, 2) == 0 ? WALL_UNKNOWN : WALL_BEHIND;
-    EACH_LEASE(l, s)
-    {
-        if (was_behind || (is_another && l->saw_wrong_clock))
+    EACH_LEASE(l, s) {
+        if (l->has_date_behind && s->wall == WALL_RIGHT)
             l->earliest_ms = 0;
         l->saw_boot = true;
-        l->saw_wrong_clock |= s->wall != WALL_RIGHT;
+        l->may_be_misdated |= l->has_wrong_date || s->wall != WALL_RIGHT;
     }
+}
+
+/* For a date of an earlier boot, that looks like time that has passed. */
+static void set_wall_clock_while_closed(struct sim *s)
+{
+    s->wall = WALL_RIGHT;
+    EACH_LEASE(l, s)
+        if (l->has_date_behind && l->saw_boot)
+            l->earliest_ms = 0;
 }
 
 static void live_one_run(struct sim *s)
@@ -546,20 +517,12 @@ static void live_one_run(struct sim *s)
         stop(s);
     else
         close_member(s, false);
-    s->now_ms += 1 + draw(s, draw(s, 2) == 1 ? 8000 : 20);
+    advance(s, 1 + draw(s, draw(s, 2) == 1 ? 8000 : 20));
     if (draw(s, 3) == 1)
         boot_machine(s, draw(s, 4) == 1);
-    s->now_ms += 1 + draw(s, draw(s, 2) == 1 ? 4000 : 20);
-}
-
-static void make_directories(struct sim *s)
-{
-    static const char *const paths[] = {"member", "member/wal", "member/snap"};
-
-    for (size_t i = 0; i < ARRAY_LEN(paths); i++)
-        CHECK(s, s->disk->ops->mkdir(s->disk, paths[i]) == OK, paths[i]);
-    CHECK(s, format_file_write(s->disk, (struct format_file){KV_FORMAT_INLINE, FORMAT_FILE_AUTO_UPGRADE}) == OK, "");
-    CHECK(s, s->disk->ops->sync_dir(s->disk, "member") == OK && s->disk->ops->sync_dir(s->disk, ".") == OK, "");
+    else if (draw(s, 4) == 1)
+        set_wall_clock_while_closed(s);
+    advance(s, 1 + draw(s, draw(s, 2) == 1 ? 4000 : 20));
 }
 
 /* --- the program ------------------------------------------------------------------------------ */
@@ -571,10 +534,8 @@ static void *open_run(const struct seeds_attempt *a, struct seeds_totals *totals
     s->totals = totals;
     s->now_ms = s->boot_ms = 2 * (uint64_t)DAY_MS;
     s->boot = 1;
-    s->disk = disk_memory_new(a->seed);
-    s->place = (struct kv_place){.disk = s->disk, .dir = "member", .open = open_tables, .ctx = s};
-    list_init(&s->posted);
-    list_init(&s->finished);
+    s->member.observe = observe;
+    ttl_member_init(&s->member, a->seed);
     tape_init(&s->tape, a->seed, a->replay, a->recording);
     return s;
 }
@@ -583,7 +544,6 @@ static void simulate(struct sim *s, uint64_t seconds)
 {
     const uint64_t began_ms = s->now_ms;
 
-    make_directories(s);
     while (s->now_ms < began_ms + seconds * 1000)
         live_one_run(s);
     s->totals->seeds++;
@@ -617,7 +577,7 @@ static void close_run(void *run, bool ok)
     struct sim *s = run;
 
     if (ok)
-        disk_destroy(s->disk);
+        ttl_member_deinit(&s->member);
     tape_deinit(&s->tape);
     mem_free(s);
 }

@@ -12,12 +12,14 @@ fake_history_dep = declare_dependency(sources: 'support/fake_history.c', depende
 # These replace the same files of the node's library.
 key_lease_mutants_dep = declare_dependency(compile_args: '-DMUTATIONS',
     sources: files('../../server/node/node_key_leases.c', '../../server/node/node_request.c'))
-renewal_mutants_dep = declare_dependency(compile_args: '-DMUTATIONS', sources: files('../../server/node/lessor.c'))
+renewal_mutants_dep = declare_dependency(compile_args: '-DMUTATIONS',
+    sources: files('../../server/node/lessor.c', '../../server/node/node_checkpoint.c', '../../server/node/node_expiry.c'))
 
 # One program per tested file: [source, what it needs].
 unit_tests = [
     ['client/grpc/client_test.c', [net_fixture_dep]],
     ['client/orlop_test.c', [liborlop_parts_dep, net_fixture_dep]],
+    ['client/add_test.c', [liborlop_parts_dep]],
     ['client/follow_test.c', [liborlop_parts_dep]],
     ['client/list_test.c', [liborlop_parts_dep]],
     ['client/local_get_test.c', [liborlop_parts_dep]],
@@ -26,6 +28,7 @@ unit_tests = [
     ['server/net/grpc/grpc_call_test.c', [net_fixture_dep]],
     ['server/net/codec/http_reader_test.c', [net_dep]],
     ['server/net/http/http1_test.c', [net_fixture_dep]],
+    ['server/net/conn/client_history_test.c', [net_dep]],
     ['server/net/listener_test.c', [net_fixture_dep]],
     ['base/os/resolve_test.c', [net_fixture_dep]],
     ['server/net/loop/mailbox_test.c', [net_fixture_dep]],
@@ -100,6 +103,7 @@ unit_tests = [
     ['server/join/join_message_test.c', [join_dep]],
     ['server/node/pacer_test.c', [node_dep]],
     ['server/apply/relaxed_test.c', [node_dep, fake_dep]],
+    ['server/node/node_compact_test.c', [node_dep, fake_dep]],
     ['server/node/node_compare_test.c', [node_dep, fake_dep]],
     ['server/node/health/node_events_test.c', [node_dep, fake_dep]],
     ['server/node/health/node_proofs_test.c', [node_dep, fake_dep]],
@@ -113,7 +117,7 @@ unit_tests = [
     ['server/node/node_version_test.c', [node_dep, fake_dep]],
     ['server/node/disk_policy_test.c', [node_dep]],
     ['server/node/node_checkpoint_test.c', [renewal_mutants_dep, node_dep, fake_dep]],
-    ['server/node/node_expiry_test.c', [node_dep, fake_dep]],
+    ['server/node/node_expiry_test.c', [renewal_mutants_dep, node_dep, fake_dep]],
     ['server/node/node_key_leases_test.c', [key_lease_mutants_dep, node_dep, fake_dep]],
     ['server/node/node_put_ttl_test.c', [node_dep, fake_dep]],
     ['server/node/node_long_write_test.c', [node_dep, fake_dep]],
@@ -149,8 +153,10 @@ unit_tests = [
     ['server/net/tls/tls_trust_test.c', [net_fixture_dep]],
     ['server/net/tls/tls_tickets_test.c', [net_fixture_dep]],
     ['client/remote_test.c', [liborlop_parts_dep, net_fixture_dep]],
+    ['cmd/orlopctl/changes/change_index_test.c', [base_dep, declare_dependency(sources: '../../cmd/orlopctl/changes/change_index.c')]],
     ['cmd/orlopctl/cluster/plans_test.c', [plans_dep]],
     ['cmd/orlopctl/doctor/rules_test.c', [doctor_rules_dep]],
+    ['cmd/orlopctl/objects/edits_test.c', [base_dep, declare_dependency(sources: '../../cmd/orlopctl/objects/edits.c')]],
     ['base/cli/cli_test.c', [cli_dep]],
     ['server/apply/auth_apply_test.c', [node_dep, fake_dep]],
     ['server/auth/auth_store_test.c', [auth_dep]],

@@ -208,6 +208,13 @@ CONDITION(K3S_HOOK_FAILED, "k3s_hook_failed", WARN, OTHER, "orlop's hook failed 
 CONDITION(K3S_EXITED, "k3s_exited", WARN, OTHER, "k3s has exited, and is not ready again",
     STEP("Read `journalctl -u k3s`. docs/troubleshooting/client-errors.md has the remedies for errors of its "
          "datastore. If orlop's init or join was interrupted, run it again. Then run `systemctl restart k3s`."), LOCAL)
+CONDITION(K3S_NOT_READY, "k3s_not_ready", WARN, OTHER, "k3s is not ready, and has been starting for {duration}",
+    STEP("A start normally takes less than a minute. After that, read `journalctl -u k3s`. If it says \"no matching key "
+         "was found\", k3s cannot decrypt a Secret: follow docs/operate/k3s.md#if-k3s-does-not-become-ready."), LOCAL)
+CONDITION(K3S_SLOW_FAILOVER, "k3s_slow_failover", NOTE, OTHER,
+    "a failover of k3s's controllers takes two minutes until k3s has restarted on {other}",
+    STEP("It was started as the only server, with long election periods. Once another server has joined, run "
+         "`systemctl restart k3s` on {other} (docs/operate/k3s.md#leader-election)."), LOCAL)
 CONDITION(K3S_SETTINGS_DIFFER, "k3s_settings_differ", WARN, OTHER,
     "k3s has started with other values than the cluster's for: {what}",
     STEP("Make these settings equal on all servers (docs/operate/k3s.md), and run `systemctl restart k3s` where they "

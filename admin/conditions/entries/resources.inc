@@ -78,7 +78,7 @@ CONDITION(STORAGE_BEHIND, "storage_behind", WARN, OTHER,
     "RocksDB's flushes or compactions fell behind (level-0 files now: {total}). Seconds of slowed writes: {count} "
     "recently, the last one {duration} ago",
     STEP("`orlopctl top` shows who writes. Write less, or give this member more CPU or a faster disk. Or double its "
-         "{--memory-budget}, such as to 1GiB, in {flags}, and {restart}."))
+         "{--memory-budget}, such as from 64MiB to 128MiB, in {flags}, and {restart}."))
 
 /* A recovery may refuse without the backup, and the member still has its keys only while it serves. */
 #define HEALS(dump)                                                                                                    \
@@ -174,7 +174,7 @@ CONDITION(SLOW_WATCHERS, "slow_watchers", NOTE, OTHER, "{count} of {total} watch
 CONDITION(RECENT_REFUSALS, "recent_refusals", WARN, OTHER,
     "requests refused because of overload: {count} recently, the last one {duration} ago",
     STEP("Find the busy client with `orlopctl top --by client`, or in the member's log, and slow it down "
-         "(docs/operate/clients.md#stop-a-runaway-client). Or double {--memory-budget}, such as to 1GiB, in {flags}, "
+         "(docs/operate/clients.md#stop-a-runaway-client). Or double {--memory-budget}, such as from 64MiB to 128MiB, in {flags}, "
          "and {restart}."))
 CONDITION(AUDIT_LINES_LOST, "audit_lines_lost", WARN, OTHER,
     "lines lost from its audit log: {count} recently, the last one {duration} ago",
@@ -258,7 +258,8 @@ CONDITION(KEPT_RESTORED, "kept_data", NOTE, OTHER,
                 "copy"), .is_local = true)
 CONDITION(KEPT_MIGRATED, "kept_data", NOTE, OTHER,
     "keeps the datastore from before the migration in {path}[ ({size})], which lacks every later write",
-    DELETE_KEPT("It only takes space. When you no longer want to roll back to it"), .is_local = true)
+    DELETE_KEPT("After embedded etcd, it also holds k3s's snapshots. When you need neither those nor a "
+                "rollback"), .is_local = true)
 CONDITION(KEPT_ETCD, "kept_data", NOTE, OTHER,
     "keeps etcd's files from before the last conversion in {path}[ ({size})], which lack every later write",
     DELETE_KEPT("A rollback to etcd does not need them; they can only undo a single member's conversion. When you no "

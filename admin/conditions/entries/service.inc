@@ -164,7 +164,7 @@ CONDITION(LEASES_FAIL, "not_serving", WARN, SERVICE, "cannot renew leases: {reas
 #undef CHECK_DISK_AND_LINK
 CONDITION(CALLS_FAIL, "not_serving", WARN, SERVICE, "refuses new clients: {reason}",
     STEP("Find the client that holds too much with `orlopctl top --by client`, and stop it "
-         "(docs/operate/clients.md#stop-a-runaway-client). Or double {--memory-budget}, such as to 1GiB, in {flags}, "
+         "(docs/operate/clients.md#stop-a-runaway-client). Or double {--memory-budget}, such as from 64MiB to 128MiB, in {flags}, "
          "and {restart}. Its /readyz fails meanwhile."))
 CONDITION(MEMBER_SLOW, "member_slow", WARN, OTHER, "{what} take {count} s or more",
     STEP("Its clients may time out. Check the members' disks (docs/concepts/slow-disks.md), and the latency between "
@@ -243,7 +243,7 @@ CONDITION(DATA_PARTIAL, "data_partial", NOTE, OTHER,
          "no etcd, the members' password hashes differ (docs/reference/health.md#consistency-check)."))
 
 /* Only problems() has these. */
-CONDITION(EMBEDDED_WAITS, "not_running", WARN, SERVICE, "{reason}",
+CONDITION(EMBEDDED_WAITS, "not_running", BAD, SERVICE, "{reason}",
     STEP("This store runs inside your own program. If it waits for other members, start that program on the other "
          "hosts too, and check the network (docs/embed/cluster.md). Otherwise wait, because it is still reading its "
          "data. After ten minutes, look up its last log line in docs/reference/messages.md."))

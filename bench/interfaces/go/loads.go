@@ -7,6 +7,8 @@ import (
 	"os"
 	"strconv"
 	"sync"
+	"sync/atomic"
+	"time"
 )
 
 const (
@@ -22,6 +24,27 @@ type tally struct {
 func (t *tally) add(key, value []byte) {
 	t.items++
 	t.sum += int(key[len(key)-1]) + len(value)
+}
+
+func (t *tally) addCreated(created bool) {
+	if created {
+		t.items++
+	}
+}
+
+func (t *tally) addCounter(value int64) {
+	t.items++
+	t.sum += int(value)
+}
+
+// No other run of a load program uses these keys.
+var (
+	counterKey = fmt.Sprint("own/", time.Now().UnixNano())
+	newKeys    atomic.Int64
+)
+
+func newKey() string {
+	return fmt.Sprint(counterKey, "/", newKeys.Add(1))
 }
 
 // A load makes one call for the keys from first up to end.

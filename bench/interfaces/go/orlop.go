@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"sync"
 
 	"orlop"
 )
@@ -19,6 +20,12 @@ func loadsOf(c *orlop.Client) map[string]load {
 	ctx := context.Background()
 	between := func(first, end int) orlop.Keys { return orlop.Between(keyTexts[first], keyTexts[end]) }
 	var session *orlop.Session
+	cache := sync.OnceValue(func() *orlop.Follow { return c.Follow("bench/") })
+	read := func(follow *orlop.Follow, keys orlop.Keys, t *tally) {
+		for _, pair := range must(follow.View(0, -1)).Select(keys) {
+			t.add(pair.Key, pair.Value)
+		}
+	}
 	return map[string]load{
 		"get": func(first, _ int, t *tally) {
 			t.add(keys[first], must(c.Get(keyTexts[first])))
@@ -46,6 +53,13 @@ func loadsOf(c *orlop.Client) map[string]load {
 				}
 			}
 		},
+		"follow": func(first, end int, t *tally) {
+			follow := c.FollowContext(ctx, between(first, end))
+			defer follow.Close()
+			read(follow, orlop.Prefix(""), t)
+		},
+		"view_prefix": func(first, _ int, t *tally) { read(cache(), orlop.Prefix(keyTexts[first]), t) },
+		"view_range":  func(first, end int, t *tally) { read(cache(), between(first, end), t) },
 		"put": func(first, _ int, t *tally) {
 			must(c.Put(keyTexts[first], valueTexts[first]))
 			t.add(keys[first], values[first])
@@ -54,6 +68,10 @@ func loadsOf(c *orlop.Client) map[string]load {
 			must(c.Do(ctx, orlop.Put{Key: keyTexts[first], Value: valueTexts[first], TTL: ttl}))
 			t.add(keys[first], values[first])
 		},
+		"create_ttl": func(first, _ int, t *tally) {
+			t.addCreated(must(c.CreateWithTTL(ctx, newKey(), valueTexts[first], ttl)))
+		},
+		"add": func(_, _ int, t *tally) { t.addCounter(must(c.Add(ctx, counterKey, 1, 0))) },
 		"txn": func(first, end int, t *tally) {
 			puts := make([]orlop.Op, 0, end-first)
 			for i := first; i < end; i++ {
@@ -61,6 +79,14 @@ func loadsOf(c *orlop.Client) map[string]load {
 				t.add(keys[i], values[i])
 			}
 			must(c.Do(ctx, orlop.Txn{Then: puts}))
+		},
+		"put_all": func(first, end int, t *tally) {
+			pairs := make([]orlop.Pair, 0, end-first)
+			for i := first; i < end; i++ {
+				pairs = append(pairs, orlop.Pair{Key: keys[i], Value: values[i]})
+				t.add(keys[i], values[i])
+			}
+			must(c.PutAll(pairs))
 		},
 		"lock": func(_, _ int, t *tally) {
 			if session == nil {

@@ -1,6 +1,8 @@
 """The loop of a load program, which interfaces/sides.py describes. Under asyncio, tasks stand for the threads."""
 import asyncio
+import itertools
 import sys
+import time
 from collections.abc import AsyncIterable, Iterable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
@@ -11,6 +13,12 @@ ENGINE, TARGET, FILE = sys.argv[1], sys.argv[2], Path(sys.argv[3]).read_bytes()
 SIZE = len(FILE) // DISTINCT_VALUES
 KEYS = [b"bench/item-%06d" % i for i in range(int(sys.argv[4]) + 1)]
 VALUES = [FILE[at:at + SIZE] for at in range(0, len(FILE), SIZE)] * (len(KEYS) // DISTINCT_VALUES + 1)
+COUNTER_KEY = b"own/%d" % time.time_ns()  # no other run of a load program uses it, or the keys below it
+NEW_KEY_NUMBERS = itertools.count()
+
+
+def new_key() -> bytes:
+    return b"%s/%d" % (COUNTER_KEY, next(NEW_KEY_NUMBERS))
 
 
 class Tally:
@@ -21,6 +29,10 @@ class Tally:
     def add(self, key: bytes, value: Any) -> None:
         self.items += 1
         self.sum += key[-1] + len(value)
+
+    def add_counter(self, value: int) -> None:
+        self.items += 1
+        self.sum += value
 
     def add_written(self, first: int, end: int) -> None:
         for i in range(first, end):

@@ -6,9 +6,9 @@ from typing import Any
 
 import grpc  # type: ignore
 import rpc_pb2 as pb  # type: ignore
-from interfaces.python.loop import ENGINE, KEYS, TARGET, TTL, VALUES, Tally, serve, serve_async
+from interfaces.python.loop import COUNTER_KEY, ENGINE, KEYS, TARGET, TTL, VALUES, Tally, new_key, serve, serve_async
 
-PAGE_KEYS = 1000
+PAGE_KEYS, TXN_OPS = 1000, 128
 OPTIONS = [("grpc.max_receive_message_length", -1), ("grpc.enable_http_proxy", 0)]
 PAIR_OF = operator.attrgetter("kv")
 
@@ -31,6 +31,18 @@ class Stubs:
 
 def puts(first: int, end: int) -> Any:
     return pb.TxnRequest(success=[pb.RequestOp(request_put=pb.PutRequest(key=KEYS[i], value=VALUES[i])) for i in range(first, end)])
+
+
+def create(key: bytes, value: bytes, lease: int) -> Any:
+    return pb.TxnRequest(compare=[pb.Compare(key=key, target=pb.Compare.CREATE, create_revision=0)],
+                         success=[pb.RequestOp(request_put=pb.PutRequest(key=key, value=value, lease=lease))])
+
+
+def swap_counter(revision: int, value: int) -> Any:
+    """Its failure returns the counter for the next attempt."""
+    return pb.TxnRequest(compare=[pb.Compare(key=COUNTER_KEY, target=pb.Compare.MOD, mod_revision=revision)],
+                         success=[pb.RequestOp(request_put=pb.PutRequest(key=COUNTER_KEY, value=b"%d" % value))],
+                         failure=[pb.RequestOp(request_range=pb.RangeRequest(key=COUNTER_KEY))])
 
 
 def enter(name: bytes, lease: int, value: bytes = b"") -> Any:
@@ -83,9 +95,26 @@ class Blocking(Stubs):
     def put_ttl(self, first: int, end: int, t: Tally) -> None:
         self.put(first, end, t, self.LeaseGrant(pb.LeaseGrantRequest(TTL=TTL)).ID)
 
+    def create_ttl(self, first: int, end: int, t: Tally) -> None:
+        t.items += self.Txn(create(new_key(), VALUES[first], self.LeaseGrant(pb.LeaseGrantRequest(TTL=TTL)).ID)).succeeded
+
+    def add(self, first: int, end: int, t: Tally) -> None:
+        found = self.Range(pb.RangeRequest(key=COUNTER_KEY)).kvs
+        while True:
+            revision, value = (found[0].mod_revision, int(found[0].value) + 1) if found else (0, 1)
+            swap = self.Txn(swap_counter(revision, value))
+            if swap.succeeded:
+                break
+            found = swap.responses[0].response_range.kvs
+        t.add_counter(value)
+
     def txn(self, first: int, end: int, t: Tally) -> None:
         self.Txn(puts(first, end))
         t.add_written(first, end)
+
+    def put_all(self, first: int, end: int, t: Tally) -> None:
+        for at in range(first, end, TXN_OPS):
+            self.txn(at, min(at + TXN_OPS, end), t)
 
     @cached_property
     def session(self) -> Any:

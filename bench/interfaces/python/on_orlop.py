@@ -4,7 +4,7 @@ import itertools
 from functools import cached_property
 
 import orlop
-from interfaces.python.loop import ENGINE, KEYS, TARGET, TTL, VALUES, Tally, serve, serve_async
+from interfaces.python.loop import COUNTER_KEY, ENGINE, KEYS, TARGET, TTL, VALUES, Tally, new_key, serve, serve_async
 
 
 def puts(first: int, end: int) -> list[orlop.Put]:
@@ -28,6 +28,16 @@ class Blocking:
         with self.client.watch(KEYS[first], end=KEYS[end], revision=1) as watch:
             t.add_all(itertools.islice(watch, end - first))
 
+    @cached_property
+    def cache(self) -> orlop.Follow:
+        return self.client.follow(b"bench/")
+
+    def view_prefix(self, first: int, end: int, t: Tally) -> None:
+        t.add_all(self.cache.view().pairs(KEYS[first]))
+
+    def view_range(self, first: int, end: int, t: Tally) -> None:
+        t.add_all(self.cache.view().range(KEYS[first], KEYS[end]))
+
     def put(self, first: int, end: int, t: Tally) -> None:
         self.client.put(KEYS[first], VALUES[first])
         t.add_written(first, end)
@@ -36,8 +46,18 @@ class Blocking:
         self.client.put(KEYS[first], VALUES[first], ttl=TTL)
         t.add_written(first, end)
 
+    def create_ttl(self, first: int, end: int, t: Tally) -> None:
+        t.items += self.client.create(new_key(), VALUES[first], ttl=TTL)
+
+    def add(self, first: int, end: int, t: Tally) -> None:
+        t.add_counter(self.client.add(COUNTER_KEY, 1))
+
     def txn(self, first: int, end: int, t: Tally) -> None:
         self.client.txn(then=puts(first, end))
+        t.add_written(first, end)
+
+    def put_all(self, first: int, end: int, t: Tally) -> None:
+        self.client.put_all(zip(KEYS[first:end], VALUES[first:end], strict=True))
         t.add_written(first, end)
 
     @cached_property

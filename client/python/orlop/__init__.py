@@ -17,7 +17,7 @@ Errors
 
 Timeouts
     A `timeout` is in seconds. None means the client's timeout for a request, and no limit for a wait. 0 or less has already expired.
-    A request that runs out of time raises Timeout, or Unavailable if it reached no member.
+    A request that runs out of time raises Timeout, or Unavailable if it reached no member. UnavailableTimeout is both.
 
     There are two exceptions. For Client(), AsyncClient() and lock(), 0 or less means no timeout. acquire(), campaign(), next(),
     lost(), Follow.changes() and Follow.view() wait for ever from -1 down, so for a deadline pass them `max(left, 0)`.
@@ -42,7 +42,7 @@ from ._async_follow import AsyncFollow
 from ._async_locks import AsyncLeadership, AsyncLock
 from ._async_streams import AsyncObserver, AsyncSession, AsyncWatch, Opening
 from ._client import Client
-from ._errors import Code, Compacted, DiskFull, Error, LockHeld, PermissionDenied, QuotaExceeded, Timeout, Unavailable
+from ._errors import Code, Compacted, DiskFull, Error, LockHeld, PermissionDenied, QuotaExceeded, Timeout, Unavailable, UnavailableTimeout
 from ._locks import Leadership, Lock
 from ._operations import Compare, Delete, Get, Operation, Put, Txn
 from ._scan import Scan
@@ -51,14 +51,15 @@ from ._streams import Follow, Observer, Session, Watch
 from ._types import Alarm, AlarmType, Event, LeaseStatus, Member, Pair, Problem, ProblemLevel, Result, Status
 from ._view import View
 
-__version__ = "0.13.0"
+__version__ = "0.14.0"
 
 __all__ = [
     "Alarm", "AlarmType", "AsyncClient", "AsyncFollow", "AsyncLeadership", "AsyncLock", "AsyncObserver", "AsyncSession", "AsyncWatch",
     "Client", "Code", "Compacted", "Compare", "Delete", "DiskFull", "Error", "Event", "Follow", "Get", "Leadership", "LeaseStatus", "Lock",
     "LockHeld", "Member", "Observer", "Opening", "Operation", "Pair", "PermissionDenied", "Problem", "ProblemLevel", "Put",
-    "QuotaExceeded", "Result", "Scan", "Server", "Session", "Status", "Timeout", "Txn", "Unavailable", "View", "Watch",
+    "QuotaExceeded", "Result", "Scan", "Server", "Session", "Status", "Timeout", "Txn", "Unavailable", "UnavailableTimeout", "View",
+    "Watch",
 ]
 
-for _exception in Error, *Error.__subclasses__():
+for _exception in Error, UnavailableTimeout, *Error.__subclasses__():
     _exception.__module__ = __name__  # for tracebacks and pickles

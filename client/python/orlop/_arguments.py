@@ -65,6 +65,17 @@ def _lease(lease: Lease) -> int:
     return _int64("lease", lease.lease if isinstance(lease, _Leased) else lease)
 
 
+def _ttl(ttl: int | None, lease: int = 0, keep_ttl: bool = False) -> int:
+    """0 for None. A put has at most one of the three."""
+    if ttl is not None and lease:
+        raise ValueError("pass either lease or ttl, not both")
+    if _flag("keep_ttl", keep_ttl) and (ttl is not None or lease):
+        raise ValueError("keep_ttl excludes ttl and lease")
+    if ttl is not None and _int64("ttl", ttl) <= 0:
+        raise ValueError(f"ttl must be a positive number of seconds, not {ttl}")
+    return ttl or 0
+
+
 def _flag(name: str, value: object) -> bool:
     """A key in the place of a flag would count as true: delete("a", "b") must not delete the prefix "a"."""
     if type(value) is bool:

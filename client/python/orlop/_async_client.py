@@ -127,8 +127,7 @@ class AsyncClient(_Requests):
         """Writes a key and returns the revision of the store. With `lease`, the key is deleted when that lease or session ends.
 
         With `ttl`, it is deleted after that many seconds, unless it is overwritten. The server raises a `ttl` below its minimum,
-        2 seconds by default. The TTL runs on while an embedded store is closed. Each such put gets a lease of its own. An embedded
-        sole member revokes that soon after its key is overwritten or deleted; on other servers it stays, and costs a second write.
+        2 seconds by default. Each such put gets a lease of its own. docs/concepts/ttl.md says when a TTL ends.
         """
         return (await self._call(self._put(key, value, lease, ttl))).revision
 
@@ -139,16 +138,31 @@ class AsyncClient(_Requests):
         """
         return (await self._call(self._put_all(pairs))).revision
 
-    async def delete(self, key: Text, prefix: bool = False, *, end: Text | None = None) -> int:
-        """Returns the number of deleted keys. For a range, pass `end` by name."""
-        return (await self._call(self._delete(key, prefix, end))).count
+    async def delete(self, key: Text, prefix: bool = False, *, end: Text | None = None, in_parts: bool = False) -> int:
+        """Returns the number of deleted keys. For a range, pass `end` by name.
 
-    async def replace(self, key: Text, old: Text | None, new: Text) -> bool:
+        With `in_parts`, a range of any size is deleted in several writes, and so not atomically. After an error, call it again.
+        """
+        return (await self._call(self._delete(key, prefix, end, in_parts))).count
+
+    async def create(self, key: Text, value: Text, *, ttl: int | None = None) -> bool:
+        """Puts only if the key does not exist, and returns whether it did. `ttl` is that of put()."""
+        return (await self._call(self._replace(key, None, value, ttl, False)))._succeeded
+
+    async def replace(self, key: Text, old: Text | None, new: Text, *, ttl: int | None = None, keep_ttl: bool = False) -> bool:
         """Compare and swap: puts `new` only if the value is `old`, or with None if the key does not exist.
 
-        Like a put without a lease, it removes the key's TTL.
+        Like a put, it removes the key's TTL, unless it has `ttl` or `keep_ttl`.
         """
-        return (await self.execute(self._replace(key, old, new))).succeeded
+        return (await self._call(self._replace(key, old, new, ttl, keep_ttl)))._succeeded
+
+    async def add(self, key: Text, n: int = 1, ttl: int | None = None) -> int:
+        """Adds `n` to a decimal counter, atomically, and returns its new value. A missing key counts as 0.
+
+        `ttl` applies only if this creates the key. A value that is not an integer, or a sum beyond 64 bits, raises an Error and
+        changes nothing. Concurrent adds of one client to one key share a write.
+        """
+        return (await self._call(self._add(key, n, ttl))).number("SUM")
 
     def changes(self, prefix: Text) -> AsyncGenerator[Event, None]:
         """Yields every key below a prefix, then every change, also across compactions. A slow reader gets each key's latest change.
@@ -165,13 +179,14 @@ class AsyncClient(_Requests):
         """All pairs whose keys begin with `prefix`, sorted by key. For more than fit into memory, use scan()."""
         return (await self._call(self._get(prefix, PREFIX=1))).pairs()
 
-    def scan(self, prefix: Text, *, end: Text | None = None, revision: int = 0, keys_only: bool = False) -> AsyncGenerator[Pair, None]:
+    def scan(self, prefix: Text, *, end: Text | None = None, revision: int = 0, keys_only: bool = False, descending: bool = False,
+             limit: int = 0) -> AsyncGenerator[Pair, None]:
         """Yields the pairs of a prefix as they were when the loop began, sorted by key, in bounded memory.
 
         The loop may write meanwhile, and may be left early. It continues after a cancelled read. See Scan for its errors.
         With `end`, the range is the keys from `prefix` up to `end`, exclusive. See Get for the options.
         """
-        return _AsyncScan(self, self._scan(prefix, end, revision, keys_only), decode_pairs)
+        return _AsyncScan(self, self._scan(prefix, end, revision, keys_only, descending, limit), decode_pairs)
 
     async def count(self, prefix: Text) -> int:
         """The number of keys that begin with `prefix`."""
@@ -179,7 +194,7 @@ class AsyncClient(_Requests):
 
     async def revision(self) -> int:
         """The current revision of the store."""
-        return (await self._call(self._get("\0", COUNT_ONLY=1))).revision
+        return (await self._call(lib.orlop_revision(self._client))).revision
 
     async def revoke(self, lease: Lease) -> None:
         """Ends a lease, which deletes its keys."""
@@ -274,7 +289,7 @@ class AsyncClient(_Requests):
         await self._call(self._disarm(alarm, timeout))
 
     async def compact(self, revision: int, *, physical: bool = False, timeout: float | None = None) -> None:
-        """Discards the history before `revision`. With `physical`, waits until its space is free."""
+        """Discards the history before `revision`. With `physical`, waits until it is removed."""
         await self._call(self._compact(revision, physical, timeout))
 
     async def snapshot(self, path: Path, *, timeout: float | None = None) -> int:

@@ -127,8 +127,9 @@ class _Answers:
         stream, self._stream = self._stream, None
         if stream is None:
             return
-        lib.orlop_pause(stream, True)
-        lib.orlop_cancel(stream)
+        if not stream.is_null():  # the garbage collector may finalize it before the generator that calls this
+            lib.orlop_pause(stream, True)
+            lib.orlop_cancel(stream)
         while self._replies:
             lib.orlop_reply_free(self._replies.popleft())
         self._error = Error(Code.CANCELLED, "the stream was closed")

@@ -62,12 +62,13 @@ class Client(_Requests):
         """All pairs whose keys begin with `prefix`, sorted by key. For more than fit into memory, use scan()."""
         return self._call(self._get(prefix, PREFIX=1)).pairs()
 
-    def scan(self, prefix: Text, *, end: Text | None = None, revision: int = 0, keys_only: bool = False) -> Scan:
+    def scan(self, prefix: Text, *, end: Text | None = None, revision: int = 0, keys_only: bool = False, descending: bool = False,
+             limit: int = 0) -> Scan:
         """Iterates over the pairs of a prefix as they are now, sorted by key, in bounded memory. The loop may write meanwhile.
 
         With `end`, the range is the keys from `prefix` up to `end`, exclusive. See Get for the options.
         """
-        return Scan(self._client, self._scan(prefix, end, revision, keys_only)())._first_page()
+        return Scan(self._client, self._scan(prefix, end, revision, keys_only, descending, limit)())._first_page()
 
     def count(self, prefix: Text) -> int:
         """The number of keys that begin with `prefix`."""
@@ -75,14 +76,13 @@ class Client(_Requests):
 
     def revision(self) -> int:
         """The current revision of the store."""
-        return self._call(self._get("\0", COUNT_ONLY=1)).revision
+        return self._call(lib.orlop_revision(self._client)).revision
 
     def put(self, key: Text, value: Text, lease: Lease = 0, *, ttl: int | None = None) -> int:
         """Writes a key and returns the revision of the store. With `lease`, the key is deleted when that lease or session ends.
 
         With `ttl`, it is deleted after that many seconds, unless it is overwritten. The server raises a `ttl` below its minimum,
-        2 seconds by default. The TTL runs on while an embedded store is closed. Each such put gets a lease of its own. An embedded
-        sole member revokes that soon after its key is overwritten or deleted; on other servers it stays, and costs a second write.
+        2 seconds by default. Each such put gets a lease of its own. docs/concepts/ttl.md says when a TTL ends.
         """
         return self._call(self._put(key, value, lease, ttl)).revision
 
@@ -93,16 +93,31 @@ class Client(_Requests):
         """
         return self._call(self._put_all(pairs)).revision
 
-    def delete(self, key: Text, prefix: bool = False, *, end: Text | None = None) -> int:
-        """Returns the number of deleted keys. For a range, pass `end` by name."""
-        return self._call(self._delete(key, prefix, end)).count
+    def delete(self, key: Text, prefix: bool = False, *, end: Text | None = None, in_parts: bool = False) -> int:
+        """Returns the number of deleted keys. For a range, pass `end` by name.
 
-    def replace(self, key: Text, old: Text | None, new: Text) -> bool:
+        With `in_parts`, a range of any size is deleted in several writes, and so not atomically. After an error, call it again.
+        """
+        return self._call(self._delete(key, prefix, end, in_parts)).count
+
+    def create(self, key: Text, value: Text, *, ttl: int | None = None) -> bool:
+        """Puts only if the key does not exist, and returns whether it did. `ttl` is that of put()."""
+        return self._call(self._replace(key, None, value, ttl, False))._succeeded
+
+    def replace(self, key: Text, old: Text | None, new: Text, *, ttl: int | None = None, keep_ttl: bool = False) -> bool:
         """Compare and swap: puts `new` only if the value is `old`, or with None if the key does not exist.
 
-        Like a put without a lease, it removes the key's TTL.
+        Like a put, it removes the key's TTL, unless it has `ttl` or `keep_ttl`.
         """
-        return self.execute(self._replace(key, old, new)).succeeded
+        return self._call(self._replace(key, old, new, ttl, keep_ttl))._succeeded
+
+    def add(self, key: Text, n: int = 1, ttl: int | None = None) -> int:
+        """Adds `n` to a decimal counter, atomically, and returns its new value. A missing key counts as 0.
+
+        `ttl` applies only if this creates the key. A value that is not an integer, or a sum beyond 64 bits, raises an Error and
+        changes nothing. Concurrent adds of one client to one key share a write.
+        """
+        return self._call(self._add(key, n, ttl)).number("SUM")
 
     def revoke(self, lease: Lease) -> None:
         """Ends a lease, which deletes its keys."""
@@ -214,7 +229,7 @@ class Client(_Requests):
         self._call(self._disarm(alarm, timeout))
 
     def compact(self, revision: int, *, physical: bool = False, timeout: float | None = None) -> None:
-        """Discards the history before `revision`. With `physical`, waits until its space is free."""
+        """Discards the history before `revision`. With `physical`, waits until it is removed."""
         self._call(self._compact(revision, physical, timeout))
 
     def snapshot(self, path: Path, *, timeout: float | None = None) -> int:

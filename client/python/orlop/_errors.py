@@ -4,7 +4,7 @@ from __future__ import annotations
 import enum
 from typing import Any
 
-from ._c import lib
+from ._c import constants, lib
 
 
 class Code(enum.IntEnum):
@@ -42,7 +42,12 @@ class Error(Exception):
     @property
     def reason(self) -> str:
         """A stable name such as "PREFIX_FULL", or "" if the error has none. orlop.h lists them at orlop_reason()."""
-        return _reason(str(self))
+        return str(lib.orlop_reason(_encoded(str(self))), "ascii")
+
+    @property
+    def may_be_applied(self) -> bool:
+        """False if the write has changed nothing, and can be repeated. put_all() and a delete in parts may have been applied in part."""
+        return bool(lib.orlop_may_be_applied(self.code, _encoded(str(self))))
 
     def __reduce__(self) -> tuple[Any, ...]:
         return type(self), (int(self.code), str(self)), self.__dict__
@@ -53,7 +58,11 @@ class Timeout(Error, TimeoutError):
 
 
 class Unavailable(Error):
-    """No member could serve the request. A write may have been applied, unless the text begins with "not sent"."""
+    """No member could serve the request. For a write, see `may_be_applied`."""
+
+
+class UnavailableTimeout(Timeout, Unavailable):
+    """The timeout expired while no member could serve the request."""
 
 
 class Compacted(Error):
@@ -76,28 +85,22 @@ class DiskFull(Error):
     """A disk is full, so the write was refused, the server cannot start, or a file was not saved. Free some space, and try again."""
 
 
-# etcd uses some codes for unrelated errors, so those rows also need a reason.
-_CLASSES: list[tuple[Code, str, type[Error]]] = [
-    (Code.DEADLINE_EXCEEDED, "", Timeout),
-    (Code.UNAVAILABLE, "", Unavailable),
-    (Code.OUT_OF_RANGE, "COMPACTED", Compacted),
-    (Code.OUT_OF_RANGE, "STORE_REPLACED", Compacted),
-    (Code.PERMISSION_DENIED, "", PermissionDenied),
-    (Code.UNAUTHENTICATED, "", PermissionDenied),
-    (Code.INVALID_ARGUMENT, "LOGIN_FAILED", PermissionDenied),
-    (Code.INVALID_ARGUMENT, "LOGIN_REQUIRED", PermissionDenied),
-    (Code.ALREADY_EXISTS, "", LockHeld),
-    (Code.RESOURCE_EXHAUSTED, "DATABASE_FULL", QuotaExceeded),
-    (Code.RESOURCE_EXHAUSTED, "PREFIX_FULL", QuotaExceeded),
-    (Code.RESOURCE_EXHAUSTED, "DISK_FULL", DiskFull),
-    (Code.FAILED_PRECONDITION, "DISK_FULL", DiskFull),
-]
+_CLASSES: dict[int, type[Error]] = {
+    constants["ORLOP_KIND_TIMEOUT"]: Timeout,
+    constants["ORLOP_KIND_UNAVAILABLE"]: Unavailable,
+    constants["ORLOP_KIND_UNAVAILABLE_TIMEOUT"]: UnavailableTimeout,
+    constants["ORLOP_KIND_SERVER_STOPPED"]: Unavailable,
+    constants["ORLOP_KIND_COMPACTED"]: Compacted,
+    constants["ORLOP_KIND_PERMISSION_DENIED"]: PermissionDenied,
+    constants["ORLOP_KIND_LOCK_HELD"]: LockHeld,
+    constants["ORLOP_KIND_QUOTA_EXCEEDED"]: QuotaExceeded,
+    constants["ORLOP_KIND_DISK_FULL"]: DiskFull,
+}
 
 
-def _reason(text: str) -> str:
-    return str(lib.orlop_reason(text.encode(errors="replace")), "ascii")
+def _encoded(text: str) -> bytes:
+    return text.encode(errors="replace")
 
 
 def _error(code: int, text: str) -> Error:
-    reasons = "", _reason(text)
-    return next((kind for its_code, reason, kind in _CLASSES if its_code == code and reason in reasons), Error)(code, text)
+    return _CLASSES.get(lib.orlop_error_kind(code, _encoded(text)), Error)(code, text)

@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING, Any
 
 from ._errors import Code, Error
 
-__all__ = ["asyncio", "futures", "logging", "queue", "socket", "traceback"]
+__all__ = ["asyncio", "futures", "json", "logging", "queue", "socket", "traceback"]
 
 
 @functools.cache
@@ -28,11 +28,12 @@ def _deferred(name: str) -> Any:
 
 if TYPE_CHECKING:
     import asyncio
+    import json
     import logging
     import queue
     import socket
     import traceback
     from concurrent import futures
 else:
-    asyncio, futures, logging, queue, socket, traceback = map(
-        _deferred, ["asyncio", "concurrent.futures", "logging", "queue", "socket", "traceback"])
+    asyncio, futures, json, logging, queue, socket, traceback = map(
+        _deferred, ["asyncio", "concurrent.futures", "json", "logging", "queue", "socket", "traceback"])

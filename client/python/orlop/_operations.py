@@ -5,7 +5,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Literal
 
-from ._arguments import Lease, Text, _bytes, _flag, _int64, _lease, _Leased, _range
+from ._arguments import Lease, Text, _bytes, _flag, _int64, _lease, _Leased, _range, _ttl
 
 Order = Literal["key", "version", "create_revision", "mod_revision", "value"]
 Target = Literal["version", "create_revision", "mod_revision", "value", "lease"]
@@ -79,10 +79,15 @@ class Put:
     lease: Lease = 0
     previous: bool = False
     """Return the previous pair."""
+    ttl: int | None = None
+    """The key is deleted after that many seconds. The puts of one transaction share a lease if their TTLs are equal."""
+    keep_ttl: bool = False
+    """Keep the lease of the key, which must exist."""
 
     def __post_init__(self) -> None:
         _bytes(self.key), _bytes(self.value), _flag("previous", self.previous)
         object.__setattr__(self, "lease", _lease(self.lease))
+        _ttl(self.ttl, _lease(self.lease), self.keep_ttl)
 
 
 @dataclass(frozen=True)

@@ -73,6 +73,10 @@ class _Reply(_Finalized):
     def count(self) -> int:
         return int(lib.orlop_count(self._reply))
 
+    @property
+    def _succeeded(self) -> bool:
+        return bool(lib.orlop_succeeded(self._reply))
+
     def pairs(self) -> list[Pair]:
         return decode_all(decode_pairs, self._reply)
 

@@ -5,6 +5,7 @@ those threads outlive the interpreter.
 """
 from __future__ import annotations
 
+import _thread
 import atexit
 import contextlib
 import ctypes as c
@@ -16,7 +17,7 @@ from typing import Any
 
 from ._c import lib
 from ._errors import Code, Error, Unavailable
-from ._imports import logging, queue, socket, traceback
+from ._imports import json, logging, queue, socket, traceback
 
 _LEVELS = "DEBUG", "INFO", "WARNING", "ERROR", "CRITICAL"
 _PACKET_BYTES_MAX = 64 * 1024
@@ -39,15 +40,18 @@ def _exit_program(request: SystemExit) -> None:
 
 
 class _OwnThread(threading.Thread):
-    """It ends when its server is closed."""
+    """It ends when its server is closed. A subinterpreter allows no daemon threads."""
+
+    def __init__(self, name: str) -> None:
+        super().__init__(name=name, daemon=_thread.daemon_threads_allowed())
 
 
 class _Logger(_OwnThread):
     """Calls the program's logger, which may hang, so that the socket is still read for the failure."""
 
     def __init__(self, log: logging.Logger) -> None:
-        super().__init__(name="orlop-log", daemon=True)
-        self._log = log
+        super().__init__("orlop-log")
+        self._log, self._parse = log, json.loads  # imported now, because a later line may report a lack of descriptors
         self._jobs: queue.Queue[Callable[[], object] | None] = queue.Queue()
 
     def run(self) -> None:
@@ -59,7 +63,15 @@ class _Logger(_OwnThread):
 
     def add(self, level: int, line: str) -> None:
         if self._jobs.qsize() < _LINES_MAX:
-            self._jobs.put(lambda: self._log.log(level, "%s", line))
+            self._jobs.put(lambda: self._write(level, line))
+
+    def _write(self, level: int, line: str) -> None:
+        try:
+            fields = self._parse(line)
+        except ValueError:  # such as with --log-format=console
+            fields = {"msg": line}
+        details = "".join(f" {name}={json.dumps(value)}" for name, value in fields.items() if name not in ("level", "ts", "msg"))
+        self._log.log(level, "%s%s", fields["msg"], details, extra={"orlop": fields})
 
     def flush(self) -> None:
         reached = threading.Event()
@@ -72,7 +84,7 @@ class _Logger(_OwnThread):
 
 class _Reports(_OwnThread):
     def __init__(self, log: logging.Logger | None, failed: Callable[[Error], object] | None) -> None:
-        super().__init__(name="orlop-reports", daemon=True)
+        super().__init__("orlop-reports")
         self._logger = None if log is None else _Logger(log)
         self._threads = [self] if self._logger is None else [self, self._logger]
         self._failed, self._pid = failed, os.getpid()
@@ -88,6 +100,8 @@ class _Reports(_OwnThread):
         for thread in self._threads:
             thread.start()
         atexit.register(self._drain)
+        if not self.daemon:  # the interpreter waits for these threads before it runs the atexit functions
+            threading._register_atexit(lambda: None if self._closing.locked() else self._drain())  # type: ignore[attr-defined]
 
     def run(self) -> None:
         with self._reader:
@@ -98,7 +112,7 @@ class _Reports(_OwnThread):
 
     def _deliver(self, kind: bytes, text: str) -> None:
         if kind == b"F":  # on another thread, so that the log is still read while the callback closes the server
-            threading.Thread(target=self._report_failure, args=[text], name="orlop-failed", daemon=True).start()
+            threading.Thread(target=self._report_failure, args=[text], name="orlop-failed", daemon=self.daemon).start()
         elif self._logger is not None:
             self._logger.add(getattr(logging, _LEVELS[int(kind)]), text)
 

@@ -8,7 +8,7 @@ from collections.abc import Callable, Mapping
 from typing import cast
 
 from ._arguments import (Lease, Pairs, Path, Text, _bytes, _flag, _int64, _key_and_value, _lease, _limit_ms, _milliseconds,
-                         _progress_ms, _range, _uint64, _wait_seconds)
+                         _progress_ms, _range, _ttl, _uint64, _wait_seconds)
 from ._c import Handle, Kv, borrow, constants, deferred, lib, structs
 from ._forks import _PerProcess
 from ._operations import _RELATIONS, Compare, Delete, Get, Operation, Put, Txn
@@ -75,10 +75,7 @@ class _Requests(_PerProcess):
 
     def _put(self, key: Text, value: Text, lease: Lease, ttl: int | None = None) -> int:
         lease = _lease(lease)
-        if ttl is not None and lease:
-            raise ValueError("pass either lease or ttl, not both")
-        if ttl is not None and _int64("ttl", ttl) <= 0:
-            raise ValueError(f"ttl must be a positive number of seconds, not {ttl}")
+        ttl = None if ttl is None else _ttl(ttl, lease)
         request: int = lib.orlop_put(self._client, borrow(_bytes(key)), borrow(_bytes(value)))
         return self._with(request, LEASE=lease, PUT_TTL=ttl or 0) if lease or ttl else request
 
@@ -86,21 +83,30 @@ class _Requests(_PerProcess):
         given = [_key_and_value(pair) for pair in (pairs.items() if isinstance(pairs, Mapping) else pairs)]
         return int(lib.orlop_put_all(self._client, (Kv * len(given))(*((borrow(k), borrow(v)) for k, v in given)), len(given)))
 
-    def _delete(self, key: Text, prefix: bool, end: Text | None) -> int:
-        return self._ranged("orlop_delete", key, end, prefix)
+    def _delete(self, key: Text, prefix: bool, end: Text | None, in_parts: bool) -> int:
+        return self._ranged("orlop_delete", key, end, prefix, IN_PARTS=_flag("in_parts", in_parts))
 
-    def _replace(self, key: Text, old: Text | None, new: Text) -> Txn:
-        return Txn([Compare(key, "version", "==", 0) if old is None else Compare(key, "value", "==", old)], [Put(key, new)])
+    def _replace(self, key: Text, old: Text | None, new: Text, ttl: int | None, keep_ttl: bool) -> int:
+        seconds, name, value = _ttl(ttl, 0, keep_ttl), borrow(_bytes(key)), borrow(_bytes(new))
+        if old is None:
+            return self._with(lib.orlop_create(self._client, name, value), PUT_TTL=seconds)
+        return self._with(lib.orlop_replace(self._client, name, borrow(_bytes(old)), value), PUT_TTL=seconds, IGNORE_LEASE=bool(keep_ttl))
+
+    def _add(self, key: Text, n: int, ttl: int | None) -> int:
+        seconds = _ttl(ttl)
+        return self._with(lib.orlop_add(self._client, borrow(_bytes(key)), _int64("n", n)), PUT_TTL=seconds)
 
     def _watch(self, key: Text, prefix: bool, revision: int, end: Text | None, previous: bool, no_put: bool, no_delete: bool,
                progress: float | None) -> int:
         return self._ranged("orlop_watch", key, end, prefix, REVISION=revision, PREV_KV=_flag("previous", previous),
                             NO_PUT=_flag("no_put", no_put), NO_DELETE=_flag("no_delete", no_delete), PROGRESS=_progress_ms(progress))
 
-    def _scan(self, key: Text, end: Text | None, revision: int, keys_only: bool) -> Callable[[], int]:
+    def _scan(self, key: Text, end: Text | None, revision: int, keys_only: bool, descending: bool, limit: int) -> Callable[[], int]:
         """Checks the arguments now, and builds the request later."""
-        get = Get(_bytes(key), None if end is None else _bytes(end), prefix=end is None, revision=revision, keys_only=keys_only)
-        return lambda: self._ranged("orlop_get", get.key, get.end, get.prefix, REVISION=get.revision, KEYS_ONLY=bool(get.keys_only))
+        get = Get(_bytes(key), None if end is None else _bytes(end), prefix=end is None, revision=revision, keys_only=keys_only,
+                  descending=descending, limit=limit)
+        return lambda: self._ranged("orlop_get", get.key, get.end, get.prefix, REVISION=get.revision, KEYS_ONLY=bool(get.keys_only),
+                                    DESCENDING=bool(get.descending), LIMIT=get.limit)
 
     def _follow(self, prefix: Text) -> int:
         return self._with(lib.orlop_follow(self._client, borrow(_bytes(prefix))), PREFIX=1)
@@ -112,8 +118,10 @@ class _Requests(_PerProcess):
 
     def _operation(self, op: Operation) -> int:
         if isinstance(op, Put):
-            request = self._put(op.key, op.value, op.lease)
-            return self._with(request, PREV_KV=1) if op.previous else request
+            request = self._put(op.key, op.value, op.lease, op.ttl)
+            if op.previous or op.keep_ttl:
+                self._with(request, PREV_KV=bool(op.previous), IGNORE_LEASE=bool(op.keep_ttl))
+            return request
         if isinstance(op, Get):
             order = {} if op.order == "key" and not op.descending else {
                 "SORT": constants["ORLOP_BY_" + op.order.upper()], "DESCENDING": op.descending}

@@ -25,6 +25,16 @@ _C = TypeVar("_C", Client, AsyncClient)
 _AFTER_OTHER_FINALIZERS = -1000
 
 
+class _Temporary:
+    """The default of `data_dir`. It is not None, which an unset setting would also give."""
+
+    def __repr__(self) -> str:
+        return "<temporary>"
+
+
+_TEMPORARY: Any = _Temporary()
+
+
 def _peer_list(peers: Mapping[str, str] | str | None) -> str | None:
     return ",".join(f"{name}={url}" for name, url in peers.items()) if isinstance(peers, Mapping) else peers
 
@@ -34,14 +44,14 @@ class Server(_PerProcess):
     _at_exit: Any = None
     _reports: _Reports | None = None
 
-    def __init__(self, data_dir: Path | None = None, flags: Iterable[str] = (), *, name: str | None = None,
+    def __init__(self, data_dir: Path = _TEMPORARY, flags: Iterable[str] = (), *, name: str | None = None,
                  peers: Mapping[str, str] | str | None = None, ca_file: Path | None = None, cert_file: Path | None = None,
                  key_file: Path | None = None, backup_target: str | None = None, memory_budget: int = 0,
                  shared: bool = False, log: logging.Logger | None = None, failed: Callable[[Error], object] | None = None) -> None:
         """Starts the server. It does not wait for other members or for a backup: see wait().
 
         :param data_dir: is created if it is missing. Without it, close() deletes the data, so a server that is never closed leaves
-            a temporary directory behind. An empty `data_dir` is an error, and so is None with `peers`.
+            a temporary directory behind. An empty `data_dir` or None is an error, and so is leaving it out with `peers`.
         :param flags: any server flags, which override the other options. The default log level is `error`, or `info` with `log`.
         :param name: of this member.
         :param peers: the name and peer URL of every member, including this one: `{"a": "http://10.0.0.1:2380", ...}`. The members
@@ -54,11 +64,15 @@ class Server(_PerProcess):
             killed, another takes over: calls wait, and watches, leases and locks continue. Only if the member itself is
             killed does a write in flight raise Unavailable, and it may have been applied. A forked child opens the store again when it
             first uses this object or a client, and may end with os._exit().
-        :param log: gets the server's log instead of standard error. Each message is one JSON object. If it blocks, lines are lost.
+        :param log: gets the server's log instead of standard error. A record's attribute `orlop` is a dict of the line's
+            fields. If the logger blocks, lines are lost.
         :param failed: is called once, on a new thread, when the member stops by itself: after a disk error, or its removal from the
             cluster. Its argument is the error, with the reason "SERVER_FAILED". It may close the server. sys.exit() there runs
             the atexit functions and ends the program, without unwinding the other threads.
         """
+        if data_dir is None:
+            raise TypeError("data_dir is None: name a directory, or leave the argument out for a temporary store")
+        directory = None if data_dir is _TEMPORARY else data_dir
         if log is not None and not callable(getattr(log, "log", None)):
             raise TypeError(f"log must be a logging.Logger, not {type(log).__name__}")
         if failed is not None and not callable(failed):
@@ -69,13 +83,13 @@ class Server(_PerProcess):
         options = structs["orlop_server_options"](
             flags=(c.c_char_p * (len(given) + 1))(*given, None), memory_budget=_uint64("memory_budget", memory_budget),
             shared=_flag("shared", shared), **_texts(name=name, peers=_peer_list(peers), backup_target=backup_target),
-            **_paths(data_dir=data_dir, ca_file=ca_file, cert_file=cert_file, key_file=key_file))
+            **_paths(data_dir=directory, ca_file=ca_file, cert_file=cert_file, key_file=key_file))
         options.struct_size = c.sizeof(options)
         self._options, self._pid = options, os.getpid()
         self._report_to = log, failed
         self._start()
-        if shared and data_dir is not None:  # a child may change its working directory
-            options.data_dir = os.fsencode(os.path.realpath(data_dir))
+        if shared and directory is not None:  # a child may change its working directory
+            options.data_dir = os.fsencode(os.path.realpath(directory))
         elif shared:
             self._working_directory = os.getcwd()
 

@@ -5,7 +5,7 @@ import ctypes as c
 import threading
 from collections.abc import Iterator
 
-from ._arguments import Text, _bytes
+from ._arguments import Text, _bytes, _range
 from ._c import Handle, borrow, lib
 from ._objects import decode_pairs, find_pair
 from ._reply import _Reply
@@ -43,10 +43,13 @@ class View(_Reply):
         with self._listing:
             lib.orlop_kvs(self._reply, c.c_size_t())
 
-    def pairs(self) -> list[Pair]:
-        """All pairs, sorted by key."""
-        self._build_list()
-        return super().pairs()
+    def pairs(self, prefix: Text = b"") -> list[Pair]:
+        """The pairs whose keys begin with `prefix`, sorted by key. Its time depends on their number, not on the size of the view."""
+        return _Reply(lib.orlop_view_prefix(self._reply, borrow(_bytes(prefix)))).pairs()
+
+    def range(self, key: Text, end: Text) -> list[Pair]:
+        """Like pairs(), for the keys from `key` up to `end`, exclusive. An `end` of "\\0" means every key from the key on."""
+        return _Reply(lib.orlop_view_range(self._reply, *map(borrow, _range(key, _bytes(end), False)))).pairs()
 
     def get(self, key: Text) -> Pair | None:
         """The pair of one key; None if it does not exist."""

@@ -17,9 +17,9 @@ pub struct Error {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 #[non_exhaustive]
 pub enum ErrorKind {
-    /// The timeout expired. A write may have been applied, or may still be.
+    /// The timeout expired, also if no member could serve the request until then. For a write, see [`Error::may_be_applied`].
     Timeout,
-    /// No member could serve the request. A write may have been applied, unless the text begins with "not sent".
+    /// No member could serve the request. For a write, see [`Error::may_be_applied`].
     Unavailable,
     /// The stream was cancelled, or its client or server was closed.
     Cancelled,
@@ -58,43 +58,49 @@ pub enum ErrorKind {
 impl Error {
     /// The kind of the error, which follows from its code and its reason.
     pub fn kind(&self) -> ErrorKind {
-        // etcd uses some codes for unrelated errors, so those rows also need a reason.
-        match (self.code, self.reason()) {
-            (sys::DEADLINE_EXCEEDED, _) => ErrorKind::Timeout,
-            (sys::CANCELLED, _) | (_, "SERVER_STOPPED") => ErrorKind::Cancelled,
-            (sys::UNAVAILABLE, _) => ErrorKind::Unavailable,
-            (sys::FAILED_PRECONDITION, "SERVER_FAILED") => ErrorKind::Unavailable,
-            (sys::OUT_OF_RANGE, "COMPACTED" | "STORE_REPLACED") => ErrorKind::Compacted,
-            (sys::OUT_OF_RANGE, "FUTURE_REVISION") => ErrorKind::FutureRevision,
-            (sys::PERMISSION_DENIED | sys::UNAUTHENTICATED, _) => ErrorKind::PermissionDenied,
-            (sys::INVALID_ARGUMENT, "LOGIN_FAILED" | "LOGIN_REQUIRED" | "INVALID_TOKEN") => ErrorKind::PermissionDenied,
-            (sys::ALREADY_EXISTS, _) => ErrorKind::LockHeld,
-            (sys::NOT_FOUND, _) => ErrorKind::NotFound,
-            (sys::RESOURCE_EXHAUSTED, "DATABASE_FULL" | "PREFIX_FULL") => ErrorKind::QuotaExceeded,
-            (sys::RESOURCE_EXHAUSTED | sys::FAILED_PRECONDITION, "DISK_FULL") => ErrorKind::DiskFull,
-            (sys::RESOURCE_EXHAUSTED | sys::INVALID_ARGUMENT, "REQUEST_TOO_LARGE" | "WRITE_TOO_LARGE" | "RESPONSE_TOO_LARGE") => ErrorKind::TooLarge,
-            (sys::INVALID_ARGUMENT, "TOO_MANY_OPERATIONS") => ErrorKind::TooLarge,
-            (sys::RESOURCE_EXHAUSTED, "MEMORY_LIMIT") => ErrorKind::MemoryLimit,
-            (sys::FAILED_PRECONDITION, "LEASE_EXISTS") => ErrorKind::LeaseExists,
-            (sys::RESOURCE_EXHAUSTED, "TOO_MANY_REQUESTS") => ErrorKind::TooManyRequests,
-            (sys::FAILED_PRECONDITION, "DIRECTORY_IN_USE") => ErrorKind::DirectoryInUse,
-            (sys::DATA_LOSS, _) => ErrorKind::DataLoss,
-            (sys::FAILED_PRECONDITION, "INVALID_OPTION") | (sys::OUT_OF_RANGE, "TTL_TOO_LARGE") => ErrorKind::InvalidArgument,
-            (sys::INVALID_ARGUMENT, _) => ErrorKind::InvalidArgument,
+        match unsafe { sys::orlop_error_kind(self.code, self.c_text().as_ptr()) } {
+            sys::KIND_TIMEOUT => ErrorKind::Timeout,
+            sys::KIND_UNAVAILABLE => ErrorKind::Unavailable,
+            sys::KIND_UNAVAILABLE_TIMEOUT => ErrorKind::Timeout,
+            sys::KIND_CANCELLED => ErrorKind::Cancelled,
+            sys::KIND_SERVER_STOPPED => ErrorKind::Cancelled,
+            sys::KIND_COMPACTED => ErrorKind::Compacted,
+            sys::KIND_FUTURE_REVISION => ErrorKind::FutureRevision,
+            sys::KIND_PERMISSION_DENIED => ErrorKind::PermissionDenied,
+            sys::KIND_LOCK_HELD => ErrorKind::LockHeld,
+            sys::KIND_LOST => ErrorKind::NotFound,
+            sys::KIND_MEMBER_NOT_FOUND => ErrorKind::NotFound,
+            sys::KIND_QUOTA_EXCEEDED => ErrorKind::QuotaExceeded,
+            sys::KIND_DISK_FULL => ErrorKind::DiskFull,
+            sys::KIND_TOO_LARGE => ErrorKind::TooLarge,
+            sys::KIND_MEMORY_LIMIT => ErrorKind::MemoryLimit,
+            sys::KIND_LEASE_EXISTS => ErrorKind::LeaseExists,
+            sys::KIND_TOO_MANY_REQUESTS => ErrorKind::TooManyRequests,
+            sys::KIND_DIRECTORY_IN_USE => ErrorKind::DirectoryInUse,
+            sys::KIND_DATA_LOSS => ErrorKind::DataLoss,
+            sys::KIND_INVALID_ARGUMENT => ErrorKind::InvalidArgument,
             _ => ErrorKind::Other,
         }
     }
 
     /// A stable name such as `"PREFIX_FULL"`, or `""` if the error has none. `orlop.h` lists them at `orlop_reason`.
     pub fn reason(&self) -> &'static str {
-        let text = CString::new(self.text.as_str()).unwrap_or_default();
         // A constant of the library, which is never unloaded.
-        unsafe { CStr::from_ptr(sys::orlop_reason(text.as_ptr())) }.to_str().unwrap_or("")
+        unsafe { CStr::from_ptr(sys::orlop_reason(self.c_text().as_ptr())) }.to_str().unwrap_or("")
     }
 
     /// A disk is full, so the write was refused, the server cannot start, or a file was not saved.
     pub fn is_disk_full(&self) -> bool {
         self.reason() == "DISK_FULL"
+    }
+
+    /// False if the write has changed nothing, and can be repeated. `put_all()` and a delete in parts may have been applied in part.
+    pub fn may_be_applied(&self) -> bool {
+        unsafe { sys::orlop_may_be_applied(self.code, self.c_text().as_ptr()) }
+    }
+
+    fn c_text(&self) -> CString {
+        CString::new(self.text.as_str()).unwrap_or_default()
     }
 }
 

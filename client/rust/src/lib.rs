@@ -10,8 +10,7 @@
 //! Clients, watches, sessions and locks borrow nothing, so one struct can hold them together with their [`Server`]. Where a type has
 //! a lifetime parameter, write `'static`.
 //!
-//! A write that fails with [`ErrorKind::Timeout`] or [`ErrorKind::Unavailable`] may have been applied, unless the error's text begins
-//! with "not sent".
+//! A write that fails with [`ErrorKind::Timeout`] or [`ErrorKind::Unavailable`] may have been applied: see [`Error::may_be_applied`].
 //!
 //! The feature `async` adds `AsyncClient`, for tokio or another runtime.
 #![deny(missing_debug_implementations)]

@@ -39,6 +39,13 @@ impl Keys {
     pub(crate) fn first_only(&self) -> Self {
         Keys::key(if self.key.is_empty() { &[0] } else { &self.key[..] })
     }
+    pub(crate) fn select_in(&self, view: *const sys::reply) -> *mut sys::reply {
+        if self.prefix {
+            return unsafe { sys::orlop_view_prefix(view, self.first()) };
+        }
+        let range = if self.end.is_empty() { &Keys::between(&self.key, [&self.key[..], &[0]].concat()) } else { self };
+        unsafe { sys::orlop_view_range(view, range.first(), bytes(&range.end)) }
+    }
     /// Sets the range end of a request for the first key, or of a transaction's last comparison.
     pub(crate) fn bound(&self, request: *mut sys::request) -> *mut sys::request {
         if self.prefix { sys::with(request, &[(sys::PREFIX, 1)]) } else { unsafe { sys::orlop_until(request, bytes(&self.end)) } }
@@ -182,23 +189,30 @@ pub struct Put {
     value: Vec<u8>,
     lease: i64,
     ttl: Option<i64>,
+    keep_ttl: bool,
     previous: bool,
 }
 
 impl Put {
     pub fn new(key: impl AsRef<[u8]>, value: impl AsRef<[u8]>) -> Self {
-        Put { key: key.as_ref().to_vec(), value: value.as_ref().to_vec(), lease: 0, ttl: None, previous: false }
+        Put { key: key.as_ref().to_vec(), value: value.as_ref().to_vec(), lease: 0, ttl: None, keep_ttl: false, previous: false }
     }
     pub fn lease(mut self, lease: i64) -> Self {
         self.lease = lease;
         self
     }
     /// The key is deleted after so many seconds, unless it is overwritten. The server raises a TTL below its minimum, 2 seconds by
-    /// default. The TTL runs on while an embedded store is closed.
+    /// default. `docs/concepts/ttl.md` says when a TTL ends.
     ///
-    /// The key gets a lease of its own, so such a put is refused beside [`Put::lease`], and inside a [`Txn`].
+    /// The key gets a lease of its own, so such a put is refused beside [`Put::lease`]. The puts of one [`Txn`] share that lease if
+    /// their TTLs are equal.
     pub fn ttl(mut self, seconds: i64) -> Self {
         self.ttl = Some(seconds);
+        self
+    }
+    /// Keeps the lease of the key, which must exist, and so its TTL.
+    pub fn keep_ttl(mut self) -> Self {
+        self.keep_ttl = true;
         self
     }
     /// Returns the previous pair.
@@ -209,7 +223,7 @@ impl Put {
     fn request(&self, client: *mut sys::client) -> *mut sys::request {
         let r = unsafe { sys::orlop_put(client, bytes(&self.key), bytes(&self.value)) };
         let r = self.ttl.map_or(r, |ttl| sys::with(r, &[(sys::PUT_TTL, ttl)]));
-        sys::with(r, &[(sys::LEASE, self.lease), (sys::PREV_KV, self.previous.into())])
+        sys::with(r, &[(sys::LEASE, self.lease), (sys::IGNORE_LEASE, self.keep_ttl.into()), (sys::PREV_KV, self.previous.into())])
     }
 }
 
@@ -219,11 +233,18 @@ impl Put {
 pub struct Delete {
     keys: Keys,
     previous: bool,
+    in_parts: bool,
 }
 
 impl Delete {
     pub fn new(keys: Keys) -> Self {
-        Delete { keys, previous: false }
+        Delete { keys, previous: false, in_parts: false }
+    }
+    /// Deletes a range of any size in several writes, and so not atomically. After an error, run it again.
+    /// It is refused beside [`Delete::previous`], and inside a [`Txn`].
+    pub fn in_parts(mut self) -> Self {
+        self.in_parts = true;
+        self
     }
     /// Returns the deleted pairs.
     pub fn previous(mut self) -> Self {
@@ -232,7 +253,7 @@ impl Delete {
     }
     fn request(&self, client: *mut sys::client) -> *mut sys::request {
         let r = self.keys.bound(unsafe { sys::orlop_delete(client, self.keys.first()) });
-        sys::with(r, &[(sys::PREV_KV, self.previous.into())])
+        sys::with(r, &[(sys::PREV_KV, self.previous.into()), (sys::IN_PARTS, self.in_parts.into())])
     }
 }
 

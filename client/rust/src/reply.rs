@@ -244,6 +244,10 @@ impl Reply {
     pub fn events_with_previous(&self) -> impl DoubleEndedIterator<Item = (Event<'_>, Option<Pair<'_>>)> + ExactSizeIterator {
         self.array(sys::orlop_events).iter().map(|e| (Event::of(e), (e.prev.version != 0).then_some(Pair(&e.prev))))
     }
+    /// Of a watch cache's view: the pairs of a prefix or range. Its time depends on their number, not on the view's size.
+    pub fn select(&self, keys: impl Into<crate::Keys>) -> Result<Reply> {
+        Reply::checked(keys.into().select_in(self.0))
+    }
     /// The pair of one key, if it is there.
     pub fn find(&self, key: impl AsRef<[u8]>) -> Option<Pair<'_>> {
         unsafe { sys::orlop_find(self.0, bytes(key.as_ref())).as_ref() }.map(Pair)

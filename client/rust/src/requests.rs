@@ -1,6 +1,6 @@
 //! Requests with one response. Each is written once, for the blocking and the asynchronous client.
 use crate::sys::{self, bytes, with};
-use crate::{Alarm, Client, Compare, KeyValue, Keys, LeaseStatus, Member, Operation, Put, Relation, Reply, Result, Status, Txn};
+use crate::{Alarm, Client, KeyValue, LeaseStatus, Member, Operation, Reply, Result, Status};
 
 /// The first closure builds the request from the raw client, and the second reads its `Result<Reply>`.
 macro_rules! requests {
@@ -46,12 +46,15 @@ fn put_all<K: AsRef<[u8]>, V: AsRef<[u8]>>(client: *mut sys::client, pairs: &[(K
     unsafe { sys::orlop_put_all(client, kvs.as_ptr(), kvs.len()) }
 }
 
-fn replace(key: &[u8], old: Option<&[u8]>, new: &[u8]) -> Operation {
-    let unchanged = match old {
-        None => Compare::version(Keys::key(key), Relation::Equal, 0),
-        Some(value) => Compare::value(Keys::key(key), Relation::Equal, value),
-    };
-    Txn::new().when(unchanged).then(Put::new(key, new)).into()
+fn replace(client: *mut sys::client, key: &[u8], old: Option<&[u8]>, new: &[u8]) -> *mut sys::request {
+    match old {
+        None => unsafe { sys::orlop_create(client, bytes(key), bytes(new)) },
+        Some(old) => unsafe { sys::orlop_replace(client, bytes(key), bytes(old), bytes(new)) },
+    }
+}
+
+fn with_ttl(request: *mut sys::request, ttl: Option<i64>) -> *mut sys::request {
+    ttl.map_or(request, |ttl| with(request, &[(sys::PUT_TTL, ttl)]))
 }
 
 fn leader(reply: Result<Reply>) -> Result<Option<KeyValue>> {
@@ -62,7 +65,7 @@ fn leader(reply: Result<Reply>) -> Result<Option<KeyValue>> {
 }
 
 requests! {
-    /// Runs a [`crate::Get`], [`Put`], [`crate::Delete`] or [`Txn`].
+    /// Runs a [`crate::Get`], [`crate::Put`], [`crate::Delete`] or [`crate::Txn`].
     fn execute(operation: impl Into<Operation>) -> Reply {
         |c| operation.into().request(c), |reply| reply
     }
@@ -88,7 +91,7 @@ requests! {
     }
     /// The current revision of the store.
     fn revision() -> i64 {
-        |c| get(c, &[0], &[(sys::COUNT_ONLY, 1)]), |reply| Ok(reply?.revision())
+        |c| unsafe { sys::orlop_revision(c) }, |reply| Ok(reply?.revision())
     }
     /// Writes a key and returns the revision of the store.
     fn put(key: impl AsRef<[u8]>, value: impl AsRef<[u8]>) -> i64 {
@@ -98,7 +101,7 @@ requests! {
     fn put_with(key: impl AsRef<[u8]>, value: impl AsRef<[u8]>, lease: i64) -> i64 {
         |c| put(c, key.as_ref(), value.as_ref(), lease), |reply| Ok(reply?.revision())
     }
-    /// Writes a key that is deleted after `ttl` seconds, unless it is overwritten. See [`Put::ttl`].
+    /// Writes a key that is deleted after `ttl` seconds, unless it is overwritten. See [`crate::Put::ttl`].
     fn put_with_ttl(key: impl AsRef<[u8]>, value: impl AsRef<[u8]>, ttl: i64) -> i64 {
         |c| with(put(c, key.as_ref(), value.as_ref(), 0), &[(sys::PUT_TTL, ttl)]), |reply| Ok(reply?.revision())
     }
@@ -110,9 +113,28 @@ requests! {
     fn delete(key: impl AsRef<[u8]>) -> i64 {
         |c| unsafe { sys::orlop_delete(c, bytes(key.as_ref())) }, |reply| Ok(reply?.count())
     }
-    /// Compare and swap: puts `new` only if the value is `old`, or with `None` if the key does not exist.
+    /// Puts only if the key does not exist, and returns whether it did. With `ttl`, the key is deleted after that many seconds.
+    fn create(key: impl AsRef<[u8]>, value: impl AsRef<[u8]>, ttl: Option<i64>) -> bool {
+        |c| with_ttl(replace(c, key.as_ref(), None, value.as_ref()), ttl), |reply| Ok(reply?.succeeded())
+    }
+    /// Compare and swap: puts `new` only if the value is `old`, or with `None` if the key does not exist. It removes the key's TTL.
     fn replace(key: impl AsRef<[u8]>, old: Option<&[u8]>, new: impl AsRef<[u8]>) -> bool {
-        |c| replace(key.as_ref(), old, new.as_ref()).request(c), |reply| Ok(reply?.succeeded())
+        |c| replace(c, key.as_ref(), old, new.as_ref()), |reply| Ok(reply?.succeeded())
+    }
+    /// Like [`Self::replace`], for a key that is deleted after `ttl` seconds.
+    fn replace_with_ttl(key: impl AsRef<[u8]>, old: Option<&[u8]>, new: impl AsRef<[u8]>, ttl: i64) -> bool {
+        |c| with_ttl(replace(c, key.as_ref(), old, new.as_ref()), Some(ttl)), |reply| Ok(reply?.succeeded())
+    }
+    /// Like [`Self::replace`], but the key keeps its lease, and so its TTL.
+    fn replace_keeping_ttl(key: impl AsRef<[u8]>, old: impl AsRef<[u8]>, new: impl AsRef<[u8]>) -> bool {
+        |c| with(replace(c, key.as_ref(), Some(old.as_ref()), new.as_ref()), &[(sys::IGNORE_LEASE, 1)]), |reply| Ok(reply?.succeeded())
+    }
+    /// Adds `n` to a decimal counter, atomically, and returns its new value. A missing key counts as 0.
+    ///
+    /// `ttl` applies only if this creates the key. A value that is not an integer, or a sum beyond 64 bits, is an error and changes
+    /// nothing. Concurrent adds of one client to one key share a write.
+    fn add(key: impl AsRef<[u8]>, n: i64, ttl: Option<i64>) -> i64 {
+        |c| with_ttl(unsafe { sys::orlop_add(c, bytes(key.as_ref()), n) }, ttl), |reply| Ok(reply?.number(sys::SUM))
     }
 
     /// Creates a lease of `ttl` seconds and returns its ID.
@@ -144,7 +166,7 @@ requests! {
     fn compact(revision: i64) -> () {
         |c| unsafe { sys::orlop_compact(c, revision) }, |reply| reply.map(drop)
     }
-    /// Like [`Self::compact`], but waits until the space is free.
+    /// Like [`Self::compact`], but waits until the old revisions are removed.
     fn compact_physical(revision: i64) -> () {
         |c| with(unsafe { sys::orlop_compact(c, revision) }, &[(sys::PHYSICAL, 1)]), |reply| reply.map(drop)
     }

@@ -105,6 +105,34 @@ fn leases() -> Result<()> {
 }
 
 #[test]
+fn conditional_writes_and_counters_take_a_ttl() -> Result<()> {
+    with_client(|c| {
+        let ttl = |key| Ok(c.time_to_live(c.pair(key)?.unwrap().lease, false)?.unwrap().granted_ttl);
+        assert_eq!((c.create("once", "a", Some(600))?, c.create("once", "b", None)?), (true, false));
+        assert_eq!((c.replace_keeping_ttl("once", "a", "b")?, ttl("once")?), (true, 600));
+        assert_eq!((c.replace_with_ttl("once", Some(b"b"), "c", 700)?, ttl("once")?), (true, 700));
+        c.execute(Txn::new().then(Put::new("once", "d").keep_ttl()).then(Put::new("other", "").ttl(800)))?;
+        assert_eq!((c.add("ones", 5, Some(900))?, c.add("ones", -7, None)?), (5, -2));
+        assert_eq!((ttl("once")?, ttl("other")?, ttl("ones")?), (700, 800, 900));
+        Ok(())
+    })
+}
+
+#[test]
+fn views_have_ranges_and_a_delete_has_parts() -> Result<()> {
+    with_client(|c| {
+        c.put_all(&[("v/a", ""), ("v/b1", ""), ("v/b2", ""), ("v/c", "")])?;
+        let view = c.follow("v/").view(c.revision()?, None)?;
+        for (range, wanted) in [(Keys::prefix("v/b"), "v/b1 v/b2"), (Keys::key("v/a"), "v/a"), (Keys::key(""), ""), (("v/b2"..).into(), "v/b2 v/c")] {
+            assert_eq!(keys(&view.select(range)?), wanted);
+        }
+        assert!(!c.list("v/")?.select(..).unwrap_err().may_be_applied());
+        assert_eq!(c.execute(Delete::new(Keys::prefix("v/")).in_parts())?.count(), 4);
+        Ok(())
+    })
+}
+
+#[test]
 fn puts_with_a_ttl() -> Result<()> {
     with_client(|c| {
         let granted = || Ok(c.time_to_live(c.pair("p")?.unwrap().lease, false)?.unwrap().granted_ttl);
@@ -113,7 +141,7 @@ fn puts_with_a_ttl() -> Result<()> {
         assert_eq!((keys(&reply), granted()?), ("p".into(), 700));
         let put = || Put::new("p", "3").ttl(600);
         assert_eq!(c.grant_with_id(600, 77)?, 77);
-        for refused in [c.execute(put().ttl(0)), c.execute(put().lease(77)), c.execute(Txn::new().then(put()))] {
+        for refused in [c.execute(put().ttl(0)), c.execute(put().lease(77)), c.execute(put().keep_ttl())] {
             assert_eq!(refused.unwrap_err().kind(), ErrorKind::InvalidArgument);
         }
         assert_eq!(c.get("p")?, Some("2".into()));

@@ -6,8 +6,8 @@
 #include <signal.h>
 #include <stdio.h>
 
-#include "base/status.h"
 #include "cmd/orlopctl/adopt/adopt.h"
+#include "proto/reason.h"
 
 enum { JOIN_MS = 60 * 1000, END_MS = 15 * 1000, PAUSE_MS = 1000 };
 
@@ -63,13 +63,12 @@ static void go_back(struct adopt *a, struct probe *p)
 /* etcd refuses a membership change for a few seconds after the last one, and refuses to promote a lagging learner.
  * An attempt whose response was lost may have succeeded; the next one then fails with `done`. */
 static void insist(struct adopt *a, struct orlop_request *(*request)(struct adopt *a, const void *what),
-                   const void *what, const ProtobufCMessageDescriptor *kind, const enum status done,
-                   const char *otherwise)
+                   const void *what, const ProtobufCMessageDescriptor *kind, enum reason done, const char *otherwise)
 {
     int64_t until_ms = ctl_now_ms() + JOIN_MS;
     const char *why;
 
-    while (ctl_try(a->c, request(a, what), kind, &why) == NULL && strcmp(why, status_text(done)) != 0) {
+    while (ctl_try(a->c, request(a, what), kind, &why) == NULL && reason_of(why) != done) {
         if (ctl_now_ms() > until_ms)
             ctl_fail(CTL_ERROR, "%s. To continue, run: %s", why, otherwise);
         (void)ctl_next(a->c, NULL, NULL, PAUSE_MS);
@@ -106,7 +105,7 @@ static void disarm(struct adopt *a, const struct probe *removed)
 {
     if (!adopt_is_corrupt(a, removed))
         return;
-    insist(a, disarming, &removed->member->id, &etcdserverpb__alarm_response__descriptor, STATUS_MEMBER_NOT_FOUND,
+    insist(a, disarming, &removed->member->id, &etcdserverpb__alarm_response__descriptor, REASON_MEMBER_NOT_FOUND,
            ctl_text(a->c, "orlopctl alarm disarm && orlopctl adopt --back %s", removed->name));
     printf("The CORRUPT alarm of the removed member was disarmed.\n");
 }
@@ -144,10 +143,10 @@ static void leave_and_join(struct adopt *a, const struct probe *p)
         urls = ctl_text(a->c, "%s%s%s", urls, i == 0 ? "" : ",", p->member->peerurls[i]);
     sigfillset(&all);
     sigprocmask(SIG_BLOCK, &all, &before);
-    insist(a, removal, &p->member->id, &etcdserverpb__member_remove_response__descriptor, STATUS_MEMBER_NOT_FOUND,
+    insist(a, removal, &p->member->id, &etcdserverpb__member_remove_response__descriptor, REASON_MEMBER_NOT_FOUND,
            ctl_text(a->c, "orlopctl adopt --back %s", p->name));
     await_end(a, p);
-    insist(a, addition, urls, &etcdserverpb__member_add_response__descriptor, STATUS_PEER_URL_EXISTS,
+    insist(a, addition, urls, &etcdserverpb__member_add_response__descriptor, REASON_PEER_URL_EXISTS,
            ctl_text(a->c, "orlopctl member add %s --learner --peer-urls %s && orlopctl adopt --back %s", p->name,
                     adopt_word(a->c, urls), p->name));
     sigprocmask(SIG_SETMASK, &before, NULL);
@@ -192,7 +191,7 @@ static void take_in(struct adopt *a, struct probe *p, const char *name, bool vot
     adopt_work(a, p, ADOPT_EMPTY, cluster);
     expect_name(a->c, id, name);
     if (votes)
-        insist(a, promotion, &id, &etcdserverpb__member_promote_response__descriptor, STATUS_MEMBER_NOT_LEARNER,
+        insist(a, promotion, &id, &etcdserverpb__member_promote_response__descriptor, REASON_NOT_A_LEARNER,
                ctl_text(a->c, "orlopctl member promote %" PRIx64, id));
     adopt_settle(a);
     adopt_compare(a, adopt_member(a, id));

@@ -13,20 +13,6 @@ static const char *output_path(struct ctl *c, const char *suffix)
     return ctl_text(c, "%s/%s%s", line_text(&c->line, "dir"), c->line.args[0], suffix);
 }
 
-static struct variables valid_holders(struct ctl *c, const struct managed *m)
-{
-    struct variables names = {.arena = &c->arena};
-
-    SHARED_EACH(e, &m->shared, SHARED_ISSUED) {
-        const struct issued i = issued_of(e);
-
-        if (strcmp(issued_state(&m->shared, &i, clock_unix_s()), "valid") == 0 &&
-            strcmp(variables_get(&names, i.name), HOLDER_OF_USER) != 0)
-            variables_set(&names, i.name, i.access == ISSUED_OPEN ? HOLDER_OF_ALL_KEYS : HOLDER_OF_USER);
-    }
-    return names;
-}
-
 static bool lists_role(const Etcdserverpb__AuthRoleListResponse *list, const char *role)
 {
     for (size_t i = 0; i < list->n_roles; i++)
@@ -35,9 +21,8 @@ static bool lists_role(const Etcdserverpb__AuthRoleListResponse *list, const cha
     return false;
 }
 
-/* A leader of 0.12.0 does not copy the records into the store, and a later one may be first. Returns why one is still
- * missing there, or NULL. */
-static const char *store_records(struct ctl *c, const struct managed *m)
+/* The leader adds them too, and may be first. `roles` ends with NULL. Returns why one is still missing, or NULL. */
+static const char *store_roles(struct ctl *c, const struct managed *m, const char *const *roles)
 {
     struct orlop_client *client = members_client(c, m, members_endpoints(m, local_dial_address(c, m)));
     const char *why, *unused;
@@ -46,7 +31,7 @@ static const char *store_records(struct ctl *c, const struct managed *m)
 
     if (list == NULL)
         return why;
-    for (const char **role = issued_roles(&m->shared); *role != NULL; role++)
+    for (const char *const *role = roles; *role != NULL; role++)
         if (!lists_role(list, *role) &&
             ctl_try(c, orlop_role_add(client, *role), &etcdserverpb__auth_role_add_response__descriptor, &why) ==
                 NULL &&
@@ -66,6 +51,23 @@ static void check_output(struct ctl *c)
             ctl_fail(CTL_ERROR, "%s exists; choose another --dir", output_path(c, suffixes[i]));
     local_write(output_path(c, ".key"), "", 0600);
     local_remove(output_path(c, ".key"));
+}
+
+static void check_record_fits(struct ctl *c, const struct managed *m, const struct issued *record)
+{
+    const int64_t horizon_s = shared_horizon_s(&m->shared);
+
+    if (record->until_s < horizon_s)
+        ctl_fail(CTL_ERROR,
+                 "no certificate was issued, because the cluster refuses all that expire before %s. Check this "
+                 "host's clock, or pass a longer --ttl",
+                 local_time(c, horizon_s));
+    if (issued_state_bytes(&m->shared) + issued_record_bytes(&c->arena, record) > ISSUED_BYTES_MAX)
+        ctl_fail(CTL_ERROR,
+                 "no certificate was issued, because the cluster has no room for more than its %zu records. It "
+                 "forgets a certificate 30 days after its expiry, while all members run and have orlop 0.14.0 or "
+                 "later. Issue fewer certificates, with a longer --ttl",
+                 issued_list(&m->shared).count);
 }
 
 /* The user is set up before the certificate is recorded, or a repeated command would take it for an earlier one, with
@@ -91,17 +93,17 @@ void ctl_cert_issue(struct ctl *c)
     certificate = issue_certificate(&c->arena, &r);
     if (certificate == NULL)
         ctl_fail(CTL_ERROR, "cannot sign with the CA in %s", m->dir);
+    record = (struct issued){
+        .serial = issue_inspect(&c->arena, certificate, NULL).serial, .name = name, .until_s = r.until_s};
     (void)members_sync(c, m);
-    access = cert_access_grant(c, m, name, valid_holders(c, m), &record.access);
+    check_record_fits(c, m, &record);
+    access = cert_access_grant(c, m, name, &record.access);
     local_write(output_path(c, ".key"), r.key, 0600);
-    record.serial = issue_inspect(&c->arena, certificate, NULL).serial;
-    record.name = name;
-    record.until_s = r.until_s;
     issued_set(&m->shared, &record);
     if (record.access != ISSUED_OPEN)
         issued_mark_users(&m->shared);
     (void)members_sync(c, m);
-    why = store_records(c, m);
+    why = store_roles(c, m, (const char *[]){issued_role(&c->arena, issued_role_tag(&m->shared), &record), NULL});
     if (why != NULL) {
         local_remove(output_path(c, ".key"));
         ctl_fail(CTL_ERROR, "no certificate was written, because the store cannot record it: %s. Run `orlopctl doctor`",
@@ -117,29 +119,41 @@ void ctl_cert_issue(struct ctl *c)
 
 void ctl_cert_list(struct ctl *c)
 {
+    struct issued_list records;
     struct managed *m;
 
     local_expect_arguments(c, 0, 0);
     m = local_load(c);
     (void)members_sync(c, m);
-    SHARED_EACH(e, &m->shared, SHARED_ISSUED) {
-        const struct issued i = issued_of(e);
-
-        printf("%s, %s, %s, %s\n", i.name, i.serial, issued_state(&m->shared, &i, clock_unix_s()),
-               local_time(c, i.until_s));
-    }
+    records = issued_list(&m->shared);
+    ISSUED_EACH(i, records)
+        printf("%s, %s, %s, %s\n", i->name, i->serial,
+               i->is_revoked                        ? "revoked"
+               : issued_is_valid(i, clock_unix_s()) ? "valid"
+                                                    : "expired",
+               local_time(c, i->until_s));
 }
 
-static void revoke_serial(struct ctl *c, struct managed *m, const char *serial)
+/* Returns the roles of the revocations, up to a NULL. */
+static const char **revoke_serials(struct ctl *c, struct managed *m, const char *const *serials, size_t count)
 {
-    shared_set(&m->shared, ctl_text(c, SHARED_REVOKED "%s", serial), "revoked");
+    struct shared_entry *entries = arena_alloc(&c->arena, count * sizeof *entries);
+    const char **roles = arena_zalloc(&c->arena, (count + 1) * sizeof *roles);
+
+    for (size_t i = 0; i < count; i++) {
+        entries[i] = issued_revocation(&c->arena, serials[i]);
+        roles[i] = issued_revocation_role(&c->arena, serials[i]);
+    }
+    shared_merge_entries(&m->shared, entries, count);
+    return roles;
 }
 
 /* A recovery forgets a certificate that neither its file nor the backup has, so any serial number is accepted. */
 void ctl_cert_revoke(struct ctl *c)
 {
     enum { SERIAL_LEN = 32 };
-    const char *which, *why;
+    const char *which, *why, **serials, **roles;
+    struct issued_list records;
     struct managed *m;
     size_t count = 0;
 
@@ -152,24 +166,23 @@ void ctl_cert_revoke(struct ctl *c)
         ctl_fail(CTL_ERROR, "a member's peer certificate cannot be revoked; `orlopctl init --recover FILE --new-keys` "
                             "replaces all keys");
     (void)members_sync(c, m);
-    SHARED_EACH(e, &m->shared, SHARED_ISSUED) {
-        if (strcmp(issued_of(e).name, which) == 0 || strcasecmp(shared_name(e), which) == 0) {
-            revoke_serial(c, m, shared_name(e));
-            count++;
-        }
-    }
+    records = issued_list(&m->shared);
+    serials = arena_alloc(&c->arena, (records.count + 1) * sizeof *serials);
+    ISSUED_EACH(i, records)
+        if (strcmp(i->name, which) == 0 || strcasecmp(i->serial, which) == 0)
+            serials[count++] = i->serial;
     if (count == 0 && strlen(which) == SERIAL_LEN && strspn(which, "0123456789abcdefABCDEF") == SERIAL_LEN) {
         fprintf(stderr,
                 "Warning: `orlopctl cert list` does not have this serial number. Check that it is the right one.\n");
-        revoke_serial(c, m, which);
-        count++;
+        serials[count++] = which;
     }
     if (count == 0)
         ctl_fail(CTL_ERROR, "no certificate has the name or serial number \"%s\"; see `orlopctl cert list`", which);
+    roles = revoke_serials(c, m, serials, count);
     members_publish(c, m);
     printf("Revoked %zu certificate%s.\n", count, count == 1 ? "" : "s");
     fflush(stdout);
-    why = store_records(c, m);
+    why = store_roles(c, m, roles);
     if (why != NULL)
         printable_fprintf(stderr,
                           "Warning: the revocation is not in the store yet, so a recovery from the backup would undo "

@@ -2,15 +2,20 @@
 
 #include <stdio.h>
 
+#include "base/os/clock.h"
 #include "cmd/orlopctl/host/members.h"
+#include "cmd/orlopctl/k3s/k3s_survey.h"
+#include "cmd/orlopctl/key_range.h"
+#include "cmd/orlopctl/pieces.h"
 #include "cmd/orlopctl/print/print.h"
-#include "cmd/orlopctl/probe.h"
+#include "cmd/orlopctl/restore/undo/object.h"
 
 #define ANSWER(name) &etcdserverpb__auth_##name##_response__descriptor
 #define ROOT         "root" /* the administrator's user, and the role */
 #define K3S          "k3s"
-/* An earlier member fails the writes that are in its log when authentication is enabled, and then all JSON requests. */
-#define FIRST_RELEASE "0.13.0"
+
+#define HOLDER_OF_ALL_KEYS "all keys" /* its certificates are all ISSUED_OPEN */
+#define HOLDER_OF_USER     "user"
 
 void cert_access_check_flags(struct ctl *c)
 {
@@ -88,24 +93,16 @@ static void grant_prefixes(struct ctl *c, const char *name)
 
 /* --- enabling authentication ---------------------------------------------------------------------------------------- */
 
-static void check_releases(struct ctl *c)
+/* The names of the valid certificates as keys, with HOLDER_OF_ALL_KEYS or HOLDER_OF_USER. */
+static struct variables valid_holders(struct ctl *c, const struct managed *m)
 {
-    const Etcdserverpb__MemberListResponse *list = members_list(c, c->client);
+    const struct issued_list records = issued_list(&m->shared);
+    struct variables names = {.arena = &c->arena};
 
-    for (size_t i = 0; i < list->n_members; i++) {
-        struct probe p;
-
-        probe_init(c, list->members[i], &p);
-        probe_report(c, &p);
-        if (p.report != NULL && strverscmp(p.report->version, FIRST_RELEASE) >= 0)
-            continue;
-        ctl_fail(CTL_ERROR,
-                 "cannot confine the certificate: that enables authentication, for which every member must run "
-                 "orlop " FIRST_RELEASE " or later, and %s %s. Or pass --all-keys to let it read and write all keys",
-                 print_escaped(c, p.name),
-                 p.report == NULL ? "does not respond. Start that member, or remove it with `orlopctl leave`"
-                                  : "runs an earlier release. Run `orlopctl upgrade` there");
-    }
+    ISSUED_EACH(i, records)
+        if (issued_is_valid(i, clock_unix_s()) && strcmp(variables_get(&names, i->name), HOLDER_OF_USER) != 0)
+            variables_set(&names, i->name, i->access == ISSUED_OPEN ? HOLDER_OF_ALL_KEYS : HOLDER_OF_USER);
+    return names;
 }
 
 static void append_name(struct buf *list, const char *name)
@@ -188,6 +185,27 @@ static const char *describe(struct ctl *c, const char *name)
 
 /* --- the command ---------------------------------------------------------------------------------------------------- */
 
+static struct orlop_client *connect_to_members(struct ctl *c, const struct managed *m)
+{
+    return members_client(c, m, members_endpoints(m, local_dial_address(c, m)));
+}
+
+/* An API server with another --etcd-prefix is known by its namespace kube-system. */
+static bool has_kubernetes_keys(struct ctl *c)
+{
+    const struct orlop_kv *kv;
+    struct pieces keys;
+    bool found = false;
+
+    pieces_open(&keys,
+                orlop_with(orlop_with(orlop_get(c->client, orlop_str("/")), ORLOP_PREFIX, 1), ORLOP_KEYS_ONLY, 1));
+    while (!found && (kv = pieces_next(&keys)) != NULL)
+        found = bytes_start_with(ctl_from(kv->key), BYTES_LIT(OBJECT_DEFAULT_PREFIX)) ||
+                object_cluster_prefix(ctl_from(kv->key)).len > 0;
+    pieces_close(&keys);
+    return found;
+}
+
 static void check_prefix_confines(const char *name, const Etcdserverpb__AuthUserGetResponse *user)
 {
     if (is_always_root(name))
@@ -199,21 +217,19 @@ static void check_prefix_confines(const char *name, const Etcdserverpb__AuthUser
                  name, name);
 }
 
-const char *cert_access_grant(struct ctl *c, const struct managed *m, const char *name, struct variables holders,
-                              enum issued_access *access)
+const char *cert_access_grant(struct ctl *c, const struct managed *m, const char *name, enum issued_access *access)
 {
+    const struct variables holders = valid_holders(c, m);
     const bool has_prefix = line_given(&c->line, "prefix"), wants_all = line_has(&c->line, "all-keys");
     const Etcdserverpb__AuthUserGetResponse *user;
     bool was_enabled, enables;
 
-    members_client(c, m, members_endpoints(m, local_dial_address(c, m)));
+    connect_to_members(c, m);
     was_enabled = is_auth_enabled(c);
-    enables = !was_enabled && !wants_all && (has_prefix || *m->shared.k3s_token != '\0');
+    enables = !was_enabled && !wants_all && (has_prefix || *m->shared.k3s_token != '\0' || has_kubernetes_keys(c));
     user = roles_of(c, name);
     if (has_prefix)
         check_prefix_confines(name, user);
-    if (enables)
-        check_releases(c);
 
     if (user->n_roles > 0)
         printf("The user %s exists, and keeps its roles; `orlopctl user grant-role` adds one.\n", name);
@@ -229,4 +245,66 @@ const char *cert_access_grant(struct ctl *c, const struct managed *m, const char
     }
     *access = has_root(roles_of(c, name)) ? ISSUED_USER : ISSUED_CONFINED;
     return describe(c, name);
+}
+
+/* --- k3s comes later ------------------------------------------------------------------------------------------------ */
+
+static bool reaches_prefix(const Authpb__Permission *p, const char *prefix)
+{
+    const struct bytes key = pb_bytes(p->key), end = pb_bytes(p->range_end);
+    const struct key_range range = {key, bytes_eq(end, BYTES_LIT("\0")) ? (struct bytes){0} : end};
+
+    return bytes_start_with(key, bytes_str(prefix)) || (end.len > 0 && key_range_contains(range, bytes_str(prefix)));
+}
+
+/* A permission to write counts too, because a Pod can read any Secret. */
+static bool roles_reach_k3s(struct ctl *c, const Etcdserverpb__AuthUserGetResponse *user)
+{
+    if (has_root(user))
+        return true;
+    for (size_t i = 0; i < user->n_roles; i++) {
+        const Etcdserverpb__AuthRoleGetResponse *role =
+            ctl_call(c, orlop_role_get(c->client, user->roles[i]), ANSWER(role_get));
+
+        for (size_t k = 0; k < role->n_perm; k++)
+            if (reaches_prefix(role->perm[k], OBJECT_DEFAULT_PREFIX) || reaches_prefix(role->perm[k], K3S_BOOTSTRAP))
+                return true;
+    }
+    return false;
+}
+
+/* Without a response, the record tells how it was issued. `status` NULL: there is none. */
+static bool opens_keys_of_k3s(struct ctl *c, const Etcdserverpb__AuthStatusResponse *status, const struct issued *i)
+{
+    if (status == NULL)
+        return i->access != ISSUED_CONFINED;
+    return !status->enabled || roles_reach_k3s(c, roles_of(c, i->name));
+}
+
+void cert_access_check_new_k3s(struct ctl *c, const struct managed *m, bool may_run)
+{
+    const struct issued_list records = issued_list(&m->shared);
+    const Etcdserverpb__AuthStatusResponse *status = NULL;
+    struct variables open = {.arena = &c->arena};
+    struct buf names = {0};
+    const char *why;
+
+    if (*m->shared.k3s_token != '\0' || valid_holders(c, m).entries == NULL)
+        return;
+    if (may_run)
+        status = ctl_try(c, orlop_auth_status(connect_to_members(c, m)), ANSWER(status), &why);
+    ISSUED_EACH(i, records)
+        if (issued_is_valid(i, clock_unix_s()) && *variables_get(&open, i->name) == '\0' &&
+            opens_keys_of_k3s(c, status, i))
+            variables_set(&open, i->name, HOLDER_OF_ALL_KEYS);
+    VARIABLES_EACH(e, &open, "")
+        append_name(&names, e->key);
+    if (names.len > 0)
+        ctl_fail(
+            CTL_ERROR,
+            "nothing was changed: these certificates open all keys, or some below %s or %s, and so would open k3s's "
+            "Secrets: %s. %s each with `orlopctl cert revoke NAME`, delete any role cert:NAME with `orlopctl role "
+            "delete`, and run `orlopctl init --k3s`. Then issue them again, with --prefix or --all-keys",
+            OBJECT_DEFAULT_PREFIX, K3S_BOOTSTRAP, arena_take_text(&c->arena, &names),
+            may_run ? "Revoke" : "Recover without --k3s, revoke");
 }

@@ -1,15 +1,19 @@
 /* orlopctl dashboard: a proxy on loopback that adds the administrator's certificate, so a browser needs none.
  *
  * The printed URL has a secret, which becomes a cookie, and keeps other local users out. A child process serves each
- * connection, for one request. A login token is passed on, and the member prefers it to the certificate. */
+ * connection, for one request. A login token is passed on, and the member prefers it to the certificate.
+ * The view "Changes" needs the backup, so the proxy serves its data itself (cmd/orlopctl/changes/). */
 #include <errno.h>
 #include <netinet/in.h>
 #include <openssl/crypto.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/prctl.h>
 #include <unistd.h>
 
+#include "cmd/orlopctl/changes/change_pages.h"
+#include "cmd/orlopctl/changes/change_reader.h"
 #include "cmd/orlopctl/host/members.h"
 
 enum { SECRET_BYTES = 16, LINE_BYTES_MAX = 16 << 10, BODY_BYTES_MAX = 64 << 10, REQUEST_S = 30, BACKLOG = 32 };
@@ -17,6 +21,7 @@ enum { SECRET_BYTES = 16, LINE_BYTES_MAX = 16 << 10, BODY_BYTES_MAX = 64 << 10, 
 struct proxy {
     struct ctl *c;
     const char *member, *secret, *cookie_name;
+    struct change_index *changes;
 };
 
 struct headers {
@@ -75,6 +80,24 @@ static void forward(const struct proxy *p, int fd, const char *target, const cha
         dprintf(fd, "%s\r\nConnection: close\r\n\r\n%s", text_trim(arena_take_text(&p->c->arena, &head)), page.data);
 }
 
+/* The process that is asked for a read becomes the reader. */
+static void serve_changes(const struct proxy *p, int fd, struct change_request request)
+{
+    const struct change_response r = change_pages_serve(p->c, p->changes, request);
+
+    signal(SIGPIPE, SIG_IGN);
+    dprintf(fd,
+            "HTTP/1.0 %s\r\nContent-Type: application/json\r\nX-Content-Type-Options: nosniff\r\nCache-Control: "
+            "no-store\r\n\r\n%s",
+            r.status, r.json);
+    if (!r.starts_reader)
+        return;
+    shutdown(fd, SHUT_RDWR);
+    alarm(0);
+    prctl(PR_SET_PDEATHSIG, SIGKILL);
+    change_reader_run(p->c, p->changes);
+}
+
 static void serve(const struct proxy *p, int fd)
 {
     char line[LINE_BYTES_MAX], *body = arena_zalloc(&p->c->arena, BODY_BYTES_MAX + 1);
@@ -93,6 +116,10 @@ static void serve(const struct proxy *p, int fd)
             "");
     else if (!h.has_cookie)
         respond(fd, "403 Forbidden", "", "Open the URL that `orlopctl dashboard` has printed.");
+    else if (text_after(words[1], CHANGE_PAGES_PATH) != NULL)
+        serve_changes(p, fd,
+                      (struct change_request){text_after(words[1], CHANGE_PAGES_PATH), strcmp(words[0], "POST") == 0,
+                                              h.token != NULL});
     else
         forward(p, fd, words[1], strcmp(words[0], "POST") == 0 ? body : NULL);
 }
@@ -144,6 +171,9 @@ void ctl_dashboard(struct ctl *c)
     m = local_load(c);
     members_authenticate(c, m, false);
     listener = listen_on_loopback(&port);
+    p.changes = change_index_new(CHANGE_INDEX_BYTES);
+    if (p.changes == NULL)
+        ctl_fail(CTL_IO, "cannot reserve memory for the view of changes: %s", strerror(errno));
     p.member = dashboard_url(c, m);
     p.cookie_name = ctl_text(c, "orlop%d=", (int)port);
     printf("Open http://127.0.0.1:%d/?key=%s\nFrom another machine, first run: ssh -L %d:127.0.0.1:%d %s\nCtrl-C ends "

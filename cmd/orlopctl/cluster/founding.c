@@ -38,6 +38,7 @@ void founding_create_keys(struct shared_state *state)
     settings_rotate_backup_key(state);
     forget(state, SHARED_ISSUED);
     forget(state, SHARED_REVOKED);
+    shared_remove_horizon(state);
 }
 
 void founding_begin_cluster(struct setup *s)

@@ -5,7 +5,9 @@
 
 #include "base/os/clock.h"
 #include "base/os/shell.h"
+#include "cmd/orlopctl/cluster/cert_access.h"
 #include "cmd/orlopctl/cluster/founding.h"
+#include "cmd/orlopctl/cluster/init_from.h"
 #include "cmd/orlopctl/cluster/init_recover.h"
 #include "cmd/orlopctl/cluster/settings.h"
 #include "cmd/orlopctl/cluster/token.h"
@@ -19,7 +21,8 @@ enum { TOKEN_TTL_S = 86400 };
 
 struct init {
     struct member_setup member;
-    struct point point; /* of a recovery */
+    struct point point;        /* of a recovery */
+    struct init_source source; /* of --from */
 };
 
 /* --- a new cluster --- */
@@ -38,19 +41,20 @@ static struct member_survey survey_new(struct member_setup *ms, const struct pro
         member_setup_take_k3s(ms);
     survey = member_setup_survey(ms);
     if (ms->with_k3s)
-        k3s_quota_announce(s, ms->k3s.source != NULL);
+        k3s_quota_announce(s, k3s_brings_data(&ms->k3s));
     printf("Founding a cluster with the member %s at %s:\n", s->m.name, s->m.address);
     return survey;
 }
 
 static void create_empty(const struct member_setup *ms)
 {
-    struct orloputl_member member = setup_stage_member(ms->s);
+    Orloputl__Member member = setup_stage_member(ms->s);
     struct orloputl u = host_orloputl();
 
     if (ms->with_k3s)
-        member.rules = k3s_quota_rules(ms->s);
-    host_require(&u, orloputl_create(&u, &member));
+        k3s_quota_add_rules(ms->s, &member);
+    host_require(&u,
+                 call_for(&u, (Orloputl__Request){.operation = ORLOPUTL__OPERATION__CREATE, .member = &member}, NULL));
 }
 
 /* --- a repeated command --- */
@@ -79,13 +83,18 @@ static struct member_survey survey_repeat(struct member_setup *ms)
                  "this host is the only member of its cluster, and %s has lost its data. Mount its disk, or run "
                  "`orlopctl recover`. To give the cluster up, run `orlopctl leave --force`",
                  s->old->data_dir);
-    if (member_setup_wants_k3s(ms, local_exists(local_path(s->c, K3S_UNIT_DROP_IN))))
+    if (member_setup_wants_k3s(ms, local_exists(local_path(s->c, K3S_UNIT_DROP_IN)))) {
         member_setup_take_k3s(ms);
+        cert_access_check_new_k3s(s->c, s->old, true); /* last, because k3s itself may still use such a certificate */
+    }
     survey = member_setup_survey(ms);
     if (line_given(&s->c->line, "recover"))
         setup_note(
             s,
             "This recovery is already done, and NOTHING is restored or replaced. To recover again, stop orlop first.");
+    if (line_given(&s->c->line, "from"))
+        setup_note(
+            s, "NOTHING is imported. To replace the cluster's data, run `orlopctl restore --whole-cluster SOURCE`.");
     printf("This host is already the member %s, and keeps its data:\n", s->m.name);
     return survey;
 }
@@ -127,6 +136,11 @@ static struct init_survey survey_host(struct init *i, const struct provision_fil
         v.member = init_survey_recovery(&i->member, &i->point);
         v.point = point_text(s->c, &i->point);
     } else {
+        if (line_given(l, "from")) {
+            i->source = init_from_survey(s->c);
+            i->member.source = i->source.path;
+            v.source = i->source.text;
+        }
         v.member = survey_new(&i->member, f);
     }
     v.backup_target = *s->m.shared.backup_target != '\0' ? s->m.shared.backup_target : NULL;
@@ -144,6 +158,9 @@ static void run_step(void *ctx, int step)
         break;
     case STEP_RESTORE:
         init_stage_recovery(s, &i->point);
+        break;
+    case STEP_IMPORT_SOURCE:
+        init_from_stage(s, &i->source);
         break;
     case STEP_GIVE_UP_ON_SERVERS:
         migration_give_up_on(s);
@@ -163,6 +180,7 @@ static void run(struct ctl *c, const struct provision_file *f, struct point plan
     struct setup *s;
 
     local_expect_arguments(c, 0, SURVEY_DIRECTORIES_MAX);
+    init_from_check_flags(c);
     init_check_recovery_flags(c);
     if (line_has(&c->line, "rehearse")) {
         rehearse_run(c);

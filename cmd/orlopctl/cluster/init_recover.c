@@ -4,12 +4,15 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
+#include "admin/managed/settings_record.h"
 #include "base/os/clock.h"
 #include "base/os/whole_file.h"
+#include "cmd/orlopctl/cluster/cert_access.h"
 #include "cmd/orlopctl/cluster/founding.h"
 #include "cmd/orlopctl/cluster/init_sources.h"
 #include "cmd/orlopctl/cluster/settings.h"
 #include "cmd/orlopctl/host/address.h"
+#include "cmd/orlopctl/k3s/k3s_keys.h"
 #include "cmd/orlopctl/recover/old_disk.h"
 #include "cmd/orlopctl/recover/recover.h"
 #include "cmd/orlopctl/restore/recovery_file.h"
@@ -24,13 +27,13 @@ enum { POINT_FLAGS = 5 };
 enum { RUNNING_SILENCE_S = 75 }; /* even an idle leader uploads once a minute */
 
 /* A relative time must not move while the plan waits for an answer. */
-struct orloputl_goal init_recovery_goal(struct ctl *c)
+Orloputl__Moment init_recovery_goal(struct ctl *c)
 {
     const struct line *l = &c->line;
 
-    return (struct orloputl_goal){.time = line_given(l, "time") ? point_time(c, line_text(l, "time")) : NULL,
-                                  .has_revision = line_given(l, "revision"),
-                                  .revision = line_int(l, "revision")};
+    return (Orloputl__Moment){.time = line_given(l, "time") ? point_time(c, line_text(l, "time")) : NULL,
+                              .has_revision = line_given(l, "revision"),
+                              .revision = line_int(l, "revision")};
 }
 
 static bool names_point(const struct line *l)
@@ -74,6 +77,10 @@ static void note_consequences(struct setup *s, const struct point *p)
         setup_note(s, "Every server will back up to that directory, so it must be a share. If it is on a lost server's "
                       "disk, leave out --backup-target, and add that disk's directory to this command. If it is only a "
                       "copy of a server's backup, move it to " STATE_DIR "/backup instead.");
+    if (*shared_get(&s->m.shared, SHARED_BACKUP_RETENTION) == '\0')
+        setup_note(s, "New restore points will be kept for a week, because the recovery file sets no retention. If the "
+                      "cluster had a longer one, use a newer file, or run `orlopctl settings set --backup-retention` "
+                      "afterwards.");
     if (!p->backup.is_local && silent_s < RUNNING_SILENCE_S)
         setup_note(s, ctl_text(s->c,
                                "WARNING: the target may still be written to: its last upload is %" PRId64 " s old. "
@@ -139,6 +146,7 @@ void init_stage_recovery(struct setup *s, const struct point *point)
 
     if (point->newest != NULL)
         fputs(point_take_newest_access(s, point), stdout);
+    point_record_restore(s, point);
     local_write(setup_staged_path(s, RECOVERED_BY), command_digest(s->c, &s->m), 0600);
     if (point->kind == POINT_BACKUP)
         printf("%s.\n", restored);
@@ -172,11 +180,34 @@ static struct shared_state newest_state(struct setup *s, struct shared_state fil
     return settings_effective(s->m.arena, &own, s->old->name);
 }
 
+/* The retention may have grown since the file was saved. The backup does not record it, but an old server's disk does. */
+static void take_longest_retention(struct ctl *c, struct shared_state *state)
+{
+    for (size_t i = 0; i < c->line.arg_count; i++) {
+        const char *file = old_disk_at(c, c->line.args[i]).recovery_file;
+        struct shared_state old;
+
+        if (file != NULL && managed_read_state(&c->arena, file, &old) == NULL &&
+            shared_agree(&old, state, SHARED_CLUSTER_TOKEN) &&
+            settings_retention_ms(&old, 0, false) > settings_retention_ms(state, BACKUP_RETENTION_DEFAULT_MS, false))
+            shared_set(state, SHARED_BACKUP_RETENTION, shared_get(&old, SHARED_BACKUP_RETENTION));
+    }
+}
+
 /* The file does not know the restores that came after it, but the backup has their clusters. */
 static void replace_clusters(struct setup *s, const struct point *point)
 {
     for (char **id = text_split(s->m.arena, point->facts.clusters, ","); *id != NULL; id++)
         succession_add_cluster(&s->m.shared, strtoull(*id, NULL, 16));
+}
+
+/* The lost data is not there to show whether k3s's keys have changed, or whether an API server still runs. */
+static void prepare_k3s_servers(struct setup *s)
+{
+    k3s_keys_note_restore(&s->m.shared);
+    if (names_point(&s->c->line) && strchr(s->m.shared.predecessors, ',') != NULL)
+        setup_note(s, "First run `systemctl stop k3s` on the old servers that still run. If k3s's keys were rotated "
+                      "after that point, they would write Secrets that the restored keys do not open.");
 }
 
 struct member_survey init_survey_recovery(struct member_setup *ms, struct point *point)
@@ -189,6 +220,7 @@ struct member_survey init_survey_recovery(struct member_setup *ms, struct point 
         stored_refuse_during_heal(c, s->old);
     s->m.shared = newest_state(s, recovery_file_read(c, line_text(&c->line, "recover")));
     settings_drop_corrections(&s->m.shared);
+    take_longest_retention(c, &s->m.shared);
     settings_take_targets(c, &s->m.shared);
     if (point->place == NULL) {
         const struct point backup = point_in_backup(c, &s->m, init_recovery_goal(c), 0);
@@ -203,10 +235,14 @@ struct member_survey init_survey_recovery(struct member_setup *ms, struct point 
     init_note_access(s, point);
     founding_begin_cluster(s);
     replace_clusters(s, point);
+    if (*s->m.shared.k3s_token != '\0')
+        prepare_k3s_servers(s);
     if (line_has(&c->line, "new-keys"))
         founding_create_keys(&s->m.shared);
-    if (member_setup_wants_k3s(ms, *s->m.shared.k3s_token != '\0'))
+    if (member_setup_wants_k3s(ms, *s->m.shared.k3s_token != '\0')) {
+        cert_access_check_new_k3s(c, &s->m, false);
         member_setup_take_k3s(ms);
+    }
     if (ms->k3s.db != NULL)
         ctl_fail(CTL_ERROR, "k3s has a datastore of its own on this host; stop it, and move %s away",
                  ms->k3s.server_dir);

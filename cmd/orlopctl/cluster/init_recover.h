@@ -6,7 +6,7 @@
 #include "cmd/orlopctl/past/point.h"
 
 void init_check_recovery_flags(struct ctl *c);
-struct orloputl_goal init_recovery_goal(struct ctl *c);
+Orloputl__Moment init_recovery_goal(struct ctl *c);
 bool init_has_recovered(struct setup *s); /* the member on this host is the result of the same command */
 /* Chooses the point, unless it has a place already. */
 struct member_survey init_survey_recovery(struct member_setup *ms, struct point *point);

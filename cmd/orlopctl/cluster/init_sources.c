@@ -46,10 +46,10 @@ static void survey_own_data(struct member_setup *ms, struct survey *v, const str
 
 /* Log positions compare only within a cluster. If a flag names the history, this host's data may be a fork of it, or of
  * a cluster that was replaced since, so the time must agree. */
-static bool is_newer_than_backup(struct setup *s, const struct orloputl_facts *own, const struct point *named)
+static bool is_newer_than_backup(struct setup *s, const Orloputl__Facts *own, const struct point *named)
 {
     const struct line *l = &s->c->line;
-    const struct point end = point_in_backup(s->c, &s->m, (struct orloputl_goal){0}, 0);
+    const struct point end = point_in_backup(s->c, &s->m, (Orloputl__Moment){}, 0);
     const bool is_later = own->last_write_unix_ms > MAX(named->facts.written_unix_ms, end.facts.written_unix_ms);
 
     if (end.error != NULL || strcmp(own->cluster, end.facts.cluster) != 0)

@@ -1,9 +1,11 @@
 /* orlopctl join: prepares this host. The member itself joins, or replaces its namesake, through --auto-join. */
+#include "admin/conditions/condition.h"
 #include "cmd/orlopctl/cluster/identity.h"
 #include "cmd/orlopctl/cluster/join_private.h"
 #include "cmd/orlopctl/cluster/member_setup.h"
 #include "cmd/orlopctl/cluster/token_input.h"
 #include "cmd/orlopctl/host/members.h"
+#include "cmd/orlopctl/k3s/k3s_elections.h"
 #include "cmd/orlopctl/k3s/migration.h"
 
 struct join {
@@ -78,6 +80,14 @@ static void survey_membership(struct join *j, bool is_barred)
         j->survey.barred = s->m.name;
 }
 
+static void note_slow_failover(struct setup *s)
+{
+    const struct condition slow = {CONDITION_K3S_SLOW_FAILOVER, .facts.other = k3s_elections_slow_server(&s->m)};
+
+    if (slow.facts.other != NULL && strcmp(slow.facts.other, s->m.name) != 0)
+        setup_note(s, ctl_text(s->c, "%s.", condition_message(&s->c->arena, &slow, &installation_by_init)));
+}
+
 static void survey_new_member(struct join *j, bool is_barred)
 {
     struct setup *s = j->member.s;
@@ -93,6 +103,8 @@ static void survey_new_member(struct join *j, bool is_barred)
                  k->db, k->server_dir);
     if (!migration_is_pending(&s->m))
         survey_membership(j, is_barred);
+    if (j->member.with_k3s)
+        note_slow_failover(s);
 }
 
 static bool is_in_cluster_of(struct setup *s, const struct join_token *token)

@@ -10,6 +10,8 @@
 #include "cmd/orlopctl/k3s/gateway.h"
 #include "cmd/orlopctl/k3s/hand_back.h"
 #include "cmd/orlopctl/k3s/k3s.h"
+#include "cmd/orlopctl/k3s/k3s_elections.h"
+#include "cmd/orlopctl/k3s/k3s_keys.h"
 #include "cmd/orlopctl/k3s/migration.h"
 #include "cmd/orlopctl/restore/recovery_file.h"
 
@@ -55,11 +57,13 @@ static void set_aside(struct setup *s, struct buf *way_back, const char *path)
 /* Without its old datastore, k3s keeps its drop-in: it would otherwise start an empty cluster on SQLite. */
 static const char *set_files_aside(struct setup *s)
 {
-    static const char *const files[] = {K3S_UNIT_DROP_IN, K3S_FIRST_START_FILE, ORLOP_DROP_IN, DATA_DROP_IN};
+    static const char *const files[] = {K3S_UNIT_DROP_IN, K3S_FIRST_START_FILE, K3S_KEYS_FILE, ORLOP_DROP_IN,
+                                        DATA_DROP_IN};
     struct buf way_back = {0};
 
     for (size_t i = 0; i < ARRAY_LEN(files); i++)
         host_remove(&s->changes, local_path(s->c, files[i]));
+    k3s_elections_remove(s);
     host_remove(&s->changes, managed_state_path(&s->m, "staged"));
     host_remove(&s->changes, managed_state_path(&s->m, MANAGED_RESTORING));
     set_aside(s, &way_back, host_movable_data(s->c, s->m.data_dir));
@@ -101,6 +105,9 @@ void leave_run_step(void *leave, int step)
         break;
     case STEP_FORGET_ABSENT:
         forget_absent(s, l->survey.absent);
+        break;
+    case STEP_FIT_KEYS:
+        k3s_keys_roll_back(s, &l->k3s);
         break;
     case STEP_STOP_K3S:
         host_stop("k3s");
@@ -258,6 +265,7 @@ static void survey_departure(struct leave *l)
         l->k3s = k3s_survey(c);
     if (rolls_back && l->k3s.db == NULL && !local_exists(ctl_text(c, "%s/" K3S_DB_KEPT, l->k3s.server_dir)))
         ctl_fail(CTL_ERROR, "there is no %s/" K3S_DB_KEPT " to roll back to", l->k3s.server_dir);
+    l->survey.fits_keys = rolls_back && !l->survey.withdraws && l->k3s.db == NULL && l->k3s.kept_source != NULL;
     if (hands_back)
         survey_hand_back(l);
     else if (!rolls_back && !line_has(&c->line, "force"))

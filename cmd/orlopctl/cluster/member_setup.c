@@ -15,6 +15,7 @@
 #include "cmd/orlopctl/k3s/gateway.h"
 #include "cmd/orlopctl/k3s/k3s.h"
 #include "cmd/orlopctl/k3s/k3s_common.h"
+#include "cmd/orlopctl/k3s/k3s_keys.h"
 #include "cmd/orlopctl/k3s/k3s_token.h"
 #include "cmd/orlopctl/k3s/migration.h"
 #include "cmd/orlopctl/past/point.h"
@@ -44,6 +45,7 @@ void member_setup_take_k3s(struct member_setup *ms)
 {
     ms->with_k3s = true;
     ms->k3s = k3s_survey(ms->s->c);
+    ms->k3s.external = ms->source;
     k3s_check(ms->s, &ms->k3s);
 }
 
@@ -54,6 +56,7 @@ static void check_host(const struct member_setup *ms)
     const struct check_options o = {
         .client_dir = ms->with_k3s ? local_path(c, "/etc/rancher/k3s") : "",
         .import_file = k->uses_etcd ? ctl_text(c, "%s/" DIR_ETCD_DB_PATH, k->source) : k->source,
+        .source = ms->source,
         .port_holder = k->uses_etcd ? "k3s" : NULL,
         .owns_data = ms->owns_data,
         .restores = ms->restores,
@@ -157,6 +160,15 @@ static void stage_directories(const struct member_setup *ms)
     service_make_directory(s, managed_state_path(&s->m, MANAGED_RESTORING));
     service_make_directory(s, host_stage(setup_staged_dir(s)));
     host_stage(managed_state_path(&s->m, SETUP_SCRATCH));
+}
+
+static void match_k3s(const struct member_setup *ms)
+{
+    const char *bootstrap = point_of_staged(ms->s).facts.bootstrap;
+
+    k3s_token_match(ms->s, &ms->k3s, bootstrap);
+    if (ms->k3s.db != NULL)
+        k3s_keys_record_import(ms->s, &ms->k3s, bootstrap);
 }
 
 static void unconfigure_k3s(struct setup *s)
@@ -336,7 +348,7 @@ void member_setup_run_step(struct member_setup *ms, enum step step)
         migration_import(s, &ms->k3s);
         break;
     case STEP_MATCH_TOKEN:
-        k3s_token_match(s, &ms->k3s, point_of_staged(s).facts.bootstrap);
+        match_k3s(ms);
         break;
     case STEP_CONFIGURE_K3S:
         k3s_configure(s, &ms->k3s);
@@ -382,7 +394,7 @@ static void print_outcome(const struct member_setup *ms)
     else if (ms->with_k3s && (ms->k3s.program == NULL || !s->has_systemd))
         printf("%s k3s as a server now. It needs no flags for its datastore or token.\nAll its servers need the "
                "same flags.\n",
-               ms->k3s.program == NULL && ms->k3s.db == NULL ? "Install" : "Then start");
+               ms->k3s.program == NULL && !k3s_brings_data(&ms->k3s) ? "Install" : "Then start");
     if (!s->has_systemd && ms->with_k3s)
         puts("Run `orlopctl k3s-prepare` before each start of k3s, and the same with --started once it is ready.");
     if (!s->has_systemd && ms->k3s.uses_etcd)

@@ -11,9 +11,10 @@
 struct member_setup {
     struct setup *s;
     bool with_k3s;
-    struct k3s k3s; /* zero without it */
-    bool owns_data; /* the host is no member, but its data directory is this cluster's */
-    bool restores;  /* the first data is that of a lost cluster */
+    struct k3s k3s;     /* zero without it */
+    const char *source; /* the data of `init --from`; NULL: none */
+    bool owns_data;     /* the host is no member, but its data directory is this cluster's */
+    bool restores;      /* the first data is that of a lost cluster */
     bool writes_recovery_file;
 };
 

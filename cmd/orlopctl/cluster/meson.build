@@ -1,4 +1,4 @@
-ctl_sources += files('cert.c', 'cert_access.c', 'dashboard.c', 'enroll.c', 'founding.c', 'identity.c', 'init.c', 'init_recover.c', 'init_sources.c', 'join.c', 'leave.c',
+ctl_sources += files('cert.c', 'cert_access.c', 'dashboard.c', 'enroll.c', 'founding.c', 'identity.c', 'init.c', 'init_from.c', 'init_recover.c', 'init_sources.c', 'join.c', 'leave.c',
     'member_setup.c', 'programs.c', 'provision.c', 'provision_file.c', 'provision_wire.c', 'rehearse.c', 'rejoin.c', 'releases.c', 'settings.c',
     'settings_change.c', 'settings_show.c', 'token.c', 'token_input.c', 'uninstall.c', 'upgrade.c')
 

@@ -5,7 +5,6 @@
 #include "cmd/orlopctl/host/members.h"
 #include "cmd/orlopctl/host/service.h"
 #include "cmd/orlopctl/host/store.h"
-#include "cmd/orlopctl/k3s/k3s.h"
 
 #define TASK "upgrade"
 
@@ -72,9 +71,6 @@ void programs_run_step(struct setup *s, const char *source, enum step step)
         break;
     case STEP_END_TURN:
         end_turn(s);
-        break;
-    case STEP_TIDY_DROP_INS:
-        k3s_make_drop_ins_readable(s);
         break;
     default:
         assert(false && "a step of another command");

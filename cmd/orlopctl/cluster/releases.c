@@ -3,11 +3,9 @@
 #include <ctype.h>
 
 #include "admin/health/report.h"
-#include "admin/managed/settings_record.h"
-#include "base/value.h"
 #include "cmd/orlopctl/host/members.h"
 
-#define PREVIOUS_RELEASE "0.12.0"
+#define PREVIOUS_RELEASE "0.13.0"
 
 static bool is_too_old(const char *release)
 {
@@ -29,20 +27,6 @@ static const char *release_of_member(struct setup *s, const struct managed_membe
     return has_report ? report->version : NULL;
 }
 
-/* The previous release ignores the shared retention, and would delete the restore points that are older than its own. */
-static void require_own_retention(const struct managed *m)
-{
-    const char *shared = shared_get(&m->shared, SHARED_BACKUP_RETENTION);
-    int64_t own_ns = BACKUP_RETENTION_DEFAULT_MS * INT64_C(1000000), shared_ns;
-
-    (void)value_parse_period(variables_get(&m->settings, "ETCD_BACKUP_RETENTION"), &own_ns);
-    if (value_parse_period(shared, &shared_ns) == NULL && shared_ns > own_ns)
-        ctl_fail(CTL_ERROR,
-                 "nothing was changed, because orlop " PREVIOUS_RELEASE " ignores the cluster's backup retention, and "
-                 "would delete restore points. First set ETCD_BACKUP_RETENTION=%s in %s",
-                 shared, managed_path(m, "member.env"));
-}
-
 void releases_refuse_old(struct setup *s, const char *next_release)
 {
     if (is_too_old(next_release))
@@ -50,10 +34,8 @@ void releases_refuse_old(struct setup *s, const char *next_release)
                  "nothing was changed, because orlop %s could misread this member's data. You can go back only to "
                  "%s",
                  next_release, PREVIOUS_RELEASE);
-    if (next_release != NULL && strcmp(next_release, PREVIOUS_RELEASE) == 0) {
-        require_own_retention(&s->m);
+    if (next_release != NULL && strcmp(next_release, PREVIOUS_RELEASE) == 0)
         return;
-    }
     MEMBERS_EACH(one, &s->m) {
         const char *release = strcmp(one->name, s->m.name) == 0 ? NULL : release_of_member(s, one);
 

@@ -1,5 +1,6 @@
 /* What only a host of a managed cluster knows. */
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "admin/kept/kept.h"
 #include "admin/managed/issued.h"
@@ -9,6 +10,7 @@
 #include "cmd/orlopctl/host/unit_file.h"
 #include "cmd/orlopctl/k3s/gateway.h"
 #include "cmd/orlopctl/k3s/k3s_common.h"
+#include "cmd/orlopctl/k3s/k3s_elections.h"
 #include "cmd/orlopctl/k3s/k3s_token.h"
 #include "cmd/orlopctl/k3s/migration.h"
 #include "cmd/orlopctl/restore/recovery_file.h"
@@ -34,10 +36,22 @@ static void survey_gateway(const struct doctor *d, const struct managed *m, stru
         out->gateway_error = !gateway_runs(d->c) ? "it does not run" : d->count > 0 ? why_gateway_fails(d->c, m) : NULL;
 }
 
-static bool k3s_has_exited(struct ctl *c)
+static uint64_t number_of_k3s_unit(struct ctl *c, const char *property)
 {
-    return strcmp(unit_property(c, "k3s", "ActiveState") ?: "", "activating") == 0 &&
-           strtoul(unit_property(c, "k3s", "NRestarts") ?: "", NULL, 10) > 0;
+    return strtoull(unit_property(c, "k3s", property) ?: "", NULL, 10);
+}
+
+/* k3s's unit has no start timeout, so a start that hangs never fails. */
+static void survey_start(struct ctl *c, struct survey_k3s *out)
+{
+    uint64_t began_ms;
+
+    if (strcmp(unit_property(c, "k3s", "ActiveState") ?: "", "activating") != 0)
+        return;
+    began_ms = number_of_k3s_unit(c, "InactiveExitTimestampMonotonic") / 1000;
+    out->is_starting = true;
+    out->starting_s = (MAX(clock_monotonic_ms(), began_ms) - began_ms) / 1000;
+    out->has_exited = number_of_k3s_unit(c, "NRestarts") > 0;
 }
 
 static struct survey_k3s survey_k3s(const struct doctor *d, const struct managed *m, const struct k3s *k3s)
@@ -56,7 +70,8 @@ static struct survey_k3s survey_k3s(const struct doctor *d, const struct managed
     };
 
     if (!line_given(&d->c->line, "root")) {
-        out.has_exited = k3s_has_exited(d->c);
+        survey_start(d->c, &out);
+        out.is_starting &= !migration_is_pending(m); /* the hook holds k3s back until then */
         survey_gateway(d, m, &out);
     }
     return out;
@@ -106,15 +121,13 @@ static void survey_recovery_file(struct ctl *c, const struct managed *m, struct 
 
 static const char *confined_holders(struct ctl *c, const struct managed *m)
 {
+    const struct issued_list records = issued_list(&m->shared);
     struct variables names = {.arena = &c->arena};
     struct buf list = {0};
 
-    SHARED_EACH(e, &m->shared, SHARED_ISSUED) {
-        const struct issued i = issued_of(e);
-
-        if (i.access == ISSUED_CONFINED && strcmp(issued_state(&m->shared, &i, clock_unix_s()), "valid") == 0)
-            variables_set(&names, i.name, "confined");
-    }
+    ISSUED_EACH(i, records)
+        if (i->access == ISSUED_CONFINED && issued_is_valid(i, clock_unix_s()))
+            variables_set(&names, i->name, "confined");
     VARIABLES_EACH(e, &names, "")
         buf_printf(&list, "%s%s", list.len > 0 ? ", " : "", e->key);
     return list.len > 0 ? arena_take_text(&c->arena, &list) : NULL;
@@ -132,6 +145,7 @@ static void survey_server(struct doctor *d, const struct managed *m, struct surv
     out->commented = m->commented;
     survey_recovery_file(d->c, m, out);
     out->k3s_differences = k3s_differences(m);
+    out->k3s_slow_server = k3s_elections_slow_server(m);
     survey_kept(d, m, &out->kept);
     if (local_exists(local_path(d->c, K3S_UNIT_DROP_IN))) {
         const struct k3s k3s = k3s_survey(d->c);

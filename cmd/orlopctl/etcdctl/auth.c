@@ -61,7 +61,7 @@ static void enable(struct ctl *c)
     add_user_of_k3s(c);
     m = ctl_try(c, ctl_raw(ctl_client(c), "/etcdserverpb.Auth/AuthEnable", &request.base),
                 &etcdserverpb__auth_enable_response__descriptor, &why);
-    if (m == NULL && strcmp(why, status_text(STATUS_AUTH_ROOT_ROLE_MISSING)) == 0)
+    if (m == NULL && reason_of(why) == REASON_ROOT_ROLE_MISSING)
         make_root(c);
     if (m == NULL)
         CALL(c, "AuthEnable", request, enable);
@@ -189,7 +189,7 @@ void ctl_user_add(struct ctl *c)
     request.options = &options;
     request.name = name;
     if (options.no_password) {
-        request.password = (char *)(uintptr_t) "";
+        request.password = (char *)(uintptr_t)"";
     } else if (*line_text(&c->line, "new-user-password") != '\0') {
         request.password = (char *)(uintptr_t)line_text(&c->line, "new-user-password");
     } else if (colon != NULL) {
@@ -212,11 +212,9 @@ struct change {
     const ProtobufCMessageDescriptor *request, *answer;
 };
 #define CHANGE(method, message, usage, done)                                                                           \
-    &(const struct change)                                                                                             \
-    {                                                                                                                  \
-        "/etcdserverpb.Auth/" method, usage, done, &etcdserverpb__auth_##message##_request__descriptor,                \
-            &etcdserverpb__auth_##message##_response__descriptor                                                       \
-    }
+    &(const struct change){"/etcdserverpb.Auth/" method, usage, done,                                                  \
+                           &etcdserverpb__auth_##message##_request__descriptor,                                        \
+                           &etcdserverpb__auth_##message##_response__descriptor}
 
 static void run_change(struct ctl *c, const struct change *change)
 {

@@ -10,6 +10,7 @@
 #include "base/os/clock.h"
 #include "cmd/orlopctl/commands.h"
 #include "cmd/orlopctl/etcdctl/endpoint.h"
+#include "cmd/orlopctl/fail.h"
 #include "cmd/orlopctl/print/print.h"
 #include "proto/reason.h"
 
@@ -55,7 +56,7 @@ static void take(struct ctl *c, struct answer *a, const ProtobufCMessageDescript
     if (orlop_code(reply) == ORLOP_OK)
         a->message = ctl_decode(&c->arena, reply, kind);
     else
-        a->why = ctl_text(c, "%s", orlop_text(reply));
+        a->why = ctl_note_error(ctl_text(c, "%s", orlop_text(reply)));
     orlop_reply_free(reply);
     orlop_close(a->stream);
     a->stream = NULL;

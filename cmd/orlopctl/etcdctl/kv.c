@@ -76,13 +76,13 @@ static void check_get(const struct line *l)
         ctl_fail(CTL_BAD_FEATURE, "unknown consistency flag \"%s\"", consistency);
 }
 
-struct orlop_request *ctl_get_request(struct ctl *c, const struct line *l)
+/* `revision` is that of --rev; 0: it is not looked up yet. */
+static struct orlop_request *get_request(struct ctl *c, const struct line *l, int64_t revision)
 {
     static const struct {
         const char *flag;
         enum orlop_option option;
     } numbers[] = {
-        {"rev", ORLOP_REVISION},
         {"limit", ORLOP_LIMIT},
         {"min-create-rev", ORLOP_MIN_CREATE_REVISION},
         {"max-create-rev", ORLOP_MAX_CREATE_REVISION},
@@ -96,6 +96,9 @@ struct orlop_request *ctl_get_request(struct ctl *c, const struct line *l)
         ctl_fail(CTL_BAD_ARGUMENTS, "--%s cannot be used in a transaction, which runs on the server",
                  backup_flags_given(l) ?: "snapshot");
     r = with_order(ctl_with_range(orlop_get(ctl_client(c), arg(l, 0)), l), l);
+    revision = revision ?: ctl_revision(c, l, "rev");
+    if (revision != 0)
+        orlop_with(r, ORLOP_REVISION, revision);
     for (size_t i = 0; i < ARRAY_LEN(numbers); i++) {
         int64_t number = ctl_revision(c, l, numbers[i].flag);
 
@@ -109,6 +112,11 @@ struct orlop_request *ctl_get_request(struct ctl *c, const struct line *l)
     if (*line_text(l, "consistency") == 's')
         orlop_with(r, ORLOP_SERIALIZABLE, 1);
     return r;
+}
+
+struct orlop_request *ctl_get_request(struct ctl *c, const struct line *l)
+{
+    return get_request(c, l, 0);
 }
 
 /* In jsonl, where an empty value would be a value. */
@@ -178,10 +186,10 @@ static void refuse_for_backup(const struct line *l)
                      *flag);
 }
 
-/* False: the cluster serves that state, and --rev now has its revision. */
-static bool get_past(struct ctl *c)
+/* False: the cluster serves that state, at `revision`. */
+static bool get_past(struct ctl *c, int64_t *revision)
 {
-    struct line *l = &c->line;
+    const struct line *l = &c->line;
     struct past past = {.c = c, .omits_values = line_has(l, "keys-only") || line_has(l, "count-only")};
 
     check_get(l);
@@ -194,11 +202,11 @@ static bool get_past(struct ctl *c)
         refuse_for_backup(l);
     past_read(&past);
     if (past_is_live(&past)) {
-        line_set(l, "rev", ctl_text(c, "%" PRId64, past.revision));
+        *revision = past.revision;
         return false;
     }
     refuse_for_backup(l);
-    ctl_get_past(&past);
+    past_print_get(&past);
     past_close(&past);
     return true;
 }
@@ -208,17 +216,17 @@ void ctl_get(struct ctl *c)
     const struct line *l = &c->line;
     const bool names_source = snapshot_is_given(l, needs_server) || backup_flags_given(l) != NULL;
     struct orlop_request *r;
-    int64_t revision;
+    int64_t number, revision = 0;
 
     if (line_has(l, "history")) {
         ctl_history(c);
         return;
     }
     /* Scripts rely on etcdctl's error for the number of a compacted revision. */
-    if ((names_source || (line_has(l, "rev") && value_parse_int(line_text(l, "rev"), &revision) != NULL)) &&
-        get_past(c))
+    if ((names_source || (line_has(l, "rev") && value_parse_int(line_text(l, "rev"), &number) != NULL)) &&
+        get_past(c, &revision))
         return;
-    r = ctl_get_request(c, l);
+    r = get_request(c, l, revision);
     if (line_has(l, "count-only") && c->format != CTL_FIELDS)
         ctl_fail(CTL_BAD_ARGUMENTS, "--count-only is only for `--write-out=fields`");
     check_values_format(c);

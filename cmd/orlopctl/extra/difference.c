@@ -7,7 +7,8 @@
 #include "base/cli/width.h"
 #include "base/json/write.h"
 #include "cmd/orlopctl/commands.h"
-#include "cmd/orlopctl/print/kubernetes.h"
+#include "cmd/orlopctl/objects/field_changes.h"
+#include "cmd/orlopctl/objects/kubernetes.h"
 #include "cmd/orlopctl/print/object_view.h"
 #include "cmd/orlopctl/print/print.h"
 #include "cmd/orlopctl/print/view.h"
@@ -130,6 +131,10 @@ static void print_both(const struct ctl *c, const struct orlop_kv *before, const
     size_t same = 0, each = room == SIZE_MAX ? room : room / 2 - (room > 8 ? 4 : 0);
     const bool is_title_a = append_value(c, &a, before), is_title_b = append_value(c, &b, after);
 
+    if (c->at_terminal) {
+        field_changes_reveal(&a);
+        field_changes_reveal(&b);
+    }
     if (is_title_a && is_title_b && each < TITLE_COLUMNS)
         each = TITLE_COLUMNS;
     while (room != SIZE_MAX && same < a.len && same < b.len && a.data[same] == b.data[same])
@@ -145,19 +150,6 @@ static void print_both(const struct ctl *c, const struct orlop_kv *before, const
     print_fitting(bytes_of(b.data + same, b.len - same), each, after->value.len);
     buf_deinit(&a);
     buf_deinit(&b);
-}
-
-Mvccpb__KeyValue pair_message(const struct orlop_kv *kv)
-{
-    Mvccpb__KeyValue m = MVCCPB__KEY_VALUE__INIT;
-
-    m.key = pb_binary(ctl_from(kv->key));
-    m.value = pb_binary(ctl_from(kv->value));
-    m.create_revision = kv->create_revision;
-    m.mod_revision = kv->mod_revision;
-    m.version = kv->version;
-    m.lease = kv->lease;
-    return m;
 }
 
 void difference_check_format(const struct ctl *c)
@@ -188,10 +180,14 @@ bool difference_shows_fields(const struct ctl *c)
     return c->format == CTL_SIMPLE && c->at_terminal;
 }
 
-static bool print_fields(const struct ctl *c, const struct orlop_kv *before, const struct orlop_kv *after, bool is_plan)
+static struct object_change change_of(const struct orlop_kv *before, const struct orlop_kv *after)
 {
-    const struct object_change change = {ctl_from(after->key), ctl_from(before->value), ctl_from(after->value),
-                                         .is_undone = before->mod_revision > after->mod_revision, .is_plan = is_plan};
+    return (struct object_change){ctl_from(after->key), ctl_from(before->value), ctl_from(after->value),
+                                  .is_undone = before->mod_revision > after->mod_revision};
+}
+
+static bool print_fields(const struct ctl *c, struct object_change change)
+{
     struct buf out = {0};
 
     if (!difference_shows_fields(c) || !object_view_change(&out, change))
@@ -203,7 +199,18 @@ static bool print_fields(const struct ctl *c, const struct orlop_kv *before, con
 
 bool difference_print_fields(const struct ctl *c, const struct orlop_kv *before, const struct orlop_kv *after)
 {
-    return print_fields(c, before, after, false);
+    return print_fields(c, change_of(before, after));
+}
+
+/* One line would show only the first change of a long text. */
+static bool print_fields_or_text(const struct ctl *c, const struct orlop_kv *before, const struct orlop_kv *after,
+                                 bool is_plan)
+{
+    struct object_change change = change_of(before, after);
+
+    change.is_plan = is_plan;
+    change.compares_text = before->value.len > FIELD_VALUE_BYTES_MAX && after->value.len > FIELD_VALUE_BYTES_MAX;
+    return print_fields(c, change);
 }
 
 static void print_change(const struct ctl *c, const struct orlop_kv *before, const struct orlop_kv *after, bool is_plan)
@@ -224,7 +231,7 @@ static void print_change(const struct ctl *c, const struct orlop_kv *before, con
     print_coloured(c, mark, signs[mark]);
     key = mark == REMOVED ? before->key : after->key;
     print_short(key);
-    if (mark == CHANGED && print_fields(c, before, after, is_plan))
+    if (mark == CHANGED && print_fields_or_text(c, before, after, is_plan))
         return;
     putchar('\t');
     if (mark == CHANGED)

@@ -3,7 +3,7 @@
  * All keys are read at one revision. Memory does not grow with their number.
  *
  * A key with a lease also has "lease_ttl", the granted TTL if that is known, and "lease_expires", in Unix seconds. That is
- * null if the lease has ended, if no running server can tell, or if this machine's clock is not set. */
+ * null if the lease has ended, if a source at rest has no date for it, or if this machine's clock is not set. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <sys/stat.h>

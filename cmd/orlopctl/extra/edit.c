@@ -69,8 +69,8 @@ static struct bytes without_added_end(struct bytes before, struct bytes after)
 static void run_editor(struct ctl *c, char *path, struct bytes before)
 {
     /* An editor may be several words, and quoted: "code --wait". */
-    char *words[] = {(char *)(uintptr_t) "sh", (char *)(uintptr_t) "-c",
-                     (char *)(uintptr_t) "trap : INT QUIT; eval \"$ORLOPCTL_EDIT \\\"\\$0\\\"\"", path, NULL};
+    char *words[] = {(char *)(uintptr_t)"sh", (char *)(uintptr_t)"-c",
+                     (char *)(uintptr_t)"trap : INT QUIT; eval \"$ORLOPCTL_EDIT \\\"\\$0\\\"\"", path, NULL};
     char *variables[] = {(char *)(uintptr_t)ctl_text(c, "ORLOPCTL_EDIT=%s", editor()), NULL};
     sigset_t quit;
     int status;

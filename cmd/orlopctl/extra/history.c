@@ -4,9 +4,11 @@
  * as a watch reads them. For an earlier time, or on request, the changes in the backup come first. */
 #include <inttypes.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <sys/param.h>
 
 #include "base/json/write.h"
+#include "base/os/clock.h"
 #include "cmd/orlopctl/commands.h"
 #include "cmd/orlopctl/extra/difference.h"
 #include "cmd/orlopctl/past/past.h"
@@ -50,21 +52,36 @@ static void print_change(const struct ctl *c, const struct orlop_kv *previous, c
     }
 }
 
-/* The state at `revision`, as the changes that made it. */
+static int by_mod_revision(const void *left, const void *right)
+{
+    const struct orlop_kv *a = left, *b = right;
+
+    return (a->mod_revision > b->mod_revision) - (a->mod_revision < b->mod_revision)
+               ?: bytes_cmp(ctl_from(a->key), ctl_from(b->key));
+}
+
+/* The state at `revision`, as the changes that made it. A member could sort it only as one response. */
 static void print_state(struct ctl *c, struct orlop_bytes key, int64_t revision)
 {
-    struct orlop_request *r = ctl_with_range(orlop_get(ctl_client(c), key), &c->line);
-    struct orlop_reply *reply =
-        orlop_call(orlop_with(orlop_with(r, ORLOP_REVISION, revision), ORLOP_SORT, ORLOP_BY_MOD_REVISION));
-    const struct orlop_kv *kvs;
-    size_t count;
+    struct arena arena = {0};
+    struct buf all = {0};
+    struct pieces pieces;
 
-    if (orlop_code(reply) != ORLOP_OK)
-        ctl_fail(CTL_ERROR, "%s", orlop_text(reply));
-    kvs = orlop_kvs(reply, &count);
-    for (size_t i = 0; i < count; i++)
-        print_change(c, NULL, &kvs[i], false);
-    orlop_reply_free(reply);
+    pieces_open(&pieces, orlop_with(ctl_with_range(orlop_get(ctl_client(c), key), &c->line), ORLOP_REVISION, revision));
+    for (const struct orlop_kv *next; (next = pieces_next(&pieces)) != NULL;) {
+        struct orlop_kv kv = *next;
+
+        kv.key = ctl_bytes(arena_copy(&arena, ctl_from(kv.key)));
+        kv.value = ctl_bytes(arena_copy(&arena, ctl_from(kv.value)));
+        buf_append(&all, &kv, sizeof kv);
+    }
+    pieces_close(&pieces);
+    if (all.len > 0)
+        qsort(all.data, all.len / sizeof(struct orlop_kv), sizeof(struct orlop_kv), by_mod_revision);
+    for (size_t at = 0; at < all.len; at += sizeof(struct orlop_kv))
+        print_change(c, NULL, (const void *)(all.data + at), false);
+    buf_deinit(&all);
+    arena_deinit(&arena);
 }
 
 /* Prints the changes from revision `from` to `to`. Returns OK, or what was compacted meanwhile. */
@@ -108,29 +125,43 @@ static int64_t compaction_revision(struct ctl *c, struct orlop_bytes key)
     return compacted;
 }
 
+static void print_logged(const struct ctl *c, const Orloputl__Change *change)
+{
+    const struct orlop_kv previous = results_side(change->before);
+    struct orlop_kv kv = results_side(change->after);
+
+    kv.key = ctl_bytes(pb_bytes(change->key));
+    kv.mod_revision = change->revision;
+    print_change(c, previous.value.len > 0 ? &previous : NULL, &kv, change->after == NULL);
+}
+
 /* Prints the backup's changes from the moment of --rev on, and returns the revision at which they end. */
 static int64_t print_backup(struct past *p)
 {
     struct ctl *c = p->c;
     const char *time = line_is_moment(line_text(&c->line, "rev")) ? p->time : NULL;
     const int64_t from = p->revision;
-    struct past_lines l;
+    Orloputl__Period period = {
+        .follows_restores = time != NULL && past_uses_host(c) && !backup_flags_name_other_data(c), .tells_start = true};
+    struct results r;
     int64_t end = 0;
 
     /* The backup must reach the cluster's own history. */
     p->revision = backup_flags_name_other_data(c) ? 0 : compaction_revision(c, orlop_str(c->line.args[0]));
     p->time = p->revision == 0 ? "now" : NULL;
-    past_read_changes(p, time, &l);
-    while (past_lines_next(&l)) {
-        const struct orlop_kv kv = past_lines_pair(&l);
-        const struct orlop_kv previous = {.value = ctl_bytes(past_lines_bytes(&l, "prev_value"))};
+    if (time != NULL)
+        period.since_unix_ms = *time == '@' ? strtoull(time + 1, NULL, 10) : clock_unix_ms();
+    past_choose_backup(p);
+    past_read_changes(p, (Orloputl__Keys){.prefix = key_range_prefix(c, p->range)}, period, &r);
+    while (results_next(&r) != NULL) {
+        const Orloputl__Change *change = r.current->change;
 
-        end = kv.mod_revision;
-        if (kv.key.len > 0 && kv.mod_revision >= from && key_range_contains(p->range, ctl_from(kv.key)))
-            print_change(c, previous.value.len > 0 ? &previous : NULL, &kv,
-                         bytes_eq(past_lines_bytes(&l, "type"), BYTES_LIT("DELETE")));
+        if (r.current->state != NULL)
+            end = r.current->state->revision;
+        if (change != NULL && change->revision >= from && key_range_contains(p->range, pb_bytes(change->key)))
+            print_logged(c, change);
     }
-    past_lines_close(&l);
+    results_close(&r);
     return end;
 }
 

@@ -2,8 +2,9 @@
  * "value_base64". A "lease" other than zero marks a key that had a lease, which dump.c describes further.
  * Other fields are ignored.
  *
- * The pairs of etcd's JSON have the same fields, but in base64. Only the order of the fields tells them from a dump's, which
- * is too weak a reason to decode them, so they are refused.
+ * The pairs of etcd's JSON have the same fields, but in base64. Only the order of the fields and the look of the key
+ * tell them from a dump's. That is too weak a reason to decode them, so they are refused, unless the suspicion is slight
+ * and another line cannot be base64.
  *
  * A file is read to its end before anything is written, so that an invalid or oversized line changes
  * nothing. Input from a pipe is written as it arrives. */
@@ -42,6 +43,8 @@
 
 enum field { KEY, VALUE, FIELDS, LEASE, LEASE_TTL, LEASE_EXPIRES, NONE };
 
+enum origin { OF_DUMP, OF_EITHER, LIKELY_OF_ETCD, OF_ETCD };
+
 struct pair {
     struct buf fields[FIELDS];
     bool has[FIELDS], has_lease_end;
@@ -50,15 +53,18 @@ struct pair {
     bool base64;
     struct {
         bool has_kvs, has_suffix;
-        bool early_revision, early_version; /* before the value; in a dump they follow it */
+        bool early_revision; /* before the value; in a dump it follows it */
+        bool in_etcd_order;  /* key, mod_revision, version, value */
     } form;
+    enum origin origin;
 };
 
 static void note_form(struct pair *p, struct bytes name)
 {
     p->form.has_kvs |= bytes_eq(name, BYTES_LIT("kvs"));
     p->form.early_revision |= !p->has[VALUE] && bytes_eq(name, BYTES_LIT("mod_revision"));
-    p->form.early_version |= !p->has[VALUE] && bytes_eq(name, BYTES_LIT("version"));
+    p->form.in_etcd_order |=
+        p->has[KEY] && p->form.early_revision && !p->has[VALUE] && bytes_eq(name, BYTES_LIT("version"));
 }
 
 static bool decode_padded(const struct buf *text, struct buf *out)
@@ -76,18 +82,22 @@ static bool is_printable(struct bytes text)
 }
 
 /* With sorted fields, a dump has an early revision too. Its keys hardly ever are the base64 of a text. */
-static bool is_of_etcd(const struct pair *p)
+static enum origin origin_of(const struct pair *p)
 {
     struct buf key = {0}, value = {0};
-    bool is;
+    enum origin origin;
 
     if (!p->has[KEY])
-        return p->form.has_kvs;
-    is = p->form.early_revision && !p->form.has_suffix && decode_padded(&p->fields[KEY], &key) &&
-         decode_padded(&p->fields[VALUE], &value) && (p->form.early_version || is_printable(buf_bytes(&key)));
+        return p->form.has_kvs ? OF_ETCD : OF_EITHER;
+    if (p->form.has_suffix || !decode_padded(&p->fields[KEY], &key) || !decode_padded(&p->fields[VALUE], &value))
+        origin = OF_DUMP;
+    else if (p->form.early_revision && is_printable(buf_bytes(&key)))
+        origin = p->form.in_etcd_order || !p->has[VALUE] ? OF_ETCD : LIKELY_OF_ETCD;
+    else
+        origin = p->form.in_etcd_order ? LIKELY_OF_ETCD : OF_EITHER;
     buf_deinit(&key);
     buf_deinit(&value);
-    return is;
+    return origin;
 }
 
 /* False unless the text is a whole number of 64 bits. */
@@ -198,7 +208,8 @@ static const char *read_pair(struct pair *p, struct bytes line)
     json_scan_deinit(&s);
     if (why != NULL)
         return why;
-    if (is_of_etcd(p))
+    p->origin = origin_of(p);
+    if (p->origin == OF_ETCD)
         return IS_OF_ETCD;
     if (!p->has[KEY] || p->fields[KEY].len == 0)
         return "the key is missing or empty";
@@ -231,6 +242,8 @@ struct load {
     uint64_t existing, previewed; /* left by --only-missing; shown by --dry-run */
     struct batch_change largest;  /* of the lines that were checked; in `arena` */
     struct arena arena;
+    uint64_t suspected_line; /* the first that is LIKELY_OF_ETCD; 0: none */
+    bool is_dump;            /* a line is OF_DUMP */
 };
 
 static void count_existing(void *ctx, struct bytes key)
@@ -309,6 +322,22 @@ static bool lacks_lease_end(const struct load *load, const struct pair *pair)
     return pair->lease.id != 0 && !pair->has_lease_end && !line_has(l, "skip-leased") && !line_has(l, "keep-leased");
 }
 
+static void refuse_etcd_output(struct load *load)
+{
+    if (load->suspected_line != 0 && !load->is_dump)
+        refuse_line(load, CTL_BAD_INPUT, load->suspected_line, IS_OF_ETCD);
+}
+
+/* A file is judged at its end. A pipe can only be judged by the lines so far. */
+static void note_origin(struct load *load, enum origin origin, uint64_t number)
+{
+    load->is_dump |= origin == OF_DUMP;
+    if (origin == LIKELY_OF_ETCD && load->suspected_line == 0)
+        load->suspected_line = number;
+    if (load->batch != NULL)
+        refuse_etcd_output(load);
+}
+
 static void read_lines(struct load *load)
 {
     struct progress progress = {.what = load->batch == NULL ? "checking" : "loading"};
@@ -325,10 +354,14 @@ static void read_lines(struct load *load)
         why = read_pair(&pair, line);
         if (why != NULL && number == 1 && other_format(line) != NULL)
             why = ctl_text(load->c, "this is %s, but " NEEDS_LINES, other_format(line));
+        if (why == NULL)
+            note_origin(load, pair.origin, number);
         if (why == NULL && lacks_lease_end(load, &pair))
             why = LACKS_LEASE_END;
-        if (why != NULL)
+        if (why != NULL) {
+            refuse_etcd_output(load); /* the more likely cause */
             refuse_line(load, CTL_BAD_INPUT, number, why);
+        }
         take_pair(load, &pair, number);
         snprintf(text, sizeof text, "%" PRIu64 " keys", number);
         progress_show(&progress, text, load->size > 0 ? (double)load->in->taken / (double)load->size : -1);
@@ -360,8 +393,10 @@ void ctl_load(struct ctl *c)
     const struct line *l = &c->line;
     bool is_input = l->arg_count == 0 || strcmp(l->args[0], "-") == 0;
     struct input file = {0};
-    struct load load = {
-        .c = c, .leases.c = c, .in = is_input ? ctl_stdin() : &file, .name = is_input ? CTL_STDIN_NAME : l->args[0]};
+    struct load load = {.c = c,
+                        .leases = {.c = c, .is_load = true},
+                        .in = is_input ? ctl_stdin() : &file,
+                        .name = is_input ? CTL_STDIN_NAME : l->args[0]};
     struct batch batch = {.c = c,
                           .ops_max = batch_ops_max(l),
                           .refused = ctl_text(c, "cannot load %s", load.name),
@@ -385,6 +420,7 @@ void ctl_load(struct ctl *c)
         load.size = info.st_size;
         load.begin = lseek(load.in->fd, 0, SEEK_CUR);
         read_lines(&load);
+        refuse_etcd_output(&load);
         lseek(load.in->fd, load.begin, SEEK_SET);
     }
     batch.to = ctl_client(c);

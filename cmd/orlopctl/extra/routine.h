@@ -5,7 +5,12 @@
 #define ORLOP_CMD_ORLOPCTL_EXTRA_ROUTINE_H
 
 #include "cmd/orlopctl/ctl.h"
+#include "cmd/orlopctl/objects/readable.h"
 
+/* Of the values from readable_shown(). A side is NULL if the key did not exist. */
+bool routine_includes(struct bytes key, const struct readable *before, const struct readable *after);
+/* The prefixes of a cluster's Leases and Events. */
+char **routine_prefixes(struct arena *arena, const char *cluster_prefix, size_t *count);
 /* Whether to count this change instead of printing it. Never if the diff's `prefix` names the object's resource. A side
  * is NULL if the key did not exist. */
 bool routine_hides(const struct ctl *c, struct bytes prefix, const struct orlop_kv *before,

@@ -7,6 +7,7 @@
 #include "base/min.h"
 #include "cmd/orlopctl/commands.h"
 #include "cmd/orlopctl/extra/churn.h"
+#include "cmd/orlopctl/fail.h"
 #include "cmd/orlopctl/print/print.h"
 
 struct balance {
@@ -120,7 +121,7 @@ void ctl_du_history(struct ctl *c, struct bytes prefix)
     why = churn_scan(c, &o, &churn);
     progress_end(&progress);
     if (why != NULL)
-        ctl_fail(CTL_ERROR, "cannot estimate the history: %s", why);
+        ctl_fail(CTL_ERROR, "cannot estimate the history: %s", ctl_note_error(why));
     qsort(churn.groups.items, churn.groups.count, sizeof *churn.groups.items, by_size);
     if (c->format == CTL_SIMPLE)
         print_simple(c, &churn, read_balance(c, &churn), prefix.len > 0);

@@ -6,6 +6,7 @@
 #include <sys/statvfs.h>
 #include <unistd.h>
 
+#include "base/json/read.h"
 #include "base/os/clock.h"
 #include "base/os/folders.h"
 #include "base/os/free_space.h"
@@ -47,7 +48,9 @@ static void check_disk(struct setup *s, const struct check_options *o)
 {
     const char *dir = s->m.state_dir, *existing = ctl_text(s->c, "/%.*s", (int)folders_existing_length(dir), dir);
     const uint64_t available = free_space_of(existing).bytes;
-    const uint64_t needed = o->restores ? 0 : o->import_file != NULL ? IMPORT_SPARE_BYTES : FREE_BYTES_MIN;
+    const uint64_t needed = o->restores                                   ? 0
+                            : o->import_file != NULL || o->source != NULL ? IMPORT_SPARE_BYTES
+                                                                          : FREE_BYTES_MIN;
     struct statvfs disk;
 
     if (statvfs(existing, &disk) != 0)
@@ -95,9 +98,14 @@ static int64_t revision_of_plain_store(const struct setup *s, const char *dir)
 {
     struct ctl *c = s->c;
     struct orloputl u = {.arena = &c->arena};
+    const bool is_read =
+        orloputl_run(&u, WORDS("hashkv", "--timeout=1ms", "--write-out=json", "--", dir)) == ORLOPUTL_OK;
+    struct json_object *result = json_read(bytes_str(u.out));
     int64_t revision = 0;
 
-    if (orloputl_read_revision(&u, dir, &revision) != ORLOPUTL_OK && s->has_systemd) {
+    (void)json_as_int(json_get(result, "hashRevision"), &revision);
+    json_read_free(result);
+    if (!is_read && s->has_systemd) {
         struct orlop_client *client = ctl_client_of(c, "http://127.0.0.1:2379");
         const char *why;
         const Etcdserverpb__StatusResponse *status =
@@ -120,14 +128,15 @@ const char *check_other_store(const struct setup *s)
     return NULL;
 }
 
-static void check_other_data(const struct setup *s, bool restores)
+static void check_other_data(const struct setup *s, const struct check_options *o)
 {
     const char *dir = s->old == NULL ? check_other_store(s) : NULL;
 
-    if (dir != NULL)
+    if (dir != NULL && !folders_are_same(dir, o->source ?: ""))
         ctl_fail(
             CTL_ERROR, "%s holds the data of another store. If no program needs it, stop orlop and move it away%s", dir,
-            restores
+            o->source != NULL ? ". If it has k3s's newest data, pass it to --from instead"
+            : o->restores
                 ? ". If it is this cluster's, only stop orlop, and repeat the command"
                 : ". To go on with that data, run `orlopctl init --recover FILE` instead. Without a recovery "
                   "file, move it away, run `orlopctl init`, and load it with `orlopctl restore --whole-cluster DIR`");
@@ -158,7 +167,7 @@ void checks_before_changes(struct setup *s, const struct check_options *o)
     if (s->old == NULL)
         check_own_settings(s);
     if (!o->owns_data)
-        check_other_data(s, o->restores);
+        check_other_data(s, o);
     if (s->has_systemd)
         check_moved_data(s);
     check_disk(s, o);

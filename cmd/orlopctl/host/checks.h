@@ -7,6 +7,7 @@
 struct check_options {
     const char *client_dir;  /* another directory that the command writes to; "": none */
     const char *import_file; /* the database that it imports; NULL: none */
+    const char *source;      /* of `init --from`, which may be in the data directory; NULL: none */
     const char *port_holder; /* a unit that has the member's ports until the command stops it; NULL: none */
     bool owns_data;          /* the data directory is known to be this cluster's */
     bool restores;

@@ -11,7 +11,7 @@
 #ifndef ORLOP_CMD_ORLOPCTL_HOST_HOST_H
 #define ORLOP_CMD_ORLOPCTL_HOST_HOST_H
 
-#include "admin/managed/orloputl.h"
+#include "cmd/orlopctl/host/call.h"
 #include "cmd/orlopctl/host/local.h"
 
 #define HOST_SCRIPT "/etc/orlop-unfinished.sh"

@@ -42,7 +42,7 @@ bool local_exists(const char *path)
     return lstat(path, &status) == 0;
 }
 
-static char **glob_in(struct arena *a, const char *dir, const char *pattern)
+char **local_glob_in(struct arena *a, const char *dir, const char *pattern)
 {
     struct buf escaped = {0};
     glob_t found = {0};
@@ -61,12 +61,12 @@ static char **glob_in(struct arena *a, const char *dir, const char *pattern)
 
 char **local_glob(struct ctl *c, const char *pattern)
 {
-    return glob_in(&c->arena, local_path(c, ""), pattern);
+    return local_glob_in(&c->arena, local_path(c, ""), pattern);
 }
 
 bool local_has_match(struct arena *a, const char *dir, const char *pattern)
 {
-    return *glob_in(a, dir, text_printf(a, "/%s", pattern)) != NULL;
+    return *local_glob_in(a, dir, text_printf(a, "/%s", pattern)) != NULL;
 }
 
 bool local_is_member(struct ctl *c)
@@ -224,15 +224,6 @@ static void set_default(struct ctl *c, const char *flag, const char *value)
 {
     if (!line_typed(&c->line, flag))
         line_set(&c->line, flag, value);
-}
-
-void local_use_backup(struct ctl *c, const char *target)
-{
-    const struct managed_backup backup = managed_backup_of(c->managed);
-
-    line_set(&c->line, "backup-target", target);
-    set_default(c, "backup-key-file", managed_path(c->managed, "backup.key"));
-    managed_backup_export(&backup);
 }
 
 static void default_certificates(struct ctl *c, const struct managed *m)

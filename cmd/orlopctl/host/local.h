@@ -13,6 +13,7 @@
 const char *local_path(struct ctl *c, const char *path); /* below --root */
 bool local_exists(const char *path);
 char **local_glob(struct ctl *c, const char *pattern); /* below --root, with {a,b}; ends with NULL */
+char **local_glob_in(struct arena *a, const char *dir, const char *pattern); /* likewise; it begins with a slash */
 bool local_has_match(struct arena *a, const char *dir, const char *pattern);
 #define LOCAL_BASE_BACKUPS "*/*/copy-*" /* that pattern, for the directory of a backup */
 bool local_is_member(struct ctl *c);
@@ -34,8 +35,6 @@ const char *local_own_address(struct ctl *c, const struct managed *m); /* for cl
 /* For orlopctl: the member's address, or loopback if the host has lost that. */
 const char *local_dial_address(struct ctl *c, const struct managed *m);
 bool local_is_dialled(struct ctl *c); /* the endpoints are those of this host's cluster, by default */
-/* Makes the command read this place of the host's backup. */
-void local_use_backup(struct ctl *c, const char *target);
 /* For an error: where to run this command to read the other members' local backups. "": there are none. */
 const char *local_other_backups(struct ctl *c);
 /* If all --endpoints are members of this host's cluster, they are reached without a proxy, and with its certificates. */

@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "base/os/whole_file.h"
+#include "cmd/orlopctl/fail.h"
 
 enum { CHANGE_WAIT_MS = 15000, POLL_US = 200000 }; /* a member counts as healthy five seconds after it has connected */
 enum { APPLY_US = 1500000 };                       /* a member looks for changes every second */
@@ -85,7 +86,7 @@ static void change(struct ctl *c, struct orlop_client *client, uint64_t id, cons
                                                    : orlop_with(orlop_member_add(client, peer_url), ORLOP_LEARNER, 1);
         struct orlop_reply *reply = orlop_call(orlop_with(r, ORLOP_TIMEOUT_MS, ctl_timeout_ms(c)));
         const enum orlop_code code = orlop_code(reply);
-        const char *why = ctl_text(c, "%s", orlop_text(reply));
+        const char *why = ctl_note_error(ctl_text(c, "%s", orlop_text(reply)));
 
         orlop_reply_free(reply);
         if (code == ORLOP_OK || code == ORLOP_NOT_FOUND)

@@ -1,4 +1,4 @@
-ctl_sources += files('address.c', 'checks.c', 'host.c', 'host_changes.c', 'install.c', 'local.c', 'local_activity.c', 'members.c', 'persistence.c', 'sandbox.c', 'service.c', 'service_trial.c',
+ctl_sources += files('address.c', 'call.c', 'checks.c', 'host.c', 'host_changes.c', 'install.c', 'local.c', 'local_activity.c', 'members.c', 'persistence.c', 'sandbox.c', 'service.c', 'service_trial.c',
     'setup.c', 'store.c', 'unit_file.c')
 
 # From the tarball, init installs the unit and the user of the package.

@@ -125,12 +125,12 @@ const char *setup_staged_path(const struct setup *s, const char *name)
     return ctl_text(s->c, "%s/%s", setup_staged_dir(s), name);
 }
 
-struct orloputl_member setup_stage_member(struct setup *s)
+Orloputl__Member setup_stage_member(struct setup *s)
 {
     const char *dir = managed_state_path(&s->m, SETUP_SCRATCH "/data");
 
     service_make_directory(s, managed_state_path(&s->m, SETUP_SCRATCH));
     service_make_directory(s, dir);
-    return (struct orloputl_member){
+    return (Orloputl__Member){
         .data_dir = dir, .name = s->m.name, .peer_url = setup_peer_url(s), .cluster_token = s->m.shared.id};
 }

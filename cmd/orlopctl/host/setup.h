@@ -47,6 +47,6 @@ const char *setup_peer_url(const struct setup *s);
 const char *setup_staged_dir(const struct setup *s);                    /* becomes s->m.dir at the commit */
 const char *setup_staged_path(const struct setup *s, const char *name); /* in that directory */
 /* Creates the directory in SETUP_SCRATCH in which orloputl builds this member. */
-struct orloputl_member setup_stage_member(struct setup *s);
+Orloputl__Member setup_stage_member(struct setup *s);
 
 #endif

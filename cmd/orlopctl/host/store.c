@@ -9,11 +9,16 @@ static struct orlop_client *connect_to(struct ctl *c, const struct managed *m)
     return members_client(c, m, members_endpoints(m, m->address));
 }
 
+static const Etcdserverpb__RangeResponse *read_prefix(struct ctl *c, const struct managed *m, const char *prefix,
+                                                      const char **why)
+{
+    return ctl_try(c, orlop_with(orlop_get(connect_to(c, m), orlop_str(prefix)), ORLOP_PREFIX, 1),
+                   &etcdserverpb__range_response__descriptor, why);
+}
+
 const char *store_keys(struct ctl *c, const struct managed *m, const char *prefix, const char **why)
 {
-    const Etcdserverpb__RangeResponse *found =
-        ctl_try(c, orlop_with(orlop_get(connect_to(c, m), orlop_str(prefix)), ORLOP_PREFIX, 1),
-                &etcdserverpb__range_response__descriptor, why);
+    const Etcdserverpb__RangeResponse *found = read_prefix(c, m, prefix, why);
     struct buf keys = {0};
 
     if (found == NULL)
@@ -22,6 +27,29 @@ const char *store_keys(struct ctl *c, const struct managed *m, const char *prefi
         if (found->kvs[i]->value.len > 0)
             buf_printf(&keys, "%s%.*s", keys.len > 0 ? " " : "", (int)found->kvs[i]->key.len, found->kvs[i]->key.data);
     return arena_take_text(&c->arena, &keys);
+}
+
+const char *store_require_keys(struct ctl *c, const struct managed *m, const char *prefix)
+{
+    const char *why, *keys = store_keys(c, m, prefix, &why);
+
+    if (keys == NULL)
+        ctl_fail(CTL_ERROR, "cannot read the current data: %s. The cluster needs quorum; run `orlopctl doctor`", why);
+    return keys;
+}
+
+const char *store_digests(struct ctl *c, const struct managed *m, const char *prefix, const char **why)
+{
+    const Etcdserverpb__RangeResponse *found = read_prefix(c, m, prefix, why);
+    struct buf lines = {0};
+
+    if (found == NULL)
+        return NULL;
+    for (size_t i = 0; i < found->n_kvs; i++)
+        if (found->kvs[i]->value.len > 0)
+            buf_printf(&lines, "%.*s=%s\n", (int)found->kvs[i]->key.len, found->kvs[i]->key.data,
+                       text_sha256(&c->arena, pb_bytes(found->kvs[i]->value)));
+    return arena_take_text(&c->arena, &lines);
 }
 
 static struct orlop_request *if_held(struct orlop_client *client, struct orlop_bytes key, enum orlop_relation relation,

@@ -6,6 +6,9 @@
 
 /* The keys with this prefix that have a value, with spaces between them. NULL: see *why. */
 const char *store_keys(struct ctl *c, const struct managed *m, const char *prefix, const char **why);
+const char *store_require_keys(struct ctl *c, const struct managed *m, const char *prefix); /* or ends the program */
+/* For the same keys, a line KEY=SHA-256 each. */
+const char *store_digests(struct ctl *c, const struct managed *m, const char *prefix, const char **why);
 /* Lets one host at a time do a task. Returns why this one must wait, or NULL. */
 const char *store_take_turn(struct ctl *c, const struct managed *m, const char *task, int64_t ttl_s);
 void store_end_turn(struct ctl *c, const struct managed *m, const char *task);

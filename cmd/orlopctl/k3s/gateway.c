@@ -18,29 +18,26 @@ enum { RESTART_TIMEOUT_MS = 30000 };
 /* The limits, the sandbox and the [Install] section are those of the member's unit. */
 void gateway_configure_unit(struct setup *s)
 {
-    host_write(
-        &s->changes, GATEWAY_UNIT_FILE,
-        ctl_text(s->c,
-                 "# Written by orlopctl.\n"
-                 "[Unit]\n"
-                 "Description=orlop's gateway, which connects k3s to a ready member\n"
-                 "Documentation=man:orlop(1)\n"
-                 "StartLimitIntervalSec=0\n\n"
-                 "[Service]\n"
-                 "Type=notify\n"
-                 "User=orlop\n"
-                 "SyslogIdentifier=" GATEWAY_UNIT "\n"
-                 "# This is --managed-dir. Release 0.7.0 would refuse the flag; it forwards to this host's member.\n"
-                 "Environment=ETCD_MANAGED_DIR=" MANAGED_DIR "\n"
-                 "ExecStart=%s/orlop gateway start\n"
-                 "Restart=always\n"
-                 "# gRPC clients dial again after a second.\n"
-                 "RestartSec=500ms\n"
-                 "# It must keep working while the disk hangs.\n"
-                 "LimitMEMLOCK=infinity\n"
-                 "TimeoutStopSec=5s\n" SERVICE_OOM_SCORE "%s%s",
-                 install_dir(s->c), PACKAGED_SANDBOX, sandbox_of_gateway(s->c)),
-        0644);
+    host_write(&s->changes, GATEWAY_UNIT_FILE,
+               ctl_text(s->c,
+                        "# Written by orlopctl.\n"
+                        "[Unit]\n"
+                        "Description=orlop's gateway, which connects k3s to a ready member\n"
+                        "Documentation=man:orlop(1)\n"
+                        "StartLimitIntervalSec=0\n\n"
+                        "[Service]\n"
+                        "Type=notify\n"
+                        "User=orlop\n"
+                        "SyslogIdentifier=" GATEWAY_UNIT "\n"
+                        "ExecStart=%s/orlop gateway start --managed-dir=" MANAGED_DIR "\n"
+                        "Restart=always\n"
+                        "# gRPC clients dial again after a second.\n"
+                        "RestartSec=500ms\n"
+                        "# It must keep working while the disk hangs.\n"
+                        "LimitMEMLOCK=infinity\n"
+                        "TimeoutStopSec=5s\n" SERVICE_OOM_SCORE "%s%s",
+                        install_dir(s->c), PACKAGED_SANDBOX, sandbox_of_gateway(s->c)),
+               0644);
     host_enable(&s->changes, GATEWAY_UNIT);
     host_will_start(&s->changes, GATEWAY_UNIT, false); /* a restart would cut a running k3s off */
 }

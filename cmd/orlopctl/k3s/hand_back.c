@@ -7,31 +7,25 @@
 
 #include "base/os/shell.h"
 #include "base/os/whole_file.h"
+#include "cmd/orlopctl/fail.h"
 #include "cmd/orlopctl/host/members.h"
 #include "cmd/orlopctl/host/store.h"
+#include "cmd/orlopctl/k3s/api_servers.h"
+#include "cmd/orlopctl/k3s/k3s_elections.h"
 #include "cmd/orlopctl/k3s/k3s_token.h"
 
-#define API_SERVERS "/registry/masterleases/" /* each has a key there, which expires 15 seconds after its end */
+#define LOST_WRITES "its later writes would be lost"
 
-enum { API_SERVER_GONE_MS = 20000, FIRST_MINOR_WITH_ETCD_3_6 = 34 };
+enum { FIRST_MINOR_WITH_ETCD_3_6 = 34 };
 
 const char *hand_back_path(const struct setup *s, const struct k3s *k, const char *name)
 {
     return ctl_text(s->c, "%s/from-orlop%s", k->server_dir, name);
 }
 
-static const char *keys_below(struct setup *s, const char *prefix)
-{
-    const char *why, *keys = store_keys(s->c, &s->m, prefix, &why);
-
-    if (keys == NULL)
-        ctl_fail(CTL_ERROR, "cannot read the current data: %s. The cluster needs quorum; run `orlopctl doctor`", why);
-    return keys;
-}
-
 static const char *fitting_token(struct setup *s, const struct k3s *k)
 {
-    const char *keys = keys_below(s, K3S_BOOTSTRAP), *token = k3s_token_for(&s->m, k, keys);
+    const char *keys = store_require_keys(s->c, &s->m, K3S_BOOTSTRAP), *token = k3s_token_for(&s->m, k, keys);
 
     if (*keys == '\0')
         ctl_fail(CTL_ERROR,
@@ -57,18 +51,6 @@ const char *hand_back_etcd_version(const struct setup *s, const struct k3s *k)
     return strtol(minor + strlen(" v1."), NULL, 10) >= FIRST_MINOR_WITH_ETCD_3_6 ? "3.6" : "3.5";
 }
 
-static void expect_no_api_server(struct setup *s, int64_t wait_ms)
-{
-    const char *keys;
-
-    for (const int64_t until_ms = ctl_now_ms() + wait_ms; *(keys = keys_below(s, API_SERVERS)) != '\0'; host_pause())
-        if (ctl_now_ms() >= until_ms)
-            ctl_fail(CTL_ERROR,
-                     "k3s still runs, and its later writes would be lost: the cluster has %s. Run `systemctl stop k3s` "
-                     "on every server first",
-                     keys);
-}
-
 /* After a linearizable read, this member has applied every acknowledged write. */
 static void save_current_snapshot(struct setup *s, const char *path)
 {
@@ -81,7 +63,7 @@ static void save_current_snapshot(struct setup *s, const char *path)
     stream = orlop_open(orlop_snapshot(client), NULL, NULL);
     reply = orlop_snapshot_save(stream, path);
     if (orlop_code(reply) != ORLOP_OK)
-        ctl_fail(CTL_ERROR, "cannot save a snapshot to %s: %s", path, orlop_text(reply));
+        ctl_fail(CTL_ERROR, "cannot save a snapshot to %s: %s", path, ctl_note_error(orlop_text(reply)));
     orlop_reply_free(reply);
     orlop_close(stream);
 }
@@ -92,15 +74,16 @@ void hand_back_stage_snapshot(struct setup *s, const struct k3s *k)
     const char *work = hand_back_path(s, k, ".part");
     const char *saved = hand_back_path(s, k, ".part/saved.db"), *data = hand_back_path(s, k, ".part/data");
 
-    expect_no_api_server(s, API_SERVER_GONE_MS);
+    api_servers_await_none(s, LOST_WRITES);
     host_stage(work);
     local_write(hand_back_path(s, k, ".part/out/token"), fitting_token(s, k), 0600);
     save_current_snapshot(s, saved);
-    host_require(&u, orloputl_restore_snapshot(&u, saved, &(struct orloputl_member){.data_dir = data}));
+    host_require(&u, orloputl_run(&u, WORDS("snapshot", "restore", "--data-dir", data, "--", saved)));
     local_remove(saved);
-    host_require(&u, orloputl_export(&u, (struct orloputl_dir){.data_dir = data},
-                                     hand_back_path(s, k, ".part/out/snapshot.db"), hand_back_etcd_version(s, k)));
-    expect_no_api_server(s, 0);
+    host_require(
+        &u, orloputl_run(&u, WORDS("export", "--data-dir", data, "--disable-auth", "--etcd-version",
+                                   hand_back_etcd_version(s, k), "--", hand_back_path(s, k, ".part/out/snapshot.db"))));
+    api_servers_require_none(s, LOST_WRITES);
     host_install(&s->changes, hand_back_path(s, k, ".part/out"), hand_back_path(s, k, ""));
     host_remove(&s->changes, work);
 }
@@ -127,26 +110,26 @@ static const char *reset_command(const struct setup *s, const struct k3s *k)
 /* The steps are kept beside the snapshot, so that they outlive the terminal. */
 void hand_back_stage_steps(struct setup *s, const struct k3s *k, const char *way_back)
 {
-    const char *steps =
-        ctl_text(s->c,
-                 "Do not start k3s before step 2 has succeeded: it would create an empty cluster. These steps are "
-                 "untested with k3s itself.\n"
-                 "  1. %s run `orlopctl leave --force`.\n"
-                 "  2. Here, remove any `server` from k3s's settings. Then run this, with the flags and K3S_ variables "
-                 "of k3s's unit:\n\n"
-                 "       %s\n\n"
-                 "  3. If k3s's settings have a token, make it that one. Run `systemctl enable --now k3s`.\n"
-                 "  4. On each other server, delete " K3S_DROP_IN ", and move k3s's server/db away.\n"
-                 "     Set `server: https://%s:6443` and that token, and run `systemctl enable --now k3s`.\n"
-                 "For more than 2 GiB of data, each server needs the etcd-arg quota-backend-bytes.\n\n"
-                 "If step 2 fails, you can return to orlop. On every server, move k3s's server/db away, move back what "
-                 "`leave` has\n"
-                 "set aside, and run `init`, which waits for the other servers:\n\n%s  orlopctl init --k3s\n",
-                 s->has_systemd ? "On every other server," : "On every server, stop the member and",
-                 reset_command(s, k), managed_host(&s->c->arena, s->m.address), way_back);
+    const char *steps = ctl_text(
+        s->c,
+        "Do not start k3s before step 2 has succeeded: it would create an empty cluster.\n"
+        "  1. %s run `orlopctl leave --force`.\n"
+        "  2. Here, remove any `server` from k3s's settings. Then run this, with the flags and K3S_ variables "
+        "of k3s's unit:\n\n"
+        "       %s\n\n"
+        "  3. If k3s's settings have a token, make it that one. Run `systemctl enable --now k3s`.\n"
+        "  4. On each other server, delete " K3S_DROP_IN ".\n"
+        "     Set `server: https://%s:6443` and that token, and run `systemctl enable --now k3s`.\n"
+        "For more than 2 GiB of data, each server needs the etcd-arg quota-backend-bytes.\n\n"
+        "If step 2 fails, you can return to orlop. On every server, move k3s's server/db away if it exists, move "
+        "back what\n"
+        "`leave` has set aside, and run `init`, which waits for the other servers:\n\n%s  orlopctl init --k3s\n",
+        s->has_systemd ? "On every other server," : "On every server, stop the member and", reset_command(s, k),
+        managed_host(&s->c->arena, s->m.address), way_back);
 
     local_write(hand_back_path(s, k, ".part/out/steps.txt"), steps, 0600);
     host_remove(&s->changes, local_path(s->c, K3S_DROP_IN));
+    k3s_elections_remove(s);
 }
 
 /* Once k3s has its own datastore again, the steps would replace newer data. */

@@ -3,11 +3,12 @@
 #include "admin/conditions/condition.h"
 #include "base/encoding/printable.h"
 #include "base/json/write.h"
-#include "base/os/whole_file.h"
 #include "cmd/orlopctl/host/install.h"
 #include "cmd/orlopctl/host/members.h"
+#include "cmd/orlopctl/host/store.h"
 #include "cmd/orlopctl/k3s/gateway.h"
 #include "cmd/orlopctl/k3s/k3s_common.h"
+#include "cmd/orlopctl/k3s/k3s_elections.h"
 #include "cmd/orlopctl/k3s/k3s_token.h"
 #include "cmd/orlopctl/k3s/migration.h"
 
@@ -22,6 +23,41 @@ const char *k3s_agent_message(struct ctl *c, const struct k3s *k)
     return condition_message(&c->arena, &agent, &installation_by_init);
 }
 
+/* Only an SQL database needs the import by hand. */
+static void refuse_endpoint(const struct setup *s, const struct k3s *k)
+{
+    const char *endpoint = variables_get(&k->settings, "datastore-endpoint");
+
+    if (text_after(endpoint, "http://") == NULL && text_after(endpoint, "https://") == NULL)
+        return;
+    if (!s->founds || !s->is_new || line_given(&s->c->line, "recover"))
+        ctl_fail(CTL_ERROR, "k3s has a datastore-endpoint of its own. Stop k3s, remove all its datastore-* settings, "
+                            "and repeat this command");
+    ctl_fail(CTL_ERROR,
+             "k3s has a datastore-endpoint of its own. To move its data into the new cluster:\n"
+             "  1. Run `systemctl stop k3s` on every server.\n"
+             "  2. Stop that orlop or etcd, and disable its service. If it runs on other hosts, first save its data "
+             "with\n     `orlopctl --endpoints URL snapshot save FILE`.\n"
+             "  3. Remove the datastore-* settings from k3s's configuration, unit and K3S_ variables. Do not start "
+             "k3s.\n"
+             "  4. Run `orlopctl init --k3s --from SOURCE`, with that store's data directory or the snapshot.\n"
+             "See docs/migrate/k3s-endpoint.md");
+}
+
+/* For a cluster that was founded without --k3s, and that k3s may have used as its own datastore-endpoint. */
+static const char *token_of_present_data(const struct setup *s, const struct k3s *k)
+{
+    const char *token = k3s_token_for(&s->m, k, store_require_keys(s->c, s->old, K3S_BOOTSTRAP));
+
+    if (token == NULL)
+        ctl_fail(CTL_ERROR,
+                 "k3s has run on this host, but its token opens no data in this cluster. Load k3s's data with "
+                 "`orlopctl restore --whole-cluster SOURCE`, which replaces all keys, and repeat this command. To "
+                 "start over, move %s away",
+                 k->server_dir);
+    return token;
+}
+
 static void check_data_and_token(struct setup *s, const struct k3s *k)
 {
     const char *token = s->m.shared.k3s_token;
@@ -29,11 +65,17 @@ static void check_data_and_token(struct setup *s, const struct k3s *k)
 
     if (k->agent_unit != NULL && !k3s_has_server(k))
         ctl_fail(CTL_ERROR, "%s", k3s_agent_message(s->c, k));
+    refuse_endpoint(s, k);
     if (k->refusal != NULL)
         ctl_fail(CTL_ERROR,
                  "cannot configure this k3s: %s. Change that, or pass --k3s=false and follow "
                  "docs/migrate/from-k3s.md#migrate-by-hand",
                  k->refusal);
+    if (k->external != NULL && k->db != NULL)
+        ctl_fail(CTL_ERROR,
+                 "k3s has a datastore of its own in %s. If its data is in %s, stop k3s and move that directory away; "
+                 "otherwise leave out --from",
+                 k->db, k->external);
     if (!s->is_new && k->db != NULL && strstr(k->db, K3S_DB_MIGRATING) == NULL)
         ctl_fail(CTL_ERROR,
                  "k3s has a datastore of its own in %s, and this host is already a member. To migrate that data, "
@@ -46,19 +88,24 @@ static void check_data_and_token(struct setup *s, const struct k3s *k)
                  k->server_dir);
     if (*token != '\0')
         return;
-    if (k->db == NULL && k->has_run)
+    if (!s->is_new && !k3s_brings_data(k) && k->has_run) {
+        shared_set(&s->m.shared, SHARED_K3S_TOKEN, token_of_present_data(s, k));
+        return;
+    }
+    if (!k3s_brings_data(k) && k->has_run)
         ctl_fail(
             CTL_ERROR,
             "k3s has run on this host, but %s has no datastore, so a new cluster would be empty. Use `orlopctl join` "
-            "if its cluster runs, and `orlopctl init --recover` if it is lost. To start over, move that directory away",
+            "if its cluster runs, and `orlopctl init --recover` if it is lost. If k3s had a datastore-endpoint, pass "
+            "that store's data with --from. To start over, move that directory away",
             k->server_dir);
-    if (k->db == NULL && k->trace != NULL)
+    if (!k3s_brings_data(k) && k->trace != NULL)
         ctl_fail(
             CTL_ERROR,
             "a k3s server has written %s, but %s has no data, so a new cluster would be empty. Mount k3s's disk, or "
             "correct its data-dir. To start over, move that file away",
             k->trace, k->server_dir);
-    if (k->db != NULL && *own == '\0')
+    if (k3s_brings_data(k) && *own == '\0')
         ctl_fail(CTL_ERROR, "%s/token is missing, and k3s cannot read its data without it; put it back", k->server_dir);
     shared_set(&s->m.shared, SHARED_K3S_TOKEN, *own != '\0' ? own : issue_secret(&s->c->arena, TOKEN_BYTES));
 }
@@ -145,7 +192,8 @@ void k3s_configure_unit(struct setup *s)
     host_write(&s->changes, local_path(s->c, K3S_UNIT_DROP_IN),
                ctl_text(s->c,
                         "# Written by orlopctl.\n[Unit]\nAfter=orlop.service\n%s"
-                        "[Service]\nExecStartPre=%s k3s-prepare\nExecStartPost=-%s k3s-prepare --started\n",
+                        "[Service]\nEnvironmentFile=-" K3S_ELECTIONS_VARIABLES "\n"
+                        "ExecStartPre=%s k3s-prepare\nExecStartPost=-%s k3s-prepare --started\n",
                         s->has_systemd ? "Wants=" GATEWAY_UNIT ".service\nAfter=" GATEWAY_UNIT ".service\n" : "",
                         orlopctl, orlopctl),
                0644);
@@ -162,25 +210,13 @@ void k3s_configure(struct setup *s, const struct k3s *k)
 /* The user may have edited K3S_COMMON_FILE. k3s does not read it under its new name. */
 void k3s_unconfigure(struct setup *s)
 {
-    static const char *const files[] = {K3S_DROP_IN, K3S_UNIT_DROP_IN, K3S_AGENT_TOKEN_FILE, K3S_FIRST_START_FILE};
+    static const char *const files[] = {K3S_DROP_IN, K3S_UNIT_DROP_IN, K3S_AGENT_TOKEN_FILE, K3S_FIRST_START_FILE,
+                                        K3S_KEYS_FILE};
 
     for (size_t i = 0; i < ARRAY_LEN(files); i++)
         host_remove(&s->changes, local_path(s->c, files[i]));
     host_set_aside(&s->changes, local_path(s->c, K3S_COMMON_FILE));
-}
-
-/* No setting changes its effect, so this needs no commit. If it is interrupted, k3s's next start does the same. */
-void k3s_make_drop_ins_readable(struct setup *s)
-{
-    const char *path = local_path(s->c, K3S_DROP_IN), *text = whole_file_text(&s->c->arena, path);
-    struct k3s k3s;
-
-    if (text == NULL)
-        return;
-    k3s_common_write_drop_in(s->c, path, text);
-    k3s = k3s_survey(s->c);
-    if (k3s.refusal == NULL)
-        k3s_common_tidy(s->c, &k3s);
+    k3s_elections_remove(s);
 }
 
 /* `k3s kubectl` obeys KUBECONFIG, which may name another cluster. */

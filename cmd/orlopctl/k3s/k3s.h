@@ -14,7 +14,6 @@ void k3s_unconfigure(struct setup *s); /* removes what orlop has written for a k
 const char *k3s_agent_message(struct ctl *c, const struct k3s *k);      /* for a host with an agent */
 MUST_CHECK const char *k3s_start(struct setup *s, const struct k3s *k); /* returns why it did not start, or NULL */
 void k3s_configure_unit(struct setup *s);
-void k3s_make_drop_ins_readable(struct setup *s); /* those of release 0.8.0 and earlier; after the commit */
 const char *k3s_drop_in(struct ctl *c, const struct managed *m, const struct k3s *k3s, const char *token_file);
 void k3s_append_setting(struct buf *out, const char *name, const char *value); /* as YAML */
 

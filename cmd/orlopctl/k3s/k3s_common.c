@@ -11,10 +11,10 @@
 
 #define PUBLIC_SETTINGS                                                                                                \
     "@(secrets-encryption?(-provider)|cluster-@(cidr|dns|domain)|service-cidr|egress-selector-mode|"                   \
-    "flannel-@(backend|external-ip|ipv6-masq)|embedded-registry|"                                                      \
+    "flannel-@(backend|external-ip|ipv6-masq)|embedded-registry|supervisor-metrics|"                                   \
     "disable?(-@(cloud-controller|helm-controller|network-policy|kube-proxy)))"
 #define COMMON_SETTINGS "@(agent-token|" PUBLIC_SETTINGS ")"
-#define DROP_IN_KEYS    "@(?(agent-)token-file|datastore-@(endpoint|*file)|server|" PUBLIC_SETTINGS ")?(+)"
+#define DROP_IN_KEYS    "@(agent-token-file|" PUBLIC_SETTINGS ")?(+)"
 
 #define FILE_HEAD                                                                                                      \
     "# All k3s servers need equal values for these settings, so orlopctl copied them here for k3s's first start.\n"    \
@@ -271,7 +271,7 @@ struct variables k3s_common_chosen(const struct managed *m, const struct shared_
 
 bool k3s_common_is_component(const char *setting)
 {
-    return fnmatch("@(disable?(-*)|embedded-registry)", setting, FNM_EXTMATCH) == 0;
+    return fnmatch("@(disable?(-*)|embedded-registry|supervisor-metrics)", setting, FNM_EXTMATCH) == 0;
 }
 
 /* --- the plan --- */
@@ -300,7 +300,7 @@ void k3s_common_plan(struct setup *s, const struct k3s *k)
     if (different.entries != NULL && k3s_common_is_recorded(&s->m))
         setup_note(s, ctl_text(s->c, "These settings of k3s must be equal on all servers, and differ here:%s.",
                                names_of(different)));
-    if (k->db != NULL && s->founds)
+    if (k3s_brings_data(k) && s->founds)
         k3s_common_record(&s->m, k);
 }
 
@@ -372,7 +372,8 @@ static bool may_hold_secret(struct arena *a, const char *yaml)
     return false;
 }
 
-void k3s_common_write_drop_in(struct ctl *c, const char *path, const char *yaml)
+/* Makes the file readable by all, unless the user has added a setting, which may be a secret. */
+static void write_drop_in(struct ctl *c, const char *path, const char *yaml)
 {
     struct stat status;
     const mode_t before = stat(path, &status) == 0 ? status.st_mode & 0777 : 0600;
@@ -431,12 +432,7 @@ static void update_file(struct ctl *c, const struct k3s *k, struct variables add
     buf_printf(&text, "%s%s", kept, added.entries == NULL ? "" : "\n");
     VARIABLES_EACH(e, &added, "")
         append_copy(c, &text, has(&k->elsewhere, e->key) ? ctl_text(c, "%s+", e->key) : e->key, e->value);
-    k3s_common_write_drop_in(c, path, arena_take_text(&c->arena, &text));
-}
-
-void k3s_common_tidy(struct ctl *c, const struct k3s *k)
-{
-    update_file(c, k, (struct variables){&c->arena, NULL});
+    write_drop_in(c, path, arena_take_text(&c->arena, &text));
 }
 
 void k3s_common_prepare(struct ctl *c, const struct managed *m, const struct k3s *k)

@@ -11,12 +11,9 @@
 
 void k3s_common_plan(struct setup *s, const struct k3s *k);
 void k3s_common_prepare(struct ctl *c, const struct managed *m, const struct k3s *k); /* before each start of k3s */
-void k3s_common_tidy(struct ctl *c, const struct k3s *k); /* likewise, but it copies no setting */
-/* Makes the file readable by all, unless the user has added a setting, which may be a secret. */
-void k3s_common_write_drop_in(struct ctl *c, const char *path, const char *yaml);
-void k3s_common_record(struct managed *m, const struct k3s *k); /* in m->shared */
-void k3s_common_forget(struct managed *m);                      /* this server's record */
-bool k3s_common_is_recorded(const struct managed *m);           /* by any server */
+void k3s_common_record(struct managed *m, const struct k3s *k);                       /* in m->shared */
+void k3s_common_forget(struct managed *m);                                            /* this server's record */
+bool k3s_common_is_recorded(const struct managed *m);                                 /* by any server */
 /* The settings in which that server's last start differed from the cluster's, each after a space. */
 const char *k3s_common_differences(const struct managed *m, const char *name);
 /* Those of the settings in `state` that are not k3s's defaults. */

@@ -96,7 +96,7 @@ static void name_s3(struct setup *s, const struct k3s *k)
 /* The first row that matches a setting decides. A row without a setting applies to every such datastore. */
 static const struct fate {
     const char *setting; /* a pattern */
-    enum { ANY, ETCD, SQLITE } datastore;
+    enum { ANY, ETCD } datastore;
     enum { CARRIED, NAMED, REFUSED } kind;
     void (*apply)(struct setup *s, const struct k3s *k);
     const char *note;
@@ -110,9 +110,6 @@ static const struct fate {
          "k3s's snapshots (etcd-snapshot-*) and `k3s etcd-snapshot` end. orlop's continuous backup replaces them, and "
          "by default keeps one week. To keep more, see docs/operate/backup.md#keep-more-than-a-week."},
     {NULL, ETCD, NAMED, .note = "`kubectl delete node` no longer removes a member. Run `orlopctl leave NAME` too."},
-    {NULL, SQLITE, NAMED,
-     .note = "k3s will run leader election, which writes more, and makes k3s exit if the disk stalls. On an SD card, "
-             "lengthen its periods: see docs/migrate/from-k3s.md#leader-election."},
     {"etcd-arg", ETCD, CARRIED, .apply = carry_arguments},
     {"etcd-s3", ANY, NAMED, .apply = name_s3},
     {"etcd-@(expose-metrics|s3-*|snapshot-*|disable-snapshots)", ETCD, .kind = NAMED}, /* by the rows above */
@@ -121,7 +118,7 @@ static const struct fate {
 
 static bool concerns(const struct fate *f, const struct k3s *k)
 {
-    return f->datastore == ANY || (k->db != NULL && k->uses_etcd == (f->datastore == ETCD));
+    return f->datastore == ANY || k->uses_etcd;
 }
 
 /* A setting that is off, or has nothing to do with the datastore, stays as it is. */

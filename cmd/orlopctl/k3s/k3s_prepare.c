@@ -15,6 +15,8 @@
 #include "cmd/orlopctl/k3s/gateway.h"
 #include "cmd/orlopctl/k3s/k3s.h"
 #include "cmd/orlopctl/k3s/k3s_common.h"
+#include "cmd/orlopctl/k3s/k3s_elections.h"
+#include "cmd/orlopctl/k3s/k3s_keys.h"
 #include "cmd/orlopctl/k3s/k3s_token.h"
 #include "cmd/orlopctl/k3s/migration.h"
 
@@ -89,7 +91,7 @@ static void before_start(struct ctl *c)
 {
     struct managed *m;
     struct k3s k3s;
-    const char *token;
+    const char *keys, *token;
 
     await_first_data(c);
     gateway_restart_if_outdated(c);
@@ -97,7 +99,8 @@ static void before_start(struct ctl *c)
     k3s = k3s_survey(c);
     if (k3s.is_first_start)
         local_write(local_path(c, K3S_FIRST_START_FILE), "k3s has not started successfully on this host yet.\n", 0644);
-    token = choose_token(m, &k3s, await_first_server(c, m, &k3s));
+    keys = await_first_server(c, m, &k3s);
+    token = choose_token(m, &k3s, keys);
     local_write(local_path(c, K3S_DROP_IN), k3s_drop_in(c, m, &k3s, provide_token_file(m, token)), 0644);
     if (k3s_token_is_overridden(&k3s, token))
         fprintf(stderr, "Warning: %s.\n",
@@ -114,6 +117,9 @@ static void before_start(struct ctl *c)
                                   &installation_by_init));
     if (k3s.uses_etcd)
         fprintf(stderr, "Warning: k3s prefers its embedded etcd in %s to orlop. Run `orlopctl doctor`.\n", k3s.source);
+    if (keys != NULL)
+        k3s_keys_prepare(c, m, &k3s);
+    k3s_elections_prepare(c, m, &k3s, keys != NULL);
 }
 
 static void after_start(struct ctl *c)
@@ -132,6 +138,7 @@ static void after_start(struct ctl *c)
     if (strcmp(before, shared_encode(&m->shared)) != 0)
         (void)members_sync(c, m);
     local_remove(local_path(c, K3S_FIRST_START_FILE));
+    k3s_keys_record(c, m, &k3s);
 }
 
 /* In a process of its own, because any error ends that. */

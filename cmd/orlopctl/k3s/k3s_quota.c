@@ -39,7 +39,7 @@ static int64_t storage_quota_bytes(const struct setup *s)
     return 0;
 }
 
-struct orloputl_rules k3s_quota_rules(const struct setup *s)
+void k3s_quota_add_rules(const struct setup *s, Orloputl__Member *member)
 {
     struct buf roles = {0};
 
@@ -52,8 +52,8 @@ struct orloputl_rules k3s_quota_rules(const struct setup *s)
         quota_rule_encode(&rule, &roles);
         buf_printf(&roles, "\n");
     }
-    return (struct orloputl_rules){.roles = arena_take_text(&s->c->arena, &roles),
-                                   .quota_bytes = storage_quota_bytes(s)};
+    member->quota_roles = arena_take_text(&s->c->arena, &roles);
+    member->quota_bytes = storage_quota_bytes(s);
 }
 
 void k3s_quota_report_obstacles(struct setup *s, const struct variables *obstacles)

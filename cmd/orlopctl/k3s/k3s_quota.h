@@ -8,7 +8,7 @@
 #include "cmd/orlopctl/host/setup.h"
 
 void k3s_quota_announce(struct setup *s, bool imports); /* in the notes of the plan */
-struct orloputl_rules k3s_quota_rules(const struct setup *s);
+void k3s_quota_add_rules(const struct setup *s, Orloputl__Member *member);
 /* Names each rule that an import has left out. */
 void k3s_quota_report_obstacles(struct setup *s, const struct variables *obstacles);
 

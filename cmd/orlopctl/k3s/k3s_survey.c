@@ -49,7 +49,8 @@ static void take_foreign(struct survey *s, const char *path)
 
 static void take_variables(struct survey *s, const char *path)
 {
-    (void)variables_parse(read_text(s, path), &s->unit.variables); /* systemd skips other lines too */
+    if (strcmp(path, local_path(s->c, K3S_ELECTIONS_VARIABLES)) != 0)
+        (void)variables_parse(read_text(s, path), &s->unit.variables); /* systemd skips other lines too */
 }
 
 static bool runs_subcommand(struct ctl *c, const struct unit *u, const char *name)
@@ -96,6 +97,11 @@ bool k3s_has_server(const struct k3s *k)
     return k->server_unit != NULL || (k->has_run && k->agent_unit == NULL);
 }
 
+bool k3s_brings_data(const struct k3s *k)
+{
+    return k->db != NULL || k->external != NULL;
+}
+
 static void take_unit(struct survey *s)
 {
     struct ctl *c = s->c;
@@ -104,7 +110,8 @@ static void take_unit(struct survey *s)
     refuse(s, s->unit.error);
     if (!line_given(&c->line, "root") && !local_exists(K3S_UNIT_DROP_IN) && unit_is_outdated(c, "k3s", &s->unit))
         refuse(s, "its unit has changed since systemd has read it (`systemctl daemon-reload`)");
-    if (*s->unit.variable_files == '\0') /* those that the installer's unit will have */
+    /* Those that the installer's unit will have. */
+    if (*s->unit.variable_files == '\0' || strcmp(s->unit.variable_files, "\n" K3S_ELECTIONS_VARIABLES) == 0)
         s->unit.variable_files = "/etc/{default/k3s,sysconfig/k3s,systemd/system/k3s.service.env}";
     for (char **pattern = text_split(&c->arena, s->unit.variable_files, "\n"); *pattern != NULL; pattern++)
         each_file(s, *pattern, take_variables);
@@ -227,7 +234,7 @@ static void take_yaml(struct survey *s, const char *path)
 
 static void take_drop_in(struct survey *s, const char *path)
 {
-    if (matches("*.y?(a)ml", path))
+    if (matches("*.y?(a)ml", path) && strcmp(path, local_path(s->c, K3S_ELECTIONS_DROP_IN)) != 0)
         take_yaml(s, path);
 }
 
@@ -267,20 +274,26 @@ bool k3s_is_on(const struct k3s *k, const char *setting)
     return !matches("?(false|0)", variables_get(&k->settings, setting));
 }
 
-/* As k3s does, it prefers embedded etcd. */
+/* As k3s does, it prefers embedded etcd. NULL: that directory has no datastore. */
+static const char *source_in(struct ctl *c, const char *db)
+{
+    const char *source =
+        ctl_text(c, "%s/%s", db, local_exists(ctl_text(c, "%s/etcd/" DIR_WAL_PATH, db)) ? "etcd" : "state.db");
+
+    return local_exists(source) ? source : NULL;
+}
+
 static void find_datastore(struct survey *s, const char *name)
 {
-    const char *db = ctl_text(s->c, "%s/%s", s->k3s.server_dir, name);
-    const bool uses_etcd = local_exists(ctl_text(s->c, "%s/etcd/" DIR_WAL_PATH, db));
-    const char *source = ctl_text(s->c, "%s/%s", db, uses_etcd ? "etcd" : "state.db");
+    const char *db = ctl_text(s->c, "%s/%s", s->k3s.server_dir, name), *source = source_in(s->c, db);
 
-    if (!local_exists(source))
+    if (source == NULL)
         return;
     if (s->k3s.db != NULL)
         refuse(s, ctl_text(s->c, "both %s and %s hold a datastore", s->k3s.db, db));
     s->k3s.db = db;
     s->k3s.source = source;
-    s->k3s.uses_etcd = uses_etcd;
+    s->k3s.uses_etcd = strcmp(basename(source), "etcd") == 0;
 }
 
 static const char *read_token(struct survey *s, const char *path)
@@ -300,10 +313,10 @@ static void read_data_directory(struct survey *s)
     k->used_token = read_token(s, ctl_text(s->c, "%s/token", k->server_dir));
     k->given_token =
         *token_file != '\0' ? read_token(s, local_path(s->c, token_file)) : variables_get(&s->k3s.settings, "token");
-    k->has_run = local_exists(ctl_text(s->c, "%s/tls/dynamic-cert.json", k->server_dir)) ||
-                 local_exists(ctl_text(s->c, "%s/cred/passwd", k->server_dir));
+    k->has_run = local_has_match(&s->c->arena, k->server_dir, "{tls/dynamic-cert.json,cred/passwd,cred.aside-*}");
     find_datastore(s, "db");
     find_datastore(s, K3S_DB_MIGRATING);
+    k->kept_source = source_in(s->c, ctl_text(s->c, "%s/" K3S_DB_KEPT, k->server_dir));
     k->is_first_start = k->db == NULL && (!k->has_run || local_exists(local_path(s->c, K3S_FIRST_START_FILE)));
 }
 

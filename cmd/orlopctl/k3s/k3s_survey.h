@@ -10,8 +10,12 @@
 #define K3S_AGENT_TOKEN_FILE "/etc/rancher/k3s/orlop-agent-token" /* named by K3S_COMMON_FILE */
 /* It exists from k3s's first start until one succeeds. k3s's own files do not tell, because a failed start leaves them too. */
 #define K3S_FIRST_START_FILE "/etc/rancher/k3s/orlop-first-start"
-#define K3S_HOOK_FAILED_FILE "/run/orlop-k3s-hook-failed" /* exists if one did at k3s's last start */
+#define K3S_KEYS_FILE        "/etc/rancher/k3s/orlop-keys-digest" /* see k3s_keys.h */
+#define K3S_HOOK_FAILED_FILE "/run/orlop-k3s-hook-failed"         /* exists if one did at k3s's last start */
 #define K3S_UNIT_DROP_IN     "/etc/systemd/system/k3s.service.d/orlop.conf"
+/* The long periods of k3s_elections.h. The survey skips both files, because they are not the user's settings. */
+#define K3S_ELECTIONS_DROP_IN   "/etc/rancher/k3s/config.yaml.d/zz-orlop-elections.yaml"
+#define K3S_ELECTIONS_VARIABLES "/etc/rancher/k3s/orlop-elections.env"
 /* The names of `db` in the server directory: after an interrupted migration of release 0.7.0, and once orlop has its data. */
 #define K3S_DB_MIGRATING "db.migrating"
 #define K3S_DB_KEPT      "db.before-orlop"
@@ -24,6 +28,8 @@ struct k3s {
     const char *used_token;       /* from there; "": none */
     const char *given_token;      /* from its settings; "": none */
     const char *db, *source;      /* the directory of its own datastore, and what `orloputl import` takes; NULL: none */
+    const char *kept_source;      /* the same in K3S_DB_KEPT; NULL: none */
+    const char *external;         /* set by `init --from`: the data of its former datastore-endpoint; or NULL */
     const char *address;          /* node-ip, or that of `interface`; NULL: none */
     const char *interface;        /* of flannel-iface or vpn-auth; NULL: neither is set */
     const char *trace;            /* a file outside `server_dir` that only a server writes; NULL: none */
@@ -42,7 +48,8 @@ struct k3s {
 struct k3s k3s_survey(struct ctl *c);
 /* Why k3s, if it started now, would certainly not use orlop, and what to do. NULL: it would, or may. */
 const char *k3s_why_bypassing(struct ctl *c);
-bool k3s_has_server(const struct k3s *k); /* one is installed, or may run without a unit */
+bool k3s_has_server(const struct k3s *k);  /* one is installed, or may run without a unit */
+bool k3s_brings_data(const struct k3s *k); /* in `db` or `external` */
 bool k3s_is_list(const char *setting);
 bool k3s_is_on(const struct k3s *k, const char *setting); /* it has a value other than false */
 const char *k3s_refused_setting(const struct k3s *k);     /* in k3s_fates.c; NULL: none */

@@ -5,8 +5,6 @@
 #include "base/os/whole_file.h"
 #include "cmd/orlopctl/host/store.h"
 
-enum { HASH_LEN = 12 };
-
 /* A full token is K10HASH::USER:PASSWORD. */
 static const char *password_of(const char *token)
 {
@@ -28,12 +26,24 @@ bool k3s_token_is_overridden(const struct k3s *k, const char *token)
 
 static const char *hash_of(struct arena *a, const char *token)
 {
-    return text_printf(a, "%.*s", HASH_LEN, text_sha256(a, bytes_str(password_of(token))));
+    return text_printf(a, "%.*s", K3S_TOKEN_HASH_LEN, text_sha256(a, bytes_str(password_of(token))));
 }
 
 static bool opens(struct arena *a, const char *token, const char *keys)
 {
     return *token != '\0' && strstr(keys, text_printf(a, K3S_BOOTSTRAP "%s", hash_of(a, token))) != NULL;
+}
+
+/* The cluster may never have learnt of a token that a restore has displaced. */
+static const char *token_set_aside(struct arena *a, const struct k3s *k, const char *keys)
+{
+    for (char **path = local_glob_in(a, k->server_dir, "/token.aside-*"); *path != NULL; path++) {
+        const char *token = text_trim(text_printf(a, "%s", whole_file_text(a, *path) ?: ""));
+
+        if (opens(a, token, keys))
+            return token;
+    }
+    return NULL;
 }
 
 const char *k3s_token_for(const struct managed *m, const struct k3s *k, const char *keys)
@@ -46,7 +56,7 @@ const char *k3s_token_for(const struct managed *m, const struct k3s *k, const ch
     SHARED_EACH(e, &m->shared, SHARED_K3S_OLD_TOKEN)
         if (opens(m->arena, e->value, keys))
             return e->value;
-    return NULL;
+    return token_set_aside(m->arena, k, keys);
 }
 
 /* A backup from before a rotation needs the old token. */
@@ -86,6 +96,13 @@ void k3s_token_match(struct setup *s, const struct k3s *k, const char *keys)
 
     if (token != NULL)
         k3s_token_replace(&s->m.shared, token);
+    else if (*keys == '\0' && k->external != NULL)
+        ctl_fail(CTL_ERROR, "%s has no key below " K3S_BOOTSTRAP ", so k3s has never used that store", k->external);
+    else if (k->external != NULL)
+        ctl_fail(CTL_ERROR,
+                 "k3s's token does not open the data in %s. Check that this k3s has used that store, and put the token "
+                 "of that data into %s/token",
+                 k->external, k->server_dir);
     else if (*keys != '\0' && k->db != NULL)
         ctl_fail(CTL_ERROR,
                  "%s/token does not open k3s's data; copy it from the server on which `k3s token rotate` has run",

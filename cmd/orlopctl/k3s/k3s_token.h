@@ -7,6 +7,8 @@
 #include "cmd/orlopctl/host/setup.h"
 #include "cmd/orlopctl/k3s/k3s_survey.h"
 
+enum { K3S_TOKEN_HASH_LEN = 12 }; /* the hexadecimal digits of HASH */
+
 bool k3s_same_password(const char *token, const char *other);
 bool k3s_token_is_overridden(const struct k3s *k, const char *token); /* if k3s starts with that one */
 /* The present or earlier token that opens one of these bootstrap keys. NULL: none does. */

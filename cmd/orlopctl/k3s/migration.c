@@ -80,13 +80,15 @@ static void refuse_running_servers(struct setup *s)
     }
 }
 
-static void record_servers(struct setup *s, const struct variables *members)
+static void record_servers(struct setup *s, const Orloputl__Import *result)
 {
-    VARIABLES_EACH(e, members, "")
+    const struct variables members = variables_of_list(&s->c->arena, result->source_members, result->n_source_members);
+
+    VARIABLES_EACH(e, &members, "")
         shared_set(&s->m.shared, ctl_text(s->c, SHARED_OLD_SERVER "%s", e->key), e->value);
 }
 
-static void record_report(struct setup *s, const struct k3s *k, const struct orloputl_import *result)
+static void record_report(struct setup *s, const struct k3s *k, const Orloputl__Import *result)
 {
     const char *id = result->source_member;
 
@@ -96,7 +98,7 @@ static void record_report(struct setup *s, const struct k3s *k, const struct orl
                  k->source, k->db);
     if (!migration_is_pending(&s->m))
         return;
-    record_servers(s, &result->source_members);
+    record_servers(s, result);
     refuse_running_servers(s);
     shared_set(&s->m.shared, report_key(&s->m, id),
                ctl_text(s->c, "%" PRIu64 " %" PRId64 " %s=%s", result->source_term, result->revision, s->m.name,
@@ -113,23 +115,44 @@ static void take_limit(struct setup *s, int64_t bytes, const char *name)
         shared_set(&s->m.shared, ctl_text(s->c, SHARED_SETTING "%s", name), ctl_text(s->c, "%" PRId64, bytes));
 }
 
-void migration_import(struct setup *s, const struct k3s *k)
+static Orloputl__Import import(struct setup *s, const char *source)
 {
-    struct orloputl_member member = setup_stage_member(s);
+    Orloputl__Member member = setup_stage_member(s);
     struct orloputl u = host_orloputl();
-    struct orloputl_import result = {0};
+    Orloputl__Result imported;
+    Orloputl__Import result;
+    struct variables obstacles;
 
     if (s->founds || migration_is_pending(&s->m))
-        member.rules = k3s_quota_rules(s);
-    host_require(&u, orloputl_import(&u, k->source, &member, &result));
+        k3s_quota_add_rules(s, &member);
+    host_require(
+        &u,
+        call_for(&u, (Orloputl__Request){.operation = ORLOPUTL__OPERATION__IMPORT, .member = &member, .file = source},
+                 &imported));
+    result = *imported.import;
+    obstacles = variables_of_list(&s->c->arena, result.rule_obstacles, result.n_rule_obstacles);
     check_space_after_import(s, member.data_dir);
-    k3s_quota_report_obstacles(s, &result.rule_obstacles);
+    k3s_quota_report_obstacles(s, &obstacles);
+    if (s->founds) {
+        take_limit(s, result.quota_bytes, "ETCD_QUOTA_BACKEND_BYTES");
+        take_limit(s, result.request_bytes, "ETCD_MAX_REQUEST_BYTES");
+    }
+    return result;
+}
+
+void migration_import_snapshot(struct setup *s, const char *file)
+{
+    (void)import(s, file);
+}
+
+void migration_import(struct setup *s, const struct k3s *k)
+{
+    const Orloputl__Import result = import(s, k->source);
+
     if (s->founds) {
         shared_set(&s->m.shared, ctl_text(s->c, SHARED_IMPORTED "%s", s->m.shared.id),
                    ctl_text(s->c, "%" PRId64, result.revision));
-        take_limit(s, result.quota_bytes, "ETCD_QUOTA_BACKEND_BYTES");
-        take_limit(s, result.request_bytes, "ETCD_MAX_REQUEST_BYTES");
-        record_servers(s, &result.source_members);
+        record_servers(s, &result);
     }
     if (k->uses_etcd || !s->founds)
         record_report(s, k, &result);

@@ -7,9 +7,10 @@
 
 bool migration_is_pending(const struct managed *m);
 void migration_import(struct setup *s, const struct k3s *k);
-void migration_give_up_on(struct setup *s);           /* the servers in --without */
-bool migration_is_decidable(const struct managed *m); /* it is pending, and every server has reported */
-void migration_name_founder(struct managed *m);       /* if so */
+void migration_import_snapshot(struct setup *s, const char *file); /* of another store; no other server has a copy */
+void migration_give_up_on(struct setup *s);                        /* the servers in --without */
+bool migration_is_decidable(const struct managed *m);              /* it is pending, and every server has reported */
+void migration_name_founder(struct managed *m);                    /* if so */
 /* Likewise, together with the other members. Returns those that it needs and does not reach, or "". */
 const char *migration_decide(struct ctl *c, struct managed *m);
 /* The revision of the imported data, while only this host has it and k3s could return to its own datastore; else 0. */

@@ -4,13 +4,11 @@
 #include <stdlib.h>
 
 #include "base/encoding/quote.h"
+#include "base/encoding/text.h"
 #include "base/fnv.h"
-#include "base/mem.h"
+#include "cmd/orlopctl/objects/edits.h"
 
-enum {
-    TABLE_CELLS_MAX = 1 << 20, /* the subsequence takes quadratic time; longer runs are compared by position */
-    LINES_MAX = 1 << 17,       /* a text with more lines is compared as a whole */
-};
+enum { LINES_MAX = 1 << 17 }; /* a text with more lines is compared as a whole */
 
 struct comparison {
     struct arena arena;
@@ -179,7 +177,7 @@ static void compare_items(struct comparison *c, const struct item *a, const stru
     const size_t path_len = c->path.len, position = (b != NULL ? b : a)->position;
 
     if (are_lines)
-        buf_printf(&c->path, " line %zu", position + 1);
+        buf_printf(&c->path, "%sline %zu", path_len > 0 ? " " : "", position + 1);
     else
         buf_printf(&c->path, "[%zu]", position);
     compare(c, a == NULL ? NULL : a->tree, b == NULL ? NULL : b->tree);
@@ -197,68 +195,53 @@ static void compare_by_position(struct comparison *c, struct items a, struct ite
         compare_items(c, i < a.count ? &a.at[i] : NULL, i < b.count ? &b.at[i] : NULL, are_lines);
 }
 
-/* Cell [i][k] is the length of the longest common subsequence of a from i and b from k. The caller frees the table. */
-static uint16_t *subsequence_table(struct items a, struct items b)
+static bool have_equal_hashes(const void *ctx, size_t a_index, size_t b_index)
 {
-    const size_t row = b.count + 1;
-    uint16_t *table = mem_zalloc((a.count + 1) * row * sizeof *table);
+    const struct items *sides = ctx;
 
-    for (size_t i = a.count; i-- > 0;) {
-        for (size_t k = b.count; k-- > 0;) {
-            uint16_t *cell = &table[i * row + k];
-
-            if (a.at[i].hash == b.at[k].hash)
-                *cell = (uint16_t)(cell[row + 1] + 1);
-            else
-                *cell = cell[row] > cell[1] ? cell[row] : cell[1];
-        }
-    }
-    return table;
+    return sides[0].at[a_index].hash == sides[1].at[b_index].hash;
 }
 
-/* The items between two of the subsequence are compared by position. */
-static void compare_by_subsequence(struct comparison *c, struct items a, struct items b, bool are_lines)
+/* Such as "lines 3 to 4000". */
+static const struct tree *span_of(struct comparison *c, size_t from, size_t to, bool are_lines)
 {
-    const size_t row = b.count + 1;
-    uint16_t *table = subsequence_table(a, b);
-    size_t a_done = 0, b_done = 0;
+    const char *text = are_lines ? text_printf(&c->arena, "lines %zu to %zu", from + 1, to)
+                                 : text_printf(&c->arena, "elements %zu to %zu", from, to - 1);
 
-    for (size_t i = 0, k = 0; i < a.count && k < b.count;) {
-        if (a.at[i].hash == b.at[k].hash) {
-            compare_by_position(c, slice(a, a_done, i), slice(b, b_done, k), are_lines);
-            compare_items(c, &a.at[i], &b.at[k], are_lines);
-            a_done = ++i;
-            b_done = ++k;
-        } else if (table[(i + 1) * row + k] >= table[i * row + k + 1]) {
-            i++;
-        } else {
-            k++;
-        }
-    }
-    mem_free(table);
-    compare_by_position(c, slice(a, a_done, a.count), slice(b, b_done, b.count), are_lines);
+    return tree_new(&c->arena, TREE_STRING, bytes_str(text));
+}
+
+/* Pairing the items by position would show unchanged ones as changed. */
+static void report_too_many(struct comparison *c, struct edit e, bool are_lines)
+{
+    const size_t path_len = c->path.len;
+
+    buf_printf(&c->path, "%s(" EDITS_TOO_MANY ")", path_len > 0 ? " " : "");
+    report(c, span_of(c, e.a_from, e.a_to, are_lines), span_of(c, e.b_from, e.b_to, are_lines));
+    c->path.len = path_len;
 }
 
 static void compare_sequences(struct comparison *c, struct items a, struct items b, bool are_lines)
 {
-    size_t head = 0, a_end = a.count, b_end = b.count;
+    const struct items sides[] = {a, b};
+    struct edit done = {0};
+    struct edits edits;
 
     for (size_t i = 0; i < a.count; i++)
         a.at[i].hash = hash_of(a.at[i].tree);
     for (size_t i = 0; i < b.count; i++)
         b.at[i].hash = hash_of(b.at[i].tree);
-    while (head < a_end && head < b_end && a.at[head].hash == b.at[head].hash)
-        head++;
-    while (head < a_end && head < b_end && a.at[a_end - 1].hash == b.at[b_end - 1].hash) {
-        a_end--;
-        b_end--;
+    edits = edits_find(&c->arena, &(struct sequences){a.count, b.count, have_equal_hashes, sides});
+    for (size_t i = 0; i < edits.count; done = edits.at[i++]) {
+        const struct edit e = edits.at[i];
+
+        compare_by_position(c, slice(a, done.a_to, e.a_from), slice(b, done.b_to, e.b_from), are_lines);
+        if (edits.are_too_many)
+            report_too_many(c, e, are_lines);
+        else
+            compare_by_position(c, slice(a, e.a_from, e.a_to), slice(b, e.b_from, e.b_to), are_lines);
     }
-    compare_by_position(c, slice(a, 0, head), slice(b, 0, head), are_lines);
-    if ((a_end - head) * (b_end - head) <= TABLE_CELLS_MAX)
-        compare_by_subsequence(c, slice(a, head, a_end), slice(b, head, b_end), are_lines);
-    else
-        compare_by_position(c, slice(a, head, a_end), slice(b, head, b_end), are_lines);
-    compare_by_position(c, slice(a, a_end, a.count), slice(b, b_end, b.count), are_lines);
+    compare_by_position(c, slice(a, done.a_to, a.count), slice(b, done.b_to, b.count), are_lines);
 }
 
 /* --- values ----------------------------------------------------------------------------------- */

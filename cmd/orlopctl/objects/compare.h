@@ -1,8 +1,8 @@
 /* compare -- the differences between two JSON values, leaf by leaf.
  *
  * Members of objects are matched by name. Elements of arrays are matched by their merge key, or by `name` or `type`, if
- * that identifies every element. Other elements, and the lines of a text, are matched by a longest common subsequence.
- * A path reads like one of these:
+ * that identifies every element. Other elements, and the lines of a text, are matched by a longest common subsequence
+ * (edits.h). Past its limit, the span that differs is one difference, whose path says so. A path reads like one of these:
  *
  *   spec.containers[web].args[2]     metadata.labels["app.kubernetes.io/name"]
  *   spec.initContainers (order)      data["app.conf"] line 12 */

@@ -297,6 +297,8 @@ static void add_field(struct decoder *d, struct tree *object, const struct schem
 {
     struct tree *value;
 
+    if (field->flags & SCHEMA_REMOVED)
+        return;
     if (field->flags & SCHEMA_INLINE) {
         add_fields(d, object, field->message, read_single(d, field, message).bytes);
         return;
@@ -308,8 +310,8 @@ static void add_field(struct decoder *d, struct tree *object, const struct schem
         tree_add(object, bytes_str(field->name), value);
 }
 
-/* A gap in the numbers is a field that Kubernetes has removed. Earlier releases wrote it even when it was unused, as
- * they did with metadata.clusterName, so an empty one carries nothing. */
+/* A gap in the numbers is a field that Kubernetes has removed without a record. Earlier releases wrote such a field even
+ * when it was unused, so an empty one carries nothing. */
 static bool is_unknown(const struct schema_field *fields, const struct wire_field *f)
 {
     bool is_removed = false;

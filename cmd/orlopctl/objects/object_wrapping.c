@@ -18,25 +18,41 @@ static bool inflate_exactly(struct bytes packed, uint8_t *out, size_t len)
     return is_complete && z.avail_out == 0;
 }
 
-struct bytes object_plain(struct arena *arena, struct bytes value)
+/* `packed` begins with the plain length. NULL data: it is malformed. */
+static struct bytes inflated(struct arena *arena, struct bytes packed)
 {
     enum { PLAIN_BYTES_MAX = 32 << 20 }; /* ten times the API server's limit for a request */
-    const struct bytes magic = BYTES_LIT("\0k8s\1");
-    struct bytes rest;
-    uint32_t crc;
     uint64_t len;
     uint8_t *plain;
     const char *why;
 
-    if (value.len <= magic.len + sizeof crc || !bytes_start_with(value, magic))
-        return value;
-    memcpy(&crc, value.data + magic.len, sizeof crc);
-    rest = bytes_of(value.data + magic.len + sizeof crc, value.len - magic.len - sizeof crc);
-    if (crc != crc32c_update(crc32c_update(0, magic.data, magic.len), rest.data, rest.len) ||
-        wire_read_varint(&rest, &len, &why) != OK || len == 0 || len > PLAIN_BYTES_MAX)
-        return value;
+    if (wire_read_varint(&packed, &len, &why) != OK || len == 0 || len > PLAIN_BYTES_MAX)
+        return (struct bytes){0};
     plain = arena_alloc(arena, (size_t)len);
-    return inflate_exactly(rest, plain, (size_t)len) ? bytes_of(plain, (size_t)len) : value;
+    return inflate_exactly(packed, plain, (size_t)len) ? bytes_of(plain, (size_t)len) : (struct bytes){0};
+}
+
+struct bytes object_plain(struct arena *arena, struct bytes value)
+{
+    enum { ALGORITHM_AT = 4, CRC_AT = 5, PAYLOAD_AT = 9 };
+    enum { STORED, DEFLATE };
+    struct bytes payload;
+    uint32_t crc;
+
+    if (value.len <= PAYLOAD_AT || !bytes_start_with(value, BYTES_LIT("\0k8s")) || value.data[ALGORITHM_AT] > DEFLATE)
+        return value;
+    memcpy(&crc, value.data + CRC_AT, sizeof crc);
+    payload = bytes_of(value.data + PAYLOAD_AT, value.len - PAYLOAD_AT);
+    if (crc != crc32c_update(crc32c_update(0, value.data, CRC_AT), payload.data, payload.len))
+        return value;
+    if (value.data[ALGORITHM_AT] != STORED)
+        payload = inflated(arena, payload);
+    return payload.data != NULL ? payload : value;
+}
+
+bool object_is_cbor(struct bytes plain)
+{
+    return bytes_start_with(plain, BYTES_LIT("\xd9\xd9\xf7")); /* the tag of self-described CBOR, RFC 8949 3.4.6 */
 }
 
 /* Narrow, so that ciphertext is seldom taken for a part of a name. */

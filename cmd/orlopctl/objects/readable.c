@@ -4,8 +4,8 @@
 
 #include "base/json/scan.h"
 #include "cmd/orlopctl/objects/decode.h"
+#include "cmd/orlopctl/objects/kubernetes.h"
 #include "cmd/orlopctl/objects/object_wrapping.h"
-#include "cmd/orlopctl/print/kubernetes.h"
 
 static bool is_too_deep(struct bytes text)
 {
@@ -44,6 +44,9 @@ struct readable readable_whole(struct arena *arena, struct bytes value)
     if (object_encryption_key(r.plain).len > 0) {
         r.kind = READABLE_ENCRYPTED;
         r.flaw = "the API server has encrypted it";
+    } else if (object_is_cbor(r.plain)) {
+        r.kind = READABLE_CBOR;
+        r.flaw = "it is encoded as CBOR, which orlopctl does not decode";
     } else if (kubernetes_is_object(r.plain)) {
         const struct decoded decoded = decode_object(arena, r.plain);
 
@@ -70,7 +73,7 @@ static void hide_bookkeeping(struct readable *r)
 
 static bool is_public_in_secret(struct bytes name)
 {
-    static const char *const names[] = {"kind", "apiVersion", "metadata", "type", "immutable", NULL};
+    static const char *const names[] = {"kind", "apiVersion", "type", "immutable", NULL};
     const char *const *at = names;
 
     while (*at != NULL && !bytes_eq(name, bytes_str(*at)))
@@ -78,16 +81,33 @@ static bool is_public_in_secret(struct bytes name)
     return *at != NULL;
 }
 
-/* Masks all but the fields that are known to be public, so that a future field is safe too. Names of entries stay. */
+/* The names of the entries stay. `is_public` may be NULL. */
+static void mask_entries(struct arena *arena, struct tree *map, bool (*is_public)(struct bytes name))
+{
+    if (map->kind != TREE_OBJECT)
+        tree_mask(arena, map);
+    for (struct tree *entry = map->first; entry != NULL; entry = entry->next) {
+        if (is_public == NULL || !is_public(entry->name))
+            tree_mask(arena, entry);
+    }
+}
+
+static void mask_annotations(struct arena *arena, struct tree *metadata)
+{
+    for (struct tree *field = metadata->first; field != NULL; field = field->next) {
+        if (bytes_eq(field->name, BYTES_LIT("annotations")))
+            mask_entries(arena, field, kubernetes_is_harmless_annotation);
+    }
+}
+
+/* Masks all but the fields that are known to be public, so that a future field is safe too. */
 static void mask_secret(struct arena *arena, struct tree *secret)
 {
     for (struct tree *field = secret->first; field != NULL; field = field->next) {
-        if (is_public_in_secret(field->name))
-            continue;
-        if (field->kind != TREE_OBJECT)
-            tree_mask(arena, field);
-        for (struct tree *entry = field->first; entry != NULL; entry = entry->next)
-            tree_mask(arena, entry);
+        if (bytes_eq(field->name, BYTES_LIT("metadata")))
+            mask_annotations(arena, field);
+        else if (!is_public_in_secret(field->name))
+            mask_entries(arena, field, NULL);
     }
 }
 
@@ -97,7 +117,7 @@ struct readable readable_shown(struct arena *arena, struct bytes key, struct byt
     const bool has_secret_key = bytes_start_with(key, BYTES_LIT("/registry/secrets/"));
     struct readable r = readable_whole(arena, value);
 
-    if (has_secret_key && value.len > 0 && (r.kind == READABLE_OTHER || r.kind == READABLE_JSON))
+    if (has_secret_key && value.len > 0 && r.kind != READABLE_OBJECT && r.kind != READABLE_ENCRYPTED)
         return (struct readable){.kind = READABLE_MASKED, .flaw = "it cannot be read as a Secret"};
     if (r.kind != READABLE_OBJECT)
         return r;

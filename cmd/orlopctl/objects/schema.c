@@ -8,6 +8,7 @@ enum { /* the table's short names */
        OMIT_EMPTY = SCHEMA_OMIT_EMPTY,
        OMIT_ZERO = SCHEMA_OMIT_ZERO,
        SOME_RELEASES = SCHEMA_SOME_RELEASES,
+       REMOVED = SCHEMA_REMOVED,
 };
 
 struct kind {

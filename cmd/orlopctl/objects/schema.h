@@ -30,6 +30,7 @@ enum schema_flag {
     SCHEMA_OMIT_EMPTY = 1 << 4,
     SCHEMA_OMIT_ZERO = 1 << 5,
     SCHEMA_SOME_RELEASES = 1 << 6, /* others lack the field, so it has no zero value if it is missing */
+    SCHEMA_REMOVED = 1 << 7,       /* earlier releases wrote it, and the API server now ignores it */
 };
 
 /* A message is an array of these, in the order of its JSON, which ends with number 0. */

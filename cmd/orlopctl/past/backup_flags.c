@@ -1,23 +1,21 @@
 #include "cmd/orlopctl/past/backup_flags.h"
 
-#include <inttypes.h>
+static const char *const backup_flags[] = {"backup-target",  "backup-key-file", "backup-s3-instance-role",
+                                           "cluster",        "backup-history",  "allow-unencrypted",
+                                           "allow-diverged", "bucket-as-of"};
 
-#include "cmd/orlopctl/host/local.h"
-#include "cmd/orlopctl/snapshot.h"
-
-static const struct backup_flag {
-    const char *name, *in_orloputl;
-    bool is_switch, is_for_list;
-} backup_flags[] = {
-    {"backup-target", "target", false, true},
-    {"backup-key-file", "backup-key-file", false, false},
-    {"backup-s3-instance-role", "backup-s3-instance-role", true, true},
-    {"cluster", "cluster", false, false},
-    {"backup-history", "history", false, false},
-    {"allow-unencrypted", "allow-unencrypted", true, false},
-    {"allow-diverged", "allow-diverged", true, false},
-    {"bucket-as-of", "bucket-as-of", false, true},
-};
+bool snapshot_is_given(const struct line *l, const char *const *needs_server)
+{
+    if (!line_given(l, "snapshot"))
+        return false;
+    if (*line_text(l, "snapshot") == '\0')
+        ctl_fail(CTL_BAD_ARGUMENTS, "--snapshot is empty");
+    for (; *needs_server != NULL; needs_server++)
+        if (line_given(l, *needs_server))
+            ctl_fail(CTL_BAD_ARGUMENTS,
+                     "--snapshot reads the newest state of its source in key order, and takes no --%s", *needs_server);
+    return true;
+}
 
 bool past_uses_host(const struct ctl *c)
 {
@@ -35,8 +33,8 @@ uint64_t past_cluster_id(struct ctl *c)
 const char *backup_flags_given(const struct line *l)
 {
     for (size_t i = 0; i < ARRAY_LEN(backup_flags); i++)
-        if (line_given(l, backup_flags[i].name))
-            return backup_flags[i].name;
+        if (line_given(l, backup_flags[i]))
+            return backup_flags[i];
     return NULL;
 }
 
@@ -51,10 +49,6 @@ void backup_flags_check(struct ctl *c)
         ctl_fail(CTL_BAD_ARGUMENTS, "--backup-target is empty");
     if (*target == '\0' && c->managed == NULL)
         ctl_fail(CTL_BAD_ARGUMENTS, "--%s requires --backup-target", given);
-    if (c->managed != NULL && *target != '\0' &&
-        (strcmp(target, managed_backup_of(c->managed).place) == 0 ||
-         strcmp(target, managed_backup_of(c->managed).earlier ?: "") == 0))
-        local_use_backup(c, target);
 }
 
 bool backup_flags_name_other_data(struct ctl *c)
@@ -64,22 +58,4 @@ bool backup_flags_name_other_data(struct ctl *c)
 
     return line_given(l, "backup-history") || line_given(l, "bucket-as-of") ||
            (line_given(l, "cluster") && (!line_read_id(line_text(l, "cluster"), &id) || id != past_cluster_id(c)));
-}
-
-size_t backup_flags_add_words(struct ctl *c, bool is_list, const char **words)
-{
-    const struct line *l = &c->line;
-    size_t count = 0;
-
-    for (const struct backup_flag *f = backup_flags; f < backup_flags + ARRAY_LEN(backup_flags); f++) {
-        if (is_list && !f->is_for_list)
-            continue;
-        if (f->is_switch && line_has(l, f->name))
-            words[count++] = ctl_text(c, "--%s", f->in_orloputl);
-        else if (!f->is_switch && line_given(l, f->name))
-            words[count++] = ctl_text(c, "--%s=%s", f->in_orloputl, line_text(l, f->name));
-    }
-    if (!is_list && !line_given(l, "cluster") && !line_given(l, "backup-history"))
-        words[count++] = ctl_text(c, "--cluster=%" PRIx64, past_cluster_id(c));
-    return count;
 }

@@ -1,1 +1,1 @@
-ctl_sources += files('backup_flags.c', 'coverage.c', 'lines.c', 'past.c', 'point.c', 'since.c')
+ctl_sources += files('backup_flags.c', 'coverage.c', 'get.c', 'past.c', 'point.c', 'results.c', 'since.c')

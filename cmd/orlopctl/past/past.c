@@ -2,7 +2,7 @@
 
 #include <inttypes.h>
 
-#include "admin/managed/orloputl.h"
+#include "admin/managed/data_source.h"
 #include "base/encoding/printable.h"
 #include "base/moment.h"
 #include "base/os/clock.h"
@@ -10,8 +10,6 @@
 #include "cmd/orlopctl/commands.h"
 #include "cmd/orlopctl/fail.h"
 #include "cmd/orlopctl/past/coverage.h"
-#include "cmd/orlopctl/past/point.h"
-#include "cmd/orlopctl/reader.h"
 #include "proto/reason.h"
 
 enum { LEASES_AT_ONCE = 256 };
@@ -113,7 +111,7 @@ void past_name(struct past *p, const char *moment)
         const struct ctl_time then = look_up(p->c, moment);
 
         p->revision = then.revision;
-        p->lookup_error = then.error;
+        p->history_error = then.error;
     }
     if (p->revision <= 0 && (is_time || wants_backup(p)))
         p->time = is_time ? point_time(p->c, moment) : "now";
@@ -128,53 +126,38 @@ void past_name_by_flags(struct past *p)
 
 const char *past_text(const struct past *p)
 {
-    if (p->snapshot != NULL)
+    if (p->is_snapshot)
         return ctl_text(p->c, "revision %" PRId64 " of %s", p->revision, line_text(&p->c->line, "snapshot"));
     return p->revision != 0 ? ctl_text(p->c, "revision %" PRId64, p->revision) : "that point of the backup";
 }
 
 /* --- its keys --------------------------------------------------------------------------------- */
 
-static const struct orlop_kv *next_of_snapshot(void *ctx)
+static bool next_key(struct past *p)
 {
-    const struct past *p = ctx;
     struct bytes key;
 
-    while (snapshot_next(p->snapshot, &key))
+    while (results_next_key(&p->results, &key))
         if (key_range_contains(p->range, key))
-            return snapshot_get(p->snapshot);
-    return NULL;
-}
-
-/* Into p->kv. False: the dump has ended. */
-static bool read_dump(struct past *p)
-{
-    struct past_lines *l = &p->dump;
-
-    while (past_lines_next(l)) {
-        p->kv = past_lines_pair(l);
-        if (p->kv.key.len == 0) /* the line of --print-revision */
-            p->revision = past_lines_int(l, "revision");
-        else if (key_range_contains(p->range, ctl_from(p->kv.key)))
             return true;
-    }
     return false;
 }
 
-static const struct orlop_kv *next_of_dump(void *ctx)
+static const struct orlop_kv *next_of_results(void *ctx)
 {
     struct past *p = ctx;
-    const struct orlop_kv *early;
+    const struct orlop_kv *early, *kv;
     int order;
 
-    p->holds_kv = p->holds_kv || read_dump(p);
+    p->holds_kv = p->holds_kv || next_key(p);
+    kv = p->holds_kv ? results_pair(&p->results) : NULL;
     early = p->next_forerunner < p->forerunner_count ? &p->forerunners[p->next_forerunner] : NULL;
-    if (!p->holds_kv && early == NULL)
+    if (kv == NULL && early == NULL)
         return NULL;
-    order = early == NULL ? 1 : !p->holds_kv ? -1 : bytes_cmp(ctl_from(early->key), ctl_from(p->kv.key));
+    order = early == NULL ? 1 : kv == NULL ? -1 : bytes_cmp(ctl_from(early->key), ctl_from(kv->key));
     p->next_forerunner += order <= 0;
     p->holds_kv &= order < 0;
-    return order < 0 || (order == 0 && early->create_revision == p->kv.create_revision) ? early : &p->kv;
+    return order < 0 || (order == 0 && early->create_revision == kv->create_revision) ? early : kv;
 }
 
 bool past_is_forerunner(const struct past *p, const struct orlop_kv *kv)
@@ -190,9 +173,14 @@ static struct orlop_request *request_of(const struct past *p)
     return orlop_with(orlop_with(r, ORLOP_KEYS_ONLY, p->omits_values), ORLOP_REVISION, p->revision);
 }
 
-static const char *goal_of(const struct past *p)
+static Orloputl__Moment moment_of(const struct past *p)
 {
-    return p->time != NULL ? ctl_text(p->c, "--time=%s", p->time) : ctl_text(p->c, "--revision=%" PRId64, p->revision);
+    return (Orloputl__Moment){.time = p->time, .has_revision = p->time == NULL, .revision = p->revision};
+}
+
+static const char *failure_of(const struct past *p)
+{
+    return p->only_reads && p->history_error != NULL ? p->history_error : "nothing was changed";
 }
 
 /* The revision that the point must have: `--time now` undoes no write, unless it names other data. */
@@ -207,222 +195,230 @@ static int64_t revision_required(const struct past *p)
                : 0;
 }
 
-/* Sets the flags for this host's backup in `place`. Returns whether they now name a history. */
-static bool select_own_history(const struct past *p, const char *place)
-{
-    uint64_t history;
-
-    local_use_backup(p->c, place);
-    history = coverage_history_of(p->c, p->revision, p->time);
-    if (history != 0)
-        line_set(&p->c->line, "backup-history", ctl_text(p->c, "%" PRIx64, history));
-    return history != 0;
-}
-
-static struct point find_on_host(const struct past *p, bool reads_own_history)
+static void find_on_host(struct past *p, bool reads_own_history)
 {
     struct ctl *c = p->c;
-    const uint64_t running = past_cluster_id(c);
-    const struct orloputl_goal goal = {.time = p->time, .has_revision = p->time == NULL, .revision = p->revision};
     const int64_t required = revision_required(p);
-    struct point found = point_in_backup(c, c->managed, goal, running);
-    const char *reason = found.reason;
+    struct point *found = &p->source;
 
-    if ((found.error != NULL || found.facts.revision < required) &&
-        past_uses_host(c)) { /* it may not be uploaded yet */
-        local_use_backup(c, found.place);
-        coverage_await(c);
-        found = point_in_backup(c, c->managed, goal, running);
-        found.reason = reason;
+    *found = point_in_backup(c, c->managed, moment_of(p), past_cluster_id(c));
+    if ((found->error != NULL || found->facts.revision < required) && past_uses_host(c)) {
+        coverage_await(p); /* it may not be uploaded yet */
+        *found = point_again(c, found);
     }
-    if (reads_own_history && select_own_history(p, found.place))
-        found = point_in_backup(c, c->managed, goal, running);
-    if (found.error != NULL)
-        ctl_fail_explained(CTL_ERROR, ctl_text(c, "%s: cannot read the backup in %s: %s%s", reader_failure(c),
-                                               found.place, found.error, local_other_backups(c)));
-    if (found.facts.revision < required)
+    if (reads_own_history)
+        coverage_find_history(p);
+    if (found->running.history != 0)
+        *found = point_again(c, found);
+    if (found->error != NULL)
+        ctl_fail_explained(CTL_ERROR, ctl_text(c, "%s: cannot read the backup in %s: %s%s", failure_of(p), found->place,
+                                               found->error, local_other_backups(c)));
+    if (found->facts.revision < required)
         ctl_fail(CTL_ERROR,
                  "nothing was changed: the backup in %s ends at revision %" PRId64 ", but the cluster is at %" PRId64
                  ". `orlopctl doctor` says why. To give up the later writes, pass --rev %" PRId64,
-                 found.place, found.facts.revision, required, found.facts.revision);
-    return found;
+                 found->place, found->facts.revision, required, found->facts.revision);
 }
 
-struct point past_find_on_host(const struct past *p)
+struct point past_find_on_host(struct past *p)
 {
-    return find_on_host(p, false);
+    find_on_host(p, false);
+    return p->source;
+}
+
+/* On a host, the history that was found is not kept, so that the read repeats the warnings about it. */
+void past_choose_backup(struct past *p)
+{
+    struct ctl *c = p->c;
+
+    if (p->source.place != NULL)
+        return;
+    if (past_uses_host(c)) {
+        find_on_host(p, true);
+        p->source.facts.history = NULL;
+    } else {
+        p->source = point_at_place(c, line_text(&c->line, "backup-target"), past_cluster_id(c));
+        coverage_find_history(p);
+    }
+}
+
+/* A listing also warns about parts of the target that are not read here, so only a failure shows its messages. */
+void past_call(struct past *p, Orloputl__Request q, struct results *out)
+{
+    const struct results_call call = {ctl_text(p->c, "the backup in %s", p->source.place), failure_of(p),
+                                      .is_quiet = q.keys == NULL};
+
+    if (p->source.backup.environment != NULL) /* beside the user's other variables, such as TMPDIR */
+        managed_backup_export(&p->source.backup);
+    if (p->only_reads && !call.is_quiet)
+        printable_fprintf(stderr, "%sReading %s, which changes nothing.\n",
+                          p->history_error != NULL ? "The cluster lacks that history. " : "", call.source);
+    results_call(out, p->c, call, q);
+}
+
+void past_read_changes(struct past *p, Orloputl__Keys keys, Orloputl__Period period, struct results *out)
+{
+    p->source.goal = (Orloputl__Moment){};
+    past_call(p,
+              (Orloputl__Request){.operation = ORLOPUTL__OPERATION__READ_CHANGES,
+                                  .backup = point_source(p->c, &p->source),
+                                  .keys = &keys,
+                                  .period = &period},
+              out);
+}
+
+static Orloputl__Keys keys_of(const struct past *p)
+{
+    return (Orloputl__Keys){
+        .prefix = key_range_prefix(p->c, p->range), .contains = p->contains, .omits_values = p->omits_values};
 }
 
 /* A restore takes all of it, because its checks also read keys outside the range. */
 static void read_snapshot(struct past *p)
 {
-    p->snapshot = snapshot_open(p->c, p->only_reads ? (struct snapshot_part){p->range, p->omits_values}
-                                                    : (struct snapshot_part){0});
-    p->revision = snapshot_revision(p->snapshot);
+    const char *path = line_text(&p->c->line, "snapshot");
+    Orloputl__Keys keys = p->only_reads ? keys_of(p) : (Orloputl__Keys){};
+    struct data_source source;
+    const char *why = data_source_find(&p->c->arena, path, &source), *name;
+    const Orloputl__State *state;
+
+    if (why != NULL)
+        ctl_fail(CTL_ERROR, "nothing was changed: %s", why);
+    name = ctl_text(p->c, "%s %s", data_source_is_directory(&source) ? "data in" : "snapshot", path);
+    results_call(&p->results, p->c,
+                 (struct results_call){.source = ctl_text(p->c, "the %s", name), .failure = failure_of(p)},
+                 (Orloputl__Request){.operation = ORLOPUTL__OPERATION__READ_SOURCE, .keys = &keys, .file = path});
+    state = results_rewind(&p->results);
+    p->revision = state->revision;
+    p->is_short = state->is_short;
     if (!p->only_reads)
-        printable_fprintf(stderr, "The %s %s is intact, and has revision %" PRId64 ".\n", snapshot_noun(p->snapshot),
-                          line_text(&p->c->line, "snapshot"), p->revision);
+        printable_fprintf(stderr, "The %s is intact, and has revision %" PRId64 ".\n", name, p->revision);
 }
 
-/* Sets the flags to the place, the cluster and the history that have the state. */
-static void select_backup(struct past *p)
+/* `later` is another state of that backup, or NULL. */
+static void read_backup(struct past *p, struct past *later)
 {
-    struct ctl *c = p->c;
+    Orloputl__Keys keys = keys_of(p);
+    Orloputl__Moment moment = moment_of(later ?: p);
 
-    if (past_uses_host(c))
-        line_set(&c->line, "cluster", find_on_host(p, true).facts.cluster);
-    else if (p->only_reads || past_is_named(c))
-        p->history = coverage_history_of(c, p->revision, p->time);
+    past_choose_backup(p);
+    p->source.goal = moment_of(p);
+    past_call(p,
+              (Orloputl__Request){.operation = ORLOPUTL__OPERATION__READ_STATES,
+                                  .backup = point_source(p->c, &p->source),
+                                  .later = later == NULL ? NULL : &moment,
+                                  .keys = &keys},
+              &p->results);
+    if (p->only_reads)
+        p->revision = results_rewind(&p->results)->revision;
+    if (later != NULL)
+        results_open_later(&later->results, &p->results);
 }
 
-/* `error` says why the cluster cannot serve it, or is NULL. A command that only reads may go on to another state, so it
- * gets its flags back. */
-static void read_backup(struct past *p, const char *error, const char *command, const char **words,
-                        struct past_lines *out)
+static bool needs_backup(struct past *p)
 {
-    struct ctl *c = p->c;
-    const struct line typed = c->line;
-
-    c->history_error = p->only_reads ? error : NULL;
-    select_backup(p);
-    if (p->only_reads)
-        printable_fprintf(stderr, "%sReading the backup in %s, which changes nothing.\n",
-                          error != NULL ? "The cluster lacks that history. " : "",
-                          line_text(&c->line, "backup-target"));
-    past_lines_open(out, c, command, p->history, words);
-    c->history_error = NULL;
-    if (p->only_reads)
-        c->line = typed;
-}
-
-static void read_state(struct past *p, const char *error)
-{
-    const char *words[7] = {goal_of(p)};
-    size_t count = 1;
-
-    if (p->only_reads)
-        words[count++] = "--print-revision";
-    if (p->omits_values)
-        words[count++] = "--keys-only";
-    if (p->contains != NULL)
-        words[count++] = ctl_text(p->c, "--contains=%s", p->contains);
-    words[count++] = "--";
-    words[count] = key_range_prefix(p->c, p->range);
-    read_backup(p, error, "dump", words, &p->dump);
+    if (wants_backup(p) || p->time != NULL)
+        return true;
+    p->history_error = p->revision > 0 ? compaction_error(p) : NULL;
+    if (p->history_error != NULL && !past_uses_host(p->c))
+        ctl_fail_explained(CTL_ERROR, ctl_text(p->c, "%s; use " CTL_BACKUP_ADVICE, p->history_error));
+    return p->history_error != NULL;
 }
 
 void past_read(struct past *p)
 {
-    const char *error;
-
-    if (p->is_snapshot) {
+    if (p->is_snapshot)
         read_snapshot(p);
-    } else if (wants_backup(p) || p->time != NULL) {
-        read_state(p, p->lookup_error);
-    } else if (p->revision > 0 && (error = compaction_error(p)) != NULL) {
-        if (!past_uses_host(p->c))
-            ctl_fail_explained(CTL_ERROR, ctl_text(p->c, "%s; use " CTL_BACKUP_ADVICE, error));
-        read_state(p, error);
-    }
+    else if (needs_backup(p))
+        read_backup(p, NULL);
 }
 
-void past_read_changes(struct past *p, const char *time, struct past_lines *out)
+static bool is_later(const struct past *a, const struct past *b)
 {
-    const char *words[6] = {"--write-out=json", "--print-revision"};
-    size_t count = 2;
+    return a->time != NULL && b->time != NULL ? strcmp(a->time, b->time) > 0
+                                              : b->time == NULL && a->revision > b->revision;
+}
 
-    if (time != NULL)
-        words[count++] = ctl_text(p->c, "--since=%s", time);
-    words[count++] = "--";
-    words[count] = key_range_prefix(p->c, p->range);
-    read_backup(p, p->lookup_error, "log", words, out);
+/* A host may find the two in different places or clusters. */
+static bool share_backup(struct past *first, struct past *later)
+{
+    past_choose_backup(later);
+    if (!past_uses_host(first->c)) {
+        first->source = later->source;
+        return true;
+    }
+    past_choose_backup(first);
+    return strcmp(first->source.place, later->source.place) == 0 &&
+           strcmp(first->source.facts.cluster, later->source.facts.cluster) == 0;
+}
+
+void past_read_both(struct past *a, struct past *b)
+{
+    struct past *first = is_later(a, b) ? b : a, *later = first == a ? b : a;
+
+    if (!a->is_snapshot && needs_backup(first) && needs_backup(later) && share_backup(first, later)) {
+        read_backup(first, later);
+        return;
+    }
+    past_read(a);
+    past_read(b);
 }
 
 bool past_is_live(const struct past *p)
 {
-    return p->snapshot == NULL && p->dump.file == NULL;
+    return p->results.file == NULL;
 }
 
 uint64_t past_count(struct past *p)
 {
-    struct pieces pieces;
-    struct bytes key;
     uint64_t count = 0;
 
-    past_open(p, &pieces);
-    while (p->snapshot != NULL ? snapshot_next(p->snapshot, &key) : pieces_next(&pieces) != NULL)
+    results_rewind(&p->results);
+    while (next_key(p))
         count++;
-    pieces_close(&pieces);
     return count;
 }
 
 void past_open(struct past *p, struct pieces *out)
 {
-    if (p->snapshot != NULL) {
-        snapshot_rewind(p->snapshot);
-        *out = (struct pieces){.next = next_of_snapshot, .ctx = p};
-    } else if (p->dump.file != NULL) {
-        rewind(p->dump.file);
-        p->next_forerunner = 0;
-        p->holds_kv = false;
-        *out = (struct pieces){.next = next_of_dump, .ctx = p};
-    } else {
+    if (past_is_live(p)) {
         pieces_open(out, request_of(p));
+        return;
     }
+    results_rewind(&p->results);
+    p->next_forerunner = 0;
+    p->holds_kv = false;
+    *out = (struct pieces){.next = next_of_results, .ctx = p};
 }
 
 struct old_lease past_lease(const struct past *p, const struct orlop_kv *kv)
 {
-    struct old_lease lease = {.id = kv->lease};
+    const Orloputl__Pair *stored = kv == &p->results.kv ? p->results.current->pair : NULL;
 
-    if (p->snapshot != NULL)
-        lease.granted_s = snapshot_lease_ttl(p->snapshot);
-    else if (p->dump.file != NULL)
-        lease.granted_s = past_lines_int(&p->dump, "lease_ttl");
-    return lease;
-}
-
-/* The lease of the next key, for which a snapshot reads no value. False: there is no more. */
-static bool next_lease(struct past *p, struct pieces *pieces, int64_t *id)
-{
-    const struct orlop_kv *kv;
-    struct bytes key;
-
-    if (p->snapshot != NULL) {
-        if (!snapshot_next(p->snapshot, &key))
-            return false;
-        *id = key_range_contains(p->range, key) ? snapshot_lease(p->snapshot) : 0;
-        return true;
-    }
-    kv = pieces_next(pieces);
-    *id = kv == NULL ? 0 : kv->lease;
-    return kv != NULL;
+    return stored == NULL ? (struct old_lease){.id = kv->lease}
+                          : (struct old_lease){kv->lease, stored->lease_ttl, stored->lease_end};
 }
 
 void past_look_up_leases(struct past *p, struct leases *leases)
 {
     struct old_lease olds[LEASES_AT_ONCE];
-    struct pieces pieces;
     size_t count = 0;
-    int64_t id;
 
     if (past_is_live(p))
         return;
-    past_open(p, &pieces);
-    while (next_lease(p, &pieces, &id)) {
-        olds[count].id = id;
-        count += id != 0;
+    results_rewind(&p->results);
+    while (next_key(p)) {
+        olds[count].id = p->results.current->pair->lease;
+        count += olds[count].id != 0;
         if (count == LEASES_AT_ONCE) {
             leases_look_up(leases, olds, count);
             count = 0;
         }
     }
     leases_look_up(leases, olds, count);
-    pieces_close(&pieces);
 }
 
 void past_close(struct past *p)
 {
-    snapshot_close(p->snapshot);
-    past_lines_close(&p->dump);
+    results_close(&p->results);
 }

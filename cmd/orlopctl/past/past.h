@@ -10,11 +10,12 @@
 #ifndef ORLOP_CMD_ORLOPCTL_PAST_PAST_H
 #define ORLOP_CMD_ORLOPCTL_PAST_PAST_H
 
+#include "cmd/orlopctl/key_range.h"
 #include "cmd/orlopctl/leases.h"
 #include "cmd/orlopctl/past/backup_flags.h"
-#include "cmd/orlopctl/past/lines.h"
+#include "cmd/orlopctl/past/point.h"
+#include "cmd/orlopctl/past/results.h"
 #include "cmd/orlopctl/pieces.h"
-#include "cmd/orlopctl/snapshot.h"
 
 struct past {
     struct ctl *c;
@@ -25,27 +26,28 @@ struct past {
     bool is_snapshot;
     int64_t revision; /* 0: `time` says which state of the backup, or else it is the cluster's newest */
     const char *time;
-    const char *lookup_error;  /* why the cluster has no revision for `time`; NULL: it was not asked */
-    uint64_t history;          /* of the backup; 0: the flags or orloputl choose */
-    struct past_lines dump;    /* of a backup, after past_read() */
-    struct snapshot *snapshot; /* of --snapshot, after past_read() */
-    struct orlop_kv kv;
+    const char *history_error; /* why the cluster cannot serve that state; NULL: it can, or it was not asked */
+    struct point source;       /* the backup to read; without a place, it is not chosen yet */
+    struct results results;    /* of a backup or of --snapshot, after past_read() */
+    bool is_short;             /* a warning has said that later writes are left out of those */
     /* Sorted by key, and added to a backup's state (forerunners.h). Each replaces a key of the same create revision. */
     const struct orlop_kv *forerunners;
     size_t forerunner_count, next_forerunner;
-    bool holds_kv; /* `kv` was read from the dump, and is not returned yet */
+    bool holds_kv; /* the current pair of the results is not returned yet */
 };
 bool past_is_named(const struct ctl *c); /* by --rev, --time or --snapshot */
 /* Sets the revision or the time from --rev or --time. A snapshot needs neither. */
 void past_choose(struct past *p);
 /* The same for a command that only reads, from a revision or a time; "": the newest state. */
 void past_name(struct past *p, const char *moment);
-void past_name_by_flags(struct past *p);              /* by --rev or --snapshot */
-struct point past_find_on_host(const struct past *p); /* after that: see cmd/orlopctl/past/point.h */
+void past_name_by_flags(struct past *p);        /* by --rev or --snapshot */
+struct point past_find_on_host(struct past *p); /* after that: see cmd/orlopctl/past/point.h */
 /* Fetches the range, if it comes from a backup or a snapshot. That can take minutes. */
 void past_read(struct past *p);
+/* The same for two states of one range, to compare them. A key that is the same in both may then lack its value. */
+void past_read_both(struct past *a, struct past *b);
 bool past_is_live(const struct past *p); /* after that: the cluster serves it */
-uint64_t past_count(struct past *p);     /* of the keys, unless it is live; it also sets the revision */
+uint64_t past_count(struct past *p);     /* of the keys, unless it is live */
 /* After that: starts to go through the range. May be repeated, one at a time. */
 void past_open(struct past *p, struct pieces *out);
 bool past_is_forerunner(const struct past *p, const struct orlop_kv *kv);     /* the last one of those pieces */
@@ -53,10 +55,13 @@ struct old_lease past_lease(const struct past *p, const struct orlop_kv *kv); /*
 /* Saves round trips where leases_look_ahead() cannot: asks about all leases of a backup's or a snapshot's range. */
 void past_look_up_leases(struct past *p, struct leases *leases);
 const char *past_text(const struct past *p); /* "revision 5" */
+void past_print_get(struct past *p);         /* get.c: the response of `get`, unless it is live */
 void past_close(struct past *p);
 
-/* The changes of the range that the backup has from `time` on, or all if that is NULL, as lines of `orloputl backup log`.
- * The last line has no key, and the revision at which they end. The backup must reach p->revision. */
-void past_read_changes(struct past *p, const char *time, struct past_lines *out);
+/* Chooses p->source, unless it has a place. The backup must reach p->revision or p->time. */
+void past_choose_backup(struct past *p);
+/* The changes in that backup, and then the state at which they end. */
+void past_read_changes(struct past *p, Orloputl__Keys keys, Orloputl__Period period, struct results *out);
+void past_call(struct past *p, Orloputl__Request q, struct results *out); /* any operation on p->source */
 
 #endif

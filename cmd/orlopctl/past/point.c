@@ -15,13 +15,17 @@
 #include "cmd/orlopctl/host/setup.h"
 #include "server/dir/layout.h"
 
-static struct point with_outcome(struct point p, const struct orloputl *u, enum orloputl_code code)
+static struct point with_facts(struct ctl *c, struct point p, Orloputl__Request q)
 {
-    p.code = code;
-    if (code == ORLOPUTL_OK)
-        p.warnings = u->message;
-    else
-        p.error = u->message;
+    struct orloputl u = {.arena = &c->arena, .environment = p.backup.environment};
+    Orloputl__Result result;
+
+    p.code = call_for(&u, q, &result);
+    p.error = p.code == ORLOPUTL_OK ? NULL : u.message;
+    if (p.code == ORLOPUTL_OK) {
+        p.facts = *result.facts;
+        p.warnings = u.message;
+    }
     return p;
 }
 
@@ -51,19 +55,35 @@ const char *point_users(const struct ctl *c)
     return users;
 }
 
-static struct orloputl_backup source_of(struct ctl *c, const struct point *p)
+Orloputl__Backup *point_source(struct ctl *c, const struct point *p)
 {
-    return (struct orloputl_backup){.target = p->place,
-                                    .key_file = flag_of(c, "backup-key-file") ?: members_memory_file(c, p->backup.keys),
-                                    .cluster = p->facts.cluster ?: flag_of(c, "cluster"),
-                                    .history = p->facts.history ?: history_of(c),
-                                    .bucket_as_of = flag_of(c, "bucket-as-of"),
-                                    .goal = p->goal,
-                                    .allows_diverged = is_on(c, "allow-diverged"),
-                                    .allows_unencrypted = is_on(c, "allow-unencrypted"),
-                                    .users = point_users(c),
-                                    .serves_k3s = p->serves_k3s,
-                                    .is_as_is = p->is_as_is};
+    const char *key_file = flag_of(c, "backup-key-file");
+    const bool has_own_keys = key_file == NULL && p->backup.keys != NULL;
+    struct {
+        Orloputl__Backup backup;
+        Orloputl__Moment moment;
+        Orloputl__Running running;
+    } *copy = arena_alloc(&c->arena, sizeof *copy);
+
+    copy->moment = p->goal;
+    copy->running = p->running;
+    copy->backup = (Orloputl__Backup){.target = p->place,
+                                      .key_file = has_own_keys ? members_memory_file(c, p->backup.keys) : key_file,
+                                      .cluster = p->facts.cluster ?: flag_of(c, "cluster"),
+                                      .history = p->facts.history ?: history_of(c),
+                                      .bucket_as_of = flag_of(c, "bucket-as-of"),
+                                      .moment = &copy->moment,
+                                      .uses_instance_role = is_on(c, "backup-s3-instance-role"),
+                                      .allows_diverged = is_on(c, "allow-diverged"),
+                                      .allows_unencrypted = is_on(c, "allow-unencrypted"),
+                                      .hides_key_file = has_own_keys,
+                                      .running = &copy->running};
+    return &copy->backup;
+}
+
+static Orloputl__Users users_of(const struct ctl *c, const struct point *p)
+{
+    return (Orloputl__Users){.choice = point_users(c), .serves_k3s = p->serves_k3s, .is_as_is = p->is_as_is};
 }
 
 const char *point_time(struct ctl *c, const char *text)
@@ -77,27 +97,46 @@ const char *point_time(struct ctl *c, const char *text)
     return at_ms == now_ms ? "now" : ctl_text(c, "@%013" PRIu64, at_ms);
 }
 
-static bool is_in_past(struct orloputl_goal goal)
+static bool is_in_past(Orloputl__Moment goal)
 {
     return goal.time != NULL ? strcmp(goal.time, "now") != 0 : goal.has_revision;
 }
 
 /* A point in the past may be from before a restore, which has changed the cluster's ID. */
-static struct point in_place(struct ctl *c, struct point p, uint64_t running)
+static struct point in_place(struct ctl *c, struct point p)
 {
-    struct orloputl u = {.arena = &c->arena, .environment = p.backup.environment};
-    struct orloputl_backup source = source_of(c, &p);
-    const bool prefers_running = running != 0 && source.cluster == NULL && source.history == NULL;
-    enum orloputl_code code;
+    const Orloputl__Request q = {
+        .operation = ORLOPUTL__OPERATION__FIND, .backup = point_source(c, &p), .state_id = p.backup.id};
+    const bool prefers_running = p.running.cluster != 0 && q.backup->cluster == NULL && q.backup->history == NULL;
 
     if (prefers_running)
-        source.cluster = ctl_text(c, "%" PRIx64, running);
-    code = orloputl_find_point(&u, &source, p.backup.id, &p.facts);
-    if (code == ORLOPUTL_OTHER_CLUSTERS && prefers_running && is_in_past(p.goal)) {
-        source.cluster = NULL;
-        code = orloputl_find_point(&u, &source, p.backup.id, &p.facts);
-    }
-    return with_outcome(p, &u, code);
+        q.backup->cluster = ctl_text(c, "%" PRIx64, p.running.cluster);
+    p = with_facts(c, p, q);
+    if (p.code != ORLOPUTL_OTHER_CLUSTERS || !prefers_running || !is_in_past(p.goal))
+        return p;
+    q.backup->cluster = NULL;
+    return with_facts(c, p, q);
+}
+
+struct point point_again(struct ctl *c, const struct point *p)
+{
+    struct point wanted = *p;
+
+    wanted.facts = (Orloputl__Facts){};
+    return in_place(c, wanted);
+}
+
+struct point point_at_place(struct ctl *c, const char *place, uint64_t running)
+{
+    const struct managed_backup own =
+        c->managed == NULL ? (struct managed_backup){.place = ""} : managed_backup_of(c->managed);
+    struct point p = {.place = place, .running.cluster = running};
+
+    if (strcmp(place, own.place) == 0 || strcmp(place, own.earlier ?: "") == 0)
+        p.backup = own;
+    if (flag_of(c, "cluster") == NULL && history_of(c) == NULL)
+        p.facts.cluster = ctl_text(c, "%" PRIx64, running);
+    return p;
 }
 
 struct point_places point_places(struct ctl *c, const struct managed *m)
@@ -112,22 +151,23 @@ struct point_places point_places(struct ctl *c, const struct managed *m)
                                  .earlier = line_given(&c->line, "bucket-as-of") ? NULL : backup.earlier};
 }
 
-struct point point_in_backup(struct ctl *c, const struct managed *m, struct orloputl_goal goal, uint64_t running)
+struct point point_in_backup(struct ctl *c, const struct managed *m, Orloputl__Moment goal, uint64_t running)
 {
     const struct point_places places = point_places(c, m);
     struct point wanted = {.place = places.first,
                            .reason = places.reason,
                            .backup = managed_backup_of(m),
                            .goal = goal,
+                           .running.cluster = running,
                            .serves_k3s = *m->shared.k3s_token != '\0'};
-    const struct point found = in_place(c, wanted, running);
+    const struct point found = in_place(c, wanted);
     struct point earlier;
 
     if (found.error == NULL || !is_in_past(goal) || places.earlier == NULL)
         return found;
     wanted.place = places.earlier;
     wanted.reason = "the cluster's target lacks that point";
-    earlier = in_place(c, wanted, running);
+    earlier = in_place(c, wanted);
     return earlier.error == NULL ? earlier : found;
 }
 
@@ -137,32 +177,32 @@ struct point point_in_copied_backup(struct ctl *c, const struct managed *m, cons
         .place = ctl_text(c, "file://%s", dir), .reason = "as given", .backup = managed_backup_of(m)};
 
     wanted.backup.is_local = true;
-    return in_place(c, wanted, 0);
+    return in_place(c, wanted);
 }
 
-static struct orloputl_dir dir_of(struct ctl *c, const struct point *p)
+static Orloputl__Request request_of_directory(struct ctl *c, const struct point *p, Orloputl__Operation operation)
 {
-    return (struct orloputl_dir){p->place,          p->wal_dir,
-                                 p->completed_from, p->completed_from == NULL ? NULL : source_of(c, p).key_file,
-                                 .ends_log = true,  .is_in_use = p->is_in_use};
+    Orloputl__Request q = {.operation = operation, .dir = arena_alloc(&c->arena, sizeof *q.dir)};
+
+    *q.dir = (Orloputl__Dir){.data_dir = p->place, .wal_dir = p->wal_dir, .ends_log = true, .is_in_use = p->is_in_use};
+    if (p->completed_from != NULL) {
+        q.backup = point_source(c, p);
+        q.backup->target = p->completed_from;
+    }
+    return q;
 }
 
 struct point point_in_directory(struct ctl *c, struct point wanted)
 {
-    struct orloputl u = {.arena = &c->arena, .environment = wanted.backup.environment};
-    const enum orloputl_code code = orloputl_describe_dir(&u, dir_of(c, &wanted), &wanted.facts);
-
     wanted.kind = POINT_DIRECTORY;
-    return with_outcome(wanted, &u, code);
+    return with_facts(c, wanted, request_of_directory(c, &wanted, ORLOPUTL__OPERATION__DESCRIBE_DIR));
 }
 
 static struct point in_snapshot(struct ctl *c, struct point wanted)
 {
-    struct orloputl u = {.arena = &c->arena};
-    const enum orloputl_code code = orloputl_describe_snapshot(&u, wanted.place, &wanted.facts);
-
     wanted.kind = POINT_SNAPSHOT;
-    return with_outcome(wanted, &u, code);
+    return with_facts(c, wanted,
+                      (Orloputl__Request){.operation = ORLOPUTL__OPERATION__DESCRIBE_SNAPSHOT, .file = wanted.place});
 }
 
 struct point point_at_path(struct ctl *c, const char *path)
@@ -212,54 +252,65 @@ void point_note_access(struct setup *s, const char *lines)
 
 void point_preview_access(struct setup *s, const struct point *p)
 {
-    const struct orloputl_backup source = source_of(s->c, p);
+    Orloputl__Users users = users_of(s->c, p);
+    const Orloputl__Request q = {
+        .operation = ORLOPUTL__OPERATION__PREVIEW_ACCESS, .backup = point_source(s->c, p), .users = &users};
     struct orloputl u = host_orloputl();
-    const char *lines = "";
+    Orloputl__Result result;
     enum orloputl_code code;
 
     fputs("Comparing the users of that point with the newest in the backup.\n", stderr);
     u.environment = p->backup.environment;
-    code = orloputl_preview_access(&u, &source, &lines);
+    code = call_for(&u, q, &result);
     /* The restore works on another disk than $TMPDIR, and applies the same rules itself. */
     if (code == ORLOPUTL_FAILED)
-        lines =
+        result.access =
             ctl_text(s->c, "This plan cannot show how the users differ from the newest in the backup: %s\n", u.message);
     else
         host_require(&u, code);
-    point_note_access(s, lines);
+    point_note_access(s, result.access);
 }
 
 static void export_directory(struct ctl *c, const struct point *p, const char *file)
 {
+    Orloputl__Request q = request_of_directory(c, p, ORLOPUTL__OPERATION__EXPORT);
     struct orloputl u = host_orloputl();
     enum orloputl_code code;
 
+    q.file = file;
     if (p->completed_from != NULL)
         u.environment = p->backup.environment;
-    code = orloputl_export(&u, dir_of(c, p), file, NULL);
+    code = call_for(&u, q, NULL);
     host_end_if_interrupted();
     if (code != ORLOPUTL_OK)
         ctl_fail(CTL_ERROR, "cannot read %s: %s", p->place, u.message);
 }
 
-static const char *restore_backup(struct ctl *c, const struct point *p, const struct orloputl_member *member)
+static const char *restore_backup(struct setup *s, const struct point *p, Orloputl__Member *member)
 {
-    const struct orloputl_backup source = source_of(c, p);
+    struct ctl *c = s->c;
+    Orloputl__Users users = users_of(c, p);
+    const Orloputl__Request q = {.operation = ORLOPUTL__OPERATION__RESTORE_BACKUP,
+                                 .backup = point_source(c, p),
+                                 .users = &users,
+                                 .member = member};
     struct orloputl u = host_orloputl();
-    struct orloputl_facts restored = {0};
+    Orloputl__Result restored;
     enum orloputl_code code;
 
     u.environment = p->backup.environment;
-    code = orloputl_restore_backup(&u, &source, member, &restored);
+    code = call_for(&u, q, &restored);
     if (code != ORLOPUTL_OK && p->fallback != NULL)
         u.message = ctl_text(c, "%s\n%s", u.message, p->fallback);
     host_require(&u, code);
-    return ctl_text(c, "Restored revision %" PRId64 ", as of %s", restored.revision,
-                    local_time(c, restored.unix_ms / 1000));
+    if (p->is_as_is)
+        point_note_access(s, restored.facts->access ?: "");
+    return ctl_text(c, "Restored revision %" PRId64 ", as of %s", restored.facts->revision,
+                    local_time(c, restored.facts->unix_ms / 1000));
 }
 
 /* orloputl adds at least this, and then rises to the clock, which covers restores that nothing here knows of. */
-static int64_t least_bump(const struct orloputl_facts *f, int64_t seen)
+static int64_t least_bump(const Orloputl__Facts *f, int64_t seen)
 {
     const int64_t known = MAX(MAX(seen, f->highest_revision), f->revision);
 
@@ -271,16 +322,19 @@ static int64_t least_bump(const struct orloputl_facts *f, int64_t seen)
 const char *point_stage(struct setup *s, struct point p, int64_t seen)
 {
     const char *exported = managed_state_path(&s->m, SETUP_SCRATCH "/snapshot.db");
-    struct orloputl_member member = setup_stage_member(s);
+    Orloputl__Member member = setup_stage_member(s);
+    const Orloputl__Request q = {.operation = ORLOPUTL__OPERATION__RESTORE_SNAPSHOT,
+                                 .member = &member,
+                                 .file = p.kind == POINT_DIRECTORY ? exported : p.place};
     struct orloputl u = host_orloputl();
 
     assert(p.error == NULL);
     member.bump = least_bump(&p.facts, seen);
     if (p.kind == POINT_BACKUP)
-        return restore_backup(s->c, &p, &member);
+        return restore_backup(s, &p, &member);
     if (p.kind == POINT_DIRECTORY)
         export_directory(s->c, &p, exported);
-    host_require(&u, orloputl_restore_snapshot(&u, p.kind == POINT_DIRECTORY ? exported : p.place, &member));
+    host_require(&u, call_for(&u, q, NULL));
     local_remove(exported);
     if (p.kind == POINT_DIRECTORY && !p.facts.is_damaged)
         local_write(ctl_text(s->c, "%s/" DIR_ORIGIN_PATH, member.data_dir), kept_identity(&s->c->arena, p.place), 0644);
@@ -290,28 +344,48 @@ const char *point_stage(struct setup *s, struct point p, int64_t seen)
 struct point point_of_staged(struct setup *s)
 {
     struct point p = {.kind = POINT_DIRECTORY, .place = managed_state_path(&s->m, SETUP_SCRATCH "/data")};
-    struct orloputl u = {.arena = &s->c->arena};
 
-    if (orloputl_describe_dir(&u, (struct orloputl_dir){.data_dir = p.place}, &p.facts) != ORLOPUTL_OK)
-        ctl_fail(CTL_ERROR, "cannot read the new data: %s", u.message);
+    p = with_facts(s->c, p,
+                   (Orloputl__Request){.operation = ORLOPUTL__OPERATION__DESCRIBE_DIR,
+                                       .dir = &(Orloputl__Dir){.data_dir = p.place}});
+    if (p.error != NULL)
+        ctl_fail(CTL_ERROR, "cannot read the new data: %s", p.error);
     return p;
+}
+
+void point_record_restore(struct setup *s, const struct point *p)
+{
+    const int64_t revision = p == NULL ? 0 : p->kind == POINT_BACKUP ? p->facts.revision_min : p->facts.revision;
+
+    succession_add_restore(&s->m.shared, point_of_staged(s).facts.revision, revision);
+}
+
+const char *point_compare_access(struct setup *s, Orloputl__Newest *newest)
+{
+    const Orloputl__Request q = {
+        .operation = ORLOPUTL__OPERATION__COMPARE_ACCESS,
+        .users = &(Orloputl__Users){.choice = point_users(s->c), .serves_k3s = *s->m.shared.k3s_token != '\0'},
+        .dir = &(Orloputl__Dir){.data_dir = managed_state_path(&s->m, SETUP_SCRATCH "/data")},
+        .newest = newest};
+    struct orloputl u = host_orloputl();
+    Orloputl__Result result;
+
+    host_require(&u, call_for(&u, q, &result));
+    return result.access ?: "";
 }
 
 /* Only the same history has known the point's leases. */
 const char *point_take_newest_access(struct setup *s, const struct point *p)
 {
-    const struct orloputl_newest newest = {.snapshot = managed_state_path(&s->m, SETUP_SCRATCH "/newest.db"),
-                                           .users = point_users(s->c),
-                                           .keeps_leases = history_of(s->c) != NULL ||
-                                                           strcmp(p->facts.cluster, p->newest->facts.cluster) != 0,
-                                           .takes = true,
-                                           .serves_k3s = p->serves_k3s,
-                                           .is_stopped = true};
-    struct orloputl u = host_orloputl();
-    const char *lines = "";
+    Orloputl__Newest newest = {.snapshot = managed_state_path(&s->m, SETUP_SCRATCH "/newest.db"),
+                               .is_stopped = true,
+                               .keeps_leases =
+                                   history_of(s->c) != NULL || strcmp(p->facts.cluster, p->newest->facts.cluster) != 0,
+                               .takes = true};
+    const char *lines;
 
     export_directory(s->c, p->newest, newest.snapshot);
-    host_require(&u, orloputl_compare_access(&u, managed_state_path(&s->m, SETUP_SCRATCH "/data"), &newest, &lines));
+    lines = point_compare_access(s, &newest);
     local_remove(newest.snapshot);
     return lines;
 }

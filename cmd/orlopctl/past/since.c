@@ -34,9 +34,9 @@ static int64_t positive_field(const struct json_object *object, const char *name
 /* The time was read on this machine's clock, and the member looked it up on the cluster's. */
 static int64_t clock_difference_ms(const struct lookup *l, int64_t member_ms)
 {
-    return member_ms < (int64_t)l->sent_ms       ? (int64_t)l->sent_ms - member_ms
-           : member_ms > (int64_t)l->received_ms ? member_ms - (int64_t)l->received_ms
-                                                 : 0;
+    if (member_ms < (int64_t)l->sent_ms)
+        return (int64_t)l->sent_ms - member_ms;
+    return member_ms > (int64_t)l->received_ms ? member_ms - (int64_t)l->received_ms : 0;
 }
 
 static void take_response(struct lookup *l, const struct json_object *response)
@@ -76,7 +76,7 @@ static void ask(struct ctl *c, const char *endpoint, struct lookup *l)
         take_response(l, response);
         json_read_free(response);
     } else if (!l->reached) {
-        snprintf(l->why, sizeof l->why, "cannot read /orlop/revision of %s: %s", endpoint, trouble);
+        snprintf(l->why, sizeof l->why, "cannot read /orlop/revision of %s: %s", endpoint, ctl_note_error(trouble));
     }
     buf_deinit(&page);
 }

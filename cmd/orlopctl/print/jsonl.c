@@ -10,7 +10,7 @@
 #include <unistd.h>
 
 #include "base/json/write.h"
-#include "cmd/orlopctl/print/kubernetes.h"
+#include "cmd/orlopctl/objects/kubernetes.h"
 
 static void append_lease_id(struct buf *out, const char *name, int64_t id)
 {

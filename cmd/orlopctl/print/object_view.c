@@ -1,25 +1,20 @@
 #include "cmd/orlopctl/print/object_view.h"
 
-#include "base/encoding/size.h"
-#include "base/min.h"
 #include "cmd/orlopctl/objects/compare.h"
+#include "cmd/orlopctl/objects/field_changes.h"
+#include "cmd/orlopctl/objects/kubernetes.h"
 #include "cmd/orlopctl/objects/object_wrapping.h"
 #include "cmd/orlopctl/objects/readable.h"
-#include "cmd/orlopctl/print/kubernetes.h"
 #include "cmd/orlopctl/print/print.h"
 
 enum {
-    FIELDS_MAX = 200,      /* lines for one object */
-    VALUE_BYTES_MAX = 200, /* shown of one value */
-    CONTEXT_BYTES = 20,    /* shown before the first difference in a longer value */
-    MANAGERS_MAX = 64,     /* entries of managedFields that are compared, each with each; objects have a few */
+    FIELDS_MAX = 200,  /* lines for one object */
+    MANAGERS_MAX = 64, /* entries of managedFields that are compared, each with each; objects have a few */
 };
-
-#define ABSENT "(none)"
 
 /* --- one object ------------------------------------------------------------------------------- */
 
-static bool append_title(struct buf *out, const struct readable *r)
+bool object_view_title_of(struct buf *out, const struct readable *r)
 {
     const struct tree *metadata = tree_get(r->tree, "metadata");
 
@@ -29,6 +24,8 @@ static bool append_title(struct buf *out, const struct readable *r)
         buf_append_byte(out, ')');
     } else if (r->kind == READABLE_MASKED) {
         buf_append_str(out, "(masked: cannot be read as a Secret)");
+    } else if (r->kind == READABLE_CBOR) {
+        buf_printf(out, "(%zu bytes of CBOR, which orlopctl does not decode)", r->plain.len);
     } else if (r->kind == READABLE_UNDECODED) {
         kubernetes_title(out, r->plain);
     } else if (r->kind == READABLE_OBJECT) {
@@ -43,7 +40,7 @@ bool object_view_title(struct buf *out, struct bytes key, struct bytes value)
 {
     struct arena arena = {0};
     const struct readable r = readable_shown(&arena, key, value);
-    const bool is_object = append_title(out, &r);
+    const bool is_object = object_view_title_of(out, &r);
 
     arena_deinit(&arena);
     return is_object;
@@ -53,7 +50,7 @@ bool object_view_whole(struct buf *out, struct bytes key, struct bytes value)
 {
     struct arena arena = {0};
     const struct readable r = readable_shown(&arena, key, value);
-    const bool is_object = r.kind == READABLE_OBJECT || append_title(out, &r);
+    const bool is_object = r.kind == READABLE_OBJECT || object_view_title_of(out, &r);
 
     if (r.kind == READABLE_OBJECT)
         tree_write_indented(out, r.tree);
@@ -130,7 +127,7 @@ static struct bytes newest_time(const struct tree *entries)
 
 /* A write also changes the entries of the managers from which it takes fields, but only its own entry gets a new time.
  * That time is in seconds, so if no time has changed, the writer is the manager that has gained fields. */
-static void append_managers(struct buf *out, const struct tree *earlier, const struct tree *later)
+void object_view_managers(struct buf *out, const struct tree *earlier, const struct tree *later)
 {
     struct bytes names[MANAGERS_MAX];
     size_t count;
@@ -143,107 +140,61 @@ static void append_managers(struct buf *out, const struct tree *earlier, const s
     if (count == 0)
         count = changed_managers(earlier, later, true, names);
     for (size_t i = 0; i < count; i++) {
-        buf_append_str(out, i == 0 ? "  (" : ", ");
+        buf_append_str(out, i == 0 ? "" : ", ");
         print_quote_if_needed(out, names[i]);
     }
-    buf_append_str(out, count > 0 ? ")" : "");
 }
 
 /* --- fields ----------------------------------------------------------------------------------- */
 
-/* A string goes without quotes unless it could be misread: as nothing, as one of our words, or as the other side's type. */
-static bool is_bare(const struct tree *t, const struct tree *other)
+static void append_field(void *out, const struct field_change *change)
 {
-    const struct bytes text = t->text;
-
-    return t->kind == TREE_STRING && (other == NULL || other->kind == TREE_STRING) && text.len > 0 &&
-           printable_is(text, "") && strchr(" \"(", text.data[0]) == NULL && text.data[text.len - 1] != ' ';
-}
-
-static struct buf text_of(const struct tree *t, const struct tree *other)
-{
-    struct buf text = {0};
-
-    if (t == NULL || t->kind == TREE_MASKED)
-        buf_append_str(&text, t == NULL ? ABSENT : TREE_MASK);
-    else if (is_bare(t, other))
-        buf_append_bytes(&text, t->text);
-    else
-        tree_write(&text, t);
-    return text;
-}
-
-static size_t character_start(struct bytes text, size_t at)
-{
-    while (at > 0 && at < text.len && text.data[at] >> 6 == 2)
-        at--;
-    return at;
-}
-
-static void append_part(struct buf *out, struct bytes text, size_t from)
-{
-    const size_t to = character_start(text, (size_t)min_u64(text.len, from + VALUE_BYTES_MAX));
-    char size[SIZE_TEXT_BYTES];
-
-    buf_append_str(out, from > 0 ? "…" : "");
-    buf_append(out, text.data + from, to - from);
-    size_text(text.len, size);
-    if (to < text.len)
-        buf_printf(out, "… (%s)", size);
-}
-
-struct lines {
-    struct buf *out;
-    size_t count;
-};
-
-static void append_field(void *ctx, struct bytes path, const struct tree *before, const struct tree *after)
-{
-    struct lines *lines = ctx;
-    struct buf a, b;
-    size_t from = 0;
-
-    if (lines->count++ >= FIELDS_MAX)
-        return;
-    a = text_of(before, after);
-    b = text_of(after, before);
-    while (max_u64(a.len, b.len) > VALUE_BYTES_MAX && from < a.len && from < b.len && a.data[from] == b.data[from])
-        from++;
-    from = character_start(buf_bytes(&a), (size_t)sub_or_zero(from, CONTEXT_BYTES));
-    buf_append_str(lines->out, "    ");
-    buf_append_bytes(lines->out, path.len > 0 ? path : BYTES_LIT("."));
-    buf_append_str(lines->out, ": ");
-    append_part(lines->out, buf_bytes(&a), from);
-    buf_append_str(lines->out, " -> ");
-    append_part(lines->out, buf_bytes(&b), from);
-    buf_append_byte(lines->out, '\n');
-    buf_deinit(&a);
-    buf_deinit(&b);
+    buf_append_str(out, "    ");
+    buf_append_bytes(out, change->path);
+    buf_append_str(out, ": ");
+    buf_append_bytes(out, change->before);
+    buf_append_str(out, " -> ");
+    buf_append_bytes(out, change->after);
+    buf_append_byte(out, '\n');
 }
 
 static void append_change(struct buf *out, const struct readable *a, const struct readable *b,
                           struct object_change change)
 {
-    struct lines lines = {.out = out};
+    struct buf managers = {0};
+    size_t count;
 
     if (!change.is_plan)
-        append_managers(out, (change.is_undone ? b : a)->managers, (change.is_undone ? a : b)->managers);
+        object_view_managers(&managers, (change.is_undone ? b : a)->managers, (change.is_undone ? a : b)->managers);
+    if (managers.len > 0)
+        buf_printf(out, "  (%.*s)", (int)managers.len, (const char *)managers.data);
+    buf_deinit(&managers);
     buf_append_byte(out, '\n');
-    compare_trees(a->tree, b->tree, append_field, &lines);
-    if (lines.count > FIELDS_MAX)
-        buf_printf(out, "    and %zu more; `orlopctl get -w object` prints each version\n", lines.count - FIELDS_MAX);
-    if (lines.count == 0)
+    count = field_changes_list(a->tree, b->tree, FIELDS_MAX, append_field, out);
+    if (count > FIELDS_MAX)
+        buf_printf(out, "    and %zu more; `orlopctl get -w object` prints each version\n", count - FIELDS_MAX);
+    if (count == 0)
         buf_append_str(out, a->kind == READABLE_OBJECT ? "    (no field differs, apart from Kubernetes' bookkeeping)\n"
                                                        : "    (no field differs)\n");
+}
+
+static bool is_text(const struct readable *r)
+{
+    return r->kind == READABLE_OTHER && print_is_text(r->plain);
 }
 
 bool object_view_change(struct buf *out, struct object_change change)
 {
     struct arena arenas[2] = {0}; /* each tree has its own limit */
-    const struct readable a = readable_shown(&arenas[0], change.key, change.before),
-                          b = readable_shown(&arenas[1], change.key, change.after);
-    const bool has_fields = a.tree != NULL && b.tree != NULL;
+    struct readable a = readable_shown(&arenas[0], change.key, change.before),
+                    b = readable_shown(&arenas[1], change.key, change.after);
+    bool has_fields;
 
+    if (change.compares_text && is_text(&a) && is_text(&b)) {
+        a.tree = tree_new(&arenas[0], TREE_STRING, a.plain);
+        b.tree = tree_new(&arenas[1], TREE_STRING, b.plain);
+    }
+    has_fields = a.tree != NULL && b.tree != NULL;
     if (has_fields)
         append_change(out, &a, &b, change);
     arena_deinit(&arenas[0]);

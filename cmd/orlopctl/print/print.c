@@ -39,6 +39,19 @@ bool print_reply(struct ctl *c, const ProtobufCMessage *m, print_fields_fn *fiel
     return true;
 }
 
+Mvccpb__KeyValue pair_message(const struct orlop_kv *kv)
+{
+    Mvccpb__KeyValue m = MVCCPB__KEY_VALUE__INIT;
+
+    m.key = pb_binary(ctl_from(kv->key));
+    m.value = pb_binary(ctl_from(kv->value));
+    m.create_revision = kv->create_revision;
+    m.mod_revision = kv->mod_revision;
+    m.version = kv->version;
+    m.lease = kv->lease;
+    return m;
+}
+
 void print_object(struct ctl *c, const Mvccpb__KeyValue *kv)
 {
     struct arena arena = {0};

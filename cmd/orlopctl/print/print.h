@@ -19,6 +19,8 @@ bool print_reply(struct ctl *c, const ProtobufCMessage *m, print_fields_fn *fiel
 /* Ends the program: there is no such format for what was asked. */
 _Noreturn void print_refuse(const struct ctl *c);
 
+Mvccpb__KeyValue pair_message(const struct orlop_kv *kv); /* borrows */
+
 /* -w object: the value as one line of JSON, unmasked. Ends the program if that would not be the whole value. */
 void print_object(struct ctl *c, const Mvccpb__KeyValue *kv);
 

@@ -70,7 +70,7 @@ void order_recovery(struct ctl *c, const struct survey *s)
         ctl_fail(CTL_ERROR, "%s could not recover, and is still a member of the old cluster: %s. %s", p->name,
                  now.attempt_error,
                  order.backup.index == 0 ? "Run this again"
-                 : s->host != NULL       ? "Run this again on that server, for a plan that takes the backup alone"
+                 : s->host != NULL ? "Run this again on that server, for a plan that takes the backup alone"
                                    : "Restore the backup with `orloputl backup restore`, or pass --ignore-backup");
     printable_fprintf(stdout, "Recovered: %s is a cluster of one, at revision %" PRId64 ".\n", p->name,
                       now.end.revision);

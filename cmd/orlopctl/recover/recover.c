@@ -7,6 +7,7 @@
 #include "base/encoding/text.h"
 #include "cmd/orlopctl/cluster/init_recover.h"
 #include "cmd/orlopctl/host/local_activity.h"
+#include "cmd/orlopctl/k3s/k3s_keys.h"
 #include "cmd/orlopctl/probe.h"
 
 enum {
@@ -158,6 +159,19 @@ static bool finds_no_cluster(struct ctl *c, const struct survey *s)
     return s->host == NULL && !survey_has_given_peers(c) && local_lacks_cluster(c);
 }
 
+/* The survivor may have missed a rotation of k3s's keys, which the files of a returning server have. */
+static void tell_k3s_servers(struct ctl *c)
+{
+    struct shared_state state = shared_copy(&c->arena, &c->managed->shared);
+    const char *why;
+
+    k3s_keys_note_restore(&state);
+    why = managed_store_state(c->managed->dir, &state);
+    if (why != NULL)
+        fprintf(stderr, "Warning: %s. If k3s does not start, see docs/operate/k3s.md#go-back-across-a-rotation.\n",
+                why);
+}
+
 static void carry_out(struct ctl *c, const struct survey *s)
 {
     const enum ranking_verdict verdict = s->ranking.verdict;
@@ -172,7 +186,10 @@ static void carry_out(struct ctl *c, const struct survey *s)
         init_found_successor(c, stored_chosen_point(c, s));
         printable_fprintf(stdout, "\nRecovered: %s is a cluster of one, with the data of %s.\n", s->host->name,
                           s->ranking.best->kind == RECOVERY_BACKUP ? "the backup" : s->ranking.best->name);
+        return;
     }
+    if (s->host != NULL && *s->host->shared.k3s_token != '\0')
+        tell_k3s_servers(c);
 }
 
 void ctl_recover(struct ctl *c)

@@ -28,7 +28,7 @@ static void add_voters(struct ctl *c, const char *list, struct survivor *s)
         s->members[i] = (struct known_member){.name = voters[i].name, .peer_url = voters[i].peer_url};
 }
 
-static struct survivor report_of(struct ctl *c, const struct orloputl_facts *f, bool is_backup)
+static struct survivor report_of(struct ctl *c, const Orloputl__Facts *f, bool is_backup)
 {
     char **removed = text_split(&c->arena, f->removed, ",");
     struct survivor s = {
@@ -187,12 +187,12 @@ struct recovery_source *stored_add_backup(struct ctl *c, struct survey *s, const
 /* Where the target's current history is in doubt, that of the data at hand is compared. */
 static struct point read_backup(struct ctl *c, const struct survey *s, const struct recovery_source *data)
 {
-    const struct point current = point_in_backup(c, s->host, (struct orloputl_goal){0}, 0);
+    const struct point current = point_in_backup(c, s->host, (Orloputl__Moment){}, 0);
     struct point own;
 
     if (current.error == NULL || data == NULL || data->report.cluster_id == 0)
         return current;
-    own = point_in_backup(c, s->host, (struct orloputl_goal){0}, data->report.cluster_id);
+    own = point_in_backup(c, s->host, (Orloputl__Moment){}, data->report.cluster_id);
     return own.error == NULL ? own : current;
 }
 
@@ -249,7 +249,7 @@ static struct point read_data(struct ctl *c, const struct managed *m, const stru
 
 static bool continues(const struct point *backup, const struct point *data)
 {
-    const struct orloputl_facts *b = &backup->facts, *d = &data->facts;
+    const Orloputl__Facts *b = &backup->facts, *d = &data->facts;
 
     if (backup->error != NULL || data->error != NULL)
         return backup->error == NULL;

@@ -141,9 +141,10 @@ static void read_sides(struct side sides[2], size_t moments)
     else
         name_side(&sides[0], c->line.args[0]);
     name_side(&sides[1], moments > 0 ? c->line.args[moments - 1] : "now");
-    for (size_t i = 0; i < 2; i++)
-        if (!sides[i].is_now)
-            past_read(&sides[i].past);
+    if (!sides[0].is_now && !sides[1].is_now)
+        past_read_both(&sides[0].past, &sides[1].past);
+    else if (!sides[0].is_now || !sides[1].is_now)
+        past_read(&sides[sides[0].is_now].past);
     for (size_t i = 0; i < 2; i++)
         if (sides[i].is_now)
             sides[i].past.revision = ctl_revision_now(c);

@@ -4,7 +4,7 @@
  * many to keep in memory, the states are merged again to make them. Each write is conditional on the key's mod revision,
  * so a concurrent write is never overwritten.
  *
- * A key whose earlier lease has ended would be gone by now, so it counts as absent in the earlier state. */
+ * A key whose earlier lease has ended is not written, and if it exists now, it stays as it is. */
 #include <inttypes.h>
 #include <signal.h>
 #include <stdio.h>
@@ -39,7 +39,7 @@ struct restore {
     uint64_t puts, deletes, left;
     uint64_t expired, dropped; /* as in leases_print_counts() */
     uint64_t overwrites;       /* of the puts */
-    uint64_t expired_deletes;  /* of the deletes: those of expired keys that have another value now */
+    uint64_t staying;          /* of the expired keys: those that have another value now */
     uint64_t skipped;          /* by --skip-leased */
     bool only_missing, skips_leased;
     bool asks;        /* for confirmation */
@@ -62,15 +62,17 @@ static void open_states(struct restore *r, struct difference *d)
     difference_open(d, now, then);
 }
 
-static enum lease_fate fate_of(struct restore *r, const struct difference *d, const struct orlop_kv *then)
+/* The lease on which the earlier value returns. */
+static struct old_lease lease_for(struct restore *r, const struct difference *d, const struct orlop_kv *now,
+                                  const struct orlop_kv *then)
 {
-    struct old_lease lease;
-
     if (then == NULL || then->lease == 0)
-        return LEASE_NONE;
-    lease = past_lease(&r->then, then);
+        return (struct old_lease){0};
     leases_look_ahead(&r->leases, &d->after);
-    return leases_fate(&r->leases, &lease);
+    if (now == NULL || now->create_revision != then->create_revision)
+        return past_lease(&r->then, then);
+    leases_look_ahead(&r->leases, &d->before);
+    return leases_of_rewritten(&r->leases, past_lease(&r->then, then), now->lease);
 }
 
 /* Whether the plan lists its next change. */
@@ -80,31 +82,31 @@ static bool is_shown(const struct restore *r)
 }
 
 /* A key with the same value is written only if it can get its earlier lease back, or if it had none. */
-static bool is_unchanged(const struct orlop_kv *now, const struct orlop_kv *then, enum lease_fate fate)
+static bool is_unchanged(const struct orlop_kv *now, const struct orlop_kv *then, const struct old_lease *lease,
+                         enum lease_fate fate)
 {
     return now != NULL && then != NULL && bytes_eq(ctl_from(now->value), ctl_from(then->value)) &&
-           (now->lease == then->lease || (fate != LEASE_NONE && fate != LEASE_RUNS));
+           (now->lease == lease->id || (fate != LEASE_NONE && fate != LEASE_RUNS));
 }
 
-/* Counts and names a key whose earlier lease has ended. */
+/* Counts a key whose earlier lease has ended, and names it if it exists. */
 static void plan_expired(struct restore *r, const struct orlop_kv *now)
 {
     r->expired++;
-    if (now == NULL)
-        return;
-    r->expired_deletes++;
-    if (is_shown(r))
-        fprintf(stderr, "to be deleted, because its earlier lease has ended or is unknown here: %s\n",
+    if (now != NULL && (r->staying++ < SHOWN_MAX || !r->asks))
+        fprintf(stderr, "stays as it is, because its earlier lease has ended or is unknown here: %s\n",
                 print_key(r->c, ctl_from(now->key)));
 }
 
 static bool next_change(struct restore *r, struct difference *d, const struct orlop_kv **now,
-                        const struct orlop_kv **then)
+                        const struct orlop_kv **then, struct old_lease *lease)
 {
     while (difference_next(d, now, then)) {
-        const enum lease_fate fate = fate_of(r, d, *then);
+        enum lease_fate fate;
 
-        if (is_unchanged(*now, *then, fate))
+        *lease = lease_for(r, d, *now, *then);
+        fate = leases_fate(&r->leases, lease);
+        if (is_unchanged(*now, *then, lease, fate))
             continue;
         if (*now != NULL && r->only_missing) {
             if (*then != NULL && r->is_planning)
@@ -115,24 +117,22 @@ static bool next_change(struct restore *r, struct difference *d, const struct or
             r->skipped += r->is_planning;
             continue;
         }
-        if (fate == LEASE_EXPIRED && r->is_planning)
-            plan_expired(r, *now);
-        if (fate == LEASE_EXPIRED)
-            *then = NULL;
-        if (*now != NULL || *then != NULL)
+        if (fate != LEASE_EXPIRED)
             return true;
+        if (r->is_planning)
+            plan_expired(r, *now);
     }
     return false;
 }
 
 /* It borrows from the two pairs. */
-static struct batch_change change_of(const struct restore *r, const struct orlop_kv *now, const struct orlop_kv *then)
+static struct batch_change change_of(const struct orlop_kv *now, const struct orlop_kv *then, struct old_lease lease)
 {
     if (then == NULL)
         return (struct batch_change){.key = ctl_from(now->key), .deletes = true, .guard = now->mod_revision};
     return (struct batch_change){.key = ctl_from(then->key),
                                  .value = ctl_from(then->value),
-                                 .lease = past_lease(&r->then, then),
+                                 .lease = lease,
                                  .guard = now == NULL ? 0 : now->mod_revision};
 }
 
@@ -159,24 +159,25 @@ static void keep_change(struct kept_changes *k, struct batch_change change)
 static uint64_t show(struct restore *r)
 {
     const struct orlop_kv *now, *then;
+    struct old_lease lease;
     struct difference d;
     uint64_t count;
 
     open_states(r, &d);
     r->asks = ctl_can_ask() && !line_has(&r->c->line, "yes") && !line_has(&r->c->line, "dry-run");
     r->is_planning = true;
-    while (next_change(r, &d, &now, &then)) {
+    while (next_change(r, &d, &now, &then, &lease)) {
         if (is_shown(r))
             difference_print_planned(r->c, now, then);
         if (then != NULL)
             guard_add_write(&r->guard, ctl_from(then->key), ctl_from(then->value));
         else
             guard_add_delete(&r->guard, ctl_from(now->key), ctl_from(now->value));
-        keep_change(&r->kept, change_of(r, now, then));
+        keep_change(&r->kept, change_of(now, then, lease));
         r->puts += then != NULL;
         r->overwrites += then != NULL && now != NULL;
         r->deletes += then == NULL;
-        r->dropped += fate_of(r, &d, then) == LEASE_DROPPED;
+        r->dropped += leases_fate(&r->leases, &lease) == LEASE_DROPPED;
     }
     difference_close(&d);
     r->is_planning = false;
@@ -210,6 +211,7 @@ static void add_changes(struct restore *r, bool deletes, struct writing *w)
 {
     const struct buf *kept = deletes ? &r->kept.deletes : &r->kept.puts;
     const struct orlop_kv *now, *then;
+    struct old_lease lease;
     struct difference d;
 
     for (size_t at = 0; at < kept->len; at += sizeof(struct batch_change))
@@ -217,8 +219,8 @@ static void add_changes(struct restore *r, bool deletes, struct writing *w)
     if (!r->kept.are_dropped)
         return;
     open_states(r, &d);
-    while (next_change(r, &d, &now, &then)) {
-        const struct batch_change change = change_of(r, now, then);
+    while (next_change(r, &d, &now, &then, &lease)) {
+        const struct batch_change change = change_of(now, then, lease);
 
         if (change.deletes == deletes)
             add_change(r, w, &change);
@@ -230,7 +232,7 @@ static void print_result(struct restore *r, uint64_t done, uint64_t count)
 {
     const uint64_t late = sub_or_zero(count, done + r->left); /* puts whose lease has ended since the plan */
 
-    if (r->expired_deletes == 0)
+    if (r->staying == 0)
         fprintf(stderr, "%" PRIu64 " of %" PRIu64 " keys are as they were at %s.\n", done, count, past_text(&r->then));
     else
         fprintf(stderr,
@@ -357,7 +359,7 @@ static void print_summary(const struct restore *r, uint64_t count)
                 past_text(&r->then),
                 is_one_key(l) ? " Only that key was compared; add --prefix for all keys that begin with it." : "");
     leases_print_counts(r->expired, r->dropped);
-    if (r->then.snapshot != NULL && snapshot_is_short(r->then.snapshot))
+    if (r->then.is_short)
         fprintf(stderr, "Writes after %s were not compared, so the cluster may lack them: see the warning above.\n",
                 past_text(&r->then));
 }

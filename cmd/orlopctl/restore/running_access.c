@@ -43,13 +43,13 @@ static const char *receive_snapshot(struct ctl *c, const struct output *o)
 }
 
 /* After a linearizable read, the member has every acknowledged write. */
-static uint64_t catch_up(struct ctl *c)
+static const Etcdserverpb__ResponseHeader *catch_up(struct ctl *c)
 {
     const Etcdserverpb__RangeResponse *m =
         ctl_call(c, orlop_with(orlop_get(ctl_client(c), orlop_str("health")), ORLOP_COUNT_ONLY, 1),
                  &etcdserverpb__range_response__descriptor);
 
-    return m->header->cluster_id;
+    return m->header;
 }
 
 /* The restore may be meant to replace corrupt data, so --users=then must work without a snapshot. */
@@ -66,7 +66,7 @@ static void save_snapshot(struct running_access *r)
         return;
     }
     output_abandon(&o);
-    if (strcmp(r->newest.users ?: "", "then") != 0)
+    if (strcmp(point_users(c) ?: "", "then") != 0)
         ctl_fail(CTL_ERROR,
                  "cannot read the users of the running cluster from a snapshot: %s. Run this on another server, or "
                  "pass --users=then to take those of the restored point",
@@ -80,13 +80,7 @@ static void save_snapshot(struct running_access *r)
 
 static const char *compare(struct running_access *r)
 {
-    struct orloputl u = host_orloputl();
-    const char *lines = "";
-
-    if (r->newest.snapshot != NULL)
-        host_require(
-            &u, orloputl_compare_access(&u, managed_state_path(&r->s->m, SETUP_SCRATCH "/data"), &r->newest, &lines));
-    return lines;
+    return r->newest.snapshot == NULL ? "" : point_compare_access(r->s, &r->newest);
 }
 
 /* The ID of each state before this restore was the token of its cluster. */
@@ -108,32 +102,41 @@ static bool is_own_backup(const struct setup *s, const struct point *p, uint64_t
     return !line_given(&s->c->line, "backup-target");
 }
 
-/* The running cluster never had the leases of another cluster, of data that it has put aside, or of the history that its
- * disks were rolled back from. orloputl judges a snapshot. */
-static bool keeps_leases(const struct setup *s, const struct point *p, uint64_t running)
+/* As far as it is known here. orloputl judges a snapshot. */
+static bool is_own(const struct setup *s, const struct point *p, uint64_t running)
 {
+    if (p->kind == POINT_DIRECTORY)
+        return strtoull(p->facts.cluster, NULL, 16) == running || text_after(p->place, s->m.data_dir) != NULL;
+    return p->kind == POINT_SNAPSHOT || is_own_backup(s, p, running);
+}
+
+/* Only then has the running cluster had the point's leases. It has not had those of data that it has put aside, or of the
+ * history that its disks were rolled back from. Releases before 0.14.0 recorded no restore. */
+static bool descends_from(const struct setup *s, const struct point *p, const Etcdserverpb__ResponseHeader *running)
+{
+    const enum succession_descent descent = succession_descent(&s->old->shared, running->revision, p->facts.revision);
+
     if (p->kind != POINT_BACKUP)
-        return p->kind == POINT_DIRECTORY;
-    return !is_own_backup(s, p, running) ||
-           (line_given(&s->c->line, "backup-history") && strcmp(p->goal.time ?: "", "now") == 0 &&
-            strtoull(p->facts.cluster, NULL, 16) == running);
+        return p->kind == POINT_SNAPSHOT && descent != SUCCESSION_NONE;
+    if (strtoull(p->facts.cluster, NULL, 16) == running->cluster_id)
+        return !line_given(&s->c->line, "backup-history");
+    return is_own_backup(s, p, running->cluster_id) && descent == SUCCESSION_BY_RESTORE;
 }
 
 struct running_access running_access_plan(struct setup *s, const struct point *p)
 {
-    const uint64_t running = catch_up(s->c);
-    struct running_access r = {
-        s, .newest = {.snapshot = managed_state_path(&s->m, SETUP_SCRATCH "/running.db"), .users = point_users(s->c)}};
+    const Etcdserverpb__ResponseHeader *running = catch_up(s->c);
+    struct running_access r = {s, .newest = {.snapshot = managed_state_path(&s->m, SETUP_SCRATCH "/running.db")}};
 
-    r.newest.serves_k3s = *s->m.shared.k3s_token != '\0';
-    r.newest.keeps_leases = keeps_leases(s, p, running);
-    if (p->kind == POINT_SNAPSHOT) {
+    r.newest.keeps_leases = !descends_from(s, p, running);
+    if (p->kind == POINT_SNAPSHOT && !r.newest.keeps_leases) {
         r.newest.source = p->place;
         r.newest.tokens = predecessors(s);
     }
     save_snapshot(&r);
     r.planned = compare(&r);
     point_note_access(s, r.planned);
+    point_record_restore(s, is_own(s, p, running->cluster_id) ? p : NULL);
     return r;
 }
 

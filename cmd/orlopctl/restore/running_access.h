@@ -10,8 +10,8 @@
 
 struct running_access {
     struct setup *s;
-    struct orloputl_newest newest; /* without a snapshot: the cluster's could not be saved */
-    const char *planned;           /* the lines of the plan */
+    Orloputl__Newest newest; /* without a snapshot: the cluster's could not be saved */
+    const char *planned;     /* the lines of the plan */
 };
 
 /* Adds what differs to the notes of the plan. `p` is the point that was staged. */

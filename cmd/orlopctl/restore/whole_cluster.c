@@ -11,19 +11,26 @@
 #include "base/os/shell.h"
 #include "cmd/orlopctl/host/members.h"
 #include "cmd/orlopctl/host/service.h"
+#include "cmd/orlopctl/host/store.h"
+#include "cmd/orlopctl/k3s/api_servers.h"
+#include "cmd/orlopctl/k3s/k3s_keys.h"
 #include "cmd/orlopctl/k3s/k3s_token.h"
 #include "cmd/orlopctl/past/past.h"
 #include "cmd/orlopctl/past/point.h"
 #include "cmd/orlopctl/restore/recovery_file.h"
 #include "cmd/orlopctl/restore/running_access.h"
 
+#define WRITES_OTHER_KEYS "would write into the restored data with keys that it lacks"
+
 enum { SILENCE_MS = 60000 }; /* a member that does not respond for this long has failed to restart */
 
-enum { STOP_MEMBERS, AWAIT_MEMBERS }; /* the steps */
+enum { AWAIT_NO_K3S, STOP_MEMBERS, AWAIT_MEMBERS }; /* the steps */
 
 struct restore {
     struct setup *s;
-    uint64_t cluster_id; /* of the new data */
+    uint64_t cluster_id;   /* of the new data */
+    const char *bootstrap; /* likewise */
+    bool changes_keys;     /* k3s's token or keys differ in it */
     struct running_access access;
     const struct managed_member *reached;
     int64_t heard_ms; /* when all of those last responded */
@@ -112,23 +119,25 @@ static struct point choose_point(struct setup *s)
     return p;
 }
 
-static void note_k3s(struct setup *s, const char *bootstrap, const Etcdserverpb__RangeResponse *present)
+static const char *present_bootstrap(struct setup *s)
 {
-    const char *now = "", *token;
-    struct k3s k3s;
+    const char *why, *bootstrap = store_digests(s->c, s->old, K3S_BOOTSTRAP, &why);
 
-    for (size_t i = 0; i < present->n_kvs; i++)
-        now = ctl_text(s->c, "%s%.*s=%s\n", now, (int)present->kvs[i]->key.len, present->kvs[i]->key.data,
-                       text_sha256(s->m.arena, bytes_of(present->kvs[i]->value.data, present->kvs[i]->value.len)));
-    if (strcmp(now, bootstrap) == 0)
-        return;
-    k3s = k3s_survey(s->c);
-    token = k3s_token_for(&s->m, &k3s, bootstrap);
-    if (*bootstrap == '\0') {
+    if (bootstrap == NULL)
+        ctl_fail(CTL_ERROR, "nothing was changed: cannot read the current data: %s. Run `orlopctl doctor`", why);
+    return bootstrap;
+}
+
+/* For data with another /bootstrap. The hook on each server makes k3s's files fit it. */
+static void prepare_k3s(struct setup *s, const char *bootstrap)
+{
+    const struct k3s k3s = k3s_survey(s->c);
+    const char *token = k3s_token_for(&s->m, &k3s, bootstrap);
+
+    k3s_keys_note_restore(&s->m.shared);
+    if (*bootstrap == '\0')
         setup_note(s, "That data has nothing below " K3S_BOOTSTRAP ", so k3s would begin a new cluster on it.");
-        return;
-    }
-    if (token == NULL)
+    else if (token == NULL)
         setup_note(s, ctl_text(s->c,
                                "k3s cannot start without the server token of %.*s, which this cluster lacks. "
                                "Afterwards, pass it to `orlopctl settings set --k3s-token-file`.",
@@ -136,10 +145,6 @@ static void note_k3s(struct setup *s, const char *bootstrap, const Etcdserverpb_
     else if (k3s_token_replace(&s->m.shared, token))
         setup_note(s, ctl_text(s->c, "k3s needs an earlier server token, and will find it in %s.",
                                managed_path(&s->m, "k3s-token")));
-    setup_note(s, ctl_text(s->c,
-                           "k3s's keys differ in that data. Before you restart k3s, move `cred` and `tls` out of %s on "
-                           "every server.",
-                           k3s.server_dir));
 }
 
 /* The member copies the new data if its data directory is on another disk. */
@@ -154,14 +159,13 @@ static void check_space(struct setup *s, const char *staged)
                  (int)(needed >> 20) + 1);
 }
 
-/* Returns its cluster ID. */
-static uint64_t prepare_data(struct setup *s, struct point p)
+static void prepare_data(struct restore *r, struct point p)
 {
+    struct setup *s = r->s;
     struct ctl *c = s->c;
     const char *scratch = managed_state_path(&s->m, SETUP_SCRATCH);
     const Etcdserverpb__RangeResponse *present =
-        ctl_call(c, orlop_with(orlop_get(ctl_client(c), orlop_str(K3S_BOOTSTRAP)), ORLOP_PREFIX, 1),
-                 &etcdserverpb__range_response__descriptor);
+        ctl_call(c, orlop_get(ctl_client(c), orlop_str(K3S_BOOTSTRAP)), &etcdserverpb__range_response__descriptor);
     struct point staged;
 
     fputs("Preparing the data, while the cluster keeps serving.\n", stderr);
@@ -171,8 +175,20 @@ static uint64_t prepare_data(struct setup *s, struct point p)
     point_stage(s, p, present->header->revision);
     staged = point_of_staged(s);
     check_space(s, staged.place);
-    note_k3s(s, staged.facts.bootstrap, present);
-    return strtoull(staged.facts.cluster, NULL, 16);
+    r->cluster_id = strtoull(staged.facts.cluster, NULL, 16);
+    r->bootstrap = staged.facts.bootstrap;
+    r->changes_keys = strcmp(r->bootstrap, present_bootstrap(s)) != 0;
+    if (r->changes_keys && *s->m.shared.k3s_token != '\0')
+        prepare_k3s(s, r->bootstrap);
+}
+
+/* Just before the commit, because the plan may have waited long for its answer. */
+static void check_k3s_again(const struct restore *r)
+{
+    if (r->changes_keys)
+        api_servers_require_none(r->s, WRITES_OTHER_KEYS);
+    else if (strcmp(r->bootstrap, present_bootstrap(r->s)) != 0)
+        ctl_fail(CTL_ERROR, "k3s's keys have changed meanwhile; run the command again");
 }
 
 static void stop_members(struct restore *r)
@@ -186,6 +202,7 @@ static void stop_members(struct restore *r)
         !shared_agree(&s->m.shared, &s->old->shared, SHARED_MEMBERS))
         ctl_fail(CTL_ERROR, "the members or the settings have changed meanwhile; run the command again");
     running_access_take(&r->access);
+    check_k3s_again(r);
     host_forbid_cancel();
     local_move(managed_state_path(&s->m, SETUP_SCRATCH "/data"), managed_next_data_path(&s->m));
     first = members_ask(s->c, &s->m, running->peer_url, MANAGED_MERGE_PATH);
@@ -241,10 +258,14 @@ static void await_members(struct restore *r)
 
 static void run_step(void *ctx, int step)
 {
-    if (step == STOP_MEMBERS)
-        stop_members(ctx);
+    struct restore *r = ctx;
+
+    if (step == AWAIT_NO_K3S)
+        api_servers_await_none(r->s, WRITES_OTHER_KEYS);
+    else if (step == STOP_MEMBERS)
+        stop_members(r);
     else
-        await_members(ctx);
+        await_members(r);
 }
 
 static struct shared_state successor_of(const struct managed *old)
@@ -298,11 +319,15 @@ void ctl_restore_whole_cluster(struct ctl *c)
     (void)members_client(c, s->old, members_endpoints(s->old, s->m.address));
     p = choose_point(s);
     s->m.shared = successor_of(s->old);
-    r.cluster_id = prepare_data(s, p);
+    prepare_data(&r, p);
     r.access = running_access_plan(s, &p);
     MEMBERS_EACH(one, s->old)
         if (strstr(running, one->peer_url) == NULL)
-            setup_note(s, ctl_text(c, "%s does not respond. It rejoins when it returns.", one->name));
+            setup_note(s, ctl_text(c, "%s does not respond. It rejoins when it returns%s.", one->name,
+                                   r.changes_keys ? ", so make sure that k3s does not run there" : ""));
+    if (r.changes_keys)
+        host_plan_add(&plan, AWAIT_NO_K3S,
+                      "Check that k3s is stopped on all servers, because its keys differ in that data.");
     host_plan_add(&plan, STOP_MEMBERS, "Stop all members. Each keeps its data aside, here in %s.", s->m.data_dir);
     host_plan_add(&plan, AWAIT_MEMBERS, "Restore %s. All later writes are undone.", point_text(c, &p));
     puts("Restoring the whole cluster:");

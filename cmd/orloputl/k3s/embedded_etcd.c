@@ -6,7 +6,6 @@
 #include <string.h>
 
 #include "base/encoding/text.h"
-#include "base/json/write.h"
 #include "cmd/orloputl/k3s/import_job.h"
 #include "cmd/orloputl/k3s/zip.h"
 #include "cmd/orloputl/output_file.h"
@@ -70,14 +69,12 @@ static void describe_source(struct import_job *job, const struct booted *b)
     const struct cluster_info *c = b->first->cluster;
     struct arena *a = &job->u->task.arena;
 
-    json_write_hex(&job->result, "sourceMember", b->member_id);
-    json_write_uint(&job->result, "sourceTerm", kv_view_term(b->first->view));
-    json_begin_object(&job->result, "sourceMembers");
+    job->result.source_member = text_printf(a, "%" PRIx64, b->member_id);
+    job->result.source_term = kv_view_term(b->first->view);
     for (const struct member_info *m = c->members; m < c->members + c->member_count; m++)
         if (m->peer_url_count > 0)
-            json_write_text(&job->result, text_printf(a, "%" PRIx64, m->id),
-                            text_printf(a, "%s=%s", m->name, m->peer_urls[0]));
-    json_end_object(&job->result);
+            variables_set(&job->source_members, text_printf(a, "%" PRIx64, m->id),
+                          text_printf(a, "%s=%s", m->name, m->peer_urls[0]));
 }
 
 static err_t save_snapshot(struct import_job *job, const char *data_dir, const char *path)
@@ -88,7 +85,7 @@ static err_t save_snapshot(struct import_job *job, const char *data_dir, const c
 
     if (err != OK)
         return err;
-    if (job->is_json)
+    if (job->u->request != NULL)
         describe_source(job, &m.booted);
     else if (m.booted.first->cluster->member_count > 1)
         buf_printf(
@@ -112,9 +109,9 @@ static err_t recover_to_snapshot(struct import_job *job, const char *snapshot)
                               data_dir = scratch_path(job, "recovered.part/data");
     struct output_file recovered = {0};
     struct etcd_member_options o = {.from = job->source,
-                                    .from_wal_dir = line_text(&job->u->line, "from-wal-dir"),
+                                    .from_wal_dir = job->u->options.from_wal_dir,
                                     .wal_dir = "",
-                                    .drop_v2_data = line_has(&job->u->line, "drop-v2-data"),
+                                    .drop_v2_data = job->u->options.drops_v2_data,
                                     .commit_all = true};
     struct etcd_member_result result;
     err_t err = output_dir_begin(job->u, path.text, &recovered);
@@ -123,7 +120,7 @@ static err_t recover_to_snapshot(struct import_job *job, const char *snapshot)
     if (err == OK)
         err = etcd_member_import(&job->u->task, &o, &result);
     if (err == ERR_LOCKED)
-        utl_fail(job->u, err, "%s is in use: stop k3s, RKE2 or etcd first", job->source);
+        (void)utl_fail(job->u, err, "%s is in use: stop k3s, RKE2 or etcd first", job->source);
     if (err == OK && result.dropped_v2_data)
         buf_printf(&job->warnings, "Warning: the data of the v2 API was not imported (--drop-v2-data).\n");
     if (err == OK && result.has_short_wal)

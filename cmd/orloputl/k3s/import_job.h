@@ -10,7 +10,7 @@
 #ifndef ORLOP_CMD_ORLOPUTL_K3S_IMPORT_JOB_H
 #define ORLOP_CMD_ORLOPUTL_K3S_IMPORT_JOB_H
 
-#include "cmd/orloputl/utl.h"
+#include "cmd/orloputl/first_rule.h"
 #include "server/builder/new_member.h"
 
 struct import_job {
@@ -20,9 +20,9 @@ struct import_job {
     int64_t bump_revision;      /* above 0 */
     uint64_t max_request_bytes; /* the server's default */
     struct new_member member;
-    bool is_json;        /* the result is for a program, which gets facts in place of advice */
-    struct buf result;   /* an open JSON object */
-    struct buf warnings; /* lines, printed if the import succeeds */
+    Orloputl__Import result;                         /* for a request, which gets facts in place of advice */
+    struct variables source_members, rule_obstacles; /* for that */
+    struct buf warnings;                             /* lines, printed if the import succeeds */
 };
 
 MUST_CHECK err_t import_kine_sqlite(struct import_job *job);

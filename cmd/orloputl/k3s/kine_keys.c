@@ -3,7 +3,6 @@
 #include <inttypes.h>
 
 #include "base/encoding/printable.h"
-#include "base/json/write.h"
 #include "base/mem.h"
 #include "server/dir/layout.h"
 #include "storage/kv/kv_load.h"
@@ -117,8 +116,8 @@ static void warn_of_oversized(const struct kine_keys *keys)
     const uint64_t limit = (keys->largest_update_bytes / MIB + 2) * MIB;
     struct arena scratch = {0};
 
-    if (keys->oversized_count > 0 && keys->job->is_json)
-        json_write_uint(&keys->job->result, "maxRequestBytes", limit);
+    if (keys->oversized_count > 0 && keys->job->u->request != NULL)
+        keys->job->result.request_bytes = (int64_t)limit;
     else if (keys->oversized_count > 0)
         buf_printf(&keys->job->warnings,
                    "Warning: %" PRIu64

@@ -6,6 +6,8 @@ LIB=$ROOT/deploy/package/lib
 export CCACHE_BASEDIR=$ROOT CCACHE_NOHASHDIR=1
 # shellcheck source=deploy/dependencies.sh
 . "$ROOT/deploy/dependencies.sh"
+# shellcheck source=deploy/profiles/profile.sh
+. "$ROOT/deploy/profiles/profile.sh"
 
 is_debian || die "this build uses Debian's libraries: install podman or Docker, and run ./dev package as a user who may use it; or use Debian 12 or 13"
 NATIVE=$(dpkg --print-architecture)

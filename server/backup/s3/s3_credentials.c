@@ -88,7 +88,7 @@ static err_t run_program(struct s3_credentials *c, const char *command, const at
     struct arena arena = {0};
     err_t err;
 
-    if (subprocess_run(&arena, &p))
+    if (subprocess_run(&arena, &p) || p.is_status_lost) /* then only the output tells whether it has succeeded */
         err = take_json(c, p.out, "SessionToken", "credential_process", report);
     else
         err = s3_fail(report, ERR_CONFIG, "credential_process failed (%s): %.*s",

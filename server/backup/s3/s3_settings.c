@@ -1,7 +1,7 @@
 /* The files of Amazon's tools are sections of "name = value". [default] and [other] of the file of
  * credentials are [default] and [profile other] of the file of settings; what is indented below a
  * name belongs to it. People save them as they like: with a byte-order mark, with the
- * line ends of Windows, with quotes and with a comment behind a value. */
+ * line ends of Windows, with quotes, with a comment behind a value, and with the no-break spaces of a web page. */
 #include <ctype.h>
 #include <errno.h>
 #include <pwd.h>
@@ -48,6 +48,45 @@ const char *s3_variable(char *const *variables, const char *name)
 
 /* --- text ---------------------------------------------------------------------------------------------------- */
 
+/* The bytes of the white space or invisible character at `text`, in UTF-8; or 0. */
+static size_t space_bytes(const char *text)
+{
+    static const char *const spaces[] = {"\u00a0", "\u2000", "\u2001", "\u2002", "\u2003", "\u2004",
+                                         "\u2005", "\u2006", "\u2007", "\u2008", "\u2009", "\u200a",
+                                         "\u200b", "\u202f", "\u205f", "\u3000", "\ufeff"};
+
+    if (isascii((unsigned char)*text))
+        return isspace((unsigned char)*text) != 0;
+    for (size_t i = 0; i < ARRAY_LEN(spaces); i++)
+        if (text_after(text, spaces[i]) != NULL)
+            return strlen(spaces[i]);
+    return 0;
+}
+
+/* As text_trim(), but for all of those. */
+static char *trim(char *text)
+{
+    char *end;
+
+    while (space_bytes(text) > 0)
+        text += space_bytes(text);
+    end = text;
+    for (char *c = text; *c != '\0'; c += space_bytes(c) ?: 1)
+        if (space_bytes(c) == 0)
+            end = c + 1;
+    *end = '\0';
+    return text;
+}
+
+static int indent_of(const char *line)
+{
+    int count = 0;
+
+    for (; space_bytes(line) > 0; line += space_bytes(line))
+        count += text_after(line, "\ufeff") == NULL; /* `cat` leaves the mark of the second file */
+    return count;
+}
+
 static char *unquote(char *text)
 {
     size_t len = strlen(text);
@@ -62,12 +101,15 @@ static char *unquote(char *text)
 /* Without a comment behind it. */
 static char *value_of(char *text)
 {
-    for (char *c = text; *c != '\0'; c++)
-        if ((*c == '#' || *c == ';') && c > text && isspace((unsigned char)c[-1])) {
+    for (char *c = text; *c != '\0'; c++) {
+        const char *after = c + space_bytes(c);
+
+        if (after != c && (*after == '#' || *after == ';')) {
             *c = '\0';
             break;
         }
-    return unquote(text_trim(text));
+    }
+    return unquote(trim(text));
 }
 
 /* --- the files ------------------------------------------------------------------------------------------------ */
@@ -93,14 +135,14 @@ static bool take_section(struct reading *r, char *line, bool credentials)
     if (end == NULL)
         return false;
     *end = '\0';
-    name = text_trim(name);
-    rest = name + strcspn(name, " \t");
+    name = trim(name);
+    for (rest = name; *rest != '\0' && space_bytes(rest) == 0;)
+        rest++;
     if (credentials || strcmp(name, "default") == 0)
         snprintf(r->section, sizeof r->section, "profile %s", unquote(name));
-    else if (*rest != '\0') {
-        *rest = '\0';
-        snprintf(r->section, sizeof r->section, "%.32s %.200s", name, unquote(text_trim(rest + 1)));
-    } else
+    else if (*rest != '\0')
+        snprintf(r->section, sizeof r->section, "%.*s %.200s", (int)(rest - name), name, unquote(trim(rest)));
+    else
         snprintf(r->section, sizeof r->section, "%s", name);
     r->indent = -1;
     add_record(r, "", "");
@@ -121,15 +163,18 @@ static bool take_setting(struct reading *r, char *line, int indent)
     if (*sign == '\0' || sign == line)
         return inside; /* more of a value that goes over several lines: none of ours does */
     *sign = '\0';
-    name = text_trim(line);
-    for (char *c = name; *c != '\0'; c++)
+    name = trim(line);
+    for (char *c = name; *c != '\0'; c++) {
+        if (!isascii((unsigned char)*c)) /* it may look like a setting's name, and would be ignored */
+            return false;
         *c = (char)tolower((unsigned char)*c);
+    }
     snprintf(full, sizeof full, "%s%s%.90s", inside ? r->parent : "", inside ? "." : "", name);
     if (!inside) {
         snprintf(r->parent, sizeof r->parent, "%.63s", name);
         r->indent = indent;
     }
-    add_record(r, full, is_command(full) ? text_trim(sign + 1) : value_of(sign + 1));
+    add_record(r, full, is_command(full) ? trim(sign + 1) : value_of(sign + 1));
     return true;
 }
 
@@ -143,13 +188,15 @@ static err_t take_lines(char *text, const char *path, bool credentials, struct b
 
         text = *end == '\0' ? NULL : end + 1 + (end[0] == '\r' && end[1] == '\n');
         *end = '\0';
-        start = text_trim(line);
+        start = trim(line);
         if (*start == '[')
             good = take_section(&r, start, credentials);
         else if (*start != '\0' && *start != '#' && *start != ';')
-            good = r.section[0] != '\0' && take_setting(&r, start, (int)(start - line));
+            good = r.section[0] != '\0' && take_setting(&r, start, indent_of(line));
         if (!good)
-            return s3_fail(report, ERR_CONFIG, "%s, line %d: expected \"[section]\" or \"name = value\"", path, number);
+            return s3_fail(report, ERR_CONFIG,
+                           "%s, line %d: expected \"[section]\" or \"name = value\", with a name in ASCII", path,
+                           number);
     }
     return OK;
 }

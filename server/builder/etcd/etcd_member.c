@@ -130,7 +130,7 @@ static err_t survey(struct task *task, struct source *s)
             if (all.items[k].index <= s->state.commit && all.items[k].index >= s->snapshot.index)
                 s->snapshot = all.items[k];
     } else {
-        walk_error(task, w, err);
+        (void)walk_error(task, w, err);
     }
     mem_free(all.items);
     raft_log_walk_free(w);
@@ -237,7 +237,7 @@ static err_t copy_log(struct task *task, const struct source *s, const struct ne
         last.commit = applied;
     err = raft_log_create(&o, &c->log);
     if (err != OK)
-        task_fail(task, err, "cannot write the new WAL: %s", err_text(err));
+        (void)task_fail(task, err, "cannot write the new WAL: %s", err_text(err));
     if (err == OK)
         err = copy_entries(c, s);
     if (err == OK && c->last_index < last.commit)

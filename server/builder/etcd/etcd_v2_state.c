@@ -86,9 +86,9 @@ err_t etcd_v2_state_read(struct task *task, const struct etcd_v2_source *from, s
     for (size_t i = 0; err == OK && i < all.count; i++) {
         err = v2_store_apply(out, &all.items[i], is_listed, &source);
         if (err != OK)
-            task_fail(task, err,
-                      "the WAL in %s is corrupt: the membership change in entry %" PRIu64 " cannot be decoded",
-                      from->wal, all.items[i].index);
+            (void)task_fail(task, err,
+                            "the WAL in %s is corrupt: the membership change in entry %" PRIu64 " cannot be decoded",
+                            from->wal, all.items[i].index);
     }
     mem_free(all.items);
     arena_deinit(&all.arena);

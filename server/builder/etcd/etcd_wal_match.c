@@ -174,7 +174,7 @@ err_t etcd_wal_match_check(struct task *task, const struct etcd_wal_match *m)
         return refuse(task, m, "they have no member in common");
     err = find_last_put(m, &arena, &put);
     if (err != OK)
-        task_fail(task, err, "cannot read the new database: %s", err_text(err));
+        (void)task_fail(task, err, "cannot read the new database: %s", err_text(err));
     else if (put.revision != 0 || m->summary->revision == 1)
         err = check_last_put(task, m, &put);
     arena_deinit(&arena);

@@ -5,9 +5,10 @@ import { toBase64 } from "/dashboard/bytes.js";
 let token = null;
 
 export class Refused extends Error {
-  constructor(status, message) {
+  constructor(status, message, reason) {
     super(message);
     this.status = status;
+    this.reason = reason;
   }
 }
 
@@ -21,20 +22,31 @@ async function ask(path, options) {
     throw new Refused(0, "This member is not responding.");
   }
   if (answer.ok) return JSON.parse(text);
-  let message = text;
+  let body = {};
   try {
-    message = JSON.parse(text).message ?? JSON.parse(text).reason ?? text;
+    body = JSON.parse(text) ?? {};
   } catch {
     // plain text
   }
-  throw new Refused(answer.status, message.trim() || `status ${answer.status}`);
+  throw new Refused(answer.status, (body.message ?? body.error ?? body.reason ?? text).trim() || `status ${answer.status}`, body.reason);
 }
 
 const post = (path, body) => ask(path, { method: "POST", body: JSON.stringify(body) });
 
-export const state = () => ask("/dashboard.json");
+/** `receivedAt` is of performance.now(). */
+export const state = async () => ({ ...(await ask("/dashboard.json")), receivedAt: performance.now() });
 
 export const clients = () => ask("/orlop/clients");
+
+/** The values of `query` are encoded already. */
+export const changes = (name, query) => ask(`/orlop/changes/${name}?${Object.entries(query).map((pair) => pair.join("=")).join("&")}`);
+
+let cancelled = Promise.resolve(); // a read must not overtake the cancellation of the one before
+
+export const readChanges = (sinceMs) => cancelled.then(() => post(`/orlop/changes/read?since_ms=${sinceMs}`, {}));
+
+/** It outlives the page. If it fails, the read ends when nobody asks for its progress. */
+export const cancelChanges = () => (cancelled = ask("/orlop/changes/cancel", { method: "POST", keepalive: true }).catch(() => {}));
 
 /** Needs no login. */
 export const lacksLeader = () => ask("/health?exclude=NOSPACE&exclude=CORRUPT").then(() => false, (error) => error.message === "RAFT NO LEADER");

@@ -1,6 +1,6 @@
 // Keys and values are bytes: base64 on the wire, text where they are text.
 
-export const SLASH = 47;
+export const SLASH = 47, ZERO = Uint8Array.of(0);
 
 export function fromBase64(base64) {
   const text = atob(base64 ?? ""), bytes = new Uint8Array(text.length);
@@ -60,6 +60,9 @@ export function show(bytes) {
   const text = decodeAll(bytes), name = escapeText(text).replace(/ {2,}/g, (spaces) => ESCAPES[32].repeat(spaces.length));
   return text === text.normalize() ? name : name.replace(/\p{M}/gu, escapeCharacter); // such accents look like composed ones
 }
+
+/** A line of a difference, whose two sides must not look the same. */
+export const showInvisible = (line) => line.replace(/[\r\p{Cf}\p{Default_Ignorable_Code_Point}\u0300-\u036f]|[^\P{Z} ]|[ \t]$/gu, escapeCharacter);
 
 /** A value that is not text. It keeps its indentation, and a line ends after each escaped newline. */
 export const showBinary = (bytes) => escapeText(decodeAll(bytes)).replaceAll(ESCAPES[10], `${ESCAPES[10]}\n`);

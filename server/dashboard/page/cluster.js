@@ -1,17 +1,15 @@
 // The cluster view: health, totals, members, requests and prefixes.
 
-import { link } from "/dashboard/address.js";
 import { clients } from "/dashboard/api.js";
-import { fromBase64, show } from "/dashboard/bytes.js";
 import { busiestClients } from "/dashboard/clients.js";
 import { chart } from "/dashboard/chart.js";
-import { choice, count, duration, el, meter, rate, size, table } from "/dashboard/dom.js";
-import { headline, quorumIsLost, withCode } from "/dashboard/health.js";
+import { count, duration, el, meter, sentence, size } from "/dashboard/dom.js";
+import { headline, quorumIsLost } from "/dashboard/health.js";
 import { members } from "/dashboard/members.js";
+import { prefixes } from "/dashboard/prefixes.js";
 import { charts, slowRequests } from "/dashboard/requests.js";
 
-const QUOTA_FULL = 0.8, HISTORY_BYTES_MIN = 100000;
-const RATE_S_MIN = 4; // the member's time comes in whole seconds
+const QUOTA_FULL = 0.8;
 const CONSISTENCY = { verified: ["verified", "equal on running members"], partial: ["partial", "only keys are compared"], unknown: ["unknown", "no recent result"],
   different: ["different", "members disagree"] };
 
@@ -39,68 +37,17 @@ function tiles(s) {
     tile("Consistency check", ...(CONSISTENCY[s.health.consistency] ?? ["not needed", "single member"])));
 }
 
-const sizeChart = (s, redraw) => chart({ id: "size", redraw, title: "Database size", note: `${s.name}, last hour`, unit: "with history", tick: size, show: size,
+const sizeChart = (s, redraw) => chart({ id: "size", redraw, title: "Database size", note: `${s.name}, last hour`, unit: "with history", tick: size, show: size, least: 1000,
   every: s.hour_every_s, now: s.now, range: 3600, lines: [{ label: "Size", values: s.hour_db_bytes }],
   limit: s.quota_bytes > 0 ? { label: "Quota", value: s.quota_bytes } : undefined });
 
-/** Writes and reads per second, since the previous refresh. */
-let before = { at: 0, rows: new Map() }, rates = new Map();
-
-function prefixRates(s) {
-  const rows = new Map(s.usage.prefixes.map((p) => [p.prefix, p]));
-  if (s.now >= before.at + RATE_S_MIN || s.now < before.at) {
-    const growth = (now, old) => Math.max(0, now - old) / (s.now - before.at);
-    rates = new Map([...rows].map(([prefix, p]) => {
-      const old = before.rows.get(prefix) ?? p;
-      return [prefix, { writes: growth(p.writes, old.writes), reads: growth(p.reads, old.reads) }];
-    }));
-    before = { at: s.now, rows };
-  }
-  return (p) => rates.get(p.prefix) ?? { writes: 0, reads: 0 };
-}
-
-let order = "bytes";
-const ORDERS = [["bytes", "Largest"], ["busy", "Busiest"]];
-
-/** The sizes of prefixes count only current keys, so they mislead when most of the database is history. */
-function historyWarning(s) {
-  const history = s.db_bytes - s.db_bytes_in_use;
-  return history > Math.max(s.db_bytes_in_use, HISTORY_BYTES_MIN) && [
-    el("strong", {}, "History fills the store."), ` Old versions of keys take ${size(history)} of ${size(s.db_bytes)}, and the sizes of prefixes leave them out. `,
-    withCode("`orlopctl du --history --depth 2` shows who wrote them.")];
-}
-
-function prefixes(s, redraw) {
-  const about = { id: "prefixes", title: "Prefixes", warning: historyWarning(s) };
-  if (!s.counts_usage) return table({ ...about, empty: "Start the members with --usage-prefix-depth 2 to see size and load by prefix." });
-  if (s.usage === undefined) return table({ ...about, empty: "Prefixes are shown only to users who may read every key." });
-  if (!s.usage.counted) return table({ ...about, empty: "The member is counting its keys. This takes a moment after a start." });
-  const speed = prefixRates(s), all = s.usage.prefixes.filter((p) => p.keys > 0 || p.writes + p.reads > 0);
-  const busy = (p) => speed(p).writes + speed(p).reads;
-  const largest = Math.max(1, ...all.map((p) => p.bytes));
-  all.sort((a, b) => (order === "busy" && busy(b) - busy(a)) || b.bytes - a.bytes);
-  const rows = all.slice(0, 15).map((p) => {
-    const prefix = fromBase64(p.prefix);
-    return [prefix.length === 0 ? "(no prefix)" : link("keys", prefix, show(prefix)),
-      [meter(p.bytes / largest, 1), el("span", { class: "size" }, size(p.bytes))], count(p.keys), rate(speed(p).writes), rate(speed(p).reads)];
-  });
-  const others = s.usage.others;
-  if (all.length > 15 || others.keys > 0) {
-    const rest = all.slice(15), sum = (name) => rest.reduce((total, p) => total + p[name], others[name]);
-    rows.push([others.keys > 0 ? "all others" : `${count(rest.length)} more`, size(sum("bytes")), count(sum("keys")), "", ""]);
-  }
-  return table({ ...about, rows, empty: "There are no keys yet.", control: choice("order", "Order", ORDERS, order, (value) => { order = value; redraw(); }),
-    note: s.members.length > 1 && `Reads are those served by ${s.name}.`,
-    columns: [["Prefix"], ["Size", "number scale"], ["Keys", "number"], ["Writes/s", "number"], ["Reads/s", "number"]] });
-}
-
-export function clusterView({ redraw }) {
+export function clusterView(address, { redraw }) {
   let page;
 
   function clientTable(s, failure) {
-    if (!s.shows_clients) return busiestClients(undefined, "Shown only to those who may read every key.");
-    if (failure !== null) return busiestClients(undefined, failure.message);
-    return busiestClients(page, el("span", { class: "loading" }, "Loading…"));
+    if (!s.shows_clients) return busiestClients(undefined, "Shown only to those who may read every key.", redraw);
+    if (failure !== null) return busiestClients(undefined, sentence(failure.message), redraw);
+    return busiestClients(page, el("span", { class: "loading" }, "Loading…"), redraw);
   }
 
   return {

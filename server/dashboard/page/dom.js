@@ -64,6 +64,9 @@ export function minute(unix, now = unix) {
   return date.toLocaleString([], { ...(today ? {} : { month: "short", day: "numeric" }), hour: "2-digit", minute: "2-digit", hourCycle: "h23" });
 }
 
+/** A message of the member or of the proxy, which may lack its capital and its full stop. */
+export const sentence = (text) => text.replace(/^[a-z](?=[a-z]* )/, (letter) => letter.toUpperCase()).replace(/(?<![.!?])$/, ".");
+
 export const plural = (n, noun) => `${count(n)} ${noun}${n === 1 ? "" : "s"}`;
 
 /** Buttons of which one is pressed; `options` are [value, label]. */

@@ -1,7 +1,7 @@
 // The headline and the findings. The server decides them, so that every member's page agrees.
 
 import { downtime } from "/dashboard/members.js";
-import { el, plural } from "/dashboard/dom.js";
+import { el, plural, sentence } from "/dashboard/dom.js";
 
 const SHOWN_ELSEWHERE = ["one_voter", "backup_off", "learner", "data_partial"];  // by the headline, a tile or the member table
 
@@ -71,7 +71,7 @@ export const withCode = (text) => text.split(/`([^`]*)`/).map((part, i) => (i % 
 function items(s, findings) {
   const alike = (a, b) => a.code === b.code && a.help === b.help;
   return findings.filter((f, i) => findings.findIndex((other) => alike(f, other)) === i).map((f) =>
-    el("li", { class: f.level, "data-key": f.code }, el("strong", {}, withCode(sentences(s, findings.filter((other) => alike(f, other))))), " ", withCode(f.help)));
+    el("li", { class: f.level, "data-key": f.code }, el("strong", {}, withCode(sentences(s, findings.filter((other) => alike(f, other))))), " ", f.help && withCode(sentence(f.help))));
 }
 
 export function headline(s) {
@@ -82,5 +82,6 @@ export function headline(s) {
     el("h1", { id: "headline" }, s.stale ? "Status unknown" : alone ? status(s) : `${status(s)}: ${tolerance(h)}`),
     el("p", {}, `${h.voters_up} of ${plural(h.voters, "voting member")} ${lost ? `reachable from ${s.name}` : "up"}; quorum is ${h.quorum}. `,
       lost && withCode(h.findings.find((f) => f.code === "quorum_lost").help)),
-    findings.length > 0 && el("ul", {}, items(s, findings)));
+    findings.length > 0 && el("ul", {}, items(s, findings)),
+    !lost && el("p", { class: "note" }, withCode("These are the members' own checks. `orlopctl doctor` also checks the host that it runs on, such as its recovery file.")));
 }

@@ -2,8 +2,8 @@
 
 import { link, navigate } from "/dashboard/address.js";
 import { range } from "/dashboard/api.js";
-import { SLASH, fromShown, show } from "/dashboard/bytes.js";
-import { el } from "/dashboard/dom.js";
+import { SLASH, ZERO, endOf, fromBase64, fromShown, join, show, toBase64 } from "/dashboard/bytes.js";
+import { el, sentence } from "/dashboard/dom.js";
 import { folderPanel } from "/dashboard/folder.js";
 import { quorumIsLost } from "/dashboard/health.js";
 import { valuePanel } from "/dashboard/value.js";
@@ -33,9 +33,23 @@ const finder = (current) => el("form", { class: "finder", role: "search", onsubm
   el("input", { type: "search", name: "key", value: show(current), placeholder: "/registry/pods/", autocapitalize: "none", autocomplete: "off", spellcheck: "false", "aria-label": "Key or prefix" }),
   el("button", { type: "submit" }, "Go"));
 
+/** A key, a prefix, or any other range. */
+function readable({ key, end }) {
+  const from = fromBase64(key), name = show(from);
+  if (end === toBase64(join(from, ZERO))) return link("key", from, name);
+  if (end === toBase64(endOf(from))) return link("keys", from, name);
+  return [`from ${name} `, end === "" ? "on" : `to before ${show(fromBase64(end))}`];
+}
+
+function forbidden({ readable: ranges = [] }) {
+  if (ranges.length === 0) return el("p", { class: "empty" }, "You have no permission to read any key.");
+  return [el("p", { class: "empty" }, "You have no permission to read this. Your roles allow:"),
+    el("ul", { class: "readable" }, ranges.map((span) => el("li", {}, readable(span))))];
+}
+
 function why(s, failure) {
-  if (failure.status === 403) return "You have no permission to read this. Enter a key or prefix that your roles allow.";
-  return [el("strong", {}, quorumIsLost(s) ? "Keys cannot be read while the quorum is lost." : failure.message), " Retrying every few seconds."];
+  if (failure.status === 403) return forbidden(s);
+  return el("p", { class: "empty" }, el("strong", {}, quorumIsLost(s) ? "Keys cannot be read while the quorum is lost." : sentence(failure.message)), " Retrying every few seconds.");
 }
 
 const hiddenKeys = () => el("section", { class: "card" }, el("h1", {}, "Keys"),
@@ -50,8 +64,8 @@ export function keysView({ isKey, bytes }, page) {
     },
     draw(s, failure) {
       if (!s.shows_keys) return hiddenKeys();
-      const { content, below } = failure !== null ? { content: el("p", { class: "empty" }, why(s, failure)) }
-        : panel.draw() ?? { content: el("p", { class: "loading" }, "Loading…") };
+      const { content, below } = failure !== null ? { content: why(s, failure) }
+        : panel.draw(s) ?? { content: el("p", { class: "loading" }, "Loading…") };
       return [el("h1", { class: "hidden" }, "Keys"), finder(bytes), el("section", { class: "card", "aria-label": isKey ? "Key" : "Folder" }, crumbs(bytes, isKey), content), below];
     },
   };

@@ -1,4 +1,4 @@
-// The type and metadata of a Kubernetes object in protobuf, with the same fields as orlopctl (cmd/orlopctl/print/kubernetes.h).
+// The type and metadata of a Kubernetes object in protobuf, with the same fields as orlopctl (cmd/orlopctl/objects/kubernetes.h).
 
 import { show, startsWith } from "/dashboard/bytes.js";
 
@@ -46,7 +46,7 @@ function list(message, number, convert = string) {
 }
 
 // These annotations hold the whole object as it was once applied, with a Secret's data.
-const APPLIED_COPIES = ["kubectl.kubernetes.io/last-applied-configuration", "kapp.k14s.io/original"];
+const APPLIED_COPIES = ["kubectl.kubernetes.io/last-applied-configuration", "kapp.k14s.io/original", "objectset.rio.cattle.io/applied"];
 
 function map(message, number) {
   const entries = list(message, number, (entry) => [string(part(entry, 1)), string(part(entry, 2))]);
@@ -60,7 +60,9 @@ const META = [[1, "name", text], [2, "generateName", text], [3, "namespace", tex
 export function kubernetesObject(value) {
   if (!startsWith(value, MAGIC)) return null;
   const object = value.subarray(MAGIC.length), type = part(object, 1), meta = part(part(object, 2), 1);
-  return { apiVersion: text(type, 1), kind: text(type, 2), metadata: Object.fromEntries(META.map(([number, name, read]) => [name, read(meta, number)])) };
+  const kind = text(type, 2), metadata = Object.fromEntries(META.map(([number, name, read]) => [name, read(meta, number)]));
+  if (kind === "Secret") for (const name in metadata.annotations) metadata.annotations[name] = "(masked)"; // any controller may copy the data there
+  return { apiVersion: text(type, 1), kind, metadata };
 }
 
 /** Kubernetes keeps its Secrets there, whatever its own prefix is. */

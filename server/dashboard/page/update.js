@@ -1,5 +1,7 @@
 // Updating the page in place. A view describes itself with new nodes, and only the differences are applied. What did not
 // change keeps its node, and with it the focus, the selection, the scroll position and what was typed.
+//
+// A long part need not be described again: an element whose data-stamp is unchanged stays as it is, with its children.
 
 import { handlers, present } from "/dashboard/dom.js";
 
@@ -13,6 +15,7 @@ function updateNode(node, wanted) {
     if (node.data !== wanted.data) node.data = wanted.data;
     return;
   }
+  if (wanted.hasAttribute("data-stamp") && wanted.dataset.stamp === node.dataset.stamp) return;
   for (const name of node.getAttributeNames()) if (!wanted.hasAttribute(name)) node.removeAttribute(name);
   for (const { name, value } of wanted.attributes) if (node.getAttribute(name) !== value) node.setAttribute(name, value);
   for (const name of Object.keys(handlers.get(node) ?? {})) node[name] = null;

@@ -2,9 +2,10 @@
 
 import { link } from "/dashboard/address.js";
 import { Refused, WITHOUT_VALUE, leaseOf, range } from "/dashboard/api.js";
-import { decode, fromBase64, showBinary } from "/dashboard/bytes.js";
+import { decode, fromBase64, showBinary, showInvisible } from "/dashboard/bytes.js";
 import { compare, unfold } from "/dashboard/diff.js";
 import { count, el, size } from "/dashboard/dom.js";
+import { withCode } from "/dashboard/health.js";
 import { isSecret, kubernetesObject, kubernetesTitle } from "/dashboard/kubernetes.js";
 
 const VERSIONS = 20, SHOWN_LENGTH_MAX = 200000, CONTEXT = 3;
@@ -39,14 +40,21 @@ function difference(before, after) {
   return shown.reduce((sum, l) => sum + l.text.length, 0) > 2 * SHOWN_LENGTH_MAX ? null : shown;
 }
 
-function changes(before, after) {
+/** For a change that this view cannot show. */
+function elsewhere(s, why, before, after) {
+  const way = s.managed ? ["Under ", withCode("`orlopctl dashboard`"), ", ", link("changes", fromBase64(after.key), "Changes"), " shows what differs."]
+    : withCode(`\`orlopctl diff ${before.mod_revision} ${after.mod_revision}\` shows what differs.`);
+  return el("p", { class: "empty" }, why, " ", way);
+}
+
+function changes(s, before, after) {
   if (before.value === after.value) return el("p", { class: "empty" }, "The value did not change.");
   const lines = cached(differences, after, () => difference(before, after));
-  if (lines === null) return el("p", { class: "empty" }, "These values are too long to compare here. Use orlopctl diff.");
-  if (lines.every((l) => l.kind === "gap")) return el("p", { class: "empty" }, "The value changed only in parts that are not shown here.");
+  if (lines === null) return elsewhere(s, "These values are too long to compare here.", before, after);
+  if (lines.every((l) => l.kind === "gap")) return elsewhere(s, "The value changed only in parts that are not shown here.", before, after);
   const words = { same: " ", old: "−", new: "+" }, spoken = { old: "removed: ", new: "added: " };
   return el("pre", { class: "diff", tabindex: 0, "aria-label": "What changed" }, lines.map((l) => (l.kind === "gap" ? el("span", { class: "gap" }, "⋯\n")
-    : el("span", { class: l.kind }, el("span", { "aria-hidden": "true" }, words[l.kind], " "), spoken[l.kind] && el("span", { class: "hidden" }, spoken[l.kind]), `${l.text}\n`))));
+    : el("span", { class: l.kind }, el("span", { "aria-hidden": "true" }, words[l.kind], " "), spoken[l.kind] && el("span", { class: "hidden" }, spoken[l.kind]), `${l.kind === "same" ? l.text : showInvisible(l.text)}\n`))));
 }
 
 /** Newest first, up to VERSIONS; `end` says why there are no older ones. Those in `known` are not read again. */
@@ -68,15 +76,19 @@ async function versionsOf(key, newest, known, options) {
   return { found, end: "For older versions, run orlopctl get --history." };
 }
 
-/** `chosen` is a revision. Without it, the newest change is shown. */
-function history({ found, end }, secret, chosen, choose) {
-  const index = found.findIndex((kv) => kv.mod_revision === chosen), at = secret ? -1 : index < 0 && found.length > 1 ? 0 : index;
-  const button = (kv, i) => el("button", { type: "button", "data-key": kv.mod_revision, "aria-pressed": String(i === at), disabled: secret, onclick: () => choose(kv.mod_revision) },
-    el("strong", {}, `Revision ${count(Number(kv.mod_revision))}`), ` version ${count(Number(kv.version))}`);
+/** `chosen` is a version with the one before it. It stays when newer ones push it off the list. Without it, the newest change is shown. */
+function history(s, { found, end }, secret, chosen, choose) {
+  const listed = found.map((kv, i) => ({ kv, before: found[i + 1] })), revision = chosen?.kv.mod_revision;
+  const all = chosen === undefined || found.some((kv) => kv.mod_revision === revision) ? listed : [...listed, chosen];
+  const shown = secret ? undefined : chosen ?? (found.length > 1 ? listed[0] : undefined);
+  const button = (version) => el("button", { type: "button", "data-key": version.kv.mod_revision, "aria-pressed": String(version.kv.mod_revision === shown?.kv.mod_revision),
+    disabled: secret, onclick: () => choose(version) },
+  el("strong", {}, `Revision ${count(Number(version.kv.mod_revision))}`), ` version ${count(Number(version.kv.version))}`);
   return el("section", { class: "card", "aria-labelledby": "history" }, el("h2", { id: "history" }, "History"),
     el("p", { class: "note" }, found.length > 1 && !secret && "Each version shows what it changed. ", end),
-    el("div", { class: "versions", role: "group", "aria-label": "Versions" }, found.map(button)),
-    el("div", { "aria-live": "polite" }, at >= 0 && (at + 1 < found.length ? changes(found[at + 1], found[at]) : value(found[at]))));
+    el("div", { class: "versions", role: "group", "aria-label": "Versions" }, all.map(button)),
+    el("div", { "aria-live": "polite" }, chosen && el("p", { class: "note" }, `Revision ${count(Number(revision))}:`),
+      shown && (shown.before ? changes(s, shown.before, shown.kv) : value(shown.kv))));
 }
 
 function facts(kv, secret) {
@@ -99,8 +111,8 @@ export function valuePanel(key, { redraw, reload }) {
     reload();
   }
 
-  function choose(revision) {
-    chosen = revision;
+  function choose(version) {
+    chosen = version;
     redraw();
   }
 
@@ -114,12 +126,12 @@ export function valuePanel(key, { redraw, reload }) {
       redraw(); // the older versions may take long
       loaded.versions = await versionsOf(key, kv, known, options);
     },
-    draw() {
+    draw(s) {
       if (loaded === null) return null;
       const { kv, secret, versions } = loaded;
       if (kv === undefined) return { content: [el("p", { class: "empty" }, "This key does not exist."), link("keys", key, "List keys with this prefix")] };
       const withheld = [el("p", {}, "This is a Kubernetes Secret. Its value has not been loaded."), el("button", { type: "button", onclick: reveal }, "Show the value")];
-      return { content: [facts(kv, secret), secret ? withheld : value(kv)], below: versions && history(versions, secret, chosen, choose) };
+      return { content: [facts(kv, secret), secret ? withheld : value(kv)], below: versions && history(s, versions, secret, chosen, choose) };
     },
   };
 }

@@ -30,8 +30,8 @@ enum {
     SAVE_MS = 20000,
     CATCH_UP_MS = 20000,
     REOPEN_MS = 5000,
-    RECENT_MS =
-        2 * BACKUP_QUIET_MARK_MS, /* a backup of this age is about as new as frequent flushes keep the database */
+    /* a backup of this age is about as new as frequent flushes keep the database */
+    RECENT_MS = 2 * BACKUP_QUIET_MARK_MS,
     DRAIN_POLL_MS = 20,
     TICK_MS = 1000,
     /* The leader's report: the age in milliseconds BE8, verified_unix_s BE8, failing, the writer ID BE8 (0: not
@@ -391,6 +391,9 @@ static err_t check(struct server_backup *b, struct log_step *l)
         err = backup_copies_check(l->target, l->step.writer, &l->catalog);
     if (err == OK && l->choice.detail != NULL)
         l->choice.err = test_choice(b, l, l->choice_report, sizeof l->choice_report);
+    l->verified_unix_ms = backup_notes_have_doubt(&l->catalog)
+                              ? 0
+                              : backup_notes_verified_unix_ms(&l->catalog, b->store->booted.cluster_id, l->step.writer);
     l->other_logs = digest_other_logs(&l->catalog, l->step.writer);
     backup_excerpt_take(&l->catalog, b->store->booted.cluster_id, l->step.writer, &l->excerpt);
     return err;
@@ -483,6 +486,8 @@ static void checked(struct server_backup *b, struct log_step *l, uint64_t now_ms
 {
     if (l->err == OK)
         server_backup_saw_target(b, l->target, 0);
+    if (l->err == OK && b->settings->verify_every_ms != 0) /* an earlier run or leader may have verified it */
+        b->stats.verified_unix_s = max_u64(b->stats.verified_unix_s, l->verified_unix_ms / 1000);
     if (backup_writer_checked(b->writer, now_ms, l->err, &l->excerpt)) {
         b->stats.failures++;
         server_backup_note(b, (struct backup_event){.kind = BACKUP_ON_VANISHED});
@@ -1074,6 +1079,23 @@ void server_backup_flush(struct server_backup *b, uint64_t timeout_ms, void (*do
     assert(b->life == BACKUP_RUNNING || b->life == BACKUP_STOPPING || b->life == BACKUP_PAUSED);
     b->life = BACKUP_FLUSHING;
     begin_last_upload(b, timeout_ms, done, ctx);
+}
+
+/* A short run consists of recent entries only, so their hold would keep the whole WAL, run after run. On a full disk they are
+ * given up even if the target lacks them, as they would be after a few more seconds. */
+void server_backup_release_wal(struct server_backup *b)
+{
+    uint64_t needed;
+
+    if (b == NULL)
+        return;
+    hold_wal(b);
+    needed = backup_writer_hold(b->writer);
+    if (node_disk(b->node).level >= DISK_FULL)
+        needed = UINT64_MAX;
+    else if (!b->space.state.is_paused && backup_writer_uploaded(b->writer) != BACKUP_NO_INDEX)
+        needed = max_u64(needed, backup_writer_uploaded(b->writer));
+    stage_hold_log(b->store->booted.stage, STAGE_HOLD_BACKUP, needed);
 }
 
 void server_backup_stop(struct server_backup *b)

@@ -15,8 +15,6 @@
 #include "server/net/loop/runtime.h"
 #include "server/peers/peers.h"
 
-#define BACKUP_CAPABILITY "backup-3" /* a leader of 0.12.0 compresses its log only if all peers announce it */
-
 struct server_backup;
 struct shared_state;
 
@@ -48,6 +46,8 @@ const char *server_backup_shortfall(const struct server_backup *b);
  * and calls `done`. The backup then pauses until the next call, or until server_backup_finish(), which also
  * cancels one that is under way. */
 void server_backup_flush(struct server_backup *b, uint64_t timeout_ms, void (*done)(void *ctx), void *ctx);
+/* After the last upload: the WAL need keep only what the target may lack. */
+void server_backup_release_wal(struct server_backup *b);
 /* Before the runtime is freed. It interrupts the work on other threads. */
 void server_backup_stop(struct server_backup *b);
 void server_backup_free(struct server_backup *b); /* after the node, before the store */

@@ -29,6 +29,7 @@ struct log_step {
     struct backup_object newest;   /* LOOK: the last log of the last writer */
     bool has_doubt;                /* LOOK: backup_notes_have_doubt() */
     struct backup_excerpt excerpt; /* CHECK */
+    uint64_t verified_unix_ms;     /* CHECK: backup_notes_verified_unix_ms(), or 0 if there is a doubt */
     uint64_t other_logs;           /* CHECK: as in struct server_backup */
     struct backup_event choice;    /* CHECK: with a `detail` if the choice of a restore is to be tested */
     char choice_report[768];

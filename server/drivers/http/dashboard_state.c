@@ -222,6 +222,22 @@ static bool may_read(const void *user, struct bytes key)
     return auth_user_may(user, AUTH_READ, key, (struct bytes){0});
 }
 
+/* Where a user who may not read every key can begin. A span without an end has an empty one. */
+static void add_readable(struct buf *out, const struct auth_user *user)
+{
+    enum { SPANS_MAX = 100 };
+    const struct key_spans *spans = &user->keys[AUTH_READ];
+
+    json_begin_array(out, "readable");
+    for (size_t i = 0; i < spans->count && i < SPANS_MAX; i++) {
+        json_begin_object(out, NULL);
+        json_write_base64(out, "key", spans->items[i].from);
+        json_write_base64(out, "end", spans->items[i].to);
+        json_end_object(out);
+    }
+    json_end_array(out);
+}
+
 static void add_slow(struct buf *out, const struct dashboard_sources *page, const struct auth_user *user,
                      bool reads_all)
 {
@@ -268,6 +284,9 @@ void dashboard_state(const struct member_facts *f, const struct dashboard_source
     json_write_bool(out, "auth", node_auth(f->node)->enabled);
     if (user != NULL)
         json_write_styled(out, "user", user->item.name, JSON_STYLE_PLAIN);
+    if (page->shows_keys && !reads_all)
+        add_readable(out, user);
+    json_write_bool(out, "managed", *f->config->managed_dir != '\0');
     add_members(out, f, &view, &raft);
     add_health(out, &view, &arena);
     add_alarms(out, f);

@@ -10,6 +10,7 @@
 #include "server/managed/keeper.h"
 #include "server/net/http/route_table.h"
 #include "server/node/health/node_readiness.h"
+#include "server/node/node_clocks.h"
 #include "storage/kv/kv_origin.h"
 
 enum { RETRY_MS = 5000, ADDRESS_EVERY_MS = 5000, REQUEST_MS = 4000, CALLS_MAX = 64 };
@@ -21,6 +22,12 @@ struct upkeep {
     uint64_t generation;
     int64_t due_s;
     const char *problem, *address;
+};
+
+struct role_request {
+    struct node_request request;
+    struct server_managed *m;
+    bool is_pending;
 };
 
 struct server_managed {
@@ -38,8 +45,8 @@ struct server_managed {
     uint64_t tried_generation, refresh_ms, address_ms;
     int64_t due_s;
 
-    struct node_request role; /* of a certificate */
-    bool role_is_proposed;
+    struct role_request roles[ROLE_CHANGES_MAX]; /* of certificates */
+    size_t pending_roles;
 
     struct list waiting; /* calls, for the upkeep of their generation */
     size_t call_count;
@@ -88,6 +95,8 @@ static struct keeper_facts facts(const struct server_managed *m)
     f.member_id = node_header(n).member_id;
     f.term = raft.term;
     f.leaderless_ms = node_leaderless_ms(n);
+    f.agreed_unix_ms = node_agreed_unix_ms(m->o.node);
+    f.changes_roles = m->pending_roles > 0;
     f.cannot_store = node_cannot_store(n);
     f.has_one_copy = raft.witness.one_copy;
     f.serves = !m->is_ending && node_is_ready(n) && node_has_leader(n) && !node_is_learner(n) &&
@@ -435,31 +444,35 @@ static bool is_connected(void *ctx, uint64_t member_id)
     return node_connected_ms(((const struct server_managed *)ctx)->o.node, member_id) > 0;
 }
 
-/* After a success the next one follows at once, and after a failure at the next tick. */
-static void role_added(struct node_request *request, enum status status, struct bytes reply)
+/* After a success the next changes follow at once, and after a failure at the next tick. */
+static void role_changed(struct node_request *request, enum status status, struct bytes reply)
 {
-    struct server_managed *m = LIST_ENTRY(request, struct server_managed, role);
+    struct role_request *r = LIST_ENTRY(request, struct role_request, request);
 
     (void)reply;
-    m->role_is_proposed = false;
-    if (status == STATUS_OK)
-        runtime_timer_set(m->timer, now_ms(m));
+    r->is_pending = false;
+    if (--r->m->pending_roles == 0 && status == STATUS_OK)
+        runtime_timer_set(r->m->timer, now_ms(r->m));
 }
 
-static void add_role(void *ctx, const char *name)
+static void change_roles(void *ctx, const struct role_changes *changes)
 {
     struct server_managed *m = ctx;
-    Internalpb__AuthNames names = INTERNALPB__AUTH_NAMES__INIT;
-    struct buf body = {0};
+    struct arena arena = {0};
 
-    if (m->role_is_proposed)
-        return;
-    names.name = pb_binary(bytes_str(name));
-    pb_encode(&names.base, &body);
-    m->role = (struct node_request){.by = auth_member, .done = role_added};
-    m->role_is_proposed =
-        node_propose_as_leader(m->o.node, &m->role, REQUEST_AUTH_ROLE_ADD, buf_bytes(&body)) == STATUS_OK;
-    buf_deinit(&body);
+    assert(m->pending_roles == 0);
+    for (size_t i = 0; i < changes->count; i++) {
+        const enum request_kind kind = changes->items[i].deletes ? REQUEST_AUTH_ROLE_DELETE : REQUEST_AUTH_ROLE_ADD;
+        Internalpb__AuthNames names = INTERNALPB__AUTH_NAMES__INIT;
+        struct role_request *r = &m->roles[i];
+
+        names.name = pb_binary(changes->items[i].name);
+        *r = (struct role_request){.request = {.by = auth_member, .done = role_changed}, .m = m};
+        r->is_pending =
+            node_propose_as_leader(m->o.node, &r->request, kind, pb_encode_arena(&names.base, &arena)) == STATUS_OK;
+        m->pending_roles += r->is_pending;
+    }
+    arena_deinit(&arena);
 }
 
 /* --- a step --- */
@@ -568,7 +581,7 @@ struct server_managed *server_managed_new(const struct server_managed_options *o
     if (o->node != NULL && kv_origin_get(node_view(o->node), &origin) == OK && origin.kind == KV_ORIGIN_RESTORED)
         m->restored_cluster_id = origin.cluster;
     m->keeper = keeper_new(&(struct keeper_options){&o->host->started, now_ms(m), o->config->election_timeout_ms,
-                                                    o->host->is_vetted, ask, is_connected, add_role, m});
+                                                    o->host->is_vetted, ask, is_connected, change_roles, m});
     m->timer = runtime_timer_new(o->runtime, tick, m);
     runtime_timer_set(m->timer, now_ms(m));
     return m;
@@ -579,8 +592,9 @@ void server_managed_stop(struct server_managed *m)
     if (m == NULL)
         return;
     m->stopped = m->is_ending = true;
-    if (m->role_is_proposed)
-        node_forget(m->o.node, &m->role);
+    for (struct role_request *r = m->roles; r < m->roles + ROLE_CHANGES_MAX; r++)
+        if (r->is_pending)
+            node_forget(m->o.node, &r->request);
     reply_to_waiting(m);
     peers_stop(m->guest);
 }

@@ -908,6 +908,16 @@ void server_peers_members(struct server_peers *p, const struct cluster_info *c)
     drop_the_rest(p, c);
 }
 
+bool server_peers_clock(const struct server_peers *p, uint64_t peer, struct peer_clock *out)
+{
+    struct peer_stats s;
+
+    if (!peers_stats_of(p->transport, peer, &s) || s.clock.uptime_ms == 0)
+        return false;
+    *out = (struct peer_clock){s.clock.uptime_ms, s.clock.unix_ms, s.clock.error_ms};
+    return true;
+}
+
 uint64_t server_peers_connected_ms(const struct server_peers *p, uint64_t peer)
 {
     struct peer_stats s;
@@ -940,7 +950,7 @@ bool server_peers_knows(const struct server_peers *p, uint64_t peer, const char 
     if (peers_stats_of(p->transport, peer, &s) && s.incarnation != 0)
         return has_word(s.capabilities, capability);
     return strcmp(capability, CAPABILITY_FORMAT_2) != 0 && strcmp(capability, CAPABILITY_WITNESS) != 0 &&
-           (row == NULL || row->incarnation == 0);
+           strcmp(capability, CAPABILITY_FAILOVER) != 0 && (row == NULL || row->incarnation == 0);
 }
 
 bool server_peers_accept_us(const struct server_peers *p)
@@ -1019,10 +1029,7 @@ static bool knows_nobody(const struct server_store *store)
     return store->booted.raft.hard_state.commit == 0 && store->joined == NULL;
 }
 
-/* Members of 0.12.0 ask for "users", "checkpoints" and "pulse". */
-#define CAPABILITIES                                                                                                   \
-    "snapshot-pull,users,checkpoints," CAPABILITY_FAILOVER ",pulse"                                                    \
-    "," KV_QUICK_HASHES "," BACKUP_CAPABILITY "," CAPABILITY_LEASE_BATCH "," CAPABILITY_APPLY_AHEAD
+#define CAPABILITIES CAPABILITY_FAILOVER "," KV_QUICK_HASHES "," CAPABILITY_LEASE_BATCH "," CAPABILITY_APPLY_AHEAD
 _Static_assert(sizeof(CAPABILITIES "," CAPABILITY_WITNESS "," CAPABILITY_FORMAT_2) <= 128, "all releases refuse more");
 
 static const char *capabilities_of(const struct server_peers *p)

@@ -60,6 +60,7 @@ void server_peers_members(struct server_peers *p, const struct cluster_info *c);
 void server_peers_send_db(struct server_peers *p, uint64_t to, uint64_t ask_id, struct kv_view *view,
                           struct bytes message);
 uint64_t server_peers_connected_ms(const struct server_peers *p, uint64_t peer);
+bool server_peers_clock(const struct server_peers *p, uint64_t peer, struct peer_clock *out); /* false: not measured */
 bool server_peers_knows(const struct server_peers *p, uint64_t peer, const char *capability);
 
 void server_peers_turn(struct server_peers *p); /* once a turn of the loop */

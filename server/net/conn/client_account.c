@@ -8,6 +8,7 @@
 #include "base/fnv.h"
 #include "base/mem.h"
 #include "base/min.h"
+#include "server/net/conn/client_history.h"
 #include "server/net/loop/runtime.h"
 
 enum {
@@ -29,6 +30,7 @@ struct client_account {
     uint64_t id;
     struct client_accounts *all;
     struct runtime_task task;
+    struct client_reserve reserve;
     /* Under the table's lock: */
     struct list link;
     struct client_account_options o; /* zeroed when it is closed */
@@ -47,6 +49,7 @@ struct client_accounts {
     struct list open, closed;
     size_t count, closed_count;
     uint64_t last_id, sampled_ms, interval_ms;
+    struct client_history *history;
     struct log_limit busy_log; /* of the thread that samples */
     struct {
         uint64_t at_ms;
@@ -67,6 +70,7 @@ struct client_accounts *client_accounts_new(void)
     pthread_mutex_init(&all->lock, NULL);
     list_init(&all->open);
     list_init(&all->closed);
+    all->history = client_history_new();
     return all;
 }
 
@@ -78,6 +82,7 @@ void client_accounts_free(struct client_accounts *all)
     LIST_EACH_SAFE(it, next, &all->closed)
         mem_free(account_of(it));
     u64_map_deinit(&all->ranking.by_client);
+    client_history_free(all->history);
     pthread_mutex_destroy(&all->lock);
     mem_free(all);
 }
@@ -135,8 +140,10 @@ struct client_account *client_account_ref(struct client_account *a)
 
 void client_account_unref(struct client_account *a)
 {
-    if (a != NULL && atomic_fetch_sub(&a->refs, 1) == 1)
-        mem_free(a);
+    if (a == NULL || atomic_fetch_sub(&a->refs, 1) != 1)
+        return;
+    buf_deinit(&a->reserve.grants);
+    mem_free(a);
 }
 
 /* The row for the closed connections of the account's client and host. */
@@ -189,6 +196,11 @@ void client_account_close(struct client_account *a)
 struct client_unread *client_account_unread(struct client_account *a)
 {
     return &a->unread;
+}
+
+struct client_reserve *client_account_reserve(struct client_account *a)
+{
+    return &a->reserve;
 }
 
 void client_account_add(struct client_account *a, enum client_counter which, int64_t amount)
@@ -430,6 +442,7 @@ bool client_account_holds_most(struct client_account *a, uint64_t now_ms, bool s
 /* --- reports -------------------------------------------------------------------------------------------------- */
 
 struct load {
+    struct client_history *history;
     uint64_t work_us;
     struct client_line busiest;
 };
@@ -448,6 +461,8 @@ static void sample(struct client_account *a, struct load *load)
                               (values[CLIENT_RECEIVED_BYTES] + values[CLIENT_SENT_BYTES]) / BYTES_PER_US;
     a->idle_samples = values[CLIENT_REQUESTS] == 0 ? a->idle_samples + 1 : 0;
     a->wants_example = true;
+    client_history_add(load->history, &a->line,
+                       a->line.is_closed ? bytes_str(a->line.address) : host_of(a->line.address));
     load->work_us += values[CLIENT_WORK_US];
     if (values[CLIENT_WORK_US] > load->busiest.values[CLIENT_WORK_US])
         load->busiest = a->line;
@@ -466,11 +481,12 @@ static void log_load(struct client_accounts *all, const struct load *load, struc
 
 void client_accounts_sample(struct client_accounts *all, uint64_t now_ms, struct logger *logger)
 {
-    struct load load = {0};
+    struct load load = {.history = all->history};
 
     pthread_mutex_lock(&all->lock);
     all->interval_ms = all->sampled_ms == 0 ? 0 : now_ms - all->sampled_ms;
     all->sampled_ms = now_ms;
+    client_history_advance(all->history, now_ms);
     LIST_EACH(it, &all->open)
         sample(account_of(it), &load);
     LIST_EACH_SAFE(it, next, &all->closed) {
@@ -509,6 +525,16 @@ struct client_lines client_accounts_read(struct client_accounts *all, struct are
     out = (struct client_lines){arena_alloc(arena, (all->count + 1) * sizeof *out.items), 0, all->interval_ms};
     add_lines(&all->open, &out);
     add_lines(&all->closed, &out);
+    pthread_mutex_unlock(&all->lock);
+    return out;
+}
+
+struct client_lines client_accounts_read_recent(struct client_accounts *all, struct arena *arena)
+{
+    struct client_lines out;
+
+    pthread_mutex_lock(&all->lock);
+    out = client_history_read(all->history, arena);
     pthread_mutex_unlock(&all->lock);
     return out;
 }

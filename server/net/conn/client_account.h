@@ -7,6 +7,7 @@
 #define ORLOP_SERVER_NET_CLIENT_ACCOUNT_H
 
 #include "base/arena.h"
+#include "base/buf.h"
 #include "base/logger.h"
 #include "base/memory_account.h"
 #include "base/os/peer_address.h"
@@ -63,6 +64,13 @@ struct client_unread {
 };
 struct client_unread *client_account_unread(struct client_account *a);
 
+/* Its grants from the reserve of leases (server/rpc/services/lease_reserve.c). Only the main loop uses them. */
+struct client_reserve {
+    struct buf grants;
+    uint64_t checked_ms;
+};
+struct client_reserve *client_account_reserve(struct client_account *a);
+
 void client_account_add(struct client_account *a, enum client_counter which, int64_t amount);
 int64_t client_account_get(const struct client_account *a, enum client_counter which); /* since it was opened */
 void client_account_set_user(struct client_account *a, struct bytes name);
@@ -108,5 +116,7 @@ struct client_lines {
 /* Ends an interval. If the clients have kept the member busy, it logs the busiest connection. */
 void client_accounts_sample(struct client_accounts *all, uint64_t now_ms, struct logger *logger);
 struct client_lines client_accounts_read(struct client_accounts *all, struct arena *arena);
+/* The same for the last minutes, as by client_history_read(). */
+struct client_lines client_accounts_read_recent(struct client_accounts *all, struct arena *arena);
 
 #endif

@@ -638,6 +638,14 @@ static void h2_input(struct conn *c, struct bytes in)
         parse(c->h2, in);
 }
 
+/* The PING must follow the notice: its ACK proves that the client has read the notice and starts no further call. */
+static void output_goaway_notice(struct h2 *h, struct buf *out)
+{
+    buf_append_bytes(out, buf_bytes(&h->inject));
+    buf_clear(&h->inject);
+    nghttp2_submit_ping(h->session, NGHTTP2_FLAG_NONE, shutdown_ping);
+}
+
 static bool h2_output(struct conn *c, struct buf *out, size_t limit)
 {
     struct h2 *h = c->h2;
@@ -655,9 +663,10 @@ static bool h2_output(struct conn *c, struct buf *out, size_t limit)
         }
         /* DATA went straight into `out`; then the frame returned is the next one. */
         if (n == 0 && out->len == before) {
-            buf_append_bytes(out, buf_bytes(&h->inject));
-            buf_clear(&h->inject);
-            return false;
+            if (h->inject.len == 0)
+                return false;
+            output_goaway_notice(h, out);
+            continue;
         }
         buf_append(out, frame, (size_t)n);
         if (!h->settings_sent)
@@ -772,7 +781,6 @@ static void h2_shutdown(struct conn *c)
         return;
     h->phase = H2_NOTICED;
     inject_goaway_notice(h);
-    nghttp2_submit_ping(h->session, NGHTTP2_FLAG_NONE, shutdown_ping);
     net_timer_set(c->r, &c->timer, uv_now(&c->r->loop) + SHUTDOWN_ACK_MS);
     conn_mark_dirty(c);
 }

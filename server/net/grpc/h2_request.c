@@ -233,11 +233,12 @@ static bool known_header(struct h2 *h, struct grpc_call *call, struct bytes name
     case 2:
         return IS(name, "te");
     case 4:
-        if (IS(name, "host") && !h->c->native) {
+        if (!IS(name, "host"))
+            return false;
+        head->has_host = true;
+        if (!h->c->native)
             keep_last(call, &head->host, value);
-            return true;
-        }
-        return false;
+        return true;
     case 5:
         if (!IS(name, "token"))
             return false;
@@ -415,6 +416,10 @@ static bool refuse_native(const struct request_head *head, struct grpc_call *cal
     }
     if (head->error.len > 0) {
         grpc_call_refuse(call, "400", GRPC_INTERNAL, (const char *)head->error.data);
+        return true;
+    }
+    if (!head->has_authority && !head->has_host) {
+        grpc_call_refuse(call, "400", GRPC_INTERNAL, "no host or :authority header present");
         return true;
     }
     if (!head->post) {

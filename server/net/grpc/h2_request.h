@@ -17,7 +17,7 @@ struct request_head {
     size_t list_bytes;
     bool malformed; /* by HTTP/2's rules: RST_STREAM PROTOCOL_ERROR */
     bool regular;   /* a regular header was seen: pseudo headers are over */
-    bool has_method, has_path, has_scheme, has_authority, has_content_type;
+    bool has_method, has_path, has_scheme, has_authority, has_host, has_content_type;
     bool waits;            /* for "100 Continue", before the body comes */
     bool post, plain_grpc; /* :method POST; content-type application/grpc and nothing more */
     enum request_encoding encoding;

@@ -5,6 +5,7 @@
 
 #include "base/crc32c.h"
 #include "base/mem.h"
+#include "base/tls/issue.h"
 #include "base/tls/pem_file.h"
 #include "base/tls/tls_shown.h"
 #include "base/tls/trust.h"
@@ -133,6 +134,17 @@ static err_t load_crl(const struct tls_options *o, char *report, size_t size, X5
     return OK;
 }
 
+static ASN1_TIME *horizon_of(const X509_CRL *crl)
+{
+    ASN1_OBJECT *name = OBJ_txt2obj(ISSUE_CRL_HORIZON_OID, 1);
+    X509_EXTENSION *extension = X509_CRL_get_ext(crl, X509_CRL_get_ext_by_OBJ(crl, name, -1));
+
+    ASN1_OBJECT_free(name);
+    return extension == NULL
+               ? NULL
+               : ASN1_item_unpack(X509_EXTENSION_get_data(extension), ASN1_ITEM_rptr(ASN1_GENERALIZEDTIME));
+}
+
 struct tls_revoked tls_files_revoked(const struct tls_options *o)
 {
     struct tls_revoked all = {0};
@@ -208,6 +220,7 @@ void tls_loaded_free(struct tls_loaded *l)
     SSL_CTX_free(l->ssl);
     SSL_CTX_free(l->dial);
     X509_CRL_free(l->crl);
+    ASN1_TIME_free(l->crl_horizon);
     pthread_mutex_destroy(&l->known.lock);
     mem_free(l);
 }
@@ -222,6 +235,8 @@ static err_t load(const struct tls_options *o, char *report, size_t size, struct
     pthread_mutex_init(&l->known.lock, NULL);
     report[0] = '\0';
     err = load_crl(o, report, size, &l->crl);
+    if (l->crl != NULL)
+        l->crl_horizon = horizon_of(l->crl);
     if (err == OK && o->peer)
         err = tls_load_dial(o, report, size, &l->dial);
     if (err == OK)

@@ -17,8 +17,9 @@ enum { TLS_OWN_FILES = 2 /* the first of TLS_FILES: our certificate and key */ }
 struct tls_loaded {
     atomic_uint refs;
     SSL_CTX *ssl;
-    SSL_CTX *dial; /* for connections we make; NULL: not a peer's context */
-    X509_CRL *crl; /* NULL: none */
+    SSL_CTX *dial;          /* for connections we make; NULL: not a peer's context */
+    X509_CRL *crl;          /* NULL: none */
+    ASN1_TIME *crl_horizon; /* it may lack the certificates that expired earlier; NULL: it has all */
     struct tls_known known;
 };
 

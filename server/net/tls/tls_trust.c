@@ -189,13 +189,20 @@ err_t tls_trust_servers(SSL_CTX *ssl, const struct tls_options *o, char *report,
     return set_store(ssl, o, report, size);
 }
 
+/* It may have been revoked, and only a clock that is behind lets it get this far. */
+static bool is_beyond_list(const struct tls_loaded *loaded, const X509 *x)
+{
+    return loaded->crl_horizon != NULL && ASN1_TIME_compare(X509_get0_notAfter(x), loaded->crl_horizon) < 0;
+}
+
 /* Checks every certificate that was sent, by serial number. The trusted CA itself is not checked: a CA's serial number
  * often equals that of a certificate from another issuer. */
-static bool is_revoked(const struct tls_session *s, X509_CRL *crl)
+static bool is_revoked(const struct tls_session *s, const struct tls_loaded *loaded)
 {
+    X509_CRL *crl = loaded->crl;
     const STACK_OF(X509) *sent = SSL_get_peer_cert_chain(s->ssl); /* a client's chain excludes the leaf */
     const X509 *first = SSL_get0_peer_certificate(s->ssl);
-    bool revoked = crl != NULL && first != NULL && is_listed(crl, first);
+    bool revoked = crl != NULL && first != NULL && (is_listed(crl, first) || is_beyond_list(loaded, first));
 
     for (int i = 0; crl != NULL && i < sk_X509_num(sent); i++)
         revoked |= is_listed(crl, sk_X509_value(sent, i));
@@ -223,14 +230,14 @@ bool tls_is_revoked(struct tls_context *const t, const struct tls_session *const
     bool revoked;
 
     pthread_mutex_lock(&t->lock);
-    revoked = is_revoked(s, t->loaded->crl);
+    revoked = is_revoked(s, t->loaded);
     pthread_mutex_unlock(&t->lock);
     return revoked;
 }
 
 const char *tls_refused(struct tls_session *const s)
 {
-    if (is_revoked(s, s->loaded->crl))
+    if (is_revoked(s, s->loaded))
         return "tls: the remote certificate has been revoked";
     /* The common name is checked even if the dial verifies nothing else. */
     return s->host == NULL || is_common_name_allowed(tls_common_name(s), s->options) ? NULL : tls_name_refused_text;

@@ -15,7 +15,7 @@ static void propose(struct grpc_call *call, struct rpc_server *s, Etcdserverpb__
     q->lease = 0;
     if (!write_quota_allows(call, s, &w))
         return;
-    if (!write_admission_is_small(s, &w) || lease_would_take_the_reserve(call, s)) {
+    if (!write_admission_is_small(s, &w) || lease_reserve_is_reached(s)) {
         rpc_decline_put_ttl(call);
         return;
     }

@@ -4,15 +4,6 @@
 #include "server/rpc/caller.h"
 #include "server/rpc/write_work.h"
 
-bool lease_would_take_the_reserve(struct grpc_call *call, struct rpc_server *s)
-{
-    enum { LARGE_HOLDER_PARTS = 64 };
-    const uint64_t granted = (uint64_t)client_account_get(grpc_call_client(call), CLIENT_LEASES);
-
-    return s->o.lease_bytes_max > 0 && node_lease_bytes(s->node) > s->o.lease_bytes_max / 8 * 7 &&
-           granted > lessor_count(node_lessor(s->node)) / LARGE_HOLDER_PARTS;
-}
-
 static void start_grant(struct grpc_call *call, struct rpc_server *s, struct bytes message, struct write_turn *turn)
 {
     Etcdserverpb__LeaseGrantRequest *q = (Etcdserverpb__LeaseGrantRequest *)rpc_decode_write(
@@ -20,13 +11,13 @@ static void start_grant(struct grpc_call *call, struct rpc_server *s, struct byt
 
     if (q == NULL || !write_turn_take(call, s, turn, message, write_work_of_bytes(message.len), start_grant))
         return;
-    if (lease_would_take_the_reserve(call, s)) {
-        rpc_finish(call, STATUS_TOO_MANY_LEASES);
-        return;
-    }
     if (q->id == 0) { /* every member must record the same one */
         q->id = node_next_lease_id(s->node);
         message = pb_encode_arena(&q->base, grpc_call_arena(call));
+    }
+    if (lease_reserve_is_reached(s) && !lease_reserve_take(s, grpc_call_client(call), q->id)) {
+        rpc_finish(call, STATUS_TOO_MANY_LEASES);
+        return;
     }
     rpc_propose_write(call, s, REQUEST_LEASE_GRANT, message, LEASE_GRANT_COST, turn);
     client_account_add(grpc_call_client(call), CLIENT_LEASES, !grpc_call_finished(call));

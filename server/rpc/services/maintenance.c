@@ -104,7 +104,8 @@ void maintenance_status(struct grpc_call *call, struct rpc_server *s, struct byt
     rpc_reply_pb(call, &reply.base);
 }
 
-/* There is nothing to defragment: the tables give space back by themselves, and a stop of the world would help nobody. */
+/* The tables give space back in the background, and a stop of the world would help nobody. This only ends their wait for
+ * more garbage. */
 void maintenance_defragment(struct grpc_call *call, struct rpc_server *s, struct bytes message)
 {
     Etcdserverpb__DefragmentResponse reply = ETCDSERVERPB__DEFRAGMENT_RESPONSE__INIT;
@@ -116,7 +117,8 @@ void maintenance_defragment(struct grpc_call *call, struct rpc_server *s, struct
     /* etcd's test suites expect these two in every defragmentation, although nothing is copied here. */
     FAILPOINT(defragBeforeCopy);
     FAILPOINT(defragBeforeRename);
-    log_info(s->o.logger, "finished defragmenting: nothing to do",
+    node_collect_garbage(s->node);
+    log_info(s->o.logger, "finished defragmenting: disk space returns in the background",
              F_INT("db-size-bytes", kv_view_db_bytes(node_view(s->node))));
     histogram_observe(&s->times.defragment_seconds, node_clock_ns(s->node) - start);
     atomic_store_explicit(&s->times.defragmenting, 0, memory_order_relaxed);

@@ -25,8 +25,8 @@ enum {
     STREAM_FIRST_KEYS = 10,
     STREAM_SLICE_NS = 1000 * 1000,
     KEYS_PER_CLOCK_READ = 16,
-    CHUNK_GAP_BYTES = 4,               /* the tag and length of a chunk of 16 KiB to 2 MiB */
-    CHUNK_BYTES_MAX = 8 * 1024 * 1024, /* a hard limit for adapt_chunk() */
+    CHUNK_GAP_BYTES = 4,          /* the tag and length of a chunk of 16 KiB to 2 MiB */
+    CHUNK_BYTES_MAX = 900 * 1000, /* a hard limit for adapt_chunk(): the loop reuses buffers of up to 1 MiB */
 };
 
 static void answer_range(struct grpc_call *call, struct rpc_server *s, void *request);

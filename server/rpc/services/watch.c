@@ -4,6 +4,7 @@
 #include "proto/pb.h"
 #include "server/rpc/caller.h"
 #include "server/rpc/request_log.h"
+#include "server/rpc/services/watch_ahead.h"
 #include "server/rpc/services/watch_delay.h"
 #include "server/rpc/services/watch_rights.h"
 #include "watch/watch_encode.h"
@@ -18,6 +19,7 @@ enum knowledge { KNOWN_HERE, KNOWN_TO_MEMBER, KNOWN_TO_ALL };
 struct rpc_watch {
     struct grpc_call *call;
     struct watch_rights rights;
+    struct watch_ahead ahead;
     struct rpc_waiter wish, changes;
     struct watch_stream *stream;
     struct watch_delay delay;
@@ -74,6 +76,7 @@ void rpc_watch_start(struct grpc_call *call)
     list_init(&w->held);
     w->stream = watch_stream_open(rpc_server_watch_hub(server), &sink, rpc_server_now_ms(server));
     watch_rights_init(&w->rights, call, w->stream);
+    watch_ahead_init(&w->ahead, call, w->stream);
     grpc_call_set_state(call, w);
     rpc_wish_leader(call, &w->wish);
     rpc_await_changes(call, &w->changes);
@@ -131,6 +134,8 @@ static bool try_create(struct rpc_watch *w, const Etcdserverpb__WatchCreateReque
     request_log_watch(w->call, pb_bytes(r->key), pb_bytes(r->range_end), status);
     watch_stream_set_client(w->stream, client_account_key(grpc_call_client(w->call)));
     create(w->stream, r, denied);
+    if (denied == NULL)
+        watch_ahead_note_created(&w->ahead, r->start_revision);
     return true;
 }
 
@@ -276,6 +281,7 @@ void rpc_watch_closed(struct grpc_call *call)
     list_remove(&w->changes.link);
     watch_delay_deinit(&w->delay);
     watch_rights_deinit(&w->rights);
+    watch_ahead_deinit(&w->ahead);
     node_read_forget(&w->read);
     while (!list_empty(&w->held))
         drop_first_held(w);

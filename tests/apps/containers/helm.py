@@ -1,4 +1,5 @@
 """The chart under the real Helm, API server and controllers. Its pods run in podman."""
+import itertools
 import json
 import os
 import re
@@ -483,6 +484,15 @@ def only_a_new_release_compacts_at_the_quota_by_default():
                             (["--is-upgrade", "--set=autoCompactionAtQuota=true"], True)):
         rendered = run("helm", "template", "orlop", CHART, "--kube-version=1.36.0", *options)
         expect_equal("ETCD_AUTO_COMPACTION_AT_QUOTA" in rendered, wanted, f"the setting with {options}")
+
+
+@test
+def no_placement_puts_a_quorum_on_one_node_of_three() -> None:
+    for replicas in 3, 5, 7:
+        rendered = run("helm", "template", "orlop", CHART, "--kube-version=1.36.0", f"--set=replicas={replicas}")
+        (skew,) = map(int, re.findall(r'"maxSkew":(\d+)', rendered))
+        allowed = [p for p in itertools.product(range(replicas + 1), repeat=3) if sum(p) == replicas and max(p) - min(p) <= skew]
+        expect(max(map(max, allowed)) <= replicas // 2, f"maxSkew {skew} allows {allowed}")
 
 
 @test

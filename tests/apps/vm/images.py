@@ -11,7 +11,7 @@ from testlib import attempt, folder, run
 REPOSITORY = "localhost/kubernetes"
 PAUSE = f"{REPOSITORY}/pause:3.10"
 ETCD = f"{REPOSITORY}/etcd:3.5.21-0"  # the name that kubeadm chooses
-LAST_RELEASE = "localhost/orlop/etcd:3.7.1-last-release"
+LAST_RELEASE = "localhost/orlop/etcd:3.7.5-last-release"
 CONTROL_PLANE = "kube-apiserver", "kube-controller-manager", "kube-scheduler"
 LOADER = "/lib64/ld-linux-x86-64.so.2"
 IDLE = "#!/bin/busybox sh\n[ $# -gt 0 ] || exec busybox sleep 1000000\n"  # `kubeadm upgrade` runs it with -v

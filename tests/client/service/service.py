@@ -1,4 +1,5 @@
 """The program of ../service_life.py, in Python."""
+import json
 import logging
 import sys
 
@@ -6,7 +7,8 @@ import orlop
 
 name, directory, peers, *flags = sys.argv[1:]
 logging.addLevelName(logging.INFO, "info")
-logging.basicConfig(level=logging.INFO, format="%(levelname)s %(message)s")
+logging.basicConfig(level=logging.INFO, format="%(levelname)s %(line)s")
+logging.getLogger("store").addFilter(lambda record: vars(record).setdefault("line", json.dumps(record.orlop)))
 with orlop.Server(directory, flags, name=name, peers=peers or None, log=logging.getLogger("store"),
                   failed=lambda error: sys.stderr.write(f"failed {error}\n")) as server, server.client() as store:
     server.wait()

@@ -1,4 +1,4 @@
-// Reads that etcd 3.7.1 answers wrongly (docs/reference/differences.md). etcd stays the reference for them: it gets an
+// Reads that etcd 3.7.5 answers wrongly (docs/reference/differences.md). etcd stays the reference for them: it gets an
 // equivalent request that it answers correctly, while the server under test gets the original.
 package main
 

@@ -183,7 +183,7 @@ var timed = []string{"Range", "ReadonlyTxn", "Put", "DeleteRange", "Txn", "Compa
 var levels = []string{
 	"etcd_debugging_mvcc_current_revision", "etcd_debugging_mvcc_compact_revision", "etcd_debugging_mvcc_keys_total", "etcd_server_has_leader", "etcd_server_is_leader",
 	"etcd_server_is_learner", "etcd_server_quota_backend_bytes", "etcd_server_proposals_pending", "etcd_disk_defrag_inflight",
-	`etcd_server_version{server_version="3.7.1"}`, `etcd_cluster_version{cluster_version="3.7"}`,
+	`etcd_server_version{server_version="3.7.5"}`, `etcd_cluster_version{cluster_version="3.7"}`,
 	`etcd_debugging_server_alarms{alarm_type="NOSPACE",server_id="0"}`,
 }
 

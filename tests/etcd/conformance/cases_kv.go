@@ -198,7 +198,7 @@ func (s *side) rangeStreamWith(r *pb.RangeRequest, pause func()) (ended error) {
 		return err
 	}
 	merged := &pb.RangeResponse{}
-	var shape strings.Builder
+	var shape, ends strings.Builder
 	for {
 		m, err := st.Recv()
 		if err == io.EOF {
@@ -210,6 +210,9 @@ func (s *side) rangeStreamWith(r *pb.RangeRequest, pause func()) (ended error) {
 		}
 		c := m.RangeResponse
 		fmt.Fprintf(&shape, "  chunk of %d, header %v, more %v, count %v\n", len(c.GetKvs()), c.GetHeader() != nil, c.GetMore(), c.GetCount())
+		if c.GetHeader() != nil || c.GetMore() || c.GetCount() != 0 {
+			fmt.Fprintf(&ends, "  after %d keys, header %v, more %v, count %v\n", len(merged.Kvs)+len(c.GetKvs()), c.GetHeader() != nil, c.GetMore(), c.GetCount())
+		}
 		if c != nil {
 			proto.Merge(merged, c)
 		}
@@ -217,6 +220,10 @@ func (s *side) rangeStreamWith(r *pb.RangeRequest, pause func()) (ended error) {
 			pause()
 			pause = nil
 		}
+	}
+	if proto.Size(merged) >= 900_000 { // orlop ends a chunk at this size, and etcd does not
+		shape.Reset()
+		shape.WriteString(ends.String())
 	}
 	if len(merged.Kvs) > 60 { // long lists: keys and a sum are enough to see a difference
 		var all strings.Builder

@@ -194,7 +194,7 @@ func init() {
 		s.all() // ten leases held a key each: ten revisions
 	})
 	addFresh("lease-survives-restart", func(s *side) {
-		s.Grant(1000, 1)
+		s.Grant(60, 1) // a longer TTL runs on in orlop, and starts again in etcd
 		s.Grant(2000, 2)
 		s.Grant(3000, 0)
 		s.Put(&pb.PutRequest{Key: kb("a"), Value: kb("1"), Lease: 1})

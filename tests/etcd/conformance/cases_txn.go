@@ -157,7 +157,7 @@ func init() {
 			}
 		}
 	})
-	// etcd 3.7.1 loses the key here and dies at the next read of it: it takes a key that was deleted and
+	// etcd 3.7.5 loses the key here and dies at the next read of it: it takes a key that was deleted and
 	// put again in the compact revision for dead. So only the server under test is asked.
 	addOnly("txn-delete-then-put-survives-compaction", func(s *side) string {
 		s.reset()
@@ -314,7 +314,7 @@ func init() {
 		s.Txn(&pb.TxnRequest{Success: ops(opPut("now", "1"), opPutReq(&pb.PutRequest{Key: kb("now"), IgnoreValue: true}))})
 		s.all()
 	})
-	// etcd 3.7.1 panics here: the pre-check sees the key, the delete (hidden from the overlap check by
+	// etcd 3.7.5 panics here: the pre-check sees the key, the delete (hidden from the overlap check by
 	// range_end 0x00) removes it, and the put then finds no value to keep. So only the server under test
 	// is asked, and it has to survive with a whole or an unchanged store.
 	addOnly("txn-ignore-value-after-delete-survives", func(s *side) string {

@@ -85,6 +85,10 @@ func init() {
 		} {
 			s.send(fmt.Sprintf("header %q", h), grpcFields(pathRange, h...), rangeMsg())
 		}
+		s.send("host alone", grpcFields(pathRange, ":authority", "-", "host", "other"), rangeMsg())
+		s.send("empty authority", grpcFields(pathRange, ":authority", ""), rangeMsg())
+		s.send("no authority and GET", grpcFields(pathRange, ":authority", "-", ":method", "GET"), rangeMsg())
+		s.send("no authority and bad -bin", grpcFields(pathRange, ":authority", "-", "x-bin", "!!"), rangeMsg())
 		s.send("bad -bin and bad timeout", grpcFields(pathRange, "x-bin", "!!", "grpc-timeout", "x"), rangeMsg())
 		s.send("bad -bin and unknown path", grpcFields("/no/where", "x-bin", "!!"), rangeMsg())
 		s.send("bad -bin and content-type", grpcFields(pathRange, "x-bin", "!!", "content-type", "text/plain"), rangeMsg())

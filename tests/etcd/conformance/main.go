@@ -1,4 +1,4 @@
-// conformance compares a server with etcd 3.7.1 answer by answer.
+// conformance compares a server with etcd 3.7.5 answer by answer.
 //
 // Scripted cases come first, one per statement of the specification, then seeded random sequences.
 // See README.md for how to read a difference.
@@ -70,7 +70,7 @@ func contains(s, sub string) bool { return strings.Contains(s, sub) }
 
 func main() {
 	var (
-		etcd    = flag.String("etcd", "", "the etcd 3.7.1 binary")
+		etcd    = flag.String("etcd", "", "the etcd 3.7.5 binary")
 		orlop   = flag.String("orlop", "", "the server under test")
 		self    = flag.Bool("self", false, "compare etcd with itself: every difference is a fault of this program")
 		list    = flag.Bool("list", false, "print the case names")

@@ -82,7 +82,7 @@ type generator struct {
 	unhashed   bool
 	compacted0 int64
 	hidden     bool // the txn being made may delete with range_end 0x00, which the overlap check does not
-	// see; then it has no ignore_value or ignore_lease, on which etcd 3.7.1 would panic
+	// see; then it has no ignore_value or ignore_lease, on which etcd 3.7.5 would panic
 }
 
 func newGenerator(seed uint64) *generator {
@@ -287,7 +287,7 @@ func (g *generator) txnReq(depth int) *pb.TxnRequest {
 }
 
 // deletesLast moves deletes behind the puts. A key deleted and put again in one revision is lost by etcd
-// 3.7.1 when a compaction stops at that revision, and the next read of it is fatal.
+// 3.7.5 when a compaction stops at that revision, and the next read of it is fatal.
 func deletesLast(o []*pb.RequestOp) {
 	sort.SliceStable(o, func(i, j int) bool { return o[i].GetRequestDeleteRange() == nil && o[j].GetRequestDeleteRange() != nil })
 }

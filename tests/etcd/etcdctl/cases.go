@@ -400,7 +400,7 @@ var cases = []testCase{
 		lease revoke $L1 --write-out=json
 	`},
 	{name: "lease_expires", script: `
-		lease grant 5
+		lease grant 20
 		put a 1 --lease=$L1
 		put b 1 --lease=$L1
 		&12 watch '' --prefix --rev=2
@@ -408,7 +408,7 @@ var cases = []testCase{
 		get '' --prefix --write-out=json
 		lease timetolive $L1
 		put a 1 --lease=$L1
-		lease grant 6
+		lease grant 15
 		&2 lease keep-alive $L2
 		wait
 		lease timetolive $L2

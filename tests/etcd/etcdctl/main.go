@@ -1,4 +1,4 @@
-// The etcdctl comparison: every command of etcdctl 3.7.1 that applies to one member is given to etcd 3.7.1 and to
+// The etcdctl comparison: every command of etcdctl 3.7.5 that applies to one member is given to etcd 3.7.5 and to
 // the server under test, and what it printed, on both streams, and its exit code are compared.
 //
 // A test is a script (cases.go). Each server runs it from an empty data directory, one after the other on the same

@@ -62,7 +62,7 @@ func screens(s *setup) error {
 	if _, err := talk(s, nil, nil, "put", "wide/text", values["text"]+"end"); err != nil {
 		return err
 	}
-	if shown, err := talk(s, []string{"NO_COLOR=1"}, nil, "diff", "8", "10", "wide/text"); err != nil || shown != "~ wide/text\t…xxxxxxxx -> …xxxxxxxxend\n" {
+	if shown, err := talk(s, []string{"NO_COLOR=1"}, nil, "diff", "8", "10", "wide/text"); err != nil || shown != "~ wide/text\n    .: …"+strings.Repeat("x", 20)+" -> …"+strings.Repeat("x", 20)+"end\n" {
 		return fmt.Errorf("diff shows %q, %v", shown, err)
 	}
 	return nil

@@ -26,7 +26,6 @@ var ofOneTool = []struct {
 	{regexp.MustCompile(`No such file`), "no such file"},
 	{regexp.MustCompile(`(unknown consistency flag).*`), "$1"},        // etcdctl names the wrong one
 	{regexp.MustCompile(`(?m)^(Error: .*) -- .*$`), "$1"},             // advice
-	{regexp.MustCompile(`("RaftIndex" : N\n)"RaftTerm" : N\n`), "$1"}, // etcdctl before 3.7.4 prints it twice
 	{regexp.MustCompile(`etcdctl`), "orlopctl"},
 }
 

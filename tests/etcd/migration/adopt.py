@@ -68,7 +68,7 @@ def adopt_fails_when_orlop_starts_empty():
 def adopt_stops_no_etcd_that_is_too_new():
     """The next release is played by a copy of etcd with another version string."""
     newer = Path(shutil.copy(ETCD, folder()))
-    newer.write_bytes(newer.read_bytes().replace(b"3.7.1", b"3.8.1").replace(b"3.7.0", b"3.8.0"))
+    newer.write_bytes(newer.read_bytes().replace(b"3.7.5", b"3.8.1").replace(b"3.7.0", b"3.8.0"))
     expect_end(adopt(Member(program=str(newer)).start()), 1, "runs version 3.8.1, whose data orlop cannot read")
 
 

@@ -1,5 +1,6 @@
 """An orlop member joins a cluster that etcd leads, serves, fails and leaves; snapshots travel both ways."""
 import re
+import time
 
 from testlib import ETCD, ORLOP, Cluster, expect, expect_equal, finish, get_text, served, test, until
 
@@ -73,6 +74,23 @@ def serves_writes_reads_txns_and_leases_through_the_leader():
     theirs.etcdctl("lease", "revoke", lease)
     expect_everywhere(cluster, "leased", "")
     expect_same_hash(cluster)
+
+
+@test
+def a_renewal_by_etcd_counts_under_the_next_leader():
+    cluster = Cluster(programs=[ORLOP, ORLOP, ETCD]).start()
+    ours, _, theirs = cluster
+    cluster.transfer_leadership(ours)
+    lease = {"ID": served(ours.url, "lease/grant", {"TTL": 600})["ID"]}
+
+    def left():
+        return int(served(ours.url, "lease/timetolive", lease)["TTL"])
+    until(lambda: left() <= 592, "the lease to age by more than a leader change adds")
+    cluster.transfer_leadership(theirs)
+    renewed = time.monotonic()
+    theirs.etcdctl("lease", "keep-alive", "--once", f"{int(lease['ID']):x}")
+    cluster.transfer_leadership(ours)
+    expect((ttl := left()) >= 599 - (time.monotonic() - renewed), f"only {ttl} s are left")
 
 
 @test

@@ -1,4 +1,4 @@
-"""The only member of `init --k3s` raises its revision at its first start in each boot of the machine."""
+"""The only member of `init --k3s` raises its revision at its first start in each boot of the machine, and at a step of its clock."""
 import json
 import shutil
 import time
@@ -10,7 +10,8 @@ from points import SHOP, backed_up, delete_shop, ranges, site, start, utl
 from testlib import LONG, RELEASES, Clock, attempt, expect, expect_equal, folder, released, run, skip, test, until
 from testlib.host import Host
 
-BOOT_BUMP, PER_SECOND = 1_000_000, 10_000
+BOOT_BUMP, PER_SECOND, DAY = 1_000_000, 10_000, 86400
+STEPPED = "the clock has stepped forward: raised the revision"
 NOT_AHEAD = "the clock is not ahead of the revision"
 
 
@@ -136,7 +137,32 @@ def a_boot_in_1970_raises_the_revision_with_a_warning() -> None:
     a.server.wait_ready()
     a.stop()
     a.env = {}
-    expect_equal(revision_of(a.start()), before + BOOT_BUMP, "the revision")
+    expect_equal(revision_of(a.start()), before + 2 * BOOT_BUMP, "the revision after the boot and the step of the clock")
+
+
+@test
+def the_first_forward_step_of_the_clock_in_a_boot_raises_the_revision() -> None:
+    a, = site(1)
+    a.env |= (clock := Clock()).env
+    for offset, is_running in (DAY, True), (2 * DAY, False):
+        reboot(a).start()
+        if not is_running:
+            a.stop()
+        clock.set_offset(offset)
+        before = clock.now()
+        if is_running:
+            a.server.wait_log(STEPPED)
+        (a if is_running else a.start()).ctl("endpoint", "health", "--wait=30s")
+        expect(before * PER_SECOND - 10 < (raised := revision_of(a)) <= clock.now() * PER_SECOND, "the revision is not at the clock")
+    clock.set_offset(3 * DAY)
+    a.stop()
+    expect_equal(revision_of(a.start()), raised, "the revision after a second step in one boot")
+
+
+@test
+def a_watch_far_beyond_the_revision_of_the_cluster_ends_as_compacted() -> None:
+    for host in site(2):
+        host.refuses("compacted", "watch", "k", f"--rev={revision_of(host) + BOOT_BUMP}")
 
 
 @test

@@ -15,7 +15,7 @@ from typing import Any
 
 from gateway import Gateway
 from points import backed_up, recovery_file, site, start
-from testlib import ORLOPCTL, RELEASES, VERSIONS, at_end, b64, expect, expect_equal, folder, released, run, spawn, test, until
+from testlib import ORLOPCTL, RELEASES, at_end, b64, expect, expect_equal, folder, released, run, spawn, test, until
 from testlib.disks import HANGING_WAL, disk_with_a_switch
 from testlib.host import Host, cluster, form_cluster
 
@@ -121,24 +121,49 @@ def without_k3s_only_a_prefix_enables_authentication() -> None:
 
 
 @test
-def authentication_waits_until_every_member_runs_this_release() -> None:
+def the_keys_of_any_api_server_confine_a_certificate() -> None:
+    for key in SECRET, "/other/namespaces/kube-system":
+        a = Host("a").set_up("init").start()
+        a.ctl("put", "/app/k", "v")
+        api_server = issue(a, "apiserver")[0]
+        a.ctl("put", key, "v")
+        expect_equal([Client(a, who).opens("app/k", key) for who in (issue(a, "app")[0], api_server, issue(a, "apiserver")[0])],
+                     [["app/k"], ["app/k", key], ["app/k", key]], "the keys of each")
+
+
+@test
+def k3s_is_not_added_while_a_certificate_opens_all_keys() -> None:
+    a = Host("a").set_up("init").start()
+    issue(a, "open")
+    add_k3s = "init", "--k3s", "--yes"
+    a.refuses("Secrets: open. Revoke each", *add_k3s)
+    issue(a, "confined", "--prefix=p/")
+    issue(a, "admin", "--all-keys")
+    a.refuses("Secrets: admin, open. Revoke each", *add_k3s)
+    a.ctl("cert", "revoke", "open")
+    a.ctl("user", "revoke-role", "admin", "root")
+    for name, prefix in ("slash", "/"), ("pods", "/registry/pods/"), ("boot", "/boot"), ("beside", "/registry-of-images/"):
+        issue(a, name, f"--prefix={prefix}")
+    a.refuses("Secrets: boot, pods, slash. Revoke each", *add_k3s)
+    for name in "boot", "pods", "slash":
+        a.ctl("cert", "revoke", name)
+    a.ctl(*add_k3s)
+    issue(a, "later", "--all-keys")
+    a.ctl(*add_k3s)
+
+
+@test
+def authentication_works_beside_the_last_release() -> None:
     hosts = a, b = Host("a"), Host("b", build=released(RELEASES[-1]))
     form_cluster(hosts)
     earlier = Path(folder(), "earlier")
-    b.ctl("cert", "issue", "earlier", f"--dir={earlier.parent}")
-    if RELEASES[-1] == VERSIONS["0.12.0"]:
-        refused(a, "b runs an earlier release", "app")
+    b.ctl("cert", "issue", "earlier", "--all-keys", f"--dir={earlier.parent}")
     issue(a, "backup", "--all-keys")
     expect(not is_enabled(a), "--all-keys has enabled authentication")
-    b.stop()
-    b.build = a.build
-    b.start()
     app, said = issue(a, "app")
     expect("keep all keys: backup, earlier, k3s, root." in said, said)
     expect_equal([Client(b, who).opens("app/k", SECRET) for who in (earlier, app)], [["app/k", SECRET], ["app/k"]], "the keys of each")
-    b.stop()
-    b.build = released(RELEASES[-1])
-    b.start().as_k3s("put", SECRET, "after a rollback")
+    b.as_k3s("put", SECRET, "v")
     b.refuses(DENIED, "get", SECRET, f"--endpoints={b.address}:2379", f"--cert={app}.crt", f"--key={app}.key")
 
 
@@ -166,10 +191,7 @@ def writing(clients: list[Client]) -> Iterator[list[Any]]:
 def no_request_fails_on_any_member_while_authentication_is_enabled() -> None:
     hosts = a, b, c = cluster(3)
     earlier = issue(a, "earlier", "--all-keys")[0]
-    c.stop()
-    until(lambda: a.attempt("put", "k", "v").returncode == 0, "a leader")
-    refused(a, "c does not respond", "app")
-    c.start()
+    a.ctl("put", "k", "v")
     watch = spawn(*Gateway(c).client, "watch", "k", "--rev=1")
     expect_equal([watch.stdout.readline() for _ in range(3)], ["PUT\n", "k\n", "v\n"], "the first event")
     with writing([Client(host, who) for host in hosts for who in (earlier, host.files / "k3s")]) as responses:

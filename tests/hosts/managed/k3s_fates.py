@@ -35,8 +35,7 @@ def the_plan_names_what_ends_with_embedded_etcd():
 @test
 def the_plan_names_only_what_concerns_the_datastore():
     expect_equal(notes(host_with({CONFIG: "node-label: [a=b]\netcd-s3: false\n"})), "", "the notes of a fresh host")
-    said = notes(with_sqlite(Host("a")))
-    expect("leader election" in said and "\n" not in said, said)
+    expect_equal(notes(with_sqlite(Host("a"))), "", "the notes of a host with SQLite")
 
 
 @test

@@ -119,13 +119,12 @@ def an_edited_file_of_an_older_release_loses_only_what_is_set_elsewhere():
 @test
 def the_drop_ins_of_0_8_0_become_readable_without_their_secrets():
     host = with_sqlite(Host("a")).set_up("init", "--k3s").start()
-    for command in ("init", "--k3s", "--yes"), ("k3s-prepare",):
-        host.write(COMMON, 'agent-token: "#0123"\ncluster-cidr: "fd08::/56"\n')
-        for path in DROP_IN, COMMON:
-            (host.root / path).chmod(0o600)
-        host.ctl(*command)
-        expect_private_token(host, "#0123")
-        expect_equal(copies(host), {"agent-token-file": f"/{AGENT_TOKEN}", "cluster-cidr": "fd08::/56"}, "the copies")
+    host.write(COMMON, 'agent-token: "#0123"\ncluster-cidr: "fd08::/56"\n')
+    for path in DROP_IN, COMMON:
+        (host.root / path).chmod(0o600)
+    host.ctl("k3s-prepare")
+    expect_private_token(host, "#0123")
+    expect_equal(copies(host), {"agent-token-file": f"/{AGENT_TOKEN}", "cluster-cidr": "fd08::/56"}, "the copies")
     for line in "vpn-auth: secret", "# agent-token: secret":
         host.write(COMMON, line)
         (host.root / COMMON).chmod(0o600)

@@ -61,6 +61,18 @@ def a_disk_that_adds_nothing_to_the_backup_is_not_named():
 
 
 @test
+def a_disk_has_the_retention_that_an_older_recovery_file_lacks() -> None:
+    (a,), new = site(1, f"--backup-target=file://{folder()}"), Host("new")
+    recover = "init", f"--recover={shutil.copy(recovery_file(a), folder())}"
+    a.ctl("settings", "set", "--backup-retention=90d")
+    backed_up(a, "k", "v")
+    a.stop()
+    expect("kept for a week" in new.ctl(*recover, *new.identity(), "--dry-run"), "the plan hides the default retention")
+    expect("kept for a week" not in new.set_up(*recover, a.root).said, new.said)
+    expect("ETCD_BACKUP_RETENTION=90d" in new.start().ctl("settings", "show"), "the retention is lost")
+
+
+@test
 def the_disk_of_a_server_that_had_joined_needs_no_recovery_file():
     a, new = Host("a").set_up("init").start(), Host("new")
     b = Host("b").set_up("join", token_in(a.said)).start()

@@ -50,3 +50,18 @@ def an_owner_finds_a_compacted_change_and_puts_the_object_back() -> None:
     shutil.move(share, f"{folder()}/moved")
     Path(share).write_text("not a directory")
     a.refuses("required revision has been compacted: cannot read the backup in", "diff", old, "now")
+
+
+@test
+def a_history_reaches_back_before_a_restore() -> None:
+    a, = site(1)
+    backed_up(a, "k", "before")
+    time.sleep(0.6)
+    then = f"@{time.time_ns() // 1000000}"
+    time.sleep(0.6)
+    kept = backed_up(a, "k", "kept")
+    backed_up(a, "k", "undone")
+    a.ctl("restore", "--whole-cluster", f"--rev={kept}", "--yes")
+    backed_up(a, "k", "after")
+    expect_equal([line.split()[-1] for line in a.ctl("get", "k", "--history", f"--rev={then}").splitlines()],
+                 ["kept", "undone", "after"], "the changes")

@@ -104,6 +104,24 @@ def ended_leases_stay_ended_unless_the_cluster_never_had_them() -> None:
 
 
 @test
+def a_cluster_that_was_restored_to_an_earlier_point_ends_no_lease_of_a_later_one() -> None:
+    (a,) = site(1, f"--backup-target=file://{folder()}")
+    early = backed_up(a, "k", "early")
+    put_leased(a, "leased/runs")
+    ended = put_leased(a, "leased/ended")
+    late, snapshot = backed_up(a, "k", "late"), f"{folder()}/late.db"
+    a.ctl("snapshot", "save", snapshot)
+    a.ctl("lease", "revoke", ended)
+    backed_up(a, "k", "damaged")
+    a.ctl(*RESTORE, f"--rev={early}", "--yes")
+    a.ctl(*RESTORE, snapshot, "--yes")
+    expect_equal(leased_keys(a), ["leased/ended", "leased/runs"], "the keys of the snapshot")
+    a.ctl(*RESTORE, f"--rev={early}", "--yes")
+    expect("1 key(s) are left out" in a.ctl(*RESTORE, f"--rev={late}", "--yes"), "the plan")
+    expect_equal(leased_keys(a), ["leased/runs"], "the keys of the point in the backup")
+
+
+@test
 def a_recovery_to_an_earlier_point_takes_the_newest_users_and_revocations() -> None:
     (a,), out = site(1, f"--backup-target=file://{folder()}"), Path(folder())
     for name in "app", "other":
@@ -122,6 +140,8 @@ def a_recovery_to_an_earlier_point_takes_the_newest_users_and_revocations() -> N
     new, flags = Host("new"), (f"--recover={kept}", f"--revision={then}")
     plan = new.ctl("init", *flags, *new.identity(), "--dry-run")
     expect('users added since: "later"' in plan and "1 key(s) are left out" in plan, plan)
+    plan = new.ctl("init", *flags, *new.identity(), "--dry-run", env={"TMPDIR": f"{kept}/no-directory"})
+    expect("cannot show how the users differ" in plan and "no-directory" in plan, f"TMPDIR is ignored: {plan}")
     start(new.set_up("init", *flags))
     expect_equal(new.request(2379, "GET /version", out / "app"), "", "the response to the revoked certificate")
     expect("200" in new.request(2379, "GET /version", out / "other"), "another certificate is refused")

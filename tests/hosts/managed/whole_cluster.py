@@ -184,6 +184,6 @@ def the_plan_names_the_token_and_the_files_that_k3s_will_need():
     plan = host.ctl(*RESTORE, snapshot_of(other, "foreign"), "--dry-run")
     expect(bootstrap_key("K10abc::server:unknown") in plan and "--k3s-token-file" in plan, plan)
     plan = host.ctl(*RESTORE, before, "--dry-run")
-    expect("earlier server token" in plan and "`cred` and `tls`" in plan and host.k3s_token() == ROTATED, plan)
+    expect("earlier server token" in plan and "k3s is stopped on all servers" in plan and host.k3s_token() == ROTATED, plan)
     host.ctl(*RESTORE, before, "--yes")
     expect_equal(host.k3s_token(), TOKEN, "k3s's token")

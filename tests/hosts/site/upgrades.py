@@ -83,18 +83,14 @@ def packages_replace_loose_programs():
 
 
 def a_rollback_that_could_lose_data_is_refused():
-    """A script stands for the old releases."""
+    """A script stands for an old release."""
     host = SystemdHost(Network(), "host1", 1, copy_disk(orlop_image()))
     host.sh("/opt/orlop/orlopctl init --yes")
     host.sh("mkdir /var/old; cp /opt/orlop/orlopctl /opt/orlop/orloputl /var/old")
-    host.write("/var/old/orlop", '#!/bin/sh\n[ "$1" = --version ] || exec /opt/orlop/orlop "$@"\necho "Git SHA: orlop-0.11.0"\n')
+    host.write("/var/old/orlop", '#!/bin/sh\n[ "$1" = --version ] || exec /opt/orlop/orlop "$@"\necho "Git SHA: orlop-0.12.0"\n')
     host.sh("chmod +x /var/old/orlop")
     refused = host.attempt("upgrade", "/var/old", "--yes", "--force")
-    expect("go back only to 0.12.0" in refused.stderr and runs_from(host, "/opt/orlop"), refused.stdout + refused.stderr)
-    host.ctl("settings", "set", "--backup-retention=30d")
-    host.sh("sed -i s/0.11.0/0.12.0/ /var/old/orlop")
-    refused = host.attempt("upgrade", "/var/old", "--yes", "--force")
-    expect("ETCD_BACKUP_RETENTION=30d" in refused.stderr and runs_from(host, "/opt/orlop"), refused.stdout + refused.stderr)
+    expect("go back only to 0.13.0" in refused.stderr and runs_from(host, "/opt/orlop"), refused.stdout + refused.stderr)
 
 
 @test

@@ -30,7 +30,7 @@ def expect_content(member: Member, release: str, but: tuple[str, ...] = ()) -> N
 
 
 def without_ends(dump: str) -> str:
-    """Only a running member knows when a lease ends."""
+    """Only a running member knows when an undated lease ends."""
     return re.sub(r',"lease_expires":\w+', "", dump)
 
 

@@ -9,7 +9,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 )
 
-// mixed is the way from etcd to orlop without a break: a member of ours joins two of etcd 3.7.1 as a learner, is promoted, and follows
+// mixed is the way from etcd to orlop without a break: a member of ours joins two of etcd 3.7.5 as a learner, is promoted, and follows
 // their leader through writes at both, its own restarts and a load. Their log must still be whole: ours does not read etcd's snapshots.
 func mixed(s *setup) error {
 	c, err := s.newCluster(options{program: s.etcd, size: 2})

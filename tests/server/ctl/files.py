@@ -1,4 +1,5 @@
 """dump and load, and values in files."""
+import itertools
 import json
 import os
 import re
@@ -73,6 +74,21 @@ def load_refuses_the_base64_of_etcds_json():
     for line in dumped, dict(sorted(dumped.items())), {"key_base64": pair["key"], "value_base64": pair["value"], "lease": None}:
         has(target.ctl("load", stdin=json.dumps(line)), "1 keys were written")
     expect_equal(target.contents(), {"user": "true"}, "the keys")
+
+
+@test
+def load_takes_the_fields_of_a_dump_in_any_order():
+    member, file = Member().start(), Path(folder(), "dump")
+    wanted = {"app/mode": "fast", "dXNlcg==": "true", "z": "New Town"}  # only the last is no base64
+    fields = [{"key": key, "create_revision": 2, "mod_revision": 2, "version": 1, "value": value} for key, value in wanted.items()]
+    for order in itertools.islice(itertools.permutations(fields[0]), 1, None, 17):
+        rows = fields if order.index("version") > order.index("value") or order.index("key") > order.index("version") else fields[::2]
+        file.write_text("".join(json.dumps({name: row[name] for name in order}) + "\n" for row in rows))
+        has(member.ctl("load", file), f"{len(rows)} keys were written")
+    expect_equal(member.contents(), wanted, "the keys")
+    has(member.ctl("load", stdin=json.dumps(dict(reversed(fields[0].items())))), "1 keys were written")
+    file.write_text("".join(json.dumps(row, sort_keys=True) + "\n" for row in fields[:2]))
+    has(member.attempt("load", file).stderr, "line 2", "key_base64: .key", "0 keys were written")
 
 
 @test

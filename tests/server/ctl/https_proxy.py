@@ -50,7 +50,7 @@ def the_proxy_is_used_where_etcdctl_uses_it():
             proxy.targets.clear()
             done = attempt(program, "get", "a", f"--endpoints={endpoint}", "--command-timeout=60s", "--dial-timeout=60s", env=env)
             expect_equal((done.returncode, proxy.targets), (0, {endpoint} if is_used else set()), f"{program} with {env}")
-    for address, why in (proxy.address, "status 407"), (f"127.0.0.1:{free_port()}", "cannot reach the proxy"):
+    for address, why in (proxy.address, "status 407"), (f"127.0.0.1:{free_port()}", "the proxy failed: cannot reach it"):
         has(attempt(ORLOPCTL, "get", "a", f"--endpoints={name}", "--command-timeout=1s", env={"HTTPS_PROXY": address}).stderr,
             why, "NO_PROXY")
 

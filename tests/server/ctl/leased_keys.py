@@ -5,8 +5,9 @@ import time
 from pathlib import Path
 
 from common import has, lacks, typed
-from testlib import ORLOPCTL, ORLOPUTL, Member, expect, expect_equal, folder, preloaded, run, test, until
+from testlib import ORLOPCTL, ORLOPUTL, Member, expect, expect_equal, folder, preloaded, run, served, test, until
 
+PER_KEY = 0x6f7274 << 40
 CLOCK_IN_1970 = """
 #include <sys/syscall.h>
 #include <time.h>
@@ -23,6 +24,12 @@ def put_leased(member: Member, key: str, ttl: int, value: str = "v") -> str:
     lease: str = member.ctl("lease", "grant", ttl).split()[1]
     member.ctl("put", key, value, f"--lease={lease}")
     return lease
+
+
+def put_per_key(member: Member, key: str, number: int, value: str = "v") -> str:
+    served(member.url, "lease/grant", {"ID": PER_KEY + number, "TTL": 600})
+    member.ctl("put", key, value, f"--lease={PER_KEY + number:x}")
+    return f"{PER_KEY + number:x}"
 
 
 def leases(member: Member) -> dict[str, str | None]:
@@ -55,23 +62,47 @@ def a_restored_key_returns_on_its_lease_or_is_left_out() -> None:
 
 
 @test
-def a_key_whose_earlier_lease_has_ended_counts_as_absent() -> None:
+def a_key_whose_earlier_lease_has_ended_stays_as_it_is() -> None:
     member = Member().start()
     lease = put_leased(member, "a/token", 600)
     restore = "restore", "a/", "--prefix", f"--rev={member.put('a/plain', 'v')}", "--yes"
     member.put("a/token", "DAMAGED")
     member.ctl("lease", "revoke", lease)
-    has(member.attempt(*restore, "--dry-run").stderr, "to be deleted, because its earlier lease", "a/token", "--keep-leased")
+    has(member.attempt(*restore, "--dry-run").stderr, "stays as it is, because its earlier lease", "a/token", "--keep-leased")
     for flag in "--only-missing", "--skip-leased":
         member.ctl(*restore, flag)
         expect_equal(member.contents(), {"a/plain": "v", "a/token": "DAMAGED"}, f"the keys after {flag}")
     member.ctl(*restore, "--keep-leased")
     expect_equal(member.contents(), {"a/plain": "v", "a/token": "v"}, "the keys after --keep-leased")
     member.put("a/token", "DAMAGED")
+    member.put("a/plain", "DAMAGED")
     done = member.attempt(*restore)
     has(done.stderr, "1 of 1 changes", "Left out: 1 key whose lease has ended or is unknown here")
     lacks(done.stderr, "keys are as they were")
-    expect_equal((done.returncode, member.contents()), (0, {"a/plain": "v"}), "the status and the keys")
+    expect_equal((done.returncode, member.contents()), (0, {"a/plain": "v", "a/token": "DAMAGED"}), "the status and the keys")
+
+
+@test
+def an_earlier_value_takes_the_present_lease_of_a_key_that_was_only_rewritten() -> None:
+    member = Member().start()
+    earlier = [put_per_key(member, key, number, "old") for number, key in enumerate(["a/rewritten", "a/recreated", "a/shared"])]
+    restore = "restore", "a/", "--prefix", f"--rev={member.revision()}", "--yes"
+    member.ctl("del", "a/recreated")
+    present = {"a/rewritten": put_per_key(member, "a/rewritten", 10, "new"),
+               "a/recreated": put_per_key(member, "a/recreated", 11, "new"), "a/shared": put_leased(member, "a/shared", 600, "new")}
+    for lease in earlier:
+        member.attempt("lease", "revoke", lease)  # unless the member has done so
+    has(member.attempt(*restore).stderr, "here: a/recreated", "here: a/shared", "1 of 1 changes")
+    expect_equal(member.contents(), {"a/rewritten": "old", "a/recreated": "new", "a/shared": "new"}, "the values")
+    expect_equal(leases(member), present, "the leases")
+
+
+@test
+def a_loaded_key_gets_a_per_key_lease_if_it_had_one() -> None:
+    member, ends = Member().start(), int(time.time()) + 600
+    member.ctl("load", stdin=line("own", f"{PER_KEY:x}", lease_expires=ends) + line("shared", "1", lease_expires=ends))
+    expect_equal({key: int(lease or "", 16) >> 40 == PER_KEY >> 40 for key, lease in leases(member).items()},
+                 {"own": True, "shared": False}, "which leases are per-key")
 
 
 @test
@@ -88,7 +119,7 @@ def a_lease_that_ends_after_the_plan_fails_a_restore_that_leaves_a_newer_value()
 
 @test
 def the_help_and_the_refusals_say_what_happens_to_leases() -> None:
-    has(run(ORLOPCTL, "restore", "--help"), "count as absent")
+    has(run(ORLOPCTL, "restore", "--help"), "are left as they are")
     has(run(ORLOPCTL, "load", "--help"), "revoked after the dump")
     member = Member().start()
     lease = put_leased(member, "other", 600)
@@ -128,8 +159,8 @@ def load_grants_no_lease_for_a_key_that_it_does_not_write() -> None:
 
 
 @test
-def a_snapshot_a_directory_and_a_backup_know_the_granted_ttl() -> None:
-    target, snapshot = f"file://{folder()}", f"{folder()}/db"
+def a_snapshot_a_directory_and_a_backup_know_the_granted_ttl_and_the_end() -> None:
+    target, snapshot, began = f"file://{folder()}", f"{folder()}/db", int(time.time())
     source = Member(f"--backup-target={target}").start()
     lease = put_leased(source, "token", 700)
     then = source.revision()
@@ -139,9 +170,10 @@ def a_snapshot_a_directory_and_a_backup_know_the_granted_ttl() -> None:
     other = Member().start()
     for words in ([ORLOPCTL, "dump", f"--snapshot={snapshot}"], [ORLOPCTL, "dump", f"--snapshot={source.data_dir}"],
                   [ORLOPUTL, "backup", "dump", f"--target={target}"]):
-        has(other.attempt("load", stdin=run(*words)).stderr, "Left out: 1 key whose")
-        other.ctl("load", "--keep-leased", stdin=run(*words))
-        expect_equal(granted_ttls(other), {"token": 700}, f"the TTLs from {words}")
+        pair = json.loads(run(*words))
+        expect(pair["lease_ttl"] == 700 and began + 700 <= pair["lease_expires"] <= time.time() + 702, (words, pair))
+        other.ctl("load", stdin=json.dumps(pair))
+        expect(600 < (granted_ttls(other)["token"] or 0) <= 700, f"the TTL from {words}")
         other.ctl("del", "token")
     source.start().ctl("lease", "revoke", lease)
     for flags in [f"--snapshot={snapshot}"], [f"--backup-target={target}", f"--rev={then}"]:
@@ -154,7 +186,7 @@ def a_snapshot_a_directory_and_a_backup_know_the_granted_ttl() -> None:
 
 @test
 def a_namespace_returns_with_the_objects_whose_leases_run() -> None:
-    member, value = Member().start(), json.dumps({"metadata": {"uid": "1"}})
+    member, value = Member().start(), json.dumps({"apiVersion": "example.com/v1", "metadata": {"uid": "1"}})
     for name in "kube-system", "shop":
         member.put(f"/registry/namespaces/{name}", json.dumps({"metadata": {"uid": name}}))
     running, ended = (put_leased(member, f"/registry/example.com/locks/shop/{name}", 600, value) for name in "ab")

@@ -1,8 +1,10 @@
 """`lock NAME PROGRAM` does not let the program outlive the lock."""
+import os
+import signal
 from pathlib import Path
 
 from common import TIMEOUTS, has
-from testlib import ORLOPCTL, PATIENCE, Member, Server, expect, expect_equal, test, until
+from testlib import ORLOPCTL, PATIENCE, Member, Server, attempt, expect, expect_equal, test, until
 
 
 def is_running(pid):
@@ -59,6 +61,28 @@ def a_killed_orlopctl_takes_the_program_and_its_children_along() -> None:
     process.process.kill()
     until(lambda: not is_running(descendant), "the program's child to exit")
     expect("finished" not in process.output(), "the program went on")
+
+
+def children_of(pid):
+    return [int(child) for child in Path(f"/proc/{pid}/task/{pid}/children").read_text().split()]
+
+
+@test
+def the_program_ends_even_if_the_watchdog_is_killed_too() -> None:
+    process, _, _ = locked(Member().start(), "while kill -0 $$; do sleep 0.1; done")
+    (watchdog,) = until(lambda: [pid for pid in children_of(process.process.pid)
+                                 if Path(f"/proc/{pid}/cmdline").read_text().rstrip("\0") == "lock-watchdog"], "the watchdog")
+    (program,) = set(children_of(process.process.pid)) - {watchdog}
+    os.kill(watchdog, signal.SIGKILL)
+    process.process.kill()
+    until(lambda: not is_running(program), "the program to exit")
+
+
+@test
+def the_status_is_the_programs_even_if_the_caller_ignores_sigchld() -> None:
+    done = attempt("env", "--ignore-signal=CHLD", ORLOPCTL, f"--endpoints={Member().start().url}", "lock", "job", "--", "sh", "-c",
+                   "exit 7", env=TIMEOUTS)
+    expect_equal(done.returncode, 7, "the exit status")
 
 
 @test

@@ -8,6 +8,7 @@ from typing import Any
 
 from common import has, lacks, typed
 from testlib import Member, expect_equal, test
+from testlib.etcd_files import crc32c
 
 WEB, PASSWORD = "/registry/deployments/shop/web", "/registry/secrets/shop/password"
 ENCRYPTED = b"k8s:enc:aescbc:v1:key1:\x01\x02"
@@ -32,6 +33,12 @@ def entry(number: int, name: str, value: str) -> bytes:
 
 def stored(api: str, kind: str, name: str, *rest: bytes, metadata: bytes = b"") -> bytes:
     return b"k8s\0" + field(1, field(1, api), field(2, kind)) + field(2, field(1, field(1, name), field(3, "shop"), metadata), *rest)
+
+
+def framed(plain: bytes) -> bytes:
+    """As the API server stores an object that does not compress."""
+    head = b"\0k8s\0"
+    return head + crc32c(head + plain).to_bytes(4, "little") + plain
 
 
 def manager(name: str, seconds: int, fields: str) -> bytes:
@@ -97,6 +104,8 @@ def a_secret_that_cannot_be_decoded_is_masked_by_its_key() -> None:
     for value in b'{"kind":"Secret","data":{"p":"hush', b"\xd9\xd9\xf7\xa1\x64data\x64hush", b'{"p":"hush1"}', b'{"p":"hush2"}':
         member.put(PASSWORD, value)
     member.put(PASSWORD + "2", "hush")
+    member.put("/other/secrets/shop/password", stored("v9", "Secret", "password", metadata=entry(12, "any.example/copy", "hush")))
+    lacks(shown(member, "get", "/other/secrets/shop/password"), "hush")
     for words in (["get", PASSWORD, "--rev=2"], ["get", PASSWORD, "--prefix"], ["get", PASSWORD, "--stream"],
                   ["get", PASSWORD, "--history"], ["diff", "2", "3"], ["diff", "4", "6"],
                   ["restore", PASSWORD, "--rev=2", "--dry-run"]):
@@ -124,7 +133,7 @@ def a_diff_refuses_a_time_in_the_future() -> None:
 
 @test
 def json_is_compared_by_field() -> None:
-    long = "x" * 300
+    long, nets = "x" * 300, [f"10.{i // 256}.{i % 256}.0/24" for i in range(3000)]
     rows: list[tuple[Any, Any, list[str]]] = [
         ({"a": 1, "b": 2}, {"b": 2, "a": 1}, ["(no field differs)"]),
         ({"a": 1}, {"a": "1"}, ['a: 1 -> "1"']),
@@ -138,6 +147,17 @@ def json_is_compared_by_field() -> None:
         ([{"name": "a", "n": 1}, {"name": "a", "n": 2}], [{"name": "a", "n": 1}, {"name": "a", "n": 3}], ["[1].n: 2 -> 3"]),
         ({"t": "a\nb\nc\nd\n"}, {"t": "a\nnew\nb\nc\ne\n"}, ["t line 2: (none) -> new", "t line 5: d -> e"]),
         ({"t": long + "a"}, {"t": long + "b"}, [f"t: …{long[:20]}a -> …{long[:20]}b"]),
+        ({"t": f"a{long}c{long}e"}, {"t": f"b{long}d{long}e"},
+         [f"t: a{long[:20]}… -> b{long[:20]}…", f"t: …{long[:20]}c{long[:20]}… -> …{long[:20]}d{long[:20]}…"]),
+        ({"t": "a"}, {"t": "a" + long}, [f"t: a -> a{long[:199]}… (300 B)"]),
+        ({"t": "a b", "\u3164": "é"}, {"t": "a\u00a0b\u200b", "\u3164": "e\u0301"},
+         [r't: "a b" -> "a\u00a0b\u200b"', r'["\u3164"]: "é" -> "e\u0301"']),
+        ({"t": "\n".join(nets)}, {"t": "\n".join(["new", *nets[:-1], "0.0.0.0/0", nets[-1]])},
+         ["t line 1: (none) -> new", "t line 3001: (none) -> 0.0.0.0/0"]),
+        (nets, [*nets[1:], "0.0.0.0/0"], [f"[0]: {nets[0]} -> (none)", "[2999]: (none) -> 0.0.0.0/0"]),
+        ({"t": "\n".join(["a", *nets])}, {"t": "\n".join(["a", *nets[::-1]])},
+         ["t (too many differences to list): lines 2 to 3001 -> lines 2 to 3001"]),
+        ({"t": "a" * 2000}, {"t": "b" * 2000}, [f"t (too many differences to list): {'a' * 200}… (2.0 kB) -> {'b' * 200}… (2.0 kB)"]),
         ([], [0] * 203, [f"[{i}]: (none) -> 0" for i in range(200)] + ["and 3 more; `orlopctl get -w object` prints each version"]),
     ]
     member = Member().start()
@@ -150,15 +170,28 @@ def json_is_compared_by_field() -> None:
 
 
 @test
+def a_plan_shows_each_change_of_a_long_plain_text() -> None:
+    member, nets = Member().start(), [f"10.0.{i}.0/24" for i in range(100)]
+    for separator in ",", "\n":
+        member.put("allow", separator.join(["0.0.0.0/0", *nets[:50], "::/0", *nets[50:]]))
+        member.put("allow", separator.join(nets))
+    has(shown(member, "restore", "allow", "--rev=2", "--dry-run"), "0.0.0.0/0")
+    has(shown(member, "diff", "3", "2"), "-> 0.0.0.0/0,10.0.0.0/24", "10.0.49.0/24,::/0,10.0.50.0/24")
+    has(shown(member, "restore", "allow", "--rev=4", "--dry-run"), "    line 1: (none) -> 0.0.0.0/0\n    line 52: (none) -> ::/0\n")
+
+
+@test
 def no_view_shows_a_value_of_a_secret() -> None:
     def as_protobuf(value: str) -> bytes:
-        copies = entry(12, "kubectl.kubernetes.io/last-applied-configuration", value) + entry(12, "objectset.rio.cattle.io/applied", value)
+        copies = entry(12, "kubectl.kubernetes.io/last-applied-configuration", value) + entry(12, "any.example/copy", value)
+        copies += entry(12, "meta.helm.sh/release-name", "store")
         unknown = field(99, value) if value.endswith("1") else b""
         return stored("v1", "Secret", "password", entry(2, "same", "hush"), entry(2, "word", value), unknown, metadata=copies)
 
     def as_json(value: str) -> bytes:
         data = {"same": "aHVzaA==", "word": base64.b64encode(value.encode()).decode()}
-        return json.dumps({"data": data, "kind": "Secret", "apiVersion": "v1", "metadata": {"name": "password"}}).encode()
+        metadata = {"name": "password", "annotations": {"any.example/copy": value, "meta.helm.sh/release-name": "store"}}
+        return json.dumps({"data": data, "kind": "Secret", "apiVersion": "v1", "metadata": metadata}).encode()
 
     for encode in as_protobuf, as_json:
         member = Member().start()
@@ -170,10 +203,10 @@ def no_view_shows_a_value_of_a_secret() -> None:
             ["diff", "2", "4"], ["diff", "4", "5"], ["get", PASSWORD, "--rev=3"], ["get", PASSWORD, "--prefix"],
             ["get", PASSWORD, "--rev=2", "--stream"], ["get", PASSWORD, "--history"], ["restore", PASSWORD, "--rev=2", "--dry-run"])]
         lacks("".join(views), "hush", "aHVza")
-        has(views[0], "    data.word: (masked) -> (masked)\n")
+        has(views[0], "    data.word: (masked) -> (masked)\n", 'metadata.annotations["any.example/copy"]: (masked) -> (masked)')
         lacks(views[0], "data.same")
         has(views[1], "-> (encrypted")
-        has(views[2], '"word": "(masked)"')
+        has(views[2], '"word": "(masked)"', '"meta.helm.sh/release-name": "store"')
         has(views[3], "(encrypted: k8s:enc:aescbc:v1:key1)")
         word = json.loads(member.ctl("get", PASSWORD, "--rev=3", "-w", "object"))["data"]["word"]
         expect_equal(base64.b64decode(word), b"hush\n2", "the value in -w object")
@@ -204,6 +237,13 @@ def an_object_is_printed_whole_or_refused() -> None:
     member.put("settings", settings)
     whole = {"kind": "ConfigMap", "apiVersion": "v1", "metadata": {"name": "settings", "namespace": "shop"}, "data": {"a": "1"}}
     expect_equal(json.loads(member.ctl("get", "settings", "-w", "object")), whole, "the object")
+    older = {"framed": framed(settings), "policy": stored("networking.k8s.io/v1", "NetworkPolicy", "deny", field(3)),
+             "service": stored("v1", "Service", "web", field(2, field(15, "IPv4")))}
+    for key, value in older.items():
+        member.put(key, value)
+    expect_equal(json.loads(member.ctl("get", "framed", "-w", "object")), whole, "the object in a frame without compression")
+    expect_equal(list(json.loads(member.ctl("get", "policy", "-w", "object"))), ["kind", "apiVersion", "metadata", "spec"], "the fields")
+    expect_equal(json.loads(member.ctl("get", "service", "-w", "object"))["spec"], {}, "a spec with only a removed field")
 
     nested = b""
     for _ in range(1000):
@@ -215,6 +255,8 @@ def an_object_is_printed_whole_or_refused() -> None:
         "not UTF-8": stored("v1", "ConfigMap", "settings", field(2, field(1, "a"), field(2, b"\xff"))),
         "nested too deeply": stored("scheduling.k8s.io/v1beta1", "Workload", "w", field(2, field(3, nested))),
         "encrypted": ENCRYPTED,
+        "CBOR": b"\xd9\xd9\xf7\xa0",
+        "neither a Kubernetes object": framed(settings)[:-1],
         "nor a JSON object": b"[1,",
         "limit of 256 levels": b"[" * 257 + b"]" * 257,
     }
@@ -224,5 +266,6 @@ def an_object_is_printed_whole_or_refused() -> None:
         expect_equal((done.returncode, done.stdout), (1, ""), f"the exit status and the output for {reason}")
         has(done.stderr.split("because")[1], reason)
     has(shown(member, "get", "has a field that"), '"99": "new"')
+    has(shown(member, "get", "CBOR"), "4 bytes of CBOR")
     has(member.attempt("del", "settings", "-w", "object").stderr, "only for `get`")
     has(member.ctl("get", "settings", "--keys-only"), "settings")

@@ -16,7 +16,7 @@ OTHERS = [["ls"], ["ls", "a", "-w=json"], ["dump"], ["dump", "a/"], ["du"], ["du
 
 
 def without_ids(words: list[str], output: str) -> str:
-    """The header of a source has only the revision, and only a server knows when a lease expires."""
+    """The header of a source has only the revision, and a server rounds the end of a lease differently."""
     if "-w=protobuf" in words:
         return output[output.index("a/1"):]
     return re.sub(r'"(cluster_id|member_id)":\d+,|,"raft_term":\d+|,"lease_expires":\w+|"(ClusterID|MemberID|RaftTerm)" : \d+', "", output)

@@ -87,6 +87,8 @@ def a_namespace_and_a_crd_return_from_a_snapshot() -> None:
     owners = {crd: [], widget: [], role: [SHOP], binding: [role], "/k/minions/n": [], "/k/configmaps/shop/c": ["/k/minions/n"]}
     for key, uids in owners.items():
         site.store(key, *uids)
+    for key, more in (widget, {"apiVersion": "example.com/v1"}), (crd, {"spec": {"versions": [{"name": "v1"}]}}):
+        site.etcd.put(key, json.dumps(json.loads(site.etcd.ctl("get", key, "--print-value-only")) | more))
     site.store("/k/namespaces/ending", deletionTimestamp="now")
     file, wanted = site.save(), site.etcd.contents()
     site.delete(SHOP, *owners)
@@ -126,7 +128,7 @@ def an_encryption_key_that_is_out_of_use_needs_a_confirmation() -> None:
     has(site.refusal(plain, SECRET), "provider identity")
     for subject in "--namespace=shop", SECRET:
         has(site.restore(file, subject, "--dry-run"), "encryption key k8s:enc:aescbc:v1:old")
-        has(site.refusal(file, subject), "without --yes")
+    has(site.refusal(file, SECRET), "without --yes")
     terminal = typed(site.etcd, "restore", SECRET, f"--snapshot={file}")
     terminal.wait_for("Write 1 keys")
     terminal.type("y\n")

@@ -95,7 +95,8 @@ def the_metadata_of_a_secret_lacks_the_copy_that_kubectl_applied() -> None:
     member.put("secret", b"k8s\0" + field(1, field(1, b"v1") + field(2, b"Secret")) + field(2, field(1, metadata)))
     terminal = typed(member, "get", "secret")
     terminal.wait_exit()
-    has(terminal.text(), '"owner": "shop"')
+    has(terminal.text(), '"owner": "(masked)"')
+    lacks(terminal.text(), "last-applied-configuration")
     lacks(terminal.text(), "hush")
 
 

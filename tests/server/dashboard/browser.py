@@ -73,7 +73,8 @@ class Browser:
         end = time.monotonic() + seconds
         while not self.run(f"Boolean({condition})"):
             if time.monotonic() > end:
-                raise ValueError(f"in vain: {condition}; the page says {self.run('document.body.innerText')!r}")
+                raise ValueError(f"in vain: {condition}; the page says {self.run('document.body.innerText')!r}, "
+                                 f"and its console {self.complaints()[-3:]}")
             time.sleep(0.05)
 
     def look(self, width, dark, height=900):

@@ -27,12 +27,18 @@ def restore_hosts(d: Deployment, files: list[str], one_by_one: bool) -> None:
         server.wait_ready()
 
 
+def follow_restored(d: Deployment, revision: int, keys: dict[str, str]) -> None:
+    raised = d.cluster.leader().revision(d.cluster.token)
+    expect(raised >= revision + BUMP, f"revision {raised} after a restore of {revision}")
+    d.model.start_new_history(raised, keys)
+
+
 def restore_cluster(d: Deployment) -> None:
     d.backed_up_moment()
     moment = d.random.choice(d.model.backed_up)
     file = d.restore_from_backup(moment, by_time=d.random.random() < 0.5)
     restore_hosts(d, [file] * 3, one_by_one=d.random.random() < 0.5)
-    d.model.start_new_history(moment.revision + BUMP, moment.keys)
+    follow_restored(d, moment.revision, moment.keys)
 
 
 def restore_different_files(d: Deployment) -> None:
@@ -48,7 +54,7 @@ def restore_different_files(d: Deployment) -> None:
     until(alarmed, "an alarm about members with different data")
     expect("CORRUPT" in d.doctor("all members have the same data"), "doctor does not name the alarm")
     restore_hosts(d, [files[1]] * 3, one_by_one=False)
-    d.model.start_new_history(newer.revision + BUMP, newer.keys)
+    follow_restored(d, newer.revision, newer.keys)
 
 
 def backed_up_to_the_end(d: Deployment) -> None:
@@ -89,6 +95,7 @@ def lose_all_disks(d: Deployment) -> None:
 
 
 def start_restored(d: Deployment, revision: int, keys: dict[str, str]) -> None:
-    bumped = d.cluster.start().leader().revision(d.cluster.token)
-    expect(bumped > d.model.revision and (bumped - revision) % BUMP == 0, f"revision {bumped} after a restore of {revision}")
-    d.model.start_new_history(bumped, keys)
+    seen = d.model.revision
+    d.cluster.start()
+    follow_restored(d, revision, keys)
+    expect(d.model.revision > seen, f"revision {seen} is used again")

@@ -239,7 +239,8 @@ def certificate_for_other_members():
     """Who is dialled sees the one that is meant for that."""
     cert, key = certificate()
     dialling, port = Authority("dialling"), free_ports(1)[0]
-    other = subprocess.Popen(["openssl", "s_server", "-accept", f"127.0.0.1:{port}", "-cert", cert, "-key", key, "-Verify", "1", "-naccept", "1"],
+    other = subprocess.Popen(["timeout", str(PATIENCE), "openssl", "s_server", "-accept", f"127.0.0.1:{port}", "-cert", cert, "-key", key,
+                              "-Verify", "1"],  # the member gives a slow handshake up, and dials again
                              stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
     peer = f"https://127.0.0.1:{free_ports(1)[0]}"
     tls = [f"--peer-cert-file={cert}", f"--peer-key-file={key}", f"--peer-trusted-ca-file={cert}", f"--peer-client-cert-file={dialling.cert}",
@@ -249,7 +250,7 @@ def certificate_for_other_members():
         seen = ""
         while "CN=dialling" not in seen and other.poll() is None:
             seen += other.stdout.readline().replace("CN = ", "CN=")  # as OpenSSL prints it from 3.2 on
-        other.kill()
+        other.terminate()
         other.communicate()
         expect("CN=dialling" in seen, f"another certificate: {seen[-500:]}")
 

@@ -1,4 +1,5 @@
 """File systems that answer otherwise than ext4."""
+import os
 import zlib
 from pathlib import Path
 
@@ -16,8 +17,20 @@ int fallocate64(int fd, int mode, off_t at, off_t len) { return mode == 0 ? ftru
 """
 NO_DIRECTORY_SYNC = """
 #include <errno.h>
+#include <stdio.h>
+#include <string.h>
 #include <sys/stat.h>
-int fsync(int fd) { struct stat st; fstat(fd, &st); errno = EINVAL; return S_ISDIR(st.st_mode) ? -1 : 0; }
+#include <unistd.h>
+int fsync(int fd)
+{
+    char link[64], path[4096] = "";
+    struct stat st;
+    snprintf(link, sizeof link, "/proc/self/fd/%d", fd);
+    if (fstat(fd, &st) != 0 || !S_ISDIR(st.st_mode) || readlink(link, path, sizeof path - 1) < 0 || !strstr(path, "/vboxsf"))
+        return 0;
+    errno = EINVAL;
+    return -1;
+}
 """
 
 
@@ -42,8 +55,13 @@ def the_reserve_takes_space_where_neither_fallocate_nor_zeros_do() -> None:
 
 @test
 def files_are_saved_where_a_directory_cannot_be_synced() -> None:
-    member, share, env = Member(), Path(folder()), preloaded(NO_DIRECTORY_SYNC)
+    member, share, scratch, env = Member(), Path(folder(), "vboxsf"), folder(), preloaded(NO_DIRECTORY_SYNC)
+    share.mkdir()
     member.start()
     run(ORLOPCTL, f"--endpoints={member.url}", "snapshot", "save", share / "snapshot", env=env)
     run(ORLOPUTL, "backup", "keygen", share / "key", env=env)
-    expect_equal(sorted(file.name for file in share.iterdir()), ["key", "snapshot"], "the files")
+    member.put("k", "v")
+    member.stop()
+    run(ORLOPUTL, "export", "--data-dir", member.data_dir, share / "export", env=env | {"TMPDIR": scratch})
+    expect_equal(run(ORLOPCTL, "get", "k", "--snapshot", share / "export"), "k\nv\n", "the exported key")
+    expect_equal((sorted(os.listdir(share)), os.listdir(scratch)), (["export", "key", "snapshot"], []), "the files")

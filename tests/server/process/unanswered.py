@@ -101,7 +101,7 @@ def renewals_are_answered_in_order_while_all_disks_hang():
     switch, cluster = cluster_on_one_switch(2)
     leader = cluster.start().leader()
     for lease in range(1, 20):
-        served(leader.url, "lease/grant", {"ID": lease, "TTL": 100 + lease})
+        served(leader.url, "lease/grant", {"ID": lease, "TTL": 40 + lease})
     leases = [*range(1, 22)] * 50
     switch.touch()
     put_and_give_up(leader, channel_to(leader), b"k")
@@ -113,7 +113,7 @@ def renewals_are_answered_in_order_while_all_disks_hang():
         expect_equal(call.status, "0", call.error)
         for lease in leases:
             end = 5 + call.received[4]
-            expect(call.received[:end].endswith(bytes([0x10, lease, 0x18, 100 + lease] if lease < 20 else [0x10, lease])), lease)
+            expect(call.received[:end].endswith(bytes([0x10, lease, 0x18, 40 + lease] if lease < 20 else [0x10, lease])), lease)
             del call.received[:end]
     switch.unlink()
 

@@ -101,6 +101,42 @@ def a_single_member_comes_back_from_two_lost_disks():
 
 
 @test
+def a_restored_member_that_left_no_base_backup_is_restored_again() -> None:
+    site = Site(TOKEN)
+    member, then = site.cluster[0], site.start_new()
+    base_backups = set(site.place.glob("*/*/copy-*"))
+
+    def lose_with_base_backup(key: str) -> None:
+        wait_backed_up(site.target, member.put(key, "v"))
+        until(lambda: len(list(site.place.glob("*/*/members-*"))) == len(list(site.place.glob("*/files"))), "the notes")
+        site.lose_all()
+        for manifest in set(site.place.glob("*/*/copy-*")) - base_backups:
+            manifest.unlink()
+
+    member.ctl("user", "add", "later:secret")
+    site.write("damaged")
+    site.lose_all()
+    run(ORLOPUTL, "backup", "restore", f"--target={site.target}", f"--revision={then}", TOKEN, *member.identity_flags())
+    member.start()
+    lose_with_base_backup("second")
+    member.peer_url, member.initial_cluster = Member().peer_url, ""
+    earlier_logs = set(site.place.glob("*/*/log-*"))
+    member.start()
+    lose_with_base_backup("third")
+
+    logs = {path: path.read_bytes() for path in set(site.place.glob("*/*/log-*")) - earlier_logs}
+    for path, content in logs.items():
+        path.write_bytes(bytes(len(content)))
+    member.launch()
+    await_reason(member, "is corrupt")
+    for path, content in logs.items():
+        path.write_bytes(content)
+    member.server.wait_ready()
+    expect_equal(member.contents(), {"k": "first", "second": "v", "third": "v"}, "the keys")
+    expect_equal(member.ctl("user", "list").split(), ["later"], "the users that the first restore chose")
+
+
+@test
 def a_removed_member_in_the_initial_cluster_causes_a_warning():
     site = Site(size=3)
     site.start_new()
@@ -235,9 +271,6 @@ def a_competing_history_is_reported_while_the_cluster_runs_and_never_passed_over
 
     for manifest in successor.glob("*/copy-*"):
         manifest.unlink()
-    member.launch()
-    await_reason(member, "base backup is missing")
-    member.stop()
     refused = attempt(ORLOPUTL, "backup", "restore", f"--target={site.target}", f"--data-dir={folder()}/data")
     expect(refused.returncode != 0 and "several clusters" in refused.stderr, f"the older cluster is restored: {refused}")
     expect("no usable base backup" in attempt(ORLOPUTL, "backup", "list", f"--target={site.target}").stderr, "the list hides a history")

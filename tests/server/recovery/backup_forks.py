@@ -201,6 +201,7 @@ def the_time_before_a_forced_start_is_refused():
     for member in cluster.running():
         member.kill()
     forced = survivor.start("--force-new-cluster").put("k", "forced")
+    wait_backed_up(target, forced)  # the unknown time ends with the new writer's first mark
     after = moment()
     wait_backed_up(target, survivor.put("k", "later"))
     survivor.restart()

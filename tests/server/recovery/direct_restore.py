@@ -35,7 +35,8 @@ def a_backup_becomes_a_cluster_in_one_command():
     expect_equal(len(set(ids)), 1, "the number of cluster IDs")
     expect_equal(os.listdir(cluster[0].data_dir), ["member"], "what a restore leaves")
     for member in cluster.start():
-        expect_equal((member.contents(), member.revision()), ({"k": "first"}, first + BUMP), f"the state of {member.name}")
+        expect_equal(member.contents(), {"k": "first"}, f"the keys of {member.name}")
+        expect_at_clock(member.revision())
     cluster.stop()
     shutil.rmtree(cluster[0].data_dir)
     expect(restore(target, cluster[0]) != ids[0], "members of different points have the same cluster ID")
@@ -256,6 +257,23 @@ def a_revision_that_a_second_restore_has_skipped_names_the_replaced_history() ->
     member.stop()
     restored_revision([ORLOPUTL, "backup", "restore", f"--target={target}", f"--revision={replaced}"], again := Member())
     expect_equal(again.start().contents(), {"k": "replaced"}, "the keys")
+
+
+@test
+def members_that_are_restored_separately_rise_together_at_their_first_start() -> None:
+    cluster, seen = Cluster(size=2), 0
+    for command in stop_with_backups(lambda member: member.put("k", "v")):
+        for member in cluster:
+            restored_revision(command, member)
+        revision, = {member.revision() for member in cluster.start()}
+        expect(expect_at_clock(revision) > seen, f"{command} uses revision {seen} again")
+        cluster.stop()
+        seen = cluster.start().leader().put("k", "seen")
+        expect_equal(seen, revision + 1, "the revision of a write after a restart")
+        cluster.stop()
+    for member in cluster:
+        restored_revision(command, member, f"--bump-revision={BUMP}")
+    expect_equal(cluster.start().leader().revision(), 2 + BUMP, "the revision after an explicit bump")
 
 
 @test

@@ -69,6 +69,19 @@ def space_of_deleted_large_values_is_reclaimed() -> None:
 
 
 @test
+def a_defragmentation_frees_what_a_compaction_has_left() -> None:
+    member = Member("--unsafe-no-fsync").start()
+    for i in range(50):
+        member.put(f"large/{i}", os.urandom(1_000_000))
+    member.restart()  # flushes
+    served(member.url, "kv/deleterange", {"key": b64("large/"), "range_end": b64("large0")})
+    served(member.url, "kv/compaction", {"revision": member.put("last", "v")})
+    until(lambda: "finished scheduled compaction" in member.server.messages(), "the compaction")
+    served(member.url, "maintenance/defragment", {})
+    until(lambda: physical_size(member) < 20e6, "the disk space to be reclaimed")
+
+
+@test
 def space_of_overwritten_large_values_is_reclaimed_after_a_restart() -> None:
     member = Member("--unsafe-no-fsync").start()
     for key in beside_small_keys(member):

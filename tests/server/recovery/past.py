@@ -1,10 +1,14 @@
 """`get`, `ls`, `du`, `dump` and `diff` read an earlier state from a backup. tests/hosts/managed/past.py finds it without flags."""
+import fcntl
 import json
 import os
 import re
+import select
+import shutil
 import time
+from pathlib import Path
 
-from testlib import ORLOPCTL, Terminal, attempt, backup_ranges, expect, expect_equal, folder, skip, test
+from testlib import ORLOPCTL, ORLOPUTL, Member, Terminal, attempt, backup_ranges, expect, expect_equal, folder, skip, spawn, test, until
 from testlib.loop_host import tmpfs
 from undo import Site, compressed, has
 
@@ -29,7 +33,7 @@ def read(site: Site, *words: object) -> str:
 
 
 def comparable(output: str) -> str:
-    """A backup's header has only the revision, and only a server knows when a lease expires."""
+    """A backup's header has only the revision, and a server rounds the end of a lease differently."""
     return re.sub(r'"header":{[^}]*},|,"lease_expires":\w+', "", output)
 
 
@@ -145,3 +149,70 @@ def reading_the_backup_leaves_half_of_the_free_space() -> None:
     for i in range(5):
         site.member.put(f"random/{i}", os.urandom(1000000))
     expect_equal(outcome("ls"), (1, True), "the outcome for a large copy")
+
+
+@test
+def an_orloputl_of_another_release_changes_nothing() -> None:
+    site, tools = Site(), Path(folder())
+    old = site.member.put("k", "old")
+    site.member.put("k", "new")
+    site.forget()
+    release = attempt(ORLOPUTL, "version").stdout
+    own = re.search(r"\b0\.\d+\.\d+", release)[0].encode()
+    (tools / "orloputl").write_bytes(Path(ORLOPUTL).read_bytes().replace(own + b"\0", b"9" + own[1:] + b"\0"))
+    (tools / "orloputl").chmod(0o755)
+    done = attempt(shutil.copy(ORLOPCTL, tools), f"--endpoints={site.member.url}", "restore", "k", f"--rev={old}", "--yes",
+                   f"--backup-target={site.target}", env={"LD_LIBRARY_PATH": f"{Path(ORLOPCTL).parent}/client"})
+    expect_equal(done.returncode, 1, f"the status of {done}")
+    has(done.stderr, "nothing was changed", "orloputl is of another release")
+    expect_equal(site.member.ctl("get", "k"), "k\nnew\n", "the key")
+
+
+@test
+def one_replay_serves_both_moments_of_a_diff() -> None:
+    site = Site()
+    member = site.member
+    for key in "changed", "deleted", "same", "made-again":
+        old = member.put(key, "old")
+    early = moment()
+    site.delete("deleted", "made-again")
+    member.put("created", "")
+    member.ctl("compaction", member.put("made-again", "old"))  # the replay removes the first state's rows on its way
+    new = member.put("changed", "new")
+    late = moment()
+    member.put("same", "too late")
+    site.forget()
+    forward = ["~ changed\told -> new", "+ created\t", "- deleted\told", "~ made-again\told -> old"]
+    backward = ["~ changed\tnew -> old", "- created\t", "+ deleted\told", "~ made-again\told -> old"]
+    for ends, wanted, replays in (((old, new), forward, 1), ((early, late), forward, 1), ((new, old), backward, 1),
+                                  ((old, late), forward, 1), ((late, old), backward, 2), ((old, old), [], 1)):
+        done = member.attempt("diff", *ends, f"--backup-target={site.target}", env=site.env)
+        expect_equal([line.replace('""', "") for line in done.stdout.splitlines()], wanted, f"the output of {done}")
+        expect_equal(done.stderr.count(" from the backup"), replays, f"the replays of {done}")
+
+
+@test
+def a_blocked_read_ends_with_its_orlopctl() -> None:
+    member, key = Member().start(), Path(folder(), "key")
+    os.mkfifo(key)
+    reader = spawn(ORLOPCTL, f"--endpoints={member.url}", "dump", f"--backup-target=file://{folder()}", f"--backup-key-file={key}")
+    with open(key, "wb", buffering=0) as pipe:  # orloputl has opened it too, and waits for the key
+        reader.kill()
+        closed = select.poll()
+        closed.register(pipe, select.POLLERR)
+        until(lambda: closed.poll(0), "the end of orloputl")
+
+
+@test
+def a_read_removes_the_copies_of_killed_reads() -> None:
+    site = Site()
+    site.member.put("k", "v")
+    site.forget()
+    beyond_pids = 2**22 + 1
+    killed, running, foreign = (Path(site.scratch, name) for name in
+                                (f"orloputl-{beyond_pids}.part", f"orloputl-{beyond_pids + 1}.part", f"orloputl-{beyond_pids}"))
+    for copy in killed, running, foreign:
+        (copy / "point").mkdir(parents=True)
+    fcntl.flock(os.open(running, os.O_RDONLY), fcntl.LOCK_EX)
+    done = site.member.attempt("get", "k", f"--backup-target={site.target}", env=site.env)
+    expect_equal((done.stdout, set(Path(site.scratch).iterdir())), ("k\nv\n", {running, foreign}), f"what {done} has left")

@@ -204,10 +204,12 @@ def no_source_restores_a_secret_whose_key_is_out_of_use() -> None:
     site.store(SHOP, deletionTimestamp="now")
     site.delete(secret, widget, SHOP)
     before = site.member.put(live, new + "\x01")
-    has(site.member.attempt("restore", secret, then, "--yes").stderr, "no live object there uses", "without --yes")
-    has(site.restore("--namespace=shop", "--yes", status=1), old[:-1], "no live object there uses", "without --yes")
+    has(site.member.attempt("restore", secret, then, "--yes").stderr, "no live object of that resource uses", "without --yes")
     has(site.restore(widget, then, "--yes", status=1), "no live Secret uses")
     expect_equal(site.written(before), [], "what was written")
+    has(site.restore("--namespace=shop", "--yes", status=1), f"{secret}: it needs the encryption key {old[:-1]}", f"{widget}: it needs",
+        "2 of the objects")
+    expect_equal(site.written(before), [SHOP], "what the undo has written")
     site.member.put(live, old + "\x01")
     site.member.ctl("restore", secret, then, "--yes")
     site.member.ctl("restore", widget, then, "--yes")
@@ -244,6 +246,11 @@ def every_custom_resource_keeps_a_version_of_its_crd() -> None:
     expect_equal(site.member.attempt("restore", "/k/", "--prefix", then, "--dry-run").stderr, "", "the warnings if all is restored")
     crd("v1", "v1alpha1")
     site.member.ctl("restore", first, then, "--yes")
+    for value, encoding in (b"{", "an unknown form"), (b"\xd9\xd9\xf7\xa0", "CBOR"):
+        unreadable = f"--rev={site.member.put(first, value)}"
+        has(refusal(CRD, then), f"live objects of the CRD widgets.example.com are stored in {encoding}")
+    site.delete(first)
+    has(refusal(first, unreadable), "objects to restore of the CRD widgets.example.com are stored in CBOR")
 
 
 @test

@@ -3,13 +3,26 @@
 import contextlib
 import os
 
-from common import PUT, RANGE, REVOKE, TXN, channel, expect_ok, expect_within_budget, grant, number, put, small_member, txn_of_puts
+from common import GRANT, PUT, RANGE, REVOKE, TXN, channel, expect_ok, expect_within_budget, grant, number, put, small_member, txn_of_puts
 from testlib import b64, expect, expect_equal, metric, port_of, post_text, served, test
 from testlib.http2 import DATA, END_HEADERS, END_STREAM, HEADERS, WINDOW, Connection, field, frame, message, request, varint
 
 
 def key_count(member):
     return int(served(member.url, "kv/range", {"key": b64("\0"), "range_end": b64("\0"), "count_only": True}).get("count", 0))
+
+
+@test
+def a_client_that_floods_leaves_leases_for_one_whose_own_have_ended():
+    member = small_member()
+    with channel(member) as old, channel(member) as flood:
+        expect_ok(old.call_all(GRANT, (number(1, 3600) + number(2, lease) for lease in range(1, 2001)), at_once=500))
+        expect_ok(old.call_all(REVOKE, (number(1, lease) for lease in range(1, 2001)), at_once=500))
+        calls = flood.call_all(GRANT, [number(1, 3600)] * 42_000, at_once=500)
+        granted = sum(call.status == "0" for call in calls)
+        expect(granted >= 45_000 * 7 // 8 - 500 and "too many leases" in calls[-1].error, f"{granted} leases, and then {calls[-1].error!r}")
+        expect_ok(old.call_all(GRANT, [number(1, 3600)] * 100))
+    expect_within_budget(member)
 
 
 @test

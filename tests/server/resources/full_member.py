@@ -9,7 +9,7 @@ from full_volume import MIB, give_volume, is_full
 from testlib import ORLOPCTL, Cluster, at_end, attempt, expect, expect_equal, folder, free_ports, get_text, metric, run, test, until
 from testlib.certificates import certificate
 from testlib.channel import Channel
-from testlib.http2 import GOAWAY, SETTINGS
+from testlib.http2 import GOAWAY, PING, SETTINGS
 
 SENDS_AWAY = "closing and refusing gRPC connections"
 
@@ -88,6 +88,7 @@ def one_full_disk_of_three_fails_no_put():
 
     until(lambda: client.put(50_000) or SENDS_AWAY in full.server.text(), "the member to send its clients away", poll_seconds=0)
     expect(idle.wait_for(GOAWAY) and connect(full) is None, "it keeps or takes a connection")
+    expect(idle.wait_for(PING), "no PING follows the GOAWAY, so a client could answer it and then start a call")
     expect("no space left on the disk" in get_text(f"{full.url}/readyz"), "it is ready while it sends its clients away")
     for _ in range(300):  # it falls behind
         client.put(100_000)

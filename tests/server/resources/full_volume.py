@@ -160,8 +160,8 @@ def deletes_work_in_the_space_of_the_deleted_reserve():
 
 @test
 def a_volume_without_a_margin_gets_one_from_its_wal():
-    """Release 0.9.0 filled volumes that far. Only whole segments are trimmed, and appends this large keep them short at any speed."""
-    member = give_volume(Member(*PATIENT), 1024).start()
+    """Release 0.9.0 filled volumes that far, and kept entries for followers that it did not have."""
+    member = give_volume(Member(*PATIENT), 1024).start("--snapshot-catchup-entries=5000")
     with channel(member) as c:
         expect_ok(c.call_all(PUT, (put(f"fill/{i}", os.urandom(400_000)) for i in range(125)), at_once=1))
     member.stop()

@@ -98,10 +98,12 @@ def a_list_from_disk_counts_its_prefetches_apart():
     expect(prefetched <= limit, f"{prefetched:.0f} values were prefetched for a limit of {limit}")
 
 
-def events_from(member, watch, count):
+def events_from(member, watch, count, once_created=lambda: None):
     request = urllib.request.Request(f"{member.url}/v3/watch", json.dumps({"create_request": watch}).encode())
     events = []
     with urllib.request.urlopen(request, timeout=PATIENCE) as stream:
+        expect(json.loads(stream.readline())["result"]["created"], "the watch was not created")
+        once_created()
         while len(events) < count:
             events += json.loads(stream.readline())["result"].get("events", [])
     return events
@@ -114,6 +116,37 @@ def a_lagging_watcher_reads_only_its_own_events():
         watch = keys | {"start_revision": 1, "prev_kv": True}
         first, second = expect_cost(member, what, lambda w=watch: events_from(member, w, 2), 4, 50)
         expect_equal(second["prev_kv"], first["kv"], f"the previous pair of {what}")
+
+
+@test
+def a_replay_finds_previous_versions_without_a_search():
+    """Each event takes one row. A search takes another, and is needed only for the versions in the first slice of 512 KiB."""
+    member, count = Member(*PATIENT, FORMAT_2, "--memory-budget=1GiB").start(), 10_000  # too many keys to find the changes by key
+    for _ in range(2):
+        write(member, [name(i) for i in range(count)], 200)
+    watch = ALL | {"start_revision": 1, "prev_kv": True}
+    events = expect_cost(member, "a replay", lambda: events_from(member, watch, 2 * count), 3.1 * count, 2.5 * count)
+    first = {event["kv"]["key"]: event["kv"] for event in events[:count]}
+    expect(all(event["prev_kv"] == first[event["kv"]["key"]] for event in events[count:]), "the previous pairs differ")
+
+
+@test
+def a_delete_reads_previous_values_only_for_a_watcher_of_its_keys():
+    member, keys, leased = Member(*PATIENT, FORMAT_2).start(), 200, 10
+    lease = served(member.url, "lease/grant", {"TTL": 3600})["ID"]
+    write(member, [name(i) for i in range(keys)])
+    for i in range(leased):
+        served(member.url, "kv/put", {"key": b64(f"leased/{i}"), "value": b64("v" * VALUE_BYTES), "lease": lease})
+    member.put("quiet/key", "v" * VALUE_BYTES)
+    member.restart()
+    quiet = {"key": b64("quiet/"), "range_end": b64("quiet0")}
+
+    def delete():
+        served(member.url, "lease/revoke", {"ID": lease})
+        served(member.url, "kv/txn", {"success": [{"request_delete_range": ALL}, {"request_delete_range": quiet}]})
+
+    events = expect_cost(member, "the deletes", lambda: events_from(member, quiet | {"prev_kv": True}, 1, delete), 1, 2 * EDGE_ROWS)
+    expect_equal(events[0]["prev_kv"]["value"], b64("v" * VALUE_BYTES), "the previous value")
 
 
 @test

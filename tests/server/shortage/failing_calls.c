@@ -47,7 +47,7 @@ static struct {
     _Atomic int failed;
     _Atomic int calls;
     _Atomic int holds_flushes; /* writes to SST files wait */
-} * fault;
+} *fault;
 
 __attribute__((constructor)) static void map_switch(void)
 {

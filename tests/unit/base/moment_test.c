@@ -29,7 +29,7 @@ static void check(const struct example *examples, size_t count, uint64_t now_ms)
     }
 }
 
-#define SECOND(s) ((s)*UINT64_C(1000))
+#define SECOND(s) ((s) * UINT64_C(1000))
 
 Test(moment, is_taken_as_people_have_it)
 {

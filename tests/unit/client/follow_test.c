@@ -28,6 +28,23 @@ static int number_of(struct orlop_bytes key)
     return atoi(text + 1);
 }
 
+static void expect_ranges(const struct view *v, const struct twin *t)
+{
+    struct orlop_kv pairs[KEYS];
+    char first[8], end[8];
+
+    for (int from = (int)(t->revision % 10); from < KEYS + 10; from += 10) {
+        const struct view_range range = {.first = key_of(first, from), .end = key_of(end, from + 70)};
+        const size_t count = view_list_range(v, &range, pairs);
+        size_t found = 0;
+
+        for (int i = from; i < from + 70 && i < KEYS; i++)
+            if (t->versions[i] != 0)
+                cr_assert(found < count && number_of(pairs[found++].key) == i);
+        cr_assert_eq(found, count);
+    }
+}
+
 static void expect_same(const struct view *v, const struct twin *t)
 {
     struct orlop_kv pairs[KEYS];
@@ -44,6 +61,7 @@ static void expect_same(const struct view *v, const struct twin *t)
             cr_assert(holds(pairs[count++].key, text));
     }
     cr_assert_eq(count, view_count(v));
+    expect_ranges(v, t);
 }
 
 /* Applying the events of view_compare() to the older twin gives the newer one. */
@@ -175,10 +193,7 @@ static void say_compacted(struct orlop_client *c, struct transport_call *call)
 #define CHANGES(...)                                                                                                   \
     (const struct change[])                                                                                            \
     {                                                                                                                  \
-        __VA_ARGS__                                                                                                    \
-        {                                                                                                              \
-            0                                                                                                          \
-        }                                                                                                              \
+        __VA_ARGS__{0}                                                                                                 \
     }
 
 /* Formats a reply as "12: +a=1 -b". */

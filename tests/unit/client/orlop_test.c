@@ -1140,10 +1140,7 @@ Test(orlop, without_memory_the_library_aborts, .signal = SIGABRT, .fini = NULL)
 
 /* --- options ---------------------------------------------------------------------------------- */
 
-#define WITH(...)                                                                                                      \
-    {                                                                                                                  \
-        ORLOP_OPTIONS, __VA_ARGS__                                                                                     \
-    }
+#define WITH(...) {ORLOP_OPTIONS, __VA_ARGS__}
 
 static const struct orlop_allocator no_allocator = {NULL, NULL};
 

@@ -66,6 +66,12 @@ static void refuse(int n, enum status status)
     hang_up(client, await(client, &server, n), status_code(status), status_text(status), false);
 }
 
+static void expect_revocation(int n)
+{
+    cr_assert_str_eq(await(client, &server, n)->o.path, "/etcdserverpb.Lease/LeaseRevoke");
+    succeed(n);
+}
+
 Test(put_ttl, the_put_follows_its_grant_and_gives_the_reply)
 {
     struct orlop_stream *s = orlop_open(orlop_with(new_put(), ORLOP_PREV_KV, 1), NULL, NULL);
@@ -94,10 +100,11 @@ Test(put_ttl, a_lease_that_is_taken_or_gone_is_replaced)
     succeed(1);
     cr_expect_eq(put_lease(2), granted_id(1));
     refuse(2, STATUS_LEASE_NOT_FOUND);
-    cr_expect_neq(granted_id(3), granted_id(1));
-    succeed(3);
-    cr_expect_eq(put_lease(4), granted_id(3));
+    expect_revocation(3);
+    cr_expect_neq(granted_id(4), granted_id(1));
     succeed(4);
+    cr_expect_eq(put_lease(5), granted_id(4));
+    succeed(5);
     expect_end(s, ORLOP_OK, "");
 }
 
@@ -132,6 +139,21 @@ Test(put_ttl, a_put_without_a_result_is_not_repeated_and_holds_up_gets)
     cr_expect_eq(client->open_writes, 1);
 }
 
+Test(put_ttl, a_transaction_keeps_its_lease_unless_no_put_has_run)
+{
+    for (int n = 0; n < 6; n += 2) {
+        orlop_open(orlop_with(orlop_create(client, S("k"), S("v")), ORLOP_PUT_TTL, 60), NULL, NULL);
+        granted_id(n);
+        succeed(n);
+    }
+    refuse(1, STATUS_TIMEOUT);
+    say(client, &server.calls[3], BYTES_LIT("\x10\1")); /* succeeded */
+    hang_up(client, &server.calls[3], GRPC_OK, "", false);
+    cr_expect_eq(server.count, 6);
+    succeed(5);
+    expect_revocation(6);
+}
+
 Test(put_ttl, one_timeout_covers_both_calls)
 {
     struct orlop_stream *s = orlop_open(orlop_with(new_put(), ORLOP_TIMEOUT_MS, 1000000), NULL, NULL);
@@ -143,7 +165,8 @@ Test(put_ttl, one_timeout_covers_both_calls)
     s->deadline_ms -= 1000000;
     succeed(2);
     expect_end(s, ORLOP_DEADLINE_EXCEEDED, "not sent");
-    cr_expect_eq(server.count, 3);
+    expect_revocation(3);
+    cr_expect_eq(server.count, 4);
 }
 
 Test(put_ttl, it_waits_for_an_earlier_watch)
@@ -166,12 +189,12 @@ Test(put_ttl, mistakes_are_refused_before_any_call)
         {orlop_with(new_put(), ORLOP_PUT_TTL, 0), "positive"},
         {orlop_with(new_put(), ORLOP_PUT_TTL, -1), "positive"},
         {orlop_with(new_put(), ORLOP_LEASE, 7), "either a lease or a TTL"},
-        {orlop_with(new_put(), ORLOP_IGNORE_LEASE, 1), "either a lease or a TTL"},
+        {orlop_with(new_put(), ORLOP_IGNORE_LEASE, 1), "both set a TTL and keep"},
         {orlop_with(orlop_put(client, S(""), S("v")), ORLOP_PUT_TTL, 60), "key is not provided"},
-        {orlop_txn_then(orlop_txn(client), new_put()), "in a transaction"},
-        {orlop_txn_then(orlop_txn(client), orlop_txn_else(orlop_txn(client), new_put())), "in a transaction"},
-        {orlop_with(orlop_put_all(client, &(struct orlop_kv){.key = S("k")}, 1), ORLOP_PUT_TTL, 60), "single put"},
-        {orlop_with(orlop_delete(client, S("k")), ORLOP_PUT_TTL, 60), "single put"},
+        {orlop_txn_then(orlop_txn(client), orlop_with(new_put(), ORLOP_LEASE, 7)), "either a lease or a TTL"},
+        {orlop_with(orlop_txn_then(orlop_txn(client), new_put()), ORLOP_PUT_TTL, 60), "set it on each put"},
+        {orlop_with(orlop_put_all(client, &(struct orlop_kv){.key = S("k")}, 1), ORLOP_PUT_TTL, 60), "only a put"},
+        {orlop_with(orlop_delete(client, S("k")), ORLOP_PUT_TTL, 60), "only a put"},
     };
 
     for (size_t i = 0; i < ARRAY_LEN(rows); i++)

@@ -295,18 +295,9 @@ static struct orlop_request *echo(struct orlop_client *c)
     return orlop_raw(c, UNARY, S(""));
 }
 
-#define GRPC(...)                                                                                                      \
-    {                                                                                                                  \
-        .status = "200", .type = "application/grpc", __VA_ARGS__                                                       \
-    }
-#define HTTP(...)                                                                                                      \
-    {                                                                                                                  \
-        .status = __VA_ARGS__                                                                                          \
-    }
-#define RESET(e)                                                                                                       \
-    {                                                                                                                  \
-        .reset = NGHTTP2_##e + 1                                                                                       \
-    }
+#define GRPC(...) {.status = "200", .type = "application/grpc", __VA_ARGS__}
+#define HTTP(...) {.status = __VA_ARGS__}
+#define RESET(e)  {.reset = NGHTTP2_##e + 1}
 
 /* Every end of a call. `elsewhere`: what only reads is asked of another endpoint. */
 static const struct {

@@ -173,10 +173,7 @@ static const struct {
     size_t len;
     err_t want;
 } hostile[] = {
-#define ROW(name, bytes, want)                                                                                         \
-    {                                                                                                                  \
-        name, bytes, sizeof(bytes) - 1, want                                                                           \
-    }
+#define ROW(name, bytes, want) {name, bytes, sizeof(bytes) - 1, want}
     ROW("nothing: a MsgHup", "", ERR_MALFORMED),
     ROW("MsgHup", "\x08\x00", ERR_MALFORMED),
     ROW("MsgBeat", "\x08\x01", ERR_MALFORMED),

@@ -1325,6 +1325,29 @@ Test(watch_hub, a_lagging_watcher_loads_only_its_own_values)
     cr_expect_eq(by_key.events_read, 20);
 }
 
+Test(watch_hub, a_watcher_of_few_keys_does_not_read_all_changes_of_few_large_revisions)
+{
+    enum { REVISIONS = 200, KEYS = 100 };
+    struct fixture *f = setup();
+    struct client *c = &f->clients[0];
+    char key[16];
+
+    f->store.history.by_key_changes_min = 2 * REVISIONS;
+    for (int rev = 0; rev < REVISIONS; rev++) {
+        for (int i = 0; i < KEYS; i++) {
+            snprintf(key, sizeof key, "k%d", i);
+            store_change(&f->store, key, "value");
+        }
+        f->store.rev++;
+    }
+    watch_hub_advance(f->hub);
+    create(c, (struct watch_create){KEY("k7"), .start_rev = 1});
+    run(f);
+    cr_expect_eq(events_of(c), REVISIONS);
+    cr_expect_lt(f->store.history.events_read, REVISIONS * KEYS / 2);
+    teardown(f);
+}
+
 Test(watch_hub, streams_take_turns)
 {
     struct fixture *f = setup_with(2, 1 << 20);
@@ -1534,6 +1557,43 @@ Test(watch_hub, demand_follows_the_watchers)
     cr_expect_eq(watch_hub_demand(f->hub), 1);
     watch_stream_cancel(c->stream, 0);
     cr_expect_eq(watch_hub_demand(f->hub), 0);
+    teardown(f);
+}
+
+Test(watch_hub, the_ranges_with_prev_kv_follow_the_watchers)
+{
+    struct fixture *f = setup();
+    struct client *c = &f->clients[0];
+    struct watch_prev_ranges *ranges = watch_hub_prev_ranges(f->hub);
+
+    create(c, (struct watch_create){KEY("a")});
+    create(c, (struct watch_create){KEY("c"), .prev_kv = true});
+    cr_expect_not(watch_prev_ranges_overlap(ranges, BYTES_LIT("a"), BYTES_LIT("c")));
+    cr_expect_not(watch_prev_ranges_overlap(ranges, BYTES_LIT("c\0"), BYTES_LIT("\0")));
+    cr_expect(watch_prev_ranges_overlap(ranges, BYTES_LIT("a"), BYTES_LIT("d")));
+    watch_stream_cancel(c->stream, 1);
+    cr_expect_not(watch_prev_ranges_overlap(ranges, BYTES_LIT("a"), BYTES_LIT("d")));
+    teardown(f);
+}
+
+Test(watch_hub, a_lagging_watcher_does_not_need_the_previous_values_of_other_keys)
+{
+    struct fixture *f = setup();
+    struct client *c = &f->clients[0];
+
+    create(c, (struct watch_create){KEY("a"), .watch_id = 1, .prev_kv = true});
+    expect_created(c, 1, 1);
+    c->queued = c->queue_max = 1;
+    put(f, "a", "v");
+    put(f, "b", "v");
+    put(f, "b", NULL);
+    notify(f, 2, false);
+    expect_nothing(c);
+    c->queue_max = 0;
+    watch_stream_writable(c->stream);
+    run(f);
+    expect_event(c, 1, "a", 2);
+    cr_expect_eq(f->store.history.reads, 0);
     teardown(f);
 }
 

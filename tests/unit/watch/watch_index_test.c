@@ -132,6 +132,44 @@ Test(watch_index, races_a_list_of_ranges)
     }
 }
 
+static bool overlap(const struct watch_range *r, struct bytes begin, struct bytes end)
+{
+    const bool is_open = bytes_eq(end, BYTES_LIT("\0"));
+    const struct bytes first = watch_range_begin(r);
+
+    return watch_range_holds(r, begin) || (bytes_cmp(first, begin) > 0 && (is_open || bytes_cmp(first, end) < 0));
+}
+
+Test(watch_index, finds_an_overlap_as_a_list_of_ranges_does)
+{
+    struct watch_range *have[6] = {0};
+    struct watch_index x;
+    struct prng p;
+
+    watch_index_init(&x, 1);
+    prng_init(&p, 1);
+    for (int step = 0; step < 20000; step++) {
+        const size_t at = prng_below(&p, ARRAY_LEN(have));
+        uint8_t a[8], b[8];
+        const struct bytes begin = random_key(&p, a);
+        const struct bytes end = prng_below(&p, 3) == 0 ? (struct bytes){0} : random_key(&p, b);
+        bool want = false;
+
+        if (end.len > 0 && !bytes_eq(end, BYTES_LIT("\0")) && bytes_cmp(begin, end) >= 0)
+            continue;
+        for (size_t i = 0; i < ARRAY_LEN(have); i++)
+            want |= have[i] != NULL && overlap(have[i], begin, end);
+        cr_assert_eq(watch_index_overlaps(&x, begin, end), want, "step %d", step);
+        if (have[at] != NULL)
+            watch_index_put(&x, have[at]);
+        have[at] = end.len == 0 ? NULL : watch_index_get(&x, begin, end);
+    }
+    for (size_t i = 0; i < ARRAY_LEN(have); i++)
+        if (have[i] != NULL)
+            watch_index_put(&x, have[i]);
+    watch_index_deinit(&x);
+}
+
 /* Watchers of one key each must not cost an event anything: it finds its one key among 20,000 and
  * 20,000 ranges. */
 Test(watch_index, finds_one_among_many)

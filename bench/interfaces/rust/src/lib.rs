@@ -1,11 +1,22 @@
 //! The loop of a load program, which bench/interfaces/sides.py describes.
 use std::ops::Range;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::LazyLock;
+use std::time::UNIX_EPOCH;
 use std::{env, fs, io, thread};
 
 pub type Result<T = ()> = std::result::Result<T, Box<dyn std::error::Error>>;
 
 pub const TTL: i64 = 3600;
 const DISTINCT_VALUES: usize = 1000;
+
+/// No other run of a load program uses it, or the keys below it.
+pub static COUNTER_KEY: LazyLock<String> = LazyLock::new(|| format!("own/{}", UNIX_EPOCH.elapsed().unwrap_or_default().as_nanos()));
+
+pub fn new_key() -> String {
+    static COUNT: AtomicUsize = AtomicUsize::new(0);
+    format!("{}/{}", *COUNTER_KEY, COUNT.fetch_add(1, Ordering::Relaxed))
+}
 
 #[derive(Default)]
 pub struct Tally {
@@ -19,6 +30,11 @@ impl Tally {
     pub fn add(&mut self, key: &[u8], value: &[u8]) {
         self.items += 1;
         self.sum += usize::from(key[key.len() - 1]) + value.len();
+    }
+
+    pub fn add_counter(&mut self, value: usize) {
+        self.items += 1;
+        self.sum += value;
     }
 }
 

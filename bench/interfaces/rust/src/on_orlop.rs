@@ -2,7 +2,7 @@
 use std::ops::Range;
 
 use orlop::{Client, Get, Keys, Put, Server, Session, Txn, WatchOptions};
-use orlop_loads::{argument, serve, Pairs, Result, Tally, TTL};
+use orlop_loads::{argument, new_key, serve, Pairs, Result, Tally, COUNTER_KEY, TTL};
 
 fn call(client: &Client, session: Option<&Session>, load: &str, pairs: &Pairs, range: Range<usize>, tally: &mut Tally) -> Result {
     let (key, value) = (pairs.key(range.start), pairs.value(range.start));
@@ -32,6 +32,8 @@ fn call(client: &Client, session: Option<&Session>, load: &str, pairs: &Pairs, r
             client.execute(Put::new(key, value).ttl(TTL))?;
             tally.add(key, value);
         }
+        "create_ttl" => tally.items += usize::from(client.create(new_key(), value, Some(TTL))?),
+        "add" => tally.add_counter(client.add(&*COUNTER_KEY, 1, None)?.try_into()?),
         "txn" => {
             client.execute(range.clone().fold(Txn::new(), |txn, i| txn.then(Put::new(pairs.key(i), pairs.value(i)))))?;
             range.for_each(|i| tally.add(pairs.key(i), pairs.value(i)));

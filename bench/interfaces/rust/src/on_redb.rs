@@ -2,11 +2,42 @@
 use std::ops::Range;
 use std::time::{SystemTime, UNIX_EPOCH};
 
-use orlop_loads::{argument, serve, Pairs, Result, Tally, TTL};
-use redb::{Database, ReadableDatabase, ReadableTable, TableDefinition};
+use orlop_loads::{argument, new_key, serve, Pairs, Result, Tally, COUNTER_KEY, TTL};
+use redb::{Database, ReadableDatabase, ReadableTable, TableDefinition, WriteTransaction};
 
 const PAIRS: TableDefinition<&[u8], &[u8]> = TableDefinition::new("pairs");
 const EXPIRY: TableDefinition<(u64, &[u8]), ()> = TableDefinition::new("expiry");
+
+fn expire(txn: &WriteTransaction, key: &[u8]) -> Result {
+    txn.open_table(EXPIRY)?.insert((SystemTime::now().duration_since(UNIX_EPOCH)?.as_secs() + TTL as u64, key), ())?;
+    Ok(())
+}
+
+fn create(db: &Database, key: &[u8], value: &[u8]) -> Result<bool> {
+    let txn = db.begin_write()?;
+    let mut table = txn.open_table(PAIRS)?;
+    if table.get(key)?.is_some() {
+        return Ok(false);
+    }
+    table.insert(key, value)?;
+    drop(table);
+    expire(&txn, key)?;
+    txn.commit()?;
+    Ok(true)
+}
+
+fn increment(db: &Database, key: &[u8]) -> Result<usize> {
+    let txn = db.begin_write()?;
+    let mut table = txn.open_table(PAIRS)?;
+    let value = match table.get(key)? {
+        Some(old) => std::str::from_utf8(old.value())?.parse::<usize>()? + 1,
+        None => 1,
+    };
+    table.insert(key, value.to_string().as_bytes())?;
+    drop(table);
+    txn.commit()?;
+    Ok(value)
+}
 
 fn call(db: &Database, load: &str, pairs: &Pairs, range: Range<usize>, tally: &mut Tally) -> Result {
     let key = pairs.key(range.start);
@@ -27,10 +58,12 @@ fn call(db: &Database, load: &str, pairs: &Pairs, range: Range<usize>, tally: &m
             }
             drop(table);
             if load == "put_ttl" {
-                txn.open_table(EXPIRY)?.insert((SystemTime::now().duration_since(UNIX_EPOCH)?.as_secs() + TTL as u64, key), ())?;
+                expire(&txn, key)?;
             }
             txn.commit()?;
         }
+        "create_ttl" => tally.items += usize::from(create(db, new_key().as_bytes(), pairs.value(range.start))?),
+        "add" => tally.add_counter(increment(db, COUNTER_KEY.as_bytes())?),
         _ => return Err(format!("no load is named {load}").into()),
     }
     Ok(())

@@ -6,10 +6,11 @@
 struct host_plan init_plan(struct arena *a, const struct init_survey *v)
 {
     const struct member_survey *m = &v->member;
-    const bool has_data = v->point != NULL || m->k3s.source != NULL;
+    const bool has_data = v->point != NULL || v->source != NULL || m->k3s.source != NULL;
     struct host_plan p = {.arena = a};
 
     assert(v->point == NULL || (m->is_new && m->k3s.source == NULL));
+    assert(v->source == NULL || (m->is_new && m->k3s.source == NULL && v->point == NULL));
     programs_plan(&p, &m->programs);
     if (m->is_new && v->backup_target != NULL)
         host_plan_add(&p, STEP_TEST_TARGETS, "Test the backup target %s.", v->backup_target);
@@ -19,6 +20,9 @@ struct host_plan init_plan(struct arena *a, const struct init_survey *v)
     if (v->point != NULL)
         host_plan_add(&p, STEP_RESTORE, "Restore %s.%s", v->point,
                       v->rehearses || v->has_stated_loss ? "" : " Any later writes are lost.");
+    if (v->source != NULL)
+        host_plan_add(&p, STEP_IMPORT_SOURCE, "Import %s. The source is kept, and authentication is turned off.",
+                      v->source);
     if (m->is_new && !has_data)
         host_plan_add(&p, STEP_CREATE, "Create an empty store in %s.", m->state_dir);
     if (v->without != NULL)

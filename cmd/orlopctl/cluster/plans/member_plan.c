@@ -37,7 +37,6 @@ void member_plan_start(struct host_plan *p, const struct member_survey *v)
         host_plan_add(p, STEP_UNCONFIGURE_K3S, "Remove %s, and all else that orlop has set up for a k3s server.",
                       v->k3s.unused_drop_in);
     host_plan_add_unlisted(p, STEP_COMMIT_MEMBER);
-    host_plan_add_unlisted(p, STEP_TIDY_DROP_INS);
     if (!v->has_systemd)
         return;
     host_plan_add(p, STEP_START_ORLOP, "Start orlop on the ports 2379 and 2380, now and at every boot.");

@@ -16,7 +16,6 @@ enum step {
     STEP_SWITCH_TO_PACKAGES,
     STEP_START_ORLOP,
     STEP_END_TURN,
-    STEP_TIDY_DROP_INS,
     /* member_setup.c */
     STEP_TEST_TARGETS,
     STEP_STOP_SERVICES,
@@ -33,6 +32,7 @@ enum step {
     /* init.c, rehearse.c */
     STEP_CREATE,
     STEP_RESTORE,
+    STEP_IMPORT_SOURCE,
     STEP_GIVE_UP_ON_SERVERS,
     /* join.c */
     STEP_REMOVE_REPLACED,
@@ -46,6 +46,7 @@ enum step {
     STEP_STAGE_SNAPSHOT,
     STEP_REMOVE_MEMBER,
     STEP_FORGET_ABSENT,
+    STEP_FIT_KEYS,
     STEP_STOP_K3S,
     STEP_DISABLE_K3S,
     STEP_DISABLE_ORLOP,
@@ -97,6 +98,7 @@ struct init_survey {
     struct member_survey member;
     const char *backup_target; /* NULL: none */
     const char *point;         /* describes the data to restore; NULL: none */
+    const char *source;        /* describes the data of --from; NULL: none */
     const char *without;       /* the servers that a migration gives up on; NULL: none */
     bool rehearses;
     bool has_stated_loss; /* the plan of `recover` has come before */
@@ -121,6 +123,7 @@ struct leave_survey {
     bool has_only_agent;                      /* k3s's agent reads the settings for a server that is not installed */
     bool withdraws;                           /* from a migration that has not completed */
     bool rolls_back;                          /* k3s returns to its own datastore */
+    bool fits_keys;                           /* k3s may have rotated its token or keys since it has left that */
     const char *removed;                      /* the member to take off the member list; NULL: none */
     size_t remaining;                         /* on that list */
     const char *absent;                       /* the server that the cluster stops waiting for; NULL: none */

@@ -38,7 +38,6 @@ struct host_plan upgrade_plan(struct arena *a, const struct upgrade_survey *v)
 
     programs_plan(&p, &v->programs);
     host_plan_add(&p, STEP_COMMIT_UPGRADE, "Update the service's settings.");
-    host_plan_add_unlisted(&p, STEP_TIDY_DROP_INS);
     if (!v->orlop_runs)
         return p;
     if (v->programs.install.restarts)

@@ -1,6 +1,12 @@
 /* What only a host of a managed cluster knows. */
 #include "cmd/orlopctl/doctor/rules/rules.h"
 
+#include <inttypes.h>
+
+#include "base/encoding/text.h"
+
+enum { K3S_START_S = 60 }; /* a start that takes longer is a problem */
+
 static void check_k3s(const struct survey_k3s *k3s, const char *name, struct verdict *v)
 {
     if (k3s->agent_reads != NULL)
@@ -19,6 +25,12 @@ static void check_k3s(const struct survey_k3s *k3s, const char *name, struct ver
         VERDICT_ADD(v, NULL, CONDITION_K3S_HOOK_FAILED, .name = name);
     if (k3s->has_exited)
         VERDICT_ADD(v, NULL, CONDITION_K3S_EXITED, .name = name);
+    else if (k3s->is_starting)
+        verdict_add(
+            v, NULL,
+            (struct condition){CONDITION_K3S_NOT_READY,
+                               {.name = name, .duration = text_printf(v->arena, "%" PRIu64 " s", k3s->starting_s)},
+                               .level = k3s->starting_s < K3S_START_S ? LEVEL_UNKNOWN : LEVEL_USUAL});
 }
 
 static void check_gateway(const struct survey_host *host, struct verdict *v)
@@ -79,6 +91,8 @@ void rules_check_host(const struct survey *s, struct verdict *v)
     check_recovery_file(host, v);
     for (const struct survey_difference *d = host->k3s_differences; d != NULL && d->server != NULL; d++)
         VERDICT_ADD(v, NULL, CONDITION_K3S_SETTINGS_DIFFER, .name = d->server, .what = d->settings);
+    if (host->has_other_servers && host->k3s_slow_server != NULL)
+        VERDICT_ADD(v, NULL, CONDITION_K3S_SLOW_FAILOVER, .other = host->k3s_slow_server);
     check_k3s(&host->k3s, host->name, v);
     check_gateway(host, v);
     verdict_add_kept(v, &(struct verdict_member){.name = host->name}, &host->kept);

@@ -92,6 +92,8 @@ struct survey_site { /* `count` 0: the servers were not asked */
 
 struct survey_k3s { /* on this host; zeroed unless it is set up for orlop */
     bool is_elsewhere, has_other_token, ignores_token, hook_has_failed, has_exited;
+    bool is_starting;
+    uint64_t starting_s;
     const char *token_file, *bypass, *refusal;
     const char *agent_reads, *server_unit; /* the drop-in, if an agent is installed; and then the unit of any server */
     bool skips_gateway, has_gateway_unit;
@@ -113,6 +115,7 @@ struct survey_host {
     const char *recovery_file_needs, *recovery_file_lacks; /* what has changed since the newest one: vital, and other */
     const char *stale_recovery_file, *stale_recovery_file_needs; /* the copy on this host, and its vital changes */
     struct survey_difference *k3s_differences;                   /* ends with a zeroed one */
+    const char *k3s_slow_server; /* whose k3s has the election periods of an only server; NULL: none */
     struct survey_k3s k3s;
     struct report_kept kept; /* that its member does not report */
 };

@@ -4,14 +4,14 @@
 
 #include "base/buf.h"
 #include "base/moment.h"
+#include "base/os/clock.h"
 #include "cmd/orlopctl/past/coverage.h"
 #include "cmd/orlopctl/past/past.h"
-#include "cmd/orlopctl/past/point.h"
 #include "cmd/orlopctl/restore/undo/forerunners.h"
 
-#define WHOLE_BACKUP "@1000000000" /* as a time */
-
 enum {
+    HOUR_MS = 3600000,
+    WHOLE_BACKUP = 0,   /* as a time */
     RELATED_MS = 60000, /* changes that are so close together may have one cause */
     ADMITTED_MS = 2000, /* an object that was admitted before the deletion may be stored so much later */
 };
@@ -28,7 +28,6 @@ struct burst { /* changes with at most RELATED_MS between them */
 
 struct search {
     const struct subject *subject;
-    uint64_t history; /* that was read; 0: the flags or orloputl chose it */
     struct position began;
     int64_t last_created, began_after; /* the revision of the object's last creation; that before `began` */
     struct buf former;                 /* struct position: earlier values of `began` */
@@ -85,13 +84,13 @@ static void note_beginning(struct search *s, struct position p, bool inferred)
     s->earlier = !inferred && is_related(&s->deletions, p) ? s->deletions : (struct burst){0};
 }
 
-static void take_own(struct search *s, struct past_lines *l, struct position p)
+static void take_own(struct search *s, struct results *l, struct position p)
 {
-    const struct bytes value = past_lines_bytes(l, "value"), before = past_lines_bytes(l, "prev_value");
+    const struct bytes value = results_value(l->change->after), before = results_value(l->change->before);
     const struct object_meta is = object_meta_of(&l->arena, value), was = object_meta_of(&l->arena, before);
 
     if (s->first_created == 0)
-        s->first_created = past_lines_int(l, "prev_create_revision") ?: p.revision;
+        s->first_created = results_side(l->change->before).create_revision ?: p.revision;
     if (before.data == NULL) {
         s->last_created = p.revision;
         s->updates = (struct burst){0};
@@ -108,14 +107,14 @@ static void take_own(struct search *s, struct past_lines *l, struct position p)
     }
 }
 
-static void take_update(struct search *s, struct past_lines *l, const struct object_name *name, struct position p)
+static void take_update(struct search *s, struct results *l, const struct object_name *name, struct position p)
 {
     if (forerunners_begins_removal(s->subject, l)) {
         add_to_burst(&s->deletions, p);
-    } else if (object_is_helm_release(name) && !object_meta_of(&l->arena, past_lines_bytes(l, "value")).readable) {
+    } else if (object_is_helm_release(name) && !object_meta_of(&l->arena, results_value(l->change->after)).readable) {
         s->release_update = p;
         buf_clear(&s->release_key);
-        buf_append_bytes(&s->release_key, past_lines_bytes(l, "key"));
+        buf_append_bytes(&s->release_key, pb_bytes(l->change->key));
     }
 }
 
@@ -131,15 +130,15 @@ static void take_removal(struct search *s, struct bytes key, struct position p)
         b->first = s->release_update;
 }
 
-static struct position position_of(const struct past_lines *l)
+static struct position position_of(const struct results *l)
 {
-    return (struct position){past_lines_int(l, "revision"), past_lines_int(l, "unix_ms")};
+    return (struct position){l->change->revision, (int64_t)l->change->unix_ms};
 }
 
-static void take_change(struct search *s, struct past_lines *l)
+static void take_change(struct search *s, struct results *l)
 {
     const struct position p = position_of(l);
-    const struct bytes key = past_lines_bytes(l, "key"), type = past_lines_bytes(l, "type");
+    const struct bytes key = pb_bytes(l->change->key);
     const struct object_name name = object_name_of(s->subject->prefix, key);
     bool comes_and_goes;
 
@@ -150,10 +149,10 @@ static void take_change(struct search *s, struct past_lines *l)
     if (forerunners_begins_removal(s->subject, l))
         buf_append(&s->removals, &p, sizeof p);
     comes_and_goes = object_is(&name, "pods", "replicasets", "jobs", "leases", "endpointslices", "services/endpoints");
-    if (bytes_eq(type, BYTES_LIT("CREATE"))) {
+    if (l->change->before == NULL) {
         note_creation(s, p);
         s->deletions.count = comes_and_goes ? s->deletions.count : 0;
-    } else if (bytes_eq(type, BYTES_LIT("DELETE"))) {
+    } else if (l->change->after == NULL) {
         note_deletion(s, p);
         if (!comes_and_goes)
             take_removal(s, key, p);
@@ -163,28 +162,26 @@ static void take_change(struct search *s, struct past_lines *l)
 }
 
 /* The subject's own key and those of its contents all have a slash and its first word. */
-static void open_log(struct past_lines *l, struct ctl *c, const struct subject *subject, uint64_t history,
-                     const char *since)
+static void open_log(struct results *l, struct past *past, const struct subject *subject, uint64_t since_ms)
 {
     const struct bytes name = object_name_of(subject->prefix, subject->key).name;
-    const char *word = ctl_text(c, "%.*s", (int)name.len, (const char *)name.data);
+    const char *word = ctl_text(past->c, "%.*s", (int)name.len, (const char *)name.data);
+    const Orloputl__Keys keys = {
+        .prefix = ctl_text(past->c, "%.*s", (int)subject->prefix.len, (const char *)subject->prefix.data),
+        .contains = ctl_text(past->c, "/%.*s", (int)strcspn(word, "."), word)};
 
-    past_lines_open(l, c, "log", history,
-                    (const char *[]){"--write-out=json", ctl_text(c, "--since=%s", since),
-                                     ctl_text(c, "--contains=/%.*s", (int)strcspn(word, "."), word), "--",
-                                     ctl_text(c, "%.*s", (int)subject->prefix.len, (const char *)subject->prefix.data),
-                                     NULL});
+    past_read_changes(past, keys, (Orloputl__Period){.since_unix_ms = since_ms}, l);
 }
 
-static struct search search_since(struct ctl *c, const struct subject *subject, uint64_t history, const char *since)
+static struct search search_since(struct past *past, const struct subject *subject, uint64_t since_ms)
 {
-    struct search s = {.subject = subject, .history = history};
-    struct past_lines l;
+    struct search s = {.subject = subject};
+    struct results l;
 
-    open_log(&l, c, subject, history, since);
-    while (past_lines_next(&l))
+    open_log(&l, past, subject, since_ms);
+    while (results_next_change(&l) != NULL)
         take_change(&s, &l);
-    past_lines_close(&l);
+    results_close(&l);
     buf_deinit(&s.release_key);
     return s;
 }
@@ -211,19 +208,18 @@ static void add_forerunners(struct past *past, const struct search *s)
 {
     const struct position *removals = (const void *)s->removals.data;
     struct forerunners found = {.arena = &past->c->arena, .subject = s->subject};
-    const int64_t since_s = (s->began.unix_ms - FORERUNNERS_MS) / 1000 - 1;
     bool has_any = false;
-    struct past_lines l;
+    struct results l;
 
     for (size_t i = 0; i < s->removals.len / sizeof *removals; i++)
         has_any |= may_be_forerunner(s, removals[i]);
     if (!has_any)
         return;
-    open_log(&l, past->c, s->subject, s->history, ctl_text(past->c, "@%" PRId64, since_s));
-    while (past_lines_next(&l))
+    open_log(&l, past, s->subject, (uint64_t)(s->began.unix_ms - FORERUNNERS_MS));
+    while (results_next_change(&l) != NULL)
         if (may_be_forerunner(s, position_of(&l)))
             forerunners_take(&found, &l);
-    past_lines_close(&l);
+    results_close(&l);
     forerunners_end(&found, past);
 }
 
@@ -266,24 +262,25 @@ static void tell_former(const struct search *s, int64_t before)
 }
 
 /* Ends the program, unless this host's earlier local backup has the deletion. */
-static void search_elsewhere(struct ctl *c, struct search *s, struct point_places host, const char *others)
+static void search_elsewhere(struct past *past, struct search *s, struct point_places host, const char *others)
 {
+    struct ctl *c = past->c;
     const char *earlier = host.earlier;
     const struct subject *subject = s->subject;
     const bool was_deleted = s->deleted;
 
-    if (text_after(line_text(&c->line, "backup-target"), "s3:") != NULL && !line_given(&c->line, "bucket-as-of"))
+    if (text_after(past->source.place, "s3:") != NULL && !line_given(&c->line, "bucket-as-of"))
         others = ctl_text(
             c, "%s. If objects were deleted from a versioned bucket, pass --bucket-as-of with a time just before that",
             others);
     if (host.first != NULL)
         others = ctl_text(c, "%s%s", others, local_other_backups(c));
     if (earlier != NULL)
-        local_use_backup(c, earlier);
-    if (earlier != NULL && coverage_has_cluster(c)) {
+        past->source = point_at_place(c, earlier, past->source.running.cluster);
+    if (earlier != NULL && coverage_has_cluster(past)) {
         fprintf(stderr, "Searching this host's earlier backup in %s.\n", earlier);
         search_deinit(s);
-        *s = search_since(c, subject, 0, WHOLE_BACKUP);
+        *s = search_since(past, subject, WHOLE_BACKUP);
     }
     if (s->began.revision == 0 && (was_deleted || s->deleted))
         ctl_fail(CTL_ERROR,
@@ -300,21 +297,24 @@ static void search_elsewhere(struct ctl *c, struct search *s, struct point_place
 static const char *find(struct past *past, const struct subject *subject, struct point_places host)
 {
     /* Most deletions are recent, and a search replays all that follows its start. */
-    static const char *const periods[][2] = {{"24h", "the last day"}, {WHOLE_BACKUP, "the whole backup"}};
+    const struct {
+        uint64_t since_ms;
+        const char *name;
+    } periods[] = {{clock_unix_ms() - 24 * HOUR_MS, "the last day"}, {WHOLE_BACKUP, "the whole backup"}};
     struct ctl *c = past->c;
-    const struct coverage coverage = coverage_require(c);
-    struct search s = search_since(c, subject, coverage.history, "1h");
+    const struct coverage coverage = coverage_require(past);
+    struct search s = search_since(past, subject, clock_unix_ms() - HOUR_MS);
     size_t searched = 0;
     const char *advice;
     int64_t began;
 
     for (; searched < ARRAY_LEN(periods) && (s.began.revision == 0 || (s.inferred && !s.was_alive)); searched++) {
-        fprintf(stderr, "Searching %s for the deletion of %s.\n", periods[searched][1], subject->text);
+        fprintf(stderr, "Searching %s for the deletion of %s.\n", periods[searched].name, subject->text);
         search_deinit(&s);
-        s = search_since(c, subject, s.history, periods[searched][0]);
+        s = search_since(past, subject, periods[searched].since_ms);
     }
     if (s.began.revision == 0)
-        search_elsewhere(c, &s, host, coverage.others);
+        search_elsewhere(past, &s, host, coverage.others);
     tell(&s);
     add_forerunners(past, &s);
     advice = longer_burst_advice(c, &s);
@@ -324,12 +324,11 @@ static const char *find(struct past *past, const struct subject *subject, struct
                 "Searching the whole backup for other deletions. To skip that, give --rev the value %" PRId64 ".\n",
                 began - 1);
         search_deinit(&s);
-        s = search_since(c, subject, s.history, WHOLE_BACKUP);
+        s = search_since(past, subject, WHOLE_BACKUP);
     }
     tell_former(&s, began);
     search_deinit(&s);
     past->revision = began - 1;
-    past->history = s.history;
     return advice;
 }
 
@@ -338,7 +337,6 @@ const char *deletion_find(struct past *past, const struct subject *subject)
     struct ctl *c = past->c;
     const struct point_places host = past_uses_host(c) ? point_places(c, c->managed) : (struct point_places){0};
 
-    if (host.first != NULL)
-        local_use_backup(c, host.first);
+    past->source = point_at_place(c, host.first ?: line_text(&c->line, "backup-target"), past_cluster_id(c));
     return find(past, subject, host);
 }

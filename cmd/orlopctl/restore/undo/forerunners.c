@@ -3,32 +3,32 @@
 #include <stdlib.h>
 
 /* A removal can begin with an update: Kubernetes sets a deletionTimestamp, and Helm a status. */
-static bool is_leaving(struct past_lines *l, const struct object_name *name, struct bytes value)
+static bool is_leaving(struct results *l, const struct object_name *name, struct bytes value)
 {
     return value.data == NULL || object_meta_of(&l->arena, value).deleting || object_is_uninstalling(name, value);
 }
 
-bool forerunners_begins_removal(const struct subject *s, struct past_lines *l)
+bool forerunners_begins_removal(const struct subject *s, struct results *l)
 {
-    const struct object_name name = object_name_of(s->prefix, past_lines_bytes(l, "key"));
+    const struct object_name name = object_name_of(s->prefix, pb_bytes(l->change->key));
 
     return subject_contains(s, &name) && !object_is(&name, "events", "leases") &&
-           past_lines_text(l, "prev_lease") == NULL && is_leaving(l, &name, past_lines_bytes(l, "value")) &&
-           !is_leaving(l, &name, past_lines_bytes(l, "prev_value"));
+           results_side(l->change->before).lease == 0 && is_leaving(l, &name, results_value(l->change->after)) &&
+           !is_leaving(l, &name, results_value(l->change->before));
 }
 
-static struct orlop_kv previous_pair(struct arena *arena, struct past_lines *l)
+static struct orlop_kv previous_pair(struct arena *arena, struct results *l)
 {
-    return (struct orlop_kv){.key = ctl_bytes(arena_copy(arena, past_lines_bytes(l, "key"))),
-                             .value = ctl_bytes(arena_copy(arena, past_lines_bytes(l, "prev_value"))),
-                             .create_revision = past_lines_int(l, "prev_create_revision"),
-                             .mod_revision = past_lines_int(l, "revision")};
+    return (struct orlop_kv){.key = ctl_bytes(arena_copy(arena, pb_bytes(l->change->key))),
+                             .value = ctl_bytes(arena_copy(arena, results_value(l->change->before))),
+                             .create_revision = l->change->before->create_revision,
+                             .mod_revision = l->change->revision};
 }
 
 /* The last update of an encrypted release before its deletion is taken for the one that has set the status. */
-void forerunners_take(struct forerunners *f, struct past_lines *l)
+void forerunners_take(struct forerunners *f, struct results *l)
 {
-    const struct object_name name = object_name_of(f->subject->prefix, past_lines_bytes(l, "key"));
+    const struct object_name name = object_name_of(f->subject->prefix, pb_bytes(l->change->key));
 
     if (forerunners_begins_removal(f->subject, l)) {
         struct orlop_kv kv = previous_pair(f->arena, l);
@@ -37,7 +37,7 @@ void forerunners_take(struct forerunners *f, struct past_lines *l)
             kv = f->release;
         buf_append(&f->found, &kv, sizeof kv);
     } else if (subject_contains(f->subject, &name) && object_is_helm_release(&name) &&
-               object_encryption_key(past_lines_bytes(l, "prev_value")).len > 0) {
+               object_encryption_key(results_value(l->change->before)).len > 0) {
         f->release = previous_pair(f->arena, l);
     }
 }

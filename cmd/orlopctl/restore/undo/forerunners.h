@@ -18,10 +18,10 @@ struct forerunners { /* starts zeroed, but for the first two fields */
     struct orlop_kv release; /* an encrypted Helm release before its last update */
 };
 
-/* Whether the current line of `orloputl backup log` begins the removal of one of the subject's objects. */
-bool forerunners_begins_removal(const struct subject *s, struct past_lines *l);
-/* Takes each line of that minute, in order. */
-void forerunners_take(struct forerunners *f, struct past_lines *l);
+/* Whether the current change begins the removal of one of the subject's objects. */
+bool forerunners_begins_removal(const struct subject *s, struct results *l);
+/* Takes each change of that minute, in order. */
+void forerunners_take(struct forerunners *f, struct results *l);
 /* Adds them to the state that `past` reads, and ends `f`. They last as long as the arena. */
 void forerunners_end(struct forerunners *f, struct past *past);
 

@@ -1,9 +1,11 @@
 #include "cmd/orlopctl/restore/undo/guard.h"
 
 #include <assert.h>
+#include <ctype.h>
 
 #include "base/encoding/printable.h"
-#include "cmd/orlopctl/print/kubernetes.h"
+#include "cmd/orlopctl/k3s/k3s_token.h"
+#include "cmd/orlopctl/objects/kubernetes.h"
 #include "cmd/orlopctl/restore/undo/object.h"
 #include "proto/reason.h"
 
@@ -13,6 +15,8 @@ struct key_use {
     struct bytes prefix;         /* of the cluster */
     struct bytes resource;       /* the prefix of its keys: "/registry/secrets/" */
     struct bytes encryption_key; /* of object_encryption_key() */
+    const char *lack;            /* as from guard_missing_key() */
+    bool is_written;
 };
 
 /* --- the cluster's identity ------------------------------------------------------------------- */
@@ -72,19 +76,19 @@ void guard_init(struct guard *g, struct past *past, struct bytes prefix)
     struct bytes key;
 
     *g = (struct guard){.c = past->c, .versions.past = past};
-    if (past->snapshot == NULL) {
+    if (!past->is_snapshot) {
         add_cluster(g, prefix);
         return;
     }
-    snapshot_rewind(past->snapshot);
-    while (snapshot_next(past->snapshot, &key)) {
+    results_rewind(&past->results);
+    while (results_next_key(&past->results, &key)) {
         const struct bytes found = object_cluster_prefix(key);
 
         has_prefix |= bytes_eq(found, prefix);
         if (found.len > 0 && overlaps(past, found)) {
             const struct bytes added = add_cluster(g, found);
 
-            check_identity(g->c, added, ctl_from(snapshot_get(past->snapshot)->value));
+            check_identity(g->c, added, ctl_from(results_pair(&past->results)->value));
         }
     }
     if (!has_prefix && overlaps(past, prefix))
@@ -115,8 +119,8 @@ static struct bytes known_cluster(const struct guard *g, struct bytes key)
 static bool is_like_object(struct bytes value)
 {
     struct arena scratch = {0};
-    const bool is_like =
-        kubernetes_is_object(value) || object_encryption_key(value).len > 0 || object_meta_of(&scratch, value).readable;
+    const bool is_like = kubernetes_is_object(value) || object_encryption_key(value).len > 0 ||
+                         object_meta_of(&scratch, value).readable || object_is_cbor(object_plain(&scratch, value));
 
     arena_deinit(&scratch);
     return is_like;
@@ -162,25 +166,6 @@ static struct bytes find_cluster(struct guard *g, struct bytes key, struct bytes
 
 /* --- encryption keys -------------------------------------------------------------------------- */
 
-static void add_key_use(struct guard *g, struct bytes prefix, struct bytes key, struct bytes value)
-{
-    struct key_use *uses = (void *)g->uses.data;
-    struct key_use use = {prefix, bytes_of(key.data, prefix.len + object_name_of(prefix, key).resource.len + 1),
-                          object_encryption_key(value)};
-
-    for (size_t i = g->uses.len / sizeof *uses; i-- > 0;) {
-        if (!bytes_eq(uses[i].resource, use.resource) ||
-            !object_same_encryption_key(uses[i].encryption_key, use.encryption_key))
-            continue;
-        if (use.encryption_key.len < uses[i].encryption_key.len) /* the longer name ends with ciphertext */
-            uses[i].encryption_key.len = use.encryption_key.len;
-        return;
-    }
-    use.resource = arena_copy(&g->c->arena, use.resource);
-    use.encryption_key = arena_copy(&g->c->arena, use.encryption_key);
-    buf_append(&g->uses, &use, sizeof use);
-}
-
 enum usage { NO_OBJECTS, OTHER_KEYS_ONLY, IN_USE };
 
 static enum usage find_usage(struct ctl *c, struct bytes resource, struct bytes encryption_key)
@@ -198,8 +183,7 @@ static enum usage find_usage(struct ctl *c, struct bytes resource, struct bytes 
     return usage;
 }
 
-/* Returns whether it has warned. */
-static bool warn_of_key(struct ctl *c, const struct key_use *use)
+static const char *find_lack(struct ctl *c, const struct key_use *use)
 {
     const bool is_encrypted = use->encryption_key.len > 0;
     enum usage usage = find_usage(c, use->resource, use->encryption_key);
@@ -208,16 +192,82 @@ static bool warn_of_key(struct ctl *c, const struct key_use *use)
     if (by_secrets)
         usage = find_usage(c, bytes_str(ctl_text(c, "%.*ssecrets/", TEXT(use->prefix))), use->encryption_key);
     if (usage != OTHER_KEYS_ONLY)
+        return NULL;
+    return ctl_text(c, "%s, which no live %s uses",
+                    is_encrypted ? ctl_text(c, "the encryption key %.*s", TEXT(use->encryption_key))
+                                 : "the provider identity (no encryption)",
+                    by_secrets ? "Secret" : "object of that resource");
+}
+
+/* The result is valid until the next call. */
+static struct key_use *key_use_of(struct guard *g, struct bytes prefix, struct bytes key, struct bytes value)
+{
+    struct key_use *uses = (void *)g->uses.data;
+    const size_t count = g->uses.len / sizeof *uses;
+    struct key_use use = {prefix, bytes_of(key.data, prefix.len + object_name_of(prefix, key).resource.len + 1),
+                          .encryption_key = object_encryption_key(value)};
+
+    for (size_t i = count; i-- > 0;) {
+        if (!bytes_eq(uses[i].resource, use.resource) ||
+            !object_same_encryption_key(uses[i].encryption_key, use.encryption_key))
+            continue;
+        if (use.encryption_key.len < uses[i].encryption_key.len) /* the longer name ends with ciphertext */
+            uses[i].encryption_key.len = use.encryption_key.len;
+        return &uses[i];
+    }
+    use.resource = arena_copy(&g->c->arena, use.resource);
+    use.encryption_key = arena_copy(&g->c->arena, use.encryption_key);
+    use.lack = find_lack(g->c, &use);
+    buf_append(&g->uses, &use, sizeof use);
+    return (struct key_use *)(void *)g->uses.data + count;
+}
+
+/* Returns whether it has warned. */
+static bool warn_of_key(const struct key_use *use)
+{
+    if (!use->is_written || use->lack == NULL)
         return false;
-    printable_fprintf(
-        stderr,
-        "Warning: objects to restore in %.*s need %s, which no live %s uses. If the API server lacks it, every list "
-        "of that resource will fail. First check its --encryption-provider-config.\n",
-        TEXT(use->resource),
-        is_encrypted ? ctl_text(c, "the encryption key %.*s", TEXT(use->encryption_key))
-                     : "the provider identity (no encryption)",
-        by_secrets ? "Secret" : "object there");
+    printable_fprintf(stderr,
+                      "Warning: objects to restore in %.*s need %s. If the API server lacks it, every list of that "
+                      "resource will fail. First check its --encryption-provider-config.\n",
+                      TEXT(use->resource), use->lack);
     return true;
+}
+
+const char *guard_missing_key(struct guard *g, struct bytes key, struct bytes value)
+{
+    const struct bytes prefix = find_cluster(g, key, value);
+
+    return prefix.len == 0 ? NULL : key_use_of(g, prefix, key, value)->lack;
+}
+
+/* --- k3s's keys ------------------------------------------------------------------------------- */
+
+/* Its name is the start of a token's hash. */
+static bool is_bootstrap_key(struct bytes key)
+{
+    const size_t start = strlen(K3S_BOOTSTRAP);
+    bool is_like = key.len == start + K3S_TOKEN_HASH_LEN && bytes_start_with(key, BYTES_LIT(K3S_BOOTSTRAP));
+
+    for (size_t i = start; is_like && i < key.len; i++)
+        is_like = isxdigit(key.data[i]);
+    return is_like;
+}
+
+/* Returns whether it has warned. */
+static bool warn_of_bootstrap(const struct guard *g)
+{
+    const Etcdserverpb__RangeResponse *live;
+
+    if (!g->changes_bootstrap)
+        return false;
+    live = ctl_call(g->c, orlop_with(orlop_get(ctl_client(g->c), orlop_str(K3S_BOOTSTRAP)), ORLOP_PREFIX, 1),
+                    &etcdserverpb__range_response__descriptor);
+    if (live->n_kvs > 0)
+        fputs("Warning: this changes k3s's token or keys below " K3S_BOOTSTRAP ", and k3s would not start again with "
+              "today's files. Restore only " OBJECT_DEFAULT_PREFIX ", or go back with --whole-cluster.\n",
+              stderr);
+    return live->n_kvs > 0;
 }
 
 /* --- the changes ------------------------------------------------------------------------------ */
@@ -226,9 +276,10 @@ void guard_add_write(struct guard *g, struct bytes key, struct bytes value)
 {
     const struct bytes prefix = find_cluster(g, key, value);
 
+    g->changes_bootstrap |= is_bootstrap_key(key);
     if (prefix.len == 0)
         return;
-    add_key_use(g, prefix, key, value);
+    key_use_of(g, prefix, key, value)->is_written = true;
     versions_add_change(&g->versions, prefix, key, value);
 }
 
@@ -236,6 +287,7 @@ void guard_add_delete(struct guard *g, struct bytes key, struct bytes value)
 {
     const struct bytes prefix = find_cluster(g, key, value);
 
+    g->changes_bootstrap |= is_bootstrap_key(key);
     if (prefix.len > 0)
         versions_add_change(&g->versions, prefix, key, (struct bytes){0});
 }
@@ -248,8 +300,9 @@ void guard_check_writes(const struct guard *g)
 
     fflush(stdout);
     is_doubtful = versions_warn(&g->versions);
+    is_doubtful |= warn_of_bootstrap(g);
     for (size_t i = 0; i < g->uses.len / sizeof *uses; i++)
-        is_doubtful |= warn_of_key(g->c, &uses[i]);
+        is_doubtful |= warn_of_key(&uses[i]);
     if (is_doubtful && !line_has(l, "dry-run") && (line_has(l, "yes") || !ctl_can_ask()))
         ctl_fail(CTL_ERROR, "nothing was changed: the API server may be unable to read these objects. Follow the "
                             "warnings above, then repeat the command on a terminal, without --yes");

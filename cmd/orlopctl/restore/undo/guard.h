@@ -6,6 +6,7 @@
  *      Plain text counts as a key, because the API server reads it only with the provider `identity`.
  *      If it has none, the Secrets show which encryption keys are in use.
  *   3. Every custom resource must have a version of its CRD (versions.h).
+ *   4. k3s's keys below /bootstrap change only if there are none. k3s has copies in files, and does not start if they differ.
  *
  * Rules 2 and 3 hold for every source, because keys are rotated and CRDs upgraded within one history. */
 #ifndef ORLOP_CMD_ORLOPCTL_RESTORE_UNDO_GUARD_H
@@ -20,15 +21,18 @@ struct guard {
     struct buf misses;   /* struct bytes: prefixes of the last key that are known to be of no cluster */
     struct buf uses;     /* the distinct pairs of a resource and an encryption key */
     struct versions versions;
+    bool changes_bootstrap;
 };
 
 /* After past_read(). Ends the program if rule 1 is broken, and warns if a UID cannot be read. `prefix` counts as that of
  * a cluster even if there is no kube-system. Borrows `past`. */
 void guard_init(struct guard *g, struct past *past, struct bytes prefix);
 void guard_deinit(struct guard *g);
+/* If that object would break rule 2: the encryption key that it needs, in words. Otherwise NULL. */
+const char *guard_missing_key(struct guard *g, struct bytes key, struct bytes value);
 void guard_add_write(struct guard *g, struct bytes key, struct bytes value);
 void guard_add_delete(struct guard *g, struct bytes key, struct bytes value); /* its live value */
-/* Warns if those changes break rule 2 or 3. It then ends the program, unless this is a dry run or the user will be
+/* Warns if those changes break rule 2, 3 or 4. It then ends the program, unless this is a dry run or the user will be
  * asked. */
 void guard_check_writes(const struct guard *g);
 

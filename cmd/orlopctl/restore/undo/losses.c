@@ -3,7 +3,7 @@
 #include <inttypes.h>
 
 #include "base/json/read.h"
-#include "cmd/orlopctl/print/kubernetes.h"
+#include "cmd/orlopctl/objects/kubernetes.h"
 #include "cmd/orlopctl/restore/undo/plan.h"
 #include "proto/wire.h"
 

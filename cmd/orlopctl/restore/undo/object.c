@@ -3,7 +3,7 @@
 #include "base/buf.h"
 #include "base/json/read.h"
 #include "base/json/scan.h"
-#include "cmd/orlopctl/print/kubernetes.h"
+#include "cmd/orlopctl/objects/kubernetes.h"
 #include "proto/wire.h"
 
 enum { META_UID = 5, META_DELETION = 9, META_OWNER = 13, OWNER_UID = 4, OWNER_CONTROLLER = 6 }; /* field numbers */
@@ -285,7 +285,7 @@ static void edit_json(struct arena *arena, struct bytes value, const struct obje
 struct bytes object_with_text(struct arena *arena, struct bytes value, const struct object_field *path,
                               const char *text)
 {
-    enum { MAGIC_BYTES = 4, UNKNOWN_RAW = 2 }; /* print/kubernetes.h */
+    enum { MAGIC_BYTES = 4, UNKNOWN_RAW = 2 }; /* objects/kubernetes.h */
     struct buf out = {0};
 
     value = object_plain(arena, value);

@@ -2,7 +2,7 @@
  *
  *   <prefix>/<resource>/<name>   or   <prefix>/<resource>/<namespace>/<name>
  *
- * A resource is one word, or "<group>/<plural>", or "services/<word>". A value is protobuf (print/kubernetes.h) or JSON.
+ * A resource is one word, or "<group>/<plural>", or "services/<word>". A value is protobuf (objects/kubernetes.h) or JSON.
  * The functions below also take a compressed one. Anything else is opaque, and usually encrypted. */
 #ifndef ORLOP_CMD_ORLOPCTL_RESTORE_UNDO_OBJECT_H
 #define ORLOP_CMD_ORLOPCTL_RESTORE_UNDO_OBJECT_H

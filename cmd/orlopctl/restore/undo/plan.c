@@ -276,8 +276,11 @@ static const char *obstacle(struct plan *p, const struct plan_object *o)
     struct plan_object *space =
         o->name.space.len == 0 ? NULL : find_key(p, plan_key(p, OBJECT_NAMESPACES, o->name.space));
     struct plan_object *crd = plan_find_crd(p, o);
+    const char *missing_key = guard_missing_key(p->guard, o->key, o->value);
     const struct plan_object *owner;
 
+    if (missing_key != NULL)
+        return ctl_text(p->c, "it needs %s; see docs/operate/undo.md", missing_key);
     if (space != NULL && !will_exist(p, space))
         return ctl_text(p->c, "its namespace was deleted; restore --namespace %.*s, and repeat this command",
                         TEXT(o->name.space));
@@ -406,7 +409,7 @@ static int by_order(const void *left, const void *right)
 
 static void check_subject(const struct plan *p, const struct past *past)
 {
-    const char *text = p->subject->text, *choice = past->snapshot != NULL ? "snapshot" : "time";
+    const char *text = p->subject->text, *choice = past->is_snapshot ? "snapshot" : "time";
     struct plan_object *o = find_key(p, p->subject->key);
 
     if (o == NULL)
@@ -464,5 +467,5 @@ void plan_deinit(struct plan *p)
     buf_deinit(&p->volumes);
     buf_deinit(&p->addresses);
     leases_deinit(&p->leases);
-    *p = (struct plan){.c = p->c, .subject = p->subject};
+    *p = (struct plan){.c = p->c, .subject = p->subject, .guard = p->guard};
 }

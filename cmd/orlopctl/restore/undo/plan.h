@@ -16,6 +16,7 @@
 
 #include "base/buf.h"
 #include "cmd/orlopctl/past/past.h"
+#include "cmd/orlopctl/restore/undo/guard.h"
 #include "cmd/orlopctl/restore/undo/object.h"
 
 enum { PLAN_RANK_SUBJECT, PLAN_RANK_DEFAULT_ACCOUNT };
@@ -54,6 +55,7 @@ struct plan_object {
 struct plan {
     struct ctl *c;
     const struct subject *subject;
+    struct guard *guard;
     struct plan_object *objects; /* by key */
     size_t count;
     struct plan_object **by_uid;

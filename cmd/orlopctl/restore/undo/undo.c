@@ -349,9 +349,9 @@ void ctl_undo_deletion(struct ctl *c)
 {
     struct subject subject;
     struct past past = {.c = c};
-    struct plan plan = {.c = c, .subject = &subject};
-    const char *advice = NULL;
     struct guard guard;
+    struct plan plan = {.c = c, .subject = &subject, .guard = &guard};
+    const char *advice = NULL;
 
     check_flags(c);
     batch_ops_max(&c->line);
@@ -368,7 +368,6 @@ void ctl_undo_deletion(struct ctl *c)
     for (size_t i = 0; i < plan.write_count; i++)
         guard_add_write(&guard, plan.writes[i]->key, plan.writes[i]->value);
     guard_check_writes(&guard);
-    guard_deinit(&guard);
     if (plan.write_count == 0)
         fprintf(stderr, "There is nothing to restore.\n");
     else if (!line_has(&c->line, "dry-run"))
@@ -378,5 +377,6 @@ void ctl_undo_deletion(struct ctl *c)
     if (!line_has(&c->line, "dry-run"))
         fail_if_incomplete(&plan);
     plan_deinit(&plan);
+    guard_deinit(&guard);
     past_close(&past);
 }

@@ -4,6 +4,7 @@
 #include "base/encoding/printable.h"
 #include "base/encoding/text.h"
 #include "base/json/read.h"
+#include "cmd/orlopctl/objects/kubernetes.h"
 #include "cmd/orlopctl/restore/undo/object.h"
 
 #define TEXT(b) (int)(b).len, (const char *)(b).data
@@ -11,6 +12,7 @@
 struct version_use {
     struct bytes crd_key;
     struct bytes version; /* empty: the object is opaque */
+    const char *encoding; /* of unknown_encoding() */
 };
 
 struct written_crd {
@@ -31,6 +33,17 @@ static struct bytes version_of(struct arena *arena, struct bytes value)
     const uint8_t *slash = text.len == 0 ? NULL : memchr(text.data, '/', text.len);
 
     return slash == NULL ? (struct bytes){0} : bytes_of(slash + 1, (size_t)(text.data + text.len - slash - 1));
+}
+
+/* For an object whose version cannot be read although it is not encrypted, the name of its encoding. Otherwise NULL.
+ * Protobuf is that of the built-in resources whose keys look like those of custom ones, such as APIServices. */
+static const char *unknown_encoding(struct arena *arena, struct bytes value, struct bytes version)
+{
+    const struct bytes plain = version.len > 0 ? value : object_plain(arena, value);
+
+    if (version.len > 0 || object_encryption_key(plain).len > 0 || kubernetes_is_object(plain))
+        return NULL;
+    return object_is_cbor(plain) ? "CBOR" : "an unknown form";
 }
 
 static const struct json_object *versions_of(const struct json_object *crd)
@@ -55,9 +68,10 @@ static void add_use(struct versions *v, struct version_use use)
     struct arena *arena = &v->past->c->arena;
 
     for (size_t i = v->uses.len / sizeof *uses; i-- > 0;)
-        if (bytes_eq(uses[i].crd_key, use.crd_key) && bytes_eq(uses[i].version, use.version))
+        if (bytes_eq(uses[i].crd_key, use.crd_key) && bytes_eq(uses[i].version, use.version) &&
+            uses[i].encoding == use.encoding)
             return;
-    use = (struct version_use){arena_copy(arena, use.crd_key), arena_copy(arena, use.version)};
+    use = (struct version_use){arena_copy(arena, use.crd_key), arena_copy(arena, use.version), use.encoding};
     buf_append(&v->uses, &use, sizeof use);
 }
 
@@ -74,10 +88,11 @@ void versions_add_change(struct versions *v, struct bytes prefix, struct bytes k
         buf_append(&v->crds, &written, sizeof written);
     } else if (crd.len > 0) {
         const char *crd_key = text_printf(&scratch, "%.*s" OBJECT_CRDS "/%.*s", TEXT(prefix), TEXT(crd));
+        const struct bytes version = version_of(&scratch, value);
 
         u64_map_set_number(&v->changed, checksum(key), 1);
         if (value.len > 0)
-            add_use(v, (struct version_use){bytes_str(crd_key), version_of(&scratch, value)});
+            add_use(v, (struct version_use){bytes_str(crd_key), version, unknown_encoding(&scratch, value, version)});
     }
     arena_deinit(&scratch);
 }
@@ -135,7 +150,16 @@ static const char *name_of(struct ctl *c, struct bytes crd_key)
     return strrchr(ctl_text(c, "%.*s", TEXT(crd_key)), '/') + 1;
 }
 
-static bool warn_of_use(const struct versions *v, const struct version_use *use)
+static void warn_of_encoding(const char *objects, const char *crd_name, const char *encoding)
+{
+    printable_fprintf(stderr,
+                      "Warning: %s of the CRD %s are stored in %s, so orlopctl cannot check their version. If the CRD "
+                      "lacks it after the restore, every list of that resource fails. First check that its "
+                      "spec.versions has every version that it has ever stored.\n",
+                      objects, crd_name, encoding);
+}
+
+static bool warn_of_version(const struct versions *v, const struct version_use *use)
 {
     struct json_object *crd = read_crd(v, use->crd_key);
     const bool is_opaque = use->version.len == 0;
@@ -151,6 +175,14 @@ static bool warn_of_use(const struct versions *v, const struct version_use *use)
             "resource would fail. First add that version to the CRD's spec.versions again.\n",
             is_opaque ? "may have" : "have", TEXT(version), name_of(v->past->c, use->crd_key));
     return is_lacking;
+}
+
+static bool warn_of_use(const struct versions *v, const struct version_use *use)
+{
+    if (use->encoding == NULL)
+        return warn_of_version(v, use);
+    warn_of_encoding("objects to restore", name_of(v->past->c, use->crd_key), use->encoding);
+    return true;
 }
 
 /* The live objects that stay must be readable with a restored CRD, too. */
@@ -172,9 +204,13 @@ static bool warn_of_crd(const struct versions *v, const struct written_crd *writ
     pieces_open(&live, orlop_with(orlop_get(ctl_client(c), orlop_str(objects)), ORLOP_PREFIX, 1));
     while (!is_lacking && (kv = pieces_next(&live)) != NULL) {
         const struct bytes version = version_of(&scratch, ctl_from(kv->value));
+        const char *encoding = unknown_encoding(&scratch, ctl_from(kv->value), version);
 
-        is_lacking = lacks(crd, version) && u64_map_get_number(&v->changed, checksum(ctl_from(kv->key))) == 0;
-        if (is_lacking)
+        is_lacking = (encoding != NULL || lacks(crd, version)) &&
+                     u64_map_get_number(&v->changed, checksum(ctl_from(kv->key))) == 0;
+        if (is_lacking && encoding != NULL)
+            warn_of_encoding("live objects", name, encoding);
+        else if (is_lacking)
             printable_fprintf(
                 stderr,
                 "Warning: the CRD %s to restore lacks version %.*s, which live objects have, so every list of that "

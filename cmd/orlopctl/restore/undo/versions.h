@@ -1,7 +1,8 @@
 /* versions -- whether every custom resource has a version of its CRD after a restore (guard.h, rule 3).
  *
  * The CRD that counts is the restored one, or else the live one. An encrypted object may have any version that its CRD
- * stored in the earlier state, if the range includes that CRD. An encrypted CRD cannot be checked. */
+ * stored in the earlier state, if the range includes that CRD. An encrypted CRD cannot be checked. An object that
+ * is neither encrypted nor readable, such as one in CBOR, never passes. */
 #ifndef ORLOP_CMD_ORLOPCTL_RESTORE_UNDO_VERSIONS_H
 #define ORLOP_CMD_ORLOPCTL_RESTORE_UNDO_VERSIONS_H
 

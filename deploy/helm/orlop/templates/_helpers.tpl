@@ -205,14 +205,15 @@ tls.enabled={{ .Values.tls.enabled }} clusterDomain={{ .Values.clusterDomain }} 
 
 {{/* Whether the scheduler must spread the members. A member cannot leave the node of its local volume, so that rule would
      keep it from restarting if it shares the node and another has no member. So it is decided once, before any volume
-     exists, and not while there are too few nodes. */}}
+     exists, and not while there are too few nodes. The result is "evenly" or "false". It is "true" for a release that was
+     installed with a looser rule, whose members may stand where the even rule would not let them restart. */}}
 {{- define "orlop.spreads" -}}
 {{- $running := include "orlop.running" . | fromJson -}}
 {{- if $running -}}
 {{- dig "orlop/spread" "false" $running -}}
 {{- else -}}
 {{- $claim := lookup "v1" "PersistentVolumeClaim" .Release.Namespace (printf "data-%s-0" (include "orlop.name" .)) -}}
-{{- and .Release.IsInstall (not $claim) (not (include "orlop.hasFewNodes" .)) -}}
+{{- ternary "evenly" "false" (and .Release.IsInstall (not $claim) (not (include "orlop.hasFewNodes" .))) -}}
 {{- end -}}
 {{- end }}
 
@@ -227,9 +228,10 @@ tls.enabled={{ .Values.tls.enabled }} clusterDomain={{ .Values.clusterDomain }} 
 {{- $spread := deepCopy (.Values.topologySpreadConstraints | default list) -}}
 {{- $byNode := false -}}
 {{- range $spread }}{{ if eq .topologyKey "kubernetes.io/hostname" }}{{ $byNode = true }}{{ end }}{{ end -}}
-{{- if and (not $byNode) (eq (include "orlop.spreads" .) "true") -}}
-{{- /* As many as may fail. */ -}}
-{{- $skew := max 1 (div (sub .Values.replicas 1) 2) -}}
+{{- $how := include "orlop.spreads" . -}}
+{{- if and (not $byNode) (ne $how "false") -}}
+{{- /* maxSkew limits the difference between two nodes, so only 1 rules out a quorum on one node of three. */ -}}
+{{- $skew := ternary 1 (max 1 (div (sub .Values.replicas 1) 2)) (eq $how "evenly") -}}
 {{- $spread = append $spread (dict "maxSkew" $skew "topologyKey" "kubernetes.io/hostname" "whenUnsatisfiable" "DoNotSchedule" "nodeTaintsPolicy" "Honor") -}}
 {{- end -}}
 {{- range $spread }}{{ $_ := set . "labelSelector" (.labelSelector | default $members.labelSelector) }}{{ end -}}

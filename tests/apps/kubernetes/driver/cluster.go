@@ -27,6 +27,9 @@ type cluster struct {
 	port      int
 	encrypted bool // Secrets are encrypted before they are stored
 	streams   bool // this version of Kubernetes lists through RangeStream
+	// An undo writes several objects in one revision. Since 1.38 the API server logs that as an error, and with its
+	// strict checks it panics. It compares its cache with the store either way.
+	sharesRevisions bool
 
 	apiserver, controllers, scheduler *testlib.Server
 
@@ -147,7 +150,7 @@ func (c *cluster) startAPIServerOn(storage []string) error {
 		args = append(args, "--encryption-provider-config="+c.file("encryption.yaml"))
 	}
 	env := []string{
-		"KUBE_WATCHCACHE_CONSISTENCY_CHECKER=true",
+		fmt.Sprintf("KUBE_WATCHCACHE_CONSISTENCY_CHECKER=%t", !c.sharesRevisions),
 		"KUBE_PANIC_WATCH_DECODE_ERROR=true",
 		"KUBE_WATCHCACHE_CONSISTENCY_PERIOD=" + consistencyPeriod,
 	}

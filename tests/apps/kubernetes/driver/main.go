@@ -113,18 +113,18 @@ type group struct {
 }
 
 var groups = []group{
-	{name: "http", version: "1.36", members: 1},
-	{name: "tls", version: "1.36", members: 1, tls: true, small: true},
-	{name: "cluster", version: "1.36", members: 3, tls: true, small: true},
-	{name: "1.38-http", version: "1.38", members: 1, long: true},
-	{name: "1.38-tls", version: "1.38", members: 1, tls: true, long: true},
-	{name: "1.38-cluster", version: "1.38", members: 3, tls: true, long: true},
+	{name: "http", version: "1.38", members: 1},
+	{name: "tls", version: "1.38", members: 1, tls: true, small: true},
+	{name: "cluster", version: "1.38", members: 3, tls: true, small: true},
+	{name: "1.36-http", version: "1.36", members: 1, long: true},
+	{name: "1.36-tls", version: "1.36", members: 1, tls: true, long: true},
+	{name: "1.36-cluster", version: "1.36", members: 3, tls: true, long: true},
 }
 
 var alone = []test{
 	{"quickstart", testQuickstart, true},
-	{"random-objects", testRandomObjects("1.36"), true},
-	{"random-objects-1.38", testRandomObjects("1.38"), false},
+	{"random-objects", testRandomObjects("1.38"), true},
+	{"random-objects-1.36", testRandomObjects("1.36"), false},
 	{"k3s-http", testK3sHTTP, true},
 	{"k3s-https", testK3sHTTPS, true},
 	{"from-kine", testFromKine, true},

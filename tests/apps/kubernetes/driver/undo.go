@@ -109,7 +109,7 @@ func (t undoTest) startOn(store *datastore, encryption string) {
 	t.must(err)
 	t.cluster, err = newCluster(t.own, bin, store)
 	t.must(err)
-	t.encrypted = true
+	t.encrypted, t.sharesRevisions = true, true
 	t.must(writeFile(t.file("encryption.yaml"), strings.Replace(encryptionConfig, "[secrets]", encryption, 1)))
 	t.must(store.start())
 	t.must(t.startAPIServerOn(append(t.apiserverArgs(), "--etcd-prefix="+undoPrefix, "--etcd-compaction-interval=3s")))

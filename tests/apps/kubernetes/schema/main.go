@@ -32,7 +32,23 @@ type kind struct{ apiVersion, name string }
 // table names each message by its C identifier.
 type table struct {
 	messages map[string][]field
+	removed  map[string][]field
 	kinds    map[kind]string
+}
+
+func has(all []field, f field) bool {
+	return slices.ContainsFunc(all, func(g field) bool { return g.number == f.number })
+}
+
+// addRemoved adds the removed fields that none of the releases has.
+func (t table) addRemoved() {
+	for name, fields := range t.removed {
+		for _, f := range fields {
+			if !has(t.messages[name], f) {
+				t.messages[name] = append(t.messages[name], f)
+			}
+		}
+	}
 }
 
 // addMessage merges the fields of one release into those of the newer ones.
@@ -41,9 +57,6 @@ func (t table) addMessage(name string, fields []field) {
 	if !exists {
 		t.messages[name] = fields
 		return
-	}
-	has := func(all []field, f field) bool {
-		return slices.ContainsFunc(all, func(g field) bool { return g.number == f.number })
 	}
 	merged := slices.Concat(known, slices.DeleteFunc(slices.Clone(fields), func(f field) bool { return has(known, f) }))
 	for i, f := range merged {
@@ -118,7 +131,7 @@ func (t table) print(sources []string) {
 
 func main() {
 	log.SetFlags(0)
-	t := table{map[string][]field{}, map[kind]string{}}
+	t := table{map[string][]field{}, map[string][]field{}, map[kind]string{}}
 	var sources []string
 	for _, argument := range os.Args[1:] {
 		api, machinery, ok := strings.Cut(argument, ",")
@@ -128,5 +141,6 @@ func main() {
 		readRelease(t, api, machinery)
 		sources = append(sources, filepath.Base(api))
 	}
+	t.addRemoved()
 	t.print(sources)
 }

@@ -9,6 +9,7 @@ import (
 	"path"
 	"path/filepath"
 	"reflect"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -71,7 +72,7 @@ func (r *release) load(pkg string) *goPackage {
 		if strings.HasSuffix(name, "_test.go") || strings.Contains(filepath.Base(name), "generated") {
 			continue
 		}
-		file := must(parser.ParseFile(token.NewFileSet(), name, nil, parser.SkipObjectResolution))
+		file := must(parser.ParseFile(token.NewFileSet(), name, nil, parser.SkipObjectResolution|parser.ParseComments))
 		ast.Inspect(file, func(node ast.Node) bool {
 			switch n := node.(type) {
 			case *ast.TypeSpec:
@@ -143,6 +144,21 @@ func (r *release) resolveName(f *field, pkg, name string) {
 	}
 }
 
+var tombstone = regexp.MustCompile(`json:"(\w+)[^"]*".* protobuf:"\w+,(\d+),`)
+
+// tombstones returns the removed fields of a struct, which Kubernetes keeps as comments to reserve their numbers.
+func tombstones(s source) (fields []field) {
+	for _, group := range s.file.Comments {
+		if group.Pos() < s.expr.Pos() || group.End() > s.expr.End() {
+			continue
+		}
+		for _, m := range tombstone.FindAllStringSubmatch(group.Text(), -1) {
+			fields = append(fields, field{number: must(strconv.Atoi(m[2])), name: m[1], typ: "BYTES", flags: []string{"REMOVED"}})
+		}
+	}
+	return fields
+}
+
 // readMessage returns the C identifier of the message, such as core_v1_Pod.
 func (r *release) readMessage(name string, s source) string {
 	id := path.Base(path.Dir(s.pkg)) + "_" + path.Base(s.pkg) + "_" + name
@@ -177,6 +193,7 @@ func (r *release) readMessage(name string, s source) string {
 		fields = append(fields, f)
 	}
 	r.addMessage(id, fields)
+	r.removed[id] = append(r.removed[id], tombstones(s)...)
 	return id
 }
 

@@ -31,7 +31,7 @@ static void append_random_line(struct prng *random, struct buf *text)
     const uint64_t len = prng_below(random, prng_below(random, 20) == 0 ? 200000 : 50);
 
     for (uint64_t i = 0; i < len; i++)
-        buf_append_byte(text, (uint8_t) "ab \0\t\xff"[prng_below(random, 6)]);
+        buf_append_byte(text, (uint8_t)"ab \0\t\xff"[prng_below(random, 6)]);
 }
 
 Test(input, random_lines_read_back_with_any_line_end)

@@ -469,7 +469,7 @@ Test(member_apply, a_downgrade_is_recorded_and_cleared)
 
     machine_init(&m);
     set.enabled = true;
-    set.ver = (char *)(uintptr_t) "3.6.0";
+    set.ver = (char *)(uintptr_t)"3.6.0";
     q.downgrade_info_set = &set;
     applied_run_free(apply(&m, RAFT_ENTRY_NORMAL, pb_encode_arena(&q.base, &m.arena)));
     reopen(&m, OWN, 1);

@@ -14,14 +14,8 @@ TestSuite(key_spans, .fini = leak_check);
 TestSuite(auth_store, .fini = leak_check);
 TestSuite(auth_tokens, .fini = leak_check);
 
-#define B BYTES_LIT
-#define KEY(k)                                                                                                         \
-    {                                                                                                                  \
-        B(k),                                                                                                          \
-        {                                                                                                              \
-            0                                                                                                          \
-        }                                                                                                              \
-    }
+#define B      BYTES_LIT
+#define KEY(k) {B(k), {0}}
 
 /* --- spans ------------------------------------------------------------------------------------------------------- */
 

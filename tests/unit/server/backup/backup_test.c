@@ -566,6 +566,27 @@ Test(backup, an_idle_cluster_with_a_short_log_keeps_its_history_at_a_leader_chan
     memory_close(&t->base);
 }
 
+Test(backup, a_crash_soon_after_the_first_request_leaves_a_log_that_is_continued)
+{
+    struct memory_target *t = memory_target_new();
+    struct leader *first = leader_with_delay(t, 1, 25000), *second = leader_with_delay(t, 1, 25000);
+
+    first->entries_per_second = second->entries_per_second = 0;
+    first->applied = 2;
+    first->empty_from = 1;
+    lead_for(first, 1000);
+    first->empty_from = 0;
+    second->applied = ++first->applied;
+    lead_for(first, 2000);
+    second->now_ms = first->now_ms;
+    lead_for(second, 10000);
+    cr_expect_eq(first->copies, 1);
+    cr_expect_eq(second->copies, 0);
+    leader_free(first);
+    leader_free(second);
+    memory_close(&t->base);
+}
+
 /* As in a clean stop: no more entries are applied, and the writer gets no time to rest. */
 static void flush(struct leader *l, bool leads)
 {

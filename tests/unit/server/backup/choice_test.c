@@ -1,6 +1,7 @@
 /* Targets that are described by their writers, and the point that --auto-restore takes from each. */
 #include <criterion/criterion.h>
 
+#include "base/revision_raise.h"
 #include "server/backup/choice.h"
 #include "tests/unit/support/backup_names.h"
 #include "tests/unit/support/leak_check.h"
@@ -8,7 +9,7 @@
 TestSuite(choice, .fini = leak_check);
 
 enum { OURS = 1, THEIRS = 2, FLAGS_CLUSTER = 7, MINUTE_MS = 60000, WRITERS_MAX = 3 };
-#define B BACKUP_BUMP
+#define B ((uint64_t)REVISION_BUMP_OF_RESTORE)
 
 /* A base backup at its beginning, and one log to its end. Its ID is its position in the row, from 1. */
 struct writer {

@@ -1,6 +1,8 @@
 /* Clusters run one after another on one target. Each records its descent as a leader does. */
 #include <criterion/criterion.h>
 
+#include "base/history_id.h"
+#include "base/revision_raise.h"
 #include "server/backup/choice.h"
 #include "server/backup/notes.h"
 #include "server/backup/outlived.h"
@@ -10,15 +12,9 @@
 TestSuite(descent, .fini = leak_check);
 
 enum { MINUTE_MS = 60000, RUNS_MAX = 4, AMBIGUOUS = 0 };
-#define B BACKUP_BUMP
-#define RESTORED(cluster, revision, first)                                                                             \
-    {                                                                                                                  \
-        KV_ORIGIN_RESTORED, cluster, revision, revision, first                                                         \
-    }
-#define FORCED(revision, first)                                                                                        \
-    {                                                                                                                  \
-        KV_ORIGIN_FORCED, 7, revision, revision, first                                                                 \
-    }
+#define B                                  ((uint64_t)REVISION_BUMP_OF_RESTORE)
+#define RESTORED(cluster, revision, first) {KV_ORIGIN_RESTORED, cluster, revision, revision, first, false}
+#define FORCED(revision, first)            {KV_ORIGIN_FORCED, 7, revision, revision, first, false}
 
 struct run {
     uint64_t cluster, writer;
@@ -399,6 +395,49 @@ Test(descent, an_outlived_relative_competes_only_for_auto_restore_or_if_it_goes_
         cr_expect_eq(chosen(t, &(struct backup_owner){.cluster = 7}, 0, &warns), AMBIGUOUS, "%s", cases[i].name);
         play(t, &(struct run){7, 1, 10, 11, 50, 60, .kind = GOES_ON}, 2);
         cr_expect_eq(chosen(t, NULL, 0, &warns), AMBIGUOUS, "%s", cases[i].name);
+        memory_close(&t->base);
+    }
+}
+
+#define BEGUN(minute) ((uint64_t)(minute) * MINUTE_MS << HISTORY_ID_RANDOM_BITS)
+
+Test(descent, a_running_cluster_writes_the_first_history_that_reaches_its_revision)
+{
+    static const struct {
+        const char *name;
+        struct run runs[RUNS_MAX];
+        uint64_t revision;
+        struct backup_running wanted;
+    } cases[] = {
+        {"one history", {{7, BEGUN(1), 1, 2, 1, 50, .kind = STARTS}}, 48, {BEGUN(1), 50, 0, false}},
+        {"the backup is behind", {{7, BEGUN(1), 1, 2, 1, 50, .kind = STARTS}}, 51, {0, 0, 0, false}},
+        {"a rollback, at the old history's last revision",
+         {{7, BEGUN(1), 1, 2, 1, 50, .kind = STARTS}, {7, BEGUN(3), 3, 4, 20, 50, .kind = STARTS}},
+         50,
+         {BEGUN(3), 50, 0, true}},
+        {"a rollback whose backup is behind",
+         {{7, BEGUN(1), 1, 2, 1, 50, .kind = STARTS}, {7, BEGUN(3), 3, 4, 20, 30, .kind = STARTS}},
+         31,
+         {0, 0, 0, true}},
+        {"a copy runs beside it, and is ahead",
+         {{7, BEGUN(1), 1, 5, 1, 50, .kind = STARTS}, {7, BEGUN(3), 3, 4, 20, 90, .kind = STARTS}},
+         50,
+         {BEGUN(1), 50, 90, true}},
+    };
+
+    for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+        const struct backup_running *wanted = &cases[i].wanted;
+        struct memory_target *t = memory_target_new();
+        struct backup_running got;
+        struct backup_catalog c;
+
+        play_all(t, cases[i].runs);
+        cr_assert_eq(backup_catalog_read(&t->base, 0, &c), OK);
+        got = backup_descent_running(&c, 7, cases[i].revision);
+        cr_expect(got.writer == wanted->writer && got.revision == wanted->revision &&
+                      got.rival_revision == wanted->rival_revision && got.has_several == wanted->has_several,
+                  "%s", cases[i].name);
+        backup_catalog_deinit(&c);
         memory_close(&t->base);
     }
 }

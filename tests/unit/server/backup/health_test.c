@@ -13,14 +13,8 @@ enum role { FOLLOWER, LEADER };
 static const struct backup_health_options daily = {
     .verify_every_ms = DAY_MS, .retention_ms = 7 * DAY_MS, .target = "file:///b"};
 
-#define FAILED(kind)                                                                                                   \
-    {                                                                                                                  \
-        BACKUP_ON_##kind, ERR_IO, "the cause", 0                                                                       \
-    }
-#define GOOD(kind)                                                                                                     \
-    {                                                                                                                  \
-        BACKUP_ON_##kind, OK, "", 0                                                                                    \
-    }
+#define FAILED(kind) {BACKUP_ON_##kind, ERR_IO, "the cause", 0}
+#define GOOD(kind)   {BACKUP_ON_##kind, OK, "", 0}
 
 static const struct {
     const char *name;

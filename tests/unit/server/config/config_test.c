@@ -750,7 +750,7 @@ Test(config, version_and_help_go_to_stdout)
     struct loaded l = load(SAY("--version"), SAY("ETCD_HEARTBEAT_INTERVAL=abc"));
 
     cr_expect_eq(l.exit.status, 0);
-    cr_expect_eq(strncmp(l.exit.out, "etcd Version: 3.7.1\nGit SHA: ", 29), 0);
+    cr_expect_eq(strncmp(l.exit.out, "etcd Version: 3.7.5\nGit SHA: ", 29), 0);
     cr_expect_not_null(strstr(l.exit.out, "\nCompiler: "));
     cr_expect_not_null(strstr(l.exit.out, "\nOS/Arch: linux/"));
     config_free(l.c);

@@ -17,6 +17,7 @@ static struct host {
     struct keeper *keeper; /* NULL: it is off */
     uint64_t boot_ms, serve_ms, leaderless_ms;
     bool leads, cannot_store, has_one_copy;
+    bool is_older; /* its messages are those of 0.13.0 */
     const char *check_problem;
     enum keeper_order end;
     unsigned restarts;
@@ -31,8 +32,8 @@ static struct member_info rows[HOSTS_MAX];
 static struct cluster_info cluster;
 static struct auth_state *store;
 static struct prng dice;
-static const char *proposed_role;
-static uint64_t now_ms;
+static struct role_changes proposed;
+static uint64_t now_ms, agreed_unix_ms;
 static size_t host_count;
 
 #define EACH_HOST(h) for (struct host *h = hosts; h < hosts + host_count; h++)
@@ -51,21 +52,28 @@ static bool is_connected(void *ctx, uint64_t member_id)
     return hosts[member_id - 1].keeper != NULL;
 }
 
-static void store_role(const char *name)
+static void change_role(struct role_change change)
 {
     Internalpb__AuthNames request = INTERNALPB__AUTH_NAMES__INIT;
     struct auth_state *next;
 
-    request.name = pb_binary(bytes_str(name));
-    cr_assert_eq(auth_change_role_add(store, &request, &next), STATUS_OK, "%s", name);
+    request.name = pb_binary(change.name);
+    cr_assert_eq((change.deletes ? auth_change_role_delete : auth_change_role_add)(store, &request, &next), STATUS_OK);
     auth_state_unref(store);
     store = next;
 }
 
-static void add_role(void *ctx, const char *name)
+static void store_role(const char *name)
+{
+    change_role((struct role_change){bytes_str(name), false});
+}
+
+static void change_roles(void *ctx, const struct role_changes *changes)
 {
     cr_assert(((const struct host *)ctx)->leads);
-    proposed_role = text_printf(&arena, "%s", name);
+    proposed = *changes;
+    for (size_t i = 0; i < proposed.count; i++)
+        proposed.items[i].name = arena_copy(&arena, proposed.items[i].name);
 }
 
 static void switch_off(struct host *h)
@@ -83,8 +91,8 @@ static void switch_off(struct host *h)
 
 static void boot(struct host *h)
 {
-    h->keeper =
-        keeper_new(&(struct keeper_options){&h->managed, now_ms, ELECTION_MS, false, ask, is_connected, add_role, h});
+    h->keeper = keeper_new(
+        &(struct keeper_options){&h->managed, now_ms, ELECTION_MS, false, ask, is_connected, change_roles, h});
     h->serve_ms = now_ms + prng_next(&dice) % 6000;
 }
 
@@ -117,6 +125,7 @@ static struct keeper_facts facts_of(const struct host *h)
                                  .cluster_id = 7,
                                  .member_id = (uint64_t)(h - hosts) + 1,
                                  .leaderless_ms = h->leaderless_ms,
+                                 .agreed_unix_ms = agreed_unix_ms,
                                  .serves = serves,
                                  .leads = serves && h->leads,
                                  .cannot_store = h->cannot_store,
@@ -155,8 +164,12 @@ static const char *deliver(const struct host *from, const struct host *to, const
     if (to->keeper == NULL || !shared_agree(&state, &from->managed.shared, SHARED_PEER_CA_KEY))
         return NULL;
     cr_assert_null(managed_message_decode(&arena, bytes_str(body), &message));
+    message.knows_horizon = !from->is_older;
     message = respond(to, &message);
-    return managed_message_encode(&arena, &message);
+    body = managed_message_encode(&arena, &message);
+    if (to->is_older)
+        strstr((char *)(uintptr_t)body, "\"horizon\"")[1] = '-';
+    return body;
 }
 
 static void advance_request(struct host *from, const struct host *to)
@@ -180,9 +193,8 @@ static void step(struct host *h)
             advance_request(h, to);
     keeper_stored(h->keeper, keeper_generation(h->keeper), NULL);
     h->end = keeper_step(h->keeper, &f);
-    if (proposed_role != NULL)
-        store_role(proposed_role);
-    proposed_role = NULL;
+    while (proposed.count > 0)
+        change_role(proposed.items[--proposed.count]);
     if (h->end == KEEPER_CHECK)
         keeper_checked(h->keeper, now_ms, h->check_problem);
     if (h->end >= KEEPER_RESTART)
@@ -222,6 +234,7 @@ static void found(size_t count, uint64_t seed)
     clear();
     prng_init(&dice, seed);
     now_ms = 1000;
+    agreed_unix_ms = 0;
     store = auth_state_new();
     host_count = count;
     cluster = (struct cluster_info){.members = rows, .member_count = count};
@@ -587,6 +600,24 @@ Test(keeper, a_member_writes_the_revocations_of_its_data_before_it_serves)
     cr_expect_str_eq(value_of(h, SHARED_REVOKED "no serial"), "");
 }
 
+static void copy_to_store(const struct shared_state *s)
+{
+    for (certificate_copies_changes(s, store, &proposed); proposed.count > 0;
+         certificate_copies_changes(s, store, &proposed))
+        while (proposed.count > 0)
+            change_role(proposed.items[--proposed.count]);
+}
+
+static struct shared_state with_store(const struct shared_state *s)
+{
+    const struct shared_state taken = certificate_copies_take(s, store);
+    struct shared_state merged = shared_copy(&arena, s);
+
+    shared_merge(&merged, &taken);
+    shared_check(&merged);
+    return merged;
+}
+
 Test(keeper, issued_certificates_return_from_the_store_with_their_marks)
 {
     struct shared_state s = shared_new(&arena), old, taken;
@@ -594,35 +625,115 @@ Test(keeper, issued_certificates_return_from_the_store_with_their_marks)
     store = auth_state_new();
     shared_set(&s, SHARED_ISSUED "01", "9 first");
     old = shared_copy(&arena, &s);
-    store_role(issued_roles(&s)[0]);
+    copy_to_store(&s);
     shared_set(&s, SHARED_ISSUED "01", "9,user first");
     shared_set(&s, SHARED_ISSUED "02", "9,confined second");
     shared_set(&s, SHARED_ISSUED "03", "9 third");
-    for (const char **role = issued_roles(&s); *role != NULL; role++)
-        store_role(*role);
+    copy_to_store(&s);
     store_role("orlop-issued:04:other-ca:9:fourth");
     store_role("orlop-issued:05");
     store_role(text_printf(&arena, "orlop-issued:06:%s:9:no name", issued_role_tag(&s)));
-    taken = issued_of_store(&old, store);
-    cr_expect_str_eq(shared_digest(&taken, SHARED_ISSUED), shared_digest(&s, SHARED_ISSUED));
+    store_role("orlop-issued:before:99:forged");
+    taken = with_store(&old);
+    cr_expect_str_eq(shared_digest(&taken, ""), shared_digest(&s, ""));
     store->enabled = true;
-    taken = issued_of_store(&old, store);
+    taken = with_store(&old);
     cr_expect_str_eq(shared_get(&taken, SHARED_ISSUED "03"), "9,user third");
 }
 
-Test(keeper, roles_cannot_flood_the_shared_state)
+static void add_entries(struct shared_state *s, const char *prefix, size_t count, const char *value)
+{
+    struct shared_entry *entries = arena_alloc(&arena, count * sizeof *entries);
+
+    for (size_t i = 0; i < count; i++)
+        entries[i] =
+            (struct shared_entry){.key = text_printf(&arena, "%s%032zx", prefix, i), .value = value, .version = 1};
+    shared_merge_entries(s, entries, count);
+}
+
+Test(keeper, roles_cannot_flood_the_shared_state_or_push_out_what_matters)
 {
     struct shared_state s = shared_new(&arena), taken;
-    size_t count = 0;
+    const char *tag = issued_role_tag(&s);
 
     store = auth_state_new();
-    for (int i = REVOCATIONS_TAKEN_MAX - 2; i >= 0; i--)
-        shared_put(&s, text_printf(&arena, SHARED_REVOKED "%032x", i), "revoked");
-    store_role("orlop-revoked:a");
-    store_role("orlop-revoked:b");
-    taken = revocations_of_store(&s, store);
-    SHARED_EACH(e, &taken, SHARED_REVOKED)
-        count++;
-    cr_expect_eq(count, 1);
-    cr_expect_lt(strlen(shared_encode(&s)), SHARED_BYTES_MAX / 2);
+    add_entries(&s, SHARED_REVOKED, UNKNOWN_REVOCATIONS_MAX - 1, "revoked");
+    shared_set(&s, SHARED_ISSUED "c", "9 known");
+    for (int i = 0; i < 4; i++)
+        store_role(text_printf(&arena, "orlop-revoked:%c", 'a' + i));
+    taken = with_store(&s);
+    cr_expect(*shared_get(&taken, SHARED_REVOKED "a") != '\0' && *shared_get(&taken, SHARED_REVOKED "b") == '\0');
+    cr_expect(issued_list(&taken).items[0].is_revoked);
+
+    shared_set(&s, "filler", text_printf(&arena, "%0*d", (int)(ISSUED_BYTES_MAX - issued_state_bytes(&s)), 0));
+    for (int i = 0; i < 1500; i++)
+        store_role(text_printf(&arena, "orlop-issued:%032x:%s:%d:device", 0x10000 + i, tag, 1000 + i));
+    taken = with_store(&s);
+    cr_expect_leq(issued_state_bytes(&taken), SHARED_BYTES_MAX);
+    cr_expect_null(issued_find(issued_list(&taken), text_printf(&arena, "%032x", 0x10000)));
+    cr_expect_not_null(issued_find(issued_list(&taken), text_printf(&arena, "%032x", 0x10000 + 1499)));
+}
+
+/* Besides the `old` records: a revoked one that ended with them, one that ended later, and a revocation without one. */
+static struct shared_state issue_many(size_t old)
+{
+    struct shared_state s = state_of(&hosts[1]);
+
+    add_entries(&s, SHARED_ISSUED, old, "1000 old");
+    shared_set(&s, SHARED_ISSUED "a", "1000 old");
+    shared_set(&s, SHARED_ISSUED "b", "1001 later");
+    for (int i = 0; i < 3; i++)
+        shared_set(&s, text_printf(&arena, SHARED_REVOKED "%c", 'a' + i), "revoked");
+    keeper_merge(hosts[1].keeper, &s);
+    return s;
+}
+
+static void expect_forgotten(struct shared_state s)
+{
+    cr_expect_eq(shared_horizon_s(&s), 1001);
+    cr_assert_eq(issued_list(&s).count, 1);
+    cr_expect(issued_list(&s).items[0].is_revoked);
+    cr_expect(*shared_get(&s, SHARED_REVOKED "a") == '\0' && *shared_get(&s, SHARED_REVOKED "c") != '\0');
+}
+
+static size_t records_after(uint64_t ms)
+{
+    struct shared_state s;
+
+    run(ms);
+    s = state_of(&hosts[0]);
+    return issued_list(&s).count;
+}
+
+Test(keeper, old_certificates_are_forgotten_everywhere_and_do_not_return)
+{
+    const uint64_t due_ms = (1001 + (uint64_t)FORGET_AFTER_S) * 1000;
+    struct shared_state empty, old;
+
+    found(2, 1);
+    empty = state_of(&hosts[0]);
+    agreed_unix_ms = due_ms;
+    issue_many(RECORDS_KEPT - 2);
+    cr_expect_eq(records_after(1500), RECORDS_KEPT, "they need no room");
+    agreed_unix_ms = due_ms - 1;
+    old = issue_many(RECORDS_KEPT - 1);
+    cr_expect_eq(records_after(1500), RECORDS_KEPT + 1, "they have not expired long enough ago");
+    agreed_unix_ms = 0;
+    hosts[1].is_older = true;
+    switch_off(&hosts[1]);
+    boot(&hosts[1]);
+    cr_expect_eq(records_after(1500), RECORDS_KEPT + 1, "the clocks do not agree");
+    agreed_unix_ms = due_ms;
+    cr_expect_eq(records_after(500), RECORDS_KEPT + 1, "a member runs an earlier release");
+    hosts[1].is_older = false;
+    switch_off(&hosts[1]);
+    run(1500);
+    boot(&hosts[1]);
+    run(4000);
+    keeper_merge(hosts[0].keeper, &old);
+    EACH_HOST(h)
+        expect_forgotten(state_of(h));
+    cr_expect_eq(store->roles.count, 4, "the horizon, one record and two revocations");
+    expect_forgotten(with_store(&empty));
+    expect_forgotten(with_store(&old));
 }

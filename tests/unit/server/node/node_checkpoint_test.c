@@ -2,8 +2,8 @@
 #include <criterion/criterion.h>
 
 #include "base/mutant.h"
-#include "server/apply/applier_private.h"
 #include "server/node/node_checkpoint.h"
+#include "server/node/node_clocks.h"
 #include "server/node/stage_private.h"
 #include "tests/unit/support/leak_check.h"
 #include "tests/unit/support/node_rig.h"
@@ -62,7 +62,7 @@ static int64_t left_s(struct rig *g, int64_t id)
     return left_ms / 1000;
 }
 
-/* Resets the lease timers as a new leader would. */
+/* Resets the lease timers as a new leader would, without dates. */
 static void begin_to_lead(struct rig *g)
 {
     lessor_promote(node_lessor(g->n), g->n->now_ms, 0);
@@ -103,85 +103,156 @@ Test(node_checkpoint, thousands_that_end_together_are_gone_within_seconds)
     rig_free(g);
 }
 
-static void count(struct lease_waiter *w)
+static enum lease_renewal renew(struct rig *g, int64_t id)
 {
-    (void)w;
+    const struct lease_time t = node_lease_time(g->n);
+    int64_t ttl;
+
+    return lessor_renew(node_lessor(g->n), id, t.now_ms, &t, &ttl);
 }
 
 Test(node_checkpoint, a_renewal_waits_until_all_members_know)
 {
     struct rig *g = leader_with_leases(true);
-    struct lessor *l = node_lessor(g->n);
-    struct lease_waiter end = {.gone = count};
-    int64_t ttl;
 
     pass_minutes(g, 7);
-    cr_expect_eq(lessor_renew(l, SHORT, g->n->now_ms, &ttl), LEASE_RENEWED);
-    cr_assert_eq(lessor_renew(l, LONG, g->n->now_ms, &ttl), LEASE_NOT_NOW);
-    lessor_wait(l, LONG, &end);
+    cr_expect_eq(renew(g, SHORT), LEASE_RENEWED);
+    cr_assert_eq(renew(g, LONG), LEASE_NOT_NOW);
     rig_settle(g);
-    cr_expect_not(list_empty(&end.link), "the lease lives");
-    cr_assert_eq(lessor_renew(l, LONG, g->n->now_ms, &ttl), LEASE_RENEWED);
+    cr_assert_eq(renew(g, LONG), LEASE_RENEWED);
     begin_to_lead(g);
     cr_expect_eq(left_s(g, LONG), LONG_S);
-    list_remove(&end.link);
     rig_free(g);
 }
+
+/* --- dates ------------------------------------------------------------------------------------ */
+
+#define PER_KEY ((int64_t)PER_KEY_LEASE_PREFIX << PER_KEY_LEASE_SHIFT)
+
+static struct {
+    uint64_t boot, boot_ms;
+    uint64_t epoch_ms; /* 0: the wall clock is not set */
+} machine = {.boot = 1, .epoch_ms = 1800000000000};
 
 static struct clock_reading read_clocks(void *ctx)
 {
     const struct rig *g = ctx;
+    const uint64_t now_ms = g->n == NULL ? g->start_ms : g->n->now_ms;
 
-    return (struct clock_reading){.boot = 1, .uptime_ms = g->n == NULL ? g->start_ms : g->n->now_ms};
+    return (struct clock_reading){machine.boot, now_ms - machine.boot_ms + 1,
+                                  machine.epoch_ms == 0 ? 0 : machine.epoch_ms + now_ms};
 }
 
-static struct rig *leader_that_expects_takeovers(void)
+static struct rig *leader_with_dates(bool is_lone)
 {
     struct rig *g = leader_with_leases(false);
 
     g->n->o.read_clocks = read_clocks;
-    node_timeout(g->n, g->n->now_ms); /* the first round is due at once */
+    g->n->o.keeps_ttls = is_lone;
+    g->n->o.incarnation = 1;
+    rig_restart(g);
+    rig_pass(g, 100);
+    cr_assert(g->ready);
     return g;
 }
 
-Test(node_checkpoint, half_of_a_run_counts_after_a_kill_and_writes_become_rare)
+static uint64_t entry_count(const struct rig *g)
 {
-    struct rig *g = leader_that_expects_takeovers();
-    const uint64_t before = kv_view_applied_index(g->n->view);
+    return kv_view_applied_index(g->n->view);
+}
 
+Test(node_checkpoint, renewals_write_only_what_the_rule_says)
+{
+    static const struct {
+        const char *name;
+        bool is_lone;
+        int64_t id, ttl_s;
+        uint64_t entries; /* for a renewal each second, over a minute */
+    } rows[] = {{"a session on a server", false, 3, 60, 0},
+                {"a long lease", false, 3, 61, 1},
+                {"a short lease in a lone store", true, 3, 10, 1},
+                {"a lock of a lone store", true, (int64_t)SESSION_LEASE_PREFIX << SESSION_LEASE_SHIFT, 10, 0},
+                {"a per-key lease, with ten seconds of slack", false, PER_KEY, 100, 6}};
+
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        struct rig *g = leader_with_dates(rows[i].is_lone);
+        uint64_t before;
+
+        grant(g, rows[i].id, rows[i].ttl_s);
+        before = entry_count(g);
+        for (int second = 0; second < 60; second++) {
+            node_timeout(g->n, g->n->now_ms + 1000);
+            renew(g, rows[i].id);
+            rig_settle(g);
+            cr_assert_eq(renew(g, rows[i].id), LEASE_RENEWED, "%s", rows[i].name);
+        }
+        cr_expect_eq(entry_count(g) - before, rows[i].entries, "%s", rows[i].name);
+        rig_free(g);
+    }
+}
+
+Test(node_checkpoint, a_server_restarts_only_the_ttl_of_a_session)
+{
+    enum { SESSION = 3 };
+    struct rig *g = leader_with_dates(false);
+
+    grant(g, SESSION, 30);
+    grant(g, PER_KEY, SHORT_S + 10);
+    g->n->now_ms += (uint64_t)SHORT_S * 1000;
+    rig_restart(g);
+    rig_pass(g, 100);
+    cr_expect_eq(left_s(g, SESSION), 30, "its TTL and an election timeout");
+    cr_expect_eq(left_s(g, PER_KEY), 9);
+    cr_expect_eq(left_s(g, SHORT), LEASE_GRACE_MS / 1000 - 1, "its holder could not renew it");
+    cr_expect_leq(left_s(g, LONG), LONG_S - SHORT_S);
+    rig_free(g);
+}
+
+Test(node_checkpoint, a_stop_writes_nothing_for_dated_leases)
+{
+    struct rig *g = leader_with_dates(true);
+    const uint64_t before = entry_count(g);
+
+    pass_minutes(g, 3);
+    node_checkpoint_ttls(g->n);
+    rig_settle(g);
+    cr_expect_eq(entry_count(g), before);
+    rig_free(g);
+}
+
+static int64_t left_after_a_power_loss_s(void)
+{
+    struct rig *g;
+    uint64_t before;
+    int64_t left;
+
+    machine = (typeof(machine)){.boot = 1};
+    g = leader_with_dates(true);
+    before = entry_count(g);
     for (int second = 0; second < 400; second++) {
         node_timeout(g->n, g->n->now_ms + 1000);
         rig_settle(g);
     }
-    cr_expect_leq(kv_view_applied_index(g->n->view) - before, 10);
-    begin_to_lead(g);
-    cr_expect(left_s(g, SHORT) >= SHORT_S - 400 && left_s(g, SHORT) <= SHORT_S - 200);
+    cr_expect_leq(entry_count(g) - before, 10);
+    machine = (typeof(machine)){.boot = 2, .boot_ms = g->n->now_ms};
+    rig_restart(g);
+    left = left_s(g, SHORT);
     rig_free(g);
+    return left;
 }
 
-Test(node_checkpoint, a_renewal_does_not_overtake_a_checkpoint_in_flight)
+Test(node_checkpoint, without_a_wall_clock_half_of_a_run_counts_and_writes_become_rare)
 {
-    struct rig *g = leader_that_expects_takeovers();
-    int64_t ttl;
+    const int64_t left = left_after_a_power_loss_s();
 
-    pass_minutes(g, 1);
-    node_timeout(g->n, g->n->now_ms + MINUTE_MS); /* proposes the next one */
-    cr_assert_eq(lessor_renew(node_lessor(g->n), LONG, g->n->now_ms, &ttl), LEASE_NOT_NOW);
-    cr_expect_eq(left_s(g, LONG), LONG_S, "it does not expire while the renewal waits");
-    rig_settle(g);
-    cr_assert_eq(lessor_renew(node_lessor(g->n), LONG, g->n->now_ms, &ttl), LEASE_RENEWED);
-
-    node_timeout(g->n, g->n->now_ms + 2 * MINUTE_MS); /* the same without an earlier checkpoint */
-    cr_assert_eq(lessor_renew(node_lessor(g->n), LONG, g->n->now_ms, &ttl), LEASE_NOT_NOW);
-    rig_settle(g);
-    begin_to_lead(g);
-    cr_expect_eq(left_s(g, LONG), LONG_S);
-    rig_free(g);
+    cr_expect(left >= SHORT_S - 401 && left <= SHORT_S - 200, "%lld s", (long long)left);
+    mutant_on = MUTANT_UNSET_CLOCK_NO_ROUNDS;
+    cr_expect_gt(left_after_a_power_loss_s(), SHORT_S - 200);
 }
 
-Test(node_checkpoint, a_lease_expires_without_delay_between_takeovers)
+Test(node_checkpoint, a_lease_expires_without_delay)
 {
-    struct rig *g = leader_that_expects_takeovers();
+    struct rig *g = leader_with_dates(true);
 
     for (int i = 0; i < 5; i++) {
         grant(g, 10, 2);
@@ -191,45 +262,11 @@ Test(node_checkpoint, a_lease_expires_without_delay_between_takeovers)
     rig_free(g);
 }
 
-Test(node_checkpoint, runs_of_less_than_a_second_add_up_exactly)
-{
-    struct rig *g = leader_that_expects_takeovers();
-    int64_t ttl, left_ms;
-
-    begin_to_lead(g);
-    for (int run = 1; run <= 20; run++) {
-        node_timeout(g->n, g->n->now_ms + 125);
-        node_checkpoint_ttls(g->n);
-        rig_settle(g);
-        begin_to_lead(g);
-        cr_assert(lessor_get(node_lessor(g->n), SHORT, g->n->now_ms, &ttl, &left_ms));
-        cr_assert_eq(left_ms, SHORT_S * 1000 - run * 125, "%lld ms after run %d", (long long)left_ms, run);
-    }
-    rig_free(g);
-}
-
-Test(node_checkpoint, a_renewal_clears_a_checkpoint_of_less_than_a_second)
-{
-    struct rig *g = leader_that_expects_takeovers();
-    int64_t ttl;
-
-    node_timeout(g->n, g->n->now_ms + 300);
-    rig_settle(g);
-    cr_assert_eq(lessor_renew(node_lessor(g->n), SHORT, g->n->now_ms, &ttl), LEASE_NOT_NOW);
-    rig_settle(g);
-    begin_to_lead(g);
-    cr_expect_eq(left_s(g, SHORT), SHORT_S);
-    cr_expect_eq(left_s(g, LONG), LONG_S - 1);
-    rig_free(g);
-}
-
 Test(node_checkpoint, a_member_starts_although_a_full_disk_holds_its_overdue_revocations_up)
 {
-    struct rig *g = leader_that_expects_takeovers();
+    struct rig *g = leader_with_dates(true);
 
-    node_checkpoint_ttls(g->n);
-    rig_settle(g);
-    g->n->now_ms += SHORT_S * 1000;
+    g->n->now_ms += (uint64_t)SHORT_S * 1000;
     rig_reopen(g);
     for (node_timeout(g->n, g->n->now_ms); g->n->stats.leases_expired == 0; node_turn(g->n, g->n->now_ms)) {
         cr_assert_not(g->ready);
@@ -271,16 +308,14 @@ static void hold_up(struct rig *g, uint64_t ms)
     }
 }
 
-/* BRIEF was renewed before, has a checkpoint and about `left_ms` to live, and its renewal has just arrived. */
-static struct rig *renewing_member(struct lease_call *call, uint64_t left_ms, bool applies)
+/* The lease is dated, has `left_ms` to live, and its renewal has just arrived. */
+static struct rig *renewing_member(struct lease_call *call, uint64_t left_ms)
 {
-    struct rig *g = leader_that_expects_takeovers();
+    struct rig *g = leader_with_dates(true);
 
     grant(g, BRIEF, BRIEF_S);
-    lessor_expect_renewals(node_lessor(g->n), BRIEF);
     node_timeout(g->n, g->n->now_ms + BRIEF_S * 1000 - left_ms);
     rig_settle(g);
-    g->place.b.stage->o.applier->applying = applies ? 100 : 0;
     renewed_ttl = PENDING;
     *call = (struct lease_call){.kind = ASK_LEASE_RENEW, .id = BRIEF, .done = renewed};
     node_lease_call(g->n, call);
@@ -292,7 +327,7 @@ Test(node_checkpoint, a_renewal_counts_however_long_it_waits)
     for (uint64_t wait_ms = BRIEF_S * 1000 - 20; wait_ms < 6500; wait_ms += wait_ms < 4100 ? 10 : 1000) {
         for (int gives_up = 0; gives_up <= 1; gives_up++) {
             struct lease_call call;
-            struct rig *g = renewing_member(&call, 500, false);
+            struct rig *g = renewing_member(&call, 500);
 
             hold_up(g, 50);
             if (gives_up)
@@ -313,7 +348,7 @@ Test(node_checkpoint, a_renewal_counts_however_long_it_waits)
 Test(node_checkpoint, such_a_wait_catches_the_mutant)
 {
     struct lease_call call;
-    struct rig *g = renewing_member(&call, 500, false);
+    struct rig *g = renewing_member(&call, 500);
 
     mutant_on = MUTANT_WAITING_RENEWAL_EXPIRES;
     hold_up(g, 50);
@@ -329,25 +364,20 @@ Test(node_checkpoint, behind_a_long_write_a_renewal_reports_what_a_kill_would_le
     static const struct {
         const char *name;
         uint64_t left_ms;
-        bool applies;
         int64_t ttl;
-    } rows[] = {{"a long write", 2700, true, 2},
-                {"less than a second is left", 700, true, PENDING},
-                {"a WAL write that hangs", 2700, false, PENDING}};
+    } rows[] = {{"seconds are left", 2700, 2}, {"less than a second is left", 700, PENDING}};
 
     for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
         struct lease_call call;
-        struct rig *g = renewing_member(&call, rows[i].left_ms, rows[i].applies);
+        struct rig *g = renewing_member(&call, rows[i].left_ms);
         int64_t ttl;
 
         hold_up(g, 300);
         cr_expect_eq(renewed_ttl, PENDING, "%s: a short write is awaited", rows[i].name);
-        hold_up(g, 300);
+        hold_up(g, 200);
         cr_expect_eq(renewed_ttl, rows[i].ttl, "%s", rows[i].name);
-        hold_up(g, 5000);
-        cr_expect_eq(node_lease_renew_now(g->n, BRIEF, &ttl) ? ttl : PENDING, rows[i].ttl, "%s", rows[i].name);
-        begin_to_lead(g);
-        cr_expect_geq(left_s(g, BRIEF), rows[i].ttl, "%s", rows[i].name);
+        hold_up(g, 2000);
+        cr_expect_not(node_lease_renew_now(g->n, BRIEF, &ttl), "%s: the date assures nothing more", rows[i].name);
         node_lease_forget(&call);
         rig_settle(g);
         rig_free(g);

@@ -1,12 +1,16 @@
 /* node_expiry and the lessor's timers when many leases expire: other requests get in between. */
 #include <criterion/criterion.h>
 
+#include "base/min.h"
+#include "base/mutant.h"
 #include "tests/unit/support/leak_check.h"
 #include "tests/unit/support/node_rig.h"
 
 TestSuite(node_expiry, .fini = leak_check);
 
-enum { LEASE_COUNT = 200, TTL_S = 5, ROUND_MAX = 64 };
+enum mutant mutant_on;
+
+enum { LEASE_COUNT = 400, TTL_S = 5, FIRST_ROUND = 64 };
 
 static void granted(struct node_request *r, enum status status, struct bytes reply)
 {
@@ -14,21 +18,20 @@ static void granted(struct node_request *r, enum status status, struct bytes rep
     cr_assert_eq(status, STATUS_OK);
 }
 
-static void grant_all(struct rig *g)
+static void grant_all(struct rig *g, int64_t first_id)
 {
     static struct node_request requests[LEASE_COUNT];
 
     for (int i = 0; i < LEASE_COUNT; i++) {
         Etcdserverpb__LeaseGrantRequest q = ETCDSERVERPB__LEASE_GRANT_REQUEST__INIT;
         struct buf body = {0};
-        q.id = i + 1;
+        q.id = first_id + i;
         q.ttl = TTL_S;
         pb_encode(&q.base, &body);
         requests[i] = (struct node_request){.done = granted};
         cr_assert_eq(node_propose(g->n, &requests[i], REQUEST_LEASE_GRANT, buf_bytes(&body), 0, false), STATUS_OK);
         buf_deinit(&body);
     }
-    rig_settle(g);
 }
 
 static size_t entries_posted(const struct rig *g)
@@ -40,24 +43,48 @@ static size_t entries_posted(const struct rig *g)
     return count;
 }
 
-Test(node_expiry, a_round_follows_the_last_one_at_once_and_is_small)
+Test(node_expiry, a_full_round_is_followed_at_once_by_one_of_twice_the_size)
 {
     struct rig *g = rig_new(1);
-    int rounds = 0;
 
     rig_pass(g, 500);
     cr_assert(g->ready);
-    grant_all(g);
-    cr_assert_eq(lessor_count(node_lessor(g->n)), LEASE_COUNT);
-    g->n->now_ms += TTL_S * 1000 + 500;
-    while (lessor_count(node_lessor(g->n)) > 0 && rounds++ < 10) {
-        node_timeout(g->n, g->n->now_ms); /* no time passes */
-        node_turn(g->n, g->n->now_ms);
-        cr_expect_leq(entries_posted(g), ROUND_MAX);
+    grant_all(g, 1);
+    rig_settle(g);
+    g->n->now_ms += TTL_S * 1000;
+    for (size_t round = FIRST_ROUND, left = LEASE_COUNT; left > 0; round *= 2) {
+        node_turn(g->n, g->n->now_ms); /* no time passes */
+        cr_assert_eq(entries_posted(g), min_size(round, left));
+        left -= entries_posted(g);
         rig_settle(g);
     }
-    cr_expect_eq(rounds, (LEASE_COUNT + ROUND_MAX - 1) / ROUND_MAX);
+    cr_expect_eq(lessor_count(node_lessor(g->n)), 0);
     rig_free(g);
+}
+
+/* Each fsync takes a quarter of a second, and hundreds of grants share it. Returns the most leases that were overdue. */
+static size_t overdue_under_load(void)
+{
+    enum { SYNC_MS = 250, LIVE = TTL_S * 1000 / SYNC_MS * LEASE_COUNT };
+    struct rig *g = rig_new(1);
+    size_t most = 0;
+
+    rig_pass(g, 500);
+    for (int64_t sync = 0; sync < 60; sync++) {
+        grant_all(g, 1 + sync * LEASE_COUNT);
+        node_timeout(g->n, g->n->now_ms + SYNC_MS);
+        rig_settle(g);
+        most = max_u64(most, sub_or_zero(lessor_count(node_lessor(g->n)), LIVE));
+    }
+    rig_free(g);
+    return most;
+}
+
+Test(node_expiry, overdue_leases_stay_bounded_under_load)
+{
+    cr_expect_leq(overdue_under_load(), 3 * LEASE_COUNT);
+    mutant_on = MUTANT_EXPIRY_ROUNDS_FIXED;
+    cr_expect_gt(overdue_under_load(), 20 * LEASE_COUNT);
 }
 
 Test(node_expiry, a_million_leases_would_end_within_a_minute_of_their_time_after_a_change_of_the_leader)

@@ -1,4 +1,4 @@
-/* An embedded sole member revokes the per-key leases that have no key, and never one that has. */
+/* A leader revokes the per-key leases that have no key, and never one that has. */
 #include <criterion/criterion.h>
 
 #include "base/mutant.h"
@@ -132,13 +132,13 @@ static void await_ready(struct world *w)
         rig_pass(w->g, 50);
 }
 
-static struct world *world_new(bool is_embedded)
+static struct world *world_new(bool is_lone)
 {
     struct world *w = mem_zalloc(sizeof *w);
 
     w->g = rig_new(1);
     w->ttl_s = TTL_S;
-    w->g->n->o.is_embedded = is_embedded;
+    w->g->n->o.keeps_ttls = is_lone;
     w->g->n->o.request_timeout_ms = 1000 * TTL_S; /* every write has a result */
     await_ready(w);
     return w;
@@ -304,7 +304,7 @@ Test(node_key_leases, other_leases_and_other_members_are_left_alone)
 {
     static const struct {
         const char *name;
-        bool is_embedded;
+        bool is_lone;
         int64_t lease;
         size_t left;
     } rows[] = {{"the first ID", true, 0x6f72740000000000, 0},
@@ -314,7 +314,7 @@ Test(node_key_leases, other_leases_and_other_members_are_left_alone)
                 {"a plain server", false, 0x6f72740000000000, 1}};
 
     for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
-        struct world *w = world_new(rows[i].is_embedded);
+        struct world *w = world_new(rows[i].is_lone);
 
         put_with_ttl(w, 2, rows[i].lease);
         propose(w, OP_DELETE, 2, 0);
@@ -327,30 +327,28 @@ Test(node_key_leases, other_leases_and_other_members_are_left_alone)
     }
 }
 
-static void change_done(struct node_request *r, enum status status, struct bytes reply)
+/* An undo of a rewrite needs the earlier lease, so the newest ones stay. */
+Test(node_key_leases, a_server_revokes_them_only_above_half_of_its_limit)
 {
-    (void)r, (void)reply;
-    cr_assert_eq(status, STATUS_OK, "%s", status_text(status));
-}
+    enum { LIMIT = 1000 };
+    struct world *w = world_new(false);
+    int64_t ttl, left_ms;
 
-Test(node_key_leases, nothing_is_revoked_once_another_member_is_being_added)
-{
-    static const char json[] = "{\"id\":7,\"peerURLs\":[\"http://127.0.0.1:23802\"],\"isLearner\":true}";
-    struct world *w = world_new(true);
-    struct node_request request = {.done = change_done};
-    Raftpb__ConfChange change = RAFTPB__CONF_CHANGE__INIT;
-
-    put_with_ttl(w, 2, per_key_id(1));
-    propose(w, OP_DELETE, 2, 0);
+    put_with_ttl(w, 2, per_key_id(++w->lease_count));
     rig_settle(w->g);
-    change.type = RAFTPB__CONF_CHANGE__TYPE__ADD_LEARNER_NODE;
-    change.node_id = 7;
-    change.context = pb_binary(bytes_str(json));
-    cr_assert_eq(node_propose_conf(w->g->n, &request, &change), STATUS_OK);
-    node_timeout(w->g->n, w->g->n->now_ms + 1500);
-    rig_pass(w->g, WAIT_MS + 2000);
-    cr_expect_eq(w->g->n->conf.learner_count, 1);
-    cr_expect_eq(lease_count(w), 1);
+    w->g->n->o.lease_bytes_max = SIZE_MAX;
+    w->g->n->o.lease_bytes_max = LIMIT * node_lease_bytes(w->g->n);
+    while (w->lease_count < 3 * LIMIT) {
+        w->op_count = 0;
+        for (int i = 0; i < 10; i++)
+            put_with_ttl(w, 2, per_key_id(++w->lease_count));
+        rig_pass(w->g, 50);
+        if (w->lease_count <= LIMIT / 2)
+            cr_assert_eq(lease_count(w), w->lease_count);
+    }
+    cr_expect(lease_count(w) > LIMIT / 4 && lease_count(w) <= LIMIT / 2 + 10, "%zu leases", lease_count(w));
+    cr_expect(lessor_get(node_lessor(w->g->n), per_key_id(w->lease_count - LIMIT / 4), 0, &ttl, &left_ms));
+    cr_expect_eq(w->model[2], per_key_id(w->lease_count));
     world_free(w);
 }
 

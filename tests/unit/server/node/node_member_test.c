@@ -254,7 +254,7 @@ static struct change change_new(void)
 static enum status try_add(struct play *p, bool learner)
 {
     struct change c = change_new();
-    char *url = (char *)(uintptr_t) "http://new:1";
+    char *url = (char *)(uintptr_t)"http://new:1";
     enum status s = node_member_add(p->node, &c.member, &url, 1, learner);
 
     if (s == STATUS_OK)
@@ -384,7 +384,7 @@ Test(node_member, urls_are_checked_as_etcd_checks_them)
 
 Test(node_member, a_learner_joins_and_is_promoted_only_when_it_has_caught_up)
 {
-    char *url = (char *)(uintptr_t) "http://new:1";
+    char *url = (char *)(uintptr_t)"http://new:1";
     struct change add = change_new(), again = change_new(), promote = change_new();
     struct play p;
 
@@ -402,7 +402,7 @@ Test(node_member, a_learner_joins_and_is_promoted_only_when_it_has_caught_up)
     cr_expect(cluster_info_member(node_cluster(p.node), add.member_id)->is_learner);
 
     p.now_ms += 2000; /* or it would be the same id */
-    url = (char *)(uintptr_t) "http://other:1";
+    url = (char *)(uintptr_t)"http://other:1";
     cr_assert_eq(node_member_add(p.node, &again.member, &url, 1, true), STATUS_OK);
     settle(&p);
     cr_expect(again.done);
@@ -433,7 +433,7 @@ static void asked_done(struct node_asked *a, int http_status, struct bytes body)
 
 Test(node_member, the_leader_tells_its_peers_why_a_promotion_is_refused)
 {
-    char *url = (char *)(uintptr_t) "http://new:1", id[24];
+    char *url = (char *)(uintptr_t)"http://new:1", id[24];
     struct change add = change_new();
     struct play p;
     struct {
@@ -541,7 +541,7 @@ Test(node_member, a_promotion_that_gets_no_answer_is_asked_again_until_its_time_
 
 Test(node_member, forgotten_and_stopped_changes_are_not_answered_twice)
 {
-    char *url = (char *)(uintptr_t) "http://new:1";
+    char *url = (char *)(uintptr_t)"http://new:1";
     struct change promote = change_new(), forgotten = change_new(), add = change_new(), waiting = change_new();
     struct play p;
 

@@ -17,7 +17,7 @@ static struct rig *g;
 static void set_up(void)
 {
     g = rig_new(1);
-    g->n->o.is_embedded = true;
+    g->n->o.is_embedded = g->n->o.keeps_ttls = true;
     while (!g->ready)
         rig_pass(g, 50);
     rig_pass(g, 5000);

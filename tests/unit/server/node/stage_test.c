@@ -2,6 +2,7 @@
 #include <criterion/criterion.h>
 
 #include "proto/pb.h"
+#include "server/node/stage_private.h"
 #include "tests/unit/support/leak_check.h"
 #include "tests/unit/support/node_rig.h"
 
@@ -55,6 +56,32 @@ Test(stage, large_entries_are_trimmed_before_the_snapshot_count_but_for_those_of
     put_and_maintain(g, 25);
     cr_expect_gt(log_of(g).first_index, 1u);
     cr_expect_geq(log_of(g).last_index - log_of(g).first_index, (uint64_t)CATCHUP_ENTRIES);
+    rig_free(g);
+}
+
+Test(stage, entries_for_slow_followers_are_limited_in_bytes)
+{
+    struct rig *const g = rig_new(1);
+
+    g->place.b.stage->o.limits.catchup_bytes_max = (uint64_t)6 * MIB;
+    put_and_maintain(g, CATCHUP_ENTRIES);
+    cr_expect_leq(log_of(g).live_bytes, (uint64_t)7 * MIB, "with the segment that is being written");
+    cr_expect_geq(log_of(g).live_bytes, (uint64_t)3 * MIB);
+    rig_free(g);
+}
+
+Test(stage, a_member_alone_keeps_only_what_its_backup_needs)
+{
+    struct rig *const g = rig_new(1);
+    uint64_t uploaded;
+
+    g->place.b.stage->o.limits.catchup_needs_peers = true;
+    put_and_maintain(g, 40);
+    cr_expect_lt(log_of(g).live_bytes, (uint64_t)2 * MIB);
+    uploaded = log_of(g).last_index;
+    stage_hold_log(g->place.b.stage, STAGE_HOLD_UPLOAD, uploaded);
+    put_and_maintain(g, 40);
+    cr_expect_leq(log_of(g).first_index, uploaded + 1);
     rig_free(g);
 }
 

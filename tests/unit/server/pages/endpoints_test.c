@@ -173,7 +173,7 @@ static void expect_page(const char *path, const char *query, int status, const c
 
 Test(endpoints, a_healthy_member_answers_word_for_word, .init = set_up)
 {
-    expect_page("/version", "", 200, "{\"etcdserver\":\"3.7.1\",\"etcdcluster\":\"3.7.0\",\"storage\":\"3.7.0\"}");
+    expect_page("/version", "", 200, "{\"etcdserver\":\"3.7.5\",\"etcdcluster\":\"3.7.0\",\"storage\":\"3.7.0\"}");
     cr_expect_str_eq(answer.type, "application/json");
     expect_page("/health", "", 200, "{\"health\":\"true\",\"reason\":\"\"}");
     cr_expect_str_eq(answer.type, "text/plain; charset=utf-8");
@@ -198,7 +198,7 @@ Test(endpoints, version_says_what_is_not_known_yet, .init = set_up)
 {
     state.cluster = state.storage = NULL;
     expect_page("/version", "", 200,
-                "{\"etcdserver\":\"3.7.1\",\"etcdcluster\":\"not_decided\",\"storage\":\"unknown\"}");
+                "{\"etcdserver\":\"3.7.5\",\"etcdcluster\":\"not_decided\",\"storage\":\"unknown\"}");
     tear_down();
 }
 

@@ -1005,10 +1005,7 @@ static const struct {
     size_t len;
     const char *log;
 } wrongs[] = {
-#define WRONG(name, stream, bytes, log)                                                                                \
-    {                                                                                                                  \
-        name, stream, bytes, sizeof(bytes) - 1, log                                                                    \
-    }
+#define WRONG(name, stream, bytes, log) {name, stream, bytes, sizeof(bytes) - 1, log}
     WRONG("not HTTP", "/raft/stream/message/", "garbage\r\n\r\n", "the response is not HTTP"),
     WRONG("no version", "/raft/stream/message/", "HTTP/1.1 200 OK\r\nX-Etcd-Cluster-ID: c1\r\n\r\n",
           "version is not supported"),

@@ -6,18 +6,9 @@
 
 TestSuite(next_step, .fini = leak_check);
 
-#define FIRST                                                                                                          \
-    {                                                                                                                  \
-        0                                                                                                              \
-    }
-#define LATER                                                                                                          \
-    {                                                                                                                  \
-        .has_run = true, .has_served = true                                                                            \
-    }
-#define EMFILED                                                                                                        \
-    {                                                                                                                  \
-        .has_run = true, .has_served = true, .shortage = ERR_TOO_MANY_FILES                                            \
-    }
+#define FIRST   {0}
+#define LATER   {.has_run = true, .has_served = true}
+#define EMFILED {.has_run = true, .has_served = true, .shortage = ERR_TOO_MANY_FILES}
 
 Test(next_step, follows_from_the_end_and_the_earlier_runs)
 {

@@ -189,6 +189,43 @@ Test(usage, the_largest_prefixes_have_lines_and_come_back_when_they_have_grown)
     rig_close(&r);
 }
 
+Test(usage, a_busy_prefix_among_the_others_is_found_and_compacted_history_is_forgotten)
+{
+    enum { PAIR_BYTES = sizeof "tiny/k" }; /* with a value of one byte */
+    struct arena arena = {0};
+    struct usage_lines lines;
+    struct kv_view *view;
+    struct rig r;
+    char key[64];
+
+    rig_open(&r, 1, 1);
+    for (int round = 0; round < 2; round++) {
+        for (int i = 0; i < 1000; i++) {
+            snprintf(key, sizeof key, "p%d/key", i);
+            change(&r, key, "a longer value");
+            if (round == 1 && i % 10 == 0)
+                change(&r, "tiny/k", "v");
+        }
+        count_all(&r);
+    }
+    usage_read(r.usage, &arena, &lines);
+    cr_expect(find(&lines, BYTES_LIT("tiny/")) == NULL && lines.items[0].history_bytes == lines.items[0].bytes);
+    lines = (struct usage_lines){.items = lines.busy, .count = lines.busy_count};
+    cr_expect(line(&lines, "tiny/")->writes == 100 && line(&lines, "tiny/")->history_bytes == 99 * PAIR_BYTES);
+
+    kv_run_begin(r.store);
+    cr_assert(kv_run_compact(r.store, kv_run_revision(r.store)) == OK);
+    cr_assert(kv_run_commit(r.store, ++r.index, 1, &view) == OK);
+    kv_view_unref(view);
+    for (bool done = false; !done;)
+        cr_assert(kv_compact_step(r.store, 1000, &done) == OK);
+    count_all(&r);
+    usage_read(r.usage, &arena, &lines);
+    cr_expect(lines.items[0].history_bytes == 0 && lines.others.history_bytes == 0);
+    arena_deinit(&arena);
+    rig_close(&r);
+}
+
 Test(usage, reads_and_writes_are_counted_below_their_prefix)
 {
     struct arena arena = {0};

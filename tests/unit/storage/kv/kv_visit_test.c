@@ -214,6 +214,43 @@ Test(kv_visit, the_head_of_a_queue_is_found_without_passing_its_tombstones)
     world_free(w);
 }
 
+Test(kv_visit, a_batch_at_a_cursor_is_checked_without_passing_earlier_tombstones)
+{
+    enum { BATCH = 300 }; /* too many to be checked by reading them again */
+
+    for (int in_run = 0; in_run <= 1; in_run++) {
+        struct world *w = world_new(1);
+
+        write_run(w, 0, KEYS, false);
+        for (int at = 0; at + 3 * BATCH <= KEYS; at += BATCH) {
+            const int64_t rev = kv_view_revision(w->view);
+            uint64_t rows;
+
+            kv_run_begin(w->store);
+            rows = expect_visit(w, in_run ? NULL : w->view, rev, at, at + BATCH, KEYS, false);
+            cr_assert_lt(rows, 5 * BATCH, "%d rows at item %d", (int)rows, at);
+            change(w, at, at + BATCH, true);
+            commit(w);
+        }
+        world_free(w);
+    }
+}
+
+Test(kv_visit, a_fence_is_split_without_passing_its_old_tombstones)
+{
+    enum { BATCH = 520 }; /* splits the only fence, whose halves merge again when they are deleted */
+    struct world *w = world_new(1);
+
+    for (int at = 0; at + BATCH <= KEYS; at += BATCH) {
+        const uint64_t before = w->backend->work.rows;
+
+        write_run(w, at, at + BATCH, false);
+        cr_assert_lt(w->backend->work.rows - before, 2 * BATCH, "item %d", at);
+        write_run(w, at, at + BATCH, true);
+    }
+    world_free(w);
+}
+
 Test(kv_visit, a_long_run_of_tombstones_hides_no_key_wherever_the_others_are)
 {
     for (uint64_t seed = 1; seed <= 40; seed++) {
@@ -346,5 +383,58 @@ Test(kv_visit, only_a_large_delete_bypasses_the_block_cache)
     cr_assert_eq(uncached_iterators, 0);
     read_to_delete(w, KEYS);
     cr_assert_gt(uncached_iterators, 0);
+    world_free(w);
+}
+
+Test(kv_visit, history_is_read_past_the_block_cache)
+{
+    struct world *w = world_new(1);
+    struct kv_backend_ops ops = *w->backend->ops;
+    struct kv_history *history;
+
+    real_ops = w->backend->ops;
+    ops.iter_once = counted_iter_once;
+    w->backend->ops = &ops;
+    cr_assert_eq(kv_history_open(w->view, 1, &history), OK);
+    cr_expect_eq(uncached_iterators, 1);
+    kv_history_close(history);
+    world_free(w);
+}
+
+/* Whether the change at `main` and `sub` is the version before that of key 0 at `rev`. */
+static err_t guess(struct world *w, int64_t rev, int64_t main, uint32_t sub)
+{
+    struct kv_values own = kv_view_values(w->view), other = kv_view_values(w->view);
+    struct bytes record, before;
+    char key[KEY_BYTES];
+    err_t err;
+
+    cr_assert_eq(kv_values_record(&own, key_of(w, 0, key), rev, 0, &record), OK);
+    err = kv_values_record_before(&other, record, main, sub, &before);
+    if (err == OK) {
+        cr_assert_eq(kv_values_record_at(&own, key_of(w, 0, key), rev - 1, &record), OK);
+        cr_expect(bytes_eq(before, record));
+    }
+    kv_values_deinit(&own);
+    kv_values_deinit(&other);
+    return err;
+}
+
+Test(kv_visit, only_the_right_guess_of_a_previous_version_is_accepted)
+{
+    struct world *w = world_new(1);
+
+    for (int64_t rev = 2; rev <= 8; rev++)
+        write_run(w, 0, 2, rev == 5);
+    cr_expect_eq(guess(w, 8, 7, 0), OK);
+    cr_expect_eq(guess(w, 8, 7, 1), ERR_NOT_FOUND, "another key");
+    cr_expect_eq(guess(w, 8, 6, 0), ERR_NOT_FOUND, "an older version");
+    cr_expect_eq(guess(w, 8, 3, 0), ERR_NOT_FOUND, "the same version before a deletion");
+    cr_expect_eq(guess(w, 8, 5, 0), ERR_NOT_FOUND, "a deletion");
+    cr_expect_eq(guess(w, 8, 7, 2), ERR_NOT_FOUND, "no change");
+    kv_run_begin(w->store);
+    cr_assert_eq(kv_run_compact(w->store, 8), OK);
+    commit(w);
+    cr_expect_eq(guess(w, 8, 7, 0), ERR_COMPACTED);
     world_free(w);
 }

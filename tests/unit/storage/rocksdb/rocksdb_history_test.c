@@ -3,6 +3,7 @@
 #include <dirent.h>
 #include <stdlib.h>
 #include <sys/stat.h>
+#include <sys/statvfs.h>
 
 #include "base/prng.h"
 #include "storage/kv/kv_backend.h"
@@ -18,6 +19,16 @@ static struct kv_backend *tables;
 static struct kv_sizes sizes;
 static bool is_deleted[ROWS];
 static int last_flushed; /* the number of the newest file before any deletion */
+static unsigned free_mib = 4096;
+static size_t file_bytes;
+
+/* Replaces the C library's, so that the machine's own free space does not matter. */
+int fstatvfs(int fd, struct statvfs *out)
+{
+    (void)fd;
+    *out = (struct statvfs){.f_bsize = 1 << 20, .f_frsize = 1 << 20, .f_blocks = 8192, .f_bavail = free_mib};
+    return 0;
+}
 
 static struct bytes key_of(int row, uint8_t key[KV_TOMBSTONE_REVISION_BYTES])
 {
@@ -26,8 +37,11 @@ static struct bytes key_of(int row, uint8_t key[KV_TOMBSTONE_REVISION_BYTES])
 
 static void open_tables(void)
 {
-    const struct rocksdb_backend_options o = {
-        .path = directory, .cache_bytes = 1 << 20, .write_buffer_bytes = 8 << 20, .create = true};
+    const struct rocksdb_backend_options o = {.path = directory,
+                                              .cache_bytes = 1 << 20,
+                                              .write_buffer_bytes = 8 << 20,
+                                              .file_bytes = file_bytes,
+                                              .create = true};
     char report[256] = "";
 
     cr_assert_eq(rocksdb_backend_open(&o, report, sizeof report, &tables), OK, "%s", report);
@@ -142,6 +156,30 @@ Test(rocksdb_history, files_with_little_garbage_stay)
     expect_only_the_newer_half_rewritten();
 }
 
+/* The garbage is 48 MiB. */
+Test(rocksdb_history, some_garbage_stays_until_its_space_is_asked_for)
+{
+    fill();
+    sizes.may_keep_garbage = true;
+    delete_rows();
+    for (int i = 0; i < 10; i++) {
+        tidy();
+        let_pass_ms(50); /* for a compaction that must not come */
+    }
+    cr_expect_eq(count_files(last_flushed, NULL), FILES);
+    sizes.may_keep_garbage = false;
+    expect_only_the_newer_half_rewritten();
+}
+
+Test(rocksdb_history, less_garbage_stays_on_a_disk_with_little_space)
+{
+    free_mib = 256;
+    fill();
+    sizes.may_keep_garbage = true;
+    delete_rows();
+    expect_only_the_newer_half_rewritten();
+}
+
 Test(rocksdb_history, garbage_is_found_after_a_restart)
 {
     fill();
@@ -167,11 +205,13 @@ Test(rocksdb_history, nothing_is_rewritten_while_a_snapshot_pins_the_garbage)
     expect_only_the_newer_half_rewritten();
 }
 
-/* As an older release leaves them, and as a small store has them. */
+/* As an older release leaves them, and as a small store has them. At this size, RocksDB 7 ends some files between a row
+ * and its deletion. */
 Test(rocksdb_history, garbage_that_was_pinned_during_a_compaction_is_freed)
 {
     struct kv_snapshot *snapshot;
 
+    file_bytes = 8 << 20;
     fill();
     snapshot = tables->ops->snapshot(tables);
     delete_rows();

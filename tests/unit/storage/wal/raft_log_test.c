@@ -721,7 +721,7 @@ Test(raft_log, nothing_is_zeroed_for_large_appends_and_trimmed_segments_are_stil
     struct raft_log_stats stats;
 
     zero_a_segment(g);
-    cr_expect_eq(count_files(g), 5u, "short segments, and no spare");
+    cr_expect_eq(count_files(g), 4u, "short segments, and no spare");
     snapshot_at(g, g->last);
     cr_assert_eq(raft_log_trim(g->log, g->last), OK);
     zero_a_segment(g);

@@ -11,7 +11,7 @@ import (
 	"time"
 	_ "time/tzdata" // CronJobs name time zones; a test machine may have no zone files
 
-	"k8s.io/apiserver/pkg/storage/cacher"
+	"k8s.io/apiserver/pkg/storage/cacher/consistency"
 	"k8s.io/component-base/cli"
 	_ "k8s.io/component-base/logs/json/register"
 	_ "k8s.io/component-base/metrics/prometheus/clientgo"
@@ -26,7 +26,7 @@ func main() {
 			fmt.Fprintf(os.Stderr, "KUBE_WATCHCACHE_CONSISTENCY_PERIOD: %q is not a period\n", text)
 			os.Exit(2)
 		}
-		cacher.ConsistencyCheckPeriod = period
+		consistency.CheckPeriod = period
 	}
 	os.Exit(cli.Run(app.NewAPIServerCommand()))
 }

@@ -3,12 +3,19 @@ package main
 import (
 	"bytes"
 	"encoding/binary"
+	"strconv"
 	"time"
 
 	bolt "go.etcd.io/bbolt"
 )
 
 var pairsBucket, expiryBucket = []byte("pairs"), []byte("expiry")
+
+func putExpiring(tx *bolt.Tx, key, value []byte) error {
+	expiry := binary.BigEndian.AppendUint64(nil, uint64(time.Now().Unix()+ttl))
+	check(tx.Bucket(expiryBucket).Put(append(expiry, key...), nil))
+	return tx.Bucket(pairsBucket).Put(key, value)
+}
 
 // bbolt's bytes are valid only during their transaction, so a get and a list copy them. A scan does not.
 func openBolt(path string) (map[string]load, func()) {
@@ -57,12 +64,28 @@ func openBolt(path string) (map[string]load, func()) {
 		"put":  write,
 		"txn":  write,
 		"put_ttl": func(first, _ int, t *tally) {
-			check(db.Update(func(tx *bolt.Tx) error {
-				expiry := binary.BigEndian.AppendUint64(nil, uint64(time.Now().Unix()+ttl))
-				check(tx.Bucket(expiryBucket).Put(append(expiry, keys[first]...), nil))
-				return tx.Bucket(pairsBucket).Put(keys[first], values[first])
-			}))
+			check(db.Update(func(tx *bolt.Tx) error { return putExpiring(tx, keys[first], values[first]) }))
 			t.add(keys[first], values[first])
+		},
+		"create_ttl": func(first, _ int, t *tally) {
+			key := []byte(newKey())
+			check(db.Update(func(tx *bolt.Tx) error {
+				if tx.Bucket(pairsBucket).Get(key) != nil {
+					return nil
+				}
+				t.items++
+				return putExpiring(tx, key, values[first])
+			}))
+		},
+		"add": func(_, _ int, t *tally) {
+			check(db.Update(func(tx *bolt.Tx) error {
+				bucket, value := tx.Bucket(pairsBucket), int64(1)
+				if old := bucket.Get([]byte(counterKey)); old != nil {
+					value += must(strconv.ParseInt(string(old), 10, 64))
+				}
+				t.addCounter(value)
+				return bucket.Put([]byte(counterKey), strconv.AppendInt(nil, value, 10))
+			}))
 		},
 	}, func() { check(db.Close()) }
 }

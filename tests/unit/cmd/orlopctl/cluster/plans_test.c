@@ -20,11 +20,11 @@ enum { END = -1 };
 
 #define STOP_AND_PREPARE STEP_TRY_PROGRAMS, STEP_STOP_SERVICES, STEP_STAGE_DIRECTORIES, STEP_CONFIGURE_ORLOP
 #define PREPARE          STEP_TRY_PROGRAMS, STEP_STAGE_DIRECTORIES, STEP_CONFIGURE_ORLOP
-#define COMMIT           STEP_COMMIT_MEMBER, STEP_TIDY_DROP_INS
+#define COMMIT           STEP_COMMIT_MEMBER
 #define START            STEP_START_ORLOP, STEP_AWAIT_MEMBER, STEP_TEST_TARGETS_IN_SERVICE
 #define DEPART           STEP_DISABLE_ORLOP, STEP_SET_FILES_ASIDE
 #define ROLL_BACK        STEP_STOP_K3S, STEP_DISABLE_ORLOP, STEP_RETURN_DATASTORE, STEP_SET_FILES_ASIDE, STEP_ENABLE_K3S
-#define UPGRADE          STEP_COMMIT_UPGRADE, STEP_TIDY_DROP_INS
+#define UPGRADE          STEP_COMMIT_UPGRADE
 
 static struct arena arena;
 
@@ -61,6 +61,9 @@ Test(plans, init_builds_data_from_one_source_and_only_for_a_new_member)
          {.member = {NEW_MEMBER, K3S_WITH_DATA, .has_systemd = true}},
          STEPS(STEP_TEST_TARGETS, STOP_AND_PREPARE, STEP_IMPORT, STEP_MATCH_TOKEN, STEP_CONFIGURE_K3S, COMMIT, START,
                STEP_START_K3S)},
+        {"--from",
+         {.member = {NEW_MEMBER, K3S}, .source = "it"},
+         STEPS(STEP_TEST_TARGETS, PREPARE, STEP_IMPORT_SOURCE, STEP_MATCH_TOKEN, STEP_CONFIGURE_K3S, COMMIT)},
         {"a recovery",
          {.member = {NEW_MEMBER}, .point = "it"},
          STEPS(STEP_TEST_TARGETS, PREPARE, STEP_RESTORE, COMMIT)},
@@ -147,7 +150,9 @@ Test(plans, leave_uses_the_member_before_it_stops_it)
         {"beside an agent",
          {THIS_HOST, .has_only_agent = true},
          STEPS(STEP_DISABLE_ORLOP, STEP_FREE_AGENT, STEP_SET_FILES_ASIDE, STEP_COMMIT_DEPARTURE)},
-        {"--roll-back", {THIS_HOST, .has_k3s_unit = true, .rolls_back = true}, STEPS(ROLL_BACK, STEP_COMMIT_DEPARTURE)},
+        {"--roll-back",
+         {THIS_HOST, .has_k3s_unit = true, .rolls_back = true, .fits_keys = true},
+         STEPS(STEP_FIT_KEYS, ROLL_BACK, STEP_COMMIT_DEPARTURE)},
         {"a pending migration",
          {THIS_HOST, .has_k3s_unit = true, .rolls_back = true, .withdraws = true},
          STEPS(STEP_WITHDRAW, ROLL_BACK, STEP_COMMIT_DEPARTURE)},

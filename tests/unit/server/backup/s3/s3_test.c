@@ -203,14 +203,8 @@ TestSuite(s3, .init = set_up, .fini = tear_down);
 
 /* --- signatures ------------------------------------------------------------------------------------------------------ */
 
-#define EXAMPLE_HOST                                                                                                   \
-    {                                                                                                                  \
-        "host", "examplebucket.s3.amazonaws.com"                                                                       \
-    }
-#define EXAMPLE_TIME                                                                                                   \
-    {                                                                                                                  \
-        "x-amz-date", "20130524T000000Z"                                                                               \
-    }
+#define EXAMPLE_HOST {"host", "examplebucket.s3.amazonaws.com"}
+#define EXAMPLE_TIME {"x-amz-date", "20130524T000000Z"}
 
 /* "Signature Calculations for the Authorization Header", in Amazon's reference of S3. */
 static const struct {
@@ -605,6 +599,12 @@ static const struct {
     {"with quotes, comments and capitals",
      "# mine\n[ default ] ; it\n  AWS_Access_Key_ID : \"D\" # id\n  aws_secret_access_key\t=\t's#;'\t; secret\n", "",
      NULL, "D", "s#;"},
+    {"with the spaces of a web page", "",
+     "[profile\u00a0b]\n\u00a0aws_access_key_id\u00a0\u00a0=\u2003B\u200b\n aws_secret_access_key = sB\u00a0# it\n",
+     "b", "B", "sB"},
+    {"two files with marks", "\ufeff[a]\n" KEYS("A") "\ufeff[default]\n" KEYS("D"), "", NULL, "D", "sD"},
+    {"with such a space in Latin-1", "[default]\n" KEYS("D") "region\xa0= garage\n", "", NULL, NULL,
+     "credentials, line 4"},
     {"half of it", "[default]\naws_access_key_id = D\n", "", NULL, NULL, "both are required"},
     {"nothing", "[default]\n", "", NULL, NULL, "needs credentials"},
     {"no setting", "[default]\n" KEYS("D") "what\n", "", NULL, NULL, "credentials, line 4"},
@@ -669,6 +669,25 @@ Test(s3, reads_the_files_of_amazons_tools)
         }
         backup_target_close(t);
     }
+}
+
+Test(s3, a_program_gives_keys_to_a_host_that_ignores_sigchld)
+{
+    const char *good = "[default]\ncredential_process = echo '{\"AccessKeyId\": \"P\", \"SecretAccessKey\": \"s\"}'\n";
+    const char *failing = "[default]\ncredential_process = exit 3\n";
+    struct backup_target *t = NULL;
+
+    unsetenv("AWS_ACCESS_KEY_ID");
+    signal(SIGCHLD, SIG_IGN);
+    write_file(".aws/config", good, strlen(good));
+    cr_assert_eq(find_keys(&t), OK, "%s", report);
+    cr_expect_str_eq(((struct target_s3 *)t)->credentials.id, "P");
+    backup_target_close(t);
+    t = NULL;
+    write_file(".aws/config", failing, strlen(failing));
+    cr_expect_eq(find_keys(&t), ERR_CONFIG);
+    backup_target_close(t);
+    signal(SIGCHLD, SIG_DFL); /* the suite's cleanup runs a program */
 }
 
 Test(s3, the_settings_in_the_file_of_credentials_win)

@@ -21,10 +21,7 @@ TestSuite(grpc_call, .fini = leak_check, .timeout = 60);
     "HEADERS 1 :status=" status " content-type=application/grpc grpc-status=" code " grpc-message=" text " end\n"
 
 /* A body given as text in which \1 .. are bytes; NUL needs a length. */
-#define BODY(s)                                                                                                        \
-    {                                                                                                                  \
-        (const uint8_t *)(s), sizeof(s) - 1                                                                            \
-    }
+#define BODY(s) {(const uint8_t *)(s), sizeof(s) - 1}
 
 static const struct {
     const char *name, *path;

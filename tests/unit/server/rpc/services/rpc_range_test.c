@@ -13,7 +13,7 @@
 
 TestSuite(rpc_range, .fini = leak_check);
 
-enum { KEYS = 64, VALUE_BYTES = 64 * 1024, MINUTE_MS = 60 * 1000 };
+enum { KEYS = 100, VALUE_BYTES = 40 * 1024, MINUTE_MS = 60 * 1000 };
 
 struct grpc_call {
     struct arena arena;
@@ -216,10 +216,12 @@ bool node_is_ready(const struct node *n)
     return true;
 }
 
+static size_t request_bytes_max = 1536 * 1024;
+
 size_t node_request_bytes_max(const struct node *n)
 {
     (void)n;
-    return 1536 * 1024;
+    return request_bytes_max;
 }
 
 void rpc_count_range(struct rpc_server *s)
@@ -350,7 +352,27 @@ Test(rpc_range, a_list_that_is_read_is_sent_whole)
     }
 }
 
-/* The first chunk has 10 keys, and the second 20, which take two slices on this clock. */
+/* With such large requests allowed, the third chunk would have 40 pairs, or 1.6 MB. */
+Test(rpc_range, a_chunk_ends_with_the_pair_that_reaches_900_kb)
+{
+    enum { LIMIT_BYTES = 900 * 1000, PAIR_BYTES_MAX = VALUE_BYTES + 64 };
+    struct bench *b = start(kv_range_stream);
+    uint64_t largest_bytes = 0;
+
+    request_bytes_max = 10 << 20;
+    while (!b->call.finished) {
+        b->call.queued = 0;
+        (void)b->call.job->slice(b->call.job); /* sends at most one chunk */
+        largest_bytes = max_u64(largest_bytes, b->call.queued);
+    }
+    cr_expect_eq(b->call.code, GRPC_OK);
+    cr_expect_gt(b->call.sent, (size_t)KEYS * VALUE_BYTES);
+    cr_expect_geq(largest_bytes, LIMIT_BYTES);
+    cr_expect_lt(largest_bytes, LIMIT_BYTES + PAIR_BYTES_MAX);
+    finish(b);
+}
+
+/* The first chunk has 10 keys, and the second 20, which fit into a chunk, and take two slices on this clock. */
 static struct bench *start_slow_stream(size_t memory)
 {
     struct bench *b = start(kv_range_stream);
@@ -366,7 +388,7 @@ static struct bench *start_slow_stream(size_t memory)
 
 Test(rpc_range, a_slow_chunk_takes_several_slices_while_memory_allows)
 {
-    struct bench *sliced = start_slow_stream(64 << 20), *whole = start_slow_stream(4 << 20);
+    struct bench *sliced = start_slow_stream(64 << 20), *whole = start_slow_stream(2560 << 10);
 
     cr_expect_eq(sliced->call.queued, 0);
     cr_expect_gt(sliced->server.kept_list_bytes, 16 * VALUE_BYTES);

@@ -2,6 +2,7 @@
  * ending. The hub's own rules are watch_hub_test.c's. The file under test is included, so that the
  * transport below it can be replaced. */
 #include "server/rpc/services/watch.c"
+#include "server/rpc/services/watch_ahead.c"
 
 #include <criterion/criterion.h>
 #include <stdio.h>
@@ -13,6 +14,7 @@
 TestSuite(rpc_watch, .fini = leak_check);
 
 struct grpc_call {
+    struct rpc_server server; /* first: the call stands for its server too */
     void *state;
     struct watch_hub *hub;
     size_t queued, sent;
@@ -320,6 +322,50 @@ static void request_cancel(struct grpc_call *c, int64_t id)
     r.request_union_case = ETCDSERVERPB__WATCH_REQUEST__REQUEST_UNION_CANCEL_REQUEST;
     r.cancel_request = &cancel;
     request(c, &r);
+}
+
+static void request_from(struct grpc_call *c, int64_t id, int64_t start_revision)
+{
+    Etcdserverpb__WatchCreateRequest create = ETCDSERVERPB__WATCH_CREATE_REQUEST__INIT;
+
+    create.watch_id = id;
+    create.start_revision = start_revision;
+    request_create(c, &create);
+}
+
+static void answer_read_index(enum status status)
+{
+    struct node_read *read = rights.read;
+
+    cr_assert(read != NULL && rights.newest);
+    rights.read = NULL;
+    list_remove(&read->link);
+    read->done(read, status);
+}
+
+Test(rpc_watch, a_watcher_far_ahead_of_a_managed_member_ends_once_a_later_read_index_confirms_that)
+{
+    struct grpc_call *c = start();
+    struct list asked;
+
+    request_from(c, 1, 2 + WATCH_FAR_AHEAD);
+    cr_expect_null(rights.read, "a plain member stays silent");
+    c->server.o.managed_id = "id";
+    request_from(c, 2, 1 + WATCH_FAR_AHEAD);
+    cr_expect_null(rights.read, "it is not far enough ahead");
+    request_from(c, 3, 3 + WATCH_FAR_AHEAD);
+    answer_read_index(STATUS_TIMEOUT);
+    list_init(&asked);
+    list_add_tail(&asked, &rights.read->link);
+    request_from(c, 4, 2 + WATCH_FAR_AHEAD);
+    answer_read_index(STATUS_OK);
+    cr_expect_eq(c->sent, 4, "the last watcher is newer than that read index");
+    write_key(c); /* the member was behind, so only one watcher is still far ahead */
+    answer_read_index(STATUS_OK);
+    cr_assert_eq(c->sent, 5);
+    cr_expect(c->last->canceled && c->last->watch_id == 3 && c->last->compact_revision == 1);
+    watch_hub_check(c->hub);
+    finish(c);
 }
 
 Test(rpc_watch, creates_delivers_reports_progress_and_cancels)

@@ -1,0 +1,84 @@
+#include "cmd/orlopctl/changes/change_summary.h"
+
+#include "base/json/write.h"
+#include "cmd/orlopctl/extra/routine.h"
+#include "cmd/orlopctl/objects/field_changes.h"
+#include "cmd/orlopctl/print/object_view.h"
+
+enum { FIELDS_MAX = 20 };
+
+static void write_side(struct buf *out, const char *name, struct bytes text)
+{
+    if (bytes_eq(text, BYTES_LIT(FIELD_ABSENT)))
+        json_write_null(out, name);
+    else
+        json_write_styled(out, name, text, JSON_STYLE_LOG);
+}
+
+static void write_field(void *out, const struct field_change *f)
+{
+    json_begin_object(out, NULL);
+    json_write_styled(out, "path", bytes_eq(f->path, BYTES_LIT(".")) ? BYTES_LIT("value") : f->path, JSON_STYLE_LOG);
+    write_side(out, "before", f->before);
+    write_side(out, "after", f->after);
+    json_end_object(out);
+}
+
+/* NULL: the side is absent, or its value cannot be shown. */
+static const struct tree *tree_of(struct arena *arena, const struct readable *r)
+{
+    return r == NULL ? NULL : r->kind == READABLE_OTHER ? tree_new(arena, TREE_STRING, r->plain) : r->tree;
+}
+
+static void write_fields(struct buf *out, struct arena *arena, const struct readable *before,
+                         const struct readable *after)
+{
+    const struct tree *a = tree_of(arena, before), *b = tree_of(arena, after);
+    size_t count = 0;
+
+    json_begin_array(out, "fields");
+    if (a != NULL && b != NULL)
+        count = field_changes_list(a, b, FIELDS_MAX, write_field, out);
+    json_end_array(out);
+    json_write_uint(out, "more_fields", count > FIELDS_MAX ? count - FIELDS_MAX : 0);
+}
+
+static void write_names(struct buf *out, const struct readable *before, const struct readable *after)
+{
+    const struct readable *either = after ?: before;
+    struct buf text = {0};
+
+    if (either->kind == READABLE_OBJECT || either->kind == READABLE_UNDECODED)
+        object_view_title_of(&text, either);
+    json_write_styled(out, "object", buf_bytes(&text), JSON_STYLE_LOG);
+    buf_clear(&text);
+    if (after != NULL)
+        object_view_managers(&text, before == NULL ? NULL : before->managers, after->managers);
+    json_write_styled(out, "manager", buf_bytes(&text), JSON_STYLE_LOG);
+    buf_deinit(&text);
+}
+
+bool change_summary_write(struct buf *out, const Orloputl__Change *change)
+{
+    const Orloputl__Pair *pairs[2] = {change->before, change->after};
+    struct arena arenas[2] = {0}; /* each tree has its own limit */
+    struct readable values[2];
+    const struct readable *sides[2] = {};
+    bool is_shown;
+
+    for (size_t i = 0; i < 2; i++) {
+        if (pairs[i] != NULL) {
+            values[i] = readable_shown(&arenas[i], pb_bytes(change->key), pb_bytes(pairs[i]->value));
+            sides[i] = &values[i];
+        }
+    }
+    is_shown = (sides[0] != NULL || sides[1] != NULL) && !routine_includes(pb_bytes(change->key), sides[0], sides[1]);
+    if (is_shown) {
+        write_names(out, sides[0], sides[1]);
+        json_write_styled(out, "user", pb_bytes(change->user), JSON_STYLE_LOG);
+        write_fields(out, &arenas[0], sides[0], sides[1]);
+    }
+    arena_deinit(&arenas[0]);
+    arena_deinit(&arenas[1]);
+    return is_shown;
+}

@@ -1,0 +1,116 @@
+// The changes view: a timeline, and the changes of a period. `orlopctl dashboard` reads them from the backup and serves them, and
+// a member does not.
+
+import { cancelChanges, changes, loggedIn, readChanges } from "/dashboard/api.js";
+import { fromShown, show, toPath } from "/dashboard/bytes.js";
+import { changeItem } from "/dashboard/change.js";
+import { choice, clock, count, el, meter, minute, plural, sentence } from "/dashboard/dom.js";
+import { withCode } from "/dashboard/health.js";
+import { isUnread, periodName, timeline } from "/dashboard/timeline.js";
+
+const MINUTE_MS = 60000, POLL_MS = 500, PAGE = 100;
+const SPANS = { hour: { bars: 60, barMs: MINUTE_MS, steps: 6 }, day: { bars: 72, barMs: 20 * MINUTE_MS, steps: 6 }, week: { bars: 84, barMs: 120 * MINUTE_MS, steps: 7 } };
+const SPAN_NAMES = [["hour", "Last hour"], ["day", "Last day"], ["week", "Last week"]], FILTERS = [["namespace", "Namespace"], ["prefix", "Prefix"]];
+
+/** The bars begin at round times of the viewer's clock, and the last one holds the present. */
+function spanUpTo(nowMs, { bars, barMs }) {
+  const offset = new Date(nowMs).getTimezoneOffset() * MINUTE_MS, to_ms = (Math.floor((nowMs - offset) / barMs) + 1) * barMs + offset;
+  return { from_ms: to_ms - bars * barMs, to_ms, bars };
+}
+
+const onlyText = (...text) => el("section", { class: "card" }, el("h1", {}, "Changes"), el("p", { class: "empty" }, text));
+
+const elsewhere = (s) => onlyText(withCode(s.managed ? "This view reads the backup, which a member's own page cannot. Run `orlopctl dashboard` on a server, and open the URL that it prints."
+  : "This view needs a cluster that `orlopctl init` has set up. Here, `orlopctl diff 2h now` lists the changes of the last two hours."));
+
+const button = (id, text, onclick, disabled) => el("button", { type: "button", id, onclick, disabled }, text);
+
+function progress(index, read, cancel) {
+  const line = (...parts) => el("div", { class: "reading", "data-key": index.state }, parts);
+  if (index.state === "reading") {
+    return line(el("p", {}, `Reading the backup, ${periodName({ from_ms: index.reading_from_ms, to_ms: index.reading_to_ms }, index.now_ms)}: ${Math.floor(100 * index.progress)} %`),
+      meter(index.progress, 1), button("stop", "Cancel", cancel));
+  }
+  if (index.state === "failed") return line(el("p", { class: "down", role: "alert" }, withCode(sentence(index.error))), button("read", "Try again", read));
+  if (index.state === "cancelled") return line(el("p", {}, "Reading was cancelled."), button("read", "Continue", read));
+  return line(el("p", {}, index.to_ms > 0 && `Read up to ${clock(index.to_ms / 1000)}. `, "Leases, Events and changes of status alone are left out."), button("read", "Refresh", read));
+}
+
+function pager({ offset, total, changes: shown }, turnTo) {
+  if (total <= PAGE) return null;
+  return el("div", { class: "pager" }, button("earlier", "Earlier", () => turnTo(offset - PAGE), offset === 0),
+    el("span", { class: "note" }, `${count(offset + 1)} to ${count(offset + shown.length)} of ${count(total)}`),
+    button("later", "Later", () => turnTo(offset + PAGE), offset + PAGE >= total));
+}
+
+export function changesView({ bytes: prefix }, { redraw, reload }) {
+  let span = "hour", bounds = null; // null: the next load starts a read
+  let filter = { kind: prefix.length > 0 ? "prefix" : "namespace", bytes: prefix }, selected = null, offset = 0;
+  let index = null, list = null, timer;
+
+  /** Changes what is asked for. */
+  const asking = (change) => (...values) => {
+    offset = 0;
+    change(...values);
+    redraw();
+    reload();
+  };
+  const read = asking(() => { bounds = null; });
+  const chooseSpan = asking((name) => { [span, bounds, selected] = [name, null, null]; });
+  const chooseKind = asking((kind) => { filter = { ...filter, kind }; });
+  const turnTo = asking((to) => { offset = to; });
+  const selectAll = asking(() => { selected = null; });
+  const select = asking((bar, extend) => {
+    const other = (extend && selected) || bar;
+    selected = { from_ms: Math.min(bar.from_ms, other.from_ms), to_ms: Math.max(bar.to_ms, other.to_ms) };
+  });
+  const submit = asking((event) => {
+    event.preventDefault();
+    filter = { ...filter, bytes: fromShown(event.target.elements.filter.value.trim()) };
+  });
+  const cancel = () => cancelChanges().then(reload);
+
+  async function begin(s) {
+    const asked = span, wanted = spanUpTo(1000 * s.now + performance.now() - s.receivedAt, SPANS[span]);
+    await readChanges(wanted.from_ms);
+    if (asked === span) bounds = wanted;
+  }
+
+  const filterForm = () => el("form", { class: "finder", role: "search", onsubmit: submit }, choice("kind", "Filter by", FILTERS, filter.kind, chooseKind),
+    el("input", { type: "search", name: "filter", value: show(filter.bytes), placeholder: filter.kind === "prefix" ? "/registry/configmaps/" : "All namespaces",
+      autocapitalize: "none", autocomplete: "off", spellcheck: "false", "aria-label": filter.kind === "prefix" ? "Prefix" : "Namespace" }),
+    el("button", { type: "submit" }, "Filter"));
+
+  const listCard = () => el("section", { class: "card", "aria-labelledby": "period" },
+    el("div", { class: "title" }, el("h2", { id: "period" }, periodName(list.period, index.now_ms)),
+      el("p", { class: "note" }, plural(list.total, "change"), isUnread(index, list.period) && (index.state === "done" ? ` since ${minute(index.from_ms / 1000, index.now_ms / 1000)}` : " so far"), list.total > 1 && ", oldest first"),
+      selected && el("div", { class: "choice" }, button("all", `Show the whole ${span}`, selectAll))),
+    list.total > 0 && el("ol", { class: "changes" }, list.changes.map((change) => changeItem(change, index.now_ms))), pager(list, turnTo));
+
+  return {
+    async load(s) {
+      if (loggedIn()) return;
+      if (bounds === null) await begin(s);
+      if (bounds === null) return; // the span has changed, and another load follows
+      const scope = filter.bytes.length > 0 ? { [filter.kind]: toPath(filter.bytes) } : {}, { from_ms, to_ms } = selected ?? bounds;
+      const asked = { period: { from_ms, to_ms }, offset }, fresh = await changes("timeline", { ...bounds, ...scope });
+      list = { ...asked, ...(await changes("list", { from_ms, to_ms, offset: asked.offset, limit: PAGE, ...scope })) };
+      index = fresh;
+      clearTimeout(timer);
+      if (index.state === "reading") timer = setTimeout(reload, POLL_MS); // it also keeps the read alive
+    },
+    close() {
+      if (bounds !== null && (index === null || index.state === "reading")) cancelChanges();
+    },
+    draw(s, failure) {
+      if (failure?.status === 404 && failure.reason === undefined) return elsewhere(s);
+      if (loggedIn()) return onlyText(withCode("Changes are shown only to root, under `orlopctl dashboard`, and not after a login."));
+      return [el("section", { class: "card", "aria-labelledby": "changes" },
+        el("div", { class: "title" }, el("h1", { id: "changes" }, "Changes"), choice("span", "Time range", SPAN_NAMES, span, chooseSpan)),
+        failure !== null && el("p", { class: "warning" }, el("strong", {}, sentence(failure.message)), " Retrying every few seconds."),
+        index === null ? failure === null && el("p", { class: "loading" }, "Loading…")
+          : [timeline(index, SPANS[span].steps, selected, select), progress(index, read, cancel), index.note && el("p", { class: "note", id: "gap" }, withCode(sentence(index.note)))]),
+      filterForm(), list && index && listCard()];
+    },
+  };
+}

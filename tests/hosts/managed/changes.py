@@ -1,0 +1,169 @@
+"""The data of the dashboard's view "Changes", which `orlopctl dashboard` reads from the backup."""
+import base64
+import json
+import os
+import shlex
+import shutil
+import time
+import urllib.error
+import urllib.parse
+import urllib.request
+from pathlib import Path
+from typing import Any
+
+from backups import put
+from points import backed_up, site
+from testlib import ORLOPCTL, expect, expect_equal, folder, spawn, test, until
+
+HOUR_MS = 3600000
+PRICES, SECRET, WEB = "/registry/configmaps/shop/prices", "/registry/secrets/shop/db", "/registry/deployments/web/web"
+
+
+class Page:
+    def __init__(self, host: Any) -> None:
+        self.scratch = folder()
+        self.proxy = spawn(ORLOPCTL, f"--root={host.root}", "--command-timeout=5m", "dashboard", "--port=0", env={"TMPDIR": self.scratch})
+        url = self.proxy.stdout.readline().split()[1]
+        self.base = url.split("/?")[0] + "/orlop/changes/"
+        self.browser = urllib.request.build_opener(urllib.request.ProxyHandler({}), urllib.request.HTTPCookieProcessor())
+        self.browser.open(url)
+
+    def ask(self, name: str, headers: dict[str, str] | None = None, **parameters: object) -> Any:
+        query = urllib.parse.urlencode(parameters, quote_via=urllib.parse.quote)
+        try:
+            body = b"" if name in ("read", "cancel") else None
+            return json.load(self.browser.open(urllib.request.Request(f"{self.base}{name}?{query}", body, headers or {})))
+        except urllib.error.HTTPError as error:
+            return {"status": error.code, **json.load(error)}
+
+    def read(self, hours: int = 1) -> Any:
+        self.ask("read", since_ms=time.time_ns() // 1000000 - hours * HOUR_MS)
+        until(lambda: self.ask("timeline")["state"] != "reading", "the read to end")
+        return self.ask("timeline")
+
+    def processes(self) -> list[str]:
+        return Path(f"/proc/{self.proxy.pid}/task/{self.proxy.pid}/children").read_text().split()
+
+
+def stored(key: str, kind: str, manager: str, **content: object) -> str:
+    space, name = key.split("/")[-2:]
+    fields = [{"manager": manager, "operation": "Update", "time": "2027-01-01T00:00:00Z"}]
+    return json.dumps({"apiVersion": "v1", "kind": kind, **content,
+                       "metadata": {"namespace": space, "name": name, "uid": key, "managedFields": fields}})
+
+
+@test
+def the_changes_before_a_compaction_are_listed_and_their_commands_undo_them() -> None:
+    a, = site(1)
+    page, odd = Page(a), "-it's $(a) key"
+    expect_equal(page.ask("timeline")["state"], "idle", "the state before a read")
+    put(a, "/registry/namespaces/kube-system", json.dumps({"metadata": {"uid": "0"}}))
+    for step, manager in enumerate(("helm", "kubectl-edit")):
+        put(a, PRICES, stored(PRICES, "ConfigMap", manager, data={"apple": str(step), "pear": "9"}))
+        put(a, SECRET, stored(SECRET, "Secret", manager, data={"password": f"aHVudGVy{step}"}))
+        put(a, WEB, stored(WEB, "Deployment", "helm", spec={"replicas": 1}, status={"ready": step}))
+        for key, kind in ("/registry/leases/kube-system/l", "Lease"), ("/other/events/shop/e", "Event"):
+            put(a, key, stored(key, kind, "k3s", step=step))
+    a.ctl("put", "--", odd, "precious")
+    a.ctl("del", "--", odd)
+    a.ctl("compaction", put(a, "tick", "1"))
+
+    index = page.read(hours=7 * 24)
+    expect(index["state"] == "done" and "The backup has the changes after" in index["note"], index)
+    expect(index["now_ms"] - HOUR_MS < index["from_ms"] < index["to_ms"], f"it begins with the backup: {index}")
+    shop = page.ask("list", namespace="shop")["changes"]
+    expect_equal([(c["type"], c["object"], c["manager"], c["fields"]) for c in shop],
+                 [("created", "v1 ConfigMap shop/prices", "helm", []), ("created", "v1 Secret shop/db", "helm", []),
+                  ("changed", "v1 ConfigMap shop/prices", "kubectl-edit", [{"path": "data.apple", "before": "0", "after": "1"}]),
+                  ("changed", "v1 Secret shop/db", "kubectl-edit", [{"path": "data.password", "before": "(masked)", "after": "(masked)"}])],
+                 "the changes of the namespace")
+    expect_equal([c["type"] for c in page.ask("list", prefix="/registry/deployments/")["changes"]], ["created"], "status alone")
+    everything = page.ask("list")
+    expect(not any(text in str(everything) for text in ("aHVudGVy", "/leases/", "/events/")), everything)
+    expect_equal(page.ask("list", offset=2, limit=3), {**everything, "changes": everything["changes"][2:5]}, "a page of the list")
+    for bar in page.ask("timeline", from_ms=index["from_ms"], bars=7)["bars"]:
+        types = [c["type"] for c in page.ask("list", from_ms=bar["from_ms"], to_ms=bar["to_ms"])["changes"]]
+        expect(all(bar[name] == types.count(name) for name in ("created", "changed", "deleted")), f"{bar} for {types}")
+
+    for change in shop[2], page.ask("list", prefix=odd)["changes"][-1]:
+        program, _, root, *words = shlex.split(change["command"])
+        expect_equal((program, root), ("orlopctl", str(a.root)), "the beginning of the command")
+        a.ctl(words[0], "--yes", *words[1:])
+    expect_equal(json.loads(a.value(PRICES))["data"]["apple"], "0", "the field")
+    expect_equal(a.ctl("get", "--print-value-only", "--", odd), "precious\n", "the deleted key")
+    page.read()
+    expect_equal([c["revision"] for c in page.ask("list")["changes"]][:-2], [c["revision"] for c in everything["changes"]], "a refresh")
+    expect_equal(os.listdir(page.scratch), [], "the scratch files")
+
+    for name in "read", "cancel", "timeline", "list":
+        expect_equal(page.ask(name, {"Authorization": "Bearer token"})["reason"], "not_root", f"{name} after a login")
+    for name, parameters in ("timeline", {"bars": 501}), ("list", {"from_ms": 5, "to_ms": 5}), ("read", {"since_ms": "-1"}):
+        expect_equal(page.ask(name, **parameters)["status"], 400, f"the status for {parameters}")
+    expect_equal(page.ask("other")["status"], 404, "the status of another page")
+
+
+@test
+def a_deletion_is_undone_from_before_the_object_was_terminating() -> None:
+    a, = site(1)
+    page = Page(a)
+    shop, claim, stuck = "/registry/namespaces/shop", "/registry/persistentvolumeclaims/web/data", "/registry/pods/web/stuck"
+
+    def write(key: str, kind: str, **meta: object) -> None:
+        put(a, key, json.dumps({"apiVersion": "v1", "kind": kind, "metadata": {"name": key.split("/")[-1], "uid": key, **meta}}))
+
+    terminating = {"deletionTimestamp": "2027-01-01T00:00:00Z"}
+    write("/registry/namespaces/kube-system", "Namespace")
+    backed_up(a, "tick", "1")
+    for key, kind in (shop, "Namespace"), (PRICES, "ConfigMap"), (claim, "PersistentVolumeClaim"):
+        write(key, kind)
+    write(shop, "Namespace", **terminating)
+    write(claim, "PersistentVolumeClaim", **terminating, finalizers=["a", "b"])
+    write(claim, "PersistentVolumeClaim", **terminating, finalizers=["a"])
+    write(stuck, "Pod", **terminating)
+    for key in PRICES, shop, claim, stuck:
+        a.ctl("del", key)
+
+    page.read()
+    last = {change["key"]: change for change in page.ask("list")["changes"]}
+    for key in shop, claim:
+        a.ctl(*shlex.split(last[key]["command"])[3:], "--yes")
+    for key in shop, PRICES, claim:
+        expect_equal(json.loads(a.value(key))["metadata"], {"name": key.split("/")[-1], "uid": key}, "the restored object")
+    expect(last[stuck]["command"] is None and "longer time range" in last[stuck]["why_no_command"], last[stuck])
+
+
+@test
+def a_key_that_is_no_text_is_listed_with_its_bytes() -> None:
+    a, = site(1)
+    page, key = Page(a), b"/raw/\xff\xfe"
+    backed_up(a, "tick", "1")
+    a.ctl("put", os.fsdecode(key), "v")
+    page.read()
+    expect_equal([base64.b64decode(c["key_base64"]) for c in page.ask("list", prefix="/raw/")["changes"]], [key], "the keys")
+
+
+@test
+def one_read_runs_at_a_time_and_ends_with_its_page() -> None:
+    share = folder()
+    a, = site(1, f"--backup-target=file://{share}")
+    backed_up(a, "k", "v")
+    page = Page(a)
+    a.server.pause()  # a read begins by asking for the revision
+    for end in "cancel", "silence":
+        for _ in range(5):
+            page.ask("read")
+        until(lambda: len(page.processes()) == 2, "one reader, and one that waits for it")
+        index = page.ask("timeline")
+        expect(index["state"] == "reading" and 0 <= index["progress"] <= 1, index)
+        if end == "cancel":
+            page.ask("cancel")
+        until(lambda: not page.processes(), f"the readers to end by {end}")
+        expect_equal(page.ask("timeline")["state"], "cancelled", f"the state after {end}")
+    a.server.resume()
+    expect_equal((page.read()["state"], page.ask("list", prefix="k")["total"]), ("done", 1), "the next read")
+
+    shutil.move(share, f"{folder()}/moved")
+    Path(share).write_text("not a directory")
+    index = page.read()
+    expect(index["state"] == "failed" and f"cannot read the backup in file://{share}" in index["error"], index)
+    expect_equal(page.ask("list", prefix="k")["total"], 1, "the changes that were read before")

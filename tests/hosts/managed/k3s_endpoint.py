@@ -1,0 +1,105 @@
+"""`init --k3s --from`: the way from a k3s with a datastore-endpoint of its own."""
+import hashlib
+from pathlib import Path
+
+from k3s_files import CONFIG, TOKEN, bootstrap_key, has_run
+from testlib import ETCD, ORLOP, ORLOPUTL, Cluster, etcdctl, expect, expect_equal, folder, run, test, until
+from testlib.host import DROP_IN, K3S, Host, token_in
+
+OBJECT = "/registry/namespaces/shop"
+
+
+def store_of_k3s(program=ORLOP, data_dir=None, token=TOKEN):
+    store = Cluster(programs=[program])
+    store[0].data_dir = data_dir or store[0].data_dir
+    member = store.start()[0]
+    member.put(OBJECT, "v")
+    if token:
+        member.put(bootstrap_key(token), "keys")
+    return member
+
+
+def files_in(path):
+    return {file.relative_to(path): hashlib.sha256(file.read_bytes()).digest() for file in path.rglob("*") if file.is_file()}
+
+
+def expect_migrated(host, source):
+    host.set_up("init", "--k3s", f"--from={source}").start()
+    expect_equal((host.as_k3s("get", OBJECT, "--print-value-only").strip(), host.k3s_token()), ("v", TOKEN), "the object and the token")
+    expect("/registry/*/" in host.ctl("quota", "list"), "the quota rules are missing")
+
+
+@test
+def the_steps_of_the_refusal_migrate_a_store_in_inits_own_directory():
+    a, b = has_run(Host("a")), has_run(Host("b"))
+    member = store_of_k3s(data_dir=str(a.data))
+    for host in a, b:
+        host.write(CONFIG, f"datastore-endpoint: {member.url}\nsecrets-encryption: true\n")
+    a.refuses("init --k3s --from SOURCE", "init", "--k3s", *a.identity())
+    a.write(CONFIG, "secrets-encryption: true\n")
+    a.refuses("with --from", "init", "--k3s", *a.identity())
+    a.refuses("is stopped", "init", "--k3s", f"--from={a.data}", *a.identity())
+    member.kill()
+    before = files_in(a.data)
+    expect_migrated(a, a.data)
+    expect_equal(files_in(a.data.with_name("data.aside-1")), before, "the files of the source")
+    expect("secrets-encryption" in (a.root / "etc/orlop/recovery.txt").read_text(), "the recovery file lacks k3s's settings")
+    b.refuses("remove all its datastore-*", "join", token_in(a.said), *b.identity())
+    b.write(CONFIG, "secrets-encryption: true\n")
+    expect_equal(b.set_up("join", token_in(a.said)).start().value(OBJECT), "v", "the object on the second server")
+    expect("NOTHING is imported" in a.set_up("init", "--k3s", f"--from={a.data}").said, a.said)
+
+
+@test
+def k3s_gets_the_data_of_an_etcd_with_authentication():
+    member, snapshot = store_of_k3s(ETCD), f"{folder()}/snapshot.db"
+    for words in "user add root:r", "user grant-role root root", "auth enable", f"--user=root:r snapshot save {snapshot}":
+        member.ctl(*words.split())
+    early = has_run(Host("a"))
+    early.refuses("in use", "init", "--k3s", f"--from={member.data_dir}", *early.identity())
+    member.kill()
+    for source in snapshot, member.data_dir:
+        expect_migrated(has_run(Host("a")), source)
+
+
+@test
+def a_source_that_is_not_this_k3ss_changes_nothing():
+    host, foreign, unused = has_run(Host("a")), store_of_k3s(token="other"), store_of_k3s(token=None)
+    for member in foreign, unused:
+        member.stop()
+    for text, *flags in (("does not open", "--k3s", f"--from={foreign.data_dir}"), ("never used", "--k3s", f"--from={unused.data_dir}"),
+                         ("No such file", "--k3s", "--from=missing"), ("needs a snapshot", "--k3s", "--from="),
+                         ("requires --k3s", f"--from={foreign.data_dir}"), ("--recover", "--k3s", "--from=x", "--recover=y")):
+        host.refuses(text, "init", *flags, *host.identity())
+    host.write(f"{K3S}/db/state.db", "")
+    host.refuses("a datastore of its own", "init", "--k3s", f"--from={foreign.data_dir}", *host.identity())
+    expect(not host.files.exists() and not (host.root / DROP_IN).exists(), "files were written")
+
+
+@test
+def a_cluster_of_plain_init_that_k3s_has_used_gets_k3ss_token():
+    host, add_k3s = Host("a").set_up("init").start(), ("init", "--k3s", "--yes")
+    host.ctl("cert", "issue", "kube", f"--dir={folder()}")
+    has_run(host).write(CONFIG, f"datastore-endpoint: https://{host.address}:2379\n")
+    host.refuses("remove all its datastore-*", *add_k3s)
+    host.write(CONFIG, "")
+    host.refuses("opens no data in this cluster", *add_k3s)
+    host.ctl("put", bootstrap_key(TOKEN), "keys")
+    host.refuses("cert revoke", *add_k3s)
+    host.ctl("cert", "revoke", "kube")
+    host.ctl(*add_k3s)
+    until(lambda: (host.files / "k3s-token").exists() and host.k3s_token() == TOKEN, "k3s's token")
+    expect_equal(host.as_k3s("get", bootstrap_key(TOKEN), "--print-value-only").strip(), "keys", "k3s's data")
+
+
+@test
+def the_manuals_steps_for_rke2_serve_its_data_with_a_certificate():
+    member, host, keys = store_of_k3s(ETCD), Host("a").set_up("init").start(), folder()
+    member.kill()
+    for name in "name", "config":  # as RKE2 keeps them beside its etcd
+        Path(member.data_dir, name).touch()
+    run(ORLOPUTL, "import", member.data_dir, f"--data-dir={keys}/data")
+    expect("Note:" not in (said := host.ctl("restore", "--whole-cluster", f"{keys}/data", "--yes")), said)
+    host.ctl("cert", "issue", "rke2", "--all-keys", f"--dir={keys}")
+    expect_equal(etcdctl(f"https://{host.address}:2379", f"--cacert={keys}/rke2-ca.crt", f"--cert={keys}/rke2.crt",
+                         f"--key={keys}/rke2.key", "get", OBJECT, "--print-value-only").strip(), "v", "the object")
