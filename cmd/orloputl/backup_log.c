@@ -15,6 +15,7 @@ struct search {
     bool json;
     Orloputl__Period period;
     bool is_past_period;
+    bool has_replayed; /* any range, also of a cluster that a restore has replaced */
     uint64_t mark_ms;
     uint64_t told_ms; /* when the progress was last sent */
     struct backup_interval stamps;
@@ -252,6 +253,18 @@ static err_t ignore_state(void *, const struct backup_restore *)
     return OK;
 }
 
+/* The revision from which the changes before `copy` are missing, or that of `copy` if none is. A restored cluster
+ * serves before it has a base backup. */
+static int64_t gap_start(const struct search *s, const struct backup_job *j, const struct backup_catalog *c,
+                         const struct backup_object *copy)
+{
+    const struct backup_object *origin = backup_descent_origin(c, j->goal.cluster, j->route.writer);
+
+    if (j->index != 0)
+        return j->revision;
+    return (int64_t)(s->has_replayed && origin != NULL ? origin->revision : copy->revision);
+}
+
 /* Replays each range of the history in which the log has no gap. */
 static err_t replay_ranges(struct search *s, struct backup_job *j, struct backup_catalog *c)
 {
@@ -263,19 +276,21 @@ static err_t replay_ranges(struct search *s, struct backup_job *j, struct backup
     backup_history_find(c, j->goal.cluster, j->route.writer, &h);
     err = skip_unusable_copies(s, j, c, &h);
     while (err == OK && (copy = next_copy(s, c, &h, j->index)) != NULL) {
+        const int64_t known = gap_start(s, j, c, copy);
+
         backup_time_text(copy->unix_ms, when);
         task_progress_end(&s->r.u->task);
-        if (j->index != 0)
+        if (j->index != 0 || known < (int64_t)copy->revision)
             fprintf(stderr,
                     "Warning: the backup lacks the changes after revision %" PRId64 ", until revision %" PRIu64
                     ", %s\n",
-                    j->revision, copy->revision, when);
-        else if (s->period.tells_start && copy->unix_ms > s->period.since_unix_ms)
+                    known, copy->revision, when);
+        else if (s->period.tells_start && !s->has_replayed && copy->unix_ms > s->period.since_unix_ms)
             fprintf(stderr, "The backup has the changes after revision %" PRIu64 ", %s.\n", copy->revision, when);
         backup_route_deinit(&j->route);
         backup_route_from(c, &h, copy, &j->goal, &j->route);
         s->mark_ms = copy->unix_ms;
-        s->period.tells_start = false;
+        s->has_replayed = true;
         tell_progress(s, true);
         err = reading_restore(&s->r, j, NULL, ignore_state, NULL);
     }

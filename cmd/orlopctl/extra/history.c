@@ -135,6 +135,22 @@ static void print_logged(const struct ctl *c, const Orloputl__Change *change)
     print_change(c, previous.value.len > 0 ? &previous : NULL, &kv, change->after == NULL);
 }
 
+/* Chooses a backup that reaches the cluster's own history, and returns the last revision to take from it.
+ *
+ * A restored cluster serves before it has a base backup, so only the cluster may have its first changes. Its backup then
+ * begins after the compaction, and is needed only up to there. */
+static int64_t choose_backup(struct past *p)
+{
+    struct ctl *c = p->c;
+    const int64_t compacted = backup_flags_name_other_data(c) ? 0 : compaction_revision(c, orlop_str(c->line.args[0]));
+
+    p->revision = compacted;
+    p->time = compacted == 0 ? "now" : NULL;
+    p->takes_later_start = compacted != 0 && p->history_error != NULL;
+    past_choose_backup(p);
+    return p->revision > compacted ? compacted : INT64_MAX;
+}
+
 /* Prints the backup's changes from the moment of --rev on, and returns the revision at which they end. */
 static int64_t print_backup(struct past *p)
 {
@@ -144,25 +160,23 @@ static int64_t print_backup(struct past *p)
     Orloputl__Period period = {
         .follows_restores = time != NULL && past_uses_host(c) && !backup_flags_name_other_data(c), .tells_start = true};
     struct results r;
-    int64_t end = 0;
+    int64_t last, end = 0;
 
-    /* The backup must reach the cluster's own history. */
-    p->revision = backup_flags_name_other_data(c) ? 0 : compaction_revision(c, orlop_str(c->line.args[0]));
-    p->time = p->revision == 0 ? "now" : NULL;
     if (time != NULL)
         period.since_unix_ms = *time == '@' ? strtoull(time + 1, NULL, 10) : clock_unix_ms();
-    past_choose_backup(p);
+    last = choose_backup(p);
     past_read_changes(p, (Orloputl__Keys){.prefix = key_range_prefix(c, p->range)}, period, &r);
     while (results_next(&r) != NULL) {
         const Orloputl__Change *change = r.current->change;
 
         if (r.current->state != NULL)
             end = r.current->state->revision;
-        if (change != NULL && change->revision >= from && key_range_contains(p->range, pb_bytes(change->key)))
+        if (change != NULL && change->revision >= from && change->revision <= last &&
+            key_range_contains(p->range, pb_bytes(change->key)))
             print_logged(c, change);
     }
     results_close(&r);
-    return end;
+    return MIN(end, last);
 }
 
 void ctl_history(struct ctl *c)

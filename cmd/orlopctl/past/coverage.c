@@ -140,9 +140,11 @@ void coverage_find_history(struct past *p)
                  p->source.place, all.last_revision, revision);
 }
 
-bool coverage_has_cluster(struct past *p)
+int64_t coverage_first_revision(struct past *p)
 {
-    return list_ranges(p, 0).last_revision != 0;
+    const Orloputl__Coverage all = list_ranges(p, 0);
+
+    return all.last_revision == 0 ? 0 : all.first_revision;
 }
 
 void coverage_await(struct past *p)

@@ -19,7 +19,7 @@ struct coverage {
 struct coverage coverage_require(struct past *p);
 /* Only sets that history. It waits if the cluster has several, or p->revision is not uploaded yet. */
 void coverage_find_history(struct past *p);
-void coverage_await(struct past *p);       /* only waits */
-bool coverage_has_cluster(struct past *p); /* whether the target has any range that the flags select */
+void coverage_await(struct past *p);             /* only waits */
+int64_t coverage_first_revision(struct past *p); /* of the ranges that the flags select; 0: there is none */
 
 #endif

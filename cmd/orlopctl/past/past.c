@@ -1,6 +1,7 @@
 #include "cmd/orlopctl/past/past.h"
 
 #include <inttypes.h>
+#include <sys/param.h>
 
 #include "admin/managed/data_source.h"
 #include "base/encoding/printable.h"
@@ -204,6 +205,11 @@ static void find_on_host(struct past *p, bool reads_own_history)
     *found = point_in_backup(c, c->managed, moment_of(p), past_cluster_id(c));
     if ((found->error != NULL || found->facts.revision < required) && past_uses_host(c)) {
         coverage_await(p); /* it may not be uploaded yet */
+        *found = point_again(c, found);
+    }
+    if (found->error != NULL && p->takes_later_start) {
+        p->revision = MAX(p->revision, coverage_first_revision(p));
+        found->goal = moment_of(p);
         *found = point_again(c, found);
     }
     if (reads_own_history)

@@ -26,6 +26,7 @@ struct past {
     bool is_snapshot;
     int64_t revision; /* 0: `time` says which state of the backup, or else it is the cluster's newest */
     const char *time;
+    bool takes_later_start;    /* if this host's backup begins after `revision`, that is raised to where it begins */
     const char *history_error; /* why the cluster cannot serve that state; NULL: it can, or it was not asked */
     struct point source;       /* the backup to read; without a place, it is not chosen yet */
     struct results results;    /* of a backup or of --snapshot, after past_read() */

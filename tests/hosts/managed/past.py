@@ -5,8 +5,9 @@ import time
 from pathlib import Path
 
 from backups import put
-from points import backed_up, site
+from points import backed_up, ranges, site
 from testlib import expect, expect_equal, folder, test
+from testlib.host import Host
 
 PRICES = "/registry/configmaps/shop/prices"
 
@@ -52,9 +53,8 @@ def an_owner_finds_a_compacted_change_and_puts_the_object_back() -> None:
     a.refuses("required revision has been compacted: cannot read the backup in", "diff", old, "now")
 
 
-@test
-def a_history_reaches_back_before_a_restore() -> None:
-    a, = site(1)
+def undo_a_change(a: Host) -> str:
+    """Returns a time before the last change that the restore keeps."""
     backed_up(a, "k", "before")
     time.sleep(0.6)
     then = f"@{time.time_ns() // 1000000}"
@@ -62,6 +62,42 @@ def a_history_reaches_back_before_a_restore() -> None:
     kept = backed_up(a, "k", "kept")
     backed_up(a, "k", "undone")
     a.ctl("restore", "--whole-cluster", f"--rev={kept}", "--yes")
+    return then
+
+
+def values_in(history: str) -> list[str]:
+    return [line.split()[-1] for line in history.splitlines()]
+
+
+@test
+def a_history_reaches_back_before_a_restore() -> None:
+    a, = site(1)
+    then = undo_a_change(a)
     backed_up(a, "k", "after")
-    expect_equal([line.split()[-1] for line in a.ctl("get", "k", "--history", f"--rev={then}").splitlines()],
-                 ["kept", "undone", "after"], "the changes")
+    expect_equal(values_in(a.ctl("get", "k", "--history", f"--rev={then}")), ["kept", "undone", "after"], "the changes")
+
+
+@test
+def a_history_has_the_writes_between_a_restore_and_its_first_base_backup() -> None:
+    share, unmounted = Path(folder(), "share"), Path(folder(), "unmounted")
+    share.mkdir()
+    a, = site(1, f"--backup-target=file://{share}")
+    replaced = ranges(a)[0]["cluster"]
+    then = undo_a_change(a)
+    a.stop()
+    for path in share.glob("[0-9a-f]" * 16):
+        if int(path.name, 16) != int(replaced, 16):
+            shutil.rmtree(path)
+    share.rename(unmounted)
+    share.write_text("not a directory")
+    early = put(a.start(), "k", "early")
+    share.unlink()
+    unmounted.rename(share)
+    backed_up(a, "tick", "")
+    late = backed_up(a, "k", "late")
+    expect_equal(values_in(a.ctl("get", "k", "--history", f"--rev={then}")), ["kept", "undone", "early", "late"], "the changes")
+
+    a.ctl("compaction", late)
+    done = a.attempt("get", "k", "--history", f"--rev={then}")
+    expect_equal(values_in(done.stdout), ["kept", "undone", "late"], "the changes after a compaction")
+    expect(f"the backup lacks the changes after revision {int(early) - 1}," in done.stderr, f"the warning of {done}")

@@ -277,7 +277,7 @@ static void search_elsewhere(struct past *past, struct search *s, struct point_p
         others = ctl_text(c, "%s%s", others, local_other_backups(c));
     if (earlier != NULL)
         past->source = point_at_place(c, earlier, past->source.running.cluster);
-    if (earlier != NULL && coverage_has_cluster(past)) {
+    if (earlier != NULL && coverage_first_revision(past) != 0) {
         fprintf(stderr, "Searching this host's earlier backup in %s.\n", earlier);
         search_deinit(s);
         *s = search_since(past, subject, WHOLE_BACKUP);
