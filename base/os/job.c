@@ -1,11 +1,6 @@
 #include "base/os/job.h"
 
-#include <unistd.h>
-
-#include "base/os/clock.h"
 #include "base/os/thread.h"
-
-enum { POLL_US = 250 };
 
 static void *run_on_thread(void *arg)
 {
@@ -37,12 +32,10 @@ bool job_is_running(const struct job *j)
     return j->has_thread && !j->is_done;
 }
 
-/* pthread_timedjoin_np() would use the wall clock, which may be set back. */
-bool job_await(const struct job *j, uint64_t deadline_ms)
+bool job_await(struct job *j, uint64_t deadline_ms)
 {
-    while (job_is_running(j) && clock_monotonic_ms() < deadline_ms)
-        usleep(POLL_US);
-    return !job_is_running(j);
+    j->has_thread = j->has_thread && !thread_join_until(j->thread, deadline_ms);
+    return !j->has_thread;
 }
 
 void job_stop(struct job *j)

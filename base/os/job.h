@@ -23,7 +23,7 @@ struct job { /* starts zeroed */
 bool job_start(struct job *j, const char *name, void (*run)(void *ctx), void *ctx);
 /* After false, everything that the work has written can be read. */
 bool job_is_running(const struct job *j);
-bool job_await(const struct job *j, uint64_t deadline_ms); /* of clock_monotonic_ms(). False: it still runs */
-void job_stop(struct job *j);                              /* sets should_stop, and waits */
+bool job_await(struct job *j, uint64_t deadline_ms); /* of clock_monotonic_ms(). False: it still runs */
+void job_stop(struct job *j);                        /* sets should_stop, and waits */
 
 #endif

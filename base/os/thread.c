@@ -6,6 +6,10 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "base/os/clock.h"
+
+enum { JOIN_POLL_US = 250 };
+
 err_t thread_start(pthread_t *thread, void *(*run)(void *), void *arg)
 {
     sigset_t all, before;
@@ -22,6 +26,17 @@ err_t thread_start(pthread_t *thread, void *(*run)(void *), void *arg)
     rc = pthread_create(thread, NULL, run, arg);
     pthread_sigmask(SIG_SETMASK, &before, NULL);
     return rc == 0 ? OK : err_of_errno(rc);
+}
+
+/* pthread_timedjoin_np() would use the wall clock, which may be set back. */
+bool thread_join_until(pthread_t thread, uint64_t deadline_ms)
+{
+    while (pthread_tryjoin_np(thread, NULL) != 0) {
+        if (clock_monotonic_ms() >= deadline_ms)
+            return false;
+        usleep(JOIN_POLL_US);
+    }
+    return true;
 }
 
 void thread_cond_init(pthread_cond_t *const cond)

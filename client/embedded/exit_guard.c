@@ -7,12 +7,12 @@
 
 #include "base/min.h"
 #include "base/os/clock.h"
+#include "base/os/thread.h"
 
 enum {
     EXIT_MS = 5000,
     AFTER_UPLOAD_MS = 1000, /* of that, to interrupt an upload that hangs, and to log it */
     STOP_MS = 10000,        /* in addition, for a member that stops or freezes: it would crash if exit() went on */
-    JOIN_POLL_US = 500,
 };
 
 /* What C++ compilers call for a thread_local object. `library` is any address in the library that has the function. */
@@ -23,18 +23,6 @@ static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
 static struct embedded_head *servers;
 static uint64_t left_ms = EXIT_MS;
 static atomic_bool has_handler;
-
-/* pthread_timedjoin_np() would use the wall clock, which may be set back. */
-static void join_until(pthread_t thread, uint64_t deadline_ms)
-{
-    while (pthread_tryjoin_np(thread, NULL) != 0) {
-        if (clock_monotonic_ms() >= deadline_ms) {
-            pthread_detach(thread);
-            return;
-        }
-        usleep(JOIN_POLL_US);
-    }
-}
 
 enum exit_step { BEFORE_HANDLERS, AS_HANDLER };
 
@@ -50,9 +38,12 @@ static void prepare_servers(enum exit_step step)
 
         s->guard.has_thread = s->library->begin_exit((struct orlop_server *)(void *)s, how, &s->guard.thread);
     }
-    for (const struct embedded_head *s = servers; s != NULL; s = s->guard.next)
-        if (s->guard.has_thread)
-            join_until(s->guard.thread, deadline_ms + (step == AS_HANDLER || s->is_shared ? STOP_MS : 0));
+    for (const struct embedded_head *s = servers; s != NULL; s = s->guard.next) {
+        const uint64_t stop_ms = step == AS_HANDLER || s->is_shared ? STOP_MS : 0;
+
+        if (s->guard.has_thread && !thread_join_until(s->guard.thread, deadline_ms + stop_ms))
+            pthread_detach(s->guard.thread);
+    }
     left_ms = deadline_ms - min_u64(deadline_ms, clock_monotonic_ms());
     pthread_mutex_unlock(&lock);
 }

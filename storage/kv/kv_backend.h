@@ -127,8 +127,8 @@ struct kv_backend_ops {
      * space, if that is worth it. `sizes` NULL: rows are being removed, so it is too early to measure the garbage.
      * Errors as of flush_soon. NULL: nothing does. */
     err_t (*tidy)(struct kv_backend *b, const struct kv_sizes *sizes);
-    /* Between the last flush and the close: does what `tidy` would begin, and waits for it, for at most two seconds. May be
-     * NULL. */
+    /* After the last flush of a close or an exit: does what `tidy` would begin, and waits for it, for at most two
+     * seconds. May be NULL. */
     void (*settle)(struct kv_backend *b, const struct kv_sizes *sizes);
     /* A new size of the write buffers takes a dozen fsyncs on the writer's thread. NULL: it never changes. */
     void (*postpone_resizing)(struct kv_backend *b, bool on);

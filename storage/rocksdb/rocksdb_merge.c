@@ -321,10 +321,10 @@ static void run_merger(void *ctx)
 }
 
 /* Without a thread, a later call tries again. */
-static void start_merger(struct rocksdb_backend *b, bool measures)
+static void start_merger(struct rocksdb_backend *b, void (*run)(void *ctx), bool measures)
 {
     b->merger.measures = measures;
-    (void)job_start(&b->merger.job, "merge", run_merger, b);
+    (void)job_start(&b->merger.job, "merge", run, b);
 }
 
 void kv_rocksdb_tend_level0(struct rocksdb_backend *b)
@@ -336,7 +336,7 @@ void kv_rocksdb_tend_level0(struct rocksdb_backend *b)
         return;
     files = kv_rocksdb_level0_files(b, KV_HISTORY);
     if (files >= KV_HISTORY_LEVEL0_FILES || (files >= KV_HISTORY_MOVED_FILES && files != b->merger.level0_files))
-        start_merger(b, false);
+        start_merger(b, run_merger, false);
 }
 
 err_t kv_rocksdb_tidy(struct kv_backend *base, const struct kv_sizes *sizes)
@@ -354,7 +354,7 @@ err_t kv_rocksdb_tidy(struct kv_backend *base, const struct kv_sizes *sizes)
     if (sizes != NULL)
         note_sizes(b, *sizes);
     if (!job_is_running(&b->merger.job) && (sizes != NULL || b->tidy.has_new_garbage) && is_measurement_due(b))
-        start_merger(b, true);
+        start_merger(b, run_merger, true);
     kv_rocksdb_tend_level0(b);
     return sizes != NULL && (b->merger.merges_latest || slows_lists(b)) ? kv_rocksdb_flush_soon(base) : OK;
 }
@@ -375,7 +375,6 @@ void kv_rocksdb_settle(struct kv_backend *base, const struct kv_sizes *sizes)
         return;
     note_sizes(b, *sizes);
     b->tidy.pause = 0;
-    b->merger.measures = is_measurement_due(b);
-    if (job_start(&b->merger.job, "merge", run_last_merger, b))
-        (void)job_await(&b->merger.job, deadline_ms);
+    start_merger(b, run_last_merger, is_measurement_due(b));
+    (void)job_await(&b->merger.job, deadline_ms);
 }
