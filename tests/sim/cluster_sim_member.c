@@ -1011,7 +1011,9 @@ static bool stage_runs_brief(struct cs_member *m, struct cs_thread *t, struct li
         const struct stage_work *w = LIST_ENTRY(it, struct stage_work, link);
         if (w->kind != STAGE_RAFT || w->write_number != 0)
             return false;
-        for (size_t i = 0; i < w->apply.count; i++) /* the model judges the answers */
+        /* The model judges the answers, so it needs the entries first. It may lack earlier ones that the stage holds
+         * after a passing error. The stage then refuses, and note_done() checks the order. */
+        for (size_t i = 0; i < w->apply.count && w->apply.items[i].index <= m->sim->model.commit_count + 1; i++)
             cs_model_entry(m->sim, &w->apply.items[i]);
     }
     return stage_run_brief(m->booted.stage, batch, done, &t->has_more);
