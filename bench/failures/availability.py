@@ -142,6 +142,9 @@ def cell(runs: Sequence[Figures]) -> str:
 
 
 def availability(rounds: int) -> list[str]:
-    found = side_by_side(functools.partial(measure, rounds), SETUPS)
+    """One site at a time: an API server that recovers takes both cores, and would delay the requests of other sites."""
+    found: dict[str, dict[str, list[Figures]]] = {}
+    for setup in SETUPS:
+        found |= side_by_side(functools.partial(measure, rounds), [setup])
     return table(["event", *found], ([name, *(cell(runs[name]) if name in runs else "" for runs in found.values())]
                                      for name, _, _ in COMMON + MANAGED))
