@@ -258,11 +258,12 @@ static err_t ignore_state(void *, const struct backup_restore *)
 static int64_t gap_start(const struct search *s, const struct backup_job *j, const struct backup_catalog *c,
                          const struct backup_object *copy)
 {
-    const struct backup_object *origin = backup_descent_origin(c, j->goal.cluster, j->route.writer);
+    const struct backup_object *origin;
 
     if (j->index != 0)
         return j->revision;
-    return (int64_t)(s->has_replayed && origin != NULL ? origin->revision : copy->revision);
+    origin = s->has_replayed ? backup_descent_origin(c, j->goal.cluster, j->route.writer) : NULL;
+    return (int64_t)(origin != NULL ? origin->revision : copy->revision);
 }
 
 /* Replays each range of the history in which the log has no gap. */
