@@ -391,9 +391,7 @@ static err_t check(struct server_backup *b, struct log_step *l)
         err = backup_copies_check(l->target, l->step.writer, &l->catalog);
     if (err == OK && l->choice.detail != NULL)
         l->choice.err = test_choice(b, l, l->choice_report, sizeof l->choice_report);
-    l->verified_unix_ms = backup_notes_have_doubt(&l->catalog)
-                              ? 0
-                              : backup_notes_verified_unix_ms(&l->catalog, b->store->booted.cluster_id, l->step.writer);
+    l->verified_unix_ms = backup_notes_verified_unix_ms(&l->catalog, b->store->booted.cluster_id, l->step.writer);
     l->other_logs = digest_other_logs(&l->catalog, l->step.writer);
     backup_excerpt_take(&l->catalog, b->store->booted.cluster_id, l->step.writer, &l->excerpt);
     return err;
@@ -486,7 +484,9 @@ static void checked(struct server_backup *b, struct log_step *l, uint64_t now_ms
 {
     if (l->err == OK)
         server_backup_saw_target(b, l->target, 0);
-    if (l->err == OK && b->settings->verify_every_ms != 0) /* an earlier run or leader may have verified it */
+    /* An earlier run or leader may have verified the backup. That does not count while it is in doubt, which includes
+     * a CORRUPT alarm that the target has no note of yet. */
+    if (l->err == OK && b->settings->verify_every_ms != 0 && b->health.doubt == BACKUP_NO_DOUBT)
         b->stats.verified_unix_s = max_u64(b->stats.verified_unix_s, l->verified_unix_ms / 1000);
     if (backup_writer_checked(b->writer, now_ms, l->err, &l->excerpt)) {
         b->stats.failures++;

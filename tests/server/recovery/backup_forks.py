@@ -254,6 +254,7 @@ def an_alarm_outlives_a_restart_while_the_target_is_away():
     for server in second.launch(), third.launch():
         server.wait_ready()
     until(lambda: verified(cluster.leader()), "a verified base backup of good data")
+    expect(copies(second) + copies(third) > 0, "the verification of the diverged base backup still counts")
     for listed in backup_ranges(target):
         done, data = restore(target, f"--history={listed['history']}", f"--revision={revision}")
         expect(b"EVIL-VALUE" not in data or "CORRUPT alarm" in done.stderr, f"diverged data without a warning: {done}")
