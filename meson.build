@@ -1,6 +1,6 @@
 # gnu2x is C23, by the name that Debian 12's Meson and cross compilers know.
 project('orlop', 'c',
-    version: '0.14.0',
+    version: '0.15.0',
     license: 'Apache-2.0',
     meson_version: '>= 1.0.0',
     default_options: ['c_std=gnu2x', 'warning_level=2', 'b_ndebug=false', 'buildtype=debugoptimized'])

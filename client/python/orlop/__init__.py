@@ -51,7 +51,7 @@ from ._streams import Follow, Observer, Session, Watch
 from ._types import Alarm, AlarmType, Event, LeaseStatus, Member, Pair, Problem, ProblemLevel, Result, Status
 from ._view import View
 
-__version__ = "0.14.0"
+__version__ = "0.15.0"
 
 __all__ = [
     "Alarm", "AlarmType", "AsyncClient", "AsyncFollow", "AsyncLeadership", "AsyncLock", "AsyncObserver", "AsyncSession", "AsyncWatch",

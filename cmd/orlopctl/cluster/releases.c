@@ -5,7 +5,7 @@
 #include "admin/health/report.h"
 #include "cmd/orlopctl/host/members.h"
 
-#define PREVIOUS_RELEASE "0.13.0"
+#define PREVIOUS_RELEASE "0.14.0"
 
 static bool is_too_old(const char *release)
 {

@@ -1,5 +1,5 @@
 apiVersion: v2
 name: orlop-restore
 description: The Jobs that the script deploy/helm/restore runs
-version: 0.14.0
+version: 0.15.0
 kubeVersion: ">=1.30.0-0"

@@ -90,7 +90,7 @@ def a_rollback_that_could_lose_data_is_refused():
     host.write("/var/old/orlop", '#!/bin/sh\n[ "$1" = --version ] || exec /opt/orlop/orlop "$@"\necho "Git SHA: orlop-0.12.0"\n')
     host.sh("chmod +x /var/old/orlop")
     refused = host.attempt("upgrade", "/var/old", "--yes", "--force")
-    expect("go back only to 0.13.0" in refused.stderr and runs_from(host, "/opt/orlop"), refused.stdout + refused.stderr)
+    expect("go back only to 0.14.0" in refused.stderr and runs_from(host, "/opt/orlop"), refused.stdout + refused.stderr)
 
 
 @test
