@@ -9,7 +9,7 @@ import tarfile
 import zipfile
 from pathlib import Path
 
-from testlib import LONG, ROOT, Member, add_test, expect, expect_equal, fixture, folder, installed, run, skip, test
+from testlib import LONG, ROOT, Member, add_test, conda_programs, expect, expect_equal, fixture, folder, run, skip, test
 from testlib.hardening import expect_hardened
 
 NATIVE = run("dpkg", "--print-architecture").strip()
@@ -27,8 +27,7 @@ with orlop.Server("data") as server, server.client() as etcd:
 
 
 def tool(name):
-    create = ("micromamba", "create", "--yes", "--prefix=./env", "--override-channels", "--channel=conda-forge", *TOOLS)
-    return installed("release-tools", TOOLS, create) / "env/bin" / name
+    return conda_programs(*TOOLS) / name
 
 
 def build(umask, **env):

@@ -2,7 +2,7 @@
 import hashlib
 import platform
 
-from testlib import RELEASES, installed, old_etcd, released, run
+from testlib import RELEASES, conda_programs, installed, old_etcd, released, run
 
 KUBERNETES, OLD_KUBERNETES = "1.34.3", "1.33.4"
 DEBIAN = "trixie"
@@ -11,16 +11,12 @@ PACKAGES = ("linux-image-cloud-amd64,tiny-initramfs,mount,kmod,iproute2,iptables
 INITRAMFS = "chroot", "root", "sh", "-c", "mktirfs -o /initramfs -m no -M no --include-modules=virtio_blk $(ls /lib/modules)"
 
 
-def _conda(*packages):
-    return installed("conda", packages, ("micromamba", "create", "-y", "-p", "./env", "-c", "conda-forge", *packages)) / "env/bin"
-
-
 def kubernetes(version=KUBERNETES):
-    return _conda(f"kubernetes-server={version}", f"kubernetes-client={version}")
+    return conda_programs(f"kubernetes-server={version}", f"kubernetes-client={version}")
 
 
 def helm_and_coredns():
-    return _conda("kubernetes-helm=4.2.0", "coredns=1.8.4")
+    return conda_programs("kubernetes-helm=4.2.0", "coredns=1.8.4")
 
 
 def etcd():

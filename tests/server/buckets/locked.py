@@ -3,7 +3,7 @@ import json
 import time
 from pathlib import Path
 
-from testlib import (ORLOPUTL, ROOT, Cluster, Member, Server, attempt, expect, expect_equal, folder, free_port, installed, metric,
+from testlib import (ORLOPUTL, ROOT, Cluster, Member, Server, attempt, conda_programs, expect, expect_equal, folder, free_port, metric,
                      run, test, until)
 from testlib.host import Host
 
@@ -12,11 +12,11 @@ MINIO, TARGET = "minio-server=2025.01.20.14.49.07", "s3://backups/prod"
 
 class Minio:
     def __init__(self):
-        place = installed("conda", (MINIO,), ("micromamba", "create", "-y", "-p", "./env", "-c", "conda-forge", MINIO))
+        place = conda_programs(MINIO)
         self.port = free_port()
         self.admin = {"AWS_ACCESS_KEY_ID": "admin", "AWS_SECRET_ACCESS_KEY": "password", "AWS_DEFAULT_REGION": "us-east-1", "no_proxy": "*",
                       "AWS_ENDPOINT_URL": f"http://127.0.0.1:{self.port}", "AWS_EC2_METADATA_DISABLED": "true"}
-        Server(["server", f"--address=127.0.0.1:{self.port}", folder()], program=f"{place}/env/bin/minio",
+        Server(["server", f"--address=127.0.0.1:{self.port}", folder()], program=f"{place}/minio",
                env={"MINIO_ROOT_USER": "admin", "MINIO_ROOT_PASSWORD": "password", "MINIO_UPDATE": "off", "MINIO_BROWSER": "off",
                     "HOME": folder()})
         until(lambda: attempt("aws", f"--endpoint-url={self.admin['AWS_ENDPOINT_URL']}", "s3", "ls", env=self.admin).returncode == 0, "S3")

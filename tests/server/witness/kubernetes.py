@@ -1,43 +1,15 @@
 """Kills and partitions under a real API server, with the witness in a real S3 server."""
 import contextlib
-import http.client
 import itertools
-import json
 import random
-import ssl
 import threading
-import urllib.request
 from concurrent.futures import ThreadPoolExecutor
 
 from pairs import one_copy, pair, settled
-from testlib import LONG, ROOT, Authority, PeerProxy, Server, b64, expect, expect_equal, free_port, post, run, start_s3, test, until
+from testlib import LONG, ROOT, PeerProxy, b64, expect, expect_equal, post, run, start_s3, test, until
+from testlib.api_server import CONFIG_MAPS, REQUEST_ERRORS, ApiServer
 
 FAULTS = 100 if LONG else 3
-CONFIG_MAPS = "/api/v1/namespaces/default/configmaps"
-REQUEST_ERRORS = (OSError, http.client.HTTPException)
-
-
-class ApiServer:
-    def __init__(self, cluster):
-        programs = run(f"{ROOT}/tests/apps/kubernetes/build", "controlplane", seconds=3600).strip()
-        own, self.port = Authority().issue(), free_port()
-        trust = ssl.create_default_context(cafile=own.ca)
-        trust.load_cert_chain(own.cert, own.key)
-        self.opener = urllib.request.build_opener(urllib.request.ProxyHandler({}), urllib.request.HTTPSHandler(context=trust))
-        Server([f"--etcd-servers={cluster.endpoints()}", "--bind-address=127.0.0.1", f"--secure-port={self.port}",
-                "--advertise-address=127.0.0.1", "--endpoint-reconciler-type=none", "--service-cluster-ip-range=10.0.0.0/24",
-                f"--tls-cert-file={own.cert}", f"--tls-private-key-file={own.key}", f"--client-ca-file={own.ca}",
-                "--authorization-mode=AlwaysAllow", "--service-account-issuer=test", f"--service-account-key-file={own.cert}",
-                f"--service-account-signing-key-file={own.key}"], program=f"{programs}/kube-apiserver")
-        until(lambda: self.request("/readyz"), "the API server")
-
-    def request(self, path, body=None):
-        """The response, or None after any error."""
-        request = urllib.request.Request(f"https://127.0.0.1:{self.port}{path}", body and json.dumps(body).encode(),
-                                         {"Content-Type": "application/json"})
-        with contextlib.suppress(*REQUEST_ERRORS), self.opener.open(request, timeout=2) as response:
-            return response.read()
-        return None
 
 
 class Load:
@@ -104,7 +76,8 @@ def inflict_faults(cluster, proxies, load):
 def no_write_is_lost_and_no_read_is_stale():
     cluster = pair(url="s3://bucket/shop", env=start_s3()[1])
     proxies = [PeerProxy(member) for member in cluster]
-    load = Load(ApiServer(cluster.start()))
+    programs = run(f"{ROOT}/tests/apps/kubernetes/build", "controlplane", seconds=3600).strip()
+    load = Load(ApiServer(cluster.start(), programs))
     with ThreadPoolExecutor() as pool:
         try:
             writer = pool.submit(load.write)

@@ -23,5 +23,5 @@ from .s3 import start_s3
 from .server import Server, ended, started
 from .standalone import client_url, etcdctl, port_of, urls
 from .terminal import Terminal
-from .tools import installed, python_tool
+from .tools import conda_programs, installed, python_tool
 from .wait import PATIENCE, outlast, until

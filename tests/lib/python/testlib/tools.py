@@ -27,6 +27,12 @@ def installed(name: str, packages: tuple[str, ...], *commands: tuple[object, ...
     return place
 
 
+def conda_programs(*packages: str) -> Path:
+    """The directory with the programs of these packages of conda-forge."""
+    create = ("micromamba", "create", "--yes", "--prefix=./env", "--override-channels", "--channel=conda-forge", *packages)
+    return installed("conda", packages, create) / "env/bin"
+
+
 def python_tool(name: str, *beside: str) -> Path:
     """`beside` names other tools that it must be able to import."""
     packages = tuple(f"{each}=={PYTHON_TOOLS[each]}" for each in (name, *beside))
