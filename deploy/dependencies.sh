@@ -197,6 +197,11 @@ need_packages() {
     { run_apt update && run_apt install -y --no-install-recommends "${missing[@]}"; } || cannot_install "${missing[@]}"
 }
 
+need_micromamba() {
+    command -v micromamba >/dev/null ||
+        die "some tools come from conda-forge: install micromamba (https://mamba.readthedocs.io), then try again"
+}
+
 # Meson asks dpkg-architecture for this. Without dpkg-dev it chooses lib64, which Debian does not search.
 debian_libdir() { echo "lib/$(gcc -print-multiarch)"; }
 

@@ -58,7 +58,7 @@ class ManagedSite(Reader):
 
     def __init__(self) -> None:
         if os.environ.get("DOCS_ROOT") != "yes":
-            skip("needs root")
+            skip("needs root, and is not for the gate, which has no chroot")
         super().__init__()
         self.network, self.image = Network(), orlop_image()
         self.network.start_s3()

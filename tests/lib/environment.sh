@@ -4,11 +4,28 @@
 # Tests put Unix sockets there, whose paths have at most 107 bytes, and libraries for LD_PRELOAD, which splits at spaces.
 suits_tests() {
     local probe status=0
-    [[ $1 =~ ^/[A-Za-z0-9/_.-]{1,32}$ ]] && probe=$(mktemp -p "$1" 2>/dev/null) || return 1
+    [[ $1 =~ ^/[A-Za-z0-9/_.-]{1,24}$ ]] && probe=$(mktemp -p "$1" 2>/dev/null) || return 1
     chmod u+x "$probe"
     [ -x "$probe" ] || status=1 # mounted noexec
     rm "$probe"
     return "$status"
+}
+
+# A killed program cannot remove its temporary files, so each run has its own directory, and removes it.
+use_own_tmpdir() {
+    TMPDIR=$(mktemp -d -p "$1" orlopXXXX)
+    chmod 1777 "$TMPDIR"
+    export TMPDIR
+    trap remove_own_tmpdir EXIT
+}
+
+remove_own_tmpdir() {
+    if [ -n "${KEEP:-}" ]; then
+        say "the tests' files are in $TMPDIR" >&2
+    else
+        find "$TMPDIR" -xdev -type d ! -perm -u=rwx -exec chmod u+rwx {} \; || true # rm reports what remains
+        rm -rf --one-file-system "$TMPDIR"
+    fi
 }
 
 # The proxies stay for downloads. testlib's environment() removes them for all other programs.
@@ -20,7 +37,7 @@ isolate_tests() {
     export no_proxy NO_PROXY=$no_proxy
     for directory in "${TMPDIR:-/tmp}" /tmp /var/tmp; do
         if suits_tests "$directory"; then
-            export TMPDIR=$directory
+            use_own_tmpdir "$directory"
             return
         fi
     done

@@ -11,7 +11,7 @@ import subprocess
 import tempfile
 from pathlib import Path
 
-from testlib import CACHE, expect, test
+from testlib import CACHE, FULL, expect, test
 from unchanged import Unchanged, compile_commands
 
 NEXT = "trixie"
@@ -96,7 +96,6 @@ def test_llhttp(root: Path) -> str:
     return ""
 
 
-@test
 def the_source_compiles_against_the_next_debian():
     root = headers()
     commands = [c for c in compile_commands(BUILD)
@@ -109,7 +108,11 @@ def the_source_compiles_against_the_next_debian():
     expect(not faults, "".join(faults))
 
 
-@test
 def the_http_reader_works_with_llhttp_of_the_next_debian():
     fault = test_llhttp(headers())
     expect(not fault, fault)
+
+
+if FULL:
+    test(the_source_compiles_against_the_next_debian)
+    test(the_http_reader_works_with_llhttp_of_the_next_debian)

@@ -4,7 +4,7 @@ from pathlib import Path
 from typing import Any
 
 from clang_tidy import CLANG_TIDY
-from testlib import BUILD, CACHE, ROOT, expect, fixture, folder, installed, python_tool, run, test
+from testlib import BUILD, CACHE, FULL, ROOT, expect, fixture, folder, installed, python_tool, run, test
 
 OLDER_FILES_AT = "d60e420"
 ALWAYS = ("client/python", "client/go", "client/rust", "tests/lib", ":!tests/lib/tools")
@@ -77,11 +77,18 @@ def uses_liborlop(package: Path) -> bool:
     return any(package.is_relative_to(Path(ROOT, module)) for module in ("client/go", "bench/interfaces/go"))
 
 
+def imports_kubernetes(package: Path) -> bool:
+    return any(package.is_relative_to(module) for pattern in ("controlplane*", "k3s")
+               for module in Path(ROOT, "tests/apps/kubernetes").glob(pattern))
+
+
 @test
 def go_vet():
-    """The modules in tests/lib/tools that only pin the versions of other people's programs have nothing to check."""
+    """The modules in tests/lib/tools that only pin the versions of other people's programs have nothing to check.
+
+    Vet compiles what a package imports, so only the full run has those that import Kubernetes."""
     packages = {Path(ROOT, name).parent for name in files_of(".go") if "//go:build tools" not in Path(ROOT, name).read_text()}
-    for package in sorted(packages):
+    for package in sorted(package for package in packages if FULL or not imports_kubernetes(package)):
         cgo = {"CGO_ENABLED": "1", "PKG_CONFIG_PATH": f"{BUILD}/meson-uninstalled"} if uses_liborlop(package) else {}
         lint(os.environ.get("GO", "go"), "vet", "-trimpath", KUBERNETES_FLAGS, ".", cwd=package, env=cgo)
 

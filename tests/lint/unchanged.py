@@ -9,8 +9,7 @@ import subprocess
 import time
 from pathlib import Path
 
-from testlib import CACHE, ROOT
-from testlib.runner import RELEASE_TIER
+from testlib import CACHE, FULL, ROOT
 
 KEPT_SECONDS = 30 * 24 * 3600  # after the last use
 
@@ -28,9 +27,9 @@ def name_and_content(build: str, file: str) -> bytes:
 
 
 def compile_commands(build: str | Path) -> list[dict[str, str]]:
-    """The mutants of the cluster simulator are a second copy of most of the server, which only the release tier builds."""
+    """The mutants of the cluster simulator are a second copy of most of the server, which only the full run builds."""
     rows = json.loads(Path(build, "compile_commands.json").read_text())
-    return [row for row in rows if RELEASE_TIER or not row["output"].startswith("tests/sim/cluster_sim_mutants.")]
+    return [row for row in rows if FULL or not row["output"].startswith("tests/sim/cluster_sim_mutants.")]
 
 
 def noted_inputs(build: str) -> dict[str, list[str]]:

@@ -166,11 +166,19 @@ unit_tests = [
 
 if criterion_dep.found()
     support_lib = static_library('support', 'support/leak_check.c', 'support/no_diff.c', include_directories: top_inc)
+    unit_programs = []
     foreach t : unit_tests
         name = fs.stem(t[0])
-        test(name, executable(name, t[0], link_whole: support_lib, dependencies: t[1] + [criterion_dep, test_lib_dep],
+        program = executable(name, t[0], link_whole: support_lib, dependencies: t[1] + [criterion_dep, test_lib_dep],
             c_args: ['-Wno-missing-prototypes', '-Wno-shadow', '-Wno-conversion'],
-            override_options: ['optimization=g']), # halves the time to compile them; the libraries stay optimised
-            suite: t[0].startswith('storage/') ? ['unit', 'storage'] : 'unit', timeout: 300, args: ['--jobs', '1'])
+            override_options: ['optimization=g']) # halves the time to compile them; the libraries stay optimised
+        suites = t[0].startswith('storage/') ? ['unit', 'storage'] : ['unit']
+        # These use no clock, socket or setting of the machine, so the part `unlike` leaves them out.
+        foreach folder : ['proto/', 'raft/', 'server/apply/', 'server/node/', 'storage/kv/', 'watch/']
+            suites += t[0].startswith(folder) ? 'core' : []
+        endforeach
+        test(name, program, suite: suites, timeout: 300, args: ['--jobs', '1'])
+        unit_programs += program
     endforeach
+    alias_target('unit-tests', unit_programs)
 endif

@@ -94,11 +94,6 @@ cached() {
     ) 9>"$1.lock"
 }
 
-need_micromamba() {
-    command -v micromamba >/dev/null ||
-        die "some build tools come from conda-forge: install micromamba (https://mamba.readthedocs.io), then try again"
-}
-
 # conda_install DIRECTORY PACKAGE...: for a function that `cached DIRECTORY` runs. The programs will be in DIRECTORY/env/bin.
 conda_install() {
     need_micromamba

@@ -203,9 +203,6 @@ func (r *runner) all() {
 		if !r.wants(c.name) || selfTest && c.only != nil { // what etcd does not do
 			continue
 		}
-		if r.report.Skips(c.name) {
-			continue
-		}
 		began := time.Now()
 		why := r.one(c)
 		r.report.Result(c.name, began, testlib.Holds(why == "", "%s", why))

@@ -2,7 +2,7 @@
 
 The command runs once, and the disks are copied whenever a sync has given the host other files. Each copy must boot as
 the host was before the command or as it was afterwards, and the repeated command must give the latter.
-CI boots three copies for each command, and --long all of them.
+The full run boots three copies for each command, and --long all of them.
 """
 import collections
 import glob

@@ -2,7 +2,7 @@
 import re
 from pathlib import Path
 
-from testlib import RELEASES, VERSIONS, add_test, cleanups, expect, expect_equal, folder, released, run, until
+from testlib import FULL, RELEASES, VERSIONS, add_test, cleanups, expect, expect_equal, folder, released, run, until
 from testlib.host import Host, form_cluster
 
 MANAGED_RELEASES = RELEASES[RELEASES.index(VERSIONS["0.6.0"]):]
@@ -81,7 +81,7 @@ def runs_and_recovers(release):
         a, b, c = unpacked(release)
         b.launch()
         expect_content(a.launch())
-        if release == RELEASES[-1]:
+        if FULL and release == RELEASES[-1]:  # the gate builds no release
             run_beside_and_go_back(a, b, c, released(release))
     a, b, _ = unpacked(release)
     recover(a)

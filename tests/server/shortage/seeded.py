@@ -48,5 +48,5 @@ def one_of_three(name):
 
 for fault in FAULTS:
     add_test(f"{fault}_alone", lambda f=fault: alone(f))
-# CI takes one kind, and each other seed one of its own.
+# The fixed seed takes one kind, and each other seed one of its own.
 add_test("one_member_of_three", lambda: one_of_three(random.choice(list(FAULTS)) if "SEED" in os.environ or LONG else "permission"))

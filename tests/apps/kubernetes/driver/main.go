@@ -147,7 +147,7 @@ func main() {
 	flag.StringVar(&options.clients, "clients", "", "folder with etcdctl")
 	flag.StringVar(&options.tests, "tests", "", "folder of these tests")
 	flag.BoolVar(&options.long, "long", false, "everything, on both versions of Kubernetes")
-	flag.BoolVar(&options.keep, "keep", false, "keep the logs and data also when nothing failed")
+	flag.BoolVar(&options.keep, "keep", false, "keep the logs and data")
 	flag.Parse()
 	options.names = flag.Args()
 
@@ -168,12 +168,10 @@ func runAll() int {
 	}
 	r := &report{Report: suite.Report{Part: "kubernetes"}, dir: dir}
 	for _, g := range groups {
-		if !r.Skips(g.name) {
-			r.runGroup(g)
-		}
+		r.runGroup(g)
 	}
 	for _, one := range alone {
-		if selected(one.name) && (one.short || options.long || slices.Contains(options.names, one.name)) && !r.Skips(one.name) {
+		if selected(one.name) && (one.short || options.long || slices.Contains(options.names, one.name)) {
 			r.runTest(one.name, one, nil)
 		}
 	}
@@ -181,7 +179,7 @@ func runAll() int {
 	if passed+failed == 0 {
 		fmt.Printf("kubernetes: no test is named %s\n", strings.Join(options.names, " or "))
 	}
-	if failed == 0 && !options.keep {
+	if !options.keep {
 		os.RemoveAll(dir)
 	} else {
 		fmt.Printf("kubernetes: logs and data are in %s\n", dir)

@@ -45,9 +45,8 @@ func Seed() uint64 {
 func Run[S any](part string, s S, tests []Test[S]) int {
 	report := Report{Part: part}
 	for _, t := range selected(tests) {
-		if began := time.Now(); !report.Skips(t.Name) {
-			report.Result(t.Name, began, t.Run(s))
-		}
+		began := time.Now()
+		report.Result(t.Name, began, t.Run(s))
 	}
 	return report.Finish()
 }
@@ -66,9 +65,16 @@ func RunParallel[S any](part string, s S, tests []Test[S], limit int) int {
 
 func isFlag(argument string) bool { return strings.HasPrefix(argument, "--") }
 
+// selected has a test that fails for each name that no test has.
 func selected[S any](tests []Test[S]) []Test[S] {
 	names := slices.DeleteFunc(slices.Clone(os.Args[1:]), isFlag)
-	return slices.DeleteFunc(slices.Clone(tests), func(t Test[S]) bool { return len(names) > 0 && !slices.Contains(names, t.Name) })
+	found := slices.DeleteFunc(slices.Clone(tests), func(t Test[S]) bool { return len(names) > 0 && !slices.Contains(names, t.Name) })
+	for _, name := range names {
+		if !slices.ContainsFunc(found, func(t Test[S]) bool { return t.Name == name }) {
+			found = append(found, Test[S]{name, func(S) error { return errors.New("there is no such test") }})
+		}
+	}
+	return found
 }
 
 // cpuTime is that of this process, and of the children that have ended.
@@ -88,15 +94,6 @@ type Report struct {
 	mu             sync.Mutex
 	passed, failed int
 	cpu            time.Duration // at the last result
-}
-
-// Skips says whether this run leaves a test to the release tier, and prints that.
-func (r *Report) Skips(name string) bool {
-	skips := slices.Contains(strings.Fields(os.Getenv("SKIPPED_TESTS")), name)
-	if skips {
-		fmt.Printf("skip %s: release tier; name it, or set RELEASE_TIER=1\n", name)
-	}
-	return skips
 }
 
 // Result records one test.

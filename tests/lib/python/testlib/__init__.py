@@ -18,7 +18,7 @@ from .ports import free_port, free_ports, listens
 from .programs import BUILD, CLIENTS, ETCD, ETCDCTL, ETCDUTL, ORLOP, ORLOPCTL, ORLOPUTL, ROOT, attempt, finish, preloaded, run, spawn
 from .proxy import PeerProxy
 from .releases import CACHE, RELEASES, VERSIONS, old_etcd, released
-from .runner import LONG, Failed, add_test, at_end, cleanups, expect, expect_equal, fixture, folder, main, skip, test
+from .runner import FULL, LONG, Failed, add_test, at_end, cleanups, expect, expect_equal, fixture, folder, main, skip, test
 from .s3 import start_s3
 from .server import Server, ended, started
 from .standalone import client_url, etcdctl, port_of, urls

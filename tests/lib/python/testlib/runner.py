@@ -23,9 +23,7 @@ from .logs import Logs, keep
 from .slots import allowed_tests
 
 LONG = "--long" in sys.argv
-RELEASE_TIER = bool(os.environ.get("RELEASE_TIER"))
-SKIPPED_TESTS = os.environ.get("SKIPPED_TESTS", "").split()
-WHY_SKIPPED = "release tier; name it, or set RELEASE_TIER=1"
+FULL = "--full" in sys.argv  # from the column `flags` of tests/parts
 TESTS: dict[str, Callable[[], None]] = {}
 _SKIPPED_STATUS = 77
 
@@ -147,8 +145,6 @@ def _failure_of(name: str, part: Path) -> str | None:
     global _io_threads
     if name not in TESTS:
         return "there is no such test"
-    if name in SKIPPED_TESTS:
-        skip(WHY_SKIPPED)
     random.seed(None if LONG else name + os.environ.get("SEED", ""))
     _io_threads = itertools.cycle((3, 1) if zlib.crc32(name.encode()) % 2 else (1, 3))
     try:
@@ -221,6 +217,12 @@ def _run_in_children(names: list[str], part: Path, parallel: int) -> list[bool |
     return results
 
 
+def _named_by(word: str) -> list[str]:
+    """A test's name, or FILE.py for all tests of that file. A word that names nothing becomes a test that fails."""
+    of_file = [name for name, function in TESTS.items() if f"{getattr(function, 'func', function).__module__}.py" == word]
+    return of_file or [word]
+
+
 def main(run_script: str, parallel: int = 1) -> NoReturn:
     """Imports every module beside `run_script`, then runs the tests named on the command line, or all of them.
 
@@ -232,7 +234,7 @@ def main(run_script: str, parallel: int = 1) -> NoReturn:
     for module in sorted(part.glob("*.py")):
         if not os.access(module, os.X_OK):  # an executable one is a program that a test runs
             importlib.import_module(module.stem)
-    names = [a for a in sys.argv[1:] if not a.startswith("--")] or list(TESTS)
+    names = [name for word in sys.argv[1:] if not word.startswith("--") for name in _named_by(word)] or list(TESTS)
     if parallel > 1 and len(names) > 1:
         results = _run_in_children(names, part, parallel)
     else:
