@@ -52,6 +52,9 @@ jobs:
           path: dist
           if-no-files-found: error
 
+  full-run:
+    uses: ./.github/workflows/full.yml
+
   k3s:
     needs: build
     uses: ./.github/workflows/k3s.yml
@@ -59,9 +62,9 @@ jobs:
       artifact: release
 
   publish:
-    needs: [build, k3s]
+    needs: [build, full-run, k3s]
     # Without a condition, the job that k3s skips could skip this one too.
-    if: ${{ !cancelled() && needs.build.result == 'success' && needs.k3s.result == 'success' }}
+    if: ${{ !cancelled() && needs.build.result == 'success' && needs.full-run.result == 'success' && needs.k3s.result == 'success' }}
     runs-on: ubuntu-24.04
     timeout-minutes: 20
     permissions:

@@ -1,4 +1,4 @@
-# A pull request gets the quick tests and the linters. main gets the tier `ci`, in one job for each build; tests/parts lists the tiers.
+# The gate, for each pull request and for main. tests/README.md says what it has.
 name: test
 
 on:
@@ -19,12 +19,8 @@ defaults:
 
 jobs:
   test:
-    strategy:
-      fail-fast: false
-      matrix:
-        build: ${{ fromJSON(github.event_name == 'push' && '["release", "asan", "bundled", "tsan"]' || '["release"]') }}
     runs-on: ubuntu-24.04
-    timeout-minutes: 240
+    timeout-minutes: 60
     container:
       image: debian:13
       options: --privileged --init # tests create namespaces and mounts, and leave orphans to process 1
@@ -49,31 +45,29 @@ jobs:
           apt-get install -y --no-install-recommends rustup
           rustup toolchain install 1.100 --profile minimal --component clippy
           rustup default 1.100
+      - uses: mamba-org/setup-micromamba@v3
+        with:
+          init-shell: none
       - uses: actions/cache@v6
         with:
           path: |
             ~/.cache/ccache
             ~/.cache/go-build
-          key: compilers-${{ matrix.build }}-${{ github.sha }}
-          restore-keys: compilers-${{ matrix.build }}-
-      - uses: actions/cache@v6 # the pinned programs, the last release and RocksDB; without restore-keys, so that outdated ones are dropped
+            ~/.cache/orlop/unchanged-lint
+          key: compilers-${{ github.sha }}
+          restore-keys: compilers-
+      - uses: actions/cache@v6 # etcd and the linters; without restore-keys, so that outdated ones are dropped
         with:
-          path: ~/.cache/orlop
-          key: orlop-${{ matrix.build }}-${{ hashFiles('tests/**/go.sum', 'docs/reference/compatibility.md', 'deploy/*.sh', 'deploy/package/lib/**') }}
-      - name: Quick tests
-        if: github.event_name == 'pull_request'
-        run: ./dev test
-      - name: Linters
-        if: ${{ !cancelled() && github.event_name == 'pull_request' }}
-        run: ./dev test lint
-      - name: The parts of CI that use this build
-        if: github.event_name == 'push'
-        run: |
-          awk -F ' *[|] *' '$2 ~ /^(quick|ci)$/ && $6 == "${{ matrix.build }}" { print $1 }' tests/parts | xargs ./dev test
+          path: |
+            ~/.cache/orlop/*
+            !~/.cache/orlop/unchanged-lint
+          key: orlop-${{ hashFiles('tests/**/go.sum', 'tests/lib/python/testlib/tools.py', 'tests/lint/languages.py', 'deploy/*.sh') }}
+      - name: Run the gate
+        run: .ci/run
       - name: Keep the logs of failed tests
         if: failure()
         uses: actions/upload-artifact@v7
         with:
-          name: failed-tests-${{ matrix.build }}
+          name: failed-tests
           path: build/failed-tests
           if-no-files-found: ignore
