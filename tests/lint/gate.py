@@ -8,7 +8,7 @@ NAMES_MAX = 100
 WHOLE_PARTS = {"unit", "lint", "conformance", "sim", "sanitizers", "fuzz"}
 WHOLE_FILES = {("compat", "stored_data.py"), ("compat", "early_files.py"), ("compat", "managed_cluster.py"),
                ("docs", "structure.py"), ("docs", "released_links.py")}
-ON_ASAN = {"sanitizers", "fuzz"}
+OTHER_BUILDS = {"sanitizers": "asan", "fuzz": "asan"}
 PROGRAMS = {"go", "cargo", "python", "npm", "micromamba", "etcd"}
 
 
@@ -44,6 +44,6 @@ def the_gate_names_at_most_100_process_tests():
 def the_gate_has_its_parts_two_builds_and_only_etcd():
     rows = gate_rows()
     expect_equal({row["part"] for row in rows if not row["part"].endswith(".gate")}, WHOLE_PARTS, "the parts that run whole")
-    expect_equal({row["part"]: row["build"] for row in rows if row["build"] != "release"}, dict.fromkeys(ON_ASAN, "asan"), "the other builds")
+    expect_equal({row["part"]: row["build"] for row in rows if row["build"] != "release"}, OTHER_BUILDS, "the other builds")
     expect_equal({name for row in rows for name in row["programs"].split()} - PROGRAMS, set(), "further programs")
     expect_equal([row["part"] for row in rows if "--full" in row["flags"] or "debootstrap" in row["packages"]], [], "costly parts")

@@ -30,7 +30,7 @@ class Clone:
         self.env = {"NOTES": str(self.notes), "ORLOP_CACHE": folder(), "SEED": "", "KEEP": ""}
         run("cp", "-r", "--parents", "dev", ".ci", "deploy", "tests/lib", self.root, cwd=ROOT)
         files = {"meson.build": "project('small', 'c')\nexecutable('orlop', 'main.c')\n", "main.c": "int main(void) { return 0; }\n",
-                 "meson_options.txt": "option('tests', type: 'feature')\n", ".gitignore": "/build\n", "docs/page.md": "text\n",
+                 "meson_options.txt": "option('tests', type: 'feature')\n", ".gitignore": "/build\n", "docs/Page.md": "text\n",
                  "tests/parts": PARTS, "tests/gate": "third one_test\n"}
         for name, text in (files | {f"tests/group/{part}/run": RUNNER for part in [*ALL, "by_name"]}).items():
             (self.root / name).parent.mkdir(parents=True, exist_ok=True)
@@ -62,13 +62,13 @@ def the_full_run_repeats_only_what_a_change_concerns():
     clone.expect_runs("all", ALL)
     expect_equal(clone.expect_runs("all --status", []), "", "the status after a pass")
     clone.expect_runs("all", [])
-    for name, parts in {"docs/page.md": ["second"], "tests/group/first/new": ["first", "third"], "tests/group/third/new": ["third"],
+    for name, parts in {"docs/Page.md": ["second"], "tests/group/first/new": ["first", "third"], "tests/group/third/new": ["third"],
                         "tests/group/by_name/new": [], "tests/lib/new": ALL, "new.c": ALL}.items():
         before = (clone.root / name).read_text() if (clone.root / name).exists() else None
         (clone.root / name).write_text("changed\n")
         expect_equal(clone.lacking(), parts, f"the parts that {name} concerns")
         (clone.root / name).write_text(before) if before else (clone.root / name).unlink()
-    (clone.root / "docs/page.md").write_text("changed\n")
+    (clone.root / "docs/Page.md").write_text("changed\n")
     clone.expect_runs("all", ["second"])
 
 
