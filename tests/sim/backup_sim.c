@@ -16,7 +16,6 @@
  * second half of B4 do not apply. */
 #include <assert.h>
 #include <inttypes.h>
-#include <setjmp.h>
 #include <stdio.h>
 
 #include "base/min.h"
@@ -25,7 +24,7 @@
 #include "server/backup/copy.h"
 #include "server/backup/fetch.h"
 #include "server/backup/notes.h"
-#include "tests/sim/seeds.h"
+#include "tests/sim/small_sim.h"
 #include "tests/unit/support/backup_target_memory.h"
 
 enum {
@@ -80,7 +79,7 @@ struct snapshot {
 };
 
 struct sim {
-    struct tape tape;
+    struct tape *tape;
     struct seeds_totals *totals;
     struct memory_target *target;
     uint64_t round_trip_ms, ms_per_entry; /* of the link to it */
@@ -96,26 +95,14 @@ struct sim {
     bool has_snapshots, has_forked;
     uint64_t watch_until_ms, abandoned_state; /* the newest state that the target had at the last rollback */
     bool is_idle, loses_responses, tracing;
-    const char *failure;
-    char reason[1024];
-    jmp_buf failed;
 };
 
 #define EACH_MEMBER(m, s) for (struct member *m = (s)->members; m < (s)->members + (s)->member_count; m++)
 #define EACH_WRITER(w, m) for (struct backup_writer **w = (m)->writers; w < (m)->writers + TWINS && *w != NULL; w++)
 
-__attribute__((noreturn)) static void fail(void *run, const char *check, const char *why)
-{
-    struct sim *s = run;
-
-    s->failure = check;
-    snprintf(s->reason, sizeof s->reason, "%s", why);
-    longjmp(s->failed, 1);
-}
-
 static uint32_t draw(struct sim *s, uint32_t bound)
 {
-    return tape_draw(&s->tape, TAPE_FAULT, bound);
+    return tape_draw(s->tape, TAPE_FAULT, bound);
 }
 
 static bool about_every(struct sim *s, uint32_t ms)
@@ -747,83 +734,50 @@ static void simulate(struct sim *s, uint64_t seconds)
     s->totals->virtual_us += s->now_ms * 1000;
 }
 
-/* --- for seeds.h -------------------------------------------------------------------------------------------------- */
+/* --- for small_sim.h ---------------------------------------------------------------------------------------------- */
 
-static void *open_run(const struct seeds_attempt *a, struct seeds_totals *totals)
+static struct sim *open_run(const struct seeds_attempt *a, struct tape *tape, struct seeds_totals *totals)
 {
     struct sim *s = mem_zalloc(sizeof *s);
 
     s->totals = totals;
     s->tracing = a->trace_all;
     s->target = memory_target_new();
-    tape_init(&s->tape, a->seed, a->replay, a->recording);
+    s->tape = tape;
     return s;
 }
 
-static bool run(void *run, uint64_t seconds)
+static uint64_t hash(const struct sim *s)
 {
-    if (setjmp(((struct sim *)run)->failed) != 0)
-        return false;
-    simulate(run, seconds);
-    return true;
+    return s->committed << 32 ^ s->target->puts;
 }
 
-static void end(void *run, struct seeds_end *out)
+static void print_options(const struct sim *s)
 {
-    const struct sim *s = run;
-
-    *out = (struct seeds_end){s->failure, s->reason, s->committed << 32 ^ s->target->puts, &s->tape, NULL, 0, 1};
-}
-
-static void print_options(const void *run)
-{
-    const struct sim *s = run;
-
     printf("members %" PRIu32 ", at %" PRIu64 " ms\n", s->member_count, s->now_ms);
 }
 
-static void close_run(void *run, bool ok)
+static void close_run(struct sim *s, bool ok)
 {
-    struct sim *s = run;
-
     for (size_t i = 0; ok && i < s->member_count; i++)
         free_writers(&s->members[i]);
     if (ok && s->snapshot.of != NULL)
         free_writers(&s->snapshot.member);
     memory_close(&s->target->base);
-    tape_deinit(&s->tape);
     mem_free(s);
 }
 
-enum mutant mutant_on;
+static const struct seeds_mutant mutants[] = {BACKUP_MUTANTS(SEEDS_MUTANT)};
 
-#define ROW(id, what)    {.name = #id, .text = (what)},
-#define NUMBER(id, what) MUTANT_##id,
-static const struct seeds_mutant mutants[] = {{.name = "NONE", .text = "the backup as it is"}, BACKUP_MUTANTS(ROW)};
-
-static void switch_on(size_t mutant)
-{
-    static const enum mutant numbers[] = {MUTANT_NONE, BACKUP_MUTANTS(NUMBER)};
-
-    mutant_on = numbers[mutant];
-}
-
-int main(int argc, char **argv)
-{
-    return seeds_main(&(struct seeds_simulator){.name = "backup_sim",
-                                                .work = "steps",
-                                                .seconds = 300,
-                                                .hang_seconds = 60,
-                                                .cover = cover,
-                                                .cover_count = ARRAY_LEN(cover),
-                                                .mutants = mutants,
-                                                .mutant_count = ARRAY_LEN(mutants),
-                                                .switch_on = switch_on,
-                                                .open = open_run,
-                                                .run = run,
-                                                .fail = fail,
-                                                .end = end,
-                                                .print_options = print_options,
-                                                .close = close_run},
-                      argc, argv);
-}
+const struct small_sim small_sim = {.name = "backup_sim",
+                                    .work = "steps",
+                                    .seconds = 300,
+                                    .cover = cover,
+                                    .cover_count = ARRAY_LEN(cover),
+                                    .mutants = mutants,
+                                    .mutant_count = ARRAY_LEN(mutants),
+                                    .open = open_run,
+                                    .simulate = simulate,
+                                    .hash = hash,
+                                    .print_options = print_options,
+                                    .close = close_run};

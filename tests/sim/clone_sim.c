@@ -6,13 +6,12 @@
  * At the end the URL leads to one host, which must take part; or to none, while only one host runs.
  * Writes of the log take no time here. raft_sim covers them. */
 #include <inttypes.h>
-#include <setjmp.h>
 #include <stdio.h>
 
 #include "base/mem.h"
 #include "base/mutant.h"
 #include "raft/admission.h"
-#include "tests/sim/seeds.h"
+#include "tests/sim/small_sim.h"
 
 enum { HOSTS_MAX = 6, LOG_MAX = 2048, PACKETS_MAX = 1024, TICK_MS = 20, HEAL_MS = 60000, CLONED_ID = 1, NOWHERE = -1 };
 enum { COVER_REFUSED, COVER_FENCED, COVER_MOVED };
@@ -41,7 +40,7 @@ struct packet {
 };
 
 struct sim {
-    struct tape tape;
+    struct tape *tape;
     struct seeds_totals *totals;
     struct host hosts[HOSTS_MAX]; /* by ID; 0 is the spare host */
     bool cut[HOSTS_MAX][HOSTS_MAX], url_changes, tracing;
@@ -50,24 +49,13 @@ struct sim {
     uint32_t voters;
     uint64_t now_ms, runs;
     uint64_t committed[LOG_MAX], commit; /* the term of each entry */
-    const char *failure, *reason;
-    jmp_buf failed;
 };
 
 #define EACH_HOST(h, s) for (struct host *h = (s)->hosts; h <= (s)->hosts + (s)->voters; h++)
 
-__attribute__((noreturn)) static void fail(void *run, const char *check, const char *why)
-{
-    struct sim *s = run;
-
-    s->failure = check;
-    s->reason = why;
-    longjmp(s->failed, 1);
-}
-
 static uint32_t draw(struct sim *s, uint32_t bound)
 {
-    return tape_draw(&s->tape, TAPE_FAULT, bound);
+    return tape_draw(s->tape, TAPE_FAULT, bound);
 }
 
 static bool reaches(const struct sim *s, const struct host *a, const struct host *b)
@@ -409,80 +397,46 @@ static void simulate(struct sim *s, uint64_t seconds)
 
 /* --- the program --- */
 
-static void *open_run(const struct seeds_attempt *a, struct seeds_totals *totals)
+static struct sim *open_run(const struct seeds_attempt *a, struct tape *tape, struct seeds_totals *totals)
 {
     struct sim *s = mem_zalloc(sizeof *s);
 
     s->totals = totals;
     s->tracing = a->trace_all;
-    tape_init(&s->tape, a->seed, a->replay, a->recording);
+    s->tape = tape;
     return s;
 }
 
-static bool run(void *run, uint64_t seconds)
+static uint64_t hash(const struct sim *s)
 {
-    if (setjmp(((struct sim *)run)->failed) != 0)
-        return false;
-    simulate(run, seconds);
-    return true;
+    return s->now_ms << 32 ^ s->runs << 16 ^ s->commit;
 }
 
-static void end(void *run, struct seeds_end *out)
+static void print_options(const struct sim *s)
 {
-    const struct sim *s = run;
-
-    *out = (struct seeds_end){s->failure, s->reason, s->now_ms << 32 ^ s->runs << 16 ^ s->commit, &s->tape, NULL, 0, 1};
-}
-
-static void print_options(const void *run)
-{
-    const struct sim *s = run;
-
     printf("voters %" PRIu32 ", URL changes %d, at %" PRIu64 " ms\n", s->voters, s->url_changes, s->now_ms);
 }
 
-static void close_run(void *run, bool ok)
+static void close_run(struct sim *s, bool ok)
 {
-    struct sim *s = run;
-
     for (size_t i = 0; ok && i < s->packet_count; i++)
         raft_message_deinit(&s->packets[i].message);
     EACH_HOST(h, s)
         stop(h);
-    tape_deinit(&s->tape);
     mem_free(s);
 }
 
-enum mutant mutant_on;
+static const struct seeds_mutant mutants[] = {CLONE_MUTANTS(SEEDS_MUTANT)};
 
-#define ROW(name, text)    {#name, text, false, false, SEEDS_NO_IMAGES, 0},
-#define NUMBER(name, text) MUTANT_##name,
-static const struct seeds_mutant mutants[] = {{"NONE", "admission as it is", false, false, SEEDS_NO_IMAGES, 0},
-                                              CLONE_MUTANTS(ROW)};
-
-static void switch_on(size_t mutant)
-{
-    static const enum mutant numbers[] = {MUTANT_NONE, CLONE_MUTANTS(NUMBER)};
-
-    mutant_on = numbers[mutant];
-}
-
-int main(int argc, char **argv)
-{
-    return seeds_main(&(struct seeds_simulator){.name = "clone_sim",
-                                                .work = "steps",
-                                                .seconds = 20,
-                                                .hang_seconds = 60,
-                                                .cover = cover,
-                                                .cover_count = ARRAY_LEN(cover),
-                                                .mutants = mutants,
-                                                .mutant_count = ARRAY_LEN(mutants),
-                                                .switch_on = switch_on,
-                                                .open = open_run,
-                                                .run = run,
-                                                .fail = fail,
-                                                .end = end,
-                                                .print_options = print_options,
-                                                .close = close_run},
-                      argc, argv);
-}
+const struct small_sim small_sim = {.name = "clone_sim",
+                                    .work = "steps",
+                                    .seconds = 20,
+                                    .cover = cover,
+                                    .cover_count = ARRAY_LEN(cover),
+                                    .mutants = mutants,
+                                    .mutant_count = ARRAY_LEN(mutants),
+                                    .open = open_run,
+                                    .simulate = simulate,
+                                    .hash = hash,
+                                    .print_options = print_options,
+                                    .close = close_run};

@@ -11,8 +11,6 @@ static const char *const cover[] = {
 static_assert(ARRAY_LEN(cover) <= SEEDS_COVER_MAX, "they are counted there");
 
 #ifdef MUTATIONS
-enum mutant mutant_on;
-
 /* With a witness, the kind of images, and a seed. After a change to the simulator, --mutation NAME finds a new one. */
 #define CATCH_LATER_MEMBER_UNTRUSTED true, SEEDS_IMAGES, 100131
 #define CATCH_REMOVED_VOTER_AWAITED  true, SEEDS_IMAGES, 201750
@@ -21,19 +19,16 @@ enum mutant mutant_on;
 #define CATCH_NEW_WITNESS_IGNORED    true, SEEDS_IMAGES, 21
 
 /* By the modes that catch them. */
-#define ROW_ANY(name, text)      {#name, text, false, false, SEEDS_NO_IMAGES, 0},
-#define ROW_LIVENESS(name, text) {#name, text, true, false, SEEDS_NO_IMAGES, 0},
-#define ROW_WITNESS(name, text)  {#name, text, false, true, SEEDS_NO_IMAGES, 0},
-#define ROW_BOTH(name, text)     {#name, text, true, true, SEEDS_NO_IMAGES, 0},
-#define ROW_RESTORES(name, text) {#name, text, false, false, SEEDS_RESTORES, 0},
-#define ROW_RARE(name, text)     {#name, text, false, CATCH_##name},
-#define NUMBER(name, text)       MUTANT_##name,
+#define ROW_LIVENESS(name, text) {#name, text, MUTANT_##name, true, false, SEEDS_NO_IMAGES, 0},
+#define ROW_WITNESS(name, text)  {#name, text, MUTANT_##name, false, true, SEEDS_NO_IMAGES, 0},
+#define ROW_BOTH(name, text)     {#name, text, MUTANT_##name, true, true, SEEDS_NO_IMAGES, 0},
+#define ROW_RESTORES(name, text) {#name, text, MUTANT_##name, false, false, SEEDS_RESTORES, 0},
+#define ROW_RARE(name, text)     {#name, text, MUTANT_##name, false, CATCH_##name},
 /* clang-format off */
 static const struct seeds_mutant mutants[] = {
-    {"NONE", "the members as they are", false, false, SEEDS_NO_IMAGES, 0},
-    MEMBER_MUTANTS(ROW_ANY)
-    JOIN_MUTANTS(ROW_ANY)
-    RESET_MUTANTS(ROW_ANY)
+    MEMBER_MUTANTS(SEEDS_MUTANT)
+    JOIN_MUTANTS(SEEDS_MUTANT)
+    RESET_MUTANTS(SEEDS_MUTANT)
     LIVENESS_MUTANTS(ROW_LIVENESS)
     WITNESS_MEMBER_MUTANTS(ROW_WITNESS)
     WITNESS_LIVENESS_MUTANTS(ROW_BOTH)
@@ -41,32 +36,11 @@ static const struct seeds_mutant mutants[] = {
     LINEAGE_MUTANTS(ROW_RESTORES)
     IMAGE_MUTANTS(ROW_RESTORES)
     RARE_IMAGE_MUTANTS(ROW_RARE)
-    {"IMAGE_PULSE_IGNORED", "the witness elects a restored image", false, true, SEEDS_RESTORES, 0},
-    {"IMAGE_NOT_FENCED", "a restored image counts at once", false, false, SEEDS_RESTORES, 0},
-    {"CLONE_NOT_FENCED", "a clone counts at once", false, false, SEEDS_CLONES, 0},
-};
-static const enum mutant numbers[] = {
-    MUTANT_NONE,
-    MEMBER_MUTANTS(NUMBER)
-    JOIN_MUTANTS(NUMBER)
-    RESET_MUTANTS(NUMBER)
-    LIVENESS_MUTANTS(NUMBER)
-    WITNESS_MEMBER_MUTANTS(NUMBER)
-    WITNESS_LIVENESS_MUTANTS(NUMBER)
-    ROLLBACK_MUTANTS(NUMBER)
-    LINEAGE_MUTANTS(NUMBER)
-    IMAGE_MUTANTS(NUMBER)
-    RARE_IMAGE_MUTANTS(NUMBER)
-    MUTANT_PULSE_IGNORED,
-    MUTANT_PREDECESSOR_NOT_FENCED,
-    MUTANT_PREDECESSOR_NOT_FENCED,
+    {"IMAGE_PULSE_IGNORED", "the witness elects a restored image", MUTANT_PULSE_IGNORED, false, true, SEEDS_RESTORES, 0},
+    {"IMAGE_NOT_FENCED", "a restored image counts at once", MUTANT_PREDECESSOR_NOT_FENCED, false, false, SEEDS_RESTORES, 0},
+    {"CLONE_NOT_FENCED", "a clone counts at once", MUTANT_PREDECESSOR_NOT_FENCED, false, false, SEEDS_CLONES, 0},
 };
 /* clang-format on */
-
-static void switch_on(size_t mutant)
-{
-    mutant_on = numbers[mutant];
-}
 #endif
 
 static void *open_run(const struct seeds_attempt *a, struct seeds_totals *totals)
@@ -131,7 +105,6 @@ int main(int argc, char **argv)
 #ifdef MUTATIONS
                                                 .mutants = mutants,
                                                 .mutant_count = ARRAY_LEN(mutants),
-                                                .switch_on = switch_on,
 #endif
                                                 .open = open_run,
                                                 .run = run,

@@ -15,11 +15,13 @@ raft_sim_mutants = executable('raft_sim_mutants', raft_sim_sources, raft_sources
 test('raft_sim', raft_sim, suite: 'sim', args: ['--seeds', '30'], timeout: 600)
 test('raft_sim_witness', raft_sim, suite: 'sim', args: ['--witness', '--seeds', '20'], timeout: 600)
 
-backup_sim = executable('backup_sim', 'backup_sim.c', 'seeds.c', 'tape.c', backup_mutant_sources, c_args: '-DMUTATIONS',
+small_sim_sources = files('seeds.c', 'small_sim.c', 'tape.c')
+
+backup_sim = executable('backup_sim', 'backup_sim.c', small_sim_sources, backup_mutant_sources, c_args: '-DMUTATIONS',
     dependencies: backup_dep)
 test('backup_sim', backup_sim, suite: 'sim', args: ['--seeds', '4'], timeout: 600)
 
-clone_sim = executable('clone_sim', 'clone_sim.c', 'seeds.c', 'tape.c', raft_sources, c_args: '-DMUTATIONS',
+clone_sim = executable('clone_sim', 'clone_sim.c', small_sim_sources, raft_sources, c_args: '-DMUTATIONS',
     dependencies: [base_dep, proto_dep])
 test('clone_sim', clone_sim, suite: 'sim', args: ['--seeds', '30'], timeout: 600)
 
@@ -28,7 +30,7 @@ ttl_mutant_sources = files('../../server/apply/applier.c', '../../server/apply/c
     '../../server/node/lessor_rows.c', '../../server/node/node_clocks.c', '../../server/node/node_request.c',
     '../../server/apply/applier_member.c', '../../server/node/node_checkpoint.c', '../../server/node/node_expiry.c', '../../server/node/node_key_leases.c',
     '../../server/node/node_lease.c', '../../server/node/node_put_ttl.c')
-ttl_mutants = static_library('ttl_mutants', 'ttl_member.c', 'seeds.c', 'tape.c', ttl_mutant_sources, c_args: '-DMUTATIONS',
+ttl_mutants = static_library('ttl_mutants', 'ttl_member.c', small_sim_sources, ttl_mutant_sources, c_args: '-DMUTATIONS',
     dependencies: [node_dep, fake_dep])
 ttl_sim = executable('ttl_sim', 'ttl_sim.c', c_args: '-DMUTATIONS', link_whole: ttl_mutants, dependencies: [node_dep, fake_dep])
 test('ttl_sim', ttl_sim, suite: 'sim', args: ['--seeds', '20'], timeout: 600)
@@ -36,7 +38,7 @@ ttl_cluster_sim = executable('ttl_cluster_sim', 'ttl_cluster_sim.c', 'ttl_cluste
     link_whole: ttl_mutants, dependencies: [node_dep, fake_dep])
 test('ttl_cluster_sim', ttl_cluster_sim, suite: 'sim', args: ['--seeds', '2'], timeout: 600)
 
-rise_sim = executable('rise_sim', 'rise_sim.c', 'seeds.c', 'tape.c', '../../server/node/node_rise.c', c_args: '-DMUTATIONS',
+rise_sim = executable('rise_sim', 'rise_sim.c', 'ttl_member.c', small_sim_sources, '../../server/node/node_rise.c', c_args: '-DMUTATIONS',
     dependencies: [builder_dep, fake_dep])
 test('rise_sim', rise_sim, suite: 'sim', args: ['--seeds', '4'], timeout: 600)
 

@@ -15,29 +15,8 @@ static const char *const cover[] = {
 static_assert(ARRAY_LEN(cover) <= SEEDS_COVER_MAX, "they are counted there");
 
 #ifdef MUTATIONS
-enum mutant mutant_on;
-
-/* By the modes that catch them. */
-#define ROW_ANY(name, text)     {#name, text, false, false, SEEDS_NO_IMAGES, 0},
-#define ROW_WITNESS(name, text) {#name, text, false, true, SEEDS_NO_IMAGES, 0},
-#define NUMBER(name, text)      MUTANT_##name,
-/* clang-format off */
-static const struct seeds_mutant mutants[] = {
-    {"NONE", "raft as it is", false, false, SEEDS_NO_IMAGES, 0},
-    RAFT_MUTANTS(ROW_ANY)
-    WITNESS_RAFT_MUTANTS(ROW_WITNESS)
-};
-static const enum mutant numbers[] = {
-    MUTANT_NONE,
-    RAFT_MUTANTS(NUMBER)
-    WITNESS_RAFT_MUTANTS(NUMBER)
-};
-/* clang-format on */
-
-static void switch_on(size_t mutant)
-{
-    mutant_on = numbers[mutant];
-}
+#define ROW_WITNESS(name, text) {#name, text, MUTANT_##name, false, true, SEEDS_NO_IMAGES, 0},
+static const struct seeds_mutant mutants[] = {RAFT_MUTANTS(SEEDS_MUTANT) WITNESS_RAFT_MUTANTS(ROW_WITNESS)};
 #endif
 
 static void *open_run(const struct seeds_attempt *a, struct seeds_totals *totals)
@@ -110,7 +89,6 @@ int main(int argc, char **argv)
 #ifdef MUTATIONS
                                                 .mutants = mutants,
                                                 .mutant_count = ARRAY_LEN(mutants),
-                                                .switch_on = switch_on,
 #endif
                                                 .open = open_run,
                                                 .run = run,

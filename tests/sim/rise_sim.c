@@ -9,7 +9,6 @@
  *
  * The command line is that of seeds.h. */
 #include <inttypes.h>
-#include <setjmp.h>
 #include <stdio.h>
 
 #include "base/mem.h"
@@ -17,28 +16,20 @@
 #include "base/revision_raise.h"
 #include "base/version.h"
 #include "server/builder/first_state.h"
-#include "server/node/boot.h"
 #include "tests/lib/fake/disk_memory.h"
-#include "tests/lib/fake/memory_backend.h"
-#include "tests/sim/seeds.h"
+#include "tests/sim/small_sim.h"
+#include "tests/sim/ttl_member.h"
 
 enum { MEMBERS = 3, PACKETS_MAX = 1024, ASKS_MAX = 64, TICK_MS = 20, HEAL_MS = 60000, WRITES_MAX = 20 };
+enum { SEGMENT_BYTES = 64 << 10 };
 enum { COVER_CUT_RISE, COVER_CUT_SERVING, COVER_WRITE };
 static const char *const cover[] = {"leaders that lost power in their rise", "ready members that lost power", "writes"};
 
 static const uint64_t epoch_ms = ((uint64_t)ORLOP_RELEASE_UNIX_S + 3600) * 1000;
-static const char *const urls[MEMBERS] = {"http://a:2380", "http://b:2380", "http://c:2380"};
-static const struct initial_member listed[MEMBERS] = {{"a", urls, 1}, {"b", urls + 1, 1}, {"c", urls + 2, 1}};
-static const struct initial_cluster initial = {listed, MEMBERS, "restored", NULL};
 
 struct member {
+    struct ttl_member real;
     struct sim *sim;
-    const struct initial_member *self;
-    struct disk *disk;
-    struct kv_place place;
-    struct booted booted;
-    struct node *node; /* NULL: it is down */
-    struct list posted;
     uint64_t asks[ASKS_MAX]; /* all of them fail */
     size_t ask_count;
     struct node_request write;
@@ -46,10 +37,8 @@ struct member {
 };
 
 struct sim {
-    struct tape tape;
+    struct tape *tape;
     struct seeds_totals *totals;
-    jmp_buf failed;
-    const char *failure, *reason;
     uint64_t now_ms, writes;
     int64_t restored;     /* the revision that all members begin with */
     int64_t first_served; /* 0: no member has been ready */
@@ -60,32 +49,21 @@ struct sim {
 
 #define EACH_MEMBER(m, s) for (struct member *m = (s)->members; m < (s)->members + MEMBERS; m++)
 
-__attribute__((noreturn)) static void fail(void *run, const char *check, const char *why)
-{
-    struct sim *s = run;
-
-    s->failure = check;
-    s->reason = why;
-    longjmp(s->failed, 1);
-}
-
-#define CHECK(s, condition, why) ((condition) ? (void)0 : fail(s, #condition, why))
-
 static uint32_t draw(struct sim *s, uint32_t bound)
 {
-    return tape_draw(&s->tape, TAPE_FAULT, bound);
+    return tape_draw(s->tape, TAPE_FAULT, bound);
 }
 
 /* --- the node's host -------------------------------------------------------------------------- */
 
-static void post(void *ctx, struct stage_work *w)
+static struct member *member_of(void *ctx)
 {
-    list_add_tail(&((struct member *)ctx)->posted, &w->link);
+    return LIST_ENTRY(ctx, struct member, real);
 }
 
 static void send_messages(void *ctx, struct raft_messages *messages)
 {
-    struct sim *s = ((struct member *)ctx)->sim;
+    struct sim *s = member_of(ctx)->sim;
 
     for (const struct raft_message *m = messages->items; m < messages->items + messages->count; m++) {
         CHECK(s, s->packet_count < PACKETS_MAX, "too many messages");
@@ -98,7 +76,7 @@ static void send_messages(void *ctx, struct raft_messages *messages)
 static void ask(void *ctx, uint64_t to, uint64_t ask_id, enum node_question kind, struct bytes body,
                 uint64_t timeout_ms)
 {
-    struct member *m = ctx;
+    struct member *m = member_of(ctx);
 
     (void)to, (void)kind, (void)body, (void)timeout_ms;
     CHECK(m->sim, m->ask_count < ASKS_MAX, "too many questions");
@@ -108,49 +86,19 @@ static void ask(void *ctx, uint64_t to, uint64_t ask_id, enum node_question kind
 static struct member *running_member(struct sim *s, uint64_t id)
 {
     EACH_MEMBER(m, s)
-        if (m->node != NULL && m->booted.member_id == id)
+        if (m->real.node != NULL && m->real.booted.member_id == id)
             return m;
     return NULL;
 }
 
 static uint64_t connected_ms(void *ctx, uint64_t peer)
 {
-    return running_member(((struct member *)ctx)->sim, peer) != NULL;
-}
-
-static uint64_t fresh_ms(void *ctx)
-{
-    return ((struct member *)ctx)->sim->now_ms;
+    return running_member(member_of(ctx)->sim, peer) != NULL;
 }
 
 static uint64_t wall_ms(void *ctx)
 {
-    return epoch_ms + fresh_ms(ctx);
-}
-
-static void on_ready(void *ctx)
-{
-    struct member *m = ctx;
-    const int64_t revision = kv_view_revision(node_view(m->node));
-
-    CHECK(m->sim, revision >= revision_of_time(epoch_ms, 0), "a member serves below the time of its restore");
-    if (m->sim->first_served == 0)
-        m->sim->first_served = revision;
-}
-
-static void on_end(void *ctx, const struct node_end *end)
-{
-    CHECK(((struct member *)ctx)->sim, end == NULL, "a member has failed");
-}
-
-static err_t open_tables(void *ctx, const char *name, bool read_only, char *report, size_t report_size,
-                         struct kv_backend **out)
-{
-    const struct member *m = ctx;
-    char dir[64];
-
-    snprintf(dir, sizeof dir, "member/%s", name);
-    return memory_backend_open(m->disk, dir, m->sim->now_ms, read_only, report, report_size, out);
+    return epoch_ms + member_of(ctx)->sim->now_ms;
 }
 
 /* --- a member --------------------------------------------------------------------------------- */
@@ -160,9 +108,9 @@ static void write_first_wal(struct member *m, const struct bootstrap *b)
     struct raft_log_snapshot at = bootstrap_restored(b);
     struct raft_log_write first = {
         .snapshot = &at, .restore = true, .state = {at.term, 0, at.index}, .number = 1, .sync = true};
-    const struct raft_log_options o = {.disk = m->disk,
+    const struct raft_log_options o = {.disk = m->real.disk,
                                        .dir = "member/wal",
-                                       .segment_bytes = 64 << 10,
+                                       .segment_bytes = SEGMENT_BYTES,
                                        .member_id = b->member_id,
                                        .cluster_id = b->cluster_id,
                                        .first = &first};
@@ -174,17 +122,17 @@ static void write_first_wal(struct member *m, const struct bootstrap *b)
 
 static void restore(struct member *m)
 {
+    const struct initial_cluster initial = ttl_member_cluster(MEMBERS);
+    const char *const name = initial.members[m - m->sim->members].name;
     struct arena arena = {0};
     struct bootstrap b;
     struct first_state state = {.cluster = &b, .source_cluster = 1, .bump = m->sim->restored - 1, .leader_rises = true};
     struct kv_backend *tables = NULL;
     struct kv_store *store = NULL;
     char report[512];
-    err_t err = bootstrap_new(&arena, &initial, m->self->name, report, sizeof report, &b);
+    err_t err = bootstrap_new(&arena, &initial, name, report, sizeof report, &b);
 
-    err = err ?: m->disk->ops->mkdir(m->disk, "member");
-    err = err ?: m->disk->ops->sync_dir(m->disk, ".");
-    err = err ?: open_tables(m, "kv", false, report, sizeof report, &tables);
+    err = err ?: m->real.place.open(m->real.place.ctx, "kv", false, report, sizeof report, &tables);
     err = err ?: kv_store_open(&(struct kv_store_options){.backend = tables}, report, sizeof report, &store);
     err = err ?: first_state_write(store, &state);
     CHECK(m->sim, err == OK, "the restore fails");
@@ -197,64 +145,31 @@ static void restore(struct member *m)
 static void start(struct member *m)
 {
     struct sim *s = m->sim;
-    const uint64_t seed = (uint64_t)draw(s, UINT32_MAX) << 32 | s->now_ms << 2 | (uint64_t)(m - s->members);
-    const struct boot_options o = {.disk = m->disk,
-                                   .place = &m->place,
-                                   .wal_dir = "member/wal",
-                                   .snap_dir = "member/snap",
-                                   .segment_bytes = 64 << 10,
-                                   .name = m->self->name,
+    const size_t number = (size_t)(m - s->members);
+    const uint64_t seed = (uint64_t)draw(s, UINT32_MAX) << 32 | s->now_ms << 2 | number;
+    const struct boot_options b = {.segment_bytes = SEGMENT_BYTES,
                                    .raft = {.seed = seed,
                                             .heartbeat_ms = 100,
                                             .election_ms = 500,
                                             .pre_vote = true,
                                             .append_bytes_max = 4096,
                                             .inflight_max = 1},
-                                   .quota_bytes = INT64_MAX,
                                    .limits = {.snapshot_count = 1000000, .flush_entries = 1 + draw(s, 5000)}};
-    struct node_options n = {.name = m->self->name,
-                             .client_urls = m->self->urls,
-                             .client_url_count = 1,
-                             .seed = seed,
-                             .now_ms = s->now_ms,
-                             .request_bytes_max = 1 << 20,
-                             .inflight_bytes_max = 1 << 20,
-                             .quota_bytes = INT64_MAX,
-                             .request_timeout_ms = 3000,
-                             .compaction_batch = 100,
-                             .post = post,
-                             .send = send_messages,
-                             .ask = ask,
-                             .connected_ms = connected_ms,
-                             .fresh_ms = fresh_ms,
-                             .wall_ms = wall_ms,
-                             .ready = on_ready,
-                             .ended = on_end,
-                             .ctx = m};
-    char report[512];
+    const struct node_options o = {.request_timeout_ms = 3000,
+                                   .send = send_messages,
+                                   .ask = ask,
+                                   .connected_ms = connected_ms,
+                                   .wall_ms = wall_ms};
 
-    CHECK(s, boot_open(&o, report, sizeof report, &m->booted) == OK, "the data does not open");
-    n.member_id = m->booted.member_id;
-    n.cluster_id = m->booted.cluster_id;
-    n.raft = m->booted.raft;
-    n.stage = m->booted.stage;
-    CHECK(s, node_new(&n, m->booted.first, &m->node) == OK, "the node does not start");
-    m->booted.first = NULL;
-    m->booted.raft.entries = (struct raft_entries){0};
+    ttl_member_open_with(&m->real, number, MEMBERS, b, o);
 }
 
 static void cut_power(struct member *m)
 {
     if (m->is_writing)
-        node_forget(m->node, &m->write);
-    LIST_EACH_SAFE(it, next, &m->posted) {
-        list_remove(it);
-        stage_work_free(LIST_ENTRY(it, struct stage_work, link));
-    }
-    node_free(m->node);
-    boot_close(&m->booted, false);
-    disk_memory_crash(m->disk);
-    m->node = NULL;
+        node_forget(m->real.node, &m->write);
+    ttl_member_close(&m->real, false);
+    disk_memory_crash(m->real.disk);
     m->is_writing = false;
     m->ask_count = 0;
 }
@@ -271,29 +186,22 @@ static void written(struct node_request *request, enum status status, struct byt
 static void write_key(struct member *m)
 {
     Etcdserverpb__PutRequest q = ETCDSERVERPB__PUT_REQUEST__INIT;
-    struct buf body = {0};
 
     q.key = pb_binary(BYTES_LIT("k"));
-    pb_encode(&q.base, &body);
     m->write = (struct node_request){.done = written};
-    m->is_writing = node_propose(m->node, &m->write, REQUEST_PUT, buf_bytes(&body), 0, false) == STATUS_OK;
+    m->is_writing = ttl_member_propose(&m->real, &m->write, REQUEST_PUT, &q.base) == STATUS_OK;
     m->sim->writes++;
-    buf_deinit(&body);
 }
 
-static void run_stage(struct member *m)
+static void check_readiness(const struct member *m)
 {
-    struct list batch, finished;
+    struct sim *s = m->sim;
 
-    list_init(&batch);
-    list_init(&finished);
-    list_move_all(&batch, &m->posted);
-    while (!list_empty(&batch) && stage_run(m->booted.stage, &batch, &finished))
-        continue;
-    LIST_EACH_SAFE(it, next, &finished) {
-        list_remove(it);
-        node_done(m->node, m->sim->now_ms, LIST_ENTRY(it, struct stage_work, link));
-    }
+    if (!m->real.is_ready)
+        return;
+    CHECK(s, m->real.ready_revision >= revision_of_time(epoch_ms, 0), "a member serves below the time of its restore");
+    if (s->first_served == 0)
+        s->first_served = m->real.ready_revision;
 }
 
 static void run_member(struct member *m)
@@ -302,17 +210,18 @@ static void run_member(struct member *m)
     int64_t revision;
 
     for (size_t count = m->ask_count; count > 0; count--)
-        node_answered(m->node, m->asks[--m->ask_count], 0, (struct bytes){0});
+        node_answered(m->real.node, m->asks[--m->ask_count], 0, (struct bytes){0});
     if (draw(s, 4) != 1)
-        run_stage(m);
-    if (node_deadline_ms(m->node) <= s->now_ms)
-        node_timeout(m->node, s->now_ms);
-    if (node_is_ready(m->node) && !m->is_writing && s->writes < WRITES_MAX && draw(s, 16) == 1)
+        ttl_member_run_stage(&m->real);
+    ttl_member_tick(&m->real);
+    if (node_is_ready(m->real.node) && !m->is_writing && s->writes < WRITES_MAX && draw(s, 16) == 1)
         write_key(m);
-    node_turn(m->node, s->now_ms);
-    node_check(m->node);
-    revision = kv_view_revision(node_view(m->node));
-    CHECK(s, revision <= revision_of_time(wall_ms(m), 0), "the revision has passed the clock");
+    node_turn(m->real.node, s->now_ms);
+    node_check(m->real.node);
+    CHECK(s, !m->real.has_failed, "a member has failed");
+    check_readiness(m);
+    revision = kv_view_revision(node_view(m->real.node));
+    CHECK(s, revision <= revision_of_time(wall_ms(&m->real), 0), "the revision has passed the clock");
     CHECK(s, s->first_served == 0 || revision <= s->first_served + (int64_t)s->writes,
           "the revision rises after a member has served");
     s->totals->work++;
@@ -325,27 +234,29 @@ static void tick(struct sim *s)
     const size_t count = s->packet_count;
 
     s->now_ms += TICK_MS;
+    EACH_MEMBER(m, s)
+        m->real.now_ms = s->now_ms;
     for (struct raft_message *p = s->packets; p < s->packets + count; p++) {
         const struct member *to = running_member(s, p->to);
 
         if (to != NULL)
-            node_receive(to->node, s->now_ms, p);
+            node_receive(to->real.node, s->now_ms, p);
         else
             raft_message_deinit(p);
     }
     s->packet_count -= count;
     memmove(s->packets, s->packets + count, s->packet_count * sizeof *s->packets);
     EACH_MEMBER(m, s)
-        if (m->node != NULL)
+        if (m->real.node != NULL)
             run_member(m);
 }
 
 static bool leads_in_rise(const struct member *m)
 {
-    const int64_t revision = kv_view_revision(node_view(m->node));
+    const int64_t revision = kv_view_revision(node_view(m->real.node));
     struct raft_status status;
 
-    node_raft_status(m->node, &status);
+    node_raft_status(m->real.node, &status);
     return status.role == RAFT_LEADER && revision > m->sim->restored && revision < revision_of_time(epoch_ms, 0);
 }
 
@@ -353,12 +264,12 @@ static void inject_fault(struct member *m)
 {
     struct sim *s = m->sim;
 
-    if (m->node == NULL) {
+    if (m->real.node == NULL) {
         if (draw(s, 20) == 0)
             start(m);
     } else if (draw(s, leads_in_rise(m) ? 40 : 400) == 1) {
         s->totals->cover[COVER_CUT_RISE] += leads_in_rise(m);
-        s->totals->cover[COVER_CUT_SERVING] += node_is_ready(m->node);
+        s->totals->cover[COVER_CUT_SERVING] += node_is_ready(m->real.node);
         cut_power(m);
     }
 }
@@ -377,11 +288,11 @@ static void simulate(struct sim *s, uint64_t seconds)
         tick(s);
     }
     EACH_MEMBER(m, s)
-        if (m->node == NULL)
+        if (m->real.node == NULL)
             start(m);
     deadline_ms = s->now_ms + HEAL_MS;
     EACH_MEMBER(m, s)
-        for (; !node_is_ready(m->node); tick(s))
+        for (; !node_is_ready(m->real.node); tick(s))
             CHECK(s, s->now_ms < deadline_ms, "a member does not become ready without faults");
     s->totals->seeds++;
     s->totals->virtual_us += s->now_ms * 1000;
@@ -389,87 +300,53 @@ static void simulate(struct sim *s, uint64_t seconds)
 
 /* --- the program ------------------------------------------------------------------------------ */
 
-static void *open_run(const struct seeds_attempt *a, struct seeds_totals *totals)
+static struct sim *open_run(const struct seeds_attempt *a, struct tape *tape, struct seeds_totals *totals)
 {
     struct sim *s = mem_zalloc(sizeof *s);
 
     s->totals = totals;
     s->now_ms = TICK_MS;
-    tape_init(&s->tape, a->seed, a->replay, a->recording);
+    s->tape = tape;
     EACH_MEMBER(m, s) {
-        *m = (struct member){.sim = s, .self = &listed[m - s->members], .disk = disk_memory_new(a->seed)};
-        m->place = (struct kv_place){.disk = m->disk, .dir = "member", .open = open_tables, .ctx = m};
-        list_init(&m->posted);
+        m->sim = s;
+        m->real.now_ms = s->now_ms;
+        ttl_member_init(&m->real, a->seed);
     }
     return s;
 }
 
-static bool run(void *run, uint64_t seconds)
+static uint64_t hash(const struct sim *s)
 {
-    if (setjmp(((struct sim *)run)->failed) != 0)
-        return false;
-    simulate(run, seconds);
-    return true;
+    return s->now_ms << 32 ^ (uint64_t)s->first_served;
 }
 
-static void end(void *run, struct seeds_end *out)
+static void print_options(const struct sim *s)
 {
-    const struct sim *s = run;
-
-    *out = (struct seeds_end){s->failure, s->reason, s->now_ms << 32 ^ (uint64_t)s->first_served, &s->tape, NULL, 0, 1};
-}
-
-static void print_options(const void *run)
-{
-    const struct sim *s = run;
-
     printf("restored to revision %" PRId64 ", at %" PRIu64 " ms\n", s->restored, s->now_ms);
 }
 
-static void close_run(void *run, bool ok)
+static void close_run(struct sim *s, bool ok)
 {
-    struct sim *s = run;
-
     for (size_t i = 0; ok && i < s->packet_count; i++)
         raft_message_deinit(&s->packets[i]);
     for (struct member *m = s->members; ok && m < s->members + MEMBERS; m++) {
         cut_power(m);
-        disk_destroy(m->disk);
+        ttl_member_deinit(&m->real);
     }
-    tape_deinit(&s->tape);
     mem_free(s);
 }
 
-enum mutant mutant_on;
+static const struct seeds_mutant mutants[] = {RISE_MUTANTS(SEEDS_MUTANT)};
 
-#define ROW(name, text)    {#name, text, false, false, SEEDS_NO_IMAGES, 0},
-#define NUMBER(name, text) MUTANT_##name,
-static const struct seeds_mutant mutants[] = {{"NONE", "the rise as it is", false, false, SEEDS_NO_IMAGES, 0},
-                                              RISE_MUTANTS(ROW)};
-
-static void switch_on(size_t mutant)
-{
-    static const enum mutant numbers[] = {MUTANT_NONE, RISE_MUTANTS(NUMBER)};
-
-    mutant_on = numbers[mutant];
-}
-
-int main(int argc, char **argv)
-{
-    return seeds_main(&(struct seeds_simulator){.name = "rise_sim",
-                                                .work = "turns",
-                                                .seconds = 10,
-                                                .hang_seconds = 60,
-                                                .cover = cover,
-                                                .cover_count = ARRAY_LEN(cover),
-                                                .mutants = mutants,
-                                                .mutant_count = ARRAY_LEN(mutants),
-                                                .switch_on = switch_on,
-                                                .open = open_run,
-                                                .run = run,
-                                                .fail = fail,
-                                                .end = end,
-                                                .print_options = print_options,
-                                                .close = close_run},
-                      argc, argv);
-}
+const struct small_sim small_sim = {.name = "rise_sim",
+                                    .work = "turns",
+                                    .seconds = 10,
+                                    .cover = cover,
+                                    .cover_count = ARRAY_LEN(cover),
+                                    .mutants = mutants,
+                                    .mutant_count = ARRAY_LEN(mutants),
+                                    .open = open_run,
+                                    .simulate = simulate,
+                                    .hash = hash,
+                                    .print_options = print_options,
+                                    .close = close_run};

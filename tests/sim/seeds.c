@@ -35,6 +35,8 @@ struct arguments {
     const char *mutation, *hints;
 };
 
+enum mutant mutant_on;
+
 /* The run at hand, for assertions and signals. A test program of one thread may have this. */
 static struct {
     const struct seeds_simulator *simulator;
@@ -494,7 +496,7 @@ static void work_on_mutants(const struct arguments *args, struct board *b, size_
         if ((args->liveness && !m->liveness) || (args->witness && !m->witness) ||
             (args->images != SEEDS_NO_IMAGES && m->images == SEEDS_NO_IMAGES))
             continue;
-        args->simulator->switch_on(mutant);
+        mutant_on = m->number;
         b->totals[worker].work++;
         seed = hunt(args, m, check);
         b->failures += seed == 0;
@@ -512,7 +514,7 @@ static int run_mutations(const struct arguments *args)
         fprintf(stderr, "%s: mutations are in %s_mutants\n", s->name, s->name);
         return 2;
     }
-    b = board_new(args, 1, s->mutant_count);
+    b = board_new(args, 0, s->mutant_count);
     printf("%-24s %8s  %-24s %s\n", "mutant", "seed", "caught by", "what is wrong");
     run_workers(args, b, work_on_mutants);
     printf("%s: %" PRIu64 " mutants, %" PRIu64 " survive %" PRIu64 " seeds\n", s->name, sum(b).work, b->failures,
@@ -530,7 +532,7 @@ static bool choose_mutant(struct arguments *args)
             args->witness = args->witness || s->mutants[i].witness;
             if (args->images == SEEDS_NO_IMAGES)
                 args->images = s->mutants[i].images;
-            s->switch_on(i);
+            mutant_on = s->mutants[i].number;
             return true;
         }
     return false;

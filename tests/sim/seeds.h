@@ -20,6 +20,7 @@
 #ifndef ORLOP_TESTS_SIM_SEEDS_H
 #define ORLOP_TESTS_SIM_SEEDS_H
 
+#include "base/mutant.h"
 #include "tests/sim/tape.h"
 
 enum { SEEDS_LINE_BYTES = 240, SEEDS_COVER_MAX = 160 };
@@ -51,10 +52,14 @@ struct seeds_end {                /* of a run; borrowed from it */
 
 struct seeds_mutant {
     const char *name, *text;
+    enum mutant number;
     bool liveness, witness; /* only these modes can catch it */
     enum seeds_images images;
     uint64_t seed; /* that catches it, if too few do for the search to meet one; else 0 */
 };
+
+/* For a list of base/mutant.h, whose mutants need no special mode. */
+#define SEEDS_MUTANT(id, what) {.name = #id, .text = (what), .number = MUTANT_##id},
 
 struct seeds_simulator {
     const char *name, *work; /* of the program; of what it does: "requests" */
@@ -62,9 +67,8 @@ struct seeds_simulator {
     unsigned hang_seconds;   /* of real time, after which a run has failed */
     const char *const *cover;
     size_t cover_count;
-    const struct seeds_mutant *mutants; /* the first is none; NULL: built without */
+    const struct seeds_mutant *mutants; /* NULL: built without */
     size_t mutant_count;
-    void (*switch_on)(size_t mutant);
 
     /* which are borrowed */
     void *(*open)(const struct seeds_attempt *a, struct seeds_totals *totals);

@@ -33,15 +33,6 @@ struct transit {
     struct raft_message message;
 };
 
-void sim_fail(void *run, const char *check, const char *why)
-{
-    struct sim *s = run;
-
-    s->failure = check;
-    s->reason = why;
-    longjmp(s->failed, 1);
-}
-
 static bool is_healthy(const struct machine *m)
 {
     return m->member.is_ready && m->program == RUNS_ORLOP && !m->has_wrong_clock && !m->is_cut_off && m->disk_ms == 0;
@@ -371,14 +362,14 @@ static void simulate(struct sim *s, uint64_t seconds)
 
 /* --- the program ------------------------------------------------------------------------------ */
 
-static void *open_run(const struct seeds_attempt *a, struct seeds_totals *totals)
+static struct sim *open_run(const struct seeds_attempt *a, struct tape *tape, struct seeds_totals *totals)
 {
     struct sim *s = mem_zalloc(sizeof *s);
 
     s->totals = totals;
     s->now_ms = s->calm_ms = HOUR_MS;
     list_init(&s->in_transit);
-    tape_init(&s->tape, a->seed, a->replay, a->recording);
+    s->tape = tape;
     EACH_MEMBER(m, s) {
         m->sim = s;
         m->member.observe = leases_observe;
@@ -389,68 +380,34 @@ static void *open_run(const struct seeds_attempt *a, struct seeds_totals *totals
     return s;
 }
 
-static bool run(void *run, uint64_t seconds)
+static uint64_t hash(const struct sim *s)
 {
-    if (setjmp(((struct sim *)run)->failed) != 0)
-        return false;
-    simulate(run, seconds);
-    return true;
+    return s->term << 16 ^ (uint64_t)s->lease_count;
 }
 
-static void end(void *run, struct seeds_end *out)
+static void print_options(const struct sim *s)
 {
-    const struct sim *s = run;
-
-    *out = (struct seeds_end){s->failure, s->reason, s->term << 16 ^ (uint64_t)s->lease_count, &s->tape, NULL, 0, 1};
-}
-
-static void print_options(const void *run)
-{
-    const struct sim *s = run;
-
     printf("term %" PRIu64 " since %" PRIu64 " ms, at %" PRIu64 " ms\n", s->term, s->led_ms, s->now_ms);
 }
 
-static void close_run(void *run, bool ok)
+static void close_run(struct sim *s, bool ok)
 {
-    struct sim *s = run;
-
     for (size_t i = 0; i < TTL_MEMBERS_MAX && ok; i++)
         ttl_member_deinit(&s->machines[i].member);
-    tape_deinit(&s->tape);
     mem_free(s);
 }
 
-enum mutant mutant_on;
+static const struct seeds_mutant mutants[] = {CLUSTER_TTL_MUTANTS(SEEDS_MUTANT)};
 
-#define ROW(name, text)    {#name, text, false, false, SEEDS_NO_IMAGES, 0},
-#define NUMBER(name, text) MUTANT_##name,
-static const struct seeds_mutant mutants[] = {{"NONE", "TTLs as they are", false, false, SEEDS_NO_IMAGES, 0},
-                                              CLUSTER_TTL_MUTANTS(ROW)};
-
-static void switch_on(size_t mutant)
-{
-    static const enum mutant numbers[] = {MUTANT_NONE, CLUSTER_TTL_MUTANTS(NUMBER)};
-
-    mutant_on = numbers[mutant];
-}
-
-int main(int argc, char **argv)
-{
-    return seeds_main(&(struct seeds_simulator){.name = "ttl_cluster_sim",
-                                                .work = "requests",
-                                                .seconds = 200,
-                                                .hang_seconds = 60,
-                                                .cover = cover,
-                                                .cover_count = ARRAY_LEN(cover),
-                                                .mutants = mutants,
-                                                .mutant_count = ARRAY_LEN(mutants),
-                                                .switch_on = switch_on,
-                                                .open = open_run,
-                                                .run = run,
-                                                .fail = sim_fail,
-                                                .end = end,
-                                                .print_options = print_options,
-                                                .close = close_run},
-                      argc, argv);
-}
+const struct small_sim small_sim = {.name = "ttl_cluster_sim",
+                                    .work = "requests",
+                                    .seconds = 200,
+                                    .cover = cover,
+                                    .cover_count = ARRAY_LEN(cover),
+                                    .mutants = mutants,
+                                    .mutant_count = ARRAY_LEN(mutants),
+                                    .open = open_run,
+                                    .simulate = simulate,
+                                    .hash = hash,
+                                    .print_options = print_options,
+                                    .close = close_run};

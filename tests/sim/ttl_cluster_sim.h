@@ -17,9 +17,7 @@
 #ifndef ORLOP_TESTS_SIM_TTL_CLUSTER_SIM_H
 #define ORLOP_TESTS_SIM_TTL_CLUSTER_SIM_H
 
-#include <setjmp.h>
-
-#include "tests/sim/seeds.h"
+#include "tests/sim/small_sim.h"
 #include "tests/sim/ttl_member.h"
 
 enum { LEASES = 12, SKEW_MS = 450, ASKS_MAX = 128 };
@@ -71,10 +69,8 @@ struct lease {
 };
 
 struct sim {
-    struct tape tape;
+    struct tape *tape;
     struct seeds_totals *totals;
-    jmp_buf failed;
-    const char *failure, *reason;
     uint64_t now_ms, step_ms; /* true time, and how far all wall clocks have stepped */
     struct machine machines[TTL_MEMBERS_MAX];
     struct list in_transit;
@@ -87,12 +83,9 @@ struct sim {
 #define EACH_LEASE(l, s)  for (struct lease *l = (s)->leases; l < (s)->leases + LEASES; l++)
 #define EACH_MEMBER(m, s) for (struct machine *m = (s)->machines; m < (s)->machines + TTL_MEMBERS_MAX; m++)
 
-__attribute__((noreturn)) void sim_fail(void *run, const char *check, const char *why);
-#define CHECK(s, condition, why) ((condition) ? (void)0 : sim_fail(s, #condition, why))
-
 static inline uint32_t draw(struct sim *s, uint32_t bound)
 {
-    return tape_draw(&s->tape, TAPE_LOAD, bound);
+    return tape_draw(s->tape, TAPE_LOAD, bound);
 }
 
 /* For some time, all members have run this release, with right clocks and without a fault. */

@@ -23,7 +23,10 @@ static void post(void *ctx, struct stage_work *w)
 
 static void on_ready(void *ctx)
 {
-    ((struct ttl_member *)ctx)->is_ready = true;
+    struct ttl_member *m = ctx;
+
+    m->is_ready = true;
+    m->ready_revision = kv_view_revision(node_view(m->node));
 }
 
 static void on_end(void *ctx, const struct node_end *end)
@@ -47,6 +50,11 @@ static err_t open_tables(void *ctx, const char *name, bool read_only, char *repo
     return memory_backend_open(m->disk, dir, m->now_ms, read_only, report, report_size, out);
 }
 
+struct initial_cluster ttl_member_cluster(size_t count)
+{
+    return (struct initial_cluster){members, count, "etcd-cluster", NULL};
+}
+
 void ttl_member_init(struct ttl_member *m, uint64_t seed)
 {
     static const char *const paths[] = {"member", "member/wal", "member/snap"};
@@ -66,30 +74,26 @@ void ttl_member_deinit(struct ttl_member *m)
     disk_destroy(m->disk);
 }
 
-/* Members of a cluster keep their whole log, so that none needs a snapshot. */
-static void boot_member(struct ttl_member *m, size_t number, size_t count, uint64_t flush_entries, uint64_t seed)
+static void boot_member(struct ttl_member *m, size_t number, size_t count, struct boot_options b)
 {
-    const struct initial_cluster initial = {members, count, "etcd-cluster", NULL};
-    const struct boot_options o = {
-        .disk = m->disk,
-        .place = &m->place,
-        .wal_dir = "member/wal",
-        .snap_dir = "member/snap",
-        .segment_bytes = 16 * 1024,
-        .name = members[number].name,
-        .initial = &initial,
-        .raft = {.seed = seed, .heartbeat_ms = 200, .election_ms = TTL_ELECTION_MS},
-        .quota_bytes = INT64_MAX,
-        .limits = {.snapshot_count = 50, .catchup_entries = count > 1 ? 1000000 : 0, .flush_entries = flush_entries}};
+    const struct initial_cluster initial = ttl_member_cluster(count);
     char report[512];
 
-    must(boot_open(&o, report, sizeof report, &m->booted));
+    b.disk = m->disk;
+    b.place = &m->place;
+    b.wal_dir = "member/wal";
+    b.snap_dir = "member/snap";
+    b.name = members[number].name;
+    b.initial = &initial;
+    b.quota_bytes = INT64_MAX;
+    must(boot_open(&b, report, sizeof report, &m->booted));
 }
 
-void ttl_member_open(struct ttl_member *m, size_t number, size_t count, uint64_t flush_entries, struct node_options o)
+void ttl_member_open_with(struct ttl_member *m, size_t number, size_t count, struct boot_options b,
+                          struct node_options o)
 {
-    o.seed = (m->now_ms << 16) + number;
-    boot_member(m, number, count, flush_entries, o.seed);
+    boot_member(m, number, count, b);
+    o.seed = b.raft.seed;
     o.member_id = m->booted.member_id;
     o.cluster_id = m->booted.cluster_id;
     o.raft = m->booted.raft;
@@ -109,6 +113,17 @@ void ttl_member_open(struct ttl_member *m, size_t number, size_t count, uint64_t
     must(node_new(&o, m->booted.first, &m->node));
     m->booted.first = NULL;
     m->booted.raft.entries = (struct raft_entries){0};
+}
+
+/* Members of a cluster keep their whole log, so that none needs a snapshot. */
+void ttl_member_open(struct ttl_member *m, size_t number, size_t count, uint64_t flush_entries, struct node_options o)
+{
+    const struct boot_options b = {
+        .segment_bytes = 16 * 1024,
+        .raft = {.seed = (m->now_ms << 16) + number, .heartbeat_ms = 200, .election_ms = TTL_ELECTION_MS},
+        .limits = {.snapshot_count = 50, .catchup_entries = count > 1 ? 1000000 : 0, .flush_entries = flush_entries}};
+
+    ttl_member_open_with(m, number, count, b, o);
 }
 
 void ttl_member_close(struct ttl_member *m, bool flushes)

@@ -16,7 +16,6 @@
  *
  * The command line is that of seeds.h. */
 #include <inttypes.h>
-#include <setjmp.h>
 #include <stdio.h>
 
 #include "base/mem.h"
@@ -27,7 +26,7 @@
 #include "server/node/node_put_ttl.h"
 #include "server/node/stage_private.h"
 #include "tests/lib/fake/disk_memory.h"
-#include "tests/sim/seeds.h"
+#include "tests/sim/small_sim.h"
 #include "tests/sim/ttl_member.h"
 
 enum { LEASES = 6, RIVAL_TTL_S = 1000, WATCH_MS = 1000, HOUR_MS = 3600000, DAY_MS = 24 * HOUR_MS };
@@ -71,10 +70,8 @@ struct lease {
 };
 
 struct sim {
-    struct tape tape;
+    struct tape *tape;
     struct seeds_totals *totals;
-    jmp_buf failed;
-    const char *failure, *reason;
     uint64_t now_ms, boot, boot_ms, suspended_ms;
     enum { WALL_RIGHT, WALL_UNKNOWN, WALL_BEHIND } wall;
     struct ttl_member member;
@@ -88,20 +85,9 @@ struct sim {
 
 #define EACH_LEASE(l, s) for (struct lease *l = (s)->leases; l < (s)->leases + LEASES; l++)
 
-__attribute__((noreturn)) static void fail(void *run, const char *check, const char *why)
-{
-    struct sim *s = run;
-
-    s->failure = check;
-    s->reason = why;
-    longjmp(s->failed, 1);
-}
-
-#define CHECK(s, condition, why) ((condition) ? (void)0 : fail(s, #condition, why))
-
 static uint32_t draw(struct sim *s, uint32_t bound)
 {
-    return tape_draw(&s->tape, TAPE_LOAD, bound);
+    return tape_draw(s->tape, TAPE_LOAD, bound);
 }
 
 /* --- the member ------------------------------------------------------------------------------- */
@@ -527,7 +513,7 @@ static void live_one_run(struct sim *s)
 
 /* --- the program ------------------------------------------------------------------------------ */
 
-static void *open_run(const struct seeds_attempt *a, struct seeds_totals *totals)
+static struct sim *open_run(const struct seeds_attempt *a, struct tape *tape, struct seeds_totals *totals)
 {
     struct sim *s = mem_zalloc(sizeof *s);
 
@@ -536,7 +522,7 @@ static void *open_run(const struct seeds_attempt *a, struct seeds_totals *totals
     s->boot = 1;
     s->member.observe = observe;
     ttl_member_init(&s->member, a->seed);
-    tape_init(&s->tape, a->seed, a->replay, a->recording);
+    s->tape = tape;
     return s;
 }
 
@@ -550,68 +536,34 @@ static void simulate(struct sim *s, uint64_t seconds)
     s->totals->virtual_us += (s->now_ms - began_ms) * 1000;
 }
 
-static bool run(void *run, uint64_t seconds)
+static uint64_t hash(const struct sim *s)
 {
-    if (setjmp(((struct sim *)run)->failed) != 0)
-        return false;
-    simulate(run, seconds);
-    return true;
+    return s->now_ms << 16 ^ (uint64_t)s->lease_count;
 }
 
-static void end(void *run, struct seeds_end *out)
+static void print_options(const struct sim *s)
 {
-    const struct sim *s = run;
-
-    *out = (struct seeds_end){s->failure, s->reason, s->now_ms << 16 ^ (uint64_t)s->lease_count, &s->tape, NULL, 0, 1};
-}
-
-static void print_options(const void *run)
-{
-    const struct sim *s = run;
-
     printf("boot %" PRIu64 ", wall clock %d, at %" PRIu64 " ms\n", s->boot, (int)s->wall, s->now_ms);
 }
 
-static void close_run(void *run, bool ok)
+static void close_run(struct sim *s, bool ok)
 {
-    struct sim *s = run;
-
     if (ok)
         ttl_member_deinit(&s->member);
-    tape_deinit(&s->tape);
     mem_free(s);
 }
 
-enum mutant mutant_on;
+static const struct seeds_mutant mutants[] = {TTL_MUTANTS(SEEDS_MUTANT)};
 
-#define ROW(name, text)    {#name, text, false, false, SEEDS_NO_IMAGES, 0},
-#define NUMBER(name, text) MUTANT_##name,
-static const struct seeds_mutant mutants[] = {{"NONE", "TTLs as they are", false, false, SEEDS_NO_IMAGES, 0},
-                                              TTL_MUTANTS(ROW)};
-
-static void switch_on(size_t mutant)
-{
-    static const enum mutant numbers[] = {MUTANT_NONE, TTL_MUTANTS(NUMBER)};
-
-    mutant_on = numbers[mutant];
-}
-
-int main(int argc, char **argv)
-{
-    return seeds_main(&(struct seeds_simulator){.name = "ttl_sim",
-                                                .work = "requests",
-                                                .seconds = 120,
-                                                .hang_seconds = 60,
-                                                .cover = cover,
-                                                .cover_count = ARRAY_LEN(cover),
-                                                .mutants = mutants,
-                                                .mutant_count = ARRAY_LEN(mutants),
-                                                .switch_on = switch_on,
-                                                .open = open_run,
-                                                .run = run,
-                                                .fail = fail,
-                                                .end = end,
-                                                .print_options = print_options,
-                                                .close = close_run},
-                      argc, argv);
-}
+const struct small_sim small_sim = {.name = "ttl_sim",
+                                    .work = "requests",
+                                    .seconds = 120,
+                                    .cover = cover,
+                                    .cover_count = ARRAY_LEN(cover),
+                                    .mutants = mutants,
+                                    .mutant_count = ARRAY_LEN(mutants),
+                                    .open = open_run,
+                                    .simulate = simulate,
+                                    .hash = hash,
+                                    .print_options = print_options,
+                                    .close = close_run};
