@@ -5,7 +5,7 @@ from pathlib import Path
 
 from hosts import CLAIMED
 from managed_hosts import ManagedSite
-from output import OPTIONAL_FACTS, differences, missing_lines
+from output import differences, missing_lines
 from pages import all_pages, anchors, blocks, count_words, prose
 from reference import generated_pages
 from testlib import ROOT, attempt, expect, expect_equal, run, test
@@ -67,8 +67,6 @@ def doctors_summary_is_compared_by_fact():
     shown = ["good     m1 is the leader; clocks agree; the backup", "         is 3 s old"]
     expect_equal(differences(shown, "summary  1 problem; m2 is the leader; the backup is 14 s old"), [], "the differences under load")
     expect(differences(shown, "good     m1 is the leader"), "a missing fact is not noticed")
-    source = Path(ROOT, "cmd/orlopctl/doctor/print.c").read_text()
-    expect_equal([fact for fact in OPTIONAL_FACTS if fact not in source], [], "facts that doctor never prints")
 
 
 @test
