@@ -16,10 +16,11 @@ report() {
 
 # run_mutations NAME PROGRAM ARGUMENTS: the table is kept, so that the next run tries its seeds first.
 run_mutations() {
-    local name=$1 table=$ORLOP_CACHE/$1 status=0
+    local name=$1 table=$ORLOP_CACHE/$1 hints=$ORLOP_CACHE/$1 status=0
     shift
+    [ -e "$hints" ] || hints=$(dirname "${BASH_SOURCE[0]}")/mutant_seeds
     SECONDS=0
-    "$@" --mutations --hints "$table" | tee "$table.$$" || status=$?
+    "$@" --mutations --hints "$hints" | tee "$table.$$" || status=$?
     mv "$table.$$" "$table"
     report "$name" "$SECONDS" "$status" "a deliberate mistake was not caught (status $status)"
 }
