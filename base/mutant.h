@@ -78,6 +78,7 @@
     X(LOG_NOT_SYNCED, "the log is written and never synced")                                                           \
     X(PERSISTED_NOT_WAITED, "raft hears that a write is durable when it is posted")                                    \
     X(TRIM_BY_APPLIED, "the log is trimmed by what is applied, not by what the tables made durable")                   \
+    X(LAST_TRIM_UNFLUSHED, "a sole voter's clean stop trims its WAL without a flush")                                  \
     X(TAIL_KEPT, "recovery keeps entries that were replaced")                                                          \
     X(VOTE_NOT_RECOVERED, "a start forgets the vote")                                                                  \
     X(AHEAD_NOT_NOTED, "the database does not record that it is ahead of the WAL")                                     \

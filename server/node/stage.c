@@ -439,7 +439,7 @@ void stage_finish(struct stage *s, bool trims_wal)
     struct kv_store_status status;
     struct kv_sizes sizes;
 
-    if (kv_store_flush(s->o.store) != OK)
+    if (!(MUTANT(LAST_TRIM_UNFLUSHED) && trims_wal) && kv_store_flush(s->o.store) != OK)
         return;
     if (trims_wal && has_written_all(s))
         (void)!trim_applied(s);
