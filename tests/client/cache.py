@@ -17,7 +17,7 @@ int pthread_cond_timedwait(pthread_cond_t *cond, pthread_mutex_t *mutex, const s
 {
     const __typeof__(&pthread_cond_timedwait) real = dlsym(RTLD_NEXT, "pthread_cond_timedwait");
 
-    return real(cond, mutex, &(struct timespec){until->tv_sec - *offset_ns / NS_PER_SECOND, until->tv_nsec});
+    return real(cond, mutex, &(struct timespec){until->tv_sec - offsets->wall_ns / NS_PER_SECOND, until->tv_nsec});
 }
 """
 
@@ -99,7 +99,7 @@ def a_put_with_a_ttl_takes_another_lease_if_its_own_is_taken():
 def a_cache_levels_off_over_a_week():
     """Every clock of the program jumps by an hour after each hour's requests."""
     offset = Path(folder(), "offset")
-    offset.write_bytes(bytes(8))
+    offset.write_bytes(bytes(16))
     clock = "#define _GNU_SOURCE\n#define ELAPSES 1\n" + Path(ROOT, "tests/lib/c/shifted_clock.c").read_text() + UNSHIFTED_WAITS
     week = spawn_python(LEASES + '''
         import random, select, subprocess
