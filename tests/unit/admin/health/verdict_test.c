@@ -272,6 +272,27 @@ Test(verdict, a_long_request_is_named_instead_of_the_disk)
     expect_findings(&f, "long_request:m2 ");
 }
 
+Test(verdict, only_the_start_of_a_dial_error_tells_a_refusal)
+{
+    static const struct {
+        const char *error, *wanted;
+    } rows[] = {
+        {"remote error: tls: unknown certificate authority", "member_refuses:m3 "},
+        {"closed by the peer", "member_refuses:m3 "},
+        {"cannot resolve closed by the peer", "member_down:m3 "},
+        {"cannot read /etc/remote error: tls: /peer.crt", "member_down:m3 "},
+    };
+
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        struct fixture f;
+
+        set_up(&f, "uud");
+        strcpy(f.reports[0].links[2].proofs[REPORT_DIAL].error, rows[i].error);
+        f.reports[0].certificate_left_s[REPORT_PEER_CERTIFICATE] = 10000000;
+        expect_findings(&f, rows[i].wanted);
+    }
+}
+
 Test(verdict, causes_come_first_and_their_effects_are_left_out)
 {
     struct fixture f;
