@@ -29,8 +29,8 @@ configure() {
     training) variables+=("CFLAGS=-DORLOP_TRAINING $TRAINING_FLAGS" "LDFLAGS=$TRAINING_FLAGS") ;;
     failpoints) options+=(--buildtype=release -Dfailpoints=true -Dtests=disabled) ;;
     debug) options+=(--buildtype=debug) ;;
-    # The sanitizers' reports need only line numbers, which every build has. With ASan, -O1 would cost the tests more time than it saves.
-    asan) options+=(-Ddebug=false "-Db_sanitize=address,undefined" -Dtests=enabled) ;;
+    # The sanitizers' reports need only line numbers, which every build has. With ASan, -Og compiles in under half the time of -O2.
+    asan) options+=(-Ddebug=false -Doptimization=g "-Db_sanitize=address,undefined" -Dtests=enabled) ;;
     tsan) options+=(-Ddebug=false -Doptimization=1 -Db_sanitize=thread -Dtests=enabled) ;; # its few tests take less than the compiler
     coverage)
         # The counters are mapped from a file, so that those of a killed server count too.

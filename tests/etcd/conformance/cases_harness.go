@@ -89,7 +89,7 @@ var falsifications = []falsification{
 }
 
 func init() {
-	cases = append(cases, testCase{name: "harness-sees-differences", single: provesItself})
+	cases = append(cases, testCase{name: "harness-sees-differences", costly: true, single: provesItself})
 }
 
 func provesItself() string {

@@ -41,6 +41,7 @@ type testCase struct {
 	flags  []string // other than none: on servers of its own
 	fresh  bool     // on an empty store of its own
 	spread bool     // the server under test is a cluster, and the calls are spread over its members
+	costly bool     // runs only with -full, or when named
 	run    func(*side)
 	single func() string
 	only   func(*side) string // asserts on the server under test alone
@@ -77,6 +78,7 @@ func main() {
 		nOps    = flag.Int("ops", 12000, "operations of the random sequences")
 		seed    = flag.Uint64("seed", 1, "seed of the random sequences, 0 for one from the clock")
 		tmp     = flag.String("tmp", defaultTmp(), "folder for the data of the servers")
+		full    = flag.Bool("full", false, "also the cases that are too costly for the gate")
 		keep    = flag.Bool("keep", false, "keep the data of the servers")
 		verbose = flag.Bool("v", false, "print the transcript of every case")
 	)
@@ -100,7 +102,7 @@ func main() {
 			fatal("no %s to run: %v", sideNames[i], err)
 		}
 	}
-	r := &runner{verbose: *verbose, seed: *seed, filters: flag.Args(), shared: map[sharing]*pair{}, report: suite.Report{Part: "conformance"}}
+	r := &runner{verbose: *verbose, full: *full, seed: *seed, filters: flag.Args(), shared: map[sharing]*pair{}, report: suite.Report{Part: "conformance"}}
 	r.checkNames()
 	if batches := r.batches(); len(batches) > 1 {
 		os.Exit(suite.RunInChildren("conformance", os.Args[1:len(os.Args)-flag.NArg()], batches, batchesAtOnce))
@@ -142,6 +144,7 @@ func cleanOnSignal() {
 // runner goes through the cases; those without flags share one pair of servers.
 type runner struct {
 	verbose bool
+	full    bool
 	filters []string
 	seed    uint64
 	shared  map[sharing]*pair
@@ -160,19 +163,19 @@ const batchSize, batchesAtOnce = 24, 4
 func (r *runner) batches() [][]string {
 	var names []string
 	for _, c := range cases {
-		if r.wants(c.name) {
+		if r.wants(c) {
 			names = append(names, c.name)
 		}
 	}
 	return slices.Collect(slices.Chunk(names, batchSize))
 }
 
-func (r *runner) wants(name string) bool {
+func (r *runner) wants(c testCase) bool {
 	if len(r.filters) == 0 {
-		return true
+		return r.full || !c.costly
 	}
 	for _, f := range r.filters {
-		if f == name || strings.HasPrefix(name, strings.TrimSuffix(f, "*")) && strings.HasSuffix(f, "*") {
+		if f == c.name || strings.HasPrefix(c.name, strings.TrimSuffix(f, "*")) && strings.HasSuffix(f, "*") {
 			return true
 		}
 	}
@@ -200,7 +203,7 @@ func (r *runner) all() {
 			r.report.Result(c.name, time.Now(), errors.New("the servers do not start any more: this case and the remaining ones are not run"))
 			break
 		}
-		if !r.wants(c.name) || selfTest && c.only != nil { // what etcd does not do
+		if !r.wants(c) || selfTest && c.only != nil { // what etcd does not do
 			continue
 		}
 		began := time.Now()
