@@ -8,7 +8,8 @@ KUBERNETES, OLD_KUBERNETES = "1.34.3", "1.33.4"
 DEBIAN = "trixie"
 PACKAGES = ("linux-image-cloud-amd64,tiny-initramfs,mount,kmod,iproute2,iptables,procps,dropbear-bin,busybox-static,"
             "containerd,crun,containernetworking-plugins,xz-utils")
-INITRAMFS = "chroot", "root", "sh", "-c", "mktirfs -o /initramfs -m no -M no --include-modules=virtio_blk $(ls /lib/modules)"
+INITRAMFS = ("env", "-u", "TMPDIR", "chroot", "root",
+             "sh", "-c", "mktirfs -o /initramfs -m no -M no --include-modules=virtio_blk $(ls /lib/modules)")
 
 
 def kubernetes(version=KUBERNETES):

@@ -87,13 +87,27 @@ def a_part_that_failed_and_then_passed_is_unsteady():
 def only_a_whole_run_on_one_tree_is_a_pass():
     clone = Clone()
     clone.expect_runs("first one_test", ["first one_test"])
-    (clone.notes / "second").write_text("echo 'skip all: it needs root'; echo '0 passed, 0 failed'; exit")
-    clone.expect_runs("second", ["second"])
     (clone.notes / "third").write_text(f"touch {clone.root}/edited")
     clone.expect_runs("third", ["third"])
     expect_equal(clone.lacking(), ALL, "the parts without a pass for the edited tree")
     (clone.root / "edited").unlink()
     expect_equal(clone.lacking(), ALL, "the parts without a pass for the first tree")
+
+
+@test
+def skipped_tests_are_never_taken_for_passed():
+    clone = Clone()
+    (clone.notes / "first").write_text("echo 'skip one_test: it needs root'")
+    (clone.notes / "second").write_text("echo 'skip all: it needs root'; echo '0 passed, 0 failed'; exit")
+    clone.expect_runs("all", ALL, status=1)
+    expect("first has skipped one_test" in clone.expect_runs("all", ["second"], status=1), "the earlier skip is not named")
+
+
+@test
+def the_quick_tests_run_where_git_does_not():
+    clone = Clone()
+    (clone.root / ".git/HEAD").unlink()
+    clone.expect_runs("", ["first"])
 
 
 @test

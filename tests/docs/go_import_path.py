@@ -4,10 +4,11 @@ import re
 import shutil
 from pathlib import Path
 
-from go_and_rust import BUILDING
-from testlib import ROOT, attempt, expect, expect_equal, folder, run, test
+from testlib import BUILD, ROOT, attempt, expect, expect_equal, folder, run, test
 
 COMMAND = "deploy/package/release/go-import-path"
+# As in tests/client/go_and_rust.py, whose results Go's cache has.
+BUILDING = {"LD_LIBRARY_PATH": f"{BUILD}/client", "CGO_ENABLED": "1", "PKG_CONFIG_PATH": f"{BUILD}/meson-uninstalled", "CGO_LDFLAGS": "-O2"}
 PATH = "example.com/team/orlop/client/go"
 OLD_PATH = r'^\s*(import |\w+ )?"orlop"$|^(module|require|replace|\t) ?orlop( |$)|(-require=|-replace=|go get |go doc |gocode/src/)orlop\b'
 
