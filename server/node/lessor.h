@@ -13,7 +13,7 @@
  *   takeover, dated     ends at its date               likewise, but after the grace
  *   takeover, undated   its TTL, and a date            likewise                        its TTL
  *
- * A lease is short up to LEASE_SHORT_TTL_S. In a lone store (node_keeps_ttls()), only its own sessions are short, and
+ * A lease is short up to LEASE_SHORT_TTL_S. In a lone store (node_is_lone_store()), only its own sessions are short, and
  * there is no grace, because no client can have been waiting to renew.
  *
  * lessor.c has the timers, and lessor_rows.c the rule. node_checkpoint.c appends the checkpoints that the rule asks for.

@@ -112,7 +112,7 @@ struct node_options {
     uint64_t token_ttl_ms; /* of who has logged in */
     uint64_t downgrade_check_ms;
     bool is_embedded;       /* see node_is_embedded_sole_member() */
-    bool keeps_ttls;        /* see node_keeps_ttls() */
+    bool keeps_ttls;        /* see node_is_lone_store() */
     bool lease_checkpoints; /* node_checkpoint.h */
     bool headers_v38;       /* responses have the headers of etcd 3.8 */
     uint64_t request_timeout_ms;

@@ -111,7 +111,7 @@ void node_date_grant(struct node *n, enum raft_entry_type type, struct bytes *da
     struct lease_time t;
 
     if (id == 0 || n->status.role != RAFT_LEADER || n->status.transferee != 0 || MUTANT(GRANT_UNDATED) ||
-        !lease_takes_date(id, request_granted_ttl(*data), node_keeps_ttls(n)))
+        !lease_takes_date(id, request_granted_ttl(*data), node_is_lone_store(n)))
         return;
     t = node_lease_time(n);
     if (t.clocks.uptime_ms == 0)
@@ -132,7 +132,7 @@ static void review_grants(struct node *n, const struct applied_run *run)
     struct lease_time t = {0};
 
     for (const struct lease_change *c = run->leases; c < run->leases + run->lease_count; c++) {
-        if (c->kind != LEASE_GRANTED || !lease_takes_date(c->id, c->ttl, node_keeps_ttls(n)))
+        if (c->kind != LEASE_GRANTED || !lease_takes_date(c->id, c->ttl, node_is_lone_store(n)))
             continue;
         if (t.now_ms == 0)
             t = node_lease_time(n);
@@ -232,7 +232,7 @@ void node_checkpoint_ttls(struct node *n)
 {
     struct lease_time t;
 
-    if (!node_keeps_ttls(n) || !node_lease_is_promoted(n) || !can_review(n))
+    if (!node_is_lone_store(n) || !node_lease_is_promoted(n) || !can_review(n))
         return;
     watch_clocks(n);
     t = node_lease_time(n);

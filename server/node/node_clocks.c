@@ -41,7 +41,7 @@ uint64_t node_agreed_unix_ms(struct node *n)
     return n->status.role == RAFT_LEADER && is_agreed(n, &own) ? own.unix_ms : 0;
 }
 
-bool node_keeps_ttls(const struct node *n)
+bool node_is_lone_store(const struct node *n)
 {
     return n->o.keeps_ttls && n->alone;
 }
@@ -60,7 +60,7 @@ struct lease_time node_lease_time(const struct node *n)
 {
     struct lease_time t = {.now_ms = node_fresh_ms(n),
                            .clocks = read_clocks(n),
-                           .is_lone = node_keeps_ttls(n),
+                           .is_lone = node_is_lone_store(n),
                            .election_ms = n->alone ? 0 : n->o.raft.election_ms};
 
     if (node_has_etcd_member(n) || (!t.is_lone && !is_agreed(n, &t.clocks)))

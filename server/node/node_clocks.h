@@ -11,7 +11,7 @@
 uint64_t node_agreed_unix_ms(struct node *n);
 
 /* A lone store: its program is its only client, and it is the only voter. */
-bool node_keeps_ttls(const struct node *n);
+bool node_is_lone_store(const struct node *n);
 /* Such a member would renew a lease without removing its date. */
 bool node_has_etcd_member(const struct node *n);
 /* Dates count with an agreed wall clock and no etcd member, and always in a lone store. */

@@ -174,7 +174,7 @@ static void run_round(struct node *n)
 static bool may_run_round(const struct node *n)
 {
     const bool is_needed =
-        node_keeps_ttls(n) || (n->o.lease_bytes_max > 0 && node_lease_bytes(n) > n->o.lease_bytes_max / 2);
+        node_is_lone_store(n) || (n->o.lease_bytes_max > 0 && node_lease_bytes(n) > n->o.lease_bytes_max / 2);
 
     return is_needed && n->life == LIFE_READY && node_lease_is_promoted(n) &&
            kv_view_applied_index(n->view) >= key_leases_of(n)->last_index && disk_takes_writes(node_disk(n)) &&
@@ -336,7 +336,7 @@ static void turn(struct node *n)
         const int64_t id = oldest(&k->waiting)->id;
 
         /* A lone store's round will find out whether the put is still on its way. */
-        if (!node_keeps_ttls(n))
+        if (!node_is_lone_store(n))
             u64_map_remove_number(&k->unused, (uint64_t)id);
         nominate(n, id, &k->due);
     }

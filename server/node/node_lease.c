@@ -137,7 +137,7 @@ static void promote(struct node *n)
     if (l->promoted || n->status.role != RAFT_LEADER || node_term(n) != n->status.term)
         return;
     if (!MUTANT(LEASE_NOT_EXTENDED))
-        lessor_promote(&l->lessor, n->now_ms, node_keeps_ttls(n) ? 0 : n->o.raft.election_ms);
+        lessor_promote(&l->lessor, n->now_ms, node_is_lone_store(n) ? 0 : n->o.raft.election_ms);
     l->promoted = true;
 }
 
