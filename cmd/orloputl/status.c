@@ -156,7 +156,7 @@ err_t utl_read_status(struct utl *u, struct disk *d, const char *path, const str
     if (err != OK)
         return err;
     status.bytes = bbolt_info(w.file)->pages * bbolt_info(w.file)->page_bytes;
-    status.was_opened_by_etcd = bbolt_info(w.file)->txid != BBOLT_WRITTEN_TXID;
+    status.was_opened_by_etcd = !bbolt_info(w.file)->is_as_written;
     task_progress_begin(&u->task, "reading");
     err = read_meta(&w);
     if (err == OK)

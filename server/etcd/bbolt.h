@@ -34,15 +34,13 @@ enum {
 
 struct bbolt_reader;
 
-/* Of every file that is written here. etcd and etcdutl commit a transaction whenever they open one for writing. */
-enum { BBOLT_WRITTEN_TXID = 2 };
-
 struct bbolt_info {
     uint32_t page_bytes;
     /* allocated ones: pages * page_bytes is the size of the database, and not more than the
      * file's */
     uint64_t pages;
-    uint64_t txid;
+    /* The file is as the writer below made it. etcd and etcdutl commit a transaction whenever they open one for writing. */
+    bool is_as_written;
 };
 
 struct bbolt_item {

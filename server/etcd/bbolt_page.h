@@ -46,6 +46,8 @@ struct meta_page {
     uint64_t checksum; /* of everything between the header and here */
 };
 
+enum { BBOLT_WRITTEN_TXID = 2 }; /* of the newer meta of every file that is written here */
+
 #define META_MAGIC   0xED0CDAED
 #define META_VERSION 2
 #define NO_FREELIST  UINT64_MAX

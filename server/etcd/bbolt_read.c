@@ -40,6 +40,7 @@ struct bbolt_reader {
     struct disk *disk;
     struct disk_file *file;
     struct meta_page meta;
+    bool metas_share_root;
     struct bbolt_info info;
     struct buf ahead; /* bytes of the file, from `ahead_at` on */
     uint64_t ahead_at;
@@ -419,10 +420,12 @@ static err_t find_meta(struct bbolt_reader *r)
         if (found && at != r->meta.page_bytes)
             continue;
         err = read_meta(r, at, &other, &valid);
-        if (err == OK && valid && other.page_bytes == at && (!found || other.txid > r->meta.txid)) {
+        if (err != OK || !valid || other.page_bytes != at)
+            continue;
+        r->metas_share_root = found && other.names.root == r->meta.names.root;
+        if (!found || other.txid > r->meta.txid)
             r->meta = other;
-            found = true;
-        }
+        found = true;
     }
     if (err != OK)
         return (void)damaged(r, "the file cannot be read: %s", err_text(err)), err;
@@ -448,7 +451,10 @@ static err_t check_meta(struct bbolt_reader *r)
         return damaged(r, "the meta page gives an invalid page count of %llu", (unsigned long long)m->pages);
     if (m->pages > SIZE_MAX)
         return damaged(r, "%llu pages are too many for the address space", (unsigned long long)m->pages);
-    r->info = (struct bbolt_info){.page_bytes = m->page_bytes, .pages = m->pages, .txid = m->txid};
+    /* A defragmentation makes a new file, whose first transaction has our number too, but moves the root. */
+    r->info = (struct bbolt_info){.page_bytes = m->page_bytes,
+                                  .pages = m->pages,
+                                  .is_as_written = m->txid == BBOLT_WRITTEN_TXID && r->metas_share_root};
     r->seen = mem_alloc((size_t)m->pages / 8 + 1);
     return OK;
 }

@@ -130,7 +130,7 @@ static err_t take_lease(struct etcd_db_loader *l, const struct bbolt_item *i)
         lease->ttl < 0) {
         err = bad_row(l, i);
     } else if (!l->o.drop_leases) {
-        const bool loses_date = lease->clock_reading.len > 0 && bbolt_info(l->file)->txid != BBOLT_WRITTEN_TXID;
+        const bool loses_date = lease->clock_reading.len > 0 && !bbolt_info(l->file)->is_as_written;
         Internalpb__Lease undated = INTERNALPB__LEASE__INIT;
 
         undated.id = lease->id;

@@ -116,3 +116,17 @@ def etcd_renews_a_dated_lease_of_a_snapshot_for_its_full_ttl() -> None:
     etcd.stop()
     etcd.program = ORLOP
     expect_alive_until(etcd.start(), lease, promised)
+
+
+@test
+def a_lease_that_etcd_renews_loses_its_date_in_a_defragmented_file_too() -> None:
+    """A kill leaves that file with a single transaction, like one of ours."""
+    member, etcd, snapshot = Member().start(), Member(program=ETCD), f"{folder()}/db"
+    lease = grant_and_wait(member)
+    member.ctl("snapshot", "save", snapshot)
+    run(ETCDUTL, "snapshot", "restore", snapshot, *etcd.identity_flags())
+    promised = renew(etcd.start(), lease)
+    etcd.ctl("defrag")
+    etcd.kill()
+    etcd.program = ORLOP
+    expect_alive_until(etcd.start(), lease, promised)

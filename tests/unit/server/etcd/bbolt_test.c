@@ -263,6 +263,43 @@ Test(bbolt, one_torn_meta_is_survived_and_two_are_not)
     disk_destroy(d);
 }
 
+static bool is_as_written(struct disk *d, struct bytes file)
+{
+    struct bbolt_reader *r;
+    char report[256];
+    bool is;
+
+    cr_assert_gt(walk(d, file, report), 0, "%s", report);
+    cr_assert_eq(bbolt_open(d, "db", report, sizeof report, &r), OK, "%s", report);
+    is = bbolt_info(r)->is_as_written;
+    bbolt_close(r);
+    return is;
+}
+
+Test(bbolt, a_file_that_etcd_has_changed_is_told_from_ours)
+{
+    static const struct {
+        const char *name;
+        uint64_t txid, root_change; /* of the second meta */
+        bool is_as_written;
+    } rows[] = {{"ours", 1, 0, true}, {"opened", 3, 0, false}, {"defragmented", 1, 1, false}};
+    struct disk *d = disk_memory_new(1);
+
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        struct buf file = file_of(&small);
+        struct meta_page m;
+
+        memcpy(&m, file.data + BBOLT_PAGE_BYTES, sizeof m);
+        m.txid = rows[i].txid;
+        m.names.root -= rows[i].root_change;
+        m.checksum = meta_checksum(&m);
+        memcpy(file.data + BBOLT_PAGE_BYTES, &m, sizeof m);
+        cr_expect_eq(is_as_written(d, buf_bytes(&file)), rows[i].is_as_written, "%s", rows[i].name);
+        buf_deinit(&file);
+    }
+    disk_destroy(d);
+}
+
 /* --- by hand: what our writer never makes ---------------------------------------------------------------- */
 
 struct file { /* of eight pages */
