@@ -161,7 +161,10 @@ static void get_stream(struct ctl *c, struct orlop_request *r)
     struct arena arena = {0};
 
     while ((reply = orlop_next(s, -1)) != NULL) {
-        print_range(c, ctl_decode_in_place(&arena, reply, &etcdserverpb__range_response__descriptor));
+        Etcdserverpb__RangeResponse *m = ctl_decode_in_place(&arena, reply, &etcdserverpb__range_response__descriptor);
+
+        m->count = orlop_count(reply); /* the server counts only from where a later call began */
+        print_range(c, m);
         orlop_reply_free(reply);
         arena_reset(&arena);
     }

@@ -1,4 +1,5 @@
 """The scripts that `txn` and `watch -i` read, compared with etcdctl."""
+import json
 import os
 import random
 import re
@@ -92,3 +93,13 @@ def a_watch_with_a_program_keeps_its_memory() -> None:
 
     before, after = kib_after(20), kib_after(100)
     expect(after - before < 5000, f"the watch has grown from {before} to {after} KiB")
+
+
+@test
+def every_part_of_a_streamed_get_has_the_whole_count() -> None:
+    member = Member().start()
+    for number in range(25):
+        member.put(f"jobs/{number:02}", "v")
+    for limit in 0, 12:
+        parts = member.ctl("get", "jobs/", "--prefix", "--stream", f"--limit={limit}", "--write-out=json").splitlines()
+        expect_equal({json.loads(part)["count"] for part in parts}, {25}, f"the counts with the limit {limit}")
