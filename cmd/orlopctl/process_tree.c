@@ -7,12 +7,10 @@
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <sys/prctl.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 #include "base/mem.h"
-#include "base/os/whole_file.h"
 #include "cmd/orlopctl/ctl.h"
 
 enum { GRACE_MS = 5000, PAUSE_MS = 50 };
@@ -121,31 +119,38 @@ void process_tree_kill(pid_t root)
     mem_free(t.pids);
 }
 
-/* So that killall, pidof and `pkill -f` spare it when they look for orlopctl. The kernel reads the command line from the
- * memory of argv. */
-static void rename_self(void)
+/* As process_tree_kill($1), when its input ends. It uses only the shell's builtins. */
+static const char watchdog_script[] =
+    "exec 2>&-\n"
+    "read -r nothing\n"
+    "kill -s STOP $1\n"
+    "tree=\" $1 \"\n"
+    "while [ \"$tree\" != \"$known\" ]; do\n"
+    "  known=$tree\n"
+    "  for dir in /proc/[0-9]*; do\n"
+    "    pid=${dir#/proc/} parent=none\n"
+    "    while read -r name parent && [ \"$name\" != PPid: ]; do :; done <$dir/status\n"
+    "    case $tree in *\" $pid \"*) ;; *\" $parent \"*) kill -s STOP $pid; tree=\"$tree$pid \" ;; esac\n"
+    "  done\n"
+    "done\n"
+    "kill -s KILL $tree\n";
+
+/* It becomes another program, because killall, pkill and pidof find a fork by its name, command line or executable. */
+static _Noreturn void watch(const struct tree_watch *w, int input, pid_t root)
 {
-    static const char name[] = "lock-watchdog";
-    struct arena arena = {0};
-    const size_t len = whole_file_read(&arena, "/proc/self/cmdline", SIZE_MAX / 2).len;
+    char pid[16], nothing;
 
-    prctl(PR_SET_NAME, name);
-    memset(program_invocation_name, 0, len);
-    snprintf(program_invocation_name, len, "%s", name);
-    arena_deinit(&arena);
-}
-
-static _Noreturn void watch(pid_t parent, pid_t root)
-{
-    sigset_t all;
-
-    sigfillset(&all);
-    sigprocmask(SIG_SETMASK, &all, NULL);
-    rename_self();
-    prctl(PR_SET_PDEATHSIG, SIGTERM);
-    while (getppid() == parent)
-        sigwaitinfo(&all, NULL);
-    process_tree_kill(root);
+    for (int number = 1; number < NSIG; number++)
+        signal(number, SIG_IGN);
+    close(w->lifeline);
+    dup2(input, STDIN_FILENO);
+    fcntl(STDIN_FILENO, F_SETFD, 0);
+    fcntl(w->tripwire[0], F_SETFD, 0);
+    fcntl(w->tripwire[1], F_SETFD, 0);
+    snprintf(pid, sizeof pid, "%d", (int)root);
+    execle("/bin/sh", "sh", "-c", watchdog_script, "lock-watchdog", pid, (char *)NULL, (char *[]){NULL});
+    if (read(STDIN_FILENO, &nothing, 1) == 0) /* the container image has no shell */
+        process_tree_kill(root);
     _exit(0);
 }
 
@@ -156,21 +161,34 @@ static bool arm(int end, pid_t root)
     return fcntl(end, F_SETOWN, root) == 0 && fcntl(end, F_SETSIG, SIGKILL) == 0 && fcntl(end, F_SETFL, O_ASYNC) == 0;
 }
 
+static void close_pipes(const struct tree_watch *w)
+{
+    close(w->lifeline);
+    close(w->tripwire[0]);
+    close(w->tripwire[1]);
+}
+
 bool process_tree_watch(pid_t root, struct tree_watch *out)
 {
-    const pid_t parent = getpid();
-    struct tree_watch w;
+    struct tree_watch w = {.watchdog = -1, .tripwire = {-1, -1}};
+    int lifeline[2];
 
-    if (pipe2(w.tripwire, O_CLOEXEC) != 0)
+    if (pipe2(lifeline, O_CLOEXEC) != 0)
         return false;
-    if (arm(w.tripwire[0], root)) /* some sandboxes lack this, and then the watchdog is enough */
-        arm(w.tripwire[1], root);
-    w.watchdog = fork();
+    w.lifeline = lifeline[1];
+    if (pipe2(w.tripwire, O_CLOEXEC) == 0) {
+        if (arm(w.tripwire[0], root)) /* some sandboxes lack this, and then the watchdog is enough */
+            arm(w.tripwire[1], root);
+        w.watchdog = fork();
+    }
     if (w.watchdog == 0)
-        watch(parent, root);
+        watch(&w, lifeline[0], root);
+    close(lifeline[0]);
     if (w.watchdog < 0) {
-        close(w.tripwire[0]);
-        close(w.tripwire[1]);
+        const int error = errno;
+
+        close_pipes(&w);
+        errno = error;
         return false;
     }
     *out = w;
@@ -181,6 +199,5 @@ void process_tree_unwatch(const struct tree_watch *w)
 {
     kill(w->watchdog, SIGKILL);
     waitpid(w->watchdog, NULL, 0);
-    close(w->tripwire[0]);
-    close(w->tripwire[1]);
+    close_pipes(w);
 }

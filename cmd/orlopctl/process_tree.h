@@ -14,6 +14,7 @@ void process_tree_kill(pid_t root); /* with SIGKILL at once */
 
 struct tree_watch {
     pid_t watchdog;
+    int lifeline; /* the watchdog reads the other end */
     int tripwire[2];
 };
 

@@ -68,10 +68,23 @@ def children_of(pid):
 
 
 @test
+def the_programs_children_end_when_every_process_of_orlopctl_is_killed() -> None:
+    """procps' pidof goes by the executable, and pkill -f by the command line."""
+    process, _, descendant = locked(Member().start(), f"sleep {3 * PATIENCE}")
+
+    def is_orlopctl(pid):
+        return os.path.samefile(f"/proc/{pid}/exe", ORLOPCTL) or "orlopctl" in Path(f"/proc/{pid}/cmdline").read_text()
+
+    until(lambda: sum(not is_orlopctl(pid) for pid in children_of(process.process.pid)) == 2, "a watchdog that is another program")
+    process.process.kill()
+    until(lambda: not is_running(descendant), "the program's child to exit")
+
+
+@test
 def the_program_ends_even_if_the_watchdog_is_killed_too() -> None:
     process, _, _ = locked(Member().start(), "while kill -0 $$; do sleep 0.1; done")
     (watchdog,) = until(lambda: [pid for pid in children_of(process.process.pid)
-                                 if Path(f"/proc/{pid}/cmdline").read_text().rstrip("\0") == "lock-watchdog"], "the watchdog")
+                                 if "lock-watchdog" in Path(f"/proc/{pid}/cmdline").read_text().split("\0")], "the watchdog")
     (program,) = set(children_of(process.process.pid)) - {watchdog}
     os.kill(watchdog, signal.SIGKILL)
     process.process.kill()
