@@ -107,7 +107,7 @@ static uint64_t io_threads_for(unsigned cores)
     return cores - 1 < IO_THREADS_ENOUGH ? cores - 1 : IO_THREADS_ENOUGH;
 }
 
-/* Earlier releases start with these values, so they cannot be refused. */
+/* A doubtful period is no reason to keep a member down: it keeps or verifies every backup, and doctor reports that. */
 static void derive_backup_periods(struct config *c)
 {
     c->backup_retention_is_invalid |= lacks_unit(c->backup_retention);
