@@ -56,7 +56,8 @@ struct quota {
         bool presses;
         uint64_t measured_ms, free_bytes;
         int64_t measured_db_bytes;
-        /* After a compaction, no round starts before this time, unless the database has this size. */
+        uint64_t removed_bytes; /* the statistic, at the last look */
+        /* After a removal, no round starts before this time, unless the database has this size. */
         uint64_t reclaimed_ms;
         int64_t refilled_db_bytes;
     } disk;
@@ -162,8 +163,10 @@ static void watch_disk(struct node *n)
 
     if (!n->o.compact_at_quota || n->o.measure_disk == NULL)
         return;
-    if (node_compact_runs(n))
+    /* Not node_compact_runs(): that holds at every start, and a program may run for only a moment each time. */
+    if (n->stats.compacted_bytes != q->disk.removed_bytes)
         q->disk.reclaimed_ms = n->now_ms + RECLAIM_MS;
+    q->disk.removed_bytes = n->stats.compacted_bytes;
     if (n->now_ms >= q->disk.measured_ms + MEASURE_EVERY_MS ||
         kv_view_db_bytes(n->view) >= q->disk.measured_db_bytes + MEASURE_EVERY_BYTES)
         measure_disk(n);
