@@ -254,10 +254,16 @@ void applier_drop_dates(struct applier *a)
                                              .ttl = ttl_of_value(dated[i].value)});
 }
 
+/* The minimum lets a lease outlast an election, which a lone store never has. Members may differ in it (state_mark.c). */
+static int64_t min_ttl(const struct applier *a, int64_t id)
+{
+    return a->o.keeps_ttls && a->member_count == 1 && lease_id_is_per_key(id) ? 1 : a->o.lease_min_ttl;
+}
+
 static struct txn_outcome apply_lease_grant(struct applier *a, const Etcdserverpb__LeaseGrantRequest *q,
                                             struct clock_reading date)
 {
-    int64_t ttl = q->ttl < a->o.lease_min_ttl ? a->o.lease_min_ttl : q->ttl;
+    int64_t ttl = q->ttl < min_ttl(a, q->id) ? min_ttl(a, q->id) : q->ttl;
     /* A date needs a checkpoint, and the full TTL would be none. */
     const uint64_t checkpoint_ms = date.uptime_ms != 0 && ttl > 0 ? (uint64_t)ttl * 1000 - 1 : 0;
 

@@ -32,6 +32,7 @@ struct applier_options {
     int64_t quota_bytes;         /* effective; INT64_MAX: none */
     bool quota_counts_live_data; /* and not the history, which is compacted to make room */
     int64_t lease_min_ttl;       /* seconds */
+    bool keeps_ttls;             /* as the only member, it is a lone store (server/node/lessor.h) */
     int64_t max_learners;        /* for entries that do not carry their proposer's limit */
     uint64_t replay_index;       /* entries up to here were in the log at the start */
     size_t run_bytes_max;        /* a run ends with the entry that takes it beyond so much memory; 0: a default */

@@ -251,6 +251,7 @@ static err_t open_applier(const struct boot_options *o, struct booted *b, const 
                                       .quota_bytes = o->quota_bytes,
                                       .quota_counts_live_data = o->quota_counts_live_data,
                                       .lease_min_ttl = lease_min_ttl(o),
+                                      .keeps_ttls = o->keeps_ttls,
                                       .max_learners = o->max_learners,
                                       .replay_index = rec->last_index,
                                       .run_bytes_max = o->run_bytes_max,

@@ -63,6 +63,7 @@ struct boot_options {
     int64_t quota_bytes; /* INT64_MAX: none */
     bool quota_counts_live_data;
     int64_t max_learners;
+    bool keeps_ttls; /* as in node_options */
     struct stage_limits limits;
     struct disk_space *space; /* of the disk; NULL: nobody looks after it */
     struct stage_files files;

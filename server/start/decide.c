@@ -117,6 +117,13 @@ static err_t check_sole_member(struct start *m, const struct booted *b)
         self->name);
 }
 
+err_t start_open_store(struct start *m, struct boot_options o, struct server_store *out)
+{
+    o.logger = m->logger;
+    o.keeps_ttls = m->o.host.keeps_ttls;
+    return server_store_open(m->config, m->dir, &o, m->why, out);
+}
+
 static err_t boot_existing(struct start *m, struct server_store *out)
 {
     const struct config *c = m->config;
@@ -129,7 +136,7 @@ static err_t boot_existing(struct start *m, struct server_store *out)
     if (err == OK && o.force_new_cluster && c->auto_join)
         err = check_force(m, &o);
     if (err == OK)
-        err = server_store_open(c, m->dir, &o, m->why, out);
+        err = start_open_store(m, o, out);
     if (err != OK || !c->auto_join)
         return err;
     err = o.force_new_cluster ? force_once_record(o.disk) : OK;
@@ -144,8 +151,7 @@ static err_t boot_existing(struct start *m, struct server_store *out)
 static void boot_recovered(struct start *m, struct server_store *out)
 {
     const struct recovery recovery = recover_attempt_recovery(&m->recover);
-    const err_t err = server_store_open(
-        m->config, m->dir, &(struct boot_options){.recovery = &recovery, .logger = m->logger}, m->why, out);
+    const err_t err = start_open_store(m, (struct boot_options){.recovery = &recovery}, out);
 
     recover_attempt_end(&m->recover, err == OK ? NULL : m->why);
     if (err != OK)
@@ -258,7 +264,7 @@ static err_t boot_by_flags(struct start *m, struct server_store *out)
     if (err == OK)
         err = init_empty(m);
     if (err == OK)
-        err = server_store_open(m->config, m->dir, &o, m->why, out);
+        err = start_open_store(m, o, out);
     config_forget_cluster(&discovered);
     return err;
 }
@@ -297,7 +303,7 @@ static err_t boot_by_auto_join(struct start *m, struct server_store *out)
         data_dir_unstage(m->dir);
     }
     err = joiner_record(m->joiner, o.disk, DIR_PEERS_PATH, m->why, sizeof m->why);
-    return err == OK ? server_store_open(m->config, m->dir, &o, m->why, out) : err;
+    return err == OK ? start_open_store(m, o, out) : err;
 }
 
 static err_t set_aside(struct start *m, const char *name)

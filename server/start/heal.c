@@ -221,19 +221,13 @@ void start_claim(struct start *m, struct buf *out)
 
 /* --- a member that can --- */
 
-static err_t open_store(struct start *m, struct boot_options o, struct server_store *out)
-{
-    o.logger = m->logger;
-    return server_store_open(m->config, m->dir, &o, m->why, out);
-}
-
 /* Sets `raise` if the member keeps its data although the backup is ahead. */
 static err_t compare_with_backup(struct healing *h, struct recovery *raise)
 {
     struct salvage *s = &h->salvage;
     struct server_store applied;
     struct recovery wanted;
-    err_t err = open_store(h->start, (struct boot_options){.catch_up = true}, &applied);
+    err_t err = start_open_store(h->start, (struct boot_options){.catch_up = true}, &applied);
 
     if (err != OK)
         return err;
@@ -255,7 +249,7 @@ static err_t compare_with_backup(struct healing *h, struct recovery *raise)
 
 static err_t open_raised(struct start *m, const struct recovery *raise, struct server_store *out)
 {
-    const err_t err = open_store(m, (struct boot_options){.recovery = raise}, out);
+    const err_t err = start_open_store(m, (struct boot_options){.recovery = raise}, out);
 
     if (err != OK)
         return err;
@@ -286,7 +280,7 @@ err_t start_heal_behind(struct start *m, struct server_store *store)
     healing_deinit(&h);
     if (err != OK || store->dir != NULL)
         return err;
-    return raise.is_automatic ? open_raised(m, &raise, store) : open_store(m, (struct boot_options){0}, store);
+    return raise.is_automatic ? open_raised(m, &raise, store) : start_open_store(m, (struct boot_options){0}, store);
 }
 
 /* As at a start on an old disk, the revision stays if other voters have joined since, because they are the cluster. */
@@ -297,7 +291,7 @@ err_t start_heal_put_back(struct start *m)
     struct recovery raise;
     struct healing h;
     bool raises;
-    err_t err = open_store(m, (struct boot_options){.catch_up = true}, &store);
+    err_t err = start_open_store(m, (struct boot_options){.catch_up = true}, &store);
 
     if (err != OK)
         return err;
@@ -340,7 +334,7 @@ err_t start_heal_reverted(struct start *m, struct server_store *store)
     err_t err;
 
     server_store_close(store, false);
-    err = open_store(m, (struct boot_options){.catch_up = true}, store);
+    err = start_open_store(m, (struct boot_options){.catch_up = true}, store);
     if (err != OK)
         return err;
     raise = raise_of(&h, &store->booted);
@@ -349,7 +343,7 @@ err_t start_heal_reverted(struct start *m, struct server_store *store)
     revision = kv_view_revision(store->booted.first->view);
     arena_deinit(&h.task.arena);
     server_store_close(store, false);
-    err = open_store(m, (struct boot_options){.recovery = raises ? &raise : NULL}, store);
+    err = start_open_store(m, (struct boot_options){.recovery = raises ? &raise : NULL}, store);
     if (err == OK && raises)
         log_raise_of_boot(m, revision, &store->booted);
     return err;

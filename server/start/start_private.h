@@ -65,6 +65,8 @@ struct start {
 MUST_CHECK err_t start_prepare(struct start *m);
 /* ERR_STOPPED: see `stop`. */
 MUST_CHECK err_t start_decide(struct start *m, struct server_store *out);
+/* `o` says whether to form, join or force a cluster. */
+MUST_CHECK err_t start_open_store(struct start *m, struct boot_options o, struct server_store *out);
 /* With --auto-join: responds to probes and to other members until m->joiner has an outcome. If that is a restored
  * cluster, the data directory then holds it. ERR_STOPPED as above. */
 MUST_CHECK err_t start_wait(struct start *m, struct join_identity self);

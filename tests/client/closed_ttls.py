@@ -140,3 +140,20 @@ def a_key_whose_put_came_late_keeps_its_ttl_after_an_exit() -> None:
         with orlop.Server(sys.argv[1]) as server, open(f"{sys.argv[1]}.put") as file:
             assert server.client(timeout=120).time_to_live(0x6f7274 << 40).ttl + 1.3 > 600 - (time.monotonic() - float(file.read()))
     ''', data)
+
+
+@test
+def only_a_lone_store_keeps_a_puts_ttl_below_the_minimum() -> None:
+    python("""
+        def granted_ttls(*flags):
+            with orlop.Server(flags=["--log-level=fatal", *flags]) as server, server.client(timeout=120) as store:
+                def of_a_put():
+                    store.put("k", "v", ttl=1)
+                    pair = store.pair("k")
+                    return pair and getattr(store.time_to_live(pair.lease), "granted_ttl", 0)
+                return until(of_a_put, "a key that has not expired yet"), store.time_to_live(store.grant(1)).granted_ttl
+
+        assert granted_ttls() == (1, 2)
+        assert granted_ttls("--election-timeout=5000") == (1, 8)
+        assert granted_ttls("--listen-client-urls=http://127.0.0.1:0", "--advertise-client-urls=http://127.0.0.1:0") == (2, 2)
+    """)
