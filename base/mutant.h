@@ -314,6 +314,7 @@
     X(WAITING_RENEWAL_EXPIRES, "a lease expires while its renewal waits for the log")                                  \
     X(UNSET_CLOCK_NO_ROUNDS, "without a wall clock, a run that ends by a power loss does not count")                   \
     X(EXPIRY_ROUNDS_FIXED, "a round of expiry never takes more than 64 leases")                                        \
+    X(EXPIRY_IGNORES_KEYS, "a round of expiry is sized by its leases alone")                                           \
     X(KEY_LEASE_RUNS_UNUSED, "the TTL of a per-key lease runs while its put waits")
 
 /* ttl_sim must catch these. */

@@ -83,9 +83,9 @@ static bool lease_exists(void *ctx, int64_t id)
 
 static void note_key_moved(void *ctx, int64_t from, int64_t to)
 {
-    if (lease_id_is_per_key(from))
+    if (from != 0)
         add_lease_change(ctx, (struct lease_change){.kind = LEASE_KEY_DETACHED, .id = from});
-    if (lease_id_is_per_key(to))
+    if (to != 0)
         add_lease_change(ctx, (struct lease_change){.kind = LEASE_KEY_ATTACHED, .id = to});
 }
 

@@ -53,7 +53,7 @@ struct lease_change {
         LEASE_REVOKED,
         LEASE_CHECKPOINTED,
         LEASE_DATE_DROPPED, /* without a checkpoint entry */
-        /* These are reported only if lease_id_is_per_key(), and not for the keys that a revocation deletes. */
+        /* These are not reported for the keys that a revocation deletes. */
         LEASE_KEY_ATTACHED,
         LEASE_KEY_DETACHED,
     } kind;

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "base/mem.h"
+#include "base/min.h"
 #include "base/mutant.h"
 
 /* A million are gone within a minute, and there is time for others. */
@@ -56,7 +57,7 @@ void lessor_grant(struct lessor *l, int64_t id, int64_t ttl, uint64_t now_ms)
     struct lease *lease = mem_zalloc(sizeof *lease);
 
     assert(lease_find(l, id) == NULL);
-    lease->ttl = ttl;
+    lease->ttl = ttl & ((INT64_C(1) << (LEASE_TTL_BITS - 1)) - 1);
     lease->entry.tie = (uint64_t)id;
     u64_map_set(&l->leases, (uint64_t)id, lease);
     lease_set_end(l, lease, now_ms + (uint64_t)ttl * 1000);
@@ -155,18 +156,21 @@ bool lessor_get(const struct lessor *l, int64_t id, uint64_t now_ms, int64_t *tt
     return true;
 }
 
-size_t lessor_take_expired(struct lessor *l, uint64_t now_ms, int64_t *ids, size_t max)
+size_t lessor_take_expired(struct lessor *l, uint64_t now_ms, struct expiry_limits max, int64_t *ids)
 {
     struct heap_entry *e;
+    uint64_t further_keys = 0;
     size_t n = 0;
 
-    while (n < max && (e = heap_min(&l->by_expiry)) != NULL && e->key <= now_ms) {
+    while (n < max.leases && further_keys < max.further_keys && (e = heap_min(&l->by_expiry)) != NULL &&
+           e->key <= now_ms) {
         if (lease_of(e)->is_renewing && !MUTANT(WAITING_RENEWAL_EXPIRES)) {
             lease_set_end(l, lease_of(e), now_ms + lease_ttl_ms(lease_of(e)));
             continue;
         }
         if (!MUTANT(LEASE_FORGOTTEN) || lease_id(lease_of(e)) % 8 != 0)
             ids[n++] = lease_id(lease_of(e));
+        further_keys += sub_or_zero(lease_of(e)->key_count, 1);
         heap_set(&l->by_expiry, e, now_ms + LEASE_REVOKE_RETRY_MS);
     }
     return n;
@@ -176,6 +180,30 @@ uint64_t lessor_next_ms(const struct lessor *l)
 {
     const struct heap_entry *e = heap_min(&l->by_expiry);
     return e == NULL ? UINT64_MAX : e->key;
+}
+
+void lessor_key_attached(struct lessor *l, int64_t id)
+{
+    struct lease *lease = lease_find(l, id);
+
+    l->attached_count++;
+    if (lease != NULL && lease->key_count < LEASE_KEYS_COUNTED_MAX)
+        lease->key_count++;
+}
+
+void lessor_key_detached(struct lessor *l, int64_t id)
+{
+    struct lease *lease = lease_find(l, id);
+
+    if (lease != NULL && lease->key_count > 0 && lease->key_count < LEASE_KEYS_COUNTED_MAX)
+        lease->key_count--;
+}
+
+size_t lessor_key_count(const struct lessor *l, int64_t id)
+{
+    const struct lease *lease = lease_find(l, id);
+
+    return lease == NULL ? 0 : lease->key_count;
 }
 
 size_t lessor_count(const struct lessor *l)

@@ -38,6 +38,7 @@ enum {
     LEASE_REVOKE_RETRY_MS = 7000,
     /* A per-key lease is dated at its grant, and its TTL starts with its key. A longer delay is worth a checkpoint. */
     LEASE_DATE_LAG_MS = 200,
+    LEASE_KEYS_COUNTED_MAX = UINT16_MAX,
 };
 
 struct lessor { /* init with zeroes */
@@ -45,6 +46,7 @@ struct lessor { /* init with zeroes */
     struct heap by_expiry;
     int64_t *queue; /* a stack of the leases that need a checkpoint; it may also name others */
     size_t queue_count, queue_cap;
+    uint64_t attached_count; /* of all keys that were ever attached */
 };
 
 /* Somebody who waits for a lease. Embed; `gone` may free it. */
@@ -76,10 +78,19 @@ void lessor_wait(struct lessor *l, int64_t id, struct lease_waiter *w);
 
 /* false: unknown. *remaining_ms is negative after the end. */
 bool lessor_get(const struct lessor *l, int64_t id, uint64_t now_ms, int64_t *ttl, int64_t *remaining_ms);
-/* Up to `max` leases that have ended, and that were not taken in the last LEASE_REVOKE_RETRY_MS. */
-size_t lessor_take_expired(struct lessor *l, uint64_t now_ms, int64_t *ids, size_t max);
+struct expiry_limits {
+    size_t leases;
+    uint64_t further_keys; /* beyond the first of each lease; the last lease may exceed this */
+};
+/* Leases that have ended, and that were not taken in the last LEASE_REVOKE_RETRY_MS. */
+size_t lessor_take_expired(struct lessor *l, uint64_t now_ms, struct expiry_limits max, int64_t *ids);
 /* When the next one ends, UINT64_MAX: none. */
 uint64_t lessor_next_ms(const struct lessor *l);
+
+/* They ignore an unknown lease. */
+void lessor_key_attached(struct lessor *l, int64_t id);
+void lessor_key_detached(struct lessor *l, int64_t id);
+size_t lessor_key_count(const struct lessor *l, int64_t id); /* at most LEASE_KEYS_COUNTED_MAX */
 
 size_t lessor_count(const struct lessor *l);
 /* All ids, soonest end first, into `ids` (room for lessor_count()). */

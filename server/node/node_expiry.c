@@ -2,6 +2,9 @@
  * nothing while no lease expires. If more have expired than a round takes, the next one starts as soon as that one is
  * applied. A round takes twice as many as the previous one had, so expiry outruns any load that the store accepts.
  *
+ * Writes wait for a round, so it also ends at a number of keys. That number grows with the keys that were attached during
+ * the previous round. A lease cannot be split, because all its keys go in one revision.
+ *
  * A sole voter revokes the leases that are overdue at its start before it serves. */
 #include "base/mem.h"
 #include "base/min.h"
@@ -11,7 +14,8 @@
 
 enum {
     ROUND_LEASES_MIN = 64,
-    ROUND_LEASES_MAX = 8192, /* writes wait for a round */
+    ROUND_LEASES_MAX = 8192,
+    ROUND_FURTHER_KEYS = 4096,
     ROUND_MS = 500,
     FULL_DISK_WAIT_MS = 2000, /* of a start, for a round */
 };
@@ -21,7 +25,9 @@ struct expiry {          /* zeroed at each change of the leader */
     uint64_t began_ms;   /* of the last round, */
     size_t count;        /* the leases that it took, */
     uint64_t last_index; /* and its last entry */
-    uint64_t started_ms; /* when the start first asked for the overdue leases; 0: it has not */
+    bool was_full;
+    uint64_t attached_count; /* the lessor's, at that round */
+    uint64_t started_ms;     /* when the start first asked for the overdue leases; 0: it has not */
 };
 
 static struct expiry *expiry_of(const struct node *n)
@@ -45,23 +51,35 @@ static bool is_round_in_flight(const struct node *n)
     return kv_view_applied_index(n->view) < expiry_of(n)->last_index;
 }
 
+/* No write waits for a member that is not ready. */
+static struct expiry_limits round_limits(struct node *n)
+{
+    const struct expiry *e = expiry_of(n);
+    const size_t doubled = MUTANT(EXPIRY_ROUNDS_FIXED) ? 0 : 2 * e->count;
+    const uint64_t attached = e->was_full ? node_lessor(n)->attached_count - e->attached_count : 0;
+    const bool counts_keys = n->life >= LIFE_READY && !MUTANT(EXPIRY_IGNORES_KEYS);
+
+    return (struct expiry_limits){min_size(max_u64(doubled, ROUND_LEASES_MIN), ROUND_LEASES_MAX),
+                                  counts_keys ? ROUND_FURTHER_KEYS + 2 * attached : UINT64_MAX};
+}
+
 /* A revocation that fails, as under a CORRUPT alarm, is tried again after LEASE_REVOKE_RETRY_MS. */
 static void run_round(struct node *n, uint64_t now_ms)
 {
     struct expiry *e = expiry_of(n);
-    const size_t wanted =
-        2 * e->count < ROUND_LEASES_MIN || MUTANT(EXPIRY_ROUNDS_FIXED) ? ROUND_LEASES_MIN : 2 * e->count;
-    const size_t max = min_size(wanted, ROUND_LEASES_MAX);
-    int64_t *ids = mem_realloc_array(NULL, max, sizeof *ids);
+    const struct expiry_limits max = round_limits(n);
+    int64_t *ids = mem_realloc_array(NULL, max.leases, sizeof *ids);
     size_t ended = 0;
 
-    e->count = lessor_take_expired(node_lessor(n), now_ms, ids, max);
+    e->count = lessor_take_expired(node_lessor(n), now_ms, max, ids);
+    e->was_full = e->count == max.leases || lessor_next_ms(node_lessor(n)) <= now_ms;
+    e->attached_count = node_lessor(n)->attached_count;
     for (size_t i = 0; i < e->count; i++)
         if (!node_key_lease_is_unused(n, ids[i]))
             ids[ended++] = ids[i];
     n->stats.leases_expired += ended;
     e->began_ms = n->now_ms;
-    e->next_ms = n->now_ms + (e->count < max ? ROUND_MS : 0);
+    e->next_ms = n->now_ms + (e->was_full ? 0 : ROUND_MS);
     e->last_index = node_revoke_leases(n, ids, ended);
     mem_free(ids);
 }

@@ -247,36 +247,13 @@ void node_key_leases_see_proposal(struct node *n, struct bytes envelope)
 
 /* --- the part --------------------------------------------------------------------------------- */
 
-struct start_scan { /* merges two lists in the order of IDs: all leases, and the rows of their keys */
-    struct node *node;
-    const struct lease_change *next, *end;
-};
-
-static void nominate_before(struct start_scan *s, uint64_t id_with_key)
-{
-    for (; s->next < s->end && (uint64_t)s->next->id <= id_with_key; s->next++)
-        if ((uint64_t)s->next->id != id_with_key && lease_id_is_per_key(s->next->id))
-            nominate(s->node, s->next->id, &key_leases_of(s->node)->due);
-}
-
-static bool pass_key_row(void *ctx, struct bytes row, struct bytes value)
-{
-    (void)value;
-    nominate_before(ctx, be64_decode(row.data));
-    return true;
-}
-
 /* These leases do not wait, because a program may run for only a moment each time. A client whose put follows its grant
  * across a takeover finds no lease, and grants another. */
 static void nominate_at_start(struct node *n, const struct applied_run *first)
 {
-    struct start_scan s = {n, first->leases, first->leases + first->lease_count};
-    uint8_t prefix[sizeof(int64_t)];
-
-    be64_encode(prefix, (uint64_t)PER_KEY_LEASE_PREFIX << PER_KEY_LEASE_SHIFT);
-    if (kv_view_meta_scan(n->view, KV_META_LEASE_KEY, bytes_of(prefix, PER_KEY_LEASE_PREFIX_BYTES), pass_key_row, &s) ==
-        OK)
-        nominate_before(&s, UINT64_MAX);
+    for (const struct lease_change *c = first->leases; c < first->leases + first->lease_count; c++)
+        if (lease_id_is_per_key(c->id) && lessor_key_count(node_lessor(n), c->id) == 0)
+            nominate(n, c->id, &key_leases_of(n)->due);
 }
 
 static void init(struct node *n, const struct applied_run *first)

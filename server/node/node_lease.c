@@ -9,6 +9,7 @@
 
 /* Of one lease: its clock, its slots in the lessor's and the applier's tables, and its place in a list of all leases. */
 enum { LEASE_BYTES = 192 };
+enum { SCANNED_SINGLY_MAX = 1024 }; /* leases; a scan for each of more would take longer than it can save */
 
 struct leases {
     struct lessor lessor;
@@ -103,11 +104,45 @@ static void take_grant(struct node *n, const struct lease_change *c)
     lessor_set_row(node_lessor(n), c->id, c->checkpoint_ms, &c->date);
 }
 
-/* Those from before the start are not counted. */
+static bool count_key(void *lessor, struct bytes row, struct bytes value)
+{
+    (void)value;
+    lessor_key_attached(lessor, (int64_t)be64_decode(row.data));
+    return true;
+}
+
+static bool count_key_up_to_max(void *lessor, struct bytes row, struct bytes value)
+{
+    return count_key(lessor, row, value) &&
+           lessor_key_count(lessor, (int64_t)be64_decode(row.data)) < LEASE_KEYS_COUNTED_MAX;
+}
+
+static err_t count_keys(struct node *n, const struct applied_run *first)
+{
+    uint8_t id[sizeof(int64_t)];
+    err_t err = OK;
+
+    if (first->lease_count > SCANNED_SINGLY_MAX)
+        return kv_view_meta_scan(n->view, KV_META_LEASE_KEY, (struct bytes){0}, count_key, node_lessor(n));
+    for (size_t i = 0; i < first->lease_count && err == OK; i++) {
+        be64_encode(id, (uint64_t)first->leases[i].id);
+        err =
+            kv_view_meta_scan(n->view, KV_META_LEASE_KEY, bytes_of(id, sizeof id), count_key_up_to_max, node_lessor(n));
+    }
+    return err;
+}
+
+/* The statistics leave out the grants from before the start. */
 static void init(struct node *n, const struct applied_run *first)
 {
+    err_t err;
+
     for (size_t i = 0; i < first->lease_count; i++)
         take_grant(n, &first->leases[i]);
+    err = count_keys(n, first);
+    if (err != OK) /* the counts only size rounds, and nominate leases for a check */
+        log_warn(n->o.logger, "failed to count the keys of the leases, so their expiry may delay writes",
+                 F_STR("error", err_text(err)));
     set_charge(n, node_lease_bytes(n));
 }
 
@@ -125,6 +160,10 @@ static void take_change(struct node *n, const struct lease_change *c)
     } else if (c->kind == LEASE_REVOKED) {
         n->stats.leases_revoked++;
         lessor_revoked(node_lessor(n), c->id);
+    } else if (c->kind == LEASE_KEY_ATTACHED) {
+        lessor_key_attached(node_lessor(n), c->id);
+    } else if (c->kind == LEASE_KEY_DETACHED) {
+        lessor_key_detached(node_lessor(n), c->id);
     }
 }
 

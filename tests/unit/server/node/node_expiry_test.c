@@ -87,19 +87,91 @@ Test(node_expiry, overdue_leases_stay_bounded_under_load)
     cr_expect_gt(overdue_under_load(), 20 * LEASE_COUNT);
 }
 
+enum { KEYS = 100 };
+
+static void put_keys(struct rig *g, int64_t lease)
+{
+    static struct node_request requests[KEYS];
+
+    for (int64_t i = 0; i < KEYS; i++) {
+        Etcdserverpb__PutRequest q = ETCDSERVERPB__PUT_REQUEST__INIT;
+        const int64_t key = lease * KEYS + i;
+        struct buf body = {0};
+
+        q.key = pb_binary(bytes_of(&key, sizeof key));
+        q.lease = lease;
+        pb_encode(&q.base, &body);
+        requests[i] = (struct node_request){.done = granted};
+        cr_assert_eq(node_propose(g->n, &requests[i], REQUEST_PUT, buf_bytes(&body), 0, false), STATUS_OK);
+        buf_deinit(&body);
+    }
+    rig_settle(g);
+}
+
+/* Leases without keys end first, so the rounds have grown when those with keys follow. */
+static size_t most_keys_of_a_round(int64_t batches, bool restarts)
+{
+    enum { WITH_KEYS = 128 };
+    const int64_t last_id = batches * LEASE_COUNT;
+    struct rig *g = rig_new(1);
+    size_t most = 0;
+
+    rig_pass(g, 500);
+    for (int64_t id = 1; id < last_id; id += LEASE_COUNT) {
+        grant_all(g, id);
+        rig_settle(g);
+    }
+    for (int64_t id = last_id; id > last_id - WITH_KEYS; id--)
+        put_keys(g, id);
+    if (restarts) {
+        rig_restart(g);
+        rig_pass(g, 100);
+    }
+    g->n->now_ms += 2 * TTL_S * 1000;
+    while (lessor_count(node_lessor(g->n)) > 0) {
+        size_t keys = 0;
+
+        for (int64_t id = last_id; id > last_id - WITH_KEYS; id--)
+            keys += lessor_key_count(node_lessor(g->n), id);
+        node_turn(g->n, g->n->now_ms);
+        cr_assert_gt(entries_posted(g), 0, "a round waits although leases are overdue");
+        rig_complete(g, &g->posted);
+        for (int64_t id = last_id; id > last_id - WITH_KEYS; id--)
+            keys -= lessor_key_count(node_lessor(g->n), id);
+        most = max_u64(most, keys);
+    }
+    rig_free(g);
+    return most;
+}
+
+Test(node_expiry, a_round_is_sized_by_the_keys_of_its_leases)
+{
+    static const struct {
+        const char *name;
+        int64_t batches;
+        bool restarts;
+    } rows[] = {{"keys of this run", 1, false}, {"few leases at the start", 1, true}, {"many at the start", 3, true}};
+
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++)
+        cr_expect_eq(most_keys_of_a_round(rows[i].batches, rows[i].restarts), 42 * KEYS, "%s", rows[i].name);
+    mutant_on = MUTANT_EXPIRY_IGNORES_KEYS;
+    cr_expect_eq(most_keys_of_a_round(1, false), 128 * KEYS);
+}
+
 Test(node_expiry, a_million_leases_would_end_within_a_minute_of_their_time_after_a_change_of_the_leader)
 {
     enum { COUNT = 10000, START_MS = 1000, END_MS = START_MS + TTL_S * 1000 };
     static int64_t ids[COUNT];
+    const struct expiry_limits all = {COUNT, UINT64_MAX};
     struct lessor l = {0};
     size_t half;
 
     for (int i = 0; i < COUNT; i++)
         lessor_grant(&l, i + 1, TTL_S, START_MS);
     lessor_promote(&l, START_MS, 0);
-    cr_expect_eq(lessor_take_expired(&l, END_MS - 1, ids, COUNT), 0);
-    half = lessor_take_expired(&l, END_MS + 300, ids, COUNT);
+    cr_expect_eq(lessor_take_expired(&l, END_MS - 1, all, ids), 0);
+    half = lessor_take_expired(&l, END_MS + 300, all, ids);
     cr_expect(half > COUNT / 3 && half < COUNT * 2 / 3, "%zu of them", half);
-    cr_expect_eq(lessor_take_expired(&l, END_MS + 600, ids, COUNT), COUNT - half);
+    cr_expect_eq(lessor_take_expired(&l, END_MS + 600, all, ids), COUNT - half);
     lessor_deinit(&l);
 }
