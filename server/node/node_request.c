@@ -234,7 +234,7 @@ static bool is_gathering(const struct node *n)
     const struct requests *q = requests_of(n);
 
     return n->now_ms < q->gathers_until_ms && q->proposal_count > 0 &&
-           q->proposal_count < PACER_GATHERED_PER_MS * pacer_gather_ms(node_pacer(n));
+           (q->proposal_count < PACER_GATHERED_PER_MS * pacer_gather_ms(node_pacer(n)) || MUTANT(REVOCATION_OVERTAKEN));
 }
 
 static uint64_t first_timeout_ms(const struct list *waiting)
@@ -653,7 +653,9 @@ bool node_can_append(const struct node *n)
 uint64_t node_append_queued(struct node *n)
 {
     sieve_proposals(n, is_wanted);
-    if (!MUTANT(REVOCATION_OVERTAKEN))
+    if (MUTANT(REVOCATION_OVERTAKEN))
+        requests_of(n)->gathers_until_ms = n->now_ms + 50; /* as under a load */
+    else
         submit(n, requests_of(n)->proposal_count);
     return n->status.last_index;
 }
