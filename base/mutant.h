@@ -346,6 +346,14 @@
     X(SHORT_LEASE_DATED, "a session on a server is dated, so its renewal writes")                                      \
     X(OTHER_CLOCK_TRUSTED, "another machine's date gets no allowance for its clock")                                   \
     X(CLOCK_UNCHECKED, "a leader trusts a wall clock that the others contradict")                                      \
+    X(SKEW_NOT_TOLERATED, "dates do not count when the clocks differ by seconds")                                      \
+    X(LATER_CLOCK_IGNORED, "a date is written by the leader's clock, although the majority's is ahead")                \
+    X(EARLIER_CLOCK_IGNORED, "a date is read by the leader's clock, although the majority's is behind")                \
+    X(AHEAD_GROWS_UNNOTICED, "the dates stay when the majority's clocks move ahead of the leader's")                   \
+    X(BEHIND_SHRINKS_UNNOTICED, "the dates stay when the majority's clocks catch up with the leader's")                \
+    X(OUTVOTED_KEEPS_DATES, "the dates stay when the majority's clocks move far from the leader's")                    \
+    X(WRONG_CLOCK_REMOVES_DATES, "a leader whose clock was wrong from the start removes the dates")                    \
+    X(OUTRUN_DATES_FOLLOWED, "a leader follows the old dates once the majority's clocks have jumped to its own")       \
     X(NO_GRACE, "a new leader ends a long lease before its holder can renew it")                                       \
     X(DATED_BESIDE_ETCD, "leases keep their dates beside an etcd member")                                              \
     X(REVOCATION_OVERTAKEN, "a forwarded put comes between the check of a keyless lease and its revocation")

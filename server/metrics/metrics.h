@@ -179,6 +179,9 @@ enum metric_type { METRIC_COUNTER, METRIC_GAUGE, METRIC_HISTOGRAM };
       "1 if this member's --force-new-cluster-on names no member.")                                                    \
     X(OTHER_HISTORY, "orlop_other_history_peers", GAUGE, 0, 0,                                                         \
       "Members that dial this one with the same cluster ID but another history.")                                      \
+    X(LEASE_DATES_USED, "orlop_lease_dates_used", GAUGE, 0, 0,                                                         \
+      "1 if TTLs would run on with this member as the new leader; 0 if a wrong clock or an etcd member would restart " \
+      "them.")                                                                                                         \
     X(PROPOSALS_RESUBMITTED, "orlop_proposals_resubmitted_total", COUNTER, 0, 0,                                       \
       "Proposals that were lost in a leader change and submitted again.")                                              \
     X(READ_BLOCK_BYTES, "orlop_read_block_bytes_total", COUNTER, 0, 0,                                                 \

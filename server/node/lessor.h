@@ -58,7 +58,10 @@ struct lease_waiter {
 /* What the rule needs to know of the present. */
 struct lease_time {
     uint64_t now_ms;
-    struct clock_reading clocks; /* zeroed: dates do not count now (node_clocks.h) */
+    /* By the latest clock of a majority (node_clocks.h). Zeroed: dates do not count now. */
+    struct clock_reading clocks;
+    uint64_t ahead_ms;  /* how far that clock is ahead of this machine's, */
+    uint64_t behind_ms; /* and how far the earliest clock of a majority is behind this machine's */
     bool is_lone;
     uint64_t election_ms; /* for so long, an earlier leader may have gone on renewing; 0: there is no other voter */
 };
@@ -130,7 +133,7 @@ struct lease_checkpoint {
     int64_t id;
     uint64_t left_ms; /* 0: the checkpoint and the date are removed */
     bool is_dated;
-    uint64_t ahead_ms; /* how far the reading of its date lies after the present */
+    int64_t ahead_ms; /* how far the reading of its date lies after the present */
 };
 /* False: none is needed. The caller must append it in this term; it is in flight until it is applied. */
 bool lessor_take_checkpoint(struct lessor *l, const struct lease_time *t, struct lease_checkpoint *out);

@@ -8,7 +8,7 @@
 #include "server/node/lessor_private.h"
 
 enum {
-    /* Two leaders' clocks each agree with a majority, and the majorities have a member in common. */
+    /* A clock may move by CLOCK_READING_SKEW_MS unnoticed. A leader of release 0.14.0 may be that far from its majority. */
     OTHER_CLOCK_MS = 2 * CLOCK_READING_SKEW_MS,
     SLACK_MS_MIN = 1000,
     SLACK_MS_MAX = 60 * 1000,
@@ -78,6 +78,7 @@ static struct clock_progress age_of(const struct lease *lease, const struct leas
 {
     struct clock_progress age = clock_reading_progress(&lease->date, &t->clocks);
 
+    age.least_ms -= (int64_t)(t->ahead_ms + (MUTANT(EARLIER_CLOCK_IGNORED) ? 0 : t->behind_ms));
     if (!t->is_lone && !clock_reading_has_same_boot(&lease->date, &t->clocks) && !MUTANT(OTHER_CLOCK_TRUSTED)) {
         age.least_ms -= OTHER_CLOCK_MS;
         age.most_ms += OTHER_CLOCK_MS;
@@ -149,7 +150,10 @@ static uint64_t assured_ms(const struct lease *lease, const struct lease_time *t
     if (!lease_is_dated(lease))
         return lease->checkpoint_ms;
     age = age_of(lease, t);
-    return dates_count(t) && age.is_known ? left_at_age_ms(lease, age.most_ms) : 0;
+    if (!dates_count(t) || !age.is_known)
+        return 0;
+    /* As in latest_left_ms(). A checkpoint of the full TTL lacks a millisecond. */
+    return min_u64(left_at_age_ms(lease, age.most_ms), (uint64_t)lease->checkpoint_ms + 1 + t->election_ms);
 }
 
 /* A renewal is judged by its arrival. Judged by the present, it could need another write after each slow one. */
@@ -245,6 +249,17 @@ static uint64_t as_checkpoint_ms(const struct lease *lease, uint64_t left_ms)
     return max_u64(min_u64(left_ms, lease_ttl_ms(lease) - 1), 1);
 }
 
+/* Where the clocks differ, it states the same end from an earlier reading. A takeover gives no more than the checkpoint,
+ * but a leader of release 0.14.0 would count on more if the reading lay in its future. */
+static struct lease_checkpoint dated_checkpoint(const struct lease *lease, uint64_t left_ms, const struct lease_time *t)
+{
+    const uint64_t spread_ms = sub_or_zero(t->ahead_ms + t->behind_ms, CLOCK_READING_SKEW_MS);
+    const uint64_t stated_ms = as_checkpoint_ms(lease, left_ms + spread_ms);
+
+    return (struct lease_checkpoint){lease_id(lease), stated_ms, true,
+                                     (int64_t)t->election_ms - (int64_t)(stated_ms - left_ms)};
+}
+
 /* It is decided only now, because the lease may have been renewed since it was queued. */
 static struct lease_checkpoint checkpoint_of(const struct lease *lease, const struct lease_time *t)
 {
@@ -253,11 +268,11 @@ static struct lease_checkpoint checkpoint_of(const struct lease *lease, const st
     const bool gets_date = dates_count(t) && wants_date(lease, t);
 
     if (lease->is_renewing && gets_date && lease_id_is_per_key(id))
-        return (struct lease_checkpoint){id, as_checkpoint_ms(lease, UINT64_MAX), true, slack_ms(lease)};
+        return (struct lease_checkpoint){id, as_checkpoint_ms(lease, UINT64_MAX), true, (int64_t)slack_ms(lease)};
     if (lease->is_renewing)
         return (struct lease_checkpoint){.id = id};
     if (gets_date)
-        return (struct lease_checkpoint){id, left_ms, true, t->election_ms};
+        return dated_checkpoint(lease, left_ms, t);
     return (struct lease_checkpoint){.id = id,
                                      .left_ms = !lease_is_dated(lease) && has_drifted(lease, t) ? left_ms : 0};
 }

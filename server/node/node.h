@@ -398,6 +398,7 @@ struct node_stats {
         /* rounds of linearizable reads; a sole voter needs none and is never slow */
         slow_read_indexes;
     uint64_t leases_granted, leases_revoked, leases_renewed, leases_expired;
+    bool uses_lease_dates; /* or would, as the leader */
     uint64_t compactions, compactions_finished, compacted_bytes;
     uint64_t compaction_finished_ms; /* when the last one was */
 };

@@ -18,10 +18,15 @@ enum {
 
 struct checkpoints { /* zeroed at each change of the leader */
     uint64_t watch_ms;
-    bool dates_counted;          /* at the last look */
-    struct clock_reading clocks; /* at the last review of the dates; zeroed: there was none */
-    bool has_followed;           /* the timers have followed the dates, */
-    int64_t suspended_ms;        /* when the uptime was so far ahead of the timers' clock */
+    bool dates_counted;           /* at the last look */
+    struct clock_reading clocks;  /* at the last review of the dates; zeroed: there was none */
+    uint64_t ahead_ms, behind_ms; /* the least and the most of a lease_time, since all dates were last written */
+    bool are_outdated;            /* the clocks that wrote the dates have moved, so all must be written again */
+    uint64_t outdated_index;      /* grants up to here may have such a date; 0: all are applied */
+    bool has_removed;             /* all dates, and they have not counted since */
+    struct clock_reading outran;  /* before it followed the dates, this clock was far ahead of another; or zeroed */
+    bool has_followed;            /* the timers have followed the dates, */
+    int64_t suspended_ms;         /* when the uptime was so far ahead of the timers' clock */
     bool had_etcd_member;
     uint64_t gate_round_ms;
     uint64_t unset_began_ms, unset_round_ms; /* the first and the next round without a wall clock; 0: there was none */
@@ -45,7 +50,7 @@ static void queue_batch(struct node *n, struct batch *b, const struct lease_time
 {
     Etcdserverpb__LeaseCheckpointRequest q = ETCDSERVERPB__LEASE_CHECKPOINT_REQUEST__INIT;
     Etcdserverpb__LeaseCheckpoint all[PER_ENTRY], *items[PER_ENTRY];
-    const struct clock_reading date = clock_reading_moved(&t->clocks, (int64_t)b->items[0].ahead_ms);
+    const struct clock_reading date = clock_reading_moved(&t->clocks, b->items[0].ahead_ms);
 
     for (size_t i = 0; i < b->count; i++) {
         etcdserverpb__lease_checkpoint__init(&all[i]);
@@ -123,7 +128,9 @@ void node_date_grant(struct node *n, enum raft_entry_type type, struct bytes *da
 /* While an etcd member remains, every date is to be removed. */
 static enum lease_review usual_review(const struct node *n)
 {
-    return checkpoints_of(n)->had_etcd_member ? REVIEW_ALL : REVIEW_DATES;
+    const struct checkpoints *c = checkpoints_of(n);
+
+    return c->had_etcd_member || c->outdated_index != 0 ? REVIEW_ALL : REVIEW_DATES;
 }
 
 /* The clocks or the members may have changed since the grant was appended. */
@@ -142,31 +149,91 @@ static void review_grants(struct node *n, const struct applied_run *run)
 
 /* --- watching the clocks ---------------------------------------------------------------------- */
 
+/* On a full disk, a renewal could not remove a new date. */
+static bool can_review(const struct node *n)
+{
+    return n->life == LIFE_READY && disk_takes_writes(node_disk(n));
+}
+
+/* The dates were written by clocks that were far behind this one. If those have since jumped to meet it, the dates
+ * would take that jump for time that has passed. */
+static bool has_outrun_dates(const struct checkpoints *c, const struct lease_time *t)
+{
+    return !c->has_followed && c->outran.uptime_ms != 0 && !clock_reading_has_stepped(&c->outran, &t->clocks) &&
+           !MUTANT(OUTRUN_DATES_FOLLOWED);
+}
+
 /* The uptime goes on during a suspend, and the timers' clock does not. */
 static void follow_dates(struct node *n, const struct lease_time *t)
 {
     struct checkpoints *c = checkpoints_of(n);
-    const int64_t suspended_ms = (int64_t)(t->clocks.uptime_ms - t->now_ms);
+    const int64_t suspended_ms = (int64_t)(t->clocks.uptime_ms - t->ahead_ms - t->now_ms);
     const bool has_resumed = suspended_ms - c->suspended_ms > CLOCK_READING_SKEW_MS && !MUTANT(SUSPEND_IGNORED);
 
     if (c->has_followed && !has_resumed)
         return;
+    if (has_outrun_dates(c, t))
+        c->are_outdated = true;
+    else
+        lessor_follow_dates(node_lessor(n), t);
     c->has_followed = true;
     c->suspended_ms = suspended_ms;
-    lessor_follow_dates(node_lessor(n), t);
 }
 
-/* The next boot, or another machine, would take a step of the wall clock for time that has passed. */
+/* The next boot, or another machine, would take a step of this clock or of the majority's for time that has passed. */
+static void notice_steps(struct checkpoints *c, const struct lease_time *t)
+{
+    if (c->clocks.uptime_ms == 0) {
+        c->clocks = t->clocks;
+        c->ahead_ms = t->ahead_ms;
+    }
+    c->ahead_ms = min_u64(c->ahead_ms, t->ahead_ms);
+    c->behind_ms = max_u64(c->behind_ms, t->behind_ms);
+    c->are_outdated |= clock_reading_has_stepped(&c->clocks, &t->clocks) && !MUTANT(CLOCK_STEP_IGNORED);
+    c->are_outdated |= t->ahead_ms - c->ahead_ms > CLOCK_READING_SKEW_MS && !MUTANT(AHEAD_GROWS_UNNOTICED);
+    c->are_outdated |= c->behind_ms - t->behind_ms > CLOCK_READING_SKEW_MS && !MUTANT(BEHIND_SHRINKS_UNNOTICED);
+}
+
+/* Where dates do not count, this removes them. */
+static void rewrite_dates(struct node *n, const struct lease_time *t)
+{
+    struct checkpoints *c = checkpoints_of(n);
+
+    lessor_review(node_lessor(n), REVIEW_ALL, t);
+    c->are_outdated = false;
+    c->outdated_index = n->status.last_index;
+    c->clocks = t->clocks;
+    c->ahead_ms = t->ahead_ms;
+    c->behind_ms = t->behind_ms;
+}
+
 static void review_dates(struct node *n, const struct lease_time *t)
 {
     struct checkpoints *c = checkpoints_of(n);
-    const bool has_stepped = c->clocks.uptime_ms != 0 && clock_reading_has_stepped(&c->clocks, &t->clocks);
 
-    if (c->dates_counted && !has_stepped)
-        return;
+    if (c->are_outdated)
+        rewrite_dates(n, t);
+    if (!c->dates_counted)
+        lessor_review(node_lessor(n), REVIEW_DATES, t);
     c->dates_counted = true;
-    c->clocks = t->clocks;
-    lessor_review(node_lessor(n), has_stepped && !MUTANT(CLOCK_STEP_IGNORED) ? REVIEW_ALL : REVIEW_DATES, t);
+    c->has_removed = false;
+}
+
+/* A leader that has not followed the dates may be the one with the wrong clock, and the next one can still use them. */
+static void doubt_dates(struct node *n, const struct lease_time *t)
+{
+    struct checkpoints *c = checkpoints_of(n);
+    const struct clock_dissent d = node_clock_dissent(n);
+
+    c->dates_counted = false;
+    if (d.is_far_ahead)
+        c->outran = d.own;
+    if (!d.is_outvoted || c->has_removed || !can_review(n) || MUTANT(OUTVOTED_KEEPS_DATES))
+        return;
+    if (c->has_followed || MUTANT(WRONG_CLOCK_REMOVES_DATES)) {
+        rewrite_dates(n, t);
+        c->has_removed = true;
+    }
 }
 
 /* No time has passed at the first round. With very many leases, the previous round may still be applied. */
@@ -195,12 +262,6 @@ static void watch_etcd_members(struct node *n, const struct lease_time *t)
     c->had_etcd_member = has_one;
 }
 
-/* On a full disk, a renewal could not remove a new date. */
-static bool can_review(const struct node *n)
-{
-    return n->life == LIFE_READY && disk_takes_writes(node_disk(n));
-}
-
 static void watch_clocks(struct node *n)
 {
     struct checkpoints *c = checkpoints_of(n);
@@ -209,10 +270,11 @@ static void watch_clocks(struct node *n)
     c->watch_ms = period_next_ms(n->now_ms, WATCH_CLOCKS_MS);
     watch_etcd_members(n, &t);
     if (t.clocks.uptime_ms == 0) {
-        c->dates_counted = false;
+        doubt_dates(n, &t);
         return;
     }
     follow_dates(n, &t);
+    notice_steps(c, &t);
     if (!can_review(n))
         return;
     review_dates(n, &t);
@@ -247,12 +309,16 @@ void node_checkpoint_ttls(struct node *n)
 
 static void applied(struct node *n, const struct applied_run *run)
 {
+    struct checkpoints *c = checkpoints_of(n);
+
     if (!node_lease_is_promoted(n))
         return;
-    if (checkpoints_of(n)->watch_ms == 0 || run->cluster != NULL)
+    if (c->watch_ms == 0 || run->cluster != NULL)
         watch_clocks(n);
     if (can_review(n))
         review_grants(n, run);
+    if (run->applied_index >= c->outdated_index)
+        c->outdated_index = 0;
 }
 
 static void timeout(struct node *n)

@@ -1,4 +1,5 @@
 /* Read-only accessors for the node's state. */
+#include "server/node/node_clocks.h"
 #include "server/node/node_private.h"
 
 struct kv_view *node_view(const struct node *n)
@@ -113,4 +114,5 @@ void node_stats(const struct node *n, struct node_stats *out)
     out->proposals_committed = n->status.commit;
     out->proposals_applied = kv_view_applied_index(n->view);
     out->proposals_pending = node_request_count(n);
+    out->uses_lease_dates = node_lease_time(n).clocks.uptime_ms != 0;
 }

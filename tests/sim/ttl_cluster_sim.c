@@ -3,9 +3,12 @@
 
 #include <inttypes.h>
 #include <stdio.h>
+#include <stdlib.h>
 
 #include "base/mem.h"
+#include "base/min.h"
 #include "base/mutant.h"
+#include "server/node/node_clocks.h"
 #include "server/node/node_private.h"
 #include "tests/lib/fake/disk_memory.h"
 
@@ -68,7 +71,7 @@ static struct clock_reading read_clocks(void *ctx)
 {
     const struct machine *m = machine_of(ctx);
     const struct sim *s = m->sim;
-    const uint64_t unix_ms = epoch_ms + s->now_ms + s->step_ms + (uint64_t)m->skew_ms;
+    const uint64_t unix_ms = epoch_ms + s->now_ms + m->step_ms + (uint64_t)m->skew_ms;
 
     return (struct clock_reading){m->boot, s->now_ms - m->boot_ms + 1, unix_ms + (m->has_wrong_clock ? HOUR_MS : 0)};
 }
@@ -83,11 +86,23 @@ static bool peer_clock(void *ctx, uint64_t peer, struct peer_clock *out)
     return out->uptime_ms != 0;
 }
 
+/* Release 0.14.0 ignores a clock that differs by over a second, and takes any other for its own. */
+static bool peer_clock_of_0_14(void *ctx, uint64_t peer, struct peer_clock *out)
+{
+    const struct clock_reading own = read_clocks(ctx);
+    struct peer_clock theirs;
+
+    if (!peer_clock(ctx, peer, &theirs))
+        return false;
+    *out = (struct peer_clock){theirs.uptime_ms, own.unix_ms - (own.uptime_ms - theirs.uptime_ms), 0};
+    return llabs((int64_t)(out->unix_ms - theirs.unix_ms)) + (int64_t)theirs.error_ms <= CLOCK_READING_SKEW_MS;
+}
+
 static void probe(struct machine *m, struct machine *peer)
 {
     if (m->member.node != NULL && can_reach(m, peer))
         m->peers[peer - m->sim->machines] =
-            (struct peer_clock){read_clocks(&m->member).uptime_ms, read_clocks(&peer->member).unix_ms, STEP_MS};
+            (struct peer_clock){read_clocks(&m->member).uptime_ms, read_clocks(&peer->member).unix_ms, PROBE_ERROR_MS};
 }
 
 static void send(void *ctx, struct raft_messages *messages)
@@ -142,8 +157,8 @@ static void start(struct machine *m)
                                    .ask = ask,
                                    .connected_ms = connected_ms,
                                    .knows = knows,
-                                   .read_clocks = m->program == RUNS_ORLOP ? read_clocks : NULL,
-                                   .peer_clock = peer_clock};
+                                   .read_clocks = m->program <= RUNS_0_14 ? read_clocks : NULL,
+                                   .peer_clock = m->program == RUNS_0_14 ? peer_clock_of_0_14 : peer_clock};
 
     m->member.now_ms = s->now_ms;
     ttl_member_open(&m->member, (size_t)(m - s->machines), TTL_MEMBERS_MAX, 1 + draw(s, 60), o);
@@ -216,7 +231,7 @@ static void step(struct sim *s)
         m->member.now_ms = s->now_ms;
         if (m->member.node != NULL)
             ttl_member_tick(&m->member);
-        if (!is_healthy(m))
+        if (!is_healthy(m) || s->is_correcting)
             s->calm_ms = s->now_ms;
     }
     deliver(s);
@@ -261,8 +276,8 @@ static void restart(struct machine *m)
     if (how == 2)
         boot_machine(m);
     pass_time(s, draw(s, 6000));
-    if (m->program != RUNS_ETCD || draw(s, 2) == 1)
-        m->program = draw(s, 8) == 1 ? RUNS_PREVIOUS : RUNS_ORLOP;
+    if (!s->is_correcting && (m->program != RUNS_ETCD || draw(s, 2) == 1))
+        m->program = draw(s, 5) != 1 ? RUNS_ORLOP : draw(s, 2) == 1 ? RUNS_0_13 : RUNS_0_14;
     start(m);
 }
 
@@ -289,6 +304,8 @@ static void wrong_clock(struct machine *m)
 
     s->totals->cover[COVER_WRONG_CLOCK]++;
     m->has_wrong_clock = true;
+    if (node_lease_is_promoted(m->member.node) || s->spread_ms > 2 * SKEW_MS)
+        leases_doubt_dates(s);
     for (uint32_t restarts = draw(s, 3); restarts > 0; restarts--) {
         pass_time(s, draw(s, 6000));
         restart(some_machine(s));
@@ -304,16 +321,65 @@ static void step_all_clocks(struct sim *s)
     if (!sim_is_calm(s))
         return;
     s->totals->cover[COVER_STEP]++;
-    s->step_ms += HOUR_MS;
+    EACH_MEMBER(m, s)
+        m->step_ms += HOUR_MS;
     s->calm_ms = s->now_ms;
     leases_doubt_dates(s);
     pass_time(s, CALM_MS);
 }
 
+static void await_leader(struct sim *s)
+{
+    for (;; pass_time(s, STEP_MS))
+        EACH_MEMBER(m, s)
+            if (m->member.node != NULL && node_lease_is_promoted(m->member.node) &&
+                m->member.node->status.term == s->term)
+                return;
+}
+
+/* A leader sees the clocks before and after. Without one, a majority's step cannot be told from time that has passed. */
+static void correct_clock(struct machine *m, uint64_t by_ms)
+{
+    struct sim *s = m->sim;
+    const bool reboots = draw(s, 2) == 1;
+
+    if (reboots) {
+        stop(m, false);
+        boot_machine(m);
+    }
+    await_leader(s);
+    m->step_ms += by_ms;
+    if (reboots)
+        start(m);
+    pass_time(s, PROBE_MS + 2000);
+}
+
+static void correct_all_clocks(struct sim *s)
+{
+    const uint64_t by_ms = draw(s, 2) == 1 ? HOUR_MS : 4000 + draw(s, 90000);
+    const uint32_t first = draw(s, TTL_MEMBERS_MAX);
+
+    EACH_MEMBER(m, s)
+        if (m->program != RUNS_ORLOP)
+            return;
+    s->is_correcting = true;
+    s->calm_ms = s->now_ms;
+    leases_doubt_dates(s);
+    for (uint32_t i = 0; i < TTL_MEMBERS_MAX; i++) {
+        pass_time(s, 3000);
+        correct_clock(&s->machines[(first + i) % TTL_MEMBERS_MAX], by_ms);
+        if (draw(s, 2) == 1)
+            restart(some_machine(s));
+    }
+    s->is_correcting = false;
+    EACH_LEASE(l, s)
+        l->corrected_ms += min_u64(by_ms, CLOCKS_NEAR_MS);
+}
+
 static void inject_fault(struct sim *s)
 {
     struct machine *m = some_machine(s);
-    const uint32_t roll = draw(s, 20);
+    const uint32_t roll = draw(s, 24);
 
     if (roll < 9)
         restart(m);
@@ -323,8 +389,21 @@ static void inject_fault(struct sim *s)
         slow_disks(s);
     else if (roll < 18)
         wrong_clock(m);
-    else
+    else if (roll < 20)
         step_all_clocks(s);
+    else
+        correct_all_clocks(s);
+}
+
+static void spread_clocks(struct sim *s)
+{
+    const bool is_wide = draw(s, 2) == 1;
+
+    EACH_MEMBER(m, s)
+        m->skew_ms = is_wide ? (int64_t)draw(s, 2 * WIDE_SKEW_MS) - WIDE_SKEW_MS : m->skew_ms;
+    EACH_MEMBER(a, s)
+        EACH_MEMBER(b, s)
+            s->spread_ms = max_u64(s->spread_ms, (uint64_t)llabs(a->skew_ms - b->skew_ms));
 }
 
 /* The third member starts late, when there are dated leases. */
@@ -346,6 +425,7 @@ static void simulate(struct sim *s, uint64_t seconds)
 {
     const uint64_t began_ms = s->now_ms;
 
+    spread_clocks(s);
     found_cluster(s);
     while (s->now_ms < began_ms + seconds * 1000) {
         pass_time(s, draw(s, draw(s, 2) == 1 ? 25000 : 3000));

@@ -1,8 +1,9 @@
 /* ttl_cluster_sim -- the TTLs of three real members (server/node/lessor.h), whose machines have clocks of their own.
  *
  * Members stop, are killed and boot, hand the leadership over, are cut off, and have slow disks. A right clock is off by up
- * to 450 ms. One machine's clock may be wrong by an hour, and all clocks may step together. A member may run release 0.13.0,
- * which applies dates and does not follow them, and one may join as an etcd, which renews without removing them.
+ * to 450 ms, or in half of the runs by up to 25 s. One machine's clock may be wrong by an hour, all clocks may step
+ * together, and they may be corrected one by one. A member may run release 0.13.0, which applies dates and does not follow
+ * them, or 0.14.0, which tolerates only a second. One may join as an etcd, which renews without removing dates.
  *
  * The model (ttl_cluster_sim_leases.c) has the earliest and the latest end of each lease, in true time. It checks:
  *
@@ -12,6 +13,7 @@
  *      undated one is dated by the first leader that commits.
  *   3. A new leader leaves a long lease its grace.
  *   4. Nothing is ever written for a short lease.
+ *   5. Dates count under a leader whose clock is right, and a leader that has never used them leaves them to the next.
  *
  * The command line is that of seeds.h. */
 #ifndef ORLOP_TESTS_SIM_TTL_CLUSTER_SIM_H
@@ -20,7 +22,7 @@
 #include "tests/sim/small_sim.h"
 #include "tests/sim/ttl_member.h"
 
-enum { LEASES = 12, SKEW_MS = 450, ASKS_MAX = 128 };
+enum { LEASES = 12, SKEW_MS = 450, WIDE_SKEW_MS = 25000, PROBE_ERROR_MS = 40, ASKS_MAX = 128 };
 
 enum {
     COVER_TAKEOVER,
@@ -36,9 +38,10 @@ enum {
 struct machine {
     struct ttl_member member;
     struct sim *sim;
-    enum { RUNS_ORLOP, RUNS_PREVIOUS, RUNS_ETCD } program;
+    enum { RUNS_ORLOP, RUNS_0_14, RUNS_0_13, RUNS_ETCD } program;
     uint64_t id, boot, boot_ms;
     int64_t skew_ms;
+    uint64_t step_ms; /* how far its wall clock has stepped */
     bool has_wrong_clock, is_cut_off;
     uint64_t disk_ms, disk_due_ms; /* how long its disk takes, and when it completes what is posted; 0: nothing is */
     struct peer_clock peers[TTL_MEMBERS_MAX];
@@ -63,20 +66,25 @@ struct lease {
     bool has_key_at[TTL_MEMBERS_MAX]; /* as far as each member has applied */
     bool is_gone;
     uint64_t earliest_ms, latest_ms;
-    bool may_be_undated; /* so the next takeover can move its latest end */
-    bool is_open;        /* a call may take effect at any time until the cluster is calm */
-    bool was_renewed;    /* under the present leader */
+    uint64_t corrected_ms; /* its date may allow for clocks that differed by this much more */
+    bool may_be_undated;   /* so the next takeover can move its latest end */
+    bool is_open;          /* a call may take effect at any time until the cluster is calm */
+    bool was_renewed;      /* under the present leader */
+    bool was_dated;        /* at its takeover */
 };
 
 struct sim {
     struct tape *tape;
     struct seeds_totals *totals;
-    uint64_t now_ms, step_ms; /* true time, and how far all wall clocks have stepped */
+    uint64_t now_ms;    /* true time */
+    uint64_t spread_ms; /* between the earliest and the latest right clock */
+    bool is_correcting; /* some clocks have stepped, and the others will */
     struct machine machines[TTL_MEMBERS_MAX];
     struct list in_transit;
     struct lease leases[LEASES];
     int64_t lease_count;
     uint64_t term, led_ms; /* of the last takeover */
+    bool may_remove_dates; /* that leader has used them, or has an etcd member */
     uint64_t calm_ms;      /* since then, there was no fault and no takeover */
 };
 

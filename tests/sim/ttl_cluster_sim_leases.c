@@ -4,8 +4,9 @@
 #include "server/node/node_private.h"
 #include "tests/sim/ttl_cluster_sim.h"
 
-/* Another machine's date gets 2 s more, the two clocks differ, and a new date includes an election timeout. */
-enum { DATE_ERROR_MS = 2000 + 2 * SKEW_MS + TTL_ELECTION_MS };
+/* Beside the spread of the clocks: another machine's date gets 2 s more, the writer and the reader allow for the errors
+ * of their probes, and a new date includes an election timeout. */
+enum { DATE_ERROR_MS = 2000 + 2 * PROBE_ERROR_MS + TTL_ELECTION_MS };
 
 static uint64_t ttl_ms(const struct lease *l)
 {
@@ -189,22 +190,36 @@ static void follow_time(struct sim *s, struct lease *l)
     l->may_be_undated = l->kind == SHORT || (l->kind == LONG && l->was_renewed);
 }
 
+static bool uses_dates(const struct machine *m)
+{
+    return node_lease_time(m->member.node).clocks.uptime_ms != 0;
+}
+
 static void take_over(struct sim *s, struct machine *m)
 {
     s->totals->cover[COVER_TAKEOVER]++;
     s->term = m->member.node->status.term;
     s->calm_ms = s->led_ms = s->now_ms;
-    if (node_lease_time(m->member.node).clocks.uptime_ms == 0)
+    s->may_remove_dates = false;
+    if (!uses_dates(m)) {
+        CHECK(s,
+              m->program != RUNS_ORLOP || m->has_wrong_clock || s->is_correcting ||
+                  node_has_etcd_member(m->member.node),
+              "a leader with a right clock restarts the TTLs");
         leases_doubt_dates(s);
+    }
     EACH_LEASE(l, s) {
         int64_t left_ms;
 
         l->was_renewed = l->at != NULL && l->call == RENEW;
+        l->was_dated = lessor_is_dated(node_lessor(m->member.node), l->id);
         if (l->state != LIVE || !ttl_member_left_ms(&m->member, l->id, &left_ms))
             continue;
         CHECK(s, l->kind != LONG || left_ms >= LEASE_GRACE_MS, "a long lease has no grace");
         if (l->may_be_undated)
             l->latest_ms = max_u64(l->latest_ms, s->now_ms + ttl_ms(l) + TTL_ELECTION_MS);
+        if (l->kind == LONG && m->step_ms != 0) /* a date from before the step is written again, with the grace */
+            l->latest_ms = max_u64(l->latest_ms, s->now_ms + TTL_ELECTION_MS + LEASE_GRACE_MS);
         s->totals->cover[COVER_DATE_FOLLOWED] += (uint64_t)left_ms < ttl_ms(l);
     }
 }
@@ -219,7 +234,10 @@ static void check_timer(struct sim *s, struct machine *m, struct lease *l)
         return;
     end_ms = s->now_ms + (uint64_t)left_ms;
     CHECK(s, end_ms >= l->earliest_ms, "a timer ends early");
-    CHECK(s, end_ms <= max_u64(l->latest_ms + DATE_ERROR_MS, s->led_ms + allowance_ms), "a timer ends late");
+    CHECK(s, end_ms <= max_u64(l->latest_ms + s->spread_ms + l->corrected_ms + DATE_ERROR_MS, s->led_ms + allowance_ms),
+          "a timer ends late");
+    if (l->kind == LONG && l->was_dated && !l->was_renewed && !s->may_remove_dates)
+        CHECK(s, lessor_is_dated(node_lessor(m->member.node), l->id), "a leader removes dates that it has never used");
     if (l->may_be_undated) /* it is dated from this timer */
         l->latest_ms = max_u64(l->latest_ms, end_ms);
 }
@@ -235,6 +253,7 @@ void leases_check(struct sim *s)
             continue;
         if (n->status.term > s->term)
             take_over(s, m);
+        s->may_remove_dates |= uses_dates(m) || node_has_etcd_member(n);
         EACH_LEASE(l, s)
             check_timer(s, m, l);
     }

@@ -142,7 +142,7 @@ CONDITION(READ_TIMES_OUT, "read_times_out", WARN, SERVICE, "cannot serve a linea
          "(docs/troubleshooting/network.md), and that its disk responds (docs/concepts/slow-disks.md)."))
 
 CONDITION(CLOCK_DIFFERS, "clock_differs", WARN, OTHER, "its clock is {count} s {what} this host's",
-    STEP("Synchronize both hosts with NTP, such as by `timedatectl set-ntp true`. Certificates, tokens and backups "
+    STEP("Synchronize both hosts with NTP, such as by `timedatectl set-ntp true`. Certificates, tokens, backups and TTLs "
          "depend on the clock."))
 #define ISSUE_AGAIN                                                                                                    \
     STEP("Issue a new client certificate (docs/deploy/cluster.md#create-the-certificates). On a kubeadm host: "        \

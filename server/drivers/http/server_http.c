@@ -332,6 +332,7 @@ static void set_node(struct server_http *h)
     set(h, METRIC_LEASE_REVOKED, s.leases_revoked);
     set(h, METRIC_LEASE_RENEWED, s.leases_renewed);
     set(h, METRIC_LEASE_EXPIRED, s.leases_expired);
+    set(h, METRIC_LEASE_DATES_USED, s.uses_lease_dates);
     set(h, METRIC_CURRENT_REVISION, (uint64_t)kv_view_revision(view));
     set(h, METRIC_COMPACT_REVISION, (uint64_t)kv_view_compact_rev(view));
     set(h, METRIC_DB_SIZE, (uint64_t)kv_view_db_bytes(view));

@@ -2,8 +2,8 @@
 import sys
 import time
 
-from testlib import (BUILD, ETCD, ETCDUTL, ORLOP, RELEASES, ROOT, Clock, Cluster, Member, expect, expect_equal, folder, released, run,
-                     served, test, until)
+from testlib import (BUILD, ETCD, ETCDUTL, ORLOP, RELEASES, ROOT, Clock, Cluster, Member, expect, expect_equal, folder, metric, released,
+                     run, served, test, until)
 
 ENV = {"LD_LIBRARY_PATH": f"{BUILD}/client", "PYTHONPATH": f"{ROOT}/client/python", "PYTHONDONTWRITEBYTECODE": "1"}
 READER = """
@@ -87,6 +87,21 @@ def a_date_survives_a_leader_of_the_last_release_and_a_renewal_there_removes_it(
     cluster.transfer_leadership(cluster[1])
     expect_alive_until(cluster[1], renewed, promised)
     expect(left_of(cluster[1], kept) < 598, "the TTL of the other lease has started again")
+
+
+@test
+def no_lease_ends_early_beside_the_last_release_when_the_clocks_differ() -> None:
+    """The last release reads the dates only while a majority is within a second of it. Here the first member is not."""
+    cluster = Cluster(programs=[ORLOP, ORLOP, f"{released(RELEASES[-1])}/orlop"])
+    cluster[0].env = Clock(-30).env
+    cluster.start()
+    for writer, reader in (0, 2), (2, 0):
+        cluster.transfer_leadership(cluster[writer])
+        until(lambda: metric(cluster[0].url, "orlop_lease_dates_used") == 1, "the clocks to be measured")
+        promised = time.monotonic() + 600
+        lease = served(cluster[writer].url, "lease/grant", {"TTL": 600})["ID"]
+        cluster.transfer_leadership(cluster[reader])
+        expect_alive_until(cluster[reader], lease, promised)
 
 
 @test

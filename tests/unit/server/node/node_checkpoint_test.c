@@ -284,6 +284,38 @@ Test(node_checkpoint, a_member_starts_although_a_full_disk_holds_its_overdue_rev
     rig_free(g);
 }
 
+/* --- clocks that differ ----------------------------------------------------------------------- */
+
+enum { SPREAD_MS = 30000, ELECTION_MS = 1000, AGE_MS = 40000 };
+
+static const struct lease_time among_skewed_clocks = {
+    .now_ms = AGE_MS, .clocks = {1, 3600000, 1800000000000}, .behind_ms = SPREAD_MS, .election_ms = ELECTION_MS};
+
+Test(node_checkpoint, a_new_date_is_hardly_in_the_future_of_the_earliest_clock)
+{
+    struct lessor l = {0};
+    struct lease_checkpoint c;
+
+    lessor_grant(&l, LONG, LONG_S, 0);
+    lessor_review(&l, REVIEW_DATES, &among_skewed_clocks);
+    cr_assert(lessor_take_checkpoint(&l, &among_skewed_clocks, &c));
+    cr_expect_eq((int64_t)c.left_ms + c.ahead_ms, LONG_S * 1000 - AGE_MS + ELECTION_MS);
+    cr_expect_leq(c.ahead_ms + SPREAD_MS, ELECTION_MS + CLOCK_READING_SKEW_MS);
+    lessor_deinit(&l);
+}
+
+Test(node_checkpoint, a_date_in_the_future_assures_no_more_than_its_checkpoint)
+{
+    const struct clock_reading date = clock_reading_moved(&among_skewed_clocks.clocks, SPREAD_MS);
+    struct lessor l = {0};
+    int64_t ttl;
+
+    lessor_grant(&l, LONG, LONG_S, 0);
+    lessor_set_row(&l, LONG, LONG_S * 1000 - SPREAD_MS / 2, &date);
+    cr_expect_eq(lessor_renew(&l, LONG, AGE_MS, &among_skewed_clocks, &ttl), LEASE_NOT_NOW);
+    lessor_deinit(&l);
+}
+
 /* --- renewals behind a long write ------------------------------------------------------------- */
 
 enum { BRIEF = 3, BRIEF_S = 4, PENDING = -1 };
