@@ -7,7 +7,7 @@
 #include <stdint.h>
 
 /* They begin with these three bytes. */
-enum { PER_KEY_LEASE_PREFIX = 0x6f7274, PER_KEY_LEASE_SHIFT = 40 };
+enum { PER_KEY_LEASE_PREFIX = 0x6f7274, PER_KEY_LEASE_PREFIX_BYTES = 3, PER_KEY_LEASE_SHIFT = 40 };
 
 static inline bool lease_id_is_per_key(int64_t id)
 {

@@ -182,13 +182,13 @@ uint64_t lessor_next_ms(const struct lessor *l)
     return e == NULL ? UINT64_MAX : e->key;
 }
 
-void lessor_key_attached(struct lessor *l, int64_t id)
+void lessor_keys_attached(struct lessor *l, int64_t id, size_t count)
 {
     struct lease *lease = lease_find(l, id);
 
-    l->attached_count++;
-    if (lease != NULL && lease->key_count < LEASE_KEYS_COUNTED_MAX)
-        lease->key_count++;
+    l->attached_count += count;
+    if (lease != NULL)
+        lease->key_count = (uint16_t)min_u64(lease->key_count + count, LEASE_KEYS_COUNTED_MAX);
 }
 
 void lessor_key_detached(struct lessor *l, int64_t id)

@@ -91,7 +91,7 @@ size_t lessor_take_expired(struct lessor *l, uint64_t now_ms, struct expiry_limi
 uint64_t lessor_next_ms(const struct lessor *l);
 
 /* They ignore an unknown lease. */
-void lessor_key_attached(struct lessor *l, int64_t id);
+void lessor_keys_attached(struct lessor *l, int64_t id, size_t count);
 void lessor_key_detached(struct lessor *l, int64_t id);
 size_t lessor_key_count(const struct lessor *l, int64_t id); /* at most LEASE_KEYS_COUNTED_MAX */
 

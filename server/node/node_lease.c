@@ -9,7 +9,9 @@
 
 /* Of one lease: its clock, its slots in the lessor's and the applier's tables, and its place in a list of all leases. */
 enum { LEASE_BYTES = 192 };
-enum { SCANNED_SINGLY_MAX = 1024 }; /* leases; a scan for each of more would take longer than it can save */
+/* A start must not read a row for each of a million Events. So it stops after some keys of a lease, and assumes the rest.
+ * For very many leases, a scan for each would take longer than it can save. */
+enum { SCANNED_KEYS_MAX = 64, ASSUMED_KEYS = 1000, SCANNED_SINGLY_MAX = 4096 };
 
 struct leases {
     struct lessor lessor;
@@ -107,28 +109,44 @@ static void take_grant(struct node *n, const struct lease_change *c)
 static bool count_key(void *lessor, struct bytes row, struct bytes value)
 {
     (void)value;
-    lessor_key_attached(lessor, (int64_t)be64_decode(row.data));
+    lessor_keys_attached(lessor, (int64_t)be64_decode(row.data), 1);
     return true;
 }
 
-static bool count_key_up_to_max(void *lessor, struct bytes row, struct bytes value)
+static bool count_key_or_assume(void *lessor, struct bytes row, struct bytes value)
 {
-    return count_key(lessor, row, value) &&
-           lessor_key_count(lessor, (int64_t)be64_decode(row.data)) < LEASE_KEYS_COUNTED_MAX;
+    const int64_t id = (int64_t)be64_decode(row.data);
+
+    if (lessor_key_count(lessor, id) < SCANNED_KEYS_MAX)
+        return count_key(lessor, row, value);
+    lessor_keys_attached(lessor, id, ASSUMED_KEYS - SCANNED_KEYS_MAX);
+    return false;
+}
+
+/* Of the leases whose IDs begin like this one. */
+static err_t scan_keys(struct node *n, int64_t id, size_t prefix_bytes,
+                       bool (*each)(void *lessor, struct bytes row, struct bytes value))
+{
+    uint8_t prefix[sizeof id];
+
+    be64_encode(prefix, (uint64_t)id);
+    return kv_view_meta_scan(n->view, KV_META_LEASE_KEY, bytes_of(prefix, prefix_bytes), each, node_lessor(n));
 }
 
 static err_t count_keys(struct node *n, const struct applied_run *first)
 {
-    uint8_t id[sizeof(int64_t)];
-    err_t err = OK;
+    size_t shared_count = 0;
+    err_t err;
 
-    if (first->lease_count > SCANNED_SINGLY_MAX)
-        return kv_view_meta_scan(n->view, KV_META_LEASE_KEY, (struct bytes){0}, count_key, node_lessor(n));
-    for (size_t i = 0; i < first->lease_count && err == OK; i++) {
-        be64_encode(id, (uint64_t)first->leases[i].id);
-        err =
-            kv_view_meta_scan(n->view, KV_META_LEASE_KEY, bytes_of(id, sizeof id), count_key_up_to_max, node_lessor(n));
-    }
+    for (size_t i = 0; i < first->lease_count; i++)
+        shared_count += !lease_id_is_per_key(first->leases[i].id);
+    if (shared_count > SCANNED_SINGLY_MAX)
+        return scan_keys(n, 0, 0, count_key);
+    err = shared_count < first->lease_count ? scan_keys(n, per_key_lease_id(0), PER_KEY_LEASE_PREFIX_BYTES, count_key)
+                                            : OK;
+    for (size_t i = 0; i < first->lease_count && err == OK; i++)
+        if (!lease_id_is_per_key(first->leases[i].id))
+            err = scan_keys(n, first->leases[i].id, sizeof(int64_t), count_key_or_assume);
     return err;
 }
 
@@ -161,7 +179,7 @@ static void take_change(struct node *n, const struct lease_change *c)
         n->stats.leases_revoked++;
         lessor_revoked(node_lessor(n), c->id);
     } else if (c->kind == LEASE_KEY_ATTACHED) {
-        lessor_key_attached(node_lessor(n), c->id);
+        lessor_keys_attached(node_lessor(n), c->id, 1);
     } else if (c->kind == LEASE_KEY_DETACHED) {
         lessor_key_detached(node_lessor(n), c->id);
     }

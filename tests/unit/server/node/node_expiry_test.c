@@ -132,12 +132,12 @@ static size_t most_keys_of_a_round(int64_t batches, bool restarts)
         size_t keys = 0;
 
         for (int64_t id = last_id; id > last_id - WITH_KEYS; id--)
-            keys += lessor_key_count(node_lessor(g->n), id);
+            keys += lessor_key_count(node_lessor(g->n), id) > 0 ? KEYS : 0;
         node_turn(g->n, g->n->now_ms);
         cr_assert_gt(entries_posted(g), 0, "a round waits although leases are overdue");
         rig_complete(g, &g->posted);
         for (int64_t id = last_id; id > last_id - WITH_KEYS; id--)
-            keys -= lessor_key_count(node_lessor(g->n), id);
+            keys -= lessor_key_count(node_lessor(g->n), id) > 0 ? KEYS : 0;
         most = max_u64(most, keys);
     }
     rig_free(g);
@@ -150,10 +150,14 @@ Test(node_expiry, a_round_is_sized_by_the_keys_of_its_leases)
         const char *name;
         int64_t batches;
         bool restarts;
-    } rows[] = {{"keys of this run", 1, false}, {"few leases at the start", 1, true}, {"many at the start", 3, true}};
+        size_t leases;
+    } rows[] = {{"keys of this run", 1, false, 42},
+                {"a start assumes more keys than it reads", 1, true, 5},
+                {"a start with many leases reads all", 11, true, 42}};
 
     for (size_t i = 0; i < ARRAY_LEN(rows); i++)
-        cr_expect_eq(most_keys_of_a_round(rows[i].batches, rows[i].restarts), 42 * KEYS, "%s", rows[i].name);
+        cr_expect_eq(most_keys_of_a_round(rows[i].batches, rows[i].restarts), rows[i].leases * KEYS, "%s",
+                     rows[i].name);
     mutant_on = MUTANT_EXPIRY_IGNORES_KEYS;
     cr_expect_eq(most_keys_of_a_round(1, false), 128 * KEYS);
 }
