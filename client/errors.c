@@ -38,10 +38,39 @@ struct orlop_reply *reply_copy_error(const struct orlop_reply *error)
     return r;
 }
 
+/* The errors that prove that a write has changed nothing. After any other, it may have been applied.
+ *
+ * A server sends the codes that stand alone here only when it has checked a request, and gRPC never uses them for a broken
+ * call. RESOURCE_EXHAUSTED needs a reason: the write that crosses the quota is applied and gets DATABASE_FULL, as in etcd,
+ * and a response can be too large or be dropped. */
+static const struct {
+    enum orlop_code code;
+    enum reason reason; /* REASON_NONE: any */
+} refusals[] = {
+    {ORLOP_INVALID_ARGUMENT, REASON_NONE},
+    {ORLOP_NOT_FOUND, REASON_NONE},
+    {ORLOP_ALREADY_EXISTS, REASON_NONE},
+    {ORLOP_PERMISSION_DENIED, REASON_NONE},
+    {ORLOP_FAILED_PRECONDITION, REASON_NONE},
+    {ORLOP_OUT_OF_RANGE, REASON_NONE},
+    {ORLOP_UNIMPLEMENTED, REASON_NONE},
+    {ORLOP_UNAUTHENTICATED, REASON_NONE},
+    {ORLOP_DATA_LOSS, REASON_CORRUPT},
+    {ORLOP_UNKNOWN, REASON_TOO_MANY_REQUESTS},
+    {ORLOP_RESOURCE_EXHAUSTED, REASON_TOO_MANY_REQUESTS},
+    {ORLOP_RESOURCE_EXHAUSTED, REASON_PREFIX_FULL},
+    {ORLOP_RESOURCE_EXHAUSTED, REASON_DISK_FULL},
+    {ORLOP_RESOURCE_EXHAUSTED, REASON_REQUEST_TOO_LARGE},
+    {ORLOP_RESOURCE_EXHAUSTED, REASON_WRITE_TOO_LARGE},
+    {ORLOP_RESOURCE_EXHAUSTED, REASON_MEMORY_LIMIT},
+};
+
 static bool leaves_outcome_open(uint32_t code, enum reason reason)
 {
-    return code == ORLOP_UNAVAILABLE || code == ORLOP_DEADLINE_EXCEEDED || code == ORLOP_CANCELLED ||
-           code == ORLOP_UNKNOWN || code == ORLOP_INTERNAL || reason == REASON_RESPONSE_DROPPED;
+    for (size_t i = 0; i < ARRAY_LEN(refusals); i++)
+        if (refusals[i].code == code && (refusals[i].reason == REASON_NONE || refusals[i].reason == reason))
+            return false;
+    return code != ORLOP_OK;
 }
 
 bool reply_may_be_applied(const struct orlop_reply *error)

@@ -15,7 +15,7 @@ def _module(name: str) -> ModuleType:
     try:
         return importlib.import_module(name)
     except OSError as error:
-        raise Error(Code.RESOURCE_EXHAUSTED, f"cannot import {name}: {error.strerror}") from error
+        raise Error(Code.RESOURCE_EXHAUSTED, f"not sent: cannot import {name}: {error.strerror}") from error
 
 
 def _deferred(name: str) -> Any:

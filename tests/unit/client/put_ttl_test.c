@@ -139,6 +139,38 @@ Test(put_ttl, a_put_without_a_result_is_not_repeated_and_holds_up_gets)
     cr_expect_eq(client->open_writes, 1);
 }
 
+Test(put_ttl, only_a_proven_refusal_revokes_the_lease)
+{
+    static const struct {
+        const char *text;
+        enum orlop_code code;
+        bool is_refusal;
+    } rows[] = {
+        {"etcdserver: mvcc: database space exceeded", ORLOP_RESOURCE_EXHAUSTED, false},
+        {"grpc: trying to send message larger than max (9 vs. 8)", ORLOP_RESOURCE_EXHAUSTED, false},
+        {"an error of a later release", ORLOP_RESOURCE_EXHAUSTED, false},
+        {"an error of a proxy", ORLOP_ABORTED, false},
+        {"context deadline exceeded: no space left on the disk", ORLOP_DEADLINE_EXCEEDED, false},
+        {"orlop: no space left on the disk of this member", ORLOP_RESOURCE_EXHAUSTED, true},
+        {"etcdserver: too many requests", ORLOP_UNKNOWN, true},
+        {"etcdserver: permission denied", ORLOP_PERMISSION_DENIED, true},
+    };
+
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        const int n = (int)server.count;
+        struct orlop_stream *s = orlop_open(new_put(), NULL, NULL);
+
+        granted_id(n);
+        succeed(n);
+        hang_up(client, await(client, &server, n + 1), rows[i].code, rows[i].text, false);
+        expect_end(s, rows[i].code, rows[i].text);
+        cr_expect_eq(orlop_may_be_applied(rows[i].code, rows[i].text), !rows[i].is_refusal, "%s", rows[i].text);
+        cr_assert_eq((int)server.count, n + 2 + rows[i].is_refusal, "%s", rows[i].text);
+        if (rows[i].is_refusal)
+            expect_revocation(n + 2);
+    }
+}
+
 Test(put_ttl, a_transaction_keeps_its_lease_unless_no_put_has_run)
 {
     for (int n = 0; n < 6; n += 2) {
