@@ -2,7 +2,7 @@
  *
  *   read the key --> swap: one transaction for all waiting adds --> each add gets its own sum
  *     ^                |
- *     +----- rest -----+  another client has changed the key (add_pace.h)
+ *     +----- rest -----+  another client has changed the key, or gets its turn (add_pace.h)
  *
  * The adds of one client to one key share a `struct counter`, which owns the call in flight. So an add that times out or
  * is cancelled does not disturb the others. A swap whose outcome is unknown fails all its adds, and is never repeated. */
@@ -35,7 +35,7 @@ struct counter {
     uint64_t swap_began_us;
     /* The key as it was read, or as the swap leaves it. */
     int64_t value, mod_revision; /* revision 0: the key does not exist */
-    bool is_integer;
+    bool is_integer, has_lease;
 };
 
 struct add {
@@ -123,8 +123,8 @@ static void end_add(struct add *a, struct orlop_reply *reply)
     run_end(a->stream, reply);
 }
 
-/* Moves waiting adds into the batch, in order. Only adds with one TTL can create a key together. */
-static void fill_batch(struct counter *k, bool creates)
+/* Moves the waiting adds into the batch, in order. */
+static void fill_batch(struct counter *k)
 {
     while (!list_empty(&k->waiting)) {
         struct add *a = first_add(&k->waiting);
@@ -133,8 +133,6 @@ static void fill_batch(struct counter *k, bool creates)
             end_add(a, run_too_late());
             continue;
         }
-        if (creates && !list_empty(&k->batch) && a->stream->request->ttl != first_add(&k->batch)->stream->request->ttl)
-            return;
         list_remove(&a->link);
         list_add_tail(&k->batch, &a->link);
         a->in_batch = true;
@@ -234,16 +232,29 @@ static bool sum_up(struct counter *k)
     return changes;
 }
 
-static struct orlop_request *new_put(const struct counter *k)
+/* That of the first add that has one and succeeds; 0: none. */
+static int64_t ttl_of_batch(const struct counter *k)
 {
-    const int64_t ttl = first_add(&k->batch)->stream->request->ttl;
+    LIST_EACH(it, &k->batch) {
+        const struct add *a = LIST_ENTRY(it, struct add, link);
+
+        if (!a->overflows && a->stream->request->ttl != 0)
+            return a->stream->request->ttl;
+    }
+    return 0;
+}
+
+static struct orlop_request *new_put(struct counter *k)
+{
+    const int64_t ttl = ttl_of_batch(k);
     struct orlop_request *put;
     char text[sizeof "-9223372036854775808"];
 
     snprintf(text, sizeof text, "%" PRId64, k->value);
     put = orlop_put(k->client, key_of(k), orlop_str(text));
-    if (k->mod_revision != 0)
+    if (k->has_lease)
         return orlop_with(put, ORLOP_IGNORE_LEASE, 1);
+    k->has_lease = ttl != 0;
     return ttl != 0 ? orlop_with(put, ORLOP_PUT_TTL, ttl) : put;
 }
 
@@ -261,6 +272,13 @@ static void swap(struct counter *k)
 }
 
 /* --- the read --------------------------------------------------------------------------------- */
+
+/* As `echo 0 | orlopctl put KEY` stores it. */
+static struct orlop_bytes without_newline(struct orlop_bytes text)
+{
+    text.len -= text.len > 0 && ((const char *)text.data)[text.len - 1] == '\n';
+    return text;
+}
 
 static bool parse_decimal(struct orlop_bytes text, int64_t *out)
 {
@@ -287,7 +305,8 @@ static void was_read(void *ctx, struct orlop_stream *part, struct orlop_reply *r
     if (is_read) {
         k->value = 0;
         k->mod_revision = reply->kv_count > 0 ? reply->kvs[0].mod_revision : 0;
-        k->is_integer = reply->kv_count == 0 || parse_decimal(reply->kvs[0].value, &k->value);
+        k->is_integer = reply->kv_count == 0 || parse_decimal(without_newline(reply->kvs[0].value), &k->value);
+        k->has_lease = reply->kv_count > 0 && reply->kvs[0].lease != 0;
         dissolve_batch(k);
     } else {
         reply = reply_before_write(reply);
@@ -317,7 +336,7 @@ static void go_on(struct counter *k, bool knows_value)
         rest_until(k, client_now_ms() + (k->pace.next_us - now) / 1000 + 1);
         return;
     }
-    fill_batch(k, knows_value && k->mod_revision == 0);
+    fill_batch(k);
     if (list_empty(&k->batch))
         set_idle(k);
     else if (knows_value)

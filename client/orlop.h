@@ -95,7 +95,7 @@ enum orlop_code {
     ORLOP_NOT_FOUND = 5,
     ORLOP_ALREADY_EXISTS = 6,
     ORLOP_PERMISSION_DENIED = 7,
-    ORLOP_RESOURCE_EXHAUSTED = 8, /* a write was applied if orlop_reason() is RESPONSE_DROPPED */
+    ORLOP_RESOURCE_EXHAUSTED = 8, /* see orlop_may_be_applied() */
     ORLOP_FAILED_PRECONDITION = 9,
     ORLOP_ABORTED = 10,
     ORLOP_OUT_OF_RANGE = 11, /* the revision was compacted, or is in the future */
@@ -180,7 +180,8 @@ enum orlop_kind {
  * ORLOP_FAILED_PRECONDITION and `why`. */
 ORLOP_API enum orlop_kind orlop_error_kind(enum orlop_code code, const char *text);
 /* False: the write that failed so has changed nothing, and can be repeated safely. That holds for a
- * single write, and not for orlop_put_all() or ORLOP_IN_PARTS as a whole. */
+ * single write, and not for orlop_put_all() or ORLOP_IN_PARTS as a whole. It is true unless the
+ * error proves a refusal. DATABASE_FULL does not: the write that crosses the quota is applied. */
 ORLOP_API bool orlop_may_be_applied(enum orlop_code code, const char *text);
 
 /* --- memory and logging ----------------------------------------------------------------------- */
@@ -337,7 +338,7 @@ ORLOP_API struct orlop_request *orlop_until(struct orlop_request *r, struct orlo
 
 ORLOP_API struct orlop_request *orlop_get(struct orlop_client *c, struct orlop_bytes key);
 /* With ORLOP_PUT_TTL, the key is deleted after that many seconds, unless it is overwritten: docs/concepts/ttl.md. It gets
- * a per-key lease (see orlop_lease_grant()), which the puts of one transaction share if their TTLs are equal. The grant
+ * a lease of its own (see orlop_lease_grant()), also in a transaction. For a bulk load, share one ORLOP_LEASE. The grant
  * is a second write under the same timeout, except for a single put in an embedded sole member. The server raises a TTL
  * below its minimum, 2 seconds by default. The option fails with ORLOP_INVALID_ARGUMENT on orlop_put_all(), beside
  * ORLOP_LEASE or ORLOP_IGNORE_LEASE, and for 0 seconds or less. */
@@ -383,8 +384,8 @@ ORLOP_API struct orlop_request *orlop_replace(struct orlop_client *c, struct orl
                                               struct orlop_bytes value);
 
 /* Adds `amount`, which may be negative, to a counter, atomically. The number ORLOP_SUM is its new value. A counter is a
- * key whose value is a decimal integer, and a missing key counts as 0. ORLOP_PUT_TTL applies only if the add creates the
- * key; an existing key keeps its TTL. With another value, or a sum beyond 64 bits, the add fails and changes nothing.
+ * key whose value is a decimal integer, and a missing key counts as 0. ORLOP_PUT_TTL applies if the key has no TTL, and
+ * otherwise the key keeps its own. With another value, or a sum beyond 64 bits, the add fails and changes nothing.
  *
  * The waiting adds of one client to one key are merged into one write, so let threads share a client. An add whose
  * outcome is unknown is not repeated, and may have been applied. */

@@ -9,8 +9,8 @@
  *   lifecycle.c  creates, shuts down and frees the handle; forks.c detects an inherited one
  *
  * A request knows how it runs (`struct runner`): most are one call, the others (watch.c, list.c,
- * lease.c, lock.c, hold.c, release.c, follow.c, puts.c, put_ttl.c, add.c, delete_parts.c, revision.c)
- * are small state machines over calls. */
+ * lease.c, lock.c, hold.c, release.c, follow.c, puts.c, put_ttl.c, add.c, delete_parts.c, revision.c,
+ * revoke_all.c) are small state machines over calls. */
 #ifndef ORLOP_CLIENT_ORLOP_PRIVATE_H
 #define ORLOP_CLIENT_ORLOP_PRIVATE_H
 
@@ -165,6 +165,10 @@ struct orlop_request {
             ProtobufCBinaryData key;
             int64_t amount;
         } add;
+        struct {
+            const int64_t *ids;
+            size_t count, lane_count;
+        } revoke_all;
         struct lock_entry withdraw;
         struct hold_request hold;
     } m;
@@ -278,6 +282,8 @@ void watch_give_up(struct orlop_stream *s); /* ends a watch that was not created
 bool watch_was_interrupted(const struct orlop_stream *s);
 /* Deletes the key in the background, unless another request may hold the lock through it. */
 void lock_withdraw(struct orlop_client *c, const struct lock_entry *entry);
+/* In the background, as far as that succeeds. Copies `ids`; `count` is not 0. */
+void leases_revoke_all(struct orlop_client *c, const int64_t *ids, size_t count, size_t calls_max);
 /* What a stream of run_follow holds at `revision` or later, or why it ended; NULL: nothing yet. */
 struct orlop_reply *follow_view(struct orlop_stream *s, int64_t revision);
 

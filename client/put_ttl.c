@@ -1,4 +1,4 @@
-/* put_ttl -- a put or a transaction with ORLOP_PUT_TTL: it grants a per-key lease for each distinct TTL, and then writes.
+/* put_ttl -- a put or a transaction with ORLOP_PUT_TTL: it grants a per-key lease for each such put, and then writes.
  *
  *   grant --> write --> revoke the leases that no put has used --> the write's reply
  *     ^  |      |
@@ -7,26 +7,27 @@
  * For a single put, an embedded server is first asked to do both in one call (server/rpc/services/key_leases.c). If it
  * cannot, as in a cluster, or in a shared store that an older release runs, it responds with ORLOP_UNIMPLEMENTED.
  *
- * None of those errors has written a key. After a write without a result, no lease is revoked from here, because it may
- * have a key. It expires, or the server revokes it. */
-#include <stdlib.h>
-
+ * A revocation deletes the lease's key. So a lease is revoked only if the write was never sent, its error proves a refusal,
+ * or its response shows that the put has not run. Any other lease expires, or the server revokes it. */
 #include "base/status.h"
 #include "client/orlop_private.h"
 #include "proto/per_key_lease.h"
 
 enum {
     ATTEMPTS_MAX = 4,
-    GRANTS_MAX = 128, /* in flight; they share an fsync */
+    WINDOW_MIN = 128,
+    WINDOW_DIVISOR = 64,
 };
 
+/* Its ID is in the put's field `lease`. 0: it is not granted, or it may have a key. */
 struct key_lease {
-    int64_t ttl, id;            /* ID 0: it is not granted, or it may have a key */
+    struct orlop_stream *owner;
+    struct orlop_request *put;
     struct orlop_stream *grant; /* in flight */
 };
 
 struct put_ttl {
-    struct key_lease *leases; /* sorted by TTL */
+    struct key_lease *leases;
     size_t count, begun, granted;
     struct orlop_stream *write; /* in flight */
     unsigned attempts;
@@ -42,16 +43,11 @@ static int64_t next_id(struct orlop_client *c)
     return per_key_lease_id(c->key_lease_number++);
 }
 
-static int by_ttl(const void *a, const void *b)
+/* How many calls may be in flight, and so share an fsync. An open call takes the memory of many leases. The leases that a
+ * server has granted show how much it has. */
+static size_t window(const struct put_ttl *p)
 {
-    const struct key_lease *x = a, *y = b;
-
-    return (x->ttl > y->ttl) - (x->ttl < y->ttl);
-}
-
-static struct key_lease *lease_for(const struct put_ttl *p, int64_t ttl)
-{
-    return bsearch(&(struct key_lease){.ttl = ttl}, p->leases, p->count, sizeof *p->leases, by_ttl);
+    return WINDOW_MIN + p->granted / WINDOW_DIVISOR;
 }
 
 static void list_leases(struct orlop_stream *s)
@@ -61,20 +57,15 @@ static void list_leases(struct orlop_stream *s)
 
     for (const struct orlop_request *put = s->request->ttl_puts; put != NULL; put = put->next_ttl_put)
         count++;
-    p->leases = arena_zalloc(&s->request->arena, count * sizeof *p->leases);
-    count = 0;
-    for (const struct orlop_request *put = s->request->ttl_puts; put != NULL; put = put->next_ttl_put)
-        p->leases[count++].ttl = put->ttl;
-    qsort(p->leases, count, sizeof *p->leases, by_ttl);
-    for (size_t i = 0; i < count; i++)
-        if (p->count == 0 || p->leases[i].ttl != p->leases[p->count - 1].ttl)
-            p->leases[p->count++] = p->leases[i];
+    p->leases = arena_alloc(&s->request->arena, count * sizeof *p->leases);
+    for (struct orlop_request *put = s->request->ttl_puts; put != NULL; put = put->next_ttl_put)
+        p->leases[p->count++] = (struct key_lease){.owner = s, .put = put};
 }
 
 static void keep_all_leases(struct put_ttl *p)
 {
     for (size_t i = 0; i < p->count; i++)
-        p->leases[i].id = 0;
+        p->leases[i].put->m.put.lease = 0;
 }
 
 /* Of the puts that ran. `reply` is NULL if the response is incomplete, and then any of them may have. */
@@ -86,15 +77,11 @@ static void keep_used_leases(struct put_ttl *p, const Etcdserverpb__TxnRequest *
     }
     for (size_t i = 0; i < (reply->succeeded ? txn->n_success : txn->n_failure); i++) {
         const Etcdserverpb__RequestOp *op = reply->succeeded ? txn->success[i] : txn->failure[i];
-        struct key_lease *used;
 
         if (op->request_case == ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_TXN)
             keep_used_leases(p, op->request_txn, orlop_answer(reply, i));
-        if (op->request_case != ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_PUT)
-            continue;
-        used = lease_for(p, LIST_ENTRY(op->request_put, struct orlop_request, m.put)->ttl);
-        if (used != NULL)
-            used->id = 0;
+        if (op->request_case == ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_PUT)
+            op->request_put->lease = 0;
     }
 }
 
@@ -102,19 +89,26 @@ static void keep_used_leases(struct put_ttl *p, const Etcdserverpb__TxnRequest *
 static void stop(struct orlop_stream *s)
 {
     struct put_ttl *p = s->state;
+    struct buf unused = {0};
 
     if (p->write != NULL) {
-        keep_all_leases(p);
         run_stop(p->write);
         p->write = NULL;
+        keep_all_leases(p);
     }
     for (struct key_lease *l = p->leases; p->begun > 0; p->begun--, l++) {
+        int64_t *id = &l->put->m.put.lease;
+
         if (l->grant != NULL)
             run_stop(l->grant);
-        if (l->id != 0)
-            run_farewell(s->client, orlop_lease_revoke(s->client, l->id));
-        *l = (struct key_lease){.ttl = l->ttl};
+        if (*id != 0)
+            buf_append_bytes(&unused, bytes_of(id, sizeof *id));
+        l->grant = NULL;
+        *id = 0;
     }
+    if (unused.len > 0)
+        leases_revoke_all(s->client, (const int64_t *)unused.data, unused.len / sizeof(int64_t), window(p));
+    buf_deinit(&unused);
     p->granted = 0;
 }
 
@@ -164,15 +158,15 @@ static void written(void *ctx, struct orlop_stream *part, struct orlop_reply *re
 
 static void granted(void *ctx, struct orlop_stream *part, struct orlop_reply *reply)
 {
-    struct orlop_stream *s = ctx;
+    struct key_lease *l = ctx;
+    struct orlop_stream *s = l->owner;
     struct put_ttl *p = s->state;
-    struct key_lease *l = lease_for(p, part->request->m.lease_grant.ttl);
 
     if (reply->code != ORLOP_OK) {
         end_attempt(s, reply_before_write(reply));
         return;
     }
-    l->id = part->request->m.lease_grant.id;
+    l->put->m.put.lease = part->request->m.lease_grant.id;
     l->grant = NULL;
     p->granted++;
     run_stop(part);
@@ -188,16 +182,14 @@ static void go_on(struct orlop_stream *s)
         end_attempt(s, run_too_late());
         return;
     }
-    while (p->begun < p->count && p->begun - p->granted < GRANTS_MAX) {
+    while (p->begun < p->count && p->begun - p->granted < window(p)) {
         struct key_lease *l = &p->leases[p->begun++];
 
-        l->grant = run_part(s, orlop_lease_grant(s->client, l->ttl, next_id(s->client)), &run_call, granted);
+        l->grant = run_part(s, orlop_lease_grant(s->client, l->put->ttl, next_id(s->client)), &run_call, granted);
+        l->grant->ctx = l;
     }
-    if (p->granted < p->count)
-        return;
-    for (struct orlop_request *put = s->request->ttl_puts; put != NULL; put = put->next_ttl_put)
-        put->m.put.lease = lease_for(p, put->ttl)->id;
-    p->write = run_part(s, borrow_write(s, s->request->kind), &run_call, written);
+    if (p->granted == p->count)
+        p->write = run_part(s, borrow_write(s, s->request->kind), &run_call, written);
 }
 
 static void end_single_call(void *ctx, struct orlop_stream *part, struct orlop_reply *reply)

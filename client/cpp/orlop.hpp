@@ -326,7 +326,7 @@ class client
     {
         return orlop_succeeded(call(with(orlop_replace(not_moved(c_), bytes(key), bytes(old), bytes(value)), options)));
     }
-    /// Adds to a decimal counter, and returns its new value. `ttl` applies only if that creates the key: see orlop_add().
+    /// Adds to a decimal counter, and returns its new value. `ttl` applies only if the key has no TTL yet: see orlop_add().
     std::int64_t add(std::string_view key, std::int64_t amount = 1, std::optional<std::chrono::seconds> ttl = std::nullopt) const
     {
         orlop_request *r = orlop_add(not_moved(c_), bytes(key), amount);

@@ -56,7 +56,7 @@ func (c *Client) ReplaceKeepingTTL(ctx context.Context, key, old, value string) 
 
 // Add adds n to a decimal counter, atomically, and returns its new value. A missing key counts as 0.
 //
-// ttl applies only if this creates the key. As in Put.TTL, it is in seconds, and 0 means never. A value that is not an integer, or
+// ttl applies only if the key has no TTL yet. As in Put.TTL, it is in seconds, and 0 means never. A value that is not an integer, or
 // a sum beyond 64 bits, is an error and changes nothing. Concurrent adds of one client to one key share a write.
 func (c *Client) Add(ctx context.Context, key string, n, ttl int64) (int64, error) {
 	request := with(C.add(c.h.c, key, C.int64_t(n)), C.ORLOP_PUT_TTL, ttl)

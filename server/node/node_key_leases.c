@@ -27,6 +27,7 @@
 
 enum {
     WAIT_MS = 10000,
+    WAIT_PER_LEASE_MS = 2,
     /* A round costs an fsync, so it waits until this many leases are due, or until one has been due for LINGER_MS.
      * A put with a TTL takes it along for free when half of either is reached. */
     ROUND_LEASES = 64,
@@ -70,6 +71,12 @@ static struct candidate *oldest(const struct candidates *list)
 static uint64_t oldest_plus_ms(const struct candidates *list, uint64_t ms)
 {
     return list->count == 0 ? UINT64_MAX : oldest(list)->since_ms + ms;
+}
+
+/* A large transaction is sent only when each of its puts has a lease, so the first must wait for the grants of the others. */
+static uint64_t wait_end_ms(const struct key_leases *k)
+{
+    return oldest_plus_ms(&k->waiting, max_u64(WAIT_MS, k->waiting.count * WAIT_PER_LEASE_MS));
 }
 
 static void forget(struct key_leases *k, int64_t id)
@@ -309,7 +316,7 @@ static void turn(struct node *n)
 {
     struct key_leases *k = key_leases_of(n);
 
-    while (n->now_ms >= oldest_plus_ms(&k->waiting, WAIT_MS)) {
+    while (n->now_ms >= wait_end_ms(k)) {
         const int64_t id = oldest(&k->waiting)->id;
 
         /* A lone store's round will find out whether the put is still on its way. */
@@ -329,7 +336,7 @@ static void leader_changed(struct node *n)
 
 static uint64_t deadline_ms(const struct node *n)
 {
-    const uint64_t at_ms = min_u64(oldest_plus_ms(&key_leases_of(n)->waiting, WAIT_MS), round_ms(n));
+    const uint64_t at_ms = min_u64(wait_end_ms(key_leases_of(n)), round_ms(n));
 
     return max_u64(at_ms, n->now_ms + 1); /* a round may have proposed nothing, and left more */
 }

@@ -1,5 +1,6 @@
 """add(), and the conditional writes with a TTL."""
 from testlib import ETCD, ORLOP, Member, test
+from testlib.disks import HANGING_WAL, disk_with_a_switch
 from user_programs import python
 
 WRITES = '''
@@ -13,10 +14,10 @@ WRITES = '''
 
         nested = Txn([Compare("order", "value", "==", "a")], [Put("no", "", ttl=601)], [Put("c", "", ttl=602)])
         store.txn(then=[Put("a", "", ttl=603), Put("b", "", ttl=603), Put("d", ""), nested], otherwise=[Put("no", "", ttl=604)])
-        assert list(map(ttl, "abcd")) == [603, 603, 602, 0] and store.pair("a").lease == store.pair("b").lease
+        assert list(map(ttl, "abcd")) == [603, 603, 602, 0] and store.pair("a").lease != store.pair("b").lease
         fails("INVALID_ARGUMENT", store.txn, then=[Put("twice", "", ttl=605), Put("twice", "", ttl=606)])
         leases = lambda: {pair.lease for pair in store._call(lib.orlop_leases(store._client)).pairs()}
-        until(lambda: leases() == {store.pair(key).lease for key in ("order", "a", "c")}, "the unused leases to be revoked")
+        until(lambda: leases() == {store.pair(key).lease for key in ("order", "a", "b", "c")}, "the unused leases to be revoked")
         assert store.replace("order", "b", "c", ttl=800) and ttl("order") == 800
         assert store.replace("order", "c", "d") and ttl("order") == 0
 
@@ -28,6 +29,8 @@ WRITES = '''
         assert store.revision() == before
         store.revoke(store.pair("n").lease)
         assert store.add("n", ttl=700) == 1 and ttl("n") == 700
+        store.put("n", "0\\n")
+        assert [store.add("n"), ttl("n"), store.add("n", ttl=800), store.add("n", ttl=900), ttl("n")] == [1, 0, 2, 3, 800]
 '''
 
 
@@ -57,10 +60,28 @@ def concurrent_adds_each_get_their_own_sum() -> None:
         async def main():
             async with server.async_client() as store:
                 assert sorted(await asyncio.gather(*(store.add("tasks", 2) for _ in range(200)))) == list(range(2, 401, 2))
-                assert (await store.pair("tasks")).version <= 20
                 assert await asyncio.gather(*(store.add(f"each/{i}") for i in range(200))) == [1] * 200
         asyncio.run(main())
     ''')
+
+
+@test
+def the_adds_that_wait_for_a_write_share_the_next() -> None:
+    """The disk holds the first write. Otherwise a store may apply each add before the event loop has made the next."""
+    switch, env = disk_with_a_switch(HANGING_WAL)
+    python('''
+    async def main(server):
+        async with server.async_client() as store:
+            await store.put("n", "0")
+            open(sys.argv[1], "w").close()
+            adds = [asyncio.create_task(store.add("n")) for _ in range(200)]
+            await asyncio.sleep(0)
+            os.remove(sys.argv[1])
+            assert await asyncio.gather(*adds) == list(range(1, 201)) and (await store.pair("n")).version <= 3
+
+    with orlop.Server("data") as server:
+        asyncio.run(main(server))
+    ''', switch, env=env)
 
 
 @test

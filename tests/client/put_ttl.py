@@ -1,5 +1,6 @@
 """The put with a TTL on every kind of server."""
 from testlib import ETCD, ORLOP, Member, free_port, test
+from testlib.disks import SLOW_DISK, disk_with_a_switch
 from user_programs import python
 
 USERS = '''
@@ -78,3 +79,23 @@ def many_threads_rewrite_a_key_with_a_ttl_past_the_limits_of_leases_and_history(
         assert store.pair("k").version == 24000 and store.alarms() == []
         store.acquire("lock", ttl=600).release()
     ''')
+
+
+@test
+def the_largest_transaction_gives_each_put_its_own_lease_on_a_slow_disk() -> None:
+    """The size of a request sets the limit. The first lease must last until the write."""
+    switch, env = disk_with_a_switch(SLOW_DISK.replace("2200", "30"))
+    python('''
+    from orlop._c import lib
+    LEASES = 74000
+    load = lambda store, count: store.txn(then=[orlop.Put(str(i), "", ttl=600) for i in range(count)])
+    for is_remote in False, True:
+        with orlop.Server(f"data-{is_remote}", ["--log-level=fatal"], memory_budget=256 << 20) as server:
+            store = orlop.Client(server.endpoint(), timeout=600) if is_remote else server.client(timeout=600)
+            open(sys.argv[1], "w").close()
+            assert "too large" in fails("INVALID_ARGUMENT", load, store, LEASES + 2000)
+            until(lambda: not store._call(lib.orlop_leases(store._client)).pairs(), "the unused leases to be revoked")
+            load(store, LEASES)
+            assert len({pair.lease for pair in store.scan("")} - {0}) == LEASES
+            os.remove(sys.argv[1])
+    ''', switch, env=env)

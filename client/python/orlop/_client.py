@@ -114,7 +114,7 @@ class Client(_Requests):
     def add(self, key: Text, n: int = 1, ttl: int | None = None) -> int:
         """Adds `n` to a decimal counter, atomically, and returns its new value. A missing key counts as 0.
 
-        `ttl` applies only if this creates the key. A value that is not an integer, or a sum beyond 64 bits, raises an Error and
+        `ttl` applies only if the key has no TTL yet. A value that is not an integer, or a sum beyond 64 bits, raises an Error and
         changes nothing. Concurrent adds of one client to one key share a write.
         """
         return self._call(self._add(key, n, ttl)).number("SUM")

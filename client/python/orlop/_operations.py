@@ -80,7 +80,7 @@ class Put:
     previous: bool = False
     """Return the previous pair."""
     ttl: int | None = None
-    """The key is deleted after that many seconds. The puts of one transaction share a lease if their TTLs are equal."""
+    """The key is deleted after that many seconds. It gets a lease of its own: for a bulk load, share one `lease` instead."""
     keep_ttl: bool = False
     """Keep the lease of the key, which must exist."""
 

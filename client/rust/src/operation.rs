@@ -204,8 +204,7 @@ impl Put {
     /// The key is deleted after so many seconds, unless it is overwritten. The server raises a TTL below its minimum, 2 seconds by
     /// default. `docs/concepts/ttl.md` says when a TTL ends.
     ///
-    /// The key gets a lease of its own, so such a put is refused beside [`Put::lease`]. The puts of one [`Txn`] share that lease if
-    /// their TTLs are equal.
+    /// The key gets a lease of its own, so such a put is refused beside [`Put::lease`]. For a bulk load, share one lease instead.
     pub fn ttl(mut self, seconds: i64) -> Self {
         self.ttl = Some(seconds);
         self

@@ -131,7 +131,7 @@ requests! {
     }
     /// Adds `n` to a decimal counter, atomically, and returns its new value. A missing key counts as 0.
     ///
-    /// `ttl` applies only if this creates the key. A value that is not an integer, or a sum beyond 64 bits, is an error and changes
+    /// `ttl` applies only if the key has no TTL yet. A value that is not an integer, or a sum beyond 64 bits, is an error and changes
     /// nothing. Concurrent adds of one client to one key share a write.
     fn add(key: impl AsRef<[u8]>, n: i64, ttl: Option<i64>) -> i64 {
         |c| with_ttl(unsafe { sys::orlop_add(c, bytes(key.as_ref()), n) }, ttl), |reply| Ok(reply?.number(sys::SUM))
