@@ -2,28 +2,44 @@
 
 #include "base/min.h"
 
-/* Shares are in parts of WHOLE. */
 enum {
-    WHOLE = 256,
-    SHARE_MAX = 232,
-    SHARE_AFTER_CONFLICT_MAX = 32, /* so that a crowd that begins together spreads out in a few steps */
-    SHARE_MIN = 2,
-    TIMER_US = 1000,     /* the resolution of the client's timers */
-    FORGET_US = 1000000, /* of idleness, after which the other clients may be gone */
-    REST_MAX_US = 1000000,
+    SERIES_WINS = 16,
+    SERIES_REST_SWAPS = 2, /* which is enough for a client that is farther from the leader */
+    SERIES_LOSSES = 4,
+    TIMER_US = 1000,      /* the resolution of the client's timers */
+    SWAP_US_MAX = 500000, /* a longer one has met an election or a stall, and says nothing about the next */
 };
+
+static uint64_t about(struct prng *prng, uint64_t us)
+{
+    return us / 2 + prng_below(prng, us + 1);
+}
+
+static uint64_t rest_after_win(struct add_pace *p, struct prng *prng, uint64_t swap_us)
+{
+    const bool had_conflict = p->losses > 0;
+
+    p->losses = 0;
+    if (!had_conflict && ++p->wins < SERIES_WINS)
+        return 0;
+    p->wins = 0;
+    return about(prng, had_conflict ? swap_us : SERIES_REST_SWAPS * swap_us);
+}
+
+static uint64_t rest_after_loss(struct add_pace *p, struct prng *prng, uint64_t swap_us)
+{
+    return ++p->losses % SERIES_LOSSES == 0 ? prng_below(prng, swap_us + 1) : 0;
+}
 
 void add_pace_note_swap(struct add_pace *p, struct prng *prng, uint64_t began_us, uint64_t now_us, bool won)
 {
-    const uint64_t swap_us = now_us - began_us, idle_us = sub_or_zero(began_us, max_u64(p->ended_us, p->next_us));
-    uint64_t share = idle_us >= FORGET_US ? SHARE_MAX : SHARE_MAX - p->yielded;
+    const uint64_t swap_us = min_u64(now_us - began_us, SWAP_US_MAX);
 
-    share = won ? min_u64(share + 1, SHARE_MAX) : max_u64(min_u64(share / 2, SHARE_AFTER_CONFLICT_MAX), SHARE_MIN);
-    p->yielded = (unsigned)(SHARE_MAX - share);
+    if (began_us - p->ended_us > SERIES_REST_SWAPS * swap_us + TIMER_US) /* the program has left a gap */
+        p->wins = 0;
     p->ended_us = now_us;
-    p->owed_us = sub_or_zero(p->owed_us, idle_us) +
-                 prng_below(prng, min_u64(2 * swap_us * (WHOLE - share) / share, REST_MAX_US) + 1);
-    if (p->owed_us < max_u64(TIMER_US, swap_us)) /* another client's swap would not fit into the gap */
+    p->owed_us += won ? rest_after_win(p, prng, swap_us) : rest_after_loss(p, prng, swap_us);
+    if (p->owed_us < TIMER_US)
         return;
     p->next_us = now_us + p->owed_us;
     p->owed_us = 0;

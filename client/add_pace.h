@@ -1,8 +1,13 @@
-/* add_pace -- spaces one client's swaps of a counter, so that many clients neither flood the log nor starve.
+/* add_pace -- spaces one client's swaps of a counter, so that no other client starves.
  *
- * A swap that loses still costs a log entry. So each client takes only a share of the counter's time, which follows
- * AIMD (additive increase, multiplicative decrease), and rests at random for the remainder. Even the largest share
- * leaves gaps: a client that always had a swap in flight would beat every other, and never notice them. */
+ * A client that always has a swap in flight beats every other, and never notices them: they read the key while its swap
+ * waits for the disk, so theirs is stale. Two short rests prevent that:
+ *
+ *   - A winner leaves a gap: after a conflict, and otherwise after a series of swaps without a pause.
+ *   - A loser tries again at once, so that it finds the gap. After several losses it rests, because it may be in step with
+ *     the disk, and always read too early.
+ *
+ * A rest delays only the adds that wait or arrive before it is over. */
 #ifndef ORLOP_CLIENT_ADD_PACE_H
 #define ORLOP_CLIENT_ADD_PACE_H
 
@@ -10,9 +15,10 @@
 
 #include "base/prng.h"
 
-/* Zeroed: no conflict was seen. */
+/* Zeroed: no swap was made. */
 struct add_pace {
-    unsigned yielded;  /* how far the share is below the largest */
+    unsigned wins;     /* since the last gap */
+    unsigned losses;   /* since the last win */
     uint64_t owed_us;  /* rest that was too short to take */
     uint64_t ended_us; /* of the last swap */
     uint64_t next_us;  /* no swap begins earlier */

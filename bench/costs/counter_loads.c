@@ -1,26 +1,33 @@
-/* counter_loads sqlite|threads|clients ADDS -- 64 threads add to one counter, each so many times, in the working directory.
+/* counter_loads sqlite|add|loop THREADS CLIENTS PAUSE_MS SECONDS -- threads add to one counter, in the working directory.
  *
- * With orlop, they share a client, or have one each. With SQLite, they share a connection, which is its cheapest way. It
- * prints the process's CPU microseconds and the log entries for one add, and the longest add in milliseconds. */
+ * With orlop, they share so many clients, and use orlop_add() or a loop of compare-and-swap. With SQLite, they share a
+ * connection, which is its cheapest way. Every thread but the first pauses between its adds. It prints the adds per second,
+ * the process's CPU microseconds and the log entries for one add, and the longest add in milliseconds. */
+#include <inttypes.h>
 #include <orlop.h>
 #include <pthread.h>
 #include <sqlite3.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <unistd.h>
 
+#include "base/min.h"
 #include "base/os/clock.h"
 
-enum { THREADS = 64, TTL = 86400 };
+enum { THREADS_MAX = 64, TTL = 86400 };
 
 struct worker {
     pthread_t thread;
     struct orlop_client *client; /* NULL: it uses `update` */
     sqlite3_stmt *update;
+    unsigned pause_ms;
     uint64_t longest_ns;
-    int64_t last_sum;
+    int64_t adds, last_sum;
 };
 
-static long adds;
+static int64_t (*add)(const struct worker *w); /* returns the sum */
+static size_t threads;
+static uint64_t run_ns, end_ns;
 
 static void check(bool ok, const char *what)
 {
@@ -40,8 +47,44 @@ static int64_t ask(struct orlop_request *request, enum orlop_number which)
     return number;
 }
 
-static int64_t add_sqlite(sqlite3_stmt *update)
+static int64_t add_orlop(const struct worker *w)
 {
+    return ask(orlop_with(orlop_add(w->client, orlop_str("n"), 1), ORLOP_PUT_TTL, TTL), ORLOP_SUM);
+}
+
+/* 0: another thread was first. */
+static int64_t try_swap(struct orlop_client *c)
+{
+    struct orlop_reply *read = orlop_call(orlop_get(c, orlop_str("n"))), *swap;
+    size_t count;
+    const struct orlop_kv *old = orlop_kvs(read, &count);
+    char text[24];
+    int64_t sum;
+
+    check(count == 1, orlop_text(read));
+    snprintf(text, sizeof text, "%.*s", (int)old->value.len, (const char *)old->value.data);
+    sum = strtoll(text, NULL, 10) + 1;
+    snprintf(text, sizeof text, "%" PRId64, sum);
+    swap = orlop_call(orlop_with(orlop_replace(c, old->key, old->value, orlop_str(text)), ORLOP_IGNORE_LEASE, 1));
+    check(orlop_code(swap) == ORLOP_OK, orlop_text(swap));
+    sum = orlop_succeeded(swap) ? sum : 0;
+    orlop_reply_free(swap);
+    orlop_reply_free(read);
+    return sum;
+}
+
+static int64_t add_by_loop(const struct worker *w)
+{
+    int64_t sum;
+
+    while ((sum = try_swap(w->client)) == 0)
+        continue;
+    return sum;
+}
+
+static int64_t add_sqlite(const struct worker *w)
+{
+    sqlite3_stmt *update = w->update;
     sqlite3_mutex *mutex = sqlite3_db_mutex(sqlite3_db_handle(update));
     int64_t sum;
 
@@ -57,16 +100,11 @@ static void *work(void *ctx)
 {
     struct worker *w = ctx;
 
-    for (long i = 0; i < adds; i++) {
-        const uint64_t began_ns = clock_monotonic_ns();
-        uint64_t took_ns;
-
-        w->last_sum = w->client == NULL
-                          ? add_sqlite(w->update)
-                          : ask(orlop_with(orlop_add(w->client, orlop_str("n"), 1), ORLOP_PUT_TTL, TTL), ORLOP_SUM);
-        took_ns = clock_monotonic_ns() - began_ns;
-        if (took_ns > w->longest_ns)
-            w->longest_ns = took_ns;
+    for (uint64_t began_ns; (began_ns = clock_monotonic_ns()) < end_ns; w->adds++) {
+        w->last_sum = add(w);
+        w->longest_ns = max_u64(w->longest_ns, clock_monotonic_ns() - began_ns);
+        if (w->pause_ms > 0)
+            usleep(w->pause_ms * 1000);
     }
     return NULL;
 }
@@ -80,21 +118,24 @@ static void measure(struct worker *all)
 {
     const int64_t entries_before = entries(all);
     const uint64_t cpu_before_ns = clock_read_ns(CLOCK_PROCESS_CPUTIME_ID);
-    const double count = (double)(THREADS * adds);
-    uint64_t longest_ns = 0, cpu_ns;
-    bool has_total = false;
+    const uint64_t began_ns = clock_monotonic_ns();
+    uint64_t longest_ns = 0, highest_sum = 0, cpu_ns, took_ns;
+    double count = 0;
 
-    for (struct worker *w = all; w < all + THREADS; w++)
+    end_ns = began_ns + run_ns;
+    for (struct worker *w = all; w < all + threads; w++)
         check(pthread_create(&w->thread, NULL, work, w) == 0, "no thread");
-    for (struct worker *w = all; w < all + THREADS; w++) {
+    for (struct worker *w = all; w < all + threads; w++) {
         pthread_join(w->thread, NULL);
-        has_total |= w->last_sum == THREADS * adds;
-        longest_ns = w->longest_ns > longest_ns ? w->longest_ns : longest_ns;
+        count += (double)w->adds;
+        highest_sum = max_u64(highest_sum, (uint64_t)w->last_sum);
+        longest_ns = max_u64(longest_ns, w->longest_ns);
     }
+    took_ns = clock_monotonic_ns() - began_ns;
     cpu_ns = clock_read_ns(CLOCK_PROCESS_CPUTIME_ID) - cpu_before_ns;
-    check(has_total, "the counter is wrong");
-    printf("%f %f %f\n", (double)cpu_ns / 1e3 / count, (double)(entries(all) - entries_before) / count,
-           (double)longest_ns / 1e6);
+    check(highest_sum == (uint64_t)count, "the counter is wrong");
+    printf("%f %f %f %f\n", count * 1e9 / (double)took_ns, (double)cpu_ns / 1e3 / count,
+           (double)(entries(all) - entries_before) / count, (double)longest_ns / 1e6);
 }
 
 static void on_sqlite(struct worker *all)
@@ -110,7 +151,7 @@ static void on_sqlite(struct worker *all)
               sqlite3_prepare_v2(db, "UPDATE kv SET value = value + 1 WHERE key = 'n' RETURNING value", -1,
                                  &all->update, NULL) == SQLITE_OK,
           "cannot set SQLite up");
-    for (size_t i = 1; i < THREADS; i++)
+    for (size_t i = 1; i < threads; i++)
         all[i].update = all->update;
     measure(all);
     sqlite3_finalize(all->update);
@@ -125,8 +166,9 @@ static void on_orlop(struct worker *all, size_t clients)
         &(struct orlop_server_options){ORLOP_SERVER_OPTIONS, .data_dir = "counter", .flags = flags}, why, sizeof why);
 
     check(server != NULL, why);
-    for (size_t i = 0; i < THREADS; i++)
-        all[i].client = i < clients ? orlop_server_client(server) : all->client;
+    for (size_t i = 0; i < threads; i++)
+        all[i].client = i < clients ? orlop_server_client(server) : all[i % clients].client;
+    ask(orlop_with(orlop_put(all->client, orlop_str("n"), orlop_str("0")), ORLOP_PUT_TTL, TTL), ORLOP_HEADER_REVISION);
     measure(all);
     for (size_t i = 0; i < clients; i++)
         orlop_client_free(all[i].client);
@@ -135,12 +177,20 @@ static void on_orlop(struct worker *all, size_t clients)
 
 int main(int argc, char **argv)
 {
-    struct worker all[THREADS] = {0};
+    struct worker all[THREADS_MAX] = {0};
+    size_t clients;
 
-    check(argc == 3 && (adds = strtol(argv[2], NULL, 10)) > 0, "usage: counter_loads sqlite|threads|clients ADDS");
-    if (strcmp(argv[1], "sqlite") == 0)
+    check(argc == 6, "usage: counter_loads sqlite|add|loop THREADS CLIENTS PAUSE_MS SECONDS");
+    threads = strtoul(argv[2], NULL, 10);
+    clients = strtoul(argv[3], NULL, 10);
+    run_ns = strtoul(argv[5], NULL, 10) * UINT64_C(1000000000);
+    check(clients > 0 && clients <= threads && threads <= THREADS_MAX && run_ns > 0, "a number is out of range");
+    for (size_t i = 1; i < threads; i++)
+        all[i].pause_ms = (unsigned)strtoul(argv[4], NULL, 10);
+    add = strcmp(argv[1], "sqlite") == 0 ? add_sqlite : strcmp(argv[1], "loop") == 0 ? add_by_loop : add_orlop;
+    if (add == add_sqlite)
         on_sqlite(all);
     else
-        on_orlop(all, strcmp(argv[1], "clients") == 0 ? THREADS : 1);
+        on_orlop(all, clients);
     return 0;
 }

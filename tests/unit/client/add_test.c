@@ -1,4 +1,5 @@
 /* The calls that liborlop makes for orlop_add(). */
+#include "base/min.h"
 #include "base/status.h"
 #include "client/add_pace.h"
 #include "tests/unit/support/leak_check.h"
@@ -35,14 +36,20 @@ static void respond(int n, struct buf *message)
 }
 
 /* Call `n` is the read. */
-static void find_value(int n, const char *value)
+static void find_pair(int n, const char *value, int64_t lease)
 {
     struct buf m = {0};
 
     cr_assert_str_eq(await(client, &server, n)->o.path, "/etcdserverpb.KV/Range");
-    wire_append_kv(&m, WIRE_TAG(2),
-                   &(struct wire_kv){.key = BYTES_LIT("k"), .value = bytes_str(value), .mod_revision = 7});
+    wire_append_kv(
+        &m, WIRE_TAG(2),
+        &(struct wire_kv){.key = BYTES_LIT("k"), .value = bytes_str(value), .mod_revision = 7, .lease = lease});
     respond(n, &m);
+}
+
+static void find_value(int n, const char *value)
+{
+    find_pair(n, value, 5);
 }
 
 /* `value` NULL: the swap has no put. */
@@ -153,13 +160,37 @@ Test(add, the_last_add_to_leave_ends_the_call_and_the_next_one_goes_on)
     expect_swap(3, "3");
 }
 
+Test(add, a_key_without_a_ttl_gets_that_of_the_first_add_that_succeeds)
+{
+    static const struct {
+        int64_t amount, ttl;
+    } adds[] = {{INT64_MAX, 50}, {1, 60}, {1, 70}};
+    const Etcdserverpb__LeaseGrantRequest *q;
+
+    add(1);
+    for (size_t i = 0; i < ARRAY_LEN(adds); i++)
+        orlop_open(orlop_with(orlop_add(client, S("k"), adds[i].amount), ORLOP_PUT_TTL, adds[i].ttl), NULL, NULL);
+    find_pair(0, "0", 0);
+    cr_assert_str_eq(await(client, &server, 1)->o.path, "/etcdserverpb.Lease/LeaseGrant");
+    q = (void *)pb_decode(&etcdserverpb__lease_grant_request__descriptor, &arena, buf_bytes(&server.calls[1].sent));
+    cr_expect_eq(q->ttl, 60);
+}
+
 Test(add, only_a_decimal_integer_is_a_counter)
 {
     static const struct {
         const char *value, *next;
-    } rows[] = {{"010", "11"}, {"+5", "6"},   {"-9223372036854775808", "-9223372036854775807"},
-                {"", NULL},    {"-", NULL},   {"1.0", NULL},
-                {"0x1", NULL}, {"1\n", NULL}, {"9223372036854775808", NULL}};
+    } rows[] = {{"010", "11"},
+                {"+5", "6"},
+                {"-9223372036854775808", "-9223372036854775807"},
+                {"", NULL},
+                {"-", NULL},
+                {"1.0", NULL},
+                {"0x1", NULL},
+                {"1\n", "2"},
+                {"\n", NULL},
+                {"1\n\n", NULL},
+                {"9223372036854775808", NULL}};
 
     for (int i = 0; i < (int)ARRAY_LEN(rows); i++) {
         struct orlop_stream *s = add(1);
@@ -171,37 +202,99 @@ Test(add, only_a_decimal_integer_is_a_counter)
     }
 }
 
-/* A model in which a swap takes a millisecond, and wins if no other has won since it began. */
-Test(add, many_clients_waste_few_swaps_and_none_starves)
-{
-    enum { CLIENTS = 64, SWAP_US = 1000, STEP_US = 100 };
-    struct {
-        struct add_pace pace;
-        uint64_t began_us, seen;
-        unsigned wins;
-    } clients[CLIENTS] = {0};
-    uint64_t wins = 0, swaps = 0;
+/* --- a model of clients on a disk with group commit ------------------------------------------- */
+
+enum { CLIENTS_MAX = 64, SYNC_US = 5000, STEP_US = 100, RUN_US = 3000 * SYNC_US };
+
+struct adder {
+    struct add_pace pace;
+    uint64_t add_us, swap_us; /* when they began, or will */
+    uint64_t seen;            /* the counter that it has read */
+    enum { RESTS, QUEUED, SYNCS } state;
+};
+
+struct model {
+    bool is_paced; /* false: a plain loop of compare-and-swap */
+    size_t clients;
+    uint64_t pause_us; /* of every client but the first */
+    struct adder adders[CLIENTS_MAX];
+    struct adder *log[CLIENTS_MAX]; /* the swaps in flight, in order */
+    size_t log_count;
     struct prng prng;
+    uint64_t counter, longest_us;
+};
 
-    prng_init(&prng, 1);
-    for (uint64_t t = STEP_US; t < 20000000; t += STEP_US) {
-        for (typeof(*clients) *c = clients; c < clients + CLIENTS; c++) {
-            if (c->began_us != 0 && t >= c->began_us + SWAP_US) {
-                const bool won = c->seen == wins;
+static void end_sync(struct model *m, uint64_t now_us)
+{
+    size_t kept = 0;
 
-                add_pace_note_swap(&c->pace, &prng, c->began_us, t, won);
-                c->began_us = 0;
-                c->wins += won;
-                wins += won;
-                swaps++;
-            }
-            if (c->began_us == 0 && t >= c->pace.next_us) {
-                c->began_us = t;
-                c->seen = wins;
-            }
+    for (size_t i = 0; i < m->log_count; i++) {
+        struct adder *a = m->log[i];
+        const bool won = a->seen == m->counter;
+
+        if (a->state == QUEUED) {
+            m->log[kept++] = a;
+            continue;
         }
+        m->counter += won;
+        a->state = RESTS;
+        if (m->is_paced)
+            add_pace_note_swap(&a->pace, &m->prng, a->swap_us, now_us, won);
+        if (won)
+            a->add_us = now_us + (a == m->adders ? 0 : m->pause_us);
     }
-    cr_expect_lt(swaps, 3 * wins);
-    for (size_t i = 0; i < CLIENTS; i++)
-        cr_expect_gt(clients[i].wins, wins / CLIENTS / 4, "client %zu", i);
+    m->log_count = kept;
+}
+
+static void begin_swaps(struct model *m, uint64_t now_us)
+{
+    const size_t first = prng_below(&m->prng, m->clients);
+
+    for (size_t i = 0; i < m->clients; i++) {
+        struct adder *a = &m->adders[(first + i) % m->clients];
+
+        m->longest_us = max_u64(m->longest_us, sub_or_zero(now_us, a->add_us));
+        if (a->state != RESTS || now_us < max_u64(a->add_us, a->pace.next_us) || prng_below(&m->prng, 2) == 0)
+            continue;
+        a->seen = m->counter;
+        a->swap_us = now_us;
+        a->state = QUEUED;
+        m->log[m->log_count++] = a;
+    }
+}
+
+static struct model run_model(bool is_paced, size_t clients, uint64_t pause_us)
+{
+    struct model m = {.is_paced = is_paced, .clients = clients, .pause_us = pause_us};
+    uint64_t synced_us = 0;
+
+    prng_init(&m.prng, 1);
+    for (uint64_t now_us = STEP_US; now_us < RUN_US; now_us += STEP_US) {
+        if (now_us == synced_us)
+            end_sync(&m, now_us);
+        if (now_us >= synced_us && m.log_count > 0) {
+            synced_us = now_us + SYNC_US;
+            for (size_t i = 0; i < m.log_count; i++)
+                m.log[i]->state = SYNCS;
+        }
+        begin_swaps(&m, now_us);
+    }
+    return m;
+}
+
+Test(add, several_clients_are_as_fast_as_a_loop_of_swaps)
+{
+    static const size_t clients[] = {2, 4, 16, 64};
+
+    for (size_t i = 0; i < ARRAY_LEN(clients); i++)
+        cr_expect_geq(run_model(true, clients[i], 0).counter, run_model(false, clients[i], 0).counter * 98 / 100,
+                      "%zu clients", clients[i]);
+}
+
+Test(add, a_client_that_never_pauses_starves_no_other)
+{
+    for (size_t clients = 2; clients <= 4; clients++) {
+        cr_expect_gt(run_model(false, clients, 20 * SYNC_US).longest_us, RUN_US / 2, "the model starves nobody");
+        cr_expect_lt(run_model(true, clients, 20 * SYNC_US).longest_us, 200 * SYNC_US, "%zu clients", clients);
+    }
 }
