@@ -152,10 +152,13 @@ static bool choose_directory(struct orlop_server *s, const char *data_dir, const
         lift_txn_limit(s->config);
         return true;
     }
+    if (s->config->has_null_data_dir)
+        return refuse_option(s, "data-dir is empty in the configuration file",
+                             "name a directory, or remove the line for a temporary store");
     if (data_dir != NULL)
         return refuse_option(s, "data_dir is empty",
-                             "name a directory. For a temporary store, pass NULL in C, or None in Python, "
-                             "or set `Temporary` in Go, or `temporary` in C++, or do not call data_dir() in Rust");
+                             "name a directory. For a temporary store, pass NULL in C, or set `Temporary` in Go, "
+                             "or `temporary` in C++, or leave it out in Python and Rust");
     if (s->o.peers != NULL || s->config->auto_join)
         return refuse_option(s, "a member with peers needs data_dir",
                              "without it, the data is deleted when the server stops");

@@ -155,6 +155,7 @@ struct config {
 
     const char *config_file;
     const char *ignored_data_dir; /* a --data-dir beside --config-file; NULL: none */
+    bool has_null_data_dir;       /* the file has that key without a value */
     bool version;
 
     /* Something to say once there is a logger: variables used, flags without effect. */

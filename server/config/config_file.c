@@ -118,8 +118,8 @@ static bool is_null(const yaml_node_t *node)
            (node->type == YAML_SCALAR_NODE && scalar_of(node, &truth, &magnitude, &negative) == SCALAR_NULL);
 }
 
-/* The value of the last key that is `name` in any case; NULL when there is none or it is null. */
-static const yaml_node_t *find(struct file *f, const yaml_node_t *map, struct bytes name)
+/* The value of the last key that is `name` in any case; NULL when there is none. */
+static const yaml_node_t *find_even_null(struct file *f, const yaml_node_t *map, struct bytes name)
 {
     const yaml_node_t *found = NULL;
 
@@ -130,6 +130,14 @@ static const yaml_node_t *find(struct file *f, const yaml_node_t *map, struct by
             strncasecmp((const char *)key->data.scalar.value, (const char *)name.data, name.len) == 0)
             found = yaml_document_get_node(&f->document, p->value);
     }
+    return found;
+}
+
+/* A null counts as none. */
+static const yaml_node_t *find(struct file *f, const yaml_node_t *map, struct bytes name)
+{
+    const yaml_node_t *found = find_even_null(f, map, name);
+
     return is_null(found) ? NULL : found;
 }
 
@@ -412,6 +420,8 @@ static bool use_document(struct file *f)
             return false;
         f->config->given[i] = true;
     }
+    node = find_even_null(f, root, BYTES_LIT("data-dir"));
+    f->config->has_null_data_dir = node != NULL && is_null(node);
     look_for_mistakes(f, root, "");
     return use_old_keys(f, root);
 }

@@ -120,7 +120,7 @@ def threads_that_share_a_watch_or_a_view_get_each_item_once():
         from concurrent.futures import ThreadPoolExecutor
         sys.setswitchinterval(1e-6)
         with orlop.Server() as server, server.client() as etcd, ThreadPoolExecutor(4) as pool:
-            keys, found = [b"%04d" % i for i in range(2000)], []
+            keys, found = [b"%05d" % i for i in range(20000)], []
             for at in range(0, len(keys), 100):
                 etcd.txn(then=[orlop.Put(key, "v") for key in keys[at:at + 100]])
             def read(items):
@@ -229,6 +229,12 @@ def a_store_is_temporary_only_on_purpose():
         assert "needs data_dir" in fails("FAILED_PRECONDITION", orlop.Server, name="a", peers={"a": "unix://a:1"})
         orlop.Server("", ["--log-level=error", "--data-dir=named"]).close()
         assert os.listdir() == ["named"]
+        for line in "data-dir:", "data-dir: null", "Data-Dir: ~":
+            with open("store.yaml", "w") as file:
+                file.write(f"{line}\\nlog-level: error\\n")
+            assert "data-dir is empty" in fails("FAILED_PRECONDITION", orlop.Server, flags=["--config-file=store.yaml"])
+            orlop.Server("named", ["--config-file=store.yaml"]).close()
+            orlop.Server(flags=["--config-file=store.yaml", "--data-dir=named"]).close()
     ''')
 
 
