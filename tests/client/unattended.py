@@ -104,6 +104,25 @@ def python_exits_from_the_failure_callback_beside_a_stuck_logger() -> None:
 
 
 @test
+def python_exits_from_the_failure_callback_beside_idle_and_busy_pools() -> None:
+    """The output ends only when the workers have ended too."""
+    for process_seconds, thread_seconds in (0, 0), (0, 3600), (3600, 0):
+        program = spawn_python(f"""
+            import atexit
+            from concurrent.futures import ProcessPoolExecutor, ThreadPoolExecutor
+            processes, threads = ProcessPoolExecutor(1), ThreadPoolExecutor(1)
+            processes.submit(abs, 0).result()
+            processes.submit(time.sleep, {process_seconds}), threads.submit(time.sleep, {thread_seconds})
+            atexit.register(print, "cleaned up")
+            server = orlop.Server("data", ["--log-level=fatal"], failed=lambda _: sys.exit(7))
+            os.remove("data/member/orlop.incarnation")
+            threading.Event().wait()
+        """)
+        output = program.communicate(timeout=PATIENCE)[0]
+        expect(program.returncode == 7 and "cleaned up" in output, f"exit status {program.returncode}: {output}")
+
+
+@test
 def one_store_grows_to_three_and_a_node_that_ran_alone_is_reported() -> None:
     python("""
         def start(name, **options):

@@ -1,4 +1,5 @@
 """Runs programs on the library that was built, as if it were installed."""
+import contextlib
 import shutil
 import sys
 import textwrap
@@ -36,9 +37,22 @@ def complaints(output):
     return [line for line in output.splitlines() if '"msg":"the store has a problem"' not in line]
 
 
-def python(source, *arguments, interpreter=sys.executable, env=None):
+_interpreters = [sys.executable]
+
+
+@contextlib.contextmanager
+def interpreted_by(interpreter):
+    """For the programs that python() and spawn_python() start inside the block."""
+    _interpreters.append(interpreter)
+    try:
+        yield
+    finally:
+        _interpreters.pop()
+
+
+def python(source, *arguments, interpreter=None, env=None):
     """Runs a program that must succeed without a word on standard error, where finalizers and threads report."""
-    command = [interpreter, "-c", PRELUDE + textwrap.dedent(source), *map(str, arguments)]
+    command = [interpreter or _interpreters[-1], "-c", PRELUDE + textwrap.dedent(source), *map(str, arguments)]
     directory = folder()
     done = attempt(*command, env={**INSTALLED, "TMPDIR": directory, **(env or {})}, cwd=directory)
     expect(done.returncode == 0 and not complaints(done.stderr), f"exit status {done.returncode}: {done.stderr[-1000:]}")
@@ -46,8 +60,8 @@ def python(source, *arguments, interpreter=sys.executable, env=None):
 
 def spawn_python(source, *arguments, env=None):
     directory = folder()
-    return spawn(sys.executable, "-c", PRELUDE + textwrap.dedent(source), *arguments, env={**INSTALLED, "TMPDIR": directory, **(env or {})},
-                 cwd=directory)
+    return spawn(_interpreters[-1], "-c", PRELUDE + textwrap.dedent(source), *arguments,
+                 env={**INSTALLED, "TMPDIR": directory, **(env or {})}, cwd=directory)
 
 
 def install_wheel():

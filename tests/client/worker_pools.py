@@ -1,12 +1,14 @@
 """An embedded store in pools whose workers are short-lived, and never close it."""
 import os
+import re
 import signal
 import subprocess
+import sys
 from contextlib import suppress
 from pathlib import Path
 
 from shared_workers import FORKS, await_unused
-from testlib import PATIENCE, expect, folder, python_tool, test, until
+from testlib import ORLOPUTL, PATIENCE, ROOT, expect, folder, python_tool, run, test, until
 from testlib.programs import environment
 from user_programs import HERE, INSTALLED, python
 
@@ -30,6 +32,23 @@ def celery_replaces_its_workers_and_no_task_fails():
             pairs = [store.pair(f"{{task}}/{{put}}") for task in range({tasks}) for put in range({puts})]
             assert all(pair.version == 1 for pair in pairs) and len({{pair.value for pair in pairs}}) >= {tasks} / 3
     ''', directory / "data")
+
+
+@test
+def the_manuals_pool_leaves_the_store_closed_with_every_start_method():
+    recipe = re.search(r"```python\n(import multiprocessing.*?)```", Path(ROOT, "docs/embed/shared.md").read_text(), re.S)
+    assert recipe is not None
+    for method in "forkserver", "spawn", "fork":
+        script = Path(folder(), "pool.py")
+        script.write_text(f"""
+import multiprocessing, subprocess
+multiprocessing.set_start_method("{method}", force=True)
+{recipe[1]}
+    subprocess.run([{ORLOPUTL!r}, "check", "data"], check=True)
+    with orlop.Server("data") as server:
+        assert server.client().count("results/") == 10
+""")
+        run(sys.executable, script, env=INSTALLED, cwd=script.parent)
 
 
 @test

@@ -24,15 +24,47 @@ _PACKET_BYTES_MAX = 64 * 1024
 _DRAIN_SECONDS = 3  # a signal handler that closes the server may have interrupted the holder of the logger's lock
 _LINES_MAX = 4096
 _LAST_LINES_SECONDS = 1
+_POOLS_SECONDS = 3
+_EXIT_FUNCTIONS_SECONDS = 10
+_DAEMON = getattr(_thread, "daemon_threads_allowed", lambda: True)()  # not in a subinterpreter; Python 3.11 lacks the function
+
+
+def _start(name: str, function: Callable[[], object]) -> threading.Event:
+    """Calls it on a new thread, or on this one if the process has none left. The event is set when it has ended."""
+    ended = threading.Event()
+
+    def call() -> None:
+        try:
+            function()
+        finally:
+            ended.set()
+
+    try:
+        threading.Thread(target=call, name=name, daemon=_DAEMON).start()
+    except RuntimeError:
+        call()
+    return ended
+
+
+def _stop_pools() -> None:
+    """Python does this before the atexit functions, among which multiprocessing waits for the workers of a ProcessPoolExecutor."""
+    for hook in reversed(threading._threading_atexits):  # type: ignore[attr-defined]
+        hook()
 
 
 def _exit_program(request: SystemExit) -> None:
-    """Python would end only this thread. PyDLL keeps the GIL, so no other thread runs during the C library's exit()."""
+    """Python would end only this thread. PyDLL keeps the GIL, so no other thread runs during the C library's exit().
+
+    Each step has a deadline, because it may wait for a thread or a child that never ends.
+    """
     status = 0 if request.code is None else request.code
     if not isinstance(status, int):
         print(status, file=sys.stderr)
         status = 1
-    atexit._run_exitfuncs()
+    _start("orlop-exit", _stop_pools).wait(_POOLS_SECONDS)
+    if not _start("orlop-exit", atexit._run_exitfuncs).wait(_EXIT_FUNCTIONS_SECONDS) and "multiprocessing" in sys.modules:
+        for child in sys.modules["multiprocessing"].active_children():
+            child.terminate()
     for stream in sys.stdout, sys.stderr:
         with contextlib.suppress(AttributeError, OSError, ValueError):  # it is missing, broken or closed
             stream.flush()
@@ -40,10 +72,10 @@ def _exit_program(request: SystemExit) -> None:
 
 
 class _OwnThread(threading.Thread):
-    """It ends when its server is closed. A subinterpreter allows no daemon threads."""
+    """It ends when its server is closed."""
 
     def __init__(self, name: str) -> None:
-        super().__init__(name=name, daemon=_thread.daemon_threads_allowed())
+        super().__init__(name=name, daemon=_DAEMON)
 
 
 class _Logger(_OwnThread):
@@ -112,7 +144,7 @@ class _Reports(_OwnThread):
 
     def _deliver(self, kind: bytes, text: str) -> None:
         if kind == b"F":  # on another thread, so that the log is still read while the callback closes the server
-            threading.Thread(target=self._report_failure, args=[text], name="orlop-failed", daemon=self.daemon).start()
+            _start("orlop-failed", lambda: self._report_failure(text))
         elif self._logger is not None:
             self._logger.add(getattr(logging, _LEVELS[int(kind)]), text)
 

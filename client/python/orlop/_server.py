@@ -67,8 +67,9 @@ class Server(_PerProcess):
         :param log: gets the server's log instead of standard error. A record's attribute `orlop` is a dict of the line's
             fields. If the logger blocks, lines are lost.
         :param failed: is called once, on a new thread, when the member stops by itself: after a disk error, or its removal from the
-            cluster. Its argument is the error, with the reason "SERVER_FAILED". It may close the server. sys.exit() there runs
-            the atexit functions and ends the program, without unwinding the other threads.
+            cluster. Its argument is the error, with the reason "SERVER_FAILED". It may close the server. sys.exit() there ends
+            the program, without unwinding the other threads. First, the pools of concurrent.futures get 3 seconds to finish, and
+            the atexit functions get 10.
         """
         if data_dir is None:
             raise TypeError("data_dir is None: name a directory, or leave the argument out for a temporary store")

@@ -2,6 +2,7 @@
 from __future__ import annotations
 
 import threading
+from collections import deque
 from collections.abc import Callable, Iterator
 from operator import length_hint
 from typing import Any, Generic, TypeVar
@@ -19,7 +20,7 @@ class _Unread(Generic[_T]):
 
     It loses no item when a signal handler raises an exception. Python runs those after calls, so there is none between
     publishing a batch and counting it. The reader takes an item with `for item in unread.items: return item`, which has no call
-    either, and is atomic among threads.
+    either. That is atomic among threads even without the GIL, because a deque's iterator locks, unlike that of a list.
     """
 
     def __init__(self, decode: Decoder[_T], free: Callable[[Any], object] = lib.orlop_reply_free) -> None:
@@ -50,7 +51,8 @@ class _Unread(Generic[_T]):
             del self.replies[0]
             self._free(reply)
             raise
-        batch = self._decode(reply, self._decoded, BATCH_ITEMS)
+        self.items = iter(())  # frees the last batch
+        batch = deque(self._decode(reply, self._decoded, BATCH_ITEMS))
         if len(batch) == BATCH_ITEMS:
             self.items = iter(batch)
             self._decoded += BATCH_ITEMS
