@@ -34,7 +34,8 @@ fn with_run_directory(mut directories: Vec<PathBuf>) -> io::Result<Vec<PathBuf>>
     }
     fs::create_dir(&links)?;
     for name in ["liborlop.so.0", "liborlop-server.so.0"] {
-        if let Some(library) = directories.iter().find_map(|directory| directory.join(name).canonicalize().ok()) {
+        // By this name, because an upgrade of the library removes the file behind it.
+        if let Some(library) = directories.iter().map(|directory| directory.join(name)).find(|library| library.exists()) {
             std::os::unix::fs::symlink(library, links.join(name))?;
         }
     }
@@ -43,8 +44,12 @@ fn with_run_directory(mut directories: Vec<PathBuf>) -> io::Result<Vec<PathBuf>>
 }
 
 fn library_directories() -> io::Result<Vec<PathBuf>> {
-    if let Some(directory) = env::var_os("ORLOP_LIB_DIR") {
-        return Ok(vec![directory.into()]);
+    if let Some(directory) = env::var_os("ORLOP_LIB_DIR").map(PathBuf::from) {
+        if directory.is_relative() {
+            let advice = format!("ORLOP_LIB_DIR is {directory:?}, but cargo runs its steps in several directories. Set an absolute path.");
+            return Err(io::Error::new(io::ErrorKind::InvalidInput, advice));
+        }
+        return Ok(vec![directory]);
     }
     if env::var_os("TARGET") != env::var_os("HOST") {
         println!("cargo:warning=cross-compiling: unless the target's sysroot has liborlop.so, set ORLOP_LIB_DIR to its directory");

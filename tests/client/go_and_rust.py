@@ -1,6 +1,7 @@
 """Runs the API tests of the Go module and the Rust crate against orlop and etcd, with TLS, a client certificate and a password."""
 import os
 import shutil
+from pathlib import Path
 
 from testlib import BUILD, ETCD, ORLOP, ROOT, Authority, Member, add_test, attempt, expect, folder, run, test
 from user_programs import INSTALLED
@@ -53,8 +54,54 @@ def rust_on_tokio():
     expect(done.returncode == 0, done.stdout[-1500:] + done.stderr[-1500:])
 
 
+FAILING_SERVICE = """
+unsafe extern "C" {
+    fn setuid(user: u32) -> i32;
+    fn setrlimit(resource: i32, limits: *const [u64; 2]) -> i32;
+}
+const RLIMIT_NPROC: i32 = 6;
+const NOBODY: u32 = 65534;
+
+fn main() {
+    orlop::ServerOptions::new().start().unwrap().client().put("loads", "the libraries").unwrap();
+    unsafe { setuid(NOBODY) }; // root has no limit of threads, and for any other user this fails
+    let _server = orlop::ServerOptions::new().data_dir("data").failed(|_| std::process::exit(7)).start().unwrap();
+    assert_eq!(unsafe { setrlimit(RLIMIT_NPROC, &[1, 1]) }, 0);
+    std::fs::remove_file("data/member/orlop.incarnation").unwrap();
+    loop {
+        std::thread::park();
+    }
+}
+"""
+
+
+def cargo_runs_a_service_after_an_upgrade_and_it_learns_of_a_failure_without_a_free_thread():
+    project = Path(folder())
+    (project / "src").mkdir()
+    (project / "src/main.rs").write_text(FAILING_SERVICE)
+    (project / "Cargo.toml").write_text(f'package = {{name = "service", edition = "2024"}}\n'
+                                        f'dependencies.orlop.path = "{ROOT}/client/rust"\n')
+    project.chmod(0o777)
+
+    def cargo_run(directory):
+        return attempt("cargo", "run", "--quiet", "--offline", cwd=project, env={"ORLOP_LIB_DIR": str(directory)}, seconds=600)
+
+    for version in "0.1", "0.2":
+        for old in "lib", "data":
+            shutil.rmtree(project / old, ignore_errors=True)
+        (project / "lib").mkdir()
+        for name in "liborlop.so", "liborlop-server.so":
+            shutil.copy(f"{BUILD}/client/{name}.0", project / f"lib/{name}.{version}")
+            for link in name, f"{name}.0":
+                (project / "lib" / link).symlink_to(f"{name}.{version}")
+        done = cargo_run(project / "lib")
+        expect(done.returncode == 7, f"with {version}: exit status {done.returncode}: {done.stderr[-1500:]}")
+    expect("absolute path" in cargo_run("lib").stderr, "a relative ORLOP_LIB_DIR was accepted")
+
+
 if shutil.which("cargo"):
     add_test("rust_on_tokio", rust_on_tokio)
+    test(cargo_runs_a_service_after_an_upgrade_and_it_learns_of_a_failure_without_a_free_thread)
 for server, path in ("orlop", ORLOP), ("etcd", ETCD):
     add_test(f"go_api_on_{server}", lambda path=path: go(path))
     if shutil.which("cargo"):

@@ -9,7 +9,7 @@ use std::{fmt, ptr};
 
 use crate::error::error;
 use crate::options::timeout_ms;
-use crate::reports::{on_failure, on_log, Level, Reports};
+use crate::reports::{on_failure, on_log, Level, Reporter, Reports};
 use crate::{sys, Client, Error, Result};
 
 fn refusal(why: &[c_char]) -> Error {
@@ -102,7 +102,7 @@ impl ServerOptions {
         self.reports.log = Some(Arc::new(log));
         self
     }
-    /// Called once, on a new thread, when the member stops by itself: after a disk error, or its removal from the cluster.
+    /// Called once, on a thread of its own, when the member stops by itself: after a disk error, or its removal from the cluster.
     pub fn failed(mut self, failed: impl Fn(Error) + Send + Sync + 'static) -> Self {
         self.reports.failed = Some(Arc::new(failed));
         self
@@ -128,7 +128,7 @@ impl ServerOptions {
             kept.push(text.as_deref().map(c_string).transpose()?);
             Ok(kept[kept.len() - 1].as_ref().map_or(ptr::null(), |text| text.as_ptr()))
         };
-        let reports = Arc::new(self.reports.clone());
+        let reporter = Arc::new(self.reports.start()?);
         let options = sys::server_options {
             struct_size: std::mem::size_of::<sys::server_options>(),
             flags: list.as_ptr(),
@@ -141,9 +141,9 @@ impl ServerOptions {
             backup_target: text(&self.backup_target)?,
             memory_budget: self.memory_budget,
             shared: self.shared,
-            log: reports.log.as_ref().and(Some(on_log)),
+            log: self.reports.log.as_ref().and(Some(on_log)),
             failed: Some(on_failure),
-            ctx: Arc::as_ptr(&reports) as *mut _,
+            ctx: Arc::as_ptr(&reporter) as *mut _,
             ..unsafe { std::mem::zeroed() }
         };
         let mut why = [0; 512];
@@ -151,7 +151,7 @@ impl ServerOptions {
         if server.is_null() {
             return Err(refusal(&why));
         }
-        Ok(Server(Arc::new(Running { server, _reports: reports })))
+        Ok(Server(Arc::new(Running { server, _reporter: reporter })))
     }
 }
 
@@ -190,7 +190,7 @@ impl Problem {
 
 struct Running {
     server: *mut sys::server,
-    _reports: Arc<Reports>, // the library calls them until it has stopped
+    _reporter: Arc<Reporter>, // the library calls them until it has stopped
 }
 unsafe impl Send for Running {}
 unsafe impl Sync for Running {}

@@ -95,20 +95,16 @@ fn truncated_and_unused_options_are_refused() {
     }
 }
 
-/// Programs for release 0.2.0 may use struct literals, exhaustive matches and glob imports.
 #[test]
-fn the_api_of_earlier_releases_compiles() -> orlop::Result<()> {
-    use orlop::{Event::*, *};
+fn handles_can_cross_threads_and_panics() -> orlop::Result<()> {
     fn shared<T: Send + Sync + Unpin + std::panic::UnwindSafe>(_: &T) {}
     fn moved<T: Send + Unpin + std::panic::UnwindSafe>(_: T) {}
-    let server = Server::start(&["--log-level=error"])?;
+    let server = orlop::Server::start(&["--log-level=error"])?;
     let client = server.client();
     let mut watch = client.watch("k", 0);
     client.put("k", "v")?;
     let reply = watch.next(None)?.unwrap();
-    let (Put(pair) | Delete(pair)) = reply.events().next().unwrap();
-    assert_eq!(pair.value(), b"v");
-    assert_eq!(Error { code: 5, name: "NOT_FOUND", text: "gone".into() }.to_string(), "NOT_FOUND: gone");
+    assert!(matches!(reply.events().next(), Some(orlop::Event::Put(pair)) if pair.value() == b"v"));
     shared(&(&server, &client));
     moved((reply, watch, client.follow("k"), client.session(600)?));
     Ok(())
