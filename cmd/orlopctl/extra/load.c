@@ -123,9 +123,20 @@ static int64_t read_lease_id(const struct json_token *t)
     return read_number(t->text, t->kind == JSON_STRING ? 16 : 10, &id) ? id : INT64_MIN;
 }
 
+/* Programs that compute with floats write a whole number as 90000.0. */
+static struct bytes without_zero_fraction(struct bytes number)
+{
+    size_t len = number.len;
+
+    while (len > 0 && number.data[len - 1] == '0')
+        len--;
+    return len > 0 && number.data[len - 1] == '.' ? bytes_of(number.data, len - 1) : number;
+}
+
 static bool read_seconds(const struct json_token *t, int64_t *out)
 {
-    return t->kind == JSON_NULL || (t->kind == JSON_NUMBER && read_number(t->text, 10, out) && *out >= 0);
+    return t->kind == JSON_NULL ||
+           (t->kind == JSON_NUMBER && read_number(without_zero_fraction(t->text), 10, out) && *out >= 0);
 }
 
 static enum field lease_field(struct bytes name)

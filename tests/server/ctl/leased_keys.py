@@ -221,7 +221,7 @@ def load_judges_each_kind_of_recorded_lease() -> None:
     member, now = Member().start(), int(time.time())
     foreign = put_leased(member, "foreign", 9000)
     dump = (line("expired", "1", lease_ttl=500, lease_expires=now - 1) + line("unknown", "2", lease_expires=None) +
-            line("clock is behind", "3", lease_ttl=400, lease_expires=now + 10 ** 8) +
+            line("clock is behind", "3", lease_ttl=400.0, lease_expires=now + 1e8) +
             line("same ID", foreign, lease_ttl=300, lease_expires=now + 10 ** 4))
     wanted: dict[str, int | None] = {"foreign": 9000, "clock is behind": 400, "same ID": 300}
     for flags in ["--dry-run"], []:
