@@ -339,9 +339,9 @@ ORLOP_API struct orlop_request *orlop_until(struct orlop_request *r, struct orlo
 ORLOP_API struct orlop_request *orlop_get(struct orlop_client *c, struct orlop_bytes key);
 /* With ORLOP_PUT_TTL, the key is deleted after that many seconds, unless it is overwritten: docs/concepts/ttl.md. It gets
  * a lease of its own (see orlop_lease_grant()), also in a transaction. For a bulk load, share one ORLOP_LEASE. The grant
- * is a second write under the same timeout, except for a single put in an embedded sole member. The server raises a TTL
- * below its minimum, 2 seconds by default. The option fails with ORLOP_INVALID_ARGUMENT on orlop_put_all(), beside
- * ORLOP_LEASE or ORLOP_IGNORE_LEASE, and for 0 seconds or less. */
+ * is a second write under the same timeout, except for a single put in an embedded sole member. That member keeps the
+ * TTL as given. Other servers raise one below their minimum, 2 seconds by default. The option fails with
+ * ORLOP_INVALID_ARGUMENT on orlop_put_all(), beside ORLOP_LEASE or ORLOP_IGNORE_LEASE, and for 0 seconds or less. */
 ORLOP_API struct orlop_request *orlop_put(struct orlop_client *c, struct orlop_bytes key, struct orlop_bytes value);
 /* With ORLOP_IN_PARTS, a range of any size is deleted in key order, in several writes, and so not atomically. That needs
  * read permission too. The timeout applies to each part. After an error, orlop_count() is the number of keys that are

@@ -126,8 +126,8 @@ type Put struct {
 	Lease      int64 // 0: none
 	Previous   bool  // return the previous pair
 
-	// TTL is the number of seconds after which the key is deleted, unless it is overwritten. The server raises a TTL below its
-	// minimum, 2 seconds by default. It cannot be used with Lease.
+	// TTL is the number of seconds after which the key is deleted, unless it is overwritten. An embedded sole member keeps it
+	// as given. Other servers raise a TTL below their minimum, 2 seconds by default. It cannot be used with Lease.
 	//
 	// 0 means never. A time.Duration of under a second converts to 0, so write max(1, int64(d/time.Second)).
 	TTL int64

@@ -126,8 +126,9 @@ class AsyncClient(_Requests):
     async def put(self, key: Text, value: Text, lease: Lease = 0, *, ttl: int | None = None) -> int:
         """Writes a key and returns the revision of the store. With `lease`, the key is deleted when that lease or session ends.
 
-        With `ttl`, it is deleted after that many seconds, unless it is overwritten. The server raises a `ttl` below its minimum,
-        2 seconds by default. Each such put gets a lease of its own. docs/concepts/ttl.md says when a TTL ends.
+        With `ttl`, it is deleted after that many seconds, unless it is overwritten. An embedded sole member keeps `ttl` as
+        given. Other servers raise one below their minimum, 2 seconds by default. Each such put gets a lease of its own.
+        docs/concepts/ttl.md says when a TTL ends.
         """
         return (await self._call(self._put(key, value, lease, ttl))).revision
 

@@ -201,8 +201,8 @@ impl Put {
         self.lease = lease;
         self
     }
-    /// The key is deleted after so many seconds, unless it is overwritten. The server raises a TTL below its minimum, 2 seconds by
-    /// default. `docs/concepts/ttl.md` says when a TTL ends.
+    /// The key is deleted after so many seconds, unless it is overwritten. An embedded sole member keeps the TTL as given. Other
+    /// servers raise one below their minimum, 2 seconds by default. `docs/concepts/ttl.md` says when a TTL ends.
     ///
     /// The key gets a lease of its own, so such a put is refused beside [`Put::lease`]. For a bulk load, share one lease instead.
     pub fn ttl(mut self, seconds: i64) -> Self {
