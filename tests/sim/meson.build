@@ -15,7 +15,7 @@ raft_sim_mutants = executable('raft_sim_mutants', raft_sim_sources, raft_sources
 test('raft_sim', raft_sim, suite: 'sim', args: ['--seeds', '30'], timeout: 600)
 test('raft_sim_witness', raft_sim, suite: 'sim', args: ['--witness', '--seeds', '20'], timeout: 600)
 
-small_sim_sources = files('seeds.c', 'small_sim.c', 'tape.c')
+small_sim_sources = files('seeds.c', 'small_sim_main.c', 'tape.c')
 
 backup_sim = executable('backup_sim', 'backup_sim.c', small_sim_sources, backup_mutant_sources, c_args: '-DMUTATIONS',
     dependencies: backup_dep)
