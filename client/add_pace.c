@@ -19,6 +19,7 @@ static uint64_t rest_after_win(struct add_pace *p, struct prng *prng, uint64_t s
 {
     const bool had_conflict = p->losses > 0;
 
+    p->usual_losses = (3 * p->usual_losses + p->losses) / 4;
     p->losses = 0;
     if (!had_conflict && ++p->wins < SERIES_WINS)
         return 0;
@@ -28,7 +29,9 @@ static uint64_t rest_after_win(struct add_pace *p, struct prng *prng, uint64_t s
 
 static uint64_t rest_after_loss(struct add_pace *p, struct prng *prng, uint64_t swap_us)
 {
-    return ++p->losses % SERIES_LOSSES == 0 ? prng_below(prng, swap_us + 1) : 0;
+    if (++p->losses < p->usual_losses)
+        return about(prng, swap_us);
+    return p->losses % SERIES_LOSSES == 0 ? prng_below(prng, swap_us + 1) : 0;
 }
 
 void add_pace_note_swap(struct add_pace *p, struct prng *prng, uint64_t began_us, uint64_t now_us, bool won)

@@ -298,3 +298,14 @@ Test(add, a_client_that_never_pauses_starves_no_other)
         cr_expect_lt(run_model(true, clients, 20 * SYNC_US).longest_us, 200 * SYNC_US, "%zu clients", clients);
     }
 }
+
+Test(add, in_a_crowd_no_add_takes_many_times_longer_than_the_others)
+{
+    for (size_t clients = 16; clients <= CLIENTS_MAX; clients *= 2) {
+        const struct model m = run_model(true, clients, 0);
+        const uint64_t mean_us = clients * RUN_US / m.counter;
+
+        cr_expect_lt(m.longest_us, 5 * mean_us, "%zu clients: %.1f times the mean", clients,
+                     (double)m.longest_us / (double)mean_us);
+    }
+}
