@@ -73,10 +73,14 @@ static uint64_t oldest_plus_ms(const struct candidates *list, uint64_t ms)
     return list->count == 0 ? UINT64_MAX : oldest(list)->since_ms + ms;
 }
 
-/* A large transaction is sent only when each of its puts has a lease, so the first must wait for the grants of the others. */
-static uint64_t wait_end_ms(const struct key_leases *k)
+/* A large transaction is sent only when each of its puts has a lease, so the first must wait for the grants of the others.
+ * But their client may be gone, so they must not make other grants fail. Those begin to at 7/8 (lease_reserve.c). */
+static uint64_t wait_end_ms(const struct node *n)
 {
-    return oldest_plus_ms(&k->waiting, max_u64(WAIT_MS, k->waiting.count * WAIT_PER_LEASE_MS));
+    const struct candidates *waiting = &key_leases_of(n)->waiting;
+    const bool are_scarce = n->o.lease_bytes_max > 0 && node_lease_bytes(n) > n->o.lease_bytes_max / 4 * 3;
+
+    return oldest_plus_ms(waiting, are_scarce ? WAIT_MS : max_u64(WAIT_MS, waiting->count * WAIT_PER_LEASE_MS));
 }
 
 static void forget(struct key_leases *k, int64_t id)
@@ -316,7 +320,7 @@ static void turn(struct node *n)
 {
     struct key_leases *k = key_leases_of(n);
 
-    while (n->now_ms >= wait_end_ms(k)) {
+    while (n->now_ms >= wait_end_ms(n)) {
         const int64_t id = oldest(&k->waiting)->id;
 
         /* A lone store's round will find out whether the put is still on its way. */
@@ -336,7 +340,7 @@ static void leader_changed(struct node *n)
 
 static uint64_t deadline_ms(const struct node *n)
 {
-    const uint64_t at_ms = min_u64(wait_end_ms(key_leases_of(n)), round_ms(n));
+    const uint64_t at_ms = min_u64(wait_end_ms(n), round_ms(n));
 
     return max_u64(at_ms, n->now_ms + 1); /* a round may have proposed nothing, and left more */
 }

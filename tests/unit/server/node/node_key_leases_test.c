@@ -368,6 +368,33 @@ Test(node_key_leases, revocations_keep_up_with_hundreds_of_writes_for_each_sync)
     world_free(w);
 }
 
+/* A loader that was killed leaves such leases, and its next run needs their memory. */
+Test(node_key_leases, many_leases_wait_longer_for_their_keys_unless_leases_are_scarce)
+{
+    enum { LIMIT = 12000, BATCH = 1000 };
+    static const struct {
+        int64_t granted;
+        size_t left;
+    } rows[] = {{8000, 8000}, {10000, 0}};
+
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        struct world *w = world_new(true);
+
+        w->g->n->o.lease_bytes_max = SIZE_MAX;
+        while (w->lease_count < rows[i].granted) {
+            for (w->op_count = 0; w->op_count < BATCH;)
+                propose(w, OP_GRANT, 0, per_key_id(++w->lease_count));
+            rig_settle(w->g);
+        }
+        w->g->n->o.lease_bytes_max = node_lease_bytes(w->g->n) / lease_count(w) * LIMIT;
+        rig_pass(w->g, WAIT_MS - 2000);
+        cr_expect_eq(lease_count(w), rows[i].granted);
+        rig_pass(w->g, 5000);
+        cr_expect_eq(lease_count(w), rows[i].left, "%zu of %d are left", lease_count(w), (int)rows[i].granted);
+        world_free(w);
+    }
+}
+
 /* The put is in the log, and the storage thread does not get to it for longer than the TTL. */
 static bool delayed_key_lives_for_its_ttl(void)
 {
