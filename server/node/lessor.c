@@ -170,7 +170,10 @@ size_t lessor_take_expired(struct lessor *l, uint64_t now_ms, struct expiry_limi
         }
         if (!MUTANT(LEASE_FORGOTTEN) || lease_id(lease_of(e)) % 8 != 0)
             ids[n++] = lease_id(lease_of(e));
-        further_keys += sub_or_zero(lease_of(e)->key_count, 1);
+        if (lease_of(e)->key_count < LEASE_KEYS_UNCOUNTED)
+            further_keys += sub_or_zero(lease_of(e)->key_count, 1);
+        else if (max.count != NULL)
+            further_keys += max.count(max.ctx, lease_id(lease_of(e)), max.further_keys - further_keys);
         heap_set(&l->by_expiry, e, now_ms + LEASE_REVOKE_RETRY_MS);
     }
     return n;
@@ -188,14 +191,14 @@ void lessor_keys_attached(struct lessor *l, int64_t id, size_t count)
 
     l->attached_count += count;
     if (lease != NULL)
-        lease->key_count = (uint16_t)min_u64(lease->key_count + count, LEASE_KEYS_COUNTED_MAX);
+        lease->key_count = (uint16_t)min_u64(lease->key_count + count, LEASE_KEYS_UNCOUNTED);
 }
 
 void lessor_key_detached(struct lessor *l, int64_t id)
 {
     struct lease *lease = lease_find(l, id);
 
-    if (lease != NULL && lease->key_count > 0 && lease->key_count < LEASE_KEYS_COUNTED_MAX)
+    if (lease != NULL && lease->key_count > 0 && lease->key_count < LEASE_KEYS_UNCOUNTED)
         lease->key_count--;
 }
 

@@ -38,7 +38,7 @@ enum {
     LEASE_REVOKE_RETRY_MS = 7000,
     /* A per-key lease is dated at its grant, and its TTL starts with its key. A longer delay is worth a checkpoint. */
     LEASE_DATE_LAG_MS = 200,
-    LEASE_KEYS_COUNTED_MAX = UINT16_MAX,
+    LEASE_KEYS_UNCOUNTED = UINT16_MAX,
 };
 
 struct lessor { /* init with zeroes */
@@ -84,6 +84,9 @@ bool lessor_get(const struct lessor *l, int64_t id, uint64_t now_ms, int64_t *tt
 struct expiry_limits {
     size_t leases;
     uint64_t further_keys; /* beyond the first of each lease; the last lease may exceed this */
+    /* What a lease with LEASE_KEYS_UNCOUNTED takes of those; it may stop at `max`. NULL: nothing. */
+    uint64_t (*count)(void *ctx, int64_t id, uint64_t max);
+    void *ctx;
 };
 /* Leases that have ended, and that were not taken in the last LEASE_REVOKE_RETRY_MS. */
 size_t lessor_take_expired(struct lessor *l, uint64_t now_ms, struct expiry_limits max, int64_t *ids);
@@ -93,7 +96,7 @@ uint64_t lessor_next_ms(const struct lessor *l);
 /* They ignore an unknown lease. */
 void lessor_keys_attached(struct lessor *l, int64_t id, size_t count);
 void lessor_key_detached(struct lessor *l, int64_t id);
-size_t lessor_key_count(const struct lessor *l, int64_t id); /* at most LEASE_KEYS_COUNTED_MAX */
+size_t lessor_key_count(const struct lessor *l, int64_t id); /* at most LEASE_KEYS_UNCOUNTED */
 
 size_t lessor_count(const struct lessor *l);
 /* All ids, soonest end first, into `ids` (room for lessor_count()). */

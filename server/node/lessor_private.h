@@ -11,7 +11,7 @@ struct lease {
     /* key: when to look at it next = the end, or the next try of a revocation; tie: its ID */
     struct heap_entry entry;
     int64_t ttl : LEASE_TTL_BITS;
-    uint64_t key_count : 16; /* it stays at LEASE_KEYS_COUNTED_MAX once it gets there */
+    uint64_t key_count : 16; /* it stays at LEASE_KEYS_UNCOUNTED once it gets there */
     uint64_t expires_ms;
     /* Its row: */
     struct clock_reading date;

@@ -16,6 +16,7 @@ enum {
     ROUND_LEASES_MIN = 64,
     ROUND_LEASES_MAX = 8192,
     ROUND_FURTHER_KEYS = 4096,
+    SCAN_KEYS = 4, /* a scan counts as at least so many, because the loop waits for it */
     ROUND_MS = 500,
     FULL_DISK_WAIT_MS = 2000, /* of a start, for a round */
 };
@@ -51,16 +52,42 @@ static bool is_round_in_flight(const struct node *n)
     return kv_view_applied_index(n->view) < expiry_of(n)->last_index;
 }
 
+struct key_scan {
+    uint64_t count, max;
+};
+
+static bool count_key(void *ctx, struct bytes row, struct bytes value)
+{
+    struct key_scan *s = ctx;
+
+    (void)row, (void)value;
+    return ++s->count <= s->max;
+}
+
+/* A lease whose keys cannot be read ends the round. */
+static uint64_t count_further_keys(void *ctx, int64_t id, uint64_t max)
+{
+    const struct node *n = ctx;
+    struct key_scan s = {.max = max};
+    uint8_t prefix[sizeof id];
+
+    be64_encode(prefix, (uint64_t)id);
+    if (kv_view_meta_scan(n->view, KV_META_LEASE_KEY, bytes_of(prefix, sizeof prefix), count_key, &s) != OK)
+        return max;
+    return max_u64(sub_or_zero(s.count, 1), SCAN_KEYS);
+}
+
 /* No write waits for a member that is not ready. */
 static struct expiry_limits round_limits(struct node *n)
 {
     const struct expiry *e = expiry_of(n);
     const size_t doubled = MUTANT(EXPIRY_ROUNDS_FIXED) ? 0 : 2 * e->count;
     const uint64_t attached = e->was_full ? node_lessor(n)->attached_count - e->attached_count : 0;
-    const bool counts_keys = n->life >= LIFE_READY && !MUTANT(EXPIRY_IGNORES_KEYS);
+    const size_t leases = min_size(max_u64(doubled, ROUND_LEASES_MIN), ROUND_LEASES_MAX);
 
-    return (struct expiry_limits){min_size(max_u64(doubled, ROUND_LEASES_MIN), ROUND_LEASES_MAX),
-                                  counts_keys ? ROUND_FURTHER_KEYS + 2 * attached : UINT64_MAX};
+    if (n->life < LIFE_READY || MUTANT(EXPIRY_IGNORES_KEYS))
+        return (struct expiry_limits){.leases = leases, .further_keys = UINT64_MAX};
+    return (struct expiry_limits){leases, ROUND_FURTHER_KEYS + 2 * attached, count_further_keys, n};
 }
 
 /* A revocation that fails, as under a CORRUPT alarm, is tried again after LEASE_REVOKE_RETRY_MS. */

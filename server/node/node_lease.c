@@ -9,9 +9,6 @@
 
 /* Of one lease: its clock, its slots in the lessor's and the applier's tables, and its place in a list of all leases. */
 enum { LEASE_BYTES = 192 };
-/* A start must not read a row for each of a million Events. So it stops after some keys of a lease, and assumes the rest.
- * For very many leases, a scan for each would take longer than it can save. */
-enum { SCANNED_KEYS_MAX = 64, ASSUMED_KEYS = 1000, SCANNED_SINGLY_MAX = 4096 };
 
 struct leases {
     struct lessor lessor;
@@ -113,41 +110,17 @@ static bool count_key(void *lessor, struct bytes row, struct bytes value)
     return true;
 }
 
-static bool count_key_or_assume(void *lessor, struct bytes row, struct bytes value)
-{
-    const int64_t id = (int64_t)be64_decode(row.data);
-
-    if (lessor_key_count(lessor, id) < SCANNED_KEYS_MAX)
-        return count_key(lessor, row, value);
-    lessor_keys_attached(lessor, id, ASSUMED_KEYS - SCANNED_KEYS_MAX);
-    return false;
-}
-
-/* Of the leases whose IDs begin like this one. */
-static err_t scan_keys(struct node *n, int64_t id, size_t prefix_bytes,
-                       bool (*each)(void *lessor, struct bytes row, struct bytes value))
-{
-    uint8_t prefix[sizeof id];
-
-    be64_encode(prefix, (uint64_t)id);
-    return kv_view_meta_scan(n->view, KV_META_LEASE_KEY, bytes_of(prefix, prefix_bytes), each, node_lessor(n));
-}
-
+/* A start must not read a row for each of a million Events. So a shared lease stays uncounted until it expires. */
 static err_t count_keys(struct node *n, const struct applied_run *first)
 {
-    size_t shared_count = 0;
-    err_t err;
+    uint8_t prefix[sizeof(int64_t)];
 
     for (size_t i = 0; i < first->lease_count; i++)
-        shared_count += !lease_id_is_per_key(first->leases[i].id);
-    if (shared_count > SCANNED_SINGLY_MAX)
-        return scan_keys(n, 0, 0, count_key);
-    err = shared_count < first->lease_count ? scan_keys(n, per_key_lease_id(0), PER_KEY_LEASE_PREFIX_BYTES, count_key)
-                                            : OK;
-    for (size_t i = 0; i < first->lease_count && err == OK; i++)
         if (!lease_id_is_per_key(first->leases[i].id))
-            err = scan_keys(n, first->leases[i].id, sizeof(int64_t), count_key_or_assume);
-    return err;
+            lessor_keys_attached(node_lessor(n), first->leases[i].id, LEASE_KEYS_UNCOUNTED);
+    be64_encode(prefix, (uint64_t)per_key_lease_id(0));
+    return kv_view_meta_scan(n->view, KV_META_LEASE_KEY, bytes_of(prefix, PER_KEY_LEASE_PREFIX_BYTES), count_key,
+                             node_lessor(n));
 }
 
 /* The statistics leave out the grants from before the start. */
@@ -157,7 +130,7 @@ static void init(struct node *n, const struct applied_run *first)
 
     for (size_t i = 0; i < first->lease_count; i++)
         take_grant(n, &first->leases[i]);
-    err = count_keys(n, first);
+    err = first->lease_count > 0 ? count_keys(n, first) : OK;
     if (err != OK) /* the counts only size rounds, and nominate leases for a check */
         log_warn(n->o.logger, "failed to count the keys of the leases, so their expiry may delay writes",
                  F_STR("error", err_text(err)));

@@ -126,6 +126,7 @@ static size_t most_keys_of_a_round(int64_t batches, bool restarts)
     if (restarts) {
         rig_restart(g);
         rig_pass(g, 100);
+        cr_expect_eq(lessor_key_count(node_lessor(g->n), last_id), LEASE_KEYS_UNCOUNTED, "the start has read its keys");
     }
     g->n->now_ms += 2 * TTL_S * 1000;
     while (lessor_count(node_lessor(g->n)) > 0) {
@@ -152,8 +153,8 @@ Test(node_expiry, a_round_is_sized_by_the_keys_of_its_leases)
         bool restarts;
         size_t leases;
     } rows[] = {{"keys of this run", 1, false, 42},
-                {"a start assumes more keys than it reads", 1, true, 5},
-                {"a start with many leases reads all", 11, true, 42}};
+                {"keys from before the start", 1, true, 42},
+                {"likewise, among many leases", 11, true, 42}};
 
     for (size_t i = 0; i < ARRAY_LEN(rows); i++)
         cr_expect_eq(most_keys_of_a_round(rows[i].batches, rows[i].restarts), rows[i].leases * KEYS, "%s",
@@ -166,7 +167,7 @@ Test(node_expiry, a_million_leases_would_end_within_a_minute_of_their_time_after
 {
     enum { COUNT = 10000, START_MS = 1000, END_MS = START_MS + TTL_S * 1000 };
     static int64_t ids[COUNT];
-    const struct expiry_limits all = {COUNT, UINT64_MAX};
+    const struct expiry_limits all = {.leases = COUNT, .further_keys = UINT64_MAX};
     struct lessor l = {0};
     size_t half;
 
