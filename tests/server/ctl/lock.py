@@ -4,7 +4,20 @@ import signal
 from pathlib import Path
 
 from common import TIMEOUTS, has
-from testlib import ORLOPCTL, PATIENCE, Member, Server, attempt, expect, expect_equal, test, until
+from testlib import ORLOPCTL, PATIENCE, Member, Server, attempt, expect, expect_equal, folder, test, until
+from testlib.programs import preloaded
+
+NO_SHELL = """
+#include <errno.h>
+#include <fcntl.h>
+int execle(const char *path, const char *name, ...)
+{
+    (void)path, (void)name;
+    creat(TRIED, 0600);
+    errno = ENOENT;
+    return -1;
+}
+"""
 
 
 def is_running(pid):
@@ -14,10 +27,11 @@ def is_running(pid):
         return False
 
 
-def locked(member, script):
+def locked(member, script, env=None):
     """The script starts a background process. Returns orlopctl, the lease and that process's ID."""
     process = Server([f"--endpoints={member.url}", "lock", "--ttl=6", "job", "--", "sh", "-c",
-                      f'{script} & echo "${{ETCD_LOCK_KEY#job/}} $!"; wait; echo finished'], program=ORLOPCTL, env=TIMEOUTS)
+                      f'{script} & echo "${{ETCD_LOCK_KEY#job/}} $!"; wait; echo finished'], program=ORLOPCTL,
+                     env={**TIMEOUTS, **(env or {})})
     return process, *until(process.output, "the program to start").split()
 
 
@@ -76,6 +90,16 @@ def the_programs_children_end_when_every_process_of_orlopctl_is_killed() -> None
         return os.path.samefile(f"/proc/{pid}/exe", ORLOPCTL) or "orlopctl" in Path(f"/proc/{pid}/cmdline").read_text()
 
     until(lambda: sum(not is_orlopctl(pid) for pid in children_of(process.process.pid)) == 2, "a watchdog that is another program")
+    process.process.kill()
+    until(lambda: not is_running(descendant), "the program's child to exit")
+
+
+@test
+def the_programs_children_end_with_orlopctl_on_a_system_without_a_shell() -> None:
+    tried = Path(folder(), "tried")
+    process, _, descendant = locked(Member().start(), f"sleep {3 * PATIENCE}", preloaded(NO_SHELL, TRIED=str(tried)))
+    until(tried.exists, "the watchdog to find no shell")
+    expect(is_running(descendant), "the program's child has ended under the lock")
     process.process.kill()
     until(lambda: not is_running(descendant), "the program's child to exit")
 
