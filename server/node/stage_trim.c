@@ -8,7 +8,7 @@ enum {
     /* Of upload_hold_yields() */
     UPLOAD_HEADROOM_BYTES_MIN = 256 << 20,
     UPLOAD_HEADROOM_BYTES_MAX = 512 << 20,
-    /* Of catchup_index() */
+    /* Of wal_bytes_max() */
     CATCHUP_BYTES_MIN = 4 << 20,
     CATCHUP_FREE_PART = 4,
 };
@@ -59,18 +59,25 @@ static uint64_t free_bytes(const struct stage *s)
     return sub_or_zero(raft_log_free_bytes(s->o.log), stage_disk(s).margin_bytes);
 }
 
+static uint64_t wal_bytes_max(const struct stage *s)
+{
+    return max_u64(CATCHUP_BYTES_MIN, free_bytes(s) / CATCHUP_FREE_PART);
+}
+
+static bool is_short_of_space(const struct stage *s)
+{
+    return raft_log_live_bytes(s->o.log) > wal_bytes_max(s);
+}
+
 /* Every member has this hold, so an outage of the target would fill all their disks at once. The headroom is at least
- * 128 MiB more than the free space at which node_quota.c compacts history. */
+ * 128 MiB more than the free space at which node_quota.c compacts history. A small volume never has that
+ * much, so the WAL may still take its part of what is free. */
 static bool upload_hold_yields(const struct stage *s, const struct stage_trim *t)
 {
     if (hold_of(s, STAGE_HOLD_UPLOAD, 0) >= hold_of(s, STAGE_HOLD_BACKUP, 0))
         return false; /* it costs no space */
-    return free_bytes(s) < min_u64(UPLOAD_HEADROOM_BYTES_MIN + t->db_bytes, UPLOAD_HEADROOM_BYTES_MAX);
-}
-
-static uint64_t wal_bytes_max(const struct stage *s)
-{
-    return max_u64(CATCHUP_BYTES_MIN, free_bytes(s) / CATCHUP_FREE_PART);
+    return free_bytes(s) < min_u64(UPLOAD_HEADROOM_BYTES_MIN + t->db_bytes, UPLOAD_HEADROOM_BYTES_MAX) &&
+           is_short_of_space(s);
 }
 
 /* A member that joins later gets a snapshot, and follower_hold() keeps the entries after it. */
@@ -105,13 +112,6 @@ static uint64_t trim_index(const struct stage *s, const struct stage_trim *t)
     return min_u64(hold, catchup_index(s, t));
 }
 
-static bool is_short_of_space(const struct stage *s, const struct stage_trim *t)
-{
-    const uint64_t live = raft_log_live_bytes(s->o.log);
-
-    return (live > CATCHUP_BYTES_MIN && live > wal_bytes_max(s)) || upload_hold_yields(s, t);
-}
-
 static bool is_trim_due(const struct stage *s, const struct stage_trim *t, uint64_t index)
 {
     const struct stage_limits *const limits = &s->o.limits;
@@ -121,7 +121,7 @@ static bool is_trim_due(const struct stage *s, const struct stage_trim *t, uint6
         return true;
     if (t->index <= s->wal.snapshot_index || bytes == 0)
         return false;
-    return (limits->trim_bytes != 0 && bytes >= limits->trim_bytes) || is_short_of_space(s, t);
+    return (limits->trim_bytes != 0 && bytes >= limits->trim_bytes) || is_short_of_space(s);
 }
 
 static err_t trim(struct stage *s, const struct stage_trim *t)
@@ -142,7 +142,7 @@ static err_t trim(struct stage *s, const struct stage_trim *t)
 /* What an earlier snapshot record covers can go without a flush or a new record, which both need space. */
 static err_t trim_yielded(struct stage *s, const struct stage_trim *t)
 {
-    const uint64_t index = is_short_of_space(s, t) ? min_u64(trim_index(s, t), s->wal.snapshot_index) : 0;
+    const uint64_t index = is_short_of_space(s) ? min_u64(trim_index(s, t), s->wal.snapshot_index) : 0;
 
     return raft_log_trimmable_bytes(s->o.log, index) > 0 ? raft_log_trim(s->o.log, index) : OK;
 }

@@ -103,9 +103,12 @@ Test(stage, entries_that_wait_for_their_upload_go_before_the_disk_is_full)
     struct rig *const g = rig_new(1);
 
     stage_hold_log(g->place.b.stage, STAGE_HOLD_UPLOAD, 0);
-    put_and_maintain(g, 8 * STAGE_HOLD_SEGMENTS - 2);
+    put_and_maintain(g, 8 * STAGE_HOLD_SEGMENTS - 3);
     cr_expect_eq(log_of(g).first_index, 1u);
     disk_memory_faults(g->place.disk)->capacity_bytes = 250 * MIB;
+    put_and_maintain(g, 1);
+    cr_expect_eq(log_of(g).first_index, 1u, "a small volume that is almost empty keeps them");
+    disk_memory_faults(g->place.disk)->capacity_bytes = 48 * MIB;
     stage_hold_log(g->place.b.stage, STAGE_HOLD_BACKUP, 0);
     rig_pass(g, 2000);
     cr_expect_eq(log_of(g).first_index, 1u, "the last seconds stay");
