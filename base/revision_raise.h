@@ -20,6 +20,7 @@
 
 enum {
     REVISION_BUMP_OF_RESTORE = 1000000000, /* also of a recovery */
+    REVISION_BUMP_BEFORE_RISE = 1000,      /* of a restore whose leader does the raise; a tenth of a second */
     REVISION_BUMP_OF_BOOT = 1000000,
 };
 

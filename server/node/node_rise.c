@@ -1,9 +1,12 @@
 /* Raises the revision of a restored cluster to the clock (base/revision_raise.h), if its origin asks for that.
+ * With a clock that cannot be used, it adds the fixed bump, which the restore has left out.
  *
  * Members that are restored separately must begin with the same revision, so the restore cannot use their clocks. Their
  * leader does it instead, before it accepts any other proposal. A member serves clients only after it has published
  * itself, which is such a proposal. So once any member is published, the whole rise is committed, and none follows a
  * client's write. Until then each new leader rises again, because it may have only a part of its predecessor's entries. */
+#include "server/node/node_rise.h"
+
 #include <string.h>
 
 #include "base/mem.h"
@@ -15,7 +18,8 @@
 
 struct rise {
     bool is_due;
-    uint64_t term; /* in which this member has appended its rise */
+    int64_t restored; /* the cluster's first revision */
+    uint64_t term;    /* in which this member has appended its rise */
 };
 
 static struct rise *rise_of(const struct node *n)
@@ -29,6 +33,11 @@ static bool has_published_member(const struct cluster_info *c)
         if (m->incarnation != 0 || m->client_url_count > 0)
             return !MUTANT(RISE_AFTER_SERVING);
     return false;
+}
+
+bool node_rise_is_due(const struct node *n)
+{
+    return rise_of(n)->is_due;
 }
 
 static bool is_pending(const struct node *n)
@@ -72,21 +81,23 @@ static err_t propose_rise(struct node *n, int64_t from, int64_t to)
     return err;
 }
 
-/* ERR_STOPPED: Raft takes no proposal now. */
+/* ERR_STOPPED: Raft takes no proposal now. The clock is judged by the restored revision, because an earlier leader may
+ * have risen to a clock that is a little ahead of this one. */
 static err_t rise_to_clock(struct node *n)
 {
     const uint64_t unix_ms = n->o.wall_ms(n->o.ctx);
-    const int64_t from = kv_view_revision(n->view), to = revision_of_time(unix_ms, from);
+    const int64_t from = kv_view_revision(n->view), restored = rise_of(n)->restored;
+    const int64_t to = revision_raise(restored, restored + REVISION_BUMP_OF_RESTORE, unix_ms);
     err_t err;
 
-    if (!revision_is_behind_clock(from, unix_ms)) {
+    if (!revision_is_behind_clock(restored, unix_ms))
         log_warn(n->o.logger, "the clock is not ahead of the restored revision, so revisions may be used again",
                  F_STR("advice", "if this data was restored before, restart all clients"));
+    if (to <= from)
         return OK;
-    }
     err = propose_rise(n, from, to);
     if (err == OK)
-        log_info(n->o.logger, "first start after a restore: raising the revision to the clock", F_INT("from", from),
+        log_info(n->o.logger, "first start after a restore: raising the revision", F_INT("from", from),
                  F_INT("to", to));
     return err;
 }
@@ -95,11 +106,12 @@ static err_t rise_to_clock(struct node *n)
 
 static void init(struct node *n, const struct applied_run *first)
 {
-    struct kv_origin origin;
+    struct kv_origin origin = {0};
 
     (void)first;
     rise_of(n)->is_due = n->o.wall_ms != NULL && !has_published_member(n->cluster) &&
                          kv_origin_get(n->view, &origin) == OK && origin.leader_rises;
+    rise_of(n)->restored = (int64_t)min_u64(origin.first_revision, INT64_MAX - REVISION_BUMP_OF_RESTORE);
 }
 
 static void applied(struct node *n, const struct applied_run *run)
