@@ -298,6 +298,8 @@
     X(UPLOAD_BEFORE_LOOK, "a writer that was put back notices its future only after an upload")                        \
     X(BASE_BEFORE_UPLOAD, "a writer that was put back completes a base backup before it has looked for its future")    \
     X(FAILED_UPLOAD_FORGOTTEN, "an upload without a response is taken for the future")                                 \
+    X(RESTORED_LOG_BEGINS_LATE, "a restored history uploads only the entries after its first listing")                 \
+    X(ANY_LOG_IS_FIRST, "a route takes any log of a restored history for its beginning")                               \
     X(BRANCHES_NOT_COMPARED, "two branches with the same entries are two histories")                                   \
     X(CONTAINED_BRANCH_KEPT, "a branch that the history contains never expires")
 

@@ -37,7 +37,7 @@ enum orloputl_code orloputl_run(struct orloputl *u, const char *const *words)
     u->out = p.out;
     if (ok)
         return ORLOPUTL_OK;
-    if ((p.exit_status >= ORLOPUTL_OTHER_CLUSTERS && p.exit_status <= ORLOPUTL_NEEDS_USERS) ||
+    if ((p.exit_status >= ORLOPUTL_NOTHING_LEFT && p.exit_status <= ORLOPUTL_NEEDS_USERS) ||
         p.exit_status == ORLOPUTL_MISUSED)
         return (enum orloputl_code)p.exit_status;
     return ORLOPUTL_FAILED;

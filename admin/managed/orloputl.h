@@ -14,11 +14,10 @@
 enum orloputl_code {
     ORLOPUTL_OK = 0,
     ORLOPUTL_FAILED = 1,
-    ORLOPUTL_OTHER_CLUSTERS = 3, /* the cluster's backup lacks the point, and the target has those of other clusters */
-    ORLOPUTL_NOTHING_LEFT = 4,   /* a damaged member's files and its backup reach no entry */
-    ORLOPUTL_NEEDS_BACKUP = 5,   /* its files reach none, and its backup cannot be read */
-    ORLOPUTL_NEEDS_USERS = 6,    /* the preview of a restore needs --users */
-    ORLOPUTL_MISUSED = 128,      /* as etcdutl; to a program, it means that orloputl is of another release */
+    ORLOPUTL_NOTHING_LEFT = 4, /* a damaged member's files and its backup reach no entry */
+    ORLOPUTL_NEEDS_BACKUP = 5, /* its files reach none, and its backup cannot be read */
+    ORLOPUTL_NEEDS_USERS = 6,  /* the preview of a restore needs --users */
+    ORLOPUTL_MISUSED = 128,    /* as etcdutl; to a program, it means that orloputl is of another release */
 };
 
 struct orloputl {

@@ -161,6 +161,10 @@ static err_t find_source(struct utl *u, const struct backup_catalog *c, struct b
     const char *history = u->backup.history ?: running_history(u, goal);
     const err_t err = u->backup.cluster != NULL ? utl_backup_cluster(u, &goal->cluster) : OK;
 
+    if (u->backup.cluster == NULL && u->backup.history == NULL && u->backup.running != NULL) {
+        goal->cluster = u->backup.running->cluster;
+        goal->follows_restores = goal->cluster != 0;
+    }
     return err == OK && history != NULL ? find_history(u, c, history, goal) : err;
 }
 
@@ -371,29 +375,27 @@ static err_t find_in_any_version(struct utl *u, struct backup_target *t, struct 
     return err;
 }
 
-static err_t find_route(struct utl *u, struct backup_target *t, struct backup_goal *goal, struct backup_route *out,
-                        uint64_t *highest)
+static err_t find_route(struct utl *u, struct backup_job *j)
 {
     struct backup_catalog c = {0};
-    err_t err = utl_backup_catalog_or_deleted(u, t, &c);
+    err_t err = utl_backup_catalog_or_deleted(u, j->target, &c);
     const bool excluded = admit_diverged(u, &c);
 
     if (err == OK)
-        err = find_in_any_version(u, t, &c, goal, out);
-    *highest = backup_catalog_highest_revision(&c);
+        err = find_in_any_version(u, j->target, &c, &j->goal, &j->route);
+    backup_job_survey(j, &c);
     if (err == OK)
-        warn_about(&c, goal, out);
+        warn_about(&c, &j->goal, &j->route);
     if (err == ERR_NOT_FOUND && u->other_backups != NULL)
         fputs(u->other_backups, stderr);
     if ((err == ERR_NOT_FOUND || err == ERR_EXISTS) && excluded)
         snprintf(u->task.report + strlen(u->task.report), sizeof u->task.report - strlen(u->task.report),
                  ". Base backups from a member with a CORRUPT alarm were left out; --allow-diverged uses them");
-    if (err == ERR_NOT_FOUND && u->backup.cluster != NULL && backup_has_other_cluster(&c, goal->cluster)) {
-        u->failure = ORLOPUTL_OTHER_CLUSTERS;
+    if (err == ERR_NOT_FOUND && (u->backup.cluster != NULL || j->goal.follows_restores) &&
+        backup_has_other_cluster(&c, j->goal.cluster))
         snprintf(u->task.report + strlen(u->task.report), sizeof u->task.report - strlen(u->task.report),
                  ". The target has backups of other clusters: `orloputl backup list` shows them, and --cluster "
                  "selects one");
-    }
     backup_catalog_deinit(&c);
     return err;
 }
@@ -476,7 +478,7 @@ static void print_member_as_json(struct utl *u, const char *kept, const struct b
 
 static void warn_of_reused_revisions(const struct backup_job *j)
 {
-    if (j->bump > 0 && (uint64_t)j->revision + (uint64_t)j->bump <= j->highest)
+    if (j->bump > 0 && !j->flags.leader_rises && (uint64_t)j->revision + (uint64_t)j->bump <= j->highest)
         fprintf(stderr,
                 "Warning: a cluster in this target reached revision %" PRIu64
                 ", so this --bump-revision reuses revisions that its clients have seen\n",
@@ -542,7 +544,7 @@ static err_t read_output(struct utl *u, struct backup_job *j, struct new_cluster
 
 err_t utl_backup_find_route(struct utl *u, struct backup_job *j)
 {
-    return j->route.writer != 0 ? OK : find_route(u, j->target, &j->goal, &j->route, &j->highest);
+    return j->route.writer != 0 ? OK : find_route(u, j);
 }
 
 err_t utl_backup_on_route(struct utl *u, struct backup_job *j, utl_backup_work *work, void *ctx)

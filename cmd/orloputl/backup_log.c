@@ -7,6 +7,7 @@
 #include "server/apply/request.h"
 #include "server/backup/copy.h"
 #include "server/backup/interval.h"
+#include "server/backup/origin.h"
 
 enum { PROGRESS_MS = 100 };
 
@@ -254,7 +255,7 @@ static err_t ignore_state(void *, const struct backup_restore *)
 }
 
 /* The revision from which the changes before `copy` are missing, or that of `copy` if none is. A restored cluster
- * serves before it has a base backup. */
+ * serves before it has a base backup, and a route cannot always begin at its origin. */
 static int64_t gap_start(const struct search *s, const struct backup_job *j, const struct backup_catalog *c,
                          const struct backup_object *copy)
 {
@@ -266,35 +267,61 @@ static int64_t gap_start(const struct search *s, const struct backup_job *j, con
     return (int64_t)(origin != NULL ? origin->revision : copy->revision);
 }
 
+/* `copy` may also be the history's origin. */
+static err_t replay_from(struct search *s, struct backup_job *j, const struct backup_catalog *c,
+                         const struct backup_history *h, const struct backup_object *copy)
+{
+    const int64_t known = gap_start(s, j, c, copy);
+    const uint64_t writer = j->route.writer;
+    char when[32];
+
+    backup_time_text(copy->unix_ms, when);
+    task_progress_end(&s->r.u->task);
+    if (j->index != 0 || known < (int64_t)copy->revision)
+        fprintf(stderr,
+                "Warning: the backup lacks the changes after revision %" PRId64 ", until revision %" PRIu64 ", %s\n",
+                known, copy->revision, when);
+    else if (s->period.tells_start && !s->has_replayed && copy->unix_ms > s->period.since_unix_ms)
+        fprintf(stderr, "The backup has the changes after revision %" PRIu64 ", %s.\n", copy->revision, when);
+    backup_route_deinit(&j->route);
+    backup_route_from(c, h, copy, &j->goal, &j->route);
+    j->route.writer = writer;
+    s->mark_ms = copy->unix_ms;
+    s->has_replayed = true;
+    tell_progress(s, true);
+    return reading_restore(&s->r, j, NULL, ignore_state, NULL);
+}
+
+/* Replays from the origin, if the period may have changes before the first base backup. */
+static err_t replay_origin(struct search *s, struct backup_job *j, const struct backup_catalog *c,
+                           const struct backup_history *h)
+{
+    const struct backup_object *copy = next_copy(s, c, h, 0);
+    const uint64_t count = s->r.count;
+    struct backup_origin origin;
+    err_t err;
+
+    if (!backup_origin_find(c, j->goal.cluster, h, &origin) ||
+        (copy != NULL && (copy->unix_ms <= s->period.since_unix_ms || copy->revision == origin.base.revision)))
+        return OK;
+    err = replay_from(s, j, c, h, &origin.base);
+    if (copy == NULL || s->r.count != count || (err != ERR_EXISTS && err != ERR_CORRUPT && err != ERR_CONFIG))
+        return err;
+    fprintf(stderr, "Warning: %s\n", s->r.u->task.report); /* the later changes matter more */
+    return OK;
+}
+
 /* Replays each range of the history in which the log has no gap. */
 static err_t replay_ranges(struct search *s, struct backup_job *j, struct backup_catalog *c)
 {
     const struct backup_object *copy;
     struct backup_history h;
-    char when[32];
     err_t err;
 
     backup_history_find(c, j->goal.cluster, j->route.writer, &h);
-    err = skip_unusable_copies(s, j, c, &h);
-    while (err == OK && (copy = next_copy(s, c, &h, j->index)) != NULL) {
-        const int64_t known = gap_start(s, j, c, copy);
-
-        backup_time_text(copy->unix_ms, when);
-        task_progress_end(&s->r.u->task);
-        if (j->index != 0 || known < (int64_t)copy->revision)
-            fprintf(stderr,
-                    "Warning: the backup lacks the changes after revision %" PRId64 ", until revision %" PRIu64
-                    ", %s\n",
-                    known, copy->revision, when);
-        else if (s->period.tells_start && !s->has_replayed && copy->unix_ms > s->period.since_unix_ms)
-            fprintf(stderr, "The backup has the changes after revision %" PRIu64 ", %s.\n", copy->revision, when);
-        backup_route_deinit(&j->route);
-        backup_route_from(c, &h, copy, &j->goal, &j->route);
-        s->mark_ms = copy->unix_ms;
-        s->has_replayed = true;
-        tell_progress(s, true);
-        err = reading_restore(&s->r, j, NULL, ignore_state, NULL);
-    }
+    err = skip_unusable_copies(s, j, c, &h) ?: replay_origin(s, j, c, &h);
+    while (err == OK && (copy = next_copy(s, c, &h, j->index)) != NULL)
+        err = replay_from(s, j, c, &h, copy);
     backup_history_deinit(&h);
     return err;
 }
@@ -322,54 +349,45 @@ static bool find_replaced(const struct search *s, const struct backup_catalog *c
 }
 
 /* The cluster's own changes matter more, so a backup that cannot be read gives only a warning here. */
-static err_t replay_replaced(struct search *s, const struct backup_job *own)
+static err_t replay_replaced(struct search *s, const struct backup_job *own, struct backup_catalog *c)
 {
-    struct backup_catalog c = {0};
     struct backup_current h = {0};
-    err_t err = utl_backup_catalog(s->r.u, own->target, &c);
+    err_t err = OK;
 
-    while (err == OK && find_replaced(s, &c, own->goal.cluster, own->route.copy.revision, &h)) {
+    while (err == OK && find_replaced(s, c, own->goal.cluster, own->route.revision, &h)) {
         struct backup_job j = {
             .target = own->target, .goal.cluster = h.cluster, .route.writer = h.writer, .observer = own->observer};
 
-        err = replay_ranges(s, &j, &c);
+        err = replay_ranges(s, &j, c);
         backup_route_deinit(&j.route);
-        if (err == ERR_CORRUPT || err == ERR_CONFIG) {
+        if (err == ERR_CORRUPT || err == ERR_CONFIG || err == ERR_EXISTS) {
             fprintf(stderr, "Warning: changes before a restore are left out: %s\n", s->r.u->task.report);
             err = OK;
         }
     }
-    backup_catalog_deinit(&c);
     return err;
 }
 
-static err_t mention_other_clusters(struct utl *u, const struct backup_job *j)
+static void mention_other_clusters(const struct backup_catalog *c, uint64_t cluster)
 {
-    struct backup_catalog c = {0};
-    const err_t err = utl_backup_catalog(u, j->target, &c);
-
-    if (err == OK && backup_has_other_cluster(&c, j->goal.cluster))
+    if (backup_has_other_cluster(c, cluster) && !backup_descent_is_one_tree(c))
         fprintf(stderr,
-                "Only cluster %" PRIx64
-                " is searched. The target has backups of other clusters, such as the one before "
-                "a restore: `orloputl backup list` shows them, and --cluster selects one.\n",
-                j->goal.cluster);
-    backup_catalog_deinit(&c);
-    return err;
+                "The target also has backups of clusters that are not related to cluster %" PRIx64
+                ", and are not searched: `orloputl backup list` shows them, and --cluster selects one.\n",
+                cluster);
 }
 
 static err_t print_log(struct utl *u, struct backup_job *j, void *ctx)
 {
     struct search *s = ctx;
     struct backup_catalog c = {0};
-    err_t err = backup_catalog_read(j->target, j->goal.cluster, &c);
+    err_t err = utl_backup_catalog(u, j->target, &c);
 
     if (err != OK)
-        return utl_fail(u, err, "%s", backup_target_why(j->target, err));
-    if (u->backup.cluster == NULL)
-        err = mention_other_clusters(u, j);
-    if (err == OK)
-        err = (s->period.follows_restores ? replay_replaced(s, j) : OK) ?: replay_ranges(s, j, &c);
+        return err;
+    if (u->request == NULL && u->backup.cluster == NULL)
+        mention_other_clusters(&c, j->goal.cluster);
+    err = (s->period.follows_restores ? replay_replaced(s, j, &c) : OK) ?: replay_ranges(s, j, &c);
     if (err == OK)
         tell_progress(s, true);
     if (err == OK || (err == ERR_STOPPED && s->is_past_period))
@@ -392,7 +410,10 @@ err_t utl_backup_log(struct utl *u)
     s.json = strcmp(format, "json") == 0;
     if (!s.json && strcmp(format, "simple") != 0)
         return utl_misused(u, "--write-out %s is not supported: use simple or json", format);
-    s.period = u->request != NULL ? *u->request->period : (Orloputl__Period){.tells_start = !s.json};
+    s.period = u->request != NULL
+                   ? *u->request->period
+                   : (Orloputl__Period){.follows_restores = u->backup.cluster == NULL && u->backup.history == NULL,
+                                        .tells_start = !s.json};
     if (line_given(&u->line, "since") &&
         (err = utl_backup_time_flag(u, "since", line_text(&u->line, "since"), &s.period.since_unix_ms)) != OK)
         return err;

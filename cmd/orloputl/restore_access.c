@@ -4,10 +4,12 @@
 #include "cmd/orloputl/snapshot_input.h"
 #include "server/apply/ids.h"
 #include "server/apply/member_json.h"
+#include "server/builder/offline_run.h"
 #include "server/builder/stored_member.h"
 #include "server/dir/layout.h"
 #include "server/etcd/etcd_db_peek.h"
 #include "storage/disk/disk_posix.h"
+#include "storage/kv/kv_origin.h"
 
 err_t restore_access_read_users(struct utl *u, struct access_choice *c)
 {
@@ -141,6 +143,22 @@ static err_t read_running_cluster(struct utl *u, struct access_choice *c)
     return err == OK && u->request->newest->source != NULL ? is_of_running_cluster(u, &c->access.has_leases) : err;
 }
 
+/* The cluster ID does not show this change, so the restore must not be repeated from the backup (origin_replay.h). */
+static err_t forget_origin_index(struct kv_store *store)
+{
+    struct kv_view *view = kv_store_view(store);
+    struct kv_origin origin;
+    const err_t err = kv_origin_get(view, &origin);
+
+    kv_view_unref(view);
+    if (err != OK || origin.cluster == 0)
+        return err;
+    origin.index = 0;
+    kv_run_begin(store);
+    kv_origin_put(store, &origin);
+    return offline_run_commit(store);
+}
+
 static err_t choose_for_store(struct utl *u, struct access_choice *c, struct kv_store *store)
 {
     struct kv_view *view = kv_store_view(store);
@@ -149,7 +167,10 @@ static err_t choose_for_store(struct utl *u, struct access_choice *c, struct kv_
     kv_view_unref(view);
     if (err != OK || !u->request->newest->takes)
         return err;
-    err = access_write(&c->access, store, INT64_MAX, &c->effect.ended_keys) ?: kv_store_flush(store);
+    err = access_write(&c->access, store, INT64_MAX, &c->effect.ended_keys);
+    if (err == OK && (c->effect.digest != 0 || c->effect.ended_keys != 0))
+        err = forget_origin_index(store);
+    err = err ?: kv_store_flush(store);
     return err == OK ? OK : utl_fail(u, err, "cannot write the users into the new database: %s", err_text(err));
 }
 

@@ -92,20 +92,36 @@ bool backup_has_other_cluster(const struct backup_catalog *c, uint64_t cluster)
     return false;
 }
 
-/* Counts the clusters that have the goal's revision or time, and sets `cluster` to one of them. */
+static bool has_cluster(const struct backup_catalog *c, uint64_t cluster)
+{
+    const struct backup_span own = backup_catalog_cluster(c, cluster);
+
+    return own.first != own.end;
+}
+
+/* A managed cluster reads only its own targets. One that it has left before its last restore does not know its ID. */
+static bool may_precede(const struct backup_catalog *c, uint64_t other, uint64_t cluster)
+{
+    return backup_descent_connects(c, cluster, other) || (c->founding != 0 && !has_cluster(c, cluster));
+}
+
+/* Counts the clusters that have the goal's revision or time, and sets `cluster` to one of them. If the goal has a
+ * cluster, only those count that it may have come from. */
 static size_t clusters_with_point(const struct backup_catalog *c, const struct backup_ranges *all,
                                   struct backup_goal goal, uint64_t *cluster)
 {
+    const uint64_t own = goal.cluster;
     size_t count = 0;
     char unused[64];
 
     for (size_t i = 0; i < all->count; i++) {
         struct backup_route route = {0};
 
-        if (all->ranges[i].cluster == goal.cluster)
+        if (all->ranges[i].cluster == goal.cluster || all->ranges[i].cluster == own)
             continue;
         goal.cluster = all->ranges[i].cluster;
-        if (backup_route_find(c, &goal, unused, sizeof unused, &route) != ERR_NOT_FOUND) {
+        if ((own == 0 || may_precede(c, goal.cluster, own)) &&
+            backup_route_find(c, &goal, unused, sizeof unused, &route) != ERR_NOT_FOUND) {
             *cluster = goal.cluster;
             count++;
         }
@@ -156,6 +172,27 @@ static err_t find_cluster(const struct backup_catalog *c, const struct backup_go
     return err;
 }
 
+/* For a point that the goal's cluster lacks. The report stays if no earlier cluster has it either. */
+static err_t follow_restores(const struct backup_catalog *c, struct backup_goal *g, char *report, size_t size,
+                             struct backup_route *out)
+{
+    struct backup_ranges all;
+    uint64_t cluster = 0;
+    size_t count;
+
+    backup_ranges_find(c, 0, &all);
+    count = clusters_with_point(c, &all, *g, &cluster);
+    backup_ranges_deinit(&all);
+    if (count == 0)
+        return ERR_NOT_FOUND;
+    g->cluster = count == 1 ? cluster : 0;
+    if (count == 1)
+        return backup_route_find(c, g, report, size, out);
+    (void)ask_for_cluster("more than one of them has that point", report, size);
+    backup_ranges_tell(c, 0, report, size);
+    return ERR_EXISTS;
+}
+
 err_t backup_choose(const struct backup_catalog *c, const struct backup_owner *owner, struct backup_goal *g,
                     char *report, size_t report_size, struct backup_route *out)
 {
@@ -169,6 +206,8 @@ err_t backup_choose(const struct backup_catalog *c, const struct backup_owner *o
         return err;
     g->cluster = current.cluster;
     err = backup_route_find(c, g, report, report_size, out);
+    if (err == ERR_NOT_FOUND && g->follows_restores && g->writer == 0 && (g->revision != 0 || g->unix_ms != 0))
+        err = follow_restores(c, g, report, report_size, out);
     if (err == OK)
         out->passes_over |= current.presumed;
     return err;

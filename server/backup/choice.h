@@ -1,7 +1,8 @@
 /* backup_choice -- the point that a restore takes. Pure. Every command, --auto-restore and the leader's test use it.
  *
  * The newest point is the end of the current history (descent.h), among all cluster IDs of the target, because every
- * restore makes a new ID. Clusters that nothing connects need a flag. --auto-restore can neither ask nor warn, so it
+ * restore makes a new ID. For the same reason, a running cluster's past may be in a cluster that it was restored from.
+ * Clusters that nothing connects need a flag. --auto-restore can neither ask nor warn, so it
  * gives an owner instead, and gets the point only if all of these hold:
  *   1. The history is this cluster's: one of its leaders had this --initial-cluster-token, or it has the cluster ID that
  *      the flags give. The token outlives membership changes and restores. The default token does not count

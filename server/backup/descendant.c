@@ -81,6 +81,8 @@ struct backup_current backup_descendant_newest(const struct backup_catalog *c, c
     for (size_t i = 0; !is_preferred && i < f.all.count; i++) {
         const struct backup_range *r = &f.all.ranges[i];
 
+        if (r->copies == 0 && r->cluster != a->route->copy.cluster)
+            continue; /* it has no state from which its leases could be read */
         is_preferred = f.descends[i] && r->cluster == preferred.cluster && r->writer == preferred.writer;
         if (is_preferred || (f.descends[i] && r->unix_ms > newest.unix_ms))
             newest = (struct backup_current){.cluster = r->cluster, .writer = r->writer, .unix_ms = r->unix_ms};

@@ -9,6 +9,7 @@
 #include "base/revision_raise.h"
 #include "base/u64_map.h"
 #include "server/backup/notes.h"
+#include "server/backup/origin.h"
 
 enum { CLOCKS_DIFFER_MS = 5000 };
 
@@ -82,6 +83,8 @@ static struct leaf *add_leaf(struct tree *t, const struct backup_object *o)
 
         l->restorable |= copy->kind == BACKUP_COPY && copy->trust != BACKUP_DIVERGED && holds(l, copy);
     }
+    l->restorable =
+        l->restorable || backup_origin_find(t->catalog, o->cluster, &l->history, &(struct backup_origin){0});
     return l;
 }
 
@@ -365,7 +368,25 @@ static err_t refuse_two(const struct tree *t, const struct leaf *a, const struct
     return ERR_EXISTS;
 }
 
-static err_t refuse_unrestorable(const struct leaf *l, char *report, size_t size)
+/* Appends the end of the range with the highest revision. */
+static void tell_last_point(const struct backup_catalog *c, char *report, size_t size)
+{
+    const size_t len = strlen(report);
+    struct backup_range last = {0};
+    struct backup_ranges all;
+
+    backup_ranges_find(c, 0, &all);
+    for (size_t i = 0; i < all.count; i++)
+        if (all.ranges[i].revision >= last.revision)
+            last = all.ranges[i];
+    if (all.count > 0)
+        snprintf(report + len, size - len,
+                 "; the last point that can be restored is revision %" PRIu64 " of history %" PRIx64, last.revision,
+                 last.writer);
+    backup_ranges_deinit(&all);
+}
+
+static err_t refuse_unrestorable(const struct tree *t, const struct leaf *l, char *report, size_t size)
 {
     if (l->vanished)
         snprintf(report, size, "the backup of cluster %" PRIx64 " is missing, and it ran after the others",
@@ -375,13 +396,13 @@ static err_t refuse_unrestorable(const struct leaf *l, char *report, size_t size
                  "the newest state cannot be restored: the cluster reached revision %" PRIu64 " in history %" PRIx64
                  " of cluster %" PRIx64 ", whose base backup is missing or unusable",
                  l->end.revision, l->end.writer, l->end.cluster);
+    tell_last_point(t->catalog, report, size);
     return ERR_EXISTS;
 }
 
 static struct backup_current current_of(const struct tree *t, const struct leaf *l)
 {
-    struct backup_current current = {l->end.cluster, l->end.writer, l->end.revision, l->end.unix_ms,
-                                     .last = l->end.last};
+    struct backup_current current = {l->end.cluster, l->end.writer, l->end.revision, l->end.unix_ms, false};
 
     for (size_t i = 0; i < t->count; i++)
         current.presumed |= &t->leaves[i] != l && t->leaves[i].closure != CLOSED;
@@ -398,7 +419,7 @@ static err_t find_current(const struct tree *t, char *report, size_t size, struc
         if (l->closure != OPEN)
             continue;
         if (!l->restorable)
-            return refuse_unrestorable(l, report, size);
+            return refuse_unrestorable(t, l, report, size);
         if (open != NULL)
             return refuse_two(t, open, l, report, size);
         open = l;
@@ -422,23 +443,6 @@ err_t backup_descent_current(const struct backup_catalog *c, uint64_t cluster, c
     return err;
 }
 
-bool backup_descent_baseless(const struct backup_catalog *c, struct backup_current *out)
-{
-    size_t open = 0;
-    bool is_baseless = false;
-    struct tree t;
-
-    tree_init(&t, c, 0);
-    for (const struct leaf *l = t.leaves; l < t.leaves + t.count; l++) {
-        if (l->closure != OPEN)
-            continue;
-        is_baseless = ++open == 1 && !l->restorable && !l->vanished;
-        *out = current_of(&t, l);
-    }
-    tree_deinit(&t);
-    return is_baseless;
-}
-
 static err_t find_latest(const struct tree *t, uint64_t now_unix_ms, char *report, size_t size,
                          struct backup_current *out)
 {
@@ -459,7 +463,7 @@ static err_t find_latest(const struct tree *t, uint64_t now_unix_ms, char *repor
         if (l == latest || l->closure != OPEN || is_empty(l))
             continue;
         if (!l->restorable && l->end.revision > latest->end.revision)
-            return refuse_unrestorable(l, report, size);
+            return refuse_unrestorable(t, l, report, size);
         if (is_empty(latest) || revision_was_raised(latest->end.revision, l->end.revision) ||
             backup_origin_passes(origin_of(t->catalog, l->end.cluster, &l->history), latest->end.revision) ||
             (now_unix_ms != 0 && latest->end.unix_ms > now_unix_ms + CLOCKS_DIFFER_MS))

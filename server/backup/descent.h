@@ -29,15 +29,12 @@ struct backup_current {
     uint64_t cluster, writer; /* the end of the history */
     uint64_t revision, unix_ms;
     bool presumed;
-    uint64_t last; /* its last entry */
 };
 
 /* `cluster` 0: among all clusters. ERR_NOT_FOUND: there is no history. ERR_EXISTS: it is ambiguous, or the current
- * history has no usable base backup. `report` says which. */
+ * history has neither a usable base backup nor an origin (origin.h) to begin at. `report` says which. */
 MUST_CHECK err_t backup_descent_current(const struct backup_catalog *c, uint64_t cluster, char *report,
                                         size_t report_size, struct backup_current *out);
-/* Whether backup_descent_current() of all clusters fails only because that history has no usable base backup. */
-bool backup_descent_baseless(const struct backup_catalog *c, struct backup_current *out);
 /* For `--time now`: of several open leaves, takes the one with the latest timestamp, as presumed. ERR_EXISTS if that
  * one is empty, or only a wrong clock can make it the latest. `now_unix_ms` 0: not known. */
 MUST_CHECK err_t backup_descent_latest(const struct backup_catalog *c, uint64_t cluster, uint64_t now_unix_ms,

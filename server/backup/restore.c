@@ -7,10 +7,10 @@
 #include "base/mem.h"
 #include "server/apply/request.h"
 #include "server/backup/fetch.h"
+#include "server/backup/replay.h"
 
 enum {
     HASH_BYTES = 4 << 20,
-    BATCH_ENTRIES = 1000,
     COMPACT_ROWS = 10000,
 };
 
@@ -140,30 +140,39 @@ static err_t fetch_copy(struct backup_restore *r)
 
 struct replay {
     struct backup_restore *restore;
-    struct applier *applier;
+    struct backup_replay log;
     struct backup_log_reader reader;
-    int64_t lease_min_ttl; /* of the applier */
+    const struct backup_stretch *stretch; /* that is being read */
     uint64_t applied, last;
     int64_t revision;
     int64_t bumped_from; /* the revision before the last run of bumps */
     uint64_t bump_index; /* of the last bump */
     bool dated;          /* the time of the goal's revision is known */
-    struct raft_entry batch[BATCH_ENTRIES];
-    size_t count;
 };
+
+static void note_revision(struct replay *p)
+{
+    struct kv_store_status status;
+
+    kv_store_status(p->restore->store, &status);
+    p->revision = status.revision;
+}
 
 static err_t apply_batch(struct replay *p)
 {
-    struct kv_store_status status;
-    char report[256];
-    const err_t err = applier_run_all(p->applier, p->batch, p->count, report, sizeof report);
+    const err_t err = backup_replay_apply(&p->log);
 
-    p->count = 0;
-    if (err != OK)
-        return fail(p->restore, err, "%s", report);
-    kv_store_status(p->restore->store, &status);
-    p->revision = status.revision;
-    return OK;
+    note_revision(p);
+    return err;
+}
+
+/* The replay has applied all that it can. */
+static err_t fail_at_gap(struct replay *p)
+{
+    return fail(p->restore, ERR_CORRUPT,
+                "log entry %" PRIu64 " is missing from the backup; the last point that can be restored is revision "
+                "%" PRId64,
+                p->applied + 1, p->revision);
 }
 
 /* An entry takes one revision at most, so this many cannot pass the goal. A revision bump is applied alone. */
@@ -171,7 +180,7 @@ static size_t batch_max(const struct replay *p)
 {
     int64_t goal = p->restore->goal.revision, left = goal - p->revision;
 
-    return goal == 0 || left > BATCH_ENTRIES ? BATCH_ENTRIES : left < 1 ? 0 : (size_t)left;
+    return goal == 0 || left > BACKUP_REPLAY_BATCH ? BACKUP_REPLAY_BATCH : left < 1 ? 0 : (size_t)left;
 }
 
 static err_t replay_entry(struct replay *p, const struct raft_log_entry *e)
@@ -182,17 +191,17 @@ static err_t replay_entry(struct replay *p, const struct raft_log_entry *e)
     if (e->index <= p->applied || e->index > p->last || batch_max(p) == 0)
         return OK;
     if (e->index != p->applied + 1)
-        return fail(p->restore, ERR_CORRUPT, "log entry %" PRIu64 " is missing from the backup", p->applied + 1);
+        return apply_batch(p) ?: fail_at_gap(p);
     if (is_bump && (err = apply_batch(p)) != OK)
         return err;
     if (is_bump && (p->bump_index == 0 || p->bump_index != p->applied))
         p->bumped_from = p->revision;
     if (is_bump)
         p->bump_index = e->index;
-    p->batch[p->count++] =
-        (struct raft_entry){.term = e->term, .index = e->index, .type = (enum raft_entry_type)e->type, .data = e->data};
     p->applied = e->index;
-    return p->count >= batch_max(p) || is_bump ? apply_batch(p) : OK;
+    err = backup_replay_add(&p->log, e, e->index);
+    /* An empty batch was full, and has been applied. */
+    return err == OK && (p->log.count == 0 || p->log.count >= batch_max(p) || is_bump) ? apply_batch(p) : err;
 }
 
 /* Applies the entry alone, so that its changes are known. */
@@ -237,42 +246,6 @@ static err_t remove_compacted(struct replay *p)
                                                       .latest_value_bytes = (uint64_t)status.latest_value_bytes});
 }
 
-bool backup_restore_changes_min_ttl(const struct backup_log_item *setting, int64_t lease_min_ttl)
-{
-    return setting->lease_min_ttl != lease_min_ttl && setting->lease_min_ttl >= 0 &&
-           setting->lease_min_ttl <= INT32_MAX;
-}
-
-struct applier_options backup_restore_applier_options(struct kv_store *store, uint64_t cluster, int64_t lease_min_ttl)
-{
-    return (struct applier_options){.store = store,
-                                    .cluster_id = cluster,
-                                    .quota_bytes = INT64_MAX,
-                                    .lease_min_ttl = lease_min_ttl,
-                                    .max_learners = 1,
-                                    .replay_index = UINT64_MAX};
-}
-
-static err_t open_applier(struct replay *p, int64_t lease_min_ttl)
-{
-    struct applier_options o =
-        backup_restore_applier_options(p->restore->store, p->restore->route->copy.cluster, lease_min_ttl);
-    struct applied_run *first = NULL;
-    err_t err;
-
-    o.run_bytes_max = p->restore->run_bytes_max;
-    applier_close(p->applier);
-    p->applier = NULL;
-    p->lease_min_ttl = lease_min_ttl;
-    err = applier_open(&o, &p->applier, &first);
-    if (err == OK) {
-        cluster_info_unref(p->restore->cluster);
-        p->restore->cluster = cluster_info_ref(first->cluster);
-    }
-    applied_run_free(first);
-    return err;
-}
-
 /* A revision is dated by the first mark that includes it. The mark before it can be from before an outage. */
 static void note_time(struct replay *p, const struct backup_stretch *s, const struct backup_mark *mark)
 {
@@ -284,12 +257,12 @@ static void note_time(struct replay *p, const struct backup_stretch *s, const st
     p->dated = goal != 0 && mark->revision >= goal;
 }
 
-static err_t replay_item(struct replay *p, const struct backup_stretch *s, const struct backup_log_item *item)
+static err_t replay_item(void *ctx, const struct backup_log_item *item)
 {
+    struct replay *p = ctx;
+    const struct backup_stretch *s = p->stretch;
     const struct backup_observer *o = p->restore->observer;
 
-    if (item->is_setting) /* the first record of a log: no entry waits in the batch */
-        return backup_restore_changes_min_ttl(item, p->lease_min_ttl) ? open_applier(p, item->lease_min_ttl) : OK;
     if (o != NULL && (item->is_mark ? item->mark.index : item->entry.index) <= s->last && o->wants(o->ctx, item) &&
         !item->is_mark)
         return replay_observed(p, &item->entry);
@@ -302,7 +275,6 @@ static err_t replay_item(struct replay *p, const struct backup_stretch *s, const
 
 static err_t replay_log(struct replay *p, const struct backup_stretch *s)
 {
-    struct backup_log_item item;
     struct bytes rest;
     err_t err = backup_fetch_log(p->restore->target, &s->log, &p->reader, &rest);
 
@@ -310,18 +282,45 @@ static err_t replay_log(struct replay *p, const struct backup_stretch *s)
         p->restore->unread = &s->log;
         return fail(p->restore, err, "%s", backup_target_why(p->restore->target, err));
     }
-    while (err == OK && (err = backup_log_next(&rest, &item)) == OK)
-        err = replay_item(p, s, &item);
-    if (err == ERR_NOT_FOUND)
-        err = apply_batch(p); /* the entries are borrowed from the reader */
+    p->stretch = s;
+    err = backup_replay_log(&p->log, rest, replay_item, p);
+    note_revision(p);
     return err;
 }
 
-static err_t check_goal_reached(const struct replay *p)
+/* A time lies at the entry of its point. Without a point it is that of the base backup, but an origin has no time. */
+static err_t check_time_reached(struct replay *p)
+{
+    const struct backup_restore *r = p->restore;
+
+    if (r->goal.point.next_index == 0 && r->route->copy.kind == BACKUP_ORIGIN)
+        return fail(p->restore, ERR_NOT_FOUND, "the revision at that time is not known; use --revision");
+    return p->applied >= p->last ? OK : fail_at_gap(p);
+}
+
+/* The names of the route promise its end, and the contents must keep that. */
+static err_t check_end_reached(struct replay *p)
+{
+    const struct backup_route *route = p->restore->route;
+
+    if (p->applied < route->last)
+        return fail_at_gap(p);
+    if ((uint64_t)p->revision >= route->revision)
+        return OK;
+    return fail(p->restore, ERR_CORRUPT,
+                "the cluster reached revision %" PRIu64
+                ", but the backup's log lacks some of its writes; the last point "
+                "that can be restored is revision %" PRId64,
+                route->revision, p->revision);
+}
+
+static err_t check_goal_reached(struct replay *p)
 {
     const int64_t goal = p->restore->goal.revision;
 
-    if (goal == 0 || p->revision == goal)
+    if (goal == 0)
+        return backup_goal_is_time(&p->restore->goal) ? check_time_reached(p) : check_end_reached(p);
+    if (p->revision == goal)
         return OK;
     if (p->revision < goal)
         return fail(p->restore, ERR_NOT_FOUND, "the backup ends at revision %" PRId64, p->revision);
@@ -345,6 +344,15 @@ static err_t replay_logs(struct backup_restore *r, struct replay *p)
     return err == OK ? check_goal_reached(p) : err;
 }
 
+static struct cluster_info *members_of(struct applier *a)
+{
+    struct applied_run *state = applier_state(a);
+    struct cluster_info *cluster = cluster_info_ref(state->cluster);
+
+    applied_run_free(state);
+    return cluster;
+}
+
 static err_t replay(struct backup_restore *r)
 {
     struct replay *p = mem_zalloc(sizeof *p);
@@ -354,6 +362,8 @@ static err_t replay(struct backup_restore *r)
     kv_store_status(r->store, &status);
     *p =
         (struct replay){.restore = r, .applied = status.applied_index, .last = UINT64_MAX, .revision = status.revision};
+    p->log = (struct backup_replay){r->store, r->route->copy.cluster, r->run_bytes_max, r->report,
+                                    .report_size = sizeof r->report};
     r->unix_ms = r->route->copy.unix_ms;
     p->dated = r->goal.revision == status.revision;
     if (backup_goal_is_time(&r->goal)) {
@@ -361,12 +371,10 @@ static err_t replay(struct backup_restore *r)
         if (p->last > p->applied || (p->last == p->applied && r->goal.point.unix_ms != 0))
             r->unix_ms = r->goal.point.unix_ms;
     }
-    err = open_applier(p, BACKUP_RESTORE_MIN_TTL);
+    err = backup_replay_open(&p->log) ?: replay_logs(r, p);
     if (err == OK)
-        err = replay_logs(r, p);
-    if (err == OK) /* a new applier reports the members */
-        err = open_applier(p, p->lease_min_ttl);
-    applier_close(p->applier);
+        r->cluster = members_of(p->log.applier);
+    backup_replay_close(&p->log);
     backup_log_reader_deinit(&p->reader);
     mem_free(p);
     return err;

@@ -43,7 +43,8 @@ struct backup_restore {
     struct cluster_info *cluster; /* out: its members */
     uint64_t unix_ms;             /* out: when it was so */
 };
-/* ERR_NOT_FOUND: the entries end before the goal. */
+/* It reaches the goal, which without a revision or time is the route's end, or it fails. ERR_NOT_FOUND: the route does not
+ * have that revision. ERR_CORRUPT also if entries are missing. */
 MUST_CHECK err_t backup_restore(struct backup_restore *r);
 /* Replays on to a later goal, along a route from the same base backup. r->view stays as it is, and the caller releases
  * `*out`. ERR_NOT_FOUND also if the goal is not later. */
@@ -52,11 +53,5 @@ err_t backup_restore_later(const struct backup_restore *r, const struct backup_r
 void backup_restore_close(struct backup_restore *r); /* the files stay */
 /* Removes all that a restore may have left in a place, and the place; not there: OK. */
 MUST_CHECK err_t backup_restore_remove(const struct kv_place *place);
-
-/* For any replay of a backup's log. A segment's first record gives the minimum lease TTL. The logs of older releases lack
- * it, and get that of the default election timeout. */
-enum { BACKUP_RESTORE_MIN_TTL = 2 };
-bool backup_restore_changes_min_ttl(const struct backup_log_item *setting, int64_t lease_min_ttl);
-struct applier_options backup_restore_applier_options(struct kv_store *store, uint64_t cluster, int64_t lease_min_ttl);
 
 #endif

@@ -9,6 +9,7 @@
 #include "base/min.h"
 #include "base/revision_raise.h"
 #include "server/backup/lineage.h"
+#include "server/backup/origin.h"
 
 enum { TOLD_RANGES_MAX = 6 };
 
@@ -123,19 +124,36 @@ static bool is_before_time(const struct backup_goal *g, const struct backup_obje
            (copy->last <= g->point.next_index && copy->unix_ms >= g->point.unix_ms && copy->unix_ms <= g->unix_ms);
 }
 
-static const struct backup_object *copy_before(const struct backup_catalog *c, const struct backup_history *h,
-                                               const struct backup_goal *g)
+/* `revision` is the lowest that a route from this base can restore. */
+static bool precedes(const struct backup_goal *g, const struct backup_object *base, uint64_t revision)
+{
+    return (g->revision == 0 || revision <= (uint64_t)g->revision) &&
+           (!backup_goal_is_time(g) || is_before_time(g, base)) &&
+           (g->copies_before == 0 || base->last < g->copies_before);
+}
+
+const struct backup_object *backup_route_copy(const struct backup_catalog *c, const struct backup_history *h,
+                                              const struct backup_goal *g)
 {
     const struct backup_object *found = NULL;
 
     for (size_t i = 0; i < c->count; i++) {
         const struct backup_object *o = &c->objects[i];
-        if (is_copy_of(h, g->cluster, o) && (g->revision == 0 || o->revision <= (uint64_t)g->revision) &&
-            (!backup_goal_is_time(g) || is_before_time(g, o)) &&
-            (g->copies_before == 0 || o->last < g->copies_before) && (found == NULL || o->last >= found->last))
+        if (is_copy_of(h, g->cluster, o) && precedes(g, o, o->revision) && (found == NULL || o->last >= found->last))
             found = o;
     }
     return found;
+}
+
+/* Repeating a restore costs more than a base backup, so the origin comes last. The result may point into `origin`. */
+static const struct backup_object *base_before(const struct backup_catalog *c, const struct backup_history *h,
+                                               const struct backup_goal *g, struct backup_origin *origin)
+{
+    const struct backup_object *copy = backup_route_copy(c, h, g);
+
+    if (copy != NULL || !backup_origin_find(c, g->cluster, h, origin))
+        return copy;
+    return precedes(g, &origin->base, origin->lowest_revision) ? &origin->base : NULL;
 }
 
 /* Where the log ends before a later copy of the same revision, nothing had happened in between. */
@@ -171,8 +189,9 @@ static bool find_in(const struct backup_catalog *c, const struct backup_history 
     const bool by_names = backup_goal_is_time(g) && !has_point(g);
     struct backup_goal older = *g;
     const struct backup_object *copy;
+    struct backup_origin origin;
 
-    while ((copy = copy_before(c, h, &older)) != NULL) {
+    while ((copy = base_before(c, h, &older, &origin)) != NULL) {
         bool tries_older;
 
         backup_route_from(c, h, copy, g, out);
@@ -239,14 +258,21 @@ static void add_history(const struct backup_catalog *c, uint64_t cluster, uint64
 {
     const struct backup_span all = backup_catalog_cluster(c, cluster);
     const struct backup_object *copy = NULL;
+    struct backup_origin origin;
     struct backup_history h;
 
     backup_history_find(c, cluster, writer, &h);
+    if (backup_origin_find(c, cluster, &h, &origin)) {
+        copy = &origin.base;
+        add_range(r, copy, writer);
+        r->ranges[r->count - 1].from_revision = origin.known_revision;
+    }
     BACKUP_SPAN_EACH(o, all) {
         if (!is_copy_of(&h, cluster, o))
             continue;
         if (copy == NULL || !extend_range(c, &h, copy, o, &r->ranges[r->count - 1]))
             add_range(r, o, writer);
+        r->ranges[r->count - 1].from_revision = min_u64(r->ranges[r->count - 1].from_revision, o->revision);
         r->ranges[r->count - 1].copies++;
         copy = o;
     }

@@ -1,5 +1,5 @@
 /* backup_route -- the objects that restore one point: the newest base backup before it, and the log segments from
- * there to the point. Pure.
+ * there to the point. Before the first base backup of a restored history, it begins at that history's origin. Pure.
  *
  * A target may hold several histories of one cluster ID (catalog.h), and each can be restored. The newest state is the
  * end of the current history (descent.h). It is refused if the target shows later revisions that no route reaches. A
@@ -19,8 +19,9 @@ struct backup_point {        /* where in the log a time lies (point.h); all zero
 
 struct backup_goal { /* without revision, unix_ms and newest: the newest state */
     uint64_t cluster;
-    uint64_t writer;  /* only the history that ends with it; 0: any */
-    int64_t revision; /* 0: not by revision */
+    bool follows_restores; /* an earlier point that `cluster` lacks may be in a cluster that it came from */
+    uint64_t writer;       /* only the history that ends with it; 0: any */
+    int64_t revision;      /* 0: not by revision */
     /* the last state known at or before it; beside a revision: in the history of that time */
     uint64_t unix_ms;
     bool newest;          /* in the history of backup_descent_latest() */
@@ -35,8 +36,8 @@ static inline bool backup_goal_is_time(const struct backup_goal *g)
 }
 
 struct backup_route {
-    uint64_t writer; /* names the history */
-    struct backup_object copy;
+    uint64_t writer;           /* names the history */
+    struct backup_object copy; /* or, of the kind BACKUP_ORIGIN, the history's first state (origin.h) */
     struct backup_stretch {
         struct backup_object log;
         uint64_t last; /* later entries belong to another history */
@@ -51,7 +52,10 @@ struct backup_route {
 /* ERR_NOT_FOUND, ERR_EXISTS (there are several): `report` says what there is instead. */
 MUST_CHECK err_t backup_route_find(const struct backup_catalog *c, const struct backup_goal *g, char *report,
                                    size_t report_size, struct backup_route *out);
-/* From this base backup to the goal, or as far as the log goes. */
+/* The newest base backup of that history before the goal; NULL: none. */
+const struct backup_object *backup_route_copy(const struct backup_catalog *c, const struct backup_history *h,
+                                              const struct backup_goal *g);
+/* From this base backup or origin to the goal, or as far as the log goes. */
 void backup_route_from(const struct backup_catalog *c, const struct backup_history *h, const struct backup_object *copy,
                        const struct backup_goal *g, struct backup_route *out);
 void backup_route_deinit(struct backup_route *r);
@@ -60,7 +64,7 @@ void backup_route_deinit(struct backup_route *r);
 struct backup_range {
     uint64_t cluster, writer; /* name the history */
     uint64_t from_revision, from_unix_ms, revision, unix_ms;
-    size_t copies;
+    size_t copies; /* 0: it begins at an origin, and reaches no base backup */
     uint64_t last; /* its last entry */
 };
 /* An end of a range, with milliseconds, because the start of its second is another point. */

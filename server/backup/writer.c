@@ -9,6 +9,7 @@
 #include "base/period.h"
 #include "base/prng.h"
 #include "server/backup/cipher.h"
+#include "server/backup/origin.h"
 
 enum {
     MARKS_MAX = 4096,
@@ -37,9 +38,10 @@ struct pending_mark {
 };
 
 struct backup_writer {
-    enum { FOLLOWS, LOOKS, MATCHES, BEGINS, NAMES, WRITES } phase;
+    enum { FOLLOWS, LOOKS, MATCHES, REWINDS, BEGINS, NAMES, WRITES } phase;
     uint64_t delay_ms, copy_every_ms;
     int64_t lease_min_ttl;
+    uint64_t restored_revision;
     const struct backup_keys *keys;
     struct prng random;
     /* the current segment; `last` is how far the entries have been read */
@@ -62,6 +64,7 @@ struct backup_writer {
     bool passed_over;        /* as in struct backup_step */
     uint64_t anchor_entries; /* how far back a new history looks for its first anchor */
     uint64_t anchor_from;    /* the next entry that it reads for that */
+    uint64_t first_entry;    /* the next index at which the WAL of a restored cluster may begin */
     uint64_t mine;           /* the last known writer of this member's cluster; 0: none */
     uint64_t unix_offset_ms; /* unix time - loop time */
     uint64_t copy_ms, copy_retry_ms;
@@ -106,6 +109,7 @@ struct backup_writer *backup_writer_new(const struct backup_writer_options *o)
     w->delay_ms = o->delay_ms;
     w->copy_every_ms = o->copy_every_ms;
     w->lease_min_ttl = o->lease_min_ttl;
+    w->restored_revision = MUTANT(RESTORED_LOG_BEGINS_LATE) ? 0 : o->restored_revision;
     w->keys = o->keys;
     w->safe_ms = NEVER;
     w->uploaded = MUTANT(HOLD_LOST_AT_START) ? BACKUP_NO_INDEX : 0;
@@ -161,6 +165,7 @@ static void begin(struct backup_writer *w, const struct backup_facts *f)
     w->uploaded = 0;
     w->passed_over = false;
     w->anchor_entries = ANCHOR_ENTRIES;
+    w->first_entry = BACKUP_FIRST_ENTRY_MIN;
     w->object_ms = NEVER;
     w->due_ms = f->now_ms;
     w->retry_ms = w->copy_retry_ms = 0;
@@ -353,13 +358,16 @@ void backup_writer_read(struct backup_writer *w, uint64_t now_ms, err_t err, con
         retry(w, now_ms);
     } else if (w->phase == MATCHES) {
         match(w, now_ms, entries, err == OK ? count : 0);
-    } else if (w->phase == BEGINS && gone && w->anchor_entries > 0) {
-        w->anchor_entries--; /* the log of a restored cluster is shorter */
+    } else if (w->phase == REWINDS && count == 0) {
+        w->first_entry++;
         w->phase = MATCHES;
-    } else if (w->phase == BEGINS && count > 0 && w->anchor_entries < ANCHOR_ENTRIES && w->tips.known.writer == 0) {
-        /* With all of such a log, the cluster can be restored before its first base backup (baseless.h). */
+    } else if (w->phase == REWINDS) {
         w->copy_ms = now_ms;
-        write_from(w, now_ms, entries[0].index - 1);
+        w->object.revision = w->restored_revision;
+        write_from(w, now_ms, w->first_entry - 1);
+    } else if (w->phase == BEGINS && gone && w->anchor_entries > 0) {
+        w->anchor_entries--; /* the WAL is shorter, as after a snapshot */
+        w->phase = MATCHES;
     } else if (w->phase == BEGINS && count > 0 && entries[count - 1].index < w->object.last) {
         note_anchor(w, entries, count);
         w->anchor_from = entries[count - 1].index + 1;
@@ -598,6 +606,13 @@ bool backup_writer_has_passed(const struct backup_writer *w, uint64_t index)
 
 /* --- what to do next ----------------------------------------------------------------------------------------- */
 
+/* With all of its log, a restored history can be restored before its first base backup (origin.h). */
+static bool may_have_first_entry(const struct backup_writer *w, const struct backup_facts *f)
+{
+    return w->restored_revision != 0 && w->tips.known.writer == 0 &&
+           w->first_entry <= min_u64(BACKUP_FIRST_ENTRY_MAX, f->applied);
+}
+
 static void read_anchor(struct backup_writer *w, const struct backup_facts *f, struct backup_step *out)
 {
     const uint64_t committed = MUTANT(UNAPPLIED_TIP_SKIPPED) ? f->applied : max_u64(f->committed, f->applied);
@@ -610,11 +625,20 @@ static void read_anchor(struct backup_writer *w, const struct backup_facts *f, s
         out->kind = BACKUP_READ;
         out->from = w->tips.all[w->tip].anchor;
         out->to = max_u64(out->from, w->tips.all[w->tip].last) + 1;
+    } else if (!f->lags && may_have_first_entry(w, f)) {
+        w->phase = REWINDS;
     } else if (!f->lags) { /* no log to continue; find an anchor for the next leader */
         w->phase = BEGINS;
         w->object.last = f->applied;
         w->anchor_from = f->applied > w->anchor_entries ? f->applied - w->anchor_entries : 1;
     }
+}
+
+static void read_first_entry(const struct backup_writer *w, struct backup_step *out)
+{
+    out->kind = BACKUP_READ;
+    out->from = w->first_entry;
+    out->to = w->first_entry + 1;
 }
 
 static void read_first_anchor(const struct backup_writer *w, struct backup_step *out)
@@ -749,7 +773,9 @@ static void choose_step(struct backup_writer *w, const struct backup_facts *f, s
     } else if (w->phase == NAMES) {
         put_name(w, out);
     }
-    if (w->phase == BEGINS)
+    if (w->phase == REWINDS)
+        read_first_entry(w, out);
+    else if (w->phase == BEGINS)
         read_first_anchor(w, out);
     else if (w->phase == WRITES)
         write_on(w, f, out);

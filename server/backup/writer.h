@@ -8,6 +8,8 @@
  * else delays the log: IDENTIFY, CHECK and REMOVE are a second such sequence, from backup_writer_next_aside(), and base
  * backups run beside both, when backup_writer_copy_due() says so.
  *
+ * Without a log to continue, it begins after the applied entries. A restored cluster begins at its first entry instead.
+ *
  * Every `delay_ms` the new entries are uploaded as a part. When the parts add up to a large or old segment, it is
  * uploaded as one object, which compresses much better, and the parts are removed. So an entry
  * is uploaded at most twice, and few objects stay. A part without entries is replaced by the next one.
@@ -92,6 +94,7 @@ struct backup_writer_options {
     int64_t lease_min_ttl;
     const struct backup_keys *keys; /* those of the target; borrowed */
     uint64_t seed;
+    uint64_t restored_revision; /* the first of a restored cluster; 0: it was not restored */
 };
 struct backup_writer *backup_writer_new(const struct backup_writer_options *o);
 void backup_writer_free(struct backup_writer *w); /* NULL is fine */

@@ -6,7 +6,7 @@
 
 struct search {
     const struct backup_job *job;
-    struct backup_catalog catalog;
+    struct backup_catalog catalog; /* borrowed */
     struct backup_ancestor point;
     struct keyless_replay replay;
     const char *obstacle; /* why the end of a history cannot be read; NULL: each can */
@@ -21,21 +21,42 @@ static struct backup_current latest_relative(const struct backup_catalog *c, str
 
     backup_ranges_find(c, 0, &all);
     for (const struct backup_range *r = all.ranges; r < all.ranges + all.count; r++)
-        if (r->unix_ms > latest.unix_ms && backup_descent_connects(c, cluster, r->cluster))
+        if (r->copies > 0 && r->unix_ms > latest.unix_ms && backup_descent_connects(c, cluster, r->cluster))
             latest = (struct backup_current){.cluster = r->cluster, .writer = r->writer, .unix_ms = r->unix_ms};
     backup_ranges_deinit(&all);
     return latest;
 }
 
-static struct backup_current current_history(const struct backup_catalog *c, const struct backup_job *j)
+static bool is_same(struct backup_current a, struct backup_current b)
 {
-    const struct backup_current chosen = {.cluster = j->goal.cluster, .writer = j->route.writer};
+    return a.cluster == b.cluster && a.writer == b.writer;
+}
+
+static bool has_copy(const struct backup_catalog *c, struct backup_current end)
+{
+    struct backup_history h;
+    bool has;
+
+    backup_history_find(c, end.cluster, end.writer, &h);
+    has = backup_history_copy(&h, c, end.cluster) != NULL;
+    backup_history_deinit(&h);
+    return has;
+}
+
+/* The users of a history are read from a base backup, or from the point. */
+static struct backup_current current_history(struct search *s)
+{
+    const struct backup_catalog *c = &s->catalog;
+    const struct backup_current chosen = {.cluster = s->job->goal.cluster, .writer = s->job->route.writer};
     struct backup_current current;
     char unused[256];
 
     if (backup_descent_current(c, 0, unused, sizeof unused, &current) == OK &&
-        (current.cluster == chosen.cluster || backup_descent_connects(c, chosen.cluster, current.cluster)))
-        return current;
+        (current.cluster == chosen.cluster || backup_descent_connects(c, chosen.cluster, current.cluster))) {
+        if (is_same(current, chosen) || has_copy(c, current))
+            return current;
+        s->obstacle = "the newest history has no base backup";
+    }
     return backup_descent_was_replaced(c, chosen.cluster, chosen.writer) ? latest_relative(c, chosen) : chosen;
 }
 
@@ -111,11 +132,6 @@ static err_t read_end(struct search *s, struct backup_current end, struct access
 
 /* --- both parts of the access --- */
 
-static bool is_same(struct backup_current a, struct backup_current b)
-{
-    return a.cluster == b.cluster && a.writer == b.writer;
-}
-
 static bool is_point_at_end(const struct backup_job *j, struct backup_current history)
 {
     return history.cluster == j->goal.cluster && history.writer == j->route.writer && j->goal.revision == 0 &&
@@ -145,7 +161,7 @@ static void describe(struct arena *a, const struct search *s, const struct acces
 static err_t find_both(struct search *s, struct access_choice *c)
 {
     const struct backup_job *j = s->job;
-    const struct backup_current current = current_history(&s->catalog, j);
+    const struct backup_current current = current_history(s);
     const struct backup_current descendant = backup_descendant_newest(&s->catalog, &s->point, current);
     const bool takes_users = j->newer == BACKUP_NEWER_ACCESS, are_apart = takes_users && !is_same(current, descendant);
     struct access users = {0};
@@ -173,13 +189,15 @@ err_t backup_access_find(struct task *task, struct backup_job *j, const struct b
                        .point = {&j->route, j->index, (uint64_t)j->revision},
                        .replay = {task, j->target, r->view, r->place->disk,
                                   .scratch = text_printf(&task->arena, "%s/newest", r->place->dir)}};
-    err_t err = backup_catalog_read(j->target, 0, &s.catalog);
+    struct backup_catalog all = {0};
+    err_t err = j->newer_in == NULL ? backup_catalog_read(j->target, 0, &all) : OK;
 
     if (err != OK)
         return task_fail(task, err, "%s", backup_target_why(j->target, err));
+    s.catalog = j->newer_in == NULL ? all : *j->newer_in;
     s.catalog.founding = j->founding;
     access_deinit(&j->choice.access);
     err = find_both(&s, &j->choice);
-    backup_catalog_deinit(&s.catalog);
+    backup_catalog_deinit(&all);
     return err;
 }

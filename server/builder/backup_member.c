@@ -13,10 +13,26 @@
 #include "server/builder/backup_access.h"
 #include "server/builder/db_file.h"
 #include "server/builder/first_state.h"
+#include "server/builder/origin_replay.h"
 #include "server/builder/stored_member.h"
 #include "server/drivers/backup/backup_owner.h"
 #include "server/drivers/server_boot.h"
 #include "storage/format/format_change.h"
+
+enum { LOST_WRITES_MAX = 1000000 }; /* that a cluster is assumed to have made beyond its backup */
+
+void backup_job_survey(struct backup_job *j, const struct backup_catalog *c)
+{
+    uint64_t newest_ms = 0;
+
+    j->highest = backup_catalog_highest_revision(c);
+    j->cluster_count = 0;
+    for (const struct backup_object *o = c->objects; o < c->objects + c->count; o++) {
+        newest_ms = max_u64(newest_ms, o->unix_ms);
+        j->cluster_count += o == c->objects || o->cluster != o[-1].cluster;
+    }
+    j->is_behind_clock = revision_is_behind_clock((int64_t)min_u64(j->highest, INT64_MAX), newest_ms);
+}
 
 int64_t backup_job_bump(const struct backup_job *j)
 {
@@ -74,8 +90,12 @@ err_t backup_job_restore(struct task *task, struct backup_job *j, struct disk *d
                                .progress = progress,
                                .ctx = task,
                                .observer = j->observer};
-    err_t err = backup_restore(&r);
+    err_t err = j->route.copy.kind == BACKUP_ORIGIN ? origin_replay_run(task, j, disk, dir) : OK;
 
+    j->copy_damaged = j->log_damaged = false;
+    if (err != OK)
+        return err;
+    err = backup_restore(&r);
     j->unread = r.unread;
     j->copy_damaged = r.copy_damaged;
     j->log_damaged = err == ERR_CORRUPT && !r.copy_damaged;
@@ -193,17 +213,34 @@ struct founding {
     struct new_member *member;
 };
 
+/* If the clock was ahead of `highest`, the leader's rise passes that revision. So the bump need only get near enough that
+ * the leader's fixed bump would too. It is rounded, because `highest` may grow between the restores of two members. The
+ * number of clusters gives each restore of one point another cluster ID. */
+static int64_t automatic_bump(const struct backup_job *j)
+{
+    const uint64_t ahead = sub_or_zero(j->highest, (uint64_t)j->revision) + LOST_WRITES_MAX;
+
+    if (!j->flags.leader_rises || !j->is_behind_clock)
+        return backup_job_bump(j);
+    return (int64_t)(ahead - ahead % REVISION_BUMP_OF_RESTORE + REVISION_BUMP_BEFORE_RISE + j->cluster_count);
+}
+
 static err_t choose_bump(struct task *task, struct backup_job *j)
 {
     int64_t known = 0;
 
     if (j->bump == BACKUP_BUMP_AUTO) {
         known = (int64_t)max_u64(min_u64(j->highest, INT64_MAX), (uint64_t)j->revision);
-        j->bump = backup_job_bump(j);
+        j->bump = automatic_bump(j);
     }
     return revision_raise_restored(j->revision, known, j->bump, j->flags.raise_unix_ms, &j->bump) == OK
                ? OK
                : task_fail(task, ERR_CONFIG, "the revision cannot be raised by %lld", (long long)j->bump);
+}
+
+static err_t cannot_write(struct task *task, err_t err)
+{
+    return task_fail(task, err, "cannot write the new database: %s", err_text(err));
 }
 
 err_t backup_job_write_first_state(struct task *task, struct backup_job *j, const struct backup_restore *r,
@@ -215,16 +252,19 @@ err_t backup_job_write_first_state(struct task *task, struct backup_job *j, cons
                                 .bump = j->bump,
                                 .leader_rises = j->flags.leader_rises,
                                 .access = j->flags.drop_leases ? &without_leases : &j->choice.access};
-    err_t err = first_state_write(r->store, &state);
+    const err_t err = first_state_write(r->store, &state);
 
     j->member_id = b->member_id;
     j->cluster_id = b->cluster_id;
     j->dropped_keys = state.dropped_keys;
-    if (err == OK)
-        err = format_change_admit(r->place->disk, kv_view_format(r->view), NULL);
-    if (err == OK)
-        err = kv_swap_clean(r->place);
-    return err == OK ? OK : task_fail(task, err, "cannot write the new database: %s", err_text(err));
+    return err == OK ? OK : cannot_write(task, err);
+}
+
+static err_t complete_directory(struct task *task, const struct backup_restore *r)
+{
+    const err_t err = format_change_admit(r->place->disk, kv_view_format(r->view), NULL) ?: kv_swap_clean(r->place);
+
+    return err == OK ? OK : cannot_write(task, err);
 }
 
 static err_t found_cluster(void *ctx, const struct backup_restore *r)
@@ -241,7 +281,7 @@ static err_t found_cluster(void *ctx, const struct backup_restore *r)
     if (err == OK)
         err = backup_job_name_cluster(f->task, f->job, f->config, &arena, &b);
     if (err == OK)
-        err = backup_job_write_first_state(f->task, f->job, r, &b);
+        err = backup_job_write_first_state(f->task, f->job, r, &b) ?: complete_directory(f->task, r);
     if (err == OK)
         err = new_member_write_wal(f->task, f->member, &b);
     arena_deinit(&arena);
@@ -253,6 +293,7 @@ err_t backup_job_fill_member(struct task *task, struct backup_job *j, const stru
     char dir[PATH_MAX + 16];
 
     assert(m->tables == NULL);
+    j->token = config->initial_cluster_token;
     snprintf(dir, sizeof dir, "%s/member", m->path);
     return backup_job_restore(task, j, m->disk, dir, found_cluster, &(struct founding){task, j, config, m});
 }

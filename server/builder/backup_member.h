@@ -17,6 +17,9 @@ struct backup_job {
     struct backup_goal goal;
     struct backup_route route;
     uint64_t highest;            /* revision of any cluster in the target */
+    bool is_behind_clock;        /* that revision, at the target's newest time */
+    size_t cluster_count;        /* in the target */
+    const char *token;           /* NULL, or a guess at that of earlier restores (founders.h) */
     int64_t bump;                /* of a member; BACKUP_BUMP_AUTO is replaced by backup_job_bump() */
     struct restore_flags flags;  /* of a member */
     struct access_choice choice; /* of a member or a file; the caller releases its access */
@@ -26,6 +29,7 @@ struct backup_job {
                         BACKUP_NEWER_ACCESS
     } newer;
     uint64_t founding;                      /* with that: as in struct backup_catalog */
+    const struct backup_catalog *newer_in;  /* with that: the part of the backup to search; NULL: all */
     const struct config *listed;            /* NULL, or the flags to compare the old voters with */
     const struct backup_observer *observer; /* may be NULL */
     uint64_t reserve_bytes;                 /* ERR_NO_SPACE, at once, unless the base backup leaves that much free */
@@ -40,6 +44,8 @@ struct backup_job {
     uint64_t dropped_keys;
 };
 
+/* Sets `highest` and the two fields after it. */
+void backup_job_survey(struct backup_job *j, const struct backup_catalog *c);
 /* A multiple of 1,000,000,000 that takes the restored revision well past `highest`. */
 int64_t backup_job_bump(const struct backup_job *j);
 /* Restores the point into `dir`, calls `use`, and closes the database. */

@@ -11,12 +11,12 @@
 #include "server/backup/fetch.h"
 #include "server/backup/log.h"
 #include "server/backup/meta_fetch.h"
-#include "server/backup/restore.h"
+#include "server/backup/replay.h"
 #include "server/builder/offline_run.h"
 #include "server/builder/stored_member.h"
 #include "storage/disk/dir_files.h"
 
-enum { BATCH_ENTRIES = 1000, RUN_BYTES = 1 << 20 };
+enum { RUN_BYTES = 1 << 20 };
 
 static const enum kv_meta applier_tables[] = {KV_META_LEASE,   KV_META_ALARM,   KV_META_MEMBER,
                                               KV_META_REMOVED, KV_META_CLUSTER, KV_META_AUTH};
@@ -30,13 +30,11 @@ struct replay {
     enum kv_meta table; /* that is being loaded */
     err_t store_err;    /* of that load */
 
-    struct applier *applier;
-    int64_t lease_min_ttl;
+    struct backup_replay log;
+    uint64_t last;           /* of the stretch that is being read */
     struct auth_state *auth; /* after all entries so far */
     uint64_t index, unix_ms; /* of the last entry and mark that were read */
     uint64_t kept;           /* entries so far; the applier knows them by these numbers, because it accepts no gaps */
-    struct raft_entry batch[BATCH_ENTRIES];
-    size_t count;
 };
 
 static err_t note_obstacle(const struct replay *p, err_t err)
@@ -121,40 +119,14 @@ static err_t open_store(struct replay *p)
 
 /* --- the log --- */
 
-static err_t open_applier(struct replay *p, int64_t lease_min_ttl)
-{
-    const struct applier_options o = backup_restore_applier_options(p->store, p->route->copy.cluster, lease_min_ttl);
-    struct applied_run *first = NULL;
-    err_t err;
-
-    applier_close(p->applier);
-    p->applier = NULL;
-    p->lease_min_ttl = lease_min_ttl;
-    err = applier_open(&o, &p->applier, &first);
-    if (err == OK) {
-        auth_state_unref(p->auth);
-        p->auth = auth_state_ref(first->auth);
-    }
-    applied_run_free(first);
-    return err;
-}
-
-static err_t apply_batch(struct replay *p)
-{
-    const size_t count = p->count;
-
-    p->count = 0;
-    return applier_run_all(p->applier, p->batch, count, p->k->task->report, sizeof p->k->task->report);
-}
-
 static err_t read_users(struct replay *p)
 {
     struct applied_run *state;
-    const err_t err = apply_batch(p);
+    const err_t err = backup_replay_apply(&p->log);
 
     if (err != OK)
         return err;
-    state = applier_state(p->applier);
+    state = applier_state(p->log.applier);
     auth_state_unref(p->auth);
     p->auth = auth_state_ref(state->auth);
     applied_run_free(state);
@@ -192,9 +164,7 @@ static enum request_kind first_field(const struct raft_log_entry *e)
 
 static err_t keep(struct replay *p, const struct raft_log_entry *e)
 {
-    p->batch[p->count++] = (struct raft_entry){
-        .term = e->term, .index = ++p->kept, .type = (enum raft_entry_type)e->type, .data = e->data};
-    return p->count == BATCH_ENTRIES ? apply_batch(p) : OK;
+    return backup_replay_add(&p->log, e, ++p->kept);
 }
 
 static err_t replay_revocation(struct replay *p, const struct raft_log_entry *e)
@@ -227,13 +197,13 @@ static err_t replay_entry(struct replay *p, const struct raft_log_entry *e)
     }
 }
 
-static err_t replay_item(struct replay *p, const struct backup_stretch *s, const struct backup_log_item *item)
+static err_t replay_item(void *ctx, const struct backup_log_item *item)
 {
-    if (item->is_setting) /* the first record of a log: no entry waits in the batch */
-        return backup_restore_changes_min_ttl(item, p->lease_min_ttl) ? open_applier(p, item->lease_min_ttl) : OK;
+    struct replay *p = ctx;
+
     if (item->is_mark && item->mark.index >= p->route->copy.last && item->mark.index <= p->index)
         p->unix_ms = item->mark.unix_ms;
-    if (item->is_mark || item->entry.index <= p->index || item->entry.index > s->last)
+    if (item->is_mark || item->entry.index <= p->index || item->entry.index > p->last)
         return OK;
     if (item->entry.index != p->index + 1)
         return task_fail(p->k->task, ERR_CORRUPT, "log entry %" PRIu64 " is missing from the backup", p->index + 1);
@@ -243,13 +213,10 @@ static err_t replay_item(struct replay *p, const struct backup_stretch *s, const
 
 static err_t replay_records(struct replay *p, const struct backup_stretch *s, struct bytes rest)
 {
-    struct backup_log_item item;
-    err_t err = OK;
+    err_t err;
 
-    while (err == OK && (err = backup_log_next(&rest, &item)) == OK)
-        err = replay_item(p, s, &item);
-    if (err == ERR_NOT_FOUND)
-        err = apply_batch(p); /* the entries are borrowed from the reader */
+    p->last = s->last;
+    err = backup_replay_log(&p->log, rest, replay_item, p);
     if (err != ERR_CORRUPT && err != ERR_VERSION)
         return err;
     p->k->obstacle = text_printf(&p->k->task->arena, "%s", *p->k->task->report ? p->k->task->report : err_text(err));
@@ -259,17 +226,21 @@ static err_t replay_records(struct replay *p, const struct backup_stretch *s, st
 static err_t replay_logs(struct replay *p)
 {
     struct backup_log_reader reader = {0};
-    err_t err = open_applier(p, BACKUP_RESTORE_MIN_TTL);
+    struct task *task = p->k->task;
+    err_t err;
 
+    p->log =
+        (struct backup_replay){p->store, p->route->copy.cluster, 0, task->report, .report_size = sizeof task->report};
+    err = backup_replay_open(&p->log) ?: read_users(p);
     for (size_t i = 0; err == OK && p->k->obstacle == NULL && i < p->route->count; i++) {
         const struct backup_stretch *s = &p->route->logs[i];
         struct bytes records;
 
         err = backup_fetch_log(p->k->target, &s->log, &reader, &records);
-        err = (err == OK ? replay_records(p, s, records) : note_obstacle(p, err)) ?: task_progress(p->k->task, 0, 0);
+        err = (err == OK ? replay_records(p, s, records) : note_obstacle(p, err)) ?: task_progress(task, 0, 0);
     }
     backup_log_reader_deinit(&reader);
-    applier_close(p->applier);
+    backup_replay_close(&p->log);
     auth_state_unref(p->auth);
     return err;
 }

@@ -3,61 +3,33 @@
 #include <inttypes.h>
 
 #include "base/encoding/text.h"
-#include "server/backup/baseless.h"
-#include "server/backup/notes.h"
-#include "server/builder/backup_access.h"
-
-enum { MEMBERS_BYTES_MAX = 4096 };
+#include "server/builder/founders.h"
 
 struct repeat { /* of one restore */
-    const struct origin_replay *o;
-    const struct backup_object *origin;
+    struct task *task;
+    struct disk *disk;
+    const char *dir;
+    struct backup_catalog catalog;
+    struct backup_origin origin;
+    struct bootstrap founders; /* with the cluster ID that they alone give */
     struct backup_job job;
-    struct bootstrap founders; /* with the cluster ID that their flags alone give */
 };
 
 static err_t refuse(const struct repeat *p, const char *why)
 {
-    return task_fail(p->o->task, ERR_EXISTS,
-                     "cluster %" PRIx64 " has no base backup, and the restore that began it cannot be repeated: %s",
-                     p->origin->cluster, why);
+    return task_fail(p->task, ERR_EXISTS, "%s", why);
 }
 
-/* The list has NAME=URL for each URL, and those of one member together. */
-static struct initial_cluster parse_members(struct arena *a, const char *list, const char *token)
+static err_t target_failed(const struct repeat *p, err_t err)
 {
-    char **words = text_split(a, list, ",");
-    struct initial_member *members = arena_zalloc(a, (strlen(list) + 1) * sizeof *members);
-    size_t count = 0;
-
-    for (; *words != NULL && strchr(*words, '=') != NULL; words++) {
-        const char *name = strsep(words, "=");
-
-        if (count == 0 || strcmp(name, members[count - 1].name) != 0)
-            members[count++] = (struct initial_member){name, .urls = (const char *const *)words};
-        members[count - 1].url_count++;
-    }
-    return (struct initial_cluster){members, count, .token = token};
+    return err == OK ? OK : task_fail(p->task, err, "%s", backup_target_why(p->job.target, err));
 }
 
-static err_t find_founders(struct repeat *p)
-{
-    const struct origin_replay *o = p->o;
-    char list[MEMBERS_BYTES_MAX], why[256];
-    struct initial_cluster c;
-    const err_t err =
-        backup_members_get(o->target, o->catalog, p->origin->cluster, p->origin->parent, list, sizeof list);
-
-    if (err != OK)
-        return err == ERR_STOPPED ? err : refuse(p, "the list of its members cannot be read");
-    c = parse_members(&o->task->arena, list, o->token);
-    return c.count > 0 && bootstrap_new(&o->task->arena, &c, c.members[0].name, why, sizeof why, &p->founders) == OK
-               ? OK
-               : refuse(p, "the list of its members is invalid");
-}
+/* --- the users and leases --- */
 
 /* ERR_NOT_FOUND: that gives another cluster ID, with leases and without. `newest` NULL: the point keeps its users. */
-static err_t try_choice(struct repeat *p, struct kv_view *point, struct auth_state *newest, enum access_users users)
+static err_t try_choice(struct repeat *p, struct kv_view *point, struct auth_state *newest, enum access_users users,
+                        bool has_leases)
 {
     struct access_choice *c = &p->job.choice;
 
@@ -66,29 +38,27 @@ static err_t try_choice(struct repeat *p, struct kv_view *point, struct auth_sta
 
         auth_state_unref(c->access.auth);
         c->access.auth = newest == NULL ? NULL : auth_state_ref(newest);
-        c->access.has_leases = newest != NULL && !drops;
+        c->access.has_leases = has_leases && !drops;
         c->users = users;
         p->job.flags.drop_leases = drops;
-        err = access_choose(p->o->task, c, point);
-        if (err != OK || backup_job_cluster_id(&p->job, p->founders.cluster_id) == p->origin->cluster)
+        err = access_choose(p->task, c, point);
+        if (err != OK || backup_job_cluster_id(&p->job, p->founders.cluster_id) == p->origin.note->cluster)
             return err;
     }
     return ERR_NOT_FOUND;
 }
 
-static err_t try_newest(struct repeat *p, const struct backup_restore *r)
+/* If the backup has newer users, the ID of the point as it is proves nothing: up to 0.14.0, orlopctl wrote the users of
+ * the running cluster afterwards, and left no trace of that. */
+static err_t try_choices(struct repeat *p, struct kv_view *point)
 {
-    struct auth_state *newest;
-    err_t err;
+    const struct access *found = &p->job.choice.access;
+    struct auth_state *newest = found->auth == NULL ? NULL : auth_state_ref(found->auth);
+    const bool has_leases = found->has_leases;
+    err_t err = try_choice(p, point, newest, ACCESS_USERS_NOW, has_leases);
 
-    p->job.newer = BACKUP_NEWER_ACCESS;
-    err = backup_access_find(p->o->task, &p->job, r);
-    if (err != OK || p->job.choice.access.auth == NULL)
-        return err ?: ERR_NOT_FOUND;
-    newest = auth_state_ref(p->job.choice.access.auth);
-    err = try_choice(p, r->view, newest, ACCESS_USERS_NOW);
-    if (err == ERR_NOT_FOUND)
-        err = try_choice(p, r->view, newest, ACCESS_USERS_THEN);
+    if (err == ERR_NOT_FOUND && newest != NULL)
+        err = try_choice(p, point, newest, ACCESS_USERS_THEN, has_leases);
     auth_state_unref(newest);
     return err;
 }
@@ -96,45 +66,110 @@ static err_t try_newest(struct repeat *p, const struct backup_restore *r)
 static err_t found_again(void *ctx, const struct backup_restore *r)
 {
     struct repeat *p = ctx;
-    err_t err = try_choice(p, r->view, NULL, ACCESS_USERS_NOW);
+    const err_t err = try_choices(p, r->view);
 
     if (err == ERR_NOT_FOUND)
-        err = try_newest(p, r);
-    if (err == ERR_NOT_FOUND)
         return refuse(p, "it had other users, leases or members than the backup shows");
-    return err ?: backup_job_write_first_state(p->o->task, &p->job, r, &p->founders);
+    return err ?: backup_job_write_first_state(p->task, &p->job, r, &p->founders);
+}
+
+/* --- the point --- */
+
+static bool ends_history(const struct backup_catalog *c, const struct backup_route *route, uint64_t index)
+{
+    struct backup_history h;
+    struct backup_route all;
+    bool ends;
+
+    backup_history_find(c, route->copy.cluster, route->writer, &h);
+    backup_route_from(c, &h, &route->copy, &(struct backup_goal){0}, &all);
+    ends = all.last == index;
+    backup_route_deinit(&all);
+    backup_history_deinit(&h);
+    return ends;
 }
 
 static err_t restore_source(struct repeat *p)
 {
-    const struct origin_replay *o = p->o;
     struct backup_job *j = &p->job;
-    err_t err = OK;
+    err_t err;
 
-    if (!backup_baseless_source(o->catalog, p->origin, &j->goal, &j->route))
-        return refuse(p, "the point that it was restored from is missing or corrupt");
-    if (j->route.copy.kind != BACKUP_COPY)
-        err = origin_replay_run(o, &j->goal);
     j->copy_damaged = false;
-    if (err == OK)
-        err = backup_job_restore(o->task, j, o->member->disk,
-                                 text_printf(&o->task->arena, "%s/member", o->member->path), found_again, p);
+    if (!backup_origin_source(&p->catalog, p->origin.note, &j->goal, &j->route))
+        return refuse(p, "the point that it was restored from is missing or corrupt");
+    if (ends_history(&p->catalog, &j->route, p->origin.note->last))
+        j->goal = (struct backup_goal){.cluster = j->goal.cluster}; /* nothing newer is searched for users */
+    err = backup_job_restore(p->task, j, p->disk, p->dir, found_again, p);
     j->goal.copies_before = j->route.copy.last;
     backup_route_deinit(&j->route);
     return err;
 }
 
-err_t origin_replay_run(const struct origin_replay *o, const struct backup_goal *goal)
+/* That restore took its users from the backup as it was before this cluster. */
+static err_t repeat_restore(struct repeat *p)
 {
-    struct repeat p = {o, backup_descent_origin(o->catalog, goal->cluster, goal->writer), .job = {.target = o->target}};
-    err_t err = find_founders(&p);
+    struct backup_catalog before = {0};
+    struct buf clusters = {0};
+    err_t err;
+
+    backup_origin_predecessors(&p->catalog, p->origin.note->cluster, &clusters);
+    err = target_failed(p, backup_catalog_read_clusters(p->job.target, (void *)clusters.data,
+                                                        clusters.len / sizeof(uint64_t), &before));
+    p->job.newer = BACKUP_NEWER_ACCESS;
+    p->job.newer_in = &before;
+    p->job.bump = (int64_t)(p->origin.note->revision - p->origin.note->source_revision);
+    if (err == OK)
+        do
+            err = restore_source(p);
+        while (err == ERR_CORRUPT && p->job.copy_damaged && p->job.goal.copies_before != 0);
+    access_deinit(&p->job.choice.access);
+    backup_catalog_deinit(&before);
+    buf_deinit(&clusters);
+    return err;
+}
+
+/* --- all of it --- */
+
+static err_t find_founders(struct repeat *p, const struct backup_history *h)
+{
+    struct backup_route all;
+    const struct founders_search search = {&p->task->arena, p->job.target, &p->origin, &all, p->job.token ?: ""};
+    err_t err;
+
+    backup_route_from(&p->catalog, h, &p->origin.base, &(struct backup_goal){0}, &all);
+    err = founders_find(&search, &p->founders);
+    backup_route_deinit(&all);
+    return err == ERR_EXISTS ? refuse(p, "the backup does not show the members that it began with")
+                             : target_failed(p, err);
+}
+
+static err_t explain(const struct repeat *p, err_t err)
+{
+    const struct backup_object *note = p->origin.note;
+
+    return task_fail(p->task, err,
+                     "cluster %" PRIx64
+                     " has no base backup before that point, and the restore that began it cannot be "
+                     "repeated: %s. The last point before it is revision %" PRIu64 " of cluster %" PRIx64,
+                     note->cluster, text_printf(&p->task->arena, "%s", p->task->report), note->source_revision,
+                     note->source_cluster);
+}
+
+err_t origin_replay_run(struct task *task, const struct backup_job *j, struct disk *disk, const char *dir)
+{
+    struct repeat p = {task, disk, dir,
+                       .job = {.target = j->target, .token = j->token, .reserve_bytes = j->reserve_bytes}};
+    struct backup_history h;
+    err_t err = target_failed(&p, backup_catalog_read(j->target, 0, &p.catalog));
 
     if (err != OK)
         return err;
-    p.job.bump = (int64_t)(p.origin->revision - p.origin->source_revision);
-    do
-        err = restore_source(&p);
-    while (err == ERR_CORRUPT && p.job.copy_damaged && p.job.goal.copies_before != 0);
-    access_deinit(&p.job.choice.access);
+    backup_history_find(&p.catalog, j->route.copy.cluster, j->route.writer, &h);
+    if (!backup_origin_find(&p.catalog, j->route.copy.cluster, &h, &p.origin))
+        err = task_fail(task, ERR_NOT_FOUND, "the backup has changed while it was read; try again");
+    else if ((err = find_founders(&p, &h) ?: repeat_restore(&p)) == ERR_EXISTS || err == ERR_CORRUPT)
+        err = explain(&p, err);
+    backup_history_deinit(&h);
+    backup_catalog_deinit(&p.catalog);
     return err;
 }

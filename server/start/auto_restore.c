@@ -8,10 +8,10 @@
 #include "base/min.h"
 #include "base/os/clock.h"
 #include "base/os/thread.h"
-#include "server/backup/baseless.h"
+#include "server/backup/choice.h"
 #include "server/backup/deleted.h"
 #include "server/backup/first_start.h"
-#include "server/builder/origin_replay.h"
+#include "server/builder/backup_member.h"
 #include "server/drivers/backup/backup_owner.h"
 #include "server/drivers/backup/backup_settings.h"
 #include "server/witness/store.h"
@@ -193,15 +193,12 @@ static bool choose_older_copy(struct auto_restore *a, const struct backup_catalo
     return backup_choose(c, &owner, &j->goal, unused, sizeof unused, &j->route) == OK && j->route.last == a->point.last;
 }
 
-static err_t stage_once(struct auto_restore *a, struct task *task, const struct backup_catalog *c, struct backup_job *j)
+static err_t stage_once(struct auto_restore *a, struct task *task, struct backup_job *j)
 {
-    const struct origin_replay origin = {task, j->target, c, a->config->initial_cluster_token, &a->staged};
     err_t err;
 
     new_member_deinit(&a->staged);
     err = new_member_begin_in(task, a->dir, "", data_dir_incarnation(a->dir), &a->staged);
-    if (err == OK && j->route.copy.kind != BACKUP_COPY)
-        err = origin_replay_run(&origin, &j->goal);
     if (err == OK)
         err = backup_job_fill_member(task, j, a->config, &a->staged);
     if (err != OK)
@@ -216,9 +213,10 @@ static void stage(struct auto_restore *a, const struct backup_catalog *c, struct
 
     a->job = (struct backup_job){0};
     /* Several members must propose the same revision, and would read different times. */
-    j->flags.raise_unix_ms = a->config->initial_member_count == 1 ? clock_unix_ms() : 0;
+    j->flags.leader_rises = a->config->initial_member_count > 1;
+    j->flags.raise_unix_ms = j->flags.leader_rises ? 0 : clock_unix_ms();
     task_progress_begin(&task, "auto-restore: restoring the backup");
-    while ((err = stage_once(a, &task, c, j)) == ERR_CORRUPT && j->copy_damaged && choose_older_copy(a, c, j))
+    while ((err = stage_once(a, &task, j)) == ERR_CORRUPT && j->copy_damaged && choose_older_copy(a, c, j))
         log_warn(a->logger, "auto-restore: trying an older base backup", F_STR("error", task.report));
     if (err == OK) {
         a->phase = STAGED;
@@ -299,10 +297,8 @@ static void look_at(struct auto_restore *a, struct backup_target *t)
         wait_for_target(a, backup_target_why(t, err));
         return;
     }
-    j.highest = backup_catalog_highest_revision(&c);
+    backup_job_survey(&j, &c);
     err = backup_choose(&c, &owner, &j.goal, report, sizeof report, &j.route);
-    if (err == ERR_EXISTS && backup_baseless_choose(&c, &owner, &j.goal, &j.route))
-        err = OK;
     if (err == OK)
         err = check_deleted(a, &c, &j, report);
     if (err != OK)

@@ -135,20 +135,10 @@ static void print_logged(const struct ctl *c, const Orloputl__Change *change)
     print_change(c, previous.value.len > 0 ? &previous : NULL, &kv, change->after == NULL);
 }
 
-/* Chooses a backup that reaches the cluster's own history, and returns the last revision to take from it.
- *
- * A restored cluster serves before it has a base backup, so only the cluster may have its first changes. Its backup then
- * begins after the compaction, and is needed only up to there. */
-static int64_t choose_backup(struct past *p)
+/* 0: the cluster has all of its history, or the backup is not its own. */
+static int64_t compaction_of(struct ctl *c)
 {
-    struct ctl *c = p->c;
-    const int64_t compacted = backup_flags_name_other_data(c) ? 0 : compaction_revision(c, orlop_str(c->line.args[0]));
-
-    p->revision = compacted;
-    p->time = compacted == 0 ? "now" : NULL;
-    p->takes_later_start = compacted != 0 && p->history_error != NULL;
-    past_choose_backup(p);
-    return p->revision > compacted ? compacted : INT64_MAX;
+    return backup_flags_name_other_data(c) ? 0 : compaction_revision(c, orlop_str(c->line.args[0]));
 }
 
 /* Prints the backup's changes from the moment of --rev on, and returns the revision at which they end. */
@@ -157,15 +147,17 @@ static int64_t print_backup(struct past *p)
     struct ctl *c = p->c;
     const char *time = line_is_moment(line_text(&c->line, "rev")) ? p->time : NULL;
     const int64_t from = p->revision;
-    Orloputl__Period period = {
-        .follows_restores = time != NULL && past_uses_host(c) && !backup_flags_name_other_data(c), .tells_start = true};
+    Orloputl__Period period = {.follows_restores = !backup_flags_name_other_data(c), .tells_start = true};
     struct results r;
     int64_t last, end = 0;
 
     if (time != NULL)
         period.since_unix_ms = *time == '@' ? strtoull(time + 1, NULL, 10) : clock_unix_ms();
-    last = choose_backup(p);
+    p->revision = compaction_of(c);
+    p->time = p->revision == 0 ? "now" : NULL;
+    past_choose_log(p);
     past_read_changes(p, (Orloputl__Keys){.prefix = key_range_prefix(c, p->range)}, period, &r);
+    last = compaction_of(c) ?: INT64_MAX; /* the cluster gives the rest, which the backup may lack */
     while (results_next(&r) != NULL) {
         const Orloputl__Change *change = r.current->change;
 
@@ -176,6 +168,11 @@ static int64_t print_backup(struct past *p)
             print_logged(c, change);
     }
     results_close(&r);
+    if (end < p->revision && past_uses_host(c))
+        ctl_fail(CTL_ERROR,
+                 "the changes after revision %" PRId64 " are missing: the backup in %s ends there, and the cluster's "
+                 "history begins at revision %" PRId64 ". `orlopctl doctor` says why",
+                 end, p->source.place, p->revision);
     return MIN(end, last);
 }
 

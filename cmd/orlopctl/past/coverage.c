@@ -127,8 +127,9 @@ void coverage_find_history(struct past *p)
     if (backup_flags_name_other_data(p->c))
         return;
     all = list_ranges(p, wanted);
-    if (all.history == 0 &&
-        (all.has_several || (all.last_revision != 0 && revision > all.last_revision && revision <= wanted)))
+    /* A cluster that was just restored has uploaded nothing yet. */
+    if (all.history == 0 && (all.has_several || (all.last_revision == 0 && *all.others != '\0') ||
+                             (all.last_revision != 0 && revision > all.last_revision && revision <= wanted)))
         all = await_revision(p, wanted);
     take_history(p, &all);
     if (all.has_several && p->source.running.history == 0 && revision > all.last_revision)

@@ -207,11 +207,6 @@ static void find_on_host(struct past *p, bool reads_own_history)
         coverage_await(p); /* it may not be uploaded yet */
         *found = point_again(c, found);
     }
-    if (found->error != NULL && p->takes_later_start) {
-        p->revision = MAX(p->revision, coverage_first_revision(p));
-        found->goal = moment_of(p);
-        *found = point_again(c, found);
-    }
     if (reads_own_history)
         coverage_find_history(p);
     if (found->running.history != 0)
@@ -246,6 +241,22 @@ void past_choose_backup(struct past *p)
         p->source = point_at_place(c, line_text(&c->line, "backup-target"), past_cluster_id(c));
         coverage_find_history(p);
     }
+}
+
+/* The changes are read from wherever the backup begins, so the point only chooses among a host's places. */
+void past_choose_log(struct past *p)
+{
+    struct ctl *c = p->c;
+
+    if (!past_uses_host(c) || p->time != NULL) {
+        past_choose_backup(p);
+        return;
+    }
+    p->source = point_in_backup(c, c->managed, moment_of(p), past_cluster_id(c));
+    p->source.facts = (Orloputl__Facts){};
+    if (p->source.error != NULL)
+        coverage_await(p); /* it may not be uploaded yet */
+    coverage_find_history(p);
 }
 
 /* A listing also warns about parts of the target that are not read here, so only a failure shows its messages. */

@@ -26,7 +26,6 @@ struct past {
     bool is_snapshot;
     int64_t revision; /* 0: `time` says which state of the backup, or else it is the cluster's newest */
     const char *time;
-    bool takes_later_start;    /* if this host's backup begins after `revision`, that is raised to where it begins */
     const char *history_error; /* why the cluster cannot serve that state; NULL: it can, or it was not asked */
     struct point source;       /* the backup to read; without a place, it is not chosen yet */
     struct results results;    /* of a backup or of --snapshot, after past_read() */
@@ -61,6 +60,7 @@ void past_close(struct past *p);
 
 /* Chooses p->source, unless it has a place. The backup must reach p->revision or p->time. */
 void past_choose_backup(struct past *p);
+void past_choose_log(struct past *p); /* likewise, but the backup may begin after p->revision */
 /* The changes in that backup, and then the state at which they end. */
 void past_read_changes(struct past *p, Orloputl__Keys keys, Orloputl__Period period, struct results *out);
 void past_call(struct past *p, Orloputl__Request q, struct results *out); /* any operation on p->source */

@@ -102,20 +102,12 @@ static bool is_in_past(Orloputl__Moment goal)
     return goal.time != NULL ? strcmp(goal.time, "now") != 0 : goal.has_revision;
 }
 
-/* A point in the past may be from before a restore, which has changed the cluster's ID. */
 static struct point in_place(struct ctl *c, struct point p)
 {
-    const Orloputl__Request q = {
-        .operation = ORLOPUTL__OPERATION__FIND, .backup = point_source(c, &p), .state_id = p.backup.id};
-    const bool prefers_running = p.running.cluster != 0 && q.backup->cluster == NULL && q.backup->history == NULL;
-
-    if (prefers_running)
-        q.backup->cluster = ctl_text(c, "%" PRIx64, p.running.cluster);
-    p = with_facts(c, p, q);
-    if (p.code != ORLOPUTL_OTHER_CLUSTERS || !prefers_running || !is_in_past(p.goal))
-        return p;
-    q.backup->cluster = NULL;
-    return with_facts(c, p, q);
+    return with_facts(c, p,
+                      (Orloputl__Request){.operation = ORLOPUTL__OPERATION__FIND,
+                                          .backup = point_source(c, &p),
+                                          .state_id = p.backup.id});
 }
 
 struct point point_again(struct ctl *c, const struct point *p)
@@ -134,8 +126,6 @@ struct point point_at_place(struct ctl *c, const char *place, uint64_t running)
 
     if (strcmp(place, own.place) == 0 || strcmp(place, own.earlier ?: "") == 0)
         p.backup = own;
-    if (flag_of(c, "cluster") == NULL && history_of(c) == NULL)
-        p.facts.cluster = ctl_text(c, "%" PRIx64, running);
     return p;
 }
 

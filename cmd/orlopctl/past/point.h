@@ -37,7 +37,7 @@ struct point_places {
     const char *earlier; /* this host's local backup, for a past point that the first lacks; NULL: it is not read */
 };
 struct point_places point_places(struct ctl *c, const struct managed *m); /* of the backup, in the order of a search */
-/* The cluster with the ID `running` is searched first; 0: none. */
+/* The cluster with the ID `running` is searched first, and then those that it was restored from; 0: any. */
 struct point point_in_backup(struct ctl *c, const struct managed *m, Orloputl__Moment goal, uint64_t running);
 struct point point_again(struct ctl *c, const struct point *p); /* repeats that search, in its place */
 /* A backup that is not searched for. One of this host's is read with its keys and credentials. */

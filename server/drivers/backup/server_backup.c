@@ -18,6 +18,7 @@
 #include "server/drivers/backup/backup_owner.h"
 #include "server/drivers/backup/server_backup_private.h"
 #include "server/drivers/server_installation.h"
+#include "server/node/node_rise.h"
 
 enum {
     ASK_TIMEOUT_MS = 5000,
@@ -634,6 +635,15 @@ static void hold_wal(struct server_backup *b)
     stage_hold_log(stage, STAGE_HOLD_BACKUP, backup_writer_hold(b->writer));
 }
 
+/* As in struct backup_writer_options. If the row cannot be read, IDENTIFY reports that. */
+static uint64_t restored_revision(const struct server_backup *b)
+{
+    struct kv_origin origin;
+
+    return kv_origin_get(node_view(b->node), &origin) == OK && origin.kind == KV_ORIGIN_RESTORED ? origin.first_revision
+                                                                                                 : 0;
+}
+
 static void begin_writing(struct server_backup *b)
 {
     b->started_ms = runtime_now_ms(b->runtime);
@@ -657,6 +667,7 @@ static void begin_writing(struct server_backup *b)
                                         .copy_every_ms = b->settings->copy_every_ms,
                                         .lease_min_ttl = b->store->booted.lease_min_ttl,
                                         .keys = b->settings->keys,
+                                        .restored_revision = restored_revision(b),
                                         .seed = data_dir_incarnation(b->store->dir) ^ clock_unix_ms()});
     backup_writer_belongs_to(b->writer, b->memory.writer);
     hold_wal(b);
@@ -770,12 +781,13 @@ static uint64_t hash_of_voters(const struct cluster_info *cluster)
     return hash;
 }
 
-/* A deposed leader finishes its upload only if no successor may do it. */
+/* A deposed leader finishes its upload only if no successor may do it. A restored cluster begins after its rise, or its
+ * ranges would cover the revisions that the rise skips. */
 static struct backup_facts facts(const struct server_backup *b, const struct raft_status *raft)
 {
     struct kv_view *view = node_view(b->node);
     const bool saves = b->save.done != NULL && !b->save.is_needless && b->space.may_write;
-    const bool leading = (leads(b) || saves) && b->next == NULL && b->reopen_ms == 0;
+    const bool leading = (leads(b) || saves) && b->next == NULL && b->reopen_ms == 0 && !node_rise_is_due(b->node);
 
     return (struct backup_facts){
         .now_ms = runtime_now_ms(b->runtime),

@@ -58,13 +58,12 @@ class Site:
         self.clock.set_offset(self.clock.offset + 600)
 
     def expect_state(self, value, revision):
-        """After the restore of `revision`. Only a single member rises to the clock."""
+        """After the restore of `revision`."""
         clock = int(self.clock.now() * PER_SECOND)
         for member in self.cluster.start():
             expect_equal(member.contents(), {"k": value}, f"the keys of {member.name}")
             raised = member.revision()
-            expect(raised > max(revision, clock - PER_SECOND) if len(self.cluster.members) == 1 else raised == revision + BUMP,
-                   f"{member.name} has restored revision {revision} as {raised}")
+            expect(raised > max(revision, clock - PER_SECOND), f"{member.name} has restored revision {revision} as {raised}")
             expect_equal(os.listdir(member.data_dir), ["member"], f"the directory of {member.name}")
 
 

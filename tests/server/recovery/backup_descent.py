@@ -55,7 +55,6 @@ def a_point_that_no_restored_cluster_has_is_refused_with_the_ranges():
     wait_backed_up(target, after := member.start().put("k", "after"))
     member.stop()
     expect_equal(len({row["cluster"] for row in backup_ranges(target)}), 2, "the number of clusters")
-    expect("--cluster selects one" in (done := attempt(ORLOPUTL, "backup", "log", f"--target={target}")).stderr, str(done))
     for point in f"--revision={before + 1}", f"--revision={after + 1}", "--time=2001-01-01T00:00:00Z":
         done = attempt(ORLOPUTL, "backup", "restore", f"--target={target}", point, f"{folder()}/db")
         phrases = "is not in the backup", f" to {before} (", f" to {after} ("

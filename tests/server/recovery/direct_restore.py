@@ -8,7 +8,7 @@ from pathlib import Path
 from backups import copies
 from moments import moment
 from raises import BUMP, PER_SECOND, expect_at_clock, recovered_revision
-from testlib import ORLOPUTL, Cluster, Member, attempt, expect, expect_equal, folder, metric, run, served, test, until, wait_backed_up
+from testlib import ORLOPUTL, Clock, Cluster, Member, attempt, expect, expect_equal, folder, metric, run, served, test, until, wait_backed_up
 
 KEYS = 40
 
@@ -277,10 +277,32 @@ def members_that_are_restored_separately_rise_together_at_their_first_start() ->
 
 
 @test
+def several_members_add_the_fixed_bump_only_with_an_unusable_clock() -> None:
+    clock, snapshot = Clock(), f"{folder()}/db"
+    cluster, source = Cluster(size=2), Member()
+    run(*stop_with_backups(lambda member: member.put("k", "v"))[0], *source.identity_flags())
+    risen = source.start().revision()
+    source.ctl("snapshot", "save", snapshot)
+
+    def restore_all(offset: int) -> int:
+        clock.set_offset(offset)
+        for member in cluster:
+            member.env = clock.env
+            restored_revision([ORLOPUTL, "snapshot", "restore", snapshot], member)
+        revision, = {member.revision() for member in cluster.start()}
+        cluster.stop()
+        return revision
+
+    expect(risen + 60 * PER_SECOND < restore_all(60) < risen + BUMP // 2, "the revision is not that of the clock")
+    expect(risen + BUMP < restore_all(-3600) < risen + BUMP + PER_SECOND, "the revision lacks the fixed bump")
+
+
+@test
 def members_that_are_restored_separately_rise_only_to_one_given_time() -> None:
     cluster = Cluster(size=2)
     for command in stop_with_backups(lambda member: member.put("k", "v")):
-        expect_equal({restored_revision(command, m) for m in cluster}, {2 + BUMP}, "the revisions without a time")
+        before_rise, = {restored_revision(command, m) for m in cluster}
+        expect(2 < before_rise < 2 + PER_SECOND, f"revision {before_rise} without a time")
         advice = re.search(r"--raise-to-time @\d+", attempt(*command, *cluster[0].identity_flags(), "--raise-to-time=now").stderr)
         expect(advice, "a relative time would give each member another revision")
         revision, = {restored_revision(command, m, *advice[0].split()) for m in cluster}

@@ -55,7 +55,7 @@ static struct leader *leader_with_delay(struct memory_target *t, uint64_t histor
                          .entries_per_second = 10,
                          .entry_bytes = 100,
                          .put_ms = 5};
-    l->writer = backup_writer_new(&(struct backup_writer_options){CLUSTER, delay_ms, HOUR_MS, 2, NULL, history});
+    l->writer = backup_writer_new(&(struct backup_writer_options){CLUSTER, delay_ms, HOUR_MS, 2, NULL, history, 0});
     return l;
 }
 
