@@ -13,92 +13,26 @@
  * After a retention period without faults:
  *   B7. The target has one range of one history.
  * A cluster's only member forks its log when it is put back. From then on B2 names the history, and B1, B7 and the
- * second half of B4 do not apply. */
+ * second half of B4 do not apply.
+ *
+ * Then all machines are lost, several times in a row: see backup_sim_loss.c. */
+#include "tests/sim/backup_sim.h"
+
 #include <assert.h>
 #include <inttypes.h>
 #include <stdio.h>
 
 #include "base/min.h"
 #include "base/mutant.h"
-#include "server/backup/choice.h"
 #include "server/backup/copy.h"
 #include "server/backup/fetch.h"
 #include "server/backup/notes.h"
-#include "tests/sim/small_sim.h"
 #include "tests/unit/support/backup_target_memory.h"
 
-enum {
-    CLUSTER = 7,
-    MEMBERS_MAX = 3,
-    LOG_MAX = 8192,
-    READ_MAX = 64,
-    TICK_MS = 250,
-    EPOCH_MS = 1700000000,
-    STOP_MS = 5000,
-    FAULTS_MS = 100000,
-    CALM_MS = 50000,
-    COPY_EVERY_MS = 40000,
-    RETENTION_MS = 180000,
-    WATCH_MS = 20000, /* after a rollback, B5 is checked at each upload */
-    SKEW_MS = 20000,  /* between the members' clocks, and so the error of the retention */
-};
-enum { COVER_CONTAINED, COVER_LATE_UPLOAD, COVER_FUTURE };
-static const char *const cover[] = {"checks with a contained branch",
-                                    "uploads that arrived after their member had stopped",
-                                    "writers that found their future"};
-
-struct request {             /* it takes effect at its end */
-    struct backup_step step; /* BACKUP_REST: none is under way */
-    struct backup_step twin_step;
-    uint64_t end_ms;
-};
-
-/* A snapshot needs a copy of the writer. So a twin gets the same calls, until a snapshot takes it. */
-enum { OWN, TWIN, TWINS };
-
-struct member {
-    struct backup_writer *writers[TWINS]; /* the twin may be NULL */
-    enum { RUNS, STOPS, DOWN } life;
-    uint64_t until_ms; /* of STOPS or DOWN */
-    uint64_t applied, trimmed, stalled_until_ms, clock_ahead_ms;
-    uint64_t led_writer, led_term;
-    struct request log, aside;
-    struct backup_object copy; /* under way; `writer` 0: none */
-    uint64_t frozen_ms, copy_end_ms, copy_state;
-    bool is_connected;       /* as in struct backup_target */
-    uint64_t stale_until_ms; /* it was put back, and takes itself for the leader of `led_term` */
-    bool was_put_back;       /* since its start */
-    uint64_t put_back_id;
-};
-
-struct snapshot {
-    struct member *of; /* NULL: there is none */
-    struct member member;
-    uint64_t now_ms, committed, term, term_index, election_ms;
-    bool leads;
-};
-
-struct sim {
-    struct tape *tape;
-    struct seeds_totals *totals;
-    struct memory_target *target;
-    uint64_t round_trip_ms, ms_per_entry; /* of the link to it */
-    struct member members[MEMBERS_MAX], *leader;
-    uint32_t member_count;
-    uint64_t now_ms, term, term_index, election_ms;
-    struct entry {
-        uint64_t term, revision, at_ms;
-        uint64_t states[2]; /* of the data, before and after it; each write makes a new one */
-    } log[LOG_MAX];
-    uint64_t committed, first_revision, state_count;
-    struct snapshot snapshot;
-    bool has_snapshots, has_forked;
-    uint64_t watch_until_ms, abandoned_state; /* the newest state that the target had at the last rollback */
-    bool is_idle, loses_responses, tracing;
-};
-
-#define EACH_MEMBER(m, s) for (struct member *m = (s)->members; m < (s)->members + (s)->member_count; m++)
-#define EACH_WRITER(w, m) for (struct backup_writer **w = (m)->writers; w < (m)->writers + TWINS && *w != NULL; w++)
+static const char *const cover[] = {
+    "checks with a contained branch",          "uploads that arrived after their member had stopped",
+    "writers that found their future",         "restores that began at an origin",
+    "restores that repeated several restores", "refusals of a log that begins late"};
 
 static uint32_t draw(struct sim *s, uint32_t bound)
 {
@@ -129,7 +63,7 @@ static bool leads(const struct sim *s, const struct member *m)
 
 /* --- what a restore would give ------------------------------------------------------------------------------------ */
 
-static struct backup_catalog read_catalog(struct sim *s)
+struct backup_catalog backup_sim_catalog(struct sim *s)
 {
     const err_t trouble = s->target->trouble;
     struct backup_catalog c;
@@ -141,12 +75,7 @@ static struct backup_catalog read_catalog(struct sim *s)
     return c;
 }
 
-struct replay {
-    uint64_t index, state;
-    bool has_abandoned_state;
-};
-
-static void replay_log(struct sim *s, const struct backup_stretch *stretch, struct replay *r)
+static void replay_log(struct sim *s, const struct backup_stretch *stretch, uint64_t last, struct replay *r)
 {
     struct backup_log_reader reader = {0};
     struct backup_log_item item;
@@ -156,32 +85,46 @@ static void replay_log(struct sim *s, const struct backup_stretch *stretch, stru
     if (backup_fetch_log(&s->target->base, &stretch->log, &reader, &rest) != OK)
         fail(s, "X4 download", s->target->base.report);
     while (backup_log_next(&rest, &item) == OK) {
-        if (item.entry.data.len == 0 || item.entry.index <= r->index || item.entry.index > stretch->last)
+        if (item.is_mark || item.is_setting || item.entry.index <= r->index ||
+            item.entry.index > min_u64(stretch->last, last))
+            continue;
+        r->index = item.entry.index;
+        if (item.entry.data.len == 0)
             continue;
         memcpy(states, item.entry.data.data, sizeof states);
         if (states[0] != r->state)
             fail(s, "B5 joined", "a restore joins two runs");
-        r->index = item.entry.index;
+        r->revision++;
         r->state = states[1];
         r->has_abandoned_state |= r->state == s->abandoned_state;
     }
     backup_log_reader_deinit(&reader);
 }
 
-static struct replay replay_route(struct sim *s, const struct backup_route *route)
+static struct replay read_copy(struct sim *s, const struct backup_object *copy)
 {
-    const err_t trouble = s->target->trouble;
     struct kv_manifest manifest;
-    struct replay r = {.index = route->copy.last};
+    struct replay r = {.index = copy->last, .revision = copy->revision};
 
-    s->target->trouble = OK;
-    if (backup_fetch_manifest(&s->target->base, &route->copy, &manifest) != OK)
+    if (backup_fetch_manifest(&s->target->base, copy, &manifest) != OK)
         fail(s, "X4 download", s->target->base.report);
     r.state = be64_decode(manifest.files[0].hash);
     r.has_abandoned_state = r.state == s->abandoned_state;
     kv_manifest_deinit(&manifest);
+    return r;
+}
+
+/* Up to the entry `last`. */
+struct replay backup_sim_replay(struct sim *s, const struct backup_catalog *c, const struct backup_route *route,
+                                uint64_t last)
+{
+    const err_t trouble = s->target->trouble;
+    struct replay r;
+
+    s->target->trouble = OK;
+    r = route->copy.kind == BACKUP_COPY ? read_copy(s, &route->copy) : backup_sim_first_state(s, c, route);
     for (size_t i = 0; i < route->count; i++)
-        replay_log(s, &route->logs[i], &r);
+        replay_log(s, &route->logs[i], last, &r);
     s->target->trouble = trouble;
     return r;
 }
@@ -192,7 +135,7 @@ static struct replay replay_history(struct sim *s, const struct backup_catalog *
 {
     struct backup_history h;
 
-    backup_history_find(c, CLUSTER, writer, &h);
+    backup_history_find(c, s->cluster, writer, &h);
     for (const struct backup_object *o = c->objects; o < c->objects + c->count; o++) {
         struct backup_route route;
         struct replay r;
@@ -200,7 +143,7 @@ static struct replay replay_history(struct sim *s, const struct backup_catalog *
         if (o->kind != BACKUP_COPY || o->last > backup_history_reach(&h, o))
             continue;
         backup_route_from(c, &h, o, &(struct backup_goal){0}, &route);
-        r = replay_route(s, &route);
+        r = backup_sim_replay(s, c, &route, UINT64_MAX);
         newest.state = max_u64(newest.state, r.state);
         newest.has_abandoned_state |= r.has_abandoned_state;
         backup_route_deinit(&route);
@@ -211,11 +154,11 @@ static struct replay replay_history(struct sim *s, const struct backup_catalog *
 
 static struct replay replay_all(struct sim *s)
 {
-    struct backup_catalog c = read_catalog(s);
+    struct backup_catalog c = backup_sim_catalog(s);
     struct replay newest = {0};
     struct backup_ranges all;
 
-    backup_ranges_find(&c, CLUSTER, &all);
+    backup_ranges_find(&c, s->cluster, &all);
     for (size_t i = 0; i < all.count; i++)
         if (i == 0 || all.ranges[i].writer != all.ranges[i - 1].writer)
             newest = replay_history(s, &c, all.ranges[i].writer, newest);
@@ -229,6 +172,12 @@ static void check_upload(struct sim *s)
 {
     if (s->now_ms < s->watch_until_ms && !replay_all(s).has_abandoned_state)
         fail(s, "B5 abandoned", "the end of the abandoned run cannot be restored");
+}
+
+static void acknowledge(struct sim *s, uint64_t last)
+{
+    s->acknowledged.last = max_u64(s->acknowledged.last, last);
+    s->acknowledged.is_new = true;
 }
 
 /* --- the writer's steps ------------------------------------------------------------------------------------------- */
@@ -253,17 +202,17 @@ static void read_wal(const struct sim *s, struct member *m, const struct backup_
 static void list(struct sim *s, struct member *m, const struct backup_step *step)
 {
     struct backup_catalog c = {0};
-    const err_t err = backup_catalog_read(&s->target->base, CLUSTER, &c);
+    const err_t err = backup_catalog_read(&s->target->base, s->cluster, &c);
 
     EACH_WRITER(w, m) {
         struct backup_excerpt excerpt = {0};
         struct backup_tips tips = {0};
 
         if (step->kind == BACKUP_LOOK) {
-            backup_tips_find(&c, CLUSTER, step->writer, &tips);
+            backup_tips_find(&c, s->cluster, step->writer, &tips);
             backup_writer_looked(*w, s->now_ms, err, &tips);
         } else {
-            backup_excerpt_take(&c, CLUSTER, step->writer, &excerpt);
+            backup_excerpt_take(&c, s->cluster, step->writer, &excerpt);
             backup_writer_checked(*w, s->now_ms, err, &excerpt);
         }
         backup_tips_deinit(&tips);
@@ -288,6 +237,8 @@ static void put_or_remove(struct sim *s, struct member *m, const struct backup_s
     m->is_connected = err == OK && draw(s, 16) != 1;
     if (m == s->snapshot.of)
         s->snapshot.member.is_connected = false;
+    if (err == OK && step->log.format != 0)
+        acknowledge(s, step->log.last);
     trace_event(s, m, err == OK ? step->name : "an upload fails");
     s->totals->cover[COVER_LATE_UPLOAD] += err == OK && m->life == DOWN;
     EACH_WRITER(w, m)
@@ -296,12 +247,15 @@ static void put_or_remove(struct sim *s, struct member *m, const struct backup_s
 
 static void identify(struct sim *s, struct member *m, const struct backup_step *step)
 {
-    const struct backup_identity id = {.cluster = CLUSTER,
+    const struct backup_identity id = {.cluster = s->cluster,
                                        .writer = step->writer,
-                                       .start.passed_over = step->passed_over,
+                                       .start = {.origin = s->origin, .passed_over = step->passed_over},
+                                       .applied = m->applied,
                                        .members = BYTES_LIT("a=b")};
     const err_t err = backup_identity_put(&s->target->base, &id);
 
+    if (err == OK && step->writer == backup_writer_id(m->writers[OWN]))
+        s->acknowledged.has_notes = s->acknowledged.is_new = true;
     EACH_WRITER(w, m)
         backup_writer_identified(*w, s->now_ms, err);
 }
@@ -335,7 +289,7 @@ static void schedule(struct sim *s, struct request *r)
 
 static void begin_copy(const struct sim *s, struct member *m)
 {
-    m->copy = (struct backup_object){.cluster = CLUSTER,
+    m->copy = (struct backup_object){.cluster = s->cluster,
                                      .writer = backup_writer_id(m->writers[OWN]),
                                      .kind = BACKUP_COPY,
                                      .last = m->applied,
@@ -343,7 +297,7 @@ static void begin_copy(const struct sim *s, struct member *m)
                                      .unix_ms = unix_ms_of(s, m)};
     m->copy_state = s->log[m->applied].states[1];
     m->frozen_ms = s->now_ms;
-    m->copy_end_ms = s->now_ms + 3 * s->round_trip_ms;
+    m->copy_end_ms = s->now_ms + 3 * s->round_trip_ms + s->copy_ms;
     EACH_WRITER(w, m)
         backup_writer_copy_began(*w, m->applied);
     m->log.step.at_ms = m->log.twin_step.at_ms = 0;
@@ -373,7 +327,7 @@ static void end_copy(struct sim *s, struct member *m)
 {
     struct backup_garbage garbage = {0};
     struct backup_retention r = {.target = &s->target->base,
-                                 .cluster = CLUSTER,
+                                 .cluster = s->cluster,
                                  .writer = m->copy.writer,
                                  .now_unix_ms = m->copy.unix_ms,
                                  .keep_ms = RETENTION_MS,
@@ -386,8 +340,11 @@ static void end_copy(struct sim *s, struct member *m)
     err = err ?: put_manifest(s, m);
     if (err == OK && backup_retain(&r) != OK)
         fail(s, "X2 retention", s->target->base.report);
-    if (err == OK)
+    if (err == OK) {
         check_upload(s);
+        acknowledge(s, m->copy.last);
+        s->acknowledged.has_copy = true;
+    }
     EACH_WRITER(w, m)
         if (m->copy.writer == backup_writer_id(*w))
             backup_writer_copied(*w, m->frozen_ms, s->now_ms, err);
@@ -403,10 +360,13 @@ static void free_writers(struct member *m)
         backup_writer_free(*w);
 }
 
-static void start(struct sim *s, struct member *m)
+void backup_sim_start(struct sim *s, struct member *m)
 {
-    const struct backup_writer_options o = {
-        .cluster = CLUSTER, .delay_ms = 2000, .copy_every_ms = COPY_EVERY_MS, .seed = draw(s, UINT32_MAX)};
+    const struct backup_writer_options o = {.cluster = s->cluster,
+                                            .delay_ms = 2000,
+                                            .copy_every_ms = COPY_EVERY_MS,
+                                            .seed = draw(s, UINT32_MAX),
+                                            .restored_revision = s->uploads_late ? 0 : s->origin.first_revision};
 
     free_writers(m);
     m->writers[OWN] = backup_writer_new(&o);
@@ -512,7 +472,7 @@ static void run_member(struct sim *s, struct member *m)
 
 /* --- the cluster and its faults ----------------------------------------------------------------------------------- */
 
-static void commit(struct sim *s, bool is_write)
+void backup_sim_commit(struct sim *s, bool is_write)
 {
     const struct entry *last = &s->log[s->committed];
 
@@ -529,24 +489,24 @@ static void elect(struct sim *s, struct member *m)
         return;
     s->leader = m;
     s->term++;
-    commit(s, false);
+    backup_sim_commit(s, false);
     s->term_index = s->committed;
     trace_event(s, m, "is elected");
 }
 
-static void tick(struct sim *s)
+void backup_sim_tick(struct sim *s)
 {
     s->now_ms += TICK_MS;
     if (s->leader == NULL && s->now_ms >= s->election_ms)
         elect(s, &s->members[draw(s, s->member_count)]);
     else if (s->leader != NULL && !s->is_idle && draw(s, 2) == 0)
-        commit(s, true);
+        backup_sim_commit(s, true);
     EACH_MEMBER(m, s) {
         complete(s, m, &m->log);
         if (m->life != DOWN)
             run_member(s, m);
         else if (s->now_ms >= m->until_ms)
-            start(s, m);
+            backup_sim_start(s, m);
     }
 }
 
@@ -617,11 +577,11 @@ static void put_back(struct sim *s)
     trace_event(s, m, "is put back");
 }
 
-static void disturb(struct sim *s)
+void backup_sim_disturb(struct sim *s)
 {
     if (s->has_snapshots && s->snapshot.of == NULL && about_every(s, 10000))
         take_snapshot(s, s->leader ?: s->members);
-    else if (s->snapshot.of != NULL && about_every(s, 10000))
+    else if (s->has_snapshots && s->snapshot.of != NULL && about_every(s, 10000))
         put_back(s);
     if (about_every(s, 25000)) {
         s->target->trouble = draw(s, 3) == 1 ? ERR_IO : OK;
@@ -647,7 +607,7 @@ static void calm(struct sim *s, uint64_t ms)
     s->round_trip_ms = s->ms_per_entry = 0;
     while (s->now_ms < end_ms) {
         s->is_idle = s->now_ms + STOP_MS >= end_ms;
-        tick(s);
+        backup_sim_tick(s);
     }
     s->is_idle = false;
 }
@@ -665,7 +625,7 @@ static void check_restore(struct sim *s, const struct backup_catalog *c, uint64_
 
     if (backup_choose(c, NULL, &goal, report, sizeof report, &route) != OK)
         fail(s, check, report);
-    if (revision == 0 && replay_route(s, &route).state != s->log[s->committed].states[1])
+    if (revision == 0 && backup_sim_replay(s, c, &route, UINT64_MAX).state != s->log[s->committed].states[1])
         fail(s, check, "the restore has other data than the cluster");
     if (route.passes_over && !s->has_forked)
         fail(s, check, "the restore warns of another history");
@@ -676,7 +636,7 @@ static void check_restore(struct sim *s, const struct backup_catalog *c, uint64_
 
 static void check_backup(struct sim *s)
 {
-    struct backup_catalog c = read_catalog(s);
+    struct backup_catalog c = backup_sim_catalog(s);
     bool has_contained = false;
 
     for (const struct entry *e = &s->log[s->committed];
@@ -696,7 +656,7 @@ static void check_backup(struct sim *s)
 
 static void check_expiry(struct sim *s)
 {
-    struct backup_catalog c = read_catalog(s);
+    struct backup_catalog c = backup_sim_catalog(s);
     struct backup_ranges all;
     char report[1024] = "a branch has not expired";
 
@@ -715,14 +675,14 @@ static void simulate(struct sim *s, uint64_t seconds)
     s->log[0].revision = 1;
     EACH_MEMBER(m, s) {
         m->clock_ahead_ms = draw(s, 2) * (uint64_t)draw(s, SKEW_MS);
-        start(s, m);
+        backup_sim_start(s, m);
     }
     calm(s, CALM_MS / 2);
     s->first_revision = s->log[s->committed].revision;
     for (uint64_t done_ms = 0; done_ms < seconds * 1000; done_ms += FAULTS_MS) {
         for (int i = 0; i < FAULTS_MS / TICK_MS; i++) {
-            disturb(s);
-            tick(s);
+            backup_sim_disturb(s);
+            backup_sim_tick(s);
         }
         calm(s, CALM_MS);
         check_backup(s);
@@ -730,6 +690,8 @@ static void simulate(struct sim *s, uint64_t seconds)
     calm(s, RETENTION_MS + 2 * COPY_EVERY_MS);
     check_expiry(s);
     check_backup(s);
+    if (!s->has_forked)
+        backup_sim_lose_machines(s);
     s->totals->seeds++;
     s->totals->virtual_us += s->now_ms * 1000;
 }
@@ -741,6 +703,7 @@ static struct sim *open_run(const struct seeds_attempt *a, struct tape *tape, st
     struct sim *s = mem_zalloc(sizeof *s);
 
     s->totals = totals;
+    s->cluster = FIRST_CLUSTER;
     s->tracing = a->trace_all;
     s->target = memory_target_new();
     s->tape = tape;

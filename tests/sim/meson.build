@@ -17,8 +17,8 @@ test('raft_sim_witness', raft_sim, suite: 'sim', args: ['--witness', '--seeds', 
 
 small_sim_sources = files('seeds.c', 'small_sim_main.c', 'tape.c')
 
-backup_sim = executable('backup_sim', 'backup_sim.c', small_sim_sources, backup_mutant_sources, c_args: '-DMUTATIONS',
-    dependencies: backup_dep)
+backup_sim = executable('backup_sim', 'backup_sim.c', 'backup_sim_loss.c', small_sim_sources, backup_mutant_sources,
+    c_args: '-DMUTATIONS', dependencies: backup_dep)
 test('backup_sim', backup_sim, suite: 'sim', args: ['--seeds', '4'], timeout: 600)
 
 clone_sim = executable('clone_sim', 'clone_sim.c', small_sim_sources, raft_sources, c_args: '-DMUTATIONS',
