@@ -95,9 +95,15 @@ def a_history_has_the_writes_between_a_restore_and_its_first_base_backup() -> No
     unmounted.rename(share)
     backed_up(a, "tick", "")
     late = backed_up(a, "k", "late")
+    notes = {path: path.read_bytes() for path in share.glob("*/*/members-*")}
+    for path in notes:  # without them, the restore cannot be repeated
+        path.unlink()
     expect_equal(values_in(a.ctl("get", "k", "--history", f"--rev={then}")), ["kept", "undone", "early", "late"], "the changes")
 
     a.ctl("compaction", late)
     done = a.attempt("get", "k", "--history", f"--rev={then}")
     expect_equal(values_in(done.stdout), ["kept", "undone", "late"], "the changes after a compaction")
     expect(f"the backup lacks the changes after revision {int(early) - 1}," in done.stderr, f"the warning of {done}")
+    for path, content in notes.items():
+        path.write_bytes(content)
+    expect_equal(values_in(a.ctl("get", "k", "--history", f"--rev={then}")), ["kept", "undone", "early", "late"], "the changes from the origin")

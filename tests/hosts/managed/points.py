@@ -144,6 +144,25 @@ def a_recovery_follows_a_snapshot_that_was_restored_by_hand():
 
 
 @test
+def a_recovered_server_that_left_no_base_backup_is_recovered_again() -> None:
+    share, second, third = Path(folder()), Host("second"), Host("third")
+    a, = site(1, f"--backup-target=file://{share}")
+    backed_up(a, "first", "v")
+    recover = f"--recover={recovery_file(a)}"
+    a.lose_data()
+    a.server.close()
+    old = set(share.glob("*/*/*"))
+    backed_up(second.set_up("init", recover).start(), "second", "v")
+    until(lambda: set(share.glob("*/*/members-*")) - old, "the notes")
+    second.lose_data()
+    second.server.close()
+    for manifest in set(share.glob("*/*/copy-*")) - old:
+        manifest.unlink()
+    third.set_up("init", recover).start()
+    expect_equal([third.value("first"), third.value("second")], ["v", "v"], "the values")
+
+
+@test
 def the_only_server_keeps_every_write_when_it_loses_its_settings():
     for loses_backup in False, True:
         a = Host("a").set_up("init").start()
