@@ -298,15 +298,14 @@ static err_t check_time_reached(struct replay *p)
     return p->applied >= p->last ? OK : fail_at_gap(p);
 }
 
-/* The names of the route promise its end, and the contents must keep that. */
 static err_t check_end_reached(struct replay *p)
 {
     const struct backup_route *route = p->restore->route;
 
+    if (backup_route_is_reached(route, p->applied, (uint64_t)p->revision))
+        return OK;
     if (p->applied < route->last)
         return fail_at_gap(p);
-    if ((uint64_t)p->revision >= route->revision)
-        return OK;
     return fail(p->restore, ERR_CORRUPT,
                 "the cluster reached revision %" PRIu64
                 ", but the backup's log lacks some of its writes; the last point "

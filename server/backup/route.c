@@ -7,6 +7,7 @@
 
 #include "base/mem.h"
 #include "base/min.h"
+#include "base/mutant.h"
 #include "base/revision_raise.h"
 #include "server/backup/lineage.h"
 #include "server/backup/origin.h"
@@ -100,6 +101,11 @@ void backup_route_from(const struct backup_catalog *c, const struct backup_histo
     out->logs = (void *)stretches.data;
     out->count = stretches.len / sizeof *out->logs;
     find_links(c, h, out);
+}
+
+bool backup_route_is_reached(const struct backup_route *r, uint64_t index, uint64_t revision)
+{
+    return (index >= r->last && revision >= r->revision) || MUTANT(ANY_LOG_IS_FIRST);
 }
 
 void backup_route_deinit(struct backup_route *r)

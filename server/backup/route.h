@@ -58,6 +58,8 @@ const struct backup_object *backup_route_copy(const struct backup_catalog *c, co
 /* From this base backup or origin to the goal, or as far as the log goes. */
 void backup_route_from(const struct backup_catalog *c, const struct backup_history *h, const struct backup_object *copy,
                        const struct backup_goal *g, struct backup_route *out);
+/* Whether a replay that has ended at this entry and revision has all that the route's names show. */
+bool backup_route_is_reached(const struct backup_route *r, uint64_t index, uint64_t revision);
 void backup_route_deinit(struct backup_route *r);
 
 /* A period in which every point can be restored. */

@@ -88,6 +88,9 @@ static void replay_log(struct sim *s, const struct backup_stretch *stretch, uint
         if (item.is_mark || item.is_setting || item.entry.index <= r->index ||
             item.entry.index > min_u64(stretch->last, last))
             continue;
+        r->has_gap |= r->is_from_origin && item.entry.index != r->index + 1;
+        if (r->has_gap)
+            break;
         r->index = item.entry.index;
         if (item.entry.data.len == 0)
             continue;
@@ -254,8 +257,7 @@ static void identify(struct sim *s, struct member *m, const struct backup_step *
                                        .members = BYTES_LIT("a=b")};
     const err_t err = backup_identity_put(&s->target->base, &id);
 
-    if (err == OK && step->writer == backup_writer_id(m->writers[OWN]))
-        s->acknowledged.has_notes = s->acknowledged.is_new = true;
+    s->acknowledged.is_new |= err == OK;
     EACH_WRITER(w, m)
         backup_writer_identified(*w, s->now_ms, err);
 }

@@ -75,7 +75,7 @@ struct sim {
     bool uploads_late; /* its members are of a release that did not upload from the first entry */
     struct {           /* of this cluster, by the target */
         uint64_t last; /* entry */
-        bool has_notes, has_copy, is_new;
+        bool has_copy, is_new;
     } acknowledged;
     bool is_idle, loses_responses, tracing;
 };
@@ -86,6 +86,7 @@ struct sim {
 struct replay {
     uint64_t index, state, revision;
     bool has_abandoned_state;
+    bool is_from_origin, has_gap; /* only then may it end at a gap, where a restore fails */
 };
 
 /* backup_sim.c */

@@ -1,10 +1,11 @@
 /* The last part of backup_sim: all machines are lost, and the newest state is restored into a new cluster, several times in
  * a row. A loss comes at any moment, often right after the restore. The restored cluster writes at once, while the target
  * is slow or fails, and its first base backup may take long. After every upload, a restore of the newest state
- *   L1. equals the model at the revision that it reports, and reaches the end of its route;
+ *   L1. equals the model at the revision that it reports;
  *   L2. has every write that the target has acknowledged;
- *   L3. is refused only while the cluster's notes are missing, or its log begins late and it has no base backup. */
-#include "base/min.h"
+ *   L3. is refused only while a history's notes are missing, or the cluster's log begins late and it has no base backup. */
+#include <stdio.h>
+
 #include "server/backup/origin.h"
 #include "tests/sim/backup_sim.h"
 
@@ -21,7 +22,7 @@ static uint64_t first_index(const struct sim *s)
     return s->member_count + 1;
 }
 
-/* As origin_replay_run(). The result has the index of the route's start, and so a late log goes unnoticed here. */
+/* As origin_replay_run(). */
 struct replay backup_sim_first_state(struct sim *s, const struct backup_catalog *c, const struct backup_route *route)
 {
     struct backup_origin origin;
@@ -40,7 +41,7 @@ struct replay backup_sim_first_state(struct sim *s, const struct backup_catalog 
     s->totals->cover[COVER_ORIGIN_CHAIN] += source.copy.kind == BACKUP_ORIGIN;
     backup_route_deinit(&source);
     backup_history_deinit(&h);
-    return (struct replay){route->copy.last, r.state, .revision = origin.note->revision};
+    return (struct replay){first_index(s), r.state, origin.note->revision, .is_from_origin = true};
 }
 
 struct restored {
@@ -48,21 +49,42 @@ struct restored {
     struct replay end;
 };
 
-static void check_refusal(struct sim *s, const char *report)
+/* A leader that finds no anchor in its predecessor's log begins another history. */
+static bool lacks_notes(const struct sim *s, const struct backup_catalog *c)
 {
-    if (s->acknowledged.has_copy || (s->acknowledged.has_notes && !s->uploads_late))
+    const struct backup_span all = backup_catalog_cluster(c, s->cluster);
+    bool lacks = false;
+
+    BACKUP_SPAN_EACH(o, all) {
+        struct backup_history h;
+        bool has_members = false;
+
+        if (!backup_history_ends(c, o))
+            continue;
+        backup_history_find(c, s->cluster, o->writer, &h);
+        for (const struct backup_object *n = c->notes; n < c->notes + c->note_count; n++)
+            has_members |= n->kind == BACKUP_MEMBERS && backup_history_reach(&h, n) != 0;
+        lacks |= !has_members;
+        backup_history_deinit(&h);
+    }
+    return lacks;
+}
+
+static void check_refusal(struct sim *s, const struct backup_catalog *c, const char *report)
+{
+    if (lacks_notes(s, c))
+        return;
+    if (s->acknowledged.has_copy || !s->uploads_late)
         fail(s, "L3 refused", report);
-    s->totals->cover[COVER_LATE_LOG] += s->acknowledged.has_notes;
+    s->totals->cover[COVER_LATE_LOG]++;
 }
 
 /* While the target has nothing of the cluster, a restore gives its origin again. */
-static void check_state(struct sim *s, const struct backup_route *route, const struct restored *r)
+static void check_state(struct sim *s, const struct restored *r)
 {
     const bool is_own = r->cluster == s->cluster;
     const struct entry *e = &s->log[is_own ? r->end.index : first_index(s)];
 
-    if (r->end.index < route->last || r->end.revision < route->revision)
-        fail(s, "L1 end", "a restore ends before its route");
     if (r->end.state != e->states[1] || r->end.revision != (is_own ? e->revision : s->origin.revision))
         fail(s, "L1 state", "a restore differs from the cluster at the revision that it reports");
     if (e->revision < s->log[s->acknowledged.last].revision)
@@ -78,12 +100,16 @@ static struct restored restore_newest(struct sim *s)
     char report[1024];
 
     if (backup_choose(&c, NULL, &goal, report, sizeof report, &route) == OK) {
-        r = (struct restored){goal.cluster, backup_sim_replay(s, &c, &route, UINT64_MAX)};
-        check_state(s, &route, &r);
+        r.end = backup_sim_replay(s, &c, &route, UINT64_MAX);
+        if (!r.end.has_gap && backup_route_is_reached(&route, r.end.index, r.end.revision))
+            r.cluster = goal.cluster;
+        snprintf(report, sizeof report, "the restore does not reach the end of its route");
         backup_route_deinit(&route);
-    } else {
-        check_refusal(s, report);
     }
+    if (r.cluster != 0)
+        check_state(s, &r);
+    else
+        check_refusal(s, &c, report);
     backup_catalog_deinit(&c);
     return r;
 }

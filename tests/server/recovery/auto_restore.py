@@ -268,8 +268,8 @@ def a_competing_history_is_reported_while_the_cluster_runs_and_never_passed_over
     until(lambda: any("." not in path.name for path in successor.glob("*/log-*")), "a log segment of the restored cluster")
     site.lose_all()
 
-    for manifest in successor.glob("*/copy-*"):
-        manifest.unlink()
+    for path in *successor.glob("*/copy-*"), *successor.glob("*/members-*"):  # without either, no route begins there
+        path.unlink()
     refused = attempt(ORLOPUTL, "backup", "restore", f"--target={site.target}", f"--data-dir={folder()}/data")
     expect(refused.returncode != 0 and "several clusters" in refused.stderr, f"the older cluster is restored: {refused}")
     expect("no usable base backup" in attempt(ORLOPUTL, "backup", "list", f"--target={site.target}").stderr, "the list hides a history")
