@@ -18,6 +18,7 @@
 #include "base/encoding/text.h"
 #include "base/mem.h"
 #include "base/os/folders.h"
+#include "base/revision_raise.h"
 #include "base/version.h"
 #include "cmd/orloputl/damaged.h"
 #include "cmd/orloputl/output_file.h"
@@ -27,6 +28,7 @@
 #include "server/dir/layout.h"
 #include "server/etcd/v2_members.h"
 #include "storage/disk/disk_posix.h"
+#include "storage/kv/kv_origin.h"
 
 /* --- a data directory --------------------------------------------------------------------------------------------- */
 
@@ -183,6 +185,20 @@ static err_t open_member(struct export_job *e, const char *place, struct damaged
     return OK;
 }
 
+/* etcd would not raise the revision, and would reuse those that clients have seen. 0.14.0 had added the fixed bump. */
+static err_t check_risen(const struct export_job *e, struct kv_view *view)
+{
+    struct kv_origin o;
+
+    if (kv_origin_get(view, &o) != OK || !o.leader_rises || o.first_revision != (uint64_t)e->revision ||
+        (o.first_revision - o.revision) % REVISION_BUMP_OF_RESTORE == 0)
+        return OK;
+    return utl_fail(e->u, ERR_CONFIG,
+                    "this member was restored, and its revision rises only when orlop first starts its cluster. Start "
+                    "all members once, or restore each again with --bump-revision %d",
+                    REVISION_BUMP_OF_RESTORE);
+}
+
 static err_t fill_staging(struct export_job *e, struct data_dir *target)
 {
     const char *staging = text_printf(&e->u->task.arena, "%s/" DIR_STAGING_PATH, data_dir_path(target));
@@ -191,7 +207,8 @@ static err_t fill_staging(struct export_job *e, struct data_dir *target)
 
     if (err != OK)
         return err;
-    err = write_dir(e->u, data_dir_disk(target), staging, &d.salvage.member.booted);
+    err = check_risen(e, d.salvage.member.booted.first->view)
+              ?: write_dir(e->u, data_dir_disk(target), staging, &d.salvage.member.booted);
     task_progress_end(&e->u->task);
     if (err == OK)
         member_source_warn_of_lost_end(e->u, &e->source, &d.salvage.member);

@@ -8,7 +8,8 @@ from pathlib import Path
 from backups import copies
 from moments import moment
 from raises import BUMP, PER_SECOND, expect_at_clock, recovered_revision
-from testlib import ORLOPUTL, Clock, Cluster, Member, attempt, expect, expect_equal, folder, metric, run, served, test, until, wait_backed_up
+from testlib import (ORLOPUTL, Clock, Cluster, Member, attempt, expect, expect_equal, folder, metric, run, served, test, until,
+                     wait_backed_up)
 
 KEYS = 40
 
@@ -303,6 +304,8 @@ def members_that_are_restored_separately_rise_only_to_one_given_time() -> None:
     for command in stop_with_backups(lambda member: member.put("k", "v")):
         before_rise, = {restored_revision(command, m) for m in cluster}
         expect(2 < before_rise < 2 + PER_SECOND, f"revision {before_rise} without a time")
+        exported = attempt(ORLOPUTL, "export", "--directory", f"--data-dir={cluster[0].data_dir}", f"{folder()}/etcd")
+        expect(exported.returncode == 1 and "--bump-revision" in exported.stderr, f"etcd gets a revision before the rise: {exported}")
         advice = re.search(r"--raise-to-time @\d+", attempt(*command, *cluster[0].identity_flags(), "--raise-to-time=now").stderr)
         expect(advice, "a relative time would give each member another revision")
         revision, = {restored_revision(command, m, *advice[0].split()) for m in cluster}
