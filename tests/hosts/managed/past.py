@@ -106,4 +106,4 @@ def a_history_has_the_writes_between_a_restore_and_its_first_base_backup() -> No
     expect(f"the backup lacks the changes after revision {int(early) - 1}," in done.stderr, f"the warning of {done}")
     for path, content in notes.items():
         path.write_bytes(content)
-    expect_equal(values_in(a.ctl("get", "k", "--history", f"--rev={then}")), ["kept", "undone", "early", "late"], "the changes from the origin")
+    expect_equal(values_in(a.ctl("get", "k", "--history", f"--rev={then}")), ["kept", "undone", "early", "late"], "those from the origin")

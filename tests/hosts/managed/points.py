@@ -39,7 +39,8 @@ def ranges(host):
 
 def backed_up(host, key, value):
     revision = put(host, key, value)
-    until(lambda: any(row["toRevision"] >= revision for row in ranges(host)), f"revision {revision} in the backup of {host.name}")
+    until(lambda: any(row["toRevision"] >= revision and row["copies"] for row in ranges(host)),
+          f"revision {revision} in the backup of {host.name}")
     return revision
 
 

@@ -20,7 +20,8 @@ class Site:
         self.old = set(self.place.glob("*/*/*"))
 
     def restore(self, member, token):
-        return attempt(ORLOPUTL, "backup", "restore", f"--target={self.target}", *member.identity_flags(), f"--initial-cluster-token={token}")
+        return attempt(ORLOPUTL, "backup", "restore", f"--target={self.target}", *member.identity_flags(),
+                       f"--initial-cluster-token={token}")
 
     def new(self, pattern):
         return sorted(set(self.place.glob(f"*/*/{pattern}")) - self.old)

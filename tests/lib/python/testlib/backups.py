@@ -13,4 +13,6 @@ def backup_ranges(target: str, env: Mapping[str, str] | None = None) -> list[dic
 
 
 def wait_backed_up(target: str, revision: int, env: Mapping[str, str] | None = None) -> None:
-    until(lambda: any(r["toRevision"] >= revision for r in backup_ranges(target, env)), f"revision {revision} in the backup")
+    """With a base backup, which the range of a restored cluster may lack at first."""
+    until(lambda: any(r["toRevision"] >= revision and r["copies"] for r in backup_ranges(target, env)),
+          f"revision {revision} in the backup")
