@@ -200,14 +200,14 @@ static bool check_refusal(const struct verdict_input *in, const struct verdict_m
     return false;
 }
 
-/* The other kinds of installation always use it. */
-static bool has_chosen_auto_join(const struct verdict_input *in)
+/* By --auto-join, which the other kinds of installation always use, and which etcd lacks. */
+static bool rejoins_by_itself(const struct verdict_input *in, const struct verdict_member *member)
 {
     bool has = false;
 
     EACH_MEMBER(m, in)
         has |= m->report != NULL && m->report->auto_join == 1;
-    return has && in->installation.kind == INSTALLED_BY_HAND;
+    return has && in->installation.kind == INSTALLED_BY_HAND && !verdict_is_etcd(member);
 }
 
 static void check_learner(const struct verdict_member *m, bool cluster_serves, struct verdict *v)
@@ -225,7 +225,7 @@ static void check_service(const struct verdict_input *in, const struct verdict_m
                           struct verdict *v)
 {
     const enum condition_id down = !cluster_serves            ? CONDITION_MEMBER_DOWN_WITHOUT_QUORUM
-                                   : has_chosen_auto_join(in) ? CONDITION_MEMBER_DOWN_WITH_AUTO_JOIN
+                                   : rejoins_by_itself(in, m) ? CONDITION_MEMBER_DOWN_WITH_AUTO_JOIN
                                                               : CONDITION_MEMBER_DOWN;
 
     if (!m->is_up && !m->is_explained && !check_refusal(in, m, v))
@@ -277,7 +277,7 @@ static enum condition_id corrupt_member(const struct verdict_input *in, const st
         return CONDITION_ALARM_CORRUPT_ALONE;
     if (v->voters_up - (m->is_up && !m->is_learner) < v->quorum)
         return CONDITION_ALARM_CORRUPT_WHILE_NEEDED;
-    return has_chosen_auto_join(in) ? CONDITION_ALARM_CORRUPT_WITH_AUTO_JOIN : CONDITION_ALARM_CORRUPT;
+    return rejoins_by_itself(in, m) ? CONDITION_ALARM_CORRUPT_WITH_AUTO_JOIN : CONDITION_ALARM_CORRUPT;
 }
 
 static void check_alarm(const struct verdict_input *in, const struct verdict_alarm *alarm, struct verdict *v)

@@ -113,6 +113,9 @@ bool subprocess_run(struct arena *a, struct subprocess *p)
     p->error = take_output(a, error);
     if (failure != 0)
         p->error = text_printf(a, "%s: %s", p->words[0], failure == ETIMEDOUT ? "timed out" : strerror(failure));
+    else if (WIFSIGNALED(status))
+        p->error = text_printf(a, "%s was killed by signal %d (%s)%s%s", p->words[0], WTERMSIG(status),
+                               strsignal(WTERMSIG(status)), *p->error == '\0' ? "" : ": ", p->error);
     else if (status != 0)
         p->error = *p->error == '\0' ? text_printf(a, "%s failed", p->words[0])
                                      : text_after(p->error, "Error: ") ?: p->error;

@@ -357,7 +357,7 @@ const struct config_flag config_table[] = {
               "leads or not. "
               "The delay then defaults to 25s, base backups to one a day, and test restores to one a week. "
               "When disk space is short, it keeps less than --backup-retention, and then pauses."),
-    OPERATION("backup-key-file", TYPE_STR, backup_key_file, "", false,
+    OPERATION("backup-key-file", TYPE_STR, backup_key_file, "", true,
               "orlop: file of keys for encrypted backups, from `orloputl backup keygen`; the first key encrypts."),
     OPERATION("backup-s3-instance-role", TYPE_BOOL, backup_s3_instance_role, "false", false,
               "orlop: use the credentials of this EC2 instance's role (IMDSv2) for an s3:// backup target. They are "

@@ -19,7 +19,6 @@ CONDITION(BACKUP_OFF_WITH_ETCD, "backup_off", NOTE, BACKUP, "continuous backup i
 CONDITION(BACKUP_OFF_ON_LEADER, "backup_target", BAD, BACKUP,
     "is the leader and has no --backup-target, so nothing is being backed up",
     SAME_TARGET INIT(SHARED_TARGET) ETCD(SNAPSHOTS))
-#undef SNAPSHOTS
 CONDITION(BACKUP_FAILS_ON_FOLLOWER, "backup_target", BAD, BACKUP,
     "its backup is failing, although the leader's works: {reason}",
     SAME_TARGET
@@ -29,7 +28,8 @@ CONDITION(BACKUP_FAILS_ON_FOLLOWER, "backup_target", BAD, BACKUP,
 CONDITION(BACKUP_PARTLY_OFF, "backup_partly_off", NOTE, BACKUP,
     "has no --backup-target, so the backup stops whenever it leads",
     STEP("Give it the other members' {--backup-target} in {flags}, and {restart}.")
-    INIT(SHARED_TARGET))
+    INIT(SHARED_TARGET) ETCD(SNAPSHOTS))
+#undef SNAPSHOTS
 #undef SHARED_TARGET
 CONDITION(BACKUP_IS_LOCAL, "backup_is_local", NOTE, BACKUP,
     "the backup is on the members' own disks: it can undo a deletion, but does not survive the loss of all servers",

@@ -218,8 +218,8 @@ CONDITION(ALARM_CORRUPT_ALONE, "alarm_corrupt", BAD, ALARM,
          "(docs/troubleshooting/point-in-time-recovery.md), which loses the later writes."))
 CONDITION(ALARM_CORRUPT_WITHOUT_MAJORITY, "alarm_corrupt", BAD, ALARM,
     "alarm CORRUPT: the members' data differs, and no majority agrees",
-    STEP("Decide which member has the right data, save it with `orlopctl snapshot save FILE`, and restore all members "
-         "from that file. If they already agree, run `orlopctl alarm disarm`.")
+    STEP("Decide which member has the right data, save it with `orlopctl snapshot save FILE` and its URL as "
+         "--endpoints, and restore all members from that file. If they already agree, run `orlopctl alarm disarm`.")
     INIT("Save each server's data with `orlopctl snapshot save FILE`, and choose the right one "
          "(docs/troubleshooting/corrupt.md). To keep only that data, run `orlopctl restore --whole-cluster FILE` on "
          "its server. If the alarm is still there afterwards, run `orlopctl alarm disarm`.")

@@ -253,6 +253,18 @@ static const char *reason_to_replace(struct adopt *a, const struct probe *p)
     return NULL;
 }
 
+static void warn_of_backup(struct adopt *a, const struct probe *p)
+{
+    struct probe asked = *p;
+
+    if (p->status != NULL)
+        probe_report(a->c, &asked);
+    if (asked.report != NULL && asked.report->has_backup == 1)
+        puts("etcd has no continuous backup. It pauses while an etcd member leads, and ends with the last orlop "
+             "member, so\n"
+             "save snapshots from now on.");
+}
+
 static void roll_back(struct adopt *a, struct probe *p, const char *name)
 {
     const bool has_left = *p->member->name == '\0';
@@ -260,7 +272,10 @@ static void roll_back(struct adopt *a, struct probe *p, const char *name)
     const enum adopt_step step = has_left || reason != NULL ? ADOPT_EMPTY : ADOPT_EXPORT;
 
     if (reason != NULL)
-        printf("%s must be removed and added again as a new member, because %s.\n", p->name, reason);
+        printf("%s must be removed and added again as a new member, because %s.\n"
+               "A request that it is serving at its removal can fail.\n",
+               p->name, reason);
+    warn_of_backup(a, p);
     adopt_explain_version(a, step);
     if (line_has(&a->c->line, "dry-run")) {
         adopt_explain(a, p, step, cluster_of(a, name));

@@ -8,6 +8,7 @@
 #include "base/cli/wrap.h"
 #include "base/encoding/text.h"
 #include "base/json/write.h"
+#include "base/min.h"
 #include "cmd/orlopctl/doctor/doctor.h"
 #include "cmd/orlopctl/print/print.h"
 
@@ -82,6 +83,41 @@ static void list_tables(const struct verdict_input *in, const struct verdict *v,
     buf_printf(out, "; table files were verified %s ago", verdict_duration(v, oldest_s));
 }
 
+static const char *backup_state_text(const struct doctor *d, const struct verdict *v)
+{
+    const struct report *r = v->backup;
+    const char *age = r->backup_age_s < 0 ? "the backup's age is unknown"
+                                          : ctl_text(d->c, "the backup is %" PRId64 " s old", r->backup_age_s);
+
+    if (r->backup_verified_unix_s <= 0)
+        return age;
+    return ctl_text(
+        d->c, "%s; its last test restore was %s ago", age,
+        verdict_duration(v, (int64_t)sub_or_zero((uint64_t)d->survey.now_s, (uint64_t)r->backup_verified_unix_s)));
+}
+
+/* It is a note, for scripts that take every line for a finding. */
+static void print_backup_state(const struct doctor *d, const struct verdict *v)
+{
+    const struct report *r = v->backup;
+    struct buf out = {0};
+
+    json_begin_object(&out, NULL);
+    jsonl_text(&out, "level", "note");
+    jsonl_text(&out, "what", backup_state_text(d, v));
+    jsonl_text(&out, "do", "No action is needed.");
+    jsonl_text(&out, "code", "backup_state");
+    if (r->backup_age_s >= 0)
+        json_write_int(&out, "backup_age_seconds", r->backup_age_s);
+    else
+        json_write_null(&out, "backup_age_seconds");
+    if (r->backup_verified_unix_s > 0)
+        json_write_int(&out, "test_restore_unix_seconds", r->backup_verified_unix_s);
+    else
+        json_write_null(&out, "test_restore_unix_seconds");
+    jsonl_print(&out);
+}
+
 /* "": they differ. */
 static const char *common_text(const char *so_far, const char *text)
 {
@@ -140,7 +176,7 @@ static void list_facts(const struct doctor *d, const struct verdict *v, struct b
     if (rules_clocks_agree(&d->survey))
         buf_printf(out, "; clocks agree");
     if (v->backup != NULL && v->backup->backup_age_s >= 0 && !v->has_problem[TOPIC_BACKUP])
-        buf_printf(out, "; the backup is %" PRId64 " s old", v->backup->backup_age_s);
+        buf_printf(out, "; %s", backup_state_text(d, v));
     if (proving == d->count && expiry_s > d->survey.now_s && gmtime_r(&expiry_s, &day) != NULL)
         buf_printf(out, "; certificates are valid until %d-%02d-%02d", day.tm_year + 1900, day.tm_mon + 1, day.tm_mday);
 }
@@ -176,6 +212,8 @@ size_t doctor_print(const struct doctor *d, const struct verdict *v)
         print_line("pages", "", "docs/ is in /usr/local/share/doc/orlop, in /usr/share/doc/orlop, or in the tarball.");
     if (d->c->format == CTL_SIMPLE)
         print_summary(d, v, problems, unknowns);
+    else if (v->backup != NULL)
+        print_backup_state(d, v);
     return problems + unknowns;
 }
 

@@ -160,7 +160,7 @@ COMMANDS = {
     "orlopctl snapshot save FILE": {
         "alarm_corrupt": ("server/recovery/backup_trust.py", "a_restore_clears_an_alarm_that_names_no_member"),
         "backup_off": GROWS_BY_HAND,
-        "backup_target": AS_IN_ANY_STATE},
+        "backup_target backup_partly_off": AS_IN_ANY_STATE},
     "orlopctl token create": REJOIN | {"recovery_refused": AS_IN_ANY_STATE, "member_down": DEAD_SERVER, "not_running": GIVES_UP},
     "orlopctl top": {"*": ONLY_READS},
     "orlopctl top --by client": {"prefix_quota_full prefix_quota_high": READS, "*": ONLY_READS},

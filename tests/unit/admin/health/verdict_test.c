@@ -261,6 +261,30 @@ Test(verdict, each_rule_fires_at_its_threshold_and_not_before)
     }
 }
 
+Test(verdict, a_member_that_runs_etcd_is_given_no_flag_of_orlop)
+{
+    struct fixture f;
+    struct verdict v = {.arena = &f.arena};
+    size_t count = 0;
+
+    set_up(&f, "uuu");
+    f.members[1].version = "etcd 3.7.5";
+    f.reports[0].has_backup = f.reports[0].auto_join = f.reports[2].has_backup = 1;
+    f.reports[1].has_backup = 0;
+    for (int is_up = 0; is_up <= 1; is_up++) {
+        f.members[1].is_up = is_up;
+        v = (struct verdict){.arena = &f.arena};
+        verdict_make(&f.in, &v);
+        for (const struct verdict_finding *at = v.findings; at != NULL; at = at->next) {
+            count += at->member == 2;
+            cr_expect(at->member != 2 || (!strstr(at->help, "--backup-") && !strstr(at->help, "--auto-join")), "%s",
+                      at->help);
+        }
+    }
+    cr_expect_geq(count, 2);
+    arena_deinit(&f.arena);
+}
+
 Test(verdict, a_long_request_is_named_instead_of_the_disk)
 {
     struct fixture f;
