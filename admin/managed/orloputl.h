@@ -17,7 +17,14 @@ enum orloputl_code {
     ORLOPUTL_NOTHING_LEFT = 4, /* a damaged member's files and its backup reach no entry */
     ORLOPUTL_NEEDS_BACKUP = 5, /* its files reach none, and its backup cannot be read */
     ORLOPUTL_NEEDS_USERS = 6,  /* the preview of a restore needs --users */
-    ORLOPUTL_MISUSED = 128,    /* as etcdutl; to a program, it means that orloputl is of another release */
+    /* Of `backup verify`. */
+    ORLOPUTL_DAMAGED = 10,
+    ORLOPUTL_GAP = 11,
+    ORLOPUTL_TOO_OLD = 12,
+    ORLOPUTL_WRONG_KEY = 13,
+    ORLOPUTL_UNREACHABLE = 14,
+    ORLOPUTL_NO_BACKUP = 15,
+    ORLOPUTL_MISUSED = 128, /* as etcdutl; to a program, it means that orloputl is of another release */
 };
 
 struct orloputl {

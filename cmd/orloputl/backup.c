@@ -64,6 +64,8 @@ err_t utl_backup_open(struct utl *u, struct backup_target **out)
     if (pthread_create(&thread, NULL, wait_for_signal, u) == 0)
         pthread_detach(thread);
     err = backup_keys_load(u->backup.key_file ?: "", u->task.report, sizeof u->task.report, &keys);
+    if (err != OK && u->run == utl_backup_verify)
+        u->failure = ORLOPUTL_WRONG_KEY;
     access.keys = keys;
     if (err == OK)
         err = backup_target_open(&access, &stop, u->task.report, sizeof u->task.report, out);
@@ -400,18 +402,40 @@ static err_t find_route(struct utl *u, struct backup_job *j)
     return err;
 }
 
-static void print_next_step(const char *file, const struct backup_job *j, bool is_for_etcd)
+static void print_file(struct utl *u, const char *file, const struct backup_job *j)
 {
     const int64_t bump = backup_job_bump(j);
-    char flags[64] = "";
+    const bool is_for_etcd = u->task.etcd_version != NULL;
+    char flags[64] = "", when[32];
 
+    backup_time_text(j->unix_ms, when);
+    printf("%sRestored %s: revision %" PRId64 ", as of %s\n", j->choice.text, file, j->revision, when);
     /* orloputl's default also rises to the clock, which an explicit bump turns off. */
     if (is_for_etcd || bump != REVISION_BUMP_OF_RESTORE)
         snprintf(flags, sizeof flags, " --bump-revision %" PRId64 "%s", bump, is_for_etcd ? " --mark-compacted" : "");
     printf("Next, run this on each member, with its own DIR, NAME and PEER-URL, and a token that no cluster has used:\n"
            "  %s snapshot restore %s --data-dir DIR --name NAME --initial-advertise-peer-urls PEER-URL "
            "--initial-cluster NAME=PEER-URL,... --initial-cluster-token TOKEN%s\n",
-           is_for_etcd ? "etcdutl" : "orloputl", file, flags);
+           is_for_etcd ? "etcdutl" : "orloputl", shell_word(&u->task.arena, file), flags);
+}
+
+static void print_file_as_json(const char *file, const struct backup_job *j)
+{
+    struct buf json = {0};
+
+    json_begin_object(&json, NULL);
+    json_write_text(&json, "file", file);
+    json_write_int(&json, "revision", j->revision);
+    json_write_uint(&json, "unixMs", j->unix_ms);
+    json_write_int(&json, "bumpRevision", backup_job_bump(j));
+    json_write_text(&json, "access", j->choice.text);
+    utl_print_json(&json);
+}
+
+static void warn_of_needed_bump(const struct backup_job *j)
+{
+    const int64_t bump = backup_job_bump(j);
+
     if (bump != REVISION_BUMP_OF_RESTORE)
         fprintf(stderr,
                 "Warning: a cluster in this target reached revision %" PRIu64 ". Pass --bump-revision %" PRId64
@@ -422,7 +446,6 @@ static void print_next_step(const char *file, const struct backup_job *j, bool i
 /* The database is built beside the file. */
 static err_t restore_file(struct utl *u, struct backup_job *j, const char *file)
 {
-    char when[32];
     struct output_file dir = {0}, output = {0};
     err_t err = output_file_begin(u, file, &output);
 
@@ -432,12 +455,12 @@ static err_t restore_file(struct utl *u, struct backup_job *j, const char *file)
         err = backup_job_write_file(&u->task, j, dir.part, output.part);
     if (err == OK)
         err = output_file_commit(u, &output);
-    if (err == OK) {
-        backup_time_text(j->unix_ms, when);
-        fputs(j->choice.text, stdout);
-        printf("Restored %s: revision %" PRId64 ", as of %s\n", file, j->revision, when);
-        print_next_step(shell_word(&u->task.arena, file), j, u->task.etcd_version != NULL);
-    }
+    if (err == OK && utl_wants_json(u))
+        print_file_as_json(file, j);
+    else if (err == OK)
+        print_file(u, file, j);
+    if (err == OK)
+        warn_of_needed_bump(j);
     output_file_deinit(&dir);
     output_file_deinit(&output);
     return err;
@@ -460,7 +483,7 @@ static void print_member(const char *data_dir, const char *kept, const struct ba
         printf("Restore all members before you start one. Each must print the same cluster ID.\n");
 }
 
-static void print_member_as_json(struct utl *u, const char *kept, const struct backup_job *j)
+static void print_member_as_json(const char *kept, const struct backup_job *j)
 {
     struct buf json = {0};
 
@@ -472,8 +495,7 @@ static void print_member_as_json(struct utl *u, const char *kept, const struct b
     json_write_hex(&json, "member", j->member_id);
     json_write_text(&json, "oldData", kept);
     json_write_text(&json, "access", j->choice.text);
-    json_end_object(&json);
-    puts(arena_take_text(&u->task.arena, &json));
+    utl_print_json(&json);
 }
 
 static void warn_of_reused_revisions(const struct backup_job *j)
@@ -499,8 +521,8 @@ static err_t restore_member(struct utl *u, struct backup_job *j, const struct co
     if (err == OK && u->request != NULL)
         err = utl_send_facts(
             u, (Orloputl__Facts){.revision = j->revision, .unix_ms = (int64_t)j->unix_ms, .access = j->choice.text});
-    else if (err == OK && strcmp(line_text(&u->line, "write-out"), "json") == 0)
-        print_member_as_json(u, m.keep_as, j);
+    else if (err == OK && utl_wants_json(u))
+        print_member_as_json(m.keep_as, j);
     else if (err == OK)
         print_member(data_dir, m.keep_as, j, config);
     new_member_deinit(&m);

@@ -205,7 +205,7 @@ static err_t find_way(struct dump *d, const struct backup_job *first)
 static err_t dump_point(struct utl *u, struct backup_job *j, void *ctx)
 {
     struct dump *d = ctx;
-    const err_t err = reading_restore(&d->r, j, d->way.writer == 0 ? NULL : &d->way, write_restored, d);
+    const err_t err = reading_restore(&d->r, j, write_restored, d);
     char when[32];
 
     task_progress_end(&u->task);

@@ -89,10 +89,8 @@ err_t utl_backup_keys(struct utl *u)
 {
     struct backup_catalog c = {0};
     struct backup_target *t = NULL;
-    err_t err = utl_check_format(u);
+    err_t err = utl_backup_open(u, &t);
 
-    if (err == OK)
-        err = utl_backup_open(u, &t);
     if (err == OK)
         err = utl_backup_catalog(u, t, &c);
     if (err == OK && c.count == 0) /* an unmounted target must not make every key look unused */

@@ -126,10 +126,8 @@ err_t utl_backup_list(struct utl *u)
     struct backup_catalog c = {0};
     struct backup_ranges all = {0};
     struct backup_target *t = NULL;
-    err_t err = utl_check_format(u);
+    err_t err = utl_backup_open(u, &t);
 
-    if (err == OK)
-        err = utl_backup_open(u, &t);
     if (err == OK)
         err = utl_backup_catalog_or_deleted(u, t, &c);
     if (err == OK)

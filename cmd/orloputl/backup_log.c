@@ -20,6 +20,7 @@ struct search {
     uint64_t mark_ms;
     uint64_t told_ms; /* when the progress was last sent */
     struct backup_interval stamps;
+    struct arena entry_arena; /* lasts as long as one log entry, which may make any number of changes */
 };
 
 /* Of the newest entry. Older releases made no stamps. */
@@ -62,12 +63,12 @@ static bool may_change_wanted(const struct reading *r, Etcdserverpb__RequestOp *
 }
 
 /* Most writes of Kubernetes renew a Lease, and an entry that is not observed is applied in a batch. */
-static bool only_puts_skipped_keys(struct reading *r, struct bytes entry)
+static bool only_puts_skipped_keys(const struct reading *r, struct arena *arena, struct bytes entry)
 {
-    const Internalpb__InternalRaftRequest *q =
-        r->keys->n_skipped_prefixes == 0 ? NULL
-                                         : (const Internalpb__InternalRaftRequest *)pb_decode_in_place(
-                                               &internalpb__internal_raft_request__descriptor, &r->arena, entry);
+    const Internalpb__InternalRaftRequest *q = r->keys->n_skipped_prefixes == 0
+                                                   ? NULL
+                                                   : (const Internalpb__InternalRaftRequest *)pb_decode_in_place(
+                                                         &internalpb__internal_raft_request__descriptor, arena, entry);
 
     if (q != NULL && q->put != NULL)
         return !is_wanted_key(r, pb_bytes(q->put->key));
@@ -88,11 +89,11 @@ static bool is_wanted(void *ctx, const struct backup_log_item *item)
     backup_interval_add(&s->stamps, e, 0);
     if (e->type != RAFT_ENTRY_NORMAL || e->data.len == 0 || time_of(s, e) < s->period.since_unix_ms)
         return false;
-    arena_reset(&s->r.arena);
-    if (only_puts_skipped_keys(&s->r, e->data))
+    arena_reset(&s->entry_arena);
+    if (only_puts_skipped_keys(&s->r, &s->entry_arena, e->data))
         return false;
     return (reading_has_text(e->data, s->r.prefix) && reading_has_text(e->data, s->r.contains)) ||
-           !request_is_brief(e->data, &s->r.arena);
+           !request_is_brief(e->data, &s->entry_arena);
 }
 
 static const char *type_of(const Orloputl__Change *c)
@@ -174,6 +175,7 @@ static err_t write_change(struct search *s, struct kv_view *view, Orloputl__Chan
     Orloputl__Pair bare = {.create_revision = k->create_rev};
     err_t err = OK;
 
+    arena_reset(&s->r.arena);
     c.key = pb_binary(k->key);
     if (s->json || s->r.u->request != NULL)
         err = read_pair(s, view, k->key, c.revision, &c.after) ?: read_pair(s, view, k->key, c.revision - 1, &c.before);
@@ -187,7 +189,7 @@ static err_t write_changes(void *ctx, const struct raft_log_entry *e, struct kv_
 {
     struct search *s = ctx;
     const Internalpb__InternalRaftRequest *q = (const Internalpb__InternalRaftRequest *)pb_decode(
-        &internalpb__internal_raft_request__descriptor, &s->r.arena, e->data);
+        &internalpb__internal_raft_request__descriptor, &s->entry_arena, e->data);
     Orloputl__Change c = {.unix_ms = time_of(s, e), .revision = kv_view_revision(view)};
     struct kv_history *history;
     struct kv_change next;
@@ -289,7 +291,7 @@ static err_t replay_from(struct search *s, struct backup_job *j, const struct ba
     s->mark_ms = copy->unix_ms;
     s->has_replayed = true;
     tell_progress(s, true);
-    return reading_restore(&s->r, j, NULL, ignore_state, NULL);
+    return reading_restore(&s->r, j, ignore_state, NULL);
 }
 
 /* Replays from the origin, if the period may have changes before the first base backup. */
@@ -311,6 +313,17 @@ static err_t replay_origin(struct search *s, struct backup_job *j, const struct 
     return OK;
 }
 
+/* A base backup can be uploaded before the log that leads to it. */
+static bool is_log_at_end(const struct backup_job *j, const struct backup_catalog *c, const struct backup_history *h)
+{
+    const struct backup_span all = backup_catalog_cluster(c, j->goal.cluster);
+
+    BACKUP_SPAN_EACH(o, all)
+        if (o->kind == BACKUP_LOG && o->last > j->index && o->last <= backup_history_reach(h, o))
+            return false;
+    return j->index != 0;
+}
+
 /* Replays each range of the history in which the log has no gap. */
 static err_t replay_ranges(struct search *s, struct backup_job *j, struct backup_catalog *c)
 {
@@ -320,7 +333,8 @@ static err_t replay_ranges(struct search *s, struct backup_job *j, struct backup
 
     backup_history_find(c, j->goal.cluster, j->route.writer, &h);
     err = skip_unusable_copies(s, j, c, &h) ?: replay_origin(s, j, c, &h);
-    while (err == OK && (copy = next_copy(s, c, &h, j->index)) != NULL)
+    while (err == OK && (copy = next_copy(s, c, &h, j->index)) != NULL &&
+           !(s->period.ends_with_log && is_log_at_end(j, c, &h)))
         err = replay_from(s, j, c, &h, copy);
     backup_history_deinit(&h);
     return err;
@@ -404,12 +418,9 @@ err_t utl_backup_log(struct utl *u)
 {
     struct search s = {.r = reading_begin(u)};
     const struct backup_observer observer = {is_wanted, write_changes, &s};
-    const char *format = line_text(&u->line, "write-out");
     err_t err;
 
-    s.json = strcmp(format, "json") == 0;
-    if (!s.json && strcmp(format, "simple") != 0)
-        return utl_misused(u, "--write-out %s is not supported: use simple or json", format);
+    s.json = utl_wants_json(u);
     s.period = u->request != NULL
                    ? *u->request->period
                    : (Orloputl__Period){.follows_restores = u->backup.cluster == NULL && u->backup.history == NULL,
@@ -420,5 +431,6 @@ err_t utl_backup_log(struct utl *u)
     err = utl_backup_at_point(u, &(struct backup_job){.observer = &observer}, "searching the backup", print_log, &s);
     if (err == OK && s.r.count == 0 && !s.json && u->request == NULL)
         fprintf(stderr, "No matching key has changed in that time.\n");
+    arena_deinit(&s.entry_arena);
     return reading_end(&s.r, err);
 }

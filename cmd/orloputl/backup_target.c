@@ -2,6 +2,7 @@
 #include <inttypes.h>
 
 #include "base/encoding/text.h"
+#include "base/json/write.h"
 #include "base/min.h"
 #include "base/tls/issue.h"
 #include "cmd/orloputl/backup.h"
@@ -46,6 +47,20 @@ static err_t write_and_read(struct utl *u, struct backup_target *t, bool is_witn
     return err;
 }
 
+static void print_passed(const struct utl *u)
+{
+    struct buf json = {0};
+
+    if (!utl_wants_json(u)) {
+        printf("%s can be listed, written and read.\n", u->backup.target);
+        return;
+    }
+    json_begin_object(&json, NULL);
+    json_write_text(&json, "result", "usable");
+    json_write_text(&json, "target", u->backup.target);
+    utl_print_json(&json);
+}
+
 err_t utl_backup_test(struct utl *u)
 {
     struct backup_catalog c = {0};
@@ -59,7 +74,7 @@ err_t utl_backup_test(struct utl *u)
     if (err == OK)
         err = write_and_read(u, t, line_has(&u->line, "witness"));
     if (err == OK)
-        printf("%s can be listed, written and read.\n", u->backup.target);
+        print_passed(u);
     backup_catalog_deinit(&c);
     utl_backup_close(t);
     return err;

@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "base/encoding/text.h"
+#include "base/json/write.h"
 #include "base/os/shell.h"
 #include "cmd/orloputl/check_tables.h"
 #include "cmd/orloputl/damaged.h"
@@ -37,7 +38,13 @@ struct check {
     int64_t revision;     /* of the database */
     bool lacks_writes;    /* that its backup has */
     bool is_of_etcd;
+    struct buf findings; /* lines, as pointers into the task's arena */
 };
+
+static void add_finding(struct check *c, const char *text)
+{
+    buf_append(&c->findings, &text, sizeof text);
+}
 
 static bool is_damage(err_t err)
 {
@@ -49,7 +56,8 @@ static err_t found(struct check *c, err_t err)
 {
     if (err == OK || err == ERR_STOPPED)
         return err;
-    printf("%s\n", c->u->task.report[0] != '\0' ? c->u->task.report : err_text(err));
+    add_finding(c,
+                text_printf(&c->u->task.arena, "%s", c->u->task.report[0] != '\0' ? c->u->task.report : err_text(err)));
     c->u->task.report[0] = '\0';
     if (is_damage(err))
         c->damages++;
@@ -258,9 +266,9 @@ static err_t check_member(struct check *c, const char *dir, const struct data_di
     if (action == DIR_REFUSE)
         return refuse_member(c, opened);
     if (s->kind == DIR_UNWRITTEN)
-        printf("%s was never written, and counts as empty\n", dir);
+        add_finding(c, text_printf(&c->u->task.arena, "%s was never written, and counts as empty", dir));
     if (s->kind == DIR_REMOVED)
-        printf("%s does not start: its member %s\n", dir, s->detail);
+        add_finding(c, text_printf(&c->u->task.arena, "%s does not start: its member %s", dir, s->detail));
     err = found(c, check_log(c, wal)) ?: found(c, check_tables(c, dir));
     if (err == OK && c->damages == 0 && c->unread == OK)
         c->lacks_writes = member_backup_warn_if_ahead(
@@ -312,6 +320,38 @@ static err_t refuse_corrupt(struct check *c, const char *path)
     return ERR_CORRUPT;
 }
 
+static void print_as_text(const struct check *c, const char *path, err_t err)
+{
+    const char *const *findings = (const void *)c->findings.data;
+
+    for (size_t i = 0; i < c->findings.len / sizeof *findings; i++)
+        puts(findings[i]);
+    if (err == OK)
+        printf("%s %s\n", path,
+               c->lacks_writes ? "has no corrupt file, but lacks writes that its backup has" : "is intact");
+}
+
+static void print_as_json(const struct check *c, const char *path, err_t err)
+{
+    const char *const *findings = (const void *)c->findings.data;
+    struct buf json = {0};
+
+    json_begin_object(&json, NULL);
+    json_write_text(&json, "result",
+                    c->damages > 0 || is_damage(err) ? "corrupt"
+                    : err != OK                      ? "unverified"
+                    : c->lacks_writes                ? "lacks_writes"
+                                                     : "intact");
+    json_write_text(&json, "path", path);
+    json_begin_array(&json, "findings");
+    for (size_t i = 0; i < c->findings.len / sizeof *findings; i++)
+        json_write_text(&json, NULL, findings[i]);
+    json_end_array(&json);
+    if (err != OK)
+        json_write_text(&json, "error", c->u->task.report);
+    utl_print_json(&json);
+}
+
 err_t utl_check(struct utl *u)
 {
     struct check c = {.u = u};
@@ -320,12 +360,11 @@ err_t utl_check(struct utl *u)
 
     if (err == OK)
         err = data_source_is_directory(&c.source) ? check_dir(&c) : check_snapshot(&c);
-    if (err != OK)
-        return err;
-    if (c.damages > 0)
-        return refuse_corrupt(&c, path);
-    if (c.unread != OK)
-        return utl_fail(u, c.unread, "%s could not be read completely, so it was not verified", path);
-    printf("%s %s\n", path, c.lacks_writes ? "has no corrupt file, but lacks writes that its backup has" : "is intact");
-    return OK;
+    if (err == OK && c.damages > 0)
+        err = refuse_corrupt(&c, path);
+    else if (err == OK && c.unread != OK)
+        err = utl_fail(u, c.unread, "%s could not be read completely, so it was not verified", path);
+    (utl_wants_json(u) ? print_as_json : print_as_text)(&c, path, err);
+    buf_deinit(&c.findings);
+    return err;
 }

@@ -64,7 +64,7 @@ static void add_damage(struct utl *u, const struct salvage *s, Orloputl__Facts *
     }
 }
 
-static void print_facts(struct arena *a, const Orloputl__Facts *f, uint64_t applied_index)
+static void print_facts(const Orloputl__Facts *f, uint64_t applied_index)
 {
     struct buf json = {0};
 
@@ -83,8 +83,7 @@ static void print_facts(struct arena *a, const Orloputl__Facts *f, uint64_t appl
     if (f->is_damaged)
         json_write_bool(&json, "damaged", true);
     json_write_text(&json, "bootstrap", f->bootstrap);
-    json_end_object(&json);
-    puts(arena_take_text(a, &json));
+    utl_print_json(&json);
 }
 
 static err_t describe(struct utl *u, struct damaged *d)
@@ -102,7 +101,7 @@ static err_t describe(struct utl *u, struct damaged *d)
     if (err == OK && u->options.ends_log)
         f.revision = kv_view_revision(b->first->view);
     if (err == OK && u->request == NULL)
-        print_facts(a, &f, b->first->applied_index);
+        print_facts(&f, b->first->applied_index);
     return err == OK && u->request != NULL ? utl_send_facts(u, f) : err;
 }
 

@@ -83,7 +83,7 @@ err_t utl_hashkv(struct utl *u)
 {
     struct snapshot_input file;
     struct data_source source;
-    err_t err = utl_check_format(u) ?: utl_find_source(u, u->options.argument, &source);
+    err_t err = utl_find_source(u, u->options.argument, &source);
 
     if (err != OK)
         return err;

@@ -12,7 +12,8 @@
 /* --- what it can do ------------------------------------------------------------------------------------------------- */
 
 static const struct flag common_flags[] = {
-    {"write-out", 'w', FLAG_TEXT, "simple", "output format: simple, json, fields, table"},
+    {"write-out", 'w', FLAG_TEXT, "simple",
+     "output format: simple, or where the command has them, json, fields or table"},
     {"timeout", 0, FLAG_DURATION, "10s", "how long to wait for a locked data directory; 0s: no limit"},
     {"help", 'h', FLAG_SWITCH, NULL, "show help for a command"},
     {0},
@@ -40,6 +41,7 @@ static const struct flag restore_flags[] = {
 };
 #define BACKUP_TARGET_FLAGS                                                                                            \
     {"target", 0, FLAG_TEXT, NULL, "the server's --backup-target; default: that of this host's `orlopctl init`"},      \
+        {"backup-target", 0, FLAG_TEXT, NULL, "the same as --target"},                                                 \
         {"root", 0, FLAG_TEXT, NULL, "the --root that `orlopctl init` or `join` was given"},                           \
         {"backup-key-file", 0, FLAG_TEXT, NULL, "the keys of an encrypted backup"},                                    \
         {"backup-s3-instance-role", 0, FLAG_SWITCH, NULL, "use the credentials of this EC2 instance's role for S3"}
@@ -51,7 +53,8 @@ static const struct flag backup_list_flags[] = {BACKUP_TARGET_FLAGS, BUCKET_AS_O
 static const struct flag backup_verify_flags[] = {
     BACKUP_TARGET_FLAGS,
     BUCKET_AS_OF_FLAG,
-    {"since", 0, FLAG_TEXT, NULL, "check only base backups and logs from this time on, such as 7d"},
+    {"since", 0, FLAG_TEXT, NULL, "check only the points from this time on, such as 7d"},
+    {"max-age", 0, FLAG_DURATION, NULL, "fail if the newest point is older than this, such as 10m"},
     {"cluster", 0, FLAG_TEXT, NULL, "check only this cluster ID; default: all in the target"},
     {"allow-unencrypted", 0, FLAG_SWITCH, NULL, "with --backup-key-file, also accept objects that are not encrypted"},
     {0},
@@ -169,6 +172,13 @@ static const struct flag migrate_flags[] = {
 #define ABOUT_DIR                                                                                                      \
     "DIR is a stopped member's data directory, a server's /var/lib/orlop, or kept data such as\n"                      \
     "member.before-restore-1. It is not changed, and may be on a read-only mount.\n"
+#define ABOUT_VERIFY_STATUS                                                                                            \
+    "  10  a file is corrupt, or one of a base backup is missing\n"                                                    \
+    "  11  log entries are missing; the message names the --since that passes\n"                                       \
+    "  12  the newest point is older than --max-age or --since\n"                                                      \
+    "  13  the key is missing or wrong\n"                                                                              \
+    "  14  the target cannot be reached or read\n"                                                                     \
+    "  15  the target holds no complete backup\n"
 #define ABOUT_COPY "The newest part of its WAL is copied to $TMPDIR (default: /var/tmp), and replayed there.\n"
 #define ABOUT_ZIP  "A zipped FILE is extracted in $TMPDIR (default: /var/tmp).\n"
 
@@ -199,13 +209,11 @@ static const struct command commands[] = {
      "Prints one line for each time range without a gap. With -w table it adds the history and how that began.\n"},
     {"backup verify",
      "",
-     "check a backup for corrupt or missing files",
+     "check that every point of a backup can be restored",
      {.utl = utl_backup_verify},
      backup_verify_flags,
-     "Reads every base backup and log segment, and compares them with their checksums. It changes nothing and needs "
-     "no\n"
-     "disk space. Exit status 0 means that all are intact, and that the newest state of each history can be "
-     "restored.\n"},
+     "Reads every base backup and log segment that those points need, and compares them with their checksums. It\n"
+     "changes nothing and needs no disk space. The exit status is 0, or else:\n" ABOUT_VERIFY_STATUS},
     {"backup restore",
      "[FILE]",
      "restore a point in time to a data directory or snapshot file",
@@ -341,7 +349,7 @@ static const struct program orloputl = {
     .elsewhere = of_servers,
     .lists_all = true,
     .manual = ".SH EXIT STATUS\n0: success. 1: failure, with a message that gives the reason. 128: invalid arguments.\n"
-              "An interrupted run is terminated by its signal.\n"
+              "backup verify also has 10 to 15. An interrupted run is terminated by its signal.\n"
               ".SH EXAMPLES\n.EX\n"
               "orloputl import /var/lib/etcd \\-\\-data\\-dir /var/lib/orlop/data\n"
               "orloputl snapshot restore backup.db \\-\\-data\\-dir /var/lib/orlop/data\n"
@@ -364,7 +372,9 @@ static err_t nothing_to_do(struct utl *u, const char *what)
     if (err == OK)
         err = stored_member_check(&u->task, opened);
     data_dir_close(opened);
-    if (err == OK)
+    if (err == OK && utl_wants_json(u))
+        utl_print(u, &(struct utl_field){.json = "changed", .exact = "false"}, 1);
+    else if (err == OK)
         printf("Nothing to do: %s\n", what);
     return err;
 }
@@ -441,7 +451,9 @@ static int end(const struct utl *u, err_t err)
         return ORLOPUTL_MISUSED;
     }
     printable_fprintf(stderr, "Error: %s\n", u->task.report[0] != '\0' ? u->task.report : err_text(err));
-    return u->request != NULL && u->failure != ORLOPUTL_OK ? (int)u->failure : ORLOPUTL_FAILED;
+    if (u->request == NULL && u->run != utl_backup_verify) /* no other command documents a status of its own */
+        return ORLOPUTL_FAILED;
+    return (int)(u->failure ?: ORLOPUTL_FAILED);
 }
 
 err_t utl_find_source(struct utl *u, const char *given, struct data_source *out)
@@ -475,11 +487,13 @@ static err_t take_line(struct utl *u)
         return utl_misused(u, "%s takes at most one argument", c->name);
     if (!optional && u->line.arg_count != wanted)
         return utl_misused(u, wanted ? "%s requires %s" : "%s takes no arguments", c->name, c->arguments);
+    if (line_given(&u->line, "target") && line_given(&u->line, "backup-target"))
+        return utl_misused(u, "pass only one of --target and --backup-target");
     u->backup = options_backup_of_line(&u->line);
     u->options = options_of_line(&u->line);
     u->run = c->run.utl;
     u->task.lock_timeout_ms = line_ms(&u->line, "timeout");
-    return OK;
+    return utl_check_format(u);
 }
 
 static err_t run(struct utl *u)

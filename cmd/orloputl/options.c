@@ -62,7 +62,7 @@ Orloputl__Backup options_backup_of_line(const struct line *l)
 
     *m = (Orloputl__Moment){
         .time = text_of(l, "time"), .has_revision = line_given(l, "revision"), .revision = number_of(l, "revision")};
-    return (Orloputl__Backup){.target = text_of(l, "target"),
+    return (Orloputl__Backup){.target = text_of(l, "target") ?: text_of(l, "backup-target"),
                               .key_file = text_of(l, "backup-key-file"),
                               .cluster = text_of(l, "cluster"),
                               .history = text_of(l, "history"),

@@ -20,12 +20,54 @@ static bool is(const struct utl *u, const char *format)
     return strcmp(line_text(&u->line, "write-out"), format) == 0;
 }
 
+/* Any other command prints only text. */
+static const struct {
+    const char *command;
+    bool has_rows; /* so it accepts fields and table, besides json */
+} with_json[] = {
+    {"snapshot status", true},
+    {"hashkv", true},
+    {"backup list", true},
+    {"backup keys", true},
+    {"backup verify", false},
+    {"backup restore", false},
+    {"backup log", false},
+    {"backup dump", false},
+    {"backup test", false},
+    {"check", false},
+    {"describe", false},
+    /* etcdutl ignores the format of these, so its scripts may pass any. */
+    {"snapshot restore", true},
+    {"defrag", true},
+    {"migrate", true},
+};
+
 err_t utl_check_format(struct utl *u)
 {
-    if (is(u, "simple") || is(u, "json") || is(u, "fields") || is(u, "table"))
+    bool has_json = false, has_rows = false;
+
+    for (size_t i = 0; i < ARRAY_LEN(with_json) && !has_json; i++) {
+        has_json = strcmp(with_json[i].command, u->line.command->name) == 0;
+        has_rows = has_json && with_json[i].has_rows;
+    }
+    if (is(u, "simple") || (has_json && is(u, "json")) || (has_rows && (is(u, "fields") || is(u, "table"))))
         return OK;
-    return utl_misused(u, "--write-out %s is not supported: use simple, json, fields or table",
-                       line_text(&u->line, "write-out"));
+    return utl_misused(u, "--write-out %s is not supported: use simple%s", line_text(&u->line, "write-out"),
+                       has_rows   ? ", json, fields or table"
+                       : has_json ? " or json"
+                                  : "");
+}
+
+bool utl_wants_json(const struct utl *u)
+{
+    return is(u, "json");
+}
+
+void utl_print_json(struct buf *json)
+{
+    json_end_object(json);
+    printf("%.*s\n", (int)json->len, (const char *)json->data);
+    buf_deinit(json);
 }
 
 static void print_json(const struct utl_field *f, size_t count)
@@ -39,9 +81,7 @@ static void print_json(const struct utl_field *f, size_t count)
         else
             json_write_raw(&out, f[i].json, f[i].exact);
     }
-    json_end_object(&out);
-    printf("%.*s\n", (int)out.len, (const char *)out.data);
-    buf_deinit(&out);
+    utl_print_json(&out);
 }
 
 static void print_fields(const struct utl_field *f, size_t count)

@@ -10,10 +10,7 @@
 #include "base/utf8.h"
 #include "storage/disk/disk_posix.h"
 
-enum {
-    LOG_GROWTH = 2, /* tables are compressed less than logs */
-    SPACE_CHECK_BYTES = 256 << 10,
-};
+enum { SPACE_CHECK_BYTES = 256 << 10 };
 
 struct reading reading_begin(struct utl *u)
 {
@@ -30,16 +27,6 @@ struct reading reading_begin(struct utl *u)
 bool reading_has_text(struct bytes b, struct bytes text)
 {
     return text.len == 0 || (b.len > 0 && memmem(b.data, b.len, text.data, text.len) != NULL);
-}
-
-/* What the route's logs add to its base backup. */
-static uint64_t replay_bytes(const struct backup_route *route)
-{
-    uint64_t bytes = 0;
-
-    for (size_t i = 0; i < route->count; i++)
-        bytes += LOG_GROWTH * backup_known_bytes(route->logs[i].log.bytes);
-    return bytes;
 }
 
 static err_t restore_in(struct reading *r, struct backup_job *j, const char *dir,
@@ -59,17 +46,16 @@ static err_t restore_in(struct reading *r, struct backup_job *j, const char *dir
     return err;
 }
 
-/* `backup log` may replay a week of logs, but that replays the compactions too, so they need no reserve. */
-err_t reading_restore(struct reading *r, struct backup_job *j, const struct backup_route *then,
+err_t reading_restore(struct reading *r, struct backup_job *j,
                       err_t (*use)(void *ctx, const struct backup_restore *restored), void *ctx)
 {
-    const uint64_t log_bytes = j->observer != NULL ? 0 : replay_bytes(then ?: &j->route);
     struct output_file dir = {0};
     err_t err = output_dir_begin(r->u, utl_scratch_path(r->u), &dir);
 
     if (err == OK) {
         r->free_bytes = r->free_bytes ?: free_space_of(dir.part).bytes;
-        j->reserve_bytes = r->free_bytes == FREE_SPACE_UNKNOWN ? 0 : r->free_bytes / 2 + log_bytes;
+        j->reserve_bytes = r->free_bytes == FREE_SPACE_UNKNOWN ? 0 : r->free_bytes / 2;
+        j->is_scratch = true;
         err = restore_in(r, j, dir.part, use, ctx);
     }
     output_file_deinit(&dir);

@@ -1,7 +1,7 @@
 /* reading -- what `backup dump` and `backup log` share: a scratch copy of a point, and output in lines or in results.
  *
  * Only a replay shows which transactions succeeded. So both restore a base backup into a scratch directory.
- * That may be on the disk of a member, so they leave it half of its free space. */
+ * That may be on the disk of a member, so they measure its free space as they go, and stop at half of what they found. */
 #ifndef ORLOP_CMD_ORLOPUTL_READING_H
 #define ORLOP_CMD_ORLOPUTL_READING_H
 
@@ -17,13 +17,13 @@ struct reading {
     int write_errno;
     uint64_t free_bytes;      /* in the scratch directory, at the start */
     uint64_t unchecked_bytes; /* printed since the last look at the free space */
-    struct arena arena;
+    struct arena arena;       /* lasts as long as one pair or change */
 };
 
 struct reading reading_begin(struct utl *u);
 err_t reading_end(struct reading *r, err_t err);
-/* As backup_job_restore(). `then` is a route that `use` will go on along, or NULL. */
-err_t reading_restore(struct reading *r, struct backup_job *j, const struct backup_route *then,
+/* As backup_job_restore(). It needs only r->u. */
+err_t reading_restore(struct reading *r, struct backup_job *j,
                       err_t (*use)(void *ctx, const struct backup_restore *restored), void *ctx);
 
 bool reading_has_text(struct bytes b, struct bytes text);

@@ -4,6 +4,7 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "base/json/write.h"
 #include "base/os/shell.h"
 #include "base/revision_raise.h"
 #include "cmd/orloputl/new_cluster.h"
@@ -37,6 +38,38 @@ static bool allows_format_2(const struct utl *u, const struct bootstrap *b)
     return format_is(u, "2") || (format_is(u, "auto") && b->member_count == 1);
 }
 
+struct restored {
+    const char *data_dir;
+    const struct bootstrap *cluster;
+    int64_t revision, new_revision;
+    uint64_t dropped_keys;
+};
+
+static void print_as_text(struct utl *u, const struct restored *r, const struct restore_flags *flags)
+{
+    printf("Restored %s to %s: member %s (%" PRIx64 ") of cluster %" PRIx64 ", revision %" PRId64 "\n",
+           u->options.argument, r->data_dir, u->options.name, r->cluster->member_id, r->cluster->cluster_id,
+           r->new_revision);
+    restore_flags_print(flags, r->dropped_keys);
+    printf(
+        "Only orlop can start on this directory. For etcd, run: orloputl export --directory --data-dir %s ETCD-DIR\n",
+        shell_word(&u->task.arena, r->data_dir));
+}
+
+static void print_as_json(const struct restored *r)
+{
+    struct buf json = {0};
+
+    json_begin_object(&json, NULL);
+    json_write_text(&json, "dataDir", r->data_dir);
+    json_write_int(&json, "revision", r->revision);
+    json_write_int(&json, "newRevision", r->new_revision);
+    json_write_hex(&json, "cluster", r->cluster->cluster_id);
+    json_write_hex(&json, "member", r->cluster->member_id);
+    json_write_uint(&json, "droppedKeys", r->dropped_keys);
+    utl_print_json(&json);
+}
+
 static err_t restore(struct utl *u, const struct snapshot_input *file, const struct bootstrap *b,
                      const struct restore_flags *flags, const char *data_dir)
 {
@@ -67,15 +100,14 @@ static err_t restore(struct utl *u, const struct snapshot_input *file, const str
     if (err == OK)
         err = new_member_commit(&u->task, &m);
     new_member_deinit(&m);
-    if (err == OK)
-        printf("Restored %s to %s: member %s (%" PRIx64 ") of cluster %" PRIx64 ", revision %" PRId64 "\n",
-               u->options.argument, data_dir, u->options.name, b->member_id, b->cluster_id, s.revision + s.bump);
-    if (err == OK)
-        restore_flags_print(flags, s.dropped_keys);
-    if (err == OK)
-        printf("Only orlop can start on this directory. For etcd, run: orloputl export --directory --data-dir %s "
-               "ETCD-DIR\n",
-               shell_word(&u->task.arena, data_dir));
+    if (err == OK) {
+        const struct restored r = {data_dir, b, s.revision, s.revision + s.bump, s.dropped_keys};
+
+        if (utl_wants_json(u))
+            print_as_json(&r);
+        else
+            print_as_text(u, &r, flags);
+    }
     if (err == OK && s.has_corrupt_alarm)
         fputs(NEW_MEMBER_CORRUPT_WARNING, stderr);
     return err;

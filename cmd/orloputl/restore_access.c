@@ -1,6 +1,7 @@
 #include "cmd/orloputl/restore_access.h"
 
 #include "base/encoding/text.h"
+#include "cmd/orloputl/reading.h"
 #include "cmd/orloputl/snapshot_input.h"
 #include "server/apply/ids.h"
 #include "server/apply/member_json.h"
@@ -46,28 +47,24 @@ struct preview {
     struct access_choice *choice;
 };
 
-static err_t choose_for_view(void *ctx, struct kv_view *view)
+static err_t choose_for_point(void *ctx, const struct backup_restore *restored)
 {
     const struct preview *p = ctx;
-    const err_t err = access_choose(&p->u->task, p->choice, view);
+    const err_t err = access_choose(&p->u->task, p->choice, restored->view);
 
     if (err == ERR_EXISTS)
         p->u->failure = ORLOPUTL_NEEDS_USERS;
     return err;
 }
 
-static err_t preview(struct utl *u, struct backup_job *j, void *ctx)
+static err_t preview(struct utl *u, struct backup_job *j, void *)
 {
-    struct output_file dir = {0};
-    err_t err = restore_access_read_users(u, &j->choice) ?: output_dir_begin(u, utl_scratch_path(u), &dir);
-    const char *scratch = err == OK ? text_printf(&u->task.arena, "%s/point", dir.part) : NULL;
+    const err_t err = restore_access_read_users(u, &j->choice);
 
-    (void)ctx;
     restore_access_from_backup(u, j);
-    if (err == OK && j->newer != BACKUP_NEWER_NOTHING)
-        err = backup_job_visit(&u->task, j, scratch, choose_for_view, &(struct preview){u, &j->choice});
-    output_file_deinit(&dir);
-    return err;
+    if (err != OK || j->newer == BACKUP_NEWER_NOTHING)
+        return err;
+    return reading_restore(&(struct reading){.u = u}, j, choose_for_point, &(struct preview){u, &j->choice});
 }
 
 err_t restore_access_preview(struct utl *u)

@@ -179,11 +179,9 @@ err_t utl_status(struct utl *u)
     };
     struct snapshot_input file;
     struct utl_file_status s;
-    err_t err = utl_check_format(u);
+    err_t err =
+        snapshot_input_open(u, u->options.argument, &file) ?: utl_read_status(u, file.disk, file.path, NULL, &s);
 
-    if (err != OK)
-        return err;
-    err = snapshot_input_open(u, u->options.argument, &file) ?: utl_read_status(u, file.disk, file.path, NULL, &s);
     if (err == OK && snapshot_input_has_hash(&file))
         err = snapshot_input_check_hash(u, file.disk, file.path);
     snapshot_input_close(&file);

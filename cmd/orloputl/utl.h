@@ -34,7 +34,7 @@ struct utl {
     bool misused;                     /* it was the command line that was wrong */
     const Orloputl__Request *request; /* NULL: a person has run a command */
     FILE *results;                    /* of the request */
-    enum orloputl_code failure;       /* for the request; ORLOPUTL_OK: no particular kind */
+    enum orloputl_code failure;       /* the exit status of an error; ORLOPUTL_OK: no particular kind */
     Orloputl__Backup backup;          /* of the request, or else of the flags */
     struct options options;           /* likewise */
     struct task task;
@@ -66,11 +66,12 @@ struct utl_field {
     char exact[96];                   /* fields and JSON */
     bool text;                        /* quoted in JSON: nothing in it needs an escape */
 };
-/* One row of results. ERR_CONFIG: no such format, nothing was printed. */
-MUST_CHECK err_t utl_check_format(struct utl *u);
+MUST_CHECK err_t utl_check_format(struct utl *u); /* refuses one that the command does not print */
 bool utl_is_for_people(const struct utl *u);
-void utl_print(const struct utl *u, const struct utl_field *fields, size_t count);
-void utl_number(struct utl_field *f, int64_t n); /* shown and exact */
+bool utl_wants_json(const struct utl *u);
+void utl_print_json(struct buf *json); /* ends its object, prints it as a line, and releases it */
+void utl_print(const struct utl *u, const struct utl_field *fields, size_t count); /* one row of results */
+void utl_number(struct utl_field *f, int64_t n);                                   /* shown and exact */
 
 /* False unless the data directory is that of a managed member. Exports its S3 variables. */
 struct backup_place;

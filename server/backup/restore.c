@@ -5,9 +5,11 @@
 #include <stdio.h>
 
 #include "base/mem.h"
+#include "base/min.h"
 #include "server/apply/request.h"
 #include "server/backup/fetch.h"
 #include "server/backup/replay.h"
+#include "server/backup/room.h"
 
 enum {
     HASH_BYTES = 4 << 20,
@@ -147,6 +149,7 @@ struct replay {
     int64_t revision;
     int64_t bumped_from; /* the revision before the last run of bumps */
     uint64_t bump_index; /* of the last bump */
+    int64_t first_bytes; /* of the history, at the start */
     bool dated;          /* the time of the goal's revision is known */
 };
 
@@ -224,6 +227,14 @@ static err_t replay_observed(struct replay *p, const struct raft_log_entry *e)
     return err;
 }
 
+/* Any replay lets its history grow to twice the data, and by one more segment. */
+static bool view_keeps_too_much(const struct replay *p, const struct kv_store_status *s)
+{
+    const uint64_t data_bytes = max_u64((uint64_t)p->first_bytes, (uint64_t)s->db_bytes_in_use);
+
+    return p->restore->view != NULL && (uint64_t)s->db_bytes > 2 * data_bytes + BACKUP_SEGMENT_BYTES;
+}
+
 /* The log can be far larger than the data, and would fill the disk. Less is left for the server to remove. */
 static err_t remove_compacted(struct replay *p)
 {
@@ -239,6 +250,8 @@ static err_t remove_compacted(struct replay *p)
         kv_store_status(p->restore->store, &status);
         done |= status.removal_waits; /* for the view that backup_restore_later() keeps */
     }
+    if (status.removal_waits && view_keeps_too_much(p, &status))
+        return ERR_BUSY;
     return err != OK || tables->ops->tidy == NULL
                ? err
                : tables->ops->tidy(tables,
@@ -336,7 +349,7 @@ static err_t replay_logs(struct backup_restore *r, struct replay *p)
     for (size_t i = 0; err == OK && i < r->route->count && p->applied < p->last; i++) {
         err = replay_log(p, &r->route->logs[i]);
         if (err == OK)
-            err = remove_compacted(p);
+            err = remove_compacted(p) ?: backup_room_check(r, i + 1 < r->route->count);
         if (err == OK)
             err = advance(r, backup_known_bytes(r->route->logs[i].log.bytes));
     }
@@ -363,6 +376,7 @@ static err_t replay(struct backup_restore *r)
         (struct replay){.restore = r, .applied = status.applied_index, .last = UINT64_MAX, .revision = status.revision};
     p->log = (struct backup_replay){r->store, r->route->copy.cluster, r->run_bytes_max, r->report,
                                     .report_size = sizeof r->report};
+    p->first_bytes = status.db_bytes;
     r->unix_ms = r->route->copy.unix_ms;
     p->dated = r->goal.revision == status.revision;
     if (backup_goal_is_time(&r->goal)) {

@@ -26,7 +26,7 @@ struct backup_restore {
     const struct backup_route *route; /* without a base backup, its logs continue the database in `place` */
     struct backup_goal goal;          /* a time needs its `point` */
     const struct kv_place *place;     /* an empty one: the tables come to be in its `kv` */
-    uint64_t reserve_bytes;           /* of its disk, to be left free */
+    uint64_t reserve_bytes;           /* of its disk, to be left free; ERR_NO_SPACE once it is not (room.h) */
     size_t cache_bytes;               /* for the replay: kv_store_options.heads_bytes_max */
     size_t run_bytes_max;             /* likewise, as in struct applier_options */
     /* Often, in bytes of the route; not OK: stop with that. May be NULL. */
@@ -47,7 +47,7 @@ struct backup_restore {
  * have that revision. ERR_CORRUPT also if entries are missing. */
 MUST_CHECK err_t backup_restore(struct backup_restore *r);
 /* Replays on to a later goal, along a route from the same base backup. r->view stays as it is, and the caller releases
- * `*out`. ERR_NOT_FOUND also if the goal is not later. */
+ * `*out`. ERR_NOT_FOUND also if the goal is not later. ERR_BUSY: r->view would keep too much compacted history. */
 err_t backup_restore_later(const struct backup_restore *r, const struct backup_route *route, struct backup_goal goal,
                            struct kv_view **out);
 void backup_restore_close(struct backup_restore *r); /* the files stay */

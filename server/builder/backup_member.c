@@ -44,6 +44,7 @@ int64_t backup_job_bump(const struct backup_job *j)
 
 struct tables { /* of a restore that is under way */
     struct task *task;
+    const struct backup_job *job;
     struct kv_place place;
 };
 
@@ -51,14 +52,12 @@ static err_t open_tables(void *ctx, const char *name, bool read_only, char *repo
                          struct kv_backend **out)
 {
     const struct tables *t = ctx;
-    char path[PATH_MAX];
-    err_t err;
+    struct rocksdb_backend_options o = task_tables_options(
+        t->task, t->place.disk, text_printf(&t->task->arena, "%s/%s", t->place.dir, name), read_only);
 
-    snprintf(path, sizeof path, "%s/%s", t->place.dir, name);
-    err = task_tables_open(t->task, t->place.disk, path, read_only, out);
-    if (err != OK)
-        snprintf(report, size, "%s", t->task->report);
-    return err;
+    o.reserve_bytes = t->job->reserve_bytes;
+    o.close_as_is = t->job->is_scratch;
+    return rocksdb_backend_open(&o, report, size, out);
 }
 
 static err_t progress(void *ctx, uint64_t done, uint64_t total)
@@ -79,7 +78,7 @@ static void note_unlisted_voter(struct backup_job *j, const struct cluster_info 
 err_t backup_job_restore(struct task *task, struct backup_job *j, struct disk *disk, const char *dir,
                          err_t (*use)(void *ctx, const struct backup_restore *r), void *ctx)
 {
-    struct tables tables = {task, {.disk = disk, .dir = dir, .open = open_tables, .ctx = &tables}};
+    struct tables tables = {task, j, {.disk = disk, .dir = dir, .open = open_tables, .ctx = &tables}};
     struct backup_restore r = {.target = j->target,
                                .route = &j->route,
                                .goal = j->goal,
@@ -114,18 +113,6 @@ err_t backup_job_restore(struct task *task, struct backup_job *j, struct disk *d
     return err;
 }
 
-struct visit {
-    err_t (*use)(void *ctx, struct kv_view *view);
-    void *ctx;
-};
-
-static err_t visit_view(void *ctx, const struct backup_restore *r)
-{
-    const struct visit *v = ctx;
-
-    return v->use == NULL ? OK : v->use(v->ctx, r->view);
-}
-
 /* A disk tells the free space of its root, so that is the directory above `scratch`. */
 static err_t restore_in_scratch(struct task *task, struct backup_job *j, const char *scratch,
                                 err_t (*use)(void *ctx, const struct backup_restore *r), void *ctx)
@@ -142,12 +129,6 @@ static err_t restore_in_scratch(struct task *task, struct backup_job *j, const c
     disk_destroy(place.disk);
     return err != OK || removed == OK ? err
                                       : task_fail(task, removed, "cannot remove %s: %s", scratch, err_text(removed));
-}
-
-err_t backup_job_visit(struct task *task, struct backup_job *j, const char *scratch,
-                       err_t (*use)(void *ctx, struct kv_view *view), void *ctx)
-{
-    return restore_in_scratch(task, j, scratch, visit_view, &(struct visit){use, ctx});
 }
 
 struct snapshot_file {

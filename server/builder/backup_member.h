@@ -32,7 +32,8 @@ struct backup_job {
     const struct backup_catalog *newer_in;  /* with that: the part of the backup to search; NULL: all */
     const struct config *listed;            /* NULL, or the flags to compare the old voters with */
     const struct backup_observer *observer; /* may be NULL */
-    uint64_t reserve_bytes;                 /* ERR_NO_SPACE, at once, unless the base backup leaves that much free */
+    uint64_t reserve_bytes;                 /* as in struct backup_restore */
+    bool is_scratch;                        /* the database is removed afterwards, so its close writes nothing */
 
     /* out */
     char unlisted_voter[256];           /* its name and peer URL: see backup_owner_unlisted_voter(); "": none */
@@ -51,10 +52,7 @@ int64_t backup_job_bump(const struct backup_job *j);
 /* Restores the point into `dir`, calls `use`, and closes the database. */
 MUST_CHECK err_t backup_job_restore(struct task *task, struct backup_job *j, struct disk *disk, const char *dir,
                                     err_t (*use)(void *ctx, const struct backup_restore *r), void *ctx);
-/* Restores the point into the new or empty directory `scratch`, calls `use` unless that is NULL, and removes the directory. */
-MUST_CHECK err_t backup_job_visit(struct task *task, struct backup_job *j, const char *scratch,
-                                  err_t (*use)(void *ctx, struct kv_view *view), void *ctx);
-/* The same, to write a snapshot file at `path`. */
+/* Writes a snapshot file at `path`. The new or empty directory `scratch` holds the database meanwhile, and is removed. */
 MUST_CHECK err_t backup_job_write_file(struct task *task, struct backup_job *j, const char *scratch, const char *path);
 /* Fills `m`, which is then ready for new_member_commit(). `config` gives the name, the members and the token. */
 MUST_CHECK err_t backup_job_fill_member(struct task *task, struct backup_job *j, const struct config *config,

@@ -176,6 +176,7 @@ struct rocksdb_backend_options {
     size_t write_buffer_bytes; /* per table */
     size_t file_bytes;         /* about, of a table file; 0: 64 MiB */
     uint64_t page_cache_bytes; /* up to so much of the tables is read ahead: read_ahead.h */
+    uint64_t reserve_bytes;    /* of the disk, which compactions leave free */
     struct logger *logger;
     bool create;    /* false: must exist */
     bool read_only; /* nothing in the directory changes; writes fail */

@@ -724,6 +724,7 @@ static err_t open_directory(struct rocksdb_backend *b, const struct rocksdb_back
     }
     b->large = kv_blocks_hold_indexes(&b->blocks, bytes);
     b->has_files = bytes > 0; /* so it is not created anew; see denies_seen_files() */
+    b->reserve_bytes = from->reserve_bytes;
     kv_rocksdb_pause_before_open(b, bytes);
     if (headless || error == ENOENT) {
         snprintf(report, report_size, "%s/CURRENT: %s", b->dir.own.name, strerror(ENOENT));

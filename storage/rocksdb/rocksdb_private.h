@@ -48,6 +48,7 @@ struct kv_garbage { /* the state at the end of a removal */
 struct rocksdb_backend {
     struct kv_backend base;
     struct kv_dir dir;
+    uint64_t reserve_bytes;     /* as in the options */
     _Atomic bool has_lost_path; /* see kv_rocksdb_check_path() */
     rocksdb_t *db;
     rocksdb_column_family_handle_t *families[FAMILY_COUNT];

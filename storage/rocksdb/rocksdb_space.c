@@ -70,7 +70,8 @@ struct kv_space_needs kv_rocksdb_space_needs(struct kv_backend *base)
 
 static uint64_t room_bytes(struct rocksdb_backend *b)
 {
-    return sub_or_zero(free_space_of_fd(b->dir.own.fd).bytes, kv_rocksdb_unflushed_bytes(b) + SPARE_BYTES);
+    return sub_or_zero(free_space_of_fd(b->dir.own.fd).bytes,
+                       kv_rocksdb_unflushed_bytes(b) + SPARE_BYTES + b->reserve_bytes);
 }
 
 bool kv_rocksdb_has_room(struct rocksdb_backend *b, uint64_t bytes)
@@ -83,7 +84,7 @@ bool kv_rocksdb_has_room(struct rocksdb_backend *b, uint64_t bytes)
 /* The size of each column family is not known yet, and a compaction that is due starts at once. */
 void kv_rocksdb_pause_before_open(struct rocksdb_backend *b, uint64_t stored_bytes)
 {
-    const uint64_t needed = min_u64(stored_bytes, KV_COMPACTION_BYTES_MAX) + SPARE_BYTES;
+    const uint64_t needed = min_u64(stored_bytes, KV_COMPACTION_BYTES_MAX) + SPARE_BYTES + b->reserve_bytes;
     const bool lacks_room = free_space_of_fd(b->dir.own.fd).bytes < needed;
 
     for (size_t i = 0; i < ARRAY_LEN(automatic); i++)

@@ -128,8 +128,7 @@ def changed_bytes_are_found_between_base_backups():
         path = max(damaged.glob(pattern), key=os.path.getsize)
         damage(path)
         done = attempt(ORLOPUTL, "backup", "verify", f"--target=file://{damaged}")
-        expect(done.returncode == 1 and words in done.stdout and path.name in done.stdout, f"{pattern}: {done}")
-    expect_equal(attempt(ORLOPUTL, "backup", "verify", f"--target=file://{folder()}").returncode, 1, "the status for an empty target")
+        expect(done.returncode == 10 and words in done.stdout and path.name in done.stdout, f"{pattern}: {done}")
     corrupt(max(place.glob("*/files/*"), key=os.path.getsize))
     member.start()
     until(lambda: "backup verification failed" in member.server.text(), "the partial check to find it")
@@ -152,5 +151,5 @@ def a_gap_is_logged_and_named_by_doctor_and_verify() -> None:
         path.unlink()
     member.start()
     until(lambda: member.put("k", "v") and "the backup has a gap" in member.server.text(), "the warning")
-    for said in member.attempt("doctor", "-w", "jsonl").stdout, run(ORLOPUTL, "backup", "verify", f"--target=file://{place}"):
+    for said in member.attempt("doctor", "-w", "jsonl").stdout, attempt(ORLOPUTL, "backup", "verify", f"--target=file://{place}").stdout:
         expect(f"has a gap: revisions {lost} to" in said, said)

@@ -55,7 +55,8 @@ def files_and_notes_are_uploaded_again_only_before_they_expire():
         if bucket.objects[name][1] < clock.now() - 7 * DAY:
             del bucket.objects[name]
     verify = ORLOPUTL, "backup", "verify", f"--target={bucket.target}"
-    expect_equal([attempt(*verify, f"--since={since}", env=bucket.env | clock.env).returncode for since in ("9d", "7d")], [1, 0],
+    renewed = f"@{max(int(name.split('-')[-1], 16) for name in bucket.names('/copy-'))}"
+    expect_equal([attempt(*verify, f"--since={since}", env=bucket.env | clock.env).returncode for since in ("9d", renewed)], [10, 0],
                  "the status of verify with and without the expired files")
     bucket.expire(7 * DAY)
     for note in "token", "members", "origin", "source":

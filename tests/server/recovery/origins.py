@@ -50,6 +50,9 @@ def every_command_begins_at_the_origin_of_a_history_without_a_base_backup() -> N
     expect("cannot be restored" not in listed.stderr, str(listed))
     expect_equal(max(row["toRevision"] for row in backup_ranges(site.target)), third, "the end of the backup")
     expect_equal(site.log(), ["first", "second", "third"], "the changes")
+    newest = max(backup_ranges(site.target), key=lambda row: row["toRevision"])
+    expect("intact: 1 base backup" in run(ORLOPUTL, "backup", "verify", f"--target={site.target}", f"--since={newest['to']}"),
+           "verify does not read the base backup of the source")
     for revision in site.first, second:
         restored = run(ORLOPUTL, "backup", "restore", f"--target={site.target}", f"--revision={revision}", f"{folder()}/db")
         expect(f"revision {revision}," in restored, restored)
