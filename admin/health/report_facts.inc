@@ -16,6 +16,7 @@ NUMBER(compact_revision)
 NUMBER(installation)               /* enum installation_kind */
 TEXT(chart_namespace, NAME)
 TEXT(data_dir, PATH)               /* absolute */
+TEXT(dashboard_url, ERROR)         /* the metrics URL at which it listens for the dashboard */
 NUMBER(has_proofs)                 /* 1, but unknown for etcd; 0: set by a reader that got no response. Proofs need 1 */
 /* Space. */
 NUMBER(db_bytes)

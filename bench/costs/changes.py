@@ -11,6 +11,7 @@ import urllib.request
 from collections.abc import Iterator
 from typing import Any
 
+from costs.past import await_backup
 from costs.undo import measure
 from lib.report import table
 from lib.servers import BUILD, scratch
@@ -86,7 +87,8 @@ def changes(minutes: float, rounds: int) -> list[str]:
         host = Host("a", build=BUILD, root=f"{folder}/a").set_up("init").start()
         ctl = [f"{BUILD}/orlopctl", f"--root={host.root}", "--command-timeout=1m"]
         fill(ctl, folder, int(minutes * 60 * WRITES_PER_SECOND))
-        view(ctl)  # waits for the backup
+        revision = json.loads(subprocess.check_output([*ctl, "get", "/", "-w=json"]))["header"]["revision"]
+        await_backup(f"file://{host.root}/var/lib/orlop/backup", revision)
         runs = [[*view(ctl), measure(f"{BUILD}/orloputl", "backup", "log", f"--root={host.root}")[0]] for _ in range(rounds)]
     read, listed, total, log = map(statistics.median, zip(*runs, strict=True))
     return table([f"{minutes:g} minutes of writes, {total:g} of them listed", "seconds", "times `backup log`"],

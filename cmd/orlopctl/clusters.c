@@ -16,12 +16,14 @@
 #include "cmd/orlopctl/commands.h"
 #include "cmd/orlopctl/host/local.h"
 #include "cmd/orlopctl/output.h"
+#include "cmd/orlopctl/piped_tls_files.h"
 #include "cmd/orlopctl/print/print.h"
+#include "cmd/orlopctl/probe.h"
 
 enum { CLUSTERS_MAX = 1000 };
 
-/* The settings of a cluster. The first ones select the endpoints; the last ones are timeouts, which the environment
- * may also set. */
+/* The settings of a cluster. The first ones select the endpoints. The timeouts may also come from the environment.
+ * The last two set no flags, because --backup-target makes a command read the backup in place of the cluster. */
 static const char *const settings[] = {
     "endpoints",
     "discovery-srv",
@@ -34,8 +36,11 @@ static const char *const settings[] = {
     "insecure-skip-tls-verify",
     "dial-timeout",
     "command-timeout",
+    "backup-target",
+    "backup-key-file",
 };
 enum { SETTINGS = ARRAY_LEN(settings), WHO = 5, FILES_BEGIN = 2, FILES_END = 5, USER = 6, PATIENCE = 9 };
+enum { BACKUP_TARGET = 11, BACKUP_KEY_FILE };
 
 struct cluster {
     const char *name;
@@ -268,7 +273,7 @@ static void take(struct ctl *c, const struct clusters *s, const struct cluster *
     if (!has_address && cluster->values[0] == NULL && cluster->values[1] == NULL)
         ctl_fail(CTL_BAD_ARGUMENTS, "%s: cluster \"%s\" has neither endpoints nor discovery-srv; add one of them",
                  s->path, cluster->name);
-    for (size_t i = 0; i < SETTINGS; i++) {
+    for (size_t i = 0; i < BACKUP_TARGET; i++) {
         const char *why;
 
         if (line_typed(&c->line, settings[i]) || (i >= PATIENCE && cluster->values[i] == NULL))
@@ -310,9 +315,26 @@ static void take_host(struct ctl *c)
                                                      : LOCAL_ALL_MEMBERS);
 }
 
+/* A snapshot is of one member, and a saved cluster lists them all. */
+static void take_first_that_responds(struct ctl *c)
+{
+    struct probe p = {0};
+
+    piped_tls_files_keep(c);
+    for (const char **endpoint = ctl_endpoints(c); *endpoint != NULL && p.status == NULL; endpoint++) {
+        p = (struct probe){.endpoint = *endpoint};
+        probe_status(c, &p, 1);
+    }
+    if (p.status == NULL)
+        ctl_fail(CTL_BAD_CONNECTION, "no member of cluster %s responds; %s: %s", c->saved.name, p.endpoint, p.why);
+    line_set(&c->line, "endpoints", p.endpoint);
+    fprintf(stderr, "Saving the data of %s. --endpoints selects another member.\n", p.endpoint);
+}
+
 void clusters_apply(struct ctl *c)
 {
     const char *name = line_text(&c->line, "cluster-name"), *variable = getenv("ORLOPCTL_CLUSTER");
+    const bool has_address = clusters_has_address(&c->line);
     struct clusters *s;
     const struct cluster *cluster;
 
@@ -344,6 +366,10 @@ void clusters_apply(struct ctl *c)
     if (cluster == NULL)
         ctl_fail(CTL_BAD_ARGUMENTS, "unknown cluster \"%s\"; `orlopctl cluster list` shows the saved clusters", name);
     take(c, s, cluster);
+    c->saved = (struct ctl_saved){name, cluster->values[BACKUP_TARGET], cluster->values[BACKUP_KEY_FILE]};
+    if (c->line.command->run.ctl == ctl_snapshot_save && !has_address && ctl_endpoints(c)[0] != NULL &&
+        ctl_endpoints(c)[1] != NULL)
+        take_first_that_responds(c);
 }
 
 void clusters_names(struct ctl *c, const char *begun, void (*each)(const char *begun, const char *name))
@@ -380,9 +406,10 @@ static void read_settings(struct ctl *c, struct cluster *cluster)
 {
     for (size_t i = 0; i < SETTINGS; i++) {
         const char *value = line_typed(&c->line, settings[i]) ? line_text(&c->line, settings[i]) : NULL;
-        char *whole = value != NULL && i >= FILES_BEGIN && i < FILES_END ? realpath(value, NULL) : NULL;
+        const bool is_file = value != NULL && ((i >= FILES_BEGIN && i < FILES_END) || i == BACKUP_KEY_FILE);
+        char *whole = is_file ? realpath(value, NULL) : NULL;
 
-        if (value != NULL && i >= FILES_BEGIN && i < FILES_END && whole == NULL)
+        if (is_file && whole == NULL)
             ctl_fail(CTL_BAD_ARGUMENTS, "cannot read %s: %s", value, strerror(errno));
         if (value != NULL && strpbrk(value, "\r\n") != NULL)
             ctl_fail(CTL_BAD_ARGUMENTS, "--%s must be one line", settings[i]);
@@ -393,6 +420,16 @@ static void read_settings(struct ctl *c, struct cluster *cluster)
         cluster->values[i] = whole == NULL ? value : ctl_text(c, "%s", whole);
         free(whole);
     }
+}
+
+static void check_backup_flags(const struct line *l)
+{
+    const char *target = line_text(l, "backup-target");
+
+    if (line_given(l, "backup-key-file") && !line_given(l, "backup-target"))
+        ctl_fail(CTL_BAD_ARGUMENTS, "--backup-key-file requires --backup-target");
+    if (line_given(l, "backup-target") && text_after(target, "file:///") == NULL && text_after(target, "s3://") == NULL)
+        ctl_fail(CTL_BAD_ARGUMENTS, "--backup-target must be file:///DIR or s3://BUCKET/PREFIX, not \"%s\"", target);
 }
 
 void ctl_cluster_add(struct ctl *c)
@@ -410,6 +447,7 @@ void ctl_cluster_add(struct ctl *c)
     if (!clusters_has_address(&c->line))
         ctl_fail(CTL_BAD_ARGUMENTS,
                  "cluster add requires --endpoints or --discovery-srv; for TLS add --cacert, --cert and --key");
+    check_backup_flags(&c->line);
     s->all[s->count] = (struct cluster){.name = name};
     read_settings(c, &s->all[s->count++]);
     write_clusters(c, s);
@@ -452,8 +490,6 @@ void ctl_cluster_list(struct ctl *c)
 
     if (c->line.arg_count > 0)
         ctl_fail(CTL_BAD_ARGUMENTS, "cluster list takes no arguments");
-    if (c->format != CTL_SIMPLE && c->format != CTL_JSON && c->format != CTL_JSONL)
-        print_refuse(c);
     for (size_t i = 0; i < s->count; i++) {
         const struct cluster *one = &s->all[i];
         bool is_current = strcmp(one->name, s->current) == 0;

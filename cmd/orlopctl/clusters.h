@@ -7,6 +7,7 @@
  *   [prod]
  *   endpoints = https://10.0.0.1:2379
  *   cert = /home/me/prod.crt
+ *   backup-target = s3://bucket/prod
  *
  * Values may be in quotes, and a comment starts at a # or ; after a blank.
  *

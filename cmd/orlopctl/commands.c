@@ -350,6 +350,11 @@ static const struct flag settings_flags[] = {
     TEXT("k3s-token-file", NULL, "the file with k3s's server token, after `k3s token rotate`"),
     END,
 };
+static const struct flag cluster_add_flags[] = {
+    TEXT("backup-target", NULL, "the cluster's backup, for what its own history no longer has"),
+    TEXT("backup-key-file", NULL, "the keys of that backup, if it is encrypted"),
+    END,
+};
 static const struct flag dashboard_flags[] = {INT("port", "2382", "the port on 127.0.0.1; 0: any free one"), END};
 
 static const struct flag k3s_prepare_flags[] = {
@@ -377,8 +382,8 @@ static const struct flag adopt_flags[] = {
     "(default: /var/tmp). See docs/operate/old-data.md.\n"
 
 #define ABOUT_BACKUP                                                                                                   \
-    "On a server of `init`, a moment that has been compacted is read from the backup.\n"                               \
-    "Elsewhere, pass --backup-target. The other backup flags of `restore`, such as\n"                                  \
+    "A compacted moment is read from the backup of `init` or `cluster add`.\n"                                         \
+    "Otherwise, pass --backup-target. The other backup flags of `restore`, such as\n"                                  \
     "--backup-key-file and --backup-history, work here too.\n"
 
 static const struct command commands[] = {
@@ -531,7 +536,11 @@ static const struct command commands[] = {
     WITH("recovery-file", "[FILE]", "write the file that `init --recover` needs", ctl_recovery_file, NULL,
          "FILE defaults to /etc/orlop/recovery.txt. It has the CA keys, the backup's keys and credentials, and k3s's "
          "token.\n"),
-    COMMAND("dashboard", "", "open this member's dashboard, with its keys and clients", ctl_dashboard, dashboard_flags),
+    WITH("dashboard", "", "open a member's dashboard, with its keys, clients and changes", ctl_dashboard,
+         dashboard_flags,
+         "On a server of `init`, it shows that member. Elsewhere, or with -c NAME, it shows a saved cluster, which "
+         "needs\n"
+         "a --backup-target in `cluster add`, and a member with --enable-dashboard.\n"),
     COMMAND("k3s-prepare", "", "give k3s the current endpoints; k3s.service runs this", ctl_k3s_prepare,
             k3s_prepare_flags),
 
@@ -595,7 +604,7 @@ static const struct command commands[] = {
         "removes. A member that has left has no name until it starts, so --back then takes any unknown name for\n"
         "it.\n"),
     GROUP("cluster", "save endpoints and certificates under a name"),
-    WITH("cluster add", "NAME", "save a cluster's connection settings", ctl_cluster_add, NULL,
+    WITH("cluster add", "NAME", "save a cluster's connection settings", ctl_cluster_add, cluster_add_flags,
          "  orlopctl cluster add prod --endpoints https://10.0.0.1:2379 --cacert ca.crt --cert me.crt --key me.key\n"
          "  orlopctl -c prod get a\n"
          "Passwords are not saved. ORLOPCTL_CLUSTER also selects a saved cluster.\n"

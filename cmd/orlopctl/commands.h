@@ -53,8 +53,8 @@ struct ctl_time {
     const char *error;   /* why the revision is 0 */
 };
 #define CTL_BACKUP_ADVICE                                                                                              \
-    "a backup: diff, get, ls, du, dump and restore take --backup-target, and find it by themselves as root on a "      \
-    "server of `orlopctl init`"
+    "a backup: diff, get, ls, du, dump and restore take --backup-target, and find it by themselves if `orlopctl "      \
+    "cluster add` has saved it, or as root on a server of `orlopctl init`"
 struct ctl_time ctl_time_of(struct ctl *c, const char *moment); /* ends the program if the revision is not known */
 struct ctl_time ctl_time_if_recorded(struct ctl *c, const char *moment); /* revision 0: the members have no record */
 int64_t ctl_revision_since(struct ctl *c, const char *moment);           /* the first one after it */

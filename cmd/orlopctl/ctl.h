@@ -32,6 +32,10 @@ enum ctl_exit {
 
 enum ctl_format { CTL_SIMPLE, CTL_FIELDS, CTL_JSON, CTL_PROTOBUF, CTL_TABLE, CTL_JSONL, CTL_OBJECT };
 
+struct ctl_saved { /* of the saved cluster that a command uses (clusters.h); each may be NULL */
+    const char *name, *backup_target, *backup_key_file;
+};
+
 struct ctl {
     struct line line;
     enum ctl_format format;
@@ -41,14 +45,15 @@ struct ctl {
     bool sets_password;          /* the command sends a new one; set before the first client */
     bool knows_user;             /* these are read from --user and --password, or asked for */
     const char *user, *password;
-    const char *token;              /* for pages that only users see; NULL: nobody has logged in there */
-    int signal, signal_fd;          /* see ctl_catch_signals() */
-    bool quits_on_q;                /* the key q ends the waits below, as SIGINT does */
-    bool seeks_the_dead;            /* who does not listen is not waited for: it is what the command wants to know */
-    bool limits_calls;              /* --command-timeout also limits the calls that liborlop makes for a stream */
-    bool bypasses_proxy;            /* the endpoints are members of this host's cluster */
-    struct ctl_store *stores;       /* the endpoints so far that are directories */
-    const struct managed *managed;  /* the command works on this host's managed cluster; or NULL */
+    const char *token;             /* for pages that only users see; NULL: nobody has logged in there */
+    int signal, signal_fd;         /* see ctl_catch_signals() */
+    bool quits_on_q;               /* the key q ends the waits below, as SIGINT does */
+    bool seeks_the_dead;           /* who does not listen is not waited for: it is what the command wants to know */
+    bool limits_calls;             /* --command-timeout also limits the calls that liborlop makes for a stream */
+    bool bypasses_proxy;           /* the endpoints are members of this host's cluster */
+    struct ctl_store *stores;      /* the endpoints so far that are directories */
+    const struct managed *managed; /* the command works on this host's managed cluster; or NULL */
+    struct ctl_saved saved;
     struct orlop_reply *last_reply; /* of ctl_call_last() */
     struct arena arena;
 };

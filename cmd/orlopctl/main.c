@@ -1,6 +1,8 @@
 /* main -- finds the command, reads its flags, runs it. */
 #include "cmd/orlopctl/clusters.h"
 #include "cmd/orlopctl/commands.h"
+#include "cmd/orlopctl/formats.h"
+#include "cmd/orlopctl/host/local.h"
 #include "cmd/orlopctl/overview.h"
 #include "cmd/orlopctl/piped_tls_files.h"
 #include "cmd/orlopctl/shell/offer.h"
@@ -11,32 +13,14 @@
 #include <stdio.h>
 #include <unistd.h>
 
-static enum ctl_format read_format(const struct ctl *c)
-{
-    static const char *const names[] = {"simple", "fields", "json", "protobuf", "table", "jsonl"};
-    const char *name = line_text(&c->line, "write-out");
-
-    if (strcmp(name, "object") == 0) {
-        const struct line *l = &c->line;
-
-        if (l->command->run.ctl != ctl_get || line_has(l, "history") || line_has(l, "keys-only") ||
-            line_has(l, "count-only"))
-            ctl_fail(CTL_BAD_FEATURE, "-w object is only for `get`, without --history, --keys-only or --count-only");
-        return CTL_OBJECT;
-    }
-    for (size_t i = 0; i < ARRAY_LEN(names); i++) {
-        if (strcmp(name, names[i]) == 0)
-            return (enum ctl_format)i;
-    }
-    ctl_fail(CTL_BAD_FEATURE,
-             "unsupported output format -- use simple, fields, json, jsonl, object, protobuf or table");
-}
-
 /* With --snapshot, only `restore` and `diff` connect. The others must work where the host's certificates cannot be read. */
-static bool needs_cluster(const struct line *l)
+static bool needs_cluster(struct ctl *c)
 {
+    const struct line *l = &c->line;
     void (*const run)(struct ctl *) = l->command->run.ctl;
 
+    if (run == ctl_dashboard)
+        return line_typed(l, "cluster-name") || !local_is_member(c);
     if (line_given(l, "snapshot") && (run == ctl_get || run == ctl_ls || run == ctl_dump || run == ctl_du))
         return false;
     return !command_is_of(l->command, "cluster") && !command_is_for_host(l->command);
@@ -75,9 +59,9 @@ int main(int argc, char **argv)
     }
     err = program_run(&c.line, why, sizeof why);
     if (err == ERR_NOT_FOUND) {
-        c.format = read_format(&c);
+        c.format = formats_read(&c.line);
         c.hex = line_has(&c.line, "hex");
-        if (needs_cluster(&c.line))
+        if (needs_cluster(&c))
             clusters_apply(&c);
         piped_tls_files_keep(&c);
         c.line.command->run.ctl(&c);

@@ -1,5 +1,5 @@
 curl_dep = get_option('prefer_static') ? dependency('libcurl', include_type: 'system') : curl_headers_dep
-ctl_sources = files('batch.c', 'clusters.c', 'commands.c', 'confirm.c', 'connect.c', 'ctl.c', 'discovery.c', 'http.c', 'input.c', 'key_range.c', 'leases.c', 'lookup.c', 'main.c',
+ctl_sources = files('batch.c', 'clusters.c', 'commands.c', 'confirm.c', 'connect.c', 'ctl.c', 'discovery.c', 'formats.c', 'http.c', 'input.c', 'key_range.c', 'leases.c', 'lookup.c', 'main.c',
     'output.c', 'overview.c', 'pieces.c', 'piped_tls_files.c', 'probe.c', 'process_tree.c', 'round.c', 'wait.c')
 ctl_sources += files('adopt/adopt.c', 'adopt/adopt_auth.c', 'adopt/adopt_back.c', 'adopt/adopt_flags.c', 'adopt/adopt_hash.c', 'adopt/adopt_lead.c',
     'adopt/adopt_look.c', 'adopt/adopt_snapshot.c', 'adopt/adopt_words.c', 'adopt/adopt_work.c')

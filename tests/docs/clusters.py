@@ -11,6 +11,7 @@ from testlib import BUILD, RELEASES, Clock, expect, expect_equal, released
 DEPLOY = "docs/deploy/cluster.md"
 OPERATE, RECOVER, AUTO_JOIN = "docs/deploy/operate.md", "docs/deploy/recover.md", "docs/deploy/auto-join.md"
 FROM_ETCD, ROLL_BACK = "docs/migrate/from-etcd.md", "docs/migrate/roll-back.md"
+DRILL = "docs/deploy/drill.md"
 CERTIFICATES = "--cacert ca.crt --cert root.crt --key root.key"
 
 
@@ -117,6 +118,15 @@ def restore_three_members_from_a_backup(site: Site) -> None:
     expect_everywhere(site, {"greeting": "hello", "after-the-base-backup": "1", "after-the-restore": "2"})
     restore_a_snapshot(site)
     expect_everywhere(site, {"greeting": "hello", "after-the-base-backup": "1"})
+
+
+@procedure((DRILL,))
+def a_nightly_drill_and_a_staging_copy(site: Site) -> None:
+    deploy(site)
+    site.follow(OPERATE, "Back up")
+    site.follow(DRILL, "Run the drill")
+    expect("hello" in site.follow(DRILL, "Make a staging copy"), "the copy lacks the key")
+    site.shell("orloputl backup keygen other.key; mv other.key backup.key; sh drill.sh && exit 1; [ $? = 13 ]")
 
 
 @procedure((AUTO_JOIN, "Restore automatically"))

@@ -164,8 +164,6 @@ void ctl_adopt(struct ctl *c)
 
     if (l->arg_count > 1)
         ctl_fail(CTL_BAD_ARGUMENTS, "adopt takes one argument, ENDPOINTS, separated by commas");
-    if (c->format != CTL_SIMPLE)
-        print_refuse(c);
     if (l->arg_count == 1)
         (void)line_set(&c->line, "endpoints", l->args[0]);
     if (line_given(l, "back") && !line_has(l, "back"))

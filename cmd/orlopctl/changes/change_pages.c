@@ -212,13 +212,19 @@ static void write_no_command(struct page *p, const char *why)
     json_write_text(&p->out, "why_no_command", why);
 }
 
+static const char *cluster_flag(struct ctl *c)
+{
+    if (c->saved.name != NULL)
+        return ctl_text(c, " -c %s", shell_word(&c->arena, c->saved.name));
+    return line_given(&c->line, "root") ? ctl_text(c, " --root %s", shell_word(&c->arena, line_text(&c->line, "root")))
+                                        : "";
+}
+
 /* A deletion is undone from its beginning, because Kubernetes would delete a terminating object again. */
 static void write_command(struct page *p, const struct change *c)
 {
     struct arena *a = &p->c->arena;
-    const struct line *l = &p->c->line;
     const char *key = text_printf(a, "%.*s", (int)c->key.len, (const char *)c->key.data);
-    const char *root = line_given(l, "root") ? text_printf(a, " --root %s", shell_word(a, line_text(l, "root"))) : "";
     const char *container = container_flag(a, c);
     const int64_t first = c->step == CHANGE_ENDS_DELETION ? beginning_of(p, c) : c->revision;
     const char *point = first == 0 ? "" : text_printf(a, " --rev %" PRId64, first - 1);
@@ -229,8 +235,9 @@ static void write_command(struct page *p, const struct change *c)
         write_no_command(
             p, "This deletion began before the changes that have been read. To undo it, choose a longer time range.");
     else
-        json_write_text(&p->out, "command",
-                        text_printf(a, "orlopctl%s restore%s %s", root, point, container ?: shell_operand(a, key)));
+        json_write_text(
+            &p->out, "command",
+            text_printf(a, "orlopctl%s restore%s %s", cluster_flag(p->c), point, container ?: shell_operand(a, key)));
 }
 
 static void write_change(struct page *p, const struct change *c)

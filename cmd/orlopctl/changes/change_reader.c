@@ -7,6 +7,7 @@
 #include <signal.h>
 #include <unistd.h>
 
+#include "admin/health/verdict.h"
 #include "base/min.h"
 #include "base/os/clock.h"
 #include "cmd/orlopctl/changes/change_summary.h"
@@ -102,8 +103,11 @@ static void read_period(struct past *past, struct period *p, uint64_t since_ms, 
 {
     struct ctl *c = past->c;
     Orloputl__Keys keys = {};
-    Orloputl__Period period = {
-        .since_unix_ms = since_ms, .until_unix_ms = until_ms, .follows_restores = true, .tells_start = true};
+    Orloputl__Period period = {.since_unix_ms = since_ms,
+                               .until_unix_ms = until_ms,
+                               .follows_restores = true,
+                               .tells_start = true,
+                               .ends_with_log = true};
     const Orloputl__Request q = {.operation = ORLOPUTL__OPERATION__READ_CHANGES,
                                  .backup = point_source(c, &past->source),
                                  .keys = &keys,
@@ -132,6 +136,15 @@ static void extend_back(struct change_index *x, const struct period *p, uint64_t
     x->from_ms = max_u64(x->floor_ms, min_u64(max_u64(p->began_ms, since_ms), until_ms));
 }
 
+/* It waits for an upload only if the backup has no base backup yet, or does not show which history is the cluster's. */
+static void find_history(struct past *past)
+{
+    if (coverage_is_current(past) || point_again(past->c, &past->source).error == NULL)
+        return;
+    coverage_await(past);
+    coverage_find_history(past);
+}
+
 static void read_newest(struct past *past, struct change_index *x)
 {
     const uint64_t now_ms = clock_unix_ms();
@@ -143,14 +156,13 @@ static void read_newest(struct past *past, struct change_index *x)
 
     x->reached_ms = x->reading_from_ms = since_ms;
     x->reading_to_ms = now_ms;
-    coverage_await(past);
-    coverage_find_history(past);
+    find_history(past);
     read_period(past, &p, since_ms, 0);
     if (is_first)
         extend_back(x, &p, since_ms, UINT64_MAX);
     x->last_revision = p.end_revision;
     x->to_ms = max_u64(x->reached_ms, p.end_revision >= revision ? now_ms : 0);
-    if (p.end_revision < revision)
+    if (p.end_revision < revision && x->to_ms + VERDICT_BACKUP_AGE_S * 1000 < now_ms)
         add_note(x, ctl_text(past->c,
                              "The backup lacks the changes after revision %" PRId64 ". `orlopctl doctor` says why.",
                              p.end_revision));
@@ -183,6 +195,19 @@ static void *watch_page(void *ctx)
     _exit(0);
 }
 
+static void choose_source(struct past *past)
+{
+    struct ctl *c = past->c;
+
+    if (c->saved.backup_target != NULL) {
+        past->source = point_at_place(c, c->saved.backup_target, past_cluster_id(c));
+        return;
+    }
+    local_apply_defaults(c, LOCAL_OWN_MEMBER);
+    past->source = point_at_place(c, managed_backup_of(c->managed).place, past_cluster_id(c));
+    managed_backup_export(&past->source.backup);
+}
+
 void change_reader_run(struct ctl *c, struct change_index *x)
 {
     struct past past = {.c = c, .history_error = "cannot list the changes", .only_reads = true};
@@ -197,9 +222,7 @@ void change_reader_run(struct ctl *c, struct change_index *x)
         dup2(x->errors_fd, STDERR_FILENO) < 0 || pthread_create(&watcher, NULL, watch_page, x) != 0)
         ctl_fail(CTL_IO, "cannot start to read the backup");
     change_index_drop_incomplete(x);
-    local_apply_defaults(c, LOCAL_OWN_MEMBER);
-    past.source = point_at_place(c, managed_backup_of(c->managed).place, past_cluster_id(c));
-    managed_backup_export(&past.source.backup);
+    choose_source(&past);
     read_newest(&past, x);
     read_older(&past, x);
     x->is_done = true;

@@ -14,6 +14,7 @@
 
 #include "cmd/orlopctl/changes/change_pages.h"
 #include "cmd/orlopctl/changes/change_reader.h"
+#include "cmd/orlopctl/changes/saved_dashboard.h"
 #include "cmd/orlopctl/host/members.h"
 
 enum { SECRET_BYTES = 16, LINE_BYTES_MAX = 16 << 10, BODY_BYTES_MAX = 64 << 10, REQUEST_S = 30, BACKLOG = 32 };
@@ -21,6 +22,7 @@ enum { SECRET_BYTES = 16, LINE_BYTES_MAX = 16 << 10, BODY_BYTES_MAX = 64 << 10, 
 struct proxy {
     struct ctl *c;
     const char *member, *secret, *cookie_name;
+    bool logs_in; /* as the user of a saved cluster */
     struct change_index *changes;
 };
 
@@ -71,9 +73,12 @@ static void forward(const struct proxy *p, int fd, const char *target, const cha
 {
     struct buf head = {0}, page = {0};
     struct http_facts facts;
-    const char *why =
-        http_send(p->c, p->member, &(struct http_request){.path = target, .body = body, .head = &head}, &page, &facts);
+    const char *why;
 
+    if (p->logs_in && p->c->token == NULL)
+        http_log_in(p->c);
+    why =
+        http_send(p->c, p->member, &(struct http_request){.path = target, .body = body, .head = &head}, &page, &facts);
     if (why != NULL)
         respond(fd, "502 Bad Gateway", "", ctl_text(p->c, "cannot reach the member at %s: %s", p->member, why));
     else
@@ -155,30 +160,52 @@ static const char *dashboard_url(struct ctl *c, const struct managed *m)
                                    strrchr(url, ':'));
 }
 
+/* These return where another machine reaches this one. */
+static const char *choose_own_member(struct proxy *p)
+{
+    const struct managed *m;
+
+    local_expect_arguments(p->c, 0, 0);
+    m = local_load(p->c);
+    members_authenticate(p->c, m, false);
+    p->member = dashboard_url(p->c, m);
+    return m->address;
+}
+
+static const char *choose_saved_cluster(struct proxy *p)
+{
+    struct saved_dashboard found;
+
+    if (p->c->saved.backup_target == NULL)
+        ctl_fail(
+            CTL_ERROR,
+            "this command needs a server that `orlopctl init` has set up, or a cluster that `orlopctl cluster add` "
+            "has saved with its --backup-target. Without either, start a member with `--enable-dashboard "
+            "--listen-metrics-urls http://127.0.0.1:2381`, and open that URL");
+    found = saved_dashboard_find(p->c);
+    p->member = found.url;
+    p->logs_in = found.may_log_in;
+    return "THIS-HOST";
+}
+
 void ctl_dashboard(struct ctl *c)
 {
     struct proxy p = {.c = c, .secret = issue_secret(&c->arena, SECRET_BYTES)};
     int64_t port = line_int(&c->line, "port");
-    const struct managed *m;
+    const char *address;
     int listener;
 
-    if (!local_is_member(c))
-        ctl_fail(CTL_ERROR,
-                 "this command is for a cluster that `orlopctl init` has set up, and this host is not one of "
-                 "its servers. In any other cluster, start a member with `--enable-dashboard "
-                 "--listen-metrics-urls http://127.0.0.1:2381`, and open that URL");
-    local_expect_arguments(c, 0, 0);
-    m = local_load(c);
-    members_authenticate(c, m, false);
+    if (c->line.arg_count > 0)
+        ctl_fail(CTL_BAD_ARGUMENTS, "dashboard takes no arguments");
+    address = c->saved.name == NULL && local_is_member(c) ? choose_own_member(&p) : choose_saved_cluster(&p);
     listener = listen_on_loopback(&port);
     p.changes = change_index_new(CHANGE_INDEX_BYTES);
     if (p.changes == NULL)
         ctl_fail(CTL_IO, "cannot reserve memory for the view of changes: %s", strerror(errno));
-    p.member = dashboard_url(c, m);
     p.cookie_name = ctl_text(c, "orlop%d=", (int)port);
     printf("Open http://127.0.0.1:%d/?key=%s\nFrom another machine, first run: ssh -L %d:127.0.0.1:%d %s\nCtrl-C ends "
            "the access.\n",
-           (int)port, p.secret, (int)port, (int)port, m->address);
+           (int)port, p.secret, (int)port, (int)port, address);
     fflush(stdout);
     signal(SIGCHLD, SIG_IGN);
     for (int fd; (fd = accept(listener, NULL, NULL)) >= 0; close(fd)) {

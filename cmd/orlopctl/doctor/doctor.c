@@ -88,8 +88,6 @@ void ctl_doctor(struct ctl *c)
 
     if (c->line.arg_count > 0)
         ctl_fail(CTL_BAD_ARGUMENTS, "doctor takes no arguments; select the cluster with --endpoints");
-    if (c->format != CTL_SIMPLE && c->format != CTL_JSON && c->format != CTL_JSONL)
-        print_refuse(c);
     if (line_given(&c->line, "catalogue")) {
         doctor_print_catalogue(c);
         return;

@@ -152,12 +152,6 @@ static void print_both(const struct ctl *c, const struct orlop_kv *before, const
     buf_deinit(&b);
 }
 
-void difference_check_format(const struct ctl *c)
-{
-    if (c->format != CTL_SIMPLE && c->format != CTL_JSON && c->format != CTL_JSONL)
-        print_refuse(c);
-}
-
 static void append_side(const struct ctl *c, struct buf *out, const char *name, const struct orlop_kv *kv)
 {
     Mvccpb__KeyValue m;

@@ -26,8 +26,6 @@ void print_short(struct orlop_bytes b); /* unchanged if it is one line of text, 
 /* The same for a value, but on a terminal a Kubernetes object is only named, and the line is cut to the width that is left after
  * `used` columns, the key and a tab. */
 void print_value(const struct ctl *c, const struct orlop_kv *kv, size_t used);
-/* Ends the program unless the format is simple, json or jsonl. */
-void difference_check_format(const struct ctl *c);
 bool difference_shows_fields(const struct ctl *c); /* only on a terminal */
 /* Ends the line that names a key, and lists the fields in which the values differ. False: nothing was printed, because
  * fields are not shown, or a value has none. */

@@ -57,8 +57,6 @@ void ctl_member_ensure(struct ctl *c)
 
     if (c->line.arg_count == 0)
         ctl_fail(CTL_BAD_ARGUMENTS, "member ensure needs the peer URL of each member");
-    if (c->format != CTL_SIMPLE)
-        ctl_fail(CTL_BAD_FEATURE, "member ensure has only the simple output format");
     for (size_t i = 0; i < c->line.arg_count; i++) {
         if (!url_parse(c->line.args[i], &parsed) || strchr(c->line.args[i], ',') != NULL)
             ctl_fail(CTL_BAD_ARGUMENTS, "\"%s\" is not one peer URL, such as https://10.0.0.4:2380", c->line.args[i]);

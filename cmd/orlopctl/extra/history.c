@@ -168,7 +168,7 @@ static int64_t print_backup(struct past *p)
             print_logged(c, change);
     }
     results_close(&r);
-    if (end < p->revision && past_uses_host(c))
+    if (end < p->revision && past_has_own_backup(c))
         ctl_fail(CTL_ERROR,
                  "the changes after revision %" PRId64 " are missing: the backup in %s ends there, and the cluster's "
                  "history begins at revision %" PRId64 ". `orlopctl doctor` says why",
@@ -183,7 +183,8 @@ void ctl_history(struct ctl *c)
     struct orlop_bytes key;
     int64_t from, to, compacted;
 
-    difference_check_format(c);
+    if (c->format != CTL_SIMPLE && c->format != CTL_JSON && c->format != CTL_JSONL)
+        print_refuse(c);
     if (l->arg_count == 0)
         ctl_fail(CTL_BAD_ARGUMENTS, "get command needs one argument as key and an optional argument as range_end");
     key = orlop_str(l->args[0]);

@@ -421,8 +421,6 @@ void ctl_load(struct ctl *c)
         ctl_fail(CTL_BAD_ARGUMENTS, "load takes one FILE, or reads standard input");
     leases_check_flags(c);
     load.guard = line_has(l, "only-missing") ? 0 : BATCH_ANY;
-    if (line_has(l, "dry-run"))
-        difference_check_format(c);
     if (!is_input)
         file.fd = open(load.name, O_RDONLY | O_CLOEXEC);
     if (load.in->fd < 0 || fstat(load.in->fd, &info) != 0)

@@ -192,7 +192,6 @@ void ctl_ls(struct ctl *c)
         ctl_fail(CTL_BAD_ARGUMENTS, "ls takes one PATH");
     if (ls.separator.len == 0)
         ctl_fail(CTL_BAD_ARGUMENTS, "--separator must not be empty");
-    difference_check_format(c);
     ls.path = path_of(c, typed, ls.separator);
     past.range = key_range_of_prefix(c, ls.path);
     past_name_by_flags(&past);

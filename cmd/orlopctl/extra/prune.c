@@ -147,8 +147,6 @@ void ctl_member_prune(struct ctl *c)
 
     if (c->line.arg_count == 0)
         ctl_fail(CTL_BAD_ARGUMENTS, "member prune needs the names of the members to keep");
-    if (c->format != CTL_SIMPLE)
-        ctl_fail(CTL_BAD_FEATURE, "member prune has only the simple output format");
     read_members(c, &kept, &surplus);
     if (surplus.count == 0) {
         puts("No member to remove");

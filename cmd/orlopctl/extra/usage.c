@@ -15,8 +15,6 @@ const char *ctl_usage_prefix(const struct ctl *c, const char *name)
 {
     if (c->line.arg_count > 1)
         ctl_fail(CTL_BAD_ARGUMENTS, "%s takes one prefix", name);
-    if (c->format != CTL_SIMPLE && c->format != CTL_JSON && c->format != CTL_JSONL)
-        print_refuse(c);
     return c->line.arg_count == 1 ? c->line.args[0] : "";
 }
 

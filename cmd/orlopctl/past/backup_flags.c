@@ -22,6 +22,16 @@ bool past_uses_host(const struct ctl *c)
     return c->managed != NULL && !line_given(&c->line, "backup-target");
 }
 
+bool past_has_own_backup(const struct ctl *c)
+{
+    return (c->managed != NULL || c->saved.backup_target != NULL) && !line_given(&c->line, "backup-target");
+}
+
+const char *backup_flags_target(const struct ctl *c)
+{
+    return line_given(&c->line, "backup-target") ? line_text(&c->line, "backup-target") : c->saved.backup_target;
+}
+
 uint64_t past_cluster_id(struct ctl *c)
 {
     const Etcdserverpb__StatusResponse *status =
@@ -47,7 +57,7 @@ void backup_flags_check(struct ctl *c)
         return;
     if (line_given(l, "backup-target") && *target == '\0')
         ctl_fail(CTL_BAD_ARGUMENTS, "--backup-target is empty");
-    if (*target == '\0' && c->managed == NULL)
+    if (*target == '\0' && !past_has_own_backup(c))
         ctl_fail(CTL_BAD_ARGUMENTS, "--%s requires --backup-target", given);
 }
 

@@ -141,6 +141,14 @@ void coverage_find_history(struct past *p)
                  p->source.place, all.last_revision, revision);
 }
 
+bool coverage_is_current(struct past *p)
+{
+    const Orloputl__Coverage all = list_ranges(p, ctl_revision_now(p->c));
+
+    take_history(p, &all);
+    return all.history != 0;
+}
+
 int64_t coverage_first_revision(struct past *p)
 {
     const Orloputl__Coverage all = list_ranges(p, 0);

@@ -19,6 +19,7 @@ struct coverage {
 struct coverage coverage_require(struct past *p);
 /* Only sets that history. It waits if the cluster has several, or p->revision is not uploaded yet. */
 void coverage_find_history(struct past *p);
+bool coverage_is_current(struct past *p);        /* if so, it sets that history; it never waits */
 void coverage_await(struct past *p);             /* only waits */
 int64_t coverage_first_revision(struct past *p); /* of the ranges that the flags select; 0: there is none */
 

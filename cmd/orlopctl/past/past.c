@@ -21,7 +21,7 @@ enum { UNIX_S_MIN = 1000000000 }; /* 2001 */
 /* Revision 0: only this host's backup can tell. */
 static struct ctl_time look_up(struct ctl *c, const char *text)
 {
-    return past_uses_host(c) ? ctl_time_if_recorded(c, text) : ctl_time_of(c, text);
+    return past_has_own_backup(c) ? ctl_time_if_recorded(c, text) : ctl_time_of(c, text);
 }
 
 /* Says which moment was understood: "14:30" typed at 14:29 is yesterday. */
@@ -63,7 +63,7 @@ static bool wants_backup(const struct past *p)
     const struct line *l = &p->c->line;
     const bool undoes = line_given(l, "namespace") || line_given(l, "crd") || line_given(l, "whole-cluster");
 
-    return backup_flags_given(l) != NULL || (undoes && !p->only_reads && past_uses_host(p->c));
+    return backup_flags_given(l) != NULL || (undoes && !p->only_reads && past_has_own_backup(p->c));
 }
 
 bool past_is_named(const struct ctl *c)
@@ -238,7 +238,7 @@ void past_choose_backup(struct past *p)
         find_on_host(p, true);
         p->source.facts.history = NULL;
     } else {
-        p->source = point_at_place(c, line_text(&c->line, "backup-target"), past_cluster_id(c));
+        p->source = point_at_place(c, backup_flags_target(c), past_cluster_id(c));
         coverage_find_history(p);
     }
 }
@@ -337,7 +337,7 @@ static bool needs_backup(struct past *p)
     if (wants_backup(p) || p->time != NULL)
         return true;
     p->history_error = p->revision > 0 ? compaction_error(p) : NULL;
-    if (p->history_error != NULL && !past_uses_host(p->c))
+    if (p->history_error != NULL && !past_has_own_backup(p->c))
         ctl_fail_explained(CTL_ERROR, ctl_text(p->c, "%s; use " CTL_BACKUP_ADVICE, p->history_error));
     return p->history_error != NULL;
 }

@@ -5,8 +5,8 @@
  *   get, ls, du, dump   past_name_by_flags()     then past_read(), past_open() and past_close()
  *   diff                past_name()
  *
- * The backup is read if a flag selects it, or if this host has one and the cluster no longer has the moment. Every function
- * ends the program on an error. */
+ * The backup is read if a flag selects it, or if this host or the saved cluster has one, and the cluster no longer
+ * has the moment. Every function ends the program on an error. */
 #ifndef ORLOP_CMD_ORLOPCTL_PAST_PAST_H
 #define ORLOP_CMD_ORLOPCTL_PAST_PAST_H
 

@@ -57,7 +57,7 @@ const char *point_users(const struct ctl *c)
 
 Orloputl__Backup *point_source(struct ctl *c, const struct point *p)
 {
-    const char *key_file = flag_of(c, "backup-key-file");
+    const char *key_file = flag_of(c, "backup-key-file") ?: c->saved.backup_key_file;
     const bool has_own_keys = key_file == NULL && p->backup.keys != NULL;
     struct {
         Orloputl__Backup backup;

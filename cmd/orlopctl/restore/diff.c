@@ -160,7 +160,6 @@ void ctl_diff(struct ctl *c)
     struct difference d;
     uint64_t hidden = 0;
 
-    difference_check_format(c);
     backup_flags_check(c);
     if (line_given(l, "namespace")) {
         subject = subject_of_flags(c);

@@ -315,7 +315,6 @@ static void check_arguments(const struct ctl *c)
 {
     const struct line *l = &c->line;
 
-    difference_check_format(c);
     if (l->arg_count == 0 || l->arg_count > 2)
         ctl_fail(CTL_BAD_ARGUMENTS, "restore takes a KEY, or KEY and END, or --prefix KEY, or --namespace or --crd");
     if (line_has(l, "overwrite") || line_given(l, "etcd-prefix"))

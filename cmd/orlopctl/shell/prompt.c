@@ -15,6 +15,7 @@
 #include "base/os/folders.h"
 #include "cmd/orlopctl/clusters.h"
 #include "cmd/orlopctl/commands.h"
+#include "cmd/orlopctl/formats.h"
 
 static char self[] = "/proc/self/exe";
 
@@ -240,12 +241,10 @@ static void remember(const struct prompt *p, const struct line *l, const char *t
  * cluster must not reach the prompt's. */
 static bool applies(const char *flag, const struct line *l)
 {
-    static const char *const of_any_cluster[] = {"write-out", "hex", "debug"};
-
-    for (size_t i = 0; i < ARRAY_LEN(of_any_cluster); i++) {
-        if (strcmp(flag, of_any_cluster[i]) == 0)
-            return true;
-    }
+    if (strcmp(flag, "write-out") == 0)
+        return !formats_has_only_text(l);
+    if (strcmp(flag, "hex") == 0 || strcmp(flag, "debug") == 0)
+        return true;
     if (line_typed(l, "cluster-name") || command_is_of(l->command, "cluster"))
         return false;
     return !clusters_has_address(l) || (strcmp(flag, "endpoints") != 0 && strcmp(flag, "discovery-srv") != 0);

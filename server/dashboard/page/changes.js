@@ -21,7 +21,7 @@ function spanUpTo(nowMs, { bars, barMs }) {
 const onlyText = (...text) => el("section", { class: "card" }, el("h1", {}, "Changes"), el("p", { class: "empty" }, text));
 
 const elsewhere = (s) => onlyText(withCode(s.managed ? "This view reads the backup, which a member's own page cannot. Run `orlopctl dashboard` on a server, and open the URL that it prints."
-  : "This view needs a cluster that `orlopctl init` has set up. Here, `orlopctl diff 2h now` lists the changes of the last two hours."));
+  : "This view reads the backup, which a member's own page cannot. Save the backup's target with `orlopctl cluster add`, and run `orlopctl dashboard`."));
 
 const button = (id, text, onclick, disabled) => el("button", { type: "button", id, onclick, disabled }, text);
 

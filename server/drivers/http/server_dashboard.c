@@ -141,6 +141,17 @@ void server_dashboard_load(const struct server_dashboard *d, struct buf *out)
     report_encode(&report, out);
 }
 
+/* One with TLS is preferred, because it shows the keys. "": there is none. */
+static const char *url_of_dashboard(const struct config *c)
+{
+    const char *found = "";
+
+    for (size_t i = 0; i < c->listen_metrics_urls.count && !url_is_secure(found); i++)
+        if (!url_is_unix(c->listen_metrics_urls.items[i]) && server_dashboard_is_at(c, c->listen_metrics_urls.items[i]))
+            found = c->listen_metrics_urls.items[i];
+    return found;
+}
+
 void server_dashboard_report(struct server_dashboard *d, const struct member_facts *facts, bool for_client,
                              struct buf *out)
 {
@@ -157,6 +168,7 @@ void server_dashboard_report(struct server_dashboard *d, const struct member_fac
         process_stats_read(&process);
         report.open_files = (int64_t)process.fd_count;
         report.open_files_max = (int64_t)process.fd_limit;
+        snprintf(report.dashboard_url, sizeof report.dashboard_url, "%s", url_of_dashboard(f.config));
         report.advertises_foreign_address = false;
         for (size_t i = 0; i < f.config->advertise_client_urls.count; i++)
             report.advertises_foreign_address |= listen_socket_is_foreign(f.config->advertise_client_urls.items[i]);

@@ -4,45 +4,19 @@ import json
 import os
 import shlex
 import shutil
-import time
-import urllib.error
-import urllib.parse
-import urllib.request
 from pathlib import Path
 from typing import Any
 
 from backups import put
 from points import backed_up, site
-from testlib import ORLOPCTL, expect, expect_equal, folder, spawn, test, until
+from testlib import expect, expect_equal, folder, test, until
+from testlib.changes import HOUR_MS, Page
 
-HOUR_MS = 3600000
 PRICES, SECRET, WEB = "/registry/configmaps/shop/prices", "/registry/secrets/shop/db", "/registry/deployments/web/web"
 
 
-class Page:
-    def __init__(self, host: Any) -> None:
-        self.scratch = folder()
-        self.proxy = spawn(ORLOPCTL, f"--root={host.root}", "--command-timeout=5m", "dashboard", "--port=0", env={"TMPDIR": self.scratch})
-        url = self.proxy.stdout.readline().split()[1]
-        self.base = url.split("/?")[0] + "/orlop/changes/"
-        self.browser = urllib.request.build_opener(urllib.request.ProxyHandler({}), urllib.request.HTTPCookieProcessor())
-        self.browser.open(url)
-
-    def ask(self, name: str, headers: dict[str, str] | None = None, **parameters: object) -> Any:
-        query = urllib.parse.urlencode(parameters, quote_via=urllib.parse.quote)
-        try:
-            body = b"" if name in ("read", "cancel") else None
-            return json.load(self.browser.open(urllib.request.Request(f"{self.base}{name}?{query}", body, headers or {})))
-        except urllib.error.HTTPError as error:
-            return {"status": error.code, **json.load(error)}
-
-    def read(self, hours: int = 1) -> Any:
-        self.ask("read", since_ms=time.time_ns() // 1000000 - hours * HOUR_MS)
-        until(lambda: self.ask("timeline")["state"] != "reading", "the read to end")
-        return self.ask("timeline")
-
-    def processes(self) -> list[str]:
-        return Path(f"/proc/{self.proxy.pid}/task/{self.proxy.pid}/children").read_text().split()
+def page_of(host: Any) -> Page:
+    return Page(f"--root={host.root}")
 
 
 def stored(key: str, kind: str, manager: str, **content: object) -> str:
@@ -55,7 +29,7 @@ def stored(key: str, kind: str, manager: str, **content: object) -> str:
 @test
 def the_changes_before_a_compaction_are_listed_and_their_commands_undo_them() -> None:
     a, = site(1)
-    page, odd = Page(a), "-it's $(a) key"
+    page, odd = page_of(a), "-it's $(a) key"
     expect_equal(page.ask("timeline")["state"], "idle", "the state before a read")
     put(a, "/registry/namespaces/kube-system", json.dumps({"metadata": {"uid": "0"}}))
     for step, manager in enumerate(("helm", "kubectl-edit")):
@@ -66,7 +40,7 @@ def the_changes_before_a_compaction_are_listed_and_their_commands_undo_them() ->
             put(a, key, stored(key, kind, "k3s", step=step))
     a.ctl("put", "--", odd, "precious")
     a.ctl("del", "--", odd)
-    a.ctl("compaction", put(a, "tick", "1"))
+    a.ctl("compaction", backed_up(a, "tick", "1"))
 
     index = page.read(hours=7 * 24)
     expect(index["state"] == "done" and "The backup has the changes after" in index["note"], index)
@@ -91,8 +65,9 @@ def the_changes_before_a_compaction_are_listed_and_their_commands_undo_them() ->
         a.ctl(words[0], "--yes", *words[1:])
     expect_equal(json.loads(a.value(PRICES))["data"]["apple"], "0", "the field")
     expect_equal(a.ctl("get", "--print-value-only", "--", odd), "precious\n", "the deleted key")
+    backed_up(a, "tick", "2")
     page.read()
-    expect_equal([c["revision"] for c in page.ask("list")["changes"]][:-2], [c["revision"] for c in everything["changes"]], "a refresh")
+    expect_equal([c["revision"] for c in page.ask("list")["changes"]][:-3], [c["revision"] for c in everything["changes"]], "a refresh")
     expect_equal(os.listdir(page.scratch), [], "the scratch files")
 
     for name in "read", "cancel", "timeline", "list":
@@ -105,7 +80,7 @@ def the_changes_before_a_compaction_are_listed_and_their_commands_undo_them() ->
 @test
 def a_deletion_is_undone_from_before_the_object_was_terminating() -> None:
     a, = site(1)
-    page = Page(a)
+    page = page_of(a)
     shop, claim, stuck = "/registry/namespaces/shop", "/registry/persistentvolumeclaims/web/data", "/registry/pods/web/stuck"
 
     def write(key: str, kind: str, **meta: object) -> None:
@@ -122,6 +97,7 @@ def a_deletion_is_undone_from_before_the_object_was_terminating() -> None:
     write(stuck, "Pod", **terminating)
     for key in PRICES, shop, claim, stuck:
         a.ctl("del", key)
+    backed_up(a, "tick", "2")
 
     page.read()
     last = {change["key"]: change for change in page.ask("list")["changes"]}
@@ -135,9 +111,10 @@ def a_deletion_is_undone_from_before_the_object_was_terminating() -> None:
 @test
 def a_key_that_is_no_text_is_listed_with_its_bytes() -> None:
     a, = site(1)
-    page, key = Page(a), b"/raw/\xff\xfe"
+    page, key = page_of(a), b"/raw/\xff\xfe"
     backed_up(a, "tick", "1")
     a.ctl("put", os.fsdecode(key), "v")
+    backed_up(a, "tick", "2")
     page.read()
     expect_equal([base64.b64decode(c["key_base64"]) for c in page.ask("list", prefix="/raw/")["changes"]], [key], "the keys")
 
@@ -147,7 +124,7 @@ def one_read_runs_at_a_time_and_ends_with_its_page() -> None:
     share = folder()
     a, = site(1, f"--backup-target=file://{share}")
     backed_up(a, "k", "v")
-    page = Page(a)
+    page = page_of(a)
     a.server.pause()  # a read begins by asking for the revision
     for end in "cancel", "silence":
         for _ in range(5):

@@ -150,4 +150,4 @@ def a_members_own_port_names_the_way_to_the_changes():
     member = Member()
     page = with_page(member)
     member.start()
-    wait_text(open_browser(f"{page}/#/changes/"), "#view", "orlopctl diff 2h now")
+    wait_text(open_browser(f"{page}/#/changes/"), "#view", "orlopctl cluster add")

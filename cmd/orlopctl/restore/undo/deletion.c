@@ -337,6 +337,6 @@ const char *deletion_find(struct past *past, const struct subject *subject)
     struct ctl *c = past->c;
     const struct point_places host = past_uses_host(c) ? point_places(c, c->managed) : (struct point_places){0};
 
-    past->source = point_at_place(c, host.first ?: line_text(&c->line, "backup-target"), past_cluster_id(c));
+    past->source = point_at_place(c, host.first ?: backup_flags_target(c), past_cluster_id(c));
     return find(past, subject, host);
 }

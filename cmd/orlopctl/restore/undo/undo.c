@@ -28,11 +28,9 @@ static void check_flags(const struct ctl *c)
         ctl_fail(CTL_BAD_ARGUMENTS, "--namespace and --crd take no KEY, --prefix or --from-key");
     if (line_has(l, "overwrite") && line_has(l, "only-missing"))
         ctl_fail(CTL_BAD_ARGUMENTS, "pass only one of --overwrite and --only-missing");
-    if (!past_is_named(c) && !line_has(l, "backup-target") && !past_uses_host(c))
+    if (!past_is_named(c) && !line_has(l, "backup-target") && !past_has_own_backup(c))
         ctl_fail(CTL_BAD_ARGUMENTS, "pass --backup-target to search the backup for the deletion, or name an earlier "
                                     "state with --snapshot, --rev or --time");
-    if (c->format != CTL_SIMPLE && c->format != CTL_TABLE)
-        print_refuse(c);
 }
 
 /* --- the preview ------------------------------------------------------------------------------ */
