@@ -6,6 +6,7 @@
 #include "base/version.h"
 
 enum { REVISIONS_PER_MS = 10, OLD_REVISIONS_PER_MS = 1000 };
+#define RISEN_FROM      INT64_C(10000000000000) /* the year 2001 */
 #define OLD_FACTOR_FROM INT64_C(1000000000000000)
 #define EXACT_MAX       (UINT64_C(1) << 53) /* JSON readers keep numbers exact up to here */
 
@@ -19,6 +20,11 @@ int64_t revision_of_time(uint64_t unix_ms, int64_t known)
 bool revision_is_behind_clock(int64_t known, uint64_t unix_ms)
 {
     return unix_ms / 1000 >= ORLOP_RELEASE_UNIX_S && revision_of_time(unix_ms, known) > known;
+}
+
+bool revision_has_risen(int64_t revision)
+{
+    return revision >= RISEN_FROM;
 }
 
 bool revision_was_raised(uint64_t from, uint64_t to)

@@ -20,7 +20,7 @@
 
 enum {
     REVISION_BUMP_OF_RESTORE = 1000000000, /* also of a recovery */
-    REVISION_BUMP_BEFORE_RISE = 1000,      /* of a restore whose leader does the raise; a tenth of a second */
+    REVISION_BUMP_BEFORE_RISE = 1000,      /* of a restore of risen data whose leader does the raise; 0.1 seconds */
     REVISION_BUMP_OF_BOOT = 1000000,
 };
 
@@ -28,6 +28,8 @@ enum {
 int64_t revision_of_time(uint64_t unix_ms, int64_t known);
 /* False also for a time before this release, such as 0 or that of a computer without a battery. */
 bool revision_is_behind_clock(int64_t known, uint64_t unix_ms);
+/* Whether it is as large as a time's. If not, no fixed bump can take it ahead of the clock. */
+bool revision_has_risen(int64_t revision);
 /* Whether `to` is too far above `from` for lost or missing writes to explain it: by half of a restore's bump. True does not
  * say what has raised it, and false does not rule a raise out. */
 bool revision_was_raised(uint64_t from, uint64_t to);

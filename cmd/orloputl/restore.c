@@ -6,7 +6,6 @@
 
 #include "base/json/write.h"
 #include "base/os/shell.h"
-#include "base/revision_raise.h"
 #include "cmd/orloputl/new_cluster.h"
 #include "cmd/orloputl/restore_flags.h"
 #include "cmd/orloputl/snapshot_input.h"
@@ -78,8 +77,7 @@ static err_t restore(struct utl *u, const struct snapshot_input *file, const str
                                         .path = file->path,
                                         .references = allows_format_2(u, b),
                                         .new_cluster = b,
-                                        .bump_revision =
-                                            flags->leader_rises ? REVISION_BUMP_BEFORE_RISE : u->options.bump,
+                                        .bump_revision = u->options.bump,
                                         .raise_unix_ms = flags->raise_unix_ms,
                                         .is_default_bump = !u->options.has_bump,
                                         .leader_rises = flags->leader_rises,

@@ -201,7 +201,7 @@ static int64_t automatic_bump(const struct backup_job *j)
 {
     const uint64_t ahead = sub_or_zero(j->highest, (uint64_t)j->revision) + LOST_WRITES_MAX;
 
-    if (!j->flags.leader_rises || !j->is_behind_clock)
+    if (!j->flags.leader_rises || !j->is_behind_clock || !revision_has_risen((int64_t)min_u64(j->highest, INT64_MAX)))
         return backup_job_bump(j);
     return (int64_t)(ahead - ahead % REVISION_BUMP_OF_RESTORE + REVISION_BUMP_BEFORE_RISE + j->cluster_count);
 }

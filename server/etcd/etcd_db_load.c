@@ -441,11 +441,13 @@ static err_t bump(struct etcd_db_loader *l)
 {
     uint8_t key[KV_TOMBSTONE_REVISION_BYTES];
     struct kv_load_position *p = &l->position;
+    const int64_t least =
+        l->o.leader_rises && revision_has_risen(p->revision) ? REVISION_BUMP_BEFORE_RISE : l->o.bump_revision;
     err_t err;
 
-    if (revision_raise_restored(p->revision, l->o.is_default_bump ? p->revision : 0, l->o.bump_revision,
-                                l->o.raise_unix_ms, &l->summary.bump) != OK)
-        return refuse(l, ERR_CONFIG, "its revision cannot be raised by %lld", (long long)l->o.bump_revision);
+    if (revision_raise_restored(p->revision, l->o.is_default_bump ? p->revision : 0, least, l->o.raise_unix_ms,
+                                &l->summary.bump) != OK)
+        return refuse(l, ERR_CONFIG, "its revision cannot be raised by %lld", (long long)least);
     p->revision += l->summary.bump;
     p->compact_rev = p->revision;
     err = l->leased != NULL ? delete_leased_keys(l) : OK;

@@ -1,5 +1,5 @@
 /* Raises the revision of a restored cluster to the clock (base/revision_raise.h), if its origin asks for that.
- * With a clock that cannot be used, it adds the fixed bump, which the restore has left out.
+ * With a clock that cannot be used, it adds the fixed bump, which the restore may have left out.
  *
  * Members that are restored separately must begin with the same revision, so the restore cannot use their clocks. Their
  * leader does it instead, before it accepts any other proposal. A member serves clients only after it has published

@@ -1,11 +1,13 @@
 """Members of the last release and of the current version serve in one cluster."""
 import itertools
 import json
+import re
 import threading
 from collections.abc import Sequence
 
 from content import APP, credentials, enable_authentication
-from testlib import ORLOP, ORLOPCTL, ORLOPUTL, RELEASES, Cluster, Member, at_end, attempt, expect, expect_equal, released, run, test, until
+from testlib import (ORLOP, ORLOPCTL, ORLOPUTL, RELEASES, Cluster, Member, at_end, attempt, expect, expect_equal, folder, released, run,
+                     test, until, wait_backed_up)
 
 
 class Writer(threading.Thread):
@@ -104,3 +106,19 @@ def a_released_member_takes_a_current_snapshot() -> None:
 @test
 def a_current_member_takes_a_released_snapshot() -> None:
     a_snapshot_goes_to(ORLOP, f"{released(RELEASES[-1])}/orlop")
+
+
+@test
+def members_that_both_releases_have_restored_form_one_cluster() -> None:
+    old, target, snapshot = released(RELEASES[-1]), f"file://{folder()}", f"{folder()}/snapshot.db"
+    source = Member(f"--backup-target={target}", "--backup-delay=1s", program=f"{old}/orlop").start()
+    wait_backed_up(target, source.put("first", "v"))
+    source.ctl("snapshot", "save", snapshot)
+    source.stop()
+    for words in ["snapshot", "restore", snapshot], ["backup", "restore", f"--target={target}"]:
+        cluster = Cluster(programs=[f"{old}/orlop", ORLOP])
+        said = [run(tool, *words, *m.identity_flags()) for tool, m in zip([f"{old}/orloputl", ORLOPUTL], cluster, strict=True)]
+        expect_equal(*(re.findall(r"of cluster \w+, revision \d+", text)[0] for text in said), f"the result of {words}")
+        cluster.start().leader().put("second", "v")
+        expect_same_data(cluster.members, ["first", "second"])
+        cluster.stop()

@@ -302,10 +302,7 @@ def several_members_add_the_fixed_bump_only_with_an_unusable_clock() -> None:
 def members_that_are_restored_separately_rise_only_to_one_given_time() -> None:
     cluster = Cluster(size=2)
     for command in stop_with_backups(lambda member: member.put("k", "v")):
-        before_rise, = {restored_revision(command, m) for m in cluster}
-        expect(2 < before_rise < 2 + PER_SECOND, f"revision {before_rise} without a time")
-        exported = attempt(ORLOPUTL, "export", "--directory", f"--data-dir={cluster[0].data_dir}", f"{folder()}/etcd")
-        expect(exported.returncode == 1 and "--bump-revision" in exported.stderr, f"etcd gets a revision before the rise: {exported}")
+        expect_equal({restored_revision(command, m) for m in cluster}, {2 + BUMP}, "the revisions without a time")
         advice = re.search(r"--raise-to-time @\d+", attempt(*command, *cluster[0].identity_flags(), "--raise-to-time=now").stderr)
         expect(advice, "a relative time would give each member another revision")
         revision, = {restored_revision(command, m, *advice[0].split()) for m in cluster}
