@@ -165,6 +165,20 @@ static err_t open_ended(struct utl *u, const struct data_source *source, struct 
     return err;
 }
 
+/* etcd does not rise to the clock, so a member that waits for that rise gets the fixed bump, unless its restore has added
+ * it. The result is the same for all members. 0: the revision stays. */
+static int64_t revision_in_place_of_rise(struct kv_view *view)
+{
+    const int64_t revision = kv_view_revision(view);
+    struct kv_origin o;
+
+    if (kv_origin_get(view, &o) != OK || !o.leader_rises || o.first_revision != (uint64_t)revision ||
+        (o.first_revision - o.revision) % REVISION_BUMP_OF_RESTORE == 0 ||
+        revision > INT64_MAX - REVISION_BUMP_OF_RESTORE)
+        return 0;
+    return revision + REVISION_BUMP_OF_RESTORE;
+}
+
 /* `place` is as in struct member_copy. */
 static err_t open_member(struct export_job *e, const char *place, struct damaged *d)
 {
@@ -178,25 +192,12 @@ static err_t open_member(struct export_job *e, const char *place, struct damaged
         err = damaged_open(u, &e->source, u->options.salvages ? DAMAGED_SALVAGE : DAMAGED_READ, place, d);
     if (err != OK)
         return err;
-    e->revision = kv_view_revision(b->first->view);
+    u->task.etcd_revision = revision_in_place_of_rise(b->first->view);
+    e->revision = u->task.etcd_revision ?: kv_view_revision(b->first->view);
     e->version = text_printf(&u->task.arena, "%s", version_written(u, b));
     e->member_count = b->first->cluster->member_count;
     task_progress_begin(&u->task, "exporting");
     return OK;
-}
-
-/* etcd would not raise the revision, and would reuse those that clients have seen. 0.14.0 had added the fixed bump. */
-static err_t check_risen(const struct export_job *e, struct kv_view *view)
-{
-    struct kv_origin o;
-
-    if (kv_origin_get(view, &o) != OK || !o.leader_rises || o.first_revision != (uint64_t)e->revision ||
-        (o.first_revision - o.revision) % REVISION_BUMP_OF_RESTORE == 0)
-        return OK;
-    return utl_fail(e->u, ERR_CONFIG,
-                    "this member was restored, and its revision rises only when orlop first starts its cluster. Start "
-                    "all members once, or restore each again with --bump-revision %d",
-                    REVISION_BUMP_OF_RESTORE);
 }
 
 static err_t fill_staging(struct export_job *e, struct data_dir *target)
@@ -207,8 +208,7 @@ static err_t fill_staging(struct export_job *e, struct data_dir *target)
 
     if (err != OK)
         return err;
-    err = check_risen(e, d.salvage.member.booted.first->view)
-              ?: write_dir(e->u, data_dir_disk(target), staging, &d.salvage.member.booted);
+    err = write_dir(e->u, data_dir_disk(target), staging, &d.salvage.member.booted);
     task_progress_end(&e->u->task);
     if (err == OK)
         member_source_warn_of_lost_end(e->u, &e->source, &d.salvage.member);

@@ -29,6 +29,7 @@ static err_t write_pages(struct task *task, struct output *o, struct kv_view *vi
     err_t err = OK;
 
     etcd_db_writer_set_version(w, o->version);
+    etcd_db_writer_raise(w, task->etcd_revision);
     if (task->disables_auth)
         etcd_db_writer_disable_auth(w);
     while (err == OK && more) {

@@ -25,6 +25,7 @@ struct task {
     const atomic_int *told;    /* who else takes signals notes them here; NULL: nobody */
     int64_t lock_timeout_ms;   /* for a directory in use; 0: for ever */
     const char *etcd_version;  /* the cluster version that files for etcd name, as "3.5.0"; NULL: that of the data */
+    int64_t etcd_revision;     /* not 0: files for etcd go on from this revision, and are compacted at it */
     bool disables_auth;        /* in files for etcd */
     struct installation where; /* of the member, for advice */
     uint64_t memory_bytes;     /* the budget of a server; 0: the default on this machine */

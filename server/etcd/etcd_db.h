@@ -40,6 +40,8 @@ struct etcd_db_writer *etcd_db_writer_new(struct kv_view *view, struct buf *out)
 /* Before the first step: the file names this cluster version ("3.5.0"; borrowed) instead of the state's, and no
  * downgrade in progress. */
 void etcd_db_writer_set_version(struct etcd_db_writer *w, const char *version);
+/* Likewise: it is compacted at this later revision, from which its reader goes on. 0: as the state. */
+void etcd_db_writer_raise(struct etcd_db_writer *w, int64_t revision);
 void etcd_db_writer_disable_auth(struct etcd_db_writer *w); /* likewise; users and roles stay */
 void etcd_db_writer_omit_keys(struct etcd_db_writer *w);    /* likewise; the history is not read */
 void etcd_db_writer_free(struct etcd_db_writer *w);         /* NULL is fine */

@@ -21,6 +21,7 @@ struct pairs { /* of a small bucket */
     size_t count, cap, next;
     bool damaged;        /* a row that cannot be read */
     const char *version; /* of etcd_db_writer_set_version(), or NULL */
+    int64_t revision;    /* of etcd_db_writer_raise() */
 };
 
 struct bucket {
@@ -36,6 +37,7 @@ struct etcd_db_writer {
     struct bbolt_shape shape;
     bool measured;
     const char *version;
+    int64_t revision;
     bool disables_auth, omits_keys;
     const struct bucket *bucket; /* NULL: between two passes */
     struct kv_rows *rows;
@@ -224,8 +226,8 @@ static err_t make_meta(struct kv_view *v, struct pairs *out)
     add_number(out, "consistent_index", index > 0 ? index : 1);
     if (kv_view_term(v) > 0)
         add_number(out, "term", kv_view_term(v));
-    add_revision(out, "scheduledCompactRev", kv_view_compact_rev(v));
-    add_revision(out, "finishedCompactRev", kv_view_removed_rev(v));
+    add_revision(out, "scheduledCompactRev", out->revision ?: kv_view_compact_rev(v));
+    add_revision(out, "finishedCompactRev", out->revision ?: kv_view_removed_rev(v));
     return make(v, KV_META_CLUSTER, each_meta, out);
 }
 
@@ -288,6 +290,7 @@ static err_t begin_bucket(struct etcd_db_writer *w, const struct bucket *b)
         return OK;
     }
     w->pairs.version = w->version;
+    w->pairs.revision = w->revision;
     err = b->make(w->view, &w->pairs);
     if (err == OK && w->pairs.count > 0)
         qsort(w->pairs.items, w->pairs.count, sizeof *w->pairs.items, pair_cmp);
@@ -383,6 +386,11 @@ struct etcd_db_writer *etcd_db_writer_new(struct kv_view *view, struct buf *out)
     w->view = kv_view_ref(view);
     w->out = out;
     return w;
+}
+
+void etcd_db_writer_raise(struct etcd_db_writer *w, int64_t revision)
+{
+    w->revision = revision;
 }
 
 void etcd_db_writer_disable_auth(struct etcd_db_writer *w)

@@ -8,7 +8,7 @@ from pathlib import Path
 from backups import copies
 from moments import moment
 from raises import BUMP, PER_SECOND, expect_at_clock, recovered_revision
-from testlib import (ORLOPUTL, Clock, Cluster, Member, attempt, expect, expect_equal, folder, metric, run, served, test, until,
+from testlib import (ETCD, ORLOPUTL, Clock, Cluster, Member, attempt, expect, expect_equal, folder, metric, run, served, test, until,
                      wait_backed_up)
 
 KEYS = 40
@@ -296,6 +296,26 @@ def several_members_add_the_fixed_bump_only_with_an_unusable_clock() -> None:
 
     expect(risen + 60 * PER_SECOND < restore_all(60) < risen + BUMP // 2, "the revision is not that of the clock")
     expect(risen + BUMP < restore_all(-3600) < risen + BUMP + PER_SECOND, "the revision lacks the fixed bump")
+
+
+@test
+def members_that_are_exported_before_their_rise_get_the_fixed_bump() -> None:
+    source, snapshot, file = Member(), f"{folder()}/db", f"{folder()}/db"
+    run(*stop_with_backups(lambda member: member.put("k", "v"))[1], *source.identity_flags())
+    seen = source.start().put("k", "risen")
+    source.ctl("snapshot", "save", snapshot)
+    cluster = Cluster(programs=[ETCD] * 2)
+    for member in cluster:
+        restored_revision([ORLOPUTL, "snapshot", "restore", snapshot], member)
+        restored, member.data_dir = member.data_dir, f"{folder()}/etcd"
+        run(ORLOPUTL, "export", "--directory", f"--data-dir={restored}", member.data_dir)
+    revision, = {member.revision() for member in cluster.start()}
+    expect(seen + BUMP <= revision < seen + 2 * BUMP, f"etcd goes on from {revision}, after {seen}")
+    expect_equal(cluster[0].put("new", "v"), revision + 1, "the revision of a write")
+    expect_equal(cluster[1].contents(), {"k": "risen", "new": "v"}, "the keys")
+    expect("compacted" in cluster[0].attempt("get", "k", f"--rev={seen + 5000}").stderr, "a skipped revision can be read")
+    run(ORLOPUTL, "export", f"--data-dir={restored}", file)
+    expect_equal(restored_revision([ORLOPUTL, "snapshot", "restore", file], Member(), "--bump-revision=0"), revision, "the file's revision")
 
 
 @test
