@@ -32,6 +32,7 @@ static const struct {
                        {AT(reason), AT(parent), AT(revision), AT(source_cluster), AT(last), AT(source_revision)},
                        6},
     [BACKUP_REPLACES] = {"replaces-", {AT(reason), AT(source_cluster), AT(parent), AT(last), AT(unix_ms)}, 5},
+    [BACKUP_EXPIRED] = {"expired-", {AT(last)}, 1},
 };
 
 static uint64_t *field(struct backup_object *o, size_t at)

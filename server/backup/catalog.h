@@ -10,6 +10,7 @@
  *   source-<member>         the member whose data this writer's base backups hold
  *   alarm-<member>-<last>   a CORRUPT alarm named this member, up to this entry
  *   verified-<last>         the base backup of this entry passed a test restore
+ *   expired-<last>          in a full target, the retention removed the log between the verified base backup and this one
  *   doubt-<last>            the backup needs a full upload and a test restore
  *   token-<token>           backup_token_hash() of this writer's --initial-cluster-token; with the default token, a
  *                           second note has the cluster ID of its flags; in a managed cluster, the hash of SHARED_ID
@@ -58,7 +59,8 @@ struct backup_object {
         BACKUP_TOKEN,
         BACKUP_MEMBERS,
         BACKUP_ORIGIN,
-        BACKUP_REPLACES
+        BACKUP_REPLACES,
+        BACKUP_EXPIRED
     } kind;
     enum backup_trust { /* of a copy */
                         BACKUP_TRUSTED,

@@ -523,6 +523,20 @@ static err_t read_manifests(struct backup_retention *r, const struct backup_cata
     return err;
 }
 
+/* Without this note, what follows the verified base backup would look lost (holes.h). */
+static err_t note_expiry(const struct backup_retention *r, const struct backup_catalog *c,
+                         const struct backup_history *h)
+{
+    const struct backup_object *base = base_of(r, c, h);
+    struct backup_object note = {.cluster = r->cluster, .kind = BACKUP_EXPIRED};
+
+    if (base == NULL || !r->keep_verified || backup_notes_verified(c, h) >= base->last)
+        return OK;
+    note.writer = base->writer;
+    note.last = base->last;
+    return backup_note_add(r->target, c, &note);
+}
+
 err_t backup_retain(struct backup_retention *r)
 {
     struct backup_catalog c;
@@ -548,6 +562,8 @@ err_t backup_retain(struct backup_retention *r)
         err = read_manifests(r, &c, &h);
     if (err == OK)
         err = remove_files(r, &c);
+    if (err == OK) /* a target that is still full may refuse it, and the next retention tries again */
+        (void)note_expiry(r, &c, &h);
     backup_history_deinit(&h);
     backup_catalog_deinit(&c);
     return err;

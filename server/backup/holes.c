@@ -62,12 +62,15 @@ static bool is_shared(const struct survey *s, const struct backup_range *r)
 
 static bool has_expired(const struct survey *s, const struct backup_range *before)
 {
+    const struct backup_catalog *c = s->catalog;
     const uint64_t base = base_entry(s, s->range);
 
     if (is_shared(s, before))
         return log_between(s, before->last, base) == NULL;
-    return before->copies == 1 && base_entry(s, before) == backup_notes_verified(s->catalog, &s->history) &&
-           log_between(s, 0, base) == NULL && log_between(s, base - 1, UINT64_MAX) != NULL;
+    for (const struct backup_object *n = c->notes; n < c->notes + c->note_count; n++)
+        if (n->cluster == before->cluster && is_own(s, n, BACKUP_EXPIRED) && n->last >= base)
+            return true;
+    return false;
 }
 
 static bool find_within(const struct survey *s, struct backup_hole *out)

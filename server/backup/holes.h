@@ -4,7 +4,7 @@
  *   - the revisions that a restore or a recovery has skipped;
  *   - the start of a history, until its first base backup;
  *   - what retention has removed: all that precedes some base backup. It keeps only the objects that another history
- *     shares, and in a full target the verified base backup. */
+ *     shares, and in a full target the verified base backup, where it leaves a note. */
 #ifndef ORLOP_SERVER_BACKUP_HOLES_H
 #define ORLOP_SERVER_BACKUP_HOLES_H
 

@@ -20,8 +20,8 @@ class Filled:
         self.bases = self.bucket.names("/copy-")
         self.refuse(PUT=FULL)
 
-    def refuse(self, **answers):
-        self.bucket.refuse = lambda method, _name: answers.get(method)
+    def refuse(self, takes="/nothing-", **answers):
+        self.bucket.refuse = lambda method, name: None if takes in name else answers.get(method)
 
     def await_doctor(self, text):
         until(lambda: text in self.member.attempt("doctor").stdout, f"doctor to say {text!r}")
@@ -40,8 +40,11 @@ def a_full_target_loses_what_has_expired_but_not_the_verified_point():
     expect({site.bases[0], site.bases[-1]} <= set(site.bucket.names("/copy-")), "the verified or the newest base backup is gone")
     expect_equal(site.dump("--revision=1"), "", "the keys of the verified point")
     expect("last" in site.dump(), "the newest point is gone")
-    done = attempt(ORLOPUTL, "backup", "verify", f"--target={site.bucket.target}", env=site.bucket.env)
-    expect_equal(done.returncode, 0, f"the status of {done}")
+    verify = ORLOPUTL, "backup", "verify", f"--target={site.bucket.target}"
+    expect_equal(attempt(*verify, env=site.bucket.env).returncode, 11, "the status while nothing shows who has removed the log")
+    site.refuse(PUT=FULL, takes="/expired-")  # an empty object fits again
+    until(lambda: site.bucket.names("/expired-"), "the retention's note")
+    expect_equal((done := attempt(*verify, env=site.bucket.env)).returncode, 0, f"the status of {done}")
     site.refuse()
     wait_backed_up(site.bucket.target, newest, site.bucket.env)
     until(lambda: not failing(site.member), "the backup to work")

@@ -69,7 +69,8 @@ def each_missing_file_that_loses_a_point_is_a_gap_that_since_passes():
     needed = [log for log in logs if number(first, 2) < number(log, 3) < number(second, 2) and number(log, 1) <= number(log, 2)]
     middle = sorted(place.glob("*/*/after-*"))[0]
     tail = [log for log in logs if number(log, 2) > number(needed[0], 2)]
-    for lost in [needed[0]], [needed[-1]], [middle], [middle.parent], [first], tail:
+    between = [log for log in logs if number(log, 2) < number(second, 1)]
+    for lost in [needed[0]], [needed[-1]], [middle], [middle.parent], [first], tail, between:
         broken = without(place, *lost)
         result = verify(broken, "gap", env=env)
         expect(f"--since {result['passingSince']} passes" in result["error"], result)
