@@ -8,7 +8,7 @@
 #include "base/json/write.h"
 #include "base/min.h"
 #include "base/os/clock.h"
-#include "cmd/orloputl/backup.h"
+#include "cmd/orloputl/reading.h"
 #include "server/backup/holes.h"
 #include "server/backup/origin.h"
 #include "server/backup/verify.h"
@@ -55,6 +55,12 @@ static const char *time_text(const struct verification *v, uint64_t unix_ms)
 
     backup_range_time_text(unix_ms, text);
     return text;
+}
+
+/* The catalog has all clusters, because a restored one may need the backup of its source. */
+static bool is_wanted(const struct verification *v, const struct backup_object *o)
+{
+    return v->cluster == 0 || o->cluster == v->cluster;
 }
 
 /* --- the names --- */
@@ -117,7 +123,7 @@ static void check_names(struct verification *v)
             add_lost_end(v, ORLOPUTL_GAP, r->cluster, r->writer, text);
     }
     for (size_t i = 0; i < c->count; i++)
-        if (utl_backup_lacks_base(c, &v->all, i, text, sizeof text))
+        if (is_wanted(v, &c->objects[i]) && utl_backup_lacks_base(c, &v->all, i, text, sizeof text))
             add_lost_end(v, ORLOPUTL_DAMAGED, c->objects[i].cluster, c->objects[i].writer, text);
 }
 
@@ -128,11 +134,10 @@ static err_t list(struct verification *v)
 
     backup_catalog_deinit(&v->catalog);
     backup_ranges_deinit(&v->all);
-    err = v->cluster == 0 ? utl_backup_catalog_or_deleted(v->u, t, &v->catalog)
-                          : backup_catalog_read(t, v->cluster, &v->catalog);
+    err = utl_backup_catalog_or_deleted(v->u, t, &v->catalog);
     if (err != OK)
         return fail_as(v, ORLOPUTL_UNREACHABLE, err, "%s", backup_target_why(t, err));
-    backup_ranges_find(&v->catalog, 0, &v->all);
+    backup_ranges_find(&v->catalog, v->cluster, &v->all);
     check_names(v);
     return OK;
 }
@@ -234,10 +239,51 @@ static err_t check_contents(struct verification *v)
     task_progress_begin(&v->u->task, "verifying");
     for (size_t i = 0; err == OK && i < c->count; i++) {
         err = task_progress(&v->u->task, i, c->count);
-        if (err == OK && c->objects[i].kind != BACKUP_AFTER && c->objects[i].unix_ms >= oldest_ms)
+        if (err == OK && is_wanted(v, &c->objects[i]) && c->objects[i].kind != BACKUP_AFTER &&
+            c->objects[i].unix_ms >= oldest_ms)
             err = check_object(v, &c->objects[i]);
     }
     task_progress_end(&v->u->task);
+    return err;
+}
+
+static err_t ignore_state(void *, const struct backup_restore *)
+{
+    return OK;
+}
+
+/* Intact files do not show that the restore which began a history can be repeated (origin_replay.h). */
+static err_t check_origin(struct verification *v, const struct backup_range *r)
+{
+    struct backup_job j = {.target = v->verifier.target, .goal = {.cluster = r->cluster, .writer = r->writer}};
+    struct task *task = &v->u->task;
+    struct backup_origin origin;
+    struct backup_history h;
+    err_t err = OK;
+
+    backup_history_find(&v->catalog, r->cluster, r->writer, &h);
+    if (backup_origin_find(&v->catalog, r->cluster, &h, &origin)) {
+        backup_route_from(&v->catalog, &h, &origin.base, &j.goal, &j.route);
+        j.route.writer = r->writer;
+        task_progress_begin(task, "restoring a history without a base backup");
+        err = reading_restore(&(struct reading){.u = v->u}, &j, ignore_state, NULL);
+        task_progress_end(task);
+        backup_route_deinit(&j.route);
+    }
+    backup_history_deinit(&h);
+    if (err != ERR_EXISTS && err != ERR_CORRUPT)
+        return err;
+    add_lost_end(v, ORLOPUTL_DAMAGED, r->cluster, r->writer, task->report);
+    return OK;
+}
+
+static err_t check_origins(struct verification *v)
+{
+    err_t err = OK;
+
+    EACH_RANGE(r, v)
+        if (err == OK && r->copies == 0 && end_of_loss_ms(v, r->cluster, r->writer) > v->since_ms)
+            err = check_origin(v, r);
     return err;
 }
 
@@ -321,7 +367,7 @@ static err_t verify(struct verification *v)
     if (v->cluster == 0)
         utl_backup_explain_choice(u, v->verifier.target, &v->catalog);
     find_newest(v);
-    return check_contents(v) ?: judge_problems(v) ?: judge_age(v, listed_ms);
+    return check_contents(v) ?: check_origins(v) ?: judge_problems(v) ?: judge_age(v, listed_ms);
 }
 
 /* --- the two views --- */

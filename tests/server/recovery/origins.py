@@ -53,11 +53,30 @@ def every_command_begins_at_the_origin_of_a_history_without_a_base_backup() -> N
     newest = max(backup_ranges(site.target), key=lambda row: row["toRevision"])
     expect("intact: 1 base backup" in run(ORLOPUTL, "backup", "verify", f"--target={site.target}", f"--since={newest['to']}"),
            "verify does not read the base backup of the source")
+    run(ORLOPUTL, "backup", "verify", f"--target={site.target}", f"--cluster={site.new('log-*')[0].parent.parent.name}")
     for revision in site.first, second:
         restored = run(ORLOPUTL, "backup", "restore", f"--target={site.target}", f"--revision={revision}", f"{folder()}/db")
         expect(f"revision {revision}," in restored, restored)
     expect_equal((done := site.restore(last, "another")).returncode, 0, f"the status of {done}")
     expect_equal(last.start().contents(), {"first": "v", "second": "v", "third": "v"}, "the keys")
+
+
+@test
+def verify_fails_if_the_restore_that_began_a_history_cannot_be_repeated() -> None:
+    site = Site()
+    cluster = Cluster(*site.flags)
+    for member in cluster:
+        site.restore(member, "forgotten")
+    for server in [member.launch() for member in cluster.members[:2]]:  # so the log lacks the third member's ID
+        server.wait_ready()
+    wait_backed_up(site.target, cluster.leader().put("second", "v"))
+    until(lambda: site.new("members-*"), "the notes")
+    cluster.stop()
+    verify = ORLOPUTL, "backup", "verify", f"--target={site.target}"
+    run(*verify)
+    site.remove_new_base_backups()
+    expect("cannot be repeated" in (done := site.restore(Member(), "another")).stderr, str(done))
+    expect((done := attempt(*verify)).returncode == 10 and "cannot be repeated" in done.stdout, str(done))
 
 
 @test
