@@ -261,3 +261,27 @@ def the_earlier_users_do_not_lock_k3s_out() -> None:
     a.set_up("init", f"--recover={recovery_file(a)}", f"--revision={then}", "--users=then").start()
     expect(is_enabled(a), "authentication is off")
     a.as_k3s("put", SECRET, "v")
+
+
+@test
+def a_restore_that_took_the_running_clusters_users_is_not_repeated_from_the_backup() -> None:
+    share, new = Path(folder()), Host("new")
+    (a,) = site(1, f"--backup-target=file://{share}")
+    a.ctl("user", "add", "alice:leaked")
+    then = backed_up(a, "k", "old")
+    until(lambda: list(share.glob("*/*/verified-*")), "the first test restore")
+    old = {path: path.read_bytes() for path in share.glob("*/*/[a-z]*-*")}
+    a.ctl("user", "delete", "alice")
+    a.ctl(*RESTORE, f"--rev={then}", "--yes")
+    backed_up(a, "k", "new")
+    source = {path.parent.parent for path in old}
+    until(lambda: any(path.parent.parent not in source for path in share.glob("*/*/members-*")), "the notes")
+    recover = f"--recover={recovery_file(a)}"
+    a.lose_data()
+    a.server.close()
+    for path in share.glob("*/*/[a-z]*-*"):  # neither the deletion nor a new base backup has reached the target
+        if path not in old if path.parent.parent in source else path.name.startswith("copy-"):
+            path.unlink()
+    for path, content in old.items():
+        path.write_bytes(content)
+    new.refuses("the last point that can be restored", "init", recover, *new.identity())
