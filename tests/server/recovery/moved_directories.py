@@ -370,4 +370,5 @@ def a_backup_that_appears_at_the_target_keeps_its_files():
     member.stop()
     after = files_in(target)
     expect_equal([name for name in before if after.get(name, 0) != before[name]], [], "the objects that were changed")
-    run(ORLOPUTL, "backup", "verify", f"--target=file://{target}")
+    done = attempt(ORLOPUTL, "backup", "verify", f"--target=file://{target}")
+    expect_equal(done.returncode, 11, f"a gap for the hidden log, and no damage: the status of {done}")
