@@ -131,7 +131,28 @@ static bool put_der_certificate(struct pem_file *f, struct bytes content)
     return is_whole;
 }
 
-/* False: the content is not the base64 of PEM blocks or of a certificate. */
+/* False: the content is not exactly one private key in DER. */
+static bool put_der_key(struct pem_file *f, struct bytes content)
+{
+    const unsigned char *end = content.data;
+    EVP_PKEY *key;
+    bool is_whole;
+
+    ERR_set_mark();
+    key = d2i_AutoPrivateKey(NULL, &end, (long)content.len);
+    is_whole = key != NULL && end == content.data + content.len &&
+               PEM_write_bio_PrivateKey(f->blocks, key, NULL, NULL, 0, NULL, NULL) == 1;
+    ERR_pop_to_mark();
+    EVP_PKEY_free(key);
+    return is_whole;
+}
+
+static bool put_pem_or_der(struct pem_file *f, struct bytes content)
+{
+    return put_blocks(f, content) || put_der_certificate(f, content) || put_der_key(f, content);
+}
+
+/* False: the content is not the base64 of one of those forms. */
 static bool put_decoded(struct pem_file *f, struct bytes content)
 {
     uint8_t *data = mem_zalloc(content.len + 1);
@@ -143,7 +164,7 @@ static bool put_decoded(struct pem_file *f, struct bytes content)
             data[len++] = content.data[i];
     is_known = base64_decode(bytes_of(data, len), data, &len);
     data[len] = '\0';
-    is_known = is_known && (put_blocks(f, bytes_of(data, len)) || put_der_certificate(f, bytes_of(data, len)));
+    is_known = is_known && put_pem_or_der(f, bytes_of(data, len));
     OPENSSL_cleanse(data, content.len);
     mem_free(data);
     return is_known;
@@ -170,7 +191,7 @@ static const char *read_blocks(struct input *in, struct pem_file *out)
     if (out->blocks == NULL)
         out_of_memory();
     BIO_set_mem_eof_return(out->blocks, 0);
-    if (!put_blocks(out, content) && !put_der_certificate(out, content) && !put_decoded(out, content))
+    if (!put_pem_or_der(out, content) && !put_decoded(out, content))
         put(out->blocks, content.data, content.len);
     return NULL;
 }

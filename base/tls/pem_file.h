@@ -4,7 +4,7 @@
  * OpenSSL rejects or skips those blocks, so each block is written again in its plain form. A block whose first line is
  * commented out with '#' is left out, like all text between blocks.
  *
- * A certificate may also be in DER, and a whole file in base64, as a kubeconfig or a Secret holds it. */
+ * A certificate or a key may also be in DER, and a whole file in base64, as a kubeconfig or a Secret holds it. */
 #ifndef ORLOP_BASE_TLS_PEM_FILE_H
 #define ORLOP_BASE_TLS_PEM_FILE_H
 

@@ -38,3 +38,14 @@ def a_ca_may_be_in_der_or_base64() -> None:
     for content in der[:-1], der + der, base64.b64encode(b"hello"):
         file.write_bytes(content)
         has(member.attempt("get", "k", *flags).stderr, "contains no certificate")
+
+
+@test
+def a_key_may_be_in_der() -> None:
+    member, identity = secure_member()
+    file = Path(folder(), "key")
+    for tool in ["pkey"], ["pkcs8", "-topk8", "-nocrypt"]:
+        run("openssl", *tool, "-in", identity.key, "-outform", "DER", "-out", file)
+        has(member.ctl("endpoint", "status", f"--cacert={identity.ca}", f"--cert={identity.cert}", f"--key={file}"), member.url)
+    file.write_bytes(file.read_bytes()[:-1])
+    has(member.attempt("get", "k", f"--cacert={identity.ca}", f"--cert={identity.cert}", f"--key={file}").stderr, "no private key")
